@@ -25,18 +25,18 @@ type Scope int
 const (
 	// AlwaysPulled selects the images with the pull policy Always, which the kubelet pulls again at each start.
 	AlwaysPulled Scope = iota
-	// AllImages also selects the images that the Kubernetes node may not have cached. A dry run omits them, because a
-	// cached tag would hide a later push.
+	// AllImages also selects the images that the Kubernetes node may not have cached. A dry run omits them: it would
+	// leave a tag in the cache, and the real run would then miss an image that was pushed to that tag later.
 	AllImages
 )
 
 // Result is what Pull has found.
 type Result struct {
-	// Waited is true if Pull waited for a helper pod, so that earlier checks of the chain may be outdated.
+	// Waited is true if Pull waited for a helper pod. The caller's earlier checks of the chain may then be outdated.
 	Waited bool
 	// Failure is nil unless there is evidence that an image cannot be pulled.
 	Failure *Failure
-	// Unchecked holds the warnings about pulls whose result is unknown. They are also logged.
+	// Warnings describe the pulls whose result is unknown. They are also logged.
 	Unchecked []remedy.Advice
 }
 
@@ -44,42 +44,44 @@ type Result struct {
 type Failure struct {
 	Ordinal      int
 	Image, Cause string
-	// OfTemplate is true if the next revision has introduced the image, or its credentials.
+	// CausedByTemplate is true if the next revision has introduced the image, or its credentials.
 	OfTemplate bool
-	// OfFallback is true if only a rollback would need the pull.
+	// OnlyForRollback is true if only a rollback would need the pull.
 	OfFallback bool
 }
 
-// Refusal returns the error that refuses the restart.
-func (f *Failure) Refusal(u *workload.Units) error {
-	node, title := u.Each[f.Ordinal].Pod.Spec.NodeName, u.Order.Title(f.Ordinal)
+// RestartError returns the error that refuses the restart.
+func (f *Failure) Refusal(units *workload.Units) error {
+	node, title := units.Each[f.Ordinal].Pod.Spec.NodeName, units.Order.Title(f.Ordinal)
 	if f.OfFallback {
-		return fault.New(fault.Refused, "%s is not restarted, because Kubernetes node %s cannot pull image %s for a rollback", title, node, f.Image).
+		return fault.New(fault.Refused, "%s is not restarted, because Kubernetes node %s cannot pull image %s for a rollback", title, node,
+			f.Image).
 			Because("%s", f.Cause).
 			Hint("%s, then %s; to deploy the pod template without a rollback, run: %s",
-				remedy.FixNode.As("make sure that registry %s responds, has the image and accepts the previous pull secret", workload.Registry(f.Image)),
+				remedy.FixNode.As("make sure that registry %s responds, has the image and accepts the previous pull secret",
+					workload.Registry(f.Image)),
 				remedy.CommandAgain, remedy.Roll().With(operation.ParamNoRollback, true))
 	}
 	return fault.New(fault.Refused, "%s is not restarted, because Kubernetes node %s cannot pull image %s", title, node, f.Image).
 		Because("%s", f.Cause).Hint("%s; then %s", workload.PullRemedy(f.Image), remedy.CommandAgain)
 }
 
-// Pull pulls the images that the restarts need, and then those that their rollbacks need. It waits at most limit for
-// each of the two. It creates no pod if there is nothing to pull, and does not need the network's lock.
+// Pull pulls the images that the restarts need, and then the images that their rollbacks would need. Each of these two
+// phases waits at most timeout. Pull creates no pod if there is nothing to pull, and does not need the network's lock.
 func Pull(
-	ctx context.Context, s *step.Session, u *workload.Units, restarts []restartcheck.Restart, scope Scope, limit time.Duration,
+	ctx context.Context, session *step.Session, units *workload.Units, restarts []restartcheck.Restart, scope Scope, timeout time.Duration,
 ) (Result, error) {
-	if s.Common.DryRun {
+	if session.Common.DryRun {
 		scope = AlwaysPulled
 	}
-	p := &puller{s: s, units: u, limit: limit, seen: map[string]bool{}}
+	p := &puller{s: session, units: units, limit: timeout, seen: map[string]bool{}}
 	if err := p.pull(ctx, restarts, scope); err != nil || p.Failure != nil {
 		return p.Result, err
 	}
 	var rollbacks []restartcheck.Restart
-	for _, r := range restarts {
-		if r.Fallback != "" {
-			rollbacks = append(rollbacks, restartcheck.Restart{Ordinal: r.Ordinal, Revision: r.Fallback})
+	for _, restart := range restarts {
+		if restart.Fallback != "" {
+			rollbacks = append(rollbacks, restartcheck.Restart{Ordinal: restart.Ordinal, Revision: restart.Fallback})
 		}
 	}
 	err := p.pull(ctx, rollbacks, AlwaysPulled)
@@ -89,19 +91,24 @@ func Pull(
 	return p.Result, err
 }
 
-// BeforeHalt calls Pull for the pods of an upgrade or a recovery. The pods get image or, if that is empty, their
-// current templates. It returns a fault.Config only on evidence that an image cannot be pulled.
-func BeforeHalt(ctx context.Context, s *step.Session, u *workload.Units, ordinals roster.Ordinals, image string, limit time.Duration) error {
-	facts := rollout.Of(s.Network, u)
+// PullForHaltedRestart calls Pull for the pods that an upgrade or a recovery restarts on a halted chain. The pods get
+// the given image or, if image is empty, their current templates. It returns a fault.Config only on evidence that an
+// image cannot be pulled.
+func BeforeHalt(
+	ctx context.Context, session *step.Session, units *workload.Units, ordinals roster.Ordinals, image string, timeout time.Duration,
+) error {
+	facts := rollout.Of(session.Network, units)
 	var restarts []restartcheck.Restart
 	for _, o := range ordinals {
-		restarts = append(restarts, restartcheck.Restart{Ordinal: o, Revision: cmp.Or(facts.Withheld(o, image), u.Each[o].Template), Image: image})
+		restarts = append(restarts, restartcheck.Restart{Ordinal: o, Revision: cmp.Or(facts.Withheld(o, image), units.Each[o].Template),
+			Image: image})
 	}
-	result, err := Pull(ctx, s, u, restarts, AllImages, limit)
-	f := result.Failure
-	if err != nil || f == nil {
+	result, err := Pull(ctx, session, units, restarts, AllImages, timeout)
+	failure := result.Failure
+	if err != nil || failure == nil {
 		return err
 	}
-	return fault.New(fault.Config, "Kubernetes node %s cannot pull image %s for %s", u.Each[f.Ordinal].Pod.Spec.NodeName, f.Image, u.Order.Title(f.Ordinal)).
-		Because("%s", f.Cause).Hint("%s; then %s", workload.PullRemedy(f.Image), remedy.CommandAgain)
+	return fault.New(fault.Config, "Kubernetes node %s cannot pull image %s for %s", units.Each[failure.Ordinal].Pod.Spec.NodeName,
+		failure.Image, units.Order.Title(failure.Ordinal)).
+		Because("%s", failure.Cause).Hint("%s; then %s", workload.PullRemedy(failure.Image), remedy.CommandAgain)
 }

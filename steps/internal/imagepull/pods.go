@@ -27,28 +27,30 @@ import (
 )
 
 const (
-	// kubeletLimit is how long a kubelet may take to report on a new pod.
+	// kubeletReportTimeout is how long a kubelet may take to report on a new pod.
 	kubeletLimit = 30 * time.Second
-	// outageLimit is how long the pull of a cached image may keep failing. It includes the kubelet's first retry. It
-	// does not apply to a new image, whose pod keeps reporting the previous error while a download is in progress.
+	// registryOutageTimeout is how long the pull of a cached image may keep failing. It includes the kubelet's first
+	// retry. It does not apply to a new image, because the pod keeps reporting the previous error while a long download
+	// is in progress.
 	outageLimit = 20 * time.Second
 )
 
-// puller creates, follows and deletes the pods of one call of Pull.
+// puller creates, polls and deletes the helper pods of one call of Pull. A helper pod runs on a chain node's Kubernetes
+// node, only to make the kubelet pull the images of the chain node's next pod.
 type puller struct {
 	s     *step.Session
 	units *workload.Units
 	limit time.Duration
-	seen  map[string]bool // by needs.key
+	seen  map[string]bool // the results of requiredImages.key for which a helper pod was started
 	Result
 }
 
-// pull is the state of one helper pod that pulls images.
+// helperPull is the state of one helper pod that pulls images.
 type pull struct {
 	imageNeeds
 	name string
 	uid  types.UID
-	// failure is the kubelet's latest pull error, and failingSince the time of its first.
+	// failure is the kubelet's latest pull error, and failingSince is the time of its first error.
 	failure      *Failure
 	failingSince time.Time
 }
@@ -83,33 +85,33 @@ func (p *puller) pull(ctx context.Context, restarts []restartcheck.Restart, scop
 	return p.await(ctx, started)
 }
 
-// start creates one pod for each Kubernetes node, list of images and set of credentials.
+// startHelperPods creates one pod for each Kubernetes node, list of images and set of credentials.
 func (p *puller) start(ctx context.Context, restarts []restartcheck.Restart, scope Scope) (started []*pull, _ error) {
-	for _, r := range restarts {
-		unit := p.units.Each[r.Ordinal]
+	for _, restart := range restarts {
+		unit := p.units.Each[restart.Ordinal]
 		if unit.Pod == nil || unit.Pod.DeletionTimestamp != nil ||
-			unit.Pod.Spec.NodeName == "" || p.s.Order.Uneditable(r.Ordinal) {
+			unit.Pod.Spec.NodeName == "" || p.s.Order.Uneditable(restart.Ordinal) {
 			continue
 		}
-		n, err := needsOf(ctx, p.s.Checks(p.units), r, scope)
+		required, err := needsOf(ctx, p.s.Checks(p.units), restart, scope)
 		if err != nil {
 			return started, err
 		}
-		if len(n.images()) == 0 || p.seen[n.key(unit)] {
+		if len(required.images()) == 0 || p.seen[required.key(unit)] {
 			continue
 		}
-		p.seen[n.key(unit)] = true
-		pod, err := p.create(ctx, n)
+		p.seen[required.key(unit)] = true
+		pod, err := p.create(ctx, required)
 		if err != nil {
 			return started, err
 		}
-		p.s.Log.Info("pulling "+strings.Join(n.images(), ", "), "node", unit.Pod.Spec.NodeName)
-		started = append(started, &pull{imageNeeds: n, name: pod.Name, uid: pod.UID})
+		p.s.Log.Info("pulling "+strings.Join(required.images(), ", "), "node", unit.Pod.Spec.NodeName)
+		started = append(started, &pull{imageNeeds: required, name: pod.Name, uid: pod.UID})
 	}
 	return started, nil
 }
 
-func (p *puller) create(ctx context.Context, n imageNeeds) (*corev1.Pod, error) {
+func (p *puller) create(ctx context.Context, required imageNeeds) (*corev1.Pod, error) {
 	settings, err := helperpod.Parse(p.s.Common.HelperPods)
 	if err == nil && p.s.Held != nil {
 		err = p.s.Held.Check(ctx)
@@ -117,64 +119,66 @@ func (p *puller) create(ctx context.Context, n imageNeeds) (*corev1.Pod, error) 
 	if err != nil {
 		return nil, err
 	}
-	pod := pullpod.New(p.units.Each[n.ordinal].Pod, n.next, n.images())
+	pod := pullpod.New(p.units.Each[required.ordinal].Pod, required.next, required.images())
 	settings.Pull(pod)
 	options := metav1.CreateOptions{FieldManager: fieldmanager.Rollcall}
-	created, err := p.pods(n.ordinal).Create(ctx, pod, options)
-	// The existing pod was left by an image test (see Try) or a killed run, and is replaced. A dry run keeps it, because
-	// it holds no lock and the pod may belong to an active run.
+	created, err := p.pods(required.ordinal).Create(ctx, pod, options)
+	// The existing pod was left by an image test (see PollImageTest) or a killed run, and is replaced. A dry run keeps
+	// the pod, because a dry run does not hold the network's lock, and the pod may belong to an active run.
 	if apierrors.IsAlreadyExists(err) && !p.s.Common.DryRun {
-		remove(ctx, p.s, p.units, roster.Ordinals{n.ordinal})
-		return p.pods(n.ordinal).Create(ctx, pod, options)
+		remove(ctx, p.s, p.units, roster.Ordinals{required.ordinal})
+		return p.pods(required.ordinal).Create(ctx, pod, options)
 	}
 	return created, err
 }
 
-// remove deletes the helper pods of this call by UID, because a real run may have replaced a dry run's pod.
+// deleteOwnHelperPods deletes the helper pods of this call by UID, because a real run may have replaced a dry run's pod.
 func (p *puller) remove(ctx context.Context, pulls []*pull) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kube.RequestTimeout)
 	defer cancel()
 	for _, pull := range pulls {
-		_ = p.pods(pull.ordinal).Delete(ctx, pull.name, *metav1.NewPreconditionDeleteOptions(string(pull.uid))) // best effort
+		// Best effort.
+		_ = p.pods(pull.ordinal).Delete(ctx, pull.name, *metav1.NewPreconditionDeleteOptions(string(pull.uid)))
 	}
 }
 
-// remove deletes the helper pods of nodes. It ignores errors, because a remaining helper pod is garbage-collected
-// with the node's pod.
-func remove(ctx context.Context, s *step.Session, u *workload.Units, ordinals roster.Ordinals) {
+// deleteHelperPods deletes the helper pods of the given chain nodes. It ignores errors, because Kubernetes
+// garbage-collects a remaining helper pod together with the chain node's pod.
+func remove(ctx context.Context, session *step.Session, units *workload.Units, ordinals roster.Ordinals) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kube.RequestTimeout)
 	defer cancel()
 	for _, o := range ordinals {
-		_ = s.ClientsOf(o).Kube.CoreV1().Pods(s.Clients.Namespace).Delete(ctx, pullpod.NameFor(u.Each[o].Pod), metav1.DeleteOptions{})
+		_ = session.ClientsOf(o).Kube.CoreV1().Pods(session.Clients.Namespace).Delete(ctx, pullpod.NameFor(units.Each[o].Pod), metav1.DeleteOptions{})
 	}
 }
 
-// await waits for the pulls, and records the first failure.
+// awaitPulls waits for the pulls, and records the first failure.
 func (p *puller) await(ctx context.Context, started []*pull) error {
-	began, left := time.Now(), slices.Clone(started)
+	startTime, unfinished := time.Now(), slices.Clone(started)
 	err := p.s.Wait(ctx, "the new images", p.limit, time.Second, func(ctx context.Context) (step.Outcome, error) {
-		for _, current := range slices.Clone(left) {
-			ended, err := p.poll(ctx, current, time.Since(began))
+		for _, current := range slices.Clone(unfinished) {
+			ended, err := p.poll(ctx, current, time.Since(startTime))
 			if err != nil || p.Failure != nil {
 				return step.DoneIf(err == nil, "the pod that pulls the images"), err
 			}
 			if ended {
-				left = slices.DeleteFunc(left, func(other *pull) bool { return other == current })
+				unfinished = slices.DeleteFunc(unfinished, func(other *pull) bool { return other == current })
 			}
 		}
-		return step.DoneIf(len(left) == 0, plan.Count(len(left), "pull")+" to finish"), nil
+		return step.DoneIf(len(unfinished) == 0, plan.Count(len(unfinished), "pull")+" to finish"), nil
 	})
 	if ctx.Err() != nil || !fault.Is(err, fault.TimedOut) {
 		return err
 	}
-	for _, pull := range left {
+	for _, pull := range unfinished {
 		p.Failure = cmp.Or(p.Failure, pull.failure)
 	}
 	// A pull that hangs counts as a failure, because the next pod and a rollback would hang on it too. The exception is
-	// a short limit, as just before an upgrade, whose expiry proves nothing.
-	i := slices.IndexFunc(left, func(pull *pull) bool { return len(pull.always) > 0 })
+	// a short timeout, as is used just before an upgrade: a healthy pull may also exceed it.
+	i := slices.IndexFunc(unfinished, func(pull *pull) bool { return len(pull.always) > 0 })
 	if p.Failure == nil && i >= 0 && p.limit >= kubeletLimit {
-		p.Failure = &Failure{Ordinal: left[i].ordinal, Image: left[i].always[0], Cause: "the pull has not ended within " + p.limit.Round(time.Second).String()}
+		p.Failure = &Failure{Ordinal: unfinished[i].ordinal, Image: unfinished[i].always[0],
+			Cause: "the pull has not ended within " + p.limit.Round(time.Second).String()}
 	}
 	if p.Failure == nil {
 		p.warn(remedy.New("the run continues although not all images are pulled: %s", step.Tolerated(err)))
@@ -191,7 +195,7 @@ func (p *puller) poll(ctx context.Context, pull *pull, age time.Duration) (ended
 	} else if err != nil {
 		return false, kube.Explain(err, "get", "pods", p.s.Clients.Namespace, pull.name)
 	}
-	pulled, trouble := pullpod.Progress(pod)
+	pulled, diagnosis := pullpod.Progress(pod)
 	switch {
 	case pulled:
 		return true, nil
@@ -199,18 +203,19 @@ func (p *puller) poll(ctx context.Context, pull *pull, age time.Duration) (ended
 		p.warn(remedy.New("pod %s has not pulled the images on Kubernetes node %s: %s",
 			pull.name, p.units.Each[pull.ordinal].Pod.Spec.NodeName, cmp.Or(pod.Status.Reason, "the kubelet has not started it")))
 		return true, nil
-	case trouble.Text == "":
+	case diagnosis.Text == "":
 		return false, nil
 	}
 	if pull.failure == nil {
 		pull.failingSince = time.Now()
 	}
-	if pull.failure == nil || trouble.Outlook != workload.Unclear { // a back-off may not repeat the cause
+	if pull.failure == nil || diagnosis.Outlook != workload.Unclear { // a back-off may not repeat the cause
 		image := cmp.Or(workload.FailedPull(pod), pull.images()[0])
-		pull.failure = &Failure{Ordinal: pull.ordinal, Image: image, Cause: trouble.Text, OfTemplate: pull.introduces(image)}
+		pull.failure = &Failure{Ordinal: pull.ordinal, Image: image, Cause: diagnosis.Text,
+			OfTemplate: pull.introduces(image)}
 	}
 	outage := len(pull.once) == 0 && time.Since(pull.failingSince) >= outageLimit
-	if trouble.Outlook == workload.Lasting || outage {
+	if diagnosis.Outlook == workload.Lasting || outage {
 		p.Failure = pull.failure
 	}
 	return false, nil

@@ -13,49 +13,50 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// Census takes the snapshot of the pods and the chain from which a plan is made. It refuses a network where the
-// chain has rotated a validator's consensus key and the Secret still holds the old key, because the next pod would
-// start with it.
-func Census(ctx context.Context, s *step.Session) (*census.Census, error) {
-	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
+// TakeCensus returns the snapshot of the pods and the chain (the "census") from which a plan is made. It returns an
+// error if the chain has rotated a validator's consensus key, and the Secret still holds the old key. The validator's
+// next pod would start with that key.
+func Census(ctx context.Context, session *step.Session) (*census.Census, error) {
+	snapshot, err := session.Take(ctx, census.Options{Wanted: session.Wanted})
 	if err != nil {
 		return nil, err
 	}
-	if op, _ := operation.Find(s.Common.Operation); op.Restarts {
-		s.ReadMesh(ctx, c)
+	if op, _ := operation.Find(session.Common.Operation); op.Restarts {
+		session.ReadMesh(ctx, snapshot)
 	}
 	var rotated []int
-	for _, v := range c.Validators {
-		if v.Retired != "" {
-			rotated = append(rotated, v.Ordinal)
+	for _, validator := range snapshot.Validators {
+		if validator.Retired != "" {
+			rotated = append(rotated, validator.Ordinal)
 		}
 	}
 	if rotated == nil {
-		return c, nil
+		return snapshot, nil
 	}
-	ks, err := s.Keys(ctx, rotated)
-	if err != nil && s.Held == nil {
-		return c, nil // a dry run may lack permission to read Secrets
+	secretKeys, err := session.Keys(ctx, rotated)
+	if err != nil && session.Held == nil {
+		return snapshot, nil // a dry run may lack permission to read Secrets
 	}
 	if err != nil {
 		return nil, err
 	}
-	return c, refuseRetired(c, ks)
+	return snapshot, refuseRetired(snapshot, secretKeys)
 }
 
 // ReadZones reads the zones of the Kubernetes nodes if the plan depends on them, and in a dry run.
-func ReadZones(ctx context.Context, s *step.Session, c *census.Census, atOnce operation.AtOnce) {
-	if s.Common.DryRun || plan.NeedsZones(s.Network, atOnce) {
-		s.ReadZones(ctx, c)
+func ReadZones(ctx context.Context, session *step.Session, snapshot *census.Census, atOnce operation.AtOnce) {
+	if session.Common.DryRun || plan.NeedsZones(session.Network, atOnce) {
+		session.ReadZones(ctx, snapshot)
 	}
 }
 
-// refuseRetired refuses Secrets that hold a consensus key that the chain has rotated out.
-func refuseRetired(c *census.Census, ks map[int]keys.Validator) error {
+// checkNoRotatedOutKeys refuses Secrets that hold a consensus key that the chain has rotated out.
+func refuseRetired(snapshot *census.Census, secretKeys map[int]keys.Validator) error {
 	var errs []error
-	for _, v := range c.Validators {
-		if k, ok := ks[v.Ordinal]; ok && v.Retired == keys.Address(k.Consensus) {
-			errs = append(errs, fault.New(fault.Refused, "the consensus key of %s was rotated to %s, but its Secret holds the old key %s", c.Title(v.Ordinal), v.Identity.Address, v.Retired).
+	for _, validator := range snapshot.Validators {
+		if key, ok := secretKeys[validator.Ordinal]; ok && validator.Retired == keys.Address(key.Consensus) {
+			errs = append(errs, fault.New(fault.Refused, "the consensus key of %s was rotated to %s, but its Secret holds the old key %s",
+				snapshot.Title(validator.Ordinal), validator.Identity.Address, validator.Retired).
 				Hint("%s; the old key must never be used again", remedy.RestoreKey.As("put the new key in the Secret")))
 		}
 	}

@@ -18,28 +18,31 @@ type Options struct {
 	Finishers pending.Finishers
 }
 
-// FinishPending completes or rolls back the restarts and key changes (transitions) that earlier runs have left, and
-// waits for their pending transactions. Without the lock it only refuses a transition that needs manual
-// intervention. reverted is the error of a transition that was rolled back.
-func FinishPending(ctx context.Context, s *step.Session, o Options) (reverted, err error) {
-	if s.Held == nil {
-		return nil, pending.RefuseStalled(ctx, s)
+// FinishPending completes or rolls back the restarts and key changes ("transitions") that interrupted runs have left,
+// and waits for their pending transactions. rollbackErr is the error of a transition that was rolled back.
+//
+// A dry run does not hold the network's lock, and changes nothing. It only returns an error if a transition needs a
+// user.
+func FinishPending(ctx context.Context, session *step.Session, opts Options) (rollbackErr, err error) {
+	if session.Held == nil {
+		return nil, pending.RefuseStalled(ctx, session)
 	}
-	if err := staking.LearnOutcomes(ctx, s); err != nil {
+	if err := staking.LearnOutcomes(ctx, session); err != nil {
 		return nil, err
 	}
 	// The transitions come first, because their validators may be missing blocks.
-	if reverted, err = o.Finishers.Finish(ctx, s, o.Patience); err != nil {
-		return reverted, err
+	if rollbackErr, err = opts.Finishers.Finish(ctx, session, opts.Patience); err != nil {
+		return rollbackErr, err
 	}
-	return reverted, staking.AwaitInFlightUnlessHalted(ctx, s)
+	return rollbackErr, staking.AwaitInFlightUnlessHalted(ctx, session)
 }
 
-// Resume only finishes the pending transitions.
-func Resume(ctx context.Context, s *step.Session, o Options) (step.Result, error) {
-	reverted, err := FinishPending(ctx, s, o)
-	if err := cmp.Or(err, reverted); err != nil {
+// FinishPendingOnly is the planning step of a run that only finishes the work of interrupted runs, and plans nothing
+// new.
+func Resume(ctx context.Context, session *step.Session, opts Options) (step.Result, error) {
+	rollbackErr, err := FinishPending(ctx, session, opts)
+	if err := cmp.Or(err, rollbackErr); err != nil {
 		return step.Result{}, err
 	}
-	return NothingToDo(ctx, s, "no transition is pending")
+	return NothingToDo(ctx, session, "no transition is pending")
 }

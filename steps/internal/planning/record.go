@@ -12,87 +12,90 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// NothingToDo records an empty plan, so that the later steps do not act on an earlier run's.
-func NothingToDo(ctx context.Context, s *step.Session, why string) (res step.Result, err error) {
-	empty := &plan.Plan{Operation: string(s.Common.Operation)}
-	b, err := json.Marshal(empty)
-	if err == nil && s.Held != nil {
-		err = Record(ctx, s, empty)
+// RecordEmptyPlan reports that there is nothing to do. It records an empty plan, so that the later steps of this run do
+// not execute the plan of an earlier run.
+func NothingToDo(ctx context.Context, session *step.Session, reason string) (result step.Result, err error) {
+	empty := &plan.Plan{Operation: string(session.Common.Operation)}
+	encoded, err := json.Marshal(empty)
+	if err == nil && session.Held != nil {
+		err = Record(ctx, session, empty)
 	}
-	return step.Result{Message: "nothing to do: " + why, Outputs: map[string]string{"plan": string(b)}}, err
+	return step.Result{Message: "nothing to do: " + reason, Outputs: map[string]string{"plan": string(encoded)}}, err
 }
 
-// Show prints a plan.
-func Show(s *step.Session, p *plan.Plan) (step.Result, error) {
-	if err := s.PrintPlan(p); err != nil {
+// PrintPlan prints a plan.
+func Show(session *step.Session, runPlan *plan.Plan) (step.Result, error) {
+	if err := session.PrintPlan(runPlan); err != nil {
 		return step.Result{}, err
 	}
-	b, err := json.Marshal(p)
+	encoded, err := json.Marshal(runPlan)
 	if err != nil {
 		return step.Result{}, fmt.Errorf("encode plan: %w", err)
 	}
-	return step.Result{Message: p.Summary(), Outputs: map[string]string{"plan": string(b)}}, nil
+	return step.Result{Message: runPlan.Summary(), Outputs: map[string]string{"plan": string(encoded)}}, nil
 }
 
-// Accept prints a plan of restarts. It checks the permission to delete each pod, and records
-// the plan under the lock.
-func Accept(ctx context.Context, s *step.Session, p *plan.Plan) (step.Result, error) {
-	res, err := Show(s, p)
-	if err != nil || !s.HasRunAccount() {
-		return res, err
+// PrintAndRecord prints a plan of restarts, checks the permission to delete each pod, and records the plan in the
+// ValidatorNetwork's status. A dry run, which does not hold the network's lock, records nothing.
+func Accept(ctx context.Context, session *step.Session, runPlan *plan.Plan) (step.Result, error) {
+	result, err := Show(session, runPlan)
+	if err != nil || !session.HasRunAccount() {
+		return result, err
 	}
-	u, err := s.Workload.List(ctx)
+	units, err := session.Workload.List(ctx)
 	if err != nil {
 		return step.Result{}, err
 	}
 	var checks []func() error
-	for _, change := range p.Changes {
-		if pod := u.Each[change.Ordinal].Pod; pod != nil && !p.KeepsPods() {
-			checks = append(checks, func() error { return s.Workload.MayRestart(ctx, pod) })
+	for _, change := range runPlan.Changes {
+		if pod := units.Each[change.Ordinal].Pod; pod != nil && !runPlan.KeepsPods() {
+			checks = append(checks, func() error { return session.Workload.MayRestart(ctx, pod) })
 		}
 	}
-	if err := s.Overlap(checks...); err != nil || s.Held == nil {
-		return res, err
+	if err := session.Overlap(checks...); err != nil || session.Held == nil {
+		return result, err
 	}
-	if err := Record(ctx, s, p); err != nil {
+	if err := Record(ctx, session, runPlan); err != nil {
 		return step.Result{}, err
 	}
-	if !p.Empty() {
-		s.Event(ctx, network.Normal, "Planned", res.Message)
+	if !runPlan.Empty() {
+		session.Event(ctx, network.Normal, "Planned", result.Message)
 	}
-	return res, nil
+	return result, nil
 }
 
-// Record stores the plan in the ValidatorNetwork's status. It omits the details of a plan that
+// RecordPlan stores the plan in the ValidatorNetwork's status. It omits the details of a plan that
 // is too long.
-func Record(ctx context.Context, s *step.Session, p *plan.Plan) error {
-	short := *p
-	short.Domains = nil
-	b, err := json.Marshal(short)
-	if err == nil && len(b) > plan.MaxRecord {
-		short.Changes, short.Batches, short.Delegations = nil, nil, nil
-		b, err = json.Marshal(short)
+func Record(ctx context.Context, session *step.Session, runPlan *plan.Plan) error {
+	stored := *runPlan
+	stored.Domains = nil
+	encoded, err := json.Marshal(stored)
+	if err == nil && len(encoded) > plan.MaxRecord {
+		stored.Changes, stored.Batches, stored.Delegations = nil, nil, nil
+		encoded, err = json.Marshal(stored)
 	}
-	if err == nil && len(b) > plan.MaxRecord {
-		short.Added, short.Removed = nil, nil
-		if p.Rolling != nil {
-			short.Rolling = new(*p.Rolling)
-			short.Rolling.Followers = nil
+	if err == nil && len(encoded) > plan.MaxRecord {
+		stored.Added, stored.Removed = nil, nil
+		if runPlan.Rolling != nil {
+			stored.Rolling = new(*runPlan.Rolling)
+			stored.Rolling.Followers = nil
 		}
-		b, err = json.Marshal(short)
+		encoded, err = json.Marshal(stored)
 	}
 	if err != nil {
 		return fmt.Errorf("encode plan: %w", err)
 	}
-	s.Network, err = s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
-		if r := p.Rolling; r != nil && len(r.Revisions) > 0 {
-			network.AcceptRollout(n, r.Revisions, r.NoRollback)
+	session.Network, err = session.Store.UpdateStatus(ctx, session.Held.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
+		if rolling := runPlan.Rolling; rolling != nil && len(rolling.Revisions) > 0 {
+			network.AcceptRollout(vnet, rolling.Revisions, rolling.NoRollback)
 		}
-		return network.Planned(n, s.Common.RunUID, string(b))
+		return network.Planned(vnet, session.Common.RunUID, string(encoded))
 	})
-	storesNoRollback := p.Rolling != nil && p.Rolling.NoRollback && len(p.Rolling.Revisions) > 0
-	if err == nil && storesNoRollback && len(s.Network.Status.Rollouts) == 0 {
-		s.Warn(remedy.New("the ValidatorNetwork CRD lacks status.rollouts, so a later roll of this template needs --no-rollback again; update the CRDs: %s", remedy.UpdateCRDs()))
+	storesNoRollback := runPlan.Rolling != nil && runPlan.Rolling.NoRollback && len(runPlan.Rolling.Revisions) > 0
+	if err == nil && storesNoRollback && len(session.Network.Status.Rollouts) == 0 {
+		session.Warn(remedy.New(
+			"the ValidatorNetwork CRD lacks status.rollouts, so a later roll of this template needs --no-rollback again; update the CRDs: %s",
+			remedy.UpdateCRDs()))
 	}
 	return err
 }

@@ -22,48 +22,49 @@ import (
 // This file measures the progress of slow starts. The timeout of a wait for a pod counts from its last progress.
 
 const (
-	// probeEvery is the time between two measurements of a pod.
+	// measurementInterval is the time between two measurements of a pod.
 	probeEvery = 5 * time.Second
-	// minGain is how much a node's lag behind the chain must shrink to count as progress. The lag of any node varies by
-	// a block time.
+	// minLagReduction is how much a node's lag behind the chain must shrink to count as progress. The lag of any node
+	// varies by a block time.
 	minGain = 10 * time.Second
 )
 
-// workLimit is how long CPU or disk activity counts as progress. It needs a limit, because a process in an endless
+// activityLimit is how long CPU or disk activity counts as progress. It needs a limit, because a process in an endless
 // loop is just as active.
-func workLimit(p Patience) time.Duration { return max(time.Hour, 6*p.ReadyTimeout) }
+func workLimit(timeouts Patience) time.Duration { return max(time.Hour, 6*timeouts.ReadyTimeout) }
 
 // slowStart is what is known about the start of one pod.
 type slowStart struct {
 	pod      types.UID
-	due      time.Time // of the next measurement
+	due      time.Time // when to measure again
 	finished bool      // its node has synced
-	phase    string    // for users; empty if nothing is known
-	advanced bool      // at the last measurement
-	// reportsWork is true while the entrypoint rollcall-node logs the chain binary's CPU and disk activity. A lack of
-	// progress then means a hang.
+	phase    string    // describes the current activity for users; empty if nothing is known
+	advanced bool      // the last measurement showed progress
+	// reportsActivity is true while Rollcall's wrapper, rollcall-node, logs the CPU and disk activity of the chain's
+	// binary. A lack of progress then means that the binary hangs.
 	reportsWork bool
-	// workUntil is when that activity stops counting as progress.
+	// activityCountsUntil is when that activity stops counting as progress.
 	workUntil time.Time
 
 	marks    map[string]string // the last measurement of each kind
 	restarts int32             // the container's restart count at the first measurement
-	minLag   time.Duration
+	minLag   time.Duration     // the smallest lag behind the chain so far
 	replay   replay
 }
 
-// note records a measurement. mark is a value that changes whenever the work of that kind advances.
-func (s *slowStart) note(p *corev1.Pod, kind, mark, phase string) {
+// recordMeasurement stores a measurement of one kind of work, such as "chunks". value changes whenever that work
+// advances.
+func (s *slowStart) note(pod *corev1.Pod, kind, value, phase string) {
 	if s.marks == nil {
-		s.marks, s.restarts = map[string]string{}, workload.RestartCount(p)
+		s.marks, s.restarts = map[string]string{}, workload.RestartCount(pod)
 	}
-	startsOver := workload.RestartCount(p) > s.restarts+1 // a crash loop repeats the same work
-	s.advanced = s.advanced || s.marks[kind] != mark && !startsOver
-	s.marks[kind], s.phase = mark, phase
+	startsOver := workload.RestartCount(pod) > s.restarts+1 // a crash loop repeats the same work
+	s.advanced = s.advanced || s.marks[kind] != value && !startsOver
+	s.marks[kind], s.phase = value, phase
 }
 
-// noteBlockSync counts block sync as progress only if the node's lag shrinks, because a slower node never catches
-// up.
+// recordBlockSync counts block sync as progress only if the node's lag shrinks. A node that syncs more slowly than the
+// chain grows never catches up.
 func (s *slowStart) noteBlockSync(sample replaySample) {
 	s.phase = s.replay.add(sample)
 	if sample.node.BlockTime.IsZero() {
@@ -76,70 +77,72 @@ func (s *slowStart) noteBlockSync(sample replaySample) {
 	}
 }
 
-func (s *slowStart) noteLog(p *corev1.Pod, log string) {
+func (s *slowStart) noteLog(pod *corev1.Pod, log string) {
 	var restore nodelog.StateSync
 	for line := range strings.Lines(log) {
 		restore.Scan(line)
 	}
 	if restore.Chunks > 0 {
-		s.note(p, "chunks", fmt.Sprint(restore.Chunks), restore.Phase())
+		s.note(pod, "chunks", fmt.Sprint(restore.Chunks), restore.Phase())
 	}
 	reports := nodeapi.ReadLog(log)
-	if r := reports.Sync; r != nil && r.Phase == nodeapi.Downloading {
-		s.note(p, "archive", fmt.Sprint(r.Bytes), r.Detail)
+	if download := reports.Sync; download != nil && download.Phase == nodeapi.Downloading {
+		s.note(pod, "archive", fmt.Sprint(download.Bytes), download.Detail)
 	}
 	s.reportsWork = reports.Work != nil
 	switch {
 	case !s.reportsWork:
 	case s.advanced || time.Now().Before(s.workUntil):
-		s.note(p, "work", fmt.Sprint(reports.Work.BusySeconds), reports.Work.Phase)
+		s.note(pod, "work", fmt.Sprint(reports.Work.BusySeconds), reports.Work.Phase)
 	default:
 		s.phase = reports.Work.Phase + ", for so long that it no longer counts as progress (a longer readyTimeout allows more)"
 	}
 }
 
-// slowStarts measures the progress of pods that take longer than usual to start.
+// slowStartTracker measures the progress of pods that take longer than usual to start.
 type slowStarts struct {
 	s        *step.Session
-	ordinary time.Duration
-	work     time.Duration // see workLimit
+	ordinary time.Duration // how long a pod may start before it is measured
+	work     time.Duration // see activityLimit
 	pods     map[int]*slowStart
 }
 
-func (x *slowStarts) observe(ctx context.Context, u *workload.Units, ordinals roster.Ordinals, now time.Time) {
-	maps.DeleteFunc(x.pods, func(o int, start *slowStart) bool { return !ordinals.Has(o) && now.After(start.due.Add(probeEvery)) })
+func (t *slowStarts) observe(ctx context.Context, units *workload.Units, ordinals roster.Ordinals, now time.Time) {
+	maps.DeleteFunc(t.pods, func(ordinal int, start *slowStart) bool {
+		return !ordinals.Has(ordinal) && now.After(start.due.Add(probeEvery))
+	})
 	var running roster.Ordinals
-	for _, o := range ordinals {
-		p, start := u.Each[o].Pod, x.pods[o]
+	for _, ordinal := range ordinals {
+		pod, start := units.Each[ordinal].Pod, t.pods[ordinal]
 		switch {
-		case p == nil || p.DeletionTimestamp != nil:
-			delete(x.pods, o)
-		case start == nil || start.pod != p.UID:
-			x.pods[o] = &slowStart{pod: p.UID, due: now.Add(x.ordinary), workUntil: now.Add(x.work)}
+		case pod == nil || pod.DeletionTimestamp != nil:
+			delete(t.pods, ordinal)
+		case start == nil || start.pod != pod.UID:
+			t.pods[ordinal] = &slowStart{pod: pod.UID, due: now.Add(t.ordinary), workUntil: now.Add(t.work)}
 		case !start.finished && !now.Before(start.due):
 			start.due, start.phase, start.advanced, start.reportsWork = now.Add(probeEvery), "", false, false
-			if workload.NodeStatus(p).State.Running != nil && !workload.NodeLost(p) {
-				running = append(running, o)
-			} else if phase := workload.OwnershipChange(ctx, x.s.Clients, p); phase != "" {
-				start.note(p, "owner", phase, phase)
+			if workload.NodeStatus(pod).State.Running != nil && !workload.NodeLost(pod) {
+				running = append(running, ordinal)
+			} else if phase := workload.OwnershipChange(ctx, t.s.Clients, pod); phase != "" {
+				start.note(pod, "owner", phase, phase)
 			}
 		}
 	}
 	if len(running) > 0 {
-		x.measureNodes(ctx, u, running)
+		t.measureNodes(ctx, units, running)
 	}
 }
 
-func (x *slowStarts) measureNodes(ctx context.Context, u *workload.Units, running roster.Ordinals) {
-	nodes, _ := x.s.Nodes(ctx, running) // a node opens its RPC port only at the end of its start
-	head := sync.OnceValue(func() int64 { return x.chainHeight(ctx, u) })
-	for _, o := range running {
-		switch p, start, node := u.Each[o].Pod, x.pods[o], nodes[o]; {
+func (t *slowStarts) measureNodes(ctx context.Context, units *workload.Units, running roster.Ordinals) {
+	nodes, _ := t.s.Nodes(ctx, running) // a node opens its RPC port only at the end of its start
+	head := sync.OnceValue(func() int64 { return t.chainHeight(ctx, units) })
+	for _, ordinal := range running {
+		switch pod, start, node := units.Each[ordinal].Pod, t.pods[ordinal], nodes[ordinal]; {
 		case node.Height == 0:
-			log, _ := workload.LogTail(ctx, x.s.Clients, p) // without the permission, the progress is unknown
-			start.noteLog(p, log)
-		case node.CatchingUp || !workload.Ready(p):
-			start.noteBlockSync(replaySample{at: x.s.Now(), node: node, head: head()})
+			log, _ := workload.LogTail(ctx, t.s.Clients, pod) // without the permission, the progress is unknown
+			start.noteLog(pod, log)
+		case node.CatchingUp || !workload.Ready(pod):
+			start.noteBlockSync(replaySample{at: t.s.Now(), node: node, head: head()})
 			if !node.CatchingUp && !start.advanced { // something else keeps the pod from being ready
 				start.phase = ""
 			}
@@ -150,13 +153,13 @@ func (x *slowStarts) measureNodes(ctx context.Context, u *workload.Units, runnin
 }
 
 // chainHeight returns the latest block of a few ready nodes; 0 if none of them is synced.
-func (x *slowStarts) chainHeight(ctx context.Context, u *workload.Units) (height int64) {
+func (t *slowStarts) chainHeight(ctx context.Context, units *workload.Units) (height int64) {
 	const maxQueried = 2
-	ready := slices.DeleteFunc(slices.Clone(u.AskedNodes()), func(o int) bool {
-		start := x.pods[o]
-		return !workload.Ready(u.Each[o].Pod) || start != nil && len(start.replay.samples) > 0
+	ready := slices.DeleteFunc(slices.Clone(units.AskedNodes()), func(o int) bool {
+		start := t.pods[o]
+		return !workload.Ready(units.Each[o].Pod) || start != nil && len(start.replay.samples) > 0
 	})
-	nodes, _ := x.s.Nodes(ctx, ready[:min(maxQueried, len(ready))]) // without an answer, the height is estimated
+	nodes, _ := t.s.Nodes(ctx, ready[:min(maxQueried, len(ready))]) // without an answer, the height is estimated
 	for _, node := range nodes {
 		if !node.CatchingUp {
 			height = max(height, node.Height)
@@ -165,19 +168,19 @@ func (x *slowStarts) chainHeight(ctx context.Context, u *workload.Units) (height
 	return height
 }
 
-// Advances reports whether the start of an observed pod had progressed at its last measurement.
+// IsProgressing reports whether the start of an observed pod had progressed at its last measurement.
 func (w *Watcher) Advances(ordinal int) bool {
 	start := w.starts.pods[ordinal]
 	return start != nil && start.advanced
 }
 
-// ReportsWork reports whether Advances would notice any work of a node that does not respond yet.
+// ReportsActivity reports whether IsProgressing would notice any activity of a node that does not respond yet.
 func (w *Watcher) ReportsWork(ordinal int) bool {
 	start := w.starts.pods[ordinal]
 	return start != nil && start.reportsWork
 }
 
-// Phase returns what a slow start is doing, and how far it has come; empty if that is unknown.
+// StartPhase returns what a slow start is doing, and how far it has come; empty if that is unknown.
 func (w *Watcher) Phase(ordinal int) string {
 	if start := w.starts.pods[ordinal]; start != nil && start.phase != "" {
 		return "pod " + w.startErrors.order.Pod(ordinal) + ": " + start.phase

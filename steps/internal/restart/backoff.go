@@ -20,28 +20,28 @@ import (
 // signer connects within seconds. The kubelet restarts the container immediately, then after 10 seconds, and then
 // doubles the delay up to 5 minutes. Only a new pod resets the delay.
 
-// quickRestarts is the number of restarts that the kubelet makes about as fast as a new pod would start.
+// restartsBeforeLongBackOff is the number of restarts that the kubelet makes about as fast as a new pod would start.
 const quickRestarts = 2
 
-// ResetBackOff is called on each poll of the wait for a remote signer. It requests the replacement of a pod whose
-// node has exited for lack of that signer, and faces a long back-off. Such a node does not vote, so the deletion
-// needs no quorum check. The operation stays pending until the new pod signs.
+// ResetBackOff is called on each poll of the wait for a remote signer. If the node has exited for lack of that signer,
+// and faces a long back-off, ResetBackOff adds the replacement of its pod to effects. The caller applies effects after
+// the poll. Such a node does not vote, so the deletion needs no quorum check.
 //
 // If the pod cannot be replaced, warn receives the reason. The kubelet then still restarts the node, only later.
-func (g *Runner) ResetBackOff(ctx context.Context, c *census.Census, ordinal int, then *gate.Effects, warn func(remedy.Advice)) {
-	unit := c.Units.Each[ordinal]
+func (r *Runner) ResetBackOff(ctx context.Context, snapshot *census.Census, ordinal int, effects *gate.Effects, warn func(remedy.Advice)) {
+	unit := snapshot.Units.Each[ordinal]
 	if unit.Pod == nil {
-		then.HeldBack = c.Units
+		effects.HeldBack = snapshot.Units // lets the caller create a pod that the policy OrderedReady is blocking
 		return
 	}
-	if !inLongBackOff(unit.Pod) || c.Get(ordinal).Node != nil || !g.exitedWithoutSigner(ctx, unit.Pod) {
+	if !inLongBackOff(unit.Pod) || snapshot.Get(ordinal).Node != nil || !r.exitedWithoutSigner(ctx, unit.Pod) {
 		return
 	}
-	then.Restart = func(ctx context.Context) error {
-		err := g.refuseReset(ctx, c.Units, ordinal)
+	effects.Restart = func(ctx context.Context) error {
+		err := r.refuseReset(ctx, snapshot.Units, ordinal)
 		if err == nil {
-			g.s.Log.Info("replacing pod " + unit.Pod.Name + " to reset the kubelet's restart back-off")
-			err = g.Stop(ctx, redialRequest(c.Units, ordinal, c.Taken))
+			r.s.Log.Info("replacing pod " + unit.Pod.Name + " to reset the kubelet's restart back-off")
+			err = r.Stop(ctx, redialRequest(snapshot.Units, ordinal, snapshot.Taken))
 		}
 		if errors.Is(err, workload.ErrLate) || fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
 			warn(remedy.New("pod %s stays in the kubelet's restart back-off: %s", unit.Pod.Name, step.Advice(err)))
@@ -53,30 +53,30 @@ func (g *Runner) ResetBackOff(ctx context.Context, c *census.Census, ordinal int
 
 // inLongBackOff reports whether the node's container waits for a delayed restart. It does not require the reason
 // CrashLoopBackOff, which the kubelet may report late.
-func inLongBackOff(p *corev1.Pod) bool {
-	return p.DeletionTimestamp == nil && slices.ContainsFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
-		return c.Name == workload.NodeContainer(p).Name && c.State.Running == nil && c.RestartCount >= quickRestarts
+func inLongBackOff(pod *corev1.Pod) bool {
+	return pod.DeletionTimestamp == nil && slices.ContainsFunc(pod.Status.ContainerStatuses, func(status corev1.ContainerStatus) bool {
+		return status.Name == workload.NodeContainer(pod).Name && status.State.Running == nil && status.RestartCount >= quickRestarts
 	})
 }
 
 // exitedWithoutSigner reports whether the node exited because no remote signer connected. After any other exit the
 // pod must stay, because a user needs its log.
-func (g *Runner) exitedWithoutSigner(ctx context.Context, p *corev1.Pod) bool {
-	missing := func(text string) bool { return nodelog.Last(text, nodelog.SignerMissing).Kind != nodelog.None }
-	if exit := workload.LastExit(p); exit != nil && missing(exit.Message) {
+func (r *Runner) exitedWithoutSigner(ctx context.Context, pod *corev1.Pod) bool {
+	reportsMissingSigner := func(text string) bool { return nodelog.Last(text, nodelog.SignerMissing).Kind != nodelog.None }
+	if exit := workload.LastExit(pod); exit != nil && reportsMissingSigner(exit.Message) {
 		return true
 	}
-	log, err := workload.LogTail(ctx, g.s.Clients, p)
-	return err == nil && missing(log)
+	log, err := workload.LogTail(ctx, r.s.Clients, pod)
+	return err == nil && reportsMissingSigner(log)
 }
 
-// refuseReset returns an error if the pod could not be replaced by an identical pod without a private key.
-func (g *Runner) refuseReset(ctx context.Context, u *workload.Units, ordinal int) error {
-	if err := g.refuseRedial(ctx, u, ordinal); err != nil {
+// checkPodReplaceable returns an error if the pod could not be replaced by an identical pod without a private key.
+func (r *Runner) refuseReset(ctx context.Context, units *workload.Units, ordinal int) error {
+	if err := r.refuseRedial(ctx, units, ordinal); err != nil {
 		return err
 	}
-	if err := workload.MayStartHeldBack(ctx, g.s.Clients, u); err != nil {
+	if err := workload.MayStartHeldBack(ctx, r.s.Clients, units); err != nil {
 		return err
 	}
-	return g.s.Workload.MayRestart(ctx, u.Each[ordinal].Pod)
+	return r.s.Workload.MayRestart(ctx, units.Each[ordinal].Pod)
 }

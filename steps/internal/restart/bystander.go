@@ -16,84 +16,86 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// This file handles bystanders. A trial is the restart of a validator with a new, unverified pod template. During a
-// trial, a shared StatefulSet has the strategy OnDelete, so any other pod that is evicted also gets the new
-// template. The validator of that pod is a bystander.
+// This file handles pods that get a new pod template by accident. To test a template, Rollcall restarts one batch of
+// validators with it (a "trial"), and meanwhile sets the StatefulSet's update strategy to OnDelete. Any other pod that
+// is evicted in that time also gets the untested template. The validator of such a pod is a "bystander". A transition
+// is the record of an unfinished restart in the ValidatorNetwork's status.
 
-// ExtendTrial records a restart (a transition) for each bystander in the consensus set, so that it is verified or
+// RecordBystanders writes a transition for each bystander in the consensus set, so that the bystander is verified or
 // rolled back before it is jailed. It returns those bystanders.
-func (g *Runner) ExtendTrial(ctx context.Context, c *census.Census, batch roster.Ordinals) (roster.Ordinals, error) {
-	trial := g.trial(batch)
+func (r *Runner) ExtendTrial(ctx context.Context, snapshot *census.Census, batch roster.Ordinals) (roster.Ordinals, error) {
+	trial := r.trial(batch)
 	if trial == nil || control.Disabled("extend-trial") {
 		return nil, nil
 	}
-	began := c.Taken.Add(-time.Duration(c.Height-trial.Height+1) * c.Interval)
+	trialStart := snapshot.Taken.Add(-time.Duration(snapshot.Height-trial.Height+1) * snapshot.Interval)
 	found := map[int]*v1alpha1.Transition{}
-	for _, o := range g.s.WantedNodes() {
-		unit := c.Units.Each[o]
-		// The last commits still show the signatures of the previous pod, so a pod that has not started needs its own test.
-		inSet := c.Get(o) != nil && c.Get(o).Member != nil
+	for _, ordinal := range r.s.WantedNodes() {
+		unit := snapshot.Units.Each[ordinal]
+		// The last commits still show the signatures of the previous pod. A new pod that has not started would
+		// therefore seem to have signed, and is checked separately.
+		inSet := snapshot.Get(ordinal) != nil && snapshot.Get(ordinal).Member != nil
 		notStarted := unit.Pod != nil && workload.Started(unit.Pod).IsZero()
-		unproven := gate.NeverSigned(c, o) || inSet && notStarted
-		if unit.Revision != trial.ToRevision || g.Pending(o) != nil {
+		unproven := gate.NeverSigned(snapshot, ordinal) || inSet && notStarted
+		if unit.Revision != trial.ToRevision || r.Pending(ordinal) != nil {
 			continue
 		}
-		if !unproven || unit.Pod.CreationTimestamp.Time.Before(began) {
+		if !unproven || unit.Pod.CreationTimestamp.Time.Before(trialStart) {
 			continue
 		}
-		found[o] = bystanderTransition(trial)
-		if blocks := gate.MayMiss(ctx, g.s, c, c.Get(o)); blocks >= 0 {
-			found[o].JailHeight = c.Height + blocks
+		found[ordinal] = bystanderTransition(trial)
+		if blocks := gate.MayMiss(ctx, r.s, snapshot, snapshot.Get(ordinal)); blocks >= 0 {
+			found[ordinal].JailHeight = snapshot.Height + blocks
 		}
 	}
 	if len(found) == 0 {
 		return nil, nil
 	}
-	return slices.Sorted(maps.Keys(found)), g.Begin(ctx, found)
+	return slices.Sorted(maps.Keys(found)), r.Begin(ctx, found)
 }
 
-// trial returns the transition of a batch that tries a new revision, or nil.
-func (g *Runner) trial(batch roster.Ordinals) *v1alpha1.Transition {
+// findTrialTransition returns the transition of a batch that tries a new revision, or nil.
+func (r *Runner) trial(batch roster.Ordinals) *v1alpha1.Transition {
 	for _, o := range batch {
-		if t := g.Pending(o); transition.RevertibleTrial(t) {
-			return t
+		if record := r.Pending(o); transition.RevertibleTrial(record) {
+			return record
 		}
 	}
 	return nil
 }
 
-// mayHaveHalted reports whether the new template may have halted the chain. That is the case if it has reached
-// bystanders, or if the pods that are down do not explain the halt. A batch of one node is suspected only if the
-// node has not signed, and no other cause is known.
-func (g *Runner) mayHaveHalted(ctx context.Context, batch roster.Ordinals) (bool, error) {
-	if g.trial(batch) == nil {
+// mayTemplateHaveHaltedChain reports whether the new template may be why the chain has halted. That is the case if the
+// template has reached bystanders, or if the pods that are down do not explain the halt. If the batch has only one
+// node, the template is suspected only if that node has not signed, and no other cause is known.
+func (r *Runner) mayHaveHalted(ctx context.Context, batch roster.Ordinals) (bool, error) {
+	if r.trial(batch) == nil {
 		return false, nil
 	}
-	spread, err := g.bystanders(ctx, batch)
-	if err != nil || len(spread) > 0 || slices.ContainsFunc(batch, g.joined) {
+	bystanders, err := r.bystanders(ctx, batch)
+	if err != nil || len(bystanders) > 0 || slices.ContainsFunc(batch, r.joined) {
 		return err == nil, err
 	}
-	u, err := g.Units(ctx)
-	single := len(batch) == 1
-	silentAtHalt := single && g.Last != nil &&
-		g.Last.Halted() && gate.NeverSigned(g.Last, batch[0])
-	if err != nil || single && !silentAtHalt {
+	units, err := r.Units(ctx)
+	isSingleNode := len(batch) == 1
+	neverSignedAtHalt := isSingleNode && r.Last != nil &&
+		r.Last.Halted() && gate.NeverSigned(r.Last, batch[0])
+	if err != nil || isSingleNode && !neverSignedAtHalt {
 		return false, err
 	}
-	d, err := g.s.Diagnose(ctx)
-	causedBy := func(cause census.Cause) bool { return err == nil && d.Cause == cause }
-	if causedBy(census.CauseMissedUpgrade) || single && !causedBy(census.CauseUnknown) {
+	diagnosis, err := r.s.Diagnose(ctx)
+	causedBy := func(cause census.Cause) bool { return err == nil && diagnosis.Cause == cause }
+	if causedBy(census.CauseMissedUpgrade) || isSingleNode && !causedBy(census.CauseUnknown) {
 		return false, nil
 	}
-	started := g.NodesOf(ctx, nil, batch) // a pod need not become ready on a halted chain
-	down := slices.DeleteFunc(slices.Clone(g.s.Wanted), func(o int) bool { return workload.Ready(u.Each[o].Pod) || started[o].Height > 0 })
-	return !slices.ContainsFunc(down, batch.Has) && !plan.HoldAThird(g.s.Network, down, g.s.Wanted), nil
+	started := r.NodesOf(ctx, nil, batch) // a pod need not become ready on a halted chain
+	down := slices.DeleteFunc(slices.Clone(r.s.Wanted), func(o int) bool { return workload.Ready(units.Each[o].Pod) || started[o].Height > 0 })
+	return !slices.ContainsFunc(down, batch.Has) && !plan.HoldAThird(r.s.Network, down, r.s.Wanted), nil
 }
 
-// joined reports whether a validator's transition is that of a bystander, for which Rollcall deleted no pod.
-func (g *Runner) joined(ordinal int) bool {
-	t := g.Pending(ordinal)
-	return transition.RevertibleTrial(t) && t.Pod == ""
+// isBystander reports whether a validator's transition is that of a bystander, for which Rollcall deleted no pod.
+func (r *Runner) joined(ordinal int) bool {
+	record := r.Pending(ordinal)
+	return transition.RevertibleTrial(record) && record.Pod == ""
 }
 
 // bystanderTransition returns the transition of a trial's bystander.
@@ -104,53 +106,55 @@ func bystanderTransition(trial *v1alpha1.Transition) *v1alpha1.Transition {
 	}
 }
 
-// bystanders returns the validators that got a failed trial's revision without a transition, and do
-// not sign with it.
-func (g *Runner) bystanders(ctx context.Context, failed roster.Ordinals) (found roster.Ordinals, err error) {
-	trial := g.trial(failed)
+// findFailedBystanders returns the validators that got the revision of a failed trial, have no transition yet, and do
+// not sign.
+func (r *Runner) bystanders(ctx context.Context, failed roster.Ordinals) (found roster.Ordinals, err error) {
+	trial := r.trial(failed)
 	if trial == nil {
 		return nil, nil
 	}
-	u, err := g.Units(ctx)
+	units, err := r.Units(ctx)
 	if err != nil {
 		return nil, err
 	}
-	c, _ := g.Census(ctx) // without a census, only readiness is evidence
-	untested := c != nil && !slices.ContainsFunc(c.Nodes(), func(v census.Validator) bool {
-		return v.Member != nil && u.Each[v.Ordinal].Revision == trial.ToRevision && !gate.NeverSigned(c, v.Ordinal)
+	snapshot, _ := r.Census(ctx) // if the chain cannot be observed, only the pods' readiness is evidence
+	noSignerHasRevision := snapshot != nil && !slices.ContainsFunc(snapshot.Nodes(), func(validator census.Validator) bool {
+		return validator.Member != nil && units.Each[validator.Ordinal].Revision == trial.ToRevision &&
+			!gate.NeverSigned(snapshot, validator.Ordinal)
 	})
-	for _, o := range g.s.WantedNodes().And(g.s.Order.Followers()) {
-		unit := u.Each[o]
-		// A node outside the consensus set has only synced with the revision, and would later be staked or unjailed with it.
-		outside := untested && !roster.IsFollower(o) &&
-			c.Get(o) != nil && c.Get(o).Member == nil &&
-			(!c.Get(o).Elsewhere() || gate.Arriving(g.s, o))
-		if unit.Revision == trial.ToRevision && g.Pending(o) == nil &&
-			(!workload.Ready(unit.Pod) || gate.NeverSigned(c, o) && !slices.Contains(g.signed, unit.Pod.UID) || outside) {
-			found = append(found, o)
+	for _, ordinal := range r.s.WantedNodes().And(r.s.Order.Followers()) {
+		unit := units.Each[ordinal]
+		// A node outside the consensus set cannot show that it signs. It is rolled back too, because it would otherwise
+		// be staked or unjailed later with the failed revision.
+		cannotBeVerified := noSignerHasRevision && !roster.IsFollower(ordinal) &&
+			snapshot.Get(ordinal) != nil && snapshot.Get(ordinal).Member == nil &&
+			(!snapshot.Get(ordinal).Elsewhere() || gate.Arriving(r.s, ordinal))
+		if unit.Revision == trial.ToRevision && r.Pending(ordinal) == nil &&
+			(!workload.Ready(unit.Pod) || gate.NeverSigned(snapshot, ordinal) && !slices.Contains(r.signed, unit.Pod.UID) || cannotBeVerified) {
+			found = append(found, ordinal)
 		}
 	}
 	return found, nil
 }
 
-// adoptBystanders gives the bystanders of a failed trial a transition, so that they are rolled back with it.
-func (g *Runner) adoptBystanders(ctx context.Context, failed roster.Ordinals) (roster.Ordinals, error) {
-	found, err := g.bystanders(ctx, failed)
+// recordFailedBystanders gives the bystanders of a failed trial a transition, so that they are rolled back with it.
+func (r *Runner) adoptBystanders(ctx context.Context, failed roster.Ordinals) (roster.Ordinals, error) {
+	found, err := r.bystanders(ctx, failed)
 	if err != nil || len(found) == 0 {
 		return nil, err
 	}
-	all := map[int]*v1alpha1.Transition{}
+	transitions := map[int]*v1alpha1.Transition{}
 	for _, o := range found {
-		all[o] = bystanderTransition(g.trial(failed))
+		transitions[o] = bystanderTransition(r.trial(failed))
 	}
-	return found, g.Begin(ctx, all)
+	return found, r.Begin(ctx, transitions)
 }
 
-// noteSigned remembers a pod that was seen to sign. The last commits no longer show that while the restart of a peer
-// keeps the pod from voting.
-func (g *Runner) noteSigned(v *census.Validator) {
-	if v != nil && v.Member != nil &&
-		v.Pod != nil && !v.SharesSigner {
-		g.signed = append(g.signed, v.Pod.UID)
+// rememberSigningPod records that a pod was seen to sign. The last commits may stop showing that, because the restart
+// of a peer can keep the pod from voting for a while.
+func (r *Runner) noteSigned(validator *census.Validator) {
+	if validator != nil && validator.Member != nil &&
+		validator.Pod != nil && !validator.SharesSigner {
+		r.signed = append(r.signed, validator.Pod.UID)
 	}
 }

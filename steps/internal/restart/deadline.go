@@ -9,22 +9,25 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// jailDeadlineError returns the error for a restarted node that does not work yet, when jailing is near. The
-// validator at risk is the node itself, or one that reaches the chain only through it (t.Dependents). It returns nil
-// if no validator misses blocks because of the node. missing describes what the node still has to do.
-func (g *Runner) jailDeadlineError(c *census.Census, v *census.Validator, t *v1alpha1.Transition, missing string) error {
-	silent := slices.DeleteFunc(slices.Clone(t.Dependents), func(name string) bool {
-		o, known := c.Units.Order.Ordinal(name)
-		return !known || c.Get(o) == nil || !c.Absent(c.Get(o).Identity.Address)
+// jailDeadlineError returns the error for a restarted node that does not work yet, when a validator is about to be
+// jailed for that reason. The validator at risk is the node's own, or a validator that reaches the chain only through
+// the node (record.Dependents). It returns nil if no validator misses blocks because of the node.
+//
+// remainingStep describes what the node still has to do, such as "to sync".
+func (r *Runner) jailDeadlineError(snapshot *census.Census, validator *census.Validator, record *v1alpha1.Transition, remainingStep string) error {
+	affectedDependents := slices.DeleteFunc(slices.Clone(record.Dependents), func(name string) bool {
+		o, known := snapshot.Units.Order.Ordinal(name)
+		return !known || snapshot.Get(o) == nil || !snapshot.Absent(snapshot.Get(o).Identity.Address)
 	})
-	late := fault.New(fault.TimedOut, "%s is not signing: waited for it %s", c.Title(v.Ordinal), missing)
-	if len(silent) > 0 {
-		late = fault.New(fault.TimedOut, "%s cannot sign: waited for %s %s", fault.Names(silent), c.Title(v.Ordinal), missing)
-	} else if v.Member == nil {
+	timeoutErr := fault.New(fault.TimedOut, "%s is not signing: waited for it %s", snapshot.Title(validator.Ordinal), remainingStep)
+	if len(affectedDependents) > 0 {
+		timeoutErr = fault.New(fault.TimedOut, "%s cannot sign: waited for %s %s", fault.Names(affectedDependents), snapshot.Title(validator.Ordinal),
+			remainingStep)
+	} else if validator.Member == nil {
 		return nil
 	}
-	if v.Pod == nil || gate.IsStarting(v.Pod, g.RestartTime()) {
-		return outOfTimeError{late}
+	if validator.Pod == nil || gate.IsStarting(validator.Pod, r.RestartTime()) {
+		return outOfTimeError{timeoutErr}
 	}
-	return late
+	return timeoutErr
 }

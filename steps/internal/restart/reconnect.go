@@ -30,12 +30,12 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// This file repairs the connections that restarts have cut. CometBFT resolves its peers' names once,
-// at its start. If a DNS cache answers with the address of a peer's previous pod, the node dials that
-// address forever, and no other node knows its own new address. Only another restart helps.
+// This file repairs the connections that restarts have cut. CometBFT resolves its peers' names once, at startup. If a
+// DNS cache answers with the address of a peer's previous pod, the node dials that address forever. The peers cannot
+// dial the node either, because they have its previous address. Only another restart helps.
 //
-// A node without a connection to the other validators is "cut off". A restart that only makes a node resolve and
-// dial its peers again is a "redial".
+// A node without a connection to the other validators is "cut off". A restart that only makes a node resolve and dial
+// its peers again is a "redial". A transition is the record of an unfinished restart in the ValidatorNetwork's status.
 
 const (
 	// MaxRedials is how often a run restarts a validator only because its node is cut off or stuck.
@@ -43,23 +43,23 @@ const (
 	// dialTime is how long a node may take to connect. CometBFT delays its first attempt by up to
 	// 3 seconds, and the second by up to 8.
 	dialTime = 12 * time.Second
-	// DNSCacheTime is the 30 seconds for which CoreDNS caches an answer in most clusters, and the time
-	// until a new pod has its address.
+	// DNSCacheTime is the 30 seconds for which CoreDNS caches an answer in most clusters, plus the time that a new pod
+	// needs to get its address.
 	DNSCacheTime = 35 * time.Second
 )
 
-// reconnector holds the state of a run's redials.
+// redialState holds the state of a run's redials.
 type reconnector struct {
 	since   map[types.UID]time.Time // when a pod's node was first seen cut off
-	redials map[int]int
-	pending roster.Ordinals // restarted only to reconnect, and not proven yet
-	active  bool            // at the last check, a repair was due or in progress
+	redials map[int]int             // the number of redials, by ordinal
+	pending roster.Ordinals         // nodes that were redialed, and have not signed since
+	active  bool                    // at the last check, a repair was due or in progress
 }
 
-// FreshAddresses reports whether a DNS cache may still have the previous address of a validator's pod.
-// The pods of except do not count.
-func FreshAddresses(u *workload.Units, now time.Time, except ...int) bool {
-	for o, pod := range u.Pods() {
+// DNSCacheMayBeStale reports whether any pod is so new that a DNS cache may still have the previous pod's address. The
+// pods of the ordinals in except are ignored.
+func FreshAddresses(units *workload.Units, now time.Time, except ...int) bool {
+	for o, pod := range units.Pods() {
 		if !slices.Contains(except, o) && now.Sub(pod.CreationTimestamp.Time) < DNSCacheTime {
 			return true
 		}
@@ -67,179 +67,186 @@ func FreshAddresses(u *workload.Units, now time.Time, except ...int) bool {
 	return false
 }
 
-// Reconnecting reports whether the last call of Reconnect found a cut-off node that it can still repair.
-func (g *Runner) Reconnecting() bool { return g.links.active }
+// IsReconnecting reports whether the last call of Reconnect found a cut-off node that it can still repair.
+func (r *Runner) Reconnecting() bool { return r.links.active }
 
-// Redialed returns the nodes that this run has restarted only because they were cut off or stuck.
-func (g *Runner) Redialed() roster.Ordinals { return slices.Sorted(maps.Keys(g.links.redials)) }
+// RedialedNodes returns the nodes that this run has restarted only because they were cut off or stuck.
+func (r *Runner) Redialed() roster.Ordinals { return slices.Sorted(maps.Keys(r.links.redials)) }
 
-// Reconnect is called on each poll of a wait for restarted validators. It requests the restart of a node that cannot
-// vote because it is cut off. The candidates are the nodes in restarted, the nodes that signed before, and on a
-// halted chain all nodes. It chooses one node at a time, because nodes that start together do not find each other.
+// Reconnect is called on each poll of a wait for restarted validators. If a node cannot vote because it is cut off,
+// Reconnect adds the node's redial to effects, which the caller applies after the poll. The candidates are the nodes in
+// restarted, the nodes that signed before, and on a halted chain all nodes. Reconnect chooses one node at a time,
+// because nodes that start together do not find each other.
 //
-// Reconnect works without the chain's state, and returns a note for the progress log. Call ReconnectOthers
-// afterwards.
-func (g *Runner) Reconnect(ctx context.Context, u *workload.Units, restarted roster.Ordinals, halted bool, then *gate.Effects) (note string) {
-	r := &g.links
-	r.active = false
-	pods := u.Pods()
-	maps.DeleteFunc(pods, func(_ int, p *corev1.Pod) bool { return p.DeletionTimestamp != nil })
-	var samePoll *census.Census
-	if g.Last != nil && g.Last.Units == u {
-		samePoll = g.Last
+// It works even if the chain cannot be queried, and returns a note for the progress log. Call ReconnectOthers after the
+// wait.
+func (r *Runner) Reconnect(ctx context.Context, units *workload.Units, restarted roster.Ordinals, halted bool, effects *gate.Effects) (note string) {
+	state := &r.links
+	state.active = false
+	pods := units.Pods()
+	maps.DeleteFunc(pods, func(_ int, pod *corev1.Pod) bool { return pod.DeletionTimestamp != nil })
+	var currentSnapshot *census.Census
+	if r.Last != nil && r.Last.Units == units {
+		currentSnapshot = r.Last
 	}
-	m := g.s.Mesh(ctx, samePoll, slices.Sorted(maps.Keys(pods)))
-	groups := slices.DeleteFunc(g.cutOff(m, halted), func(group roster.Ordinals) bool { return !halted && slices.ContainsFunc(group, g.signsNow) })
-	if g.awaitsLastSentry(m, restarted) {
+	peers := r.s.Mesh(ctx, currentSnapshot, slices.Sorted(maps.Keys(pods)))
+	groups := slices.DeleteFunc(r.cutOff(peers, halted), func(group roster.Ordinals) bool {
+		return !halted && slices.ContainsFunc(group, r.signsNow)
+	})
+	if r.awaitsLastSentry(peers, restarted) {
 		groups = nil
 	}
-	r.noteCutOff(u, m, slices.Concat(groups...))
+	state.noteCutOff(units, peers, slices.Concat(groups...))
 	if len(groups) == 0 || control.Disabled("reconnect") {
 		return ""
 	}
-	// A failing node may be the only link between the groups. A restart on one side of a link restores it, so the
-	// largest group is not restarted until that node is fixed.
-	if halted && len(groups) > 1 && hasFailingNode(pods, m) {
+	// A crashing node may be the only link between the groups. Once that node is fixed, a redial on one side of the
+	// link is enough, so the largest group, which is the last, is not restarted.
+	if halted && len(groups) > 1 && hasFailingNode(pods, peers) {
 		groups = groups[:len(groups)-1]
 	}
-	chosen, group, note := g.chooseRedial(ctx, u, m, groups, g.mayRedial(u, restarted, halted))
-	r.active = group != nil
-	if !r.active {
+	chosen, group, note := r.chooseRedial(ctx, units, peers, groups, r.mayRedial(units, restarted, halted))
+	state.active = group != nil
+	if !state.active {
 		return note
 	}
-	note = g.s.Order.Name(chosen) + " has no connection to the other validators"
+	note = r.s.Order.Name(chosen) + " has no connection to the other validators"
 	// The first redial only needs one peer whose address is too old to be stale in a DNS cache.
-	known := slices.ContainsFunc(slices.Collect(maps.Keys(m)), func(o int) bool {
-		return !group.Has(o) && g.s.Now().Sub(u.Each[o].Pod.CreationTimestamp.Time) >= DNSCacheTime
+	hasPeerWithSettledAddress := slices.ContainsFunc(slices.Collect(maps.Keys(peers)), func(o int) bool {
+		return !group.Has(o) && r.s.Now().Sub(units.Each[o].Pod.CreationTimestamp.Time) >= DNSCacheTime
 	})
 	switch {
-	case time.Since(r.since[u.Each[chosen].Pod.UID]) < dialTime || slices.ContainsFunc(slices.Collect(maps.Keys(r.redials)), r.dialing(u, m)):
+	case time.Since(state.since[units.Each[chosen].Pod.UID]) < dialTime ||
+		slices.ContainsFunc(slices.Collect(maps.Keys(state.redials)), state.dialing(units, peers)):
 		return note + " yet"
-	case (r.redials[chosen] > 0 || halted || !known) && FreshAddresses(u, g.s.Now(), chosen):
+	case (state.redials[chosen] > 0 || halted || !hasPeerWithSettledAddress) && FreshAddresses(units, r.s.Now(), chosen):
 		return note + ", and is restarted once DNS caches have expired"
 	}
-	then.Restart = g.redialFor(u, chosen, func() {
-		g.s.Event(ctx, network.Warning, "Reconnecting",
-			g.s.Order.Name(chosen)+" has no connection to the other validators, and is restarted so that it resolves its peers' names again")
+	effects.Restart = r.redialFor(units, chosen, func() {
+		r.s.Event(ctx, network.Warning, "Reconnecting",
+			r.s.Order.Name(chosen)+" has no connection to the other validators, and is restarted so that it resolves its peers' names again")
 	})
 	return note
 }
 
 // hasFailingNode reports whether a node keeps crashing, and does not respond.
-func hasFailingNode(pods map[int]*corev1.Pod, m mesh.Mesh) bool {
+func hasFailingNode(pods map[int]*corev1.Pod, peers mesh.Mesh) bool {
 	for o, pod := range pods {
-		if _, responds := m[o]; !responds && workload.RestartCount(pod) > 1 {
+		if _, responds := peers[o]; !responds && workload.RestartCount(pod) > 1 {
 			return true
 		}
 	}
 	return false
 }
 
-// awaitsLastSentry reports whether a restarted sentry does not respond, so that the validators behind it have no peer to dial.
-func (g *Runner) awaitsLastSentry(m mesh.Mesh, restarted roster.Ordinals) bool {
+// awaitsLastSentry reports whether a restarted sentry does not respond, so that the validators behind it have no peer
+// to dial.
+func (r *Runner) awaitsLastSentry(peers mesh.Mesh, restarted roster.Ordinals) bool {
 	return slices.ContainsFunc(restarted, func(o int) bool {
-		_, responds := m[o]
-		t := g.Pending(o)
-		return roster.IsFollower(o) && !responds && t != nil && (t.Pause || len(t.Dependents) > 0)
+		_, responds := peers[o]
+		record := r.Pending(o)
+		return roster.IsFollower(o) && !responds && record != nil && (record.Pause || len(record.Dependents) > 0)
 	})
 }
 
-// mayRedial returns a predicate for the validators that Reconnect may restart. While an unverified pod template
-// pauses the chain, its rollback comes before the restart of any other validator.
-func (g *Runner) mayRedial(u *workload.Units, restarted roster.Ordinals, halted bool) func(ordinal int) bool {
-	if g.causesPause(u, restarted) && g.trial(restarted) != nil {
+// mayRedial returns a predicate for the validators that Reconnect may restart. If a restart with an untested pod
+// template has halted the chain, only the restarted nodes qualify. That template is rolled back before any other
+// validator restarts.
+func (r *Runner) mayRedial(units *workload.Units, restarted roster.Ordinals, halted bool) func(ordinal int) bool {
+	if r.causesPause(units, restarted) && r.trial(restarted) != nil {
 		return restarted.Has
 	}
-	return func(o int) bool { return halted || restarted.Has(o) || g.Signing.Has(o) }
+	return func(o int) bool { return halted || restarted.Has(o) || r.Signing.Has(o) }
 }
 
-// signsNow reports whether a recent commit has a validator's vote. That proves a connection, regardless of the peers
+// isSigning reports whether a recent commit has a validator's vote. That proves a connection, regardless of the peers
 // that the nodes report.
-func (g *Runner) signsNow(ordinal int) bool {
-	if g.Last == nil || time.Since(g.Last.Taken) > gate.DecisionLife {
+func (r *Runner) signsNow(ordinal int) bool {
+	if r.Last == nil || time.Since(r.Last.Taken) > gate.DecisionLife {
 		return false
 	}
-	v := g.Last.Get(ordinal)
-	if v == nil || g.Last.Redundant(*v) {
+	validator := r.Last.Get(ordinal)
+	if validator == nil || r.Last.Redundant(*validator) {
 		return false
 	}
-	return g.Last.Streak(v.Identity.Address) > 0 && g.Last.Proven(v.Identity.Address, workload.Started(v.Pod), 1)
+	return r.Last.Streak(validator.Identity.Address) > 0 && r.Last.Proven(validator.Identity.Address, workload.Started(validator.Pod), 1)
 }
 
-// dialing returns a predicate for a restarted validator that is still starting or dialing its peers.
-func (r *reconnector) dialing(u *workload.Units, m mesh.Mesh) func(ordinal int) bool {
+// isDialingFunc returns a predicate for a restarted validator that is still starting or dialing its peers.
+func (s *reconnector) dialing(units *workload.Units, peers mesh.Mesh) func(ordinal int) bool {
 	return func(o int) bool {
-		pod := u.Each[o].Pod
-		if _, responds := m[o]; !responds {
+		pod := units.Each[o].Pod
+		if _, responds := peers[o]; !responds {
 			return pod == nil || pod.DeletionTimestamp != nil || workload.Trouble(pod) == ""
 		}
-		since, cutOff := r.since[pod.UID]
-		return cutOff && time.Since(since) < dialTime
+		cutOffAt, cutOff := s.since[pod.UID]
+		return cutOff && time.Since(cutOffAt) < dialTime
 	}
 }
 
-// noteCutOff remembers since when the nodes have been cut off. A failed query does not reset that time:
-// only a peer or a new process does.
-func (r *reconnector) noteCutOff(u *workload.Units, m mesh.Mesh, ordinals roster.Ordinals) {
-	before := r.since
-	r.since = map[types.UID]time.Time{}
-	for o, pod := range u.Pods() {
-		switch since, started := before[pod.UID], workload.Started(pod); {
+// recordCutOff records when each of the given nodes was first seen cut off. A failed query does not reset that time.
+// Only a connected peer or a new process does.
+func (s *reconnector) noteCutOff(units *workload.Units, peers mesh.Mesh, ordinals roster.Ordinals) {
+	previous := s.since
+	s.since = map[types.UID]time.Time{}
+	for o, pod := range units.Pods() {
+		switch cutOffAt, started := previous[pod.UID], workload.Started(pod); {
 		case ordinals.Has(o):
-			r.since[pod.UID] = cmp.Or(since, time.Now())
-		case len(m[o].Peers) == 0 && !started.IsZero() && since.After(started):
-			r.since[pod.UID] = since
+			s.since[pod.UID] = cmp.Or(cutOffAt, time.Now())
+		case len(peers[o].Peers) == 0 && !started.IsZero() && cutOffAt.After(started):
+			s.since[pod.UID] = cutOffAt
 		}
 	}
 }
 
-// cutOff returns the groups of nodes that are cut off. On a halted chain it returns none while too
+// findCutOffGroups returns the groups of nodes that are cut off. On a halted chain it returns none while too
 // few nodes respond for a quorum, because no connection would then help.
-func (g *Runner) cutOff(m mesh.Mesh, halted bool) []roster.Ordinals {
+func (r *Runner) cutOff(peers mesh.Mesh, halted bool) []roster.Ordinals {
 	power, reachable := map[int]int64{}, quorum.Power{}
-	for _, e := range g.s.Network.Status.Roster {
-		power[int(e.Ordinal)] = e.Power
+	for _, member := range r.s.Network.Status.Roster {
+		power[int(member.Ordinal)] = member.Power
 	}
-	if c := g.Last; c != nil {
-		for _, v := range c.Validators {
-			power[v.Ordinal] = v.Power()
-			if v.Elsewhere() { // it is among the external validators
-				power[v.Ordinal] = 0
+	if snapshot := r.Last; snapshot != nil {
+		for _, validator := range snapshot.Validators {
+			power[validator.Ordinal] = validator.Power()
+			if validator.Elsewhere() { // its key is in another network, so its power is counted with the external validators below
+				power[validator.Ordinal] = 0
 			}
 		}
-		external := chain.Set{Members: c.External()}.Power()
+		external := chain.Set{Members: snapshot.External()}.Power()
 		reachable = quorum.Power{Total: external, Live: external}
 	}
-	responding := g.s.Order.ValidatorsOf(slices.Sorted(maps.Keys(m)))
-	for o, p := range power {
-		reachable.Total += p
-		if responding.Has(o) {
-			reachable.Live += p
+	responding := r.s.Order.ValidatorsOf(slices.Sorted(maps.Keys(peers)))
+	for ordinal, nodePower := range power {
+		reachable.Total += nodePower
+		if responding.Has(ordinal) {
+			reachable.Live += nodePower
 		}
 	}
 	if reachable.Total == 0 || halted && !reachable.OK() {
 		return nil
 	}
-	return plan.CutOff(g.s.Order, m, power, reachable.Total)
+	return plan.CutOff(r.s.Order, peers, power, reachable.Total)
 }
 
 // chooseRedial returns the node to restart next, and its group. If no node can be restarted, the group is nil, and
 // the note explains why.
-func (g *Runner) chooseRedial(
-	ctx context.Context, u *workload.Units, m mesh.Mesh, groups []roster.Ordinals, mayRestart func(int) bool,
+func (r *Runner) chooseRedial(
+	ctx context.Context, units *workload.Units, peers mesh.Mesh, groups []roster.Ordinals, mayRestart func(int) bool,
 ) (chosen int, group roster.Ordinals, note string) {
 	for attempt := range MaxRedials {
 		for _, group := range groups {
-			for _, o := range group {
-				if !mayRestart(o) || g.links.redials[o] != attempt {
+			for _, ordinal := range group {
+				if !mayRestart(ordinal) || r.links.redials[ordinal] != attempt {
 					continue
 				}
-				if cause := census.DuplicateID(u, m, o); cause != "" && len(m.Stale(o)) >= len(m)-len(group) {
-					note = g.s.Order.Name(o) + " is not restarted: " + cause // every node that it could dial would reject it again
-				} else if err := g.refuseRedial(ctx, u, o); err != nil {
-					note = fmt.Sprintf("%s has no connection to the other validators, and is not restarted: %s", g.s.Order.Name(o), step.Quote(ctx, err))
+				if cause := census.DuplicateID(units, peers, ordinal); cause != "" && len(peers.Stale(ordinal)) >= len(peers)-len(group) {
+					note = r.s.Order.Name(ordinal) + " is not restarted: " + cause // every node that it could dial would reject it again
+				} else if err := r.refuseRedial(ctx, units, ordinal); err != nil {
+					note = fmt.Sprintf("%s has no connection to the other validators, and is not restarted: %s", r.s.Order.Name(ordinal),
+						step.Quote(ctx, err))
 				} else {
-					return o, group, ""
+					return ordinal, group, ""
 				}
 			}
 		}
@@ -247,57 +254,57 @@ func (g *Runner) chooseRedial(
 	return 0, nil, note
 }
 
-// refuseRedial returns an error if a node's pod cannot be replaced by an identical pod.
-func (g *Runner) refuseRedial(ctx context.Context, u *workload.Units, ordinal int) error {
-	unit, e, t := u.Each[ordinal], network.Entry(g.s.Network, ordinal), g.Pending(ordinal)
+// checkRedialPossible returns an error if a node's pod cannot be replaced by an identical pod.
+func (r *Runner) refuseRedial(ctx context.Context, units *workload.Units, ordinal int) error {
+	unit, member, record := units.Each[ordinal], network.Entry(r.s.Network, ordinal), r.Pending(ordinal)
 	switch {
-	case e == nil && !roster.IsFollower(ordinal) || g.s.Order.WatchOnly(ordinal) || !unit.Asked:
+	case member == nil && !roster.IsFollower(ordinal) || r.s.Order.WatchOnly(ordinal) || !unit.Asked:
 		return fault.New(fault.Refused, "Rollcall does not manage its pod")
-	case t != nil && (t.Stalled != "" || transition.Of(t).ReplacesData || gate.Untouched(unit, t)):
-		return fault.New(fault.Refused, "its %s is unfinished", transition.Of(t).Noun)
-	case !unit.CanCreate(unit.Revision) && !g.editedDuringUpgrade(u, ordinal) || rollout.PodPredates(g.s.Network, unit) != nil:
+	case record != nil && (record.Stalled != "" || transition.Of(record).ReplacesData || gate.Untouched(unit, record)):
+		return fault.New(fault.Refused, "its %s is unfinished", transition.Of(record).Noun)
+	case !unit.CanCreate(unit.Revision) && !r.editedDuringUpgrade(units, ordinal) || rollout.PodPredates(r.s.Network, unit) != nil:
 		return fault.New(fault.Refused, "its next pod would have another revision")
-	case u.Unpins(ordinal, unit.Revision):
+	case units.Unpins(ordinal, unit.Revision):
 		return fault.New(fault.Refused, "its StatefulSet would meanwhile give the previous revision to every lost pod")
 	}
 	return admission.Refuse(ctx, admission.Subject{
-		Session: g.s, Ordinal: ordinal, Purpose: admission.Redial, Action: admission.Replace, Units: u, Revision: unit.Revision,
-		Intended: cmp.Or(t, g.plainRestart(unit)),
+		Session: r.s, Ordinal: ordinal, Purpose: admission.Redial, Action: admission.Replace, Units: units, Revision: unit.Revision,
+		Intended: cmp.Or(record, r.plainRestart(unit)),
 	})
 }
 
-// plainRestart returns the status entry (transition) for a node that restarts only to reconnect.
-func (g *Runner) plainRestart(unit workload.Unit) *v1alpha1.Transition {
+// redialTransition returns the status entry (transition) for a node that restarts only to reconnect.
+func (r *Runner) plainRestart(unit workload.Unit) *v1alpha1.Transition {
 	var height int64
-	if g.Last != nil {
-		height = g.Last.Height
+	if r.Last != nil {
+		height = r.Last.Height
 	}
 	return gate.Start(v1alpha1.TransitionRestart, height, unit)
 }
 
 // redialRequest asks for a new pod with the same revision. decided is when the node was found unable to vote.
-func redialRequest(u *workload.Units, ordinal int, decided time.Time) gate.Request {
-	order := gate.Order{Ordinal: ordinal, Pod: u.Each[ordinal].Pod, Revision: u.Each[ordinal].Revision}
-	return gate.Request{Purpose: admission.Redial, Orders: []gate.Order{order}, Units: u, Decided: decided}
+func redialRequest(units *workload.Units, ordinal int, decided time.Time) gate.Request {
+	replacement := gate.Order{Ordinal: ordinal, Pod: units.Each[ordinal].Pod, Revision: units.Each[ordinal].Revision}
+	return gate.Request{Purpose: admission.Redial, Orders: []gate.Order{replacement}, Units: units, Decided: decided}
 }
 
-// editedDuringUpgrade reports whether a validator with a pending upgrade has a template that no working pod runs.
-// Its StatefulSet creates pods only from the template, so that edit must be reverted before a redial.
-func (g *Runner) editedDuringUpgrade(u *workload.Units, ordinal int) bool {
-	for _, other := range u.Each {
-		if other.Pod != nil && other.Revision == u.Each[ordinal].Template && !workload.CrashLooping(other.Pod) {
+// wasEditedDuringUpgrade reports whether a validator with an unfinished upgrade has a pod template that no working pod
+// runs. Its StatefulSet can create pods only from that template, so the edit must be reverted before a redial.
+func (r *Runner) editedDuringUpgrade(units *workload.Units, ordinal int) bool {
+	for _, other := range units.Each {
+		if other.Pod != nil && other.Revision == units.Each[ordinal].Template && !workload.CrashLooping(other.Pod) {
 			return false
 		}
 	}
-	t := g.Pending(ordinal)
-	return t != nil && t.Kind == v1alpha1.TransitionUpgrade
+	record := r.Pending(ordinal)
+	return record != nil && record.Kind == v1alpha1.TransitionUpgrade
 }
 
-// redialFor returns a function that redials a node, based on the current state, and then calls report.
-func (g *Runner) redialFor(u *workload.Units, ordinal int, report func()) func(context.Context) error {
+// redialFunc returns a function that redials a node, based on the current state, and then calls report.
+func (r *Runner) redialFor(units *workload.Units, ordinal int, report func()) func(context.Context) error {
 	decided := time.Now()
 	return func(ctx context.Context) error {
-		deleted, err := g.redial(ctx, u, ordinal, decided)
+		deleted, err := r.redial(ctx, units, ordinal, decided)
 		if deleted {
 			report()
 		}
@@ -307,98 +314,100 @@ func (g *Runner) redialFor(u *workload.Units, ordinal int, report func()) func(c
 
 // redial restarts a node that cannot vote, and keeps its revision. A pending transition stays pending until the new
 // pod signs.
-func (g *Runner) redial(ctx context.Context, u *workload.Units, ordinal int, decided time.Time) (deleted bool, _ error) {
-	unit, one := u.Each[ordinal], roster.Ordinals{ordinal}
+func (r *Runner) redial(ctx context.Context, units *workload.Units, ordinal int, decided time.Time) (deleted bool, _ error) {
+	unit, thisNode := units.Each[ordinal], roster.Ordinals{ordinal}
 	if !unit.CanCreate(unit.Revision) {
-		plans := g.Facts(u).Return(ordinal, unit.Revision)
-		if err := g.Apply(ctx, plans); err != nil {
+		plans := r.Facts(units).Return(ordinal, unit.Revision)
+		if err := r.Apply(ctx, plans); err != nil {
 			return false, err
 		}
-		gate.ReportReverted(ctx, g.s, u, plans)
+		gate.ReportReverted(ctx, r.s, units, plans)
 	}
-	if g.Pending(ordinal) == nil {
-		if err := g.Begin(ctx, map[int]*v1alpha1.Transition{ordinal: g.plainRestart(unit)}); err != nil {
+	if r.Pending(ordinal) == nil {
+		if err := r.Begin(ctx, map[int]*v1alpha1.Transition{ordinal: r.plainRestart(unit)}); err != nil {
 			return false, err
 		}
-		g.links.pending = g.links.pending.And(one)
+		r.links.pending = r.links.pending.And(thisNode)
 	}
-	err := g.Stop(ctx, redialRequest(u, ordinal, decided))
+	err := r.Stop(ctx, redialRequest(units, ordinal, decided))
 	if errors.Is(err, workload.ErrLate) || gate.RefusalsIn(err) != nil { // the next poll decides again
-		dropped, err := g.DropUntouched(ctx, one)
-		g.links.pending = g.links.pending.Without(dropped)
+		dropped, err := r.DropUntouched(ctx, thisNode)
+		r.links.pending = r.links.pending.Without(dropped)
 		return false, err
 	}
 	if err != nil {
 		return false, err
 	}
-	if g.links.redials == nil {
-		g.links.redials = map[int]int{}
+	if r.links.redials == nil {
+		r.links.redials = map[int]int{}
 	}
-	g.links.redials[ordinal]++
+	r.links.redials[ordinal]++
 	return true, nil
 }
 
 // ReconnectOthers verifies the validators that were restarted only for a redial. It also redials validators that
 // were cut off while the chain continued.
-func (g *Runner) ReconnectOthers(ctx context.Context) error {
+func (r *Runner) ReconnectOthers(ctx context.Context) error {
 	for {
-		if len(g.links.pending) == 0 && g.othersFellSilent() {
-			if err := g.awaitRedial(ctx); err != nil {
+		if len(r.links.pending) == 0 && r.othersFellSilent() {
+			if err := r.awaitRedial(ctx); err != nil {
 				return err
 			}
 		}
-		restarted := slices.DeleteFunc(g.links.pending, func(o int) bool { return g.Pending(o) == nil })
-		g.links.pending = nil
+		restarted := slices.DeleteFunc(r.links.pending, func(o int) bool { return r.Pending(o) == nil })
+		r.links.pending = nil
 		if len(restarted) == 0 {
 			return nil
 		}
-		if err := g.proveOrRevert(ctx, restarted, nil); err != nil {
+		if err := r.proveOrRevert(ctx, restarted, nil); err != nil {
 			return err
 		}
 	}
 }
 
-// stallCutOff marks an earlier run's restarts and rollbacks as stalled if their nodes stay cut off after all
-// redials, and returns the cause. Otherwise each further run would restart them again, and hold the lock that the
-// fix needs.
-func (g *Runner) stallCutOff(ctx context.Context, left roster.Ordinals, cause error) error {
-	exhausted := len(g.links.since) > 0 && !g.links.active && slices.Contains(slices.Collect(maps.Values(g.links.redials)), MaxRedials)
-	if !g.Inherited || !exhausted {
+// stallIfStillCutOff handles the restarts and rollbacks of an earlier run whose nodes stay cut off after all redials.
+// It marks them as stalled (needing a user), and returns cause. Otherwise each further run would restart the nodes
+// again, and hold the network's lock, which the user's fix needs.
+func (r *Runner) stallCutOff(ctx context.Context, unproven roster.Ordinals, cause error) error {
+	exhausted := len(r.links.since) > 0 && !r.links.active &&
+		slices.Contains(slices.Collect(maps.Values(r.links.redials)), MaxRedials)
+	if !r.Inherited || !exhausted {
 		return cause
 	}
-	return g.Stall(ctx, slices.DeleteFunc(left.And(g.links.pending), func(o int) bool {
-		t := g.Pending(o)
-		returned := transition.Of(t).Returns && g.Last != nil && g.Last.Units.Each[o].Revision == t.ToRevision
-		return !transition.Plain(t) && !returned
+	return r.Stall(ctx, slices.DeleteFunc(unproven.And(r.links.pending), func(o int) bool {
+		record := r.Pending(o)
+		rolledBack := transition.Of(record).Returns && r.Last != nil && r.Last.Units.Each[o].Revision == record.ToRevision
+		return !transition.Plain(record) && !rolledBack
 	}), cause)
 }
 
-// othersFellSilent reports whether a validator that signed before the restart is missing from the last commit,
+// hasDisconnectedOthers reports whether a validator that signed before the restart is missing from the last commit,
 // or a follower has lost its peers.
-func (g *Runner) othersFellSilent() bool {
-	return g.Last != nil && slices.ContainsFunc(g.Signing, func(o int) bool {
-		v := g.Last.Get(o)
-		if v != nil && v.Follower() {
-			return v.Node != nil && v.Node.Peers == 0
+func (r *Runner) othersFellSilent() bool {
+	return r.Last != nil && slices.ContainsFunc(r.Signing, func(o int) bool {
+		validator := r.Last.Get(o)
+		if validator != nil && validator.Follower() {
+			return validator.Node != nil && validator.Node.Peers == 0
 		}
-		return v != nil && v.Member != nil && (g.Last.Streak(v.Identity.Address) == 0 || g.Last.Redundant(*v))
+		return validator != nil && validator.Member != nil && (r.Last.Streak(validator.Identity.Address) == 0 || r.Last.Redundant(*validator))
 	})
 }
 
 // awaitRedial waits until Reconnect has chosen a validator and restarts it, or finds nothing to repair.
-func (g *Runner) awaitRedial(ctx context.Context) error {
-	poll := gate.WithEffects(g.s, func(ctx context.Context, then *gate.Effects) (step.Outcome, error) {
-		u, err := g.s.Workload.List(ctx)
+func (r *Runner) awaitRedial(ctx context.Context) error {
+	poll := gate.WithEffects(r.s, func(ctx context.Context, effects *gate.Effects) (step.Outcome, error) {
+		units, err := r.s.Workload.List(ctx)
 		if err != nil {
 			return step.Outcome{}, err
 		}
-		note := g.Reconnect(ctx, u, nil, false, then)
-		return step.DoneIf(!g.links.active, note), nil
+		const chainHalted = false
+		note := r.Reconnect(ctx, units, nil, chainHalted, effects)
+		return step.DoneIf(!r.links.active, note), nil
 	})
-	return g.s.Wait(ctx, "validators that have lost their peers",
-		g.StartLimit()+DNSCacheTime+dialTime, time.Second, func(ctx context.Context) (step.Outcome, error) {
+	return r.s.Wait(ctx, "validators that have lost their peers",
+		r.StartLimit()+DNSCacheTime+dialTime, time.Second, func(ctx context.Context) (step.Outcome, error) {
 			outcome, err := poll(ctx)
-			outcome.Done = outcome.Done || len(g.links.pending) > 0
+			outcome.Done = outcome.Done || len(r.links.pending) > 0
 			return outcome, err
 		})
 }

@@ -19,20 +19,20 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
 
-// Runner carries out the transitions of a run that holds the lock.
+// Runner restarts nodes for one run of an operation. The run must hold the network's lock.
 type Runner struct {
 	*gate.Gate
-	// Proven, if set, is called before Complete removes proven transitions. An error keeps them.
+	// BeforeComplete, if set, is called before the transitions of verified nodes are removed. If it fails, they stay.
 	Proven func(context.Context, roster.Ordinals) error
 
 	s           *step.Session
 	links       reconnector
-	signed      []types.UID       // the pods that this run has proven by signatures
+	signed      []types.UID       // the pods that this run has seen sign
 	unscheduled roster.Ordinals   // the nodes whose pods were unscheduled at the last poll
 	syncedPods  map[int]syncedPod // by ordinal
 }
 
-// New returns the runner for a run's own transitions.
-func New(s *step.Session, p readiness.Patience) *Runner {
-	return &Runner{Gate: gate.New(s, p), s: s, syncedPods: map[int]syncedPod{}}
+// New returns a Runner for the restarts that the current run starts.
+func New(session *step.Session, timeouts readiness.Patience) *Runner {
+	return &Runner{Gate: gate.New(session, timeouts), s: session, syncedPods: map[int]syncedPod{}}
 }

@@ -16,31 +16,31 @@ import (
 // than its template.
 var errUnscheduled = errors.New("the new pod could not be scheduled")
 
-// onlyUnscheduled reports whether the new pod template is not to blame for any of the failed restarts. Each pod
-// either could not have been scheduled with its previous revision either, or was created too late to prevent a
-// jailing.
-func (g *Runner) onlyUnscheduled(ctx context.Context, failed roster.Ordinals) bool {
+// failedOnlyToSchedule reports whether every failed restart has a cause other than the new pod template. There are two
+// such causes. The pod is unschedulable, and its previous revision has the same scheduling constraints. Or the pod was
+// created only after its validator had been jailed.
+func (r *Runner) onlyUnscheduled(ctx context.Context, failed roster.Ordinals) bool {
 	return len(failed) > 0 && !slices.ContainsFunc(failed, func(o int) bool {
-		if !g.unscheduled.Has(o) {
-			return !g.jailedBeforeStart(o)
+		if !r.unscheduled.Has(o) {
+			return !r.jailedBeforeStart(o)
 		}
-		t := g.Pending(o)
-		from, fromErr := workload.RevisionTemplate(ctx, g.s.ClientsOf(o), t.FromRevision)
-		to, toErr := workload.RevisionTemplate(ctx, g.s.ClientsOf(o), t.ToRevision)
+		record := r.Pending(o)
+		from, fromErr := workload.RevisionTemplate(ctx, r.s.ClientsOf(o), record.FromRevision)
+		to, toErr := workload.RevisionTemplate(ctx, r.s.ClientsOf(o), record.ToRevision)
 		return fromErr != nil || toErr != nil || !schedule.Alike(from.Spec, to.Spec)
 	})
 }
 
-// jailedBeforeStart reports whether a validator was jailed before its new pod was created. That happens if the
+// wasJailedBeforeStart reports whether a validator was jailed before its new pod was created. That happens if the
 // previous pod was on an unreachable Kubernetes node.
-func (g *Runner) jailedBeforeStart(ordinal int) bool {
-	t := g.Pending(ordinal)
-	if !g.jailed(ordinal) || t.JailHeight == 0 || !transition.Revertible(t) {
+func (r *Runner) jailedBeforeStart(ordinal int) bool {
+	record := r.Pending(ordinal)
+	if !r.jailed(ordinal) || record.JailHeight == 0 || !transition.Revertible(record) {
 		return false
 	}
-	c := g.Last
-	pod, jailedAt := c.Units.Each[ordinal].Pod, c.BlockTime.Add(-time.Duration(c.Height-t.JailHeight)*c.Interval)
-	if pod == nil || string(pod.UID) == t.Pod {
+	snapshot := r.Last
+	pod, jailedAt := snapshot.Units.Each[ordinal].Pod, snapshot.BlockTime.Add(-time.Duration(snapshot.Height-record.JailHeight)*snapshot.Interval)
+	if pod == nil || string(pod.UID) == record.Pod {
 		return true
 	}
 	return pod.CreationTimestamp.After(jailedAt) && workload.LastExit(pod) == nil

@@ -11,31 +11,33 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// This file ends a halt that a restart within a consensus round has caused. A node whose write-ahead log
-// lacks the proposal, as celestia-core's does by default, is then stuck (see chain.Inspection). At its next
-// start it replays the proposal's timeout before it receives any prevote, and continues.
+// This file ends a halt that is caused by a restart in the middle of a consensus round. If the restarted node's
+// write-ahead log lacks the proposal, as celestia-core's does by default, the node stays stuck in the prevote step. A
+// second restart (a "redial") fixes that: the node then replays the proposal's timeout before it receives any prevote.
 
-// stuckNode returns a restarted validator that the last diagnosis found stuck, and that may be restarted again.
-func (p *prover) stuckNode(ctx context.Context, u *workload.Units) (ordinal int, found bool) {
+// findStuckNode returns a restarted validator that the last diagnosis found stuck, and that may be restarted again.
+func (p *prover) stuckNode(ctx context.Context, units *workload.Units) (ordinal int, found bool) {
 	for _, o := range p.left {
-		pod := u.Each[o].Pod
+		pod := units.Each[o].Pod
 		stuck := pod != nil && slices.Contains(p.halt.suspects(), pod.UID)
-		if stuck && p.links.redials[o] < MaxRedials && p.refuseRedial(ctx, u, o) == nil {
+		if stuck && p.links.redials[o] < MaxRedials && p.refuseRedial(ctx, units, o) == nil {
 			return o, !control.Disabled("stuck-round")
 		}
 	}
 	return 0, false
 }
 
-// findStuck requests the restart of one stuck node, because its vote may let the other nodes continue. It reports
-// whether such a restart is due.
-func (p *prover) findStuck(ctx context.Context, u *workload.Units, then *gate.Effects) bool {
-	o, due := p.stuckNode(ctx, u)
-	confirmed := due && slices.Contains(p.halt.stuck, u.Each[o].Pod.UID)
-	if confirmed && !p.links.active && !FreshAddresses(u, p.s.Now(), o) {
-		then.Restart = p.redialFor(u, o, func() {
-			p.s.Event(ctx, network.Warning, v1alpha1.EventStuckRound, p.s.Order.Name(o)+" does not leave the prevote step of the halted chain, and is restarted again")
+// requestStuckNodeRestart adds the restart of one stuck node to effects, which the caller applies after the poll. That
+// node's vote may let the other nodes continue. It reports whether a stuck node was found, even if its restart must
+// still wait.
+func (p *prover) findStuck(ctx context.Context, units *workload.Units, effects *gate.Effects) bool {
+	o, found := p.stuckNode(ctx, units)
+	confirmed := found && slices.Contains(p.halt.stuck, units.Each[o].Pod.UID)
+	if confirmed && !p.links.active && !FreshAddresses(units, p.s.Now(), o) {
+		effects.Restart = p.redialFor(units, o, func() {
+			p.s.Event(ctx, network.Warning, v1alpha1.EventStuckRound,
+				p.s.Order.Name(o)+" does not leave the prevote step of the halted chain, and is restarted again")
 		})
 	}
-	return due
+	return found
 }

@@ -27,33 +27,36 @@ import (
 )
 
 // This file implements the trial period of a restarted node: after its first signatures, the new pod must stay ready
-// and must not exit. That catches faults that appear late, such as a wrong liveness probe.
+// and must not exit. That catches faults that appear late, such as a wrong liveness probe. The restart's record in the
+// ValidatorNetwork's status (its "transition") holds the trial's length, and the jail deadline: the height by which the
+// validator must sign again, or be rolled back, to avoid being jailed.
 
 // statusDelay is how long the kubelet may take to report a container that has ended.
 const statusDelay = 5 * time.Second
 
-// SetTrial sets how long the new pod must stay ready. first is true until a validator of this rolling restart has
-// passed its trial.
-func SetTrial(ctx context.Context, s *step.Session, u *workload.Units, ordinal int, t *v1alpha1.Transition, first bool) error {
-	t.TrialSeconds = u.Each[ordinal].MinReadySeconds
-	if !first || control.Disabled("trial") {
+// SetTrialPeriod sets how long the new pod must stay ready. isFirst is true until a validator of this rolling restart
+// has passed its trial; the first trial is longer.
+func SetTrial(ctx context.Context, session *step.Session, units *workload.Units, ordinal int, record *v1alpha1.Transition, isFirst bool) error {
+	record.TrialSeconds = units.Each[ordinal].MinReadySeconds
+	if !isFirst || control.Disabled("trial") {
 		return nil
 	}
-	t.TrialSeconds = max(t.TrialSeconds, s.Network.Spec.Safety.TrialSeconds)
-	if t.FromRevision == t.ToRevision {
+	record.TrialSeconds = max(record.TrialSeconds, session.Network.Spec.Safety.TrialSeconds)
+	if record.FromRevision == record.ToRevision {
 		return nil
 	}
-	previous, previousErr := s.Checks(u).Template(ctx, ordinal, t.FromRevision)
-	next, nextErr := s.Checks(u).Template(ctx, ordinal, t.ToRevision)
+	previous, previousErr := session.Checks(units).Template(ctx, ordinal, record.FromRevision)
+	next, nextErr := session.Checks(units).Template(ctx, ordinal, record.ToRevision)
 	if err := cmp.Or(previousErr, nextErr); fault.Is(err, fault.Config) {
-		s.Log.Warn("whether the pod template changes a probe is unknown", "error", err)
+		session.Log.Warn("whether the pod template changes a probe is unknown", "error", err)
 		return nil
 	} else if err != nil {
 		return err
 	}
-	// A shell that ignores SIGTERM keeps its node signing for the whole grace period.
-	if probes := restartcheck.ProbeTime(previous, next); probes > 0 {
-		t.TrialSeconds = max(t.TrialSeconds, int32(min((probes+plan.OwnGrace(next)+statusDelay).Seconds(), math.MaxInt32)))
+	// Allow time for a changed probe to fail, and for the termination grace period after that. A shell that ignores
+	// SIGTERM keeps its node signing for the whole grace period.
+	if probeTime := restartcheck.ProbeTime(previous, next); probeTime > 0 {
+		record.TrialSeconds = max(record.TrialSeconds, int32(min((probeTime+plan.OwnGrace(next)+statusDelay).Seconds(), math.MaxInt32)))
 	}
 	return nil
 }
@@ -62,45 +65,45 @@ func SetTrial(ctx context.Context, s *step.Session, u *workload.Units, ordinal i
 type syncedPod struct {
 	pod   types.UID
 	exits int32 // container exits before it synced; a node may exit while its peers or its signer are not up yet
-	// trial is the pod's restart. It is kept here after its removal from the status, for RecheckTrials.
+	// transition is the pod's restart. RecheckTrials needs it after it has been removed from the status.
 	trial *v1alpha1.Transition
 }
 
-// checkProcess returns an error if a container has ended in a pod on trial, after its node had synced.
-func (g *Runner) checkProcess(ctx context.Context, c *census.Census, ordinal int, t *v1alpha1.Transition) error {
-	pod := c.Units.Each[ordinal].Pod
-	onTrial := transition.Of(t).Trial && (t.FromRevision != t.ToRevision || t.TrialSeconds > 0)
-	hasNewPod := pod != nil && pod.DeletionTimestamp == nil && string(pod.UID) != t.Pod
-	if !onTrial || !hasNewPod || gate.RejectedSettings(c.Units, ordinal) != nil {
+// checkNoExitSinceSync returns an error if a container has exited in a new pod after its node had synced.
+func (r *Runner) checkProcess(ctx context.Context, snapshot *census.Census, ordinal int, record *v1alpha1.Transition) error {
+	pod := snapshot.Units.Each[ordinal].Pod
+	onTrial := transition.Of(record).Trial && (record.FromRevision != record.ToRevision || record.TrialSeconds > 0)
+	hasNewPod := pod != nil && pod.DeletionTimestamp == nil && string(pod.UID) != record.Pod
+	if !onTrial || !hasNewPod || gate.RejectedSettings(snapshot.Units, ordinal) != nil {
 		return nil //nolint:nilerr // the proof reports rejected settings once the node signs with the previous ones
 	}
-	was := g.syncedPods[ordinal]
-	synced, _ := c.Synced(c.Get(ordinal))
-	hasSigned := !gate.NeverSigned(c, ordinal) && !g.outsideSet(ordinal)
-	if was.pod != pod.UID && workload.Ready(pod) && (synced || hasSigned) {
-		g.syncedPods[ordinal] = syncedPod{pod.UID, gate.Exits(pod), t}
+	previous := r.syncedPods[ordinal]
+	synced, _ := snapshot.Synced(snapshot.Get(ordinal))
+	hasSigned := !gate.NeverSigned(snapshot, ordinal) && !r.outsideSet(ordinal)
+	if previous.pod != pod.UID && workload.Ready(pod) && (synced || hasSigned) {
+		r.syncedPods[ordinal] = syncedPod{pod.UID, gate.Exits(pod), record}
 	}
-	if was.pod != pod.UID || gate.Exits(pod) <= was.exits {
+	if previous.pod != pod.UID || gate.Exits(pod) <= previous.exits {
 		return nil
 	}
-	return fault.New(fault.TimedOut, "%s %w: %s", c.Title(ordinal), errTrialFailed, workload.ExplainExit(ctx, g.s.Clients, pod))
+	return fault.New(fault.TimedOut, "%s %w: %s", snapshot.Title(ordinal), errTrialFailed, workload.ExplainExit(ctx, r.s.Clients, pod))
 }
 
-// errTrialFailed is in the error of a pod that worked at first.
+// errTrialFailed is wrapped in the error of a pod that worked at first, and then exited.
 var errTrialFailed = errors.New("failed after it had started")
 
 // RecheckTrials returns an error if a node that this run has verified has failed since. Its revision then counts as
 // failed, so that reconcile does not continue the rollout.
-func (g *Runner) RecheckTrials(ctx context.Context, c *census.Census) error {
-	for _, o := range slices.Sorted(maps.Keys(g.syncedPods)) {
-		t := g.syncedPods[o].trial
-		failure := g.checkProcess(ctx, c, o, t)
-		if failure == nil || g.awaitsUpgrade(c.Units.Each[o].Pod) {
+func (r *Runner) RecheckTrials(ctx context.Context, snapshot *census.Census) error {
+	for _, ordinal := range slices.Sorted(maps.Keys(r.syncedPods)) {
+		t := r.syncedPods[ordinal].trial
+		failure := r.checkProcess(ctx, snapshot, ordinal, t)
+		if failure == nil || r.awaitsUpgrade(snapshot.Units.Each[ordinal].Pod) {
 			continue
 		}
 		if t.FromRevision != t.ToRevision {
-			failed := g.Facts(c.Units).Change(o, t.ToRevision)
-			if err := g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.FailRollout(n, failed...) }); err != nil {
+			failed := r.Facts(snapshot.Units).Change(ordinal, t.ToRevision)
+			if err := r.Record(ctx, func(vnet *v1alpha1.ValidatorNetwork) { network.FailRollout(vnet, failed...) }); err != nil {
 				return err
 			}
 		}
@@ -110,56 +113,64 @@ func (g *Runner) RecheckTrials(ctx context.Context, c *census.Census) error {
 	return nil
 }
 
-// followTrial extends missing, the description of what a node still has to do, with the rest of its trial period.
-// While the validator signs, its jail deadline is cleared. It gets a new deadline if it stops signing.
-func (p *prover) followTrial(ctx context.Context, c *census.Census, ordinal int, missing string) (string, error) {
-	t, v, pod := p.Pending(ordinal), c.Get(ordinal), c.Units.Each[ordinal].Pod
-	if !transition.Of(t).Trial || t.TrialSeconds == 0 || v == nil {
-		return missing, nil
+// checkTrialPeriod returns what a node still has to do: remainingStep, or the rest of its trial period once
+// remainingStep is empty. While the validator signs, its jail deadline is cleared. It gets a new deadline if it stops
+// signing.
+func (p *prover) followTrial(ctx context.Context, snapshot *census.Census, ordinal int, remainingStep string) (string, error) {
+	record, validator, pod := p.Pending(ordinal), snapshot.Get(ordinal), snapshot.Units.Each[ordinal].Pod
+	if !transition.Of(record).Trial || record.TrialSeconds == 0 || validator == nil {
+		return remainingStep, nil
 	}
-	one := roster.Ordinals{ordinal}
-	if missing != "" {
-		if !p.tried.Has(ordinal) || t.JailHeight > 0 || c.Streak(v.Identity.Address) > 0 {
-			return missing, nil
+	thisNode := roster.Ordinals{ordinal}
+	if remainingStep != "" {
+		if !p.tried.Has(ordinal) || record.JailHeight > 0 || snapshot.Streak(validator.Identity.Address) > 0 {
+			return remainingStep, nil
 		}
-		if blocks := gate.MayMiss(ctx, p.s, c, v); blocks >= 0 {
-			return missing, p.Edit(ctx, one, func(t *v1alpha1.Transition) { t.Height, t.JailHeight = c.Height, c.Height+blocks })
+		if blocks := gate.MayMiss(ctx, p.s, snapshot, validator); blocks >= 0 {
+			return remainingStep, p.Edit(ctx, thisNode,
+				func(record *v1alpha1.Transition) {
+					record.Height, record.JailHeight = snapshot.Height, snapshot.Height+blocks
+				})
 		}
-		return missing, nil
+		return remainingStep, nil
 	}
-	length := time.Duration(t.TrialSeconds) * time.Second
-	if !workload.Ready(pod) || p.s.Now().Sub(workload.Readiness(pod).LastTransitionTime.Time) >= length {
+	trialLength := time.Duration(record.TrialSeconds) * time.Second
+	if !workload.Ready(pod) || p.s.Now().Sub(workload.Readiness(pod).LastTransitionTime.Time) >= trialLength {
 		return "", nil
 	}
 	// A pod whose readiness keeps changing must not extend the wait forever.
 	if !p.tried.Has(ordinal) {
-		p.tried, p.trialEnd = p.tried.And(one), time.Now().Add(length)
+		p.tried, p.trialEnd = p.tried.And(thisNode), time.Now().Add(trialLength)
 	}
-	missing = "to stay ready for its trial of " + length.String()
-	if t.JailHeight == 0 {
-		return missing, nil
+	remainingStep = "to stay ready for its trial of " + trialLength.String()
+	if record.JailHeight == 0 {
+		return remainingStep, nil
 	}
-	p.NoteOutage(c, v, t)
-	return missing, p.Edit(ctx, one, func(t *v1alpha1.Transition) { t.JailHeight = 0 })
+	p.NoteOutage(snapshot, validator, record)
+	return remainingStep, p.Edit(ctx, thisNode, func(record *v1alpha1.Transition) { record.JailHeight = 0 })
 }
 
-// setLateDeadline sets a jail deadline for a validator that was not signing before its restart, once its node has
-// synced or fails to start. More waiting cannot help then, and a rollback could still prevent the jailing.
-func (g *Runner) setLateDeadline(ctx context.Context, c *census.Census, v *census.Validator, t *v1alpha1.Transition) error {
-	if t.JailHeight > 0 || t.Pause ||
-		!transition.RevertibleTrial(t) || control.Disabled("late-deadline") {
+// setLateDeadline handles a validator that was not signing before its restart, and so got no jail deadline. It sets the
+// deadline once the node has synced or fails to start. More waiting cannot help then, and a rollback could still
+// prevent the jailing.
+func (r *Runner) setLateDeadline(ctx context.Context, snapshot *census.Census, validator *census.Validator, record *v1alpha1.Transition) error {
+	if record.JailHeight > 0 || record.Pause ||
+		!transition.RevertibleTrial(record) || control.Disabled("late-deadline") {
 		return nil
 	}
-	fails := gate.FailsToStart(v, t)
-	if synced, _ := c.Synced(v); !synced && !fails {
+	failsToStart := gate.FailsToStart(validator, record)
+	if synced, _ := snapshot.Synced(validator); !synced && !failsToStart {
 		return nil
 	}
-	if c.Interval <= 0 || c.Halted() || c.Streak(v.Identity.Address) > 0 {
+	if snapshot.Interval <= 0 || snapshot.Halted() || snapshot.Streak(validator.Identity.Address) > 0 {
 		return nil
 	}
-	blocks := gate.MayMiss(ctx, g.s, c, v)
-	if blocks < g.RestartBlocks(c) || !fails && blocks < 2*g.RestartBlocks(c) {
+	blocksUntilJail := gate.MayMiss(ctx, r.s, snapshot, validator)
+	if blocksUntilJail < r.RestartBlocks(snapshot) || !failsToStart && blocksUntilJail < 2*r.RestartBlocks(snapshot) {
 		return nil
 	}
-	return g.Edit(ctx, roster.Ordinals{v.Ordinal}, func(t *v1alpha1.Transition) { t.Height, t.JailHeight = c.Height, c.Height+blocks })
+	return r.Edit(ctx, roster.Ordinals{validator.Ordinal},
+		func(record *v1alpha1.Transition) {
+			record.Height, record.JailHeight = snapshot.Height, snapshot.Height+blocksUntilJail
+		})
 }

@@ -24,64 +24,68 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
+// A recovery restarts all validators at once, which would halt a running chain. This file therefore proves first that
+// the chain is already halted. Normally the evidence is a census: a snapshot of the pods and the chain, read from a
+// synced node. If no synced node responds, the state of each pod is the evidence.
+
 // errNotHalted is wrapped in the error of proveHalt if the chain is running.
 var errNotHalted = errors.New("the chain is not halted")
 
-// haltLimit bounds proveHalt. It is longer than the time that census.Census and step.Pulse need to report a halt.
+// haltProofTimeout limits proveHalt. It is longer than the time without blocks after which a chain counts as halted.
 var haltLimit = step.Limit{Blocks: 3, Floor: 2 * time.Minute}
 
-// minDowntime is how long the nodes must be unable to vote if no census is possible. A census is a snapshot of the pods
-// and the chain, and needs a synced node that responds.
+// minDowntime is how long the validators must be unable to vote if no synced node responds.
 const minDowntime = 10 * time.Second
 
 // haltProof holds the state of proveHalt between polls.
 type haltProof struct {
 	*recovery
-	first, height int64
-	since         time.Time          // when height was first seen
+	first, height int64              // at the first poll, and so far
+	since         time.Time          // when highestBlock was first seen
 	stopped       map[types.UID]bool // pods whose node container was seen not running
 	unknown       roster.Ordinals    // validators that may be signing, as of the last poll without a census
 }
 
-// proveHalt waits until none of the network's validators can be contributing to blocks, and returns the highest
-// block of any node. An unresponsive node is no evidence: a NetworkPolicy or a wrong spec.chain.rpc would otherwise
+// proveHalt waits until none of the network's validators can be contributing to blocks, and returns the highest block
+// of any node. It is not enough that a node is unreachable. Otherwise a NetworkPolicy or a wrong spec.chain.rpc would
 // cause all validators of a running chain to be restarted together.
 func (r *recovery) proveHalt(ctx context.Context) (height int64, err error) {
-	p := &haltProof{recovery: r, since: time.Now(), stopped: map[types.UID]bool{}}
-	var missing string
+	proof := &haltProof{recovery: r, since: time.Now(), stopped: map[types.UID]bool{}}
+	var missingEvidence string
 	err = r.s.WaitBlocks(ctx, "proof that the chain is halted",
 		haltLimit, time.Second, func(ctx context.Context, pulse *step.Pulse) (_ step.Outcome, err error) {
-			missing, err = p.poll(ctx, pulse)
-			return step.DoneIf(err == nil && missing == "", missing), err
+			missingEvidence, err = proof.poll(ctx, pulse)
+			return step.DoneIf(err == nil && missingEvidence == "", missingEvidence), err
 		})
-	if fault.Is(err, fault.TimedOut) && missing != "" {
-		return 0, fault.New(fault.Refused, "cannot prove that the chain is halted").Because("waited for %s", missing).
+	if fault.Is(err, fault.TimedOut) && missingEvidence != "" {
+		return 0, fault.New(fault.Refused, "cannot prove that the chain is halted").Because("waited for %s", missingEvidence).
 			Hint("find the cause with: %s", remedy.Doctor())
 	}
-	return p.height, err
+	return proof.height, err
 }
 
 // poll returns the evidence that is still missing, or "" if the halt is proven.
-func (p *haltProof) poll(ctx context.Context, pulse *step.Pulse) (missing string, err error) {
-	c, err := p.Census(ctx)
+func (p *haltProof) poll(ctx context.Context, pulse *step.Pulse) (missingEvidence string, err error) {
+	snapshot, err := p.Census(ctx)
 	if errors.Is(err, census.ErrNoWitness) && fault.Is(err, fault.Transient) {
 		return p.withoutCensus(ctx)
 	}
 	if err != nil {
 		return "", err
 	}
-	p.noteHeight(c.Height)
-	// A single higher block is tolerated. It can come from a node that responds only between two crashes.
+	p.noteHeight(snapshot.Height)
+	// One block above the first height does not show that the chain runs. That block can come from a node that responds
+	// only between two crashes, and was missed by the first poll.
 	switch {
 	case control.Disabled("halt-proof"):
 		return "", nil
-	case c.Progress == census.AwaitingTx, !c.Halted() && c.Height > p.first+1:
-		return "", fault.New(fault.Refused, "%w: it is at height %d", errNotHalted, c.Height).
+	case snapshot.Progress == census.AwaitingTx, !snapshot.Halted() && snapshot.Height > p.first+1:
+		return "", fault.New(fault.Refused, "%w: it is at height %d", errNotHalted, snapshot.Height).
 			Hint("to restart the validators of a running chain, run: %s", remedy.Roll())
-	case !c.Halted() || !pulse.Ended():
-		return fmt.Sprintf("the halt threshold to pass without a block after height %d", c.Height), nil
+	case !snapshot.Halted() || !pulse.Ended():
+		return fmt.Sprintf("the halt threshold to pass without a block after height %d", snapshot.Height), nil
 	}
-	return p.describeStartingPod(c.Units), nil
+	return p.describeStartingPod(snapshot.Units), nil
 }
 
 func (p *haltProof) noteHeight(height int64) {
@@ -93,86 +97,87 @@ func (p *haltProof) noteHeight(height int64) {
 	}
 }
 
-// withoutCensus is the poll for a chain that cannot be queried. It checks each validator's pod and node for evidence
-// that the validator does not vote.
-func (p *haltProof) withoutCensus(ctx context.Context) (missing string, err error) {
-	u, err := p.s.Workload.List(ctx)
+// pollWithoutSyncedNode is the poll for a chain that cannot be queried. It checks each validator's pod and node for
+// evidence that the validator does not vote.
+func (p *haltProof) withoutCensus(ctx context.Context) (missingEvidence string, err error) {
+	units, err := p.s.Workload.List(ctx)
 	if err != nil {
 		return "", err
 	}
-	pods := u.Pods()
+	pods := units.Pods()
 	running := slices.Sorted(maps.Keys(pods))
 	nodes, _ := p.s.Nodes(ctx, running)
 	p.unknown = nil
-	for _, o := range running {
-		pod := pods[o]
+	for _, ordinal := range running {
+		pod := pods[ordinal]
 		p.stopped[pod.UID] = p.stopped[pod.UID] || workload.NodeStatus(pod).State.Running == nil
-		n, responds := nodes[o]
-		p.noteHeight(n.Height)
-		outOfConsensus := responds && (n.Peers == 0 || n.CatchingUp)
+		node, responds := nodes[ordinal]
+		p.noteHeight(node.Height)
+		outOfConsensus := responds && (node.Peers == 0 || node.CatchingUp)
 		crashed := !responds && p.stopped[pod.UID] && !workload.Ready(pod)
-		if outOfConsensus || crashed || roster.IsFollower(o) {
+		if outOfConsensus || crashed || roster.IsFollower(ordinal) {
 			continue
 		}
-		if e := network.Entry(p.s.Network, o); e == nil || plan.InSet(*e) {
-			p.unknown = append(p.unknown, o)
+		if member := network.Entry(p.s.Network, ordinal); member == nil || plan.InSet(*member) {
+			p.unknown = append(p.unknown, ordinal)
 		}
 	}
 	switch {
-	case len(p.unknown) > 0 && !p.lacksQuorum(u):
-		var all []string
-		for _, o := range p.unknown {
-			all = append(all, u.Order.Title(o)+", whose node runs and may be signing, to report the chain's state")
+	case len(p.unknown) > 0 && !p.lacksQuorum(units):
+		var descriptions []string
+		for _, ordinal := range p.unknown {
+			descriptions = append(descriptions, units.Order.Title(ordinal)+", whose node runs and may be signing, to report the chain's state")
 		}
-		return fault.Several(all), nil
+		return fault.Several(descriptions), nil
 	case time.Since(p.since) < minDowntime:
 		return fmt.Sprintf("%s without a block on any node", minDowntime), nil
 	}
-	return p.describeStartingPod(u), nil
+	return p.describeStartingPod(units), nil
 }
 
-// lacksQuorum reports whether the validators that may be signing lack a quorum, even if only this network's voting
-// power is counted. status.roster does not list external validators, so the kubelets must also report the pods as
-// not ready.
-func (p *haltProof) lacksQuorum(u *workload.Units) bool {
+// lacksQuorum reports whether the validators that may be signing have no quorum, even among this network's voting power
+// alone. Validators outside the network are unknown, so as further evidence the pods of the possible signers must be
+// unready.
+func (p *haltProof) lacksQuorum(units *workload.Units) bool {
 	var power quorum.Power
-	for _, e := range p.s.Network.Status.Roster {
-		power.Total += e.Power
+	for _, member := range p.s.Network.Status.Roster {
+		power.Total += member.Power
 	}
-	for _, o := range p.unknown {
-		e, pod := network.Entry(p.s.Network, o), u.Each[o].Pod
-		if e == nil || e.Power == 0 {
+	for _, ordinal := range p.unknown {
+		member, pod := network.Entry(p.s.Network, ordinal), units.Each[ordinal].Pod
+		if member == nil || member.Power == 0 {
 			return false
 		}
 		if workload.Ready(pod) || workload.NodeLost(pod) {
 			return false
 		}
 	}
-	for _, o := range u.Order.ValidatorsOf(p.unknown) {
-		power.Live += network.Entry(p.s.Network, o).Power
+	for _, ordinal := range units.Order.ValidatorsOf(p.unknown) {
+		power.Live += network.Entry(p.s.Network, ordinal).Power
 	}
 	return !power.OK()
 }
 
 // describeStartingPod describes a new pod that may end the halt by itself. It returns "" if there is none.
-func (p *haltProof) describeStartingPod(u *workload.Units) string {
-	for _, o := range u.AskedNodes() {
-		pod, limit := u.Each[o].Pod, plan.Outage
-		t := network.Transition(p.s.Network, o)
-		// This run resumes the recovery that has created the pod, and does not replace it again.
-		stays := transition.Of(t).AtHalt && p.Inherited && !gate.Due(u.Each[o], t)
-		replaceable := pod != nil && !stays
+func (p *haltProof) describeStartingPod(units *workload.Units) string {
+	for _, ordinal := range units.AskedNodes() {
+		pod, limit := units.Each[ordinal].Pod, plan.Outage
+		record := network.Transition(p.s.Network, ordinal)
+		// If this run resumes the recovery that has created the pod, the pod is not replaced again, so it gets no extra
+		// time.
+		keepsPod := transition.Of(record).AtHalt && p.Inherited && !gate.Due(units.Each[ordinal], record)
+		replaceable := pod != nil && !keepsPod
 		if replaceable && !workload.Ready(pod) && gate.RunsWithoutCrash(pod) {
 			limit = max(limit, plan.RestartTime(p.s.Network)) // a restart would discard the progress of its startup
 		}
 		if pod != nil && p.s.Now().Sub(pod.CreationTimestamp.Time) < limit {
-			return "the new pod of " + u.Order.Title(o) + ", which may end the halt"
+			return "the new pod of " + units.Order.Title(ordinal) + ", which may end the halt"
 		}
 	}
 	return ""
 }
 
-// anyNodeAbove reports whether a node that takes part in consensus has a block above a height.
+// isAnyNodeAbove reports whether a node that takes part in consensus has a block above a height.
 func (r *recovery) anyNodeAbove(ctx context.Context, ordinals roster.Ordinals, height int64) bool {
 	nodes, _ := r.s.Nodes(ctx, ordinals)
 	for _, n := range nodes {

@@ -28,139 +28,140 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// maxImage is the CRD's limit for the length of an image reference.
+// maxImageLength is the CRD's limit for the length of an image reference.
 const maxImage = 512
 
-// Plan proves that the chain is halted, and plans the restart of all validators. A recovery supersedes the pending
-// restarts, which cannot be verified without new blocks.
-func Plan(ctx context.Context, s *step.Session, opts planning.Options, image string) (step.Result, error) {
-	if s.Common.Resume {
-		return planning.Resume(ctx, s, opts)
+// Plan proves that the chain is halted, and plans the restart of all validators. The recovery replaces any unfinished
+// restarts of earlier runs, because those cannot be verified without new blocks.
+func Plan(ctx context.Context, session *step.Session, opts planning.Options, image string) (step.Result, error) {
+	if session.Common.Resume {
+		return planning.Resume(ctx, session, opts)
 	}
 	image = strings.TrimSpace(image)
 	if len(image) > maxImage || strings.ContainsFunc(image, unicode.IsSpace) {
 		return step.Result{}, fault.New(fault.Config, "the image must be a reference of at most %d characters without spaces, not %+.80q",
 			maxImage, image)
 	}
-	if err := adapters.RefuseUnknownApplication(s.Network.Spec.Chain, "recover with an image"); err != nil && image != "" {
+	if err := adapters.RefuseUnknownApplication(session.Network.Spec.Chain, "recover with an image"); err != nil && image != "" {
 		return step.Result{}, err
 	}
-	rec := &recovery{restart.New(s, opts.Patience), s}
+	rec := &recovery{restart.New(session, opts.Patience), session}
 	height, err := rec.proveHalt(ctx)
-	if errors.Is(err, errNotHalted) && s.Held != nil && recovering(s) {
-		return finishInterrupted(ctx, s, opts, image)
+	if errors.Is(err, errNotHalted) && session.Held != nil && recovering(session) {
+		return finishInterrupted(ctx, session, opts, image)
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
-	diagnosis, err := explainHalt(ctx, s, height)
+	diagnosis, err := explainHalt(ctx, session, height)
 	if err != nil {
 		return step.Result{}, err
 	}
-	u, err := rec.Units(ctx)
-	if err == nil && u.Foreign() {
-		err = plan.RefuseScaledDown(s.Network, u, diagnosis.Total)
+	units, err := rec.Units(ctx)
+	if err == nil && units.Foreign() {
+		err = plan.RefuseScaledDown(session.Network, units, diagnosis.Total)
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
-	batch, err := planTransitions(ctx, s, u, height, image)
+	batch, err := planTransitions(ctx, session, units, height, image)
 	if err != nil {
 		return step.Result{}, err
 	}
-	r, ordinals := plan.Recovering{Image: image, Run: s.Common.RunUID}, slices.Sorted(maps.Keys(batch))
-	if r.Warnings, err = admit(ctx, s, u, batch, image); err != nil {
+	details, ordinals := plan.Recovering{Image: image, Run: session.Common.RunUID}, slices.Sorted(maps.Keys(batch))
+	if details.Warnings, err = admit(ctx, session, units, batch, image); err != nil {
 		return step.Result{}, err
 	}
-	// The nodes keep serving queries if an image cannot be pulled.
-	if err := imagepull.BeforeHalt(ctx, s, u, ordinals, image, opts.Patience.ReadyTimeout); err != nil {
+	// Pull the images before any pod is deleted, so that the nodes keep serving queries if a pull fails.
+	if err := imagepull.BeforeHalt(ctx, session, units, ordinals, image, opts.Patience.ReadyTimeout); err != nil {
 		return step.Result{}, err
 	}
-	return planning.Accept(ctx, s, plan.MakeRecovery(s.Network, u, ordinals, height, r))
+	return planning.Accept(ctx, session, plan.MakeRecovery(session.Network, units, ordinals, height, details))
 }
 
-// admit refuses a recovery whose pods could not start, and returns the warnings of its plan.
+// checkRecovery returns an error if the new pods could not start. Otherwise it returns the warnings for the plan. batch
+// has the status record of each planned restart, by ordinal.
 func admit(
-	ctx context.Context, s *step.Session, u *workload.Units, batch map[int]*v1alpha1.Transition, image string,
+	ctx context.Context, session *step.Session, units *workload.Units, batch map[int]*v1alpha1.Transition, image string,
 ) (warnings []remedy.Advice, err error) {
 	ordinals := roster.Ordinals(slices.Sorted(maps.Keys(batch)))
-	if missing := plan.MissingPods(s.Network, u, s.Wanted); s.HasRunAccount() && len(missing) > 0 {
-		if err := s.Workload.MayRun(ctx, missing.And(u.Asked())); err != nil {
+	if missing := plan.MissingPods(session.Network, units, session.Wanted); session.HasRunAccount() && len(missing) > 0 {
+		if err := session.Workload.MayRun(ctx, missing.And(units.Asked())); err != nil {
 			return nil, err
 		}
 	}
-	bases, err := upgrade.Bases(ctx, s, u, ordinals, image, upgrade.AtHalt)
+	bases, err := upgrade.Bases(ctx, session, units, ordinals, image, upgrade.AtHalt)
 	if err != nil {
 		return nil, err
 	}
-	hazards, err := hazard.OfNetwork(ctx, s.Clients, s.Network, u)
+	hazards, err := hazard.OfNetwork(ctx, session.Clients, session.Network, units)
 	if err != nil {
 		return nil, err
 	}
-	if f, blocks := hazards.Blocking(len(bases) == 0); blocks {
-		// A rolling restart is impossible on a halted chain, so the hint names recover instead.
-		fix := f.Fix.Map(func(c remedy.Command) remedy.Advice {
-			if c.Is(remedy.Roll()) {
-				c = remedy.RecoverWith(image)
+	if finding, blocks := hazards.Blocking(len(bases) == 0); blocks {
+		// A rolling restart is impossible on a halted chain, so the advice names the recover command instead.
+		advice := finding.Fix.Map(func(command remedy.Command) remedy.Advice {
+			if command.Is(remedy.Roll()) {
+				command = remedy.RecoverWith(image)
 			}
-			return c.Advice()
+			return command.Advice()
 		})
-		return nil, fault.New(fault.Refused, "%s", f.Message).Hint("%s", fix)
+		return nil, fault.New(fault.Refused, "%s", finding.Message).Hint("%s", advice)
 	}
-	restarts := upgrade.Restarts(s, u, ordinals, image, bases)
-	if err := gate.AdmitRestarts(ctx, s, u, admission.Recovery, restarts, batch); err != nil {
+	restarts := upgrade.Restarts(session, units, ordinals, image, bases)
+	if err := gate.AdmitRestarts(ctx, session, units, admission.Recovery, restarts, batch); err != nil {
 		return nil, err
 	}
-	_, warnings = recoveredFollowers(ctx, s, u, image)
-	warnings = append(warnings, s.Checks(u).Warnings(ctx, restarts)...)
-	if s.HasRunAccount() {
-		err = workload.MayStartHeldBack(ctx, s.Clients, u)
+	_, warnings = recoveredFollowers(ctx, session, units, image)
+	warnings = append(warnings, session.Checks(units).Warnings(ctx, restarts)...)
+	if session.HasRunAccount() {
+		err = workload.MayStartHeldBack(ctx, session.Clients, units)
 	}
-	warnings = append(warnings, upgrade.DescribeReverted(u, bases, image)...)
+	warnings = append(warnings, upgrade.DescribeReverted(units, bases, image)...)
 	if image != "" {
-		warnings = append(warnings, plan.CosmovisorWarnings(u, ordinals)...)
+		warnings = append(warnings, plan.CosmovisorWarnings(units, ordinals)...)
 	}
 	return append(warnings, upgrade.Warnings(hazards)...), err
 }
 
-// recovering reports whether an interrupted recovery may be why the chain is running.
-func recovering(s *step.Session) bool {
-	before, _ := plan.Recorded(s.Network.Status.LastOperation) // an unreadable plan does not belong to this run
-	if before.Recovering != nil && before.Recovering.Run == s.Common.RunUID {
+// hasInterruptedRecovery reports whether an interrupted recovery may be why the chain is running.
+func recovering(session *step.Session) bool {
+	recordedPlan, _ := plan.Recorded(session.Network.Status.LastOperation) // an unreadable plan does not belong to this run
+	if recordedPlan.Recovering != nil && recordedPlan.Recovering.Run == session.Common.RunUID {
 		return true
 	}
-	return slices.ContainsFunc(network.InTransition(s.Network), func(o int) bool {
-		return network.Transition(s.Network, o).Kind == v1alpha1.TransitionRecover
+	return slices.ContainsFunc(network.InTransition(session.Network), func(o int) bool {
+		return network.Transition(session.Network, o).Kind == v1alpha1.TransitionRecover
 	})
 }
 
-func finishInterrupted(ctx context.Context, s *step.Session, opts planning.Options, image string) (step.Result, error) {
-	_, err := planning.FinishPending(ctx, s, opts)
+func finishInterrupted(ctx context.Context, session *step.Session, opts planning.Options, image string) (step.Result, error) {
+	_, err := planning.FinishPending(ctx, session, opts)
 	if err == nil {
-		err = Verify(ctx, s, image)
+		err = Verify(ctx, session, image)
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
-	return planning.NothingToDo(ctx, s, "an interrupted recovery has restarted the chain")
+	return planning.NothingToDo(ctx, session, "an interrupted recovery has restarted the chain")
 }
 
-// explainHalt prints the diagnosis. It refuses a halt that only an upgrade may end, because an
-// upgrade also records which binaries must not run again.
-func explainHalt(ctx context.Context, s *step.Session, height int64) (*census.Diagnosis, error) {
-	d, err := s.Diagnose(ctx)
+// explainHalt prints the likely cause of the halt. It returns an error if the chain has halted for an upgrade. Only the
+// upgrade command may end such a halt, because it also records which binaries must not run again.
+func explainHalt(ctx context.Context, session *step.Session, height int64) (*census.Diagnosis, error) {
+	diagnosis, err := session.Diagnose(ctx)
 	if err != nil {
 		return nil, err
 	}
-	fmt.Fprintf(s.Out, "Likely cause: %s\n", d.Message)
-	for _, g := range d.Groups {
-		fmt.Fprintf(s.Out, "  %s\n", d.Describe(g))
+	fmt.Fprintf(session.Out, "Likely cause: %s\n", diagnosis.Message)
+	for _, group := range diagnosis.Groups {
+		fmt.Fprintf(session.Out, "  %s\n", diagnosis.Describe(group))
 	}
-	declared := plan.NextHaltHeight(s.Network, height)
+	declared := plan.NextHaltHeight(session.Network, height)
 	atDeclaredHeight := declared > 0 && (declared == height || height == 0)
-	if d.Cause == census.CauseMissedUpgrade || d.Cause == census.CauseHaltHeight && atDeclaredHeight {
+	if diagnosis.Cause == census.CauseMissedUpgrade || diagnosis.Cause == census.CauseHaltHeight && atDeclaredHeight {
 		return nil, fault.New(fault.Refused, "the chain has halted for an upgrade").
-			Because("%s", d.Message).Hint("run: %s", remedy.UpgradeTo("IMAGE"))
+			Because("%s", diagnosis.Message).Hint("run: %s", remedy.UpgradeTo("IMAGE"))
 	}
-	return d, nil
+	return diagnosis, nil
 }

@@ -13,24 +13,25 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// FinishRestart completes the restarts that an earlier run has recorded: it waits for the validators to sign, or
-// rolls them back. It drops a restart whose pod that run has not deleted, because the quorum checks are out of date.
-func FinishRestart(ctx context.Context, _ *step.Session, g *restart.Runner, batch roster.Ordinals, u *workload.Units) error {
+// FinishRestart completes the restarts that an interrupted run has recorded in the status: it waits for the validators
+// to sign, or rolls them back. If that run has not deleted a pod yet, the pod's restart is cancelled, because the
+// quorum check that allowed it is out of date.
+func FinishRestart(ctx context.Context, _ *step.Session, runner *restart.Runner, batch roster.Ordinals, units *workload.Units) error {
 	var started roster.Ordinals
-	// The earlier run may have left the update strategy OnDelete. A pod that was lost since then has the new
-	// template, so it is verified together with the batch.
-	if g.Last != nil {
+	// The interrupted run may have left the update strategy OnDelete. Any pod that was evicted since then has the new
+	// template too, so it is verified together with the batch.
+	if runner.Last != nil {
 		var err error
-		if started, err = g.ExtendTrial(ctx, g.Last, batch); err != nil {
+		if started, err = runner.ExtendTrial(ctx, runner.Last, batch); err != nil {
 			return err
 		}
 	}
-	for _, o := range batch {
-		switch t := g.Pending(o); {
-		case !gate.Untouched(u.Each[o], t):
-			started = started.And(roster.Ordinals{o})
-		case transition.Of(t).Trial:
-			if err := g.Drop(ctx, o); err != nil {
+	for _, ordinal := range batch {
+		switch record := runner.Pending(ordinal); {
+		case !gate.Untouched(units.Each[ordinal], record):
+			started = started.And(roster.Ordinals{ordinal})
+		case transition.Of(record).Trial:
+			if err := runner.Drop(ctx, ordinal); err != nil {
 				return err
 			}
 		}
@@ -38,23 +39,24 @@ func FinishRestart(ctx context.Context, _ *step.Session, g *restart.Runner, batc
 	if len(started) == 0 {
 		return nil
 	}
-	return g.Conclude(ctx, started, nil)
+	return runner.Conclude(ctx, started, nil)
 }
 
 // FinishRollback continues the rollbacks of an earlier run.
-func FinishRollback(ctx context.Context, _ *step.Session, g *restart.Runner, batch roster.Ordinals, u *workload.Units) error {
-	return g.RollBack(ctx, u, batch, errors.New("an earlier run found that the new pod did not sign"))
+func FinishRollback(ctx context.Context, _ *step.Session, runner *restart.Runner, batch roster.Ordinals, units *workload.Units) error {
+	return runner.RollBack(ctx, units, batch, errors.New("an earlier run found that the new pod did not sign"))
 }
 
-// startHeldBack creates the pods that a StatefulSet with OrderedReady does not recreate while a lower pod is
-// unready. A run of reconcile does this first, because a restart that cannot continue would end the run.
-func startHeldBack(ctx context.Context, s *step.Session) error {
-	if !s.Common.Resume || s.Held == nil || s.Order.Named() {
+// startBlockedPods creates the pods that a StatefulSet with the policy OrderedReady does not recreate while a pod with
+// a lower ordinal is unready. It acts only in a run that the periodic reconciliation has started. It must be that run's
+// first action, because a restart that cannot continue would end the run.
+func startHeldBack(ctx context.Context, session *step.Session) error {
+	if !session.Common.Resume || session.Held == nil || session.Order.Named() {
 		return nil
 	}
-	u, err := s.Workload.List(ctx)
-	if err != nil || len(plan.HeldBack(s.Network, u)) == 0 {
+	units, err := session.Workload.List(ctx)
+	if err != nil || len(plan.HeldBack(session.Network, units)) == 0 {
 		return err
 	}
-	return workload.StartHeldBack(ctx, s.Clients, u, s.Change())
+	return workload.StartHeldBack(ctx, session.Clients, units, session.Change())
 }

@@ -15,61 +15,65 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// withoutUnfitFollowers removes from a roll of all nodes the followers (nodes without a validator, such as sentries)
-// whose restart would block the others. It returns a warning for each. If only such followers are left, it keeps
-// them, so that the run reports their refusal or failure.
+// excludeUnfitFollowers removes followers (non-validator nodes, such as sentries) from a rolling restart of all nodes,
+// if their restart would block the other restarts. It returns a warning for each removed follower. If no other node
+// would remain, it removes nothing, so that the run reports the followers' problem as an error.
 func withoutUnfitFollowers(
-	ctx context.Context, s *step.Session, g *gate.Gate, c *census.Census, r plan.Rolling, halt plan.HaltHeightChange,
+	ctx context.Context, session *step.Session, restartGate *gate.Gate, snapshot *census.Census, rolling plan.Rolling,
+	haltChange plan.HaltHeightChange,
 ) (_ plan.Rolling, warnings []remedy.Advice) {
-	remaining := r.Left(c)
+	remaining := rolling.Left(snapshot)
 	followers := roster.FollowersAmong(remaining)
 	if len(followers) == 0 {
-		return r, nil
+		return rolling, nil
 	}
-	s.ReadMesh(ctx, c)
-	if len(s.Common.Names) > 0 {
-		return r, nil
+	session.ReadMesh(ctx, snapshot)
+	if len(session.Common.Names) > 0 {
+		return rolling, nil
 	}
 	var unfit roster.Ordinals
-	for _, o := range followers.Without(halt.Pods) {
-		why := remedy.Text("it does not get the halt height")
-		if len(halt.Pods) == 0 {
-			why = whyUnfit(ctx, s, g, c, r, o)
+	for _, ordinal := range followers.Without(haltChange.Pods) {
+		reason := remedy.Text("it does not get the halt height")
+		if len(haltChange.Pods) == 0 {
+			reason = whyUnfit(ctx, session, restartGate, snapshot, rolling, ordinal)
 		}
-		if !why.Empty() {
-			unfit, warnings = append(unfit, o), append(warnings, remedy.New("%s is left out: %s", c.Title(o), why))
+		if !reason.Empty() {
+			unfit, warnings = append(unfit, ordinal), append(warnings, remedy.New("%s is left out: %s", snapshot.Title(ordinal), reason))
 		}
 	}
 	if len(unfit) == len(remaining) {
-		return r, nil
+		return rolling, nil
 	}
-	r.Ordinals = r.Ordinals.Without(unfit)
-	if r.Fresh {
-		r.Template = c.Units.Templates(r.Ordinals)
+	rolling.Ordinals = rolling.Ordinals.Without(unfit)
+	if rolling.Fresh {
+		rolling.Template = snapshot.Units.Templates(rolling.Ordinals)
 	}
-	return r, warnings
+	return rolling, warnings
 }
 
-// whyUnfit returns why a follower is left out of the roll, or remedy.None if it can be restarted.
-func whyUnfit(ctx context.Context, s *step.Session, g *gate.Gate, c *census.Census, r plan.Rolling, ordinal int) remedy.Advice {
-	v, byName := c.Get(ordinal), remedy.Roll(s.Order.Name(ordinal))
-	t, err := gate.PlanRestart(ctx, s, c, *v, gate.Intent{Fresh: r.Fresh, NoRollback: r.NoRollback})
-	if err == nil && !r.AllowPause {
-		err = plan.RefuseIndispensable(c, roster.Ordinals{ordinal}, byName.With(operation.ParamAllowPause, true))
+// followerExclusionReason returns why a follower is left out of the roll, or remedy.None if it can be restarted.
+func whyUnfit(
+	ctx context.Context, session *step.Session, restartGate *gate.Gate, snapshot *census.Census, rolling plan.Rolling, ordinal int,
+) remedy.Advice {
+	follower, rollByName := snapshot.Get(ordinal), remedy.Roll(session.Order.Name(ordinal))
+	plannedRestart, err := gate.PlanRestart(ctx, session, snapshot, *follower, gate.Intent{Fresh: rolling.Fresh, NoRollback: rolling.NoRollback})
+	if err == nil && !rolling.AllowPause {
+		err = plan.RefuseIndispensable(snapshot, roster.Ordinals{ordinal}, rollByName.With(operation.ParamAllowPause, true))
 	}
-	if err == nil && !c.Halted() {
-		_, _, err = r.Next(s.Network, c, roster.Ordinals{ordinal}, 1)
-		err = cmp.Or(err, g.PreviewJailRisk(ctx, c, *v, t))
+	if err == nil && !snapshot.Halted() {
+		_, _, err = rolling.Next(session.Network, snapshot, roster.Ordinals{ordinal}, 1)
+		err = cmp.Or(err, restartGate.PreviewJailRisk(ctx, snapshot, *follower, plannedRestart))
 	}
-	switch h, facts := c.Health(*v), rollout.Of(s.Network, c.Units); {
+	switch health, facts := snapshot.Health(*follower), rollout.Of(session.Network, snapshot.Units); {
 	case fault.Is(err, fault.Refused), fault.Is(err, fault.Config):
 		return step.Advice(err)
-	case h.State == census.Down && !c.Halted():
-		return remedy.New("%s; to restart it, run: %s", h.Message, byName)
-	// If a validator's template has failed, the followers' templates count as failed too. The validator's next
-	// attempt tests them as well, so only a failure of the follower alone excludes it.
-	case r.Fresh && facts.FailedBefore(ordinal) && !facts.FailedBefore(roster.WithoutFollowers(r.Ordinals)...):
-		return remedy.New("its pod template has failed; to try it again, run: %s", byName)
+	case health.State == census.Down && !snapshot.Halted():
+		return remedy.New("%s; to restart it, run: %s", health.Message, rollByName)
+	// When a validator fails with a new template, the followers' templates are marked as failed too. Retrying the
+	// validator also retries the followers. A follower is therefore excluded only if its template has failed and no
+	// validator's has.
+	case rolling.Fresh && facts.FailedBefore(ordinal) && !facts.FailedBefore(roster.WithoutFollowers(rolling.Ordinals)...):
+		return remedy.New("its pod template has failed; to try it again, run: %s", rollByName)
 	}
 	return remedy.None
 }

@@ -18,83 +18,95 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 )
 
-// refuseTooSlow ends a roll whose restarts are too slow to give every node the halt height in time. It does so only
-// while more than half of the nodes lack the setting, so that reverting is faster than continuing. It records the
-// templates as failed, which makes reconcile remove the setting. Reconcile has only an estimate of the restart time,
-// and would otherwise continue.
-func (r *roller) refuseTooSlow(ctx context.Context, c *census.Census) error {
-	height := plan.NextHaltHeight(r.s.Network, c.Height)
+// This file has the extra checks for a rolling restart ("roll") that sets or removes halt-height for an upgrade without
+// a governance vote. If only some nodes have the setting at that height, the chain may halt or split.
+
+// checkHaltHeightReachableInTime returns an error if the restarts are too slow to give every node the halt height in
+// time. It does so only while more than half of the nodes lack the setting, when reverting is faster than continuing.
+//
+// It also records the templates as failed, which makes the periodic reconciliation remove the setting. The
+// reconciliation would otherwise continue the roll, because it has only an estimate of the restart time.
+func (r *roller) refuseTooSlow(ctx context.Context, snapshot *census.Census) error {
+	height := plan.NextHaltHeight(r.s.Network, snapshot.Height)
 	if height == 0 || !r.Fresh || len(r.restartCount) == 0 {
 		return nil
 	}
-	if c.Interval <= 0 || control.Disabled("halt-height-pace") {
+	if snapshot.Interval <= 0 || control.Disabled("halt-height-pace") {
 		return nil
 	}
 	var templates []string
-	for _, o := range r.Left(c) {
-		if unit := c.Units.Each[o]; unit.HaltHeight == height {
+	for _, ordinal := range r.Left(snapshot) {
+		if unit := snapshot.Units.Each[ordinal]; unit.HaltHeight == height {
 			templates = append(templates, unit.Template)
 		}
 	}
-	blocksPerRestart := r.gate.RestartBlocks(c) + int64(census.ProofBlocks(r.s.Network))
-	if 2*len(templates) <= len(c.Units.Pods()) || int64(len(templates))*blocksPerRestart <= height-c.Height {
+	blocksPerRestart := r.gate.RestartBlocks(snapshot) + int64(census.ProofBlocks(r.s.Network))
+	if 2*len(templates) <= len(snapshot.Units.Pods()) || int64(len(templates))*blocksPerRestart <= height-snapshot.Height {
 		return nil
 	}
-	if err := r.gate.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.FailRollout(n, templates...) }); err != nil {
+	if err := r.gate.Record(ctx, func(vnet *v1alpha1.ValidatorNetwork) { network.FailRollout(vnet, templates...) }); err != nil {
 		return err
 	}
 	return fault.New(fault.Refused, "halt height %d cannot reach %s in time: a restart takes %s",
-		height, plan.Count(len(templates), "more validator"), census.Blocks(int(blocksPerRestart), c.Interval)).
+		height, plan.Count(len(templates), "more validator"), census.Blocks(int(blocksPerRestart), snapshot.Interval)).
 		Hint("reconcile removes the setting; raise spec.safety.restartSeconds, and choose a later height in spec.upgrades: %s",
 			edit.Network(r.s.Network))
 }
 
-// refuseUnconfirmed ends a roll if a restarted node does not confirm its halt height. A roll that gives the setting
-// to more nodes also checks the restarts of an earlier run, which may have been killed before this check.
-func (r *roller) refuseUnconfirmed(ctx context.Context, c *census.Census) error {
-	height := plan.NextHaltHeight(r.s.Network, c.Height)
-	if height == 0 || c.Halted() {
+// requireHaltHeightConfirmed returns an error if a restarted node does not report the expected halt height. If this
+// roll gives the setting to more nodes, it also checks the nodes that an earlier run has restarted, because that run
+// may have been killed before this check.
+func (r *roller) refuseUnconfirmed(ctx context.Context, snapshot *census.Census) error {
+	height := plan.NextHaltHeight(r.s.Network, snapshot.Height)
+	if height == 0 || snapshot.Halted() {
 		return nil
 	}
-	u, left := c.Units, r.Left(c)
-	lacks := func(o int) bool { return workload.HaltHeight(workload.NodeContainer(u.Each[o].Pod)) != height }
-	spreads := r.Fresh && slices.ContainsFunc(left, func(o int) bool { return u.Each[o].HaltHeight == height && lacks(o) })
-	nodes := slices.DeleteFunc(u.AskedNodes().Without(left), func(o int) bool {
-		if lacks(o) || r.confirmed[u.Each[o].Pod.UID] || !workload.Ready(u.Each[o].Pod) {
+	units, remaining := snapshot.Units, r.Left(snapshot)
+	lacksHaltHeight := func(ordinal int) bool {
+		return workload.HaltHeight(workload.NodeContainer(units.Each[ordinal].Pod)) != height
+	}
+	setsOnMoreNodes := r.Fresh && slices.ContainsFunc(remaining, func(ordinal int) bool {
+		return units.Each[ordinal].HaltHeight == height && lacksHaltHeight(ordinal)
+	})
+	nodes := slices.DeleteFunc(units.AskedNodes().Without(remaining), func(ordinal int) bool {
+		if lacksHaltHeight(ordinal) || r.confirmed[units.Each[ordinal].Pod.UID] || !workload.Ready(units.Each[ordinal].Pod) {
 			return true
 		}
-		return !spreads && r.restartCount[o] == 0
+		return !setsOnMoreNodes && r.restartCount[ordinal] == 0
 	})
-	ignored, failed := r.s.ConfirmHaltHeights(ctx, u, nodes)
-	if err := upgrade.RefuseIgnored(r.s.Network, u, height, ignored); err != nil {
+	ignored, queryErrors := r.s.ConfirmHaltHeights(ctx, units, nodes)
+	if err := upgrade.RefuseIgnored(r.s.Network, units, height, ignored); err != nil {
 		return err
 	}
-	for _, o := range nodes {
-		r.confirmed[u.Each[o].Pod.UID] = failed[o] == nil
-		if failed[o] != nil && r.restartCount[o] > 0 {
-			return fault.New(fault.Transient, "%s has not confirmed halt height %d yet", c.Title(o), height).Because("%w", failed[o])
+	for _, ordinal := range nodes {
+		r.confirmed[units.Each[ordinal].Pod.UID] = queryErrors[ordinal] == nil
+		if queryErrors[ordinal] != nil && r.restartCount[ordinal] > 0 {
+			return fault.New(fault.Transient, "%s has not confirmed halt height %d yet", snapshot.Title(ordinal), height).
+				Because("%w", queryErrors[ordinal])
 		}
 	}
 	return nil
 }
 
-// haltHeightPods returns the validators that a run restarts to change the halt height. A removal is urgent, because
-// each node that keeps the setting will stop. It therefore skips the validators whose restart is refused, and the
-// next run reports them.
-func haltHeightPods(ctx context.Context, s *step.Session, c *census.Census, halt plan.HaltHeightChange) roster.Ordinals {
-	if !halt.Removes() {
-		return halt.Pods
+// podsForHaltHeightChange returns the validators that a run restarts to change the halt height. A removal is urgent,
+// because each node that keeps the setting will stop. A removal therefore skips the validators whose restart is
+// refused, and the next run reports those validators.
+func haltHeightPods(
+	ctx context.Context, session *step.Session, snapshot *census.Census, haltChange plan.HaltHeightChange,
+) roster.Ordinals {
+	if !haltChange.Removes() {
+		return haltChange.Pods
 	}
-	admitted := slices.DeleteFunc(slices.Clone(halt.Pods), func(o int) bool {
+	restartable := slices.DeleteFunc(slices.Clone(haltChange.Pods), func(o int) bool {
 		var err error
-		if v := c.Get(o); v != nil {
-			_, err = gate.PlanRestart(ctx, s, c, *v, gate.Intent{Fresh: true})
+		if validator := snapshot.Get(o); validator != nil {
+			_, err = gate.PlanRestart(ctx, session, snapshot, *validator, gate.Intent{Fresh: true})
 		}
 		// Restarting a node that fails for another reason would mark the template as failed for all nodes.
-		return fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) || plan.FailsOtherwise(c.Units.Each[o].Pod)
+		return fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) || plan.FailsOtherwise(snapshot.Units.Each[o].Pod)
 	})
-	if len(admitted) == 0 {
-		return halt.Pods
+	if len(restartable) == 0 {
+		return haltChange.Pods
 	}
-	return admitted
+	return restartable
 }

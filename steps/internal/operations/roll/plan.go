@@ -23,6 +23,10 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
+// This file plans a rolling restart ("roll"). A run is started either by a user, or by the periodic reconciliation to
+// continue an interrupted roll (Session.Common.Resume). A run may also be a retry, whose earlier attempt has recorded a
+// plan in the ValidatorNetwork's status.
+
 // Request has the parameters of a roll, besides the validators' names.
 type Request struct {
 	AtOnce     operation.AtOnce
@@ -30,142 +34,148 @@ type Request struct {
 }
 
 // Plan plans the restart of validators.
-func Plan(ctx context.Context, s *step.Session, opts planning.Options, request Request) (step.Result, error) {
-	if err := startHeldBack(ctx, s); err != nil {
+func Plan(ctx context.Context, session *step.Session, opts planning.Options, request Request) (step.Result, error) {
+	if err := startHeldBack(ctx, session); err != nil {
 		return step.Result{}, err
 	}
-	reverted, err := planning.FinishPending(ctx, s, opts)
+	rollbackErr, err := planning.FinishPending(ctx, session, opts)
 	if err != nil {
 		return step.Result{}, err
 	}
-	before, err := plan.Recorded(s.Network.Status.LastOperation)
+	recordedPlan, err := plan.Recorded(session.Network.Status.LastOperation)
 	if err != nil {
 		return step.Result{}, err
 	}
-	before.Rolling = earlierRoll(s, before)
-	isRetry := before.Rolling != nil && before.Rolling.Run == s.Common.RunUID
-	continued := s.Common.Resume || isRetry
-	if continued && reverted != nil {
-		return step.Result{}, reverted
+	recordedPlan.Rolling = earlierRoll(session, recordedPlan)
+	isRetry := recordedPlan.Rolling != nil && recordedPlan.Rolling.Run == session.Common.RunUID
+	continued := session.Common.Resume || isRetry
+	if continued && rollbackErr != nil {
+		return step.Result{}, rollbackErr
 	}
-	c, err := observedCensus(ctx, s, opts)
+	snapshot, err := observedCensus(ctx, session, opts)
 	if err != nil {
 		return step.Result{}, err
 	}
-	c, halt, err := upgrade.SetHaltHeight(ctx, s, opts.Patience, c)
+	snapshot, haltChange, err := upgrade.SetHaltHeight(ctx, session, opts.Patience, snapshot)
 	if err != nil {
 		return step.Result{}, err
 	}
-	r := chooseRestarts(s, c, request, before)
-	if s.Common.Resume && len(halt.Pods) > 0 { // spec.upgrades is the request for this roll
-		r = plan.StartRoll(s.Network, c, s.Wanted, haltHeightPods(ctx, s, c, halt), nil)
-		r.Run = s.Common.RunUID
+	rolling := chooseRestarts(session, snapshot, request, recordedPlan)
+	if session.Common.Resume && len(haltChange.Pods) > 0 { // spec.upgrades is the request for this roll
+		rolling = plan.StartRoll(session.Network, snapshot, session.Wanted, haltHeightPods(ctx, session, snapshot, haltChange), nil)
+		rolling.Run = session.Common.RunUID
 	}
-	r.AllowPause = s.MayPause()
-	r, leftOut := withoutUnfitFollowers(ctx, s, gate.New(s, opts.Patience), c, r, halt)
-	if (continued || reverted != nil) && repeatsFailure(s, c, r) {
-		return step.Result{}, cmp.Or[error](reverted,
+	rolling.AllowPause = session.MayPause()
+	rolling, exclusionWarnings := withoutUnfitFollowers(ctx, session, gate.New(session, opts.Patience), snapshot, rolling, haltChange)
+	if (continued || rollbackErr != nil) && repeatsFailure(session, snapshot, rolling) {
+		return step.Result{}, cmp.Or[error](rollbackErr,
 			fault.New(fault.TimedOut, "a validator did not sign with the pod template, so the roll is not continued").
 				Hint("%s, then run: %s", remedy.FixTemplate.As("fix the pod template"), remedy.Roll()))
 	}
-	if err := cmp.Or(refuseRetry(s, c, before.Rolling), refuseLaterTemplate(ctx, s, c, r, before.Rolling)); err != nil {
+	if err := cmp.Or(refuseRetry(session, snapshot, recordedPlan.Rolling),
+		refuseLaterTemplate(ctx, session, snapshot, rolling, recordedPlan.Rolling)); err != nil {
 		return step.Result{}, err
 	}
-	transitions, err := admitRestarts(ctx, s, c, r, halt)
+	transitions, err := admitRestarts(ctx, session, snapshot, rolling, haltChange)
 	if err != nil {
 		return step.Result{}, err
 	}
-	planning.ReadZones(ctx, s, c, request.AtOnce)
-	pace := newPace(ctx, s, request.AtOnce)
-	p, err := plan.MakeRoll(s.Network, c, r, pace.Pace)
+	planning.ReadZones(ctx, session, snapshot, request.AtOnce)
+	pace := newPace(ctx, session, request.AtOnce)
+	rollPlan, err := plan.MakeRoll(session.Network, snapshot, rolling, pace.Pace)
 	if err == nil {
-		err = preview(ctx, pace, restart.New(s, opts.Patience), c, p, transitions)
+		err = preview(ctx, pace, restart.New(session, opts.Patience), snapshot, rollPlan, transitions)
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
-	p.Warnings = append(p.Warnings, leftOut...)
-	if err := refuseOutdatedPod(s, c); err != nil {
-		p.Warnings = append(p.Warnings, step.Advice(err))
+	rollPlan.Warnings = append(rollPlan.Warnings, exclusionWarnings...)
+	if err := refuseOutdatedPod(session, snapshot); err != nil {
+		rollPlan.Warnings = append(rollPlan.Warnings, step.Advice(err))
 	}
-	p.Predict(c.Placement())
-	s.NoteHeight(c.Height, c.Taken)
-	return planning.Accept(ctx, s, p)
+	rollPlan.Predict(snapshot.Placement())
+	session.NoteHeight(snapshot.Height, snapshot.Taken)
+	return planning.Accept(ctx, session, rollPlan)
 }
 
-// earlierRoll returns the recorded roll that a run may continue. The watcher (the Deployment that runs reconcile)
-// plans each new roll from the observed state, so it gets nil unless it resumes a roll.
-func earlierRoll(s *step.Session, recorded plan.Plan) *plan.Rolling {
-	if s.InWatcher() && !s.Common.Resume {
+// earlierRoll returns the recorded roll that this run may continue, or nil. The watcher (the Deployment that runs the
+// reconciliation) plans each new roll from the observed state, so it continues a recorded roll only when it resumes
+// one.
+func earlierRoll(session *step.Session, recorded plan.Plan) *plan.Rolling {
+	if session.InWatcher() && !session.Common.Resume {
 		return nil
 	}
-	return recorded.Rolling.In(s.Order)
+	return recorded.Rolling.In(session.Order)
 }
 
 // repeatsFailure reports whether a roll would deploy a template with which a validator has failed.
-func repeatsFailure(s *step.Session, c *census.Census, r plan.Rolling) bool {
-	return r.Fresh && rollout.Of(s.Network, c.Units).FailedBefore(r.Left(c)...) && !control.Disabled("failed-revisions")
+func repeatsFailure(session *step.Session, snapshot *census.Census, rolling plan.Rolling) bool {
+	return rolling.Fresh && rollout.Of(session.Network, snapshot.Units).FailedBefore(rolling.Left(snapshot)...) &&
+		!control.Disabled("failed-revisions")
 }
 
-// observedCensus returns a snapshot of the pods, the nodes and the chain. It first waits until the StatefulSet
+// takeUpToDateCensus returns a snapshot of the pods, the nodes and the chain. It first waits until the StatefulSet
 // controller has observed the current specs, so that the revisions are up to date.
-func observedCensus(ctx context.Context, s *step.Session, opts planning.Options) (*census.Census, error) {
-	if c, err := planning.Census(ctx, s); err != nil || !c.Units.Unobserved() {
-		return c, err
+func observedCensus(ctx context.Context, session *step.Session, opts planning.Options) (*census.Census, error) {
+	if snapshot, err := planning.Census(ctx, session); err != nil || !snapshot.Units.Unobserved() {
+		return snapshot, err
 	}
-	if _, err := gate.New(s, opts.Patience).Units(ctx); err != nil {
+	if _, err := gate.New(session, opts.Patience).Units(ctx); err != nil {
 		return nil, err
 	}
-	return planning.Census(ctx, s)
+	return planning.Census(ctx, session)
 }
 
-// refuseRetry checks the plan that an earlier attempt of this run has recorded, if there is one.
-func refuseRetry(s *step.Session, c *census.Census, earlier *plan.Rolling) error {
-	if earlier == nil || earlier.Run != s.Common.RunUID {
+// checkEarlierAttempt returns an error if this run is a retry that must not continue: the pod template has changed
+// since the earlier attempt, or a restart of that attempt has failed.
+func refuseRetry(session *step.Session, snapshot *census.Census, earlier *plan.Rolling) error {
+	if earlier == nil || earlier.Run != session.Common.RunUID {
 		return nil
 	}
-	templateChanged := earlier.Fresh && earlier.Template != c.Units.Templates(earlier.Ordinals)
-	if templateChanged && !s.Common.Resume && !control.Disabled("retry-keeps-template") {
+	templateChanged := earlier.Fresh && earlier.Template != snapshot.Units.Templates(earlier.Ordinals)
+	if templateChanged && !session.Common.Resume && !control.Disabled("retry-keeps-template") {
 		return changedSincePlan()
 	}
 	// The earlier attempt may have been killed before it could report a failed restart.
-	for _, o := range earlier.Ordinals.Without(earlier.Left(c)) {
-		if err := gate.RejectedSettings(c.Units, o); err != nil {
+	for _, ordinal := range earlier.Ordinals.Without(earlier.Left(snapshot)) {
+		if err := gate.RejectedSettings(snapshot.Units, ordinal); err != nil {
 			return err
 		}
-		if t := network.Transition(s.Network, o); t != nil && !s.Common.Resume {
+		if record := network.Transition(session.Network, ordinal); record != nil && !session.Common.Resume {
 			return fault.New(fault.TimedOut, "%s has not signed since its restart: %s",
-				c.Title(o), network.Advice(s.Network, cmp.Or(t.Stalled, restart.ErrInconclusive.Error()))).
+				snapshot.Title(ordinal), network.Advice(session.Network, cmp.Or(record.Stalled, restart.ErrInconclusive.Error()))).
 				Hint("find the cause with: %s", remedy.Doctor())
 		}
 	}
 	return nil
 }
 
-// refuseLaterTemplate refuses a retried run if the pod template was written after its first attempt. It applies when
-// another run has overwritten the recorded plan, so that refuseRetry cannot compare the templates.
-func refuseLaterTemplate(ctx context.Context, s *step.Session, c *census.Census, r plan.Rolling, earlier *plan.Rolling) error {
-	attempt := slices.IndexFunc(s.Network.Status.History, func(op v1alpha1.Operation) bool {
-		return op.Run.UID == s.Common.RunUID && op.StartedAt != nil
+// checkTemplateUnchangedSinceStart returns an error if this run is a retry, and the pod template was written after the
+// first attempt. It is the fallback for checkEarlierAttempt when another run has overwritten the recorded plan.
+func refuseLaterTemplate(
+	ctx context.Context, session *step.Session, snapshot *census.Census, rolling plan.Rolling, earlier *plan.Rolling,
+) error {
+	attempt := slices.IndexFunc(session.Network.Status.History, func(op v1alpha1.Operation) bool {
+		return op.Run.UID == session.Common.RunUID && op.StartedAt != nil
 	})
-	retried := attempt >= 0 && s.Network.Status.LastOperation != nil && s.Network.Status.LastOperation.Retries > 0
-	hasOwnPlan := earlier != nil && earlier.Run == s.Common.RunUID
-	needsCheck := retried && r.Fresh && !s.Common.Repair
+	retried := attempt >= 0 && session.Network.Status.LastOperation != nil && session.Network.Status.LastOperation.Retries > 0
+	hasOwnPlan := earlier != nil && earlier.Run == session.Common.RunUID
+	needsCheck := retried && rolling.Fresh && !session.Common.Repair
 	if !needsCheck || hasOwnPlan {
 		return nil
 	}
 	checked := map[string]bool{}
-	for _, o := range r.Left(c) {
-		unit := c.Units.Each[o]
+	for _, ordinal := range rolling.Left(snapshot) {
+		unit := snapshot.Units.Each[ordinal]
 		if !unit.Old || checked[unit.Template] {
 			continue
 		}
 		checked[unit.Template] = true
-		written, err := workload.RevisionCreated(ctx, s.ClientsOf(o), unit.Template)
+		templateCreated, err := workload.RevisionCreated(ctx, session.ClientsOf(ordinal), unit.Template)
 		if err != nil {
 			return err
 		}
-		if written.After(s.Network.Status.History[attempt].StartedAt.Time) {
+		if templateCreated.After(session.Network.Status.History[attempt].StartedAt.Time) {
 			return changedSincePlan()
 		}
 	}
@@ -178,35 +188,35 @@ func changedSincePlan() error {
 }
 
 // chooseRestarts decides which validators this run restarts.
-func chooseRestarts(s *step.Session, c *census.Census, request Request, before plan.Plan) (r plan.Rolling) {
-	names, earlier := s.Common.Names, before.Rolling
-	reportsOnly := s.Network.Spec.Drift.Policy == v1alpha1.DriftReport && !s.Network.Spec.Drift.Rolls()
-	nothingRecorded := earlier == nil && before.Asked == nil
+func chooseRestarts(session *step.Session, snapshot *census.Census, request Request, recordedPlan plan.Plan) (rolling plan.Rolling) {
+	names, earlier := session.Common.Names, recordedPlan.Rolling
+	reportsOnly := session.Network.Spec.Drift.Policy == v1alpha1.DriftReport && !session.Network.Spec.Drift.Rolls()
+	nothingRecorded := earlier == nil && recordedPlan.Asked == nil
 	templateChanged := func() bool {
-		return earlier != nil && earlier.Fresh && earlier.Template != c.Units.Templates(earlier.Ordinals)
+		return earlier != nil && earlier.Fresh && earlier.Template != snapshot.Units.Templates(earlier.Ordinals)
 	}
-	switch resume := s.Common.Resume; {
+	switch resume := session.Common.Resume; {
 	case resume && (reportsOnly || nothingRecorded):
 	// The run only finishes the restarts that are already recorded.
 	case resume && templateChanged():
-	// No user has requested the current template.
-	case earlier != nil && (resume || earlier.Run == s.Common.RunUID):
-		r = earlier.Rest(c) // an earlier attempt may have restarted some validators
+	// Restart nothing, because no user has requested the current template.
+	case earlier != nil && (resume || earlier.Run == session.Common.RunUID):
+		rolling = earlier.Rest(snapshot) // an earlier attempt may have restarted some validators
 		if resume {
-			r.Resumptions++
+			rolling.Resumptions++
 		}
 	default:
 		if resume {
-			names, request.NoRollback = before.Asked.Names, before.Asked.NoRollback
+			names, request.NoRollback = recordedPlan.Asked.Names, recordedPlan.Asked.NoRollback
 		}
 		var named roster.Ordinals
 		for _, name := range names {
-			o, _ := s.Order.Ordinal(name) // Session.Choose has checked the name
+			o, _ := session.Order.Ordinal(name) // Session.Choose has checked the name
 			named = named.And(roster.Ordinals{o})
 		}
-		r = plan.StartRoll(s.Network, c, s.Wanted, named, earlier)
-		r.NoRollback = request.NoRollback
+		rolling = plan.StartRoll(session.Network, snapshot, session.Wanted, named, earlier)
+		rolling.NoRollback = request.NoRollback
 	}
-	r.Run = s.Common.RunUID
-	return r
+	rolling.Run = session.Common.RunUID
+	return rolling
 }

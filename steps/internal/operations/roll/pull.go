@@ -13,35 +13,36 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
 )
 
-// pullImages makes the Kubernetes nodes pull the images of the whole roll, so that no validator misses blocks during
-// a download. It does so once, before the first batch that stops a working node, and refuses the roll if a pull
-// fails. If waited is true, the caller must choose the batch again.
+// pullImages makes the Kubernetes nodes pull the images of the whole rolling restart, so that no validator misses
+// blocks during a download. It pulls once, before the first batch that stops a working chain node, and returns an error
+// if a pull fails. If waited is true, the state may have changed during the pull, and the caller must choose the batch
+// again.
 func (r *roller) pullImages(ctx context.Context, batch map[int]*v1alpha1.Transition) (waited bool, _ error) {
-	c := r.gate.Last
-	works := func(o int) bool { return gate.Works(c, c.Units, o) }
-	if r.pulled || !slices.ContainsFunc(slices.Collect(maps.Keys(batch)), works) {
+	snapshot := r.gate.Last
+	isWorking := func(ordinal int) bool { return gate.Works(snapshot, snapshot.Units, ordinal) }
+	if r.pulled || !slices.ContainsFunc(slices.Collect(maps.Keys(batch)), isWorking) {
 		return false, nil
 	}
 	r.pulled = true
-	facts := rollout.Of(r.s.Network, c.Units)
+	facts := rollout.Of(r.s.Network, snapshot.Units)
 	var restarts []restartcheck.Restart
-	for _, o := range r.Left(c) {
-		target := facts.Target(o, rollout.Request{Fresh: r.Fresh, NoRollback: r.NoRollback})
+	for _, ordinal := range r.Left(snapshot) {
+		target := facts.Target(ordinal, rollout.Request{Fresh: r.Fresh, NoRollback: r.NoRollback})
 		t := &v1alpha1.Transition{
 			Kind: v1alpha1.TransitionRestart, FromRevision: target.From, ToRevision: target.Run, NoRollback: target.NoRollback,
 		}
-		restarts = append(restarts, gate.RestartOf(o, t))
+		restarts = append(restarts, gate.RestartOf(ordinal, t))
 	}
-	result, err := r.gate.PullImages(ctx, c.Units, restarts, imagepull.AllImages, r.gate.Patience.ReadyTimeout)
+	result, err := r.gate.PullImages(ctx, snapshot.Units, restarts, imagepull.AllImages, r.gate.Patience.ReadyTimeout)
 	failure := result.Failure
 	if err != nil || failure == nil {
 		return result.Waited, err
 	}
-	if failure.OfTemplate { // reconcile must not roll it out again
-		template := c.Units.Each[failure.Ordinal].Template
-		if err := r.gate.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.FailRollout(n, template) }); err != nil {
+	if failure.OfTemplate { // mark the template as failed, so that the periodic reconciliation does not roll it out again
+		template := snapshot.Units.Each[failure.Ordinal].Template
+		if err := r.gate.Record(ctx, func(vnet *v1alpha1.ValidatorNetwork) { network.FailRollout(vnet, template) }); err != nil {
 			return false, err
 		}
 	}
-	return false, failure.Refusal(c.Units)
+	return false, failure.Refusal(snapshot.Units)
 }

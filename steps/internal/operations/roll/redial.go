@@ -13,14 +13,19 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// errRedial marks an extra batch. It restarts a validator whose only peer is the next validator of the roll, so that
-// the restarted node dials more peers first.
+// A validator whose only peer is about to restart would be disconnected from the chain. The rolling restart ("roll")
+// therefore restarts that validator first, with an unchanged pod, so that it resolves and dials all its peers again.
+// Such an extra restart is called a redial.
+
+// errReconnectFirst reports that the next batch is a redial, and not a regular step of the roll.
 var errRedial = errors.New("a dependent validator restarts first")
 
-// keepRevision plans the restart of a validator with its current pod template instead of the new one.
-func (r *roller) keepRevision(ctx context.Context, c *census.Census, v census.Validator) (map[int]*v1alpha1.Transition, error) {
-	t, err := gate.PlanRestart(ctx, r.s, c, v, gate.Intent{})
-	return map[int]*v1alpha1.Transition{v.Ordinal: t}, err
+// planRestartWithSameRevision plans the restart of a validator with its current pod template instead of the new one.
+func (r *roller) keepRevision(
+	ctx context.Context, snapshot *census.Census, validator census.Validator,
+) (map[int]*v1alpha1.Transition, error) {
+	record, err := gate.PlanRestart(ctx, r.s, snapshot, validator, gate.Intent{})
+	return map[int]*v1alpha1.Transition{validator.Ordinal: record}, err
 }
 
 // redial restarts validators so that their nodes resolve and dial their peers again.
@@ -34,13 +39,14 @@ func (r *roller) redial(ctx context.Context, batch map[int]*v1alpha1.Transition)
 	return err
 }
 
-// maxFailedRolls is the number of failed or interrupted rolls after which reconcile stops restarting nodes to redial.
+// maxFailedRolls is the number of failed or interrupted rolls after which the periodic reconciliation makes no more
+// redials.
 const maxFailedRolls = 3
 
-// maxRedials returns how often this run may restart a validator so that it dials its peers again. If the node's
-// settings name no other peer, each attempt of reconcile would only cost the validator more blocks. The removal of a
-// halt height is worth that cost.
-func (r *roller) maxRedials(c *census.Census) int {
+// maxRedials returns how often this run may redial one validator. It is 0 if the periodic reconciliation has failed
+// repeatedly: if the node's settings name no other peer, each redial only makes the validator miss more blocks. The
+// removal of a halt height is worth that cost.
+func (r *roller) maxRedials(snapshot *census.Census) int {
 	failed := r.Resumptions
 	for i, op := range network.Operations(r.s.Network) {
 		if op.Type != operation.Roll || i > 2*maxFailedRolls { // each attempt may be followed by a run that only verifies its last redial
@@ -50,7 +56,7 @@ func (r *roller) maxRedials(c *census.Census) int {
 			failed++
 		}
 	}
-	if r.s.Common.Repair && failed >= maxFailedRolls && !plan.PendingHaltHeight(r.s.Network, c, r.s.Wanted).Removes() {
+	if r.s.Common.Repair && failed >= maxFailedRolls && !plan.PendingHaltHeight(r.s.Network, snapshot, r.s.Wanted).Removes() {
 		return 0
 	}
 	return restart.MaxRedials

@@ -1,8 +1,9 @@
-// Package roll checks, plans, executes and finishes a rolling restart of validators.
+// Package roll checks, plans, executes and finishes a rolling restart ("roll") of validators.
 //
-// Before each batch it takes a census: a snapshot of the pods, the nodes and the chain. Each restart is recorded in
-// the status as a transition, and ends with a proof: new blocks that the validator has signed. A trial is the
-// additional time for which a pod with a new template must stay ready.
+// A roll restarts one batch of nodes at a time. Before each batch it takes a census: a snapshot of the pods and the
+// chain. Each restart is recorded in the ValidatorNetwork's status as a transition, which is removed once the validator
+// has signed new blocks. A pod with a new template must then stay ready for some more time, called its trial. A redial
+// is an extra restart that only makes a node dial its peers again.
 package roll
 
 import (
@@ -33,28 +34,28 @@ import (
 // Limits bound a roll.
 type Limits struct {
 	AtOnce operation.AtOnce
-	// Settle is how long to wait for an unavailable validator before a restart is refused.
+	// UnavailableWait is how long to wait for an unavailable validator before a restart is refused.
 	Settle step.Limit
 }
 
 // Run restarts the validators of a plan.
-func Run(ctx context.Context, s *step.Session, g *restart.Runner, p plan.Rolling, limits Limits) (step.Result, error) {
+func Run(ctx context.Context, session *step.Session, runner *restart.Runner, rolling plan.Rolling, limits Limits) (step.Result, error) {
 	r := roller{
-		s: s, limits: limits, gate: g, Rolling: p, pace: newPace(ctx, s, limits.AtOnce),
+		s: session, limits: limits, gate: runner, Rolling: rolling, pace: newPace(ctx, session, limits.AtOnce),
 		restartCount: map[int]int{}, redialed: map[int]int{}, confirmed: map[types.UID]bool{},
 	}
 	return r.run(ctx)
 }
 
-// Result is the result of a step whose restarted validators sign again.
-func Result(restarted int, g *restart.Runner) step.Result {
+// Result returns the step result that reports how many nodes were restarted and sign again.
+func Result(restarted int, runner *restart.Runner) step.Result {
 	noun := "validator"
-	if g.Last != nil && len(g.Last.Further) > 0 {
+	if runner.Last != nil && len(runner.Last.Further) > 0 {
 		noun = "node"
 	}
-	msg := fmt.Sprintf("%s restarted and signing again; longest gap between blocks %s",
-		plan.Count(restarted, noun), g.Gap.Round(100*time.Millisecond))
-	return step.Result{Message: msg, Outputs: map[string]string{"restarted": strconv.Itoa(restarted)}}
+	message := fmt.Sprintf("%s restarted and signing again; longest gap between blocks %s",
+		plan.Count(restarted, noun), runner.Gap.Round(100*time.Millisecond))
+	return step.Result{Message: message, Outputs: map[string]string{"restarted": strconv.Itoa(restarted)}}
 }
 
 // roller restarts the validators of one plan.
@@ -100,25 +101,25 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 				continue
 			}
 		}
-		for o := range batch {
-			r.restartCount[o]++
+		for ordinal := range batch {
+			r.restartCount[ordinal]++
 		}
-		var more restart.MoreRestarts
+		var moreRestarts restart.MoreRestarts
 		if r.halted {
-			more = r.planNewlyFailed
+			moreRestarts = r.planNewlyFailed
 		}
-		skipped, err := r.gate.Restart(ctx, batch, more)
+		skipped, err := r.gate.Restart(ctx, batch, moreRestarts)
 		if err != nil {
 			return step.Result{}, err
 		}
-		for _, o := range skipped {
-			r.restartCount[o]--
-			if r.restartCount[o] == 0 {
-				delete(r.restartCount, o)
+		for _, ordinal := range skipped {
+			r.restartCount[ordinal]--
+			if r.restartCount[ordinal] == 0 {
+				delete(r.restartCount, ordinal)
 			}
 		}
 		warnings.relay(ctx, r.s, r.gate.Last.Units, batch)
-		r.pace.pass(slices.DeleteFunc(nodes, func(v census.Validator) bool { return skipped.Has(v.Ordinal) }))
+		r.pace.pass(slices.DeleteFunc(nodes, func(validator census.Validator) bool { return skipped.Has(validator.Ordinal) }))
 	}
 	if err := r.gate.Settle(ctx); err != nil {
 		return r.result(), err
@@ -126,14 +127,15 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 	return r.result(), refuseOutdatedPod(r.s, r.gate.Last)
 }
 
-// refuseOutdatedPod fails a user's roll of the whole network if a pod had to keep its old revision. It runs last,
-// because the other pods may need the new template urgently. Reconcile reports such a pod as drift instead.
-func refuseOutdatedPod(s *step.Session, c *census.Census) error {
-	wholeNetwork := s.Common.Operation == operation.Roll && len(s.Common.Names) == 0
-	if !wholeNetwork || s.Common.Resume || s.ByReconcile() {
+// requireNoOutdatedPod returns an error if a user has rolled the whole network, and a pod had to keep its old revision.
+// It is the last check of a roll, because the other pods may need the new template urgently. A run of the periodic
+// reconciliation skips the check, because the reconciliation reports outdated pods itself.
+func refuseOutdatedPod(session *step.Session, snapshot *census.Census) error {
+	wholeNetwork := session.Common.Operation == operation.Roll && len(session.Common.Names) == 0
+	if !wholeNetwork || session.Common.Resume || session.ByReconcile() {
 		return nil
 	}
-	return plan.RefuseStraggler(s.Network, c.Units)
+	return plan.RefuseStraggler(session.Network, snapshot.Units)
 }
 
 func (r *roller) result() step.Result {
@@ -152,22 +154,22 @@ func (r *roller) result() step.Result {
 // maxRestarts is the maximum number of times that one run restarts a validator.
 const maxRestarts = 3
 
-// proofValidity is how long the proof of a restart counts as evidence that the chain is running. It expires because the
-// run may reconnect a node after the proof, which takes time.
+// signatureEvidenceLifetime is how long the signatures that verified the previous batch count as evidence that the
+// chain is running. They expire because the run may spend time on a redial after it has seen them.
 const proofValidity = 5 * time.Second
 
-// next waits until a batch of validators may be restarted, and returns their transitions and nodes. The batch is
+// awaitNextBatch waits until a batch of validators may be restarted, and returns their transitions and nodes. The batch is
 // empty when the roll is complete.
 func (r *roller) next(ctx context.Context) (batch map[int]*v1alpha1.Transition, nodes []census.Validator, err error) {
-	t := &batchWait{roller: r, afterProof: len(r.restartCount) > 0 && time.Since(r.gate.Last.Taken) < proofValidity}
+	wait := &batchWait{roller: r, afterProof: len(r.restartCount) > 0 && time.Since(r.gate.Last.Taken) < proofValidity}
 	if r.gate.Last == nil {
-		t.first = r.s.PassedHeight(time.Now())
+		wait.first = r.s.PassedHeight(time.Now())
 	}
-	err = r.s.WaitBlocks(ctx, "the next restart", r.limits.Settle, time.Second, t.poll)
-	if err == nil && t.redials {
+	err = r.s.WaitBlocks(ctx, "the next restart", r.limits.Settle, time.Second, wait.poll)
+	if err == nil && wait.redials {
 		err = errRedial
 	}
-	return t.batch, t.nodes, err
+	return wait.batch, wait.nodes, err
 }
 
 // batchWait holds the state of the wait for the next batch.
@@ -177,110 +179,112 @@ type batchWait struct {
 	batch   map[int]*v1alpha1.Transition
 	nodes   []census.Validator // the nodes of the batch
 	redials bool               // the batch only reconnects a node
-	// afterProof is true if the proof of the previous restart has just seen blocks.
+	// justSawBlocks is true if the verification of the previous batch has just seen new blocks.
 	afterProof bool
 }
 
-func (t *batchWait) census(ctx context.Context) (*census.Census, error) {
-	if t.afterProof && t.first == 0 {
-		return t.gate.DecideAfterProof(ctx)
+func (w *batchWait) census(ctx context.Context) (*census.Census, error) {
+	if w.afterProof && w.first == 0 {
+		return w.gate.DecideAfterProof(ctx)
 	}
-	return t.gate.Decide(ctx)
+	return w.gate.Decide(ctx)
 }
 
-func (t *batchWait) poll(ctx context.Context, pulse *step.Pulse) (_ step.Outcome, err error) {
-	c, err := t.census(ctx)
+func (w *batchWait) poll(ctx context.Context, pulse *step.Pulse) (_ step.Outcome, err error) {
+	snapshot, err := w.census(ctx)
 	if err != nil {
 		return step.Outcome{}, err
 	}
-	if c.Units.Unobserved() {
+	if snapshot.Units.Unobserved() {
 		return step.Waiting("the StatefulSet controller"), nil
 	}
-	t.noteSigning(c)
-	if err := t.refuseToContinue(ctx, c); err != nil {
+	w.noteSigning(snapshot)
+	if err := w.refuseToContinue(ctx, snapshot); err != nil {
 		return step.Outcome{}, err
 	}
-	if t.first == 0 {
-		t.first = c.Height
+	if w.first == 0 {
+		w.first = snapshot.Height
 	}
-	remaining := t.Left(c).And(t.fellSilent(c))
-	t.halted = c.Halted() || pulse.HaltSuspected()
-	chainAdvances := t.afterProof || c.Height > t.first ||
+	remaining := w.Left(snapshot).And(w.fellSilent(snapshot))
+	w.halted = snapshot.Halted() || pulse.HaltSuspected()
+	chainAdvances := w.afterProof || snapshot.Height > w.first ||
 		pulse.Idle() || control.Disabled("restart-quorum")
-	removesHaltHeight := func() bool { return c.Halted() && plan.PendingHaltHeight(t.s.Network, c, t.s.Wanted).Removes() }
+	removesHaltHeight := func() bool {
+		return snapshot.Halted() && plan.PendingHaltHeight(w.s.Network, snapshot, w.s.Wanted).Removes()
+	}
 	var chosen []census.Validator
 	var refusal error
 	switch {
 	case len(remaining) == 0:
-		t.batch = nil
-		return step.DoneUnless(t.checkAllSigning(c)), nil
-	case t.templateChanged(c):
-		return step.Outcome{}, t.refuseTemplate(ctx)
-	case t.halted && t.s.Common.Resume && !removesHaltHeight():
-		return step.Outcome{}, fault.New(fault.Refused, "the chain is halted at height %d, so the roll is not continued", c.Height).
+		w.batch = nil
+		return step.DoneUnless(w.checkAllSigning(snapshot)), nil
+	case w.templateChanged(snapshot):
+		return step.Outcome{}, w.refuseTemplate(ctx)
+	case w.halted && w.s.Common.Resume && !removesHaltHeight():
+		return step.Outcome{}, fault.New(fault.Refused, "the chain is halted at height %d, so the roll is not continued", snapshot.Height).
 			Hint("find the cause with: %s", remedy.Doctor())
-	case t.halted:
-		chosen, refusal = t.chooseWhileHalted(c, remaining)
+	case w.halted:
+		chosen, refusal = w.chooseWhileHalted(snapshot, remaining)
 	case !chainAdvances:
-		return step.Waitingf("a block after height %d", c.Height), nil
+		return step.Waitingf("a block after height %d", snapshot.Height), nil
 	default:
-		chosen, refusal = t.choose(ctx, c, remaining)
+		chosen, refusal = w.choose(ctx, snapshot, remaining)
 	}
-	if err := t.refuseScaledAway(c); err != nil && refusal != nil {
+	if err := w.refuseScaledAway(snapshot); err != nil && refusal != nil {
 		return step.Outcome{}, err
 	}
-	return t.admit(ctx, pulse, c, chosen, refusal)
+	return w.admit(ctx, pulse, snapshot, chosen, refusal)
 }
 
-// refuseToContinue ends the roll if a validator was jailed, a restarted pod has failed, or a halt height is at risk.
-func (r *roller) refuseToContinue(ctx context.Context, c *census.Census) error {
-	err := r.refuseJailed(c)
-	if err == nil && r.hasTimeForTrials(c) {
-		err = r.gate.RecheckTrials(ctx, c)
+// checkMayContinue ends the roll if a validator was jailed, a restarted pod has failed, or a halt height is at risk.
+func (r *roller) refuseToContinue(ctx context.Context, snapshot *census.Census) error {
+	err := r.refuseJailed(snapshot)
+	if err == nil && r.hasTimeForTrials(snapshot) {
+		err = r.gate.RecheckTrials(ctx, snapshot)
 	}
 	if err == nil {
-		err = r.refuseUnconfirmed(ctx, c)
+		err = r.refuseUnconfirmed(ctx, snapshot)
 	}
 	if err != nil {
 		return err
 	}
-	return r.refuseTooSlow(ctx, c)
+	return r.refuseTooSlow(ctx, snapshot)
 }
 
 // hasTimeForTrials reports whether the roll can wait for trials: the chain is not halted, and no halt height is pending.
-func (r *roller) hasTimeForTrials(c *census.Census) bool {
-	return !r.halted && !c.Halted() && plan.PendingHaltHeight(r.s.Network, c, r.s.Wanted).Empty()
+func (r *roller) hasTimeForTrials(snapshot *census.Census) bool {
+	return !r.halted && !snapshot.Halted() && plan.PendingHaltHeight(r.s.Network, snapshot, r.s.Wanted).Empty()
 }
 
-// admit sets the batch to the chosen validators, or to a node that must reconnect to its peers first. refusal is the
-// reason why no validator was chosen, if any.
-func (t *batchWait) admit(
-	ctx context.Context, pulse *step.Pulse, c *census.Census, chosen []census.Validator, refusal error,
+// setBatch sets the batch to the chosen validators, or to a node that needs a redial first. refusal is the reason why
+// no validator was chosen, if any.
+func (w *batchWait) admit(
+	ctx context.Context, pulse *step.Pulse, snapshot *census.Census, chosen []census.Validator, refusal error,
 ) (_ step.Outcome, err error) {
-	if v := t.mayResume(c, chosen); v != nil && !pulse.Idle() {
-		return step.Waiting(c.Title(v.Ordinal) + " to sign again after the previous restart").WithProgress(true), nil
+	if validator := w.mayResume(snapshot, chosen); validator != nil && !pulse.Idle() {
+		return step.Waiting(snapshot.Title(validator.Ordinal) + " to sign again after the previous restart").WithProgress(true), nil
 	}
-	dependent := plan.Redial(t.s.Network, c, refusal, t.redialed, t.maxRedials(c))
-	t.redials = dependent != nil
+	dependent := plan.Redial(w.s.Network, snapshot, refusal, w.redialed, w.maxRedials(snapshot))
+	w.redials = dependent != nil
 	switch {
-	case t.redials && restart.FreshAddresses(c.Units, t.s.Now(), dependent.Ordinal):
-		missing := "DNS caches to expire, before " + c.Title(dependent.Ordinal) + " is restarted to connect to more peers"
-		return step.Waiting(missing).WithProgress(true), nil
-	case t.redials:
+	case w.redials && restart.FreshAddresses(snapshot.Units, w.s.Now(), dependent.Ordinal):
+		waitingFor := "DNS caches to expire, before " + snapshot.Title(dependent.Ordinal) + " is restarted to connect to more peers"
+		return step.Waiting(waitingFor).WithProgress(true), nil
+	case w.redials:
 		chosen, refusal = []census.Validator{*dependent}, nil
-		t.batch, err = t.keepRevision(ctx, c, *dependent)
+		w.batch, err = w.keepRevision(ctx, snapshot, *dependent)
 	case refusal != nil:
 		return step.DoneUnless(refusal), nil
 	default:
-		t.batch, err = t.transitions(ctx, c, chosen)
+		w.batch, err = w.transitions(ctx, snapshot, chosen)
 	}
 	if err != nil {
 		return step.Outcome{}, err
 	}
-	t.nodes = chosen
-	for _, v := range chosen {
-		if refusal == nil && !t.halted {
-			refusal = t.gate.CheckJailRisk(ctx, c, v, t.batch[v.Ordinal])
+	w.nodes = chosen
+	for _, validator := range chosen {
+		if refusal == nil && !w.halted {
+			refusal = w.gate.CheckJailRisk(ctx, snapshot, validator, w.batch[validator.Ordinal])
 		}
 	}
 	return step.DoneUnless(refusal), nil
@@ -290,28 +294,28 @@ func (t *batchWait) admit(
 // chain, they are added to the batch in progress.
 func (r *roller) planNewlyFailed(ctx context.Context) (map[int]*v1alpha1.Transition, error) {
 	batch := map[int]*v1alpha1.Transition{}
-	c, err := r.gate.Census(ctx)
+	snapshot, err := r.gate.Census(ctx)
 	if fault.Is(err, fault.Transient) {
-		return batch, nil // the proof polls again
+		return batch, nil // the caller polls again
 	}
-	if err != nil || c.Units.Unobserved() || r.templateChanged(c) {
+	if err != nil || snapshot.Units.Unobserved() || r.templateChanged(snapshot) {
 		return batch, err
 	}
-	remaining := slices.DeleteFunc(r.Left(c), func(o int) bool { return r.restartCount[o] > 0 })
-	chosen, _ := plan.RestartsWhileHalted(c, remaining) // it refuses only an empty batch
-	batch, err = r.transitions(ctx, c, chosen)
-	for o := range batch {
-		r.restartCount[o]++
+	remaining := slices.DeleteFunc(r.Left(snapshot), func(ordinal int) bool { return r.restartCount[ordinal] > 0 })
+	chosen, _ := plan.RestartsWhileHalted(snapshot, remaining) // its only error means that the batch is empty
+	batch, err = r.transitions(ctx, snapshot, chosen)
+	for ordinal := range batch {
+		r.restartCount[ordinal]++
 	}
 	return batch, err
 }
 
-// choose returns the next batch on a running chain.
-func (r *roller) choose(ctx context.Context, c *census.Census, remaining roster.Ordinals) ([]census.Validator, error) {
-	if atOnce := r.pace.Size(c, remaining); atOnce > 1 && plan.NeedsZones(r.s.Network, atOnce) {
-		r.s.ReadZones(ctx, c)
+// chooseBatch returns the next batch on a running chain.
+func (r *roller) choose(ctx context.Context, snapshot *census.Census, remaining roster.Ordinals) ([]census.Validator, error) {
+	if atOnce := r.pace.Size(snapshot, remaining); atOnce > 1 && plan.NeedsZones(r.s.Network, atOnce) {
+		r.s.ReadZones(ctx, snapshot)
 	}
-	batch, waitFor, err := r.pace.Next(r.s.Network, c.Confirmed(), r.Rolling, remaining)
+	batch, waitFor, err := r.pace.Next(r.s.Network, snapshot.Confirmed(), r.Rolling, remaining)
 	if waitFor != "" {
 		return nil, fault.New(fault.Refused, "no validator was restarted: timed out waiting for %s", waitFor).
 			Hint("find the cause with %s; to restart the unavailable validator, run: %s", remedy.Status(), remedy.Roll("NAME"))
@@ -319,41 +323,48 @@ func (r *roller) choose(ctx context.Context, c *census.Census, remaining roster.
 	return batch, err
 }
 
-// chooseWhileHalted returns the next batch on a halted chain. It refuses if all candidates are still starting: they
-// may end the halt, and the new template can then be rolled out with all checks.
-func (r *roller) chooseWhileHalted(c *census.Census, remaining roster.Ordinals) ([]census.Validator, error) {
-	if len(r.restartCount) > 0 { // a halt in the middle of a roll is no reason to give all sentries an untried template
+// chooseWhileHalted returns the next batch on a halted chain. It returns an error if all candidates are still starting.
+// Those nodes may end the halt by themselves, and the roll can then run with all its checks.
+func (r *roller) chooseWhileHalted(snapshot *census.Census, remaining roster.Ordinals) ([]census.Validator, error) {
+	if len(r.restartCount) > 0 { // the chain halted during this roll, which does not justify giving all sentries an untested template
 		remaining = roster.WithoutFollowers(remaining)
 	}
-	batch, err := plan.RestartsWhileHalted(c, remaining)
-	failing := func(v census.Validator) bool { return !gate.Returning(c, v.Pod, plan.RestartTime(r.s.Network)) }
+	batch, err := plan.RestartsWhileHalted(snapshot, remaining)
+	failing := func(validator census.Validator) bool {
+		return !gate.Returning(snapshot, validator.Pod, plan.RestartTime(r.s.Network))
+	}
 	if err != nil || slices.ContainsFunc(batch, failing) {
 		return batch, err
 	}
-	return nil, fault.New(fault.Refused, "the chain is halted at height %d, and %s is still starting", c.Height, c.Title(batch[0].Ordinal)).
+	return nil, fault.New(fault.Refused, "the chain is halted at height %d, and %s is still starting", snapshot.Height,
+		snapshot.Title(batch[0].Ordinal)).
 		Hint("follow the start with %s, then %s", remedy.Status(), remedy.CommandAgain)
 }
 
-// transitions plans the restart of each chosen validator.
-func (r *roller) transitions(ctx context.Context, c *census.Census, chosen []census.Validator) (map[int]*v1alpha1.Transition, error) {
+// planTransitions plans the restart of each chosen validator.
+func (r *roller) transitions(
+	ctx context.Context, snapshot *census.Census, chosen []census.Validator,
+) (map[int]*v1alpha1.Transition, error) {
 	batch := map[int]*v1alpha1.Transition{}
-	for _, v := range chosen {
-		if r.restartCount[v.Ordinal] >= maxRestarts {
-			return nil, fault.New(fault.Refused, "%s was recreated without the current pod template %d times: %s resets the StatefulSet's update strategy",
-				c.Title(v.Ordinal), maxRestarts, c.Units.Each[v.Ordinal].OtherWriter()).
+	for _, validator := range chosen {
+		if r.restartCount[validator.Ordinal] >= maxRestarts {
+			return nil, fault.New(fault.Refused,
+				"%s was recreated without the current pod template %d times: %s resets the StatefulSet's update strategy",
+				snapshot.Title(validator.Ordinal), maxRestarts, snapshot.Units.Each[validator.Ordinal].OtherWriter()).
 				Hint("set this in its manifest: updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 1000}}; if a GitOps tool self-heals, %s; then run: %s",
 					hazard.SelfHealAdvice, remedy.Roll())
 		}
-		t, err := gate.PlanRestart(ctx, r.s, c, v, gate.Intent{Fresh: r.Fresh && r.Ordinals.Has(v.Ordinal), NoRollback: r.NoRollback})
-		if err == nil && r.hasTimeForTrials(c) {
-			err = r.pace.setTrial(ctx, c, v, t)
+		record, err := gate.PlanRestart(ctx, r.s, snapshot, validator,
+			gate.Intent{Fresh: r.Fresh && r.Ordinals.Has(validator.Ordinal), NoRollback: r.NoRollback})
+		if err == nil && r.hasTimeForTrials(snapshot) {
+			err = r.pace.setTrial(ctx, snapshot, validator, record)
 		}
 		if err != nil {
 			return nil, err
 		}
-		batch[v.Ordinal] = t
-		t.Pause = r.AllowPause && !r.halted && len(plan.Indispensable(c, roster.Ordinals{v.Ordinal})) > 0
-		if name := r.s.Order.Name(v.Ordinal); v.Record.Status == chain.Jailed && !slices.Contains(r.jailed, name) {
+		batch[validator.Ordinal] = record
+		record.Pause = r.AllowPause && !r.halted && len(plan.Indispensable(snapshot, roster.Ordinals{validator.Ordinal})) > 0
+		if name := r.s.Order.Name(validator.Ordinal); validator.Record.Status == chain.Jailed && !slices.Contains(r.jailed, name) {
 			r.jailed = append(r.jailed, name)
 		}
 	}
@@ -361,10 +372,10 @@ func (r *roller) transitions(ctx context.Context, c *census.Census, chosen []cen
 }
 
 // checkAllSigning fails a roll that has restarted every validator if a validator is not signing.
-func (r *roller) checkAllSigning(c *census.Census) error {
-	switch firstNotSigning := r.firstNotSigning(c); {
+func (r *roller) checkAllSigning(snapshot *census.Census) error {
+	switch firstNotSigning := r.firstNotSigning(snapshot); {
 	case firstNotSigning != "" && r.halted:
-		return fault.New(fault.TimedOut, "the chain is halted at height %d", c.Height).Hint("find the cause with: %s", remedy.Doctor())
+		return fault.New(fault.TimedOut, "the chain is halted at height %d", snapshot.Height).Hint("find the cause with: %s", remedy.Doctor())
 	case firstNotSigning != "":
 		return fault.New(fault.TimedOut, "%s stopped signing after other validators were restarted", firstNotSigning).
 			Hint("%s; to restart it, run: %s", remedy.FixNode.As("check its node's log for peer connections"), remedy.Roll("NAME"))

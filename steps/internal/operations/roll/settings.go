@@ -13,20 +13,22 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// settingsWarnings are the warnings that a run has logged. Nodes usually share their settings, so
-// each warning is logged for the first node only.
+// settingsWarnings is the set of warnings about node settings that a run has logged. Nodes usually share their
+// settings, so each warning is logged for the first node only.
 type settingsWarnings map[remedy.Advice]bool
 
-// relay logs the unknown configuration keys that rollcall-node, the wrapper of the chain binary, has reported in the
-// pods of a restarted batch.
-func (logged settingsWarnings) relay(ctx context.Context, s *step.Session, u *workload.Units, batch map[int]*v1alpha1.Transition) {
-	for _, o := range slices.Sorted(maps.Keys(batch)) {
-		pod := u.Each[o].Pod
+// logUnknownSettings logs the unknown configuration keys of the restarted nodes in batch. It reads them from the pod's
+// log, where rollcall-node, the optional wrapper of the chain's binary, reports them at startup.
+func (logged settingsWarnings) relay(
+	ctx context.Context, session *step.Session, units *workload.Units, batch map[int]*v1alpha1.Transition,
+) {
+	for _, ordinal := range slices.Sorted(maps.Keys(batch)) {
+		pod := units.Each[ordinal].Pod
 		if !nodepod.Runs(workload.NodeContainer(pod)) {
 			continue
 		}
 		var warnings []remedy.Advice
-		if log, err := workload.LogHead(ctx, s.Clients, pod); err != nil {
+		if log, err := workload.LogHead(ctx, session.Clients, pod); err != nil {
 			warnings = append(warnings, remedy.New("the settings are not checked for unknown keys: %s", step.Advice(err)))
 		} else if prepared := nodeapi.ReadLog(log).Prepared; prepared != nil {
 			for _, text := range prepared.UnknownSettings {
@@ -36,7 +38,7 @@ func (logged settingsWarnings) relay(ctx context.Context, s *step.Session, u *wo
 		for _, text := range warnings {
 			if !logged[text] {
 				logged[text] = true
-				s.Warn(remedy.New("%s: %s", u.Order.Title(o), text))
+				session.Warn(remedy.New("%s: %s", units.Order.Title(ordinal), text))
 			}
 		}
 	}

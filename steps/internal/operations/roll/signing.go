@@ -12,58 +12,62 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// fellSilent returns the validators that this run has restarted, and that have stopped signing since.
-func (r *roller) fellSilent(c *census.Census) (silent roster.Ordinals) {
+// This file checks that a rolling restart ("roll") does not stop other validators from signing. A census is a snapshot
+// of the pods and the chain, with the latest commits.
+
+// stoppedSigning returns the validators that this run has restarted, and that have stopped signing since.
+func (r *roller) fellSilent(snapshot *census.Census) (notSigning roster.Ordinals) {
 	const recentCommits = 3
-	for _, v := range c.Validators {
-		n := len(c.Commits)
-		mayRestartAgain := r.restartCount[v.Ordinal] > 0 && r.restartCount[v.Ordinal] < maxRestarts
-		if !mayRestartAgain || v.Member == nil || n < recentCommits {
+	for _, validator := range snapshot.Validators {
+		commitCount := len(snapshot.Commits)
+		mayRestartAgain := r.restartCount[validator.Ordinal] > 0 && r.restartCount[validator.Ordinal] < maxRestarts
+		if !mayRestartAgain || validator.Member == nil || commitCount < recentCommits {
 			continue
 		}
-		signed := func(commit chain.Commit) bool { return commit.Signed(v.Identity.Address) }
-		if c.Stopped(v.Identity.Address) && !slices.ContainsFunc(c.Commits[n-recentCommits:], signed) {
-			silent = append(silent, v.Ordinal)
+		signed := func(commit chain.Commit) bool { return commit.Signed(validator.Identity.Address) }
+		if snapshot.Stopped(validator.Identity.Address) && !slices.ContainsFunc(snapshot.Commits[commitCount-recentCommits:], signed) {
+			notSigning = append(notSigning, validator.Ordinal)
 		}
 	}
-	return silent
+	return notSigning
 }
 
-// noteSigning records which desired validators are signing.
-func (r *roller) noteSigning(c *census.Census) {
-	for _, v := range c.Validators {
-		if r.signed.Has(v.Ordinal) || !r.s.Wanted.Has(v.Ordinal) {
+// recordSigningValidators records which desired validators are signing.
+func (r *roller) noteSigning(snapshot *census.Census) {
+	for _, validator := range snapshot.Validators {
+		if r.signed.Has(validator.Ordinal) || !r.s.Wanted.Has(validator.Ordinal) {
 			continue
 		}
-		if v.Member != nil && c.Alive(v.Identity.Address) {
-			r.signed = r.signed.And(roster.Ordinals{v.Ordinal})
+		if validator.Member != nil && snapshot.Alive(validator.Identity.Address) {
+			r.signed = r.signed.And(roster.Ordinals{validator.Ordinal})
 		}
 	}
 }
 
-// refuseJailed ends a roll during which the chain has jailed a validator that was signing. That validator has left
-// the consensus set, so the check for missing signatures would not find it.
-func (r *roller) refuseJailed(c *census.Census) error {
-	for _, v := range c.Validators {
-		if r.signed.Has(v.Ordinal) && v.Record.Status == chain.Jailed {
-			return fault.New(fault.Refused, "the chain jailed %s during the roll, so no further validator is restarted", c.Title(v.Ordinal)).
+// requireNoneJailed returns an error if the chain has jailed a validator that this run has seen sign. A jailed
+// validator has left the consensus set, so the check for missing signatures would not find it.
+func (r *roller) refuseJailed(snapshot *census.Census) error {
+	for _, validator := range snapshot.Validators {
+		if r.signed.Has(validator.Ordinal) && validator.Record.Status == chain.Jailed {
+			return fault.New(fault.Refused, "the chain jailed %s during the roll, so no further validator is restarted",
+				snapshot.Title(validator.Ordinal)).
 				Hint("%s, unjail the validator, then run: %s", remedy.FixNode.As("check its node's log for peer connections"), remedy.Roll())
 		}
 	}
 	return nil
 }
 
-// firstNotSigning returns the name of a desired validator that is in the consensus set and is not signing, or of a restarted
-// node that its remote signer no longer uses. It returns "" if there is none.
-func (r *roller) firstNotSigning(c *census.Census) string {
+// firstNotSigning returns the name of a desired validator that is in the consensus set and is not signing, or of a
+// restarted node that its remote signer no longer uses. It returns "" if there is none.
+func (r *roller) firstNotSigning(snapshot *census.Census) string {
 	onlyFollowers := len(r.Ordinals) > 0 && roster.IsFollower(r.Ordinals[0])
-	for _, v := range c.Nodes() {
-		mustSign := r.s.Wanted.Has(v.Ordinal) && (!onlyFollowers || r.signed.Has(v.Ordinal))
-		if mustSign && v.Member != nil && !c.Alive(v.Identity.Address) {
-			return c.Title(v.Ordinal)
+	for _, validator := range snapshot.Nodes() {
+		mustSign := r.s.Wanted.Has(validator.Ordinal) && (!onlyFollowers || r.signed.Has(validator.Ordinal))
+		if mustSign && validator.Member != nil && !snapshot.Alive(validator.Identity.Address) {
+			return snapshot.Title(validator.Ordinal)
 		}
-		if r.restartCount[v.Ordinal] > 0 && v.Pod != nil && c.Redundant(v) {
-			return c.Title(v.Ordinal)
+		if r.restartCount[validator.Ordinal] > 0 && validator.Pod != nil && snapshot.Redundant(validator) {
+			return snapshot.Title(validator.Ordinal)
 		}
 	}
 	return ""
@@ -72,30 +76,30 @@ func (r *roller) firstNotSigning(c *census.Census) string {
 // resumeBlocks is the number of blocks that a node may take to vote again after its only peer has restarted.
 const resumeBlocks = 5
 
-// mayResume returns a chosen validator that may have stopped signing only because the previous restart disconnected
-// it. The roll must wait for that validator. Otherwise it would count as already down, and be restarted without a
-// deadline that protects it from jailing.
-func (t *batchWait) mayResume(c *census.Census, chosen []census.Validator) *census.Validator {
-	if !t.afterProof || t.halted || c.Height >= t.first+resumeBlocks {
+// findRecentlyDisconnected returns a chosen validator that may have stopped signing only because the previous restart
+// disconnected it, or nil. The roll must wait until that validator signs again. Otherwise the validator would count as
+// already down, and its restart would get no deadline for a rollback before it is jailed.
+func (w *batchWait) mayResume(snapshot *census.Census, chosen []census.Validator) *census.Validator {
+	if !w.afterProof || w.halted || snapshot.Height >= w.first+resumeBlocks {
 		return nil
 	}
-	for _, v := range chosen {
-		hasPeers := v.Node != nil && v.Node.Peers > 0
-		if v.Member != nil && hasPeers && !c.SignedLately(v.Identity.Address) {
-			return &v
+	for _, validator := range chosen {
+		hasPeers := validator.Node != nil && validator.Node.Peers > 0
+		if validator.Member != nil && hasPeers && !snapshot.SignedLately(validator.Identity.Address) {
+			return &validator
 		}
 	}
 	return nil
 }
 
-// refuseScaledAway returns an error if a validator's StatefulSet was scaled down. Waiting for that validator is
+// requireNoneScaledDown returns an error if a validator's StatefulSet was scaled down. Waiting for that validator is
 // pointless, because the run that starts it again needs the lock that this run holds.
-func (r *roller) refuseScaledAway(c *census.Census) error {
-	missing := plan.MissingPods(r.s.Network, c.Units, r.s.Wanted)
+func (r *roller) refuseScaledAway(snapshot *census.Census) error {
+	missing := plan.MissingPods(r.s.Network, snapshot.Units, r.s.Wanted)
 	if len(missing) == 0 {
 		return nil
 	}
 	return fault.New(fault.Refused, "%s is in the consensus set, but its StatefulSet was scaled down, so no further validator is restarted",
-		c.Title(missing[0])).
+		snapshot.Title(missing[0])).
 		Hint("start the missing pods with %s, then %s", remedy.Scale(network.Target(r.s.Network, network.Facts{})), remedy.CommandAgain)
 }

@@ -14,22 +14,24 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// templateChanged reports whether the validators' template differs from the one that the roll was
-// planned with.
-func (r *roller) templateChanged(c *census.Census) bool {
-	if r.Template == "" { // the plan of a plain restart records no template
-		r.Template = c.Units.Templates(r.Ordinals)
+// hasTemplateChanged reports whether the validators' pod templates have changed since the rolling restart was planned.
+func (r *roller) templateChanged(snapshot *census.Census) bool {
+	if r.Template == "" { // a plan that only restarts pods records no template, so remember the first template seen
+		r.Template = snapshot.Units.Templates(r.Ordinals)
 	}
-	return c.Units.Templates(r.Ordinals) != r.Template
+	return snapshot.Units.Templates(r.Ordinals) != r.Template
 }
 
-// refuseTemplate returns the error for a pod template that has changed since the plan. It names the field manager
-// that made the change.
+// describeTemplateChange returns the error for a pod template that has changed since the plan. The error names the
+// field manager that made the change.
 func (r *roller) refuseTemplate(ctx context.Context) error {
-	sets := slices.CompactFunc(slices.Clone(r.Ordinals), func(a, b int) bool { return r.s.Order.Workload(a) == r.s.Order.Workload(b) })
+	oneNodePerSet := slices.CompactFunc(slices.Clone(r.Ordinals), func(a, b int) bool {
+		return r.s.Order.Workload(a) == r.s.Order.Workload(b)
+	})
 	var fields []metav1.ManagedFieldsEntry
-	for _, o := range sets {
-		if set, err := workload.StatefulSetOf(ctx, r.s.Clients, r.s.Order, o); err == nil { // an error only omits a name
+	for _, o := range oneNodePerSet {
+		// After an error, the message merely lacks the manager's name.
+		if set, err := workload.StatefulSetOf(ctx, r.s.Clients, r.s.Order, o); err == nil {
 			fields = append(fields, set.ManagedFields...)
 		}
 	}

@@ -17,39 +17,43 @@ import (
 // height.
 var errNotApplied = errors.New("has not applied")
 
-// confirmApplied checks that a chain which has passed the height of a governance upgrade has applied it. If it has
-// not, the nodes have either skipped the upgrade with --unsafe-skip-upgrades, which is recorded in r, or have
-// started a different chain history, which is an error.
-func confirmApplied(ctx context.Context, s *step.Session, c *census.Census, r *v1alpha1.UpgradeStatus) error {
-	upgrades, ok := s.Adapter.(chain.UpgradeHistory)
-	if !ok || r.Applied {
+// confirmApplied checks that a chain which has passed the height of a governance upgrade has applied the upgrade. If
+// the chain has not, there are two explanations. The nodes may have skipped the upgrade with --unsafe-skip-upgrades;
+// that is stored in record.Skipped. Or they have lost their data and produced a different chain history; that is an
+// error.
+func confirmApplied(ctx context.Context, session *step.Session, snapshot *census.Census, record *v1alpha1.UpgradeStatus) error {
+	history, ok := session.Adapter.(chain.UpgradeHistory)
+	if !ok || record.Applied {
 		return nil
 	}
-	if r.Name == "" || r.Unvoted || haltHeightOf(s, r.Name) > 0 {
+	if record.Name == "" || record.Unvoted || haltHeightOf(session, record.Name) > 0 {
 		return nil
 	}
-	if c == nil || len(s.Sources(c)) == 0 {
+	if snapshot == nil || len(session.Sources(snapshot)) == 0 {
 		return errNoResponse
 	}
-	e := s.Sources(c)[0].Endpoint
-	if at, err := upgrades.AppliedUpgrade(ctx, e, r.Name); err != nil || at > 0 {
+	endpoint := session.Sources(snapshot)[0].Endpoint
+	if appliedHeight, err := history.AppliedUpgrade(ctx, endpoint, record.Name); err != nil || appliedHeight > 0 {
 		return err
 	}
-	skipped, err := predatesNodes(ctx, s, c, e, max(2, r.Height-census.Window))
-	r.Skipped = skipped
+	const firstBlockAfterGenesis = 2 // block 1 has the genesis time, which says nothing about its age
+	heightBeforeUpgrade := max(firstBlockAfterGenesis, record.Height-census.Window)
+	skipped, err := predatesNodes(ctx, session, snapshot, endpoint, heightBeforeUpgrade)
+	record.Skipped = skipped
 	if skipped || err != nil {
 		return err
 	}
-	return fault.New(fault.TimedOut, "the chain has passed height %d, but %w upgrade %q", r.Height, errNotApplied, r.Name)
+	return fault.New(fault.TimedOut, "the chain has passed height %d, but %w upgrade %q", record.Height, errNotApplied, record.Name)
 }
 
-// predatesNodes reports whether a block is older than the processes of all synced nodes. If so, those nodes cannot
-// have produced it as part of a different chain history.
-func predatesNodes(ctx context.Context, s *step.Session, c *census.Census, e chain.Endpoint, height int64) (bool, error) {
-	historian, ok := s.Adapter.(chain.Historian)
+// blockPredatesNodes reports whether the block at a height was made before any synced node's process started. If so,
+// the current processes cannot have produced that block as part of a different chain history.
+func predatesNodes(ctx context.Context, session *step.Session, snapshot *census.Census, endpoint chain.Endpoint, height int64) (bool, error) {
+	historian, ok := session.Adapter.(chain.Historian)
 	if !ok {
 		return false, nil
 	}
-	_, at, err := historian.BlockHash(ctx, e, height)
-	return err == nil && !slices.ContainsFunc(c.Observers(), func(o int) bool { return workload.Started(c.Get(o).Pod).Before(at) }), err
+	_, blockTime, err := historian.BlockHash(ctx, endpoint, height)
+	startedBeforeBlock := func(o int) bool { return workload.Started(snapshot.Get(o).Pod).Before(blockTime) }
+	return err == nil && !slices.ContainsFunc(snapshot.Observers(), startedBeforeBlock), err
 }

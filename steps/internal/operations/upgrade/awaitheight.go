@@ -15,75 +15,81 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
 )
 
+// This file implements the first step of an upgrade, which may last for days: it waits until the upgrade's height is
+// imminent. The step does not hold the network's lock, so that other operations can run meanwhile.
+// Session.Common.Resume is true in a run that the periodic reconciliation has started, rather than a user.
+
 const (
 	// responseTimeout is how long the nodes that an earlier run has restarted may be unavailable.
 	responseTimeout = 2 * time.Minute
-	// heightPollInterval is shorter than Near, so that the run takes the lock before the height.
+	// heightPollInterval is shorter than ImminentWithin, so that the run takes the lock before the height.
 	heightPollInterval = 2 * time.Minute
 	// maxHeightWait exceeds the time from any proposal to its upgrade.
 	maxHeightWait = 365 * 24 * time.Hour
 )
 
-// AwaitHeight adds the upgrade to spec.upgrades, and waits without the lock until its height is near.
-func AwaitHeight(ctx context.Context, s *step.Session, t Target) (step.Result, error) {
-	p, err := AdmittedDraft(ctx, s, t)
+// AwaitHeight adds the upgrade to spec.upgrades, and waits until its height is imminent.
+func AwaitHeight(ctx context.Context, session *step.Session, target Target) (step.Result, error) {
+	upgradePlan, err := AdmittedDraft(ctx, session, target)
 	if err != nil {
-		recordRefusal(ctx, s, err)
+		recordRefusal(ctx, session, err)
 		return step.Result{}, err
 	}
-	if err := s.PrintPlan(p); err != nil {
+	if err := session.PrintPlan(upgradePlan); err != nil {
 		return step.Result{}, err
 	}
-	u := p.Rolling.Upgrade
-	entry, next := v1alpha1.UpgradeSpec{Name: u.Name, Image: u.Requested, HaltHeight: haltHeightOf(s, u.Name)}, Next{Upgrade: u.Upgrade}
-	if err := tryImage(ctx, s, p); err != nil {
+	upgrading := upgradePlan.Rolling.Upgrade
+	entry, next := v1alpha1.UpgradeSpec{Name: upgrading.Name, Image: upgrading.Requested, HaltHeight: haltHeightOf(session, upgrading.Name)},
+		Next{Upgrade: upgrading.Upgrade}
+	if err := tryImage(ctx, session, upgradePlan); err != nil {
 		return step.Result{}, err
 	}
-	added, answered, start := false, false, time.Now()
-	err = s.Wait(ctx, "the upgrade height", maxHeightWait, heightPollInterval, func(ctx context.Context) (_ step.Outcome, err error) {
+	entryAdded, nodeHasResponded, start := false, false, time.Now()
+	err = session.Wait(ctx, "the upgrade height", maxHeightWait, heightPollInterval, func(ctx context.Context) (_ step.Outcome, err error) {
 		// Days may have passed since the network was read.
-		if err := s.Read(ctx); err != nil {
+		if err := session.Read(ctx); err != nil {
 			return step.Outcome{}, err
 		}
 		// Add the entry again if a tool has replaced the object and removed it. Keep an entry that a user has edited.
-		if entry.Name != "" && (!added || network.UpgradeEntry(s.Network, entry.Name) == nil) {
-			if s.Network, err = s.Store.SetUpgradeEntry(ctx, entry); err != nil {
+		if entry.Name != "" && (!entryAdded || network.UpgradeEntry(session.Network, entry.Name) == nil) {
+			if session.Network, err = session.Store.SetUpgradeEntry(ctx, entry); err != nil {
 				return step.Outcome{}, err
 			}
-			added = true
+			entryAdded = true
 		}
-		if err := s.Choose(ctx, network.Facts{}); err != nil {
+		if err := session.Choose(ctx, network.Facts{}); err != nil {
 			return step.Outcome{}, err
 		}
-		before := next.Head
-		if err := next.follow(ctx, s); err != nil {
-			return step.Outcome{}, finalIfNoResponse(err, answered || time.Since(start) < responseTimeout)
+		previousHead := next.Head
+		if err := next.follow(ctx, session); err != nil {
+			return step.Outcome{}, finalIfNoResponse(err, nodeHasResponded || time.Since(start) < responseTimeout)
 		}
-		answered = true
-		if !s.Common.Resume && next.Away() > 0 {
-			if err := readmit(ctx, s, *u, next); err != nil {
+		nodeHasResponded = true
+		if !session.Common.Resume && next.Away() > 0 {
+			if err := readmit(ctx, session, *upgrading, next); err != nil {
 				return step.Outcome{}, err
 			}
 		}
-		if next.Away() > Near && s.Common.Resume {
+		if next.Away() > Near && session.Common.Resume {
 			return step.Outcome{}, fault.New(fault.Refused, "%s is not near; reconcile starts another run in time", next)
 		}
-		return step.DoneIf(next.Away() <= Near, next.progress(before)), nil
+		return step.DoneIf(next.Away() <= Near, next.progress(previousHead)), nil
 	})
 	return step.Result{Message: next.String()}, err
 }
 
-// progress describes the wait, given the chain's height at the previous poll. A halt is only reported: the run holds
-// no lock, so it can keep waiting.
-func (n Next) progress(before int64) string {
-	if n.Head != before || n.Head == 0 || n.Interval > heightPollInterval/2 {
-		return n.String()
+// describeProgress describes the wait, given the chain's height at the previous poll. A halted chain is mentioned, but
+// does not end the wait, because this step holds no lock and so blocks no repair.
+func (u Next) progress(previousHead int64) string {
+	if u.Head != previousHead || u.Head == 0 || u.Interval > heightPollInterval/2 {
+		return u.String()
 	}
-	return fmt.Sprintf("%s; the chain has produced no block after height %d, and may be halted", n, n.Head)
+	return fmt.Sprintf("%s; the chain has produced no block after height %d, and may be halted", u, u.Head)
 }
 
-// finalIfNoResponse turns errNoResponse into a final error, unless keepWaiting is true. A run that has waited for
-// days must survive an outage. A user who starts a run during an outage must learn that it cannot help.
+// finalIfNoResponse turns the retryable errNoResponse into a final error, unless keepWaiting is true. A run that has
+// waited for days must survive an outage of the nodes. A run that starts during an outage should fail instead, so that
+// the user learns that an upgrade cannot end the outage.
 func finalIfNoResponse(err error, keepWaiting bool) error {
 	if keepWaiting || !errors.Is(err, errNoResponse) {
 		return err
@@ -92,69 +98,73 @@ func finalIfNoResponse(err error, keepWaiting bool) error {
 		Hint("find the cause with: %s", remedy.Doctor())
 }
 
-// AdmittedDraft plans the upgrade as soon as a node responds, and checks what could fail at its height.
-func AdmittedDraft(ctx context.Context, s *step.Session, t Target) (p *plan.Plan, err error) {
-	err = s.Wait(ctx, "the chain to report its upgrade plan",
+// DraftAndCheck plans the upgrade as soon as a node responds, and checks what could fail at the upgrade's height.
+func AdmittedDraft(ctx context.Context, session *step.Session, target Target) (upgradePlan *plan.Plan, err error) {
+	err = session.Wait(ctx, "the chain to report its upgrade plan",
 		responseTimeout, time.Second, func(ctx context.Context) (_ step.Outcome, err error) {
-			p, err = Draft(ctx, s, t)
+			upgradePlan, err = Draft(ctx, session, target)
 			if err == nil {
-				err = admitPlan(ctx, s, p)
+				err = admitPlan(ctx, session, upgradePlan)
 			}
 			return step.Done(), err
 		})
-	return p, err
+	return upgradePlan, err
 }
 
-// admitPlan refuses an upgrade that would fail at its height. Once the chain has halted, refusing
-// would only keep it halted.
-func admitPlan(ctx context.Context, s *step.Session, p *plan.Plan) error {
-	if p.Takes == "" {
+// checkPlanFeasible returns an error if an upgrade would fail at its height. It checks nothing once the chain has
+// halted, because an error would only keep the chain halted.
+func admitPlan(ctx context.Context, session *step.Session, upgradePlan *plan.Plan) error {
+	heightReached := upgradePlan.Takes == "" // a plan has a time estimate only before the height
+	if heightReached {
 		return nil
 	}
-	unset, err := Admit(ctx, s, p.Rolling.Upgrade)
-	cannotRoll := s.Held != nil || s.Common.Resume // the rolling restart that sets it needs the lock
-	if err == nil && unset && cannotRoll {
+	haltHeightMissing, err := Admit(ctx, session, upgradePlan.Rolling.Upgrade)
+	// Only a user's run that does not hold the lock yet can start the rolling restart that sets the halt height.
+	cannotRoll := session.Held != nil || session.Common.Resume
+	if err == nil && haltHeightMissing && cannotRoll {
 		err = fault.New(fault.Refused, "a node lacks the halt height").Hint("%s, or let reconcile set it", remedy.CommandAgain)
 	}
 	return err
 }
 
-// readmit repeats the checks of Admit while the run waits. A user can still fix most problems, so they only set the
-// condition UpgradeUnprepared. A refused halt height ends the run.
-func readmit(ctx context.Context, s *step.Session, u plan.Upgrading, next Next) error {
-	u.Upgrade = next.Upgrade
-	unset, admitErr := Admit(ctx, s, &u)
-	reason, message, err := Unprepared(u.Name, u.Height, admitErr)
-	ownsCondition := !hasCosmovisorReminder(s.Network) && failedImage(s.Network).Empty() // otherwise only reconcile may clear it
-	if err == nil && (reason != "" || ownsCondition) {
-		reason, message = votes{unknown: true}.announce(s, reason, message) // only reconcile reads the votes
-		err = RecordUnprepared(ctx, s, reason, message)
+// recheckFeasible repeats CheckFeasible while the run waits. A user can still fix most problems, so they only set the
+// condition UpgradeUnprepared. A rejected halt height ends the run.
+func readmit(ctx context.Context, session *step.Session, upgrading plan.Upgrading, next Next) error {
+	upgrading.Upgrade = next.Upgrade
+	haltHeightMissing, checkErr := Admit(ctx, session, &upgrading)
+	reason, message, err := Unprepared(upgrading.Name, upgrading.Height, checkErr)
+	// Only the reconciliation clears these two reasons.
+	mayClearCondition := !hasCosmovisorReminder(session.Network) && failedImage(session.Network).Empty()
+	if err == nil && (reason != "" || mayClearCondition) {
+		// This step does not query the proposals.
+		reason, message = votes{unknown: true}.announce(session, reason, message)
+		err = RecordUnprepared(ctx, session, reason, message)
 	}
 	switch {
 	case err != nil:
 		return err
 	case reason == ReasonHaltHeight:
-		return admitErr
-	case admitErr != nil:
-		s.Log.Warn("the upgrade would fail at its height", "error", admitErr)
-	case unset:
+		return checkErr
+	case checkErr != nil:
+		session.Log.Warn("the upgrade would fail at its height", "error", checkErr)
+	case haltHeightMissing:
 		return ErrHaltHeightUnset
 	}
 	return nil
 }
 
-// tryImage refuses an image that cannot be pulled, before it is added to spec.upgrades. If the height is near, the
-// pull is left to the run that replaces the pods.
-func tryImage(ctx context.Context, s *step.Session, p *plan.Plan) error {
-	u := p.Rolling.Upgrade
-	interval, _ := time.ParseDuration(p.Interval) // 0 if it is unknown
-	away := Away(u.Height, p.Height, interval)
-	if s.Common.Resume || u.Itself || away <= Near {
+// pullImageEarly returns an error if the image cannot be pulled. It runs before the image is added to spec.upgrades. If
+// the height is imminent, the pull is left to the step that replaces the pods.
+func tryImage(ctx context.Context, session *step.Session, upgradePlan *plan.Plan) error {
+	upgrading := upgradePlan.Rolling.Upgrade
+	interval, _ := time.ParseDuration(upgradePlan.Interval) // 0 if it is unknown
+	timeLeft := Away(upgrading.Height, upgradePlan.Height, interval)
+	if session.Common.Resume || upgrading.Itself || timeLeft <= Near {
 		return nil
 	}
-	units, err := s.Workload.List(ctx)
+	units, err := session.Workload.List(ctx)
 	if err != nil {
 		return err
 	}
-	return imagepull.BeforeHalt(ctx, s, units, p.Rolling.Ordinals, u.Requested, Near/2)
+	return imagepull.BeforeHalt(ctx, session, units, upgradePlan.Rolling.Ordinals, upgrading.Requested, Near/2)
 }

@@ -20,177 +20,185 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// upgradeLead is how long before the height reconcile starts an upgrade. It is longer than the CronJob's period of
-// five minutes, and shorter than Near, at which a waiting run takes the lock.
+// This file is the upgrade part of reconcile, the periodic check of a network. It finds out whether an upgrade is due
+// or unfinished. It also maintains the ValidatorNetwork's condition UpgradeUnprepared, which warns that an upgrade
+// would fail.
+
+// reconcileLeadTime is how long before the height reconcile starts an upgrade. It is longer than the five minutes
+// between two reconciliations. It is shorter than ImminentWithin, so that a user's waiting run takes the lock first.
 const upgradeLead = 6 * time.Minute
 
-// Check reports to reconcile whether an upgrade needs a run, and maintains the condition UpgradeUnprepared. c is the
-// census, a snapshot of the pods, the nodes and the chain. It is nil if the chain could not be observed.
-func Check(ctx context.Context, s *step.Session, c *census.Census) (u drift.Upgrades, err error) {
-	a, ok := Upgrader(s)
+// Check reports whether an upgrade needs a run, and maintains the condition UpgradeUnprepared. snapshot is the observed
+// state of the pods and the chain. It is nil if the chain could not be observed.
+func Check(ctx context.Context, session *step.Session, snapshot *census.Census) (result drift.Upgrades, err error) {
+	planSource, ok := Upgrader(session)
 	if !ok {
-		return u, nil
+		return result, nil
 	}
-	voting := readVotes(ctx, s, c)
-	var f *Facts
+	proposals := readVotes(ctx, session, snapshot)
+	var observed *Facts
 	var planned chain.Upgrade
-	var away time.Duration
-	chainRuns := c != nil && len(c.Observers()) > 0 && !c.Halted()
+	var timeLeft time.Duration
+	chainRuns := snapshot != nil && len(snapshot.Observers()) > 0 && !snapshot.Halted()
 	switch {
-	case chainRuns && !Incomplete(s.Network, c.Units): // the usual case costs one query
-		planned, err = a.PlannedUpgradeAt(ctx, census.Endpoint(s.Network, c.Observers()[0]))
-		err = cmp.Or(err, census.RefuseReplanned(s.Network, planned, c.Height))
+	case chainRuns && !Incomplete(session.Network, snapshot.Units): // the usual case costs one query
+		planned, err = planSource.PlannedUpgradeAt(ctx, census.Endpoint(session.Network, snapshot.Observers()[0]))
+		err = cmp.Or(err, census.RefuseReplanned(session.Network, planned, snapshot.Height))
 	default:
-		f, err = Observe(ctx, s)
+		observed, err = Observe(ctx, session)
 		if err == nil {
-			planned = f.Planned
+			planned = observed.Planned
 		}
 	}
 	if errors.Is(err, chain.ErrNoUpgrades) {
-		return u, nil
+		return result, nil
 	}
 	if err != nil {
-		return u, err
+		return result, err
 	}
-	if c != nil {
-		away = Away(planned.Height, c.Height, c.Interval)
-	} else if f.Head > 0 {
-		away = Away(planned.Height, f.Head, chain.Interval(ctx, s.Adapter, f.Witness, f.Head))
-		u.Below = f.belowPlan()
+	if snapshot != nil {
+		timeLeft = Away(planned.Height, snapshot.Height, snapshot.Interval)
+	} else if observed.Head > 0 {
+		timeLeft = Away(planned.Height, observed.Head, chain.Interval(ctx, session.Adapter, observed.Witness, observed.Head))
+		result.Below = observed.belowPlan()
 	}
-	if f != nil && Incomplete(s.Network, f.Units) {
-		u.Started = Describe(s.Network.Status.Upgrades[0].Name, s.Network.Status.Upgrades[0].Height)
-		u.Remaining, u.Actionable = f.Remaining(ctx, c)
+	if observed != nil && Incomplete(session.Network, observed.Units) {
+		result.Started = Describe(session.Network.Status.Upgrades[0].Name, session.Network.Status.Upgrades[0].Height)
+		result.Remaining, result.Actionable = observed.Remaining(ctx, snapshot)
 	}
 	if planned.Height > 0 {
-		u.Planned, u.Height = Describe(planned.Name, planned.Height), planned.Height
+		result.Planned, result.Height = Describe(planned.Name, planned.Height), planned.Height
 	}
-	reason, message, err := checkDue(ctx, s, c, planned, away, &u)
+	reason, message, err := checkDue(ctx, session, snapshot, planned, timeLeft, &result)
 	if err != nil {
-		return u, err
+		return result, err
 	}
-	u.Hold = voting.hold()
-	reason, message = voting.announce(s, reason, message)
+	result.Hold = proposals.hold()
+	reason, message = proposals.announce(session, reason, message)
 	if reason == "" {
-		reason, message = checkMissed(s.Network, c, planned)
+		reason, message = checkMissed(session.Network, snapshot, planned)
 	}
-	reason, message = withImageFailure(ctx, s, c, &u, reason, message)
+	reason, message = withImageFailure(ctx, session, snapshot, &result, reason, message)
 	if control.Disabled("reconcile-upgrades") {
-		u.Due, u.Actionable = false, false
+		result.Due, result.Actionable = false, false
 	}
-	if c == nil && planned.Height == 0 {
-		return u, nil // the state is unknown, so keep the condition
+	if snapshot == nil && planned.Height == 0 {
+		return result, nil // the state is unknown, so keep the condition
 	}
-	return u, RecordUnprepared(ctx, s, reason, message)
+	return result, RecordUnprepared(ctx, session, reason, message)
 }
 
-// belowPlan reports whether the network's own nodes have yet to reach the last block before the planned upgrade.
-func (f *Facts) belowPlan() bool {
-	return f.Head+1 < f.Planned.Height && !f.Outside && !control.Disabled("upgrade-out-of-reach")
+// isBelowPlannedHeight reports whether the network's own nodes have yet to reach the last block before the planned upgrade.
+func (obs *Facts) belowPlan() bool {
+	return obs.Head+1 < obs.Planned.Height && !obs.Outside && !control.Disabled("upgrade-out-of-reach")
 }
 
-// checkDue decides whether the planned upgrade is due and whether a halt height may be set. It returns
-// the reason and the message of UpgradeUnprepared.
+// checkDue decides whether the planned upgrade is due, and whether a halt height may be set. It stores both decisions
+// in result, and returns the reason and the message of UpgradeUnprepared.
 func checkDue(
-	ctx context.Context, s *step.Session, c *census.Census, planned chain.Upgrade, away time.Duration, u *drift.Upgrades,
+	ctx context.Context, session *step.Session, snapshot *census.Census, planned chain.Upgrade, timeLeft time.Duration, result *drift.Upgrades,
 ) (reason string, message remedy.Advice, err error) {
 	var prepared bool // true if nothing prevents the upgrade; the message is then at most a reminder
-	if planned.Height > 0 && network.UpgradeRecord(s.Network, planned.Name) == nil {
-		if reason, message, err = checkPlanned(ctx, s, planned, away); err != nil {
+	if planned.Height > 0 && network.UpgradeRecord(session.Network, planned.Name) == nil {
+		if reason, message, err = checkPlanned(ctx, session, planned, timeLeft); err != nil {
 			return "", remedy.None, err
 		}
-		declaredForCosmovisor := reason == v1alpha1.ReasonCosmovisor && network.UpgradeEntry(s.Network, planned.Name) != nil
+		declaredForCosmovisor := reason == v1alpha1.ReasonCosmovisor && network.UpgradeEntry(session.Network, planned.Name) != nil
 		prepared = reason == "" || reason == ReasonUnconfirmed || declaredForCosmovisor
-		haltedDespiteRefusal := reason == ReasonPreflight && away == 0
-		u.Due = away <= upgradeLead && (prepared || haltedDespiteRefusal)
+		haltedDespiteRefusal := reason == ReasonPreflight && timeLeft == 0
+		result.Due = timeLeft <= upgradeLead && (prepared || haltedDespiteRefusal)
 	}
-	if c == nil {
+	if snapshot == nil {
 		return reason, message, nil
 	}
-	s.ReadHaltHeights(ctx, c) // reconcile later uses the same census to find drift
-	// A halt height may need its rolling restart even if the chain plans another upgrade first.
-	switch plan.NextHaltHeight(s.Network, c.Height) {
+	session.ReadHaltHeights(ctx, snapshot) // this also completes snapshot for the caller's later checks
+	// Check the next halt height even if the chain plans another upgrade first, because the rolling restart that sets
+	// the halt height may have to start now.
+	switch plan.NextHaltHeight(session.Network, snapshot.Height) {
 	case 0:
 	case planned.Height:
 		if !prepared {
-			u.HaltRefusal = message
+			result.HaltRefusal = message
 		}
 	default:
-		_, admitErr := AdmitHaltHeight(ctx, s, c)
-		if !errors.As(admitErr, new(haltRefusal)) {
-			return reason, message, admitErr
+		_, checkErr := AdmitHaltHeight(ctx, session, snapshot)
+		if !errors.As(checkErr, new(haltRefusal)) {
+			return reason, message, checkErr
 		}
-		u.HaltRefusal = step.Advice(admitErr)
+		result.HaltRefusal = step.Advice(checkErr)
 		if reason == v1alpha1.ReasonCosmovisor { // the reminder must not hide the refusal
 			reason, message = "", remedy.None
 		}
-		return cmp.Or(reason, ReasonHaltHeight), cmp.Or(message, u.HaltRefusal), nil
+		return cmp.Or(reason, ReasonHaltHeight), cmp.Or(message, result.HaltRefusal), nil
 	}
 	return reason, message, nil
 }
 
-// checkMissed reports a halt height that has passed without its upgrade, unless another upgrade is planned.
-func checkMissed(n *v1alpha1.ValidatorNetwork, c *census.Census, planned chain.Upgrade) (reason string, message remedy.Advice) {
-	if c == nil || planned.Height > 0 {
+// checkMissedHaltHeight reports a halt height that has passed without its upgrade, unless another upgrade is planned.
+func checkMissed(vnet *v1alpha1.ValidatorNetwork, snapshot *census.Census, planned chain.Upgrade) (reason string, message remedy.Advice) {
+	if snapshot == nil || planned.Height > 0 {
 		return "", remedy.None
 	}
-	missed := plan.MissedHaltHeight(n, c)
+	missed := plan.MissedHaltHeight(vnet, snapshot)
 	if missed == nil {
 		return "", remedy.None
 	}
 	return ReasonHaltHeight, remedy.New("the chain has continued without %s; %s, or set a later height: %s",
-		Describe(missed.Name, missed.HaltHeight), remedy.RemoveUpgrade.As("remove its entry from spec.upgrades"), edit.Network(n))
+		Describe(missed.Name, missed.HaltHeight), remedy.RemoveUpgrade.As("remove its entry from spec.upgrades"),
+		edit.Network(vnet))
 }
 
 // checkPlanned returns why a planned upgrade would not be deployed. The reason is empty if nothing prevents it.
 func checkPlanned(
-	ctx context.Context, s *step.Session, planned chain.Upgrade, away time.Duration,
+	ctx context.Context, session *step.Session, planned chain.Upgrade, timeLeft time.Duration,
 ) (reason string, message remedy.Advice, err error) {
-	u, err := s.Workload.List(ctx)
+	units, err := session.Workload.List(ctx)
 	if err != nil {
 		return "", remedy.None, err
 	}
-	reason, message = underCosmovisor(s, u, planned)
+	reason, message = underCosmovisor(session, units, planned)
 	if reason != "" {
 		return reason, message, nil
 	}
-	what := Describe(planned.Name, planned.Height)
-	if i := slices.IndexFunc(s.WantedNodes(), s.Order.Uneditable); i >= 0 {
-		return ReasonNoChange, remedy.Text("the chain plans " + what + ", but Rollcall cannot upgrade " +
-			s.Order.Title(s.WantedNodes()[i]) + hiddenCosmovisor(s, u) + "; deploy the upgrade with the tool that manages the pods"), nil
+	description := Describe(planned.Name, planned.Height)
+	if i := slices.IndexFunc(session.WantedNodes(), session.Order.Uneditable); i >= 0 {
+		return ReasonNoChange, remedy.Text("the chain plans " + description + ", but Rollcall cannot upgrade " +
+			session.Order.Title(session.WantedNodes()[i]) + hiddenCosmovisor(session, units) +
+			"; deploy the upgrade with the tool that manages the pods"), nil
 	}
-	entry := network.UpgradeEntry(s.Network, planned.Name)
+	entry := network.UpgradeEntry(session.Network, planned.Name)
 	if entry == nil {
 		return ReasonNoEntry, remedy.New("the chain plans %s, but spec.upgrades has no entry for it%s; run: %s",
-			what, hiddenCosmovisor(s, u), remedy.UpgradeTo("IMAGE")), nil
+			description, hiddenCosmovisor(session, units), remedy.UpgradeTo("IMAGE")), nil
 	}
-	up := &plan.Upgrading{Upgrade: planned, Requested: entry.Image}
-	scope := (&Facts{s: s, Units: u}).included(Scope(ctx, s, u), entry.Image)
-	if p, err := plan.MakeUpgrade(&census.Census{Units: u}, scope, planned, false, entry.Image); err == nil {
-		up = p.Rolling.Upgrade
-	} else if !u.Unobserved() {
-		return ReasonNoChange, remedy.New("%s: %s", what, step.Advice(err)), nil
+	upgrading := &plan.Upgrading{Upgrade: planned, Requested: entry.Image}
+	scope := (&Facts{s: session, Units: units}).included(Scope(ctx, session, units), entry.Image)
+	const alreadyStarted = false
+	if upgradePlan, err := plan.MakeUpgrade(&census.Census{Units: units}, scope, planned, alreadyStarted, entry.Image); err == nil {
+		upgrading = upgradePlan.Rolling.Upgrade
+	} else if !units.Unobserved() {
+		return ReasonNoChange, remedy.New("%s: %s", description, step.Advice(err)), nil
 	}
-	var admitErr error
-	if away > 0 {
-		_, admitErr = Admit(ctx, s, up)
+	var checkErr error
+	if timeLeft > 0 {
+		_, checkErr = Admit(ctx, session, upgrading)
 	} else {
-		admitErr = admitAtHeight(ctx, s, up)
+		checkErr = admitAtHeight(ctx, session, upgrading)
 	}
-	if admitErr == nil {
-		reason, message = remindOfCosmovisor(s, u, up)
+	if checkErr == nil {
+		reason, message = remindOfCosmovisor(session, units, upgrading)
 		return reason, message, nil
 	}
-	return Unprepared(planned.Name, planned.Height, admitErr)
+	return Unprepared(planned.Name, planned.Height, checkErr)
 }
 
-// admitAtHeight checks an upgrade for which the chain has already halted. It ignores failed requests, which must not
-// delay the upgrade. The run calls RefuseSplit again before it replaces a pod.
-func admitAtHeight(ctx context.Context, s *step.Session, up *plan.Upgrading) (err error) {
-	if entry := network.UpgradeEntry(s.Network, up.Name); entry.HaltHeight == 0 {
-		_, err = Admit(ctx, s, up)
-	} else if f, observeErr := Observe(ctx, s); observeErr == nil {
-		err = f.RefuseSplit(ctx, up.Upgrade)
+// checkFeasibleAtHeight checks an upgrade for which the chain has already halted. It ignores failed requests, which
+// must not delay the upgrade. The run calls CheckEnoughPowerHalted again before it replaces a pod.
+func admitAtHeight(ctx context.Context, session *step.Session, upgrading *plan.Upgrading) (err error) {
+	if entry := network.UpgradeEntry(session.Network, upgrading.Name); entry.HaltHeight == 0 {
+		_, err = Admit(ctx, session, upgrading)
+	} else if observed, observeErr := Observe(ctx, session); observeErr == nil {
+		err = observed.RefuseSplit(ctx, upgrading.Upgrade)
 	}
 	if fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
 		return err

@@ -14,46 +14,50 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// underCosmovisor returns the reason and the message of the condition UpgradeUnprepared for a plan that Cosmovisor
-// handles without an entry in spec.upgrades. The reason is empty for any other plan.
-func underCosmovisor(s *step.Session, u *workload.Units, planned chain.Upgrade) (reason string, message remedy.Advice) {
+// This file words the ValidatorNetwork's condition UpgradeUnprepared for nodes that run Cosmovisor. Cosmovisor switches
+// the binary without Rollcall, but only if the new binary is installed, which Rollcall cannot check.
+
+// checkCosmovisorWithoutEntry returns the condition's reason and message if all nodes run Cosmovisor, and spec.upgrades
+// does not list the planned upgrade. Otherwise the reason is empty.
+func underCosmovisor(session *step.Session, units *workload.Units, planned chain.Upgrade) (reason string, message remedy.Advice) {
 	message = remedy.Text("the chain plans " + Describe(planned.Name, planned.Height))
 	switch {
-	case network.UpgradeEntry(s.Network, planned.Name) != nil || !u.RunCosmovisor(s.Wanted.And(plan.RunningFollowers(u))):
+	case network.UpgradeEntry(session.Network, planned.Name) != nil || !units.RunCosmovisor(session.Wanted.And(plan.RunningFollowers(units))):
 		return "", remedy.None
-	case slices.ContainsFunc(s.WantedNodes(), func(o int) bool { return u.Each[o].Old }):
+	case slices.ContainsFunc(session.WantedNodes(), func(o int) bool { return units.Each[o].Old }):
 		return ReasonNoEntry, remedy.New("%s, and Cosmovisor may lack its binary, because a pod template is pending; run: %s",
 			message, remedy.Roll())
-	case slices.ContainsFunc(s.WantedNodes(), s.Order.Uneditable):
+	case slices.ContainsFunc(session.WantedNodes(), session.Order.Uneditable):
 		return v1alpha1.ReasonCosmovisor, remedy.New("%s; %s", message, plan.CosmovisorAdvice)
 	}
 	return v1alpha1.ReasonCosmovisor, remedy.New("%s; %s, and follow the upgrade with: %s", message, plan.CosmovisorAdvice, remedy.Upgrade())
 }
 
-// remindOfCosmovisor returns the reason and the message of the condition UpgradeUnprepared for an entry of
-// spec.upgrades that has passed its checks. Neither the entry nor its image shows that Cosmovisor has the binary.
-func remindOfCosmovisor(s *step.Session, u *workload.Units, planned *plan.Upgrading) (reason string, message remedy.Advice) {
-	if planned.Itself && u.MayHideCosmovisor(s.Wanted) {
-		return ReasonUnconfirmed, remedy.Text("the chain plans " + Describe(planned.Name, planned.Height) + "; " + plan.UnconfirmedCosmovisor)
+// cosmovisorReminder returns the condition's reason and message for an entry of spec.upgrades that has passed its
+// checks. The user is still reminded, because an entry with an image does not show that Cosmovisor has the new binary.
+func remindOfCosmovisor(session *step.Session, units *workload.Units, planned *plan.Upgrading) (reason string, message remedy.Advice) {
+	if planned.Itself && units.MayHideCosmovisor(session.Wanted) {
+		return ReasonUnconfirmed, remedy.Text("the chain plans " + Describe(planned.Name, planned.Height) + "; " +
+			plan.UnconfirmedCosmovisor)
 	}
-	if !slices.ContainsFunc(s.WantedNodes(), func(o int) bool { return u.Each[o].Switches }) {
+	if !slices.ContainsFunc(session.WantedNodes(), func(o int) bool { return units.Each[o].Switches }) {
 		return "", remedy.None
 	}
 	return v1alpha1.ReasonCosmovisor, remedy.Text("the chain plans " + Describe(planned.Name, planned.Height) + "; " +
 		plan.CosmovisorAdvice + ", because an image alone may not install it")
 }
 
-// hiddenCosmovisor returns a note to append to an alert if a pod's start script may run Cosmovisor, which would make
-// the alert unnecessary. It returns "" if no pod suggests that.
-func hiddenCosmovisor(s *step.Session, u *workload.Units) string {
-	if !u.MayHideCosmovisor(s.Wanted) {
+// possibleCosmovisorNote returns text to append to an alert if a pod's start script may run Cosmovisor. The alert would
+// be unnecessary in that case. It returns "" if no pod suggests Cosmovisor.
+func hiddenCosmovisor(session *step.Session, units *workload.Units) string {
+	if !units.MayHideCosmovisor(session.Wanted) {
 		return ""
 	}
 	return " (DAEMON_NAME is set: if Cosmovisor runs the nodes, set spec.workload.cosmovisor to true)"
 }
 
-// hasCosmovisorReminder reports whether UpgradeUnprepared holds a reminder about Cosmovisor, which only reconcile clears.
-func hasCosmovisorReminder(n *v1alpha1.ValidatorNetwork) bool {
-	c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
-	return c != nil && (c.Reason == v1alpha1.ReasonCosmovisor || c.Reason == ReasonUnconfirmed)
+// hasCosmovisorReminder reports whether the condition currently holds a reminder about Cosmovisor.
+func hasCosmovisorReminder(vnet *v1alpha1.ValidatorNetwork) bool {
+	condition := meta.FindStatusCondition(vnet.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
+	return condition != nil && (condition.Reason == v1alpha1.ReasonCosmovisor || condition.Reason == ReasonUnconfirmed)
 }

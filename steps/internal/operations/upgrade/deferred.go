@@ -10,44 +10,47 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// If a network spans several Kubernetes clusters, an upgrade continues in those that respond. It records the nodes
-// of the other clusters as deferred. Once their cluster responds again, it records which of their StatefulSet
-// revisions have the previous binary.
+// If a network spans several Kubernetes clusters, an upgrade continues in the clusters that respond. The chain nodes in
+// the unreachable clusters are recorded as "deferred" in the status. Once such a cluster responds again, the upgrade
+// records which of its StatefulSet revisions have the previous binary.
 
-// deferred splits the deferred nodes of an upgrade. returned are those whose cluster responds again. unknown are
-// those that should run, and whose cluster is still unreachable.
-func deferred(record v1alpha1.UpgradeStatus, u *workload.Units) (returned, unknown roster.Ordinals) {
+// splitDeferredNodes sorts the deferred nodes of an upgrade. reachableAgain are the nodes whose cluster responds again.
+// stillUnreachable are the nodes that should have a pod, and whose cluster does not respond.
+func deferred(record v1alpha1.UpgradeStatus, units *workload.Units) (reachableAgain, stillUnreachable roster.Ordinals) {
 	for _, name := range record.Deferred {
-		switch o, exists := u.Order.Ordinal(name); {
+		switch o, exists := units.Order.Ordinal(name); {
 		case !exists:
-		case u.Each[o].Unknown == nil:
-			returned = append(returned, o)
-		case u.Each[o].Asked:
-			unknown = append(unknown, o)
+		case units.Each[o].Unknown == nil:
+			reachableAgain = append(reachableAgain, o)
+		case units.Each[o].Asked:
+			stillUnreachable = append(stillUnreachable, o)
 		}
 	}
-	return returned.And(nil), unknown.And(nil)
+	return reachableAgain.And(nil), stillUnreachable.And(nil) // And sorts the ordinals
 }
 
 // unreachableNodes returns all nodes whose cluster is unreachable, including those that are not validators of the network.
-func unreachableNodes(u *workload.Units) roster.Ordinals {
-	return slices.DeleteFunc(u.Order.Separate(), func(o int) bool { return u.Each[o].Unknown == nil || u.Order.Uneditable(o) })
+func unreachableNodes(units *workload.Units) roster.Ordinals {
+	return slices.DeleteFunc(units.Order.Separate(), func(o int) bool { return units.Each[o].Unknown == nil || units.Order.Uneditable(o) })
 }
 
-// noteSeen records the previous revisions of the nodes that the upgrade sees for the first time.
-func (d *deployment) noteSeen(next action) {
-	u := next.units
-	if !d.started {
-		d.notePrevious(next, d.scope)
-		d.record.Deferred = append(d.record.Deferred, u.Order.Names(unreachableNodes(u))...)
+// recordNewlySeenNodes records the pre-upgrade revisions of the nodes that the upgrade sees for the first time. These
+// are all reachable nodes at the start, and later the deferred nodes whose cluster responds again.
+func (run *deployment) noteSeen(next action) {
+	units := next.units
+	if !run.started {
+		run.notePrevious(next, run.scope)
+		run.record.Deferred = append(run.record.Deferred, units.Order.Names(unreachableNodes(units))...)
 		return
 	}
-	returned, _ := deferred(d.record, u)
-	d.notePrevious(next, returned)
-	d.record.Deferred = slices.DeleteFunc(d.record.Deferred, func(name string) bool { return slices.Contains(u.Order.Names(returned), name) })
+	reachableAgain, _ := deferred(run.record, units)
+	run.notePrevious(next, reachableAgain)
+	run.record.Deferred = slices.DeleteFunc(run.record.Deferred, func(name string) bool {
+		return slices.Contains(units.Order.Names(reachableAgain), name)
+	})
 }
 
 // describeDeferred returns the message for nodes whose cluster is unreachable.
-func describeDeferred(u *workload.Units, nodes roster.Ordinals) string {
-	return fmt.Sprintf("%s cannot be upgraded while %s", fault.Names(u.Order.Names(nodes)), u.Each[nodes[0]].Lacks)
+func describeDeferred(units *workload.Units, nodes roster.Ordinals) string {
+	return fmt.Sprintf("%s cannot be upgraded while %s", fault.Names(units.Order.Names(nodes)), units.Each[nodes[0]].Lacks)
 }

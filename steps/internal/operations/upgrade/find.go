@@ -26,7 +26,11 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// Next is the upgrade that a run is for.
+// This file decides which upgrade a run is for, and which image it deploys, and then drafts the plan. The candidates
+// are the chain's x/upgrade plan, a halt height in spec.upgrades, and an upgrade that an earlier run has left
+// unfinished. Session.Common.Resume is true in a run that the periodic reconciliation has started, rather than a user.
+
+// Upcoming is the upgrade that a run is for, with the chain's progress toward it.
 type Next struct {
 	chain.Upgrade
 	Head     int64         // the highest block; 0 when no node responds
@@ -34,129 +38,132 @@ type Next struct {
 	begun    bool          // an earlier run has started the upgrade
 }
 
-// Away returns the estimated time until the height, or 0 if the chain has reached it.
-func (n Next) Away() time.Duration { return Away(n.Height, n.Head, n.Interval) }
+// TimeLeft returns the estimated time until the height, or 0 if the chain has reached it.
+func (u Next) Away() time.Duration { return Away(u.Height, u.Head, u.Interval) }
 
-func (n Next) String() string {
-	text := fmt.Sprintf("upgrade %q at height %d", n.Name, n.Height)
-	switch left := n.Height - n.Head; {
-	case n.Head == 0 || left == 0:
+func (u Next) String() string {
+	text := fmt.Sprintf("upgrade %q at height %d", u.Name, u.Height)
+	switch blocksLeft := u.Height - u.Head; {
+	case u.Head == 0 || blocksLeft == 0:
 		return text + ", which the chain has reached"
-	case left < 0:
+	case blocksLeft < 0:
 		return text + ", which the chain has passed"
 	default:
-		return text + ", in " + census.Blocks(int(left), n.Interval)
+		return text + ", in " + census.Blocks(int(blocksLeft), u.Interval)
 	}
 }
 
-func (n *Next) setHead(ctx context.Context, s *step.Session, f *Facts) {
-	n.Head = f.Head
-	if f.Head > 0 {
-		n.Interval = cmp.Or(chain.Interval(ctx, s.Adapter, f.Witness, f.Head), time.Second)
+func (u *Next) setHead(ctx context.Context, session *step.Session, observed *Facts) {
+	u.Head = observed.Head
+	if observed.Head > 0 {
+		u.Interval = cmp.Or(chain.Interval(ctx, session.Adapter, observed.Witness, observed.Head), time.Second)
 	}
 }
 
 var errNoResponse = fault.New(fault.Transient, "no synced node responds, and none has halted for an upgrade").
 	Hint("check the pods: %s", remedy.Doctor())
 
-// follow updates the height from the chain's plan with the same name.
-func (n *Next) follow(ctx context.Context, s *step.Session) error {
-	f, err := observeReachable(ctx, s)
+// refreshHeight updates the height from the chain's plan with the same name.
+func (u *Next) follow(ctx context.Context, session *step.Session) error {
+	observed, err := observeReachable(ctx, session)
 	switch {
 	case err != nil:
 		return err
-	case n.Name == "" || network.UpgradeRecord(s.Network, n.Name) != nil:
-	case f.Head == 0 && f.Planned.Height == 0, f.Head > 0 && f.Head < n.Head: // a lagging node may not have the plan yet
-		if s.Common.Resume {
+	case u.Name == "" || network.UpgradeRecord(session.Network, u.Name) != nil:
+	case observed.Head == 0 && observed.Planned.Height == 0, observed.Head > 0 && observed.Head < u.Head: // a lagging node may not have the plan yet
+		if session.Common.Resume {
 			break
 		}
 		return errNoResponse
-	case f.Planned.Name == n.Name:
-		n.Height = f.Planned.Height
+	case observed.Planned.Name == u.Name:
+		u.Height = observed.Planned.Height
 	default:
-		at, err := f.AppliedAt(ctx, n.Upgrade)
+		appliedHeight, err := observed.AppliedAt(ctx, u.Upgrade)
 		if err != nil {
 			return err
 		}
-		if at == 0 {
-			return Cancelled(ctx, s, n.Name, f.Planned)
+		if appliedHeight == 0 {
+			return Cancelled(ctx, session, u.Name, observed.Planned)
 		}
-		n.Height = at
+		u.Height = appliedHeight
 	}
-	n.setHead(ctx, s, f)
+	u.setHead(ctx, session, observed)
 	return nil
 }
 
-// Find returns the upgrade that a run is for. height, unless it is 0, must be that upgrade's.
-func Find(ctx context.Context, s *step.Session, height int64) (Next, error) {
-	f, err := Observe(ctx, s)
+// Find returns the upgrade that a run is for. If height is not 0, the upgrade must be at that height.
+func Find(ctx context.Context, session *step.Session, height int64) (Next, error) {
+	observed, err := Observe(ctx, session)
 	if err != nil {
 		return Next{}, err
 	}
-	return find(ctx, s, f, Target{Height: int(height)})
+	return find(ctx, session, observed, Target{Height: int(height)})
 }
 
-func find(ctx context.Context, s *step.Session, f *Facts, t Target) (next Next, err error) {
-	n := s.Network
-	next.setHead(ctx, s, f)
-	asked := plan.Asked{Height: int64(t.Height), Planned: f.Planned, Head: f.Head}
-	if asked.Unfinished, err = unfinished(n.Status.LastOperation); err != nil {
+func find(ctx context.Context, session *step.Session, observed *Facts, target Target) (next Next, err error) {
+	vnet := session.Network
+	next.setHead(ctx, session, observed)
+	candidates := plan.Asked{Height: int64(target.Height), Planned: observed.Planned, Head: observed.Head}
+	if candidates.Unfinished, err = unfinished(vnet.Status.LastOperation); err != nil {
 		return next, err
 	}
-	if entry := network.UpgradeEntry(n, f.Planned.Name); entry != nil && (s.Held != nil || entry.HaltHeight == asked.Height) {
-		asked.Height = 0 // the step await-height has checked it; since then the plan may have moved, or nodes halted late
+	if entry := network.UpgradeEntry(vnet, observed.Planned.Name); entry != nil && (session.Held != nil || entry.HaltHeight == candidates.Height) {
+		// AwaitHeight has checked the height; since then the plan may have moved, or the nodes may have halted late.
+		candidates.Height = 0
 	}
-	if len(n.Status.Upgrades) > 0 {
-		next.considerStarted(s, f, t, &asked)
+	if len(vnet.Status.Upgrades) > 0 {
+		next.considerStarted(session, observed, target, &candidates)
 	}
-	if f.Head == 0 && f.Planned.Height == 0 && asked.Unfinished.Height == 0 {
+	if observed.Head == 0 && observed.Planned.Height == 0 && candidates.Unfinished.Height == 0 {
 		return next, errNoResponse
 	}
-	next.Upgrade, err = asked.Next()
-	next.begun = next.Upgrade == asked.Unfinished && (next.begun || network.UpgradeRecord(n, next.Name) == nil)
-	return next, adviseSignalling(ctx, s, f, err)
+	next.Upgrade, err = candidates.Next()
+	next.begun = next.Upgrade == candidates.Unfinished && (next.begun || network.UpgradeRecord(vnet, next.Name) == nil)
+	return next, adviseSignalling(ctx, session, observed, err)
 }
 
 // considerStarted makes the newest started upgrade a candidate, if it has work left or the target names it.
-func (n *Next) considerStarted(s *step.Session, f *Facts, t Target, asked *plan.Asked) {
-	last := s.Network.Status.Upgrades[0]
-	incomplete := Incomplete(s.Network, f.Units)
-	// Reconcile may have finished the upgrade before this run. If spec.upgrades has a later entry, a run without an
-	// image may be meant for that entry instead.
-	fits := t.Image == last.Image ||
-		t.Image == "" && justUpgraded(s.Network) && len(rollout.FutureUpgrades(s.Network)) == 0
-	identified := t.Image != "" || s.Held != nil
-	same := fits && identified && !hasFutureEntry(s.Network, t.Image)
-	if incomplete || same || asked.Height == last.Height {
-		asked.Unfinished, n.begun = chain.Upgrade{Name: last.Name, Height: last.Height}, incomplete || same
+func (u *Next) considerStarted(session *step.Session, observed *Facts, target Target, candidates *plan.Asked) {
+	last := session.Network.Status.Upgrades[0]
+	incomplete := Incomplete(session.Network, observed.Units)
+	// The reconciliation may have finished the upgrade just before this run, which then only confirms it. If
+	// spec.upgrades has a later entry, however, a run without an image may be meant for that entry.
+	imageMatches := target.Image == last.Image ||
+		target.Image == "" && justUpgraded(session.Network) && len(rollout.FutureUpgrades(session.Network)) == 0
+	isSpecific := target.Image != "" || session.Held != nil
+	targetsLast := imageMatches && isSpecific && !hasFutureEntry(session.Network, target.Image)
+	if incomplete || targetsLast || candidates.Height == last.Height {
+		candidates.Unfinished, u.begun = chain.Upgrade{Name: last.Name, Height: last.Height}, incomplete || targetsLast
 	}
-	plannedIsDue := network.UpgradeEntry(s.Network, f.Planned.Name) != nil && Away(f.Planned.Height, f.Head, n.Interval) <= Near
-	if incomplete && s.Common.Resume && !plannedIsDue {
-		asked.Planned = chain.Upgrade{}
+	plannedIsDue := network.UpgradeEntry(session.Network, observed.Planned.Name) != nil &&
+		Away(observed.Planned.Height, observed.Head, u.Interval) <= Near
+	if incomplete && session.Common.Resume && !plannedIsDue {
+		candidates.Planned = chain.Upgrade{}
 	}
-	if incomplete && f.Planned.Height == 0 {
-		asked.Head = 0 // the nodes that respond may be behind
+	if incomplete && observed.Planned.Height == 0 {
+		candidates.Head = 0 // the nodes that respond may be behind
 	}
 }
 
-// justUpgraded reports whether another run may have finished an upgrade while this run waited for it.
-func justUpgraded(n *v1alpha1.ValidatorNetwork) bool {
-	return slices.ContainsFunc(n.Status.History, func(op v1alpha1.Operation) bool {
+// hasRecentlyUpgraded reports whether another run may have finished an upgrade while this run waited for it.
+func justUpgraded(vnet *v1alpha1.ValidatorNetwork) bool {
+	return slices.ContainsFunc(vnet.Status.History, func(op v1alpha1.Operation) bool {
 		succeeded := op.Type == operation.Upgrade && op.Phase == v1alpha1.OperationSucceeded
 		return succeeded && op.FinishedAt != nil && time.Since(op.FinishedAt.Time) < Near
 	})
 }
 
 // hasFutureEntry reports whether spec.upgrades has the image for an upgrade that has not started.
-func hasFutureEntry(n *v1alpha1.ValidatorNetwork, image string) bool {
-	return slices.ContainsFunc(rollout.FutureUpgrades(n), func(e v1alpha1.UpgradeSpec) bool { return e.Image == image })
+func hasFutureEntry(vnet *v1alpha1.ValidatorNetwork, image string) bool {
+	return slices.ContainsFunc(rollout.FutureUpgrades(vnet), func(e v1alpha1.UpgradeSpec) bool { return e.Image == image })
 }
 
-// refuseLaterImage refuses to give a started upgrade the image of a later one, which the chain does not plan yet.
-func refuseLaterImage(n *v1alpha1.ValidatorNetwork, name, image string) error {
-	r := network.UpgradeRecord(n, name)
-	changesImage := r != nil && image != "" && image != r.Image
-	if !changesImage || !hasFutureEntry(n, image) {
+// checkNotLaterUpgradeImage returns an error if a started upgrade would get the image that spec.upgrades reserves for a
+// later upgrade.
+func refuseLaterImage(vnet *v1alpha1.ValidatorNetwork, name, image string) error {
+	record := network.UpgradeRecord(vnet, name)
+	changesImage := record != nil && image != "" && image != record.Image
+	if !changesImage || !hasFutureEntry(vnet, image) {
 		return nil
 	}
 	return fault.New(fault.Config, "spec.upgrades has image %s for an upgrade that the chain does not plan yet, and upgrade %q is incomplete",
@@ -164,83 +171,83 @@ func refuseLaterImage(n *v1alpha1.ValidatorNetwork, name, image string) error {
 		Hint("wait until the proposal has passed; to complete %q with its own image, run: %s", name, remedy.Upgrade())
 }
 
-// unfinished returns the upgrade in the plan of the last run, if that run did not succeed. Earlier releases of
+// upgradeOfUnfinishedRun returns the upgrade in the plan of the last run, if that run did not succeed. Earlier releases of
 // Rollcall recorded an upgrade only there.
 func unfinished(last *v1alpha1.Operation) (chain.Upgrade, error) {
 	if last == nil || last.Type != operation.Upgrade || last.Phase == v1alpha1.OperationSucceeded {
 		return chain.Upgrade{}, nil
 	}
-	p, err := plan.Recorded(last)
-	if err != nil || p.Rolling == nil || p.Rolling.Upgrade == nil {
+	upgradePlan, err := plan.Recorded(last)
+	if err != nil || upgradePlan.Rolling == nil || upgradePlan.Rolling.Upgrade == nil {
 		return chain.Upgrade{}, err
 	}
-	return p.Rolling.Upgrade.Upgrade, nil
+	return upgradePlan.Rolling.Upgrade.Upgrade, nil
 }
 
-// Draft plans the upgrade from the current facts.
-func Draft(ctx context.Context, s *step.Session, t Target) (*plan.Plan, error) {
-	t, err := t.declare(s)
+// Draft plans the upgrade from the current state of the pods and the chain.
+func Draft(ctx context.Context, session *step.Session, target Target) (*plan.Plan, error) {
+	target, err := target.declare(session)
 	if err != nil {
 		return nil, err
 	}
-	f, err := observeReachable(ctx, s)
+	observed, err := observeReachable(ctx, session)
 	if err != nil {
 		return nil, err
 	}
-	return draftFrom(ctx, s, f, t)
+	return draftFrom(ctx, session, observed, target)
 }
 
-func draftFrom(ctx context.Context, s *step.Session, f *Facts, t Target) (*plan.Plan, error) {
-	if f.Units.Unobserved() {
+func draftFrom(ctx context.Context, session *step.Session, observed *Facts, target Target) (*plan.Plan, error) {
+	if observed.Units.Unobserved() {
 		return nil, fault.New(fault.Transient, "the StatefulSet controller has not observed the last change yet")
 	}
-	next, err := find(ctx, s, f, t)
+	next, err := find(ctx, session, observed, target)
 	if err != nil {
 		return nil, err
 	}
-	image, err := imageFor(s, next, cmp.Or(t.Image, staged(s, next, f.Units)))
+	image, err := imageFor(session, next, cmp.Or(target.Image, staged(session, next, observed.Units)))
 	if err != nil {
 		return nil, err
 	}
-	if err := refuseLaterImage(s.Network, next.Name, image); err != nil {
+	if err := refuseLaterImage(session.Network, next.Name, image); err != nil {
 		return nil, err
 	}
-	scope := f.included(Scope(ctx, s, f.Units), image)
-	if unknown := f.Units.Unknown(); len(scope) == 0 && len(unknown) > 0 {
-		return nil, f.Units.Each[unknown[0]].Unknown
+	scope := observed.included(Scope(ctx, session, observed.Units), image)
+	if unknown := observed.Units.Unknown(); len(scope) == 0 && len(unknown) > 0 {
+		return nil, observed.Units.Each[unknown[0]].Unknown
 	}
 	if len(scope) == 0 {
 		return nil, fault.New(fault.Config, "the network has no StatefulSet to upgrade")
 	}
-	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
+	snapshot, err := session.Take(ctx, census.Options{Wanted: session.Wanted})
 	if podsSuffice(err, next) {
-		c, err = &census.Census{Height: cmp.Or(f.Head, next.Height), Interval: next.Interval}, nil
+		snapshot, err = &census.Census{Height: cmp.Or(observed.Head, next.Height), Interval: next.Interval}, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	c.Units = f.Units
-	p, err := plan.MakeUpgrade(c, scope, next.Upgrade, next.begun, image)
+	snapshot.Units = observed.Units
+	upgradePlan, err := plan.MakeUpgrade(snapshot, scope, next.Upgrade, next.begun, image)
 	if err == nil {
-		err = refuseAllHalted(ctx, s, f.Units, p)
+		err = refuseAllHalted(ctx, session, observed.Units, upgradePlan)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if haltHeightOf(s, next.Name) > 0 {
-		pods := plan.PendingHaltHeight(s.Network, c, s.Wanted).Pods
-		s.ReadMeshFor(ctx, c, pods)
-		p.Pause = plan.PauseOf(s.Network, c, pods)
+	if haltHeightOf(session, next.Name) > 0 {
+		pods := plan.PendingHaltHeight(session.Network, snapshot, session.Wanted).Pods
+		session.ReadMeshFor(ctx, snapshot, pods)
+		upgradePlan.Pause = plan.PauseOf(session.Network, snapshot, pods)
 	}
-	p.Rolling.Upgrade.LockSeconds = lockSeconds(ctx, s, c, scope)
-	if !s.Common.Resume {
-		p.Rolling.Upgrade.Warnings = planWarnings(ctx, f, c, p.Rolling.Upgrade, next.Away() == 0)
+	upgradePlan.Rolling.Upgrade.LockSeconds = lockSeconds(ctx, session, snapshot, scope)
+	if !session.Common.Resume {
+		upgradePlan.Rolling.Upgrade.Warnings = planWarnings(ctx, observed, snapshot, upgradePlan.Rolling.Upgrade, next.Away() == 0)
 	}
-	return p, nil
+	return upgradePlan, nil
 }
 
-// podsSuffice reports whether an upgrade continues after err, a failure to observe the chain. The pods alone show
-// which nodes need the new binary.
+// canPlanFromPodsAlone reports whether planning can continue although observing the chain has failed with err. The pods
+// alone show which nodes need the new binary.
 func podsSuffice(err error, next Next) bool {
 	if fault.Is(err, fault.Transient) {
 		return true
@@ -249,46 +256,50 @@ func podsSuffice(err error, next Next) bool {
 }
 
 // planWarnings returns the warnings for the plan of an upgrade.
-func planWarnings(ctx context.Context, f *Facts, c *census.Census, up *plan.Upgrading, halted bool) (all []remedy.Advice) {
-	s, u := f.s, f.Units
-	if unknown := u.Unknown(); len(unknown) > 0 {
-		all = append(all, remedy.Text(describeDeferred(u, unknown)+"; the upgrade continues in the other clusters"))
+func planWarnings(
+	ctx context.Context, observed *Facts, snapshot *census.Census, upgrading *plan.Upgrading, halted bool,
+) (warnings []remedy.Advice) {
+	session, units := observed.s, observed.Units
+	if unknown := units.Unknown(); len(unknown) > 0 {
+		warnings = append(warnings, remedy.Text(describeDeferred(units, unknown)+"; the upgrade continues in the other clusters"))
 	}
-	if network.UpgradeRecord(s.Network, up.Name) == nil {
+	if network.UpgradeRecord(session.Network, upgrading.Name) == nil {
 		phase := beforeHalt
 		if halted {
 			phase = AtHalt
 		}
-		nodes := f.included(u.AskedNodes(), up.Requested)
-		all = append(all, f.leftBehindWarnings(ctx, c, up)...)
-		all = append(all, refusedStartWarnings(ctx, s, nodes, up)...)
-		bases, err := Bases(ctx, s, u, nodes, up.Requested, phase)
+		nodes := observed.included(units.AskedNodes(), upgrading.Requested)
+		warnings = append(warnings, observed.leftBehindWarnings(ctx, snapshot, upgrading)...)
+		warnings = append(warnings, refusedStartWarnings(ctx, session, nodes, upgrading)...)
+		bases, err := Bases(ctx, session, units, nodes, upgrading.Requested, phase)
 		if err != nil {
-			all = append(all, remedy.New("a pending change of the pod template may be deployed: %s", step.Advice(err)))
+			warnings = append(warnings, remedy.New("a pending change of the pod template may be deployed: %s", step.Advice(err)))
 		}
-		all = append(all, DescribeReverted(u, bases, up.Requested)...)
+		warnings = append(warnings, DescribeReverted(units, bases, upgrading.Requested)...)
 		var skip []restartcheck.Name
-		if up.Itself { // no pod is deleted
+		if upgrading.Itself { // no pod is deleted
 			skip = []restartcheck.Name{restartcheck.Data, restartcheck.Owner, restartcheck.References, restartcheck.KeyMount}
 		}
-		all = append(all, s.Checks(u).Warnings(ctx, Restarts(s, u, nodes, up.Requested, bases), skip...)...)
+		warnings = append(warnings, session.Checks(units).Warnings(ctx, Restarts(session, units, nodes, upgrading.Requested, bases),
+			skip...)...)
 	}
-	hazards, err := hazard.OfNetwork(ctx, s.Clients, s.Network, u)
-	if err != nil { // before the height, Admit fails on this error
-		return append(all, remedy.New("the workloads were not checked for hazards: %s", step.Advice(err)))
+	hazards, err := hazard.OfNetwork(ctx, session.Clients, session.Network, units)
+	if err != nil { // before the height, CheckFeasible fails on this error
+		return append(warnings, remedy.New("the workloads were not checked for hazards: %s", step.Advice(err)))
 	}
-	return append(all, Warnings(hazards)...)
+	return append(warnings, Warnings(hazards)...)
 }
 
-// lockSeconds returns a lock TTL that expires before any validator would be jailed. If the run dies between two pod
-// deletions, the chain may resume, and the remaining validators miss blocks until another run has the lock.
-func lockSeconds(ctx context.Context, s *step.Session, c *census.Census, scope roster.Ordinals) (seconds int32) {
-	if s.Held == nil || c.Interval <= 0 {
+// lockTTLSeconds returns a TTL for the network's lock that expires before any validator would be jailed. If the run
+// dies between two pod deletions, the chain may resume without the remaining validators. They then miss blocks until
+// the lock has expired, and another run has taken over.
+func lockSeconds(ctx context.Context, session *step.Session, snapshot *census.Census, scope roster.Ordinals) (seconds int32) {
+	if session.Held == nil || snapshot.Interval <= 0 {
 		return 0
 	}
 	for _, o := range scope {
-		if blocks := gate.MayMiss(ctx, s, c, c.Get(o)); blocks >= 0 {
-			if ttl := plan.TTLBefore(s.Network, c.Lasts(blocks)); ttl > 0 && (seconds == 0 || ttl < seconds) {
+		if blocks := gate.MayMiss(ctx, session, snapshot, snapshot.Get(o)); blocks >= 0 {
+			if ttl := plan.TTLBefore(session.Network, snapshot.Lasts(blocks)); ttl > 0 && (seconds == 0 || ttl < seconds) {
 				seconds = ttl
 			}
 		}
@@ -296,51 +307,52 @@ func lockSeconds(ctx context.Context, s *step.Session, c *census.Census, scope r
 	return seconds
 }
 
-// staged returns an image that a user has put into the pod template, and that overrides the image in spec.upgrades.
-// It returns "" if there is none.
-func staged(s *step.Session, next Next, u *workload.Units) string {
-	entry := network.UpgradeEntry(s.Network, next.Name)
-	if entry == nil || entry.Image == "" || s.Common.Resume {
+// imageFromPodTemplate returns an image that a user has put into the pod template, and that overrides the image in
+// spec.upgrades. It returns "" if there is none.
+func staged(session *step.Session, next Next, units *workload.Units) string {
+	entry := network.UpgradeEntry(session.Network, next.Name)
+	if entry == nil || entry.Image == "" || session.Common.Resume {
 		return ""
 	}
-	fits := func(image string) bool {
-		return rollout.Predates(s.Network, "", image) == nil && refuseLaterImage(s.Network, next.Name, image) == nil
+	isUsable := func(image string) bool {
+		return rollout.Predates(session.Network, "", image) == nil && refuseLaterImage(session.Network, next.Name, image) == nil
 	}
-	for _, o := range roster.WithoutFollowers(u.AskedNodes()) {
-		if unit := u.Each[o]; unit.Old && unit.Image != workload.NodeContainer(unit.Pod).Image && fits(unit.Image) {
+	for _, ordinal := range roster.WithoutFollowers(units.AskedNodes()) {
+		if unit := units.Each[ordinal]; unit.Old && unit.Image != workload.NodeContainer(unit.Pod).Image && isUsable(unit.Image) {
 			return unit.Image
 		}
 	}
 	return ""
 }
 
-// imageFor returns the image of a run: its parameter, or else what is recorded for the upgrade.
-func imageFor(s *step.Session, next Next, image string) (string, error) {
-	n := s.Network
-	entry, record := network.UpgradeEntry(n, next.Name), network.UpgradeRecord(n, next.Name)
-	unknown := entry == nil && record == nil && next.Name != ""
+// chooseImage returns the image that a run deploys: the run's parameter image, or else the image recorded for the
+// upgrade.
+func imageFor(session *step.Session, next Next, image string) (string, error) {
+	vnet := session.Network
+	entry, record := network.UpgradeEntry(vnet, next.Name), network.UpgradeRecord(vnet, next.Name)
+	isUndeclared := entry == nil && record == nil && next.Name != ""
 	switch {
-	case entry != nil && (image == "" || s.Held != nil):
+	case entry != nil && (image == "" || session.Held != nil):
 		return entry.Image, nil
 	case record != nil && image == "":
 		return record.Image, nil
-	case unknown && (image != "" || s.Held != nil) &&
-		hasFutureEntry(n, image):
+	case isUndeclared && (image != "" || session.Held != nil) &&
+		hasFutureEntry(vnet, image):
 		return "", fault.New(fault.Config, "the chain plans upgrade %q, but spec.upgrades has this image for a plan with another name",
 			next.Name).
-			Hint("if the image has a handler for %q, rename its entry: %s", next.Name, edit.Network(n))
-	case !s.Common.Resume:
+			Hint("if the image has a handler for %q, rename its entry: %s", next.Name, edit.Network(vnet))
+	case !session.Common.Resume:
 		return image, nil
 	}
-	before, err := plan.Recorded(n.Status.LastOperation)
+	recordedPlan, err := plan.Recorded(vnet.Status.LastOperation)
 	switch {
 	case err != nil:
 		return "", err
-	case before.Asked != nil && !before.Asked.Entered:
-		return before.Asked.Image, nil
-	case before.Rolling != nil && before.Rolling.Upgrade != nil &&
-		before.Rolling.Upgrade.Name == next.Name && !before.Rolling.Upgrade.Entered:
-		return before.Rolling.Upgrade.Image, nil
+	case recordedPlan.Asked != nil && !recordedPlan.Asked.Entered:
+		return recordedPlan.Asked.Image, nil
+	case recordedPlan.Rolling != nil && recordedPlan.Rolling.Upgrade != nil &&
+		recordedPlan.Rolling.Upgrade.Name == next.Name && !recordedPlan.Rolling.Upgrade.Entered:
+		return recordedPlan.Rolling.Upgrade.Image, nil
 	}
 	return "", fault.New(fault.Config, "spec.upgrades has no entry for upgrade %q", next.Name).Hint("run: %s", remedy.UpgradeTo("IMAGE"))
 }

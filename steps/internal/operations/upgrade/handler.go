@@ -19,17 +19,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// This file estimates whether the running binary already has the handler of a proposed upgrade. If it does,
-// x/upgrade fails every block after the vote. No query lists the handlers, so the estimate relies on the convention
-// that a handler is named after its release.
+// This file estimates whether the running binary already has the handler of a proposed upgrade. If it does, x/upgrade
+// panics in every block after the vote ("BINARY UPDATED BEFORE TRIGGER"). No query lists the handlers, so the estimate
+// relies on the convention that a handler is named after its release.
 
 // likelihood is how strongly the evidence suggests that a binary has a handler.
 type likelihood int
 
 const (
 	noEvidence likelihood = iota
-	possible              // the plan warns
-	probable              // the run refuses, unless spec.upgrades confirms the name
+	possible              // causes a warning
+	probable              // causes an error, unless spec.upgrades confirms the name
 )
 
 // handlerEvidence is evidence that a running binary has a handler.
@@ -42,36 +42,36 @@ var versionForm = regexp.MustCompile(`^v?(\d{1,9}(?:\.\d{1,9})*)([-+_].*)?$`)
 
 // parseVersion returns the numbers of a text such as v2.1.0-rc1, and whether it has a suffix; nil for another form.
 func parseVersion(text string) (numbers []int, suffixed bool) {
-	m := versionForm.FindStringSubmatch(text)
-	if m == nil {
+	match := versionForm.FindStringSubmatch(text)
+	if match == nil {
 		return nil, false
 	}
-	for digits := range strings.SplitSeq(m[1], ".") {
+	for digits := range strings.SplitSeq(match[1], ".") {
 		n, _ := strconv.Atoi(digits) // the pattern allows at most nine digits
 		numbers = append(numbers, n)
 	}
-	return numbers, m[2] != ""
+	return numbers, match[2] != ""
 }
 
-// handlerIn estimates whether the release with the given version has the named handler. A release has the handler
-// that is named after it or its series, and often the handlers of earlier releases.
+// handlerLikelihood estimates whether the release with the given version has the named handler. For example, release
+// v2.1.0 probably has the handlers "v2" and "v2.1", possibly has "v1", and lacks "v3".
 func handlerIn(version, name string) likelihood {
 	release, prerelease := parseVersion(version)
-	series, nameSuffixed := parseVersion(name)
-	if release == nil || series == nil {
+	handlerVersion, nameSuffixed := parseVersion(name)
+	if release == nil || handlerVersion == nil {
 		if version == name {
 			return possible
 		}
 		return noEvidence
 	}
-	padded := slices.Concat(release, make([]int, len(series)))
-	order := slices.Compare(series, padded[:len(series)])
+	padded := slices.Concat(release, make([]int, len(handlerVersion)))
+	comparison := slices.Compare(handlerVersion, padded[:len(handlerVersion)])
 	// A chain's first release has no handler, so its first upgrade may be named v1.
-	firstSeries := series[0] <= 1 && !slices.ContainsFunc(series[1:], func(n int) bool { return n > 0 })
+	firstSeries := handlerVersion[0] <= 1 && !slices.ContainsFunc(handlerVersion[1:], func(n int) bool { return n > 0 })
 	switch {
-	case order > 0:
+	case comparison > 0:
 		return noEvidence
-	case order < 0, prerelease, nameSuffixed, firstSeries:
+	case comparison < 0, prerelease, nameSuffixed, firstSeries:
 		return possible
 	}
 	return probable
@@ -90,9 +90,10 @@ type runningBinary struct {
 	image   string // empty if the image has several binaries
 }
 
-// sign returns the evidence that the binary has a handler. declared is the image in the upgrade's entry of spec.upgrades.
-func (r runningBinary) sign(name, declared string) handlerEvidence {
-	if r.image != "" && r.image == declared {
+// evidenceOfHandler returns the evidence that the binary has the named handler. declaredImage is the image in the
+// upgrade's entry of spec.upgrades.
+func (r runningBinary) sign(name, declaredImage string) handlerEvidence {
+	if r.image != "" && r.image == declaredImage {
 		return handlerEvidence{probable, fmt.Sprintf("runs %s, which spec.upgrades has as the image of that upgrade", r.image)}
 	}
 	byVersion := handlerEvidence{handlerIn(r.version, name), fmt.Sprintf("reports version %.100q", r.version)}
@@ -107,51 +108,51 @@ func (r runningBinary) sign(name, declared string) handlerEvidence {
 }
 
 // findHandlerEvidence returns the strongest evidence among the validators. It queries one node for each image.
-func (b *ballot) findHandlerEvidence(ctx context.Context, f *Facts, declared string) (strongest handlerEvidence) {
-	inspector, inspects := b.s.Adapter.(chain.Inspector)
-	asked := map[string]bool{}
-	for _, o := range roster.WithoutFollowers(slices.Sorted(maps.Keys(f.Nodes))) {
-		unit := f.Units.Each[o]
+func (vote *ballot) findHandlerEvidence(ctx context.Context, observed *Facts, declaredImage string) (strongest handlerEvidence) {
+	inspector, canInspect := vote.s.Adapter.(chain.Inspector)
+	queriedImages := map[string]bool{}
+	for _, ordinal := range roster.WithoutFollowers(slices.Sorted(maps.Keys(observed.Nodes))) {
+		unit := observed.Units.Each[ordinal]
 		running := runningBinary{image: workload.NodeContainer(unit.Pod).Image}
-		if asked[running.image] {
+		if queriedImages[running.image] {
 			continue
 		}
-		asked[running.image] = true
+		queriedImages[running.image] = true
 		if unit.MaySwitch() {
 			running.image = ""
 		}
-		if inspects {
-			info, _ := inspector.Inspect(ctx, census.Endpoint(b.s.Network, o)) // the image remains as evidence
+		if canInspect {
+			info, _ := inspector.Inspect(ctx, census.Endpoint(vote.s.Network, ordinal)) // the image remains as evidence
 			running.version = info.Version
 		}
-		if sign := running.sign(b.upgrade.Name, declared); sign.likelihood > strongest.likelihood {
-			strongest = handlerEvidence{sign.likelihood, b.s.Order.Title(o) + " " + sign.evidence}
+		if found := running.sign(vote.upgrade.Name, declaredImage); found.likelihood > strongest.likelihood {
+			strongest = handlerEvidence{found.likelihood, vote.s.Order.Title(ordinal) + " " + found.evidence}
 		}
 	}
 	return strongest
 }
 
-// checkHandler refuses an upgrade name whose handler the running binary probably has, and returns a warning if it
-// possibly has it. A user overrides the refusal with an entry in spec.upgrades that has the new image. Unlike a
-// flag, that works for every way to start a run.
-func (b *ballot) checkHandler(ctx context.Context, f *Facts, t Target) (warning remedy.Advice, err error) {
-	entry, declared := network.UpgradeEntry(b.s.Network, t.Propose), ""
+// checkHandler returns an error if the running binary probably has the handler of the proposed upgrade, and a warning
+// if it possibly has it. A user overrides the error by adding the upgrade, with the new image, to spec.upgrades. A
+// command-line flag would not do, because runs can also be started without the command line.
+func (vote *ballot) checkHandler(ctx context.Context, observed *Facts, target Target) (warning remedy.Advice, err error) {
+	entry, declaredImage := network.UpgradeEntry(vote.s.Network, target.Propose), ""
 	if entry != nil {
-		declared = entry.Image
+		declaredImage = entry.Image
 	}
-	sign := b.findHandlerEvidence(ctx, f, declared)
-	confirmed := entry != nil && (t.Image == "" || t.Image == declared)
+	found := vote.findHandlerEvidence(ctx, observed, declaredImage)
+	confirmed := entry != nil && (target.Image == "" || target.Image == declaredImage)
 	switch {
-	case sign.likelihood == noEvidence:
+	case found.likelihood == noEvidence:
 		return remedy.None, nil
-	case sign.likelihood == possible, confirmed:
+	case found.likelihood == possible, confirmed:
 		return remedy.New("the running binary may have the handler %q, because %s; if it does, the chain halts after the vote",
-			t.Propose, sign.evidence), nil
+			target.Propose, found.evidence), nil
 	}
 	return remedy.None, fault.New(fault.Refused, "the running binary probably has the handler %q, so the chain would halt after the vote",
-		t.Propose).
-		Because("%s", sign.evidence).
+		target.Propose).
+		Because("%s", found.evidence).
 		Hint("propose a handler that only the new binary has, or deploy an image without a new handler with %s; "+
 			"if the running binary lacks this handler, put {name: %q, image: %q} into spec.upgrades with %s, and %s",
-			remedy.Roll(), t.Propose, t.Image, edit.Network(b.s.Network), remedy.CommandAgain)
+			remedy.Roll(), target.Propose, target.Image, edit.Network(vote.s.Network), remedy.CommandAgain)
 }

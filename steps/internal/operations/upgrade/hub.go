@@ -18,68 +18,72 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// BypassHub runs after all nodes were restarted. If one node had to be restarted again to reconnect them, it is now
-// a hub: only that node has the others' new addresses, and its loss would halt the chain. BypassHub restarts a
-// second node, which gives them another path. It only warns if the quorum allows no restart.
-func BypassHub(ctx context.Context, s *step.Session, g *restart.Runner) error {
-	hubs := g.Redialed()
-	if len(hubs) == 0 && g.Last != nil {
-		hubs = restartedLater(g.Last.Units)
+// CometBFT resolves its peers' names only at startup. When all pods are replaced at once, the nodes may get stale
+// addresses from DNS caches, and fail to connect. Rollcall then restarts one node again, and that node dials all
+// others. It becomes a "hub": every connection goes through it, so its loss would halt the chain. This file removes
+// that risk.
+
+// AddSecondPeerPath restarts a second node if the validators are connected only through a hub. Call it after all nodes
+// were restarted together. It only warns if the quorum allows no restart.
+func BypassHub(ctx context.Context, session *step.Session, runner *restart.Runner) error {
+	hubs := runner.Redialed()
+	if len(hubs) == 0 && runner.Last != nil {
+		hubs = restartedLater(runner.Last.Units)
 	}
 	if len(hubs) == 0 {
 		return nil
 	}
-	batch, err := awaitBypass(ctx, s, g, hubs)
+	batch, err := awaitBypass(ctx, session, runner, hubs)
 	if err != nil && ctx.Err() == nil && !fault.Is(err, fault.LockLost) {
 		warning := remedy.New("the validators may be connected only through %s; to connect them directly, restart another validator: %s",
-			g.Names(hubs), remedy.Roll("NAME"))
-		s.Warn(warning, "error", err)
+			runner.Names(hubs), remedy.Roll("NAME"))
+		session.Warn(warning, "error", err)
 		return nil
 	}
 	if err != nil || len(batch) == 0 {
 		return err
 	}
-	s.Event(ctx, network.Warning, "Reconnecting",
-		"the validators are connected only through "+g.Names(hubs)+", so another node is restarted to resolve its peers' names again")
-	if _, err := g.Restart(ctx, batch, nil); err != nil {
+	session.Event(ctx, network.Warning, "Reconnecting",
+		"the validators are connected only through "+runner.Names(hubs)+", so another node is restarted to resolve its peers' names again")
+	if _, err := runner.Restart(ctx, batch, nil); err != nil {
 		return err
 	}
-	return g.Settle(ctx)
+	return runner.Settle(ctx)
 }
 
-// restartedLater returns the node that an interrupted run may have restarted to reconnect the others. That node's
-// pod was created after the DNS caches had the addresses of all other pods.
-func restartedLater(u *workload.Units) roster.Ordinals {
-	pods := u.Pods()
+// findNodeRestartedLast returns the node that an interrupted run may have made a hub, if any. That node's pod was
+// created so long after all other pods that the DNS caches already had their new addresses.
+func restartedLater(units *workload.Units) roster.Ordinals {
+	pods := units.Pods()
 	for o, pod := range pods {
-		if len(pods) > 2 && !roster.IsFollower(o) && !restart.FreshAddresses(u, pod.CreationTimestamp.Time, o) {
+		if len(pods) > 2 && !roster.IsFollower(o) && !restart.FreshAddresses(units, pod.CreationTimestamp.Time, o) {
 			return roster.Ordinals{o}
 		}
 	}
 	return nil
 }
 
-// awaitBypass plans the restart of a validator that depends on a hub. The batch is empty if the quorum depends on no
-// hub.
+// awaitSecondPathRestart waits until a validator that depends on a hub may restart, and returns the status record for
+// that restart by ordinal. The result is empty if the quorum depends on no hub.
 func awaitBypass(
-	ctx context.Context, s *step.Session, g *restart.Runner, hubs roster.Ordinals,
+	ctx context.Context, session *step.Session, runner *restart.Runner, hubs roster.Ordinals,
 ) (batch map[int]*v1alpha1.Transition, err error) {
-	err = s.Wait(ctx, "a second connection between the validators",
+	err = session.Wait(ctx, "a second connection between the validators",
 		restart.DNSCacheTime, time.Second, func(ctx context.Context) (step.Outcome, error) {
-			c, err := g.Decide(ctx)
+			snapshot, err := runner.Decide(ctx)
 			if err != nil {
 				return step.Outcome{}, err
 			}
 			batch = nil
-			refusal := plan.RefuseHubs(c, hubs)
+			refusal := plan.RefuseHubs(snapshot, hubs)
 			if !errors.As(refusal, new(*plan.DependentsError)) {
 				return step.Done(), refusal
 			}
-			v := plan.Redial(s.Network, c, refusal, nil, 1)
-			if v == nil || restart.FreshAddresses(c.Units, s.Now(), hubs.And(roster.Ordinals{v.Ordinal})...) {
+			v := plan.Redial(session.Network, snapshot, refusal, nil, 1)
+			if v == nil || restart.FreshAddresses(snapshot.Units, session.Now(), hubs.And(roster.Ordinals{v.Ordinal})...) {
 				return step.Waiting("a validator that the chain can spare"), nil
 			}
-			t, err := admitBypass(ctx, s, g, c, *v)
+			t, err := admitBypass(ctx, session, runner, snapshot, *v)
 			batch = map[int]*v1alpha1.Transition{v.Ordinal: t}
 			return step.Done(), err
 		})
@@ -87,15 +91,15 @@ func awaitBypass(
 }
 
 func admitBypass(
-	ctx context.Context, s *step.Session, g *restart.Runner, c *census.Census, v census.Validator,
+	ctx context.Context, session *step.Session, runner *restart.Runner, snapshot *census.Census, validator census.Validator,
 ) (*v1alpha1.Transition, error) {
-	planned, err := RefuseNear(ctx, s, c)
+	planned, err := RefuseNear(ctx, session, snapshot)
 	if err != nil {
 		return nil, err
 	}
-	t, err := gate.PlanRestart(ctx, s, c, v, gate.Intent{Planned: planned})
+	pendingWork, err := gate.PlanRestart(ctx, session, snapshot, validator, gate.Intent{Planned: planned})
 	if err != nil {
 		return nil, err
 	}
-	return t, g.CheckJailRisk(ctx, c, v, t)
+	return pendingWork, runner.CheckJailRisk(ctx, snapshot, validator, pendingWork)
 }

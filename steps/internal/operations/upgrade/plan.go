@@ -13,78 +13,83 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// Plan plans an upgrade. Under the lock it makes sure that spec.upgrades has its entry.
-func Plan(ctx context.Context, s *step.Session, opts planning.Options, t Target) (step.Result, error) {
-	if s.Held == nil {
-		return dryRun(ctx, s, restart.New(s, opts.Patience), t)
+// Plan is the planning step of an upgrade. In a dry run, which does not hold the network's lock, it only prints the
+// plan. Otherwise it also adds the upgrade to spec.upgrades, finishes the work of interrupted runs, and records the
+// plan.
+func Plan(ctx context.Context, session *step.Session, opts planning.Options, target Target) (step.Result, error) {
+	if session.Held == nil {
+		return dryRun(ctx, session, restart.New(session, opts.Patience), target)
 	}
-	p, err := AdmittedDraft(ctx, s, t)
+	upgradePlan, err := AdmittedDraft(ctx, session, target)
 	if err != nil {
 		return step.Result{}, err
 	}
-	u := p.Rolling.Upgrade
-	if u.Name != "" && network.UpgradeEntry(s.Network, u.Name) == nil && network.UpgradeRecord(s.Network, u.Name) == nil {
-		if s.Network, err = s.Store.SetUpgradeEntry(ctx, v1alpha1.UpgradeSpec{Name: u.Name, Image: u.Requested}); err != nil {
+	upgrading := upgradePlan.Rolling.Upgrade
+	if upgrading.Name != "" && network.UpgradeEntry(session.Network, upgrading.Name) == nil &&
+		network.UpgradeRecord(session.Network, upgrading.Name) == nil {
+		if session.Network, err = session.Store.SetUpgradeEntry(ctx,
+			v1alpha1.UpgradeSpec{Name: upgrading.Name, Image: upgrading.Requested}); err != nil {
 			return step.Result{}, err
 		}
 	}
-	// Finish the pending work of earlier runs, except at the height: no new block could verify it, and the upgrade
-	// replaces the pods anyway.
-	if p.Height != p.Rolling.Upgrade.Height {
-		if _, err := opts.Finishers.Finish(ctx, s, opts.Patience); err != nil {
+	// Finish the work of interrupted runs, unless the chain has halted for the upgrade. In that case no new block could
+	// verify the work, and the upgrade replaces the pods anyway.
+	if upgradePlan.Height != upgradePlan.Rolling.Upgrade.Height {
+		if _, err := opts.Finishers.Finish(ctx, session, opts.Patience); err != nil {
 			return step.Result{}, err
 		}
 	}
-	entry := network.UpgradeEntry(s.Network, p.Rolling.Upgrade.Name)
-	if entry != nil && network.UpgradeRecord(s.Network, entry.Name) == nil {
-		if err := revertFailedTrials(ctx, s, restart.New(s, opts.Patience), *entry); err != nil {
+	entry := network.UpgradeEntry(session.Network, upgradePlan.Rolling.Upgrade.Name)
+	if entry != nil && network.UpgradeRecord(session.Network, entry.Name) == nil {
+		if err := revertFailedTrials(ctx, session, restart.New(session, opts.Patience), *entry); err != nil {
 			return step.Result{}, err
 		}
 	}
-	return planning.Accept(ctx, s, p)
+	return planning.Accept(ctx, session, upgradePlan)
 }
 
-// dryRun prints the plan, unless the run would refuse it before its first restart.
-func dryRun(ctx context.Context, s *step.Session, g *restart.Runner, t Target) (step.Result, error) {
-	if t.Propose != "" {
-		b, err := draftBallot(ctx, s, t, 0)
+// dryRun prints the plan. It returns an error instead if a real run would fail its checks before the first restart.
+func dryRun(ctx context.Context, session *step.Session, runner *restart.Runner, target Target) (step.Result, error) {
+	if target.Propose != "" {
+		vote, err := draftBallot(ctx, session, target, 0)
 		if err != nil {
 			return step.Result{}, err
 		}
-		if b.plan != nil {
-			return planning.Show(s, b.plan)
+		if vote.plan != nil {
+			return planning.Show(session, vote.plan)
 		}
 	}
-	p, err := Draft(ctx, s, t)
+	upgradePlan, err := Draft(ctx, session, target)
 	if err == nil {
-		err = admitPlan(ctx, s, p)
+		err = admitPlan(ctx, session, upgradePlan)
 	}
-	if err == nil && p.Takes != "" && haltHeightOf(s, p.Rolling.Upgrade.Name) > 0 {
-		err = previewHaltHeight(ctx, s, g)
+	if err == nil && upgradePlan.Takes != "" && haltHeightOf(session, upgradePlan.Rolling.Upgrade.Name) > 0 {
+		err = previewHaltHeight(ctx, session, runner)
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
-	return planning.Show(s, p)
+	return planning.Show(session, upgradePlan)
 }
 
 // previewHaltHeight checks the restarts that would set a halt height.
-func previewHaltHeight(ctx context.Context, s *step.Session, g *restart.Runner) error {
-	c, err := g.Decide(ctx)
+func previewHaltHeight(ctx context.Context, session *step.Session, runner *restart.Runner) error {
+	snapshot, err := runner.Decide(ctx)
 	if err != nil {
 		return err
 	}
-	for _, o := range plan.PendingHaltHeight(s.Network, c, s.Wanted).Pods {
-		v := c.Get(o)
-		if v == nil {
+	for _, ordinal := range plan.PendingHaltHeight(session.Network, snapshot, session.Wanted).Pods {
+		validator := snapshot.Get(ordinal)
+		if validator == nil {
 			continue
 		}
-		t, err := gate.PlanRestart(ctx, s, c, *v, gate.Intent{Fresh: true})
+		plannedRestart, err := gate.PlanRestart(ctx, session, snapshot, *validator, gate.Intent{Fresh: true})
 		if err != nil {
 			return err
 		}
-		t.ToRevision = "" // the revision with the setting does not exist yet
-		if err := cmp.Or(s.Checks(c.Units).Refuse(ctx, gate.RestartOf(o, t)), g.PreviewJailRisk(ctx, c, *v, t)); err != nil {
+		plannedRestart.ToRevision = "" // the revision with the setting does not exist yet
+		if err := cmp.Or(session.Checks(snapshot.Units).Refuse(ctx, gate.RestartOf(ordinal, plannedRestart)),
+			runner.PreviewJailRisk(ctx, snapshot, *validator, plannedRestart)); err != nil {
 			return err
 		}
 	}

@@ -18,75 +18,82 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// votes are the upgrade proposals in their voting period.
+// This file warns about an upgrade while the chain is still voting on it, so that a user can prepare it in time. The
+// warning is the ValidatorNetwork's condition UpgradeUnprepared, which the periodic reconciliation maintains.
+
+// openProposals are the upgrade proposals that are in their voting period.
 type votes struct {
 	proposals []chain.Proposal
-	unknown   bool
-	// cosmovisor is true if the pods run Cosmovisor. They then need the new binary before the height, but no entry
+	unknown   bool // the proposals are unknown
+	// usesCosmovisor is true if the pods run Cosmovisor. They then need the new binary before the height, but no entry
 	// in spec.upgrades.
 	cosmovisor bool
-	// hidden is the note for a network whose start script may run Cosmovisor. See hiddenCosmovisor.
+	// cosmovisorNote is the result of possibleCosmovisorNote.
 	hidden string
 }
 
-// readVotes queries the upgrade proposals. It must precede the query for the chain's plan, so that a proposal that
-// passes between the two queries appears in both results rather than in neither. A failure is only logged, so that
-// reconcile continues with its repairs.
-func readVotes(ctx context.Context, s *step.Session, c *census.Census) votes {
-	governed, ok := s.Adapter.(chain.Governed)
+// readOpenProposals queries the upgrade proposals. Call it before the query for the chain's plan, so that a proposal
+// that passes between the two queries appears in both results rather than in neither. A failure is only logged, so that
+// the reconciliation continues with its other work.
+func readVotes(ctx context.Context, session *step.Session, snapshot *census.Census) votes {
+	governed, ok := session.Adapter.(chain.Governed)
 	if !ok {
 		return votes{}
 	}
-	if c == nil || c.Halted() || len(s.Sources(c)) == 0 {
+	if snapshot == nil || snapshot.Halted() || len(session.Sources(snapshot)) == 0 {
 		return votes{unknown: true}
 	}
-	all, err := governed.ProposedUpgradesAt(ctx, s.Sources(c)[0].Endpoint)
+	proposals, err := governed.ProposedUpgradesAt(ctx, session.Sources(snapshot)[0].Endpoint)
 	if err != nil {
-		s.Log.Warn("the chain's upgrade proposals are unknown", "error", err)
+		session.Log.Warn("the chain's upgrade proposals are unknown", "error", err)
 	}
 	// x/upgrade rejects a plan whose height has passed.
-	all = slices.DeleteFunc(all, func(p chain.Proposal) bool { return p.Height <= c.Height })
-	return votes{proposals: all, unknown: err != nil, cosmovisor: c.Units.RunCosmovisor(s.Wanted), hidden: hiddenCosmovisor(s, c.Units)}
+	proposals = slices.DeleteFunc(proposals, func(p chain.Proposal) bool { return p.Height <= snapshot.Height })
+	return votes{proposals: proposals, unknown: err != nil, cosmovisor: snapshot.Units.RunCosmovisor(session.Wanted),
+		hidden: hiddenCosmovisor(session, snapshot.Units)}
 }
 
-// hold returns why reconcile must not roll out a pod template, which may contain the proposed binary. It returns ""
-// if a rollout is allowed.
-func (v votes) hold() string {
+// rolloutBlockReason returns why the reconciliation must not roll out a changed pod template now, or "" if it may.
+// During a vote, the template may contain the proposed binary, which must not run before the upgrade's height.
+func (open votes) hold() string {
 	switch {
-	case v.cosmovisor:
-	case v.unknown:
+	case open.cosmovisor:
+	case open.unknown:
 		return "the chain's upgrade proposals are unknown"
-	case len(v.proposals) > 0:
-		return describeVote(v.proposals[0])
+	case len(open.proposals) > 0:
+		return describeVote(open.proposals[0])
 	}
 	return ""
 }
 
-// announce returns the reason and the message of the condition UpgradeUnprepared. The given reason, which concerns
-// the chain's plan, takes precedence over the proposals. An earlier warning stays while the proposals are unknown.
-func (v votes) announce(s *step.Session, reason string, message remedy.Advice) (string, remedy.Advice) {
+// unpreparedReason returns the reason and the message of the condition UpgradeUnprepared. If the caller already has a
+// reason, which is about the chain's plan, that reason is kept. While the proposals are unknown, an earlier warning
+// about a proposal is kept.
+func (open votes) announce(session *step.Session, reason string, message remedy.Advice) (string, remedy.Advice) {
 	if reason != "" {
 		return reason, message
 	}
-	c := meta.FindStatusCondition(s.Network.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
-	if v.unknown && c != nil && c.Reason == v1alpha1.ReasonProposalInVoting {
-		return c.Reason, network.Advice(s.Network, c.Message)
+	condition := meta.FindStatusCondition(session.Network.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
+	if open.unknown && condition != nil && condition.Reason == v1alpha1.ReasonProposalInVoting {
+		return condition.Reason, network.Advice(session.Network, condition.Message)
 	}
-	for _, p := range v.proposals {
+	for _, proposal := range open.proposals {
 		switch {
-		case v.cosmovisor:
-			return v1alpha1.ReasonCosmovisor, remedy.Text(describeVote(p) + "; " + plan.CosmovisorAdvice)
-		case slices.ContainsFunc(s.WantedNodes(), s.Order.Uneditable):
-			return v1alpha1.ReasonProposalInVoting, remedy.Text(describeVote(p) + v.hidden + "; prepare the upgrade with the tool that manages the pods")
-		case network.UpgradeEntry(s.Network, p.Name) == nil:
+		case open.cosmovisor:
+			return v1alpha1.ReasonCosmovisor, remedy.Text(describeVote(proposal) + "; " + plan.CosmovisorAdvice)
+		case slices.ContainsFunc(session.WantedNodes(), session.Order.Uneditable):
+			return v1alpha1.ReasonProposalInVoting,
+				remedy.Text(describeVote(proposal) + open.hidden + "; prepare the upgrade with the tool that manages the pods")
+		case network.UpgradeEntry(session.Network, proposal.Name) == nil:
 			return v1alpha1.ReasonProposalInVoting, remedy.New("%s; add its name and image to spec.upgrades: %s",
-				describeVote(p)+v.hidden, edit.Network(s.Network))
+				describeVote(proposal)+open.hidden, edit.Network(session.Network))
 		}
 	}
 	return "", remedy.None
 }
 
-func describeVote(p chain.Proposal) string {
+func describeVote(proposal chain.Proposal) string {
 	// Any account can submit a proposal, with a name of any length.
-	return fmt.Sprintf("the chain is voting on %s (proposal %d)", Describe(fault.Clip(p.Name, 253), p.Height), p.ID)
+	const maxNameLength = 253
+	return fmt.Sprintf("the chain is voting on %s (proposal %d)", Describe(fault.Clip(proposal.Name, maxNameLength), proposal.Height), proposal.ID)
 }

@@ -15,67 +15,73 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step/admission"
 )
 
-// Restarts describes the restarts of an upgrade or a recovery for package restartcheck. bases is the result of
-// Bases. The scheduling check is skipped, because deleting the pod of a halted node loses nothing.
+// This file runs the safety checks of package restartcheck for the pods of a halted chain. Some checks are skipped,
+// because a halted node has less to lose from a restart than a node that is signing.
+
+// RestartsToCheck describes the restarts of an upgrade or a recovery for package restartcheck. bases is the result of
+// BaseRevisions. The scheduling check is skipped, because a halted node does no work even if it keeps its pod.
 func Restarts(
-	s *step.Session, u *workload.Units, ordinals roster.Ordinals, image string, bases map[string]string,
-) (all []restartcheck.Restart) {
-	wanted := s.WantedNodes()
-	for _, o := range ordinals {
-		unit := u.Each[o]
-		r := restartcheck.Restart{
-			Ordinal: o, Revision: cmp.Or(bases[unit.Template], unit.Template), Image: image, Edits: image != "" && unit.Image != image,
+	session *step.Session, units *workload.Units, ordinals roster.Ordinals, image string, bases map[string]string,
+) (restarts []restartcheck.Restart) {
+	desired := session.WantedNodes()
+	for _, ordinal := range ordinals {
+		unit := units.Each[ordinal]
+		nodeRestart := restartcheck.Restart{
+			Ordinal: ordinal, Revision: cmp.Or(bases[unit.Template], unit.Template), Image: image, Edits: image != "" && unit.Image != image,
 			Skip: []restartcheck.Name{restartcheck.Scheduling, restartcheck.Rollback, restartcheck.Digests},
 		}
-		if !wanted.Has(o) && !roster.IsFollower(o) { // the keys of a removed validator may have been destroyed
-			r.Skip = append(r.Skip, restartcheck.References)
+		if !desired.Has(ordinal) && !roster.IsFollower(ordinal) { // the keys of a removed validator may have been destroyed
+			nodeRestart.Skip = append(nodeRestart.Skip, restartcheck.References)
 		}
-		all = append(all, r)
+		restarts = append(restarts, nodeRestart)
 	}
-	return all
+	return restarts
 }
 
-// cannotStart reports whether a revision refers to an object that is gone. A halted node then gets the
-// pending template in its place.
-func cannotStart(ctx context.Context, s *step.Session, u *workload.Units, ordinal int, revision string) (bool, error) {
-	r, err := s.Checks(u).Check(ctx, restartcheck.References, restartcheck.Restart{Ordinal: ordinal, Revision: revision})
-	return r.Verdict == restartcheck.Refused && !control.Disabled("pruned-reference"), err
+// refersToMissingObject reports whether a StatefulSet revision refers to an object, such as a ConfigMap, that no longer
+// exists. A halted node then gets the current pod template instead of that revision.
+func cannotStart(ctx context.Context, session *step.Session, units *workload.Units, ordinal int, revision string) (bool, error) {
+	result, err := session.Checks(units).Check(ctx, restartcheck.References, restartcheck.Restart{Ordinal: ordinal, Revision: revision})
+	return result.Verdict == restartcheck.Refused && !control.Disabled("pruned-reference"), err
 }
 
-// refuseHalted returns why the pod of a halted node must stay: its data would be lost, or its Kubernetes operator
-// would revert the image. Any other problem can still be fixed after the deletion.
-func refuseHalted(ctx context.Context, s *step.Session, u *workload.Units, ordinal int, image string) error {
-	r := Restarts(s, u, roster.Ordinals{ordinal}, image, nil)[0]
-	r.Skip = append(r.Skip, restartcheck.References, restartcheck.Admission)
-	err := s.Checks(u).Refuse(ctx, r)
+// checkHaltedPodReplaceable returns an error if the pod of a halted node must stay: its data would be lost, or the
+// Kubernetes operator that owns it would revert the image. Any other problem can still be fixed after the deletion.
+func refuseHalted(ctx context.Context, session *step.Session, units *workload.Units, ordinal int, image string) error {
+	nodeRestart := Restarts(session, units, roster.Ordinals{ordinal}, image, nil)[0]
+	nodeRestart.Skip = append(nodeRestart.Skip, restartcheck.References, restartcheck.Admission)
+	err := session.Checks(units).Refuse(ctx, nodeRestart)
 	if err == nil {
 		return nil
 	}
-	// The upgrade may revert the pending template, so the revision that it would use instead decides.
-	r.Revision = rollout.Of(s.Network, u).Withheld(ordinal, image)
-	if r.Revision != "" {
-		err = s.Checks(u).Refuse(ctx, r)
+	// The current template fails the checks. If the upgrade would revert it to an earlier revision, check that revision
+	// instead.
+	nodeRestart.Revision = rollout.Of(session.Network, units).Withheld(ordinal, image)
+	if nodeRestart.Revision != "" {
+		err = session.Checks(units).Refuse(ctx, nodeRestart)
 	}
 	return err
 }
 
-// refuseAllHalted refuses an upgrade at its height if it may replace no pod at all.
-func refuseAllHalted(ctx context.Context, s *step.Session, u *workload.Units, p *plan.Plan) (first error) {
-	if p.Takes != "" || p.Rolling.Upgrade.Itself {
+// requireAnyPodReplaceable returns an error if the chain has halted for an upgrade, and not a single pod may be
+// replaced.
+func refuseAllHalted(ctx context.Context, session *step.Session, units *workload.Units, upgradePlan *plan.Plan) (firstRefusal error) {
+	beforeHeight := upgradePlan.Takes != "" // a plan has a time estimate only before the height
+	if beforeHeight || upgradePlan.Rolling.Upgrade.Itself {
 		return nil
 	}
-	for _, change := range p.Changes {
-		o, image := change.Ordinal, p.Rolling.Upgrade.Requested
+	for _, change := range upgradePlan.Changes {
+		o, image := change.Ordinal, upgradePlan.Rolling.Upgrade.Requested
 		// A Subject without a Plan gets only the checks that still apply on a halted chain.
 		subject := admission.Subject{
-			Session: s, Ordinal: o, Purpose: admission.Upgrade, Action: admission.Replace,
-			Units: u, Revision: cmp.Or(rollout.Of(s.Network, u).Withheld(o, image), u.Each[o].Template),
+			Session: session, Ordinal: o, Purpose: admission.Upgrade, Action: admission.Replace,
+			Units: units, Revision: cmp.Or(rollout.Of(session.Network, units).Withheld(o, image), units.Each[o].Template),
 		}
-		err := cmp.Or(refuseHalted(ctx, s, u, o, image), admission.Refuse(ctx, subject))
+		err := cmp.Or(refuseHalted(ctx, session, units, o, image), admission.Refuse(ctx, subject))
 		if !fault.Is(err, fault.Refused) {
 			return nil
 		}
-		first = cmp.Or(first, err)
+		firstRefusal = cmp.Or(firstRefusal, err)
 	}
-	return first
+	return firstRefusal
 }

@@ -18,52 +18,54 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// SetHaltHeight makes the halt height in the pod templates match spec.upgrades before a rolling restart of all
-// validators. It returns a current census (a snapshot of the pods, the nodes and the chain), and the change that the
-// pods still need.
+// This file writes the halt height of an upgrade without a governance vote into the pod templates, or removes it. A
+// rolling restart ("roll") then gives the changed templates to the pods.
+
+// SetHaltHeight makes the halt height in the pod templates match spec.upgrades. Call it before a rolling restart of all
+// validators. It returns a fresh snapshot of the pods and the chain, and the change that the pods still need.
 func SetHaltHeight(
-	ctx context.Context, s *step.Session, patience readiness.Patience, c *census.Census,
+	ctx context.Context, session *step.Session, timeouts readiness.Patience, snapshot *census.Census,
 ) (*census.Census, plan.HaltHeightChange, error) {
-	s.ReadHaltHeights(ctx, c)
-	h := plan.PendingHaltHeight(s.Network, c, s.Wanted)
-	if h.Empty() || s.Held == nil || len(s.Common.Names) > 0 {
-		return c, plan.HaltHeightChange{}, nil
+	session.ReadHaltHeights(ctx, snapshot)
+	change := plan.PendingHaltHeight(session.Network, snapshot, session.Wanted)
+	if change.Empty() || session.Held == nil || len(session.Common.Names) > 0 {
+		return snapshot, plan.HaltHeightChange{}, nil
 	}
 	var err error
-	if h.Height > 0 {
-		h, err = AdmitHaltHeight(ctx, s, c)
-		// After a refusal the rolling restart continues without the halt height, because its other changes may fix
-		// the cause.
+	if change.Height > 0 {
+		change, err = AdmitHaltHeight(ctx, session, snapshot)
+		// If the halt height is rejected, the rolling restart continues without it, because the restart's other changes
+		// may fix the cause.
 		if fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
-			s.Log.Warn("this roll does not set the halt height", "error", err)
-			return c, plan.HaltHeightChange{}, nil
+			session.Log.Warn("this roll does not set the halt height", "error", err)
+			return snapshot, plan.HaltHeightChange{}, nil
 		}
 	}
-	if err == nil && h.Abandoned > 0 {
-		s.Event(ctx, network.Warning, "HaltHeightAbandoned",
-			"the halt height is removed from the nodes: "+step.Line(h.RefuseLate(s.Network, c)))
+	if err == nil && change.Abandoned > 0 {
+		session.Event(ctx, network.Warning, "HaltHeightAbandoned",
+			"the halt height is removed from the nodes: "+step.Line(change.RefuseLate(session.Network, snapshot)))
 	}
 	if err == nil {
-		err = writeHaltHeight(ctx, s, restart.New(s, patience), c.Units, h)
+		err = writeHaltHeight(ctx, session, restart.New(session, timeouts), snapshot.Units, change)
 	}
 	if err == nil {
-		c, err = planning.Census(ctx, s)
+		snapshot, err = planning.Census(ctx, session)
 	}
 	if err == nil {
-		s.ReadHaltHeights(ctx, c)
+		session.ReadHaltHeights(ctx, snapshot)
 	}
-	if err == nil && h.Height > 0 && s.Common.Resume {
-		err = recheckTemplates(ctx, s, c, h.Pods)
+	if err == nil && change.Height > 0 && session.Common.Resume {
+		err = recheckTemplates(ctx, session, snapshot, change.Pods)
 	}
-	return c, h, err
+	return snapshot, change, err
 }
 
-// recheckTemplates ends a run if a pod template was edited after AdmitHaltHeight checked it. The run's plan would
-// include that edit.
-func recheckTemplates(ctx context.Context, s *step.Session, c *census.Census, nodes roster.Ordinals) error {
+// recheckTemplates returns an error if a pod template was edited after CheckHaltHeight checked it. The rolling restart
+// would otherwise deploy that edit too, although no user has requested it.
+func recheckTemplates(ctx context.Context, session *step.Session, snapshot *census.Census, nodes roster.Ordinals) error {
 	for _, o := range nodes {
-		if err := checkTemplate(ctx, s, c, o); fault.Is(err, fault.Refused) { // the next attempt omits the halt height
-			return fault.New(fault.Transient, "the pod template of %s was changed while the halt height was set", c.Title(o)).
+		if err := checkTemplate(ctx, session, snapshot, o); fault.Is(err, fault.Refused) { // the next attempt omits the halt height
+			return fault.New(fault.Transient, "the pod template of %s was changed while the halt height was set", snapshot.Title(o)).
 				Hint("%s", remedy.CommandAgain)
 		} else if err != nil {
 			return err
@@ -72,33 +74,34 @@ func recheckTemplates(ctx context.Context, s *step.Session, c *census.Census, no
 	return nil
 }
 
-// writeHaltHeight changes the pod templates. If reconcile removes a halt height, it also reverts the templates'
-// pending changes. The removal cannot wait for a user, and no user has requested that those changes be deployed.
-func writeHaltHeight(ctx context.Context, s *step.Session, g *restart.Runner, u *workload.Units, h plan.HaltHeightChange) error {
+// writeHaltHeight changes the pod templates. If the periodic reconciliation (Common.Resume) removes a halt height, it
+// also reverts any undeployed edits of the templates. The removal cannot wait for a user, and no user has asked to
+// deploy the edits.
+func writeHaltHeight(ctx context.Context, session *step.Session, runner *restart.Runner, units *workload.Units, change plan.HaltHeightChange) error {
 	var plans []workload.SetPlan
-	facts, seen := g.Facts(u), map[string]bool{}
-	for _, o := range slices.Concat(h.Pods, h.Templates) {
-		unit, p := u.Each[o], workload.SetPlan{Node: o, HaltHeight: &h.Height, HaltVariable: h.Variables[o]}
+	facts, seen := runner.Facts(units), map[string]bool{}
+	for _, ordinal := range slices.Concat(change.Pods, change.Templates) {
+		unit, setPlan := units.Each[ordinal], workload.SetPlan{Node: ordinal, HaltHeight: &change.Height, HaltVariable: change.Variables[ordinal]}
 		if seen[unit.Template] {
 			continue
 		}
 		seen[unit.Template] = true
-		if h.Height == 0 && s.Common.Resume && h.Pods.Has(o) {
-			unit.Revision = facts.Base(o)
-			if pending, err := workload.PendingChange(ctx, s.Clients, unit); err != nil {
+		if change.Height == 0 && session.Common.Resume && change.Pods.Has(ordinal) {
+			unit.Revision = facts.Base(ordinal)
+			if hasPendingChange, err := workload.PendingChange(ctx, session.Clients, unit); err != nil {
 				return err
-			} else if pending {
-				p.Base = unit.Revision
+			} else if hasPendingChange {
+				setPlan.Base = unit.Revision
 			}
 		}
-		if p.Base != "" || h.Templates.Has(o) {
-			plans = append(plans, p)
+		if setPlan.Base != "" || change.Templates.Has(ordinal) {
+			plans = append(plans, setPlan)
 		}
 	}
-	if err := g.Apply(ctx, plans); err != nil {
+	if err := runner.Apply(ctx, plans); err != nil {
 		return err
 	}
-	gate.ReportReverted(ctx, s, u, plans)
-	_, err := g.Units(ctx)
+	gate.ReportReverted(ctx, session, units, plans)
+	_, err := runner.Units(ctx)
 	return err
 }

@@ -15,60 +15,61 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// This file updates the condition Stalled after a failed upgrade. Other commands replace the condition when they
-// take the lock, but an upgrade run can end before it takes the lock.
+// This file updates the ValidatorNetwork's condition Stalled, which tells a user what to do after a failed operation.
+// Other commands overwrite the condition when they take the network's lock. An upgrade needs extra handling, because it
+// can end before it takes the lock.
 
-// failedUpgrade returns the last operation if it is an upgrade that has failed, and has left no unfinished change of
-// a node.
-func failedUpgrade(n *v1alpha1.ValidatorNetwork) *v1alpha1.Operation {
-	op := n.Status.LastOperation
+// failedUpgrade returns the last operation if it is a failed upgrade that has left no node with unfinished work.
+// Otherwise it returns nil.
+func failedUpgrade(vnet *v1alpha1.ValidatorNetwork) *v1alpha1.Operation {
+	op := vnet.Status.LastOperation
 	if op == nil || op.Type != operation.Upgrade {
 		return nil
 	}
-	if op.Phase != v1alpha1.OperationFailed || len(network.InTransition(n)) > 0 {
+	if op.Phase != v1alpha1.OperationFailed || len(network.InTransition(vnet)) > 0 {
 		return nil
 	}
 	return op
 }
 
-// ClearWithdrawn clears Stalled if it is about an upgrade that was withdrawn before it replaced a pod. It reports
-// whether it has changed the status.
-func ClearWithdrawn(n *v1alpha1.ValidatorNetwork, c *census.Census) bool {
-	op := failedUpgrade(n)
-	if op == nil || c.Halted() || !meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled) {
+// ClearStalledIfWithdrawn clears Stalled if the condition is about an upgrade that a user has removed from
+// spec.upgrades before any pod was replaced. It reports whether it has changed the status.
+func ClearWithdrawn(vnet *v1alpha1.ValidatorNetwork, snapshot *census.Census) bool {
+	op := failedUpgrade(vnet)
+	if op == nil || snapshot.Halted() || !meta.IsStatusConditionTrue(vnet.Status.Conditions, v1alpha1.ConditionStalled) {
 		return false
 	}
-	p, err := plan.Recorded(op)
-	if err != nil || p.Rolling == nil || p.Rolling.Upgrade == nil {
+	upgradePlan, err := plan.Recorded(op)
+	if err != nil || upgradePlan.Rolling == nil || upgradePlan.Rolling.Upgrade == nil {
 		return false
 	}
-	u := p.Rolling.Upgrade
-	if !u.Entered || u.Name == "" {
+	upgrading := upgradePlan.Rolling.Upgrade
+	if !upgrading.Entered || upgrading.Name == "" {
 		return false
 	}
-	if network.UpgradeEntry(n, u.Name) != nil || network.UpgradeRecord(n, u.Name) != nil {
+	if network.UpgradeEntry(vnet, upgrading.Name) != nil || network.UpgradeRecord(vnet, upgrading.Name) != nil {
 		return false
 	}
-	return meta.SetStatusCondition(&n.Status.Conditions, metav1.Condition{
-		Type: v1alpha1.ConditionStalled, Status: metav1.ConditionFalse, ObservedGeneration: n.Generation,
-		Reason: v1alpha1.ReasonAsWanted, Message: Describe(u.Name, u.Height) + " was withdrawn",
+	return meta.SetStatusCondition(&vnet.Status.Conditions, metav1.Condition{
+		Type: v1alpha1.ConditionStalled, Status: metav1.ConditionFalse, ObservedGeneration: vnet.Generation,
+		Reason: v1alpha1.ReasonAsWanted, Message: Describe(upgrading.Name, upgrading.Height) + " was withdrawn",
 	})
 }
 
-// recordRefusal updates the status if a repeated upgrade is refused. The status would otherwise still advise the
-// user to repeat the interrupted upgrade.
-func recordRefusal(ctx context.Context, s *step.Session, cause error) {
-	replace := func(n *v1alpha1.ValidatorNetwork) bool {
-		op, stalled := failedUpgrade(n), meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionStalled)
+// recordRefusal writes cause into the status if a user has repeated an interrupted upgrade, and the checks have refused
+// it. The status would otherwise still advise the user to repeat the upgrade.
+func recordRefusal(ctx context.Context, session *step.Session, cause error) {
+	updateStatus := func(vnet *v1alpha1.ValidatorNetwork) bool {
+		op, stalled := failedUpgrade(vnet), meta.FindStatusCondition(vnet.Status.Conditions, v1alpha1.ConditionStalled)
 		stalledByInterruption := stalled != nil && stalled.Status == metav1.ConditionTrue && stalled.Reason == fault.Transient.String()
-		interrupted := stalledByInterruption || network.Retrying(n)
-		return op != nil && interrupted && network.Fail(n, op.Run.UID, "", fault.Refused.String(), step.Advice(cause), s.Now())
+		interrupted := stalledByInterruption || network.Retrying(vnet)
+		return op != nil && interrupted && network.Fail(vnet, op.Run.UID, "", fault.Refused.String(), step.Advice(cause), session.Now())
 	}
-	byUser := !s.Common.DryRun && !s.Common.Resume
-	if !fault.Is(cause, fault.Refused) || !byUser || !replace(s.Network.DeepCopy()) {
+	byUser := !session.Common.DryRun && !session.Common.Resume
+	if !fault.Is(cause, fault.Refused) || !byUser || !updateStatus(session.Network.DeepCopy()) {
 		return
 	}
-	if _, err := s.Store.UpdateStatus(ctx, max(s.Network.Status.Token, s.Network.Spec.Token), replace); err != nil {
-		s.Log.Warn("cannot record the refusal", "error", err)
+	if _, err := session.Store.UpdateStatus(ctx, max(session.Network.Status.Token, session.Network.Spec.Token), updateStatus); err != nil {
+		session.Log.Warn("cannot record the refusal", "error", err)
 	}
 }

@@ -18,7 +18,7 @@ import (
 // ErrHaltHeightUnset is wrapped in the error of a run whose nodes lack its halt height. A rolling restart sets it.
 var ErrHaltHeightUnset = errors.New("the nodes do not have the halt height yet")
 
-// Target is the image of an upgrade, and its expected height.
+// Target holds the parameters of the upgrade that a user has requested.
 type Target struct {
 	Image      string `desc:"upgrade and recover only: image of the new binary; if empty, the image in the pod template is used"`
 	Height     int    `desc:"upgrade only: height at which the upgrade must be planned when the run starts; if empty, any height is accepted"`
@@ -26,7 +26,7 @@ type Target struct {
 	Propose    string `desc:"upgrade only: name of the upgrade that the run proposes and votes for, unless the chain already plans it"`
 }
 
-// proposedName matches the upgrade names that fit into a proposal's title. The name must equal the handler's name,
+// upgradeNamePattern matches the upgrade names that fit into a proposal's title. The name must equal the handler's name,
 // so a leading or trailing space would halt the chain.
 var proposedName = regexp.MustCompile(`^[[:graph:]]([[:print:]]{0,126}[[:graph:]])?$`)
 
@@ -43,44 +43,45 @@ func (t Target) checkProposal() error {
 	return nil
 }
 
-// declare adds the entry of an upgrade at a halt height to the network in memory, so that it can be
-// planned and checked before it is stored. It returns the target with that height.
-func (t Target) declare(s *step.Session) (Target, error) {
+// addHaltHeightEntry adds an upgrade at a halt height to the session's in-memory copy of spec.upgrades, so that the
+// upgrade can be planned and checked before it is stored. It returns the target with Height set to the halt height.
+func (t Target) declare(session *step.Session) (Target, error) {
 	if t.HaltHeight == 0 {
 		return t, nil
 	}
 	entry := plan.HaltUpgrade(int64(t.HaltHeight), t.Image)
-	switch other := plan.NextHaltHeight(s.Network, s.Network.Status.Height); {
+	switch existingHeight := plan.NextHaltHeight(session.Network, session.Network.Status.Height); {
 	case t.HaltHeight < 0 || t.Image == "" || t.Height != 0:
 		return t, fault.New(fault.Config, "an upgrade without a vote takes an image and a positive halt height, and no expected height").
 			Hint("run: %s", remedy.UpgradeTo("IMAGE").With(operation.ParamHaltHeight, "HEIGHT"))
-	case other != 0 && other != entry.HaltHeight:
-		return t, fault.New(fault.Refused, "spec.upgrades already has an upgrade at halt height %d", other).
-			Hint("wait for that upgrade, or %s: %s", remedy.RemoveUpgrade.As("remove its entry"), edit.Network(s.Network))
-	case s.Held == nil && network.UpgradeEntry(s.Network, entry.Name) == nil:
-		s.Network.Spec.Upgrades = append(s.Network.Spec.Upgrades, entry)
+	case existingHeight != 0 && existingHeight != entry.HaltHeight:
+		return t, fault.New(fault.Refused, "spec.upgrades already has an upgrade at halt height %d", existingHeight).
+			Hint("wait for that upgrade, or %s: %s", remedy.RemoveUpgrade.As("remove its entry"), edit.Network(session.Network))
+	case session.Held == nil && network.UpgradeEntry(session.Network, entry.Name) == nil:
+		session.Network.Spec.Upgrades = append(session.Network.Spec.Upgrades, entry)
 	}
 	t.Height = t.HaltHeight
 	return t, nil
 }
 
 // haltHeightOf returns the halt height of an entry of spec.upgrades, or 0 for an x/upgrade plan.
-func haltHeightOf(s *step.Session, name string) int64 {
-	if entry := network.UpgradeEntry(s.Network, name); entry != nil {
+func haltHeightOf(session *step.Session, name string) int64 {
+	if entry := network.UpgradeEntry(session.Network, name); entry != nil {
 		return entry.HaltHeight
 	}
 	return 0
 }
 
-// adviseSignalling replaces the error for a missing upgrade plan on a chain that upgrades by signalling.
-func adviseSignalling(ctx context.Context, s *step.Session, f *Facts, cause error) error {
-	signaller, ok := s.Adapter.(chain.Signaller)
-	if !ok || cause == nil || f.Head == 0 || f.Planned.Height > 0 {
+// adviseSignalling replaces cause, the error for a missing x/upgrade plan, with better advice if the chain upgrades by
+// signalling. On such a chain, such as Celestia, the validators announce the new version, and the chain does not halt.
+func adviseSignalling(ctx context.Context, session *step.Session, observed *Facts, cause error) error {
+	signaller, ok := session.Adapter.(chain.Signaller)
+	if !ok || cause == nil || observed.Head == 0 || observed.Planned.Height > 0 {
 		return cause
 	}
-	signal, err := signaller.SignalledUpgrade(ctx, f.Witness)
+	signal, err := signaller.SignalledUpgrade(ctx, observed.Witness)
 	advice := remedy.New("put the new image into the pod template, and deploy it before that height: %s", remedy.Roll())
-	if s.Order.HasDeployments() {
+	if session.Order.HasDeployments() {
 		advice = remedy.New("%s; an edit restarts a Deployment immediately, so edit one at a time, and after each run: %s",
 			advice, remedy.Verify())
 	}
@@ -88,8 +89,9 @@ func adviseSignalling(ctx context.Context, s *step.Session, f *Facts, cause erro
 	case err != nil:
 		return cause
 	case signal.Height > 0:
-		return fault.New(fault.Config, "the chain upgrades by signalling, without a halt: app version %d takes effect at height %d, and the chain is at height %d",
-			signal.Version, signal.Height, f.Head).
+		return fault.New(fault.Config,
+			"the chain upgrades by signalling, without a halt: app version %d takes effect at height %d, and the chain is at height %d",
+			signal.Version, signal.Height, observed.Head).
 			Hint("%s", advice)
 	}
 	return fault.New(fault.Config, "the chain upgrades by signalling, without a halt, and has not scheduled a height yet").Hint("%s", advice)

@@ -24,36 +24,37 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// MigrationLimit is the default of an upgrade's readyTimeout: a migration may take long.
+// DefaultMigrationTimeout is the default of an upgrade's readyTimeout. It is long, because a store migration may take
+// long.
 const MigrationLimit = time.Hour
 
-// Run deploys an upgrade. stragglers is how long to wait for nodes that are behind, once the others sign.
+// Run deploys an upgrade. lateNodesLimit is how long to wait for nodes that are behind, once the other validators sign.
 func Run(
-	ctx context.Context, s *step.Session, g *restart.Runner, handovers Handovers, u chain.Upgrade, stragglers step.Limit,
+	ctx context.Context, session *step.Session, runner *restart.Runner, handovers Handovers, upgrade chain.Upgrade, lateNodesLimit step.Limit,
 ) (step.Result, error) {
-	units, err := g.Pause(ctx)
-	if err == nil && Incomplete(s.Network, units) {
-		err = finishPrevious(ctx, s, g, handovers, u)
+	units, err := runner.Pause(ctx)
+	if err == nil && Incomplete(session.Network, units) {
+		err = finishPrevious(ctx, session, runner, handovers, upgrade)
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
-	out, err := deploy(ctx, s, g, handovers, u, stragglers, !s.Common.Resume)
+	result, err := deploy(ctx, session, runner, handovers, upgrade, lateNodesLimit, !session.Common.Resume)
 	if err == nil {
-		err = BypassHub(ctx, s, g)
+		err = BypassHub(ctx, session, runner)
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
-	msg := fmt.Sprintf("%s; longest gap between blocks %s", describeSigning(out.Signing), g.Gap.Round(100*time.Millisecond))
-	if out.Skipped {
-		msg = "the chain has skipped the upgrade; " + msg
+	message := fmt.Sprintf("%s; longest gap between blocks %s", describeSigning(result.Signing), runner.Gap.Round(100*time.Millisecond))
+	if result.Skipped {
+		message = "the chain has skipped the upgrade; " + message
 	}
-	for _, o := range out.Behind {
-		msg += "; not upgraded yet: " + s.Order.Name(o)
+	for _, ordinal := range result.Behind {
+		message += "; not upgraded yet: " + session.Order.Name(ordinal)
 	}
-	s.Event(ctx, network.Normal, "Upgraded", fmt.Sprintf("upgrade %q at height %d: %s", out.Upgrade.Name, out.Upgrade.Height, msg))
-	return step.Result{Message: msg, Outputs: map[string]string{"restarted": strconv.Itoa(out.Replaced)}}, nil
+	session.Event(ctx, network.Normal, "Upgraded", fmt.Sprintf("upgrade %q at height %d: %s", result.Upgrade.Name, result.Upgrade.Height, message))
+	return step.Result{Message: message, Outputs: map[string]string{"restarted": strconv.Itoa(result.Replaced)}}, nil
 }
 
 func describeSigning(validators int) string {
@@ -66,32 +67,35 @@ func describeSigning(validators int) string {
 	return fmt.Sprintf("%d validators sign with the new binary", validators)
 }
 
-// Finish waits for the nodes to which an earlier run has given the new binary to sign. Only an upgrade run replaces
-// the other pods, so their transitions (the status records of their unfinished upgrade) stay pending.
-func Finish(ctx context.Context, s *step.Session, g *restart.Runner, batch roster.Ordinals, u *workload.Units) error {
+// Finish continues after an interrupted upgrade: it waits until the nodes in batch that already have the new binary
+// sign. It leaves the other nodes alone, because only a run of the upgrade command replaces their pods.
+func Finish(ctx context.Context, session *step.Session, runner *restart.Runner, batch roster.Ordinals, units *workload.Units) error {
 	replaced := slices.DeleteFunc(slices.Clone(batch), func(o int) bool {
-		return rollout.PodPredates(s.Network, u.Each[o]) != nil || gate.Untouched(u.Each[o], g.Pending(o))
+		return rollout.PodPredates(session.Network, units.Each[o]) != nil || gate.Untouched(units.Each[o], runner.Pending(o))
 	})
 	if len(replaced) == 0 {
 		return nil
 	}
-	g.Proven = func(ctx context.Context, proven roster.Ordinals) error { return markApplied(ctx, s, g, proven) }
-	defer func() { g.Proven = nil }()
-	return g.Conclude(ctx, replaced, nil)
+	runner.Proven = func(ctx context.Context, verified roster.Ordinals) error {
+		return markApplied(ctx, session, runner, verified)
+	}
+	defer func() { runner.Proven = nil }()
+	return runner.Conclude(ctx, replaced, nil)
 }
 
-// markApplied marks the newest upgrade as applied before its last transitions are removed. In the other order, a
-// killed run would leave a dead end: the operation recover refuses an upgrade that is not applied, and the operation
-// upgrade replaces no pod without a transition.
-func markApplied(ctx context.Context, s *step.Session, g *restart.Runner, proven roster.Ordinals) error {
-	started := s.Network.Status.Upgrades
-	if len(started) == 0 || len(roster.WithoutFollowers(transitions(s.Network)).Without(proven)) > 0 || g.Last.Height <= started[0].Height+1 {
+// markApplied marks the newest upgrade as applied. It runs before the last transitions (the status records of
+// unverified nodes) are removed. In the other order, a killed run could leave a state that no command repairs: recover
+// refuses to run while an upgrade is not applied, and upgrade replaces no pod that lacks a transition.
+func markApplied(ctx context.Context, session *step.Session, runner *restart.Runner, verified roster.Ordinals) error {
+	started := session.Network.Status.Upgrades
+	if len(started) == 0 || len(roster.WithoutFollowers(transitions(session.Network)).Without(verified)) > 0 ||
+		runner.Last.Height <= started[0].Height+1 {
 		return nil
 	}
 	record := started[0].DeepCopy()
-	if err := confirmApplied(ctx, s, g.Last, record); err != nil {
+	if err := confirmApplied(ctx, session, runner.Last, record); err != nil {
 		return err
 	}
 	record.Applied = true
-	return g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.SetUpgradeRecord(n, *record) })
+	return runner.Record(ctx, func(vnet *v1alpha1.ValidatorNetwork) { network.SetUpgradeRecord(vnet, *record) })
 }

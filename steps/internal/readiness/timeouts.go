@@ -7,7 +7,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 )
 
-// Patience holds the timeouts of the waits for pods and their nodes.
+// Timeouts holds the timeouts of the waits for pods and their nodes.
 type Patience struct {
 	ReadyTimeout time.Duration `split_words:"true" default:"10m" desc:"how long to wait for pods to become ready and synced, or to terminate; it counts from the last progress of a slow start"`
 	ReadyPoll    time.Duration `split_words:"true" default:"1s" desc:"how often to poll the chain nodes for their height, ideally about the block time; pod changes are detected immediately"`
@@ -16,6 +16,6 @@ type Patience struct {
 
 // StartLimit is how long a new pod may show no progress: the longer of ReadyTimeout and twice
 // spec.safety.restartSeconds.
-func (p Patience) StartLimit(n *v1alpha1.ValidatorNetwork) time.Duration {
-	return max(p.ReadyTimeout, 2*time.Duration(n.Spec.Safety.RestartSeconds)*time.Second)
+func (t Patience) StartLimit(vnet *v1alpha1.ValidatorNetwork) time.Duration {
+	return max(t.ReadyTimeout, 2*time.Duration(vnet.Spec.Safety.RestartSeconds)*time.Second)
 }

@@ -1,0 +1,97 @@
+package imagepull
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/kube/helperpod"
+	"github.com/rollcall-dev/rollcall/internal/kube/pullpod"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// This file tests an upgrade's image in a helper pod, long before the upgrade. The periodic reconciliation starts the
+// test, and reads its result in a later pass.
+
+// ImageTest is the state of such a test. The zero value means that no test is possible now.
+type Trial struct {
+	Running, Passed bool
+	// Cause is why the image has failed the test; empty if it has not.
+	Cause string
+}
+
+// PollImageTest starts the test of an image on one validator's Kubernetes node, or returns the state of a running test.
+// It does not wait. The helper pod stays until EndImageTest, so that the kubelet retries a failed pull.
+func Try(ctx context.Context, session *step.Session, units *workload.Units, image string) (Trial, error) {
+	host := trialHost(units)
+	if len(host) == 0 {
+		return Trial{}, nil
+	}
+	pod, err := session.ClientsOf(host[0]).Kube.CoreV1().Pods(session.Clients.Namespace).Get(ctx, pullpod.NameFor(units.Each[host[0]].Pod),
+		metav1.GetOptions{})
+	switch {
+	case apierrors.IsNotFound(err):
+	case err != nil:
+		return Trial{}, err
+	case pod.Annotations[trialAnnotation] == "" && session.Now().Sub(pod.CreationTimestamp.Time) < runPodLifetime:
+		return Trial{}, nil
+	case pod.Annotations[trialAnnotation] == image:
+		passed, cause := pullpod.TrialResult(pod)
+		if rejected := !passed && cause == "" && pod.Status.Phase == corev1.PodFailed; !rejected {
+			return Trial{Running: !passed, Passed: passed, Cause: cause}, nil
+		}
+		remove(ctx, session, units, host) // the next reconciliation tries again
+		return Trial{}, nil
+	default:
+		remove(ctx, session, units, host)
+	}
+	err = startTrial(ctx, session, units, host[0], image)
+	return Trial{Running: err == nil}, err
+}
+
+// otherHelperPodGracePeriod is the age below which a helper pod that is not an image test is left alone. That pod may
+// belong to a run that waits for an upgrade without holding the network's lock.
+const runPodLifetime = 10 * time.Minute
+
+// EndImageTest deletes the helper pod of an image test.
+func EndTrial(ctx context.Context, session *step.Session, units *workload.Units) {
+	remove(ctx, session, units, trialHost(units))
+}
+
+// testedImageAnnotation stores the tested image, because an admission webhook may rewrite the container's image.
+const trialAnnotation = "rollcall.dev/tried-image"
+
+// imageTestHost returns the validator on whose Kubernetes node the test runs: the first validator with a scheduled pod.
+// The result has one element, or none.
+func trialHost(units *workload.Units) roster.Ordinals {
+	candidates := slices.DeleteFunc(units.Asked(), func(o int) bool {
+		pod := units.Each[o].Pod
+		return pod == nil || pod.DeletionTimestamp != nil ||
+			pod.Spec.NodeName == "" || workload.NodeLost(pod) || units.Order.Uneditable(o)
+	})
+	return candidates[:min(1, len(candidates))]
+}
+
+func startTrial(ctx context.Context, session *step.Session, units *workload.Units, ordinal int, image string) error {
+	settings, err := helperpod.Parse(session.Common.HelperPods)
+	if err != nil {
+		return err
+	}
+	set, err := workload.StatefulSetOf(ctx, session.Clients, units.Order, ordinal)
+	if err != nil {
+		return err
+	}
+	pod := pullpod.NewTrial(units.Each[ordinal].Pod, &set.Spec.Template.Spec, workload.TemplateNode(set), image)
+	pod.Annotations[trialAnnotation] = image
+	settings.Pull(pod)
+	_, err = session.ClientsOf(ordinal).Kube.CoreV1().Pods(session.Clients.Namespace).Create(ctx, pod,
+		metav1.CreateOptions{FieldManager: fieldmanager.Rollcall})
+	return err
+}

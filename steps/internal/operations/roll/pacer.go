@@ -1,0 +1,130 @@
+package roll
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
+)
+
+// pacer chooses which nodes of a rolling restart restart together (a batch). It also chooses the trial of each restart:
+// the time for which the new pod must stay ready before the next batch starts. The plan and the run use the same pacer.
+type pace struct {
+	plan.Pace
+	s *step.Session
+	// specEdits identifies the edit of the pod spec that each node's restart deploys, by ordinal.
+	changes map[int]string
+	// verifiedNodes are the nodes whose successful trial also counts for other nodes with the same edit.
+	passed roster.Ordinals
+}
+
+func newPace(ctx context.Context, session *step.Session, atOnce operation.AtOnce) *pace {
+	dataUnknown := func(snapshot *census.Census, o int) bool {
+		result, err := session.Checks(snapshot.Units).Check(ctx, restartcheck.Data,
+			restartcheck.Restart{Ordinal: o, Revision: snapshot.Units.Each[o].Template})
+		return err != nil || result.Verdict != restartcheck.OK
+	}
+	return &pace{Pace: plan.Pace{AtOnce: atOnce, DataUnknown: dataUnknown}, s: session, changes: map[int]string{}}
+}
+
+// setTrial sets how long a node's new pod must stay ready. The first node with a new template gets the longest trial.
+// Followers (non-validator nodes) have other templates than validators, so their first node gets such a trial too.
+func (p *pace) setTrial(ctx context.Context, snapshot *census.Census, validator census.Validator, record *v1alpha1.Transition) error {
+	units, ordinal := snapshot.Units, validator.Ordinal
+	isFirstTrial := !p.Tried
+	if validator.Follower() {
+		isFirstTrial = !slices.ContainsFunc(p.passed, func(o int) bool { return units.SameSet(o, ordinal) })
+	}
+	// Nodes that share a StatefulSet never skip their trial, because minReadySeconds applies to every pod, as in a
+	// rolling update.
+	if err := restart.SetTrial(ctx, p.s, units, ordinal, record, isFirstTrial); err != nil || record.TrialSeconds == 0 ||
+		units.Shared(ordinal) {
+		return err
+	}
+	p.changes[ordinal] = p.changeOf(ctx, units, ordinal, record)
+	passedSameEdit := func(o int) bool {
+		return p.changes[o] == p.changes[ordinal] && roster.IsFollower(o) == validator.Follower()
+	}
+	if p.changes[ordinal] != "" && slices.ContainsFunc(p.passed, passedSameEdit) {
+		record.TrialSeconds = 0
+	}
+	return nil
+}
+
+// recordSuccess records that the nodes of a batch have restarted successfully.
+func (p *pace) pass(batch []census.Validator) {
+	p.Pass(batch)
+	for _, v := range batch {
+		if v.Follower() || plan.ProvesTemplate(v) {
+			p.passed = p.passed.And(roster.Ordinals{v.Ordinal})
+		}
+	}
+}
+
+// specEditKey returns a key for the edit of the pod spec that a restart deploys. The key is empty if the edit is
+// unknown, or does not affect the spec.
+func (p *pace) changeOf(ctx context.Context, units *workload.Units, ordinal int, record *v1alpha1.Transition) string {
+	from, fromErr := p.s.Checks(units).Template(ctx, ordinal, record.FromRevision)
+	to, toErr := p.s.Checks(units).Template(ctx, ordinal, record.ToRevision)
+	if fromErr != nil || toErr != nil {
+		return ""
+	}
+	if lines := changedLines(from.Spec, to.Spec); len(lines) > 0 {
+		return fmt.Sprint(units.Each[ordinal].MinReadySeconds, lines)
+	}
+	return ""
+}
+
+// changedLines compares two specs as YAML. It returns how often each line was added (positive) or removed
+// (negative). Names that differ between StatefulSets occur in both specs, and so do not appear in the result.
+func changedLines(from, to corev1.PodSpec) map[string]int {
+	counts := map[string]int{}
+	for sign, spec := range map[int]corev1.PodSpec{-1: from, 1: to} {
+		text, _ := yaml.Marshal(spec) // it was decoded from JSON
+		for line := range strings.Lines(string(text)) {
+			counts[line] += sign
+		}
+	}
+	maps.DeleteFunc(counts, func(_ string, n int) bool { return n == 0 })
+	return counts
+}
+
+// addTrialTimes adds the trial times of the first and the later batches to a plan.
+func (p *pace) preview(
+	ctx context.Context, snapshot *census.Census, rollPlan *plan.Plan, transitions map[int]*v1alpha1.Transition,
+) error {
+	batches := rollPlan.Batches
+	if len(batches) == 0 { // the run first waits for an unavailable validator
+		batches = []plan.Batch{{Ordinals: []int{rollPlan.Changes[0].Ordinal}}}
+	}
+	for i, batch := range batches {
+		var nodes []census.Validator
+		for _, ordinal := range batch.Ordinals {
+			nodes = append(nodes, *snapshot.Get(ordinal))
+			if err := p.setTrial(ctx, snapshot, *snapshot.Get(ordinal), transitions[ordinal]); err != nil {
+				return err
+			}
+			longest := &rollPlan.LaterTrialSeconds
+			if i == 0 {
+				longest = &rollPlan.TrialSeconds
+			}
+			*longest = max(*longest, transitions[ordinal].TrialSeconds)
+		}
+		p.pass(nodes)
+	}
+	return nil
+}

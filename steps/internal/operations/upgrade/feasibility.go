@@ -1,0 +1,141 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// This file checks, before the chain halts, whether an upgrade would succeed at its height. A problem is reported in
+// the ValidatorNetwork's condition UpgradeUnprepared, so that a user can fix it in time.
+
+// The reasons of the condition UpgradeUnprepared.
+const (
+	ReasonNoEntry    = "NoEntry"
+	ReasonNoChange   = "NothingToDeploy"
+	ReasonPreflight  = "PreflightFailed"
+	ReasonHaltHeight = "HaltHeightRefused"
+	// ReasonCosmovisorUnconfirmed means that the pods may or may not run Cosmovisor. It raises the alert, but does not
+	// stop the periodic reconciliation from starting the upgrade.
+	ReasonUnconfirmed = v1alpha1.ReasonCosmovisorUnconfirmed
+)
+
+// CheckFeasible returns an error if an upgrade that has not started would fail at its height. Callers ignore the error
+// once the chain has halted, because refusing the upgrade would only keep the chain halted.
+//
+// haltHeightMissing is true if a rolling restart must first set halt-height on the chain nodes.
+func Admit(ctx context.Context, session *step.Session, upgrading *plan.Upgrading) (haltHeightMissing bool, err error) {
+	if network.UpgradeRecord(session.Network, upgrading.Name) != nil {
+		return false, nil
+	}
+	if entry := network.UpgradeEntry(session.Network, upgrading.Name); entry != nil && entry.HaltHeight > 0 {
+		snapshot, err := session.Take(ctx, census.Options{Wanted: session.Wanted})
+		if err != nil || snapshot.Height >= upgrading.Height {
+			return false, err
+		}
+		change, err := AdmitHaltHeight(ctx, session, snapshot)
+		if err != nil {
+			return false, err
+		}
+		haltHeightMissing = len(change.Pods) > 0
+	}
+	units, err := session.Workload.List(ctx)
+	if err != nil {
+		return false, err
+	}
+	replacesPods := !upgrading.Itself
+	return haltHeightMissing, admitRestarts(ctx, session, units, upgrading.Requested, replacesPods)
+}
+
+// checkRestarts checks that every chain node can start again on the halted chain. replacesPods is false if the nodes
+// restart inside their existing pods, as with Cosmovisor.
+func admitRestarts(ctx context.Context, session *step.Session, units *workload.Units, image string, replacesPods bool) error {
+	hazards, err := hazard.OfNetwork(ctx, session.Clients, session.Network, units)
+	if err != nil {
+		return err
+	}
+	facts, nodes := rollout.Of(session.Network, units), roster.WithoutFollowers(units.AskedNodes())
+	keepsRunningRevision := slices.ContainsFunc(nodes, func(o int) bool { return facts.Withheld(o, image) != "" })
+	if finding, blocks := hazards.Blocking(replacesPods && !keepsRunningRevision); blocks {
+		return fault.New(fault.Refused, "%s", finding.Message).Hint("%s", finding.Fix)
+	}
+	if err := refuseStranding(ctx, session, units, image); err != nil || !replacesPods {
+		return err
+	}
+	bases, err := Bases(ctx, session, units, nodes, image, beforeHalt)
+	if err != nil && !fault.Is(err, fault.Config) { // if a revision is unreadable (fault.Config), the upgrade deploys the current template
+		return err
+	}
+	return preflight(ctx, session, units, Restarts(session, units, nodes, image, bases))
+}
+
+// HazardWarnings turns a network's hazards (settings that can hinder an upgrade or a recovery) into warnings for a
+// plan.
+func Warnings(report hazard.Report) (warnings []remedy.Advice) {
+	for _, finding := range report.Findings {
+		warnings = append(warnings, remedy.New("%s; %s", finding.Message, finding.Fix))
+	}
+	for _, finding := range report.Unchecked {
+		// The other checks are expected to be skipped, because an operation's ServiceAccount cannot make them.
+		if finding.Kind == hazard.DoubleSignCheck {
+			warnings = append(warnings, remedy.New("%s; check it with: %s", finding.Message, remedy.Doctor()))
+		}
+	}
+	return warnings
+}
+
+// UnpreparedReason converts an error of CheckFeasible into the reason and the message of the condition
+// UpgradeUnprepared. If the check itself could not be made, for example after a network error, it returns that error
+// instead.
+func Unprepared(name string, height int64, checkErr error) (reason string, message remedy.Advice, err error) {
+	switch {
+	case errors.As(checkErr, new(haltRefusal)):
+		reason = ReasonHaltHeight
+	case fault.Is(checkErr, fault.Config), fault.Is(checkErr, fault.Refused):
+		reason = ReasonPreflight
+	default:
+		return "", remedy.None, checkErr
+	}
+	return reason, remedy.New("%s: %s", Describe(name, height), step.Advice(checkErr)), nil
+}
+
+// Describe names an upgrade in a message.
+func Describe(name string, height int64) string {
+	return fmt.Sprintf("upgrade %q at height %d", name, height)
+}
+
+// RecordUnprepared sets the condition UpgradeUnprepared; an empty reason clears it. The caller does not need the
+// network's lock.
+func RecordUnprepared(ctx context.Context, session *step.Session, reason string, message remedy.Advice) error {
+	if !network.SetUpgradeUnprepared(session.Network.DeepCopy(), reason, message) {
+		return nil
+	}
+	vnet, err := session.Store.UpdateStatus(ctx, max(session.Network.Status.Token, session.Network.Spec.Token),
+		func(vnet *v1alpha1.ValidatorNetwork) bool {
+			return network.SetUpgradeUnprepared(vnet, reason, message)
+		})
+	if fault.Is(err, fault.LockLost) {
+		return nil // another run has taken the lock; the next check writes the condition
+	}
+	if err != nil {
+		return err
+	}
+	session.Network = vnet
+	if reason != "" && reason != v1alpha1.ReasonCosmovisor {
+		session.Event(ctx, network.Warning, v1alpha1.ConditionUpgradeUnprepared, message.String())
+	}
+	return nil
+}

@@ -1,0 +1,114 @@
+package upgrade
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan/drift"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
+)
+
+// This file tests the images in spec.upgrades in a helper pod, long before their upgrade. It is part of the periodic
+// reconciliation, and reports an unusable image in the ValidatorNetwork's condition UpgradeUnprepared.
+
+// withImageFailure takes a reason and a message for that condition. It returns them unchanged if they already report a
+// problem, or if no image has failed. Otherwise it returns the image's failure.
+func withImageFailure(
+	ctx context.Context, session *step.Session, snapshot *census.Census, upgrades *drift.Upgrades, reason string, message remedy.Advice,
+) (string, remedy.Advice) {
+	if reason == "" || reason == v1alpha1.ReasonCosmovisor {
+		if failure := checkDeclaredImages(ctx, session, snapshot, upgrades); !failure.Empty() {
+			return v1alpha1.ReasonImageFailed, failure
+		}
+	}
+	return reason, message
+}
+
+// checkDeclaredImages tests each image of spec.upgrades once, one image at a time. It returns the message for an image
+// that has failed. It starts no test while an upgrade is due, because the upgrade pulls its image itself.
+func checkDeclaredImages(ctx context.Context, session *step.Session, snapshot *census.Census, upgrades *drift.Upgrades) remedy.Advice {
+	const maxCauseLength = 400
+	previousFailure := failedImage(session.Network)
+	for _, entry := range rollout.FutureUpgrades(session.Network) {
+		if entry.Image == "" || slices.Contains(session.Network.Status.TriedImages, entry.Image) {
+			continue
+		}
+		var test imagepull.Trial
+		if snapshot != nil && !upgrades.Due {
+			test = testImage(ctx, session, snapshot.Units, entry)
+		}
+		switch subject := fmt.Sprintf("image %s of upgrade %q is unusable", entry.Image, entry.Name); {
+		case slices.Contains(session.Network.Status.TriedImages, entry.Image):
+			continue
+		// Keep the first message, because the kubelet alternates between the cause and a back-off message.
+		case !test.Passed && strings.HasPrefix(previousFailure.String(), subject):
+			return previousFailure
+		case test.Cause != "":
+			return remedy.New("%s: %s; publish the image, or correct the entry or the pull secret: %s",
+				subject, fault.Clip(test.Cause, maxCauseLength), edit.Network(session.Network))
+		case test.Running:
+			upgrades.Trying = entry.Image
+		}
+		return remedy.None
+	}
+	if !previousFailure.Empty() && snapshot != nil {
+		imagepull.EndTrial(ctx, session, snapshot.Units)
+	}
+	return remedy.None
+}
+
+// testImage starts or polls the test of an entry's image. A failed request is only logged, so that the reconciliation
+// continues with its other work.
+func testImage(ctx context.Context, session *step.Session, units *workload.Units, entry v1alpha1.UpgradeSpec) imagepull.Trial {
+	test, err := imagepull.Try(ctx, session, units, entry.Image)
+	if test.Passed {
+		err = recordTried(ctx, session, entry.Image)
+	}
+	if slices.Contains(session.Network.Status.TriedImages, entry.Image) {
+		imagepull.EndTrial(ctx, session, units)
+	}
+	if err != nil {
+		session.Log.Warn("the image of upgrade "+entry.Name+" has not been tried", "error", err)
+	}
+	return test
+}
+
+// imageFailureMessage returns the message about an unusable image that the condition UpgradeUnprepared holds, if any.
+func failedImage(vnet *v1alpha1.ValidatorNetwork) remedy.Advice {
+	condition := meta.FindStatusCondition(vnet.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
+	if condition != nil && condition.Reason == v1alpha1.ReasonImageFailed {
+		return network.Advice(vnet, condition.Message)
+	}
+	return remedy.None
+}
+
+func recordTried(ctx context.Context, session *step.Session, image string) error {
+	vnet, err := session.Store.UpdateStatus(ctx, max(session.Network.Status.Token, session.Network.Spec.Token),
+		func(vnet *v1alpha1.ValidatorNetwork) bool {
+			var tried []string
+			for _, entry := range rollout.FutureUpgrades(vnet) {
+				if entry.Image == image || slices.Contains(vnet.Status.TriedImages, entry.Image) {
+					tried = append(tried, entry.Image)
+				}
+			}
+			vnet.Status.TriedImages = tried
+			return true
+		})
+	if err == nil {
+		session.Network = vnet
+	}
+	return err
+}
