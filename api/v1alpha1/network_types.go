@@ -247,7 +247,8 @@ const (
 	TemplatesRoll  TemplatePolicy = "roll"
 )
 
-// Rolls reports whether reconcile deploys a changed pod template.
+// Rolls reports whether the automatic repair restarts the pods to deploy a changed pod template. If Templates is empty,
+// the field Roll decides, unless the policy only reports differences.
 func (d DriftSpec) Rolls() bool {
 	return d.Templates == TemplatesRoll || d.Templates == "" && d.Roll && d.Policy != DriftReport
 }

@@ -48,7 +48,7 @@ type ValidatorProfile struct {
 	CommissionMaxChangeRate string `json:"commissionMaxChangeRate,omitempty"`
 }
 
-// Profile returns the entry of a validator, which is empty if there is none.
+// Profile returns the entry in Validators with the given name, or the zero value if there is none.
 func (s StakeSpec) Profile(name string) ValidatorProfile {
 	for _, p := range s.Validators {
 		if p.Name == name {

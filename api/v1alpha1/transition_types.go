@@ -107,7 +107,8 @@ type Transition struct {
 	Stalled string `json:"stalled,omitempty"`
 }
 
-// AwaitsRelease reports whether the transition, which may be nil, is a handover whose previous signer is not yet proven to have stopped.
+// AwaitsRelease reports whether the transition moves a consensus key to another signer, and the previous signer is not
+// yet proven to have stopped. It returns false for a nil transition.
 func (t *Transition) AwaitsRelease() bool {
 	return t != nil && t.Kind == TransitionHandover && t.MinSigningHeight == 0
 }

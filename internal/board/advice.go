@@ -22,60 +22,67 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
+// This file builds the advice on the dashboard: the actions that the user should take, each with a reason and a
+// command. Package remedy supplies the commands.
+
 // advise returns the recommended actions, the most urgent first. It returns nil for a healthy network.
-func advise(f *Facts, r *signers, s state) (all []Advice) {
-	switch s {
+func advise(f *Facts, signing *signers, pageStatus state) (advice []Advice) {
+	switch pageStatus {
 	case stale:
-		all = append(all, f.adviseStale())
+		advice = append(advice, f.adviseStale())
 	case noValidators:
-		return append(all,
+		return append(advice,
 			Advice{"Set the validator count", "Rollcall starts, stakes and records the validators, and verifies that they sign.",
 				f.Caller.Line(remedy.Scale(max(f.Network.Spec.Safety.MinValidators, f.Network.Spec.Validators)))})
 	case noResponse:
-		all = append(all, f.adviseNoResponse())
+		advice = append(advice, f.adviseNoResponse())
 	case signersUnknown:
-		all = append(all, Advice{"Check the pods and the chain nodes", "", f.Caller.Line(remedy.Doctor())})
+		advice = append(advice, Advice{"Check the pods and the chain nodes", "", f.Caller.Line(remedy.Doctor())})
 	case chainHalted:
-		all = append(all, r.adviseHalt(f))
+		advice = append(advice, signing.adviseHalt(f))
 	case producing:
-		all = append(all, r.adviseProblems(f)...)
-		if r.Faults == 0 && !r.noneMayFail() && len(r.newcomers()) == 0 {
-			all = append(all, Advice{"Distribute the voting power more evenly", "A validator with a third of the voting power can halt the chain alone. Delegate more stake to the other validators.", ""})
+		advice = append(advice, signing.adviseProblems(f)...)
+		if signing.Faults == 0 && !signing.noneMayFail() && len(signing.newcomers()) == 0 {
+			advice = append(advice, Advice{
+				"Distribute the voting power more evenly",
+				"A validator with a third of the voting power can halt the chain alone. Delegate more stake to the other validators.",
+				"",
+			})
 		}
 	}
-	all = slices.Concat(all, f.adviseUnknownClusters(), f.adviseFromDiagnosis(s))
-	if s == producing || s == noResponse || s == unsupported {
-		all = append(all, f.adviseFailedRun()...)
+	advice = slices.Concat(advice, f.adviseUnknownClusters(), f.adviseFromDiagnosis(pageStatus))
+	if pageStatus == producing || pageStatus == noResponse || pageStatus == unsupported {
+		advice = append(advice, f.adviseFailedRun()...)
 	}
 	if apierrors.IsForbidden(f.LockErr) {
-		all = append(all, f.missingPermission("The lock holder cannot be shown", "get", "deploymentlocks.rollcall.dev"))
+		advice = append(advice, f.missingPermission("The lock holder cannot be shown", "get", "deploymentlocks.rollcall.dev"))
 	}
-	if apierrors.IsForbidden(f.PodsErr) && (s == chainHalted || r.needsPods()) {
-		all = append(all, f.missingPermission("Pod status cannot be shown", "list", "pods"))
+	if apierrors.IsForbidden(f.PodsErr) && (pageStatus == chainHalted || signing.needsPods()) {
+		advice = append(advice, f.missingPermission("Pod status cannot be shown", "list", "pods"))
 	}
-	return all
+	return advice
 }
 
-// missingPermission returns the advice for a request that the API server has forbidden.
-func (f *Facts) missingPermission(what, verb, resource string) Advice {
-	kind, sub, _ := strings.Cut(resource, "/")
-	if sub != "" {
-		sub = " --subresource=" + sub
+// adviseMissingPermission returns the advice for a request that the API server has forbidden.
+func (f *Facts) missingPermission(title, verb, resource string) Advice {
+	kind, subresourceFlag, _ := strings.Cut(resource, "/")
+	if subresourceFlag != "" {
+		subresourceFlag = " --subresource=" + subresourceFlag
 	}
-	return Advice{what, fmt.Sprintf("The board needs permission to %s %s in namespace %s.", verb, resource, f.Network.Namespace),
-		f.Caller.Line(remedy.Kubectl("auth can-i %s %s%s", verb, kind, sub))}
+	return Advice{title, fmt.Sprintf("The board needs permission to %s %s in namespace %s.", verb, resource, f.Network.Namespace),
+		f.Caller.Line(remedy.Kubectl("auth can-i %s %s%s", verb, kind, subresourceFlag))}
 }
 
 // adviseStale returns the advice for data that the board can no longer refresh.
 func (f *Facts) adviseStale() Advice {
-	const again = " The page recovers automatically."
+	const recoveryNote = " The page recovers automatically."
 	switch err := f.NetworkErr; {
-	case f.unrefreshedFor(f.NetworkAt) < staleAfter:
+	case f.unrefreshedFor(f.NetworkAt) < staleAfter: // the API server responds, so the chain nodes are the cause
 		return f.adviseNoResponse()
 	case errors.Is(err, network.ErrNotFound):
 		return Advice{
 			"Find the network",
-			fmt.Sprintf("ValidatorNetwork %s was deleted.%s", f.Network.Name, again),
+			fmt.Sprintf("ValidatorNetwork %s was deleted.%s", f.Network.Name, recoveryNote),
 			f.Caller.Line(remedy.Kubectl("get validatornetworks --all-namespaces")),
 		}
 	case apierrors.IsForbidden(err):
@@ -83,13 +90,13 @@ func (f *Facts) adviseStale() Advice {
 	case err != nil:
 		return Advice{
 			"Check your connection to the cluster",
-			errorSentence(err) + again,
+			errorSentence(err) + recoveryNote,
 			f.Caller.Line(remedy.Kubectl("get --raw /readyz")),
 		}
 	}
 	return Advice{
 		"Check your connection to the cluster",
-		"The API server is not responding." + again,
+		"The API server is not responding." + recoveryNote,
 		f.Caller.Line(remedy.Kubectl("get --raw /readyz")),
 	}
 }
@@ -103,50 +110,51 @@ func (f *Facts) adviseNoResponse() Advice {
 	if slices.ContainsFunc(errs, apierrors.IsForbidden) {
 		return f.missingPermission("The chain nodes cannot be queried", "create", "pods/proxy")
 	}
-	why := errorSentence(errs[0])
+	reason := errorSentence(errs[0])
 	if len(errs) > 1 {
-		why += fmt.Sprintf(" Queries to the other nodes (%d) also failed.", len(errs)-1)
+		reason += fmt.Sprintf(" Queries to the other nodes (%d) also failed.", len(errs)-1)
 	}
-	what := "Check the chain nodes"
+	title := "Check the chain nodes"
 	if errors.Is(errs[0], comet.ErrInvalidResponse) || fault.Is(errs[0], fault.Config) {
-		what = "Fix spec.chain.rpc of the ValidatorNetwork"
+		title = "Fix spec.chain.rpc of the ValidatorNetwork"
 	}
-	return Advice{what, why, f.Caller.Line(remedy.Doctor())}
+	return Advice{title, reason, f.Caller.Line(remedy.Doctor())}
 }
 
 // adviseHalt returns the advice for a halted chain. It names the validators whose recovery would resume the chain.
-func (r *signers) adviseHalt(f *Facts) Advice {
-	if upgrade, halted := census.UpgradeFinding(f.Network, r.Height); halted {
+func (s *signers) adviseHalt(f *Facts) Advice {
+	if upgrade, halted := census.UpgradeFinding(f.Network, s.Height); halted {
 		return Advice{capitalize(f.Caller.Render(upgrade.Remedy)), "", f.Caller.Line(upgrade.Command)}
 	}
-	var missing []member
-	for _, m := range r.members {
+	var notReady []member
+	for _, m := range s.members {
 		if m.Power > 0 && !m.PodReady {
-			missing = append(missing, m)
+			notReady = append(notReady, m)
 		}
 	}
-	if f.Pods == nil || r.ReadyPower.OK() || len(missing) == 0 {
+	if f.Pods == nil || s.ReadyPower.OK() || len(notReady) == 0 {
 		return Advice{
 			"Check the logs of the chain nodes",
 			"No validator can be staked or unstaked until the chain resumes.",
 			f.Caller.Line(remedy.Doctor()),
 		}
 	}
-	slices.SortStableFunc(missing, func(a, b member) int { return cmp.Compare(a.Power, b.Power) })
-	needed, restored := 0, r.ReadyPower
-	for ; needed < len(missing) && !restored.OK(); needed++ {
-		restored.Live += missing[needed].Power // if the weakest validators are enough, any others are enough too
+	slices.SortStableFunc(notReady, func(a, b member) int { return cmp.Compare(a.Power, b.Power) })
+	neededCount, restoredPower := 0, s.ReadyPower
+	// Count how many validators must recover, starting with the weakest. Any other choice of that many is enough too.
+	for ; neededCount < len(notReady) && !restoredPower.OK(); neededCount++ {
+		restoredPower.Live += notReady[neededCount].Power
 	}
-	slices.SortFunc(missing, func(a, b member) int { return a.Ordinal - b.Ordinal })
-	names := namesOf(missing)
-	what := "Recover " + joinNames(names, "and")
+	slices.SortFunc(notReady, func(a, b member) int { return a.Ordinal - b.Ordinal })
+	names := namesOf(notReady)
+	title := "Recover " + joinNames(names, "and")
 	switch {
-	case needed == 1 && len(missing) > 1:
-		what = "Recover " + joinNames(names, "or") + ": one is enough"
-	case needed < len(missing):
-		what = fmt.Sprintf("Recover %d of %s", needed, joinNames(names, "and"))
+	case neededCount == 1 && len(notReady) > 1:
+		title = "Recover " + joinNames(names, "or") + ": one is enough"
+	case neededCount < len(notReady):
+		title = fmt.Sprintf("Recover %d of %s", neededCount, joinNames(names, "and"))
 	}
-	a := f.adviceFor(what, missing)
+	a := f.adviceFor(title, notReady)
 	a.Why = "No validator can be staked or unstaked until the chain resumes. " + a.Why
 	return a
 }
@@ -161,17 +169,19 @@ func (f *Facts) adviseFailedRun() []Advice {
 	if !failed || !isStalled || lockBusy {
 		return nil
 	}
-	a := Advice{"The " + plan.Title(op) + " failed", f.storedMessage(op.Message), f.Caller.Line(remedy.History())}
-	// The condition's reason is the name of the exit code. After a failed restart, the same command could harm the next validator.
+	advice := Advice{"The " + plan.Title(op) + " failed", f.storedMessage(op.Message), f.Caller.Line(remedy.History())}
+	// The reason of the Stalled condition is the name of the run's exit code. A run that was interrupted or has timed
+	// out can simply be repeated. A restart that has failed in any other way must not be repeated, because the same
+	// command could harm the next validator. The page then shows the command from the run's own error.
 	interrupted := stalled.Reason == fault.Transient.String() || stalled.Reason == fault.Unexpected.String()
-	stored := network.Advice(f.Network, op.Message)
-	if !interrupted && (stored.HasCommandLine() || operation.Of(op.Type).Restarts) {
-		a.Run = cmp.Or(f.Caller.Line(stored.OnlyCommandLine()), a.Run)
+	storedAdvice := network.Advice(f.Network, op.Message)
+	if !interrupted && (storedAdvice.HasCommandLine() || operation.Of(op.Type).Restarts) {
+		advice.Run = cmp.Or(f.Caller.Line(storedAdvice.OnlyCommandLine()), advice.Run)
 	} else if interrupted || stalled.Reason == fault.TimedOut.String() {
-		a.Why += " Run it again to resume."
-		a.Run = cmp.Or(f.Caller.Line(plan.Retry(op, roster.OrderOf(f.Network))), a.Run)
+		advice.Why += " Run it again to resume."
+		advice.Run = cmp.Or(f.Caller.Line(plan.Retry(op, roster.OrderOf(f.Network))), advice.Run)
 	}
-	return []Advice{a}
+	return []Advice{advice}
 }
 
 func namesOf(members []member) (names []string) {

@@ -13,11 +13,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
+// This file polls the chain nodes for new blocks and their signatures, and detects a halt. It normally queries a single
+// node, and switches to another node if that node fails or falls behind.
+
 const (
-	// window is the number of blocks that the page shows.
+	// blocksShown is the number of blocks that the page shows.
 	window = census.HistoryWindow
-	// setRefreshBlocks is the number of blocks after which the voting powers are read again. A change of membership is
-	// detected sooner, because every commit lists the members.
+	// setRefreshBlocks is the number of blocks after which the voting powers are read again. A validator that joins or
+	// leaves the set is detected sooner, because every commit lists the validators.
 	setRefreshBlocks = 20
 	// concurrentQueries is the number of nodes that are queried concurrently, such as after the current node fails.
 	concurrentQueries = 4
@@ -36,11 +39,11 @@ type statusReader interface {
 	Status(ctx context.Context, e chain.Endpoint) (chain.Node, error)
 }
 
-func statusOf(ctx context.Context, nodes chain.Observer, e chain.Endpoint) (chain.Node, error) {
-	if s, ok := nodes.(statusReader); ok {
-		return s.Status(ctx, e)
+func statusOf(ctx context.Context, client chain.Observer, endpoint chain.Endpoint) (chain.Node, error) {
+	if s, ok := client.(statusReader); ok {
+		return s.Status(ctx, endpoint)
 	}
-	return nodes.Node(ctx, e)
+	return client.Node(ctx, endpoint)
 }
 
 // blockPoller polls a chain's nodes for new blocks and their signatures. It is not safe for concurrent use.
@@ -57,22 +60,22 @@ type blockPoller struct {
 	observed     Chain
 }
 
-func newBlockPoller(chainID string, nodes chain.Observer, endpoints []chain.Endpoint) *blockPoller {
-	return &blockPoller{chainID: chainID, nodes: nodes, endpoints: endpoints, errs: make([]error, len(endpoints)), lowestHeight: 1}
+func newBlockPoller(chainID string, client chain.Observer, endpoints []chain.Endpoint) *blockPoller {
+	return &blockPoller{chainID: chainID, nodes: client, endpoints: endpoints, errs: make([]error, len(endpoints)), lowestHeight: 1}
 }
 
 // poll reads any new blocks. It returns the observed state of the chain, and the delay until the next poll.
 func (b *blockPoller) poll(ctx context.Context) (Chain, time.Duration) {
-	before := b.observed.Height
-	n, err := b.bestStatus(ctx)
+	previousHeight := b.observed.Height
+	status, err := b.bestStatus(ctx)
 	if err != nil {
 		return b.failed()
 	}
 	now := time.Now()
-	if n.Height > before {
-		when := b.arrival(n, now)
-		b.haltDetector.Observe(n.Height, when)
-		b.observed.Height, b.observed.LastBlockAt = n.Height, when
+	if status.Height > previousHeight {
+		arrivedAt := b.arrival(status, now)
+		b.haltDetector.Observe(status.Height, arrivedAt)
+		b.observed.Height, b.observed.LastBlockAt = status.Height, arrivedAt
 		b.observed.Stopped, b.observed.Idle = false, false
 	}
 	if err := b.readCommits(ctx); err != nil {
@@ -82,36 +85,36 @@ func (b *blockPoller) poll(ctx context.Context) (Chain, time.Duration) {
 	}
 	b.errs[b.current], b.observed.Errs = nil, nil
 	b.observed.RespondedAt = now
-	if n.Height <= before || b.haltDetector.Waited(now) > staleAfter {
-		suspected := b.haltDetector.Halted(ctx, b.nodes, b.endpoints[b.current], 0)
+	if status.Height <= previousHeight || b.haltDetector.Waited(now) > staleAfter {
+		mayBeHalted := b.haltDetector.Halted(ctx, b.nodes, b.endpoints[b.current], 0)
 		b.observed.Idle = b.haltDetector.Idle()
-		b.observed.Stopped = suspected && (b.observed.Idle || b.haltConfirmed(now))
+		b.observed.Stopped = mayBeHalted && (b.observed.Idle || b.haltConfirmed(now))
 	}
-	return b.observed, b.pollDelay(n.Height > before)
+	return b.observed, b.pollDelay(status.Height > previousHeight)
 }
 
-// arrival estimates when a node's latest block came. If the board has not been polling, that may be long ago,
-// and only the block's own time shows it.
-func (b *blockPoller) arrival(n chain.Node, now time.Time) time.Time {
+// estimateArrival estimates when a node's latest block came. Normally that is now. If the board has not polled for a while, the
+// block may be much older, so the time in its header is used.
+func (b *blockPoller) arrival(status chain.Node, now time.Time) time.Time {
 	lastPoll := b.observed.RespondedAt
 	switch {
-	case now.Sub(lastPoll) <= staleAfter, n.BlockTime.IsZero(), n.BlockTime.After(now):
+	case now.Sub(lastPoll) <= staleAfter, status.BlockTime.IsZero(), status.BlockTime.After(now):
 		return now
-	case n.BlockTime.Before(lastPoll):
+	case status.BlockTime.Before(lastPoll):
 		return lastPoll
 	}
-	return n.BlockTime
+	return status.BlockTime
 }
 
-// haltConfirmed applies the same threshold as package census, so that the board and the ValidatorNetwork's status
-// agree on a halt.
+// isHaltConfirmed reports whether the chain has gone without a block for long enough to count as halted. It uses the
+// same threshold as the code that writes the ValidatorNetwork's status, so that the board and the status agree.
 func (b *blockPoller) haltConfirmed(now time.Time) bool {
-	_, phased := b.nodes.(chain.Phased)
+	_, isPhased := b.nodes.(chain.Phased)
 	recent := b.observed.Commits[max(0, len(b.observed.Commits)-census.Window):]
-	return b.haltDetector.Waited(now) > halt.Confirmed.After(chain.MedianInterval(recent), phased)
+	return b.haltDetector.Waited(now) > halt.Confirmed.After(chain.MedianInterval(recent), isPhased)
 }
 
-// failed returns the result of a poll without a valid response. If no node has ever responded, the errors are
+// failedPollResult returns the result of a poll without a valid response. If no node has ever responded, the errors are
 // reported only after every node has been tried.
 func (b *blockPoller) failed() (Chain, time.Duration) {
 	if slices.Contains(b.errs, nil) && b.observed.RespondedAt.IsZero() {
@@ -124,7 +127,7 @@ func (b *blockPoller) failed() (Chain, time.Duration) {
 // pollDelay returns the time until the next poll. newBlock is true if this poll has found a block.
 func (b *blockPoller) pollDelay(newBlock bool) time.Duration {
 	blockInterval, minDelay := b.observed.Interval, minPollDelay
-	if _, quick := b.nodes.(statusReader); !quick {
+	if _, isCheap := b.nodes.(statusReader); !isCheap {
 		minDelay = minCostlyPollDelay
 	}
 	switch {
@@ -132,7 +135,7 @@ func (b *blockPoller) pollDelay(newBlock bool) time.Duration {
 		return time.Second
 	case b.lacksHistory():
 		return minDelay
-	case newBlock:
+	case newBlock: // poll shortly before the next block is due
 		return min(max(blockInterval*85/100, minDelay), maxPollDelay)
 	}
 	return min(max(blockInterval/4, minDelay), maxPollDelay)
@@ -148,18 +151,18 @@ func (b *blockPoller) lacksHistory() bool {
 // block is overdue, it also queries one other node, because the current node may be cut off from its peers.
 func (b *blockPoller) bestStatus(ctx context.Context) (chain.Node, error) {
 	best, err := b.syncedStatus(ctx, b.current)
-	others := 0
+	fallbackCount := 0
 	if err != nil {
-		b.errs[b.current], others = err, concurrentQueries
+		b.errs[b.current], fallbackCount = err, concurrentQueries
 	} else if b.observed.Height > 0 && b.haltDetector.Waited(time.Now()) > 3*max(b.observed.Interval, time.Second) {
-		others = 1
+		fallbackCount = 1
 	}
 	type response struct {
 		index int
 		node  chain.Node
 		err   error
 	}
-	responses := make([]response, min(others, len(b.endpoints)-1))
+	responses := make([]response, min(fallbackCount, len(b.endpoints)-1))
 	var wg sync.WaitGroup
 	for i := range responses {
 		b.fallback = (b.fallback + 1) % len(b.endpoints)
@@ -170,72 +173,72 @@ func (b *blockPoller) bestStatus(ctx context.Context) (chain.Node, error) {
 		wg.Go(func() { responses[i].node, responses[i].err = b.syncedStatus(ctx, responses[i].index) })
 	}
 	wg.Wait()
-	for _, a := range responses {
+	for _, answer := range responses {
 		switch {
-		case a.err != nil:
-			b.errs[a.index] = a.err
-		case err != nil || a.node.Height > best.Height:
-			best, err = a.node, nil
-			b.current = a.index
+		case answer.err != nil:
+			b.errs[answer.index] = answer.err
+		case err != nil || answer.node.Height > best.Height:
+			best, err = answer.node, nil
+			b.current = answer.index
 		}
 	}
 	return best, err
 }
 
 // syncedStatus returns a node's status. It fails if the node is on another chain or is catching up.
-func (b *blockPoller) syncedStatus(ctx context.Context, index int) (n chain.Node, err error) {
-	e := b.endpoints[index]
-	n, err = statusOf(ctx, b.nodes, e)
+func (b *blockPoller) syncedStatus(ctx context.Context, index int) (status chain.Node, err error) {
+	endpoint := b.endpoints[index]
+	status, err = statusOf(ctx, b.nodes, endpoint)
 	switch {
 	case err != nil:
-		return n, err
-	case n.ChainID != b.chainID:
-		return n, fault.New(fault.Config, "%s is a node of chain %q, but spec.chain.chainID is %q", e, n.ChainID, b.chainID)
-	case n.CatchingUp || n.Height == 0:
-		return n, fault.New(fault.Transient, "%s is still catching up (height %d)", e, n.Height)
+		return status, err
+	case status.ChainID != b.chainID:
+		return status, fault.New(fault.Config, "%s is a node of chain %q, but spec.chain.chainID is %q", endpoint, status.ChainID, b.chainID)
+	case status.CatchingUp || status.Height == 0:
+		return status, fault.New(fault.Transient, "%s is still catching up (height %d)", endpoint, status.Height)
 	}
-	return n, nil
+	return status, nil
 }
 
 // readCommits reads the new commits, and refreshes the validator set. It stops one block before the latest, whose
 // commit is not final: it has only the votes that this node has received.
 func (b *blockPoller) readCommits(ctx context.Context) error {
-	c, to := &b.observed, b.observed.Height-1
-	next := max(to-census.Window+1, 1)
-	if n := len(c.Commits); n > 0 {
-		if last := c.Commits[n-1].Height; to-last > window {
-			c.Commits = nil // polling was suspended for longer than the window
+	observed, lastFinal := &b.observed, b.observed.Height-1
+	firstNew := max(lastFinal-census.Window+1, 1)
+	if n := len(observed.Commits); n > 0 {
+		if last := observed.Commits[n-1].Height; lastFinal-last > window {
+			observed.Commits = nil // polling was suspended for more blocks than the page shows
 		} else {
-			next = last + 1
+			firstNew = last + 1
 		}
 	}
-	known := c.Commits
-	if next <= to {
-		fresh, err := b.fetchCommits(ctx, next, to)
+	known := observed.Commits
+	if firstNew <= lastFinal {
+		fresh, err := b.fetchCommits(ctx, firstNew, lastFinal)
 		if err != nil {
 			return err
 		}
-		c.Commits = slices.Concat(known, fresh)
+		observed.Commits = slices.Concat(known, fresh)
 	}
-	// If a vote is missing, the whole window is read now, because only the whole window distinguishes late votes from an
-	// outage. Otherwise older commits are read in parts, over several polls.
-	older := int64(0)
+	// If a vote is missing, all blocks that the page shows are read now, because only a long history distinguishes late
+	// votes from an outage. Otherwise the older commits are read in parts, over several polls.
+	olderCount := int64(0)
 	switch {
-	case slices.ContainsFunc(c.Commits, lacksVote):
-		older = int64(window - len(c.Commits))
+	case slices.ContainsFunc(observed.Commits, lacksVote):
+		olderCount = int64(window - len(observed.Commits))
 	case len(known) > 0:
-		older = census.Window
+		olderCount = census.Window
 	}
-	if older > 0 && b.lacksHistory() {
-		first := c.Commits[0].Height
-		history, err := b.fetchCommits(ctx, max(first-older, b.lowestHeight), first-1)
+	if olderCount > 0 && b.lacksHistory() {
+		first := observed.Commits[0].Height
+		history, err := b.fetchCommits(ctx, max(first-olderCount, b.lowestHeight), first-1)
 		if err != nil {
 			return err
 		}
-		c.Commits = slices.Concat(history, c.Commits)
+		observed.Commits = slices.Concat(history, observed.Commits)
 	}
-	c.Commits = c.Commits[max(0, len(c.Commits)-window):]
-	c.Interval = chain.Pace(c.Commits[max(0, len(c.Commits)-census.Window):])
+	observed.Commits = observed.Commits[max(0, len(observed.Commits)-window):]
+	observed.Interval = chain.Pace(observed.Commits[max(0, len(observed.Commits)-census.Window):])
 	return b.refreshSet(ctx)
 }
 
@@ -250,8 +253,8 @@ func lacksVote(commit chain.Commit) bool {
 
 // fetchCommits returns the commits from one height to another, without those that the node has pruned.
 func (b *blockPoller) fetchCommits(ctx context.Context, from, to int64) ([]chain.Commit, error) {
-	e := b.endpoints[b.current]
-	commits, err := b.nodes.Commits(ctx, e, from, to)
+	endpoint := b.endpoints[b.current]
+	commits, err := b.nodes.Commits(ctx, endpoint, from, to)
 	var pruned chain.Pruned
 	if !errors.As(err, &pruned) {
 		return commits, err
@@ -260,27 +263,27 @@ func (b *blockPoller) fetchCommits(ctx context.Context, from, to int64) ([]chain
 	if pruned.Lowest > to {
 		return nil, nil
 	}
-	return b.nodes.Commits(ctx, e, max(from, pruned.Lowest), to)
+	return b.nodes.Commits(ctx, endpoint, max(from, pruned.Lowest), to)
 }
 
-// refreshSet reads the validator set if the last commit has different members, or after setRefreshBlocks.
+// refreshValidatorSet reads the validator set if the last commit lists different validators, or after setRefreshBlocks.
 func (b *blockPoller) refreshSet(ctx context.Context) error {
-	c := &b.observed
-	if len(c.Commits) == 0 {
+	observed := &b.observed
+	if len(observed.Commits) == 0 {
 		return nil
 	}
-	votes := c.Commits[len(c.Commits)-1].Votes
+	votes := observed.Commits[len(observed.Commits)-1].Votes
 	notInCommit := func(m chain.Member) bool {
 		_, found := votes[m.Address]
 		return !found
 	}
-	same := len(votes) == len(c.Set.Members) && !slices.ContainsFunc(c.Set.Members, notInCommit)
-	if same && c.Height-c.Set.Height < setRefreshBlocks {
+	sameValidators := len(votes) == len(observed.Set.Members) && !slices.ContainsFunc(observed.Set.Members, notInCommit)
+	if sameValidators && observed.Height-observed.Set.Height < setRefreshBlocks {
 		return nil
 	}
-	set, err := b.nodes.Set(ctx, b.endpoints[b.current], c.Height)
+	set, err := b.nodes.Set(ctx, b.endpoints[b.current], observed.Height)
 	if err == nil {
-		c.Set = set
+		observed.Set = set
 	}
 	return err
 }

@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	// clusterPollInterval is how often the ValidatorNetwork and the lock are read. It keeps the board below 60 requests
-	// a minute.
+	// clusterPollInterval is how often the board reads the ValidatorNetwork and the lock that admits one operation at a
+	// time. It keeps the board below 60 requests a minute.
 	clusterPollInterval = 2100 * time.Millisecond
 	// viewerTimeout is how long a viewer counts as present after its last request. A hidden browser tab sends a request
 	// every 15 seconds.
@@ -44,8 +44,8 @@ type Board struct {
 	// Only pollChain uses these fields. The poller is rebuilt when one of its inputs changes.
 	poller         *blockPoller
 	chainSpec      v1alpha1.ChainSpec
-	polledOrdinals []int
-	polledClusters []string // the cluster of each of polledOrdinals
+	polledOrdinals []int    // the indexes, in the network, of the chain nodes that are polled
+	polledClusters []string // the Kubernetes cluster of each node in polledOrdinals
 	unsupported    string   // why this process cannot query the nodes; poller is nil then
 	followerSpecs  []v1alpha1.FollowerSpec
 
@@ -56,15 +56,16 @@ type Board struct {
 
 // Options configure a Board.
 type Options struct {
-	// Caller has the flags of the commands that the page shows. The board adds the namespace.
+	// Caller has the flags, such as --context, that are added to the commands that the page shows. The board adds the
+	// namespace.
 	Caller remedy.Caller
 }
 
 // New returns the board of a network that the caller has just read. It sends no request.
-func New(s Source, n *v1alpha1.ValidatorNetwork, o Options) *Board {
-	o.Caller.Namespace, o.Caller.FlagsFirst = n.Namespace, true
-	return &Board{source: s, viewers: viewers{requested: make(chan struct{})}, facts: Facts{
-		Network: n, NetworkAt: time.Now(), Caller: o.Caller,
+func New(source Source, vnet *v1alpha1.ValidatorNetwork, options Options) *Board {
+	options.Caller.Namespace, options.Caller.FlagsFirst = vnet.Namespace, true
+	return &Board{source: source, viewers: viewers{requested: make(chan struct{})}, facts: Facts{
+		Network: vnet, NetworkAt: time.Now(), Caller: options.Caller,
 	}}
 }
 
@@ -83,8 +84,8 @@ func (b *Board) Run(ctx context.Context) {
 func (b *Board) PollOnce(ctx context.Context) View {
 	b.viewers.recordRequest()
 	b.pollCluster(ctx)
-	for pause := b.pollChain(ctx); b.snapshot().state() == loading && sleep(ctx, pause); {
-		pause = b.pollChain(ctx)
+	for delay := b.pollChain(ctx); b.snapshot().state() == loading && sleep(ctx, delay); {
+		delay = b.pollChain(ctx)
 	}
 	if b.snapshot().state() == loading {
 		b.update(func(f *Facts) { f.Chain.Errs = append(f.Chain.Errs, errSlow) })
@@ -97,7 +98,7 @@ func (b *Board) PollOnce(ctx context.Context) View {
 
 var errSlow = fault.New(fault.Transient, "timed out waiting for a chain node to report signatures")
 
-// loop calls poll repeatedly while the page has a viewer. poll returns the delay until its next call.
+// pollWhileViewed calls poll repeatedly while the page has a viewer. poll returns the delay until its next call.
 func (b *Board) loop(ctx context.Context, poll func(context.Context) time.Duration) {
 	for b.viewers.wait(ctx) {
 		sleep(ctx, poll(ctx))
@@ -116,13 +117,13 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// snapshot returns a copy of the current facts.
+// snapshot returns a copy of the data that the board has collected.
 func (b *Board) snapshot() *Facts {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	f := b.facts
 	f.Now, f.Since = time.Now(), b.viewers.since()
-	if f.ExaminedAt.Before(f.Since) { // polling has been suspended since that census
+	if f.ExaminedAt.Before(f.Since) { // the result is outdated, because polling was suspended in between
 		f.Examined, f.ExaminedAt = verdict.Verdict{}, time.Time{}
 	}
 	return &f
@@ -134,7 +135,8 @@ func (b *Board) update(change func(*Facts)) {
 	change(&b.facts)
 }
 
-// needsPods reports whether the pods could explain the state, such as a validator that is joining or not signing.
+// needsPods reports whether the pods must be read, because they could explain a problem such as a validator that is
+// joining or not signing.
 func (f *Facts) needsPods() bool {
 	switch f.state() {
 	case producing:
@@ -147,38 +149,39 @@ func (f *Facts) needsPods() bool {
 
 // pollCluster reads the ValidatorNetwork, the lock and, if needed, the pods.
 func (b *Board) pollCluster(ctx context.Context) time.Duration {
-	n, err := b.source.Network(ctx)
+	vnet, err := b.source.Network(ctx)
 	if err != nil {
 		b.update(func(f *Facts) { f.NetworkErr = err })
 		return clusterPollInterval
 	}
-	l, lockErr := b.source.Lock(ctx, n)
+	lockStatus, lockErr := b.source.Lock(ctx, vnet)
 	b.update(func(f *Facts) {
-		f.Network, f.NetworkErr, f.NetworkAt = n, nil, time.Now()
-		f.Lock, f.LockErr = &l, lockErr
+		f.Network, f.NetworkErr, f.NetworkAt = vnet, nil, time.Now()
+		f.Lock, f.LockErr = &lockStatus, lockErr
 		if lockErr != nil {
 			f.Lock = nil
 		}
 	})
 	if !b.snapshot().needsPods() {
 		b.update(func(f *Facts) { f.Pods, f.PodsErr = nil, nil })
+		// The pods are still read now and then, to show on which Kubernetes nodes and in which zones they run.
 		if b.source.Zones != nil && time.Since(b.located) >= locateEvery {
-			pods, unknown, _ := b.source.Pods(ctx, n) // the permission is optional
-			b.update(func(f *Facts) { f.Pods, f.Unknown = pods, unknown })
+			pods, unreadable, _ := b.source.Pods(ctx, vnet) // the permission is optional
+			b.update(func(f *Facts) { f.Pods, f.Unknown = pods, unreadable })
 			b.locate(ctx, pods)
 		}
 		return clusterPollInterval
 	}
-	pods, unknown, err := b.source.Pods(ctx, n)
-	b.update(func(f *Facts) { f.Pods, f.Unknown, f.PodsErr = pods, unknown, err })
+	pods, unreadable, err := b.source.Pods(ctx, vnet)
+	b.update(func(f *Facts) { f.Pods, f.Unknown, f.PodsErr = pods, unreadable, err })
 	b.locate(ctx, pods)
 	return clusterPollInterval
 }
 
 // pollChain reads the latest blocks from the chain nodes.
 func (b *Board) pollChain(ctx context.Context) time.Duration {
-	n := b.snapshot().Network
-	if err := b.updatePoller(n); err != nil || b.poller == nil {
+	vnet := b.snapshot().Network
+	if err := b.updatePoller(vnet); err != nil || b.poller == nil {
 		b.update(func(f *Facts) {
 			f.Chain = Chain{Unsupported: b.unsupported}
 			if err != nil {
@@ -187,60 +190,60 @@ func (b *Board) pollChain(ctx context.Context) time.Duration {
 		})
 		return clusterPollInterval
 	}
-	c, pause := b.poller.poll(ctx)
+	observed, delay := b.poller.poll(ctx)
 	if ctx.Err() == nil {
-		b.update(func(f *Facts) { f.Chain = c })
+		b.update(func(f *Facts) { f.Chain = observed })
 	}
-	return pause
+	return delay
 }
 
 // updatePoller creates the block poller, and replaces it when the nodes or their addresses have changed.
-func (b *Board) updatePoller(n *v1alpha1.ValidatorNetwork) error {
-	ordinals := ordinalsToPoll(n)
+func (b *Board) updatePoller(vnet *v1alpha1.ValidatorNetwork) error {
+	ordinals := ordinalsToPoll(vnet)
 	sameNodes := b.polledOrdinals != nil &&
 		slices.Equal(ordinals, b.polledOrdinals) &&
-		slices.Equal(clustersOf(n, ordinals), b.polledClusters)
-	if sameNodes && reflect.DeepEqual(n.Spec.Chain, b.chainSpec) && slices.Equal(n.Spec.Workload.Followers, b.followerSpecs) {
+		slices.Equal(clustersOf(vnet, ordinals), b.polledClusters)
+	if sameNodes && reflect.DeepEqual(vnet.Spec.Chain, b.chainSpec) && slices.Equal(vnet.Spec.Workload.Followers, b.followerSpecs) {
 		return nil
 	}
 	if len(ordinals) == 0 {
 		b.poller, b.polledOrdinals = nil, nil
 		return nil
 	}
-	nodes, endpoints, unsupported, err := b.source.Nodes(n, ordinals)
+	client, endpoints, unsupported, err := b.source.Nodes(vnet, ordinals)
 	if err != nil {
 		return err
 	}
-	before := b.poller
+	previous := b.poller
 	b.poller, b.unsupported = nil, unsupported
 	if unsupported == "" {
-		b.poller = newBlockPoller(n.Spec.Chain.ChainID, nodes, endpoints)
-		if before != nil && reflect.DeepEqual(n.Spec.Chain, b.chainSpec) {
-			b.poller.observed = before.observed
-			b.poller.haltDetector = before.haltDetector
-			b.poller.lowestHeight = before.lowestHeight
+		b.poller = newBlockPoller(vnet.Spec.Chain.ChainID, client, endpoints)
+		if previous != nil && reflect.DeepEqual(vnet.Spec.Chain, b.chainSpec) {
+			b.poller.observed = previous.observed
+			b.poller.haltDetector = previous.haltDetector
+			b.poller.lowestHeight = previous.lowestHeight
 		}
 	}
-	b.polledOrdinals, b.polledClusters = ordinals, clustersOf(n, ordinals)
-	b.chainSpec, b.followerSpecs = *n.Spec.Chain.DeepCopy(), n.Spec.Workload.Followers
+	b.polledOrdinals, b.polledClusters = ordinals, clustersOf(vnet, ordinals)
+	b.chainSpec, b.followerSpecs = *vnet.Spec.Chain.DeepCopy(), vnet.Spec.Workload.Followers
 	return nil
 }
 
 // ordinalsToPoll returns the indexes of the nodes that are queried for blocks: the validators in the active set, or
 // all validators if none is in it, and then the followers (sentries and RPC nodes).
-func ordinalsToPoll(n *v1alpha1.ValidatorNetwork) (selected []int) {
+func ordinalsToPoll(vnet *v1alpha1.ValidatorNetwork) (selected []int) {
 	var all []int
-	for _, e := range n.Status.Roster {
-		all = append(all, int(e.Ordinal))
-		if e.JoinedHeight > 0 && e.LeftHeight == 0 {
-			selected = append(selected, int(e.Ordinal))
+	for _, entry := range vnet.Status.Roster {
+		all = append(all, int(entry.Ordinal))
+		if entry.JoinedHeight > 0 && entry.LeftHeight == 0 {
+			selected = append(selected, int(entry.Ordinal))
 		}
 	}
 	if len(selected) == 0 {
 		selected = all
 	}
 	if len(selected) > 0 {
-		selected = append(selected, roster.FollowersOf(n)...)
+		selected = append(selected, roster.FollowersOf(vnet)...)
 	}
 	return selected[:min(len(selected), maxEndpoints)]
 }
@@ -271,7 +274,7 @@ func (v *viewers) since() time.Time {
 	return v.first
 }
 
-// wait blocks until the page has a viewer. It returns false if ctx ends first.
+// waitForViewer blocks until the page has a viewer. It returns false if ctx ends first.
 func (v *viewers) wait(ctx context.Context) bool {
 	for ctx.Err() == nil {
 		v.mu.Lock()

@@ -10,10 +10,11 @@ import (
 )
 
 // A census is a snapshot of every validator's pod, node, stake and signatures. A full census costs requests for each
-// validator, and needs permissions that a viewer may lack. This file builds a partial census from the blocks and
-// pods that the board has read, so that package verdict can evaluate both kinds in the same way.
+// validator, and needs permissions that a viewer may lack. This file builds a partial census from the blocks and pods
+// that the board has read. Package verdict, which evaluates the network's health, can then treat both kinds of census
+// alike. A finding is the diagnosis of one validator: its state, the reason, and what to do.
 
-// censusOfBlocks returns the partial census. Its staking states come from the ValidatorNetwork's status or from the
+// partialCensus returns the partial census. Its staking states come from the ValidatorNetwork's status or from the
 // last full census. It has no status of individual nodes.
 func (f *Facts) censusOfBlocks() *census.Census {
 	order, entries := roster.OrderOf(f.Network), f.Network.Status.Roster
@@ -29,13 +30,14 @@ func (f *Facts) censusOfBlocks() *census.Census {
 	case f.Chain.Stopped:
 		c.Progress = census.Stopped
 	}
-	for _, e := range entries {
-		o := int(e.Ordinal)
-		v := census.Validator{Ordinal: o, Identity: chain.Identity{Address: e.Address}, Record: chain.Record{Status: chain.Status(e.State)}}
-		if examined := f.Examined.Get(o); examined.Address == e.Address && examined.Stake != "" {
-			v.Record.Status = examined.Stake
+	for _, entry := range entries {
+		ordinal := int(entry.Ordinal)
+		v := census.Validator{Ordinal: ordinal, Identity: chain.Identity{Address: entry.Address}, Record: chain.Record{Status: chain.Status(entry.State)}}
+		if fromFullCensus := f.Examined.Get(ordinal); fromFullCensus.Address == entry.Address && fromFullCensus.Stake != "" {
+			v.Record.Status = fromFullCensus.Stake
 		}
-		for _, node := range order.NodesOf(roster.Ordinals{o}) {
+		// A validator with a remote signer may have several nodes. Use the first ready pod.
+		for _, node := range order.NodesOf(roster.Ordinals{ordinal}) {
 			if !workload.Ready(v.Pod) {
 				v.Pod = f.Pods[node]
 			}
@@ -47,50 +49,52 @@ func (f *Facts) censusOfBlocks() *census.Census {
 	return c
 }
 
-// explain returns the problem, if any, of a validator in the partial census. The pod that the board has read takes
-// precedence, because it is newer than the last full census. Only the full census can explain a staking state, or
-// the failure of a node whose pod is ready.
+// findProblem returns the finding for a validator in the partial census. A failing pod takes precedence over the
+// finding of the last full census, because the board has read the pod more recently. Otherwise the full census is used
+// while the validator's state is unchanged, because only that census can explain a staking state, or a node that fails
+// although its pod is ready.
 func (f *Facts) explain(v verdict.Validator) census.Finding {
-	s := census.Subject{Network: f.Network, Order: roster.OrderOf(f.Network), Ordinal: v.Ordinal, Pod: f.Pods[v.Ordinal]}
-	examined := f.Examined.Get(v.Ordinal)
-	unchanged := examined.Standing == v.Standing
-	byPod, podFails := f.podFinding(s, v)
+	subject := census.Subject{Network: f.Network, Order: roster.OrderOf(f.Network), Ordinal: v.Ordinal, Pod: f.Pods[v.Ordinal]}
+	fromFullCensus := f.Examined.Get(v.Ordinal)
+	stateUnchanged := fromFullCensus.Standing == v.Standing
+	fromPod, podFails := f.podFinding(subject, v)
 	switch {
-	case unchanged && (!podFails || examined.Finding.Reason == census.ReasonDiverged):
-		return examined.Finding
+	case stateUnchanged && (!podFails || fromFullCensus.Finding.Reason == census.ReasonDiverged):
+		return fromFullCensus.Finding
 	case v.Power == 0 && v.Stake == chain.Bonded:
 		const message = "the validator has been jailed, unstaked or displaced since its stake was last read"
-		return s.Finding(census.Verdict{State: census.Inactive, Reason: census.ReasonOutsideActiveSet, Message: message})
+		return subject.Finding(census.Verdict{State: census.Inactive, Reason: census.ReasonOutsideActiveSet, Message: message})
 	case v.Power == 0:
-		return s.StakeFinding(v.Stake)
+		return subject.StakeFinding(v.Stake)
 	case podFails:
 		if v.Signs() {
-			byPod.State = census.Degraded
+			fromPod.State = census.Degraded
 		}
-		return byPod
+		return fromPod
 	case v.Standing == verdict.Silent && f.Pods == nil:
-		return s.Finding(census.Verdict{State: census.Down, Reason: census.ReasonSilent, Message: "the pod's status is unknown"})
+		return subject.Finding(census.Verdict{State: census.Down, Reason: census.ReasonSilent, Message: "the pod's status is unknown"})
 	case v.Standing == verdict.Silent:
-		return s.PodFinding(f.Now)
+		return subject.PodFinding(f.Now)
 	}
-	if e := network.Entry(f.Network, v.Ordinal); e != nil {
-		if key, found := s.KeyFinding(*e); found {
+	if entry := network.Entry(f.Network, v.Ordinal); entry != nil {
+		if key, found := subject.KeyFinding(*entry); found {
 			return key
 		}
 	}
-	return s.Finding(census.Verdict{State: census.Healthy, Reason: census.ReasonSigning})
+	return subject.Finding(census.Verdict{State: census.Healthy, Reason: census.ReasonSigning})
 }
 
 // podFinding returns the problem with the pod of a validator in the active set, if the board has read that pod.
-func (f *Facts) podFinding(s census.Subject, v verdict.Validator) (_ census.Finding, fails bool) {
+// podFails is false if no problem is known.
+func (f *Facts) podFinding(subject census.Subject, v verdict.Validator) (_ census.Finding, podFails bool) {
 	if v.Power == 0 {
 		return census.Finding{}, false
 	}
 	if f.Unknown.Has(v.Ordinal) {
 		message := "the pod is unknown, because cluster " + f.clusterOf(v.Ordinal) + " cannot be read"
-		return s.Finding(census.Verdict{State: census.Down, Reason: census.ReasonClusterUnknown, Message: message}), true
+		return subject.Finding(census.Verdict{State: census.Down, Reason: census.ReasonClusterUnknown, Message: message}), true
 	}
-	servedByAnotherNode := v.PodReady && !workload.Ready(s.Pod)
-	found := s.PodFinding(f.Now)
+	servedByAnotherNode := v.PodReady && !workload.Ready(subject.Pod)
+	found := subject.PodFinding(f.Now)
 	return found, f.Pods != nil && !servedByAnotherNode && found.Reason != census.ReasonSilent
 }

@@ -14,16 +14,16 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// conditions returns the ValidatorNetwork's conditions for the page. They are older than v, the current evaluation
-// of the network's health. So v overrides a Ready condition that it contradicts, and a condition that v cannot
-// confirm is shown in the past tense.
-func conditions(f *Facts, v verdict.Verdict) (all []Condition) {
+// describeConditions returns the ValidatorNetwork's conditions, worded for the page. The stored conditions are older
+// than health, which is the board's own evaluation of the latest blocks. If health contradicts the Ready condition, the
+// page shows health instead. If health cannot confirm a condition, the page shows it in the past tense.
+func conditions(f *Facts, health verdict.Verdict) (shown []Condition) {
 	stored := f.Network.Status.Conditions
 	ready := meta.FindStatusCondition(stored, v1alpha1.ConditionReady)
-	recovered := ready != nil && v.Failure() == "" && slices.Contains(reasonsOfOutage, ready.Reason)
-	outdated := recovered || !v.Observed || v.Count(verdict.Joining) > 0
+	recovered := ready != nil && health.Failure() == "" && slices.Contains(reasonsOfOutage, ready.Reason)
+	outdated := recovered || !health.Observed || health.Count(verdict.Joining) > 0
 	if ready != nil {
-		all = append(all, f.readiness(ready, v, outdated))
+		shown = append(shown, f.readiness(ready, health, outdated))
 	}
 	for _, kind := range []struct{ name, label string }{
 		{v1alpha1.ConditionReconciling, "Reconciling"},
@@ -32,43 +32,46 @@ func conditions(f *Facts, v verdict.Verdict) (all []Condition) {
 		{v1alpha1.ConditionOverridden, "Overridden"},
 		{v1alpha1.ConditionUpgradeUnprepared, "Upgrade unprepared"},
 	} {
-		switch c := meta.FindStatusCondition(stored, kind.name); {
-		case c == nil || c.Status != metav1.ConditionTrue:
+		switch condition := meta.FindStatusCondition(stored, kind.name); {
+		case condition == nil || condition.Status != metav1.ConditionTrue:
 		case kind.name == v1alpha1.ConditionDrifted:
-			all = append(all, f.asRecorded(kind.label, c, outdated))
+			shown = append(shown, f.asRecorded(kind.label, condition, outdated))
 		case kind.name == v1alpha1.ConditionReconciling && f.runDied():
-			all = append(all, Condition{"Interrupted", sentence("the last run ended without a result")})
+			shown = append(shown, Condition{"Interrupted", sentence("the last run ended without a result")})
 		default:
-			all = append(all, Condition{kind.label, f.storedMessage(c.Message)})
+			shown = append(shown, Condition{kind.label, f.storedMessage(condition.Message)})
 		}
 	}
-	return all
+	return shown
 }
 
-func (f *Facts) readiness(ready *metav1.Condition, v verdict.Verdict, outdated bool) Condition {
-	failure, isTrue := v.Failure(), ready.Status == metav1.ConditionTrue
-	if v.State == verdict.Halted { // omit the block's time: the board has only the time of its arrival
-		failure = fmt.Sprintf("the chain is halted at height %d", v.Height)
+// describeReadyCondition words the Ready condition. A current failure in health replaces the stored message.
+func (f *Facts) readiness(ready *metav1.Condition, health verdict.Verdict, outdated bool) Condition {
+	failure, isReady := health.Failure(), ready.Status == metav1.ConditionTrue
+	if health.State == verdict.Halted { // omit the block's time: the board has only the time of its arrival
+		failure = fmt.Sprintf("the chain is halted at height %d", health.Height)
 	}
 	switch {
 	case ready.Reason == v1alpha1.ReasonTransitionPending && f.currentRun().Operation == nil:
 		return Condition{"Not ready", sentence("unfinished: " + network.DescribeTransitions(f.Network))}
-	case failure != "" && (isTrue || slices.Contains(reasonsOfOutage, ready.Reason)):
+	case failure != "" && (isReady || slices.Contains(reasonsOfOutage, ready.Reason)):
 		return Condition{"Not ready", sentence(failure)}
-	case isTrue:
+	case isReady:
 		return f.asRecorded("Ready", ready, outdated)
 	}
 	return f.asRecorded("Not ready", ready, outdated)
 }
 
-func (f *Facts) asRecorded(label string, c *metav1.Condition, outdated bool) Condition {
+// describeStoredCondition returns a condition with its stored message. An outdated condition gets a label in the past
+// tense.
+func (f *Facts) asRecorded(label string, condition *metav1.Condition, outdated bool) Condition {
 	if outdated {
 		label = fmt.Sprintf("Was %s at block %d", strings.ToLower(label), f.Network.Status.Height)
 	}
-	return Condition{label, f.storedMessage(c.Message)}
+	return Condition{label, f.storedMessage(condition.Message)}
 }
 
-// reasonsOfOutage are the reasons of Ready that report validators which do not sign.
+// outageReasons are the reasons of Ready that mean that some validators are not signing.
 var reasonsOfOutage = []string{
 	v1alpha1.ReasonNotAllSigning,
 	v1alpha1.ReasonChainHalted,
@@ -76,7 +79,8 @@ var reasonsOfOutage = []string{
 	string(census.ReasonStuck),
 }
 
-// runDied reports whether the status has a running operation that no longer holds the lock.
+// runWasInterrupted reports whether the process of an operation has died. The status then still lists the operation as
+// running, but nothing holds the lock that every operation needs.
 func (f *Facts) runDied() bool {
 	op := f.Network.Status.LastOperation
 	return op != nil && op.Phase == v1alpha1.OperationRunning && f.currentRun().Operation == nil

@@ -20,7 +20,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// diagnoseEvery limits the load of a diagnosis, which queries every node.
+// The board normally reads only blocks and pods. This file runs two more expensive queries when they are needed. A
+// diagnosis finds the cause of a halt. A full census reads every validator's pod, node and stake, to explain a problem
+// of one validator while the chain runs.
+
+// diagnosisInterval limits the load of a diagnosis, which queries every node.
 const diagnoseEvery = 15 * time.Second
 
 // The minimum intervals between two full censuses. A census queries the pod, node and stake of every validator.
@@ -33,114 +37,116 @@ const (
 // it refreshes the full census instead.
 func (b *Board) diagnose(ctx context.Context) time.Duration {
 	f := b.snapshot()
-	s := f.state()
-	if s == producing {
+	pageStatus := f.state()
+	if pageStatus == producing {
 		b.refreshCensus(ctx, f)
 	} else {
 		b.update(func(f *Facts) { f.Examined, f.ExaminedAt = verdict.Verdict{}, time.Time{} })
 	}
-	needsDiagnosis := s == chainHalted || s == noResponse || s == stale
+	needsDiagnosis := pageStatus == chainHalted || pageStatus == noResponse || pageStatus == stale
 	if !needsDiagnosis || b.source.Diagnose == nil {
 		b.update(func(f *Facts) { f.Diagnosis = nil })
 		return time.Second
 	}
-	d, _ := b.source.Diagnose(ctx, f.Network) // the other advice names what cannot be read
-	b.update(func(f *Facts) { f.Diagnosis = d })
+	diagnosis, _ := b.source.Diagnose(ctx, f.Network) // other advice on the page already reports what cannot be read
+	b.update(func(f *Facts) { f.Diagnosis = diagnosis })
 	return diagnoseEvery
 }
 
 // refreshCensus takes a full census if one is due.
 func (b *Board) refreshCensus(ctx context.Context, f *Facts) {
-	every, needed := signersOf(f).censusInterval(f)
-	if needed && f.Now.Sub(f.ExaminedAt) < every {
+	interval, needed := signersOf(f).censusInterval(f)
+	if needed && f.Now.Sub(f.ExaminedAt) < interval {
 		return
 	}
 	var examined verdict.Verdict
-	var at time.Time
+	var takenAt time.Time
 	if needed && b.source.Census != nil {
 		c, _ := b.source.Census(ctx, f.Network) // after a failure, the view relies on the pods
-		examined, at = network.Verdict(f.Network, c, verdict.Options{RunEnded: f.runDied()}), time.Now()
+		examined, takenAt = network.Verdict(f.Network, c, verdict.Options{RunEnded: f.runDied()}), time.Now()
 	}
-	b.update(func(f *Facts) { f.Examined, f.ExaminedAt = examined, at })
+	b.update(func(f *Facts) { f.Examined, f.ExaminedAt = examined, takenAt })
 }
 
-// censusInterval returns how often a full census is needed. Some problems of a signing validator are not visible in
-// the latest block or in its pod. The ValidatorNetwork's conditions, or frequently missed blocks, indicate those.
-func (r *signers) censusInterval(f *Facts) (_ time.Duration, needed bool) {
-	if len(r.adviseProblems(f)) > 0 {
+// censusInterval returns how often a full census is needed. A census is needed if a validator has a visible problem. It
+// is also needed, less often, if the ValidatorNetwork's conditions or frequently missed blocks suggest a problem that
+// the latest block and the pods do not show.
+func (s *signers) censusInterval(f *Facts) (_ time.Duration, needed bool) {
+	if len(s.adviseProblems(f)) > 0 {
 		return censusIntervalOnProblem, true
 	}
 	stored := f.Network.Status.Conditions
-	reported := meta.IsStatusConditionTrue(stored, v1alpha1.ConditionDrifted) ||
+	conditionsShowProblem := meta.IsStatusConditionTrue(stored, v1alpha1.ConditionDrifted) ||
 		meta.IsStatusConditionFalse(stored, v1alpha1.ConditionReady)
-	oftenLate := slices.ContainsFunc(r.members, func(m member) bool { return r.census.UsualMisses(m.Address) > 0 })
-	return censusIntervalOnSuspicion, reported && r.run.Operation == nil || oftenLate
+	oftenLate := slices.ContainsFunc(s.members, func(m member) bool { return s.census.UsualMisses(m.Address) > 0 })
+	return censusIntervalOnSuspicion, conditionsShowProblem && s.run.Operation == nil || oftenLate
 }
 
 // adviseFromDiagnosis returns the advice for the diagnosed cause of a halt.
-func (f *Facts) adviseFromDiagnosis(s state) []Advice {
-	d := f.Diagnosis
-	if d == nil || s == producing {
+func (f *Facts) adviseFromDiagnosis(pageStatus state) []Advice {
+	diagnosis := f.Diagnosis
+	if diagnosis == nil || pageStatus == producing {
 		return nil
 	}
-	if s != chainHalted && d.Cause == census.CauseUnknown {
+	if pageStatus != chainHalted && diagnosis.Cause == census.CauseUnknown {
 		return nil
 	}
-	why := []string{capitalize(sentence(d.Message))}
-	for _, g := range d.Groups {
-		why = append(why, sentence(d.Describe(g)))
+	reasons := []string{capitalize(sentence(diagnosis.Message))}
+	for _, group := range diagnosis.Groups {
+		reasons = append(reasons, sentence(diagnosis.Describe(group)))
 	}
-	return []Advice{{What: capitalize(f.Caller.Render(d.Remedy)), Why: strings.Join(why, " "), Run: f.Caller.Line(d.Command)}}
+	return []Advice{{What: capitalize(f.Caller.Render(diagnosis.Remedy)), Why: strings.Join(reasons, " "), Run: f.Caller.Line(diagnosis.Command)}}
 }
 
-// takerFactory returns a census.Taker for a network, or nil if this process cannot query the network's nodes.
+// takerFactory returns the client that takes a network's census, or nil if this process cannot query the network's
+// nodes.
 type takerFactory func(*step.Session, *v1alpha1.ValidatorNetwork) (*census.Taker, error)
 
-// queryWith sets the functions of a source that need a census.Taker.
-func (source *Source) queryWith(s *step.Session, newTaker takerFactory) {
-	source.Diagnose = func(ctx context.Context, n *v1alpha1.ValidatorNetwork) (*census.Diagnosis, error) {
-		t, err := newTaker(s, n)
-		if t == nil {
+// addCensusFuncs sets the functions of a source that need a census.Taker.
+func (source *Source) queryWith(session *step.Session, newTaker takerFactory) {
+	source.Diagnose = func(ctx context.Context, vnet *v1alpha1.ValidatorNetwork) (*census.Diagnosis, error) {
+		taker, err := newTaker(session, vnet)
+		if taker == nil {
 			return nil, err
 		}
-		return t.Diagnose(ctx)
+		return taker.Diagnose(ctx)
 	}
-	source.Census = func(ctx context.Context, n *v1alpha1.ValidatorNetwork) (*census.Census, error) {
-		t, err := newTaker(s, n)
-		if t == nil {
+	source.Census = func(ctx context.Context, vnet *v1alpha1.ValidatorNetwork) (*census.Census, error) {
+		taker, err := newTaker(session, vnet)
+		if taker == nil {
 			return nil, err
 		}
-		c, err := t.Take(ctx, census.Options{})
+		c, err := taker.Take(ctx, census.Options{})
 		if err != nil {
 			return nil, err
 		}
-		t.CompareAppHashes(ctx, c)
+		taker.CompareAppHashes(ctx, c)
 		return c, nil
 	}
 }
 
-// takerInside is the takerFactory of a process in the cluster.
-func takerInside(s *step.Session, n *v1alpha1.ValidatorNetwork) (*census.Taker, error) {
-	witnesses, usable := census.WitnessesOf(n)
-	a, err := adapters.New(n.Spec.Chain, append([]chain.Endpoint{census.Endpoint(n, 0)}, usable...),
-		append(census.AcrossClusters(s.Clients, n), comet.Witnesses(usable...))...)
+// inClusterTaker is the takerFactory of a process in the cluster.
+func takerInside(session *step.Session, vnet *v1alpha1.ValidatorNetwork) (*census.Taker, error) {
+	witnesses, witnessEndpoints := census.WitnessesOf(vnet)
+	adapter, err := adapters.New(vnet.Spec.Chain, append([]chain.Endpoint{census.Endpoint(vnet, 0)}, witnessEndpoints...),
+		append(census.AcrossClusters(session.Clients, vnet), comet.Witnesses(witnessEndpoints...))...)
 	if err != nil {
 		return nil, err
 	}
 	return &census.Taker{
-		Clients:   s.Clients,
-		Network:   n,
-		Workload:  workload.NewPartial(s.Clients, n),
-		Order:     roster.OrderOf(n),
-		Adapter:   a,
+		Clients:   session.Clients,
+		Network:   vnet,
+		Workload:  workload.NewPartial(session.Clients, vnet),
+		Order:     roster.OrderOf(vnet),
+		Adapter:   adapter,
 		Witnesses: witnesses,
 	}, nil
 }
 
-// takerOutside is the takerFactory of the kubectl plugin.
-func takerOutside(s *step.Session, n *v1alpha1.ValidatorNetwork) (*census.Taker, error) {
-	if !adapters.OnCometBFT(n.Spec.Chain.Adapter) || len(ordinalsToPoll(n)) == 0 {
+// pluginTaker is the takerFactory of the kubectl plugin.
+func takerOutside(session *step.Session, vnet *v1alpha1.ValidatorNetwork) (*census.Taker, error) {
+	if !adapters.OnCometBFT(vnet.Spec.Chain.Adapter) || len(ordinalsToPoll(vnet)) == 0 {
 		return nil, nil
 	}
-	return ThroughAPIServer(s.Clients, n, ordinalsToPoll(n))
+	return ThroughAPIServer(session.Clients, vnet, ordinalsToPoll(vnet))
 }

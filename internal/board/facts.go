@@ -21,45 +21,46 @@ const staleAfter = 10 * time.Second
 // Facts is the data that the board has collected at one moment. All times are from this process's clock.
 type Facts struct {
 	Now time.Time
-	// Since is when the first viewer connected. The board does not poll without viewers, so earlier time does not count
-	// toward staleAfter.
+	// PollingSince is when the first viewer connected. The board does not poll without viewers, so data does not count as
+	// stale for the time before.
 	Since time.Time
 
 	Network    *v1alpha1.ValidatorNetwork
 	NetworkErr error     // the error of the last read
 	NetworkAt  time.Time // the time of the last successful read
 
-	Lock    *lock.Standing // nil if the lock cannot be read
+	Lock    *lock.Standing // the lock that admits one operation at a time; nil if it cannot be read
 	LockErr error
 
 	// Pods are the nodes' pods, by ordinal (a node's index in the network). They are read mainly while a validator has a
 	// problem. PodsErr is the error of that read.
 	Pods    map[int]*corev1.Pod
 	PodsErr error
-	// Unknown are the nodes whose clusters could not be read. They are not in Pods, but may run.
+	// NodesInUnreadableClusters are the chain nodes whose Kubernetes clusters could not be read. They are not in Pods,
+	// but may be running.
 	Unknown roster.Ordinals
 	// Locations are where the pods ran when they were last read, by ordinal.
 	Locations map[int]domains.Location
 
 	Chain Chain
-	// Followers has the problem of each queried follower (a sentry, RPC node or seed) by name. The text is empty for a
+	// FollowerProblems has the problem of each queried follower (a sentry, RPC node or seed) by name. The text is empty for a
 	// follower that is synced.
 	Followers map[string]string
-	// Examined is the result of the last full census, which queries every validator's pod, node and stake. It is the
-	// zero value if no problem needs an explanation, or if the board lacks the permissions.
+	// FullVerdict is the evaluation of the last full census, which is a query of every validator's pod, node and stake.
+	// It is the zero value if no problem needs an explanation, or if the board lacks the permissions.
 	Examined   verdict.Verdict
 	ExaminedAt time.Time
-	// Diagnosis is nil unless the chain is halted or no node responds.
+	// Diagnosis is the cause of a halt. It is nil unless the chain is halted or no node responds.
 	Diagnosis *census.Diagnosis
-	// Caller renders the commands that the page shows.
+	// CommandContext adds the user's flags, such as the namespace, to the commands that the page shows.
 	Caller remedy.Caller
 
 	census *census.Census // set if the caller has taken a full census; Chain is then derived from it
 }
 
-// Chain is what the nodes have reported.
+// ChainObservation is what the chain nodes have reported about the chain.
 type Chain struct {
-	// Unsupported is the reason why this process cannot query the nodes at all; empty if it can.
+	// UnsupportedReason is the reason why this process cannot query the nodes at all; empty if it can.
 	Unsupported string
 	// RespondedAt is the time of the last valid response from a node; zero before the first.
 	RespondedAt time.Time
@@ -72,11 +73,11 @@ type Chain struct {
 	Stopped     bool          // the chain produces no blocks
 	Idle        bool          // the chain has stopped only because it waits for a transaction
 
-	Set     chain.Set      // at Height, or a little before
+	Set     chain.Set      // the validator set at Height, or a few blocks earlier
 	Commits []chain.Commit // the latest commits, oldest first, without a gap
 }
 
-// state selects the page's headline.
+// pageState selects the page's headline.
 type state int
 
 const (
@@ -91,39 +92,39 @@ const (
 )
 
 func (f *Facts) state() state {
-	c := f.Chain
+	observed := f.Chain
 	switch {
 	case f.census != nil:
-		return producing // signers.refine may change this state
+		return producing // signingStatus.refineState may correct this, for example to chainHalted
 	case f.unrefreshedFor(f.NetworkAt) >= staleAfter:
 		return stale
 	case len(f.Network.Status.Roster) == 0:
 		return noValidators
-	case c.Unsupported != "":
+	case observed.Unsupported != "":
 		return unsupported
-	case c.RespondedAt.IsZero() && len(c.Errs) > 0:
+	case observed.RespondedAt.IsZero() && len(observed.Errs) > 0:
 		return noResponse
-	case len(c.Commits) == 0 || f.NetworkAt.Before(f.Since):
+	case len(observed.Commits) == 0 || f.NetworkAt.Before(f.Since):
 		return loading
-	case f.unrefreshedFor(c.RespondedAt) >= staleAfter:
+	case f.unrefreshedFor(observed.RespondedAt) >= staleAfter:
 		return stale
-	case c.RespondedAt.Before(f.Since):
+	case observed.RespondedAt.Before(f.Since):
 		return loading
-	case c.Stopped && !c.Idle:
+	case observed.Stopped && !observed.Idle:
 		return chainHalted
 	}
 	return producing
 }
 
-// unrefreshedFor returns the time since the last read, without the time before the first viewer connected.
-func (f *Facts) unrefreshedFor(last time.Time) time.Duration {
-	if last.Before(f.Since) {
-		last = f.Since
+// timeSinceRefresh returns the time since lastRead. It does not count the time before the first viewer connected.
+func (f *Facts) unrefreshedFor(lastRead time.Time) time.Duration {
+	if lastRead.Before(f.Since) {
+		lastRead = f.Since
 	}
-	return f.Now.Sub(last)
+	return f.Now.Sub(lastRead)
 }
 
-// readAt returns the time of the older of the last reads from the cluster and from the chain.
+// oldestReadAt returns the time of the older of the last reads from the cluster and from the chain.
 func (f *Facts) readAt() time.Time {
 	if f.Chain.RespondedAt.IsZero() || f.NetworkAt.Before(f.Chain.RespondedAt) {
 		return f.NetworkAt

@@ -8,61 +8,63 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// This file turns findings, which are the detected problems of validators, into advice.
+// This file turns the detected problems of validators (their findings) into the advice on the page: what the user
+// should do, why, and with which command.
 
 // adviceFor returns the advice for a group of validators, based on their most significant finding.
-func (f *Facts) adviceFor(what string, members []member) Advice {
-	findings := make([]census.Finding, len(members))
-	for i, m := range members {
-		findings[i] = m.Finding
+func (f *Facts) adviceFor(title string, rows []member) Advice {
+	findings := make([]census.Finding, len(rows))
+	for i, row := range rows {
+		findings[i] = row.Finding
 	}
-	found := census.Foremost(findings)
-	a := Advice{What: what, Why: capitalize(sentence(found.Message)), Run: sanitize(f.Caller.Line(found.Command))}
-	switch advice := capitalize(sanitize(f.Caller.Render(found.Remedy))); {
-	case advice == "":
-		a.Run = f.Caller.Line(remedy.Verify())
-	case a.Run == "":
-		a.Why += " " + sentence(advice)
+	finding := census.Foremost(findings)
+	advice := Advice{What: title, Why: capitalize(sentence(finding.Message)), Run: sanitize(f.Caller.Line(finding.Command))}
+	switch instruction := capitalize(sanitize(f.Caller.Render(finding.Remedy))); {
+	case instruction == "":
+		advice.Run = f.Caller.Line(remedy.Verify())
+	case advice.Run == "":
+		advice.Why += " " + sentence(instruction)
 	default:
-		a.Why += " " + advice + ":"
+		advice.Why += " " + instruction + ":"
 	}
-	return a
+	return advice
 }
 
 // adviseProblems returns the advice for a chain that produces blocks. Validators with the same problem share an
 // entry.
-func (r *signers) adviseProblems(f *Facts) (all []Advice) {
+func (s *signers) adviseProblems(f *Facts) (advice []Advice) {
 	type problem struct {
 		standing verdict.Standing
 		reason   census.Reason
 	}
 	groups := map[problem][]member{}
 	var failures, warnings []problem
-	for _, m := range r.members {
+	for _, row := range s.members {
 		// A validator that an operation is restarting needs no advice, and an unreadable cluster has its own advice.
-		covered := r.run.restarts(m.Ordinal) || !m.Failing() && m.Finding.Reason == census.ReasonClusterUnknown
-		if !m.HasProblem() || covered {
+		onlyClusterUnreadable := !row.Failing() && row.Finding.Reason == census.ReasonClusterUnknown
+		needsNoAdvice := s.run.restarts(row.Ordinal) || onlyClusterUnreadable
+		if !row.HasProblem() || needsNoAdvice {
 			continue
 		}
-		p := problem{m.Standing, m.Finding.Reason}
+		key := problem{row.Standing, row.Finding.Reason}
 		switch {
-		case groups[p] != nil:
-		case m.Failing():
-			failures = append(failures, p)
+		case groups[key] != nil: // the problem is listed already
+		case row.Failing():
+			failures = append(failures, key)
 		default:
-			warnings = append(warnings, p)
+			warnings = append(warnings, key)
 		}
-		groups[p] = append(groups[p], m)
+		groups[key] = append(groups[key], row)
 	}
 	const maxEntries = 4 // a longer list would bury the urgent entries
 	problems := slices.Concat(failures, warnings)
-	for _, p := range problems[:min(len(problems), maxEntries)] {
-		members := groups[p]
-		state := byNumber(len(members), " needs", " need") + " attention"
-		if members[0].Failing() {
-			state = byNumber(len(members), " is ", " are ") + members[0].Failure()
+	for _, key := range problems[:min(len(problems), maxEntries)] {
+		rows := groups[key]
+		predicate := byNumber(len(rows), " needs", " need") + " attention"
+		if rows[0].Failing() {
+			predicate = byNumber(len(rows), " is ", " are ") + rows[0].Failure()
 		}
-		all = append(all, f.adviceFor(joinNames(namesOf(members), "and")+state, members))
+		advice = append(advice, f.adviceFor(joinNames(namesOf(rows), "and")+predicate, rows))
 	}
-	return all
+	return advice
 }

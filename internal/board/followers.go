@@ -17,54 +17,58 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// followersEvery is how often the followers are queried, and how long each may take.
+// A follower is a chain node of the network that is not a validator: a sentry, an RPC node or a seed. This file checks
+// that the followers keep up with the chain, and adds their rows to the page.
+
+// followerPollInterval is how often the followers are queried, and how long each may take.
 const followersEvery = 5 * time.Second
 
-// followerRoute has the client and the endpoints for the followers, which are the nodes without a stake: sentries,
-// RPC nodes and seeds. It is rebuilt when the spec changes.
+// followerClient has the client and the endpoints with which the followers are queried. It is rebuilt when the spec
+// changes.
 type followerRoute struct {
 	spec      *v1alpha1.ValidatorNetworkSpec
 	nodes     chain.Observer
 	endpoints []chain.Endpoint
 }
 
-// checkFollowers compares each follower with the chain's height. It has a loop of its own, so that an overloaded
-// RPC node does not delay the signatures.
+// checkFollowers compares each follower with the chain's height. It has a loop of its own, so that an overloaded RPC
+// node does not delay the polling of the validators' signatures.
 func (b *Board) checkFollowers(ctx context.Context) time.Duration {
 	f := b.snapshot()
-	n, followers := f.Network, roster.FollowersOf(f.Network)
+	vnet, followers := f.Network, roster.FollowersOf(f.Network)
 	if len(followers) == 0 || f.Chain.Height == 0 {
 		return time.Second
 	}
-	if !reflect.DeepEqual(b.followers.spec, &n.Spec) {
-		nodes, endpoints, unsupported, err := b.source.Nodes(n, followers)
+	if !reflect.DeepEqual(b.followers.spec, &vnet.Spec) {
+		client, endpoints, unsupported, err := b.source.Nodes(vnet, followers)
 		if err != nil || unsupported != "" { // the page shows the recorded status
 			b.update(func(f *Facts) { f.Followers = nil })
 			return followersEvery
 		}
-		b.followers = followerRoute{&n.Spec, nodes, endpoints[:len(followers)]}
+		b.followers = followerRoute{&vnet.Spec, client, endpoints[:len(followers)]}
 	}
-	problems := concurrent.Map(b.followers.endpoints, concurrentQueries, func(e chain.Endpoint) string {
+	problems := concurrent.Map(b.followers.endpoints, concurrentQueries, func(endpoint chain.Endpoint) string {
 		ctx, cancel := context.WithTimeout(ctx, followersEvery)
 		defer cancel()
-		node, err := statusOf(ctx, b.followers.nodes, e)
+		node, err := statusOf(ctx, b.followers.nodes, endpoint)
 		switch {
 		case err != nil:
 			return "does not respond"
-		case node.ChainID != n.Spec.Chain.ChainID:
+		case node.ChainID != vnet.Spec.Chain.ChainID:
 			return "is on another chain"
 		}
 		return census.WhyBehind(node, f.Chain.Height)
 	})
 	byName := map[string]string{}
-	for i, o := range followers {
-		byName[roster.FollowerName(n, o)] = problems[i]
+	for i, ordinal := range followers {
+		byName[roster.FollowerName(vnet, ordinal)] = problems[i]
 	}
 	b.update(func(f *Facts) { f.Followers = byName })
 	return followersEvery
 }
 
-// followersOf derives Facts.Followers from a full census, which has already queried the followers.
+// followerProblems derives Facts.FollowerProblems from a census (the observed state of all nodes), which has already queried
+// the followers.
 func followersOf(c *census.Census) map[string]string {
 	problems := map[string]string{}
 	for _, v := range c.Followers() {
@@ -75,39 +79,40 @@ func followersOf(c *census.Census) map[string]string {
 
 // addFollowers adds a row for each follower. A failed follower does not change the view's severity, because
 // followers have no voting power.
-func (p *View) addFollowers(f *Facts, s state) {
+func (view *View) addFollowers(f *Facts, pageStatus state) {
 	var failed []string
-	for _, o := range roster.FollowersOf(f.Network) {
-		row := Follower{Name: sanitize(roster.FollowerName(f.Network, o)), Cluster: sanitize(f.clusterOf(o))}
-		row.Note, row.Wrong = f.followerNote(o, s)
+	for _, ordinal := range roster.FollowersOf(f.Network) {
+		row := Follower{Name: sanitize(roster.FollowerName(f.Network, ordinal)), Cluster: sanitize(f.clusterOf(ordinal))}
+		row.Note, row.Wrong = f.followerNote(ordinal, pageStatus)
 		if row.Wrong {
 			failed = append(failed, row.Name)
 		}
-		p.Followers = append(p.Followers, row)
+		view.Followers = append(view.Followers, row)
 	}
-	if len(failed) == 0 || s != producing {
+	if len(failed) == 0 || pageStatus != producing {
 		return
 	}
-	what := "Follower " + failed[0] + " does not follow the chain"
+	title := "Follower " + failed[0] + " does not follow the chain"
 	if len(failed) > 1 {
-		what = "Followers " + joinNames(failed, "and") + " do not follow the chain"
+		title = "Followers " + joinNames(failed, "and") + " do not follow the chain"
 	}
-	p.Detail += " " + what + "."
-	p.Advice = append(p.Advice,
-		Advice{what, "A validator cannot sign once all of its sentries have failed.", f.Caller.Line(remedy.Status())})
+	view.Detail += " " + title + "."
+	view.Advice = append(view.Advice,
+		Advice{title, "A validator cannot sign once all of its sentries have failed.", f.Caller.Line(remedy.Status())})
 }
 
-func (f *Facts) followerNote(ordinal int, s state) (note string, wrong bool) {
+// followerNote returns the text in a follower's row, and whether that text reports a problem.
+func (f *Facts) followerNote(ordinal int, pageStatus state) (note string, hasProblem bool) {
 	name, recorded := roster.FollowerName(f.Network, ordinal), network.Follower(f.Network, ordinal)
 	problem, queried := f.Followers[name]
-	switch t := network.Transition(f.Network, ordinal); {
-	case t != nil && t.Stalled == "":
-		return strings.ToLower(string(t.Kind)) + " in progress", false
-	case s != producing && f.Diagnosis != nil && slices.Contains(f.Diagnosis.FailedFollowers, name):
+	switch transition := network.Transition(f.Network, ordinal); {
+	case transition != nil && transition.Stalled == "": // an operation is restarting or changing the follower
+		return strings.ToLower(string(transition.Kind)) + " in progress", false
+	case pageStatus != producing && f.Diagnosis != nil && slices.Contains(f.Diagnosis.FailedFollowers, name):
 		return cmp.Or(problem, "is stuck"), true
-	case queried && s == producing:
+	case queried && pageStatus == producing:
 		return cmp.Or(problem, "following"), problem != ""
-	case queried && s == chainHalted:
+	case queried && pageStatus == chainHalted:
 		return cmp.Or(problem, "has the last block"), problem != ""
 	case recorded == nil:
 		return "not checked yet", false

@@ -9,23 +9,23 @@ import (
 
 // showFailureOnce removes repetitions of the last operation's error. The error stays in the most prominent section
 // that has it: the advice, then the conditions, then the history.
-func (p *View) showFailureOnce(f *Facts) {
+func (view *View) showFailureOnce(f *Facts) {
 	op := f.Network.Status.LastOperation
 	if op == nil || op.Phase != v1alpha1.OperationFailed || op.Message == "" {
 		return
 	}
 	failure := f.storedMessage(op.Message)
-	shown := slices.ContainsFunc(p.Advice, func(a Advice) bool { return strings.HasPrefix(a.Why, failure) })
-	for i := range p.Conditions {
-		switch c := &p.Conditions[i]; {
-		case c.Message != failure:
-		case shown:
-			c.Message = "The last operation failed."
+	alreadyShown := slices.ContainsFunc(view.Advice, func(a Advice) bool { return strings.HasPrefix(a.Why, failure) })
+	for i := range view.Conditions {
+		switch condition := &view.Conditions[i]; {
+		case condition.Message != failure: // the condition is about something else
+		case alreadyShown:
+			condition.Message = "The last operation failed."
 		default:
-			shown = true
+			alreadyShown = true
 		}
 	}
-	if shown && len(p.History) > 0 && p.History[0].Failed {
-		p.History[0].Message = failedIn(op) + "."
+	if alreadyShown && len(view.History) > 0 && view.History[0].Failed {
+		view.History[0].Message = failedIn(op) + "."
 	}
 }

@@ -16,8 +16,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// describeWork describes the user who holds the lock, and the progress of that user's operation.
-func describeWork(f *Facts, r *signers) Work {
+// This file describes the operation in progress and the past operations for the page. An operation, such as a scale-up,
+// holds the network's lock while it runs, so the lock shows who is changing the network.
+
+// describeCurrentOperation describes the user who holds the lock, and the progress of that user's operation.
+func describeWork(f *Facts, signing *signers) Work {
 	switch {
 	case f.Lock == nil && f.LockErr == nil:
 		return Work{Message: "Loading.", StepIndex: -1}
@@ -26,8 +29,8 @@ func describeWork(f *Facts, r *signers) Work {
 	case !f.Lock.Info.Held:
 		return Work{Message: "No operation is in progress.", StepIndex: -1}
 	}
-	info, holder, run := f.Lock.Info, f.Lock.Info.Holder, r.run
-	w := Work{
+	info, holder, run := f.Lock.Info, f.Lock.Info.Holder, signing.run
+	current := Work{
 		Who:       cmp.Or(sanitize(holder.User), "An unknown user"),
 		Why:       sanitize(holder.Reason),
 		Activity:  "holds the lock",
@@ -35,68 +38,69 @@ func describeWork(f *Facts, r *signers) Work {
 		StepIndex: -1,
 	}
 	if run.Operation == nil || run.Run.UID != holder.Run.UID {
-		return w
+		return current
 	}
-	w.Activity = r.describeGoal()
-	for index, s := range operation.Of(run.Type).Steps {
-		w.Steps = append(w.Steps, s.Name)
+	current.Activity = signing.describeGoal()
+	for index, step := range operation.Of(run.Type).Steps {
+		current.Steps = append(current.Steps, step.Name)
 		// An operation that adds validators and then removes others runs some steps twice. The second occurrence applies
 		// once a validator has left the set.
-		if s.Name == cmp.Or(run.Step, holder.Step) && (w.StepIndex < 0 || r.departed()) {
-			w.StepIndex, w.StepSummary = index, s.Summary
+		if step.Name == cmp.Or(run.Step, holder.Step) && (current.StepIndex < 0 || signing.departed()) {
+			current.StepIndex, current.StepSummary = index, step.Summary
 		}
 	}
-	return w
+	return current
 }
 
 // describeGoal describes the goal of the operation in progress, from its plan.
-func (r *signers) describeGoal() string {
+func (s *signers) describeGoal() string {
 	var leaving []string
-	for _, m := range r.members {
-		if r.run.unstakes(m.Ordinal) {
-			leaving = append(leaving, m.Name)
+	for _, row := range s.members {
+		if s.run.unstakes(row.Ordinal) {
+			leaving = append(leaving, row.Name)
 		}
 	}
-	from, to := r.run.plan.Replicas, int(r.run.Validators)
-	switch activity := operation.Of(r.run.Type).Activity; {
+	countBefore, countAfter := s.run.plan.Replicas, int(s.run.Validators)
+	switch activity := operation.Of(s.run.Type).Activity; {
 	case activity != "":
 		return activity
-	case operation.Of(r.run.Type).Replaces() && len(leaving) > 0:
+	case operation.Of(s.run.Type).Replaces() && len(leaving) > 0:
 		return "replaces " + joinNames(leaving, "and")
-	case operation.Of(r.run.Type).Removes() && len(leaving) > 0:
+	case operation.Of(s.run.Type).Removes() && len(leaving) > 0:
 		return "removes " + joinNames(leaving, "and")
-	case from > 0 && from != to:
-		return fmt.Sprintf("scales the network from %d to %d validators", from, to)
+	case countBefore > 0 && countBefore != countAfter:
+		return fmt.Sprintf("scales the network from %d to %d validators", countBefore, countAfter)
 	}
-	return fmt.Sprintf("scales the network to %d validators", to)
+	return fmt.Sprintf("scales the network to %d validators", countAfter)
 }
 
-// departed reports whether a validator that the operation unstakes has left the active set.
-func (r *signers) departed() bool {
-	for _, m := range r.members {
-		if r.run.unstakes(m.Ordinal) && m.Standing == verdict.Released {
+// hasUnstakedValidatorLeft reports whether a validator that the operation unstakes has left the active set.
+func (s *signers) departed() bool {
+	for _, row := range s.members {
+		if s.run.unstakes(row.Ordinal) && row.Standing == verdict.Released {
 			return true
 		}
 	}
 	return false
 }
 
-// describeLock describes which run holds the lock, and for how long it has done so.
+// describeLock describes which Workflow or Job holds the lock, and for how long it has done so.
 func describeLock(f *Facts, info lock.Info) string {
-	by, since := "a process outside the cluster", "Held by "
-	if r := info.Holder.Run; r.Kind != "" && r.Name != "" {
-		by = strings.ToLower(r.Kind) + " " + r.Name
+	holder, prefix := "a process outside the cluster", "Held by "
+	if run := info.Holder.Run; run.Kind != "" && run.Name != "" {
+		holder = strings.ToLower(run.Kind) + " " + run.Name
 	}
 	if info.AcquiredAt != nil {
-		since = "Held for " + age(f.Now.Sub(info.AcquiredAt.Time)) + " by "
+		prefix = "Held for " + age(f.Now.Sub(info.AcquiredAt.Time)) + " by "
 	}
-	if f.Lock.Over != "" {
-		return since + by + ", which has ended. The next run takes over lock " + info.ID + "."
+	if f.Lock.Over != "" { // the holder has ended without releasing the lock
+		return prefix + holder + ", which has ended. The next run takes over lock " + info.ID + "."
 	}
-	return since + by + ". Other runs wait for lock " + info.ID + "."
+	return prefix + holder + ". Other runs wait for lock " + info.ID + "."
 }
 
-// storedMessage renders a message from the ValidatorNetwork's status, with the caller's flags in its commands.
+// renderStoredMessage renders a message from the ValidatorNetwork's status, and adds the user's flags, such as the namespace,
+// to the commands in it.
 func (f *Facts) storedMessage(message string) string {
 	return sentence(f.Caller.Render(network.Advice(f.Network, message)))
 }
@@ -104,30 +108,30 @@ func (f *Facts) storedMessage(message string) string {
 // maxHistory is the number of operations on the page. kubectl rollcall history lists all of them.
 const maxHistory = 8
 
-// history returns the operations that have ended, newest first.
-func history(f *Facts) (all []PastOperation) {
+// pastOperations returns the operations that have ended, newest first.
+func history(f *Facts) (entries []PastOperation) {
 	ops := slices.Clone(f.Network.Status.History)
 	if op := f.Network.Status.LastOperation; op != nil && !network.Retrying(f.Network) {
 		ops = slices.Insert(ops, 0, *op)
 	}
 	for _, op := range ops {
-		if op.FinishedAt == nil || len(all) == maxHistory {
+		if op.FinishedAt == nil || len(entries) == maxHistory {
 			continue
 		}
-		p := PastOperation{What: plan.Title(&op), Who: sanitize(op.User), When: age(f.Now.Sub(op.FinishedAt.Time)) + " ago"}
+		entry := PastOperation{What: plan.Title(&op), Who: sanitize(op.User), When: age(f.Now.Sub(op.FinishedAt.Time)) + " ago"}
 		if op.Phase == v1alpha1.OperationFailed {
-			p.Failed, p.Message = true, failedIn(&op)+": "+f.storedMessage(op.Message)
-			p.Superseded = len(all) > 0 || !meta.IsStatusConditionTrue(f.Network.Status.Conditions, v1alpha1.ConditionStalled)
-			all = append(all, p)
+			entry.Failed, entry.Message = true, failedIn(&op)+": "+f.storedMessage(op.Message)
+			entry.Superseded = len(entries) > 0 || !meta.IsStatusConditionTrue(f.Network.Status.Conditions, v1alpha1.ConditionStalled)
+			entries = append(entries, entry)
 			continue
 		}
 		if op.StartedAt != nil {
-			p.Message = "Took " + age(op.FinishedAt.Sub(op.StartedAt.Time)) + ". "
+			entry.Message = "Took " + age(op.FinishedAt.Sub(op.StartedAt.Time)) + ". "
 		}
-		p.Message += sentence(withoutTitle(&op))
-		all = append(all, p)
+		entry.Message += sentence(withoutTitle(&op))
+		entries = append(entries, entry)
 	}
-	return all
+	return entries
 }
 
 func failedIn(op *v1alpha1.Operation) string {

@@ -6,32 +6,32 @@ import (
 	"strings"
 )
 
-// largeSet is the number of external validators at which the page starts to show ranks. In a large set, a share of
-// the voting power does not indicate a validator's rank.
+// minExternalForRanks is the number of external validators (those that Rollcall does not manage) at which the page starts to show
+// ranks. In a large set, a share of the voting power does not indicate a validator's rank.
 const largeSet = 20
 
-// ranks describes the ranks of the managed validators in a large set. The rank matters because a full active set
+// describeRanks describes the ranks of the managed validators in a large set. The rank matters because a full active set
 // drops its weakest validator first.
-func (r *signers) ranks() string {
+func (s *signers) ranks() string {
 	var ranks []int
 	var phrases []string
-	set := r.census.Set.Members
-	for _, m := range r.members {
-		if m.Power == 0 {
+	set := s.census.Set.Members
+	for _, row := range s.members {
+		if row.Power == 0 {
 			continue
 		}
 		rank := 1
 		for _, other := range set {
-			if other.Power > m.Power {
+			if other.Power > row.Power {
 				rank++
 			}
 		}
 		ranks = append(ranks, rank)
-		phrases = append(phrases, fmt.Sprintf("%s ranks %d", m.Name, rank))
+		phrases = append(phrases, fmt.Sprintf("%s ranks %d", row.Name, rank))
 	}
 	const maxNamed = 3
 	switch {
-	case r.External < largeSet || len(ranks) == 0:
+	case s.External < largeSet || len(ranks) == 0:
 		return ""
 	case len(ranks) > maxNamed:
 		return fmt.Sprintf(" By voting power, the managed validators rank from %d to %d of %d.",

@@ -24,28 +24,28 @@ import (
 //go:embed page
 var embedded embed.FS
 
-// files has the content of the page's files, by URL path.
+// pageFiles has the content of the page's files, by URL path.
 var files, pageVersion = loadPage()
 
-// loadPage reads the embedded files. The version includes their hash, so that a page that an older binary has served
-// detects the change and reloads.
+// loadPage reads the embedded files. The version includes their hash, so that an open page reloads itself after the
+// server was updated.
 func loadPage() (map[string][]byte, string) {
-	all, sum := map[string][]byte{}, sha256.New()
+	contents, sum := map[string][]byte{}, sha256.New()
 	entries, err := fs.ReadDir(embedded, "page")
 	if err != nil {
 		panic(err) // the binary was built without the page
 	}
-	for _, e := range entries {
-		b, err := embedded.ReadFile("page/" + e.Name())
+	for _, entry := range entries {
+		content, err := embedded.ReadFile("page/" + entry.Name())
 		if err != nil {
 			panic(err)
 		}
-		all["/"+e.Name()] = b
-		sum.Write(b)
+		contents["/"+entry.Name()] = content
+		sum.Write(content)
 	}
-	all["/"] = all["/index.html"]
-	delete(all, "/index.html")
-	return all, version.Version + "-" + hex.EncodeToString(sum.Sum(nil))[:8]
+	contents["/"] = contents["/index.html"]
+	delete(contents, "/index.html")
+	return contents, version.Version + "-" + hex.EncodeToString(sum.Sum(nil))[:8]
 }
 
 // contentSecurityPolicy allows only resources from the page's own origin, and forbids framing.
@@ -53,28 +53,28 @@ const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 // ServeInBackground serves the board of a session's network in the background, until ctx ends.
-func ServeInBackground(ctx context.Context, s *step.Session, address string) error {
-	n, err := s.Store.Get(ctx)
+func ServeInBackground(ctx context.Context, session *step.Session, address string) error {
+	vnet, err := session.Store.Get(ctx)
 	if err != nil {
 		return err
 	}
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
 	if err != nil {
 		return fault.New(fault.Config, "listen on ROLLCALL_BOARD: %w", err)
 	}
 	go func() {
-		if err := New(Inside(s), n, Options{}).Serve(ctx, l); err != nil {
-			s.Log.Error("board server failed", "error", err)
+		if err := New(Inside(session), vnet, Options{}).Serve(ctx, listener); err != nil {
+			session.Log.Error("board server failed", "error", err)
 		}
 	}()
 	return nil
 }
 
 // Serve serves the board on a listener until ctx ends.
-func (b *Board) Serve(ctx context.Context, l net.Listener) error {
-	at, _ := l.Addr().(*net.TCPAddr)
-	s := &http.Server{
-		Handler:           b.Handler(at != nil && at.IP.IsLoopback()),
+func (b *Board) Serve(ctx context.Context, listener net.Listener) error {
+	tcpAddress, _ := listener.Addr().(*net.TCPAddr)
+	server := &http.Server{
+		Handler:           b.Handler(tcpAddress != nil && tcpAddress.IP.IsLoopback()),
 		ReadHeaderTimeout: 5 * time.Second,
 		ReadTimeout:       10 * time.Second,
 		WriteTimeout:      10 * time.Second,
@@ -82,27 +82,27 @@ func (b *Board) Serve(ctx context.Context, l net.Listener) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	go b.Run(ctx)
-	context.AfterFunc(ctx, func() { _ = s.Close() }) // an interrupted browser repeats its request
-	if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+	context.AfterFunc(ctx, func() { _ = server.Close() }) // an interrupted browser repeats its request
+	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 		return fault.New(fault.Unexpected, "serve the board: %w", err)
 	}
 	return nil
 }
 
-// Handler serves the page and its data. Set local if the listener has a loopback address. The handler then accepts
+// Handler serves the page and its data. Set localOnly if the listener has a loopback address. The handler then accepts
 // only localhost in the Host header, which prevents DNS rebinding attacks.
-func (b *Board) Handler(local bool) http.Handler {
+func (b *Board) Handler(localOnly bool) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		h := w.Header()
-		h.Set("Content-Security-Policy", contentSecurityPolicy)
-		h.Set("X-Content-Type-Options", "nosniff")
-		h.Set("Referrer-Policy", "no-referrer")
+		header := w.Header()
+		header.Set("Content-Security-Policy", contentSecurityPolicy)
+		header.Set("X-Content-Type-Options", "nosniff")
+		header.Set("Referrer-Policy", "no-referrer")
 		switch {
-		case local && !isLocalhost(r.Host):
+		case localOnly && !isLocalhost(r.Host):
 			http.Error(w, "the board accepts only requests for localhost", http.StatusForbidden)
 			return
 		case r.Method != http.MethodGet && r.Method != http.MethodHead:
-			h.Set("Allow", "GET, HEAD")
+			header.Set("Allow", "GET, HEAD")
 			http.Error(w, "the board is read-only", http.StatusMethodNotAllowed)
 			return
 		}
@@ -125,18 +125,18 @@ func (b *Board) Handler(local bool) http.Handler {
 	})
 }
 
-// send writes a response body, or 304 Not Modified if the browser has cached it.
+// writeResponse writes a response body, or 304 Not Modified if the browser has cached it.
 func send(w http.ResponseWriter, r *http.Request, body []byte) {
-	h, sum := w.Header(), sha256.Sum256(body)
-	h.Set("Cache-Control", "no-cache") // the browser revalidates with the ETag on each request
-	h.Set("Vary", "Accept-Encoding")
-	h.Set("ETag", `W/"`+hex.EncodeToString(sum[:8])+`"`)
+	header, sum := w.Header(), sha256.Sum256(body)
+	header.Set("Cache-Control", "no-cache") // the browser revalidates with the ETag on each request
+	header.Set("Vary", "Accept-Encoding")
+	header.Set("ETag", `W/"`+hex.EncodeToString(sum[:8])+`"`)
 	if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
 		var compressed bytes.Buffer
-		z := gzip.NewWriter(&compressed)
-		_, _ = z.Write(body) // a write to a buffer cannot fail
-		_ = z.Close()
-		h.Set("Content-Encoding", "gzip")
+		compressor := gzip.NewWriter(&compressed)
+		_, _ = compressor.Write(body) // a write to a buffer cannot fail
+		_ = compressor.Close()
+		header.Set("Content-Encoding", "gzip")
 		body = compressed.Bytes()
 	}
 	name := path.Base(r.URL.Path)

@@ -23,89 +23,94 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// Source has the functions with which a board reads the cluster and the chain.
+// This file connects the board to the API server and the chain nodes. A process in the cluster reaches the nodes
+// directly, and the kubectl plugin reaches them through the API server's pod proxy. A witness is an additional RPC
+// node, listed in spec.chain.witnesses, that shows whether the chain continues.
+
+// DataSource has the functions with which a board reads the cluster and the chain.
 type Source struct {
 	Network func(context.Context) (*v1alpha1.ValidatorNetwork, error)
-	Lock    func(context.Context, *v1alpha1.ValidatorNetwork) (lock.Standing, error)
-	// Pods also returns the nodes whose clusters cannot be read.
+	// Lock returns the state of the lock that admits one operation at a time.
+	Lock func(context.Context, *v1alpha1.ValidatorNetwork) (lock.Standing, error)
+	// Pods returns the pods by ordinal (a chain node's index in the network). It also returns the ordinals of the nodes
+	// whose Kubernetes clusters cannot be read.
 	Pods func(context.Context, *v1alpha1.ValidatorNetwork) (map[int]*corev1.Pod, roster.Ordinals, error)
 	// Zones returns the zones of the pods' Kubernetes nodes. Without it no failure domains are shown.
 	Zones func(context.Context, map[int]*corev1.Pod) domains.Zones
-	// Nodes returns a client for the nodes with the given ordinals (indexes in the network). The endpoints of those
+	// ChainClient returns a client for the nodes with the given ordinals (indexes in the network). The endpoints of those
 	// nodes come first. If this process cannot query the nodes, unsupported has the reason.
 	Nodes func(n *v1alpha1.ValidatorNetwork, ordinals []int) (
 		nodes chain.Observer, endpoints []chain.Endpoint, unsupported string, err error,
 	)
 	// Diagnose finds the cause of a halt. It may be nil, or return no diagnosis.
 	Diagnose func(context.Context, *v1alpha1.ValidatorNetwork) (*census.Diagnosis, error)
-	// Census queries the pod, node and stake of every validator. It may be nil, or return no census.
+	// Census returns the observed state of every validator's pod, node and stake. It may be nil, or return no census.
 	Census func(context.Context, *v1alpha1.ValidatorNetwork) (*census.Census, error)
 }
 
-// Inside returns the source for a process in the cluster, which connects to the nodes directly.
-func Inside(s *step.Session) Source {
-	source := clusterSource(s)
-	source.queryWith(s, takerInside)
-	source.Nodes = func(n *v1alpha1.ValidatorNetwork, ordinals []int) (chain.Observer, []chain.Endpoint, string, error) {
+// InClusterSource returns the source for a process in the cluster, which connects to the nodes directly.
+func Inside(session *step.Session) Source {
+	source := clusterSource(session)
+	source.queryWith(session, takerInside)
+	source.Nodes = func(vnet *v1alpha1.ValidatorNetwork, ordinals []int) (chain.Observer, []chain.Endpoint, string, error) {
 		var endpoints []chain.Endpoint
-		for _, o := range ordinals {
-			endpoints = append(endpoints, census.Endpoint(n, o))
+		for _, ordinal := range ordinals {
+			endpoints = append(endpoints, census.Endpoint(vnet, ordinal))
 		}
-		_, witnesses := census.WitnessesOf(n)
+		_, witnesses := census.WitnessesOf(vnet)
 		endpoints = append(endpoints, witnesses...)
-		a, err := adapters.New(n.Spec.Chain, endpoints, append(census.AcrossClusters(s.Clients, n), comet.Witnesses(witnesses...))...)
-		return a, endpoints, "", err
+		adapter, err := adapters.New(vnet.Spec.Chain, endpoints, append(census.AcrossClusters(session.Clients, vnet), comet.Witnesses(witnesses...))...)
+		return adapter, endpoints, "", err
 	}
 	return source
 }
 
-// Outside returns the source for the kubectl plugin. It reaches the nodes only through the API server's pod proxy.
-// It reaches the witnesses (the RPC nodes in spec.chain.witnesses) only as kube.FromOutside allows.
-func Outside(s *step.Session) Source {
-	source := clusterSource(s)
-	source.queryWith(s, takerOutside)
-	source.Nodes = func(n *v1alpha1.ValidatorNetwork, ordinals []int) (chain.Observer, []chain.Endpoint, string, error) {
-		if kind := n.Spec.Chain.Adapter; !adapters.OnCometBFT(kind) {
+// PluginSource returns the source for the kubectl plugin. It reaches the nodes only through the API server's pod proxy.
+// Requests to the witnesses go through kube.FromOutside, which restricts the addresses that the plugin contacts.
+func Outside(session *step.Session) Source {
+	source := clusterSource(session)
+	source.queryWith(session, takerOutside)
+	source.Nodes = func(vnet *v1alpha1.ValidatorNetwork, ordinals []int) (chain.Observer, []chain.Endpoint, string, error) {
+		if kind := vnet.Spec.Chain.Adapter; !adapters.OnCometBFT(kind) {
 			return nil, nil, "With adapter " + kind + ", the chain nodes can be queried only from inside the cluster.", nil
 		}
-		t, err := ThroughAPIServer(s.Clients, n, ordinals)
+		taker, err := ThroughAPIServer(session.Clients, vnet, ordinals)
 		if err != nil {
 			return nil, nil, "", err
 		}
-		return t.Adapter, t.Adapter.Endpoints(), "", nil
+		return taker.Adapter, taker.Adapter.Endpoints(), "", nil
 	}
 	return source
 }
 
-// ThroughAPIServer returns a census taker that reaches the nodes of a chain on CometBFT only
-// through the API server's proxy to their pods. Its adapter queries the nodes of the ordinals,
-// and the witnesses.
-func ThroughAPIServer(c *kube.Clients, n *v1alpha1.ValidatorNetwork, ordinals []int) (*census.Taker, error) {
+// NewProxiedCensusTaker returns a client that reads the state of a CometBFT chain's nodes only through the API server's
+// pod proxy. It queries the nodes with the given ordinals, and the witnesses.
+func ThroughAPIServer(clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork, ordinals []int) (*census.Taker, error) {
 	var endpoints []chain.Endpoint
 	for _, o := range ordinals {
-		e, err := podEndpoint(n, o)
+		endpoint, err := podEndpoint(vnet, o)
 		if err != nil {
 			return nil, err
 		}
-		endpoints = append(endpoints, e)
+		endpoints = append(endpoints, endpoint)
 	}
-	witnesses, usable := census.WitnessesOf(n)
-	for _, o := range roster.FollowersOf(n) { // a witness that is a follower is reached like any node of the network
-		if i := slices.IndexFunc(witnesses, func(w census.Witness) bool { return w.Endpoint == census.Endpoint(n, o) }); i >= 0 {
-			witnesses[i].Endpoint, witnesses[i].Err = podEndpoint(n, o)
+	witnesses, witnessEndpoints := census.WitnessesOf(vnet)
+	for _, o := range roster.FollowersOf(vnet) { // a witness that is one of the network's own pods also needs the pod proxy
+		if i := slices.IndexFunc(witnesses, func(w census.Witness) bool { return w.Endpoint == census.Endpoint(vnet, o) }); i >= 0 {
+			witnesses[i].Endpoint, witnesses[i].Err = podEndpoint(vnet, o)
 		}
 	}
-	transport := splitTransport{nodes: workload.ToNodes(c, n), others: kube.FromOutside{Clients: c}, witnesses: usable}
-	a, err := adapters.New(n.Spec.Chain, append(endpoints, usable...), comet.Through(transport), comet.Witnesses(usable...))
+	transport := splitTransport{nodes: workload.ToNodes(clients, vnet), others: kube.FromOutside{Clients: clients}, witnesses: witnessEndpoints}
+	adapter, err := adapters.New(vnet.Spec.Chain, append(endpoints, witnessEndpoints...), comet.Through(transport), comet.Witnesses(witnessEndpoints...))
 	if err != nil {
 		return nil, err
 	}
 	route := func(ordinal int) chain.Endpoint {
-		e, _ := podEndpoint(n, ordinal) // the template is the one that was just parsed
-		return e
+		endpoint, _ := podEndpoint(vnet, ordinal) // the same URL template has been parsed without error above
+		return endpoint
 	}
-	return &census.Taker{Clients: c, Network: n, Workload: workload.NewPartial(c, n),
-		Order: roster.OrderOf(n), Adapter: a, Route: route, Witnesses: witnesses}, nil
+	return &census.Taker{Clients: clients, Network: vnet, Workload: workload.NewPartial(clients, vnet),
+		Order: roster.OrderOf(vnet), Adapter: adapter, Route: route, Witnesses: witnesses}, nil
 }
 
 // splitTransport sends the requests for witnesses through one transport, and all other requests through the pod
@@ -116,51 +121,51 @@ type splitTransport struct {
 }
 
 // RoundTrip implements http.RoundTripper.
-func (w splitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	for _, e := range w.witnesses {
-		if u, err := comet.URL(e); err == nil && u.Host == r.URL.Host {
-			return w.others.RoundTrip(r)
+func (t splitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	for _, endpoint := range t.witnesses {
+		if u, err := comet.URL(endpoint); err == nil && u.Host == r.URL.Host {
+			return t.others.RoundTrip(r)
 		}
 	}
-	return w.nodes.RoundTrip(r)
+	return t.nodes.RoundTrip(r)
 }
 
-// podEndpoint returns a node's RPC endpoint with its pod's name as the host, as workload.ToNodes requires. It drops
-// the password, which is meant for a proxy in front of the node that this route bypasses.
-func podEndpoint(n *v1alpha1.ValidatorNetwork, ordinal int) (chain.Endpoint, error) {
-	u, err := comet.URL(chain.Endpoint(strings.ReplaceAll(string(census.Endpoint(n, ordinal)), chain.Password, "")))
+// podEndpoint returns a node's RPC endpoint with its pod's name as the host, as workload.ToNodes requires. It drops the
+// URL's password. That password is meant for a reverse proxy in front of the node, which a request to the pod bypasses.
+func podEndpoint(vnet *v1alpha1.ValidatorNetwork, ordinal int) (chain.Endpoint, error) {
+	u, err := comet.URL(chain.Endpoint(strings.ReplaceAll(string(census.Endpoint(vnet, ordinal)), chain.Password, "")))
 	if err != nil {
 		return "", err
 	}
 	port := cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
-	podURL := url.URL{Scheme: u.Scheme, Host: roster.OrderOf(n).Pod(ordinal) + ":" + port, Path: u.Path}
+	podURL := url.URL{Scheme: u.Scheme, Host: roster.OrderOf(vnet).Pod(ordinal) + ":" + port, Path: u.Path}
 	return chain.Endpoint(podURL.String()), nil
 }
 
-// clusterSource returns a Source with the functions that read from the API server.
-func clusterSource(s *step.Session) Source {
+// apiServerSource returns a DataSource with the functions that read from the API server.
+func clusterSource(session *step.Session) Source {
 	// The lock is reused between polls, because it keeps state from its earlier reads.
 	var lockName string
-	var l *lock.Lock
-	var nodes domains.NodeReader
+	var lockReader *lock.Lock
+	var zoneReader domains.NodeReader
 	return Source{
 		Zones: func(ctx context.Context, pods map[int]*corev1.Pod) domains.Zones {
-			return nodes.Zones(ctx, s.Clients, pods)
+			return zoneReader.Zones(ctx, session.Clients, pods)
 		},
-		Network: s.Store.Get,
-		Lock: func(ctx context.Context, n *v1alpha1.ValidatorNetwork) (lock.Standing, error) {
-			if l == nil || lockName != n.Spec.Lock.Name {
+		Network: session.Store.Get,
+		Lock: func(ctx context.Context, vnet *v1alpha1.ValidatorNetwork) (lock.Standing, error) {
+			if lockReader == nil || lockName != vnet.Spec.Lock.Name {
 				var err error
-				l, err = s.LockView(n)
+				lockReader, err = session.LockView(vnet)
 				if err != nil {
 					return lock.Standing{}, err
 				}
-				lockName = n.Spec.Lock.Name
+				lockName = vnet.Spec.Lock.Name
 			}
-			return l.Look(ctx)
+			return lockReader.Look(ctx)
 		},
-		Pods: func(ctx context.Context, n *v1alpha1.ValidatorNetwork) (map[int]*corev1.Pod, roster.Ordinals, error) {
-			units, err := workload.NewPartial(s.Clients, n).List(ctx)
+		Pods: func(ctx context.Context, vnet *v1alpha1.ValidatorNetwork) (map[int]*corev1.Pod, roster.Ordinals, error) {
+			units, err := workload.NewPartial(session.Clients, vnet).List(ctx)
 			if err != nil {
 				return nil, nil, err
 			}

@@ -18,7 +18,7 @@ const maxTextLength = 1024
 // errorSentence formats an error for the page.
 func errorSentence(err error) string { return sentence(step.Line(err)) }
 
-// sentence sanitizes and shortens external text, and ends it with a period.
+// asSentence sanitizes and shortens external text, and ends it with a period.
 func sentence(s string) string {
 	s = fault.Shorten(sanitize(s), maxTextLength)
 	if s == "" || strings.HasSuffix(s, ".") {
@@ -47,21 +47,21 @@ func sanitize(s string) string {
 	}, s)
 }
 
-// share formats a fraction as a percentage. It returns an empty string for zero.
+// formatShare formats a fraction as a percentage. It returns an empty string for zero.
 func share(part, whole int64) string {
-	switch p := 100 * float64(part) / float64(max(whole, 1)); {
-	case p == 0:
+	switch percent := 100 * float64(part) / float64(max(whole, 1)); {
+	case percent == 0:
 		return ""
-	case p < .1:
+	case percent < .1:
 		return "under 0.1 %"
-	case p < 1:
-		return fmt.Sprintf("%.1f %%", p)
+	case percent < 1:
+		return fmt.Sprintf("%.1f %%", percent)
 	default:
-		return fmt.Sprintf("%.0f %%", p)
+		return fmt.Sprintf("%.0f %%", percent)
 	}
 }
 
-// age formats a duration with a single unit.
+// formatDuration formats a duration with a single unit.
 func age(d time.Duration) string {
 	d = max(d, 0)
 	switch {
@@ -83,9 +83,9 @@ func formatBlockInterval(d time.Duration) string {
 	return fmt.Sprintf("%.0f min", d.Minutes())
 }
 
-// byNumber returns the form of a phrase for a number of subjects.
-func byNumber(subjects int, singular, plural string) string {
-	if subjects == 1 {
+// pluralize returns singular if count is 1, and plural otherwise.
+func byNumber(count int, singular, plural string) string {
+	if count == 1 {
 		return singular
 	}
 	return plural
@@ -93,8 +93,8 @@ func byNumber(subjects int, singular, plural string) string {
 
 // joinNames joins names with a conjunction. It shortens five or more names to the first three and a count.
 func joinNames(names []string, conjunction string) string {
-	if more := len(names) - 3; more > 1 {
-		return strings.Join(names[:3], ", ") + fmt.Sprintf(" and %d more", more)
+	if omitted := len(names) - 3; omitted > 1 {
+		return strings.Join(names[:3], ", ") + fmt.Sprintf(" and %d more", omitted)
 	}
 	if len(names) < 2 {
 		return strings.Join(names, "")

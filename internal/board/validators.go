@@ -11,84 +11,88 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
+// This file builds the page's table of validators. A validator's votes are a string with one letter for each block: S
+// signed, N voted nil, A absent, - not in the validator set.
+
 // addValidators adds the table of validators and their signatures to a view.
-func addValidators(p *View, f *Facts, r *signers, s state) {
+func addValidators(view *View, f *Facts, signing *signers, pageStatus state) {
 	blocks := len(f.Chain.Commits)
-	p.TableTitle = "Last recorded signing status"
+	view.TableTitle = "Last recorded signing status"
 	if blocks > 0 {
-		p.TableTitle = fmt.Sprintf("Signatures in the last %d blocks", blocks)
-		p.First, p.Last = f.Chain.Commits[0].Height, f.Chain.Commits[blocks-1].Height
+		view.TableTitle = fmt.Sprintf("Signatures in the last %d blocks", blocks)
+		view.First, view.Last = f.Chain.Commits[0].Height, f.Chain.Commits[blocks-1].Height
 	}
-	for _, m := range r.members {
-		v := Validator{Name: m.Name, Cluster: sanitize(f.clusterOf(m.Ordinal)), Share: share(m.Power, r.Power.Total), Votes: m.votes}
+	for _, row := range signing.members {
+		v := Validator{Name: row.Name, Cluster: sanitize(f.clusterOf(row.Ordinal)), Share: share(row.Power, signing.Power.Total), Votes: row.votes}
 		if blocks > 0 {
-			v.VotesText = describeVotes(m.votes, p.First)
+			v.VotesText = describeVotes(row.votes, view.First)
 		}
-		v.Note, v.Wrong = r.note(f, m, s)
-		if f.Unknown.Has(m.Ordinal) && s != chainHalted && s != signersUnknown {
+		v.Note, v.Wrong = signing.note(f, row, pageStatus)
+		if f.Unknown.Has(row.Ordinal) && pageStatus != chainHalted && pageStatus != signersUnknown {
 			v.Note = cmp.Or(v.Note, "signing") + ", pod unknown"
 		}
-		p.Validators = append(p.Validators, v)
+		view.Validators = append(view.Validators, v)
 	}
 	withNote := 0
-	for _, v := range p.Validators {
+	for _, v := range view.Validators {
 		if v.Note != "" {
 			withNote++
 		}
 	}
-	switch rest := len(p.Validators) - withNote; {
-	case withNote == 0 && rest > 0:
-		p.More = fmt.Sprintf("Show all %d validators, which signed every block", rest)
-	case rest > 0:
-		p.More = fmt.Sprintf("Show %d more, which signed every block", rest)
+	switch withoutNote := len(view.Validators) - withNote; {
+	case withNote == 0 && withoutNote > 0:
+		view.More = fmt.Sprintf("Show all %d validators, which signed every block", withoutNote)
+	case withoutNote > 0:
+		view.More = fmt.Sprintf("Show %d more, which signed every block", withoutNote)
 	}
-	if r.External > 0 && len(r.members) > 0 && s == producing {
-		p.Others = r.describeExternal() + r.ranks()
+	if signing.External > 0 && len(signing.members) > 0 && pageStatus == producing {
+		view.Others = signing.describeExternal() + signing.ranks()
 	}
 }
 
 // describeExternal summarizes the validators that Rollcall does not manage.
-func (r *signers) describeExternal() string {
+func (s *signers) describeExternal() string {
 	switch {
-	case r.External == 1 && r.ExternalSigning == 1:
+	case s.External == 1 && s.ExternalSigning == 1:
 		return "1 external validator is in the set and is signing."
-	case r.External == 1:
+	case s.External == 1:
 		return "1 external validator is in the set and is not signing."
-	case r.External == r.ExternalSigning:
-		return fmt.Sprintf("%d external validators are in the set, and all are signing.", r.External)
+	case s.External == s.ExternalSigning:
+		return fmt.Sprintf("%d external validators are in the set, and all are signing.", s.External)
 	}
-	return fmt.Sprintf("%d external validators are in the set; %d of them are signing.", r.External, r.ExternalSigning)
+	return fmt.Sprintf("%d external validators are in the set; %d of them are signing.", s.External, s.ExternalSigning)
 }
 
-// note returns the text beside a validator's blocks, and whether that text reports a problem. The text is empty only
+// validatorNote returns the text beside a validator's blocks, and whether that text reports a problem. The text is empty only
 // if the validator has signed every block.
-func (r *signers) note(f *Facts, m member, s state) (note string, wrong bool) {
+func (s *signers) note(f *Facts, row member, pageStatus state) (note string, hasProblem bool) {
 	switch {
-	case m.votes == "":
-		entry := network.Entry(f.Network, m.Ordinal)
+	case row.votes == "":
+		entry := network.Entry(f.Network, row.Ordinal)
 		return pastNote(entry != nil && entry.Signing), false
-	case m.Standing == verdict.Released:
-		return fmt.Sprintf("left after block %d", f.Chain.Commits[0].Height+int64(strings.LastIndexAny(m.votes, "SAN"))), false
-	case s != producing && s != chainHalted && s != signersUnknown:
-		return pastNote(m.Signs()), false
-	case m.Standing == verdict.Missing:
-		return m.Failure(), true
-	case m.Power == 0:
+	case row.Standing == verdict.Released:
+		return fmt.Sprintf("left after block %d", f.Chain.Commits[0].Height+int64(strings.LastIndexAny(row.votes, "SAN"))), false
+	case pageStatus != producing && pageStatus != chainHalted && pageStatus != signersUnknown:
+		return pastNote(row.Signs()), false
+	case row.Standing == verdict.Missing:
+		return row.Failure(), true
+	case row.Power == 0:
 		return "joining", false
-	case s != producing:
-		return f.podNote(m)
-	case m.Signs() && r.run.unstakes(m.Ordinal):
+	case pageStatus != producing:
+		return f.podNote(row)
+	case row.Signs() && s.run.unstakes(row.Ordinal):
 		return "leaving", false
-	case m.Unverified:
-		progress := fmt.Sprintf("%d of %d signed", r.census.Streak(m.Address), census.ProofBlocks(f.Network))
-		if m.Signs() {
+	case row.Unverified:
+		progress := fmt.Sprintf("%d of %d signed", s.census.Streak(row.Address), census.ProofBlocks(f.Network))
+		if row.Signs() {
 			return "new: " + progress, false
 		}
 		return "joining: " + progress, false
 	}
-	return votesNote(m, f.Chain.Commits[0].Height), m.Failing()
+	return votesNote(row, f.Chain.Commits[0].Height), row.Failing()
 }
 
+// pastNote returns the note for a validator whose current state is unknown.
 func pastNote(signed bool) string {
 	if signed {
 		return "was signing"
@@ -96,47 +100,47 @@ func pastNote(signed bool) string {
 	return "was not signing"
 }
 
-// votesNote summarizes a validator's votes. first is the height of the first vote.
-func votesNote(m member, first int64) string {
-	blocks := len(m.votes) - strings.Count(m.votes, "-")
-	missed := blocks - strings.Count(m.votes, "S")
-	missedInARow := len(m.votes) - len(strings.TrimRight(m.votes, "AN"))
+// votesNote summarizes a validator's votes. firstHeight is the height of the first vote.
+func votesNote(row member, firstHeight int64) string {
+	blocks := len(row.votes) - strings.Count(row.votes, "-")
+	missed := blocks - strings.Count(row.votes, "S")
+	missedInARow := len(row.votes) - len(strings.TrimRight(row.votes, "AN"))
 	switch {
-	case m.Failing() && missedInARow == len(m.votes):
+	case row.Failing() && missedInARow == len(row.votes):
 		return fmt.Sprintf("missed last %d+ blocks", missedInARow)
-	case m.Failing() && missedInARow == 1:
+	case row.Failing() && missedInARow == 1:
 		return "missed the last block"
-	case m.Failing() && missedInARow > 0:
+	case row.Failing() && missedInARow > 0:
 		return fmt.Sprintf("missed last %d blocks", missedInARow)
 	case missed > 0:
 		return fmt.Sprintf("missed %d of %d", missed, blocks)
-	case m.HasProblem() && m.Finding.Reason != census.ReasonClusterUnknown:
+	case row.HasProblem() && row.Finding.Reason != census.ReasonClusterUnknown:
 		return "signing, needs attention"
-	case blocks < len(m.votes):
-		return fmt.Sprintf("signing since block %d", first+int64(strings.LastIndex(m.votes, "-"))+1)
+	case blocks < len(row.votes):
+		return fmt.Sprintf("signing since block %d", firstHeight+int64(strings.LastIndex(row.votes, "-"))+1)
 	}
 	return ""
 }
 
 // podNote describes a validator by its pod, for use when no new block shows whether it signs.
-func (f *Facts) podNote(m member) (note string, wrong bool) {
+func (f *Facts) podNote(row member) (note string, hasProblem bool) {
 	switch {
 	case f.Pods == nil:
 		return "pod unknown", false
-	case f.Unknown.Has(m.Ordinal):
+	case f.Unknown.Has(row.Ordinal):
 		return "pod unknown", true
-	case m.PodReady:
+	case row.PodReady:
 		return "pod ready", false
 	}
 	return "pod not ready", true
 }
 
 // describeVotes puts a validator's vote letters into words, for screen readers.
-func describeVotes(votes string, first int64) string {
+func describeVotes(votes string, firstHeight int64) string {
 	var missed []string
-	for i, v := range votes {
-		if v == 'A' || v == 'N' {
-			missed = append(missed, strconv.FormatInt(first+int64(i), 10))
+	for i, vote := range votes {
+		if vote == 'A' || vote == 'N' {
+			missed = append(missed, strconv.FormatInt(firstHeight+int64(i), 10))
 		}
 	}
 	outsideSet := strings.Count(votes, "-")

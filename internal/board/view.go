@@ -7,7 +7,7 @@ import "github.com/rollcall-dev/rollcall/internal/census/verdict"
 type View struct {
 	Version  string   `json:"version"` // the version of the page that can display this view
 	Title    string   `json:"title"`   // the title of the browser tab
-	Where    string   `json:"where"`   // network, namespace and chain
+	Where    string   `json:"where"`   // names the network, its namespace and its chain
 	Block    string   `json:"block"`
 	Severity Severity `json:"mood"`
 	// Verdict is the evaluation of the network's health. Only its State is sent to the page.
@@ -15,7 +15,7 @@ type View struct {
 	State   verdict.State   `json:"state"`
 	// Headline is shown in large type, so it contains no names.
 	Headline string `json:"headline"`
-	// Aloud is the headline for screen readers, which announce every change. It therefore omits the data's age.
+	// SpokenHeadline is the headline for screen readers, which announce every change. It therefore omits the data's age.
 	Aloud  string `json:"aloud"`
 	Detail string `json:"detail"`
 
@@ -26,7 +26,7 @@ type View struct {
 	First      int64       `json:"first,omitempty"` // the first height in that table
 	Last       int64       `json:"last,omitempty"`  // the last height in that table
 	Validators []Validator `json:"validators,omitempty"`
-	// More is the label of the button that shows the validators without a note, which a long table hides.
+	// ShowMoreLabel is the label of the button that shows the validators without a note, which a long table hides.
 	More   string `json:"more,omitempty"`
 	Others string `json:"others,omitempty"` // a summary of the validators that Rollcall does not manage
 
@@ -49,17 +49,19 @@ const (
 	Unsure Severity = "unsure" // the state is unknown
 )
 
-// Power is the voting power of each validator of the chain, split into live and silent (not signing) validators.
+// PowerBar is the voting power of each validator of the chain, split into the validators that are signing (live) and those
+// that are not.
 type Power struct {
 	Live   []int64 `json:"live"` // the weakest first
 	Silent []int64 `json:"silent,omitempty"`
-	// Faults is the number of live validators that can fail without halting the chain, counted from the strongest.
+	// TolerableFailures is the number of live validators that can fail without halting the chain, counted from the strongest.
 	Faults int    `json:"faults"`
 	Needed string `json:"needed"` // the label of the two-thirds threshold
 	Spare  string `json:"spare"`  // the label of the margin above that threshold
 }
 
-// Domains are the failure domains of one kind.
+// DomainGroup lists the failure domains of one kind. A failure domain is a Kubernetes node, a zone or a cluster, whose
+// validators can fail together.
 type Domains struct {
 	Title   string   `json:"title"`
 	Verdict string   `json:"verdict"`
@@ -80,7 +82,7 @@ type Advice struct {
 	Run  string `json:"run,omitempty"`
 }
 
-// Validator is the table row of a validator that Rollcall manages.
+// ValidatorRow is the table row of a validator that Rollcall manages.
 type Validator struct {
 	Name    string `json:"name"`
 	Cluster string `json:"cluster,omitempty"`
@@ -92,7 +94,7 @@ type Validator struct {
 	Wrong     bool   `json:"wrong,omitempty"`
 }
 
-// Follower is a sentry, an RPC node or a seed.
+// FollowerRow is the table row of a chain node that is not a validator: a sentry, an RPC node or a seed.
 type Follower struct {
 	Name    string `json:"name"`
 	Cluster string `json:"cluster,omitempty"`
@@ -100,7 +102,7 @@ type Follower struct {
 	Wrong   bool   `json:"wrong,omitempty"`
 }
 
-// Work describes the operation in progress. If no user holds the lock, only Message is set.
+// CurrentOperation describes the operation in progress. If no operation holds the network's lock, only Message is set.
 type Work struct {
 	Message     string   `json:"said"`
 	Who         string   `json:"who,omitempty"`
@@ -124,6 +126,6 @@ type PastOperation struct {
 	When    string `json:"when"`
 	Message string `json:"said"`
 	Failed  bool   `json:"failed,omitempty"`
-	// Superseded is true for a failure that no longer stalls the network.
+	// Superseded is true for a failure that needs no more attention, for example because a later operation has run.
 	Superseded bool `json:"superseded,omitempty"`
 }

@@ -4,8 +4,8 @@
 // marshaling, also as a field of another type. An error never quotes the input that failed to
 // parse. A private consensus key is validated and discarded; only the public key is kept.
 //
-// The package does not wipe memory or protect it from a debugger. Go offers no way to hide a Secret
-// in an unexported field of a struct that fmt prints.
+// The package does not wipe memory or protect it from a debugger. A Secret in an unexported field of a struct is not
+// hidden from fmt, because fmt cannot call the methods of such a field.
 package keys
 
 import (
@@ -15,7 +15,7 @@ import (
 	"log/slog"
 )
 
-// Secret is sensitive text or bytes.
+// Secret is sensitive text or bytes, which are never printed. It is unrelated to a Kubernetes Secret.
 type Secret []byte
 
 const redacted = "[redacted]"
@@ -42,10 +42,11 @@ func (Secret) LogValue() slog.Value { return slog.StringValue(redacted) }
 
 // Validator is the key material of one validator.
 type Validator struct {
+	// Ordinal is the validator's index in its network.
 	Ordinal int
 	// Consensus is the public part of the key that signs blocks.
 	Consensus ed25519.PublicKey
-	// Remote is true if the Secret has only the public key, because a remote signer holds the private key.
+	// HasRemoteSigner is true if the Kubernetes Secret has only the public key, because a remote signer holds the private key.
 	Remote bool
 	// Operator is the key of the account that owns the stake and pays the fees. It is either a BIP39 mnemonic in
 	// lowercase with single spaces, or a private key in lowercase hex. The chain adapter derives the account from

@@ -18,13 +18,16 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
+// This file parses a validator's keys from the entries of a Kubernetes Secret. Its errors explain common mistakes, and
+// never quote a key.
+
 const (
 	typePublic  = "tendermint/PubKeyEd25519"
 	typePrivate = "tendermint/PrivKeyEd25519"
 
 	addressLen = 20
 
-	// maxEntry is the size limit of an entry. A key file has about 350 bytes.
+	// maxEntrySize is the size limit of an entry. A key file has about 350 bytes.
 	maxEntry = 64 << 10
 )
 
@@ -32,8 +35,8 @@ const (
 type Entries struct {
 	// Consensus names the entry with CometBFT's key file (priv_validator_key.json).
 	Consensus string
-	// Public optionally names the entry with the public consensus key, for a validator with a remote signer. It is
-	// used if the Secret lacks Consensus.
+	// Public optionally names the entry with the public consensus key, for a validator with a remote signer. It is used
+	// if the Secret has no entry with the private key.
 	Public string
 	// Operator names the entry with a BIP39 mnemonic or a secp256k1 private key in hex. It is empty if validators
 	// have no operator key.
@@ -41,16 +44,16 @@ type Entries struct {
 }
 
 // String lists the required entries, for an error message.
-func (e Entries) String() string {
-	if e.Operator == "" {
-		return e.Consensus
+func (entries Entries) String() string {
+	if entries.Operator == "" {
+		return entries.Consensus
 	}
-	return e.Consensus + " and " + e.Operator
+	return entries.Consensus + " and " + entries.Operator
 }
 
 // Load reads a validator's keys from a Secret's data. source names the Secret in errors.
 // All problems are reported together, as one fault.Config error.
-func Load(secretData map[string][]byte, source string, ordinal int, e Entries) (Validator, error) {
+func Load(secretData map[string][]byte, source string, ordinal int, entries Entries) (Validator, error) {
 	v := Validator{Ordinal: ordinal, Source: source}
 	var problems []string
 	read := func(entry string, parse func([]byte) error) {
@@ -58,29 +61,29 @@ func Load(secretData map[string][]byte, source string, ordinal int, e Entries) (
 			problems = append(problems, err.Error())
 		}
 	}
-	_, hasPrivate := secretData[e.Consensus]
-	publicContent, hasPublic := secretData[e.Public]
+	_, hasPrivate := secretData[entries.Consensus]
+	publicContent, hasPublic := secretData[entries.Public]
 	v.Remote = hasPublic && !hasPrivate
 	if v.Remote {
-		read(e.Public, func(b []byte) (err error) {
-			v.Consensus, err = ParsePublic(b)
+		read(entries.Public, func(content []byte) (err error) {
+			v.Consensus, err = ParsePublic(content)
 			return err
 		})
 	} else {
-		read(e.Consensus, func(b []byte) (err error) {
-			v.Consensus, err = ParseConsensus(b)
+		read(entries.Consensus, func(content []byte) (err error) {
+			v.Consensus, err = ParseConsensus(content)
 			// The public entry is compared only if it parses as a key, because it may serve another purpose.
 			key, publicErr := ParsePublic(publicContent)
 			hasPublicKey := hasPublic && publicErr == nil
 			if err == nil && hasPublicKey && !v.Consensus.Equal(key) {
-				return fmt.Errorf("holds a different key than entry %s; remove the entry that is not the validator's key", e.Public)
+				return fmt.Errorf("holds a different key than entry %s; remove the entry that is not the validator's key", entries.Public)
 			}
 			return err
 		})
 	}
-	if e.Operator != "" {
-		read(e.Operator, func(b []byte) (err error) {
-			v.Operator, err = ParseOperator(b)
+	if entries.Operator != "" {
+		read(entries.Operator, func(content []byte) (err error) {
+			v.Operator, err = ParseOperator(content)
 			return err
 		})
 	}
@@ -88,17 +91,17 @@ func Load(secretData map[string][]byte, source string, ordinal int, e Entries) (
 		return v, nil
 	}
 	err := fault.New(fault.Config, "load keys: %s %s", source, strings.Join(problems, "; "))
-	if !hasPrivate && !hasPublic && e.Public != "" {
+	if !hasPrivate && !hasPublic && entries.Public != "" {
 		return Validator{}, err.Hint("store the validator's own %s in the Secret; "+
-			"if a remote signer holds the consensus key, use %s instead of %s", e, e.Public, e.Consensus)
+			"if a remote signer holds the consensus key, use %s instead of %s", entries, entries.Public, entries.Consensus)
 	}
-	return Validator{}, err.Hint("store the validator's own %s in the Secret", e)
+	return Validator{}, err.Hint("store the validator's own %s in the Secret", entries)
 }
 
 // LoadOperator reads only the operator key from a Secret's data. Its error is a fault.Config.
 func LoadOperator(secretData map[string][]byte, source, entry string) (key Secret, err error) {
-	err = readEntry(secretData, entry, func(b []byte) (err error) {
-		key, err = ParseOperator(b)
+	err = readEntry(secretData, entry, func(content []byte) (err error) {
+		key, err = ParseOperator(content)
 		return err
 	})
 	if err != nil {
@@ -108,6 +111,7 @@ func LoadOperator(secretData map[string][]byte, source, entry string) (key Secre
 	return key, nil
 }
 
+// readEntry passes an entry of a Secret to parse. It returns an error if the entry is missing, empty or too large.
 func readEntry(secretData map[string][]byte, entry string, parse func([]byte) error) (err error) {
 	switch content, ok := secretData[entry]; {
 	case !ok:
@@ -186,10 +190,10 @@ var unsupportedTypes = []string{
 // because the validator's node reads the same file and would fail on it.
 func explainInvalidJSON(content []byte, err error) string {
 	text, savedAs := toUTF8(content)
-	switch _, hexKey := parseHexKey(bytes.TrimPrefix(bytes.TrimSpace(text), []byte("0x"))); {
+	switch _, isHexKey := parseHexKey(bytes.TrimPrefix(bytes.TrimSpace(text), []byte("0x"))); {
 	case savedAs != "":
 		return fmt.Sprintf("the file is saved as %s, which a node cannot read; save it as UTF-8 without a byte order mark", savedAs)
-	case hexKey:
+	case isHexKey:
 		return "the key has a 0x prefix; remove the prefix"
 	case encodedTwice(text):
 		return errEncodedTwice.Error()
@@ -246,37 +250,37 @@ func ParseOperator(content []byte) (Secret, error) {
 	case bytes.HasPrefix(text, []byte("{")):
 		return nil, errors.New(errPrefix + "the content is JSON; provide only the mnemonic")
 	}
-	list, err := splitWords(string(raw))
+	words, err := splitWords(string(raw))
 	if err != nil {
 		return nil, fmt.Errorf(errPrefix+"%w", err)
 	}
-	if len(list) < 12 && encodedTwice(raw) {
+	if len(words) < 12 && encodedTwice(raw) {
 		return nil, fmt.Errorf(errPrefix+"%w", errEncodedTwice)
 	}
-	switch len(list) {
-	case 1:
-		digits := strings.TrimPrefix(list[0], "0x")
+	switch len(words) {
+	case 1: // a private key in hex
+		digits := strings.TrimPrefix(words[0], "0x")
 		if raw, err := hex.DecodeString(digits); err != nil || len(raw) != 32 && len(raw) != 64 {
 			return nil, errors.New(errPrefix + "a single word that is not 64 hex digits; provide a mnemonic or a private key in hex")
 		}
 		return Secret(digits), nil
-	case 12, 15, 18, 21, 24:
+	case 12, 15, 18, 21, 24: // a mnemonic, which is checked below
 	default:
-		return nil, fmt.Errorf(errPrefix+"%d words; a mnemonic has 12, 15, 18, 21 or 24", len(list))
+		return nil, fmt.Errorf(errPrefix+"%d words; a mnemonic has 12, 15, 18, 21 or 24", len(words))
 	}
-	for i, w := range list {
-		if _, ok := bip39.ReverseWordMap[w]; !ok {
+	for i, word := range words {
+		if _, ok := bip39.ReverseWordMap[word]; !ok {
 			return nil, fmt.Errorf(errPrefix+"word %d is not in the BIP39 English word list", i+1)
 		}
 	}
-	phrase := strings.Join(list, " ")
+	phrase := strings.Join(words, " ")
 	if _, err := bip39.MnemonicToByteArray(phrase); err != nil {
 		return nil, errors.New(errPrefix + "the mnemonic's checksum is wrong; a word is wrong or two are swapped")
 	}
 	return Secret(phrase), nil
 }
 
-// PrivateEntry returns the entry of a Secret that holds the private key of a consensus address; empty if none does.
+// FindPrivateKeyEntry returns the entry of a Secret that holds the private key of a consensus address; empty if none does.
 func PrivateEntry(data map[string][]byte, address string) string {
 	for _, entry := range slices.Sorted(maps.Keys(data)) {
 		if public, err := ParseConsensus(data[entry]); err == nil && Address(public) == address {

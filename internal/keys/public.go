@@ -13,7 +13,7 @@ import (
 // typeSDK is the public key's type in the JSON of the Cosmos SDK.
 const typeSDK = "/cosmos.crypto.ed25519.PubKey"
 
-// publicFile is a public key in the JSON format of CometBFT or the Cosmos SDK. The key may be nested in a node's
+// publicKeyJSON is a public key in the JSON format of CometBFT or the Cosmos SDK. The key may be nested in a node's
 // /status response.
 type publicFile struct {
 	Type    string          `json:"type"`
@@ -33,31 +33,31 @@ type publicFile struct {
 func ParsePublic(content []byte) (ed25519.PublicKey, error) {
 	const errPrefix = "not a public key: "
 	text, _ := toUTF8(content)
-	f := &publicFile{}
+	parsed := &publicFile{}
 	// The decoder's error is not wrapped, because it may quote a private key.
-	if json.Unmarshal(text, f) != nil {
-		if inner, err := base64.StdEncoding.DecodeString(string(bytes.TrimSpace(text))); err == nil && json.Valid(inner) {
+	if json.Unmarshal(text, parsed) != nil {
+		if decoded, err := base64.StdEncoding.DecodeString(string(bytes.TrimSpace(text))); err == nil && json.Valid(decoded) {
 			return nil, errors.New(errPrefix + errEncodedTwice.Error())
 		}
 		return nil, errors.New(errPrefix +
 			`provide the JSON from validator_info.pub_key in a node's /status: {"type":"` + typePublic + `","value":"..."}`)
 	}
-	for f.Type == "" && f.SDKType == "" {
-		if len(f.Private) > 0 {
+	for parsed.Type == "" && parsed.SDKType == "" { // descend into a /status response until the key is found
+		if len(parsed.Private) > 0 {
 			return nil, errors.New(errPrefix + "the content includes the private key; keep only the value of pub_key")
 		}
-		nested := []*publicFile{f.Result, f.Validator, f.Public}
+		nested := []*publicFile{parsed.Result, parsed.Validator, parsed.Public}
 		i := slices.IndexFunc(nested, func(p *publicFile) bool { return p != nil })
 		if i < 0 {
 			return nil, errors.New(errPrefix + "the type is missing")
 		}
-		f = nested[i]
+		parsed = nested[i]
 	}
-	value := f.Value
-	if f.SDKType != "" {
-		value = f.SDKKey
+	value := parsed.Value
+	if parsed.SDKType != "" {
+		value = parsed.SDKKey
 	}
-	switch keyType := f.Type + f.SDKType; {
+	switch keyType := parsed.Type + parsed.SDKType; {
 	case keyType == typePrivate:
 		return nil, errors.New(errPrefix + "the content is a private key; provide the public key")
 	case slices.Contains(unsupportedTypes, keyType):

@@ -12,6 +12,9 @@ import (
 	"unicode/utf8"
 )
 
+// This file tolerates the ways in which editors and copying change a key file: other text encodings, a second base64
+// encoding, and punctuation or numbering in a mnemonic.
+
 // encoding names a text encoding other than plain UTF-8, for an error message.
 type encoding string
 
@@ -39,10 +42,10 @@ func toUTF8(content []byte) ([]byte, encoding) {
 		return content, ""
 	}
 	var order binary.ByteOrder
-	switch first := [2]byte(content); {
-	case first == [2]byte{0xff, 0xfe}, first[0] != 0 && first[1] == 0:
+	switch firstBytes := [2]byte(content); {
+	case firstBytes == [2]byte{0xff, 0xfe}, firstBytes[0] != 0 && firstBytes[1] == 0:
 		order = binary.LittleEndian
-	case first == [2]byte{0xfe, 0xff}, first[0] == 0 && first[1] != 0:
+	case firstBytes == [2]byte{0xfe, 0xff}, firstBytes[0] == 0 && firstBytes[1] != 0:
 		order = binary.BigEndian
 	default:
 		return content, ""
@@ -54,15 +57,15 @@ func toUTF8(content []byte) ([]byte, encoding) {
 	return bytes.TrimPrefix([]byte(string(utf16.Decode(units))), byteOrderMark), encodingUTF16
 }
 
-// encodedTwice reports whether content is readable text in base64. That happens if a user encodes a Secret's data
+// isEncodedTwice reports whether content is readable text in base64. That happens if a user encodes a Secret's data
 // manually, and a tool then encodes it again.
 func encodedTwice(content []byte) bool {
-	packed := strings.Join(strings.Fields(string(content)), "")
-	inner, err := base64.StdEncoding.DecodeString(packed)
-	if err != nil || len(inner) < 16 || !utf8.Valid(inner) {
+	withoutSpaces := strings.Join(strings.Fields(string(content)), "")
+	decoded, err := base64.StdEncoding.DecodeString(withoutSpaces)
+	if err != nil || len(decoded) < 16 || !utf8.Valid(decoded) {
 		return false
 	}
-	return !bytes.ContainsFunc(inner, func(r rune) bool { return unicode.IsControl(r) && !unicode.IsSpace(r) })
+	return !bytes.ContainsFunc(decoded, func(r rune) bool { return unicode.IsControl(r) && !unicode.IsSpace(r) })
 }
 
 var errEncodedTwice = errors.New("the content is base64-encoded twice; create the Secret with --from-file, or put the text under stringData")
@@ -70,23 +73,23 @@ var errEncodedTwice = errors.New("the content is base64-encoded twice; create th
 // splitWords returns the words of a mnemonic in lowercase. It ignores commas, quotes, brackets and whitespace. It
 // also ignores a numbering of the words, but returns an error if the numbers are not consecutive.
 func splitWords(text string) ([]string, error) {
-	all := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
-	var out []string
+	tokens := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
+	var words []string
 	var numbers []int
-	for _, w := range all {
-		if n, err := strconv.Atoi(w); err == nil && len(w) <= 2 {
+	for _, token := range tokens {
+		if n, err := strconv.Atoi(token); err == nil && len(token) <= 2 {
 			numbers = append(numbers, n)
 			continue
 		}
-		out = append(out, w)
+		words = append(words, token)
 	}
 	if len(numbers) == 0 {
-		return out, nil
+		return words, nil
 	}
 	for i, n := range numbers {
-		if n != numbers[0]+i || numbers[0] > 1 || len(numbers) != len(out) {
+		if n != numbers[0]+i || numbers[0] > 1 || len(numbers) != len(words) {
 			return nil, errors.New("the mnemonic is numbered, but the numbers are not consecutive; write the mnemonic in order, without numbers")
 		}
 	}
-	return out, nil
+	return words, nil
 }

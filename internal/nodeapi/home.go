@@ -1,4 +1,5 @@
 package nodeapi
 
-// DefaultHome is the home directory of a node that rollcall-node starts without --home.
+// DefaultHome is the chain node's home directory, unless rollcall-node (the wrapper that starts the chain binary) gets
+// the flag --home.
 const DefaultHome = "/data"

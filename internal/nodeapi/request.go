@@ -1,8 +1,8 @@
-// Package nodeapi defines what Rollcall's steps request from rollcall-node, and what rollcall-node
-// reports in its log.
+// Package nodeapi defines the protocol between Rollcall's operations and rollcall-node, the wrapper that runs the chain
+// binary in a pod. Rollcall sends requests through a ConfigMap, and rollcall-node reports in its log.
 //
-// A request reaches a pod through a ConfigMap, which a kubelet may serve from a stale cache, and an
-// older rollcall-node ignores it. Only a report proves that a request has arrived.
+// A request may be missed: the kubelet may serve the ConfigMap from a stale cache, and an older rollcall-node ignores
+// requests. Only a report in the log proves that a request has arrived.
 package nodeapi
 
 import (
@@ -16,7 +16,8 @@ import (
 const (
 	// HaltHeightVariable in the node container's environment sets the chain binary's halt-height.
 	HaltHeightVariable = "ROLLCALL_HALT_HEIGHT"
-	// ResyncVariable is the environment variable that passes an encoded Resync to the restore Job.
+	// ResyncVariable is the environment variable that passes an encoded ResyncRequest to the restore Job. That Job
+	// replaces the data of a stopped node that does not use rollcall-node.
 	ResyncVariable = "ROLLCALL_RESYNC"
 	// Port is the HTTP port of rollcall-node.
 	Port = 26670
@@ -24,16 +25,16 @@ const (
 	DataPath = "/data.tar"
 )
 
-// Resync is a request to replace the chain data on a node's volume. The signing state (priv_validator_state.json)
+// ResyncRequest is a request to replace the chain data on a node's volume. The signing state (priv_validator_state.json)
 // is kept. Either rollcall-node carries out the request, or a restore Job that mounts the volume does.
 type Resync struct {
 	// ID identifies the request. Each ID is carried out only once on a volume.
 	ID string `json:"id"`
-	// Snapshot is the URL of an archive. Without it, the node uses state sync.
+	// SnapshotURL is the URL of an archive. Without it, the node uses state sync.
 	Snapshot string `json:"snapshot,omitempty"`
 	// SHA256 is the archive's digest in hex; optional.
 	SHA256 string `json:"sha256,omitempty"`
-	// KeepOld keeps the previous data permanently, in old-data/ID on the volume. By default it is deleted once the
+	// KeepOldData keeps the previous data permanently, in old-data/ID on the volume. By default it is deleted once the
 	// new data works.
 	KeepOld bool `json:"keepOld,omitempty"`
 	// DeleteFirst allows the deletion of the previous data before the new data works, if the volume
@@ -49,22 +50,23 @@ type Resync struct {
 	// RPC optionally lists the URLs of synced nodes that confirm the archive's last block. Only the restore Job
 	// reads it.
 	RPC []string `json:"rpc,omitempty"`
-	// DataOnly is true if the restore Job mounts the data directory, but not the home directory.
+	// MountsDataDirOnly is true if the restore Job mounts the data directory, but not the home directory.
 	DataOnly bool `json:"dataOnly,omitempty"`
 	// CheckOwner makes the restore Job refuse data that belongs to another user.
 	CheckOwner bool `json:"checkOwner,omitempty"`
-	// Conclude, if set, makes the restore Job finish a request whose new data an earlier Job has installed.
+	// FinalAction is set for a follow-up restore Job, after an earlier Job has installed the new data. The Job then
+	// only restores or deletes the previous data.
 	Conclude Conclusion `json:"conclude,omitempty"`
 }
 
-// Conclusion specifies what happens to the previous chain data, which a resync has moved aside.
+// PreviousDataAction specifies what happens to the previous chain data, which a resync has moved aside.
 type Conclusion string
 
-// The conclusions.
+// The values of PreviousDataAction.
 const (
-	// Revert rolls back to the previous data.
+	// RestorePreviousData rolls back to the previous data.
 	Revert Conclusion = "Revert"
-	// Discard deletes the previous data.
+	// DeletePreviousData deletes the previous data.
 	Discard Conclusion = "Discard"
 )
 

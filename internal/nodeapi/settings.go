@@ -8,13 +8,15 @@ import (
 	"strings"
 )
 
-// SettingsPath is the path on Port that serves the SettingsDigest of the running node's settings.
+// SettingsPath is the path on rollcall-node's HTTP port that serves the SettingsDigest of the settings that the node
+// runs with.
 const SettingsPath = "/settings"
 
 // GenesisEntry is the entry of the settings ConfigMap that only the genesis Job reads.
 const GenesisEntry = "genesis.yaml"
 
-// IsRequest reports whether an entry of the settings ConfigMap is a ResyncEntry or a PeerEntry, which Rollcall writes.
+// IsWrittenByRollcall reports whether Rollcall, and not the user, writes an entry of the settings ConfigMap. Those
+// entries are the resync requests (ResyncEntry) and the addresses of added peers (PeerEntry).
 func IsRequest(entry string) bool {
 	return strings.HasPrefix(entry, PeerEntry("")) || strings.HasPrefix(entry, "resync.")
 }
@@ -22,7 +24,7 @@ func IsRequest(entry string) bool {
 // IsSetting reports whether rollcall-node applies an entry of the settings ConfigMap to the chain binary's configuration.
 func IsSetting(entry string) bool { return strings.HasSuffix(entry, ".toml") }
 
-// SettingsDigest returns a SHA-256 of those entries of a ConfigMap that are settings.
+// SettingsDigest returns a SHA-256 of the TOML files among a ConfigMap's entries.
 func SettingsDigest(entries map[string]string) string {
 	sum := sha256.New()
 	for _, name := range slices.Sorted(maps.Keys(entries)) {

@@ -7,6 +7,7 @@ const SyncModeEntry = "sync-mode"
 const (
 	// SyncByReplay executes every block, unless that is impossible. It is the default.
 	SyncByReplay = "replay"
-	// SyncFastest restores a sibling's snapshot if that is faster than a replay.
+	// SyncFastest restores a state sync snapshot from another node of the same ValidatorNetwork, if that is faster than
+	// executing every block.
 	SyncFastest = "fastest"
 )

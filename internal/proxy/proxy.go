@@ -24,18 +24,18 @@ const namespaceFile = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
 // that it starts. Call it before the first request, because Go reads the variable only once. It does nothing
 // outside a pod, or without a proxy.
 func BypassInCluster() error {
-	env := os.Getenv
-	server := env("KUBERNETES_SERVICE_HOST")
-	if server == "" || cmp.Or(env("HTTP_PROXY"), env("http_proxy"), env("HTTPS_PROXY"), env("https_proxy")) == "" {
+	getenv := os.Getenv
+	apiServer := getenv("KUBERNETES_SERVICE_HOST")
+	if apiServer == "" || cmp.Or(getenv("HTTP_PROXY"), getenv("http_proxy"), getenv("HTTPS_PROXY"), getenv("https_proxy")) == "" {
 		return nil
 	}
-	inCluster := []string{".svc", ".cluster.local", server}
+	inCluster := []string{".svc", ".cluster.local", apiServer}
 	if b, err := os.ReadFile(namespaceFile); err == nil {
 		inCluster = append(inCluster, "."+strings.TrimSpace(string(b)))
-	} else if namespace := env("ROLLCALL_NAMESPACE"); namespace != "" { // a pod without a token
+	} else if namespace := getenv("ROLLCALL_NAMESPACE"); namespace != "" { // a pod without a ServiceAccount token has no namespaceFile
 		inCluster = append(inCluster, "."+namespace)
 	}
-	return extendNoProxy(cmp.Or(env("NO_PROXY"), env("no_proxy")), inCluster)
+	return extendNoProxy(cmp.Or(getenv("NO_PROXY"), getenv("no_proxy")), inCluster)
 }
 
 func extendNoProxy(existing string, inCluster []string) error {
@@ -68,16 +68,16 @@ func proxyFor(r *http.Request) (*url.URL, error) {
 
 func isShortName(u *url.URL) bool { return !strings.ContainsAny(u.Hostname(), ".:") }
 
-// Explain adds a hint to the error of a request that used a proxy. The hint names the proxy and its environment
+// AddBypassAdvice adds advice to the error of a request that used a proxy. The advice names the proxy and its environment
 // variable, and explains how to bypass the proxy. Any other error is returned unchanged.
-func Explain(f *fault.Error, u *url.URL) *fault.Error {
+func Explain(failure *fault.Error, u *url.URL) *fault.Error {
 	if isShortName(u) {
-		return f
+		return failure
 	}
-	via, err := http.ProxyFromEnvironment(&http.Request{URL: u})
-	if via == nil || err != nil {
-		return f
+	proxyURL, err := http.ProxyFromEnvironment(&http.Request{URL: u})
+	if proxyURL == nil || err != nil {
+		return failure
 	}
-	return f.Hint("the request used the proxy %s (%s_PROXY); to bypass it, add %s to NO_PROXY in ConfigMap rollcall-settings",
-		via.Redacted(), strings.ToUpper(u.Scheme), u.Hostname())
+	return failure.Hint("the request used the proxy %s (%s_PROXY); to bypass it, add %s to NO_PROXY in ConfigMap rollcall-settings",
+		proxyURL.Redacted(), strings.ToUpper(u.Scheme), u.Hostname())
 }

@@ -10,18 +10,21 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Extension returns the rules that a customized Role needs for additional validators, each with one resource
-// and one verb. It omits a permission that the Role grants on no object, because the Role's author withheld it
-// on purpose.
-func Extension(custom []rbacv1.PolicyRule, n *v1alpha1.ValidatorNetwork, order roster.Order, ordinals []int) (added []rbacv1.PolicyRule) {
-	_, missing := validation.Covers(custom, append(Rules(n, order, ordinals), optionalRules(order, ordinals)...))
+// RulesToAdd returns the rules that must be added to a Role that the user has written, so that Rollcall can manage
+// additional validators. existing are the Role's rules, and ordinals are the indexes of the new validators in the
+// network. Each returned rule has one resource and one verb.
+//
+// It only extends permissions that the Role already has to further object names. If the Role grants a permission on no
+// object at all, its author has withheld that permission on purpose.
+func Extension(existing []rbacv1.PolicyRule, vnet *v1alpha1.ValidatorNetwork, order roster.Order, ordinals []int) (added []rbacv1.PolicyRule) {
+	_, missing := validation.Covers(existing, append(Rules(vnet, order, ordinals), optionalRules(order, ordinals)...))
 	for _, rule := range missing {
 		samePermission := func(other rbacv1.PolicyRule) bool {
 			other.ResourceNames = nil
 			covers, _ := validation.Covers([]rbacv1.PolicyRule{other}, []rbacv1.PolicyRule{rule})
 			return covers
 		}
-		if len(rule.ResourceNames) == 0 || !slices.ContainsFunc(custom, samePermission) {
+		if len(rule.ResourceNames) == 0 || !slices.ContainsFunc(existing, samePermission) {
 			continue
 		}
 		if i := slices.IndexFunc(added, samePermission); i >= 0 {

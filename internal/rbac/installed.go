@@ -13,15 +13,15 @@ import (
 	"github.com/rollcall-dev/rollcall"
 )
 
-// Manifest is the content of an rbac.yaml of this version.
+// Manifest is the content of one rbac.yaml among the installation manifests that are embedded in this binary.
 type Manifest struct {
 	// Roles are the rules of each Role, by name.
 	Roles map[string][]rbacv1.PolicyRule
-	// Bound are the names of the Roles that are bound to each ServiceAccount.
+	// RolesByAccount are the names of the Roles that are bound to each ServiceAccount.
 	Bound map[string][]string
 }
 
-// Read returns the permissions that a directory below manifests declares, such as "base" or
+// ReadManifest returns the permissions that a directory below manifests declares, such as "base" or
 // "components/watcher".
 func Read(dir string) (Manifest, error) {
 	file, err := rollcall.Manifests.Open("manifests/" + dir + "/rbac.yaml")
@@ -29,44 +29,44 @@ func Read(dir string) (Manifest, error) {
 		return Manifest{}, err
 	}
 	defer func() { _ = file.Close() }()
-	m := Manifest{Roles: map[string][]rbacv1.PolicyRule{}, Bound: map[string][]string{}}
+	manifest := Manifest{Roles: map[string][]rbacv1.PolicyRule{}, Bound: map[string][]string{}}
 	documents := yaml.NewYAMLToJSONDecoder(file)
 	for {
-		var o struct {
+		var object struct {
 			Kind     string
 			Metadata metav1.ObjectMeta
 			Rules    []rbacv1.PolicyRule
 			RoleRef  rbacv1.RoleRef
 			Subjects []rbacv1.Subject
 		}
-		switch err := documents.Decode(&o); {
+		switch err := documents.Decode(&object); {
 		case errors.Is(err, io.EOF):
-			return m, nil
+			return manifest, nil
 		case err != nil:
 			return Manifest{}, fmt.Errorf("read the permissions of manifests/%s: %w", dir, err)
-		case o.Kind == "Role":
-			m.Roles[o.Metadata.Name] = o.Rules
+		case object.Kind == "Role":
+			manifest.Roles[object.Metadata.Name] = object.Rules
 		}
-		for _, s := range o.Subjects {
-			m.Bound[s.Name] = append(m.Bound[s.Name], o.RoleRef.Name)
+		for _, subject := range object.Subjects {
+			manifest.Bound[subject.Name] = append(manifest.Bound[subject.Name], object.RoleRef.Name)
 		}
 	}
 }
 
-// SharedRules returns the rules of the Role "rollcall" in manifests/base, without those that a network's own
-// Role replaces: the rules for the default resource names, and the permission to patch every StatefulSet.
+// SharedRules returns the rules of the Role "rollcall" in manifests/base, without those that a network's own Role
+// replaces: the rules that name specific objects, and the permission to patch every StatefulSet.
 func SharedRules() ([]rbacv1.PolicyRule, error) {
 	base, err := Read("base")
 	if err != nil {
 		return nil, err
 	}
 	var shared []rbacv1.PolicyRule
-	for _, r := range base.Roles[Accounts[0]] {
-		if slices.Contains(r.Resources, "statefulsets") {
-			r.Verbs = slices.DeleteFunc(r.Verbs, func(verb string) bool { return verb == "patch" })
+	for _, rule := range base.Roles[Accounts[0]] {
+		if slices.Contains(rule.Resources, "statefulsets") {
+			rule.Verbs = slices.DeleteFunc(rule.Verbs, func(verb string) bool { return verb == "patch" })
 		}
-		if len(r.ResourceNames) == 0 {
-			shared = append(shared, r)
+		if len(rule.ResourceNames) == 0 {
+			shared = append(shared, rule)
 		}
 	}
 	return shared, nil

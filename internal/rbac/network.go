@@ -27,7 +27,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Accounts are the ServiceAccounts whose pods run steps. The first one runs the operations.
+// ServiceAccounts are the ServiceAccounts of Rollcall's pods. The first ServiceAccount runs the operations that users start.
 var Accounts = []string{"rollcall", "rollcall-reconcile", "rollcall-watch", "rollcall-restore"}
 
 // The CRD's defaults, for a network that the API server has not stored yet.
@@ -45,21 +45,22 @@ type Grant struct {
 	Binding *rbacv1.RoleBinding
 }
 
-// ForNetwork returns the grant for all current, retired and future validators of a network.
-func ForNetwork(n *v1alpha1.ValidatorNetwork, order roster.Order) Grant {
-	n = n.DeepCopy()
-	n.Spec.Keys.OperatorEntry = cmp.Or(n.Spec.Keys.OperatorEntry, defaultOperatorEntry)
-	all := validators(n, order)
-	rules, accounts := append(Rules(n, order, all), optionalRules(order, all)...), Accounts
+// NetworkGrant returns the grant for all current, retired and future validators of a network.
+func ForNetwork(vnet *v1alpha1.ValidatorNetwork, order roster.Order) Grant {
+	vnet = vnet.DeepCopy()
+	vnet.Spec.Keys.OperatorEntry = cmp.Or(vnet.Spec.Keys.OperatorEntry, defaultOperatorEntry)
+	ordinals := validators(vnet, order)
+	rules, accounts := append(Rules(vnet, order, ordinals), optionalRules(order, ordinals)...), Accounts
 	if order.Spread() {
 		rules, accounts = append(rules, SpreadRules()...), append(slices.Clone(accounts), MemberAccount)
 		rules = append(rules, onAll("", "pods/portforward", "get", "create")) // only needed where a firewall blocks the pod proxy
 	}
-	return newGrant(RoleName(n.Name), n.Namespace, rules, accounts)
+	return newGrant(RoleName(vnet.Name), vnet.Namespace, rules, accounts)
 }
 
 func newGrant(name, namespace string, rules []rbacv1.PolicyRule, accounts []string) Grant {
-	// Without the label app.kubernetes.io/name, an uninstall keeps both objects with the network.
+	// The label app.kubernetes.io/name is omitted on purpose. Uninstalling Rollcall deletes objects by that label, and
+	// the Role and RoleBinding must stay as long as the network does.
 	meta := metav1.ObjectMeta{Name: name, Namespace: namespace, Labels: map[string]string{"app.kubernetes.io/part-of": "rollcall"}}
 	kind := func(name string) metav1.TypeMeta {
 		return metav1.TypeMeta{APIVersion: rbacv1.SchemeGroupVersion.String(), Kind: name}
@@ -77,65 +78,67 @@ func newGrant(name, namespace string, rules []rbacv1.PolicyRule, accounts []stri
 	return g
 }
 
-// validators returns every validator that an operation can reach without an edit of the network's
-// names or limits.
-func validators(n *v1alpha1.ValidatorNetwork, order roster.Order) roster.Ordinals {
-	// A replacement starts before the validator that it replaces is retired.
-	all, _ := order.First(cmp.Or(int(n.Spec.Safety.MaxValidators), defaultMaxValidators) + 1) // a list may have fewer names
-	for _, e := range n.Status.Roster {
-		all = append(all, int(e.Ordinal))
+// possibleValidators returns the ordinals (indexes in the network) of all nodes that an operation may affect, as long
+// as the user does not change the names or limits in the network's spec.
+func validators(vnet *v1alpha1.ValidatorNetwork, order roster.Order) roster.Ordinals {
+	// One more than the maximum is needed, because a replacement starts before the validator that it replaces is
+	// removed.
+	ordinals, _ := order.First(cmp.Or(int(vnet.Spec.Safety.MaxValidators), defaultMaxValidators) + 1) // an explicit list of names may be shorter
+	for _, entry := range vnet.Status.Roster {
+		ordinals = append(ordinals, int(entry.Ordinal))
 	}
 	for _, name := range order.RetiredNames() {
 		if ordinal, ok := order.Ordinal(name); ok {
-			all = append(all, ordinal)
+			ordinals = append(ordinals, ordinal)
 		}
 	}
-	return all.And(order.Listed()).And(order.Further())
+	return ordinals.And(order.Listed()).And(order.Further())
 }
 
-// Rules returns the permissions that operations need for some validators of a network.
-func Rules(n *v1alpha1.ValidatorNetwork, order roster.Order, ordinals []int) []rbacv1.PolicyRule {
-	var sets, deployments, pods, secrets, settings []string
-	for _, o := range ordinals {
-		if !roster.IsFollower(o) {
-			v := order.ValidatorOf(o)
-			// A validator whose consensus key is in no Secret may still have its operator key in one.
-			if order.PublicKey(v) == nil || order.Node(v).Secret != "" || n.Spec.Keys.OperatorSecret == "" {
-				secrets = append(secrets, census.SecretName(n, v))
+// RulesForValidators returns the permissions that operations need for the nodes with the given ordinals (indexes in the network).
+func Rules(vnet *v1alpha1.ValidatorNetwork, order roster.Order, ordinals []int) []rbacv1.PolicyRule {
+	var statefulSets, deployments, pods, secrets, settings []string
+	for _, ordinal := range ordinals {
+		if !roster.IsFollower(ordinal) { // a follower, such as a sentry, is not a validator and has no keys
+			validator := order.ValidatorOf(ordinal)
+			// The validator's own Secret is omitted only if it holds neither key: the spec has the public consensus key
+			// and names no Secret for the node, and the operator key is in a separate Secret.
+			if order.PublicKey(validator) == nil || order.Node(validator).Secret != "" || vnet.Spec.Keys.OperatorSecret == "" {
+				secrets = append(secrets, census.SecretName(vnet, validator))
 			}
-			secrets = append(secrets, census.OperatorSecretName(n, v))
+			secrets = append(secrets, census.OperatorSecretName(vnet, validator))
 		}
-		w := order.Workload(o)
-		sets, deployments = append(sets, w.NameOf(roster.StatefulSet)), append(deployments, w.NameOf(roster.Deployment))
-		if !order.PodNameVaries(o) {
-			pods = append(pods, order.Pod(o))
+		workload := order.Workload(ordinal)
+		statefulSets = append(statefulSets, workload.NameOf(roster.StatefulSet))
+		deployments = append(deployments, workload.NameOf(roster.Deployment))
+		if !order.PodNameVaries(ordinal) {
+			pods = append(pods, order.Pod(ordinal))
 		}
-		if order.Editable(o) {
+		if order.Editable(ordinal) {
 			settings = []string{"chain-settings"}
 		}
 	}
-	ofDeployments := byName("apps", "deployments", deployments, "patch")
-	if len(ofDeployments) > 0 { // ReplicaSets hold their revisions, under generated names
-		ofDeployments = append(ofDeployments, onAll("apps", "deployments", "get", "list"), onAll("apps", "replicasets", "get", "list"))
+	deploymentRules := byName("apps", "deployments", deployments, "patch")
+	if len(deploymentRules) > 0 { // a Deployment's revisions are in ReplicaSets, whose names are not known in advance
+		deploymentRules = append(deploymentRules, onAll("apps", "deployments", "get", "list"), onAll("apps", "replicasets", "get", "list"))
 	}
 	return slices.Concat(
-		byName("apps", "statefulsets", sets, "patch"),
-		ofDeployments,
+		byName("apps", "statefulsets", statefulSets, "patch"),
+		deploymentRules,
 		byName("", "pods", pods, "delete"),
 		byName("", "secrets", secrets, "get"),
-		byName("", "configmaps", settings, "patch"), // a resync passes its request to rollcall-node there
+		byName("", "configmaps", settings, "patch"), // requests to replace a node's chain data are written there
 	)
 }
 
-// optionalRules returns the permissions with which a run pulls images in advance, and checks the objects that
-// a pod refers to. Some are not restricted by name: RBAC cannot do that for create, and generated ConfigMaps
-// change their names. That adds no privilege, because permission to patch a StatefulSet already allows running
-// any pod.
+// optionalRules returns the permissions with which an operation pulls images in advance, and checks the objects that a
+// pod refers to. Some are not restricted by name: RBAC cannot do that for create, and generated ConfigMaps change their
+// names. That adds no privilege, because permission to patch a StatefulSet already allows running any pod.
 func optionalRules(order roster.Order, ordinals []int) []rbacv1.PolicyRule {
 	var pods []string
-	for _, o := range ordinals {
-		if order.Editable(o) {
-			pods = append(pods, pullpod.Name(cmp.Or(order.Workload(o).NameOf(roster.Deployment), order.Pod(o))))
+	for _, ordinal := range ordinals {
+		if order.Editable(ordinal) {
+			pods = append(pods, pullpod.Name(cmp.Or(order.Workload(ordinal).NameOf(roster.Deployment), order.Pod(ordinal))))
 		}
 	}
 	if len(pods) == 0 {
@@ -152,7 +155,8 @@ func optionalRules(order roster.Order, ordinals []int) []rbacv1.PolicyRule {
 	)
 }
 
-// byName returns one rule, or none without names: a rule without resourceNames applies to all objects.
+// ruleForNames returns a rule for the named objects. Without names it returns no rule, because a rule without
+// resourceNames would apply to all objects.
 func byName(group, resource string, names []string, verbs ...string) []rbacv1.PolicyRule {
 	var distinct []string
 	for _, name := range names {
@@ -181,7 +185,7 @@ func (g Grant) YAML() ([]byte, error) {
 
 // Apply creates or replaces the Role and the RoleBinding. With dryRun, the API server only checks
 // that it would accept them. A nil Binding leaves the RoleBinding as it is.
-func (g Grant) Apply(ctx context.Context, c *kube.Clients, dryRun bool) error {
+func (g Grant) Apply(ctx context.Context, clients *kube.Clients, dryRun bool) error {
 	options := metav1.PatchOptions{FieldManager: "kubectl-rollcall", Force: ptr.To(true)}
 	if dryRun {
 		options.DryRun = []string{metav1.DryRunAll}
@@ -195,18 +199,19 @@ func (g Grant) Apply(ctx context.Context, c *kube.Clients, dryRun bool) error {
 	if err != nil {
 		return err
 	}
-	if _, err := c.Kube.RbacV1().Roles(c.Namespace).Patch(ctx, name, types.ApplyPatchType, role, options); err != nil {
-		return explain(err, "roles", c.Namespace, name)
+	if _, err := clients.Kube.RbacV1().Roles(clients.Namespace).Patch(ctx, name, types.ApplyPatchType, role, options); err != nil {
+		return explain(err, "roles", clients.Namespace, name)
 	}
 	if g.Binding == nil {
 		return nil
 	}
-	_, err = c.Kube.RbacV1().RoleBindings(c.Namespace).Patch(ctx, name, types.ApplyPatchType, binding, options)
-	// To prevent privilege escalation, the API server reads the Role, which a dry run has not stored.
+	_, err = clients.Kube.RbacV1().RoleBindings(clients.Namespace).Patch(ctx, name, types.ApplyPatchType, binding, options)
+	// The API server reads the Role before it accepts a RoleBinding, to prevent privilege escalation. In a dry run the
+	// Role was not stored, so the API server does not find it.
 	if dryRun && apierrors.IsNotFound(err) {
 		return nil
 	}
-	return explain(err, "rolebindings", c.Namespace, name)
+	return explain(err, "rolebindings", clients.Namespace, name)
 }
 
 func explain(err error, resource, namespace, name string) error {

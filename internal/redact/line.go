@@ -8,14 +8,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// MaxLine is the maximum length of a result of Line, in bytes. Several lines must fit into a container's
+// MaxLineLength is the maximum length of a result of Line, in bytes. Several lines must fit into a container's
 // termination message.
 const MaxLine = 400
 
 var (
 	escapeSequence = regexp.MustCompile(`\x1b\[[0-9;?]*[a-zA-Z]`)
-	// assignment matches a credential after a label such as "token=". Only Line removes these values. Text keeps
-	// them, because in Rollcall's own logs they are the lock's fencing tokens and the names of Secrets.
+	// labeledCredentialPattern matches a credential after a label such as "token=". Only Line removes these values. Text keeps them,
+	// because Text is applied to Rollcall's own logs, where "token=" is followed by a lock's sequence number and
+	// "secret=" by the name of a Secret.
 	assignment = regexp.MustCompile(`(?i)((?:token|secret|pass(?:word|wd|phrase)|(?:api|access|secret|priv|private)[-_]?key)(?: ?= ?|\\?": ?)|` +
 		`--[\w-]*(?:token|secret|password|passphrase|api-key) |[-_](?:token|secret): |authorization: \w+ )(?:\\?"[^"]*"|'[^']*'|\S+)`)
 	// Go prints a key of type []byte as decimal numbers.
@@ -23,7 +24,7 @@ var (
 )
 
 // Line prepares the output of another process for a message: one line of printable characters, without
-// keys and credentials, clipped at MaxLine.
+// keys and credentials, clipped at MaxLineLength.
 func Line(s string) string {
 	s = strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
@@ -31,6 +32,7 @@ func Line(s string) string {
 		}
 		return ' '
 	}, escapeSequence.ReplaceAllString(s, ""))
-	s = byteSlice.ReplaceAllString(assignment.ReplaceAllString(s, "${1}"+Mark), Mark)
+	s = assignment.ReplaceAllString(s, "${1}"+Mark)
+	s = byteSlice.ReplaceAllString(s, Mark)
 	return fault.Clip(strings.TrimSpace(Text(s)), MaxLine) // clip last, because a truncated key matches no pattern
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/cosmos/go-bip39"
 )
 
-// Mark replaces what is removed.
+// Placeholder replaces what is removed.
 const Mark = "[redacted]"
 
 var (
@@ -18,10 +18,10 @@ var (
 	// A transaction hash cannot be distinguished from a private key, so all long hex strings are removed except
 	// image digests.
 	hexPattern = regexp.MustCompile(`(sha256:)?[0-9a-fA-F]{64,}`)
-	// 43 characters of base64 encode 32 bytes.
+	// A key has at least 32 bytes, which are 43 characters in base64.
 	base64Pattern     = regexp.MustCompile(`[a-zA-Z0-9+/_-]{43,}={0,2}`)
 	credentialPattern = regexp.MustCompile(`(?i)((?:password|passphrase|api[-_]?key)\\?"?[=:] ?\\?"?|bearer |AGE-SECRET-KEY-)[^\s"\\]+`)
-	// An escaped line break in a log is a separator, not the start of a word.
+	// wordPattern also matches escapes such as \n, so that their letter is not taken for the start of the next word.
 	wordPattern = regexp.MustCompile(`\\[nrt]|[a-zA-Z]+`)
 )
 
@@ -36,7 +36,7 @@ func Text(s string) string {
 		return Mark
 	})
 	s = base64Pattern.ReplaceAllStringFunc(s, func(match string) string {
-		if match == strings.ToLower(match) { // a name or a bech32 address
+		if match == strings.ToLower(match) { // lowercase text is a name or a bech32 address, not base64
 			return match
 		}
 		return Mark
@@ -62,28 +62,30 @@ func hostOnly(url string) string {
 	return scheme + rest
 }
 
-// mnemonicWords is the shortest run of BIP 39 words that is removed. Prose rarely has more than four,
-// because the list lacks words such as "the" and "is".
+// minMnemonicWords is the shortest run of BIP 39 words that is removed. Prose rarely has more than four such words in a
+// row, because the list lacks words such as "the" and "is".
 const mnemonicWords = 8
 
+// withoutMnemonics replaces each run of at least minMnemonicWords BIP 39 words with Placeholder.
 func withoutMnemonics(s string) string {
 	var out strings.Builder
-	copied, start, end, count := 0, 0, 0, 0
+	copied := 0                            // how many bytes of s have been handled
+	runStart, runEnd, runLength := 0, 0, 0 // the current run of BIP 39 words
 	endRun := func() {
-		if count >= mnemonicWords {
-			out.WriteString(s[copied:start] + Mark)
-			copied = end
+		if runLength >= mnemonicWords {
+			out.WriteString(s[copied:runStart] + Mark)
+			copied = runEnd
 		}
-		count = 0
+		runLength = 0
 	}
-	for _, at := range wordPattern.FindAllStringIndex(s, -1) {
-		word := s[at[0]:at[1]]
-		if _, listed := bip39.ReverseWordMap[strings.ToLower(word)]; listed {
-			if count == 0 {
-				start = at[0]
+	for _, bounds := range wordPattern.FindAllStringIndex(s, -1) {
+		word := s[bounds[0]:bounds[1]]
+		if _, isMnemonicWord := bip39.ReverseWordMap[strings.ToLower(word)]; isMnemonicWord {
+			if runLength == 0 {
+				runStart = bounds[0]
 			}
-			count++
-			end = at[1]
+			runLength++
+			runEnd = bounds[1]
 		} else if word[0] != '\\' {
 			endRun()
 		}

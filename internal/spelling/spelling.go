@@ -3,6 +3,7 @@ package spelling
 
 // Distance returns the Levenshtein distance: the number of bytes to insert, delete or replace.
 func Distance(a, b string) int {
+	// Only one row of the usual table is kept: row[j] is the distance between the part of a read so far and b[:j].
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j
@@ -11,12 +12,12 @@ func Distance(a, b string) int {
 		diagonal := row[0]
 		row[0] = i + 1
 		for j := range len(b) {
-			replaced := diagonal
+			replaceCost := diagonal
 			if a[i] != b[j] {
-				replaced++
+				replaceCost++
 			}
 			diagonal = row[j+1]
-			row[j+1] = min(replaced, diagonal+1, row[j]+1)
+			row[j+1] = min(replaceCost, diagonal+1, row[j]+1)
 		}
 	}
 	return row[len(b)]

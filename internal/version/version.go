@@ -21,17 +21,19 @@ func init() {
 	}
 }
 
-func resolve(stamped, module string) string {
-	if stamped == unknown && strings.HasPrefix(module, "v") {
-		return module
+// resolve returns the version from the linker flags or, if there is none, the module's version.
+func resolve(linkerVersion, moduleVersion string) string {
+	if linkerVersion == unknown && strings.HasPrefix(moduleVersion, "v") {
+		return moduleVersion
 	}
-	return stamped
+	return linkerVersion
 }
 
-// untagged matches the versions that Go derives for a commit without a tag or for a modified tree.
+// untaggedPattern matches the versions that Go derives for a commit without a tag or for a modified tree.
 var untagged = regexp.MustCompile(`\d{14}-[0-9a-f]{12}$|\+dirty$`)
 
-// HasImage reports whether an image is expected to exist for a version.
+// HasImage reports whether a container image of Rollcall is expected to exist for a version. Images are published only
+// for tagged releases.
 func HasImage(version string) bool {
 	return strings.HasPrefix(version, "v") && !untagged.MatchString(version)
 }

@@ -12,6 +12,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
+// The URLs for joining an existing chain may contain API keys. The generated manifest is meant to be kept in version
+// control, so this file replaces such URLs with references to a Secret.
+
 // credential is a URL that may contain a secret. The manifest omits the URL, and refers to an environment variable
 // that is set from a Secret.
 type credential struct {
@@ -20,8 +23,8 @@ type credential struct {
 }
 
 // mayHoldCredential reports whether an RPC address has a part in which providers put API keys.
-func mayHoldCredential(e chain.Endpoint) bool {
-	u, err := url.Parse(string(e))
+func mayHoldCredential(endpoint chain.Endpoint) bool {
+	u, err := url.Parse(string(endpoint))
 	if err != nil {
 		return true
 	}
@@ -31,18 +34,19 @@ func mayHoldCredential(e chain.Endpoint) bool {
 // credentials returns the URLs that the manifest must omit:
 //   - RPC URLs that may contain an API key;
 //   - download URLs that have a user name, or the same host as such an RPC URL;
-//   - a snapshot URL with a query, which may be a signature, or with a fragment. A user appends a fragment, which
-//     is never sent to the server, to mark a path that contains a token.
+//   - a snapshot URL with a query, which may be a signature;
+//   - a snapshot URL with a fragment. Users append a fragment such as #private to mark a URL whose path contains
+//     a token. The fragment is never sent to the server.
 func (j *Join) credentials() (all []credential) {
 	if j == nil {
 		return nil
 	}
-	var hosts []string
-	for i, e := range j.RPC {
-		if mayHoldCredential(e) {
-			all = append(all, credential{chain.CredentialPrefix + strconv.Itoa(i+1), e})
-			if u, err := url.Parse(string(e)); err == nil {
-				hosts = append(hosts, u.Hostname())
+	var privateHosts []string
+	for i, endpoint := range j.RPC {
+		if mayHoldCredential(endpoint) {
+			all = append(all, credential{chain.CredentialPrefix + strconv.Itoa(i+1), endpoint})
+			if u, err := url.Parse(string(endpoint)); err == nil {
+				privateHosts = append(privateHosts, u.Hostname())
 			}
 		}
 	}
@@ -56,7 +60,7 @@ func (j *Join) credentials() (all []credential) {
 			continue
 		}
 		privateSnapshot := u.RawQuery+u.Fragment != "" && string(download.address) == j.Snapshot
-		if u.User != nil || slices.Contains(hosts, u.Hostname()) || privateSnapshot {
+		if u.User != nil || slices.Contains(privateHosts, u.Hostname()) || privateSnapshot {
 			all = append(all, download)
 		}
 	}
@@ -75,15 +79,16 @@ func (j *Join) manifestURL(address string) string {
 
 // manifestRPC returns the manifestURL of each RPC node.
 func (j *Join) manifestRPC() (all []string) {
-	for _, e := range j.RPC {
-		all = append(all, j.manifestURL(string(e)))
+	for _, endpoint := range j.RPC {
+		all = append(all, j.manifestURL(string(endpoint)))
 	}
 	return all
 }
 
 // addCredentials gives the node container of a StatefulSet the variables that its arguments refer to.
-func (j *Join) addCredentials(set *yaml.Node) error {
-	env := field(field(field(field(field(set.Content[0], "spec"), "template"), "spec"), "containers").Content[0], "env")
+func (j *Join) addCredentials(statefulSet *yaml.Node) error {
+	podSpec := field(field(field(statefulSet.Content[0], "spec"), "template"), "spec")
+	env := field(field(podSpec, "containers").Content[0], "env")
 	for _, c := range j.credentials() {
 		const format = "{name: %s, valueFrom: {secretKeyRef: {name: %s, key: %[1]s}}}"
 		entry, err := documents(fmt.Appendf(nil, format, c.variable, chain.CredentialSecret))
@@ -97,16 +102,16 @@ func (j *Join) addCredentials(set *yaml.Node) error {
 
 // credentialAdvice explains how to supply the addresses that the manifest leaves out.
 func (o *Options) credentialAdvice() []string {
-	all := o.Join.credentials()
-	if len(all) == 0 {
+	omitted := o.Join.credentials()
+	if len(omitted) == 0 {
 		return nil
 	}
-	text := fmt.Sprintf("The manifest omits the addresses that may contain credentials. The nodes start once a Secret has them in full:\n"+
+	advice := fmt.Sprintf("The manifest omits the addresses that may contain credentials. The nodes start once a Secret has them in full:\n"+
 		"  kubectl -n %s create secret generic %s", o.Name, chain.CredentialSecret)
-	for _, c := range all {
-		text += fmt.Sprintf(" \\\n    --from-literal=%s='%s'", c.variable, c.address)
+	for _, c := range omitted {
+		advice += fmt.Sprintf(" \\\n    --from-literal=%s='%s'", c.variable, c.address)
 	}
-	return []string{text}
+	return []string{advice}
 }
 
 // snapshotAdvice warns that the manifest contains the snapshot's URL, whose path may have a token. Such a URL is

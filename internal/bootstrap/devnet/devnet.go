@@ -28,6 +28,7 @@ import (
 
 // Options describes the network to generate.
 type Options struct {
+	// Profile has the settings of the chain, such as its binary and its denomination.
 	Profile profile.Profile
 	// Image is the container image with the chain binary.
 	Image string
@@ -37,21 +38,23 @@ type Options struct {
 	ChainID string
 	// Join specifies how to join an existing chain. It is nil for a new chain.
 	Join *Join
-	// Operators describes the validators on the chain that is joined.
+	// ValidatorDetails has the operator addresses, monikers and commission of the validators. It applies to an existing
+	// chain.
 	Operators Operators
 	// Validators is the initial number of validators.
 	Validators int
 	// Accounts is the number of validators that get keys and funds, which limits a later scale-up.
 	Accounts  int
 	BlockTime time.Duration
-	// Fund lists accounts that a new chain's genesis funds, as ADDRESS=COINS.
+	// FundedAccounts lists accounts that a new chain's genesis funds, as ADDRESS=COINS.
 	Fund []string
-	// Each gives each validator a StatefulSet of its own.
+	// StatefulSetPerValidator gives each validator a StatefulSet of its own. Otherwise one StatefulSet runs all
+	// validators.
 	Each bool
-	// WithoutReconcile omits the watcher and the reconcile CronJob.
+	// WithoutReconcile omits the Deployment and the CronJob that repair the network automatically.
 	WithoutReconcile bool
-	// RollcallImage is the image with Rollcall's steps. NodeImage is the image with rollcall-node; it is empty if
-	// the chain's image includes rollcall-node.
+	// RollcallImage is the image that runs Rollcall's operations. NodeImage is the image with rollcall-node, the
+	// wrapper that starts the chain binary. NodeImage is empty if the chain's image includes that wrapper.
 	RollcallImage, NodeImage string
 	// PullSecrets are the names of the Secrets with which all pods pull their images.
 	PullSecrets []string
@@ -61,10 +64,10 @@ const (
 	maxAccounts = 200
 	maxFunded   = 500 // Linux limits an environment variable to 128 KiB
 	maxChainID  = 50  // CometBFT's limit
-	// smallSet is the largest validator set to which Rollcall's limit on new voting power refuses to add a
-	// validator with an equal stake.
+	// maxSmallSetSize is the largest validator set that cannot take a new validator with an equal stake. Rollcall
+	// refuses to add a validator that would get such a large share of the voting power.
 	smallSet = 2
-	// minFaultTolerant is the smallest validator set that keeps producing blocks while one validator is down.
+	// minFaultTolerantSize is the smallest validator set that keeps producing blocks while one validator is down.
 	minFaultTolerant = 4
 	// A devnet's governance vote is short, but leaves time to retry a run that was interrupted after it submitted
 	// its proposal.
@@ -115,9 +118,9 @@ func (o *Options) Complete() error {
 		return noImage(p)
 	}
 	images := []struct{ flag, name string }{{"--image", o.Image}, {"--rollcall-image", o.RollcallImage}, {"--node-image", o.NodeImage}}
-	for _, i := range images {
-		if !imagePattern.MatchString(i.name) {
-			return fault.New(fault.Config, "%s %q is not a valid image name", i.flag, i.name).
+	for _, image := range images {
+		if !imagePattern.MatchString(image.name) {
+			return fault.New(fault.Config, "%s %q is not a valid image name", image.flag, image.name).
 				Hint("use the form registry.example.com/chain:v1")
 		}
 	}
@@ -137,7 +140,7 @@ func (o *Options) Complete() error {
 	return cmp.Or(o.normalizeFund(adapter.AccountPrefix()), o.checkPullSecrets())
 }
 
-// normalizeFund validates Fund, and removes the spaces from its entries.
+// normalizeFundedAccounts validates FundedAccounts, and removes the spaces from its entries.
 func (o *Options) normalizeFund(prefix string) error {
 	if len(o.Fund) > maxFunded {
 		return fault.New(fault.Config, "--fund lists %d accounts, but the limit is %d", len(o.Fund), maxFunded).
@@ -173,7 +176,7 @@ func noImage(p profile.Profile) error {
 }
 
 // Advice returns warnings and instructions for the user about valid options.
-func (o *Options) Advice() (all []string) {
+func (o *Options) Advice() (advice []string) {
 	if o.Join != nil {
 		return append(o.credentialAdvice(), o.Join.snapshotAdvice()...)
 	}
@@ -183,30 +186,30 @@ func (o *Options) Advice() (all []string) {
 			risk = "validator: the chain halts if the validator is down, and no validator can be added later, " +
 				"because a single validator commits blocks without waiting for other signatures"
 		}
-		all = append(all, fmt.Sprintf("%d %s; tolerating a failure requires at least %d validators.", o.Validators, risk, minFaultTolerant))
+		advice = append(advice, fmt.Sprintf("%d %s; tolerating a failure requires at least %d validators.", o.Validators, risk, minFaultTolerant))
 	}
-	if p := o.Profile; p.Devnet == "open" {
-		all = append(all, fmt.Sprintf("%s: the devnet may not start, because the chain's own scripts configure more than this profile does; %s.",
+	if p := o.Profile; p.Devnet == "open" { // the profile is known to lack settings that a devnet may need
+		advice = append(advice, fmt.Sprintf("%s: the devnet may not start, because the chain's own scripts configure more than this profile does; %s.",
 			p.Name, strings.Join(p.Notes, "; ")))
 	}
-	return all
+	return advice
 }
 
 //go:embed network.yaml
 var networkPart []byte
 
-// Network returns the part of the manifest that describes the network and its nodes. Rollcall returns the other
-// part.
+// NetworkManifest returns the part of the manifest that describes the network and its nodes. RollcallManifest returns the part
+// that installs Rollcall.
 func (o *Options) Network() ([]byte, error) {
-	all, err := o.network()
+	docs, err := o.network()
 	if err != nil {
 		return nil, err
 	}
-	return encode(all)
+	return encode(docs)
 }
 
 func (o *Options) network() ([]*yamlnode.Node, error) {
-	all, err := documents(networkPart)
+	docs, err := documents(networkPart)
 	if err != nil {
 		return nil, err
 	}
@@ -220,7 +223,7 @@ func (o *Options) network() ([]*yamlnode.Node, error) {
 	}
 	if o.Each {
 		t.enabled[1] = ownSets
-		all = o.repeatWorkload(all)
+		docs = o.repeatWorkload(docs)
 	}
 	if o.NodeImage != "" {
 		t.enabled = append(t.enabled, installsNode)
@@ -228,61 +231,61 @@ func (o *Options) network() ([]*yamlnode.Node, error) {
 	if len(o.Fund) > 0 {
 		t.enabled = append(t.enabled, funded)
 	}
-	all = t.documents(all)
-	workloads := 0
-	for _, d := range all {
-		o.addPullSecrets(d)
-		switch kind(d) {
+	docs = t.documents(docs)
+	statefulSetIndex := 0
+	for _, doc := range docs {
+		o.addPullSecrets(doc)
+		switch kind(doc) {
 		case "StatefulSet":
-			maps.Copy(t.values, o.workload(workloads))
-			workloads++
-			if err := o.Join.addCredentials(d); err != nil {
+			maps.Copy(t.values, o.workload(statefulSetIndex))
+			statefulSetIndex++
+			if err := o.Join.addCredentials(doc); err != nil {
 				return nil, err
 			}
 		case "Job":
-			if t.values["digest"], err = t.digest(d); err != nil {
+			if t.values["digest"], err = t.digest(doc); err != nil { // a Job is immutable, so its name includes a hash
 				return nil, err
 			}
 		}
-		if err := t.fill(d); err != nil {
+		if err := t.fill(doc); err != nil {
 			return nil, err
 		}
 	}
-	return all, nil
+	return docs, nil
 }
 
-// roundTimeouts are CometBFT's defaults. A binary's own defaults suit the block time of its live network:
-// with those, a devnet may wait a minute for each proposer that is down.
+// roundTimeoutSettings are CometBFT's defaults. A binary's own defaults suit the block time of its live network. With those
+// defaults, a devnet could wait a minute for each proposer that is down.
 const roundTimeouts = `consensus.timeout_propose = "3s"
 consensus.timeout_prevote = "1s"
 consensus.timeout_precommit = "1s"
 `
 
-// openAPIs makes a devnet's REST and gRPC APIs reachable from other pods.
+// publicAPISettings makes a devnet's REST and gRPC APIs reachable from other pods.
 const openAPIs = "api.enable = true\napi.address = \"tcp://0.0.0.0:1317\"\ngrpc.address = \"0.0.0.0:9090\"\n"
 
-// values returns the values for the placeholders in network.yaml.
+// templateValues returns the values for the placeholders in network.yaml.
 func (o *Options) values() (map[string]any, error) {
 	p := o.Profile
-	unit, ok := new(big.Int).SetString(p.Options["powerReduction"], 10)
+	powerReduction, ok := new(big.Int).SetString(p.Options["powerReduction"], 10)
 	if !ok {
 		return nil, fault.New(fault.Config, "profile %s: powerReduction %q is not a number", p.Name, p.Options["powerReduction"])
 	}
 	denom := p.Options["denom"]
-	tokens := func(units int64) string { return new(big.Int).Mul(unit, big.NewInt(units)).String() }
-	// These amounts are in units of voting power.
+	tokens := func(units int64) string { return new(big.Int).Mul(powerReduction, big.NewInt(units)).String() }
+	// These amounts are in units of voting power: the stake of a genesis validator, and the balance of each account.
 	const genesisPower, fundsPower = 100, 100_000
-	laterPower := int64(genesisPower)
+	addedValidatorPower := int64(genesisPower)
 	if o.Validators <= smallSet {
-		laterPower = 40 // a validator with an equal stake could never join
+		addedValidatorPower = 40 // a validator with an equal stake could never join
 	}
-	faults := 1
+	faultBudget := 1 // how many validators may fail without halting the chain
 	if o.Validators < minFaultTolerant {
-		faults = 0
+		faultBudget = 0
 	}
 	var balances []string
-	for _, d := range append([]string{denom}, p.Fund...) {
-		balances = append(balances, tokens(fundsPower)+d)
+	for _, fundedDenom := range append([]string{denom}, p.Fund...) {
+		balances = append(balances, tokens(fundsPower)+fundedDenom)
 	}
 	settings, err := o.genesisYAML()
 	if err != nil {
@@ -296,8 +299,8 @@ func (o *Options) values() (map[string]any, error) {
 		"validators":     o.Validators,
 		"accounts":       o.Accounts,
 		"minValidators":  min(o.Validators, minFaultTolerant),
-		"faultBudget":    faults,
-		"stake":          tokens(laterPower) + denom,
+		"faultBudget":    faultBudget,
+		"stake":          tokens(addedValidatorPower) + denom,
 		"genesisStake":   tokens(genesisPower) + denom,
 		"funds":          strings.Join(balances, ","),
 		"genesisFee":     p.GenesisFee,
@@ -333,37 +336,37 @@ func (o *Options) rollcallNodePath() string {
 // nodeCommand returns the command of the node's container.
 func (o *Options) nodeCommand() []string {
 	p := o.Profile
-	run := []string{o.rollcallNodePath(), "run"}
-	if words := strings.Join(p.Init, " "); words != "init" {
-		run = append(run, "--init="+words)
+	command := []string{o.rollcallNodePath(), "run"}
+	if initArgs := strings.Join(p.Init, " "); initArgs != "init" {
+		command = append(command, "--init="+initArgs)
 	}
-	run = append(run, o.Join.flags(o.ChainID)...)
-	run = append(run, "--", p.Binary, "start")
+	command = append(command, o.Join.flags(o.ChainID)...)
+	command = append(command, "--", p.Binary, "start")
 	for _, arg := range p.Start {
 		if o.Join == nil || !strings.Contains(arg, "{blockTime}") { // an existing chain has its own block time
-			run = append(run, strings.ReplaceAll(arg, "{blockTime}", o.BlockTime.String()))
+			command = append(command, strings.ReplaceAll(arg, "{blockTime}", o.BlockTime.String()))
 		}
 	}
-	return run
+	return command
 }
 
 // genesisYAML returns a devnet's overrides for the genesis app_state: a short unbonding time, a short jail
 // duration, and the profile's own overrides.
 func (o *Options) genesisYAML() (string, error) {
-	const blocks = 20 // unbonding must last at least this many blocks
-	all := map[string]any{
-		"staking":  map[string]any{"params": map[string]any{"unbonding_time": seconds(max(time.Minute, blocks*o.BlockTime))}},
+	const minUnbondingBlocks = 20 // unbonding must last at least this many blocks
+	overrides := map[string]any{
+		"staking":  map[string]any{"params": map[string]any{"unbonding_time": seconds(max(time.Minute, minUnbondingBlocks*o.BlockTime))}},
 		"slashing": map[string]any{"params": map[string]any{"downtime_jail_duration": "60s"}},
 	}
-	overlay(all, o.Profile.Genesis)
-	text, err := yaml.Marshal(all)
+	overlay(overrides, o.Profile.Genesis)
+	encoded, err := yaml.Marshal(overrides)
 	if err != nil {
 		return "", fmt.Errorf("write genesis settings: %w", err)
 	}
-	return string(text), nil
+	return string(encoded), nil
 }
 
-// overlay merges the second map into the first recursively, and overwrites existing values.
+// mergeMaps merges the second map into the first recursively, and overwrites existing values.
 func overlay(into, from map[string]any) {
 	for k, v := range from {
 		existing, isObject := into[k].(map[string]any)
@@ -376,5 +379,5 @@ func overlay(into, from map[string]any) {
 	}
 }
 
-// seconds formats a duration in whole seconds, as in a genesis file.
+// formatSeconds formats a duration in whole seconds, as in a genesis file.
 func seconds(d time.Duration) string { return fmt.Sprintf("%ds", int64(d.Seconds())) }

@@ -11,9 +11,9 @@ import (
 
 // Join specifies how the nodes join an existing chain.
 type Join struct {
-	// Genesis is the URL of the chain's genesis.json, and SHA256 is the file's expected digest in hex.
+	// GenesisURL is the URL of the chain's genesis.json, and GenesisSHA256 is the file's expected digest in hex.
 	Genesis, SHA256 string
-	// Snapshot is the URL of an archive of another node's data. If it is empty, the nodes use state sync.
+	// SnapshotURL is the URL of an archive of another node's data. If it is empty, the nodes use state sync.
 	Snapshot string
 	// SnapshotSHA256 is that archive's digest in hex; optional.
 	SnapshotSHA256 string
@@ -23,27 +23,28 @@ type Join struct {
 	Stake string
 }
 
-// flags returns the flags of rollcall-node that join the chain. It returns nil for a new chain.
+// flags returns the flags with which rollcall-node (the wrapper that starts the chain binary) joins the chain. It
+// returns nil for a new chain.
 func (j *Join) flags(chainID string) []string {
 	if j == nil {
 		return nil
 	}
-	all := []string{
+	args := []string{
 		"--join=" + chainID,
 		"--genesis-url=" + j.manifestURL(j.Genesis),
 		"--genesis-sha256=" + j.SHA256,
 		"--rpc=" + strings.Join(j.manifestRPC(), ","),
 	}
 	if j.Snapshot != "" {
-		all = append(all, "--snapshot="+j.manifestURL(j.Snapshot))
+		args = append(args, "--snapshot="+j.manifestURL(j.Snapshot))
 	}
 	if j.SnapshotSHA256 != "" {
-		all = append(all, "--snapshot-sha256="+j.SnapshotSHA256)
+		args = append(args, "--snapshot-sha256="+j.SnapshotSHA256)
 	}
-	return all
+	return args
 }
 
-// values returns the template values that differ from those of a new chain. The nodes keep the binary's default
+// templateValues returns the template values that differ from those of a new chain. The nodes keep the binary's default
 // consensus timeouts. A single validator is enough, because other validators keep the chain running.
 func (j *Join) values(p profile.Profile) map[string]any {
 	denom := p.Options["denom"]
@@ -58,7 +59,8 @@ func (j *Join) values(p profile.Profile) map[string]any {
 	}
 }
 
-// maxWitnesses is the maximum length of spec.chain.witnesses, which lists RPC nodes outside the network.
+// maxWitnesses is the maximum length of spec.chain.witnesses, which lists outside RPC nodes that Rollcall asks whether
+// the chain continues.
 const maxWitnesses = 8
 
 const joinedConfig = `# p2p.seeds = "ID@HOST:26656"
@@ -67,7 +69,8 @@ const joinedConfig = `# p2p.seeds = "ID@HOST:26656"
 # p2p.pex = false
 `
 
-// closedAPIs keeps gRPC on the loopback interface, because some chains' binaries query themselves.
+// privateAPISettings disables the REST API. gRPC stays enabled on the loopback interface, because some chain binaries query
+// their own gRPC server.
 const closedAPIs = "api.enable = false\ngrpc.address = \"127.0.0.1:9090\"\ngrpc-web.enable = false\n"
 
 // gasPriceSetting is the line of app.toml with the lowest gas price that a node accepts.

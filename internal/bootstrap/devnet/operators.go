@@ -8,49 +8,50 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Operators describes the validators that a network creates on an existing chain.
+// ValidatorDetails describes the validators that a network creates on an existing chain.
 type Operators struct {
-	// Addresses lists the operator accounts, in the order of the validators. If it is not empty, transactions are
-	// signed offline.
+	// OperatorAddresses lists the operator accounts, in the order of the validators. If it is not empty, the cluster gets no
+	// operator keys, and the user signs the transactions offline.
 	Addresses []string
 	// Monikers lists the monikers in the same order. A validator without an entry uses its name.
 	Monikers []string
-	// Rate, MaxRate and MaxChangeRate set every validator's commission. An empty value uses the chain options.
+	// Rate, MaxRate and MaxChangeRate set every validator's commission. For an empty value, the default in the
+	// ValidatorNetwork's chain options applies.
 	Rate, MaxRate, MaxChangeRate string
 }
 
-func (o Operators) check(validators, accounts int) error {
-	switch n := len(o.Addresses); {
-	case n > 0 && (n < validators || n > accounts):
+func (d Operators) check(validators, accounts int) error {
+	switch addressCount := len(d.Addresses); {
+	case addressCount > 0 && (addressCount < validators || addressCount > accounts):
 		return fault.New(fault.Config, "--operator has %d addresses, but must have from %d (--validators) to %d (--accounts)",
-			n, validators, accounts)
-	case len(o.Monikers) > accounts:
+			addressCount, validators, accounts)
+	case len(d.Monikers) > accounts:
 		return fault.New(fault.Config, "--moniker is given %d times, but the network has at most %d validators (--accounts)",
-			len(o.Monikers), accounts)
+			len(d.Monikers), accounts)
 	}
 	return nil
 }
 
-// Profiles returns the entries of spec.stake.validators. There is one entry for each validator, or more if more
-// addresses or monikers are specified.
-func (o Operators) Profiles(validators int) []v1alpha1.ValidatorProfile {
-	all := make([]v1alpha1.ValidatorProfile, max(validators, len(o.Addresses), len(o.Monikers)))
-	for i := range all {
-		all[i] = v1alpha1.ValidatorProfile{
+// Profiles returns the entries of the ValidatorNetwork's spec.stake.validators. There is one entry for each initial
+// validator, and further entries if more addresses or monikers are specified.
+func (d Operators) Profiles(validators int) []v1alpha1.ValidatorProfile {
+	profiles := make([]v1alpha1.ValidatorProfile, max(validators, len(d.Addresses), len(d.Monikers)))
+	for i := range profiles {
+		profiles[i] = v1alpha1.ValidatorProfile{
 			Name:                    validatorName(i),
 			Moniker:                 validatorName(i),
-			CommissionRate:          strings.TrimSpace(o.Rate),
-			CommissionMaxRate:       strings.TrimSpace(o.MaxRate),
-			CommissionMaxChangeRate: strings.TrimSpace(o.MaxChangeRate),
+			CommissionRate:          strings.TrimSpace(d.Rate),
+			CommissionMaxRate:       strings.TrimSpace(d.MaxRate),
+			CommissionMaxChangeRate: strings.TrimSpace(d.MaxChangeRate),
 		}
-		if i < len(o.Addresses) {
-			all[i].Operator = o.Addresses[i]
+		if i < len(d.Addresses) {
+			profiles[i].Operator = d.Addresses[i]
 		}
-		if i < len(o.Monikers) {
-			all[i].Moniker = strings.TrimSpace(o.Monikers[i])
+		if i < len(d.Monikers) {
+			profiles[i].Moniker = strings.TrimSpace(d.Monikers[i])
 		}
 	}
-	return all
+	return profiles
 }
 
 // profileYAML is the part of a v1alpha1.ValidatorProfile that the manifest has.
@@ -63,7 +64,8 @@ type profileYAML struct {
 	MaxChangeRate string `yaml:"commissionMaxChangeRate,omitempty"`
 }
 
-// operatorValues are the template's values for the operator keys and the validators' profiles.
+// operatorValues returns the values for the manifest template's placeholders about the operator keys and the
+// validators' profiles.
 func (o *Options) operatorValues() map[string]any {
 	var profiles []profileYAML
 	for _, p := range o.Operators.Profiles(o.Validators) {

@@ -17,17 +17,18 @@ func (o *Options) checkPullSecrets() error {
 	return nil
 }
 
-// addPullSecrets gives an object the pull secrets. The ServiceAccounts pass them to the pods of all runs. A workload
-// has them in its template, so that a manifest that adds them also replaces the pods that wait for an image.
+// addPullSecrets adds imagePullSecrets to a ServiceAccount or a workload. The pods of Rollcall's operations inherit
+// them from their ServiceAccount. A workload gets them in its pod template instead. Applying a manifest with new
+// secrets then changes the template, which replaces the pods that cannot pull their image.
 func (o *Options) addPullSecrets(document *yaml.Node) {
 	if len(o.PullSecrets) == 0 {
 		return
 	}
-	holder := document.Content[0]
+	target := document.Content[0]
 	switch kind(document) {
 	case "ServiceAccount":
 	case "StatefulSet", "Deployment", "Job":
-		holder = field(field(field(holder, "spec"), "template"), "spec")
+		target = field(field(field(target, "spec"), "template"), "spec")
 	default:
 		return
 	}
@@ -35,5 +36,5 @@ func (o *Options) addPullSecrets(document *yaml.Node) {
 	for _, name := range o.PullSecrets {
 		secrets.Content = append(secrets.Content, &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{text("name"), text(name)}})
 	}
-	holder.Content = append(holder.Content, text("imagePullSecrets"), secrets)
+	target.Content = append(target.Content, text("imagePullSecrets"), secrets)
 }

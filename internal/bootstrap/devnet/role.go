@@ -9,18 +9,18 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// role returns the Role and the RoleBinding that give Rollcall access to this network's workloads and Secrets.
+// roleDocuments returns the Role and the RoleBinding that give Rollcall access to this network's workloads and Secrets.
 func (o *Options) role() ([]*yamlnode.Node, error) {
 	manifest, err := o.Objects(v1alpha1.NetworkKind.Kind)
 	if err != nil {
 		return nil, err
 	}
-	n := &v1alpha1.ValidatorNetwork{}
-	if err := yaml.Unmarshal(manifest, n); err != nil {
+	vnet := &v1alpha1.ValidatorNetwork{}
+	if err := yaml.Unmarshal(manifest, vnet); err != nil {
 		return nil, err
 	}
-	n.Namespace = o.Name
-	objects, err := rbac.ForNetwork(n, roster.OrderOf(n)).YAML()
+	vnet.Namespace = o.Name
+	objects, err := rbac.ForNetwork(vnet, roster.OrderOf(vnet)).YAML()
 	if err != nil {
 		return nil, err
 	}

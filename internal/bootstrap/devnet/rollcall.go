@@ -14,10 +14,13 @@ import (
 	"github.com/rollcall-dev/rollcall"
 )
 
+// This file generates the manifests that install Rollcall itself, from the YAML files that are embedded in the binary.
+// It also has the helpers that edit a parsed YAML document.
+
 const definitionsHead = `# Never "kubectl delete -f" this file: that deletes every ValidatorNetwork with its status.
 `
 
-// Definitions returns the cluster-scoped objects, which are installed once per cluster: the CRDs, the admission
+// ClusterObjects returns the cluster-scoped objects, which are installed once per cluster: the CRDs, the admission
 // policy that protects them, and the ClusterRole.
 func Definitions() ([]byte, error) {
 	crds, err := readManifests("manifests/crds")
@@ -28,12 +31,12 @@ func Definitions() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := encode(append(crds, others...))
-	return append([]byte(definitionsHead), text...), err
+	encoded, err := encode(append(crds, others...))
+	return append([]byte(definitionsHead), encoded...), err
 }
 
 // readManifests returns the objects in a directory of the embedded manifests.
-func readManifests(dir string) (all []*yaml.Node, err error) {
+func readManifests(dir string) (objects []*yaml.Node, err error) {
 	files, err := fs.ReadDir(rollcall.Manifests, dir)
 	if err != nil {
 		return nil, fmt.Errorf("read manifests: %w", err)
@@ -42,25 +45,25 @@ func readManifests(dir string) (all []*yaml.Node, err error) {
 		if f.Name() == "kustomization.yaml" {
 			continue
 		}
-		text, err := fs.ReadFile(rollcall.Manifests, path.Join(dir, f.Name()))
+		content, err := fs.ReadFile(rollcall.Manifests, path.Join(dir, f.Name()))
 		if err != nil {
 			return nil, fmt.Errorf("read manifests: %w", err)
 		}
-		docs, err := documents(text)
+		docs, err := documents(content)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", f.Name(), err)
 		}
-		all = append(all, docs...)
+		objects = append(objects, docs...)
 	}
-	return all, nil
+	return objects, nil
 }
 
-// Rollcall returns the part of the manifest that installs Rollcall in the network's namespace: manifests/base, the
-// components network-roles, cronjob and watcher, and the network's Role. Argo's WorkflowTemplates are included only
-// if argo is true.
-func (o *Options) Rollcall(argo bool) ([]byte, error) {
+// RollcallManifest returns the part of the manifest that installs Rollcall in the network's namespace: the objects in
+// manifests/base, the CronJob and the Deployment that repair the network automatically, and the network's Role. Argo's
+// WorkflowTemplates are included only if withArgo is true.
+func (o *Options) Rollcall(withArgo bool) ([]byte, error) {
 	dirs := []string{"manifests/base"}
-	if argo {
+	if withArgo {
 		dirs = append(dirs, "workflows/templates")
 	}
 	if o.Each {
@@ -69,16 +72,16 @@ func (o *Options) Rollcall(argo bool) ([]byte, error) {
 	if !o.WithoutReconcile {
 		dirs = append(dirs, "manifests/components/cronjob", "manifests/components/watcher")
 	}
-	var all []*yaml.Node
+	var docs []*yaml.Node
 	for _, dir := range dirs {
 		objects, err := readManifests(dir)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, objects...)
+		docs = append(docs, objects...)
 	}
-	for _, d := range all {
-		object := d.Content[0]
+	for _, doc := range docs {
+		object := doc.Content[0]
 		meta := field(object, "metadata")
 		setField(meta, "namespace", o.Name)
 		if field(meta, "labels") == nil {
@@ -86,19 +89,19 @@ func (o *Options) Rollcall(argo bool) ([]byte, error) {
 		}
 		setField(field(meta, "labels"), "app.kubernetes.io/name", "rollcall")
 		setField(field(meta, "labels"), "app.kubernetes.io/part-of", "rollcall")
-		if kind(d) == "Role" && field(meta, "name").Value == "rollcall" {
+		if kind(doc) == "Role" && field(meta, "name").Value == "rollcall" {
 			if err := keepSharedRules(object); err != nil {
 				return nil, err
 			}
 		}
 		o.setImageAndNamespace(object)
-		o.addPullSecrets(d)
+		o.addPullSecrets(doc)
 	}
 	role, err := o.role()
 	if err != nil {
 		return nil, err
 	}
-	return encode(append(all, role...))
+	return encode(append(docs, role...))
 }
 
 // setImageAndNamespace recursively sets Rollcall's image, and the namespace of RBAC subjects.
@@ -109,13 +112,13 @@ func (o *Options) setImageAndNamespace(n *yaml.Node) {
 		case key == "image" && value.Value == "rollcall":
 			value.SetString(o.RollcallImage)
 		case key == "subjects":
-			for _, s := range value.Content {
-				setField(s, "namespace", o.Name)
+			for _, subject := range value.Content {
+				setField(subject, "namespace", o.Name)
 			}
 		}
 	}
-	for _, c := range n.Content {
-		o.setImageAndNamespace(c)
+	for _, child := range n.Content {
+		o.setImageAndNamespace(child)
 	}
 }
 
@@ -125,7 +128,7 @@ func text(s string) *yaml.Node {
 	return n
 }
 
-// field returns the value of a key in a YAML mapping, or nil if the key is absent.
+// yamlField returns the value of a key in a YAML mapping, or nil if the key is absent.
 func field(n *yaml.Node, key string) *yaml.Node {
 	for i := 0; n != nil && i+1 < len(n.Content); i += 2 {
 		if n.Content[i].Value == key {
@@ -154,6 +157,7 @@ func setField(n *yaml.Node, key, value string) {
 	n.Content = append(n.Content, text(key), text(value))
 }
 
+// kindOf returns the Kubernetes kind of a YAML document, or an empty string.
 func kind(d *yaml.Node) string {
 	if value := field(d.Content[0], "kind"); value != nil {
 		return value.Value
@@ -161,14 +165,15 @@ func kind(d *yaml.Node) string {
 	return ""
 }
 
-// digest returns a short hash of a Job's template and of all values. A changed Job thus gets a new name.
+// jobDigest returns a short hash of a Job's YAML and of all template values. The hash is part of the Job's name. A Job is
+// immutable, so a changed Job needs a new name.
 func (t template) digest(job *yaml.Node) (string, error) {
-	text, err := encode([]*yaml.Node{job})
+	encoded, err := encode([]*yaml.Node{job})
 	if err != nil {
 		return "", err
 	}
 	sum := sha256.New()
-	sum.Write(text)
+	sum.Write(encoded)
 	fmt.Fprintln(sum, t.count)
 	for _, name := range slices.Sorted(maps.Keys(t.values)) {
 		fmt.Fprintln(sum, name, t.values[name])

@@ -12,7 +12,11 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// documents parses a multi-document YAML file into nodes, which preserve comments, order and style.
+// This file implements the small template language of network.yaml. It works on parsed YAML, so that the generated
+// manifest keeps its comments. A placeholder has the form <name>, and YAML tags such as !new mark the parts that are
+// conditional or repeated.
+
+// parseDocuments parses a multi-document YAML file into nodes, which preserve comments, order and style.
 func documents(text []byte) (all []*yaml.Node, err error) {
 	d := yaml.NewDecoder(bytes.NewReader(text))
 	for {
@@ -28,7 +32,7 @@ func documents(text []byte) (all []*yaml.Node, err error) {
 	}
 }
 
-// encode serializes nodes as a multi-document YAML file.
+// encodeDocuments serializes nodes as a multi-document YAML file.
 func encode(all []*yaml.Node) ([]byte, error) {
 	var b bytes.Buffer
 	e := yaml.NewEncoder(&b)
@@ -44,7 +48,7 @@ func encode(all []*yaml.Node) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// A list item with eachTag is repeated for each validator. In each copy, the validator's index replaces
+// A list item with tagEach is repeated for each validator. In each copy, the validator's index replaces
 // ordinalPlaceholder.
 const (
 	eachTag            = "!each"
@@ -57,7 +61,7 @@ const (
 	existingChain = "!existing"
 	sharedSet     = "!shared"  // one StatefulSet runs all validators
 	ownSets       = "!own"     // each validator has its own StatefulSet
-	installsNode  = "!install" // the chain's image lacks rollcall-node
+	installsNode  = "!install" // the chain's image lacks rollcall-node, so an init container installs it
 	funded        = "!funded"  // the genesis has accounts for users
 )
 
@@ -65,11 +69,11 @@ var conditions = []string{newChain, existingChain, sharedSet, ownSets, installsN
 
 // template fills the placeholders of a manifest.
 type template struct {
-	// enabled lists the conditions that are true for the network.
+	// trueConditions lists the conditions that are true for the network.
 	enabled []string
 	// values holds a string, number, list or map for each placeholder name.
 	values map[string]any
-	// count is how many times an item with the tag !each is repeated.
+	// repeatCount is how many times an item with the tag !each is repeated.
 	count int
 }
 
@@ -81,10 +85,12 @@ func (t template) fill(n *yaml.Node) error {
 	case yaml.ScalarNode:
 		return t.scalar(n)
 	case yaml.SequenceNode:
-		t.applyConditions(n, 1)
+		const nodesPerItem = 1
+		t.applyConditions(n, nodesPerItem)
 		t.repeat(n)
 	case yaml.MappingNode:
-		t.applyConditions(n, 2)
+		const nodesPerKeyAndValue = 2
+		t.applyConditions(n, nodesPerKeyAndValue)
 	}
 	for _, c := range n.Content {
 		if err := t.fill(c); err != nil {
@@ -95,25 +101,25 @@ func (t template) fill(n *yaml.Node) error {
 }
 
 func (t template) scalar(n *yaml.Node) error {
-	if name, whole := placeholder(n.Value); whole {
+	if name, isPlaceholder := placeholder(n.Value); isPlaceholder {
 		value, ok := t.values[name]
 		if !ok {
 			return fmt.Errorf("fill manifest: no value for %s", n.Value)
 		}
-		var v yaml.Node
-		if err := v.Encode(value); err != nil {
+		var replacement yaml.Node
+		if err := replacement.Encode(value); err != nil {
 			return fmt.Errorf("fill manifest: %s: %w", n.Value, err)
 		}
-		if v.Kind == yaml.SequenceNode { // a command
-			v.Style = yaml.FlowStyle
+		if replacement.Kind == yaml.SequenceNode { // print a list, such as a command, on one line
+			replacement.Style = yaml.FlowStyle
 		}
-		v.HeadComment, v.LineComment, v.FootComment = n.HeadComment, n.LineComment, n.FootComment
-		*n = v
+		replacement.HeadComment, replacement.LineComment, replacement.FootComment = n.HeadComment, n.LineComment, n.FootComment
+		*n = replacement
 		return nil
 	}
 	for name, value := range t.values {
-		if text, ok := value.(string); ok {
-			n.Value = strings.ReplaceAll(n.Value, "<"+name+">", text)
+		if str, ok := value.(string); ok {
+			n.Value = strings.ReplaceAll(n.Value, "<"+name+">", str)
 		}
 	}
 	for _, comment := range []*string{&n.HeadComment, &n.FootComment} {
@@ -122,9 +128,9 @@ func (t template) scalar(n *yaml.Node) error {
 	return nil
 }
 
-// placeholder reports whether text consists of exactly one <name>, and returns that name.
-func placeholder(text string) (name string, whole bool) {
-	inner, opens := strings.CutPrefix(text, "<")
+// parsePlaceholder reports whether value consists of exactly one <name>, and returns that name.
+func placeholder(value string) (name string, isPlaceholder bool) {
+	inner, opens := strings.CutPrefix(value, "<")
 	inner, closes := strings.CutSuffix(inner, ">")
 	isName := inner != "" && !strings.ContainsAny(inner, "<> ")
 	return inner, opens && closes && isName
@@ -133,7 +139,7 @@ func placeholder(text string) (name string, whole bool) {
 // applyConditions removes the entries of a list or mapping whose condition is false. entrySize is the number of
 // nodes per entry: 1 in a list, and 2 in a mapping, where the value has the tag.
 func (t template) applyConditions(n *yaml.Node, entrySize int) {
-	var all []*yaml.Node
+	var kept []*yaml.Node
 	for i := 0; i < len(n.Content); i += entrySize {
 		item := n.Content[i+entrySize-1]
 		if slices.Contains(conditions, item.Tag) {
@@ -142,12 +148,12 @@ func (t template) applyConditions(n *yaml.Node, entrySize int) {
 			}
 			untag(item)
 		}
-		all = append(all, n.Content[i:i+entrySize]...)
+		kept = append(kept, n.Content[i:i+entrySize]...)
 	}
-	n.Content = all
+	n.Content = kept
 }
 
-// documents removes the documents whose condition is false.
+// filterDocuments removes the documents whose condition is false.
 func (t template) documents(all []*yaml.Node) []*yaml.Node {
 	return slices.DeleteFunc(all, func(d *yaml.Node) bool {
 		t.applyConditions(d, 1)
@@ -157,33 +163,33 @@ func (t template) documents(all []*yaml.Node) []*yaml.Node {
 
 func untag(n *yaml.Node) { n.Tag, n.Style = "", n.Style&^yaml.TaggedStyle }
 
-// repeat replaces each list item that has the tag !each with one copy per validator.
+// repeatItems replaces each list item that has the tag !each with one copy per validator.
 func (t template) repeat(n *yaml.Node) {
-	var all []*yaml.Node
+	var items []*yaml.Node
 	for _, item := range n.Content {
 		if item.Tag != eachTag {
-			all = append(all, item)
+			items = append(items, item)
 			continue
 		}
 		untag(item)
 		for index := range t.count {
-			all = append(all, copyForValidator(item, strconv.Itoa(index), index == 0))
+			items = append(items, copyForValidator(item, strconv.Itoa(index), index == 0))
 		}
 	}
-	n.Content = all
+	n.Content = items
 }
 
 // copyForValidator returns a deep copy of a node, with index in place of ordinalPlaceholder. It drops the comments
 // unless keepComments is true.
 func copyForValidator(n *yaml.Node, index string, keepComments bool) *yaml.Node {
-	c := *n
-	c.Value = strings.ReplaceAll(n.Value, ordinalPlaceholder, index)
+	clone := *n
+	clone.Value = strings.ReplaceAll(n.Value, ordinalPlaceholder, index)
 	if !keepComments {
-		c.HeadComment, c.LineComment, c.FootComment = "", "", ""
+		clone.HeadComment, clone.LineComment, clone.FootComment = "", "", ""
 	}
-	c.Content = nil
+	clone.Content = nil
 	for _, child := range n.Content {
-		c.Content = append(c.Content, copyForValidator(child, index, keepComments))
+		clone.Content = append(clone.Content, copyForValidator(child, index, keepComments))
 	}
-	return &c
+	return &clone
 }

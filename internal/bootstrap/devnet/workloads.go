@@ -10,7 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// statefulSetPattern is the name of a validator's own StatefulSet, as a pattern for the ValidatorNetwork's spec.
+// statefulSetPattern is the name of a validator's own StatefulSet, with a placeholder for the validator's name.
 const statefulSetPattern = roster.NamePlaceholder + "-node"
 
 func validatorName(ordinal int) string { return "validator-" + strconv.Itoa(ordinal) }
@@ -19,7 +19,7 @@ func statefulSetOf(ordinal int) string {
 	return strings.ReplaceAll(statefulSetPattern, roster.NamePlaceholder, validatorName(ordinal))
 }
 
-// workloads returns the template values that name the validators' StatefulSets and Secrets. With one StatefulSet
+// workloadNameValues returns the template values that name the validators' StatefulSets and Secrets. With one StatefulSet
 // per validator, the manifest contains only those of the initial validators. Rollcall copies the first StatefulSet
 // when it adds a validator.
 func (o *Options) workloads() map[string]any {
@@ -27,23 +27,23 @@ func (o *Options) workloads() map[string]any {
 		const set = "validator"
 		return map[string]any{"statefulSet": set, "secret": "{pod}-keys", "workload": set, "workloads": []string{set}}
 	}
-	var names, sets []string
-	for v := range o.Accounts {
-		names = append(names, validatorName(v))
+	var names, statefulSets []string
+	for index := range o.Accounts {
+		names = append(names, validatorName(index))
 	}
-	for v := range o.Validators {
-		sets = append(sets, statefulSetOf(v))
+	for index := range o.Validators {
+		statefulSets = append(statefulSets, statefulSetOf(index))
 	}
 	return map[string]any{
 		"statefulSet": statefulSetPattern,
 		"secret":      roster.NamePlaceholder + "-keys",
-		"workload":    sets[0],
-		"workloads":   sets,
+		"workload":    statefulSets[0],
+		"workloads":   statefulSets,
 		"names":       names,
 	}
 }
 
-// workload returns the template values for one validator's own StatefulSet. It returns nil if all validators share
+// validatorWorkloadValues returns the template values for one validator's own StatefulSet. It returns nil if all validators share
 // one StatefulSet.
 func (o *Options) workload(ordinal int) map[string]any {
 	if !o.Each {
@@ -53,38 +53,38 @@ func (o *Options) workload(ordinal int) map[string]any {
 	return map[string]any{"workload": statefulSetOf(ordinal), "validator": name, "keys": name + "-keys"}
 }
 
-// Objects returns the network's objects of the given kinds. They have no namespace, so that a kustomization can set
+// ObjectsOfKinds returns the network's objects of the given kinds. They have no namespace, so that a kustomization can set
 // one.
 func (o *Options) Objects(kinds ...string) ([]byte, error) {
-	all, err := o.network()
+	docs, err := o.network()
 	if err != nil {
 		return nil, err
 	}
 	var selected []*yaml.Node
-	for _, d := range all {
-		if !slices.Contains(kinds, kind(d)) {
+	for _, doc := range docs {
+		if !slices.Contains(kinds, kind(doc)) {
 			continue
 		}
-		deleteField(field(d.Content[0], "metadata"), "namespace")
-		if subjects := field(d.Content[0], "subjects"); subjects != nil {
-			for _, s := range subjects.Content {
-				deleteField(s, "namespace")
+		deleteField(field(doc.Content[0], "metadata"), "namespace")
+		if subjects := field(doc.Content[0], "subjects"); subjects != nil {
+			for _, subject := range subjects.Content {
+				deleteField(subject, "namespace")
 			}
 		}
-		selected = append(selected, d)
+		selected = append(selected, doc)
 	}
 	return encode(selected)
 }
 
-// repeatWorkload replaces the StatefulSet with one copy for each initial validator.
-func (o *Options) repeatWorkload(all []*yaml.Node) (repeated []*yaml.Node) {
-	for _, d := range all {
-		if kind(d) != "StatefulSet" {
-			repeated = append(repeated, d)
+// repeatStatefulSet replaces the StatefulSet with one copy for each initial validator.
+func (o *Options) repeatWorkload(docs []*yaml.Node) (repeated []*yaml.Node) {
+	for _, doc := range docs {
+		if kind(doc) != "StatefulSet" {
+			repeated = append(repeated, doc)
 			continue
 		}
-		for v := range o.Validators {
-			repeated = append(repeated, copyForValidator(d, strconv.Itoa(v), v == 0))
+		for index := range o.Validators {
+			repeated = append(repeated, copyForValidator(doc, strconv.Itoa(index), index == 0))
 		}
 	}
 	return repeated

@@ -1,7 +1,8 @@
 package genesis
 
-// The genesis Job passes a new genesis between its containers in these files, because only the
-// chain's image can validate it, and only Rollcall's image may store it.
+// The Kubernetes Job that creates a genesis passes it between its containers in these files. Rollcall's container
+// writes DraftFile. A container with the chain's image validates that file, and copies it to ValidatedFile. Rollcall's
+// container then stores the validated genesis in a ConfigMapName.
 const (
 	DraftFile     = "draft.json"
 	ValidatedFile = "validated.json"

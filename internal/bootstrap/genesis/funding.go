@@ -15,7 +15,7 @@ const maxAmountBits = 256
 
 var coinForm = regexp.MustCompile(`^([0-9]+)([a-zA-Z][a-zA-Z0-9/:._-]{2,127})$`)
 
-// ParseCoins reads comma-separated amounts.
+// ParseCoins reads comma-separated amounts, such as "100stake,5uatom".
 func ParseCoins(text string) (all []Coin, err error) {
 	for part := range strings.SplitSeq(text, ",") {
 		part = strings.TrimSpace(part)
@@ -75,7 +75,7 @@ func parseFunding(entry, prefix string) (Funding, error) {
 		return Funding{}, err
 	}
 	for i, c := range coins {
-		amount, _ := new(big.Int).SetString(c.Amount, 10) // coinForm admits only digits
+		amount, _ := new(big.Int).SetString(c.Amount, 10) // coinPattern admits only digits
 		if amount.Sign() == 0 || amount.BitLen() >= maxAmountBits {
 			return Funding{}, fmt.Errorf("the amount of %s for %s must be above 0 and below 2^%d", c.Denom, address, maxAmountBits-1)
 		}
@@ -90,16 +90,16 @@ func parseFunding(entry, prefix string) (Funding, error) {
 // checkAccount validates a Bech32 account address. Its errors quote the input only if that resembles an address,
 // because a user may have pasted a mnemonic or a key.
 func checkAccount(address, prefix string) error {
-	actual, raw, err := bech32.DecodeToBase256(address)
+	actualPrefix, raw, err := bech32.DecodeToBase256(address)
 	switch {
 	case err != nil && strings.HasPrefix(address, prefix+"1"):
 		return fmt.Errorf("%q is not a valid address; check it for typing errors", address)
 	case err != nil || len(raw) == 0:
 		return fmt.Errorf("an address must be in Bech32, and start with %s1", prefix)
-	case actual != prefix:
+	case actualPrefix != prefix:
 		converted, _ := bech32.EncodeFromBase256(prefix, raw) // the bytes were just decoded
 		return fmt.Errorf("%s has the prefix %s, but this chain's accounts have %s; the same bytes are %s",
-			address, actual, prefix, converted)
+			address, actualPrefix, prefix, converted)
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ const defaultDenom = "stake"
 type Genesis struct {
 	doc   map[string]any // the whole document
 	state map[string]any // app_state, by module name
-	// accounts is the number of accounts that Fund has added.
+	// accountCount is the number of accounts that AddAccount has added.
 	accounts int
 }
 
@@ -29,7 +29,7 @@ type Coin struct {
 	Amount string `json:"amount"`
 }
 
-// Read parses the genesis that the chain binary's `init` command has written.
+// Parse parses the genesis that the chain binary's `init` command has written.
 func Read(text []byte) (*Genesis, error) {
 	g := &Genesis{}
 	d := json.NewDecoder(bytes.NewReader(text))
@@ -57,7 +57,7 @@ func (g *Genesis) ChainID() string {
 	return id
 }
 
-// Denominate makes denom the bond denomination, and replaces the default denomination in all modules.
+// SetBondDenom makes denom the bond denomination, and replaces the default denomination in all modules.
 func (g *Genesis) Denominate(denom string) error {
 	renamed, _ := replaceStrings(g.state, defaultDenom, denom).(map[string]any)
 	g.state, g.doc["app_state"] = renamed, renamed
@@ -78,8 +78,8 @@ func replaceStrings(v any, old, replacement string) any {
 			v[i] = replaceStrings(v[i], old, replacement)
 		}
 	case map[string]any:
-		for k := range v {
-			v[k] = replaceStrings(v[k], old, replacement)
+		for key := range v {
+			v[key] = replaceStrings(v[key], old, replacement)
 		}
 	}
 	return v
@@ -99,26 +99,28 @@ func (g *Genesis) Merge(settings map[string]any) (unknownModules []string, err e
 	return unknownModules, merge(g.state, known, "")
 }
 
+// merge copies values recursively into a decoded JSON object. It rejects a field that the object does not have, unless
+// the object is empty. path is the object's dotted path, for errors.
 func merge(into, from map[string]any, path string) error {
-	for _, k := range slices.Sorted(maps.Keys(from)) {
-		fieldPath := strings.TrimPrefix(path+"."+k, ".")
-		current, known := into[k]
+	for _, key := range slices.Sorted(maps.Keys(from)) {
+		fieldPath := strings.TrimPrefix(path+"."+key, ".")
+		current, known := into[key]
 		if !known && len(into) > 0 {
 			return fault.New(fault.Config, "the chain's genesis has no %s", fieldPath).
 				Hint("available fields: %s", strings.Join(slices.Sorted(maps.Keys(into)), ", "))
 		}
 		object, isObject := current.(map[string]any)
-		sub, subIsObject := from[k].(map[string]any)
+		override, overrideIsObject := from[key].(map[string]any)
 		switch {
-		case isObject && subIsObject:
-			if err := merge(object, sub, fieldPath); err != nil {
+		case isObject && overrideIsObject:
+			if err := merge(object, override, fieldPath); err != nil {
 				return err
 			}
 		case isObject:
 			return fault.New(fault.Config, "%s in the chain's genesis is an object, not a single value", fieldPath).
 				Hint("available fields: %s", strings.Join(slices.Sorted(maps.Keys(object)), ", "))
 		default:
-			into[k] = matchType(current, from[k])
+			into[key] = matchType(current, from[key])
 		}
 	}
 	return nil
@@ -144,7 +146,7 @@ func (g *Genesis) MinCommission() string {
 	return rate
 }
 
-// Fund adds an account with a balance. It clears the total supply, which the chain then computes from the balances.
+// AddAccount adds an account with a balance. It clears the total supply, which the chain then computes from the balances.
 func (g *Genesis) Fund(address string, coins []Coin) error {
 	coins = slices.SortedFunc(slices.Values(coins), func(a, b Coin) int { return strings.Compare(a.Denom, b.Denom) })
 	account := map[string]any{
@@ -164,10 +166,10 @@ func (g *Genesis) Fund(address string, coins []Coin) error {
 	return g.add("bank", "balances", map[string]any{"address": address, "coins": coins})
 }
 
-// Stake adds a validator's signed genesis transaction (gentx).
+// AddGenTx adds a validator's signed genesis transaction (gentx).
 func (g *Genesis) Stake(tx json.RawMessage) error { return g.add("genutil", "gen_txs", tx) }
 
-// add appends to a list of a module.
+// appendToList appends to a list of a module.
 func (g *Genesis) add(module, list string, item any) error {
 	m, ok := g.state[module].(map[string]any)
 	if !ok {

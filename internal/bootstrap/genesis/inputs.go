@@ -16,23 +16,26 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
+// A chain's genesis cannot change once it is stored. This file records the settings and environment variables that a
+// genesis was made from, so that Rollcall can warn a user who edits them later and expects an effect.
+
 const (
-	// ConfigMap is the name of the ConfigMap that stores the genesis.
+	// ConfigMapName is the name of the ConfigMapName that stores the genesis.
 	ConfigMap = "chain-genesis"
-	// InputsEntry is the key in that ConfigMap with the Inputs that the genesis was made from.
+	// InputsEntry is the key in that ConfigMapName with the Inputs that the genesis was made from.
 	InputsEntry = "inputs.json"
-	// EditAdvice is the hint to print after DescribeEdits.
+	// EditAdvice tells the user what to do about the warning from DescribeEdits.
 	EditAdvice = "revert the edit, or reset the chain with a new genesis: see docs/guides/reset-a-chain.md"
 
 	variablePrefix = "ROLLCALL_GENESIS_"
-	// maxValue bounds a recorded value, because the ConfigMap has a size limit.
+	// maxValueLength limits the length of a recorded value, because the ConfigMapName has a size limit.
 	maxValue = 80
 )
 
 // nonInputVariables have variablePrefix, but do not affect the content of the genesis.
 var nonInputVariables = []string{variablePrefix + "STAGE", variablePrefix + "FOLDER"}
 
-// generatedLists are the lists that Make changes after it has applied the user's settings.
+// generatedLists are the lists that Build changes after it has applied the user's settings.
 var generatedLists = []string{"auth.accounts", "bank.balances", "bank.supply", "genutil.gen_txs"}
 
 // Inputs are what a user can edit about a genesis. A stored genesis is immutable, so a later edit has no effect.
@@ -50,11 +53,11 @@ func IsInput(variable string) bool {
 
 // ParseSettings decodes genesis.yaml.
 func ParseSettings(text []byte) (all map[string]any, _ error) {
-	inJSON, err := yaml.YAMLToJSONStrict(text)
+	asJSON, err := yaml.YAMLToJSONStrict(text)
 	if err != nil {
 		return nil, err
 	}
-	d := json.NewDecoder(bytes.NewReader(inJSON))
+	d := json.NewDecoder(bytes.NewReader(asJSON))
 	d.UseNumber()
 	err = d.Decode(&all)
 	return all, err
@@ -84,8 +87,8 @@ func (in Inputs) Encode() string {
 	return string(text) + "\n"
 }
 
-// Edits describes each input that has changed since the genesis was stored. stored is the data of the genesis
-// ConfigMap.
+// EditsSince describes each input that has changed since the genesis was stored. stored is the data of the genesis
+// ConfigMapName.
 func (in Inputs) Edits(stored map[string]string) []string {
 	var before Inputs
 	if json.Unmarshal([]byte(stored[InputsEntry]), &before) != nil {
@@ -105,7 +108,7 @@ func (in Inputs) Edits(stored map[string]string) []string {
 	return edits
 }
 
-// DescribeEdits formats the result of Edits as a warning.
+// DescribeEdits formats the result of EditsSince as a warning.
 func DescribeEdits(edits []string) string {
 	return "edits after the genesis was stored have no effect, not even after a reset: " + fault.Several(edits)
 }
@@ -125,10 +128,11 @@ func (in Inputs) inferFromGenesis(text string) Inputs {
 	state, settings := flatten(doc.State), map[string]string{}
 	for path, value := range in.Settings {
 		module, _, _ := strings.Cut(path, ".")
-		_, merged := doc.State[module]
-		// Only a value that Make copies unchanged can be compared with the genesis.
+		_, moduleExists := doc.State[module]
+		// Only a value that Build copies unchanged can be compared with the genesis. Any other value is assumed not to
+		// have been edited.
 		rewritten := slices.Contains(generatedLists, path) || strings.Contains(value, "{account}")
-		verbatim := merged && !rewritten && len(value) <= maxValue
+		verbatim := moduleExists && !rewritten && len(value) <= maxValue
 		settings[path] = value
 		if verbatim {
 			settings[path] = state[path]
@@ -137,19 +141,21 @@ func (in Inputs) inferFromGenesis(text string) Inputs {
 	return Inputs{Settings: settings}
 }
 
-func differences(before, now map[string]string, where string) (all []string) {
+// differences describes each name whose value differs between two maps. suffix follows the name in each description.
+func differences(before, now map[string]string, suffix string) (all []string) {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(now))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		if before[name] != now[name] {
 			current, previous := cmp.Or(now[name], "unset"), cmp.Or(before[name], "unset")
-			all = append(all, fmt.Sprintf("%s%s is %s, but was %s", name, where, current, previous))
+			all = append(all, fmt.Sprintf("%s%s is %s, but was %s", name, suffix, current, previous))
 		}
 	}
 	return all
 }
 
-// flatten returns the values of nested objects by their dotted paths. A number equals the same digits in quotes.
+// flatten returns the values of nested objects by their dotted paths. The number 5 and the string "5" give the same
+// result.
 func flatten(object map[string]any) map[string]string {
 	all := map[string]string{}
 	for name, value := range object {
@@ -168,8 +174,8 @@ func flatten(object map[string]any) map[string]string {
 	return all
 }
 
-// shorten truncates a value that exceeds maxValue, and appends a digest of the whole value. A result is longer than
-// maxValue only if it was truncated.
+// shorten truncates a value that exceeds maxValueLength, and appends a digest of the whole value. A result is longer than
+// maxValueLength only if it was truncated.
 func shorten(value string) string {
 	if len(value) <= maxValue {
 		return value

@@ -15,18 +15,18 @@ type Validator struct {
 	Keys keys.Validator
 }
 
-// Describe derives a validator's node ID and addresses from its keys. Its errors never quote a key.
-func Describe(chain *cosmos.Adapter, name string, k keys.Validator, nodeKey []byte) (Validator, error) {
+// NewValidator derives a validator's node ID and addresses from its keys. Its errors never quote a key.
+func Describe(chain *cosmos.Adapter, name string, validatorKeys keys.Validator, nodeKey []byte) (Validator, error) {
 	nodeID, err := NodeID(nodeKey)
 	if err != nil {
-		return Validator{}, fault.New(fault.Config, "%s, entry %s: %w", k.Source, NodeEntry, err)
+		return Validator{}, fault.New(fault.Config, "%s, entry %s: %w", validatorKeys.Source, NodeEntry, err)
 	}
-	id, err := chain.Identity(k)
+	id, err := chain.Identity(validatorKeys)
 	if err != nil {
 		return Validator{}, err
 	}
-	return Validator{Keys: k, Node: Node{
-		Name: name, Ordinal: k.Ordinal, NodeID: nodeID, ConsensusAddress: id.Address, Operator: id.Operator, Account: id.Account,
+	return Validator{Keys: validatorKeys, Node: Node{
+		Name: name, Ordinal: validatorKeys.Ordinal, NodeID: nodeID, ConsensusAddress: id.Address, Operator: id.Operator, Account: id.Account,
 	}}, nil
 }
 
@@ -38,17 +38,17 @@ type Network struct {
 	Denom string
 	// Validators lists all validators, including those that may be added later.
 	Validators []Validator
-	// Staked is how many of Validators, from the first, get a genesis transaction.
+	// StakedCount is the number of validators, at the start of Validators, that get a genesis transaction.
 	Staked int
 	// Stake is the self-delegation in each genesis transaction, with its denomination.
 	Stake string
-	// Funds is the initial balance of every validator's account.
+	// ValidatorBalance is the initial balance of every validator's account.
 	Funds []Coin
-	// Fundings are further accounts, for the chain's users.
+	// UserAccounts are further accounts, for the chain's users.
 	Fundings []Funding
 	// Fee is the fee of each genesis transaction. It is empty on most chains.
 	Fee string
-	// KeyType is passed to cosmos.GenesisStake.
+	// KeyType sets the field of the same name in cosmos.GenesisStake, for the genesis transactions.
 	KeyType string
 	// VotingPeriod replaces the chain's default, unless it is 0.
 	VotingPeriod time.Duration
@@ -57,8 +57,8 @@ type Network struct {
 	Settings map[string]any
 }
 
-// Make builds a network's genesis.json from defaults, which is the genesis that the chain binary's `init` command
-// has written. It also returns the modules in n.Settings that the chain does not have.
+// Build creates a network's genesis.json from defaults, which is the genesis that the chain binary's `init` command has
+// written. It also returns the modules in n.Settings that the chain does not have.
 func Make(defaults []byte, n Network) (text []byte, unknownModules []string, err error) {
 	g, err := Read(defaults)
 	if err != nil {
@@ -72,7 +72,7 @@ func Make(defaults []byte, n Network) (text []byte, unknownModules []string, err
 	}
 	g.SetVotingPeriod(n.VotingPeriod)
 	for i, v := range n.Validators {
-		if i == 0 {
+		if i == 0 { // the settings may refer to the first validator's account
 			settings, _ := replaceStrings(n.Settings, "{account}", v.Account).(map[string]any)
 			if unknownModules, err = g.Merge(settings); err != nil {
 				return nil, nil, err

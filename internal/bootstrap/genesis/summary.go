@@ -13,7 +13,7 @@ type Summary struct {
 type Node struct {
 	Name    string `json:"name"`
 	Ordinal int    `json:"ordinal"`
-	// Genesis is true if the validator is staked in the genesis.
+	// InGenesis is true if the validator is staked in the genesis.
 	Genesis          bool   `json:"genesis"`
 	NodeID           string `json:"nodeID"`
 	ConsensusAddress string `json:"consensusAddress"`
@@ -21,7 +21,7 @@ type Node struct {
 	Account          string `json:"account"`
 }
 
-// Peer returns the node's P2P address, as ID@HOST:PORT.
+// PeerAddress returns the node's P2P address, as ID@HOST:PORT.
 func (v Node) Peer(host string) string {
 	const port = 26656
 	return fmt.Sprintf("%s@%s:%d", v.NodeID, host, port)
@@ -39,14 +39,14 @@ func (n Network) Summary() *Summary {
 
 // Peers returns the P2P addresses of the genesis validators, and those of the validators that may be added later.
 // host returns a node's DNS name.
-func (s *Summary) Peers(host func(Node) string) (first, later []string) {
+func (s *Summary) Peers(host func(Node) string) (initial, later []string) {
 	for _, v := range s.Nodes {
-		at := v.Peer(host(v))
+		address := v.Peer(host(v))
 		if v.Genesis {
-			first = append(first, at)
+			initial = append(initial, address)
 		} else {
-			later = append(later, at)
+			later = append(later, address)
 		}
 	}
-	return first, later
+	return initial, later
 }

@@ -13,8 +13,9 @@ var govParams = []string{
 	"burn_vote_quorum", "burn_proposal_deposit_prevote", "burn_vote_veto", "min_deposit_ratio",
 }
 
-// SetVotingPeriod changes the voting period of the standard x/gov. It leaves a module with other parameters
-// alone, because such a fork has its own limits: AtomOne refuses a genesis with a period below three weeks.
+// SetVotingPeriod changes the voting period of the standard x/gov. It does nothing if the module has a parameter that
+// govParams lacks. Such a module is a fork with its own limits: AtomOne, for example, refuses a genesis with a period
+// below three weeks.
 func (g *Genesis) SetVotingPeriod(period time.Duration) {
 	gov, _ := g.state["gov"].(map[string]any)
 	params, _ := gov["params"].(map[string]any)

@@ -14,39 +14,39 @@ import (
 )
 
 const (
-	// readBuffer is the size of reads from the network and of writes to the volume.
+	// bufferSize is the size of reads from the network and of writes to the volume.
 	readBuffer = 1 << 20
 	// maxDecoders bounds the blocks that are decoded concurrently, and with them the memory.
 	maxDecoders = 3
-	// maxWindow is the largest zstd window that is accepted. It equals the default limit of the zstd command.
+	// maxZstdWindow is the largest zstd window that is accepted. It equals the default limit of the zstd command.
 	maxWindow = 128 << 20
 )
 
-// errFormat is the error for a compression format that is recognized but not supported.
+// errUnsupportedFormat is the error for a compression format that is recognized but not supported.
 var errFormat = errors.New("unsupported format")
 
-// decompress detects the compression by the first bytes, because URLs often have no extension.
-// After stop, the decoder no longer reads from raw.
+// decompress returns a reader for the decompressed content of raw. It detects the compression by the first bytes,
+// because URLs often have no extension. The caller must call stop, after which the decoder no longer reads from raw.
 func decompress(raw *bufio.Reader) (plain io.Reader, stop func(), err error) {
 	head, _ := raw.Peek(6) // a shorter file is not compressed
-	begins := func(magic string) bool { return bytes.HasPrefix(head, []byte(magic)) }
+	startsWith := func(magic string) bool { return bytes.HasPrefix(head, []byte(magic)) }
 	decoders := min(runtime.GOMAXPROCS(0), maxDecoders)
 	switch {
-	case begins("\x1f\x8b"):
-		z, err := gzip.NewReader(raw)
-		return z, func() {}, err
-	case begins("\x04\x22\x4d\x18"), begins("\x02\x21\x4c\x18"): // the second is the legacy frame
-		z := lz4.NewReader(raw)
-		return z, func() { z.Reset(nil) }, z.Apply(lz4.ConcurrencyOption(decoders))
-	case begins("\x28\xb5\x2f\xfd"), begins("\x50\x2a\x4d\x18"): // pzstd begins with a skippable frame
-		z, err := zstd.NewReader(raw, zstd.WithDecoderConcurrency(decoders), zstd.WithDecoderMaxWindow(maxWindow))
+	case startsWith("\x1f\x8b"): // gzip
+		decoder, err := gzip.NewReader(raw)
+		return decoder, func() {}, err
+	case startsWith("\x04\x22\x4d\x18"), startsWith("\x02\x21\x4c\x18"): // lz4, and its legacy format
+		decoder := lz4.NewReader(raw)
+		return decoder, func() { decoder.Reset(nil) }, decoder.Apply(lz4.ConcurrencyOption(decoders))
+	case startsWith("\x28\xb5\x2f\xfd"), startsWith("\x50\x2a\x4d\x18"): // zstd, and the skippable frame that pzstd writes first
+		decoder, err := zstd.NewReader(raw, zstd.WithDecoderConcurrency(decoders), zstd.WithDecoderMaxWindow(maxWindow))
 		if err != nil {
 			return nil, func() {}, err
 		}
-		return z, z.Close, nil
+		return decoder, decoder.Close, nil
 	}
 	for name, magic := range map[string]string{"xz": "\xfd7zXZ", "bzip2": "BZh", "zip": "PK\x03\x04", "7z": "7z\xbc\xaf"} {
-		if begins(magic) {
+		if startsWith(magic) {
 			return nil, func() {}, fmt.Errorf("%w %s", errFormat, name)
 		}
 	}

@@ -30,7 +30,7 @@ const resumeAttempts = 6
 
 // download reads a published file, and resumes if the connection breaks or stalls.
 type download struct {
-	what, url string // what names the file in errors, such as "genesis"
+	what, url string // description names the file in errors, such as "genesis"
 	safeURL   string // the URL without its credentials
 	timeouts  timeouts
 	client    *http.Client
@@ -38,24 +38,24 @@ type download struct {
 	cancel    context.CancelFunc
 
 	body  io.ReadCloser
-	abort context.CancelCauseFunc // ends the current request
-	skip  int64                   // bytes that a server without range requests sends again
+	abort context.CancelCauseFunc // ends the current HTTP request
+	skip  int64                   // already received bytes that the server sends again, because it ignores Range
 
 	offset, size int64  // size is negative if the server does not report it
 	version      string // the ETag or modification time of the first response
 	failures     int
-	// err is why the download has failed. It is kept here because a decoder would report the failure as damaged
-	// data.
+	// err is why the download has failed. It is stored because a decoder that reads from the download would report the
+	// failure as damaged data.
 	err error
 }
 
-// open starts a download. what names the file in errors.
-func open(ctx context.Context, what, from string, limits timeouts) (*download, error) {
+// openDownload starts a download. description names the file in errors.
+func open(ctx context.Context, description, address string, limits timeouts) (*download, error) {
 	transport := proxy.Transport()
 	// Offsets and digests refer to the file as it is published.
 	transport.DisableCompression = true
 	transport.ResponseHeaderTimeout = limits.response
-	d := &download{what: what, url: from, safeURL: chain.Endpoint(from).String(), timeouts: limits, client: &http.Client{Transport: transport}}
+	d := &download{what: description, url: address, safeURL: chain.Endpoint(address).String(), timeouts: limits, client: &http.Client{Transport: transport}}
 	d.ctx, d.cancel = context.WithCancel(ctx)
 	if err := d.request(); err != nil { //nolint:contextcheck // Read resumes requests, so the download holds the context
 		d.close()
@@ -67,8 +67,8 @@ func open(ctx context.Context, what, from string, limits timeouts) (*download, e
 // request sends a request for the rest of the file, starting at d.offset.
 func (d *download) request() error {
 	d.disconnect()
-	ctx, abort := context.WithCancelCause(d.ctx)
-	d.abort = abort
+	ctx, cancelRequest := context.WithCancelCause(d.ctx)
+	d.abort = cancelRequest
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, d.url, http.NoBody)
 	if err != nil || !isHTTP(request.URL) {
 		return fault.New(fault.Config, "the %s URL is not an HTTP or HTTPS URL", d.what).Hint("use the form https://example.com/%s", d.what)
@@ -76,7 +76,7 @@ func (d *download) request() error {
 	if d.offset > 0 {
 		request.Header.Set("Range", fmt.Sprintf("bytes=%d-", d.offset))
 	}
-	answer, err := d.client.Do(request) //nolint:bodyclose // disconnect closes it
+	response, err := d.client.Do(request) //nolint:bodyclose // disconnect closes it
 	if err != nil {
 		var wrapped *url.Error // its message repeats the URL, which may contain credentials
 		if errors.As(err, &wrapped) {
@@ -84,40 +84,40 @@ func (d *download) request() error {
 		}
 		return proxy.Explain(fault.New(fault.Transient, "download the %s from %s: %w", d.what, d.safeURL, err), request.URL)
 	}
-	d.body = answer.Body
-	return d.accept(answer)
+	d.body = response.Body
+	return d.accept(response)
 }
 
 func isHTTP(u *url.URL) bool {
 	return (u.Scheme == "http" || u.Scheme == "https") && u.Host != ""
 }
 
-// accept checks that a response continues the same file.
-func (d *download) accept(answer *http.Response) error {
-	version := cmp.Or(answer.Header.Get("ETag"), answer.Header.Get("Last-Modified"))
+// checkResponse checks that a response continues the same file.
+func (d *download) accept(response *http.Response) error {
+	version := cmp.Or(response.Header.Get("ETag"), response.Header.Get("Last-Modified"))
 	version = strings.TrimPrefix(version, "W/")
-	size := answer.ContentLength
-	var first int64 // offset of the response's first byte
-	switch status := answer.StatusCode; {
+	size := response.ContentLength
+	var firstByte int64 // offset of the response's first byte
+	switch status := response.StatusCode; {
 	case status == http.StatusOK:
 	case status == http.StatusPartialContent && d.offset > 0:
-		var last int64
+		var lastByte int64
 		size = -1 // a server may send "*"
-		_, _ = fmt.Sscanf(answer.Header.Get("Content-Range"), "bytes %d-%d/%d", &first, &last, &size)
+		_, _ = fmt.Sscanf(response.Header.Get("Content-Range"), "bytes %d-%d/%d", &firstByte, &lastByte, &size)
 	case status >= http.StatusInternalServerError || status == http.StatusTooManyRequests:
-		return fault.New(fault.Transient, "download the %s from %s: HTTP status %s", d.what, d.safeURL, answer.Status).Hint("check the URL")
+		return fault.New(fault.Transient, "download the %s from %s: HTTP status %s", d.what, d.safeURL, response.Status).Hint("check the URL")
 	default:
-		return fault.New(fault.Config, "download the %s from %s: HTTP status %s", d.what, d.safeURL, answer.Status).Hint("check the URL")
+		return fault.New(fault.Config, "download the %s from %s: HTTP status %s", d.what, d.safeURL, response.Status).Hint("check the URL")
 	}
 	if d.offset == 0 {
 		d.version, d.size = version, size
 	}
 	sizeChanged := size >= 0 && d.size >= 0 && size != d.size
-	if version != d.version || sizeChanged || first > d.offset {
+	if version != d.version || sizeChanged || firstByte > d.offset {
 		return fault.New(fault.Config, "the %s at %s was replaced during the download", d.what, d.safeURL).
 			Hint("use the URL of one fixed version")
 	}
-	d.skip = d.offset - first
+	d.skip = d.offset - firstByte
 	return nil
 }
 
@@ -140,10 +140,11 @@ func (d *download) Read(p []byte) (int, error) {
 	return 0, d.err
 }
 
-// receive reads from the current connection, for at most the stall limit.
+// receive reads once from the current connection. It cancels the request if no data arrives within the stall timeout,
+// and discards the bytes that the server has repeated.
 func (d *download) receive(p []byte) (int, error) {
-	abort := d.abort
-	watchdog := time.AfterFunc(d.timeouts.stall, func() { abort(nil) })
+	cancelRequest := d.abort
+	watchdog := time.AfterFunc(d.timeouts.stall, func() { cancelRequest(nil) })
 	if d.skip > 0 {
 		p = p[:min(int64(len(p)), d.skip)]
 	}
@@ -193,7 +194,7 @@ func (d *download) close() {
 	d.client.CloseIdleConnections()
 }
 
-// Size formats a number of bytes.
+// FormatSize formats a number of bytes for users, such as "1.5 GiB".
 func Size(bytes int64) string {
 	switch {
 	case bytes >= 1<<30:

@@ -17,6 +17,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
+// This file extracts the chain data from a snapshot archive. It never extracts keys or a signing state, and it handles
+// an archive that is larger than the volume's free space.
+
 // Databases, relative to a node's home.
 const (
 	// StateDB is CometBFT's database with the chain ID and the last block.
@@ -25,98 +28,99 @@ const (
 	AppDB = "data/application.db"
 )
 
-// earlyDir temporarily holds the files that precede the first database in an archive. Their destination is unknown
+// pendingDir temporarily holds the files that precede the first database in an archive. Their destination is unknown
 // until that database shows where the archive has its data directory.
 const earlyDir = ".early"
 
-// maxSkipped limits the length of Extracted.Skipped.
+// maxSkippedNames limits the length of Extracted.Skipped.
 const maxSkipped = 20
 
 // blockSize is the allocation unit of most file systems.
 const blockSize = 4 << 10
 
-// ErrTooLarge is wrapped in the error for an archive that exceeds Room.Most.
+// ErrTooLarge is wrapped in the error for an archive that exceeds DiskSpace.FreeAfterDeletion.
 var ErrTooLarge = errors.New("does not fit on the volume")
 
-// Room is the space for an archive's files, in bytes.
+// DiskSpace is the space for an archive's files, in bytes.
 type Room struct {
-	// Free is the space that is available now. Most is the space after the volume's previous data is deleted.
+	// FreeNow is the space that is available now. FreeAfterDeletion is the space that would be available if the
+	// volume's previous chain data were deleted.
 	Free, Most int64
 }
 
-// Extracted describes an intact archive.
+// Extracted is the result of extracting an archive whose checksums are correct.
 type Extracted struct {
 	// Size is the space that the archive's files need, in bytes.
 	Size int64
-	// Complete is false if the files exceeded Room.Free. The directory then holds at most StateDB.
+	// Complete is false if the files exceeded DiskSpace.FreeNow. The directory then holds at most StateDB.
 	Complete bool
-	// HasState is false if even StateDB did not fit.
+	// HasStateDB is false if even StateDB did not fit.
 	HasState bool
 	// Backends are the database backends of the archive.
 	Backends Backends
-	// Beside names a directory with chain data that the archive has next to the data directory, such as wasm. It is
+	// ExtraDir names a directory with chain data that the archive has next to the data directory, such as wasm. It is
 	// empty if there is none.
 	Beside string
 	// Skipped names the first files and directories that are not chain data.
 	Skipped []string
 }
 
-// Extract reads the whole archive, verifies its checksums, and writes its chain data into dir. An
-// archive that exceeds room.Free is still read to its end, so that a damaged archive never causes a deletion.
-// After an error, dir holds partial data.
-func (a Archive) Extract(ctx context.Context, dir string, room Room) (Extracted, error) {
-	s, err := a.open(ctx)
+// Extract reads the whole archive, verifies its checksums, and writes its chain data into dir. An archive that exceeds
+// space.FreeNow is not written completely, but is still read to its end. The caller thus knows that the archive is
+// intact before it deletes the previous data to make room. After an error, dir holds partial data.
+func (a Archive) Extract(ctx context.Context, dir string, space Room) (Extracted, error) {
+	reader, err := a.open(ctx)
 	if err != nil {
 		return Extracted{}, err
 	}
-	defer s.close()
+	defer reader.close()
 	tooLarge := func(size int64) error {
 		return fault.New(fault.Config, "the snapshot from %s %w: it needs at least %s, and %s is available",
-			s.source.safeURL, ErrTooLarge, Size(size), Size(room.Most))
+			reader.source.safeURL, ErrTooLarge, Size(size), Size(space.Most))
 	}
-	if s.source.size > room.Most {
-		return Extracted{}, tooLarge(s.source.size)
+	if reader.source.size > space.Most {
+		return Extracted{}, tooLarge(reader.source.size)
 	}
 	x := extraction{
 		Extracted: Extracted{Complete: true, HasState: true},
 		dir:       dir,
-		free:      room.Free,
+		free:      space.Free,
 		buffer:    make([]byte, readBuffer),
 		early:     map[string]int64{},
 	}
 	for {
-		h, err := s.next()
+		header, err := reader.next()
 		if err != nil {
-			return Extracted{}, s.fail(err)
+			return Extracted{}, reader.fail(err)
 		}
-		if h == nil {
+		if header == nil {
 			break
 		}
-		to, err := x.destination(h)
+		dest, err := x.destination(header)
 		if err != nil {
-			return Extracted{}, fmt.Errorf("extract the snapshot from %s: %w", s.source.safeURL, err)
+			return Extracted{}, fmt.Errorf("extract the snapshot from %s: %w", reader.source.safeURL, err)
 		}
-		if to == "" {
+		if dest == "" {
 			continue
 		}
-		if h.Size > room.Most-x.Size {
-			return Extracted{}, tooLarge(max(h.Size, x.Size+h.Size))
+		if header.Size > space.Most-x.Size {
+			return Extracted{}, tooLarge(max(header.Size, x.Size+header.Size))
 		}
-		err = x.add(h, to, s.files)
+		err = x.add(header, dest, reader.files)
 		var pathErr *fs.PathError
 		var linkErr *os.LinkError
 		if errors.As(err, &pathErr) || errors.As(err, &linkErr) { // the volume has failed, not the archive
-			return Extracted{}, fmt.Errorf("extract the snapshot from %s: %w", s.source.safeURL, err)
+			return Extracted{}, fmt.Errorf("extract the snapshot from %s: %w", reader.source.safeURL, err)
 		}
 		if err != nil {
-			return Extracted{}, s.fail(err)
+			return Extracted{}, reader.fail(err)
 		}
 	}
-	if err := s.verify(); err != nil {
+	if err := reader.verify(); err != nil {
 		return Extracted{}, err
 	}
 	if x.layout == nil {
-		return Extracted{}, s.noData()
+		return Extracted{}, reader.noData()
 	}
 	return x.Extracted, nil
 }
@@ -130,19 +134,19 @@ type extraction struct {
 	buffer      []byte
 	lastCreated string           // the directory that write has created last
 	layout      *layout          // nil until the first database has been read
-	early       map[string]int64 // sizes of the files in earlyDir, by name
+	early       map[string]int64 // sizes of the files in pendingDir, by name
 }
 
 // sizeOnDisk rounds a file's size up to whole blocks.
 func sizeOnDisk(size int64) int64 { return (size + blockSize - 1) / blockSize * blockSize }
 
 // destination returns where an entry is written, relative to dir; empty if it is skipped.
-func (x *extraction) destination(h *tar.Header) (to string, err error) {
-	name := path.Clean(h.Name)
-	if h.Typeflag == tar.TypeDir || h.Typeflag == tar.TypeXGlobalHeader {
+func (x *extraction) destination(header *tar.Header) (dest string, err error) {
+	name := path.Clean(header.Name)
+	if header.Typeflag == tar.TypeDir || header.Typeflag == tar.TypeXGlobalHeader {
 		return "", nil
 	}
-	if h.Typeflag != tar.TypeReg && h.Typeflag != tar.TypeGNUSparse && h.Typeflag != tar.TypeLink {
+	if header.Typeflag != tar.TypeReg && header.Typeflag != tar.TypeGNUSparse && header.Typeflag != tar.TypeLink {
 		x.skip(name)
 		return "", nil
 	}
@@ -152,24 +156,27 @@ func (x *extraction) destination(h *tar.Header) (to string, err error) {
 			err = x.placeEarly()
 		}
 	}
-	to = x.place(name)
+	dest = x.place(name)
 	switch {
-	case to == "":
+	case dest == "":
 		x.skip(name)
 	case x.layout == nil:
-		x.early[name] = sizeOnDisk(h.Size)
+		x.early[name] = sizeOnDisk(header.Size)
 	}
-	x.Backends.Note(to)
-	x.noteBeside(to)
-	return to, err
+	x.Backends.Note(dest)
+	x.noteBeside(dest)
+	return dest, err
 }
 
-func (x *extraction) noteBeside(to string) {
-	if top, _, _ := strings.Cut(to, "/"); IsChainDirectory(top) {
-		x.Beside = top
+// recordExtraDir sets ExtraDir if a file is in a directory with chain data next to the data directory.
+func (x *extraction) noteBeside(dest string) {
+	if topDir, _, _ := strings.Cut(dest, "/"); IsChainDirectory(topDir) {
+		x.Beside = topDir
 	}
 }
 
+// targetPath returns the path, relative to x.dir, to which a file of the archive is written. It is empty if the file is
+// not extracted.
 func (x *extraction) place(name string) string {
 	switch {
 	case x.layout != nil:
@@ -180,6 +187,7 @@ func (x *extraction) place(name string) string {
 	return ""
 }
 
+// recordSkipped adds a path to Skipped, in shortened form.
 func (x *extraction) skip(name string) {
 	if x.layout != nil {
 		name = x.layout.topLevelEntry(name)
@@ -190,36 +198,37 @@ func (x *extraction) skip(name string) {
 	}
 }
 
-// placeEarly moves the files in earlyDir to their destinations, once the layout is known.
+// movePendingFiles moves the files in pendingDir to their destinations, once the layout is known.
 func (x *extraction) placeEarly() error {
-	before := x.Skipped
+	previouslySkipped := x.Skipped
 	x.Skipped, x.lastCreated = nil, ""
-	for _, name := range before {
+	for _, name := range previouslySkipped {
 		x.skip(name)
 	}
 	for name, size := range x.early {
-		to := x.layout.place(name)
-		x.noteBeside(to)
-		if to == "" {
+		dest := x.layout.place(name)
+		x.noteBeside(dest)
+		if dest == "" {
 			x.Size -= size
 			x.skip(name)
 		}
-		if to == "" || !x.Complete {
+		if dest == "" || !x.Complete {
 			continue
 		}
-		to = filepath.Join(x.dir, to)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(to), 0o700), os.Rename(filepath.Join(x.dir, earlyDir, name), to)); err != nil {
+		dest = filepath.Join(x.dir, dest)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(dest), 0o700), os.Rename(filepath.Join(x.dir, earlyDir, name), dest)); err != nil {
 			return err
 		}
 	}
 	return os.RemoveAll(filepath.Join(x.dir, earlyDir))
 }
 
-// add counts an entry's size, and writes the entry if there is room for it.
-func (x *extraction) add(h *tar.Header, to string, content io.Reader) error {
-	size, isState := sizeOnDisk(h.Size), strings.HasPrefix(to, StateDB+"/")
+// addEntry adds an entry's size to the total, and writes the entry if there is room for it. Once the archive has
+// exceeded the free space, only the files of StateDB are written.
+func (x *extraction) add(header *tar.Header, dest string, content io.Reader) error {
+	size, isStateDB := sizeOnDisk(header.Size), strings.HasPrefix(dest, StateDB+"/")
 	x.Size += size
-	if isState {
+	if isStateDB {
 		x.stateSize += size
 	}
 	if x.Complete && x.Size > x.free {
@@ -228,18 +237,20 @@ func (x *extraction) add(h *tar.Header, to string, content io.Reader) error {
 		}
 	}
 	x.HasState = x.HasState && x.stateSize <= x.free
-	if !x.Complete && !(isState && x.HasState) {
+	shouldWrite := x.Complete || isStateDB && x.HasState
+	if !shouldWrite {
 		return nil
 	}
-	err := x.write(h, filepath.Join(x.dir, to), content)
+	err := x.write(header, filepath.Join(x.dir, dest), content)
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) { // the volume had less room than it reported
-		x.HasState = x.HasState && !isState
+		x.HasState = x.HasState && !isStateDB
 		return x.keepOnlyState()
 	}
 	return err
 }
 
-// keepOnlyState deletes all extracted files except StateDB, which is needed to verify the archive's chain.
+// keepOnlyStateDB deletes all extracted files except StateDB, which is needed to check which chain the archive belongs
+// to.
 func (x *extraction) keepOnlyState() error {
 	x.Complete, x.lastCreated = false, ""
 	for _, parent := range []string{".", "data"} {
@@ -247,8 +258,8 @@ func (x *extraction) keepOnlyState() error {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		for _, e := range entries {
-			if name := path.Join(parent, e.Name()); name != "data" && name != StateDB {
+		for _, entry := range entries {
+			if name := path.Join(parent, entry.Name()); name != "data" && name != StateDB {
 				if err := os.RemoveAll(filepath.Join(x.dir, name)); err != nil {
 					return err
 				}
@@ -258,17 +269,17 @@ func (x *extraction) keepOnlyState() error {
 	return nil
 }
 
-func (x *extraction) write(h *tar.Header, file string, content io.Reader) error {
+func (x *extraction) write(header *tar.Header, file string, content io.Reader) error {
 	if parent := filepath.Dir(file); parent != x.lastCreated {
 		if err := os.MkdirAll(parent, 0o700); err != nil {
 			return err
 		}
 		x.lastCreated = parent
 	}
-	if h.Typeflag == tar.TypeLink {
-		target := x.place(path.Clean(h.Linkname))
+	if header.Typeflag == tar.TypeLink {
+		target := x.place(path.Clean(header.Linkname))
 		if target == "" {
-			return fmt.Errorf("%q is a hard link to %q, which is not chain data", h.Name, h.Linkname)
+			return fmt.Errorf("%q is a hard link to %q, which is not chain data", header.Name, header.Linkname)
 		}
 		return os.Link(filepath.Join(x.dir, target), file)
 	}

@@ -19,21 +19,22 @@ import (
 )
 
 const (
-	// maxGenesis is the size limit in bytes. The genesis of a public chain has up to a few hundred megabytes.
+	// maxGenesisBytes is the size limit in bytes. The genesis of a public chain has up to a few hundred megabytes.
 	maxGenesis  = 512 << 20
 	loadTimeout = 10 * time.Minute
 )
 
-// Genesis downloads a chain's genesis.json, and unpacks it if it is compressed or in a tar archive.
+// DownloadGenesis downloads a chain's genesis.json, and unpacks it if it is compressed or in a tar archive.
 // Errors are a fault.Config, or a fault.Transient if a retry may help.
-func Genesis(ctx context.Context, from, chainID string) (text []byte, err error) {
-	return load(ctx, from, chainID, maxGenesis)
+func Genesis(ctx context.Context, address, chainID string) (text []byte, err error) {
+	return load(ctx, address, chainID, maxGenesis)
 }
 
-func load(ctx context.Context, from, chainID string, limit int64) ([]byte, error) {
+// downloadGenesis is DownloadGenesis with a size limit in bytes, which tests lower.
+func load(ctx context.Context, address, chainID string, limit int64) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
-	d, err := open(ctx, "genesis", from, defaultTimeouts)
+	d, err := open(ctx, "genesis", address, defaultTimeouts)
 	if err != nil {
 		return nil, err
 	}
@@ -68,40 +69,40 @@ func unpackGenesis(d *download, limit int64) ([]byte, error) {
 	if err != nil || int64(len(text)) > limit || !isTar(text) {
 		return text, err
 	}
-	var found []byte
+	var genesisFile []byte
 	for files := tar.NewReader(bytes.NewReader(text)); ; {
-		h, err := files.Next()
+		header, err := files.Next()
 		if errors.Is(err, io.EOF) {
 			break
 		}
 		if err != nil {
 			return nil, err
 		}
-		name := path.Base(h.Name)
+		name := path.Base(header.Name)
 		// Hidden files are skipped, because macOS adds one with each file's extended attributes.
-		isJSON := h.Typeflag == tar.TypeReg && path.Ext(name) == ".json" && name[0] != '.'
-		preferred := found == nil || strings.Contains(name, "genesis")
+		isJSON := header.Typeflag == tar.TypeReg && path.Ext(name) == ".json" && name[0] != '.'
+		preferred := genesisFile == nil || strings.Contains(name, "genesis")
 		if !isJSON || !preferred {
 			continue
 		}
-		if found, err = io.ReadAll(io.LimitReader(files, limit+1)); err != nil {
+		if genesisFile, err = io.ReadAll(io.LimitReader(files, limit+1)); err != nil {
 			return nil, err
 		}
 	}
-	if found == nil {
+	if genesisFile == nil {
 		return nil, errors.New("the archive contains no JSON file")
 	}
-	return found, nil
+	return genesisFile, nil
 }
 
 // isTar reports whether content has the magic bytes of a tar header, and is not a JSON object.
 func isTar(content []byte) bool {
-	const magicAt = 257
-	return len(content) >= magicAt && content[0] != '{' && bytes.HasPrefix(content[magicAt:], []byte("ustar"))
+	const magicOffset = 257
+	return len(content) >= magicOffset && content[0] != '{' && bytes.HasPrefix(content[magicOffset:], []byte("ustar"))
 }
 
 // commonMistakes describes files that users often specify instead of a valid genesis, by their first bytes.
-var commonMistakes = []struct{ prefix, problem, hint string }{
+var commonMistakes = []struct{ prefix, problem, advice string }{
 	{"<", "a web page", "specify the URL of the raw file; on GitHub, use the Raw button"},
 	{"\ufeff", "saved with a byte order mark, which chain nodes cannot read", "use the unmodified file that the chain's maintainers published"},
 	{"\xff\xfe", "saved as UTF-16, which chain nodes cannot read", "use the unmodified file that the chain's maintainers published"},
@@ -112,7 +113,7 @@ var commonMistakes = []struct{ prefix, problem, hint string }{
 func validateGenesis(text []byte, chainID string) error {
 	for _, mistake := range commonMistakes {
 		if bytes.HasPrefix(bytes.TrimLeft(text, " \t\r\n"), []byte(mistake.prefix)) {
-			return fault.New(fault.Config, "the file is %s", mistake.problem).Hint("%s", mistake.hint)
+			return fault.New(fault.Config, "the file is %s", mistake.problem).Hint("%s", mistake.advice)
 		}
 	}
 	var doc struct {

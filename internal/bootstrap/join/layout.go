@@ -7,15 +7,18 @@ import (
 	"strings"
 )
 
+// Publishers of snapshot archives pack the data directory, its content, or a node's whole home directory. This file
+// finds the data directory in an archive, and separates chain data from files that belong to one node, such as keys.
+
 // dataDirEntries are typical entries of a data directory. They show where that directory is in an archive.
 var dataDirEntries = []string{"application.db", "blockstore.db", "state.db", "tx_index.db", "evidence.db", "cs.wal"}
 
-// WorkDir is the subdirectory of the data directory that holds a resync's working files, if the data directory is a
-// separate mount.
+// WorkDir is the subdirectory of the data directory that holds the temporary files for replacing the chain data. It is
+// used only if the data directory is a separate mount.
 const WorkDir = "rollcall-resync"
 
-// IsChainData reports whether an entry of a node's data directory belongs to the chain. The other
-// entries belong to the node: its signing state, its keys, and the records of rollcall-node.
+// IsChainData reports whether an entry of a node's data directory belongs to the chain. The other entries belong to the
+// node: its signing state (priv_validator_state.json), its keys, and the JSON files that Rollcall writes.
 func IsChainData(name string) bool {
 	belongsToNode := strings.Contains(name, ".json") ||
 		strings.HasPrefix(name, "priv_validator") ||
@@ -25,7 +28,7 @@ func IsChainData(name string) bool {
 	return !belongsToNode || name == "upgrade-info.json"
 }
 
-// IsChainDirectory reports whether a directory next to the data directory is known to hold chain
+// IsExtraChainDir reports whether a directory next to the data directory is known to hold chain
 // data: the code of CosmWasm and of IBC light clients, or BandChain's oracle scripts.
 func IsChainDirectory(name string) bool {
 	return strings.Contains(name, "wasm") && !strings.HasPrefix(name, ".") || name == "files"
@@ -50,7 +53,8 @@ func mayBeChainData(name string) bool {
 
 // layout describes where the node's data directory is in an archive.
 type layout struct {
-	// dataPrefix is the prefix of that directory's entries: empty, or a path that ends with a slash.
+	// dataPrefix is the path of the data directory in the archive, with a trailing slash, such as ".gaia/data/". It is
+	// empty if the archive has the directory's content at its top level.
 	dataPrefix string
 }
 
@@ -65,14 +69,14 @@ func layoutOf(name string) *layout {
 	return &layout{dataPrefix: strings.Join(append(parts[:i:i], ""), "/")}
 }
 
-// place returns the destination of a cleaned path in an archive, relative to the node's home. It returns an empty
+// targetPath returns the destination of a cleaned path in an archive, relative to the node's home. It returns an empty
 // string for a file that must not be extracted, such as another node's keys or signing state.
 func (l layout) place(name string) string {
 	if !mayBeChainData(name) {
 		return ""
 	}
 	if inData, found := strings.CutPrefix(name, l.dataPrefix); found {
-		if top, _, _ := strings.Cut(inData, "/"); !IsChainData(top) {
+		if topEntry, _, _ := strings.Cut(inData, "/"); !IsChainData(topEntry) {
 			return ""
 		}
 		return "data/" + inData
@@ -80,12 +84,12 @@ func (l layout) place(name string) string {
 	// Only an archive of a node's home has directories beside the data directory.
 	home, isHomeArchive := strings.CutSuffix("/"+l.dataPrefix, "/data/")
 	inHome, found := strings.CutPrefix("/"+name, home+"/")
-	top, _, isDir := strings.Cut(inHome, "/")
+	topEntry, _, isDir := strings.Cut(inHome, "/")
 	if !isHomeArchive || !found || !isDir {
 		return ""
 	}
-	excluded := top == "config" || strings.HasPrefix(top, ".") || strings.HasSuffix(top, ".db")
-	if excluded || !IsChainData(top) {
+	excluded := topEntry == "config" || strings.HasPrefix(topEntry, ".") || strings.HasSuffix(topEntry, ".db")
+	if excluded || !IsChainData(topEntry) {
 		return ""
 	}
 	return inHome
@@ -96,8 +100,8 @@ func (l layout) place(name string) string {
 func (l layout) topLevelEntry(name string) string {
 	for _, prefix := range []string{l.dataPrefix, strings.TrimSuffix(l.dataPrefix, "data/"), ""} {
 		if rest, found := strings.CutPrefix(name, prefix); found {
-			top, _, _ := strings.Cut(rest, "/")
-			return prefix + top
+			topEntry, _, _ := strings.Cut(rest, "/")
+			return prefix + topEntry
 		}
 	}
 	return name

@@ -30,7 +30,7 @@ type Archive struct {
 
 const formatHint = "a snapshot must be a tar archive of a node's data directory, plain or compressed with lz4, zstd or gzip"
 
-// stream is an archive that is being read.
+// archiveReader reads an archive while it is downloaded. The bytes pass from source through raw and plain to tarReader.
 type stream struct {
 	Archive
 	source *download
@@ -39,7 +39,7 @@ type stream struct {
 	plain  io.Reader     // the decompressed tar stream
 	stop   func()        // stops the decoder
 	files  *tar.Reader
-	// entries counts the headers so far, and exhausted is true once plain has reached its end.
+	// entryCount is the number of tar headers that have been read. reachedEOF is true once plain has no more bytes.
 	entries   int
 	exhausted bool
 }
@@ -48,124 +48,129 @@ type readerFunc func([]byte) (int, error)
 
 func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
-func (a Archive) open(ctx context.Context) (s *stream, err error) {
-	s = &stream{Archive: a, digest: sha256.New()}
+func (a Archive) open(ctx context.Context) (r *stream, err error) {
+	r = &stream{Archive: a, digest: sha256.New()}
 	limits := defaultTimeouts
 	if a.timeouts != nil {
 		limits = *a.timeouts
 	}
-	if s.source, err = open(ctx, "snapshot", a.URL, limits); err != nil {
+	if r.source, err = open(ctx, "snapshot", a.URL, limits); err != nil {
 		return nil, err
 	}
-	s.raw = bufio.NewReaderSize(readerFunc(s.readRaw), readBuffer)
-	if s.plain, s.stop, err = decompress(s.raw); err != nil {
-		return nil, s.fail(err)
+	r.raw = bufio.NewReaderSize(readerFunc(r.readRaw), readBuffer)
+	if r.plain, r.stop, err = decompress(r.raw); err != nil {
+		return nil, r.fail(err)
 	}
-	s.files = tar.NewReader(readerFunc(s.readPlain))
-	return s, nil
+	r.files = tar.NewReader(readerFunc(r.readPlain))
+	return r, nil
 }
 
-func (s *stream) readRaw(p []byte) (int, error) {
-	n, err := s.source.Read(p)
-	if s.SHA256 != "" {
-		s.digest.Write(p[:n])
+func (r *stream) readRaw(p []byte) (int, error) {
+	n, err := r.source.Read(p)
+	if r.SHA256 != "" {
+		r.digest.Write(p[:n])
 	}
-	if s.Progress != nil {
-		s.Progress(s.source.offset, s.source.size)
+	if r.Progress != nil {
+		r.Progress(r.source.offset, r.source.size)
 	}
 	return n, err
 }
 
-func (s *stream) readPlain(p []byte) (int, error) {
-	n, err := s.plain.Read(p)
-	s.exhausted = s.exhausted || n == 0 && errors.Is(err, io.EOF)
+func (r *stream) readPlain(p []byte) (int, error) {
+	n, err := r.plain.Read(p)
+	r.exhausted = r.exhausted || n == 0 && errors.Is(err, io.EOF)
 	return n, err
 }
 
 // next returns the next header, and nil at the end of the archive.
-func (s *stream) next() (*tar.Header, error) {
-	h, err := s.files.Next()
+func (r *stream) next() (*tar.Header, error) {
+	header, err := r.files.Next()
 	switch {
 	case !errors.Is(err, io.EOF):
-		if h != nil {
-			s.entries++
+		if header != nil {
+			r.entries++
 		}
-		return h, err
-	case s.exhausted: // archive/tar accepts a file that is cut between two entries
+		return header, err
+	case r.exhausted: // the end-of-archive marker is missing, which archive/tar would accept
 		return nil, io.ErrUnexpectedEOF
 	}
 	return nil, nil
 }
 
 // verify reads the file to its end, and compares the checksums.
-func (s *stream) verify() error {
-	if err := readToEnd(s.plain); err != nil {
-		return s.fail(err)
+func (r *stream) verify() error {
+	if err := readToEnd(r.plain); err != nil {
+		return r.fail(err)
 	}
-	s.stopDecoder()
-	if _, err := io.Copy(io.Discard, s.raw); err != nil {
-		return s.fail(err)
+	r.stopDecoder()
+	if _, err := io.Copy(io.Discard, r.raw); err != nil {
+		return r.fail(err)
 	}
-	if actual := hex.EncodeToString(s.digest.Sum(nil)); s.SHA256 != "" && actual != s.SHA256 {
-		return fault.New(fault.Config, "the snapshot from %s has SHA-256 %s, expected %s", s.source.safeURL, actual, s.SHA256).
+	if actual := hex.EncodeToString(r.digest.Sum(nil)); r.SHA256 != "" && actual != r.SHA256 {
+		return fault.New(fault.Config, "the snapshot from %s has SHA-256 %s, expected %s", r.source.safeURL, actual, r.SHA256).
 			Hint("check that the digest belongs to this version of the file")
 	}
 	return nil
 }
 
-func (s *stream) stopDecoder() {
-	s.stop()
-	s.stop = func() {}
+func (r *stream) stopDecoder() {
+	r.stop()
+	r.stop = func() {}
 }
 
-func (s *stream) close() {
-	s.source.cancel() // a decoder may be waiting for the network
-	s.stopDecoder()
-	s.source.close()
+func (r *stream) close() {
+	r.source.cancel() // a decoder may be waiting for the network
+	r.stopDecoder()
+	r.source.close()
 }
 
-// fail closes the stream, and explains an error of its decoders.
-func (s *stream) fail(err error) error {
-	s.close()
-	at := s.source.safeURL
-	switch failed := s.source.err; {
-	case failed != nil && (errors.Is(err, failed) || !errors.Is(failed, context.Canceled)):
-		return failed
+// closeWithError closes the reader, and converts an error from reading the archive into an error for the user.
+func (r *stream) fail(err error) error {
+	r.close()
+	safeURL := r.source.safeURL
+	downloadErr := r.source.err
+	// Closing the reader cancels the download. That cancellation is not the cause, unless err is the same error.
+	downloadFailed := downloadErr != nil && (errors.Is(err, downloadErr) || !errors.Is(downloadErr, context.Canceled))
+	notTar := r.entries == 0 && (errors.Is(err, tar.ErrHeader) || r.plain == io.Reader(r.raw))
+	switch {
+	case downloadFailed:
+		return downloadErr
 	case errors.Is(err, zstd.ErrWindowSizeExceeded):
-		return fault.New(fault.Config, "the snapshot from %s needs a zstd window above %s", at, Size(maxWindow)).
+		return fault.New(fault.Config, "the snapshot from %s needs a zstd window above %s", safeURL, Size(maxWindow)).
 			Hint("compress the archive without --long")
-	case errors.Is(err, errFormat), s.entries == 0 && (errors.Is(err, tar.ErrHeader) || s.plain == io.Reader(s.raw)):
-		return fault.New(fault.Config, "the file at %s is not a snapshot: %w", at, err).Hint(formatHint)
+	case errors.Is(err, errFormat), notTar:
+		return fault.New(fault.Config, "the file at %s is not a snapshot: %w", safeURL, err).Hint(formatHint)
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return fault.New(fault.Config, "the snapshot from %s is truncated after %s", at, Size(s.source.offset)).
+		return fault.New(fault.Config, "the snapshot from %s is truncated after %s", safeURL, Size(r.source.offset)).
 			Hint("wait until its upload is complete, or use another snapshot")
 	}
-	return fault.New(fault.Config, "the snapshot from %s is damaged: %w", at, err).Hint("use another snapshot")
+	return fault.New(fault.Config, "the snapshot from %s is damaged: %w", safeURL, err).Hint("use another snapshot")
 }
 
-func (s *stream) noData() error {
-	return fault.New(fault.Config, "the snapshot from %s has no application.db or state.db in any directory", s.source.safeURL).
+func (r *stream) noData() error {
+	return fault.New(fault.Config, "the snapshot from %s has no application.db or state.db in any directory", r.source.safeURL).
 		Hint("use the URL of an archive of a node's data directory")
 }
 
-// IsSnapshot reads the start of the file at a URL, and returns an error if the file is not a snapshot archive.
-func IsSnapshot(ctx context.Context, from string) error {
-	s, err := Archive{URL: from}.open(ctx)
+// CheckSnapshotURL reads the start of the file at a URL, and returns an error if the file is not a snapshot archive.
+func IsSnapshot(ctx context.Context, address string) error {
+	r, err := Archive{URL: address}.open(ctx)
 	if err != nil {
 		return err
 	}
-	defer s.close()
-	// Contract files may precede the databases, so an archive is rejected only if it ends within these entries.
+	defer r.close()
+	// Many files of smart contracts may precede the first database. To keep this check short, an archive with more than
+	// maxEntries such files is accepted.
 	const maxEntries = 100
 	for range maxEntries {
-		h, err := s.next()
+		header, err := r.next()
 		if err != nil {
-			return s.fail(err)
+			return r.fail(err)
 		}
-		if h == nil {
-			return s.noData()
+		if header == nil {
+			return r.noData()
 		}
-		if layoutOf(path.Clean(h.Name)) != nil {
+		if layoutOf(path.Clean(header.Name)) != nil {
 			break
 		}
 	}

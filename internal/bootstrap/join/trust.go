@@ -11,9 +11,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
+// This file queries public RPC nodes for what a state sync needs: a block that the light client can trust, and initial
+// peers.
+
 const (
-	// minDepth is the minimum number of blocks between the chain's head and the first candidate for the trusted
-	// block.
+	// minTrustedDepth is how many blocks below the chain's head the search for a trusted block starts, at least.
 	minDepth = 2000
 	// maxTrustedAge is the maximum age of the trusted block. CometBFT's default trust period is a week.
 	maxTrustedAge = 3 * 24 * time.Hour
@@ -21,82 +23,83 @@ const (
 	maxPeers = 10
 )
 
-// Block is the trusted block from which a state sync's light client starts.
+// TrustedBlock is the trusted block from which a state sync's light client starts.
 type Block struct {
 	Height int64
 	Hash   string // uppercase hex
 }
 
-// Nodes are public RPC nodes of a chain.
+// RPCNodes are public RPC nodes of a chain.
 type Nodes struct {
 	ChainID   string
 	Endpoints []chain.Endpoint
 	Client    *comet.Client
 }
 
-// Trust returns a block for which all nodes report the same hash. It fails if any node does not respond, or
-// disagrees.
-func (n Nodes) Trust(ctx context.Context) (b Block, err error) {
-	first, last := int64(1), int64(0)
-	seen := map[string]chain.Endpoint{}
-	for _, e := range n.Endpoints {
-		status, err := n.status(ctx, e)
+// FindTrustedBlock returns a block for which all nodes report the same hash. It fails if any node does not respond, or reports a
+// different hash.
+func (n Nodes) Trust(ctx context.Context) (block Block, err error) {
+	first, last := int64(1), int64(0) // the range of blocks that all nodes have
+	endpointByNodeID := map[string]chain.Endpoint{}
+	for _, endpoint := range n.Endpoints {
+		status, err := n.status(ctx, endpoint)
 		if err != nil {
-			return b, err
+			return block, err
 		}
-		if other, twice := seen[status.NodeID]; twice {
-			return b, fault.New(fault.Config, "%s and %s are the same node, so they cannot confirm each other", other, e).
+		if other, isDuplicate := endpointByNodeID[status.NodeID]; isDuplicate {
+			return block, fault.New(fault.Config, "%s and %s are the same node, so they cannot confirm each other", other, endpoint).
 				Hint("specify two nodes run by different operators")
 		}
-		seen[status.NodeID] = e
+		endpointByNodeID[status.NodeID] = endpoint
 		first = max(first, status.Earliest)
 		if last == 0 || status.Height-1 < last { // the newest block has no final commit yet
 			last = status.Height - 1
 		}
 	}
 	if last < first {
-		return b, fault.New(fault.Transient, "the RPC nodes have no block in common: "+
+		return block, fault.New(fault.Transient, "the RPC nodes have no block in common: "+
 			"one node's blocks start at %d, and another node's end at %d", first, last).
 			Hint("specify other RPC nodes")
 	}
-	// The light client can skip forward, but it verifies a snapshot below the trusted block one header at a time,
-	// and gives up after 30 seconds. The trusted block is therefore as old as possible. The oldest tenth of the
-	// blocks is avoided, because the nodes may prune it soon.
+	// The light client can skip forward, but it verifies a snapshot below the trusted block one header at a time, and
+	// gives up after 30 seconds. The trusted block is therefore as old as possible. The oldest tenth of the blocks is
+	// avoided, because the nodes may prune it soon. If the block is older than maxTrustedAge, a block at half the depth
+	// is tried.
 	for depth := max(minDepth, (last-first)/10*9); ; depth /= 2 {
-		b.Height = max(first, last-depth)
-		var at time.Time
-		if b.Hash, at, err = n.Client.BlockHash(ctx, n.Endpoints[0], b.Height); err != nil {
-			return b, err
+		block.Height = max(first, last-depth)
+		var blockTime time.Time
+		if block.Hash, blockTime, err = n.Client.BlockHash(ctx, n.Endpoints[0], block.Height); err != nil {
+			return block, err
 		}
-		if time.Since(at) < maxTrustedAge || depth == 0 {
+		if time.Since(blockTime) < maxTrustedAge || depth == 0 {
 			break
 		}
 	}
-	for _, e := range n.Endpoints[1:] {
-		hash, _, err := n.Client.BlockHash(ctx, e, b.Height)
+	for _, endpoint := range n.Endpoints[1:] {
+		hash, _, err := n.Client.BlockHash(ctx, endpoint, block.Height)
 		if err != nil {
-			return b, err
+			return block, err
 		}
-		if hash != b.Hash {
-			return b, fault.New(fault.Config, "%s and %s disagree about block %d: the first reports hash %.12s... and the second %.12s...",
-				n.Endpoints[0], e, b.Height, b.Hash, hash).
+		if hash != block.Hash {
+			return block, fault.New(fault.Config, "%s and %s disagree about block %d: the first reports hash %.12s... and the second %.12s...",
+				n.Endpoints[0], endpoint, block.Height, block.Hash, hash).
 				Hint("one of the nodes is on a fork or is dishonest; identify that node and replace it with another RPC node")
 		}
 	}
-	return b, nil
+	return block, nil
 }
 
-// status returns a node's status. It fails if the node is on another chain, or is catching up.
-func (n Nodes) status(ctx context.Context, e chain.Endpoint) (chain.Node, error) {
-	status, err := n.Client.Status(ctx, e)
+// syncedStatus returns a node's status. It fails if the node is on another chain, or is catching up.
+func (n Nodes) status(ctx context.Context, endpoint chain.Endpoint) (chain.Node, error) {
+	status, err := n.Client.Status(ctx, endpoint)
 	switch {
 	case err != nil:
 		return status, err
 	case status.ChainID != n.ChainID:
-		return status, fault.New(fault.Config, "%s is a node of chain %s, not of %s", e, status.ChainID, n.ChainID).
+		return status, fault.New(fault.Config, "%s is a node of chain %s, not of %s", endpoint, status.ChainID, n.ChainID).
 			Hint("check the node's address and the chain ID")
 	case status.CatchingUp:
-		return status, fault.New(fault.Transient, "%s is still catching up, at height %d", e, status.Height).
+		return status, fault.New(fault.Transient, "%s is still catching up, at height %d", endpoint, status.Height).
 			Hint("specify another RPC node, or wait until the node is synced")
 	}
 	return status, nil
@@ -104,24 +107,24 @@ func (n Nodes) status(ctx context.Context, e chain.Endpoint) (chain.Node, error)
 
 // Peers returns initial peers as id@host:port: the RPC nodes themselves, and nodes that they are connected to. It
 // skips an RPC node that does not report its peers.
-func (n Nodes) Peers(ctx context.Context) (all []string) {
-	known := map[string]bool{}
-	for _, e := range n.Endpoints {
-		peers, _ := n.Client.Peers(ctx, e, maxPeers/len(n.Endpoints))
+func (n Nodes) Peers(ctx context.Context) (result []string) {
+	seenBefore := map[string]bool{}
+	for _, endpoint := range n.Endpoints {
+		peers, _ := n.Client.Peers(ctx, endpoint, maxPeers/len(n.Endpoints))
 		for _, p := range peers {
-			if id, _, _ := strings.Cut(p, "@"); !known[id] {
-				known[id] = true
-				all = append(all, p)
+			if id, _, _ := strings.Cut(p, "@"); !seenBefore[id] {
+				seenBefore[id] = true
+				result = append(result, p)
 			}
 		}
 	}
-	return all
+	return result
 }
 
-// Endpoints parses a comma-separated list of RPC URLs. It requires two distinct URLs, because state sync does not
+// ParseEndpoints parses a comma-separated list of RPC URLs. It requires two distinct URLs, because state sync does not
 // trust a single node.
-func Endpoints(list string) (all []chain.Endpoint, err error) {
-	known := map[string]bool{}
+func Endpoints(list string) (result []chain.Endpoint, err error) {
+	seenBefore := map[string]bool{}
 	for text := range strings.SplitSeq(list, ",") {
 		text = strings.TrimRight(strings.TrimSpace(text), "/")
 		if text == "" {
@@ -134,14 +137,14 @@ func Endpoints(list string) (all []chain.Endpoint, err error) {
 		if u.Port() == "" { // older CometBFT versions do not infer the port from the scheme
 			u.Host = fmt.Sprintf("%s:%d", u.Host, map[string]int{"http": 80, "https": 443}[u.Scheme])
 		}
-		if !known[u.String()] {
-			known[u.String()] = true
-			all = append(all, chain.Endpoint(u.String()))
+		if !seenBefore[u.String()] {
+			seenBefore[u.String()] = true
+			result = append(result, chain.Endpoint(u.String()))
 		}
 	}
-	if len(all) < 2 {
-		return nil, fault.New(fault.Config, "got %d distinct RPC nodes, but joining a chain requires two that agree", len(all)).
+	if len(result) < 2 {
+		return nil, fault.New(fault.Config, "got %d distinct RPC nodes, but joining a chain requires two that agree", len(result)).
 			Hint("specify two comma-separated RPC nodes run by different operators")
 	}
-	return all, nil
+	return result, nil
 }

@@ -15,6 +15,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
+// This file makes sure that the volume has usable chain data before the chain binary starts. A resync request is an
+// entry in a ConfigMap with which Rollcall tells this node to replace its data. The node reports the result in its log,
+// where the Rollcall operation that made the request reads it.
+
 // dataSupplier puts chain data on a volume before the chain binary starts, from an archive or by state sync.
 type dataSupplier struct {
 	config Config
@@ -24,9 +28,11 @@ type dataSupplier struct {
 	log    *slog.Logger
 }
 
-// supply carries out a pending resync request. Without a request, it fills an empty volume or replaces data that is
-// too old to catch up. It returns the state sync that the chain binary must perform, or nil if none is needed.
-func (d dataSupplier) supply(ctx context.Context, request nodeapi.Resync, old *outdatedError) (*stateSync, error) {
+// ensureData carries out a pending resync request. Without a request, it fills an empty volume, or replaces data that
+// is too old to catch up. outdated is not nil if the previous start has failed on such old data.
+//
+// The result is the state sync that the chain binary must perform, or nil if none is needed.
+func (d dataSupplier) supply(ctx context.Context, request nodeapi.Resync, outdated *outdatedError) (*stateSync, error) {
 	if err := d.volume.Withdraw(request.ID); err != nil {
 		return nil, err
 	}
@@ -34,9 +40,9 @@ func (d dataSupplier) supply(ctx context.Context, request nodeapi.Resync, old *o
 	switch {
 	case finished:
 		d.volume.Report(result)
-	case request.ID == "": // a step may still wait for the result of a request that it has removed
+	case request.ID == "": // Rollcall may have removed its request, and still be waiting for the result
 		d.volume.ReportLast()
-	case d.volume.Verifying():
+	case d.volume.Verifying(): // the new data is in place, and the node must now show that it works
 		return nil, nil
 	default:
 		sync, err := d.replace(ctx, request, "")
@@ -47,44 +53,46 @@ func (d dataSupplier) supply(ctx context.Context, request nodeapi.Resync, old *o
 			return nil, err
 		}
 	}
-	sync, err := d.supplyWithoutRequest(ctx, request.ID != "", old)
+	sync, err := d.supplyWithoutRequest(ctx, request.ID != "", outdated)
 	if sync != nil || err != nil || d.volume.Verifying() {
 		return sync, err
 	}
 	return nil, d.volume.KeepData()
 }
 
-// supplyWithoutRequest fills an empty volume or replaces outdated data. requested is true if a step may be waiting for the
-// result of a request.
-func (d dataSupplier) supplyWithoutRequest(ctx context.Context, requested bool, old *outdatedError) (*stateSync, error) {
+// ensureDataWithoutRequest fills an empty volume or replaces outdated data. hasRequest is true if the ConfigMap still
+// has a finished resync request. Rollcall may then be waiting for that request's result, so no state sync is started
+// merely to save time.
+func (d dataSupplier) supplyWithoutRequest(ctx context.Context, hasRequest bool, outdated *outdatedError) (*stateSync, error) {
 	switch {
-	case old != nil: // without a request nothing may be deleted, so the data is moved aside
-		sync, err := d.replace(ctx, nodeapi.Resync{}, fmt.Sprint("height-", old.height))
+	case outdated != nil: // without a request nothing may be deleted, so the data is moved aside
+		sync, err := d.replace(ctx, nodeapi.Resync{}, fmt.Sprint("height-", outdated.height))
 		if err != nil {
-			err = fmt.Errorf("%w, and state sync is impossible: %w", old, err)
+			err = fmt.Errorf("%w, and state sync is impossible: %w", outdated, err)
 		}
 		return sync, err
 	case d.volume.Verifying():
 		return nil, nil
 	case d.volume.Empty():
 		return d.fill(ctx)
-	case requested:
+	case hasRequest:
 		return nil, nil
 	}
 	if sync := d.skipOutdatedBlocks(ctx); sync != nil {
 		return sync, nil
 	}
-	return nil, d.volume.Withdraw("") // a failed preparation may have moved the data aside
+	// A failed attempt to prepare a state sync may have moved the data aside. This call moves the data back.
+	return nil, d.volume.Withdraw("")
 }
 
-// fill gets chain data for an empty volume. Without an archive or a state sync, the node replays the chain from its
+// fillEmptyVolume gets chain data for an empty volume. Without an archive or a state sync, the node replays the chain from its
 // genesis.
 func (d dataSupplier) fill(ctx context.Context) (*stateSync, error) {
 	if d.config.Join.ChainID != "" {
 		return d.replace(ctx, nodeapi.Resync{Snapshot: d.config.Join.Snapshot, SHA256: d.config.Join.SnapshotSHA256}, "")
 	}
-	h := d.local.querySiblings(ctx)
-	if h.checkCatchUp(0) != nil {
+	siblings := d.local.querySiblings(ctx)
+	if siblings.checkCatchUp(0) != nil { // an upgrade or pruning prevents a replay from the genesis
 		sync, err := d.replace(ctx, nodeapi.Resync{}, "")
 		if err == nil || ctx.Err() != nil {
 			return sync, err
@@ -96,12 +104,12 @@ func (d dataSupplier) fill(ctx context.Context) (*stateSync, error) {
 	if !d.mayChooseStateSync() {
 		return nil, nil
 	}
-	return d.stateSyncIfFaster(ctx, h, 0), nil
+	return d.stateSyncIfFaster(ctx, siblings, 0), nil
 }
 
-// replace installs the request's archive, or prepares a state sync. keepAs names the directory that keeps the
-// previous data if there is no request: see resync.Volume.BeginStateSync.
-func (d dataSupplier) replace(ctx context.Context, request nodeapi.Resync, keepAs string) (*stateSync, error) {
+// replaceData installs the request's archive, or prepares a state sync. If request is empty, the previous data is moved to
+// a directory named backupName, or is deleted if backupName is empty.
+func (d dataSupplier) replace(ctx context.Context, request nodeapi.Resync, backupName string) (*stateSync, error) {
 	if request.Snapshot != "" {
 		d.log.Info("downloading the snapshot")
 		backends, err := d.backends(ctx)
@@ -114,25 +122,25 @@ func (d dataSupplier) replace(ctx context.Context, request nodeapi.Resync, keepA
 		}
 		return nil, d.volume.FromArchive(ctx, request, expected)
 	}
-	from, err := d.findSource(ctx, request)
+	source, err := d.findSource(ctx, request)
 	if err != nil {
 		return nil, err
 	}
-	chunkDir, err := d.volume.BeginStateSync(request, keepAs) // the chunks may be too large for the in-memory directory
+	chunkDir, err := d.volume.BeginStateSync(request, backupName) // the chunks may be too large for the in-memory directory
 	if err != nil {
 		return nil, err
 	}
-	return d.stateSyncFrom(from, chunkDir, request.ID), nil
+	return d.stateSyncFrom(source, chunkDir, request.ID), nil
 }
 
-// stateSyncFrom returns a state sync that stores snapshot chunks in chunkDir. requestID is empty without a request.
-func (d dataSupplier) stateSyncFrom(from trustSource, chunkDir, requestID string) *stateSync {
-	d.log.Info("joining by state sync", "trustedHeight", from.trusted.Height, "trustedHash", from.trusted.Hash)
+// newStateSync returns a state sync that stores snapshot chunks in chunkDir. requestID is empty without a request.
+func (d dataSupplier) stateSyncFrom(source trustSource, chunkDir, requestID string) *stateSync {
+	d.log.Info("joining by state sync", "trustedHeight", source.trusted.Height, "trustedHash", source.trusted.Hash)
 	settings := map[string]any{
 		"enable":       true,
-		"rpc_servers":  strings.Join(from.rpc, ","),
-		"trust_height": from.trusted.Height,
-		"trust_hash":   from.trusted.Hash,
+		"rpc_servers":  strings.Join(source.rpc, ","),
+		"trust_height": source.trusted.Height,
+		"trust_hash":   source.trusted.Hash,
 		"temp_dir":     chunkDir,
 	}
 	config := map[string]any{"statesync": settings}
@@ -145,7 +153,7 @@ func (d dataSupplier) stateSyncFrom(from trustSource, chunkDir, requestID string
 	return &stateSync{volume: d.volume, id: requestID, settings: config, searchTimeout: 2 * d.config.Wait}
 }
 
-// backends returns the database backends that the node's settings specify. It returns none if a flag or an
+// configuredBackends returns the database backends that the node's settings specify. It returns none if a flag or an
 // environment variable may override the settings.
 func (d dataSupplier) backends(ctx context.Context) (join.Backends, error) {
 	overrides := strings.ToLower(strings.Join(slices.Concat(d.config.Start, os.Environ()), " "))
@@ -164,6 +172,8 @@ type trustSource struct {
 	rpc     []string
 }
 
+// findTrustSource returns the trusted block and the RPC servers for a state sync. On a chain that Rollcall has created,
+// they come from the network's other nodes. On a chain that the node joins, they come from public RPC nodes.
 func (d dataSupplier) findSource(ctx context.Context, request nodeapi.Resync) (trustSource, error) {
 	if d.config.Join.ChainID == "" {
 		return d.awaitSnapshot(ctx, request)

@@ -11,19 +11,23 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
+// This file keeps a node from starting with chain data from before a chain reset. It compares the last block on the
+// volume with the peers' block at the same height.
+
 const (
-	// comparedPeers bounds the concurrent requests for a block.
+	// maxConcurrentComparisons limits how many peers are asked for a block at the same time.
 	comparedPeers = 8
 	// compareTimeout limits each round of requests. Retries against a public RPC node could otherwise take much
 	// longer.
 	compareTimeout = 3 * time.Second
-	// restartAge is the age up to which a volume's last block indicates an ordinary restart.
+	// maxOrdinaryRestartAge separates an ordinary restart from a long downtime. If the volume's last block is younger,
+	// the node does not wait for its peers to come up.
 	restartAge = time.Minute
 )
 
-// refusePreviousHistory refuses chain data from before a chain reset. A chain that restarts from the same genesis
-// with the same keys begins a new history of blocks. Commits of the previous history are still valid on it, and
-// halt every validator that receives them.
+// checkChainNotReset returns an error if the volume has chain data from before a chain reset. A chain that restarts
+// from the same genesis with the same keys begins a new history of blocks. Commits of the previous history are still
+// valid on it, and halt every validator that receives them.
 //
 // Only a peer's block can prove a reset, so the node starts if its peers are down or have no block to compare.
 func (c Config) refusePreviousHistory(ctx context.Context, local localNode) error {
@@ -35,71 +39,71 @@ func (c Config) refusePreviousHistory(ctx context.Context, local localNode) erro
 		return nil
 	}
 	var maxWait time.Duration
-	// When all nodes start together, no peer responds yet. The genesis validators produce the first blocks of every
-	// history, so the other nodes wait for them.
+	// When all nodes start together, no peer responds yet. A validator of the genesis must start anyway, because the
+	// chain needs it for its first blocks. Every other node waits until a peer has a block to compare.
 	if !local.inGenesis && !local.usesPublicRPC() && time.Since(head.Time) > restartAge {
 		maxWait = min(c.Settle, c.Wait)
 	}
-	newer, same := local.compareHistories(ctx, head, local.awaitBlocks(ctx, maxWait))
-	if len(newer) > 0 { // before the start is refused, include the slower peers
-		newer, same = local.compareHistories(ctx, head, local.peersWithBlocks(ctx, compareTimeout))
+	peersOnNewerHistory, sameHistoryCount := local.compareHistories(ctx, head, local.awaitBlocks(ctx, maxWait))
+	if len(peersOnNewerHistory) > 0 { // ask again with a longer timeout, so that a refusal does not rest on the fastest peers alone
+		peersOnNewerHistory, sameHistoryCount = local.compareHistories(ctx, head, local.peersWithBlocks(ctx, compareTimeout))
 	}
-	// A minority proves no reset: a node that has lost its volume may have restarted the chain alone.
-	// A single public RPC node may be wrong too.
-	singlePublicNode := local.usesPublicRPC() && len(newer) < 2
-	if len(newer) <= same || singlePublicNode {
+	// The start is refused only if most of the compared peers have a newer history. A single peer that has lost its
+	// volume may have restarted the chain alone, and a single public RPC node may be wrong.
+	singlePublicNode := local.usesPublicRPC() && len(peersOnNewerHistory) < 2
+	if len(peersOnNewerHistory) <= sameHistoryCount || singlePublicNode {
 		return nil
 	}
 	return fault.New(fault.Refused, "the volume of %s belongs to a previous history of chain %s: "+
 		"it ends with block %d of %s, and the chain on %s has replaced that block",
-		c.Name, local.chainID, head.Height, head.Time.UTC().Format(time.RFC3339), fault.Names(newer)).
+		c.Name, local.chainID, head.Height, head.Time.UTC().Format(time.RFC3339), fault.Names(peersOnNewerHistory)).
 		Hint("if the chain was reset on purpose, delete the PersistentVolumeClaim and the pod of %s; "+
 			"otherwise keep this volume, stop the nodes of the newer history, and delete their claims", c.Name)
 }
 
 // awaitBlocks polls peersWithBlocks until it returns a peer, or until maxWait has passed.
 func (n localNode) awaitBlocks(ctx context.Context, maxWait time.Duration) []peer {
-	deadline, limit := time.Now().Add(maxWait), slowPeerGrace
+	deadline, gracePeriod := time.Now().Add(maxWait), slowPeerGrace
 	if n.usesPublicRPC() {
-		limit = publicSlowPeerGrace
+		gracePeriod = publicSlowPeerGrace
 	}
 	for range ticks(ctx, pollEvery) {
-		if peers := n.peersWithBlocks(ctx, limit); len(peers) > 0 || !time.Now().Before(deadline) {
+		if peers := n.peersWithBlocks(ctx, gracePeriod); len(peers) > 0 || !time.Now().Before(deadline) {
 			return peers
 		}
 	}
 	return nil
 }
 
-// peersWithBlocks returns the peers that are past the first block, which is the same in every history. Once a
-// synced peer has responded, it waits at most limit for the others.
-func (n localNode) peersWithBlocks(ctx context.Context, limit time.Duration) []peer {
+// peersWithBlocks returns the peers that are past the first block, which is the same in every history. Once a synced
+// peer has responded, it waits at most gracePeriod for the other peers.
+func (n localNode) peersWithBlocks(ctx context.Context, gracePeriod time.Duration) []peer {
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
-	peers, _ := n.queryPeersWithin(ctx, n.client(), limit) // a peer that does not respond is no evidence
+	peers, _ := n.queryPeersWithin(ctx, n.client(), gracePeriod) // a peer that does not respond is no evidence
 	return slices.DeleteFunc(peers, func(p peer) bool { return p.Height <= max(1, n.initialHeight) })
 }
 
 // compareHistories returns the names of the peers whose chain has replaced the volume's last block, and the number
 // of peers that have the same block.
-func (n localNode) compareHistories(ctx context.Context, head resync.Head, peers []peer) (newer []string, same int) {
+func (n localNode) compareHistories(ctx context.Context, head resync.Head, peers []peer) (peersOnNewerHistory []string, sameHistoryCount int) {
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
-	client, own := n.client(), chains.Node{Height: head.Height, BlockTime: head.Time}
+	client, ownHead := n.client(), chains.Node{Height: head.Height, BlockTime: head.Time}
 	histories := concurrent.Map(peers, comparedPeers, func(p peer) chains.History {
-		return chains.CompareHistory(own, p.Node, func(height int64) (time.Time, error) {
-			_, at, err := client.BlockHash(ctx, p.rpc, height)
-			return at, err
+		return chains.CompareHistory(ownHead, p.Node, func(height int64) (time.Time, error) {
+			_, blockTime, err := client.BlockHash(ctx, p.rpc, height)
+			return blockTime, err
 		})
 	})
 	for i, history := range histories {
 		switch history {
 		case chains.NewerHistory:
-			newer = append(newer, peers[i].name)
+			peersOnNewerHistory = append(peersOnNewerHistory, peers[i].name)
 		case chains.SameHistory:
-			same++
+			sameHistoryCount++
 		}
 	}
-	slices.Sort(newer)
-	return newer, same
+	slices.Sort(peersOnNewerHistory)
+	return peersOnNewerHistory, sameHistoryCount
 }

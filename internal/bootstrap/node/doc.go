@@ -2,6 +2,8 @@
 // that the chain publishes. The node joins a new network or, with internal/bootstrap/join, an
 // existing chain.
 //
+// A signing state is the content of priv_validator_state.json: the height, round and step of a key's last vote.
+//
 // Guarantees:
 //   - The binary starts only with the key that the volume's signing state belongs to, or with the
 //     key that replaced it on the chain.

@@ -19,11 +19,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
-// This file implements the double-sign guard. Before the chain binary starts, the guard asks peers whether
-// another process signs with the same consensus key.
+// This file implements the double-sign guard. Before the chain binary starts, the guard asks peers whether another
+// process signs with the same consensus key. It compares the key's recent votes on the chain with the volume's signing
+// state (priv_validator_state.json), which records the last vote that this node has sent.
 
 const (
-	// guardCommits is how many of the newest commits the guard searches for a vote.
+	// commitsToSearch is how many of the newest commits the guard searches for a vote.
 	guardCommits   = 20
 	requestTimeout = 2 * time.Second
 	retryEvery     = time.Second
@@ -33,7 +34,7 @@ const (
 	publicSlowPeerGrace = time.Second
 )
 
-// These errors mean that a peer has shown no vote, but has not proven that there is none.
+// These errors mean that the search of a peer has found no vote by the key, but could not cover all recent blocks.
 var (
 	errPartial = errors.New("its answer is incomplete")
 	errPruned  = errors.New("it has only some of the latest blocks")
@@ -41,10 +42,12 @@ var (
 
 // localNode describes the node in this pod: its consensus key, its chain, and the peers that it can query.
 type localNode struct {
+	// name is the pod's name, and address is the consensus address of its key.
 	name, address, chainID string
-	// lastSigned is the height in the volume's signing state for this key; 0 if it has none.
+	// lastSignedHeight is the height in the volume's signing state for this key; 0 if it has none.
 	lastSigned int64
-	// returning is true when the key was last used by a remote signer, not by this volume.
+	// wasOnRemoteSigner is true if a remote signer has used the key since this volume last did. The volume's signing
+	// state then does not show the key's last vote.
 	returning bool
 	// inGenesis is true for a validator of the genesis. At the chain's first start it has no peer to ask, and must
 	// start anyway.
@@ -53,7 +56,8 @@ type localNode struct {
 	peerHosts []string
 	// initialHeight is the height of the chain's first block.
 	initialHeight int64
-	// request is the resync whose minimum signing height applies; the zero value if there is none.
+	// resyncRequest is the request to replace the node's chain data whose minimum signing height must be applied. It is
+	// the zero value if there is no such request.
 	request nodeapi.Resync
 }
 
@@ -68,29 +72,30 @@ type peer struct {
 // vote above that state comes from another signer, and an ordinary restart never finds such a vote. CometBFT's
 // double_sign_check_height cannot replace this check, because it searches only the node's own blocks.
 //
-// If no synced peer responds, a node whose volume has signed starts anyway, because all validators may restart
-// together. So does a genesis validator. Other nodes wait for a peer. No node starts after an incomplete response
-// from a synced peer.
-func (n localNode) checkDoubleSign(ctx context.Context, wait time.Duration, log *slog.Logger) error {
+// If no synced peer responds, the node starts anyway in two cases: its volume has signed before (all validators may be
+// restarting together), or it is a validator of the genesis. Any other node retries until the timeout. If a synced peer
+// responds but its answer is incomplete, every node retries.
+func (n localNode) checkDoubleSign(ctx context.Context, timeout time.Duration, log *slog.Logger) error {
 	client := n.client() // it caches commits, so each attempt continues the previous one
-	var partial error
-	deadline := time.Now().Add(wait)
-	return retry.Do(ctx, retry.WithMaxDuration(wait, retry.NewConstant(retryEvery)), func(ctx context.Context) error {
+	var incompleteErr error
+	deadline := time.Now().Add(timeout)
+	return retry.Do(ctx, retry.WithMaxDuration(timeout, retry.NewConstant(retryEvery)), func(ctx context.Context) error {
 		err := n.search(ctx, client)
-		// A public RPC node that fails after an incomplete response is still running, so its response still counts.
-		// A node of this network may have been stopped in the meantime.
+		// An incomplete answer keeps the node from starting. For public RPC nodes, that also holds if a later attempt
+		// gets no answer, because they are presumably still running. The network's own nodes may have been stopped
+		// since, so only the latest attempt counts for them.
 		if errors.Is(err, errPartial) {
-			partial = err
+			incompleteErr = err
 		} else if !n.usesPublicRPC() {
-			partial = nil
+			incompleteErr = nil
 		}
 		switch {
 		case err == nil || fault.Is(err, fault.Refused):
 			return err
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
-		case partial != nil:
-			return retry.RetryableError(n.unverifiedError(partial))
+		case incompleteErr != nil:
+			return retry.RetryableError(n.unverifiedError(incompleteErr))
 		case errors.Is(err, comet.ErrRateLimited) && time.Until(deadline) > 2*retryEvery: // retry
 		case n.lastSigned > 0 && !n.returning:
 			log.Warn("no peer can report whether the key signs elsewhere: starting from the volume's signing state",
@@ -124,7 +129,7 @@ func (n localNode) usesPublicRPC() bool { return slices.ContainsFunc(n.peerHosts
 
 func isURL(host string) bool { return strings.Contains(host, "://") }
 
-// client returns an RPC client for the peers. Public RPC nodes get the client's settings for third-party endpoints
+// rpcClient returns an RPC client for the peers. Public RPC nodes get the client's settings for third-party endpoints
 // (see comet.Witnesses).
 func (n localNode) client() *comet.Client {
 	if !n.usesPublicRPC() {
@@ -137,18 +142,18 @@ func (n localNode) client() *comet.Client {
 	return comet.New(comet.Witnesses(endpoints...))
 }
 
-// search returns nil if a synced peer shows that no other process uses the key. It returns a Refused error if
+// searchForOtherSigner returns nil if a synced peer shows that no other process uses the key. It returns a fault.Refused error if
 // another process uses the key, and any other error if no peer can answer the question.
 func (n localNode) search(ctx context.Context, client *comet.Client) error {
-	peers, failed := n.queryPeers(ctx, client)
+	peers, queryErr := n.queryPeers(ctx, client)
 	err := n.searchAmong(ctx, client, peers)
 	inconclusive := errors.Is(err, errPartial) || errors.Is(err, errPruned)
 	if inconclusive && len(peers) < len(n.peerHosts) { // a slower peer may give a complete response
-		all, _ := n.queryPeersWithin(ctx, client, time.Minute) // longer than the timeout of any request
-		slower := slices.DeleteFunc(all, func(p peer) bool {
-			return slices.ContainsFunc(peers, func(asked peer) bool { return asked.rpc == p.rpc })
+		allPeers, _ := n.queryPeersWithin(ctx, client, time.Minute) // longer than the timeout of any request
+		slowerPeers := slices.DeleteFunc(allPeers, func(p peer) bool {
+			return slices.ContainsFunc(peers, func(searched peer) bool { return searched.rpc == p.rpc })
 		})
-		slowerErr := n.searchAmong(ctx, client, slower)
+		slowerErr := n.searchAmong(ctx, client, slowerPeers)
 		if slowerErr == nil || fault.Is(slowerErr, fault.Refused) {
 			return slowerErr
 		}
@@ -158,12 +163,13 @@ func (n localNode) search(ctx context.Context, client *comet.Client) error {
 	case err == nil || fault.Is(err, fault.Refused):
 		return err
 	case errors.Is(err, errPruned) && !errors.Is(err, errPartial):
-		return nil // an active signer appears in the newest blocks, and all peers may have pruned the older blocks
+		// Pruned blocks are tolerated, because an active signer would also appear in the newest blocks.
+		return nil
 	}
-	return errors.Join(failed, err)
+	return errors.Join(queryErr, err)
 }
 
-// searchAmong queries the peers in order, until a synced peer gives a complete response or any peer shows a vote.
+// searchPeers queries the peers in order, until a synced peer gives a complete response or any peer shows a vote.
 func (n localNode) searchAmong(ctx context.Context, client *comet.Client, peers []peer) (err error) {
 	for _, p := range peers {
 		if p.Address == n.address {
@@ -172,21 +178,21 @@ func (n localNode) searchAmong(ctx context.Context, client *comet.Client, peers 
 		}
 	}
 	for _, p := range peers {
-		failed := n.searchPeer(ctx, client, p)
-		if failed == nil || fault.Is(failed, fault.Refused) {
-			return failed
+		peerErr := n.searchPeer(ctx, client, p)
+		if peerErr == nil || fault.Is(peerErr, fault.Refused) {
+			return peerErr
 		}
-		err = errors.Join(failed, err)
+		err = errors.Join(peerErr, err)
 	}
 	return cmp.Or(err, errors.New("no synced node responds"))
 }
 
 // searchPeer returns nil if the peer shows that no other process uses the key.
 func (n localNode) searchPeer(ctx context.Context, client *comet.Client, p peer) error {
-	voted, err := n.lastVote(ctx, client, p)
+	voteHeight, err := n.lastVote(ctx, client, p)
 	switch {
-	case voted > n.lastSigned:
-		return n.signsElsewhereError(voted, p)
+	case voteHeight > n.lastSigned:
+		return n.signsElsewhereError(voteHeight, p)
 	case p.CatchingUp:
 		return fmt.Errorf("%s is still catching up, at height %d", p.name, p.Height)
 	case n.returning && (err == nil || errors.Is(err, errPruned)):
@@ -201,28 +207,29 @@ func (n localNode) searchPeer(ctx context.Context, client *comet.Client, p peer)
 	return fmt.Errorf("%s responds, but %w: %s", p.name, errPartial, err.Error())
 }
 
-func (n localNode) signsElsewhereError(voted int64, p peer) error {
+func (n localNode) signsElsewhereError(voteHeight int64, p peer) error {
 	const ifHalted = "for a halted chain, see images/rollcall-node/README.md#double-sign-guard"
 	if n.lastSigned == 0 {
 		return fault.New(fault.Refused, "refusing to start %s: consensus key %s signed block %d (current height %d), "+
-			"but this volume has never signed", n.name, n.address, voted, p.Height).
+			"but this volume has never signed", n.name, n.address, voteHeight, p.Height).
 			Hint("if another process uses the key, stop that process; if the volume was lost, "+
 				"the node starts after %d blocks without a signature from the key; %s", guardCommits, ifHalted)
 	}
 	return fault.New(fault.Refused, "refusing to start %s: consensus key %s signed block %d (current height %d), "+
-		"but this volume last signed at height %d", n.name, n.address, voted, p.Height, n.lastSigned).
+		"but this volume last signed at height %d", n.name, n.address, voteHeight, p.Height, n.lastSigned).
 		Hint("another process uses the key, or this volume is an older copy; stop the other signer permanently; "+
 			"this node starts after %d blocks without a signature from the key; %s", guardCommits, ifHalted)
 }
 
-// requireInValidatorSet refuses a key that returns from a remote signer while it is outside the validator set. Such
-// a key cannot vote, so the absence of votes does not show that the remote signer has stopped.
+// requireInValidatorSet returns an error if the key is not in the validator set. It applies to a key that is moved back
+// from a remote signer to this node. A key outside the set cannot vote, so the absence of votes would not show that the
+// remote signer has stopped.
 func (n localNode) requireInValidatorSet(ctx context.Context, client *comet.Client, p peer) error {
 	set, err := client.Set(ctx, p.rpc, p.Height)
 	if err != nil {
 		return err
 	}
-	if _, member := set.Find(n.address); member {
+	if _, inSet := set.Find(n.address); inSet {
 		return nil
 	}
 	return handedOver(n.name, n.address, n.lastSigned)
@@ -239,7 +246,7 @@ func (n localNode) queryPeers(ctx context.Context, client *comet.Client) ([]peer
 
 // queryPeersWithin is like queryPeers. Once a synced peer has responded, it waits at most grace for the other
 // hosts.
-func (n localNode) queryPeersWithin(ctx context.Context, client *comet.Client, grace time.Duration) (peers []peer, failed error) {
+func (n localNode) queryPeersWithin(ctx context.Context, client *comet.Client, grace time.Duration) (peers []peer, hostErrs error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type answer struct {
@@ -254,7 +261,7 @@ func (n localNode) queryPeersWithin(ctx context.Context, client *comet.Client, g
 		}()
 	}
 	var graceExpired <-chan time.Time
-	var otherChain error
+	var otherChainErr error
 collect:
 	for range n.peerHosts {
 		select {
@@ -263,9 +270,9 @@ collect:
 		case a := <-answers:
 			switch {
 			case fault.Is(a.err, fault.Config):
-				otherChain = a.err
+				otherChainErr = a.err
 			case a.err != nil:
-				failed = errors.Join(failed, a.err)
+				hostErrs = errors.Join(hostErrs, a.err)
 			default:
 				peers = append(peers, a.peer)
 				if graceExpired == nil && !a.CatchingUp {
@@ -275,7 +282,7 @@ collect:
 		}
 	}
 	slices.SortStableFunc(peers, func(a, b peer) int { return cmp.Compare(b.Height, a.Height) })
-	return peers, errors.Join(otherChain, failed)
+	return peers, errors.Join(otherChainErr, hostErrs)
 }
 
 // statusOf requests one host's status. The error is a fault.Config if the host is on another chain.
@@ -291,7 +298,7 @@ func statusOf(ctx context.Context, client *comet.Client, host, chainID string) (
 	return p, err
 }
 
-// rpcOf returns a host's RPC endpoint. A URL is used as it is, and a DNS name gets the default port.
+// rpcEndpointOf returns a host's RPC endpoint. A URL is used as it is, and a DNS name gets the default port.
 func rpcOf(host string) chains.Endpoint {
 	if isURL(host) {
 		return chains.Endpoint(host)
@@ -299,35 +306,36 @@ func rpcOf(host string) chains.Endpoint {
 	return chains.Endpoint(fmt.Sprintf("http://%s:%d", host, RPCPort))
 }
 
-// lastVote searches a peer for the key's newest vote above the volume's signing state, and returns the vote's
+// lastVoteHeight searches a peer for the key's newest vote above the volume's signing state, and returns the vote's
 // height. It returns 0 if it finds no vote, with an error if it could not search all recent heights.
 func (n localNode) lastVote(ctx context.Context, client *comet.Client, p peer) (int64, error) {
-	// A signer that stopped moments ago, or that halted the chain by stopping, has votes that are
-	// in no canonical commit. Many public RPC nodes disable this query, and a node that executes a
-	// long block does not answer it, so only a rate limit makes the search incomplete.
-	pending, incomplete := client.PendingVote(ctx, p.rpc, p.Height, n.address)
-	if pending > n.lastSigned {
-		return pending, nil
+	// First search the votes of the current consensus round. A signer that stopped moments ago, or that halted the
+	// chain by stopping, has votes that are not in any commit yet. Most errors of this query are ignored, because many
+	// public RPC nodes disable it, and a node that executes a long block does not answer it. Only a rate limit makes
+	// the search count as incomplete.
+	pendingVoteHeight, rateLimitErr := client.PendingVote(ctx, p.rpc, p.Height, n.address)
+	if pendingVoteHeight > n.lastSigned {
+		return pendingVoteHeight, nil
 	}
-	if !errors.Is(incomplete, comet.ErrRateLimited) {
-		incomplete = nil
+	if !errors.Is(rateLimitErr, comet.ErrRateLimited) {
+		rateLimitErr = nil
 	}
 	first, last := searchRange(max(n.initialHeight, n.lastSigned+1), p.Height)
 	for height := last; height >= first; height-- {
 		if height < p.Earliest {
-			return 0, cmp.Or(incomplete, errPruned)
+			return 0, cmp.Or(rateLimitErr, errPruned)
 		}
 		commits, err := client.Commits(ctx, p.rpc, height, height)
 		switch {
 		case errors.Is(err, comet.ErrPruned) && height < last: // a load balancer has switched to a pruned backend
-			return 0, cmp.Or(incomplete, errPruned)
+			return 0, cmp.Or(rateLimitErr, errPruned)
 		case err != nil:
 			return 0, err
 		case commits[0].Voted(n.address):
 			return height, nil
 		}
 	}
-	return 0, incomplete
+	return 0, rateLimitErr
 }
 
 // searchRange returns the heights whose commits the guard searches, on a peer whose latest block is height. The
@@ -337,10 +345,10 @@ func searchRange(earliest, height int64) (first, last int64) {
 	return max(1, earliest, last-guardCommits+1), last
 }
 
-// replacesKey reports whether the chain has replaced an old consensus key with the node's key, as in a key
-// rotation. The old key's signing state then applies to the new key. A jailed validator is not in the validator
-// set, so the validators of x/staking are checked too.
-func (n localNode) replacesKey(ctx context.Context, old string) bool {
+// isRotatedFrom reports whether the chain has replaced the consensus key oldAddress with this node's key, as in a key
+// rotation. The old key's signing state then applies to the new key. A jailed validator is not in the validator set, so
+// the validators of x/staking are checked too.
+func (n localNode) replacesKey(ctx context.Context, oldAddress string) bool {
 	client := n.client()
 	peers, _ := n.queryPeers(ctx, client) // without an answer the key is refused
 	for _, p := range peers {
@@ -349,12 +357,12 @@ func (n localNode) replacesKey(ctx context.Context, old string) bool {
 			continue
 		}
 		_, hasNew := set.Find(n.address)
-		_, hasOld := set.Find(old)
+		_, hasOld := set.Find(oldAddress)
 		if hasNew && !hasOld {
 			return true
 		}
 		staked, _ := cosmos.StakedAddresses(ctx, client, p.rpc) // empty on a chain without x/staking
-		return slices.Contains(staked, n.address) && !slices.Contains(staked, old)
+		return slices.Contains(staked, n.address) && !slices.Contains(staked, oldAddress)
 	}
 	return false
 }

@@ -11,33 +11,34 @@ import (
 )
 
 const (
-	// idleAge is how old a node's last block must be before the node serves its data.
+	// minHaltAgeForExport is how old the node's last block must be before the chain counts as halted and the node
+	// serves its data.
 	idleAge = 10 * time.Second
 	// exportWriteTimeout limits the wait for a client that has stopped reading.
 	exportWriteTimeout = time.Minute
 )
 
-// serveData serves an archive of the node's chain data to the network's other nodes, one request at a time. It
-// serves only while the chain is halted. State sync may be impossible then, because a halted chain takes no new
-// snapshot.
+// serveData returns a handler that serves an archive of the node's chain data to the network's other nodes, one request
+// at a time. It is meant for a halted chain, where state sync may be impossible because no node takes a new snapshot.
+// It refuses the request while the chain produces blocks.
 func serveData(m *monitor) http.HandlerFunc {
-	var busy sync.Mutex
+	var exporting sync.Mutex
 	return func(w http.ResponseWriter, _ *http.Request) {
 		m.mu.Lock()
-		s := m.progress.latest
+		latest := m.progress.latest
 		m.mu.Unlock()
-		synced := s.own != nil && s.own.Height != 0 && !s.own.CatchingUp
-		if !synced || s.at.Sub(s.own.BlockTime) < idleAge {
+		synced := latest.own != nil && latest.own.Height != 0 && !latest.own.CatchingUp
+		if !synced || latest.at.Sub(latest.own.BlockTime) < idleAge {
 			http.Error(w, "the node serves its data only while the chain is halted", http.StatusConflict)
 			return
 		}
-		if !busy.TryLock() {
+		if !exporting.TryLock() {
 			http.Error(w, "another node copies the data", http.StatusTooManyRequests)
 			return
 		}
-		defer busy.Unlock()
-		w.Header().Set("ETag", strconv.Quote(rand.Text())) // archives differ, so a download must not be resumed
-		m.log.Info("serving the chain data to a sibling", "height", s.own.Height)
+		defer exporting.Unlock()
+		w.Header().Set("ETag", strconv.Quote(rand.Text())) // a random ETag prevents resuming, because each archive differs
+		m.log.Info("serving the chain data to a sibling", "height", latest.own.Height)
 		if err := resync.Export(deadlineWriter{w}, m.trial.config.Home); err != nil {
 			m.log.Warn("failed to serve the chain data", "error", err)
 		}

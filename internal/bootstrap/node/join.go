@@ -25,29 +25,29 @@ import (
 // genesis is in ConfigMap chain-genesis.
 type Join struct {
 	ChainID string
-	// Genesis is the URL of genesis.json, and SHA256 is the file's expected digest in hex.
+	// GenesisURL is the URL of genesis.json, and GenesisSHA256 is the file's expected digest in hex.
 	Genesis, SHA256 string
-	// Snapshot is the URL of an archive of another node's data. If it is empty, the node uses state sync.
+	// SnapshotURL is the URL of an archive of another node's data. If it is empty, the node uses state sync.
 	Snapshot string
 	// SnapshotSHA256 is that archive's digest in lowercase hex; optional.
 	SnapshotSHA256 string
-	// RPC lists nodes of the chain. They provide a trusted block for state sync, the addresses of peers, and the
-	// recent votes that the double-sign guard searches.
+	// RPC lists nodes of the chain. They provide a trusted block for state sync, the addresses of peers, and the recent
+	// votes, which show whether another process signs with this node's key.
 	RPC []chains.Endpoint
 }
 
-// Flags registers the command-line flags that set the fields of j.
-func (j *Join) Flags(f *flag.FlagSet) {
-	f.StringVar(&j.ChainID, "join", "", "run: ID of an existing chain to join; the ConfigMap then has no genesis")
-	f.Func("genesis-url", "run: URL of that chain's genesis.json, which is downloaded once", withCredentials(&j.Genesis))
-	f.StringVar(&j.SHA256, "genesis-sha256", "", "run: expected SHA-256 of the genesis file, in hex")
-	f.Func("snapshot", "run: URL of an archive of another node's data directory, "+
+// RegisterFlags registers the command-line flags that set the fields of j.
+func (j *Join) Flags(flags *flag.FlagSet) {
+	flags.StringVar(&j.ChainID, "join", "", "run: ID of an existing chain to join; the ConfigMap then has no genesis")
+	flags.Func("genesis-url", "run: URL of that chain's genesis.json, which is downloaded once", withCredentials(&j.Genesis))
+	flags.StringVar(&j.SHA256, "genesis-sha256", "", "run: expected SHA-256 of the genesis file, in hex")
+	flags.Func("snapshot", "run: URL of an archive of another node's data directory, "+
 		"to fill an empty volume; without it, the node uses state sync", withCredentials(&j.Snapshot))
-	f.Func("snapshot-sha256", "run: expected SHA-256 of that archive, in hex", func(text string) (err error) {
+	flags.Func("snapshot-sha256", "run: expected SHA-256 of that archive, in hex", func(text string) (err error) {
 		j.SnapshotSHA256, err = nodeapi.ParseDigest(text)
 		return err
 	})
-	f.Func("rpc", "run: comma-separated RPC addresses of at least two nodes of that chain", func(list string) (err error) {
+	flags.Func("rpc", "run: comma-separated RPC addresses of at least two nodes of that chain", func(list string) (err error) {
 		list, err = chains.FillCredentials(list)
 		if err == nil {
 			j.RPC, err = join.Endpoints(list)
@@ -56,45 +56,45 @@ func (j *Join) Flags(f *flag.FlagSet) {
 	})
 }
 
-// withCredentials returns a flag parser for a URL that may refer to environment variables. Such references keep
+// credentialURLParser returns a flag parser for a URL that may refer to environment variables. Such references keep
 // credentials out of the pod's arguments.
-func withCredentials(into *string) func(string) error {
+func withCredentials(target *string) func(string) error {
 	return func(address string) (err error) {
-		*into, err = chains.FillCredentials(address)
+		*target, err = chains.FillCredentials(address)
 		return err
 	}
 }
 
-// findChain returns the chain's genesis and peers. For a new chain it reads them from ConfigMap chain-genesis. For
+// loadChainInfo returns the chain's genesis and peers. For a new chain it reads them from ConfigMap chain-genesis. For
 // an existing chain it downloads the genesis, and asks the RPC nodes for peers.
-func (c Config) findChain(ctx context.Context, ownID string) (info chainInfo, err error) {
+func (c Config) findChain(ctx context.Context, ownNodeID string) (info chainInfo, err error) {
 	if c.Join.ChainID == "" {
-		return readChain(c.Genesis, ownID)
+		return readChain(c.Genesis, ownNodeID)
 	}
 	if c.Join.Genesis == "" || c.Join.SHA256 == "" || c.Join.RPC == nil {
 		return chainInfo{}, fault.New(fault.Config, "--join also requires --genesis-url, --genesis-sha256 and --rpc").
 			Hint("generate a manifest with all of these flags: %s", remedy.NewNode())
 	}
-	if err := info.readNodes(c.Genesis, ownID); err != nil {
+	if err := info.readNodes(c.Genesis, ownNodeID); err != nil {
 		return chainInfo{}, err
 	}
 	if info.genesis, err = c.Join.genesis(ctx, c.Home); err != nil {
 		return chainInfo{}, err
 	}
 	info.id, info.digest = c.Join.ChainID, c.Join.SHA256
-	for _, e := range c.Join.RPC {
-		info.publicRPC = append(info.publicRPC, string(e))
+	for _, endpoint := range c.Join.RPC {
+		info.publicRPC = append(info.publicRPC, string(endpoint))
 	}
 	nodes := join.Nodes{ChainID: info.id, Endpoints: c.Join.RPC, Client: comet.New()}
 	for _, p := range nodes.Peers(ctx) { // after a restart, the list may include this node
-		if !strings.HasPrefix(p, ownID+"@") {
+		if !strings.HasPrefix(p, ownNodeID+"@") {
 			info.peers = append(info.peers, p)
 		}
 	}
 	return info, nil
 }
 
-// genesis returns the chain's genesis. It downloads the file unless the volume has a copy with the right digest.
+// loadGenesis returns the chain's genesis. It downloads the file unless the volume has a copy with the right digest.
 func (j Join) genesis(ctx context.Context, home string) ([]byte, error) {
 	text, err := os.ReadFile(filepath.Join(home, "config", "genesis.json"))
 	if err == nil && join.Digest(text) == j.SHA256 {
@@ -109,23 +109,25 @@ func (j Join) genesis(ctx context.Context, home string) ([]byte, error) {
 	return text, join.CheckDigest(text, j.SHA256)
 }
 
-// makeDefaults runs the chain binary to generate its default configuration files. It adds the settings for a state
-// sync, if restoring is not nil.
-func (c Config) makeDefaults(ctx context.Context, binary, chainID string, restoring *stateSync) error {
+// writeDefaultConfig runs the chain binary to generate its default configuration files. It adds the settings for a state
+// sync, if sync is not nil.
+func (c Config) makeDefaults(ctx context.Context, binary, chainID string, sync *stateSync) error {
 	initID := chainID
 	overrides := map[string]map[string]any{} // by file name
 	if c.Join.ChainID != "" {
-		// Some binaries load their public network's genesis if init gets that network's chain ID.
+		// Some binaries load their public network's genesis if init gets that network's chain ID. A slightly different
+		// ID prevents that, and client.toml gets the real ID afterwards.
 		initID = chainID + "0"
 		overrides["client.toml"] = map[string]any{"chain-id": chainID}
 	}
-	if restoring != nil {
-		overrides["config.toml"] = restoring.settings
+	if sync != nil {
+		overrides["config.toml"] = sync.settings
 	}
-	if restoring != nil && c.Join.ChainID == "" {
-		// IAVL before 1.2.6 can build its fast node index before the import has reached the disk. Keys are then
-		// missing, and the node panics or computes a wrong app hash. The next start builds the index instead, which
-		// would take too long on a live network.
+	if sync != nil && c.Join.ChainID == "" {
+		// IAVL before 1.2.6 can build its fast node index before a state sync's import has reached the disk. Keys are
+		// then missing, and the node panics or computes a wrong app hash. So the index is disabled for this start, and
+		// the next start builds it. A node that joins an existing chain does not use this workaround, because building
+		// the index for a large state takes too long.
 		overrides["app.toml"] = map[string]any{"iavl-disable-fastnode": true}
 	}
 	if err := runInit(ctx, binary, c.Init, c.Name, initID, c.defaultsDir()); err != nil {
@@ -133,15 +135,15 @@ func (c Config) makeDefaults(ctx context.Context, binary, chainID string, restor
 	}
 	for name, settings := range overrides {
 		path := filepath.Join(c.defaultsDir(), "config", name)
-		all, err := readSettings(path, "the default file "+name)
+		merged, err := readSettings(path, "the default file "+name)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		mergeSettings(all, settings)
-		text, err := toml.Marshal(all)
+		mergeSettings(merged, settings)
+		text, err := toml.Marshal(merged)
 		if err != nil {
 			return fmt.Errorf("encode %s: %w", name, err)
 		}

@@ -12,8 +12,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// handoverMarker records that a node has started without the private consensus key that its volume belongs to. That
-// means that the key was handed over to another signer.
+// A handover moves a validator's private consensus key from this node to another signer, such as a remote signer or a
+// node of another network. This file keeps a marker of the handover on the volume. The marker keeps the node from
+// signing again if the key reappears in its Secret by mistake, which could cause a double signature.
+
+// handoverMarker records that the node has started without the private consensus key that its volume has signed with.
+// Such a start means that the key was handed over to another signer.
 type handoverMarker struct {
 	Address string `json:"consensus_address"`
 	// SignerConnected is true once a remote signer has served the key to this node. Otherwise the
@@ -24,51 +28,51 @@ type handoverMarker struct {
 func handoverFile(home string) string { return filepath.Join(home, "data", "released_key.json") }
 
 // readHandover returns the volume's marker, or the zero value if the key was not handed over.
-func readHandover(home string) (r handoverMarker, err error) {
+func readHandover(home string) (marker handoverMarker, err error) {
 	raw, err := os.ReadFile(handoverFile(home))
 	if errors.Is(err, fs.ErrNotExist) {
-		return r, nil
+		return marker, nil
 	}
 	if err == nil {
-		err = json.Unmarshal(raw, &r)
+		err = json.Unmarshal(raw, &marker)
 	}
 	if err != nil {
-		return r, fmt.Errorf("read %s: %w", handoverFile(home), err)
+		return marker, fmt.Errorf("read %s: %w", handoverFile(home), err)
 	}
-	return r, nil
+	return marker, nil
 }
 
-func (r handoverMarker) write(home string) error {
-	raw, err := json.Marshal(r)
+func (marker handoverMarker) write(home string) error {
+	raw, err := json.Marshal(marker)
 	if err != nil {
 		return fmt.Errorf("encode %s: %w", handoverFile(home), err)
 	}
 	return atomicfile.Write(handoverFile(home), raw)
 }
 
-// markHandover marks the volume's key as handed over, if the volume has one.
+// markHandover marks the volume's key as handed over, unless the volume has never been used with a private key.
 func markHandover(home string) error {
-	id, _, err := readIdentity(home)
-	if err != nil || id.ConsensusAddress == "" {
+	stored, _, err := readIdentity(home)
+	if err != nil || stored.ConsensusAddress == "" {
 		return err
 	}
-	r, err := readHandover(home)
-	if err != nil || r.Address == id.ConsensusAddress {
+	marker, err := readHandover(home)
+	if err != nil || marker.Address == stored.ConsensusAddress {
 		return err
 	}
-	return handoverMarker{Address: id.ConsensusAddress}.write(home)
+	return handoverMarker{Address: stored.ConsensusAddress}.write(home)
 }
 
-// noteSigner records that a remote signer has connected to this node with the key that was handed over. address is
+// recordSignerConnected records that a remote signer has connected to this node with the key that was handed over. address is
 // the consensus address that the node reports.
 func noteSigner(home, address string) error {
-	r, err := readHandover(home)
-	sameKey := r.Address != "" && r.Address == address
-	if err != nil || r.SignerConnected || !sameKey {
+	marker, err := readHandover(home)
+	sameKey := marker.Address != "" && marker.Address == address
+	if err != nil || marker.SignerConnected || !sameKey {
 		return err
 	}
-	r.SignerConnected = true
-	return r.write(home)
+	marker.SignerConnected = true
+	return marker.write(home)
 }
 
 // clearHandover removes the marker once the volume has a private key again.
@@ -79,7 +83,7 @@ func clearHandover(home string) error {
 	return nil
 }
 
-// handedOver returns the error for a Secret that holds a private key again after its handover.
+// keyHandedOverError returns the error for a Secret that holds a private key again after its handover.
 func handedOver(name, address string, lastSigned int64) error {
 	return fault.New(fault.Refused, "refusing to start %s: consensus key %s was handed over after height %d, "+
 		"but the Secret holds the private key again", name, address, lastSigned).

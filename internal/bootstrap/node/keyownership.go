@@ -7,45 +7,52 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// checkKeyOwnership refuses a private consensus key that must not run with this volume: the volume has signed with
-// another key, or the key was handed over to another signer. It also sets the fields of local that the double-sign
-// guard needs. minState is the signing state in the validator's Secret, which sets a minimum signing height.
-func (c Config) checkKeyOwnership(ctx context.Context, local *localNode, v volumeKeyState, minState signingState) error {
+// This file checks that the consensus key in the validator's Secret may be used with the node's volume. The volume has
+// a signing state (priv_validator_state.json), which protects only one key against double signing.
+
+// checkKeyOwnership returns an error if the private consensus key must not run with this volume: either the volume has
+// signed with another key, or the key was handed over (moved) to another signer. It also sets the fields of local that
+// checkDoubleSign needs. minState is the optional signing state in the validator's Secret, which sets a minimum signing
+// height.
+func (c Config) checkKeyOwnership(ctx context.Context, local *localNode, volume volumeKeyState, minState signingState) error {
 	handover, err := readHandover(c.Home)
 	if err != nil {
 		return err
 	}
-	if v.owner != local.address {
+	if volume.owner != local.address {
 		// A state that was only copied from the Secret does not mean that the volume has signed.
-		copiedFromSecret := v.lastSigned == minState.Height && !v.hasSignature
-		unused := v.owner == "" || v.lastSigned == 0 || copiedFromSecret
-		if unused || local.replacesKey(ctx, v.owner) {
+		copiedFromSecret := volume.lastSigned == minState.Height && !volume.hasSignature
+		neverSigned := volume.owner == "" || volume.lastSigned == 0 || copiedFromSecret
+		if neverSigned || local.replacesKey(ctx, volume.owner) {
 			return nil
 		}
 		return fault.New(fault.Refused,
-			"the volume of %s belongs to consensus key %s, but Secret %s-keys has key %s", c.Name, v.owner, c.Name, local.address).
+			"the volume of %s belongs to consensus key %s, but Secret %s-keys has key %s", c.Name, volume.owner, c.Name, local.address).
 			Hint("restore the Secret, or delete the PersistentVolumeClaim if the old key is retired; " +
 				"after a rotation on the chain, the node starts once a peer reports the new key")
 	}
-	local.lastSigned = v.lastSigned
-	// A user takes back a key that was handed over by putting a higher signing state into the Secret.
-	if handover.Address != local.address || minState.Height > v.lastSigned {
+	local.lastSigned = volume.lastSigned
+	// The key may run if it was never handed over. It may also run if the user has explicitly taken it back, by putting
+	// a signing state into the Secret that is higher than the volume's state.
+	if handover.Address != local.address || minState.Height > volume.lastSigned {
 		return nil
 	}
 	if !handover.SignerConnected {
-		return handedOver(c.Name, local.address, v.lastSigned)
+		return handedOver(c.Name, local.address, volume.lastSigned)
 	}
 	local.returning = true
 	return nil
 }
 
-// takeVolume makes the last checks before the chain binary starts. It refuses data from before a chain reset, runs
-// the double-sign guard, and then records on the volume which key it is used with.
+// checkAndClaimVolume makes the last checks before the chain binary starts: the data must not predate a chain reset,
+// and no other process may sign with the key. It then records on the volume which key the volume is used with.
 func (c Config) takeVolume(ctx context.Context, local localNode, id identity, minState signingState, log *slog.Logger) error {
 	if err := c.refusePreviousHistory(ctx, local); err != nil {
 		return err
 	}
-	updateMarker := markHandover // a remote signer has its own double-sign protection
+	// An empty consensus address means that a remote signer holds the key. That signer has its own double-sign
+	// protection, so the node only records the handover.
+	updateMarker := markHandover
 	if id.ConsensusAddress != "" {
 		updateMarker = clearHandover
 		if !c.Unguarded {
@@ -57,8 +64,9 @@ func (c Config) takeVolume(ctx context.Context, local localNode, id identity, mi
 	if err := claimVolume(c.Home, id); err != nil {
 		return err
 	}
-	// The signing state is raised last. A key that was handed over is accepted again only while the Secret's state
-	// is higher than the volume's, so the handover marker must be removed first.
+	// The order matters. checkKeyOwnership accepts a key with a handover marker only while the Secret's signing state
+	// is higher than the volume's. If the volume's state were raised first and the process were then killed, the next
+	// start would refuse the key. So the marker is removed first.
 	if err := updateMarker(c.Home); err != nil {
 		return err
 	}

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// Rollcall's steps read from a pod's log whether the node has a private key. The kubelet serves only the newest
-// file of a rotated log, and the steps read only its first 256 KiB. The report is therefore repeated after
-// keyReportBytes of output on stdout or on stderr, or after keyReportEvery.
+// Rollcall reads a pod's log to find out whether the node has a private key. The kubelet serves only the newest file of
+// a rotated log, and Rollcall reads only the first 256 KiB of that file. The log line with this information is
+// therefore repeated after keyReportBytes of output on stdout or on stderr, or after keyReportInterval.
 const (
 	keyReportBytes = 96 << 10
 	keyReportEvery = 30 * time.Second

@@ -26,6 +26,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
+// This file has the start sequence of rollcall-node: load the keys, check the volume, get chain data, write the
+// configuration, and run the chain binary as a child process.
+
 // The ports of a node.
 const (
 	P2PPort     = 26656
@@ -39,38 +42,40 @@ const (
 type Config struct {
 	// Name is the pod's name. IP is the address at which other nodes reach the pod.
 	Name, IP string
-	// Listen is the address that the chain node listens on.
+	// ListenAddress is the address that the chain node listens on.
 	Listen string
-	// Home is the node's home directory, on its volume. Memory is an in-memory directory for keys and temporary
+	// Home is the node's home directory, on its volume. MemoryDir is an in-memory directory for keys and temporary
 	// files.
 	Home, Memory string
-	// Secrets is the directory with the node key and the consensus key. With a remote signer, it has only the
+	// SecretsDir is the directory with the node key and the consensus key. With a remote signer, it has only the
 	// public part of the consensus key.
 	Secrets string
-	// Genesis is the directory where ConfigMap chain-genesis is mounted.
+	// GenesisDir is the directory where ConfigMap chain-genesis is mounted.
 	Genesis string
-	// Settings is the directory where ConfigMap chain-settings is mounted, with the user's config.toml and app.toml.
+	// SettingsDir is the directory where ConfigMap chain-settings is mounted, with the user's config.toml and app.toml.
 	Settings string
 	// Join specifies how to join an existing chain. It is empty for a new chain.
 	Join Join
-	// Program is the chain binary.
+	// BinaryName is the name or path of the chain binary, such as gaiad.
 	Program string
-	// Init holds the arguments that make the binary write its default files, and Start the arguments that run the node.
+	// InitArgs are the arguments that make the binary write its default files. StartArgs are the arguments that run the
+	// node.
 	Init, Start []string
-	// Ready is the address that /readyz is served at.
+	// ReadyAddress is the address that /readyz is served at.
 	Ready string
-	// Wait limits the wait for the first peer's DNS name to resolve, and for a peer to answer the double-sign guard.
+	// PeerTimeout limits the wait for the first peer's DNS name to resolve. It also limits the wait for a peer that can
+	// confirm that no other process signs with this node's key.
 	Wait time.Duration
-	// Settle limits the wait for the other peers' DNS names after the first name has resolved.
+	// DNSSettleTime limits the wait for the other peers' DNS names after the first name has resolved.
 	Settle time.Duration
-	// Unguarded starts the node without asking peers whether its key signs elsewhere.
+	// SkipDoubleSignGuard starts the node without asking peers whether its key signs elsewhere.
 	Unguarded bool
 	// HaltHeight is the halt-height for an upgrade without a governance proposal, or 0.
 	HaltHeight int64
 }
 
 // Run prepares the volume, runs the chain binary until it exits, and returns the binary's exit code. It returns an
-// error if the binary was not started, or has failed with changed settings (BadSettings).
+// error if the binary was not started, or has failed with changed settings (exit code ExitBadSettings).
 func Run(ctx context.Context, c Config, log *slog.Logger) (code int, err error) {
 	code, err = c.start(ctx, nil, log)
 	var abandoned *replayError
@@ -80,17 +85,17 @@ func Run(ctx context.Context, c Config, log *slog.Logger) (code int, err error) 
 	}
 	// Old data is replaced only after the binary has failed on it, because a binary from before an upgrade can
 	// still catch up to the upgrade height.
-	var old *outdatedError
-	if errors.As(err, &old) {
-		log.Warn("setting the chain data aside for a state sync", "reason", old.Error())
-		return c.start(ctx, old, log)
+	var outdated *outdatedError
+	if errors.As(err, &outdated) {
+		log.Warn("setting the chain data aside for a state sync", "reason", outdated.Error())
+		return c.start(ctx, outdated, log)
 	}
 	return code, err
 }
 
-// start makes one attempt to run the node. old is not nil if the previous attempt has failed on outdated chain
+// runOnce makes one attempt to run the node. outdated is not nil if the previous attempt has failed on outdated chain
 // data.
-func (c Config) start(ctx context.Context, old *outdatedError, log *slog.Logger) (code int, err error) {
+func (c Config) start(ctx context.Context, outdated *outdatedError, log *slog.Logger) (code int, err error) {
 	binary, err := findBinary(c.Program)
 	if err != nil {
 		return 0, err
@@ -107,12 +112,12 @@ func (c Config) start(ctx context.Context, old *outdatedError, log *slog.Logger)
 	if err != nil {
 		return 0, err
 	}
-	data, err := resync.Open(c.Home, log)
+	volume, err := resync.Open(c.Home, log)
 	if err != nil {
 		return 0, err
 	}
 	request := c.readRequest(log)
-	volume, err := c.checkVolumeFor(request, data, info.digest)
+	keyState, err := c.checkVolumeFor(request, volume, info.digest)
 	if err != nil {
 		return 0, err
 	}
@@ -130,21 +135,24 @@ func (c Config) start(ctx context.Context, old *outdatedError, log *slog.Logger)
 		local.peerHosts = info.publicRPC
 	}
 	if !nodeKeys.remote() {
-		if err := c.checkKeyOwnership(ctx, &local, volume, minState); err != nil {
+		if err := c.checkKeyOwnership(ctx, &local, keyState, minState); err != nil {
 			return 0, err
 		}
 	}
-	if volume.stateLost { // the double-sign guard must find no recent vote at all, as for a new volume
+	if keyState.stateLost { // treat the volume as new, so that any recent vote by the key prevents the start
 		local.lastSigned, local.inGenesis = 0, false
 	}
-	restoring, err := dataSupplier{config: c, binary: binary, volume: data, local: local, log: log}.supply(ctx, request, old)
+	supplier := dataSupplier{config: c, binary: binary, volume: volume, local: local, log: log}
+	pendingSync, err := supplier.supply(ctx, request, outdated)
 	if err != nil {
 		return 0, err
 	}
-	if result, _ := data.Result(request.ID); result.Phase != nodeapi.Refused || local.lastSigned == 0 {
+	// A resync request sets a minimum signing height. A request that has failed does so only if the volume has no
+	// signing state to rely on.
+	if result, _ := volume.Result(request.ID); result.Phase != nodeapi.Refused || local.lastSigned == 0 {
 		local.request = request
 	}
-	if err := c.makeDefaults(ctx, binary, info.id, restoring); err != nil {
+	if err := c.makeDefaults(ctx, binary, info.id, pendingSync); err != nil {
 		return 0, err
 	}
 	settings, err := c.chooseSettings(log)
@@ -157,7 +165,7 @@ func (c Config) start(ctx context.Context, old *outdatedError, log *slog.Logger)
 		}
 		return 0, err
 	}
-	unknown := c.warnOfUnknown(settings.files(), log)
+	unknownWarnings := c.warnOfUnknown(settings.files(), log)
 	if err := atomicfile.Write(filepath.Join(c.Home, "config", "genesis.json"), info.genesis); err != nil {
 		return 0, err
 	}
@@ -168,16 +176,17 @@ func (c Config) start(ctx context.Context, old *outdatedError, log *slog.Logger)
 	if err := c.awaitPeers(ctx, info, log); err != nil {
 		return 0, err
 	}
-	if err := c.takeVolume(ctx, local, identity{ConsensusAddress: nodeKeys.address, GenesisSHA256: info.digest}, minState, log); err != nil {
+	claim := identity{ConsensusAddress: nodeKeys.address, GenesisSHA256: info.digest}
+	if err := c.takeVolume(ctx, local, claim, minState, log); err != nil {
 		return 0, err
 	}
-	log.Info(nodeapi.PreparedMessage,
+	log.Info(nodeapi.PreparedMessage, // Rollcall parses this line: see nodeapi.Prepared
 		"validator", c.Name,
 		"chain", info.id,
 		"address", nodeKeys.address,
 		"remoteSigner", nodeKeys.remote(),
 		"inGenesis", info.inGenesis,
-		"hasSigned", volume.lastSigned > 0 && (nodeKeys.remote() || local.lastSigned > 0),
+		"hasSigned", keyState.lastSigned > 0 && (nodeKeys.remote() || local.lastSigned > 0),
 		"peers", len(peers),
 		"previousSettings", settings.fallback,
 		"resync", request.ID,
@@ -185,8 +194,8 @@ func (c Config) start(ctx context.Context, old *outdatedError, log *slog.Logger)
 		"haltHeight", c.HaltHeight,
 		"joined", c.Join.ChainID != "",
 		"reverts", true,
-		"unknownSettings", unknown,
-		"setAsideHeight", restoring.setAsideHeight())
+		"unknownSettings", unknownWarnings,
+		"setAsideHeight", pendingSync.setAsideHeight())
 	if ctx.Err() != nil { // a termination signal has arrived during the preparation
 		return 0, fmt.Errorf("start %s: %w", c.Program, context.Cause(ctx))
 	}
@@ -195,16 +204,16 @@ func (c Config) start(ctx context.Context, old *outdatedError, log *slog.Logger)
 		local:     local,
 		remote:    nodeKeys.remote(),
 		trial:     settings,
-		restoring: restoring,
+		restoring: pendingSync,
 		log:       log,
 		progress:  progress{started: time.Now(), usualStartup: settings.working.Startup},
-		verifying: &verification{volume: data, id: request.ID, stallTimeout: 2 * c.Wait},
+		verifying: &verification{volume: volume, id: request.ID, stallTimeout: 2 * c.Wait},
 	}
-	m.unverified.Store(data.Revertible())
+	m.unverified.Store(volume.Revertible())
 	return c.runDaemon(ctx, binary, m)
 }
 
-// runDaemon runs the chain binary together with the monitor. It returns the binary's exit code, or an error that
+// runChainBinary runs the chain binary together with the monitor. It returns the binary's exit code, or an error that
 // explains its failure.
 func (c Config) runDaemon(ctx context.Context, binary string, m *monitor) (int, error) {
 	if m.restoring != nil && m.restoring.optional != nil {
@@ -212,48 +221,49 @@ func (c Config) runDaemon(ctx context.Context, binary string, m *monitor) (int, 
 			return 0, err
 		}
 	}
-	running, stop := context.WithCancel(context.WithoutCancel(ctx)) // supervise forwards signals to the chain binary
+	runCtx, stop := context.WithCancel(context.WithoutCancel(ctx)) // supervise forwards signals to the chain binary
 	defer stop()
 	var background sync.WaitGroup
-	background.Go(func() { serveReady(running, c.Ready, m) })
-	background.Go(func() { m.watchStart(running) })
-	background.Go(func() { m.reportWork(running) })
-	background.Go(func() { m.run(running, stop) })
+	background.Go(func() { serveReady(runCtx, c.Ready, m) })
+	background.Go(func() { m.watchStart(runCtx) })
+	background.Go(func() { m.reportWork(runCtx) })
+	background.Go(func() { m.run(runCtx, stop) })
 	report := keyReport{log: m.log, remote: m.remote, at: time.Now()}
-	e, err := supervise(running, binary, append(c.Start, "--home", c.Home), &m.output, report)
+	exit, err := supervise(runCtx, binary, append(c.Start, "--home", c.Home), &m.output, report)
 	stop()
 	background.Wait()
 	if err != nil {
 		return 0, err
 	}
 	m.noteHalt(m.output.symptoms())
-	if abandoned := m.abandonedSync(ctx, e); abandoned != nil {
+	if abandoned := m.abandonedSync(ctx, exit); abandoned != nil {
 		return 0, abandoned
 	}
-	if err := m.revert(ctx, e); err != nil {
+	if err := m.revert(ctx, exit); err != nil {
 		return 0, err
 	}
 	if m.failure != nil && ctx.Err() == nil {
 		return 0, m.failure
 	}
-	if old := m.outdatedAfter(ctx, e); old != nil {
-		return 0, old
+	if outdated := m.outdatedAfter(ctx, exit); outdated != nil {
+		return 0, outdated
 	}
-	if cause := m.settingsFailure(e); cause != "" && ctx.Err() == nil {
+	if cause := m.settingsFailure(exit); cause != "" && ctx.Err() == nil {
 		if err := m.trial.fail(cause); err != nil {
 			return 0, err
 		}
 	}
-	if e.code != 0 {
-		// A stack trace or a usage text may have pushed the cause out of the termination message.
-		fmt.Fprintln(os.Stderr, "rollcall-node:", e)
+	if exit.code != 0 {
+		// Kubernetes uses the end of the log as the termination message. The cause is repeated here, because a stack
+		// trace or a usage text may have followed it.
+		fmt.Fprintln(os.Stderr, "rollcall-node:", exit)
 	}
-	return e.code, nil
+	return exit.code, nil
 }
 
 func (c Config) keysDir() string { return filepath.Join(c.Memory, "keys") }
 
-// publicEntry is the Secret's entry with the public consensus key. It replaces the private key if a remote signer
+// publicKeyEntry is the Secret's entry with the public consensus key. It replaces the private key if a remote signer
 // holds that key.
 const publicEntry = "pub_validator_key.json"
 
@@ -266,9 +276,9 @@ type keyFiles struct {
 
 func (k keyFiles) remote() bool { return k.address == "" }
 
-// loadKeys reads the node's keys out of its Secret. Errors never quote them.
+// loadKeys reads the node's keys out of its Secret. Its errors never quote a key.
 func loadKeys(dir, name string) (keyFiles, error) {
-	k := keyFiles{files: map[string][]byte{}}
+	loaded := keyFiles{files: map[string][]byte{}}
 	for _, file := range []string{genesis.ConsensusEntry, genesis.NodeEntry} {
 		raw, err := os.ReadFile(filepath.Join(dir, file))
 		if errors.Is(err, os.ErrNotExist) {
@@ -282,21 +292,21 @@ func loadKeys(dir, name string) (keyFiles, error) {
 		if err != nil {
 			return keyFiles{}, fmt.Errorf("read key of %s: %w", name, err)
 		}
-		k.files[file] = raw
+		loaded.files[file] = raw
 	}
 	var err error
-	if raw, here := k.files[genesis.ConsensusEntry]; here {
+	if raw, hasPrivateKey := loaded.files[genesis.ConsensusEntry]; hasPrivateKey {
 		var public ed25519.PublicKey
 		public, err = keys.ParseConsensus(raw)
-		k.address = keys.Address(public)
+		loaded.address = keys.Address(public)
 	}
 	if err == nil {
-		k.nodeID, err = genesis.NodeID(k.files[genesis.NodeEntry])
+		loaded.nodeID, err = genesis.NodeID(loaded.files[genesis.NodeEntry])
 	}
 	if err != nil {
 		return keyFiles{}, fault.New(fault.Config, "invalid key for %s in Secret %s-keys: %w", name, name, err)
 	}
-	return k, nil
+	return loaded, nil
 }
 
 // copyTo replaces the content of a directory with the key files. The chain binary must not read the mounted Secret
@@ -314,7 +324,7 @@ func (k keyFiles) copyTo(dir string) error {
 	return nil
 }
 
-// readHeader reads the chain's ID and first height out of a genesis.
+// parseGenesisHeader reads the chain's ID and first height out of a genesis.
 func readHeader(text []byte) (id string, initialHeight int64, err error) {
 	var doc struct {
 		ChainID       string          `json:"chain_id"`

@@ -24,7 +24,7 @@ import (
 // never waits for a snapshot, and replays the blocks if the state sync fails.
 
 const (
-	// replayPerBlock is how long a small node takes to download and execute an empty block.
+	// replayPerBlock is how long a node with few resources takes to download and execute an empty block.
 	replayPerBlock = 12 * time.Millisecond
 	// stateSyncOverhead is what any state sync adds to a start. CometBFT searches for snapshots for 5 seconds.
 	stateSyncOverhead = 6 * time.Second
@@ -32,12 +32,13 @@ const (
 	restorePerMiB = time.Second
 	// minStateSyncTime lets a state sync search for snapshots several times before the node abandons it.
 	minStateSyncTime = 30 * time.Second
-	// minOutdatedAge is how old the last block must be before the node considers a state sync. An ordinary restart
+	// minBlockAgeForStateSync is how old the last block must be before the node considers a state sync. An ordinary restart
 	// therefore sends no requests to the siblings.
 	minOutdatedAge = 10 * time.Second
 )
 
-// prefersFastestSync reads the sync mode. An invalid entry must not keep a validator from starting.
+// prefersFastestSync reports whether the settings ConfigMap selects the sync mode "fastest". An invalid value is only
+// logged, because it must not keep a validator from starting.
 func (c Config) prefersFastestSync(log *slog.Logger) bool {
 	raw, err := os.ReadFile(filepath.Join(c.Settings, nodeapi.SyncModeEntry))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -53,8 +54,8 @@ func (c Config) prefersFastestSync(log *slog.Logger) bool {
 	return mode == nodeapi.SyncFastest
 }
 
-// attemptFile marks the start of an optional state sync. It outlives the container but not the pod, so a pod tries
-// only once, even if the import kills its container.
+// stateSyncAttemptFile returns the path of a file that records that this pod has begun an optional state sync. The file
+// outlives the container but not the pod. A pod therefore tries only once, even if the import kills its container.
 func (c Config) attemptFile() string { return filepath.Join(c.Memory, "state_sync_attempted") }
 
 // syncEstimate compares the two ways to reach the height of a snapshot.
@@ -67,11 +68,11 @@ type syncEstimate struct {
 }
 
 // estimateSync estimates both durations for a node whose data ends at height, which is 0 for an empty volume.
-func estimateSync(height, initialHeight int64, s snapshot) syncEstimate {
-	skipped := s.height - max(height, initialHeight)
+func estimateSync(height, initialHeight int64, offered snapshot) syncEstimate {
+	skipped := offered.height - max(height, initialHeight)
 	return syncEstimate{
 		replay:      time.Duration(skipped) * replayPerBlock,
-		restore:     time.Duration(s.bytes>>20) * restorePerMiB,
+		restore:     time.Duration(offered.bytes>>20) * restorePerMiB,
 		fromGenesis: height == 0,
 	}
 }
@@ -83,12 +84,12 @@ func (e syncEstimate) stateSyncIsFaster() bool {
 	return stateSyncOverhead+e.restore < e.replay
 }
 
-// limit is the time after which a replay would have been the better choice.
+// stateSyncTimeout returns how long the state sync may take. After that time, a replay would have been faster.
 func (e syncEstimate) limit() time.Duration {
 	return max(minStateSyncTime, e.replay) + 2*e.restore
 }
 
-// mayChooseStateSync reports whether this start may use a state sync that is not necessary.
+// mayChooseStateSync reports whether this start may use an optional state sync.
 func (d dataSupplier) mayChooseStateSync() bool {
 	if d.config.Join.ChainID != "" || !d.config.prefersFastestSync(d.log) {
 		return false
@@ -97,7 +98,7 @@ func (d dataSupplier) mayChooseStateSync() bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// skipOutdatedBlocks prepares an optional state sync for a volume that has chain data. It returns nil if the node
+// stateSyncInsteadOfReplay prepares an optional state sync for a volume that has chain data. It returns nil if the node
 // should replay the missing blocks.
 func (d dataSupplier) skipOutdatedBlocks(ctx context.Context) *stateSync {
 	if !d.mayChooseStateSync() {
@@ -110,27 +111,27 @@ func (d dataSupplier) skipOutdatedBlocks(ctx context.Context) *stateSync {
 	return d.stateSyncIfFaster(ctx, d.local.querySiblings(ctx), head.Height)
 }
 
-// skipsPlannedStop reports whether a state sync would take a node past an upgrade or a halt height. The pod may
+// skipsUpgradeOrHalt reports whether a state sync would take a node past an upgrade or a halt height. The pod may
 // still have the binary from before that height, which cannot use a later snapshot.
-func (c Config) skipsPlannedStop(h siblingReport, height int64) bool {
-	passesHaltHeight := height < c.HaltHeight && c.HaltHeight <= h.head
-	return height < h.upgrade || passesHaltHeight
+func (c Config) skipsPlannedStop(siblings siblingReport, height int64) bool {
+	passesHaltHeight := height < c.HaltHeight && c.HaltHeight <= siblings.head
+	return height < siblings.upgrade || passesHaltHeight
 }
 
 // stateSyncIfFaster prepares a state sync if the siblings have a snapshot that saves time. It returns nil if the
 // node should replay the blocks after the given height.
-func (d dataSupplier) stateSyncIfFaster(ctx context.Context, h siblingReport, height int64) *stateSync {
-	newest := h.snapshot()
+func (d dataSupplier) stateSyncIfFaster(ctx context.Context, siblings siblingReport, height int64) *stateSync {
+	newest := siblings.snapshot()
 	estimate := estimateSync(height, d.local.initialHeight, newest)
-	if !estimate.stateSyncIsFaster() || d.config.skipsPlannedStop(h, height) {
+	if !estimate.stateSyncIsFaster() || d.config.skipsPlannedStop(siblings, height) {
 		return nil
 	}
-	// Data from before a chain reset must stay in place. The start is then refused, and a user decides which chain
-	// is the right one.
+	// Data from before a chain reset must not be replaced automatically. A later check refuses to start the node on
+	// that data, so that a user decides which chain is the right one.
 	if d.config.refusePreviousHistory(ctx, d.local) != nil {
 		return nil
 	}
-	from, found := trustNewestSnapshot(ctx, h)
+	source, found := trustNewestSnapshot(ctx, siblings)
 	if !found {
 		return nil
 	}
@@ -141,7 +142,7 @@ func (d dataSupplier) stateSyncIfFaster(ctx context.Context, h siblingReport, he
 	}
 	d.log.Info("a state sync is faster than a replay", "height", height, "snapshotHeight", newest.height,
 		"estimatedReplay", estimate.replay.Round(time.Second).String())
-	sync := d.stateSyncFrom(from, chunkDir, "")
+	sync := d.stateSyncFrom(source, chunkDir, "")
 	sync.optional = &optionalSync{previousHeight: height, limit: estimate.limit(), attemptFile: d.config.attemptFile()}
 	return sync
 }
@@ -161,7 +162,7 @@ func (o *optionalSync) begin() error {
 	return atomicfile.Write(o.attemptFile, nil)
 }
 
-// overdue returns an error once the state sync has used up its time.
+// checkTimeout returns an error once the state sync has used up its time.
 func (o *optionalSync) overdue(now time.Time) error {
 	if now.Sub(o.started) <= o.limit {
 		return nil
@@ -169,28 +170,28 @@ func (o *optionalSync) overdue(now time.Time) error {
 	return fmt.Errorf("the state sync has not finished within %s", o.limit.Round(time.Second))
 }
 
-// replayError is why a node has abandoned an optional state sync.
+// abandonedSyncError reports that the node has abandoned an optional state sync, and must replay the blocks instead.
 type replayError struct{ cause string }
 
 func (e *replayError) Error() string { return e.cause }
 
-// abandonedSync returns why the chain binary has exited during an optional state sync. It returns nil if no
+// optionalSyncFailure returns why the chain binary has exited during an optional state sync. It returns nil if no
 // optional state sync was in progress, or if the pod is stopping.
-func (m *monitor) abandonedSync(ctx context.Context, e exitStatus) *replayError {
+func (m *monitor) abandonedSync(ctx context.Context, exit exitStatus) *replayError {
 	if m.restoring == nil || m.restoring.optional == nil || ctx.Err() != nil {
 		return nil //nolint:nilerr // a node that was stopped has not failed
 	}
 	// Without its remote signer, the chain binary exits before it has tried to sync.
 	if m.output.symptoms().kind == nodelog.SignerMissing {
-		_ = os.Remove(m.restoring.optional.attemptFile) // otherwise the next start replays
+		_ = os.Remove(m.restoring.optional.attemptFile) // this start does not count as the pod's attempt
 		return nil
 	}
 	var classified *fault.Error
 	switch {
-	case errors.As(m.failure, &classified): // drop the hint, which assumes that a replay is impossible
+	case errors.As(m.failure, &classified): // omit the error's advice, which assumes that a replay is impossible
 		return &replayError{classified.Err.Error()}
 	case m.failure != nil:
 		return &replayError{m.failure.Error()}
 	}
-	return &replayError{e.String()}
+	return &replayError{exit.String()}
 }

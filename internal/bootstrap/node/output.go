@@ -10,29 +10,35 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
+// This file forwards the output of the chain binary, and scans it for signs of failure. They explain why the node has
+// exited or makes no progress.
+
 const (
-	// maxLine bounds the part of a log line that is searched.
+	// maxLineBytes bounds the part of a log line that is searched.
 	maxLine = 4096
-	// maxCause keeps the cause well within the 2048 bytes of a termination message.
+	// maxCauseBytes keeps the cause well within the 2048 bytes of a termination message.
 	maxCause = 800
 )
 
 // symptoms are the signs of failure or slow progress that the chain binary has logged since it last committed a
 // block.
 type symptoms struct {
-	kind   nodelog.Kind // the highest-ranking kind of failure in the log
-	cause  string       // the log line that showed kind
-	height int64        // the height in that line; 0 if it has none
-	last   string       // the last line that is not routine output, or else the last line
+	// kind is the most significant kind of failure in the log. A higher value of nodelog.Kind is more significant.
+	kind   nodelog.Kind
+	cause  string // the log line that showed kind
+	height int64  // the height in that line; 0 if it has none
+	last   string // the latest unusual line, or the latest line if all are routine
 	// consensusFailed is true after CometBFT has stopped its consensus routine.
 	consensusFailed bool
 	// migrating is true while x/upgrade runs an upgrade handler.
 	migrating bool
-	sync      nodelog.StateSync
-	signer    nodelog.SignerWait
+	// stateSync is the progress of a state sync.
+	sync nodelog.StateSync
+	// signerWait is the progress of the wait for a remote signer.
+	signer nodelog.SignerWait
 }
 
-// explain returns the line that best explains why the chain binary has failed.
+// likelyCause returns the line that best explains why the chain binary has failed.
 func (s symptoms) explain() string {
 	if s.kind == nodelog.None {
 		return tidy(s.last)
@@ -73,17 +79,17 @@ func (o *logScanner) scan(line string) {
 	o.seen.signer.Scan(line)
 	o.seen.consensusFailed = o.seen.consensusFailed || nodelog.ConsensusFailed(line)
 	o.seen.migrating = o.seen.migrating || nodelog.Migrating(line)
-	if m := nodelog.Parse(line); m.Kind > o.seen.kind {
-		if m.Offset > maxCause/2 { // clipping would cut the message off
-			line = line[m.Offset:]
+	if match := nodelog.Parse(line); match.Kind > o.seen.kind {
+		if match.Offset > maxCause/2 { // drop the start of a long line, so that clipping keeps the message
+			line = line[match.Offset:]
 		}
-		o.seen.kind, o.seen.cause, o.seen.height = m.Kind, tidy(line), m.Height
+		o.seen.kind, o.seen.cause, o.seen.height = match.Kind, tidy(line), match.Height
 	}
 }
 
 func tidy(line string) string { return fault.Clip(nodelog.Tidy(line), maxCause) }
 
-// stream forwards the chain binary's stdout or stderr unchanged, and scans its lines.
+// outputStream forwards the chain binary's stdout or stderr unchanged, and scans its lines.
 type stream struct {
 	to     io.Writer
 	out    *logScanner
@@ -99,10 +105,11 @@ func (s *stream) Write(p []byte) (int, error) {
 			s.flush()
 		}
 	}
-	_, _ = s.to.Write(p) // an error would close the pipe, and SIGPIPE would kill the validator
+	_, _ = s.to.Write(p) // returning an error would close the pipe, and SIGPIPE would kill the chain binary
 	return len(p), nil
 }
 
+// flush scans the line that has been collected so far, and starts a new line.
 func (s *stream) flush() {
 	s.out.scan(string(s.line))
 	s.line = s.line[:0]

@@ -26,6 +26,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
+// This file reads the genesis and the addresses of the node's peers from ConfigMaps, and waits until the peers' DNS
+// names resolve.
+
 const (
 	pollEvery     = 250 * time.Millisecond
 	lookupTimeout = 2 * time.Second
@@ -38,37 +41,37 @@ type chainInfo struct {
 	initialHeight int64
 	genesis       []byte
 	digest        string
-	// peers are the nodes that the network started with, as id@host:port, without this node.
+	// initialPeers are the nodes that the network started with, as id@host:port, without this node.
 	peers []string
-	// laterPeers are the nodes that may have been added since, in the same format.
+	// laterPeers are the nodes that a later scale-up may have started, in the same format. They need not exist.
 	laterPeers []string
 	inGenesis  bool // this node is one of those that the network started with
-	// publicRPC holds the URLs of RPC nodes of an existing chain. The double-sign guard queries them instead of the
-	// peers.
+	// publicRPC holds the URLs of public RPC nodes, if the node joins an existing chain. They are queried instead of
+	// the peers to find out whether another process signs with this node's key.
 	publicRPC []string
 }
 
-// readChain reads the genesis and the peers from ConfigMap chain-genesis, which is mounted at dir.
-func readChain(dir, ownID string) (c chainInfo, err error) {
-	if c.genesis, err = readGenesis(dir); err != nil {
+// readChainInfo reads the genesis and the peers from ConfigMap chain-genesis, which is mounted at dir.
+func readChain(dir, ownNodeID string) (info chainInfo, err error) {
+	if info.genesis, err = readGenesis(dir); err != nil {
 		return chainInfo{}, fault.New(fault.Config, "read genesis: %w", err).Hint("check that ConfigMap chain-genesis is mounted")
 	}
-	if c.id, c.initialHeight, err = readHeader(c.genesis); err != nil {
+	if info.id, info.initialHeight, err = readHeader(info.genesis); err != nil {
 		return chainInfo{}, err
 	}
-	sum := sha256.Sum256(c.genesis)
-	c.digest = hex.EncodeToString(sum[:])
-	err = c.readNodes(dir, ownID)
-	return c, err
+	sum := sha256.Sum256(info.genesis)
+	info.digest = hex.EncodeToString(sum[:])
+	err = info.readNodes(dir, ownNodeID)
+	return info, err
 }
 
-// readNodes reads the addresses of the network's other nodes from ConfigMap chain-genesis.
-func (c *chainInfo) readNodes(dir, ownID string) (err error) {
-	c.peers, c.inGenesis, err = readPeers(filepath.Join(dir, "persistent_peers"), ownID)
+// readPeerLists reads the addresses of the network's other nodes from ConfigMap chain-genesis.
+func (c *chainInfo) readNodes(dir, ownNodeID string) (err error) {
+	c.peers, c.inGenesis, err = readPeers(filepath.Join(dir, "persistent_peers"), ownNodeID)
 	if err == nil {
-		c.laterPeers, _, err = readPeers(filepath.Join(dir, "later_peers"), ownID)
+		c.laterPeers, _, err = readPeers(filepath.Join(dir, "later_peers"), ownNodeID)
 		if errors.Is(err, fs.ErrNotExist) { // an earlier version of Rollcall has created the ConfigMap
-			c.laterPeers, err = laterPeersFromSummary(dir, c.peers, ownID), nil
+			c.laterPeers, err = laterPeersFromSummary(dir, c.peers, ownNodeID), nil
 		}
 	}
 	if err != nil {
@@ -77,32 +80,32 @@ func (c *chainInfo) readNodes(dir, ownID string) (err error) {
 	return nil
 }
 
-// laterPeersFromSummary returns the nodes that network.json lists but that are not in the genesis. It returns nil
-// without that file. It assumes that they share the headless Service of the genesis nodes.
-func laterPeersFromSummary(dir string, first []string, ownID string) []string {
-	var all genesis.Summary
+// laterPeersFromSummary returns the nodes that network.json lists but that are not in the genesis. It returns nil if
+// network.json is missing. It assumes that those nodes use the same headless Service as initialPeers.
+func laterPeersFromSummary(dir string, initialPeers []string, ownNodeID string) []string {
+	var summary genesis.Summary
 	raw, err := os.ReadFile(filepath.Join(dir, "network.json"))
-	if err != nil || json.Unmarshal(raw, &all) != nil || len(first) == 0 {
+	if err != nil || json.Unmarshal(raw, &summary) != nil || len(initialPeers) == 0 {
 		return nil
 	}
-	_, service, _ := strings.Cut(hostsOf(first)[0], ".")
-	all.Nodes = slices.DeleteFunc(all.Nodes, func(n genesis.Node) bool { return n.NodeID == ownID })
-	_, later := all.Peers(func(n genesis.Node) string { return n.Name + "." + service })
+	_, service, _ := strings.Cut(hostsOf(initialPeers)[0], ".")
+	summary.Nodes = slices.DeleteFunc(summary.Nodes, func(n genesis.Node) bool { return n.NodeID == ownNodeID })
+	_, later := summary.Peers(func(n genesis.Node) string { return n.Name + "." + service })
 	return later
 }
 
-// addedPeers returns the validators whose keys were generated after the genesis. An invalid entry must not keep
-// the node from starting.
-func addedPeers(settings, ownID string, log *slog.Logger) (all []string) {
-	entries, _ := fs.Glob(os.DirFS(settings), nodeapi.PeerEntry("*")) // the pattern is valid
+// addedPeers returns the addresses of the validators whose keys were generated after the genesis. Each is an entry of
+// the settings ConfigMap. An invalid entry is only logged, because it must not keep the node from starting.
+func addedPeers(settingsDir, ownNodeID string, log *slog.Logger) (added []string) {
+	entries, _ := fs.Glob(os.DirFS(settingsDir), nodeapi.PeerEntry("*")) // the pattern is valid
 	for _, entry := range entries {
-		peers, _, err := readPeers(filepath.Join(settings, entry), ownID)
+		peers, _, err := readPeers(filepath.Join(settingsDir, entry), ownNodeID)
 		if err != nil {
 			log.Warn("ignoring an entry of ConfigMap chain-settings", "entry", entry, "error", err)
 		}
-		all = append(all, peers...)
+		added = append(added, peers...)
 	}
-	return all
+	return added
 }
 
 // readGenesis reads genesis.json, or else genesis.json.gz. A large genesis is compressed, because a ConfigMap holds
@@ -117,16 +120,16 @@ func readGenesis(dir string) ([]byte, error) {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }()
-	z, err := gzip.NewReader(f)
+	unzipped, err := gzip.NewReader(f)
 	if err != nil {
 		return nil, err
 	}
-	return io.ReadAll(io.LimitReader(z, maxGenesis))
+	return io.ReadAll(io.LimitReader(unzipped, maxGenesis))
 }
 
-// readPeers reads a comma-separated list of peers. It omits this node, and reports in listed whether the list has
-// it.
-func readPeers(path, ownID string) (peers []string, listed bool, err error) {
+// readPeers reads a comma-separated list of peers. It omits this node from the result, and sets listsSelf if the list
+// has this node.
+func readPeers(path, ownNodeID string) (peers []string, listsSelf bool, err error) {
 	list, err := os.ReadFile(path)
 	if err != nil {
 		return nil, false, err
@@ -140,13 +143,13 @@ func readPeers(path, ownID string) (peers []string, listed bool, err error) {
 		if _, _, err := net.SplitHostPort(addr); !ok || err != nil {
 			return nil, false, fmt.Errorf("%q is not id@host:port", peer)
 		}
-		if id == ownID {
-			listed = true
+		if id == ownNodeID {
+			listsSelf = true
 			continue
 		}
 		peers = append(peers, peer)
 	}
-	return peers, listed, nil
+	return peers, listsSelf, nil
 }
 
 func hostsOf(peers []string) (hosts []string) {
@@ -193,11 +196,11 @@ func (c Config) awaitPeers(ctx context.Context, info chainInfo, log *slog.Logger
 		Hint("check that the peers' pods exist: %s", remedy.Kubectl("get pods"))
 }
 
-// resolve counts the hosts whose names resolve, and returns the last error of the others.
+// resolveHosts counts the hosts whose names resolve, and returns the last error of the others.
 func resolve(ctx context.Context, hosts []string) (resolved int, lastErr error) {
 	for _, host := range hosts {
-		lookup, cancel := context.WithTimeout(ctx, lookupTimeout)
-		_, err := net.DefaultResolver.LookupHost(lookup, host)
+		lookupCtx, cancel := context.WithTimeout(ctx, lookupTimeout)
+		_, err := net.DefaultResolver.LookupHost(lookupCtx, host)
 		cancel()
 		if err != nil {
 			lastErr = fmt.Errorf("resolve %s: %w", host, err)
@@ -208,13 +211,13 @@ func resolve(ctx context.Context, hosts []string) (resolved int, lastErr error) 
 	return resolved, lastErr
 }
 
-// resolvablePeers returns the peers whose DNS names resolve now. Nodes that were added after the genesis must be
-// dialed by name too. A restarted pod has a new IP address, so a node that is known only by its address would be
-// isolated once all other pods have restarted.
-func resolvablePeers(ctx context.Context, later []string) (peers []string) {
+// resolvablePeers returns the peers whose DNS names resolve now. It is used for nodes that may have been added after
+// the genesis. CometBFT would also find those nodes by peer exchange, but only by IP address. A restarted pod has a new
+// IP address, so a node without their names would be isolated once all other pods have restarted.
+func resolvablePeers(ctx context.Context, candidates []string) (peers []string) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout) // one timeout for all lookups, because there may be many
 	defer cancel()
-	for _, peer := range later {
+	for _, peer := range candidates {
 		if resolved, _ := resolve(ctx, hostsOf([]string{peer})); resolved > 0 {
 			peers = append(peers, peer)
 		}

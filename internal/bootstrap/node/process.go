@@ -21,6 +21,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
+// This file finds the chain binary, and runs it as a child process.
+
 // findBinary returns the absolute path of the chain binary, or an error that explains why it cannot run in this
 // image.
 func findBinary(name string) (string, error) {
@@ -37,7 +39,7 @@ func findBinary(name string) (string, error) {
 // binaryNotFound explains why the PATH has no executable with this name. If the image has the binary of another
 // known chain, the error names that binary.
 func binaryNotFound(name string) error {
-	other := ""
+	otherBinary := ""
 	for _, dir := range filepath.SplitList(os.Getenv("PATH")) {
 		if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
 			return fault.New(fault.Config, "%s is not executable by user %d", filepath.Join(dir, name), os.Getuid()).
@@ -48,14 +50,14 @@ func binaryNotFound(name string) error {
 			continue
 		}
 		for _, f := range files {
-			if other == "" && profile.OfProgram(f.Name()) != "" {
-				other = f.Name()
+			if otherBinary == "" && profile.OfProgram(f.Name()) != "" {
+				otherBinary = f.Name()
 			}
 		}
 	}
-	if other != "" {
-		return fault.New(fault.Config, "%s is not in this image, but %s is", name, other).
-			Hint("use another image, or --chain %s", profile.OfProgram(other))
+	if otherBinary != "" {
+		return fault.New(fault.Config, "%s is not in this image, but %s is", name, otherBinary).
+			Hint("use another image, or --chain %s", profile.OfProgram(otherBinary))
 	}
 	return fault.New(fault.Config, "%s is not in this image (searched %s)", name, os.Getenv("PATH")).
 		Hint("use an image that contains the binary")
@@ -72,8 +74,8 @@ var architectures = map[elf.Machine]string{
 	elf.EM_S390:    "s390x",
 }
 
-// checkArchitecture refuses a binary that is built for another CPU architecture. It accepts a file that is not in
-// ELF format, because that may be a script.
+// checkArchitecture returns an error for a binary that is built for another CPU architecture. It accepts a file that is
+// not in ELF format, because that may be a script.
 func checkArchitecture(path string) error {
 	f, err := elf.Open(path)
 	if err != nil {
@@ -104,9 +106,9 @@ func runInit(ctx context.Context, binary string, args []string, name, chainID, h
 
 // lastLines returns the end of a command's output, which usually has the cause of a failure.
 func lastLines(text string) string {
-	const lines = 3
-	all := strings.Split(strings.TrimSpace(text), "\n")
-	return strings.Join(all[max(0, len(all)-lines):], " / ")
+	const maxLines = 3
+	lines := strings.Split(strings.TrimSpace(text), "\n")
+	return strings.Join(lines[max(0, len(lines)-maxLines):], " / ")
 }
 
 // forwardedSignals are passed on to the chain binary. The kubelet sends SIGTERM. Users send the others, such as
@@ -119,10 +121,11 @@ const stopTimeout = 10 * time.Second
 // exitStatus describes how the chain binary has exited.
 type exitStatus struct {
 	binary string
-	code   int // as a shell reports it
+	code   int // the exit code, or 128 plus the number of the signal that ended the process
 	// signaled is true when a signal from outside the process has ended it.
 	signaled bool
-	cause    string
+	// cause is the line of the binary's log that best explains the exit.
+	cause string
 }
 
 func (e exitStatus) String() string {
@@ -131,27 +134,27 @@ func (e exitStatus) String() string {
 
 // supervise runs the chain binary as a child process, and forwards signals and output. It stops the binary when ctx
 // ends.
-func supervise(ctx context.Context, binary string, args []string, out *logScanner, report keyReport) (exitStatus, error) {
+func supervise(ctx context.Context, binary string, args []string, scanner *logScanner, report keyReport) (exitStatus, error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	received := make(chan os.Signal, len(forwardedSignals))
 	signal.Notify(received, forwardedSignals...)
 	defer signal.Stop(received)
-	e := exitStatus{binary: filepath.Base(binary)}
+	exit := exitStatus{binary: filepath.Base(binary)}
 	cmd := exec.CommandContext(ctx, binary, args...)
-	stdout := &stream{to: os.Stdout, out: out, report: report}
-	stderr := &stream{to: os.Stderr, out: out, report: report}
+	stdout := &stream{to: os.Stdout, out: scanner, report: report}
+	stderr := &stream{to: os.Stderr, out: scanner, report: report}
 	cmd.Stdout, cmd.Stderr = stdout, stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = stopTimeout
-	// Outside a container, the chain binary would survive if this process were killed, and could sign alongside its
-	// successor. Pdeathsig prevents that. The kernel ties Pdeathsig to the thread that starts the child, so this
-	// goroutine must keep its thread.
+	// Outside a container, the chain binary would survive if this process were killed, and could sign at the same time
+	// as the binary of the next start. Pdeathsig prevents that. The kernel ties Pdeathsig to the thread that starts the
+	// child, so this goroutine must keep its thread.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
-		return e, fault.New(fault.Config, "start %s: %w", e.binary, err)
+		return exit, fault.New(fault.Config, "start %s: %w", exit.binary, err)
 	}
 	var forwarded atomic.Bool
 	go func() {
@@ -159,26 +162,26 @@ func supervise(ctx context.Context, binary string, args []string, out *logScanne
 			select {
 			case <-ctx.Done():
 				return
-			case s := <-received:
+			case sig := <-received:
 				forwarded.Store(true)
-				_ = cmd.Process.Signal(s) // fails only if the process has exited already
+				_ = cmd.Process.Signal(sig) // fails only if the process has exited already
 			}
 		}
 	}()
 	if err := cmd.Wait(); cmd.ProcessState == nil {
-		return e, fmt.Errorf("wait for %s: %w", e.binary, err)
+		return exit, fmt.Errorf("wait for %s: %w", exit.binary, err)
 	}
 	stdout.flush()
 	stderr.flush()
-	e.code = cmd.ProcessState.ExitCode()
-	e.signaled = forwarded.Load()
-	e.cause = out.symptoms().explain()
+	exit.code = cmd.ProcessState.ExitCode()
+	exit.signaled = forwarded.Load()
+	exit.cause = scanner.symptoms().explain()
 	if status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); ok && status.Signaled() {
-		e.code = 128 + int(status.Signal())
-		e.signaled = e.signaled || status.Signal() == syscall.SIGKILL
-		if out.symptoms().kind == nodelog.None {
-			e.cause = "signal: " + status.Signal().String()
+		exit.code = 128 + int(status.Signal())
+		exit.signaled = exit.signaled || status.Signal() == syscall.SIGKILL
+		if scanner.symptoms().kind == nodelog.None {
+			exit.cause = "signal: " + status.Signal().String()
 		}
 	}
-	return e, nil
+	return exit, nil
 }

@@ -5,42 +5,43 @@ import (
 	"strings"
 )
 
-// topology holds the p2p settings with which a user puts a node behind sentries.
+// sentrySettings holds the p2p settings with which a user puts a node behind sentries.
 type topology struct {
 	peers           []string // p2p.persistent_peers
 	externalAddress string   // p2p.external_address
 }
 
-// topology reads the user's config.toml. It ignores invalid TOML, which configure reports.
-func (f settingsFiles) topology() (t topology) {
-	own, _ := f.parse("config.toml")
+// sentrySettings reads the p2p settings from the user's config.toml. It ignores invalid TOML, because
+// Config.writeConfigFiles reports that error.
+func (f settingsFiles) topology() (result topology) {
+	userConfig, _ := f.parse("config.toml")
 	p2p := map[string]any{"persistent_peers": "", "external_address": ""}
-	mergeSettings(map[string]any{"p2p": p2p}, own)
+	mergeSettings(map[string]any{"p2p": p2p}, userConfig)
 	list, _ := p2p["persistent_peers"].(string)
 	for peer := range strings.SplitSeq(list, ",") {
 		peer = strings.TrimSpace(peer)
 		if peer != "" {
-			t.peers = append(t.peers, peer)
+			result.peers = append(result.peers, peer)
 		}
 	}
-	t.externalAddress, _ = p2p["external_address"].(string)
-	return t
+	result.externalAddress, _ = p2p["external_address"].(string)
+	return result
 }
 
-// choosePeers returns the node's persistent peers. On an existing chain, the user's peers, if any, replace the
-// discovered peers. On a new chain the node uses both, because the network's own nodes are the only nodes of that
-// chain.
-func (c Config) choosePeers(user settingsFiles, found []string) []string {
-	all := user.topology().peers
-	if len(all) > 0 && c.Join.ChainID != "" {
-		return all
+// choosePeers returns the node's persistent peers. If the node joins an existing chain, the peers in the user's
+// config.toml, if any, replace the discovered peers. On a chain that Rollcall has created, the node uses both lists,
+// because the discovered peers are the only other nodes of that chain.
+func (c Config) choosePeers(userFiles settingsFiles, discovered []string) []string {
+	peers := userFiles.topology().peers
+	if len(peers) > 0 && c.Join.ChainID != "" {
+		return peers
 	}
-	for _, peer := range found {
-		if !slices.Contains(all, peer) {
-			all = append(all, peer)
+	for _, peer := range discovered {
+		if !slices.Contains(peers, peer) {
+			peers = append(peers, peer)
 		}
 	}
-	return all
+	return peers
 }
 
 // externalAddressSetting returns the user's p2p.external_address, which overrides the pod's IP address. It returns

@@ -14,16 +14,19 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
+// This file generates the node's config.toml, app.toml and client.toml. It merges the chain binary's defaults, the
+// user's settings from ConfigMap chain-settings, and the settings that depend on the pod.
+
 // defaultsDir is where the chain binary writes its default files.
 func (c Config) defaultsDir() string { return filepath.Join(c.Memory, "defaults") }
 
-// addressBook returns the path of the in-memory address book, for a node whose peers are all in persistent_peers.
+// addressBookFile returns the path of the in-memory address book, for a node whose peers are all in persistent_peers.
 func (c Config) addressBook() string { return filepath.Join(c.Memory, "addrbook.json") }
 
-// forgetAddresses removes the address book of a previous container. CometBFT starts its reactors in
-// random order, and PEX dials its entries immediately. A peer that connects before the consensus reactor has
-// started never gets this node's votes, so the validator may follow the chain and miss every block.
-// Persistent peers are dialed only after all reactors have started.
+// removeAddressBook removes the address book of a previous container. With an address book, a validator may follow the
+// chain but miss every block: CometBFT starts its reactors in random order, and peer exchange (PEX) dials the book's
+// entries immediately. A peer that connects before the consensus reactor has started never gets this node's votes.
+// Persistent peers do not have that problem, because they are dialed only after all reactors have started.
 func (c Config) forgetAddresses() error {
 	if err := os.Remove(c.addressBook()); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("remove the address book: %w", err)
@@ -31,16 +34,17 @@ func (c Config) forgetAddresses() error {
 	return nil
 }
 
-// indexingDefaults returns the CometBFT settings that Rollcall needs to query the result of a transaction. Users
-// can override them. Celestia's nodes, for example, disable both by default.
+// indexingDefaults returns the CometBFT settings that Rollcall needs to query the result of a transaction. Users can
+// override them. They are needed because some binaries, such as Celestia's, disable the transaction index and discard
+// ABCI responses by default.
 func indexingDefaults() map[string]any {
 	return map[string]any{"tx_index": map[string]any{"indexer": "kv"}, "storage": map[string]any{"discard_abci_responses": false}}
 }
 
-// configure writes the node's TOML files. The user's settings override the chain binary's defaults, and the
+// writeConfigFiles writes the node's TOML files. The user's settings override the chain binary's defaults, and the
 // settings that depend on the pod override both. The files are generated at each start, so that a new version of
 // the binary gets its new defaults.
-func (c Config) configure(user settingsFiles, peers []string, remoteSigner bool) error {
+func (c Config) configure(userFiles settingsFiles, peers []string, remoteSigner bool) error {
 	files, err := filepath.Glob(filepath.Join(c.defaultsDir(), "config", "*.toml"))
 	if err != nil {
 		return fmt.Errorf("find default files: %w", err)
@@ -50,26 +54,26 @@ func (c Config) configure(user settingsFiles, peers []string, remoteSigner bool)
 	}
 	for _, file := range files {
 		name := filepath.Base(file)
-		all, err := readSettings(file, "the default file "+name)
+		merged, err := readSettings(file, "the default file "+name)
 		if err != nil {
 			return err
 		}
-		userSettings, err := user.parse(name)
+		userSettings, err := userFiles.parse(name)
 		if err != nil {
 			return err
 		}
 		layers := []map[string]any{userSettings}
 		if name == "config.toml" {
-			podSettings := c.podSettings(c.choosePeers(user, peers), remoteSigner)
-			layers = []map[string]any{indexingDefaults(), userSettings, podSettings, user.externalAddressSetting()}
+			podSettings := c.podSettings(c.choosePeers(userFiles, peers), remoteSigner)
+			layers = []map[string]any{indexingDefaults(), userSettings, podSettings, userFiles.externalAddressSetting()}
 		}
 		if name == "app.toml" {
-			layers = []map[string]any{c.snapshotDefaults(all, userSettings), userSettings, c.plannedHalt()}
+			layers = []map[string]any{c.snapshotDefaults(merged, userSettings), userSettings, c.plannedHalt()}
 		}
 		for _, settings := range layers {
-			mergeSettings(all, settings)
+			mergeSettings(merged, settings)
 		}
-		text, err := toml.Marshal(all)
+		text, err := toml.Marshal(merged)
 		if err != nil {
 			return fmt.Errorf("encode %s: %w", name, err)
 		}
@@ -82,36 +86,36 @@ func (c Config) configure(user settingsFiles, peers []string, remoteSigner bool)
 
 // podSettings returns the CometBFT settings that depend on the pod. They override the user's settings.
 func (c Config) podSettings(peers []string, remoteSigner bool) map[string]any {
-	at := func(port int) string { return fmt.Sprintf("%s:%d", c.Listen, port) }
-	all := map[string]any{
+	listenAddress := func(port int) string { return fmt.Sprintf("%s:%d", c.Listen, port) }
+	settings := map[string]any{
 		"moniker":                 c.Name,
 		"priv_validator_key_file": filepath.Join(c.keysDir(), genesis.ConsensusEntry),
 		"node_key_file":           filepath.Join(c.keysDir(), genesis.NodeEntry),
-		"rpc":                     map[string]any{"laddr": "tcp://" + at(RPCPort)},
+		"rpc":                     map[string]any{"laddr": "tcp://" + listenAddress(RPCPort)},
 		"p2p": map[string]any{
-			"laddr":            "tcp://" + at(P2PPort),
+			"laddr":            "tcp://" + listenAddress(P2PPort),
 			"external_address": fmt.Sprintf("%s:%d", c.IP, P2PPort),
 			"persistent_peers": strings.Join(peers, ","),
 			// Pod IP addresses are private, and several nodes may connect from the same address.
 			"addr_book_strict":   false,
 			"allow_duplicate_ip": true,
 		},
-		"instrumentation": map[string]any{"prometheus": true, "prometheus_listen_addr": at(MetricsPort)},
+		"instrumentation": map[string]any{"prometheus": true, "prometheus_listen_addr": listenAddress(MetricsPort)},
 	}
 	if c.Join.ChainID == "" {
 		// The address book is kept in memory, because the addresses of former pods would keep CometBFT from dialing
 		// the current pods. A node on an existing chain keeps the book on its volume, and needs it to find peers.
-		mergeSettings(all, map[string]any{"p2p": map[string]any{"addr_book_file": c.addressBook()}})
+		mergeSettings(settings, map[string]any{"p2p": map[string]any{"addr_book_file": c.addressBook()}})
 	}
 	if remoteSigner {
-		all["priv_validator_laddr"] = "tcp://" + at(SignerPort)
+		settings["priv_validator_laddr"] = "tcp://" + listenAddress(SignerPort)
 		// The signing state on the volume belongs to a local key, and must stay unchanged.
-		all["priv_validator_state_file"] = filepath.Join(c.keysDir(), "unused_state.json")
+		settings["priv_validator_state_file"] = filepath.Join(c.keysDir(), "unused_state.json")
 	}
-	return all
+	return settings
 }
 
-// plannedHalt returns the halt-height setting of app.toml, for an upgrade without a governance proposal.
+// haltHeightSetting returns the halt-height setting of app.toml, for an upgrade without a governance proposal.
 func (c Config) plannedHalt() map[string]any {
 	if c.HaltHeight == 0 {
 		return nil
@@ -138,26 +142,27 @@ func (f settingsFiles) parse(name string) (map[string]any, error) {
 	return parseSettings([]byte(f[name]), "ConfigMap chain-settings, entry "+name)
 }
 
-func readSettings(path, title string) (map[string]any, error) {
+// readSettings reads a TOML file. description names the file in errors.
+func readSettings(path, description string) (map[string]any, error) {
 	raw, err := os.ReadFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", title, err)
+		return nil, fmt.Errorf("read %s: %w", description, err)
 	}
-	return parseSettings(raw, title)
+	return parseSettings(raw, description)
 }
 
-func parseSettings(raw []byte, title string) (map[string]any, error) {
-	all := map[string]any{}
-	err := toml.Unmarshal(raw, &all)
+func parseSettings(raw []byte, description string) (map[string]any, error) {
+	settings := map[string]any{}
+	err := toml.Unmarshal(raw, &settings)
 	var syntaxErr *toml.DecodeError
 	if errors.As(err, &syntaxErr) {
 		line, _ := syntaxErr.Position()
-		return nil, fault.New(fault.Config, "%s, line %d: invalid TOML: %w", title, line, err)
+		return nil, fault.New(fault.Config, "%s, line %d: invalid TOML: %w", description, line, err)
 	}
 	if err != nil {
-		return nil, fault.New(fault.Config, "%s: invalid TOML: %w", title, err)
+		return nil, fault.New(fault.Config, "%s: invalid TOML: %w", description, err)
 	}
-	return all, nil
+	return settings, nil
 }
 
 // normalizeKey is the form in which keys are compared: chains write the same name with dashes or with underscores.
@@ -165,12 +170,12 @@ func normalizeKey(name string) string { return strings.ReplaceAll(name, "-", "_"
 
 // mergeSettings copies settings recursively, and overwrites existing values. An existing key keeps its spelling.
 func mergeSettings(into, from map[string]any) {
-	known := map[string]string{}
+	existingNames := map[string]string{}
 	for name := range into {
-		known[normalizeKey(name)] = name
+		existingNames[normalizeKey(name)] = name
 	}
 	for name, value := range from {
-		if existingName, ok := known[normalizeKey(name)]; ok {
+		if existingName, ok := existingNames[normalizeKey(name)]; ok {
 			name = existingName
 		}
 		table, isTable := into[name].(map[string]any)

@@ -17,60 +17,65 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// BadSettings is the exit code for a node that has failed with changed settings. The next start
+// This file rolls back a change of the node's settings that makes the node fail. The volume keeps a copy of the last
+// settings that worked. If the node fails with different settings from ConfigMap chain-settings, its container exits,
+// and the next start in the same pod uses that copy.
+
+// ExitBadSettings is the exit code for a node that has failed with changed settings. The next start
 // in the same pod uses the last settings that worked. It is EX_CONFIG of sysexits.h.
 const BadSettings fault.Code = 78
 
 // settingsFiles are the TOML entries of the ConfigMap chain-settings, by name.
 type settingsFiles map[string]string
 
-// savedSettings is the content of workingFile and rejectedFile.
+// savedSettings is the content of the files lastGoodSettingsFile and rejectedSettingsFile.
 type savedSettings struct {
 	Files settingsFiles `json:"files"`
-	// Startup is how long the node took to answer RPC with these settings.
+	// StartupTime is how long the node took to answer RPC with these settings.
 	Startup time.Duration `json:"startup_nanoseconds,omitempty"`
 }
 
-// workingFile holds the last settings with which the node followed its chain. It is outside of
+// lastGoodSettingsFile returns the path of the last settings with which the node kept up with its chain. The file is outside of
 // the data directory, which users replace with snapshots.
 func (c Config) workingFile() string { return filepath.Join(c.Home, "working_settings.json") }
 
-// rejectedFile holds settings that have failed in this pod. The in-memory directory outlives the container but not
-// the pod, so a new pod tries those settings again.
+// rejectedSettingsFile returns the path of the settings that have failed in this pod. The in-memory directory outlives the
+// container but not the pod, so a new pod tries those settings again.
 func (c Config) rejectedFile() string { return filepath.Join(c.Memory, "rejected_settings.json") }
 
-// settingsTrial holds the settings for one start of the node. Changed settings are on trial until the node has kept
-// up with its chain. If they fail, the next start in the same pod falls back to the last settings that worked.
+// settingsTrial holds the settings for one start of the node, and records whether they work. Changed settings count as
+// working once the node has kept up with its chain.
 type settingsTrial struct {
 	config Config
-	// mounted are the ConfigMap's settings, and working the last ones that worked.
+	// configMapFiles are the settings in the ConfigMap. lastGood are the last settings that worked.
 	mounted settingsFiles
 	working savedSettings
-	// changed is true when the volume has working settings and the ConfigMap's differ.
+	// hasChanged is true if the volume has settings that worked, and the ConfigMap's settings differ from them.
 	changed bool
-	// fallback is true when the node runs with the working settings instead of the ConfigMap's.
+	// usesLastGood is true if the node runs with lastGood, because the ConfigMap's settings have failed in this pod.
 	fallback bool
 }
 
-// chooseSettings reads the ConfigMap once, because the kubelet updates it at any time.
-func (c Config) chooseSettings(log *slog.Logger) (t settingsTrial, err error) {
-	t = settingsTrial{config: c}
-	if t.mounted, err = readSettingsFiles(c.Settings); err != nil {
-		return t, err
+// chooseSettings decides whether the node starts with the ConfigMap's settings or with the last settings that worked.
+// It keeps a copy of the ConfigMap's files, because the kubelet may update them at any time.
+func (c Config) chooseSettings(log *slog.Logger) (trial settingsTrial, err error) {
+	trial = settingsTrial{config: c}
+	if trial.mounted, err = readSettingsFiles(c.Settings); err != nil {
+		return trial, err
 	}
-	working, known := loadSettings(c.workingFile(), log)
-	rejected, failed := loadSettings(c.rejectedFile(), log)
-	t.working = working
-	t.changed = known && !maps.Equal(working.Files, t.mounted)
-	t.fallback = t.changed && failed && maps.Equal(rejected.Files, t.mounted)
-	if t.fallback {
+	lastGood, hasLastGood := loadSettings(c.workingFile(), log)
+	rejected, hasRejected := loadSettings(c.rejectedFile(), log)
+	trial.working = lastGood
+	trial.changed = hasLastGood && !maps.Equal(lastGood.Files, trial.mounted)
+	trial.fallback = trial.changed && hasRejected && maps.Equal(rejected.Files, trial.mounted)
+	if trial.fallback {
 		log.Warn("the settings in ConfigMap chain-settings have failed in this pod: using the last settings that worked; "+
 			"fix the ConfigMap and run "+remedy.Roll().String(), "validator", c.Name)
 	}
-	return t, nil
+	return trial, nil
 }
 
-// files are the settings that the node runs with.
+// activeFiles returns the settings that the node runs with.
 func (t settingsTrial) files() settingsFiles {
 	if t.fallback {
 		return t.working.Files
@@ -86,12 +91,12 @@ func (t settingsTrial) requiredBlocks() int64 {
 	return provenBlocks
 }
 
-// succeed saves the current settings as the last settings that worked.
+// recordSuccess saves the current settings as the last settings that worked.
 func (t settingsTrial) succeed(startup time.Duration) error {
 	return saveSettings(t.config.workingFile(), savedSettings{Files: t.files(), Startup: startup})
 }
 
-// fail records a failure that changed settings may have caused, and returns the error that the
+// recordFailure records a failure that changed settings may have caused, and returns the error that the
 // process exits with. It returns nil if the node did not run with changed settings.
 func (t settingsTrial) fail(cause string) error {
 	switch {
@@ -128,7 +133,8 @@ func readSettingsFiles(dir string) (settingsFiles, error) {
 	return files, nil
 }
 
-// loadSettings treats a damaged file as absent: it must not keep a validator from starting.
+// loadSettings reads saved settings. It treats a damaged file as absent, because such a file must not keep a validator
+// from starting.
 func loadSettings(path string, log *slog.Logger) (s savedSettings, found bool) {
 	raw, err := os.ReadFile(path)
 	if err == nil {

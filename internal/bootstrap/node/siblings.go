@@ -17,18 +17,21 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
+// A sibling is another chain node of the same ValidatorNetwork. This file asks the siblings whether this node can still
+// catch up block by block, and finds a state sync snapshot among them if it cannot.
+
 const (
-	// verifyBlocks is how many blocks must follow a snapshot. The light client reads two more headers and their
-	// commits.
+	// blocksNeededAfterSnapshot is how many blocks must follow a snapshot before it can be restored. To verify a
+	// snapshot, the light client reads the next two headers and their commits.
 	verifyBlocks = 3
-	// lightServers is the maximum number of RPC servers for the light client.
+	// maxLightClientServers is the maximum number of RPC servers for the light client.
 	lightServers = 3
 )
 
 // sibling is another node of the same ValidatorNetwork that is in sync with the chain.
 type sibling struct {
 	peer
-	offer *snapshotOffer // nil if its rollcall-node did not answer
+	offer *snapshotOffer // the sibling's snapshots; nil if its rollcall-node did not answer
 }
 
 // siblingReport is what the siblings report about the chain: its height, its last upgrade, and the available blocks
@@ -40,37 +43,38 @@ type siblingReport struct {
 	earliest int64     // the lowest block that any peer has; 0 if a peer has all blocks
 }
 
-func (n localNode) querySiblings(ctx context.Context) (h siblingReport) {
+func (n localNode) querySiblings(ctx context.Context) (report siblingReport) {
 	client := comet.New(comet.WithTimeout(requestTimeout))
 	peers, _ := n.queryPeers(ctx, client) // if no peer responds, the report is empty
 	peers = slices.DeleteFunc(peers, func(p peer) bool { return p.Height == 0 })
 	for _, p := range peers {
 		if !p.CatchingUp {
-			h.siblings = append(h.siblings, sibling{peer: p})
+			report.siblings = append(report.siblings, sibling{peer: p})
 		}
 	}
-	if len(h.siblings) == 0 {
-		return h
+	if len(report.siblings) == 0 {
+		return report
 	}
-	var asked sync.WaitGroup
-	for i := range h.siblings {
-		asked.Go(func() { h.siblings[i].offer = fetchOffer(ctx, h.siblings[i].name) })
+	var offerRequests sync.WaitGroup
+	for i := range report.siblings {
+		offerRequests.Go(func() { report.siblings[i].offer = fetchOffer(ctx, report.siblings[i].name) })
 	}
-	h.head, h.upgrade = h.siblings[0].Height, resync.LastUpgrade(ctx, client, h.siblings[0].rpc)
-	asked.Wait()
-	for _, p := range h.siblings {
-		if p.offer != nil && p.offer.HaltedAt < h.head {
-			h.upgrade = max(h.upgrade, p.offer.HaltedAt)
+	report.head, report.upgrade = report.siblings[0].Height, resync.LastUpgrade(ctx, client, report.siblings[0].rpc)
+	offerRequests.Wait()
+	// The chain does not record an upgrade by halt-height. A halt that the chain has passed counts as such an upgrade.
+	for _, p := range report.siblings {
+		if p.offer != nil && p.offer.HaltedAt < report.head {
+			report.upgrade = max(report.upgrade, p.offer.HaltedAt)
 		}
 	}
 	lowest := slices.MinFunc(peers, func(a, b peer) int { return cmp.Compare(a.Earliest, b.Earliest) })
 	if lowest.Earliest > max(1, n.initialHeight) {
-		h.earliest = lowest.Earliest
+		report.earliest = lowest.Earliest
 	}
-	return h
+	return report
 }
 
-// outdatedError is why a node cannot catch up block by block.
+// outdatedDataError reports that a node cannot catch up block by block from its chain data, and needs a state sync.
 type outdatedError struct {
 	height int64
 	why    string
@@ -81,12 +85,12 @@ func (e *outdatedError) Error() string {
 }
 
 // checkCatchUp returns an error if a node at the given height cannot catch up block by block.
-func (h siblingReport) checkCatchUp(height int64) *outdatedError {
+func (r siblingReport) checkCatchUp(height int64) *outdatedError {
 	switch {
-	case resync.Predates(height, h.upgrade):
-		return &outdatedError{height, fmt.Sprintf("the chain was upgraded at height %d", h.upgrade)}
-	case h.earliest > height+1:
-		return &outdatedError{height, fmt.Sprintf("no peer has the blocks below height %d", h.earliest)}
+	case resync.Predates(height, r.upgrade):
+		return &outdatedError{height, fmt.Sprintf("the chain was upgraded at height %d", r.upgrade)}
+	case r.earliest > height+1:
+		return &outdatedError{height, fmt.Sprintf("no peer has the blocks below height %d", r.earliest)}
 	}
 	return nil
 }
@@ -95,36 +99,37 @@ func (h siblingReport) checkCatchUp(height int64) *outdatedError {
 type snapshot struct {
 	height int64
 	bytes  int64 // 0 if the sibling does not report it
-	// servers are the siblings that can verify it.
+	// servers are the siblings that have the blocks with which the light client verifies the snapshot.
 	servers []sibling
 }
 
-// snapshot returns the newest snapshot that the current binary can restore; the zero value if there is none.
-func (h siblingReport) snapshot() (newest snapshot) {
-	verifies := func(p sibling, height int64) bool {
-		return p.Earliest <= height && height+verifyBlocks <= p.Height && p.Height+maxLag >= h.head
+// newestUsableSnapshot returns the newest snapshot that the current binary can restore; the zero value if there is none.
+func (r siblingReport) snapshot() (newest snapshot) {
+	canVerify := func(p sibling, height int64) bool {
+		return p.Earliest <= height && height+verifyBlocks <= p.Height && p.Height+maxLag >= r.head
 	}
-	for _, p := range h.siblings {
+	for _, p := range r.siblings {
 		if p.offer == nil {
 			continue
 		}
 		for _, offered := range p.offer.Heights {
-			if offered > newest.height && offered >= h.upgrade && verifies(p, offered) {
+			if offered > newest.height && offered >= r.upgrade && canVerify(p, offered) {
 				newest = snapshot{height: offered, bytes: p.offer.Bytes}
 			}
 		}
 	}
-	for _, p := range h.siblings {
-		if newest.height > 0 && verifies(p, newest.height) && len(newest.servers) < lightServers {
+	for _, p := range r.siblings {
+		if newest.height > 0 && canVerify(p, newest.height) && len(newest.servers) < lightServers {
 			newest.servers = append(newest.servers, p)
 		}
 	}
 	return newest
 }
 
-// interval returns the shortest snapshot interval of the siblings, and whether any has answered.
-func (h siblingReport) interval() (blocks int64, known bool) {
-	for _, p := range h.siblings {
+// shortestSnapshotInterval returns the shortest snapshot interval of the siblings, in blocks. known is false if no sibling has
+// answered.
+func (r siblingReport) interval() (blocks int64, known bool) {
+	for _, p := range r.siblings {
 		if p.offer == nil {
 			continue
 		}
@@ -136,39 +141,39 @@ func (h siblingReport) interval() (blocks int64, known bool) {
 	return blocks, known
 }
 
-// awaitSnapshot waits until a sibling offers a snapshot from after the last upgrade. The siblings
-// belong to the same owner, so a block from a single sibling is trusted.
+// awaitSnapshot waits until a sibling offers a snapshot from after the last upgrade. One sibling's word is enough for
+// the trusted block, because the same user operates all siblings.
 func (d dataSupplier) awaitSnapshot(ctx context.Context, request nodeapi.Resync) (trustSource, error) {
-	archive := remedy.New("or use an archive: %s", remedy.Resync(d.config.Name).With(operation.ParamSnapshot, "URL"))
-	var first int64
-	var reported time.Time
-	answered := time.Now()
+	archiveAdvice := remedy.New("or use an archive: %s", remedy.Resync(d.config.Name).With(operation.ParamSnapshot, "URL"))
+	var startHeight int64 // the chain's height when the wait began
+	var reportedAt time.Time
+	answeredAt := time.Now()
 	for range ticks(ctx, retryEvery) {
-		h := d.local.querySiblings(ctx)
-		h.upgrade = max(h.upgrade, request.UpgradeHeight)
-		if from, found := trustNewestSnapshot(ctx, h); found {
-			return from, nil
+		report := d.local.querySiblings(ctx)
+		report.upgrade = max(report.upgrade, request.UpgradeHeight)
+		if source, found := trustNewestSnapshot(ctx, report); found {
+			return source, nil
 		}
-		interval, known := h.interval()
+		interval, known := report.interval()
 		detail := "waiting for a synced peer to report its snapshots"
-		first = cmp.Or(first, h.head)
+		startHeight = cmp.Or(startHeight, report.head)
 		switch {
-		case !known && (len(d.local.peerHosts) == 0 || time.Since(answered) > d.config.Wait):
+		case !known && (len(d.local.peerHosts) == 0 || time.Since(answeredAt) > d.config.Wait):
 			return trustSource{}, fault.New(fault.Transient, "no synced peer reports its state sync snapshots on port %d", ReadyPort).
-				Hint("check the other nodes with %s, %s", remedy.Status(), archive)
+				Hint("check the other nodes with %s, %s", remedy.Status(), archiveAdvice)
 		case !known: // keep waiting
-		case interval == 0 || h.head > first+2*interval+stallBlocks:
+		case interval == 0 || report.head > startHeight+2*interval+stallBlocks: // snapshots are off, or two were due and none came
 			return trustSource{}, fault.New(fault.Refused, "no peer offers a state sync snapshot").
 				Hint("set state-sync.snapshot-interval in app.toml of ConfigMap chain-settings and run %s, %s",
-					remedy.Roll(), archive)
+					remedy.Roll(), archiveAdvice)
 		default:
-			next := (max(h.head-verifyBlocks, h.upgrade-1)/interval + 1) * interval
-			answered = time.Now()
+			nextSnapshotHeight := (max(report.head-verifyBlocks, report.upgrade-1)/interval + 1) * interval
+			answeredAt = time.Now()
 			detail = fmt.Sprintf("no peer offers a usable snapshot yet: the next one is due at height %d, and the chain is at %d",
-				next, h.head)
+				nextSnapshotHeight, report.head)
 		}
-		if time.Since(reported) >= resync.ReportEvery {
-			reported = time.Now()
+		if time.Since(reportedAt) >= resync.ReportEvery {
+			reportedAt = time.Now()
 			d.volume.Report(nodeapi.Sync{ID: request.ID, Phase: nodeapi.WaitingForSnapshot, Detail: detail})
 		}
 	}
@@ -177,19 +182,19 @@ func (d dataSupplier) awaitSnapshot(ctx context.Context, request nodeapi.Resync)
 
 // trustNewestSnapshot returns the block of the newest usable snapshot as the trusted block. The light client can
 // verify later snapshots from that block too.
-func trustNewestSnapshot(ctx context.Context, h siblingReport) (from trustSource, found bool) {
-	newest := h.snapshot()
+func trustNewestSnapshot(ctx context.Context, report siblingReport) (source trustSource, found bool) {
+	newest := report.snapshot()
 	height, servers := newest.height, newest.servers
 	if height == 0 {
-		return from, false
+		return source, false
 	}
 	hash, _, err := comet.New(comet.WithTimeout(requestTimeout)).BlockHash(ctx, servers[0].rpc, height)
 	if len(servers) == 1 { // CometBFT requires two entries
 		servers = append(servers, servers[0])
 	}
 	for _, p := range servers {
-		from.rpc = append(from.rpc, string(p.rpc))
+		source.rpc = append(source.rpc, string(p.rpc))
 	}
-	from.trusted = join.Block{Height: height, Hash: hash}
-	return from, err == nil
+	source.trusted = join.Block{Height: height, Hash: hash}
+	return source, err == nil
 }

@@ -16,7 +16,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// stateEntry is an optional entry of a validator's Secret, for a key that has signed elsewhere before. It sets the
+// This file reads and raises the signing state, which is CometBFT's record of the last vote that a key has signed.
+// CometBFT refuses to sign at or below that state, which prevents a double signature.
+
+// signingStateEntry is an optional entry of a validator's Secret, for a key that has signed elsewhere before. It sets the
 // minimum signing state: the key must not sign again at or below that state.
 const stateEntry = "priv_validator_state.json"
 
@@ -36,37 +39,37 @@ func (s signingState) after(other signingState) bool {
 	return cmp.Or(cmp.Compare(s.Height, other.Height), cmp.Compare(s.Round, other.Round), cmp.Compare(s.Step, other.Step)) > 0
 }
 
-// parseState reads a signing state in the format of CometBFT or TMKMS, and reports whether it
-// had to convert it. CometBFT can load every state that it returns.
-func parseState(raw []byte) (s signingState, converted bool, err error) {
+// parseSigningState reads a signing state in the format of CometBFT or of the remote signer TMKMS. The result is always
+// in CometBFT's format. fromTMKMS is true if the input had to be converted.
+func parseState(raw []byte) (state signingState, fromTMKMS bool, err error) {
 	var file struct {
 		signingState
 		Round json.RawMessage `json:"round"`
 	}
 	if err := json.Unmarshal(raw, &file); err != nil {
-		return s, false, err
+		return state, false, err
 	}
-	s = file.signingState
-	converted = strings.HasPrefix(string(file.Round), `"`)
+	state = file.signingState
+	fromTMKMS = strings.HasPrefix(string(file.Round), `"`)
 	round, err := strconv.ParseInt(cmp.Or(strings.Trim(string(file.Round), `"`), "0"), 10, 32)
-	validStep := s.Step >= 0 && s.Step <= stepPrecommit
-	validPosition := s.Height >= 0 && round >= 0 && validStep
+	validStep := state.Step >= 0 && state.Step <= stepPrecommit
+	validPosition := state.Height >= 0 && round >= 0 && validStep
 	if err != nil || !validPosition {
-		return s, false, errors.New("height, round or step is out of range")
+		return state, false, errors.New("height, round or step is out of range")
 	}
-	if _, err := hex.DecodeString(s.SignBytes); err != nil || s.SignBytes != "" && len(s.Signature) == 0 {
-		return s, false, errors.New("signbytes is not hex, or has no signature")
+	if _, err := hex.DecodeString(state.SignBytes); err != nil || state.SignBytes != "" && len(state.Signature) == 0 {
+		return state, false, errors.New("signbytes is not hex, or has no signature")
 	}
-	s.Round = int32(round)
-	if converted { // TMKMS writes the round as a string, and counts steps from 0
-		s.Step = min(s.Step+1, stepPrecommit)
+	state.Round = int32(round)
+	if fromTMKMS { // TMKMS writes the round as a string, and counts steps from 0
+		state.Step = min(state.Step+1, stepPrecommit)
 	}
-	return s, converted, nil
+	return state, fromTMKMS, nil
 }
 
-// readMinState returns the signing state in the validator's Secret, or the zero value if the Secret has none.
-func readMinState(secrets string) (minState signingState, err error) {
-	raw, err := os.ReadFile(filepath.Join(secrets, stateEntry))
+// readMinSigningState returns the signing state in the validator's Secret, or the zero value if the Secret has none.
+func readMinState(secretsDir string) (minState signingState, err error) {
+	raw, err := os.ReadFile(filepath.Join(secretsDir, stateEntry))
 	if errors.Is(err, fs.ErrNotExist) {
 		return minState, nil
 	}
@@ -80,28 +83,28 @@ func readMinState(secrets string) (minState signingState, err error) {
 	return minState, nil
 }
 
-// raiseState replaces the volume's signing state with minState if that is higher. It also repairs a
+// raiseSigningState replaces the volume's signing state with minState if that is higher. It also repairs a
 // state that an earlier release copied from the Secret in a format that CometBFT cannot load.
 func raiseState(home string, minState signingState) error {
 	raw, err := os.ReadFile(stateFile(home))
 	if err != nil {
 		return fmt.Errorf("read signing state: %w", err)
 	}
-	state, converted, invalid := parseState(raw)
-	if invalid != nil {
-		last, _, err := lastSigned(home)
+	state, fromTMKMS, parseErr := parseState(raw)
+	if parseErr != nil {
+		lastHeight, _, err := lastSigned(home)
 		if err != nil {
 			return err
 		}
-		if minState.Height == 0 || minState.Height < last {
-			return fault.New(fault.Refused, "read signing state %s: %w", stateFile(home), invalid).
-				Hint(`add the entry %s to the validator's Secret: {"height":"%d","round":0,"step":3}`, stateEntry, last+1)
+		if minState.Height == 0 || minState.Height < lastHeight {
+			return fault.New(fault.Refused, "read signing state %s: %w", stateFile(home), parseErr).
+				Hint(`add the entry %s to the validator's Secret: {"height":"%d","round":0,"step":3}`, stateEntry, lastHeight+1)
 		}
 	}
 	switch {
-	case invalid != nil || minState.after(state):
+	case parseErr != nil || minState.after(state):
 		state = minState
-	case !converted:
+	case !fromTMKMS:
 		return nil
 	}
 	if raw, err = json.Marshal(state); err != nil {

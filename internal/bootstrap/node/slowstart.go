@@ -10,15 +10,21 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 )
 
+// After a change of settings, a node that does not answer RPC for a long time may hang, or may only be loading or
+// migrating a large database. This file tells the two cases apart by the use of CPU and disk, so that the settings are
+// rolled back only if the node hangs, or if waiting longer would get its validator jailed.
+
 const (
-	// workEvery is the interval at which the CPU and disk usage of a starting chain binary is measured.
+	// usageSampleInterval is the interval at which the CPU and disk usage of a starting chain binary is measured.
 	workEvery = 2 * time.Second
-	// deadlineEvery limits the requests for the jail deadline until a peer has reported it.
+	// jailDeadlineQueryInterval is the time between two requests for the height at which the validator would be jailed.
+	// The requests end once a peer has answered.
 	deadlineEvery = 30 * time.Second
-	// idleTimeout is how long a starting chain binary may be idle while the validator is in no danger of being
-	// jailed. The pod cannot read spec.safety.restartSeconds, so this equals the timeout of an upgrade.
+	// idleTimeout is how long a starting chain binary may be idle while the validator is in no danger of being jailed.
+	// The pod cannot read the user's own limit (spec.safety.restartSeconds of the ValidatorNetwork), so it uses the
+	// timeout that Rollcall has for an upgrade.
 	idleTimeout = time.Hour
-	// fallbackTime is how long it takes to restart with the previous settings: the stop of the chain binary, and
+	// settingsRollbackTime is how long it takes to restart with the previous settings: the stop of the chain binary, and
 	// the kubelet's first back-off.
 	fallbackTime = stopTimeout + 10*time.Second
 )
@@ -26,52 +32,53 @@ const (
 // startActivity describes a chain binary whose RPC has not answered yet. A binary that loads or migrates a large
 // database commits no block, and often logs nothing.
 type startActivity struct {
-	// worked is when the chain binary last used the CPU or the disk.
+	// lastBusyAt is when the chain binary last used the CPU or the disk.
 	worked time.Time
 	// jailDeadline is the last height that the validator may miss before it is jailed, or 0 if that is unknown.
 	jailDeadline int64
 }
 
-// stillStarting reports whether a chain binary whose RPC has not answered may take longer than limit, which derives
-// from its previous start. The binary may continue while it uses the CPU or the disk. It must stop early enough
-// that a restart with the previous settings finishes before the validator is jailed.
-func (p *progress) stillStarting(limit time.Duration) bool {
+// mayKeepStarting reports whether a chain binary whose RPC has not answered may continue after the normal timeout has
+// passed. The binary may continue while it uses the CPU or the disk. It must stop early enough that a restart with the
+// previous settings finishes before the validator is jailed.
+func (p *progress) stillStarting(timeout time.Duration) bool {
 	if p.start.jailDeadline > 0 {
-		perBlock := p.latest.at.Sub(p.advanced.at) / time.Duration(p.latest.head-p.advanced.head)
-		reserve := max(stallBlocks, int64((fallbackTime+2*p.usualStartup)/max(perBlock, time.Millisecond)))
-		if p.latest.head+reserve >= p.start.jailDeadline {
+		// Reserve as many blocks as the chain commits during a restart with the previous settings.
+		blockTime := p.latest.at.Sub(p.advanced.at) / time.Duration(p.latest.head-p.advanced.head)
+		reservedBlocks := max(stallBlocks, int64((fallbackTime+2*p.usualStartup)/max(blockTime, time.Millisecond)))
+		if p.latest.head+reservedBlocks >= p.start.jailDeadline {
 			return false
 		}
-		limit += idleTimeout
+		timeout += idleTimeout
 	}
 	idleSince := p.started
 	if p.start.worked.After(idleSince) {
 		idleSince = p.start.worked
 	}
-	return p.latest.at.Sub(idleSince) < limit
+	return p.latest.at.Sub(idleSince) < timeout
 }
 
-// watchStart updates progress.start until the chain binary's RPC answers. It does nothing unless the settings have
-// changed, because a slow start is stopped only to roll back changed settings.
+// watchStartup updates progress.startActivity until the chain binary's RPC answers. It does nothing unless the settings
+// have changed, because a slow start is stopped only to roll back changed settings.
 func (m *monitor) watchStart(ctx context.Context) {
 	if !m.trial.changed {
 		return
 	}
-	var s startActivity
-	var asked time.Time
-	before := usageOf(os.Getpid())
+	var activity startActivity
+	var queriedAt time.Time
+	previousUsage := usageOf(os.Getpid())
 	for range ticks(ctx, workEvery) {
-		now := usageOf(os.Getpid())
-		if now.exceeds(before) {
-			s.worked = time.Now()
+		usage := usageOf(os.Getpid())
+		if usage.exceeds(previousUsage) {
+			activity.worked = time.Now()
 		}
-		before = now
-		if s.jailDeadline == 0 && time.Since(asked) >= deadlineEvery {
-			asked = time.Now()
-			s.jailDeadline = m.local.jailDeadline(ctx, m.signingAddress())
+		previousUsage = usage
+		if activity.jailDeadline == 0 && time.Since(queriedAt) >= deadlineEvery {
+			queriedAt = time.Now()
+			activity.jailDeadline = m.local.jailDeadline(ctx, m.signingAddress())
 		}
 		m.mu.Lock()
-		m.progress.start = s
+		m.progress.start = activity
 		answered := m.progress.startup > 0
 		m.mu.Unlock()
 		if answered {
@@ -102,8 +109,8 @@ func (n localNode) jailDeadline(ctx context.Context, address string) int64 {
 		if p.CatchingUp {
 			continue
 		}
-		if d, err := cosmos.DowntimeAt(ctx, client, p.rpc, address); err == nil {
-			return p.Height + d.Left()
+		if downtime, err := cosmos.DowntimeAt(ctx, client, p.rpc, address); err == nil {
+			return p.Height + downtime.Left()
 		}
 	}
 	return 0

@@ -17,8 +17,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/atomicfile"
 )
 
-// snapshotInterval is the default number of blocks between two state sync snapshots. After an
-// upgrade a new node waits at most that long.
+// This file makes a node take state sync snapshots, and exchanges the list of those snapshots with the other nodes of
+// the same ValidatorNetwork. A new node uses the lists to choose a snapshot before it starts its state sync.
+
+// defaultSnapshotInterval is the default number of blocks between two state sync snapshots. A new node cannot use a snapshot
+// from before an upgrade, so it may have to wait this many blocks after an upgrade.
 const snapshotInterval = 100
 
 const offerPath = "/snapshots"
@@ -26,6 +29,7 @@ const offerPath = "/snapshots"
 // snapshotOffer lists a node's state sync snapshots. rollcall-node serves it to the siblings, which are the other
 // nodes of the same ValidatorNetwork, because CometBFT's RPC does not report snapshots.
 type snapshotOffer struct {
+	// Interval is the number of blocks between two snapshots, or 0 if the node takes none.
 	Interval int64   `json:"interval"`
 	Heights  []int64 `json:"heights"`
 	// Bytes is the size of the largest of these snapshots.
@@ -37,9 +41,9 @@ type snapshotOffer struct {
 
 // snapshotDefaults returns the settings of app.toml that make a node take state sync snapshots. Users can override
 // them. A node that has joined an existing chain keeps its binary's defaults.
-func (c Config) snapshotDefaults(defaults, user map[string]any) map[string]any {
-	pruning, chosen := user["pruning"]
-	if !chosen {
+func (c Config) snapshotDefaults(defaults, userSettings map[string]any) map[string]any {
+	pruning, userSetsPruning := userSettings["pruning"]
+	if !userSetsPruning {
 		pruning = defaults["pruning"]
 	}
 	// The Cosmos SDK refuses to start with snapshots and pruning "everything". A flag or an environment variable
@@ -53,14 +57,15 @@ func (c Config) snapshotDefaults(defaults, user map[string]any) map[string]any {
 	return map[string]any{"state-sync": map[string]any{"snapshot-interval": int64(snapshotInterval)}}
 }
 
-// configuredInterval returns the snapshot interval in the app.toml that the chain binary gets.
+// configuredSnapshotInterval returns the snapshot interval in the app.toml that the chain binary gets.
 func (c Config) configuredInterval() int64 {
-	all, _ := readSettings(filepath.Join(c.Home, "config", "app.toml"), "app.toml") // a binary without the file offers none
-	section, _ := all["state-sync"].(map[string]any)
+	settings, _ := readSettings(filepath.Join(c.Home, "config", "app.toml"), "app.toml") // a node without app.toml takes no snapshots
+	section, _ := settings["state-sync"].(map[string]any)
 	interval, _ := strconv.ParseInt(fmt.Sprint(section["snapshot-interval"]), 10, 64)
 	return max(0, interval)
 }
 
+// haltFile returns the path of the file that stores snapshotOffer.HaltedAt.
 func haltFile(home string) string { return filepath.Join(home, "halted_at") }
 
 func recordHalt(home string, height int64) error {
@@ -69,22 +74,22 @@ func recordHalt(home string, height int64) error {
 
 func serveOffer(home string, interval int64) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
-		o := snapshotOffer{Interval: interval}
+		offer := snapshotOffer{Interval: interval}
 		raw, _ := os.ReadFile(haltFile(home))
-		o.HaltedAt, _ = strconv.ParseInt(string(raw), 10, 64)
+		offer.HaltedAt, _ = strconv.ParseInt(string(raw), 10, 64)
 		// The Cosmos SDK keeps a snapshot's chunks in HEIGHT/FORMAT/INDEX.
 		dir := filepath.Join(home, "data", "snapshots")
 		chunks, _ := fs.Glob(os.DirFS(dir), "*/*/0")
 		for _, chunk := range chunks {
 			name, _, _ := strings.Cut(chunk, "/")
 			if height, err := strconv.ParseInt(name, 10, 64); err == nil {
-				o.Heights = append(o.Heights, height)
-				o.Bytes = max(o.Bytes, sizeOfFiles(filepath.Join(dir, filepath.Dir(chunk))))
+				offer.Heights = append(offer.Heights, height)
+				offer.Bytes = max(offer.Bytes, sizeOfFiles(filepath.Join(dir, filepath.Dir(chunk))))
 			}
 		}
-		slices.Sort(o.Heights)
+		slices.Sort(offer.Heights)
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(o) // the sibling asks again
+		_ = json.NewEncoder(w).Encode(offer) // after a failed write, the other node repeats its request
 	}
 }
 
@@ -103,7 +108,7 @@ func sizeOfFiles(dir string) (bytes int64) {
 // siblingClient bypasses any proxy, as the peers' P2P connections do.
 var siblingClient = &http.Client{Timeout: requestTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
 
-// fetchOffer requests a sibling's snapshots. It returns nil if the sibling does not respond, and an empty offer if
+// fetchSnapshotOffer requests a sibling's snapshots. It returns nil if the sibling does not respond, and an empty offer if
 // the sibling's rollcall-node is too old to list snapshots.
 func fetchOffer(ctx context.Context, host string) *snapshotOffer {
 	url := "http://" + net.JoinHostPort(host, strconv.Itoa(ReadyPort)) + offerPath
@@ -111,14 +116,14 @@ func fetchOffer(ctx context.Context, host string) *snapshotOffer {
 	if err != nil {
 		return nil
 	}
-	answer, err := siblingClient.Do(request)
+	response, err := siblingClient.Do(request)
 	if err != nil {
 		return nil
 	}
-	defer answer.Body.Close()
-	var o snapshotOffer
-	if answer.StatusCode != http.StatusNotFound && json.NewDecoder(io.LimitReader(answer.Body, 1<<20)).Decode(&o) != nil {
+	defer response.Body.Close()
+	var offer snapshotOffer
+	if response.StatusCode != http.StatusNotFound && json.NewDecoder(io.LimitReader(response.Body, 1<<20)).Decode(&offer) != nil {
 		return nil
 	}
-	return &o
+	return &offer
 }

@@ -11,65 +11,68 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// stateSync tracks a chain binary that restores a peer's snapshot.
+// stateSync tracks a chain binary while it restores a peer's state sync snapshot.
 type stateSync struct {
 	volume        *resync.Volume
-	id            string         // ID of the resync request; empty without a request
+	id            string         // ID of the user's request to replace the data; empty without a request
 	settings      map[string]any // for config.toml
 	searchTimeout time.Duration  // limits the search for a snapshot
 	optional      *optionalSync  // nil unless the node could replay the blocks instead
 
+	// searchingSince is when the binary began its current search for a snapshot. reportedAt is when the progress was
+	// last logged.
 	searchingSince, reported time.Time
 }
 
-// observe reports progress, and returns true once the node has a block. After an error the chain
-// binary must be stopped: CometBFT only logs that its state sync has failed.
-func (t *stateSync) observe(s sample, seen symptoms, name string) (done bool, err error) {
-	if s.own != nil && s.own.Height > 0 {
-		return true, t.volume.Synced()
+// checkProgress logs the progress of the state sync, and returns true once the node has a block. If it returns an
+// error, the caller must stop the chain binary, because CometBFT keeps running after a failed state sync.
+func (s *stateSync) observe(current sample, logged symptoms, nodeName string) (done bool, err error) {
+	if current.own != nil && current.own.Height > 0 {
+		return true, s.volume.Synced()
 	}
-	if t.optional != nil {
-		if err := t.optional.overdue(s.at); err != nil {
+	if s.optional != nil {
+		if err := s.optional.overdue(current.at); err != nil {
 			return false, err
 		}
 	}
-	if seen.kind == nodelog.StateSyncFailure {
-		hint := remedy.Text("the next start deletes the partial data and tries again")
-		if t.volume.Revertible() {
-			hint = remedy.New("use an archive: %s", remedy.Resync(name).With(operation.ParamSnapshot, "URL"))
+	if logged.kind == nodelog.StateSyncFailure {
+		advice := remedy.Text("the next start deletes the partial data and tries again")
+		if s.volume.Revertible() {
+			advice = remedy.New("use an archive: %s", remedy.Resync(nodeName).With(operation.ParamSnapshot, "URL"))
 		}
-		return false, fault.New(fault.Transient, "%s", seen.cause).Hint("%s", hint)
+		return false, fault.New(fault.Transient, "%s", logged.cause).Hint("%s", advice)
 	}
-	detail := seen.sync.Phase()
+	detail := logged.sync.Phase()
 	switch {
-	case !seen.sync.Searching:
-		t.searchingSince = time.Time{}
-	case t.searchingSince.IsZero():
-		t.searchingSince = s.at
+	case !logged.sync.Searching:
+		s.searchingSince = time.Time{}
+	case s.searchingSince.IsZero():
+		s.searchingSince = current.at
 	}
-	if seen.sync.Searching || seen.sync == (nodelog.StateSync{}) {
+	if logged.sync.Searching || logged.sync == (nodelog.StateSync{}) {
 		detail = "waiting for a peer to offer a snapshot"
 	}
-	if seen.sync.Searching && s.at.Sub(t.searchingSince) > t.searchTimeout {
-		what := "a state sync snapshot"
-		if seen.sync.Offered {
-			what += " that this node can verify and restore"
+	if logged.sync.Searching && current.at.Sub(s.searchingSince) > s.searchTimeout {
+		expected := "a state sync snapshot"
+		if logged.sync.Offered {
+			expected += " that this node can verify and restore"
 		}
-		return false, fault.New(fault.Transient, "no peer has offered %s within %s", what, t.searchTimeout).
+		return false, fault.New(fault.Transient, "no peer has offered %s within %s", expected, s.searchTimeout).
 			Hint("connect the node to a peer or sentry whose state-sync.snapshot-interval is above 0, or use an archive: %s",
-				remedy.Resync(name).With(operation.ParamSnapshot, "URL"))
+				remedy.Resync(nodeName).With(operation.ParamSnapshot, "URL"))
 	}
-	if s.at.Sub(t.reported) >= resync.ReportEvery {
-		t.reported = s.at
-		t.volume.Report(nodeapi.Sync{ID: t.id, Phase: nodeapi.StateSyncing, Detail: detail})
+	if current.at.Sub(s.reported) >= resync.ReportEvery {
+		s.reported = current.at
+		s.volume.Report(nodeapi.Sync{ID: s.id, Phase: nodeapi.StateSyncing, Detail: detail})
 	}
 	return false, nil
 }
 
-// setAsideHeight returns the last block of the data that an optional state sync replaces; otherwise 0.
-func (t *stateSync) setAsideHeight() int64 {
-	if t == nil || t.optional == nil {
+// setAsideHeight returns the last block of the previous chain data, if the node has moved that data aside only because
+// a state sync is faster than a replay. Otherwise it returns 0.
+func (s *stateSync) setAsideHeight() int64 {
+	if s == nil || s.optional == nil {
 		return 0
 	}
-	return t.optional.previousHeight
+	return s.optional.previousHeight
 }

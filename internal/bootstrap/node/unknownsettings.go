@@ -11,7 +11,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/spelling"
 )
 
-// These limits keep the warnings within the first 256 KiB of the log, which is all that Rollcall's steps read.
+// This file warns of keys in the user's config.toml and app.toml that the chain binary probably ignores, such as a
+// misspelled key, and suggests the key that the user may have meant.
+
+// These limits keep the warnings within the first 256 KiB of the log, which is all that Rollcall reads.
 const (
 	maxUnknown    = 20
 	maxNameLength = 100
@@ -20,19 +23,19 @@ const (
 // setting is a key of a TOML file, with its sections joined by dots.
 type setting struct{ file, key string }
 
-func (s setting) matches(other setting) bool {
-	return s.file == other.file && normalizeKey(s.key) == normalizeKey(other.key)
+func (s setting) matches(candidateKey setting) bool {
+	return s.file == candidateKey.file && normalizeKey(s.key) == normalizeKey(candidateKey.key)
 }
 
-// warnOfUnknown logs and returns a warning for each of the user's settings that the binary's default
-// files lack. Binaries also read keys that they do not write, so such a setting is not refused.
-func (c Config) warnOfUnknown(user settingsFiles, log *slog.Logger) []string {
+// warnOfUnknownSettings logs and returns a warning for each of the user's settings that the binary's default files lack. Such a
+// setting is not an error, because some binaries read keys that their default files do not list.
+func (c Config) warnOfUnknown(userFiles settingsFiles, log *slog.Logger) []string {
 	defaults, err := readSettingsFiles(c.defaultsDir() + "/config")
 	if err != nil {
 		log.Warn("the settings are not checked for unknown keys", "error", err)
 		return nil
 	}
-	warnings := unknownSettings(user, defaults)
+	warnings := unknownSettings(userFiles, defaults)
 	for _, text := range warnings {
 		log.Warn(text)
 	}
@@ -40,15 +43,15 @@ func (c Config) warnOfUnknown(user settingsFiles, log *slog.Logger) []string {
 }
 
 // unknownSettings returns the warnings. They quote no value, because a value may be a credential.
-func unknownSettings(user, defaults settingsFiles) (warnings []string) {
-	known, more := defaults.settings(), 0
-	for _, s := range user.settings() {
+func unknownSettings(userFiles, defaults settingsFiles) (warnings []string) {
+	known, omitted := defaults.settings(), 0
+	for _, s := range userFiles.settings() {
 		if slices.ContainsFunc(known, s.matches) {
 			continue
 		}
 		switch {
 		case len(warnings) == maxUnknown:
-			more++
+			omitted++
 		default:
 			s.key = fault.Clip(s.key, maxNameLength)
 			effect := "may have no effect"
@@ -58,13 +61,14 @@ func unknownSettings(user, defaults settingsFiles) (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("unknown setting %q in %s %s%s", s.key, s.file, effect, s.suggest(known)))
 		}
 	}
-	if more > 0 {
-		warnings = append(warnings, fmt.Sprintf("further unknown settings: %d", more))
+	if omitted > 0 {
+		warnings = append(warnings, fmt.Sprintf("further unknown settings: %d", omitted))
 	}
 	return warnings
 }
 
-// settings lists the keys of all files in order. It skips a file with invalid TOML, which configure reports.
+// listKeys lists the keys of all files in order. It skips a file with invalid TOML, because Config.writeConfigFiles
+// reports that error.
 func (f settingsFiles) settings() (all []setting) {
 	var walk func(file, prefix string, table map[string]any)
 	walk = func(file, prefix string, table map[string]any) {
@@ -83,27 +87,29 @@ func (f settingsFiles) settings() (all []setting) {
 	return all
 }
 
-// suggest returns a clause that names the nearest known setting; empty if none is near. The name
-// without its section counts most, so that a key in the wrong section or file is found.
+// suggestCorrection returns the end of a warning that names the most similar known setting, or an empty string if none
+// is similar. The key's name counts more than its section and file, so that a key in the wrong section or file is
+// found.
 func (s setting) suggest(known []setting) (clause string) {
-	last := func(key string) string { return key[strings.LastIndex(key, ".")+1:] }
+	baseName := func(key string) string { return key[strings.LastIndex(key, ".")+1:] }
 	key := normalizeKey(strings.ToLower(s.key))
-	var nearest []int
-	for _, k := range known {
-		other := normalizeKey(strings.ToLower(k.key))
+	var bestDistances []int
+	for _, candidate := range known {
+		candidateKey := normalizeKey(strings.ToLower(candidate.key))
 		distances := []int{ // in order of importance
-			spelling.Distance(last(key), last(other)),
-			spelling.Distance(key, other),
-			spelling.Distance(s.file, k.file),
+			spelling.Distance(baseName(key), baseName(candidateKey)),
+			spelling.Distance(key, candidateKey),
+			spelling.Distance(s.file, candidate.file),
 		}
-		if distances[0] > len(last(key))/3 {
+		if distances[0] > len(baseName(key))/3 { // more than a third of the name differs
 			continue
 		}
-		if strings.TrimSuffix(key, last(key)) == strings.TrimSuffix(other, last(other)) {
-			distances[0] = 0 // api.enabled is nearer to api.enable than to telemetry.enabled
+		if strings.TrimSuffix(key, baseName(key)) == strings.TrimSuffix(candidateKey, baseName(candidateKey)) {
+			// Prefer a key of the same section: for api.enabled, suggest api.enable and not telemetry.enabled.
+			distances[0] = 0
 		}
-		if nearest == nil || slices.Compare(distances, nearest) < 0 {
-			nearest, clause = distances, fmt.Sprintf("; the nearest known key is %q in %s", k.key, k.file)
+		if bestDistances == nil || slices.Compare(distances, bestDistances) < 0 {
+			bestDistances, clause = distances, fmt.Sprintf("; the nearest known key is %q in %s", candidate.key, candidate.file)
 		}
 	}
 	return clause

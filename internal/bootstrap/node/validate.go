@@ -27,8 +27,8 @@ var validateCommands = [][]string{{"genesis", "validate"}, {"genesis", "validate
 // genesis.ValidatedFile. It does nothing if there is no draft, which means that the network already has a genesis.
 // If subcommand is empty, it tries validateCommands in order.
 func ValidateGenesis(ctx context.Context, c Config, subcommand, dir string, log *slog.Logger) error {
-	draft := filepath.Join(dir, genesis.DraftFile)
-	text, err := os.ReadFile(draft)
+	draftPath := filepath.Join(dir, genesis.DraftFile)
+	text, err := os.ReadFile(draftPath)
 	if errors.Is(err, fs.ErrNotExist) {
 		log.Info("nothing to validate: there is no new genesis")
 		return nil
@@ -37,44 +37,47 @@ func ValidateGenesis(ctx context.Context, c Config, subcommand, dir string, log 
 		return fmt.Errorf("read the new genesis: %w", err)
 	}
 	if subcommand != SkipValidation {
-		if err := c.validate(ctx, strings.Fields(subcommand), draft, log); err != nil {
+		if err := c.validate(ctx, strings.Fields(subcommand), draftPath, log); err != nil {
 			return err
 		}
 	}
 	return atomicfile.Write(filepath.Join(dir, genesis.ValidatedFile), text)
 }
 
-func (c Config) validate(ctx context.Context, chosen []string, draft string, log *slog.Logger) error {
+// runValidateCommand runs the chain binary's command that validates a genesis. userCommand is the subcommand that the
+// user has specified, if any.
+func (c Config) validate(ctx context.Context, userCommand []string, draftPath string, log *slog.Logger) error {
 	binary, err := findBinary(c.Program)
 	if err != nil {
 		return err
 	}
 	commands := validateCommands
-	if len(chosen) > 0 {
-		commands = [][]string{chosen}
+	if len(userCommand) > 0 {
+		commands = [][]string{userCommand}
 	}
 	for _, words := range commands {
-		var out logScanner
-		lines := &stream{to: os.Stderr, out: &out}
-		args := slices.Concat(words, []string{draft, "--home", c.defaultsDir()})
+		var scanner logScanner
+		output := &stream{to: os.Stderr, out: &scanner}
+		args := slices.Concat(words, []string{draftPath, "--home", c.defaultsDir()})
 		raw, err := exec.CommandContext(ctx, binary, args...).CombinedOutput()
 		command, printed := filepath.Base(binary)+" "+strings.Join(words, " "), string(raw)
-		// A command group answers an unknown subcommand with an error, or with its help and exit code 0.
-		unknown := strings.Contains(printed, "unknown command") || strings.Contains(printed, "Available Commands:")
+		// For an unknown subcommand, a binary either fails with "unknown command", or prints its help and exits with
+		// code 0.
+		isUnknownCommand := strings.Contains(printed, "unknown command") || strings.Contains(printed, "Available Commands:")
 		switch {
 		case ctx.Err() != nil:
 			return fmt.Errorf("%s: %w", command, context.Cause(ctx))
-		case unknown && len(chosen) > 0:
+		case isUnknownCommand && len(userCommand) > 0:
 			return fault.New(fault.Config, "%s is not a command", command).Hint("correct --validate in the genesis Job")
-		case unknown:
+		case isUnknownCommand:
 			continue
 		case err == nil:
 			log.Info("the genesis is valid", "command", command)
 			return nil
 		}
-		_, _ = lines.Write(raw)
-		lines.flush()
-		return fault.New(fault.Config, "%s rejects the genesis, which was not stored: %s", command, out.symptoms().explain()).
+		_, _ = output.Write(raw)
+		output.flush()
+		return fault.New(fault.Config, "%s rejects the genesis, which was not stored: %s", command, scanner.symptoms().explain()).
 			Hint("correct genesis.yaml in ConfigMap chain-settings; "+
 				"if the check itself is wrong, add --validate=%s to this container in the genesis Job", SkipValidation)
 	}

@@ -13,7 +13,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// identity names the consensus key and the chain that a volume belongs to. It is stored next to the signing state,
+// This file records on the volume which consensus key and which chain the volume belongs to, and checks that record at
+// each start. It protects the signing state (priv_validator_state.json), which is CometBFT's record of a key's last
+// vote and prevents a double signature.
+
+// volumeIdentity names the consensus key and the chain that a volume belongs to. It is stored next to the signing state,
 // which is valid only for that key on that chain.
 type identity struct {
 	ConsensusAddress string `json:"consensus_address"` // uppercase hex; empty if the node has only used a remote signer
@@ -24,8 +28,8 @@ func identityFile(home string) string { return filepath.Join(home, "data", "iden
 
 func stateFile(home string) string { return filepath.Join(home, "data", "priv_validator_state.json") }
 
-// readIdentity returns the volume's identity. claimed is false for a new volume, which has none.
-func readIdentity(home string) (id identity, claimed bool, err error) {
+// readIdentity returns the volume's identity. hasIdentity is false for a new volume, which has no identity yet.
+func readIdentity(home string) (id identity, hasIdentity bool, err error) {
 	raw, err := os.ReadFile(identityFile(home))
 	if errors.Is(err, fs.ErrNotExist) {
 		return id, false, nil
@@ -39,7 +43,7 @@ func readIdentity(home string) (id identity, claimed bool, err error) {
 	return id, true, nil
 }
 
-// lastSigned returns the height in the volume's signing state, or 0 if there is no state. It also reports whether
+// lastSignedHeight returns the height in the volume's signing state, or 0 if there is no state. It also reports whether
 // the state holds a signature. An unreadable state is an error, because a guess could lead to double signing.
 func lastSigned(home string) (height int64, hasSignature bool, err error) {
 	raw, err := os.ReadFile(stateFile(home))
@@ -69,38 +73,39 @@ type volumeKeyState struct {
 	stateLost bool
 }
 
-// checkVolume refuses a volume that belongs to another chain or is damaged.
-func checkVolume(home, name, genesisSHA256 string) (v volumeKeyState, err error) {
-	stored, claimed, err := readIdentity(home)
+// checkVolume returns an error if the volume belongs to another chain, or if its signing state is lost. In the second
+// case, the result has stateLost set.
+func checkVolume(home, name, genesisSHA256 string) (keyState volumeKeyState, err error) {
+	stored, hasIdentity, err := readIdentity(home)
 	if err != nil {
-		return v, err
+		return keyState, err
 	}
-	if claimed && stored.GenesisSHA256 != genesisSHA256 {
-		return v, fault.New(fault.Refused, "the volume of %s belongs to another network (genesis %.12s, not %.12s)",
+	if hasIdentity && stored.GenesisSHA256 != genesisSHA256 {
+		return keyState, fault.New(fault.Refused, "the volume of %s belongs to another network (genesis %.12s, not %.12s)",
 			name, stored.GenesisSHA256, genesisSHA256).
 			Hint("delete the PersistentVolumeClaim to join the new network")
 	}
-	v.owner = stored.ConsensusAddress
-	v.lastSigned, v.hasSignature, err = lastSigned(home)
+	keyState.owner = stored.ConsensusAddress
+	keyState.lastSigned, keyState.hasSignature, err = lastSigned(home)
 	_, statErr := os.Stat(stateFile(home))
 	switch {
 	case err != nil: // the state is unreadable
-	case !claimed && v.lastSigned > 0:
+	case !hasIdentity && keyState.lastSigned > 0:
 		err = fault.New(fault.Refused, "the volume of %s has signed with an unknown key before", name).Hint("run: %s", remedy.Resync(name))
-	case claimed && statErr != nil:
+	case hasIdentity && statErr != nil:
 		err = fault.New(fault.Refused, "the signing state of %s is lost: %w", name, statErr).
 			Hint("restore the volume, or run: %s", remedy.Resync(name))
 	}
-	v.stateLost = err != nil
-	return v, err
+	keyState.stateLost = err != nil
+	return keyState, err
 }
 
 // claimVolume writes the volume's identity, and creates an empty signing state if there is none. The state is
 // written first, because a volume with an identity but no state counts as damaged. A start with a remote signer
 // never overwrites an existing identity.
 func claimVolume(home string, id identity) error {
-	stored, claimed, err := readIdentity(home)
-	keepIdentity := claimed && (stored == id || id.ConsensusAddress == "")
+	stored, hasIdentity, err := readIdentity(home)
+	keepIdentity := hasIdentity && (stored == id || id.ConsensusAddress == "")
 	if err != nil || keepIdentity {
 		return err
 	}

@@ -55,7 +55,7 @@ type Module struct {
 	Cgo     bool   `json:"cgo"`
 }
 
-// Refused names a chain that Rollcall does not support yet, with the reason.
+// UnsupportedChain names a chain that Rollcall does not support yet, with the reason.
 type Refused struct {
 	Name   string `json:"name"`
 	Why    string `json:"why"`
@@ -101,36 +101,36 @@ func (p Profile) withDefaults(defaults Profile) Profile {
 
 // All returns the supported chains, sorted by name, and the unsupported chains.
 func All() ([]Profile, []Refused, error) {
-	f, err := loadCatalog()
-	return f.Chains, f.Refused, err
+	chains, err := loadCatalog()
+	return chains.Chains, chains.Refused, err
 }
 
 // Find returns the profile of a chain.
 func Find(name string) (Profile, error) {
-	f, err := loadCatalog()
+	chains, err := loadCatalog()
 	if err != nil {
 		return Profile{}, err
 	}
-	for _, p := range f.Chains {
+	for _, p := range chains.Chains {
 		if p.Name == name {
 			return p, nil
 		}
 	}
-	for _, r := range f.Refused {
-		if r.Name == name {
-			return Profile{}, fault.New(fault.Config, "%s: %s", r.Name, r.Why).Hint("list the supported chains: %s", remedy.ListProfiles())
+	for _, unsupported := range chains.Refused {
+		if unsupported.Name == name {
+			return Profile{}, fault.New(fault.Config, "%s: %s", unsupported.Name, unsupported.Why).Hint("list the supported chains: %s", remedy.ListProfiles())
 		}
 	}
-	list := remedy.New("list the built-in chains with %s, or use --profile FILE for a custom chain", remedy.ListProfiles())
-	if near := f.nearest(name); near != "" {
-		return Profile{}, fault.New(fault.Config, "unknown chain %q: did you mean %s?", name, near).Hint("%s", list)
+	advice := remedy.New("list the built-in chains with %s, or use --profile FILE for a custom chain", remedy.ListProfiles())
+	if suggestion := chains.nearest(name); suggestion != "" {
+		return Profile{}, fault.New(fault.Config, "unknown chain %q: did you mean %s?", name, suggestion).Hint("%s", advice)
 	}
-	return Profile{}, fault.New(fault.Config, "unknown chain %q", name).Hint("%s", list)
+	return Profile{}, fault.New(fault.Config, "unknown chain %q", name).Hint("%s", advice)
 }
 
-// nearest returns the chain that an unknown name probably means, or an empty string. It compares the name with each
+// closestName returns the chain that an unknown name probably means, or an empty string. It compares the name with each
 // chain's name, binary and chain ID, and tolerates typos.
-func (f catalog) nearest(name string) string {
+func (c catalog) nearest(name string) string {
 	name = strings.ToLower(strings.TrimSpace(name))
 	best, bestDistance := "", 1+len(name)/3
 	consider := func(chain, alias string) {
@@ -138,34 +138,34 @@ func (f catalog) nearest(name string) string {
 			best, bestDistance = chain, d
 		}
 	}
-	for _, p := range f.Chains {
+	for _, p := range c.Chains {
 		for _, alias := range []string{p.Name, p.Binary, p.ChainID} {
 			consider(p.Name, alias)
 		}
 	}
-	for _, r := range f.Refused {
-		consider(r.Name, r.Name)
+	for _, unsupported := range c.Refused {
+		consider(unsupported.Name, unsupported.Name)
 	}
 	return best
 }
 
-// OfProgram returns the name of the built-in chain that has this binary, or an empty string.
-func OfProgram(program string) string {
-	return nameOf(func(p Profile) bool { return p.Binary == program })
+// ChainWithBinary returns the name of the built-in chain that has this binary, or an empty string.
+func OfProgram(binary string) string {
+	return nameOf(func(p Profile) bool { return p.Binary == binary })
 }
 
-// LiveID returns the name of the built-in chain whose public network has this chain ID, or an empty string.
+// ChainWithLiveID returns the name of the built-in chain whose public network has this chain ID, or an empty string.
 func LiveID(id string) string {
 	return nameOf(func(p Profile) bool { return p.ChainID == id })
 }
 
 func nameOf(matches func(Profile) bool) string {
-	f, err := loadCatalog()
+	chains, err := loadCatalog()
 	if err != nil {
 		return ""
 	}
-	if i := slices.IndexFunc(f.Chains, matches); i >= 0 {
-		return f.Chains[i].Name
+	if i := slices.IndexFunc(chains.Chains, matches); i >= 0 {
+		return chains.Chains[i].Name
 	}
 	return ""
 }
@@ -180,7 +180,7 @@ func Parse(text []byte, source string) (Profile, error) {
 }
 
 func parse(text []byte, source string) (Profile, error) {
-	f, err := loadCatalog()
+	chains, err := loadCatalog()
 	if err != nil {
 		return Profile{}, err
 	}
@@ -189,12 +189,12 @@ func parse(text []byte, source string) (Profile, error) {
 		return Profile{}, fault.New(fault.Config, "%s is not a valid profile: %w", source, err).
 			Hint("print an example: %s", remedy.ShowProfile("pocket"))
 	}
-	p = p.withDefaults(f.Defaults)
-	for _, need := range []struct{ field, value string }{
+	p = p.withDefaults(chains.Defaults)
+	for _, required := range []struct{ field, value string }{
 		{"name", p.Name}, {"binary", p.Binary}, {"options.bech32Prefix", p.Options["bech32Prefix"]}, {"options.denom", p.Options["denom"]},
 	} {
-		if need.value == "" {
-			return Profile{}, fault.New(fault.Config, "%s: %s is missing", source, need.field).
+		if required.value == "" {
+			return Profile{}, fault.New(fault.Config, "%s: %s is missing", source, required.field).
 				Hint("print an example: %s", remedy.ShowProfile("pocket"))
 		}
 	}

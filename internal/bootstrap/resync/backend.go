@@ -30,21 +30,21 @@ func ConfiguredBackends(dirs ...string) join.Backends {
 }
 
 // backendsIn returns the backends of the databases in a node's home.
-func backendsIn(home string) (b join.Backends) {
+func backendsIn(home string) (backends join.Backends) {
 	for _, database := range []string{join.StateDB, join.AppDB} {
-		_ = fs.WalkDir(os.DirFS(home), database, func(name string, e fs.DirEntry, err error) error {
-			if err == nil && !e.IsDir() {
-				b.Note(name)
+		_ = fs.WalkDir(os.DirFS(home), database, func(name string, entry fs.DirEntry, err error) error {
+			if err == nil && !entry.IsDir() {
+				backends.Note(name)
 			}
 			return err
 		}) // a missing database has no backend
 	}
-	return b
+	return backends
 }
 
-// refuseBackends returns an error if the node cannot open the archive's databases. It accepts the configured
-// backend. It also accepts the backend of the previous data, because a flag or the binary itself may override the
-// configuration files.
+// checkBackends returns an error if the node cannot open the archive's databases. It accepts the configured backend.
+// It also accepts the backend of the previous data, because a flag or the binary itself may override the configuration
+// files.
 func (c Chain) refuseBackends(archive join.Backends) error {
 	for _, db := range []struct {
 		name, setting                 string
@@ -56,11 +56,11 @@ func (c Chain) refuseBackends(archive join.Backends) error {
 		if db.configured == "cleveldb" { // uses the same file format as goleveldb
 			db.configured = join.GoLevelDB
 		}
-		own := cmp.Or(db.configured, db.existing)
+		nodeBackend := cmp.Or(db.configured, db.existing)
 		supported := db.archive == db.configured || db.archive == db.existing
-		if own != "" && db.archive != "" && !supported {
-			return fault.New(fault.Config, "the snapshot's %s has the database backend %s, but the node uses %s", db.name, db.archive, own).
-				Hint("use a snapshot for %s, or change %s", own, db.setting)
+		if nodeBackend != "" && db.archive != "" && !supported {
+			return fault.New(fault.Config, "the snapshot's %s has the database backend %s, but the node uses %s", db.name, db.archive, nodeBackend).
+				Hint("use a snapshot for %s, or change %s", nodeBackend, db.setting)
 		}
 	}
 	return nil

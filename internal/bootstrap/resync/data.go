@@ -16,23 +16,28 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
+// This file lists, moves and deletes the chain data in a node's home directory. It never touches the node's keys or its
+// signing state (priv_validator_state.json), even if they are inside the data directory.
+
 const defaultState = "data/priv_validator_state.json"
 
-// nodeFiles holds the paths that config.toml specifies for the node's keys and signing state.
+// signerPaths holds the paths that config.toml specifies for the node's keys and signing state.
 type nodeFiles struct {
 	State   string `toml:"priv_validator_state_file"`
 	Key     string `toml:"priv_validator_key_file"`
 	NodeKey string `toml:"node_key_file"`
 }
 
-// readNodeFiles returns the paths relative to home. A path outside of home is empty.
-func readNodeFiles(home string) (own nodeFiles) {
-	// Without a readable file the defaults apply. rollcall-node writes a new one at each start.
+// readSignerPaths reads the paths from config.toml, and makes them relative to home. It returns an empty string for a
+// path outside of home.
+func readNodeFiles(home string) (configured nodeFiles) {
+	// Without a readable file the defaults apply. A damaged file does no harm if rollcall-node runs the node, because
+	// it writes a new config.toml at each start.
 	if raw, err := os.ReadFile(filepath.Join(home, "config", "config.toml")); err == nil {
-		_ = toml.Unmarshal(raw, &own)
+		_ = toml.Unmarshal(raw, &configured)
 	}
-	own.State = cmp.Or(own.State, defaultState)
-	for _, path := range []*string{&own.State, &own.Key, &own.NodeKey} {
+	configured.State = cmp.Or(configured.State, defaultState)
+	for _, path := range []*string{&configured.State, &configured.Key, &configured.NodeKey} {
 		if filepath.IsAbs(*path) {
 			*path, _ = filepath.Rel(home, *path)
 		}
@@ -41,14 +46,14 @@ func readNodeFiles(home string) (own nodeFiles) {
 			*path = ""
 		}
 	}
-	return own
+	return configured
 }
 
-// protected returns the entries of the data directory that hold keys or a signing state. A resync must not touch
-// them.
+// protectedEntries returns the entries of the data directory that hold keys or a signing state. They must stay in place when
+// the chain data is replaced.
 func (v *Volume) protected() (names []string, err error) {
-	own := readNodeFiles(v.home)
-	for _, path := range []string{own.State, own.Key, own.NodeKey} {
+	configured := readNodeFiles(v.home)
+	for _, path := range []string{configured.State, configured.Key, configured.NodeKey} {
 		inData, found := strings.CutPrefix(filepath.ToSlash(path), "data/")
 		if !found {
 			continue
@@ -63,7 +68,7 @@ func (v *Volume) protected() (names []string, err error) {
 	return append(names, signerEntries(v.path("data"))...), nil
 }
 
-// chainData lists the chain's entries in the data directory below root, relative to root.
+// listChainData lists the chain's entries in the data directory below root, relative to root.
 func (v *Volume) chainData(root string) (paths []string, err error) {
 	protected, err := v.protected()
 	if err != nil {
@@ -73,31 +78,32 @@ func (v *Volume) chainData(root string) (paths []string, err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("list the chain data: %w", err)
 	}
-	for _, e := range entries {
-		if join.IsChainData(e.Name()) && !slices.Contains(protected, e.Name()) {
-			paths = append(paths, filepath.Join("data", e.Name()))
+	for _, entry := range entries {
+		if join.IsChainData(entry.Name()) && !slices.Contains(protected, entry.Name()) {
+			paths = append(paths, filepath.Join("data", entry.Name()))
 		}
 	}
 	return paths, nil
 }
 
-// stagedBesideData lists the directories that the extracted archive has next to its data directory, such as wasm.
+// listStagedExtraDirs lists the directories that the extracted archive has next to its data directory, such as wasm.
 func (v *Volume) stagedBesideData() (names []string, err error) {
 	entries, err := os.ReadDir(v.path(stagingDir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("list the extracted snapshot: %w", err)
 	}
-	for _, e := range entries {
-		if e.Name() != "data" {
-			names = append(names, e.Name())
+	for _, entry := range entries {
+		if entry.Name() != "data" {
+			names = append(names, entry.Name())
 		}
 	}
 	return names, nil
 }
 
-// skipUnknown deletes those extracted directories next to the data directory that must not be installed. An unknown
-// directory must not replace an existing one, which may belong to the user. If the data directory is a separate
-// mount, no directory can be moved out of it.
+// dropUnknownExtraDirs deletes some of the directories that the extracted archive has next to its data directory, and
+// returns their names. A directory that is not known to hold chain data is deleted if the node's home has a directory
+// of that name, which may belong to the user. All of the directories are deleted if the node's data directory is a
+// separate mount, because they could not be moved out of that mount.
 func (v *Volume) skipUnknown() (skipped []string, err error) {
 	names, err := v.stagedBesideData()
 	for _, name := range names {
@@ -111,32 +117,33 @@ func (v *Volume) skipUnknown() (skipped []string, err error) {
 	return skipped, err
 }
 
-// removePrevious deletes the current chain data, or moves it to oldDataDir. Data that is already in oldDataDir is
-// deleted only for a user's request.
+// removePreviousData deletes the current chain data, or moves it to oldDataDir if r.BackupName is set. If it deletes
+// the data for a user's request, it also deletes the earlier copies in oldDataDir.
 func (v *Volume) removePrevious(r replacement) (err error) {
-	var more []string
+	var extraPaths []string
 	if r.Staged {
-		if more, err = v.stagedBesideData(); err != nil {
+		if extraPaths, err = v.stagedBesideData(); err != nil {
 			return err
 		}
 	}
 	if r.KeepAs == "" && r.ID != "" {
-		more = append(more, oldDataDir, chunksDir)
+		extraPaths = append(extraPaths, oldDataDir, chunksDir)
 	}
-	return v.removeData(r.KeepAs, more...)
+	return v.removeData(r.KeepAs, extraPaths...)
 }
 
-// removeData moves the chain data and the extra paths to oldDataDir/keepAs. If keepAs is empty, it deletes them.
-func (v *Volume) removeData(keepAs string, extra ...string) error {
+// removeData moves the chain data and the extra paths to oldDataDir/backupName. If backupName is empty, it deletes
+// them.
+func (v *Volume) removeData(backupName string, extra ...string) error {
 	paths, err := v.chainData(v.home)
 	if err != nil {
 		return err
 	}
 	for _, path := range append(paths, extra...) {
-		if keepAs == "" {
+		if backupName == "" {
 			err = os.RemoveAll(v.path(path))
 		} else {
-			err = move(v.path(path), v.path(oldDataDir, keepAs, path))
+			err = move(v.path(path), v.path(oldDataDir, backupName, path))
 		}
 		if err != nil {
 			return fmt.Errorf("remove the previous chain data: %w", err)
@@ -145,19 +152,20 @@ func (v *Volume) removeData(keepAs string, extra ...string) error {
 	return nil
 }
 
-// install moves the extracted archive into place.
+// installStagedData moves the extracted archive into place.
 func (v *Volume) install() error {
 	paths, err := v.chainData(v.path(stagingDir))
 	if err != nil {
 		return err
 	}
-	foreign := signerEntries(v.path(stagingDir, "data"))
-	paths = slices.DeleteFunc(paths, func(path string) bool { return slices.Contains(foreign, filepath.Base(path)) })
-	more, err := v.stagedBesideData()
+	// The archive may contain the keys or the signing state of the node that it was made from.
+	signerFiles := signerEntries(v.path(stagingDir, "data"))
+	paths = slices.DeleteFunc(paths, func(path string) bool { return slices.Contains(signerFiles, filepath.Base(path)) })
+	extraPaths, err := v.stagedBesideData()
 	if err != nil {
 		return err
 	}
-	for _, path := range append(paths, more...) {
+	for _, path := range append(paths, extraPaths...) {
 		if err := move(v.path(stagingDir, path), v.path(path)); err != nil {
 			return fmt.Errorf("install the snapshot: %w", err)
 		}
@@ -176,20 +184,20 @@ func move(from, to string) error {
 	return os.Rename(from, to)
 }
 
-// reclaimable returns the bytes that a request without KeepOld deletes.
+// reclaimableBytes returns how many bytes a deletion of the chain data and of its earlier copies would free.
 func (v *Volume) reclaimable() (int64, error) {
 	paths, err := v.chainData(v.home)
 	return v.size(append(paths, oldDataDir, chunksDir)...), err
 }
 
-// size returns the bytes that paths in the node's home occupy.
+// diskUsage returns the bytes that paths in the node's home occupy.
 func (v *Volume) size(paths ...string) (size int64) {
 	for _, path := range paths {
-		_ = filepath.WalkDir(v.path(path), func(_ string, e fs.DirEntry, err error) error {
+		_ = filepath.WalkDir(v.path(path), func(_ string, entry fs.DirEntry, err error) error {
 			if err != nil {
 				return err
 			}
-			info, err := e.Info()
+			info, err := entry.Info()
 			if err == nil {
 				size += occupied(info)
 			}

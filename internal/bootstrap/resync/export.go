@@ -36,31 +36,33 @@ func Export(w io.Writer, home string) error {
 	if err != nil {
 		return err
 	}
-	// Two kinds of file may change. Consensus writes its WAL in every round, and CometBFT repairs a partial last
-	// entry. A database's text log is not part of its content.
-	volatile := func(name string, _ fileVersion) bool {
+	// Two kinds of file may change without harm. CometBFT writes its consensus WAL in every round, and repairs a
+	// partial last entry when it reads the WAL. A file named LOG is a database's diagnostic output, not a part of its
+	// content.
+	mayChange := func(name string, _ fileVersion) bool {
 		return strings.HasPrefix(name, "data/cs.wal/") || filepath.Base(name) == "LOG"
 	}
-	maps.DeleteFunc(before, volatile)
-	maps.DeleteFunc(after, volatile)
+	maps.DeleteFunc(before, mayChange)
+	maps.DeleteFunc(after, mayChange)
 	if !maps.Equal(before, after) {
 		return errors.New("the chain data has changed during the export")
 	}
 	return archive.Close()
 }
 
+// listFilesToExport returns the size and modification time of each file to export, by its path relative to home.
 func listExport(home string) (map[string]fileVersion, error) {
 	v := &Volume{home: home}
 	roots, err := v.chainData(home)
 	if err != nil {
 		return nil, err
 	}
-	beside, err := v.chainDirectories()
-	roots = append(roots, beside...)
+	extraDirs, err := v.chainDirectories()
+	roots = append(roots, extraDirs...)
 	files := map[string]fileVersion{}
 	for _, root := range roots {
-		err = errors.Join(err, fs.WalkDir(os.DirFS(home), root, func(name string, e fs.DirEntry, err error) error {
-			if err != nil || !e.Type().IsRegular() {
+		err = errors.Join(err, fs.WalkDir(os.DirFS(home), root, func(name string, entry fs.DirEntry, err error) error {
+			if err != nil || !entry.Type().IsRegular() {
 				return err
 			}
 			// A file directly in the data directory may belong to the user, so only known files are exported.
@@ -68,7 +70,7 @@ func listExport(home string) (map[string]fileVersion, error) {
 			if unknown || join.IsKeyFile(name) {
 				return nil
 			}
-			info, err := e.Info()
+			info, err := entry.Info()
 			if err == nil {
 				files[name] = fileVersion{info.Size(), info.ModTime().UnixNano()}
 			}

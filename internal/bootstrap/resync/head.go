@@ -22,29 +22,29 @@ type Head struct {
 	Time    time.Time // in the block's header; zero if the state has none
 }
 
-// ErrBackend is the error for a state database that is not goleveldb.
+// ErrUnsupportedBackend is the error for a state database that is not goleveldb.
 var ErrBackend = errors.New("the database backend is not goleveldb")
 
 // ReadHead reads CometBFT's state database in a node's home. The node must be stopped.
-func ReadHead(home string) (h Head, err error) {
+func ReadHead(home string) (head Head, err error) {
 	dir := filepath.Join(home, join.StateDB)
 	if _, err := os.Stat(dir); err != nil {
-		return h, err
+		return head, err
 	}
-	if b := backendsIn(home).Comet; b != "" && b != join.GoLevelDB {
-		return h, ErrBackend
+	if backend := backendsIn(home).Comet; backend != "" && backend != join.GoLevelDB {
+		return head, ErrBackend
 	}
 	db, err := leveldb.OpenFile(dir, &opt.Options{ReadOnly: true, ErrorIfMissing: true})
 	if err != nil {
-		return h, fmt.Errorf("open %s: %w", join.StateDB, err)
+		return head, fmt.Errorf("open %s: %w", join.StateDB, err)
 	}
 	defer func() { _ = db.Close() }()
 	state, err := db.Get([]byte("stateKey"), nil)
 	if errors.Is(err, leveldb.ErrNotFound) {
-		return h, nil
+		return head, nil
 	}
 	if err != nil {
-		return h, fmt.Errorf("read %s: %w", join.StateDB, err)
+		return head, fmt.Errorf("read %s: %w", join.StateDB, err)
 	}
 	const chainID, lastBlockHeight, lastBlockID, lastBlockTime = 2, 3, 4, 5 // fields of tendermint.state.State
 	const hash = 1                                                          // field of tendermint.types.BlockID
@@ -65,24 +65,23 @@ func parseTimestamp(message []byte) time.Time {
 	return time.Unix(lastNumber(message, seconds), lastNumber(message, nanos))
 }
 
-// lastNumber is like lastField, for a varint. It returns 0 if the field is absent.
+// lastProtoVarint is like lastProtoField, for a varint. It returns 0 if the field is absent.
 func lastNumber(message []byte, number protowire.Number) int64 {
 	value, _ := protowire.ConsumeVarint(lastField(message, number))
 	return int64(value)
 }
 
-// lastField returns the last value of a field in a protobuf message, without its length; nil if it
-// is absent.
+// lastProtoField returns the last value of a field in a protobuf message, without the length prefix; nil if it is absent.
 func lastField(message []byte, number protowire.Number) (value []byte) {
 	for len(message) > 0 {
-		n, kind, length := protowire.ConsumeField(message)
+		fieldNumber, wireType, length := protowire.ConsumeField(message)
 		if length < 0 {
 			return nil
 		}
-		if n == number {
-			_, _, tag := protowire.ConsumeTag(message)
-			value = message[tag:length]
-			if kind == protowire.BytesType {
+		if fieldNumber == number {
+			_, _, tagLength := protowire.ConsumeTag(message)
+			value = message[tagLength:length]
+			if wireType == protowire.BytesType {
 				value, _ = protowire.ConsumeBytes(value)
 			}
 		}

@@ -10,25 +10,30 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
+// Chain data is replaced by renaming files, which works only within one mount. This file finds separate mounts in a
+// node's home directory before anything is moved or deleted.
+
 // isMount reports whether a directory in the node's home is on a different mount than its parent. Comparing device
-// numbers would miss a subPath of the same volume, so it renames a file that does not exist. Linux returns EXDEV
-// before it searches for the file. The test writes nothing, and works on a full or read-only volume.
+// numbers would miss a subPath mount of the same volume. So isMount tries to rename a file that does not exist into the
+// parent directory. Across mounts, Linux returns EXDEV before it searches for the file. The test writes nothing, and
+// works on a full or read-only volume.
 func (v *Volume) isMount(dir string) bool {
 	const absent = ".rollcall-mount-test"
 	return errors.Is(os.Rename(v.path(dir, absent), v.path(filepath.Dir(dir), absent)), syscall.EXDEV)
 }
 
-// refuseBeside returns an error if the data directory is a separate mount, and the archive has chain data outside
+// checkExtraDirInstallable returns an error if the data directory is a separate mount, and the archive has chain data outside
 // that directory.
-func (v *Volume) refuseBeside(x join.Extracted) error {
-	if v.workDir == "" || x.Beside == "" {
+func (v *Volume) refuseBeside(extracted join.Extracted) error {
+	if v.workDir == "" || extracted.Beside == "" {
 		return nil
 	}
 	return fault.New(fault.Config, "the snapshot has the directory %q beside data, but %s is a mount of its own",
-		fault.Clip(x.Beside, 100), v.path("data")).
+		fault.Clip(extracted.Beside, 100), v.path("data")).
 		Hint("use an archive of only the data directory, or keep all of %s on one volume", v.home)
 }
 
+// requireSameMount returns an error if dir is on a different mount than its parent.
 func (v *Volume) refuseMount(dir string) error {
 	if !v.isMount(dir) {
 		return nil
@@ -38,9 +43,10 @@ func (v *Volume) refuseMount(dir string) error {
 		Hint("stop the node, move that directory's content into the volume of the node's home, and remove the separate mount")
 }
 
-// checkMounts refuses a replacement that would rename files between mounts, or remove a mount point.
+// checkMounts returns an error for a replacement of the chain data that would rename files between mounts, or remove a
+// mount point.
 func (v *Volume) checkMounts(r replacement) error {
-	if v.workDir == "" && (r.Staged || r.KeepAs != "") { // a deletion alone stays within the data directory
+	if v.workDir == "" && (r.Staged || r.KeepAs != "") { // files would be renamed into or out of the data directory
 		if err := v.refuseMount("data"); err != nil {
 			return err
 		}
@@ -60,12 +66,12 @@ func (v *Volume) checkMounts(r replacement) error {
 	return nil
 }
 
-// chainDirectories lists the chain's directories beside the data directory, such as wasm.
+// listExtraDirs lists the chain's directories beside the data directory, such as wasm.
 func (v *Volume) chainDirectories() (names []string, err error) {
 	entries, err := os.ReadDir(v.home)
-	for _, e := range entries {
-		if e.IsDir() && join.IsChainDirectory(e.Name()) {
-			names = append(names, e.Name())
+	for _, entry := range entries {
+		if entry.IsDir() && join.IsChainDirectory(entry.Name()) {
+			names = append(names, entry.Name())
 		}
 	}
 	return names, err

@@ -12,19 +12,20 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
-// checkOwner returns an error unless the chain data belongs to the given user ID. Otherwise the node could not read
-// the files that this process writes. It does not check a request that has already changed the volume, because that
-// request must continue. It writes nothing.
-func checkOwner(home, id string, user int) error {
+// checkOwner returns an error unless the chain data belongs to uid, which is the user of this process. If the node ran
+// as another user, it could not read the files that this process writes. The check is skipped if the request with this
+// ID has already changed the volume, because that request must then be completed. checkOwner writes nothing.
+func checkOwner(home, requestID string, uid int) error {
 	for _, dir := range []string{"", innerDir} {
-		j, _ := readJournal(filepath.Join(home, dir, journalFile)) // Open reports an error
-		inProgress := j.Current != nil && j.Current.ID == id
-		finished := slices.ContainsFunc(j.Finished, func(s nodeapi.Sync) bool { return s.ID == id })
+		saved, _ := readJournal(filepath.Join(home, dir, journalFile)) // Open reports an unreadable journal later
+		inProgress := saved.Current != nil && saved.Current.ID == requestID
+		finished := slices.ContainsFunc(saved.Finished, func(s nodeapi.Sync) bool { return s.ID == requestID })
 		if inProgress || finished {
 			return nil
 		}
 	}
-	// The node replaces these files, so its user owns them even if an init container has created the directories.
+	// The owner of a directory proves nothing, because an init container may have created it. The node itself rewrites
+	// these files, so they belong to its user. If a file is not accessible, its nearest accessible parent is checked.
 	for _, name := range []string{join.StateDB + "/CURRENT", join.AppDB + "/CURRENT", defaultState} {
 		path := filepath.Join(home, name)
 		info, err := os.Stat(path)
@@ -35,10 +36,10 @@ func checkOwner(home, id string, user int) error {
 		if err != nil {
 			continue
 		}
-		if owner(info) == user {
+		if owner(info) == uid {
 			break
 		}
-		return fault.New(fault.Refused, "%s belongs to user %d, not to user %d", path, owner(info), user).
+		return fault.New(fault.Refused, "%s belongs to user %d, not to user %d", path, owner(info), uid).
 			Hint("specify the node's user with --run-as %d", owner(info))
 	}
 	return nil

@@ -15,19 +15,20 @@ const (
 	signerFileDepth = 3
 )
 
-// signerEntries returns the entries of a data directory that are or contain a signing state or a key. It recognizes
-// such files by their content too, because a restore Job may not have the config.toml that names them.
-func signerEntries(data string) (names []string) {
-	dir := os.DirFS(data)
-	_ = fs.WalkDir(dir, ".", func(name string, e fs.DirEntry, err error) error {
-		top, _, _ := strings.Cut(name, "/")
-		mayHoldKeys := !strings.HasSuffix(top, ".db") && join.IsChainData(top) && strings.Count(name, "/") < signerFileDepth
+// signerEntries returns the entries of a data directory that are or contain a key or a signing state
+// (priv_validator_state.json). It recognizes such files by their content too, because config.toml may give them any
+// name, and this process may not have access to config.toml.
+func signerEntries(dataDir string) (names []string) {
+	dir := os.DirFS(dataDir)
+	_ = fs.WalkDir(dir, ".", func(name string, entry fs.DirEntry, err error) error {
+		topEntry, _, _ := strings.Cut(name, "/")
+		mayHoldKeys := !strings.HasSuffix(topEntry, ".db") && join.IsChainData(topEntry) && strings.Count(name, "/") < signerFileDepth
 		switch {
-		case err != nil: // chainData reports an unreadable data directory
-		case e.IsDir() && !mayHoldKeys:
+		case err != nil: // Volume.listChainData reports an unreadable data directory
+		case entry.IsDir() && !mayHoldKeys:
 			return fs.SkipDir
 		case join.IsKeyFile(name) || isSignerFile(dir, name):
-			names = append(names, top)
+			names = append(names, topEntry)
 		}
 		return nil //nolint:nilerr // the walk continues with the readable entries
 	})

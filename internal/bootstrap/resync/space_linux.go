@@ -19,7 +19,7 @@ func freeSpace(dir string) (int64, error) {
 	return int64(s.Bavail) * int64(s.Bsize), nil //nolint:unconvert // the types depend on the architecture
 }
 
-// occupied returns the bytes that a file takes up, which is less than its size if it is sparse.
+// sizeOnDisk returns the bytes that a file takes up, which is less than its size if it is sparse.
 func occupied(info fs.FileInfo) int64 {
 	if s, ok := info.Sys().(*syscall.Stat_t); ok {
 		return s.Blocks * 512
@@ -27,7 +27,7 @@ func occupied(info fs.FileInfo) int64 {
 	return info.Size()
 }
 
-// owner returns the user ID of a file's owner.
+// ownerUID returns the user ID of a file's owner.
 func owner(info fs.FileInfo) int {
 	if s, ok := info.Sys().(*syscall.Stat_t); ok {
 		return int(s.Uid)
@@ -35,7 +35,7 @@ func owner(info fs.FileInfo) int {
 	return -1
 }
 
-// flush writes the file system of dir to its disk.
+// syncFileSystem writes the file system of dir to its disk.
 func flush(dir string) error {
 	f, err := os.Open(dir)
 	if err == nil {

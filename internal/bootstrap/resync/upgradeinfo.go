@@ -10,9 +10,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/atomicfile"
 )
 
-// upgradeInfoFile is written by x/upgrade at the halt for an upgrade, and stays afterwards. The new
-// binary reads it at that height to add and remove stores. Cosmovisor reads it at every start, and
-// attempts the upgrade unless its current binary has that name.
+// upgradeInfoFile is written by x/upgrade at the halt for an upgrade, and stays afterwards. The new binary reads it at
+// that height to add and remove stores. Cosmovisor reads it at every start, and attempts the upgrade unless its current
+// binary is already the one for the upgrade that the file names.
 const upgradeInfoFile = "data/upgrade-info.json"
 
 type upgradeInfo struct {
@@ -35,37 +35,41 @@ func readUpgradeInfo(path string) (info upgradeInfo) {
 	return info
 }
 
-// stageUpgradeInfo decides which upgrade-info.json is installed with an extracted archive. The node keeps its own
-// file, unless it still has to apply the upgrade that the archive's file names.
-func (v *Volume) stageUpgradeInfo(own upgradeInfo) error {
+// stageUpgradeInfo decides which upgrade-info.json is installed with an extracted archive. nodeInfo is the node's
+// current file. The node keeps that file, unless it still has to apply the upgrade that the archive's file names.
+func (v *Volume) stageUpgradeInfo(nodeInfo upgradeInfo) error {
 	path := v.path(stagingDir, upgradeInfoFile)
 	head, _ := ReadHead(v.path(stagingDir)) // the height is 0 for another database backend
-	if head.Height > 0 && Predates(head.Height, own.Height) {
-		own = upgradeInfo{} // Cosmovisor could switch too early; the node writes the file again at the height
+	if head.Height > 0 && Predates(head.Height, nodeInfo.Height) {
+		// The archive ends before the node's last upgrade. With the node's file, Cosmovisor could switch binaries too
+		// early. The node writes the file again when it reaches the upgrade height.
+		nodeInfo = upgradeInfo{}
 	}
-	if published := readUpgradeInfo(path); published.Height > own.Height && v.mustApply(published, head.Height) {
+	if archiveInfo := readUpgradeInfo(path); archiveInfo.Height > nodeInfo.Height && v.mustApply(archiveInfo, head.Height) {
 		return nil
 	}
-	if err := os.RemoveAll(path); err != nil || own.raw == nil {
+	if err := os.RemoveAll(path); err != nil || nodeInfo.raw == nil {
 		return err
 	}
-	return atomicfile.Write(path, own.raw)
+	return atomicfile.Write(path, nodeInfo.raw)
 }
 
 // mustApply reports whether a node needs the upgrade-info.json of an upgrade to continue from data that ends at
 // height. height is 0 if it is unknown.
-func (v *Volume) mustApply(u upgradeInfo, height int64) bool {
-	if height > 0 && height < u.Height {
-		return !Predates(height, u.Height)
+func (v *Volume) mustApply(upgrade upgradeInfo, height int64) bool {
+	if height > 0 && height < upgrade.Height {
+		return !Predates(height, upgrade.Height) // true if the data ends right at the halt for the upgrade
 	}
 	if _, err := os.Lstat(v.path("cosmovisor")); err != nil {
-		// Data of unknown height may end right at the upgrade. At any other height the binary ignores the file.
+		// Without Cosmovisor, only the chain binary reads the file, and only at the upgrade height. Data of unknown
+		// height may end right there, so it gets the file.
 		return height == 0
 	}
-	// A node that has missed the upgrade needs the file to switch to the binary that it has prepared.
-	prepared := slices.ContainsFunc([]string{u.Name, strings.ToLower(u.Name)}, func(name string) bool {
+	// If the node has missed the upgrade, Cosmovisor needs the file to switch to the upgrade's binary, provided that
+	// the binary is installed.
+	hasBinary := slices.ContainsFunc([]string{upgrade.Name, strings.ToLower(upgrade.Name)}, func(name string) bool {
 		binaries, _ := os.ReadDir(v.path("cosmovisor", "upgrades", url.PathEscape(name), "bin"))
 		return len(binaries) > 0
 	})
-	return prepared && u.Height > readUpgradeInfo(v.path("cosmovisor", "current", "upgrade-info.json")).Height
+	return hasBinary && upgrade.Height > readUpgradeInfo(v.path("cosmovisor", "current", "upgrade-info.json")).Height
 }

@@ -1,7 +1,9 @@
 // Package resync replaces the chain data on a node's volume, from an archive or for a state sync.
 //
+// Such a replacement is called a resync. A user requests it, or a node starts it because its data is too old.
+//
 // Guarantees:
-//   - The signing state is never moved, deleted or lowered, and none is taken from an archive.
+//   - The signing state (priv_validator_state.json) is never moved, deleted, lowered, or taken from an archive.
 //   - A request is carried out once, however often the process is killed.
 //   - The previous data is moved aside, and kept until the caller has seen the new data work. It is
 //     deleted earlier only if the request allows that, and the volume cannot hold both.
@@ -10,9 +12,9 @@
 //
 // A journal on the volume records each stage, so that the next process can continue an interrupted resync.
 //
-// The package verifies that an archive belongs to the chain only if its backend is goleveldb. That check precedes
-// any deletion only if the volume has room for the archive's state database. The package does not check that the
-// chain binary has stopped.
+// The package can verify that an archive belongs to the chain only if the archive's database backend is goleveldb. If
+// the volume has no room for even the archive's state.db, the previous data may be deleted before that check. The
+// package does not check that the chain binary has stopped.
 package resync
 
 import (
@@ -31,11 +33,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
-// innerDir holds the working files of a resync if the data directory is a separate mount, because a file cannot be
+// workDirInData holds the working files of a resync if the data directory is a separate mount, because a file cannot be
 // renamed across mounts.
 const innerDir = "data/" + join.WorkDir
 
-// The working files of a resync. They are in the node's home or in innerDir.
+// The working files of a resync. They are in the node's home or in workDirInData.
 const (
 	journalFile = "resync.json"
 	stagingDir  = "snapshot.part"
@@ -43,10 +45,10 @@ const (
 	oldDataDir  = "old-data"
 )
 
-// maxFinished is how many finished requests the journal keeps.
+// maxFinishedRequests is how many finished requests the journal keeps.
 const maxFinished = 32
 
-// stage is the progress of a replacement, from the first change to the previous data.
+// stage is the step that a replacement has reached. The first stage begins with the first change to the previous data.
 type stage string
 
 const (
@@ -64,23 +66,24 @@ const (
 type replacement struct {
 	ID    string `json:"id,omitempty"`
 	Stage stage  `json:"stage"`
-	// KeepAs is the directory in oldDataDir that gets the previous data; empty to delete it.
+	// BackupName is the directory in oldDataDir to which the previous data is moved. If it is empty, that data is
+	// deleted.
 	KeepAs string `json:"keepAs,omitempty"`
-	// Staged is true when stagingDir holds a verified archive.
+	// HasArchive is true when stagingDir holds a verified archive.
 	Staged bool `json:"staged,omitempty"`
-	// Temporary is true if the previous data is deleted once the new data works. If the replacement has an ID, all
+	// DeleteOnSuccess is true if the previous data is deleted once the new data works. If the replacement has an ID, all
 	// other data in oldDataDir is deleted then too.
 	Temporary bool `json:"temporary,omitempty"`
-	// Expendable is true if the previous data may be deleted earlier, when the volume is full.
+	// DeleteIfFull is true if the previous data may be deleted earlier, when the volume is full.
 	Expendable bool `json:"expendable,omitempty"`
-	// Beside are the archive's directories outside of the data directory.
+	// ExtraDirs are the archive's directories next to the data directory, such as wasm.
 	Beside []string `json:"beside,omitempty"`
 	// Failure is why the replacement is being rolled back.
 	Failure string `json:"failure,omitempty"`
 }
 
-// revertible reports whether the previous data is kept, and is worth a rollback. That is true for a request and for
-// an optional state sync. In any other case the node has moved the data aside because it had already failed.
+// canRollBack reports whether the previous data is kept, and is worth a rollback. That is true for a request and for an
+// optional state sync. In any other case the node has moved the data aside because it could not run on that data.
 func (r *replacement) revertible() bool {
 	if r == nil || r.KeepAs == "" {
 		return false
@@ -88,20 +91,20 @@ func (r *replacement) revertible() bool {
 	return r.ID != "" || r.optional()
 }
 
-// optional reports whether the node has moved working data aside without a request, because a state sync is faster
+// isOptionalSync reports whether the node has moved working data aside without a request, because a state sync is faster
 // than a replay of the missing blocks.
 func (r *replacement) optional() bool { return r != nil && r.ID == "" && r.Temporary }
 
-// lost reports whether a request has deleted the previous data.
+// deletedPreviousData reports whether a request has deleted the previous data.
 func (r *replacement) lost() bool { return r != nil && r.ID != "" && r.KeepAs == "" }
 
 // journal is the content of journalFile.
 type journal struct {
 	Current  *replacement   `json:"current,omitempty"`
 	Finished []nodeapi.Sync `json:"finished,omitempty"`
-	// Accepted is the last accepted replacement, for as long as undo can roll it back.
+	// LastAccepted is the last accepted replacement, for as long as rollBackRequest can roll it back.
 	Accepted *replacement `json:"accepted,omitempty"`
-	// Obsolete are the directories in oldDataDir that Discard deletes.
+	// ObsoleteBackups are the directories in oldDataDir that DeletePreviousData deletes.
 	Obsolete []string `json:"obsolete,omitempty"`
 }
 
@@ -110,9 +113,9 @@ type Volume struct {
 	home    string
 	log     *slog.Logger
 	journal journal
-	// workDir is the directory with the working files, relative to home: empty or innerDir.
+	// workDir is the directory with the working files, relative to home: empty or workDirInData.
 	workDir string
-	// free returns the available bytes.
+	// freeBytes returns the available bytes.
 	free func(dir string) (int64, error)
 }
 
@@ -123,7 +126,8 @@ func Open(home string, log *slog.Logger) (*Volume, error) {
 	if !v.isMount("data") {
 		return v, v.resume()
 	}
-	// An earlier version kept its journal in the home directory, whatever the mounts.
+	// The data directory is a separate mount, so the working files belong into it. An earlier version of Rollcall
+	// always kept the journal in the home directory, so a replacement that is recorded there is finished first.
 	if _, err := os.Stat(v.path(journalFile)); err == nil {
 		if err := v.resume(); err != nil || v.journal.Current != nil {
 			return v, err
@@ -176,7 +180,7 @@ func (v *Volume) path(name ...string) string {
 	return filepath.Join(v.home, filepath.Join(name...))
 }
 
-// root returns a directory on the file system that has the chain data.
+// dataFileSystemDir returns a directory on the file system that has the chain data.
 func (v *Volume) root() string { return v.path(filepath.Dir(v.workDir)) }
 
 func (v *Volume) at(s stage) bool { return v.journal.Current != nil && v.journal.Current.Stage == s }
@@ -202,7 +206,7 @@ func (v *Volume) advance(to stage) error {
 
 func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
-// begin records a replacement and removes the previous data.
+// beginReplacement records a replacement and removes the previous data.
 func (v *Volume) begin(r replacement) error {
 	if _, err := v.protected(); err != nil {
 		return err
@@ -229,25 +233,25 @@ func (v *Volume) begin(r replacement) error {
 	return v.proceed()
 }
 
-// proceed carries out the stages that only move or delete files, and need no download and no running node.
+// runFileStages carries out the stages that only move or delete files, and need no download and no running node.
 func (v *Volume) proceed() error {
-	r := v.journal.Current
+	current := v.journal.Current
 	if v.at(discarding) || v.at(reverting) {
 		return v.moveBack()
 	}
 	if v.at(clearing) {
-		if err := v.removePrevious(*r); err != nil {
+		if err := v.removePrevious(*current); err != nil {
 			return err
 		}
 		next := cleared
-		if r.Staged {
+		if current.Staged {
 			next = installing
 		}
 		if err := v.advance(next); err != nil {
 			return err
 		}
 	}
-	if v.at(verifying) && !r.revertible() { // MakeRoom was interrupted
+	if v.at(verifying) && !current.revertible() { // DeletePreviousDataIfFull was interrupted
 		return v.complete()
 	}
 	if !v.at(installing) {
@@ -259,7 +263,7 @@ func (v *Volume) proceed() error {
 	return v.complete()
 }
 
-// finish records and reports the end of a replacement.
+// finishReplacement records and reports the end of a replacement.
 func (v *Volume) finish(result nodeapi.Sync) error {
 	v.journal.Current = nil
 	if result.ID != "" {
@@ -273,33 +277,33 @@ func (v *Volume) finish(result nodeapi.Sync) error {
 	return nil
 }
 
-// Report writes a resync's status to the log, where Rollcall's steps read it.
-func (v *Volume) Report(s nodeapi.Sync) {
-	if r := v.journal.Current; r != nil && r.ID == s.ID {
-		s.DataLost, s.Revertible = r.lost(), r.revertible()
+// LogStatus writes a resync's status to the log, where the Rollcall operation that has made the request reads it.
+func (v *Volume) Report(status nodeapi.Sync) {
+	if current := v.journal.Current; current != nil && current.ID == status.ID {
+		status.DataLost, status.Revertible = current.lost(), current.revertible()
 	}
-	v.log.Info(nodeapi.SyncMessage, "sync", s)
+	v.log.Info(nodeapi.SyncMessage, "sync", status)
 }
 
-// ReportLast repeats the result of the last request, if there was one.
+// LogLastResult repeats the result of the last request, if there was one.
 func (v *Volume) ReportLast() {
 	if all := v.journal.Finished; len(all) > 0 {
 		v.Report(all[len(all)-1])
 	}
 }
 
-// Result returns how a request has ended; false if it has not.
-func (v *Volume) Result(id string) (nodeapi.Sync, bool) {
-	i := slices.IndexFunc(v.journal.Finished, func(s nodeapi.Sync) bool { return s.ID == id })
+// Result returns the final status of a request. The second result is false if the request has not finished.
+func (v *Volume) Result(requestID string) (nodeapi.Sync, bool) {
+	i := slices.IndexFunc(v.journal.Finished, func(s nodeapi.Sync) bool { return s.ID == requestID })
 	if i < 0 {
 		return nodeapi.Sync{}, false
 	}
 	return v.journal.Finished[i], true
 }
 
-// Refuse records that a request has failed, and rolls back to the previous data if that was kept. It returns an
-// error if the volume holds partial data.
-func (v *Volume) Refuse(id string, cause error) error {
+// FailRequest records that a request has failed, and rolls back to the previous data if that was kept. It returns cause if
+// the volume holds partly moved data, on which the node must not start.
+func (v *Volume) Refuse(requestID string, cause error) error {
 	if v.at(clearing) && v.Revertible() {
 		return v.undoClearing(cause)
 	}
@@ -311,14 +315,16 @@ func (v *Volume) Refuse(id string, cause error) error {
 	if err := os.RemoveAll(v.path(stagingDir)); err != nil {
 		return errors.Join(cause, err)
 	}
-	r := v.journal.Current
-	if r.revertible() { // also if it belongs to another request, because no rollback is possible afterwards
-		if err := v.revert(cause); err != nil || r.ID == id {
+	current := v.journal.Current
+	// The replacement in progress is rolled back even if it belongs to another request. finishReplacement removes
+	// it from the journal, after which no rollback would be possible.
+	if current.revertible() {
+		if err := v.revert(cause); err != nil || current.ID == requestID {
 			return err
 		}
 	}
-	lost := r.lost() && r.ID == id
-	return v.finish(nodeapi.Sync{ID: id, Phase: nodeapi.Refused, Detail: cause.Error(), DataLost: lost})
+	dataLost := current.lost() && current.ID == requestID
+	return v.finish(nodeapi.Sync{ID: requestID, Phase: nodeapi.Refused, Detail: cause.Error(), DataLost: dataLost})
 }
 
 // hasConsensusWAL reports whether consensus has ever run on the chain data. CometBFT creates its WAL only then.
@@ -327,7 +333,7 @@ func (v *Volume) hasConsensusWAL() bool {
 	return err == nil
 }
 
-// Empty reports whether the volume has no committed block.
+// IsEmpty reports whether the volume has no committed block.
 func (v *Volume) Empty() bool {
 	if v.hasConsensusWAL() {
 		return false
@@ -339,26 +345,26 @@ func (v *Volume) Empty() bool {
 	return err == nil && head.Height == 0
 }
 
-// BeginStateSync moves the previous data aside, and marks the new data as partial until Synced is called. If r is
-// empty, keepAs names the directory for the previous data, and an empty keepAs deletes that data. It returns a
-// directory for the snapshot's chunks.
-func (v *Volume) BeginStateSync(r nodeapi.Resync, keepAs string) (chunks string, err error) {
-	if err := v.clear(r, keepAs); err != nil {
+// BeginStateSync moves the previous data aside, and marks the new data as partial until MarkSynced is called. If
+// request is empty, backupName names the directory for the previous data, and an empty backupName deletes that data. It
+// returns a directory for the snapshot's chunks.
+func (v *Volume) BeginStateSync(request nodeapi.Resync, backupName string) (chunkDir string, err error) {
+	if err := v.clear(request, backupName); err != nil {
 		return "", err
 	}
 	return v.startSyncing()
 }
 
-// BeginOptionalStateSync is like BeginStateSync, for a node that could also catch up from its current data. height
-// is that data's last block, or 0 if there is no data. The data is deleted once the new data works. Until then,
-// Refuse rolls back to it.
-func (v *Volume) BeginOptionalStateSync(height int64) (chunks string, err error) {
+// BeginOptionalStateSync is like BeginStateSync, for a node that could also catch up from its current data. height is
+// that data's last block, or 0 if there is no data. The data is deleted once the new data works. Until then,
+// FailRequest rolls back to it.
+func (v *Volume) BeginOptionalStateSync(height int64) (chunkDir string, err error) {
 	free, err := v.free(v.root())
 	if err != nil {
 		return "", err
 	}
-	if estimate := v.size(join.AppDB); free < estimate+reservedBytes {
-		return "", spaceError(estimate, free)
+	if estimatedSize := v.size(join.AppDB); free < estimatedSize+reservedBytes {
+		return "", spaceError(estimatedSize, free)
 	}
 	if err := v.begin(replacement{KeepAs: fmt.Sprint("outdated-", height), Temporary: true}); err != nil {
 		return "", err
@@ -371,39 +377,40 @@ func spaceError(needed, free int64) error {
 }
 
 // startSyncing marks a cleared volume's data as partial, and returns an empty directory for the chunks.
-func (v *Volume) startSyncing() (chunks string, err error) {
-	chunks = v.path(chunksDir)
-	if err := errors.Join(os.RemoveAll(chunks), os.MkdirAll(chunks, 0o700)); err != nil {
+func (v *Volume) startSyncing() (chunkDir string, err error) {
+	chunkDir = v.path(chunksDir)
+	if err := errors.Join(os.RemoveAll(chunkDir), os.MkdirAll(chunkDir, 0o700)); err != nil {
 		return "", fmt.Errorf("create the state sync directory: %w", err)
 	}
-	return chunks, v.advance(syncing)
+	return chunkDir, v.advance(syncing)
 }
 
-// clear removes the previous data, unless this request has done so already.
-func (v *Volume) clear(r nodeapi.Resync, keepAs string) error {
-	if v.at(cleared) && v.journal.Current.ID == r.ID {
+// clearForStateSync removes the previous data, unless this request has done so already.
+func (v *Volume) clear(request nodeapi.Resync, backupName string) error {
+	if v.at(cleared) && v.journal.Current.ID == request.ID {
 		return nil
 	}
-	if r.ID == "" {
-		return v.begin(replacement{KeepAs: keepAs})
+	if request.ID == "" {
+		return v.begin(replacement{KeepAs: backupName})
 	}
 	free, err := v.free(v.root())
 	if err != nil {
 		return err
 	}
 	// A snapshot's size is unknown in advance. The application's database is an upper estimate.
-	switch estimate := v.size(join.AppDB); {
-	case r.DeleteFirst && !r.KeepOld && free < estimate+reservedBytes:
+	switch estimatedSize := v.size(join.AppDB); {
+	case request.DeleteFirst && !request.KeepOld && free < estimatedSize+reservedBytes:
 		v.log.Warn("the new data may not fit beside the previous data: deleting the previous data",
-			"free", join.Size(free), "estimate", join.Size(estimate))
-		return v.begin(replacement{ID: r.ID})
+			"free", join.Size(free), "estimate", join.Size(estimatedSize))
+		return v.begin(replacement{ID: request.ID})
 	case free < reservedBytes:
-		return noRoom(r, spaceError(estimate, free))
+		return noRoom(request, spaceError(estimatedSize, free))
 	}
-	return v.begin(setAside(r))
+	return v.begin(setAside(request))
 }
 
-// KeepData records that the node starts without a state sync, so that its data counts as complete.
+// KeepCurrentData records that the node starts without a state sync, so that the next start does not take its data for a
+// partial state sync and delete it.
 func (v *Volume) KeepData() error {
 	if v.journal.Current == nil {
 		return nil
@@ -412,7 +419,7 @@ func (v *Volume) KeepData() error {
 	return v.save()
 }
 
-// Synced records that the node has stored a block on top of its state sync.
+// MarkSynced records that the state sync is complete, because the node has stored a block on top of the snapshot.
 func (v *Volume) Synced() error {
 	if !v.at(syncing) {
 		return nil

@@ -12,9 +12,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/atomicfile"
 )
 
-// DefaultGenesis runs the chain binary to generate a new chain's default genesis, and writes it to the directory
-// out. It first checks the node settings, so that invalid TOML is reported before the chain is created.
-func DefaultGenesis(ctx context.Context, c Config, chainID, out string) error {
+// This file implements the two subcommands of rollcall-node that run in init containers: one generates a chain's
+// default genesis, and the other copies rollcall-node into a volume that the pod's containers share.
+
+// DefaultGenesis runs the chain binary to generate a new chain's default genesis, and writes it to outputDir. It first
+// checks the node settings, so that invalid TOML is reported before the chain is created.
+func DefaultGenesis(ctx context.Context, c Config, chainID, outputDir string) error {
 	if err := CheckSettings(c.Settings); err != nil {
 		return err
 	}
@@ -29,7 +32,7 @@ func DefaultGenesis(ctx context.Context, c Config, chainID, out string) error {
 	if err != nil {
 		return fmt.Errorf("read the genesis that %s generated: %w", c.Program, err)
 	}
-	return atomicfile.Write(filepath.Join(out, "genesis.json"), text)
+	return atomicfile.Write(filepath.Join(outputDir, "genesis.json"), text)
 }
 
 // caCertificates is the bundle of public CA certificates for HTTPS requests. Many chain images lack it.
@@ -38,11 +41,11 @@ const caCertificates = "/etc/ssl/certs/ca-certificates.crt"
 // Install copies the rollcall-node binary into a directory, so that a container with the chain's image can run it.
 // It also copies the CA certificates, if this image has them.
 func Install(dir string) error {
-	self, err := os.Executable()
+	executable, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("find the rollcall-node binary: %w", err)
 	}
-	if err := copyFile(self, filepath.Join(dir, "rollcall-node"), 0o755); err != nil {
+	if err := copyFile(executable, filepath.Join(dir, "rollcall-node"), 0o755); err != nil {
 		return fmt.Errorf("copy the rollcall-node binary: %w", err)
 	}
 	err = copyFile(caCertificates, filepath.Join(dir, filepath.Base(caCertificates)), 0o644)
@@ -54,19 +57,19 @@ func Install(dir string) error {
 
 // copyFile writes a new file and renames it over the destination. After a container restart the destination may be
 // a running binary, which cannot be opened for writing.
-func copyFile(path, to string, mode fs.FileMode) error {
-	from, err := os.Open(path)
+func copyFile(path, destination string, mode fs.FileMode) error {
+	source, err := os.Open(path)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = from.Close() }()
-	temp, err := os.OpenFile(to+".new", os.O_CREATE|os.O_WRONLY|os.O_TRUNC, mode)
+	defer func() { _ = source.Close() }()
+	temp, err := os.OpenFile(destination+".new", os.O_CREATE|os.O_WRONLY|os.O_TRUNC, mode)
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(temp, from)
+	_, err = io.Copy(temp, source)
 	if err := errors.Join(err, temp.Close()); err != nil {
 		return err
 	}
-	return os.Rename(to+".new", to)
+	return os.Rename(destination+".new", destination)
 }

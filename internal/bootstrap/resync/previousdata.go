@@ -22,20 +22,21 @@ var (
 	errAbandoned = errors.New("the state sync did not complete, so the node continues from its previous data")
 )
 
-// setAside returns the replacement for a request that keeps the previous data in oldDataDir.
-func setAside(r nodeapi.Resync) replacement {
+// replacementKeepingData returns the replacement for a request that keeps the previous data in oldDataDir.
+func setAside(request nodeapi.Resync) replacement {
 	return replacement{
-		ID:         r.ID,
-		KeepAs:     r.ID,
-		Temporary:  r.ID != "" && !r.KeepOld,
-		Expendable: r.DeleteFirst && !r.KeepOld,
+		ID:         request.ID,
+		KeepAs:     request.ID,
+		Temporary:  request.ID != "" && !request.KeepOld,
+		Expendable: request.DeleteFirst && !request.KeepOld,
 	}
 }
 
-// complete records that the new data is in place.
+// markDataInstalled records that the new data is in place. If a rollback is possible, the data must still be verified.
+// Otherwise the replacement is finished.
 func (v *Volume) complete() error {
-	if r := v.journal.Current; !r.revertible() {
-		return v.finish(r.successReport(v.workDir))
+	if current := v.journal.Current; !current.revertible() {
+		return v.finish(current.successReport(v.workDir))
 	}
 	return v.advance(verifying)
 }
@@ -52,48 +53,51 @@ func (r *replacement) successReport(workDir string) nodeapi.Sync {
 	return result
 }
 
-// Verifying reports whether the volume has new data that must be accepted or refused.
+// HasUnverifiedData reports whether the volume has new data that is not proven to work yet. The caller must then call
+// AcceptNewData or FailRequest.
 func (v *Volume) Verifying() bool { return v.at(verifying) }
 
-// Revertible reports whether a replacement is in progress that Refuse can roll back.
+// CanRollBack reports whether a replacement is in progress that FailRequest can roll back.
 func (v *Volume) Revertible() bool { return v.journal.Current.revertible() }
 
-// Withdraw cancels the request in progress, unless its ID is except. It also rolls back an optional state sync (see
-// BeginOptionalStateSync) that is incomplete, or that the request except supersedes.
-func (v *Volume) Withdraw(except string) error {
-	switch r := v.journal.Current; {
-	case r.optional() && (except != "" || !v.at(verifying)):
+// CancelOtherRequests cancels and rolls back the request in progress, unless its ID is currentID, which may be empty.
+// It also rolls back a state sync that the node has begun only to save time (see BeginOptionalStateSync), if that sync
+// is incomplete or if currentID is a new request.
+func (v *Volume) Withdraw(currentID string) error {
+	switch current := v.journal.Current; {
+	case current.optional() && (currentID != "" || !v.at(verifying)):
 		return v.Refuse("", errAbandoned)
-	case r != nil && r.ID != "" && r.ID != except:
-		return v.Refuse(r.ID, errWithdrawn)
+	case current != nil && current.ID != "" && current.ID != currentID:
+		return v.Refuse(current.ID, errWithdrawn)
 	}
 	return nil
 }
 
-// Accept ends a request whose new data is complete. The previous data stays until Discard.
+// AcceptNewData finishes a replacement whose new data is in place. The previous data stays on the volume until
+// DeletePreviousData is called.
 func (v *Volume) Accept() error {
-	r := v.journal.Current
+	current := v.journal.Current
 	if !v.at(verifying) {
 		return nil
 	}
-	v.journal.Accepted = r
+	v.journal.Accepted = current
 	switch {
-	case r.optional(): // delete only this directory, because a user may have asked to keep the others
-		v.journal.Obsolete = append(v.journal.Obsolete, r.KeepAs)
-	case r.Temporary:
+	case current.optional(): // only this backup becomes obsolete, because a user may have asked to keep the others
+		v.journal.Obsolete = append(v.journal.Obsolete, current.KeepAs)
+	case current.Temporary:
 		entries, err := os.ReadDir(v.path(oldDataDir))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("list the previous chain data: %w", err)
 		}
 		v.journal.Obsolete = nil
-		for _, e := range entries {
-			v.journal.Obsolete = append(v.journal.Obsolete, e.Name())
+		for _, entry := range entries {
+			v.journal.Obsolete = append(v.journal.Obsolete, entry.Name())
 		}
 	}
-	return v.finish(r.successReport(v.workDir))
+	return v.finish(current.successReport(v.workDir))
 }
 
-// Discard deletes the previous data of the accepted requests. The caller must have seen the node
+// DeletePreviousData deletes the previous data of the accepted requests. The caller must have seen the node
 // execute a block on the new data.
 func (v *Volume) Discard() error {
 	if v.journal.Current != nil || len(v.journal.Obsolete) == 0 {
@@ -114,19 +118,19 @@ func (v *Volume) Discard() error {
 	return v.save()
 }
 
-// undo rolls back to the previous data of a request, even if the request was accepted. A request that cannot be
-// undone keeps its result.
-func (v *Volume) undo(id string) error {
-	if r := v.journal.Accepted; r != nil && r.ID == id {
-		v.journal.Current = r
+// rollBackRequest rolls back to the previous data of a request, even if the request was accepted. A request that can no longer be
+// rolled back keeps its result.
+func (v *Volume) undo(requestID string) error {
+	if accepted := v.journal.Accepted; accepted != nil && accepted.ID == requestID {
+		v.journal.Current = accepted
 		v.journal.Accepted = nil
 		v.journal.Obsolete = nil
-		v.journal.Finished = slices.DeleteFunc(v.journal.Finished, func(s nodeapi.Sync) bool { return s.ID == id })
+		v.journal.Finished = slices.DeleteFunc(v.journal.Finished, func(s nodeapi.Sync) bool { return s.ID == requestID })
 	}
-	if _, finished := v.Result(id); finished {
+	if _, finished := v.Result(requestID); finished {
 		return nil
 	}
-	return v.Refuse(id, errWithdrawn)
+	return v.Refuse(requestID, errWithdrawn)
 }
 
 // ranOutOfSpace reports whether a failure is due to a full volume. It also checks the error's message, because a
@@ -136,14 +140,14 @@ func (v *Volume) ranOutOfSpace(failure error) bool {
 	return err == nil && free < reservedBytes || strings.Contains(failure.Error(), syscall.ENOSPC.Error())
 }
 
-// MakeRoom deletes the previous data if the new data has failed on a full volume, and the request
+// DeletePreviousDataIfFull deletes the previous data if the new data has failed on a full volume, and the request
 // allows that. The next start continues with the new data.
 func (v *Volume) MakeRoom(failure error) (deleted bool, err error) {
-	r := v.journal.Current
-	if !r.revertible() || !r.Expendable || !v.ranOutOfSpace(failure) {
+	current := v.journal.Current
+	if !current.revertible() || !current.Expendable || !v.ranOutOfSpace(failure) {
 		return false, nil
 	}
-	r.KeepAs = ""
+	current.KeepAs = ""
 	if err := v.save(); err != nil && !isFull(err) {
 		return false, err
 	}
@@ -153,14 +157,14 @@ func (v *Volume) MakeRoom(failure error) (deleted bool, err error) {
 	return true, v.complete()
 }
 
-// revert deletes the new data, and moves the previous data back. The signing state is part of neither.
+// rollBack deletes the new data, and moves the previous data back. It does not touch the signing state.
 func (v *Volume) revert(cause error) error {
-	r := v.journal.Current
-	if !r.Expendable && v.ranOutOfSpace(cause) {
-		cause = noRoom(nodeapi.Resync{KeepOld: !r.Temporary}, fmt.Errorf("the volume is full, and the previous data occupies %s: %w",
+	current := v.journal.Current
+	if !current.Expendable && v.ranOutOfSpace(cause) {
+		cause = noRoom(nodeapi.Resync{KeepOld: !current.Temporary}, fmt.Errorf("the volume is full, and the previous data occupies %s: %w",
 			join.Size(v.size(oldDataDir)), cause))
 	}
-	r.Stage, r.Failure = discarding, cause.Error()
+	current.Stage, current.Failure = discarding, cause.Error()
 	// On a full volume, the journal can be written only after the new data is deleted. If the process is killed
 	// before then, the next start fails on the new data again, and repeats the rollback.
 	if err := v.save(); err != nil && !isFull(err) {
@@ -169,7 +173,7 @@ func (v *Volume) revert(cause error) error {
 	return v.moveBack()
 }
 
-// undoClearing rolls back a request that failed while it moved the previous data to oldDataDir. Unlike revert, it
+// rollBackClearing rolls back a request that failed while it moved the previous data to oldDataDir. Unlike rollBack, it
 // deletes nothing in the data directory, which still holds a part of that data.
 func (v *Volume) undoClearing(cause error) error {
 	v.journal.Current.Failure = cause.Error()
@@ -179,33 +183,33 @@ func (v *Volume) undoClearing(cause error) error {
 	return errors.Join(os.RemoveAll(v.path(stagingDir)), v.moveBack())
 }
 
-// moveBack carries out the stages discarding and reverting: it deletes the new data, and restores the previous
-// data.
+// restorePreviousData runs the two stages of a rollback: it deletes the new data, and then moves the previous data
+// back.
 func (v *Volume) moveBack() error {
-	r := v.journal.Current
+	current := v.journal.Current
 	if v.at(discarding) {
-		if err := v.removeData("", append(slices.Clone(r.Beside), chunksDir)...); err != nil {
+		if err := v.removeData("", append(slices.Clone(current.Beside), chunksDir)...); err != nil {
 			return err
 		}
 		if err := v.advance(reverting); err != nil {
 			return err
 		}
 	}
-	aside := v.path(oldDataDir, r.KeepAs)
-	paths, err := v.chainData(aside)
+	backupDir := v.path(oldDataDir, current.KeepAs)
+	paths, err := v.chainData(backupDir)
 	if err != nil {
 		return err
 	}
-	for _, path := range append(paths, r.Beside...) {
-		if err := move(v.path(oldDataDir, r.KeepAs, path), v.path(path)); err != nil {
+	for _, path := range append(paths, current.Beside...) {
+		if err := move(v.path(oldDataDir, current.KeepAs, path), v.path(path)); err != nil {
 			return fmt.Errorf("restore the previous chain data: %w", err)
 		}
 	}
-	for _, dir := range []string{aside + "/data", aside, v.path(oldDataDir)} {
+	for _, dir := range []string{backupDir + "/data", backupDir, v.path(oldDataDir)} {
 		_ = os.Remove(dir) // only if it is empty
 	}
 	if err := flush(v.root()); err != nil {
 		return err
 	}
-	return v.finish(nodeapi.Sync{ID: r.ID, Phase: nodeapi.Refused, Detail: r.Failure})
+	return v.finish(nodeapi.Sync{ID: current.ID, Phase: nodeapi.Refused, Detail: current.Failure})
 }

@@ -10,8 +10,8 @@ import (
 // pasteMistakes are errors that appear when YAML is copied from a web page or a chat. The YAML parser's messages do
 // not identify them.
 var pasteMistakes = []struct {
-	pattern    *regexp.Regexp
-	cause, fix string
+	pattern       *regexp.Regexp
+	cause, advice string
 }{
 	{regexp.MustCompile("^\\s*(```|~~~)"), "is a Markdown code fence", "remove the fences before and after the YAML"},
 	{regexp.MustCompile(`^ *\t\s*[^\s#]`), "is indented with a tab", "indent with spaces"},
@@ -19,13 +19,13 @@ var pasteMistakes = []struct {
 	{regexp.MustCompile(`^[^#"']*[\x{200B}\x{2060}]`), "has a zero-width space", "type that line again"},
 }
 
-// explainPaste returns an error for the first paste mistake in text, or nil. Call it only after parsing has failed,
+// findPasteMistake returns an error for the first paste mistake in text, or nil. Call it only after parsing has failed,
 // because a valid profile may have these characters in a value.
 func explainPaste(text []byte, source string) error {
 	for i, line := range strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n") {
-		for _, m := range pasteMistakes {
-			if m.pattern.MatchString(line) {
-				return fault.New(fault.Config, "%s is not a valid profile", source).Because("line %d %s", i+1, m.cause).Hint("%s", m.fix)
+		for _, mistake := range pasteMistakes {
+			if mistake.pattern.MatchString(line) {
+				return fault.New(fault.Config, "%s is not a valid profile", source).Because("line %d %s", i+1, mistake.cause).Hint("%s", mistake.advice)
 			}
 		}
 	}

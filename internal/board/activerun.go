@@ -13,7 +13,7 @@ type activeRun struct {
 }
 
 // currentRun returns the operation in progress. The status still lists an operation whose process has died, so the
-// operation counts only while the lock is busy or unreadable.
+// operation counts only while the network's lock is held (or cannot be read).
 func (f *Facts) currentRun() activeRun {
 	op := f.Network.Status.LastOperation
 	lockFree := f.Lock != nil && !f.Lock.Busy()
@@ -24,7 +24,8 @@ func (f *Facts) currentRun() activeRun {
 	return activeRun{Operation: op, plan: p}
 }
 
-// change returns the planned change of a validator, or nil if the operation does not affect that validator.
+// change returns the planned change of the validator with this index in the network, or nil if the operation does not
+// affect that validator.
 func (r activeRun) change(ordinal int) *plan.Change {
 	for i := range r.plan.Changes {
 		if r.plan.Changes[i].Ordinal == ordinal {

@@ -1,0 +1,103 @@
+package board
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/verdict"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+// This file evaluates which validators are signing, and which of them the chain cannot do without. Package verdict
+// judges the network's health from a census, which is the observed state of the validators and their pods.
+
+// validatorStatus is a validator that has a row on the page.
+type member struct {
+	verdict.Validator
+	votes string // a letter for each block; see voteLetters
+}
+
+// signingStatus is the evaluation of which validators are signing. It adds to the verdict the data that the page needs.
+type signers struct {
+	verdict.Verdict
+	members []member
+	run     activeRun
+	census  *census.Census // the snapshot of the validators on which the verdict is based
+}
+
+// signingStatusOf evaluates the census in f if there is one. Otherwise it evaluates the blocks that the board has read.
+func signersOf(f *Facts) *signers {
+	signing := &signers{run: f.currentRun(), census: f.census}
+	options := verdict.Options{RunEnded: signing.run.Operation == nil}
+	if signing.census == nil {
+		signing.census = f.censusOfBlocks()
+		options.PodsUnread = f.Pods == nil
+		options.Explain = f.explain
+	}
+	signing.Verdict = network.Verdict(f.Network, signing.census, options)
+	for _, v := range signing.Validators {
+		row := member{v, voteLetters(f.Chain.Commits, v.Address)}
+		leftLongAgo := v.Standing == verdict.Released && strings.Trim(row.votes, "-") == ""
+		nothingKnown := v.Address == "" && !signing.Observed
+		if !leftLongAgo && !nothingKnown {
+			signing.members = append(signing.members, row)
+		}
+	}
+	return signing
+}
+
+// criticalValidators returns the signing validators whose failure alone would halt the chain.
+func (s *signers) critical() []chain.Member {
+	power := s.ReliablePower()
+	// The validators that sign reliably are sorted from the weakest to the strongest.
+	i := slices.IndexFunc(s.Reliable, func(m chain.Member) bool { return !power.MayStop(m.Power) })
+	if i < 0 {
+		return nil
+	}
+	return s.Reliable[i:]
+}
+
+// isEveryValidatorCritical reports whether the failure of any signing validator would halt the chain.
+func (s *signers) noneMayFail() bool { return len(s.critical()) == len(s.Reliable) }
+
+// isFullSetSigning reports whether every validator in the active set signs reliably, and no managed validator is missing from
+// that set.
+func (s *signers) complete() bool {
+	return len(s.Reliable) == len(s.census.Set.Members) && s.Count(verdict.Missing) == 0
+}
+
+// needsPods reports whether the pods could explain the verdict, or change it.
+func (s *signers) needsPods() bool {
+	return s.State != verdict.Healthy || s.Count(verdict.Joining) > 0 || verdict.BlockOverdue(s.census)
+}
+
+// namesWithWarnings returns the names of the validators that have a warning but no failure.
+func (s *signers) warned() (names []string) {
+	for _, v := range s.Problems() {
+		if v.Failure() == "" && v.Finding.Reason != census.ReasonClusterUnknown {
+			names = append(names, v.Name)
+		}
+	}
+	return names
+}
+
+// voteLetters returns a validator's vote in each block: S signed, N voted nil, A absent, - not in the set.
+func voteLetters(commits []chain.Commit, address string) string {
+	letters := make([]byte, len(commits))
+	for i, commit := range commits {
+		vote, inSet := commit.Votes[address]
+		switch {
+		case !inSet:
+			letters[i] = '-'
+		case vote == chain.ForBlock:
+			letters[i] = 'S'
+		case vote == chain.ForNil:
+			letters[i] = 'N'
+		default:
+			letters[i] = 'A'
+		}
+	}
+	return string(letters)
+}
