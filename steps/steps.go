@@ -15,8 +15,9 @@
 //  9. releaselock releases the lock.
 //
 // The other operations also use unstake, roll, awaitheight, handover, rotate, unjail, resync and restartchain.
-// Package run runs a whole operation in one process, and reconcile and watch repair drift. The remaining steps are
-// findmachines, makegenesis, backupstate, restorestate and forceunlock. Shared code is in steps/internal.
+// Package run runs a whole operation in one process. Packages reconcile and watch repair differences between the
+// desired and the observed state. The remaining steps are findmachines, makegenesis, backupstate, restorestate and
+// forceunlock. Shared code is in steps/internal.
 package steps
 
 import (
@@ -33,12 +34,12 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/watch"
 )
 
-// All are the steps, in the order in which the help lists them.
+// All lists every step, in the order of the binary's help text.
 var All = slices.Concat(run.Steps, []step.Step{
 	findmachines.Step, forceunlock.Step, backupstate.Step, restorestate.Step, makegenesis.Step, run.Step, reconcile.Step, watch.Step,
 })
 
-// Find returns the step with the name.
+// Find returns the step with the given name, and whether it exists.
 func Find(name string) (step.Step, bool) {
 	for _, s := range All {
 		if s.Name() == name {

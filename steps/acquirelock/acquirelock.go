@@ -28,7 +28,7 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 )
 
-// Config of the step.
+// Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
 	upgrade.Target
@@ -37,105 +37,120 @@ type Config struct {
 	AfterToken int64         `split_words:"true" desc:"fencing token on which this run was planned; the step exits with code 3 if another run has held the lock since"`
 }
 
-// Step is acquire-lock.
+// Step is the acquire-lock command.
 var Step = step.New("acquire-lock", "acquire the network's lock for this run", acquire, step.Looking)
 
-func acquire(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	if c.Resume { // a pending restart must be proven or rolled back even while another cluster is lost
+// acquire takes the lock, and records the start of the operation in the ValidatorNetwork's status.
+//
+// The lock has a fencing token: a number that rises by one with each acquisition. Every later write of the run carries
+// the token, so that the API server can reject the writes of a run that has lost the lock.
+func acquire(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+	// A resumed run finishes the restarts that an interrupted run has left. It must be able to verify or roll back
+	// those restarts even while another Kubernetes cluster of the network is unreachable, so it does not require the
+	// other clusters.
+	if cfg.Resume {
 		defer s.Focus(nil)()
 	}
-	units, err := s.Workload.List(ctx) // an unsupported workload is refused before anything changes
+	// Listing the workloads first rejects an unsupported workload before anything changes.
+	workloads, err := s.Workload.List(ctx)
 	if err != nil {
 		return step.Result{}, err
 	}
 	if err := checkOwnership(ctx, s); err != nil {
 		return step.Result{}, err
 	}
-	if c.DryRun {
+	if cfg.DryRun {
 		return step.Result{Message: "dry run: the lock is not acquired"}, nil
 	}
-	l, err := s.Lock(s.Network)
+	networkLock, err := s.Lock(s.Network)
 	if err != nil {
 		return step.Result{}, err
 	}
-	held, err := l.Acquire(ctx, c.LockWait)
+	heldLock, err := networkLock.Acquire(ctx, cfg.LockWait)
 	if err != nil {
 		return step.Result{}, err
 	}
-	unexpectedToken := c.AfterToken > 0 && held.Token() != c.AfterToken+1
-	if unexpectedToken && !isRetry(s.Network.Status.LastOperation, c.RunUID, held.Token()) {
-		err := fault.New(fault.LockBusy, "another run has held the lock since this run was planned: expected token %d, got %d", c.AfterToken+1, held.Token()).
+	// If the caller planned this run when the token was AfterToken, no other run may have held the lock in between.
+	unexpectedToken := cfg.AfterToken > 0 && heldLock.Token() != cfg.AfterToken+1
+	if unexpectedToken && !isRetry(s.Network.Status.LastOperation, cfg.RunUID, heldLock.Token()) {
+		err := fault.New(fault.LockBusy, "another run has held the lock since this run was planned: expected token %d, got %d", cfg.AfterToken+1, heldLock.Token()).
 			Hint("check the current state with %s before you retry", remedy.Status())
-		return step.Result{}, errors.Join(err, held.Release(context.WithoutCancel(ctx)))
+		return step.Result{}, errors.Join(err, heldLock.Release(context.WithoutCancel(ctx)))
 	}
-	// A ValidatorNetwork that was deleted and recreated has lost its desired count. The lock's fencing token shows
-	// whether earlier runs have taken place.
-	facts := network.Facts{Token: held.Token() - 1}
-	facts.Runs, err = currentValidators(ctx, s, units, facts.Token)
+	// A ValidatorNetwork that was deleted and recreated has lost its desired validator count, so it looks like a new
+	// network. The previous fencing token distinguishes the two cases: it is above 0 if earlier runs have taken place.
+	facts := network.Facts{Token: heldLock.Token() - 1}
+	facts.Runs, err = currentValidators(ctx, s, workloads, facts.Token)
 	if err == nil {
 		err = s.Choose(ctx, facts)
 	}
 	if err != nil {
-		return step.Result{}, errors.Join(err, held.Release(context.WithoutCancel(ctx)))
+		return step.Result{}, errors.Join(err, heldLock.Release(context.WithoutCancel(ctx)))
 	}
-	wanted := len(s.Wanted)
-	op := s.Operation(int32(wanted), held.Token())
-	if !c.Resume { // a request without names would mean all validators
-		op.Plan = plan.Request{Names: c.Names, Image: c.Image, Height: c.Height, HaltHeight: c.HaltHeight, NoRollback: c.NoRollback}.Record(op.Type)
+	desiredCount := len(s.Wanted)
+	op := s.Operation(int32(desiredCount), heldLock.Token())
+	// A resumed run records no request: it has no validator names, and a request without names would mean all
+	// validators.
+	if !cfg.Resume {
+		op.Plan = plan.Request{Names: cfg.Names, Image: cfg.Image, Height: cfg.Height, HaltHeight: cfg.HaltHeight, NoRollback: cfg.NoRollback}.Record(op.Type)
 	}
-	n, err := s.Store.UpdateStatus(ctx, held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+	n, err := s.Store.UpdateStatus(ctx, heldLock.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		if s.InWatcher() && !network.Died(n.Status.LastOperation) {
 			network.BeginAnew(n, op, s.Now())
 		} else {
 			network.Begin(n, op, s.Now())
 		}
-		if !c.Repair {
+		if !cfg.Repair {
 			network.ResetAttempts(n)
 		}
-		// The status still holds an earlier run's plan, which reconcile continues if this run dies before it plans. That
-		// plan's --no-rollback must not apply to this run.
-		if !c.Resume && !c.NoRollback && givesUpRollback(n.Status.LastOperation) {
+		// The status may still hold an earlier run's plan. If this run dies before it records its own plan, the
+		// reconcile step continues with that earlier plan. Replace it if it specifies --no-rollback, which this run has
+		// not requested.
+		if !cfg.Resume && !cfg.NoRollback && givesUpRollback(n.Status.LastOperation) {
 			n.Status.LastOperation.Plan = op.Plan
 		}
 		n.Status.LockHolder = fmt.Sprintf("%s: %s", op.User, op.Type)
 		return true
 	})
 	if err != nil {
-		return step.Result{}, errors.Join(err, held.Release(context.WithoutCancel(ctx)))
+		return step.Result{}, errors.Join(err, heldLock.Release(context.WithoutCancel(ctx)))
 	}
 	s.Network = n
-	msg := fmt.Sprintf("%s started by %s (%s)", operation.Of(op.Type).Subject(wanted), op.User, plan.DescribeRun(&op))
+	msg := fmt.Sprintf("%s started by %s (%s)", operation.Of(op.Type).Subject(desiredCount), op.User, plan.DescribeRun(&op))
 	s.Event(ctx, network.Normal, "Started", msg)
 	return step.Result{
 		Message: msg,
-		Outputs: map[string]string{"token": strconv.FormatInt(held.Token(), 10), "lock-id": held.ID(), "validators": strconv.Itoa(wanted)},
+		Outputs: map[string]string{"token": strconv.FormatInt(heldLock.Token(), 10), "lock-id": heldLock.ID(), "validators": strconv.Itoa(desiredCount)},
 	}, nil
 }
 
-// currentValidators returns the current number of validators. If each validator has its own workload, only the chain
-// has that number. It is then queried only for a network that has lost its desired count, and the result is 0
-// otherwise.
-func currentValidators(ctx context.Context, s *step.Session, units *workload.Units, token int64) (int32, error) {
-	if units.Set != nil {
-		return int32(units.Order.Count(workload.Replicas(units.Set))), nil
+// countCurrentValidators returns the current number of validators. If they share one StatefulSet, the number follows
+// from its replicas.
+//
+// If each validator has its own workload, only the chain has the number. The chain is queried only if the number is
+// needed, which is when the status has no desired count although earlier runs have taken place. Otherwise the result is
+// 0.
+func currentValidators(ctx context.Context, s *step.Session, workloads *workload.Units, previousToken int64) (int32, error) {
+	if workloads.Set != nil {
+		return int32(workloads.Order.Count(workload.Replicas(workloads.Set))), nil
 	}
-	if s.Network.Status.Wanted > 0 || token == 0 {
+	if s.Network.Status.Wanted > 0 || previousToken == 0 {
 		return 0, nil
 	}
-	c, err := s.Take(ctx, census.Options{Wanted: units.Asked()})
+	observed, err := s.Take(ctx, census.Options{Wanted: workloads.Asked()})
 	if err != nil {
 		return 0, err
 	}
-	return int32(c.Running()), nil
+	return int32(observed.Running()), nil
 }
 
 // isRetry reports whether the lock's previous holder was this same run, in an attempt that failed transiently.
-func isRetry(last *v1alpha1.Operation, uid string, token int64) bool {
-	return last != nil && last.Run.UID == uid && last.Token == token-1
+func isRetry(lastOperation *v1alpha1.Operation, runUID string, token int64) bool {
+	return lastOperation != nil && lastOperation.Run.UID == runUID && lastOperation.Token == token-1
 }
 
-// givesUpRollback reports whether an operation's recorded request or plan specifies --no-rollback.
+// disablesRollback reports whether an operation's recorded request or plan specifies --no-rollback.
 func givesUpRollback(op *v1alpha1.Operation) bool {
-	p, _ := plan.Recorded(op) // the step plan reports an unreadable plan
-	return p.Asked != nil && p.Asked.NoRollback || p.Rolling != nil && p.Rolling.NoRollback
+	recorded, _ := plan.Recorded(op) // the error is ignored here, because the plan step reports an unreadable plan
+	return (recorded.Asked != nil && recorded.Asked.NoRollback) || (recorded.Rolling != nil && recorded.Rolling.NoRollback)
 }

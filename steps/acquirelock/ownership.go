@@ -13,39 +13,45 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// checkOwnership refuses a network whose workloads belong to another ValidatorNetwork. Each network has its own lock
-// and validator count, so two networks could unstake each other's validators.
+// checkOwnership returns an error if a workload of this run's ValidatorNetwork belongs to another ValidatorNetwork.
+// Each network has its own lock and validator count, so two networks that share a workload could unstake each other's
+// validators.
 func checkOwnership(ctx context.Context, s *step.Session) error {
-	others, err := s.Store.Others(ctx)
-	if err != nil || len(others) == 0 {
+	otherNetworks, err := s.Store.Others(ctx)
+	if err != nil || len(otherNetworks) == 0 {
 		return err
 	}
 	claims, err := workload.Claims(ctx, s.Clients, s.Order)
 	if err != nil {
 		return err
 	}
-	for _, set := range slices.SortedFunc(maps.Keys(claims), roster.Workload.Compare) {
-		for _, other := range others {
-			if belongsTo(other, s.Network, set, claims[set]) {
-				return fault.New(fault.Refused, "%s %s/%s belongs to ValidatorNetwork %s, so %s must not manage it", set.Kind, other.Namespace, set.Name, other.Name, s.Network.Name).
-					Hint("correct spec.workload of %s, or delete the obsolete network: %s", s.Network.Name, remedy.Kubectl("delete vnet NAME").In(other.Namespace))
+	for _, workloadID := range slices.SortedFunc(maps.Keys(claims), roster.Workload.Compare) {
+		for _, otherNetwork := range otherNetworks {
+			if belongsTo(otherNetwork, s.Network, workloadID, claims[workloadID]) {
+				return fault.New(fault.Refused, "%s %s/%s belongs to ValidatorNetwork %s, so %s must not manage it",
+					workloadID.Kind, otherNetwork.Namespace, workloadID.Name, otherNetwork.Name, s.Network.Name).
+					Hint("correct spec.workload of %s, or delete the obsolete network: %s", s.Network.Name, remedy.Kubectl("delete vnet NAME").In(otherNetwork.Namespace))
 			}
 		}
 	}
 	return nil
 }
 
-// belongsTo reports whether a workload of this run's network belongs to the other network. claim names the network
-// that has changed the workload. Without a claim by either, the workload belongs to the other network if only that
-// one has a validator in it.
-func belongsTo(other, own *v1alpha1.ValidatorNetwork, set roster.Workload, claim workload.Claim) bool {
-	if _, described := roster.OrderOf(other).Workloads()[set]; claim.Network == own.Name || !described {
+// belongsToOtherNetwork reports whether a workload that ownNetwork lists belongs to otherNetwork instead. That is
+// possible only if otherNetwork lists the workload too.
+//
+// The claim decides first: it names the network whose runs have changed the workload. If the claim names neither
+// network, the workload belongs to otherNetwork if it runs a validator of otherNetwork and none of ownNetwork.
+func belongsTo(otherNetwork, ownNetwork *v1alpha1.ValidatorNetwork, workloadID roster.Workload, claim workload.Claim) bool {
+	_, listedByOther := roster.OrderOf(otherNetwork).Workloads()[workloadID]
+	if claim.Network == ownNetwork.Name || !listedByOther {
 		return false
 	}
-	return claim.Network == other.Name || hasMemberIn(other, set) && !hasMemberIn(own, set)
+	return claim.Network == otherNetwork.Name || (hasMemberIn(otherNetwork, workloadID) && !hasMemberIn(ownNetwork, workloadID))
 }
 
-func hasMemberIn(n *v1alpha1.ValidatorNetwork, set roster.Workload) bool {
-	order := roster.OrderOf(n)
-	return slices.ContainsFunc(order.Members(), func(o int) bool { return order.Workload(o) == set })
+// hasValidatorIn reports whether the workload runs at least one validator that the network manages.
+func hasMemberIn(vnet *v1alpha1.ValidatorNetwork, workloadID roster.Workload) bool {
+	layout := roster.OrderOf(vnet)
+	return slices.ContainsFunc(layout.Members(), func(ordinal int) bool { return layout.Workload(ordinal) == workloadID })
 }

@@ -1,17 +1,18 @@
 // Package awaitheight is the step that adds an upgrade to spec.upgrades and waits for its height.
 // It waits without the lock, because the height may be days away.
 //
-// It checks the plan, the permissions and the Secrets before it adds the entry. From then on the
-// watcher and the reconcile CronJob carry out the upgrade if this run is lost. When the step
-// succeeds, the upgrade is near or has started. It follows a plan whose height changes, and fails
-// when the chain cancels or renames the plan.
+// The step checks the upgrade plan, the permissions and the Secrets before it adds the entry. Once the entry exists,
+// the watcher Deployment and the reconcile CronJob carry out the upgrade even if this run is lost. When the step
+// succeeds, the chain is close to the upgrade height, or the upgrade has started. If the height of the chain's upgrade
+// plan changes, the step waits for the new height. It fails if the chain cancels or renames the plan.
 //
-// With a name to propose, the step first submits the proposal and its deposit, and votes yes with
-// the validators' operator keys. It holds the lock only for those transactions. It refuses unless
-// these validators can pass the vote alone, and continues a proposal that an earlier run has left.
+// If the user specifies the name of an upgrade to propose, the step first submits the governance proposal and its
+// deposit, and votes yes with the validators' operator keys. It holds the lock only for those transactions. It refuses
+// to propose unless these validators can pass the vote alone. If an earlier run has already submitted the proposal, the
+// step continues with that proposal.
 //
-// For an upgrade at a halt height, the run first restarts the validators with that setting, as a
-// roll does. The step does not check that external validators halt there too.
+// For an upgrade at a halt height, the run first gives the validators the halt-height setting with a rolling restart.
+// The step does not check that external validators halt at that height too.
 package awaitheight
 
 import (
@@ -23,30 +24,31 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 )
 
-// Config of the step.
+// Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
 	Target
 	LockWait time.Duration `split_words:"true" default:"0s" desc:"for a proposal: how long to wait if another run holds the lock; 0s tries once"`
 }
 
-// Step is await-height.
+// Step is the await-height command.
 var Step = step.New("await-height", "add the upgrade to spec.upgrades, and wait until its height is near", run, step.Looking, step.IdleInDryRun("not waiting for the upgrade height"))
 
-func run(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	if err := upgrade.Propose(ctx, s, c.Target, c.LockWait); err != nil {
+func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+	if err := upgrade.Propose(ctx, s, cfg.Target, cfg.LockWait); err != nil {
 		return step.Result{}, err
 	}
-	return upgrade.AwaitHeight(ctx, s, c.Target)
+	return upgrade.AwaitHeight(ctx, s, cfg.Target)
 }
 
 // Target is the image of an upgrade, and its expected height.
 type Target = upgrade.Target
 
-// Next identifies the upgrade that a run carries out.
+// Next identifies the chain's next upgrade, which is the upgrade that a run carries out.
 type Next = upgrade.Next
 
-// ErrHaltHeightUnset reports that the nodes do not have the upgrade's halt height yet. A rolling restart sets it.
+// ErrHaltHeightUnset reports that the chain nodes are not yet configured with the upgrade's halt height. A rolling
+// restart configures them.
 var ErrHaltHeightUnset = upgrade.ErrHaltHeightUnset
 
 // Find returns the upgrade that a run carries out. If height is not 0, it must be that upgrade's height.
@@ -55,11 +57,12 @@ func Find(ctx context.Context, s *step.Session, height int64) (Next, error) {
 }
 
 // Plan plans the upgrade from the current state of the chain and the cluster.
-func Plan(ctx context.Context, s *step.Session, t Target) (*plan.Plan, error) {
-	return upgrade.Draft(ctx, s, t)
+func Plan(ctx context.Context, s *step.Session, target Target) (*plan.Plan, error) {
+	return upgrade.Draft(ctx, s, target)
 }
 
-// Planned plans the upgrade as soon as a node responds, and checks what could fail at its height.
-func Planned(ctx context.Context, s *step.Session, t Target) (p *plan.Plan, err error) {
-	return upgrade.AdmittedDraft(ctx, s, t)
+// Planned is like Plan, but first waits until a chain node responds. It also checks for problems that would make the
+// upgrade fail at its height.
+func Planned(ctx context.Context, s *step.Session, target Target) (*plan.Plan, error) {
+	return upgrade.AdmittedDraft(ctx, s, target)
 }

@@ -1,4 +1,4 @@
-// Package backupstate writes the network's state to a backup document.
+// Package backupstate writes a ValidatorNetwork's spec and status to a backup document.
 //
 // The step changes nothing except the destination. A file or ConfigMap is replaced atomically,
 // so it holds either the complete new backup or the previous one. Keys are included only if
@@ -15,53 +15,56 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// Config of the step.
+// Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
 	To         backup.Place `envconfig:"BACKUP_TO" default:"-" desc:"destination of the backup: - for standard output, a file path, or configmap/NAME"`
 	Recipients string       `envconfig:"BACKUP_RECIPIENTS" desc:"comma-separated age public keys; if set, the backup includes the validators' keys, encrypted for these recipients"`
 }
 
-// Step is backup-state.
+// Step is the backup-state command.
 var Step = step.New("backup-state", "write the network's state to a backup document", write)
 
-func write(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	n, err := s.Store.Get(ctx)
+func write(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+	vnet, err := s.Store.Get(ctx)
 	if err != nil {
 		return step.Result{}, err
 	}
-	l, err := s.LockView(n)
+	networkLock, err := s.LockView(vnet)
 	if err != nil {
 		return step.Result{}, err
 	}
-	o := backup.Options{By: c.User, Now: s.Now}
-	o.Recipients = append(o.Recipients, strings.FieldsFunc(c.Recipients, func(r rune) bool { return r == ',' || r == ' ' || r == '\n' })...)
-	doc, err := backup.Take(ctx, s.Clients, s.Store, l, o)
+	options := backup.Options{By: cfg.User, Now: s.Now}
+	isSeparator := func(r rune) bool { return r == ',' || r == ' ' || r == '\n' }
+	options.Recipients = append(options.Recipients, strings.FieldsFunc(cfg.Recipients, isSeparator)...)
+	doc, err := backup.Take(ctx, s.Clients, s.Store, networkLock, options)
 	if err != nil {
 		return step.Result{}, err
 	}
-	b, err := doc.Marshal()
+	encoded, err := doc.Marshal()
 	if err != nil {
 		return step.Result{}, err
 	}
-	keys, warnings := describe(doc.Keys)
-	if c.DryRun {
-		return step.Result{Message: fmt.Sprintf("dry run: a backup of %d bytes is not written: %s%s", len(b), keys, warnings)}, nil
+	keySummary, warnings := describe(doc.Keys)
+	if cfg.DryRun {
+		return step.Result{Message: fmt.Sprintf("dry run: a backup of %d bytes is not written: %s%s", len(encoded), keySummary, warnings)}, nil
 	}
-	if err := c.To.Write(ctx, s.Clients, b); err != nil {
+	if err := cfg.To.Write(ctx, s.Clients, encoded); err != nil {
 		return step.Result{}, err
 	}
-	return step.Result{Message: fmt.Sprintf("backup of network %s: %s, %s, %d bytes%s", n.Name, plan.Count(len(n.Status.Roster), "validator"), keys, len(b), warnings)}, nil
+	validators := plan.Count(len(vnet.Status.Roster), "validator")
+	return step.Result{Message: fmt.Sprintf("backup of network %s: %s, %s, %d bytes%s", vnet.Name, validators, keySummary, len(encoded), warnings)}, nil
 }
 
-// describe returns the parts of the message that state which keys a backup has, and which it lacks.
-func describe(k *backup.Keys) (keys, warnings string) {
-	if k == nil {
+// describeKeys returns two parts of the step's message: a summary of the keys in the backup, and warnings about the
+// keys that are missing from it.
+func describe(backupKeys *backup.Keys) (summary, warnings string) {
+	if backupKeys == nil {
 		return "no keys", ""
 	}
-	c := k.Contents
-	if len(c.Warnings) > 0 {
-		warnings = "; warning: " + strings.Join(c.Warnings, "; ")
+	contents := backupKeys.Contents
+	if len(contents.Warnings) > 0 {
+		warnings = "; warning: " + strings.Join(contents.Warnings, "; ")
 	}
-	return plan.Count(c.Consensus, "consensus key") + " and " + plan.Count(c.Operator, "operator key") + ", encrypted", warnings
+	return plan.Count(contents.Consensus, "consensus key") + " and " + plan.Count(contents.Operator, "operator key") + ", encrypted", warnings
 }

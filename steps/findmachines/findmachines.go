@@ -1,15 +1,15 @@
-// Package findmachines lists the Kubernetes nodes that must run an upgrade's image, so that each
-// node can pull it before the chain halts.
+// Package findmachines lists the Kubernetes nodes that must run an upgrade's image, so that each of them can pull the
+// image before the chain halts. The workflow then starts a trial pod on each listed Kubernetes node: a pod that runs
+// the new image once to test it.
 //
-// The step changes nothing. It refuses every upgrade that the plan step would refuse, before any
-// trial pod starts. Once the chain has halted it lists no nodes, so that an unavailable node
-// cannot delay the others.
+// The step changes nothing. It refuses every upgrade that the plan step would refuse, before any trial pod starts. Once
+// the chain has halted, it lists no Kubernetes nodes, so that an unavailable Kubernetes node cannot delay the upgrade
+// of the others.
 //
-// It does not guarantee that every node pulls the image. A trial pod tolerates a cordon, but
-// runs on a fallback node if its node is full, newly tainted or gone.
+// The step does not guarantee that every Kubernetes node pulls the image. A trial pod tolerates a cordon, but runs on a
+// fallback Kubernetes node if the intended one is full, newly tainted or gone.
 //
-// A trial pod runs the new image once to test it. The name find-machines is kept for compatibility: it refers to
-// Kubernetes nodes, not to chain nodes.
+// The name find-machines is kept for compatibility: it refers to Kubernetes nodes, not to chain nodes.
 package findmachines
 
 import (
@@ -31,73 +31,73 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 )
 
-// Config of the step.
+// Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
 	upgrade.Target
 }
 
-// Step is find-machines.
+// Step is the find-machines command.
 var Step = step.New("find-machines", "list the Kubernetes nodes that must run an upgrade's image", find, step.Looking)
 
-func find(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	p, voting, err := upgrade.Preview(ctx, s, c.Target)
+func find(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+	upgradePlan, inVotingPeriod, err := upgrade.Preview(ctx, s, cfg.Target)
 	if err != nil {
 		return step.Result{}, err
 	}
-	all, msg := trials{Machines: []trialNode{}}, "the chain has halted, so the image trial is skipped"
+	planned, msg := trials{Machines: []trialNode{}}, "the chain has halted, so the image trial is skipped"
 	switch {
 	case s.Common.DryRun:
 		msg = "dry run: the image trial is skipped"
-	case voting:
+	case inVotingPeriod:
 		msg = "the proposal is in its voting period, so the image trial is skipped"
-	case p.Takes != "": // there are blocks left until the height
+	case upgradePlan.Takes != "": // the plan has a duration estimate only while blocks are left until the upgrade height
 		pods, err := podSpecs(ctx, s)
 		if err != nil {
 			return step.Result{}, err
 		}
-		if all, err = trialsOf(ctx, s.Workload, pods, c.Image, s.Common.Host); err != nil {
+		if planned, err = trialsOf(ctx, s.Workload, pods, cfg.Image, s.Common.Host); err != nil {
 			return step.Result{}, err
 		}
-		msg = "the image must run on " + plan.Count(len(all.Machines), "Kubernetes node")
+		msg = "the image must run on " + plan.Count(len(planned.Machines), "Kubernetes node")
 	}
-	machines, err := json.Marshal(all.Machines)
+	nodesJSON, err := json.Marshal(planned.Machines)
 	if err != nil {
 		return step.Result{}, fmt.Errorf("encode the Kubernetes nodes: %w", err)
 	}
-	pod, err := json.Marshal(all.Pod)
+	podSettingsJSON, err := json.Marshal(planned.Pod)
 	if err != nil {
 		return step.Result{}, fmt.Errorf("encode the pod output: %w", err)
 	}
-	return step.Result{Message: msg, Outputs: map[string]string{"machines": string(machines), "pod": string(pod)}}, nil
+	return step.Result{Message: msg, Outputs: map[string]string{"machines": string(nodesJSON), "pod": string(podSettingsJSON)}}, nil
 }
 
-// podSpecs returns the full specs of the desired validators' pods, by ordinal. The workload's pod list omits most of
-// the spec.
+// podSpecs returns the full specs of the desired validators' pods, by ordinal. It reads each pod from the API server,
+// because the pods that Workload.List returns omit most of their spec.
 func podSpecs(ctx context.Context, s *step.Session) (map[int]corev1.PodSpec, error) {
-	u, err := s.Workload.List(ctx)
+	workloads, err := s.Workload.List(ctx)
 	if err != nil {
 		return nil, err
 	}
-	all := map[int]corev1.PodSpec{}
-	for _, o := range s.Wanted {
-		p := u.Each[o].Pod
-		if p == nil || s.ClientsOf(o) != s.Clients { // a workflow starts pods only in its own cluster
+	specs := map[int]corev1.PodSpec{}
+	for _, ordinal := range s.Wanted {
+		listedPod := workloads.Each[ordinal].Pod
+		if listedPod == nil || s.ClientsOf(ordinal) != s.Clients { // a workflow starts pods only in its own cluster
 			continue
 		}
-		whole, err := s.Clients.Kube.CoreV1().Pods(s.Clients.Namespace).Get(ctx, p.Name, metav1.GetOptions{})
+		fullPod, err := s.Clients.Kube.CoreV1().Pods(s.Clients.Namespace).Get(ctx, listedPod.Name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
 			continue // the pod is being recreated, possibly on another Kubernetes node
 		}
 		if err != nil {
-			return nil, kube.Explain(err, "get", "pods", s.Clients.Namespace, p.Name)
+			return nil, kube.Explain(err, "get", "pods", s.Clients.Namespace, listedPod.Name)
 		}
-		all[o] = whole.Spec
+		specs[ordinal] = fullPod.Spec
 	}
-	return all, nil
+	return specs, nil
 }
 
-// trials lists the Kubernetes nodes on which an image is tested, and the settings that the trial pods need.
+// imageTrials lists the Kubernetes nodes on which an image is tested, and the settings that the trial pods need.
 type trials struct {
 	Machines []trialNode
 	Pod      podSettings
@@ -107,7 +107,7 @@ type trials struct {
 type trialNode struct {
 	Name  string `json:"machine"`
 	Image string `json:"image"`
-	// Fallback is the node that runs the trial when the scheduler cannot use this node.
+	// Fallback is the Kubernetes node that runs the trial pod if the scheduler cannot use the node in Name.
 	Fallback string `json:"fallback"`
 }
 
@@ -117,61 +117,63 @@ type podSettings struct {
 	ImagePullSecrets []corev1.LocalObjectReference `json:"imagePullSecrets,omitempty"`
 }
 
-// trialsOf returns each pair of Kubernetes node and image once. image is the new image; if it is empty, the
-// validators' pod templates already have it. host is the Kubernetes node that runs this step.
-func trialsOf(ctx context.Context, w workload.Workloads, pods map[int]corev1.PodSpec, image, host string) (all trials, err error) {
-	all = trials{Machines: []trialNode{}, Pod: podSettings{Tolerations: slices.Clone(alwaysTolerated)}}
-	for _, o := range slices.Sorted(maps.Keys(pods)) {
-		p := pods[o]
-		if p.NodeName == "" { // the pod is not scheduled yet
+// planImageTrials returns each pair of Kubernetes node and image once. newImage is empty if the validators' pod
+// templates already have the new image. stepNode is the Kubernetes node that runs this step.
+func trialsOf(
+	ctx context.Context, workloads workload.Workloads, pods map[int]corev1.PodSpec, newImage, stepNode string,
+) (planned trials, err error) {
+	planned = trials{Machines: []trialNode{}, Pod: podSettings{Tolerations: slices.Clone(alwaysTolerated)}}
+	for _, ordinal := range slices.Sorted(maps.Keys(pods)) {
+		spec := pods[ordinal]
+		if spec.NodeName == "" { // the pod is not scheduled yet
 			continue
 		}
-		m := trialNode{Name: p.NodeName, Image: image, Fallback: fallback(p.NodeName, host, pods)}
-		if image == "" {
-			if m.Image, err = w.Image(ctx, o); err != nil {
+		node := trialNode{Name: spec.NodeName, Image: newImage, Fallback: fallback(spec.NodeName, stepNode, pods)}
+		if newImage == "" {
+			if node.Image, err = workloads.Image(ctx, ordinal); err != nil {
 				return trials{}, err
 			}
 		}
-		all.Machines = appendUnique(all.Machines, m)
-		for _, t := range p.Tolerations {
-			all.Pod.Tolerations = appendUnique(all.Pod.Tolerations, t)
+		planned.Machines = appendUnique(planned.Machines, node)
+		for _, toleration := range spec.Tolerations {
+			planned.Pod.Tolerations = appendUnique(planned.Pod.Tolerations, toleration)
 		}
-		if err := step.CheckImage(m.Image); err != nil { // Argo would expand a {{...}} expression in the name
-			return all, err
+		if err := step.CheckImage(node.Image); err != nil { // Argo would expand a {{...}} expression in the name
+			return planned, err
 		}
-		for _, s := range p.ImagePullSecrets {
-			all.Pod.ImagePullSecrets = appendUnique(all.Pod.ImagePullSecrets, s)
+		for _, secret := range spec.ImagePullSecrets {
+			planned.Pod.ImagePullSecrets = appendUnique(planned.Pod.ImagePullSecrets, secret)
 		}
 	}
-	return all, nil
+	return planned, nil
 }
 
-// alwaysTolerated lets a trial run on a cordoned node, and keeps a PreferNoSchedule taint from
-// outweighing the trial's preference for its node. Other NoSchedule taints are not tolerated:
-// they include those of an unreachable node, where the trial would never start.
+// alwaysTolerated lets a trial pod run on a cordoned Kubernetes node. It also keeps a PreferNoSchedule taint from
+// outweighing the pod's preferred node affinity. Other NoSchedule taints are not tolerated: they include the taints of
+// an unreachable Kubernetes node, where the pod would never start.
 var alwaysTolerated = []corev1.Toleration{
 	{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule},
 	{Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectPreferNoSchedule},
 }
 
-// fallback returns a second node for a trial, or the node itself if no other is known. The first
-// choice is host, which has just accepted a pod of the same size.
-func fallback(node, host string, pods map[int]corev1.PodSpec) string {
-	if host != "" && host != node {
-		return host
+// fallbackNode returns a second Kubernetes node for a trial pod, or the intended node itself if no other is known. The
+// first choice is stepNode, the node that runs this step, because it has just accepted a pod of the same size.
+func fallback(intendedNode, stepNode string, pods map[int]corev1.PodSpec) string {
+	if stepNode != "" && stepNode != intendedNode {
+		return stepNode
 	}
-	for _, o := range slices.Sorted(maps.Keys(pods)) {
-		if other := pods[o].NodeName; other != "" && other != node {
+	for _, ordinal := range slices.Sorted(maps.Keys(pods)) {
+		if other := pods[ordinal].NodeName; other != "" && other != intendedNode {
 			return other
 		}
 	}
-	return node
+	return intendedNode
 }
 
 // appendUnique appends an element unless the list already contains it.
-func appendUnique[E any](list []E, one E) []E {
-	if slices.ContainsFunc(list, func(e E) bool { return reflect.DeepEqual(e, one) }) {
+func appendUnique[E any](list []E, element E) []E {
+	if slices.ContainsFunc(list, func(e E) bool { return reflect.DeepEqual(e, element) }) {
 		return list
 	}
-	return append(list, one)
+	return append(list, element)
 }

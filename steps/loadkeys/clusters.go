@@ -12,52 +12,59 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// refuseCopies refuses a private consensus key that also exists in another of the network's Kubernetes clusters.
-func refuseCopies(ctx context.Context, s *step.Session, ids map[int]chain.Identity) error {
-	if err := refuseRecordedKeys(s, ids); err != nil {
+// This file detects a consensus key that exists twice in a network that spans several Kubernetes clusters. Two chain
+// nodes with the same key would double-sign.
+
+// checkNoKeyCopies returns an error if a validator's private consensus key also exists in another of the network's
+// Kubernetes clusters. identities holds the public identities of the keys that this run has read, by ordinal.
+func refuseCopies(ctx context.Context, s *step.Session, identities map[int]chain.Identity) error {
+	if err := refuseRecordedKeys(s, identities); err != nil {
 		return err
 	}
-	// A resumed run and an upgrade are not refused. That would not remove the copy, but would leave a validator down or
-	// the chain halted.
+	// A resumed run and an upgrade skip the search. Failing them would not remove a copy, but would leave a validator
+	// down or the chain halted.
 	if s.Common.Resume || operation.Of(s.Common.Operation).WaitsForHeight {
 		return nil
 	}
 	addresses := map[int]string{}
-	for o, id := range ids {
-		addresses[o] = id.Address
+	for ordinal, id := range identities {
+		addresses[ordinal] = id.Address
 	}
-	// status.roster supplies the addresses of validators whose cluster cannot be read.
-	for _, e := range s.Network.Status.Roster {
-		if o := int(e.Ordinal); addresses[o] == "" && chain.Status(e.State).Eligible() && network.Move(s.Network, o) == nil {
-			addresses[o] = e.Address
+	// If a validator's cluster cannot be read, use the address recorded in status.roster. Skip a validator that is
+	// being moved to another cluster.
+	for _, entry := range s.Network.Status.Roster {
+		ordinal := int(entry.Ordinal)
+		if addresses[ordinal] == "" && chain.Status(entry.State).Eligible() && network.Move(s.Network, ordinal) == nil {
+			addresses[ordinal] = entry.Address
 		}
 	}
 	return gate.RefuseKeyCopies(ctx, s, addresses)
 }
 
-// refuseRecordedKeys refuses a Secret that holds the key of another staked validator. It covers the validators whose
-// own Secret was not read, by their addresses in status.roster.
-func refuseRecordedKeys(s *step.Session, ids map[int]chain.Identity) error {
-	for _, e := range s.Network.Status.Roster {
-		if _, read := ids[int(e.Ordinal)]; read || !chain.Status(e.State).Eligible() {
+// checkAgainstRecordedAddresses returns an error if a Secret holds the key of another staked validator whose own Secret
+// this run has not read. The addresses of those validators come from status.roster.
+func refuseRecordedKeys(s *step.Session, identities map[int]chain.Identity) error {
+	for _, entry := range s.Network.Status.Roster {
+		if _, wasRead := identities[int(entry.Ordinal)]; wasRead || !chain.Status(entry.State).Eligible() {
 			continue
 		}
-		for o, id := range ids {
-			if id.Address == e.Address {
-				return sameKey(s.Order, int(e.Ordinal), o, id.Address)
+		for ordinal, id := range identities {
+			if id.Address == entry.Address {
+				return sameKey(s.Order, int(entry.Ordinal), ordinal, id.Address)
 			}
 		}
 	}
 	return nil
 }
 
-func sameKey(order roster.Order, a, b int, address string) error {
-	title := func(o int) string {
-		if order.Spread() {
-			return order.Title(o) + " in cluster " + order.Cluster(o)
+func sameKey(layout roster.Order, firstOrdinal, secondOrdinal int, address string) error {
+	title := func(ordinal int) string {
+		if layout.Spread() {
+			return layout.Title(ordinal) + " in cluster " + layout.Cluster(ordinal)
 		}
-		return order.Title(o)
+		return layout.Title(ordinal)
 	}
-	return fault.New(fault.Refused, "%s and %s have the same consensus key %s: they would double-sign and be slashed", title(a), title(b), address).
+	return fault.New(fault.Refused, "%s and %s have the same consensus key %s: they would double-sign and be slashed",
+		title(firstOrdinal), title(secondOrdinal), address).
 		Hint("give each validator its own consensus key")
 }

@@ -17,48 +17,51 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 )
 
-// findOperators completes the keys of validators whose Secret has no operator key. It finds their
-// operator addresses on the chain, and loads the key of each that sends a transaction in this run.
-// If the chain does not respond, the later steps do both.
+// findOperators completes the keys of validators whose Secret has no operator key. It finds their operator addresses on
+// the chain. For each validator that sends a transaction in this run, it also loads the separately stored operator key.
+// If the chain does not respond, it only logs a warning, and the later steps do this work.
 func findOperators(ctx context.Context, s *step.Session, loaded map[int]keys.Validator) error {
 	if adapters.OperatorEntry(s.Network.Spec) == "" {
 		return nil
 	}
-	failed := map[int]error{}
-	for _, o := range slices.Sorted(maps.Keys(loaded)) {
-		k, e := loaded[o], network.Entry(s.Network, o)
-		// The status may not show a recent jailing yet, so a validator that would send a transaction if jailed is queried
-		// too.
-		recorded := k.OperatorAddress != "" && e != nil && e.State != "Unknown"
-		known := recorded && !sendsTransaction(s, o, chain.Status(e.State)) && !sendsTransaction(s, o, chain.Jailed)
-		// A key that is known only from the status is skipped. Its validator can then be replaced even if the operator key
-		// was lost with a cluster; only the unstake step needs that key.
-		if len(k.Operator) > 0 || known || k.Source == census.RosterSource {
+	errorsByOrdinal := map[int]error{}
+	for _, ordinal := range slices.Sorted(maps.Keys(loaded)) {
+		validatorKeys, entry := loaded[ordinal], network.Entry(s.Network, ordinal)
+		// The chain need not be queried if the operator address is recorded and the validator sends no transaction. The
+		// recorded state may not show a recent jailing yet, so the state Jailed is considered too.
+		addressRecorded := validatorKeys.OperatorAddress != "" && entry != nil && entry.State != "Unknown"
+		needsNoQuery := addressRecorded && !sendsTransaction(s, ordinal, chain.Status(entry.State)) && !sendsTransaction(s, ordinal, chain.Jailed)
+		// Also skip a validator whose identity came from status.roster because its Secret could not be read. Such a
+		// validator can then be replaced even if its operator key was lost with a Kubernetes cluster; only the unstake
+		// step needs that key.
+		if len(validatorKeys.Operator) > 0 || needsNoQuery || validatorKeys.Source == census.RosterSource {
 			continue
 		}
-		r, err := record(ctx, s, k)
+		onChain, err := record(ctx, s, validatorKeys)
 		switch {
 		case fault.Is(err, fault.Transient), fault.Is(err, fault.TimedOut):
 			s.Log.Warn("failed to find the operator addresses on the chain", "error", err)
-			return fault.ByOrdinal(failed)
-		case err != nil && (k.OperatorAddress != "" || !fault.Is(err, fault.Config)):
-			return fmt.Errorf("%s: %w", s.Order.Title(o), err)
-		case k.OperatorAddress == "":
-			k.OperatorAddress = r.Operator
+			return fault.ByOrdinal(errorsByOrdinal)
+		case err != nil && (validatorKeys.OperatorAddress != "" || !fault.Is(err, fault.Config)):
+			return fmt.Errorf("%s: %w", s.Order.Title(ordinal), err)
+		case validatorKeys.OperatorAddress == "":
+			validatorKeys.OperatorAddress = onChain.Operator
 		}
-		// An adapter that cannot search by consensus key derives the address from the operator key.
-		if err != nil || sendsTransaction(s, o, r.Status) {
-			if k, err = staking.Signer(ctx, s, k); err != nil {
-				failed[o] = err
+		// At this point, an error means that the chain adapter cannot search by consensus key. The address must then be
+		// derived from the operator key, so that key is loaded too.
+		if err != nil || sendsTransaction(s, ordinal, onChain.Status) {
+			if validatorKeys, err = staking.Signer(ctx, s, validatorKeys); err != nil {
+				errorsByOrdinal[ordinal] = err
 			}
 		}
-		loaded[o] = k
+		loaded[ordinal] = validatorKeys
 	}
-	return fault.ByOrdinal(failed)
+	return fault.ByOrdinal(errorsByOrdinal)
 }
 
-func record(ctx context.Context, s *step.Session, k keys.Validator) (chain.Record, error) {
-	id, err := s.Adapter.Identity(k)
+// queryStakingRecord returns the chain's staking record of the validator with the given keys.
+func record(ctx context.Context, s *step.Session, validatorKeys keys.Validator) (chain.Record, error) {
+	id, err := s.Adapter.Identity(validatorKeys)
 	if err != nil {
 		return chain.Record{}, err
 	}
@@ -69,18 +72,18 @@ func record(ctx context.Context, s *step.Session, k keys.Validator) (chain.Recor
 
 // sendsTransaction reports whether this run needs a transaction of a validator with the given status.
 func sendsTransaction(s *step.Session, ordinal int, status chain.Status) bool {
-	named := slices.Contains(s.Common.Names, s.Order.Name(ordinal))
+	namedByUser := slices.Contains(s.Common.Names, s.Order.Name(ordinal))
 	needsUnjail := status == chain.Jailed && s.Network.Spec.Safety.Unjail
 	needsStake := status == chain.Unstaked || status == chain.Unstaking
 	joins := s.Wanted.Has(ordinal) && (needsStake || needsUnjail)
 	leaves := !s.Wanted.Has(ordinal) && status.Eligible()
 	switch op := operation.Of(s.Common.Operation); {
 	case op.Stakes || op.Unstakes:
-		return op.Stakes && joins || op.Unstakes && leaves
+		return (op.Stakes && joins) || (op.Unstakes && leaves)
 	case op.RegistersKey:
-		return named && status.Eligible()
-	case op.Unjails && !op.Restarts: // an operation that restarts is useful even if it cannot unjail
-		return named && status == chain.Jailed
+		return namedByUser && status.Eligible()
+	case op.Unjails && !op.Restarts: // an operation that also restarts the pod is useful without the unjail, so it does not require the key
+		return namedByUser && status == chain.Jailed
 	}
 	return false
 }

@@ -19,41 +19,52 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// remoteSigners returns, by ordinal, whether a remote signer holds the validator's key according to its Secret. It
-// omits the validators whose recorded signer must not change. For a staked validator, only a handover changes the
-// signer: the private key may already be removed from the Secret while the pod still uses it.
+// This file decides what status.roster records about each validator's signer: whether the pod holds the private
+// consensus key, or a remote signer such as Horcrux or TMKMS does.
+
+// signerKindsToRecord returns, by ordinal, whether the validator uses a remote signer according to its Secret. It omits
+// the validators whose recorded signer must not change.
+//
+// For a staked validator, only the handover operation changes the recorded signer. The Secret is no proof in that case:
+// the user may already have removed the private key from it while the pod still signs with that key.
 func remoteSigners(
-	ctx context.Context, s *step.Session, units *workload.Units, loaded map[int]keys.Validator, successors roster.Ordinals,
+	ctx context.Context, s *step.Session, workloads *workload.Units, loaded map[int]keys.Validator, successors roster.Ordinals,
 ) map[int]bool {
-	all, first := map[int]bool{}, firstRun(s.Network)
-	for o, k := range loaded {
-		e := network.Entry(s.Network, o)
-		named := operation.Of(s.Common.Operation).ChangesKey && slices.Contains(s.Common.Names, s.Order.Name(o))
+	usesRemoteSigner, noRunCompleted := map[int]bool{}, firstRun(s.Network)
+	for ordinal, validatorKeys := range loaded {
+		entry := network.Entry(s.Network, ordinal)
+		runChangesItsKey := operation.Of(s.Common.Operation).ChangesKey && slices.Contains(s.Common.Names, s.Order.Name(ordinal))
 		switch {
-		case arrives(s, o) || movesKey(e): // the handover or rotation records the signer
-		case e == nil || e.Address == "" || successors.Has(o):
-			all[o] = k.Remote
-		case named:
-		case k.Remote && e.LeftHeight > 0 && workload.Ready(units.Each[o].Pod): // its pod still has the private key; a roll records the change
-		case first && k.Remote && !e.RemoteSigner &&
-			e.Power > 0 && podMayHoldKey(ctx, s, o, units.Each[o].Pod):
-		case first || !chain.Status(e.State).Eligible() || control.Disabled("only-handover-changes-signer"):
-			all[o] = k.Remote
+		case arrives(s, ordinal) || movesKey(entry):
+		// Omitted: the pending handover or key rotation records the signer.
+		case entry == nil || entry.Address == "" || successors.Has(ordinal): // a new validator
+			usesRemoteSigner[ordinal] = validatorKeys.Remote
+		case runChangesItsKey:
+		// Omitted: this run changes the validator's key, and records the signer when it does.
+		case validatorKeys.Remote && entry.LeftHeight > 0 && workload.Ready(workloads.Each[ordinal].Pod):
+		// Omitted: the validator has left the set, but its pod still has the private key. A rolling restart records the change.
+		case noRunCompleted && validatorKeys.Remote && !entry.RemoteSigner && entry.Power > 0 &&
+			podMayHoldKey(ctx, s, ordinal, workloads.Each[ordinal].Pod):
+			// Omitted: the pod may still sign with a private key that was removed from the Secret.
+		case noRunCompleted || !chain.Status(entry.State).Eligible() || control.Disabled("only-handover-changes-signer"):
+			usesRemoteSigner[ordinal] = validatorKeys.Remote
 		}
 	}
-	return all
+	return usesRemoteSigner
 }
 
-// firstRun reports whether no run has completed on the network. status.roster was then written by reconcile, which
-// does not record the signers.
-func firstRun(n *v1alpha1.ValidatorNetwork) bool {
-	return !roster.HasAcceptedPlan(n) &&
-		!slices.ContainsFunc(network.Operations(n), func(op v1alpha1.Operation) bool { return op.Phase == v1alpha1.OperationSucceeded })
+// isFirstRun reports whether no run has completed on the network. In that case status.roster was written by the
+// reconcile step, which does not record the signers.
+func firstRun(vnet *v1alpha1.ValidatorNetwork) bool {
+	return !roster.HasAcceptedPlan(vnet) &&
+		!slices.ContainsFunc(network.Operations(vnet), func(op v1alpha1.Operation) bool { return op.Phase == v1alpha1.OperationSucceeded })
 }
 
-// podMayHoldKey reports whether a pod may still use the private key that its Secret no longer has. It applies to a
-// network without a completed run. If the pod does not reveal its signer, only the first run that checks the keys
-// trusts the Secret.
+// podMayHoldKey reports whether a pod may still use the private key that its Secret no longer has. It is meant for a
+// network on which no run has completed.
+//
+// The pod's own report of its key decides, if there is one. Without a report, the Secret is trusted the first time that
+// any run checks the keys. After that, the pod is assumed to hold the key unless it is configured for a remote signer.
 func podMayHoldKey(ctx context.Context, s *step.Session, ordinal int, pod *corev1.Pod) bool {
 	if pod == nil || s.Order.SharesSigner(ordinal) {
 		return false
@@ -64,8 +75,9 @@ func podMayHoldKey(ctx context.Context, s *step.Session, ordinal int, pod *corev
 	case gate.KeyReportLost:
 		s.Log.Warn("the key that the pod has loaded is not checked, because its log was rotated", "pod", pod.Name)
 	}
-	checked := slices.ContainsFunc(s.Network.Status.History, func(op v1alpha1.Operation) bool {
+	// An earlier run has checked the keys if it got past the load-keys step.
+	keysCheckedBefore := slices.ContainsFunc(s.Network.Status.History, func(op v1alpha1.Operation) bool {
 		return !slices.Contains([]string{"", "acquire-lock", "load-keys"}, op.Step)
 	})
-	return checked && !hazard.UsesRemoteSigner(ctx, s.ClientsOf(ordinal), pod)
+	return keysCheckedBefore && !hazard.UsesRemoteSigner(ctx, s.ClientsOf(ordinal), pod)
 }

@@ -2,13 +2,13 @@
 // validators. For an existing chain it generates only the keys, and starts nodes that are staked
 // later.
 //
-// An existing Secret is used unchanged. Nothing is generated once a genesis exists, and the step
-// reports the settings that have changed since. Validators start only after all keys and the
-// genesis exist. If the step is killed or runs concurrently with another instance, it resumes from
-// the existing objects. A key is written only to its Secret. An operator key gets a separate Secret
-// with spec.keys.operatorSecret, and is not generated with spec.keys.offline. The Job has the chain
-// binary validate the genesis before it is stored, which does not guarantee that the chain starts
-// from it.
+// The step writes each key only to its Secret, and uses an existing Secret unchanged. With spec.keys.operatorSecret,
+// each operator key gets a separate Secret. With spec.keys.offline, no operator key is generated. Once a genesis
+// exists, nothing is generated, and the step only reports the settings that have changed since.
+//
+// Validators start only after all keys and the genesis exist. If the step is killed or runs concurrently with another
+// instance, it resumes from the existing objects. In the Job that runs this step, the chain binary validates the
+// genesis before it is stored. That validation does not guarantee that the chain starts from the genesis.
 package makegenesis
 
 import (
@@ -40,7 +40,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// Config of the step.
+// Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
 	Folder   string `envconfig:"GENESIS_FOLDER" default:"/work" desc:"directory with the genesis.json that the chain binary generated"`
@@ -55,29 +55,29 @@ type Config struct {
 	VotingPeriod time.Duration `envconfig:"GENESIS_VOTING_PERIOD" desc:"voting period of the standard x/gov, unless genesis.yaml sets it; if unset, the chain's default stays"`
 }
 
-// Step is make-genesis.
+// Step is the make-genesis command.
 var Step = step.New("make-genesis", "generate a new network's keys and genesis, and start its first validators", makeGenesis, step.OnCluster)
 
-// appearTimeout is how long the Job waits for the other objects of its manifest to be created.
+// manifestTimeout is how long the Job waits for the other objects of its manifest to be created.
 const appearTimeout = time.Minute
 
-func makeGenesis(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	if c.DryRun {
+func makeGenesis(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+	if cfg.DryRun {
 		return step.Result{Message: "dry run: nothing was created"}, nil
 	}
-	if err := c.checkStage(); err != nil {
+	if err := cfg.checkStage(); err != nil {
 		return step.Result{}, err
 	}
-	var set *appsv1.StatefulSet
-	var order roster.Order
+	var statefulSet *appsv1.StatefulSet
+	var layout roster.Order
 	err := await(ctx, appearTimeout, func(ctx context.Context) (err error) {
 		err = s.Find(ctx)
 		if err == nil {
 			s.Network, err = s.Store.Get(ctx)
 		}
 		if err == nil {
-			order = roster.OrderOf(s.Network)
-			set, err = workload.StatefulSetOf(ctx, s.Clients, order, 0)
+			layout = roster.OrderOf(s.Network)
+			statefulSet, err = workload.StatefulSetOf(ctx, s.Clients, layout, 0)
 		}
 		if fault.Is(err, fault.Config) { // the object or its CRD does not exist yet
 			s.Log.Info("waiting for the rest of the manifest", "for", step.Line(err))
@@ -91,18 +91,18 @@ func makeGenesis(ctx context.Context, s *step.Session, c Config) (step.Result, e
 	if err != nil {
 		return step.Result{}, err
 	}
-	settings, err := readFile(c.Settings, nodeapi.GenesisEntry)
+	settings, err := readFile(cfg.Settings, nodeapi.GenesisEntry)
 	if err != nil {
 		return step.Result{}, fmt.Errorf("read settings: %w", err)
 	}
-	m := maker{s: s, c: c, service: set.Spec.ServiceName, settings: settings}
-	stored, err := m.existing(ctx)
+	generator := maker{s: s, c: cfg, service: statefulSet.Spec.ServiceName, settings: settings}
+	stored, err := generator.existing(ctx)
 	if err != nil {
 		return step.Result{}, err
 	}
-	m.fresh = stored == nil
-	if m.fresh {
-		stored, err = m.create(ctx)
+	generator.fresh = stored == nil
+	if generator.fresh {
+		stored, err = generator.create(ctx)
 		if errors.Is(err, errDrafted) {
 			return step.Result{Message: err.Error()}, nil
 		}
@@ -110,15 +110,16 @@ func makeGenesis(ctx context.Context, s *step.Session, c Config) (step.Result, e
 			return step.Result{}, err
 		}
 	}
-	if c.Stage == stageDraft {
+	if cfg.Stage == stageDraft {
 		return step.Result{Message: "nothing to do: the genesis exists" + stored.describeEdits()}, nil
 	}
-	started, err := m.startAll(ctx, order, &stored.Summary, int(network.Target(s.Network, network.Facts{})))
+	desiredCount := int(network.Target(s.Network, network.Facts{}))
+	started, err := generator.startAll(ctx, layout, &stored.Summary, desiredCount)
 	if err != nil {
 		return step.Result{}, err
 	}
 	msg := fmt.Sprintf("chain %s has %d accounts, and %d validators in its genesis", stored.ChainID, len(stored.Nodes), stored.Validators)
-	if c.KeysOnly {
+	if cfg.KeysOnly {
 		msg = fmt.Sprintf("%d validators have keys for chain %s; ConfigMap %s lists their accounts, which must be funded before staking",
 			len(stored.Nodes), stored.ChainID, configMap)
 	}
@@ -128,8 +129,8 @@ func makeGenesis(ctx context.Context, s *step.Session, c Config) (step.Result, e
 	return step.Result{Message: msg + stored.describeEdits(), Outputs: map[string]string{"validators": strconv.Itoa(stored.Validators)}}, nil
 }
 
-// describeEdits returns a warning about the inputs that have changed since the genesis was generated; empty if none
-// has.
+// changedInputsWarning returns a warning about the inputs that have changed since the genesis was generated, or an
+// empty string if none has.
 func (g *storedGenesis) describeEdits() string {
 	if len(g.edits) == 0 {
 		return ""
@@ -137,48 +138,53 @@ func (g *storedGenesis) describeEdits() string {
 	return "; warning: " + genesis.DescribeEdits(g.edits) + "; " + genesis.EditAdvice
 }
 
-// startAll starts the desired validators, unless they were started before. If each validator has its own
-// StatefulSet, it starts only the genesis validators; a scale-up creates the other StatefulSets.
-func (m maker) startAll(ctx context.Context, order roster.Order, stored *genesis.Summary, wanted int) (started int, err error) {
-	if !order.Named() {
-		return m.start(ctx, order, 0, wanted)
+// startValidators starts the desired validators, unless they were started before, and returns how many it has started.
+// If each validator has its own StatefulSet, it starts only the genesis validators; a scale-up creates the other
+// StatefulSets.
+func (m maker) startAll(ctx context.Context, layout roster.Order, stored *genesis.Summary, desiredCount int) (started int, err error) {
+	if !layout.Named() { // all validators share one StatefulSet
+		return m.start(ctx, layout, 0, desiredCount)
 	}
-	var all sync.WaitGroup
-	each, errs := make([]int, stored.Validators), make([]error, stored.Validators)
-	for v := range each {
-		all.Go(func() { each[v], errs[v] = m.start(ctx, order, v, 1) })
+	var group sync.WaitGroup
+	startedByOrdinal, errs := make([]int, stored.Validators), make([]error, stored.Validators)
+	for ordinal := range startedByOrdinal {
+		group.Go(func() { startedByOrdinal[ordinal], errs[ordinal] = m.start(ctx, layout, ordinal, 1) })
 	}
-	all.Wait()
-	for _, n := range each {
-		started += n
+	group.Wait()
+	for _, count := range startedByOrdinal {
+		started += count
 	}
 	return started, errors.Join(errs...)
 }
 
-// start scales a validator's StatefulSet to replicas, unless it was started before. It first scales to zero, to
-// remove the pod that waits for the genesis. Only without any pod does Kubernetes discard a template that never ran,
-// such as one with a wrong image.
-func (m maker) start(ctx context.Context, order roster.Order, ordinal, replicas int) (started int, err error) {
-	const limit = time.Minute
-	c := m.s.Clients
-	err = await(ctx, limit, func(ctx context.Context) error {
-		set, err := workload.StatefulSetOf(ctx, c, order, ordinal)
+// startStatefulSet scales the StatefulSet that contains the ordinal to replicas, unless it was started before.
+//
+// It first scales to zero, to remove the pod that has been waiting for the genesis. Kubernetes discards a pod template
+// that never ran, such as a template with a wrong image, only when the StatefulSet has no pod.
+func (m maker) start(ctx context.Context, layout roster.Order, ordinal, replicas int) (started int, err error) {
+	const scaleDownTimeout = time.Minute
+	clients := m.s.Clients
+	err = await(ctx, scaleDownTimeout, func(ctx context.Context) error {
+		set, err := workload.StatefulSetOf(ctx, clients, layout, ordinal)
 		if err != nil {
 			return err
 		}
-		ordered, known := workload.Ordered(set)
+		// Rollcall records the replica count that it has set in an annotation on the StatefulSet.
+		recordedReplicas, hasRecordedReplicas := workload.Ordered(set)
 		status := set.Status
 		switch {
-		case ordered > 0, known && set.Annotations[workload.TokenAnnotation] != "": // a run has stopped it
-			return nil
+		case recordedReplicas > 0:
+			return nil // the StatefulSet was started before
+		case hasRecordedReplicas && set.Annotations[workload.TokenAnnotation] != "":
+			return nil // an operation has deliberately scaled it to zero
 		case status.ReadyReplicas > 0 && workload.Replicas(set) > 0, !m.fresh && workload.Replicas(set) > 1:
-			return nil // it runs, but a tool that replaces objects has removed the annotation
-		case !known || workload.Replicas(set) > 0:
-			err = scale(ctx, c, set, 0)
+			return nil // the StatefulSet runs, but a tool that replaces whole objects has removed the annotation
+		case !hasRecordedReplicas || workload.Replicas(set) > 0:
+			err = scale(ctx, clients, set, 0)
 		case status.ObservedGeneration < set.Generation || status.Replicas > 0 || status.CurrentRevision != status.UpdateRevision:
 			// The controller has not finished the scale-down yet.
 		default:
-			err = scale(ctx, c, set, replicas)
+			err = scale(ctx, clients, set, replicas)
 			if err == nil {
 				started = replicas
 				return nil
@@ -193,9 +199,9 @@ func (m maker) start(ctx context.Context, order roster.Order, ordinal, replicas 
 	return started, err
 }
 
-// scale sets the replicas, and fails with a conflict if the StatefulSet has changed since it was read. It needs no
-// lock, because no operation runs on a network that has not started.
-func scale(ctx context.Context, c *kube.Clients, set *appsv1.StatefulSet, replicas int) error {
+// setReplicas sets a StatefulSet's replicas, and fails with a conflict if the StatefulSet has changed since it was
+// read. It does not need the network's lock, because no operation runs on a network that has not started.
+func scale(ctx context.Context, clients *kube.Clients, set *appsv1.StatefulSet, replicas int) error {
 	patch, err := json.Marshal(map[string]any{
 		"metadata": map[string]any{"resourceVersion": set.ResourceVersion, "annotations": map[string]string{workload.OrderAnnotation: strconv.Itoa(replicas)}},
 		"spec":     map[string]any{"replicas": replicas},
@@ -203,28 +209,28 @@ func scale(ctx context.Context, c *kube.Clients, set *appsv1.StatefulSet, replic
 	if err != nil {
 		return err
 	}
-	_, err = c.Kube.AppsV1().StatefulSets(set.Namespace).Patch(ctx, set.Name, types.MergePatchType, patch,
+	_, err = clients.Kube.AppsV1().StatefulSets(set.Namespace).Patch(ctx, set.Name, types.MergePatchType, patch,
 		metav1.PatchOptions{FieldManager: fieldmanager.Rollcall})
 	return err
 }
 
-// await repeats attempt while it returns a retryable error, for at most limit.
-func await(ctx context.Context, limit time.Duration, attempt func(context.Context) error) error {
-	return retry.Do(ctx, retry.WithMaxDuration(limit, retry.NewConstant(500*time.Millisecond)), attempt)
+// retryFor repeats attempt while it returns a retryable error, for at most timeout.
+func await(ctx context.Context, timeout time.Duration, attempt func(context.Context) error) error {
+	return retry.Do(ctx, retry.WithMaxDuration(timeout, retry.NewConstant(500*time.Millisecond)), attempt)
 }
 
 // checkNetwork returns an error if the spec does not allow generating a genesis.
-func checkNetwork(n *v1alpha1.ValidatorNetwork) error {
+func checkNetwork(vnet *v1alpha1.ValidatorNetwork) error {
 	switch {
-	case n.Spec.Chain.Adapter != "cosmos":
-		return fault.New(fault.Config, "generating a genesis requires the chain adapter cosmos, not %s", n.Spec.Chain.Adapter)
-	case n.Spec.Validators < 1:
+	case vnet.Spec.Chain.Adapter != "cosmos":
+		return fault.New(fault.Config, "generating a genesis requires the chain adapter cosmos, not %s", vnet.Spec.Chain.Adapter)
+	case vnet.Spec.Validators < 1:
 		return fault.New(fault.Config, "spec.validators of the network is missing").Hint("set spec.validators to the number of genesis validators")
 	}
 	return nil
 }
 
-// readFile returns the content of a file, or nil if the file does not exist.
+// readOptionalFile returns the content of a file, or nil if the file does not exist.
 func readFile(dir, name string) ([]byte, error) {
 	raw, err := os.ReadFile(filepath.Join(dir, name))
 	if errors.Is(err, os.ErrNotExist) {

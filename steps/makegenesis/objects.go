@@ -14,66 +14,72 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 )
 
-// configMap is the name of the ConfigMap with the network's public files: genesis.json (or genesis.json.gz),
-// persistent_peers, later_peers, chain_id, network.json and inputs.json.
+// This file builds the Kubernetes objects that hold a new network's keys and genesis.
+
+// configMapName is the name of the ConfigMap with the network's public files: genesis.json (or genesis.json.gz),
+// persistent_peers (the genesis validators), later_peers (the validators that may join later), chain_id, network.json
+// and inputs.json.
 const configMap = genesis.ConfigMap
 
-// maxPlain is the size in bytes above which the genesis is compressed, because a ConfigMap holds only 1 MiB.
+// maxUncompressedSize is the size in bytes above which the genesis is compressed, because a ConfigMap holds only 1 MiB.
 const maxPlain = 900_000
 
-// Secret returns a Secret with a validator's keys. It is mutable, because a kubelet does not
-// refresh an immutable Secret while any pod on its Kubernetes node references the name.
-func Secret(name, network string, v genesis.Node, content map[string][]byte) *corev1.Secret {
-	s := &corev1.Secret{
+// Secret returns a Secret with a validator's keys. The Secret is mutable on purpose. A kubelet keeps its cached copy of
+// an immutable Secret, even of a deleted and recreated one, while any pod on its Kubernetes node references the name.
+func Secret(name, networkName string, validator genesis.Node, content map[string][]byte) *corev1.Secret {
+	secret := &corev1.Secret{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
-		ObjectMeta: objectMeta(name, network, "validator-keys"),
+		ObjectMeta: objectMeta(name, networkName, "validator-keys"),
 		Type:       corev1.SecretTypeOpaque,
 		Data:       content,
 	}
-	s.Annotations = map[string]string{
-		"rollcall.dev/operator-address": v.Operator, "rollcall.dev/consensus-address": v.ConsensusAddress, "rollcall.dev/node-id": v.NodeID,
+	secret.Annotations = map[string]string{
+		"rollcall.dev/operator-address": validator.Operator, "rollcall.dev/consensus-address": validator.ConsensusAddress, "rollcall.dev/node-id": validator.NodeID,
 	}
-	return s
+	return secret
 }
 
 // OperatorSecret returns a Secret that holds only an operator key.
-func OperatorSecret(name, network, entry string, key []byte) *corev1.Secret {
-	return &corev1.Secret{ObjectMeta: objectMeta(name, network, "operator-key"), Data: map[string][]byte{entry: key}}
+func OperatorSecret(name, networkName, entry string, key []byte) *corev1.Secret {
+	return &corev1.Secret{ObjectMeta: objectMeta(name, networkName, "operator-key"), Data: map[string][]byte{entry: key}}
 }
 
-// ConfigMap returns the ConfigMap with a network's genesis. host returns a node's DNS name in the headless Service.
-func ConfigMap(network string, host func(genesis.Node) string, stored *genesis.Summary, text []byte) (*corev1.ConfigMap, error) {
-	public, err := json.MarshalIndent(stored, "", "  ")
+// ConfigMap returns the ConfigMap with a network's genesis. hostOf returns a chain node's DNS name in the headless
+// Service.
+func ConfigMap(networkName string, hostOf func(genesis.Node) string, summary *genesis.Summary, genesisJSON []byte) (*corev1.ConfigMap, error) {
+	summaryJSON, err := json.MarshalIndent(summary, "", "  ")
 	if err != nil {
 		return nil, fmt.Errorf("encode summary: %w", err)
 	}
-	first, later := stored.Peers(host)
-	c := &corev1.ConfigMap{
-		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"}, ObjectMeta: objectMeta(configMap, network, "genesis"), Immutable: ptr.To(true),
+	genesisPeers, laterPeers := summary.Peers(hostOf)
+	object := &corev1.ConfigMap{
+		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
+		ObjectMeta: objectMeta(configMap, networkName, "genesis"),
+		Immutable:  ptr.To(true),
 		Data: map[string]string{
-			"persistent_peers": strings.Join(first, ",") + "\n", "later_peers": strings.Join(later, ",") + "\n",
-			"chain_id": stored.ChainID + "\n", "network.json": string(public) + "\n",
+			"persistent_peers": strings.Join(genesisPeers, ",") + "\n", "later_peers": strings.Join(laterPeers, ",") + "\n",
+			"chain_id": summary.ChainID + "\n", "network.json": string(summaryJSON) + "\n",
 		},
 	}
-	if len(text) <= maxPlain {
-		c.Data["genesis.json"] = string(text)
-		return c, nil
+	if len(genesisJSON) <= maxPlain {
+		object.Data["genesis.json"] = string(genesisJSON)
+		return object, nil
 	}
-	var packed bytes.Buffer
-	z := gzip.NewWriter(&packed)
-	_, err = z.Write(text)
+	var compressed bytes.Buffer
+	gzipWriter := gzip.NewWriter(&compressed)
+	_, err = gzipWriter.Write(genesisJSON)
 	if err == nil {
-		err = z.Close()
+		err = gzipWriter.Close()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("compress genesis: %w", err)
 	}
-	c.BinaryData = map[string][]byte{"genesis.json.gz": packed.Bytes()}
-	return c, nil
+	object.BinaryData = map[string][]byte{"genesis.json.gz": compressed.Bytes()}
+	return object, nil
 }
 
 // objectMeta omits app.kubernetes.io/part-of, so that uninstalling Rollcall by that label keeps
 // the keys and the genesis.
-func objectMeta(name, network, component string) metav1.ObjectMeta {
-	return metav1.ObjectMeta{Name: name, Labels: map[string]string{"app.kubernetes.io/component": component, "rollcall.dev/network": network}}
+func objectMeta(name, networkName, component string) metav1.ObjectMeta {
+	return metav1.ObjectMeta{Name: name, Labels: map[string]string{"app.kubernetes.io/component": component, "rollcall.dev/network": networkName}}
 }

@@ -11,8 +11,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// The Job runs the step twice, and the chain binary validates the genesis in between. The same keys
-// and settings always produce the same genesis.
+// The values of Config.Stage. The Job runs the make-genesis step twice: first to write a draft of the genesis, and then
+// to store it. In between, the chain binary validates the draft. Both runs generate the same genesis, provided that the
+// keys and settings have not changed.
 const (
 	stageDraft = "draft"
 	stageStore = "store"
@@ -22,8 +23,8 @@ const (
 var errDrafted = errors.New("the genesis awaits its validation")
 
 func (c Config) checkStage() error {
-	known := c.Stage == stageDraft || c.Stage == stageStore
-	if c.Stage != "" && (c.KeysOnly || !known) {
+	isValidStage := c.Stage == stageDraft || c.Stage == stageStore
+	if c.Stage != "" && (c.KeysOnly || !isValidStage) {
 		return fault.New(fault.Config, "ROLLCALL_GENESIS_STAGE is %q: it must be %s or %s, and only for a new chain", c.Stage, stageDraft, stageStore)
 	}
 	return nil
@@ -31,11 +32,11 @@ func (c Config) checkStage() error {
 
 // checkValidated returns nil if the genesis may be stored. In the draft stage it writes the genesis for validation
 // instead, and returns errDrafted.
-func (c Config) checkValidated(text []byte) error {
+func (c Config) checkValidated(genesisJSON []byte) error {
 	switch c.Stage {
 	case stageDraft:
-		// The genesis is public, and the chain's image may run as another user.
-		if err := os.WriteFile(filepath.Join(c.Folder, genesis.DraftFile), text, 0o644); err != nil {
+		// The file is world-readable, because the chain's container may run as another user. The genesis is public.
+		if err := os.WriteFile(filepath.Join(c.Folder, genesis.DraftFile), genesisJSON, 0o644); err != nil {
 			return fmt.Errorf("write the genesis for its validation: %w", err)
 		}
 		return errDrafted
@@ -44,7 +45,7 @@ func (c Config) checkValidated(text []byte) error {
 		if err != nil {
 			return fmt.Errorf("read the validated genesis: %w", err)
 		}
-		if !bytes.Equal(validated, text) {
+		if !bytes.Equal(validated, genesisJSON) {
 			return fault.New(fault.Transient, "the chain binary has not validated this genesis: the keys or ConfigMap chain-settings have changed since").
 				Hint("the Job's next pod validates it")
 		}

@@ -1,10 +1,10 @@
 // Package plan prints what an operation will do. It refuses an operation that would endanger the
 // network, before anything is changed.
 //
-// Under the lock it first completes or reverts the restarts and key changes that earlier runs
-// left unfinished, and waits for the outcome of their transactions unless the chain is halted.
-// Apart from that, a refused plan changes nothing, and an accepted plan is recorded as the
-// network's desired state. A dry run takes no lock and records nothing.
+// If the run holds the network's lock, the step first completes or reverts the restarts and key changes that earlier
+// runs left unfinished. It also waits for the outcome of those runs' transactions, unless the chain is halted. Apart
+// from that, a refused plan changes nothing. An accepted plan is recorded as the network's desired state. A dry run
+// takes no lock and records nothing.
 package plan
 
 import (
@@ -27,7 +27,7 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
 
-// Config of the step.
+// Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
 	upgrade.Target
@@ -47,14 +47,14 @@ func (c Config) options() planning.Options {
 	return planning.Options{Patience: c.Patience, Finishers: operations.Finishers}
 }
 
-// Step is plan.
+// Step is the plan command.
 var Step = step.New("plan", "print the operation's plan, and refuse the operation if it endangers the network", dispatch, step.UnderLockOrDry)
 
 // planner plans one operation, and records the plan if the run holds the lock.
 type planner func(context.Context, *step.Session, Config) (step.Result, error)
 
-// planners has an entry for each operation of internal/operation. The planners without afterPending finish the work
-// of earlier runs themselves.
+// planners has an entry for each operation of internal/operation. Every operation must first finish the work that
+// earlier runs have left. The planners that are not wrapped in finishPendingThen do that themselves.
 var planners = map[operation.Name]planner{
 	operation.ScaleUp:   afterPending(planScale),
 	operation.ScaleDown: afterPending(planScale),
@@ -77,8 +77,9 @@ func dispatch(ctx context.Context, s *step.Session, cfg Config) (step.Result, er
 	return planOperation(ctx, s, cfg)
 }
 
-// afterPending runs a planner after finishing the restarts and key changes that earlier runs have left. A run that
-// only resumes a restart has nothing left to plan then.
+// finishPendingThen returns a planner that first finishes the restarts and key changes that earlier runs have left, and
+// then calls next. If the run was started only to resume such a restart, there is nothing to plan, and next is not
+// called.
 func afterPending(next planner) planner {
 	return func(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 		if s.Common.Resume && operation.Of(s.Common.Operation).Restarts {
@@ -91,20 +92,20 @@ func afterPending(next planner) planner {
 	}
 }
 
-func planScale(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	return membership.Plan(ctx, s, c.options(), c.AbandonDelegations)
+func planScale(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+	return membership.Plan(ctx, s, cfg.options(), cfg.AbandonDelegations)
 }
 
-func planRoll(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	return roll.Plan(ctx, s, c.options(), roll.Request{AtOnce: c.AtOnce, NoRollback: c.NoRollback})
+func planRoll(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+	return roll.Plan(ctx, s, cfg.options(), roll.Request{AtOnce: cfg.AtOnce, NoRollback: cfg.NoRollback})
 }
 
-func planUpgrade(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	return upgrade.Plan(ctx, s, c.options(), c.Target)
+func planUpgrade(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+	return upgrade.Plan(ctx, s, cfg.options(), cfg.Target)
 }
 
-func planHandover(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	return handover.Plan(ctx, s, handover.Request{Floor: int64(c.Floor), OldIsStopped: c.OldIsStopped, To: c.To})
+func planHandover(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+	return handover.Plan(ctx, s, handover.Request{Floor: int64(cfg.Floor), OldIsStopped: cfg.OldIsStopped, To: cfg.To})
 }
 
 func planRotation(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
@@ -115,16 +116,17 @@ func planUnjail(ctx context.Context, s *step.Session, _ Config) (step.Result, er
 	return unjail.Plan(ctx, s)
 }
 
-func planResync(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	return resync.Plan(ctx, s, c.options(), c.Source, c.Yes)
+func planResync(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+	return resync.Plan(ctx, s, cfg.options(), cfg.Source, cfg.Yes)
 }
 
-func planRecovery(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	return recovery.Plan(ctx, s, c.options(), c.Image)
+func planRecovery(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+	return recovery.Plan(ctx, s, cfg.options(), cfg.Image)
 }
 
-// MayArrive checks a validator that is being moved here from another network. It returns an error unless the
-// operator account has a stake under another consensus key. id holds the temporary key of its node in this network.
-func MayArrive(s *step.Session, ordinal int, id chain.Identity, r chain.Record) error {
-	return handover.MayArrive(s, ordinal, id, r)
+// MayArrive checks a validator whose key is about to move here from another network. Its chain node in this network
+// still runs with a temporary consensus key, which id holds. MayArrive returns an error unless the chain's record shows
+// that the operator account is staked under a different consensus key.
+func MayArrive(s *step.Session, ordinal int, id chain.Identity, record chain.Record) error {
+	return handover.MayArrive(s, ordinal, id, record)
 }

@@ -16,35 +16,38 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// extendAfter is longer than a reconciliation without drift, which must not write.
+// extensionDelay is how long the step runs before it extends its Job's deadline. A reconciliation that finds nothing to
+// repair ends sooner, and so writes nothing to the API server.
 const extendAfter = 10 * time.Second
 
-// extendDeadline extends activeDeadlineSeconds of the step's own Job, unless stop is called within extendAfter.
-// Kubernetes has no separate deadline for a Job's start, so the Job begins with a short deadline that ends pods that
-// cannot start. A failure does not end the step: if the deadline interrupts a repair, the next reconciliation
-// finishes that repair.
-func extendDeadline(ctx context.Context, log *slog.Logger, jobs batchclient.JobInterface, name string, deadline time.Duration) (stop func()) {
+// extendDeadline raises activeDeadlineSeconds of the step's own Job in the background, unless stop is called within
+// extensionDelay.
+//
+// Kubernetes has no separate deadline for the start of a Job. The Job therefore begins with a short deadline, which
+// ends a pod that cannot start, and gets its real deadline here. A failed patch is retried and does not fail the step:
+// if the short deadline interrupts a repair, the next reconciliation finishes that repair.
+func extendDeadline(ctx context.Context, log *slog.Logger, jobs batchclient.JobInterface, jobName string, deadline time.Duration) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	patch := fmt.Appendf(nil, `{"spec":{"activeDeadlineSeconds":%d}}`, int64(deadline.Seconds()))
-	var running sync.WaitGroup
-	running.Go(func() {
+	var background sync.WaitGroup
+	background.Go(func() {
 		for {
 			select {
 			case <-ctx.Done():
 				return
 			case <-time.After(extendAfter):
 			}
-			request, done := context.WithTimeout(ctx, kube.RequestTimeout)
-			_, err := jobs.Patch(request, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall})
-			done()
+			requestCtx, cancelRequest := context.WithTimeout(ctx, kube.RequestTimeout)
+			_, err := jobs.Patch(requestCtx, jobName, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall})
+			cancelRequest()
 			if err == nil || ctx.Err() != nil {
 				return
 			}
-			log.Warn("cannot extend the deadline of the Job, which may interrupt a repair", "job", name, "error", err, "do", remedy.Doctor().String())
+			log.Warn("cannot extend the deadline of the Job, which may interrupt a repair", "job", jobName, "error", err, "do", remedy.Doctor().String())
 		}
 	})
 	return func() {
 		cancel()
-		running.Wait()
+		background.Wait()
 	}
 }

@@ -1,16 +1,19 @@
-// Package reconcile is the step that detects drift and starts its repair.
+// Package reconcile is the step that detects drift, a difference between the network's desired and observed state, and
+// starts its repair.
 //
-// A network without drift costs one log line and no write. A busy lock is not a failure, because
-// another run is in progress. The step starts at most one repair, based on facts that no other run
-// has changed since. It reports drift that it may not repair. The repair is a workflow in the
-// namespace. If no Argo controller runs the workflow, the same steps run in this process, with the
-// same rules. The step releases the lock of a run that has ended, or that has not renewed it for the
-// TTL, such as one on a lost Kubernetes node. If no ValidatorNetwork exists
-// yet, the step succeeds without an effect. It does not guarantee that the network has the desired
-// state afterwards: the CronJob and the watcher reconcile again.
+// For a network without drift, the step logs one line and writes nothing. If no ValidatorNetwork exists yet, the step
+// succeeds without an effect. A busy lock is not a failure either, because it means that another run is in progress.
+// The step releases the lock of a run that has ended, or that has not renewed the lock for its TTL, such as a run on a
+// lost Kubernetes node.
 //
-// If the validators' PodDisruptionBudgets are configured, the step blocks node drains while a run
-// is in progress, and while the validator set cannot tolerate an eviction.
+// The step starts at most one repair, and only if no other run has held the lock since the step observed the network.
+// It reports the drift that the network's drift policy does not allow it to repair. A repair is an Argo Workflow in the
+// namespace. If no Argo controller picks up the Workflow, the same steps run in this process, with the same rules. The
+// step does not guarantee that the network has the desired state afterwards: the reconcile CronJob and the watcher
+// Deployment run it again.
+//
+// If the validators' PodDisruptionBudgets are configured, the step blocks drains of Kubernetes nodes while a run is in
+// progress, and while the validator set cannot tolerate an eviction.
 package reconcile
 
 import (
@@ -27,43 +30,49 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/run"
 )
 
-// Config of the step.
+// Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
 	Settings
 	JobDeadline time.Duration `split_words:"true" desc:"deadline that the step gives its own Job after 10 seconds, so that the CronJob's short deadline ends only pods that cannot start; if empty, the Job is not changed"`
 }
 
-// Step is reconcile.
+// Step is the reconcile command.
 var Step = step.New("reconcile", "detect drift and repair it according to the network's drift policy", reconcile, step.OnCluster, step.WithoutDryRun)
 
-func reconcile(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	if c.JobDeadline > 0 && c.RunKind == "Job" {
-		defer extendDeadline(ctx, s.Log, s.Clients.Kube.BatchV1().Jobs(s.Clients.Namespace), c.RunName, c.JobDeadline)()
+func reconcile(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+	if cfg.JobDeadline > 0 && cfg.RunKind == "Job" {
+		jobs := s.Clients.Kube.BatchV1().Jobs(s.Clients.Namespace)
+		stop := extendDeadline(ctx, s.Log, jobs, cfg.RunName, cfg.JobDeadline)
+		defer stop()
 	}
 	if err := s.Find(ctx); errors.Is(err, network.ErrNone) {
 		return step.Result{Message: fmt.Sprintf("nothing to do yet: %s in namespace %s", network.ErrNone, s.Clients.Namespace)}, nil
 	} else if err != nil {
 		return step.Result{}, err
 	}
-	o, err := Once(ctx, s, Options{Settings: c.Settings, Show: func(r drift.Report) error { return r.Write(os.Stdout) }})
+	printReport := func(report drift.Report) error { return report.Write(os.Stdout) }
+	outcome, err := Once(ctx, s, Options{Settings: cfg.Settings, Show: printReport})
 	if err != nil {
 		return step.Result{}, err
 	}
-	res := step.Result{Message: o.Message, Outputs: map[string]string{"outcome": string(o.Ending), "drift": fmt.Sprint(len(o.Report.Differences))}}
-	if o.Workflow != "" {
-		res.Outputs["workflow"] = o.Workflow
+	res := step.Result{
+		Message: outcome.Message,
+		Outputs: map[string]string{"outcome": string(outcome.Ending), "drift": fmt.Sprint(len(outcome.Report.Differences))},
 	}
-	return res, errors.Join(o.Failure, o.Unguarded)
+	if outcome.Workflow != "" {
+		res.Outputs["workflow"] = outcome.Workflow
+	}
+	return res, errors.Join(outcome.Failure, outcome.Unguarded)
 }
 
-// Once compares the network with its desired state, and repairs it if necessary.
-func Once(ctx context.Context, s *step.Session, c Options) (Outcome, error) {
-	return reconciler.Once(ctx, s, c, run.Operate)
+// Once runs one reconciliation: it compares the network with its desired state, and repairs it if necessary.
+func Once(ctx context.Context, s *step.Session, options Options) (Outcome, error) {
+	return reconciler.Once(ctx, s, options, run.Operate)
 }
 
 type (
-	// Settings are what the CronJob and the watcher share.
+	// Settings are the settings that the reconcile CronJob and the watcher Deployment share.
 	Settings = reconciler.Settings
 	// Options configure one reconciliation.
 	Options = reconciler.Options
@@ -75,9 +84,9 @@ type (
 
 // The possible values of Ending.
 const (
-	AsWanted = reconciler.AsWanted
-	Busy     = reconciler.Busy
-	Reported = reconciler.Reported
+	AsWanted = reconciler.AsWanted // the network has its desired state
+	Busy     = reconciler.Busy     // another run is in progress
+	Reported = reconciler.Reported // there is drift, but no repair is allowed or needed
 	Repaired = reconciler.Repaired
 	Failed   = reconciler.Failed
 )

@@ -16,37 +16,38 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// Config of the step.
+// Config holds the step's settings, which are read from environment variables.
 type Config struct{ step.Common }
 
-// Step is release-lock.
+// Step is the release-lock command.
 var Step = step.New("release-lock", "release the lock if this run still holds it", release, step.Cleanup, step.IdleInDryRun("no lock was acquired"))
 
 func release(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
-	n, err := s.Store.Recall(ctx)
+	vnet, err := s.Store.Recall(ctx)
 	if err != nil {
 		return step.Result{}, err
 	}
-	l, err := s.Lock(n)
+	networkLock, err := s.Lock(vnet)
 	if err != nil {
 		return step.Result{}, err
 	}
-	held, err := l.Attach(ctx)
+	heldLock, err := networkLock.Attach(ctx)
 	if fault.Is(err, fault.LockLost) {
 		return step.Result{Message: "this run does not hold the lock: " + step.Line(err)}, nil
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
-	if _, err := s.Store.UpdateStatus(ctx, held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
-		n.Status.LockHolder = ""
-		network.Abandon(n, s.Common.RunUID, s.Now())
+	// Clear the lock holder in the status, and mark this run's operation as failed unless it already has a result.
+	if _, err := s.Store.UpdateStatus(ctx, heldLock.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
+		vnet.Status.LockHolder = ""
+		network.Abandon(vnet, s.Common.RunUID, s.Now())
 		return true
 	}); err != nil {
 		s.Log.Warn("failed to record the end of the run", "error", err)
 	}
-	if err := held.Release(ctx); err != nil {
+	if err := heldLock.Release(ctx); err != nil {
 		return step.Result{}, err
 	}
-	return step.Result{Message: fmt.Sprintf("lock released (token %d)", held.Token())}, nil
+	return step.Result{Message: fmt.Sprintf("lock released (token %d)", heldLock.Token())}, nil
 }

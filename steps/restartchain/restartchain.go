@@ -1,12 +1,13 @@
 // Package restartchain is the step that restarts all validators of a halted chain together.
 //
-// The plan has proven the halt. The step writes the image into the pod templates, replaces every pod
-// with the current template, and starts the pods of members that have none. It succeeds when each
-// member signs new blocks from its new pod. If the chain resumes by itself first, no pod that may vote is
-// deleted. The restarts are recorded in the roster first, so that any later run can finish them.
+// The plan step, which runs first, has verified that the chain is halted. This step writes the image into the pod
+// templates, recreates every pod from its current template, and starts the pods of validators that have none. It
+// succeeds when each validator of the network signs new blocks from its new pod. If the chain resumes by itself first,
+// no pod that may be voting is deleted. The restarts are recorded in status.roster first, so that any later run can
+// finish them.
 //
-// The step never rolls back: a missing block is no evidence against a pod template. It does not change
-// a volume, a block or a signing state.
+// The step never rolls back: on a halted chain, the absence of new blocks does not show that the new pod template is
+// faulty. The step does not change volumes, blocks or priv_validator_state.json.
 package restartchain
 
 import (
@@ -17,20 +18,20 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
 
-// Config of the step.
+// Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
 	readiness.Patience
 }
 
-// Step is restart-chain.
+// Step is the restart-chain command.
 var Step = step.New("restart-chain", "restart all validators of a halted chain together, and verify new blocks", run, step.UnderLock("no validator is restarted"))
 
-func run(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	return recovery.Run(ctx, s, c.Patience)
+func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+	return recovery.Run(ctx, s, cfg.Patience)
 }
 
-// Verify returns an error if a chain has resumed without a part of the requested recovery.
+// Verify returns an error if the chain produces blocks again, but the recovery that the user requested is incomplete.
 func Verify(ctx context.Context, s *step.Session, image string) error {
 	return recovery.Verify(ctx, s, image)
 }

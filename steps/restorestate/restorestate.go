@@ -6,9 +6,10 @@
 // operation in progress or an existing key, and it can be repeated after an interruption at any
 // point.
 //
-// It does not recreate a private consensus key that the live roster or the backup marks as
-// remote, handed over or rotated, or that a reachable chain has replaced. It cannot detect a
-// handover that happened after the backup if the live ValidatorNetwork is also lost.
+// The step does not recreate a private consensus key that must no longer be in its Secret. That applies to a key that
+// the live status.roster or the backup marks as held by a remote signer, moved to another network or rotated, and to a
+// key that a reachable chain has replaced. If the live ValidatorNetwork is lost too, the step cannot detect that a key
+// was moved after the backup.
 package restorestate
 
 import (
@@ -29,7 +30,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// Config of the step.
+// Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
 	From         backup.Place  `envconfig:"BACKUP_FROM" default:"-" desc:"source of the backup: - for standard input, a file path, or configmap/NAME"`
@@ -37,34 +38,35 @@ type Config struct {
 	LockWait     time.Duration `split_words:"true" default:"0s" desc:"how long to wait if another run holds the lock; 0s tries once"`
 }
 
-// Step is restore-state.
+// Step is the restore-state command.
 var Step = step.New("restore-state", "restore the network's state from a backup", restore, step.OnCluster)
 
-func restore(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	return Restore(ctx, s, c, s.Out, func() (bool, error) { return true, nil })
+func restore(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+	alwaysConfirm := func() (bool, error) { return true, nil }
+	return Restore(ctx, s, cfg, s.Out, alwaysConfirm)
 }
 
-// operation is the name of a restore in the lock and in the status history.
+// operationName is the name of a restore in the lock and in the status history.
 const operation = step.Operation("restore-state")
 
 // Restore runs the step. It writes the diff to out, and continues only if confirm returns true.
-func Restore(ctx context.Context, s *step.Session, c Config, out io.Writer, confirm func() (bool, error)) (step.Result, error) {
-	text, err := c.From.Read(ctx, s.Clients)
+func Restore(ctx context.Context, s *step.Session, cfg Config, out io.Writer, confirm func() (bool, error)) (step.Result, error) {
+	text, err := cfg.From.Read(ctx, s.Clients)
 	if err != nil {
 		return step.Result{}, err
 	}
-	doc, err := backup.Parse(text, string(c.From))
+	doc, err := backup.Parse(text, string(cfg.From))
 	if err != nil {
 		return step.Result{}, err
 	}
 	name := doc.Network.Name
-	if c.Network != "" && c.Network != name {
-		return step.Result{}, fault.New(fault.Config, "restore network %s: the backup is of network %s", c.Network, name).
+	if cfg.Network != "" && cfg.Network != name {
+		return step.Result{}, fault.New(fault.Config, "restore network %s: the backup is of network %s", cfg.Network, name).
 			Hint("omit the network name, or specify another backup")
 	}
 	s.WorkOn(network.Open(s.Clients, name))
 	s.Common.Operation = operation
-	s.MinToken = doc.Token()
+	s.MinToken = doc.Token() // the lock's fencing token must not fall below the token in the backup
 	existing, err := readExisting(ctx, s, doc)
 	if err != nil {
 		return step.Result{}, err
@@ -73,18 +75,18 @@ func Restore(ctx context.Context, s *step.Session, c Config, out io.Writer, conf
 	if err != nil {
 		return step.Result{}, err
 	}
-	reachable, err := checkSameChain(ctx, s, target)
+	chainReachable, err := checkSameChain(ctx, s, target)
 	if err != nil {
 		return step.Result{}, err
 	}
-	present := backup.Present{Live: existing}
-	if reachable && c.IdentityFile != "" {
-		present.Replaced = replacedKeys(ctx, s, target)
+	currentState := backup.Present{Live: existing}
+	if chainReachable && cfg.IdentityFile != "" {
+		currentState.Replaced = replacedKeys(ctx, s, target)
 	}
-	if c.IdentityFile == "" && doc.Keys != nil {
+	if cfg.IdentityFile == "" && doc.Keys != nil {
 		s.Log.Info("the backup's keys are not restored, because no identity file was specified")
 	}
-	keys, err := openKeys(ctx, c, s, doc, present)
+	keys, err := openKeys(ctx, cfg, s, doc, currentState)
 	if err != nil {
 		return step.Result{}, err
 	}
@@ -100,37 +102,39 @@ func Restore(ctx context.Context, s *step.Session, c Config, out io.Writer, conf
 	switch {
 	case diff == "" && keys.Len() == 0:
 		return step.Result{Message: fmt.Sprintf("nothing to restore: network %s matches the backup of %s", name, doc.CreatedAt.Format(time.RFC3339))}, nil
-	case c.DryRun:
+	case cfg.DryRun:
 		return step.Result{Message: "dry run: nothing is restored"}, nil
 	}
-	if ok, err := confirm(); err != nil || !ok {
+	if confirmed, err := confirm(); err != nil || !confirmed {
 		return step.Result{Message: "nothing was restored"}, err
 	}
-	return write(ctx, c, s, doc, target, present)
+	return write(ctx, cfg, s, doc, target, currentState)
 }
 
-// readExisting returns the present network; nil if there is none. If this cluster has no copy, the member
-// clusters that the backup lists may have one.
+// readExisting returns the live ValidatorNetwork, or nil if there is none. A network that spans several Kubernetes
+// clusters has a copy in each. If this cluster has no copy, the other clusters that the backup lists are tried.
 func readExisting(ctx context.Context, s *step.Session, doc *backup.Document) (*v1alpha1.ValidatorNetwork, error) {
-	n, err := s.Discover(ctx)
-	if saved, invalid := doc.Target(nil); invalid == nil && errors.Is(err, network.ErrNotFound) && s.Join(ctx, saved) {
-		n, err = s.Store.Get(ctx)
+	vnet, err := s.Discover(ctx)
+	saved, savedErr := doc.Target(nil)
+	if savedErr == nil && errors.Is(err, network.ErrNotFound) && s.Join(ctx, saved) {
+		vnet, err = s.Store.Get(ctx)
 	}
 	if errors.Is(err, network.ErrNotFound) {
 		return nil, nil
 	}
-	return n, err
+	return vnet, err
 }
 
-// checkSameChain refuses the restore if the reachable nodes belong to another chain. It reports whether any node
-// responded.
+// checkSameChain returns an error if the reachable chain nodes belong to another chain than the backup. It reports
+// whether any chain node responded.
 func checkSameChain(ctx context.Context, s *step.Session, target *v1alpha1.ValidatorNetwork) (reachable bool, err error) {
 	if err := s.Use(target); err != nil {
 		return false, err
 	}
+	const maxNodesToQuery = 4
 	var ordinals []int
-	for o := range min(int(target.Spec.Validators), 4) {
-		ordinals = append(ordinals, o)
+	for ordinal := range min(int(target.Spec.Validators), maxNodesToQuery) {
+		ordinals = append(ordinals, ordinal)
 	}
 	nodes, errs := s.Nodes(ctx, ordinals)
 	for _, err := range errs {
@@ -143,104 +147,108 @@ func checkSameChain(ctx context.Context, s *step.Session, target *v1alpha1.Valid
 
 // replacedKeys returns the consensus addresses in the backup that the chain has since replaced with other keys.
 func replacedKeys(ctx context.Context, s *step.Session, target *v1alpha1.ValidatorNetwork) (addresses []string) {
-	for _, e := range target.Status.Roster {
-		if e.Address == "" || e.Operator == "" {
+	for _, entry := range target.Status.Roster {
+		if entry.Address == "" || entry.Operator == "" {
 			continue
 		}
-		record, err := s.Adapter.Record(ctx, chain.Identity{Operator: e.Operator, Address: e.Address})
+		record, err := s.Adapter.Record(ctx, chain.Identity{Operator: entry.Operator, Address: entry.Address})
 		if err != nil {
 			s.Log.Warn("the chain could not confirm that the backup's keys are current", "error", err)
 			break
 		}
-		if record.Foreign {
-			addresses = append(addresses, e.Address)
+		if record.Foreign { // the operator account is now staked under another consensus key
+			addresses = append(addresses, entry.Address)
 		}
 	}
 	return addresses
 }
 
-// leaving returns a message that lists the validators that the restored spec would unstake; empty if there are none.
+// describeLeavingValidators returns a message that lists the validators that the restored spec would unstake, or an
+// empty string if there are none.
 func leaving(ctx context.Context, s *step.Session, target *v1alpha1.ValidatorNetwork) string {
-	order, err := s.Workload.Order(ctx)
+	layout, err := s.Workload.Order(ctx)
 	if err != nil { // the StatefulSet may not exist yet
-		order = roster.OrderOf(target)
+		layout = roster.OrderOf(target)
 	}
-	names := backup.Leaving(target, order)
+	names := backup.Leaving(target, layout)
 	if len(names) == 0 {
 		return ""
 	}
 	return "Validators that the next reconciliation or scale-down would unstake: " + strings.Join(names, ", ")
 }
 
-func openKeys(ctx context.Context, c Config, s *step.Session, doc *backup.Document, present backup.Present) (*backup.Restorable, error) {
-	if c.IdentityFile == "" {
+// decryptKeys returns the keys to restore from the backup, or nil if the user has specified no age identity file.
+func openKeys(ctx context.Context, cfg Config, s *step.Session, doc *backup.Document, currentState backup.Present) (*backup.Restorable, error) {
+	if cfg.IdentityFile == "" {
 		return nil, nil
 	}
 	if doc.Keys == nil {
 		return nil, fault.New(fault.Config, "restore keys: the backup contains no keys").Hint("omit the identity file")
 	}
-	b, err := os.ReadFile(c.IdentityFile)
+	ageIdentity, err := os.ReadFile(cfg.IdentityFile)
 	if err != nil {
 		return nil, fault.New(fault.Config, "read the identity file").Wrap(err)
 	}
-	return doc.OpenKeys(ctx, s.Clients, string(b), present)
+	return doc.OpenKeys(ctx, s.Clients, string(ageIdentity), currentState)
 }
 
+// applyRestore takes the lock, and writes the Secrets and the ValidatorNetwork from the backup.
 func write(
-	ctx context.Context, c Config, s *step.Session, doc *backup.Document, target *v1alpha1.ValidatorNetwork, present backup.Present,
+	ctx context.Context, cfg Config, s *step.Session, doc *backup.Document, target *v1alpha1.ValidatorNetwork, currentState backup.Present,
 ) (res step.Result, err error) {
-	l, err := s.Lock(target)
+	networkLock, err := s.Lock(target)
 	if err != nil {
 		return res, err
 	}
-	if err := l.Seed(ctx, doc.Token(), doc.Previous()); err != nil {
+	if err := networkLock.Seed(ctx, doc.Token(), doc.Previous()); err != nil {
 		return res, err
 	}
-	held, err := l.Acquire(ctx, c.LockWait)
+	heldLock, err := networkLock.Acquire(ctx, cfg.LockWait)
 	if err != nil {
 		return res, err
 	}
 	defer func() {
-		err = errors.Join(err, held.Release(context.WithoutCancel(ctx)))
+		err = errors.Join(err, heldLock.Release(context.WithoutCancel(ctx)))
 	}()
-	ctx, stop := held.Keep(ctx)
+	ctx, stop := heldLock.Keep(ctx)
 	defer stop()
 	if err := s.Store.Create(ctx, target); err != nil {
 		return res, err
 	}
-	// A handover may have finished while this run waited for the confirmation or the lock.
-	if present.Live, err = s.Store.Get(ctx); err != nil {
+	// Read the live state again: a key may have moved away while this run waited for the confirmation or the lock.
+	if currentState.Live, err = s.Store.Get(ctx); err != nil {
 		return res, err
 	}
-	keys, err := openKeys(ctx, c, s, doc, present)
+	keys, err := openKeys(ctx, cfg, s, doc, currentState)
 	if err != nil {
 		return res, err
 	}
 	if err := keys.Create(ctx); err != nil {
 		return res, err
 	}
-	wanted := network.Target(target, network.Facts{})
+	desiredCount := network.Target(target, network.Facts{})
 	res.Message = fmt.Sprintf("network %s restored from the backup of %s: %d validators desired, %d in the roster, %d Secrets created",
-		target.Name, doc.CreatedAt.Format(time.RFC3339), wanted, len(target.Status.Roster), keys.Len())
-	op := s.Operation(wanted, held.Token())
-	var refused error
-	n, err := s.Store.Replace(ctx, held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
-		network.Note(n) // record the count that a manifest has set, before the spec is overwritten
-		fresh, err := doc.Target(n)
-		refused = err
+		target.Name, doc.CreatedAt.Format(time.RFC3339), desiredCount, len(target.Status.Roster), keys.Len())
+	op := s.Operation(desiredCount, heldLock.Token())
+	var targetErr error
+	vnet, err := s.Store.Replace(ctx, heldLock.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
+		// Record the validator count that an applied manifest has set, before the spec is overwritten.
+		network.Note(vnet)
+		restored, err := doc.Target(vnet)
+		targetErr = err
 		if err != nil {
 			return false
 		}
-		n.Spec, n.Status = fresh.Spec, fresh.Status
-		network.Begin(n, op, s.Now())
-		network.Succeed(n, op.Run.UID, op.Step, res.Message, s.Now())
-		n.Status.LockHolder = ""
+		vnet.Spec, vnet.Status = restored.Spec, restored.Status
+		network.Begin(vnet, op, s.Now())
+		network.Succeed(vnet, op.Run.UID, op.Step, res.Message, s.Now())
+		vnet.Status.LockHolder = ""
 		return true
 	})
-	if err := errors.Join(err, refused); err != nil {
+	if err := errors.Join(err, targetErr); err != nil {
 		return step.Result{}, err
 	}
-	if err := s.Store.Event(ctx, n, network.Normal, "Restored", s.Step, res.Message); err != nil {
+	if err := s.Store.Event(ctx, vnet, network.Normal, "Restored", s.Step, res.Message); err != nil {
 		s.Log.Warn("event not recorded", "error", err)
 	}
 	return res, nil

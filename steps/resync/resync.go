@@ -1,13 +1,15 @@
 // Package resync is the step that replaces one validator's chain data, by state sync, from a
 // snapshot archive or from another validator, and verifies that the validator signs again.
 //
-// The signing state stays on the volume and is never lowered. If the key has not voted for 20 blocks,
-// the state is raised to the chain's height, which protects a volume that has lost it. A validator
-// that signs is stopped only if the chain can spare it. The previous data stays until the node has
-// executed new blocks, and comes back if the new data fails or jailing is near. A jailed validator is unjailed if spec.safety.unjail allows it.
+// The step keeps priv_validator_state.json, which prevents double signing, and never lowers its height. If the key has
+// not voted for 20 blocks, the step raises that height to the chain's height, which protects a validator whose volume
+// has lost the file. A validator that signs is stopped only if the chain keeps its quorum without it.
 //
-// The resync is recorded in the roster first, so that any later run can finish it. The step does not
-// prevent a jailing after a deletion that --delete-first has allowed.
+// The previous data is kept until the node has executed new blocks. It is restored if the new data fails, or if the
+// validator is about to be jailed for downtime. With --delete-first there is no previous data to restore, so the step
+// cannot prevent a jailing. A jailed validator is unjailed if spec.safety.unjail allows it.
+//
+// The resync is recorded in status.roster first, so that any later run can finish it.
 package resync
 
 import (
@@ -20,7 +22,7 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
 
-// Config of the step.
+// Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
 	Source
@@ -28,15 +30,15 @@ type Config struct {
 	unjail.Limits
 }
 
-// Step is resync.
+// Step is the resync command.
 var Step = step.New("resync", "replace a validator's chain data, and verify that it signs again", run, step.UnderLock("no data is replaced"))
 
-func run(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	return resync.Run(ctx, s, c.Source, c.Patience, c.Limits)
+func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+	return resync.Run(ctx, s, cfg.Source, cfg.Patience, cfg.Limits)
 }
 
 // Source specifies where the new chain data comes from, and what happens to the previous data.
 type Source = resync.Source
 
-// Describe names the source of a valid request, without credentials.
-func Describe(r v1alpha1.ResyncRequest) string { return resync.Describe(r) }
+// Describe returns the data source of a valid resync request as text for the user, without credentials.
+func Describe(request v1alpha1.ResyncRequest) string { return resync.Describe(request) }

@@ -1,16 +1,17 @@
 // Package roll is the step that restarts validators one after another, and gives them the current
 // pod template. It also replaces the pods for an upgrade and for a key rotation.
 //
-// The next validator is restarted only when the previous validator signs again. The evidence is
-// blocks above the height at which the new pod became ready, read from another validator's node.
-// Validators that do not sign are restarted first. A signing validator is not restarted while
-// another validator is unavailable, or if the chain would halt. A validator that does not sign
-// with a new template is rolled back, and the other validators are not changed. A node that would
-// lose its connection to the other validators is restarted first, and so is a node that has lost
-// it. On a halted chain, only pods that are not ready or have lost that connection are restarted.
+// The next validator is restarted only when the previous validator signs again. The evidence is blocks above the height
+// at which the new pod became ready, read from another validator's node. A validator that does not sign with a new
+// template is rolled back, and the other validators are not changed.
 //
-// Each restart is recorded in the roster first, so that any later run can finish it. The step
-// never changes a volume or a signing state.
+// Validators that are not signing are restarted first. So is a chain node that has lost its peer connection to the
+// other validators, or would lose it through their restarts. A signing validator is not restarted while another
+// validator is unavailable, or if the chain would halt. On a halted chain, only pods that are not ready or have lost
+// their peer connection are restarted.
+//
+// Each restart is recorded in status.roster first, so that any later run can finish it. The step never changes a volume
+// or priv_validator_state.json.
 package roll
 
 import (
@@ -27,7 +28,7 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// Config of the step.
+// Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
 	readiness.Patience
@@ -37,9 +38,10 @@ type Config struct {
 
 const summary = "restart validators one after another, and verify that each signs before the next restart"
 
+// requiresLock makes the step run only under the network's lock. The text is what a dry run prints.
 var underLock = step.UnderLock("no validator is restarted")
 
-// Step is roll.
+// Step is the roll command.
 var Step = step.New("roll", summary, run, underLock)
 
 // restarter replaces the pods of a plan.
@@ -47,25 +49,25 @@ type restarter func(context.Context, *step.Session, Config, *restart.Runner, pla
 
 // restarters has an entry for each operation that includes this step.
 var restarters = map[string]restarter{
-	operation.Roll: func(ctx context.Context, s *step.Session, c Config, g *restart.Runner, p plan.Plan) (step.Result, error) {
-		return roll.Run(ctx, s, g, *p.Rolling.In(s.Order), roll.Limits{AtOnce: c.AtOnce, Settle: c.SettleTimeout})
+	operation.Roll: func(ctx context.Context, s *step.Session, cfg Config, runner *restart.Runner, recorded plan.Plan) (step.Result, error) {
+		return roll.Run(ctx, s, runner, *recorded.Rolling.In(s.Order), roll.Limits{AtOnce: cfg.AtOnce, Settle: cfg.SettleTimeout})
 	},
-	operation.Upgrade: func(ctx context.Context, s *step.Session, c Config, g *restart.Runner, p plan.Plan) (step.Result, error) {
-		return upgrade.Run(ctx, s, g, handover.New(s, g), p.Rolling.Upgrade.Upgrade, c.SettleTimeout)
+	operation.Upgrade: func(ctx context.Context, s *step.Session, cfg Config, runner *restart.Runner, recorded plan.Plan) (step.Result, error) {
+		return upgrade.Run(ctx, s, runner, handover.New(s, runner), recorded.Rolling.Upgrade.Upgrade, cfg.SettleTimeout)
 	},
-	operation.Rotate: func(ctx context.Context, s *step.Session, _ Config, g *restart.Runner, p plan.Plan) (step.Result, error) {
-		return rotate.Restart(ctx, s, g, p)
+	operation.Rotate: func(ctx context.Context, s *step.Session, _ Config, runner *restart.Runner, recorded plan.Plan) (step.Result, error) {
+		return rotate.Restart(ctx, s, runner, recorded)
 	},
 }
 
-func run(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	p, err := plan.Recorded(s.Network.Status.LastOperation)
+func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+	recorded, err := plan.Recorded(s.Network.Status.LastOperation)
 	if err != nil {
 		return step.Result{}, err
 	}
-	carryOut, ok := restarters[p.Operation]
-	if !ok || p.Rolling == nil {
+	restartPods, ok := restarters[recorded.Operation]
+	if !ok || recorded.Rolling == nil {
 		return step.Result{Message: "the plan has no validator to restart"}, nil
 	}
-	return carryOut(ctx, s, c, restart.New(s, c.Patience), p)
+	return restartPods(ctx, s, cfg, restart.New(s, cfg.Patience), recorded)
 }

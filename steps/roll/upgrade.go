@@ -8,13 +8,15 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 )
 
-// MigrationLimit is the default of an upgrade's readyTimeout: a migration may take long.
+// MigrationLimit is the default time that a pod may take to become ready after an upgrade. It is long, because the new
+// binary may have to migrate the chain's data first.
 const MigrationLimit = upgrade.MigrationLimit
 
-// WithReadyTimeout returns the roll step with a ReadyTimeout that overrides the environment's.
-func WithReadyTimeout(d time.Duration) step.Step {
-	return step.New(Step.Name(), summary, func(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-		c.ReadyTimeout = d
-		return run(ctx, s, c)
+// WithReadyTimeout returns a variant of the roll step that waits for the given time until a pod is ready, regardless of
+// the ReadyTimeout in the environment.
+func WithReadyTimeout(timeout time.Duration) step.Step {
+	return step.New(Step.Name(), summary, func(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+		cfg.ReadyTimeout = timeout
+		return run(ctx, s, cfg)
 	}, underLock)
 }

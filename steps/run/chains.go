@@ -25,32 +25,33 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/waitready"
 )
 
-// Steps are the steps that operations consist of.
+// Steps lists every step that can be part of an operation. A step is one command, such as "stake"; an operation, such
+// as a scale-up, is a sequence of steps.
 var Steps = []step.Step{
 	plan.Step, acquirelock.Step, loadkeys.Step, scale.Step, waitready.Step, stake.Step, unstake.Step, verifyconsensus.Step,
 	awaitheight.Step, roll.Step, handover.Step, rotate.Step, unjail.Step, resync.Step, restartchain.Step, savestate.Step, releaselock.Step,
 }
 
-// Chains maps each operation to its sequence of steps, as defined in internal/operation. The name does not refer to
-// a blockchain.
+// Chains maps each operation to its sequence of steps, as defined in internal/operation. "Chain" means a chain of steps
+// here, not a blockchain.
 var Chains = resolve(operation.All)
 
-// resolve looks up the steps of each operation. It panics on an unknown step, so that no binary runs an incomplete
-// operation.
+// resolveSteps looks up the steps of each operation by name. It panics on an unknown step, so that no binary runs an
+// incomplete operation.
 func resolve(operations []operation.Operation) map[step.Operation][]step.Step {
-	chains := map[step.Operation][]step.Step{}
-	for _, o := range operations {
-		for _, declared := range o.Steps {
-			i := slices.IndexFunc(Steps, func(s step.Step) bool { return s.Name() == declared.Name })
+	stepsByOperation := map[step.Operation][]step.Step{}
+	for _, op := range operations {
+		for _, declared := range op.Steps {
+			i := slices.IndexFunc(Steps, func(implementation step.Step) bool { return implementation.Name() == declared.Name })
 			if i < 0 {
-				panic(fmt.Sprintf("step %s of operation %s is missing from run.Steps", declared.Name, o.Name))
+				panic(fmt.Sprintf("step %s of operation %s is missing from run.Steps", declared.Name, op.Name))
 			}
-			s := Steps[i]
-			if declared.As != "" {
-				s = step.As(declared.As, s)
+			implementation := Steps[i]
+			if declared.As != "" { // the step follows the rules of another operation; for example, a replacement first acts as a scale-up
+				implementation = step.As(declared.As, implementation)
 			}
-			chains[o.Name] = append(chains[o.Name], s)
+			stepsByOperation[op.Name] = append(stepsByOperation[op.Name], implementation)
 		}
 	}
-	return chains
+	return stepsByOperation
 }

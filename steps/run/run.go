@@ -1,5 +1,5 @@
-// Package run runs all steps of an operation in one process. Jobs and workflows use it, except
-// the default entrypoints of scale-up and scale-down.
+// Package run runs all steps of an operation in one process. All Jobs and Argo workflows use it, except for the default
+// scale-up and scale-down workflows, which run a container for each step.
 //
 // The steps, their order and their safety checks are the same as with a container for each step.
 // The lock is released on every exit. If the process is killed, the next run takes the lock over.
@@ -27,114 +27,122 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/roll"
 )
 
-// Config of the step. Each step of the operation also reads its own variables.
+// Config holds the step's settings. Each step of the operation also reads its own environment variables.
 type Config struct{ step.Common }
 
-// Step is run.
+// Step is the run command.
 var Step = step.New("run", "run all steps of an operation in one process", run)
 
 func run(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
-	done, err := earlierSuccess(ctx, s)
+	succeeded, err := earlierSuccess(ctx, s)
 	switch {
 	case err != nil:
 		return step.Result{}, err
-	case done != nil:
+	case succeeded != nil:
 		res, err := inOrder(ctx, s, []step.Step{releaselock.Step})
-		res.Message = "an earlier attempt has succeeded: " + done.Message
+		res.Message = "an earlier attempt has succeeded: " + succeeded.Message
 		return res, err
 	}
 	return operate(ctx, s.Together(), Chains[s.Common.Operation])
 }
 
-// earlierSuccess returns the record of an earlier attempt that has succeeded, or nil. A pod that is
-// lost after its last step is retried, although the plugin has already reported the success. To
-// repeat the operation then could undo the user's next one.
+// earlierSuccess returns the record of an earlier attempt of this Workflow or Job that has succeeded, or nil.
+//
+// If a pod is lost after its last step, Argo or Kubernetes retries it, although kubectl rollcall has already reported
+// the success. The user may have run another operation since, which a repetition of this operation could undo.
 func earlierSuccess(ctx context.Context, s *step.Session) (*v1alpha1.Operation, error) {
-	if kind := s.Common.RunKind; kind != "Workflow" && kind != "Job" || s.Common.DryRun {
+	isRetryable := s.Common.RunKind == "Workflow" || s.Common.RunKind == "Job"
+	if !isRetryable || s.Common.DryRun {
 		return nil, nil
 	}
-	n, err := s.Store.Get(ctx)
+	vnet, err := s.Store.Get(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return runs.Succeeded(n, s.Common.RunUID, string(s.Common.Operation)), nil
+	return runs.Succeeded(vnet, s.Common.RunUID, string(s.Common.Operation)), nil
 }
 
 // Decision describes an operation that the caller has chosen, and that runs without a Workflow or Job.
 type Decision = reconciler.Decision
 
 // Operate runs an operation's steps in this process.
-func Operate(ctx context.Context, s *step.Session, d Decision) (step.Result, error) {
-	steps := slices.Clone(Chains[d.Operation])
+func Operate(ctx context.Context, s *step.Session, decision Decision) (step.Result, error) {
+	steps := slices.Clone(Chains[decision.Operation])
 	for i := range steps {
 		if steps[i].Name() == acquirelock.Step.Name() {
-			steps[i] = acquirelock.Step.With(acquirelock.Config{AfterToken: d.AfterToken})
+			steps[i] = acquirelock.Step.With(acquirelock.Config{AfterToken: decision.AfterToken})
 		}
-		if steps[i].Name() == roll.Step.Name() && operation.Of(d.Operation).WaitsForHeight && d.ReadyTimeout > 0 {
-			steps[i] = roll.WithReadyTimeout(d.ReadyTimeout)
+		if steps[i].Name() == roll.Step.Name() && operation.Of(decision.Operation).WaitsForHeight && decision.ReadyTimeout > 0 {
+			steps[i] = roll.WithReadyTimeout(decision.ReadyTimeout)
 		}
 	}
-	return operate(ctx, s.For(d.Operation, d.Wanted, d.Reason, d.Resume), steps)
+	return operate(ctx, s.For(decision.Operation, decision.Wanted, decision.Reason, decision.Resume), steps)
 }
 
-// haltHeightRolls bounds the rolls of one upgrade, in case another tool keeps removing the halt height.
+// maxHaltHeightRestarts limits how many rolling restarts one upgrade makes to set its halt height, in case another tool
+// keeps removing the setting.
 const haltHeightRolls = 3
 
-// operate runs the steps in order. It repeats them whenever the chain postpones an upgrade, and after the rolling
+// runOperation runs the steps in order. It starts over whenever the chain postpones an upgrade, and after the rolling
 // restart that sets an upgrade's halt height.
-func operate(ctx context.Context, run *step.Session, steps []step.Step) (step.Result, error) {
-	if run.Common.Resume {
-		// A resumed run skips load-keys, so that an unrelated Secret cannot keep a rollback from finishing. Package gate
-		// still checks the key of each validator that it restarts.
+func operate(ctx context.Context, session *step.Session, steps []step.Step) (step.Result, error) {
+	if session.Common.Resume {
+		// A resumed run, which only finishes the work of an interrupted run, skips load-keys. Otherwise a problem with
+		// an unrelated Secret could keep a rollback from finishing. The key of each validator is still checked before
+		// its restart, by package gate.
 		steps = slices.DeleteFunc(slices.Clone(steps), func(s step.Step) bool { return s.Name() == loadkeys.Step.Name() })
 	}
-	for rolls := 0; ; {
-		res, err := inOrder(ctx, run, steps)
-		if errors.Is(err, upgrade.ErrHaltHeightUnset) && rolls < haltHeightRolls {
-			rolls++
-			// As a resumed roll, it restarts only the validators that lack the setting.
-			if res, err = operate(ctx, run.For(operation.Roll, 0, run.Common.Reason, true), Chains[operation.Roll]); err != nil {
+	for haltHeightRestarts := 0; ; {
+		res, err := inOrder(ctx, session, steps)
+		if errors.Is(err, upgrade.ErrHaltHeightUnset) && haltHeightRestarts < haltHeightRolls {
+			haltHeightRestarts++
+			// The rolling restart runs in resume mode, in which it restarts only the validators that lack the halt
+			// height. It requests no change of the validator count.
+			const keepValidatorCount, resume = 0, true
+			rollSession := session.For(operation.Roll, keepValidatorCount, session.Common.Reason, resume)
+			if res, err = operate(ctx, rollSession, Chains[operation.Roll]); err != nil {
 				return res, err
 			}
 			continue
 		}
-		if !errors.Is(err, upgrade.ErrPostponed) || run.Common.Resume {
+		if !errors.Is(err, upgrade.ErrPostponed) || session.Common.Resume {
 			return res, err
 		}
-		run.Log.Info("waiting without the lock", "reason", step.Line(err))
+		session.Log.Info("waiting without the lock", "reason", step.Line(err))
 	}
 }
 
-func inOrder(ctx context.Context, run *step.Session, steps []step.Step) (total step.Result, err error) {
-	total.Outputs = map[string]string{}
-	for i, s := range steps {
-		res, err := s.In(ctx, run)
+// runSteps runs each step once, and combines their results. If a step after the first fails, it releases the lock.
+func inOrder(ctx context.Context, session *step.Session, steps []step.Step) (combined step.Result, err error) {
+	combined.Outputs = map[string]string{}
+	for i, current := range steps {
+		res, err := current.In(ctx, session)
 		if err != nil {
-			err = fault.New(fault.CodeOf(err), "%s: %w", s.Name(), err)
+			err = fault.New(fault.CodeOf(err), "%s: %w", current.Name(), err)
 			if i > 0 && !fault.Is(err, fault.LockLost) {
-				err = errors.Join(err, release(ctx, run))
+				err = errors.Join(err, release(ctx, session))
 			}
-			return total, err
+			return combined, err
 		}
-		run.LogOf(s.Name()).Info(res.Message, "done", i+1, "of", len(steps), step.Remedies(res.Commands))
-		maps.Copy(total.Outputs, res.Outputs)
-		if s.Name() == spool.ProvingStep {
-			total.Proof = res.Message
+		session.LogOf(current.Name()).Info(res.Message, "done", i+1, "of", len(steps), step.Remedies(res.Commands))
+		maps.Copy(combined.Outputs, res.Outputs)
+		if current.Name() == spool.ProvingStep {
+			combined.Proof = res.Message
 		}
-		if s.Name() != releaselock.Step.Name() {
-			total.Message, total.Commands = res.Message, res.Commands
+		if current.Name() != releaselock.Step.Name() {
+			combined.Message, combined.Commands = res.Message, res.Commands
 		}
 	}
-	return total, nil
+	return combined, nil
 }
 
 // releaseTimeout bounds the release after a failure or a signal.
 const releaseTimeout = 20 * time.Second
 
-// release releases the lock after a step has failed, even if ctx is canceled.
-func release(ctx context.Context, run *step.Session) error {
+// releaseAfterFailure releases the lock after a step has failed, even if ctx is canceled.
+func release(ctx context.Context, session *step.Session) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
-	_, err := releaselock.Step.In(ctx, run)
+	_, err := releaselock.Step.In(ctx, session)
 	return err
 }

@@ -1,13 +1,12 @@
 // Package savestate is the step that records the observed state of the network in the
 // ValidatorNetwork's status, and marks the operation as succeeded.
 //
-// The step reads the chain and the cluster itself, and records only what it has read. It never
-// overwrites the status of a run with a newer fencing token. It does not record keys or the
-// fields of the StatefulSet.
+// The step reads the chain and the cluster itself, and records only what it has read. It never overwrites the status of
+// a run that acquired the lock later. It does not record keys or the fields of the StatefulSet.
 //
-// A scale-up never unstakes. If an interrupted operation has left a surplus validator staked, the
-// step fails a scale-up that a user started, because the network does not have the requested count.
-// The same applies to a scale-down that leaves a desired validator without a stake.
+// The step fails an operation that a user started if the network does not end up with the requested validator count.
+// That can happen after an interrupted operation: a scale-up never unstakes a surplus validator, and a scale-down never
+// stakes a desired validator that lacks a stake.
 package savestate
 
 import (
@@ -27,74 +26,77 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// Config of the step.
+// Config holds the step's settings, which are read from environment variables.
 type Config struct{ step.Common }
 
-// Step is save-state.
+// Step is the save-state command.
 var Step = step.New("save-state", "record the observed state and mark the operation as succeeded", save, step.UnderLock("nothing to save"))
 
 func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
-	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
+	observed, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
 	if err != nil {
 		return step.Result{}, err
 	}
-	if err := cmp.Or(refuseSurplus(s, c), refuseShortfall(s, c)); err != nil {
+	if err := cmp.Or(refuseSurplus(s, observed), refuseShortfall(s, observed)); err != nil {
 		return step.Result{}, err
 	}
 	var msg string
-	n, err := s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
-		network.Record(n, c)
-		msg = fmt.Sprintf("%s done at height %d: %d bonded, %d signing", operation.Of(s.Common.Operation).Subject(len(s.Wanted)), c.Height, n.Status.Bonded, n.Status.Signing)
-		network.Succeed(n, s.Common.RunUID, s.Step, msg, s.Now())
+	vnet, err := s.Store.UpdateStatus(ctx, s.Held.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
+		network.Record(vnet, observed)
+		subject := operation.Of(s.Common.Operation).Subject(len(s.Wanted))
+		msg = fmt.Sprintf("%s done at height %d: %d bonded, %d signing", subject, observed.Height, vnet.Status.Bonded, vnet.Status.Signing)
+		network.Succeed(vnet, s.Common.RunUID, s.Step, msg, s.Now())
 		if s.Common.Repair || s.Common.Resume {
-			network.KeepStall(n)
+			network.KeepStall(vnet)
 		}
 		if s.Common.Repair {
-			network.CountSuccess(n, s.Now())
+			network.CountSuccess(vnet, s.Now())
 		}
 		return true
 	})
 	if err != nil {
 		return step.Result{}, err
 	}
-	s.Network = n
+	s.Network = vnet
 	s.Event(ctx, network.Normal, "Succeeded", msg)
 	return step.Result{Message: msg}, nil
 }
 
-// refuseSurplus returns an error if a user's scale-up leaves more validators staked than requested. A scale-up that
-// reconcile has started is exempt, because reconcile follows it with a scale-down.
-func refuseSurplus(s *step.Session, c *census.Census) error {
+// checkNoSurplus returns an error if a user's scale-up leaves more validators staked than requested. A scale-up that
+// the reconcile step has started as a repair is exempt, because reconcile follows it with a scale-down.
+func refuseSurplus(s *step.Session, observed *census.Census) error {
 	if !operation.Of(s.Common.Operation).OnlyStakes() || s.Common.Repair || control.Disabled("surplus-stake") {
 		return nil
 	}
-	var names []string
-	for _, v := range plan.Leaving(c, s.Wanted) {
-		if v.Record.Status != chain.Tombstoned { // that status is permanent, with or without a stake
-			names = append(names, s.Order.Name(v.Ordinal))
+	var surplus []string
+	for _, validator := range plan.Leaving(observed, s.Wanted) {
+		if validator.Record.Status != chain.Tombstoned { // a tombstoned validator is no surplus, because it can never rejoin the set
+			surplus = append(surplus, s.Order.Name(validator.Ordinal))
 		}
 	}
-	if len(names) == 0 {
+	if len(surplus) == 0 {
 		return nil
 	}
-	return fault.New(fault.Refused, "the %d desired validators are in consensus, but a scale-up does not unstake the surplus: %s", len(s.Wanted), fault.Names(names)).
-		Hint("%s to unstake the surplus, or run: %s", remedy.Wait.As("wait for reconcile"), remedy.Remove(names...))
+	return fault.New(fault.Refused, "the %d desired validators are in consensus, but a scale-up does not unstake the surplus: %s",
+		len(s.Wanted), fault.Names(surplus)).
+		Hint("%s to unstake the surplus, or run: %s", remedy.Wait.As("wait for reconcile"), remedy.Remove(surplus...))
 }
 
-// refuseShortfall returns an error if a user's scale-down leaves fewer validators staked than requested.
-func refuseShortfall(s *step.Session, c *census.Census) error {
+// checkNoShortfall returns an error if a user's scale-down leaves fewer validators staked than requested. A removal of
+// named validators and a repair by the reconcile step are exempt.
+func refuseShortfall(s *step.Session, observed *census.Census) error {
 	if op := operation.Of(s.Common.Operation); !op.ScalesDown() || op.Retires || s.Common.Repair {
 		return nil
 	}
-	var names []string
-	for _, v := range plan.Joining(c, s.Wanted) {
-		if !v.Staked() && !v.Record.Stakeless {
-			names = append(names, s.Order.Name(v.Ordinal))
+	var unstaked []string
+	for _, validator := range plan.Joining(observed, s.Wanted) {
+		if !validator.Staked() && !validator.Record.Stakeless {
+			unstaked = append(unstaked, s.Order.Name(validator.Ordinal))
 		}
 	}
-	if len(names) == 0 {
+	if len(unstaked) == 0 {
 		return nil
 	}
-	return fault.New(fault.Refused, "the surplus validators are removed, but a scale-down does not stake the desired ones: %s", fault.Names(names)).
+	return fault.New(fault.Refused, "the surplus validators are removed, but a scale-down does not stake the desired ones: %s", fault.Names(unstaked)).
 		Hint("%s to stake them, or run: %s", remedy.Wait.As("wait for reconcile"), remedy.Scale(len(s.Wanted)))
 }

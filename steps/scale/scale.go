@@ -1,12 +1,12 @@
 // Package scale sets the number of validator pods.
 //
-// The step never stops a pod whose validator is still staked or in the consensus set. To prevent
-// double signing, it never starts a pod whose key signed any of the last 20 commits, and waits
-// until that many blocks have passed. It refuses a key that keeps signing although its pod is
-// gone. On a halted chain it starts the validators' pods immediately. The change carries the
-// run's fencing token, and is refused after a change by a newer run.
+// The step never stops a pod whose validator is still staked or in the consensus set. To prevent double signing, it
+// does not start a pod whose key signed any of the last 20 commits, but waits until the key has not signed for that
+// many blocks. It fails if the key keeps signing although its pod is gone. On a halted chain it starts the validators'
+// pods immediately. The change carries the run's fencing token, a number that rises with each acquisition of the lock,
+// so it is rejected once a newer run has made a change.
 //
-// It does not wait for the pods to become ready; wait-ready does.
+// The step does not wait for the pods to become ready; the wait-ready step does.
 package scale
 
 import (
@@ -18,21 +18,22 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
 
-// Config of the step.
+// Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
 	readiness.Patience
 	SilenceTimeout step.Limit `split_words:"true" default:"30 blocks, at least 2m" desc:"how long to wait, before restarting a recently removed validator, for its old pod to terminate and its key to stop signing"`
 }
 
-// Step is scale.
+// Step is the scale command.
 var Step = step.New("scale", "set the number of validator pods, if that is safe", run, step.UnderLock("nothing is scaled"))
 
-func run(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	return membership.Scale(ctx, s, operations.Finishers, c.Patience, c.SilenceTimeout)
+func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+	return membership.Scale(ctx, s, operations.Finishers, cfg.Patience, cfg.SilenceTimeout)
 }
 
-// Start starts the missing pods of the desired validators by the same rules, and stops no pod.
-func Start(ctx context.Context, s *step.Session, limit step.Limit) error {
-	return membership.StartPods(ctx, s, limit)
+// Start starts the missing pods of the desired validators, with the same protection against double signing as the step.
+// It stops no pod. timeout limits the wait for a key to stop signing.
+func Start(ctx context.Context, s *step.Session, timeout step.Limit) error {
+	return membership.StartPods(ctx, s, timeout)
 }

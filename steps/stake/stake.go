@@ -1,15 +1,14 @@
 // Package stake turns running full nodes into validators.
 //
-// The step stakes only the desired validators of this network, and only after their nodes have
-// synced. It stakes in batches small enough that the voting power already signing keeps a
-// quorum, and verifies that each batch signs before it starts the next. A staked validator gets
-// no second transaction. If one validator cannot be staked, the others are still completed and
-// recorded. While earlier validators join, the step waits for nodes that are still starting, as
-// wait-ready does. In a full active set, a validator displaces an external validator with less
-// power, but never a validator of this network. With spec.keys.offline, the step handles one
-// validator at a time, and exits with code 8 when it has prepared a transaction.
+// The step stakes only the desired validators of this network, and only after their nodes have synced. It stakes in
+// batches small enough that the voting power already signing keeps a quorum, and verifies that each batch signs before
+// it starts the next. It does not verify the last batch; the verify-consensus step does. While earlier validators join,
+// the step waits for nodes that are still starting.
 //
-// It does not verify the last batch; verify-consensus does.
+// A staked validator gets no second transaction. If one validator cannot be staked, the others are still completed and
+// recorded. In a full active set, a new validator displaces an external validator with less power, but never a
+// validator of this network. With spec.keys.offline, the step handles one validator at a time, and exits with code 8
+// when it has prepared a transaction for the user to sign.
 package stake
 
 import (
@@ -33,7 +32,7 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 )
 
-// Config of the step.
+// Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
 	readiness.Patience
@@ -41,10 +40,10 @@ type Config struct {
 	SettleTimeout step.Limit `split_words:"true" default:"5 blocks, at least 30s" desc:"how long to wait for enough signing voting power before refusing to stake"`
 }
 
-// Step is stake.
+// Step is the stake command.
 var Step = step.New("stake", "stake running full nodes as validators", stake, step.UnderLock("nothing is staked"))
 
-func stake(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
+func stake(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 	power, err := s.Adapter.Power(s.Network.Spec.Stake.Amount)
 	if err != nil {
 		return step.Result{}, err
@@ -53,31 +52,32 @@ func stake(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 		network: s.Network, wanted: s.Wanted, power: power, failed: map[int]error{},
 		survivalCheck: survivalCheck{operation: string(s.Common.Operation)},
 	}
-	pick := func(c *census.Census) (staking.Pick, error) {
+	pickBatch := func(observed *census.Census) (staking.Pick, error) {
 		if !q.survivalCheck.checked && plan.NeedsZones(s.Network, 1) {
-			s.ReadZones(ctx, c)
+			s.ReadZones(ctx, observed)
 		}
-		return q.pick(c)
+		return q.pick(observed)
 	}
-	staked, sent := 0, 0
+	stakedCount, txCount := 0, 0
 	join := staking.Move{
 		Reason: "Staked", Done: "staked", Note: staking.NoteJoined,
-		Send: func(ctx context.Context, x *staking.Sender, v census.Validator, k keys.Validator) (chain.Receipt, error) {
-			return send(ctx, s, x, v, k, q.displace)
+		Send: func(ctx context.Context, sender *staking.Sender, validator census.Validator, validatorKeys keys.Validator) (chain.Receipt, error) {
+			return send(ctx, s, sender, validator, validatorKeys, q.displace)
 		},
 	}
 	for {
-		batch, err := staking.NextBatch(ctx, s, c.JoinTimeout, c.SettleTimeout, pick)
+		batch, err := staking.NextBatch(ctx, s, cfg.JoinTimeout, cfg.SettleTimeout, pickBatch)
 		switch {
 		case err != nil:
+			// The error is returned below.
 		case len(batch) > 0:
-			var txs int
-			txs, err = q.send(ctx, s, batch, join)
-			staked, sent = staked+len(batch), sent+txs
+			var batchTxCount int
+			batchTxCount, err = q.send(ctx, s, batch, join)
+			stakedCount, txCount = stakedCount+len(batch), txCount+batchTxCount
 		case len(q.starting) > 0:
-			err = q.await(ctx, s, c.Patience)
+			err = q.await(ctx, s, cfg.Patience)
 		default:
-			return result(staked, sent), q.failures()
+			return result(stakedCount, txCount), q.failures()
 		}
 		if err != nil {
 			return step.Result{}, errors.Join(q.failures(), err)
@@ -85,33 +85,33 @@ func stake(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 	}
 }
 
-func result(staked, sent int) step.Result {
-	msg := fmt.Sprintf("%s staked with %s", plan.Count(staked, "validator"), plan.Count(sent, "transaction"))
-	if staked == 0 {
+func result(stakedCount, txCount int) step.Result {
+	msg := fmt.Sprintf("%s staked with %s", plan.Count(stakedCount, "validator"), plan.Count(txCount, "transaction"))
+	if stakedCount == 0 {
 		msg = "every validator is already staked; no transaction sent"
 	}
-	return step.Result{Message: msg, Outputs: map[string]string{"transactions": strconv.Itoa(sent)}}
+	return step.Result{Message: msg, Outputs: map[string]string{"transactions": strconv.Itoa(txCount)}}
 }
 
 // joinBlocks is how many blocks a batch takes to join the set and sign. Waiting longer than that to fill a batch
 // costs more than sending another batch.
 const joinBlocks = 4
 
-// queue holds the validators to be staked, and forms batches as their nodes become synced.
+// stakingQueue holds the validators to be staked, and forms batches as their nodes become synced.
 type queue struct {
 	network       *v1alpha1.ValidatorNetwork
 	wanted        roster.Ordinals
-	power         int64 // of one stake
+	power         int64 // the voting power that spec.stake.amount gives a validator
 	survivalCheck survivalCheck
 
 	failed   map[int]error  // why validators were skipped, by ordinal
-	synced   []int          // ordinals whose nodes have synced once; a batch waits if one falls behind again
-	starting []int          // ordinals whose nodes had not synced at the last pick
+	synced   []int          // ordinals whose nodes have been synced at some point; a batch waits if such a node falls behind again
+	starting []int          // ordinals whose nodes had not synced yet at the last call of pickBatch
 	displace chain.Displace // which validators the last picked batch may push out of a full active set
-	since    int64          // height since which a partial batch has been ready; 0 if none is
+	since    int64          // the height since which some validators, but too few for a full batch, have been ready; otherwise 0
 }
 
-// failures returns why validators were skipped.
+// skipErrors returns the reasons why validators were skipped, or nil if none was.
 func (q *queue) failures() error {
 	if q.survivalCheck.refusal == nil {
 		return fault.ByOrdinal(q.failed)
@@ -119,23 +119,23 @@ func (q *queue) failures() error {
 	return errors.Join(q.survivalCheck.refusal, fault.ByOrdinal(q.failed))
 }
 
-// await waits until at least one more node has synced.
-func (q *queue) await(ctx context.Context, s *step.Session, p readiness.Patience) error {
-	late, err := membership.Await(ctx, s, p, q.starting)
-	q.markSynced(late)
+// waitForSync waits until at least one more node has synced.
+func (q *queue) await(ctx context.Context, s *step.Session, timeouts readiness.Patience) error {
+	stillSyncing, err := membership.Await(ctx, s, timeouts, q.starting)
+	q.markSynced(stillSyncing)
 	return err
 }
 
-// markSynced moves the starting validators to q.synced, except those in late.
-func (q *queue) markSynced(late []int) {
-	for _, o := range q.starting {
-		if !slices.Contains(late, o) {
-			q.synced = append(q.synced, o)
+// markSynced adds the starting validators to syncedOnce, except those in stillSyncing.
+func (q *queue) markSynced(stillSyncing []int) {
+	for _, ordinal := range q.starting {
+		if !slices.Contains(stillSyncing, ordinal) {
+			q.synced = append(q.synced, ordinal)
 		}
 	}
 }
 
-// skip records a validator as skipped if err shows that no transaction was sent, and reports whether it did.
+// skipIfUnsent records a validator as skipped if err shows that no transaction was sent, and reports whether it did.
 func (q *queue) skip(ordinal int, err error) bool {
 	if !errors.As(err, new(unsentError)) {
 		return false
@@ -144,16 +144,16 @@ func (q *queue) skip(ordinal int, err error) bool {
 	return true
 }
 
-// send sends a batch's transactions. A validator that cannot be staked is skipped, and the others continue.
-func (q *queue) send(ctx context.Context, s *step.Session, batch []census.Validator, m staking.Move) (sent int, err error) {
-	sent, failed, err := staking.SendBatch(ctx, s, batch, m)
-	for o, why := range failed {
-		if q.skip(o, why) {
-			s.Log.Warn("skipping a validator that cannot be staked", "validator", s.ID(o), "error", why, step.Returned)
-			delete(failed, o)
+// sendBatch sends a batch's transactions. A validator that cannot be staked is skipped, and the others continue.
+func (q *queue) send(ctx context.Context, s *step.Session, batch []census.Validator, change staking.Move) (txCount int, err error) {
+	txCount, failed, err := staking.SendBatch(ctx, s, batch, change)
+	for ordinal, cause := range failed {
+		if q.skip(ordinal, cause) {
+			s.Log.Warn("skipping a validator that cannot be staked", "validator", s.ID(ordinal), "error", cause, step.Returned)
+			delete(failed, ordinal)
 		}
 	}
-	return sent, errors.Join(fault.ByOrdinal(failed), err)
+	return txCount, errors.Join(fault.ByOrdinal(failed), err)
 }
 
 // unsentError is a reason why a validator cannot be staked that was found before any transaction was sent.
@@ -161,113 +161,115 @@ type unsentError struct{ error }
 
 func (u unsentError) Unwrap() error { return u.error }
 
-// pick returns the validators to stake next, and how many of them fit in one batch. c is the current snapshot of the
-// pods and the chain.
-func (q *queue) pick(c *census.Census) (staking.Pick, error) {
+// pickBatch returns the validators to stake next, and how many of them fit in one batch. observed is the current state
+// of the pods and the chain.
+func (q *queue) pick(observed *census.Census) (staking.Pick, error) {
 	q.starting = nil
-	var ready, behind, starting []census.Validator
-	var late []string
-	waits := slices.Concat(unproven(c), q.checkSurvival(c))
-	joining, err := q.admitted(c)
+	var ready, lagging, starting []census.Validator
+	var waitsForFullBatch []string
+	// waits describes, for the user, everything that must happen before the next batch is sent.
+	waits := slices.Concat(unproven(observed), q.checkSurvival(observed))
+	joining, err := q.admitted(observed)
 	if err != nil {
 		return staking.Pick{}, err
 	}
-	for _, v := range staking.OneIfOffline(q.network, joining) {
-		switch ok, why := c.Synced(&v); {
-		case ok:
-			ready = append(ready, v)
-		case slices.Contains(q.synced, v.Ordinal):
-			behind = append(behind, v)
-			waits = append(waits, fmt.Sprintf("%s to catch up: the node %s", c.Title(v.Ordinal), why))
+	for _, validator := range staking.OneIfOffline(q.network, joining) {
+		switch isSynced, reason := observed.Synced(&validator); {
+		case isSynced:
+			ready = append(ready, validator)
+		case slices.Contains(q.synced, validator.Ordinal):
+			lagging = append(lagging, validator)
+			waits = append(waits, fmt.Sprintf("%s to catch up: the node %s", observed.Title(validator.Ordinal), reason))
 		default:
-			starting = append(starting, v)
-			q.starting = append(q.starting, v.Ordinal)
-			late = append(late, fmt.Sprintf("%s to be staked with the others: the node %s", c.Title(v.Ordinal), why))
+			starting = append(starting, validator)
+			q.starting = append(q.starting, validator.Ordinal)
+			waitsForFullBatch = append(waitsForFullBatch, fmt.Sprintf("%s to be staked with the others: the node %s", observed.Title(validator.Ordinal), reason))
 		}
 	}
-	for _, v := range plan.Settling(c) {
+	for _, validator := range plan.Settling(observed) {
 		// An unbonding validator still signs, but leaves the set within two blocks and must then be staked again.
-		if q.wanted.Has(v.Ordinal) && v.Record.Status == chain.Unstaking && !control.Disabled("stake-after-leaving") {
-			return staking.Pick{Left: []census.Validator{v}, WaitFor: fault.Several(waits)}, nil
+		if q.wanted.Has(validator.Ordinal) && validator.Record.Status == chain.Unstaking && !control.Disabled("stake-after-leaving") {
+			return staking.Pick{Left: []census.Validator{validator}, WaitFor: fault.Several(waits)}, nil
 		}
 	}
-	left := slices.Concat(ready, behind)
-	if len(left) == 0 {
+	remaining := slices.Concat(ready, lagging)
+	if len(remaining) == 0 {
 		return staking.Pick{}, nil
 	}
 	var powers []int64
-	for _, v := range slices.Concat(left, starting) {
-		powers = append(powers, plan.JoinPower(v, q.power))
+	for _, validator := range slices.Concat(remaining, starting) {
+		powers = append(powers, plan.JoinPower(validator, q.power))
 	}
-	full := c.Power.StakeBatch(powers)
+	maxBatchSize := observed.Power.StakeBatch(powers)
+	// If too few validators are ready for a full batch, wait up to joinBlocks for the nodes that are still starting.
 	switch {
 	case len(waits) > 0:
 		q.since = 0
-	case len(ready) < full:
+	case len(ready) < maxBatchSize:
 		if q.since == 0 {
-			q.since = c.Height
+			q.since = observed.Height
 		}
-		if c.Height < q.since+joinBlocks {
-			waits = late
+		if observed.Height < q.since+joinBlocks {
+			waits = waitsForFullBatch
 		}
 	}
-	p := staking.Pick{Left: left, May: min(full, len(ready)), WaitFor: fault.Several(waits)}
-	var batch int64
-	for _, power := range powers[:p.May] {
-		batch += power
+	next := staking.Pick{Left: remaining, May: min(maxBatchSize, len(ready)), WaitFor: fault.Several(waits)}
+	var batchPower int64
+	for _, power := range powers[:next.May] {
+		batchPower += power
 	}
-	q.displace = plan.Displacing(c, batch)
-	if full == 0 {
-		p.Refusal = plan.RefuseStake(c.Power, powers[0], left[0].Ordinal, c)
+	q.displace = plan.Displacing(observed, batchPower)
+	if maxBatchSize == 0 {
+		next.Refusal = plan.RefuseStake(observed.Power, powers[0], remaining[0].Ordinal, observed)
 	}
-	return p, nil
+	return next, nil
 }
 
-// admitted returns the validators that have yet to join the set, and are allowed to.
-func (q *queue) admitted(c *census.Census) (joining []census.Validator, _ error) {
-	for _, v := range plan.Joining(c, q.wanted) {
-		if _, err := plan.Admit(q.network, v); err != nil {
+// eligibleJoiners returns the validators that have yet to join the set, and are allowed to.
+func (q *queue) admitted(observed *census.Census) (joining []census.Validator, _ error) {
+	for _, validator := range plan.Joining(observed, q.wanted) {
+		if _, err := plan.Admit(q.network, validator); err != nil {
 			return nil, err
 		}
-		if err := plan.RefuseFailedPod(q.network, c, v); err != nil {
-			q.failed[v.Ordinal] = err
+		if err := plan.RefuseFailedPod(q.network, observed, validator); err != nil {
+			q.failed[validator.Ordinal] = err
 		}
-		if q.failed[v.Ordinal] == nil && !q.survivalCheck.barred.Has(v.Ordinal) {
-			joining = append(joining, v)
+		if q.failed[validator.Ordinal] == nil && !q.survivalCheck.barred.Has(validator.Ordinal) {
+			joining = append(joining, validator)
 		}
 	}
 	return joining, nil
 }
 
-// unproven describes what the next batch must wait for: validators whose change has not taken effect, and validators
-// that have joined but not signed yet.
-func unproven(c *census.Census) []string {
-	names := staking.Moving(c)
-	if c.Next {
-		return names // an idle chain has no block yet that they could sign
+// unsettledChanges describes what the next batch must wait for: validators whose change of stake has not taken effect,
+// and validators that have joined but not signed yet.
+func unproven(observed *census.Census) []string {
+	waits := staking.Moving(observed)
+	if observed.Next {
+		return waits // the chain produces blocks only for transactions, so there is no block yet that new validators could sign
 	}
-	for _, v := range c.Validators {
-		runsInSet := v.Member != nil && v.Pod != nil
-		if runsInSet && c.Joined(v.Identity.Address) && !c.Alive(v.Identity.Address) {
-			names = append(names, c.Title(v.Ordinal)+" to sign")
+	for _, validator := range observed.Validators {
+		runsInSet := validator.Member != nil && validator.Pod != nil
+		if runsInSet && observed.Joined(validator.Identity.Address) && !observed.Alive(validator.Identity.Address) {
+			waits = append(waits, observed.Title(validator.Ordinal)+" to sign")
 		}
 	}
-	return names
+	return waits
 }
 
-// send stakes or unjails one validator.
+// sendStakeOrUnjail stakes one validator, or unjails it if it is jailed.
 func send(
-	ctx context.Context, s *step.Session, x *staking.Sender, v census.Validator, k keys.Validator, displace chain.Displace,
+	ctx context.Context, s *step.Session, sender *staking.Sender, validator census.Validator, validatorKeys keys.Validator, displace chain.Displace,
 ) (chain.Receipt, error) {
-	if v.Record.Status == chain.Jailed {
-		return x.Unjail(ctx, k, displace)
+	if validator.Record.Status == chain.Jailed {
+		return sender.Unjail(ctx, validatorKeys, displace)
 	}
-	r := staking.Request(s, v.Ordinal, k, displace)
-	return x.Transact(ctx, k, v1alpha1.TxStake, func(origin chain.Origin) (chain.Receipt, error) {
-		r.Origin = origin
-		if err := s.Adapter.Preflight(ctx, r); err != nil {
+	request := staking.Request(s, validator.Ordinal, validatorKeys, displace)
+	return sender.Transact(ctx, validatorKeys, v1alpha1.TxStake, func(origin chain.Origin) (chain.Receipt, error) {
+		request.Origin = origin
+		if err := s.Adapter.Preflight(ctx, request); err != nil {
 			return chain.Receipt{}, unsentError{err}
 		}
-		return s.Adapter.Stake(ctx, r)
+		return s.Adapter.Stake(ctx, request)
 	})
 }

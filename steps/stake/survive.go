@@ -6,28 +6,28 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// survivalCheck is the state of the check of spec.safety.survive, which requires that the chain survives the loss of
-// a Kubernetes node, zone or cluster. The plan step cannot make this check, because the new pods are not scheduled
-// yet.
+// survivalCheck holds the progress of the stake step's check of spec.safety.survive. That field requires that the chain
+// keeps its quorum after the loss of one Kubernetes node, zone or cluster. The check is made just before staking. The
+// earlier plan step cannot make it, because the new pods are not scheduled yet at that time.
 type survivalCheck struct {
-	operation string
+	operation string // the name of the running operation
 	checked   bool
-	refusal   error
-	barred    roster.Ordinals // the new validators that the refusal keeps from being staked
+	refusal   error           // why the new validators would violate spec.safety.survive; nil if they would not
+	barred    roster.Ordinals // the new validators that must not be staked because of the violation
 }
 
-// checkSurvival checks all new validators together, once, before the first of them is staked. It returns what the
-// check still waits for.
-func (q *queue) checkSurvival(c *census.Census) (waits []string) {
-	change := plan.Membership{Network: q.network, Census: c, Operation: q.survivalCheck.operation, Wanted: q.wanted, Stake: q.power}
-	if q.survivalCheck.checked || !change.Judged() {
+// checkSurvival checks all new validators together, once, before the first of them is staked. The check needs all of
+// their pods to be scheduled. Until then, the function returns a description of each pod that it waits for.
+func (q *queue) checkSurvival(observed *census.Census) (waits []string) {
+	change := plan.Membership{Network: q.network, Census: observed, Operation: q.survivalCheck.operation, Wanted: q.wanted, Stake: q.power}
+	if q.survivalCheck.checked || !change.Judged() { // already checked, or the check does not apply to this change
 		return nil
 	}
 	var newcomers roster.Ordinals
-	for _, v := range change.Newcomers() {
-		newcomers = append(newcomers, v.Ordinal)
-		if v.Pod == nil || v.Pod.Spec.NodeName == "" {
-			waits = append(waits, "the pod of "+c.Title(v.Ordinal)+" to be scheduled, for spec.safety.survive")
+	for _, validator := range change.Newcomers() {
+		newcomers = append(newcomers, validator.Ordinal)
+		if validator.Pod == nil || validator.Pod.Spec.NodeName == "" {
+			waits = append(waits, "the pod of "+observed.Title(validator.Ordinal)+" to be scheduled, for spec.safety.survive")
 		}
 	}
 	q.survivalCheck.checked = len(waits) == 0

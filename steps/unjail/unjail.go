@@ -17,20 +17,20 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/unjail"
 )
 
-// Config of the step.
+// Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
 	Limits
 }
 
-// Step is unjail.
+// Step is the unjail command.
 var Step = step.New("unjail", "unjail a validator whose node is synced, and verify that it signs again", run, step.UnderLock("nothing is unjailed"))
 
-func run(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	return unjail.Run(ctx, s, c.Limits)
+func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+	return unjail.Run(ctx, s, cfg.Limits)
 }
 
-// Limits bound the waits of an unjailing.
+// Limits are the timeouts for the waits before and after the unjail transaction.
 type Limits = unjail.Limits
 
 // Validator unjails a validator if it is jailed, and waits until it signs. It returns a summary.

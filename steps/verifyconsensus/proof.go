@@ -13,123 +13,133 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// proof holds the state of the wait until the desired validators sign, and the others have left the set.
+// verification holds the state of the wait until the desired validators sign blocks, and the network's other validators
+// have left the consensus set. Each call of poll reads the chain once and updates this state.
 type proof struct {
 	s        *step.Session
 	blocks   int   // the number of consecutive blocks that a validator must sign
-	subjects []int // the new validators; the evidence is not read from their own nodes
+	subjects []int // the validators that are not recorded as signing yet; blocks are not read from their own nodes
 
-	first     int64 // the height at the first poll
-	last      *census.Census
-	complete  bool // all validators are verified; one more block must show that the chain continues
-	unsigned  bool // an idle chain has no block yet that newcomers could sign
-	proven    map[int]bool
-	trials    map[int]*census.Trial // the share of blocks signed by each validator that has just joined
-	stakeless map[int]int64         // the height since which a desired validator has been unstaked or jailed
-	silent    []string              // desired validators that a scale-down tolerates
-	late      []int                 // not proven at the last poll
+	first     int64                 // the height at the first poll
+	last      *census.Census        // the state of the pods and the chain at the last poll
+	complete  bool                  // all validators are verified, but one more block must show that the chain continues
+	unsigned  bool                  // the chain produces blocks only for transactions, so no block exists yet that new validators could sign
+	proven    map[int]bool          // by ordinal
+	trials    map[int]*census.Trial // by ordinal: the share of blocks signed by each validator that has just joined
+	stakeless map[int]int64         // by ordinal: the height since which a desired validator has been unstaked or jailed
+	silent    []string              // desired validators that are not signing, which does not fail a scale-down
+	late      []int                 // the ordinals that were not verified at the last poll
 }
 
-func (p *proof) poll(ctx context.Context, pulse *step.Pulse) (step.Outcome, error) {
-	if c := p.last; p.complete {
-		return step.DoneIf(pulse.Idle() || p.s.Advanced(ctx, c, heightSources), fmt.Sprintf("a block after %d%s", c.Height, c.Takes(1))), nil
+// poll checks the validators once, and reports whether the verification is done. liveness tells whether the chain is
+// producing blocks, is idle for lack of transactions, or seems to be halted.
+func (v *proof) poll(ctx context.Context, liveness *step.Pulse) (step.Outcome, error) {
+	if v.complete {
+		observed := v.last
+		chainContinues := liveness.Idle() || v.s.Advanced(ctx, observed, heightSources)
+		return step.DoneIf(chainContinues, fmt.Sprintf("a block after %d%s", observed.Height, observed.Takes(1))), nil
 	}
-	c, err := p.s.Take(ctx, census.Options{Wanted: p.s.Wanted, Subjects: p.subjects, Next: pulse.Idle()})
+	observed, err := v.s.Take(ctx, census.Options{Wanted: v.s.Wanted, Subjects: v.subjects, Next: liveness.Idle()})
 	if err != nil {
 		return step.Outcome{}, err
 	}
-	p.first, p.last = cmp.Or(p.first, c.Height), c
-	p.observeNewMembers(ctx, c)
-	waiting, blocksLeft, failure := p.checkValidators(c)
+	v.first, v.last = cmp.Or(v.first, observed.Height), observed
+	v.observeNewMembers(ctx, observed)
+	waiting, blocksLeft, failure := v.checkValidators(observed)
 	if failure != nil {
 		return step.Failed(failure), nil
 	}
-	p.unsigned = len(waiting) > 0 && pulse.Idle() && c.Next && ready(c, p.s.Wanted)
-	if p.unsigned {
+	v.unsigned = len(waiting) > 0 && liveness.Idle() && observed.Next && ready(observed, v.s.Wanted)
+	if v.unsigned {
 		return step.Done(), nil
 	}
-	p.complete = len(waiting) == 0 && c.Height == p.first
-	if p.complete {
-		waiting = append(waiting, fmt.Sprintf("a block after %d", c.Height))
+	v.complete = len(waiting) == 0 && observed.Height == v.first
+	if v.complete {
+		waiting = append(waiting, fmt.Sprintf("a block after %d", observed.Height))
 	}
-	outcome := step.DoneIf(len(waiting) == 0, fmt.Sprintf("at height %d: %s%s", c.Height, fault.Several(waiting), c.Takes(blocksLeft)))
-	samples := slices.ContainsFunc(p.late, func(o int) bool { return p.trials[o] != nil && p.trials[o].Samples() })
-	return outcome.WithProgress(samples && !pulse.HaltSuspected() && !pulse.Idle()), nil
+	outcome := step.DoneIf(len(waiting) == 0, fmt.Sprintf("at height %d: %s%s", observed.Height, fault.Several(waiting), observed.Takes(blocksLeft)))
+	// As long as a new validator's signatures are still being sampled on a running chain, the wait counts as making
+	// progress.
+	stillSampling := slices.ContainsFunc(v.late, func(ordinal int) bool { return v.trials[ordinal] != nil && v.trials[ordinal].Samples() })
+	return outcome.WithProgress(stillSampling && !liveness.HaltSuspected() && !liveness.Idle()), nil
 }
 
-// observeNewMembers compares the signatures of the validators that have just joined the set with those of the
-// others.
-func (p *proof) observeNewMembers(ctx context.Context, c *census.Census) {
-	var trials []*census.Trial
-	for _, o := range p.subjects {
-		v := c.Get(o)
-		if v == nil || v.Member == nil || operation.Of(p.s.Part()).ScalesDown() {
+// sampleNewValidators collects the signatures of the validators that have just joined the set, so that the share of
+// blocks that they sign can be compared with the share of the other validators.
+func (v *proof) observeNewMembers(ctx context.Context, observed *census.Census) {
+	var samples []*census.Trial
+	for _, ordinal := range v.subjects {
+		validator := observed.Get(ordinal)
+		if validator == nil || validator.Member == nil || operation.Of(v.s.Part()).ScalesDown() {
 			continue
 		}
-		e := network.Entry(p.s.Network, o)
-		isNew := e != nil && e.Tx != "" || c.Joined(v.Identity.Address)
-		if isNew && p.trials[o] == nil {
-			p.trials[o] = &census.Trial{Address: v.Identity.Address}
+		entry := network.Entry(v.s.Network, ordinal)
+		isNew := (entry != nil && entry.Tx != "") || observed.Joined(validator.Identity.Address)
+		if isNew && v.trials[ordinal] == nil {
+			v.trials[ordinal] = &census.Trial{Address: validator.Identity.Address}
 		}
-		if p.trials[o] != nil {
-			trials = append(trials, p.trials[o])
+		if v.trials[ordinal] != nil {
+			samples = append(samples, v.trials[ordinal])
 		}
 	}
-	p.s.ObserveTrials(ctx, c, trials)
+	v.s.ObserveTrials(ctx, observed, samples)
 }
 
-// failedTrial returns an error for a new member that signs clearly fewer blocks than the others.
-func (p *proof) failedTrial(c *census.Census, v census.Validator) error {
-	trial := p.trials[v.Ordinal]
-	if trial == nil || trial.Shortfall() == "" {
+// checkSigningShare returns an error for a new validator that signs clearly fewer blocks than the others.
+func (v *proof) failedTrial(observed *census.Census, validator census.Validator) error {
+	sample := v.trials[validator.Ordinal]
+	if sample == nil || sample.Shortfall() == "" {
 		return nil
 	}
-	return c.RefuseFewBlocks(p.s.Network, v, trial)
+	return observed.RefuseFewBlocks(v.s.Network, validator, sample)
 }
 
-// missingShare describes what a validator must still do to show that it signs a large enough share of the blocks;
-// empty if it has shown that.
-func (p *proof) missingShare(c *census.Census, v census.Validator) string {
-	if !p.s.Wanted.Has(v.Ordinal) || operation.Of(p.s.Part()).ScalesDown() {
+// describeMissingShare describes what a validator must still do to show that it signs a large enough share of the
+// blocks. It returns an empty string if the validator has shown that.
+func (v *proof) missingShare(observed *census.Census, validator census.Validator) string {
+	if !v.s.Wanted.Has(validator.Ordinal) || operation.Of(v.s.Part()).ScalesDown() {
 		return ""
 	}
-	if c.Health(v).Reason == census.ReasonMissesBlocks {
+	if observed.Health(validator).Reason == census.ReasonMissesBlocks {
 		return "to sign enough blocks for the slashing window"
 	}
-	if trial := p.trials[v.Ordinal]; trial != nil {
-		return trial.Lacks(p.blocks)
+	if sample := v.trials[validator.Ordinal]; sample != nil {
+		return sample.Lacks(v.blocks)
 	}
 	return ""
 }
 
-// checkValidators returns what each validator still has to do, and the least number of blocks that this takes.
-func (p *proof) checkValidators(c *census.Census) (waiting []string, blocksLeft int, failure error) {
-	op, wanted := operation.Of(p.s.Part()), p.s.Wanted
-	p.silent, p.late = nil, nil
-	for _, v := range c.Validators {
-		o := v.Ordinal
-		leavesLater := op.OnlyStakes() && !wanted.Has(o) && v.Staked()
-		if v.Elsewhere() || leavesLater {
+// checkValidators returns a description of what each validator still has to do, and the minimum number of blocks that
+// this takes.
+func (v *proof) checkValidators(observed *census.Census) (waiting []string, blocksLeft int, failure error) {
+	op, desired := operation.Of(v.s.Part()), v.s.Wanted
+	v.silent, v.late = nil, nil
+	for _, validator := range observed.Validators {
+		ordinal := validator.Ordinal
+		// Skip a validator whose key has moved to another network, and a surplus validator that a scale-up does not
+		// unstake.
+		leavesLater := op.OnlyStakes() && !desired.Has(ordinal) && validator.Staked()
+		if validator.Elsewhere() || leavesLater {
 			continue
 		}
-		notSigning := v.Member == nil || v.Signed == 0 && !c.Alive(v.Identity.Address)
-		if op.ScalesDown() && wanted.Has(o) && notSigning {
-			p.silent = append(p.silent, fmt.Sprintf("%s (%s)", c.Title(o), v.Record.Status))
+		notSigning := validator.Member == nil || (validator.Signed == 0 && !observed.Alive(validator.Identity.Address))
+		if op.ScalesDown() && desired.Has(ordinal) && notSigning {
+			v.silent = append(v.silent, fmt.Sprintf("%s (%s)", observed.Title(ordinal), validator.Record.Status))
 			continue
 		}
-		if err := cmp.Or(checkCanJoin(p.stakeless, c, &v, wanted), p.failedTrial(c, v)); err != nil {
-			return nil, 0, fault.About(err, fault.Subject{Validators: []string{p.s.Order.Name(o)}})
+		if err := cmp.Or(checkCanJoin(v.stakeless, observed, &validator, desired), v.failedTrial(observed, validator)); err != nil {
+			return nil, 0, fault.About(err, fault.Subject{Validators: []string{v.s.Order.Name(ordinal)}})
 		}
 		// In a large set, some validator misses a vote in almost every block. A verified validator therefore stays verified
 		// after a missed vote, but not after it has stopped signing.
-		stillSigns := p.proven[o] && wanted.Has(o) &&
-			v.Member != nil && !c.Stopped(v.Identity.Address)
-		what, blocks := missing(c, &v, wanted, p.blocks)
-		what = cmp.Or(what, p.missingShare(c, v))
-		p.proven[o] = what == "" || stillSigns
-		if !p.proven[o] {
-			waiting = append(waiting, c.Title(o)+" "+what)
-			p.late = append(p.late, o)
+		stillSigns := v.proven[ordinal] && desired.Has(ordinal) &&
+			validator.Member != nil && !observed.Stopped(validator.Identity.Address)
+		requirement, blocks := missing(observed, &validator, desired, v.blocks)
+		requirement = cmp.Or(requirement, v.missingShare(observed, validator))
+		v.proven[ordinal] = requirement == "" || stillSigns
+		if !v.proven[ordinal] {
+			waiting = append(waiting, observed.Title(ordinal)+" "+requirement)
+			v.late = append(v.late, ordinal)
 			blocksLeft = max(blocksLeft, blocks)
 		}
 	}

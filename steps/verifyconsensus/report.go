@@ -26,30 +26,31 @@ type ValidatorReport struct {
 	Address      string `json:"address"`
 }
 
-func reportOf(c *census.Census) Report {
-	r := Report{Height: c.Height, Blocks: len(c.Commits)}
-	for _, v := range c.Validators {
-		r.Validators = append(r.Validators, ValidatorReport{
-			Name: c.Units.Order.Name(v.Ordinal), State: string(v.Record.Status), InSet: v.Member != nil,
-			Power: v.Power(), SignedBlocks: v.Signed, Address: v.Identity.Address,
+func reportOf(observed *census.Census) Report {
+	report := Report{Height: observed.Height, Blocks: len(observed.Commits)}
+	for _, validator := range observed.Validators {
+		report.Validators = append(report.Validators, ValidatorReport{
+			Name: observed.Units.Order.Name(validator.Ordinal), State: string(validator.Record.Status), InSet: validator.Member != nil,
+			Power: validator.Power(), SignedBlocks: validator.Signed, Address: validator.Identity.Address,
 		})
 	}
-	return r
+	return report
 }
 
 // Write writes the Report for a snapshot of the network as a table.
-func Write(w io.Writer, c *census.Census) error { return reportOf(c).Write(w) }
+func Write(w io.Writer, observed *census.Census) error { return reportOf(observed).Write(w) }
 
 // Write writes the report as a table.
 func (r Report) Write(w io.Writer) error {
-	t := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
-	fmt.Fprintln(t, "VALIDATOR\tSTATE\tIN SET\tPOWER\tSIGNED\tADDRESS")
-	for _, v := range r.Validators {
-		in := "no"
-		if v.InSet {
-			in = "yes"
+	table := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
+	fmt.Fprintln(table, "VALIDATOR\tSTATE\tIN SET\tPOWER\tSIGNED\tADDRESS")
+	for _, validator := range r.Validators {
+		inSet := "no"
+		if validator.InSet {
+			inSet = "yes"
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%d of %d\t%s\n", v.Name, v.State, in, v.Power, v.SignedBlocks, r.Blocks, v.Address)
+		fmt.Fprintf(table, "%s\t%s\t%s\t%d\t%d of %d\t%s\n",
+			validator.Name, validator.State, inSet, validator.Power, validator.SignedBlocks, r.Blocks, validator.Address)
 	}
-	return t.Flush()
+	return table.Flush()
 }

@@ -1,12 +1,13 @@
 // Package verifyconsensus verifies from block signatures that validators have joined or left the
 // consensus set.
 //
-// On success, every desired validator has signed spec.safety.signedBlocks canonical commits in a row
-// (apart from its usual late votes) during the check, and was still signing at its end. Every other validator of this network was absent
-// from the sets of as many commits. The evidence comes from a node other than the one being
-// verified, a second node confirms it, and the chain's height increased during the check. After
-// a scale-down, desired validators that are not signing at all are reported but do not fail the
-// step.
+// On success, every desired validator has signed spec.safety.signedBlocks canonical commits in a row during the check,
+// and was still signing at its end. A validator whose votes are regularly too late for a commit may have its usual
+// gaps. Every other validator of this network was absent from the validator sets of as many commits.
+//
+// The evidence comes from a chain node other than the node being verified, and a second node confirms it. The chain's
+// height must increase during the check. After a scale-down, desired validators that are not signing at all are
+// reported but do not fail the step.
 //
 // The status Bonded or an included transaction is not sufficient, because a change takes effect
 // two blocks later. The step changes nothing, and runs with or without the lock.
@@ -29,44 +30,46 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// Config of the step.
+// Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
 	VerifyTimeout step.Limit    `split_words:"true" default:"20 blocks, at least 3m" desc:"how long to wait for proof that validators have joined or left"`
 	VerifyPoll    time.Duration `split_words:"true" default:"2s" desc:"how often to read the latest commits when no new block is observed"`
 }
 
-// heightSources is how many nodes are asked whether the chain has produced another block.
+// maxHeightSources is how many chain nodes are asked whether the chain has produced another block.
 const heightSources = 4
 
-// Step is verify-consensus.
+// Step is the verify-consensus command.
 var Step = step.New("verify-consensus", "verify the consensus set from block signatures", verify,
 	step.UnderLock("nothing to verify"), step.ByHand)
 
-func verify(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	wanted, n := s.Wanted, census.ProofBlocks(s.Network)
-	p := proof{
-		s: s, blocks: n, subjects: newcomers(s, wanted),
+func verify(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+	desired, requiredStreak := s.Wanted, census.ProofBlocks(s.Network)
+	progress := proof{
+		s: s, blocks: requiredStreak, subjects: newcomers(s, desired),
 		proven: map[int]bool{}, trials: map[int]*census.Trial{}, stakeless: map[int]int64{},
 	}
-	if err := s.WaitBlocks(ctx, "consensus to be verified", c.VerifyTimeout, c.VerifyPoll, p.poll); err != nil {
-		return step.Result{}, fault.About(s.AskForSigners(err, p.late), fault.Subject{Validators: s.Order.Names(p.late)})
+	if err := s.WaitBlocks(ctx, "consensus to be verified", cfg.VerifyTimeout, cfg.VerifyPoll, progress.poll); err != nil {
+		// After a timeout, advise the user to check the remote signers of the unverified validators.
+		return step.Result{}, fault.About(s.AskForSigners(err, progress.late), fault.Subject{Validators: s.Order.Names(progress.late)})
 	}
-	found, silent := p.last, p.silent
-	if err := Write(s.Out, found); err != nil {
+	observed, notSigning := progress.last, progress.silent
+	if err := Write(s.Out, observed); err != nil {
 		return step.Result{}, err
 	}
-	if s.Held == nil { // kubectl rollcall verify -o json reads this entry
-		s.Log.Info("verification report", "verification", reportOf(found))
+	if s.Held == nil { // a user runs the step without the lock; kubectl rollcall verify -o json reads this log entry
+		s.Log.Info("verification report", "verification", reportOf(observed))
 	}
-	here := len(wanted.Without(census.Elsewhere(s.Network)))
+	managedCount := len(desired.Without(census.Elsewhere(s.Network))) // without the validators whose key has moved to another network
 	msg := fmt.Sprintf("verified at height %d: %s signed %s; %s",
-		found.Height, plan.Count(here-len(silent), "validator"), found.DescribeStreak(n), found.Power)
-	if p.unsigned {
-		msg = fmt.Sprintf("the chain produces blocks only for transactions: the set for the block after height %d contains the %d validators, and their signatures will appear in that block", found.Height, here)
+		observed.Height, plan.Count(managedCount-len(notSigning), "validator"), observed.DescribeStreak(requiredStreak), observed.Power)
+	if progress.unsigned {
+		msg = fmt.Sprintf("the chain produces blocks only for transactions: the set for the block after height %d contains the %d validators, and their signatures will appear in that block",
+			observed.Height, managedCount)
 	}
-	if len(silent) > 0 {
-		msg += "; not signing: " + strings.Join(silent, ", ")
+	if len(notSigning) > 0 {
+		msg += "; not signing: " + strings.Join(notSigning, ", ")
 	}
 	if s.Held != nil {
 		s.Event(ctx, network.Normal, "Verified", msg)
@@ -74,16 +77,16 @@ func verify(ctx context.Context, s *step.Session, c Config) (step.Result, error)
 	return step.Result{Message: msg}, nil
 }
 
-// ready reports whether the consensus set has exactly the desired validators, and their nodes can sign the next
-// block.
-func ready(c *census.Census, wanted roster.Ordinals) bool {
-	for _, v := range c.Validators {
-		if v.Elsewhere() {
+// isReadyForNextBlock reports whether the consensus set has exactly the desired validators, and their nodes can sign
+// the next block.
+func ready(observed *census.Census, desired roster.Ordinals) bool {
+	for _, validator := range observed.Validators {
+		if validator.Elsewhere() {
 			continue
 		}
-		synced, _ := c.Synced(&v)
-		inSet := v.Member != nil
-		if inSet != wanted.Has(v.Ordinal) || inSet && !synced {
+		synced, _ := observed.Synced(&validator)
+		inSet := validator.Member != nil
+		if inSet != desired.Has(validator.Ordinal) || (inSet && !synced) {
 			return false
 		}
 	}
@@ -92,59 +95,67 @@ func ready(c *census.Census, wanted roster.Ordinals) bool {
 
 // newcomers returns the desired validators that are not yet recorded as signing. The evidence for them must come
 // from other nodes.
-func newcomers(s *step.Session, wanted roster.Ordinals) (out []int) {
-	for _, o := range wanted {
-		if e := network.Entry(s.Network, o); e == nil || !e.Signing {
-			out = append(out, o)
+func newcomers(s *step.Session, desired roster.Ordinals) (ordinals []int) {
+	for _, ordinal := range desired {
+		if entry := network.Entry(s.Network, ordinal); entry == nil || !entry.Signing {
+			ordinals = append(ordinals, ordinal)
 		}
 	}
-	return out
+	return ordinals
 }
 
 // A change of the validator set takes effect setUpdateDelay blocks after its transaction, and is visible after
-// effectiveAfter blocks.
+// setUpdateVisibleAfter blocks.
 const (
 	setUpdateDelay = 2
 	effectiveAfter = setUpdateDelay + 1
 )
 
 // checkCanJoin returns an error if a desired validator has been unstaked or jailed for longer than a transaction of
-// this run needs to take effect. It records in since the height at which it first saw that state.
-func checkCanJoin(since map[int]int64, c *census.Census, v *census.Validator, wanted roster.Ordinals) error {
-	stakeless := []chain.Status{chain.Unstaked, chain.Unstaking, chain.Jailed, chain.Tombstoned}
-	if !wanted.Has(v.Ordinal) || v.Member != nil || !slices.Contains(stakeless, v.Record.Status) {
-		delete(since, v.Ordinal)
+// this run needs to take effect. It records in stakelessSince the height at which it first saw that state.
+func checkCanJoin(stakelessSince map[int]int64, observed *census.Census, validator *census.Validator, desired roster.Ordinals) error {
+	stakelessStates := []chain.Status{chain.Unstaked, chain.Unstaking, chain.Jailed, chain.Tombstoned}
+	if !desired.Has(validator.Ordinal) || validator.Member != nil || !slices.Contains(stakelessStates, validator.Record.Status) {
+		delete(stakelessSince, validator.Ordinal)
 		return nil
 	}
-	if since[v.Ordinal] == 0 {
-		since[v.Ordinal] = c.Height
+	if stakelessSince[validator.Ordinal] == 0 {
+		stakelessSince[validator.Ordinal] = observed.Height
 	}
-	if c.Height-since[v.Ordinal] < effectiveAfter {
+	if observed.Height-stakelessSince[validator.Ordinal] < effectiveAfter {
 		return nil
 	}
 	err := fault.New(fault.TimedOut, "%s has been %s for %d blocks and cannot join the consensus set",
-		c.Title(v.Ordinal), v.Record.Status, c.Height-since[v.Ordinal])
-	if v.Record.Status == chain.Tombstoned {
-		return err.Hint("its key double-signed and can never be used again: stop the other signer, then run %s", remedy.Replace(c.Units.Order.Name(v.Ordinal)))
+		observed.Title(validator.Ordinal), validator.Record.Status, observed.Height-stakelessSince[validator.Ordinal])
+	if validator.Record.Status == chain.Tombstoned {
+		return err.Hint("its key double-signed and can never be used again: stop the other signer, then run %s",
+			remedy.Replace(observed.Units.Order.Name(validator.Ordinal)))
 	}
 	return err.Hint("%s, then run scale-up again to stake the validator, or to unjail it if spec.safety.unjail is set", remedy.FixNode.As("find the cause"))
 }
 
-// missing describes what a validator still has to do, and the least number of blocks that this takes. The
-// description is empty once the validator is verified. n is the required number of consecutive blocks.
-func missing(c *census.Census, v *census.Validator, wanted roster.Ordinals, n int) (what string, blocks int) {
-	a, in := v.Identity.Address, wanted.Has(v.Ordinal)
+// remainingRequirement describes what a validator still has to do, and returns the minimum number of blocks that this
+// takes. The description is empty once the validator is verified. requiredStreak is the required number of consecutive
+// blocks.
+func missing(
+	observed *census.Census, validator *census.Validator, desired roster.Ordinals, requiredStreak int,
+) (description string, minBlocks int) {
+	address, isDesired := validator.Identity.Address, desired.Has(validator.Ordinal)
 	switch {
-	case in && v.Member == nil:
-		return fmt.Sprintf("to join the consensus set (%s)", v.Record.Status), n + setUpdateDelay
-	case in && c.Streak(a) < n:
-		return fmt.Sprintf("to sign %s (%d so far)", c.DescribeStreak(n), c.Streak(a)), n - c.Streak(a)
-	case in && c.MayBeLate(a) && !c.SignedLast(a): // it may have stopped a few blocks ago
+	case isDesired && validator.Member == nil:
+		return fmt.Sprintf("to join the consensus set (%s)", validator.Record.Status), requiredStreak + setUpdateDelay
+	case isDesired && observed.Streak(address) < requiredStreak:
+		return fmt.Sprintf("to sign %s (%d so far)",
+			observed.DescribeStreak(requiredStreak), observed.Streak(address)), requiredStreak - observed.Streak(address)
+	// A validator whose votes are often late may have gaps in its streak. If it missed the last block, it may instead
+	// have stopped a few blocks ago.
+	case isDesired && observed.MayBeLate(address) && !observed.SignedLast(address):
 		return "to sign another block", 1
-	case !in && v.Member != nil:
-		return "to leave the consensus set", n + setUpdateDelay
-	case !in && c.Out(a) < n:
-		return fmt.Sprintf("to stay out of the consensus set for %d blocks (%d so far)", n, c.Out(a)), n - c.Out(a)
+	case !isDesired && validator.Member != nil:
+		return "to leave the consensus set", requiredStreak + setUpdateDelay
+	case !isDesired && observed.Out(address) < requiredStreak:
+		return fmt.Sprintf("to stay out of the consensus set for %d blocks (%d so far)",
+			requiredStreak, observed.Out(address)), requiredStreak - observed.Out(address)
 	}
 	return "", 0
 }

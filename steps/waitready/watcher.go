@@ -9,16 +9,19 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
 
-// Watcher tracks why pods do not start.
+// Watcher tracks why the validators' pods do not start.
 type Watcher struct{ pods *readiness.Watcher }
 
 // NewWatcher returns a watcher for the pods of the session's network.
-func NewWatcher(s *step.Session, p Patience) *Watcher { return &Watcher{readiness.NewWatcher(s, p)} }
-
-// Look checks the validators' pods, and returns an error for a pod that cannot start without intervention.
-func (w *Watcher) Look(ctx context.Context, u *workload.Units, of roster.Ordinals) error {
-	return w.pods.Check(ctx, u, of)
+func NewWatcher(s *step.Session, timeouts Patience) *Watcher {
+	return &Watcher{pods: readiness.NewWatcher(s, timeouts)}
 }
 
-// Text returns why a validator's pod does not start; empty if no cause is known.
+// Look checks the pods of the validators with the given ordinals. It returns an error for a pod that cannot start
+// without intervention.
+func (w *Watcher) Look(ctx context.Context, workloads *workload.Units, ordinals roster.Ordinals) error {
+	return w.pods.Check(ctx, workloads, ordinals)
+}
+
+// Text returns why a validator's pod does not start, or an empty string if no cause is known.
 func (w *Watcher) Text(ordinal int) string { return w.pods.Text(ordinal) }

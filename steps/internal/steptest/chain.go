@@ -10,16 +10,18 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 )
 
-// Witness is the endpoint of a node that always follows the chain.
+// ObserverEndpoint is the endpoint of a fake non-validator node that always has the latest block.
 const Witness chain.Endpoint = "witness"
 
-// fakeChain answers queries. A transaction panics.
+// fakeChain is a chain adapter that answers queries from the fields of a Fake. The endpoint of each validator's node is
+// its ordinal. The embedded interfaces are nil, so sending a transaction panics.
 type fakeChain struct {
 	chain.Adapter
 	chain.Rotator
 	f *Fake
 }
 
+// height returns the chain's current height, which rises by one each second until LastBlock.
 func (f *Fake) height() int64 {
 	height := Height + int64(time.Since(f.began)/time.Second)
 	if f.LastBlock > 0 {
@@ -33,42 +35,42 @@ func (f *Fake) timeOf(height int64) time.Time {
 }
 
 // Endpoints implements chain.Adapter.
-func (c fakeChain) Endpoints() (all []chain.Endpoint) {
-	for o := range c.f.Validators {
-		all = append(all, chain.Endpoint(strconv.Itoa(o)))
+func (c fakeChain) Endpoints() (endpoints []chain.Endpoint) {
+	for ordinal := range c.f.Validators {
+		endpoints = append(endpoints, chain.Endpoint(strconv.Itoa(ordinal)))
 	}
-	return all
+	return endpoints
 }
 
 // Node implements chain.Observer.
-func (c fakeChain) Node(ctx context.Context, e chain.Endpoint) (n chain.Node, err error) {
-	links, err := c.Links(ctx, e)
+func (c fakeChain) Node(ctx context.Context, endpoint chain.Endpoint) (node chain.Node, err error) {
+	links, err := c.Links(ctx, endpoint)
 	c.f.Change(func() {
-		n = chain.Node{Height: c.f.height(), Peers: len(links.Peers)}
-		if o, parseErr := strconv.Atoi(string(e)); parseErr == nil {
-			v := c.f.Validators[o]
-			n.Address, n.CatchingUp = Address(v.NodeKey), v.CatchingUp
-			if v.StuckAt > 0 {
-				n.Height = v.StuckAt
+		node = chain.Node{Height: c.f.height(), Peers: len(links.Peers)}
+		if ordinal, parseErr := strconv.Atoi(string(endpoint)); parseErr == nil {
+			validator := c.f.Validators[ordinal]
+			node.Address, node.CatchingUp = Address(validator.NodeKey), validator.CatchingUp
+			if validator.StuckAt > 0 {
+				node.Height = validator.StuckAt
 			}
 		}
-		n.BlockTime = c.f.timeOf(n.Height)
+		node.BlockTime = c.f.timeOf(node.Height)
 	})
-	return n, err
+	return node, err
 }
 
 // Links implements chain.Linked. The nodes form a full mesh.
-func (c fakeChain) Links(_ context.Context, e chain.Endpoint) (links chain.Links, err error) {
-	links.ID = string(e)
+func (c fakeChain) Links(_ context.Context, endpoint chain.Endpoint) (links chain.Links, err error) {
+	links.ID = string(endpoint)
 	c.f.Change(func() {
-		for o, v := range c.f.Validators {
-			switch id, down := strconv.Itoa(o), v.Down || v.Pod == nil; {
+		for ordinal, validator := range c.f.Validators {
+			switch id, down := strconv.Itoa(ordinal), validator.Down || validator.Pod == nil; {
 			case id == links.ID && down:
 				err = fault.New(fault.Transient, "the fake node does not respond")
-			case id == links.ID && v.Isolated:
+			case id == links.ID && validator.Isolated:
 				links.Peers = nil
 				return
-			case id != links.ID && !down && !v.Isolated:
+			case id != links.ID && !down && !validator.Isolated:
 				links.Peers = append(links.Peers, chain.Peer{ID: id})
 			}
 		}
@@ -88,9 +90,9 @@ func (c fakeChain) Phase(context.Context, chain.Endpoint) (chain.Phase, error) {
 func (c fakeChain) Set(_ context.Context, _ chain.Endpoint, height int64) (chain.Set, error) {
 	set := chain.Set{Height: height}
 	c.f.Change(func() {
-		for o, v := range c.f.Validators {
-			if v.Status == chain.Bonded {
-				set.Members = append(set.Members, chain.Member{Address: Address(o), Power: Power})
+		for ordinal, validator := range c.f.Validators {
+			if validator.Status == chain.Bonded {
+				set.Members = append(set.Members, chain.Member{Address: Address(ordinal), Power: Power})
 			}
 		}
 		if c.f.External > 0 {
@@ -101,37 +103,43 @@ func (c fakeChain) Set(_ context.Context, _ chain.Endpoint, height int64) (chain
 }
 
 // Commits implements chain.Observer.
-func (c fakeChain) Commits(ctx context.Context, e chain.Endpoint, from, to int64) (all []chain.Commit, err error) {
-	set, err := c.Set(ctx, e, to)
+func (c fakeChain) Commits(ctx context.Context, endpoint chain.Endpoint, from, to int64) (commits []chain.Commit, err error) {
+	set, err := c.Set(ctx, endpoint, to)
 	c.f.Change(func() {
 		for height := from; height <= to; height++ {
 			votes := map[string]chain.Vote{}
-			for _, m := range set.Members {
-				votes[m.Address] = chain.ForBlock
+			for _, member := range set.Members {
+				votes[member.Address] = chain.ForBlock
 			}
-			for o, v := range c.f.Validators {
-				if v.Status == chain.Bonded && v.Signs != nil && !v.Signs(height) {
-					votes[Address(o)] = chain.Absent
+			for ordinal, validator := range c.f.Validators {
+				if validator.Status == chain.Bonded && validator.Signs != nil && !validator.Signs(height) {
+					votes[Address(ordinal)] = chain.Absent
 				}
 			}
-			all = append(all, chain.Commit{Height: height, Time: c.f.timeOf(height), Votes: votes})
+			commits = append(commits, chain.Commit{Height: height, Time: c.f.timeOf(height), Votes: votes})
 		}
 	})
-	return all, err
+	return commits, err
 }
 
-// Identity implements chain.Adapter. The operator is the ordinal.
-func (fakeChain) Identity(k keys.Validator) (chain.Identity, error) {
-	return chain.Identity{Operator: strconv.Itoa(k.Ordinal), Address: keys.Address(k.Consensus)}, nil
+// Identity implements chain.Adapter. The fake operator address is the validator's ordinal.
+func (fakeChain) Identity(validatorKeys keys.Validator) (chain.Identity, error) {
+	return chain.Identity{Operator: strconv.Itoa(validatorKeys.Ordinal), Address: keys.Address(validatorKeys.Consensus)}, nil
 }
 
 // Record implements chain.Adapter.
-func (c fakeChain) Record(_ context.Context, id chain.Identity) (r chain.Record, err error) {
-	o, err := strconv.Atoi(id.Operator)
+func (c fakeChain) Record(_ context.Context, id chain.Identity) (record chain.Record, err error) {
+	ordinal, err := strconv.Atoi(id.Operator)
 	c.f.Change(func() {
-		r = chain.Record{Status: c.f.Validators[o].Status, Power: Power, Height: c.f.height(), Address: Address(o), Foreign: id.Address != Address(o)}
+		record = chain.Record{
+			Status:  c.f.Validators[ordinal].Status,
+			Power:   Power,
+			Height:  c.f.height(),
+			Address: Address(ordinal),
+			Foreign: id.Address != Address(ordinal),
+		}
 	})
-	return r, err
+	return record, err
 }
 
 // MayMiss implements chain.Jailer.

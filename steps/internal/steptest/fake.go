@@ -38,11 +38,11 @@ import (
 )
 
 const (
-	// Height is the chain's height when a test begins. Each second adds a block.
+	// StartHeight is the chain's height when a test begins. Each second adds a block.
 	Height = 1000
-	// LongAgo is a value of Fake.LastBlock for a chain that has stopped before the test.
+	// LongPastHeight is a value of Fake.LastBlock for a chain that has stopped long before the test.
 	LongAgo = Height - 500
-	// Power is the voting power of each validator.
+	// VotingPower is the voting power of each validator.
 	Power = 100
 	// Revision is the StatefulSet revision of the initial pods.
 	Revision = "first"
@@ -52,7 +52,7 @@ const (
 	SpareKey = 99
 )
 
-// Patience holds the steps' default timeouts.
+// DefaultTimeouts holds the steps' default timeouts.
 var Patience = readiness.Patience{ReadyTimeout: 10 * time.Minute, ReadyPoll: time.Second, TroubleAfter: 45 * time.Second}
 
 // Validator is what the fakes report about one validator.
@@ -60,47 +60,52 @@ type Validator struct {
 	workload.Unit
 	// Status is the status of its staking record. Only a bonded validator is in the consensus set.
 	Status chain.Status
-	// Signs reports whether it has signed a block; nil for every block.
+	// Signs reports whether the validator has signed the block at a height. If it is nil, the validator signs every
+	// block.
 	Signs func(height int64) bool
-	// Key is the number of the key in its Secret, and Remote is true if the Secret has only the public key. On the
-	// chain, each validator has the key whose number is its ordinal.
-	Key    int
+	// SecretKeyNumber is the number of the key in the validator's Secret. On the chain, each validator has the key
+	// whose number is its ordinal.
+	Key int
+	// HasRemoteSigner is true if the Secret has only the public key.
 	Remote bool
-	// NodeKey is the number of the key that its node runs with.
+	// NodeKeyNumber is the number of the key that the validator's chain node runs with.
 	NodeKey int
-	// Down nodes do not respond, and Isolated nodes have no peers.
+	// These flags describe the validator's chain node.
 	Down, Isolated, CatchingUp bool
-	// StuckAt is the last block of a node that does not follow the chain; 0 if it does.
+	// StuckAtHeight is the last block of a node that has stopped following the chain. It is 0 for a working node.
 	StuckAt int64
 }
 
-// Never is a value of Validator.Signs.
+// NeverSigns is a value of Validator.Signs for a validator that signs no block.
 func Never(int64) bool { return false }
 
-// Fake is a fake network. Set its fields before calling Session, and afterwards only within Change or Recreated.
+// Fake is a fake network. Set its fields before calling Session, and afterwards only within Change or AfterRecreate.
 type Fake struct {
 	Network    *v1alpha1.ValidatorNetwork
 	Validators []*Validator
 	Kube       *fake.Clientset
 
-	// LastBlock is the height at which the chain halts, or with Idle waits for a transaction; 0 for none.
+	// LastBlock is the height at which the chain stops producing blocks, or 0 if it never stops. The chain is then
+	// halted, or only waits for a transaction if IsIdle is true.
 	LastBlock int64
 	Idle      bool
-	// MayMiss is the number of blocks that each validator may miss.
+	// BlocksUntilJail is the number of blocks that each validator may miss before it is jailed.
 	MayMiss int64
-	// External is the voting power of a signing validator outside this network; 0 for none.
+	// ExternalPower is the voting power of a signing validator outside this network, or 0 if there is none.
 	External int64
-	// UpgradedAt is the height at which the chain has applied every upgrade; 0 if it has not.
+	// UpgradeHeight is the height at which the chain has applied every upgrade, or 0 if it has not.
 	UpgradedAt int64
 
-	// Denied is the result of the check for the permission to delete a pod.
+	// RestartPermissionErr is the result of the check for the permission to delete a pod.
 	Denied error
-	// Deleting may fail a deletion, and Recreated may change the validator afterwards. Both may be nil.
+	// BeforeDelete can make the deletion of a pod fail. AfterRecreate can change the validator once it has its new pod.
+	// Both may be nil.
 	Deleting  func(workload.Replacement) error
 	Recreated func(*Validator)
-	// Deleted has the ordinal and the next revision of each deleted pod, as in "2 first".
+	// DeletedPods records each deleted pod as its ordinal and the revision of its next pod, as in "2 first".
 	Deleted []string
-	Pinned  roster.Ordinals
+	// PinnedOrdinals lists the validators whose StatefulSet was switched to the OnDelete strategy.
+	Pinned roster.Ordinals
 
 	mu    sync.Mutex
 	began time.Time
@@ -108,19 +113,22 @@ type Fake struct {
 }
 
 // New returns a network whose validators sign from ready pods of one StatefulSet.
-func New(validators int) *Fake {
-	n := &v1alpha1.ValidatorNetwork{ObjectMeta: metav1.ObjectMeta{Name: "demo", Namespace: "test"}}
-	n.SetGroupVersionKind(v1alpha1.NetworkKind)
-	n.Spec.Workload.StatefulSet, n.Spec.Safety.SignedBlocks = "validator", 3
-	n.Spec.Keys = v1alpha1.KeysSpec{Secret: "keys-{ordinal}", ConsensusEntry: "private", PublicEntry: "public"}
-	n.Status.LastOperation = &v1alpha1.Operation{Run: v1alpha1.RunReference{UID: RunUID}}
-	f := &Fake{Network: n, Kube: fake.NewSimpleClientset(), MayMiss: 1000, began: time.Now()}
-	for o := range validators {
-		unit := workload.Unit{Asked: true, Paused: true, Revision: Revision, Template: Revision, Next: Revision, Current: Revision, Image: image}
-		unit.Pod = f.newPod(o, f.began.Add(-time.Hour))
-		f.Validators = append(f.Validators, &Validator{Unit: unit, Status: chain.Bonded, Key: o, NodeKey: o})
-		*network.Ensure(n, o) = v1alpha1.RosterEntry{
-			Ordinal: int32(o), Operator: strconv.Itoa(o), Address: Address(o), State: v1alpha1.BondState(chain.Bonded), Power: Power, JoinedHeight: 1, Signing: true,
+func New(validatorCount int) *Fake {
+	vnet := &v1alpha1.ValidatorNetwork{ObjectMeta: metav1.ObjectMeta{Name: "demo", Namespace: "test"}}
+	vnet.SetGroupVersionKind(v1alpha1.NetworkKind)
+	vnet.Spec.Workload.StatefulSet, vnet.Spec.Safety.SignedBlocks = "validator", 3
+	vnet.Spec.Keys = v1alpha1.KeysSpec{Secret: "keys-{ordinal}", ConsensusEntry: "private", PublicEntry: "public"}
+	vnet.Status.LastOperation = &v1alpha1.Operation{Run: v1alpha1.RunReference{UID: RunUID}}
+	f := &Fake{Network: vnet, Kube: fake.NewSimpleClientset(), MayMiss: 1000, began: time.Now()}
+	for ordinal := range validatorCount {
+		running := workload.Unit{
+			Asked: true, Paused: true, Revision: Revision, Template: Revision, Next: Revision, Current: Revision, Image: image,
+		}
+		running.Pod = f.newPod(ordinal, f.began.Add(-time.Hour))
+		f.Validators = append(f.Validators, &Validator{Unit: running, Status: chain.Bonded, Key: ordinal, NodeKey: ordinal})
+		*network.Ensure(vnet, ordinal) = v1alpha1.RosterEntry{
+			Ordinal: int32(ordinal), Operator: strconv.Itoa(ordinal), Address: Address(ordinal),
+			State: v1alpha1.BondState(chain.Bonded), Power: Power, JoinedHeight: 1, Signing: true,
 		}
 	}
 	return f
@@ -131,50 +139,53 @@ func Run(t *testing.T, name string, test func(*testing.T, *Fake)) {
 	t.Helper()
 	t.Run(name, func(t *testing.T) {
 		t.Parallel()
-		synctest.Test(t, func(t *testing.T) { test(t, New(5)) })
+		const validatorCount = 5
+		synctest.Test(t, func(t *testing.T) { test(t, New(validatorCount)) })
 	})
 }
 
-// Spread names the five validators, and assigns them to the first of the member clusters a, b and c.
+// SpanClusters makes the network span the Kubernetes clusters a, b and c. It names the five validators, and assigns
+// them all to cluster a.
 func (f *Fake) Spread() {
 	spec := &f.Network.Spec
 	spec.Clusters = &v1alpha1.ClustersSpec{Names: []string{"a", "b", "c"}, Default: "a"}
 	spec.Workload = v1alpha1.WorkloadSpec{StatefulSet: "{name}", Names: []string{"alice", "bob", "carol", "dave", "erin"}}
 	spec.Keys.Secret, spec.Chain.RPC = "{name}-keys", "http://{name}:26657"
-	for o, name := range spec.Workload.Names {
-		f.Network.Status.Roster[o].Name = name
+	for ordinal, name := range spec.Workload.Names {
+		f.Network.Status.Roster[ordinal].Name = name
 	}
 }
 
-// Change changes the fakes while a step runs.
+// Change runs change under the mutex, so that a test can modify the fakes while a step runs.
 func (f *Fake) Change(change func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	change()
 }
 
-// Session stores the network and its Secrets, and returns a session that holds the lock. names are
-// the validators that the run's command names.
+// Session stores the network and its Secrets in the fake API server, and returns a session that holds the network's
+// lock. names are the validator names that the user would pass to the command.
 func (f *Fake) Session(t *testing.T, names ...string) *step.Session {
 	t.Helper()
-	n := f.Network
-	object, err := runtime.DefaultUnstructuredConverter.ToUnstructured(n)
+	vnet := f.Network
+	object, err := runtime.DefaultUnstructuredConverter.ToUnstructured(vnet)
 	require.NoError(t, err)
 	s := &step.Session{Log: slog.New(slog.DiscardHandler), Now: time.Now, Out: io.Discard}
 	s.Common.RunUID, s.Common.Names = RunUID, names
 	s.Clients = &kube.Clients{
-		Namespace: n.Namespace, Kube: f.Kube, Dynamic: dynamicfake.NewSimpleDynamicClient(runtime.NewScheme(), &unstructured.Unstructured{Object: object}),
+		Namespace: vnet.Namespace, Kube: f.Kube,
+		Dynamic: dynamicfake.NewSimpleDynamicClient(runtime.NewScheme(), &unstructured.Unstructured{Object: object}),
 	}
-	s.Store, s.Network, s.Order = network.Open(s.Clients, n.Name), n, roster.OrderOf(n)
+	s.Store, s.Network, s.Order = network.Open(s.Clients, vnet.Name), vnet, roster.OrderOf(vnet)
 	s.Adapter, s.Workload = fakeChain{f: f}, fakeWorkloads{f: f, order: s.Order}
-	s.Route = func(o int) chain.Endpoint { return chain.Endpoint(strconv.Itoa(o)) }
-	for o, v := range f.Validators {
-		s.Wanted = append(s.Wanted, o)
-		require.NoError(t, f.Kube.Tracker().Add(v.Secret(metav1.ObjectMeta{Name: s.Order.Secret(o), Namespace: n.Namespace})))
+	s.Route = func(ordinal int) chain.Endpoint { return chain.Endpoint(strconv.Itoa(ordinal)) }
+	for ordinal, validator := range f.Validators {
+		s.Wanted = append(s.Wanted, ordinal)
+		require.NoError(t, f.Kube.Tracker().Add(validator.Secret(metav1.ObjectMeta{Name: s.Order.Secret(ordinal), Namespace: vnet.Namespace})))
 	}
-	l, err := lock.New(lock.Options{Name: n.Name, Clients: s.Clients, Holder: v1alpha1.Holder{Run: s.Run()}, Logger: s.Log})
+	networkLock, err := lock.New(lock.Options{Name: vnet.Name, Clients: s.Clients, Holder: v1alpha1.Holder{Run: s.Run()}, Logger: s.Log})
 	require.NoError(t, err)
-	s.Held, err = l.Acquire(t.Context(), 0)
+	s.Held, err = networkLock.Acquire(t.Context(), 0)
 	require.NoError(t, err)
 	return s
 }
@@ -183,11 +194,12 @@ func privateKey(number int) ed25519.PrivateKey {
 	return ed25519.NewKeyFromSeed(bytes.Repeat([]byte{byte(number)}, ed25519.SeedSize))
 }
 
-var addresses = sync.OnceValue(func() (all []string) {
+// addresses returns the consensus addresses of all test keys, indexed by key number.
+var addresses = sync.OnceValue(func() (byNumber []string) {
 	for number := range SpareKey + 1 {
-		all = append(all, keys.Address(ed25519.PublicKey(privateKey(number)[ed25519.SeedSize:])))
+		byNumber = append(byNumber, keys.Address(ed25519.PublicKey(privateKey(number)[ed25519.SeedSize:])))
 	}
-	return all
+	return byNumber
 })
 
 // Address returns the consensus address of the key with a number.
@@ -200,6 +212,7 @@ func (v *Validator) Secret(meta metav1.ObjectMeta) *corev1.Secret {
 	if v.Remote {
 		return &corev1.Secret{ObjectMeta: meta, Data: map[string][]byte{"public": public}}
 	}
-	file := fmt.Appendf(nil, `{"address":%q,"pub_key":%s,"priv_key":{"type":"tendermint/PrivKeyEd25519","value":%q}}`, Address(v.Key), public, base64.StdEncoding.EncodeToString(private))
+	file := fmt.Appendf(nil, `{"address":%q,"pub_key":%s,"priv_key":{"type":"tendermint/PrivKeyEd25519","value":%q}}`,
+		Address(v.Key), public, base64.StdEncoding.EncodeToString(private))
 	return &corev1.Secret{ObjectMeta: meta, Data: map[string][]byte{"private": file}}
 }

@@ -21,35 +21,35 @@ func (f *Fake) AddRevision(t *testing.T, name string, spec corev1.PodSpec) {
 	require.NoError(t, f.Kube.Tracker().Add(&appsv1.ControllerRevision{ObjectMeta: meta, Data: runtime.RawExtension{Raw: raw}}))
 }
 
-// RunPods gives Revision and all pods a spec, and places the pods on the Kubernetes node "worker".
+// SetPodSpec gives the initial revision and all pods a spec, and places the pods on the Kubernetes node "worker".
 func (f *Fake) RunPods(t *testing.T, spec corev1.PodSpec) {
 	t.Helper()
 	f.AddRevision(t, Revision, spec)
-	for _, v := range f.Validators {
-		v.Pod.Spec = *spec.DeepCopy()
-		v.Pod.Spec.NodeName = "worker"
+	for _, validator := range f.Validators {
+		validator.Pod.Spec = *spec.DeepCopy()
+		validator.Pod.Spec.NodeName = "worker"
 	}
 }
 
-// PullHangs is the answer of a registry that never responds.
+// PullHangs is the result of an image pull from a registry that never responds. See FakeImagePulls.
 const PullHangs = "hangs"
 
-// Pulls installs a fake kubelet for the pods that a step creates. registry returns the error of a container's pull,
-// or "" for a success.
-func (f *Fake) Pulls(registry func(*corev1.Pod, corev1.Container) string) {
+// FakeImagePulls installs a fake kubelet for the pods that a step creates. pullResult returns the error message of a
+// container's image pull, PullHangs, or an empty string for a success.
+func (f *Fake) Pulls(pullResult func(*corev1.Pod, corev1.Container) string) {
 	f.Kube.PrependReactor("create", "pods", func(action clienttesting.Action) (bool, runtime.Object, error) {
 		create, _ := action.(clienttesting.CreateAction)
 		pod, _ := create.GetObject().(*corev1.Pod)
-		for _, c := range pod.Spec.Containers {
-			waiting := &corev1.ContainerStateWaiting{Reason: "ErrImagePull", Message: registry(pod, c)}
+		for _, container := range pod.Spec.Containers {
+			waiting := &corev1.ContainerStateWaiting{Reason: "ErrImagePull", Message: pullResult(pod, container)}
 			switch waiting.Message {
 			case "":
-				waiting.Reason = "RunContainerError"
+				waiting.Reason = "RunContainerError" // the image was pulled, and the kubelet has tried to run it
 			case PullHangs:
 				waiting.Reason = "ContainerCreating"
 			}
 			pod.Status.ContainerStatuses = append(pod.Status.ContainerStatuses,
-				corev1.ContainerStatus{Name: c.Name, Image: c.Image, State: corev1.ContainerState{Waiting: waiting}})
+				corev1.ContainerStatus{Name: container.Name, Image: container.Image, State: corev1.ContainerState{Waiting: waiting}})
 		}
 		pod.Namespace = action.GetNamespace()
 		return true, pod, f.Kube.Tracker().Create(action.GetResource(), pod, pod.Namespace)

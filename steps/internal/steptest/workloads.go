@@ -18,8 +18,8 @@ import (
 
 const image = "chain:v1"
 
-// fakeWorkloads replaces a deleted pod immediately. It ignores changes to a StatefulSet, except that it records the
-// pinning of a revision in Fake.Pinned.
+// fakeWorkloads stands in for the validators' StatefulSet. It replaces a deleted pod immediately. It ignores changes to
+// the StatefulSet, except that it records a switch to the OnDelete strategy ("pinning") in Fake.PinnedOrdinals.
 type fakeWorkloads struct {
 	workload.Workloads
 	f     *Fake
@@ -28,18 +28,22 @@ type fakeWorkloads struct {
 
 func (f *Fake) newPod(ordinal int, created time.Time) *corev1.Pod {
 	f.pods++
-	at := metav1.NewTime(created)
+	createdAt := metav1.NewTime(created)
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("validator-", ordinal), UID: types.UID(fmt.Sprint("pod-", f.pods)), CreationTimestamp: at},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "node", Image: image}}},
+		ObjectMeta: metav1.ObjectMeta{
+			Name: fmt.Sprint("validator-", ordinal), UID: types.UID(fmt.Sprint("pod-", f.pods)), CreationTimestamp: createdAt,
+		},
+		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "node", Image: image}}},
 		Status: corev1.PodStatus{
-			Conditions:        []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}},
-			ContainerStatuses: []corev1.ContainerStatus{{Name: "node", State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: at}}}},
+			Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}},
+			ContainerStatuses: []corev1.ContainerStatus{
+				{Name: "node", State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: createdAt}}},
+			},
 		},
 	}
 }
 
-// Unready makes the validator's pod run without being ready.
+// MakeUnready makes the validator's pod run without being ready.
 func (v *Validator) Unready() { v.Pod.Status.Conditions = nil }
 
 // Crash puts the validator's pod into a crash loop.
@@ -54,24 +58,25 @@ func (v *Validator) Crash() {
 // List implements workload.Workloads.
 func (w fakeWorkloads) List(context.Context) (*workload.Units, error) {
 	set := &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: new(int32(len(w.f.Validators))), PodManagementPolicy: appsv1.ParallelPodManagement}}
-	u := &workload.Units{Order: w.order, Set: set, Each: map[int]workload.Unit{}}
+	workloads := &workload.Units{Order: w.order, Set: set, Each: map[int]workload.Unit{}}
 	w.f.Change(func() {
-		for o, v := range w.f.Validators {
-			unit := v.Unit
-			unit.Pod, unit.Old = v.Pod.DeepCopy(), v.Pod != nil && v.Revision != v.Template
-			u.Each[o] = unit
+		for ordinal, validator := range w.f.Validators {
+			snapshot := validator.Unit
+			snapshot.Pod = validator.Pod.DeepCopy()
+			snapshot.Old = validator.Pod != nil && validator.Revision != validator.Template // the pod lacks the current template
+			workloads.Each[ordinal] = snapshot
 		}
 	})
-	return u, nil
+	return workloads, nil
 }
 
 // Apply implements workload.Workloads.
 func (w fakeWorkloads) Apply(_ context.Context, plans []workload.SetPlan, _ workload.Change) (map[int]string, error) {
 	templates := map[int]string{}
-	for _, p := range plans {
-		templates[p.Node] = p.Base
-		if p.Strategy == workload.Pin {
-			w.f.Pinned = w.f.Pinned.And(roster.Ordinals{p.Node})
+	for _, change := range plans {
+		templates[change.Node] = change.Base
+		if change.Strategy == workload.Pin {
+			w.f.Pinned = w.f.Pinned.And(roster.Ordinals{change.Node})
 		}
 	}
 	return templates, nil
@@ -79,32 +84,32 @@ func (w fakeWorkloads) Apply(_ context.Context, plans []workload.SetPlan, _ work
 
 // Recreate implements workload.Workloads.
 func (w fakeWorkloads) Recreate(ctx context.Context, pods []workload.Replacement, _ workload.Change) (err error) {
-	for _, r := range pods {
-		if r.Recheck == nil {
+	for _, replacement := range pods {
+		if replacement.Recheck == nil {
 			continue
 		}
-		if err := r.Recheck(ctx); err != nil {
+		if err := replacement.Recheck(ctx); err != nil {
 			return err
 		}
 	}
 	f := w.f
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, r := range pods {
+	for _, replacement := range pods {
 		if f.Deleting != nil {
-			if err := f.Deleting(r); err != nil {
+			if err := f.Deleting(replacement); err != nil {
 				return err
 			}
 		}
-		o, _ := w.order.Ordinal(r.Pod.Name)
-		if r.Pin {
-			f.Pinned = f.Pinned.And(roster.Ordinals{o})
+		ordinal, _ := w.order.Ordinal(replacement.Pod.Name)
+		if replacement.Pin {
+			f.Pinned = f.Pinned.And(roster.Ordinals{ordinal})
 		}
-		v := f.Validators[o]
-		v.Pod, v.Revision = f.newPod(o, time.Now()), r.Revision
-		f.Deleted = append(f.Deleted, fmt.Sprint(o, " ", r.Revision))
+		validator := f.Validators[ordinal]
+		validator.Pod, validator.Revision = f.newPod(ordinal, time.Now()), replacement.Revision
+		f.Deleted = append(f.Deleted, fmt.Sprint(ordinal, " ", replacement.Revision))
 		if f.Recreated != nil {
-			f.Recreated(v)
+			f.Recreated(validator)
 		}
 	}
 	return nil
@@ -116,10 +121,14 @@ func (w fakeWorkloads) MayRestart(context.Context, *corev1.Pod) error { return w
 // MayRun implements workload.Workloads.
 func (fakeWorkloads) MayRun(context.Context, roster.Ordinals) error { return nil }
 
-// Restarted records a restart that has replaced an earlier pod of a validator.
+// RecordRestart adds an unfinished restart to a validator's entry in the status, as if an earlier run had replaced its
+// pod 20 blocks before the test.
 func (f *Fake) Restarted(ordinal int) *v1alpha1.Transition {
 	revision := f.Validators[ordinal].Revision
-	t := &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, Height: Height - 20, FromRevision: revision, ToRevision: revision, Pod: "earlier", ToKey: Address(ordinal)}
-	network.Ensure(f.Network, ordinal).Transition = t
-	return t
+	restart := &v1alpha1.Transition{
+		Kind: v1alpha1.TransitionRestart, Height: Height - 20, FromRevision: revision, ToRevision: revision,
+		Pod: "earlier", ToKey: Address(ordinal),
+	}
+	network.Ensure(f.Network, ordinal).Transition = restart
+	return restart
 }

@@ -16,21 +16,31 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/membership"
 )
 
-// arrive executes the destination network's part of a handover between two networks. It has two stages. Without a
-// minimum signing height (Floor), the node syncs with a temporary key. With that height, it restarts with the real
-// key.
+// This file executes the destination's part of a handover between two ValidatorNetworks, in which a validator's
+// consensus key moves from a source network to this network.
+
+// runArrival executes one of the destination's two stages, each of which is a run of its own. Floor, the minimum
+// signing height, selects the stage. The source network prints that height when it has stopped using the key.
+//
+// While Floor is 0, the source still signs, and the chain node here only syncs, with a temporary key. Once the user
+// passes the height, the node restarts with the validator's real key.
 func (m *mover) arrive(ctx context.Context) (step.Result, error) {
 	title, name := m.s.Order.Title(m.Ordinal), m.s.Order.Name(m.Ordinal)
 	if m.Floor == 0 {
 		if err := m.runWithTemporaryKey(ctx); err != nil {
 			return step.Result{}, err
 		}
-		return step.Advising(remedy.New("%s runs with a temporary key and is synced; release the key in the source network (%s), put it into the Secret, then run in this network: %s",
-			title, remedy.Handover("NAME").With(operation.ParamSide, "out").Elsewhere(), remedy.Handover(name).With(operation.ParamSide,
-				"in").With(operation.ParamFloor, "N"))), nil
+		releaseInSource := remedy.Handover("NAME").With(operation.ParamSide, "out").Elsewhere()
+		secondStage := remedy.Handover(name).With(operation.ParamSide, "in").With(operation.ParamFloor, "N")
+		return step.Advising(remedy.New(
+			"%s runs with a temporary key and is synced; release the key in the source network (%s), put it into the Secret, then run in this network: %s",
+			title, releaseInSource, secondStage)), nil
 	}
-	// The plan has already recorded the pending handover and the key in the status.
-	if m.s.Order.Named() { // if the key is returning, reconcile may have stopped this node
+	// The plan step has already recorded the pending handover and the key in the status.
+	//
+	// If the key is returning to this network, the reconcile step may have stopped the validator's own StatefulSet
+	// meanwhile.
+	if m.s.Order.Named() {
 		if err := gate.StartNode(ctx, m.s, admission.Move, m.Ordinal); err != nil {
 			return step.Result{}, err
 		}
@@ -43,47 +53,48 @@ func (m *mover) arrive(ctx context.Context) (step.Result, error) {
 
 // runWithTemporaryKey waits until the node runs with a temporary key, and has caught up.
 func (m *mover) runWithTemporaryKey(ctx context.Context) error {
-	u, err := m.s.Workload.List(ctx)
+	workloads, err := m.s.Workload.List(ctx)
 	if err != nil {
 		return err
 	}
-	if !u.Each[m.Ordinal].Asked {
+	if !workloads.Each[m.Ordinal].Asked { // the workload's replicas do not include this pod yet
 		if err := membership.StartPods(ctx, m.s, m.release); err != nil {
 			return err
 		}
 	}
-	var id chain.Identity
-	pods := gate.NewProof(m.s, m.Patience)
+	var identity chain.Identity
+	podMonitor := gate.NewProof(m.s, m.Patience)
 	err = m.s.WaitOn(ctx, m.s.Workload.Changes, "the node with the temporary key to sync",
 		m.StartLimit(), m.Patience.ReadyPoll, func(ctx context.Context) (step.Outcome, error) {
-			c, err := m.Census(ctx, m.Ordinal)
+			observed, err := m.Census(ctx, m.Ordinal)
 			if err != nil {
 				return step.Outcome{}, err
 			}
-			v := c.Get(m.Ordinal)
-			id = v.Identity
-			nodes := roster.Ordinals{m.Ordinal}
-			if stuck := pods.Watch(ctx, c.Units, nodes); stuck != nil {
-				return step.Failed(stuck), nil
+			validator := observed.Get(m.Ordinal)
+			identity = validator.Identity
+			ordinals := roster.Ordinals{m.Ordinal}
+			if startErr := podMonitor.Watch(ctx, observed.Units, ordinals); startErr != nil {
+				return step.Failed(startErr), nil
 			}
-			synced, why := c.Synced(v)
-			if synced && !workload.Ready(v.Pod) {
-				return step.Waitingf("pod %s to be ready", v.Pod.Name).WithProgress(pods.Advances(nodes)), nil
+			synced, reason := observed.Synced(validator)
+			if synced && !workload.Ready(validator.Pod) {
+				return step.Waitingf("pod %s to be ready", validator.Pod.Name).WithProgress(podMonitor.Advances(ordinals)), nil
 			}
-			return step.DoneIf(synced, cmp.Or(pods.Trouble(m.Ordinal), c.Title(m.Ordinal)+" "+why)).WithProgress(pods.Advances(nodes)), nil
+			waitingFor := cmp.Or(podMonitor.Trouble(m.Ordinal), observed.Title(m.Ordinal)+" "+reason)
+			return step.DoneIf(synced, waitingFor).WithProgress(podMonitor.Advances(ordinals)), nil
 		})
-	if fault.Is(err, fault.TimedOut) && pods.Trouble(m.Ordinal) != "" {
+	if fault.Is(err, fault.TimedOut) && podMonitor.Trouble(m.Ordinal) != "" {
 		return fault.New(fault.TimedOut, "the node of %s does not start with the temporary key", m.s.Order.Title(m.Ordinal)).
-			Because("%s", pods.Trouble(m.Ordinal)).
+			Because("%s", podMonitor.Trouble(m.Ordinal)).
 			Hint("%s, and deploy it before you repeat this command: %s",
 				remedy.FixTemplate.As("fix the pod template"), remedy.Roll(m.s.Order.Name(m.Ordinal)))
 	}
 	if err != nil {
 		return err
 	}
-	r, err := m.s.Adapter.Record(ctx, id)
+	record, err := m.s.Adapter.Record(ctx, identity)
 	if err == nil {
-		err = admitArrival(ctx, m.s, m.Ordinal, id, r)
+		err = admitArrival(ctx, m.s, m.Ordinal, identity, record)
 	}
 	return err
 }

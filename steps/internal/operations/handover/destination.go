@@ -21,83 +21,88 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 )
 
-// admitDestination refuses a move to another cluster if the new node could not take over immediately, or could sign
-// before the source has stopped. source is a snapshot of the pods, nodes and chain with the validator in its current
-// cluster.
-func admitDestination(ctx context.Context, s *step.Session, source *census.Census, ordinal int, t *v1alpha1.Transition) error {
+// This file checks the destination before a validator moves to another of the network's Kubernetes clusters. The user
+// has already installed a second chain node there, which must be synced but must not have the validator's private key.
+
+// checkDestination returns an error if the new chain node could not take over immediately, or could sign before the
+// node in the source cluster has stopped. sourceState is the observed state of the pods and the chain, with the
+// validator in its current cluster. move is the status record that describes the move.
+func admitDestination(ctx context.Context, s *step.Session, sourceState *census.Census, ordinal int, move *v1alpha1.Transition) error {
 	if control.Disabled("move-destination") {
 		return nil
 	}
-	destination, err := sessionInCluster(s, ordinal, t.ToCluster)
+	destination, err := sessionInCluster(s, ordinal, move.ToCluster)
 	if err != nil {
 		return err
 	}
-	c, err := destination.Take(ctx, census.Options{Wanted: s.Wanted, Subjects: []int{ordinal}})
+	destinationState, err := destination.Take(ctx, census.Options{Wanted: s.Wanted, Subjects: []int{ordinal}})
 	if err != nil {
 		return err
 	}
-	if err := refuseNewNode(ctx, destination, c, ordinal, t); err != nil {
-		return fmt.Errorf("cluster %s: %w", t.ToCluster, err)
+	if err := refuseNewNode(ctx, destination, destinationState, ordinal, move); err != nil {
+		return fmt.Errorf("cluster %s: %w", move.ToCluster, err)
 	}
-	if err := upgrade.AdmitKeyRestart(ctx, destination, c, ordinal); err != nil {
+	if err := upgrade.AdmitKeyRestart(ctx, destination, destinationState, ordinal); err != nil {
 		return err
 	}
 	if s.Network.Spec.Safety.Survive == v1alpha1.DomainZone {
-		s.ReadZones(ctx, source)
-		destination.ReadZones(ctx, c)
+		s.ReadZones(ctx, sourceState)
+		destination.ReadZones(ctx, destinationState)
 	}
-	if err := plan.RefusePlacement(s.Network, source, c); err != nil || !s.HasRunAccount() {
+	if err := plan.RefusePlacement(s.Network, sourceState, destinationState); err != nil || !s.HasRunAccount() {
 		return err
 	}
-	return destination.Workload.MayRestart(ctx, c.Get(ordinal).Pod)
+	return destination.Workload.MayRestart(ctx, destinationState.Get(ordinal).Pod)
 }
 
-// refuseNewNode checks a validator's Secret and node. The session s must locate the validator in the destination
-// cluster.
-func refuseNewNode(ctx context.Context, s *step.Session, c *census.Census, ordinal int, t *v1alpha1.Transition) error {
-	ks, err := s.Keys(ctx, []int{ordinal})
+// checkDestinationNode checks a validator's Secret and chain node in the destination cluster. The session s must
+// already look for the validator in that cluster.
+func refuseNewNode(ctx context.Context, s *step.Session, observed *census.Census, ordinal int, move *v1alpha1.Transition) error {
+	keysByOrdinal, err := s.Keys(ctx, []int{ordinal})
 	if err != nil {
 		return err
 	}
-	k, v := ks[ordinal], *c.Get(ordinal)
-	id, err := s.Adapter.Identity(k)
+	secretKeys, validator := keysByOrdinal[ordinal], *observed.Get(ordinal)
+	id, err := s.Adapter.Identity(secretKeys)
 	if err != nil {
 		return err
 	}
-	if err := refuseNewKeys(c, v, k, id, t.RemoteSigner); err != nil {
+	if err := refuseNewKeys(observed, validator, secretKeys, id, move.RemoteSigner); err != nil {
 		return err
 	}
-	if runsWith(&v, t.ToKey) {
-		if err := refusePrivateKey(ctx, s, v, t.RemoteSigner); err != nil {
+	if runsWith(&validator, move.ToKey) {
+		if err := refusePrivateKey(ctx, s, validator, move.RemoteSigner); err != nil {
 			return err
 		}
 	}
-	v.Identity.Address = id.Address
-	// An upgrade does not change a node that is not in status.roster.
-	if u := rollout.PodPredates(s.Network, c.Units.Each[ordinal]); u != nil {
-		return fault.New(fault.Refused, "the new node of %s has the binary from before upgrade %q", c.Title(ordinal), u.Name).
+	// Judge the node by the key in the destination's Secret, which may be a temporary key.
+	validator.Identity.Address = id.Address
+	// An upgrade changes only the chain nodes in status.roster, so this node may have missed an upgrade.
+	if missedUpgrade := rollout.PodPredates(s.Network, observed.Units.Each[ordinal]); missedUpgrade != nil {
+		return fault.New(fault.Refused, "the new node of %s has the binary from before upgrade %q", observed.Title(ordinal), missedUpgrade.Name).
 			Hint("give its StatefulSet the upgraded pod template, delete its pod, and once it is synced, run: %s",
-				moveCommand(s, ordinal, t.ToCluster))
+				moveCommand(s, ordinal, move.ToCluster))
 	}
-	if synced, why := c.Synced(&v); !synced || !workload.Ready(v.Pod) {
+	if synced, reason := observed.Synced(&validator); !synced || !workload.Ready(validator.Pod) {
 		if err := refuseFenced(ctx, s, ordinal); err != nil {
 			return err
 		}
-		hint := "wait until it is synced and ready, then run: "
-		if t.RemoteSigner {
-			hint = "connect the signer to both nodes, " + hint
+		advice := "wait until it is synced and ready, then run: "
+		if move.RemoteSigner {
+			advice = "connect the signer to both nodes, " + advice
 		}
-		return fault.New(fault.Refused, "the new node of %s %s", c.Title(ordinal), cmp.Or(why, "is not ready")).
-			Hint("%s%s", hint, moveCommand(s, ordinal, t.ToCluster))
+		return fault.New(fault.Refused, "the new node of %s %s", observed.Title(ordinal), cmp.Or(reason, "is not ready")).
+			Hint("%s%s", advice, moveCommand(s, ordinal, move.ToCluster))
 	}
 	return nil
 }
 
-// refusePrivateKey refuses a new node that reports the validator's key, unless a remote signer has that key.
-func refusePrivateKey(ctx context.Context, s *step.Session, v census.Validator, remote bool) error {
-	report, title := gate.HasKey, s.Order.Title(v.Ordinal)
-	if remote {
-		report = gate.KeyReport(ctx, s, v.Pod)
+// checkNodeHasNoPrivateKey is called for a new chain node that reports the validator's consensus address. That is
+// acceptable only if the node gets its signatures from a remote signer, and has not loaded the private key itself.
+func refusePrivateKey(ctx context.Context, s *step.Session, validator census.Validator, usesRemoteSigner bool) error {
+	report, title := gate.HasKey, s.Order.Title(validator.Ordinal)
+	if usesRemoteSigner {
+		report = gate.KeyReport(ctx, s, validator.Pod)
 	}
 	switch report {
 	case gate.HasKey:
@@ -110,20 +115,24 @@ func refusePrivateKey(ctx context.Context, s *step.Session, v census.Validator, 
 	return nil
 }
 
-// refuseNewKeys checks the keys in the destination's Secret of a validator. id is the identity of those keys.
-func refuseNewKeys(c *census.Census, v census.Validator, k keys.Validator, id chain.Identity, remote bool) error {
-	_, inUse := c.Set.Find(id.Address)
-	inUse = inUse || slices.ContainsFunc(c.Validators, func(other census.Validator) bool { return other.Identity.Address == id.Address })
-	switch title := c.Title(v.Ordinal); {
-	case remote && (!k.Remote || id.Address != v.Identity.Address):
-		return fault.New(fault.Config, "%s must hold only the public key of %s, which has a remote signer", k.Source, title).
+// checkDestinationKeys checks the keys in the validator's Secret in the destination cluster. id is the public identity
+// of those keys. With a remote signer, the Secret must hold only the validator's public key. Otherwise it must hold a
+// temporary private key that no validator uses.
+func refuseNewKeys(
+	observed *census.Census, validator census.Validator, secretKeys keys.Validator, id chain.Identity, usesRemoteSigner bool,
+) error {
+	_, inUse := observed.Set.Find(id.Address)
+	inUse = inUse || slices.ContainsFunc(observed.Validators, func(other census.Validator) bool { return other.Identity.Address == id.Address })
+	switch title := observed.Title(validator.Ordinal); {
+	case usesRemoteSigner && (!secretKeys.Remote || id.Address != validator.Identity.Address):
+		return fault.New(fault.Config, "%s must hold only the public key of %s, which has a remote signer", secretKeys.Source, title).
 			Hint("copy the source's Secret, and delete the new pod")
-	case !remote && (k.Remote || inUse):
-		return fault.New(fault.Config, "%s must hold a temporary consensus key until the source has released the key of %s", k.Source, title).
+	case !usesRemoteSigner && (secretKeys.Remote || inUse):
+		return fault.New(fault.Config, "%s must hold a temporary consensus key until the source has released the key of %s", secretKeys.Source, title).
 			Hint("put a new private key into the Secret, and delete the new pod")
-	case id.Operator != "" && id.Operator != v.Identity.Operator:
+	case id.Operator != "" && id.Operator != validator.Identity.Operator:
 		return fault.New(fault.Config, "%s holds the key of operator %s, but %s belongs to %s",
-			k.Source, id.Operator, title, v.Identity.Operator).
+			secretKeys.Source, id.Operator, title, validator.Identity.Operator).
 			Hint("copy the operator key from the source's Secret")
 	}
 	return nil

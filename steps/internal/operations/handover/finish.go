@@ -17,40 +17,48 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// releaseLimit bounds the wait for the previous signer to stop when a later run finishes the handover. It equals the
-// default of the step's releaseTimeout.
+// This file continues a handover, the move of a consensus key to another signer, after the run that started it was
+// interrupted. In a handover, the previous signer first releases the key: it stops, and the key is seen not to vote for
+// a number of blocks. The height at that moment is recorded as MinSigningHeight, and only then may the new signer
+// start.
+
+// defaultReleaseTimeout bounds the wait for the previous signer to stop when a later run finishes the handover. It
+// equals the default of the handover step's releaseTimeout.
 var releaseLimit = step.Limit{Blocks: 40, Floor: 3 * time.Minute}
 
-// Finish continues the handover of an earlier run.
-func Finish(ctx context.Context, s *step.Session, g *restart.Runner, batch roster.Ordinals, u *workload.Units) error {
-	h, ordinal := New(s, g), batch[0]
-	unit := u.Each[ordinal]
-	t := h.Pending(ordinal)
+// Finish continues the handover that an earlier run has left pending in the status. Keys are handed over one at a time,
+// so batch holds one ordinal.
+func Finish(ctx context.Context, s *step.Session, runner *restart.Runner, batch roster.Ordinals, workloads *workload.Units) error {
+	h, ordinal := New(s, runner), batch[0]
+	current := workloads.Each[ordinal]
+	pending := h.Pending(ordinal)
 	switch {
-	case t.ToCluster != "":
-		return move{h, ordinal}.finish(ctx, unit)
-	case gate.Untouched(unit, t) && t.Side == plan.In: // the double-sign check is out of date
-		return h.Stall(ctx, roster.Ordinals{ordinal}, fault.New(fault.Refused, "%s has not been restarted with its key",
-			h.s.Order.Title(ordinal)).
-			Hint("run: %s", remedy.Handover(h.s.Order.Name(ordinal)).With(operation.ParamSide, "in").With(operation.ParamFloor,
-				t.MinSigningHeight)))
-	case gate.Untouched(unit, t): // the old pod still signs, and no user is present to start the new signer
+	case pending.ToCluster != "":
+		return move{h, ordinal}.finish(ctx, current)
+	case gate.Untouched(current, pending) && pending.Side == plan.In:
+		// The key is arriving from another network, and the pod has not been restarted with it yet. The earlier run's
+		// double-sign check is out of date by now, so the user must repeat the command.
+		repeat := remedy.Handover(h.s.Order.Name(ordinal)).With(operation.ParamSide, "in").With(operation.ParamFloor, pending.MinSigningHeight)
+		return h.Stall(ctx, roster.Ordinals{ordinal},
+			fault.New(fault.Refused, "%s has not been restarted with its key", h.s.Order.Title(ordinal)).Hint("run: %s", repeat))
+	case gate.Untouched(current, pending):
+		// The old pod still signs, and no user is present to start the new signer, so cancel the handover.
 		return h.Drop(ctx, ordinal)
-	case t.MinSigningHeight == 0:
-		if err := h.ResumeRelease(ctx, ordinal); err != nil || t.Side == plan.Out {
+	case pending.MinSigningHeight == 0: // the key has not been released yet
+		if err := h.ResumeRelease(ctx, ordinal); err != nil || pending.Side == plan.Out {
 			return err
 		}
 	}
 	return h.proveSigner(ctx, ordinal)
 }
 
-// AwaitsRelease reports whether a handover has removed a validator's key from its pod, and has not
-// requested the new signer yet. Such a node does not sync.
-func (h *Handover) AwaitsRelease(ordinal int, unit workload.Unit) bool {
-	t := h.Pending(ordinal)
-	keyRemoved := t.AwaitsRelease() && t.Side != plan.In
-	return keyRemoved && t.Stalled == "" &&
-		!gate.Untouched(unit, t) && !control.Disabled("handover-in-upgrade")
+// AwaitsRelease reports whether a handover has removed a validator's key from its pod, and has not asked the user to
+// start the new signer yet. The validator's chain node does not sync in that state.
+func (h *Handover) AwaitsRelease(ordinal int, current workload.Unit) bool {
+	pending := h.Pending(ordinal)
+	keyRemoved := pending.AwaitsRelease() && pending.Side != plan.In
+	return keyRemoved && pending.Stalled == "" &&
+		!gate.Untouched(current, pending) && !control.Disabled("handover-in-upgrade")
 }
 
 // ResumeRelease continues a handover for which AwaitsRelease is true, until the new signer may start.
@@ -58,9 +66,10 @@ func (h *Handover) ResumeRelease(ctx context.Context, ordinal int) error {
 	if h.Pending(ordinal).ToCluster != "" {
 		return move{h, ordinal}.release(ctx, releaseLimit)
 	}
-	leaves := h.Pending(ordinal).Side == plan.Out
-	_, err := h.releaseKey(ctx, ordinal, releaseLimit, func(*v1alpha1.ValidatorNetwork, int64) {})
-	if err == nil && leaves {
+	movesToOtherNetwork := h.Pending(ordinal).Side == plan.Out
+	noOtherStatusChange := func(*v1alpha1.ValidatorNetwork, int64) {}
+	_, err := h.releaseKey(ctx, ordinal, releaseLimit, noOtherStatusChange)
+	if err == nil && movesToOtherNetwork {
 		fenceReleased(ctx, h.s, ordinal)
 	}
 	return err

@@ -1,9 +1,9 @@
 // Package handover checks, plans, executes and finishes the move of a validator's consensus key to another signer,
 // Kubernetes cluster or network.
 //
-// The source first releases the key: its signer stops, and the key does not vote for a number of blocks. The height
-// at that moment is the floor, the minimum signing height of the new signer. A handover in progress is recorded in
-// the ValidatorNetwork's status as a transition, so that a later run can finish it.
+// The source first releases the key: its signer stops, and the key is seen not to vote for a number of blocks. The
+// chain's height at that moment is the minimum signing height of the new signer, called Floor in the code. A handover
+// in progress is recorded in the ValidatorNetwork's status as a Transition, so that a later run can finish it.
 package handover
 
 import (
@@ -27,38 +27,41 @@ type Handover struct {
 	s *step.Session
 }
 
-// New returns a Handover that restarts pods through g.
-func New(s *step.Session, g *restart.Runner) *Handover { return &Handover{g, s} }
+// New returns a Handover that restarts pods through runner.
+func New(s *step.Session, runner *restart.Runner) *Handover { return &Handover{Runner: runner, s: s} }
 
-// Run carries out the recorded plan. release bounds the wait for the previous signer to stop.
-func Run(ctx context.Context, s *step.Session, patience readiness.Patience, release step.Limit) (step.Result, error) {
-	p, err := plan.Recorded(s.Network.Status.LastOperation)
+// Run carries out the plan that the plan step has recorded in the status. releaseTimeout bounds the wait for the
+// previous signer to stop.
+func Run(ctx context.Context, s *step.Session, timeouts readiness.Patience, releaseTimeout step.Limit) (step.Result, error) {
+	recorded, err := plan.Recorded(s.Network.Status.LastOperation)
 	if err != nil {
 		return step.Result{}, err
 	}
-	if p.Moving == nil {
+	if recorded.Moving == nil {
 		return step.Result{Message: "the plan has no key to hand over"}, nil
 	}
-	p.Moving.Ordinal = p.Subject(s.Order)
-	m := mover{Handover: New(s, restart.New(s, patience)), Moving: *p.Moving, release: release}
-	if m.To != "" {
-		return m.runMove(ctx, m.Moving, release)
+	recorded.Moving.Ordinal = recorded.Subject(s.Order)
+	m := mover{Handover: New(s, restart.New(s, timeouts)), Moving: *recorded.Moving, release: releaseTimeout}
+	if m.To != "" { // the validator moves to another Kubernetes cluster
+		return m.runMove(ctx, m.Moving, releaseTimeout)
 	}
-	if m.Side == plan.In {
+	if m.Side == plan.In { // the key arrives from another network
 		return m.arrive(ctx)
 	}
+	// The key moves to a remote signer, or out to another network. A key that has already moved out has nothing left to
+	// record.
 	title := s.Order.Title(m.Ordinal)
 	if m.Side != plan.Out || m.Floor == 0 {
 		if err := m.begin(ctx); err != nil {
 			return step.Result{}, err
 		}
 	}
-	if m.Floor == 0 {
+	if m.Floor == 0 { // the key has not been released yet
 		// Store the height in the plan too, so that a run that is killed after the handover does not start over.
-		m.Floor, err = m.releaseKey(ctx, m.Ordinal, release, func(n *v1alpha1.ValidatorNetwork, height int64) {
-			p.Moving.Floor = height
-			if text, err := json.Marshal(p); err == nil {
-				network.Planned(n, s.Common.RunUID, string(text))
+		m.Floor, err = m.releaseKey(ctx, m.Ordinal, releaseTimeout, func(vnet *v1alpha1.ValidatorNetwork, height int64) {
+			recorded.Moving.Floor = height
+			if text, err := json.Marshal(recorded); err == nil {
+				network.Planned(vnet, s.Common.RunUID, string(text))
 			}
 		})
 		if err != nil {
@@ -74,7 +77,7 @@ func Run(ctx context.Context, s *step.Session, patience readiness.Patience, rele
 	return m.awaitSigner(ctx, title+" signs with its new signer")
 }
 
-// mover moves the key of one validator.
+// keyHandover moves the key of one validator to another signer or network.
 type mover struct {
 	*Handover
 	plan.Moving
@@ -85,56 +88,62 @@ func (m *mover) outputs() map[string]string {
 	return map[string]string{"floor": strconv.FormatInt(m.Floor, 10)}
 }
 
-// begin records the transition. If an earlier run has left a transition at the same stage, begin continues it.
+// recordStart records the handover in the status as a Transition. If an earlier run has left a Transition at the same
+// stage, recordStart continues it.
 func (m *mover) begin(ctx context.Context) error {
-	u, err := m.Units(ctx)
+	workloads, err := m.Units(ctx)
 	if err != nil {
 		return err
 	}
-	e, t := network.Entry(m.s.Network, m.Ordinal), network.Transition(m.s.Network, m.Ordinal)
-	// A stalled release starts over with another restart, unless only an upgrade may replace the pod.
-	restarts := m.Floor == 0 && rollout.PodPredates(m.s.Network, u.Each[m.Ordinal]) == nil
-	sameStage := t != nil && t.Kind == v1alpha1.TransitionHandover && t.MinSigningHeight == m.Floor
-	if !sameStage || t.Stalled != "" && restarts {
-		t = gate.Start(v1alpha1.TransitionHandover, m.Floor, u.Each[m.Ordinal])
-		t.ToKey, t.RemoteSigner, t.MinSigningHeight = e.Address, true, m.Floor
-		if e.RemoteSigner { // the pod has no private key, so it need not be replaced
-			t.Pod = ""
+	entry, pending := network.Entry(m.s.Network, m.Ordinal), network.Transition(m.s.Network, m.Ordinal)
+	// A release that has stalled, which means that it needed the user's help, starts over with another restart of the
+	// pod. That is not possible if the pod has missed a chain upgrade, because only the upgrade may then replace it.
+	canRestartPod := m.Floor == 0 && rollout.PodPredates(m.s.Network, workloads.Each[m.Ordinal]) == nil
+	sameStage := pending != nil && pending.Kind == v1alpha1.TransitionHandover && pending.MinSigningHeight == m.Floor
+	if !sameStage || (pending.Stalled != "" && canRestartPod) {
+		pending = gate.Start(v1alpha1.TransitionHandover, m.Floor, workloads.Each[m.Ordinal])
+		pending.ToKey, pending.RemoteSigner, pending.MinSigningHeight = entry.Address, true, m.Floor
+		if entry.RemoteSigner { // the pod has no private key, so it need not be replaced
+			pending.Pod = ""
 		}
 	}
-	t.Side, t.Stalled = m.Side, ""
-	if t.Height == 0 {
-		c, err := m.Census(ctx)
+	pending.Side, pending.Stalled = m.Side, ""
+	if pending.Height == 0 {
+		observed, err := m.Census(ctx)
 		if err != nil {
 			return err
 		}
-		// The plan has passed this quorum check, so another validator may only have missed a vote.
-		if plan.RefuseRestart(m.s.Network, c, m.Ordinal) != nil {
-			if err := m.AwaitSpare(ctx, m.Ordinal, func(context.Context) bool { return false }); err != nil {
+		// Check that the chain keeps its quorum without this validator. The plan step has already passed this check, so
+		// a failure may only mean that another validator has missed a vote. Wait for the quorum instead of failing.
+		if plan.RefuseRestart(m.s.Network, observed, m.Ordinal) != nil {
+			alreadyStoppedSigning := func(context.Context) bool { return false }
+			if err := m.AwaitSpare(ctx, m.Ordinal, alreadyStoppedSigning); err != nil {
 				return err
 			}
-			c = m.Last
+			observed = m.Last
 		}
-		// The jail deadline shortens the pod's grace period, during which the validator would miss more blocks.
-		blocks, err := gate.JailBudget(ctx, m.s, c, c.Get(m.Ordinal))
+		// Record the height at which the validator would be jailed for downtime. That deadline shortens the pod's
+		// termination grace period, during which the validator would miss more blocks.
+		blocksUntilJail, err := gate.JailBudget(ctx, m.s, observed, observed.Get(m.Ordinal))
 		if err != nil {
 			return err
 		}
-		t.Height = c.Height
-		if blocks >= 0 {
-			t.JailHeight = c.Height + blocks
+		pending.Height = observed.Height
+		if blocksUntilJail >= 0 {
+			pending.JailHeight = observed.Height + blocksUntilJail
 		}
 	}
-	return m.Begin(ctx, map[int]*v1alpha1.Transition{m.Ordinal: t})
+	return m.Begin(ctx, map[int]*v1alpha1.Transition{m.Ordinal: pending})
 }
 
-func (m *mover) awaitSigner(ctx context.Context, success string) (step.Result, error) {
+// verifyAndReport waits until the new signer signs, and returns the step's result.
+func (m *mover) awaitSigner(ctx context.Context, successMessage string) (step.Result, error) {
 	if err := m.proveSigner(ctx, m.Ordinal); err != nil {
 		return step.Result{}, err
 	}
 	if err := plan.RequireUnjailed(m.Last, m.Ordinal, "has moved"); err != nil {
 		return step.Result{}, err
 	}
-	m.s.Event(ctx, network.Normal, "HandedOver", success)
-	return step.Result{Message: success, Outputs: m.outputs()}, nil
+	m.s.Event(ctx, network.Normal, "HandedOver", successMessage)
+	return step.Result{Message: successMessage, Outputs: m.outputs()}, nil
 }

@@ -20,25 +20,25 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// This file moves a validator to another cluster if its private key is in its Secret. The source releases the key:
-// its pod stops signing, and the key does not vote for plan.Silence blocks. The user then puts the key into the
-// destination's Secret.
+// This file moves a validator to another Kubernetes cluster if its private key is in its Secret. The source cluster
+// first releases the key: its pod stops signing, and the key is seen not to vote for plan.Silence blocks. The user then
+// puts the key into the destination's Secret. The progress is recorded in the status as a Transition.
 
-// destinationGrace is how long a move waits for an unreachable destination cluster after the key was released.
+// destinationTimeout is how long a move waits for an unreachable destination cluster after the key was released.
 const destinationGrace = 10 * time.Second
 
-// release removes the key from the source's pod, waits until the key has stopped voting, and assigns the validator
-// to the destination.
-func (m move) release(ctx context.Context, limit step.Limit) error {
-	// During an upgrade, the session tolerates an unreachable cluster, whose pod would seem to be gone. Focus
-	// prevents that.
+// releaseSourceKey removes the key from the source's pod, waits until the key has stopped voting, and assigns the
+// validator to the destination.
+func (m move) release(ctx context.Context, timeout step.Limit) error {
+	// Require the source cluster to be reachable. During an upgrade, the session would otherwise tolerate an
+	// unreachable cluster, and the pod in that cluster would seem to be gone.
 	defer m.s.Focus(roster.Ordinals{m.ordinal})()
-	height, err := m.silenceSource(ctx, limit)
-	t := m.Pending(m.ordinal)
+	height, err := m.silenceSource(ctx, timeout)
+	pending := m.Pending(m.ordinal)
 	if err == nil {
 		err = refuseKeyAtSource(ctx, m.s, m.ordinal)
 	}
-	if t != nil && (fault.Is(err, fault.Refused) || fault.Is(err, fault.Config)) {
+	if pending != nil && (fault.Is(err, fault.Refused) || fault.Is(err, fault.Config)) {
 		return m.stall(ctx, err, remedy.New("%s, and %s",
 			remedy.RemovePrivateKey.As("keep the private key out of both clusters"), remedy.StopSigner.As("stop any process that signs with it")))
 	}
@@ -46,10 +46,10 @@ func (m move) release(ctx context.Context, limit step.Limit) error {
 		return err
 	}
 	// Check the destination first: a key that was assigned to an unreachable cluster could not be taken back.
-	var unit workload.Unit
-	err = m.s.Wait(ctx, "cluster "+t.ToCluster, destinationGrace, m.Patience.ReadyPoll,
+	var destinationWorkload workload.Unit
+	err = m.s.Wait(ctx, "cluster "+pending.ToCluster, destinationGrace, m.Patience.ReadyPoll,
 		func(ctx context.Context) (_ step.Outcome, err error) {
-			unit, err = installedIn(ctx, m.s, m.ordinal, t.ToCluster)
+			destinationWorkload, err = installedIn(ctx, m.s, m.ordinal, pending.ToCluster)
 			if err != nil {
 				return step.Waiting(withoutHint(err)), nil
 			}
@@ -58,20 +58,21 @@ func (m move) release(ctx context.Context, limit step.Limit) error {
 	if err != nil && !control.Disabled("move-to-lost-cluster") {
 		return m.stall(ctx, err, remedy.FixNode.As("restore the destination").Advice())
 	}
-	t.MinSigningHeight = height
-	if err := m.record(ctx, moveTransition(*t, unit)); err != nil {
+	pending.MinSigningHeight = height
+	if err := m.record(ctx, moveTransition(*pending, destinationWorkload)); err != nil {
 		return err
 	}
 	m.s.Event(ctx, network.Normal, v1alpha1.EventKeyReleased, fmt.Sprintf("%s released its key in cluster %s: %s",
-		m.s.Order.Title(m.ordinal), t.FromCluster, m.keyRequest()))
+		m.s.Order.Title(m.ordinal), pending.FromCluster, m.keyRequest()))
 	return nil
 }
 
-// silenceSource stops the source from signing, and returns a height above its last signature. A working pod is
-// restarted rather than stopped. The restart shows that later pods have no key, and lets rollcall-node mark the
-// volume.
-func (m move) silenceSource(ctx context.Context, limit step.Limit) (height int64, err error) {
-	if m.Pending(m.ordinal).Pod == "" {
+// stopSourceSigning stops the source from signing, and returns a height above its last signature.
+//
+// A working pod is restarted without the key rather than stopped. The restart proves that later pods get no key. It
+// also lets the rollcall-node wrapper record on the volume that the key has left.
+func (m move) silenceSource(ctx context.Context, timeout step.Limit) (height int64, err error) {
+	if m.Pending(m.ordinal).Pod == "" { // there is no working pod to restart
 		err = m.stop(ctx, m.s)
 	} else {
 		err = m.restartKeyless(ctx, m.ordinal)
@@ -79,65 +80,68 @@ func (m move) silenceSource(ctx context.Context, limit step.Limit) (height int64
 	if err != nil {
 		return 0, err
 	}
-	return m.awaitRelease(ctx, m.ordinal, limit)
+	return m.awaitRelease(ctx, m.ordinal, timeout)
 }
 
-// sourceTimeout bounds a request to the source while the validator may be missing blocks.
+// sourceTimeout bounds a request to the source cluster. It is short, because the validator may be missing blocks
+// meanwhile.
 const sourceTimeout = 5 * time.Second
 
-// stopKeylessSource scales the source to zero, and adds a scheduling gate (the fence) that keeps its pod from
-// starting. It reports whether that succeeded. A failure does not stop the move, because the source no longer has
+// stopKeylessSource fences the source: it scales the StatefulSet to zero, and adds a scheduling gate that keeps its pod
+// from starting. It reports whether that succeeded. A failure does not stop the move, because the source no longer has
 // the key.
 func (m move) stopKeylessSource(ctx context.Context) bool {
-	t := m.Pending(m.ordinal)
-	if t.FromCluster == t.ToCluster {
+	pending := m.Pending(m.ordinal)
+	if pending.FromCluster == pending.ToCluster { // the move was cancelled
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
-	err := gate.Fence(ctx, m.s, m.ordinal, t.FromCluster)
+	err := gate.Fence(ctx, m.s, m.ordinal, pending.FromCluster)
 	if err != nil {
-		m.s.Log.Warn("failed to stop and fence the node without a key", "cluster", t.FromCluster, "error", err)
+		m.s.Log.Warn("failed to stop and fence the node without a key", "cluster", pending.FromCluster, "error", err)
 	}
 	return err == nil
 }
 
+// keyInstructions tells the user what to put into the destination's Secret.
 func (m move) keyRequest() string {
-	t := m.Pending(m.ordinal)
+	pending := m.Pending(m.ordinal)
 	return fmt.Sprintf("put the private key, and %s as priv_validator_state.json, into Secret %s in cluster %s",
-		signingState(t.MinSigningHeight), m.s.Order.Secret(m.ordinal), t.ToCluster)
+		signingState(pending.MinSigningHeight), m.s.Order.Secret(m.ordinal), pending.ToCluster)
 }
 
-// takeKey waits until the user has supplied the key, and starts the destination's pod with it.
-func (m move) takeKey(ctx context.Context, limit step.Limit) error {
+// startDestinationWithKey waits until the user has supplied the key, and starts the destination's pod with it.
+func (m move) takeKey(ctx context.Context, timeout step.Limit) error {
 	if _, err := unfence(ctx, m.s, m.ordinal); err != nil {
 		return err
 	}
-	u, err := m.Pause(ctx)
+	// Pause the StatefulSet's rollout, so that a changed pod template restarts no pod meanwhile.
+	workloads, err := m.Pause(ctx)
 	if err != nil {
 		return err
 	}
-	t, unit := m.Pending(m.ordinal), u.Each[m.ordinal]
-	if t.Side == plan.In && unit.Asked && !gate.Untouched(unit, t) {
-		return nil
+	pending, destination := m.Pending(m.ordinal), workloads.Each[m.ordinal]
+	if pending.Side == plan.In && destination.Asked && !gate.Untouched(destination, pending) {
+		return nil // an earlier run has already restarted the pod with the key
 	}
 	if err := m.awaitKey(ctx); err != nil {
 		return err
 	}
-	c, err := m.awaitOnlySigner(ctx, limit)
+	observed, err := m.awaitOnlySigner(ctx, timeout)
 	if err != nil {
 		return err
 	}
-	v, unit := c.Get(m.ordinal), c.Units.Each[m.ordinal]
-	t = moveTransition(*t, unit)
-	t.Side = plan.In
-	if v.Pod != nil && !runsWith(v, t.ToKey) {
-		t.Pod = string(v.Pod.UID)
+	validator, destination := observed.Get(m.ordinal), observed.Units.Each[m.ordinal]
+	pending = moveTransition(*pending, destination)
+	pending.Side = plan.In
+	if validator.Pod != nil && !runsWith(validator, pending.ToKey) {
+		pending.Pod = string(validator.Pod.UID)
 	}
-	if err := m.record(ctx, t); err != nil {
+	if err := m.record(ctx, pending); err != nil {
 		return err
 	}
-	if !unit.Asked {
+	if !destination.Asked { // the StatefulSet is scaled to zero
 		if err := gate.StartNode(ctx, m.s, admission.Move, m.ordinal); err != nil {
 			return err
 		}
@@ -145,28 +149,29 @@ func (m move) takeKey(ctx context.Context, limit step.Limit) error {
 	return m.giveKey(ctx, m.ordinal)
 }
 
-// awaitKey waits until the destination's Secret holds the private key. If this run only finishes an earlier run's
-// move, no user is present, so it checks once.
+// awaitKey waits until the destination's Secret holds the private key. If this run only finishes an earlier run's move,
+// no user is present to supply the key, so the Secret is checked only once.
 func (m move) awaitKey(ctx context.Context) error {
-	limit := step.Limit{Floor: m.Patience.ReadyTimeout}
+	timeout := step.Limit{Floor: m.Patience.ReadyTimeout}
 	if m.Inherited {
-		limit = step.Limit{}
+		timeout = step.Limit{}
 	}
 	var readErr error
-	err := m.s.WaitBlocks(ctx, "the key", limit, m.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (step.Outcome, error) {
-		address, remote, err := admission.SecretKey(ctx, m.s, m.ordinal)
+	err := m.s.WaitBlocks(ctx, "the key", timeout, m.Patience.ReadyPoll, func(ctx context.Context, liveness *step.Pulse) (step.Outcome, error) {
+		address, publicKeyOnly, err := admission.SecretKey(ctx, m.s, m.ordinal)
 		readErr = err
-		if err == nil && !remote && address == m.Pending(m.ordinal).ToKey {
+		if err == nil && !publicKeyOnly && address == m.Pending(m.ordinal).ToKey {
 			return step.Done(), nil
 		}
-		if pulse.HaltSuspected() && m.UpgradeWaits(ctx, pulse) {
+		// If the chain has halted for an upgrade, give up the wait so that the upgrade can take the lock.
+		if liveness.HaltSuspected() && m.UpgradeWaits(ctx, liveness) {
 			return step.Failed(restart.ErrYields), nil
 		}
-		waiting := "you to " + m.keyRequest()
+		waitingFor := "you to " + m.keyRequest()
 		if err != nil { // the user may be recreating the Secret
-			waiting += " (" + withoutHint(err) + ")"
+			waitingFor += " (" + withoutHint(err) + ")"
 		}
-		return step.Waiting(waiting), nil
+		return step.Waiting(waitingFor), nil
 	})
 	switch {
 	case err == nil || ctx.Err() != nil:
@@ -178,39 +183,40 @@ func (m move) awaitKey(ctx context.Context) error {
 		m.s.Order.Title(m.ordinal)), remedy.SupplyNewKey.As("%s", m.keyRequest()).Advice())
 }
 
-// awaitOnlySigner waits until the destination already runs with the key, or can start with it without
-// double-signing. It returns the snapshot of the chain that shows this.
-func (m move) awaitOnlySigner(ctx context.Context, limit step.Limit) (c *census.Census, err error) {
-	t := m.Pending(m.ordinal)
-	if err := gate.RefuseKeyCopies(ctx, m.s, map[int]string{m.ordinal: t.ToKey}); err != nil {
+// awaitSafeStart waits until the destination already runs with the key, or can start with it without double-signing. It
+// returns the observed state of the pods and the chain that shows this.
+func (m move) awaitOnlySigner(ctx context.Context, timeout step.Limit) (observed *census.Census, err error) {
+	pending := m.Pending(m.ordinal)
+	if err := gate.RefuseKeyCopies(ctx, m.s, map[int]string{m.ordinal: pending.ToKey}); err != nil {
 		return nil, m.stall(ctx, err, remedy.RemoveKeyCopy.As("remove that entry, and delete any pod that has loaded it").Advice())
 	}
 	err = m.s.WaitBlocks(ctx, "a safe start with the key",
-		limit, m.Patience.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (_ step.Outcome, err error) {
-			if c, err = m.Decide(ctx, m.ordinal); err != nil {
+		timeout, m.Patience.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (_ step.Outcome, err error) {
+			if observed, err = m.Decide(ctx, m.ordinal); err != nil {
 				return step.Outcome{}, err
 			}
-			v := c.Get(m.ordinal)
+			validator := observed.Get(m.ordinal)
 			switch {
-			case runsWith(v, t.ToKey):
+			case runsWith(validator, pending.ToKey):
 				return step.Done(), nil
-			case t.FromCluster == t.ToCluster && c.Halted(): // the key has never left, and no new block can show its silence
+			case pending.FromCluster == pending.ToCluster && observed.Halted():
+				// The move was cancelled, so the key has never left. A halted chain has no new blocks to check for votes.
 				return step.Done(), nil
-			case !admission.Silent(ctx, m.s, c, t.ToKey, plan.Silence) && !control.Disabled("move-silence"):
-				return step.Waitingf("the key of %s to be silent for %d blocks", c.Title(m.ordinal), plan.Silence), nil
+			case !admission.Silent(ctx, m.s, observed, pending.ToKey, plan.Silence) && !control.Disabled("move-silence"):
+				return step.Waitingf("the key of %s to be silent for %d blocks", observed.Title(m.ordinal), plan.Silence), nil
 			}
-			if refusal := plan.RefuseRelay(c, *v); refusal != nil {
-				return step.Waiting(step.Quote(ctx, refusal)), nil // the cause may be temporary
+			if refusal := plan.RefuseRelay(observed, *validator); refusal != nil {
+				return step.Waiting(step.Quote(ctx, refusal)), nil // keep waiting, because the cause may be temporary
 			}
 			return step.Done(), nil
 		})
-	if fault.Is(err, fault.TimedOut) && c != nil && ctx.Err() == nil {
+	if fault.Is(err, fault.TimedOut) && observed != nil && ctx.Err() == nil {
 		return nil, m.stall(ctx, err, remedy.StopSigner.As("stop any other process that signs with the key").Advice())
 	}
-	return c, err
+	return observed, err
 }
 
-// runsWith reports whether a validator's node has responded with this consensus address.
-func runsWith(v *census.Validator, address string) bool {
-	return v.Node != nil && v.Node.Address == address
+// runsWithKey reports whether a validator's chain node has responded with this consensus address.
+func runsWith(validator *census.Validator, address string) bool {
+	return validator.Node != nil && validator.Node.Address == address
 }

@@ -15,82 +15,91 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// This file moves a validator to another cluster if it has a remote signer, which is connected to a node in each
-// cluster. Neither node has the private key, so both may run, and a failed move is rolled back automatically.
+// This file moves a validator to another Kubernetes cluster if it has a remote signer. The signer is connected to a
+// chain node in each cluster. Neither node has the private key, so both may run at the same time, and a failed move can
+// be rolled back automatically.
 
-// switchLimit bounds each wait for the destination's node. The plan has checked that the validator can miss that
-// many blocks without being jailed.
+// switchTimeout bounds each wait for the destination's chain node. The plan step has checked that the validator can
+// miss that many blocks without being jailed.
 var switchLimit = step.Limit{Blocks: 10}
 
-// switchNodes stops the source's node, and starts it again unless the validator continues to sign.
-func (m move) switchNodes(ctx context.Context) (stopped bool, err error) {
-	t := m.Pending(m.ordinal)
-	if t.FromCluster == t.ToCluster {
+// switchNodes stops the source's chain node, and checks that the validator continues to sign through the destination's
+// node. If it does not, the source's node is started again.
+func (m move) switchNodes(ctx context.Context) (sourceStopped bool, err error) {
+	pending := m.Pending(m.ordinal)
+	if pending.FromCluster == pending.ToCluster { // the move was cancelled
 		return false, m.restartSource(ctx)
 	}
-	source, err := sessionInCluster(m.s, m.ordinal, t.FromCluster)
+	source, err := sessionInCluster(m.s, m.ordinal, pending.FromCluster)
 	if err != nil {
 		return false, err
 	}
-	err = m.awaitDestination(ctx, "to be synced and connected to the signer", func(c *census.Census, v *census.Validator) bool {
-		return c.Serves(*v)
+	err = m.awaitDestination(ctx, "to be synced and connected to the signer", func(observed *census.Census, validator *census.Validator) bool {
+		return observed.Serves(*validator)
 	})
-	// Skip an unreachable source. A move that stayed pending would block the replacement of that cluster's other
-	// validators.
-	if _, known := m.sourceState(ctx, source); err == nil && known {
+	// If the source is unreachable, continue without stopping it. A move that stayed pending would block the
+	// replacement of that cluster's other validators.
+	if _, reachable := m.sourceState(ctx, source); err == nil && reachable {
 		err = m.stop(ctx, source)
 	}
 	if err == nil {
 		var sourceStoppedAt int64
-		err = m.awaitDestination(ctx, "to sign", func(c *census.Census, v *census.Validator) bool {
-			sourceStoppedAt = cmp.Or(sourceStoppedAt, c.Height)
-			return c.SignedSince(t.ToKey, sourceStoppedAt+plan.MaxLate) > 0 || v.Member == nil
+		err = m.awaitDestination(ctx, "to sign", func(observed *census.Census, validator *census.Validator) bool {
+			sourceStoppedAt = cmp.Or(sourceStoppedAt, observed.Height)
+			// Votes of the source's node may appear in up to plan.MaxLate further blocks. A validator outside the set
+			// cannot sign at all.
+			return observed.SignedSince(pending.ToKey, sourceStoppedAt+plan.MaxLate) > 0 || validator.Member == nil
 		})
 	}
 	failed := fault.Is(err, fault.TimedOut) || fault.Is(err, fault.Refused)
 	if ctx.Err() == nil && failed && !control.Disabled("move-rollback") {
 		return false, m.rollBack(ctx, err)
 	}
-	stopped, _ = m.sourceState(ctx, source)
-	return stopped, err
+	sourceStopped, _ = m.sourceState(ctx, source)
+	return sourceStopped, err
 }
 
-// sourceState reports whether the source has no pod, and whether it could be read.
-func (m move) sourceState(ctx context.Context, source *step.Session) (stopped, known bool) {
-	u, err := source.Workload.List(ctx)
-	return err == nil && u.Each[m.ordinal].Pod == nil, err == nil
+// sourceState reports whether the source has no pod, and whether its cluster could be read.
+func (m move) sourceState(ctx context.Context, source *step.Session) (stopped, reachable bool) {
+	workloads, err := source.Workload.List(ctx)
+	return err == nil && workloads.Each[m.ordinal].Pod == nil, err == nil
 }
 
-func (m move) awaitDestination(ctx context.Context, what string, done func(*census.Census, *census.Validator) bool) error {
+// awaitDestination waits until isDone returns true for the validator. waitingFor describes that condition for the user.
+func (m move) awaitDestination(
+	ctx context.Context, waitingFor string, isDone func(*census.Census, *census.Validator) bool,
+) error {
 	return m.s.WaitBlocks(ctx, "the new node of "+m.s.Order.Title(m.ordinal), switchLimit, m.Patience.ReadyPoll,
 		func(ctx context.Context, _ *step.Pulse) (step.Outcome, error) {
-			c, err := m.Census(ctx, m.ordinal)
-			return step.DoneIf(err == nil && done(c, c.Get(m.ordinal)), "the node in cluster "+m.s.Order.Cluster(m.ordinal)+" "+what), err
+			observed, err := m.Census(ctx, m.ordinal)
+			description := "the node in cluster " + m.s.Order.Cluster(m.ordinal) + " " + waitingFor
+			return step.DoneIf(err == nil && isDone(observed, observed.Get(m.ordinal)), description), err
 		})
 }
 
-// rollBack returns the validator to the source, and returns the error of the move.
+// rollBack returns the validator to the source cluster. It always returns an error, which explains why the move has
+// failed.
 func (m move) rollBack(ctx context.Context, cause error) error {
-	t := m.Pending(m.ordinal)
-	unit, err := installedIn(ctx, m.s, m.ordinal, t.FromCluster)
+	pending := m.Pending(m.ordinal)
+	sourceWorkload, err := installedIn(ctx, m.s, m.ordinal, pending.FromCluster)
 	if err != nil {
 		return m.stall(ctx, fault.New(fault.TimedOut, "%s; the move cannot be rolled back: %s",
 			withoutHint(cause), withoutHint(err)), remedy.FixNode.As("check the node and its signer").Advice())
 	}
-	back := moveTransition(*t, unit)
-	back.ToCluster = t.FromCluster
-	if err := m.record(ctx, back); err != nil {
+	reversal := moveTransition(*pending, sourceWorkload)
+	reversal.ToCluster = pending.FromCluster
+	if err := m.record(ctx, reversal); err != nil {
 		return err
 	}
 	if _, err := m.runStages(ctx, releaseLimit); err != nil {
 		return err
 	}
-	return fault.New(fault.TimedOut, "the move of %s to cluster %s %w", m.s.Order.Title(m.ordinal), t.ToCluster, restart.ErrRolledBack).
+	return fault.New(fault.TimedOut, "the move of %s to cluster %s %w", m.s.Order.Title(m.ordinal), pending.ToCluster, restart.ErrRolledBack).
 		Because("%s", withoutHint(cause)).
-		Hint("check that the new node has peers and that the signer serves both nodes, then run: %s", moveCommand(m.s, m.ordinal, t.ToCluster))
+		Hint("check that the new node has peers and that the signer serves both nodes, then run: %s", moveCommand(m.s, m.ordinal, pending.ToCluster))
 }
 
-// restartSource starts the source's node after a move was cancelled.
+// restartSource starts the source's chain node after a move was cancelled.
 func (m move) restartSource(ctx context.Context) error {
 	err := gate.StartNode(ctx, m.s, admission.Move, m.ordinal)
 	if fault.Is(err, fault.Refused) {

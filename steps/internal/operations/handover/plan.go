@@ -22,9 +22,14 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
 )
 
+// This file checks and plans a handover, the move of a validator's consensus key to another signer. The previous signer
+// must first release the key: it stops, and the key is seen not to vote for plan.Silence blocks. The height at that
+// moment is the new signer's minimum signing height, which the code calls Floor.
+
 // Request has the parameters of a handover.
 type Request struct {
-	// Floor is the minimum signing height that the source network has printed; 0 before that.
+	// Floor is the minimum signing height that the source network has printed. It is 0 until the source has released
+	// the key.
 	Floor int64
 	// OldIsStopped is a user's confirmation that the previous remote signer is stopped.
 	OldIsStopped bool
@@ -33,141 +38,143 @@ type Request struct {
 }
 
 // Plan plans the move of one validator's key to another signer, Kubernetes cluster or network.
-func Plan(ctx context.Context, s *step.Session, r Request) (step.Result, error) {
+func Plan(ctx context.Context, s *step.Session, request Request) (step.Result, error) {
 	if len(s.Common.Names) != 1 {
 		return step.Result{}, fault.New(fault.Config, "a handover takes exactly one validator, not %d", len(s.Common.Names)).
 			Hint("name one validator")
 	}
-	o, _ := s.Order.Ordinal(s.Common.Names[0]) // Session.Choose has checked the name
-	if t := network.Move(s.Network, o); t != nil {
-		r.To = cmp.Or(r.To, t.ToCluster)
+	ordinal, _ := s.Order.Ordinal(s.Common.Names[0]) // the name was validated when the session was set up
+	if pendingMove := network.Move(s.Network, ordinal); pendingMove != nil {
+		request.To = cmp.Or(request.To, pendingMove.ToCluster)
 	}
-	if r.To != "" {
-		return planMove(ctx, s, r, o)
+	if request.To != "" {
+		return planMove(ctx, s, request, ordinal)
 	}
-	return planKey(ctx, s, r, o)
+	return planKey(ctx, s, request, ordinal)
 }
 
-// planKey plans a handover in which the validator's pod stays in its cluster.
-func planKey(ctx context.Context, s *step.Session, r Request, o int) (step.Result, error) {
-	ks, err := s.Keys(ctx, []int{o})
+// planKeyHandover plans a handover in which the validator's pod stays in its Kubernetes cluster.
+func planKey(ctx context.Context, s *step.Session, request Request, ordinal int) (step.Result, error) {
+	keysByOrdinal, err := s.Keys(ctx, []int{ordinal})
 	if err != nil {
 		return step.Result{}, err
 	}
 	if s.Common.Side == step.In {
-		return planArrival(ctx, s, ks[o], r.Floor)
+		return planArrival(ctx, s, keysByOrdinal[ordinal], request.Floor)
 	}
-	if r.Floor != 0 {
+	if request.Floor != 0 {
 		return step.Result{}, fault.New(fault.Config, "a minimum signing height (floor) applies only to the destination network").
 			Hint("run the handover in the destination network with --in (in a workflow: -p side=in)")
 	}
-	if !ks[o].Remote {
+	if !keysByOrdinal[ordinal].Remote {
 		return step.Result{}, fault.New(fault.Config,
-			"%s still holds the consensus key of %s: its next pod would sign in addition to the new signer", ks[o].Source, s.Order.Title(o)).
+			"%s still holds the consensus key of %s: its next pod would sign in addition to the new signer", keysByOrdinal[ordinal].Source, s.Order.Title(ordinal)).
 			Hint("%s, which holds only the public key, and %s; keep the private key for the new signer%s",
 				remedy.RemovePrivateKey.As("replace the entry %s with %s",
-					s.Network.Spec.Keys.ConsensusEntry, s.Network.Spec.Keys.PublicEntry), remedy.Again, secretDeployerAdvice(ctx, s, o))
+					s.Network.Spec.Keys.ConsensusEntry, s.Network.Spec.Keys.PublicEntry), remedy.Again, secretDeployerAdvice(ctx, s, ordinal))
 	}
-	c, err := planning.Census(ctx, s)
+	observed, err := planning.Census(ctx, s)
 	if err != nil {
 		return step.Result{}, err
 	}
-	m := plan.Moving{Ordinal: o, Side: string(s.Common.Side)}
-	before, err := plan.Recorded(s.Network.Status.LastOperation)
+	planned := plan.Moving{Ordinal: ordinal, Side: string(s.Common.Side)}
+	previousPlan, err := plan.Recorded(s.Network.Status.LastOperation)
 	if err != nil {
 		return step.Result{}, err
 	}
-	v, pending := c.Get(o), network.Transition(s.Network, o)
+	validator, pending := observed.Get(ordinal), network.Transition(s.Network, ordinal)
 	if pending != nil && pending.Kind == v1alpha1.TransitionHandover {
-		before.Moving = &plan.Moving{Ordinal: o, Side: pending.Side, Floor: pending.MinSigningHeight}
+		previousPlan.Moving = &plan.Moving{Ordinal: ordinal, Side: pending.Side, Floor: pending.MinSigningHeight}
 	}
-	switch earlier := before.Moving; {
-	case v == nil: // refused below
-	case v.Elsewhere() && m.Side != plan.Out:
-		return step.Result{}, fault.New(fault.Refused, "another network has the key of %s", c.Title(o)).
+	switch earlier := previousPlan.Moving; {
+	case validator == nil:
+		// The validator is unknown. acceptHandover refuses it.
+	case validator.Elsewhere() && planned.Side != plan.Out: // the key has already moved to another network
+		return step.Result{}, fault.New(fault.Refused, "another network has the key of %s", observed.Title(ordinal)).
 			Hint("to move the key back, release it in that network, and run here: %s",
-				remedy.Handover(s.Order.Name(o)).With(operation.ParamSide, "in"))
-	case v.Elsewhere():
-		if signs, err := votedLately(ctx, s, c, v); err != nil {
+				remedy.Handover(s.Order.Name(ordinal)).With(operation.ParamSide, "in"))
+	case validator.Elsewhere():
+		if stillSigns, err := votedLately(ctx, s, observed, validator); err != nil {
 			return step.Result{}, err
-		} else if signs {
-			return planning.NothingToDo(ctx, s, "another network signs with the key of "+c.Title(o))
+		} else if stillSigns {
+			return planning.NothingToDo(ctx, s, "another network signs with the key of "+observed.Title(ordinal))
 		}
-		m.Floor = c.Height // a user who has lost the minimum signing height gets a new one
-	case sameMove(earlier, m) && earlier.Floor > 0 && mayContinue(ctx, s, c, *earlier):
-		m = *earlier
+		planned.Floor = observed.Height // the user may have lost the minimum signing height, so print a new one
+	case sameMove(earlier, planned) && earlier.Floor > 0 && mayContinue(ctx, s, observed, *earlier):
+		planned = *earlier
 	}
-	return acceptHandover(ctx, s, r, c, m)
+	return acceptHandover(ctx, s, request, observed, planned)
 }
 
 // acceptHandover checks a handover that takes the key from this network's signer, and records its plan.
-func acceptHandover(ctx context.Context, s *step.Session, r Request, c *census.Census, m plan.Moving) (step.Result, error) {
-	o := m.Ordinal
-	entry, pending := network.Entry(s.Network, o), network.Transition(s.Network, o)
-	mayMiss, err := gate.JailBudget(ctx, s, c, c.Get(o))
+func acceptHandover(ctx context.Context, s *step.Session, request Request, observed *census.Census, planned plan.Moving) (step.Result, error) {
+	ordinal := planned.Ordinal
+	entry, pending := network.Entry(s.Network, ordinal), network.Transition(s.Network, ordinal)
+	blocksUntilJail, err := gate.JailBudget(ctx, s, observed, observed.Get(ordinal))
 	if err != nil {
 		return step.Result{}, err
 	}
-	old := plan.Old{Remote: entry == nil || entry.RemoteSigner, Stopped: r.OldIsStopped, MayMiss: mayMiss}
-	p, err := plan.MakeHandover(s.Network, c, m, old)
+	previousSigner := plan.Old{Remote: entry == nil || entry.RemoteSigner, Stopped: request.OldIsStopped, MayMiss: blocksUntilJail}
+	handoverPlan, err := plan.MakeHandover(s.Network, observed, planned, previousSigner)
 	isPending := pending != nil && pending.Kind == v1alpha1.TransitionHandover
-	if err == nil && !old.Remote && !isPending {
-		err = admitKeylessPod(ctx, s, c, o)
+	if err == nil && !previousSigner.Remote && !isPending {
+		err = admitKeylessPod(ctx, s, observed, ordinal)
 	}
-	// Another node must observe that the key has stopped signing. A node without its remote signer barely follows
-	// the chain.
-	needsObserver := !old.Remote || m.Floor == 0 && len(c.Others) > 0
+	// Another chain node must observe that the key has stopped signing. The validator's own node cannot do that,
+	// because a node without its remote signer barely follows the chain.
+	needsObserver := !previousSigner.Remote || (planned.Floor == 0 && len(observed.Others) > 0)
 	if err == nil && needsObserver {
-		err = c.RefuseUnobserved(o, "the key of "+c.Title(o)+" has stopped signing")
+		err = observed.RefuseUnobserved(ordinal, "the key of "+observed.Title(ordinal)+" has stopped signing")
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
-	res, err := planning.Show(s, p)
-	if err != nil || s.Held == nil {
+	res, err := planning.Show(s, handoverPlan)
+	if err != nil || s.Held == nil { // a dry run holds no lock, and records nothing
 		return res, err
 	}
-	if pod := c.Units.Each[o].Pod; pod != nil && !old.Remote {
+	if pod := observed.Units.Each[ordinal].Pod; pod != nil && !previousSigner.Remote {
 		if err := s.Workload.MayRestart(ctx, pod); err != nil {
 			return step.Result{}, err
 		}
 	}
-	if err := planning.Record(ctx, s, p); err != nil {
+	if err := planning.Record(ctx, s, handoverPlan); err != nil {
 		return step.Result{}, err
 	}
 	s.Event(ctx, network.Normal, "Planned", res.Message)
 	return res, nil
 }
 
-// admitKeylessPod checks the restart that removes a validator's private key. The node then relays no messages until
-// a user starts the new signer. That may be too late for a validator that has no other peer.
-func admitKeylessPod(ctx context.Context, s *step.Session, c *census.Census, ordinal int) error {
+// checkRestartWithoutKey checks the restart that removes a validator's private key from its pod. After that restart,
+// the chain node relays no messages until the user starts the new signer. The restart is therefore refused if another
+// validator has no peer except this node.
+func admitKeylessPod(ctx context.Context, s *step.Session, observed *census.Census, ordinal int) error {
 	if err := refuseRestorable(ctx, s, ordinal); err != nil {
 		return err
 	}
-	if err := upgrade.AdmitKeyRestart(ctx, s, c, ordinal); err != nil || !c.Voting(*c.Get(ordinal)) {
+	if err := upgrade.AdmitKeyRestart(ctx, s, observed, ordinal); err != nil || !observed.Voting(*observed.Get(ordinal)) {
 		return err
 	}
-	s.ReadMesh(ctx, c)
-	return plan.RefuseCutOff(c, roster.Ordinals{ordinal})
+	s.ReadMesh(ctx, observed)
+	return plan.RefuseCutOff(observed, roster.Ordinals{ordinal})
 }
 
-// votedLately reports whether a validator's key has voted within the last plan.Silence blocks. Any vote suffices for
-// true. A result of false needs all of those blocks, so it is an error if the nodes lack some.
-func votedLately(ctx context.Context, s *step.Session, c *census.Census, v *census.Validator) (bool, error) {
-	voted := func(commit chain.Commit) bool { return commit.Voted(v.Identity.Address) }
-	if slices.ContainsFunc(c.Commits, voted) {
+// hasVotedRecently reports whether a validator's key has voted within the last plan.Silence blocks. One vote suffices
+// for true. A result of false needs all of those blocks, so it is an error if the chain nodes lack some of them.
+func votedLately(ctx context.Context, s *step.Session, observed *census.Census, validator *census.Validator) (bool, error) {
+	voted := func(commit chain.Commit) bool { return commit.Voted(validator.Identity.Address) }
+	if slices.ContainsFunc(observed.Commits, voted) {
 		return true, nil
 	}
 	var commits []chain.Commit
 	var err error
-	if n := len(c.Commits); n > 0 {
-		commits, err = s.Recent(ctx, c, c.Commits[n-1].Height, plan.Silence)
+	if commitCount := len(observed.Commits); commitCount > 0 {
+		commits, err = s.Recent(ctx, observed, observed.Commits[commitCount-1].Height, plan.Silence)
 	}
 	if found := slices.ContainsFunc(commits, voted); found || len(commits) == plan.Silence {
 		return found, nil
 	}
-	return false, fault.New(fault.Transient, "it is unknown whether another network signs with the key of %s", c.Title(v.Ordinal)).
+	return false, fault.New(fault.Transient, "it is unknown whether another network signs with the key of %s", observed.Title(validator.Ordinal)).
 		Because("%w", cmp.Or(err, fmt.Errorf("the nodes have %d of the last %d blocks", len(commits), plan.Silence))).
 		Hint("check the nodes with %s, and %s", remedy.Doctor(), remedy.Again)
 }
@@ -175,27 +182,30 @@ func votedLately(ctx context.Context, s *step.Session, c *census.Census, v *cens
 // maxResumeBlocks is the number of blocks after the release of a key for which its handover can be continued.
 const maxResumeBlocks = 100
 
-// mayContinue reports whether an unfinished handover is still valid: its new signer signs, or the key has not voted
-// since its previous signer stopped. After maxResumeBlocks the commits are no longer checked, and the handover starts
-// over.
-func mayContinue(ctx context.Context, s *step.Session, c *census.Census, m plan.Moving) bool {
-	v := c.Get(m.Ordinal)
-	if v == nil || c.SignedSince(v.Identity.Address, m.Floor) > 0 {
-		return v != nil
+// canResumeHandover reports whether an unfinished handover is still valid: its new signer signs, or the key has not
+// voted since its previous signer stopped. After maxResumeBlocks the commits are no longer checked, and the handover
+// starts over.
+func mayContinue(ctx context.Context, s *step.Session, observed *census.Census, unfinished plan.Moving) bool {
+	validator := observed.Get(unfinished.Ordinal)
+	if validator == nil {
+		return false
 	}
-	since := commitsAbove(c, m.Floor)
-	return since <= maxResumeBlocks && admission.Silent(ctx, s, c, v.Identity.Address, since)
+	if observed.SignedSince(validator.Identity.Address, unfinished.Floor) > 0 {
+		return true
+	}
+	blocksSinceRelease := commitsAbove(observed, unfinished.Floor)
+	return blocksSinceRelease <= maxResumeBlocks && admission.Silent(ctx, s, observed, validator.Identity.Address, blocksSinceRelease)
 }
 
-// commitsAbove returns the number of commits above a height.
-func commitsAbove(c *census.Census, floor int64) int {
-	if len(c.Commits) == 0 {
+// countCommitsAbove returns the number of commits above a height.
+func commitsAbove(observed *census.Census, height int64) int {
+	if len(observed.Commits) == 0 {
 		return 0
 	}
-	return max(0, int(c.Commits[len(c.Commits)-1].Height-floor))
+	return max(0, int(observed.Commits[len(observed.Commits)-1].Height-height))
 }
 
-// sameMove reports whether an earlier plan moves the same key in the same direction.
-func sameMove(earlier *plan.Moving, m plan.Moving) bool {
-	return earlier != nil && earlier.Ordinal == m.Ordinal && earlier.Side == m.Side
+// isSameHandover reports whether an earlier plan moves the same key in the same direction.
+func sameMove(earlier *plan.Moving, current plan.Moving) bool {
+	return earlier != nil && earlier.Ordinal == current.Ordinal && earlier.Side == current.Side
 }

@@ -26,155 +26,169 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 )
 
-// planArrival plans the destination network's part of a handover. floor is the minimum signing height that the
-// source network prints when it releases the key. If floor is 0, the source still has the key, and the node here
-// runs with a temporary key.
-func planArrival(ctx context.Context, s *step.Session, k keys.Validator, floor int64) (step.Result, error) {
+// This file checks and plans an arrival: the destination's part of a handover in which a validator's consensus key
+// moves here from another ValidatorNetwork. An arrival takes two runs. In the first, the chain node here syncs with a
+// temporary key while the source network still signs. The source then releases the key: it stops signing, and prints a
+// minimum signing height (Floor). In the second run, the user passes that height, and the node restarts with the staked
+// key.
+
+// planArrival plans one run of an arrival. minSigningHeight is 0 in the first run.
+func planArrival(ctx context.Context, s *step.Session, secretKeys keys.Validator, minSigningHeight int64) (step.Result, error) {
 	var err error
-	if k.OperatorAddress == "" && floor == 0 { // the chain cannot identify the operator by a temporary key
-		if k, err = staking.Signer(ctx, s, k); err != nil {
+	if secretKeys.OperatorAddress == "" && minSigningHeight == 0 { // a temporary consensus key is unknown to the chain, so the operator key is needed
+		if secretKeys, err = staking.Signer(ctx, s, secretKeys); err != nil {
 			return step.Result{}, err
 		}
 	}
-	id, err := s.Adapter.Identity(k)
+	id, err := s.Adapter.Identity(secretKeys)
 	if err != nil {
 		return step.Result{}, err
 	}
-	m := plan.Moving{Ordinal: k.Ordinal, Side: plan.In, Floor: floor}
-	if floor > 0 {
-		m, err = admitStakedKey(ctx, s, k, id, m)
+	arrival := plan.Moving{Ordinal: secretKeys.Ordinal, Side: plan.In, Floor: minSigningHeight}
+	if minSigningHeight > 0 {
+		arrival, err = admitStakedKey(ctx, s, secretKeys, id, arrival)
 	} else {
-		err = admitTemporaryKey(ctx, s, k, id)
+		err = admitTemporaryKey(ctx, s, secretKeys, id)
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
-	u, err := s.Workload.List(ctx)
-	if err == nil && floor == 0 {
-		err = plan.RefuseUntriedArrival(s.Network, u, k.Ordinal)
+	workloads, err := s.Workload.List(ctx)
+	if err == nil && minSigningHeight == 0 {
+		err = plan.RefuseUntriedArrival(s.Network, workloads, secretKeys.Ordinal)
 	}
-	if err == nil { // checked in both stages, so that a failure shows while the source still signs
-		err = admitArrivalRestart(ctx, s, u, k.Ordinal)
+	if err == nil { // checked in both runs, so that a problem shows while the source still signs
+		err = admitArrivalRestart(ctx, s, workloads, secretKeys.Ordinal)
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
-	p := plan.MakeArrival(s.Order, m, id, len(s.Wanted), len(u.Asked()))
-	res, err := planning.Show(s, p)
-	if err != nil || s.Held == nil {
+	arrivalPlan := plan.MakeArrival(s.Order, arrival, id, len(s.Wanted), len(workloads.Asked()))
+	res, err := planning.Show(s, arrivalPlan)
+	if err != nil || s.Held == nil { // a dry run holds no lock, and records nothing
 		return res, err
 	}
-	if err := recordArrival(ctx, s, u, m, id, k.Remote); err != nil {
+	if err := recordArrival(ctx, s, workloads, arrival, id, secretKeys.Remote); err != nil {
 		return step.Result{}, err
 	}
-	if err := planning.Record(ctx, s, p); err != nil {
+	if err := planning.Record(ctx, s, arrivalPlan); err != nil {
 		return step.Result{}, err
 	}
 	s.Event(ctx, network.Normal, "Planned", res.Message)
 	return res, nil
 }
 
-// admitArrivalRestart checks the restart that gives the node its key.
-func admitArrivalRestart(ctx context.Context, s *step.Session, u *workload.Units, ordinal int) error {
-	t := gate.Start(v1alpha1.TransitionHandover, 0, u.Each[ordinal])
+// checkArrivalRestart checks that the pod may be restarted to get the staked key.
+func admitArrivalRestart(ctx context.Context, s *step.Session, workloads *workload.Units, ordinal int) error {
+	intended := gate.Start(v1alpha1.TransitionHandover, 0, workloads.Each[ordinal])
 	return admission.Refuse(ctx, admission.Subject{
-		Session: s, Ordinal: ordinal, Purpose: admission.KeyChange, Action: admission.Replace, Units: u, Revision: t.ToRevision, Intended: t,
-		Plan: &admission.Plan{Restart: gate.RestartOf(ordinal, t, restartcheck.Scheduling), OwnRevision: true},
+		Session: s, Ordinal: ordinal, Purpose: admission.KeyChange, Action: admission.Replace, Units: workloads, Revision: intended.ToRevision, Intended: intended,
+		Plan: &admission.Plan{Restart: gate.RestartOf(ordinal, intended, restartcheck.Scheduling), OwnRevision: true},
 	})
 }
 
-// recordArrival adds the arriving validator to status.roster. In the second stage it also records the pending
-// restart with the staked key.
-func recordArrival(ctx context.Context, s *step.Session, u *workload.Units, m plan.Moving, id chain.Identity, remote bool) error {
-	if err := s.Workload.MayRun(ctx, u.After(s.Wanted).And(u.Asked())); err != nil {
+// recordArrival adds the arriving validator to status.roster. In the second run it also records the pending restart
+// with the staked key.
+func recordArrival(
+	ctx context.Context, s *step.Session, workloads *workload.Units, arrival plan.Moving, id chain.Identity, usesRemoteSigner bool,
+) error {
+	if err := s.Workload.MayRun(ctx, workloads.After(s.Wanted).And(workloads.Asked())); err != nil {
 		return err
 	}
-	u, err := unfenceArrival(ctx, s, u, m.Ordinal, m.Floor == 0)
+	workloads, err := unfenceArrival(ctx, s, workloads, arrival.Ordinal, arrival.Floor == 0)
 	if err != nil {
 		return err
 	}
-	// This write precedes RecordMembers. A desired validator that is not marked as arriving would be staked as a new
-	// validator.
-	s.Network, err = s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
-		network.Enroll(n, map[int]chain.Identity{m.Ordinal: id})
-		network.NoteSigners(n, map[int]bool{m.Ordinal: remote})
-		if m.Floor > 0 {
-			network.TakeIn(n, m.Ordinal)
-			t := gate.Start(v1alpha1.TransitionHandover, m.Floor, u.Each[m.Ordinal])
-			t.Pod, t.ToKey, t.RemoteSigner, t.Side, t.MinSigningHeight = m.Pod, id.Address, remote, plan.In, m.Floor
-			if unit := u.Each[m.Ordinal]; s.Order.Named() && !unit.Asked && unit.Pod == nil {
-				t.Pod, t.FromRevision, t.ToRevision = "", unit.Next, unit.Next
+	// Write the status before RecordMembers makes the validator desired. A desired validator that is not marked as
+	// arriving would be staked as a new validator.
+	s.Network, err = s.Store.UpdateStatus(ctx, s.Held.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
+		network.Enroll(vnet, map[int]chain.Identity{arrival.Ordinal: id})
+		network.NoteSigners(vnet, map[int]bool{arrival.Ordinal: usesRemoteSigner})
+		if arrival.Floor > 0 {
+			network.TakeIn(vnet, arrival.Ordinal)
+			pending := gate.Start(v1alpha1.TransitionHandover, arrival.Floor, workloads.Each[arrival.Ordinal])
+			pending.Pod, pending.Side, pending.MinSigningHeight = arrival.Pod, plan.In, arrival.Floor
+			pending.ToKey, pending.RemoteSigner = id.Address, usesRemoteSigner
+			if current := workloads.Each[arrival.Ordinal]; s.Order.Named() && !current.Asked && current.Pod == nil {
+				// The validator's own StatefulSet is scaled to zero, so there is no pod to replace.
+				pending.Pod, pending.FromRevision, pending.ToRevision = "", current.Next, current.Next
 			}
-			network.SetTransition(n, m.Ordinal, t)
+			network.SetTransition(vnet, arrival.Ordinal, pending)
 		} else {
-			network.SendAway(n, m.Ordinal)
+			network.SendAway(vnet, arrival.Ordinal) // mark the key as being in another network
 		}
 		return true
 	})
 	if err != nil {
 		return err
 	}
-	return membership.RecordMembers(ctx, s, len(u.Asked()))
+	return membership.RecordMembers(ctx, s, len(workloads.Asked()))
 }
 
-// admitTemporaryKey refuses a node that would sign in addition to the source network, or cannot run.
-func admitTemporaryKey(ctx context.Context, s *step.Session, k keys.Validator, id chain.Identity) error {
-	title := s.Order.Title(k.Ordinal)
-	if k.Remote {
-		hint := remedy.New("%s until the source network has released the key", remedy.UseTemporaryKey.As("put a temporary key in the Secret"))
-		if slices.Contains(census.Elsewhere(s.Network), k.Ordinal) { // rollcall-node refuses another key on a volume that has signed
-			hint = remedy.New("%s; its volume belongs to the key that has moved, so then %s: %s",
-				hint, remedy.EmptyVolume.As("give the node an empty one"), remedy.Kubectl("delete pvc/CLAIM pod/%s", s.Order.Pod(k.Ordinal)))
+// checkTemporaryKey returns an error if the chain node would sign in addition to the source network, or could not run
+// at all.
+func admitTemporaryKey(ctx context.Context, s *step.Session, secretKeys keys.Validator, id chain.Identity) error {
+	title := s.Order.Title(secretKeys.Ordinal)
+	if secretKeys.Remote {
+		advice := remedy.New("%s until the source network has released the key", remedy.UseTemporaryKey.As("put a temporary key in the Secret"))
+		// If the key has left this network earlier and now returns, the old volume is in the way: the rollcall-node
+		// wrapper refuses another key on a volume that has signed.
+		if slices.Contains(census.Elsewhere(s.Network), secretKeys.Ordinal) {
+			advice = remedy.New("%s; its volume belongs to the key that has moved, so then %s: %s",
+				advice, remedy.EmptyVolume.As("give the node an empty one"), remedy.Kubectl("delete pvc/CLAIM pod/%s", s.Order.Pod(secretKeys.Ordinal)))
 		}
-		return fault.New(fault.Config, "%s holds only a public key: the node of %s cannot run without its signer", k.Source, title).
-			Hint("%s", hint)
+		return fault.New(fault.Config, "%s holds only a public key: the node of %s cannot run without its signer", secretKeys.Source, title).
+			Hint("%s", advice)
 	}
-	r, err := s.Adapter.Record(ctx, id)
+	record, err := s.Adapter.Record(ctx, id)
 	if err == nil {
-		err = admitArrival(ctx, s, k.Ordinal, id, r)
+		err = admitArrival(ctx, s, secretKeys.Ordinal, id, record)
 	}
 	if fault.Is(err, fault.Transient) {
-		if u, listErr := s.Workload.List(ctx); listErr == nil && u.Each[k.Ordinal].Asked {
-			return nil // this may be the network's first node; the step handover checks again once it is synced
+		if workloads, listErr := s.Workload.List(ctx); listErr == nil && workloads.Each[secretKeys.Ordinal].Asked {
+			// The chain cannot be queried yet, possibly because this is the network's first chain node. The handover
+			// step repeats the check once the node is synced.
+			return nil
 		}
 	}
 	return err
 }
 
-// admitArrival calls MayArrive, and adds the checks that would come too late once the source network has released
-// the key.
-func admitArrival(ctx context.Context, s *step.Session, ordinal int, id chain.Identity, r chain.Record) error {
-	if err := cmp.Or(MayArrive(s, ordinal, id, r), s.RefuseStaleKey(ctx, ordinal)); err != nil {
+// checkArrival calls MayArrive, and adds the checks that would come too late once the source network has released the
+// key.
+func admitArrival(ctx context.Context, s *step.Session, ordinal int, id chain.Identity, record chain.Record) error {
+	if err := cmp.Or(MayArrive(s, ordinal, id, record), s.RefuseStaleKey(ctx, ordinal)); err != nil {
 		return err
 	}
-	_, jails := s.Adapter.(chain.Jailer)
-	// Without spec.safety.restartSeconds, the source network's check of the jail risk is at least as strict.
-	if !jails || r.Status != chain.Bonded || s.Network.Spec.Safety.RestartSeconds == 0 {
+	_, chainJails := s.Adapter.(chain.Jailer)
+	// Check that the restart here would not take so long that the validator is jailed. That is needed only if
+	// spec.safety.restartSeconds is set; otherwise the source network's own check is at least as strict.
+	if !chainJails || record.Status != chain.Bonded || s.Network.Spec.Safety.RestartSeconds == 0 {
 		return nil
 	}
-	c, err := censusWithNodeKey(ctx, s, ordinal)
+	observed, err := censusWithNodeKey(ctx, s, ordinal)
 	if err != nil {
 		return err
 	}
-	mayMiss, err := gate.ArrivalBudget(ctx, s, c, ordinal, chain.Identity{Operator: id.Operator, Address: cmp.Or(r.Address, id.Address)})
-	if err != nil || mayMiss < 0 {
+	blocksUntilJail, err := gate.ArrivalBudget(ctx, s, observed, ordinal, chain.Identity{Operator: id.Operator, Address: cmp.Or(record.Address, id.Address)})
+	if err != nil || blocksUntilJail < 0 {
 		return err
 	}
-	return plan.RefuseSlowArrival(s.Network, c, ordinal, mayMiss)
+	return plan.RefuseSlowArrival(s.Network, observed, ordinal, blocksUntilJail)
 }
 
-// MayArrive checks that the operator is staked, and with another consensus key than the one in id. id holds the
-// temporary key of the node in this network.
-func MayArrive(s *step.Session, ordinal int, id chain.Identity, r chain.Record) error {
-	if r.Stakeless && r.Status == chain.Unstaked { // no operator links the temporary key to the arriving key
+// MayArrive returns an error unless the operator account is staked, and with another consensus key than the key in id.
+// id holds the temporary key of the chain node in this network.
+func MayArrive(s *step.Session, ordinal int, id chain.Identity, record chain.Record) error {
+	if record.Stakeless && record.Status == chain.Unstaked { // on a chain without staking, no operator account links the two keys
 		return nil
 	}
-	if !r.Status.Eligible() {
+	if !record.Status.Eligible() {
 		return fault.New(fault.Config, "the operator of %s, %s, has no stake that could move to this network",
 			s.Order.Title(ordinal), id.Operator).
 			Hint("put the moving validator's operator key in the Secret; to add a new validator, use %s", remedy.ScaleN())
 	}
-	if !r.Foreign && (r.Address == "" || strings.EqualFold(r.Address, id.Address)) {
+	if !record.Foreign && (record.Address == "" || strings.EqualFold(record.Address, id.Address)) {
 		return fault.New(fault.Refused, "the Secret of %s holds the key %s, which is staked: its pod would sign in addition to the source network",
 			s.Order.Title(ordinal), id.Address).
 			Hint("%s until the source network has released the key and printed the minimum signing height",
@@ -183,93 +197,98 @@ func MayArrive(s *step.Session, ordinal int, id chain.Identity, r chain.Record) 
 	return nil
 }
 
-// admitStakedKey refuses a key that is not the staked key, or that still signs.
-func admitStakedKey(ctx context.Context, s *step.Session, k keys.Validator, id chain.Identity, m plan.Moving) (plan.Moving, error) {
-	title, name, entry := s.Order.Title(k.Ordinal), s.Order.Name(k.Ordinal), network.Entry(s.Network, k.Ordinal)
-	started := entry != nil && entry.Address == id.Address // an earlier run has started the arrival
-	if !started && (entry == nil || chain.Status(entry.State) != chain.Moved) {
-		return m, fault.New(fault.Refused, "the node of %s has not yet synced with a temporary key", title).
+// checkStakedKey returns an error if the Secret's key is not the staked key, or if that key still signs elsewhere. It
+// returns the arrival with the pod that must be replaced.
+func admitStakedKey(
+	ctx context.Context, s *step.Session, secretKeys keys.Validator, id chain.Identity, arrival plan.Moving,
+) (plan.Moving, error) {
+	title, name, entry := s.Order.Title(secretKeys.Ordinal), s.Order.Name(secretKeys.Ordinal), network.Entry(s.Network, secretKeys.Ordinal)
+	alreadyStarted := entry != nil && entry.Address == id.Address // an earlier attempt of the second run has recorded the key
+	if !alreadyStarted && (entry == nil || chain.Status(entry.State) != chain.Moved) {
+		return arrival, fault.New(fault.Refused, "the node of %s has not yet synced with a temporary key", title).
 			Hint("%s, and first run: %s", remedy.UseTemporaryKey.As("put a temporary key in its Secret"),
 				remedy.Handover(name).With(operation.ParamSide, "in"))
 	}
-	c, err := arrivalCensus(ctx, s, k.Ordinal, started)
+	observed, err := arrivalCensus(ctx, s, secretKeys.Ordinal, alreadyStarted)
 	if err != nil {
-		return m, err
+		return arrival, err
 	}
-	r, err := s.Adapter.Record(ctx, id)
+	record, err := s.Adapter.Record(ctx, id)
 	if err != nil {
-		return m, err
+		return arrival, err
 	}
-	if r.Foreign || r.Status == chain.Unstaked {
-		return m, fault.New(fault.Config, "the Secret of %s holds the key %s, which is not the staked key", title, id.Address).
+	if record.Foreign || record.Status == chain.Unstaked {
+		return arrival, fault.New(fault.Config, "the Secret of %s holds the key %s, which is not the staked key", title, id.Address).
 			Hint("%s", remedy.SupplyNewKey.As("put the key that the source network has released in the Secret"))
 	}
-	if m.Floor > c.Height {
-		return m, fault.New(fault.Config, "the minimum signing height (floor) %d is above the chain's height %d", m.Floor, c.Height).
+	if arrival.Floor > observed.Height {
+		return arrival, fault.New(fault.Config, "the minimum signing height (floor) %d is above the chain's height %d", arrival.Floor, observed.Height).
 			Hint("use the height that handover --out printed in the source network")
 	}
-	v := c.Get(k.Ordinal)
-	m.Pod, err = keylessPod(s, v, m, started)
-	if v.Node != nil && v.Node.Address == id.Address {
-		m.Pod = "" // it has the key
-		return m, err
+	validator := observed.Get(secretKeys.Ordinal)
+	arrival.Pod, err = keylessPod(s, validator, arrival, alreadyStarted)
+	if validator.Node != nil && validator.Node.Address == id.Address {
+		arrival.Pod = "" // the pod already has the key, so it need not be replaced
+		return arrival, err
 	}
 	// A release waits for plan.Silence blocks without a vote, so a key that has voted more recently was not released.
-	since := min(max(commitsAbove(c, m.Floor), plan.Silence), maxResumeBlocks)
-	if !admission.Silent(ctx, s, c, id.Address, since) {
-		return m, fault.New(fault.Refused, "the key of %s may have signed since block %d: starting it here could double-sign",
-			title, max(1, min(m.Floor, c.Height-plan.Silence))).
+	blocksToCheck := min(max(commitsAbove(observed, arrival.Floor), plan.Silence), maxResumeBlocks)
+	if !admission.Silent(ctx, s, observed, id.Address, blocksToCheck) {
+		return arrival, fault.New(fault.Refused, "the key of %s may have signed since block %d: starting it here could double-sign",
+			title, max(1, min(arrival.Floor, observed.Height-plan.Silence))).
 			Hint("%s now, because a restart of the pod would load this key; %s, then get a new minimum signing height in the source network: %s",
 				remedy.UseTemporaryKey.As("restore the temporary key in the Secret"),
 				remedy.StopSigner.As("stop the process that signs"), remedy.Handover("NAME").With(operation.ParamSide, "out").Elsewhere())
 	}
-	s.ReadMesh(ctx, c)
-	return m, cmp.Or(err, plan.RefuseRelay(c, *v))
+	s.ReadMesh(ctx, observed)
+	return arrival, cmp.Or(err, plan.RefuseRelay(observed, *validator))
 }
 
-// restartLimit bounds the wait for a node that this operation has stopped or restarted.
+// restartTimeout bounds the wait for a chain node that this operation has stopped or restarted.
 const restartLimit = 2 * time.Minute
 
-// censusWithNodeKey takes a census (a snapshot of the pods, the nodes and the chain) that accepts whichever key the
-// validator's node runs with. That node may be this network's only source for the chain's state.
+// censusWithNodeKey takes a census, which is a snapshot of the pods and the chain. Unlike an ordinary census, it
+// accepts whichever key the validator's chain node runs with, because that node may be this network's only source for
+// the chain's state.
 func censusWithNodeKey(ctx context.Context, s *step.Session, ordinal int) (*census.Census, error) {
-	taker := s.Taker
-	taker.Network = s.Network.DeepCopy()
-	network.SendAway(taker.Network, ordinal) // so that its key is not compared with the staked key
+	censusTaker := s.Taker
+	censusTaker.Network = s.Network.DeepCopy()
+	network.SendAway(censusTaker.Network, ordinal) // in this copy, mark the key as moved, so that the node's key is not compared with the staked key
 	nodes, _ := s.Nodes(ctx, []int{ordinal})
-	if n, ok := nodes[ordinal]; ok && n.Address != "" {
-		network.Ensure(taker.Network, ordinal).Address = n.Address
+	if node, ok := nodes[ordinal]; ok && node.Address != "" {
+		network.Ensure(censusTaker.Network, ordinal).Address = node.Address
 	}
-	return taker.Take(ctx, census.Options{Wanted: s.Wanted})
+	return censusTaker.Take(ctx, census.Options{Wanted: s.Wanted})
 }
 
-// arrivalCensus is censusWithNodeKey, but waits for a node to respond if the run continues an earlier run.
-func arrivalCensus(ctx context.Context, s *step.Session, ordinal int, continued bool) (*census.Census, error) {
-	c, err := censusWithNodeKey(ctx, s, ordinal)
-	if continued && fault.Is(err, fault.Transient) { // that run may just have restarted the only node here
+// arrivalCensus calls censusWithNodeKey. If this run continues an earlier run, it also waits for a chain node to
+// respond, because the earlier run may just have restarted the network's only node.
+func arrivalCensus(ctx context.Context, s *step.Session, ordinal int, continuesEarlierRun bool) (*census.Census, error) {
+	observed, err := censusWithNodeKey(ctx, s, ordinal)
+	if continuesEarlierRun && fault.Is(err, fault.Transient) {
 		err = s.Wait(ctx, "a node that reports the chain's state",
 			restartLimit, time.Second, func(ctx context.Context) (_ step.Outcome, err error) {
-				c, err = censusWithNodeKey(ctx, s, ordinal)
+				observed, err = censusWithNodeKey(ctx, s, ordinal)
 				return step.Done(), err
 			})
 	}
-	return c, err
+	return observed, err
 }
 
-// keylessPod returns the UID of the pod that must be replaced to get the key. An earlier run may have
-// deleted that pod already.
-func keylessPod(s *step.Session, v *census.Validator, m plan.Moving, continued bool) (uid string, err error) {
-	if v.Pod != nil {
-		uid = string(v.Pod.UID)
+// podToReplace returns the UID of the pod that must be replaced so that the validator gets the key. If an earlier run
+// has recorded a UID, that UID is returned, because the earlier run may have replaced the pod already.
+func keylessPod(s *step.Session, validator *census.Validator, arrival plan.Moving, continuesEarlierRun bool) (uid string, err error) {
+	if validator.Pod != nil {
+		uid = string(validator.Pod.UID)
 	}
-	before, err := plan.Recorded(s.Network.Status.LastOperation)
-	earlier := before.Moving
-	resumes := err == nil && continued && sameMove(earlier, m)
-	if resumes && earlier.Floor == m.Floor {
+	previousPlan, err := plan.Recorded(s.Network.Status.LastOperation)
+	earlier := previousPlan.Moving
+	resumes := err == nil && continuesEarlierRun && sameMove(earlier, arrival)
+	if resumes && earlier.Floor == arrival.Floor {
 		uid = earlier.Pod
 	}
-	if t := network.Transition(s.Network, m.Ordinal); t != nil && t.Side == plan.In && t.Stalled == "" {
-		uid = t.Pod
+	if pending := network.Transition(s.Network, arrival.Ordinal); pending != nil && pending.Side == plan.In && pending.Stalled == "" {
+		uid = pending.Pod
 	}
 	return uid, err
 }

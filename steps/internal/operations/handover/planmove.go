@@ -26,162 +26,178 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// planMove plans the move of a validator to another of the network's Kubernetes clusters. It records the move in the
-// status as a transition, from which a later run can continue.
-func planMove(ctx context.Context, s *step.Session, r Request, ordinal int) (step.Result, error) {
-	if err := refuseMoveRequest(s, r, ordinal); err != nil {
+// This file checks and plans the move of a validator to another of the network's Kubernetes clusters. A move is
+// recorded in the status as a Transition, from which a later run can continue. If the validator's pod has the private
+// key, the source must first release the key, which means that it provably stops signing with it.
+
+// planClusterMove checks the request, prints the plan, and records the plan and the Transition. A dry run, which holds
+// no lock, records nothing.
+func planMove(ctx context.Context, s *step.Session, request Request, ordinal int) (step.Result, error) {
+	if err := refuseMoveRequest(s, request, ordinal); err != nil {
 		return step.Result{}, err
 	}
-	c, err := planning.Census(ctx, s) // it fails if the source cannot be read
+	observed, err := planning.Census(ctx, s) // fails if the source cluster cannot be read
 	if err != nil {
 		return step.Result{}, err
 	}
-	if s.Order.Cluster(ordinal) == r.To && network.Move(s.Network, ordinal) == nil {
+	if s.Order.Cluster(ordinal) == request.To && network.Move(s.Network, ordinal) == nil {
 		if s.Held != nil {
 			if err := writeClusterToSpec(ctx, s, ordinal); err != nil {
 				return step.Result{}, err
 			}
 		}
-		return planning.NothingToDo(ctx, s, c.Title(ordinal)+" is in cluster "+r.To)
+		return planning.NothingToDo(ctx, s, observed.Title(ordinal)+" is in cluster "+request.To)
 	}
-	p, t, err := admitMove(ctx, s, c, ordinal, r.To)
+	movePlan, next, err := admitMove(ctx, s, observed, ordinal, request.To)
 	if err != nil {
 		return step.Result{}, err
 	}
-	res, err := planning.Show(s, p)
+	res, err := planning.Show(s, movePlan)
 	if err != nil || s.Held == nil {
 		return res, err
 	}
-	if err := planning.Record(ctx, s, p); err != nil {
+	if err := planning.Record(ctx, s, movePlan); err != nil {
 		return step.Result{}, err
 	}
-	if err := (move{New(s, restart.New(s, readiness.Patience{})), ordinal}).record(ctx, t); err != nil {
+	recorder := move{Handover: New(s, restart.New(s, readiness.Patience{})), ordinal: ordinal}
+	if err := recorder.record(ctx, next); err != nil {
 		return step.Result{}, err
 	}
 	s.Event(ctx, network.Normal, v1alpha1.EventPlanned, res.Message)
 	return res, nil
 }
 
-// refuseMoveRequest makes the checks that need only the ValidatorNetwork.
-func refuseMoveRequest(s *step.Session, r Request, ordinal int) error {
+// checkMoveRequest makes the checks that need only the ValidatorNetwork.
+func refuseMoveRequest(s *step.Session, request Request, ordinal int) error {
+	const maxClusterNameLength = 63
 	title, name, clusters := s.Order.Title(ordinal), s.Order.Name(ordinal), s.Network.Spec.Clusters
-	rpc, err := url.Parse(string(census.Endpoint(s.Network, ordinal)))
-	switch t := network.Transition(s.Network, ordinal); {
-	case s.Common.Side != "" || r.Floor != 0 || r.OldIsStopped:
+	rpcURL, err := url.Parse(string(census.Endpoint(s.Network, ordinal)))
+	switch pending := network.Transition(s.Network, ordinal); {
+	case s.Common.Side != "" || request.Floor != 0 || request.OldIsStopped:
 		return fault.New(fault.Config, "a move to a member cluster takes none of --in, --out, --floor and --old-is-stopped").
-			Hint("run: %s", moveCommand(s, ordinal, r.To))
+			Hint("run: %s", moveCommand(s, ordinal, request.To))
 	case !s.Order.Spread() || clusters == nil:
 		return fault.New(fault.Config, "the network does not assign its validators to member clusters").
 			Hint("set spec.clusters.default (docs/guides/multi-cluster.md), or move the validator to another network with --in and --out")
-	case !slices.Contains(clusters.Names, r.To):
-		return fault.New(fault.Config, "cluster %q is not in spec.clusters.names", fault.Clip(r.To, 63)).
+	case !slices.Contains(clusters.Names, request.To):
+		return fault.New(fault.Config, "cluster %q is not in spec.clusters.names", fault.Clip(request.To, maxClusterNameLength)).
 			Hint("name one of: %s", strings.Join(clusters.Names, ", "))
 	case !s.Order.Named():
 		return fault.New(fault.Config, "%s shares its StatefulSet with the other validators, so it cannot move alone", title).
 			Hint("move it to another network with --in and --out")
-	case err != nil || !kube.Internal(rpc, s.Clients.Namespace):
-		return fault.New(fault.Config, "the RPC URL of %s names no Service, so it would not lead to its node in cluster %s", title, r.To).
+	case err != nil || !kube.Internal(rpcURL, s.Clients.Namespace):
+		return fault.New(fault.Config, "the RPC URL of %s names no Service, so it would not lead to its node in cluster %s", title, request.To).
 			Hint("for the move, set rpc in its entry of spec.workload.nodes to a Service that both clusters have")
-	case t != nil && t.ToCluster == "" && transition.Of(t).ChangesKey:
-		return fault.New(fault.Refused, "the %s of %s is unfinished", transition.Of(t).Noun, title).
-			Hint("run: %s", remedy.On(transition.Of(t).Finisher, name))
+	case pending != nil && pending.ToCluster == "" && transition.Of(pending).ChangesKey:
+		return fault.New(fault.Refused, "the %s of %s is unfinished", transition.Of(pending).Noun, title).
+			Hint("run: %s", remedy.On(transition.Of(pending).Finisher, name))
 	}
-	return s.Clients.Knows(r.To)
+	return s.Clients.Knows(request.To)
 }
 
-// admitMove checks a move, and returns its plan and its transition. The request may start a move, or repeat,
+// checkAndPlanMove checks a move, and returns its plan and its Transition. The request may start a move, or repeat,
 // redirect or cancel a pending move.
-func admitMove(ctx context.Context, s *step.Session, c *census.Census, ordinal int, to string) (*plan.Plan, *v1alpha1.Transition, error) {
-	v, e, pending := c.Get(ordinal), network.Entry(s.Network, ordinal), network.Move(s.Network, ordinal)
-	if v == nil || e == nil ||
-		v.Member == nil && pending == nil {
-		return nil, nil, fault.New(fault.Refused, "%s is not in consensus, so no signature could prove its move", c.Title(ordinal)).
+func admitMove(
+	ctx context.Context, s *step.Session, observed *census.Census, ordinal int, toCluster string,
+) (*plan.Plan, *v1alpha1.Transition, error) {
+	validator, entry, pending := observed.Get(ordinal), network.Entry(s.Network, ordinal), network.Move(s.Network, ordinal)
+	if validator == nil || entry == nil || (validator.Member == nil && pending == nil) {
+		return nil, nil, fault.New(fault.Refused, "%s is not in consensus, so no signature could prove its move",
+			observed.Title(ordinal)).
 			Hint("if it is jailed, run %s; if it has no stake, stop its pod and change its cluster in spec.workload.nodes",
 				remedy.Unjail(s.Order.Name(ordinal)))
 	}
-	t := nextMove(c, v, e.RemoteSigner, pending, to)
-	mayMiss, err := gate.JailBudget(ctx, s, c, v)
+	next := nextMove(observed, validator, entry.RemoteSigner, pending, toCluster)
+	blocksUntilJail, err := gate.JailBudget(ctx, s, observed, validator)
 	if err != nil {
 		return nil, nil, err
 	}
-	p, err := plan.MakeMove(s.Network, c, plan.Moving{Ordinal: ordinal, To: to}, plan.Old{Remote: t.RemoteSigner, MayMiss: mayMiss})
-	if err != nil || s.Order.Cluster(ordinal) == to {
-		return p, t, err
+	previousSigner := plan.Old{Remote: next.RemoteSigner, MayMiss: blocksUntilJail}
+	movePlan, err := plan.MakeMove(s.Network, observed, plan.Moving{Ordinal: ordinal, To: toCluster}, previousSigner)
+	if err != nil || s.Order.Cluster(ordinal) == toCluster {
+		return movePlan, next, err
 	}
-	unit, err := installedIn(ctx, s, ordinal, to)
-	// The destination is not checked in two cases. A validator that a pending move has already stopped loses
-	// nothing. And the original node, to which a cancelled move returns, cannot run without the key.
-	cancels := t.FromCluster == to
-	stillSigns := pending == nil || t.RemoteSigner || c.Voting(*v)
+	destinationWorkload, err := installedIn(ctx, s, ordinal, toCluster)
+	// The destination is not checked in two cases. If a pending move has already stopped the validator, a bad
+	// destination cannot make things worse. If the move is being cancelled, the destination is the original chain node,
+	// which cannot run until it has the key again.
+	cancels := next.FromCluster == toCluster
+	stillSigns := pending == nil || next.RemoteSigner || observed.Voting(*validator)
 	if err == nil && !cancels && stillSigns {
-		err = admitDestination(ctx, s, c, ordinal, t)
+		err = admitDestination(ctx, s, observed, ordinal, next)
 	}
-	if t.RemoteSigner {
-		t = moveTransition(*t, unit)
+	if next.RemoteSigner {
+		next = moveTransition(*next, destinationWorkload)
 	}
 	if err == nil {
-		err = admitSource(ctx, s, c, ordinal, t)
+		err = admitSource(ctx, s, observed, ordinal, next)
 	}
-	return p, t, err
+	return movePlan, next, err
 }
 
-// nextMove returns the transition that moves a validator from its cluster in status.roster to the cluster to.
-func nextMove(c *census.Census, v *census.Validator, remote bool, pending *v1alpha1.Transition, to string) *v1alpha1.Transition {
-	from, unit := c.Units.Order.Cluster(v.Ordinal), c.Units.Each[v.Ordinal]
-	t := v1alpha1.Transition{Height: c.Height, ToKey: v.Identity.Address, RemoteSigner: remote, FromCluster: from, ToCluster: to}
-	switch {
-	case pending == nil:
-	case pending.ToCluster == to && pending.Stalled == "":
-		return pending
-	case pending.ToCluster == to && from == to: // the key is checked, and the pod restarted, once more
-		return moveTransition(*pending, unit)
-	case pending.RemoteSigner && pending.FromCluster == to:
-		t.FromCluster, t.RemoteSigner = to, true
-	default:
-		t.RemoteSigner = pending.RemoteSigner
+// transitionForRequest returns the Transition that moves a validator from its cluster in status.roster to toCluster.
+// pending is the validator's unfinished move, or nil.
+func nextMove(
+	observed *census.Census, validator *census.Validator, usesRemoteSigner bool, pending *v1alpha1.Transition, toCluster string,
+) *v1alpha1.Transition {
+	fromCluster, current := observed.Units.Order.Cluster(validator.Ordinal), observed.Units.Each[validator.Ordinal]
+	requested := v1alpha1.Transition{
+		Height: observed.Height, ToKey: validator.Identity.Address, RemoteSigner: usesRemoteSigner, FromCluster: fromCluster, ToCluster: toCluster,
 	}
-	next := moveTransition(t, unit)
-	if t.RemoteSigner || from == to { // no key has to be released
-		next.MinSigningHeight = c.Height
-	} else if workload.Ready(v.Pod) && (pending == nil || runsWith(v, t.ToKey)) {
-		next.Pod = string(v.Pod.UID)
+	switch {
+	case pending == nil: // a new move
+	case pending.ToCluster == toCluster && pending.Stalled == "": // a repeated request
+		return pending
+	case pending.ToCluster == toCluster && fromCluster == toCluster: // a stalled move is retried: the key is checked, and the pod restarted, once more
+		return moveTransition(*pending, current)
+	case pending.RemoteSigner && pending.FromCluster == toCluster: // a move with a remote signer is cancelled
+		requested.FromCluster, requested.RemoteSigner = toCluster, true
+	default:
+		requested.RemoteSigner = pending.RemoteSigner
+	}
+	next := moveTransition(requested, current)
+	if requested.RemoteSigner || fromCluster == toCluster { // no key has to be released
+		next.MinSigningHeight = observed.Height
+	} else if workload.Ready(validator.Pod) && (pending == nil || runsWith(validator, requested.ToKey)) {
+		next.Pod = string(validator.Pod.UID)
 	}
 	return next
 }
 
-// admitSource refuses a move if the source could keep the key, or if no node could observe that it has stopped signing.
-func admitSource(ctx context.Context, s *step.Session, c *census.Census, ordinal int, t *v1alpha1.Transition) error {
-	unit := c.Units.Each[ordinal]
-	if t.FromCluster == t.ToCluster {
+// checkSource returns an error if the source could keep the key, or if no chain node could observe that the source has
+// stopped signing.
+func admitSource(ctx context.Context, s *step.Session, observed *census.Census, ordinal int, next *v1alpha1.Transition) error {
+	source := observed.Units.Each[ordinal]
+	if next.FromCluster == next.ToCluster {
 		return nil
 	}
-	if unit.Controller != "" { // the move scales the source to zero
-		return workload.RefuseEdit(c.Units.Order.StatefulSet(ordinal), unit.Controller)
+	if source.Controller != "" { // the move must scale the source to zero, which a Kubernetes operator that owns it would undo
+		return workload.RefuseEdit(observed.Units.Order.StatefulSet(ordinal), source.Controller)
 	}
-	if err := restartcheck.Unreachable(unit.Pod, s.Now()); err != nil {
+	if err := restartcheck.Unreachable(source.Pod, s.Now()); err != nil {
 		return fault.New(fault.Refused, "%w", err)
 	}
-	if err := c.RefuseUnobserved(ordinal, c.Title(ordinal)+" has stopped in cluster "+t.FromCluster); err != nil {
+	if err := observed.RefuseUnobserved(ordinal, observed.Title(ordinal)+" has stopped in cluster "+next.FromCluster); err != nil {
 		return err
 	}
-	if err := gate.AdmitPlanned(ctx, s, c.Units, admission.Move, admission.Stop, roster.Ordinals{ordinal}); err != nil {
+	if err := gate.AdmitPlanned(ctx, s, observed.Units, admission.Move, admission.Stop, roster.Ordinals{ordinal}); err != nil {
 		return err
 	}
-	if gate.Untouched(unit, t) {
-		if err := upgrade.AdmitKeyRestart(ctx, s, c, ordinal); err != nil {
+	if gate.Untouched(source, next) { // the pod has yet to be restarted
+		if err := upgrade.AdmitKeyRestart(ctx, s, observed, ordinal); err != nil {
 			return err
 		}
 	}
-	if !t.RemoteSigner && network.Move(s.Network, ordinal) == nil {
+	if !next.RemoteSigner && network.Move(s.Network, ordinal) == nil {
 		if err := refuseRestorable(ctx, s, ordinal); err != nil {
 			return err
 		}
 	}
-	if s.Held == nil { // a dry run precedes the edit of the Secret
+	if s.Held == nil { // in a dry run, the user has not removed the key from the Secret yet
 		return nil
 	}
-	if unit.Pod != nil {
-		if err := s.Workload.MayRestart(ctx, unit.Pod); err != nil {
+	if source.Pod != nil {
+		if err := s.Workload.MayRestart(ctx, source.Pod); err != nil {
 			return err
 		}
 	}

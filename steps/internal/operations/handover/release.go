@@ -20,50 +20,54 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// signingState returns CometBFT's priv_validator_state.json for a key whose last signature is a precommit at the
+// This file implements the two halves of a handover, the move of a validator's consensus key to another signer. First
+// the previous signer releases the key: it stops, and the key is seen not to vote for plan.Silence blocks. Then the new
+// signer starts, and its signatures are verified. The progress is recorded in the status as a pending Transition.
+
+// signingState returns CometBFT's priv_validator_state.json for a key whose last signature is a precommit at the given
 // height.
 func signingState(height int64) string {
 	return fmt.Sprintf(`{"height":"%d","round":0,"step":3}`, height)
 }
 
-// releaseKey stops the previous signer of a pending handover, waits until the key has stopped voting, and records
-// the minimum signing height for the new signer. updateStatus makes further changes in the same write. In a handover
+// releaseKey stops the previous signer of a pending handover, waits until the key has stopped voting, and records the
+// minimum signing height for the new signer. updateStatus makes further changes in the same write. In a handover
 // between two networks, this completes the source's part.
 func (h *Handover) releaseKey(
-	ctx context.Context, ordinal int, limit step.Limit, updateStatus func(n *v1alpha1.ValidatorNetwork, height int64),
+	ctx context.Context, ordinal int, timeout step.Limit, updateStatus func(vnet *v1alpha1.ValidatorNetwork, height int64),
 ) (height int64, err error) {
-	t, title, nodes := h.Pending(ordinal), h.s.Order.Title(ordinal), roster.Ordinals{ordinal}
-	if t.Pod != "" {
+	pending, title, ordinals := h.Pending(ordinal), h.s.Order.Title(ordinal), roster.Ordinals{ordinal}
+	if pending.Pod != "" { // a pod has the private key; otherwise the previous signer is a remote signer
 		if err := h.restartKeyless(ctx, ordinal); err != nil {
 			return 0, err
 		}
 	}
-	height, err = h.awaitRelease(ctx, ordinal, limit)
-	if err == nil && t.Pod != "" {
+	height, err = h.awaitRelease(ctx, ordinal, timeout)
+	if err == nil && pending.Pod != "" {
 		err = refuseRestored(ctx, h.s, ordinal)
 	}
-	t = h.Pending(ordinal)
+	pending = h.Pending(ordinal)
 	switch {
-	case fault.Is(err, fault.Refused) && t.Pod == "": // nothing has changed
+	case fault.Is(err, fault.Refused) && pending.Pod == "": // no pod was restarted, so the handover can simply be cancelled
 		return 0, errors.Join(err, h.Drop(ctx, ordinal))
 	case fault.Is(err, fault.Refused):
-		return 0, h.Stall(ctx, nodes, err)
+		return 0, h.Stall(ctx, ordinals, err) // record that the handover needs the user's help
 	case err != nil:
 		return 0, err
 	}
-	t.MinSigningHeight, t.JailHeight = height, 0 // no jail deadline: the user decides when the new signer starts
+	pending.MinSigningHeight, pending.JailHeight = height, 0 // clear the jail deadline, because the user decides when the new signer starts
 	message := fmt.Sprintf("the previous signer of %s stopped below height %d: give the new signer the key and the signing state %s, and start it",
 		title, height, signingState(height))
-	if t.Side == plan.Out {
-		t, message = nil, releasedMessage(title, height).String()
+	if pending.Side == plan.Out { // the key leaves this network, so nothing remains pending here
+		pending, message = nil, releasedMessage(title, height).String()
 	}
-	err = h.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
-		network.NoteSigners(n, map[int]bool{ordinal: true})
-		network.SetTransition(n, ordinal, t)
-		if t == nil {
-			network.SendAway(n, ordinal)
+	err = h.Record(ctx, func(vnet *v1alpha1.ValidatorNetwork) {
+		network.NoteSigners(vnet, map[int]bool{ordinal: true})
+		network.SetTransition(vnet, ordinal, pending)
+		if pending == nil {
+			network.SendAway(vnet, ordinal) // mark the key as being in another network
 		}
-		updateStatus(n, height)
+		updateStatus(vnet, height)
 	})
 	if err == nil {
 		h.s.Event(ctx, network.Normal, "KeyReleased", message)
@@ -71,32 +75,33 @@ func (h *Handover) releaseKey(
 	return height, err
 }
 
-// restartKeyless replaces the pod that has the private key. It cancels the handover if the chain needs that pod for
+// restartWithoutKey replaces the pod that has the private key. It cancels the handover if the chain needs that pod for
 // its quorum.
 func (h *Handover) restartKeyless(ctx context.Context, ordinal int) error {
-	nodes := roster.Ordinals{ordinal}
-	h.s.Log.Info("restarting " + h.Names(nodes) + " without its private key")
-	err := h.Stop(ctx, gate.Request{Purpose: admission.KeyChange, Nodes: nodes})
+	ordinals := roster.Ordinals{ordinal}
+	h.s.Log.Info("restarting " + h.Names(ordinals) + " without its private key")
+	err := h.Stop(ctx, gate.Request{Purpose: admission.KeyChange, Nodes: ordinals})
 	if fault.Is(err, fault.Refused) { // the validator still signs
-		_, dropped := h.DropUntouched(ctx, nodes)
-		err = errors.Join(err, dropped)
+		_, cancelErr := h.DropUntouched(ctx, ordinals)
+		err = errors.Join(err, cancelErr)
 	}
 	return err
 }
 
-// awaitRelease calls awaitSilence, and rolls back a pod template that was edited meanwhile. A pod without a key
-// cannot test that template before the validator is about to be jailed.
-func (h *Handover) awaitRelease(ctx context.Context, ordinal int, limit step.Limit) (height int64, err error) {
-	height, err = h.awaitSilence(ctx, ordinal, limit)
+// awaitRelease calls awaitSignerStopped. If the new pod has unexpectedly started from an edited pod template,
+// awaitRelease restores the previous template and waits again. A pod without a key cannot show whether the edited
+// template works, and by the time that it has the key, the validator may be about to be jailed.
+func (h *Handover) awaitRelease(ctx context.Context, ordinal int, timeout step.Limit) (height int64, err error) {
+	height, err = h.awaitSilence(ctx, ordinal, timeout)
 	if !errors.Is(err, restart.ErrStrayed) {
 		return height, err
 	}
-	if err := h.RestoreRevision(ctx, ordinal); fault.Is(err, fault.Refused) { // the cause may be temporary, so let a later run retry
+	if err := h.RestoreRevision(ctx, ordinal); fault.Is(err, fault.Refused) { // the cause may be temporary, so report a timeout, which a later run retries
 		return 0, fault.New(fault.TimedOut, "%w", err)
 	} else if err != nil {
 		return 0, err
 	}
-	return h.awaitSilence(ctx, ordinal, limit)
+	return h.awaitSilence(ctx, ordinal, timeout)
 }
 
 // releasedMessage is the result of a handover in the source network.
@@ -110,73 +115,79 @@ func releaseCommand(s *step.Session, ordinal int) remedy.Command {
 	return remedy.Handover(s.Order.Name(ordinal)).With(operation.ParamSide, network.Transition(s.Network, ordinal).Side)
 }
 
-// awaitSilence waits until the previous pod is gone, the new one has no private key, and the key
-// has not voted for plan.Silence blocks. It returns the chain's height then.
-func (h *Handover) awaitSilence(ctx context.Context, ordinal int, limit step.Limit) (height int64, err error) {
-	t := h.Pending(ordinal)
-	command := releaseCommand(h.s, ordinal)
+// awaitSignerStopped waits until the previous pod is gone, the new pod has no private key, and the key has not voted
+// for plan.Silence blocks. It returns the chain's height at that moment.
+func (h *Handover) awaitSilence(ctx context.Context, ordinal int, timeout step.Limit) (height int64, err error) {
+	pending := h.Pending(ordinal)
+	retryCommand := releaseCommand(h.s, ordinal)
 	var tracker silence
-	keyless := t.Pod == ""
+	podHasNoKey := pending.Pod == ""
 	err = h.Await(ctx, "the previous signer to stop",
-		limit, time.Second, func(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (step.Outcome, error) {
-			if h.UpgradeWaits(ctx, pulse) {
+		timeout, time.Second, func(ctx context.Context, liveness *step.Pulse, effects *gate.Effects) (step.Outcome, error) {
+			if h.UpgradeWaits(ctx, liveness) {
 				return step.Failed(h.haltedForUpgrade(ordinal)), nil
 			}
-			c, err := h.Census(ctx, ordinal)
+			observed, err := h.Census(ctx, ordinal)
 			if err != nil {
 				return step.Outcome{}, err
 			}
-			then.HeldBack = c.Units
-			v, title := c.Get(ordinal), c.Title(ordinal)
-			if v.Pod != nil && string(v.Pod.UID) == t.Pod && !control.Disabled("handover-silence") {
-				return step.Waiting("pod " + v.Pod.Name + " to be gone"), nil
+			// After this poll, start any pods that the StatefulSet controller holds back because an earlier pod is not
+			// ready.
+			effects.HeldBack = observed.Units
+			validator, title := observed.Get(ordinal), observed.Title(ordinal)
+			if validator.Pod != nil && string(validator.Pod.UID) == pending.Pod && !control.Disabled("handover-silence") {
+				return step.Waiting("pod " + validator.Pod.Name + " to be gone"), nil
 			}
-			if t.Pod != "" && h.Strayed(ordinal, c.Units.Each[ordinal]) {
+			if pending.Pod != "" && h.Strayed(ordinal, observed.Units.Each[ordinal]) {
 				return step.Outcome{}, restart.ErrStrayed
 			}
-			if len(roster.WithoutFollowers(c.Observers())) == 0 && !control.Disabled("witness-lag") {
-				tracker.discountLag(c.Commits, c.Height, h.s.Now())
+			// If no other validator of this network can report blocks, they come from a node that may lag behind the
+			// chain.
+			if len(roster.WithoutFollowers(observed.Observers())) == 0 && !control.Disabled("witness-lag") {
+				tracker.discountLag(observed.Commits, observed.Height, h.s.Now())
 			}
-			tracker.observe(c.Commits, v.Identity.Address, c.Height)
-			if !keyless {
-				report := gate.KeyReport(ctx, h.s, v.Pod)
+			tracker.observe(observed.Commits, validator.Identity.Address, observed.Height)
+			if !podHasNoKey {
+				report := gate.KeyReport(ctx, h.s, validator.Pod)
 				if report == gate.HasKey {
 					return step.Outcome{}, fault.New(fault.Refused,
 						"the new pod of %s still has the private key: the kubelet serves a cached Secret, or the key was restored", title).
-						Hint("do not start the new signer; %s, then run: %s", remedy.FixNode.As("check the Secret"), command)
+						Hint("do not start the new signer; %s, then run: %s", remedy.FixNode.As("check the Secret"), retryCommand)
 				}
-				keyless = report.Keyless()
+				podHasNoKey = report.Keyless()
 			}
 			if tracker.broken() && !control.Disabled("handover-silence") {
 				return step.Outcome{}, fault.New(fault.Refused,
 					"the key of %s signed block %d, although its previous signer was gone at block %d: a new signer would double-sign",
 					title, tracker.voted, tracker.gone).
-					Hint("do not start the new signer; %s, then run: %s", remedy.StopSigner.As("stop the process that signs"), command)
+					Hint("do not start the new signer; %s, then run: %s", remedy.StopSigner.As("stop the process that signs"), retryCommand)
 			}
-			height = c.Height
-			silent := tracker.blocks()
-			if t.Pod != "" { // a standby signer may take over only once the pod is gone, even if that pod did not sign
-				silent = min(silent, int(max(0, c.Height-t.Height)))
+			height = observed.Height
+			blocksWithoutVote := tracker.blocks()
+			// Count only blocks since the handover began. Earlier blocks prove nothing even if the pod did not sign
+			// them, because a standby signer may take over once the pod is gone.
+			if pending.Pod != "" {
+				blocksWithoutVote = min(blocksWithoutVote, int(max(0, observed.Height-pending.Height)))
 			}
-			if left := plan.Silence - silent; left > 0 && !control.Disabled("handover-silence") {
-				return step.Waitingf("the key of %s to be silent for %d blocks (%d so far)%s", title, plan.Silence, silent, c.Takes(left)), nil
+			if blocksLeft := plan.Silence - blocksWithoutVote; blocksLeft > 0 && !control.Disabled("handover-silence") {
+				return step.Waitingf("the key of %s to be silent for %d blocks (%d so far)%s", title, plan.Silence, blocksWithoutVote, observed.Takes(blocksLeft)), nil
 			}
 			if tracker.lagging() {
 				return step.Waiting("a witness to report a block from after the previous signer stopped"), nil
 			}
-			return step.DoneIf(keyless, "the new pod of "+title+" to report that it has no private key"), nil
+			return step.DoneIf(podHasNoKey, "the new pod of "+title+" to report that it has no private key"), nil
 		})
 	return height, err
 }
 
-// haltedForUpgrade returns the error with which a handover stops, so that an upgrade can take the lock.
+// upgradeHaltError returns the error with which a handover stops, so that an upgrade can take the lock.
 func (h *Handover) haltedForUpgrade(ordinal int) error {
 	return fault.New(fault.TimedOut, "the chain halted during the handover of %s, and an upgrade is pending", h.s.Order.Title(ordinal)).
 		Hint("do not start the new signer yet; the handover continues once the chain runs; find the command that resumes it with: %s",
 			remedy.Doctor())
 }
 
-// giveKey restarts the destination network's pod, which has run without the key.
+// restartWithKey restarts the destination's pod, which has run without the key so far.
 func (h *Handover) giveKey(ctx context.Context, ordinal int) error {
 	if h.Pending(ordinal).Pod == "" {
 		return nil
@@ -185,36 +196,39 @@ func (h *Handover) giveKey(ctx context.Context, ordinal int) error {
 	return h.Stop(ctx, gate.Request{Purpose: admission.KeyChange, Nodes: roster.Ordinals{ordinal}})
 }
 
-// proveSigner waits until the new signer signs, and completes the handover.
+// verifyNewSigner waits until the new signer signs, and completes the handover.
 func (h *Handover) proveSigner(ctx context.Context, ordinal int) error {
-	t, title, nodes := h.Pending(ordinal), h.s.Order.Title(ordinal), roster.Ordinals{ordinal}
-	if t.RemoteSigner {
-		action := fmt.Sprintf("%s to sign: give its new signer the key and the signing state %s, and start it",
-			title, signingState(t.MinSigningHeight))
-		var warned string
-		err := h.AwaitUser(ctx, ordinal, action, func(ctx context.Context, then *gate.Effects) (step.Outcome, error) {
-			c, err := h.Census(ctx, ordinal)
+	pending, title, ordinals := h.Pending(ordinal), h.s.Order.Title(ordinal), roster.Ordinals{ordinal}
+	if pending.RemoteSigner {
+		instructions := fmt.Sprintf("%s to sign: give its new signer the key and the signing state %s, and start it",
+			title, signingState(pending.MinSigningHeight))
+		var lastWarning string
+		err := h.AwaitUser(ctx, ordinal, instructions, func(ctx context.Context, effects *gate.Effects) (step.Outcome, error) {
+			observed, err := h.Census(ctx, ordinal)
 			if err != nil {
 				return step.Outcome{}, err
 			}
-			v := c.Get(ordinal)
-			replaced := v.Pod != nil && string(v.Pod.UID) != t.Pod
-			if replaced && v.Node != nil && !v.Node.Runs(t.ToKey) {
-				return step.Outcome{}, h.Stall(ctx, nodes, fault.New(fault.Refused, "the new signer of %s has a different key: %s instead of %s",
-					title, v.Node.Address, t.ToKey).
+			validator := observed.Get(ordinal)
+			replaced := validator.Pod != nil && string(validator.Pod.UID) != pending.Pod
+			if replaced && validator.Node != nil && !validator.Node.Runs(pending.ToKey) {
+				return step.Outcome{}, h.Stall(ctx, ordinals, fault.New(fault.Refused, "the new signer of %s has a different key: %s instead of %s",
+					title, validator.Node.Address, pending.ToKey).
 					Hint("give the signer this validator's key, then run: %s", remedy.Handover(h.s.Order.Name(ordinal))))
 			}
-			synced, _ := c.Synced(v)
-			if failure := h.Overtaken(ctx, c, ordinal); failure != nil {
+			synced, _ := observed.Synced(validator)
+			if failure := h.Overtaken(ctx, observed, ordinal); failure != nil {
 				return step.Failed(failure), nil
 			}
-			if c.SignedSince(t.ToKey, t.MinSigningHeight) > 0 || v.Member == nil && synced {
+			// A validator outside the consensus set cannot sign, so it suffices that its node is synced.
+			if observed.SignedSince(pending.ToKey, pending.MinSigningHeight) > 0 || (validator.Member == nil && synced) {
 				return step.Done(), nil
 			}
-			h.ResetBackOff(ctx, c, ordinal, then, func(note remedy.Advice) {
-				if note.String() != warned {
-					warned = note.String()
-					h.s.Warn(note)
+			// A chain node exits while its signer is not connected, so its pod may be in a long CrashLoopBackOff by
+			// now.
+			h.ResetBackOff(ctx, observed, ordinal, effects, func(warning remedy.Advice) {
+				if warning.String() != lastWarning {
+					lastWarning = warning.String()
+					h.s.Warn(warning)
 				}
 			})
 			return step.Outcome{}, nil
@@ -223,5 +237,5 @@ func (h *Handover) proveSigner(ctx context.Context, ordinal int) error {
 			return err
 		}
 	}
-	return h.Conclude(ctx, nodes, nil)
+	return h.Conclude(ctx, ordinals, nil)
 }

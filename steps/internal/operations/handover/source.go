@@ -23,19 +23,19 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// This file keeps a key from signing again at its source after a handover. Releasing a key means removing it from
-// the source's pod. To fence a StatefulSet is to scale it to zero, and to add a scheduling gate that keeps its pod
-// from starting.
+// This file keeps a consensus key from signing again at its source, after a handover has moved the key elsewhere. To
+// release a key is to remove it from the source's pod. To fence a StatefulSet is to scale it to zero, and to add a
+// scheduling gate that keeps its pod from starting.
 
 func sourceSecret(ctx context.Context, s *step.Session, ordinal int) (*corev1.Secret, error) {
-	c, name := s.ClientsOf(ordinal), s.Order.Secret(ordinal)
-	secret, err := c.Kube.CoreV1().Secrets(c.Namespace).Get(ctx, name, metav1.GetOptions{})
-	return secret, kube.Explain(err, "get", "secrets", c.Namespace, name)
+	clients, name := s.ClientsOf(ordinal), s.Order.Secret(ordinal)
+	secret, err := clients.Kube.CoreV1().Secrets(clients.Namespace).Get(ctx, name, metav1.GetOptions{})
+	return secret, kube.Explain(err, "get", "secrets", clients.Namespace, name)
 }
 
-// refuseRestorable refuses to start a release if a deployment tool would put the private key back into the Secret.
-// It accepts a Secret that has not been edited yet. Callers skip it once the release has begun, because the
-// validator is then missing blocks.
+// checkKeyWillStayRemoved returns an error if a deployment tool would put the private key back into the Secret. If the
+// user has not removed the key yet, it only warns, in a dry run. Callers skip this check once the release has begun,
+// because the validator is then missing blocks.
 func refuseRestorable(ctx context.Context, s *step.Session, ordinal int) error {
 	secret, err := sourceSecret(ctx, s, ordinal)
 	if err != nil {
@@ -50,7 +50,8 @@ func refuseRestorable(ctx context.Context, s *step.Session, ordinal int) error {
 	return nil
 }
 
-// secretDeployerAdvice is deployerAdvice for a validator's Secret; empty if that cannot be read.
+// secretDeployerAdvice reads a validator's Secret and returns deployerAdvice for it, or an empty string if the Secret
+// cannot be read.
 func secretDeployerAdvice(ctx context.Context, s *step.Session, ordinal int) string {
 	secret, err := sourceSecret(ctx, s, ordinal)
 	if err != nil {
@@ -59,8 +60,8 @@ func secretDeployerAdvice(ctx context.Context, s *step.Session, ordinal int) str
 	return deployerAdvice(secret)
 }
 
-// deployerAdvice returns a suffix for the advice to edit a Secret, which names the tool that deploys it. It returns
-// "" if no tool is known.
+// deployerAdvice returns text to append to the advice to edit a Secret. The text names the tool that deploys the
+// Secret, and is empty if no tool is known.
 func deployerAdvice(secret *corev1.Secret) string {
 	tool := fieldmanager.Deployer(secret)
 	if tool == "" {
@@ -69,16 +70,17 @@ func deployerAdvice(secret *corev1.Secret) string {
 	return fmt.Sprintf("; %s deploys the Secret, so make that change at its origin", tool)
 }
 
-// holdsKey reports whether a validator's Secret has the private key for its address in status.roster.
+// secretHoldsPrivateKey reports whether a validator's Secret has the private key for its address in status.roster.
 func holdsKey(ctx context.Context, s *step.Session, ordinal int) (bool, error) {
-	address, remote, err := admission.SecretKey(ctx, s, ordinal)
-	return err == nil && !remote && address == network.Entry(s.Network, ordinal).Address, err
+	address, publicKeyOnly, err := admission.SecretKey(ctx, s, ordinal)
+	return err == nil && !publicKeyOnly && address == network.Entry(s.Network, ordinal).Address, err
 }
 
-// refuseKeyAtSource refuses a validator whose next pod in its present cluster would get the private key.
+// checkKeyRemovedFromSource returns an error if the validator's next pod in its current cluster would get the private
+// key.
 func refuseKeyAtSource(ctx context.Context, s *step.Session, ordinal int) error {
-	held, err := holdsKey(ctx, s, ordinal)
-	if !held {
+	hasKey, err := holdsKey(ctx, s, ordinal)
+	if !hasKey {
 		return err
 	}
 	return fault.New(fault.Config, "Secret %s in cluster %s still holds the consensus key of %s",
@@ -88,13 +90,13 @@ func refuseKeyAtSource(ctx context.Context, s *step.Session, ordinal int) error 
 				s.Order.ConsensusEntry(ordinal), s.Network.Spec.Keys.PublicEntry), remedy.Again, secretDeployerAdvice(ctx, s, ordinal))
 }
 
-// refuseRestored refuses to complete a release during which the private key has returned to the Secret.
+// checkKeyNotRestored returns an error if the private key has returned to the Secret during the release.
 func refuseRestored(ctx context.Context, s *step.Session, ordinal int) error {
-	held, err := holdsKey(ctx, s, ordinal)
+	hasKey, err := holdsKey(ctx, s, ordinal)
 	if fault.Is(err, fault.Config) { // a missing or invalid Secret gives a pod no key
 		return nil
 	}
-	if !held {
+	if !hasKey {
 		return err
 	}
 	return fault.New(fault.Refused, "the private key of %s has returned to Secret %s, so its pod could double-sign",
@@ -104,15 +106,17 @@ func refuseRestored(ctx context.Context, s *step.Session, ordinal int) error {
 				s.Order.ConsensusEntry(ordinal), s.Network.Spec.Keys.PublicEntry), releaseCommand(s, ordinal))
 }
 
-// fenceReleased fences the source of a key that moves to another network. It does not wait for the pod, and only
-// warns of a failure, because the validator misses blocks until the user has the minimum signing height.
+// fenceSource fences the source of a key that moves to another network. It does not wait for the pod, and only warns of
+// a failure. The reason is that the validator misses blocks until the run ends and prints the height that the user
+// needs to start the destination.
 func fenceReleased(ctx context.Context, s *step.Session, ordinal int) {
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
-	set, err := workload.StatefulSetOf(ctx, s.Clients, s.Order, ordinal)
+	statefulSet, err := workload.StatefulSetOf(ctx, s.Clients, s.Order, ordinal)
 	switch {
 	case err != nil:
-	case nodepod.Runs(workload.TemplateNode(set)): // rollcall-node refuses a key that its volume has released
+		// The error is logged below.
+	case nodepod.Runs(workload.TemplateNode(statefulSet)): // no fence is needed: the rollcall-node wrapper refuses a released key
 		return
 	case !s.Order.Named() || s.Order.SharesSigner(ordinal):
 		err = errors.New("the fence needs a validator with one node in a StatefulSet of its own")
@@ -126,7 +130,7 @@ func fenceReleased(ctx context.Context, s *step.Session, ordinal int) {
 			"error", err)
 		return
 	}
-	s.Log.Info("StatefulSet " + set.Name + " is scaled to zero, and fenced with the scheduling gate " + workload.KeyMovedGate)
+	s.Log.Info("StatefulSet " + statefulSet.Name + " is scaled to zero, and fenced with the scheduling gate " + workload.KeyMovedGate)
 }
 
 // unfence removes the scheduling gate from a StatefulSet, so that the key can return to it.
@@ -134,42 +138,46 @@ func unfence(ctx context.Context, s *step.Session, ordinal int) (removed bool, e
 	return workload.Unfence(ctx, s.ClientsOf(ordinal), s.Order.StatefulSet(ordinal), s.Change())
 }
 
-// unfenceArrival is unfence for handover --in, and returns the updated workloads. A node with a temporary key is
-// started immediately.
-func unfenceArrival(ctx context.Context, s *step.Session, u *workload.Units, ordinal int, temporary bool) (*workload.Units, error) {
-	if !s.Order.Named() || u.Each[ordinal].Image == "" {
-		return u, nil
+// unfenceArrival calls unfence for a validator whose key arrives from another network, and returns the updated
+// workloads. If startNode is true and there was a fence, the chain node is started immediately. That is safe only if
+// the node does not have the arriving key yet.
+func unfenceArrival(
+	ctx context.Context, s *step.Session, workloads *workload.Units, ordinal int, startNode bool,
+) (*workload.Units, error) {
+	if !s.Order.Named() || workloads.Each[ordinal].Image == "" { // the validator has no StatefulSet of its own
+		return workloads, nil
 	}
 	removed, err := unfence(ctx, s, ordinal)
-	if err == nil && removed && temporary {
+	if err == nil && removed && startNode {
 		err = gate.StartNode(ctx, s, admission.Move, ordinal)
 	}
 	if err != nil || !removed {
-		return u, err
+		return workloads, err
 	}
 	return s.Workload.List(ctx)
 }
 
-// refuseFenced returns an error if the destination cannot start because an earlier move has fenced it.
+// checkNotFenced returns an error if the destination cannot start because an earlier move has fenced it.
 func refuseFenced(ctx context.Context, s *step.Session, ordinal int) error {
-	set, err := workload.StatefulSetOf(ctx, s.Clients, s.Order, ordinal)
-	if err != nil || !workload.HasFence(set) {
+	statefulSet, err := workload.StatefulSetOf(ctx, s.Clients, s.Order, ordinal)
+	if err != nil || !workload.HasFence(statefulSet) {
 		return nil //nolint:nilerr // the caller refuses the node in any case
 	}
 	return fault.New(fault.Refused, "StatefulSet %s starts no pod, because an earlier move has left the scheduling gate %s",
-		set.Name, workload.KeyMovedGate).
+		statefulSet.Name, workload.KeyMovedGate).
 		Hint("delete the StatefulSet and its volume, install it again, and once its node is synced, run: %s",
 			moveCommand(s, ordinal, s.Order.Cluster(ordinal)))
 }
 
-// UnfenceSuccessors starts the fenced nodes whose Secrets now hold the keys of a new validator. It does nothing in a
-// dry run.
-func UnfenceSuccessors(ctx context.Context, s *step.Session, u *workload.Units, successors roster.Ordinals) error {
+// UnfenceSuccessors starts fenced chain nodes again for their successors. A successor is a new validator whose keys
+// have replaced the moved key in the Secret. The function does nothing in a dry run.
+func UnfenceSuccessors(ctx context.Context, s *step.Session, workloads *workload.Units, successors roster.Ordinals) error {
 	if s.Held == nil {
 		return nil
 	}
-	for _, o := range successors {
-		if _, err := unfenceArrival(ctx, s, u, o, true); err != nil {
+	const startNode = true
+	for _, ordinal := range successors {
+		if _, err := unfenceArrival(ctx, s, workloads, ordinal, startNode); err != nil {
 			return err
 		}
 	}

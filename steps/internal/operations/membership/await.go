@@ -26,34 +26,34 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
 
-// This file waits for the pods that a scaling run has started or stopped. Validators are identified by ordinal. A
-// unit is the observed pod and workload of one validator, and a census is a snapshot of all pods, nodes and the
-// chain.
+// This file waits for the pods that a scale-up or scale-down has started or stopped, and undoes the change if it fails.
+// Validators are identified by their ordinals.
 
 // AwaitScale waits until the new pods of the recorded plan are synced, or its removed pods are gone.
 func AwaitScale(ctx context.Context, s *step.Session, timeouts readiness.Patience) (step.Result, error) {
+	// Keep polling the chain's height in the background, so that the next step need not wait for a block.
 	s.Follow(ctx)
-	p, err := plan.Recorded(s.Network.Status.LastOperation)
+	recorded, err := plan.Recorded(s.Network.Status.LastOperation)
 	if err != nil {
 		return step.Result{}, err
 	}
 	if operation.Of(s.Part()).ScalesDown() {
-		return awaitRemoval(ctx, s, timeouts, p)
+		return awaitRemoval(ctx, s, timeouts, recorded)
 	}
 	var joining []int
-	for _, v := range p.Changes {
+	for _, change := range recorded.Changes {
 		// The plan identifies validators by name, because an edit of spec.workload.names changes the ordinals.
-		if o, ok := s.Order.Ordinal(v.Pod); ok && s.Wanted.Has(o) {
-			joining = append(joining, o)
+		if ordinal, ok := s.Order.Ordinal(change.Pod); ok && s.Wanted.Has(ordinal) {
+			joining = append(joining, ordinal)
 		}
 	}
-	late, err := Await(ctx, s, timeouts, joining)
+	stillStarting, err := Await(ctx, s, timeouts, joining)
 	if err != nil {
 		return step.Result{}, err
 	}
-	msg := plan.CountAre(len(localMembers(s))-len(late), "validator") + " ready and synced"
-	if len(late) > 0 {
-		msg += fmt.Sprintf("; still starting: %d", len(late))
+	msg := plan.CountAre(len(localMembers(s))-len(stillStarting), "validator") + " ready and synced"
+	if len(stillStarting) > 0 {
+		msg += fmt.Sprintf("; still starting: %d", len(stillStarting))
 	}
 	return step.Result{Message: msg}, nil
 }
@@ -61,217 +61,224 @@ func AwaitScale(ctx context.Context, s *step.Session, timeouts readiness.Patienc
 var errHalted = errors.New("the chain is halted")
 
 // awaitRemoval waits until the removed pods are gone, and the chain has produced a block since.
-func awaitRemoval(ctx context.Context, s *step.Session, timeouts readiness.Patience, p plan.Plan) (step.Result, error) {
+func awaitRemoval(ctx context.Context, s *step.Session, timeouts readiness.Patience, recorded plan.Plan) (step.Result, error) {
 	err := s.WaitOn(ctx, s.Workload.Changes, "removed pods",
 		timeouts.ReadyTimeout, timeouts.ReadyPoll, func(ctx context.Context) (step.Outcome, error) {
-			units, err := listUnits(ctx, s)
+			workloads, err := listUnits(ctx, s)
 			if err != nil {
 				return step.Outcome{}, err
 			}
-			missing := terminating(units)
-			return step.DoneIf(len(missing) == 0, joinByOrdinal(missing)), nil
+			remaining := terminating(workloads)
+			return step.DoneIf(len(remaining) == 0, joinByOrdinal(remaining)), nil
 		})
 	if err != nil {
 		return step.Result{}, err
 	}
-	seen := firstHeights{}
-	limit := step.Limit{Blocks: 1, Floor: timeouts.ReadyTimeout} // a halt ends the wait sooner
+	initial := firstHeights{}
+	timeout := step.Limit{Blocks: 1, Floor: timeouts.ReadyTimeout} // a halt ends the wait sooner
 	err = s.WaitBlocks(ctx, "the chain to produce a block",
-		limit, timeouts.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (step.Outcome, error) {
+		timeout, timeouts.ReadyPoll, func(ctx context.Context, liveness *step.Pulse) (step.Outcome, error) {
 			nodes, _ := s.Nodes(ctx, s.Wanted)
-			first, grew := seen.observe(nodes)
-			if pulse.HaltSuspected() {
+			initialHeight, hasNewBlock := initial.observe(nodes)
+			if liveness.HaltSuspected() {
 				return step.Failed(errHalted), nil
 			}
-			return step.DoneIf(grew || pulse.Idle(), fmt.Sprintf("a block after height %d", first)), nil
+			return step.DoneIf(hasNewBlock || liveness.Idle(), fmt.Sprintf("a block after height %d", initialHeight)), nil
 		})
 	switch halted := errors.Is(err, errHalted); {
 	case halted && haltedForUpgrade(ctx, s): // the removed pods are not the cause
 		return step.Result{}, fault.New(fault.TimedOut, "the pods were removed, but the chain has halted for an upgrade since").
 			Hint("deploy the upgrade: %s", remedy.UpgradeTo("IMAGE"))
 	case halted:
-		return step.Result{}, restorePods(ctx, s, p)
+		return step.Result{}, restorePods(ctx, s, recorded)
 	case err != nil:
 		return step.Result{}, err
 	}
 	return step.Result{Message: fmt.Sprintf("%d validators remain, and the chain is producing blocks", len(s.Wanted))}, nil
 }
 
-// haltedForUpgrade reports whether the chain has reached the height of its planned upgrade.
+// isHaltedForUpgrade reports whether the chain has reached the height of its planned upgrade.
 func haltedForUpgrade(ctx context.Context, s *step.Session) bool {
-	a, ok := s.Adapter.(chain.Upgrader)
+	upgrader, ok := s.Adapter.(chain.Upgrader)
 	if !ok {
 		return false
 	}
-	u, err := a.PlannedUpgrade(ctx)
-	return err == nil && u.Height > 0 && u.Height <= highestSyncedHeight(ctx, s)
+	planned, err := upgrader.PlannedUpgrade(ctx)
+	return err == nil && planned.Height > 0 && planned.Height <= highestSyncedHeight(ctx, s)
 }
 
-// Await waits until the desired validators' pods are ready and their nodes are synced. The joining validators have
-// no stake yet, so it suffices that one of them is ready; the others are returned as late. A new pod that cannot
+// Await waits until the desired validators' pods are ready and their nodes are synced. The joining validators have no
+// stake yet, so it suffices that one of them is ready; the others are returned as stillStarting. A new pod that cannot
 // start ends the wait, and is removed again if its validator never had a stake.
-func Await(ctx context.Context, s *step.Session, p readiness.Patience, joining []int) (late []int, err error) {
-	watcher := readiness.NewWatcher(s, p)
-	var missing map[int]string
-	limit := p.StartLimit(s.Network)
+func Await(ctx context.Context, s *step.Session, timeouts readiness.Patience, joining []int) (stillStarting []int, err error) {
+	watcher := readiness.NewWatcher(s, timeouts)
+	var notReady map[int]string // what each validator is waiting for, by ordinal
+	timeout := timeouts.StartLimit(s.Network)
 	err = s.WaitOn(ctx, s.Workload.Changes, "validators ready",
-		limit, p.ReadyPoll, gate.WithEffects(s, func(ctx context.Context, then *gate.Effects) (step.Outcome, error) {
-			units, err := listUnits(ctx, s)
+		timeout, timeouts.ReadyPoll, gate.WithEffects(s, func(ctx context.Context, effects *gate.Effects) (step.Outcome, error) {
+			workloads, err := listUnits(ctx, s)
 			if err != nil {
 				return step.Outcome{}, err
 			}
-			if blockedByRetired(s, units) {
-				then.HeldBack = units
+			if blockedByRetired(s, workloads) {
+				effects.HeldBack = workloads // after this poll, start the pods that the StatefulSet controller holds back
 			}
-			watcher.Observe(ctx, units, localMembers(s))
-			advances := slices.ContainsFunc(localMembers(s), watcher.Advances)
-			missing = describeUnreadyPods(units, localMembers(s), watcher)
-			if !enoughReady(missing, joining) || hasGap(units, localMembers(s)) {
+			watcher.Observe(ctx, workloads, localMembers(s))
+			makesProgress := slices.ContainsFunc(localMembers(s), watcher.Advances)
+			notReady = describeUnreadyPods(workloads, localMembers(s), watcher)
+			if !enoughReady(notReady, joining) || hasGap(workloads, localMembers(s)) {
 				if stuck := watcher.Failed(); stuck != nil {
 					return step.Failed(stuck), nil
 				}
-				return step.Waiting(joinByOrdinal(missing)).WithProgress(advances), nil
+				return step.Waiting(joinByOrdinal(notReady)).WithProgress(makesProgress), nil
 			}
-			err = addUnsyncedNodes(ctx, s, missing)
-			late = slices.Sorted(maps.Keys(missing))
-			return step.DoneIf(enoughReady(missing, joining), joinByOrdinal(missing)).WithProgress(advances), err
+			err = addUnsyncedNodes(ctx, s, notReady)
+			stillStarting = slices.Sorted(maps.Keys(notReady))
+			return step.DoneIf(enoughReady(notReady, joining), joinByOrdinal(notReady)).WithProgress(makesProgress), err
 		}))
 	var stuck *readiness.StuckError
 	if !errors.As(err, &stuck) && ctx.Err() == nil && fault.Is(err, fault.TimedOut) {
-		stuck = watcher.Overdue(limit)
+		stuck = watcher.Overdue(timeout)
 	}
+	// In both error cases, also advise the user to check the remote signers of the affected validators.
 	switch {
 	case stuck != nil:
 		return nil, errors.Join(s.AskForSigners(stuck, []int{stuck.Ordinal}), rollBack(ctx, s, stuck))
 	case err != nil:
-		unready := slices.Sorted(maps.Keys(missing))
+		unready := slices.Sorted(maps.Keys(notReady))
 		return nil, s.AskForSigners(adviseRemedy(ctx, s, err, unready), unready)
 	}
-	return late, nil
+	return stillStarting, nil
 }
 
-// adviseRemedy adds a hint to a timeout if another scale-up would time out too. That is so in two cases: a node
-// resolves its peers' names only at startup, and a node never recovers from a wrong app hash.
+// addTimeoutAdvice replaces the advice of a timeout error if simply repeating the scale-up would time out too. That is
+// so in two cases. A chain node without peers needs a restart, because it resolves its peers' names only at startup. A
+// node with a wrong app hash needs new data, because it never recovers by itself.
 func adviseRemedy(ctx context.Context, s *step.Session, err error, unready []int) error {
 	if ctx.Err() != nil || !fault.Is(err, fault.TimedOut) {
 		return err
 	}
-	nodes, _ := s.Nodes(ctx, unready) // the error names the nodes that do not respond
-	for _, o := range unready {
-		if n, responds := nodes[o]; responds && n.Peers == 0 {
+	nodes, _ := s.Nodes(ctx, unready) // err already names the nodes that do not respond
+	for _, ordinal := range unready {
+		if node, responds := nodes[ordinal]; responds && node.Peers == 0 {
 			return fault.ReplaceHints(err, "%s has no peers; check its peer settings, then restart it: %s",
-				s.Order.Title(o), remedy.Roll(s.Order.Name(o)))
+				s.Order.Title(ordinal), remedy.Roll(s.Order.Name(ordinal)))
 		}
 	}
-	c, censusErr := s.Take(ctx, census.Options{Wanted: s.Wanted})
+	observed, censusErr := s.Take(ctx, census.Options{Wanted: s.Wanted})
 	if censusErr != nil {
 		return err
 	}
-	s.CompareAppHashes(ctx, c)
-	for _, o := range unready {
-		if v := c.Get(o); v != nil && v.Divergence != "" {
+	s.CompareAppHashes(ctx, observed)
+	for _, ordinal := range unready {
+		if validator := observed.Get(ordinal); validator != nil && validator.Divergence != "" {
 			return fault.ReplaceHints(err, "%s has another app hash than the chain; replace its data: %s",
-				s.Order.Title(o), remedy.Resync(s.Order.Name(o)))
+				s.Order.Title(ordinal), remedy.Resync(s.Order.Name(ordinal)))
 		}
 	}
 	return err
 }
 
-// blockedByRetired reports whether a validator that is leaving, or whose key has moved, has an unready pod. That pod
-// may never become ready again, and a StatefulSet with OrderedReady does not create the pods above it.
-func blockedByRetired(s *step.Session, u *workload.Units) bool {
-	blocks := func(o int) bool { return u.Each[o].Pod != nil && !workload.Ready(u.Each[o].Pod) }
-	return s.Held != nil && slices.ContainsFunc(u.Asked().Without(localMembers(s)), blocks)
+// isBlockedByLeavingPod reports whether a validator that is leaving, or whose key has moved to another network, has an
+// unready pod. That pod may never become ready again, and a StatefulSet with OrderedReady does not create the pods
+// above it.
+func blockedByRetired(s *step.Session, workloads *workload.Units) bool {
+	hasUnreadyPod := func(ordinal int) bool {
+		return workloads.Each[ordinal].Pod != nil && !workload.Ready(workloads.Each[ordinal].Pod)
+	}
+	return s.Held != nil && slices.ContainsFunc(workloads.Asked().Without(localMembers(s)), hasUnreadyPod)
 }
 
-// localMembers returns the desired validators, except those whose key has moved to another network. Their nodes may
-// have no key, and then never become ready.
+// validatorsWithKeyHere returns the desired validators, except those whose key has moved to another network. The chain
+// node of such a validator may have no key, and then never becomes ready.
 func localMembers(s *step.Session) roster.Ordinals {
 	return s.Wanted.Without(census.Elsewhere(s.Network))
 }
 
-// enoughReady reports whether the wait can end: no validator is missing, or only some of the joining validators are.
-func enoughReady(missing map[int]string, joining []int) bool {
-	for o := range missing {
-		if !slices.Contains(joining, o) {
+// areEnoughReady reports whether the wait can end: every validator is ready, or only some of the joining validators are
+// not.
+func enoughReady(notReady map[int]string, joining []int) bool {
+	for ordinal := range notReady {
+		if !slices.Contains(joining, ordinal) {
 			return false
 		}
 	}
-	return len(missing) == 0 || len(missing) < len(joining)
+	return len(notReady) == 0 || len(notReady) < len(joining)
 }
 
 // hasGap reports whether a pod is missing at a lower ordinal than an existing pod. If Kubernetes refuses to create
 // the missing pod, a stake for the higher validator would prevent the rollback of the scale-up.
-func hasGap(u *workload.Units, members roster.Ordinals) bool {
-	absent := u.Absent(members)
-	return len(absent) > 0 && slices.ContainsFunc(members, func(o int) bool { return o > absent[0] && u.Each[o].Pod != nil })
+func hasGap(workloads *workload.Units, ordinals roster.Ordinals) bool {
+	absent := workloads.Absent(ordinals)
+	return len(absent) > 0 && slices.ContainsFunc(ordinals, func(ordinal int) bool { return ordinal > absent[0] && workloads.Each[ordinal].Pod != nil })
 }
 
 // joinByOrdinal joins the messages into one line, sorted by ordinal.
-func joinByOrdinal(missing map[int]string) string {
-	var all []string
-	for _, o := range slices.Sorted(maps.Keys(missing)) {
-		all = append(all, missing[o])
+func joinByOrdinal(messages map[int]string) string {
+	var sorted []string
+	for _, ordinal := range slices.Sorted(maps.Keys(messages)) {
+		sorted = append(sorted, messages[ordinal])
 	}
-	return fault.Several(all)
+	return fault.Several(sorted)
 }
 
-// plannedSurplus reports whether the pods above the desired count were already running when a replacement was
-// planned. The scale-up part of a replacement does not stop those pods.
+// isPlannedSurplus reports whether the pods above the desired count were already running when a replacement of
+// validators was planned. A replacement first scales up and then scales down, and its scale-up part does not stop those
+// pods.
 func plannedSurplus(s *step.Session, running int) bool {
-	p, err := plan.Recorded(s.Network.Status.LastOperation)
+	recorded, err := plan.Recorded(s.Network.Status.LastOperation)
 	onlyAdds := err == nil && operation.Of(s.Part()).OnlyStakes()
-	return onlyAdds && len(s.Wanted) < running && running <= p.Replicas
+	return onlyAdds && len(s.Wanted) < running && running <= recorded.Replicas
 }
 
-// listUnits returns the validators' pods and workloads. It fails if another client has scaled them during the run.
+// listWorkloads returns the validators' pods and workloads. It fails if another client has scaled them during the run.
 func listUnits(ctx context.Context, s *step.Session) (*workload.Units, error) {
-	u, err := s.Workload.List(ctx)
-	if err != nil || u.Foreign() {
-		return u, err
+	workloads, err := s.Workload.List(ctx)
+	if err != nil || workloads.Foreign() { // pods that another tool manages are not checked
+		return workloads, err
 	}
-	if u.Set != nil {
-		if replicas := u.Order.Count(workload.Replicas(u.Set)); replicas != len(s.Wanted) && !plannedSurplus(s, replicas) {
+	if workloads.Set != nil { // all validators share one StatefulSet
+		if replicas := workloads.Order.Count(workload.Replicas(workloads.Set)); replicas != len(s.Wanted) && !plannedSurplus(s, replicas) {
 			return nil, fault.New(fault.Refused, "StatefulSet %s was scaled to %d by another client while this run was scaling it to %d",
-				u.Set.Name, replicas, len(s.Wanted)).
+				workloads.Set.Name, replicas, len(s.Wanted)).
 				Hint("find out which client scaled it, then %s", remedy.ChooseCount.As("run the command again with the intended count"))
 		}
-		return u, nil
+		return workloads, nil
 	}
-	for _, o := range s.Wanted {
-		if lacks := u.Each[o].Lacks; lacks != "" {
-			return nil, fault.New(fault.Refused, "%s, although this run started it: another client has changed it", lacks).
+	for _, ordinal := range s.Wanted {
+		if problem := workloads.Each[ordinal].Lacks; problem != "" {
+			return nil, fault.New(fault.Refused, "%s, although this run started it: another client has changed it", problem).
 				Hint("find out which client changed it, then %s", remedy.CommandAgain)
 		}
 	}
-	return u, nil
+	return workloads, nil
 }
 
 // describeUnreadyPods describes what each pod is waiting for, by ordinal. Ready pods have no entry.
-func describeUnreadyPods(u *workload.Units, wanted roster.Ordinals, watcher *readiness.Watcher) map[int]string {
-	missing := terminating(u)
-	for _, o := range wanted {
-		switch unit := u.Each[o]; {
-		case unit.Pod == nil && unit.Lacks != "":
-			missing[o] = unit.Lacks
-		case unit.Pod == nil:
-			missing[o] = cmp.Or(watcher.Text(o), fmt.Sprintf("pod %s to be created", u.Order.Pod(o)))
-		case !workload.Ready(unit.Pod):
-			missing[o] = fmt.Sprintf("pod %s to be ready", unit.Pod.Name)
-			if t := watcher.Report(o); t != "" {
-				missing[o] = t
+func describeUnreadyPods(workloads *workload.Units, desired roster.Ordinals, watcher *readiness.Watcher) map[int]string {
+	waitingFor := terminating(workloads)
+	for _, ordinal := range desired {
+		switch current := workloads.Each[ordinal]; {
+		case current.Pod == nil && current.Lacks != "":
+			waitingFor[ordinal] = current.Lacks
+		case current.Pod == nil:
+			waitingFor[ordinal] = cmp.Or(watcher.Text(ordinal), fmt.Sprintf("pod %s to be created", workloads.Order.Pod(ordinal)))
+		case !workload.Ready(current.Pod):
+			waitingFor[ordinal] = fmt.Sprintf("pod %s to be ready", current.Pod.Name)
+			if report := watcher.Report(ordinal); report != "" {
+				waitingFor[ordinal] = report
 			}
 		}
 	}
-	return missing
+	return waitingFor
 }
 
-// terminating returns, by ordinal, the removed pods that still exist.
-func terminating(u *workload.Units) map[int]string {
+// describeTerminatingPods describes, by ordinal, the removed validator pods that still exist.
+func terminating(workloads *workload.Units) map[int]string {
 	remaining := map[int]string{}
-	for o, unit := range u.Each {
-		if unit.Pod != nil && !unit.Asked && !roster.IsFollower(o) {
-			remaining[o] = fmt.Sprintf("pod %s to terminate", unit.Pod.Name)
+	for ordinal, current := range workloads.Each {
+		if current.Pod != nil && !current.Asked && !roster.IsFollower(ordinal) {
+			remaining[ordinal] = fmt.Sprintf("pod %s to terminate", current.Pod.Name)
 		}
 	}
 	return remaining
@@ -280,50 +287,54 @@ func terminating(u *workload.Units) map[int]string {
 // highestSyncedHeight returns the highest block that a synced validator node reports, or 0 if none responds.
 func highestSyncedHeight(ctx context.Context, s *step.Session) (height int64) {
 	nodes, _ := s.Nodes(ctx, s.Wanted)
-	for _, n := range nodes {
-		if !n.CatchingUp { // a node that is catching up reports old blocks
-			height = max(height, n.Height)
+	for _, node := range nodes {
+		if !node.CatchingUp { // a node that is catching up reports old blocks
+			height = max(height, node.Height)
 		}
 	}
 	return height
 }
 
-// addUnsyncedNodes queries the nodes of the ready pods, and adds those that are not synced.
-func addUnsyncedNodes(ctx context.Context, s *step.Session, missing map[int]string) error {
+// addUnsyncedNodes queries the chain nodes of the ready pods, and adds a description to notReady for each node that is
+// not synced. It returns an error if a node runs with the wrong consensus key.
+func addUnsyncedNodes(ctx context.Context, s *step.Session, notReady map[int]string) error {
 	var ordinals []int
-	for _, o := range localMembers(s) {
-		if missing[o] == "" {
-			ordinals = append(ordinals, o)
+	for _, ordinal := range localMembers(s) {
+		if notReady[ordinal] == "" {
+			ordinals = append(ordinals, ordinal)
 		}
 	}
 	nodes, errs := s.Nodes(ctx, ordinals)
-	c := &census.Census{}
-	for _, n := range nodes {
-		c.Height = max(c.Height, n.Height)
+	// Build just enough of the observed state to call its Synced method.
+	observed := &census.Census{}
+	for _, node := range nodes {
+		observed.Height = max(observed.Height, node.Height)
 	}
-	for _, o := range ordinals {
-		if n, ok := nodes[o]; ok && n.Peers == 0 {
-			if set, lone := s.Lone(ctx, o, &n); lone {
-				c.Set = set
+	for _, ordinal := range ordinals {
+		// A node needs no peers if its validator runs the chain alone.
+		if node, ok := nodes[ordinal]; ok && node.Peers == 0 {
+			if set, isOnlyValidator := s.Lone(ctx, ordinal, &node); isOnlyValidator {
+				observed.Set = set
 			}
 		}
-		if err := errs[o]; err != nil && fault.Is(err, fault.Config) {
+		if err := errs[ordinal]; err != nil && fault.Is(err, fault.Config) {
 			return err
 		}
-		v := census.Validator{Ordinal: o, Pod: &corev1.Pod{}, NodeErr: errs[o], Identity: chain.Identity{Address: address(s, o)}}
-		if n, ok := nodes[o]; ok {
-			v.Node = &n
+		validator := census.Validator{Ordinal: ordinal, Pod: &corev1.Pod{}, NodeErr: errs[ordinal], Identity: chain.Identity{Address: address(s, ordinal)}}
+		if node, ok := nodes[ordinal]; ok {
+			validator.Node = &node
 		}
-		if v.Node != nil && !v.Node.Runs(v.Identity.Address) {
+		if validator.Node != nil && !validator.Node.Runs(validator.Identity.Address) {
 			refusal := fault.New(fault.Refused, "%s runs with consensus key %s, but its Secret holds %s",
-				s.Order.Title(o), v.Node.Address, v.Identity.Address)
-			if e := network.Entry(s.Network, o); e != nil && e.RemoteSigner {
-				return refusal.Hint("the Secret holds only a public key: load the matching private key into the remote signer, or put the signer's public key into the Secret")
+				s.Order.Title(ordinal), validator.Node.Address, validator.Identity.Address)
+			if entry := network.Entry(s.Network, ordinal); entry != nil && entry.RemoteSigner {
+				return refusal.Hint(
+					"the Secret holds only a public key: load the matching private key into the remote signer, or put the signer's public key into the Secret")
 			}
 			return refusal.Hint("%s before you continue", remedy.FixNode.As("find out where the node got that key"))
 		}
-		if ok, why := c.Synced(&v); !ok {
-			missing[o] = s.Order.Title(o) + " " + why
+		if synced, reason := observed.Synced(&validator); !synced {
+			notReady[ordinal] = s.Order.Title(ordinal) + " " + reason
 		}
 	}
 	return nil
@@ -331,87 +342,93 @@ func addUnsyncedNodes(ctx context.Context, s *step.Session, missing map[int]stri
 
 // restorePods restarts the pods that this operation has stopped, after their removal has halted the chain. It always
 // returns an error, which describes the halt.
-func restorePods(ctx context.Context, s *step.Session, p plan.Plan) error {
+func restorePods(ctx context.Context, s *step.Session, recorded plan.Plan) error {
 	removed := "pods"
-	if len(p.Removed) > 0 { // the status omits the names of a long plan
-		removed = fault.Names(p.Removed)
+	if len(recorded.Removed) > 0 { // the status omits the names of a long plan
+		removed = fault.Names(recorded.Removed)
 	}
-	halt := fault.New(fault.Refused, "the chain halted after the removal of %s", removed)
+	haltErr := fault.New(fault.Refused, "the chain halted after the removal of %s", removed)
+	// Work out which pods ran before the operation: the current validators, and those that the run has removed by name
+	// or by count.
 	retired := s.Order.RetiredNames()
-	dropped := slices.DeleteFunc(slices.Clone(p.Removed), func(name string) bool { return slices.Contains(retired, name) })
-	order := s.Order.Returning(slices.Concat(s.Common.Names, dropped))
-	before, err := order.First(max(p.Replicas, len(order.Members())))
-	if err != nil || p.Replicas <= len(s.Wanted) {
-		return errors.Join(halt.Hint("check which validators are not signing: %s", remedy.Status()), err)
+	removedByCount := slices.DeleteFunc(slices.Clone(recorded.Removed), func(name string) bool { return slices.Contains(retired, name) })
+	layout := s.Order.Returning(slices.Concat(s.Common.Names, removedByCount))
+	previousPods, err := layout.First(max(recorded.Replicas, len(layout.Members())))
+	if err != nil || recorded.Replicas <= len(s.Wanted) {
+		return errors.Join(haltErr.Hint("check which validators are not signing: %s", remedy.Status()), err)
 	}
-	u, err := s.Workload.List(ctx)
+	workloads, err := s.Workload.List(ctx)
 	if err == nil {
-		_, err = gate.Scale(ctx, s, u, before)
+		_, err = gate.Scale(ctx, s, workloads, previousPods)
 	}
 	if err != nil {
-		return errors.Join(halt.Hint("the pods could not be restored; find the cause of the halt with: %s", remedy.Doctor()), err)
+		return errors.Join(haltErr.Hint("the pods could not be restored; find the cause of the halt with: %s", remedy.Doctor()), err)
 	}
-	halt = halt.Hint("the pods were restored without a stake; check which validators are not signing (%s), then stop the pods: %s",
+	haltErr = haltErr.Hint("the pods were restored without a stake; check which validators are not signing (%s), then stop the pods: %s",
 		remedy.Status(), remedy.Scale(len(s.Wanted)))
-	if _, err := s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
-		return network.NotePodsRestored(n, s.Common.RunUID)
+	if _, err := s.Store.UpdateStatus(ctx, s.Held.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
+		return network.NotePodsRestored(vnet, s.Common.RunUID)
 	}); err != nil {
-		return errors.Join(halt, err)
+		return errors.Join(haltErr, err)
 	}
 	s.Event(ctx, network.Warning, "BroughtBack",
-		fmt.Sprintf("the chain halted: scaled back to %d pods, without a stake for the restored validators", len(before)))
-	return halt
+		fmt.Sprintf("the chain halted: scaled back to %d pods, without a stake for the restored validators", len(previousPods)))
+	return haltErr
 }
 
+// recordedAddress returns a validator's consensus address from status.roster, or an empty string.
 func address(s *step.Session, ordinal int) string {
-	if e := network.Entry(s.Network, ordinal); e != nil {
-		return e.Address
+	if entry := network.Entry(s.Network, ordinal); entry != nil {
+		return entry.Address
 	}
 	return ""
 }
 
-// mustStay reports whether a validator keeps its pod after a failed scale-up. A ready pod normally stays. If the
-// stuck pod was refused, readiness does not count: a higher pod may have used up the ResourceQuota.
-func mustStay(s *step.Session, v census.Validator, stuck *readiness.StuckError) bool {
-	staked := v.Member != nil || v.Record.Status != chain.Unstaked || network.InFlight(s.Network, v.Ordinal) != nil
-	return staked || workload.Ready(v.Pod) && !stuck.Refused
+// mustKeepPod reports whether a validator keeps its pod after a failed scale-up. A ready pod normally stays. But if
+// Kubernetes has refused to create the stuck pod, ready pods are removed too: a pod with a higher ordinal may have used
+// up the ResourceQuota.
+func mustStay(s *step.Session, validator census.Validator, stuck *readiness.StuckError) bool {
+	staked := validator.Member != nil || validator.Record.Status != chain.Unstaked || network.InFlight(s.Network, validator.Ordinal) != nil
+	return staked || (workload.Ready(validator.Pod) && !stuck.Refused)
 }
 
-// rollBack removes the stuck new pod and the pods above it, if none of their validators ever had a stake. It lowers
-// the desired count accordingly.
+// rollBackScaleUp removes the stuck new pod and the pods with higher ordinals, if none of their validators ever had a
+// stake. It lowers the desired count accordingly.
 func rollBack(ctx context.Context, s *step.Session, stuck *readiness.StuckError) error {
 	if !operation.Of(s.Common.Operation).OnlyStakes() || stuck.NeedsPod {
 		return nil
 	}
-	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
+	observed, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
 	if err != nil {
 		return err
 	}
-	ordinal := stuck.Ordinal
-	for _, v := range c.Validators {
-		if v.Ordinal >= ordinal && mustStay(s, v, stuck) {
-			return nil // an established validator: the user must decide
+	stuckOrdinal := stuck.Ordinal
+	for _, validator := range observed.Validators {
+		if validator.Ordinal >= stuckOrdinal && mustStay(s, validator, stuck) {
+			return nil // the rollback would stop an established validator, so the user must decide
 		}
 	}
-	// The new validator replaces a retired one that still has its stake. A lower count would
-	// turn that replacement into a removal.
+	// If a validator that is no longer desired is still in the consensus set, the new validator is meant to replace it.
+	// A lower count would turn that replacement into a removal.
 	if !control.Disabled("replacement-first") &&
-		slices.ContainsFunc(c.Validators, func(v census.Validator) bool { return v.Member != nil && !s.Wanted.Has(v.Ordinal) }) {
+		slices.ContainsFunc(observed.Validators, func(validator census.Validator) bool {
+			return validator.Member != nil && !s.Wanted.Has(validator.Ordinal)
+		}) {
 		return nil
 	}
-	pods, members := c.Units.Asked().Below(ordinal), s.Wanted.Below(ordinal)
-	left := len(members)
-	if left < int(s.Network.Spec.Safety.MinValidators) {
+	podsToKeep, validatorsToKeep := observed.Units.Asked().Below(stuckOrdinal), s.Wanted.Below(stuckOrdinal)
+	remainingCount := len(validatorsToKeep)
+	if remainingCount < int(s.Network.Spec.Safety.MinValidators) {
 		return nil
 	}
-	changed, err := gate.Scale(ctx, s, c.Units, pods)
+	changed, err := gate.Scale(ctx, s, observed.Units, podsToKeep)
 	if err != nil || !changed {
 		return err
 	}
-	msg := fmt.Sprintf("scaled back to %d: the new pods never started, and nothing was staked for them", left)
+	msg := fmt.Sprintf("scaled back to %d: the new pods never started, and nothing was staked for them", remainingCount)
 	if desired := s.Network.Status.Wanted; network.Says(s.Network, desired) {
 		msg += fmt.Sprintf("; the desired count remains %d, because a manifest specifies it", desired)
-	} else if _, err := s.Store.SetWanted(ctx, s.Held.Token(), network.MembershipOf(s.Order, members)); err != nil {
+	} else if _, err := s.Store.SetWanted(ctx, s.Held.Token(), network.MembershipOf(s.Order, validatorsToKeep)); err != nil {
 		return err
 	}
 	s.Log.Warn(msg)

@@ -2,24 +2,25 @@ package membership
 
 import "github.com/rollcall-dev/rollcall/internal/chain"
 
-// firstHeights holds the height that each node reported first, by ordinal. On a halted chain, a node that responds
-// late may be ahead of the others, so its first height is no evidence of a new block.
+// initialHeights detects whether a chain produces new blocks. It holds the height that each chain node reported first,
+// by ordinal. One common starting height would not suffice: on a halted chain, a node that responds late may be ahead
+// of the others, and its height would be mistaken for a new block.
 type firstHeights map[int]int64
 
-// observe records the nodes' heights. It returns the highest first height, and whether a node has a block above it.
-func (f firstHeights) observe(nodes map[int]chain.Node) (first int64, grew bool) {
+// observe records the nodes' heights. It returns the highest initial height, and whether a node has a block above it.
+func (h firstHeights) observe(nodes map[int]chain.Node) (highestInitial int64, hasNewBlock bool) {
 	var latest int64
-	for o, n := range nodes {
-		if n.CatchingUp { // a node that is catching up reports old blocks
+	for ordinal, node := range nodes {
+		if node.CatchingUp { // a node that is catching up reports old blocks
 			continue
 		}
-		latest = max(latest, n.Height)
-		if f[o] == 0 {
-			f[o] = n.Height
+		latest = max(latest, node.Height)
+		if h[ordinal] == 0 {
+			h[ordinal] = node.Height
 		}
 	}
-	for _, height := range f {
-		first = max(first, height)
+	for _, height := range h {
+		highestInitial = max(highestInitial, height)
 	}
-	return first, latest > first
+	return highestInitial, latest > highestInitial
 }

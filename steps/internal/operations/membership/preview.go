@@ -18,57 +18,60 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 )
 
-// preview refuses a plan with the error that a later step would return. If the run has urgent work, preview only
-// adds a warning, and the run fails when it reaches that step.
-func preview(ctx context.Context, s *step.Session, c *census.Census, p *plan.Plan, patience readiness.Patience) error {
+// checkLaterSteps predicts whether a later step of this run would fail, and returns that error now, before anything has
+// changed. If the run also has urgent work, the function only adds a warning to the plan. The run then does that work,
+// and fails when it reaches the later step.
+func preview(
+	ctx context.Context, s *step.Session, observed *census.Census, scalePlan *plan.Plan, timeouts readiness.Patience,
+) error {
 	var syncTimeout time.Duration
-	if awaitsSync(s, c) {
-		syncTimeout = patience.ReadyTimeout
+	if awaitsSync(s, observed) {
+		syncTimeout = timeouts.ReadyTimeout
 	}
-	refused := staking.Preview(ctx, s, c, p, syncTimeout)
-	err := cmp.Or(admitPods(ctx, s, c, p), fault.ByOrdinal(refused))
-	if err == nil || s.Held == nil || !isUrgent(s, c, p, refused) {
+	errorsByOrdinal := staking.Preview(ctx, s, observed, scalePlan, syncTimeout)
+	err := cmp.Or(admitPods(ctx, s, observed, scalePlan), fault.ByOrdinal(errorsByOrdinal))
+	if err == nil || s.Held == nil || !isUrgent(s, observed, scalePlan, errorsByOrdinal) { // a dry run holds no lock, and always reports the error
 		return err
 	}
-	p.Warnings = append(p.Warnings, remedy.New("the run will fail after its other changes: %s", step.Advice(err)))
+	scalePlan.Warnings = append(scalePlan.Warnings, remedy.New("the run will fail after its other changes: %s", step.Advice(err)))
 	return nil
 }
 
-// admitPods makes the checks of the step scale for the pods that a plan starts and stops.
-func admitPods(ctx context.Context, s *step.Session, c *census.Census, p *plan.Plan) error {
-	current, after := c.Units.Asked(), c.Units.After(s.Wanted)
-	err := gate.AdmitPlanned(ctx, s, c.Units, admission.Scaling, admission.Start, after.Without(current))
-	if err != nil || len(p.Removed) == 0 {
+// checkPodStartsAndStops makes the scale step's checks for the pods that a plan starts and stops.
+func admitPods(ctx context.Context, s *step.Session, observed *census.Census, scalePlan *plan.Plan) error {
+	podsBefore, podsAfter := observed.Units.Asked(), observed.Units.After(s.Wanted)
+	err := gate.AdmitPlanned(ctx, s, observed.Units, admission.Scaling, admission.Start, podsAfter.Without(podsBefore))
+	if err != nil || len(scalePlan.Removed) == 0 {
 		return err
 	}
-	return gate.AdmitPlanned(ctx, s, c.Units, admission.Scaling, admission.Stop, current.Without(after))
+	return gate.AdmitPlanned(ctx, s, observed.Units, admission.Scaling, admission.Stop, podsBefore.Without(podsAfter))
 }
 
-// awaitsSync reports whether a node must sync before its validator joins.
-func awaitsSync(s *step.Session, c *census.Census) bool {
-	return slices.ContainsFunc(plan.Joining(c, s.Wanted), func(v census.Validator) bool {
-		synced, _ := c.Synced(&v)
+// hasUnsyncedJoiner reports whether the chain node of a joining validator has yet to sync.
+func awaitsSync(s *step.Session, observed *census.Census) bool {
+	return slices.ContainsFunc(plan.Joining(observed, s.Wanted), func(validator census.Validator) bool {
+		synced, _ := observed.Synced(&validator)
 		return !synced
 	})
 }
 
-// isUrgent reports whether a run has work that must not be delayed because another validator's change is refused.
+// hasUrgentWork reports whether a run has work that must not be delayed because another validator's change is refused.
 // Such a run starts the missing pod of an existing validator, unjails a validator, unstakes a validator that is not
 // signing, or sends a transaction that was signed offline.
-func isUrgent(s *step.Session, c *census.Census, p *plan.Plan, refused map[int]error) bool {
-	if len(p.Added) > 0 && len(plan.MissingPods(s.Network, c.Units, s.Wanted)) > 0 {
+func isUrgent(s *step.Session, observed *census.Census, scalePlan *plan.Plan, errorsByOrdinal map[int]error) bool {
+	if len(scalePlan.Added) > 0 && len(plan.MissingPods(s.Network, observed.Units, s.Wanted)) > 0 {
 		return true
 	}
-	allJoin := true // a replacement unstakes validators only after all new ones have joined
-	for _, change := range p.Changes {
-		v, effect := c.Get(change.Ordinal), chain.Effect(change.Transaction)
-		silent := v.Member != nil && !c.Alive(v.Identity.Address)
+	allNewValidatorsCanJoin := true // a replacement unstakes only after all new validators have joined
+	for _, change := range scalePlan.Changes {
+		validator, effect := observed.Get(change.Ordinal), chain.Effect(change.Transaction)
+		notSigning := validator.Member != nil && !observed.Alive(validator.Identity.Address)
 		switch {
-		case refused[change.Ordinal] != nil:
-			allJoin = allJoin && effect == chain.Unstake
+		case errorsByOrdinal[change.Ordinal] != nil:
+			allNewValidatorsCanJoin = allNewValidatorsCanJoin && effect == chain.Unstake
 		case effect == chain.Unjail, change.Pod == s.Common.SignedTx.Validator:
 			return true
-		case effect == chain.Unstake && silent && allJoin:
+		case effect == chain.Unstake && notSigning && allNewValidatorsCanJoin:
 			return true
 		}
 	}

@@ -20,55 +20,59 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/recovery"
 )
 
-// silenceLimit bounds the double-sign check. It equals the default of the step scale.
+// doubleSignCheckTimeout bounds the wait until the keys of the pods to start have not signed for a number of blocks. It
+// equals the default of the scale step.
 var silenceLimit = step.Limit{Blocks: 30, Floor: 2 * time.Minute}
 
-// RestoreUnchanged starts the missing pods of the validators whose Secrets still hold the keys recorded in the
-// status. It is called when the Secret of another validator has stopped a scale-up. The chain may need the missing
-// pods, and would jail their validators.
-func RestoreUnchanged(ctx context.Context, s *step.Session, u *workload.Units) error {
-	missing := missingWithRecordedKeys(ctx, s, u)
+// RestoreUnchanged starts the missing pods of the validators whose Secrets still hold the keys recorded in the status.
+// It is called when a scale-up fails because another validator's Secret holds a wrong key. The missing pods should
+// start anyway: the chain may need them for its quorum, and would jail their validators.
+func RestoreUnchanged(ctx context.Context, s *step.Session, workloads *workload.Units) error {
+	missing := missingWithRecordedKeys(ctx, s, workloads)
 	if len(missing) == 0 {
 		return nil
 	}
-	if err := workload.RefuseOwned(u.Set); err != nil {
+	if err := workload.RefuseOwned(workloads.Set); err != nil {
 		return err
 	}
-	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
+	observed, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
 	switch {
 	case errors.Is(err, census.ErrNoWitness) && fault.Is(err, fault.Transient):
+		// No chain node responds, so recent signatures cannot be checked. The pods may start only if the chain is
+		// provably halted.
 		err = recovery.RequireHalt(ctx, s)
 		if err == nil {
-			u, err = s.Workload.List(ctx)
-			c = &census.Census{Units: u}
+			workloads, err = s.Workload.List(ctx)
+			observed = &census.Census{Units: workloads}
 		}
 	case err == nil:
-		c, err = awaitSafeStart(ctx, s, c, missing.And(u.Asked()), silenceLimit)
+		observed, err = awaitSafeStart(ctx, s, observed, missing.And(workloads.Asked()), silenceLimit)
 	}
 	if err != nil {
 		return err
 	}
-	// A pod that was stopped during the wait has not been checked.
-	if len(u.Asked().Without(c.Units.Asked())) > 0 || !slices.Equal(missing, missingWithRecordedKeys(ctx, s, c.Units)) {
+	// Fail if a pod was stopped during the wait, or a Secret has changed. The double-sign check has not covered that
+	// change.
+	if len(workloads.Asked().Without(observed.Units.Asked())) > 0 || !slices.Equal(missing, missingWithRecordedKeys(ctx, s, observed.Units)) {
 		return fault.New(fault.Transient, "the pods or the Secrets have changed during the double-sign check")
 	}
-	changed, err := runPods(ctx, s, c, missing.And(c.Units.Asked()))
+	changed, err := runPods(ctx, s, observed, missing.And(observed.Units.Asked()))
 	if changed && err == nil {
 		s.Event(ctx, network.Normal, "Scaled", "started the missing members "+strings.Join(s.Order.Names(missing), ", "))
 	}
 	return err
 }
 
-// missingWithRecordedKeys returns the missing pods that would start with their recorded keys. A shared StatefulSet cannot skip an
-// ordinal, so the list then ends at the first pod that may not start.
-func missingWithRecordedKeys(ctx context.Context, s *step.Session, u *workload.Units) (pods roster.Ordinals) {
-	for _, o := range plan.MissingPods(s.Network, u, s.Wanted) {
-		e := network.Entry(s.Network, o)
-		// A change of the key or of the data may have stopped the pod on purpose.
-		mayStart := e != nil && !transition.Of(e.Transition).KeepsRevision()
-		if mayStart && admission.IntendRecordedKey(ctx, s, u, o, &v1alpha1.Transition{}) == nil {
-			pods = append(pods, o)
-		} else if u.Set != nil {
+// missingWithRecordedKeys returns the missing pods that would start with their recorded keys. A StatefulSet that
+// several validators share cannot skip an ordinal, so the list then ends at the first pod that must not start.
+func missingWithRecordedKeys(ctx context.Context, s *step.Session, workloads *workload.Units) (pods roster.Ordinals) {
+	for _, ordinal := range plan.MissingPods(s.Network, workloads, s.Wanted) {
+		entry := network.Entry(s.Network, ordinal)
+		// An unfinished change of the key or of the chain data may have stopped the pod on purpose.
+		canStart := entry != nil && !transition.Of(entry.Transition).KeepsRevision()
+		if canStart && admission.IntendRecordedKey(ctx, s, workloads, ordinal, &v1alpha1.Transition{}) == nil {
+			pods = append(pods, ordinal)
+		} else if workloads.Set != nil {
 			break
 		}
 	}

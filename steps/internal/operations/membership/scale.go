@@ -21,257 +21,276 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
 
-// Scale starts and stops pods until the desired validators run. silence bounds the double-sign check, which waits
-// until the keys of the new pods have not signed for a number of blocks.
+// This file starts and stops validator pods for a scale-up or scale-down. A pod stops only after its validator has left
+// the consensus set. A pod starts only after the double-sign check: its key must not have signed the last plan.Silence
+// blocks. The checks work on a census, which is a snapshot of the pods and the chain.
+
+// Scale starts and stops pods until the desired validators run. doubleSignTimeout bounds the double-sign check.
+// finishers complete the restarts that earlier runs have left, once the pods run.
 func Scale(
-	ctx context.Context, s *step.Session, finishers pending.Finishers, patience readiness.Patience, silence step.Limit,
+	ctx context.Context, s *step.Session, finishers pending.Finishers, timeouts readiness.Patience, doubleSignTimeout step.Limit,
 ) (step.Result, error) {
-	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
+	observed, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
 	if err != nil {
 		return step.Result{}, err
 	}
-	if err := checkDirection(s, c); err != nil {
+	if err := checkDirection(s, observed); err != nil {
 		return step.Result{}, err
 	}
-	if c.Units.Foreign() {
+	if observed.Units.Foreign() {
 		return step.Result{Message: "the validators' pods are managed by another tool"}, nil
 	}
-	pods := c.Units.After(s.Wanted)
+	podsToRun := observed.Units.After(s.Wanted)
 	if operation.Of(s.Part()).OnlyStakes() { // leaving pods are stopped later
-		pods = pods.And(c.Units.Asked())
+		podsToRun = podsToRun.And(observed.Units.Asked())
 	}
-	if err := mayStop(c, pods); err != nil {
-		if !s.Idle(ctx, c) {
+	if err := mayStop(observed, podsToRun); err != nil {
+		if !s.Idle(ctx, observed) {
 			return step.Result{}, err
 		}
-		c, err = s.Take(ctx, census.Options{Wanted: s.Wanted, Next: true})
+		// The chain produces blocks only for transactions, so a validator that has left may remain in the last block's
+		// set. Check the set of the next block instead.
+		observed, err = s.Take(ctx, census.Options{Wanted: s.Wanted, Next: true})
 		if err == nil {
-			err = mayStop(c, pods)
+			err = mayStop(observed, podsToRun)
 		}
 		if err != nil {
 			return step.Result{}, err
 		}
 	}
-	if err := refuseCutOff(ctx, s, c, pods); err != nil {
+	if err := refuseCutOff(ctx, s, observed, podsToRun); err != nil {
 		return step.Result{}, err
 	}
-	if c, err = awaitSafeStart(ctx, s, c, pods, silence); err != nil {
+	if observed, err = awaitSafeStart(ctx, s, observed, podsToRun, doubleSignTimeout); err != nil {
 		return step.Result{}, err
 	}
-	changed, err := runPods(ctx, s, c, pods)
+	changed, err := runPods(ctx, s, observed, podsToRun)
 	if err != nil {
 		return step.Result{}, err
 	}
 	if !changed {
-		return step.Result{Message: "already scaled to " + plan.Count(len(pods), "pod")}, nil
+		return step.Result{Message: "already scaled to " + plan.Count(len(podsToRun), "pod")}, nil
 	}
-	msg := describeScaling(c, pods)
+	msg := describeScaling(observed, podsToRun)
 	s.Event(ctx, network.Normal, "Scaled", msg)
 	if operation.Of(s.Part()).OnlyStakes() {
-		err = finishers.FinishOnceRunning(ctx, s, patience)
+		err = finishers.FinishOnceRunning(ctx, s, timeouts)
 	}
 	return step.Result{Message: msg}, err
 }
 
 // describeScaling returns the step's message. It counts pods rather than validators, because a removed validator or
 // one that has not joined yet may also have a pod.
-func describeScaling(before *census.Census, pods roster.Ordinals) string {
-	from := len(before.Units.Asked())
-	if set := before.Units.Set; set != nil {
-		return fmt.Sprintf("StatefulSet %s scaled from %d to %d at height %d", set.Name, from, len(pods), before.Height)
+func describeScaling(before *census.Census, podsToRun roster.Ordinals) string {
+	previousCount := len(before.Units.Asked())
+	if statefulSet := before.Units.Set; statefulSet != nil {
+		return fmt.Sprintf("StatefulSet %s scaled from %d to %d at height %d", statefulSet.Name, previousCount, len(podsToRun), before.Height)
 	}
-	return fmt.Sprintf("scaled to %d validator pods at height %d, from %d", len(pods), before.Height, from)
+	return fmt.Sprintf("scaled to %d validator pods at height %d, from %d", len(podsToRun), before.Height, previousCount)
 }
 
-// checkDirection checks that the number of pods has not moved past the desired count since the plan.
-func checkDirection(s *step.Session, c *census.Census) error {
-	err := plan.Direction(string(s.Part()), c, s.Wanted)
+// checkDirection returns an error if the number of pods has moved past the desired count since the plan, so that a
+// scale-up would have to stop pods, or a scale-down to start them. A replacement has both parts: it first scales up,
+// and then down.
+func checkDirection(s *step.Session, observed *census.Census) error {
+	err := plan.Direction(string(s.Part()), observed, s.Wanted)
 	switch {
 	case err == nil || s.Part() == s.Common.Operation:
 		return err
 	case operation.Of(s.Part()).OnlyStakes(): // a later step of the replacement stops the surplus pods
 		return nil
 	}
-	return fault.New(fault.Config, "%s needs %d running validators, but only %d are running", s.Common.Operation, len(s.Wanted), c.Running()).
+	return fault.New(fault.Config, "%s needs %d running validators, but only %d are running", s.Common.Operation, len(s.Wanted), observed.Running()).
 		Hint("start the missing pods: %s", remedy.Scale(len(s.Wanted)))
 }
 
 // StartPods starts the missing pods of the desired validators, with the double-sign check of Scale. It stops no pod.
-func StartPods(ctx context.Context, s *step.Session, limit step.Limit) error {
-	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
+func StartPods(ctx context.Context, s *step.Session, doubleSignTimeout step.Limit) error {
+	observed, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
 	if err != nil {
 		return err
 	}
-	pods := c.Units.After(s.Wanted).And(c.Units.Asked())
-	if c, err = awaitSafeStart(ctx, s, c, pods, limit); err != nil {
+	podsToRun := observed.Units.After(s.Wanted).And(observed.Units.Asked())
+	if observed, err = awaitSafeStart(ctx, s, observed, podsToRun, doubleSignTimeout); err != nil {
 		return err
 	}
-	_, err = runPods(ctx, s, c, pods)
+	_, err = runPods(ctx, s, observed, podsToRun)
 	return err
 }
 
-// runPods makes exactly the given pods run. It reads the ValidatorNetwork again, because an upgrade may have been
-// staged since the plan.
-func runPods(ctx context.Context, s *step.Session, c *census.Census, pods roster.Ordinals) (changed bool, err error) {
-	n, err := s.Store.Get(ctx)
+// setRunningPods makes exactly the given pods run. It reads the ValidatorNetwork again, because a new image for an
+// upgrade may have been written to the pod templates since the plan.
+func runPods(ctx context.Context, s *step.Session, observed *census.Census, podsToRun roster.Ordinals) (changed bool, err error) {
+	vnet, err := s.Store.Get(ctx)
 	if err != nil {
 		return false, err
 	}
-	if err := plan.RefuseCopy(n, c.Units, pods); err != nil {
+	if err := plan.RefuseCopy(vnet, observed.Units, podsToRun); err != nil {
 		return false, err
 	}
-	if err := gate.DeleteSurplus(ctx, s, c, c.Units.Asked().Without(pods)); err != nil {
+	if err := gate.DeleteSurplus(ctx, s, observed, observed.Units.Asked().Without(podsToRun)); err != nil {
 		return false, err
 	}
-	return gate.Scale(ctx, s, c.Units, pods)
+	return gate.Scale(ctx, s, observed.Units, podsToRun)
 }
 
-// mayStop refuses to stop the pod of a validator that is in the consensus set or still staked. pods are the pods
-// that keep running.
-func mayStop(c *census.Census, pods roster.Ordinals) error {
+// checkPodsCanStop returns an error if a pod outside podsToRun belongs to a validator that is in the consensus set or
+// still staked.
+func mayStop(observed *census.Census, podsToRun roster.Ordinals) error {
 	var inSet, staked []string
-	for _, v := range c.Validators {
-		if pods.Has(v.Ordinal) || !c.Units.Each[v.Ordinal].Asked {
+	for _, validator := range observed.Validators {
+		if podsToRun.Has(validator.Ordinal) || !observed.Units.Each[validator.Ordinal].Asked {
 			continue
 		}
-		// A restarted node loads the key in its Secret, even if no handover operation has approved that key.
-		if v.Elsewhere() && v.Node != nil && v.Node.Address != v.Identity.Address {
-			if _, member := c.Set.Find(v.Node.Address); member {
+		// This validator's key is recorded as being in another network. Its node may have that key anyway: a restarted
+		// node loads whatever key is in its Secret, even before the handover operation has approved the key.
+		if validator.Elsewhere() && validator.Node != nil && validator.Node.Address != validator.Identity.Address {
+			if _, keyIsInSet := observed.Set.Find(validator.Node.Address); keyIsInSet {
 				return fault.New(fault.Refused, "%s is not stopped, because its node runs with key %s of the consensus set",
-					c.Title(v.Ordinal), v.Node.Address).
+					observed.Title(validator.Ordinal), validator.Node.Address).
 					Hint("if the source network still signs, %s and delete the pod now; otherwise finish the move: %s",
 						remedy.UseTemporaryKey.As("restore the temporary key in the Secret"),
-						remedy.Handover(c.Units.Order.Name(v.Ordinal)).With(operation.ParamSide, "in").With(operation.ParamFloor, "HEIGHT"))
+						remedy.Handover(observed.Units.Order.Name(validator.Ordinal)).With(operation.ParamSide, "in").With(operation.ParamFloor, "HEIGHT"))
 			}
 		}
-		switch s := v.Record.Status; {
-		case v.Member != nil:
-			inSet = append(inSet, fmt.Sprintf("%s (power %d)", c.Title(v.Ordinal), v.Member.Power))
-		case s == chain.Bonded || s == chain.Waiting: // may be in the set with the next block
-			staked = append(staked, fmt.Sprintf("%s (%s)", c.Title(v.Ordinal), s))
+		switch status := validator.Record.Status; {
+		case validator.Member != nil:
+			inSet = append(inSet, fmt.Sprintf("%s (power %d)", observed.Title(validator.Ordinal), validator.Member.Power))
+		case status == chain.Bonded || status == chain.Waiting: // it may enter the set with the next block
+			staked = append(staked, fmt.Sprintf("%s (%s)", observed.Title(validator.Ordinal), status))
 		}
 	}
 	if len(inSet) == 0 && len(staked) == 0 {
 		return nil
 	}
-	why := "they are still in the consensus set: " + strings.Join(inSet, ", ")
+	reason := "they are still in the consensus set: " + strings.Join(inSet, ", ")
 	if len(inSet) == 0 {
-		why = "they are still staked: " + strings.Join(staked, ", ")
+		reason = "they are still staked: " + strings.Join(staked, ", ")
 	}
-	return fault.New(fault.Refused, "cannot stop validator pods at height %d, because %s; %s", c.Height, why, c.Power).
+	return fault.New(fault.Refused, "cannot stop validator pods at height %d, because %s; %s", observed.Height, reason, observed.Power).
 		Hint("unstake them first with a scale-down: %s", remedy.ScaleN())
 }
 
-// refuseCutOff refuses to stop the pods outside pods if a remaining validator needs them to reach its peers.
-func refuseCutOff(ctx context.Context, s *step.Session, c *census.Census, pods roster.Ordinals) error {
-	leaving := c.Units.Asked().Without(pods)
+// checkPeersStayConnected returns an error if a remaining validator reaches its peers only through a pod that would be
+// stopped.
+func refuseCutOff(ctx context.Context, s *step.Session, observed *census.Census, podsToRun roster.Ordinals) error {
+	leaving := observed.Units.Asked().Without(podsToRun)
 	if len(leaving) == 0 {
 		return nil
 	}
-	s.ReadMesh(ctx, c)
-	return plan.RefuseCutOff(c, leaving)
+	s.ReadMesh(ctx, observed)
+	return plan.RefuseCutOff(observed, leaving)
 }
 
-// awaitSafeStart waits until the new pods can start without double-signing. It returns the census (the snapshot of
-// pods, nodes and chain) that shows this. For a validator that has just left, the wait takes 20 blocks.
+// awaitSafeStart waits until the new pods can start without double-signing. It returns the census that shows this. For
+// a validator that has just left the set, the wait takes plan.Silence blocks.
 func awaitSafeStart(
-	ctx context.Context, s *step.Session, c *census.Census, pods roster.Ordinals, limit step.Limit,
+	ctx context.Context, s *step.Session, observed *census.Census, podsToRun roster.Ordinals, timeout step.Limit,
 ) (*census.Census, error) {
-	history, first := pollHistory{podGoneAt: map[int]int64{}}, c.Height
+	history, initialHeight := pollHistory{podGoneAt: map[int]int64{}}, observed.Height
 	err := s.WaitBlocks(ctx, "the double-sign check of new pods",
-		limit, time.Second, func(ctx context.Context, pulse *step.Pulse) (_ step.Outcome, err error) {
-			if c == nil {
-				if c, err = s.Take(ctx, census.Options{Wanted: s.Wanted}); err != nil {
+		timeout, time.Second, func(ctx context.Context, liveness *step.Pulse) (_ step.Outcome, err error) {
+			if observed == nil {
+				if observed, err = s.Take(ctx, census.Options{Wanted: s.Wanted}); err != nil {
 					return step.Outcome{}, err
 				}
 			}
-			history.grew = c.Height > first || pulse.Blocks() > 0
-			history.halted = pulse.HaltSuspected()
-			waiting, err := mayStart(ctx, s, c, pods, history)
-			if waiting == "" && err == nil {
+			history.grew = observed.Height > initialHeight || liveness.Blocks() > 0
+			history.halted = liveness.HaltSuspected()
+			waitingFor, err := mayStart(ctx, s, observed, podsToRun, history)
+			if waitingFor == "" && err == nil {
 				return step.Done(), nil
 			}
-			c = nil // the next poll takes a new census
-			return step.Waiting(waiting), err
+			observed = nil // the next poll takes a new census
+			return step.Waiting(waitingFor), err
 		})
-	return c, err
+	return observed, err
 }
 
 // pollHistory holds what the earlier polls of the double-sign check have observed.
 type pollHistory struct {
 	grew   bool // the chain has produced a block since the first poll
-	halted bool
-	// podGoneAt is the height at which each validator was first seen without a pod, by ordinal.
+	halted bool // the chain seems to be halted
+	// podGoneHeights holds the height at which each validator was first seen without a pod, by ordinal.
 	podGoneAt map[int]int64
 }
 
-// blocksUntilSilent returns the number of blocks until a signature is plan.Silence blocks old.
-func blocksUntilSilent(signed, now int64) int { return int(signed + plan.Silence - now) }
+// blocksUntilSafeStart returns the number of blocks until a signature is plan.Silence blocks old.
+func blocksUntilSilent(signedHeight, currentHeight int64) int {
+	return int(signedHeight + plan.Silence - currentHeight)
+}
 
-// mayStart refuses to start a second process for a key that is signing elsewhere. It returns what a validator
-// without a pod must wait for, or "" if all may start. On a halted chain no key signs, and the validators must start
-// for the chain to resume.
+// checkPodsCanStart returns an error if a pod would start with a key that is signing elsewhere. Otherwise it describes
+// what a validator without a pod must still wait for, or returns an empty string if all pods may start. On a halted
+// chain the pods may start at once: no key signs, and the chain needs the validators to resume.
 func mayStart(
-	ctx context.Context, s *step.Session, c *census.Census, pods roster.Ordinals, history pollHistory,
-) (waiting string, err error) {
+	ctx context.Context, s *step.Session, observed *census.Census, podsToRun roster.Ordinals, history pollHistory,
+) (waitingFor string, err error) {
 	var starting []census.Validator
-	for _, v := range c.Validators {
-		if v.Elsewhere() && network.Entry(s.Network, v.Ordinal).RemoteSigner {
-			continue // its pod gets no private key, and another network signs with that key
+	for _, validator := range observed.Validators {
+		if validator.Elsewhere() && network.Entry(s.Network, validator.Ordinal).RemoteSigner {
+			continue // its key has moved to another network, and its pod gets no private key
 		}
-		// A surplus pod that the StatefulSet controller has not deleted yet keeps running, so no new process starts.
-		if pods.Has(v.Ordinal) && !c.Units.Each[v.Ordinal].Asked && !c.Units.Lingers(v.Ordinal) {
-			if v.Pod != nil {
-				return fmt.Sprintf("the old pod of %s to terminate, so that no second process starts with its key", c.Title(v.Ordinal)), nil
+		// Consider the pods that are to be started. Skip a surplus pod that the StatefulSet controller has not deleted
+		// yet: it simply keeps running, so no new process starts.
+		if podsToRun.Has(validator.Ordinal) && !observed.Units.Each[validator.Ordinal].Asked && !observed.Units.Lingers(validator.Ordinal) {
+			if validator.Pod != nil {
+				return fmt.Sprintf("the old pod of %s to terminate, so that no second process starts with its key", observed.Title(validator.Ordinal)), nil
 			}
-			if history.podGoneAt[v.Ordinal] == 0 {
-				history.podGoneAt[v.Ordinal] = c.Height
+			if history.podGoneAt[validator.Ordinal] == 0 {
+				history.podGoneAt[validator.Ordinal] = observed.Height
 			}
-			starting = append(starting, v)
+			starting = append(starting, validator)
 		}
 	}
 	if len(starting) == 0 {
 		return "", nil
 	}
-	if len(c.Commits) == 0 {
+	if len(observed.Commits) == 0 {
 		return "", fault.New(fault.Transient, "the chain has no commit yet to check for signatures").
 			Hint("%s after the chain has produced a few blocks", remedy.CommandAgain)
 	}
-	lastHeight := c.Commits[len(c.Commits)-1].Height
-	commits, err := s.Recent(ctx, c, lastHeight, plan.Silence)
+	lastHeight := observed.Commits[len(observed.Commits)-1].Height
+	commits, err := s.Recent(ctx, observed, lastHeight, plan.Silence)
 	if err != nil {
 		return "", err
 	}
-	if n := int64(len(commits)); n < min(plan.Silence, lastHeight) && !history.halted {
+	if commitCount := int64(len(commits)); commitCount < min(plan.Silence, lastHeight) && !history.halted {
 		return fmt.Sprintf("%d blocks to check for signatures: the nodes have %d, starting at height %d%s",
-			plan.Silence, n, lastHeight-n+1, c.Takes(int(plan.Silence-n))), nil
+			plan.Silence, commitCount, lastHeight-commitCount+1, observed.Takes(int(plan.Silence-commitCount))), nil
 	}
-	return checkSilence(c, starting, commits, history)
+	return checkSilence(observed, starting, commits, history)
 }
 
-// checkSilence searches the recent commits for votes of the starting validators. Its results are those of mayStart.
-func checkSilence(c *census.Census, starting []census.Validator, commits []chain.Commit, history pollHistory) (waiting string, err error) {
-	lastHeight := c.Commits[len(c.Commits)-1].Height
-	for _, v := range starting {
-		title := c.Title(v.Ordinal)
+// checkRecentVotes searches the recent commits for votes of the starting validators. Its results have the same meaning
+// as those of checkPodsCanStart.
+func checkSilence(
+	observed *census.Census, starting []census.Validator, commits []chain.Commit, history pollHistory,
+) (waitingFor string, err error) {
+	lastHeight := observed.Commits[len(observed.Commits)-1].Height
+	for _, validator := range starting {
+		title := observed.Title(validator.Ordinal)
 		for _, commit := range slices.Backward(commits) {
-			if !commit.Voted(v.Identity.Address) {
+			if !commit.Voted(validator.Identity.Address) {
 				continue
 			}
-			switch podGoneAt := history.podGoneAt[v.Ordinal]; {
-			case history.halted && c.Units.Order.IsRetired(v.Ordinal): // not staked, and the higher pods of its StatefulSet need its pod
-			case v.Member == nil: // it signed while it was in the set, and cannot sign now
+			switch podGoneHeight := history.podGoneAt[validator.Ordinal]; {
+			case history.halted && observed.Units.Order.IsRetired(validator.Ordinal):
+				// The pod may start. Its validator was removed and has no stake, but the StatefulSet cannot start the pods
+				// with higher ordinals without it, and the halted chain needs those.
+			case validator.Member == nil: // the validator signed while it was in the set, and cannot sign now
 				return fmt.Sprintf("the key of %s to sign nothing for %d blocks: it signed block %d of %d%s",
-					title, plan.Silence, commit.Height, lastHeight, c.Takes(blocksUntilSilent(commit.Height, lastHeight))), nil
+					title, plan.Silence, commit.Height, lastHeight, observed.Takes(blocksUntilSilent(commit.Height, lastHeight))), nil
 			case history.halted:
+				// The pod may start, because no other process can sign on a halted chain.
 			case !history.grew:
-				return fmt.Sprintf("a block after height %d; without one, the chain is halted and %s may start", c.Height, title), nil
-			case commit.Height <= podGoneAt+plan.MaxLate: // while its own pod still ran
+				return fmt.Sprintf("a block after height %d; without one, the chain is halted and %s may start", observed.Height, title), nil
+			case commit.Height <= podGoneHeight+plan.MaxLate: // the vote came from the validator's own pod, before it stopped
 				return fmt.Sprintf("the key of %s to sign nothing for %d blocks: it signed block %d of %d; its pod has been gone since block %d%s",
-					title, plan.Silence, commit.Height, lastHeight, podGoneAt, c.Takes(blocksUntilSilent(commit.Height, lastHeight))), nil
+					title, plan.Silence, commit.Height, lastHeight, podGoneHeight, observed.Takes(blocksUntilSilent(commit.Height, lastHeight))), nil
 			default:
 				return "", fault.New(fault.Refused, "the key %s of %s signed block %d, although %s is not running here: starting it would double-sign",
-					v.Identity.Address, title, commit.Height, title).
+					validator.Identity.Address, title, commit.Height, title).
 					Hint("%s, wait %d blocks, and %s", remedy.StopSigner.As("stop the other process that uses the key"), plan.Silence,
 						remedy.CommandAgain)
 			}

@@ -14,39 +14,42 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// A snapshot's address may refer to an environment variable. Only the container that downloads the archive resolves
-// the reference, so the URL is stored only in a Secret.
+// This file handles credentials in the URL of a snapshot archive, from which a resync downloads chain data. The URL may
+// contain a placeholder such as {NAME}, which refers to an environment variable. Only the container that downloads the
+// archive resolves the placeholder, so the credentials are stored only in a Secret.
 
-// requireVariables refuses an address that the node container of a validator could not resolve. It accepts any
-// envFrom, whose contents are unknown. If the variable is missing after all, the node starts on its previous data.
-func requireVariables(node corev1.Container, address, validator string) error {
-	for _, name := range chain.CredentialVariables(address) {
-		if !nodepod.MayHave(node, name) {
-			return fault.New(fault.Config, "container %s of %s has no variable %s", node.Name, validator, name).
+// requireVariables returns an error if the chain node's container lacks a variable that the URL refers to. A container
+// with any envFrom is accepted, because its variables are unknown. If the variable is missing after all, the node
+// starts on its previous data.
+func requireVariables(container corev1.Container, snapshotURL, validatorName string) error {
+	for _, name := range chain.CredentialVariables(snapshotURL) {
+		if !nodepod.MayHave(container, name) {
+			return fault.New(fault.Config, "container %s of %s has no variable %s", container.Name, validatorName, name).
 				Hint("add it to the pod template, with a secretKeyRef to Secret %s, then run: %s",
-					nodepod.SecretOf(name), remedy.Roll(validator).With(operation.ParamNoRollback, true))
+					nodepod.SecretOf(name), remedy.Roll(validatorName).With(operation.ParamNoRollback, true))
 		}
 	}
 	return nil
 }
 
-// requirePodVariables is requireVariables for a pod that keeps its revision.
-func requirePodVariables(ctx context.Context, c *kube.Clients, pod, address, validator string) error {
-	if len(chain.CredentialVariables(address)) == 0 {
+// requirePodVariables calls requireVariables for the container of a running pod. It is used when the pod will restart
+// from the same pod template.
+func requirePodVariables(ctx context.Context, clients *kube.Clients, podName, snapshotURL, validatorName string) error {
+	if len(chain.CredentialVariables(snapshotURL)) == 0 {
 		return nil
 	}
-	node, err := nodepod.Container(ctx, c, pod)
+	container, err := nodepod.Container(ctx, clients, podName)
 	if err != nil {
 		return err
 	}
-	return requireVariables(node, address, validator)
+	return requireVariables(container, snapshotURL, validatorName)
 }
 
-// requireSettings refuses an address that a Job could not resolve. It can check only the variables of
-// chain.CredentialSecret, which this run loads too. The run does not load the URLs that the kubectl plugin has
-// stored.
-func requireSettings(address string) error {
-	for _, name := range chain.CredentialVariables(address) {
+// requireJobVariables returns an error if a download Job could not resolve the URL's placeholders. It can check only
+// the variables from the Secret chain.CredentialSecret, because this process loads that Secret too. Variables from the
+// other Secret, in which kubectl rollcall stores URLs, are not checked.
+func requireSettings(snapshotURL string) error {
+	for _, name := range chain.CredentialVariables(snapshotURL) {
 		if _, err := chain.FillCredentials("{" + name + "}"); err != nil && nodepod.SecretOf(name) == chain.CredentialSecret {
 			return err
 		}
@@ -54,10 +57,10 @@ func requireSettings(address string) error {
 	return nil
 }
 
-// variablesFor returns the variables with which a Job resolves an address. They are optional, because a
-// pod that cannot start would prolong the validator's outage.
-func variablesFor(address string) (env []corev1.EnvVar) {
-	for _, name := range chain.CredentialVariables(address) {
+// credentialEnvVars returns the environment variables with which a Job resolves the URL's placeholders. They are
+// optional, because a Job pod that cannot start would prolong the validator's outage.
+func variablesFor(snapshotURL string) (env []corev1.EnvVar) {
+	for _, name := range chain.CredentialVariables(snapshotURL) {
 		env = append(env, corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{SecretKeyRef: &corev1.SecretKeySelector{
 			LocalObjectReference: corev1.LocalObjectReference{Name: nodepod.SecretOf(name)}, Key: name, Optional: new(true),
 		}}})
@@ -65,11 +68,11 @@ func variablesFor(address string) (env []corev1.EnvVar) {
 	return env
 }
 
-// warnOfCredentialsInURL logs a warning if the URL may contain credentials. It is for users of argo submit and of Jobs, who
-// do not get the kubectl plugin's warning. The status keeps the URL until the resync ends, because reconcile needs
-// it to continue a killed run.
-func warnOfCredentialsInURL(log *slog.Logger, address string) {
-	if chain.MayHoldCredentials(address) {
+// warnOfCredentialsInURL logs a warning if the URL itself may contain credentials. The warning is for users who start
+// the resync with argo submit or a Job, and so do not see the warning of kubectl rollcall. The URL is visible because
+// the status keeps it until the resync ends, so that a later run can continue an interrupted resync.
+func warnOfCredentialsInURL(log *slog.Logger, snapshotURL string) {
+	if chain.MayHoldCredentials(snapshotURL) {
 		log.Warn("every viewer of the namespace can read the snapshot's URL in this run; if the URL has credentials, revoke them after the resync, " +
 			"and pass the next URL in Secret " + nodepod.SnapshotSecret + ": see docs/reference/snapshots.md#private-archives")
 	}

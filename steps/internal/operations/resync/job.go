@@ -33,71 +33,82 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// jobReplacer replaces the chain data of a pod that does not run the wrapper rollcall-node. It stops the pod, and
-// runs a Job on its volume.
+// This file implements a resync, the replacement of a validator's chain data, with a Kubernetes Job. It is used for
+// pods that start the chain binary directly, without Rollcall's wrapper rollcall-node. The Job installs a snapshot
+// archive on the pod's volume, keeps the previous data there if it can, and reports its progress in its log.
+
+// jobReplacer replaces one validator's chain data: it stops the pod, and runs a Job on the pod's volume.
 type jobReplacer struct {
 	*resyncer
 	ordinal int
 }
 
-// sharedSetRemedy returns the advice for a pod that shares its StatefulSet, and so cannot be stopped alone. A
-// follower is a node without a validator.
-func sharedSetRemedy(c *census.Census, v census.Validator) remedy.Advice {
-	switch order := c.Units.Order; {
-	case roster.IsFollower(v.Ordinal):
+// sharedStatefulSetAdvice returns the advice for a pod that shares its StatefulSet, and so cannot be stopped alone.
+func sharedSetRemedy(observed *census.Census, validator census.Validator) remedy.Advice {
+	switch layout := observed.Units.Order; {
+	case roster.IsFollower(validator.Ordinal): // a non-validator node, such as a sentry
 		return remedy.New("a follower has no signing state, so let it sync on an empty volume: %s",
-			remedy.Kubectl("delete pvc/CLAIM pod/%s", order.Pod(v.Ordinal)).InCluster(order.Cluster(v.Ordinal)))
-	case v.SharesSigner:
+			remedy.Kubectl("delete pvc/CLAIM pod/%s", layout.Pod(validator.Ordinal)).InCluster(layout.Cluster(validator.Ordinal)))
+	case validator.SharesSigner:
 		return remedy.New("the signer has the signing state, so let the node sync on an empty volume while another node signs: %s",
-			remedy.Kubectl("delete pvc/CLAIM pod/%s", order.Pod(v.Ordinal)))
-	case c.Halted(): // replacing a validator needs a running chain
+			remedy.Kubectl("delete pvc/CLAIM pod/%s", layout.Pod(validator.Ordinal)))
+	case observed.Halted(): // replacing a validator needs a running chain
 		return remedy.New("%s, and keep the current priv_validator_state.json",
 			remedy.RestoreData.As("restore the chain data from a backup of its volume"))
 	default:
-		return remedy.New("start the nodes through rollcall-node, or replace the validator: %s", remedy.Replace(order.Name(v.Ordinal)))
+		return remedy.New("start the nodes through rollcall-node, or replace the validator: %s", remedy.Replace(layout.Name(validator.Ordinal)))
 	}
 }
 
-// planJob refuses a request that no Job can carry out, and adds what the Job needs.
+// planJob returns an error for a request that no Job can carry out. Otherwise it returns the request, completed with
+// the details that the Job needs. planned is the status record of the resync.
 func (rs *resyncer) planJob(
-	ctx context.Context, c *census.Census, v census.Validator, t *v1alpha1.Transition, set *appsv1.StatefulSet, r v1alpha1.ResyncRequest,
+	ctx context.Context, observed *census.Census, validator census.Validator,
+	planned *v1alpha1.Transition, statefulSet *appsv1.StatefulSet, request v1alpha1.ResyncRequest,
 ) (v1alpha1.ResyncRequest, error) {
-	unit := c.Units.Each[v.Ordinal]
-	var refusal *fault.Error
-	switch err := restorejob.RefuseStop(c.Units, v.Ordinal, set); {
-	case errors.Is(err, restorejob.ErrShared) && errors.As(err, &refusal):
-		return r, refusal.Hint("%s", sharedSetRemedy(c, v))
+	current := observed.Units.Each[validator.Ordinal]
+	var sharedErr *fault.Error
+	switch err := restorejob.RefuseStop(observed.Units, validator.Ordinal, statefulSet); {
+	case errors.Is(err, restorejob.ErrShared) && errors.As(err, &sharedErr):
+		return request, sharedErr.Hint("%s", sharedSetRemedy(observed, validator))
 	case err != nil:
-		return r, err
-	case r.Snapshot == "":
-		return r, fault.New(fault.Config, "%s does not run rollcall-node, so Rollcall cannot start a state sync", c.Title(v.Ordinal)).Hint("%s",
-			remedy.Parameter(operation.ParamSnapshot, "specify an archive with --snapshot URL"))
-	case t.ToRevision != unit.Template: // a StatefulSet that is scaled to zero recreates the pod from its current template
-		return r, fault.New(fault.Refused, "%s has a pending pod template, which the resync would deploy", workload.Of(set)).
+		return request, err
+	case request.Snapshot == "":
+		return request, fault.New(fault.Config, "%s does not run rollcall-node, so Rollcall cannot start a state sync",
+			observed.Title(validator.Ordinal)).
+			Hint("%s",
+				remedy.Parameter(operation.ParamSnapshot, "specify an archive with --snapshot URL"))
+	case planned.ToRevision != current.Template: // a StatefulSet that is scaled to zero recreates the pod from its current template
+		return request, fault.New(fault.Refused, "%s has a pending pod template, which the resync would deploy", workload.Of(statefulSet)).
 			Hint("%s, or deploy it first: %s", remedy.FixTemplate.As("revert the template"),
-				remedy.Roll(rs.s.Order.Name(v.Ordinal)).With(operation.ParamNoRollback, true))
+				remedy.Roll(rs.s.Order.Name(validator.Ordinal)).With(operation.ParamNoRollback, true))
 	}
-	if err := requireSettings(r.Snapshot); err != nil {
-		return r, err
+	if err := requireSettings(request.Snapshot); err != nil {
+		return request, err
 	}
-	p, err := restorejob.Complete(ctx, rs.s.Clients, set, unit.Pod, r)
+	completed, err := restorejob.Complete(ctx, rs.s.Clients, statefulSet, current.Pod, request)
 	switch {
 	case err != nil:
-		return r, err
-	// The next pod could vote at a height that the validator has already signed.
-	case p.Risk != nil && v.Member != nil &&
-		(c.Halted() || rs.s.MayPause()):
-		return r, p.Risk
-	case p.Risk != nil:
-		rs.s.Warn(step.Advice(p.Risk))
+		return request, err
+		// Risk is set if the next pod may get a different volume, and so could vote at a height that the validator has
+		// already signed. That is refused if the chain does not advance past that height meanwhile, and is otherwise only a
+		// warning.
+	case completed.Risk != nil && validator.Member != nil && (observed.Halted() || rs.s.MayPause()):
+		return request, completed.Risk
+	case completed.Risk != nil:
+		rs.s.Warn(step.Advice(completed.Risk))
 	}
+	// Test the permission to create the Job with a dry run. That is meaningful only if this process has the permissions
+	// of a real run.
 	if rs.s.HasRunAccount() {
-		err = (&jobReplacer{rs, v.Ordinal}).create(ctx, p.ResyncRequest, nodeapi.Resync{ID: "check", Snapshot: r.Snapshot}, metav1.DryRunAll)
+		dryRunReplacer := &jobReplacer{resyncer: rs, ordinal: validator.Ordinal}
+		err = dryRunReplacer.create(ctx, completed.ResyncRequest, nodeapi.Resync{ID: "check", Snapshot: request.Snapshot}, metav1.DryRunAll)
 	}
-	return p.ResyncRequest, err
+	return completed.ResyncRequest, err
 }
 
-// job returns the Job's request for the current stage: replace the data, restore the previous data, or delete it.
+// jobRequest returns the Job's request for the current stage. The stage is recorded as the Conclusion: empty to replace
+// the data, Revert to restore the previous data, or Discard to delete the previous data.
 func (r *jobReplacer) job() nodeapi.Resync {
 	request := r.request(r.ordinal)
 	request.Conclude = nodeapi.Conclusion(r.Pending(r.ordinal).Resync.Conclusion)
@@ -106,10 +117,10 @@ func (r *jobReplacer) job() nodeapi.Resync {
 
 func (r *jobReplacer) name() string { return restorejob.Name(r.job()) }
 
-// create creates the Job unless it exists.
+// createJob creates the Job unless it exists.
 func (r *jobReplacer) create(ctx context.Context, planned v1alpha1.ResyncRequest, request nodeapi.Resync, dryRun ...string) error {
 	ns := r.s.Clients.Namespace
-	set, err := workload.StatefulSetOf(ctx, r.s.Clients, r.s.Order, r.ordinal)
+	statefulSet, err := workload.StatefulSetOf(ctx, r.s.Clients, r.s.Order, r.ordinal)
 	if err != nil {
 		return err
 	}
@@ -122,15 +133,17 @@ func (r *jobReplacer) create(ctx context.Context, planned v1alpha1.ResyncRequest
 		return kube.Explain(err, "get", "pods", ns, r.s.Common.Pod)
 	}
 	request.ChainID = r.s.Network.Spec.Chain.ChainID
-	for _, e := range r.s.Network.Status.Roster {
-		// A URL with a password must not enter the Job.
-		rpc := string(census.Endpoint(r.s.Network, int(e.Ordinal)))
-		otherSigner := e.Signing && int(e.Ordinal) != r.ordinal
-		if otherSigner && len(request.RPC) < 3 && !strings.Contains(rpc, "@") {
+	// Give the Job the RPC URLs of a few other validators.
+	const maxRPCEndpoints = 3
+	for _, entry := range r.s.Network.Status.Roster {
+		// A URL with a password, which contains "@", must not appear in the Job's spec.
+		rpc := string(census.Endpoint(r.s.Network, int(entry.Ordinal)))
+		isOtherSigningValidator := entry.Signing && int(entry.Ordinal) != r.ordinal
+		if isOtherSigningValidator && len(request.RPC) < maxRPCEndpoints && !strings.Contains(rpc, "@") {
 			request.RPC = append(request.RPC, rpc)
 		}
 	}
-	job, err := restorejob.New(set, runPod, planned, request)
+	job, err := restorejob.New(statefulSet, runPod, planned, request)
 	if err != nil {
 		return err
 	}
@@ -139,12 +152,12 @@ func (r *jobReplacer) create(ctx context.Context, planned v1alpha1.ResyncRequest
 		return err
 	}
 	settings.Resync(&job.Spec.Template)
-	restore := &job.Spec.Template.Spec.Containers[0]
-	restore.Env = append(restore.Env, variablesFor(request.Snapshot)...)
+	container := &job.Spec.Template.Spec.Containers[0]
+	container.Env = append(container.Env, variablesFor(request.Snapshot)...)
 	return kube.Repeat(ctx, func() error { return r.submit(ctx, job, dryRun) })
 }
 
-// submit creates a Job, unless it exists.
+// submitJob sends a Job to the API server. An existing Job is not an error.
 func (r *jobReplacer) submit(ctx context.Context, job *batchv1.Job, dryRun []string) error {
 	if len(dryRun) == 0 { // a dry run has no lock
 		if err := r.s.Held.Check(ctx); err != nil {
@@ -165,6 +178,7 @@ func (r *jobReplacer) submit(ctx context.Context, job *batchv1.Job, dryRun []str
 	return kube.Explain(err, "create", "jobs.batch", ns, job.Name)
 }
 
+// installNewData stops the pod, runs the Job, and returns the Job's last report.
 func (r *jobReplacer) replace(ctx context.Context) (*nodeapi.Sync, error) {
 	if err := r.stop(ctx); fault.Is(err, fault.Refused) {
 		return nil, intactError{err}
@@ -184,23 +198,24 @@ func (r *jobReplacer) replace(ctx context.Context) (*nodeapi.Sync, error) {
 	return report, err
 }
 
-// refuseMissedUpgrade ends a resync whose Job would start after an upgrade that the stopped node has missed.
-// The previous binary cannot open the new data, and the new binary cannot return to the previous data.
+// checkNoMissedUpgrade ends a resync whose Job would start after a chain upgrade that the stopped node has missed. The
+// previous binary cannot open the new data, and the new binary cannot return to the previous data. A Job that already
+// exists may continue.
 func (r *jobReplacer) refuseMissedUpgrade(ctx context.Context) error {
-	u, ns := rollout.Predates(r.s.Network, r.Pending(r.ordinal).ToRevision, ""), r.s.Clients.Namespace
-	if u == nil {
+	missedUpgrade, ns := rollout.Predates(r.s.Network, r.Pending(r.ordinal).ToRevision, ""), r.s.Clients.Namespace
+	if missedUpgrade == nil {
 		return nil
 	}
 	_, err := r.s.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Get(ctx, r.name(), metav1.GetOptions{})
 	if !apierrors.IsNotFound(err) {
 		return kube.Explain(err, "get", "jobs.batch", ns, r.name())
 	}
-	return intactError{fault.New(fault.Refused, "upgrade %q has taken place since the node was stopped", u.Name).
+	return intactError{fault.New(fault.Refused, "upgrade %q has taken place since the node was stopped", missedUpgrade.Name).
 		Hint("use an archive from above height %d: %s",
-			u.Height, remedy.Resync(r.s.Order.Name(r.ordinal)).With(operation.ParamSnapshot, "URL"))}
+			missedUpgrade.Height, remedy.Resync(r.s.Order.Name(r.ordinal)).With(operation.ParamSnapshot, "URL"))}
 }
 
-// stop removes the validator's pod once the chain keeps its quorum without it.
+// stopPod removes the validator's pod once the chain keeps its quorum without the validator.
 func (r *jobReplacer) stop(ctx context.Context) error {
 	request := r.stopRequest(r.ordinal)
 	request.ScaleToZero = true
@@ -209,35 +224,38 @@ func (r *jobReplacer) stop(ctx context.Context) error {
 		return err
 	}
 	_, err = r.follow(ctx, r.ordinal, r.s.Order.Title(r.ordinal)+" to stop",
-		func(_ context.Context, unit workload.Unit, _ *census.Census) (progress, error) {
-			if unit.Asked {
-				return r.startedByAnother(unit, "before its data was replaced"), nil
+		func(_ context.Context, current workload.Unit, _ *census.Census) (progress, error) {
+			if current.Asked { // the StatefulSet has been scaled up again
+				return r.startedByAnother(current, "before its data was replaced"), nil
 			}
-			return progress{Outcome: step.DoneIf(unit.Pod == nil, "its pod to be gone")}, nil
+			return progress{Outcome: step.DoneIf(current.Pod == nil, "its pod to be gone")}, nil
 		})
 	return err
 }
 
-// await follows the Job of the current stage, and returns its last report.
-func (r *jobReplacer) await(ctx context.Context, what string) (*nodeapi.Sync, error) {
-	return r.follow(ctx, r.ordinal, what+r.s.Order.Title(r.ordinal),
-		func(ctx context.Context, unit workload.Unit, _ *census.Census) (progress, error) {
-			if unit.Asked {
-				return r.startedByAnother(unit, "while Job "+r.name()+" used its volume"), nil
+// awaitJob waits for the Job of the current stage, and returns its last report. waitPrefix begins the wait's
+// description.
+func (r *jobReplacer) await(ctx context.Context, waitPrefix string) (*nodeapi.Sync, error) {
+	return r.follow(ctx, r.ordinal, waitPrefix+r.s.Order.Title(r.ordinal),
+		func(ctx context.Context, current workload.Unit, _ *census.Census) (progress, error) {
+			if current.Asked { // the StatefulSet has been scaled up again
+				return r.startedByAnother(current, "while Job "+r.name()+" used its volume"), nil
 			}
 			return r.poll(ctx)
 		})
 }
 
-// startedByAnother fails a resync whose StatefulSet another client has scaled up again.
-func (r *jobReplacer) startedByAnother(unit workload.Unit, when string) progress {
-	return progress{Outcome: step.Failed(fault.New(fault.Refused, "%s has started the pod %s", unit.OtherWriter(), when).
+// failOnUnexpectedStart fails a resync whose StatefulSet another client has scaled up again.
+func (r *jobReplacer) startedByAnother(current workload.Unit, stageDescription string) progress {
+	return progress{Outcome: step.Failed(fault.New(fault.Refused, "%s has started the pod %s", current.OtherWriter(), stageDescription).
 		Hint("suspend the tool that manages %s during the resync, and %s", r.s.Order.Workload(r.ordinal), remedy.CommandAgain))}
 }
 
+// pollJob reads the Job, its pods and the newest pod's log once.
 func (r *jobReplacer) poll(ctx context.Context) (progress, error) {
 	ns := r.s.Clients.Namespace
-	pods, err := r.pods(ctx, r.name()) // before the Job, whose status records a pod's exit before the pod is gone
+	// Read the pods before the Job. The Job's status records a pod's exit before the pod is gone, so no exit is missed.
+	pods, err := r.pods(ctx, r.name())
 	if err != nil {
 		return progress{}, err
 	}
@@ -251,13 +269,13 @@ func (r *jobReplacer) poll(ctx context.Context) (progress, error) {
 			return progress{}, err
 		}
 	}
-	p := jobProgress(job, pods, r.job(), log.Sync)
+	result := jobProgress(job, pods, r.job(), log.Sync)
 	if len(pods) > 0 { // the Job has the chain node's fsGroup, so the kubelet may be changing the volume's ownership
 		if phase := workload.OwnershipChange(ctx, r.s.ClientsOf(r.ordinal), newest(pods)); phase != "" {
-			p.Waiting, p.mark = p.Waiting+": "+phase, phase
+			result.Waiting, result.mark = result.Waiting+": "+phase, phase
 		}
 	}
-	return p, nil
+	return result, nil
 }
 
 func newest(pods []corev1.Pod) *corev1.Pod {
@@ -266,55 +284,59 @@ func newest(pods []corev1.Pod) *corev1.Pod {
 
 // jobProgress derives the progress of a Job from its pods, and from the last report of the newest pod.
 func jobProgress(job *batchv1.Job, pods []corev1.Pod, request nodeapi.Resync, report *nodeapi.Sync) progress {
-	p := progressFromReport(request.ID, report)
-	p.Done = job.Status.Succeeded > 0 // the node can start only after the Job has ended
-	if p.Done {
-		return p
+	result := progressFromReport(request.ID, report)
+	result.Done = job.Status.Succeeded > 0 // the node can start only after the Job has ended
+	if result.Done {
+		return result
 	}
 	switch {
-	case restorejob.Retried(job) && p.report == nil: // the volume may be in any state, which only another Job can read
-		p.Waiting, p.canRevert = "the next pod of Job "+job.Name, !request.DeleteFirst
+	case restorejob.Retried(job) && result.report == nil: // an earlier pod may have left the volume in any state, which only the next pod can report
+		result.Waiting = "the next pod of Job " + job.Name
+		result.canRevert = !request.DeleteFirst
 	case !restorejob.Retried(job) && !slices.ContainsFunc(pods, hasStarted):
-		p.Waiting, p.canRevert, p.untouched = "a pod of Job "+job.Name+" to start", true, request.Conclude == ""
+		result.Waiting = "a pod of Job " + job.Name + " to start"
+		result.canRevert = true
+		result.untouched = request.Conclude == ""
 	}
 	if len(pods) > 0 {
 		pod := newest(pods)
-		p.Waiting = cmp.Or(workload.Trouble(pod), p.Waiting)
+		result.Waiting = cmp.Or(workload.Trouble(pod), result.Waiting)
 		if exit := workload.LastExit(pod); exit != nil && exit.ExitCode != 0 {
-			p.Waiting = fmt.Sprintf("pod %s exited with code %d: %s", pod.Name, exit.ExitCode, gate.LastLine(exit.Message))
+			result.Waiting = fmt.Sprintf("pod %s exited with code %d: %s", pod.Name, exit.ExitCode, gate.LastLine(exit.Message))
 		}
 	}
 	// A Job that restores the previous data is never aborted, because the new data has already failed.
-	p.canRevert = p.canRevert && request.Conclude != nodeapi.Revert
-	if p.Failure == nil && restorejob.Failed(job, pods) {
-		p.Failure = fault.New(fault.TimedOut, "Job %s has failed: %s", job.Name, p.Waiting)
+	result.canRevert = result.canRevert && request.Conclude != nodeapi.Revert
+	if result.Failure == nil && restorejob.Failed(job, pods) {
+		result.Failure = fault.New(fault.TimedOut, "Job %s has failed: %s", job.Name, result.Waiting)
 		if request.Conclude == "" {
-			p.Failure = revertError{p.Failure} // the Job may have replaced part of the data
+			result.Failure = revertError{result.Failure} // the Job may have replaced part of the data
 		}
 	}
-	return p
+	return result
 }
 
-func hasStarted(p corev1.Pod) bool {
-	return slices.ContainsFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
-		return c.State.Waiting == nil || c.RestartCount > 0
+func hasStarted(pod corev1.Pod) bool {
+	return slices.ContainsFunc(pod.Status.ContainerStatuses, func(status corev1.ContainerStatus) bool {
+		return status.State.Waiting == nil || status.RestartCount > 0
 	})
 }
 
-func (r *jobReplacer) pods(ctx context.Context, job string) ([]corev1.Pod, error) {
+func (r *jobReplacer) pods(ctx context.Context, jobName string) ([]corev1.Pod, error) {
 	ns := r.s.Clients.Namespace
 	list, err := r.s.ClientsOf(r.ordinal).Kube.CoreV1().Pods(ns).List(ctx,
-		metav1.ListOptions{LabelSelector: batchv1.JobNameLabel + "=" + job})
+		metav1.ListOptions{LabelSelector: batchv1.JobNameLabel + "=" + jobName})
 	if err != nil {
 		return nil, kube.Explain(err, "list", "pods", ns, "")
 	}
 	return list.Items, nil
 }
 
-// jobStopLimit bounds the wait for a Job's pods to terminate. It exceeds their grace period.
+// jobStopTimeout bounds the wait for a Job's pods to terminate. It exceeds their grace period.
 const jobStopLimit = 2 * time.Minute
 
-// withdraw deletes the Jobs, and then starts the node. The node must never share its volume with a Job.
+// removeRequest deletes the Jobs of all stages, and then starts the chain node. The node must never share its volume
+// with a Job.
 func (r *jobReplacer) withdraw(ctx context.Context) error {
 	if err := r.deleteJobs(ctx, "", nodeapi.Revert, nodeapi.Discard); err != nil {
 		return err
@@ -325,31 +347,32 @@ func (r *jobReplacer) withdraw(ctx context.Context) error {
 	return gate.StartNode(ctx, r.s, admission.Resync, r.ordinal)
 }
 
-// revertStagedImage takes the image of a future upgrade out of the pod template before the node starts (see
-// rollout.Facts.BeforeStart). It reads the ValidatorNetwork again, because the user may have declared the upgrade
-// during this run.
+// revertStagedImage takes the image of a future chain upgrade out of the pod template, so that the node does not start
+// with that image too early (see rollout.Facts.BeforeStart). It reads the ValidatorNetwork again, because the user may
+// have declared the upgrade during this run.
 func (r *jobReplacer) revertStagedImage(ctx context.Context) error {
-	n, err := r.s.Store.Get(ctx)
-	if err != nil || len(rollout.FutureUpgrades(n)) == 0 {
+	vnet, err := r.s.Store.Get(ctx)
+	if err != nil || len(rollout.FutureUpgrades(vnet)) == 0 {
 		return err
 	}
-	u, err := r.Units(ctx)
+	workloads, err := r.Units(ctx)
 	if err != nil {
 		return err
 	}
-	plans := rollout.Of(n, u).BeforeStart(r.ordinal)
-	if len(plans) == 0 {
+	templateChanges := rollout.Of(vnet, workloads).BeforeStart(r.ordinal)
+	if len(templateChanges) == 0 {
 		return nil
 	}
-	if err := r.Apply(ctx, plans); err != nil {
+	if err := r.Apply(ctx, templateChanges); err != nil {
 		return err
 	}
-	gate.ReportReverted(ctx, r.s, u, plans)
+	gate.ReportReverted(ctx, r.s, workloads, templateChanges)
 	_, err = r.Units(ctx)
 	return err
 }
 
-// deleteJobs deletes the Jobs of these stages, and waits until their pods are gone.
+// deleteJobs deletes the Jobs of the given stages, and waits until their pods are gone. The empty stage is the Job that
+// replaces the data.
 func (r *jobReplacer) deleteJobs(ctx context.Context, stages ...nodeapi.Conclusion) error {
 	ns, request := r.s.Clients.Namespace, r.job()
 	for _, request.Conclude = range stages {

@@ -26,8 +26,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// nodeReplacer replaces the chain data through rollcall-node, the wrapper that starts the chain binary in the pod.
-// It writes the request into the wrapper's settings ConfigMap, and restarts the pod.
+// This file implements a resync, the replacement of a validator's chain data, for pods that run rollcall-node. That
+// wrapper starts the chain binary, and can replace the data first. Rollcall writes a request into the wrapper's
+// settings ConfigMap, restarts the pod, and reads the wrapper's reports from the pod's log.
+
+// wrapperReplacer replaces one validator's chain data through rollcall-node.
 type nodeReplacer struct {
 	*resyncer
 	ordinal int
@@ -36,52 +39,56 @@ type nodeReplacer struct {
 // errRequestNotSeen ends the wait for a pod that runs, but reports no result for the request.
 var errRequestNotSeen = errors.New("the pod has started without the request")
 
-// errStaleRequest ends the wait for a pod that works on a request which was withdrawn.
+// errStaleRequest ends the wait for a pod that works on a request which has already been removed from the ConfigMap.
 var errStaleRequest = errors.New("the pod has started with the withdrawn request")
 
 // snapshotSearchTimeout is how long a node on a halted chain may search for an existing state sync snapshot.
 const snapshotSearchTimeout = 15 * time.Second
 
-// requestAttempts bounds how often a pod is replaced because its kubelet served a stale ConfigMap.
+// maxRequestAttempts bounds how often a pod is replaced because its kubelet served a stale ConfigMap.
 const requestAttempts = 3
 
-// checkNodeReplacer refuses a request that rollcall-node would not get, or could not carry out.
+// checkWrapperCanResync returns an error for a request that rollcall-node would not get, or could not carry out.
+// planned is the status record of the resync.
 func (rs *resyncer) checkNodeReplacer(
-	ctx context.Context, c *census.Census, v census.Validator, t *v1alpha1.Transition, r v1alpha1.ResyncRequest,
+	ctx context.Context, observed *census.Census, validator census.Validator, planned *v1alpha1.Transition, request v1alpha1.ResyncRequest,
 ) error {
-	if v.Pod != nil && t.FromRevision == t.ToRevision {
-		log, err := rs.reports(ctx, v.Pod)
+	// If the next pod keeps the current pod's template, the current log shows what its rollcall-node supports.
+	if validator.Pod != nil && planned.FromRevision == planned.ToRevision {
+		log, err := rs.reports(ctx, validator.Pod)
 		if err != nil {
 			return err
 		}
-		if !nodepod.Runs(workload.NodeContainer(v.Pod)) || log.Prepared != nil && log.Prepared.SnapshotInterval == nil {
-			return tooOld(c.Title(v.Ordinal), rs.s.Order.Name(v.Ordinal))
+		predatesResync := log.Prepared != nil && log.Prepared.SnapshotInterval == nil // the oldest versions do not log this field
+		if !nodepod.Runs(workload.NodeContainer(validator.Pod)) || predatesResync {
+			return tooOld(observed.Title(validator.Ordinal), rs.s.Order.Name(validator.Ordinal))
 		}
 		// An older rollcall-node can neither restore the previous data nor resolve a variable in the URL.
 		olderRelease := log.Prepared != nil && !log.Prepared.Reverts
-		if olderRelease && len(chain.CredentialVariables(r.Snapshot)) > 0 {
-			return fault.New(fault.Refused, "the rollcall-node of %s cannot take a snapshot's URL from a variable", c.Title(v.Ordinal)).
+		if olderRelease && len(chain.CredentialVariables(request.Snapshot)) > 0 {
+			return fault.New(fault.Refused, "the rollcall-node of %s cannot take a snapshot's URL from a variable", observed.Title(validator.Ordinal)).
 				Hint("%s, then run: %s", remedy.UpdateRollcallNode.As("update the rollcall-node image in the pod template"),
-					remedy.Roll(rs.s.Order.Name(v.Ordinal)).With(operation.ParamNoRollback, true))
+					remedy.Roll(rs.s.Order.Name(validator.Ordinal)).With(operation.ParamNoRollback, true))
 		}
-		riskAccepted := r.DeleteFirst || r.KeepOld
-		if olderRelease && plan.DataMayWork(c, v) &&
-			!c.Halted() && !riskAccepted {
+		riskAccepted := request.DeleteFirst || request.KeepOld
+		if olderRelease && plan.DataMayWork(observed, validator) && !observed.Halted() && !riskAccepted {
 			return fault.New(fault.Refused, "the chain data of %s may work, and its rollcall-node deletes that data before the new data works",
-				c.Title(v.Ordinal)).
+				observed.Title(validator.Ordinal)).
 				Hint("accept that risk with --delete-first, or %s and run: %s",
-					remedy.UpdateRollcallNode.As("update the rollcall-node image in the pod template"), remedy.Roll(rs.s.Order.Name(v.Ordinal)))
+					remedy.UpdateRollcallNode.As("update the rollcall-node image in the pod template"), remedy.Roll(rs.s.Order.Name(validator.Ordinal)))
 		}
 	}
 	var noSnapshots *fault.Error
-	if r.Snapshot == "" && errors.As(nodepod.RequireSnapshots(ctx, rs.s.Clients, otherSyncedPods(c, v.Ordinal)), &noSnapshots) {
+	if request.Snapshot == "" && errors.As(nodepod.RequireSnapshots(ctx, rs.s.Clients, otherSyncedPods(observed, validator.Ordinal)), &noSnapshots) {
 		return noSnapshots.Hint("%s; or use an archive: %s",
-			noSnapshots.Advice, remedy.Resync(rs.s.Order.Name(v.Ordinal)).With(operation.ParamSnapshot, "URL"))
+			noSnapshots.Advice, remedy.Resync(rs.s.Order.Name(validator.Ordinal)).With(operation.ParamSnapshot, "URL"))
 	}
 	if !rs.s.HasRunAccount() {
 		return nil
 	}
-	return (&nodeReplacer{rs, v.Ordinal}).write(ctx, nil, metav1.DryRunAll)
+	// Test the permission to write the ConfigMap with a dry run.
+	dryRunReplacer := &nodeReplacer{resyncer: rs, ordinal: validator.Ordinal}
+	return dryRunReplacer.write(ctx, nil, metav1.DryRunAll)
 }
 
 func tooOld(title, name string) error {
@@ -90,18 +97,20 @@ func tooOld(title, name string) error {
 			remedy.Roll(name).With(operation.ParamNoRollback, true))
 }
 
-// reports returns what rollcall-node has logged in a pod's current container. A container that has
-// not started has no log.
-func (rs *resyncer) reports(ctx context.Context, p *corev1.Pod) (nodeapi.Log, error) {
-	head, err := workload.LogHead(ctx, rs.s.Clients, p)
+// readReports returns what rollcall-node has logged in a pod's current container. A container that has not started has
+// no log.
+func (rs *resyncer) reports(ctx context.Context, pod *corev1.Pod) (nodeapi.Log, error) {
+	head, err := workload.LogHead(ctx, rs.s.Clients, pod)
 	if errors.Is(err, workload.ErrNoLogs) {
 		return nodeapi.Log{}, fault.New(fault.Config, "a resync is followed in the pod's log").Wrap(err).
 			Hint("grant the permission: %s", remedy.Doctor())
 	}
-	tail, _ := workload.LogTail(ctx, rs.s.Clients, p)
+	tail, _ := workload.LogTail(ctx, rs.s.Clients, pod)
 	return nodeapi.ReadLog(head + "\n" + tail), nil
 }
 
+// installNewData writes the request, restarts the pod, and waits until rollcall-node has put the new data in place. If
+// the pod starts without the request, it tries again.
 func (r *nodeReplacer) replace(ctx context.Context) (*nodeapi.Sync, error) {
 	for attempt := 1; ; attempt++ {
 		if err := r.write(ctx, new(r.request(r.ordinal).Encode())); err != nil {
@@ -114,15 +123,17 @@ func (r *nodeReplacer) replace(ctx context.Context) (*nodeapi.Sync, error) {
 		}
 		waitingSince := time.Now()
 		report, err := r.followPod(ctx, "the new chain data of "+r.s.Order.Title(r.ordinal),
-			func(ctx context.Context, pod *corev1.Pod, c *census.Census) (progress, error) {
-				p, err := r.poll(ctx, pod)
-				awaitsSnapshot := p.report != nil && p.report.Phase == nodeapi.WaitingForSnapshot
-				if c == nil || !c.Halted() || !awaitsSnapshot {
+			func(ctx context.Context, pod *corev1.Pod, observed *census.Census) (progress, error) {
+				result, err := r.poll(ctx, pod)
+				// A halted chain creates no state sync snapshots, so give up if the node does not find an existing
+				// snapshot soon.
+				awaitsSnapshot := result.report != nil && result.report.Phase == nodeapi.WaitingForSnapshot
+				if observed == nil || !observed.Halted() || !awaitsSnapshot {
 					waitingSince = time.Now()
 				} else if time.Since(waitingSince) > snapshotSearchTimeout {
-					p.Failure = revertError{r.refuseStateSyncWhileHalted(ctx, c, r.ordinal)}
+					result.Failure = revertError{r.refuseStateSyncWhileHalted(ctx, observed, r.ordinal)}
 				}
-				return p, err
+				return result, err
 			})
 		if !errors.Is(err, errRequestNotSeen) {
 			return report, err
@@ -134,70 +145,77 @@ func (r *nodeReplacer) replace(ctx context.Context) (*nodeapi.Sync, error) {
 	}
 }
 
-// followPod polls the validator's new pod. If that pod has started with a stale ConfigMap, followPod records it as
-// the pod to replace.
+// awaitNewPod waits for the validator's new pod, and polls it until it has a result. If that pod has started with a
+// stale ConfigMap, it is recorded in the status as the next pod to replace.
 func (r *nodeReplacer) followPod(
-	ctx context.Context, what string, poll func(context.Context, *corev1.Pod, *census.Census) (progress, error),
+	ctx context.Context, description string, poll func(context.Context, *corev1.Pod, *census.Census) (progress, error),
 ) (*nodeapi.Sync, error) {
 	var pod *corev1.Pod
-	report, cause := r.follow(ctx, r.ordinal, what, func(ctx context.Context, unit workload.Unit, c *census.Census) (progress, error) {
-		pod = unit.Pod
+	report, cause := r.follow(ctx, r.ordinal, description, func(ctx context.Context, current workload.Unit, observed *census.Census) (progress, error) {
+		pod = current.Pod
 		if pod == nil || pod.DeletionTimestamp != nil || string(pod.UID) == r.Pending(r.ordinal).Pod {
 			return progress{Outcome: step.Waiting("its new pod")}, nil
 		}
-		return poll(ctx, pod, c)
+		return poll(ctx, pod, observed)
 	})
 	if errors.Is(cause, errRequestNotSeen) || errors.Is(cause, errStaleRequest) {
-		if err := r.Edit(ctx, roster.Ordinals{r.ordinal}, func(t *v1alpha1.Transition) { t.Pod = string(pod.UID) }); err != nil {
+		if err := r.Edit(ctx, roster.Ordinals{r.ordinal}, func(pending *v1alpha1.Transition) { pending.Pod = string(pod.UID) }); err != nil {
 			return nil, err
 		}
 	}
 	return report, cause
 }
 
+// pollNewData reads the pod's log once, and returns the progress of the request.
 func (r *nodeReplacer) poll(ctx context.Context, pod *corev1.Pod) (progress, error) {
-	id := r.Pending(r.ordinal).Resync.ID
+	requestID := r.Pending(r.ordinal).Resync.ID
 	log, err := r.reports(ctx, pod)
-	p := progressFromReport(id, log.Sync)
+	result := progressFromReport(requestID, log.Sync)
 	switch {
-	case err != nil || p.Ends():
+	case err != nil || result.Ends():
+		// The result is already known.
 	case log.Prepared != nil && log.Prepared.SnapshotInterval == nil:
-		p.Failure = intactError{tooOld(r.s.Order.Title(r.ordinal), r.s.Order.Name(r.ordinal))}
-	case log.Prepared != nil && log.Prepared.Resync != id:
-		p.Failure = errRequestNotSeen
+		result.Failure = intactError{tooOld(r.s.Order.Title(r.ordinal), r.s.Order.Name(r.ordinal))}
+	case log.Prepared != nil && log.Prepared.Resync != requestID:
+		result.Failure = errRequestNotSeen
 	case !workload.Ready(pod), log.Prepared == nil && log.Sync == nil && !r.hasLog(ctx, pod):
-	case p.report != nil && p.report.Phase == nodeapi.StateSyncing:
-		p.Done = true // a return to the previous data would have ended the container
-	case log.Prepared != nil && log.Prepared.Reverts: // this rollcall-node logs its result repeatedly, so a later poll finds it
-	default: // the result is outside the head and tail of the log; the next container logs it again
-		p.Failure = errRequestNotSeen
+		// Keep waiting: the pod is still starting, or its log cannot be read.
+	case result.report != nil && result.report.Phase == nodeapi.StateSyncing:
+		result.Done = true // the pod is ready on the new data; a return to the previous data would have ended the container
+	case log.Prepared != nil && log.Prepared.Reverts:
+	// Keep waiting: this version of rollcall-node logs its result repeatedly, so a later poll finds it.
+	default:
+		// The result is in the middle of the log, of which only the head and the tail are read. Restart the pod, so
+		// that the next container logs the result again.
+		result.Failure = errRequestNotSeen
 	}
-	return p, err
+	return result, err
 }
 
 // catchUp waits until the node has synced. It also reads the reports of rollcall-node, which restores or deletes the
 // previous data by itself.
 func (r *nodeReplacer) catchUp(ctx context.Context) error {
-	return r.awaitSync(ctx, r.ordinal, func(ctx context.Context, pod *corev1.Pod, p *progress) error {
+	return r.awaitSync(ctx, r.ordinal, func(ctx context.Context, pod *corev1.Pod, result *progress) error {
 		request := r.Pending(r.ordinal).Resync
 		if pod == nil {
 			return nil
 		}
 		log, err := r.reports(ctx, pod)
-		last := progressFromReport(request.ID, log.Sync)
-		p.Failure = last.Failure
+		reported := progressFromReport(request.ID, log.Sync)
+		result.Failure = reported.Failure
 		if !request.Revertible {
 			return err
 		}
-		if last.report != nil && last.report.Phase == nodeapi.Replaced {
+		if reported.report != nil && reported.report.Phase == nodeapi.Replaced {
 			return r.noteReplaced(ctx, r.ordinal, false)
 		}
 		// A ready node runs on either the new or the previous data, and only its report shows which.
-		p.Done, p.canRevert = false, !workload.Ready(pod)
+		result.Done, result.canRevert = false, !workload.Ready(pod)
 		return err
 	})
 }
 
+// restorePreviousData removes the request and restarts the pod, which makes rollcall-node return to the previous data.
 func (r *nodeReplacer) revert(ctx context.Context) (*nodeapi.Sync, error) {
 	if err := r.withdraw(ctx); err != nil {
 		return nil, err
@@ -216,16 +234,16 @@ func (r *nodeReplacer) revert(ctx context.Context) (*nodeapi.Sync, error) {
 	}
 }
 
+// pollRevert reads the pod's log once, and returns the progress of the return to the previous data.
 func (r *nodeReplacer) pollRevert(ctx context.Context, pod *corev1.Pod, _ *census.Census) (progress, error) {
 	request := r.Pending(r.ordinal).Resync
 	log, err := r.reports(ctx, pod)
 	switch report := progressFromReport(request.ID, log.Sync).report; {
 	case report != nil && (report.Phase == nodeapi.Refused || report.Phase == nodeapi.Replaced):
 		return progress{Outcome: step.Done(), report: report}, nil
-	case report != nil || log.Prepared != nil && log.Prepared.Resync == request.ID:
+	case report != nil || (log.Prepared != nil && log.Prepared.Resync == request.ID):
 		return progress{Outcome: step.Failed(errStaleRequest)}, nil
-	case log.Prepared != nil && !log.Prepared.Reverts &&
-		!request.KeepOld && request.Snapshot != "":
+	case log.Prepared != nil && !log.Prepared.Reverts && !request.KeepOld && request.Snapshot != "":
 		return progress{
 			Outcome: step.Failed(fault.New(fault.TimedOut, "its rollcall-node is too old to report whether it has deleted the data")),
 		}, nil
@@ -233,23 +251,24 @@ func (r *nodeReplacer) pollRevert(ctx context.Context, pod *corev1.Pod, _ *censu
 	return progress{Outcome: step.DoneIf(log.Prepared != nil, "its node's first report")}, err
 }
 
-// hasLog is false while the kubelet cannot be reached.
+// hasLog reports whether the pod's log can be read. It cannot while the kubelet is unreachable.
 func (r *nodeReplacer) hasLog(ctx context.Context, pod *corev1.Pod) bool {
 	_, err := workload.LogTail(ctx, r.s.Clients, pod)
 	return err == nil
 }
 
+// removeRequest removes the validator's request from the settings ConfigMap.
 func (r *nodeReplacer) withdraw(ctx context.Context) error { return r.write(ctx, nil) }
 
-// write sets the validator's entry in the settings ConfigMap, or removes it if value is nil.
+// writeRequest sets the validator's entry in the settings ConfigMap, or removes the entry if value is nil.
 func (r *nodeReplacer) write(ctx context.Context, value *string, dryRun ...string) error {
-	set, err := workload.StatefulSetOf(ctx, r.s.Clients, r.s.Order, r.ordinal)
+	statefulSet, err := workload.StatefulSetOf(ctx, r.s.Clients, r.s.Order, r.ordinal)
 	if err != nil {
 		return err
 	}
-	name, err := nodepod.SettingsConfigMap(set.Spec.Template.Spec, workload.TemplateNode(set))
+	configMapName, err := nodepod.SettingsConfigMap(statefulSet.Spec.Template.Spec, workload.TemplateNode(statefulSet))
 	if err != nil {
-		return fault.New(fault.Config, "cannot pass a request to the rollcall-node of %s", workload.Of(set)).Wrap(err).
+		return fault.New(fault.Config, "cannot pass a request to the rollcall-node of %s", workload.Of(statefulSet)).Wrap(err).
 			Hint("%s, and %s", remedy.UpdateRollcallNode.As("mount a ConfigMap at that path in the pod template"), remedy.CommandAgain)
 	}
 	patch, err := json.Marshal(map[string]map[string]*string{"data": {nodeapi.ResyncEntry(r.s.Order.Name(r.ordinal)): value}})
@@ -263,8 +282,8 @@ func (r *nodeReplacer) write(ctx context.Context, value *string, dryRun ...strin
 				return err
 			}
 		}
-		_, err := r.s.ClientsOf(r.ordinal).Kube.CoreV1().ConfigMaps(ns).Patch(ctx, name, types.MergePatchType, patch,
+		_, err := r.s.ClientsOf(r.ordinal).Kube.CoreV1().ConfigMaps(ns).Patch(ctx, configMapName, types.MergePatchType, patch,
 			metav1.PatchOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
-		return kube.Explain(err, "patch", "configmaps", ns, name)
+		return kube.Explain(err, "patch", "configmaps", ns, configMapName)
 	})
 }

@@ -18,7 +18,8 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// Plan plans the replacement of one validator's chain data.
+// Plan checks and plans the replacement of one validator's chain data. confirmed is the user's consent to the deletion
+// of the previous data. A dry run, in which s.Held is nil because it holds no lock, needs no consent.
 func Plan(ctx context.Context, s *step.Session, opts planning.Options, source Source, confirmed bool) (step.Result, error) {
 	if s.Common.Resume {
 		return planning.Resume(ctx, s, opts)
@@ -37,51 +38,57 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 	if _, err := rs.Units(ctx); err != nil {
 		return step.Result{}, err
 	}
-	c, err := planning.Census(ctx, s)
+	observed, err := planning.Census(ctx, s)
 	if err != nil {
 		return step.Result{}, err
 	}
-	o, _ := s.Order.Ordinal(s.Common.Names[0]) // Session.Choose has checked the name
-	v := c.Get(o)
-	unlisted := network.Entry(s.Network, o) == nil && s.Held != nil && !roster.IsFollower(o)
-	if v == nil || unlisted {
+	ordinal, _ := s.Order.Ordinal(s.Common.Names[0]) // the name was validated when the session was set up
+	validator := observed.Get(ordinal)
+	missingFromRoster := network.Entry(s.Network, ordinal) == nil && s.Held != nil && !roster.IsFollower(ordinal) // non-validator nodes are never in status.roster
+	if validator == nil || missingFromRoster {
 		return step.Result{}, fault.New(fault.Config, "%s is not a validator of this network yet", s.Common.Names[0]).
 			Hint("list the validators with: %s", remedy.Status())
 	}
-	r := plan.Resyncing{Source: Describe(request), KeepOld: request.KeepOld, DeleteFirst: request.DeleteFirst, Run: s.Common.RunUID}
-	if rs.continues(o, c.Units.Each[o], request) {
-		return planning.Accept(ctx, s, plan.MakeResync(c, *v, r))
+	resyncPlan := plan.Resyncing{Source: Describe(request), KeepOld: request.KeepOld, DeleteFirst: request.DeleteFirst, Run: s.Common.RunUID}
+	if rs.continues(ordinal, observed.Units.Each[ordinal], request) {
+		return planning.Accept(ctx, s, plan.MakeResync(observed, *validator, resyncPlan))
 	}
-	rs.compareAppHashes(ctx, c, o, request)
-	s.ReadMeshFor(ctx, c, roster.Ordinals{o})
-	mayMiss, err := rs.jailBudget(ctx, c, v)
+	rs.compareAppHashes(ctx, observed, ordinal, request)
+	// Read the peer connections, which show whether another validator depends on this node.
+	s.ReadMeshFor(ctx, observed, roster.Ordinals{ordinal})
+	blocksLeft, err := rs.jailBudget(ctx, observed, validator)
 	if err != nil {
 		return step.Result{}, err
 	}
-	if c.Signs(*v) {
-		r.MayMiss = max(0, mayMiss)
+	if observed.Signs(*validator) {
+		resyncPlan.MayMiss = max(0, blocksLeft)
 	}
-	r.DeleteFirst = r.DeleteFirst || !plan.DataMayWork(c, *v)
-	_, err = upgrade.RefuseNear(ctx, s, c)
+	// Data that cannot work anyway need not be kept until the new data works.
+	resyncPlan.DeleteFirst = resyncPlan.DeleteFirst || !plan.DataMayWork(observed, *validator)
+	// Refuse a resync shortly before a chain upgrade.
+	_, err = upgrade.RefuseNear(ctx, s, observed)
 	if err == nil {
-		r.Pause, err = plan.ResyncPauses(c, *v, plan.RefuseResync(s.Network, c, v, mayMiss), s.MayPause())
+		// If the chain needs this validator for its quorum, the resync is allowed only if the user accepts a pause of
+		// the chain.
+		resyncPlan.Pause, err = plan.ResyncPauses(observed, *validator, plan.RefuseResync(s.Network, observed, validator, blocksLeft), s.MayPause())
 	}
 	if err == nil {
-		err = rs.admit(ctx, c, *v, request)
+		err = rs.admit(ctx, observed, *validator, request)
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
-	return planning.Accept(ctx, s, plan.MakeResync(c, *v, r))
+	return planning.Accept(ctx, s, plan.MakeResync(observed, *validator, resyncPlan))
 }
 
-// admit refuses a resync whose restart or image would fail the safety checks of package gate.
-func (rs *resyncer) admit(ctx context.Context, c *census.Census, v census.Validator, request v1alpha1.ResyncRequest) error {
-	t, err := rs.planTransition(ctx, c, v, request)
+// checkRestart returns an error if the restart for the resync, or the pod's image, would fail the safety checks of
+// package gate.
+func (rs *resyncer) admit(ctx context.Context, observed *census.Census, validator census.Validator, request v1alpha1.ResyncRequest) error {
+	planned, err := rs.planTransition(ctx, observed, validator, request)
 	if err != nil {
 		return err
 	}
-	_, err = gate.PlanImages(ctx, rs.s, c, gate.RestartOf(v.Ordinal, t))
+	_, err = gate.PlanImages(ctx, rs.s, observed, gate.RestartOf(validator.Ordinal, planned))
 	return err
 }
 

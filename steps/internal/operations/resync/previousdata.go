@@ -19,27 +19,30 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// A pod without the wrapper rollcall-node cannot restore its previous chain data or delete it. This file does either
-// with a second Job, the conclusion of the resync. The pod stops again for that Job, because a volume may allow only
-// one pod.
+// This file covers the second half of a resync, the replacement of a validator's chain data, for a pod without the
+// wrapper rollcall-node. A first Job has installed the new data and kept the previous data on the volume. The chain
+// node now starts on the new data. If that works, a follow-up Job deletes the previous data; otherwise a follow-up Job
+// restores it. The status records that choice as the Conclusion. The pod stops again for the follow-up Job, because a
+// volume may allow only one pod.
 
-// confirmBlocks is the number of blocks that a node must store on the new data. The header of the second block
-// confirms the app hash that the node has computed for the first.
+// confirmBlocks is the number of blocks that a node must store before its new data counts as working. The header of the
+// second block confirms the app hash that the node has computed for the first.
 const confirmBlocks = 2
 
-// errNoPeers ends the wait for a node that has no peers, so that it is restarted to dial them again. Its data is not
-// the cause. See restart.Runner.Reconnect.
+// errNoPeers ends the wait for a node that has no peers, so that the node is restarted and dials them again. Its data
+// is not the cause. See restart.Runner.Reconnect.
 var errNoPeers = errors.New("the node has no peers")
 
-// catchUp starts the node on the new data. Once that data works, it deletes the previous data, unless the user keeps
-// it.
+// catchUp starts the node on the new data. Once that data works, it deletes the previous data, unless the user has
+// asked to keep it.
 func (r *jobReplacer) catchUp(ctx context.Context) error {
 	if r.Pending(r.ordinal).Resync.Conclusion == "" {
-		confirmed, err := r.start(ctx)
-		if request := r.Pending(r.ordinal).Resync; err != nil || !request.Revertible || request.KeepOld {
+		newDataWorks, err := r.start(ctx)
+		request := r.Pending(r.ordinal).Resync
+		if err != nil || !request.Revertible || request.KeepOld {
 			return err
 		}
-		if obstacle := r.refuseDiscard(ctx, confirmed); obstacle != nil {
+		if obstacle := r.refuseDiscard(ctx, newDataWorks); obstacle != nil {
 			r.warnOfKeptData(ctx, obstacle)
 			return nil
 		}
@@ -52,7 +55,7 @@ func (r *jobReplacer) catchUp(ctx context.Context) error {
 	} else if err != nil {
 		r.warnOfKeptData(ctx, err)
 	}
-	err := r.Edit(ctx, roster.Ordinals{r.ordinal}, func(t *v1alpha1.Transition) { t.Resync.Revertible, t.Resync.Conclusion = false, "" })
+	err := r.Edit(ctx, roster.Ordinals{r.ordinal}, func(pending *v1alpha1.Transition) { pending.Resync.Revertible, pending.Resync.Conclusion = false, "" })
 	if err == nil {
 		err = r.forgetRunningPod(ctx)
 	}
@@ -62,50 +65,51 @@ func (r *jobReplacer) catchUp(ctx context.Context) error {
 	return err
 }
 
-// forgetRunningPod clears the pod UID in the resync's status record if that pod was not stopped after all. The
-// running pod then counts as the new pod.
+// forgetRunningPod handles a pod that was marked for replacement, but was not stopped after all. It clears that pod's
+// UID in the status, so that the running pod counts as the new pod.
 func (r *jobReplacer) forgetRunningPod(ctx context.Context) error {
-	u, err := r.Units(ctx)
-	if err != nil || !gate.Untouched(u.Each[r.ordinal], r.Pending(r.ordinal)) {
+	workloads, err := r.Units(ctx)
+	if err != nil || !gate.Untouched(workloads.Each[r.ordinal], r.Pending(r.ordinal)) {
 		return err
 	}
-	return r.Edit(ctx, roster.Ordinals{r.ordinal}, func(t *v1alpha1.Transition) { t.Pod = "" })
+	return r.Edit(ctx, roster.Ordinals{r.ordinal}, func(pending *v1alpha1.Transition) { pending.Pod = "" })
 }
 
-// start starts the pod and waits until its node has synced. confirmed is true if the node has also
-// executed blocks, which a halted chain does not allow.
-func (r *jobReplacer) start(ctx context.Context) (confirmed bool, err error) {
+// startAndSync starts the pod and waits until its node has synced. newDataWorks is true if the node has also executed
+// new blocks, which is impossible on a halted chain.
+func (r *jobReplacer) start(ctx context.Context) (newDataWorks bool, err error) {
 	if err := r.withdraw(ctx); err != nil {
 		return false, err
 	}
-	nodes, revertible := roster.Ordinals{r.ordinal}, r.Pending(r.ordinal).Resync.Revertible
+	ordinals, revertible := roster.Ordinals{r.ordinal}, r.Pending(r.ordinal).Resync.Revertible
 	for redials := 0; ; redials++ {
-		var first int64
-		connected := time.Now()
-		err := r.awaitSync(ctx, r.ordinal, func(ctx context.Context, pod *corev1.Pod, p *progress) error {
+		var initialHeight int64
+		lastConnectedAt := time.Now()
+		err := r.awaitSync(ctx, r.ordinal, func(ctx context.Context, pod *corev1.Pod, result *progress) error {
 			if err := r.refuseMoved(pod); err != nil {
 				return err
 			}
-			node, responds := r.NodesOf(ctx, nil, nodes)[r.ordinal]
-			if first == 0 {
-				first = node.Height
+			node, responds := r.NodesOf(ctx, nil, ordinals)[r.ordinal]
+			if initialHeight == 0 {
+				initialHeight = node.Height
 			}
-			confirmed, p.canRevert = first > 0 && node.Height >= first+confirmBlocks, revertible
-			if p.Done && revertible &&
-				!confirmed && !r.Last.Halted() {
-				p.Done, p.Waiting = false, "its node to execute new blocks"
+			newDataWorks = initialHeight > 0 && node.Height >= initialHeight+confirmBlocks
+			result.canRevert = revertible
+			if result.Done && revertible && !newDataWorks && !r.Last.Halted() {
+				result.Done, result.Waiting = false, "its node to execute new blocks"
 			}
-			if !responds || node.Peers > 0 || p.Done {
-				connected = time.Now()
-			} else if time.Since(connected) > restart.DNSCacheTime && redials < restart.MaxRedials {
-				p.Failure = errNoPeers
+			if !responds || node.Peers > 0 || result.Done {
+				lastConnectedAt = time.Now()
+			} else if time.Since(lastConnectedAt) > restart.DNSCacheTime && redials < restart.MaxRedials {
+				result.Failure = errNoPeers
 			}
 			return nil
 		})
 		if !errors.Is(err, errNoPeers) {
-			return confirmed, err
+			return newDataWorks, err
 		}
 		r.s.Log.Warn("restarting " + r.s.Order.Name(r.ordinal) + ", which has no peers")
+		// An empty conclusion only marks the current pod for replacement.
 		if err := r.recordConclusion(ctx, r.ordinal, ""); err != nil {
 			return false, err
 		}
@@ -115,34 +119,35 @@ func (r *jobReplacer) start(ctx context.Context) (confirmed bool, err error) {
 	}
 }
 
-// refuseMoved ends a resync whose node has started on another hostPath than the one with the new data.
+// checkSameKubernetesNode returns an error if the pod uses a hostPath volume, and has started on another Kubernetes
+// node than the node that has the new data.
 func (r *jobReplacer) refuseMoved(pod *corev1.Pod) error {
-	host := r.Pending(r.ordinal).Resync.KubernetesNode
-	if host == "" || pod == nil {
+	dataNode := r.Pending(r.ordinal).Resync.KubernetesNode
+	if dataNode == "" || pod == nil {
 		return nil
 	}
-	if pod.Spec.NodeName == "" || pod.Spec.NodeName == host {
+	if pod.Spec.NodeName == "" || pod.Spec.NodeName == dataNode {
 		return nil
 	}
 	return fault.New(fault.Refused, "pod %s runs on Kubernetes node %s, but its hostPath with the chain data and the signing state is on %s",
-		pod.Name, pod.Spec.NodeName, host).
+		pod.Name, pod.Spec.NodeName, dataNode).
 		Hint("add a nodeSelector for %s to the pod template, then run: %s",
-			host, remedy.Roll(r.s.Order.Name(r.ordinal)).With(operation.ParamNoRollback, true))
+			dataNode, remedy.Roll(r.s.Order.Name(r.ordinal)).With(operation.ParamNoRollback, true))
 }
 
-// refuseDiscard returns why the pod must not stop again for the deletion of the previous data, or nil if it may.
-func (r *jobReplacer) refuseDiscard(ctx context.Context, confirmed bool) error {
-	if !confirmed {
+// checkSafeToDiscard returns an error if the pod must not stop again for the deletion of the previous data.
+func (r *jobReplacer) refuseDiscard(ctx context.Context, newDataWorks bool) error {
+	if !newDataWorks {
 		return errors.New("no new block has proven the new data")
 	}
-	c, err := r.Census(ctx, r.ordinal)
-	if err != nil || c.Interval <= 0 {
+	observed, err := r.Census(ctx, r.ordinal)
+	if err != nil || observed.Interval <= 0 {
 		return errors.Join(errors.New("the chain's pace is unknown"), err)
 	}
-	const restarts = 3 // the pod, the Job, and a margin
+	const restartsNeeded = 3 // the time of one restart each for the pod, for the Job, and as a margin
 	// Query the chain, because no jail deadline was recorded if the validator was not signing before the resync.
-	blocks, err := gate.JailBudget(ctx, r.s, c, c.Get(r.ordinal))
-	if err != nil || blocks >= 0 && blocks < restarts*r.RestartBlocks(c) {
+	blocksLeft, err := gate.JailBudget(ctx, r.s, observed, observed.Get(r.ordinal))
+	if err != nil || (blocksLeft >= 0 && blocksLeft < restartsNeeded*r.RestartBlocks(observed)) {
 		return errors.New("another restart could get the validator jailed")
 	}
 	return nil
@@ -156,6 +161,7 @@ func (r *jobReplacer) warnOfKeptData(ctx context.Context, cause error) {
 	r.s.Event(ctx, network.Warning, "PreviousDataKept", text.String())
 }
 
+// restorePreviousData runs the follow-up Job that restores the previous data, and returns its report.
 func (r *jobReplacer) revert(ctx context.Context) (*nodeapi.Sync, error) {
 	switch report, err := r.runConclusion(ctx, "the previous chain data of "); {
 	case report != nil && (report.Phase == nodeapi.Refused || report.Phase == nodeapi.Replaced):
@@ -166,8 +172,9 @@ func (r *jobReplacer) revert(ctx context.Context) (*nodeapi.Sync, error) {
 	return nil, fault.New(fault.TimedOut, "the log of Job %s has no result", r.name())
 }
 
-// runConclusion stops the pod and the first Job, and runs the Job for the recorded conclusion.
-func (r *jobReplacer) runConclusion(ctx context.Context, what string) (*nodeapi.Sync, error) {
+// runFollowUpJob stops the pod and the first Job, and runs the Job that restores or deletes the previous data.
+// waitPrefix begins the wait's description.
+func (r *jobReplacer) runConclusion(ctx context.Context, waitPrefix string) (*nodeapi.Sync, error) {
 	err := r.deleteJobs(ctx, "")
 	if err == nil {
 		err = r.stop(ctx)
@@ -178,5 +185,5 @@ func (r *jobReplacer) runConclusion(ctx context.Context, what string) (*nodeapi.
 	if err != nil {
 		return nil, err
 	}
-	return r.await(ctx, what)
+	return r.await(ctx, waitPrefix)
 }

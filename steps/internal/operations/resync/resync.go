@@ -1,4 +1,5 @@
-// Package resync checks, plans, executes and finishes the replacement of a validator's chain data.
+// Package resync checks, plans, executes and finishes a resync: the replacement of a validator's chain data by state
+// sync, from a snapshot archive or from another validator.
 package resync
 
 import (
@@ -21,70 +22,74 @@ import (
 type resyncer struct {
 	*restart.Runner
 	s *step.Session
-	// decided is the time at which begin found that the chain keeps its quorum without the node. It is zero once the
-	// node was stopped.
+	// quorumCheckedAt is the time at which beginWhenSafe found that the chain keeps its quorum without the validator.
+	// It is zero once the pod was stopped.
 	decided time.Time
 }
 
-// stopRequest returns the request to stop the node. Only the first stop may rely on the quorum check of begin.
+// stopRequest returns the request to stop the validator's pod. Only the first stop may rely on the quorum check of
+// beginWhenSafe; a later stop needs a new check.
 func (rs *resyncer) stopRequest(ordinal int) gate.Request {
-	r := gate.Request{Purpose: admission.Resync, Nodes: roster.Ordinals{ordinal}, Decided: rs.decided}
+	request := gate.Request{Purpose: admission.Resync, Nodes: roster.Ordinals{ordinal}, Decided: rs.decided}
 	rs.decided = time.Time{}
-	return r
+	return request
 }
 
-// Run carries out the recorded plan.
-func Run(ctx context.Context, s *step.Session, source Source, patience readiness.Patience, limits unjail.Limits) (step.Result, error) {
-	p, err := plan.Recorded(s.Network.Status.LastOperation)
+// Run carries out the plan that the plan step has recorded in the status.
+func Run(
+	ctx context.Context, s *step.Session, source Source, timeouts readiness.Patience, unjailTimeouts unjail.Limits,
+) (step.Result, error) {
+	recorded, err := plan.Recorded(s.Network.Status.LastOperation)
 	if err != nil {
 		return step.Result{}, err
 	}
-	if p.Resyncing == nil {
+	if recorded.Resyncing == nil {
 		return step.Result{Message: "the plan has no data to replace"}, nil
 	}
-	o, rs := p.Subject(s.Order), &resyncer{Runner: restart.New(s, patience), s: s}
-	if !p.Resyncing.Synced {
-		if err := replace(ctx, rs, o, source); err != nil {
+	ordinal, rs := recorded.Subject(s.Order), &resyncer{Runner: restart.New(s, timeouts), s: s}
+	if !recorded.Resyncing.Synced {
+		if err := replace(ctx, rs, ordinal, source); err != nil {
 			return step.Result{}, err
 		}
 	}
 	if err := rs.Settle(ctx); err != nil {
 		return step.Result{}, err
 	}
-	state, err := rejoin(ctx, s, rs.Runner, limits, o)
+	state, err := rejoin(ctx, s, rs.Runner, unjailTimeouts, ordinal)
 	return step.Advising(remedy.New("the chain data is replaced; %s", state)), err
 }
 
 // rejoin unjails a synced validator if spec.safety.unjail allows that. It returns a description of the validator's
 // state.
-func rejoin(ctx context.Context, s *step.Session, g *restart.Runner, limits unjail.Limits, ordinal int) (remedy.Advice, error) {
-	if roster.IsFollower(ordinal) {
+func rejoin(ctx context.Context, s *step.Session, runner *restart.Runner, timeouts unjail.Limits, ordinal int) (remedy.Advice, error) {
+	if roster.IsFollower(ordinal) { // a non-validator node, such as a sentry
 		return remedy.Text(s.Order.Title(ordinal) + " is synced"), nil
 	}
-	c, err := g.Census(ctx, ordinal)
+	observed, err := runner.Census(ctx, ordinal)
 	if err != nil {
 		return remedy.None, err
 	}
-	switch v := c.Get(ordinal); {
-	case v.Record.Status == chain.Jailed && !(s.Network.Spec.Safety.Unjail && s.Wanted.Has(ordinal)):
-		return remedy.New("%s is synced, but still jailed: %s", c.Title(ordinal), remedy.Unjail(s.Order.Name(ordinal))), nil
-	case v.Record.Status == chain.Jailed, v.Record.Status == chain.Bonded && !c.Signs(*v):
-		state, err := unjail.Validator(ctx, s, ordinal, limits)
+	switch validator := observed.Get(ordinal); {
+	case validator.Record.Status == chain.Jailed && !(s.Network.Spec.Safety.Unjail && s.Wanted.Has(ordinal)):
+		return remedy.New("%s is synced, but still jailed: %s", observed.Title(ordinal), remedy.Unjail(s.Order.Name(ordinal))), nil
+	case validator.Record.Status == chain.Jailed, validator.Record.Status == chain.Bonded && !observed.Signs(*validator):
+		state, err := unjail.Validator(ctx, s, ordinal, timeouts)
 		return remedy.Text(state), err
-	case v.Member == nil:
-		return remedy.Text(c.Title(ordinal) + " is synced; it is not in the consensus set"), nil
+	case validator.Member == nil:
+		return remedy.Text(observed.Title(ordinal) + " is synced; it is not in the consensus set"), nil
 	}
-	return remedy.Text(c.Title(ordinal) + " signs again"), nil // the restart has already waited for its signatures
+	return remedy.Text(observed.Title(ordinal) + " signs again"), nil // the restart has already waited for its signatures
 }
 
-// replace starts or continues the replacement of a node's data.
+// startOrContinue starts the replacement of a node's data, or continues an earlier run's replacement.
 func replace(ctx context.Context, rs *resyncer, ordinal int, source Source) error {
 	request, err := source.Request()
 	if err != nil {
 		return err
 	}
-	u, err := rs.Pause(ctx)
-	if err == nil && !rs.continues(ordinal, u.Each[ordinal], request) {
+	// Pause the StatefulSet's rollout, so that a changed pod template restarts no pod meanwhile.
+	workloads, err := rs.Pause(ctx)
+	if err == nil && !rs.continues(ordinal, workloads.Each[ordinal], request) {
 		err = rs.begin(ctx, ordinal, request)
 	}
 	if err != nil {

@@ -23,61 +23,66 @@ type Source struct {
 	RunAs       string `split_words:"true" desc:"for a resync of a node without rollcall-node: its user ID, if its pod does not show it"`
 }
 
-// The CRD's limits for the lengths of the snapshot URL and the home directory.
+// The maximum lengths of the snapshot URL and the home directory, as the CRD defines them.
 const maxURL, maxHome = 2048, 512
 
-// Request validates the source. Its errors never quote the URL, which may hold credentials.
-func (s Source) Request() (r v1alpha1.ResyncRequest, err error) {
-	r = v1alpha1.ResyncRequest{
+// Request validates the source, and converts it to a resync request. Its errors never quote the URL, which may hold
+// credentials.
+func (s Source) Request() (request v1alpha1.ResyncRequest, err error) {
+	request = v1alpha1.ResyncRequest{
 		Snapshot: strings.TrimSpace(s.Snapshot), From: strings.TrimSpace(s.From), KeepOld: s.KeepOld, DeleteFirst: s.DeleteFirst,
 		Home: strings.TrimSpace(s.Home),
 	}
-	if r.SHA256, err = nodeapi.ParseDigest(s.SHA256); err != nil {
-		return r, err
+	if request.SHA256, err = nodeapi.ParseDigest(s.SHA256); err != nil {
+		return request, err
 	}
-	if given := strings.TrimSpace(s.RunAs); given != "" {
-		user, err := strconv.ParseUint(given, 10, 31)
+	if runAs := strings.TrimSpace(s.RunAs); runAs != "" {
+		const userIDBits, maxQuotedLength = 31, 40
+		userID, err := strconv.ParseUint(runAs, 10, userIDBits)
 		if err != nil {
-			return r, fault.New(fault.Config, "--run-as %q is not a user ID", fault.Clip(given, 40)).Hint("specify the number that `id -u` prints in the node's container")
+			return request, fault.New(fault.Config, "--run-as %q is not a user ID", fault.Clip(runAs, maxQuotedLength)).
+				Hint("specify the number that `id -u` prints in the node's container")
 		}
-		r.RunAsUser = new(int64(user))
+		request.RunAsUser = new(int64(userID))
 	}
 	switch {
-	case len(r.Home) > maxHome:
-		return r, fault.New(fault.Config, "the home directory is longer than %d characters", maxHome)
-	case r.KeepOld && r.DeleteFirst:
-		return r, fault.New(fault.Config, "--keep-old and --delete-first contradict each other").Hint("omit one of the two flags")
-	case r.From != "" && r.Snapshot != "":
-		return r, fault.New(fault.Config, "a resync has one source").Hint("omit --from or --snapshot")
-	case r.Snapshot == "" && r.SHA256 != "":
-		return r, fault.New(fault.Config, "a SHA-256 applies only to a snapshot archive").Hint("specify the archive with --snapshot URL")
-	case r.Snapshot == "":
-	case !chain.IsCredentialReference(r.Snapshot) && !isHTTP(r.Snapshot) || len(r.Snapshot) > maxURL:
-		return r, fault.New(fault.Config, "the snapshot must be an HTTP or HTTPS URL of at most %d characters", maxURL).
+	case len(request.Home) > maxHome:
+		return request, fault.New(fault.Config, "the home directory is longer than %d characters", maxHome)
+	case request.KeepOld && request.DeleteFirst:
+		return request, fault.New(fault.Config, "--keep-old and --delete-first contradict each other").Hint("omit one of the two flags")
+	case request.From != "" && request.Snapshot != "":
+		return request, fault.New(fault.Config, "a resync has one source").Hint("omit --from or --snapshot")
+	case request.Snapshot == "" && request.SHA256 != "":
+		return request, fault.New(fault.Config, "a SHA-256 applies only to a snapshot archive").Hint("specify the archive with --snapshot URL")
+	case request.Snapshot == "":
+		// There is no URL to check.
+	case (!chain.IsCredentialReference(request.Snapshot) && !isHTTP(request.Snapshot)) || len(request.Snapshot) > maxURL:
+		return request, fault.New(fault.Config, "the snapshot must be an HTTP or HTTPS URL of at most %d characters", maxURL).
 			Hint("the node downloads the archive itself, so serve a local file at an address that its pod can reach")
 	}
-	return r, nil
+	return request, nil
 }
 
 func isHTTP(address string) bool {
-	u, err := url.Parse(address)
-	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != ""
+	parsed, err := url.Parse(address)
+	return err == nil && (parsed.Scheme == "http" || parsed.Scheme == "https") && parsed.Host != ""
 }
 
-// Describe names the source of a valid request, without credentials.
-func Describe(r v1alpha1.ResyncRequest) string {
-	if r.From != "" {
-		return fault.Clip(r.From, 300)
+// Describe returns the data source of a valid request as text for the user, without credentials.
+func Describe(request v1alpha1.ResyncRequest) string {
+	const maxLength = 300
+	if request.From != "" {
+		return fault.Clip(request.From, maxLength)
 	}
-	if chain.IsCredentialReference(r.Snapshot) {
-		if strings.HasPrefix(r.Snapshot, "{"+nodepod.SnapshotPrefix) { // the kubectl plugin has stored the user's URL in a generated variable
+	if chain.IsCredentialReference(request.Snapshot) { // the URL is a placeholder such as {NAME} for an environment variable
+		if strings.HasPrefix(request.Snapshot, "{"+nodepod.SnapshotPrefix) { // kubectl rollcall has generated this variable, so its name means nothing to the user
 			return "the specified snapshot URL"
 		}
-		return "the URL in " + strings.Trim(r.Snapshot, "{}")
+		return "the URL in " + strings.Trim(request.Snapshot, "{}")
 	}
-	u, err := url.Parse(r.Snapshot)
-	if err != nil || r.Snapshot == "" {
+	parsed, err := url.Parse(request.Snapshot)
+	if err != nil || request.Snapshot == "" {
 		return "its peers by state sync"
 	}
-	return fault.Clip(u.Scheme+"://"+u.Host, 300) // a path may hold a token too
+	return fault.Clip(parsed.Scheme+"://"+parsed.Host, maxLength) // omit the path, which may hold a token too
 }

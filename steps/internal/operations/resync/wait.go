@@ -24,10 +24,12 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// This file contains the waits of a resync, and decides when they end. A census is a snapshot of the pods, the nodes
-// and the chain. A pod has strayed if it was recreated with another StatefulSet revision than the planned one.
+// This file contains the waits of a resync, the replacement of a validator's chain data, and decides when they end. The
+// data is replaced by the wrapper rollcall-node in the pod, or by a Job; both log reports on their progress. A census
+// is a snapshot of the pods and the chain. A pod has "strayed" if it was recreated with another StatefulSet revision
+// than the planned revision.
 
-// refusal is the error for a request that the node or the Job has refused.
+// refusalError returns the error for a request that rollcall-node or the Job has refused.
 func refusal(report *nodeapi.Sync) error {
 	if report.DataLost {
 		return fault.New(fault.Refused, "the previous chain data is already deleted: %s", report.Detail)
@@ -38,29 +40,30 @@ func refusal(report *nodeapi.Sync) error {
 // progress is the result of one poll of a resync.
 type progress struct {
 	step.Outcome
-	mark   string        // changes whenever the work advances
+	mark   string        // an opaque value that changes whenever the work advances
 	report *nodeapi.Sync // the last report on the request, if any
 	// unresponsive is true while the node is expected to start, but has not opened its RPC port.
 	unresponsive bool
 	// canRevert is true while the previous data can still be restored.
 	canRevert bool
-	// untouched is true if the volume has not changed, so that nothing has to be restored.
+	// volumeUnchanged is true if the volume has not changed, so that nothing has to be restored.
 	untouched bool
 }
 
 // progressFromReport returns the progress that the last report on a request shows.
-func progressFromReport(id string, report *nodeapi.Sync) progress {
+func progressFromReport(requestID string, report *nodeapi.Sync) progress {
 	switch {
-	case report == nil || report.ID != id:
+	case report == nil || report.ID != requestID:
 		return progress{Outcome: step.Waiting("the first report on the request")}
 	case report.Phase == nodeapi.Refused:
 		return progress{Outcome: step.Failed(refusal(report)), report: report}
 	}
 	beforeInstall := report.Phase == nodeapi.WaitingForSnapshot || report.Phase == nodeapi.Downloading
 	return progress{
-		Outcome: step.DoneIf(report.Phase == nodeapi.Verifying || report.Phase == nodeapi.Replaced, report.Detail),
-		report:  report, mark: fmt.Sprint(report.Phase, report.Detail, report.Bytes),
-		canRevert: report.Revertible || !report.DataLost && beforeInstall,
+		Outcome:   step.DoneIf(report.Phase == nodeapi.Verifying || report.Phase == nodeapi.Replaced, report.Detail),
+		report:    report,
+		mark:      fmt.Sprint(report.Phase, report.Detail, report.Bytes),
+		canRevert: report.Revertible || (!report.DataLost && beforeInstall),
 	}
 }
 
@@ -78,165 +81,170 @@ func (p progress) abortError(cause error) error {
 // maxResyncDuration equals the deadline of a run. StartLimit bounds only the time without progress.
 const maxResyncDuration = 24 * time.Hour
 
-// follow polls a validator's resync for as long as it makes progress, and returns the last report. The census that
-// poll gets is nil if the chain cannot be observed.
+// pollUntilDone polls a validator's resync for as long as it makes progress, and returns the last report. The census
+// that poll gets is nil if the chain cannot be observed.
 func (rs *resyncer) follow(
-	ctx context.Context, ordinal int, what string, poll func(context.Context, workload.Unit, *census.Census) (progress, error),
+	ctx context.Context, ordinal int, description string, poll func(context.Context, workload.Unit, *census.Census) (progress, error),
 ) (*nodeapi.Sync, error) {
-	pods, lastProgress, nodes := gate.NewProof(rs.s, rs.Patience), time.Now(), roster.Ordinals{ordinal}
-	starts := rs.NewStarts(pods)
-	var p progress
-	var mark string
-	err := rs.Await(ctx, what, step.Limit{Floor: maxResyncDuration}, rs.Patience.ReadyPoll,
-		func(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (step.Outcome, error) {
-			u, err := rs.s.Workload.List(ctx)
+	podMonitor, lastProgressAt, ordinals := gate.NewProof(rs.s, rs.Patience), time.Now(), roster.Ordinals{ordinal}
+	startupMonitor := rs.NewStarts(podMonitor)
+	var result progress
+	var lastFingerprint string
+	err := rs.Await(ctx, description, step.Limit{Floor: maxResyncDuration}, rs.Patience.ReadyPoll,
+		func(ctx context.Context, liveness *step.Pulse, effects *gate.Effects) (step.Outcome, error) {
+			workloads, err := rs.s.Workload.List(ctx)
 			// Stop waiting for an unreachable cluster: replacing a lost validator needs the lock that this run holds.
-			if errors.Is(err, workload.ErrUnknown) && time.Since(lastProgress) > rs.StartLimit() {
+			if errors.Is(err, workload.ErrUnknown) && time.Since(lastProgressAt) > rs.StartLimit() {
 				return step.Failed(err), nil
 			}
 			if err != nil {
 				return step.Outcome{}, err
 			}
-			then.HeldBack = u
-			c, _ := rs.Census(ctx, ordinal) // the data can be replaced without observing the chain
-			unit := u.Each[ordinal]
-			if p, err = poll(ctx, unit, c); err != nil {
+			// After this poll, start any pods that the StatefulSet controller holds back because an earlier pod is not
+			// ready.
+			effects.HeldBack = workloads
+			observed, _ := rs.Census(ctx, ordinal) // the data can be replaced without observing the chain
+			current := workloads.Each[ordinal]
+			if result, err = poll(ctx, current, observed); err != nil {
 				return step.Outcome{}, err
 			}
-			stuck := pods.Watch(ctx, u, nodes)
-			if pods.Advances(nodes) || p.unresponsive && starts.Progress(u, nil, nodes) {
-				lastProgress = time.Now()
+			stuckErr := podMonitor.Watch(ctx, workloads, ordinals)
+			if podMonitor.Advances(ordinals) || (result.unresponsive && startupMonitor.Progress(workloads, nil, ordinals)) {
+				lastProgressAt = time.Now()
 			}
-			if phase := pods.Phase(ordinal); phase != "" && p.report == nil {
-				p.Waiting += "; " + phase
+			if phase := podMonitor.Phase(ordinal); phase != "" && result.report == nil {
+				result.Waiting += "; " + phase
 			}
-			if trouble := pods.Trouble(ordinal); trouble != "" { // a crash-looping node reports new progress after each restart
-				p.Waiting = trouble
-			} else if p.mark != mark {
-				mark, lastProgress = p.mark, time.Now()
+			if trouble := podMonitor.Trouble(ordinal); trouble != "" { // a crash-looping node seems to advance after each restart, which does not count
+				result.Waiting = trouble
+			} else if result.mark != lastFingerprint {
+				lastFingerprint, lastProgressAt = result.mark, time.Now()
 			}
-			if stuck == nil && time.Since(lastProgress) > rs.StartLimit() {
-				stuck = p.abortError(fault.New(fault.TimedOut, "no progress for %s", rs.StartLimit()).Because("%s", p.Waiting))
+			if stuckErr == nil && time.Since(lastProgressAt) > rs.StartLimit() {
+				stuckErr = result.abortError(fault.New(fault.TimedOut, "no progress for %s", rs.StartLimit()).Because("%s", result.Waiting))
 			}
-			if !p.Ends() {
-				p.Failure = rs.interruption(ctx, c, pulse, ordinal, unit, p, stuck)
+			if !result.Ends() {
+				result.Failure = rs.interruption(ctx, observed, liveness, ordinal, current, result, stuckErr)
 			}
-			if c != nil {
-				p.Waiting += gate.Remaining(rs.Pending(ordinal), c.Height)
+			if observed != nil {
+				result.Waiting += gate.Remaining(rs.Pending(ordinal), observed.Height)
 			}
-			return p.Outcome, nil
+			return result.Outcome, nil
 		})
 	if !errors.Is(err, restart.ErrStrayed) {
-		return p.report, err
+		return result.report, err
 	}
+	// The pod has strayed. Replace it with a pod of the planned revision, and wait again.
 	if err := rs.RestoreRevision(ctx, ordinal); err != nil {
 		return nil, err
 	}
-	return rs.follow(ctx, ordinal, what, poll)
+	return rs.follow(ctx, ordinal, description, poll)
 }
 
-// interruption returns the error that ends the wait for an unfinished resync. It returns stuck, which may be nil, if
-// there is no more urgent cause.
+// reasonToStopWaiting returns the error that ends the wait for an unfinished resync, or nil to keep waiting. If there
+// is no more urgent cause, it returns stuckErr, which may be nil.
 func (rs *resyncer) interruption(
-	ctx context.Context, c *census.Census, pulse *step.Pulse, ordinal int, unit workload.Unit, p progress, stuck error,
+	ctx context.Context, observed *census.Census, liveness *step.Pulse, ordinal int, current workload.Unit, result progress, stuckErr error,
 ) error {
-	switch t, lost := rs.Pending(ordinal), restartcheck.Unreachable(unit.Pod, rs.s.Now()); {
-	case rs.Strayed(ordinal, unit):
+	switch pending, unreachableErr := rs.Pending(ordinal), restartcheck.Unreachable(current.Pod, rs.s.Now()); {
+	case rs.Strayed(ordinal, current):
 		return restart.ErrStrayed
-	case lost != nil:
-		return fault.New(fault.TimedOut, "%w: %w", restart.ErrInconclusive, lost)
-	case rs.UpgradeWaits(ctx, pulse):
+	case unreachableErr != nil:
+		return fault.New(fault.TimedOut, "%w: %w", restart.ErrInconclusive, unreachableErr)
+	case rs.UpgradeWaits(ctx, liveness):
 		return fault.New(fault.TimedOut, "%w: the chain is halted, and an upgrade is pending", restart.ErrInconclusive).
 			Hint("find the cause with: %s", remedy.Doctor())
-	case p.canRevert && c != nil &&
-		rs.mustRevertNow(c, c.Get(ordinal), t) && !control.Disabled("resync-deadline"):
-		return p.abortError(fault.New(fault.TimedOut, "the new data was not ready in time%s: %s", gate.Remaining(t, c.Height), p.Waiting).
+	case result.canRevert && observed != nil && rs.mustRevertNow(observed, observed.Get(ordinal), pending) && !control.Disabled("resync-deadline"):
+		return result.abortError(fault.New(fault.TimedOut, "the new data was not ready in time%s: %s", gate.Remaining(pending, observed.Height), result.Waiting).
 			Hint("use a faster source or a newer snapshot, or replace the validator: %s", remedy.Replace(rs.s.Order.Name(ordinal))))
 	}
-	return stuck
+	return stuckErr
 }
 
-// mustRevertNow reports whether the previous data must be restored now, so that the validator is not jailed. That
-// takes a restart, possibly a Job, and the time to catch up from the previous data.
-func (rs *resyncer) mustRevertNow(c *census.Census, v *census.Validator, t *v1alpha1.Transition) bool {
-	if t.JailHeight == 0 || v == nil {
+// mustRevertNow reports whether the previous data must be restored now, so that the validator is not jailed. Restoring
+// it takes a restart, possibly a Job, and the time to catch up from the previous data.
+func (rs *resyncer) mustRevertNow(observed *census.Census, validator *census.Validator, pending *v1alpha1.Transition) bool {
+	if pending.JailHeight == 0 || validator == nil {
 		return false
 	}
-	if c.Interval <= 0 || !c.Absent(v.Identity.Address) {
+	if observed.Interval <= 0 || !observed.Absent(validator.Identity.Address) {
 		return false
 	}
 	// Keep new data on which the node has caught up, if the validator was not signing with the previous data either.
-	synced, _ := c.Synced(v)
-	newDataIsBetter := synced && t.MinSigningHeight > 0 && t.Resync.Replaced
+	synced, _ := observed.Synced(validator)
+	newDataIsBetter := synced && pending.MinSigningHeight > 0 && pending.Resync.Replaced
 	if newDataIsBetter && !control.Disabled("resync-that-has-caught-up") {
 		return false
 	}
-	return rs.JailIsNear(c, v, t) || t.JailHeight-c.Height < min(4*rs.RestartBlocks(c), (t.JailHeight-t.Height)/2)
+	// Reserve the time of four restarts for the revert, but at most half of the blocks that the resync began with.
+	const restartsReserved = 4
+	return rs.JailIsNear(observed, validator, pending) ||
+		pending.JailHeight-observed.Height < min(restartsReserved*rs.RestartBlocks(observed), (pending.JailHeight-pending.Height)/2)
 }
 
-// awaitOwnRevision waits until a validator has a pod again, and replaces a pod that has strayed. A
-// StatefulSet that was scaled down for a Job creates its pod from the current template.
+// awaitPlannedRevision waits until a validator has a pod again, and replaces a pod that has strayed. That can happen
+// because a StatefulSet that was scaled down for a Job creates its pod from the current template.
 func (rs *resyncer) awaitOwnRevision(ctx context.Context, ordinal int) error {
 	_, err := rs.follow(ctx, ordinal, rs.s.Order.Title(ordinal)+" to start",
-		func(_ context.Context, unit workload.Unit, _ *census.Census) (progress, error) {
-			return progress{Outcome: step.DoneIf(unit.Pod != nil && !rs.Strayed(ordinal, unit), "its new pod")}, nil
+		func(_ context.Context, current workload.Unit, _ *census.Census) (progress, error) {
+			return progress{Outcome: step.DoneIf(current.Pod != nil && !rs.Strayed(ordinal, current), "its new pod")}, nil
 		})
 	return err
 }
 
-// awaitSync waits until a validator's node has caught up with its new data. amend adds what the
-// replacer knows about the volume to each poll.
+// awaitSync waits until a validator's node has caught up with its new data. With amend, the caller adds what it knows
+// about the volume to the result of each poll.
 func (rs *resyncer) awaitSync(ctx context.Context, ordinal int, amend func(context.Context, *corev1.Pod, *progress) error) error {
 	smallestLag := int64(math.MaxInt64)
 	_, err := rs.follow(ctx, ordinal, rs.s.Order.Title(ordinal)+" to catch up",
-		func(ctx context.Context, unit workload.Unit, c *census.Census) (progress, error) {
-			node, responds := rs.NodesOf(ctx, c, roster.Ordinals{ordinal})[ordinal]
-			p := progress{Outcome: step.Waiting("a node that reports the chain's state"), unresponsive: !responds}
-			if c != nil {
-				if responds { // a node that is slower than the chain never catches up
-					smallestLag = min(smallestLag, c.Height-node.Height)
+		func(ctx context.Context, current workload.Unit, observed *census.Census) (progress, error) {
+			node, responds := rs.NodesOf(ctx, observed, roster.Ordinals{ordinal})[ordinal]
+			result := progress{Outcome: step.Waiting("a node that reports the chain's state"), unresponsive: !responds}
+			if observed != nil {
+				if responds { // only a shrinking lag counts as progress, because a node that is slower than the chain never catches up
+					smallestLag = min(smallestLag, observed.Height-node.Height)
 				}
-				p.Waiting, p.Done = rs.missingSync(c, ordinal, unit)
+				result.Waiting, result.Done = rs.missingSync(observed, ordinal, current)
 			}
-			p.mark = fmt.Sprint(smallestLag)
-			if err := amend(ctx, unit.Pod, &p); err != nil {
-				return p, err
+			result.mark = fmt.Sprint(smallestLag)
+			if err := amend(ctx, current.Pod, &result); err != nil {
+				return result, err
 			}
-			exit := crashesAgain(unit.Pod)
-			crashed := exit != nil && p.Failure == nil
-			if crashed && string(unit.Pod.UID) != rs.Pending(ordinal).Pod && !rs.Strayed(ordinal, unit) {
-				p.Failure = p.abortError(fault.New(fault.Refused, "the node fails on the new data with exit code %d: %s",
+			exit := crashesAgain(current.Pod)
+			crashed := exit != nil && result.Failure == nil
+			if crashed && string(current.Pod.UID) != rs.Pending(ordinal).Pod && !rs.Strayed(ordinal, current) {
+				result.Failure = result.abortError(fault.New(fault.Refused, "the node fails on the new data with exit code %d: %s",
 					exit.ExitCode, gate.LastLine(exit.Message)).
 					Hint("see the whole log with %s, and use another snapshot",
-						remedy.Kubectl("logs %s --previous", unit.Pod.Name).In(unit.Pod.Namespace).InCluster(unit.Cluster)))
+						remedy.Kubectl("logs %s --previous", current.Pod.Name).In(current.Pod.Namespace).InCluster(current.Cluster)))
 			}
-			return p, nil
+			return result, nil
 		})
 	return err
 }
 
-// missingSync reports whether a validator is synced and ready, and otherwise what it is waiting for.
-func (rs *resyncer) missingSync(c *census.Census, ordinal int, unit workload.Unit) (waiting string, done bool) {
-	v := c.Get(ordinal)
+// syncStatus reports whether a validator is synced and ready, and otherwise what it is waiting for.
+func (rs *resyncer) missingSync(observed *census.Census, ordinal int, current workload.Unit) (waitingFor string, done bool) {
+	validator := observed.Get(ordinal)
 	// In a large network a census does not query every validator's node.
-	synced, why := c.Synced(v)
-	queried := v.Member == nil || v.Node != nil || v.NodeErr != nil
+	synced, reason := observed.Synced(validator)
+	queried := validator.Member == nil || validator.Node != nil || validator.NodeErr != nil
 	if !synced && queried {
-		return "its node, which " + why, false
+		return "its node, which " + reason, false
 	}
-	return "its pod to be ready", workload.Ready(unit.Pod) && string(unit.Pod.UID) != rs.Pending(ordinal).Pod
+	return "its pod to be ready", workload.Ready(current.Pod) && string(current.Pod.UID) != rs.Pending(ordinal).Pod
 }
 
-// crashesAgain returns the last exit of a node container that is down after its second failure, or else nil. It
-// ignores the exit codes with which rollcall-node reports a temporary cause.
+// repeatedCrashExit returns the last exit of a chain node's container that is down after its second failure, or else
+// nil. It ignores the exit codes with which rollcall-node reports a temporary cause.
 func crashesAgain(pod *corev1.Pod) *corev1.ContainerStateTerminated {
 	exit := workload.LastExit(pod)
 	if exit == nil || slices.Contains([]int32{0, int32(fault.Refused), int32(fault.Transient), gate.ExitSettings}, exit.ExitCode) {
 		return nil
 	}
 	name := workload.NodeContainer(pod).Name
-	if !slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
-		return c.Name == name && c.RestartCount > 0 && c.State.Running == nil
+	if !slices.ContainsFunc(pod.Status.ContainerStatuses, func(status corev1.ContainerStatus) bool {
+		return status.Name == name && status.RestartCount > 0 && status.State.Running == nil
 	}) {
 		return nil
 	}

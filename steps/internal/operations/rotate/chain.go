@@ -19,25 +19,28 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 )
 
-// changeOnChain registers the new key of a pending rotation with the chain, and returns once the old key has signed
-// its last block. limit bounds the wait for that block. With a remote signer it also waits until a user has swapped
-// the signers.
-func (rot *rotation) changeOnChain(ctx context.Context, ordinal int, limit step.Limit) (message string, err error) {
-	t, title := rot.Pending(ordinal), rot.s.Order.Title(ordinal)
-	message = fmt.Sprintf("the chain has consensus key %s for %s", t.ToKey, title)
+// This file changes a validator's consensus key on the chain. The rotation is already recorded in the
+// ValidatorNetwork's status as a pending Transition, with the old key in FromKey and the new key in ToKey.
+
+// changeOnChain registers the new key of a pending rotation with the chain, and returns once the old key has signed its
+// last block. timeout bounds the wait for that block. With a remote signer it also waits until the user has swapped the
+// signers.
+func (rot *rotation) changeOnChain(ctx context.Context, ordinal int, timeout step.Limit) (message string, err error) {
+	pending, title := rot.Pending(ordinal), rot.s.Order.Title(ordinal)
+	message = fmt.Sprintf("the chain has consensus key %s for %s", pending.ToKey, title)
 	if err := staking.AwaitTx(ctx, rot.s, ordinal); err != nil {
 		return "", err
 	}
 	if !rot.rotated(ctx, ordinal) {
-		r, err := rot.send(ctx, ordinal)
+		receipt, err := rot.send(ctx, ordinal)
 		if err != nil || rot.Pending(ordinal) == nil {
 			return "", err
 		}
-		if r.Sent {
-			message = fmt.Sprintf("%s signs with key %s from height %d", title, t.ToKey, r.Effective)
+		if receipt.Sent {
+			message = fmt.Sprintf("%s signs with key %s from height %d", title, pending.ToKey, receipt.Effective)
 			rot.s.Event(ctx, network.Normal, "KeyRotated",
-				fmt.Sprintf("%s: the chain uses consensus key %s from height %d (transaction %s)", title, t.ToKey, r.Effective, r.Hash))
-			if err := rot.awaitHeight(ctx, "the old key's last block", r.Effective-1, limit); err != nil {
+				fmt.Sprintf("%s: the chain uses consensus key %s from height %d (transaction %s)", title, pending.ToKey, receipt.Effective, receipt.Hash))
+			if err := rot.awaitHeight(ctx, "the old key's last block", receipt.Effective-1, timeout); err != nil {
 				return "", err
 			}
 		}
@@ -46,136 +49,140 @@ func (rot *rotation) changeOnChain(ctx context.Context, ordinal int, limit step.
 		return "", err
 	}
 	// A node with a local key does not listen for a remote signer until it is restarted.
-	if t.RemoteSigner && network.Entry(rot.s.Network, ordinal).RemoteSigner {
+	if pending.RemoteSigner && network.Entry(rot.s.Network, ordinal).RemoteSigner {
 		err = rot.awaitSwap(ctx, ordinal)
 	}
 	return message, err
 }
 
-// noteRotated records that the chain has the new key. The validator starts to miss blocks only now, however long the
-// run has waited, so the height at which it would be jailed is computed again.
+// recordRotated records in the status that the chain has the new key. It also recomputes the height at which the
+// validator would be jailed for downtime, because the validator starts to miss blocks only now, however long the run
+// has waited.
 func (rot *rotation) noteRotated(ctx context.Context, ordinal int) error {
-	t := rot.Pending(ordinal)
-	if t.JailHeight > 0 {
-		if height, blocks, err := rot.jailWindow(ctx, ordinal); err != nil {
+	pending := rot.Pending(ordinal)
+	if pending.JailHeight > 0 {
+		if height, blocksLeft, err := rot.jailWindow(ctx, ordinal); err != nil {
 			rot.s.Log.Warn("the jail deadline from before the rotation stays", "validator", rot.s.ID(ordinal), "error", err)
-		} else if height > t.Height {
-			t.Height, t.JailHeight = height, height+blocks
+		} else if height > pending.Height {
+			pending.Height, pending.JailHeight = height, height+blocksLeft
 		}
 	}
-	return rot.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
-		network.Ensure(n, ordinal).Address = t.ToKey
-		network.SetTransition(n, ordinal, t)
+	return rot.Record(ctx, func(vnet *v1alpha1.ValidatorNetwork) {
+		network.Ensure(vnet, ordinal).Address = pending.ToKey
+		network.SetTransition(vnet, ordinal, pending)
 	})
 }
 
-// jailWindow returns a height, and how many blocks the validator of a rotation may miss after it.
-// The chain may count the missed blocks under either key.
+// blocksUntilJail returns the chain's height, and how many blocks the validator may miss after that height. The chain
+// may count the missed blocks under either key, so the smaller number applies.
 func (rot *rotation) jailWindow(ctx context.Context, ordinal int) (height, blocks int64, err error) {
 	jailer, ok := rot.s.Adapter.(chain.Jailer)
 	if !ok {
 		return 0, 0, nil
 	}
-	t, operator := rot.Pending(ordinal), network.Entry(rot.s.Network, ordinal).Operator
-	id := chain.Identity{Operator: operator, Address: t.ToKey}
-	r, errRecord := rot.s.Adapter.Record(ctx, id)
-	withNew, errNew := jailer.MayMiss(ctx, id)
-	withOld, errOld := jailer.MayMiss(ctx, chain.Identity{Operator: operator, Address: t.FromKey})
-	if withNew < 0 { // the chain does not count missed blocks
+	pending, operator := rot.Pending(ordinal), network.Entry(rot.s.Network, ordinal).Operator
+	id := chain.Identity{Operator: operator, Address: pending.ToKey}
+	record, errRecord := rot.s.Adapter.Record(ctx, id)
+	blocksWithNewKey, errNew := jailer.MayMiss(ctx, id)
+	blocksWithOldKey, errOld := jailer.MayMiss(ctx, chain.Identity{Operator: operator, Address: pending.FromKey})
+	if blocksWithNewKey < 0 { // the chain does not count missed blocks
 		return 0, 0, nil
 	}
-	return r.Height, min(withNew, withOld), errors.Join(errRecord, errNew, errOld)
+	return record.Height, min(blocksWithNewKey, blocksWithOldKey), errors.Join(errRecord, errNew, errOld)
 }
 
-// rotated reports whether the chain is known to have the rotation's new key.
+// chainHasNewKey reports whether the chain is known to have the rotation's new key.
 func (rot *rotation) rotated(ctx context.Context, ordinal int) bool {
-	e, t := network.Entry(rot.s.Network, ordinal), rot.Pending(ordinal)
-	if e.Address == t.ToKey {
+	entry, pending := network.Entry(rot.s.Network, ordinal), rot.Pending(ordinal)
+	if entry.Address == pending.ToKey {
 		return true
 	}
-	r, err := rot.s.Adapter.Record(ctx, chain.Identity{Operator: e.Operator, Address: e.Address})
-	return err == nil && r.Address == t.ToKey
+	record, err := rot.s.Adapter.Record(ctx, chain.Identity{Operator: entry.Operator, Address: entry.Address})
+	return err == nil && record.Address == pending.ToKey
 }
 
 // runsNewKey reports whether a new pod has loaded the new key already. The validator then signs nothing until
 // the chain has that key, and needs no further restart.
 func (rot *rotation) runsNewKey(ctx context.Context, ordinal int) bool {
-	t := rot.Pending(ordinal)
-	u, err := rot.s.Workload.List(ctx)
-	if err != nil || t.RemoteSigner {
+	pending := rot.Pending(ordinal)
+	workloads, err := rot.s.Workload.List(ctx)
+	if err != nil || pending.RemoteSigner {
 		return false
 	}
-	if gate.Untouched(u.Each[ordinal], t) || control.Disabled("rotation-after-a-lost-pod") {
+	if gate.Untouched(workloads.Each[ordinal], pending) || control.Disabled("rotation-after-a-lost-pod") { // the pod has not been replaced
 		return false
 	}
 	node, responds := rot.NodesOf(ctx, nil, roster.Ordinals{ordinal})[ordinal]
-	return responds && node.Address == t.ToKey
+	return responds && node.Address == pending.ToKey
 }
 
 // unrecordedTxBlocks is the number of blocks to wait for a transaction that an earlier release of Rollcall may have sent
 // without recording it.
 const unrecordedTxBlocks = 10
 
-// send sends the rotation transaction. If the key is not going to change, it removes the pending rotation from the
-// status.
+// sendOrAbandon sends the rotation transaction. If the key is not going to change, it removes the pending rotation from
+// the status instead.
 func (rot *rotation) send(ctx context.Context, ordinal int) (chain.Receipt, error) {
-	t := rot.Pending(ordinal)
+	pending := rot.Pending(ordinal)
 	_, canRotate := rot.s.Adapter.(chain.Rotator)
-	key, remote, err := admission.SecretKey(ctx, rot.s, ordinal)
+	key, usesRemoteSigner, err := admission.SecretKey(ctx, rot.s, ordinal)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	secretChanged := key != t.ToKey || remote != t.RemoteSigner
-	// No user attends a rotation that an earlier run has left, so nothing can be signed offline and no signer is
-	// swapped.
-	lacksUser := rot.Inherited && (t.RemoteSigner || rot.s.Network.Spec.Keys.Offline)
-	if !canRotate || secretChanged || lacksUser {
+	secretChanged := key != pending.ToKey || usesRemoteSigner != pending.RemoteSigner
+	// If this run only finishes an earlier run's rotation, no user is present to sign a transaction offline or to swap
+	// the remote signers.
+	needsAbsentUser := rot.Inherited && (pending.RemoteSigner || rot.s.Network.Spec.Keys.Offline)
+	if !canRotate || secretChanged || needsAbsentUser {
 		return chain.Receipt{}, rot.abandon(ctx, ordinal)
 	}
-	// The quorum check is pointless once the validator has stopped signing with the old key.
-	moot := func(ctx context.Context) bool { return rot.rotated(ctx, ordinal) || rot.runsNewKey(ctx, ordinal) }
-	if err := rot.AwaitSpare(ctx, ordinal, moot); err != nil {
+	// Wait until the chain keeps its quorum without this validator. That check is pointless once the validator has
+	// stopped signing with the old key.
+	oldKeyIsUnused := func(ctx context.Context) bool { return rot.rotated(ctx, ordinal) || rot.runsNewKey(ctx, ordinal) }
+	if err := rot.AwaitSpare(ctx, ordinal, oldKeyIsUnused); err != nil {
 		return chain.Receipt{}, err
 	}
-	r, err := transact(ctx, rot.s, ordinal)
+	receipt, err := transact(ctx, rot.s, ordinal)
 	rejected := fault.Is(err, fault.Chain) || fault.Is(err, fault.Refused) ||
 		fault.Is(err, fault.Config) || fault.Is(err, fault.SignatureRequired)
 	if rejected {
 		if abandonErr := rot.abandon(ctx, ordinal); abandonErr != nil || rot.Pending(ordinal) == nil {
-			return r, errors.Join(err, abandonErr)
+			return receipt, errors.Join(err, abandonErr)
 		}
-		return r, nil // rejected because an earlier transaction has already rotated the key
+		return receipt, nil // rejected because an earlier transaction has already rotated the key
 	}
-	return r, err
+	return receipt, err
 }
 
-// transact registers the consensus key in a validator's Secret with a chain that can rotate keys.
+// sendRotationTx sends the transaction that registers the consensus key in a validator's Secret with the chain.
 func transact(ctx context.Context, s *step.Session, ordinal int) (chain.Receipt, error) {
 	rotator, ok := s.Adapter.(chain.Rotator)
 	if !ok {
 		return chain.Receipt{}, fault.New(fault.Config, "adapter %s does not support consensus key rotation", s.Network.Spec.Chain.Adapter)
 	}
-	ks, err := s.Keys(ctx, []int{ordinal})
+	keysByOrdinal, err := s.Keys(ctx, []int{ordinal})
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	k, err := staking.Signer(ctx, s, ks[ordinal])
+	signingKeys, err := staking.Signer(ctx, s, keysByOrdinal[ordinal])
 	if err != nil {
 		return chain.Receipt{}, err
 	}
 	sender := staking.NewSender(s, ordinal)
-	r, err := sender.Transact(ctx, k, v1alpha1.TxRotate, func(origin chain.Origin) (chain.Receipt, error) {
-		return rotator.Rotate(ctx, chain.UnstakeRequest{Keys: k, Origin: origin})
+	receipt, err := sender.Transact(ctx, signingKeys, v1alpha1.TxRotate, func(origin chain.Origin) (chain.Receipt, error) {
+		return rotator.Rotate(ctx, chain.UnstakeRequest{Keys: signingKeys, Origin: origin})
 	})
-	// If the transaction stays recorded as pending, the next run settles it. That must not delay the restart.
-	if err := sender.Close(ctx, func(*v1alpha1.ValidatorNetwork) bool { return false }); err != nil {
+	// Only warn if the transaction's outcome cannot be recorded. The next run then looks the outcome up, and the
+	// restart of the pod must not be delayed.
+	noOtherStatusChange := func(*v1alpha1.ValidatorNetwork) bool { return false }
+	if err := sender.Close(ctx, noOtherStatusChange); err != nil {
 		s.Log.Warn("cannot record the outcome of the transaction", "validator", s.ID(ordinal), "error", err)
 	}
-	return r, err
+	return receipt, err
 }
 
-// abandon removes the pending rotation from the status, unless a transaction of an interrupted run takes effect.
-// While such a transaction is pending, the rotation is marked as stalled.
+// abandon removes the pending rotation from the status, unless a transaction of an interrupted run takes effect. While
+// such a transaction is pending, the rotation is marked as stalled, which means that it needs the user's attention.
 func (rot *rotation) abandon(ctx context.Context, ordinal int) error {
 	if err := staking.AwaitTx(ctx, rot.s, ordinal); err != nil {
 		return err
@@ -184,14 +191,13 @@ func (rot *rotation) abandon(ctx context.Context, ordinal int) error {
 		return rot.Stall(ctx, roster.Ordinals{ordinal}, staking.RefusePending(rot.s, ordinal))
 	}
 	var rotated bool
-	limit := step.Limit{Blocks: 2 * unrecordedTxBlocks, Floor: time.Minute}
+	timeout := step.Limit{Blocks: 2 * unrecordedTxBlocks, Floor: time.Minute}
 	err := rot.s.WaitBlocks(ctx, "a rotation that may have been sent",
-		limit, rot.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (step.Outcome, error) {
-			e, t := network.Entry(rot.s.Network, ordinal), rot.Pending(ordinal)
-			r, err := rot.s.Adapter.Record(ctx, chain.Identity{Operator: e.Operator, Address: e.Address})
-			rotated = r.Address == t.ToKey
-			done := err == nil &&
-				(rotated || pulse.Blocks() >= unrecordedTxBlocks || pulse.Idle())
+		timeout, rot.Patience.ReadyPoll, func(ctx context.Context, liveness *step.Pulse) (step.Outcome, error) {
+			entry, pending := network.Entry(rot.s.Network, ordinal), rot.Pending(ordinal)
+			record, err := rot.s.Adapter.Record(ctx, chain.Identity{Operator: entry.Operator, Address: entry.Address})
+			rotated = record.Address == pending.ToKey
+			done := err == nil && (rotated || liveness.Blocks() >= unrecordedTxBlocks || liveness.Idle())
 			return step.DoneIf(done, fmt.Sprintf("%d blocks without it", unrecordedTxBlocks)), err
 		})
 	if err != nil || rotated {
@@ -203,12 +209,12 @@ func (rot *rotation) abandon(ctx context.Context, ordinal int) error {
 	return rot.Drop(ctx, ordinal)
 }
 
-// awaitHeight waits until a node has the block at a height.
-func (rot *rotation) awaitHeight(ctx context.Context, what string, height int64, limit step.Limit) error {
-	return rot.s.WaitBlocks(ctx, what, limit, time.Second, func(ctx context.Context, _ *step.Pulse) (step.Outcome, error) {
+// awaitHeight waits until a chain node has the block at a height.
+func (rot *rotation) awaitHeight(ctx context.Context, description string, height int64, timeout step.Limit) error {
+	return rot.s.WaitBlocks(ctx, description, timeout, time.Second, func(ctx context.Context, _ *step.Pulse) (step.Outcome, error) {
 		nodes, _ := rot.s.Nodes(ctx, rot.s.Wanted)
-		for _, n := range nodes {
-			if n.Height >= height {
+		for _, node := range nodes {
+			if node.Height >= height {
 				return step.Done(), nil
 			}
 		}
@@ -216,15 +222,15 @@ func (rot *rotation) awaitHeight(ctx context.Context, what string, height int64,
 	})
 }
 
-// awaitSwap waits until a user has replaced the remote signer with the one that has the new key.
+// awaitSignerSwap waits until the user has replaced the remote signer with a signer that has the new key.
 func (rot *rotation) awaitSwap(ctx context.Context, ordinal int) error {
 	key, title := rot.Pending(ordinal).ToKey, rot.s.Order.Title(ordinal)
 	rot.s.Event(ctx, network.Normal, "SwapSigners",
 		fmt.Sprintf("%s: permanently stop the signer with the old key, and start the signer with key %s", title, key))
-	action := fmt.Sprintf("%s to sign with key %s: permanently stop its old signer, and start the signer with this key", title, key)
-	return rot.AwaitUser(ctx, ordinal, action, func(ctx context.Context, _ *gate.Effects) (step.Outcome, error) {
-		c, err := rot.Census(ctx, ordinal)
-		// The key of a jailed validator signs nothing; the restart shows which key the node has.
-		return step.Outcome{Done: err == nil && (c.Streak(key) > 0 || c.Get(ordinal).Record.Status == chain.Jailed)}, err
+	instructions := fmt.Sprintf("%s to sign with key %s: permanently stop its old signer, and start the signer with this key", title, key)
+	return rot.AwaitUser(ctx, ordinal, instructions, func(ctx context.Context, _ *gate.Effects) (step.Outcome, error) {
+		observed, err := rot.Census(ctx, ordinal)
+		// A jailed validator cannot sign, so do not wait for it. The pod's restart later shows which key its node has.
+		return step.Outcome{Done: err == nil && (observed.Streak(key) > 0 || observed.Get(ordinal).Record.Status == chain.Jailed)}, err
 	})
 }

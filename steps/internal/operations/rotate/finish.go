@@ -10,14 +10,16 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// lastBlockLimit bounds the wait for the old key's last block when a later run finishes the rotation. It equals the
-// default of the step's rotateTimeout.
+// defaultLastBlockTimeout bounds the wait for the last block that the old key signs, when a later run finishes the
+// rotation. It equals the default of the rotate step's rotateTimeout.
 var lastBlockLimit = step.Limit{Blocks: 10, Floor: time.Minute}
 
-// Finish continues the rotation of an earlier run.
-func Finish(ctx context.Context, s *step.Session, g *restart.Runner, batch roster.Ordinals, _ *workload.Units) error {
-	rot, ordinal := &rotation{g, s}, batch[0]
-	if _, err := rot.changeOnChain(ctx, ordinal, lastBlockLimit); err != nil || g.Pending(ordinal) == nil {
+// Finish continues the key rotation that an interrupted run has left pending in the status. It registers the new key
+// with the chain if necessary, and then restarts the pod. Keys are rotated one at a time, so batch holds one ordinal.
+func Finish(ctx context.Context, s *step.Session, runner *restart.Runner, batch roster.Ordinals, _ *workload.Units) error {
+	rot, ordinal := &rotation{Runner: runner, s: s}, batch[0]
+	_, err := rot.changeOnChain(ctx, ordinal, lastBlockLimit)
+	if err != nil || runner.Pending(ordinal) == nil { // nothing is pending if the rotation was abandoned
 		return err
 	}
 	return rot.restartPod(ctx, ordinal)

@@ -22,7 +22,8 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
 )
 
-// Plan plans the rotation of one validator to the consensus key in its Secret.
+// Plan checks and plans the rotation of one validator's consensus key. The user has already put the new key into the
+// validator's Secret.
 func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 	if len(s.Common.Names) != 1 {
 		return step.Result{}, fault.New(fault.Config, "a key rotation takes exactly one validator, not %d", len(s.Common.Names)).
@@ -34,95 +35,97 @@ func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 			Hint("%s; to switch to a validator with new keys, use %s",
 				remedy.RestoreKey.As("restore the old key in the Secret"), remedy.Replace("NAME"))
 	}
-	o, _ := s.Order.Ordinal(s.Common.Names[0]) // Session.Choose has checked the name
-	ks, err := s.Keys(ctx, []int{o})
+	ordinal, _ := s.Order.Ordinal(s.Common.Names[0]) // the name was validated when the session was set up
+	keysByOrdinal, err := s.Keys(ctx, []int{ordinal})
 	if err != nil {
 		return step.Result{}, err
 	}
-	key := keys.Address(ks[o].Consensus)
-	if t := network.Transition(s.Network, o); t != nil && t.Kind == v1alpha1.TransitionRotate {
-		return continueRotation(ctx, s, o, key, t)
+	newAddress := keys.Address(keysByOrdinal[ordinal].Consensus)
+	if pending := network.Transition(s.Network, ordinal); pending != nil && pending.Kind == v1alpha1.TransitionRotate {
+		return continueRotation(ctx, s, ordinal, newAddress, pending)
 	}
-	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
+	observed, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
 	if err != nil {
 		return step.Result{}, err
 	}
-	v := c.Get(o)
-	if v != nil && v.Record.Address == key && runsWith(c, v, key) {
-		return nothingToRotate(ctx, s, c, *v)
+	validator := observed.Get(ordinal)
+	if validator != nil && validator.Record.Address == newAddress && runsWith(observed, validator, newAddress) {
+		return nothingToRotate(ctx, s, observed, *validator)
 	}
-	if err := cmp.Or(plan.RefuseInactiveKey(c, o, key), refuseStopped(s, c, o, key)); err != nil {
+	if err := cmp.Or(plan.RefuseInactiveKey(observed, ordinal, newAddress), refuseStopped(s, observed, ordinal, newAddress)); err != nil {
 		return step.Result{}, err
 	}
-	if err := upgrade.AdmitKeyRestart(ctx, s, c, o); err != nil {
+	if err := upgrade.AdmitKeyRestart(ctx, s, observed, ordinal); err != nil {
 		return step.Result{}, err
 	}
-	// A node reports the key that it had at startup, and does not start without its remote signer. Another node must
-	// therefore observe the new signatures.
-	if ks[o].Remote {
-		if err := c.RefuseUnobserved(o, c.Title(o)+" signs with its new remote signer"); err != nil {
+	// A chain node reports the key that it had at startup, and does not start without its remote signer. With a remote
+	// signer, another node must therefore observe the new signatures.
+	if keysByOrdinal[ordinal].Remote {
+		if err := observed.RefuseUnobserved(ordinal, observed.Title(ordinal)+" signs with its new remote signer"); err != nil {
 			return step.Result{}, err
 		}
 	}
-	if err := rotator.PreflightRotate(ctx, chain.UnstakeRequest{Keys: ks[o]}); err != nil {
+	if err := rotator.PreflightRotate(ctx, chain.UnstakeRequest{Keys: keysByOrdinal[ordinal]}); err != nil {
 		return step.Result{}, err
 	}
-	mayMiss, err := gate.JailBudget(ctx, s, c, v)
+	// Find out how many blocks the validator may miss before it is jailed.
+	blocksLeft, err := gate.JailBudget(ctx, s, observed, validator)
 	if err != nil {
 		return step.Result{}, err
 	}
-	p, err := plan.MakeRotation(s.Network, c, plan.StartRoll(s.Network, c, s.Wanted, roster.Ordinals{o}, nil).Plain(), key,
-		ks[o].Remote, mayMiss)
+	restartPlan := plan.StartRoll(s.Network, observed, s.Wanted, roster.Ordinals{ordinal}, nil).Plain()
+	rotationPlan, err := plan.MakeRotation(s.Network, observed, restartPlan, newAddress, keysByOrdinal[ordinal].Remote, blocksLeft)
 	if err != nil {
 		return step.Result{}, err
 	}
-	return planning.Accept(ctx, s, p)
+	return planning.Accept(ctx, s, rotationPlan)
 }
 
-// refuseStopped refuses to register a new key for a validator that has no pod.
-func refuseStopped(s *step.Session, c *census.Census, ordinal int, key string) error {
-	if v := c.Get(ordinal); v == nil || c.Units.Each[ordinal].Asked || v.Record.Address == key {
+// checkHasPod returns an error if a new key would be registered for a validator whose pod is scaled away.
+func refuseStopped(s *step.Session, observed *census.Census, ordinal int, newAddress string) error {
+	if validator := observed.Get(ordinal); validator == nil || observed.Units.Each[ordinal].Asked || validator.Record.Address == newAddress {
 		return nil
 	}
-	return fault.New(fault.Refused, "%s has no pod that could sign with the new key", c.Title(ordinal)).
+	return fault.New(fault.Refused, "%s has no pod that could sign with the new key", observed.Title(ordinal)).
 		Hint("%s, and rotate it after the validator has returned: %s",
 			remedy.RestoreKey.As("restore the staked key"), remedy.Scale(len(s.Wanted)))
 }
 
-// nothingToRotate ends a run whose validator already uses the consensus address in its Secret. It fails if the
-// Secret is prepared for another signer, or if the validator was jailed during an earlier attempt of the rotation.
-func nothingToRotate(ctx context.Context, s *step.Session, c *census.Census, v census.Validator) (step.Result, error) {
+// nothingToRotate ends a run whose validator already uses the key in its Secret. It fails if the Secret is prepared for
+// a switch between a local key and a remote signer, or if the validator was jailed during an earlier attempt of the
+// rotation.
+func nothingToRotate(ctx context.Context, s *step.Session, observed *census.Census, validator census.Validator) (step.Result, error) {
 	err := cmp.Or(
-		admission.IntendKey(ctx, s, c, v, &v1alpha1.Transition{}),
-		plan.RequireUnjailed(c, v.Ordinal, "is the one in its Secret"),
+		admission.IntendKey(ctx, s, observed, validator, &v1alpha1.Transition{}),
+		plan.RequireUnjailed(observed, validator.Ordinal, "is the one in its Secret"),
 	)
 	if err != nil {
 		return step.Result{}, err
 	}
-	return planning.NothingToDo(ctx, s, c.Title(v.Ordinal)+" already uses the key in its Secret; put a new key in the Secret first")
+	return planning.NothingToDo(ctx, s, observed.Title(validator.Ordinal)+" already uses the key in its Secret; put a new key in the Secret first")
 }
 
-// runsWith reports whether a validator's node runs with a key. If the node has not responded, the key's recent votes
-// decide.
-func runsWith(c *census.Census, v *census.Validator, key string) bool {
-	if v.Node != nil {
-		return v.Node.Address == key
+// runsWithKey reports whether a validator's node runs with the key that has the given address. If the node has not
+// responded, the key's recent votes decide.
+func runsWith(observed *census.Census, validator *census.Validator, address string) bool {
+	if validator.Node != nil {
+		return validator.Node.Address == address
 	}
-	return workload.Ready(v.Pod) && c.SignedLately(key)
+	return workload.Ready(validator.Pod) && observed.SignedLately(address)
 }
 
 // continueRotation plans the rest of a rotation that an earlier run has started. It does not query the chain: the
-// validator may be down or jailed by now, and its node may be the only one.
-func continueRotation(ctx context.Context, s *step.Session, ordinal int, key string, t *v1alpha1.Transition) (step.Result, error) {
-	if key != t.ToKey {
+// validator may be down or jailed by now, and its node may be the network's only node.
+func continueRotation(ctx context.Context, s *step.Session, ordinal int, newAddress string, pending *v1alpha1.Transition) (step.Result, error) {
+	if newAddress != pending.ToKey {
 		return step.Result{}, fault.New(fault.Refused, "the rotation of %s to key %s is unfinished, but its Secret holds %s",
-			s.Order.Title(ordinal), t.ToKey, key).
+			s.Order.Title(ordinal), pending.ToKey, newAddress).
 			Hint("%s, and %s", remedy.SupplyNewKey.As("put that key into the Secret"), remedy.Again)
 	}
 	return planning.Accept(ctx, s, &plan.Plan{
-		Operation: operation.Rotate, Wanted: len(s.Wanted), Replicas: len(s.Wanted), Height: t.Height, Key: key,
+		Operation: operation.Rotate, Wanted: len(s.Wanted), Replicas: len(s.Wanted), Height: pending.Height, Key: newAddress,
 		Rolling: &plan.Rolling{Ordinals: roster.Ordinals{ordinal}},
-		Changes: []plan.Change{{Ordinal: ordinal, Pod: s.Order.Name(ordinal), Address: t.FromKey,
+		Changes: []plan.Change{{Ordinal: ordinal, Pod: s.Order.Name(ordinal), Address: pending.FromKey,
 			State: string(network.Entry(s.Network, ordinal).State), Transaction: "new key"}},
 	})
 }

@@ -15,46 +15,51 @@ import (
 )
 
 // Restart restarts the pod of the plan's validator, so that it loads the key that the chain now has.
-func Restart(ctx context.Context, s *step.Session, g *restart.Runner, p plan.Plan) (_ step.Result, err error) {
-	o, restarts := p.Subject(s.Order), 0
-	if g.Pending(o) == nil { // an earlier attempt of the step may have ended with a jailing
-		_, err = g.Census(ctx, o)
+func Restart(ctx context.Context, s *step.Session, runner *restart.Runner, recorded plan.Plan) (_ step.Result, err error) {
+	ordinal, restarts := recorded.Subject(s.Order), 0
+	// If no rotation is pending, an earlier attempt of the step has restarted the pod. That attempt may have ended with
+	// a jailing, so observe the chain for the check below. Census stores its result in runner.Last.
+	if runner.Pending(ordinal) == nil {
+		_, err = runner.Census(ctx, ordinal)
 	} else {
-		restarts, err = 1, (&rotation{g, s}).restartPod(ctx, o)
+		rot := &rotation{Runner: runner, s: s}
+		restarts = 1
+		err = rot.restartPod(ctx, ordinal)
 	}
 	if err == nil {
-		err = plan.RequireUnjailed(g.Last, o, "has changed")
+		err = plan.RequireUnjailed(runner.Last, ordinal, "has changed")
 	}
-	if err == nil && !g.Last.Units.Each[o].Asked { // the restart does not wait for signatures if the pod was scaled away
-		err = fault.New(fault.Refused, "the key of %s has changed, but the validator has no pod", s.Order.Title(o)).
+	if err == nil && !runner.Last.Units.Each[ordinal].Asked { // the pod was scaled away, so the restart has not verified any signature
+		err = fault.New(fault.Refused, "the key of %s has changed, but the validator has no pod", s.Order.Title(ordinal)).
 			Hint("run: %s", remedy.Scale(len(s.Wanted)))
 	}
-	return roll.Result(restarts, g), err // called last, because g measures the gaps between blocks until here
+	// Build the result last, because it includes the gaps between blocks that the runner has measured until now.
+	return roll.Result(restarts, runner), err
 }
 
-// restartPod restarts a validator whose new key the chain has, and waits until that key signs.
+// restartPod restarts a validator after the chain has registered its new key, and waits until that key signs.
 func (rot *rotation) restartPod(ctx context.Context, ordinal int) error {
-	t, nodes := rot.Pending(ordinal), roster.Ordinals{ordinal}
-	key, _, err := admission.SecretKey(ctx, rot.s, ordinal)
-	if err == nil && key != t.ToKey {
+	pending, ordinals := rot.Pending(ordinal), roster.Ordinals{ordinal}
+	secretAddress, _, err := admission.SecretKey(ctx, rot.s, ordinal)
+	if err == nil && secretAddress != pending.ToKey {
 		err = fault.New(fault.Refused, "the chain has consensus key %s for %s, but its Secret holds %s",
-			t.ToKey, rot.s.Order.Title(ordinal), key).
+			pending.ToKey, rot.s.Order.Title(ordinal), secretAddress).
 			Hint("%s, then run: %s", remedy.SupplyNewKey.As("put the new key into the Secret"), remedy.Rotate(rot.s.Order.Name(ordinal)))
 	}
 	if fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
-		return rot.Stall(ctx, nodes, err)
+		return rot.Stall(ctx, ordinals, err) // record that the rotation needs the user's help
 	}
 	if err != nil {
 		return err
 	}
-	// The pod's grace period is shortened only if a census (a snapshot of the chain's state) is available. A failure
-	// to take one must not delay the restart.
+	// Observe the chain, so that the pod's grace period can be shortened if the validator is close to being jailed. A
+	// failure must not delay the restart.
 	if _, err := rot.Census(ctx, ordinal); err != nil {
 		rot.s.Log.Warn("the pod keeps its grace period", "validator", rot.s.ID(ordinal), "error", err)
 	}
-	rot.s.Log.Info("restarting "+rot.Names(nodes), "key", t.ToKey)
-	if err := rot.Stop(ctx, gate.Request{Purpose: admission.KeyChange, Nodes: nodes}); err != nil {
+	rot.s.Log.Info("restarting "+rot.Names(ordinals), "key", pending.ToKey)
+	if err := rot.Stop(ctx, gate.Request{Purpose: admission.KeyChange, Nodes: ordinals}); err != nil {
 		return err
 	}
-	return rot.Conclude(ctx, nodes, nil)
+	return rot.Conclude(ctx, ordinals, nil)
 }

@@ -23,64 +23,69 @@ type rotation struct {
 	s *step.Session
 }
 
-// Run changes the key of the recorded plan on the chain. lastBlock bounds the wait for the old key's
-// last block.
-func Run(ctx context.Context, s *step.Session, patience readiness.Patience, lastBlock step.Limit) (step.Result, error) {
-	p, err := plan.Recorded(s.Network.Status.LastOperation)
+// Run changes the key on the chain, according to the plan that the plan step has recorded in the status.
+// lastBlockTimeout bounds the wait for the last block that the old key signs.
+func Run(ctx context.Context, s *step.Session, timeouts readiness.Patience, lastBlockTimeout step.Limit) (step.Result, error) {
+	recorded, err := plan.Recorded(s.Network.Status.LastOperation)
 	if err != nil {
 		return step.Result{}, err
 	}
-	if p.Key == "" {
+	if recorded.Key == "" {
 		return step.Result{Message: "the plan has no key to rotate"}, nil
 	}
-	o, rot := p.Subject(s.Order), &rotation{restart.New(s, patience), s}
-	// With offline signing, no transition is recorded yet: the validator keeps its old key until the user supplies
-	// the signed transaction.
-	if s.Network.Spec.Keys.Offline && s.Common.SignedTx.Validator == "" && network.Transition(s.Network, o) == nil {
-		if _, err := transact(ctx, s, o); err != nil {
+	ordinal := recorded.Subject(s.Order)
+	rot := &rotation{Runner: restart.New(s, timeouts), s: s}
+	// With offline signing, the first run only prepares the transaction, and ends with an error that asks for the
+	// signature. No rotation is recorded yet, because the validator keeps its old key until the user supplies the
+	// signed transaction.
+	if s.Network.Spec.Keys.Offline && s.Common.SignedTx.Validator == "" && network.Transition(s.Network, ordinal) == nil {
+		if _, err := transact(ctx, s, ordinal); err != nil {
 			return step.Result{}, err
 		}
 	}
-	t, err := planTransition(ctx, s, rot.Runner, o, p.Key)
+	planned, err := planTransition(ctx, s, rot.Runner, ordinal, recorded.Key)
 	if err == nil {
-		err = rot.Begin(ctx, map[int]*v1alpha1.Transition{o: t})
+		err = rot.Begin(ctx, map[int]*v1alpha1.Transition{ordinal: planned})
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
-	msg, err := rot.changeOnChain(ctx, o, lastBlock)
-	if err == nil && network.Transition(s.Network, o) == nil {
-		err = fault.New(fault.Refused, "the Secret of %s changed during the run, so its key was not rotated", s.Order.Title(o)).
-			Hint("%s, then run: %s", remedy.FixNode.As("check the Secret"), remedy.Rotate(s.Order.Name(o)))
+	msg, err := rot.changeOnChain(ctx, ordinal, lastBlockTimeout)
+	if err == nil && network.Transition(s.Network, ordinal) == nil {
+		err = fault.New(fault.Refused, "the Secret of %s changed during the run, so its key was not rotated", s.Order.Title(ordinal)).
+			Hint("%s, then run: %s", remedy.FixNode.As("check the Secret"), remedy.Rotate(s.Order.Name(ordinal)))
 	}
-	return step.Result{Message: msg, Outputs: map[string]string{"key": p.Key}}, err
+	return step.Result{Message: msg, Outputs: map[string]string{"key": recorded.Key}}, err
 }
 
-// planTransition returns the transition of the rotation: a new one, or the one that an earlier run left.
-func planTransition(ctx context.Context, s *step.Session, g *restart.Runner, ordinal int, key string) (*v1alpha1.Transition, error) {
-	if t := network.Transition(s.Network, ordinal); t != nil && t.Kind == v1alpha1.TransitionRotate && t.ToKey == key {
-		if t.Stalled != "" { // its deadline has passed
-			t.Stalled, t.JailHeight = "", 0
+// planTransition returns the status record of the rotation. It reuses the record that an earlier run has left for the
+// same key.
+func planTransition(ctx context.Context, s *step.Session, runner *restart.Runner, ordinal int, newAddress string) (*v1alpha1.Transition, error) {
+	if planned := network.Transition(s.Network, ordinal); planned != nil && planned.Kind == v1alpha1.TransitionRotate && planned.ToKey == newAddress {
+		if planned.Stalled != "" { // the rotation had stopped to wait for the user, so its jail deadline is out of date
+			planned.Stalled, planned.JailHeight = "", 0
 		}
-		return t, nil
+		return planned, nil
 	}
-	ks, err := s.Keys(ctx, []int{ordinal})
+	keysByOrdinal, err := s.Keys(ctx, []int{ordinal})
 	if err != nil {
 		return nil, err
 	}
-	c, err := g.Census(ctx)
+	observed, err := runner.Census(ctx)
 	if err != nil {
 		return nil, err
 	}
-	v := c.Get(ordinal)
-	t := gate.Start(v1alpha1.TransitionRotate, c.Height, c.Units.Each[ordinal])
-	t.FromKey, t.ToKey, t.RemoteSigner = cmp.Or(v.Retired, v.Identity.Address), key, ks[ordinal].Remote
-	blocks, err := gate.JailBudget(ctx, s, c, v)
+	validator := observed.Get(ordinal)
+	planned := gate.Start(v1alpha1.TransitionRotate, observed.Height, observed.Units.Each[ordinal])
+	planned.FromKey = cmp.Or(validator.Retired, validator.Identity.Address)
+	planned.ToKey = newAddress
+	planned.RemoteSigner = keysByOrdinal[ordinal].Remote
+	blocksUntilJailed, err := gate.JailBudget(ctx, s, observed, validator)
 	if err != nil {
 		return nil, err
 	}
-	if blocks >= 0 && !t.RemoteSigner && c.Voting(*v) {
-		t.JailHeight = c.Height + blocks
+	if blocksUntilJailed >= 0 && !planned.RemoteSigner && observed.Voting(*validator) {
+		planned.JailHeight = observed.Height + blocksUntilJailed
 	}
-	return t, nil
+	return planned, nil
 }
