@@ -8,58 +8,63 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step/termination"
 )
 
-// Advice flattens an error into one line, like Line, and keeps the commands in its hints as structured data.
+// An error of a step carries advice: text that tells the user what to do, often with a command. This file makes those
+// commands specific to the current run.
+
+// ErrorAdvice flattens an error into one line, like ErrorLine, and keeps the commands in its advice as structured data.
 func Advice(err error) remedy.Advice {
 	message := fault.Message(err)
 	return remedy.Attach(termination.OneLine(message.String()), message.Commands())
 }
 
-// CompleteHints rewrites the commands in the hints of err so that a user can run them as printed. It adds this run's
-// consent flags, such as --allow-pause. It also replaces "run the command again" with the actual command, because no
-// user has typed the command of a repair, or of the operation behind tx submit.
+// CompleteAdvice rewrites the commands in the advice of err so that a user can run them as printed. It adds the flags
+// by which the user has accepted a risk for this run, such as --allow-pause. It also replaces "run the command again"
+// with the actual command, because a user has never typed the command of an automatic repair, or of the operation that
+// "tx submit" starts.
 func (s *Session) CompleteHints(err error) error {
 	if err == nil {
 		return nil
 	}
-	own := s.command()
-	return fault.MapHints(err, func(hint remedy.Advice) remedy.Advice { return hint.Map(s.expandCommand).Continuing(own) })
+	thisCommand := s.command()
+	return fault.MapHints(err, func(advice remedy.Advice) remedy.Advice { return advice.Map(s.expandCommand).Continuing(thisCommand) })
 }
 
-// expandCommand turns a generic command of a hint into the concrete command for this run.
-func (s *Session) expandCommand(c remedy.Command) remedy.Advice {
+// expandCommand turns a generic command in an error's advice into the concrete command for this run.
+func (s *Session) expandCommand(suggested remedy.Command) remedy.Advice {
 	switch op := operation.Of(s.Common.Operation); {
-	case c.Type == remedy.TypeSetting && s.Common.RunKind == remedy.ViaWorkflow:
-		return remedy.Text(remedy.Caller{Via: remedy.ViaWorkflow}.Render(c.Advice()))
-	case c.Is(remedy.OperationAgain) && op.Scales() && len(s.Wanted) > 0:
+	case suggested.Type == remedy.TypeSetting && s.Common.RunKind == remedy.ViaWorkflow:
+		return remedy.Text(remedy.Caller{Via: remedy.ViaWorkflow}.Render(suggested.Advice()))
+	case suggested.Is(remedy.OperationAgain) && op.Scales() && len(s.Wanted) > 0:
 		return remedy.New("run %s", remedy.Scale(len(s.Wanted)))
-	case c.Is(remedy.OperationAgain) && (op.RegistersKey || op.Unjails) && len(s.Common.Names) == 1:
+	case suggested.Is(remedy.OperationAgain) && (op.RegistersKey || op.Unjails) && len(s.Common.Names) == 1:
 		return remedy.New("run %s", remedy.On(string(op.Name), s.Common.Names...))
 	case s.Common.Repair && s.Common.Wanted > 0 && op.Scales():
-		return c.Advice().Repeating(remedy.Scale(int(s.Common.Wanted)))
+		return suggested.Advice().Repeating(remedy.Scale(int(s.Common.Wanted)))
 	}
-	return c.Advice()
+	return suggested.Advice()
 }
 
-// consent holds the flags by which a user accepts a risk. Hints repeat them, but only some steps declare them.
+// consentFlags holds the flags by which a user accepts a risk. The advice of every step repeats them, but only some
+// steps have them in their configuration, so they are loaded separately.
 type consent struct {
 	NoRollback         bool `split_words:"true"`
 	AbandonDelegations bool `split_words:"true"`
 	KeepOld            bool `split_words:"true"`
 }
 
-// command returns this run's command with its consent flags.
+// runCommand returns this run's command with its consent flags.
 func (s *Session) command() remedy.Command {
-	var given consent
-	if err := s.load(&given); err != nil { // the step that declares the parameter reports that
-		given = consent{}
+	var flags consent
+	if err := s.load(&flags); err != nil { // an invalid value is reported by the step that uses the parameter
+		flags = consent{}
 	}
-	c := remedy.On(string(s.Common.Operation), s.Common.Names...).With(operation.ParamValidators, s.Common.Wanted).
-		With(operation.ParamAllowPause, s.MayPause()).With(operation.ParamNoRollback, given.NoRollback).
-		With(operation.ParamAbandonDelegations, given.AbandonDelegations).With(operation.ParamKeepOld, given.KeepOld)
-	// When a run resumes a rolling restart, the original flags are only in the recorded plan. A new request inherits
-	// that plan, but not its consent.
+	result := remedy.On(string(s.Common.Operation), s.Common.Names...).With(operation.ParamValidators, s.Common.Wanted).
+		With(operation.ParamAllowPause, s.MayPause()).With(operation.ParamNoRollback, flags.NoRollback).
+		With(operation.ParamAbandonDelegations, flags.AbandonDelegations).With(operation.ParamKeepOld, flags.KeepOld)
+	// When a run resumes a rolling restart, the original flags are only in the recorded plan. A run that a user
+	// requests anew also inherits that plan, but must not inherit the accepted risk.
 	if s.Common.Resume && s.Held != nil && s.Network != nil {
-		c = c.With(operation.ParamNoRollback, plan.WithoutRollback(s.Network.Status.LastOperation))
+		result = result.With(operation.ParamNoRollback, plan.WithoutRollback(s.Network.Status.LastOperation))
 	}
-	return c
+	return result
 }

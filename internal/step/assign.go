@@ -13,18 +13,18 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
-// Assign fills config, a pointer to a step's configuration, from a run's parameters and the
-// fields' defaults. It is Load for a step that runs in the plugin, and ignores the environment.
+// LoadFromParameters fills config, a pointer to a step's configuration, from a run's parameters and the fields'
+// defaults. A step that runs in the kubectl plugin uses it in place of LoadFromEnvironment.
 func Assign(config any, parameters operation.Values) error {
 	variables := map[string]string{}
 	for name, value := range parameters {
 		variables[operation.Variable(name)] = value
 	}
 	var errs []error
-	visitFields(reflect.ValueOf(config).Elem(), func(f reflect.StructField, v reflect.Value) {
-		if text := cmp.Or(variables[envKey(f)], f.Tag.Get("default")); text != "" {
-			if err := assign(v, text); err != nil {
-				errs = append(errs, fmt.Errorf("%s: %w", envKey(f), err))
+	visitFields(reflect.ValueOf(config).Elem(), func(field reflect.StructField, fieldValue reflect.Value) {
+		if text := cmp.Or(variables[envKey(field)], field.Tag.Get("default")); text != "" {
+			if err := assign(fieldValue, text); err != nil {
+				errs = append(errs, fmt.Errorf("%s: %w", envKey(field), err))
 			}
 		}
 	})
@@ -34,12 +34,13 @@ func Assign(config any, parameters operation.Values) error {
 	return nil
 }
 
-func assign(v reflect.Value, text string) error {
-	err := validateText(v, text)
+// setField parses text, and stores the result in a field of a configuration.
+func assign(fieldValue reflect.Value, text string) error {
+	err := validateText(fieldValue, text)
 	if err != nil {
 		return err
 	}
-	switch field := v.Addr().Interface().(type) {
+	switch field := fieldValue.Addr().Interface().(type) {
 	case encoding.TextUnmarshaler: // validateText has already set it
 	case *string:
 		*field = text
@@ -48,11 +49,11 @@ func assign(v reflect.Value, text string) error {
 	case *time.Duration:
 		*field, err = time.ParseDuration(text)
 	case *int, *int32, *int64:
-		var n int64
-		n, err = strconv.ParseInt(text, 10, 64)
-		v.SetInt(n)
+		var number int64
+		number, err = strconv.ParseInt(text, 10, 64)
+		fieldValue.SetInt(number)
 	default:
-		err = fmt.Errorf("type %s is not supported", v.Type())
+		err = fmt.Errorf("type %s is not supported", fieldValue.Type())
 	}
 	return err
 }

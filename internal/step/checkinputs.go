@@ -10,13 +10,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step/inputs"
 )
 
-// checkInputs refuses a variable or a workflow parameter that the run would ignore.
-func (s *Session) checkInputs(ctx context.Context, n needs) error {
+// checkInputs returns an error for an environment variable or a workflow parameter that the run would ignore, such as a
+// misspelled request for a dry run. Only the first step of a pod makes this check.
+func (s *Session) checkInputs(ctx context.Context, requirements needs) error {
 	checkedByEarlierStep := slices.Index(turnOrder(), s.Step) > 0
-	if n.cleanup || checkedByEarlierStep {
+	if requirements.cleanup || checkedByEarlierStep {
 		return nil
 	}
-	if n.noDryRun && s.Common.DryRun {
+	if requirements.noDryRun && s.Common.DryRun {
 		return fault.New(fault.Config, "%s has no dry run; nothing was changed", s.Step).
 			Hint("remove %s_DRY_RUN; to see the drift without a repair, run: %s", Prefix, remedy.Status().In(s.Clients.Namespace))
 	}

@@ -6,6 +6,9 @@ import (
 	"log/slog"
 )
 
+// This file defines steps. An operation, such as a scale-up, is a sequence of steps. One execution of it, a run, is an
+// Argo Workflow with a container for each step, or a single process that calls the steps in order.
+
 // Step is one step of an operation.
 type Step interface {
 	Name() string
@@ -14,8 +17,8 @@ type Step interface {
 	Help(w io.Writer) error
 	// Run reads the configuration from the environment and runs the step.
 	Run(ctx context.Context, log *slog.Logger) (Result, error)
-	// In runs the step as part of a run that has started in this process. The run's common parameters override the
-	// environment.
+	// RunInSession runs the step as part of a run that has started in this process. The run's common parameters
+	// override the environment.
 	In(ctx context.Context, run *Session) (Result, error)
 }
 
@@ -52,50 +55,56 @@ const (
 	levelLocked                           // the run holds the network's lock
 )
 
-// needs describes what a step requires of its session.
+// sessionRequirements describes what a step requires of its session.
 type needs struct {
 	level         sessionLevel
 	dryRunMessage string // if set, a dry run returns this message and skips the step
 	readsInDryRun bool   // a dry run executes the step without the lock
 	standalone    bool   // the step also works outside a run, without the lock
 
-	cleanup  bool // see Cleanup
+	cleanup  bool // see IgnoreUnknownInputs
 	noDryRun bool // see WithoutDryRun
 }
 
 // Option configures a Definition.
 type Option func(*needs)
 
-// OnCluster is for a step that finds its network itself, or must work before there is one.
+// NeedsOnlyCluster is the option for a step that finds its network itself, or must work before a network exists.
 func OnCluster(n *needs) { n.level = levelCluster }
 
-// Looking is for a step that reads the network before it holds the lock.
+// ReadsNetworkWithoutLock is the option for a step that reads the network before the run holds the lock.
 func Looking(n *needs) { n.level = levelNetworkRead }
 
-// UnderLock is for a step that requires the run's lock. A dry run skips the step and reports idle, a message such as
-// "nothing is staked".
-func UnderLock(idle string) Option {
-	return func(n *needs) { n.level, n.dryRunMessage = levelLocked, idle }
+// RequiresLock is the option for a step that requires the run's lock. A dry run skips the step and reports
+// dryRunMessage, such as "nothing is staked".
+func UnderLock(dryRunMessage string) Option {
+	return func(n *needs) { n.level, n.dryRunMessage = levelLocked, dryRunMessage }
 }
 
-// IdleInDryRun is for a step that needs only the network's name. A dry run skips the step and reports the message idle.
-func IdleInDryRun(idle string) Option { return func(n *needs) { n.dryRunMessage = idle } }
+// SkipInDryRun is the option for a step that needs only the network's name. A dry run skips the step and reports
+// dryRunMessage.
+func IdleInDryRun(dryRunMessage string) Option {
+	return func(n *needs) { n.dryRunMessage = dryRunMessage }
+}
 
-// UnderLockOrDry is for a step that requires the run's lock, except in a dry run, where it only reads.
+// RequiresLockExceptInDryRun is the option for a step that requires the run's lock, except in a dry run, where it only
+// reads.
 func UnderLockOrDry(n *needs) { n.level, n.readsInDryRun = levelLocked, true }
 
-// ByHand is for a step that changes nothing, so a user can also start it outside a run.
+// AllowStandalone is the option for a step that changes nothing, so that a user can also start it outside a run,
+// without the lock.
 func ByHand(n *needs) { n.standalone = true }
 
-// Cleanup is for a step that must work after a failure. It ignores unknown parameters and variables,
-// which may have caused that failure.
+// IgnoreUnknownInputs is the option for a cleanup step, which must work after a failure. The step ignores unknown
+// parameters and variables, which may have caused that failure.
 func Cleanup(n *needs) { n.cleanup = true }
 
-// WithoutDryRun is for a step that has no dry run, and therefore refuses the request for one.
+// WithoutDryRun is the option for a step that has no dry run, and therefore fails if a dry run is requested.
 func WithoutDryRun(n *needs) { n.noDryRun = true }
 
-func (n needs) levelFor(c Common) sessionLevel {
-	readOnly := (n.readsInDryRun && c.DryRun) || (n.standalone && c.RunUID == "")
+// levelFor returns the level that a step needs with the given parameters. A step that only reads needs no lock.
+func (n needs) levelFor(common Common) sessionLevel {
+	readOnly := (n.readsInDryRun && common.DryRun) || (n.standalone && common.RunUID == "")
 	if n.level == levelLocked && readOnly {
 		return levelNetworkRead
 	}
@@ -108,7 +117,7 @@ func (d Definition[C]) Name() string { return d.name }
 // Summary implements Step.
 func (d Definition[C]) Summary() string { return d.summary }
 
-// With returns a copy of the step whose method In uses the given configuration instead of the environment.
+// With returns a copy of the step whose method RunInSession uses the given configuration instead of the environment.
 func (d Definition[C]) With(c C) Definition[C] {
 	d.given = &c
 	return d
@@ -116,64 +125,66 @@ func (d Definition[C]) With(c C) Definition[C] {
 
 // Run implements Step.
 func (d Definition[C]) Run(ctx context.Context, log *slog.Logger) (Result, error) {
-	var c C
-	if err := Load(&c); err != nil {
+	var config C
+	if err := Load(&config); err != nil {
 		return Result{}, err
 	}
-	s, err := openFromEnvironment(d.name, *d.shared(&c), log)
+	session, err := openFromEnvironment(d.name, *d.shared(&config), log)
 	if err != nil {
 		return Result{}, err
 	}
-	if err := s.checkInputs(ctx, d.needs); err != nil {
+	if err := session.checkInputs(ctx, d.needs); err != nil {
 		return Result{}, err
 	}
-	return d.do(ctx, s, c)
+	return d.do(ctx, session, config)
 }
 
 // In implements Step.
 func (d Definition[C]) In(ctx context.Context, run *Session) (Result, error) {
-	var c C
+	var config C
 	if d.given != nil {
-		c = *d.given
-	} else if err := run.load(&c); err != nil {
+		config = *d.given
+	} else if err := run.load(&config); err != nil {
 		return Result{}, err
 	}
-	*d.shared(&c) = run.Common
-	s, err := run.next(d.name)
+	*d.shared(&config) = run.Common
+	session, err := run.next(d.name)
 	if err != nil {
 		return Result{}, err
 	}
-	return d.do(ctx, s, c)
+	return d.do(ctx, session, config)
 }
 
-// asOperation wraps a step so that it follows the rules of an operation other than the run's.
+// stepWithOtherRules wraps a step so that it follows the rules of an operation other than the run's.
 type asOperation struct {
 	Step
 	operation Operation
 }
 
-// As returns a step that follows the rules of an operation within a run of another operation.
+// WithRulesOf returns a step that follows the rules of op, although the run belongs to another operation. For example,
+// the operation replace runs steps with the rules of a scale-up, and then steps with the rules of a scale-down.
 func As(op Operation, s Step) Step { return asOperation{s, op} }
 
 // In implements Step.
 func (a asOperation) In(ctx context.Context, run *Session) (Result, error) {
-	part := *run
-	part.part = a.operation
-	return a.Step.In(ctx, &part)
+	withRules := *run
+	withRules.part = a.operation
+	return a.Step.In(ctx, &withRules)
 }
 
-func (d Definition[C]) do(ctx context.Context, s *Session, c C) (Result, error) {
-	res, err := s.openAndRun(ctx, d.needs, func(ctx context.Context) (Result, error) { return d.work(ctx, s, c) })
-	err = s.CompleteHints(err)
+// execute runs the step in a session, and records a failure in the ValidatorNetwork's status.
+func (d Definition[C]) do(ctx context.Context, session *Session, config C) (Result, error) {
+	result, err := session.openAndRun(ctx, d.needs, func(ctx context.Context) (Result, error) { return d.work(ctx, session, config) })
+	err = session.CompleteHints(err)
 	switch {
 	case err == nil:
 	case d.needs.level == levelNetworkRead:
-		s.recordFailureBeforeLock(ctx, err)
+		session.recordFailureBeforeLock(ctx, err)
 	default:
-		s.recordFailure(ctx, err)
+		session.recordFailure(ctx, err)
 	}
-	return res, err
+	return result, err
 }
 
-// shared gives a Definition access to the Common that a step's configuration embeds.
+// commonConfig gives a Definition access to the Common that a step's configuration embeds.
 func (c *Common) shared() *Common { return c }

@@ -16,9 +16,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// Event records an event; a failure to record it is only logged.
-func (s *Session) Event(ctx context.Context, t network.EventType, reason, note string) {
-	if err := s.Store.Event(ctx, s.Network, t, reason, s.Step, note); err != nil {
+// This file records a failed step in the ValidatorNetwork's status. It also takes a census, a snapshot of the pods and
+// the chain, so that the status shows the state that the failure has left behind.
+
+// RecordEvent records a Kubernetes Event about the network. A failure to record it is only logged.
+func (s *Session) Event(ctx context.Context, eventType network.EventType, reason, note string) {
+	if err := s.Store.Event(ctx, s.Network, eventType, reason, s.Step, note); err != nil {
 		s.Log.Warn("cannot record the event", "error", err)
 	}
 }
@@ -30,8 +33,8 @@ const recordTimeout = 8 * time.Second
 const censusTimeout = 8 * time.Second
 
 // censusAfterFailure observes the pods and the chain again, so that the Ready condition is accurate after a failed run.
-// It returns nil if that is impossible, and Ready then becomes false. final is true if no retry follows.
-func (s *Session) censusAfterFailure(ctx context.Context, final bool) *census.Census {
+// It returns nil if that is impossible, and Ready then becomes false. isFinal is true if no retry follows.
+func (s *Session) censusAfterFailure(ctx context.Context, isFinal bool) *census.Census {
 	loaded := s.Adapter != nil && s.Network != nil // Network is nil after a failed write
 	if ctx.Err() != nil || !loaded || s.Network.Status.Bonded == 0 {
 		return nil
@@ -39,51 +42,54 @@ func (s *Session) censusAfterFailure(ctx context.Context, final bool) *census.Ce
 	// The lock is no longer renewed, and must last until the failure is recorded.
 	ctx, cancel := context.WithTimeout(ctx, min(censusTimeout, time.Until(s.Held.Deadline())/2))
 	defer cancel()
-	defer s.Focus(nil)()
-	found, err := s.Take(ctx, census.Options{})
+	restoreRequiredClusters := s.Focus(nil) // tolerate any cluster that cannot be read
+	defer restoreRequiredClusters()
+	observed, err := s.Take(ctx, census.Options{})
 	if err != nil {
 		s.Log.Debug("no census after the failure", "error", Line(err))
 		return nil
 	}
-	if final {
-		s.ReadSecretKeys(ctx, found, s.suspectedSecrets(found))
+	if isFinal {
+		s.ReadSecretKeys(ctx, observed, s.suspectedSecrets(observed))
 	}
-	return found
+	return observed
 }
 
-// suspectedSecrets returns the validators whose Secrets a failed run may have left with an unaccepted key. The watcher
-// does not read every Secret, so it relies on status.roster to report these.
-func (s *Session) suspectedSecrets(c *census.Census) roster.Ordinals {
+// suspectedSecrets returns the validators whose Secrets may hold another key than the recorded key after this failure.
+// Their keys are read and recorded in status.roster, because the watcher (the Deployment that reconciles continuously)
+// reads only the Secrets that the status marks as suspicious.
+func (s *Session) suspectedSecrets(observed *census.Census) roster.Ordinals {
 	if s.Step == "load-keys" {
-		return c.Ordinals()
+		return observed.Ordinals()
 	}
 	if !operation.Of(s.Common.Operation).ChangesKey {
 		return nil
 	}
-	return slices.DeleteFunc(c.Ordinals(), func(o int) bool { return !slices.Contains(s.Common.Names, c.Units.Order.Name(o)) })
+	return slices.DeleteFunc(observed.Ordinals(), func(ordinal int) bool { return !slices.Contains(s.Common.Names, observed.Units.Order.Name(ordinal)) })
 }
 
 // failureMessage returns what the status records about the error of a step.
 func (s *Session) failureMessage(ctx context.Context, err error) remedy.Advice {
-	line := Advice(err)
+	message := Advice(err)
 	// The Stalled condition must name a next step, even if the error has none.
 	switch {
 	case fault.Describe(err).Next != "":
 	case errors.Is(ctx.Err(), context.Canceled):
-		line = remedy.New("stopped by a signal: %s; %s", line, remedy.Resume)
-	case ctx.Err() != nil || line.HasCommandLine():
+		message = remedy.New("stopped by a signal: %s; %s", message, remedy.Resume)
+	case ctx.Err() != nil || message.HasCommandLine():
 	case fault.Is(err, fault.Transient):
-		line = remedy.New("%s; %s, or find the cause with: %s", line, remedy.Resume, remedy.Doctor())
+		message = remedy.New("%s; %s, or find the cause with: %s", message, remedy.Resume, remedy.Doctor())
 	default:
-		line = remedy.New("%s; find the cause with: %s", line, remedy.Doctor())
+		message = remedy.New("%s; find the cause with: %s", message, remedy.Doctor())
 	}
 	if s.Common.Resume && errors.Is(err, workload.ErrUnknown) {
-		line = network.Postponed(line)
+		message = network.Postponed(message)
 	}
-	return line
+	return message
 }
 
-// recordFailureBeforeLock counts the failure of a repair that has no lock yet. No user reads its exit code.
+// recordFailureBeforeLock records the failure of an automatic repair that does not hold the lock yet. The status is the
+// only place where a user would see it.
 func (s *Session) recordFailureBeforeLock(ctx context.Context, err error) {
 	code := fault.CodeOf(err)
 	lockUnavailable := code == fault.LockBusy || code == fault.LockLost
@@ -110,35 +116,35 @@ func (s *Session) recordFailure(ctx context.Context, err error) {
 	if s.Held == nil || code == fault.LockLost {
 		return
 	}
-	final := ctx.Err() != nil || code != fault.Transient
-	line := s.failureMessage(ctx, err)
-	found := s.censusAfterFailure(ctx, final)
+	isFinal := ctx.Err() != nil || code != fault.Transient
+	message := s.failureMessage(ctx, err)
+	observed := s.censusAfterFailure(ctx, isFinal)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
 	n, recordErr := s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
-		changed := network.Fail(n, s.Common.RunUID, s.Step, code.String(), line, s.Now())
+		changed := network.Fail(n, s.Common.RunUID, s.Step, code.String(), message, s.Now())
 		if changed {
 			network.Classify(n, fault.SubjectOf(err))
 			network.CountFailure(n, code, s.Now())
 		}
-		if changed && !final && !s.Common.Repair { // reconcile repeats a repair, and reports that it fails
+		if changed && !isFinal && !s.Common.Repair { // a repair is retried by reconcile, which reports repeated failures itself
 			network.ExpectRetry(n)
 		}
-		if changed && found != nil {
-			network.Recheck(n, found)
+		if changed && observed != nil {
+			network.Recheck(n, observed)
 		}
-		if final && n.Status.LockHolder != "" {
+		if isFinal && n.Status.LockHolder != "" {
 			n.Status.LockHolder, changed = "", true
 		}
 		return changed
 	})
 	if recordErr == nil {
-		recordErr = s.Store.Event(ctx, n, network.Warning, code.String(), s.Step, line.String())
+		recordErr = s.Store.Event(ctx, n, network.Warning, code.String(), s.Step, message.String())
 	}
 	if recordErr != nil {
 		s.Log.Warn("cannot record the failure", "error", recordErr)
 	}
-	if final {
+	if isFinal {
 		if releaseErr := s.Held.Release(ctx); releaseErr != nil {
 			s.Log.Warn("cannot release the lock", "error", releaseErr)
 		}

@@ -14,33 +14,33 @@ import (
 // Help implements Step.
 func (d Definition[C]) Help(w io.Writer) error {
 	fmt.Fprintf(w, "%s: %s\n\n%s takes no arguments. It reads its configuration from these environment variables.\n\n", d.name, d.summary, d.name)
-	var c C
-	if err := WriteVariables(w, &c); err != nil {
+	var config C
+	if err := WriteVariables(w, &config); err != nil {
 		return err
 	}
 	fmt.Fprintln(w, "\nExit codes:")
-	t := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
-	for _, e := range fault.Codes {
-		fmt.Fprintf(t, "  %d\t%s\t%s\n", int(e.Code), e.Name, e.Meaning)
+	table := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
+	for _, exit := range fault.Codes {
+		fmt.Fprintf(table, "  %d\t%s\t%s\n", int(exit.Code), exit.Name, exit.Meaning)
 	}
-	return t.Flush()
+	return table.Flush()
 }
 
 // WriteVariables writes the table of a configuration's variables.
-func WriteVariables(w io.Writer, spec any) error {
-	t := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
-	fmt.Fprintln(t, "VARIABLE\tTYPE\tDEFAULT\tMEANING")
-	visitFields(reflect.ValueOf(spec).Elem(), func(f reflect.StructField, _ reflect.Value) {
-		def := f.Tag.Get("default")
-		if def == "" {
-			def = "-"
-			if f.Tag.Get("required") == "true" {
-				def = "(required)"
+func WriteVariables(w io.Writer, config any) error {
+	table := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
+	fmt.Fprintln(table, "VARIABLE\tTYPE\tDEFAULT\tMEANING")
+	visitFields(reflect.ValueOf(config).Elem(), func(field reflect.StructField, _ reflect.Value) {
+		defaultText := field.Tag.Get("default")
+		if defaultText == "" {
+			defaultText = "-"
+			if field.Tag.Get("required") == "true" {
+				defaultText = "(required)"
 			}
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", envKey(f), typeName(f.Type), def, f.Tag.Get("desc"))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", envKey(field), typeName(field.Type), defaultText, field.Tag.Get("desc"))
 	})
-	return t.Flush()
+	return table.Flush()
 }
 
 func typeName(t reflect.Type) string {

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Limit is the timeout of a wait that depends on blocks. It expires once the chain has produced Blocks blocks and at
-// least Floor has elapsed. If the chain has stopped, or Blocks is 0, it expires after Floor.
+// WaitLimit is the timeout of a wait that depends on blocks. It expires once the chain has produced Blocks blocks and
+// at least MinDuration has elapsed. If the chain has stopped, or Blocks is 0, it expires after MinDuration.
 type Limit struct {
 	Blocks int64
 	Floor  time.Duration
@@ -21,17 +21,17 @@ var limitForm = regexp.MustCompile(`^([1-9][0-9]{0,5}) blocks, at least (\S+)$`)
 func (l *Limit) UnmarshalText(b []byte) (err error) {
 	text := string(b)
 	var blocks int64
-	if m := limitForm.FindStringSubmatch(text); m != nil {
-		if blocks, err = strconv.ParseInt(m[1], 10, 64); err != nil {
+	if match := limitForm.FindStringSubmatch(text); match != nil {
+		if blocks, err = strconv.ParseInt(match[1], 10, 64); err != nil {
 			return err
 		}
-		text = m[2]
+		text = match[2]
 	}
-	d, err := time.ParseDuration(text)
-	if err != nil || d < 0 {
+	duration, err := time.ParseDuration(text)
+	if err != nil || duration < 0 {
 		return errors.New(`must be a duration such as 5m, or "20 blocks, at least 2m"`)
 	}
-	*l = Limit{blocks, d}
+	*l = Limit{blocks, duration}
 	return nil
 }
 
@@ -43,15 +43,15 @@ func (l Limit) String() string {
 	return fmt.Sprintf("%d blocks, at least %s", l.Blocks, l.Floor)
 }
 
-// At converts the limit to a duration for a given block interval.
-func (l Limit) At(interval time.Duration) time.Duration {
-	return max(l.Floor, time.Duration(l.Blocks)*interval)
+// DurationFor converts the limit to a duration for a given block interval.
+func (l Limit) At(blockInterval time.Duration) time.Duration {
+	return max(l.Floor, time.Duration(l.Blocks)*blockInterval)
 }
 
-// Over reports whether a wait has reached its limit.
-func (l Limit) Over(waited time.Duration, p *Pulse) bool {
+// IsReached reports whether a wait has reached its limit.
+func (l Limit) Over(waited time.Duration, monitor *Pulse) bool {
 	if waited < l.Floor {
 		return false
 	}
-	return l.Blocks == 0 || p.Blocks() >= l.Blocks || p.Ended()
+	return l.Blocks == 0 || monitor.Blocks() >= l.Blocks || monitor.Ended()
 }

@@ -16,14 +16,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
-// Load fills spec, a pointer to a configuration struct, from the environment. The error lists every problem. It quotes
-// a value only if the parser of the field's type does.
-func Load(spec any) error {
+// LoadFromEnvironment fills config, a pointer to a step's configuration struct, from the environment. The error lists
+// every problem. Values may be secret, so the error quotes a value only if the UnmarshalText method of the field's type
+// does.
+func Load(config any) error {
 	var errs []error
 	// envconfig.CheckDisallowed would refuse the variables of other steps in the same pod.
-	visitFields(reflect.ValueOf(spec).Elem(), func(f reflect.StructField, v reflect.Value) {
-		if err := loadField(f, v); err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", envKey(f), err))
+	visitFields(reflect.ValueOf(config).Elem(), func(field reflect.StructField, value reflect.Value) {
+		if err := loadField(field, value); err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", envKey(field), err))
 		}
 	})
 	if err := errors.Join(errs...); err != nil {
@@ -33,50 +34,50 @@ func Load(spec any) error {
 }
 
 // loadField reads one field with envconfig. Given the whole struct, envconfig would report only the first problem.
-func loadField(f reflect.StructField, v reflect.Value) error {
+func loadField(field reflect.StructField, value reflect.Value) error {
 	prefix := Prefix
-	switch text, set := os.LookupEnv(envKey(f)); {
+	switch text, isSet := os.LookupEnv(envKey(field)); {
 	// An empty variable counts as unset, except for the number of validators: there an
 	// empty workflow parameter is a mistake.
-	case text != "" || set && f.Type == reflect.TypeFor[Validators]():
-		if err := validateText(v, text); err != nil {
+	case text != "" || isSet && field.Type == reflect.TypeFor[Validators]():
+		if err := validateText(value, text); err != nil {
 			return err
 		}
-	case f.Tag.Get("required") == "true":
-		return fmt.Errorf("is required: %s", f.Tag.Get("desc"))
+	case field.Tag.Get("required") == "true":
+		return fmt.Errorf("is required: %s", field.Tag.Get("desc"))
 	default:
 		prefix = "=" // matches no variable, so envconfig uses the default and does not parse an empty value
 	}
-	singleField := reflect.New(reflect.StructOf([]reflect.StructField{{Name: f.Name, Type: f.Type, Tag: f.Tag}}))
+	singleField := reflect.New(reflect.StructOf([]reflect.StructField{{Name: field.Name, Type: field.Type, Tag: field.Tag}}))
 	err := envconfig.Process(prefix, singleField.Interface())
-	v.Set(singleField.Elem().Field(0))
-	if v.Kind() == reflect.String {
-		v.SetString(operation.RestoreTags(v.String()))
+	value.Set(singleField.Elem().Field(0))
+	if value.Kind() == reflect.String {
+		value.SetString(operation.RestoreTags(value.String()))
 	}
 	return err
 }
 
 // validateText checks that a text is valid for a field's type. It replaces envconfig's errors, which would quote the
 // value. It also sets a field that implements encoding.TextUnmarshaler.
-func validateText(v reflect.Value, s string) error {
-	if u, ok := v.Addr().Interface().(encoding.TextUnmarshaler); ok {
-		return u.UnmarshalText([]byte(s))
+func validateText(value reflect.Value, text string) error {
+	if unmarshaler, ok := value.Addr().Interface().(encoding.TextUnmarshaler); ok {
+		return unmarshaler.UnmarshalText([]byte(text))
 	}
-	switch v.Interface().(type) {
+	switch value.Interface().(type) {
 	case time.Duration:
-		d, err := time.ParseDuration(s)
-		if err != nil || d < 0 {
+		duration, err := time.ParseDuration(text)
+		if err != nil || duration < 0 {
 			return errors.New("must be a duration such as 30s or 5m")
 		}
 		return nil
 	case bool:
-		if _, err := strconv.ParseBool(s); err != nil {
+		if _, err := strconv.ParseBool(text); err != nil {
 			return errors.New("must be true or false")
 		}
 	case int, int32, int64:
 		// envconfig would take a leading zero for an octal number.
-		_, err := strconv.ParseInt(s, 10, 32)
-		if digits := strings.TrimLeft(s, "+-"); err != nil || (len(digits) > 1 && digits[0] == '0') {
+		_, err := strconv.ParseInt(text, 10, 32)
+		if digits := strings.TrimLeft(text, "+-"); err != nil || (len(digits) > 1 && digits[0] == '0') {
 			return errors.New("must be a whole number")
 		}
 	}
@@ -84,35 +85,35 @@ func validateText(v reflect.Value, s string) error {
 }
 
 // visitFields calls visit for each settable leaf field of a configuration struct.
-func visitFields(v reflect.Value, visit func(reflect.StructField, reflect.Value)) {
-	for i := range v.NumField() {
-		f := v.Type().Field(i)
-		if f.Anonymous {
-			visitFields(v.Field(i), visit)
+func visitFields(config reflect.Value, visit func(reflect.StructField, reflect.Value)) {
+	for i := range config.NumField() {
+		field := config.Type().Field(i)
+		if field.Anonymous {
+			visitFields(config.Field(i), visit)
 			continue
 		}
-		if f.Tag.Get("ignored") != "true" {
-			visit(f, v.Field(i))
+		if field.Tag.Get("ignored") != "true" {
+			visit(field, config.Field(i))
 		}
 	}
 }
 
 // envKey returns the environment variable of a field, by envconfig's naming rule.
-func envKey(f reflect.StructField) string {
-	if k := f.Tag.Get("envconfig"); k != "" {
-		return Prefix + "_" + k
+func envKey(field reflect.StructField) string {
+	if key := field.Tag.Get("envconfig"); key != "" {
+		return Prefix + "_" + key
 	}
-	name := f.Name
-	if f.Tag.Get("split_words") == "true" {
-		var b strings.Builder
+	name := field.Name
+	if field.Tag.Get("split_words") == "true" {
+		var words strings.Builder
 		for i, r := range name {
-			lower := i > 0 && name[i-1] >= 'a' && name[i-1] <= 'z'
-			if lower && r >= 'A' && r <= 'Z' {
-				b.WriteByte('_')
+			afterLowercase := i > 0 && name[i-1] >= 'a' && name[i-1] <= 'z'
+			if afterLowercase && r >= 'A' && r <= 'Z' {
+				words.WriteByte('_')
 			}
-			b.WriteRune(r)
+			words.WriteRune(r)
 		}
-		name = b.String()
+		name = words.String()
 	}
 	return Prefix + "_" + strings.ToUpper(name)
 }

@@ -10,7 +10,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Returned marks a warning whose error the step also returns, so that the plugin prints that error only once.
+// Errors and warnings can suggest commands. This file logs those commands as structured attributes next to the text, so
+// that the kubectl plugin can add the user's flags, such as --context, when it prints the log.
+
+// AlsoReturnedAttr marks a warning whose error the step also returns, so that the plugin prints that error only once.
 var Returned = slog.Bool("returned", true)
 
 // Warn logs a warning with its commands. args are attributes, as for slog.
@@ -18,33 +21,34 @@ func (s *Session) Warn(message remedy.Advice, args ...any) {
 	s.Log.With(Remedies(message.Commands())).Warn(message.String(), args...)
 }
 
-// Tolerated formats an error after which the run continues. It omits the hints that only suggest running again.
+// ToleratedErrorAdvice formats an error after which the run continues. It omits advice that only suggests running the
+// command again.
 func Tolerated(err error) remedy.Advice {
-	return Advice(fault.MapHints(err, func(hint remedy.Advice) remedy.Advice {
-		restarts := func(c remedy.Command) bool {
-			return c.Is(remedy.Resume) || c.Type == remedy.TypeRepeat && hint == c.Advice()
+	return Advice(fault.MapHints(err, func(advice remedy.Advice) remedy.Advice {
+		isRerun := func(c remedy.Command) bool {
+			return c.Is(remedy.Resume) || c.Type == remedy.TypeRepeat && advice == c.Advice()
 		}
-		if !hint.HasCommandLine() && slices.ContainsFunc(hint.Commands(), restarts) {
+		if !advice.HasCommandLine() && slices.ContainsFunc(advice.Commands(), isRerun) {
 			return remedy.None
 		}
-		return hint
+		return advice
 	}))
 }
 
 // expandError logs an error in one line. Its commands go to a second attribute, such as errorRemedies.
-func expandError(_ []string, a slog.Attr) slog.Attr {
-	err, ok := a.Value.Any().(error)
+func expandError(_ []string, attr slog.Attr) slog.Attr {
+	err, ok := attr.Value.Any().(error)
 	if !ok {
-		return a
+		return attr
 	}
 	text := Tolerated(err)
 	if !text.HasCommandLine() {
-		return slog.String(a.Key, text.String())
+		return slog.String(attr.Key, text.String())
 	}
-	return slog.Group("", a.Key, text.String(), a.Key+"Remedies", text.Commands())
+	return slog.Group("", attr.Key, text.String(), attr.Key+"Remedies", text.Commands())
 }
 
-// quoted collects the suggested commands of the errors that Quote formats during one poll of a wait.
+// quotedCommands collects the suggested commands of the errors that QuoteError formats during one poll of a wait.
 type quoted struct {
 	mu       sync.Mutex
 	commands []remedy.Command
@@ -52,14 +56,14 @@ type quoted struct {
 
 type quotedKey struct{}
 
-// Quote formats an error as one line for a wait's progress message. The wait then also logs the commands in the error's
-// hints. ctx must be the context of the poll.
+// QuoteError formats an error as one line for a wait's progress message. The wait then also logs the commands that the
+// error suggests. ctx must be the context of the poll.
 func Quote(ctx context.Context, err error) string {
 	text := Advice(err)
-	if q, ok := ctx.Value(quotedKey{}).(*quoted); ok {
-		q.mu.Lock()
-		defer q.mu.Unlock()
-		q.commands = append(q.commands, text.Commands()...)
+	if collected, ok := ctx.Value(quotedKey{}).(*quoted); ok {
+		collected.mu.Lock()
+		defer collected.mu.Unlock()
+		collected.commands = append(collected.commands, text.Commands()...)
 	}
 	return text.String()
 }

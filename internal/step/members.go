@@ -15,40 +15,45 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Take takes a census: a snapshot of the validators' pods and of their state on the chain. Until a plan has recorded
-// status.members, it also checks every other listed name, and includes the validators that have a stake.
-func (s *Session) Take(ctx context.Context, o census.Options) (*census.Census, error) {
-	c, err := s.Taker.Take(ctx, o)
-	if err != nil || c.Units.Order.HasMembers() {
-		return c, err
+// The members of a network are the validators that should be staked. The planning step of a run records them by name in
+// status.members. This file makes the later steps act on exactly those validators. An ordinal is a validator's index in
+// the network.
+
+// TakeCensus takes a census: a snapshot of the validators' pods and of their state on the chain. As long as
+// status.members is empty, it is not known which validators belong to the network. The census then also includes every
+// other validator in the spec that has a stake.
+func (s *Session) Take(ctx context.Context, options census.Options) (*census.Census, error) {
+	observed, err := s.Taker.Take(ctx, options)
+	if err != nil || observed.Units.Order.HasMembers() {
+		return observed, err
 	}
 	var staked roster.Ordinals
-	for _, ordinal := range c.Units.Order.Listed() {
-		if c.Get(ordinal) != nil {
+	for _, ordinal := range observed.Units.Order.Listed() {
+		if observed.Get(ordinal) != nil {
 			continue
 		}
-		has, err := s.hasStake(ctx, c, ordinal)
+		isStaked, err := s.hasStake(ctx, observed, ordinal)
 		if err != nil {
-			return nil, fmt.Errorf("compare %s with the chain: %w", c.Title(ordinal), err)
+			return nil, fmt.Errorf("compare %s with the chain: %w", observed.Title(ordinal), err)
 		}
-		if has {
+		if isStaked {
 			staked = append(staked, ordinal)
 		}
 	}
 	if len(staked) == 0 {
-		return c, nil
+		return observed, nil
 	}
-	o.Wanted = o.Wanted.And(staked)
-	return s.Taker.Take(ctx, o)
+	options.Wanted = options.Wanted.And(staked)
+	return s.Taker.Take(ctx, options)
 }
 
-// hasStake reports whether a validator outside the census has a stake. A name may be listed long
-// before its Secret exists, so keys that are missing or unusable mean that it has none.
-func (s *Session) hasStake(ctx context.Context, c *census.Census, ordinal int) (bool, error) {
-	var id chain.Identity
-	ks, err := s.Keys(ctx, []int{ordinal})
+// hasStake reports whether a validator outside the census has a stake. A name may be listed long before its Secret
+// exists, so a validator with missing or unusable keys counts as not staked.
+func (s *Session) hasStake(ctx context.Context, observed *census.Census, ordinal int) (bool, error) {
+	var identity chain.Identity
+	keysByOrdinal, err := s.Keys(ctx, []int{ordinal})
 	if err == nil {
-		id, err = s.Adapter.Identity(ks[ordinal])
+		identity, err = s.Adapter.Identity(keysByOrdinal[ordinal])
 	}
 	if fault.Is(err, fault.Config) {
 		return false, nil
@@ -56,15 +61,15 @@ func (s *Session) hasStake(ctx context.Context, c *census.Census, ordinal int) (
 	if err != nil {
 		return false, err
 	}
-	if slices.ContainsFunc(c.Others, func(m chain.Member) bool { return m.Address == id.Address }) {
+	if slices.ContainsFunc(observed.Others, func(m chain.Member) bool { return m.Address == identity.Address }) {
 		return true, nil
 	}
-	r, err := s.Adapter.Record(ctx, id)
-	return !r.Foreign && r.Status.Eligible(), err
+	onChain, err := s.Adapter.Record(ctx, identity)
+	return !onChain.Foreign && onChain.Status.Eligible(), err
 }
 
-// followsPlan reports whether the network's members are those that this run's plan accepted. A
-// step that is run without a plan before it may find other members.
+// followsPlan reports whether status.members was recorded by the plan of this run. It is false, for example, for a step
+// that a user has started without a planning step.
 func (s *Session) followsPlan(n *v1alpha1.ValidatorNetwork) bool {
 	op := n.Status.LastOperation
 	if operation.Of(s.Common.Operation).Restarts || op == nil || op.Run.UID != s.Common.RunUID || control.Disabled("members-by-name") {
@@ -74,12 +79,12 @@ func (s *Session) followsPlan(n *v1alpha1.ValidatorNetwork) bool {
 	if s.Common.Wanted > 0 {
 		count = int(s.Common.Wanted)
 	}
-	leaves := func(name string) bool { return s.Common.retires() && slices.Contains(s.Common.Names, name) }
-	return len(n.Status.Members) == count && !slices.ContainsFunc(n.Status.Members, leaves)
+	isRetiredByRun := func(name string) bool { return s.Common.retires() && slices.Contains(s.Common.Names, name) }
+	return len(n.Status.Members) == count && !slices.ContainsFunc(n.Status.Members, isRetiredByRun)
 }
 
-// chooseAccepted makes the session act on the names that the run's plan accepted, whatever has
-// been edited since. A later run or reconcile handles the edit.
+// selectAcceptedMembers makes the session act on the validators that the run's plan accepted, even if the spec has been
+// edited since. A later run or reconciliation handles the edit.
 func (s *Session) chooseAccepted(ctx context.Context) (err error) {
 	n := s.Network.DeepCopy()
 	n.Spec.Retired = n.Status.Retired
@@ -92,8 +97,8 @@ func (s *Session) chooseAccepted(ctx context.Context) (err error) {
 	s.Wanted = s.Order.Members()
 	if len(s.Wanted) != len(n.Status.Members) {
 		known := s.Order.Names(s.Wanted)
-		gone := slices.DeleteFunc(slices.Clone(n.Status.Members), func(name string) bool { return slices.Contains(known, name) })
-		return fault.New(fault.Refused, "the accepted plan includes %s, which spec.workload no longer describes", fault.Names(gone)).
+		unknownNames := slices.DeleteFunc(slices.Clone(n.Status.Members), func(name string) bool { return slices.Contains(known, name) })
+		return fault.New(fault.Refused, "the accepted plan includes %s, which spec.workload no longer describes", fault.Names(unknownNames)).
 			Hint("undo the edit of spec.workload, or %s", remedy.CommandAgain)
 	}
 	return nil

@@ -12,7 +12,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 )
 
-// Common is the part of the configuration that every step has.
+// Common is the part of the configuration that every step has. A run is the Workflow, Job or Pod that executes the
+// steps of one operation.
 type Common struct {
 	Network   string     `desc:"name of the ValidatorNetwork; optional if the namespace has exactly one"`
 	Namespace string     `desc:"namespace of the network; if empty, the namespace of the pod or of the kubeconfig"`
@@ -49,7 +50,8 @@ func (c Common) IsRepair() bool { return c.Repair }
 // Operation is the name of an operation, such as scale-up.
 type Operation = operation.Name
 
-// Side is a network's role in the move of a validator between two networks. It is empty for a move within one network.
+// Side is a network's role in the move of a validator's key between two networks: the destination (in) or the source
+// (out). It is empty for a move within one network.
 type Side string
 
 // The sides.
@@ -75,17 +77,18 @@ const maxNames = 1000
 
 // UnmarshalText accepts names separated by commas or white space.
 func (n *Names) UnmarshalText(b []byte) error {
-	all := strings.FieldsFunc(string(b), func(r rune) bool { return r == ',' || unicode.IsSpace(r) || r == '\ufeff' })
-	if len(all) > maxNames {
-		return fmt.Errorf("must be at most %d names, not %d", maxNames, len(all))
+	parsed := strings.FieldsFunc(string(b), func(r rune) bool { return r == ',' || unicode.IsSpace(r) || r == '\ufeff' })
+	if len(parsed) > maxNames {
+		return fmt.Errorf("must be at most %d names, not %d", maxNames, len(parsed))
 	}
-	*n = all
+	*n = parsed
 	return nil
 }
 
-// maxParameter bounds a parameter that is quoted back in an error.
+// maxQuotedLength bounds a parameter that is quoted back in an error.
 const maxParameter = 40
 
+// quote formats a parameter's value for an error message.
 func quote(s string) string {
 	if len(s) > maxParameter {
 		s = s[:maxParameter] + "..."
@@ -93,27 +96,27 @@ func quote(s string) string {
 	return strconv.QuoteToASCII(s)
 }
 
-// Validators is a desired number of validators, or 0 if none was given.
+// ValidatorCount is a desired number of validators, or 0 if none was given.
 type Validators int32
 
 // UnmarshalText accepts plain decimal digits only: no sign, space, point,
 // exponent or leading zero.
 func (v *Validators) UnmarshalText(b []byte) error {
-	s := string(b)
-	bad := fmt.Errorf("must be a whole number from 1 to 1000 in plain digits, such as 5, not %s", quote(s))
-	if s == "" || len(s) > 4 || s[0] == '0' {
-		return bad
+	text := string(b)
+	errInvalid := fmt.Errorf("must be a whole number from 1 to 1000 in plain digits, such as 5, not %s", quote(text))
+	if text == "" || len(text) > 4 || text[0] == '0' {
+		return errInvalid
 	}
-	for _, c := range s {
-		if c < '0' || c > '9' {
-			return bad
+	for _, digit := range text {
+		if digit < '0' || digit > '9' {
+			return errInvalid
 		}
 	}
-	n, err := strconv.Atoi(s)
-	if err != nil || n > 1000 {
-		return bad
+	count, err := strconv.Atoi(text)
+	if err != nil || count > 1000 {
+		return errInvalid
 	}
-	*v = Validators(n)
+	*v = Validators(count)
 	return nil
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// printed is what the steps of one process have printed.
+// printedOutput remembers the plan that a step of this process has printed.
 type printed struct{ plan *plan.Plan }
 
 // PrintPlan prints a plan, unless an earlier step has printed it. An upgrade is planned both before
@@ -25,7 +25,9 @@ func (s *Session) PrintPlan(p *plan.Plan) error {
 		return fmt.Errorf("format plan: %w", err)
 	}
 	warnings := remedy.Join("\n", p.AllWarnings()...)
-	// The plugin adds its user's flags to these commands in the text that follows. In a pod, both use one stream.
+	// Log the commands in the warnings before the plan's text. The kubectl plugin reads them from this entry, and adds
+	// the user's flags where they appear in the text. In a pod, the log and the text go to the same stream, so their
+	// order is kept.
 	if warnings.HasCommandLine() {
 		s.Log.Warn("the plan has warnings", "planRemedies", warnings.Commands())
 	}

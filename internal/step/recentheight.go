@@ -35,34 +35,36 @@ func loadRecentHeight(file string) *recentHeight {
 	return &recentHeight{file: file, last: last}
 }
 
-func (p *recentHeight) record(height int64, observedAt time.Time, interval time.Duration) {
-	if p == nil {
+func (r *recentHeight) record(height int64, observedAt time.Time, interval time.Duration) {
+	if r == nil {
 		return
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.last = heightObservation{Height: height, ObservedAt: observedAt, ValidFor: max(recentHeightTTL, interval)}
-	if raw, err := json.Marshal(p.last); err == nil && p.file != "" {
-		_ = os.WriteFile(p.file, raw, 0o644) // see loadRecentHeight
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.last = heightObservation{Height: height, ObservedAt: observedAt, ValidFor: max(recentHeightTTL, interval)}
+	if raw, err := json.Marshal(r.last); err == nil && r.file != "" {
+		_ = os.WriteFile(r.file, raw, 0o644) // a missing file only costs the next step the wait for one block
 	}
 }
 
-// freshAt returns the observed height, or 0 if the observation has expired.
-func (p *recentHeight) freshAt(now time.Time) int64 {
-	if p == nil {
+// heightIfFresh returns the observed height, or 0 if the observation has expired.
+func (r *recentHeight) freshAt(now time.Time) int64 {
+	if r == nil {
 		return 0
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if age := now.Sub(p.last.ObservedAt); age < 0 || age > p.last.ValidFor { // a clock may be set back
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if age := now.Sub(r.last.ObservedAt); age < 0 || age > r.last.ValidFor { // a clock may be set back
 		return 0
 	}
-	return p.last.Height
+	return r.last.Height
 }
 
-// NoteHeight records the chain's latest height at a given time, for the next step of the run.
-func (s *Session) NoteHeight(height int64, at time.Time) { s.recentHeight.record(height, at, 0) }
+// RecordRecentHeight records the chain's latest height at a given time, for the next step of the run.
+func (s *Session) NoteHeight(height int64, observedAt time.Time) {
+	s.recentHeight.record(height, observedAt, 0)
+}
 
-// PassedHeight returns a height that an earlier step of the run has seen a moment ago, or 0. Any block
+// RecentHeight returns a height that an earlier step of the run has seen a moment ago, or 0. Any block
 // above it shows that the chain runs.
 func (s *Session) PassedHeight(now time.Time) int64 { return s.recentHeight.freshAt(now) }

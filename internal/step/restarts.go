@@ -11,62 +11,68 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// refuseRestarts refuses an operation that would restart a pod or change a key that Rollcall does not control. A
-// resumed run is exempt, because its remaining work has already passed this check.
+// This file decides whether a run may restart pods. A repair is a run that corrects a difference between the desired
+// and the observed state (drift), usually started by reconcile without a user.
+
+// checkRestartsAllowed returns an error if the operation would restart a pod or change a key that Rollcall does not
+// control. A resumed run is exempt, because its remaining work has already passed this check.
 func (s *Session) refuseRestarts() (err error) {
 	op := operation.Of(s.Common.Operation)
 	if !op.Restarts || s.Common.Resume {
 		return nil
 	}
-	var subjects roster.Ordinals
+	var nodes roster.Ordinals
 	for _, name := range s.Common.Names {
-		o, _ := s.Order.Ordinal(name) // Choose has checked the names
-		subjects = append(subjects, o)
+		ordinal, _ := s.Order.Ordinal(name) // SelectValidators has checked the names
+		nodes = append(nodes, ordinal)
 	}
-	if len(subjects) == 0 {
-		subjects = s.WantedNodes()
-		// A rolling restart may affect only the StatefulSets with a new template, so its plan makes this check.
-		if op.SelectsPods && slices.ContainsFunc(subjects, func(o int) bool { return !s.Order.WatchOnly(o) }) {
+	if len(nodes) == 0 {
+		nodes = s.WantedNodes()
+		// A rolling restart without names restarts only the pods with a new template. Those are not known yet, so its
+		// plan makes this check.
+		if op.SelectsPods && slices.ContainsFunc(nodes, func(ordinal int) bool { return !s.Order.WatchOnly(ordinal) }) {
 			return nil
 		}
 	}
-	for _, o := range subjects {
-		err = cmp.Or(err, s.Order.RefuseRestart(o))
+	for _, ordinal := range nodes {
+		err = cmp.Or(err, s.Order.RefuseRestart(ordinal))
 		if op.Name != operation.Roll {
-			err = cmp.Or(err, s.Order.RefuseEdit(o))
+			err = cmp.Or(err, s.Order.RefuseEdit(ordinal))
 		}
 		if op.ChangesKey {
-			err = cmp.Or(err, s.Order.RefuseKeyChange(o))
+			err = cmp.Or(err, s.Order.RefuseKeyChange(ordinal))
 		}
 	}
 	return err
 }
 
-// MayPause reports whether a user has accepted that this run's restarts pause the chain. An automatic repair is
+// MayPauseChain reports whether a user has accepted that this run's restarts pause the chain. An automatic repair is
 // unattended, so it never has that consent, regardless of its environment.
 func (s *Session) MayPause() bool { return s.Common.AllowPause && !s.Common.Repair }
 
-// Checks returns the restart checks for the workloads.
-func (s *Session) Checks(u *workload.Units) restartcheck.Checker {
+// RestartChecker returns the checker that tests whether the pods of these workloads can be restarted.
+func (s *Session) Checks(workloads *workload.Units) restartcheck.Checker {
 	return restartcheck.Checker{
-		Clients: s.Clients, Network: s.Network, Units: u, Now: s.Now(), Cache: cmp.Or(s.checked, &restartcheck.Cache{}),
+		Clients: s.Clients, Network: s.Network, Units: workloads, Now: s.Now(), Cache: cmp.Or(s.checked, &restartcheck.Cache{}),
 	}
 }
 
-// HasRunAccount reports whether this process has the permissions of a run. A dry run outside a Job or
-// a Workflow, such as the plugin's, has those of its user, who may only be allowed to read.
+// HasRunPermissions reports whether this process has the permissions of a run's service account. A dry run outside a
+// Job or a Workflow, as in the kubectl plugin, has the permissions of its user, who may only be allowed to read.
 func (s *Session) HasRunAccount() bool {
 	return !s.Common.DryRun || s.Common.RunKind == "Job" || s.Common.RunKind == "Workflow"
 }
 
-// DriftReason begins the reason of every repair that reconcile starts.
+// DriftReasonPrefix begins the reason of every repair that reconcile starts.
 const DriftReason = "drift: "
 
-// ByReconcile reports whether reconcile has chosen this run's parameters. A user can also submit the template repair.
+// IsStartedByReconcile reports whether reconcile has chosen this run's parameters. That is not so for every repair,
+// because a user can also submit the WorkflowTemplate "repair".
 func (s *Session) ByReconcile() bool {
 	return s.Common.Repair && strings.HasPrefix(s.Common.Reason, DriftReason)
 }
 
-// InWatcher reports whether this is a repair that runs in the watcher's process. All such repairs share the UID of the
-// watcher's pod, so an equal UID does not indicate a retry.
+// IsRepairInWatcher reports whether this is a repair that runs in the process of the watcher, the Deployment that
+// reconciles continuously. All such repairs share the UID of the watcher's pod, so an equal run UID does not indicate a
+// retry.
 func (s *Session) InWatcher() bool { return s.Common.Repair && s.Common.RunKind == "Pod" }

@@ -33,6 +33,9 @@ import (
 
 // Session holds what a step works with: the run's parameters and the Kubernetes clients. Depending on the step's
 // options, it also holds the ValidatorNetwork, the chain adapter, the workloads and the lock.
+//
+// A run is the Workflow, Job or Pod that executes the steps of one operation. The member clusters are the Kubernetes
+// clusters of a network that spans several.
 type Session struct {
 	Step   string
 	Common Common
@@ -40,25 +43,26 @@ type Session struct {
 	Config *rest.Config   // for creating other Kubernetes clients
 	Store  *network.Store // nil until the network is found
 	Now    func() time.Time
-	// Way is the transport for CometBFT RPC requests. If it is nil, requests go directly to the nodes' addresses.
+	// RPCTransport is the transport for CometBFT RPC requests. If it is nil, requests go directly to the nodes' addresses.
 	Way http.RoundTripper
-	// Reach finds the member clusters for Join; nil in a pod.
+	// ResolveMemberClusters finds the member clusters for ConnectMemberClusters; nil in a pod.
 	Reach Reach
 	// Out receives tables for users, such as the plan.
 	Out io.Writer
-	// Caller is the user who reads Out; zero in a pod.
+	// Caller describes how the reader of Out calls Rollcall, so that printed commands get the right flags; zero in a
+	// pod.
 	Caller remedy.Caller
-	// Preview edits the network in memory when a dry run reads it; nil for none.
+	// DryRunEdit edits the network in memory when a dry run reads it; nil for none.
 	Preview func(*v1alpha1.ValidatorNetwork)
 	// MinToken is a lower bound for fencing tokens: a lock that this run acquires gets a higher token, even if the
 	// cluster has lost the earlier ones.
 	MinToken int64
-	// Partial lets a step that changes no workload continue without the member clusters that it cannot read.
+	// TolerateUnreadableClusters lets a step that changes no workload continue without the member clusters that it cannot read.
 	Partial bool
 
 	// Taker observes the pods and the chain. Its Clients are always set, and its other fields once the network is read.
 	census.Taker
-	// Wanted are the ordinals (indexes) of the desired validators. It is set once the network is read.
+	// DesiredValidators are the ordinals (indexes) of the desired validators. It is set once the network is read.
 	Wanted roster.Ordinals
 	Held   *lock.Held // nil while this run doesn't hold the lock
 
@@ -66,21 +70,21 @@ type Session struct {
 	earlier      *network.Store   // the store of the enclosing run in this process, or nil
 	recentHeight *recentHeight    // shared between steps; nil for a step that runs alone
 	printed      *printed         // shared between steps; nil for a step that runs alone
-	part         Operation        // see Part; empty for the run's own operation
-	focus        *roster.Ordinals // see Focus
+	part         Operation        // see EffectiveOperation; empty for the run's own operation
+	focus        *roster.Ordinals // see RequireOnlyClustersOf
 	checked      *restartcheck.Cache
 
-	joined      map[string]*kube.Clients // the member clusters' clients, after Join
+	joined      map[string]*kube.Clients // the member clusters' clients, after ConnectMemberClusters
 	substitutes *Substitutes             // nil outside of the simulator
 }
 
 // openFromEnvironment connects to the pod's own cluster, or to the cluster of the kubeconfig.
-func openFromEnvironment(step string, c Common, log *slog.Logger) (*Session, error) {
-	config, ns, err := kube.Config(c.Namespace)
+func openFromEnvironment(step string, common Common, log *slog.Logger) (*Session, error) {
+	config, namespace, err := kube.Config(common.Namespace)
 	if err != nil {
 		return nil, err
 	}
-	s, err := Connect(step, c, config, ns, log)
+	s, err := Connect(step, common, config, namespace, log)
 	if err == nil && slices.Contains(turnOrder(), step) {
 		s.recentHeight = loadRecentHeight(filepath.Join(turnsDir(), ".passed"))
 	}
@@ -88,24 +92,24 @@ func openFromEnvironment(step string, c Common, log *slog.Logger) (*Session, err
 }
 
 // Connect opens a session in a cluster of the caller's choice.
-func Connect(step string, c Common, config *rest.Config, ns string, log *slog.Logger) (*Session, error) {
+func Connect(step string, common Common, config *rest.Config, namespace string, log *slog.Logger) (*Session, error) {
 	config = rest.CopyConfig(config)
 	config.UserAgent = "rollcall/" + step
-	clients, err := kube.New(config, ns)
+	clients, err := kube.New(config, namespace)
 	if err != nil {
 		return nil, err
 	}
 	s := &Session{
-		checked: &restartcheck.Cache{}, Step: step, Common: c, Config: config, Now: time.Now,
+		checked: &restartcheck.Cache{}, Step: step, Common: common, Config: config, Now: time.Now,
 		Out: tableOutput(), Taker: census.Taker{Clients: clients}, log: log,
 	}
-	clients.Cluster = c.Cluster
-	clients.Members = sync.OnceValues(func() (map[string]*kube.Clients, error) { return kube.Contexts(c.ClustersKubeconfig, ns) })
+	clients.Cluster = common.Cluster
+	clients.Members = sync.OnceValues(func() (map[string]*kube.Clients, error) { return kube.Contexts(common.ClustersKubeconfig, namespace) })
 	s.LogTo(log)
 	return s, nil
 }
 
-// LogTo sets the logger of this step and of the steps that follow it.
+// SetLogger sets the logger of this step and of the steps that follow it.
 func (s *Session) LogTo(log *slog.Logger) {
 	s.log, s.Log = log, log.With("step", s.Step)
 	if s.Common.RunName != "" {
@@ -113,38 +117,40 @@ func (s *Session) LogTo(log *slog.Logger) {
 	}
 }
 
-// LogOf returns the logger for another step of this run.
+// LoggerForStep returns the logger for another step of this run.
 func (s *Session) LogOf(step string) *slog.Logger { return s.log.With("step", step) }
 
-// next returns the session for another step of this run. That step reads the network and the chain again.
+// sessionForStep returns the session for another step of this run. That step reads the network and the chain again.
 func (s *Session) next(step string) (*Session, error) {
-	n, err := s.connect(step)
+	nextSession, err := s.connect(step)
 	if err != nil {
 		return nil, err
 	}
-	n.Way, n.Out, n.Preview, n.recentHeight, n.part, n.earlier = s.Way, s.Out, s.Preview, s.recentHeight, s.part, s.Store
-	n.printed, n.Caller = s.printed, s.Caller
-	n.join(s.Clients.Cluster, s.joined)
-	return n, nil
+	nextSession.Way, nextSession.Out, nextSession.Preview = s.Way, s.Out, s.Preview
+	nextSession.recentHeight, nextSession.part, nextSession.earlier = s.recentHeight, s.part, s.Store
+	nextSession.printed, nextSession.Caller = s.printed, s.Caller
+	nextSession.join(s.Clients.Cluster, s.joined)
+	return nextSession, nil
 }
 
-// For returns a session for an operation that this process starts itself, such as a repair. With resume, the operation
-// only finishes what another run has begun.
-func (s *Session) For(op Operation, wanted int, reason string, resume bool) *Session {
-	n := *s
-	n.Common.Operation, n.Common.Wanted, n.Common.Reason, n.Common.DryRun, n.Common.Resume = op, Validators(wanted), reason, false, resume
-	n.Held = nil
-	return n.Together()
+// ForOperation returns a session for an operation that this process starts itself, such as an automatic repair. With
+// resume, the operation only finishes what another run has begun.
+func (s *Session) For(op Operation, desiredCount int, reason string, resume bool) *Session {
+	derived := *s
+	derived.Common.Operation, derived.Common.Wanted, derived.Common.Reason = op, Validators(desiredCount), reason
+	derived.Common.DryRun, derived.Common.Resume = false, resume
+	derived.Held = nil
+	return derived.Together()
 }
 
-// Together prepares the session for steps that run sequentially in this process. They share the last observed height,
-// which saves each the wait for a block, and print a plan only once.
+// ShareStateAcrossSteps prepares the session for steps that run sequentially in this process, and returns it. The steps
+// share the last observed height, so that they need not each wait for a new block, and they print a plan only once.
 func (s *Session) Together() *Session {
 	s.recentHeight, s.printed = &recentHeight{}, &printed{}
 	return s
 }
 
-// Find locates the run's ValidatorNetwork: the named one, or else the only one in the namespace.
+// FindNetwork locates the run's ValidatorNetwork: the named one, or else the only one in the namespace.
 func (s *Session) Find(ctx context.Context) error {
 	store, err := network.Find(ctx, s.Clients, s.Common.Network)
 	if err == nil {
@@ -153,7 +159,7 @@ func (s *Session) Find(ctx context.Context) error {
 	return err
 }
 
-// WorkOn selects the network that the session acts on.
+// UseStore selects the network that the session acts on.
 func (s *Session) WorkOn(store *network.Store) {
 	s.Store = store
 	s.Log = s.Log.With("network", s.Clients.Namespace+"/"+store.Name())
@@ -163,7 +169,7 @@ func (s *Session) WorkOn(store *network.Store) {
 	}
 }
 
-// Read reads the network as it is now, for a step that changes nothing.
+// ReadNetwork reads the network as it is now, for a step that changes nothing.
 func (s *Session) Read(ctx context.Context) error {
 	n, err := s.Store.Get(ctx)
 	if err != nil {
@@ -175,24 +181,25 @@ func (s *Session) Read(ctx context.Context) error {
 	return s.Use(n)
 }
 
-// Use creates the chain adapter and the workload client for a network.
+// UseNetwork makes n the session's network, and creates the chain adapter and the workload client for it.
 func (s *Session) Use(n *v1alpha1.ValidatorNetwork) error {
 	var endpoints []chain.Endpoint
-	for _, o := range roster.OrderOf(n).LocalFirst(s.Clients.Cluster, queryOrdinals(n, int(s.Common.Wanted))) {
-		endpoints = append(endpoints, census.Endpoint(n, o))
+	for _, ordinal := range roster.OrderOf(n).LocalFirst(s.Clients.Cluster, queryOrdinals(n, int(s.Common.Wanted))) {
+		endpoints = append(endpoints, census.Endpoint(n, ordinal))
 	}
-	witnesses, usable := census.WitnessesOf(n)
-	client := []comet.Option{comet.Witnesses(usable...), comet.Followers(census.FollowerEndpoints(n)...)}
+	// Witnesses are other nodes of the chain, which show whether it continues while the validators are unreachable.
+	witnesses, witnessEndpoints := census.WitnessesOf(n)
+	clientOptions := []comet.Option{comet.Witnesses(witnessEndpoints...), comet.Followers(census.FollowerEndpoints(n)...)}
 	if s.Way != nil {
-		client = append(client, comet.Through(s.Way))
+		clientOptions = append(clientOptions, comet.Through(s.Way))
 	} else {
-		client = append(client, census.AcrossClusters(s.Clients, n)...)
+		clientOptions = append(clientOptions, census.AcrossClusters(s.Clients, n)...)
 	}
-	a, err := s.adapter(n, append(endpoints, usable...), client...)
+	chainAdapter, err := s.adapter(n, append(endpoints, witnessEndpoints...), clientOptions...)
 	if err != nil {
 		return err
 	}
-	s.Network, s.Adapter, s.Workload, s.Order = n, a, workload.NewTolerating(s.Clients, n, s.tolerates), roster.OrderOf(n)
+	s.Network, s.Adapter, s.Workload, s.Order = n, chainAdapter, workload.NewTolerating(s.Clients, n, s.tolerates), roster.OrderOf(n)
 	s.Witnesses = witnesses
 	if s.Store != nil {
 		s.Store.KeepOrder(n)
@@ -200,24 +207,27 @@ func (s *Session) Use(n *v1alpha1.ValidatorNetwork) error {
 	return nil
 }
 
-// queryOrdinals returns the nodes that the adapter uses for general chain queries. A few are enough for failover,
-// because a query about a specific node names its own endpoint. Validators that were last seen signing come first, and
-// then those with voting power: after a halt none was signing, and the lowest ordinals may have been removed.
-func queryOrdinals(n *v1alpha1.ValidatorNetwork, wanted int) (ordinals []int) {
+// queryOrdinals returns the indexes of the chain nodes that the adapter uses for general chain queries. A few are
+// enough for failover, because a query about a specific node names its own endpoint.
+//
+// Validators that were last seen signing come first. Next come the other validators with voting power, because after a
+// halt no validator was signing. The lowest indexes come only after those, because these validators may have been
+// removed.
+func queryOrdinals(n *v1alpha1.ValidatorNetwork, desiredCount int) (ordinals []int) {
 	const maxEndpoints = 8
-	for _, e := range n.Status.Roster {
-		if e.Signing {
-			ordinals = append(ordinals, int(e.Ordinal))
+	for _, entry := range n.Status.Roster {
+		if entry.Signing {
+			ordinals = append(ordinals, int(entry.Ordinal))
 		}
 	}
-	for _, e := range n.Status.Roster {
-		if !e.Signing && e.Power > 0 && chain.Status(e.State) != chain.Moved {
-			ordinals = append(ordinals, int(e.Ordinal))
+	for _, entry := range n.Status.Roster {
+		if !entry.Signing && entry.Power > 0 && chain.Status(entry.State) != chain.Moved {
+			ordinals = append(ordinals, int(entry.Ordinal))
 		}
 	}
-	for o := 0; len(ordinals) < maxEndpoints && o < max(int(network.Target(n, network.Facts{})), wanted); o++ {
-		if !slices.Contains(ordinals, o) {
-			ordinals = append(ordinals, o)
+	for ordinal := 0; len(ordinals) < maxEndpoints && ordinal < max(int(network.Target(n, network.Facts{})), desiredCount); ordinal++ {
+		if !slices.Contains(ordinals, ordinal) {
+			ordinals = append(ordinals, ordinal)
 		}
 	}
 	ordinals, followers := append(ordinals, roster.WithoutFollowers(roster.OrderOf(n).Further())...), roster.FollowersOf(n)
@@ -225,66 +235,67 @@ func queryOrdinals(n *v1alpha1.ValidatorNetwork, wanted int) (ordinals []int) {
 }
 
 // openAndRun initializes the session to the level that a step needs, calls work, and cleans up.
-func (s *Session) openAndRun(ctx context.Context, n needs, work func(context.Context) (Result, error)) (Result, error) {
-	level := n.levelFor(s.Common)
+func (s *Session) openAndRun(ctx context.Context, requirements needs, work func(context.Context) (Result, error)) (Result, error) {
+	level := requirements.levelFor(s.Common)
 	if level >= levelNetworkFound {
 		if err := s.Find(ctx); err != nil {
 			return Result{}, err
 		}
 	}
-	if n.dryRunMessage != "" && s.Common.DryRun {
-		return Result{Message: "dry run: " + n.dryRunMessage}, nil
+	if requirements.dryRunMessage != "" && s.Common.DryRun {
+		return Result{Message: "dry run: " + requirements.dryRunMessage}, nil
 	}
-	done := func(err error) error { return err }
+	finishStep := func(err error) error { return err }
 	var err error
 	switch level {
 	case levelNetworkRead:
 		err = s.Read(ctx)
 	case levelLocked:
-		ctx, done, err = s.attachLock(ctx)
+		ctx, finishStep, err = s.attachLock(ctx)
 	}
 	switch {
 	case err != nil || level < levelNetworkRead:
-		// The steps that also execute in a dry run make the plan. All later steps follow it.
-	case level == levelLocked && !n.readsInDryRun && s.followsPlan(s.Network):
+		// Nothing to select: an error has occurred, or the step does not read the network.
+	// The steps that also execute in a dry run make the plan. All later steps act on the validators in that plan.
+	case level == levelLocked && !requirements.readsInDryRun && s.followsPlan(s.Network):
 		err = s.chooseAccepted(ctx)
 	default:
 		err = s.Choose(ctx, network.Facts{})
 	}
 	if err != nil {
-		return Result{}, done(err)
+		return Result{}, finishStep(err)
 	}
-	res, err := work(ctx)
-	return res, done(err)
+	result, err := work(ctx)
+	return result, finishStep(err)
 }
 
 // attachLock attaches to the lock that an earlier step has acquired, and reads the network under it. If the lock is
-// lost, the returned context is canceled with that cause. The caller must pass the step's error to done, which returns
-// the final error.
-func (s *Session) attachLock(ctx context.Context) (_ context.Context, done func(error) error, err error) {
-	done = func(err error) error { return err }
+// lost, the returned context is canceled with that cause. The caller must pass the step's error to finishStep, which
+// stops the lock's renewal and returns the final error.
+func (s *Session) attachLock(ctx context.Context) (_ context.Context, finishStep func(error) error, err error) {
+	finishStep = func(err error) error { return err }
 	n, err := s.Store.Recall(ctx)
 	if err != nil {
-		return ctx, done, err
+		return ctx, finishStep, err
 	}
-	l, err := s.Lock(n)
+	networkLock, err := s.Lock(n)
 	if err != nil {
-		return ctx, done, err
+		return ctx, finishStep, err
 	}
-	if s.Held, err = l.Attach(ctx); err != nil {
-		return ctx, done, err
+	if s.Held, err = networkLock.Attach(ctx); err != nil {
+		return ctx, finishStep, err
 	}
 	s.Log = s.Log.With("token", s.Held.Token())
 	if n, err = s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		return network.Reach(n, s.Common.RunUID, s.Step)
 	}); err != nil {
-		return ctx, done, err
+		return ctx, finishStep, err
 	}
 	if err := s.Use(n); err != nil {
-		return ctx, done, err
+		return ctx, finishStep, err
 	}
-	held, own := s.Held, ctx
-	ctx, stop := held.Keep(ctx)
+	hold, stepCtx := s.Held, ctx
+	ctx, stopRenewing := hold.Keep(ctx)
 	ctx, stopYielding := s.yieldToUpgrade(ctx)
 	return ctx, func(err error) error {
 		// The cause of the cancellation is more useful than "context canceled".
@@ -292,13 +303,13 @@ func (s *Session) attachLock(ctx context.Context) (_ context.Context, done func(
 			err = cause
 		}
 		stopYielding()
-		stop()
-		return held.Attribute(own, err)
+		stopRenewing()
+		return hold.Attribute(stepCtx, err)
 	}, nil
 }
 
-// Part returns the operation whose rules the step follows. For example, the steps of replace act first as a scale-up
-// and then as a scale-down.
+// EffectiveOperation returns the operation whose rules the step follows. For example, the steps of the operation
+// replace act first as a scale-up and then as a scale-down.
 func (s *Session) Part() Operation {
 	if s.part != "" {
 		return s.part
@@ -306,17 +317,17 @@ func (s *Session) Part() Operation {
 	return s.Common.Operation
 }
 
-// Run returns the reference to the run's object.
+// RunReference returns the reference to the run's object.
 func (s *Session) Run() v1alpha1.RunReference {
-	c := s.Common
-	api := cmp.Or(c.RunAPIVersion, map[string]string{"Workflow": "argoproj.io/v1alpha1", "Job": "batch/v1", "Pod": "v1"}[c.RunKind])
-	return v1alpha1.RunReference{APIVersion: api, Kind: c.RunKind, Name: c.RunName, UID: c.RunUID, Cluster: c.Cluster}
+	common := s.Common
+	apiVersion := cmp.Or(common.RunAPIVersion, map[string]string{"Workflow": "argoproj.io/v1alpha1", "Job": "batch/v1", "Pod": "v1"}[common.RunKind])
+	return v1alpha1.RunReference{APIVersion: apiVersion, Kind: common.RunKind, Name: common.RunName, UID: common.RunUID, Cluster: common.Cluster}
 }
 
-// Operation describes the run for the ValidatorNetwork's status.
-func (s *Session) Operation(wanted int32, token int64) v1alpha1.Operation {
+// OperationRecord returns the record of this run for status.lastOperation.
+func (s *Session) Operation(desiredCount int32, token int64) v1alpha1.Operation {
 	return v1alpha1.Operation{
-		Type: string(s.Common.Operation), Validators: wanted, Step: s.Step, Run: s.Run(), User: s.user(), Token: token,
+		Type: string(s.Common.Operation), Validators: desiredCount, Step: s.Step, Run: s.Run(), User: s.user(), Token: token,
 	}
 }
 
@@ -328,7 +339,7 @@ func (s *Session) host() string {
 	return h
 }
 
-// Lock returns the network's lock, with this run as the holder. It does not acquire the lock.
+// NewLock returns the network's lock, with this run as the holder. It does not acquire the lock.
 func (s *Session) Lock(n *v1alpha1.ValidatorNetwork) (*lock.Lock, error) {
 	if s.Common.RunUID == "" {
 		return nil, fault.New(fault.Config, "bad configuration: %s_RUN_UID: is required to work under the lock: UID of the Workflow, Job or Pod", Prefix)
@@ -336,10 +347,10 @@ func (s *Session) Lock(n *v1alpha1.ValidatorNetwork) (*lock.Lock, error) {
 	return s.LockView(n)
 }
 
-// LockView is Lock for a caller that only inspects the lock, and so needs no run UID.
+// NewReadOnlyLock is like NewLock, for a caller that only inspects the lock, and so needs no run UID.
 func (s *Session) LockView(n *v1alpha1.ValidatorNetwork) (*lock.Lock, error) {
 	name := cmp.Or(n.Spec.Lock.Name, n.Name)
-	o := lock.Options{
+	options := lock.Options{
 		Name: name,
 		TTL:  plan.LockTTL(n, s.Common.RunUID),
 		Holder: v1alpha1.Holder{
@@ -350,23 +361,23 @@ func (s *Session) LockView(n *v1alpha1.ValidatorNetwork) (*lock.Lock, error) {
 		Logger: s.Log,
 	}
 	if n.Spec.Clusters == nil {
-		o.Clients = s.Clients
-		return lock.New(o)
+		options.Clients = s.Clients
+		return lock.New(options)
 	}
 	var err error
-	if o.Members, err = s.Clients.Members(); err != nil {
+	if options.Members, err = s.Clients.Members(); err != nil {
 		return nil, err
 	}
-	o.Names, o.Generation, o.Laggards = n.Spec.Clusters.Names, n.Spec.Clusters.Generation, s.Store.Laggards()
-	return lock.New(o)
+	options.Names, options.Generation, options.Laggards = n.Spec.Clusters.Names, n.Spec.Clusters.Generation, s.Store.Laggards()
+	return lock.New(options)
 }
 
 // highestToken returns the highest fencing token that the network or one of its StatefulSets has recorded. The
 // StatefulSets outlive a network that is deleted and created again, and refuse lower tokens.
 func (s *Session) highestToken(ctx context.Context, n *v1alpha1.ValidatorNetwork) (int64, error) {
-	var recorded, claimed int64
+	var inNetwork, inStatefulSets int64
 	err := s.Overlap(func() (err error) {
-		recorded, err = s.Store.Token(ctx)
+		inNetwork, err = s.Store.Token(ctx)
 		if errors.Is(err, network.ErrNotFound) {
 			return nil
 		}
@@ -374,7 +385,7 @@ func (s *Session) highestToken(ctx context.Context, n *v1alpha1.ValidatorNetwork
 	}, func() error {
 		claims, err := workload.Claims(ctx, s.Clients, roster.OrderOf(n))
 		for _, c := range claims {
-			claimed = max(claimed, c.Token)
+			inStatefulSets = max(inStatefulSets, c.Token)
 		}
 		// A run that may not read the StatefulSets, such as a restore, cannot change them either.
 		if apierrors.IsForbidden(err) {
@@ -382,15 +393,15 @@ func (s *Session) highestToken(ctx context.Context, n *v1alpha1.ValidatorNetwork
 		}
 		return err
 	})
-	return max(recorded, claimed, s.MinToken), err
+	return max(inNetwork, inStatefulSets, s.MinToken), err
 }
 
-// Change returns the fencing token and the lock check that every write to a workload requires.
+// WorkloadChange returns the fencing token and the lock check that every write to a workload requires.
 func (s *Session) Change() workload.Change {
 	return workload.Change{Token: s.Held.Token(), Check: s.Held.Check, Network: s.Network.Name}
 }
 
-// ID identifies a validator in the log: by name if validators are named, and otherwise by ordinal.
+// LogID identifies a validator in the log: by name if validators are named, and otherwise by ordinal.
 func (s *Session) ID(ordinal int) any {
 	if s.Order.Named() || roster.IsFurther(ordinal) {
 		return s.Order.Name(ordinal)
@@ -398,7 +409,7 @@ func (s *Session) ID(ordinal int) any {
 	return ordinal
 }
 
-// Origin returns the metadata for this run's transactions for a validator. It logs each hash before the broadcast.
+// TxOrigin returns the metadata for this run's transactions for a validator. It logs each hash before the broadcast.
 func (s *Session) Origin(ordinal int) chain.Origin {
 	return chain.Origin{Token: s.Held.Token(), Run: s.Common.RunUID, Check: s.Held.Check, Sending: func(hash string) {
 		s.Log.Info("sending a transaction for "+s.Order.Title(ordinal), "validator", s.ID(ordinal), "tx", hash)

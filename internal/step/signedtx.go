@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// SignedTx is a validator's prepared transaction with its signatures. The zero value is none.
+// SignedTx is the parameter with which a user submits a validator's transaction that was signed offline. The zero value
+// means that there is none.
 type SignedTx struct {
 	Validator string
 	// JSON is the file that the chain's CLI has written.

@@ -9,16 +9,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// AskForSigners adds a hint to a timeout: check the remote signers of the late validators. A node whose signer is not
-// connected exits or does not sign. Any other error is returned unchanged.
-func (s *Session) AskForSigners(err error, late []int) error {
+// AddRemoteSignerAdvice adds advice to a timeout error: check the remote signers of the validators that the step was
+// waiting for, which are given by their indexes. A chain node whose signer is not connected exits or does not sign. Any
+// other error is returned unchanged.
+func (s *Session) AskForSigners(err error, awaitedOrdinals []int) error {
 	if !fault.Is(err, fault.TimedOut) {
 		return err
 	}
 	var names []string
-	for _, o := range slices.Sorted(slices.Values(late)) {
-		if e := network.Entry(s.Network, o); e != nil && e.RemoteSigner || s.Order.SharesSigner(o) {
-			names = append(names, s.Order.Title(o))
+	for _, ordinal := range slices.Sorted(slices.Values(awaitedOrdinals)) {
+		if entry := network.Entry(s.Network, ordinal); entry != nil && entry.RemoteSigner || s.Order.SharesSigner(ordinal) {
+			names = append(names, s.Order.Title(ordinal))
 		}
 	}
 	if len(names) == 0 {

@@ -1,6 +1,7 @@
-// Package step is the runtime of every step. It loads the configuration from the environment, opens
-// a Session on the cluster, and turns the step's result into logs, outputs, a termination message
-// and an exit code.
+// Package step is the runtime of every step. A step is one part of an operation such as a scale-up,
+// and usually runs as one container of an Argo Workflow. The package loads the configuration from
+// the environment, opens a Session on the cluster, and turns the step's result into logs, outputs,
+// a termination message and an exit code.
 //
 // A configuration error lists every problem, and nothing is changed before the configuration is
 // valid. SIGTERM and SIGINT cancel the step's context. The exit code is fault.CodeOf of the step's
@@ -33,7 +34,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step/termination"
 )
 
-// Prefix begins the name of every environment variable.
+// EnvPrefix begins the name of every environment variable.
 const Prefix = "ROLLCALL"
 
 // Result is the outcome of a successful step. Each entry of Outputs becomes a file in ROLLCALL_OUT. Message and Outputs
@@ -47,12 +48,12 @@ type Result struct {
 	Proof string
 }
 
-// Advising returns the result of a step that has succeeded, and whose message names a next step.
+// ResultWithAdvice returns the result of a step that has succeeded, and whose message tells the user what to do next.
 func Advising(message remedy.Advice) Result {
 	return Result{Message: message.String(), Commands: message.Commands()}
 }
 
-// Remedies returns a log attribute with the commands that the entry suggests. The kubectl plugin uses it to add the
+// RemediesAttr returns a log attribute with the commands that the entry suggests. The kubectl plugin uses it to add the
 // user's flags, such as --context, to those commands.
 func Remedies(commands []remedy.Command) slog.Attr {
 	if len(commands) == 0 {
@@ -64,8 +65,8 @@ func Remedies(commands []remedy.Command) slog.Attr {
 // Main runs s as a process and returns its exit code. args are the command
 // line's arguments after the step's name.
 func Main(s Step, args []string) int {
-	for _, a := range args {
-		switch a {
+	for _, arg := range args {
+		switch arg {
 		case "-h", "--help", "help":
 			if err := s.Help(os.Stdout); err != nil {
 				return int(fault.Unexpected)
@@ -84,78 +85,81 @@ func Main(s Step, args []string) int {
 	if err := proxy.BypassInCluster(); err != nil {
 		log.Warn("requests within the cluster may be sent to the HTTP proxy", "error", err)
 	}
-	shared := spool.FromEnvironment()
-	leave, err := shared.Join(s.Name())
+	spoolDir := spool.FromEnvironment()
+	unregister, err := spoolDir.Join(s.Name())
 	if err != nil {
 		err = fault.New(fault.Config, "%w", err).Hint("set %s to a directory that the pod's containers share", spool.Variable)
 		return finish(s, Result{}, err, "")
 	}
-	defer leave()
-	var copyTo spool.Dir // a step that is skipped adds nothing to the readable log
-	res, err := inTurn(ctx, s.Name(), func() (Result, error) {
-		copyTo = shared
-		return runRecovering(ctx, s, NewLogger(io.MultiWriter(os.Stderr, copyTo)))
+	defer unregister()
+	// The spool is a directory from which the pod's main container prints a readable log. logCopy is set only if the
+	// step runs, so that a skipped step adds nothing to that log.
+	var logCopy spool.Dir
+	result, err := inTurn(ctx, s.Name(), func() (Result, error) {
+		logCopy = spoolDir
+		return runRecovering(ctx, s, NewLogger(io.MultiWriter(os.Stderr, logCopy)))
 	})
 	if stoppedBySignal(ctx, err) {
 		err = fault.New(fault.Transient, "stopped by a signal").Wrap(err).Hint("%s", remedy.Resume)
 	}
-	return finish(s, res, err, copyTo)
+	return finish(s, result, err, logCopy)
 }
 
-// finish reports how a step has ended, and returns its exit code.
-func finish(s Step, res Result, err error, copyTo spool.Dir) int {
-	log := NewLogger(io.MultiWriter(os.Stderr, copyTo)).With("step", s.Name())
-	message := termination.Message{Step: s.Name(), Text: res.Message, Commands: res.Commands}
+// reportAndExitCode reports how a step has ended, and returns its exit code.
+func finish(s Step, result Result, err error, logCopy spool.Dir) int {
+	log := NewLogger(io.MultiWriter(os.Stderr, logCopy)).With("step", s.Name())
+	message := termination.Message{Step: s.Name(), Text: result.Message, Commands: result.Commands}
 	if err != nil {
 		message = termination.Failure(s.Name(), err)
 	}
-	message.Outputs = res.Outputs
-	complete, reportErr := report(message)
+	message.Outputs = result.Outputs
+	messageComplete, reportErr := report(message)
 	if reportErr != nil {
 		log.Warn("cannot write the step's outputs or termination message", "error", reportErr)
 	}
 	if err != nil {
 		code := fault.CodeOf(err)
-		// The log has the error in one line. The plugin prints a complete termination message itself.
-		if text := err.Error(); strings.Contains(text, "\n") && !complete {
+		// The log has the error in one line, so an error of several lines is also printed as text. That is not needed
+		// if the termination message has the whole error, because the kubectl plugin prints that message.
+		if text := err.Error(); strings.Contains(text, "\n") && !messageComplete {
 			fmt.Fprintln(textStream(), text)
 		}
 		log.Error(Line(err), "exitCode", int(code), "reason", code.String(), Remedies(message.Commands))
-		fmt.Fprint(copyTo, fault.Describe(err))
+		fmt.Fprint(logCopy, fault.Describe(err))
 		return int(code)
 	}
-	for _, k := range slices.Sorted(maps.Keys(res.Outputs)) {
-		log = log.With(k, res.Outputs[k])
+	for _, name := range slices.Sorted(maps.Keys(result.Outputs)) {
+		log = log.With(name, result.Outputs[name])
 	}
-	log.Info(res.Message, Remedies(res.Commands))
-	if err := copyTo.Succeed(s.Name(), termination.OneLine(cmp.Or(res.Proof, res.Message))); err != nil {
+	log.Info(result.Message, Remedies(result.Commands))
+	if err := logCopy.Succeed(s.Name(), termination.OneLine(cmp.Or(result.Proof, result.Message))); err != nil {
 		log.Warn("cannot write the step's proof", "error", err)
 	}
 	return int(fault.OK)
 }
 
-// inTurn calls work after the previous step of the pod has succeeded. Otherwise the step is skipped, which is no
-// failure.
-func inTurn(ctx context.Context, name string, work func() (Result, error)) (res Result, err error) {
-	t, err := takeTurn(name)
+// runAfterPreviousStep calls work after the previous step of the pod has succeeded. If that step has failed, this step
+// is skipped, which does not count as a failure.
+func inTurn(ctx context.Context, name string, work func() (Result, error)) (result Result, err error) {
+	ownTurn, err := takeTurn(name)
 	if err != nil {
 		return Result{}, fault.New(fault.Config, "%w", err).Hint("set ROLLCALL_OUT to a directory that the steps share")
 	}
-	skipReason, err := t.await(ctx)
+	skipReason, err := ownTurn.await(ctx)
 	if err != nil {
 		return Result{}, err
 	}
 	if skipReason != "" {
 		return Result{Message: "skipped: " + skipReason}, nil
 	}
-	res, err = work()
-	t.end(err)
-	return res, err
+	result, err = work()
+	ownTurn.end(err)
+	return result, err
 }
 
 // runRecovering turns a panic into fault.Unexpected. Go would exit with 2, which Jobs and workflows interpret as a
 // configuration error: nothing was changed, and a retry cannot help.
-func runRecovering(ctx context.Context, s Step, log *slog.Logger) (res Result, err error) {
+func runRecovering(ctx context.Context, s Step, log *slog.Logger) (result Result, err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			log.Error("the step has panicked", "stack", string(debug.Stack()))
@@ -171,21 +175,21 @@ func stoppedBySignal(ctx context.Context, err error) bool {
 	if err == nil || ctx.Err() == nil {
 		return false
 	}
-	c := fault.CodeOf(err)
-	return c == fault.Unexpected || c == fault.Transient && errors.Is(err, context.Canceled)
+	code := fault.CodeOf(err)
+	return code == fault.Unexpected || code == fault.Transient && errors.Is(err, context.Canceled)
 }
 
 // NewLogger returns the JSON logger that steps write to. ROLLCALL_LOG_LEVEL
 // (debug, info, warn, error) sets its level; info when unset or unknown.
 func NewLogger(w io.Writer) *slog.Logger {
-	var l slog.Level
-	if err := l.UnmarshalText([]byte(os.Getenv(Prefix + "_LOG_LEVEL"))); err != nil {
-		l = slog.LevelInfo
+	var level slog.Level
+	if err := level.UnmarshalText([]byte(os.Getenv(Prefix + "_LOG_LEVEL"))); err != nil {
+		level = slog.LevelInfo
 	}
-	return slog.New(slog.NewJSONHandler(w, &slog.HandlerOptions{Level: l, ReplaceAttr: expandError}))
+	return slog.New(slog.NewJSONHandler(w, &slog.HandlerOptions{Level: level, ReplaceAttr: expandError}))
 }
 
-// Line flattens an error into one line; empty for nil.
+// ErrorLine flattens an error into one line; empty for nil.
 func Line(err error) string {
 	if err == nil {
 		return ""
@@ -196,8 +200,9 @@ func Line(err error) string {
 // tableOutput is where a step prints text for users.
 func tableOutput() io.Writer { return io.MultiWriter(textStream(), spool.FromEnvironment()) }
 
-// textStream is the standard stream for such text. In a pod that is the log's stream: the container runtime
-// reads the two streams independently, and a log line could split a table. PrintPlan also relies on that order.
+// textStream is the standard stream for text such as tables. In a pod it is standard error, like the log. The container
+// runtime reads the two streams independently, so with separate streams a log line could split a table. PrintPlan also
+// relies on the order of log and text.
 func textStream() io.Writer {
 	if os.Getenv("KUBERNETES_SERVICE_HOST") != "" && os.Getenv(Prefix+"_POD") != "" {
 		return os.Stderr
@@ -205,13 +210,13 @@ func textStream() io.Writer {
 	return os.Stdout
 }
 
-// report writes the outputs, and the termination message if the process has a file for it. It
+// writeOutputs writes the outputs, and the termination message if the process has a file for it. It
 // returns whether that file now holds the whole text.
-func report(m termination.Message) (complete bool, err error) {
+func report(message termination.Message) (complete bool, err error) {
 	var errs []error
 	if path := terminationPath(); path != "" {
 		var encoded []byte
-		encoded, complete, err = m.Encode()
+		encoded, complete, err = message.Encode()
 		if err == nil {
 			err = os.WriteFile(path, encoded, 0o644)
 		}
@@ -219,7 +224,7 @@ func report(m termination.Message) (complete bool, err error) {
 	}
 	if dir := os.Getenv(Prefix + "_OUT"); dir != "" {
 		errs = append(errs, os.MkdirAll(dir, 0o755))
-		for name, value := range m.Outputs {
+		for name, value := range message.Outputs {
 			errs = append(errs, os.WriteFile(filepath.Join(dir, name), []byte(value), 0o644))
 		}
 	}
@@ -228,10 +233,10 @@ func report(m termination.Message) (complete bool, err error) {
 
 // terminationPath returns the path of the container's termination log, or "" if there is none.
 func terminationPath() string {
-	p := cmp.Or(os.Getenv(Prefix+"_TERMINATION_LOG"), "/dev/termination-log")
-	if f, err := os.OpenFile(p, os.O_WRONLY, 0); err == nil {
+	path := cmp.Or(os.Getenv(Prefix+"_TERMINATION_LOG"), "/dev/termination-log")
+	if f, err := os.OpenFile(path, os.O_WRONLY, 0); err == nil {
 		_ = f.Close()
-		return p
+		return path
 	}
 	return ""
 }

@@ -16,21 +16,22 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
-// Substitutes replace the cluster, the chain and the environment variables of a session and of
-// all steps that follow it. The simulator uses them to run several runs in one process.
+// Substitutes replace the cluster, the chain and the environment variables of a session and of all steps that follow
+// it. The test simulator uses them to execute several operations in one process.
 type Substitutes struct {
 	Clients *kube.Clients
-	// Adapter returns the adapter that queries the endpoints, each in the cluster that the network gives its node.
+	// Adapter returns the chain adapter that queries the endpoints. Each endpoint belongs to the Kubernetes cluster
+	// that the network assigns to its chain node.
 	Adapter func(*v1alpha1.ValidatorNetwork, []chain.Endpoint) (chain.Adapter, error)
-	// Load fills the configuration of a step, in place of the function Load.
+	// Load fills the configuration of a step, in place of LoadFromEnvironment.
 	Load func(config any) error
 }
 
-// Open returns a session that uses the substitutes. config is for clients of other kinds.
-func (u *Substitutes) Open(step string, c Common, config *rest.Config, log *slog.Logger) *Session {
+// Open returns a session that uses the substitutes. Steps use config to create clients that Clients does not include.
+func (subs *Substitutes) Open(step string, common Common, config *rest.Config, log *slog.Logger) *Session {
 	s := &Session{
-		checked: &restartcheck.Cache{}, Step: step, Common: c, Config: config, Now: time.Now,
-		Out: os.Stdout, Taker: census.Taker{Clients: u.Clients}, substitutes: u,
+		checked: &restartcheck.Cache{}, Step: step, Common: common, Config: config, Now: time.Now,
+		Out: os.Stdout, Taker: census.Taker{Clients: subs.Clients}, substitutes: subs,
 	}
 	s.LogTo(log)
 	return s
@@ -44,15 +45,15 @@ func (s *Session) connect(step string) (*Session, error) {
 	return Connect(step, s.Common, s.Config, s.Clients.Namespace, s.log)
 }
 
-// adapter returns the adapter of a network's chain.
-func (s *Session) adapter(n *v1alpha1.ValidatorNetwork, endpoints []chain.Endpoint, client ...comet.Option) (chain.Adapter, error) {
+// newAdapter returns the adapter of a network's chain.
+func (s *Session) adapter(n *v1alpha1.ValidatorNetwork, endpoints []chain.Endpoint, clientOptions ...comet.Option) (chain.Adapter, error) {
 	if s.substitutes != nil {
 		return s.substitutes.Adapter(n, endpoints)
 	}
-	return adapters.Of(n.Spec, endpoints, client...)
+	return adapters.Of(n.Spec, endpoints, clientOptions...)
 }
 
-// load fills the configuration of a step that runs in this session's process.
+// loadConfig fills the configuration of a step that runs in this session's process.
 func (s *Session) load(config any) error {
 	if s.substitutes != nil {
 		return s.substitutes.Load(config)

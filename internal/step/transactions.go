@@ -14,11 +14,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// This file maintains status.transactions, the pending transactions that do not change the validator set. Unlike a
-// validator's pending transaction in status.roster, they delay only a command that would repeat them.
+// This file maintains status.transactions: the pending transactions that do not change the validator set, such as
+// governance proposals and votes. They are recorded so that a retry does not send them twice. They delay only a command
+// that would repeat them, unlike a validator's pending staking transaction in status.roster.
 
-// Transact calls send with an origin that records each transaction before its broadcast. send may use the origin
-// concurrently. The session must hold the lock. After a failure the records stay, for AwaitTransactions.
+// SendRecordedTransactions calls send with a chain.Origin that records each transaction in the status before its
+// broadcast. send may use that value concurrently. The session must hold the lock. After a failure the records stay, so
+// that AwaitTransactions can wait for their results.
 func (s *Session) Transact(ctx context.Context, kind v1alpha1.TxKind, send func(chain.Origin) error) error {
 	writeSlot := make(chan struct{}, 1) // concurrent writes of the status would conflict
 	origin := chain.Origin{Token: s.Held.Token(), Run: s.Common.RunUID, Check: s.Held.Check}
@@ -46,6 +48,8 @@ func (s *Session) forgetTransactions(ctx context.Context, kind v1alpha1.TxKind) 
 	}
 }
 
+// recordTransaction adds a transaction to the status. It drops the records that have expired, and those of the same
+// kind and account.
 func (s *Session) recordTransaction(ctx context.Context, tx v1alpha1.InFlightTx) error {
 	n, err := s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		obsolete := func(old v1alpha1.InFlightTx) bool {
@@ -54,7 +58,7 @@ func (s *Session) recordTransaction(ctx context.Context, tx v1alpha1.InFlightTx)
 		n.Status.Transactions = append(slices.DeleteFunc(n.Status.Transactions, obsolete), tx)
 		return true
 	})
-	if err == nil && !slices.Contains(n.Status.Transactions, tx) { // the API server prunes unknown fields
+	if err == nil && !slices.Contains(n.Status.Transactions, tx) { // an older CRD makes the API server prune the field
 		return fault.New(fault.Config, "the ValidatorNetwork CRD has no field status.transactions").
 			Hint("update the CRDs: %s", remedy.UpdateCRDs())
 	}
@@ -64,7 +68,7 @@ func (s *Session) recordTransaction(ctx context.Context, tx v1alpha1.InFlightTx)
 // AwaitTransactions waits until each recorded transaction of a kind is included or has expired. The chain's state at
 // the returned height reflects all of them. The session must hold the lock.
 func (s *Session) AwaitTransactions(ctx context.Context, kind v1alpha1.TxKind) (height int64, _ error) {
-	const lagBlocks = 10
+	const extraBlocks = 10
 	for _, stored := range s.Network.Status.Transactions {
 		if stored.Kind != kind || control.Disabled("record-transactions") {
 			continue
@@ -73,12 +77,12 @@ func (s *Session) AwaitTransactions(ctx context.Context, kind v1alpha1.TxKind) (
 		if err != nil {
 			return 0, err
 		}
-		limit := Limit{Blocks: tx.Until - tx.From + lagBlocks, Floor: time.Minute}
-		what := "the outcome of transaction " + tx.Hash
-		err = s.WaitBlocks(ctx, what, limit, time.Second, func(ctx context.Context, _ *Pulse) (Outcome, error) {
-			o, err := s.Adapter.Outcome(ctx, tx)
-			height = max(height, o.Height)
-			return DoneIf(o.State != chain.TxPending, fmt.Sprintf("a block with it, or block %d", tx.Until)), err
+		limit := Limit{Blocks: tx.Until - tx.From + extraBlocks, Floor: time.Minute}
+		description := "the outcome of transaction " + tx.Hash
+		err = s.WaitBlocks(ctx, description, limit, time.Second, func(ctx context.Context, _ *Pulse) (Outcome, error) {
+			result, err := s.Adapter.Outcome(ctx, tx)
+			height = max(height, result.Height)
+			return DoneIf(result.State != chain.TxPending, fmt.Sprintf("a block with it, or block %d", tx.Until)), err
 		})
 		if err != nil {
 			return 0, err

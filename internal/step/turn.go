@@ -15,13 +15,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step/filelock"
 )
 
-// The containers of a workflow's pod start concurrently. ROLLCALL_ORDER lists their steps in execution order. Each step
-// waits for the previous step, and is skipped unless that step has succeeded.
+// This file makes the steps of a workflow's pod take turns. The pod's containers start concurrently, and ROLLCALL_ORDER
+// lists their steps in execution order. Each step waits for the previous step, and is skipped unless that step has
+// succeeded.
 //
 // A step locks its own state file in ROLLCALL_OUT for the life of its process, so the next step continues as soon as
-// that process ends, even if it is killed. Argo's container dependencies are not used, for two reasons. Argo checks
-// them only once a second. It also marks skipped steps as failed, and then shows the first by name instead of the step
-// that really failed.
+// that process ends, even if it is killed.
+//
+// Argo's container dependencies are not used, for two reasons. Argo checks them only once a second. Argo also marks
+// skipped steps as failed, and then reports the alphabetically first of them instead of the step that really failed.
 
 // turnPollInterval is how often a step checks whether the previous step has created its state file.
 const turnPollInterval = 20 * time.Millisecond
@@ -38,7 +40,7 @@ const (
 
 // turn is a step's position in the order of its pod. It is nil for a step that runs alone.
 type turn struct {
-	file         *os.File // locked
+	file         *os.File // this step's state file, which stays locked
 	previousFile string   // the state file of the previous step; empty for the first step
 	previousStep string
 }
@@ -104,10 +106,11 @@ func (t *turn) await(ctx context.Context) (skipReason string, err error) {
 	return "", t.writeState(turnWorking)
 }
 
-// skip passes on how the previous step has ended, and returns the text that the workflows' retry expression reads.
-func (t *turn) skip(previous string) string {
-	if previous == turnFailed {
-		_ = t.writeState(turnFailed) // any other state also skips the next step
+// skip records that this step is skipped, and returns the reason. previousState is the final state of the previous
+// step. The workflows' retry expression matches the returned text, to retry only after an interruption.
+func (t *turn) skip(previousState string) string {
+	if previousState == turnFailed {
+		_ = t.writeState(turnFailed) // if this write fails, the next step is still skipped
 		return t.previousStep + " did not succeed"
 	}
 	return t.previousStep + " was interrupted"
@@ -122,8 +125,8 @@ func awaitFinalState(path string) string {
 		}
 		state := ""
 		if filelock.Lock(f, filelock.Shared) == nil {
-			b, _ := os.ReadFile(path)
-			state = string(b)
+			content, _ := os.ReadFile(path)
+			state = string(content)
 		}
 		_ = f.Close() // also releases the lock
 		if state != "" {

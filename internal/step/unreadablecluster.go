@@ -11,9 +11,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// This file decides when a step continues although a validator's cluster cannot be read. By default it stops.
+// The validators of a network can run in several Kubernetes clusters. This file decides when a step continues although
+// one of those clusters cannot be read. By default the step fails. An ordinal is a chain node's index in the network.
 
-// tolerates reports whether the step may continue without knowing a node's workload.
+// toleratesUnreadable reports whether the step may continue although a chain node's workload cannot be read.
 func (s *Session) tolerates(ordinal int) bool {
 	if s.focus != nil {
 		return !s.focus.Has(ordinal)
@@ -22,12 +23,13 @@ func (s *Session) tolerates(ordinal int) bool {
 	if op.Restarts && slices.Contains(s.Common.Names, s.Order.Name(ordinal)) {
 		return false
 	}
-	// The chain halts for an upgrade in any case, and a retired validator only has to be unstaked.
+	// An upgrade continues, because the chain halts at its height in any case. A retired validator (one that was
+	// removed by name) only has to be unstaked, which needs no access to its cluster.
 	return s.Partial || s.continuesMove() || op.WaitsForHeight || s.Order.IsRetired(s.Order.ValidatorOf(ordinal))
 }
 
 // continuesMove reports whether the run names a validator that is moving to another cluster. That validator may be
-// missing blocks, so it must not wait for a cluster that does not have its key.
+// missing blocks until the move ends, so the run must not wait for an unrelated cluster.
 func (s *Session) continuesMove() bool {
 	return operation.Of(s.Common.Operation).Accepts(operation.ParamTo) && slices.ContainsFunc(s.Common.Names, func(name string) bool {
 		ordinal, known := s.Order.Ordinal(name)
@@ -35,49 +37,50 @@ func (s *Session) continuesMove() bool {
 	})
 }
 
-// hasMoved reports whether this run has taken a validator to the cluster in its plan, and only has to record that.
+// hasMoved reports whether this run has already moved a validator to the cluster in its plan, and only has to record
+// that.
 func (s *Session) hasMoved(ordinal int) bool {
 	op := s.Network.Status.LastOperation
-	p, _ := plan.Recorded(op) // an unreadable plan is not this run's
-	return p.Moving != nil && p.Moving.To == s.Order.Cluster(ordinal) && op.Run.UID == s.Common.RunUID
+	recordedPlan, _ := plan.Recorded(op) // an unreadable plan is not this run's
+	return recordedPlan.Moving != nil && recordedPlan.Moving.To == s.Order.Cluster(ordinal) && op.Run.UID == s.Common.RunUID
 }
 
-// Focus makes the step require only the clusters of the given nodes, until done is called. A validator that is already
-// restarting must not miss blocks because another cluster does not respond.
-func (s *Session) Focus(nodes roster.Ordinals) (done func()) {
-	before := s.focus
+// RequireOnlyClustersOf makes the step require only the clusters of the given nodes, until restore is called. A
+// validator that is already restarting must not miss blocks because another cluster does not respond.
+func (s *Session) Focus(nodes roster.Ordinals) (restore func()) {
+	previous := s.focus
 	s.focus = &nodes
-	return func() { s.focus = before }
+	return func() { s.focus = previous }
 }
 
 // KeysOrRecorded reads validators' keys like Keys. For a cluster that cannot be read, it uses the public keys in
 // status.roster, and omits validators without an entry there. The result therefore does not prove which key a pod would
 // start with.
 func (s *Session) KeysOrRecorded(ctx context.Context, ordinals []int) (map[int]keys.Validator, error) {
-	if ks, err := s.Keys(ctx, ordinals); err == nil || !s.Order.Spread() {
-		return ks, err
+	if keysByOrdinal, err := s.Keys(ctx, ordinals); err == nil || !s.Order.Spread() {
+		return keysByOrdinal, err
 	}
-	u, err := s.Workload.List(ctx)
+	workloads, err := s.Workload.List(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var readable []int
-	for _, o := range ordinals {
-		switch unknown := u.Each[o].Unknown; {
-		case unknown == nil:
-			readable = append(readable, o)
-		case s.Wanted.Has(o) && !s.tolerates(o): // a candidate that this run would add
-			return nil, unknown
+	for _, ordinal := range ordinals {
+		switch readErr := workloads.Each[ordinal].Unknown; {
+		case readErr == nil:
+			readable = append(readable, ordinal)
+		case s.Wanted.Has(ordinal) && !s.tolerates(ordinal): // this run would add the validator, so it needs the real key
+			return nil, readErr
 		}
 	}
-	ks, err := s.Keys(ctx, readable)
+	keysByOrdinal, err := s.Keys(ctx, readable)
 	if err != nil {
 		return nil, err
 	}
-	for _, o := range ordinals {
-		if k, recorded := s.RecordedKey(o); recorded && u.Each[o].Unknown != nil {
-			ks[o] = k
+	for _, ordinal := range ordinals {
+		if key, recorded := s.RecordedKey(ordinal); recorded && workloads.Each[ordinal].Unknown != nil {
+			keysByOrdinal[ordinal] = key
 		}
 	}
-	return ks, nil
+	return keysByOrdinal, nil
 }

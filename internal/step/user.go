@@ -11,22 +11,23 @@ import (
 
 // user returns who started the run. The name is informational: a run's submitter can choose it.
 func (s *Session) user() string {
-	switch c := s.Common; {
-	case c.User != "":
-		return c.User
-	case c.RunKind == remedy.ViaWorkflow:
-		return cmp.Or(creator(c.RunLabels), "Argo")
-	case c.Pod != "":
+	switch common := s.Common; {
+	case common.User != "":
+		return common.User
+	case common.RunKind == remedy.ViaWorkflow:
+		return cmp.Or(creator(common.RunLabels), "Argo")
+	case common.Pod != "":
 		return "unknown" // a container's user is not a person
 	}
-	if u, err := user.Current(); err == nil && u.Username != "" {
-		return u.Username
+	if current, err := user.Current(); err == nil && current.Username != "" {
+		return current.Username
 	}
 	return "unknown"
 }
 
-// creator returns the user in the labels of a Workflow. It is empty if Argo has recorded none, as for
-// a kubeconfig with a credential plugin. With single sign-on, the plain label is an opaque ID.
+// workflowCreator returns the user who submitted a Workflow, from the labels that Argo sets. It is empty if Argo has
+// recorded no user, as for a kubeconfig with a credential plugin. With single sign-on, the label "creator" is an opaque
+// ID, so the user name and the email address are preferred.
 func creator(encodedLabels string) string {
 	const label = "workflows.argoproj.io/creator"
 	var labels map[string]string

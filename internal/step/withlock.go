@@ -9,31 +9,32 @@ import (
 // releaseTimeout bounds the release of the lock after the context has ended.
 const releaseTimeout = 20 * time.Second
 
-// WithLock acquires the lock, reads the network again, does some work, and releases the lock. It records no
-// operation, so reconcile still continues one that was interrupted earlier.
-func (s *Session) WithLock(ctx context.Context, wait time.Duration, work func(context.Context) error) error {
-	l, err := s.Lock(s.Network)
+// WithLock acquires the network's lock, reads the network again, calls work, and releases the lock. It waits at most
+// maxWait for the lock. It does not replace status.lastOperation, so reconcile still continues an operation that was
+// interrupted earlier.
+func (s *Session) WithLock(ctx context.Context, maxWait time.Duration, work func(context.Context) error) error {
+	networkLock, err := s.Lock(s.Network)
 	if err != nil {
 		return err
 	}
-	held, err := l.Acquire(ctx, wait)
+	hold, err := networkLock.Acquire(ctx, maxWait)
 	if err != nil {
 		return err
 	}
-	s.Held = held
-	locked, stopRenewing := held.Keep(ctx)
-	err = s.Read(locked)
+	s.Held = hold
+	lockedCtx, stopRenewing := hold.Keep(ctx)
+	err = s.Read(lockedCtx)
 	if err == nil {
-		err = work(locked)
+		err = work(lockedCtx)
 	}
-	if cause := context.Cause(locked); err != nil && cause != nil && !errors.Is(cause, context.Canceled) {
+	if cause := context.Cause(lockedCtx); err != nil && cause != nil && !errors.Is(cause, context.Canceled) {
 		err = cause // such as the loss of the lock
 	}
 	stopRenewing()
-	s.Held, err = nil, held.Attribute(ctx, err)
+	s.Held, err = nil, hold.Attribute(ctx, err)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
-	if err := held.Release(ctx); err != nil { // the lock expires
+	if err := hold.Release(ctx); err != nil { // the lock then expires after its TTL
 		s.Log.Warn("cannot release the lock", "error", err)
 	}
 	return err

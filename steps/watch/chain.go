@@ -7,6 +7,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census/verdict"
 )
 
+// This file defines the Prometheus metrics about the chain as a whole. The verdict is Rollcall's overall assessment of
+// the network's health. A witness is a node other than the validators that shows whether the chain continues.
+
 var (
 	verdictState    = describe("verdict", "1 for the network's state, and 0 for the others: Healthy, Degraded, Halted or Unknown.", "state")
 	chainHalted     = describe("chain_halted", "1 while the chain is halted or no node reports its state, 0 otherwise.")
@@ -19,28 +22,28 @@ var (
 	witnessUp       = describe("witness_up", "1 while the witness at this position of spec.chain.witnesses follows the chain, 0 otherwise.", "witness")
 )
 
-func collectState(gauge emitGauge, current verdict.State) {
+func collectState(emit emitGauge, current verdict.State) {
 	for _, state := range verdict.States {
-		gauge(verdictState, boolValue(state == current), string(state))
+		emit(verdictState, boolValue(state == current), string(state))
 	}
 }
 
-func (s *sample) collectBlocks(gauge emitGauge) {
-	gauge(chainHeight, float64(s.verdict.Height))
+func (s *sample) collectBlocks(emit emitGauge) {
+	emit(chainHeight, float64(s.verdict.Height))
 	if !s.BlockTime.IsZero() {
-		gauge(lastBlockAge, max(0, s.Taken.Sub(s.BlockTime).Seconds()))
-		gauge(blockInterval, s.Interval.Seconds())
+		emit(lastBlockAge, max(0, s.Taken.Sub(s.BlockTime).Seconds()))
+		emit(blockInterval, s.Interval.Seconds())
 	}
-	gauge(chainIdle, boolValue(s.Progress == census.AwaitingTx))
-	for _, w := range s.Witnesses {
-		gauge(witnessUp, boolValue(s.Follows(w)), strconv.Itoa(w.Number))
+	emit(chainIdle, boolValue(s.Progress == census.AwaitingTx))
+	for _, witness := range s.Witnesses {
+		emit(witnessUp, boolValue(s.Follows(witness)), strconv.Itoa(witness.Number))
 	}
 }
 
-func (s *sample) collectConsensus(gauge emitGauge) {
-	v := s.verdict
-	gauge(chainHalted, boolValue(v.State == verdict.Halted))
-	gauge(consensusPower, float64(v.Power.Total), "total")
-	gauge(consensusPower, float64(v.Power.Live), "live")
-	gauge(faultsTolerated, float64(v.Faults))
+func (s *sample) collectConsensus(emit emitGauge) {
+	health := s.verdict
+	emit(chainHalted, boolValue(health.State == verdict.Halted))
+	emit(consensusPower, float64(health.Power.Total), "total")
+	emit(consensusPower, float64(health.Power.Live), "live")
+	emit(faultsTolerated, float64(health.Faults))
 }

@@ -11,25 +11,25 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/reconciler"
 )
 
-// podStopped signals blockDrains that a pod is no longer ready, if the pod may belong to a validator.
-func (w *watcher) podStopped(p *corev1.Pod) {
-	owner := workload.OwnerOf(p)
-	if _, described := roster.OrderOf(w.network.Load()).Workloads()[owner]; described || owner.Kind == roster.StatefulSet {
+// onPodStopped signals blockDrains that a pod is no longer ready, if the pod may belong to a validator.
+func (w *watcher) podStopped(pod *corev1.Pod) {
+	owner := workload.OwnerOf(pod)
+	if _, inNetwork := roster.OrderOf(w.network.Load()).Workloads()[owner]; inNetwork || owner.Kind == roster.StatefulSet {
 		signal(w.stopped)
 	}
 }
 
-// blockDrains closes the PodDisruptionBudgets as soon as a pod has stopped, and a later reconciliation opens them
-// again. It runs separately, because a reconciliation waits for that pod's node to respond, which may take longer
-// than its restart.
-func (w *watcher) blockDrains(ctx context.Context, g pdb.Guard) {
+// blockDrains makes the PodDisruptionBudgets allow no eviction as soon as a validator's pod has stopped. A later
+// reconciliation allows evictions again. This runs in its own goroutine, because a reconciliation first waits for the
+// stopped chain node to respond, and may end only after a second pod has been evicted.
+func (w *watcher) blockDrains(ctx context.Context, drainGuard pdb.Guard) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-w.stopped:
-			g.Clusters = reconciler.GuardedClusters(w.network.Load())
-			_, _ = g.Close(ctx, "a pod has just stopped") // the reconciliation reports any error
+			drainGuard.Clusters = reconciler.GuardedClusters(w.network.Load())
+			_, _ = drainGuard.Close(ctx, "a pod has just stopped") // the reconciliation reports any error
 			w.requestReconcile()
 		}
 	}

@@ -4,17 +4,20 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 )
 
+// This file defines the Prometheus metrics about followers: the network's non-validator nodes, such as sentries, RPC
+// nodes and seeds.
+
 var (
 	followerUp  = describe("follower_up", "1 while the sentry, RPC node or seed has peers and the chain's latest blocks, 0 otherwise.", "follower")
 	followerLag = describe("follower_lag_blocks", "Blocks by which the follower is behind the chain.", "follower")
 )
 
-func (s *sample) collectFollowers(gauge emitGauge) {
-	for _, v := range s.Followers() {
-		name := s.Units.Order.Name(v.Ordinal)
-		gauge(followerUp, boolValue(s.Health(v).State != census.Down), name)
-		if v.Node != nil {
-			gauge(followerLag, float64(max(0, s.Height-v.Node.Height)), name)
+func (s *sample) collectFollowers(emit emitGauge) {
+	for _, follower := range s.Followers() {
+		name := s.Units.Order.Name(follower.Ordinal)
+		emit(followerUp, boolValue(s.Health(follower).State != census.Down), name)
+		if follower.Node != nil {
+			emit(followerLag, float64(max(0, s.Height-follower.Node.Height)), name)
 		}
 	}
 }

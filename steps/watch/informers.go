@@ -22,16 +22,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// startInformers starts the informers and waits until their caches have synced.
+// startInformers starts the informers for the ValidatorNetwork, the StatefulSets and the pods, and waits until their
+// caches have synced. Each relevant change then triggers a reconciliation.
 func (w *watcher) startInformers(ctx context.Context) error {
 	n, err := w.firstRead(ctx)
 	if err != nil {
 		return err
 	}
 	w.network.Store(n)
-	units := &workload.Units{}
-	if !roster.OrderOf(n).Spread() { // otherwise the workloads may be in a cluster that is down
-		if units, err = workload.New(w.s.Clients, n).List(ctx); err != nil {
+	workloads := &workload.Units{}
+	if !roster.OrderOf(n).Spread() { // skipped if the validators run in several clusters, because one of those may be down
+		if workloads, err = workload.New(w.s.Clients, n).List(ctx); err != nil {
 			return err
 		}
 	}
@@ -41,43 +42,43 @@ func (w *watcher) startInformers(ctx context.Context) error {
 	if err != nil {
 		return fault.New(fault.Config, "create the Kubernetes client").Wrap(err)
 	}
-	objects, err := dynamic.NewForConfig(config)
+	dynamicClient, err := dynamic.NewForConfig(config)
 	if err != nil {
 		return fault.New(fault.Config, "create the Kubernetes client").Wrap(err)
 	}
-	ns := w.s.Clients.Namespace
-	only := func(name string) func(*metav1.ListOptions) {
+	namespace := w.s.Clients.Namespace
+	filterByName := func(name string) func(*metav1.ListOptions) {
 		return func(o *metav1.ListOptions) {
 			o.FieldSelector = fields.OneTermEqualSelector("metadata.name", name).String()
 		}
 	}
-	// Separate workloads share no name or label to filter by, so the whole namespace is watched. An extra event only
-	// costs one reconciliation. A Deployment needs no informer, because each change of its template or its replicas
-	// changes a pod.
+	// Filter only if all chain nodes are in one StatefulSet. Separate workloads share no name or label, so the whole
+	// namespace is watched for them. An extra event only costs one reconciliation. A Deployment needs no informer,
+	// because each change of its template or its replicas changes a pod.
 	setFilter, podFilter := func(*metav1.ListOptions) {}, func(*metav1.ListOptions) {}
-	if set := units.Set; set != nil && len(units.Order.Further()) == 0 {
-		setFilter = only(set.Name)
+	if set := workloads.Set; set != nil && len(workloads.Order.Further()) == 0 {
+		setFilter = filterByName(set.Name)
 		podFilter = func(o *metav1.ListOptions) { o.LabelSelector = metav1.FormatLabelSelector(set.Spec.Selector) }
 	}
-	sets := informers.NewSharedInformerFactoryWithOptions(client, 0, informers.WithNamespace(ns), informers.WithTweakListOptions(setFilter))
-	pods := informers.NewSharedInformerFactoryWithOptions(client, 0, informers.WithNamespace(ns), informers.WithTweakListOptions(podFilter))
-	nets := dynamicinformer.NewFilteredDynamicSharedInformerFactory(objects, 0, ns, only(n.Name))
+	sets := informers.NewSharedInformerFactoryWithOptions(client, 0, informers.WithNamespace(namespace), informers.WithTweakListOptions(setFilter))
+	pods := informers.NewSharedInformerFactoryWithOptions(client, 0, informers.WithNamespace(namespace), informers.WithTweakListOptions(podFilter))
+	networks := dynamicinformer.NewFilteredDynamicSharedInformerFactory(dynamicClient, 0, namespace, filterByName(n.Name))
 
 	var synced []cache.InformerSynced
-	for _, i := range []cache.SharedIndexInformer{
-		sets.Apps().V1().StatefulSets().Informer(), pods.Core().V1().Pods().Informer(), nets.ForResource(v1alpha1.NetworkResource).Informer(),
+	for _, informer := range []cache.SharedIndexInformer{
+		sets.Apps().V1().StatefulSets().Informer(), pods.Core().V1().Pods().Informer(), networks.ForResource(v1alpha1.NetworkResource).Informer(),
 	} {
-		h, err := i.AddEventHandler(cache.ResourceEventHandlerFuncs{
+		registration, err := informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
 			AddFunc: func(any) { w.event() },
 			DeleteFunc: func(o any) {
-				if p, ok := o.(*corev1.Pod); ok {
-					w.podStopped(p)
+				if pod, ok := o.(*corev1.Pod); ok {
+					w.podStopped(pod)
 				}
 				w.event()
 			},
 			UpdateFunc: func(before, after any) {
 				current, _ := after.(*corev1.Pod)
-				if was, _ := before.(*corev1.Pod); workload.Ready(was) && !workload.Ready(current) {
+				if previous, _ := before.(*corev1.Pod); workload.Ready(previous) && !workload.Ready(current) {
 					w.podStopped(current)
 				}
 				if !reflect.DeepEqual(relevantFields(before), relevantFields(after)) {
@@ -88,33 +89,34 @@ func (w *watcher) startInformers(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		synced = append(synced, h.HasSynced)
+		synced = append(synced, registration.HasSynced)
 	}
 	sets.Start(ctx.Done())
 	pods.Start(ctx.Done())
-	nets.Start(ctx.Done())
+	networks.Start(ctx.Done())
 	if cache.WaitForCacheSync(ctx.Done(), synced...) {
 		w.ready.Store(true)
 	}
 	return nil
 }
 
+// onChange counts a relevant change of an object, and triggers a reconciliation.
 func (w *watcher) event() {
 	w.metrics.events.Inc()
 	w.requestReconcile()
 }
 
 // relevantFields returns the fields of an object whose change can indicate drift, or the end of a run.
-func relevantFields(o any) any {
-	switch o := o.(type) {
+func relevantFields(object any) any {
+	switch object := object.(type) {
 	case *appsv1.StatefulSet:
-		return []any{workload.Replicas(o), o.Status.UpdateRevision}
+		return []any{workload.Replicas(object), object.Status.UpdateRevision}
 	case *corev1.Pod:
-		return []any{o.UID, o.DeletionTimestamp != nil, workload.Ready(o), workload.Trouble(o)}
+		return []any{object.UID, object.DeletionTimestamp != nil, workload.Ready(object), workload.Trouble(object)}
 	case *unstructured.Unstructured:
-		holder, _, _ := unstructured.NestedString(o.Object, "status", "lockHolder")
-		roster, _, _ := unstructured.NestedSlice(o.Object, "status", "roster")
-		return []any{o.GetGeneration(), holder, len(roster)}
+		holder, _, _ := unstructured.NestedString(object.Object, "status", "lockHolder")
+		roster, _, _ := unstructured.NestedSlice(object.Object, "status", "roster")
+		return []any{object.GetGeneration(), holder, len(roster)}
 	}
-	return o
+	return object
 }

@@ -15,7 +15,8 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/reconciler"
 )
 
-// metrics holds the Prometheus metrics of one watcher.
+// metrics holds the Prometheus metrics of one watcher, the process that reconciles a network continuously. Drift is a
+// difference between the desired and the observed state.
 type metrics struct {
 	registry        *prometheus.Registry
 	leader          prometheus.Gauge
@@ -46,22 +47,22 @@ type optionalMetric struct {
 }
 
 // Collect implements prometheus.Collector.
-func (f optionalMetric) Collect(to chan<- prometheus.Metric) {
-	if f.known.Load() {
-		f.Collector.Collect(to)
+func (m optionalMetric) Collect(out chan<- prometheus.Metric) {
+	if m.known.Load() {
+		m.Collector.Collect(out)
 	}
 }
 
 // setLeader records whether this process is the leader.
-func (m *metrics) setLeader(leads bool) {
+func (m *metrics) setLeader(isLeader bool) {
 	m.checked.Store(false)
 	m.guarded.Store(false)
 	m.compared.Store(false)
-	m.leads.Store(leads)
-	m.leader.Set(boolValue(leads))
+	m.leads.Store(isLeader)
+	m.leader.Set(boolValue(isLeader))
 }
 
-// found records the network that this process watches.
+// setNetwork records the network that this process watches.
 func (m *metrics) found(network string) {
 	m.info.WithLabelValues(network).Set(1)
 	m.waiting.Set(0)
@@ -94,10 +95,11 @@ func newMetrics() *metrics {
 			Help: "Number of differences found by the last reconciliation, by kind."}, []string{"kind"}),
 		took: prometheus.NewHistogram(prometheus.HistogramOpts{Namespace: "rollcall", Name: "watch_look_seconds",
 			Help: "Duration of a reconciliation in seconds, including its repair.", Buckets: []float64{.05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60, 120, 300}}),
-		lastSuccess: gauge("watch_last_look_timestamp_seconds", "Unix time of the last reconciliation that determined the network's state, or of the last check during a run."),
-		waits:       gauge("drains_wait_timestamp_seconds", "Unix time since which node drains have been blocked; 0 while drains are allowed."),
-		returned:    gauge("key_returned", "1 while a Secret holds a private consensus key that has left it, 0 otherwise."),
-		unprepared:  gauge("upgrade_unprepared", "1 while the chain plans an upgrade that Rollcall cannot carry out, 0 otherwise."),
+		lastSuccess: gauge("watch_last_look_timestamp_seconds",
+			"Unix time of the last reconciliation that determined the network's state, or of the last check during a run."),
+		waits:      gauge("drains_wait_timestamp_seconds", "Unix time since which node drains have been blocked; 0 while drains are allowed."),
+		returned:   gauge("key_returned", "1 while a Secret holds a private consensus key that has left it, 0 otherwise."),
+		unprepared: gauge("upgrade_unprepared", "1 while the chain plans an upgrade that Rollcall cannot carry out, 0 otherwise."),
 	}
 	m.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	m.registry.MustRegister(m.own()...)
@@ -105,21 +107,21 @@ func newMetrics() *metrics {
 	return m
 }
 
-// endingError is the ending of a reconciliation that has returned an error.
+// outcomeError is the label value for a reconciliation that has returned an error.
 const endingError reconciler.Ending = "error"
 
-// startCounters creates every series with 0. Prometheus misses the first increase of a series that appears with 1.
+// initCounters creates every series with 0. Prometheus misses the first increase of a series that appears with 1.
 func (m *metrics) startCounters() {
-	for _, ending := range []reconciler.Ending{reconciler.AsWanted, reconciler.Busy, reconciler.Reported, reconciler.Repaired, reconciler.Failed, endingError} {
-		m.reconciliations.WithLabelValues(string(ending))
+	for _, kind := range []reconciler.Ending{reconciler.AsWanted, reconciler.Busy, reconciler.Reported, reconciler.Repaired, reconciler.Failed, endingError} {
+		m.reconciliations.WithLabelValues(string(kind))
 	}
-	for _, o := range operation.All {
-		m.repairs.WithLabelValues(string(o.Name), string(reconciler.Repaired))
-		m.repairs.WithLabelValues(string(o.Name), string(reconciler.Failed))
+	for _, op := range operation.All {
+		m.repairs.WithLabelValues(string(op.Name), string(reconciler.Repaired))
+		m.repairs.WithLabelValues(string(op.Name), string(reconciler.Failed))
 	}
 }
 
-// own returns the metrics on the network and the watcher.
+// rollcallCollectors returns the collectors of Rollcall's own metrics, without those of the Go runtime and the process.
 func (m *metrics) own() []prometheus.Collector {
 	return []prometheus.Collector{
 		m.leader, m.waiting, m.info, m.events, m.reconciliations, m.repairs, m.took, m.lastSuccess,
@@ -130,8 +132,8 @@ func (m *metrics) own() []prometheus.Collector {
 }
 
 // observe records one reconciliation.
-func (m *metrics) observe(r result, took time.Duration) {
-	m.took.Observe(took.Seconds())
+func (m *metrics) observe(r result, duration time.Duration) {
+	m.took.Observe(duration.Seconds())
 	m.returned.Set(boolValue(r.returned))
 	m.unprepared.Set(boolValue(r.unprepared))
 	m.checked.Store(true)
@@ -152,21 +154,22 @@ func (m *metrics) observe(r result, took time.Duration) {
 		return
 	}
 
-	count := map[drift.Kind]int{}
-	for _, d := range r.Report.Differences {
-		count[d.Kind]++
+	countByKind := map[drift.Kind]int{}
+	for _, difference := range r.Report.Differences {
+		countByKind[difference.Kind]++
 	}
-	for _, k := range drift.Kinds {
-		m.drift.WithLabelValues(string(k)).Set(float64(count[k]))
+	for _, kind := range drift.Kinds {
+		m.drift.WithLabelValues(string(kind)).Set(float64(countByKind[kind]))
 	}
 	m.compared.Store(true)
-	if p := r.Report.Repair; p != nil && (r.Ending == reconciler.Repaired || r.Ending == reconciler.Failed) {
-		m.repairs.WithLabelValues(p.Operation, string(r.Ending)).Inc()
+	if repair := r.Report.Repair; repair != nil && (r.Ending == reconciler.Repaired || r.Ending == reconciler.Failed) {
+		m.repairs.WithLabelValues(repair.Operation, string(r.Ending)).Inc()
 	}
 }
 
-// sampled updates the time of the last success during a run. No reconciliation ends while the watcher waits for its
-// own repair, so the watcher would otherwise appear to hang.
+// onSample is called for each snapshot of the network that a scrape takes. While a run holds the lock, it updates the
+// time of the last success. No reconciliation ends while the watcher waits for its own repair, so the watcher would
+// otherwise appear to hang.
 func (m *metrics) sampled(s *sample) {
 	if s.network.Status.LockHolder != "" {
 		m.lastSuccess.SetToCurrentTime()
@@ -177,13 +180,13 @@ func (m *metrics) sampled(s *sample) {
 func MetricNames() (names []string) {
 	descriptions := make(chan *prometheus.Desc, 128)
 	m := newMetrics()
-	for _, c := range m.own() {
-		c.Describe(descriptions)
+	for _, collector := range m.own() {
+		collector.Describe(descriptions)
 	}
 	close(descriptions)
-	for d := range descriptions {
+	for desc := range descriptions {
 		// prometheus.Desc exposes its name only through String.
-		_, rest, _ := strings.Cut(d.String(), `fqName: "`)
+		_, rest, _ := strings.Cut(desc.String(), `fqName: "`)
 		name, _, _ := strings.Cut(rest, `"`)
 		names = append(names, name)
 	}

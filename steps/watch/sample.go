@@ -16,30 +16,30 @@ import (
 )
 
 const (
-	// sampleEvery is the shortest time between two samples, however often /metrics is read.
+	// minSampleInterval is the shortest time between two samples, however often /metrics is read.
 	sampleEvery = 10 * time.Second
 	// sampleTimeout bounds one sample, and scrapeWait the time for which a scrape waits for it.
 	// Prometheus gives up after ten seconds by default.
 	sampleTimeout = 30 * time.Second
 	scrapeWait    = 5 * time.Second
-	// downtimeQueries bounds the queries for missed blocks that are in flight.
+	// maxConcurrentDowntimeQueries bounds the queries for missed blocks that are in flight.
 	downtimeQueries = 8
 )
 
 // sample is the state of a network at one moment.
 type sample struct {
-	*census.Census // nil if no node reports the chain's state
+	*census.Census // the pods and the chain; nil if no chain node reports the chain's state
 	network        *v1alpha1.ValidatorNetwork
 	verdict        verdict.Verdict
-	downtime       map[int]chain.Downtime // by ordinal, where the chain reports it
+	downtime       map[int]chain.Downtime // the missed blocks by validator index, if the chain reports them
 }
 
 func newSample(n *v1alpha1.ValidatorNetwork, c *census.Census) *sample {
 	return &sample{Census: c, network: n, verdict: network.Verdict(n, c, verdict.Options{})}
 }
 
-// sampler reads the network's state on demand, for /metrics. It is independent of reconciliation, which does not
-// read the chain while a run holds the lock, although a validator is most likely to miss blocks then.
+// sampler reads the network's state on demand, for /metrics. It cannot use the results of reconciliation, which does
+// not read the chain while an operation holds the lock. That is exactly when a validator is most likely to miss blocks.
 type sampler struct {
 	take func() (*reading, error)
 	log  *slog.Logger
@@ -50,30 +50,30 @@ type sampler struct {
 	running chan struct{} // closed when that attempt has ended
 }
 
-// newSampler returns a sampler with a session of its own, which it opens for the first sample. It passes
-// each new sample to sampled.
-func newSampler(ctx context.Context, s *step.Session, sampled func(*sample)) *sampler {
+// newSampler returns a sampler with a separate session, which it opens for the first sample. It passes each new sample
+// to onSample.
+func newSampler(ctx context.Context, s *step.Session, onSample func(*sample)) *sampler {
 	common, config, namespace, log := s.Common, s.Config, s.Clients.Namespace, s.LogOf(s.Step)
-	var own *step.Session
+	var session *step.Session
 	return &sampler{log: log, take: func() (_ *reading, err error) {
 		ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
 		defer cancel()
-		if own == nil {
-			if own, err = step.Connect("watch", common, config, namespace, slog.New(slog.DiscardHandler)); err != nil {
+		if session == nil {
+			if session, err = step.Connect("watch", common, config, namespace, slog.New(slog.DiscardHandler)); err != nil {
 				return nil, err
 			}
 		}
-		if own.Store == nil {
-			if err := own.Find(ctx); err != nil {
+		if session.Store == nil {
+			if err := session.Find(ctx); err != nil {
 				return nil, err
 			}
 		}
-		found, err := takeSample(ctx, own)
+		taken, err := takeSample(ctx, session)
 		if err != nil {
 			return nil, err
 		}
-		sampled(found)
-		return found.reading(), nil
+		onSample(taken)
+		return taken.reading(), nil
 	}}
 }
 
@@ -82,42 +82,42 @@ func takeSample(ctx context.Context, s *step.Session) (*sample, error) {
 	if err := s.Read(ctx); err != nil {
 		return nil, err
 	}
-	c, err := s.Taker.Take(ctx, census.Options{})
+	observed, err := s.Taker.Take(ctx, census.Options{})
 	if errors.Is(err, census.ErrNoWitness) {
 		return newSample(s.Network, nil), nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	s.ReadZones(ctx, c)
-	found := newSample(s.Network, c)
-	found.downtime = map[int]chain.Downtime{}
+	s.ReadZones(ctx, observed)
+	taken := newSample(s.Network, observed)
+	taken.downtime = map[int]chain.Downtime{}
 	reporter, ok := s.Adapter.(chain.DowntimeReporter)
 	if !ok {
-		return found, nil
+		return taken, nil
 	}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, downtimeQueries)
-	for _, v := range c.Validators {
-		if v.Member == nil {
+	for _, validator := range observed.Validators {
+		if validator.Member == nil {
 			continue
 		}
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			if d, err := reporter.Downtime(ctx, v.Identity); err == nil { // otherwise its series are absent
+			if downtime, err := reporter.Downtime(ctx, validator.Identity); err == nil { // after an error, this validator's series are omitted
 				mu.Lock()
 				defer mu.Unlock()
-				found.downtime[v.Ordinal] = d
+				taken.downtime[validator.Ordinal] = downtime
 			}
 		})
 	}
 	wg.Wait()
-	return found, nil
+	return taken, nil
 }
 
-// current returns the reading of a recent sample; nil if there is none.
+// current returns the metrics of a recent sample; nil if there is none.
 func (s *sampler) current() *reading {
 	select {
 	case <-s.refresh():
@@ -149,14 +149,14 @@ func (s *sampler) refresh() <-chan struct{} {
 	s.started, s.running = time.Now(), done
 	go func() {
 		defer close(done)
-		found, err := s.take()
+		snapshot, err := s.take()
 		if err != nil {
 			s.log.Debug("the validators' metrics are not updated", "error", step.Line(err))
 			return
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.last = found
+		s.last = snapshot
 	}()
 	return done
 }

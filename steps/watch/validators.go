@@ -4,56 +4,61 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census/verdict"
 )
 
+// This file defines the Prometheus metrics about the individual validators.
+
 var (
-	validatorsWanted   = describe("validators_wanted", "Desired validator count.")
-	validatorCount     = describe("validators", "Number of validators that are expected to sign, bonded in the consensus set, signing, or jailed or tombstoned.", "state")
+	validatorsWanted = describe("validators_wanted", "Desired validator count.")
+	validatorCount   = describe("validators", "Number of validators that are expected to sign, bonded in the consensus set, signing, or jailed or tombstoned.",
+		"state")
 	validatorSigning   = describe("validator_signing", "1 while a staked validator signs blocks, 0 otherwise.", "validator")
 	validatorJailed    = describe("validator_jailed", "1 while the validator is jailed or tombstoned; absent otherwise.", "validator")
 	validatorMissed    = describe("validator_missed_blocks", "Blocks that the validator has missed within the chain's signing window.", "validator")
 	validatorUntilJail = describe("validator_blocks_until_jail", "Further blocks that the validator may miss before the chain jails it.", "validator")
 	validatorLag       = describe("validator_lag_blocks", "Blocks by which the validator's node is behind the chain.", "validator")
-	validatorStuck     = describe("validator_node_stuck", "1 while the validator's node is stuck and witnesses show that the chain continues, 0 otherwise.", "validator")
+	validatorStuck     = describe("validator_node_stuck", "1 while the validator's node is stuck and witnesses show that the chain continues, 0 otherwise.",
+		"validator")
 )
 
 // collectValidators exports whether each validator signs or is jailed, and the counts by state.
-func (s *sample) collectValidators(gauge emitGauge) {
+func (s *sample) collectValidators(emit emitGauge) {
 	var bonded, jailed float64
-	for _, v := range s.verdict.Validators {
-		if v.Standing == verdict.Released {
+	for _, validator := range s.verdict.Validators {
+		// Skip a validator that need not sign, because it was removed or another network has its key.
+		if validator.Standing == verdict.Released {
 			continue
 		}
-		inSet := v.Power > 0
+		inSet := validator.Power > 0
 		if inSet {
 			bonded++
 		}
-		if inSet || v.Stake.Staked() {
-			gauge(validatorSigning, boolValue(v.Signs()), v.Name)
+		if inSet || validator.Stake.Staked() {
+			emit(validatorSigning, boolValue(validator.Signs()), validator.Name)
 		}
-		if v.Jailed() {
+		if validator.Jailed() {
 			jailed++
-			gauge(validatorJailed, 1, v.Name)
+			emit(validatorJailed, 1, validator.Name)
 		}
 	}
-	gauge(validatorCount, float64(s.verdict.Expected()), "expected")
-	gauge(validatorCount, bonded, "bonded")
-	gauge(validatorCount, float64(s.verdict.Count(verdict.Signing)), "signing")
-	gauge(validatorCount, jailed, "jailed")
+	emit(validatorCount, float64(s.verdict.Expected()), "expected")
+	emit(validatorCount, bonded, "bonded")
+	emit(validatorCount, float64(s.verdict.Count(verdict.Signing)), "signing")
+	emit(validatorCount, jailed, "jailed")
 }
 
 // collectNodes exports the missed blocks and the lag of each validator.
-func (s *sample) collectNodes(gauge emitGauge) {
-	for _, v := range s.Validators {
-		if v.Elsewhere() || s.Units.Order.IsRetired(v.Ordinal) {
+func (s *sample) collectNodes(emit emitGauge) {
+	for _, validator := range s.Validators {
+		if validator.Elsewhere() || s.Units.Order.IsRetired(validator.Ordinal) {
 			continue
 		}
-		name := s.Units.Order.Name(v.Ordinal)
-		if d, ok := s.downtime[v.Ordinal]; ok {
-			gauge(validatorMissed, float64(d.Missed), name)
-			gauge(validatorUntilJail, float64(d.Left()), name)
+		name := s.Units.Order.Name(validator.Ordinal)
+		if downtime, ok := s.downtime[validator.Ordinal]; ok {
+			emit(validatorMissed, float64(downtime.Missed), name)
+			emit(validatorUntilJail, float64(downtime.Left()), name)
 		}
-		if v.Node != nil {
-			gauge(validatorLag, float64(max(0, s.Height-v.Node.Height)), name)
-			gauge(validatorStuck, boolValue(s.Stuck(v)), name)
+		if validator.Node != nil {
+			emit(validatorLag, float64(max(0, s.Height-validator.Node.Height)), name)
+			emit(validatorStuck, boolValue(s.Stuck(validator)), name)
 		}
 	}
 }

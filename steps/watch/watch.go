@@ -1,14 +1,14 @@
-// Package watch runs reconcile within a second of any change to the StatefulSet, a validator pod
-// or the ValidatorNetwork.
+// Package watch reconciles a network within a second of any change to its StatefulSet, a validator pod or the
+// ValidatorNetwork. A reconciliation detects drift, a difference between the desired and the observed state, and starts
+// an operation that repairs it.
 //
-// Events that arrive during a repair are coalesced into one reconciliation. The watcher is
-// level-triggered, so a restart or a relist causes no action by itself. It uses leader election
-// and tolerates API server outages. A failed repair is retried with exponential backoff, or
-// immediately if its inputs change. An upgrade or a pending transition is retried within ten
-// seconds. If no network exists yet, the watcher waits for one.
+// Events that arrive during a repair are coalesced into one reconciliation. The watcher is level-triggered, so a
+// restart or a relist causes no action by itself. It uses leader election and tolerates API server outages. A failed
+// repair is retried with exponential backoff, or immediately if its inputs change. An upgrade or an unfinished pod
+// restart is retried within ten seconds. If no network exists yet, the watcher waits for one.
 //
-// A periodic resync detects changes that produce no event, such as jailing. The CronJob
-// guarantees that drift is repaired; the watcher reduces the delay.
+// A periodic resync detects changes that produce no event, such as jailing. The reconcile CronJob guarantees that drift
+// is repaired; the watcher reduces the delay.
 package watch
 
 import (
@@ -52,17 +52,17 @@ type Config struct {
 	Lease    string        `desc:"name of the Lease for leader election; defaults to rollcall-watch-NETWORK"`
 }
 
-// Step is watch.
+// Step is the step "watch".
 var Step = step.New("watch", "watch Kubernetes events and repair drift within seconds; runs until stopped", watch, step.OnCluster, step.WithoutDryRun)
 
-func watch(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	if c.Debounce <= 0 || c.Resync <= 0 {
+func watch(ctx context.Context, session *step.Session, config Config) (step.Result, error) {
+	if config.Debounce <= 0 || config.Resync <= 0 {
 		return step.Result{}, fault.New(fault.Config, "bad configuration: ROLLCALL_DEBOUNCE and ROLLCALL_RESYNC must be greater than 0s")
 	}
-	w := newWatcher(s, c, func(ctx context.Context, o reconciler.Options) (reconciler.Outcome, error) {
-		return reconciler.Once(ctx, s, o, run.Operate)
+	w := newWatcher(session, config, func(ctx context.Context, o reconciler.Options) (reconciler.Outcome, error) {
+		return reconciler.Once(ctx, session, o, run.Operate)
 	})
-	w.metrics.live.current = newSampler(ctx, s, w.metrics.sampled).current
+	w.metrics.live.current = newSampler(ctx, session, w.metrics.sampled).current
 	w.metrics.live.lastRead = w.network.Load
 	stop, err := w.serve(ctx)
 	if err != nil {
@@ -72,9 +72,9 @@ func watch(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 	if err := w.await(ctx); err != nil || ctx.Err() != nil {
 		return step.Result{Message: "stopped"}, err
 	}
-	w.metrics.found(s.Store.Name())
-	if c.Board != "" {
-		if err := board.ServeInBackground(ctx, s, c.Board); err != nil {
+	w.metrics.found(session.Store.Name())
+	if config.Board != "" {
+		if err := board.ServeInBackground(ctx, session, config.Board); err != nil {
 			return step.Result{}, err
 		}
 	}
@@ -84,10 +84,10 @@ func watch(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 	return step.Result{Message: "stopped"}, nil
 }
 
-// awaitEvery is how often to check for a ValidatorNetwork while none exists.
+// networkPollInterval is how often to check for a ValidatorNetwork while none exists.
 const awaitEvery = 5 * time.Second
 
-// await returns when there is a network to watch, or ctx ends. The watcher reports ready in the meantime, so that an
+// awaitNetwork returns when there is a network to watch, or ctx ends. The watcher reports ready in the meantime, so that an
 // installation with --wait does not hang.
 func (w *watcher) await(ctx context.Context) error {
 	for logged := false; ; logged = true {
@@ -107,6 +107,7 @@ func (w *watcher) await(ctx context.Context) error {
 	}
 }
 
+// watcher reconciles one network continuously.
 type watcher struct {
 	c              Config
 	s              *step.Session
@@ -117,21 +118,21 @@ type watcher struct {
 	ready          atomic.Bool
 	network        atomic.Pointer[v1alpha1.ValidatorNetwork] // as last read, for other goroutines
 	recorded       reconciler.Recorded
-	errorPause     time.Duration // after the last reconciliation, if that has failed
+	errorPause     time.Duration // the delay after the last reconciliation if that has failed, and otherwise 0
 	shown          string        // the last differences that were logged
 	lastGuardError string        // the last logged error of the drain guard
 }
 
-func newWatcher(s *step.Session, c Config, reconcileOnce func(context.Context, reconciler.Options) (reconciler.Outcome, error)) *watcher {
-	return &watcher{c: c, s: s, reconcile: reconcileOnce, metrics: newMetrics(), trigger: make(chan struct{}, 1), stopped: make(chan struct{}, 1)}
+func newWatcher(session *step.Session, config Config, reconcileOnce func(context.Context, reconciler.Options) (reconciler.Outcome, error)) *watcher {
+	return &watcher{c: config, s: session, reconcile: reconcileOnce, metrics: newMetrics(), trigger: make(chan struct{}, 1), stopped: make(chan struct{}, 1)}
 }
 
-// show logs the differences, unless they are the same as last time.
-func (w *watcher) show(r drift.Report) error {
-	if now := r.Summary(); now != w.shown {
-		w.shown = now
-		for _, d := range r.Differences {
-			w.s.Log.Warn("drift", "kind", string(d.Kind), "subject", d.Subject, "found", d.Found, "answer", d.Answer)
+// logDrift logs the differences, unless they are the same as last time.
+func (w *watcher) show(report drift.Report) error {
+	if summary := report.Summary(); summary != w.shown {
+		w.shown = summary
+		for _, difference := range report.Differences {
+			w.s.Log.Warn("drift", "kind", string(difference.Kind), "subject", difference.Subject, "found", difference.Found, "answer", difference.Answer)
 		}
 	}
 	return nil
@@ -140,6 +141,7 @@ func (w *watcher) show(r drift.Report) error {
 // requestReconcile triggers a reconciliation. Requests that arrive before it starts are coalesced.
 func (w *watcher) requestReconcile() { signal(w.trigger) }
 
+// notify sends a notification without blocking. It does nothing if one is already pending.
 func signal(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -155,7 +157,7 @@ const (
 	retryPeriod   = 2 * time.Second
 )
 
-// lead takes part in the leader election, and reconciles while this process is the leader, until ctx ends.
+// runLeaderElection takes part in the leader election, and reconciles while this process is the leader, until ctx ends.
 func (w *watcher) lead(ctx context.Context) error {
 	config := rest.CopyConfig(w.s.Config)
 	config.Timeout = renewDeadline / 2
@@ -163,33 +165,33 @@ func (w *watcher) lead(ctx context.Context) error {
 	if err != nil {
 		return fault.New(fault.Config, "create the Kubernetes client").Wrap(err)
 	}
-	name := cmp.Or(w.c.Lease, "rollcall-watch-"+w.s.Store.Name())
-	id := cmp.Or(w.c.Pod, fmt.Sprintf("%s-%s", w.c.Host, w.c.RunUID))
+	leaseName := cmp.Or(w.c.Lease, "rollcall-watch-"+w.s.Store.Name())
+	identity := cmp.Or(w.c.Pod, fmt.Sprintf("%s-%s", w.c.Host, w.c.RunUID))
 	for ctx.Err() == nil {
-		if err := w.term(ctx, client.CoordinationV1(), name, id); err != nil {
+		if err := w.term(ctx, client.CoordinationV1(), leaseName, identity); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// term waits until this process is the leader, and reconciles until it loses the Lease.
-func (w *watcher) term(ctx context.Context, client coordinationv1.LeasesGetter, name, id string) error {
-	term, resign := context.WithCancel(ctx)
+// runLeaderTerm waits until this process is the leader, and reconciles until it loses the Lease.
+func (w *watcher) term(ctx context.Context, client coordinationv1.LeasesGetter, leaseName, identity string) error {
+	termCtx, resign := context.WithCancel(ctx)
 	defer resign()
 	ended := make(chan error, 1)
-	e, err := leaderelection.NewLeaderElector(leaderelection.LeaderElectionConfig{
+	elector, err := leaderelection.NewLeaderElector(leaderelection.LeaderElectionConfig{
 		Lock: &resourcelock.LeaseLock{
-			LeaseMeta: metav1.ObjectMeta{Name: name, Namespace: w.s.Clients.Namespace}, Client: client,
-			LockConfig: resourcelock.ResourceLockConfig{Identity: id},
+			LeaseMeta: metav1.ObjectMeta{Name: leaseName, Namespace: w.s.Clients.Namespace}, Client: client,
+			LockConfig: resourcelock.ResourceLockConfig{Identity: identity},
 		},
 		LeaseDuration: leaseDuration, RenewDeadline: renewDeadline, RetryPeriod: retryPeriod,
 		// The next leader may begin while a repair of this leader is still ending. The network's lock keeps their repairs
 		// from overlapping.
-		ReleaseOnCancel: true, Name: name,
+		ReleaseOnCancel: true, Name: leaseName,
 		Callbacks: leaderelection.LeaderCallbacks{
 			OnStartedLeading: func(ctx context.Context) {
-				w.s.Log.Info("leading", "lease", name, "identity", id)
+				w.s.Log.Info("leading", "lease", leaseName, "identity", identity)
 				w.metrics.setLeader(true)
 				w.ready.Store(false)
 				err := w.work(ctx)
@@ -197,10 +199,10 @@ func (w *watcher) term(ctx context.Context, client coordinationv1.LeasesGetter, 
 				ended <- err
 			},
 			OnStoppedLeading: func() { w.metrics.setLeader(false) },
-			OnNewLeader: func(other string) {
-				if other != id {
+			OnNewLeader: func(leader string) {
+				if leader != identity {
 					w.ready.Store(true)
-					w.s.Log.Info("waiting: to be the leader", "for", "the lease "+name+" held by "+other)
+					w.s.Log.Info("waiting: to be the leader", "for", "the lease "+leaseName+" held by "+leader)
 				}
 			},
 		},
@@ -208,14 +210,14 @@ func (w *watcher) term(ctx context.Context, client coordinationv1.LeasesGetter, 
 	if err != nil {
 		return fault.New(fault.Config, "configure the leader election").Wrap(err)
 	}
-	e.Run(term)
+	elector.Run(termCtx)
 	if ctx.Err() != nil {
 		return nil
 	}
 	return <-ended // unless ctx has ended, Run returns only after this process was the leader
 }
 
-// work does the leader's work until ctx ends: it watches for changes, and reconciles.
+// runAsLeader does the leader's work until ctx ends: it watches for changes, and reconciles.
 func (w *watcher) work(ctx context.Context) error {
 	if err := w.startInformers(ctx); err != nil {
 		return err
@@ -250,13 +252,15 @@ func (w *watcher) reconcileLoop(ctx context.Context) {
 		}
 		r := w.once(ctx)
 		timer.Reset(w.done(ctx, r))
-		// The outage that has ended a repair may also have prevented the record of that attempt.
+		// A repair has failed because of an outage. The same outage may have kept its backoff from being stored in the
+		// status, so wait here before the next attempt.
 		if fault.Is(r.Failure, fault.Transient) && !pause(ctx, firstPause) {
 			return
 		}
 	}
 }
 
+// sleep waits for d. It returns false if ctx ends first.
 func pause(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
@@ -266,7 +270,7 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// result is the result of one reconciliation.
+// reconcileResult is the result of one reconciliation.
 type result struct {
 	reconciler.Outcome
 	err        error
@@ -274,7 +278,7 @@ type result struct {
 	returned   bool // the condition KeyReturned
 }
 
-// once runs one reconciliation.
+// reconcileAndObserve runs one reconciliation.
 func (w *watcher) once(ctx context.Context) (r result) {
 	start := time.Now()
 	r.Outcome, r.err = w.reconcile(ctx, reconciler.Options{Settings: w.c.Settings, Show: w.show, Recorded: &w.recorded, Watching: true})
@@ -287,41 +291,44 @@ func (w *watcher) once(ctx context.Context) (r result) {
 	return r
 }
 
-// busyPause is the delay of the next reconciliation while a run is in progress. The end of the run also causes an
+// delayDuringRun is the delay of the next reconciliation while a run is in progress. The end of the run also causes an
 // event.
 const busyPause = 5 * time.Second
 
-// reportedPause is the delay of the next reconciliation after drift that is only reported. No Kubernetes event shows
+// delayAfterReportedDrift is the delay of the next reconciliation after drift that is only reported. No Kubernetes event shows
 // that a validator signs again, or may be unjailed.
 const reportedPause = 10 * time.Second
 
-// The pause after a reconciliation that has failed doubles within these bounds. They are short, because no node may
-// respond when the chain has halted for an upgrade. The backoff of a repair is in the status.
+// The delay after a failed reconciliation doubles within these bounds. They are short because of upgrades: when the
+// chain has halted for an upgrade, every reconciliation may fail until the upgrade starts. A failed repair has its own
+// backoff, which is stored in the status.
 const (
 	firstPause = 2 * time.Second
 	maxPause   = 10 * time.Second
 )
 
-// done logs a result, and returns when to reconcile again without an event.
+// logAndSchedule logs a result, and returns the delay after which to reconcile again if no event arrives.
 func (w *watcher) done(ctx context.Context, r result) time.Duration {
-	log, next := w.s.Log.With("drift", len(r.Report.Differences)), w.c.Resync
-	previous := w.errorPause
+	log, delay := w.s.Log.With("drift", len(r.Report.Differences)), w.c.Resync
+	previousBackoff := w.errorPause
 	w.errorPause = 0
 	switch {
 	case ctx.Err() != nil:
-		return next
+		return delay
 	case r.err != nil:
-		next = min(max(2*previous, firstPause), maxPause)
-		w.errorPause = next
-		log.Warn("reconciliation failed", "error", r.err, "again", next.String())
+		delay = min(max(2*previousBackoff, firstPause), maxPause)
+		w.errorPause = delay
+		log.Warn("reconciliation failed", "error", r.err, "again", delay.String())
 	case r.Ending == reconciler.Failed:
-		next = firstPause
+		delay = firstPause
 		log.Warn(r.Message)
 	case r.Report.Backoff > 0:
-		next = min(r.Report.Backoff, reportedPause) // only the repair pauses: no event announces an upgrade's height
+		// Only the repair is postponed. Reconciliation continues, because no event announces that the chain has reached
+		// an upgrade's height.
+		delay = min(r.Report.Backoff, reportedPause)
 		log.Debug(r.Message, "again", r.Report.Backoff.String())
 	case r.Ending == reconciler.Busy:
-		next = min(next, busyPause)
+		delay = min(delay, busyPause)
 		log.Debug(r.Message)
 	case r.Ending == reconciler.AsWanted:
 		w.shown = ""
@@ -330,29 +337,29 @@ func (w *watcher) done(ctx context.Context, r result) time.Duration {
 		w.requestReconcile() // verify the result of the repair
 		log.Info(r.Message)
 	default:
-		next = min(next, reportedPause)
+		delay = min(delay, reportedPause)
 		log.Debug(r.Message)
 	}
 	w.logGuardError(r.Unguarded)
 	if !r.Waits.IsZero() {
-		next = min(next, reportedPause)
+		delay = min(delay, reportedPause)
 	}
-	return next
+	return delay
 }
 
 // logGuardError logs why node drains are not guarded, unless the reason is the same as last time.
 func (w *watcher) logGuardError(err error) {
-	now := ""
+	message := ""
 	if err != nil {
-		now = step.Line(err)
+		message = step.Line(err)
 	}
-	if now != "" && now != w.lastGuardError {
-		w.s.Log.Warn("node drains are not guarded", "error", now)
+	if message != "" && message != w.lastGuardError {
+		w.s.Log.Warn("node drains are not guarded", "error", message)
 	}
-	w.lastGuardError = now
+	w.lastGuardError = message
 }
 
-// serve serves /metrics, /healthz and /readyz until stop is called.
+// serveHTTP serves /metrics, /healthz and /readyz until stop is called.
 func (w *watcher) serve(ctx context.Context) (stop func(), err error) {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(w.metrics.registry, promhttp.HandlerOpts{}))
@@ -364,19 +371,19 @@ func (w *watcher) serve(ctx context.Context) (stop func(), err error) {
 		}
 		fmt.Fprintln(rw, "ok")
 	})
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", w.c.Listen)
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", w.c.Listen)
 	if err != nil {
 		return nil, fault.New(fault.Config, "listen on ROLLCALL_LISTEN: %w", err)
 	}
-	s := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 10 * time.Second}
+	server := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 10 * time.Second}
 	go func() {
-		if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 			w.s.Log.Error("metrics server failed", "error", err)
 		}
 	}()
 	return func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()
-		_ = s.Shutdown(ctx)
+		_ = server.Shutdown(ctx)
 	}, nil
 }

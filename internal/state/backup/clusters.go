@@ -17,6 +17,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
+// This file handles the backup of a network whose validators run in several Kubernetes clusters (its member clusters).
+// A validator may have moved to another cluster since the backup. Restoring its key to the old cluster would make it
+// sign twice. An ordinal is a validator's index in the network.
+
 // secretID is a Secret's name in a backup: CLUSTER/NAME if the network assigns its validators to clusters.
 func secretID(n *v1alpha1.ValidatorNetwork, ordinal int, name string) string {
 	if cluster := roster.OrderOf(n).Cluster(ordinal); cluster != "" {
@@ -35,41 +39,42 @@ func splitID(id string) (cluster, name string) {
 	return id[:max(i, 0)], id[i+1:]
 }
 
-func readSecret(ctx context.Context, c *kube.Clients, id string) (map[string][]byte, error) {
+func readSecret(ctx context.Context, clients *kube.Clients, id string) (map[string][]byte, error) {
 	cluster, name := splitID(id)
-	s, err := c.In(cluster).Kube.CoreV1().Secrets(c.Namespace).Get(ctx, name, metav1.GetOptions{})
+	secret, err := clients.In(cluster).Kube.CoreV1().Secrets(clients.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
-		return nil, kube.FailedIn(cluster, kube.Explain(err, "get", "secrets", c.Namespace, name))
+		return nil, kube.FailedIn(cluster, kube.Explain(err, "get", "secrets", clients.Namespace, name))
 	}
-	return s.Data, nil
+	return secret.Data, nil
 }
 
-// keepClusters copies the existing network's member clusters, and the current cluster of each validator, to
-// the restored network n. A restore must not move a validator.
-func keepClusters(n, existing *v1alpha1.ValidatorNetwork) error {
-	now := roster.OrderOf(existing)
-	if now.Spread() != roster.OrderOf(n).Spread() {
-		return fault.New(fault.Refused, "restore network %s: of the backup and the existing network, only one assigns the validators to clusters", n.Name).
+// keepClusterAssignments copies the existing network's member clusters, and the current cluster of each validator, to
+// the restored network. A restore must not move a validator.
+func keepClusters(restored, existing *v1alpha1.ValidatorNetwork) error {
+	liveOrder := roster.OrderOf(existing)
+	if liveOrder.Spread() != roster.OrderOf(restored).Spread() {
+		return fault.New(fault.Refused, "restore network %s: of the backup and the existing network, only one assigns the validators to clusters",
+			restored.Name).
 			Hint("use a backup that was taken after spec.clusters.default was set or removed; age --decrypt reads the field keys.armored of an older one")
 	}
-	if !now.Spread() || existing.Spec.Clusters == nil {
+	if !liveOrder.Spread() || existing.Spec.Clusters == nil {
 		return nil
 	}
-	before := roster.OrderOf(n.DeepCopy())
-	n.Spec.Clusters = existing.Spec.Clusters.DeepCopy()
-	for _, ordinal := range before.Separate() {
-		name, cluster := before.Name(ordinal), before.SpecifiedCluster(ordinal)
-		if present, known := now.Ordinal(name); known {
-			cluster = now.Cluster(present)
+	backupOrder := roster.OrderOf(restored.DeepCopy())
+	restored.Spec.Clusters = existing.Spec.Clusters.DeepCopy()
+	for _, ordinal := range backupOrder.Separate() {
+		name, cluster := backupOrder.Name(ordinal), backupOrder.SpecifiedCluster(ordinal)
+		if liveOrdinal, known := liveOrder.Ordinal(name); known {
+			cluster = liveOrder.Cluster(liveOrdinal)
 		}
-		if cluster == roster.OrderOf(n).SpecifiedCluster(ordinal) {
+		if cluster == roster.OrderOf(restored).SpecifiedCluster(ordinal) {
 			continue
 		}
-		nodes := &n.Spec.Workload.Nodes
+		nodes := &restored.Spec.Workload.Nodes
 		if i := slices.IndexFunc(*nodes, func(e v1alpha1.NodeSpec) bool { return e.Name == name }); i >= 0 {
 			(*nodes)[i].Cluster = cluster
-		} else if i := slices.Index(before.Followers(), ordinal); i >= 0 {
-			n.Spec.Workload.Followers[i].Cluster = cluster
+		} else if i := slices.Index(backupOrder.Followers(), ordinal); i >= 0 {
+			restored.Spec.Workload.Followers[i].Cluster = cluster
 		} else {
 			*nodes = append(*nodes, v1alpha1.NodeSpec{Name: name, Cluster: cluster})
 		}
@@ -77,47 +82,49 @@ func keepClusters(n, existing *v1alpha1.ValidatorNetwork) error {
 	return nil
 }
 
-// relocated returns why a validator's key must not be restored to the cluster in the backup; empty if it may
-// be.
-func relocated(backup roster.Order, ordinal int, live *v1alpha1.ValidatorNetwork) string {
-	if live == nil || !backup.Spread() {
+// clusterChangeReason returns why a validator's key must not be restored to the cluster in the backup: the validator
+// runs in another cluster now. The result is empty if the key may be restored.
+func relocated(backupOrder roster.Order, ordinal int, live *v1alpha1.ValidatorNetwork) string {
+	if live == nil || !backupOrder.Spread() {
 		return ""
 	}
-	now := roster.OrderOf(live)
-	if present, known := now.Ordinal(backup.Name(ordinal)); known && now.Cluster(present) != backup.Cluster(ordinal) {
-		return "the validator has moved to cluster " + now.Cluster(present)
+	liveOrder := roster.OrderOf(live)
+	if liveOrdinal, known := liveOrder.Ordinal(backupOrder.Name(ordinal)); known && liveOrder.Cluster(liveOrdinal) != backupOrder.Cluster(ordinal) {
+		return "the validator has moved to cluster " + liveOrder.Cluster(liveOrdinal)
 	}
 	return ""
 }
 
-// membersOf returns the names of the member clusters at the time of a restore; nil unless the network assigns
+// memberClusterNames returns the names of the member clusters at the time of a restore; nil unless the network assigns
 // its validators to clusters.
-func membersOf(n *v1alpha1.ValidatorNetwork, now Present) []string {
-	if c := cmp.Or(now.Live, n).Spec.Clusters; c != nil && roster.OrderOf(n).Spread() {
-		return c.Names
+func membersOf(n *v1alpha1.ValidatorNetwork, live Present) []string {
+	if clusters := cmp.Or(live.Live, n).Spec.Clusters; clusters != nil && roster.OrderOf(n).Spread() {
+		return clusters.Names
 	}
 	return nil
 }
 
-// refuseCopies refuses to restore a private consensus key that a Secret in another member cluster holds. If
-// status.roster was lost, that Secret is the only evidence that the validator has moved since the backup.
+// checkNoKeyCopyElsewhere returns an error if a Secret in another member cluster holds a private consensus key that is
+// about to be restored. If the list of validators in status.roster was lost, that Secret is the only evidence that the
+// validator has moved since the backup.
 func (r *Restorable) refuseCopies(ctx context.Context, n *v1alpha1.ValidatorNetwork, clusters []string) error {
 	order := roster.OrderOf(n)
-	for _, e := range n.Status.Roster {
-		ordinal := int(e.Ordinal)
+	for _, entry := range n.Status.Roster {
+		ordinal := int(entry.Ordinal)
 		id := keySecretID(n, ordinal)
-		public, err := keys.ParseConsensus(r.secrets[id][order.ConsensusEntry(ordinal)])
+		publicKey, err := keys.ParseConsensus(r.secrets[id][order.ConsensusEntry(ordinal)])
 		if err != nil || !slices.Contains(r.missing, id) {
 			continue
 		}
-		own, name := splitID(id)
+		backupCluster, name := splitID(id)
 		for _, cluster := range clusters {
 			data, err := readSecret(ctx, r.clients, cluster+"/"+name)
 			if err != nil && !apierrors.IsNotFound(err) {
 				return err
 			}
-			if cluster != own && keys.PrivateEntry(data, keys.Address(public)) != "" {
-				return fault.New(fault.Refused, "restore keys: the backup has the consensus key of %s in cluster %s, but Secret %s of cluster %s holds it now", order.Name(ordinal), own, name, cluster).
+			if cluster != backupCluster && keys.PrivateEntry(data, keys.Address(publicKey)) != "" {
+				return fault.New(fault.Refused, "restore keys: the backup has the consensus key of %s in cluster %s, but Secret %s of cluster %s holds it now",
+					order.Name(ordinal), backupCluster, name, cluster).
 					Hint("use a backup that was taken after the move; two copies of the key would double-sign")
 			}
 		}

@@ -14,55 +14,55 @@ import (
 
 // Contents describes the private keys in a backup.
 type Contents struct {
-	// Consensus and Operator count the validators whose key of that kind is included.
+	// ConsensusKeys and OperatorKeys count the validators whose key of that kind is included.
 	Consensus, Operator int
 	// Warnings name all validators whose consensus key is missing, with one line for each cause.
 	Warnings []string
 }
 
-// contentsOf counts the private keys in the Secrets. It parses each entry, because a Secret may hold the keys
-// of several validators, or no private key.
-func contentsOf(n *v1alpha1.ValidatorNetwork, s secrets) (c Contents) {
-	order, missing := roster.OrderOf(n), map[string][]string{}
-	for _, e := range n.Status.Roster {
-		ordinal := int(e.Ordinal)
-		if cause := missingConsensusKey(n, order, e, s[keySecretID(n, ordinal)]); cause != "" {
-			missing[cause] = append(missing[cause], order.Name(ordinal))
+// contentsOf counts the private keys of the validators in status.roster. It parses each entry of the Secrets, because a
+// Secret may hold the keys of several validators, or no private key.
+func contentsOf(n *v1alpha1.ValidatorNetwork, data secrets) (contents Contents) {
+	order, namesByCause := roster.OrderOf(n), map[string][]string{}
+	for _, entry := range n.Status.Roster {
+		ordinal := int(entry.Ordinal)
+		if cause := missingConsensusKey(n, order, entry, data[keySecretID(n, ordinal)]); cause != "" {
+			namesByCause[cause] = append(namesByCause[cause], order.Name(ordinal))
 		} else {
-			c.Consensus++
+			contents.Consensus++
 		}
 		holdsOperatorKey := func(secret string) bool {
-			_, err := keys.ParseOperator(s[secretID(n, ordinal, secret)][census.OperatorEntry(n, ordinal)])
+			_, err := keys.ParseOperator(data[secretID(n, ordinal, secret)][census.OperatorEntry(n, ordinal)])
 			return err == nil
 		}
 		if holdsOperatorKey(census.SecretName(n, ordinal)) || holdsOperatorKey(census.OperatorSecretName(n, ordinal)) {
-			c.Operator++
+			contents.Operator++
 		}
 	}
-	for _, cause := range slices.Sorted(maps.Keys(missing)) {
-		c.Warnings = append(c.Warnings, fmt.Sprintf("no consensus key of %s (%s)", strings.Join(missing[cause], ", "), cause))
+	for _, cause := range slices.Sorted(maps.Keys(namesByCause)) {
+		contents.Warnings = append(contents.Warnings, fmt.Sprintf("no consensus key of %s (%s)", strings.Join(namesByCause[cause], ", "), cause))
 	}
-	return c
+	return contents
 }
 
 // missingConsensusKey returns why a Secret's data lacks the key that a validator signs with; empty if it has that key.
-func missingConsensusKey(n *v1alpha1.ValidatorNetwork, order roster.Order, e v1alpha1.RosterEntry, data map[string][]byte) string {
-	ordinal := int(e.Ordinal)
-	private, found := data[order.ConsensusEntry(ordinal)]
-	_, public := data[order.Expand(n.Spec.Keys.PublicEntry, ordinal)]
-	key, err := keys.ParseConsensus(private)
+func missingConsensusKey(n *v1alpha1.ValidatorNetwork, order roster.Order, entry v1alpha1.RosterEntry, data map[string][]byte) string {
+	ordinal := int(entry.Ordinal)
+	privateKeyFile, hasPrivateKey := data[order.ConsensusEntry(ordinal)]
+	_, hasPublicKey := data[order.Expand(n.Spec.Keys.PublicEntry, ordinal)]
+	key, err := keys.ParseConsensus(privateKeyFile)
 	switch {
-	case handedOver(e):
+	case handedOver(entry):
 		return "the key was handed over: back up the network that has it now"
 	case order.PublicKey(ordinal) != nil:
 		return "the key is in no Secret: back it up from the node's volume or the remote signer"
-	case e.RemoteSigner, public && !found:
+	case entry.RemoteSigner, hasPublicKey && !hasPrivateKey:
 		return "back up the key at the remote signer"
 	case data == nil && order.Dispensable(ordinal):
 		return "the validator has left, and its cluster cannot be read"
 	case err != nil:
 		return "the Secret has no valid private key: correct it and repeat the backup"
-	case e.Address != "" && e.Address != keys.Address(key):
+	case entry.Address != "" && entry.Address != keys.Address(key):
 		return "the Secret has a different key than the roster: keep an earlier backup, and repeat this one after the key change"
 	case moved(n.Status.Roster, keys.Address(key)) != "", rotated(n.Status.Roster, keys.Address(key)):
 		return "a restore omits a key that is being changed: repeat the backup after the key change"

@@ -2,18 +2,21 @@ package backup
 
 import "github.com/rollcall-dev/rollcall/internal/chain"
 
-// omitCredentials removes the credentials from the snapshot URLs in a ValidatorNetwork's status, because a
-// backup is stored outside the cluster. After a restore, an unfinished resync that still needs its snapshot
-// fails, and must be run again.
+// omitCredentials removes the credentials from the snapshot URLs in a ValidatorNetwork's status, because a backup is
+// stored outside the cluster. Such a URL is recorded while a resync replaces a chain node's data with a downloaded
+// snapshot. After a restore, an unfinished resync that still needs its snapshot fails, and must be run again.
 func omitCredentials(status fields) {
-	delete(status, "followers") // a restore drops their status in any case
+	// The status of non-validator nodes may have such URLs too. A restore does not use it.
+	delete(status, "followers")
 	roster, _ := status["roster"].([]any)
-	for _, e := range roster {
-		entry, _ := e.(map[string]any)
-		delete(entry, "furtherNodes") // a restore drops their transitions in any case
+	for _, item := range roster {
+		entry, _ := item.(map[string]any)
+		// The same applies to a validator's redundant chain nodes.
+		delete(entry, "furtherNodes")
 		transition, _ := entry["transition"].(map[string]any)
 		resync, _ := transition["resync"].(map[string]any)
-		if address, ok := resync["snapshot"].(string); ok && resync["from"] == nil { // the URL of another validator's snapshot has no credentials
+		// If "from" is set, another validator serves the snapshot, and its URL has no credentials.
+		if address, ok := resync["snapshot"].(string); ok && resync["from"] == nil {
 			resync["snapshot"] = chain.WithoutCredentials(address)
 		}
 	}

@@ -65,7 +65,7 @@ type Object struct {
 	Status      fields            `json:"status,omitempty"`
 }
 
-// fields is a JSON object whose integers decode as int64, so that large values keep their precision.
+// jsonObject is a JSON object whose integers decode as int64, so that large values keep their precision.
 type fields map[string]any
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -91,24 +91,24 @@ type Keys struct {
 	// Recipients are the public keys that they are encrypted for.
 	Recipients []string `json:"recipients"`
 	Armored    string   `json:"armored"`
-	// Contents is set by Take, and is not part of the document.
+	// Contents is set by Create, and is not part of the document.
 	Contents Contents `json:"-"`
 }
 
-// Token returns the highest fencing token in the document.
-func (d *Document) Token() (top int64) {
+// HighestToken returns the highest fencing token in the document.
+func (d *Document) Token() (highest int64) {
 	if d.Lock != nil {
-		top = d.Lock.Token
+		highest = d.Lock.Token
 	}
 	for _, part := range []fields{d.Network.Spec, d.Network.Status} {
-		if t, ok := part["token"].(int64); ok {
-			top = max(top, t)
+		if token, ok := part["token"].(int64); ok {
+			highest = max(highest, token)
 		}
 	}
-	return top
+	return highest
 }
 
-// Previous returns the previous holders of the lock, newest first.
+// PreviousHolders returns the previous holders of the lock, newest first.
 func (d *Document) Previous() []v1alpha1.PreviousHolder {
 	if d.Lock == nil {
 		return nil
@@ -119,19 +119,19 @@ func (d *Document) Previous() []v1alpha1.PreviousHolder {
 // digest computes the value of the Digest field.
 func (d Document) digest() (string, error) {
 	d.Digest = ""
-	b, err := json.Marshal(d)
+	encoded, err := json.Marshal(d)
 	if err != nil {
 		return "", fmt.Errorf("encode backup: %w", err)
 	}
 	// Decoding and encoding again makes the JSON canonical: keys are sorted, and numbers have one format.
-	var m any
-	if err := utiljson.Unmarshal(b, &m); err != nil {
+	var generic any
+	if err := utiljson.Unmarshal(encoded, &generic); err != nil {
 		return "", fmt.Errorf("encode backup: %w", err)
 	}
-	if b, err = json.Marshal(m); err != nil {
+	if encoded, err = json.Marshal(generic); err != nil {
 		return "", fmt.Errorf("encode backup: %w", err)
 	}
-	sum := sha256.Sum256(b)
+	sum := sha256.Sum256(encoded)
 	return hex.EncodeToString(sum[:]), nil
 }
 
@@ -141,70 +141,75 @@ func (d Document) Marshal() ([]byte, error) {
 	if d.Digest, err = d.digest(); err != nil {
 		return nil, err
 	}
-	b, err := yaml.Marshal(d)
+	encoded, err := yaml.Marshal(d)
 	if err != nil {
 		return nil, fmt.Errorf("encode backup: %w", err)
 	}
-	if len(b) > MaxSize {
-		return nil, fault.New(fault.Config, "the backup has %d bytes, which exceeds the limit of %d", len(b), MaxSize)
+	if len(encoded) > MaxSize {
+		return nil, fault.New(fault.Config, "the backup has %d bytes, which exceeds the limit of %d", len(encoded), MaxSize)
 	}
-	return b, nil
+	return encoded, nil
 }
 
-// Parse decodes and verifies a document. from names its source in errors, which are fault.Config.
-func Parse(b []byte, from string) (*Document, error) {
-	bad := func(format string, args ...any) *fault.Error {
-		return fault.New(fault.Config, "read backup %s: %w", from, fmt.Errorf(format, args...))
+// Parse decodes and verifies a document. source names the document's origin in errors, which are fault.Config.
+func Parse(content []byte, source string) (*Document, error) {
+	invalid := func(format string, args ...any) *fault.Error {
+		return fault.New(fault.Config, "read backup %s: %w", source, fmt.Errorf(format, args...))
 	}
-	if len(b) > MaxSize {
-		return nil, bad("the document exceeds the limit of %d bytes", MaxSize)
+	if len(content) > MaxSize {
+		return nil, invalid("the document exceeds the limit of %d bytes", MaxSize)
 	}
-	var head struct {
+	var header struct {
 		APIVersion string `json:"apiVersion"`
 		Kind       string `json:"kind"`
 		Version    string `json:"version"`
 	}
-	if err := yaml.Unmarshal(b, &head); err != nil {
-		return nil, bad("invalid YAML: %w", err)
+	if err := yaml.Unmarshal(content, &header); err != nil {
+		return nil, invalid("invalid YAML: %w", err)
 	}
 	switch {
-	case head.Kind != Kind:
-		return nil, bad("the document's kind is %q, not %s", head.Kind, Kind).Hint("specify a document created by %s or the backup-state step", remedy.Backup())
-	case head.APIVersion != v1alpha1.GroupVersion.String():
-		return nil, bad("the document's API version is %q, but this version of Rollcall reads %s", head.APIVersion, v1alpha1.GroupVersion).Hint("use the Rollcall version that wrote the backup: %s", head.Version)
+	case header.Kind != Kind:
+		return nil, invalid("the document's kind is %q, not %s", header.Kind, Kind).
+			Hint("specify a document created by %s or the backup-state step", remedy.Backup())
+	case header.APIVersion != v1alpha1.GroupVersion.String():
+		return nil, invalid("the document's API version is %q, but this version of Rollcall reads %s", header.APIVersion, v1alpha1.GroupVersion).
+			Hint("use the Rollcall version that wrote the backup: %s", header.Version)
 	}
-	d := &Document{}
-	if err := yaml.UnmarshalStrict(b, d); err != nil {
-		return nil, bad("the document has unknown or invalid fields: %w", err).Hint("use the Rollcall version that wrote the backup: %s", head.Version)
+	document := &Document{}
+	if err := yaml.UnmarshalStrict(content, document); err != nil {
+		return nil, invalid("the document has unknown or invalid fields: %w", err).
+			Hint("use the Rollcall version that wrote the backup: %s", header.Version)
 	}
-	want, err := d.digest()
+	computedDigest, err := document.digest()
 	if err != nil {
-		return nil, bad("%w", err)
+		return nil, invalid("%w", err)
 	}
-	if d.Digest != want {
-		return nil, bad("the recorded digest %q does not match the content's digest %s: the document was modified or truncated", d.Digest, want).Hint("use another copy of the backup")
+	if document.Digest != computedDigest {
+		return nil, invalid("the recorded digest %q does not match the content's digest %s: the document was modified or truncated",
+			document.Digest, computedDigest).
+			Hint("use another copy of the backup")
 	}
-	return d, nil
+	return document, nil
 }
 
-// network decodes the document's network in this version's schema, and refuses
+// decodeNetwork decodes the document's network in this version's schema, and refuses
 // fields that would be lost.
 func (d *Document) network() (*v1alpha1.ValidatorNetwork, error) {
 	object := map[string]any{
 		"apiVersion": d.APIVersion, "kind": v1alpha1.NetworkKind.Kind, "metadata": map[string]any{"name": d.Network.Name},
 		"spec": map[string]any(d.Network.Spec), "status": map[string]any(d.Network.Status),
 	}
-	for _, u := range network.Upgrades {
-		u(object)
+	for _, upgrade := range network.Upgrades {
+		upgrade(object)
 	}
-	b, err := json.Marshal(object)
+	encoded, err := json.Marshal(object)
 	if err != nil {
 		return nil, fmt.Errorf("encode network: %w", err)
 	}
 	n := &v1alpha1.ValidatorNetwork{}
-	dec := json.NewDecoder(bytes.NewReader(b))
-	dec.DisallowUnknownFields()
-	if err := dec.Decode(n); err != nil {
+	decoder := json.NewDecoder(bytes.NewReader(encoded))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(n); err != nil {
 		return nil, fault.New(fault.Config, "read the backup's network: %s", strings.TrimPrefix(err.Error(), "json: ")).
 			Hint("use the Rollcall version that wrote the backup: %s", d.Version)
 	}

@@ -16,6 +16,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
+// This file merges a backup into the live ValidatorNetwork. The roster is status.roster, the list of validators with
+// their observed state. An ordinal is a validator's index in the network.
+
 // The CRD's limits.
 const (
 	maxHistory         = 20
@@ -24,74 +27,75 @@ const (
 	maxUpgradeStatuses = 8
 )
 
-// Target returns the ValidatorNetwork that results from restoring the document. existing is the network in the
-// cluster; nil if there is none. The desired state comes from the document. Observed state in existing is
-// newer, and is kept. Target refuses a document of another chain, or with other keys for the same validators.
+// RestoredNetwork returns the ValidatorNetwork that results from restoring the document. existing is the network in the
+// cluster; nil if there is none. The desired state comes from the document. The observed state in existing is newer,
+// and is kept. A document of another chain, or with other keys for the same validators, is refused.
 func (d *Document) Target(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.ValidatorNetwork, error) {
-	n, err := d.network()
+	restored, err := d.network()
 	if err != nil {
 		return nil, err
 	}
-	n.Labels, n.Annotations = d.Network.Labels, d.Network.Annotations
-	wanted := network.Target(n, network.Facts{})
-	dropPodTransitions(n.Status.Roster)
-	n.Status.Followers = nil
-	n.Status.ProvenRevisions = nil // they refer to the pods at the time of the backup
+	restored.Labels, restored.Annotations = d.Network.Labels, d.Network.Annotations
+	desiredCount := network.Target(restored, network.Facts{})
+	dropPodTransitions(restored.Status.Roster)
+	restored.Status.Followers = nil
+	restored.Status.ProvenRevisions = nil // these revisions refer to the pods at the time of the backup
 	if existing == nil {
-		n.Spec.Validators = wanted
-		return n, nil
+		restored.Spec.Validators = desiredCount
+		return restored, nil
 	}
-	if a, b := existing.Spec.Chain.ChainID, n.Spec.Chain.ChainID; a != b {
-		return nil, fault.New(fault.Refused, "restore network %s: the backup is of chain %q, but the existing network is of chain %q", n.Name, b, a).
+	if liveChainID, backupChainID := existing.Spec.Chain.ChainID, restored.Spec.Chain.ChainID; liveChainID != backupChainID {
+		return nil, fault.New(fault.Refused, "restore network %s: the backup is of chain %q, but the existing network is of chain %q",
+			restored.Name, backupChainID, liveChainID).
 			Hint("restore the backup with the name and namespace of its original network")
 	}
-	for _, e := range n.Status.Roster {
-		i := indexOf(existing.Status.Roster, e)
+	for _, entry := range restored.Status.Roster {
+		i := indexOf(existing.Status.Roster, entry)
 		if i < 0 {
 			continue
 		}
-		if now := existing.Status.Roster[i]; now.Address != "" && e.Address != "" && now.Address != e.Address {
+		if liveEntry := existing.Status.Roster[i]; liveEntry.Address != "" && entry.Address != "" && liveEntry.Address != entry.Address {
 			return nil, fault.New(fault.Refused, "restore network %s: %s has consensus address %s in the backup, but %s in the cluster",
-				n.Name, roster.OrderOf(n).Title(int(e.Ordinal)), e.Address, now.Address).
+				restored.Name, roster.OrderOf(restored).Title(int(entry.Ordinal)), entry.Address, liveEntry.Address).
 				Hint("the backup is of another deployment, or the key has changed since; use a newer backup, and never restore the keys of a running network into a second namespace")
 		}
 	}
-	if err := keepClusters(n, existing); err != nil {
+	if err := keepClusters(restored, existing); err != nil {
 		return nil, err
 	}
-	n.ObjectMeta = *existing.ObjectMeta.DeepCopy()
-	n.Spec.Token = existing.Spec.Token
+	restored.ObjectMeta = *existing.ObjectMeta.DeepCopy()
+	restored.Spec.Token = existing.Spec.Token
 	// Keep the existing count fields, which a manifest may own, unless the backup has a different desired
 	// count.
-	n.Spec.Wanted, n.Spec.Validators = wanted, wanted
-	if network.Target(existing, network.Facts{}) == wanted {
-		n.Spec.Wanted, n.Spec.Validators = existing.Spec.Wanted, existing.Spec.Validators
+	restored.Spec.Wanted, restored.Spec.Validators = desiredCount, desiredCount
+	if network.Target(existing, network.Facts{}) == desiredCount {
+		restored.Spec.Wanted, restored.Spec.Validators = existing.Spec.Wanted, existing.Spec.Validators
 	}
 	status := *existing.Status.DeepCopy()
-	status.History = history(n, existing)
-	status.Roster = mergeRoster(n.Status.Roster, existing.Status.Roster, n.Spec.Workload.Names)
+	status.History = history(restored, existing)
+	status.Roster = mergeRoster(restored.Status.Roster, existing.Status.Roster, restored.Spec.Workload.Names)
 	if len(status.Members) == 0 && len(existing.Status.Roster) == 0 {
-		status.Members = n.Status.Members
+		status.Members = restored.Status.Members
 	}
 	// Keep the upgrades and failed revisions that were recorded after the backup.
-	n.Spec.Upgrades = union(existing.Spec.Upgrades, n.Spec.Upgrades, maxUpgradeSpecs,
+	restored.Spec.Upgrades = union(existing.Spec.Upgrades, restored.Spec.Upgrades, maxUpgradeSpecs,
 		func(u v1alpha1.UpgradeSpec) string { return u.Name })
-	status.Upgrades = union(status.Upgrades, n.Status.Upgrades, maxUpgradeStatuses,
+	status.Upgrades = union(status.Upgrades, restored.Status.Upgrades, maxUpgradeStatuses,
 		func(u v1alpha1.UpgradeStatus) string { return u.Name })
 	identity := func(name string) string { return name }
-	status.FailedRevisions = union(status.FailedRevisions, n.Status.FailedRevisions, maxRevisions, identity)
-	status.SupersededRevisions = union(status.SupersededRevisions, n.Status.SupersededRevisions, maxRevisions, identity)
+	status.FailedRevisions = union(status.FailedRevisions, restored.Status.FailedRevisions, maxRevisions, identity)
+	status.SupersededRevisions = union(status.SupersededRevisions, restored.Status.SupersededRevisions, maxRevisions, identity)
 	if len(status.Rollouts)+len(status.ProvenRevisions) == 0 {
-		status.Rollouts = n.Status.Rollouts
+		status.Rollouts = restored.Status.Rollouts
 	}
-	status.Storage = union(status.Storage, n.Status.Storage, network.MaxStorage, func(s v1alpha1.StorageStatus) string { return s.Layout })
-	n.Status = status
-	return n, nil
+	status.Storage = union(status.Storage, restored.Status.Storage, network.MaxStorage, func(s v1alpha1.StorageStatus) string { return s.Layout })
+	restored.Status = status
+	return restored, nil
 }
 
-// dropPodTransitions removes the transitions (unfinished node restarts) from the backup's status.roster,
-// because they refer to the pods and revisions of that time. It keeps those that change a key, because they
-// protect that key.
+// dropPodTransitions removes the transitions (records of unfinished pod restarts) from the backup's roster, because
+// they refer to the pods and revisions of that time. It keeps the transitions that change a consensus key, because they
+// prevent that key from being used in two places.
 func dropPodTransitions(roster []v1alpha1.RosterEntry) {
 	for i, e := range roster {
 		roster[i].FurtherNodes = nil
@@ -112,78 +116,78 @@ func union[T any](live, backup []T, limit int, key func(T) string) []T {
 	return all
 }
 
-// indexOf returns the index of e's validator in another roster, or -1. It compares names if both entries have
-// one, because an edit of spec.workload.names changes ordinals.
-func indexOf(roster []v1alpha1.RosterEntry, e v1alpha1.RosterEntry) int {
-	return slices.IndexFunc(roster, func(x v1alpha1.RosterEntry) bool {
-		if x.Name != "" && e.Name != "" {
-			return x.Name == e.Name
+// indexOfValidator returns the index of entry's validator in another roster, or -1. It compares names if both entries
+// have a name, because an edit of spec.workload.names changes ordinals.
+func indexOf(roster []v1alpha1.RosterEntry, entry v1alpha1.RosterEntry) int {
+	return slices.IndexFunc(roster, func(candidate v1alpha1.RosterEntry) bool {
+		if candidate.Name != "" && entry.Name != "" {
+			return candidate.Name == entry.Name
 		}
-		return x.Ordinal == e.Ordinal
+		return candidate.Ordinal == entry.Ordinal
 	})
 }
 
 // mergeRoster merges the status.roster of a backup with the live roster, whose entries are newer. If names is
 // not empty, it determines the ordinals.
 func mergeRoster(backup, live []v1alpha1.RosterEntry, names []string) []v1alpha1.RosterEntry {
-	all := slices.Clone(live)
-	for _, e := range backup {
-		i := indexOf(all, e)
+	merged := slices.Clone(live)
+	for _, entry := range backup {
+		i := indexOf(merged, entry)
 		switch {
 		case i < 0:
-			all = append(all, e)
-		case all[i].Address == "":
-			e.Transition, e.RemoteSigner = cmp.Or(all[i].Transition, e.Transition), all[i].RemoteSigner || e.RemoteSigner
-			e.Cluster = cmp.Or(all[i].Cluster, e.Cluster)
-			if handedOver(all[i]) {
-				e.State = all[i].State
+			merged = append(merged, entry)
+		case merged[i].Address == "":
+			entry.Transition, entry.RemoteSigner = cmp.Or(merged[i].Transition, entry.Transition), merged[i].RemoteSigner || entry.RemoteSigner
+			entry.Cluster = cmp.Or(merged[i].Cluster, entry.Cluster)
+			if handedOver(merged[i]) {
+				entry.State = merged[i].State
 			}
-			all[i] = e
+			merged[i] = entry
 		}
 	}
 	names = slices.Clone(names)
-	for i, e := range all {
-		if len(names) == 0 || e.Name == "" {
+	for i, entry := range merged {
+		if len(names) == 0 || entry.Name == "" {
 			continue
 		}
-		if !slices.Contains(names, e.Name) {
-			names = append(names, e.Name)
+		if !slices.Contains(names, entry.Name) {
+			names = append(names, entry.Name)
 		}
-		all[i].Ordinal = int32(slices.Index(names, e.Name))
+		merged[i].Ordinal = int32(slices.Index(names, entry.Name))
 	}
-	slices.SortFunc(all, func(a, b v1alpha1.RosterEntry) int { return cmp.Compare(a.Ordinal, b.Ordinal) })
-	return all
+	slices.SortFunc(merged, func(a, b v1alpha1.RosterEntry) int { return cmp.Compare(a.Ordinal, b.Ordinal) })
+	return merged
 }
 
-// Leaving returns the staked validators that exceed the restored network's desired count. The next
+// ValidatorsToUnstake returns the staked validators that exceed the restored network's desired count. The next
 // reconciliation or scale-down unstakes them. order must be that of the restored network.
-func Leaving(target *v1alpha1.ValidatorNetwork, order roster.Order) (names []string) {
-	wanted, _ := order.First(int(network.Target(target, network.Facts{}))) // with too few names, First returns all of them
-	for _, e := range target.Status.Roster {
-		staked := chain.Status(e.State).Eligible()
-		if staked && !wanted.Has(int(e.Ordinal)) {
-			names = append(names, order.Name(int(e.Ordinal)))
+func Leaving(restored *v1alpha1.ValidatorNetwork, order roster.Order) (names []string) {
+	desired, _ := order.First(int(network.Target(restored, network.Facts{}))) // if the network lists too few validators, the result has all of them
+	for _, entry := range restored.Status.Roster {
+		staked := chain.Status(entry.State).Eligible()
+		if staked && !desired.Has(int(entry.Ordinal)) {
+			names = append(names, order.Name(int(entry.Ordinal)))
 		}
 	}
 	return names
 }
 
-// history merges the operation histories of both networks, without duplicates, newest first.
+// mergeHistory merges the operation histories of both networks, without duplicates, newest first.
 func history(backup, existing *v1alpha1.ValidatorNetwork) (all []v1alpha1.Operation) {
 	seen := map[string]bool{}
 	last := existing.Status.LastOperation
 	if last != nil {
 		seen[operationID(*last)] = true // it remains in status.lastOperation
 	}
-	from := slices.Concat(existing.Status.History, backup.Status.History)
+	candidates := slices.Concat(existing.Status.History, backup.Status.History)
 	if op := backup.Status.LastOperation; op != nil {
 		ended := *op
 		if ended.Phase == v1alpha1.OperationRunning {
 			ended.Phase, ended.Message = v1alpha1.OperationFailed, "the operation was in progress when the backup was taken"
 		}
-		from = append(from, ended)
+		candidates = append(candidates, ended)
 	}
-	for _, op := range from {
+	for _, op := range candidates {
 		if !seen[operationID(op)] {
 			seen[operationID(op)] = true
 			all = append(all, op)
@@ -199,15 +203,15 @@ func operationID(op v1alpha1.Operation) string {
 
 // Diff returns a unified diff from the existing network to the restored network; empty if they are equal.
 func Diff(existing, target *v1alpha1.ValidatorNetwork) (string, error) {
-	a, err := specAndStatus(existing)
+	before, err := specAndStatus(existing)
 	if err != nil {
 		return "", err
 	}
-	b, err := specAndStatus(target)
+	after, err := specAndStatus(target)
 	if err != nil {
 		return "", err
 	}
-	return udiff.Unified("cluster", "backup", a, b), nil
+	return udiff.Unified("cluster", "backup", before, after), nil
 }
 
 // specAndStatus returns the part of a network that a restore may change, as YAML.

@@ -1,6 +1,7 @@
-// Package laggard tracks the member clusters that did not respond in time. An unreachable cluster then delays
-// only the first request for the lock or the ValidatorNetwork, not every request. It never affects what counts
-// as a majority.
+// Package laggard remembers which of a network's Kubernetes clusters did not respond in time. The lock and the
+// ValidatorNetwork are read from a majority of the clusters, and the remaining clusters get a short grace period. With
+// this package, an unreachable cluster costs that grace period only once, and not in every request. What counts as a
+// majority is not affected.
 package laggard
 
 import (
@@ -12,7 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
-// Set is the member clusters that are still queried, but not waited for. The zero value is empty.
+// Set contains the slow clusters, which are still queried, but not waited for. The zero value is empty.
 type Set struct{ late sync.Map }
 
 // Has reports whether a cluster was late, and has not responded in time since.
@@ -21,37 +22,42 @@ func (s *Set) Has(cluster string) bool {
 	return late
 }
 
-// Gather calls ask for all clusters concurrently, like kube.Gather. Once the responses suffice, enough returns
-// a grace period for the rest. Gather skips that period if only clusters in s are pending, and updates s.
-func Gather[T any](ctx context.Context, s *Set, limit time.Duration, clusters []string, ask func(context.Context, string) T, enough func([]T) <-chan time.Time) (got []T) {
+// Gather calls query for all clusters concurrently, like kube.Gather, and returns the results. After each result it
+// calls gracePeriod, which returns nil while more results are needed, and otherwise a timer that limits the wait for
+// the rest. Gather does not wait for that timer if only clusters in slow are pending. It adds the clusters that miss
+// the timer to slow, and removes those that respond quickly.
+func Gather[T any](
+	ctx context.Context, slow *Set, timeout time.Duration, clusters []string,
+	query func(context.Context, string) T, gracePeriod func([]T) <-chan time.Time,
+) (results []T) {
 	type answer struct {
 		cluster string
 		value   T
 	}
-	waiting, stop := context.WithCancel(ctx)
+	gatherCtx, stop := context.WithCancel(ctx)
 	defer stop()
-	open := slices.Clone(clusters)
-	kube.Gather(waiting, limit, clusters, func(ctx context.Context, cluster string) answer {
+	pending := slices.Clone(clusters)
+	kube.Gather(gatherCtx, timeout, clusters, func(ctx context.Context, cluster string) answer {
 		start := time.Now()
-		value := ask(ctx, cluster)
+		value := query(ctx, cluster)
 		if time.Since(start) < kube.Straggle {
-			s.late.Delete(cluster)
+			slow.late.Delete(cluster)
 		}
 		return answer{cluster, value}
 	}, func(answers []answer) <-chan time.Time {
 		last := answers[len(answers)-1]
-		got = append(got, last.value)
-		open = slices.DeleteFunc(open, func(cluster string) bool { return cluster == last.cluster })
-		grace := enough(got)
-		if grace != nil && !slices.ContainsFunc(open, func(cluster string) bool { return !s.Has(cluster) }) {
+		results = append(results, last.value)
+		pending = slices.DeleteFunc(pending, func(cluster string) bool { return cluster == last.cluster })
+		grace := gracePeriod(results)
+		if grace != nil && !slices.ContainsFunc(pending, func(cluster string) bool { return !slow.Has(cluster) }) {
 			stop()
 		}
 		return grace
 	})
-	if waiting.Err() == nil {
-		for _, cluster := range open {
-			s.late.Store(cluster, true)
+	if gatherCtx.Err() == nil {
+		for _, cluster := range pending {
+			slow.late.Store(cluster, true)
 		}
 	}
-	return got
+	return results
 }

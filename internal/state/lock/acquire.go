@@ -19,6 +19,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
+// This file acquires the lock. A run (the Workflow, Job or Pod that carries out an operation) holds the lock from its
+// acquisition until its release or loss; that period is called a hold. If the network spans several Kubernetes clusters
+// (its member clusters), each has a DeploymentLock object, and a run must win a majority of them.
+
 // The ways in which a hold of the lock can end. The CRD defines these values.
 const (
 	endReleased = "Released"
@@ -27,7 +31,7 @@ const (
 	endForced   = "Forced"
 )
 
-// reportEvery is how often a waiting run logs the lock's holder.
+// waitLogInterval is how often a waiting run logs the lock's holder.
 const reportEvery = 15 * time.Second
 
 // maxQuickRetries is how often Acquire retries a lost race or a transient API error, even if its wait is over.
@@ -48,18 +52,18 @@ func (l *Lock) Acquire(ctx context.Context, wait time.Duration) (*Held, error) {
 		return nil, fault.New(fault.Config, "acquire lock %s: this run has no UID", l.name)
 	}
 	start := l.clock.Now()
-	w := l.newWaiter(ctx)
-	defer w.stop()
+	lockWaiter := l.newWaiter(ctx)
+	defer lockWaiter.stop()
 	backoff := retry.WithCappedDuration(time.Second, retry.NewExponential(50*time.Millisecond))
-	tries := retry.WithMaxRetries(maxQuickRetries, retry.WithJitterPercent(50, backoff))
-	var busy *Info
+	quickRetries := retry.WithMaxRetries(maxQuickRetries, retry.WithJitterPercent(50, backoff))
+	var lastHolder *Info
 	for {
-		held, info, err := l.try(ctx)
-		if held != nil {
-			return held, nil
+		hold, info, err := l.try(ctx)
+		if hold != nil {
+			return hold, nil
 		}
 		if info != nil {
-			busy = info
+			lastHolder = info
 		}
 		waited := l.clock.Since(start)
 		pause := l.poll()
@@ -68,45 +72,48 @@ func (l *Lock) Acquire(ctx context.Context, wait time.Duration) (*Held, error) {
 			return nil, err
 		case err != nil:
 			// A lost race or a transient error has its own retry budget, independent of wait.
-			if d, stop := tries.Next(); !stop {
-				pause = d
+			if delay, stop := quickRetries.Next(); !stop {
+				pause = delay
 				break
 			}
 			if waited >= wait {
-				return nil, l.gaveUp(ctx, busy, waited, err)
+				return nil, l.gaveUp(ctx, lastHolder, waited, err)
 			}
 		case waited >= wait:
-			return nil, l.refusal(busy, waited)
+			return nil, l.refusal(lastHolder, waited)
 		default:
-			w.report(*info, waited, wait)
+			lockWaiter.report(*info, waited, wait)
 			pause = min(pause, max(wait-waited, 0))
 			if info.expiresIn > 0 {
 				pause = min(pause, info.expiresIn+rand.N(50*time.Millisecond))
 			}
 		}
-		if err := w.sleep(ctx, pause, info != nil); err != nil {
-			return nil, l.interrupted(busy, err)
+		wakeOnChange := info != nil
+		if err := lockWaiter.sleep(ctx, pause, wakeOnChange); err != nil {
+			return nil, l.interrupted(lastHolder, err)
 		}
 	}
 }
 
-// gaveUp returns the error of an Acquire that has used up its retries. busy is the last holder seen, if any.
-func (l *Lock) gaveUp(ctx context.Context, busy *Info, waited time.Duration, err error) error {
+// retriesExhaustedError returns the error of an Acquire that has used up its retries. lastHolder is the last holder
+// seen, if any.
+func (l *Lock) gaveUp(ctx context.Context, lastHolder *Info, waited time.Duration, err error) error {
 	if errors.Is(err, errContended) {
-		if info, ierr := l.Inspect(ctx); ierr == nil && info.Held {
+		if info, inspectErr := l.Inspect(ctx); inspectErr == nil && info.Held {
 			return l.refusal(&info, waited)
 		}
 		return fault.New(fault.LockBusy, "acquire lock %s: %w, %d times in a row", l.name, err, maxQuickRetries).Hint("%s", remedy.CommandAgain)
 	}
-	if busy != nil {
-		return fmt.Errorf("acquire lock %s: %w; last seen: %s", l.name, err, busy.line())
+	if lastHolder != nil {
+		return fmt.Errorf("acquire lock %s: %w; last seen: %s", l.name, err, lastHolder.line())
 	}
 	return fmt.Errorf("acquire lock %s: %w", l.name, err)
 }
 
-func (l *Lock) interrupted(busy *Info, err error) error {
-	if busy != nil {
-		return fmt.Errorf("wait for lock %s: %w; last seen: %s", l.name, err, busy.line())
+// interruptedError returns the error of a wait whose context has ended. lastHolder is the last holder seen, if any.
+func (l *Lock) interrupted(lastHolder *Info, err error) error {
+	if lastHolder != nil {
+		return fmt.Errorf("wait for lock %s: %w; last seen: %s", l.name, err, lastHolder.line())
 	}
 	return fmt.Errorf("acquire lock %s: %w", l.name, err)
 }
@@ -120,263 +127,268 @@ type claim struct {
 	why    string // the reason for the takeover, for the log and the lock's history
 }
 
-// claimOn decides whether this run may take one cluster's lock. It checks last whether the holder's run still
-// exists, because that needs a request. runs caches those results by UID.
-func (l *Lock) claimOn(ctx context.Context, v view, runs map[string]runState) claim {
-	c := claim{view: v}
+// evaluateClaim decides whether this run may take one cluster's lock. It checks last whether the holder's run still
+// exists, because that needs a request. runStates caches the results of those requests by run UID.
+func (l *Lock) claimOn(ctx context.Context, reading view, runStates map[string]runState) claim {
+	decision := claim{view: reading}
 	switch {
-	case v.err != nil:
-	case v.lock == nil || v.lock.Spec.Holder == nil:
-		c.take = true
-	case v.lock.Spec.Holder.Run.UID == l.holder.Run.UID:
-		c.take, c.ours = true, true
-	case v.leftover:
-		c.take, c.ending, c.why = true, v.endedAs, "other member clusters show that the holding has ended"
-	case v.unchangedFor >= ttlOf(v.lock):
-		c.take, c.ending = true, endExpired
-		c.why = fmt.Sprintf("the lock was not renewed for %s; its TTL is %s", formatDuration(v.unchangedFor), formatDuration(ttlOf(v.lock)))
+	case reading.err != nil:
+	case reading.lock == nil || reading.lock.Spec.Holder == nil:
+		decision.take = true
+	case reading.lock.Spec.Holder.Run.UID == l.holder.Run.UID:
+		decision.take, decision.ours = true, true
+	case reading.leftover:
+		decision.take, decision.ending, decision.why = true, reading.endedAs, "other member clusters show that the holding has ended"
+	case reading.unchangedFor >= ttlOf(reading.lock):
+		decision.take, decision.ending = true, endExpired
+		decision.why = fmt.Sprintf("the lock was not renewed for %s; its TTL is %s",
+			formatDuration(reading.unchangedFor), formatDuration(ttlOf(reading.lock)))
 	default:
-		uid := v.lock.Spec.Holder.Run.UID
-		r, asked := runs[uid]
-		if !asked {
-			r = l.lookUpRun(ctx, v)
-			runs[uid] = r
+		uid := reading.lock.Spec.Holder.Run.UID
+		holderRun, cached := runStates[uid]
+		if !cached {
+			holderRun = l.lookUpRun(ctx, reading)
+			runStates[uid] = holderRun
 		}
-		if r.how != "" {
-			c.take, c.ending, c.why = true, endRunGone, r.how
+		if holderRun.how != "" {
+			decision.take, decision.ending, decision.why = true, endRunGone, holderRun.how
 		}
 	}
-	return c
+	return decision
 }
 
 func ttlOf(o *v1alpha1.DeploymentLock) time.Duration {
 	return time.Duration(o.Spec.TTLSeconds) * time.Second
 }
 
-// try makes one attempt to acquire the lock. It returns the new hold, a description of the run that holds the
+// tryAcquire makes one attempt to acquire the lock. It returns the new hold, a description of the run that holds the
 // lock, or an error.
 func (l *Lock) try(ctx context.Context) (*Held, *Info, error) {
-	views := l.readAll(ctx, l.members)
-	if err := l.requireQuorum(views); err != nil {
+	readings := l.readAll(ctx, l.members)
+	if err := l.requireQuorum(readings); err != nil {
 		return nil, nil, err
 	}
-	required, err := l.requirementsFor(ctx, views)
+	required, err := l.requirementsFor(ctx, readings)
 	if err != nil {
 		return nil, nil, err
 	}
-	runs := map[string]runState{}
+	runStates := map[string]runState{}
 	var claims []claim
 	takeable := 0
-	for _, v := range views {
-		c := l.claimOn(ctx, v, runs)
+	for _, reading := range readings {
+		c := l.claimOn(ctx, reading, runStates)
 		if c.take {
 			takeable++
 		}
 		claims = append(claims, c)
 	}
-	if h, err := l.reenter(ctx, claims, required); h != nil || err != nil {
-		return h, nil, err
+	if hold, err := l.reenter(ctx, claims, required); hold != nil || err != nil {
+		return hold, nil, err
 	}
-	var retired []claim
-	for _, v := range required.retired {
-		retired = append(retired, l.claimOn(ctx, v, runs))
+	var leavingClaims []claim
+	for _, reading := range required.retired {
+		leavingClaims = append(leavingClaims, l.claimOn(ctx, reading, runStates))
 	}
-	olderListsFree := required.coversOlderLists(slices.Concat(claims, retired))
-	allRetiredAnswered := len(answered(required.retired)) == len(required.retired)
+	previousListsFree := required.coversOlderLists(slices.Concat(claims, leavingClaims))
+	allLeavingResponded := len(answered(required.retired)) == len(required.retired)
 	switch {
-	case takeable < required.need, !olderListsFree && allRetiredAnswered:
-		info := l.info(slices.Concat(views, required.retired))
+	case takeable < required.need, !previousListsFree && allLeavingResponded:
+		info := l.info(slices.Concat(readings, required.retired))
 		return nil, &info, nil
-	case !olderListsFree:
+	case !previousListsFree:
 		return nil, nil, l.unanswered("clusters leaving the member list", required.retired, "a majority of the previous list must respond once")
 	}
-	token, err := l.nextToken(ctx, slices.Concat(views, required.retired))
+	token, err := l.nextToken(ctx, slices.Concat(readings, required.retired))
 	if err != nil {
 		return nil, nil, err
 	}
-	h, err := l.take(ctx, claims, retired, required, token)
-	return h, nil, err
+	hold, err := l.take(ctx, claims, leavingClaims, required, token)
+	return hold, nil, err
 }
 
 // requireQuorum returns an error unless a majority of distinct member clusters has responded.
-func (l *Lock) requireQuorum(views []view) error {
+func (l *Lock) requireQuorum(readings []view) error {
 	if err := l.distinct(); err != nil {
 		return err
 	}
-	missing := len(views) - len(answered(views))
-	if len(views)-missing >= l.quorum() {
+	unreachable := len(readings) - len(answered(readings))
+	if len(readings)-unreachable >= l.quorum() {
 		return nil
 	}
 	if len(l.members) == 1 {
-		return views[0].err
+		return readings[0].err
 	}
-	return l.unanswered("member clusters", views, fmt.Sprintf("%d are required", l.quorum()))
+	return l.unanswered("member clusters", readings, fmt.Sprintf("%d are required", l.quorum()))
 }
 
-// unanswered returns an error that lists each cluster that did not respond, with the cause.
-func (l *Lock) unanswered(what string, views []view, need string) error {
+// unreachableClustersError returns an error that lists each cluster that did not respond, with the cause.
+func (l *Lock) unanswered(clusterKind string, readings []view, requirement string) error {
 	var errs []error
 	code := fault.Transient
-	for _, v := range views {
-		if v.err != nil {
-			errs = append(errs, v.err)
+	for _, reading := range readings {
+		if reading.err != nil {
+			errs = append(errs, reading.err)
 		}
-		if v.err != nil && !fault.Is(v.err, fault.Transient) {
-			code = fault.CodeOf(v.err) // a retry cannot help
+		if reading.err != nil && !fault.Is(reading.err, fault.Transient) {
+			code = fault.CodeOf(reading.err) // a retry cannot help
 		}
 	}
-	return fault.New(code, "%d of %d %s did not respond, %s", len(errs), len(views), what, need).Wrap(errors.Join(errs...))
+	return fault.New(code, "%d of %d %s did not respond, %s", len(errs), len(readings), clusterKind, requirement).Wrap(errors.Join(errs...))
 }
 
 // nextToken returns a fencing token above those in the responding clusters and in the ValidatorNetwork.
-func (l *Lock) nextToken(ctx context.Context, views []view) (int64, error) {
-	var top int64
-	for _, v := range answered(views) {
-		if v.lock != nil {
-			top = max(top, v.lock.Spec.Token)
+func (l *Lock) nextToken(ctx context.Context, readings []view) (int64, error) {
+	var highest int64
+	for _, reading := range answered(readings) {
+		if reading.lock != nil {
+			highest = max(highest, reading.lock.Spec.Token)
 		}
 	}
 	if l.floor != nil {
-		floor, err := l.floor(ctx)
+		recorded, err := l.floor(ctx)
 		if err != nil {
 			return 0, fmt.Errorf("read the network's highest fencing token: %w", err)
 		}
-		top = max(top, floor)
+		highest = max(highest, recorded)
 	}
-	return top + 1, nil
+	return highest + 1, nil
 }
 
-// reenter renews and returns the hold that this run already has; nil if it has none. The renewal records the
+// resumeOwnHold renews and returns the hold that this run already has; nil if it has none. The renewal records the
 // current step, host and pod.
 //
-// It fails if the run might hold a majority together with the clusters that did not respond. A new acquisition
-// would overwrite that hold, and might then fail, leaving the run without the lock.
+// It fails if the run might hold a majority together with the clusters that did not respond. A new acquisition would
+// overwrite that hold, and might then fail, leaving the run without the lock.
 func (l *Lock) reenter(ctx context.Context, claims []claim, required requirements) (*Held, error) {
 	if required.founding {
 		return nil, nil
 	}
-	var views []view
+	var readings []view
 	unreachable := 0
 	for _, c := range claims {
-		views = append(views, c.view)
+		readings = append(readings, c.view)
 		if c.err != nil {
 			unreachable++
 		}
 	}
 	for _, token := range tokens(claims) {
-		h, n, fresh := l.holding(token), 0, 0
+		hold, confirmed, unexpired := l.holding(token), 0, 0
 		for _, c := range claims {
 			if c.ours && c.lock.Spec.Token == token {
-				h.clusters[c.m].lock = c.lock
-				n++
+				hold.clusters[c.m].lock = c.lock
+				confirmed++
 				if c.unchangedFor < ttlOf(c.lock) {
-					fresh++
+					unexpired++
 				}
 			}
 		}
-		switch q := l.quorum(); {
-		case n < q && fresh+unreachable >= q:
-			return nil, l.unanswered("member clusters", views, fmt.Sprintf("%d confirm that this run holds lock %s, %d are required to continue", n, h.ID(), q))
-		case n < q:
+		switch quorum := l.quorum(); {
+		case confirmed < quorum && unexpired+unreachable >= quorum:
+			return nil, l.unanswered("member clusters", readings, fmt.Sprintf("%d confirm that this run holds lock %s, %d are required to continue",
+				confirmed, hold.ID(), quorum))
+		case confirmed < quorum:
 			continue
 		}
-		switch err := h.renew(ctx); {
+		switch err := hold.renew(ctx); {
 		case fault.Is(err, fault.LockLost):
 			return nil, errContended
 		case err != nil:
 			return nil, err
 		default:
-			return h, nil
+			return hold, nil
 		}
 	}
 	return nil, nil
 }
 
-// tokens returns the distinct tokens with which this run holds the lock, highest first.
+// ownTokens returns the distinct tokens with which this run holds the lock, highest first.
 func tokens(claims []claim) []int64 {
-	var ts []int64
+	var all []int64
 	for _, c := range claims {
 		if c.ours {
-			ts = append(ts, c.lock.Spec.Token)
+			all = append(all, c.lock.Spec.Token)
 		}
 	}
-	slices.Sort(ts)
-	slices.Reverse(ts)
-	return slices.Compact(ts)
+	slices.Sort(all)
+	slices.Reverse(all)
+	return slices.Compact(all)
 }
 
-// takeMembers writes this run's hold to the member clusters. It uses their sorted order, so that competing
-// runs conflict in the first cluster, and stops when it can no longer win enough of them. After the first
-// success it writes to the rest concurrently, unless the member list is new.
-func (l *Lock) takeMembers(ctx context.Context, h *Held, claims []claim, required requirements) (touched []*member, taken []claim, lost []error) {
-	left := slices.DeleteFunc(slices.Clone(claims), func(c claim) bool { return !c.take })
-	for len(left) > 0 && len(taken)+len(left) >= required.need {
-		batch := left[:1]
+// acquireInMembers writes this run's hold to the member clusters. It uses their sorted order, so that competing runs
+// conflict in the first cluster, and it stops when it can no longer win enough clusters. After the first success it
+// writes to the remaining clusters concurrently, unless the list of member clusters is new.
+func (l *Lock) takeMembers(
+	ctx context.Context, hold *Held, claims []claim, required requirements,
+) (attempted []*member, taken []claim, writeErrs []error) {
+	remaining := slices.DeleteFunc(slices.Clone(claims), func(c claim) bool { return !c.take })
+	for len(remaining) > 0 && len(taken)+len(remaining) >= required.need {
+		batch := remaining[:1]
 		if len(taken) > 0 && !required.founding {
-			batch = left
+			batch = remaining
 		}
-		left = left[len(batch):]
+		remaining = remaining[len(batch):]
 		errs := make([]error, len(batch))
 		var writes sync.WaitGroup
 		for i, c := range batch {
 			writes.Go(func() {
-				o, sent, err := c.m.swap(ctx, c.lock, l.acquisition(c, required, h.token))
+				written, sentAt, err := c.m.swap(ctx, c.lock, l.acquisition(c, required, hold.token))
 				errs[i] = err
 				if err == nil {
-					h.clusters[c.m].lock, h.clusters[c.m].sent = o, sent
+					hold.clusters[c.m].lock, hold.clusters[c.m].sent = written, sentAt
 				}
 			})
 		}
 		writes.Wait()
 		for i, c := range batch {
-			touched = append(touched, c.m)
+			attempted = append(attempted, c.m)
 			if errs[i] != nil {
-				lost = append(lost, errs[i])
+				writeErrs = append(writeErrs, errs[i])
 				continue
 			}
 			taken = append(taken, c)
 			if c.ending != "" && !c.leftover {
-				l.log.Info("took over the lock", "id", h.ID(), "cluster", c.m.name, "from", describeHolder(*c.lock.Spec.Holder), "because", c.why)
+				l.log.Info("took over the lock", "id", hold.ID(), "cluster", c.m.name, "from", describeHolder(*c.lock.Spec.Holder), "because", c.why)
 			}
 		}
 	}
-	return touched, taken, lost
+	return attempted, taken, writeErrs
 }
 
-// take acquires the lock with a token. If it wins too few clusters, it releases those that it has taken.
-func (l *Lock) take(ctx context.Context, claims, retired []claim, required requirements, token int64) (*Held, error) {
-	h := l.holding(token)
-	touched, taken, lost := l.takeMembers(ctx, h, claims, required)
+// acquireWithToken acquires the lock with a fencing token. If it wins too few clusters, it releases the clusters that
+// it has won. leavingClaims are for the clusters that have been removed from the list of member clusters.
+func (l *Lock) take(ctx context.Context, claims, leavingClaims []claim, required requirements, token int64) (*Held, error) {
+	hold := l.holding(token)
+	attempted, taken, writeErrs := l.takeMembers(ctx, hold, claims, required)
 	won := len(taken)
-	for _, c := range retired {
+	for _, c := range leavingClaims {
 		if won < required.need || !c.take {
 			continue
 		}
 		if _, _, err := c.m.swap(ctx, c.lock, l.retirement(c, token)); err != nil {
-			lost = append(lost, err)
+			writeErrs = append(writeErrs, err)
 			continue
 		}
 		taken = append(taken, c)
 	}
 	if won >= required.need && required.coversOlderLists(taken) {
 		if !required.founding {
-			return h, nil
+			return hold, nil
 		}
 		// The new member list is now in effect. The first renewal records that.
-		switch err := h.renew(ctx); {
+		switch err := hold.renew(ctx); {
 		case err == nil:
-			return h, nil
+			return hold, nil
 		case fault.Is(err, fault.LockLost):
-			lost = append(lost, errContended)
+			writeErrs = append(writeErrs, errContended)
 		default:
-			lost = append(lost, err)
+			writeErrs = append(writeErrs, err)
 		}
 	}
-	l.releasePartial(ctx, touched, token)
-	if len(lost) == 0 {
+	l.releasePartial(ctx, attempted, token)
+	if len(writeErrs) == 0 {
 		return nil, errContended
 	}
-	for _, err := range lost {
+	for _, err := range writeErrs {
 		// Prefer any other error to a lost race, because a retry may not fix it.
 		if !errors.Is(err, errContended) && !errors.Is(err, errConflict) {
 			return nil, err
@@ -385,32 +397,33 @@ func (l *Lock) take(ctx context.Context, claims, retired []claim, required requi
 	return nil, errContended
 }
 
-// acquisition returns the change that records this run as the holder. If the object has changed since c was
+// acquireChange returns the change that records this run as the holder. If the object has changed since c was
 // read, the race is lost, unless the change is this run's own write whose response was lost.
 //
 // An acquisition that introduces a new member list keeps the previous list in the object. That list stays in
 // effect until all required clusters are won.
 func (l *Lock) acquisition(c claim, required requirements, token int64) change {
-	return func(now *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
+	return func(current *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
 		switch {
-		case heldBy(now, l.holder.Run.UID, token):
+		case heldBy(current, l.holder.Run.UID, token):
 			return nil, nil
-		case !same(now, c.lock):
+		case !same(current, c.lock):
 			return nil, errContended
 		}
-		o := draft(now)
+		updated := draft(current)
 		if c.ending != "" {
-			end(o, c.ending, describeHolder(l.holder)+": "+c.why, l.wall())
+			end(updated, c.ending, describeHolder(l.holder)+": "+c.why, l.wall())
 		}
-		older := o.Spec
-		l.write(o, token)
+		previousSpec := updated.Spec
+		l.write(updated, token)
 		if required.founding {
-			o.Spec.Generation, o.Spec.Members, o.Spec.FoundingGeneration = older.Generation, older.Members, l.generation
+			updated.Spec.Generation, updated.Spec.Members, updated.Spec.FoundingGeneration = previousSpec.Generation, previousSpec.Members, l.generation
 		}
-		return o, nil
+		return updated, nil
 	}
 }
 
+// sameVersion reports whether a and b are the same version of the same object. nil stands for a missing object.
 func same(a, b *v1alpha1.DeploymentLock) bool {
 	if a == nil || b == nil {
 		return a == b
@@ -418,7 +431,7 @@ func same(a, b *v1alpha1.DeploymentLock) bool {
 	return a.UID == b.UID && a.ResourceVersion == b.ResourceVersion
 }
 
-// write sets the spec of o to a new hold of this run.
+// setNewHold sets the spec of o to a new hold of this run.
 func (l *Lock) write(o *v1alpha1.DeploymentLock, token int64) {
 	now := metav1.NewMicroTime(l.wall())
 	holder := l.holder
@@ -428,20 +441,20 @@ func (l *Lock) write(o *v1alpha1.DeploymentLock, token int64) {
 	}
 }
 
-// retirement returns the change that records the new member list in a cluster that has left it, so that runs
-// with the previous list are refused.
+// leaveListChange returns the change that writes the new list of member clusters to a cluster that is no longer in that
+// list. Runs that still use the previous list are then refused.
 func (l *Lock) retirement(c claim, token int64) change {
-	return func(now *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
+	return func(current *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
 		switch {
-		case now != nil && now.Spec.Holder == nil && now.Spec.Generation == l.generation:
+		case current != nil && current.Spec.Holder == nil && current.Spec.Generation == l.generation:
 			return nil, nil
-		case !same(now, c.lock):
+		case !same(current, c.lock):
 			return nil, errContended
 		}
-		o := draft(now)
-		end(o, c.ending, describeHolder(l.holder)+": "+c.why, l.wall())
-		o.Spec.Token, o.Spec.Generation, o.Spec.Members, o.Spec.FoundingGeneration = token, l.generation, l.names, 0
-		return o, nil
+		updated := draft(current)
+		end(updated, c.ending, describeHolder(l.holder)+": "+c.why, l.wall())
+		updated.Spec.Token, updated.Spec.Generation, updated.Spec.Members, updated.Spec.FoundingGeneration = token, l.generation, l.names, 0
+		return updated, nil
 	}
 }
 
@@ -455,11 +468,11 @@ func (l *Lock) releasePartial(ctx context.Context, members []*member, token int6
 		if err != nil || !heldBy(o, l.holder.Run.UID, token) {
 			return err
 		}
-		_, _, err = m.swap(ctx, o, func(now *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
-			if !heldBy(now, l.holder.Run.UID, token) {
+		_, _, err = m.swap(ctx, o, func(current *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
+			if !heldBy(current, l.holder.Run.UID, token) {
 				return nil, nil
 			}
-			o := now.DeepCopy()
+			o := current.DeepCopy()
 			o.Spec.Holder, o.Spec.AcquiredAt, o.Spec.RenewedAt, o.Spec.Renewals = nil, nil, nil, 0
 			return o, nil
 		})
@@ -467,27 +480,27 @@ func (l *Lock) releasePartial(ctx context.Context, members []*member, token int6
 			l.log.Warn("failed to release a partially acquired lock", "cluster", m.name, "error", err)
 		}
 		return err
-	}, func([]error) <-chan time.Time { return nil })
+	}, waitForAllClusters)
 }
 
 // describeHolder returns a holder's user, host, pod and run in one line.
-func describeHolder(h v1alpha1.Holder) string {
-	s := cmp.Or(h.User, "unknown user")
-	if h.Host != "" {
-		s += "@" + h.Host
+func describeHolder(holder v1alpha1.Holder) string {
+	text := cmp.Or(holder.User, "unknown user")
+	if holder.Host != "" {
+		text += "@" + holder.Host
 	}
-	var in []string
-	if h.Pod != "" {
-		in = append(in, "pod "+h.Pod)
+	var details []string
+	if holder.Pod != "" {
+		details = append(details, "pod "+holder.Pod)
 	}
-	if h.Run.Kind != "" && h.Run.Name != h.Pod {
-		in = append(in, h.Run.Kind+" "+h.Run.Name)
+	if holder.Run.Kind != "" && holder.Run.Name != holder.Pod {
+		details = append(details, holder.Run.Kind+" "+holder.Run.Name)
 	}
-	if len(in) == 0 && h.Run.UID != "" {
-		in = append(in, "run "+h.Run.UID)
+	if len(details) == 0 && holder.Run.UID != "" {
+		details = append(details, "run "+holder.Run.UID)
 	}
-	if len(in) == 0 {
-		return s
+	if len(details) == 0 {
+		return text
 	}
-	return s + " (" + strings.Join(in, ", ") + ")"
+	return text + " (" + strings.Join(details, ", ") + ")"
 }

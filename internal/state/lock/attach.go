@@ -13,114 +13,119 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Attach finds the hold that an earlier step of the same run acquired. It only reads: the first renewal by
-// Keep or Check records this step as the holder. The error is fault.LockLost with the new holder or the way
-// the hold ended, or fault.Transient or fault.Config if the lock's state cannot be determined.
+// Each step of a run is a separate process, and only the first step acquires the lock. This file lets the later steps
+// find that hold: the run's ownership of the lock, identified by its fencing token.
+
+// Attach finds the hold that an earlier step of the same run acquired. It only reads: the first renewal by KeepRenewed
+// or Check records this step as the holder. The error is fault.LockLost with the new holder or the way the hold ended,
+// or fault.Transient or fault.Config if the lock's state cannot be determined.
 func (l *Lock) Attach(ctx context.Context) (*Held, error) {
 	if l.holder.Run.UID == "" {
 		return nil, fault.New(fault.Config, "attach to lock %s: this run has no UID", l.name)
 	}
-	var h *Held
+	var hold *Held
 	err := retry.Do(ctx, retry.WithMaxDuration(l.renewal(), l.retries()), func(ctx context.Context) error {
-		views := l.readAll(ctx, l.members)
-		if err := l.requireQuorum(views); err != nil {
+		readings := l.readAll(ctx, l.members)
+		if err := l.requireQuorum(readings); err != nil {
 			return onlyTransient(err)
 		}
 		var err error
-		h, err = l.attach(views)
+		hold, err = l.attach(readings)
 		return onlyTransient(err)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("attach to lock %s: %w", l.name, err)
 	}
-	return h, nil
+	return hold, nil
 }
 
-func (l *Lock) attach(views []view) (*Held, error) {
+// findOwnHold returns this run's hold if a majority of the clusters' readings confirm it.
+func (l *Lock) attach(readings []view) (*Held, error) {
 	var claims []claim
-	for _, v := range answered(views) {
-		held := v.lock != nil && v.lock.Spec.Holder != nil
-		ours := held && v.lock.Spec.Holder.Run.UID == l.holder.Run.UID &&
-			v.lock.Spec.FoundingGeneration == 0 // otherwise the acquisition is incomplete
-		claims = append(claims, claim{view: v, ours: ours})
+	for _, reading := range answered(readings) {
+		hasHolder := reading.lock != nil && reading.lock.Spec.Holder != nil
+		ours := hasHolder && reading.lock.Spec.Holder.Run.UID == l.holder.Run.UID &&
+			reading.lock.Spec.FoundingGeneration == 0 // not zero while a new list of clusters is still being acquired
+		claims = append(claims, claim{view: reading, ours: ours})
 	}
-	ts := tokens(claims)
-	if len(ts) == 0 {
-		ts = []int64{l.lastToken(views)}
+	candidateTokens := tokens(claims)
+	if len(candidateTokens) == 0 {
+		candidateTokens = []int64{l.lastToken(readings)}
 	}
-	h := l.holding(ts[0])
-	var answers []answer
+	hold := l.holding(candidateTokens[0])
+	var checks []answer
 	for _, c := range claims {
-		s := answer{ours: c.ours && c.lock.Spec.Token == h.token, lock: c.lock}
-		if s.ours {
-			h.clusters[c.m].lock = c.lock
+		check := answer{ours: c.ours && c.lock.Spec.Token == hold.token, lock: c.lock}
+		if check.ours {
+			hold.clusters[c.m].lock = c.lock
 		}
-		answers = append(answers, s)
+		checks = append(checks, check)
 	}
-	for _, v := range views {
-		if v.err != nil {
-			answers = append(answers, answer{err: v.err})
+	for _, reading := range readings {
+		if reading.err != nil {
+			checks = append(checks, answer{err: reading.err})
 		}
 	}
-	if err := h.majority(answers); err != nil {
+	if err := hold.majority(checks); err != nil {
 		return nil, err
 	}
-	return h, nil
+	return hold, nil
 }
 
 // lastToken returns this run's most recent token in the lock's history; 0 if there is none.
-func (l *Lock) lastToken(views []view) int64 {
-	for _, v := range answered(views) {
-		if v.lock == nil {
+func (l *Lock) lastToken(readings []view) int64 {
+	for _, reading := range answered(readings) {
+		if reading.lock == nil {
 			continue
 		}
-		for _, p := range v.lock.Status.Previous {
-			if p.Run.UID == l.holder.Run.UID {
-				return p.Token
+		for _, previous := range reading.lock.Status.Previous {
+			if previous.Run.UID == l.holder.Run.UID {
+				return previous.Token
 			}
 		}
 	}
 	return 0
 }
 
-// lostTo returns the error that explains how the lock was lost. now is the current object; nil if it was
+// lockLostError returns the error that explains how the lock was lost. current is the lock object; nil if it was
 // deleted.
-func (h *Held) lostTo(now *v1alpha1.DeploymentLock) error {
-	again := remedy.New("%s; completed work is not repeated", remedy.CommandAgain)
-	what := "lock " + h.ID()
+func (h *Held) lostTo(current *v1alpha1.DeploymentLock) error {
+	retryAdvice := remedy.New("%s; completed work is not repeated", remedy.CommandAgain)
+	subject := "lock " + h.ID()
 	if h.token == 0 {
-		what = "lock " + h.l.name
+		subject = "lock " + h.l.name
 	}
-	p := h.historyEntry(now)
+	ownEntry := h.historyEntry(current)
 	switch {
-	case now == nil:
-		return fault.New(fault.LockLost, "%s: the DeploymentLock was deleted while this run held it, possibly with its namespace", what).Hint("%s", again)
-	case now.Spec.Holder == nil && p == nil:
-		return fault.New(fault.LockLost, "%s: this run does not hold the lock; it is free, last ID %s", what, ID(h.l.name, now.Spec.Token)).
+	case current == nil:
+		return fault.New(fault.LockLost, "%s: the DeploymentLock was deleted while this run held it, possibly with its namespace", subject).
+			Hint("%s", retryAdvice)
+	case current.Spec.Holder == nil && ownEntry == nil:
+		return fault.New(fault.LockLost, "%s: this run does not hold the lock; it is free, last ID %s", subject, ID(h.l.name, current.Spec.Token)).
 			Hint("run acquire-lock first in the same run")
-	case now.Spec.Holder == nil:
-		return fault.New(fault.LockLost, "%s %s", what, ended(*p)).Hint("%s", again)
-	case p == nil:
-		return fault.New(fault.LockLost, "%s is held by %s for %s, ID %s", what, describeHolder(*now.Spec.Holder),
-			cmp.Or(now.Spec.Holder.Operation, "an unknown operation"), ID(h.l.name, now.Spec.Token)).Hint("%s", again)
+	case current.Spec.Holder == nil:
+		return fault.New(fault.LockLost, "%s %s", subject, ended(*ownEntry)).Hint("%s", retryAdvice)
+	case ownEntry == nil:
+		return fault.New(fault.LockLost, "%s is held by %s for %s, ID %s", subject, describeHolder(*current.Spec.Holder),
+			cmp.Or(current.Spec.Holder.Operation, "an unknown operation"), ID(h.l.name, current.Spec.Token)).Hint("%s", retryAdvice)
 	default:
-		return fault.New(fault.LockLost, "%s %s; it is now held by %s for %s, ID %s", what, ended(*p), describeHolder(*now.Spec.Holder),
-			cmp.Or(now.Spec.Holder.Operation, "an unknown operation"), ID(h.l.name, now.Spec.Token)).Hint("%s", again)
+		return fault.New(fault.LockLost, "%s %s; it is now held by %s for %s, ID %s", subject, ended(*ownEntry), describeHolder(*current.Spec.Holder),
+			cmp.Or(current.Spec.Holder.Operation, "an unknown operation"), ID(h.l.name, current.Spec.Token)).Hint("%s", retryAdvice)
 	}
 }
 
-// ended describes how a previous hold ended.
-func ended(p v1alpha1.PreviousHolder) string {
-	at := ""
-	if p.EndedAt != nil {
-		at = " at " + p.EndedAt.UTC().Format(time.RFC3339)
+// describeEnding describes how a previous hold ended.
+func ended(previous v1alpha1.PreviousHolder) string {
+	timeSuffix := ""
+	if previous.EndedAt != nil {
+		timeSuffix = " at " + previous.EndedAt.UTC().Format(time.RFC3339)
 	}
-	switch p.Ending {
+	switch previous.Ending {
 	case endReleased:
-		return "was released by its own run" + at
+		return "was released by its own run" + timeSuffix
 	case endForced:
-		return "was force-unlocked" + at + " by " + p.By
+		return "was force-unlocked" + timeSuffix + " by " + previous.By
 	default:
-		return "was taken over" + at + " by " + p.By
+		return "was taken over" + timeSuffix + " by " + previous.By
 	}
 }

@@ -1,17 +1,19 @@
-// Package lock implements the fenced lock that allows one run at a time on a network, in one
-// cluster or across several. The lock of a terminated run is taken over automatically.
+// Package lock implements the lock that allows one run at a time on a validator network, in one
+// Kubernetes cluster or across several (the member clusters). A run is the Workflow, Job or Pod
+// that carries out an operation, and a hold is the period in which one run has the lock. The lock
+// of a terminated run is taken over automatically.
 //
 // # Guarantees
 //
 //   - Every acquisition gets a higher token than all earlier ones. This fencing token accompanies
-//     every effect (CEL rules in the API server, the transaction memo, Check before a
-//     transaction), so that a stale token is rejected.
+//     every change to a cluster or to the chain, so that a stale run is rejected. The API server
+//     checks the token with CEL rules. A transaction has it in its memo, and follows a call of Check.
 //   - Two runs never hold the same token, or a majority of the member clusters at the same time.
 //     Every write is a compare-and-swap on resourceVersion.
 //   - A holder that renews keeps the lock. Another run takes over only if the holder's Workflow,
 //     Job or Pod (by UID) is deleted or finished, if it has itself observed no renewal for a full
 //     TTL on its monotonic clock, or after force-unlock. Wall clock times are informational.
-//   - A run detects that it has lost the lock: Check fails, and the context of Keep is cancelled
+//   - A run detects that it has lost the lock: Check fails, and the context of KeepRenewed is cancelled
 //     with the cause. This happens within one renewal period after the loss becomes visible, or
 //     after two thirds of the TTL without a renewal.
 //   - The lock is re-entrant: the same run UID gets the same token again.
@@ -20,10 +22,10 @@
 //
 // # Limitations
 //
-//   - The lock cannot stop an effect that is in flight when the lock is lost. The receiver must
+//   - The lock cannot stop a change that is in flight when the lock is lost. The receiver must
 //     reject it by its token.
-//   - Deleting the DeploymentLock loses its token. Options.Floor recovers the token from the
-//     ValidatorNetwork, so a run must write its token there before any other effect.
+//   - Deleting the DeploymentLock loses its token. Options.HighestKnownToken recovers the token
+//     from the ValidatorNetwork, so a run must write its token there before any other change.
 //   - Clocks may differ by any offset, but must advance at about the same rate. A holder stops
 //     after two thirds of the TTL, and other runs take over after the full TTL.
 //   - A monotonic clock may pause while its host is suspended. Such a holder detects the loss only

@@ -6,40 +6,44 @@ import (
 	"time"
 )
 
-// Overdue reports whether the holder seems to have missed a renewal, which is due after a third of
-// the TTL. It compares the clocks of two hosts, so it is only a reason to call AwaitExpiry.
+// This file detects a lock holder that has stopped renewing the lock although its Workflow, Job or Pod still exists,
+// for example because its Kubernetes node was lost.
+
+// IsRenewalOverdue reports whether the holder seems to have missed a renewal, which is due after a third of the TTL.
+// The result is only an indication, because it compares the clocks of two hosts. Call AwaitExpiry to be sure.
 func (s Standing) Overdue(now time.Time) bool {
-	at := s.Info.RenewedAt
-	return s.Busy() && (at == nil || now.Sub(at.Time).Abs() > s.Info.TTL*2/5)
+	renewedAt := s.Info.RenewedAt
+	return s.Busy() && (renewedAt == nil || now.Sub(renewedAt.Time).Abs() > s.Info.TTL*2/5)
 }
 
 // AwaitExpiry waits until the current holder has not renewed the lock for a full TTL. Acquire on the same Lock
 // then takes it over. AwaitExpiry returns false as soon as the holder renews, releases or terminates.
 func (l *Lock) AwaitExpiry(ctx context.Context) (expired bool, err error) {
-	w := l.newWaiter(ctx)
-	defer w.stop()
-	first, err := l.Look(ctx)
+	lockWaiter := l.newWaiter(ctx)
+	defer lockWaiter.stop()
+	initial, err := l.Look(ctx)
 	if err != nil {
 		return false, err
 	}
-	answered := l.clock.Now()
-	for now := first; ; now, err = l.Look(ctx) {
-		switch i := now.Info; {
-		// Tolerate transient errors: a new wait would restart the TTL, and the next response reveals any
-		// renewal.
-		case fault.Is(err, fault.Transient) && l.clock.Since(answered) < first.Info.TTL:
+	lastResponseAt := l.clock.Now()
+	for latest := initial; ; latest, err = l.Look(ctx) {
+		switch info := latest.Info; {
+		// Tolerate transient errors. If this call failed, the next call would have to wait for a full TTL again. No
+		// renewal is missed, because the next response shows it.
+		case fault.Is(err, fault.Transient) && l.clock.Since(lastResponseAt) < initial.Info.TTL:
 		case err != nil:
 			return false, err
-		case !now.Busy() || i.Token != first.Info.Token || !i.RenewedAt.Equal(first.Info.RenewedAt):
+		case !latest.Busy() || info.Token != initial.Info.Token || !info.RenewedAt.Equal(initial.Info.RenewedAt):
 			return false, nil
-		case i.Silent >= i.TTL:
+		case info.Silent >= info.TTL:
 			return true, nil
 		default:
-			answered = l.clock.Now()
-			w.report(i, i.Silent, i.TTL)
+			lastResponseAt = l.clock.Now()
+			lockWaiter.report(info, info.Silent, info.TTL)
 		}
-		if err := w.sleep(ctx, l.poll(), false); err != nil {
-			return false, l.interrupted(&first.Info, err)
+		const wakeOnChange = false
+		if err := lockWaiter.sleep(ctx, l.poll(), wakeOnChange); err != nil {
+			return false, l.interrupted(&initial.Info, err)
 		}
 	}
 }

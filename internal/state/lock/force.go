@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -15,12 +14,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
-// ForceUnlock ends the hold with the given ID, regardless of which run has it. It raises the fencing token, so
-// that the holder is fenced even before another run acquires the lock. It records the user and the reason in
-// the lock's history and in an Event.
+// ForceUnlock takes the lock away from the run that holds it under the given ID, such as "demo-7". It raises the
+// fencing token, so that the holder's writes are rejected even before another run acquires the lock. It records the
+// user and the reason in the lock's history and in an Event.
 //
-// Repeating a force-unlock succeeds. The error is fault.Config for a missing reason or an ID other than the
-// current hold's, and fault.Transient if no majority of the clusters is reachable.
+// Repeating a force-unlock succeeds. The error is fault.Config for a missing reason or an ID other than the current
+// holder's, and fault.Transient if no majority of the clusters is reachable.
 func (l *Lock) ForceUnlock(ctx context.Context, id, reason string) error {
 	token, err := l.parseID(id)
 	if err != nil {
@@ -32,11 +31,11 @@ func (l *Lock) ForceUnlock(ctx context.Context, id, reason string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 4*l.requestTimeout())
 	defer cancel()
-	views := l.readAll(ctx, l.members)
-	if err := l.requireQuorum(views); err != nil {
+	readings := l.readAll(ctx, l.members)
+	if err := l.requireQuorum(readings); err != nil {
 		return fmt.Errorf("force-unlock %s: %w", id, err)
 	}
-	info := l.info(views)
+	info := l.info(readings)
 	alreadyForced := len(info.Previous) > 0 && info.Previous[0].Token == token && info.Previous[0].Ending == endForced
 	switch {
 	case info.Held && info.Token == token:
@@ -45,59 +44,60 @@ func (l *Lock) ForceUnlock(ctx context.Context, id, reason string) error {
 	default:
 		return fault.New(fault.Config, "force-unlock %s: the ID does not match the current holder: %s", id, info.line())
 	}
-	next, err := l.nextToken(ctx, views)
+	nextToken, err := l.nextToken(ctx, readings)
 	if err != nil {
 		return fmt.Errorf("force-unlock %s: %w", id, err)
 	}
-	by := describeHolder(l.holder) + ": " + reason
-	if err := l.force(ctx, token, next, by); err != nil {
+	userAndReason := describeHolder(l.holder) + ": " + reason
+	if err := l.force(ctx, token, nextToken, userAndReason); err != nil {
 		return fmt.Errorf("force-unlock %s: %w", id, err)
 	}
-	l.log.Warn("lock was force-unlocked", "id", id, "from", describeHolder(info.Holder), "by", by)
+	l.log.Warn("lock was force-unlocked", "id", id, "from", describeHolder(info.Holder), "by", userAndReason)
 	l.event(ctx, fmt.Sprintf("%s was force-unlocked while held by %s for %s; unlocked by %s",
-		id, describeHolder(info.Holder), cmp.Or(info.Holder.Operation, "an unknown operation"), by))
+		id, describeHolder(info.Holder), cmp.Or(info.Holder.Operation, "an unknown operation"), userAndReason))
 	return nil
 }
 
-// force raises the token in every cluster. It creates the object where it is missing, because the holder may
+// raiseToken raises the token in every cluster. It creates the object where it is missing, because the holder may
 // still be acquiring the lock and would otherwise create it there.
-func (l *Lock) force(ctx context.Context, token, next int64, by string) error {
-	errs := each(ctx, l.members, func(ctx context.Context, m *member) error {
-		o, err := m.get(ctx)
+func (l *Lock) force(ctx context.Context, token, nextToken int64, userAndReason string) error {
+	errs := each(ctx, l.members, func(ctx context.Context, cluster *member) error {
+		o, err := cluster.get(ctx)
 		if err != nil {
 			return err
 		}
-		_, _, err = m.swap(ctx, o, func(now *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
-			o := draft(now)
+		_, _, err = cluster.swap(ctx, o, func(current *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
+			o := draft(current)
 			if o.Spec.Token > token {
-				return nil, nil // this cluster is already past that hold
+				return nil, nil // this cluster already has a newer token
 			}
-			end(o, endForced, by, l.wall())
-			o.Spec.Token = next
+			end(o, endForced, userAndReason, l.wall())
+			o.Spec.Token = nextToken
 			return o, nil
 		})
 		return err
-	}, func([]error) <-chan time.Time { return nil })
-	n := 0
+	}, waitForAllClusters)
+	updatedClusters := 0
 	for _, err := range errs {
 		if err == nil {
-			n++
+			updatedClusters++
 		}
 	}
-	if n < l.quorum() {
-		return fault.New(fault.Transient, "%d of %d clusters were updated, %d are required", n, len(errs), l.quorum()).Wrap(errors.Join(errs...))
+	if updatedClusters < l.quorum() {
+		return fault.New(fault.Transient, "%d of %d clusters were updated, %d are required", updatedClusters, len(errs), l.quorum()).
+			Wrap(errors.Join(errs...))
 	}
 	return nil
 }
 
-// event records an Event in the first cluster that accepts it. A failure is only logged, because the lock's
+// recordEvent records an Event in the first cluster that accepts it. A failure is only logged, because the lock's
 // history already has the audit entry.
 func (l *Lock) event(ctx context.Context, message string) {
 	var errs []error
-	for _, m := range l.members {
-		err := m.clients.Record(ctx, kube.Event{
+	for _, cluster := range l.members {
+		err := cluster.clients.Record(ctx, kube.Event{
 			Regarding: corev1.ObjectReference{
-				APIVersion: v1alpha1.GroupVersion.String(), Kind: v1alpha1.LockKind.Kind, Name: l.name, Namespace: m.clients.Namespace,
+				APIVersion: v1alpha1.GroupVersion.String(), Kind: v1alpha1.LockKind.Kind, Name: l.name, Namespace: cluster.clients.Namespace,
 			},
 			Type: corev1.EventTypeWarning, Reason: "ForceUnlocked", Action: "force-unlock", Note: message,
 		}, l.wall())

@@ -14,7 +14,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Info is a snapshot of a lock, for display.
+// Info is a snapshot of a lock, for display. A hold is the period in which one run (a Workflow, Job or Pod) has the
+// lock. The member clusters are the Kubernetes clusters that the lock spans.
 type Info struct {
 	Name      string          `json:"name"`
 	Namespace string          `json:"namespace"`
@@ -26,7 +27,7 @@ type Info struct {
 	// AcquiredAt and RenewedAt are by the holder's clock; nil when unknown.
 	AcquiredAt *metav1.MicroTime `json:"acquiredAt,omitempty"`
 	RenewedAt  *metav1.MicroTime `json:"renewedAt,omitempty"`
-	// Silent is how long this process has observed no renewal.
+	// UnrenewedFor is how long this process has observed no renewal.
 	Silent   time.Duration             `json:"silent"`
 	Previous []v1alpha1.PreviousHolder `json:"previous,omitempty"`
 	// Clusters has one entry per member, sorted by name.
@@ -47,104 +48,107 @@ type ClusterInfo struct {
 // Inspect reads the lock in every member cluster, and changes nothing. Info lists the clusters that did not
 // respond. Inspect fails only if no cluster responds.
 func (l *Lock) Inspect(ctx context.Context) (Info, error) {
-	views := l.readAll(ctx, l.members)
-	if len(answered(views)) == 0 {
-		return Info{}, fmt.Errorf("inspect lock %s: %w", l.name, views[0].err)
+	readings := l.readAll(ctx, l.members)
+	if len(answered(readings)) == 0 {
+		return Info{}, fmt.Errorf("inspect lock %s: %w", l.name, readings[0].err)
 	}
-	return l.info(views), nil
+	return l.info(readings), nil
 }
 
-// Standing is the state of a lock and of the run (Workflow, Job or Pod) that holds it.
+// HolderState is the state of a lock and of the run (Workflow, Job or Pod) that holds it.
 type Standing struct {
 	Info Info
-	// Over describes how the holder's run ended; empty unless it is known to be deleted or finished.
+	// RunEndReason describes how the holder's run ended; empty unless it is known to be deleted or finished.
 	Over string
-	// Alive is true if the holder's run exists and has not ended. If neither Over nor Alive is set, only the
-	// expiry of the TTL can show that the holder is gone.
+	// IsRunAlive is true if the holder's run exists and has not ended. If neither RunEndReason nor IsRunAlive is set,
+	// the run's state is unknown, and only the expiry of the TTL can show that the holder is gone.
 	Alive bool
 }
 
-// Busy reports whether the lock is held by a run that may still be in progress.
+// IsBusy reports whether the lock is held by a run that may still be in progress.
 func (s Standing) Busy() bool { return s.Info.Held && s.Over == "" }
 
-// Line describes the lock and its holder in one line.
+// Summary describes the lock and its holder in one line.
 func (s Standing) Line() string { return s.Info.line() }
 
-// Look is like Inspect, but requires a majority of the clusters, and also checks whether the holder's run
+// InspectHolder is like Inspect, but requires a majority of the clusters, and also checks whether the holder's run
 // exists.
 func (l *Lock) Look(ctx context.Context) (Standing, error) {
-	views := l.readAll(ctx, l.members)
-	if err := l.requireQuorum(views); err != nil {
+	readings := l.readAll(ctx, l.members)
+	if err := l.requireQuorum(readings); err != nil {
 		return Standing{}, fmt.Errorf("check lock %s: %w", l.name, err)
 	}
-	s := Standing{Info: l.info(views)}
-	for _, v := range answered(views) {
-		if v.lock != nil && v.lock.Spec.Holder != nil && v.lock.Spec.Holder.Run.UID == s.Info.Holder.Run.UID {
-			r := l.lookUpRun(ctx, v)
-			s.Over, s.Alive = r.how, r.alive
+	state := Standing{Info: l.info(readings)}
+	for _, reading := range answered(readings) {
+		if reading.lock != nil && reading.lock.Spec.Holder != nil && reading.lock.Spec.Holder.Run.UID == state.Info.Holder.Run.UID {
+			holderRun := l.lookUpRun(ctx, reading)
+			state.Over, state.Alive = holderRun.how, holderRun.alive
 			break
 		}
 	}
-	return s, nil
+	return state, nil
 }
 
-// info summarizes the clusters' responses. It reports the hold that most clusters record, and breaks a tie by
+// summarize summarizes the clusters' responses. It reports the hold that most clusters record, and breaks a tie by
 // the highest token.
-func (l *Lock) info(views []view) Info {
-	i := Info{Name: l.name, Namespace: l.members[0].clients.Namespace, TTL: l.ttl}
+func (l *Lock) info(readings []view) Info {
+	summary := Info{Name: l.name, Namespace: l.members[0].clients.Namespace, TTL: l.ttl}
 	votes := map[string]int{}
-	var top *v1alpha1.DeploymentLock
-	best := 0
-	for _, v := range views {
-		c := ClusterInfo{Name: v.m.name, Took: v.took}
+	var newestLock *v1alpha1.DeploymentLock
+	mostVotes := 0
+	for _, reading := range readings {
+		cluster := ClusterInfo{Name: reading.m.name, Took: reading.took}
 		switch {
-		case v.err != nil:
-			c.Error = v.err.Error()
-		case v.lock != nil:
-			c.Token = v.lock.Spec.Token
-			if top == nil || supersedes(v.lock, top) {
-				top = v.lock
+		case reading.err != nil:
+			cluster.Error = reading.err.Error()
+		case reading.lock != nil:
+			cluster.Token = reading.lock.Spec.Token
+			if newestLock == nil || supersedes(reading.lock, newestLock) {
+				newestLock = reading.lock
 			}
-			if h := v.lock.Spec.Holder; h != nil && !v.leftover {
-				c.Holder = describeHolder(*h)
-				key := fmt.Sprint(h.Run.UID, " ", c.Token)
+			if holder := reading.lock.Spec.Holder; holder != nil && !reading.leftover {
+				cluster.Holder = describeHolder(*holder)
+				key := fmt.Sprint(holder.Run.UID, " ", cluster.Token)
 				votes[key]++
-				if n := votes[key]; n > best || n == best && c.Token > i.Token {
-					best = n
-					i.hold(v)
+				if count := votes[key]; count > mostVotes || count == mostVotes && cluster.Token > summary.Token {
+					mostVotes = count
+					summary.hold(reading)
 				}
 			}
 		}
-		i.Clusters = append(i.Clusters, c)
+		summary.Clusters = append(summary.Clusters, cluster)
 	}
-	if !i.Held && top != nil {
-		i.Token, i.Previous = top.Spec.Token, top.Status.Previous
+	if !summary.Held && newestLock != nil {
+		summary.Token, summary.Previous = newestLock.Spec.Token, newestLock.Status.Previous
 	}
-	i.ID = ID(l.name, i.Token)
-	return i
+	summary.ID = ID(l.name, summary.Token)
+	return summary
 }
 
-// supersedes reports whether a has a higher token than b, or the same token while b is still held.
+// supersedes reports whether lock object a is newer than b: a has a higher token, or the same token while b still shows
+// a holder.
 func supersedes(a, b *v1alpha1.DeploymentLock) bool {
 	return a.Spec.Token > b.Spec.Token || a.Spec.Token == b.Spec.Token && b.Spec.Holder != nil
 }
 
-func (i *Info) hold(v view) {
-	s := v.lock.Spec
-	i.Held, i.Holder, i.Token, i.TTL = true, *s.Holder, s.Token, ttlOf(v.lock)
-	i.AcquiredAt, i.RenewedAt, i.Previous = s.AcquiredAt, s.RenewedAt, v.lock.Status.Previous
-	i.Silent, i.expiresIn = v.unchangedFor, max(ttlOf(v.lock)-v.unchangedFor, 0)
+func (i *Info) hold(reading view) {
+	spec := reading.lock.Spec
+	i.Held, i.Holder, i.Token, i.TTL = true, *spec.Holder, spec.Token, ttlOf(reading.lock)
+	i.AcquiredAt, i.RenewedAt, i.Previous = spec.AcquiredAt, spec.RenewedAt, reading.lock.Status.Previous
+	i.Silent, i.expiresIn = reading.unchangedFor, max(ttlOf(reading.lock)-reading.unchangedFor, 0)
 }
 
 func (i *Info) line() string {
 	if !i.Held {
 		return fmt.Sprintf("lock %s is free, last ID %s", i.Name, i.ID)
 	}
-	return fmt.Sprintf("%s held by %s, operation %s, step %s", i.ID, describeHolder(i.Holder), cmp.Or(i.Holder.Operation, "unknown"), cmp.Or(i.Holder.Step, "unknown"))
+	return fmt.Sprintf("%s held by %s, operation %s, step %s",
+		i.ID, describeHolder(i.Holder), cmp.Or(i.Holder.Operation, "unknown"), cmp.Or(i.Holder.Step, "unknown"))
 }
 
 func (i *Info) expiry() string {
-	return fmt.Sprintf("%s unless renewed (TTL %s, no renewal seen for %s)", formatDuration(i.expiresIn), formatDuration(i.TTL), formatDuration(i.Silent))
+	return fmt.Sprintf("%s unless renewed (TTL %s, no renewal seen for %s)",
+		formatDuration(i.expiresIn), formatDuration(i.TTL), formatDuration(i.Silent))
 }
 
 // BusyError reports that another run holds the lock.
@@ -183,14 +187,14 @@ func (i Info) String() string {
 func (i *Info) rows(b *strings.Builder) {
 	row(b, "ID", i.ID)
 	row(b, "Token", fmt.Sprint(i.Token))
-	if h := i.Holder; i.Held {
-		row(b, "Holder", cmp.Or(h.User, "unknown"))
-		row(b, "Host", h.Host)
-		row(b, "Pod", h.Pod)
-		row(b, "Run", strings.TrimSpace(h.Run.Kind+" "+h.Run.Name+" (uid "+h.Run.UID+")"))
-		row(b, "Operation", h.Operation)
-		row(b, "Step", h.Step)
-		row(b, "Reason", h.Reason)
+	if holder := i.Holder; i.Held {
+		row(b, "Holder", cmp.Or(holder.User, "unknown"))
+		row(b, "Host", holder.Host)
+		row(b, "Pod", holder.Pod)
+		row(b, "Run", strings.TrimSpace(holder.Run.Kind+" "+holder.Run.Name+" (uid "+holder.Run.UID+")"))
+		row(b, "Operation", holder.Operation)
+		row(b, "Step", holder.Step)
+		row(b, "Reason", holder.Reason)
 		row(b, "Since", formatTime(i.AcquiredAt))
 		row(b, "Renewed", formatTime(i.RenewedAt))
 		row(b, "Expires in", i.expiry())
@@ -218,15 +222,15 @@ func (i *Info) unlock() remedy.Command { return remedy.ForceUnlock(i.ID).In(i.Na
 // Commands returns the commands in the text of String.
 func (i Info) Commands() []remedy.Command { return []remedy.Command{i.inspect(), i.unlock()} }
 
-// row writes a labelled line, unless the value is empty.
+// writeRow writes a labelled line, unless the value is empty.
 func row(b *strings.Builder, name, value string) {
 	if value != "" {
 		fmt.Fprintf(b, "\n  %-11s %s", name+":", value)
 	}
 }
 
-func (l *Lock) refusal(i *Info, waited time.Duration) error {
-	return &fault.Error{Code: fault.LockBusy, Err: &BusyError{Info: *i, Waited: waited}}
+func (l *Lock) refusal(info *Info, waited time.Duration) error {
+	return &fault.Error{Code: fault.LockBusy, Err: &BusyError{Info: *info, Waited: waited}}
 }
 
 // formatTime formats a timestamp that the holder wrote.

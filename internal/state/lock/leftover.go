@@ -6,49 +6,53 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 )
 
-// leftover reports whether the member cluster of v still records a hold that has ended in the other clusters,
-// for example after an outage. ending is how the hold ended, if a cluster has recorded that.
+// A lock that spans several Kubernetes clusters has one object in each. A cluster that was unreachable can still show a
+// hold (one run's ownership of the lock) that has ended everywhere else. This file recognizes such a leftover, so that
+// the next run need not wait for its TTL.
+
+// isLeftoverHold reports whether the cluster of reading still records a hold that has ended in the other clusters.
+// ending is how the hold ended, if a cluster has recorded that.
 //
-// A hold has ended if a majority is past it: tokens never decrease, so it cannot regain a majority. A single
-// record of the holder's own release is also enough, unless a majority still shows the hold.
-func (l *Lock) leftover(v view, views []view) (ending string, is bool) {
-	hasCurrentList := func(v view) bool {
-		if v.err != nil || v.lock == nil {
+// A hold has ended if a majority of the clusters have released it or have a newer token. Tokens never decrease, so the
+// hold cannot regain a majority. It has also ended if one cluster records that the holder released it, unless a
+// majority still shows the hold.
+func (l *Lock) leftover(reading view, allReadings []view) (ending string, isLeftover bool) {
+	hasCurrentList := func(reading view) bool {
+		if reading.err != nil || reading.lock == nil {
 			return false
 		}
-		return v.lock.Spec.Generation == l.generation && v.lock.Spec.FoundingGeneration == 0 && slices.Contains(l.members, v.m)
+		return reading.lock.Spec.Generation == l.generation && reading.lock.Spec.FoundingGeneration == 0 && slices.Contains(l.members, reading.m)
 	}
-	if !hasCurrentList(v) || v.lock.Spec.Holder == nil {
+	if !hasCurrentList(reading) || reading.lock.Spec.Holder == nil {
 		return "", false
 	}
-	run, token, past := v.lock.Spec.Holder.Run.UID, v.lock.Spec.Token, 0
-	holding, released := 0, false
-	for _, other := range views {
+	runUID, token, clustersPastHold := reading.lock.Spec.Holder.Run.UID, reading.lock.Spec.Token, 0
+	clustersWithHold, released := 0, false
+	for _, other := range allReadings {
 		if !hasCurrentList(other) || other.lock.Spec.Token < token {
 			continue
 		}
-		if heldBy(other.lock, run, token) {
-			holding++
+		if heldBy(other.lock, runUID, token) {
+			clustersWithHold++
 			continue
 		}
-		past++
-		for _, p := range other.lock.Status.Previous {
-			if p.Token == token && p.Run.UID == run {
-				ending, released = p.Ending, released || precedesRelease(v.lock, p)
+		clustersPastHold++
+		for _, previous := range other.lock.Status.Previous {
+			if previous.Token == token && previous.Run.UID == runUID {
+				ending, released = previous.Ending, released || precedesRelease(reading.lock, previous)
 			}
 		}
 	}
-	return ending, past >= l.quorum() || released && holding < l.quorum()
+	return ending, clustersPastHold >= l.quorum() || released && clustersWithHold < l.quorum()
 }
 
-// precedesRelease reports whether a cluster's lock object was last renewed before its holder released the
-// lock.
+// precedesRelease reports whether a cluster's lock object was last renewed before its holder released the lock.
 //
-// If a release reached only a minority of the clusters, a retry of the run may have continued the hold. That
-// retry has renewed a majority of the objects after the release. They fail this check, which prevents a
-// takeover.
-func precedesRelease(stale *v1alpha1.DeploymentLock, p v1alpha1.PreviousHolder) bool {
+// If a release reached only a minority of the clusters, a retry of the same run may have continued the hold. That retry
+// has then renewed a majority of the objects after the release. For those objects the result is false, so no other run
+// takes the lock away from the retry.
+func precedesRelease(stale *v1alpha1.DeploymentLock, previous v1alpha1.PreviousHolder) bool {
 	holder := stale.Spec.Holder
-	sameClock := holder.Host == p.Host && holder.Pod == p.Pod
-	return p.Ending == endReleased && sameClock && stale.Spec.RenewedAt.Before(p.EndedAt)
+	sameClock := holder.Host == previous.Host && holder.Pod == previous.Pod
+	return previous.Ending == endReleased && sameClock && stale.Spec.RenewedAt.Before(previous.EndedAt)
 }

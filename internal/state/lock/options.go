@@ -34,24 +34,25 @@ const (
 type Options struct {
 	// Clients of the only cluster. Exactly one of Clients and Members is set.
 	Clients *kube.Clients
-	// Members are the clients of every cluster that the lock may need, by name. They may include clusters that
-	// are not in Names, because a cluster that leaves the list must be reached one last time.
+	// Members are the clients of every Kubernetes cluster that the lock may need, by name. They may include clusters
+	// that are not in Names, because a cluster that leaves the list must be reached one last time.
 	Members map[string]*kube.Clients
-	// Names lists the current member clusters. It defaults to all keys of Members.
+	// Names lists the clusters that the lock spans now (the member clusters). It defaults to all keys of Members.
 	Names []string
 	// Generation is the version of Names, and must increase when the list changes. With Members, it is at
 	// least 1.
 	Generation int64
-	// Laggards are the members that are not waited for once a majority has responded. May be nil.
+	// SlowClusters are the clusters that have been slow, and are not waited for once a majority has responded. It may
+	// be nil.
 	Laggards *laggard.Set
 
 	// Name of the DeploymentLock, in the namespace of each cluster's clients.
 	Name string
-	// TTL is how long a hold lasts without a renewal, in whole seconds. It defaults to DefaultTTL.
+	// TTL is how long a run keeps the lock without a renewal, in whole seconds. It defaults to DefaultTTL.
 	TTL time.Duration
-	// Holder describes this run; Run.UID identifies it.
+	// Holder describes this run: the Workflow, Job or Pod that takes the lock. Run.UID identifies it.
 	Holder v1alpha1.Holder
-	// Floor returns the highest fencing token in the ValidatorNetwork, so that tokens do not restart at 1
+	// HighestKnownToken returns the highest fencing token in the ValidatorNetwork, so that tokens do not restart at 1
 	// after the DeploymentLock was deleted. It is called once for each new acquisition. May be nil.
 	Floor func(context.Context) (int64, error)
 
@@ -59,7 +60,7 @@ type Options struct {
 	Logger *slog.Logger
 	// Clock measures durations, and must be monotonic. It defaults to the real clock.
 	Clock clock.Clock
-	// Wall returns the time for informational timestamps. It defaults to time.Now.
+	// WallClock returns the time for informational timestamps. It defaults to time.Now.
 	Wall func() time.Time
 }
 
@@ -81,16 +82,16 @@ type Lock struct {
 	mu         sync.Mutex
 	unreadable map[string]bool      // kinds and namespaces of runs for which a failed lookup was already logged
 	unhealthy  map[string]bool      // clusters that were already logged as slow or unreachable
-	owners     map[types.UID]string // the member that returned each object
-	duplicate  error                // see distinct
+	owners     map[types.UID]string // the name of the cluster that returned each lock object
+	duplicate  error                // set once two member names have turned out to be the same cluster
 }
 
 // New validates the options. It makes no request. Errors are fault.Config.
-func New(o Options) (*Lock, error) {
+func New(options Options) (*Lock, error) {
 	l := &Lock{
-		name: o.Name, ttl: o.TTL, holder: o.Holder, floor: o.Floor, log: o.Logger, clock: o.Clock, wall: o.Wall,
+		name: options.Name, ttl: options.TTL, holder: options.Holder, floor: options.Floor, log: options.Logger, clock: options.Clock, wall: options.Wall,
 		unreadable: map[string]bool{}, unhealthy: map[string]bool{}, owners: map[types.UID]string{},
-		laggards: cmp.Or(o.Laggards, &laggard.Set{}),
+		laggards: cmp.Or(options.Laggards, &laggard.Set{}),
 	}
 	if l.ttl == 0 {
 		l.ttl = DefaultTTL
@@ -98,7 +99,7 @@ func New(o Options) (*Lock, error) {
 	if l.log == nil {
 		l.log = slog.New(slog.DiscardHandler)
 	}
-	l.log = l.log.With("lock", o.Name)
+	l.log = l.log.With("lock", options.Name)
 	if l.clock == nil {
 		l.clock = clock.RealClock{}
 	}
@@ -106,25 +107,25 @@ func New(o Options) (*Lock, error) {
 		l.wall = time.Now
 	}
 	switch {
-	case o.Name == "":
+	case options.Name == "":
 		return nil, fault.New(fault.Config, "configure lock: the name is empty")
 	case l.ttl < MinTTL || l.ttl > MaxTTL || l.ttl%time.Second != 0:
-		return nil, fault.New(fault.Config, "configure lock %s: TTL %s is not a whole number of seconds from %s to %s", o.Name, l.ttl, MinTTL, MaxTTL)
-	case (o.Clients == nil) == (len(o.Members) == 0):
-		return nil, fault.New(fault.Config, "configure lock %s: specify either a single cluster or member clusters", o.Name)
+		return nil, fault.New(fault.Config, "configure lock %s: TTL %s is not a whole number of seconds from %s to %s", options.Name, l.ttl, MinTTL, MaxTTL)
+	case (options.Clients == nil) == (len(options.Members) == 0):
+		return nil, fault.New(fault.Config, "configure lock %s: specify either a single cluster or member clusters", options.Name)
 	}
-	if o.Clients != nil {
-		l.members = []*member{newMember("", o.Clients, l)}
+	if options.Clients != nil {
+		l.members = []*member{newMember("", options.Clients, l)}
 		return l, nil
 	}
-	return l, l.setMembers(o)
+	return l, l.setMembers(options)
 }
 
-func (l *Lock) setMembers(o Options) error {
-	l.generation = max(o.Generation, 1)
-	l.names = slices.Sorted(slices.Values(o.Names))
+func (l *Lock) setMembers(options Options) error {
+	l.generation = max(options.Generation, 1)
+	l.names = slices.Sorted(slices.Values(options.Names))
 	if len(l.names) == 0 {
-		for name := range o.Members {
+		for name := range options.Members {
 			l.names = append(l.names, name)
 		}
 		slices.Sort(l.names)
@@ -133,16 +134,16 @@ func (l *Lock) setMembers(o Options) error {
 		return fault.New(fault.Config, "configure lock %s: a member cluster is listed twice in %s", l.name, strings.Join(l.names, ", "))
 	}
 	for _, name := range l.names {
-		c, ok := o.Members[name]
+		clients, ok := options.Members[name]
 		if !ok {
 			return fault.New(fault.Config, "configure lock %s: no credentials for member cluster %q", l.name, name).
 				Hint("add a context with that name to the member clusters' kubeconfig")
 		}
-		l.members = append(l.members, newMember(name, c, l))
+		l.members = append(l.members, newMember(name, clients, l))
 	}
-	for name, c := range o.Members {
+	for name, clients := range options.Members {
 		if !slices.Contains(l.names, name) {
-			l.retired = append(l.retired, newMember(name, c, l))
+			l.retired = append(l.retired, newMember(name, clients, l))
 		}
 	}
 	slices.SortFunc(l.retired, func(a, b *member) int { return strings.Compare(a.name, b.name) })
@@ -151,18 +152,18 @@ func (l *Lock) setMembers(o Options) error {
 
 func (l *Lock) quorum() int { return kube.Majority(len(l.members)) }
 
-// renewal is how long a holder waits between renewals.
+// renewalInterval is how long a holder waits between renewals.
 func (l *Lock) renewal() time.Duration { return l.ttl / 3 }
 
-// grace is how long a holder relies on the lock without a renewal. It leaves a third of the TTL between the
+// trustPeriod is how long a holder relies on the lock without a renewal. It leaves a third of the TTL between the
 // time when the holder stops and the time when other runs may take over.
 func (l *Lock) grace() time.Duration { return l.ttl * 2 / 3 }
 
 // requestTimeout bounds one API request, so that two renewals can time out and a third can still start before
-// the grace period ends.
+// trustPeriod ends.
 func (l *Lock) requestTimeout() time.Duration { return min(kube.RequestTimeout, l.ttl/8) }
 
-// poll returns the interval at which a waiting run checks the lock. The watch on the lock is not enough,
+// pollInterval returns the interval at which a waiting run checks the lock. The watch on the lock is not enough,
 // because it does not report that the holder's run has ended.
 func (l *Lock) poll() time.Duration { return jitter(min(1500*time.Millisecond, l.ttl/4)) }
 
@@ -174,7 +175,7 @@ func jitter(d time.Duration) time.Duration {
 	return d - d/5 + rand.N(d*2/5)
 }
 
-// ID identifies one hold of a lock by the lock's name and the fencing token, for example "demo-7".
+// ID identifies one acquisition of a lock by the lock's name and the fencing token, for example "demo-7".
 func ID(name string, token int64) string { return fmt.Sprintf("%s-%d", name, token) }
 
 // parseID returns the token of an ID of this lock.
@@ -188,7 +189,7 @@ func (l *Lock) parseID(id string) (int64, error) {
 	return token, nil
 }
 
-// once adds key to set, and reports whether it was absent.
+// addIfAbsent adds key to set, and reports whether it was absent.
 func (l *Lock) once(set map[string]bool, key string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -199,11 +200,11 @@ func (l *Lock) once(set map[string]bool, key string) bool {
 	return true
 }
 
-// forget removes key from set, and reports whether it was present.
+// removeIfPresent removes key from set, and reports whether it was present.
 func (l *Lock) forget(set map[string]bool, key string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	had := set[key]
+	wasPresent := set[key]
 	delete(set, key)
-	return had
+	return wasPresent
 }

@@ -29,8 +29,8 @@ func (l *Lock) newWaiter(ctx context.Context) *waiter {
 
 func (w *waiter) stop() { w.cancel() }
 
-// report logs the holder at the first wait and then every reportEvery.
-func (w *waiter) report(info Info, waited, wait time.Duration) {
+// logHolder logs the holder at the first wait and then every waitLogInterval.
+func (w *waiter) report(info Info, waited, maxWait time.Duration) {
 	now := w.l.clock.Now()
 	if !w.reported.IsZero() && now.Sub(w.reported) < reportEvery {
 		return
@@ -39,32 +39,32 @@ func (w *waiter) report(info Info, waited, wait time.Duration) {
 	w.l.log.Info("waiting for the lock", "id", info.ID, "holder", describeHolder(info.Holder),
 		"operation", info.Holder.Operation, "holderStep", info.Holder.Step,
 		"since", formatTime(info.AcquiredAt), "renewed", formatTime(info.RenewedAt), "expiresIn", info.expiry(),
-		"waited", formatDuration(waited), "left", formatDuration(wait-waited))
+		"waited", formatDuration(waited), "left", formatDuration(maxWait-waited))
 }
 
-// sleep waits until d has passed or ctx ends. If watched is set, it also returns when the lock changes.
-func (w *waiter) sleep(ctx context.Context, d time.Duration, watched bool) error {
-	if watched && !w.watching {
+// sleep waits until d has passed or ctx ends. If wakeOnChange is set, it also returns when the lock changes.
+func (w *waiter) sleep(ctx context.Context, d time.Duration, wakeOnChange bool) error {
+	if wakeOnChange && !w.watching {
 		w.watching = true
 		for _, m := range w.l.members {
 			go w.watch(m)
 		}
 	}
-	t := w.l.clock.NewTimer(d)
-	defer t.Stop()
+	timer := w.l.clock.NewTimer(d)
+	defer timer.Stop()
 	select {
 	case <-ctx.Done():
 		return context.Cause(ctx)
-	case <-t.C():
+	case <-timer.C():
 		return nil
 	case <-w.changed:
 		// All waiting runs get this event together, so add jitter.
-		s := w.l.clock.NewTimer(rand.N(min(50*time.Millisecond, w.l.ttl/50)))
-		defer s.Stop()
+		jitterTimer := w.l.clock.NewTimer(rand.N(min(50*time.Millisecond, w.l.ttl/50)))
+		defer jitterTimer.Stop()
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-s.C():
+		case <-jitterTimer.C():
 			return nil
 		}
 	}
@@ -72,50 +72,50 @@ func (w *waiter) sleep(ctx context.Context, d time.Duration, watched bool) error
 
 // watch signals w.changed when one cluster's lock is released, taken over or deleted. Like any request, a
 // watch ends after kube.RequestTimeout. The first event of the next watch reveals a change in between.
-func (w *waiter) watch(m *member) {
+func (w *waiter) watch(cluster *member) {
 	token := int64(-1)
 	for w.ctx.Err() == nil {
 		selector := fields.OneTermEqualSelector("metadata.name", w.l.name).String()
-		begun := w.l.clock.Now()
-		stream, err := m.objects.Watch(w.ctx, metav1.ListOptions{FieldSelector: selector})
+		startedAt := w.l.clock.Now()
+		stream, err := cluster.objects.Watch(w.ctx, metav1.ListOptions{FieldSelector: selector})
 		if err == nil {
 			token = w.follow(stream, token)
 		}
 		// Back off after a watch that failed or ended early, to spare an overloaded API server.
 		pause := w.l.poll()
-		if err == nil && w.l.clock.Since(begun) > time.Second {
+		if err == nil && w.l.clock.Since(startedAt) > time.Second {
 			pause = jitter(10 * time.Millisecond)
 		}
-		t := w.l.clock.NewTimer(pause)
+		timer := w.l.clock.NewTimer(pause)
 		select {
 		case <-w.ctx.Done():
-		case <-t.C():
+		case <-timer.C():
 		}
-		t.Stop()
+		timer.Stop()
 	}
 }
 
-// follow reads events until the watch ends. It takes and returns the last token seen, which is negative at
-// first.
-func (w *waiter) follow(stream watch.Interface, token int64) int64 {
+// readEvents reads events until the watch ends, and signals every change other than a renewal. It takes and returns the
+// last fencing token seen, which is negative before the first event.
+func (w *waiter) follow(stream watch.Interface, lastToken int64) int64 {
 	defer stream.Stop()
 	for {
 		select {
 		case <-w.ctx.Done():
-			return token
-		case e, open := <-stream.ResultChan():
-			if !open || e.Type == watch.Error {
-				return token
+			return lastToken
+		case event, open := <-stream.ResultChan():
+			if !open || event.Type == watch.Error {
+				return lastToken
 			}
-			u, ok := e.Object.(*unstructured.Unstructured)
+			object, ok := event.Object.(*unstructured.Unstructured)
 			if !ok {
 				continue
 			}
-			now, _, _ := unstructured.NestedInt64(u.Object, "spec", "token")
-			_, held, _ := unstructured.NestedMap(u.Object, "spec", "holder")
-			sameHold := token < 0 || now == token
-			renewed := e.Type != watch.Deleted && held && sameHold
-			token = now
+			currentToken, _, _ := unstructured.NestedInt64(object.Object, "spec", "token")
+			_, hasHolder, _ := unstructured.NestedMap(object.Object, "spec", "holder")
+			sameHolder := lastToken < 0 || currentToken == lastToken
+			renewed := event.Type != watch.Deleted && hasHolder && sameHolder
+			lastToken = currentToken
 			if renewed {
 				continue
 			}

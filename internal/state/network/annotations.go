@@ -8,19 +8,20 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 )
 
-// mergeAnnotations collects Rollcall's annotations from the copies of a network, because a user may set them
-// in any member cluster. If copies disagree, the value that was written last wins.
-func mergeAnnotations(into *metav1.ObjectMeta, copies []*replica) {
-	holders := map[string][]*replica{}
+// mergeAnnotations collects Rollcall's annotations from all copies of a ValidatorNetwork. A network that spans several
+// Kubernetes clusters has one copy in each, and a user may annotate any copy. If copies disagree, the value that was
+// written last wins.
+func mergeAnnotations(target *metav1.ObjectMeta, copies []*replica) {
+	copiesByAnnotation := map[string][]*replica{}
 	for _, c := range copies {
 		for name := range withoutStamp(c.network.Annotations) {
 			if strings.HasPrefix(name, v1alpha1.GroupVersion.Group+"/") {
-				holders[name] = append(holders[name], c)
+				copiesByAnnotation[name] = append(copiesByAnnotation[name], c)
 			}
 		}
 	}
-	for name, all := range holders {
-		latest := best(all, func(c *replica) []int64 { return []int64{c.writtenAt(name, false)} })[0]
-		metav1.SetMetaDataAnnotation(into, name, latest.network.Annotations[name])
+	for name, annotated := range copiesByAnnotation {
+		latest := best(annotated, func(c *replica) []int64 { return []int64{c.writtenAt(name, excludeRunWrites)} })[0]
+		metav1.SetMetaDataAnnotation(target, name, latest.network.Annotations[name])
 	}
 }

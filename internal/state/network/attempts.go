@@ -12,18 +12,22 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// This file maintains status.attempts, which counts the repeated runs of an automatic repair, newest entry
-// first. An operation has an entry for each digest of its inputs, so that a pod that alternates between two
-// states cannot keep resetting the count.
+// This file maintains status.attempts, newest entry first. It counts how often reconcile has run the same automatic
+// repair, so that a repair that keeps failing is delayed and finally reported in the Stalled condition.
+//
+// An operation has one entry for each digest of its inputs. With a single entry, a pod that alternates between two
+// states would keep resetting the count.
 
 const (
 	// maxAttempts is the CRD's limit.
 	maxAttempts = 8
-	// longRun is the duration from which a run counts as having blocked users, because it held the lock.
+	// longRunDuration is the duration from which a run counts as slow. A slow run has held the network's lock, and so
+	// has kept users from running other operations.
 	longRun = 30 * time.Second
 )
 
-// Work identifies a repair. Inputs is a digest of the observed state on which its result depends.
+// RepairID identifies an automatic repair. InputsDigest is a hash of the observed state on which the repair's result
+// depends.
 type Work struct {
 	Operation  string
 	Validators int
@@ -31,22 +35,22 @@ type Work struct {
 }
 
 // AttemptOf returns the entry that counts the earlier runs of a repair. Its count is 0 if the inputs are new.
-func AttemptOf(n *v1alpha1.ValidatorNetwork, w Work) v1alpha1.Attempt {
-	attempt := v1alpha1.Attempt{Operation: w.Operation}
-	if i := indexOfWork(n, w); i >= 0 {
+func AttemptOf(n *v1alpha1.ValidatorNetwork, repair Work) v1alpha1.Attempt {
+	attempt := v1alpha1.Attempt{Operation: repair.Operation}
+	if i := indexOfWork(n, repair); i >= 0 {
 		attempt = n.Status.Attempts[i]
-	} else if newestAttempt(n, w.Operation) < 0 {
-		attempt = prunedAttempt(n, w)
+	} else if newestAttempt(n, repair.Operation) < 0 {
+		attempt = prunedAttempt(n, repair)
 	}
-	attempt.Inputs = w.Inputs
+	attempt.Inputs = repair.Inputs
 	return attempt
 }
 
-// indexOfWork returns the index of a repair's entry, or -1. An entry without inputs also matches: a first
-// failure is recorded without them, and is attributed to the state that the failed run left behind.
-func indexOfWork(n *v1alpha1.ValidatorNetwork, w Work) int {
+// indexOfRepairAttempt returns the index of a repair's entry in status.attempts, or -1. An entry without inputs also
+// matches. A first failure is recorded without inputs, and is attributed to the state that the failed run left behind.
+func indexOfWork(n *v1alpha1.ValidatorNetwork, repair Work) int {
 	return slices.IndexFunc(n.Status.Attempts, func(a v1alpha1.Attempt) bool {
-		return a.Operation == w.Operation && (a.Inputs == w.Inputs || a.Inputs == "")
+		return a.Operation == repair.Operation && (a.Inputs == repair.Inputs || a.Inputs == "")
 	})
 }
 
@@ -54,12 +58,12 @@ func newestAttempt(n *v1alpha1.ValidatorNetwork, operation string) int {
 	return slices.IndexFunc(n.Status.Attempts, func(a v1alpha1.Attempt) bool { return a.Operation == operation })
 }
 
-// prunedAttempt reconstructs an entry from the operation history, because the CRD of an earlier release prunes
-// status.attempts. Otherwise such an installation would repeat a failing repair without a backoff.
-func prunedAttempt(n *v1alpha1.ValidatorNetwork, w Work) v1alpha1.Attempt {
-	attempt := v1alpha1.Attempt{Operation: w.Operation}
+// attemptFromHistory reconstructs an entry from the operation history. It is needed with the CRD of an earlier release,
+// which prunes status.attempts. Such an installation would otherwise repeat a failing repair without a backoff.
+func prunedAttempt(n *v1alpha1.ValidatorNetwork, repair Work) v1alpha1.Attempt {
+	attempt := v1alpha1.Attempt{Operation: repair.Operation}
 	for _, op := range Operations(n) {
-		if op.Type != w.Operation || op.Phase != v1alpha1.OperationFailed || int(op.Validators) != w.Validators {
+		if op.Type != repair.Operation || op.Phase != v1alpha1.OperationFailed || int(op.Validators) != repair.Validators {
 			break
 		}
 		attempt.Count++
@@ -74,30 +78,32 @@ func prunedAttempt(n *v1alpha1.ValidatorNetwork, w Work) v1alpha1.Attempt {
 	return attempt
 }
 
-// BeginAttempt selects the entry that counts the next run of a repair, and reports whether the status has
-// changed. A first run needs no entry.
-func BeginAttempt(n *v1alpha1.ValidatorNetwork, w Work) bool {
+// BeginAttempt moves a repair's entry to the front of status.attempts, where the result of the next run is counted. It
+// reports whether the status has changed. A first run needs no entry.
+func BeginAttempt(n *v1alpha1.ValidatorNetwork, repair Work) bool {
 	last := n.Status.LastOperation
-	repeats := newestAttempt(n, w.Operation) >= 0 || last != nil && last.Type == w.Operation
-	i := indexOfWork(n, w)
-	selected := i == 0 && n.Status.Attempts[0].Inputs == w.Inputs
-	if !repeats || selected {
+	isRepeat := newestAttempt(n, repair.Operation) >= 0 || last != nil && last.Type == repair.Operation
+	i := indexOfWork(n, repair)
+	alreadyAtFront := i == 0 && n.Status.Attempts[0].Inputs == repair.Inputs
+	if !isRepeat || alreadyAtFront {
 		return false
 	}
-	putAttempt(n, i, AttemptOf(n, w))
+	putAttempt(n, i, AttemptOf(n, repair))
 	return true
 }
 
-// putAttempt makes an entry the newest, in place of the entry at an index; -1 replaces none.
-func putAttempt(n *v1alpha1.ValidatorNetwork, replaced int, a v1alpha1.Attempt) {
-	all := n.Status.Attempts
-	if replaced >= 0 {
-		all = slices.Delete(all, replaced, replaced+1)
+// putAttempt inserts an entry at the front of status.attempts, and removes the entry at replacedIndex unless that is
+// -1.
+func putAttempt(n *v1alpha1.ValidatorNetwork, replacedIndex int, attempt v1alpha1.Attempt) {
+	attempts := n.Status.Attempts
+	if replacedIndex >= 0 {
+		attempts = slices.Delete(attempts, replacedIndex, replacedIndex+1)
 	}
-	all = slices.Insert(all, 0, a)
-	n.Status.Attempts = all[:min(len(all), maxAttempts)]
+	attempts = slices.Insert(attempts, 0, attempt)
+	n.Status.Attempts = attempts[:min(len(attempts), maxAttempts)]
 }
 
+// countRun adds a finished run to the newest entry of its operation. A success after failures starts a new count.
 func countRun(n *v1alpha1.ValidatorNetwork, run v1alpha1.Attempt, now time.Time) {
 	run.Count, run.FinishedAt = 1, new(metav1.NewTime(now))
 	i := newestAttempt(n, run.Operation)
@@ -116,14 +122,14 @@ func ranLong(op *v1alpha1.Operation, now time.Time) bool {
 	return op.StartedAt != nil && now.Sub(op.StartedAt.Time) >= longRun
 }
 
-// CountFailure is called after Fail, and counts the last operation as a failed attempt.
+// CountFailure is called after FailOperation, and counts the last operation as a failed attempt.
 func CountFailure(n *v1alpha1.ValidatorNetwork, code fault.Code, now time.Time) {
 	op := n.Status.LastOperation
-	waited := code == fault.TimedOut || code != fault.Transient && ranLong(op, now)
-	countRun(n, v1alpha1.Attempt{Operation: op.Type, Reason: code.String(), Message: op.Message, Waited: waited}, now)
+	wasSlow := code == fault.TimedOut || code != fault.Transient && ranLong(op, now)
+	countRun(n, v1alpha1.Attempt{Operation: op.Type, Reason: code.String(), Message: op.Message, Waited: wasSlow}, now)
 }
 
-// CountSuccess is called after Succeed for a repair. A success counts too, because only the next
+// CountSuccess is called after CompleteOperation for a repair. A success counts too, because only the next
 // reconciliation shows whether the repair has helped.
 func CountSuccess(n *v1alpha1.ValidatorNetwork, now time.Time) {
 	if op := n.Status.LastOperation; op != nil && newestAttempt(n, op.Type) >= 0 {
@@ -131,9 +137,9 @@ func CountSuccess(n *v1alpha1.ValidatorNetwork, now time.Time) {
 	}
 }
 
-// FailBeforeLock counts a repair that failed before it acquired the lock, and sets Stalled if it was refused.
-// For other failures, reconcile sets Stalled once they repeat. It returns false while another run holds the
-// lock.
+// RecordFailureBeforeLock counts a repair that failed before it acquired the lock. If a safety check refused the
+// repair, it also sets the Stalled condition. For other failures, reconcile sets Stalled once they repeat. While
+// another run holds the lock, nothing is recorded and the result is false.
 func FailBeforeLock(n *v1alpha1.ValidatorNetwork, operation string, code fault.Code, message remedy.Advice, now time.Time) bool {
 	if n.Status.LockHolder != "" {
 		return false
@@ -149,14 +155,16 @@ func FailBeforeLock(n *v1alpha1.ValidatorNetwork, operation string, code fault.C
 // does not cover.
 func ResetAttempts(n *v1alpha1.ValidatorNetwork) { n.Status.Attempts = nil }
 
-// ReviewAttempts drops the entries of the operations that are no longer needed, and sets or clears Stalled for a
-// repair that keeps failing. It reports whether the status has changed.
-func ReviewAttempts(n *v1alpha1.ValidatorNetwork, needed []string, stalled remedy.Advice) bool {
-	last, before := n.Status.LastOperation, len(n.Status.Attempts)
+// PruneAttempts drops the entries of the operations that are no longer needed. It sets the Stalled condition with
+// stalledAdvice, for a repair that keeps failing, or clears it if stalledAdvice is empty. It reports whether the status
+// has changed.
+func ReviewAttempts(n *v1alpha1.ValidatorNetwork, neededOperations []string, stalledAdvice remedy.Advice) bool {
+	last, countBefore := n.Status.LastOperation, len(n.Status.Attempts)
 	n.Status.Attempts = slices.DeleteFunc(n.Status.Attempts, func(a v1alpha1.Attempt) bool {
-		failedLast := last != nil && last.Type == a.Operation && last.Phase == v1alpha1.OperationFailed // see prunedAttempt
-		return !failedLast && !slices.Contains(needed, a.Operation)
+		// Keep the entry of the last failed operation, or attemptFromHistory would reconstruct it.
+		failedLast := last != nil && last.Type == a.Operation && last.Phase == v1alpha1.OperationFailed
+		return !failedLast && !slices.Contains(neededOperations, a.Operation)
 	})
-	changed := setUnlessTaken(n, v1alpha1.ConditionStalled, !stalled.Empty(), v1alpha1.ReasonRepairStalled, stalled)
-	return changed || len(n.Status.Attempts) != before
+	changed := setUnlessTaken(n, v1alpha1.ConditionStalled, !stalledAdvice.Empty(), v1alpha1.ReasonRepairStalled, stalledAdvice)
+	return changed || len(n.Status.Attempts) != countBefore
 }

@@ -8,10 +8,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// BegunCount returns the validator count of an unfinished operation that the run has already
-// recorded. A later pod of the same run must keep that count: the desired count may have changed
-// since, or was withdrawn when the first pod failed.
-func BegunCount(n *v1alpha1.ValidatorNetwork, runUID string) (count int, begun bool) {
+// This file checks and explains the desired number of validators, called the count.
+
+// CountOfUnfinishedRun returns the validator count of an unfinished operation that the given run (a Workflow, Job or
+// Pod) has already recorded. A later pod of the same run must keep that count, because the desired count may have
+// changed since, or may have been withdrawn when the first pod failed.
+func BegunCount(n *v1alpha1.ValidatorNetwork, runUID string) (count int, found bool) {
 	op := n.Status.LastOperation
 	if op == nil || op.Run.UID != runUID || op.Phase == v1alpha1.OperationSucceeded {
 		return 0, false
@@ -21,35 +23,38 @@ func BegunCount(n *v1alpha1.ValidatorNetwork, runUID string) (count int, begun b
 
 // CheckCount checks a run's validator count against the network's safety limits.
 func CheckCount(n *v1alpha1.ValidatorNetwork, count int) error {
-	switch s := n.Spec.Safety; {
+	switch limits := n.Spec.Safety; {
 	case count == 0:
 		return fault.New(fault.Config, "ValidatorNetwork %s/%s has no desired validator count", n.Namespace, n.Name).
 			Hint("%s", remedy.Kubectl("scale vnet/%s --replicas=N", n.Name).In(n.Namespace))
-	case count > int(s.MaxValidators):
-		return fault.New(fault.Config, "%d validators are above the limit of %d", count, s.MaxValidators).Hint("%s", adviseLimit(n, count))
-	case count < int(s.MinValidators):
-		return fault.New(fault.Config, "%d validators are below the safety minimum of %d", count, s.MinValidators).
-			Hint("request at least %d, or %s of ValidatorNetwork %s/%s", s.MinValidators, remedy.Field("lower", "spec.safety.minValidators"), n.Namespace, n.Name)
+	case count > int(limits.MaxValidators):
+		return fault.New(fault.Config, "%d validators are above the limit of %d", count, limits.MaxValidators).Hint("%s", adviseLimit(n, count))
+	case count < int(limits.MinValidators):
+		return fault.New(fault.Config, "%d validators are below the safety minimum of %d", count, limits.MinValidators).
+			Hint("request at least %d, or %s of ValidatorNetwork %s/%s",
+				limits.MinValidators, remedy.Field("lower", "spec.safety.minValidators"), n.Namespace, n.Name)
 	}
 	return nil
 }
 
-// adviseLimit returns the advice for a count above spec.safety.maxValidators. The validators in status.roster
-// already have keys, so it suggests add-candidate only for the first validator that is not listed there.
+// adviceForCountAboveLimit returns the advice for a count above spec.safety.maxValidators. A validator in status.roster
+// already has keys, so raising the limit is enough for it. If the count needs a validator that is not listed there, the
+// advice also suggests the command add-candidate.
 func adviseLimit(n *v1alpha1.ValidatorNetwork, count int) remedy.Advice {
 	order := roster.OrderOf(n)
 	for size := int(n.Spec.Safety.MaxValidators); size < count; size++ {
 		if next := order.Next(size); Entry(n, next) == nil {
-			raise := remedy.New("%s, or raise spec.safety.maxValidators of ValidatorNetwork %s/%s", remedy.ChooseCount.As("request fewer"), n.Namespace, n.Name)
-			return order.OrAddCandidate(raise, next)
+			raiseLimit := remedy.New("%s, or raise spec.safety.maxValidators of ValidatorNetwork %s/%s",
+				remedy.ChooseCount.As("request fewer"), n.Namespace, n.Name)
+			return order.OrAddCandidate(raiseLimit, next)
 		}
 	}
 	patch := remedy.Kubectl(`patch vnet %s --type merge -p '{"spec":{"safety":{"maxValidators":%d}}}'`, n.Name, count).In(n.Namespace)
 	return remedy.New("%s, or raise spec.safety.maxValidators, in the network's manifest or with: %s", remedy.ChooseCount.As("request fewer"), patch)
 }
 
-// countSetter returns the operation that has made count the desired count; nil if the history does not show it.
-// Later operations, such as a roll or a repair, record the same count.
+// operationThatSetCount returns the scaling operation that has made count the desired count; nil if the history does
+// not show it. It skips later operations, such as a rolling restart or a repair, which only repeat that count.
 func countSetter(n *v1alpha1.ValidatorNetwork, count int32) (setter *v1alpha1.Operation) {
 	for _, op := range Operations(n) {
 		failed := op.Phase == v1alpha1.OperationFailed

@@ -6,8 +6,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 )
 
-// EditSpec changes the spec as the lock holder with the given fencing token. Use SetWanted for the desired
-// count.
+// EditSpec changes the spec as the lock holder with the given fencing token. Use SetMembership to change the desired
+// number of validators.
 func (s *Store) EditSpec(ctx context.Context, token int64, edit func(*v1alpha1.ValidatorNetworkSpec)) error {
 	_, err := s.update(ctx, token, statusAndSpec, func(n *v1alpha1.ValidatorNetwork) bool {
 		edit(&n.Spec)

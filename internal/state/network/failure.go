@@ -8,17 +8,19 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// The limits of a failure record, which each entry of the history may have.
+// The size limits of an operation's failure details. They are small, because each entry of the history may have such
+// details.
 const (
 	maxFailedValidators = 32
 	maxAwaited          = 256
 )
 
-// Classify is called after Fail. It records what the failed operation was waiting for, and for which
-// validators.
-func Classify(n *v1alpha1.ValidatorNetwork, s fault.Subject) {
-	f := n.Status.LastOperation.Failure
-	f.Awaited, f.Validators = fault.Shorten(s.Awaited, maxAwaited), s.Validators[:min(len(s.Validators), maxFailedValidators)]
+// RecordFailureSubject is called after FailOperation. It records what the failed operation was waiting for, and which
+// validators it concerned.
+func Classify(n *v1alpha1.ValidatorNetwork, subject fault.Subject) {
+	failure := n.Status.LastOperation.Failure
+	failure.Awaited = fault.Shorten(subject.Awaited, maxAwaited)
+	failure.Validators = subject.Validators[:min(len(subject.Validators), maxFailedValidators)]
 }
 
 // failureOf returns an operation's failure details. It returns nil if an older CRD has pruned them, or if an
@@ -30,11 +32,11 @@ func failureOf(op v1alpha1.Operation) *v1alpha1.Failure {
 	return op.Failure
 }
 
-// FailedFor reports whether an operation has failed because of a validator. Without failure details, it
+// FailedBecauseOf reports whether an operation has failed because of a validator. Without failure details, it
 // searches the operation's message for title, the validator's name as messages print it.
 func FailedFor(op v1alpha1.Operation, name, title string) bool {
-	if f := failureOf(op); f != nil {
-		return slices.Contains(f.Validators, name)
+	if failure := failureOf(op); failure != nil {
+		return slices.Contains(failure.Validators, name)
 	}
 	return strings.Contains(" "+strings.ReplaceAll(op.Message, ",", " "), " "+title+" ")
 }

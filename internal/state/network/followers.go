@@ -9,10 +9,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file maintains status.followers. A follower is a full node that signs for no validator, and a
-// transition is a restart in progress.
+// This file maintains status.followers. A follower is a full node that signs for no validator, such as a sentry. A
+// transition is the status record of a pod restart in progress. An ordinal is a chain node's index in the network.
 
-// Follower returns the status of a follower; nil if it has none.
+// FollowerStatusOf returns the status of a follower; nil if it has none.
 func Follower(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.FollowerStatus {
 	name := roster.FollowerName(n, ordinal)
 	if i := slices.IndexFunc(n.Status.Followers, func(f v1alpha1.FollowerStatus) bool { return f.Name == name }); i >= 0 {
@@ -21,27 +21,29 @@ func Follower(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.FollowerStatu
 	return nil
 }
 
-// listFollowers makes status.followers match the spec. A removed follower's transition is dropped with its
+// syncFollowerEntries makes status.followers match the spec. A removed follower's transition is dropped with its
 // entry.
 func listFollowers(n *v1alpha1.ValidatorNetwork) {
-	var all []v1alpha1.FollowerStatus
-	for _, o := range roster.FollowersOf(n) {
-		all = append(all, *cmp.Or(Follower(n, o), &v1alpha1.FollowerStatus{Name: roster.FollowerName(n, o)}))
+	var entries []v1alpha1.FollowerStatus
+	for _, ordinal := range roster.FollowersOf(n) {
+		entries = append(entries, *cmp.Or(Follower(n, ordinal), &v1alpha1.FollowerStatus{Name: roster.FollowerName(n, ordinal)}))
 	}
-	n.Status.Followers = all
+	n.Status.Followers = entries
 }
 
-func recordFollowers(n *v1alpha1.ValidatorNetwork, c *census.Census) {
+// recordFollowers records from a census (the observed state of the pods and the chain) whether each follower keeps up
+// with the chain.
+func recordFollowers(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
 	listFollowers(n)
-	for _, v := range c.Followers() {
-		if f := Follower(n, v.Ordinal); f != nil {
-			f.Following = c.Health(v).State != census.Down
+	for _, follower := range observed.Followers() {
+		if status := Follower(n, follower.Ordinal); status != nil {
+			status.Following = observed.Health(follower).State != census.Down
 		}
 	}
 }
 
-// InBlockingTransition is like InTransition, but omits followers whose transition is stalled, because they
-// block no validator.
+// NodesInBlockingTransition returns the chain nodes that have a transition. It omits a follower whose transition is
+// stalled (waits for a user), because that follower blocks no validator.
 func InBlockingTransition(n *v1alpha1.ValidatorNetwork) roster.Ordinals {
-	return slices.DeleteFunc(InTransition(n), func(o int) bool { return roster.IsFollower(o) && Transition(n, o).Stalled != "" })
+	return slices.DeleteFunc(InTransition(n), func(ordinal int) bool { return roster.IsFollower(ordinal) && Transition(n, ordinal).Stalled != "" })
 }

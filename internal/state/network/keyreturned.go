@@ -16,8 +16,8 @@ func KeyReturned(n *v1alpha1.ValidatorNetwork) string {
 	return ""
 }
 
-// SetKeyReturned sets the KeyReturned and Ready conditions, and reports whether they have changed. An empty
-// message clears KeyReturned. Ready then stays false until the chain is checked again.
+// SetKeyReturned sets the KeyReturned and Ready conditions, and reports whether they have changed. An empty message
+// clears KeyReturned. Ready then stays false until the chain is checked again.
 func SetKeyReturned(n *v1alpha1.ValidatorNetwork, message string) (changed bool) {
 	message = clip(message)
 	if message == KeyReturned(n) {
@@ -28,18 +28,18 @@ func SetKeyReturned(n *v1alpha1.ValidatorNetwork, message string) (changed bool)
 	} else {
 		condition(n, v1alpha1.ConditionKeyReturned, true, v1alpha1.ReasonKeyReturned, message)
 	}
-	if c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady); c == nil || !chainIsDown(c.Reason) {
+	if ready := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady); ready == nil || !chainIsDown(ready.Reason) {
 		SetReady(n, false, ReasonUnverified, "the chain has not been checked since the returned key was removed")
 	}
 	return true
 }
 
-// SetReady sets the Ready condition. A true KeyReturned condition overrides the arguments, because a check of
-// the chain does not detect a returned key. The reasons for a halted or unreachable chain are never
-// overridden, because an alert depends on them.
+// SetReady sets the Ready condition. While the KeyReturned condition is true, Ready is false with that reason, whatever
+// the arguments are, because a check of the chain does not detect a returned key. The exception is a reason for a
+// halted or unreachable chain, which is kept because an alert depends on it.
 func SetReady(n *v1alpha1.ValidatorNetwork, ready bool, reason, message string) {
-	if returned := KeyReturned(n); returned != "" && !chainIsDown(reason) {
-		ready, reason, message = false, v1alpha1.ReasonKeyReturned, returned
+	if keyMessage := KeyReturned(n); keyMessage != "" && !chainIsDown(reason) {
+		ready, reason, message = false, v1alpha1.ReasonKeyReturned, keyMessage
 	}
 	condition(n, v1alpha1.ConditionReady, ready, reason, message)
 }

@@ -18,59 +18,61 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/laggard"
 )
 
-// This file reads a network from a majority of its member clusters.
+// This file reads a network that spans several Kubernetes clusters, its member clusters. Each has a copy (replica) of
+// the ValidatorNetwork, and a read needs a majority of them.
 
-// readMembers completes a read that began with this process's own copy.
-func (s *Store) readMembers(ctx context.Context, own replica, members map[string]*kube.Clients) (*record, error) {
+// readMembers reads and merges the copies in the member clusters. local is the copy in this process's cluster, which
+// has been read already. If a copy has a newer list of member clusters, the clusters of that list are read too.
+func (s *Store) readMembers(ctx context.Context, local replica, members map[string]*kube.Clients) (*record, error) {
 	s.forget()
 	names := append(slices.Collect(maps.Keys(members)), s.cluster)
 	var generation int64
-	if own.network != nil {
-		names, generation = own.network.Spec.Clusters.Names, own.network.Spec.Clusters.Generation
+	if local.network != nil {
+		names, generation = local.network.Spec.Clusters.Names, local.network.Spec.Clusters.Generation
 	}
-	r, replicas := &record{own: own}, map[string]replica{}
+	result, replicas := &record{own: local}, map[string]replica{}
 	for {
 		names = slices.Compact(slices.Sorted(slices.Values(names)))
-		if err := s.ask(ctx, own, names, members, replicas); err != nil {
+		if err := s.ask(ctx, local, names, members, replicas); err != nil {
 			return nil, err
 		}
-		r.listSource = newestList(own, replicas)
-		if r.listSource.listGeneration() <= generation {
+		result.listSource = newestList(local, replicas)
+		if result.listSource.listGeneration() <= generation {
 			break
 		}
-		generation, names = r.listSource.listGeneration(), r.listSource.network.Spec.Clusters.Names
+		generation, names = result.listSource.listGeneration(), result.listSource.network.Spec.Clusters.Names
 	}
 	for _, name := range names {
-		r.replicas = append(r.replicas, replicas[name])
+		result.replicas = append(result.replicas, replicas[name])
 	}
-	if err := s.checkMajority(r.replicas); err != nil {
+	if err := s.checkMajority(result.replicas); err != nil {
 		return nil, err
 	}
-	found := slices.ContainsFunc(r.replicas, func(c replica) bool { return c.sections != nil })
-	if !found && own.err == nil {
+	found := slices.ContainsFunc(result.replicas, func(c replica) bool { return c.sections != nil })
+	if !found && local.err == nil {
 		return nil, fault.New(fault.Config, "read network %s: none of the member clusters %s has it", s.name, strings.Join(names, ", ")).
 			Hint("add this cluster to spec.clusters.names, or create the ValidatorNetwork in a member")
 	}
 	if !found {
-		return nil, explain(own.err, "get", s.clients.Namespace, s.name)
+		return nil, explain(local.err, "get", s.clients.Namespace, s.name)
 	}
-	if err := r.merge(s.upgrades); err != nil {
+	if err := result.merge(s.upgrades); err != nil {
 		return nil, err
 	}
-	s.remember(r)
-	return r, nil
+	s.remember(result)
+	return result, nil
 }
 
-// ask reads the network from those of the named clusters that are not in replicas yet, and adds their
+// fetchReplicas reads the network from those of the named clusters that are not in replicas yet, and adds their
 // responses.
-func (s *Store) ask(ctx context.Context, own replica, names []string, members map[string]*kube.Clients, replicas map[string]replica) error {
+func (s *Store) ask(ctx context.Context, local replica, names []string, members map[string]*kube.Clients, replicas map[string]replica) error {
 	var pending []string
-	need := kube.Majority(len(names))
+	stillNeeded := kube.Majority(len(names))
 	for _, name := range names {
-		switch _, asked := replicas[name]; {
-		case asked:
+		switch _, alreadyRead := replicas[name]; {
+		case alreadyRead:
 		case name == s.cluster:
-			replicas[name] = own
+			replicas[name] = local
 			if members[name] != nil && !s.named.Load() {
 				pending = append(pending, name)
 			}
@@ -82,42 +84,45 @@ func (s *Store) ask(ctx context.Context, own replica, names []string, members ma
 			replicas[name] = replica{cluster: name, err: fault.New(fault.Transient, "no response within %s after the majority responded", kube.Straggle)}
 		}
 		if replicas[name].err == nil {
-			need--
+			stillNeeded--
 		}
 	}
 	read := func(ctx context.Context, name string) replica { return s.replica(ctx, name, members[name]) }
-	enough := afterMajority(need, func(r replica) bool { return r.err == nil && r.cluster != s.cluster })
-	for _, r := range laggard.Gather(ctx, &s.laggards, s.clients.Timeout(), pending, read, enough) {
+	gracePeriod := afterMajority(stillNeeded, func(r replica) bool { return r.err == nil && r.cluster != s.cluster })
+	for _, r := range laggard.Gather(ctx, &s.laggards, s.clients.Timeout(), pending, read, gracePeriod) {
 		if r.cluster != s.cluster {
-			replicas[r.cluster] = sameChain(own, r)
-		} else if err := s.checkOwnName(ctx, own, r); err != nil {
+			replicas[r.cluster] = sameChain(local, r)
+		} else if err := s.checkOwnName(ctx, local, r); err != nil {
 			return err
 		}
 	}
 	return ctx.Err()
 }
 
-// sameChain returns r, or a failed response if r is an unrelated network with the same name.
-func sameChain(own, r replica) replica {
-	if own.network == nil || r.network == nil || own.network.Spec.Chain.ChainID == r.network.Spec.Chain.ChainID {
-		return r
+// requireSameChain returns remote, or a failed response if remote is an unrelated network that has the same name but
+// another chain ID.
+func sameChain(local, remote replica) replica {
+	if local.network == nil || remote.network == nil || local.network.Spec.Chain.ChainID == remote.network.Spec.Chain.ChainID {
+		return remote
 	}
-	return replica{cluster: r.cluster, err: apierrors.NewBadRequest(fmt.Sprintf("it describes chain %s instead of %s", r.network.Spec.Chain.ChainID, own.network.Spec.Chain.ChainID))}
+	return replica{cluster: remote.cluster, err: apierrors.NewBadRequest(fmt.Sprintf("it describes chain %s instead of %s",
+		remote.network.Spec.Chain.ChainID, local.network.Spec.Chain.ChainID))}
 }
 
-// checkOwnName verifies that the kubeconfig context with this cluster's name leads to this cluster. own was
-// read with this process's client, and named through that context. Their UIDs must match.
-func (s *Store) checkOwnName(ctx context.Context, own, named replica) error {
-	if named.answered() && own.uid() != named.uid() {
-		own = s.replica(ctx, s.cluster, s.clients) // it may have been created or deleted between the reads
+// checkLocalClusterName verifies that the kubeconfig context with this cluster's name leads to this cluster. local was
+// read with this process's client, and viaContext through that context. Their UIDs must match.
+func (s *Store) checkOwnName(ctx context.Context, local, viaContext replica) error {
+	if viaContext.answered() && local.uid() != viaContext.uid() {
+		local = s.replica(ctx, s.cluster, s.clients) // it may have been created or deleted between the reads
 	}
 	switch {
-	case !named.answered() || !own.answered():
-	case own.uid() != named.uid():
-		return fault.New(fault.Config, "read network %s: this cluster is configured as member %s, but the context %[2]s leads to another cluster", s.name, s.cluster).
+	case !viaContext.answered() || !local.answered():
+	case local.uid() != viaContext.uid():
+		return fault.New(fault.Config, "read network %s: this cluster is configured as member %s, but the context %[2]s leads to another cluster",
+			s.name, s.cluster).
 			Hint("correct the name in ConfigMap rollcall-cluster or ROLLCALL_CLUSTER, or the context: %s", remedy.AddCluster(s.cluster))
 	default:
-		s.named.Store(own.network != nil)
+		s.named.Store(local.network != nil)
 	}
 	return nil
 }
@@ -125,7 +130,7 @@ func (s *Store) checkOwnName(ctx context.Context, own, named replica) error {
 // checkMajority returns an error unless a majority of distinct clusters has answered.
 func (s *Store) checkMajority(replicas []replica) error {
 	var errs []error
-	code, empty, seen := fault.Transient, 0, map[types.UID]string{}
+	code, withoutCopy, clusterByUID := fault.Transient, 0, map[types.UID]string{}
 	for _, c := range replicas {
 		switch {
 		case !c.answered():
@@ -135,28 +140,30 @@ func (s *Store) checkMajority(replicas []replica) error {
 			}
 			errs = append(errs, fmt.Errorf("cluster %s: %w", c.cluster, err))
 		case c.network == nil:
-			empty++
-		case seen[c.uid()] != "":
-			return fault.New(fault.Config, "read network %s: the members %s and %s are the same cluster", s.name, seen[c.uid()], c.cluster).
+			withoutCopy++
+		case clusterByUID[c.uid()] != "":
+			return fault.New(fault.Config, "read network %s: the members %s and %s are the same cluster", s.name, clusterByUID[c.uid()], c.cluster).
 				Hint("give each member the context of its own cluster: %s", remedy.AddClusterAt("NAME", "URL"))
 		case c.uid() != "":
-			seen[c.uid()] = c.cluster
+			clusterByUID[c.uid()] = c.cluster
 		}
 	}
-	// Without an object UID, two members cannot be shown to be distinct clusters, so all without a copy count
-	// as one.
-	all, need, uncounted := len(replicas), kube.Majority(len(replicas)), max(empty-1, 0)
-	if len(errs) == 0 || all-len(errs)-uncounted >= need {
+	// Only the UIDs of their copies prove that two members are different clusters. All members without a copy therefore
+	// count as one cluster.
+	total, majority, uncounted := len(replicas), kube.Majority(len(replicas)), max(withoutCopy-1, 0)
+	if len(errs) == 0 || total-len(errs)-uncounted >= majority {
 		return nil
 	}
-	err := fault.New(code, "read network %s: %d of %d member clusters did not respond, %d are required", s.name, len(errs), all, min(all, need+uncounted)).Wrap(errors.Join(errs...))
+	err := fault.New(code, "read network %s: %d of %d member clusters did not respond, %d are required",
+		s.name, len(errs), total, min(total, majority+uncounted)).
+		Wrap(errors.Join(errs...))
 	if code == fault.Transient {
 		return err.Hint("%s when the clusters are reachable; their validators may still be signing", remedy.CommandAgain)
 	}
 	return err
 }
 
-// newestList returns a copy with the newest member list.
+// withNewestClusterList returns a copy with the newest member list.
 func newestList(newest replica, replicas map[string]replica) replica {
 	for _, name := range slices.Sorted(maps.Keys(replicas)) {
 		if r := replicas[name]; r.listGeneration() > newest.listGeneration() {
@@ -166,6 +173,7 @@ func newestList(newest replica, replicas map[string]replica) replica {
 	return newest
 }
 
+// listGeneration returns the version of the copy's list of member clusters, or -1 if it has no list.
 func (r *replica) listGeneration() int64 {
 	if r.network == nil || r.network.Spec.Clusters == nil {
 		return -1
@@ -180,17 +188,17 @@ func (r *replica) uid() types.UID {
 	return r.network.UID
 }
 
-// afterMajority returns a function for laggard.Gather that starts the grace period for slower clusters once
+// graceAfterMajority returns a function for laggard.Gather that starts the grace period for slower clusters once
 // need responses have succeeded.
-func afterMajority[T any](need int, succeeded func(T) bool) func([]T) <-chan time.Time {
-	return func(ts []T) <-chan time.Time {
-		n := 0
-		for _, t := range ts {
-			if succeeded(t) {
-				n++
+func afterMajority[T any](required int, succeeded func(T) bool) func([]T) <-chan time.Time {
+	return func(responses []T) <-chan time.Time {
+		successes := 0
+		for _, response := range responses {
+			if succeeded(response) {
+				successes++
 			}
 		}
-		if n < need {
+		if successes < required {
 			return nil
 		}
 		return time.After(kube.Straggle)

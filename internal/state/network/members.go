@@ -10,6 +10,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
+// This file records which validators the network should have. The members are the validators that should be staked. A
+// retired validator was removed by name, and stays out whatever the desired count is. An ordinal is a validator's index
+// in the network, and status.roster lists the validators with their observed state.
+
 // Membership lists by name the validators that should be staked (the members), and those that are retired.
 type Membership struct {
 	Members []string
@@ -17,12 +21,12 @@ type Membership struct {
 }
 
 // MembershipOf returns the membership in which the given validators are the members.
-func MembershipOf(o roster.Order, members roster.Ordinals) Membership {
-	return Membership{Members: o.Names(members), Retired: o.RetiredNames()}
+func MembershipOf(order roster.Order, members roster.Ordinals) Membership {
+	return Membership{Members: order.Names(members), Retired: order.RetiredNames()}
 }
 
-// adoptMembers fills an empty status.members if the result is unambiguous: an earlier release accepted the
-// members, or exactly the first validators have a stake.
+// inferMembers fills an empty status.members if the result is unambiguous. That is the case if an earlier release has
+// recorded the members in another form, or if the staked validators are exactly those with the lowest ordinals.
 func adoptMembers(n *v1alpha1.ValidatorNetwork) (changed bool) {
 	if len(n.Status.Members) > 0 || n.Status.Wanted == 0 {
 		return false
@@ -38,28 +42,28 @@ func adoptMembers(n *v1alpha1.ValidatorNetwork) (changed bool) {
 	return true
 }
 
-// stakedInOrder returns the roster's validators with a stake, or nil if one of them follows a
-// validator that has none and is not retired.
+// leadingStakedNames returns the names of the staked validators in status.roster. It returns nil if there is a gap: a
+// validator with a lower ordinal that has no stake and is not retired.
 func stakedInOrder(n *v1alpha1.ValidatorNetwork) (names []string) {
-	o := roster.OrderOf(n)
+	order := roster.OrderOf(n)
 	var staked, unstaked roster.Ordinals
-	for _, e := range n.Status.Roster {
-		switch chain.Status(e.State) {
+	for _, entry := range n.Status.Roster {
+		switch chain.Status(entry.State) {
 		case chain.Bonded, chain.Waiting, chain.Jailed, chain.Moved:
-			staked = append(staked, int(e.Ordinal))
+			staked = append(staked, int(entry.Ordinal))
 		default:
-			unstaked = append(unstaked, int(e.Ordinal))
+			unstaked = append(unstaked, int(entry.Ordinal))
 		}
 	}
-	staked = slices.DeleteFunc(staked, o.IsRetired)
-	unstaked = slices.DeleteFunc(unstaked.And(o.Listed().Without(staked)), o.IsRetired)
+	staked = slices.DeleteFunc(staked, order.IsRetired)
+	unstaked = slices.DeleteFunc(unstaked.And(order.Listed().Without(staked)), order.IsRetired)
 	if len(staked) == 0 || len(unstaked.Below(staked[len(staked)-1])) > 0 {
 		return nil
 	}
-	return o.Names(staked)
+	return order.Names(staked)
 }
 
-// Request is a user's edit of the desired count and the retired validators.
+// MembershipEdit is a user's edit of the desired count and the retired validators.
 type Request struct {
 	Wanted  int32    `json:"wanted"`
 	Retired []string `json:"retired"`
@@ -67,79 +71,82 @@ type Request struct {
 
 // Apply makes the edit in a copy of the network that is held in memory.
 func (r Request) Apply(n *v1alpha1.ValidatorNetwork) {
-	// An absent list would fall back to status.retired.
+	// The list must not be nil, because an absent spec.retired falls back to status.retired.
 	n.Spec.Wanted, n.Spec.Retired = r.Wanted, append([]string{}, r.Retired...)
-	n.ManagedFields = nil // the count is the user's, whichever tool wrote the field before
+	// Without field managers, the count is treated as a user's request, whichever tool wrote the field before.
+	n.ManagedFields = nil
 }
 
-// Request writes a user's edit into the spec in one write, without the lock. decide computes
-// the edit from the current network, and is called again after a conflict. With several
-// clusters it writes to a majority.
+// EditMembership writes a user's edit into the spec in one write, without the lock. decide computes the edit from the
+// current network, and is called again after a conflict. If the network spans several Kubernetes clusters, the edit is
+// written to a majority of them.
 func (s *Store) Request(ctx context.Context, decide func(*v1alpha1.ValidatorNetwork) (Request, error)) error {
 	return s.retryConflicts(ctx, func(ctx context.Context) error {
-		r, err := s.read(ctx)
+		current, err := s.read(ctx)
 		if err != nil {
 			return err
 		}
-		request, err := decide(r.network)
+		requested, err := decide(current.network)
 		if err != nil {
 			return err
 		}
 		retired := []any{} // null would delete the list
-		for _, name := range request.Retired {
+		for _, name := range requested.Retired {
 			retired = append(retired, name)
 		}
-		edit := document{"spec": document{"wanted": int64(request.Wanted), "retired": retired}}
-		if !r.replicated() {
-			return s.patch(ctx, &r.replicas[0], edit)
+		edit := document{"spec": document{"wanted": int64(requested.Wanted), "retired": retired}}
+		if !current.replicated() {
+			return s.patch(ctx, &current.replicas[0], edit)
 		}
 		edit["status"] = nil // the status does not reflect the edit yet, so leave it unchanged
-		_, err = s.replicate(ctx, r, merged(r.document, edit))
+		_, err = s.replicate(ctx, current, merged(current.document, edit))
 		return err
 	})
 }
 
-// KeepOrder makes later updates present status.roster in the order of n's spec.workload.names. A step
-// identifies validators by their index in the list that it read. Without KeepOrder, an edit of the list during
-// the step would make it write one validator's state into another's entry. The same applies to
+// FreezeOrdinals makes later updates present status.roster with the ordinals that the validators have in n. A step
+// identifies validators by their index in the spec.workload.names that it read. Without FreezeOrdinals, an edit of that
+// list during the step would make it write one validator's state into another's entry. The same applies to
 // spec.workload.nodes and spec.workload.followers.
 func (s *Store) KeepOrder(n *v1alpha1.ValidatorNetwork) {
-	w := n.Spec.Workload
-	order := listOrder{listed: slices.Clone(w.Names), nodes: slices.Clone(w.Nodes), followers: slices.Clone(w.Followers)}
-	for _, e := range n.Status.Roster {
-		if len(order.listed) > 0 && int(e.Ordinal) >= len(order.listed) {
-			order.unlisted = append(order.unlisted, e.Name)
+	workloadSpec := n.Spec.Workload
+	snapshot := listOrder{listed: slices.Clone(workloadSpec.Names), nodes: slices.Clone(workloadSpec.Nodes), followers: slices.Clone(workloadSpec.Followers)}
+	for _, entry := range n.Status.Roster {
+		if len(snapshot.listed) > 0 && int(entry.Ordinal) >= len(snapshot.listed) {
+			snapshot.unlisted = append(snapshot.unlisted, entry.Name)
 		}
 	}
-	s.order.Store(&order)
+	s.order.Store(&snapshot)
 }
 
-// InKeptOrder returns the network in the order that KeepOrder has set.
+// WithFrozenOrdinals returns the network with the ordinals that FreezeOrdinals has saved.
 func (s *Store) InKeptOrder(n *v1alpha1.ValidatorNetwork) *v1alpha1.ValidatorNetwork {
-	order := s.order.Load()
-	if n == nil || order == nil || !order.differs(n.Spec.Workload) {
+	snapshot := s.order.Load()
+	if n == nil || snapshot == nil || !snapshot.differs(n.Spec.Workload) {
 		return n
 	}
 	n = n.DeepCopy()
-	order.apply(n)
+	snapshot.apply(n)
 	return n
 }
 
-// listOrder assigns ordinals to names: first the listed names, then those only in the roster.
+// ordinalSnapshot holds the lists that determine the ordinals. The names in the spec come first, and then the names
+// that are only in status.roster.
 type listOrder struct {
 	listed, unlisted []string
 	nodes            []v1alpha1.NodeSpec
 	followers        []v1alpha1.FollowerSpec
 }
 
-// differs reports whether an edit may have changed the ordinals.
-func (o listOrder) differs(w v1alpha1.WorkloadSpec) bool {
-	if (len(o.listed) == 0) != (len(w.Names) == 0) {
+// differsFrom reports whether an edit may have changed the ordinals.
+func (o listOrder) differs(spec v1alpha1.WorkloadSpec) bool {
+	if (len(o.listed) == 0) != (len(spec.Names) == 0) {
 		return false
 	}
-	return !slices.Equal(o.listed, w.Names) || !slices.Equal(o.nodes, w.Nodes) || !slices.Equal(o.followers, w.Followers)
+	return !slices.Equal(o.listed, spec.Names) || !slices.Equal(o.nodes, spec.Nodes) || !slices.Equal(o.followers, spec.Followers)
 }
 
+// apply replaces the lists of n with the saved lists, and renumbers status.roster accordingly.
 func (o listOrder) apply(n *v1alpha1.ValidatorNetwork) {
 	n.Spec.Workload.Followers = slices.Clone(o.followers)
 	n.Spec.Workload.Nodes = slices.Clone(o.nodes)
@@ -149,25 +156,27 @@ func (o listOrder) apply(n *v1alpha1.ValidatorNetwork) {
 	n.Spec.Workload.Names = slices.Clone(o.listed)
 	names := slices.Concat(o.listed, o.unlisted)
 	for i := range n.Status.Roster {
-		e := &n.Status.Roster[i]
-		if !slices.Contains(names, e.Name) {
-			names = append(names, e.Name)
+		entry := &n.Status.Roster[i]
+		if !slices.Contains(names, entry.Name) {
+			names = append(names, entry.Name)
 		}
-		e.Ordinal = int32(slices.Index(names, e.Name))
+		entry.Ordinal = int32(slices.Index(names, entry.Name))
 	}
 	slices.SortFunc(n.Status.Roster, func(a, b v1alpha1.RosterEntry) int { return cmp.Compare(a.Ordinal, b.Ordinal) })
 }
 
-// updateInKeptOrder is update for a caller that identifies validators by ordinal.
-func (s *Store) updateInKeptOrder(ctx context.Context, token int64, e extent, mutate func(*v1alpha1.ValidatorNetwork) bool) (*v1alpha1.ValidatorNetwork, error) {
-	out, err := s.update(ctx, token, e, func(n *v1alpha1.ValidatorNetwork) bool {
-		kept := s.InKeptOrder(n)
-		changed := mutate(kept)
-		if kept != n {
-			listOrder{listed: n.Spec.Workload.Names, nodes: n.Spec.Workload.Nodes, followers: n.Spec.Workload.Followers}.apply(kept)
-			*n = *kept
+// updateWithFrozenOrdinals is like update, but mutate and the result see the ordinals that FreezeOrdinals has saved.
+func (s *Store) updateInKeptOrder(
+	ctx context.Context, token int64, scope extent, mutate func(*v1alpha1.ValidatorNetwork) bool,
+) (*v1alpha1.ValidatorNetwork, error) {
+	updated, err := s.update(ctx, token, scope, func(n *v1alpha1.ValidatorNetwork) bool {
+		reordered := s.InKeptOrder(n)
+		changed := mutate(reordered)
+		if reordered != n {
+			listOrder{listed: n.Spec.Workload.Names, nodes: n.Spec.Workload.Nodes, followers: n.Spec.Workload.Followers}.apply(reordered)
+			*n = *reordered
 		}
 		return changed
 	})
-	return s.InKeptOrder(out), err
+	return s.InKeptOrder(updated), err
 }

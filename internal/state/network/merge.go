@@ -12,10 +12,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 )
 
-// This file merges the member clusters' copies of a ValidatorNetwork. Once the copies have version stamps (see
-// stamp.go), the result does not depend on the reader's cluster, so readers in different clusters agree.
+// This file merges the copies of a ValidatorNetwork that spans several Kubernetes clusters. The newest status wins as a
+// whole. The spec is merged section by section, where a section is usually one top-level field. Each copy has a stamp:
+// an annotation with the version of each section (see stamp.go). Once the copies have stamps, the result does not
+// depend on the reader's cluster, so readers in different clusters agree.
 
-// copies returns the members' copies that exist, sorted by cluster.
+// existingCopies returns the members' copies that exist, sorted by cluster.
 func (r *record) copies() (all []*replica) {
 	for i := range r.replicas {
 		if r.replicas[i].network != nil {
@@ -25,7 +27,7 @@ func (r *record) copies() (all []*replica) {
 	return all
 }
 
-// merge fills r from its replicas, of which at least one has the network.
+// merge fills r from its replicas, at least one of which must have the network.
 func (r *record) merge(upgrades []Upgrade) (err error) {
 	copies := r.copies()
 	local := copies[0] // events and generations refer to this copy
@@ -47,7 +49,8 @@ func (r *record) merge(upgrades []Upgrade) (err error) {
 			return generationIf(!edited && !slices.ContainsFunc(r.current, outdated), local.network.Generation)
 		})
 	}
-	r.document = upgraded(r.document, upgrades) // renumber status.roster: the names may come from another copy
+	// Renumber status.roster, because spec.workload.names may come from another copy than the status.
+	r.document = upgraded(r.document, upgrades)
 	if r.network, err = fromUnstructured(&unstructured.Unstructured{Object: r.document}); err != nil {
 		return err
 	}
@@ -69,20 +72,21 @@ func (r *replica) managedFields() []metav1.ManagedFieldsEntry {
 	return fields
 }
 
-// best returns the copies with the highest scores, which are compared lexicographically.
-func best(copies []*replica, scores func(*replica) []int64) (top []*replica) {
+// highestScoring returns the copies with the highest scores, which are compared lexicographically.
+func best(copies []*replica, scores func(*replica) []int64) (winners []*replica) {
 	var highest []int64
 	for _, c := range copies {
-		switch s := scores(c); slices.Compare(s, highest) {
+		switch current := scores(c); slices.Compare(current, highest) {
 		case 1:
-			top, highest = []*replica{c}, s
+			winners, highest = []*replica{c}, current
 		case 0:
-			top = append(top, c)
+			winners = append(winners, c)
 		}
 	}
-	return top
+	return winners
 }
 
+// boolScore converts a condition to a score for highestScoring: 1 for true, and 0 for false.
 func score(b bool) int64 {
 	if b {
 		return 1
@@ -94,39 +98,48 @@ func where(copies []*replica, keep func(*replica) bool) []*replica {
 	return slices.DeleteFunc(slices.Clone(copies), func(c *replica) bool { return !keep(c) })
 }
 
-// prevailing returns the largest group of equal copies. Two writers can use the same version number, but only
+// largestEqualGroup returns the largest group of equal copies. Two writers can use the same version number, but only
 // one of them reaches a majority. If the groups are equally large, the group that wrote the field last wins.
 func prevailing(copies []*replica, field string, equal func(a, b *replica) bool) []*replica {
-	like := func(a *replica) []*replica {
+	copiesEqualTo := func(a *replica) []*replica {
 		return where(copies, func(b *replica) bool { return a == b || equal(a, b) })
 	}
-	if group := like(copies[0]); 2*len(group) > len(copies) {
+	if group := copiesEqualTo(copies[0]); 2*len(group) > len(copies) {
 		return group
 	}
-	return like(best(copies, func(c *replica) []int64 { return []int64{int64(len(like(c))), c.writtenAt(field, true)} })[0])
+	bySizeThenTime := func(c *replica) []int64 {
+		return []int64{int64(len(copiesEqualTo(c))), c.writtenAt(field, includeRunWrites)}
+	}
+	return copiesEqualTo(best(copies, bySizeThenTime)[0])
 }
+
+// The values of the parameter includeRuns of writtenAt.
+const (
+	includeRunWrites = true
+	excludeRunWrites = false
+)
 
 // writtenAt returns the Unix time of the last write by a manager of a field. It is only used to break ties.
 // Writes by Rollcall's runs count only with includeRuns.
 func (r *replica) writtenAt(field string, includeRuns bool) (last int64) {
-	for _, e := range r.network.ManagedFields {
-		if e.Time == nil || !includeRuns && fieldmanager.Of(e).Kind == fieldmanager.Run {
+	for _, entry := range r.network.ManagedFields {
+		if entry.Time == nil || !includeRuns && fieldmanager.Of(entry).Kind == fieldmanager.Run {
 			continue
 		}
-		if strings.Contains(e.FieldsV1.GetRawString(), `"f:`+field+`"`) {
-			last = max(last, e.Time.Unix())
+		if strings.Contains(entry.FieldsV1.GetRawString(), `"f:`+field+`"`) {
+			last = max(last, entry.Time.Unix())
 		}
 	}
 	return last
 }
 
-// newestStatus returns the copies that have the status with the highest token and revision.
+// newestStatus returns the copies that have the status with the highest fencing token and revision.
 func newestStatus(copies []*replica) []*replica {
 	copies = best(copies, func(c *replica) []int64 { return []int64{c.network.Status.Token, c.network.Status.Revision} })
-	plain := func(c *replica) document {
+	withoutGenerations := func(c *replica) document {
 		return mapObservedGenerations(part(c.stored, "status"), func(string, int64) int64 { return 0 })
 	}
-	return prevailing(copies, "status", func(a, b *replica) bool { return equalJSON(plain(a), plain(b)) })
+	return prevailing(copies, "status", func(a, b *replica) bool { return equalJSON(withoutGenerations(a), withoutGenerations(b)) })
 }
 
 // equalJSON is reflect.DeepEqual for decoded JSON. It is several times faster, and every poll compares the copies.
@@ -146,7 +159,8 @@ func equalJSON(a, b any) bool {
 // prefers one in which a user has edited the section.
 func (r *record) mergeSpec(copies []*replica) document {
 	spec, names := document{}, map[string]bool{membership: true}
-	if token := best(copies, func(c *replica) []int64 { return []int64{c.network.Spec.Token} })[0].network.Spec.Token; token > 0 {
+	byToken := func(c *replica) []int64 { return []int64{c.network.Spec.Token} }
+	if token := best(copies, byToken)[0].network.Spec.Token; token > 0 {
 		spec["token"] = token
 	}
 	copies = r.stamped(copies)
@@ -158,8 +172,8 @@ func (r *record) mergeSpec(copies []*replica) document {
 	r.sources = map[string]*replica{}
 	for name := range names {
 		newest := prevailing(best(copies, func(c *replica) []int64 {
-			v := c.stamp.Sections[name]
-			return []int64{v.Token, v.Revision, score(c.edited(name))}
+			sectionVersion := c.stamp.Sections[name]
+			return []int64{sectionVersion.Token, sectionVersion.Revision, score(c.edited(name))}
 		}), name, func(a, b *replica) bool { return a.sections[name].digest == b.sections[name].digest })
 		r.sources[name] = newest[0]
 		if name == membership {
@@ -168,7 +182,8 @@ func (r *record) mergeSpec(copies []*replica) document {
 		maps.Copy(spec, newest[0].sections[name].fields)
 	}
 	if source := r.sources["clusters"]; source == nil || source.listGeneration() < r.listSource.listGeneration() {
-		maps.Copy(spec, r.listSource.sections["clusters"].fields) // the list whose majority was read
+		// Use the list of clusters from which a majority was read.
+		maps.Copy(spec, r.listSource.sections["clusters"].fields)
 	}
 	if count := r.countSource.network.Spec.Validators; count > 0 {
 		spec["validators"] = int64(count)
@@ -176,41 +191,42 @@ func (r *record) mergeSpec(copies []*replica) document {
 	return spec
 }
 
-// stamped returns the copies whose spec takes part in the merge. That excludes a copy without a stamp, such as
+// copiesForSpecMerge returns the copies whose spec takes part in the merge. That excludes a copy without a stamp, such as
 // an old manifest applied to a rebuilt cluster. If no copy has a stamp yet, it returns only the copy with the
 // highest token, and among those the copy that was edited last.
 func (r *record) stamped(copies []*replica) []*replica {
-	last := best(copies, func(c *replica) []int64 { return []int64{c.stamp.Since} })[0].stamp
-	r.since = last.Since
-	if last.Sections == nil {
+	newestStamp := best(copies, func(c *replica) []int64 { return []int64{c.stamp.Since} })[0].stamp
+	r.since = newestStamp.Since
+	if newestStamp.Sections == nil {
 		return best(copies, func(c *replica) []int64 {
 			return []int64{
 				score(c.sections != nil),
 				c.network.Spec.Token,
 				score(slices.Contains(r.current, c)),
-				c.writtenAt("spec", false),
+				c.writtenAt("spec", excludeRunWrites),
 				score(c.uid() == r.own.uid()),
 			}
 		})[:1]
 	}
 	for _, c := range copies {
-		if c.stamp.Sections == nil && c.sections != nil && c.network.Status.Revision >= last.Since {
-			c.stamp = last // kubectl replace removes annotations, but keeps the status
+		if c.stamp.Sections == nil && c.sections != nil && c.network.Status.Revision >= newestStamp.Since {
+			// This copy has a current status but no stamp: kubectl replace removes annotations, and keeps the status.
+			c.stamp = newestStamp
 		}
 	}
 	return where(copies, func(c *replica) bool { return c.stamp.Sections != nil })
 }
 
-// pickCountSource selects the copy that provides spec.validators and managedFields. It prefers a copy with a
-// newly requested count, then with an unrecorded manifest count, then with an overridden count, then the
-// latest write.
+// pickCountSource selects the copy that provides spec.validators and managedFields. In descending priority, it prefers:
+// a copy in which a new validator count was requested; a copy with a manifest's count that the status has not recorded
+// yet; a copy with a manifest's count that is not in effect; the copy that was written last.
 func (r *record) pickCountSource(copies []*replica) *replica {
 	return best(copies, func(c *replica) []int64 {
 		n := *c.network
 		n.ManagedFields, n.Status = c.managedFields(), r.current[0].network.Status
 		n.Status.Manifests = slices.Clone(n.Status.Manifests)
-		w := DesiredFor(&n, Facts{})
-		return []int64{score(w.New != nil), score(Note(&n)), score(w.Overridden != nil), c.writtenAt("validators", false)}
+		desired := DesiredFor(&n, Facts{})
+		return []int64{score(desired.New != nil), score(Note(&n)), score(desired.Overridden != nil), c.writtenAt("validators", excludeRunWrites)}
 	})[0]
 }
 
@@ -224,7 +240,7 @@ func (r *record) hasEdit(c *replica) bool {
 	return false
 }
 
-// observed reports whether a condition's observedGeneration is the copy's generation. An empty name selects
+// hasObservedGeneration reports whether a condition's observedGeneration is the copy's generation. An empty name selects
 // status.observedGeneration.
 func (r *replica) observed(condition string) bool {
 	for _, c := range r.network.Status.Conditions {
@@ -235,25 +251,26 @@ func (r *replica) observed(condition string) bool {
 	return r.network.Status.ObservedGeneration == r.network.Generation
 }
 
-// generationIf returns the observedGeneration for a copy: its generation if observed, and the one before
-// otherwise. The value cannot be copied between clusters, because each cluster counts generations separately.
+// generationIf returns the observedGeneration for a copy: its generation if the spec has been observed, and otherwise
+// the previous generation. The value cannot be copied between clusters, because each cluster counts generations
+// separately.
 func generationIf(observed bool, generation int64) int64 {
 	return max(generation-score(!observed), 0)
 }
 
-// mapObservedGenerations returns a copy of a status in which generation has replaced the observedGeneration of
-// the status and of each condition.
-func mapObservedGenerations(status document, generation func(condition string, was int64) int64) document {
+// mapObservedGenerations returns a copy of a status in which the result of mapGeneration replaces the
+// observedGeneration of the status and of each condition.
+func mapObservedGenerations(status document, mapGeneration func(condition string, old int64) int64) document {
 	const field = "observedGeneration"
-	translate := func(o document) document {
-		condition, _ := o["type"].(string)
-		was, had := o[field].(int64)
-		o = maps.Clone(o)
-		delete(o, field)
-		if now := generation(condition, was); had && now > 0 {
-			o[field] = now
+	translate := func(object document) document {
+		condition, _ := object["type"].(string)
+		old, present := object[field].(int64)
+		object = maps.Clone(object)
+		delete(object, field)
+		if mapped := mapGeneration(condition, old); present && mapped > 0 {
+			object[field] = mapped
 		}
-		return o
+		return object
 	}
 	status = translate(status)
 	if conditions, ok := status["conditions"].([]any); ok {

@@ -7,25 +7,26 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Move returns a copy of a validator's transition (its restart in progress) if that moves it to another member
-// cluster; otherwise nil.
+// ClusterMoveOf returns the status record of a validator's unfinished move to another Kubernetes cluster of the
+// network; nil if the validator is not moving. The result is a copy. ordinal is the validator's index in the network.
 func Move(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.Transition {
-	if t := Transition(n, ordinal); t != nil && t.ToCluster != "" {
-		return t
+	if transition := Transition(n, ordinal); transition != nil && transition.ToCluster != "" {
+		return transition
 	}
 	return nil
 }
 
-// SpecifyCluster makes the spec assign a validator to a member cluster, and reports whether that changed it.
+// SpecifyCluster edits spec.workload.nodes so that it assigns a validator to a Kubernetes cluster. It reports whether
+// the spec has changed.
 func SpecifyCluster(n *v1alpha1.ValidatorNetwork, name, cluster string) (changed bool) {
-	order, w := roster.OrderOf(n), &n.Spec.Workload
-	if ordinal, _ := order.Ordinal(name); !slices.Contains(w.Names, name) || order.SpecifiedCluster(ordinal) == cluster {
+	order, workloadSpec := roster.OrderOf(n), &n.Spec.Workload
+	if ordinal, _ := order.Ordinal(name); !slices.Contains(workloadSpec.Names, name) || order.SpecifiedCluster(ordinal) == cluster {
 		return false
 	}
-	if i := slices.IndexFunc(w.Nodes, func(node v1alpha1.NodeSpec) bool { return node.Name == name }); i >= 0 {
-		w.Nodes[i].Cluster = cluster
+	if i := slices.IndexFunc(workloadSpec.Nodes, func(node v1alpha1.NodeSpec) bool { return node.Name == name }); i >= 0 {
+		workloadSpec.Nodes[i].Cluster = cluster
 	} else {
-		w.Nodes = append(w.Nodes, v1alpha1.NodeSpec{Name: name, Cluster: cluster})
+		workloadSpec.Nodes = append(workloadSpec.Nodes, v1alpha1.NodeSpec{Name: name, Cluster: cluster})
 	}
 	return true
 }

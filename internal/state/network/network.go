@@ -1,10 +1,15 @@
 // Package network reads and writes the ValidatorNetwork: its desired state, observed state and
 // operation history.
 //
-// Every write is a compare-and-swap that carries the run's fencing token, and a stale token
-// fails with fault.LockLost. With several clusters, reads and writes require a majority, and
-// outdated copies are updated and logged. The stored status can be outdated: the chain is the
-// source of truth, and a run resumes from the chain's state.
+// A run is the Workflow, Job or Pod that carries out an operation under the network's lock. Every
+// write is a compare-and-swap that carries the fencing token of that lock, and a stale token fails
+// with fault.LockLost.
+//
+// A network that spans several Kubernetes clusters (its member clusters) has a copy in each. Reads
+// and writes then require a majority, and outdated copies are updated and logged.
+//
+// The stored status can be outdated: the chain is the source of truth, and a run resumes from the
+// chain's state.
 package network
 
 import (
@@ -49,7 +54,7 @@ type Store struct {
 	name     string
 	now      func() time.Time
 	upgrades []Upgrade
-	order    atomic.Pointer[listOrder] // see KeepOrder
+	order    atomic.Pointer[listOrder] // see FreezeOrdinals
 	decoded  sync.Map                  // the last response of each cluster; see decode
 
 	cluster string
@@ -57,14 +62,15 @@ type Store struct {
 	log     *slog.Logger
 
 	named     atomic.Bool                   // checkOwnName has confirmed that cluster names this process's cluster
-	last      *atomic.Pointer[cachedCopies] // the members' latest responses; see recall.go
-	continues bool                          // see Continue
+	last      *atomic.Pointer[cachedCopies] // the members' latest responses; see cache.go
+	continues bool                          // see ShareCacheWith
 	laggards  laggard.Set
 	outdated  sync.Map // by cluster, the resource version that Sync last found outdated
 	failing   sync.Map // the clusters whose failure has been logged
 }
 
-// Laggards returns the member clusters that the store does not wait for, to be shared with the lock.
+// SlowClusters returns the member clusters that have been slow, and that the store does not wait for. The lock shares
+// this set.
 func (s *Store) Laggards() *laggard.Set {
 	if s == nil {
 		return nil
@@ -73,9 +79,9 @@ func (s *Store) Laggards() *laggard.Set {
 }
 
 // Open returns the store of the named network, without checking that it exists.
-func Open(c *kube.Clients, name string) *Store {
+func Open(clients *kube.Clients, name string) *Store {
 	return &Store{
-		clients:  c,
+		clients:  clients,
 		name:     name,
 		now:      time.Now,
 		upgrades: Upgrades,
@@ -84,54 +90,54 @@ func Open(c *kube.Clients, name string) *Store {
 	}
 }
 
-// Across makes the store replicate a network with spec.clusters to all member clusters. cluster is the name of
-// the store's own cluster. members returns the clients of all members by name, and is called only for such a
-// network. Without Across, the store uses only its own cluster.
+// EnableReplication makes the store replicate a network with spec.clusters to all member clusters. cluster is the name
+// of the store's own cluster. members returns the clients of all member clusters by name, and is called only for such a
+// network. Without this call, the store uses only its own cluster.
 func (s *Store) Across(cluster string, members func() (map[string]*kube.Clients, error), log *slog.Logger) {
 	s.cluster, s.members, s.log = cluster, members, log
 }
 
 // Find returns the store of the named network, or of the only one in the
 // namespace when name is empty.
-func Find(ctx context.Context, c *kube.Clients, name string) (*Store, error) {
+func Find(ctx context.Context, clients *kube.Clients, name string) (*Store, error) {
 	if name != "" {
-		return Open(c, name), nil
+		return Open(clients, name), nil
 	}
-	l, err := c.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(c.Namespace).List(ctx, metav1.ListOptions{Limit: 10})
+	list, err := clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(clients.Namespace).List(ctx, metav1.ListOptions{Limit: 10})
 	if err != nil {
-		return nil, explain(err, "list", c.Namespace, "")
+		return nil, explain(err, "list", clients.Namespace, "")
 	}
 	var names []string
-	for _, o := range l.Items {
-		names = append(names, o.GetName())
+	for _, item := range list.Items {
+		names = append(names, item.GetName())
 	}
 	switch len(names) {
 	case 1:
-		return Open(c, names[0]), nil
+		return Open(clients, names[0]), nil
 	case 0:
-		return nil, fault.New(fault.Config, "find network: %w in namespace %s", ErrNone, c.Namespace).
+		return nil, fault.New(fault.Config, "find network: %w in namespace %s", ErrNone, clients.Namespace).
 			Hint("create one with %s, or set %s", remedy.Adopt(), remedy.NamespaceSetting)
 	}
-	return nil, fault.New(fault.Config, "find network: namespace %s has several ValidatorNetworks: %s", c.Namespace, strings.Join(names, ", ")).
+	return nil, fault.New(fault.Config, "find network: namespace %s has several ValidatorNetworks: %s", clients.Namespace, strings.Join(names, ", ")).
 		Hint("set %s", remedy.NetworkSetting)
 }
 
-// Others returns the other networks of the namespace in this cluster.
+// OtherNetworks returns the other networks of the namespace in this cluster.
 func (s *Store) Others(ctx context.Context) (others []*v1alpha1.ValidatorNetwork, err error) {
-	l, err := s.clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(s.clients.Namespace).List(ctx, metav1.ListOptions{})
+	list, err := s.clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(s.clients.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, explain(err, "list", s.clients.Namespace, "")
 	}
-	for i := range l.Items {
-		if l.Items[i].GetName() == s.name {
+	for i := range list.Items {
+		if list.Items[i].GetName() == s.name {
 			continue
 		}
-		var r replica
-		r.set(&l.Items[i], s.upgrades)
-		if r.err != nil {
-			return nil, r.err
+		var other replica
+		other.set(&list.Items[i], s.upgrades)
+		if other.err != nil {
+			return nil, other.err
 		}
-		others = append(others, r.network)
+		others = append(others, other.network)
 	}
 	return others, nil
 }
@@ -139,7 +145,7 @@ func (s *Store) Others(ctx context.Context) (others []*v1alpha1.ValidatorNetwork
 // Name returns the name of the ValidatorNetwork.
 func (s *Store) Name() string { return s.name }
 
-// ErrNone is wrapped by Find if the namespace has no ValidatorNetwork.
+// ErrNoNetwork is wrapped by Find if the namespace has no ValidatorNetwork.
 var ErrNone = errors.New("there is no ValidatorNetwork")
 
 // ErrNotFound is wrapped by errors about a named ValidatorNetwork that does not exist.
@@ -148,7 +154,7 @@ var ErrNotFound = errors.New("does not exist")
 // fencedCode starts the message of the CRD's fencing rules in every release.
 const fencedCode = "fenced:"
 
-// objectMissing distinguishes a missing object from a missing CRD.
+// isNamedObjectNotFound distinguishes a missing object from a missing CRD.
 func objectMissing(err error, name string) bool {
 	var status apierrors.APIStatus
 	if name == "" || !missing(err) || !errors.As(err, &status) {
@@ -158,6 +164,7 @@ func objectMissing(err error, name string) bool {
 	return details != nil && details.Name == name
 }
 
+// explainAPIError gives an API error its exit code and advice.
 func explain(err error, verb, namespace, name string) error {
 	if apierrors.IsNotFound(err) {
 		if objectMissing(err, name) {
@@ -182,7 +189,7 @@ func (s *Store) Get(ctx context.Context) (*v1alpha1.ValidatorNetwork, error) {
 	return r.network, nil
 }
 
-// Document is like Get, but also returns the unstructured object. That object is upgraded to this version's
+// GetUnstructured is like Get, but also returns the unstructured object. That object is upgraded to this version's
 // schema, and includes the fields that are unknown to this version.
 func (s *Store) Document(ctx context.Context) (map[string]any, *v1alpha1.ValidatorNetwork, error) {
 	r, err := s.read(ctx)
@@ -202,17 +209,17 @@ func (s *Store) Create(ctx context.Context, n *v1alpha1.ValidatorNetwork) error 
 		return fmt.Errorf("encode network: %w", err)
 	}
 	delete(object, "status")
-	u := &unstructured.Unstructured{Object: object}
-	u.SetGroupVersionKind(v1alpha1.NetworkKind)
+	created := &unstructured.Unstructured{Object: object}
+	created.SetGroupVersionKind(v1alpha1.NetworkKind)
 	objects := s.clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(s.clients.Namespace)
-	_, err = objects.Create(ctx, u, metav1.CreateOptions{FieldManager: fieldManager})
+	_, err = objects.Create(ctx, created, metav1.CreateOptions{FieldManager: fieldManager})
 	if err == nil || apierrors.IsAlreadyExists(err) {
 		return nil
 	}
 	return explain(err, "create", s.clients.Namespace, s.name)
 }
 
-// Replace writes a spec and a status as the run with the token.
+// Replace lets mutate change both the spec and the status, and writes them with the given fencing token.
 func (s *Store) Replace(ctx context.Context, token int64, mutate func(*v1alpha1.ValidatorNetwork) bool) (*v1alpha1.ValidatorNetwork, error) {
 	return s.update(ctx, token, statusAndSpec, func(n *v1alpha1.ValidatorNetwork) bool {
 		changed := mutate(n)
@@ -230,7 +237,7 @@ func fromUnstructured(u *unstructured.Unstructured) (*v1alpha1.ValidatorNetwork,
 	return n, nil
 }
 
-// Token returns the highest fencing token in the ValidatorNetwork; 0 if it has none.
+// HighestToken returns the highest fencing token in the ValidatorNetwork; 0 if it has none.
 func (s *Store) Token(ctx context.Context) (int64, error) {
 	n, err := s.Get(ctx)
 	if err != nil {
@@ -254,22 +261,22 @@ func (s *Store) UpdateStatus(ctx context.Context, token int64, mutate func(*v1al
 	})
 }
 
-// SetWanted records the members, their count and the retired validators as the run with the
-// token, together with the counts that manifests have specified until then.
-func (s *Store) SetWanted(ctx context.Context, token int64, m Membership) (*v1alpha1.ValidatorNetwork, error) {
-	return s.updateInKeptOrder(ctx, token, statusAndSpec, func(n *v1alpha1.ValidatorNetwork) bool { return accept(n, token, m) })
+// SetMembership records the members (the validators that should be staked), their count and the retired validators,
+// with the given fencing token. It also records the counts that manifests have specified until then.
+func (s *Store) SetWanted(ctx context.Context, token int64, members Membership) (*v1alpha1.ValidatorNetwork, error) {
+	return s.updateInKeptOrder(ctx, token, statusAndSpec, func(n *v1alpha1.ValidatorNetwork) bool { return accept(n, token, members) })
 }
 
-// SetWantedOfRepair is SetWanted for a repair that reconcile has started. running is the number of running
-// validators. Reconcile chose its count some seconds earlier, so the repair is refused if it would overwrite a
-// later edit.
-func (s *Store) SetWantedOfRepair(ctx context.Context, token int64, m Membership, running int) (*v1alpha1.ValidatorNetwork, error) {
-	var refusal error
+// SetMembershipForRepair is SetMembership for a repair that reconcile has started. running is the number of running
+// validators. Reconcile chose the repair's count some seconds earlier, so the repair is refused if it would overwrite a
+// later edit of the count.
+func (s *Store) SetWantedOfRepair(ctx context.Context, token int64, members Membership, running int) (*v1alpha1.ValidatorNetwork, error) {
+	var outdatedErr error
 	n, err := s.updateInKeptOrder(ctx, token, statusAndSpec, func(n *v1alpha1.ValidatorNetwork) bool {
-		refusal = refuseOutdatedRepair(n, len(m.Members), running)
-		return refusal == nil && accept(n, token, m)
+		outdatedErr = refuseOutdatedRepair(n, len(members.Members), running)
+		return outdatedErr == nil && accept(n, token, members)
 	})
-	return n, cmp.Or(err, refusal)
+	return n, cmp.Or(err, outdatedErr)
 }
 
 func refuseOutdatedRepair(n *v1alpha1.ValidatorNetwork, count, running int) error {
@@ -282,23 +289,23 @@ func refuseOutdatedRepair(n *v1alpha1.ValidatorNetwork, count, running int) erro
 		Hint("wait for the next reconciliation, which uses the new count")
 }
 
-// Accepted reports whether SetWanted would change nothing but the token.
-func Accepted(n *v1alpha1.ValidatorNetwork, m Membership) bool {
-	return !accept(n.DeepCopy(), n.Spec.Token, m)
+// IsMembershipRecorded reports whether SetMembership would change nothing but the token.
+func Accepted(n *v1alpha1.ValidatorNetwork, members Membership) bool {
+	return !accept(n.DeepCopy(), n.Spec.Token, members)
 }
 
-// accept records a membership as the desired state.
-func accept(n *v1alpha1.ValidatorNetwork, token int64, m Membership) (changed bool) {
-	before, validators := n.DeepCopy(), int32(len(m.Members))
-	if !slices.Equal(m.Retired, n.Spec.Retired) || !slices.Equal(m.Retired, n.Status.Retired) {
-		n.Spec.Retired, n.Status.Retired = slices.Clone(m.Retired), slices.Clone(m.Retired)
+// applyMembership records a membership as the desired state.
+func accept(n *v1alpha1.ValidatorNetwork, token int64, members Membership) (changed bool) {
+	before, validators := n.DeepCopy(), int32(len(members.Members))
+	if !slices.Equal(members.Retired, n.Spec.Retired) || !slices.Equal(members.Retired, n.Status.Retired) {
+		n.Spec.Retired, n.Status.Retired = slices.Clone(members.Retired), slices.Clone(members.Retired)
 	}
-	n.Status.Members = slices.Clone(m.Members)
+	n.Status.Members = slices.Clone(members.Members)
 	Note(n)
 	if len(n.Status.Manifests) == 0 || n.Status.Manifests[0].By != fieldManager || n.Status.Manifests[0].Validators != validators {
 		noteOwn(&n.Status.Manifests, validators)
 	}
-	// Also set spec.validators, for clients that read the count there. Store.put then gives up the field's
+	// Also set spec.validators, for clients that read the count there. Store.writeReplica then gives up the field's
 	// ownership, so that manifests can still set it.
 	n.Spec.Wanted, n.Status.Wanted, n.Spec.Validators, n.Spec.Token = validators, validators, validators, token
 	if reflect.DeepEqual(before, n) {
@@ -309,12 +316,14 @@ func accept(n *v1alpha1.ValidatorNetwork, token int64, m Membership) (changed bo
 	return true
 }
 
-// Settle records the result of a check that starts no operation. mutate is as in UpdateStatus. Unless a new
-// count was requested, Settle also restores the accepted count if a tool has removed it, and records the
-// manifests' counts.
-func (s *Store) Settle(ctx context.Context, token int64, f Facts, mutate func(*v1alpha1.ValidatorNetwork) bool) (*v1alpha1.ValidatorNetwork, error) {
+// UpdateStatusAndCount writes the status after a check that starts no operation. mutate is as in UpdateStatus. Unless a
+// new validator count was requested, it also restores spec.wanted if a tool has removed that field, and records the
+// counts that manifests specify.
+func (s *Store) Settle(
+	ctx context.Context, token int64, inputs Facts, mutate func(*v1alpha1.ValidatorNetwork) bool,
+) (*v1alpha1.ValidatorNetwork, error) {
 	return s.updateInKeptOrder(ctx, token, statusAndWanted, func(n *v1alpha1.ValidatorNetwork) bool {
-		changed := settle(n, f)
+		changed := settle(n, inputs)
 		changed = mutate(n) || changed
 		changed = adoptMembers(n) || changed // after mutate, which may record the first roster
 		n.Status.Token = token
@@ -323,66 +332,74 @@ func (s *Store) Settle(ctx context.Context, token int64, f Facts, mutate func(*v
 	})
 }
 
-// settle makes the changes of Settle that do not come from mutate.
-func settle(n *v1alpha1.ValidatorNetwork, f Facts) (changed bool) {
-	w := DesiredFor(n, f)
-	if w.Wanted == 0 || w.New != nil && w.Wanted != f.Runs {
-		return false // there is no count, or it is a new request that a plan must accept
+// syncDesiredCount writes the desired validator count to spec.wanted and status.wanted, and records the manifests'
+// counts. It does nothing if a run must first accept the count.
+func settle(n *v1alpha1.ValidatorNetwork, inputs Facts) (changed bool) {
+	desired := DesiredFor(n, inputs)
+	if desired.Wanted == 0 || desired.New != nil && desired.Wanted != inputs.Runs {
+		return false // there is no count, or it is a new request that a run must accept first
 	}
-	if n.Status.Wanted == 0 && f.Runs > 0 && f.Runs != w.Wanted {
-		return false // the running count may be the intended count; the first plan decides
+	if n.Status.Wanted == 0 && inputs.Runs > 0 && inputs.Runs != desired.Wanted {
+		return false // the user may have intended the running count; the first run decides
 	}
 	_, owned := fieldmanager.Without(n.ManagedFields, "spec", "validators")
-	noted := Note(n)
-	mustDisown := owned && n.Spec.Validators == w.Wanted // see leaveToManifests
-	countDiffers := n.Spec.Wanted != w.Wanted || n.Status.Wanted != w.Wanted
-	changed = noted || mustDisown || countDiffers
-	n.Spec.Wanted, n.Status.Wanted = w.Wanted, w.Wanted
+	manifestsChanged := Note(n)
+	mustReleaseOwnership := owned && n.Spec.Validators == desired.Wanted // see releaseCountOwnership
+	countDiffers := n.Spec.Wanted != desired.Wanted || n.Status.Wanted != desired.Wanted
+	changed = manifestsChanged || mustReleaseOwnership || countDiffers
+	n.Spec.Wanted, n.Status.Wanted = desired.Wanted, desired.Wanted
 	return changed
 }
 
-// Unsettled reports whether Settle would change the network even if mutate changed nothing.
-func Unsettled(n *v1alpha1.ValidatorNetwork, f Facts) bool {
+// NeedsCountSync reports whether UpdateStatusAndCount would change the network even if mutate changed nothing.
+func Unsettled(n *v1alpha1.ValidatorNetwork, inputs Facts) bool {
 	n = n.DeepCopy()
-	return settle(n, f) || adoptMembers(n)
+	return settle(n, inputs) || adoptMembers(n)
 }
 
-func (s *Store) update(ctx context.Context, token int64, e extent, mutate func(*v1alpha1.ValidatorNetwork) bool) (*v1alpha1.ValidatorNetwork, error) {
-	if e == statusOnly {
+// update applies mutate to the network and writes the result. A change of the status first tries the cached copies,
+// which saves a read.
+func (s *Store) update(
+	ctx context.Context, token int64, scope extent, mutate func(*v1alpha1.ValidatorNetwork) bool,
+) (*v1alpha1.ValidatorNetwork, error) {
+	if scope == statusOnly {
 		if n, err := s.updateRecalled(ctx, token, mutate); n != nil || err != nil && !apierrors.IsConflict(err) {
 			return n, err
 		}
 	}
-	return s.readAndUpdate(ctx, token, e, mutate)
+	return s.readAndUpdate(ctx, token, scope, mutate)
 }
 
-func (s *Store) readAndUpdate(ctx context.Context, token int64, e extent, mutate func(*v1alpha1.ValidatorNetwork) bool) (out *v1alpha1.ValidatorNetwork, err error) {
+func (s *Store) readAndUpdate(
+	ctx context.Context, token int64, scope extent, mutate func(*v1alpha1.ValidatorNetwork) bool,
+) (updated *v1alpha1.ValidatorNetwork, err error) {
 	err = s.retryConflicts(ctx, func(ctx context.Context) error {
-		r, err := s.read(ctx)
+		current, err := s.read(ctx)
 		if err != nil {
 			return err
 		}
-		if t := highestToken(r.network); t > token {
-			return fault.New(fault.LockLost, "update network %s: a newer run with token %d has written it; this run has token %d", s.name, t, token)
+		if newestToken := highestToken(current.network); newestToken > token {
+			return fault.New(fault.LockLost, "update network %s: a newer run with token %d has written it; this run has token %d", s.name, newestToken, token)
 		}
-		changed := r.network.DeepCopy()
+		changed := current.network.DeepCopy()
 		switch {
 		case mutate(changed):
-			out, err = s.write(ctx, r, changed, e)
-		case r.durable():
-			out = r.network
-		default: // nothing changed, but the caller relies on a state that a majority may not have yet
-			out, err = s.replicate(ctx, r, r.document)
+			updated, err = s.write(ctx, current, changed, scope)
+		case current.durable():
+			updated = current.network
+		// Nothing changed, but the caller relies on a state that a majority of the clusters may not have yet.
+		default:
+			updated, err = s.replicate(ctx, current, current.document)
 		}
 		return err
 	})
-	return out, err
+	return updated, err
 }
 
 // retryConflicts repeats a read-modify-write attempt after a conflict.
 func (s *Store) retryConflicts(ctx context.Context, attempt func(context.Context) error) error {
-	b := retry.WithMaxRetries(conflictRetries, retry.WithJitter(20*time.Millisecond, retry.NewConstant(50*time.Millisecond)))
-	return retry.Do(ctx, b, func(ctx context.Context) error {
+	backoff := retry.WithMaxRetries(conflictRetries, retry.WithJitter(20*time.Millisecond, retry.NewConstant(50*time.Millisecond)))
+	return retry.Do(ctx, backoff, func(ctx context.Context) error {
 		err := attempt(ctx)
 		if apierrors.IsConflict(err) {
 			return retry.RetryableError(fault.New(fault.Transient, "update network %s: %w", s.name, err))
@@ -391,7 +408,7 @@ func (s *Store) retryConflicts(ctx context.Context, attempt func(context.Context
 	})
 }
 
-// EventType is Normal or Warning.
+// EventType is the type of a Kubernetes Event.
 type EventType string
 
 // Event types.
@@ -400,18 +417,18 @@ const (
 	Warning EventType = "Warning"
 )
 
-// Event records a Kubernetes Event about the network. Events are informational: callers log the error and
+// RecordEvent records a Kubernetes Event about the network. Events are informational: callers log the error and
 // continue.
-func (s *Store) Event(ctx context.Context, n *v1alpha1.ValidatorNetwork, t EventType, reason, action, note string) error {
-	e := kube.Event{
+func (s *Store) Event(ctx context.Context, n *v1alpha1.ValidatorNetwork, eventType EventType, reason, action, note string) error {
+	event := kube.Event{
 		Regarding: corev1.ObjectReference{
 			APIVersion: v1alpha1.GroupVersion.String(), Kind: v1alpha1.NetworkKind.Kind,
 			Namespace: n.Namespace, Name: n.Name, UID: n.UID, ResourceVersion: n.ResourceVersion,
 		},
-		Type: string(t), Reason: reason, Action: action, Note: note,
+		Type: string(eventType), Reason: reason, Action: action, Note: note,
 	}
 	if op := n.Status.LastOperation; op != nil {
-		e.Instance = op.Run.Name
+		event.Instance = op.Run.Name
 	}
-	return s.clients.Record(ctx, e, s.now())
+	return s.clients.Record(ctx, event, s.now())
 }

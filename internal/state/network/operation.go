@@ -17,21 +17,27 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
+// This file records the life cycle of an operation in status.lastOperation and status.history, and sets the conditions
+// that go with it. A run is the Workflow, Job or Pod that carries out an operation.
+
 // maxHistory is how many ended operations are kept; the CRD allows 20.
 const maxHistory = 20
 
 // maxMessage is the CRD's limit for an operation's message, in bytes.
 const maxMessage = 1024
 
-// Begin records op as the running operation. If another run has left an operation running, Begin moves it to
-// the history as failed, because that run can no longer end it.
+// BeginOperation records op as the running operation. If another run has left an operation running, that operation
+// moves to the history as failed, because its run can no longer end it.
 func Begin(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, now time.Time) {
-	begin(n, op, true, now)
+	const mayRetry = true
+	begin(n, op, mayRetry, now)
 }
 
-// BeginAnew is like Begin, but never treats op as a retry, even if the same process ran the last operation.
+// BeginOperationWithoutRetry is like BeginOperation, but never treats op as a retry, even if the same process ran the
+// last operation.
 func BeginAnew(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, now time.Time) {
-	begin(n, op, false, now)
+	const mayRetry = false
+	begin(n, op, mayRetry, now)
 }
 
 func begin(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, mayRetry bool, now time.Time) {
@@ -42,20 +48,21 @@ func begin(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, mayRetry bool, n
 		if last.Run.UID == op.Run.UID && sameOperation {
 			op.StartedAt, op.Plan = last.StartedAt, last.Plan
 		} else {
-			// Inherit the plan of an unfinished operation of the same type. Only the plan shows which
-			// validators were restarted, which key was given up, or at which height an upgrade took place. A
-			// run that reconcile starts without a request of its own continues only a run that died.
-			continues := op.Plan != "" || !operation.Of(op.Type).Resumes || Died(last)
+			// Inherit the plan of an unfinished operation of the same type. Only that plan shows which validators were
+			// restarted, which key was given up, or at which height an upgrade took place. There is one exception: if
+			// the new run only resumes work and has no plan of its own, it inherits the plan of a run that died, but
+			// not of a run that reported a failure.
+			continuesLast := op.Plan != "" || !operation.Of(op.Type).Resumes || Died(last)
 			unfinished := last.Type == op.Type && last.Phase != v1alpha1.OperationSucceeded
-			if operation.Of(op.Type).Restarts && unfinished && continues {
+			if operation.Of(op.Type).Restarts && unfinished && continuesLast {
 				op.Plan = last.Plan
 			}
 			archive(n, now, diedMessage(last.Step).String())
 		}
 	}
 	if op.StartedAt == nil {
-		t := metav1.NewTime(now)
-		op.StartedAt = &t
+		startedAt := metav1.NewTime(now)
+		op.StartedAt = &startedAt
 	}
 	op.Phase, op.FinishedAt = v1alpha1.OperationRunning, nil
 	n.Status.LastOperation = &op
@@ -64,8 +71,8 @@ func begin(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, mayRetry bool, n
 	condition(n, v1alpha1.ConditionStalled, false, v1alpha1.ReasonOperation, op.Type+" is running")
 }
 
-// ReasonRunDied is the code that starts the message of an operation whose run reported no result.
-// It is not a field of its own: an older CRD would prune the field, and an older binary would
+// ReasonRunDied is the code that starts the message of an operation whose run reported no result. It is part of the
+// message and not a separate field, for two reasons: an older CRD would prune the field, and an older binary would
 // leave it in place for the next operation.
 const ReasonRunDied = v1alpha1.ReasonRunDied
 
@@ -76,14 +83,14 @@ func diedMessage(step string) remedy.Advice {
 	return remedy.New("%s: the run ended unexpectedly in step %s; %s", ReasonRunDied, step, remedy.CommandAgain)
 }
 
-// Abandon records that a run has ended although no step reported a result. It returns false when
+// MarkRunDied records that a run has ended although no step reported a result. It returns false when
 // the operation belongs to another run or has already ended.
-func Abandon(n *v1alpha1.ValidatorNetwork, uid string, now time.Time) bool {
+func Abandon(n *v1alpha1.ValidatorNetwork, runUID string, now time.Time) bool {
 	op := n.Status.LastOperation
-	return op != nil && op.Phase == v1alpha1.OperationRunning && Fail(n, uid, "", fault.Unexpected.String(), diedMessage(op.Step), now)
+	return op != nil && op.Phase == v1alpha1.OperationRunning && Fail(n, runUID, "", fault.Unexpected.String(), diedMessage(op.Step), now)
 }
 
-// Died reports whether an operation's run ended without reporting a result. The caller must have
+// HasRunDied reports whether an operation's run ended without reporting a result. The caller must have
 // verified that no run is in progress.
 func Died(op *v1alpha1.Operation) bool {
 	if op == nil {
@@ -94,26 +101,28 @@ func Died(op *v1alpha1.Operation) bool {
 	return op.Phase == v1alpha1.OperationRunning || op.Phase == v1alpha1.OperationFailed && abandoned
 }
 
-// Postponed marks the message of a run that could not finish an interrupted operation without a member
-// cluster. The operation still counts as Died, so reconcile continues it when the cluster responds.
+// MarkPostponed marks the message of a run that could not finish an interrupted operation because one of the network's
+// Kubernetes clusters was unreachable. HasRunDied stays true for such an operation, so reconcile continues it when the
+// cluster responds.
 func Postponed(message remedy.Advice) remedy.Advice {
 	return remedy.New("%s: %s", v1alpha1.ReasonClusterUnknown, message)
 }
 
-// archive moves the last operation to the history.
-func archive(n *v1alpha1.ValidatorNetwork, now time.Time, ending string) {
+// archiveLastOperation moves the last operation to the history. If it is still running, it is recorded as failed with
+// failureMessage.
+func archive(n *v1alpha1.ValidatorNetwork, now time.Time, failureMessage string) {
 	last := *n.Status.LastOperation
 	last.Plan = ""
 	if last.Phase == v1alpha1.OperationRunning {
-		t := metav1.NewTime(now)
-		last.Phase, last.FinishedAt, last.Message = v1alpha1.OperationFailed, &t, ending
+		finishedAt := metav1.NewTime(now)
+		last.Phase, last.FinishedAt, last.Message = v1alpha1.OperationFailed, &finishedAt, failureMessage
 	}
 	n.Status.History = bounded(slices.Insert(n.Status.History, 0, last))
 }
 
-// bounded truncates a history to maxHistory. Reconcile can repeat a refused plan indefinitely, but bases its
-// decisions on the runs that changed something. So repeated refusals in the older half are dropped before the
-// oldest entry.
+// truncateHistory truncates a history to maxHistory entries. Reconcile can repeat a refused request indefinitely, and
+// those entries would push out the runs that changed something, on which reconcile bases its decisions. Repeated
+// refusals in the older half are therefore dropped before the oldest entry.
 func bounded(history []v1alpha1.Operation) []v1alpha1.Operation {
 	for i := len(history) - 1; i >= maxHistory/2 && len(history) > maxHistory; i-- {
 		if repeatsRefusal(history[i-1], history[i]) {
@@ -123,21 +132,21 @@ func bounded(history []v1alpha1.Operation) []v1alpha1.Operation {
 	return history[:min(len(history), maxHistory)]
 }
 
-// repeatsRefusal reports whether two runs have made the same request, and the plan has refused both.
+// repeatsRefusal reports whether two runs have made the same request, and the step "plan" has refused both.
 func repeatsRefusal(a, b v1alpha1.Operation) bool {
 	refused := func(op v1alpha1.Operation) bool {
-		f := failureOf(op)
-		return op.Step == "plan" && f != nil && f.Reason == fault.Refused.String()
+		failure := failureOf(op)
+		return op.Step == "plan" && failure != nil && failure.Reason == fault.Refused.String()
 	}
 	sameRequest := a.Type == b.Type && a.Validators == b.Validators && a.User == b.User
 	return refused(a) && refused(b) && sameRequest
 }
 
-// Reach records the run's current step. It returns false if the step is already recorded, or if the operation
+// RecordStep records the run's current step. It returns false if the step is already recorded, or if the operation
 // belongs to another run.
-func Reach(n *v1alpha1.ValidatorNetwork, uid, step string) bool {
+func Reach(n *v1alpha1.ValidatorNetwork, runUID, step string) bool {
 	op := n.Status.LastOperation
-	if op == nil || op.Run.UID != uid {
+	if op == nil || op.Run.UID != runUID {
 		return false
 	}
 	if op.Step == step && op.Phase == v1alpha1.OperationRunning {
@@ -147,30 +156,30 @@ func Reach(n *v1alpha1.ValidatorNetwork, uid, step string) bool {
 	return true
 }
 
-// Planned records the plan of the run's operation. It returns false if the plan is already recorded, or if the
+// RecordPlan records the plan of the run's operation. It returns false if the plan is already recorded, or if the
 // operation belongs to another run.
-func Planned(n *v1alpha1.ValidatorNetwork, uid, text string) bool {
+func Planned(n *v1alpha1.ValidatorNetwork, runUID, planText string) bool {
 	op := n.Status.LastOperation
-	if op == nil || op.Run.UID != uid || op.Plan == text {
+	if op == nil || op.Run.UID != runUID || op.Plan == planText {
 		return false
 	}
-	op.Plan = text
+	op.Plan = planText
 	return true
 }
 
-// NotePodsRestored records that the run has started the pods again that it had stopped. It returns
-// false when the operation belongs to another run.
-func NotePodsRestored(n *v1alpha1.ValidatorNetwork, uid string) bool {
+// RecordPodsRestored records that the run has rolled back its change: it has started again the pods that it had
+// stopped. It returns false if the operation belongs to another run.
+func NotePodsRestored(n *v1alpha1.ValidatorNetwork, runUID string) bool {
 	op := n.Status.LastOperation
-	if op == nil || op.Run.UID != uid {
+	if op == nil || op.Run.UID != runUID {
 		return false
 	}
 	op.PodsRestored = true
 	return true
 }
 
-// PodsRestored reports whether the last attempt to reach a count had to restore the pods that it
-// had stopped. Operations that only restart validators do not count as an attempt.
+// WerePodsRestored reports whether the last attempt to scale to count validators failed, and had to restore the pods
+// that it had stopped. Operations that only restart validators do not count as an attempt.
 func PodsRestored(n *v1alpha1.ValidatorNetwork, count int) bool {
 	for _, op := range Operations(n) {
 		if !operation.Of(op.Type).Restarts {
@@ -180,11 +189,11 @@ func PodsRestored(n *v1alpha1.ValidatorNetwork, count int) bool {
 	return false
 }
 
-// Fail records that the run's operation failed in step. It returns false when
+// FailOperation records that the run's operation failed in step. It returns false when
 // the operation isn't this run's or has ended.
-func Fail(n *v1alpha1.ValidatorNetwork, uid, step, reason string, message remedy.Advice, now time.Time) bool {
+func Fail(n *v1alpha1.ValidatorNetwork, runUID, step, reason string, message remedy.Advice, now time.Time) bool {
 	op := n.Status.LastOperation
-	if op == nil || op.Run.UID != uid || op.Phase == v1alpha1.OperationSucceeded {
+	if op == nil || op.Run.UID != runUID || op.Phase == v1alpha1.OperationSucceeded {
 		return false
 	}
 	end(op, v1alpha1.OperationFailed, step, message.String(), now)
@@ -195,9 +204,9 @@ func Fail(n *v1alpha1.ValidatorNetwork, uid, step, reason string, message remedy
 	return true
 }
 
-// Succeed records that the run's operation reached its goal.
-func Succeed(n *v1alpha1.ValidatorNetwork, uid, step, message string, now time.Time) {
-	if op := n.Status.LastOperation; op != nil && op.Run.UID == uid {
+// CompleteOperation records that the run's operation reached its goal.
+func Succeed(n *v1alpha1.ValidatorNetwork, runUID, step, message string, now time.Time) {
+	if op := n.Status.LastOperation; op != nil && op.Run.UID == runUID {
 		end(op, v1alpha1.OperationSucceeded, step, message, now)
 	}
 	condition(n, v1alpha1.ConditionReconciling, false, v1alpha1.ReasonSucceeded, message)
@@ -206,22 +215,22 @@ func Succeed(n *v1alpha1.ValidatorNetwork, uid, step, message string, now time.T
 	}
 }
 
-// stallForTransitions sets the Stalled condition if a transition (a node restart in progress) needs a user's
-// action, and reports whether one does.
+// stallForTransitions sets the Stalled condition if a transition (the record of a pod restart in progress) needs a
+// user's action. It reports whether there is such a transition.
 func stallForTransitions(n *v1alpha1.ValidatorNetwork) bool {
-	why := stalledTransitions(n)
-	if why != "" {
-		condition(n, v1alpha1.ConditionStalled, true, v1alpha1.ReasonTransitionStalled, why)
+	message := stalledTransitions(n)
+	if message != "" {
+		condition(n, v1alpha1.ConditionStalled, true, v1alpha1.ReasonTransitionStalled, message)
 	}
-	return why != ""
+	return message != ""
 }
 
-// clip shortens a message to the CRD's limit.
+// clipMessage shortens a message to the CRD's limit.
 func clip(message string) string { return fault.Shorten(message, maxMessage) }
 
-func end(op *v1alpha1.Operation, p v1alpha1.OperationPhase, step, message string, now time.Time) {
-	t := metav1.NewTime(now)
-	op.Phase, op.FinishedAt, op.Message, op.Failure = p, &t, clip(message), nil
+func end(op *v1alpha1.Operation, phase v1alpha1.OperationPhase, step, message string, now time.Time) {
+	finishedAt := metav1.NewTime(now)
+	op.Phase, op.FinishedAt, op.Message, op.Failure = phase, &finishedAt, clip(message), nil
 	if step != "" {
 		op.Step = step
 	}
@@ -231,37 +240,39 @@ func end(op *v1alpha1.Operation, p v1alpha1.OperationPhase, step, message string
 // clears Stalled, regardless of how the last operation ended.
 func SetDrifted(n *v1alpha1.ValidatorNetwork, drifted bool, reason string, report remedy.Advice) bool {
 	message := clip(report.String())
-	c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionDrifted)
+	current := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionDrifted)
 	if drifted {
-		stalls := !meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled) && stallForTransitions(n)
-		isDrifted := c != nil && c.Status == metav1.ConditionTrue
-		if isDrifted && c.Reason == reason && c.Message == message {
-			return stalls
+		becameStalled := !meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled) && stallForTransitions(n)
+		isDrifted := current != nil && current.Status == metav1.ConditionTrue
+		if isDrifted && current.Reason == reason && current.Message == message {
+			return becameStalled
 		}
 		advise(n, v1alpha1.ConditionDrifted, true, reason, report)
 		return true
 	}
-	was := c != nil && c.Status == metav1.ConditionTrue
-	stalled := meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled)
-	if was {
+	wasDrifted := current != nil && current.Status == metav1.ConditionTrue
+	wasStalled := meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled)
+	if wasDrifted {
 		condition(n, v1alpha1.ConditionDrifted, false, reason, message)
 	}
-	if stalled {
+	if wasStalled {
 		condition(n, v1alpha1.ConditionStalled, false, reason, message)
 	}
-	return was || stalled
+	return wasDrifted || wasStalled
 }
 
-func condition(n *v1alpha1.ValidatorNetwork, t string, on bool, reason, message string) {
-	s := metav1.ConditionFalse
-	if on {
-		s = metav1.ConditionTrue
+func condition(n *v1alpha1.ValidatorNetwork, conditionType string, isTrue bool, reason, message string) {
+	status := metav1.ConditionFalse
+	if isTrue {
+		status = metav1.ConditionTrue
 	}
 	meta.SetStatusCondition(&n.Status.Conditions, metav1.Condition{
-		Type: t, Status: s, Reason: reason, Message: message, ObservedGeneration: n.Generation,
+		Type: conditionType, Status: status, Reason: reason, Message: message, ObservedGeneration: n.Generation,
 	})
 }
 
+// validatorOf returns the ordinal of the validator that a chain node signs for. The two differ only for a redundant
+// node.
 func validatorOf(n *v1alpha1.ValidatorNetwork, ordinal int) int {
 	if roster.IsFurther(ordinal) {
 		return roster.OrderOf(n).ValidatorOf(ordinal)
@@ -269,12 +280,13 @@ func validatorOf(n *v1alpha1.ValidatorNetwork, ordinal int) int {
 	return ordinal
 }
 
-// Entry returns a validator's entry in status.roster; nil if there is none. For a redundant node of a
-// validator, it returns that validator's entry.
+// RosterEntryOf returns a validator's entry in status.roster, the list of validators and their observed state; nil if
+// there is none. ordinal is the validator's index in the network. For a redundant chain node of a validator, the result
+// is that validator's entry.
 func Entry(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.RosterEntry {
 	ordinal = validatorOf(n, ordinal)
-	if all := n.Status.Roster; ordinal >= 0 && ordinal < len(all) && int(all[ordinal].Ordinal) == ordinal { // a roster usually has no gaps
-		return &all[ordinal]
+	if entries := n.Status.Roster; ordinal >= 0 && ordinal < len(entries) && int(entries[ordinal].Ordinal) == ordinal { // a roster usually has no gaps
+		return &entries[ordinal]
 	}
 	for i := range n.Status.Roster {
 		if int(n.Status.Roster[i].Ordinal) == ordinal {
@@ -284,53 +296,55 @@ func Entry(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.RosterEntry {
 	return nil
 }
 
-// unknown is the bond state of a validator that has not been queried on the chain yet.
+// bondUnknown is the bond state of a validator that has not been queried on the chain yet.
 const unknown = v1alpha1.BondUnknown
 
-// Ensure is like Entry, but inserts a missing entry in the order of ordinals.
+// EnsureRosterEntry is like RosterEntryOf, but inserts a missing entry in the order of ordinals.
 func Ensure(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.RosterEntry {
-	if e := Entry(n, ordinal); e != nil {
-		return e
+	if entry := Entry(n, ordinal); entry != nil {
+		return entry
 	}
 	ordinal = validatorOf(n, ordinal)
 	i := sort.Search(len(n.Status.Roster), func(i int) bool { return int(n.Status.Roster[i].Ordinal) > ordinal })
-	e := v1alpha1.RosterEntry{Ordinal: int32(ordinal), State: unknown}
-	if o := roster.OrderOf(n); o.Named() {
-		e.Name = o.Name(ordinal)
+	entry := v1alpha1.RosterEntry{Ordinal: int32(ordinal), State: unknown}
+	if order := roster.OrderOf(n); order.Named() {
+		entry.Name = order.Name(ordinal)
 	}
-	n.Status.Roster = slices.Insert(n.Status.Roster, i, e)
+	n.Status.Roster = slices.Insert(n.Status.Roster, i, entry)
 	return &n.Status.Roster[i]
 }
 
-// Enroll records the public identities of validators in status.roster, and reports whether that changed it.
-func Enroll(n *v1alpha1.ValidatorNetwork, ids map[int]chain.Identity) (changed bool) {
-	spread := roster.OrderOf(n).Spread()
-	for o, id := range ids {
-		e := Ensure(n, o)
-		if e.Address != id.Address || e.Operator != id.Operator {
-			e.Address, e.Operator, changed = id.Address, id.Operator, true
+// RecordIdentities records the public identities of validators in status.roster, and reports whether that changed it.
+func Enroll(n *v1alpha1.ValidatorNetwork, identities map[int]chain.Identity) (changed bool) {
+	multiCluster := roster.OrderOf(n).Spread()
+	for ordinal, id := range identities {
+		entry := Ensure(n, ordinal)
+		if entry.Address != id.Address || entry.Operator != id.Operator {
+			entry.Address, entry.Operator, changed = id.Address, id.Operator, true
 		}
-		changed = spread && notePublicKey(e, id.PubKey) || changed
+		if multiCluster && notePublicKey(entry, id.PubKey) {
+			changed = true
+		}
 	}
 	return changed
 }
 
-// NoteSigners records for validators whether a remote signer has their consensus key; it
+// RecordRemoteSigners records for validators whether a remote signer has their consensus key; it
 // returns false when that changes nothing.
 func NoteSigners(n *v1alpha1.ValidatorNetwork, remote map[int]bool) (changed bool) {
-	for o, is := range remote {
-		if e := Ensure(n, o); e.RemoteSigner != is {
-			e.RemoteSigner, changed = is, true
+	for ordinal, isRemote := range remote {
+		if entry := Ensure(n, ordinal); entry.RemoteSigner != isRemote {
+			entry.RemoteSigner, changed = isRemote, true
 		}
 	}
 	return changed
 }
 
-// SendAway records that a validator's key was handed over to another network.
+// MarkKeyMovedOut records that a validator's key was handed over to another network.
 func SendAway(n *v1alpha1.ValidatorNetwork, ordinal int) {
-	e := Ensure(n, ordinal)
-	e.State, e.Signing, e.Tx = v1alpha1.BondState(chain.Moved), false, ""
+	entry := Ensure(n, ordinal)
+	entry.State, entry.Signing, entry.Tx = v1alpha1.BondState(chain.Moved), false, ""
 }
 
-// TakeIn reverses SendAway. The validator's bond state is unknown until the chain is queried again.
+// MarkKeyMovedIn reverses MarkKeyMovedOut. The validator's bond state is unknown until the chain is queried again.
 func TakeIn(n *v1alpha1.ValidatorNetwork, ordinal int) { Ensure(n, ordinal).State = unknown }

@@ -10,38 +10,42 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// recordPlacement records a validator's cluster and public key in status.roster, because runs in other member
-// clusters need them. c is the census: the observed state of the pods and the chain.
-func recordPlacement(e *v1alpha1.RosterEntry, c *census.Census, v census.Validator) {
-	e.Cluster = clusterToRecord(e, c, v)
-	if v.Member != nil && c.Units.Order.Spread() {
-		notePublicKey(e, v.Member.PubKey)
+// In a network that spans several Kubernetes clusters, status.roster records for each validator the cluster that it
+// runs in and its public key. Runs in the other clusters need both, also while that cluster is unreachable.
+
+// recordPlacement records a validator's cluster and public key in its entry of status.roster. observed is the census:
+// the state of the pods and the chain.
+func recordPlacement(entry *v1alpha1.RosterEntry, observed *census.Census, validator census.Validator) {
+	entry.Cluster = clusterToRecord(entry, observed, validator)
+	if validator.Member != nil && observed.Units.Order.Spread() {
+		notePublicKey(entry, validator.Member.PubKey)
 	}
 }
 
-// clusterToRecord binds a validator to the cluster in which its pod was seen. Only a validator without a
-// stake whose pod is known to be gone follows the spec again.
-func clusterToRecord(e *v1alpha1.RosterEntry, c *census.Census, v census.Validator) string {
-	if !c.Units.Order.Spread() {
+// clusterToRecord returns the cluster to store for a validator: the cluster in which its pod was first seen. The stored
+// cluster takes precedence over the spec. It is cleared, so that the spec applies again, only if the validator has no
+// stake, its pod is known to be gone, and nothing is in progress for it.
+func clusterToRecord(entry *v1alpha1.RosterEntry, observed *census.Census, validator census.Validator) string {
+	if !observed.Units.Order.Spread() {
 		return ""
 	}
-	unit := c.Units.Each[v.Ordinal]
-	if v.Pod != nil {
-		return cmp.Or(e.Cluster, unit.Cluster)
+	workload := observed.Units.Each[validator.Ordinal]
+	if validator.Pod != nil {
+		return cmp.Or(entry.Cluster, workload.Cluster)
 	}
-	podGone := unit.Unknown == nil && !unit.Asked
-	unstaked := v.Member == nil && v.Record.Status == chain.Unstaked
-	nothingPending := e.Transition == nil && e.InFlight == nil
+	podGone := workload.Unknown == nil && !workload.Asked
+	unstaked := validator.Member == nil && validator.Record.Status == chain.Unstaked
+	nothingPending := entry.Transition == nil && entry.InFlight == nil
 	if podGone && unstaked && nothingPending {
 		return ""
 	}
-	return e.Cluster
+	return entry.Cluster
 }
 
-func notePublicKey(e *v1alpha1.RosterEntry, key []byte) (changed bool) {
-	before := e.PublicKey
+func notePublicKey(entry *v1alpha1.RosterEntry, key []byte) (changed bool) {
+	before := entry.PublicKey
 	if len(key) == ed25519.PublicKeySize {
-		e.PublicKey = base64.StdEncoding.EncodeToString(key)
+		entry.PublicKey = base64.StdEncoding.EncodeToString(key)
 	}
-	return e.PublicKey != before
+	return entry.PublicKey != before
 }

@@ -13,8 +13,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file keeps the Reconciling and Stalled conditions accurate between runs. GitOps tools show them as the
-// result of a commit.
+// This file keeps the Reconciling and Stalled conditions accurate while no operation is running. GitOps tools show
+// these conditions as the result of a commit. A rollout is the deployment of a changed pod template, which Rollcall
+// carries out as a rolling restart (the operation "roll").
 
 // RolloutState describes what will happen to pod templates that are not deployed yet.
 type RolloutState int
@@ -28,37 +29,40 @@ const (
 	RolloutBlocked               // reconcile would deploy them, but a user must act first
 )
 
-// RolloutProgress is the state of a rollout. Answer describes what reconcile does about it.
+// RolloutProgress is the state of a rollout. Advice describes what reconcile does about it.
 type RolloutProgress struct {
 	State  RolloutState
 	Answer remedy.Advice
-	// Other describes further work that reconcile has begun or is about to begin.
+	// OtherWork describes further work that reconcile has begun or is about to begin.
 	Other string
 }
 
-// Reported reports whether templates are pending that no automatic roll is going to deploy.
+// IsOnlyReported reports whether pod templates are pending that reconcile is not going to deploy automatically.
 func (p RolloutProgress) Reported() bool {
 	return p.State == RolloutStaged || p.State == RolloutBlocked
 }
 
-// SetRollout shows an automatic roll in the conditions, and reports whether they have changed.
-func SetRollout(n *v1alpha1.ValidatorNetwork, p RolloutProgress) bool {
-	message := remedy.New("a new pod template is pending; %s", p.Answer)
-	superseded := p.State == RolloutArriving && stalledByRoll(n)
-	if superseded {
+// SetRolloutConditions shows the progress of an automatic rollout in the conditions, and reports whether they have
+// changed.
+func SetRollout(n *v1alpha1.ValidatorNetwork, progress RolloutProgress) bool {
+	message := remedy.New("a new pod template is pending; %s", progress.Answer)
+	// A new commit may fix the template with which the last rolling restart failed, so it ends that stall.
+	failureSuperseded := progress.State == RolloutArriving && stalledByRoll(n)
+	if failureSuperseded {
 		condition(n, v1alpha1.ConditionStalled, false, v1alpha1.ReasonRolloutPending, message.String())
 	}
-	blocked := p.State == RolloutBlocked && n.Spec.Drift.Templates == v1alpha1.TemplatesRoll
-	stalled := setUnlessTaken(n, v1alpha1.ConditionStalled, blocked, v1alpha1.ReasonRolloutBlocked, message)
-	pending := p.State == RolloutArriving || p.State == RolloutPending
-	if !pending && p.Other != "" && n.Spec.Drift.Templates != "" {
-		pending, message = true, remedy.Text(p.Other)
+	blocked := progress.State == RolloutBlocked && n.Spec.Drift.Templates == v1alpha1.TemplatesRoll
+	stalledChanged := setUnlessTaken(n, v1alpha1.ConditionStalled, blocked, v1alpha1.ReasonRolloutBlocked, message)
+	pending := progress.State == RolloutArriving || progress.State == RolloutPending
+	if !pending && progress.Other != "" && n.Spec.Drift.Templates != "" {
+		pending, message = true, remedy.Text(progress.Other)
 	}
 	// kstatus evaluates Reconciling before Stalled, so a true Reconciling would hide the failure.
 	pending = pending && !meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled)
-	return setUnlessTaken(n, v1alpha1.ConditionReconciling, pending, v1alpha1.ReasonRolloutPending, message) || stalled || superseded
+	return setUnlessTaken(n, v1alpha1.ConditionReconciling, pending, v1alpha1.ReasonRolloutPending, message) || stalledChanged || failureSuperseded
 }
 
+// stalledByRoll reports whether Stalled is true because the last operation was a rolling restart that failed.
 func stalledByRoll(n *v1alpha1.ValidatorNetwork) bool {
 	op := n.Status.LastOperation
 	rollFailed := op != nil && op.Type == operation.Roll && op.Phase == v1alpha1.OperationFailed
@@ -66,15 +70,16 @@ func stalledByRoll(n *v1alpha1.ValidatorNetwork) bool {
 		meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled)
 }
 
-// setUnlessTaken sets or clears a condition, unless it is true for another reason.
-func setUnlessTaken(n *v1alpha1.ValidatorNetwork, conditionType string, on bool, reason string, message remedy.Advice) (changed bool) {
-	c := meta.FindStatusCondition(n.Status.Conditions, conditionType)
-	switch was := c != nil && c.Status == metav1.ConditionTrue; {
-	case !was && !on, was && c.Reason != reason:
+// setConditionForReason sets or clears a condition with the given reason. It changes nothing if the condition is true
+// for another reason.
+func setUnlessTaken(n *v1alpha1.ValidatorNetwork, conditionType string, isTrue bool, reason string, message remedy.Advice) (changed bool) {
+	current := meta.FindStatusCondition(n.Status.Conditions, conditionType)
+	switch wasTrue := current != nil && current.Status == metav1.ConditionTrue; {
+	case !wasTrue && !isTrue, wasTrue && current.Reason != reason:
 		return false
-	case was && on && c.Message == clip(message.String()):
+	case wasTrue && isTrue && current.Message == clip(message.String()):
 		return false
-	case on:
+	case isTrue:
 		advise(n, conditionType, true, reason, message)
 	default:
 		condition(n, conditionType, false, reason, "this reason no longer applies")
@@ -82,8 +87,9 @@ func setUnlessTaken(n *v1alpha1.ValidatorNetwork, conditionType string, on bool,
 	return true
 }
 
-// KeepStall is called after Succeed for a repair. It sets Stalled again if the latest failed operation failed
-// because of a validator that still does not sign, and the network has not been ready since.
+// RestoreStalledCondition is called after CompleteOperation for a repair, which has cleared Stalled. It sets Stalled
+// again if the repair has not solved the earlier failure: the latest failed operation failed because of a validator
+// that still does not sign, and the network has not been ready since.
 func KeepStall(n *v1alpha1.ValidatorNetwork) {
 	ready := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady)
 	i := slices.IndexFunc(n.Status.History, func(op v1alpha1.Operation) bool { return op.Phase == v1alpha1.OperationFailed })
@@ -96,8 +102,8 @@ func KeepStall(n *v1alpha1.ValidatorNetwork) {
 	if failure == nil || op.FinishedAt == nil || ready.LastTransitionTime.After(op.FinishedAt.Add(recordDelay)) {
 		return
 	}
-	for _, e := range n.Status.Roster {
-		if name := order.Name(int(e.Ordinal)); e.Power > 0 && !e.Signing && slices.Contains(failure.Validators, name) {
+	for _, entry := range n.Status.Roster {
+		if name := order.Name(int(entry.Ordinal)); entry.Power > 0 && !entry.Signing && slices.Contains(failure.Validators, name) {
 			advise(n, v1alpha1.ConditionStalled, true, failure.Reason,
 				remedy.New("%s still does not sign (check it with: %s); %s", name, remedy.Doctor(), op.Message))
 			return
@@ -105,5 +111,6 @@ func KeepStall(n *v1alpha1.ValidatorNetwork) {
 	}
 }
 
-// recordDelay is how long after a failure Ready may still have been true: the period of the reconcile CronJob.
+// maxReadyLag is how long Ready may still be true after a failure, because nothing has checked the chain. It is the
+// period of the reconcile CronJob.
 const recordDelay = 5 * time.Minute

@@ -12,51 +12,59 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Reinstate returns the spec edit that makes the named validators members again, and changes no other
-// validator. For validators that are already members it returns the current values, so the command is
-// idempotent. order must be the validator order as read from the network's workloads.
+// A retired validator was removed by name, and spec.retired keeps it out whatever the desired count is. This file
+// computes the edit that brings such a validator back.
+
+// ReinstateEdit returns the spec edit that makes the named validators staked members of the network again, and changes
+// no other validator. For validators that are already members it returns the current values, so the command is
+// idempotent. order maps names to ordinals (indexes), and must have been read from the network's workloads.
 func Reinstate(n *v1alpha1.ValidatorNetwork, order roster.Order, names []string) (Request, error) {
 	if _, err := order.Retiring(names); err != nil { // rejects unknown names
 		return Request{}, err
 	}
 	if !order.HasMembers() {
-		return Request{}, fault.New(fault.Refused, "cannot reinstate %s: ValidatorNetwork %s has no accepted members yet", strings.Join(names, ", "), n.Name).
+		return Request{}, fault.New(fault.Refused, "cannot reinstate %s: ValidatorNetwork %s has no accepted members yet",
+			strings.Join(names, ", "), n.Name).
 			Hint("accept the current validators first with: %s", remedy.ScaleN())
 	}
-	wanted, err := order.First(int(Target(n, Facts{})))
+	desired, err := order.First(int(Target(n, Facts{})))
 	if err != nil {
 		return Request{}, err
 	}
 	for _, name := range names {
-		o, _ := order.Ordinal(name)
-		if err := mayReinstate(n, order, o); err != nil {
+		ordinal, _ := order.Ordinal(name)
+		if err := mayReinstate(n, order, ordinal); err != nil {
 			return Request{}, err
 		}
-		wanted = wanted.And(roster.Ordinals{o})
+		desired = desired.And(roster.Ordinals{ordinal})
 	}
-	if limit := n.Spec.Safety.MaxValidators; len(wanted) > int(limit) {
-		return Request{}, fault.New(fault.Config, "cannot reinstate %s: %d validators would exceed the maximum of %d", strings.Join(names, ", "), len(wanted), limit).
+	if limit := n.Spec.Safety.MaxValidators; len(desired) > int(limit) {
+		return Request{}, fault.New(fault.Config, "cannot reinstate %s: %d validators would exceed the maximum of %d",
+			strings.Join(names, ", "), len(desired), limit).
 			Hint("raise spec.safety.maxValidators of ValidatorNetwork %s/%s", n.Namespace, n.Name)
 	}
 	order = order.Clearing(names)
-	next, err := order.First(len(wanted))
+	selected, err := order.First(len(desired))
 	if err != nil {
 		return Request{}, err
 	}
-	if others := order.Names(next.Without(wanted)); len(others) > 0 {
-		return Request{}, fault.New(fault.Refused, "cannot reinstate %s: a higher count would add %s first", strings.Join(names, ", "), strings.Join(others, ", ")).
-			Hint("add %s to spec.retired, or reinstate all with: %s", strings.Join(others, ", "), remedy.Reinstate(slices.Concat(others, names)...))
+	if unintended := order.Names(selected.Without(desired)); len(unintended) > 0 {
+		return Request{}, fault.New(fault.Refused, "cannot reinstate %s: a higher count would add %s first",
+			strings.Join(names, ", "), strings.Join(unintended, ", ")).
+			Hint("add %s to spec.retired, or reinstate all with: %s", strings.Join(unintended, ", "), remedy.Reinstate(slices.Concat(unintended, names)...))
 	}
-	return Request{Wanted: int32(len(wanted)), Retired: order.RetiredNames()}, nil
+	return Request{Wanted: int32(len(desired)), Retired: order.RetiredNames()}, nil
 }
 
-// mayReinstate refuses a validator that a scale-up could not stake, according to the roster.
+// checkReinstatable returns an error if a scale-up could not stake the validator, according to the spec and
+// status.roster.
 func mayReinstate(n *v1alpha1.ValidatorNetwork, order roster.Order, ordinal int) error {
 	name := order.Name(ordinal)
-	switch e := Entry(n, ordinal); {
+	switch entry := Entry(n, ordinal); {
 	case order.Unlisted(ordinal):
-		return fault.New(fault.Config, "cannot reinstate %s: it is not in spec.workload.names", name).Hint("add the name to spec.workload.names, then %s", remedy.CommandAgain)
-	case e != nil && chain.Status(e.State) == chain.Moved:
+		return fault.New(fault.Config, "cannot reinstate %s: it is not in spec.workload.names", name).
+			Hint("add the name to spec.workload.names, then %s", remedy.CommandAgain)
+	case entry != nil && chain.Status(entry.State) == chain.Moved:
 		return fault.New(fault.Refused, "cannot reinstate %s: its key was handed over to another network", name).
 			Hint("remove the name from spec.retired, then move the key back with: %s", remedy.Handover(name).With(operation.ParamSide, "in"))
 	}

@@ -10,14 +10,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// This file maintains status.remedies, the structured form of the commands that status messages suggest. An
-// older CRD prunes that field, so each message is complete without it, and a change in that field alone never
-// causes a write.
+// This file maintains status.remedies. A remedy is the structured form of a command that a status message suggests, so
+// that tools can show or run it. An older CRD prunes that field. Each message is therefore complete without its
+// remedies, and a change in that field alone never causes a write.
 
 // maxRemedies is the CRD's limit.
 const maxRemedies = 32
 
-// Advice returns a message of the status together with its commands.
+// AdviceFromMessage returns a message of the status together with its commands.
 func Advice(n *v1alpha1.ValidatorNetwork, message string) remedy.Advice {
 	commands := make([]remedy.Command, len(n.Status.Remedies))
 	for i, r := range n.Status.Remedies {
@@ -26,55 +26,57 @@ func Advice(n *v1alpha1.ValidatorNetwork, message string) remedy.Advice {
 	return remedy.Attach(message, commands)
 }
 
-// Stall records why the transitions (restarts in progress) of the given nodes need a user's action.
-func Stall(n *v1alpha1.ValidatorNetwork, ordinals []int, why remedy.Advice) {
-	text := why.String()
-	for _, o := range ordinals {
-		if t := Transition(n, o); t != nil {
-			t.Stalled = text
-			SetTransition(n, o, t)
+// MarkTransitionsStalled records in the transitions (the records of pod restarts in progress) of the given chain nodes
+// that they need a user's action. advice explains that action.
+func Stall(n *v1alpha1.ValidatorNetwork, ordinals []int, advice remedy.Advice) {
+	text := advice.String()
+	for _, ordinal := range ordinals {
+		if transition := Transition(n, ordinal); transition != nil {
+			transition.Stalled = text
+			SetTransition(n, ordinal, transition)
 		}
 	}
-	addRemedies(n, v1alpha1.ConditionStalled, v1alpha1.ReasonTransitionStalled, why)
+	addRemedies(n, v1alpha1.ConditionStalled, v1alpha1.ReasonTransitionStalled, advice)
 }
 
-// advise sets a condition whose message may have commands.
-func advise(n *v1alpha1.ValidatorNetwork, conditionType string, on bool, reason string, message remedy.Advice) {
-	condition(n, conditionType, on, reason, clip(message.String()))
+// setConditionWithAdvice sets a condition, and adds the commands in its message to status.remedies.
+func advise(n *v1alpha1.ValidatorNetwork, conditionType string, isTrue bool, reason string, message remedy.Advice) {
+	condition(n, conditionType, isTrue, reason, clip(message.String()))
 	addRemedies(n, conditionType, reason, message)
 }
 
+// addRemedies adds the commands in a condition's message to the front of status.remedies.
 func addRemedies(n *v1alpha1.ValidatorNetwork, conditionType, reason string, message remedy.Advice) {
-	var all []v1alpha1.Remedy
+	var remedies []v1alpha1.Remedy
 	for _, r := range (remedy.Caller{Namespace: n.Namespace, Network: n.Name}).Remedies(reason, message) {
-		all = append(all, v1alpha1.Remedy{Condition: conditionType, Reason: reason, Command: r.Line, RemedyAction: v1alpha1.RemedyAction(r.Command)})
+		remedies = append(remedies, v1alpha1.Remedy{Condition: conditionType, Reason: reason, Command: r.Line, RemedyAction: v1alpha1.RemedyAction(r.Command)})
 	}
 	for _, r := range n.Status.Remedies {
-		if !slices.ContainsFunc(all, func(added v1alpha1.Remedy) bool { return reflect.DeepEqual(added, r) }) {
-			all = append(all, r)
+		if !slices.ContainsFunc(remedies, func(added v1alpha1.Remedy) bool { return reflect.DeepEqual(added, r) }) {
+			remedies = append(remedies, r)
 		}
 	}
-	// The remedies of drift are the least urgent, and must not displace any other.
-	ofDrift := func(r v1alpha1.Remedy) bool { return r.Condition == v1alpha1.ConditionDrifted }
+	// The list has a size limit. The remedies of the Drifted condition are the least urgent, so they go last.
+	isForDrift := func(r v1alpha1.Remedy) bool { return r.Condition == v1alpha1.ConditionDrifted }
 	n.Status.Remedies = slices.Concat(
-		slices.DeleteFunc(slices.Clone(all), ofDrift), slices.DeleteFunc(all, func(r v1alpha1.Remedy) bool { return !ofDrift(r) }))
+		slices.DeleteFunc(slices.Clone(remedies), isForDrift), slices.DeleteFunc(remedies, func(r v1alpha1.Remedy) bool { return !isForDrift(r) }))
 	n.Status.Remedies = Remedies(n)
 }
 
-// Remedies returns status.remedies without the entries whose messages are gone.
+// CurrentRemedies returns status.remedies without the entries whose messages are no longer in the status.
 func Remedies(n *v1alpha1.ValidatorNetwork) []v1alpha1.Remedy {
 	if len(n.Status.Remedies) == 0 {
 		return nil
 	}
-	var ofTransitions []remedy.Command
+	var transitionCommands []remedy.Command
 	for _, message := range stalledMessages(n) {
-		ofTransitions = append(ofTransitions, Advice(n, message).Commands()...)
+		transitionCommands = append(transitionCommands, Advice(n, message).Commands()...)
 	}
 	var kept []v1alpha1.Remedy
 	for _, r := range n.Status.Remedies {
 		var current []remedy.Command
 		if r.Reason == v1alpha1.ReasonTransitionStalled {
-			current = ofTransitions
+			current = transitionCommands
 		} else if c := meta.FindStatusCondition(n.Status.Conditions, r.Condition); c != nil && c.Reason == r.Reason {
 			current = Advice(n, c.Message).Commands()
 		}

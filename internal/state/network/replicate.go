@@ -19,43 +19,47 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/laggard"
 )
 
-// This file writes a network to a majority of its member clusters.
+// This file writes a network that spans several Kubernetes clusters (its member clusters) to a majority of them. Each
+// cluster has a copy of the ValidatorNetwork. A copy's stamp is an annotation with the version of each section of its
+// spec; see stamp.go. The count is the desired number of validators.
 
-// Sync is like Get, but also replicates edits of the spec to a majority of the member clusters. It needs no
-// lock. It updates an outdated copy only if the previous call saw it unchanged, because a write may still be
-// in flight.
+// Sync is like Get, but also replicates edits of the spec to a majority of the member clusters. It needs no lock. It
+// updates an outdated copy only if the previous call saw that copy unchanged, because another process may still be
+// writing to it.
 func (s *Store) Sync(ctx context.Context) (n *v1alpha1.ValidatorNetwork, err error) {
 	err = s.retryConflicts(ctx, func(ctx context.Context) error {
-		r, err := s.read(ctx)
+		current, err := s.read(ctx)
 		if err != nil {
 			return err
 		}
-		n = r.network
-		if r.replicated() && (s.staysOutdated(r) || r.unshared()) {
-			n, err = s.replicate(ctx, r, r.document)
+		n = current.network
+		if current.replicated() && (s.staysOutdated(current) || current.unshared()) {
+			n, err = s.replicate(ctx, current, current.document)
 		}
 		return err
 	})
 	return n, err
 }
 
-func (s *Store) staysOutdated(r *record) (stays bool) {
-	for _, c := range r.copies() {
-		if r.lag(c) != "" {
-			before, _ := s.outdated.Swap(c.cluster, c.network.ResourceVersion)
-			stays = stays || before == c.network.ResourceVersion
+// staysOutdated reports whether a copy is outdated, and has not changed since the previous call.
+func (s *Store) staysOutdated(current *record) (stays bool) {
+	for _, c := range current.copies() {
+		if current.lag(c) != "" {
+			previousVersion, _ := s.outdated.Swap(c.cluster, c.network.ResourceVersion)
+			stays = stays || previousVersion == c.network.ResourceVersion
 		}
 	}
 	return stays
 }
 
-// replicated reports whether the record was merged from member clusters.
+// isReplicated reports whether the network was merged from the copies of member clusters.
 func (r *record) replicated() bool { return r.sources != nil }
 
-// unshared reports whether the spec has content that no write has tried to replicate.
+// hasUnreplicatedEdits reports whether the spec has content that no write has tried to replicate: a user's edit, or a
+// spec that has never been stamped.
 func (r *record) unshared() bool { return r.since == 0 || slices.ContainsFunc(r.copies(), r.hasEdit) }
 
-// durable reports whether the record survives the loss of any minority of its clusters.
+// isDurable reports whether the merged network survives the loss of any minority of its clusters.
 func (r *record) durable() bool {
 	if !r.replicated() {
 		return true
@@ -67,7 +71,7 @@ func (r *record) durable() bool {
 	return len(upToDate) >= kube.Majority(len(r.replicas))
 }
 
-// lag describes how a copy is outdated; empty if it is up to date.
+// outdatedReason describes how a copy is outdated; empty if it is up to date.
 func (r *record) lag(c *replica) string {
 	if c.network == nil {
 		return "the ValidatorNetwork does not exist there"
@@ -87,31 +91,32 @@ func (r *record) lag(c *replica) string {
 	return ""
 }
 
-// replicate writes the spec of want, and its status if it has one, and returns when a majority has them.
-func (s *Store) replicate(ctx context.Context, r *record, want document) (*v1alpha1.ValidatorNetwork, error) {
+// replicate writes the spec of desired, and its status if it has one. It returns when a majority of the clusters has
+// them.
+func (s *Store) replicate(ctx context.Context, current *record, desired document) (*v1alpha1.ValidatorNetwork, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, fault.New(fault.Transient, "write network %s: %w", s.name, err)
 	}
 	s.forget()
-	want = r.withoutManifestWanted(want)
-	stamp, err := json.Marshal(r.nextStamp(want))
+	desired = current.withoutManifestWanted(desired)
+	stamp, err := json.Marshal(current.nextStamp(desired))
 	if err != nil {
 		return nil, fmt.Errorf("encode network: %w", err)
 	}
 	var names []string
 	targets, specs := map[string]replica{}, map[string]document{}
-	for _, c := range r.replicas {
+	for _, c := range current.replicas {
 		if !c.answered() {
 			continue
 		}
-		if lag := r.lag(&c); lag != "" && r.since > 0 && !s.isFailing(c.cluster) {
-			s.log.Warn("updating an outdated copy in a member cluster", "cluster", c.cluster, "because", lag)
+		if reason := current.lag(&c); reason != "" && current.since > 0 && !s.isFailing(c.cluster) {
+			s.log.Warn("updating an outdated copy in a member cluster", "cluster", c.cluster, "because", reason)
 		}
-		specs[c.cluster] = withCount(part(want, "spec"), "validators", r.validatorsFor(&c, want))
+		specs[c.cluster] = withCount(part(desired, "spec"), "validators", current.validatorsFor(&c, desired))
 		c.nextStamp = string(stamp)
-		// Write to an edited copy first. If a second edit made this write fail there while the other copies
-		// got the new version, that edit would appear outdated and be discarded.
-		if r.hasEdit(&c) || r.since == 0 && c.cluster == r.countSource.cluster {
+		// Write to an edited copy first. Suppose that a second edit made this write fail there, while the other copies
+		// got the new version. The second edit would then appear outdated, and would be discarded.
+		if current.hasEdit(&c) || current.since == 0 && c.cluster == current.countSource.cluster {
 			if err := s.patchSpec(ctx, &c, specs[c.cluster]); apierrors.IsConflict(err) {
 				return nil, err
 			}
@@ -119,34 +124,34 @@ func (s *Store) replicate(ctx context.Context, r *record, want document) (*v1alp
 		names = append(names, c.cluster)
 		targets[c.cluster] = c
 	}
-	acks := laggard.Gather(ctx, &s.laggards, 2*s.clients.Timeout(), names, func(ctx context.Context, name string) replica {
+	results := laggard.Gather(ctx, &s.laggards, 2*s.clients.Timeout(), names, func(ctx context.Context, name string) replica {
 		c := targets[name]
-		c.err = s.put(ctx, &c, want, specs[name], r.network.Generation)
+		c.err = s.put(ctx, &c, desired, specs[name], current.network.Generation)
 		return c
-	}, afterMajority(kube.Majority(len(r.replicas)), func(c replica) bool { return c.err == nil }))
-	return s.conclude(ctx, r, acks)
+	}, afterMajority(kube.Majority(len(current.replicas)), func(c replica) bool { return c.err == nil }))
+	return s.conclude(ctx, current, results)
 }
 
-// conclude evaluates the clusters' responses to a write. It returns the written network if a majority
+// evaluateWriteResults evaluates the clusters' responses to a write. It returns the written network if a majority
 // succeeded.
-func (s *Store) conclude(ctx context.Context, r *record, acks []replica) (*v1alpha1.ValidatorNetwork, error) {
-	for _, c := range r.replicas {
+func (s *Store) conclude(ctx context.Context, current *record, results []replica) (*v1alpha1.ValidatorNetwork, error) {
+	for _, c := range current.replicas {
 		if !c.answered() {
-			acks = append(acks, replica{cluster: c.cluster, err: explain(c.err, "get", s.clients.Namespace, s.name)})
+			results = append(results, replica{cluster: c.cluster, err: explain(c.err, "get", s.clients.Namespace, s.name)})
 		}
 	}
-	slices.SortFunc(acks, func(a, b replica) int { return cmp.Compare(a.cluster, b.cluster) })
-	done, code := &record{own: r.own}, fault.Transient
-	errs := []error{ctx.Err()} // nil, or why the others were not waited for
+	slices.SortFunc(results, func(a, b replica) int { return cmp.Compare(a.cluster, b.cluster) })
+	written, code := &record{own: current.own}, fault.Transient
+	errs := []error{ctx.Err()} // not nil if ctx ended before all clusters had responded
 	var conflict error
-	for _, a := range acks {
+	for _, a := range results {
 		switch {
 		case a.err == nil:
 			s.failing.Delete(a.cluster)
-			s.reportDiscarded(ctx, r, a.cluster)
-			done.replicas = append(done.replicas, a)
-			if a.cluster == s.cluster || a.uid() == r.own.uid() {
-				done.own = a
+			s.reportDiscarded(ctx, current, a.cluster)
+			written.replicas = append(written.replicas, a)
+			if a.cluster == s.cluster || a.uid() == current.own.uid() {
+				written.own = a
 			}
 		case fault.Is(a.err, fault.LockLost):
 			return nil, a.err
@@ -157,23 +162,25 @@ func (s *Store) conclude(ctx context.Context, r *record, acks []replica) (*v1alp
 			if fault.Is(a.err, fault.Config) {
 				code = fault.Config
 			}
-			if _, known := s.failing.Swap(a.cluster, true); !known {
+			if _, alreadyLogged := s.failing.Swap(a.cluster, true); !alreadyLogged {
 				s.log.Warn("failed to update the ValidatorNetwork in a member cluster", "error", errs[len(errs)-1])
 			}
 		}
 	}
-	need := kube.Majority(len(r.replicas))
-	if len(done.replicas) >= need {
-		if err := done.merge(s.upgrades); err != nil {
+	majority := kube.Majority(len(current.replicas))
+	if len(written.replicas) >= majority {
+		if err := written.merge(s.upgrades); err != nil {
 			return nil, err
 		}
-		s.remember(done)
-		return done.network, nil
+		s.remember(written)
+		return written.network, nil
 	}
 	if conflict != nil {
 		return nil, conflict
 	}
-	err := fault.New(code, "write network %s: %d of %d member clusters were updated, %d are required", s.name, len(done.replicas), len(r.replicas), need).Wrap(errors.Join(errs...))
+	err := fault.New(code, "write network %s: %d of %d member clusters were updated, %d are required",
+		s.name, len(written.replicas), len(current.replicas), majority).
+		Wrap(errors.Join(errs...))
 	if code == fault.Transient {
 		return nil, err.Hint("%s when the clusters are reachable", remedy.CommandAgain)
 	}
@@ -185,56 +192,60 @@ func (s *Store) isFailing(cluster string) bool {
 	return failing
 }
 
-// reportDiscarded reports the edits of a copy that a write has replaced.
-func (s *Store) reportDiscarded(ctx context.Context, r *record, cluster string) {
-	for _, c := range where(r.copies(), func(c *replica) bool { return c.cluster == cluster }) {
-		for _, name := range slices.Sorted(maps.Keys(r.sources)) {
-			if c.edited(name) && c.sections[name].digest != r.sources[name].sections[name].digest {
+// reportDiscarded logs, and records as an Event, each user's edit in a cluster's copy that the write has overwritten.
+func (s *Store) reportDiscarded(ctx context.Context, current *record, cluster string) {
+	for _, c := range where(current.copies(), func(c *replica) bool { return c.cluster == cluster }) {
+		for _, name := range slices.Sorted(maps.Keys(current.sources)) {
+			if c.edited(name) && c.sections[name].digest != current.sources[name].sections[name].digest {
 				field := strings.Replace(name, membership, "wanted or spec.retired", 1)
-				note := fmt.Sprintf("an edit of spec.%s in cluster %s was discarded, because that field was also changed in another member; repeat the edit if it is still needed", field, cluster)
+				note := fmt.Sprintf("an edit of spec.%s in cluster %s was discarded, because that field was also changed in another member; repeat the edit if it is still needed",
+					field, cluster)
 				s.log.Warn(note)
-				_ = s.Event(ctx, r.network, Warning, v1alpha1.EventOverridden, "replicate", note) // the log has it
+				_ = s.Event(ctx, current.network, Warning, v1alpha1.EventOverridden, "replicate", note) // the log has the same text
 			}
 		}
 	}
 }
 
-// withoutManifestWanted replaces a spec.wanted that is ignored because a manifest wrote it. If it were
-// replicated, Rollcall would be its field manager in the other copies, and it would take effect there.
-func (r *record) withoutManifestWanted(want document) document {
-	spec := part(want, "spec")
+// withoutIgnoredCount replaces spec.wanted with the accepted count if a manifest wrote that field, because such a value
+// is ignored. If the value were replicated, Rollcall would be its field manager in the other copies, and it would take
+// effect there.
+func (r *record) withoutManifestWanted(desired document) document {
+	spec := part(desired, "spec")
 	if spec["wanted"] != int64(r.network.Spec.Wanted) || DesiredFor(r.network, Facts{}).Copied == "" {
-		return want
+		return desired
 	}
-	want = maps.Clone(want)
-	want["spec"] = withCount(spec, "wanted", r.acceptedCount(want))
-	return want
+	desired = maps.Clone(desired)
+	desired["spec"] = withCount(spec, "wanted", r.acceptedCount(desired))
+	return desired
 }
 
-func (r *record) acceptedCount(want document) int64 {
-	count, _ := part(want, "status")["wanted"].(int64)
+// acceptedCount returns the count that a run has accepted: status.wanted of desired, or else of the merged network.
+func (r *record) acceptedCount(desired document) int64 {
+	count, _ := part(desired, "status")["wanted"].(int64)
 	return cmp.Or(count, int64(r.network.Status.Wanted))
 }
 
-// validatorsFor returns spec.validators for one copy. Whether that field is a request depends on its writer,
-// so a user's value stays in its cluster until a plan accepts it.
-func (r *record) validatorsFor(c *replica, want document) int64 {
-	count, _ := part(want, "spec")["validators"].(int64)
-	token, _ := part(want, "spec")["token"].(int64)
-	accepted := r.acceptedCount(want)
-	ownVersion := c.stamp.Sections[membership]
-	sameVersion := c.stamp.Sections != nil && ownVersion.compare(r.countSource.stamp.Sections[membership]) == 0
+// validatorsFor returns the spec.validators to write to one copy. Whether that field is a request depends on its field
+// manager, and replication would make Rollcall the manager. A user's value therefore stays in its own cluster until a
+// run accepts it.
+func (r *record) validatorsFor(target *replica, desired document) int64 {
+	count, _ := part(desired, "spec")["validators"].(int64)
+	token, _ := part(desired, "spec")["token"].(int64)
+	accepted := r.acceptedCount(desired)
+	ownVersion := target.stamp.Sections[membership]
+	sameVersion := target.stamp.Sections != nil && ownVersion.compare(r.countSource.stamp.Sections[membership]) == 0
 	acceptsPlan := token > r.network.Spec.Token && count == accepted
 	switch {
-	case c.cluster == r.countSource.cluster, acceptsPlan, count != int64(r.network.Spec.Validators):
+	case target.cluster == r.countSource.cluster, acceptsPlan, count != int64(r.network.Spec.Validators):
 		return count
-	case sameVersion && c.writtenAt("validators", false) > 0:
-		count = int64(c.network.Spec.Validators)
+	case sameVersion && target.writtenAt("validators", excludeRunWrites) > 0:
+		count = int64(target.network.Spec.Validators)
 	default:
 		count = cmp.Or(accepted, count)
 	}
 	if limits := r.network.Spec.Safety; count < int64(limits.MinValidators) || count > int64(limits.MaxValidators) {
-		return 0 // the API server would reject the new limits
+		return 0 // omit the field, or the API server would reject the new safety limits
 	}
 	return count
 }

@@ -12,16 +12,19 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
+// Argo and Kubernetes retry a run (a Workflow or Job) after a transient failure. This file keeps the conditions from
+// asking for a user's action while such a retry is still expected.
+
 // ReasonRetrying is the reason of Reconciling between two attempts of a run.
 const ReasonRetrying = v1alpha1.ReasonRetrying
 
 // retryLimits is how often the WorkflowTemplates and CronJobs retry after a transient failure, by kind of run.
 var retryLimits = map[string]int32{"Workflow": 2, "Job": 3}
 
-// retryWithin exceeds the longest backoff before a retry plus the time to start its pod.
+// retryTimeout exceeds the longest backoff before a retry plus the time to start its pod.
 const retryWithin = 2 * time.Minute
 
-// earlierAttempts returns how often the run of an operation has already begun it without success.
+// countEarlierAttempts returns how often the same run has already begun this operation without success.
 func earlierAttempts(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation) int32 {
 	if retryLimits[op.Run.Kind] == 0 {
 		return 0
@@ -38,8 +41,8 @@ func earlierAttempts(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation) int32 
 	return 0
 }
 
-// ExpectRetry is called after Fail for a transient failure. If the run has a retry left, it replaces Stalled
-// with Reconciling, because no user has to act.
+// ExpectRetry is called after FailOperation for a transient failure. If the run has a retry left, it replaces the
+// Stalled condition with Reconciling, because no user has to act.
 func ExpectRetry(n *v1alpha1.ValidatorNetwork) {
 	op := n.Status.LastOperation
 	if op.Retries >= retryLimits[op.Run.Kind] {
@@ -52,13 +55,13 @@ func ExpectRetry(n *v1alpha1.ValidatorNetwork) {
 	}
 }
 
-// Retrying reports whether the last operation has failed in an attempt that is to be retried.
+// IsRetryPending reports whether the last operation has failed in an attempt that is to be retried.
 func Retrying(n *v1alpha1.ValidatorNetwork) bool {
-	op, c := n.Status.LastOperation, meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReconciling)
+	op, reconciling := n.Status.LastOperation, meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReconciling)
 	if op == nil || op.Phase != v1alpha1.OperationFailed {
 		return false
 	}
-	return c != nil && c.Status == metav1.ConditionTrue && c.Reason == ReasonRetrying
+	return reconciling != nil && reconciling.Status == metav1.ConditionTrue && reconciling.Reason == ReasonRetrying
 }
 
 // GiveUpRetry makes a failure final if its retry has not begun in time, for example because the run

@@ -10,80 +10,88 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// This file maintains status.provenRevisions, the pod template revision with which each node last worked, and
-// status.supersededRevisions, the revisions that may no longer be able to open a node's data.
+// This file maintains two lists of pod template revisions, which decide whether a chain node can be rolled back.
+// status.provenRevisions has the revision with which each chain node last worked. status.supersededRevisions has the
+// revisions that may no longer be able to open a node's database, because a newer revision may have migrated it.
+//
+// A transition is the status record of a pod restart in progress.
 
 // maxRevisions is the CRD's limit for each list of revisions.
 const maxRevisions = 32
 
-// Migrates reports whether a transition (a restart in progress) deploys a revision that may migrate the data,
-// so that the previous revision cannot open it. t may be nil.
+// MayMigrateData reports whether a transition deploys a revision that may migrate the database, so that the previous
+// revision cannot open it. t may be nil.
 func Migrates(t *v1alpha1.Transition) bool {
 	return transition.TriesRevision(t) && t.NoRollback
 }
 
-// noteProven records the revision with which a node works. migrated is true if its previous revision must not run again.
+// recordProvenRevision records the revision with which a node works. migrated is true if its previous revision must not run again.
 func noteProven(n *v1alpha1.ValidatorNetwork, node, previous, revision string, migrated bool) {
-	st := &n.Status
-	if st.ProvenRevisions == nil {
-		st.ProvenRevisions = map[string]string{}
+	status := &n.Status
+	if status.ProvenRevisions == nil {
+		status.ProvenRevisions = map[string]string{}
 	}
-	st.ProvenRevisions[node] = revision
+	status.ProvenRevisions[node] = revision
 	if previous == "" || previous == revision {
 		return
 	}
-	// A node that returns to a superseded revision shows that it opens the data.
-	st.SupersededRevisions = withoutRevision(st.SupersededRevisions, revision)
+	// If a node works with a superseded revision again, that revision can evidently open the database.
+	status.SupersededRevisions = withoutRevision(status.SupersededRevisions, revision)
 	if migrated || Irreversible(n, revision) {
-		st.SupersededRevisions = withNewest(st.SupersededRevisions, previous)
+		status.SupersededRevisions = withNewest(status.SupersededRevisions, previous)
 	}
 }
 
-// keepEvidence saves the revision that a node ran before its pending restart, because the transition next is
-// about to overwrite the only record of it.
+// savePreviousRevision saves the revision that a node ran before its pending restart. Only the current transition
+// records that revision, and next is about to replace the transition.
 func keepEvidence(n *v1alpha1.ValidatorNetwork, ordinal int, next *v1alpha1.Transition) {
-	t := Transition(n, ordinal)
-	if !transition.TriesRevision(t) || next == nil || next.FromRevision != t.ToRevision {
+	current := Transition(n, ordinal)
+	if !transition.TriesRevision(current) || next == nil || next.FromRevision != current.ToRevision {
 		return
 	}
 	if name := roster.OrderOf(n).Name(ordinal); n.Status.ProvenRevisions[name] == "" {
-		noteProven(n, name, "", t.FromRevision, false)
+		const noPrevious, migrated = "", false
+		noteProven(n, name, noPrevious, current.FromRevision, migrated)
 	}
-	if Migrates(t) && transition.Of(next).AtHalt {
-		n.Status.SupersededRevisions = withNewest(n.Status.SupersededRevisions, t.FromRevision)
+	if Migrates(current) && transition.Of(next).AtHalt {
+		n.Status.SupersededRevisions = withNewest(n.Status.SupersededRevisions, current.FromRevision)
 	}
 }
 
-// observeRevisions records the pods that work without a transition: those of an adopted or restored
-// network, and those that another tool or an earlier version of Rollcall has replaced.
-func observeRevisions(n *v1alpha1.ValidatorNetwork, c *census.Census) {
-	for _, nodes := range [][]census.Validator{c.Validators, c.Further} {
-		for _, v := range nodes {
-			unit, name := c.Units.Each[v.Ordinal], c.Units.Order.Name(v.Ordinal)
+// observeRevisions records the revisions of working pods that Rollcall has not restarted itself: the pods of an adopted
+// or restored network, and those that another tool or an earlier version of Rollcall has replaced. observed is the
+// state of the pods and the chain.
+func observeRevisions(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
+	for _, nodes := range [][]census.Validator{observed.Validators, observed.Further} {
+		for _, node := range nodes {
+			unit, name := observed.Units.Each[node.Ordinal], observed.Units.Order.Name(node.Ordinal)
 			switch stored := n.Status.ProvenRevisions[name]; {
-			case stored == unit.Revision, unit.Unknown != nil, Transition(n, v.Ordinal) != nil:
+			case stored == unit.Revision, unit.Unknown != nil, Transition(n, node.Ordinal) != nil:
 			case unit.Pod == nil && !unit.Asked:
 				delete(n.Status.ProvenRevisions, name)
-			case unit.Revision != "" && works(c, v):
-				noteProven(n, name, stored, unit.Revision, false)
+			case unit.Revision != "" && works(observed, node):
+				const migrated = false
+				noteProven(n, name, stored, unit.Revision, migrated)
 			}
 		}
 	}
 }
 
-// works reports whether a validator in the consensus set has signed from its current pod. Any other node, or a
-// node that shares its signer, only needs to be synced.
-func works(c *census.Census, v census.Validator) bool {
-	if !workload.Ready(v.Pod) {
+// isNodeWorking reports whether a chain node works with its current pod. A validator in the consensus set must have
+// signed a block from that pod. Any other node, or a node that shares its remote signer with other nodes, only needs to
+// be synced.
+func works(observed *census.Census, node census.Validator) bool {
+	if !workload.Ready(node.Pod) {
 		return false
 	}
-	if v.Member != nil && !v.SharesSigner {
-		return c.Proven(v.Identity.Address, workload.Started(v.Pod), 1)
+	if node.Member != nil && !node.SharesSigner {
+		return observed.Proven(node.Identity.Address, workload.Started(node.Pod), 1)
 	}
-	synced, _ := c.Synced(&v)
+	synced, _ := observed.Synced(&node)
 	return synced
 }
 
+// withNewest moves or adds a revision to the front of a list, within the CRD's limit.
 func withNewest(revisions []string, revision string) []string {
 	revisions = slices.Insert(withoutRevision(revisions, revision), 0, revision)
 	return revisions[:min(len(revisions), maxRevisions)]

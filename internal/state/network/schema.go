@@ -10,18 +10,18 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// Upgrade converts an object that an older Rollcall version stored to this version's schema, and reports
+// SchemaUpgrade converts an object that an older Rollcall version stored to this version's schema, and reports
 // whether it changed anything. It must be idempotent, because it is applied at every read. The next write
 // stores the result.
 type Upgrade func(object map[string]any) bool
 
-// Upgrades are applied to every object that is read, oldest first. The schema has not changed yet, so the only
-// entry keeps status.roster in the order of spec.workload.names.
+// SchemaUpgrades are applied to every object that is read, oldest first. The schema has not changed yet. The only entry
+// keeps status.roster, the list of validators, in the order of spec.workload.names.
 var Upgrades = []Upgrade{followNames}
 
-// followNames sets the ordinal of each entry in status.roster to the index of its name in spec.workload.names.
-// Validators that are no longer listed follow the listed validators in their previous order. They are dropped
-// once they have neither a stake nor a restart in progress.
+// renumberRoster sets the ordinal of each entry in status.roster to the index of its name in spec.workload.names.
+// Validators that are no longer listed there come after the listed validators, in their previous order. They are
+// dropped once they have neither a stake nor a restart in progress.
 func followNames(object map[string]any) (changed bool) {
 	names, _, _ := unstructured.NestedStringSlice(object, "spec", "workload", "names")
 	field, _, _ := unstructured.NestedFieldNoCopy(object, "status", "roster")
@@ -30,47 +30,47 @@ func followNames(object map[string]any) (changed bool) {
 		return false
 	}
 	var kept []map[string]any
-	next := int64(len(names))
-	for _, e := range roster {
-		e, _ := e.(map[string]any)
-		name, _ := e["name"].(string)
-		place := int64(slices.Index(names, name))
-		if place < 0 {
-			if state := e["state"]; e["transition"] == nil && (state == string(unknown) || state == string(chain.Unstaked)) {
+	nextUnlisted := int64(len(names))
+	for _, entry := range roster {
+		entry, _ := entry.(map[string]any)
+		name, _ := entry["name"].(string)
+		position := int64(slices.Index(names, name))
+		if position < 0 {
+			if state := entry["state"]; entry["transition"] == nil && (state == string(unknown) || state == string(chain.Unstaked)) {
 				changed = true
 				continue
 			}
-			place = next
-			next++
+			position = nextUnlisted
+			nextUnlisted++
 		}
-		if e["ordinal"] != place {
-			e["ordinal"], changed = place, true
+		if entry["ordinal"] != position {
+			entry["ordinal"], changed = position, true
 		}
-		kept = append(kept, e)
+		kept = append(kept, entry)
 	}
 	if !changed {
 		return false
 	}
-	ordinal := func(e map[string]any) int64 {
-		n, _ := e["ordinal"].(int64)
+	ordinal := func(entry map[string]any) int64 {
+		n, _ := entry["ordinal"].(int64)
 		return n
 	}
 	slices.SortStableFunc(kept, func(a, b map[string]any) int { return cmp.Compare(ordinal(a), ordinal(b)) })
 	all := make([]any, len(kept))
-	for i, e := range kept {
-		all[i] = e
+	for i, entry := range kept {
+		all[i] = entry
 	}
 	return unstructured.SetNestedSlice(object, all, "status", "roster") == nil
 }
 
-// upgraded returns the object in this version's schema. It does not modify its argument.
+// applySchemaUpgrades returns the object in this version's schema. It does not modify its argument.
 func upgraded(object document, upgrades []Upgrade) document {
 	if len(upgrades) == 0 {
 		return object
 	}
 	current, changed := runtime.DeepCopyJSON(object), false
-	for _, u := range upgrades {
-		changed = u(current) || changed
+	for _, upgrade := range upgrades {
+		changed = upgrade(current) || changed
 	}
 	if !changed {
 		return object // avoid keeping two copies of a large status

@@ -9,33 +9,38 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// NoteSecretKeys records what the validators' Secrets hold, and reports whether that has changed.
+// This file reports a key mismatch: a validator's Secret that holds another consensus key than the validator signs
+// with. A new pod would load that key, and would not sign.
+
+// RecordSecretKeys records the mismatch that was observed in each validator's Secret, by the validator's index
+// (ordinal). It reports whether the status has changed.
 func NoteSecretKeys(n *v1alpha1.ValidatorNetwork, observed map[int]string) (changed bool) {
 	for ordinal, key := range observed {
-		if e := Entry(n, ordinal); e != nil && e.KeyMismatch != key {
-			e.KeyMismatch = key
+		if entry := Entry(n, ordinal); entry != nil && entry.KeyMismatch != key {
+			entry.KeyMismatch = key
 			changed = true
 		}
 	}
 	return changed
 }
 
-// SetKeyMismatch reports in the Stalled condition that Secrets hold other keys than their validators use. It
-// returns whether the condition has changed. Only a user can fix a Secret, and until then no rollback, upgrade
-// or repair can replace the pod.
+// SetKeyMismatch sets the Stalled condition for the given key mismatches, or clears it if there are none. It returns
+// whether the condition has changed. Only a user can fix a Secret, and until then no rollback, upgrade or repair can
+// replace the pod.
 func SetKeyMismatch(n *v1alpha1.ValidatorNetwork, findings []census.Finding) (changed bool) {
 	var lines []remedy.Advice
-	for _, f := range findings {
-		lines = append(lines, remedy.New("%s: %s; %s", f.Node, f.Message, f.Next()))
+	for _, finding := range findings {
+		lines = append(lines, remedy.New("%s: %s; %s", finding.Node, finding.Message, finding.Next()))
 	}
 	return setUnlessTaken(n, v1alpha1.ConditionStalled, len(findings) > 0, v1alpha1.ReasonKeyMismatch, remedy.Join("; ", lines...))
 }
 
-// SupersedeFailure ends the stall of a failed run, so that SetKeyMismatch can replace it. It is for a network whose
-// only drift is a key: without that drift the stall would end too, and its advice does not mention the Secret.
+// ClearStallForKeyMismatch clears a Stalled condition that a failed run has set, so that SetKeyMismatch can replace it.
+// Call it if key mismatches are the only difference from the desired state. The old condition would have been cleared
+// if there were no difference at all, and its advice does not mention the Secret.
 func SupersedeFailure(n *v1alpha1.ValidatorNetwork) {
-	c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionStalled)
-	if c != nil && c.Status == metav1.ConditionTrue && c.Reason != v1alpha1.ReasonKeyMismatch {
+	stalled := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionStalled)
+	if stalled != nil && stalled.Status == metav1.ConditionTrue && stalled.Reason != v1alpha1.ReasonKeyMismatch {
 		condition(n, v1alpha1.ConditionStalled, false, v1alpha1.ReasonKeyMismatch, "only a key differs")
 	}
 }

@@ -12,24 +12,28 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 )
 
-// Each member cluster has a copy of the ValidatorNetwork, and a user may edit any of them. To merge the
-// copies, the spec is divided into sections, and each copy has a stamp: the version and the digest of every
-// section as Rollcall last wrote it there. A section that differs from its digest was edited. A section with a
+// A network that spans several Kubernetes clusters has a copy of the ValidatorNetwork in each, and a user may edit any
+// copy. To merge the copies, the spec is divided into sections, and each copy has a stamp: the version and the digest
+// of every section as Rollcall last wrote it there. A section that differs from its digest was edited. A section with a
 // lower version than in another copy is outdated.
 
 // stampAnnotation holds the stamp. It is written in the same request as the spec.
 const stampAnnotation = "rollcall.dev/replicated"
 
-// membership is the section of spec.wanted and spec.retired, which select the members together. Every other
-// field of the spec is a section of its own, except for the token and spec.validators: see validatorsFor.
+// membershipSection names the section that has both spec.wanted and spec.retired, because the two fields together
+// select the validators. Every other field of the spec is a separate section. The exceptions are spec.token and
+// spec.validators, which are in no section; see validatorsFor.
 const membership = "wanted"
 
+// stamp is the content of the annotation: the version of each section, by name.
 type stamp struct {
 	Sections map[string]version `json:"sections"`
-	// Since is the status revision from which a copy has had this stamp.
+	// SinceRevision is the status revision from which a copy has had this stamp.
 	Since int64 `json:"since"`
 }
 
+// version identifies the content of one section. Versions are ordered by the lock's fencing token, and then by
+// revision.
 type version struct {
 	Token    int64  `json:"token,omitempty"`
 	Revision int64  `json:"revision"`
@@ -62,8 +66,9 @@ type section struct {
 	digest string
 }
 
+// sectionsOf divides a spec into its sections, by name.
 func sectionsOf(spec document) map[string]section {
-	all := map[string]section{}
+	sections := map[string]section{}
 	for field, value := range spec {
 		name := field
 		switch field {
@@ -73,50 +78,52 @@ func sectionsOf(spec document) map[string]section {
 			name = membership
 		}
 		fields := document{field: value}
-		maps.Copy(fields, all[name].fields)
-		text, _ := json.Marshal(fields) // it was decoded from JSON
+		maps.Copy(fields, sections[name].fields)
+		text, _ := json.Marshal(fields) // cannot fail, because the fields were decoded from JSON
 		sum := sha256.Sum256(text)
-		all[name] = section{fields, hex.EncodeToString(sum[:8])}
+		sections[name] = section{fields, hex.EncodeToString(sum[:8])}
 	}
-	return all
+	return sections
 }
 
-// part returns the spec, the status or the metadata of an object.
+// objectField returns the spec, the status or the metadata of an object.
 func part(object document, name string) document {
 	d, _ := object[name].(document)
 	return d
 }
 
-// edited reports whether a section has changed since Rollcall wrote it.
+// isSectionEdited reports whether a section has changed since Rollcall wrote it.
 func (r *replica) edited(name string) bool {
 	return r.stamp.Sections != nil && r.stamp.Sections[name].Digest != r.sections[name].digest
 }
 
-// nextStamp returns the stamp for a write of the spec and the status in want.
-func (r *record) nextStamp(want document) stamp {
-	specToken, _ := part(want, "spec")["token"].(int64)
-	statusToken, _ := part(want, "status")["token"].(int64)
-	revision, _ := part(want, "status")["revision"].(int64)
-	next, sections := stamp{Sections: map[string]version{}, Since: r.since}, sectionsOf(part(want, "spec"))
+// nextStamp returns the stamp for a write of the spec and the status in desired. Each section that changes gets a new
+// version.
+func (r *record) nextStamp(desired document) stamp {
+	specToken, _ := part(desired, "spec")["token"].(int64)
+	statusToken, _ := part(desired, "status")["token"].(int64)
+	revision, _ := part(desired, "status")["revision"].(int64)
+	next, sections := stamp{Sections: map[string]version{}, Since: r.since}, sectionsOf(part(desired, "spec"))
 	if r.since == 0 {
 		next.Since = r.network.Status.Revision + 1
 	}
 	for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(sections)), maps.Keys(r.sources)) {
-		var v version
+		var sectionVersion version
 		if source := r.sources[name]; source != nil {
-			v = source.stamp.Sections[name]
+			sectionVersion = source.stamp.Sections[name]
 		}
-		// An accepted plan supersedes earlier requests, even if it keeps the count.
+		// A higher token in the spec means that a run has just accepted a number of validators. That supersedes earlier
+		// requests in other clusters, so it gets a new version even if the number is the same.
 		acceptsPlan := name == membership && specToken > r.network.Spec.Token
-		if acceptsPlan || v.Revision == 0 || v.Digest != sections[name].digest {
-			v = version{
-				Token:    max(v.Token, specToken, statusToken, r.network.Status.Token),
-				Revision: v.Revision + 1,
+		if acceptsPlan || sectionVersion.Revision == 0 || sectionVersion.Digest != sections[name].digest {
+			sectionVersion = version{
+				Token:    max(sectionVersion.Token, specToken, statusToken, r.network.Status.Token),
+				Revision: sectionVersion.Revision + 1,
 				Digest:   sections[name].digest,
 			}
 			next.Since = max(next.Since, revision, r.network.Status.Revision)
 		}
-		next.Sections[name] = v
+		next.Sections[name] = sectionVersion
 	}
 	return next
 }

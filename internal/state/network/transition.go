@@ -10,20 +10,24 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Transition returns a copy of a node's transition; nil if there is none. A transition is a restart in
-// progress, recorded in the status so that a later run can finish it.
+// This file stores transitions. A transition is the record of a pod restart in progress, kept in the status so that a
+// later run can finish the restart. Each kind of chain node has its own place for it: a validator in its entry of
+// status.roster, a redundant node of a validator in that entry's furtherNodes, and a follower (a non-validator node,
+// such as a sentry) in status.followers. An ordinal is a chain node's index in the network.
+
+// TransitionOf returns a copy of a chain node's transition; nil if there is none.
 func Transition(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.Transition {
 	if roster.IsFollower(ordinal) {
 		return cmp.Or(Follower(n, ordinal), &v1alpha1.FollowerStatus{}).Transition.DeepCopy()
 	}
-	e := Entry(n, ordinal)
+	entry := Entry(n, ordinal)
 	switch {
-	case e == nil:
+	case entry == nil:
 		return nil
 	case !roster.IsFurther(ordinal):
-		return e.Transition.DeepCopy()
+		return entry.Transition.DeepCopy()
 	}
-	for _, node := range e.FurtherNodes {
+	for _, node := range entry.FurtherNodes {
 		if node.Name == roster.OrderOf(n).Name(ordinal) {
 			return node.Transition.DeepCopy()
 		}
@@ -31,32 +35,34 @@ func Transition(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.Transition 
 	return nil
 }
 
-// InTransition returns the nodes that have a transition. It omits a redundant node or a follower that was
+// NodesInTransition returns the nodes that have a transition. It omits a redundant node or a follower that was
 // removed from the spec.
 func InTransition(n *v1alpha1.ValidatorNetwork) (ordinals roster.Ordinals) {
-	for _, e := range n.Status.Roster {
-		if e.Transition != nil {
-			ordinals = append(ordinals, int(e.Ordinal))
+	for _, entry := range n.Status.Roster {
+		if entry.Transition != nil {
+			ordinals = append(ordinals, int(entry.Ordinal))
 		}
-		for _, node := range e.FurtherNodes {
-			if o, described := furtherNode(n, e, node.Name); described {
-				ordinals = append(ordinals, o)
+		for _, node := range entry.FurtherNodes {
+			if ordinal, inSpec := furtherNode(n, entry, node.Name); inSpec {
+				ordinals = append(ordinals, ordinal)
 			}
 		}
 	}
-	for _, o := range roster.FollowersOf(n) {
-		if f := Follower(n, o); f != nil && f.Transition != nil {
-			ordinals = append(ordinals, o)
+	for _, ordinal := range roster.FollowersOf(n) {
+		if follower := Follower(n, ordinal); follower != nil && follower.Transition != nil {
+			ordinals = append(ordinals, ordinal)
 		}
 	}
 	slices.Sort(ordinals)
 	return ordinals
 }
 
-func furtherNode(n *v1alpha1.ValidatorNetwork, e v1alpha1.RosterEntry, name string) (ordinal int, described bool) {
+// redundantNodeOrdinal returns the ordinal of a validator's redundant node. inSpec is false if the spec no longer has
+// that node for this validator.
+func furtherNode(n *v1alpha1.ValidatorNetwork, entry v1alpha1.RosterEntry, name string) (ordinal int, inSpec bool) {
 	order := roster.OrderOf(n)
 	ordinal, _ = order.Ordinal(name)
-	return ordinal, roster.IsFurther(ordinal) && order.ValidatorOf(ordinal) == int(e.Ordinal)
+	return ordinal, roster.IsFurther(ordinal) && order.ValidatorOf(ordinal) == int(entry.Ordinal)
 }
 
 // SetTransition records a node's transition, or removes it when t is nil.
@@ -73,27 +79,29 @@ func SetTransition(n *v1alpha1.ValidatorNetwork, ordinal int, t *v1alpha1.Transi
 		}
 		return
 	}
-	e := Ensure(n, ordinal)
-	e.FurtherNodes = slices.DeleteFunc(e.FurtherNodes, func(node v1alpha1.FurtherNodeStatus) bool {
-		o, described := furtherNode(n, *e, node.Name)
-		return !described || o == ordinal
+	entry := Ensure(n, ordinal)
+	entry.FurtherNodes = slices.DeleteFunc(entry.FurtherNodes, func(node v1alpha1.FurtherNodeStatus) bool {
+		nodeOrdinal, inSpec := furtherNode(n, *entry, node.Name)
+		return !inSpec || nodeOrdinal == ordinal
 	})
 	if !roster.IsFurther(ordinal) {
-		e.Transition, e.Cluster = t, roster.OrderOf(n).Cluster(ordinal) // pin the cluster, so that an edit of the spec cannot change it
+		// Also record the validator's cluster, so that an edit of the spec cannot change it during the restart.
+		entry.Transition, entry.Cluster = t, roster.OrderOf(n).Cluster(ordinal)
 	} else if t != nil {
-		e.FurtherNodes = append(e.FurtherNodes, v1alpha1.FurtherNodeStatus{Name: roster.OrderOf(n).Name(ordinal), Transition: *t})
-		slices.SortFunc(e.FurtherNodes, func(a, b v1alpha1.FurtherNodeStatus) int { return strings.Compare(a.Name, b.Name) })
+		entry.FurtherNodes = append(entry.FurtherNodes, v1alpha1.FurtherNodeStatus{Name: roster.OrderOf(n).Name(ordinal), Transition: *t})
+		slices.SortFunc(entry.FurtherNodes, func(a, b v1alpha1.FurtherNodeStatus) int { return strings.Compare(a.Name, b.Name) })
 	}
 }
 
-// CompleteTransition removes a transition that was verified, and records its result. u must contain the
-// verified pod.
-func CompleteTransition(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinal int) {
+// CompleteTransition removes the transition of a restart that was verified, and records the revision with which the
+// node now works. workloads must contain the verified pod.
+func CompleteTransition(n *v1alpha1.ValidatorNetwork, workloads *workload.Units, ordinal int) {
 	t := Transition(n, ordinal)
 	if t == nil {
 		return
 	}
-	if unit, name := u.Each[ordinal], u.Order.Name(ordinal); workload.Ready(unit.Pod) { // a node whose key has moved away need not start
+	// The pod need not be ready: a node whose key has moved to another network may not start.
+	if unit, name := workloads.Each[ordinal], workloads.Order.Name(ordinal); workload.Ready(unit.Pod) {
 		previous := cmp.Or(n.Status.ProvenRevisions[name], t.FromRevision)
 		if Migrates(t) {
 			previous = t.FromRevision
@@ -106,16 +114,16 @@ func CompleteTransition(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinal
 	SetTransition(n, ordinal, nil)
 }
 
-// stalledTransitions joins the reasons of the transitions that wait for a user.
+// describeStalledTransitions joins the reasons of the transitions that wait for a user.
 func stalledTransitions(n *v1alpha1.ValidatorNetwork) string {
 	return clip(strings.Join(stalledMessages(n), "; "))
 }
 
-func stalledMessages(n *v1alpha1.ValidatorNetwork) (all []string) {
-	for _, o := range InTransition(n) {
-		if t := Transition(n, o); t.Stalled != "" {
-			all = append(all, t.Stalled)
+func stalledMessages(n *v1alpha1.ValidatorNetwork) (messages []string) {
+	for _, ordinal := range InTransition(n) {
+		if t := Transition(n, ordinal); t.Stalled != "" {
+			messages = append(messages, t.Stalled)
 		}
 	}
-	return slices.Compact(all)
+	return slices.Compact(messages)
 }

@@ -12,23 +12,26 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
+// This file maintains the chain upgrades. An entry of spec.upgrades requests an upgrade, and a record of
+// status.upgrades tracks its progress.
+
 // The CRD's limits for spec.upgrades and status.upgrades.
 const (
 	maxUpgradeEntries = 64
 	maxUpgradeRecords = 8
 )
 
-// SetUpgradeEntry adds an entry to spec.upgrades, or changes its image. Like an edit by a user it
-// needs no lock: a run that holds the lock follows the entry.
+// SetUpgradeEntry adds an entry to spec.upgrades, or replaces the entry with the same name. Like an edit by a user, it
+// needs no lock, because a run that holds the lock picks up the entry.
 func (s *Store) SetUpgradeEntry(ctx context.Context, entry v1alpha1.UpgradeSpec) (*v1alpha1.ValidatorNetwork, error) {
 	before, err := s.Get(ctx)
 	if err != nil {
 		return nil, err
 	}
 	n, err := s.update(ctx, max(before.Status.Token, before.Spec.Token), statusAndSpec, func(n *v1alpha1.ValidatorNetwork) bool {
-		if e := UpgradeEntry(n, entry.Name); e != nil {
-			changed := *e != entry
-			*e = entry
+		if existing := UpgradeEntry(n, entry.Name); existing != nil {
+			changed := *existing != entry
+			*existing = entry
 			return changed
 		}
 		n.Spec.Upgrades = append(n.Spec.Upgrades, entry)
@@ -65,23 +68,24 @@ func (s *Store) RemoveUpgradeEntry(ctx context.Context, name string) error {
 
 // SetUpgradeRecord adds an upgrade to status.upgrades, or replaces the record with its name.
 func SetUpgradeRecord(n *v1alpha1.ValidatorNetwork, record v1alpha1.UpgradeStatus) {
-	if r := UpgradeRecord(n, record.Name); r != nil {
-		*r = *record.DeepCopy()
+	if existing := UpgradeRecord(n, record.Name); existing != nil {
+		*existing = *record.DeepCopy()
 		return
 	}
 	n.Status.Upgrades = slices.Insert(n.Status.Upgrades, 0, *record.DeepCopy())
 	n.Status.Upgrades = n.Status.Upgrades[:min(len(n.Status.Upgrades), maxUpgradeRecords)]
 }
 
-// SetUpgradeUnprepared sets the UpgradeUnprepared condition, and reports whether it changed. An empty reason
-// clears it. With ReasonCosmovisor the condition is false, but still has the message.
+// SetUpgradeUnprepared sets the UpgradeUnprepared condition, and reports whether it changed. An empty reason clears it.
+// With ReasonCosmovisor the condition is false, because Cosmovisor carries out the upgrade, but it still has the
+// message.
 func SetUpgradeUnprepared(n *v1alpha1.ValidatorNetwork, reason string, message remedy.Advice) bool {
-	c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
-	was := c != nil && (c.Status == metav1.ConditionTrue || c.Reason == v1alpha1.ReasonCosmovisor)
+	current := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
+	wasSet := current != nil && (current.Status == metav1.ConditionTrue || current.Reason == v1alpha1.ReasonCosmovisor)
 	switch {
-	case reason == "" && !was:
+	case reason == "" && !wasSet:
 		return false
-	case was && c.Reason == reason && c.Message == clip(message.String()):
+	case wasSet && current.Reason == reason && current.Message == clip(message.String()):
 		return false
 	case reason == "":
 		condition(n, v1alpha1.ConditionUpgradeUnprepared, false, v1alpha1.ReasonPrepared, "the chain plans no upgrade that Rollcall cannot carry out")

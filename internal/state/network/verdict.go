@@ -6,12 +6,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census/verdict"
 )
 
-// Verdict evaluates a network's health against its desired count. c is the observed state of the pods and the
-// chain, and may be nil.
-func Verdict(n *v1alpha1.ValidatorNetwork, c *census.Census, o verdict.Options) verdict.Verdict {
-	f := Facts{Runs: n.Status.Validators}
-	if c != nil {
-		f.Runs = int32(c.Running())
+// EvaluateHealth evaluates a network's health against its desired number of validators. observed is the state of the
+// pods and the chain, and may be nil.
+func Verdict(n *v1alpha1.ValidatorNetwork, observed *census.Census, options verdict.Options) verdict.Verdict {
+	inputs := Facts{Runs: n.Status.Validators}
+	if observed != nil {
+		inputs.Runs = int32(observed.Running())
 	}
-	return verdict.Of(n, c, int(Target(n, f)), o)
+	return verdict.Of(n, observed, int(Target(n, inputs)), options)
 }

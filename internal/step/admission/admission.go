@@ -1,9 +1,9 @@
-// Package admission decides whether a run may stop or start a node.
+// Package admission decides whether a run may stop or start a chain node's pod.
 //
-// Package gate performs every stop and start, and first runs Checks. Plans and dry runs run the same checks for the
-// stops and starts that they foresee. A check applies to every purpose unless it has a waiver with a reason, so a new
-// check reaches all operations, and a new purpose gets all checks. The package is unrelated to Kubernetes admission
-// control.
+// Package gate performs every stop and start, and first runs the checks of this package. Plans and dry runs run the
+// same checks for the stops and starts that they foresee. A check applies to every purpose of a stop or start, unless
+// it has a waiver that gives a reason. A new check therefore reaches all operations, and a new purpose gets all checks.
+// The package is unrelated to Kubernetes admission control.
 package admission
 
 import (
@@ -50,33 +50,33 @@ const (
 	Replace = Stop | Start
 )
 
-// Subject is one stop or start.
+// Subject describes the stop or start of one chain node that is to be checked.
 type Subject struct {
 	Session *step.Session
 	Ordinal int // the node's index in the network
 	Purpose Purpose
 	Action  Action
-	// Units are the nodes' workloads, and Revision is the revision of the next pod. Replace needs both. A scale-up sets
-	// only Units.
+	// Units are the workloads and pods of the chain nodes, and Revision is the pod template revision of the next pod.
+	// The action Replace needs both. A scale-up sets only Units.
 	Units    *workload.Units
 	Revision string
-	// Intended is the transition (the status record of a restart in progress) that the run would write. If it is nil,
+	// PlannedTransition is the transition (the status record of a restart in progress) that the run would write. If it is nil,
 	// the checks use the recorded transition.
 	Intended *v1alpha1.Transition
 	// Plan is nil right before the action, and set while the action is planned.
 	Plan *Plan
 }
 
-// Plan holds the inputs that exist only during planning. The checks store the key that they accept in Subject.Intended.
+// Plan holds the inputs that exist only during planning. The checks store the key that they accept in Subject.PlannedTransition.
 type Plan struct {
 	// Census is the snapshot of the pods and the chain. A restart and a resync need it. Other operations may be planned
 	// when no snapshot is possible.
 	Census *census.Census
-	// Restart describes a replacement for the restart checks, with the exceptions of its operation.
+	// Restart is the input of package restartcheck. It lists the checks that the operation skips.
 	Restart restartcheck.Restart
 	// NextUpgrade is the chain's next upgrade; zero if there is none.
 	NextUpgrade chain.Upgrade
-	// OwnRevision is true if the operation has checked the revision by rules of its own, as for a resync past an upgrade.
+	// RevisionChecked is true if the operation has checked the revision by rules of its own, as for a resync past an upgrade.
 	OwnRevision bool
 }
 
@@ -87,15 +87,16 @@ func (subject Subject) transition() *v1alpha1.Transition {
 // Waivers maps each purpose that skips a check to the reason why that is safe.
 type Waivers map[Purpose]string
 
-// Requires reports whether a purpose has no waiver.
+// IsRequiredFor reports whether a purpose has no waiver.
 func (w Waivers) Requires(p Purpose) bool { return w[p] == "" }
 
 // Check is one precondition of a stop or a start.
 type Check struct {
-	// Of limits the check to the actions that include Of: a check of Stop also applies to Replace. The zero value
-	// selects every action.
+	// Action limits the check to the actions that include this action: a check of Stop also applies to Replace. The
+	// zero value selects every action.
 	Of Action
-	// Refuse returns a fault.Refused with a hint, or a fault.Transient if the result is unknown.
+	// Verify returns nil if the precondition holds, a fault.Refused with advice if it does not, and a fault.Transient
+	// if the result is unknown.
 	Refuse  func(context.Context, Subject) error
 	Waivers Waivers
 	// OnlyInPlan is true for a check that needs Subject.Plan.
@@ -112,7 +113,7 @@ func (c Check) appliesTo(subject Subject) bool {
 	return c.Waivers.Requires(subject.Purpose) && !c.OnlyInPlan
 }
 
-// Refuse returns the error of the first check that a stop or a start fails.
+// CheckAll runs the checks that apply to a stop or a start, and returns the error of the first check that fails.
 func Refuse(ctx context.Context, subject Subject) error {
 	var checks []func() error
 	for _, check := range Checks {

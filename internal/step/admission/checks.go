@@ -14,9 +14,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
+// This file lists the checks that precede the stop or start of a chain node's pod. Each check names the purposes that
+// may skip it (its waivers), with the reason why that is safe. A transition is the status record of a pod restart in
+// progress, and a census is a snapshot of the pods and the chain.
+
 // Reasons that several waivers share.
 const (
-	// planned waives only the repetition of a check right before the action.
+	// checkedByPlan is a special reason: the check still runs during planning, and is only not repeated right before
+	// the action.
 	planned     = "the plan has made this check, with the exceptions of its operation"
 	bestChance  = "the previous revision is the node's best chance in any case"
 	noStake     = "the validator has left the consensus set, and the chain records that"
@@ -26,7 +31,7 @@ const (
 	noCensus    = "a halted chain may allow no census"
 )
 
-// Checks are the preconditions for one node.
+// Checks are the preconditions for stopping or starting one chain node.
 var Checks = []Check{
 	{Of: Stop, Refuse: refuseUnrecorded, Waivers: Waivers{
 		Upgrade: "status.upgrades records the stop, also for a spare node",
@@ -55,7 +60,8 @@ var Checks = []Check{
 	{Of: Replace, Refuse: refuseDataLoss, Waivers: dataWaivers},
 }
 
-// Quorum has the waivers of the check that the chain can spare a node. The gate makes that check for a batch as a whole.
+// QuorumWaivers are the waivers of the check that the chain keeps two thirds of its voting power without the node.
+// Package gate makes that check once for all nodes that restart together.
 var Quorum = Waivers{
 	Restart:  "the batch was chosen by the same rule, from a census that must still be current",
 	Redial:   "the node cannot vote",
@@ -64,8 +70,8 @@ var Quorum = Waivers{
 	Surplus:  noStake, Scaling: noStake,
 }
 
-// Images has the waivers of the check that a working node could pull the images of its next pod. It needs
-// a pod of its own, so the gate makes that check for a batch as a whole.
+// ImagePullWaivers are the waivers of the check that the images of a working node's next pod can be pulled. That check
+// needs a helper pod, so package gate makes it once for all nodes that restart together.
 var Images = Waivers{
 	Redial:    "the node cannot vote",
 	KeyChange: "the plan has made this check, and the node must not keep its previous key",
@@ -80,8 +86,8 @@ var dataWaivers = Waivers{
 	Surplus:  "the scale-down removes the pod in any case",
 }
 
-// refuseUnrecorded refuses a stop unless the status has a transition for it: the record from which a later run can
-// finish the restart.
+// requireRecordedTransition returns an error unless the status has a transition for the stop, from which a later run
+// can finish the restart.
 func refuseUnrecorded(_ context.Context, subject Subject) error {
 	if subject.transition() != nil {
 		return nil
@@ -90,16 +96,18 @@ func refuseUnrecorded(_ context.Context, subject Subject) error {
 		subject.Session.Order.Pod(subject.Ordinal))
 }
 
-// refuseMisfit refuses a follower (a non-validator node) that has a stake, or that is on another chain.
+// checkFollowerIdentity returns an error if a follower (a non-validator node) has a stake, or is on another chain.
 func refuseMisfit(_ context.Context, subject Subject) error {
 	return plan.RefuseMisfit(subject.Session.Network, subject.Plan.Census, *subject.Plan.Census.Get(subject.Ordinal))
 }
 
-// refuseIntendedKey refuses a Secret whose key is not the one that the operation intends for the next pod.
+// checkIntendedKey returns an error if the node's Secret has another key than the operation intends for the next pod.
 func refuseIntendedKey(ctx context.Context, subject Subject) error {
 	s := subject.Session
 	switch subject.Purpose {
-	case Upgrade: // any other key problem only keeps this node's pod, and must not delay the other nodes
+	// During an upgrade, only the checks below stop the run. Any other key problem only keeps this node's pod from
+	// being replaced, and must not delay the other nodes.
+	case Upgrade:
 		if s.Order.SharesSigner(subject.Ordinal) {
 			if err := RefuseSecondSigner(ctx, s, subject.Ordinal); err != nil {
 				return err
@@ -115,21 +123,22 @@ func refuseIntendedKey(ctx context.Context, subject Subject) error {
 	return IntendKey(ctx, s, subject.Plan.Census, *subject.Plan.Census.Get(subject.Ordinal), subject.Intended)
 }
 
-// refuseForeignKey refuses a private key with which another process may sign.
+// checkKeyNotInUseElsewhere returns an error if the node's Secret has a private key with which another process may
+// sign.
 func refuseForeignKey(ctx context.Context, subject Subject) error {
-	if subject.Plan != nil && subject.Purpose != Scaling { // refuseIntendedKey decides which key the operation accepts
+	if subject.Plan != nil && subject.Purpose != Scaling { // during planning, checkIntendedKey decides which key the operation accepts
 		return nil
 	}
 	s, entry := subject.Session, network.Entry(subject.Session.Network, subject.Ordinal)
 	if entry == nil || entry.Address == "" || control.Disabled("restart-key") {
 		return nil
 	}
-	// A missing or unreadable Secret is an exception of docs/development/spec/unanswered-checks.md.
+	// A missing or unreadable Secret does not fail this check. docs/development/spec/unanswered-checks.md explains why.
 	address, remote, err := SecretKey(ctx, s, subject.Ordinal)
-	switch private := err == nil && !remote; {
+	switch hasPrivateKey := err == nil && !remote; {
 	case fault.Is(err, fault.Transient):
 		return err
-	case !private, accepts(subject.transition(), address):
+	case !hasPrivateKey, accepts(subject.transition(), address):
 		return refuseOwnKey(ctx, s, subject.Ordinal)
 	case address != entry.Address && chain.Status(entry.State).Staked():
 		return otherKey(s.Order.Title(subject.Ordinal), address, entry.Address).Hint("%s", restoreStakedKey)
@@ -137,34 +146,36 @@ func refuseForeignKey(ctx context.Context, subject Subject) error {
 	return RefuseSecondSigner(ctx, s, subject.Ordinal)
 }
 
-// accepts reports whether a transition was admitted with a private key. The source of a handover gives its key away.
-func accepts(t *v1alpha1.Transition, address string) bool {
-	return t != nil && t.ToKey == address && !t.RemoteSigner && (t.Kind != v1alpha1.TransitionHandover || t.Side == plan.In)
+// transitionAcceptsKey reports whether a transition has recorded the private key with this address for the next pod. It
+// is false in the network that a key is being moved out of (a handover), because that network gives the key away.
+func accepts(record *v1alpha1.Transition, address string) bool {
+	return record != nil && record.ToKey == address && !record.RemoteSigner && (record.Kind != v1alpha1.TransitionHandover || record.Side == plan.In)
 }
 
-// refuseUnusableKey refuses a Secret with which a validator's next pod would not sign.
+// checkKeyUsable returns an error if a validator's next pod would not sign with the key in its Secret.
 func refuseUnusableKey(ctx context.Context, subject Subject) error {
 	return IntendRecordedKey(ctx, subject.Session, subject.Units, subject.Ordinal, &v1alpha1.Transition{})
 }
 
-// refuseUnmountedKey refuses a revision without the validator's key. The plan has made this check, but the pod
-// template may have changed since. A start without Units resumes a node that the same operation has stopped or moved.
+// checkKeyMounted returns an error if the next pod would not mount the validator's key. The plan has made this check,
+// but the pod template may have changed since. The check is skipped if the subject has no workloads (Units), because
+// such a start resumes a node that the same operation has stopped or moved.
 func refuseUnmountedKey(ctx context.Context, subject Subject) error {
 	if subject.Units == nil {
 		return nil
 	}
-	checks := subject.Session.Checks(subject.Units)
+	checker := subject.Session.Checks(subject.Units)
 	if subject.Action == Start {
-		return checks.RefuseFirstPod(ctx, subject.Ordinal)
+		return checker.RefuseFirstPod(ctx, subject.Ordinal)
 	}
 	if subject.Plan != nil { // refuseUnstartable includes this check, with the exceptions of the operation
 		return nil
 	}
-	result, err := checks.Check(ctx, restartcheck.KeyMount, restartcheck.Restart{Ordinal: subject.Ordinal, Revision: subject.Revision})
+	result, err := checker.Check(ctx, restartcheck.KeyMount, restartcheck.Restart{Ordinal: subject.Ordinal, Revision: subject.Revision})
 	return cmp.Or(err, result.Err())
 }
 
-// refuseUnstartable runs the checks that adopt and doctor also report.
+// checkPodCanStart checks that the next pod can start. The commands adopt and doctor report the same checks.
 func refuseUnstartable(ctx context.Context, subject Subject) error {
 	restart := restartcheck.Restart{Ordinal: subject.Ordinal, Revision: subject.Revision}
 	if subject.Plan != nil {
@@ -173,13 +184,14 @@ func refuseUnstartable(ctx context.Context, subject Subject) error {
 	return subject.Session.Checks(subject.Units).Refuse(ctx, restart)
 }
 
-// refuseDataLoss repeats the check that the chain data survives the restart, because no later step could undo a loss.
+// requireDataSurvives repeats the check that the chain data survives the restart, because no later step could undo a loss.
 func refuseDataLoss(ctx context.Context, subject Subject) error {
 	result, err := CheckData(ctx, subject)
 	return cmp.Or(err, result.Err())
 }
 
-// CheckData reports whether the chain data survives the replacement of a pod, if it has to.
+// CheckDataSurvives reports whether the chain data survives the replacement of a pod. The result is empty if the
+// operation does not need the data.
 func CheckData(ctx context.Context, subject Subject) (restartcheck.Result, error) {
 	if !dataWaivers.Requires(subject.Purpose) || !transition.Of(subject.transition()).KeepsData() {
 		return restartcheck.Result{}, nil

@@ -16,41 +16,46 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// IntendKey checks the key that a validator's next pod would load from its Secret, and stores it in t, the record of
-// the restart. It refuses a staked validator's Secret that differs from status.roster, as it does when a user has
-// prepared it for a key rotation or for a move to another signer.
-func IntendKey(ctx context.Context, s *step.Session, c *census.Census, v census.Validator, t *v1alpha1.Transition) error {
-	entry := network.Entry(s.Network, v.Ordinal)
+// This file checks, before a validator's pod is replaced, that its Secret still has the consensus key that the chain
+// expects. A census is a snapshot of the pods and the chain, and status.roster is the recorded state of each validator.
+// An ordinal is a validator's index in the network.
+
+// CheckAndRecordKey checks the key that a validator's next pod would load from its Secret, and stores it in restart,
+// the status record of the pod restart. It returns an error if a staked validator's Secret differs from status.roster.
+// That happens when a user has prepared the Secret for a key rotation, or for a move to another signer.
+func IntendKey(ctx context.Context, s *step.Session, observed *census.Census, validator census.Validator, restart *v1alpha1.Transition) error {
+	entry := network.Entry(s.Network, validator.Ordinal)
 	if entry == nil || entry.Address == "" || control.Disabled("restart-key") {
 		return nil
 	}
-	if v.Elsewhere() {
-		return RefuseSecondSigner(ctx, s, v.Ordinal)
+	if validator.Elsewhere() {
+		return RefuseSecondSigner(ctx, s, validator.Ordinal)
 	}
-	if err := refuseOwnKey(ctx, s, v.Ordinal); err != nil {
+	if err := refuseOwnKey(ctx, s, validator.Ordinal); err != nil {
 		return err
 	}
-	address, remote, err := SecretKey(ctx, s, v.Ordinal)
-	switch name := s.Order.Name(v.Ordinal); {
-	case err != nil && !v.Staked() && fault.Is(err, fault.Config):
+	address, publicKeyOnly, err := SecretKey(ctx, s, validator.Ordinal)
+	switch name := s.Order.Name(validator.Ordinal); {
+	case err != nil && !validator.Staked() && fault.Is(err, fault.Config):
 		return nil // a retired validator's keys may have been destroyed
 	case err != nil:
 		return err
-	case address != v.Identity.Address && v.Staked():
-		return otherKey(c.Title(v.Ordinal), address, v.Identity.Address).
-			Hint("%s", restoreHint(c, remedy.New("%s, or rotate it: %s", remedy.RestoreKey.As("restore the key"), remedy.Rotate(name))))
-	case remote == entry.RemoteSigner, !v.Staked(), remote && v.Member == nil:
+	case address != validator.Identity.Address && validator.Staked():
+		return otherKey(observed.Title(validator.Ordinal), address, validator.Identity.Address).
+			Hint("%s", restoreHint(observed, remedy.New("%s, or rotate it: %s", remedy.RestoreKey.As("restore the key"), remedy.Rotate(name))))
+	case publicKeyOnly == entry.RemoteSigner, !validator.Staked(), publicKeyOnly && validator.Member == nil:
 		// The kind of signer is unchanged, or its change cannot affect consensus.
-	case remote:
-		return fault.New(fault.Refused, "the Secret of %s holds only the public key, so its next pod would not sign", c.Title(v.Ordinal)).
-			Hint("%s", restoreHint(c, remedy.New("%s, or finish the move: %s",
+	case publicKeyOnly:
+		return fault.New(fault.Refused, "the Secret of %s holds only the public key, so its next pod would not sign", observed.Title(validator.Ordinal)).
+			Hint("%s", restoreHint(observed, remedy.New("%s, or finish the move: %s",
 				remedy.RestoreKey.As("restore the private key"), remedy.Handover(name))))
-	case !slices.Contains(s.Common.Names, name) || !Silent(ctx, s, c, address, plan.Silence):
-		return fault.New(fault.Refused, "the Secret of %s holds the private key of a remote signer, so its next pod could double-sign", c.Title(v.Ordinal)).
+	case !slices.Contains(s.Common.Names, name) || !Silent(ctx, s, observed, address, plan.Silence):
+		return fault.New(fault.Refused, "the Secret of %s holds the private key of a remote signer, so its next pod could double-sign",
+			observed.Title(validator.Ordinal)).
 			Hint("%s; or stop the signer, wait for %d blocks without its signature, and run: %s",
 				remedy.RemovePrivateKey.As("remove the private key"), plan.Silence, remedy.Roll(name))
 	}
-	t.ToKey, t.RemoteSigner = address, remote
+	restart.ToKey, restart.RemoteSigner = address, publicKeyOnly
 	return nil
 }
 
@@ -60,48 +65,48 @@ func otherKey(title, found, expected string) *fault.Error {
 
 var restoreStakedKey = remedy.New("%s, and %s", remedy.RestoreKey.As("restore the staked key in that Secret"), remedy.CommandAgain)
 
-// restoreHint returns whileRunning if the chain produces blocks. Otherwise it advises restoring the key, because
-// neither a rotation nor a handover works on a halted chain.
-func restoreHint(c *census.Census, whileRunning remedy.Advice) remedy.Advice {
-	if c.Height == 0 || c.Halted() {
+// restoreKeyAdvice returns whileRunning if the chain produces blocks. Otherwise it advises restoring the key, because a
+// key can be neither rotated nor moved to another signer on a halted chain.
+func restoreHint(observed *census.Census, whileRunning remedy.Advice) remedy.Advice {
+	if observed.Height == 0 || observed.Halted() {
 		return restoreStakedKey
 	}
 	return whileRunning
 }
 
-// IntendRecordedKey is IntendKey for a chain that may be halted or unreachable. It takes the validator's state from
+// CheckAndRecordKeyFromStatus is CheckAndRecordKey for a chain that may be halted or unreachable. It takes the validator's state from
 // status.roster instead of querying the chain.
-func IntendRecordedKey(ctx context.Context, s *step.Session, u *workload.Units, ordinal int, t *v1alpha1.Transition) error {
+func IntendRecordedKey(ctx context.Context, s *step.Session, workloads *workload.Units, ordinal int, restart *v1alpha1.Transition) error {
 	entry := network.Entry(s.Network, ordinal)
-	if entry == nil { // a follower, or a spare node
+	if entry == nil { // a non-validator node, or a node that is not staked yet
 		return nil
 	}
-	v := census.Validator{
+	validator := census.Validator{
 		Ordinal: ordinal, Identity: chain.Identity{Address: entry.Address}, Record: chain.Record{Status: chain.Status(entry.State)},
 	}
 	if plan.InSet(*entry) {
-		v.Member = &chain.Member{Address: entry.Address, Power: entry.Power}
+		validator.Member = &chain.Member{Address: entry.Address, Power: entry.Power}
 	}
-	return IntendKey(ctx, s, &census.Census{Units: u}, v, t)
+	return IntendKey(ctx, s, &census.Census{Units: workloads}, validator, restart)
 }
 
-// SecretKey returns the consensus address in a validator's Secret, and whether the Secret holds
+// ReadSecretKey returns the consensus address in a validator's Secret, and whether the Secret holds
 // only the public key.
-func SecretKey(ctx context.Context, s *step.Session, ordinal int) (address string, remote bool, err error) {
-	ks, err := s.Keys(ctx, []int{ordinal})
+func SecretKey(ctx context.Context, s *step.Session, ordinal int) (address string, publicKeyOnly bool, err error) {
+	keysByOrdinal, err := s.Keys(ctx, []int{ordinal})
 	if err != nil {
 		return "", false, err
 	}
-	id, err := s.Adapter.Identity(ks[ordinal])
-	return id.Address, ks[ordinal].Remote, err
+	identity, err := s.Adapter.Identity(keysByOrdinal[ordinal])
+	return identity.Address, keysByOrdinal[ordinal].Remote, err
 }
 
-// Silent reports whether a key voted for none of the last blocks, according to a node that has
-// all of them.
-func Silent(ctx context.Context, s *step.Session, c *census.Census, address string, blocks int) bool {
-	if len(s.Sources(c)) == 0 || len(c.Commits) == 0 {
+// HasNoRecentVotes reports whether a consensus key has voted for none of the most recent blocks. It is false unless
+// some chain node can provide all of those blocks.
+func Silent(ctx context.Context, s *step.Session, observed *census.Census, address string, blockCount int) bool {
+	if len(s.Sources(observed)) == 0 || len(observed.Commits) == 0 {
 		return false
 	}
-	commits, err := s.Recent(ctx, c, c.Commits[len(c.Commits)-1].Height, blocks)
-	return err == nil && len(commits) == blocks && !slices.ContainsFunc(commits, func(k chain.Commit) bool { return k.Voted(address) })
+	commits, err := s.Recent(ctx, observed, observed.Commits[len(observed.Commits)-1].Height, blockCount)
+	return err == nil && len(commits) == blockCount && !slices.ContainsFunc(commits, func(commit chain.Commit) bool { return commit.Voted(address) })
 }

@@ -15,7 +15,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// refuseRevision refuses a revision that the workload cannot create, or that cannot run at the chain's height.
+// checkRevision returns an error if the workload cannot create a pod of the pod template revision, or if that revision
+// cannot run at the chain's height.
 func refuseRevision(ctx context.Context, subject Subject) error {
 	if subject.Plan.OwnRevision {
 		return nil
@@ -27,11 +28,12 @@ func refuseRevision(ctx context.Context, subject Subject) error {
 	return refuseOlderRevision(ctx, subject.Session, subject.Units, subject.Ordinal, subject.Revision)
 }
 
-// refuseOlderRevision refuses a pod template that changes the image and predates the revisions that the last upgrade
-// replaced. It compares creation times, because status.upgrades lists only the images that were in use at the upgrade
-// height.
-func refuseOlderRevision(ctx context.Context, s *step.Session, u *workload.Units, ordinal int, revision string) error {
-	unit, upgrades := u.Each[ordinal], s.Network.Status.Upgrades
+// checkRevisionNotBeforeUpgrade returns an error if a pod template would bring back an image from before the last chain
+// upgrade, as when an old manifest is applied again. That is assumed if the template changes the image, and its
+// revision is older than the revision that the upgrade replaced. Creation times are compared, because status.upgrades
+// lists only the images that were in use at the upgrade height.
+func refuseOlderRevision(ctx context.Context, s *step.Session, workloads *workload.Units, ordinal int, revision string) error {
+	unit, upgrades := workloads.Each[ordinal], s.Network.Status.Upgrades
 	deploysTemplate := unit.Old && revision == unit.Template
 	if len(upgrades) == 0 || !deploysTemplate {
 		return nil
@@ -40,23 +42,25 @@ func refuseOlderRevision(ctx context.Context, s *step.Session, u *workload.Units
 		return nil
 	}
 	workloadPrefix := func(revision string) string { return revision[:strings.LastIndex(revision, "-")+1] }
-	// The workload's first listed revision has run. A later one may only have been pending.
+	// Use the first revision that the upgrade lists for this workload, because a pod has run it. A later revision may
+	// never have been deployed.
 	i := slices.IndexFunc(upgrades[0].PreviousRevisions, func(name string) bool { return workloadPrefix(name) == workloadPrefix(revision) })
 	if i < 0 {
 		return nil
 	}
-	replaced, errReplaced := workload.RevisionCreated(ctx, s.ClientsOf(ordinal), upgrades[0].PreviousRevisions[i])
-	written, errWritten := workload.RevisionCreated(ctx, s.ClientsOf(ordinal), revision)
-	switch err := cmp.Or(errReplaced, errWritten); {
-	case apierrors.IsNotFound(err), apierrors.IsForbidden(err): // an exception of docs/development/spec/unanswered-checks.md
+	replacedCreatedAt, errReplaced := workload.RevisionCreated(ctx, s.ClientsOf(ordinal), upgrades[0].PreviousRevisions[i])
+	templateCreatedAt, errTemplate := workload.RevisionCreated(ctx, s.ClientsOf(ordinal), revision)
+	switch err := cmp.Or(errReplaced, errTemplate); {
+	// The check passes if a revision cannot be read. docs/development/spec/unanswered-checks.md explains why.
+	case apierrors.IsNotFound(err), apierrors.IsForbidden(err):
 		return nil
 	case err != nil:
 		return err
-	case !written.Before(replaced):
+	case !templateCreatedAt.Before(replacedCreatedAt):
 		return nil
 	}
 	return fault.New(fault.Refused, "the pod template of %s, with image %s, is older than the one that upgrade %q has replaced",
-		u.Order.Title(ordinal), unit.Image, upgrades[0].Name).
+		workloads.Order.Title(ordinal), unit.Image, upgrades[0].Name).
 		Hint("%s of %s, apply it, and %s; if this image can run above height %d, add an annotation to the pod template",
-			remedy.UseCurrentImage.As("put the upgraded image into the manifest"), u.Order.Workload(ordinal), remedy.CommandAgain, upgrades[0].Height)
+			remedy.UseCurrentImage.As("put the upgraded image into the manifest"), workloads.Order.Workload(ordinal), remedy.CommandAgain, upgrades[0].Height)
 }

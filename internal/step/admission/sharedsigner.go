@@ -18,7 +18,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// refuseOwnKey returns a fault.Refused if a node shares a remote signer with other nodes, and its next pod might sign
+// Several chain nodes of one validator can share a remote signer, which prevents double signing. That protection fails
+// if one of the nodes signs with a local copy of the key. This file checks for that before a pod starts.
+
+// checkNoLocalKeyCopy returns a fault.Refused if a node shares a remote signer with other nodes, and its next pod might sign
 // with a local copy of the key. It returns a fault.Transient if that is unknown.
 func refuseOwnKey(ctx context.Context, s *step.Session, ordinal int) error {
 	entry := network.Entry(s.Network, ordinal)
@@ -29,37 +32,37 @@ func refuseOwnKey(ctx context.Context, s *step.Session, ordinal int) error {
 	if err != nil {
 		return err
 	}
-	next := hazard.NodeOf(s.Order.Pod(ordinal), set, nil).Pod
-	running, err := s.ClientsOf(ordinal).Kube.CoreV1().Pods(s.Clients.Namespace).Get(ctx, next.Name, metav1.GetOptions{})
+	nextPod := hazard.NodeOf(s.Order.Pod(ordinal), set, nil).Pod
+	currentPod, err := s.ClientsOf(ordinal).Kube.CoreV1().Pods(s.Clients.Namespace).Get(ctx, nextPod.Name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
-		running = next // the controller creates it whatever Rollcall decides
+		currentPod = nextPod // there is no current pod, and the controller creates the next pod whatever Rollcall decides
 	} else if err != nil {
-		return kube.Explain(err, "get", "pods", s.Clients.Namespace, next.Name)
+		return kube.Explain(err, "get", "pods", s.Clients.Namespace, nextPod.Name)
 	}
-	why, err := mightSignItself(ctx, s.ClientsOf(ordinal), running, next, entry.Address)
-	if why == "" {
+	risk, err := mightSignItself(ctx, s.ClientsOf(ordinal), currentPod, nextPod, entry.Address)
+	if risk == "" {
 		return err
 	}
 	return fault.New(fault.Refused, "the next pod of %s could double-sign beside %s",
-		s.Order.Title(ordinal), fault.Names(s.Order.Names(s.Order.Siblings(ordinal)))).Because("%s", why).
+		s.Order.Title(ordinal), fault.Names(s.Order.Names(s.Order.Siblings(ordinal)))).Because("%s", risk).
 		Hint("keep the private key out of the pods of %s, and priv_validator_laddr in their arguments; then %s", workload.Of(set), remedy.CommandAgain)
 }
 
-// mightSignItself returns why the next pod might use the private key of a consensus address, or "" if it cannot.
-func mightSignItself(ctx context.Context, c *kube.Clients, running, next *corev1.Pod, address string) (why string, _ error) {
-	remote := hazard.UsesRemoteSigner(ctx, c, next)
-	if !remote && hazard.UsesRemoteSigner(ctx, c, running) {
+// localSigningRisk returns why the next pod might use the private key of a consensus address, or "" if it cannot.
+func mightSignItself(ctx context.Context, clients *kube.Clients, currentPod, nextPod *corev1.Pod, address string) (risk string, _ error) {
+	usesRemoteSigner := hazard.UsesRemoteSigner(ctx, clients, nextPod)
+	if !usesRemoteSigner && hazard.UsesRemoteSigner(ctx, clients, currentPod) {
 		return "its pod template no longer shows priv_validator_laddr, and its volume may hold the private key", nil
 	}
-	for _, name := range workload.SecretsOf(next.Spec) {
-		secret, err := c.Kube.CoreV1().Secrets(c.Namespace).Get(ctx, name, metav1.GetOptions{})
+	for _, name := range workload.SecretsOf(nextPod.Spec) {
+		secret, err := clients.Kube.CoreV1().Secrets(clients.Namespace).Get(ctx, name, metav1.GetOptions{})
 		switch {
-		case apierrors.IsForbidden(err) && !remote && !slices.Contains(workload.SecretsOf(running.Spec), name):
+		case apierrors.IsForbidden(err) && !usesRemoteSigner && !slices.Contains(workload.SecretsOf(currentPod.Spec), name):
 			return "its pod template adds Secret " + name + ", which Rollcall may not read", nil
 		case apierrors.IsForbidden(err), apierrors.IsNotFound(err):
 			continue
 		case err != nil:
-			return "", kube.Explain(err, "get", "secrets", c.Namespace, name)
+			return "", kube.Explain(err, "get", "secrets", clients.Namespace, name)
 		}
 		if keys.PrivateEntry(secret.Data, address) != "" {
 			return "Secret " + name + " holds the private key of the remote signer", nil

@@ -12,8 +12,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// RefuseUpgradeKey refuses a bonded validator's Secret that is missing, damaged, or prepared for a handover
-// or a rotation.
+// A chain upgrade replaces every validator's pod, and each new pod loads the key in its Secret. This file checks
+// beforehand that the Secret still has the key that the validator signs with. An ordinal is a validator's index in the
+// network.
+
+// CheckKeyForUpgrade returns an error if a bonded validator's Secret is missing or damaged, or has been prepared for a
+// key rotation or a move to another signer. It skips a validator whose pod is already being restarted.
 func RefuseUpgradeKey(ctx context.Context, s *step.Session, ordinal int) error {
 	entry := network.Entry(s.Network, ordinal)
 	if entry == nil || entry.Transition != nil || chain.Status(entry.State) != chain.Bonded {
@@ -22,26 +26,28 @@ func RefuseUpgradeKey(ctx context.Context, s *step.Session, ordinal int) error {
 	return CompareUpgradeKey(ctx, s, ordinal)
 }
 
-// CompareUpgradeKey is RefuseUpgradeKey for any validator with a stake, regardless of a pending transition.
+// CheckStakedKeyForUpgrade is like CheckKeyForUpgrade, but checks any validator with a stake, even if its pod is being
+// restarted.
 func CompareUpgradeKey(ctx context.Context, s *step.Session, ordinal int) error {
 	entry := network.Entry(s.Network, ordinal)
 	if entry == nil || !chain.Status(entry.State).Eligible() {
 		return nil
 	}
-	ks, err := s.Keys(ctx, []int{ordinal})
+	keysByOrdinal, err := s.Keys(ctx, []int{ordinal})
 	switch {
 	case apierrors.IsForbidden(err):
-		return nil // an upgrade needs no Secret, and the kubelet may be able to read it
+		return nil // Rollcall needs no Secret for an upgrade, and the kubelet may still be able to read it
 	case fault.Is(err, fault.Config):
 		return fault.New(fault.Refused, "%s would not sign after the upgrade's restart", s.Order.Title(ordinal)).Wrap(err)
 	case err != nil:
 		return err
 	}
-	id, err := s.Adapter.Identity(ks[ordinal])
-	if err != nil || id.Address == entry.Address && ks[ordinal].Remote == entry.RemoteSigner {
+	identity, err := s.Adapter.Identity(keysByOrdinal[ordinal])
+	if err != nil || identity.Address == entry.Address && keysByOrdinal[ordinal].Remote == entry.RemoteSigner {
 		return err
 	}
-	return fault.New(fault.Refused, "the Secret of %s differs from the key that it signs with, so it would not sign after the upgrade's restart", s.Order.Title(ordinal)).
+	return fault.New(fault.Refused, "the Secret of %s differs from the key that it signs with, so it would not sign after the upgrade's restart",
+		s.Order.Title(ordinal)).
 		Hint("%s, or first run %s or %s", remedy.RestoreKey.As("restore the staked key in the Secret"),
 			remedy.Handover(s.Order.Name(ordinal)),
 			remedy.Rotate(s.Order.Name(ordinal)))

@@ -1,7 +1,7 @@
 // Package filelock locks the files through which the containers of a pod coordinate. A lock ends when its file is
 // closed or its process ends.
 //
-// Steps run only on Linux. The package also compiles for Windows, because the plugin links the step runtime.
+// Steps run only on Linux. The package also compiles for Windows, because the kubectl plugin imports it indirectly.
 package filelock
 
 // Mode is the kind of a lock.
@@ -11,6 +11,6 @@ type Mode int
 const (
 	Shared Mode = iota
 	Exclusive
-	// ExclusiveNow fails instead of waiting.
+	// ExclusiveNonBlocking fails instead of waiting.
 	ExclusiveNow
 )

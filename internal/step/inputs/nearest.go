@@ -10,15 +10,16 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/spelling"
 )
 
-// separators differ between the spellings of a name as a parameter, a flag and a variable.
+// separators removes the characters in which the spellings of a name differ, as in dryRun, dry-run and DRY_RUN.
 var separators = strings.NewReplacer("-", "", "_", "", ".", "")
 
-// normalize removes the case and the separators of a name.
+// normalize converts a name to lowercase, and removes its separators.
 func normalize(name string) string { return separators.Replace(strings.ToLower(name)) }
 
+// distance returns the edit distance between two normalized names.
 func distance(a, b string) int { return spelling.Distance(normalize(a), normalize(b)) }
 
-// maxDryRunErrors is the number of wrong letters with which a name still resembles dryRun. Two swapped letters count twice.
+// maxDryRunTypos is the number of wrong letters with which a name still resembles dryRun. Two swapped letters count twice.
 const maxDryRunErrors = 2
 
 // resemblesDryRun reports whether a name is dryRun in another style or with a typing error.
@@ -31,7 +32,7 @@ func meansDryRun(name string) bool {
 	return resemblesDryRun(name) || slices.Contains([]string{"dry", "preview"}, normalize(name))
 }
 
-// nearest returns the known name that the user has most likely meant. known must not be empty.
+// closestKnownName returns the known name that the user has most likely meant. known must not be empty.
 func nearest(name string, known []string) string {
 	if meansDryRun(name) && slices.Contains(known, operation.ParamDryRun) {
 		return operation.ParamDryRun

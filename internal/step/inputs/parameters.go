@@ -9,21 +9,25 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
-// backupTemplates are the WorkflowTemplates that are not in the table of operations.
+// This file finds the parameters of an Argo Workflow that were submitted, but that no template reads, such as a
+// misspelled name. Each of Rollcall's operations has a WorkflowTemplate of the same name, and package operation defines
+// its parameters.
+
+// backupTemplates are Rollcall's WorkflowTemplates that package operation does not define.
 var backupTemplates = []string{"backup-state", "restore-state"}
 
 // maxQuotedName bounds a submitted name in an error.
 const maxQuotedName = 40
 
-// template returns the name of Rollcall's WorkflowTemplate that the Workflow runs. It is empty for a user's own
+// templateName returns the name of Rollcall's WorkflowTemplate that the Workflow runs. It is empty for a user's own
 // workflow, whose parameters may be meant for templates that Argo has not resolved yet.
 func (w *workflow) template() string {
 	ref := w.Spec.TemplateRef
 	if ref == nil || ref.ClusterScope || len(w.Spec.Templates) > 0 || len(w.Spec.Hooks) > 0 {
 		return ""
 	}
-	_, inTable := tableEntry(ref.Name)
-	if !inTable && !slices.Contains(backupTemplates, ref.Name) {
+	_, isOperation := tableEntry(ref.Name)
+	if !isOperation && !slices.Contains(backupTemplates, ref.Name) {
 		return ""
 	}
 	return ref.Name
@@ -36,8 +40,9 @@ func tableEntry(template string) (operation.Operation, bool) {
 	return operation.Find(template)
 }
 
-// known returns the parameters of the Workflow's template. The table has those that the plugin and the watcher
-// submit, even if the installed template is older or patched. The installed template may add others.
+// knownParameters returns the parameters of the Workflow's template. It includes all that package operation defines,
+// because Rollcall's own clients submit them even if the installed template is older or patched. The installed template
+// may add other parameters.
 func (w *workflow) known() (names []string) {
 	if op, found := tableEntry(w.template()); found {
 		for _, p := range op.Parameters() {
@@ -55,24 +60,24 @@ func (w *workflow) known() (names []string) {
 	return names
 }
 
-// unknown returns the submitted parameters that the run must refuse. In a user's own workflow, that is
-// only a request for a dry run that would have no effect.
+// unknownParameters returns the submitted parameters that the run must refuse. For a user's own workflow, it returns
+// only a misspelled request for a dry run, which would have no effect.
 func (w *workflow) unknown(dryRun bool) (names []string) {
-	known, custom := w.known(), w.template() == ""
+	known, isUserWorkflow := w.known(), w.template() == ""
 	for _, p := range w.Spec.Arguments.Parameters {
 		if slices.Contains(known, p.Name) || slices.Contains(w.references, p.Name) || w.isFlagOfCommand(p.Name) {
 			continue
 		}
 		ignoredDryRun := !dryRun && p.isMisspelledDryRun()
-		if !custom || ignoredDryRun {
+		if !isUserWorkflow || ignoredDryRun {
 			names = append(names, p.Name)
 		}
 	}
 	return names
 }
 
-// isFlagOfCommand reports whether the plugin's command for the template has a parameter as a flag. The command
-// scale submits the flags of scale-down with a scale-up too.
+// isFlagOfCommand reports whether a parameter is a flag of the kubectl plugin's command for this template. One command
+// can serve several operations: for example, "scale" submits the flags of a scale-down also for a scale-up.
 func (w *workflow) isFlagOfCommand(name string) bool {
 	op, found := operation.Find(w.template())
 	return found && slices.ContainsFunc(operation.All, func(other operation.Operation) bool {
@@ -82,12 +87,12 @@ func (w *workflow) isFlagOfCommand(name string) bool {
 
 func (p parameter) isMisspelledDryRun() bool {
 	value := strings.Trim(string(p.Value), `"`)
-	on, err := strconv.ParseBool(value)
-	off := value == "" || err == nil && !on
-	return !off && p.Name != operation.ParamDryRun && resemblesDryRun(p.Name)
+	enabled, err := strconv.ParseBool(value)
+	disabled := value == "" || err == nil && !enabled
+	return !disabled && p.Name != operation.ParamDryRun && resemblesDryRun(p.Name)
 }
 
-// refusal returns the error for unknown parameters.
+// unknownParametersError returns the error for unknown parameters.
 func (w *workflow) refusal(unknown []string) error {
 	template, known := w.template(), w.known()
 	if template == "" {

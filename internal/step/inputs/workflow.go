@@ -19,7 +19,8 @@ import (
 
 var workflowResource = schema.GroupVersionResource{Group: "argoproj.io", Version: "v1alpha1", Resource: "workflows"}
 
-// Argo's controller creates the first pod before it writes the Workflow's status.
+// The interval and the limit of the wait for the Workflow's status. Argo's controller creates the first pod before it
+// writes that status.
 const (
 	statusPoll    = 200 * time.Millisecond
 	statusTimeout = 30 * time.Second
@@ -27,14 +28,15 @@ const (
 
 // workflow has the fields of a Workflow that are the same in every supported version of Argo.
 type workflow struct {
-	// Spec of a Workflow with a TemplateRef is as submitted, without the controller's workflowDefaults.
+	// Spec has only what the user submitted if the Workflow refers to a WorkflowTemplate. It then lacks the
+	// controller's workflowDefaults.
 	Spec   workflowSpec `json:"spec"`
 	Status struct {
 		// Stored is Spec, merged with the WorkflowTemplate and the workflowDefaults.
 		Stored *workflowSpec `json:"storedWorkflowTemplateSpec"`
 	} `json:"status"`
 
-	// references are the names of the parameters that any part of the Workflow reads.
+	// referencedParameters are the names of the parameters that any part of the Workflow reads.
 	references []string
 }
 
@@ -56,7 +58,7 @@ type parameter struct {
 	Value json.RawMessage `json:"value"`
 }
 
-// reference matches workflow.parameters.NAME and workflow.parameters['NAME'] in JSON.
+// parameterReference matches workflow.parameters.NAME and workflow.parameters['NAME'] in JSON.
 var reference = regexp.MustCompile(`workflow\.parameters(?:\.|\[(?:'|\\"))([-\w]+)`)
 
 // CheckParameters returns a fault.Config if the Workflow was submitted with a parameter that it ignores.

@@ -14,20 +14,26 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step/steplog"
 )
 
-// poll is the interval between two reads of the log. It also delays the end of the pod.
+// This file runs in the container "main" of a workflow's pod. The other containers each run one step, and append their
+// logs to a file in a shared directory. This code prints that log, and stores the sentence that the workflow shows as
+// its verified result, called the proof.
+
+// pollInterval is the interval between two reads of the log. It also delays the end of the pod.
 const poll = 50 * time.Millisecond
 
-// ProvingStep is the step whose result becomes the pod's proof: the sentence that the workflow shows as its verified
-// result. In a pod without this step, the last step's result is used.
+// VerificationStep is the step whose result becomes the pod's proof. In a pod without this step, the last step's result
+// is used.
 const ProvingStep = "verify-consensus"
 
-// Print prints the log as text until the steps have ended, and stores their proof if all have succeeded. steps are
-// in their order, and must not be empty. After ctx has ended, Print waits only for the steps that have started.
+// Print prints the log as text until the steps have ended, and stores the proof if all have succeeded. steps must be in
+// execution order, and must not be empty. After ctx has ended, Print waits only for the steps that have started.
 func (d Dir) Print(ctx context.Context, out io.Writer, steps []string) error {
-	log, feed := io.Pipe()
-	go func() { _ = feed.CloseWithError(d.follow(ctx, feed, steps[len(steps)-1])) }()
-	failed := steplog.NewPrinter(steplog.NewProgress(out, out, steplog.Plain(0)), remedy.Caller{}).Print(log, "")
-	if _, err := io.Copy(io.Discard, log); err != nil || failed { // a step that fails writes its error to the log
+	logReader, logWriter := io.Pipe()
+	go func() { _ = logWriter.CloseWithError(d.follow(ctx, logWriter, steps[len(steps)-1])) }()
+	const noTerminal = steplog.Plain(0)
+	printer := steplog.NewPrinter(steplog.NewProgress(out, out, noTerminal), remedy.Caller{})
+	failed := printer.Print(logReader, "")
+	if _, err := io.Copy(io.Discard, logReader); err != nil || failed { // a step that fails writes its error to the log
 		return err
 	}
 	var proof []byte
@@ -48,10 +54,11 @@ func (d Dir) Print(ctx context.Context, out io.Writer, steps []string) error {
 	return os.WriteFile(d.path(proofFile), proof, 0o644)
 }
 
-// follow copies the log until no step can add to it. The last step outlives the start of all others.
-func (d Dir) follow(ctx context.Context, w io.Writer, last string) error {
+// copyLog copies the log to w until no step can add to it. That is the case once lastStep has started and no step is
+// running, because lastStep does not end before all other steps have started.
+func (d Dir) follow(ctx context.Context, w io.Writer, lastStep string) error {
 	for ; ; time.Sleep(poll) {
-		_, err := os.Stat(d.path(stepPrefix + last))
+		_, err := os.Stat(d.path(stepPrefix + lastStep))
 		ended := (err == nil || ctx.Err() != nil) && d.idle()
 		text, err := d.take()
 		if len(text) > 0 && err == nil {
@@ -63,7 +70,7 @@ func (d Dir) follow(ctx context.Context, w io.Writer, last string) error {
 	}
 }
 
-// idle reports whether no step is running.
+// noStepIsRunning reports whether no step is running.
 func (d Dir) idle() bool {
 	f, err := d.lock(runningFile, filelock.ExclusiveNow)
 	return err == nil && f.Close() == nil

@@ -16,7 +16,7 @@ import (
 // Command is the subcommand of the rollcall binary that prints a spool.
 const Command = "print-log"
 
-// Variable names the shared directory.
+// DirVariable is the environment variable that names the shared directory.
 const Variable = "ROLLCALL_SPOOL"
 
 // Dir is the directory that the containers share. With an empty Dir, the methods for steps do nothing.
@@ -29,7 +29,7 @@ func FromEnvironment() Dir { return Dir(os.Getenv(Variable)) }
 const (
 	logFile     = "log"     // the text that has not been printed yet
 	runningFile = "running" // every step holds a shared lock on it until its process ends
-	proofFile   = "proof"   // the workflow's output parameter
+	proofFile   = "proof"   // the verified result, which becomes the workflow's output parameter
 	stepPrefix  = "step-"   // exists once a step has started, and holds its result once it has succeeded
 )
 
@@ -38,7 +38,7 @@ const maxUnread = 512 << 10
 
 func (d Dir) path(name string) string { return filepath.Join(string(d), name) }
 
-// lock opens a file and locks it until it is closed.
+// openLocked opens a file and locks it until it is closed.
 func (d Dir) lock(name string, mode filelock.Mode) (*os.File, error) {
 	f, err := os.OpenFile(d.path(name), os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o644)
 	if err != nil {
@@ -50,8 +50,9 @@ func (d Dir) lock(name string, mode filelock.Mode) (*os.File, error) {
 	return f, nil
 }
 
-// Join registers a running step. The reader waits until leave is called or the process ends.
-func (d Dir) Join(step string) (leave func(), err error) {
+// RegisterStep registers a running step. The reader of the log waits until unregister is called or the step's process
+// ends.
+func (d Dir) Join(step string) (unregister func(), err error) {
 	if d == "" {
 		return func() {}, nil
 	}
@@ -65,7 +66,7 @@ func (d Dir) Join(step string) (leave func(), err error) {
 	return func() { _ = f.Close() }, nil
 }
 
-// Succeed records that a step has succeeded. proof is a sentence that states the verified result.
+// RecordSuccess records that a step has succeeded. proof is a sentence that states the verified result.
 func (d Dir) Succeed(step, proof string) error {
 	if d == "" {
 		return nil
@@ -87,7 +88,7 @@ func (d Dir) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// take returns the log and empties it, so that a run can wait and log for months.
+// drainLog returns the log and empties the file, so that the file stays small even if a run waits and logs for months.
 func (d Dir) take() ([]byte, error) {
 	if info, err := os.Stat(d.path(logFile)); err == nil && info.Size() == 0 { // as in most polls
 		return nil, nil

@@ -1,4 +1,4 @@
-// Package steplog turns the JSON logs of steps into readable text, for the plugin and for argo logs.
+// Package steplog turns the JSON logs of steps into readable text, for the kubectl plugin and for argo logs.
 package steplog
 
 import (
@@ -21,16 +21,16 @@ type logEntry struct {
 	Level    string           `json:"level"`
 	Message  string           `json:"msg"`
 	Step     string           `json:"step"`
-	For      string           `json:"for"` // the state of a wait
+	For      string           `json:"for"` // what a waiting step is still missing
 	Elapsed  string           `json:"elapsed"`
 	ExitCode int              `json:"exitCode"` // set in the last entry of a step that failed
 	Argo     bool             `json:"argo"`     // set by Argo's executor
-	Commands []remedy.Command `json:"remedies"` // in Message or For
+	Commands []remedy.Command `json:"remedies"` // the commands suggested in Message or WaitingFor
 
 	Error         string           `json:"error"`
 	ErrorCommands []remedy.Command `json:"errorRemedies"`
-	Returned      bool             `json:"returned"`     // see step.Returned
-	PlanCommands  []remedy.Command `json:"planRemedies"` // in the plan that follows the entry
+	Returned      bool             `json:"returned"`     // the step also returns this error, so it is printed later
+	PlanCommands  []remedy.Command `json:"planRemedies"` // the commands in the plan that is printed after this entry
 	Results
 }
 
@@ -61,7 +61,7 @@ const lastStep = "release-lock"
 // executorLine matches the text that Argo's executor adds to a step's log.
 var executorLine = regexp.MustCompile(`^time=|^Error: exit status \d+$`)
 
-// removedLog begins the text that the kubelet sends, with status 200, in place of the log of a
+// removedLogPrefix begins the text that the kubelet sends, with status 200, in place of the log of a
 // container that it has removed, such as after an eviction.
 const removedLog = "unable to retrieve container logs for "
 
@@ -70,20 +70,20 @@ type Printer struct {
 	*Progress
 	caller  remedy.Caller
 	results Results // guarded by mu
-	// failure is the line of the step that failed in the current attempt. It is held back, because
-	// the command returns the same error unless the run is retried.
+	// deferredFailure is the line of the step that failed in the current attempt. It is printed only if the run is
+	// retried. Otherwise the kubectl plugin's command ends with the same error, and it would appear twice.
 	failure string
 	// logsRemoved is true once the removal of the current attempt's logs was reported.
 	logsRemoved bool
-	// afterRelease is true while the last step that has logged is release-lock. released receives a
+	// inReleaseStep is true while the last step that has logged is release-lock. released receives a
 	// value when that becomes true.
 	afterRelease atomic.Bool
 	released     chan struct{}
 }
 
 // NewPrinter returns a Printer that adds the caller's flags to the commands in a log.
-func NewPrinter(p *Progress, to remedy.Caller) *Printer {
-	return &Printer{Progress: p, caller: to, released: make(chan struct{}, 1)}
+func NewPrinter(progress *Progress, caller remedy.Caller) *Printer {
+	return &Printer{Progress: progress, caller: caller, released: make(chan struct{}, 1)}
 }
 
 // Results returns the results that were found in the logs so far.
@@ -93,48 +93,48 @@ func (l *Printer) Results() Results {
 	return l.results
 }
 
-// AfterRelease reports whether the last step that has logged is release-lock.
+// IsLockReleased reports whether the last step that has logged is release-lock, which ends every operation.
 func (l *Printer) AfterRelease() bool { return l.afterRelease.Load() }
 
-// Released receives a value when AfterRelease becomes true.
+// LockReleased receives a value when IsLockReleased becomes true.
 func (l *Printer) Released() <-chan struct{} { return l.released }
 
-// Print prints a container's log, and reports whether its step failed. Lines that are not log
-// entries, such as tables, are printed unchanged but for the user's flags.
+// Print prints a container's log, and reports whether its step failed. Lines that are not log entries, such as tables,
+// are printed as they are, except that the user's flags are added to the commands in them.
 func (l *Printer) Print(log io.Reader, container string) (failed bool) {
 	lines := bufio.NewScanner(log)
 	lines.Buffer(nil, 1<<20)
-	var planned []remedy.Command
+	var planCommands []remedy.Command
 	for lines.Scan() {
 		if text := lines.Text(); !strings.HasPrefix(text, "{") {
-			l.printText(text, planned)
+			l.printText(text, planCommands)
 			continue
 		}
-		var e logEntry
+		var entry logEntry
 		// Libraries log attributes of the same names with other types; the rest is still decoded.
-		err := json.Unmarshal(lines.Bytes(), &e)
+		err := json.Unmarshal(lines.Bytes(), &entry)
 		malformed := err != nil && !errors.As(err, new(*json.UnmarshalTypeError))
-		if malformed || e.Argo {
+		if malformed || entry.Argo {
 			continue
 		}
-		if e.PlanCommands != nil {
-			planned = e.PlanCommands
+		if entry.PlanCommands != nil {
+			planCommands = entry.PlanCommands
 			continue
 		}
-		e.For = l.caller.Render(remedy.Attach(e.For, e.Commands))
-		e.Step, e.Message = cmp.Or(e.Step, container), l.caller.Render(e.text())
-		if e.Level == "ERROR" && e.ExitCode != 0 {
-			l.deferFailure(e)
+		entry.For = l.caller.Render(remedy.Attach(entry.For, entry.Commands))
+		entry.Step, entry.Message = cmp.Or(entry.Step, container), l.caller.Render(entry.text())
+		if entry.Level == "ERROR" && entry.ExitCode != 0 {
+			l.deferFailure(entry)
 			failed = true
 			continue
 		}
-		l.printEntry(e)
-		l.noteStep(e.Step)
+		l.printEntry(entry)
+		l.noteStep(entry.Step)
 	}
 	return failed
 }
 
-func (l *Printer) printText(text string, planned []remedy.Command) {
+func (l *Printer) printText(text string, planCommands []remedy.Command) {
 	switch {
 	case strings.HasPrefix(text, removedLog):
 		if !l.logsRemoved {
@@ -142,17 +142,17 @@ func (l *Printer) printText(text string, planned []remedy.Command) {
 		}
 		l.logsRemoved = true
 	case !executorLine.MatchString(text):
-		l.Println(l.caller.Render(remedy.Attach(text, planned)))
+		l.Println(l.caller.Render(remedy.Attach(text, planCommands)))
 	}
 }
 
 func (l *Printer) noteStep(step string) {
-	if step == runStep { // it logs on behalf of the other steps
+	if step == runStep { // that step logs on behalf of the other steps
 		return
 	}
-	last := step == lastStep
-	l.afterRelease.Store(last)
-	if last {
+	isLast := step == lastStep
+	l.afterRelease.Store(isLast)
+	if isLast {
 		select {
 		case l.released <- struct{}{}:
 		default:
@@ -160,33 +160,33 @@ func (l *Printer) noteStep(step string) {
 	}
 }
 
-func (l *Printer) printEntry(e logEntry) {
+func (l *Printer) printEntry(entry logEntry) {
 	l.mu.Lock()
-	l.results = Results{cmp.Or(e.Plan, l.results.Plan), cmp.Or(e.Verification, l.results.Verification)}
+	l.results = Results{cmp.Or(entry.Plan, l.results.Plan), cmp.Or(entry.Verification, l.results.Verification)}
 	l.mu.Unlock()
 	switch {
-	case e.Message == "", e.Verification != nil: // the step prints its verification as a table too
-	case e.Step == runStep && e.Level == "INFO" && l.afterRelease.Load(): // it repeats the result of save-state
-	case e.For != "":
-		elapsed, _ := time.ParseDuration(e.Elapsed) // 0 if the entry has none
-		l.Wait(e.Step+e.Message, WaitState{e.For, elapsed}, Line(e.Step, e.Message+" ("+e.For+")"))
-	case e.Level == "ERROR":
-		l.Println(Line(e.Step, l.terminal.Highlight(slog.LevelError, e.Message)))
-	case e.Level == "WARN":
-		l.Warn(e.Step, e.Message)
+	case entry.Message == "", entry.Verification != nil: // the step prints its verification as a table too
+	case entry.Step == runStep && entry.Level == "INFO" && l.afterRelease.Load(): // this entry repeats the result of the step save-state
+	case entry.For != "":
+		elapsed, _ := time.ParseDuration(entry.Elapsed) // 0 if the entry has none
+		l.Wait(entry.Step+entry.Message, WaitState{entry.For, elapsed}, Line(entry.Step, entry.Message+" ("+entry.For+")"))
+	case entry.Level == "ERROR":
+		l.Println(Line(entry.Step, l.terminal.Highlight(slog.LevelError, entry.Message)))
+	case entry.Level == "WARN":
+		l.Warn(entry.Step, entry.Message)
 	default:
-		l.Println(Line(e.Step, e.Message))
+		l.Println(Line(entry.Step, entry.Message))
 	}
 }
 
-// deferFailure postpones the first failure of an attempt until a retry begins. It prints a second failure immediately:
-// that is the exit handler's, which the command's error does not include.
-func (l *Printer) deferFailure(e logEntry) {
+// deferFailure postpones the first failure of an attempt until a retry begins. It prints a second failure immediately,
+// because that failure comes from the workflow's exit handler, and the command's final error does not include it.
+func (l *Printer) deferFailure(entry logEntry) {
 	if l.failure != "" {
-		l.Println(Line(e.Step, l.terminal.Highlight(slog.LevelError, e.Message)))
+		l.Println(Line(entry.Step, l.terminal.Highlight(slog.LevelError, entry.Message)))
 		return
 	}
-	l.failure = Line(e.Step, l.terminal.Highlight(slog.LevelWarn, "attempt failed, retrying: "+e.Message))
+	l.failure = Line(entry.Step, l.terminal.Highlight(slog.LevelWarn, "attempt failed, retrying: "+entry.Message))
 }
 
 // BeginAttempt prints why the previous attempt failed, if there was one.

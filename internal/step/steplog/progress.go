@@ -12,9 +12,9 @@ import (
 	"unicode/utf8"
 )
 
-// Progress prints the progress of a run. On a terminal a wait occupies one line, which is redrawn
-// and finally erased. In a pipe a wait is printed when its state changes. It is safe for
-// concurrent use, and prints nothing after Close.
+// Progress prints the progress of a run. A step that waits for something reports its state repeatedly. On a terminal,
+// such a wait occupies one line, which is redrawn and finally erased. In a pipe, a wait is printed when its state
+// changes. A Progress is safe for concurrent use, and prints nothing after Close.
 type Progress struct {
 	out, errOut io.Writer
 	terminal    Terminal // of out
@@ -33,7 +33,7 @@ type Terminal interface {
 	Highlight(level slog.Level, text string) string
 }
 
-// Plain is a Terminal of that width without colours. Plain(0) is a pipe.
+// PlainTerminal is a Terminal without colors, whose value is its width. A width of 0 stands for a pipe.
 type Plain int
 
 // Width implements Terminal.
@@ -47,10 +47,10 @@ func NewProgress(out, errOut io.Writer, terminal Terminal) *Progress {
 	return &Progress{out: out, errOut: errOut, terminal: terminal, waits: map[string][]WaitState{}}
 }
 
-// Line formats a message of a step.
+// FormatLine formats a message of a step.
 func Line(step, text string) string { return fmt.Sprintf("  %-16s %s", step, text) }
 
-// Println prints a line that stays.
+// Println prints a line that is not erased later.
 func (p *Progress) Println(line string) { p.write(p.out, line) }
 
 // Warn prints a warning of a step.
@@ -58,7 +58,7 @@ func (p *Progress) Warn(step, text string) {
 	p.Println(Line(step, p.terminal.Highlight(slog.LevelWarn, text)))
 }
 
-// Notice prints a line about the run's own pods to standard error.
+// Notice prints a line to the error stream. It is for messages about the pods that execute the run.
 func (p *Progress) Notice(line string) { p.write(p.errOut, line) }
 
 func (p *Progress) write(w io.Writer, line string) {
@@ -70,7 +70,7 @@ func (p *Progress) write(w io.Writer, line string) {
 	}
 }
 
-// counters matches the parts of a wait's state that change with every block.
+// changingCounters matches the parts of a wait's state that change with every block.
 var counters = regexp.MustCompile(strings.Join([]string{
 	`^at height \d+`,
 	`(at height \d+ of|after height|syncing blocks, at height) \d+`,
@@ -93,14 +93,14 @@ type WaitState struct {
 const rememberedStates = 32
 
 // repeats reports whether a recently printed state differs from s at most in its counters. It compares several states,
-// because a wait on busy nodes alternates between a few.
+// because a wait for slow chain nodes can alternate between a few states.
 func (s WaitState) repeats(printed []WaitState) bool {
 	for i, earlier := range slices.Backward(printed) {
 		if i == len(printed)-1 && s.Text == earlier.Text {
 			return true
 		}
-		otherWait := earlier.Elapsed > s.Elapsed && i < len(printed)-1
-		if otherWait || s.Elapsed-earlier.Elapsed >= countersInterval(s.Elapsed) {
+		ofEarlierWait := earlier.Elapsed > s.Elapsed && i < len(printed)-1
+		if ofEarlierWait || s.Elapsed-earlier.Elapsed >= countersInterval(s.Elapsed) {
 			break
 		}
 		if counters.ReplaceAllString(s.Text, "") == counters.ReplaceAllString(earlier.Text, "") {
@@ -110,7 +110,7 @@ func (s WaitState) repeats(printed []WaitState) bool {
 	return false
 }
 
-// Wait shows the state of the wait with the given subject. line is the text to print, and a terminal
+// ShowWait shows the state of the wait with the given subject. line is the text to print, and a terminal
 // also gets the elapsed time.
 func (p *Progress) Wait(subject string, state WaitState, line string) {
 	p.mu.Lock()

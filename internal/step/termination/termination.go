@@ -17,7 +17,8 @@ import (
 // workflow's pod has up to 9 steps, the container main and Argo's 2 containers.
 const maxSize = 1024
 
-// ellipsis ends a text that is cut. The templates then append Next to a workflow's result.
+// ellipsis ends a text that is cut. When the WorkflowTemplates see it, they append the field Next to a workflow's
+// result.
 const ellipsis = " ..."
 
 // Message is how a step ended.
@@ -25,20 +26,20 @@ type Message struct {
 	ExitCode fault.Code `json:"exitCode"`
 	// Text is the result or the whole error, in one line.
 	Text string `json:"message"`
-	// Next repeats the hints in Text, one on each line.
+	// Next repeats the advice in Text, which tells the user what to do, with one piece of advice on each line.
 	Next string `json:"next,omitempty"`
-	// NextLength replaces Next in a long message: the hint is that many bytes at the end of Text.
+	// NextLength replaces Next in a long message: the advice is that many bytes at the end of Text.
 	NextLength int               `json:"nextLength,omitempty"`
 	Outputs    map[string]string `json:"outputs,omitempty"`
 	Reason     string            `json:"reason,omitempty"`
-	// Commands are the commands in Text and Next, so that the plugin can add its user's flags.
+	// Commands are the commands in Text and Next, so that the kubectl plugin can add its user's flags.
 	Commands []remedy.Command `json:"remedies,omitempty"`
 	Step     string           `json:"step"`
 	// Summary repeats the beginning of Text, up to the cause.
 	Summary string `json:"summary,omitempty"`
 }
 
-// Failure returns the message of a step that failed.
+// FailureMessage returns the message of a step that failed.
 func Failure(step string, err error) Message {
 	code, report := fault.CodeOf(err), fault.Describe(err)
 	m := Message{ExitCode: code, Reason: code.String(), Step: step, Text: OneLine(err.Error()), Next: report.Next}
@@ -66,14 +67,14 @@ func OneLine(text string) string {
 }
 
 // Encode returns the message as JSON, and whether all of its text is included. To fit the limit, it drops in this
-// order: the manual tasks among Commands, Outputs, the fields that repeat Text, the end of the cause, and the end of
-// the hints. An ellipsis marks each cut. Commands take at most half of a full message.
+// order: the Commands that are manual tasks or exceed half of the limit, Outputs, the fields that repeat Text, the end
+// of the cause, and the end of the advice. An ellipsis marks each cut.
 func (m Message) Encode() (encoded []byte, complete bool, err error) {
 	fits := func() bool {
 		encoded, err = json.Marshal(m)
 		return err != nil || len(encoded) <= maxSize
 	}
-	text, next := m.Text, m.Next
+	text, advice := m.Text, m.Next
 	for _, shorten := range []func(){
 		func() {},
 		func() { m.Commands = commandsThatFit(m.Commands, maxSize/2) },
@@ -81,8 +82,8 @@ func (m Message) Encode() (encoded []byte, complete bool, err error) {
 		func() { m.Summary = "" },
 		func() {
 			m.Next = ""
-			if strings.HasSuffix(text, next) {
-				m.NextLength = len(next)
+			if strings.HasSuffix(text, advice) {
+				m.NextLength = len(advice)
 			}
 		},
 		func() { m.NextLength = 0 },
@@ -92,28 +93,28 @@ func (m Message) Encode() (encoded []byte, complete bool, err error) {
 			return encoded, true, err
 		}
 	}
-	if short, ok := m.withWholeHint(next); ok {
-		encoded, err = json.Marshal(short)
+	if shortened, ok := m.withWholeHint(advice); ok {
+		encoded, err = json.Marshal(shortened)
 		return encoded, false, err
 	}
 	// JSON makes some characters up to six times as long.
-	for keep := maxSize; keep >= 0 && !fits(); keep -= maxSize / 32 {
-		m.Text, m.Next = clip(text, keep), clip(next, keep/2)
+	for maxBytes := maxSize; maxBytes >= 0 && !fits(); maxBytes -= maxSize / 32 {
+		m.Text, m.Next = clip(text, maxBytes), clip(advice, maxBytes/2)
 	}
 	return encoded, false, err
 }
 
-// withWholeHint moves the hint from the end of the text to Next without cutting it, because half a command is
-// of no use. To fit, it shortens the cause, and then drops the Commands, which only add the user's flags.
-func (m Message) withWholeHint(next string) (_ Message, ok bool) {
-	cause, found := strings.CutSuffix(m.Text, "; "+next)
+// withUncutAdvice moves the advice from the end of Text to Next without cutting it, because half a command is of no
+// use. To fit, it shortens the cause, and then drops the Commands, which only serve to add the user's flags.
+func (m Message) withWholeHint(advice string) (_ Message, ok bool) {
+	cause, found := strings.CutSuffix(m.Text, "; "+advice)
 	if !found {
 		return m, false
 	}
-	for _, room := range []int{maxSize / 2, maxSize / 8, 0} {
-		m.Commands = commandsThatFit(m.Commands, room)
-		for keep := maxSize; keep >= maxSize/4; keep -= maxSize / 32 {
-			m.Text, m.Next = clip(cause+ellipsis, keep), next
+	for _, commandBytes := range []int{maxSize / 2, maxSize / 8, 0} {
+		m.Commands = commandsThatFit(m.Commands, commandBytes)
+		for maxBytes := maxSize; maxBytes >= maxSize/4; maxBytes -= maxSize / 32 {
+			m.Text, m.Next = clip(cause+ellipsis, maxBytes), advice
 			if encoded, err := json.Marshal(m); err == nil && len(encoded) <= maxSize {
 				return m, true
 			}
@@ -149,20 +150,20 @@ func Decode(text string) (m Message, ok bool) {
 	return m, err == nil
 }
 
-// Report splits the text into what failed, the cause and the next step. A message of an earlier
-// release has only the first part.
+// Report splits the text into what failed, the cause and the advice. A message of an earlier release has only the first
+// part.
 func (m Message) Report() fault.Report {
-	r := fault.Report{Summary: m.withoutHints(), Next: m.Next, Commands: m.Commands}
-	if cause, ok := strings.CutPrefix(r.Summary, m.Summary+": "); ok && m.Summary != "" {
-		r.Summary, r.Cause = m.Summary, cause
+	report := fault.Report{Summary: m.withoutHints(), Next: m.Next, Commands: m.Commands}
+	if cause, ok := strings.CutPrefix(report.Summary, m.Summary+": "); ok && m.Summary != "" {
+		report.Summary, report.Cause = m.Summary, cause
 	}
-	return r
+	return report
 }
 
 func (m Message) withoutHints() string {
 	text := m.Text
-	for hint := range strings.Lines(m.Next) {
-		text = strings.ReplaceAll(text, "; "+strings.TrimSpace(hint), "")
+	for advice := range strings.Lines(m.Next) {
+		text = strings.ReplaceAll(text, "; "+strings.TrimSpace(advice), "")
 	}
 	return text
 }

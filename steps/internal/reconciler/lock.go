@@ -12,23 +12,25 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-func busy(who string) Outcome {
-	return Outcome{Ending: Busy, Message: "nothing done: a run is in progress: " + who}
+// This file frees the network's lock if its holder, a run (a Workflow, Job or Pod), has ended without releasing it.
+
+func busy(holder string) Outcome {
+	return Outcome{Ending: Busy, Message: "nothing done: a run is in progress: " + holder}
 }
 
 // readLock reads the network's lock without acquiring it.
 func readLock(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork) (lock.Standing, error) {
-	l, err := s.LockView(n)
+	networkLock, err := s.LockView(n)
 	if err != nil {
 		return lock.Standing{}, err
 	}
-	return l.Look(ctx)
+	return networkLock.Look(ctx)
 }
 
-// lateRenewal is how long beyond the TTL reconcile waits for a holder to renew the lock.
+// renewalTolerance is how long beyond the TTL reconcile waits for a holder to renew the lock.
 const lateRenewal = 5 * time.Second
 
-// abandoned reports whether the lock may be held by a dead run, and no other run would take it over. An operation
+// isLockAbandoned reports whether the lock may be held by a dead run, and no other run would take it over. An operation
 // that is still recorded as running is excluded, because its repair takes over the lock.
 func abandoned(s *step.Session, n *v1alpha1.ValidatorNetwork, state lock.Standing) bool {
 	if state.Busy() {
@@ -37,14 +39,14 @@ func abandoned(s *step.Session, n *v1alpha1.ValidatorNetwork, state lock.Standin
 	}
 	op := n.Status.LastOperation
 	// After a forced unlock or a failed write, only the status names a holder.
-	named := state.Info.Held || n.Status.LockHolder != ""
-	return named && (op == nil || op.Phase != v1alpha1.OperationRunning) && !control.Disabled("release-ended-run")
+	hasHolder := state.Info.Held || n.Status.LockHolder != ""
+	return hasHolder && (op == nil || op.Phase != v1alpha1.OperationRunning) && !control.Disabled("release-ended-run")
 }
 
 // releaseAbandoned acquires and releases the lock, and returns its state afterwards. A holder that
 // cannot be looked up keeps the lock if it renews it within the TTL.
 func releaseAbandoned(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork, state lock.Standing) (lock.Standing, error) {
-	l, err := s.Lock(n)
+	networkLock, err := s.Lock(n)
 	if err != nil {
 		return state, err
 	}
@@ -52,25 +54,26 @@ func releaseAbandoned(ctx context.Context, s *step.Session, n *v1alpha1.Validato
 	if state.Busy() {
 		wait = state.Info.TTL + lateRenewal
 	}
-	if _, err := acquireAndRelease(ctx, s, l, wait); err != nil {
+	if _, err := acquireAndRelease(ctx, s, networkLock, wait); err != nil {
 		return state, err
 	}
 	return readLock(ctx, s, n)
 }
 
-// acquireAndRelease acquires and releases the lock, which fences its holder. It returns false if the lock stays busy.
-func acquireAndRelease(ctx context.Context, s *step.Session, l *lock.Lock, wait time.Duration) (bool, error) {
-	held, err := l.Acquire(ctx, wait)
+// acquireAndRelease acquires and releases the lock. That raises the fencing token, so the previous holder can no longer
+// write. The result is false if the lock stays busy.
+func acquireAndRelease(ctx context.Context, s *step.Session, networkLock *lock.Lock, wait time.Duration) (bool, error) {
+	hold, err := networkLock.Acquire(ctx, wait)
 	if fault.Is(err, fault.LockBusy) {
 		return false, nil
 	}
 	if err != nil {
 		return false, err
 	}
-	_, err = s.Store.UpdateStatus(ctx, held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
-		named := n.Status.LockHolder != ""
+	_, err = s.Store.UpdateStatus(ctx, hold.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+		hadHolder := n.Status.LockHolder != ""
 		n.Status.LockHolder = ""
-		return named
+		return hadHolder
 	})
-	return true, errors.Join(err, held.Release(context.WithoutCancel(ctx)))
+	return true, errors.Join(err, hold.Release(context.WithoutCancel(ctx)))
 }

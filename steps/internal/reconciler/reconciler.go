@@ -1,4 +1,6 @@
-// Package reconciler detects drift and starts its repair, for the steps reconcile and watch.
+// Package reconciler detects drift, a difference between a network's desired and observed state, and starts its repair.
+// It serves two steps: reconcile, which a CronJob runs, and watch, which runs continuously in a Deployment (the
+// watcher).
 package reconciler
 
 import (
@@ -30,28 +32,29 @@ type Settings struct {
 // Options configure one reconciliation.
 type Options struct {
 	Settings
-	// Show receives the differences before they are repaired.
+	// ShowDrift receives the differences before they are repaired.
 	Show func(drift.Report) error
-	// Skip is the summary of a drift that must not be repaired now. It serves callers that have their own backoff.
+	// SkipDriftSummary is the summary of a drift that must not be repaired now. It is for callers that have their own
+	// backoff.
 	Skip string
-	// Recorded holds a watcher's last status write between reconciliations; nil for a single reconciliation.
+	// LastWrite holds a watcher's last status write between reconciliations; nil for a single reconciliation.
 	Recorded *Recorded
-	// Watching is true for the frequent reconciliations of a watcher, which read only some Secrets.
+	// IsWatcher is true for the frequent reconciliations of a watcher, which read only some Secrets.
 	Watching bool
 }
 
-func (c Options) driftOptions(s *step.Session, state lock.Standing, upgrades drift.Upgrades) drift.Options {
-	return drift.Options{Budget: c.Budget, Dead: state.Over, Token: state.Info.Token, Upgrades: upgrades, Now: s.Now(), Watching: c.Watching}
+func (o Options) driftOptions(s *step.Session, state lock.Standing, upgrades drift.Upgrades) drift.Options {
+	return drift.Options{Budget: o.Budget, Dead: state.Over, Token: state.Info.Token, Upgrades: upgrades, Now: s.Now(), Watching: o.Watching}
 }
 
-// Ending is how a reconciliation ended.
+// OutcomeKind classifies the result of a reconciliation.
 type Ending string
 
-// The possible values of Ending.
+// The possible values of OutcomeKind.
 const (
 	AsWanted Ending = "as-wanted"
 	Busy     Ending = "busy"     // a run is in progress
-	Reported Ending = "reported" // there is drift, and nothing may be or needs to be done
+	Reported Ending = "reported" // there is drift, but no repair is allowed or needed
 	Repaired Ending = "repaired"
 	Failed   Ending = "failed" // the repair did not succeed
 )
@@ -64,107 +67,113 @@ type Outcome struct {
 	Workflow string // the name of the repair's Workflow; empty for a repair in this process
 	Failure  error  // of the repair
 
-	// Waits is the time since which node drains have been blocked; zero while they are allowed.
+	// DrainsBlockedSince is the time since which node drains have been blocked; zero while they are allowed.
 	Waits time.Time
-	// Unguarded is the error of the update of the PodDisruptionBudgets, if any.
+	// DrainGuardErr is the error of the update of the PodDisruptionBudgets, if any.
 	Unguarded error
 
 	found *census.Census // the snapshot of the pods and the chain; nil if none could be taken
 	token int64          // the lock's fencing token on which the decision is based
 }
 
-// Once compares the network with its desired state, and repairs it if necessary. It blocks node drains during the
+// The values of the parameter runInProgress of updateDrainGuard, and of duringRun of checkReturnedKeys.
+const (
+	whileRunActive = true
+	whileNoRun     = false
+)
+
+// ReconcileOnce compares the network with its desired state, and repairs it if necessary. It blocks node drains during the
 // repair, and for as long as the chain cannot tolerate the loss of a validator.
-func Once(ctx context.Context, s *step.Session, c Options, operate Operate) (Outcome, error) {
+func Once(ctx context.Context, s *step.Session, opts Options, runOperation Operate) (Outcome, error) {
 	s.Partial = true
-	o, err := compare(ctx, s, c)
-	repairs := err == nil && o.Ending == ""
-	o.guard(ctx, s, c.Guard, repairs)
+	outcome, err := compare(ctx, s, opts)
+	needsRepair := err == nil && outcome.Ending == ""
+	outcome.guard(ctx, s, opts.Guard, needsRepair)
 	switch {
 	case err != nil:
-	case repairs:
-		recordAttempt(ctx, s, o.Report.Work)
-		err = repair(ctx, s, c.Settings, operate, &o)
-	case o.Ending == Busy:
-		err = checkKeys(ctx, s, true)
-	case o.Ending == AsWanted && network.KeyReturned(s.Network) != "":
-		o.Ending, o.Message = Reported, network.KeyReturned(s.Network)
+	case needsRepair:
+		recordAttempt(ctx, s, outcome.Report.Work)
+		err = repair(ctx, s, opts.Settings, runOperation, &outcome)
+	case outcome.Ending == Busy:
+		err = checkKeys(ctx, s, whileRunActive)
+	case outcome.Ending == AsWanted && network.KeyReturned(s.Network) != "":
+		outcome.Ending, outcome.Message = Reported, network.KeyReturned(s.Network)
 	}
-	return o, err
+	return outcome, err
 }
 
-// compare compares the network with its desired state, and reports the differences. An outcome
-// without an ending needs a repair.
-func compare(ctx context.Context, s *step.Session, c Options) (o Outcome, err error) {
-	before, err := releaseDeadLock(ctx, s, c, &o)
+// detectDrift compares the network with its desired state, and reports the differences. If they need a repair, the Kind
+// of the outcome is empty.
+func compare(ctx context.Context, s *step.Session, opts Options) (outcome Outcome, err error) {
+	lockBefore, err := releaseDeadLock(ctx, s, opts, &outcome)
 	if err != nil {
-		return o, err
+		return outcome, err
 	}
-	if before.Busy() {
-		return busy(before.Line()), nil
+	if lockBefore.Busy() {
+		return busy(lockBefore.Line()), nil
 	}
 	if err := s.Read(ctx); err != nil {
-		return o, err
+		return outcome, err
 	}
 	if s.Network, err = s.Steady(ctx); err != nil {
-		return o, err
+		return outcome, err
 	}
-	if err := checkKeys(ctx, s, false); err != nil {
-		return o, err
+	if err := checkKeys(ctx, s, whileNoRun); err != nil {
+		return outcome, err
 	}
 	order, err := s.Workload.Order(ctx)
 	if err != nil {
-		return o, err
+		return outcome, err
 	}
-	wanted, _ := order.First(int(network.Target(s.Network, network.Facts{}))) // too few names are reported as drift
-	s.Order, s.Wanted = order, wanted
+	desired, _ := order.First(int(network.Target(s.Network, network.Facts{}))) // if the network lists too few validators, that is reported as drift
+	s.Order, s.Wanted = order, desired
 	// Pending transactions are resolved first, so that the snapshot shows their effects. A run that has started in the
 	// meantime is detected below.
 	if err := staking.LearnOutcomes(ctx, s); err != nil && !fault.Is(err, fault.LockLost) {
-		return o, err
+		return outcome, err
 	}
-	o.found, err = s.Take(ctx, census.Options{Wanted: wanted})
+	outcome.found, err = s.Take(ctx, census.Options{Wanted: desired})
 	if err != nil {
-		return withoutCensus(ctx, s, c, o, before, err)
+		return withoutCensus(ctx, s, opts, outcome, lockBefore, err)
 	}
-	s.CompareAppHashes(ctx, o.found)
-	s.ReadSecretKeys(ctx, o.found, c.secretsToRead(s.Network, o.found.Units))
-	upgrades, err := upgrade.Check(ctx, s, o.found)
+	s.CompareAppHashes(ctx, outcome.found)
+	s.ReadSecretKeys(ctx, outcome.found, opts.secretsToRead(s.Network, outcome.found.Units))
+	upgrades, err := upgrade.Check(ctx, s, outcome.found)
 	if err != nil {
-		return o, err
+		return outcome, err
 	}
-	s.ReadMeshFor(ctx, o.found, outdatedFollowers(o.found.Units))
-	restarts := checkRestarts(ctx, s, o.found.Units)
+	s.ReadMeshFor(ctx, outcome.found, outdatedFollowers(outcome.found.Units))
+	restarts := checkRestarts(ctx, s, outcome.found.Units)
 	// If a run was active in the meantime, the data read above mixes two states.
-	after, err := readLock(ctx, s, s.Network)
+	lockAfter, err := readLock(ctx, s, s.Network)
 	if err != nil {
-		return o, err
+		return outcome, err
 	}
-	if after.Busy() || after.Info.Token != before.Info.Token || after.Info.Held != before.Info.Held {
-		return busy(after.Line()), nil
+	if lockAfter.Busy() || lockAfter.Info.Token != lockBefore.Info.Token || lockAfter.Info.Held != lockBefore.Info.Held {
+		return busy(lockAfter.Line()), nil
 	}
-	options := c.driftOptions(s, after, upgrades)
-	options.Restarts = restarts
-	o.Report = drift.Find(s.Network, o.found, options)
-	record := func() error { return recordDrift(ctx, s, o.found, o.Report, after.Info.Token) }
-	if err := c.Recorded.unlessRepeated(s, partialView(o.found, o.Report), record); err != nil {
+	driftOptions := opts.driftOptions(s, lockAfter, upgrades)
+	driftOptions.Restarts = restarts
+	outcome.Report = drift.Find(s.Network, outcome.found, driftOptions)
+	writeStatus := func() error { return recordDrift(ctx, s, outcome.found, outcome.Report, lockAfter.Info.Token) }
+	if err := opts.Recorded.unlessRepeated(s, partialView(outcome.found, outcome.Report), writeStatus); err != nil {
 		if fault.Is(err, fault.LockLost) {
 			return busy("it started during this reconciliation"), nil
 		}
-		return o, err
+		return outcome, err
 	}
-	annotateStatefulSets(ctx, s, o.found.Units, o.Report)
-	return decideRepair(s, c, o, after)
+	annotateStatefulSets(ctx, s, outcome.found.Units, outcome.Report)
+	return decideRepair(s, opts, outcome, lockAfter)
 }
 
 // releaseDeadLock releases the lock of a run that has ended or stopped renewing it, and returns the
 // lock's state.
-func releaseDeadLock(ctx context.Context, s *step.Session, c Options, o *Outcome) (state lock.Standing, err error) {
+func releaseDeadLock(ctx context.Context, s *step.Session, opts Options, outcome *Outcome) (state lock.Standing, err error) {
 	n, err := s.Store.Get(ctx)
 	if err != nil {
 		return state, err
 	}
-	s.Network = n // for the guard and the check of the keys, also if a run holds the lock
+	s.Network = n // the drain guard and the check of the keys need the network, even if a run holds the lock
 	if state, err = readLock(ctx, s, n); err != nil {
 		return state, err
 	}
@@ -175,69 +184,69 @@ func releaseDeadLock(ctx context.Context, s *step.Session, c Options, o *Outcome
 	}
 	switch {
 	case abandoned(s, n, state):
-		if state.Busy() { // the holder may be alive, and the wait lasts a TTL
-			o.guard(ctx, s, c.Guard, true)
+		if state.Busy() { // block node drains, because the holder may be alive, and the wait for it lasts a TTL
+			outcome.guard(ctx, s, opts.Guard, whileRunActive)
 		}
 		return releaseAbandoned(ctx, s, n, state)
 	case stoppedRenewing(s, state):
-		o.guard(ctx, s, c.Guard, true)
+		outcome.guard(ctx, s, opts.Guard, whileRunActive)
 		return releaseExpired(ctx, s, n, state)
 	}
 	return state, nil
 }
 
 // decideRepair reports the differences, and decides whether they are repaired now.
-func decideRepair(s *step.Session, c Options, o Outcome, state lock.Standing) (Outcome, error) {
-	r := o.Report
-	if len(r.Differences) == 0 {
-		o.Ending, o.Message = AsWanted, r.Summary()
-		return o, nil
+func decideRepair(s *step.Session, opts Options, outcome Outcome, state lock.Standing) (Outcome, error) {
+	report := outcome.Report
+	if len(report.Differences) == 0 {
+		outcome.Ending, outcome.Message = AsWanted, report.Summary()
+		return outcome, nil
 	}
-	if err := c.Show(r); err != nil {
-		return o, err
+	if err := opts.Show(report); err != nil {
+		return outcome, err
 	}
 	switch {
-	case r.Backoff > 0, c.Skip != "" && r.Summary() == c.Skip:
-		o.Ending, o.Message = Reported, "the repair has just failed and is retried later: "+r.Summary()
-		return o, nil
-	case r.Repair == nil:
-		o.Ending, o.Message = Reported, fmt.Sprintf("%d differences, none repaired", len(r.Differences))
-		if !r.Blocked.Empty() {
-			o.Message += ": " + r.Blocked.String()
+	case report.Backoff > 0, opts.Skip != "" && report.Summary() == opts.Skip:
+		outcome.Ending, outcome.Message = Reported, "the repair has just failed and is retried later: "+report.Summary()
+		return outcome, nil
+	case report.Repair == nil:
+		outcome.Ending, outcome.Message = Reported, fmt.Sprintf("%d differences, none repaired", len(report.Differences))
+		if !report.Blocked.Empty() {
+			outcome.Message += ": " + report.Blocked.String()
 		}
-		return o, nil
+		return outcome, nil
 	}
-	o.token = max(state.Info.Token, s.Network.Status.Token, s.Network.Spec.Token)
-	return o, nil
+	outcome.token = max(state.Info.Token, s.Network.Status.Token, s.Network.Spec.Token)
+	return outcome, nil
 }
 
-// withoutCensus handles a reconciliation in which no node reports the chain's state. It records that in the status,
-// and finds the interrupted operations that must continue regardless.
-func withoutCensus(ctx context.Context, s *step.Session, c Options, o Outcome, state lock.Standing, cause error) (Outcome, error) {
+// handleUnreachableChain handles a reconciliation in which no chain node reports the chain's state. It records that in
+// the status, and finds the interrupted operations that must continue regardless.
+func withoutCensus(ctx context.Context, s *step.Session, opts Options, outcome Outcome, state lock.Standing, cause error) (Outcome, error) {
 	units, listErr := s.Workload.List(ctx) // an interrupted operation continues even if this fails
-	record := func() error { return recordUnreachable(ctx, s, cause, readSecretKeys(ctx, s, c, units)) }
-	if err := c.Recorded.unlessRepeated(s, "no census", record); err != nil {
-		return o, errors.Join(cause, err)
+	writeStatus := func() error { return recordUnreachable(ctx, s, cause, readSecretKeys(ctx, s, opts, units)) }
+	if err := opts.Recorded.unlessRepeated(s, "no census", writeStatus); err != nil {
+		return outcome, errors.Join(cause, err)
 	}
 	if listErr == nil && stillIdle(ctx, s, units, state) {
-		defer func() { annotateStatefulSets(ctx, s, units, o.Report) }()
+		defer func() { annotateStatefulSets(ctx, s, units, outcome.Report) }()
 	}
 	if errors.Is(cause, census.ErrReset) {
-		return o, cause // any interrupted operation belongs to the previous chain
+		return outcome, cause // any interrupted operation belongs to the previous chain
 	}
 	upgrades, err := upgrade.Check(ctx, s, nil)
 	if err != nil {
 		s.Log.Warn("the state of upgrades is unknown", "error", err)
 	}
-	options := c.driftOptions(s, state, upgrades)
+	driftOptions := opts.driftOptions(s, state, upgrades)
 	if listErr == nil && errors.Is(cause, census.ErrNoWitness) && fault.Is(cause, fault.Transient) {
-		options.Units = units
+		driftOptions.Units = units
 	}
 	var resumes bool
-	o.Report, resumes = drift.Resume(s.Network, options)
+	outcome.Report, resumes = drift.Resume(s.Network, driftOptions)
 	if !resumes {
-		return o, cause
+		return outcome, cause
 	}
 	s.Log.Warn("no census could be taken", "error", cause)
-	return decideRepair(s, c, o, state)
+	return decideRepair(s, opts, outcome, state)
 }

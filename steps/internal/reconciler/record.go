@@ -17,70 +17,75 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 )
 
+// This file writes the findings of a reconciliation to the ValidatorNetwork's status. Drift is a difference between the
+// desired and the observed state. A census is a snapshot of the pods and the chain.
+
 // recordDrift writes the status when the Drifted condition, Ready or a validator's state has changed, when the spec
 // was edited, or when a manifest specifies a new count. It holds no lock, so it writes with the last run's fencing
 // token.
-func recordDrift(ctx context.Context, s *step.Session, found *census.Census, r drift.Report, lock int64) error {
-	drifted := len(r.Differences) > 0
-	facts := network.Facts{Runs: int32(found.Running()), Token: lock}
-	driftChanged := network.SetDrifted(s.Network.DeepCopy(), drifted, r.Reason(), r.Message())
-	review := func(n *v1alpha1.ValidatorNetwork) bool { return reviewProgress(n, found, r, s.Now()) }
+func recordDrift(ctx context.Context, s *step.Session, observed *census.Census, report drift.Report, lockToken int64) error {
+	drifted := len(report.Differences) > 0
+	countInputs := network.Facts{Runs: int32(observed.Running()), Token: lockToken}
+	driftChanged := network.SetDrifted(s.Network.DeepCopy(), drifted, report.Reason(), report.Message())
+	review := func(n *v1alpha1.ValidatorNetwork) bool { return reviewProgress(n, observed, report, s.Now()) }
 	outdated := driftChanged ||
 		review(s.Network.DeepCopy()) ||
 		s.Network.Status.ObservedGeneration != s.Network.Generation ||
-		network.Unsettled(s.Network, facts) ||
-		network.Changes(s.Network, found)
+		network.Unsettled(s.Network, countInputs) ||
+		network.Changes(s.Network, observed)
 	if !outdated {
 		return nil
 	}
 	wasOverridden := meta.IsStatusConditionTrue(s.Network.Status.Conditions, v1alpha1.ConditionOverridden)
 	token := max(s.Network.Status.Token, s.Network.Spec.Token)
-	n, err := s.Store.Settle(ctx, token, facts, func(n *v1alpha1.ValidatorNetwork) bool {
+	n, err := s.Store.Settle(ctx, token, countInputs, func(n *v1alpha1.ValidatorNetwork) bool {
 		changed := review(n)
-		changed = network.SetDrifted(n, drifted, r.Reason(), r.Message()) || changed
-		changed = changed || n.Status.ObservedGeneration != n.Generation || network.Changes(n, found)
-		network.Record(n, found)
+		changed = network.SetDrifted(n, drifted, report.Reason(), report.Message()) || changed
+		changed = changed || n.Status.ObservedGeneration != n.Generation || network.Changes(n, observed)
+		network.Record(n, observed)
 		return changed
 	})
 	if err != nil {
 		return err
 	}
 	s.Network = n
-	c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionOverridden)
-	if c != nil && c.Status == metav1.ConditionTrue && !wasOverridden {
-		s.Event(ctx, network.Warning, v1alpha1.ConditionOverridden, c.Message)
+	overridden := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionOverridden)
+	if overridden != nil && overridden.Status == metav1.ConditionTrue && !wasOverridden {
+		s.Event(ctx, network.Warning, v1alpha1.ConditionOverridden, overridden.Message)
 	}
 	if !driftChanged {
 		return nil
 	}
 	if drifted {
-		s.Event(ctx, network.Warning, "Drifted", r.Summary())
+		s.Event(ctx, network.Warning, "Drifted", report.Summary())
 	} else if network.KeyReturned(n) == "" { // a copied key remains a danger even without drift
-		s.Event(ctx, network.Normal, "AsWanted", r.Summary())
+		s.Event(ctx, network.Normal, "AsWanted", report.Summary())
 	}
 	return nil
 }
 
-// reviewProgress updates the attempts, and the conditions Reconciling and Stalled. It reports whether they have changed.
-func reviewProgress(n *v1alpha1.ValidatorNetwork, found *census.Census, r drift.Report, now time.Time) bool {
-	gaveUp := network.GiveUpRetry(n, now)
-	withdrawn := upgrade.ClearWithdrawn(n, found)
-	reviewed := network.ReviewAttempts(n, r.Needed, r.Stalled)
-	if r.Repair != nil && r.Backoff == 0 { // this saves the write of recordAttempt
-		network.BeginAttempt(n, r.Work)
+// reviewProgress updates status.attempts, which counts repeated repairs, and the conditions Reconciling and Stalled. It
+// reports whether they have changed.
+func reviewProgress(n *v1alpha1.ValidatorNetwork, observed *census.Census, report drift.Report, now time.Time) bool {
+	retryExpired := network.GiveUpRetry(n, now)
+	upgradeWithdrawn := upgrade.ClearWithdrawn(n, observed)
+	attemptsChanged := network.ReviewAttempts(n, report.Needed, report.Stalled)
+	if report.Repair != nil && report.Backoff == 0 { // a repair follows; recording its attempt now saves the separate write of recordAttempt
+		network.BeginAttempt(n, report.Work)
 	}
-	findings := found.KeyFindings(n)
-	if len(findings) > 0 && len(findings) == len(r.Differences) {
+	findings := observed.KeyFindings(n)
+	if len(findings) > 0 && len(findings) == len(report.Differences) {
 		network.SupersedeFailure(n)
 	}
 	keysChanged := network.SetKeyMismatch(n, findings)
-	rolloutChanged := network.SetRollout(n, r.Rollout)
-	return gaveUp || withdrawn || reviewed || keysChanged || rolloutChanged
+	rolloutChanged := network.SetRollout(n, report.Rollout)
+	return retryExpired || upgradeWithdrawn || attemptsChanged || keysChanged || rolloutChanged
 }
 
-// recordAttempt stores the inputs of a repair that repeats an operation. A failed write must not delay the repair.
-func recordAttempt(ctx context.Context, s *step.Session, w network.Work) {
-	begin := func(n *v1alpha1.ValidatorNetwork) bool { return network.BeginAttempt(n, w) }
+// recordAttempt records in status.attempts that a repair is about to be repeated. An error is only logged, because it
+// must not delay the repair.
+func recordAttempt(ctx context.Context, s *step.Session, repairID network.Work) {
+	begin := func(n *v1alpha1.ValidatorNetwork) bool { return network.BeginAttempt(n, repairID) }
 	if !begin(s.Network.DeepCopy()) {
 		return
 	}
@@ -97,13 +102,14 @@ func recordUnreachable(ctx context.Context, s *step.Session, cause error, secret
 	if ctx.Err() != nil || !errors.Is(cause, census.ErrNoWitness) {
 		return nil //nolint:nilerr // the caller reports the cause
 	}
-	line, changed := step.Line(cause), false
+	const chainHalted = true // an unreachable chain cannot include a transaction either
+	message, changed := step.Line(cause), false
 	n, err := s.Store.UpdateStatus(ctx, max(s.Network.Status.Token, s.Network.Spec.Token), func(n *v1alpha1.ValidatorNetwork) bool {
-		gaveUp := network.GiveUpRetry(n, s.Now())
-		noted := network.NoteSecretKeys(n, secretKeys)
-		stalled := network.SetKeyMismatch(n, census.RecordedKeyFindings(n, true))
-		changed = network.RecordUnreachable(n, line)
-		return changed || gaveUp || noted || stalled
+		retryExpired := network.GiveUpRetry(n, s.Now())
+		keysChanged := network.NoteSecretKeys(n, secretKeys)
+		stalledChanged := network.SetKeyMismatch(n, census.RecordedKeyFindings(n, chainHalted))
+		changed = network.RecordUnreachable(n, message)
+		return changed || retryExpired || keysChanged || stalledChanged
 	})
 	switch {
 	case fault.Is(err, fault.LockLost):
@@ -113,7 +119,7 @@ func recordUnreachable(ctx context.Context, s *step.Session, cause error, secret
 	}
 	s.Network = n
 	if changed {
-		s.Event(ctx, network.Warning, v1alpha1.EventChainUnreachable, line)
+		s.Event(ctx, network.Warning, v1alpha1.EventChainUnreachable, message)
 	}
 	return nil
 }

@@ -12,33 +12,36 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// maxChecked bounds the requests of a reconciliation. StatefulSets with a pending template usually have the same change.
+// maxRestartChecks bounds the chain nodes that one reconciliation checks. A sample is enough, because StatefulSets with
+// a pending template usually have the same change.
 const maxChecked = 16
 
-// checkRestarts checks whether the nodes with a pending pod template could restart, both after an eviction and in a
-// rolling restart. The tool that wrote the template may have pruned objects that the running revision needs. Other
-// nodes cost no request.
-func checkRestarts(ctx context.Context, s *step.Session, u *workload.Units) drift.Restarts {
-	var lost, rolled []restartcheck.Restart
+// checkRestarts checks whether the chain nodes whose pod template has changed could restart, both after an eviction and
+// in a rolling restart. They may be unable to, because the tool that wrote the template may have pruned objects that
+// the running revision needs. Nodes without a pending template are not checked.
+func checkRestarts(ctx context.Context, s *step.Session, workloads *workload.Units) drift.Restarts {
+	var afterEviction, inRollingRestart []restartcheck.Restart
 	// A scheduling obstacle such as a cordon is temporary, and the other skipped checks only warn.
 	skip := []restartcheck.Name{restartcheck.Scheduling, restartcheck.Liveness, restartcheck.Digests, restartcheck.Unguarded}
 	nodes := s.WantedNodes()
-	if !slices.ContainsFunc(nodes, func(o int) bool { return u.Each[o].Old }) { // followers come last, so that they delay no validator
-		nodes = plan.RunningFollowers(u)
+	// Check followers (non-validator nodes) only if no validator has a pending template, so that a problem of a
+	// follower never delays a validator.
+	if !slices.ContainsFunc(nodes, func(ordinal int) bool { return workloads.Each[ordinal].Old }) {
+		nodes = plan.RunningFollowers(workloads)
 	}
-	for _, o := range nodes {
-		if unit := u.Each[o]; unit.Old && !unit.Unobserved && len(lost) < maxChecked {
-			lost = append(lost, restartcheck.Restart{Ordinal: o, Revision: unit.Next, Skip: skip})
-			rolled = append(rolled, restartcheck.Restart{Ordinal: o, Revision: unit.Template, Fallback: unit.Revision, Skip: skip})
+	for _, ordinal := range nodes {
+		if unit := workloads.Each[ordinal]; unit.Old && !unit.Unobserved && len(afterEviction) < maxChecked {
+			afterEviction = append(afterEviction, restartcheck.Restart{Ordinal: ordinal, Revision: unit.Next, Skip: skip})
+			inRollingRestart = append(inRollingRestart, restartcheck.Restart{Ordinal: ordinal, Revision: unit.Template, Fallback: unit.Revision, Skip: skip})
 		}
 	}
 	refusals := func(restarts []restartcheck.Restart) []restartcheck.Result {
-		return slices.DeleteFunc(s.Checks(u).Report(ctx, restarts), func(r restartcheck.Result) bool { return r.Verdict != restartcheck.Refused })
+		return slices.DeleteFunc(s.Checks(workloads).Report(ctx, restarts), func(r restartcheck.Result) bool { return r.Verdict != restartcheck.Refused })
 	}
-	return drift.Restarts{Lost: refusals(lost), Roll: refusals(rolled)}
+	return drift.Restarts{Lost: refusals(afterEviction), Roll: refusals(inRollingRestart)}
 }
 
 // outdatedFollowers returns the sentries, RPC nodes and seeds that have a pending pod template.
-func outdatedFollowers(u *workload.Units) roster.Ordinals {
-	return slices.DeleteFunc(plan.RunningFollowers(u), func(o int) bool { return !u.Each[o].Old })
+func outdatedFollowers(workloads *workload.Units) roster.Ordinals {
+	return slices.DeleteFunc(plan.RunningFollowers(workloads), func(ordinal int) bool { return !workloads.Each[ordinal].Old })
 }

@@ -10,29 +10,33 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
+// A reconciliation reads the validators' Secrets to detect a key mismatch: a Secret with another consensus key than the
+// validator signs with. This file limits how many Secrets are read. An ordinal is a validator's index in the network.
+
 // maxWatchedSecrets bounds the Secrets that a watcher reads in one reconciliation.
 const maxWatchedSecrets = 16
 
-// secretsToRead returns the validators whose Secrets a reconciliation reads. The CronJob reads all. A watcher reconciles
-// far more often, and its Role allows no watch on Secrets. It therefore reads only those with a recorded mismatch, and
-// those whose pod is about to be replaced or does not work. A healthy network costs it no request.
-func (c Options) secretsToRead(n *v1alpha1.ValidatorNetwork, units *workload.Units) roster.Ordinals {
-	var all, recorded, suspected []int
-	for _, e := range n.Status.Roster {
-		ordinal := int(e.Ordinal)
+// secretsToRead returns the validators whose Secrets a reconciliation reads. The CronJob reads all. The watcher, which
+// reconciles continuously, runs far more often, and its Role allows no watch on Secrets. It therefore reads only the
+// Secrets with a recorded mismatch, and those whose pod is about to be replaced or does not work. In a healthy network
+// it reads none.
+func (o Options) secretsToRead(n *v1alpha1.ValidatorNetwork, units *workload.Units) roster.Ordinals {
+	var all, mismatched, suspected []int
+	for _, entry := range n.Status.Roster {
+		ordinal := int(entry.Ordinal)
 		all = append(all, ordinal)
-		down := !e.Signing || !workload.Ready(units.Each[ordinal].Pod)
+		down := !entry.Signing || !workload.Ready(units.Each[ordinal].Pod)
 		switch {
-		case e.KeyMismatch != "":
-			recorded = append(recorded, ordinal)
-		case e.Transition != nil, e.Power > 0 && down:
+		case entry.KeyMismatch != "":
+			mismatched = append(mismatched, ordinal)
+		case entry.Transition != nil, entry.Power > 0 && down:
 			suspected = append(suspected, ordinal)
 		}
 	}
-	if !c.Watching {
+	if !o.Watching {
 		return all
 	}
-	selected := slices.Concat(recorded, suspected)
+	selected := slices.Concat(mismatched, suspected)
 	selected = selected[:min(len(selected), maxWatchedSecrets)]
 	slices.Sort(selected)
 	return selected
@@ -40,11 +44,11 @@ func (c Options) secretsToRead(n *v1alpha1.ValidatorNetwork, units *workload.Uni
 
 // readSecretKeys returns the keys that the Secrets hold, by ordinal, when the chain's state cannot be read. units
 // may be nil.
-func readSecretKeys(ctx context.Context, s *step.Session, c Options, units *workload.Units) map[int]string {
+func readSecretKeys(ctx context.Context, s *step.Session, opts Options, units *workload.Units) map[int]string {
 	if units == nil {
 		return nil
 	}
-	selected := c.secretsToRead(s.Network, units)
+	selected := opts.secretsToRead(s.Network, units)
 	entries := slices.DeleteFunc(slices.Clone(s.Network.Status.Roster), func(e v1alpha1.RosterEntry) bool { return !selected.Has(int(e.Ordinal)) })
 	return s.SecretKeys(ctx, units, entries)
 }

@@ -11,13 +11,13 @@ import (
 )
 
 // Client returns clients for one cluster, and the transport that injects faults into their requests.
-func Client(t testing.TB, s kubetest.Site) (*kube.Clients, *Network) {
+func Client(t testing.TB, site kubetest.Site) (*kube.Clients, *Network) {
 	t.Helper()
-	n := &Network{}
-	return s.Clients(t, t.Name(), func(c *rest.Config) {
-		c.Wrap(func(next http.RoundTripper) http.RoundTripper {
-			n.next = next
-			return n
+	transport := &Network{}
+	return site.Clients(t, t.Name(), func(config *rest.Config) {
+		config.Wrap(func(next http.RoundTripper) http.RoundTripper {
+			transport.next = next
+			return transport
 		})
-	}), n
+	}), transport
 }

@@ -15,14 +15,14 @@ import (
 type Fault struct {
 	// Status, if not zero, is returned as the HTTP status without contacting the server.
 	Status int
-	// Refuse fails the request with a refused connection.
+	// RefuseConnection fails the request with a refused connection.
 	Refuse bool
 	// Hang blocks the request until its context ends, and never sends it.
 	Hang bool
-	// Before and After delay the request and its answer. A request whose context
-	// ends during Before isn't sent; one that ends during After was executed.
+	// RequestDelay passes before the request is sent, and ResponseDelay after the server has executed it. A request
+	// whose context ends during RequestDelay is not sent.
 	Before, After time.Duration
-	// Lose executes the request and drops the response.
+	// DropResponse executes the request and drops the response.
 	Lose bool
 }
 
@@ -34,7 +34,7 @@ var (
 	errRefused = errors.New("injected: connection refused")
 )
 
-// Network is a fault-injecting transport between one client and one API server.
+// FaultyTransport is a fault-injecting transport between one client and one API server.
 type Network struct {
 	next http.RoundTripper
 	rule atomic.Pointer[Rule]
@@ -43,7 +43,7 @@ type Network struct {
 	requests []string
 }
 
-// Set replaces the rule; nil ends all faults.
+// SetRule replaces the rule; nil ends all faults.
 func (n *Network) Set(r Rule) {
 	if r == nil {
 		n.rule.Store(nil)
@@ -71,33 +71,33 @@ func (n *Network) RoundTrip(r *http.Request) (*http.Response, error) {
 	n.mu.Lock()
 	n.requests = append(n.requests, method+" "+r.URL.Path[strings.LastIndexByte(r.URL.Path, '/')+1:])
 	n.mu.Unlock()
-	var f *Fault
+	var injected *Fault
 	if rule := n.rule.Load(); rule != nil {
-		f = (*rule)(r)
+		injected = (*rule)(r)
 	}
-	if f == nil {
+	if injected == nil {
 		return n.next.RoundTrip(r)
 	}
-	return n.fail(r, f)
+	return n.fail(r, injected)
 }
 
-func (n *Network) fail(r *http.Request, f *Fault) (*http.Response, error) {
+func (n *Network) fail(r *http.Request, injected *Fault) (*http.Response, error) {
 	switch {
-	case f.Refuse:
+	case injected.Refuse:
 		return nil, errRefused
-	case f.Hang:
+	case injected.Hang:
 		<-r.Context().Done()
 		return nil, r.Context().Err()
-	case !sleep(r, f.Before):
+	case !sleep(r, injected.Before):
 		return nil, r.Context().Err()
-	case f.Status != 0:
-		return answer(r, f.Status), nil
+	case injected.Status != 0:
+		return answer(r, injected.Status), nil
 	}
-	if f.Lose || f.After > 0 {
+	if injected.Lose || injected.After > 0 {
 		// The server must complete the request even if the client cancels it.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), finishLimit)
 		resp, err := n.next.RoundTrip(r.Clone(ctx))
-		if err == nil && (f.Lose || !sleep(r, f.After)) {
+		if err == nil && (injected.Lose || !sleep(r, injected.After)) {
 			err = errLost
 			_ = resp.Body.Close()
 		}
@@ -111,10 +111,10 @@ func (n *Network) fail(r *http.Request, f *Fault) (*http.Response, error) {
 	return n.next.RoundTrip(r)
 }
 
-// finishLimit bounds a request that its client has cancelled.
+// detachedRequestTimeout bounds a request that its client has cancelled.
 const finishLimit = 20 * time.Second
 
-// body frees the context of its request when it is closed.
+// cancelOnCloseBody frees the context of its request when it is closed.
 type body struct {
 	io.ReadCloser
 	cancel func()
@@ -126,6 +126,7 @@ func (b body) Close() error {
 	return b.ReadCloser.Close()
 }
 
+// sleep waits for d. It returns false if the request's context ends first.
 func sleep(r *http.Request, d time.Duration) bool {
 	if d <= 0 {
 		return true
@@ -141,13 +142,13 @@ func sleep(r *http.Request, d time.Duration) bool {
 }
 
 func answer(r *http.Request, status int) *http.Response {
-	h := http.Header{"Content-Type": {"text/plain"}}
+	header := http.Header{"Content-Type": {"text/plain"}}
 	if status == http.StatusTooManyRequests {
-		h.Set("Retry-After", "1")
+		header.Set("Retry-After", "1")
 	}
 	return &http.Response{
 		StatusCode: status, Status: http.StatusText(status), Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
-		Header: h, Request: r, Body: io.NopCloser(strings.NewReader("injected: " + http.StatusText(status))),
+		Header: header, Request: r, Body: io.NopCloser(strings.NewReader("injected: " + http.StatusText(status))),
 	}
 }
 
@@ -157,19 +158,19 @@ func IsWatch(r *http.Request) bool { return r.URL.Query().Get("watch") != "" }
 // IsWrite reports whether the request changes something.
 func IsWrite(r *http.Request) bool { return r.Method != http.MethodGet }
 
-// Times limits a fault to the next n requests that match.
-func Times(n int, match func(*http.Request) bool, f Fault) Rule {
-	var left atomic.Int64
-	left.Store(int64(n))
+// FailNext limits a fault to the next n requests that match.
+func Times(count int, match func(*http.Request) bool, f Fault) Rule {
+	var remaining atomic.Int64
+	remaining.Store(int64(count))
 	return func(r *http.Request) *Fault {
-		if !match(r) || left.Add(-1) < 0 {
+		if !match(r) || remaining.Add(-1) < 0 {
 			return nil
 		}
 		return &f
 	}
 }
 
-// Always applies the fault to every request that matches.
+// FailAll applies the fault to every request that matches.
 func Always(match func(*http.Request) bool, f Fault) Rule {
 	return func(r *http.Request) *Fault {
 		if match(r) {
@@ -179,5 +180,5 @@ func Always(match func(*http.Request) bool, f Fault) Rule {
 	}
 }
 
-// Any matches every request.
+// AnyRequest matches every request.
 func Any(*http.Request) bool { return true }

@@ -8,10 +8,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
+// This file monitors a chain's block production in the background. A wait uses it to poll after each new block, and to
+// measure its timeout in blocks.
+
 // blockPollInterval is the shortest time between two polls for a new block.
 const blockPollInterval = 200 * time.Millisecond
 
-// Follow polls the chain's height in the background until ctx ends, so that the next step in this process or pod need
+// TrackHeightForNextStep polls the chain's height in the background until ctx ends, so that the next step in this process or pod need
 // not wait for a block. It does nothing for a step that runs alone.
 func (s *Session) Follow(ctx context.Context) {
 	if s.recentHeight != nil {
@@ -19,22 +22,22 @@ func (s *Session) Follow(ctx context.Context) {
 	}
 }
 
-// Pulse tracks the chain's block production during a wait.
+// BlockMonitor tracks the chain's block production during a wait.
 type Pulse struct {
 	// newBlock signals a new block. It is only a wake-up: the polled node may lag or not respond.
 	newBlock     chan struct{}
 	recentHeight *recentHeight
 
 	mu           sync.Mutex
-	blocks       int64 // produced since the polling began
-	counted      int64 // the highest height that blocks includes
+	blocks       int64 // the number of blocks produced since the polling began
+	counted      int64 // the highest height that has been counted in blocks
 	interval     time.Duration
 	stopped      bool      // no further block is expected
 	idle         bool      // the chain waits for a transaction
-	lastResponse time.Time // of any node
+	lastResponse time.Time // when any chain node last responded
 }
 
-// Blocks returns the number of blocks produced since the polling began.
+// BlockCount returns the number of blocks produced since the polling began.
 func (p *Pulse) Blocks() int64 { return readLocked(p, func() int64 { return p.blocks }) }
 
 // Interval returns how long the last block took, or 0 before the first new block.
@@ -42,13 +45,13 @@ func (p *Pulse) Interval() time.Duration {
 	return readLocked(p, func() time.Duration { return p.interval })
 }
 
-// HaltSuspected reports whether blocks have stopped for longer than halt.Suspected allows. Only a census, which queries
-// every node, confirms a halt.
+// IsHaltSuspected reports whether no block has been produced for much longer than usual. That is only a suspicion,
+// because one chain node is queried at a time. To confirm a halt, a caller must query every node.
 func (p *Pulse) HaltSuspected() bool {
 	return readLocked(p, func() bool { return p.stopped && !p.idle })
 }
 
-// Idle reports whether the chain makes blocks only for transactions, and has none.
+// IsIdle reports whether the chain produces blocks only for transactions, and is waiting for a transaction.
 func (p *Pulse) Idle() bool { return readLocked(p, func() bool { return p.stopped && p.idle }) }
 
 // unreachableAfter is the time without a response from any node after which a wait expects no more blocks.
@@ -58,7 +61,7 @@ const unreachableAfter = time.Minute
 // its earlier block interval.
 const idleAfter = 2 * time.Minute
 
-// Ended reports whether no further block is expected, or no node responds that would report one.
+// ExpectsNoMoreBlocks reports whether no further block is expected, or no node responds that would report one.
 func (p *Pulse) Ended() bool {
 	return readLocked(p, func() bool { return p.stopped || time.Since(p.lastResponse) > unreachableAfter })
 }
@@ -69,11 +72,11 @@ func readLocked[T any](p *Pulse, field func() T) T {
 	return field()
 }
 
-// Pulse polls the chain's height in the background until ctx ends.
+// MonitorBlocks polls the chain's height in the background until ctx ends.
 func (s *Session) Pulse(ctx context.Context) *Pulse {
-	p := &Pulse{newBlock: make(chan struct{}, 1), lastResponse: time.Now(), recentHeight: s.recentHeight}
-	go p.poll(ctx, s.Adapter)
-	return p
+	monitor := &Pulse{newBlock: make(chan struct{}, 1), lastResponse: time.Now(), recentHeight: s.recentHeight}
+	go monitor.poll(ctx, s.Adapter)
+	return monitor
 }
 
 // nodeSample is a node's status and the time of the request for it.
@@ -83,29 +86,29 @@ type nodeSample struct {
 }
 
 // poll queries one node at a time. It switches to the next node after an error, or when blocks are overdue.
-func (p *Pulse) poll(ctx context.Context, a chain.Adapter) {
-	detector, nodes, last := chain.NewHaltDetector(time.Now()), a.Endpoints(), map[chain.Endpoint]nodeSample{}
+func (p *Pulse) poll(ctx context.Context, adapter chain.Adapter) {
+	detector, endpoints, lastSample := chain.NewHaltDetector(time.Now()), adapter.Endpoints(), map[chain.Endpoint]nodeSample{}
 	for i := 0; ctx.Err() == nil; {
 		start := time.Now()
-		e := nodes[i%len(nodes)]
-		switch n, err := a.Node(ctx, e); {
-		case err != nil || n.CatchingUp: // a syncing node reports old blocks
-			delete(last, e)
+		endpoint := endpoints[i%len(endpoints)]
+		switch node, err := adapter.Node(ctx, endpoint); {
+		case err != nil || node.CatchingUp: // a syncing node reports old blocks
+			delete(lastSample, endpoint)
 			i++
 		default:
-			detector.Observe(n.Height, time.Now())
-			stopped := detector.Halted(ctx, a, e, 0) // may query the node
+			detector.Observe(node.Height, time.Now())
+			stopped := detector.Halted(ctx, adapter, endpoint, 0) // may query the node
 			if stopped && detector.Idle() && detector.Waited(time.Now()) < idleAfter {
 				// Some chains make an empty block after a longer pause.
-				stopped = detector.Waited(time.Now()) >= 2*chain.Interval(ctx, a, e, n.Height)
+				stopped = detector.Waited(time.Now()) >= 2*chain.Interval(ctx, adapter, endpoint, node.Height)
 			}
 			// Compare only two samples of the same node: another node may be ahead without any new block.
-			before, ok := last[e]
-			if ok && before.Height > 0 && n.Height > before.Height {
-				p.record(before, n)
+			previous, ok := lastSample[endpoint]
+			if ok && previous.Height > 0 && node.Height > previous.Height {
+				p.record(previous, node)
 			}
-			if n.Height >= before.Height {
-				last[e] = nodeSample{n, start}
+			if node.Height >= previous.Height {
+				lastSample[endpoint] = nodeSample{node, start}
 			}
 			p.mu.Lock()
 			p.stopped, p.idle, p.lastResponse = stopped, detector.Idle(), time.Now()
@@ -122,19 +125,19 @@ func (p *Pulse) poll(ctx context.Context, a chain.Adapter) {
 	}
 }
 
-// maxPlausibleInterval is the longest block interval that one pair of blocks can show. Their times may span
-// a halt, or begin at the genesis or the Unix epoch, and polls would then pause for days.
+// maxPlausibleInterval bounds the block interval that is computed from one pair of blocks. Their timestamps may span a
+// halt, or begin at the genesis or the Unix epoch, and polls would then pause for days.
 const maxPlausibleInterval = time.Minute
 
-// record counts the blocks that a node has committed since its previous sample.
-func (p *Pulse) record(before nodeSample, n chain.Node) {
-	blocks := n.Height - before.Height
-	interval := min(n.BlockTime.Sub(before.BlockTime)/time.Duration(blocks), max(maxPlausibleInterval, 2*p.Interval()))
-	p.recentHeight.record(before.Height, before.at, interval)
+// countNewBlocks counts the blocks that a node has committed since its previous sample.
+func (p *Pulse) record(previous nodeSample, node chain.Node) {
+	blocks := node.Height - previous.Height
+	interval := min(node.BlockTime.Sub(previous.BlockTime)/time.Duration(blocks), max(maxPlausibleInterval, 2*p.Interval()))
+	p.recentHeight.record(previous.Height, previous.at, interval)
 	p.mu.Lock()
 	// After a switch of nodes, do not count the blocks that another node has already reported.
-	p.blocks += max(0, n.Height-max(before.Height, p.counted))
-	p.counted, p.interval = max(p.counted, n.Height), interval
+	p.blocks += max(0, node.Height-max(previous.Height, p.counted))
+	p.counted, p.interval = max(p.counted, node.Height), interval
 	p.mu.Unlock()
 	select {
 	case p.newBlock <- struct{}{}:

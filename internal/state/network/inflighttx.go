@@ -11,36 +11,41 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
+// This file maintains each validator's transaction in flight: a transaction that was sent, but has not been seen in a
+// block yet. It is stored in the validator's entry of status.roster, so that a later run waits for its result and does
+// not send it twice. An ordinal is a validator's index in the network.
+
 // ForgetTxAnnotation on a ValidatorNetwork holds the hash of a transaction in flight (sent, but not yet seen
 // in a block). Runs stop waiting for that transaction.
 const ForgetTxAnnotation = "rollcall.dev/forget-transaction"
 
-// InFlight returns a copy of a validator's transaction in flight; nil if there is none.
+// InFlightTxOf returns a copy of a validator's transaction in flight; nil if there is none.
 func InFlight(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.InFlightTx {
-	if e := Entry(n, ordinal); e != nil {
-		return e.InFlight.DeepCopy()
+	if entry := Entry(n, ordinal); entry != nil {
+		return entry.InFlight.DeepCopy()
 	}
 	return nil
 }
 
-// SetInFlight records a validator's transaction. It binds a new validator to the member cluster in which its
-// node was checked, so that no edit of the spec can separate the stake from that node.
+// SetInFlightTx records a validator's transaction. If the validator is not assigned to a Kubernetes cluster yet, it
+// also records cluster, where its chain node was checked. A later edit of the spec then cannot move the validator away
+// from the node that was staked.
 func SetInFlight(n *v1alpha1.ValidatorNetwork, ordinal int, cluster string, tx *v1alpha1.InFlightTx) {
-	e := Ensure(n, ordinal)
-	e.InFlight, e.Cluster = tx.DeepCopy(), cmp.Or(e.Cluster, cluster)
+	entry := Ensure(n, ordinal)
+	entry.InFlight, entry.Cluster = tx.DeepCopy(), cmp.Or(entry.Cluster, cluster)
 }
 
-// WithTxInFlight returns the validators that have a transaction in flight.
+// ValidatorsWithTxInFlight returns the validators that have a transaction in flight.
 func WithTxInFlight(n *v1alpha1.ValidatorNetwork) (ordinals roster.Ordinals) {
-	for _, e := range n.Status.Roster {
-		if e.InFlight != nil {
-			ordinals = append(ordinals, int(e.Ordinal))
+	for _, entry := range n.Status.Roster {
+		if entry.InFlight != nil {
+			ordinals = append(ordinals, int(entry.Ordinal))
 		}
 	}
 	return ordinals
 }
 
-// StoredTx converts a chain adapter's transaction to its form in status.roster.
+// ToStoredTx converts a chain adapter's transaction to its form in status.roster.
 func StoredTx(kind v1alpha1.TxKind, tx chain.InFlight) *v1alpha1.InFlightTx {
 	stored := &v1alpha1.InFlightTx{Kind: kind, Hash: tx.Hash, Account: tx.Account, Height: tx.From, Until: tx.Until, Expires: tx.Expires}
 	if tx.Account != "" {
@@ -49,7 +54,7 @@ func StoredTx(kind v1alpha1.TxKind, tx chain.InFlight) *v1alpha1.InFlightTx {
 	return stored
 }
 
-// SentTx is the inverse of StoredTx.
+// FromStoredTx converts a transaction in status.roster back to the chain adapter's form.
 func SentTx(stored *v1alpha1.InFlightTx) (tx chain.InFlight, err error) {
 	tx = chain.InFlight{Hash: stored.Hash, Account: stored.Account, From: stored.Height, Until: stored.Until, Expires: stored.Expires}
 	if tx.Account != "" {
@@ -60,21 +65,21 @@ func SentTx(stored *v1alpha1.InFlightTx) (tx chain.InFlight, err error) {
 	return tx, err
 }
 
-// SettleTx removes a validator's transaction in flight if the hash matches, and reports whether it did. A key
+// ClearInFlightTx removes a validator's transaction in flight if the hash matches, and reports whether it did. A key
 // rotation that was stalled on that transaction can then continue.
 func SettleTx(n *v1alpha1.ValidatorNetwork, ordinal int, hash string) bool {
-	e := Entry(n, ordinal)
-	if e == nil || e.InFlight == nil || e.InFlight.Hash != hash {
+	entry := Entry(n, ordinal)
+	if entry == nil || entry.InFlight == nil || entry.InFlight.Hash != hash {
 		return false
 	}
-	if t := e.Transition; t != nil && t.Kind == v1alpha1.TransitionRotate && e.InFlight.Kind == v1alpha1.TxRotate {
-		t.Stalled = ""
+	if transition := entry.Transition; transition != nil && transition.Kind == v1alpha1.TransitionRotate && entry.InFlight.Kind == v1alpha1.TxRotate {
+		transition.Stalled = ""
 	}
-	e.InFlight = nil
+	entry.InFlight = nil
 	return true
 }
 
-// TxAdvice lists the ways to end the wait for a validator's transaction that has no timeout height.
+// PendingTxAdvice lists the ways to end the wait for a validator's transaction that has no timeout height.
 func TxAdvice(n *v1alpha1.ValidatorNetwork, ordinal int) remedy.Advice {
 	tx, name := InFlight(n, ordinal), roster.OrderOf(n).Name(ordinal)
 	var advice remedy.Advice
@@ -92,8 +97,9 @@ func TxAdvice(n *v1alpha1.ValidatorNetwork, ordinal int) remedy.Advice {
 	return remedy.Join("; ", advice, ForgetAdvice(n, tx))
 }
 
-// ForgetAdvice returns the command that ends the wait for a transaction, at the risk that it takes effect
-// unnoticed.
+// ForgetTxAdvice returns the command that ends the wait for a transaction. The risk of that command is that the
+// transaction still takes effect, and Rollcall does not notice.
 func ForgetAdvice(n *v1alpha1.ValidatorNetwork, tx *v1alpha1.InFlightTx) remedy.Advice {
-	return remedy.New("if no node has it any more, run: %s", remedy.Kubectl("annotate --overwrite vnet %s %s=%s", n.Name, ForgetTxAnnotation, tx.Hash).In(n.Namespace))
+	return remedy.New("if no node has it any more, run: %s",
+		remedy.Kubectl("annotate --overwrite vnet %s %s=%s", n.Name, ForgetTxAnnotation, tx.Hash).In(n.Namespace))
 }

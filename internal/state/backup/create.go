@@ -21,39 +21,39 @@ type Options struct {
 	Now        func() time.Time
 }
 
-// Take returns a backup of the network and its lock. It changes nothing, and does not acquire the lock. An
+// Create returns a backup of the network and its lock. It changes nothing, and does not acquire the lock. An
 // operation that is in progress is backed up as running, and restored as failed.
-func Take(ctx context.Context, c *kube.Clients, store *network.Store, lk *lock.Lock, o Options) (*Document, error) {
+func Take(ctx context.Context, clients *kube.Clients, store *network.Store, networkLock *lock.Lock, options Options) (*Document, error) {
 	object, n, err := store.Document(ctx)
 	if err != nil {
 		return nil, err
 	}
-	d := &Document{
-		APIVersion: v1alpha1.GroupVersion.String(), Kind: Kind, CreatedAt: o.Now().UTC().Truncate(time.Second), CreatedBy: o.By,
+	document := &Document{
+		APIVersion: v1alpha1.GroupVersion.String(), Kind: Kind, CreatedAt: options.Now().UTC().Truncate(time.Second), CreatedBy: options.By,
 		Version: version.String(), Source: Source{Namespace: n.Namespace, UID: string(n.UID)},
 		Network: Object{Name: n.Name, Labels: n.Labels, Annotations: maps.Clone(n.Annotations)},
 	}
-	delete(d.Network.Annotations, "kubectl.kubernetes.io/last-applied-configuration")
-	d.Network.Spec, _ = object["spec"].(map[string]any)
-	d.Network.Status, _ = object["status"].(map[string]any)
-	omitCredentials(d.Network.Status)
-	info, err := lk.Inspect(ctx)
+	delete(document.Network.Annotations, "kubectl.kubernetes.io/last-applied-configuration")
+	document.Network.Spec, _ = object["spec"].(map[string]any)
+	document.Network.Status, _ = object["status"].(map[string]any)
+	omitCredentials(document.Network.Status)
+	info, err := networkLock.Inspect(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if info.Token > 0 {
-		d.Lock = &Lock{Token: info.Token, Previous: info.Previous}
+		document.Lock = &Lock{Token: info.Token, Previous: info.Previous}
 	}
-	if len(o.Recipients) == 0 {
-		return d, nil
+	if len(options.Recipients) == 0 {
+		return document, nil
 	}
-	s, err := readSecrets(ctx, c, n)
+	keySecrets, err := readSecrets(ctx, clients, n)
 	if err != nil {
 		return nil, err
 	}
-	if d.Keys, err = encrypt(s, o.Recipients); err != nil {
+	if document.Keys, err = encrypt(keySecrets, options.Recipients); err != nil {
 		return nil, err
 	}
-	d.Keys.Contents = contentsOf(n, s)
-	return d, nil
+	document.Keys.Contents = contentsOf(n, keySecrets)
+	return document, nil
 }

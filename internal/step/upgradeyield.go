@@ -16,6 +16,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
+// Only one run at a time holds a network's lock. A chain upgrade cannot wait, because the chain halts at its height.
+// This file makes a long run stop and release the lock shortly before an upgrade is due.
+
 const (
 	// upgradeCheckInterval is how often a run that holds the lock checks for an upgrade.
 	upgradeCheckInterval = 5 * time.Second
@@ -24,8 +27,9 @@ const (
 )
 
 // yieldToUpgrade returns a context that is canceled when an upgrade in spec.upgrades needs the lock. It applies to the
-// operations that move stake, which any later run can continue. An operation that restarts validators must first bring
-// them back, so it checks for an upgrade itself while it verifies their signatures.
+// operations that move stake, which any later run can continue. It does not apply to an operation that restarts
+// validators, which must first bring them back. Such an operation checks for an upgrade itself while it verifies their
+// signatures.
 func (s *Session) yieldToUpgrade(ctx context.Context) (_ context.Context, stop func()) {
 	if op, known := operation.Find(s.Common.Operation); !known || op.Restarts {
 		return ctx, func() {}
@@ -40,8 +44,8 @@ func (s *Session) yieldToUpgrade(ctx context.Context) (_ context.Context, stop f
 			case <-time.After(upgradeCheckInterval):
 				// A failed request is no reason to stop the run; the next check repeats it.
 				if n, err := store.Get(ctx); err == nil && len(rollout.FutureUpgrades(n)) > 0 {
-					if u, due := dueUpgrade(ctx, adapter, n); due && willHalt(ctx, clients, n, u) {
-						cancel(fault.New(fault.Refused, "the run stops and releases the lock, because upgrade %q is due at height %d", u.Name, u.Height).
+					if upgrade, due := dueUpgrade(ctx, adapter, n); due && willHalt(ctx, clients, n, upgrade) {
+						cancel(fault.New(fault.Refused, "the run stops and releases the lock, because upgrade %q is due at height %d", upgrade.Name, upgrade.Height).
 							Hint("%s after the upgrade; otherwise %s then",
 								remedy.Wait.As("reconcile continues the accepted work"), remedy.CommandAgain))
 					}
@@ -55,9 +59,10 @@ func (s *Session) yieldToUpgrade(ctx context.Context) (_ context.Context, stop f
 	}
 }
 
-// willHalt reports whether nodes will halt for an upgrade. It is false for a halt height that is not set in any pod.
-func willHalt(ctx context.Context, clients *kube.Clients, n *v1alpha1.ValidatorNetwork, u chain.Upgrade) bool {
-	height := network.UpgradeEntry(n, u.Name).HaltHeight
+// willHalt reports whether chain nodes will halt for an upgrade. An upgrade through governance always halts them. An
+// upgrade with a halt height halts them only if some pod has that height configured.
+func willHalt(ctx context.Context, clients *kube.Clients, n *v1alpha1.ValidatorNetwork, upgrade chain.Upgrade) bool {
+	height := network.UpgradeEntry(n, upgrade.Name).HaltHeight
 	if height == 0 {
 		return true
 	}
@@ -73,30 +78,31 @@ func willHalt(ctx context.Context, clients *kube.Clients, n *v1alpha1.ValidatorN
 	return false
 }
 
-// dueUpgrade returns the upgrade of spec.upgrades that the chain has reached, or will reach within
-// upgradeLeadTime. A chain that is halted below the height may need this run to get there.
-func dueUpgrade(ctx context.Context, a chain.Adapter, n *v1alpha1.ValidatorNetwork) (u chain.Upgrade, due bool) {
-	upgrader, ok := a.(chain.Upgrader)
+// dueUpgrade returns the upgrade of spec.upgrades that the chain has reached, or will reach within upgradeLeadTime. If
+// the chain is halted below the upgrade's height, the upgrade is not due, because the chain may need this run in order
+// to continue.
+func dueUpgrade(ctx context.Context, chainAdapter chain.Adapter, n *v1alpha1.ValidatorNetwork) (upgrade chain.Upgrade, due bool) {
+	upgrader, ok := chainAdapter.(chain.Upgrader)
 	if !ok {
-		return u, false
+		return upgrade, false
 	}
-	for _, e := range a.Endpoints() {
-		node, err := a.Node(ctx, e)
+	for _, endpoint := range chainAdapter.Endpoints() {
+		node, err := chainAdapter.Node(ctx, endpoint)
 		if err != nil || node.CatchingUp {
 			continue
 		}
-		u, _ = upgrader.PlannedUpgradeAt(ctx, e) // a chain without x/upgrade may still have a halt height
+		upgrade, _ = upgrader.PlannedUpgradeAt(ctx, endpoint) // a chain without x/upgrade may still have a halt height
 		for _, entry := range rollout.FutureUpgrades(n) {
-			if entry.HaltHeight >= max(1, node.Height) && (u.Height == 0 || entry.HaltHeight < u.Height) {
-				u = chain.Upgrade{Name: entry.Name, Height: entry.HaltHeight}
+			if entry.HaltHeight >= max(1, node.Height) && (upgrade.Height == 0 || entry.HaltHeight < upgrade.Height) {
+				upgrade = chain.Upgrade{Name: entry.Name, Height: entry.HaltHeight}
 			}
 		}
-		if network.UpgradeEntry(n, u.Name) == nil || network.UpgradeRecord(n, u.Name) != nil {
-			return u, false
+		if network.UpgradeEntry(n, upgrade.Name) == nil || network.UpgradeRecord(n, upgrade.Name) != nil {
+			return upgrade, false
 		}
-		interval := chain.Interval(ctx, a, e, node.Height)
+		interval := chain.Interval(ctx, chainAdapter, endpoint, node.Height)
 		running := interval > 0 && time.Since(node.BlockTime) < census.Window*interval
-		return u, node.Height >= u.Height || running && time.Duration(u.Height-node.Height)*interval <= upgradeLeadTime
+		return upgrade, node.Height >= upgrade.Height || running && time.Duration(upgrade.Height-node.Height)*interval <= upgradeLeadTime
 	}
-	return u, false
+	return upgrade, false
 }

@@ -16,8 +16,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Held is one hold of the lock by this run, from acquisition to release or loss. It is safe for concurrent
-// use.
+// Hold is this run's ownership of the lock, from its acquisition to its release or loss. A run is the Workflow, Job or
+// Pod that carries out an operation. If the lock spans several Kubernetes clusters (the member clusters), the run holds
+// it while a majority of them confirm that. A Hold is safe for concurrent use.
 type Held struct {
 	l     *Lock
 	token int64
@@ -35,20 +36,20 @@ type Held struct {
 
 // clusterState is the state of a hold in one member cluster.
 type clusterState struct {
-	writing chan struct{} // serializes writes; a channel for the same reason as Held.renewing
+	writing chan struct{} // serializes writes; a channel for the same reason as Hold.renewing
 
 	mu   sync.Mutex
-	lock *v1alpha1.DeploymentLock // as last read or written here
+	lock *v1alpha1.DeploymentLock // as last read from or written to this cluster
 	sent time.Time                // when the last renewal that succeeded was sent; zero if unknown
 }
 
-// last returns the cached lock object, or reads it from the cluster if none is cached.
+// cachedOrRead returns the cached lock object, or reads it from the cluster if none is cached.
 func (s *clusterState) last(ctx context.Context, m *member) (*v1alpha1.DeploymentLock, error) {
 	s.mu.Lock()
-	seen := s.lock
+	cached := s.lock
 	s.mu.Unlock()
-	if seen != nil {
-		return seen, nil
+	if cached != nil {
+		return cached, nil
 	}
 	return m.get(ctx)
 }
@@ -67,58 +68,59 @@ func (h *Held) Token() int64 { return h.token }
 // ID identifies the hold in messages and for force-unlock, for example "demo-7".
 func (h *Held) ID() string { return ID(h.l.name, h.token) }
 
-// answer is one cluster's response to whether this run holds the lock.
+// holdCheck is one cluster's response to whether this run holds the lock.
 type answer struct {
 	ours bool
-	lock *v1alpha1.DeploymentLock // the current object unless ours is set; nil if it was deleted
+	lock *v1alpha1.DeploymentLock // the current object, unless this run holds it; nil if it was deleted
 	err  error                    // why the cluster did not respond
 }
 
-// errNotOurs ends a swap on a lock that this run doesn't hold.
+// errNotOurs aborts a write to a lock object that this run does not hold.
 var errNotOurs = errors.New("not held by this run")
 
-// majority combines the clusters' answers. It returns nil if a majority confirms the hold, fault.LockLost if
-// no majority is possible, and fault.Transient if the missing responses would decide.
-func (h *Held) majority(answers []answer) error {
-	n, q := len(h.l.members), h.l.quorum()
-	ours, others := 0, 0
-	var last *v1alpha1.DeploymentLock
+// requireMajority combines the results of the clusters. It returns nil if a majority confirms the hold, fault.LockLost
+// if no majority is possible, and fault.Transient if the result depends on clusters that did not respond.
+func (h *Held) majority(checks []answer) error {
+	clusterCount, quorum := len(h.l.members), h.l.quorum()
+	confirming, denying := 0, 0
+	var newestLock *v1alpha1.DeploymentLock
 	var errs []error
-	for _, s := range answers {
+	for _, check := range checks {
 		switch {
-		case s.ours:
-			ours++
-		case s.err != nil:
-			errs = append(errs, s.err)
+		case check.ours:
+			confirming++
+		case check.err != nil:
+			errs = append(errs, check.err)
 		default:
-			others++
-			if s.lock != nil && (last == nil || s.lock.Spec.Token > last.Spec.Token) {
-				last = s.lock
+			denying++
+			if check.lock != nil && (newestLock == nil || check.lock.Spec.Token > newestLock.Spec.Token) {
+				newestLock = check.lock
 			}
 		}
 	}
 	switch {
-	case ours >= q:
+	case confirming >= quorum:
 		return nil
-	case others > n-q:
-		return h.lostTo(last)
+	case denying > clusterCount-quorum:
+		return h.lostTo(newestLock)
 	default:
-		errs = append(errs, fmt.Errorf("%d of %d clusters confirm the lock, %d are required", ours, n, q))
+		errs = append(errs, fmt.Errorf("%d of %d clusters confirm the lock, %d are required", confirming, clusterCount, quorum))
 		return fault.New(fault.Transient, "verify lock %s: %w", h.ID(), errors.Join(errs...))
 	}
 }
 
-// decided returns an expired timer once the remaining clusters cannot change the outcome, and nil before that.
-func (h *Held) decided(answers []answer) <-chan time.Time {
-	ours, others := 0, 0
-	for _, s := range answers {
-		if s.ours {
-			ours++
-		} else if s.err == nil {
-			others++
+// stopIfDecided tells queryClusters when to stop waiting. It returns an expired timer once the remaining clusters
+// cannot change the outcome, and nil before that.
+func (h *Held) decided(checks []answer) <-chan time.Time {
+	confirming, denying := 0, 0
+	for _, check := range checks {
+		if check.ours {
+			confirming++
+		} else if check.err == nil {
+			denying++
 		}
 	}
-	if ours >= h.l.quorum() || others > len(h.l.members)-h.l.quorum() {
+	if confirming >= h.l.quorum() || denying > len(h.l.members)-h.l.quorum() {
 		return expiredTimer()
 	}
 	return nil
@@ -137,29 +139,30 @@ func (h *Held) rememberLoss(err error) error {
 	return h.lost
 }
 
+// endState returns the error that explains why the hold has ended, or nil, and whether this run has released the lock.
 func (h *Held) ended() (err error, released bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.lost, h.released
 }
 
-// renewed returns the start of the hold's TTL: the latest time by which a successful renewal had been sent to
+// lastRenewalTime returns the start of the hold's TTL: the latest time by which a successful renewal had been sent to
 // a majority of the clusters. No other run can have started to count the TTL earlier. It is zero if unknown.
 func (h *Held) renewed() time.Time {
-	var sent []time.Time
-	for _, s := range h.clusters {
-		s.mu.Lock()
-		sent = append(sent, s.sent)
-		s.mu.Unlock()
+	var sentTimes []time.Time
+	for _, state := range h.clusters {
+		state.mu.Lock()
+		sentTimes = append(sentTimes, state.sent)
+		state.mu.Unlock()
 	}
-	slices.SortFunc(sent, func(a, b time.Time) int { return b.Compare(a) })
-	return sent[h.l.quorum()-1]
+	slices.SortFunc(sentTimes, func(a, b time.Time) int { return b.Compare(a) })
+	return sentTimes[h.l.quorum()-1]
 }
 
 // Deadline returns when this process stops relying on the hold unless it is renewed, on the monotonic clock.
 func (h *Held) Deadline() time.Time {
-	if r := h.renewed(); !r.IsZero() {
-		return r.Add(h.l.grace())
+	if renewedAt := h.renewed(); !renewedAt.IsZero() {
+		return renewedAt.Add(h.l.grace())
 	}
 	return h.base.Add(h.l.grace())
 }
@@ -191,8 +194,9 @@ func (h *Held) Check(ctx context.Context) error {
 	}
 }
 
-// Attribute replaces an error that occurs after Deadline with the loss of the lock, if the lock is in fact
-// lost. When a suspended process resumes, its requests and waits time out before Keep detects the loss.
+// ExplainError returns the real cause of a step's error. If err occurs after Deadline and the lock is in fact lost, the
+// result is that loss; otherwise it is err. When a suspended process resumes, its requests and waits time out before
+// KeepRenewed detects the loss, and those timeouts would hide the cause.
 func (h *Held) Attribute(ctx context.Context, err error) error {
 	_, released := h.ended()
 	if released || err == nil {
@@ -207,30 +211,32 @@ func (h *Held) Attribute(ctx context.Context, err error) error {
 	return err
 }
 
-// unverifiedLoss returns the error for a hold that could not be verified in time, although no new holder is
+// unverifiedHoldError returns the error for a hold that could not be verified in time, although no new holder is
 // known.
 func (h *Held) unverifiedLoss(err error) error {
-	return fault.New(fault.LockLost, "lock %s could not be verified or renewed for %s, so another run may hold it", h.ID(), formatDuration(h.l.grace())).Wrap(err).
+	return fault.New(fault.LockLost, "lock %s could not be verified or renewed for %s, so another run may hold it", h.ID(), formatDuration(h.l.grace())).
+		Wrap(err).
 		Hint("%s; completed work is not repeated", remedy.CommandAgain)
 }
 
-// retries returns the backoff after transient API errors. It lasts for at most one TTL; callers may stop
+// retryBackoff returns the backoff after transient API errors. It lasts for at most one TTL; callers may stop
 // earlier.
 func (l *Lock) retries() retry.Backoff {
-	pace := min(time.Second, l.ttl/30)
-	return retry.WithMaxDuration(l.ttl, retry.WithJitterPercent(30, retry.WithCappedDuration(pace, retry.NewFibonacci(pace/8+1))))
+	maxDelay := min(time.Second, l.ttl/30)
+	return retry.WithMaxDuration(l.ttl, retry.WithJitterPercent(30, retry.WithCappedDuration(maxDelay, retry.NewFibonacci(maxDelay/8+1))))
 }
 
+// verifyOnce makes one attempt to confirm the hold: a renewal if one is due, and otherwise a read of the clusters.
 func (h *Held) prove(ctx context.Context) error {
-	if r := h.renewed(); r.IsZero() || h.l.clock.Since(r) >= h.l.renewal() {
+	if renewedAt := h.renewed(); renewedAt.IsZero() || h.l.clock.Since(renewedAt) >= h.l.renewal() {
 		return h.renew(ctx)
 	}
-	return h.rememberLoss(h.majority(each(ctx, h.l.members, func(ctx context.Context, m *member) answer {
-		v := m.read(ctx)
-		if v.err != nil {
-			return answer{err: v.err}
+	return h.rememberLoss(h.majority(each(ctx, h.l.members, func(ctx context.Context, cluster *member) answer {
+		reading := cluster.read(ctx)
+		if reading.err != nil {
+			return answer{err: reading.err}
 		}
-		return answer{ours: heldBy(v.lock, h.l.holder.Run.UID, h.token), lock: v.lock}
+		return answer{ours: heldBy(reading.lock, h.l.holder.Run.UID, h.token), lock: reading.lock}
 	}, h.decided)))
 }
 
@@ -242,113 +248,113 @@ func (h *Held) renew(ctx context.Context) error {
 	if err, _ := h.ended(); err != nil {
 		return err
 	}
-	safe := !h.renewed().IsZero()
-	return h.rememberLoss(h.majority(each(ctx, h.l.members, func(ctx context.Context, m *member) answer {
-		return h.renewIn(ctx, m, safe)
+	mayJoin := !h.renewed().IsZero()
+	return h.rememberLoss(h.majority(each(ctx, h.l.members, func(ctx context.Context, cluster *member) answer {
+		return h.renewIn(ctx, cluster, mayJoin)
 	}, h.decided)))
 }
 
-// renewIn renews the lock in one cluster. With join, it also takes the lock in a cluster that this hold lacks,
-// because the cluster was unreachable or its object was deleted.
-func (h *Held) renewIn(ctx context.Context, m *member, join bool) answer {
-	s := h.clusters[m]
+// renewInCluster renews the lock in one cluster. If mayJoin is true, it also takes the lock in a cluster that does not
+// record this hold, because the cluster was unreachable or its object was deleted.
+func (h *Held) renewIn(ctx context.Context, cluster *member, mayJoin bool) answer {
+	state := h.clusters[cluster]
 	select {
-	case s.writing <- struct{}{}:
+	case state.writing <- struct{}{}:
 	default:
-		return answer{err: fault.New(fault.Transient, "cluster %s: the previous renewal is still pending", m.name)}
+		return answer{err: fault.New(fault.Transient, "cluster %s: the previous renewal is still pending", cluster.name)}
 	}
-	defer func() { <-s.writing }()
-	current, err := s.last(ctx, m)
+	defer func() { <-state.writing }()
+	current, err := state.last(ctx, cluster)
 	if err != nil {
 		return answer{err: err}
 	}
-	o, sent, err := m.swap(ctx, current, func(now *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
-		return h.renewal(now, join && len(h.l.members) > 1)
+	result, sentAt, err := cluster.swap(ctx, current, func(latest *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
+		return h.renewal(latest, mayJoin && len(h.l.members) > 1)
 	})
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	state.mu.Lock()
+	defer state.mu.Unlock()
 	switch {
 	case err == nil:
-		s.lock, s.sent = o, sent
+		state.lock, state.sent = result, sentAt
 		return answer{ours: true}
 	case errors.Is(err, errNotOurs):
-		s.lock, s.sent = nil, time.Time{}
-		return answer{lock: o}
+		state.lock, state.sent = nil, time.Time{}
+		return answer{lock: result}
 	default:
-		s.lock = nil
+		state.lock = nil
 		return answer{err: err}
 	}
 }
 
-// renewal returns the object to write for a renewal, or errNotOurs.
-func (h *Held) renewal(now *v1alpha1.DeploymentLock, join bool) (*v1alpha1.DeploymentLock, error) {
+// renewedObject returns the object to write for a renewal, or errNotOurs.
+func (h *Held) renewal(current *v1alpha1.DeploymentLock, mayJoin bool) (*v1alpha1.DeploymentLock, error) {
 	l := h.l
 	if _, released := h.ended(); released {
 		return nil, errNotOurs
 	}
 	switch {
-	case heldBy(now, l.holder.Run.UID, h.token):
-		o := now.DeepCopy()
-		holder, at := l.holder, metav1.NewMicroTime(l.wall())
-		o.Spec.Holder, o.Spec.RenewedAt, o.Spec.TTLSeconds = &holder, &at, int32(l.ttl/time.Second)
-		o.Spec.Renewals++
-		if o.Spec.FoundingGeneration == l.generation { // the new member list is complete; see Lock.take
-			o.Spec.Generation, o.Spec.Members, o.Spec.FoundingGeneration = l.generation, l.names, 0
+	case heldBy(current, l.holder.Run.UID, h.token):
+		updated := current.DeepCopy()
+		holder, renewedAt := l.holder, metav1.NewMicroTime(l.wall())
+		updated.Spec.Holder, updated.Spec.RenewedAt, updated.Spec.TTLSeconds = &holder, &renewedAt, int32(l.ttl/time.Second)
+		updated.Spec.Renewals++
+		if updated.Spec.FoundingGeneration == l.generation { // the new list of clusters is in effect; see Lock.acquireWithToken
+			updated.Spec.Generation, updated.Spec.Members, updated.Spec.FoundingGeneration = l.generation, l.names, 0
 		}
-		return o, nil
-	case join && now == nil:
-		o := new(v1alpha1.DeploymentLock)
-		l.write(o, h.token)
-		return o, nil
-	case join && h.canJoin(now):
-		o := now.DeepCopy()
-		l.write(o, h.token)
-		return o, nil
+		return updated, nil
+	case mayJoin && current == nil:
+		updated := new(v1alpha1.DeploymentLock)
+		l.write(updated, h.token)
+		return updated, nil
+	case mayJoin && h.canJoin(current):
+		updated := current.DeepCopy()
+		l.write(updated, h.token)
+		return updated, nil
 	}
 	return nil, errNotOurs
 }
 
 // canJoin reports whether a cluster's lock is free, and has an older token and no newer member list than this hold.
-func (h *Held) canJoin(now *v1alpha1.DeploymentLock) bool {
-	generation := max(now.Spec.Generation, now.Spec.FoundingGeneration)
-	return now.Spec.Holder == nil && now.Spec.Token < h.token && generation <= h.l.generation
+func (h *Held) canJoin(current *v1alpha1.DeploymentLock) bool {
+	generation := max(current.Spec.Generation, current.Spec.FoundingGeneration)
+	return current.Spec.Holder == nil && current.Spec.Token < h.token && generation <= h.l.generation
 }
 
-// Keep renews the lock in the background until stop is called or ctx ends. If the lock is lost, the returned
+// KeepRenewed renews the lock in the background until stop is called or ctx ends. If the lock is lost, the returned
 // context is cancelled with a fault.LockLost cause. That happens at the first renewal that detects the loss,
 // or at Deadline if no renewal has succeeded. stop ends the renewals, but does not release the lock.
-func (h *Held) Keep(ctx context.Context) (kept context.Context, stop func()) {
-	kept, cancel := context.WithCancelCause(ctx)
+func (h *Held) Keep(ctx context.Context) (lockedCtx context.Context, stop func()) {
+	lockedCtx, cancel := context.WithCancelCause(ctx)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		if err := h.keep(kept); err != nil {
+		if err := h.keep(lockedCtx); err != nil {
 			cancel(err)
 		}
 	}()
-	return kept, func() {
+	return lockedCtx, func() {
 		cancel(context.Canceled)
 		<-done
 	}
 }
 
-// keep renews the lock until it is lost, and returns that error. It returns nil if ctx ends or the lock is
+// renewUntilLost renews the lock until it is lost, and returns that error. It returns nil if ctx ends or the lock is
 // released.
 func (h *Held) keep(ctx context.Context) error {
 	failing := false
-	var tried time.Time
+	var lastAttemptAt time.Time
 	for {
 		pause := time.Duration(0)
-		if r := h.renewed(); !r.IsZero() {
-			pause = h.l.renewal() - h.l.clock.Since(r)
+		if renewedAt := h.renewed(); !renewedAt.IsZero() {
+			pause = h.l.renewal() - h.l.clock.Since(renewedAt)
 		}
 		if failing { // the duration of the failed attempt counts toward the pause
-			pause = jitter(min(2*time.Second, h.l.ttl/30)) - h.l.clock.Since(tried)
+			pause = jitter(min(2*time.Second, h.l.ttl/30)) - h.l.clock.Since(lastAttemptAt)
 		}
 		if !h.pause(ctx, pause) {
 			return nil
 		}
-		tried = h.l.clock.Now()
+		lastAttemptAt = h.l.clock.Now()
 		err := h.renewBefore(ctx, h.Deadline())
 		_, released := h.ended()
 		switch {
@@ -372,8 +378,8 @@ func (h *Held) keep(ctx context.Context) error {
 	}
 }
 
-// renewBefore renews the lock with a deadline. A process that was suspended past the deadline gets one request
-// timeout, because no other run may have taken the lock in the meantime.
+// renewBefore renews the lock with a deadline. A process that was suspended past the deadline still gets the time for
+// one request, because it is possible that no other run has taken the lock in the meantime.
 func (h *Held) renewBefore(ctx context.Context, deadline time.Time) error {
 	left := deadline.Sub(h.l.clock.Now())
 	if left <= 0 {
@@ -384,6 +390,7 @@ func (h *Held) renewBefore(ctx context.Context, deadline time.Time) error {
 	return h.renew(ctx)
 }
 
+// sleep waits for d. It returns false if ctx ends first.
 func (h *Held) pause(ctx context.Context, d time.Duration) bool {
 	if d <= 0 {
 		return ctx.Err() == nil
@@ -424,38 +431,38 @@ func (h *Held) Release(ctx context.Context) error {
 
 func (h *Held) releaseOnce(ctx context.Context) error {
 	gracePeriod := min(time.Second, h.l.requestTimeout())
-	answers := eachPrompt(ctx, h.l, h.l.members, h.releaseIn, func(answers []answer) <-chan time.Time {
-		if h.decided(answers) == nil {
+	checks := eachPrompt(ctx, h.l, h.l.members, h.releaseIn, func(checks []answer) <-chan time.Time {
+		if h.decided(checks) == nil {
 			return nil
 		}
 		return h.l.clock.After(gracePeriod)
 	})
-	if err := h.majority(answers); err != nil {
+	if err := h.majority(checks); err != nil {
 		return err
 	}
-	for _, s := range answers {
-		if s.err != nil {
-			h.l.log.Warn("failed to release the lock in a member cluster, where it remains until its TTL expires", "id", h.ID(), "error", s.err)
+	for _, check := range checks {
+		if check.err != nil {
+			h.l.log.Warn("failed to release the lock in a member cluster, where it remains until its TTL expires", "id", h.ID(), "error", check.err)
 		}
 	}
 	return nil
 }
 
-// releaseIn frees the lock in one cluster. In its answer, ours means that this run has released the lock
-// there.
-func (h *Held) releaseIn(ctx context.Context, m *member) answer {
-	s := h.clusters[m]
-	s.writing <- struct{}{} // a slow renewal must not be written after the release
-	defer func() { <-s.writing }()
-	current, err := s.last(ctx, m)
+// releaseInCluster frees the lock in one cluster. In the result, heldByThisRun means that this run has released the
+// lock there.
+func (h *Held) releaseIn(ctx context.Context, cluster *member) answer {
+	state := h.clusters[cluster]
+	state.writing <- struct{}{} // a slow renewal must not be written after the release
+	defer func() { <-state.writing }()
+	current, err := state.last(ctx, cluster)
 	if err != nil {
 		return answer{err: err}
 	}
-	o, _, err := m.swap(ctx, current, func(now *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
-		if !heldBy(now, h.l.holder.Run.UID, h.token) {
+	o, _, err := cluster.swap(ctx, current, func(latest *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
+		if !heldBy(latest, h.l.holder.Run.UID, h.token) {
 			return nil, errNotOurs
 		}
-		o := now.DeepCopy()
+		o := latest.DeepCopy()
 		end(o, endReleased, "", h.l.wall())
 		return o, nil
 	})
@@ -463,8 +470,8 @@ func (h *Held) releaseIn(ctx context.Context, m *member) answer {
 	case err == nil:
 		return answer{ours: true}
 	case errors.Is(err, errNotOurs):
-		p := h.historyEntry(o)
-		return answer{ours: p != nil && p.Ending == endReleased, lock: o}
+		ownEntry := h.historyEntry(o)
+		return answer{ours: ownEntry != nil && ownEntry.Ending == endReleased, lock: o}
 	default:
 		return answer{err: err}
 	}

@@ -10,8 +10,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// Choose determines the validators that the network should have after this run, and sets Order and Wanted.
-func (s *Session) Choose(ctx context.Context, f network.Facts) error {
+// This file determines which validators a run acts on. Validators have a fixed order, and a desired count of N selects
+// the first N that are not retired (removed by name). An ordinal is a validator's index in that order.
+
+// SelectValidators determines the validators that the network should have after this run, and sets Order and
+// DesiredValidators.
+func (s *Session) Choose(ctx context.Context, inputs network.Facts) error {
 	current, err := s.Workload.Order(ctx)
 	if err != nil {
 		return err
@@ -28,11 +32,12 @@ func (s *Session) Choose(ctx context.Context, f network.Facts) error {
 	if s.Common.retires() {
 		s.Order = afterRetiring
 	}
-	count := s.count(f, current)
+	count := s.count(inputs, current)
 	if err := network.CheckCount(s.Network, count); err != nil {
 		return err
 	}
-	// Too few candidates for the desired count must not block the repair or the upgrade of the running nodes.
+	// The selection fails if the network lists fewer validators than the desired count. That must not block a restart
+	// or an upgrade of the running nodes.
 	s.Wanted, err = s.Order.First(count)
 	if err == nil || operation.Of(s.Common.Operation).Restarts && len(s.Wanted) > 0 {
 		err = s.refuseRestarts()
@@ -43,10 +48,10 @@ func (s *Session) Choose(ctx context.Context, f network.Facts) error {
 	return s.arrive(count)
 }
 
-// WantedNodes returns the desired validators, with any additional nodes that sign for them.
+// DesiredNodes returns the chain nodes of the desired validators, including any redundant nodes.
 func (s *Session) WantedNodes() roster.Ordinals { return s.Order.NodesOf(s.Wanted) }
 
-// Arrives reports whether the run is the destination of a move between networks.
+// Arrives reports whether the run moves a validator's key into this network from another network.
 func (c Common) Arrives() bool {
 	return c.Side == In && operation.Of(c.Operation).Accepts(operation.ParamSide)
 }
@@ -54,11 +59,12 @@ func (c Common) Arrives() bool {
 // retires reports whether the run retires the validators that it names.
 func (c Common) retires() bool { return operation.Of(c.Operation).Retires }
 
-// arrive adds to Wanted the validator whose key moves in from another network. It must be the next candidate.
+// addArrivingValidator adds to DesiredValidators the validator whose key moves in from another network. That validator
+// must be the one that a count higher by one would add.
 func (s *Session) arrive(count int) (err error) {
 	for _, name := range s.Common.Names {
-		o, _ := s.Order.Ordinal(name)
-		if s.Wanted.Has(o) {
+		ordinal, _ := s.Order.Ordinal(name)
+		if s.Wanted.Has(ordinal) {
 			continue
 		}
 		if err := network.CheckCount(s.Network, count+1); err != nil {
@@ -68,7 +74,7 @@ func (s *Session) arrive(count int) (err error) {
 		if s.Wanted, err = s.Order.First(count + 1); err != nil {
 			return err
 		}
-		if !s.Wanted.Has(o) {
+		if !s.Wanted.Has(ordinal) {
 			return fault.New(fault.Config, "%s is not the next candidate in this network: %s is",
 				name, fault.Names(s.Order.Names(s.Wanted.Without(before)))).
 				Hint("name the next candidate instead")
@@ -77,20 +83,20 @@ func (s *Session) arrive(count int) (err error) {
 	return nil
 }
 
-// count returns the run's validator count: its parameter, or else the network's desired count when
-// the run began. before is the order in which the run has not retired any validator yet.
-func (s *Session) count(f network.Facts, before roster.Order) int {
+// desiredCount returns the run's validator count: its parameter, or else the network's desired count when the run
+// began. beforeRetiring is the order before this run has retired any validator.
+func (s *Session) count(inputs network.Facts, beforeRetiring roster.Order) int {
 	if s.Common.Wanted > 0 {
 		return int(s.Common.Wanted)
 	}
 	if count, begun := network.BegunCount(s.Network, s.Common.RunUID); begun {
 		return count
 	}
-	count := int(network.DesiredFor(s.Network, f).Wanted)
+	count := int(network.DesiredFor(s.Network, inputs).Wanted)
 	if operation.Of(s.Common.Operation).Removes() {
-		members, _ := before.First(count) // Choose reports too few names
-		for _, o := range members {
-			if s.Order.IsRetired(o) {
+		members, _ := beforeRetiring.First(count) // SelectValidators reports the error, if the network lists too few validators
+		for _, ordinal := range members {
+			if s.Order.IsRetired(ordinal) {
 				count--
 			}
 		}

@@ -7,23 +7,24 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// Outcome is what one poll of a wait has found. The zero value continues the wait.
+// PollResult is what one poll of a wait has found. The zero value continues the wait.
 //
 // A poll also returns an error, for a request that has failed. A wait retries such an error if its code is
 // fault.Transient or fault.TimedOut, so a finding that must end the wait belongs in Failure.
 type Outcome struct {
 	Done bool
-	// Waiting is what is still missing, for the progress log.
+	// WaitingFor is what is still missing, for the progress log.
 	Waiting string
-	// Refusal is an obstacle that may be temporary. If the time runs out, the wait returns it instead of a timeout.
+	// Obstacle is an obstacle that may be temporary. If the time runs out, the wait returns it instead of a timeout.
 	Refusal error
 	// Failure ends the wait, which returns it whatever its code.
 	Failure error
-	// Progress restarts the wait's timeout, up to progressCeiling. It also counts if the poll returns an error.
+	// MadeProgress restarts the wait's timeout, for at most maxExtendedWait in total. It also counts if the poll
+	// returns an error.
 	Progress bool
 }
 
-// WithProgress returns the outcome with Progress set, if the subject of the wait has advanced.
+// WithProgress returns the result with MadeProgress set, if what the wait is for has advanced.
 func (o Outcome) WithProgress(advanced bool) Outcome {
 	o.Progress = o.Progress || advanced
 	return o
@@ -40,8 +41,8 @@ func DoneIf(condition bool, missing string) Outcome {
 	return Outcome{Done: condition, Waiting: missing}
 }
 
-// DoneUnless ends a wait if the refusal is nil.
-func DoneUnless(refusal error) Outcome { return Outcome{Done: refusal == nil, Refusal: refusal} }
+// DoneIfNil ends a wait if obstacle is nil. Otherwise the wait continues, and returns obstacle if its time runs out.
+func DoneUnless(obstacle error) Outcome { return Outcome{Done: obstacle == nil, Refusal: obstacle} }
 
 // Waiting continues a wait, and reports what is missing.
 func Waiting(missing string) Outcome { return Outcome{Waiting: missing} }
@@ -52,11 +53,11 @@ func Waitingf(format string, args ...any) Outcome { return Waiting(fmt.Sprintf(f
 // Failed ends a wait with a failure. With nil, the wait continues.
 func Failed(failure error) Outcome { return Outcome{Failure: failure} }
 
-// Ends reports whether the wait is over.
+// EndsWait reports whether the wait is over.
 func (o Outcome) Ends() bool { return o.Done || o.Failure != nil }
 
-// Expired reports whether err is the timeout of the wait with the description what, as opposed to a failure that a poll
-// has found.
-func Expired(err error, what string) bool {
-	return fault.Is(err, fault.TimedOut) && fault.SubjectOf(err).Awaited == what
+// IsWaitTimeout reports whether err is the timeout of the wait with the given description, as opposed to a failure that
+// a poll has found.
+func Expired(err error, description string) bool {
+	return fault.Is(err, fault.TimedOut) && fault.SubjectOf(err).Awaited == description
 }

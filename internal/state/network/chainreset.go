@@ -17,15 +17,20 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// ForgetChain resets a network's state for a new chain with the given number of validators; 0 selects the
-// manifest's count. It lists the status fields to keep, so a field that is added later is reset by default.
+// This file resets a ValidatorNetwork when its chain is replaced with a new chain, as happens when a test network
+// restarts from genesis.
+
+// ResetForNewChain resets a network's state for a new chain with the given number of validators; 0 selects the count of
+// the latest manifest. The function lists the status fields to keep, so a field that is added to the API later is reset
+// by default.
 func ForgetChain(n *v1alpha1.ValidatorNetwork, validators int32) {
 	desired := Target(n, Facts{})
 	Note(n)
 	old := n.Status
 	n.Status = v1alpha1.ValidatorNetworkStatus{
 		Token: old.Token, Revision: old.Revision, Selector: old.Selector, Storage: old.Storage, Roster: keyLocations(old.Roster),
-		// A count that Rollcall wrote would imply that a plan was accepted for the new chain.
+		// Drop the validator counts that Rollcall itself wrote. They would imply that a run has already accepted a
+		// count for the new chain.
 		Manifests:  slices.DeleteFunc(old.Manifests, func(m v1alpha1.ManifestNumbers) bool { return m.By == fieldManager }),
 		Conditions: slices.DeleteFunc(old.Conditions, func(c metav1.Condition) bool { return c.Type != v1alpha1.ConditionKeyReturned }),
 	}
@@ -36,49 +41,52 @@ func ForgetChain(n *v1alpha1.ValidatorNetwork, validators int32) {
 	}
 	desired = min(max(desired, n.Spec.Safety.MinValidators), n.Spec.Safety.MaxValidators)
 	n.Spec.Wanted, n.Spec.Validators, n.Status.Wanted, n.Spec.Retired = desired, desired, desired, nil
-	// An entry without a halt height has no effect until the new chain votes for it.
+	// Keep only the upgrades that a user has listed without a halt height. They have no effect until the new chain
+	// votes for them.
 	n.Spec.Upgrades = slices.DeleteFunc(n.Spec.Upgrades, func(u v1alpha1.UpgradeSpec) bool {
 		return u.HaltHeight > 0 || !fieldmanager.UserHasEntry(n.ManagedFields, u.Name, "spec", "upgrades")
 	})
 	SetReady(n, false, ReasonUnverified, "the new chain has not been checked yet")
 }
 
-// keyLocations reduces status.roster to where each key is. That prevents a key from signing in two places, and
-// remains true on a new chain.
-func keyLocations(all []v1alpha1.RosterEntry) (kept []v1alpha1.RosterEntry) {
-	for _, e := range all {
-		k := v1alpha1.RosterEntry{Ordinal: e.Ordinal, Name: e.Name, Cluster: e.Cluster, RemoteSigner: e.RemoteSigner, State: unknown}
-		if chain.Status(e.State) == chain.Moved {
-			k.State, k.Operator = e.State, e.Operator
+// keyLocations reduces the validator entries of status.roster to where each consensus key is: in which cluster, at a
+// remote signer, or in another network. These facts remain true on a new chain, and prevent a key from signing in two
+// places.
+func keyLocations(entries []v1alpha1.RosterEntry) (kept []v1alpha1.RosterEntry) {
+	for _, entry := range entries {
+		location := v1alpha1.RosterEntry{Ordinal: entry.Ordinal, Name: entry.Name, Cluster: entry.Cluster, RemoteSigner: entry.RemoteSigner, State: unknown}
+		if chain.Status(entry.State) == chain.Moved {
+			location.State, location.Operator = entry.State, entry.Operator
 		}
-		if k.State != unknown || k.RemoteSigner {
-			k.Address = e.Address
+		if location.State != unknown || location.RemoteSigner {
+			location.Address = entry.Address
 		}
-		if k.Address != "" || k.Cluster != "" {
-			kept = append(kept, k)
+		if location.Address != "" || location.Cluster != "" {
+			kept = append(kept, location)
 		}
 	}
 	return kept
 }
 
-// Recreate replaces a network in one cluster with an object that has another chain ID, because that field is immutable.
-// The name stays, and with it the Role and the lock. The caller writes the status again.
+// Recreate replaces a single-cluster ValidatorNetwork with an object that has another chain ID, because that field is
+// immutable. The name stays the same, so the RBAC Role and the lock still apply. The caller must write the status
+// again.
 func (s *Store) Recreate(ctx context.Context, chainID string, dryRun bool) error {
-	r, err := s.read(ctx)
+	current, err := s.read(ctx)
 	if err != nil {
 		return err
 	}
-	n, objects := r.network, r.replicas[0].objects
-	spec := merged(part(r.document, "spec"), document{"chain": document{"chainID": chainID}})
-	next := &unstructured.Unstructured{Object: document{"spec": spec}}
-	next.SetGroupVersionKind(v1alpha1.NetworkKind)
-	next.SetName(n.Name)
-	next.SetNamespace(n.Namespace)
-	next.SetLabels(n.Labels)
-	next.SetAnnotations(n.Annotations)
-	next.SetOwnerReferences(n.OwnerReferences)
+	n, objects := current.network, current.replicas[0].objects
+	spec := merged(part(current.document, "spec"), document{"chain": document{"chainID": chainID}})
+	replacement := &unstructured.Unstructured{Object: document{"spec": spec}}
+	replacement.SetGroupVersionKind(v1alpha1.NetworkKind)
+	replacement.SetName(n.Name)
+	replacement.SetNamespace(n.Namespace)
+	replacement.SetLabels(n.Labels)
+	replacement.SetAnnotations(n.Annotations)
+	replacement.SetOwnerReferences(n.OwnerReferences)
 	create := func(ctx context.Context, dryRun ...string) error {
-		_, err := objects.Create(ctx, next, metav1.CreateOptions{FieldManager: fieldManager, DryRun: dryRun})
+		_, err := objects.Create(ctx, replacement, metav1.CreateOptions{FieldManager: fieldManager, DryRun: dryRun})
 		if apierrors.IsAlreadyExists(err) {
 			return nil
 		}
@@ -98,7 +106,7 @@ func (s *Store) Recreate(ctx context.Context, chainID string, dryRun bool) error
 	defer cancel()
 	deleteErr := objects.Delete(ctx, n.Name, options)
 	if err := kube.Repeat(ctx, func() error { return create(ctx) }); err != nil {
-		manifest, _ := json.Marshal(next) // it was decoded from JSON
+		manifest, _ := json.Marshal(replacement) // cannot fail, because the object was decoded from JSON
 		return fault.ReplaceHints(fault.New(fault.CodeOf(err), "ValidatorNetwork %s was not created again", n.Name).Wrap(err).DefaultHint(),
 			"pass this manifest to %s: %s", remedy.Kubectl("create -f -"), manifest)
 	}

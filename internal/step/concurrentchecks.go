@@ -6,11 +6,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/concurrent"
 )
 
-// maxOverlap bounds the checks in flight.
+// maxConcurrentChecks bounds the checks that run at the same time.
 const maxOverlap = 16
 
-// Overlap runs independent checks that change nothing, and returns the first error in their order. In a
-// network across clusters they run concurrently, because each costs a round trip between clusters.
+// RunChecks runs independent checks that change nothing, and returns the error of the first failed check in the list.
+// If the validators run in several Kubernetes clusters, the checks run concurrently, because each costs a round trip
+// between clusters.
 func (s *Session) Overlap(checks ...func() error) error {
 	if !s.Order.Spread() {
 		for _, check := range checks {

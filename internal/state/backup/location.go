@@ -1,0 +1,131 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+)
+
+const (
+	// configMapKey is the key of the document in a ConfigMap.
+	configMapKey = "backup.yaml"
+	// backupLabel marks a ConfigMap that the next backup may overwrite.
+	backupLabel = "rollcall.dev/backup"
+	// maxConfigMap is the 1 MiB limit of a ConfigMap, less room for its metadata.
+	maxConfigMap = 1<<20 - 8<<10
+)
+
+// Location is the location of a backup: "-" for standard output or input, a file path (which may be on a mounted
+// PersistentVolume), or configmap/NAME.
+type Place string
+
+// configMap returns the name in configmap/NAME.
+func (p Place) configMap() (string, bool) { return strings.CutPrefix(string(p), "configmap/") }
+
+// UnmarshalText validates and sets the location.
+func (p *Place) UnmarshalText(text []byte) error {
+	location := Place(text)
+	if name, isConfigMap := location.configMap(); location == "" || isConfigMap && name == "" {
+		return errors.New("must be -, a file path, or configmap/NAME")
+	}
+	*p = location
+	return nil
+}
+
+// Write stores a document. A file is replaced atomically, and only its owner can read it. A ConfigMap that is
+// not a backup is never overwritten.
+func (p Place) Write(ctx context.Context, clients *kube.Clients, content []byte) error {
+	if name, ok := p.configMap(); ok {
+		return writeConfigMap(ctx, clients, name, content)
+	}
+	if p == "-" {
+		_, err := os.Stdout.Write(content)
+		return err
+	}
+	tempFile, err := os.CreateTemp(filepath.Dir(string(p)), ".rollcall-backup-*")
+	if err != nil {
+		return fault.New(fault.Config, "write backup: %w", err).Hint("specify a path in an existing, writable directory")
+	}
+	defer os.Remove(tempFile.Name()) //nolint:errcheck // gone after the rename
+	_, err = tempFile.Write(content)
+	if err == nil {
+		err = tempFile.Sync()
+	}
+	err = errors.Join(err, tempFile.Close())
+	if err == nil {
+		err = os.Rename(tempFile.Name(), string(p))
+	}
+	if err != nil {
+		return fault.New(fault.Config, "write backup: %w", err)
+	}
+	return nil
+}
+
+func writeConfigMap(ctx context.Context, clients *kube.Clients, name string, content []byte) error {
+	if len(content) > maxConfigMap {
+		return fault.New(fault.Config, "write backup: the document has %d bytes, but a ConfigMap holds at most %d", len(content), maxConfigMap).
+			Hint("write the backup to a file or a PersistentVolume")
+	}
+	configMaps := clients.Kube.CoreV1().ConfigMaps(clients.Namespace)
+	configMap, err := configMaps.Get(ctx, name, metav1.GetOptions{})
+	verb := "get"
+	switch {
+	case apierrors.IsNotFound(err):
+		configMap = &corev1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{backupLabel: "true"}},
+			Data:       map[string]string{configMapKey: string(content)},
+		}
+		verb = "create"
+		_, err = configMaps.Create(ctx, configMap, metav1.CreateOptions{FieldManager: "rollcall"})
+	case err == nil && configMap.Labels[backupLabel] != "true":
+		return fault.New(fault.Config, "write backup: ConfigMap %s/%s exists and is not a backup", clients.Namespace, name).Hint("choose another name")
+	case err == nil:
+		configMap.Data = map[string]string{configMapKey: string(content)}
+		verb = "update"
+		_, err = configMaps.Update(ctx, configMap, metav1.UpdateOptions{FieldManager: "rollcall"})
+	}
+	if err != nil {
+		return fmt.Errorf("write backup: %w", kube.Explain(err, verb, "configmaps", clients.Namespace, name))
+	}
+	return nil
+}
+
+// Read gets the document's text.
+func (p Place) Read(ctx context.Context, clients *kube.Clients) ([]byte, error) {
+	if name, ok := p.configMap(); ok {
+		configMap, err := clients.Kube.CoreV1().ConfigMaps(clients.Namespace).Get(ctx, name, metav1.GetOptions{})
+		if err != nil {
+			return nil, fmt.Errorf("read backup: %w", kube.Explain(err, "get", "configmaps", clients.Namespace, name))
+		}
+		content, ok := configMap.Data[configMapKey]
+		if !ok {
+			return nil, fault.New(fault.Config, "read backup: ConfigMap %s/%s has no entry %s", clients.Namespace, name, configMapKey)
+		}
+		return []byte(content), nil
+	}
+	input := os.Stdin
+	if p != "-" {
+		f, err := os.Open(string(p))
+		if err != nil {
+			return nil, fault.New(fault.Config, "read backup: %w", err)
+		}
+		defer f.Close() //nolint:errcheck // only read
+		input = f
+	}
+	content, err := io.ReadAll(io.LimitReader(input, MaxSize+1))
+	if err != nil {
+		return nil, fault.New(fault.Config, "read backup: %w", err)
+	}
+	return content, nil
+}

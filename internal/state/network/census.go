@@ -1,0 +1,307 @@
+package network
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/verdict"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// This file writes a census, the observed state of the pods and the chain, to the status. status.roster has one entry
+// for each validator, identified by its ordinal (its index in the network). A transition is the status record of a pod
+// restart in progress.
+
+// RecordCensus writes a census to the status: status.roster, the counters and the Ready condition.
+func Record(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
+	status, health := &n.Status, Verdict(n, observed, verdict.Options{})
+	status.Height, status.Block, status.Validators = observed.Height, observed.Landmark(), 0
+	if observed.Units.Set != nil { // if each validator has its own workload, the pods have no common selector
+		status.Selector = metav1.FormatLabelSelector(observed.Units.Set.Spec.Selector)
+	}
+	skipped := observed.Units.Order.Skipped() // computed once, because it visits every validator
+	for _, validator := range observed.Validators {
+		entry := Ensure(n, validator.Ordinal)
+		entry.Address, entry.Operator = validator.Identity.Address, validator.Identity.Operator
+		entry.State, entry.Power = v1alpha1.BondState(validator.Record.Status), validator.Power()
+		entry.Signing = health.Get(validator.Ordinal).Signs()
+		entry.KeyMismatch = validator.KeyMismatch
+		recordPlacement(entry, observed, validator)
+		expirePrepared(n, validator)
+		switch {
+		case validator.Member != nil && (entry.JoinedHeight == 0 || entry.LeftHeight > 0):
+			entry.JoinedHeight, entry.LeftHeight = firstHeightInSet(observed, entry.Address), 0
+		case validator.Member == nil && entry.JoinedHeight > 0 && entry.LeftHeight == 0:
+			entry.LeftHeight = observed.Set.Height - int64(observed.Out(entry.Address))
+		}
+		if entry.Signing || (validator.Member == nil && entry.LeftHeight > 0) {
+			entry.Tx = "" // the transaction has taken effect
+		}
+		if observed.MayRun(observed.Serving(validator)) && !observed.Units.Order.IsRetired(validator.Ordinal) && !skipped.Has(validator.Ordinal) {
+			status.Validators++
+		}
+	}
+	recordFollowers(n, observed)
+	observeRevisions(n, observed)
+	pruneRollouts(n, observed.Units)
+	count(n)
+	inputs := Facts{Runs: int32(observed.Running())}
+	observe(n, inputs)
+	setReadiness(n, observed, health, inputs)
+}
+
+// RecordSigningState updates only the signing state, the keys observed in Secrets, and Ready. Unlike RecordCensus, it
+// accepts no new validator, key or stake into status.roster, so a run that has failed may call it.
+func Recheck(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
+	health := Verdict(n, observed, verdict.Options{})
+	for i := range n.Status.Roster {
+		entry := &n.Status.Roster[i]
+		validatorHealth := health.Get(int(entry.Ordinal))
+		entry.Signing = validatorHealth.Address == entry.Address && validatorHealth.Signs()
+		if validator := observed.Get(int(entry.Ordinal)); validator != nil && validatorHealth.Address == entry.Address {
+			entry.KeyMismatch = validator.KeyMismatch
+		}
+	}
+	recordFollowers(n, observed)
+	count(n)
+	setReadiness(n, observed, health, Facts{})
+}
+
+// setReadiness sets the Ready condition. status.roster and the counters must already reflect the census.
+func setReadiness(n *v1alpha1.ValidatorNetwork, observed *census.Census, health verdict.Verdict, inputs Facts) {
+	if health.State == verdict.Halted {
+		SetReady(n, false, string(health.Reason), health.Failure())
+		return
+	}
+	if !health.Observed {
+		SetReady(n, false, ReasonUnverified, health.WhyUnknown())
+		return
+	}
+	if unreadableNodes := observed.Units.Unknown(); len(unreadableNodes) > 0 {
+		cause := observed.Units.Each[unreadableNodes[0]].Lacks
+		SetReady(n, false, v1alpha1.ReasonClusterUnknown,
+			fmt.Sprintf("%s; %d of %d validators are signing", cause, health.Count(verdict.Signing), health.Expected()))
+		return
+	}
+	ready, reason, message := readiness(n, inputs)
+	if failure := health.Failure(); failure != "" && (ready || reason == ReasonNotAllSigning) {
+		ready, reason, message = false, ReasonNotAllSigning, describeCounts(n, inputs)+"; "+failure
+	}
+	var stuck []string
+	for _, v := range health.Validators {
+		if v.Finding.Reason == census.ReasonStuck {
+			stuck = append(stuck, observed.Title(v.Ordinal))
+		}
+	}
+	if reason == ReasonNotAllSigning && len(stuck) > 0 {
+		reason, message = string(census.ReasonStuck), "the chain continues, but the node of "+fault.Names(stuck)+" is stuck; "+message
+	}
+	SetReady(n, ready, reason, message)
+}
+
+// Reasons of the Ready condition, besides census.ReasonHalted and census.ReasonStuck.
+const (
+	ReasonAllSigning        = v1alpha1.ReasonAllSigning
+	ReasonNotAllSigning     = v1alpha1.ReasonNotAllSigning
+	ReasonTransitionPending = v1alpha1.ReasonTransitionPending
+	// ReasonTransactionPending: the outcome of a transaction is not known yet.
+	ReasonTransactionPending = v1alpha1.ReasonTransactionPending
+	// ReasonUnreachable: the chain cannot be queried, because no node responds or none is synced.
+	ReasonUnreachable = v1alpha1.ReasonChainUnreachable
+	// ReasonUnverified: a run has failed and the chain has not been checked since, or the check did not show who signs.
+	ReasonUnverified = v1alpha1.ReasonUnverified
+)
+
+// CensusChangesStatus reports whether recording a census would change Ready, a counter or a validator's
+// state. A new height or voting power alone is no change: a healthy network causes no writes.
+func Changes(n *v1alpha1.ValidatorNetwork, observed *census.Census) bool {
+	after := n.DeepCopy()
+	Record(after, observed)
+	oldStatus, newStatus := &n.Status, &after.Status
+	countersDiffer := oldStatus.Validators != newStatus.Validators || oldStatus.Bonded != newStatus.Bonded ||
+		oldStatus.Signing != newStatus.Signing || oldStatus.Jailed != newStatus.Jailed
+	if countersDiffer || !equality.Semantic.DeepEqual(oldStatus.Followers, newStatus.Followers) {
+		return true
+	}
+	// Compare only if the field is stored. An older CRD prunes it, and each reconciliation would then write it again.
+	if len(oldStatus.ProvenRevisions) > 0 && !maps.Equal(oldStatus.ProvenRevisions, newStatus.ProvenRevisions) {
+		return true
+	}
+	for _, oldEntry := range oldStatus.Roster {
+		newEntry := Entry(after, int(oldEntry.Ordinal))
+		if newEntry.State != oldEntry.State || newEntry.Signing != oldEntry.Signing ||
+			newEntry.Cluster != oldEntry.Cluster || newEntry.KeyMismatch != oldEntry.KeyMismatch {
+			return true
+		}
+	}
+	oldReady := meta.FindStatusCondition(oldStatus.Conditions, v1alpha1.ConditionReady)
+	newReady := meta.FindStatusCondition(newStatus.Conditions, v1alpha1.ConditionReady)
+	if oldReady == nil {
+		return true
+	}
+	return oldReady.Status != newReady.Status || oldReady.Reason != newReady.Reason || oldReady.Message != newReady.Message
+}
+
+// RecordUnreachable records that the chain cannot be queried, so no validator is known to sign. It returns
+// false if that is already recorded. It keeps the first cause, because the wording varies between attempts.
+func RecordUnreachable(n *v1alpha1.ValidatorNetwork, cause string) bool {
+	// A run that was killed leaves Stalled cleared. The drift check would set it again, but cannot run without the
+	// chain.
+	becameStalled := !meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled) && stallForTransitions(n)
+	ready := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady)
+	if ready != nil && ready.Reason == ReasonUnreachable && ready.ObservedGeneration == n.Generation {
+		return becameStalled
+	}
+	for i := range n.Status.Roster {
+		n.Status.Roster[i].Signing = false
+	}
+	count(n)
+	SetReady(n, false, ReasonUnreachable, clip(cause))
+	return true
+}
+
+// DescribeTransitions lists the node restarts in progress, such as "restart of validator-2"; empty if there
+// are none.
+func DescribeTransitions(n *v1alpha1.ValidatorNetwork) string {
+	const maxListed = 5
+	var descriptions []string
+	order := roster.OrderOf(n)
+	for _, ordinal := range InBlockingTransition(n) {
+		descriptions = append(descriptions, strings.ToLower(string(Transition(n, ordinal).Kind))+" of "+order.Name(ordinal))
+	}
+	if len(descriptions) > maxListed {
+		descriptions = append(descriptions[:maxListed], fmt.Sprintf("and %d more", len(descriptions)-maxListed))
+	}
+	return strings.Join(descriptions, ", ")
+}
+
+// recomputeCounters recomputes the status counters from status.roster. Every status write of a run calls it, so Ready
+// becomes false in the same write that records a transition.
+func count(n *v1alpha1.ValidatorNetwork) {
+	status := &n.Status
+	if len(status.Roster) == 0 {
+		return
+	}
+	status.Bonded, status.Signing, status.Jailed = 0, 0, 0
+	for i := range status.Roster {
+		entry := &status.Roster[i]
+		if inConsensusSet := entry.JoinedHeight > 0 && entry.LeftHeight == 0; inConsensusSet {
+			status.Bonded++
+		} else {
+			entry.Signing = false
+		}
+		if entry.Signing {
+			status.Signing++
+		}
+		if state := chain.Status(entry.State); state == chain.Jailed || state == chain.Tombstoned {
+			status.Jailed++
+		}
+	}
+	ready := meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionReady)
+	replaceable := ready != nil && (ready.Status == metav1.ConditionTrue || ready.Reason == ReasonTransitionPending)
+	if pending := DescribeTransitions(n); pending != "" && replaceable {
+		SetReady(n, false, ReasonTransitionPending, "in progress: "+pending)
+	}
+}
+
+// markNotReadyAfterFailure updates observedGeneration and Ready after a failed run, without querying the chain. Stored
+// values can show that the network is not ready, but never that it is ready.
+func acknowledge(n *v1alpha1.ValidatorNetwork, inputs Facts) {
+	observe(n, inputs)
+	if c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady); c != nil && chainIsDown(c.Reason) {
+		return
+	}
+	ready, reason, message := readiness(n, inputs)
+	if ready {
+		reason, message = ReasonUnverified, "a run has failed and the chain has not been checked since; the next reconciliation or run checks it"
+	}
+	SetReady(n, false, reason, message)
+}
+
+// markGenerationObserved sets every observedGeneration to the current generation, which clients wait for after an edit.
+// It also updates the Overridden condition.
+func observe(n *v1alpha1.ValidatorNetwork, inputs Facts) {
+	status := &n.Status
+	status.ObservedGeneration = n.Generation
+	for i := range status.Conditions {
+		status.Conditions[i].ObservedGeneration = n.Generation
+	}
+	setOverridden(n, inputs)
+}
+
+// computeReadiness compares the roster and the counters with the desired validators.
+func readiness(n *v1alpha1.ValidatorNetwork, inputs Facts) (ready bool, reason, message string) {
+	if pending := DescribeTransitions(n); pending != "" {
+		return false, ReasonTransitionPending, "in progress: " + pending
+	}
+	if withPendingTx := WithTxInFlight(n); len(withPendingTx) > 0 {
+		return false, ReasonTransactionPending, "a transaction may still be included for " + fault.Names(roster.OrderOf(n).Names(withPendingTx))
+	}
+	status, desiredCount := &n.Status, Target(n, inputs)
+	desired, _ := roster.OrderOf(n).First(int(desiredCount)) // if the network lists too few validators, the step that selects them reports that
+	localCount := desiredCount - int32(len(desired)-len(desired.Without(census.Elsewhere(n))))
+	// A validator whose key has moved to another network needs no pod.
+	podsMatch := localCount <= status.Validators && status.Validators <= desiredCount
+	if podsMatch && status.Bonded == localCount && status.Signing == localCount {
+		return true, ReasonAllSigning, fmt.Sprintf("all %d validators are in the consensus set and signing", localCount)
+	}
+	return false, ReasonNotAllSigning, describeCounts(n, inputs)
+}
+
+func describeCounts(n *v1alpha1.ValidatorNetwork, inputs Facts) string {
+	status := &n.Status
+	return fmt.Sprintf("%d desired, %d running, %d in the consensus set, %d signing",
+		Target(n, inputs), status.Validators, status.Bonded, status.Signing)
+}
+
+// setOverridden sets the Overridden condition, which is true if a manifest specifies a count that is not in
+// effect.
+func setOverridden(n *v1alpha1.ValidatorNetwork, inputs Facts) {
+	desired := DesiredFor(n, inputs)
+	if desired.Overridden != nil {
+		advise(n, v1alpha1.ConditionOverridden, true, v1alpha1.ReasonManifestSaysAnother, desired.Advice(n))
+		return
+	}
+	if meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionOverridden) {
+		condition(n, v1alpha1.ConditionOverridden, false, v1alpha1.ReasonAsWanted, "no manifest specifies a different count")
+	}
+}
+
+// DropUnstartedValidators removes from status.roster the validators whose identity was recorded, but that were never
+// started: their bond state was never recorded, they have no pod, and they have no stake. It reports whether it removed
+// any.
+func Forget(n *v1alpha1.ValidatorNetwork, observed *census.Census) (changed bool) {
+	for _, validator := range observed.Validators {
+		e := Entry(n, validator.Ordinal)
+		if e == nil || e.State != unknown {
+			continue
+		}
+		nothingPending := e.Transition == nil && e.InFlight == nil
+		unstaked := validator.Member == nil && validator.Record.Status == chain.Unstaked
+		if nothingPending && validator.Pod == nil && unstaked {
+			n.Status.Roster = slices.DeleteFunc(n.Status.Roster, func(e v1alpha1.RosterEntry) bool { return int(e.Ordinal) == validator.Ordinal })
+			changed = true
+		}
+	}
+	return changed
+}
+
+// firstHeightInSet returns the first height in the census at which an address is in the validator set.
+func firstHeightInSet(observed *census.Census, address string) int64 {
+	for _, commit := range observed.Commits {
+		if _, ok := commit.Votes[address]; ok {
+			return commit.Height
+		}
+	}
+	return observed.Set.Height
+}

@@ -1,0 +1,97 @@
+package network
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// This file supports offline signing. If the operator key is not in the cluster, a run prepares an unsigned
+// transaction, and stores it in the validator's entry of status.roster. A user signs it and submits it in a later run.
+// An ordinal is a validator's index in the network.
+
+// PreparedTxOf returns the last transaction that was prepared for a validator to sign offline; nil if there is
+// none.
+func Prepared(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.PreparedTx {
+	if e := Entry(n, ordinal); e != nil {
+		return e.Prepared
+	}
+	return nil
+}
+
+// ToUnsignedTx converts a prepared transaction for a chain adapter.
+func Unsigned(prepared *v1alpha1.PreparedTx) chain.Unsigned {
+	return chain.Unsigned{JSON: prepared.JSON, Account: prepared.Account, AccountNumber: prepared.AccountNumber, Sequence: prepared.Sequence}
+}
+
+// SubmitParameters returns the parameters of the operation that sends a prepared transaction.
+func SenderValues(prepared *v1alpha1.PreparedTx) operation.Values {
+	if operation.Of(prepared.Operation).Scales() {
+		return operation.Values{operation.ParamValidators: strconv.Itoa(int(prepared.Validators))}
+	}
+	return operation.Values{operation.ParamNames: strings.Join(prepared.Names, ",")}
+}
+
+// CheckTxSubmittable returns an error unless a validator has a prepared transaction that the desired
+// state still needs.
+func RefuseSubmission(n *v1alpha1.ValidatorNetwork, ordinal int) error {
+	name, prepared := roster.OrderOf(n).Name(ordinal), Prepared(n, ordinal)
+	if prepared == nil {
+		return fault.New(fault.Config, "no transaction is prepared for %s", name).
+			Hint("set spec.keys.offline, and run the operation; it prepares the transaction and exits with code %d", fault.SignatureRequired)
+	}
+	count := Target(n, Facts{})
+	staleErr := fault.New(fault.Refused, "the %s transaction of %s is stale", prepared.Kind, name).
+		Hint("discard the file; to prepare the transactions that the desired state needs, run: %s", remedy.Scale(count))
+	if prepared.Kind != v1alpha1.TxStake && prepared.Kind != v1alpha1.TxUnstake {
+		staleErr = staleErr.Hint("discard the file; if the change is still needed, run: %s", remedy.Run(prepared.Operation, SenderValues(prepared)))
+	}
+	switch {
+	case prepared.Hash != "":
+		return fault.New(fault.Refused, "the %s transaction of %s was already used", prepared.Kind, name).
+			Because("it is in a block with hash %s", prepared.Hash).
+			Hint("if its run did not finish, run: %s", remedy.Run(prepared.Operation, SenderValues(prepared)))
+	case prepared.Obsolete || !fitsMembers(n, name, prepared.Kind):
+		return staleErr.Because("the validator's state or the members have changed since it was prepared")
+	case operation.Of(prepared.Operation).Scales() && count != prepared.Validators:
+		return staleErr.Because("it was prepared for %d validators, but the desired count is now %d", prepared.Validators, count)
+	}
+	return nil
+}
+
+// fitsMembers reports whether a transaction agrees with status.members, the validators that should be staked. Only a
+// listed validator may stake, and only an unlisted validator may unstake.
+func fitsMembers(n *v1alpha1.ValidatorNetwork, name string, kind v1alpha1.TxKind) bool {
+	isMember := slices.Contains(n.Status.Members, name)
+	switch kind {
+	case v1alpha1.TxStake:
+		return isMember
+	case v1alpha1.TxUnstake:
+		return !isMember
+	}
+	return true
+}
+
+// expirePrepared marks a pending transaction as obsolete once the validator's observed state no longer needs
+// it. An old signature then cannot be submitted if the state changes back.
+func expirePrepared(n *v1alpha1.ValidatorNetwork, validator census.Validator) {
+	prepared := Prepared(n, validator.Ordinal)
+	if !prepared.Pending() {
+		return
+	}
+	needed := map[v1alpha1.TxKind]bool{
+		v1alpha1.TxStake:   !validator.Staked(),
+		v1alpha1.TxUnstake: validator.Staked(),
+		v1alpha1.TxUnjail:  validator.Record.Status == chain.Jailed,
+		v1alpha1.TxRotate:  validator.Staked() && validator.Record.Address != prepared.Key,
+	}
+	prepared.Obsolete = !needed[prepared.Kind] || !fitsMembers(n, roster.OrderOf(n).Name(validator.Ordinal), prepared.Kind)
+}

@@ -1,0 +1,52 @@
+package reconciler
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/plan/drift"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// A network that spans several Kubernetes clusters has a watcher (a process that reconciles continuously) in each. If
+// the clusters cannot reach each other, the watchers see different states, and would keep overwriting each other's
+// status. A watcher with a partial view, which cannot read one of the clusters, therefore writes the same findings only
+// once.
+
+// statusYieldPeriod is how long a watcher that cannot read all clusters leaves the status updates to another process.
+const yieldFor = 5 * time.Minute
+
+// LastStatusWrite remembers a watcher's last status write.
+type Recorded struct {
+	view            string
+	token, revision int64
+	at              time.Time
+}
+
+// partialViewFingerprint returns a fingerprint of the findings if a cluster could not be read; empty if all clusters were read.
+func partialView(observed *census.Census, report drift.Report) string {
+	if len(observed.Units.Unknown()) == 0 {
+		return ""
+	}
+	return fmt.Sprint(report.Summary(), observed.Power, observed.Halted())
+}
+
+// writeUnlessRepeated calls write, unless this watcher has recently written the same partial view, and another process
+// has overwritten it since. fingerprint is empty if the view is complete. r may be nil.
+func (r *Recorded) unlessRepeated(s *step.Session, fingerprint string, write func() error) error {
+	n := s.Network
+	if r == nil || n.Spec.Clusters == nil {
+		return write()
+	}
+	overwritten := n.Status.Token == r.token && n.Status.Revision != r.revision && n.Status.ObservedGeneration == n.Generation
+	if fingerprint != "" && fingerprint == r.view &&
+		overwritten && s.Now().Sub(r.at) < yieldFor {
+		return nil
+	}
+	if err := write(); err != nil {
+		return err
+	}
+	*r = Recorded{fingerprint, s.Network.Status.Token, s.Network.Status.Revision, s.Now()}
+	return nil
+}

@@ -1,0 +1,109 @@
+package reconciler
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/runs"
+	"github.com/rollcall-dev/rollcall/internal/state/lock"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// A pod on a lost Kubernetes node never ends, and neither does its Workflow or Job. The only sign that such a run has
+// stopped working is that it no longer renews the network's lock. This file detects that, both for any lock holder and
+// for the Workflow of a repair that reconcile is waiting for.
+
+// hasStoppedRenewing reports whether the lock holder's run still exists, but seems to have stopped renewing the lock.
+func stoppedRenewing(s *step.Session, state lock.Standing) bool {
+	return state.Overdue(s.Now()) && !control.Disabled("expire-silent-run")
+}
+
+// releaseExpired frees the lock unless its holder renews it within the TTL, and returns its state afterwards.
+func releaseExpired(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork, state lock.Standing) (lock.Standing, error) {
+	networkLock, err := s.Lock(n)
+	if err != nil {
+		return state, err
+	}
+	expired, err := networkLock.AwaitExpiry(ctx)
+	if err != nil {
+		return state, err
+	}
+	if expired {
+		freed, err := acquireAndRelease(ctx, s, networkLock, lateRenewal)
+		if err != nil {
+			return state, err
+		}
+		if freed {
+			if err := s.Read(ctx); err != nil {
+				return state, err
+			}
+			holder := state.Info.Holder
+			s.Event(ctx, network.Warning, "LockExpired", fmt.Sprintf("%s %s on Kubernetes node %s did not renew the lock for %s, and is fenced",
+				holder.Run.Kind, holder.Run.Name, holder.Host, state.Info.TTL))
+		}
+	}
+	return readLock(ctx, s, n)
+}
+
+// The reasons for which reconcile stops following a repair that has not ended.
+var (
+	errNotStarted = errors.New("has not acquired the lock")
+	errNoProgress = errors.New("has stopped using the lock")
+)
+
+const (
+	// minPodStartOrExitTime is the least time that a repair's pod gets to start before it takes the lock, or to exit
+	// after it has released the lock.
+	minIdle = 2 * time.Minute
+	// minTimeWithoutRenewal is how long a renewal must be overdue before the repair counts as lost. It gives a failed
+	// run time to record its failure, during which it does not renew the lock.
+	minSilence = 20 * time.Second
+)
+
+// followRepair waits for a repair's workflow for as long as the lock shows that it is active. plannedToken is the
+// lock's fencing token at the time when the repair was planned.
+func follow(ctx context.Context, s *step.Session, runner runs.Runner, run runs.Run, plannedToken int64, callbacks runs.Watch) (runs.Outcome, error) {
+	networkLock, err := s.LockView(s.Network)
+	if err != nil {
+		return runs.Outcome{}, err
+	}
+	ttl := time.Duration(s.Network.Spec.Lock.TTLSeconds) * time.Second
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	go func() { stop(awaitStall(ctx, networkLock.Look, plannedToken, ttl)) }()
+	outcome, err := runner.Follow(ctx, run, callbacks)
+	if cause := context.Cause(ctx); err != nil && (errors.Is(cause, errNotStarted) || errors.Is(cause, errNoProgress)) {
+		return outcome, fmt.Errorf("%s %w", run, cause)
+	}
+	return outcome, err
+}
+
+// awaitStall returns why a repair seems lost, or nil when ctx ends.
+func awaitStall(ctx context.Context, readState func(context.Context) (lock.Standing, error), plannedToken int64, ttl time.Duration) error {
+	for lastActiveAt := time.Now(); ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(max(ttl/6, time.Second)):
+		}
+		switch state, err := readState(ctx); {
+		case err != nil: // the next poll checks again
+		case state.Overdue(time.Now()):
+			if time.Since(lastActiveAt) > minSilence {
+				return errNoProgress
+			}
+		case state.Busy():
+			lastActiveAt = time.Now()
+		case time.Since(lastActiveAt) < max(ttl, minIdle):
+		case state.Info.Token <= plannedToken:
+			return errNotStarted
+		default:
+			return errNoProgress
+		}
+	}
+}

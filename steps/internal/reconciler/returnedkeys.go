@@ -1,0 +1,140 @@
+package reconciler
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/keycopy"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// When a validator's consensus key moves to another cluster, network or signer, Rollcall removes it from the old
+// Secret. A GitOps tool or a restore can put it back there. Such a returned key could sign a second time, so this file
+// searches for it and stops the workload that would load it.
+
+// checkReturnedKeys searches for returned keys, stops the workloads that would load them, and records the condition
+// KeyReturned. It waits neither for the chain nor for the lock, because a run may last for hours, and one block
+// suffices for a double signature. While a run is in progress, the search covers fewer places.
+func checkKeys(ctx context.Context, s *step.Session, duringRun bool) error {
+	n := s.Network
+	found := keycopy.Search{Clients: s.Clients, Order: roster.OrderOf(n), OnlyInstalled: duringRun}.In(ctx, keycopy.Forbidden(n))
+	if len(found.Unread) > 0 && !duringRun {
+		s.Log.Warn("the search for copies of consensus keys is incomplete", "error", found.Unread[0])
+	}
+	var lines []string
+	for _, keyCopy := range found.Copies {
+		line := keyCopy.Describe(n)
+		if err := stopSource(ctx, s, keyCopy); err != nil {
+			s.Log.Warn("failed to stop a workload with a returned key", "secret", keyCopy.Secret, "cluster", keyCopy.Cluster, "error", err)
+			line += "; Rollcall has not stopped that workload"
+		}
+		lines = append(lines, line)
+	}
+	if incomplete := duringRun || len(found.Unread) > 0; incomplete && network.KeyReturned(n) != "" {
+		return nil // the recorded copy may be in a place that was not read
+	}
+	if len(lines) > 0 {
+		lines = append(lines, keycopy.Remedy)
+	}
+	return recordKeys(ctx, s, strings.Join(lines, "; "))
+}
+
+func recordKeys(ctx context.Context, s *step.Session, message string) error {
+	if message == network.KeyReturned(s.Network) {
+		return nil
+	}
+	var changed bool
+	n, err := s.Store.UpdateStatus(ctx, max(s.Network.Status.Token, s.Network.Spec.Token), func(n *v1alpha1.ValidatorNetwork) bool {
+		changed = network.SetKeyReturned(n, message)
+		return changed
+	})
+	switch {
+	case fault.Is(err, fault.LockLost):
+		return nil // a run has just started; the next reconciliation writes with that run's token
+	case err != nil:
+		return err
+	}
+	s.Network = n
+	if changed && message != "" {
+		s.Event(ctx, network.Warning, v1alpha1.EventKeyReturned, message)
+	}
+	return nil
+}
+
+// stopFormerWorkload scales down the StatefulSet that would load a returned key, unless the chain may depend on its
+// pod.
+func stopSource(ctx context.Context, s *step.Session, keyCopy keycopy.Copy) error {
+	n, order := s.Network, roster.OrderOf(s.Network)
+	if !isSource(n, keyCopy) {
+		return nil
+	}
+	if !order.Named() || !order.OwnsSet(keyCopy.Ordinal) {
+		return errors.New("the validator has no StatefulSet of its own")
+	}
+	clients, name := s.Clients.In(keyCopy.Cluster), order.StatefulSet(keyCopy.Ordinal)
+	set, err := clients.Kube.AppsV1().StatefulSets(clients.Namespace).Get(ctx, name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	if err != nil || workload.Replicas(set) == 0 {
+		return err
+	}
+	stop := workload.Fence
+	// Normally the StatefulSet is also fenced: it gets a scheduling gate, so that its pod cannot start again. There are
+	// two exceptions. If it is the template for new StatefulSets, they would inherit the gate. If a move with a remote
+	// signer is in progress, a rollback of that move must be able to start the pod.
+	if move := network.Move(n, keyCopy.Ordinal); n.Spec.Workload.Template != "" || move != nil && move.RemoteSigner {
+		stop = workload.Stop
+	}
+	check := func(ctx context.Context) error { return confirmSource(ctx, s, keyCopy) }
+	if err := stop(ctx, clients, name, workload.Change{Token: max(n.Status.Token, n.Spec.Token), Network: n.Name, Check: check}); err != nil {
+		return err
+	}
+	s.Event(ctx, network.Warning, v1alpha1.EventSourceStopped,
+		fmt.Sprintf("StatefulSet %s%s was scaled to zero, because the key of %s has returned to it",
+			name, kube.InCluster(keyCopy.Cluster), order.Title(keyCopy.Ordinal)))
+	return nil
+}
+
+// isInFormerLocation reports whether a key copy is in a cluster or network that the validator has moved out of. It is
+// false if a remote signer still needs the chain node there.
+func isSource(n *v1alpha1.ValidatorNetwork, keyCopy keycopy.Copy) bool {
+	movedOut := keyCopy.Cluster != roster.OrderOf(n).Cluster(keyCopy.Ordinal) || slices.Contains(census.Elsewhere(n), keyCopy.Ordinal)
+	return movedOut && keycopy.Forbidden(n)[keyCopy.Cluster][keyCopy.Ordinal] != ""
+}
+
+// confirmStopStillNeeded checks immediately before the write that the StatefulSet must still be stopped. It replaces the
+// check of the lock, which this process does not hold.
+func confirmSource(ctx context.Context, s *step.Session, keyCopy keycopy.Copy) error {
+	n, err := s.Store.Get(ctx)
+	if err != nil {
+		return err
+	}
+	if !isSource(n, keyCopy) {
+		return errors.New("a handover has just requested the key there")
+	}
+	order := roster.OrderOf(n)
+	if order.Cluster(keyCopy.Ordinal) == keyCopy.Cluster {
+		return nil
+	}
+	// If the validator is stopped in its assigned cluster, a user may have moved it manually. The copy is then the only
+	// signer, and must keep running.
+	assignedSet, err := workload.StatefulSetOf(ctx, s.Clients, order, keyCopy.Ordinal)
+	if err == nil && workload.Replicas(assignedSet) == 0 {
+		return fmt.Errorf("the validator is stopped in cluster %s", order.Cluster(keyCopy.Ordinal))
+	}
+	return err
+}

@@ -1,0 +1,88 @@
+package watch
+
+import (
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census/verdict"
+)
+
+// This file exports the metrics about the network's current state. They come from a sample, a snapshot of the
+// ValidatorNetwork, the pods and the chain that is taken when Prometheus scrapes.
+
+func describe(name, help string, labels ...string) *prometheus.Desc {
+	return prometheus.NewDesc("rollcall_"+name, help, labels, nil)
+}
+
+// emitGauge adds one series to a scrape.
+type emitGauge func(d *prometheus.Desc, value float64, labels ...string)
+
+// liveMetrics exports the state of the network as of the scrape, also while an operation is in progress. It omits the
+// series whose values are unknown, so that their alerts keep their state.
+type liveMetrics struct {
+	current  func() *reading                   // returns nil without a recent sample
+	lastRead func() *v1alpha1.ValidatorNetwork // the network as last read by a reconciliation; nil before the first
+}
+
+// Describe implements prometheus.Collector.
+func (*liveMetrics) Describe(out chan<- *prometheus.Desc) {
+	for _, desc := range []*prometheus.Desc{
+		verdictState, chainHalted, chainHeight, consensusPower, faultsTolerated, lastBlockAge, blockInterval, chainIdle, witnessUp,
+		validatorsWanted, validatorCount, validatorSigning, validatorJailed, validatorMissed, validatorUntilJail, validatorLag, validatorStuck,
+		domainPower, domainHalts, domainUnlocated, surviveMet, followerUp, followerLag,
+		conditionTrue, runStart, lastRunDuration,
+	} {
+		out <- desc
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (m *liveMetrics) Collect(out chan<- prometheus.Metric) {
+	snapshot := m.current()
+	if snapshot == nil {
+		snapshot = &reading{}
+		collectState(snapshot.add, verdict.Unknown)
+		if n := m.lastRead(); n != nil {
+			collectStatus(snapshot.add, n)
+		}
+	}
+	for _, series := range snapshot.series {
+		out <- series
+	}
+}
+
+// metricSnapshot holds the metric series of a sample. It is cached instead of the sample, whose pods and commits are much
+// larger.
+type reading struct {
+	taken  time.Time
+	series []prometheus.Metric
+}
+
+func (r *reading) add(desc *prometheus.Desc, value float64, labels ...string) {
+	r.series = append(r.series, prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...))
+}
+
+func (s *sample) reading() *reading {
+	snapshot := &reading{taken: time.Now()}
+	collectState(snapshot.add, s.verdict.State)
+	collectStatus(snapshot.add, s.network)
+	snapshot.add(validatorsWanted, float64(s.verdict.Desired))
+	if s.Census == nil {
+		// No chain node reports the chain's state, which this metric treats like a halt.
+		snapshot.add(chainHalted, 1)
+		return snapshot
+	}
+
+	snapshot.taken = s.Taken
+	s.collectBlocks(snapshot.add)
+	s.collectNodes(snapshot.add)
+	s.collectFollowers(snapshot.add)
+	if s.verdict.Observed {
+		s.collectConsensus(snapshot.add)
+		s.collectValidators(snapshot.add)
+		s.collectDomains(snapshot.add)
+	}
+	return snapshot
+}
