@@ -67,7 +67,7 @@ func Pace(commits []Commit) time.Duration {
 	if gapCount > 1 {
 		usualInterval := (total - longest) / time.Duration(gapCount-1)
 		const reportsPhase = true // selects the lower minimum of the threshold
-		if longest > halt.Suspected.After(usual, reportsPhase) {
+		if longest > halt.Suspected.After(usualInterval, reportsPhase) {
 			return usualInterval
 		}
 	}

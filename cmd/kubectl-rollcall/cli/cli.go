@@ -24,8 +24,8 @@ import (
 
 // globalOptions holds the flags that all commands accept.
 type options struct {
+	flags   *genericclioptions.ConfigFlags
 	network string // the name of the ValidatorNetwork, from --network
-	network string
 }
 
 // Command returns the root command. Building it needs no cluster.

@@ -51,7 +51,7 @@ type rosterWrite struct {
 // NewSender returns the Sender of one batch, for a run that holds the lock.
 func NewSender(session *step.Session, batch ...int) *Sender {
 	sender := &Sender{
-		session: session,
+		s:       session,
 		batch:   slices.Sorted(slices.Values(batch)),
 		census:  make(chan *census.Census, 1),
 		settled: map[int]*v1alpha1.InFlightTx{},
