@@ -7,7 +7,7 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
-// UserHasEntry reports whether a field manager other than Rollcall owns the item with the given name in a list,
+// UserOwnsListItem reports whether a field manager other than Rollcall owns the item with the given name in a list,
 // such as an environment variable. list is the path of that list.
 func UserHasEntry(fields []metav1.ManagedFieldsEntry, name string, list ...string) bool {
 	entry := append(fieldPath(list), fieldpath.PathElement{Key: fieldpath.KeyByFields("name", name)})

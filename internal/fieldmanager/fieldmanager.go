@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
-// Rollcall is the field manager name of Rollcall's own writes. The admission policy keep-replicas recognizes those
+// RollcallName is the field manager name of Rollcall's own writes. The admission policy keep-replicas recognizes those
 // writes by this name.
 const Rollcall = "rollcall"
 
@@ -24,7 +24,8 @@ type Writer struct {
 	Kind WriterKind
 }
 
-// WriterKind classifies a writer by whether its value shows an intended change.
+// WriterKind classifies a writer, so that a caller can distinguish a deliberate change from a manifest that was merely
+// applied again.
 type WriterKind int
 
 // The kinds of writers.
@@ -38,11 +39,11 @@ const (
 // named after the browser's user agent.
 var manualManagers = []string{"kubectl-edit", "kubectl-patch", "Mozilla"}
 
-// InCluster separates a manager's name from a cluster's name. It is used when the managed fields come from one of
-// several clusters.
+// ClusterSeparator separates a manager's name from a cluster's name, as in "helm in cluster east". Rollcall appends the
+// cluster's name when it compares the managed fields of an object's copies in several clusters.
 const InCluster = " in cluster "
 
-// Of classifies the manager of a managedFields entry.
+// WriterOf classifies the manager of a managedFields entry.
 func Of(e metav1.ManagedFieldsEntry) Writer {
 	managerIs := func(name string) bool { return e.Manager == name || strings.HasPrefix(e.Manager, name+InCluster) }
 	switch {
@@ -68,30 +69,30 @@ func Writers(fields []metav1.ManagedFieldsEntry, path ...string) (out []Writer) 
 	return out
 }
 
-// LastWithin returns the most recent manager among those that own a field below path, or an empty string.
+// LastManager returns the most recent manager among those that own a field below path, or an empty string.
 func LastWithin(fields []metav1.ManagedFieldsEntry, path ...string) string {
 	name, _ := LastWrite(fields, path...)
 	return name
 }
 
-// LastWrite is like LastWithin, and also returns the time of that write, in whole seconds.
+// LastWrite is like LastManager, and also returns the time of that write, in whole seconds.
 func LastWrite(fields []metav1.ManagedFieldsEntry, path ...string) (name string, last time.Time) {
-	for _, e := range fields {
-		s, ok := fieldSet(e)
-		if !ok || e.Time == nil || e.Time.Time.Before(last) {
+	for _, entry := range fields {
+		owned, ok := fieldSet(entry)
+		if !ok || entry.Time == nil || entry.Time.Time.Before(last) {
 			continue
 		}
 		for _, element := range fieldPath(path) {
-			s = s.WithPrefix(element)
+			owned = owned.WithPrefix(element)
 		}
-		if !s.Empty() {
-			name, last = e.Manager, e.Time.Time
+		if !owned.Empty() {
+			name, last = entry.Manager, entry.Time.Time
 		}
 	}
 	return name, last
 }
 
-// Has reports whether a managedFields entry owns the field at path.
+// OwnsField reports whether a managedFields entry owns the field at path.
 func Has(e metav1.ManagedFieldsEntry, path ...string) bool {
 	// Parsing is slow, and most entries do not even mention the field.
 	raw := e.FieldsV1.GetRawString()
@@ -117,47 +118,47 @@ func fieldPath(names []string) (p fieldpath.Path) {
 	return p
 }
 
-// Without removes the field at path from the entries of Rollcall and of manual changes, and reports whether any of
-// them owned it. Their ownership would cause a conflict for a server-side apply without force.
+// ReleaseField removes the field at path from the entries of Rollcall and of manual changes, and reports whether any of
+// them owned the field. Their ownership would cause a conflict for a server-side apply without force.
 func Without(fields []metav1.ManagedFieldsEntry, path ...string) (out []metav1.ManagedFieldsEntry, changed bool) {
-	for _, e := range fields {
-		if Of(e).Kind != Manifest && Has(e, path...) {
-			s, _ := fieldSet(e)
-			rest, err := s.Difference(fieldpath.NewSet(fieldPath(path))).ToJSON()
+	for _, entry := range fields {
+		if Of(entry).Kind != Manifest && Has(entry, path...) {
+			owned, _ := fieldSet(entry)
+			rest, err := owned.Difference(fieldpath.NewSet(fieldPath(path))).ToJSON()
 			if err != nil {
 				return fields, false
 			}
-			e.FieldsV1, changed = metav1.NewFieldsV1(string(rest)), true
+			entry.FieldsV1, changed = metav1.NewFieldsV1(string(rest)), true
 		}
-		out = append(out, e)
+		out = append(out, entry)
 	}
 	return out, changed
 }
 
-// Release removes the fields at and below the paths from Rollcall's entries, and reports whether Rollcall owned any
-// of them.
+// ReleaseSubtrees removes the fields at and below the paths from Rollcall's entries, and reports whether Rollcall owned
+// any of them.
 func Release(fields []metav1.ManagedFieldsEntry, paths ...[]string) (out []metav1.ManagedFieldsEntry, changed bool) {
-	below := fieldpath.NewSet()
+	subtrees := fieldpath.NewSet()
 	for _, path := range paths {
-		below.Insert(fieldPath(path))
+		subtrees.Insert(fieldPath(path))
 	}
-	for _, e := range fields {
-		if s, ok := fieldSet(e); ok && Of(e).Kind == Run {
-			if rest := s.RecursiveDifference(below); !rest.Equals(s) {
+	for _, entry := range fields {
+		if owned, ok := fieldSet(entry); ok && Of(entry).Kind == Run {
+			if rest := owned.RecursiveDifference(subtrees); !rest.Equals(owned) {
 				raw, err := rest.ToJSON()
 				if err != nil {
 					return fields, false
 				}
-				e.FieldsV1, changed = metav1.NewFieldsV1(string(raw)), true
+				entry.FieldsV1, changed = metav1.NewFieldsV1(string(raw)), true
 			}
 		}
-		out = append(out, e)
+		out = append(out, entry)
 	}
 	return out, changed
 }
 
-// Cluster returns the suffix of the managers' names that identifies their cluster, including InCluster. It is empty
-// if the names have no such suffix.
+// ClusterSuffix returns the suffix of the managers' names that identifies their cluster, including ClusterSeparator. It
+// is empty if the names have no such suffix.
 func Cluster(fields []metav1.ManagedFieldsEntry) string {
 	if len(fields) == 0 {
 		return ""

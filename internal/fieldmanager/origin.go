@@ -12,7 +12,10 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
-// The field managers of the GitOps tools that apply plain manifests.
+// This file determines which deployment tool, such as Helm, Flux or Argo CD, manages an object. Such a tool may
+// overwrite Rollcall's changes from its own source.
+
+// The field managers of the GitOpsTool tools that apply plain manifests.
 const (
 	Flux   = "kustomize-controller"
 	ArgoCD = "argocd-controller"
@@ -32,24 +35,24 @@ var trackingKeys = []struct{ key, tool string }{
 	{"reconcile.external-secrets.io/data-hash", "External Secrets Operator"},
 }
 
-// Owner names the controller or the tool that has marked an object as its own; empty if there is none.
-func Owner(o metav1.Object) string {
-	if c := metav1.GetControllerOf(o); c != nil {
+// ManagingTool names the controller or the tool that has marked an object as its own; empty if there is none.
+func Owner(object metav1.Object) string {
+	if c := metav1.GetControllerOf(object); c != nil {
 		return c.Kind + " " + c.Name
 	}
 	for _, m := range trackingKeys {
-		if o.GetAnnotations()[m.key] != "" || o.GetLabels()[m.key] != "" {
+		if object.GetAnnotations()[m.key] != "" || object.GetLabels()[m.key] != "" {
 			return m.tool
 		}
 	}
 	return ""
 }
 
-// Deployer names the tool that writes a Secret from an origin such as Git, a Helm release or a secret store.
+// SecretDeployer names the tool that writes a Secret from an origin such as Git, a Helm release or a secret store.
 // It is empty if there is none. kubectl does not count, because it keeps no copy that it could apply again.
-func Deployer(s *corev1.Secret) string {
-	tool := Owner(s)
-	for _, e := range s.ManagedFields {
+func Deployer(secret *corev1.Secret) string {
+	tool := Owner(secret)
+	for _, e := range secret.ManagedFields {
 		if isDeploymentTool(e) {
 			tool = cmp.Or(tool, toolsByManager[e.Manager], e.Manager)
 		}
@@ -57,18 +60,18 @@ func Deployer(s *corev1.Secret) string {
 	return tool
 }
 
-// Deployed reports whether the Secret's metadata shows that the source of its Deployer, such as Git, contains an
-// entry.
-func Deployed(s *corev1.Secret, entry string) bool {
-	return Wrote(s, entry) || slices.ContainsFunc(s.ManagedFields, func(e metav1.ManagedFieldsEntry) bool {
-		applied := Has(e, "metadata", "annotations", corev1.LastAppliedConfigAnnotation) && lastApplied(s, entry)
+// SourceHasEntry reports whether the Secret's metadata shows that an entry exists in the source from which the Secret is
+// deployed, such as Git.
+func Deployed(secret *corev1.Secret, entry string) bool {
+	return Wrote(secret, entry) || slices.ContainsFunc(secret.ManagedFields, func(e metav1.ManagedFieldsEntry) bool {
+		applied := Has(e, "metadata", "annotations", corev1.LastAppliedConfigAnnotation) && lastApplied(secret, entry)
 		return isDeploymentTool(e) && (applied || Has(e, "stringData", entry))
 	})
 }
 
-// Wrote reports whether the Deployer has written the present value of an entry.
-func Wrote(s *corev1.Secret, entry string) bool {
-	return slices.ContainsFunc(s.ManagedFields, func(e metav1.ManagedFieldsEntry) bool { return isDeploymentTool(e) && Has(e, "data", entry) })
+// DeployerWroteEntry reports whether the Secret's deployment tool has written the present value of an entry.
+func Wrote(secret *corev1.Secret, entry string) bool {
+	return slices.ContainsFunc(secret.ManagedFields, func(e metav1.ManagedFieldsEntry) bool { return isDeploymentTool(e) && Has(e, "data", entry) })
 }
 
 // isDeploymentTool reports whether a managedFields entry of a Secret belongs to a tool that would write the Secret
@@ -88,22 +91,22 @@ func isDeploymentTool(e metav1.ManagedFieldsEntry) bool {
 	return toolsByManager[e.Manager] != "" || reapplies && ownsData
 }
 
-// lastApplied reports whether the manifest of the last client-side apply has an entry.
-func lastApplied(s *corev1.Secret, entry string) bool {
+// lastAppliedHasEntry reports whether the manifest of the last client-side apply has an entry.
+func lastApplied(secret *corev1.Secret, entry string) bool {
 	var manifest corev1.Secret
-	err := json.Unmarshal([]byte(s.Annotations[corev1.LastAppliedConfigAnnotation]), &manifest)
+	err := json.Unmarshal([]byte(secret.Annotations[corev1.LastAppliedConfigAnnotation]), &manifest)
 	return err == nil && (len(manifest.Data[entry]) > 0 || manifest.StringData[entry] != "")
 }
 
-// GitOps returns "Flux" or "Argo CD" if that tool applies an object, also through a chart; otherwise it is empty.
-func GitOps(o metav1.Object) string {
+// GitOpsTool returns "Flux" or "Argo CD" if that tool applies an object, also through a chart; otherwise it is empty.
+func GitOps(object metav1.Object) string {
 	var tools []string
 	for _, m := range trackingKeys {
-		if o.GetAnnotations()[m.key] != "" || o.GetLabels()[m.key] != "" {
+		if object.GetAnnotations()[m.key] != "" || object.GetLabels()[m.key] != "" {
 			tools = append(tools, m.tool)
 		}
 	}
-	for _, e := range o.GetManagedFields() {
+	for _, e := range object.GetManagedFields() {
 		tools = append(tools, toolsByManager[e.Manager])
 	}
 	for _, tool := range tools {
@@ -119,9 +122,9 @@ func isGitOps(e metav1.ManagedFieldsEntry) bool {
 	return e.Manager == Flux || e.Manager == fluxHelm || e.Manager == ArgoCD
 }
 
-// AppliedAt returns when Flux or Argo CD last changed an object; zero if neither has.
-func AppliedAt(o metav1.Object) (at time.Time) {
-	for _, e := range o.GetManagedFields() {
+// GitOpsAppliedAt returns when Flux or Argo CD last changed an object; zero if neither has.
+func AppliedAt(object metav1.Object) (at time.Time) {
+	for _, e := range object.GetManagedFields() {
 		if isGitOps(e) && e.Time != nil && e.Time.After(at) {
 			at = e.Time.Time
 		}
@@ -132,24 +135,24 @@ func AppliedAt(o metav1.Object) (at time.Time) {
 // ShareWithGitOps makes Flux or Argo CD a co-owner of the fields that Rollcall owns below a path. A server-side
 // apply removes only fields that its manager owns, so a Git commit could not remove those fields otherwise.
 func ShareWithGitOps(fields []metav1.ManagedFieldsEntry, path ...string) []metav1.ManagedFieldsEntry {
-	tool := slices.IndexFunc(fields, func(e metav1.ManagedFieldsEntry) bool {
+	toolIndex := slices.IndexFunc(fields, func(e metav1.ManagedFieldsEntry) bool {
 		return isGitOps(e) && e.Operation == metav1.ManagedFieldsOperationApply
 	})
-	run := slices.IndexFunc(fields, func(e metav1.ManagedFieldsEntry) bool { return Of(e).Kind == Run })
-	if tool < 0 || run < 0 {
+	rollcallIndex := slices.IndexFunc(fields, func(e metav1.ManagedFieldsEntry) bool { return Of(e).Kind == Run })
+	if toolIndex < 0 || rollcallIndex < 0 {
 		return fields
 	}
-	applied, okApplied := fieldSet(fields[tool])
-	written, okWritten := fieldSet(fields[run])
-	if !okApplied || !okWritten {
+	toolFields, toolParsed := fieldSet(fields[toolIndex])
+	rollcallFields, rollcallParsed := fieldSet(fields[rollcallIndex])
+	if !toolParsed || !rollcallParsed {
 		return fields
 	}
-	elsewhere := written.RecursiveDifference(fieldpath.NewSet(fieldPath(path)))
-	raw, err := applied.Union(written.Difference(elsewhere)).ToJSON()
+	outsidePath := rollcallFields.RecursiveDifference(fieldpath.NewSet(fieldPath(path)))
+	raw, err := toolFields.Union(rollcallFields.Difference(outsidePath)).ToJSON()
 	if err != nil {
 		return fields
 	}
 	fields = slices.Clone(fields)
-	fields[tool].FieldsV1 = metav1.NewFieldsV1(string(raw))
+	fields[toolIndex].FieldsV1 = metav1.NewFieldsV1(string(raw))
 	return fields
 }

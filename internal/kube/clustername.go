@@ -4,7 +4,8 @@ import (
 	"fmt"
 )
 
-// InCluster is the phrase that follows an object's name in a message; empty without a cluster.
+// ClusterSuffix returns " in cluster NAME", to follow an object's name in a message. It is empty if cluster is empty,
+// as it is for a network that runs in a single Kubernetes cluster.
 func InCluster(cluster string) string {
 	if cluster == "" {
 		return ""
@@ -12,7 +13,8 @@ func InCluster(cluster string) string {
 	return " in cluster " + cluster
 }
 
-// FailedIn adds the member cluster, if there is one, to an error.
+// WrapWithCluster prefixes an error with the name of the Kubernetes cluster in which it occurred. It returns err
+// unchanged if err is nil or cluster is empty.
 func FailedIn(cluster string, err error) error {
 	if err == nil || cluster == "" {
 		return err

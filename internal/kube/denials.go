@@ -9,42 +9,45 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// denialsKey is the context key of the flag that TraceDenials reads.
+// denialsKey is the context key of an *atomic.Bool. accessTracker sets that flag if the API server denies a request
+// that it has allowed before.
 type denialsKey struct{}
 
-// TraceDenials returns a context for API requests, and a function that reports whether an error
-// is the denial (401, or 403 for a missing permission) of such a request that the same Clients
-// were allowed before. An API server that is starting denies requests for a moment.
-func TraceDenials(ctx context.Context) (_ context.Context, wasAllowed func(error) bool) {
-	flag := &atomic.Bool{}
-	return context.WithValue(ctx, denialsKey{}, flag), func(err error) bool {
-		return flag.Load() && (apierrors.IsUnauthorized(err) || apierrors.IsForbidden(err) && Refusal(err.Error()).Empty())
+// TraceDenials helps a caller to recognize a temporary denial: an API server that is starting denies valid requests for
+// a moment.
+//
+// Send requests with the returned context. wasAllowedBefore then reports whether an error is a denial (status 401, or
+// 403 for a missing permission) of a request that the same Clients have sent successfully before.
+func TraceDenials(ctx context.Context) (_ context.Context, wasAllowedBefore func(error) bool) {
+	deniedAfterSuccess := &atomic.Bool{}
+	return context.WithValue(ctx, denialsKey{}, deniedAfterSuccess), func(err error) bool {
+		return deniedAfterSuccess.Load() && (apierrors.IsUnauthorized(err) || apierrors.IsForbidden(err) && Refusal(err.Error()).Empty())
 	}
 }
 
-// accessLog is a transport that remembers which requests the API server has allowed.
+// accessTracker is a transport that remembers which requests the API server has allowed.
 type accessLog struct {
 	next    http.RoundTripper
-	allowed sync.Map // by method and path
+	allowed sync.Map // the keys are "METHOD PATH"
 }
 
 // RoundTrip implements http.RoundTripper.
 func (a *accessLog) RoundTrip(r *http.Request) (*http.Response, error) {
-	answer, err := a.next.RoundTrip(r)
+	response, err := a.next.RoundTrip(r)
 	if err != nil {
 		return nil, err
 	}
 	request := r.Method + " " + r.URL.Path
-	switch code := answer.StatusCode; {
+	switch code := response.StatusCode; {
 	case code == http.StatusUnauthorized, code == http.StatusForbidden:
-		if flag, ok := r.Context().Value(denialsKey{}).(*atomic.Bool); ok {
-			_, before := a.allowed.Load(request)
-			flag.Store(before)
+		if deniedAfterSuccess, ok := r.Context().Value(denialsKey{}).(*atomic.Bool); ok {
+			_, wasAllowed := a.allowed.Load(request)
+			deniedAfterSuccess.Store(wasAllowed)
 		}
-	case code < http.StatusBadRequest, code == http.StatusNotFound: // authorization precedes the lookup
+	case code < http.StatusBadRequest, code == http.StatusNotFound: // status 404 also shows that the request was authorized
 		a.allowed.Store(request, struct{}{})
 	}
-	return answer, nil
+	return response, nil
 }
 
 // WrappedRoundTripper lets client-go reach the transport below, to close its idle connections.

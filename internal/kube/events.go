@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Controller is the reportingController of every event.
+// ReportingController is the reportingController of every event.
 const Controller = "rollcall.dev/rollcall"
 
 // Limits of the events API, in bytes.
@@ -30,31 +30,31 @@ type Event struct {
 	Instance  string // the reporting run; "rollcall" if empty
 }
 
-// Record creates the event in the clients' namespace. Its name sorts by time, because kubectl describe orders events
-// without a legacy timestamp by name.
-func (c *Clients) Record(ctx context.Context, e Event, now time.Time) error {
-	if e.Instance == "" {
-		e.Instance = "rollcall"
+// RecordEvent creates the event in the clients' namespace. The event's name includes the time, because kubectl describe
+// sorts events by name if they lack the deprecated timestamp fields.
+func (c *Clients) Record(ctx context.Context, event Event, now time.Time) error {
+	if event.Instance == "" {
+		event.Instance = "rollcall"
 	}
 	_, err := c.Kube.EventsV1().Events(c.Namespace).Create(ctx, &eventsv1.Event{
-		ObjectMeta:          metav1.ObjectMeta{Name: fmt.Sprintf("%s.%016x", e.Regarding.Name, now.UnixNano()), Namespace: c.Namespace},
+		ObjectMeta:          metav1.ObjectMeta{Name: fmt.Sprintf("%s.%016x", event.Regarding.Name, now.UnixNano()), Namespace: c.Namespace},
 		EventTime:           metav1.NewMicroTime(now),
 		ReportingController: Controller,
-		ReportingInstance:   truncate(e.Instance, maxInstance),
-		Action:              e.Action,
-		Reason:              e.Reason,
-		Note:                truncate(e.Note, maxNote),
-		Type:                e.Type,
-		Regarding:           e.Regarding,
+		ReportingInstance:   truncate(event.Instance, maxInstance),
+		Action:              event.Action,
+		Reason:              event.Reason,
+		Note:                truncate(event.Note, maxNote),
+		Type:                event.Type,
+		Regarding:           event.Regarding,
 	}, metav1.CreateOptions{})
-	return Explain(err, "create", "events.events.k8s.io", c.Namespace, e.Regarding.Name)
+	return Explain(err, "create", "events.events.k8s.io", c.Namespace, event.Regarding.Name)
 }
 
 // truncate shortens s to at most n bytes, without splitting a character.
-func truncate(s string, n int) string {
-	const more = " ..."
-	if len(s) <= n {
+func truncate(s string, maxBytes int) string {
+	const ellipsis = " ..."
+	if len(s) <= maxBytes {
 		return s
 	}
-	return strings.ToValidUTF8(s[:n-len(more)], "") + more
+	return strings.ToValidUTF8(s[:maxBytes-len(ellipsis)], "") + ellipsis
 }

@@ -19,63 +19,65 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/portforward"
 )
 
-// Connections are reused, because each takes a handshake with the API server and the kubelet.
+// Port-forwarding connections are reused, because each new connection needs a handshake with the API server and the
+// kubelet.
 const (
 	idleForwards = 8
 	forwardIdle  = 30 * time.Second
 )
 
-// forwarder returns a transport that connects to a pod or a Service by port forwarding. api is the transport to the API
-// server.
-func forwarder(c *Clients, api http.RoundTripper, to proxyTarget) *http.Transport {
+// newPortForwardTransport returns a transport that connects to a pod or a Service by port forwarding. apiTransport is
+// the transport to the API server.
+func forwarder(clients *Clients, apiTransport http.RoundTripper, target proxyTarget) *http.Transport {
 	return &http.Transport{
-		MaxIdleConnsPerHost: idleForwards, IdleConnTimeout: forwardIdle, TLSHandshakeTimeout: c.Timeout(),
-		// As with the pod proxy, the API server identifies the pod, whose name is in no certificate.
+		MaxIdleConnsPerHost: idleForwards, IdleConnTimeout: forwardIdle, TLSHandshakeTimeout: clients.Timeout(),
+		// The certificate is not verified, because no certificate contains the pod's name. The API server guarantees
+		// that the connection reaches the right pod. Its pod proxy skips the verification too.
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-			ctx, cancel := context.WithTimeout(ctx, c.Timeout())
+			ctx, cancel := context.WithTimeout(ctx, clients.Timeout())
 			defer cancel()
-			pod := to.name
+			pod := target.name
 			_, port, err := net.SplitHostPort(address)
-			if err == nil && to.resource == "services" {
-				pod, port, err = backend(ctx, c, to, port)
+			if err == nil && target.resource == "services" {
+				pod, port, err = backend(ctx, clients, target, port)
 			}
 			if err != nil {
 				return nil, err
 			}
-			u := c.Kube.CoreV1().RESTClient().Get().Namespace(to.namespace).Resource("pods").Name(pod).SubResource("portforward").URL()
-			u.RawQuery = url.Values{"ports": {port}}.Encode()
-			return portforward.Dial(ctx, api, u)
+			forwardURL := clients.Kube.CoreV1().RESTClient().Get().Namespace(target.namespace).Resource("pods").Name(pod).SubResource("portforward").URL()
+			forwardURL.RawQuery = url.Values{"ports": {port}}.Encode()
+			return portforward.Dial(ctx, apiTransport, forwardURL)
 		},
 	}
 }
 
-// backend returns a ready pod of a Service, and the target of one of the Service's ports.
-func backend(ctx context.Context, c *Clients, to proxyTarget, servicePort string) (pod, port string, err error) {
-	s, err := c.Kube.CoreV1().Services(to.namespace).Get(ctx, to.name, metav1.GetOptions{})
+// readyServiceBackend returns the name of a ready pod of a Service, and the pod's port to which servicePort leads.
+func backend(ctx context.Context, c *Clients, target proxyTarget, servicePort string) (pod, port string, err error) {
+	service, err := c.Kube.CoreV1().Services(target.namespace).Get(ctx, target.name, metav1.GetOptions{})
 	if err != nil {
 		return "", "", err
 	}
-	i := slices.IndexFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return strconv.Itoa(int(p.Port)) == servicePort })
-	if i < 0 || len(s.Spec.Selector) == 0 {
-		return "", "", fmt.Errorf("the Service %s selects no pods for port %s", s.Name, servicePort)
+	i := slices.IndexFunc(service.Spec.Ports, func(p corev1.ServicePort) bool { return strconv.Itoa(int(p.Port)) == servicePort })
+	if i < 0 || len(service.Spec.Selector) == 0 {
+		return "", "", fmt.Errorf("the Service %s selects no pods for port %s", service.Name, servicePort)
 	}
-	pods, err := c.Kube.CoreV1().Pods(to.namespace).List(ctx, metav1.ListOptions{LabelSelector: labels.FormatLabels(s.Spec.Selector)})
+	pods, err := c.Kube.CoreV1().Pods(target.namespace).List(ctx, metav1.ListOptions{LabelSelector: labels.FormatLabels(service.Spec.Selector)})
 	if err != nil {
 		return "", "", err
 	}
 	isReady := func(c corev1.PodCondition) bool { return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue }
 	for _, p := range pods.Items {
-		if number := TargetPort(&p, s.Spec.Ports[i].TargetPort); number != 0 && slices.ContainsFunc(p.Status.Conditions, isReady) {
+		if number := TargetPort(&p, service.Spec.Ports[i].TargetPort); number != 0 && slices.ContainsFunc(p.Status.Conditions, isReady) {
 			return p.Name, strconv.Itoa(int(number)), nil
 		}
 	}
-	return "", "", fmt.Errorf("the Service %s has no ready pod", s.Name)
+	return "", "", fmt.Errorf("the Service %s has no ready pod", service.Name)
 }
 
 // TargetPort returns the number of a Service's target port in a pod; 0 if the pod lacks it.
-func TargetPort(p *corev1.Pod, target intstr.IntOrString) int32 {
-	for _, c := range p.Spec.Containers {
+func TargetPort(pod *corev1.Pod, target intstr.IntOrString) int32 {
+	for _, c := range pod.Spec.Containers {
 		for _, port := range c.Ports {
 			if target.Type == intstr.String && port.Name == target.StrVal {
 				return port.ContainerPort

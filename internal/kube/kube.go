@@ -1,9 +1,9 @@
-// Package kube creates the Kubernetes clients of all steps, and converts API errors into errors
-// with an exit code and a hint.
+// Package kube creates Rollcall's Kubernetes clients, and converts API errors into errors with an exit code and advice
+// for the user.
 //
-// Every request has a deadline (RequestTimeout). A missing RBAC permission is reported with its
-// verb, resource and namespace, and is distinguished from a rejection by admission control or a
-// quota. The clients do not repeat a write, because only the caller knows whether that is safe: see Repeat.
+// Every request has a deadline (RequestTimeout). A missing RBAC permission is reported with its verb, resource and
+// namespace, and is distinguished from a rejection by admission control or a quota. The clients do not retry a write,
+// because only the caller knows whether that is safe: see RetryIdempotentWrite.
 package kube
 
 import (
@@ -25,8 +25,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// RequestTimeout bounds an API request, unless a user has set --request-timeout. It is far below the shortest
-// lock TTL divided by three, so that a hanging renewal ends before the lock does.
+// RequestTimeout bounds an API request, unless a user has set --request-timeout. It is far below a third of the
+// shortest TTL of the network's lock, so that a hanging renewal of the lock ends before the lock expires.
 const RequestTimeout = 5 * time.Second
 
 const namespaceFile = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
@@ -36,23 +36,26 @@ type Clients struct {
 	Kube      kubernetes.Interface
 	Dynamic   dynamic.Interface
 	Namespace string
-	// Cluster is this cluster's name among the members; empty if it has none or the name is unknown.
+	// Cluster is the name of this Kubernetes cluster in a network that spans several clusters. It is empty for any
+	// other network, and if the name is unknown.
 	Cluster string
-	// Members returns the clients of all member clusters by name. It is called only for a network with
-	// spec.clusters, and may be nil.
+	// MemberClusters returns the clients of all clusters that the network spans, by name. It is called only for a
+	// network with spec.clusters, and may be nil.
 	Members func() (map[string]*Clients, error)
 
 	timeout time.Duration
-	routes  *routes // nil without port forwarding
+	routes  *routes // how each pod is reached; nil if port forwarding is unavailable
 }
 
 // Timeout returns the deadline of one request.
 func (c *Clients) Timeout() time.Duration { return cmp.Or(c.timeout, RequestTimeout) }
 
-// TimeoutOf returns the deadline of one request with a configuration.
-func TimeoutOf(c *rest.Config) time.Duration { return cmp.Or(max(c.Timeout, 0), RequestTimeout) }
+// TimeoutOf returns the request timeout of a REST configuration, or RequestTimeout if it sets none.
+func TimeoutOf(config *rest.Config) time.Duration {
+	return cmp.Or(max(config.Timeout, 0), RequestTimeout)
+}
 
-// Config returns the REST configuration and the namespace. In a pod it uses the service account, and otherwise
+// LoadConfig returns the REST configuration and the namespace. In a pod it uses the service account, and otherwise
 // KUBECONFIG or ~/.kube/config. A nonempty namespace overrides the configured namespace.
 func Config(namespace string) (*rest.Config, string, error) {
 	c, err := rest.InClusterConfig()
@@ -78,70 +81,71 @@ func Config(namespace string) (*rest.Config, string, error) {
 	return c, namespace, nil
 }
 
-// Contexts returns clients for every context of a kubeconfig file, by its name.
+// ClientsByContext returns clients for every context of a kubeconfig file, by the context's name.
 func Contexts(path, namespace string) (map[string]*Clients, error) {
-	raw, err := clientcmd.LoadFromFile(path)
+	kubeconfig, err := clientcmd.LoadFromFile(path)
 	if err != nil {
 		return nil, fault.New(fault.Config, "read the member clusters' kubeconfig").Wrap(err).
 			Hint("mount the kubeconfig from its Secret, or set ROLLCALL_CLUSTERS_KUBECONFIG")
 	}
-	all := map[string]*Clients{}
-	for name := range raw.Contexts {
-		c, err := clientcmd.NewNonInteractiveClientConfig(*raw, name, nil, nil).ClientConfig()
+	clientsByName := map[string]*Clients{}
+	for name := range kubeconfig.Contexts {
+		config, err := clientcmd.NewNonInteractiveClientConfig(*kubeconfig, name, nil, nil).ClientConfig()
 		if err != nil {
 			return nil, fault.New(fault.Config, "read cluster %s of %s", name, path).Wrap(err)
 		}
-		if p := c.ExecProvider; p != nil {
-			if _, err := exec.LookPath(p.Command); err != nil {
-				return nil, fault.New(fault.Config, "cluster %s of %s uses the credential plugin %s, which is not installed", name, path, p.Command).
+		if plugin := config.ExecProvider; plugin != nil {
+			if _, err := exec.LookPath(plugin.Command); err != nil {
+				return nil, fault.New(fault.Config, "cluster %s of %s uses the credential plugin %s, which is not installed",
+					name, path, plugin.Command).
 					Hint("use a service account token for that cluster (docs/guides/multi-cluster.md)")
 			}
 		}
-		if err := Login(c, MemberLoginTimeout); err != nil {
-			all[name] = Failing(err, namespace)
+		if err := Login(config, MemberLoginTimeout); err != nil {
+			clientsByName[name] = Failing(err, namespace)
 			continue
 		}
-		FailFast(c)
-		if all[name], err = New(c, namespace); err != nil {
+		FailFast(config)
+		if clientsByName[name], err = New(config, namespace); err != nil {
 			return nil, err
 		}
 	}
-	return all, nil
+	return clientsByName, nil
 }
 
 // New makes clients from a REST configuration, sharing one HTTP transport.
-func New(c *rest.Config, namespace string) (*Clients, error) {
-	c = rest.CopyConfig(c)
-	c.Timeout = TimeoutOf(c)
-	c.QPS, c.Burst = 50, 100
-	if c.UserAgent == "" {
-		c.UserAgent = "rollcall"
+func New(config *rest.Config, namespace string) (*Clients, error) {
+	config = rest.CopyConfig(config)
+	config.Timeout = TimeoutOf(config)
+	config.QPS, config.Burst = 50, 100
+	if config.UserAgent == "" {
+		config.UserAgent = "rollcall"
 	}
-	c.Wrap(func(next http.RoundTripper) http.RoundTripper { return &accessLog{next: repeatReads{next}} })
-	h, err := rest.HTTPClientFor(c)
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return &accessLog{next: repeatReads{next}} })
+	httpClient, err := rest.HTTPClientFor(config)
 	if err != nil {
 		return nil, fault.New(fault.Config, "create the Kubernetes client").Wrap(err)
 	}
-	clients, err := newFor(c, h, namespace)
-	if err == nil && c.Transport == nil { // a caller's own transport may not upgrade connections
+	clients, err := newFor(config, httpClient, namespace)
+	if err == nil && config.Transport == nil { // a transport that the caller supplies may not support the WebSocket upgrade of port forwarding
 		clients.routes = &routes{}
 	}
 	return clients, err
 }
 
-func newFor(c *rest.Config, h *http.Client, namespace string) (*Clients, error) {
-	k, err := kubernetes.NewForConfigAndClient(c, h)
+func newFor(config *rest.Config, httpClient *http.Client, namespace string) (*Clients, error) {
+	typedClient, err := kubernetes.NewForConfigAndClient(config, httpClient)
 	if err != nil {
 		return nil, fault.New(fault.Config, "create the Kubernetes client").Wrap(err)
 	}
-	d, err := dynamic.NewForConfigAndClient(c, h)
+	dynamicClient, err := dynamic.NewForConfigAndClient(config, httpClient)
 	if err != nil {
 		return nil, fault.New(fault.Config, "create the Kubernetes client").Wrap(err)
 	}
-	return &Clients{Kube: k, Dynamic: d, Namespace: namespace, timeout: c.Timeout}, nil
+	return &Clients{Kube: typedClient, Dynamic: dynamicClient, Namespace: namespace, timeout: config.Timeout}, nil
 }
 
-// refusals maps parts of error messages to advice, for 403 Forbidden responses that are not caused by RBAC.
+// admissionAdviceTable maps parts of error messages to advice, for 403 Forbidden responses that are not caused by RBAC.
 var refusals = []struct {
 	substring string
 	advice    remedy.Advice
@@ -160,8 +164,8 @@ var refusals = []struct {
 	{"denied request", remedy.Text("an admission policy rejected the request: follow its message or contact the cluster administrator")},
 }
 
-// Refusal returns advice for the message of a request that a quota, a LimitRange, Pod Security or another admission
-// rule has rejected. It returns empty advice for a missing RBAC permission.
+// AdmissionAdvice returns advice for the message of a request that a quota, a LimitRange, Pod Security or another
+// admission rule has rejected. It returns empty advice for a missing RBAC permission.
 func Refusal(text string) remedy.Advice {
 	for _, r := range refusals {
 		if strings.Contains(text, r.substring) {
@@ -176,25 +180,26 @@ func Refusal(text string) remedy.Advice {
 	return remedy.None
 }
 
-// Explain adds an exit code and a hint to an API error. verb, resource, namespace and name describe the request.
+// WrapAPIError adds an exit code and advice to an API error. verb, resource, namespace and name describe the request.
 func Explain(err error, verb, resource, namespace, name string) error {
 	if err == nil {
 		return nil
 	}
-	what := fmt.Sprintf("%s %s %s/%s", verb, resource, namespace, name)
+	request := fmt.Sprintf("%s %s %s/%s", verb, resource, namespace, name)
 	switch {
 	case apierrors.IsForbidden(err):
-		f := fault.New(fault.Config, "%s: %w", what, err)
+		forbidden := fault.New(fault.Config, "%s: %w", request, err)
 		if advice := Refusal(err.Error()); !advice.Empty() {
-			return f.Hint("%s", advice)
+			return forbidden.Hint("%s", advice)
 		}
-		return f.Hint("grant this service account permission to %s %s in namespace %s; %s prints the command", verb, resource, namespace, remedy.Doctor().In(namespace))
+		return forbidden.Hint("grant this service account permission to %s %s in namespace %s; %s prints the command",
+			verb, resource, namespace, remedy.Doctor().In(namespace))
 	case apierrors.IsUnauthorized(err):
-		return fault.New(fault.Config, "%s: %w", what, err).
+		return fault.New(fault.Config, "%s: %w", request, err).
 			Hint("the cluster rejected the credentials: renew them and %s", remedy.CommandAgain)
 	case apierrors.IsNotFound(err), apierrors.IsInvalid(err), apierrors.IsBadRequest(err):
-		return fault.New(fault.Config, "%s: %w", what, err)
+		return fault.New(fault.Config, "%s: %w", request, err)
 	default:
-		return fault.New(fault.Transient, "%s: %w", what, err)
+		return fault.New(fault.Transient, "%s: %w", request, err)
 	}
 }

@@ -10,24 +10,27 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// The timeouts for an interactive login. That of a member cluster is short, so that an unreachable member does not
-// delay a command that could use the others.
+// The timeouts for an interactive login. MemberLoginTimeout applies to each cluster of a network that spans several
+// clusters. It is short, so that an unreachable cluster does not delay a command that could use the other clusters.
 const (
 	LoginTimeout       = 10 * time.Minute
 	MemberLoginTimeout = time.Minute
 )
 
-// Login runs the credential plugin of a configuration, if it has one. client-go would run it within the deadline
-// of the first request. It keeps the credentials for all clients of the process, until they expire.
-func Login(c *rest.Config, timeout time.Duration) error {
-	if c.ExecProvider == nil {
+// Login runs the credential plugin of a configuration, if there is such a plugin. Otherwise client-go would run the
+// plugin within the short deadline of the first request. client-go caches the credentials for all clients of the
+// process, until they expire.
+func Login(config *rest.Config, timeout time.Duration) error {
+	if config.ExecProvider == nil {
 		return nil
 	}
 	done := make(chan error, 1)
 	go func() {
-		t, err := c.TransportConfig()
-		if err == nil && t.HasCertCallback() { // also for a plugin that returns a token, but not with --token
-			_, err = t.TLS.GetCertHolder.GetCert()
+		transportConfig, err := config.TransportConfig()
+		// Asking for the certificate runs the plugin, even if the plugin returns a token. With --token there is no
+		// callback.
+		if err == nil && transportConfig.HasCertCallback() {
+			_, err = transportConfig.TLS.GetCertHolder.GetCert()
 		}
 		done <- err
 	}()
@@ -38,7 +41,7 @@ func Login(c *rest.Config, timeout time.Duration) error {
 		err = fmt.Errorf("it has not finished within %s", timeout)
 	}
 	if err != nil {
-		return fault.New(fault.Transient, "cannot log in to %s with the credential plugin %s", c.Host, c.ExecProvider.Command).
+		return fault.New(fault.Transient, "cannot log in to %s with the credential plugin %s", config.Host, config.ExecProvider.Command).
 			Because("%w", err).
 			Hint("log in with your provider's tool, and %s", remedy.CommandAgain)
 	}

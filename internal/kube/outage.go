@@ -12,26 +12,27 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// An unreachable cluster drops packets, so each request would take RequestTimeout. After one such timeout, further
-// requests fail immediately until a probe gets a response. Callers treat that error like a timeout, so it never permits
-// an action.
+// This file keeps an unreachable API server from slowing down every request. Such a server drops packets, so each
+// request would take RequestTimeout. After the first timeout, further requests fail immediately, until a background
+// probe of /version gets a response. Callers treat the immediate error like a timeout, so they never act on it as if
+// they had read the cluster.
 
-// probeWait is how long after the start of a probe requests wait for its result.
+// probeWait is how long requests wait for the result of a probe, counted from the probe's start.
 const probeWait = 500 * time.Millisecond
 
 var errOutage = errors.New("the API server has stopped responding")
 
-// outages maps each API server's host to its *outage. It is global because each step of a process creates its own
-// clients.
+// outages maps each API server's host to its *outage. It is global, because a process creates several sets of clients.
 var outages sync.Map
 
-// FailFast makes the clients of a member cluster stop waiting for an API server that does not respond.
-func FailFast(c *rest.Config) {
-	shared, _ := outages.LoadOrStore(c.Host, &outage{})
+// EnableFailFast makes the clients of a member cluster stop waiting for an API server that does not respond.
+func FailFast(config *rest.Config) {
+	shared, _ := outages.LoadOrStore(config.Host, &outage{})
 	o, _ := shared.(*outage)
-	c.Wrap(func(next http.RoundTripper) http.RoundTripper { return failFast{next, o} })
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return failFast{next, o} })
 }
 
+// outage is what is known about the reachability of one API server.
 type outage struct {
 	mu        sync.Mutex
 	down      bool
@@ -39,6 +40,7 @@ type outage struct {
 	probing   <-chan struct{} // nil without a probe; closed when it has ended or is probeWait old
 }
 
+// failFastTransport fails requests immediately while its API server is down.
 type failFast struct {
 	next http.RoundTripper
 	*outage
@@ -48,17 +50,17 @@ type failFast struct {
 func (f failFast) WrappedRoundTripper() http.RoundTripper { return f.next }
 
 // RoundTrip implements http.RoundTripper.
-func (f failFast) RoundTrip(r *http.Request) (*http.Response, error) {
-	if probing := f.probe(r); probing != nil {
+func (f failFast) RoundTrip(request *http.Request) (*http.Response, error) {
+	if probeDone := f.probe(request); probeDone != nil {
 		select {
-		case <-probing:
-		case <-r.Context().Done():
+		case <-probeDone:
+		case <-request.Context().Done():
 		}
 		if f.isDown() {
 			return nil, errOutage
 		}
 	}
-	return f.send(r)
+	return f.send(request)
 }
 
 func (o *outage) isDown() bool {
@@ -67,27 +69,30 @@ func (o *outage) isDown() bool {
 	return o.down
 }
 
-func (f failFast) send(r *http.Request) (*http.Response, error) {
+// send sends a request, and updates the outage state from the result.
+func (f failFast) send(request *http.Request) (*http.Response, error) {
 	start := time.Now()
-	response, err := f.next.RoundTrip(r)
+	response, err := f.next.RoundTrip(request)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch {
 	case err == nil:
 		f.down, f.responded = false, time.Now()
-	case reachesPod(r): // the pod or its kubelet may hang
-	case time.Since(start) > RequestTimeout*4/5 && !f.responded.After(start):
+	case reachesPod(request): // a timeout may be the fault of the pod or its kubelet
+	case time.Since(start) > RequestTimeout*4/5 && !f.responded.After(start): // the request has timed out, and no other request got a response meanwhile
 		f.down = true
 	}
 	return response, err
 }
 
-// reachesPod reports whether the API server only forwards a request, so that a failure may be the pod's.
-func reachesPod(r *http.Request) bool {
-	return strings.Contains(r.URL.Path, "/proxy") || strings.HasSuffix(r.URL.Path, "/log") || strings.HasSuffix(r.URL.Path, "/portforward")
+// isForwardedToPod reports whether the API server only forwards a request, so that a failure may be the pod's.
+func reachesPod(request *http.Request) bool {
+	return strings.Contains(request.URL.Path, "/proxy") || strings.HasSuffix(request.URL.Path, "/log") ||
+		strings.HasSuffix(request.URL.Path, "/portforward")
 }
 
-// probe returns nil unless the server is down. Then it starts a probe, if none is in flight.
+// probeIfDown returns nil while the server is up. Otherwise it starts a probe, unless a probe is already in flight, and
+// returns probeDone.
 func (f failFast) probe(r *http.Request) <-chan struct{} {
 	f.mu.Lock()
 	defer f.mu.Unlock()

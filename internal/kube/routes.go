@@ -16,23 +16,27 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// The firewalls of many managed clusters let the API server reach the kubelet, but not a node's RPC port. They
-// drop the packets, so the pod proxy hangs. A request to a port without a known route is therefore also sent by port
-// forwarding, after a head start for the proxy. The route that responds first is kept until it fails. A node may
-// thus get a request twice, which is harmless for a query and for a signed transaction.
+// This file chooses between the two routes from the API server to a pod: the pod proxy and port forwarding.
+//
+// The firewalls of many managed clusters let the API server reach the kubelet, but not a chain node's RPC port. They
+// drop the packets, so the pod proxy hangs. The first request to a port is therefore sent by the proxy and, after a
+// delay, also by port forwarding. The route that responds first is kept until it fails. A chain node may thus get a
+// request twice, which is harmless for a query and for a signed transaction.
 const (
+	// proxyHeadStart is how long the proxy may take before port forwarding is tried too.
 	headStart = time.Second
-	// shortHeadStart applies after port forwarding was faster for another pod of the cluster.
+	// shortProxyHeadStart applies after port forwarding was faster for another pod of the cluster.
 	shortHeadStart = 200 * time.Millisecond
 )
 
 // route sends a request to a pod.
 type route func(context.Context) (*http.Response, error)
 
-// routes remembers how the pods of a cluster are reached.
+// routeCache remembers how the pods of a cluster are reached.
 type routes struct {
-	// known maps a targetPort to its port-forwarding http.RoundTripper, or to nil if the proxy works.
-	known      sync.Map
+	// transportByPort maps a targetPort to its port-forwarding http.RoundTripper, or to nil if the proxy works.
+	known sync.Map
+	// proxySeemsBlocked is true if port forwarding has won the latest race.
 	firewalled atomic.Bool
 }
 
@@ -71,6 +75,7 @@ func try(ctx context.Context, send route) *attempt {
 	return a
 }
 
+// abandon cancels the attempt, and closes its response if it has a response.
 func (a *attempt) abandon() {
 	a.cancel()
 	<-a.done
@@ -97,40 +102,42 @@ func (rs *routes) race(ctx context.Context, proxy, forward route) (_ *http.Respo
 	if rs.firewalled.Load() {
 		wait = shortHeadStart
 	}
-	first := try(ctx, proxy)
+	viaProxy := try(ctx, proxy)
 	select {
-	case <-first.done:
-		if !mayBeBlocked(first.err) || ctx.Err() != nil {
-			return first.response, false, first.err
+	case <-viaProxy.done:
+		if !mayBeBlocked(viaProxy.err) || ctx.Err() != nil {
+			return viaProxy.response, false, viaProxy.err
 		}
 	case <-time.After(wait):
 	}
-	second := try(ctx, forward)
+	viaForwarding := try(ctx, forward)
 	select {
-	case <-first.done:
-		if !mayBeBlocked(first.err) {
-			second.abandon()
-			return first.response, false, first.err
+	case <-viaProxy.done:
+		if !mayBeBlocked(viaProxy.err) {
+			viaForwarding.abandon()
+			return viaProxy.response, false, viaProxy.err
 		}
-		<-second.done
-	case <-second.done:
+		<-viaForwarding.done
+	case <-viaForwarding.done:
 	}
-	if second.err == nil {
-		first.abandon()
-		return second.response, true, nil
+	if viaForwarding.err == nil {
+		viaProxy.abandon()
+		return viaForwarding.response, true, nil
 	}
-	<-first.done
-	if !mayBeBlocked(first.err) || errors.Is(second.err, context.DeadlineExceeded) { // the node itself hangs
-		return first.response, false, first.err
+	<-viaProxy.done
+	if !mayBeBlocked(viaProxy.err) || errors.Is(viaForwarding.err, context.DeadlineExceeded) { // the chain node itself hangs
+		return viaProxy.response, false, viaProxy.err
 	}
 	return nil, false, fault.New(fault.Transient, "the pod proxy, which a firewall may block, failed: %w; and port forwarding failed: %s",
-		first.err, fault.Clip(second.err.Error(), 200))
+		viaProxy.err, fault.Clip(viaForwarding.err.Error(), 200))
 }
 
-// mayBeBlocked reports whether a firewall can explain an error of the proxy. A refused connection does not count:
-// port forwarding would also reach a node that listens only on localhost, which no run can query. The API
-// server reports that cause only as text.
+// mayBeBlocked reports whether a firewall can explain an error of the proxy.
+//
+// A refused connection does not count. It can mean that the chain node listens only on localhost. Port forwarding would
+// reach that node, and so hide that Rollcall's pods cannot query it. The API server reports a refused connection only
+// in the text of the error.
 func mayBeBlocked(err error) bool {
-	unreached := apierrors.IsServiceUnavailable(err) || apierrors.IsInternalError(err) || apierrors.IsTimeout(err)
-	return errors.Is(err, context.DeadlineExceeded) || unreached && !strings.Contains(err.Error(), syscall.ECONNREFUSED.Error())
+	isUnreachable := apierrors.IsServiceUnavailable(err) || apierrors.IsInternalError(err) || apierrors.IsTimeout(err)
+	return errors.Is(err, context.DeadlineExceeded) || isUnreachable && !strings.Contains(err.Error(), syscall.ECONNREFUSED.Error())
 }

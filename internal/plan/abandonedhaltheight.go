@@ -11,44 +11,52 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// stoppedAtAbandonedHeight returns the nodes that stopped at a cancelled halt height before the setting could be
-// removed from their pods. It returns them only if the chain is halted, and only their current binary can resume
-// it. With external validators it returns none, because a user must decide.
-func stoppedAtAbandonedHeight(c *census.Census) (stopped roster.Ordinals) {
-	if !c.Halted() || len(c.External()) > 0 || control.Disabled("late-halt-height-removal") {
+// A halt height makes the nodes stop at a given block for an upgrade. If the upgrade is canceled, Rollcall removes that
+// setting by restarting the nodes one at a time. This file handles the case in which the chain reaches the height
+// before all nodes were restarted.
+
+// stoppedAtAbandonedHeight returns the nodes that have stopped at a canceled halt height, and must be restarted with
+// their current binary.
+//
+// It returns nodes only if the chain is halted, and the upgrade can no longer take place. That is so if a validator has
+// already executed the block with the current binary, and the validators that could still upgrade have no quorum. If
+// the chain also has validators that this network does not manage, it returns nil, because a user must decide.
+func stoppedAtAbandonedHeight(observed *census.Census) (stopped roster.Ordinals) {
+	if !observed.Halted() || len(observed.External()) > 0 || control.Disabled("late-halt-height-removal") {
 		return nil
 	}
-	passed, lost, images := false, map[string]int64{}, map[string]bool{}
-	for _, v := range c.Nodes() {
-		unit, height := c.Units.Each[v.Ordinal], haltHeightOf(v)
+	anyPassedHeight, cannotUpgrade, images := false, map[string]int64{}, map[string]bool{}
+	for _, node := range observed.Nodes() {
+		state, height := observed.Units.Each[node.Ordinal], haltHeightOf(node)
 		switch {
-		case v.Pod == nil:
+		case node.Pod == nil:
 			continue
-		case FailsOtherwise(v.Pod):
-			lost[v.Identity.Address] = v.Power()
-		case height == 0 && v.Member != nil &&
-			v.Node != nil && v.Node.Height == c.Height:
-			passed, lost[v.Identity.Address] = true, v.Power()
-		case height > 0 && height <= c.Height && unit.HaltHeight == 0:
-			stopped = stopped.And(roster.Ordinals{v.Ordinal})
+		case FailsOtherwise(node.Pod):
+			cannotUpgrade[node.Identity.Address] = node.Power()
+		case height == 0 && node.Member != nil &&
+			node.Node != nil && node.Node.Height == observed.Height:
+			anyPassedHeight, cannotUpgrade[node.Identity.Address] = true, node.Power()
+		case height > 0 && height <= observed.Height && state.HaltHeight == 0:
+			stopped = stopped.And(roster.Ordinals{node.Ordinal})
 		}
-		images[unit.Image], images[workload.NodeContainer(v.Pod).Image] = true, true
+		images[state.Image], images[workload.NodeContainer(node.Pod).Image] = true, true
 	}
-	upgradable := quorum.Power{Total: c.Power.Total, Live: c.Power.Total}
-	for _, power := range lost {
+	upgradable := quorum.Power{Total: observed.Power.Total, Live: observed.Power.Total}
+	for _, power := range cannotUpgrade {
 		upgradable.Live -= power
 	}
-	if !passed || upgradable.OK() || len(images) > 1 { // a second image may be the new binary
+	if !anyPassedHeight || upgradable.OK() || len(images) > 1 { // a second image may be the new binary
 		return nil
 	}
 	return stopped
 }
 
-func haltHeightOf(v census.Validator) int64 {
-	return workload.HaltHeight(workload.NodeContainer(v.Pod))
+func haltHeightOf(validator census.Validator) int64 {
+	return workload.HaltHeight(workload.NodeContainer(validator.Pod))
 }
 
-// FailsOtherwise reports whether a pod's node keeps exiting with another message than that of a halt height.
+// CrashesWithoutHaltMessage reports whether a pod's chain node is crash-looping, and its exit message is not the
+// message for a reached halt height.
 func FailsOtherwise(pod *corev1.Pod) bool {
 	exit := workload.LastExit(pod)
 	return exit != nil && exit.Message != "" && workload.CrashLooping(pod) &&

@@ -11,38 +11,43 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
-// restartBatch returns the signing validators that restart together; none if the chain cannot continue without the
-// first. signing must be sorted by ascending power, which gives the largest batch.
-func restartBatch(n *v1alpha1.ValidatorNetwork, c *census.Census, signing []census.Validator, atOnce operation.AtOnce) []census.Validator {
-	size := func(order []census.Validator) int {
-		return survivable(n, c, order[:min(mayStop(n, c, order), max(1, int(atOnce)))])
+// This file chooses how many validators a rolling restart may stop at the same time, and which of them. It considers
+// the quorum and the failure domains: Kubernetes nodes, zones or clusters whose validators can fail together.
+
+// restartBatch returns the signing validators that restart together next. It returns no validator if the chain cannot
+// continue without the first in signing. signing must be sorted by ascending power, which gives the largest batch.
+func restartBatch(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, signing []census.Validator, atOnce operation.AtOnce) []census.Validator {
+	batchSizeOf := func(order []census.Validator) int {
+		return survivable(vnet, observed, order[:min(mayStop(vnet, observed, order), max(1, int(atOnce)))])
 	}
-	batch := signing[:size(signing)]
+	batch := signing[:batchSizeOf(signing)]
 	if atOnce != operation.Auto || len(batch) == 0 {
 		return batch
 	}
 	// Prefer a batch that keeps each failure domain together, unless it is smaller.
-	orders := ordersByDomain(c, signing, len(batch), v1alpha1.DomainZone)
-	if len(c.Placement().By(v1alpha1.DomainCluster).Domains) > 1 {
-		orders = append(ordersByDomain(c, signing, len(batch), v1alpha1.DomainCluster), orders...)
+	orders := ordersByDomain(observed, signing, len(batch), v1alpha1.DomainZone)
+	if len(observed.Placement().By(v1alpha1.DomainCluster).Domains) > 1 {
+		orders = append(ordersByDomain(observed, signing, len(batch), v1alpha1.DomainCluster), orders...)
 	}
 	for _, order := range slices.Backward(orders) {
-		if k := size(order); k >= len(batch) && k > 1 {
-			batch = order[:k]
+		if candidateSize := batchSizeOf(order); candidateSize >= len(batch) && candidateSize > 1 {
+			batch = order[:candidateSize]
 		}
 	}
 	return slices.SortedFunc(slices.Values(batch), func(a, b census.Validator) int { return cmp.Compare(a.Ordinal, b.Ordinal) })
 }
 
-// ordersByDomain returns restart orders in which the validators of each failure domain, and of each Kubernetes
-// node, are adjacent. The preferred order is first. Domains that divide evenly into batches of the given size come
-// first, so that the remainders of the others can share a batch.
-func ordersByDomain(c *census.Census, signing []census.Validator, size int, kind v1alpha1.DomainKind) (orders [][]census.Validator) {
-	zones, byDomain := c.Zones(), map[string][]census.Validator{}
-	for _, v := range signing {
-		at := c.Locate(zones, v)
-		name := cmp.Or(at.In(kind), at.Node)
-		byDomain[name] = append(byDomain[name], v)
+// ordersByDomain returns candidate restart orders, the preferred order first. In each order, the validators of a
+// failure domain are adjacent, and so are those of a Kubernetes node.
+//
+// Domains whose validators fill whole batches of batchSize come first. The leftover validators of the other domains can
+// then share a batch.
+func ordersByDomain(observed *census.Census, signing []census.Validator, batchSize int, kind v1alpha1.DomainKind) (orders [][]census.Validator) {
+	zones, byDomain := observed.Zones(), map[string][]census.Validator{}
+	for _, validator := range signing {
+		location := observed.Locate(zones, validator)
+		name := cmp.Or(location.In(kind), location.Node)
+		byDomain[name] = append(byDomain[name], validator)
 	}
 	var groups [][]census.Validator
 	for _, name := range slices.Sorted(maps.Keys(byDomain)) {
@@ -51,31 +56,34 @@ func ordersByDomain(c *census.Census, signing []census.Validator, size int, kind
 		})
 		groups = append(groups, byDomain[name])
 	}
+	// Sort the domains that fill whole batches first, and then the larger domains first.
 	slices.SortStableFunc(groups, func(a, b []census.Validator) int {
-		return cmp.Or(cmp.Compare(min(len(a)%size, 1), min(len(b)%size, 1)), cmp.Compare(len(b), len(a)))
+		return cmp.Or(cmp.Compare(min(len(a)%batchSize, 1), min(len(b)%batchSize, 1)), cmp.Compare(len(b), len(a)))
 	})
-	// With unequal powers the first domain may not fit, while another one does.
-	const tries = 8
-	for i := range min(len(groups), tries) {
+	// With unequal voting powers, the first domain may not fit into a batch while another domain does. So also return
+	// the rotations of the order.
+	const maxOrders = 8
+	for i := range min(len(groups), maxOrders) {
 		orders = append(orders, slices.Concat(slices.Concat(groups[i:], groups[:i])...))
 	}
 	return orders
 }
 
-// survivable returns how many of a batch's first validators may be down while spec.safety.survive still holds. It
-// always allows one restart, as spec.safety.faultBudget does.
-func survivable(n *v1alpha1.ValidatorNetwork, c *census.Census, batch []census.Validator) int {
-	kind := n.Spec.Safety.Survive
+// survivableBatchSize returns how many of a batch's first validators may be down while spec.safety.survive still holds,
+// which means that the chain would survive the additional loss of one failure domain. It always allows one restart, as
+// spec.safety.faultBudget does.
+func survivable(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, batch []census.Validator) int {
+	kind := vnet.Spec.Safety.Survive
 	if kind == "" || len(batch) < 2 {
 		return len(batch)
 	}
-	set, index := c.Placement(), map[string]int{}
-	for i, h := range set.Holders {
-		index[h.Name] = i
+	set, indexByName := observed.Placement(), map[string]int{}
+	for i, holder := range set.Holders {
+		indexByName[holder.Name] = i
 	}
-	for i, v := range batch {
-		h := &set.Holders[index[c.Units.Order.Name(c.Units.Order.ValidatorOf(v.Ordinal))]]
-		h.Signs, set.Power.Live = false, set.Power.Live-h.Power
+	for i, validator := range batch {
+		holder := &set.Holders[indexByName[observed.Units.Order.Name(observed.Units.Order.ValidatorOf(validator.Ordinal))]]
+		holder.Signs, set.Power.Live = false, set.Power.Live-holder.Power
 		if set.By(kind).IfLost != domains.Continues {
 			return max(i, 1)
 		}
@@ -83,7 +91,7 @@ func survivable(n *v1alpha1.ValidatorNetwork, c *census.Census, batch []census.V
 	return len(batch)
 }
 
-// NeedsZones reports whether a decision depends on zones, so that a run must read them.
-func NeedsZones(n *v1alpha1.ValidatorNetwork, atOnce operation.AtOnce) bool {
-	return n.Spec.Safety.Survive == v1alpha1.DomainZone || atOnce == operation.Auto
+// NeedsZones reports whether the plan depends on the zones of the Kubernetes nodes, so that the caller must read them.
+func NeedsZones(vnet *v1alpha1.ValidatorNetwork, atOnce operation.AtOnce) bool {
+	return vnet.Spec.Safety.Survive == v1alpha1.DomainZone || atOnce == operation.Auto
 }

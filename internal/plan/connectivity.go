@@ -17,7 +17,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// unknownPeersHint is the advice for a restart or a removal that is refused because peer connections are unknown.
+// Voting power alone does not show that a restart is safe. A node may relay the votes of other validators, and stopping
+// it would cut those validators off. This file uses the nodes' peer lists (the mesh) to check that more than two thirds
+// of the voting power stays connected.
+//
+// An unmanaged peer is a peer that is not a node of this network. An external validator is a validator that this
+// network does not manage.
+
+// unknownPeersAdvice is the advice for a restart or a removal that is refused because peer connections are unknown.
 var unknownPeersHint = remedy.New("make the RPC method net_info of those nodes reachable, then %s; to check them: %s",
 	remedy.CommandAgain, remedy.Doctor())
 
@@ -28,7 +35,8 @@ func dependentsHint(names []string) remedy.Advice {
 
 // DependentsError is the cause of a refused restart that would disconnect validators which the quorum needs.
 type DependentsError struct {
-	// Dependents sign, and reach the other validators only through the one that was to be restarted.
+	// Dependents are the signing validators that reach the other validators only through the node that was to be
+	// restarted.
 	Dependents roster.Ordinals
 	text       string
 }
@@ -44,33 +52,33 @@ type connectedGroup struct {
 // strongestGroup returns the connected group with the most signing power once some nodes are stopped. The external
 // validators count for every group that has an unmanaged peer, because peer lists do not show which peers lead to
 // them.
-func strongestGroup(c *census.Census, assume mesh.Assumption, stopped roster.Ordinals) connectedGroup {
-	signing := map[int]int64{}
-	for _, v := range c.Validators {
-		if c.Alive(v.Identity.Address) {
-			signing[v.Ordinal] = v.Power()
+func strongestGroup(observed *census.Census, assume mesh.Assumption, stopped roster.Ordinals) connectedGroup {
+	signingPower := map[int]int64{}
+	for _, validator := range observed.Validators {
+		if observed.Alive(validator.Identity.Address) {
+			signingPower[validator.Ordinal] = validator.Power()
 		}
 	}
-	for _, o := range stopped { // see oneNodeEach
-		if v := c.Get(o); v != nil && v.SharesSigner && !c.Redundant(*v) {
-			delete(signing, c.Units.Order.ValidatorOf(o))
+	for _, ordinal := range stopped { // stopping one of several nodes that share a remote signer counts as losing the validator
+		if validator := observed.Get(ordinal); validator != nil && validator.SharesSigner && !observed.Redundant(*validator) {
+			delete(signingPower, observed.Units.Order.ValidatorOf(ordinal))
 		}
 	}
-	var external int64
-	for _, m := range c.External() {
-		if c.Alive(m.Address) {
-			external += m.Power
+	var externalPower int64
+	for _, member := range observed.External() {
+		if observed.Alive(member.Address) {
+			externalPower += member.Power
 		}
 	}
-	best := connectedGroup{Power: quorum.Power{Total: c.Power.Total, Live: external}}
-	for _, g := range knownMesh(c, stopped).Groups(assume, stopped...) {
+	best := connectedGroup{Power: quorum.Power{Total: observed.Power.Total, Live: externalPower}}
+	for _, group := range knownMesh(observed, stopped).Groups(assume, stopped...) {
 		var power int64
-		if g.Outside {
-			power = external
+		if group.Outside {
+			power = externalPower
 		}
-		validators := c.Units.Order.ValidatorsOf(g.Ordinals)
-		for _, o := range validators {
-			power += signing[o]
+		validators := observed.Units.Order.ValidatorsOf(group.Ordinals)
+		for _, ordinal := range validators {
+			power += signingPower[ordinal]
 		}
 		if power > best.Live {
 			best.Live, best.ordinals = power, validators
@@ -79,128 +87,132 @@ func strongestGroup(c *census.Census, assume mesh.Assumption, stopped roster.Ord
 	return best
 }
 
-// knownMesh returns the peer connections on which a restart may rely. A node that has not reported its ID looks
-// like an unmanaged peer in other nodes' lists. Those connections would seem to survive its restart, so they are
-// left out.
-func knownMesh(c *census.Census, stopped roster.Ordinals) mesh.Mesh {
-	if slices.ContainsFunc(c.Nodes(), func(v census.Validator) bool { return unidentified(c, v, stopped) }) &&
+// knownMesh returns the peer connections on which a restart may rely.
+//
+// A node that has not reported its ID looks like an unmanaged peer in the other nodes' lists. Connections through that
+// node would wrongly seem to survive its restart. If there is such a node, all unmanaged peers are therefore left out.
+func knownMesh(observed *census.Census, stopped roster.Ordinals) mesh.Mesh {
+	if slices.ContainsFunc(observed.Nodes(), func(validator census.Validator) bool { return unidentified(observed, validator, stopped) }) &&
 		!control.Disabled("unreported-relay") {
-		return c.Mesh.Identified()
+		return observed.Mesh.Identified()
 	}
 	if slices.ContainsFunc(stopped, roster.IsFollower) {
-		return withoutSilentSentries(c)
+		return withoutSilentSentries(observed)
 	}
-	return c.Mesh
+	return observed.Mesh
 }
 
-// unidentified reports whether a node runs, but has not reported its ID and peers. A node that neither signs nor
-// responds counts as down, so that it can be restarted.
-func unidentified(c *census.Census, v census.Validator, stopped roster.Ordinals) bool {
-	_, reported := c.Mesh[v.Ordinal]
-	signs := !powerless(c, v) && !v.Elsewhere() && c.Voting(v)
-	return !reported && c.MayRun(v) &&
-		(signs || stopped.Has(v.Ordinal) && v.Node != nil)
+// isUnidentified reports whether a node runs, but has not reported its ID and peers. It is false for a node that neither
+// signs nor responds. Such a node counts as down, so that it can be restarted.
+func unidentified(observed *census.Census, validator census.Validator, stopped roster.Ordinals) bool {
+	_, reported := observed.Mesh[validator.Ordinal]
+	signs := !powerless(observed, validator) && !validator.Elsewhere() && observed.Voting(validator)
+	return !reported && observed.MayRun(validator) &&
+		(signs || stopped.Has(validator.Ordinal) && validator.Node != nil)
 }
 
-// connectedWithout returns the strongest connected group once some nodes are stopped. It assumes that unmanaged
-// peers reach each other, unless the reported connections alone form a quorum and the stop would break them.
-func connectedWithout(c *census.Census, stopped roster.Ordinals) connectedGroup {
-	before, after := strongestGroup(c, mesh.Reported, nil), strongestGroup(c, mesh.Reported, stopped)
-	separated := before.ordinals.Without(c.Units.Order.ValidatorsOf(stopped)).Without(after.ordinals)
+// connectedWithout returns the strongest connected group once some nodes are stopped.
+//
+// If the reported connections alone form a quorum now, it uses only those connections, provided that the quorum remains
+// or that the stop separates validators. Otherwise it assumes that unmanaged peers can reach each other.
+func connectedWithout(observed *census.Census, stopped roster.Ordinals) connectedGroup {
+	before, after := strongestGroup(observed, mesh.Reported, nil), strongestGroup(observed, mesh.Reported, stopped)
+	separated := before.ordinals.Without(observed.Units.Order.ValidatorsOf(stopped)).Without(after.ordinals)
 	if before.OK() &&
 		(after.OK() || len(separated) > 0) {
 		return after
 	}
-	return strongestGroup(c, mesh.OutsideConnected, stopped)
+	return strongestGroup(observed, mesh.OutsideConnected, stopped)
 }
 
-// staysConnected reports whether more than two thirds of the power stay connected while a batch is down. It is
-// true if the connections were not read. That happens only in a preview, and the check is repeated before the
-// restart.
-func staysConnected(c *census.Census, batch ...census.Validator) bool {
-	return c.Mesh == nil || connectedWithout(c, ordinalsOf(batch)).OK() || control.Disabled("restart-connectivity")
+// staysConnected reports whether more than two thirds of the power stay connected while a batch is down. With an empty
+// batch, it checks the present state. It is true if the connections were not read. That happens only in a preview, and
+// the check is repeated before the restart.
+func staysConnected(observed *census.Census, batch ...census.Validator) bool {
+	return observed.Mesh == nil || connectedWithout(observed, ordinalsOf(batch)).OK() || control.Disabled("restart-connectivity")
 }
 
 // mayRestartNonSigning is the connectivity check for validators that do not sign. Their restart may be what the
 // chain needs, so it is also allowed if no quorum is connected now. If the chain still produces blocks, the
 // connection data must be incomplete, and the restart must then separate no nodes.
-func mayRestartNonSigning(c *census.Census, batch ...census.Validator) bool {
-	return staysConnected(c, batch...) ||
-		!staysConnected(c) && (c.Halted() || !maySeparate(c, batch))
+func mayRestartNonSigning(observed *census.Census, batch ...census.Validator) bool {
+	return staysConnected(observed, batch...) ||
+		!staysConnected(observed) && (observed.Halted() || !maySeparate(observed, batch))
 }
 
 // maySeparate reports whether some nodes may reach each other only through a batch.
-func maySeparate(c *census.Census, batch []census.Validator) bool {
+func maySeparate(observed *census.Census, batch []census.Validator) bool {
 	stopped := ordinalsOf(batch)
-	m := knownMesh(c, stopped)
-	return splits(m, mesh.OutsideConnected, stopped) || slices.ContainsFunc(batch, func(v census.Validator) bool {
+	known := knownMesh(observed, stopped)
+	return splits(known, mesh.OutsideConnected, stopped) || slices.ContainsFunc(batch, func(validator census.Validator) bool {
 		// A peer that knownMesh leaves out may be a validator, so other nodes must report a connection to it.
-		hidden := len(m[v.Ordinal].Peers) < len(c.Mesh[v.Ordinal].Peers)
-		return unidentified(c, v, stopped) ||
-			hidden && (splits(c.Mesh, mesh.Reported, stopped) || isOnlyPeer(c.Mesh, v.Ordinal, stopped))
+		hasOmittedPeers := len(known[validator.Ordinal].Peers) < len(observed.Mesh[validator.Ordinal].Peers)
+		return unidentified(observed, validator, stopped) ||
+			hasOmittedPeers && (splits(observed.Mesh, mesh.Reported, stopped) || isOnlyPeer(observed.Mesh, validator.Ordinal, stopped))
 	})
 }
 
-// splits reports whether the other nodes form more groups once some nodes are stopped.
-func splits(m mesh.Mesh, assume mesh.Assumption, stopped roster.Ordinals) bool {
-	before := slices.DeleteFunc(m.Groups(assume), func(g mesh.Group) bool { return len(roster.Ordinals(g.Ordinals).Without(stopped)) == 0 })
-	return len(m.Groups(assume, stopped...)) > len(before)
+// splitsMesh reports whether the other nodes form more groups once some nodes are stopped.
+func splits(connections mesh.Mesh, assume mesh.Assumption, stopped roster.Ordinals) bool {
+	before := slices.DeleteFunc(connections.Groups(assume), func(g mesh.Group) bool { return len(roster.Ordinals(g.Ordinals).Without(stopped)) == 0 })
+	return len(connections.Groups(assume, stopped...)) > len(before)
 }
 
-// isOnlyPeer reports whether a node has a peer that is not in the mesh, and that only stopped nodes list.
-func isOnlyPeer(m mesh.Mesh, ordinal int, stopped roster.Ordinals) bool {
-	known := map[string]bool{}
-	for o, node := range m {
-		known[node.ID] = true
-		for _, p := range node.Peers {
-			known[p.ID] = known[p.ID] || !stopped.Has(o)
+// isOnlyLinkToPeer reports whether a node has an unmanaged peer to which only the stopped nodes are connected.
+func isOnlyPeer(connections mesh.Mesh, ordinal int, stopped roster.Ordinals) bool {
+	stillReachable := map[string]bool{}
+	for o, node := range connections {
+		stillReachable[node.ID] = true
+		for _, peer := range node.Peers {
+			stillReachable[peer.ID] = stillReachable[peer.ID] || !stopped.Has(o)
 		}
 	}
-	return slices.ContainsFunc(m[ordinal].Peers, func(p chain.Peer) bool { return !known[p.ID] })
+	return slices.ContainsFunc(connections[ordinal].Peers, func(peer chain.Peer) bool { return !stillReachable[peer.ID] })
 }
 
 func ordinalsOf(batch []census.Validator) (ordinals roster.Ordinals) {
-	for _, v := range batch {
-		ordinals = append(ordinals, v.Ordinal)
+	for _, validator := range batch {
+		ordinals = append(ordinals, validator.Ordinal)
 	}
 	slices.Sort(ordinals)
 	return ordinals
 }
 
-// Dependents returns the signing validators that reach the quorum only through a node. They miss the same
-// blocks while it restarts.
-func Dependents(c *census.Census, v census.Validator) roster.Ordinals {
-	if c.Mesh == nil {
+// ValidatorsDependingOn returns the signing validators that reach the quorum only through the node relay. They miss
+// blocks while that node restarts.
+func Dependents(observed *census.Census, relay census.Validator) roster.Ordinals {
+	if observed.Mesh == nil {
 		return nil
 	}
-	stopped := roster.Ordinals{v.Ordinal}
-	before, after := strongestGroup(c, mesh.OutsideConnected, nil), strongestGroup(c, mesh.OutsideConnected, stopped)
-	return slices.DeleteFunc(before.ordinals.Without(after.ordinals).Without(c.Units.Order.ValidatorsOf(stopped)), func(o int) bool {
-		other := c.Get(o)
+	stopped := roster.Ordinals{relay.Ordinal}
+	before, after := strongestGroup(observed, mesh.OutsideConnected, nil), strongestGroup(observed, mesh.OutsideConnected, stopped)
+	return slices.DeleteFunc(before.ordinals.Without(after.ordinals).Without(observed.Units.Order.ValidatorsOf(stopped)), func(ordinal int) bool {
+		other := observed.Get(ordinal)
 		return other == nil || other.Member == nil ||
-			other.Elsewhere() || !c.Voting(*other)
+			other.Elsewhere() || !observed.Voting(*other)
 	})
 }
 
-// leafFirst moves to the front the first validator that can be stopped and that connects no other nodes. A faulty
-// pod template on a relay would also cut off the validators behind it.
-func leafFirst(n *v1alpha1.ValidatorNetwork, c *census.Census, signing []census.Validator) []census.Validator {
-	if c.Mesh == nil {
+// moveLeafToFront moves the first leaf to the front of signing. A leaf is a validator that can be stopped, and that
+// relays for no other node. The first restart tests the new pod template, and a faulty template on a relay would also
+// cut off the validators behind it.
+func leafFirst(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, signing []census.Validator) []census.Validator {
+	if observed.Mesh == nil {
 		return signing
 	}
-	for i, v := range signing {
-		if one := signing[i : i+1]; !maySeparate(c, one) && mayStop(n, c, one) > 0 {
-			return slices.Concat([]census.Validator{v}, signing[:i], signing[i+1:])
+	for i, validator := range signing {
+		if alone := signing[i : i+1]; !maySeparate(observed, alone) && mayStop(vnet, observed, alone) > 0 {
+			return slices.Concat([]census.Validator{validator}, signing[:i], signing[i+1:])
 		}
 	}
 	return signing
 }
 
-// connectedPrefix returns the longest prefix of a batch that the connectivity check allowed accepts.
+// connectedPrefix returns the longest prefix of a batch for which isAllowed, a connectivity check, returns true.
 func connectedPrefix(
-	c *census.Census, batch []census.Validator, allowed func(*census.Census, ...census.Validator) bool,
+	observed *census.Census, batch []census.Validator, isAllowed func(*census.Census, ...census.Validator) bool,
 ) []census.Validator {
-	for len(batch) > 0 && !allowed(c, batch...) {
+	for len(batch) > 0 && !isAllowed(observed, batch...) {
 		batch = batch[:len(batch)-1]
 	}
 	return batch
@@ -208,153 +220,157 @@ func connectedPrefix(
 
 var errOnlyGateway = errors.New("it is the only connection to the external validators")
 
-// refuseDisconnect is the error for a validator without which no quorum is connected.
-func refuseDisconnect(c *census.Census, v census.Validator) error {
-	left := connectedWithout(c, roster.Ordinals{v.Ordinal})
-	var dependents, unknown roster.Ordinals
-	for _, other := range c.Nodes() {
-		switch _, reported := c.Mesh[other.Ordinal]; {
-		case unidentified(c, other, roster.Ordinals{v.Ordinal}):
-			unknown = append(unknown, other.Ordinal)
-		case other.Ordinal == v.Ordinal || powerless(c, other) ||
-			!c.Alive(other.Identity.Address) || left.ordinals.Has(c.Units.Order.ValidatorOf(other.Ordinal)):
+// disconnectError returns the error for a validator whose restart would leave no quorum connected.
+func refuseDisconnect(observed *census.Census, validator census.Validator) error {
+	remainingGroup := connectedWithout(observed, roster.Ordinals{validator.Ordinal})
+	var dependents, peersUnknown roster.Ordinals
+	for _, other := range observed.Nodes() {
+		switch _, reported := observed.Mesh[other.Ordinal]; {
+		case unidentified(observed, other, roster.Ordinals{validator.Ordinal}):
+			peersUnknown = append(peersUnknown, other.Ordinal)
+		case other.Ordinal == validator.Ordinal || powerless(observed, other) ||
+			!observed.Alive(other.Identity.Address) || remainingGroup.ordinals.Has(observed.Units.Order.ValidatorOf(other.Ordinal)):
 		case reported:
 			dependents = append(dependents, other.Ordinal)
 		default:
-			unknown = append(unknown, other.Ordinal)
+			peersUnknown = append(peersUnknown, other.Ordinal)
 		}
 	}
-	if len(unknown) > 0 {
+	if len(peersUnknown) > 0 {
 		return fault.New(fault.Refused, "%s is not restarted, because the peers of %s are unknown",
-			c.Title(v.Ordinal), fault.Names(c.Units.Order.Names(unknown))).
+			observed.Title(validator.Ordinal), fault.Names(observed.Units.Order.Names(peersUnknown))).
 			Hint("%s", unknownPeersHint)
 	}
 	if len(dependents) == 0 {
 		return fault.New(fault.Refused, "restarting %s would halt the chain, with %d of %d power connected",
-			c.Title(v.Ordinal), left.Live, left.Total).
+			observed.Title(validator.Ordinal), remainingGroup.Live, remainingGroup.Total).
 			Wrap(errOnlyGateway).
 			Hint("%s of another node, then restart that node first: %s",
 				remedy.AddPeers.As("list the external validators in p2p.persistent_peers"), remedy.Roll("NAME"))
 	}
-	names := c.Units.Order.Names(dependents)
+	names := observed.Units.Order.Names(dependents)
 	cause := &DependentsError{dependents, "it is the only connection of " + fault.Names(names) + " to the other validators"}
 	return fault.New(fault.Refused, "restarting %s would halt the chain, with %d of %d power connected",
-		c.Title(v.Ordinal), left.Live, left.Total).
+		observed.Title(validator.Ordinal), remainingGroup.Live, remainingGroup.Total).
 		Wrap(cause).
 		Hint("%s", dependentsHint(names))
 }
 
-// RefuseRelay returns an error if validators reach the quorum only through v, a node that does not sign.
-func RefuseRelay(c *census.Census, v census.Validator) error {
-	if mayRestartNonSigning(c, v) {
+// CheckNonSigningRestart returns an error if a node that does not sign must not be restarted, because validators reach
+// the quorum only through that node.
+func RefuseRelay(observed *census.Census, validator census.Validator) error {
+	if mayRestartNonSigning(observed, validator) {
 		return nil
 	}
-	return refuseDisconnect(c, v)
+	return refuseDisconnect(observed, validator)
 }
 
-// RefuseHubs returns an error for a change that must restart all given nodes, if the quorum is connected only
-// through one of them. RefuseIndispensable covers the validators whose own power the quorum needs.
-func RefuseHubs(c *census.Census, nodes roster.Ordinals) error {
-	for _, o := range nodes.Without(ordinalsOf(Indispensable(c, nodes))) {
-		v := c.Get(o)
-		if v == nil || staysConnected(c, *v) {
+// CheckNoSoleRelay is the check before a change that must restart all given nodes, one after another. It returns an
+// error if the quorum is connected only through one of those nodes. It skips the validators whose own power the quorum
+// needs, which RequireNoPause checks.
+func RefuseHubs(observed *census.Census, nodes roster.Ordinals) error {
+	for _, ordinal := range nodes.Without(ordinalsOf(Indispensable(observed, nodes))) {
+		validator := observed.Get(ordinal)
+		if validator == nil || staysConnected(observed, *validator) {
 			continue
 		}
-		switch err := refuseDisconnect(c, *v); {
+		switch err := refuseDisconnect(observed, *validator); {
 		case errors.As(err, new(*DependentsError)):
-			if staysConnected(c) || maySeparate(c, []census.Validator{*v}) {
+			if staysConnected(observed) || maySeparate(observed, []census.Validator{*validator}) {
 				return err
 			}
-		case !errors.Is(err, errOnlyGateway): // unknown peers may hide a hub
+		case !errors.Is(err, errOnlyGateway): // some peers are unknown, so a sole relay cannot be ruled out
 			return fault.New(fault.Transient, "%w", err)
-		case staysConnected(c) && c.Power.Less(quorum.Power{Live: v.Power()}).OK(): // otherwise votes are missing, not connections
+		case staysConnected(observed) &&
+			observed.Power.Less(quorum.Power{Live: validator.Power()}).OK(): // otherwise the problem is missing votes, not missing connections
 			return err
 		}
 	}
 	return nil
 }
 
-// RefuseCutOff refuses to stop nodes indefinitely if a signing validator reaches the others only through
-// them. Unlike after a restart, that validator would stay cut off until it is jailed.
-func RefuseCutOff(c *census.Census, leaving roster.Ordinals) error {
-	if c.Mesh == nil || control.Disabled("removal-connectivity") {
+// CheckRemovalConnectivity returns an error if a signing validator reaches the others only through the leaving nodes.
+// Those nodes stop permanently, so that validator would stay disconnected until it is jailed.
+func RefuseCutOff(observed *census.Census, leaving roster.Ordinals) error {
+	if observed.Mesh == nil || control.Disabled("removal-connectivity") {
 		return nil
 	}
-	before := strongestGroup(c, mesh.OutsideConnected, nil)
-	after, unreported := reachAfterRemoval(c, leaving)
-	var cut, unknown roster.Ordinals
-	for _, v := range c.Validators {
-		voting := v.Member != nil && !v.Elsewhere() && c.Voting(v)
-		stays := voting && v.Pod != nil && !leaving.Has(v.Ordinal)
+	before := strongestGroup(observed, mesh.OutsideConnected, nil)
+	after, unreported := reachAfterRemoval(observed, leaving)
+	var disconnected, peersUnknown roster.Ordinals
+	for _, validator := range observed.Validators {
+		voting := validator.Member != nil && !validator.Elsewhere() && observed.Voting(validator)
+		stays := voting && validator.Pod != nil && !leaving.Has(validator.Ordinal)
 		switch {
-		case !stays || after.ordinals.Has(v.Ordinal):
+		case !stays || after.ordinals.Has(validator.Ordinal):
 		case len(unreported) > 0:
-			unknown = unreported
-		case before.ordinals.Has(v.Ordinal):
-			cut = append(cut, v.Ordinal)
+			peersUnknown = unreported
+		case before.ordinals.Has(validator.Ordinal):
+			disconnected = append(disconnected, validator.Ordinal)
 		default:
-			unknown = append(unknown, v.Ordinal)
+			peersUnknown = append(peersUnknown, validator.Ordinal)
 		}
 	}
-	mayRelay := slices.ContainsFunc(leaving, func(o int) bool { return workload.Ready(c.Units.Each[o].Pod) })
-	if len(unknown) > 0 && mayRelay {
+	mayRelay := slices.ContainsFunc(leaving, func(ordinal int) bool { return workload.Ready(observed.Units.Each[ordinal].Pod) })
+	if len(peersUnknown) > 0 && mayRelay {
 		return fault.New(fault.Transient, "no pod is stopped, because the peers of %s are unknown",
-			fault.Names(c.Units.Order.Names(unknown))).
+			fault.Names(observed.Units.Order.Names(peersUnknown))).
 			Hint("%s", unknownPeersHint)
 	}
-	if len(cut) == 0 {
+	if len(disconnected) == 0 {
 		return nil
 	}
-	names := c.Units.Order.Names(cut)
+	names := observed.Units.Order.Names(disconnected)
 	return fault.New(fault.Refused, "without %s, %s would have no connection to the other validators",
-		fault.Names(c.Units.Order.Names(leaving)), fault.Names(names)).
+		fault.Names(observed.Units.Order.Names(leaving)), fault.Names(names)).
 		Hint("%s", dependentsHint(names))
 }
 
-// reachAfterRemoval returns the strongest connected group without the leaving nodes. It also returns the leaving
+// groupAfterRemoval returns the strongest connected group without the leaving nodes. It also returns the leaving
 // nodes that are ready but have not reported their peers. If there are any, all unmanaged peers are ignored,
 // because each could be such a node.
-func reachAfterRemoval(c *census.Census, leaving roster.Ordinals) (after connectedGroup, unreported roster.Ordinals) {
-	unreported = slices.DeleteFunc(slices.Clone(leaving), func(o int) bool {
-		_, reported := c.Mesh[o]
-		return reported || !workload.Ready(c.Units.Each[o].Pod)
+func reachAfterRemoval(observed *census.Census, leaving roster.Ordinals) (after connectedGroup, unreported roster.Ordinals) {
+	unreported = slices.DeleteFunc(slices.Clone(leaving), func(ordinal int) bool {
+		_, reported := observed.Mesh[ordinal]
+		return reported || !workload.Ready(observed.Units.Each[ordinal].Pod)
 	})
-	known := *c
+	known := *observed
 	if len(unreported) > 0 && !control.Disabled("unreported-relay") {
-		known.Mesh = c.Mesh.Identified()
+		known.Mesh = observed.Mesh.Identified()
 	}
 	return strongestGroup(&known, mesh.OutsideConnected, leaving), unreported
 }
 
-// Redial returns a validator whose restart may resolve a DependentsError, or nil. A restarted node resolves and
-// dials its peers again. tried counts each validator's earlier restarts for this purpose, and most is their limit.
-func Redial(n *v1alpha1.ValidatorNetwork, c *census.Census, refusal error, tried map[int]int, most int) *census.Validator {
+// NextRestartToReconnect returns a validator whose restart may resolve a DependentsError, or nil. A restarted node
+// resolves and dials its peers again. attempts counts each validator's earlier restarts for this purpose, by ordinal,
+// and maxAttempts is the limit.
+func Redial(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, refusal error, attempts map[int]int, maxAttempts int) *census.Validator {
 	var cause *DependentsError
 	if !errors.As(refusal, &cause) {
 		return nil
 	}
 	dependents := slices.Clone(cause.Dependents)
-	slices.SortStableFunc(dependents, func(a, b int) int { return cmp.Compare(tried[a], tried[b]) })
-	for _, o := range dependents {
-		unit := c.Units.Each[o]
-		if tried[o] < most && unit.CanCreate(unit.Revision) &&
-			!c.Units.Unpins(o, unit.Revision) && RefuseRestart(n, c, o) == nil {
-			return c.Get(o)
+	slices.SortStableFunc(dependents, func(a, b int) int { return cmp.Compare(attempts[a], attempts[b]) })
+	for _, ordinal := range dependents {
+		state := observed.Units.Each[ordinal]
+		if attempts[ordinal] < maxAttempts && state.CanCreate(state.Revision) &&
+			!observed.Units.Unpins(ordinal, state.Revision) && RefuseRestart(vnet, observed, ordinal) == nil {
+			return observed.Get(ordinal)
 		}
 	}
 	return nil
 }
 
-// CutOff returns the groups that cannot be contributing to blocks: they have no peer outside the
-// group, and too little power to decide alone. power has the validators' voting power by ordinal.
-func CutOff(order roster.Order, m mesh.Mesh, power map[int]int64, total int64) (groups []roster.Ordinals) {
-	for _, g := range m.OnceSynced().Groups(mesh.OutsideConnected) {
-		within := quorum.Power{Total: total}
-		for _, o := range order.ValidatorsOf(g.Ordinals) {
-			within.Live += power[o]
+// IsolatedGroups returns the groups of nodes that cannot be contributing to blocks: a group has no peer outside itself,
+// and too little power to commit blocks alone. power has the validators' voting power by ordinal.
+func CutOff(order roster.Order, connections mesh.Mesh, power map[int]int64, total int64) (groups []roster.Ordinals) {
+	for _, group := range connections.OnceSynced().Groups(mesh.OutsideConnected) {
+		groupPower := quorum.Power{Total: total}
+		for _, ordinal := range order.ValidatorsOf(group.Ordinals) {
+			groupPower.Live += power[ordinal]
 		}
-		if !g.Outside && !within.OK() {
-			groups = append(groups, g.Ordinals)
+		if !group.Outside && !groupPower.OK() {
+			groups = append(groups, group.Ordinals)
 		}
 	}
 	slices.SortStableFunc(groups, func(a, b roster.Ordinals) int { return cmp.Compare(len(a), len(b)) })

@@ -8,17 +8,18 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// CosmovisorAdvice is the check that is left to the user, because Rollcall cannot read Cosmovisor's directory.
+// CosmovisorAdvice asks the user to check for the new binary, because Rollcall cannot read Cosmovisor's directory.
 const CosmovisorAdvice = "make sure that Cosmovisor has the new binary on every node"
 
-// UnconfirmedCosmovisor is the warning for an upgrade without a new image, if DAEMON_NAME is the only sign of
+// UnconfirmedCosmovisorWarning is the warning for an upgrade without a new image, if DAEMON_NAME is the only sign of
 // Cosmovisor.
 const UnconfirmedCosmovisor = "the upgrade has no new image, and only DAEMON_NAME suggests that Cosmovisor runs; if it does, set spec.workload.cosmovisor to true; otherwise specify the image, or the nodes stay halted"
 
-// CosmovisorWarnings returns the warning for a plan that gives these nodes a new binary; none if no
-// node runs Cosmovisor. Charts often copy the image's binary to the volume only at the first start.
-func CosmovisorWarnings(u *workload.Units, nodes roster.Ordinals) []remedy.Advice {
-	if !slices.ContainsFunc(nodes, func(o int) bool { return u.Each[o].Switches }) {
+// CosmovisorWarnings returns the warning that a new image may not replace the binary that Cosmovisor runs. Charts often
+// copy the image's binary to the volume only at the first start. The result is nil if none of the nodes runs
+// Cosmovisor.
+func CosmovisorWarnings(states *workload.Units, nodes roster.Ordinals) []remedy.Advice {
+	if !slices.ContainsFunc(nodes, func(ordinal int) bool { return states.Each[ordinal].Switches }) {
 		return nil
 	}
 	return []remedy.Advice{

@@ -5,21 +5,21 @@ import (
 	"strings"
 )
 
-// Count formats a number with a noun in the singular or plural: "1 pod", "2 pods".
-func Count(n int, one string) string {
+// CountNoun formats a number with a noun in the singular or plural: "1 pod", "2 pods".
+func Count(count int, singular string) string {
 	switch {
-	case n == 1:
-		return "1 " + one
-	case strings.HasSuffix(one, "ch"):
-		return fmt.Sprintf("%d %ses", n, one)
+	case count == 1:
+		return "1 " + singular
+	case strings.HasSuffix(singular, "ch"):
+		return fmt.Sprintf("%d %ses", count, singular)
 	}
-	return fmt.Sprintf("%d %ss", n, one)
+	return fmt.Sprintf("%d %ss", count, singular)
 }
 
-// CountAre is like Count, and adds the verb: "1 pod is", "2 pods are".
-func CountAre(n int, one string) string {
-	if n == 1 {
-		return Count(n, one) + " is"
+// CountNounWithVerb is like CountNoun, and adds the verb: "1 pod is", "2 pods are".
+func CountAre(count int, singular string) string {
+	if count == 1 {
+		return Count(count, singular) + " is"
 	}
-	return Count(n, one) + " are"
+	return Count(count, singular) + " are"
 }

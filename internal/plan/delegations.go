@@ -13,27 +13,27 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Delegation is the stake of other accounts with a validator that leaves.
+// Delegation is the total stake that other accounts have delegated to a validator that is being removed.
 type Delegation struct {
 	Validator string `json:"validator"`
 	Amount    string `json:"amount"` // with its denomination
 }
 
-// Removed returns the validators whose removal affects delegators. It omits tombstoned validators, whose
-// delegators have already stopped earning rewards.
-func Removed(c *census.Census, wanted roster.Ordinals) []census.Validator {
-	return slices.DeleteFunc(Leaving(c, wanted), func(v census.Validator) bool { return v.Record.Status == chain.Tombstoned })
+// LeavingWithDelegators returns the validators outside desired whose removal affects delegators. It omits tombstoned
+// validators, whose delegators have already stopped earning rewards.
+func Removed(observed *census.Census, desired roster.Ordinals) []census.Validator {
+	return slices.DeleteFunc(Leaving(observed, desired), func(validator census.Validator) bool { return validator.Record.Status == chain.Tombstoned })
 }
 
-// ProtectDelegations returns an error if the network protects delegations, and a run that the user
-// has not confirmed would remove a validator.
-func ProtectDelegations(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals, confirmed bool) error {
-	if !n.Spec.Safety.ProtectDelegations || confirmed || control.Disabled("protect-delegations") {
+// CheckDelegationsProtected returns an error if spec.safety.protectDelegations is set, and scaling to the desired
+// validators would remove a validator. If confirmed is true, the user has accepted that, and the result is nil.
+func ProtectDelegations(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desired roster.Ordinals, confirmed bool) error {
+	if !vnet.Spec.Safety.ProtectDelegations || confirmed || control.Disabled("protect-delegations") {
 		return nil
 	}
 	var titles []string
-	for _, v := range Removed(c, wanted) {
-		titles = append(titles, c.Title(v.Ordinal))
+	for _, validator := range Removed(observed, desired) {
+		titles = append(titles, observed.Title(validator.Ordinal))
 	}
 	if titles == nil {
 		return nil

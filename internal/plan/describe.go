@@ -9,14 +9,16 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
+// This file has the headings and the one-line summaries with which each operation's plan is printed.
+
 // description is how the plans of one operation are presented.
 type description struct {
 	heading func(io.Writer, *Plan)
 	summary func(*Plan) string
 }
 
-// descriptions has the operations with their own wording. Operations that add or remove validators share a
-// default.
+// descriptions has the wording by operation name. Operations that add or remove validators are not listed, because they
+// share a default wording.
 var descriptions = map[string]description{
 	operation.Upgrade: {
 		heading: func(w io.Writer, p *Plan) { p.Rolling.Upgrade.write(w, p) },
@@ -78,9 +80,10 @@ func (p *Plan) writeLine(w io.Writer, what string) {
 
 func (p *Plan) changed() string { return Count(len(p.Changes), p.noun()) }
 
-// noun returns "node" if the plan changes a node other than a validator's first, and otherwise "validator".
+// nodeNoun returns "validator" if the plan changes only the validators' primary nodes. It returns "node" if the plan
+// also changes a non-validator node, or an additional node that shares a validator's remote signer.
 func (p *Plan) noun() string {
-	if slices.ContainsFunc(p.Changes, func(c Change) bool { return roster.IsFurther(c.Ordinal) }) {
+	if slices.ContainsFunc(p.Changes, func(auth Change) bool { return roster.IsFurther(auth.Ordinal) }) {
 		return "node"
 	}
 	return "validator"

@@ -9,35 +9,36 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census/domains"
 )
 
-// shownDomains limits how many failure domains of each kind a plan lists, because the plan must fit into a
+// maxShownDomains limits how many failure domains of each kind a plan lists, because the plan must fit into a
 // workflow step's output.
 const shownDomains = 8
 
-// Forecast is the distribution of the voting power after a plan.
+// DomainForecast shows how the voting power will be distributed over one kind of failure domain after a plan. A failure
+// domain is a Kubernetes node, a zone or a cluster: its validators can fail together.
 type Forecast struct {
 	domains.Spread
 	Verdict string `json:"verdict"`
 }
 
-// Predict adds the failure domains of the resulting consensus set to the plan. It omits a kind of
-// which no domain is known.
+// AddDomainForecasts adds a DomainForecast to the plan for each kind of failure domain. after is the consensus set once
+// the plan is complete. A kind is omitted if no validator's domain of that kind is known.
 func (p *Plan) Predict(after domains.Set) {
-	for _, s := range after.Spreads() {
-		if !s.Located() {
+	for _, distribution := range after.Spreads() {
+		if !distribution.Located() {
 			continue
 		}
-		f := Forecast{s.Largest(shownDomains), s.Verdict()}
-		f.Unlocated.Validators = nil
-		for i := range f.Domains {
-			f.Domains[i].Validators = nil
+		forecast := Forecast{distribution.Largest(shownDomains), distribution.Verdict()}
+		forecast.Unlocated.Validators = nil
+		for i := range forecast.Domains {
+			forecast.Domains[i].Validators = nil
 		}
-		p.Domains = append(p.Domains, f)
+		p.Domains = append(p.Domains, forecast)
 	}
 }
 
 func (f Forecast) write(w io.Writer) {
-	// If the network has only one domain, as a devnet does, the plan does not cause that risk. The status and
-	// doctor commands report it.
+	// If all validators are in one domain, as on a devnet, the plan is not the cause of that risk. So print no warning
+	// here; the status and doctor commands report the risk.
 	if f.confined() {
 		fmt.Fprintf(w, "Placement: all scheduled validators share %s %s\n", domains.Noun(f.Kind), f.Domains[0].Name)
 		return
@@ -58,8 +59,8 @@ func (f Forecast) write(w io.Writer) {
 	fmt.Fprintf(w, "Voting power by %s afterwards: %s\n  %s\n", domains.Noun(f.Kind), strings.Join(parts, ", "), f.Verdict)
 }
 
-// confined reports whether one domain has all validators. A pod without a Kubernetes node is not
-// scheduled yet, but a pod without a known zone may run in any zone.
+// isSingleDomain reports whether one domain has all validators. A pod whose Kubernetes node is unknown is ignored,
+// because it is not scheduled yet. A pod whose zone is unknown is not ignored, because it may run in another zone.
 func (f Forecast) confined() bool {
 	return len(f.Domains) == 1 && f.External == 0 &&
 		(f.Unlocated.Power == 0 || f.Kind == v1alpha1.DomainNode)

@@ -22,129 +22,137 @@ import (
 const redialTime = 30 * time.Second
 
 // RunningFollowers returns the followers whose pods Rollcall can restart.
-func RunningFollowers(u *workload.Units) roster.Ordinals {
-	return slices.DeleteFunc(u.Order.Followers(), func(o int) bool { return !u.Each[o].Asked || u.Order.WatchOnly(o) })
+func RunningFollowers(states *workload.Units) roster.Ordinals {
+	return slices.DeleteFunc(states.Order.Followers(),
+		func(ordinal int) bool { return !states.Each[ordinal].Asked || states.Order.WatchOnly(ordinal) })
 }
 
-// RefuseMisfit returns an error for a node that is listed as a follower, but has a stake or serves another chain.
-func RefuseMisfit(n *v1alpha1.ValidatorNetwork, c *census.Census, v census.Validator) error {
-	reason, why := c.Misfit(v)
+// RequireValidFollower returns an error for a node that is listed as a follower, but has a stake or serves another
+// chain.
+func RefuseMisfit(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, follower census.Validator) error {
+	reason, cause := observed.Misfit(follower)
 	if reason == "" {
 		return nil
 	}
-	return fault.New(fault.Refused, "%s is not restarted", c.Title(v.Ordinal)).Because("%s", why).Hint("%s", c.Finding(n, v).Next())
+	return fault.New(fault.Refused, "%s is not restarted", observed.Title(follower.Ordinal)).Because("%s",
+		cause).Hint("%s", observed.Finding(vnet, follower).Next())
 }
 
-// nextFollower selects the next restart once only followers are left. They restart one at a time: failed ones
-// first, and those on which validators depend last.
+// nextFollower selects the next follower to restart, once no validator is left to restart. Followers restart one at a
+// time. Failed followers go first, and the followers on which validators depend go last.
+//
+// If no follower may restart yet, waitFor describes what to wait for, or refusal is the error.
 func nextFollower(
-	n *v1alpha1.ValidatorNetwork, c *census.Census, left roster.Ordinals,
+	vnet *v1alpha1.ValidatorNetwork, observed *census.Census, remaining roster.Ordinals,
 ) (batch []census.Validator, waitFor string, refusal error) {
-	due := slices.DeleteFunc(c.Followers(), func(v census.Validator) bool { return !left.Has(v.Ordinal) })
-	if len(due) == 0 {
+	candidates := slices.DeleteFunc(observed.Followers(), func(follower census.Validator) bool { return !remaining.Has(follower.Ordinal) })
+	if len(candidates) == 0 {
 		return nil, "", nil
 	}
-	for _, serves := range []bool{false, true} {
-		for _, v := range due {
-			if c.Serves(v) == serves &&
-				(len(Dependents(c, v)) == 0 && mayRestartNonSigning(c, v) || control.Disabled("last-sentry")) {
-				return []census.Validator{v}, "", nil
+	for _, isWorking := range []bool{false, true} {
+		for _, follower := range candidates {
+			if observed.Serves(follower) == isWorking &&
+				(len(Dependents(observed, follower)) == 0 && mayRestartNonSigning(observed, follower) || control.Disabled("last-sentry")) {
+				return []census.Validator{follower}, "", nil
 			}
 		}
 	}
-	waitFor, refusal = refuseLastSentry(n, c, due[0])
+	waitFor, refusal = refuseLastSentry(vnet, observed, candidates[0])
 	if waitFor != "" || refusal != nil {
 		return nil, waitFor, refusal
 	}
-	return due[:1], "", nil
+	return candidates[:1], "", nil
 }
 
-// refuseLastSentry applies the rules of a validator's restart to the validators behind a follower.
-func refuseLastSentry(n *v1alpha1.ValidatorNetwork, c *census.Census, v census.Validator) (waitFor string, refusal error) {
-	for _, other := range c.Followers() {
-		if other.Ordinal != v.Ordinal && c.Serves(other) && c.Taken.Sub(workload.Started(other.Pod)) < redialTime {
-			return "the validators to connect to " + c.Title(other.Ordinal), nil
+// checkLastSentry checks the restart of a follower that is the only connection of some validators. It applies the
+// rules for restarting those validators, because they will miss blocks too.
+func refuseLastSentry(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, sentry census.Validator) (waitFor string, refusal error) {
+	for _, other := range observed.Followers() {
+		if other.Ordinal != sentry.Ordinal && observed.Serves(other) && observed.Taken.Sub(workload.Started(other.Pod)) < redialTime {
+			return "the validators to connect to " + observed.Title(other.Ordinal), nil
 		}
 	}
-	var behind []census.Validator
-	dependents := Dependents(c, v)
-	for _, member := range oneNodeEach(c, nil) {
-		if dependents.Has(c.Units.Order.ValidatorOf(member.Ordinal)) {
-			behind = append(behind, member)
-		} else if member.Member != nil && !dependable(c, member) {
-			return c.Title(member.Ordinal) + " to sign from a ready pod: other validators depend on " + c.Title(v.Ordinal), nil
+	var cutOff []census.Validator
+	dependents := Dependents(observed, sentry)
+	for _, member := range oneNodeEach(observed, nil) {
+		if dependents.Has(observed.Units.Order.ValidatorOf(member.Ordinal)) {
+			cutOff = append(cutOff, member)
+		} else if member.Member != nil && !dependable(observed, member) {
+			return observed.Title(member.Ordinal) + " to sign from a ready pod: other validators depend on " + observed.Title(sentry.Ordinal), nil
 		}
 	}
 	switch {
-	case pausesChain(c, v):
-		return "", refusePause(c, v).Hint("%s", anotherSentry(c, dependents))
-	case !staysConnected(c, v):
-		return "", refuseDisconnect(c, v)
-	case mayStop(n, c, behind) < len(behind):
+	case pausesChain(observed, sentry):
+		return "", refusePause(observed, sentry).Hint("%s", anotherSentry(observed, dependents))
+	case !staysConnected(observed, sentry):
+		return "", refuseDisconnect(observed, sentry)
+	case mayStop(vnet, observed, cutOff) < len(cutOff):
 		return "", fault.New(fault.Refused, "%s is not restarted, because the chain cannot spare %s, which have no other connection",
-			c.Title(v.Ordinal), fault.Names(c.Units.Order.Names(dependents))).
-			Hint("%s", anotherSentry(c, dependents))
+			observed.Title(sentry.Ordinal), fault.Names(observed.Units.Order.Names(dependents))).
+			Hint("%s", anotherSentry(observed, dependents))
 	}
 	return "", nil
 }
 
-// pausesChain reports whether a quorum of signing validators is known to be connected only through a follower.
-func pausesChain(c *census.Census, v census.Validator) bool {
-	return v.Follower() && !c.Halted() &&
-		staysConnected(c) && !staysConnected(c, v)
+// pausesChain reports whether a node is a follower through which alone a quorum of signing validators is connected.
+func pausesChain(observed *census.Census, node census.Validator) bool {
+	return node.Follower() && !observed.Halted() &&
+		staysConnected(observed) && !staysConnected(observed, node)
 }
 
-func anotherSentry(c *census.Census, dependents roster.Ordinals) remedy.Advice {
+func anotherSentry(observed *census.Census, dependents roster.Ordinals) remedy.Advice {
 	return remedy.New("repair or add another sentry, list it in the validators' p2p.persistent_peers, and restart them first: %s",
-		remedy.Roll(c.Units.Order.Names(dependents)...))
+		remedy.Roll(observed.Units.Order.Names(dependents)...))
 }
 
-// RefuseLongOutage refuses to stop a follower for an unknown time while validators depend on it.
-func RefuseLongOutage(c *census.Census, v census.Validator) error {
-	if !v.Follower() || c.Halted() {
+// CheckFollowerCanStayDown returns an error if validators depend on a follower that is about to stop for an unknown
+// time.
+func RefuseLongOutage(observed *census.Census, node census.Validator) error {
+	if !node.Follower() || observed.Halted() {
 		return nil
 	}
-	dependents := Dependents(c, v)
+	dependents := Dependents(observed, node)
 	if len(dependents) == 0 {
-		return RefuseRelay(c, v)
+		return RefuseRelay(observed, node)
 	}
 	return fault.New(fault.Refused, "%s would miss blocks until %s has synced again",
-		fault.Names(c.Units.Order.Names(dependents)), c.Title(v.Ordinal)).
-		Because("no other connection to the chain is known").Hint("%s", anotherSentry(c, dependents))
+		fault.Names(observed.Units.Order.Names(dependents)), observed.Title(node.Ordinal)).
+		Because("no other connection to the chain is known").Hint("%s", anotherSentry(observed, dependents))
 }
 
-// withoutSilentSentries returns the connections on which the restart of a follower may rely. A follower that
-// runs and does not respond has no known ID, so any unknown peer of a validator may be that node.
-func withoutSilentSentries(c *census.Census) mesh.Mesh {
-	silent := func(v census.Validator) bool {
-		_, reported := c.Mesh[v.Ordinal]
-		return !reported && workload.NodeStatus(v.Pod).State.Running != nil
+// meshWithoutUnreachableSentries returns the connections on which the restart of a follower may rely. A follower that
+// runs but is unreachable has no known ID, so any unknown peer of a validator may be that follower. If there is such a
+// follower, the validators' unknown peers are left out.
+func withoutSilentSentries(observed *census.Census) mesh.Mesh {
+	isUnreachable := func(validator census.Validator) bool {
+		_, reported := observed.Mesh[validator.Ordinal]
+		return !reported && workload.NodeStatus(validator.Pod).State.Running != nil
 	}
-	if !slices.ContainsFunc(c.Followers(), silent) {
-		return c.Mesh
+	if !slices.ContainsFunc(observed.Followers(), isUnreachable) {
+		return observed.Mesh
 	}
-	known := c.Mesh.Identified()
-	for o, node := range c.Mesh {
-		if roster.IsFollower(o) {
-			known[o] = node
+	known := observed.Mesh.Identified()
+	for ordinal, node := range observed.Mesh {
+		if roster.IsFollower(ordinal) {
+			known[ordinal] = node
 		}
 	}
 	return known
 }
 
-// In returns a copy of a recorded rolling restart with the followers' current ordinals, which change when the
-// spec's list is edited. r may be nil.
+// WithCurrentOrdinals returns a copy of a recorded rolling restart with the followers' current ordinals. Those ordinals
+// change when spec.workload.followers is edited, so the followers are looked up by name. r may be nil.
 func (r *Rolling) In(order roster.Order) *Rolling {
 	if r == nil {
 		return nil
 	}
-	now := *r
-	now.Ordinals = slices.Clone(roster.WithoutFollowers(r.Ordinals))
-	for _, o := range order.Followers() {
-		// A plan that is too long for the status has no names.
-		if slices.Contains(r.Followers, order.Name(o)) || len(r.Followers) == 0 && r.Ordinals.Has(o) {
-			now.Ordinals = append(now.Ordinals, o)
+	updated := *r
+	updated.Ordinals = slices.Clone(roster.WithoutFollowers(r.Ordinals))
+	for _, ordinal := range order.Followers() {
+		// A plan that was too long for the status was recorded without names. Its ordinals are then used as they are.
+		if slices.Contains(r.Followers, order.Name(ordinal)) || len(r.Followers) == 0 && r.Ordinals.Has(ordinal) {
+			updated.Ordinals = append(updated.Ordinals, ordinal)
 		}
 	}
-	return &now
+	return &updated
 }

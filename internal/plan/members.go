@@ -12,61 +12,65 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Holders returns the validators that have a stake or are in the consensus set, and are not
-// retired. A tombstoned validator is left out, because its record remains after it has left.
-func Holders(c *census.Census) (holders roster.Ordinals) {
-	for _, v := range c.Validators {
-		staked := v.Staked() && v.Record.Status != chain.Tombstoned
-		if (staked || v.Member != nil || v.Elsewhere()) &&
-			!c.Units.Order.IsRetired(v.Ordinal) {
-			holders = append(holders, v.Ordinal)
+// A network's desired count selects the first validators in a fixed order. Before the first operation has recorded
+// status.members, that order may not match who has a stake on the chain. This file detects such a mismatch before it
+// moves any stake.
+
+// StakedValidators returns the validators that have a stake or are in the consensus set, except those in spec.retired. A
+// tombstoned validator does not count as staked, because its staking record remains after it has left.
+func Holders(observed *census.Census) (ordinals roster.Ordinals) {
+	for _, validator := range observed.Validators {
+		staked := validator.Staked() && validator.Record.Status != chain.Tombstoned
+		if (staked || validator.Member != nil || validator.Elsewhere()) &&
+			!observed.Units.Order.IsRetired(validator.Ordinal) {
+			ordinals = append(ordinals, validator.Ordinal)
 		}
 	}
-	return holders
+	return ordinals
 }
 
-// Contradiction returns an error if status.members is not recorded yet, and a staked validator comes after an
-// unstaked one in the network's order. A count selects the first validators in that order, so it would stake the
-// one and unstake the other.
-func Contradiction(c *census.Census) *fault.Error {
-	order, holders := c.Units.Order, Holders(c)
-	if order.HasMembers() || len(holders) == 0 || control.Disabled("order-matches-chain") {
+// CheckOrderMatchesChain returns an error if status.members is not recorded yet, and a staked validator comes after an
+// unstaked validator in the network's order. For example, if only validators 0 and 2 have a stake, a count of 2 selects
+// 0 and 1. Applying that count would stake 1 and unstake 2.
+func Contradiction(observed *census.Census) *fault.Error {
+	order, staked := observed.Units.Order, Holders(observed)
+	if order.HasMembers() || len(staked) == 0 || control.Disabled("order-matches-chain") {
 		return nil
 	}
-	last := holders[len(holders)-1]
-	unstaked := slices.DeleteFunc(order.Listed().And(c.Units.Asked()).Below(last).Without(holders), func(o int) bool {
-		v := c.Get(o)
-		return order.IsRetired(o) || v != nil && v.Record.Status == chain.Tombstoned
+	lastStaked := staked[len(staked)-1]
+	unstaked := slices.DeleteFunc(order.Listed().And(observed.Units.Asked()).Below(lastStaked).Without(staked), func(ordinal int) bool {
+		validator := observed.Get(ordinal)
+		return order.IsRetired(ordinal) || validator != nil && validator.Record.Status == chain.Tombstoned
 	})
 	if len(unstaked) == 0 {
 		return nil
 	}
 	names := strings.Join(order.Names(unstaked), ", ")
 	err := fault.New(fault.Refused, "the order of the validators contradicts the chain: %s has a stake but follows %s, without a stake",
-		order.Name(last), names)
-	fix := "add " + names + " to spec.retired and set the count to"
+		order.Name(lastStaked), names)
+	advice := "add " + names + " to spec.retired and set the count to"
 	if order.Named() {
-		fix = "move " + names + " after " + order.Name(last) + " in spec.workload.names and set the count to"
+		advice = "move " + names + " after " + order.Name(lastStaked) + " in spec.workload.names and set the count to"
 	}
-	return err.Hint("%s %d; or stake all of them with: %s", fix, len(holders), remedy.Scale(len(holders)+len(unstaked)))
+	return err.Hint("%s %d; or stake all of them with: %s", advice, len(staked), remedy.Scale(len(staked)+len(unstaked)))
 }
 
 // CheckFirstPlan returns an error if a network's first operation, before status.members is recorded, would move a
-// validator's stake by accident. explicit is true if the count was given as a parameter. In order, the validators
-// that the operation removes by name are already retired.
-func CheckFirstPlan(c *census.Census, order roster.Order, wanted roster.Ordinals, explicit bool) error {
+// validator's stake by accident. countIsExplicit is true if the user gave the count as a parameter. The argument order
+// must already list as retired the validators that the operation removes by name.
+func CheckFirstPlan(observed *census.Census, order roster.Order, desired roster.Ordinals, countIsExplicit bool) error {
 	if order.HasMembers() {
 		return nil
 	}
-	holders := Holders(c)
-	dropped := slices.DeleteFunc(holders.Without(wanted), order.IsRetired)
-	if err := Contradiction(c); err != nil && (!explicit || len(dropped) > 0) {
+	staked := Holders(observed)
+	toUnstake := slices.DeleteFunc(staked.Without(desired), order.IsRetired)
+	if err := Contradiction(observed); err != nil && (!countIsExplicit || len(toUnstake) > 0) {
 		return err
 	}
-	if !explicit && len(dropped) > 0 && slices.ContainsFunc(holders, order.IsRetired) {
+	if !countIsExplicit && len(toUnstake) > 0 && slices.ContainsFunc(staked, order.IsRetired) {
 		return fault.New(fault.Refused, "this run would also unstake %s: %d validators have a stake, more than the network's count",
-			strings.Join(order.Names(dropped), ", "), len(holders)).
-			Hint("accept the current validators first with: %s", remedy.Scale(len(holders)))
+			strings.Join(order.Names(toUnstake), ", "), len(staked)).
+			Hint("accept the current validators first with: %s", remedy.Scale(len(staked)))
 	}
 	return nil
 }

@@ -12,39 +12,41 @@ import (
 // MakeMove plans the move of a validator to another cluster. It returns an error if the downtime would halt the
 // chain or get the validator jailed. This applies with a remote signer too, because its connection to the new node
 // can only be checked after the old node has stopped.
-func MakeMove(n *v1alpha1.ValidatorNetwork, c *census.Census, m Moving, old Old) (*Plan, error) {
-	v, after := c.Get(m.Ordinal), c.Power
-	if stops := c.Units.Order.Cluster(m.Ordinal) != m.To; stops && c.Voting(*v) {
-		if err := refuseDowntime(n, c, v, old.MayMiss, handoverBlocks(n, c), "a move"); err != nil {
+func MakeMove(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, handover Moving, previous Old) (*Plan, error) {
+	validator, duringMove := observed.Get(handover.Ordinal), observed.Power
+	if changesCluster := observed.Units.Order.Cluster(handover.Ordinal) != handover.To; changesCluster && observed.Voting(*validator) {
+		if err := refuseDowntime(vnet, observed, validator, previous.MayMiss, handoverBlocks(vnet, observed), "a move"); err != nil {
 			return nil, err
 		}
-		if !old.Remote && c.Alive(v.Identity.Address) {
-			after.Live -= v.Power()
+		if !previous.Remote && observed.Alive(validator.Identity.Address) {
+			duringMove.Live -= validator.Power()
 		}
 	}
 	p := &Plan{
 		Operation: operation.Handover,
-		Wanted:    c.Running(),
-		Replicas:  c.Running(),
-		Height:    c.Height,
-		Interval:  c.Interval.Round(time.Millisecond).String(),
-		Moving:    &m,
+		Wanted:    observed.Running(),
+		Replicas:  observed.Running(),
+		Height:    observed.Height,
+		Interval:  observed.Interval.Round(time.Millisecond).String(),
+		Moving:    &handover,
 	}
-	p.addChange(c, *v, "move to "+m.To, v.Power())
-	p.addBatch(c, []census.Validator{*v}, c.Power, after, c.Power)
+	p.addChange(observed, *validator, "move to "+handover.To, validator.Power())
+	p.addBatch(observed, []census.Validator{*validator}, observed.Power, duringMove, observed.Power)
 	return p, nil
 }
 
-// RefusePlacement refuses a move that breaks spec.safety.survive. after has the validator's new pod.
-func RefusePlacement(n *v1alpha1.ValidatorNetwork, before, after *census.Census) error {
-	if n.Spec.Safety.Survive == "" {
+// CheckMovePlacement returns an error if, after a move to another cluster, the chain would no longer survive the loss of
+// one failure domain, as spec.safety.survive requires. before is the observed state now, and after is that state with
+// the validator's new pod.
+func RefusePlacement(vnet *v1alpha1.ValidatorNetwork, before, after *census.Census) error {
+	if vnet.Spec.Safety.Survive == "" {
 		return nil
 	}
-	return Membership{Network: n, Census: before}.refuse(after.UsualPlacement(), remedy.Text("choose another cluster"))
+	return Membership{Network: vnet, Census: before}.refuse(after.UsualPlacement(), remedy.Text("choose another cluster"))
 }
 
-// mayTakeKey reports whether a stalled move can continue: its Secret now has the key, and no process signs with
-// that key.
-func mayTakeKey(c *census.Census, v *census.Validator) bool {
-	return v.KeySupplied && !c.SignedLately(v.Identity.Address)
+// canResumeMove reports whether a stalled move to another cluster can continue: the user has put the key into the new
+// Secret, and no process signs with that key.
+func mayTakeKey(observed *census.Census, validator *census.Validator) bool {
+	return validator.KeySupplied && !observed.SignedLately(validator.Identity.Address)
 }

@@ -16,27 +16,28 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file has the rules for a validator with a third of the voting power or more. The chain
-// produces no block while it restarts, so that restart needs a user's consent.
+// This file has the rules for restarting a validator with a third of the voting power or more. The chain produces no
+// block during that restart. This is called a pause, and needs the user's consent with --allow-pause.
 
 // Pause describes the restarts of a plan during which the chain produces no blocks.
 type Pause struct {
 	Validators []string `json:"validators"`
-	// Each is the expected duration of one pause.
+	// Duration is the expected duration of one pause.
 	Each string `json:"each"`
 }
 
-// PauseOf returns the pauses that the restarts of validators cause; nil if the chain can spare each.
-func PauseOf(n *v1alpha1.ValidatorNetwork, c *census.Census, ordinals roster.Ordinals) *Pause {
-	needed := Indispensable(c, ordinals)
+// PauseOf returns the pauses that restarting the given nodes would cause; nil if the chain can continue without each of
+// them.
+func PauseOf(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, ordinals roster.Ordinals) *Pause {
+	needed := Indispensable(observed, ordinals)
 	if len(needed) == 0 {
 		return nil
 	}
-	each := RestartTime(n)
-	for _, v := range needed {
-		each = max(each, LeastOutage(n, v.Pod))
+	longest := RestartTime(vnet)
+	for _, validator := range needed {
+		longest = max(longest, LeastOutage(vnet, validator.Pod))
 	}
-	return &Pause{Validators: c.Units.Order.Names(ordinalsOf(needed)), Each: each.String()}
+	return &Pause{Validators: observed.Units.Order.Names(ordinalsOf(needed)), Each: longest.String()}
 }
 
 func (p *Pause) write(w io.Writer) {
@@ -44,22 +45,22 @@ func (p *Pause) write(w io.Writer) {
 		p.Each, strings.Join(p.Validators, ", "))
 }
 
-// Indispensable returns the given signing validators without which the others have no quorum, even if all of them
-// sign. If the peer connections were read, it also returns the followers (nodes without a stake) that are the
-// quorum's only connection.
-func Indispensable(c *census.Census, ordinals roster.Ordinals) (found []census.Validator) {
-	for _, v := range c.Nodes() {
-		if ordinals.Has(v.Ordinal) &&
-			(!powerless(c, v) && indispensable(c.Power, v) && c.Alive(v.Identity.Address) ||
-				pausesChain(c, v)) {
-			found = append(found, v)
+// NeededForQuorum returns those of the given validators that sign, and without which the others have no quorum even if
+// all of them sign. If the peer connections were read, it also returns each given follower (a non-validator node) that
+// is the quorum's only connection.
+func Indispensable(observed *census.Census, ordinals roster.Ordinals) (found []census.Validator) {
+	for _, node := range observed.Nodes() {
+		if ordinals.Has(node.Ordinal) &&
+			(!powerless(observed, node) && indispensable(observed.Power, node) && observed.Alive(node.Identity.Address) ||
+				pausesChain(observed, node)) {
+			found = append(found, node)
 		}
 	}
 	return found
 }
 
-func indispensable(p quorum.Power, v census.Validator) bool {
-	return !quorum.Power{Total: p.Total, Live: p.Total - v.Power()}.OK()
+func indispensable(p quorum.Power, validator census.Validator) bool {
+	return !quorum.Power{Total: p.Total, Live: p.Total - validator.Power()}.OK()
 }
 
 // pauseError is the cause of a refusal that the user can override with --allow-pause.
@@ -75,48 +76,50 @@ func (e *pauseError) Error() string {
 	return e.title + " has a third of the voting power or more"
 }
 
-// refusePause leaves the hint to its caller, because only some operations accept a pause.
-func refusePause(c *census.Census, v census.Validator) *fault.Error {
-	return fault.New(fault.Refused, "%s", wouldHalt(c, v)).Because("%w", &pauseError{v.Ordinal, c.Title(v.Ordinal)})
+// pauseRefusal returns the error for a restart that would pause the chain. The caller adds the advice, because only some
+// operations accept a pause.
+func refusePause(observed *census.Census, validator census.Validator) *fault.Error {
+	return fault.New(fault.Refused, "%s", wouldHalt(observed, validator)).Because("%w",
+		&pauseError{validator.Ordinal, observed.Title(validator.Ordinal)})
 }
 
-// RefuseIndispensable returns an error if restarting any of the given nodes would pause the chain. The hint
+// RequireNoPause returns an error if restarting any of the given nodes would pause the chain. The error's advice
 // suggests command, which accepts the pause.
-func RefuseIndispensable(c *census.Census, ordinals roster.Ordinals, command remedy.Command) error {
-	needed := Indispensable(c, ordinals)
+func RefuseIndispensable(observed *census.Census, ordinals roster.Ordinals, command remedy.Command) error {
+	needed := Indispensable(observed, ordinals)
 	if len(needed) == 0 {
 		return nil
 	}
 	if needed[0].Follower() {
-		return refusePause(c, needed[0]).
+		return refusePause(observed, needed[0]).
 			Hint("repair or add another sentry first; or, to accept that blocks pause during its restart, run: %s", command)
 	}
-	return refusePause(c, needed[0]).Hint("to accept that blocks pause during its restart, run: %s", command)
+	return refusePause(observed, needed[0]).Hint("to accept that blocks pause during its restart, run: %s", command)
 }
 
-// Next is like NextRestart. If AllowPause is set, a validator without which the chain pauses is restarted alone.
-// All other checks still apply.
+// NextBatch returns the next nodes to restart, like the function NextRestart. If AllowPause is set, it does not refuse a
+// validator without which the chain pauses, but returns that validator alone. All other checks still apply.
 func (r Rolling) Next(
-	n *v1alpha1.ValidatorNetwork, c *census.Census, left roster.Ordinals, atOnce operation.AtOnce,
+	vnet *v1alpha1.ValidatorNetwork, observed *census.Census, remaining roster.Ordinals, atOnce operation.AtOnce,
 ) (batch []census.Validator, waitFor string, refusal error) {
-	batch, waitFor, refusal = NextRestart(n, c, left, atOnce)
+	batch, waitFor, refusal = NextRestart(vnet, observed, remaining, atOnce)
 	var pause *pauseError
 	switch {
 	case !errors.As(refusal, &pause):
 		return batch, waitFor, refusal
 	case r.AllowPause:
-		return []census.Validator{*c.Get(pause.ordinal)}, "", nil
+		return []census.Validator{*observed.Get(pause.ordinal)}, "", nil
 	}
-	return nil, "", RefuseIndispensable(c, left, r.withConsent(c, left))
+	return nil, "", RefuseIndispensable(observed, remaining, r.withConsent(observed, remaining))
 }
 
-// withConsent returns the command that restarts exactly the validators that are left, with pauses.
-func (r Rolling) withConsent(c *census.Census, left roster.Ordinals) remedy.Command {
+// commandAllowingPause returns the roll command that restarts exactly the remaining nodes, with --allow-pause.
+func (r Rolling) withConsent(observed *census.Census, remaining roster.Ordinals) remedy.Command {
 	values := operation.Values{operation.ParamAllowPause: "true", operation.ParamNoRollback: strconv.FormatBool(r.NoRollback)}
-	for _, v := range c.Nodes() {
-		if v.Pod != nil && !left.Has(v.Ordinal) &&
-			(c.Units.Each[v.Ordinal].Old || !r.Fresh) { // a roll without names could include it
-			values[operation.ParamNames] = strings.Join(c.Units.Order.Names(left), ",")
+	for _, validator := range observed.Nodes() {
+		if validator.Pod != nil && !remaining.Has(validator.Ordinal) &&
+			(observed.Units.Each[validator.Ordinal].Old || !r.Fresh) { // without a list of names, the command could also restart this node
+			values[operation.ParamNames] = strings.Join(observed.Units.Order.Names(remaining), ",")
 			break
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
-// Recorded returns the plan that is stored in an operation's status, or an empty plan if there is none.
+// FromStatus returns the plan that is stored in an operation's status, or an empty plan if there is none.
 func Recorded(op *v1alpha1.Operation) (p Plan, err error) {
 	if op == nil || op.Plan == "" {
 		return p, nil
@@ -21,9 +21,9 @@ func Recorded(op *v1alpha1.Operation) (p Plan, err error) {
 	return p, nil
 }
 
-// storedOperation returns the operation of a stored plan; empty if the plan does not show it. A plan
-// that an earlier release has stored may lack the name. No other code infers the operation from the
-// fields that are set.
+// storedOperation returns the operation's name for a stored plan; empty if it cannot be determined. Earlier Rollcall
+// releases stored plans without the name, so it is inferred from the fields that are set. No other code may infer it in
+// this way.
 func storedOperation(p Plan) string {
 	switch {
 	case p.Operation != "":
@@ -44,8 +44,9 @@ func storedOperation(p Plan) string {
 	return ""
 }
 
-// Resynced reports whether an earlier attempt of a run has already replaced the chain data.
+// HasResynced reports whether an earlier attempt of the resync run with this UID has already replaced the node's chain
+// data.
 func Resynced(op *v1alpha1.Operation, runUID string) bool {
-	p, _ := Recorded(op) // an unreadable plan is not this run's
+	p, _ := Recorded(op) // an unreadable plan was not written by this run
 	return p.Resyncing != nil && p.Resyncing.Synced && p.Resyncing.Run == runUID
 }

@@ -7,22 +7,22 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// HoldAThird reports whether the nodes in some have at least a third of the voting power of the nodes in all. It
-// uses status.roster, so it works when the chain cannot be queried. If no power is recorded, the nodes count
-// equally.
-func HoldAThird(n *v1alpha1.ValidatorNetwork, some, all roster.Ordinals) bool {
-	order := roster.OrderOf(n)
-	sum := func(nodes roster.Ordinals) (power int64) {
-		for _, o := range order.ValidatorsOf(nodes) {
-			if e := network.Entry(n, o); e != nil && InSet(*e) {
-				power += e.Power
+// HaveThirdOfPower reports whether the nodes in subset have at least a third of the voting power of the nodes in all.
+// It uses the powers that are recorded in status.roster, so it works when the chain cannot be queried. If no power is
+// recorded, the nodes count equally.
+func HoldAThird(vnet *v1alpha1.ValidatorNetwork, subset, all roster.Ordinals) bool {
+	order := roster.OrderOf(vnet)
+	powerOf := func(nodes roster.Ordinals) (power int64) {
+		for _, ordinal := range order.ValidatorsOf(nodes) {
+			if entry := network.Entry(vnet, ordinal); entry != nil && InSet(*entry) {
+				power += entry.Power
 			}
 		}
 		return power
 	}
-	rest := quorum.Power{Total: sum(all), Live: sum(all.Without(some))}
-	if rest.Total == 0 {
-		rest = quorum.Power{Total: int64(len(all)), Live: int64(len(all.Without(some)))}
+	withoutSubset := quorum.Power{Total: powerOf(all), Live: powerOf(all.Without(subset))}
+	if withoutSubset.Total == 0 {
+		withoutSubset = quorum.Power{Total: int64(len(all)), Live: int64(len(all.Without(subset)))}
 	}
-	return len(some) > 0 && !rest.OK()
+	return len(subset) > 0 && !withoutSubset.OK()
 }

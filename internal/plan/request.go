@@ -14,32 +14,34 @@ type Request struct {
 	Height     int      `json:"height,omitempty"`
 	HaltHeight int      `json:"haltHeight,omitempty"`
 	NoRollback bool     `json:"noRollback,omitempty"`
-	// Entered is true if the Rollcall version that recorded the request stores upgrades in spec.upgrades.
+	// UsesSpecUpgrades is true if the Rollcall version that recorded the request stores upgrades in spec.upgrades.
+	// Earlier versions did not.
 	Entered bool `json:"entered,omitempty"`
 }
 
-// Record encodes the request as a preliminary plan, so that another run can finish the operation if this run dies
-// before planning. It is empty for operations that are not resumed, and if the result exceeds MaxRecord.
-func (r Request) Record(name string) string {
-	if !operation.Of(name).Resumes {
+// Encode encodes the request as a preliminary plan for the network's status, so that another run can finish the
+// operation if this run dies before planning. It returns "" for an operation that is never resumed, and if the result
+// exceeds MaxRecordedBytes.
+func (r Request) Record(operationName string) string {
+	if !operation.Of(operationName).Resumes {
 		return ""
 	}
-	r.Entered = operation.Of(name).WaitsForHeight
-	b, err := json.Marshal(Plan{Operation: name, Asked: &r})
-	if err != nil || len(b) > MaxRecord {
+	r.Entered = operation.Of(operationName).WaitsForHeight
+	encoded, err := json.Marshal(Plan{Operation: operationName, Asked: &r})
+	if err != nil || len(encoded) > MaxRecord {
 		return ""
 	}
-	return string(b)
+	return string(encoded)
 }
 
-// MaxRecord is the CRD's limit for a recorded plan, in bytes.
+// MaxRecordedBytes is the CRD's limit for a recorded plan, in bytes.
 const MaxRecord = 8192
 
-// Subject returns the ordinal of the single validator that a key rotation, handover or resync changes. It resolves
-// the recorded name first, because an edit of spec.workload.names changes ordinals.
+// SubjectOrdinal returns the ordinal of the single validator that a key rotation, handover or resync changes. It
+// resolves the recorded name first, because an edit of spec.workload.names changes ordinals.
 func (p *Plan) Subject(order roster.Order) int {
-	if o, ok := order.Ordinal(p.Changes[0].Pod); ok {
-		return o
+	if ordinal, ok := order.Ordinal(p.Changes[0].Pod); ok {
+		return ordinal
 	}
 	return p.Changes[0].Ordinal
 }

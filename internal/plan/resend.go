@@ -11,39 +11,39 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// RefuseResend returns why the transactions of a batch that have had no effect yet must not be sent again.
-// Validators may have failed since the batch was chosen, so only the confirmed voting power counts. stake is the
-// voting power of a new stake.
-func RefuseResend(n *v1alpha1.ValidatorNetwork, c *census.Census, kind v1alpha1.TxKind, batch roster.Ordinals, stake int64) error {
+// CheckResend returns an error if it is no longer safe to send a batch's transactions again, after they have had no
+// effect. Validators may have failed since the batch was chosen, so only the power that has signed the latest commits
+// counts. stakePower is the voting power of a new stake.
+func RefuseResend(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, kind v1alpha1.TxKind, batch roster.Ordinals, stakePower int64) error {
 	if kind == v1alpha1.TxRotate {
-		return RefuseRestart(n, c, batch[0])
+		return RefuseRestart(vnet, observed, batch[0])
 	}
-	c = c.Confirmed()
+	observed = observed.Confirmed()
 	if kind == v1alpha1.TxUnstake {
-		leaving := slices.DeleteFunc(slices.Clone(c.Validators), func(v census.Validator) bool {
-			return !batch.Has(v.Ordinal) || v.Member == nil
+		leaving := slices.DeleteFunc(slices.Clone(observed.Validators), func(validator census.Validator) bool {
+			return !batch.Has(validator.Ordinal) || validator.Member == nil
 		})
-		d := Depart(n, c, leaving)
-		if k := d.Batch(); k < len(leaving) {
-			d.leaving = leaving[k:]
-			return d.Refusal()
+		departure := Depart(vnet, observed, leaving)
+		if safeCount := departure.Batch(); safeCount < len(leaving) {
+			departure.leaving = leaving[safeCount:]
+			return departure.Refusal()
 		}
 		return nil
 	}
-	after := c.Power
-	for _, v := range Settling(c) {
-		if v.Member == nil {
-			after.Total += cmp.Or(v.Record.Power, stake)
+	after := observed.Power
+	for _, validator := range Settling(observed) {
+		if validator.Member == nil {
+			after.Total += cmp.Or(validator.Record.Power, stakePower)
 		}
 	}
-	for _, v := range Joining(c, batch) {
-		if synced, why := c.Synced(&v); !synced {
-			return fault.New(fault.Refused, "the node of %s %s, so the validator would not sign", c.Title(v.Ordinal), why).
+	for _, validator := range Joining(observed, batch) {
+		if synced, reason := observed.Synced(&validator); !synced {
+			return fault.New(fault.Refused, "the node of %s %s, so the validator would not sign", observed.Title(validator.Ordinal), reason).
 				Hint("find the cause with: %s", remedy.Status())
 		}
-		power := JoinPower(v, stake)
+		power := JoinPower(validator, stakePower)
 		if !after.MayStake(power) {
-			return RefuseStake(after, power, v.Ordinal, c)
+			return RefuseStake(after, power, validator.Ordinal, observed)
 		}
 		after.Total += power
 	}

@@ -19,97 +19,104 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Resyncing describes a resync: the replacement of one node's chain data.
+// Resync describes a resync: the replacement of one node's chain data.
 type Resyncing struct {
-	// Source names where the data comes from. It has no credentials and no query of a URL.
-	Source  string `json:"source"`
-	KeepOld bool   `json:"keepOld,omitempty"`
-	// DeleteFirst is true if the previous data is deleted in advance where the volume cannot hold both.
+	// Source names where the data comes from. If it is a URL, the credentials and the query are removed.
+	Source string `json:"source"`
+	// KeepOld is true if the previous data stays on the volume afterwards.
+	KeepOld bool `json:"keepOld,omitempty"`
+	// DeleteFirst is true if the previous data may be deleted in advance, in case the volume cannot hold both copies.
 	DeleteFirst bool `json:"deleteFirst,omitempty"`
-	// MayMiss is how many blocks a validator that signs may miss; 0 if it does not sign, or that is unknown.
+	// MissableBlocks is how many blocks the validator may miss before it is jailed. It is 0 if the validator does not
+	// sign, or if the number is unknown.
 	MayMiss int64 `json:"mayMiss,omitempty"`
-	// Pause is true if the chain produces no blocks without the validator, and a user has accepted that.
+	// PausesChain is true if the chain produces no blocks without the validator, and a user has accepted that.
 	Pause bool `json:"pause,omitempty"`
-	// Run is the UID of the run that planned this, and Synced is true once its node has synced
-	// with the new data. A retry of that run then replaces nothing.
+	// RunUID identifies the run that planned the resync. Synced is true once the node has synced with the new data. A
+	// retry of that run then replaces nothing.
 	Run    string `json:"run,omitempty"`
 	Synced bool   `json:"synced,omitempty"`
 }
 
-// RefuseResync returns why a validator's node must not be stopped for a resync now. mayMiss is
-// negative when the chain does not report it.
-func RefuseResync(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Validator, mayMiss int64) error {
-	title := c.Title(v.Ordinal)
+// CheckResync returns an error if a node must not be stopped for a resync now. missableBlocks is how many blocks its
+// validator may miss before it is jailed; negative if the chain does not report that.
+func RefuseResync(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator *census.Validator, missableBlocks int64) error {
+	title := observed.Title(validator.Ordinal)
 	switch {
-	case v.Follower():
-		return cmp.Or(RefuseMisfit(n, c, *v), RefuseLongOutage(c, *v))
-	case v.Elsewhere():
+	case validator.Follower():
+		return cmp.Or(RefuseMisfit(vnet, observed, *validator), RefuseLongOutage(observed, *validator))
+	case validator.Elsewhere():
 		advice := remedy.New("run %s in that network", remedy.Resync("NAME").Elsewhere())
-		if Arriving(n, v.Ordinal) { // the volume of a source records its handover
+		if Arriving(vnet, validator.Ordinal) { // never suggest that to the network that gave the key away: its volume records the handover
 			advice = remedy.New("%s; to repair the node in this network, %s", advice, remedy.EmptyVolume.As("give it an empty volume"))
 		}
 		return fault.New(fault.Refused, "another network has the key of %s", title).Hint("%s", advice)
-	case v.Record.Status == chain.Tombstoned:
+	case validator.Record.Status == chain.Tombstoned:
 		return fault.New(fault.Refused, "%s is tombstoned: its key can never sign again", title).
-			Hint("run: %s", remedy.Replace(c.Units.Order.Name(v.Ordinal)))
+			Hint("run: %s", remedy.Replace(observed.Units.Order.Name(validator.Ordinal)))
 	case control.Disabled("resync-quorum"):
 		return nil
-	case c.Halted() && workload.Ready(v.Pod) && v.Divergence == "":
-		return fault.New(fault.Refused, "the chain is halted at height %d, and may need %s, whose node shows no fault", c.Height, title).
-			Hint("%s", soundNodeAdvice(c))
-	case c.Halted():
+	case observed.Halted() && workload.Ready(validator.Pod) && validator.Divergence == "":
+		return fault.New(fault.Refused, "the chain is halted at height %d, and may need %s, whose node shows no fault", observed.Height, title).
+			Hint("%s", soundNodeAdvice(observed))
+	case observed.Halted():
 		return nil
-	case !c.Signs(*v) || !workload.Ready(v.Pod) || c.Redundant(*v):
+	case !observed.Signs(*validator) || !workload.Ready(validator.Pod) || observed.Redundant(*validator):
 		return nil
 	}
-	need := int64(Silence + signerStart)
-	if c.Interval > 0 { // the shortest sync, and the restart that ends one which is too slow
-		need = max(need, c.BlocksIn(3*LeastOutage(n, v.Pod)))
+	downtimeBlocks := int64(Silence + signerStart)
+	if observed.Interval > 0 { // allow for the shortest sync, and for the restart that aborts a sync that is too slow
+		downtimeBlocks = max(downtimeBlocks, observed.BlocksIn(3*LeastOutage(vnet, validator.Pod)))
 	}
-	return refuseDowntime(n, c, v, mayMiss, need, "a resync")
+	return refuseDowntime(vnet, observed, validator, missableBlocks, downtimeBlocks, "a resync")
 }
 
-// soundNodeAdvice returns the advice for a refused resync of a node that shows no fault. Its app hash matches most
-// of the voting power, but may still be wrong.
-func soundNodeAdvice(c *census.Census) remedy.Advice {
+// healthyNodeAdvice returns the advice for a refused resync of a node that shows no fault. If other nodes have diverged,
+// this node's app hash matches most of the voting power, but may still be the wrong hash.
+func soundNodeAdvice(observed *census.Census) remedy.Advice {
 	advice := remedy.New("find the cause with: %s", remedy.Doctor())
-	if !slices.ContainsFunc(c.Validators, func(v census.Validator) bool { return v.Node != nil && v.Divergence != "" }) {
+	if !slices.ContainsFunc(observed.Validators,
+		func(validator census.Validator) bool { return validator.Node != nil && validator.Divergence != "" }) {
 		return advice
 	}
 	return remedy.New("if its app hash is the wrong one, specify --keep-old with --from or --snapshot, or %s; %s",
 		remedy.RestoreData.As("restore its data from a backup"), advice)
 }
 
-// DataMayWork reports whether the current chain data of a validator in the consensus set, or of a follower (a node
+// DataMayBeIntact reports whether the current chain data of a validator in the consensus set, or of a follower (a node
 // without a stake), may be intact. Missing signatures alone are no evidence of damage: a lost Kubernetes node or a
 // network partition has the same effect.
-func DataMayWork(c *census.Census, v census.Validator) bool {
-	if c.Signs(v) {
+func DataMayWork(observed *census.Census, validator census.Validator) bool {
+	if observed.Signs(validator) {
 		return true
 	}
-	exit := workload.LastExit(v.Pod)
-	crashes := exit != nil && exit.ExitCode != 0 && !workload.Ready(v.Pod)
-	if v.Follower() {
-		return v.Divergence == "" && !crashes
+	exit := workload.LastExit(validator.Pod)
+	crashes := exit != nil && exit.ExitCode != 0 && !workload.Ready(validator.Pod)
+	if validator.Follower() {
+		return validator.Divergence == "" && !crashes
 	}
-	silentAmongPeers := v.Node != nil && v.Node.Peers > 0
-	showsNoFault := v.Divergence == "" && !crashes && !silentAmongPeers
-	return v.Member != nil && !c.Halted() && showsNoFault &&
+	notSigningDespitePeers := validator.Node != nil && validator.Node.Peers > 0
+	showsNoFault := validator.Divergence == "" && !crashes && !notSigningDespitePeers
+	return validator.Member != nil && !observed.Halted() && showsNoFault &&
 		!control.Disabled("resync-of-unknown-data")
 }
 
-// ResyncPauses applies a user's consent to the result of RefuseResync, and reports whether the resync pauses the chain.
-func ResyncPauses(c *census.Census, v census.Validator, refusal error, consent bool) (bool, error) {
+// CheckResyncPause handles a resync without whose validator the chain produces no blocks. refusal is the result of
+// CheckResync, and allowPause is the user's consent. It returns true if the resync may proceed and pauses the chain.
+// Any other refusal is returned unchanged.
+func ResyncPauses(observed *census.Census, validator census.Validator, refusal error, allowPause bool) (bool, error) {
 	switch {
 	case !errors.As(refusal, new(*pauseError)):
 		return false, refusal
-	// The validator has signed the blocks after any snapshot, and cannot decide them again.
-	case len(c.Observers(v.Ordinal)) == 0 && !slices.ContainsFunc(c.Witnesses, c.Follows):
-		return false, fault.New(fault.Refused, "the chain cannot continue without %s, and no other node is known to have its latest blocks", c.Title(v.Ordinal)).
+	// The validator must fetch the blocks after its snapshot from another node. It has already signed those heights, so
+	// it cannot take part in deciding them again.
+	case len(observed.Observers(validator.Ordinal)) == 0 && !slices.ContainsFunc(observed.Witnesses, observed.Follows):
+		return false, fault.New(fault.Refused, "the chain cannot continue without %s, and no other node is known to have its latest blocks",
+			observed.Title(validator.Ordinal)).
 			Hint("add a validator, or connect a node and %s; then %s",
 				remedy.Field("list it in", "spec.chain.witnesses"), remedy.CommandAgain)
-	case !consent:
-		return false, refusePause(c, v).
+	case !allowPause:
+		return false, refusePause(observed, validator).
 			Hint("to accept that blocks pause until it has its new data, %s",
 				remedy.Parameter(operation.ParamAllowPause, "run the command again with --allow-pause"))
 	}
@@ -117,30 +124,30 @@ func ResyncPauses(c *census.Census, v census.Validator, refusal error, consent b
 }
 
 // MakeResync plans the resync of a validator.
-func MakeResync(c *census.Census, v census.Validator, r Resyncing) *Plan {
+func MakeResync(observed *census.Census, validator census.Validator, resync Resyncing) *Plan {
 	p := &Plan{
 		Operation: operation.Resync,
-		Wanted:    c.Running(),
-		Replicas:  c.Running(),
-		Height:    c.Height,
-		Interval:  c.Interval.Round(time.Millisecond).String(),
-		Resyncing: &r,
+		Wanted:    observed.Running(),
+		Replicas:  observed.Running(),
+		Height:    observed.Height,
+		Interval:  observed.Interval.Round(time.Millisecond).String(),
+		Resyncing: &resync,
 	}
-	p.addChange(c, v, "new data", v.Power())
+	p.addChange(observed, validator, "new data", validator.Power())
 	return p
 }
 
 func (r *Resyncing) write(w io.Writer, p *Plan) {
-	old := "deleted once the new data works, with the data that earlier resyncs have kept"
+	oldDataText := "deleted once the new data works, with the data that earlier resyncs have kept"
 	if r.KeepOld {
-		old = "kept in old-data on the volume"
+		oldDataText = "kept in old-data on the volume"
 	}
-	owner := "validator"
-	if slices.ContainsFunc(p.Changes, func(c Change) bool { return roster.IsFollower(c.Ordinal) }) {
-		owner = "follower"
+	nodeKind := "validator"
+	if slices.ContainsFunc(p.Changes, func(auth Change) bool { return roster.IsFollower(auth.Ordinal) }) {
+		nodeKind = "follower"
 	}
-	fmt.Fprintf(w, "Plan: replace a %s's chain data from %s, at height %d (a block every %s)\n", owner, r.Source, p.Height, p.Interval)
-	fmt.Fprintf(w, "Data: the previous chain data is %s; the signing state stays\n", old)
+	fmt.Fprintf(w, "Plan: replace a %s's chain data from %s, at height %d (a block every %s)\n", nodeKind, r.Source, p.Height, p.Interval)
+	fmt.Fprintf(w, "Data: the previous chain data is %s; the signing state stays\n", oldDataText)
 	if r.DeleteFirst && !r.KeepOld {
 		fmt.Fprintln(w, "Risk: if the volume cannot hold both, the previous data is deleted before the new data works")
 	}

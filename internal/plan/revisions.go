@@ -16,96 +16,105 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// RefuseRevision returns an error if a node must not be restarted with a revision of its pod template outside of
+// This file checks that a node gets only a revision of its pod template that can run at the chain's height. The binary
+// from before an upgrade cannot run above the upgrade's height, and the new binary cannot run below it.
+
+// CheckRevision returns an error if a node must not be restarted with a revision of its pod template outside of
 // an upgrade. planned is the chain's next upgrade; zero if there is none.
-func RefuseRevision(n *v1alpha1.ValidatorNetwork, units *workload.Units, ordinal int, revision string, planned chain.Upgrade) error {
-	u, title := units.Each[ordinal], units.Order.Title(ordinal)
-	if err := units.Order.RefuseRestart(ordinal); err != nil {
+func RefuseRevision(vnet *v1alpha1.ValidatorNetwork, states *workload.Units, ordinal int, revision string, planned chain.Upgrade) error {
+	state, title := states.Each[ordinal], states.Order.Title(ordinal)
+	if err := states.Order.RefuseRestart(ordinal); err != nil {
 		return err
 	}
-	if !u.CanCreate(revision) {
+	if !state.CanCreate(revision) {
 		return fault.New(fault.Refused, "%s cannot be restarted with its revision %s: %s would create the pod from another pod template",
-			title, revision, units.Order.Workload(ordinal)).
-			Hint("%s, or deploy it first: %s", remedy.FixTemplate.As("revert the pod template"), remedy.Roll(units.Order.Name(ordinal)))
+			title, revision, states.Order.Workload(ordinal)).
+			Hint("%s, or deploy it first: %s", remedy.FixTemplate.As("revert the pod template"), remedy.Roll(states.Order.Name(ordinal)))
 	}
 	if control.Disabled("upgrade-revisions") {
 		return nil
 	}
-	if r := rollout.PodPredates(n, u); r != nil {
+	if upgrade := rollout.PodPredates(vnet, state); upgrade != nil {
 		return fault.New(fault.Refused, "%s still runs the binary from before upgrade %q, and gets the new one when its node halts at height %d",
-			title, r.Name, r.Height).
-			Hint("%s", UpgradeRemedy(n, units.Order, ordinal))
+			title, upgrade.Name, upgrade.Height).
+			Hint("%s", UpgradeRemedy(vnet, states.Order, ordinal))
 	}
-	if units.Unpins(ordinal, revision) {
+	if states.Unpins(ordinal, revision) {
 		return fault.New(fault.Refused, "%s cannot be restarted with its revision %s", title, revision).
 			Because("%s would meanwhile give that revision to every lost pod, including pods whose data a later binary may have migrated",
-				units.Order.Workload(ordinal)).
-			Hint("deploy the pod template first: %s", remedy.Roll(units.Order.Name(ordinal)))
+				states.Order.Workload(ordinal)).
+			Hint("deploy the pod template first: %s", remedy.Roll(states.Order.Name(ordinal)))
 	}
-	if revision == u.Revision {
+	if revision == state.Revision {
 		return nil
 	}
-	return RefuseTemplate(n, units, ordinal, planned)
+	return RefuseTemplate(vnet, states, ordinal, planned)
 }
 
-// RefuseTemplate returns why a node's pod template cannot run at the chain's height.
-func RefuseTemplate(n *v1alpha1.ValidatorNetwork, units *workload.Units, ordinal int, planned chain.Upgrade) error {
-	u, title := units.Each[ordinal], units.Order.Title(ordinal)
-	if r := rollout.Predates(n, u.Template, u.Image); r != nil {
+// CheckTemplateAtHeight returns an error if a node's pod template cannot run at the chain's height, because it is from
+// before a past upgrade or belongs to a future upgrade.
+func RefuseTemplate(vnet *v1alpha1.ValidatorNetwork, states *workload.Units, ordinal int, planned chain.Upgrade) error {
+	state, title := states.Each[ordinal], states.Order.Title(ordinal)
+	if upgrade := rollout.Predates(vnet, state.Template, state.Image); upgrade != nil {
 		return fault.New(fault.Refused, "the pod template of %s, with image %s, predates upgrade %q and cannot run above height %d",
-			title, u.Image, r.Name, r.Height).
+			title, state.Image, upgrade.Name, upgrade.Height).
 			Hint("%s of %s, apply it, and %s",
-				remedy.UseCurrentImage.As("put the upgraded image into the manifest"), units.Order.Workload(ordinal), remedy.CommandAgain)
+				remedy.UseCurrentImage.As("put the upgraded image into the manifest"), states.Order.Workload(ordinal), remedy.CommandAgain)
 	}
-	for _, entry := range rollout.FutureUpgrades(n) {
-		staged := entry.Image == "" && entry.Name == planned.Name && !u.MaySwitch()
-		if staged || entry.Image == u.Image && entry.Image != workload.NodeContainer(u.Pod).Image {
+	for _, entry := range rollout.FutureUpgrades(vnet) {
+		templateIsForUpgrade := entry.Image == "" && entry.Name == planned.Name && !state.MaySwitch()
+		if templateIsForUpgrade || entry.Image == state.Image && entry.Image != workload.NodeContainer(state.Pod).Image {
 			return fault.New(fault.Refused, "the pod template of %s, with image %s, belongs to upgrade %q and cannot run before its height",
-				title, u.Image, entry.Name).
+				title, state.Image, entry.Name).
 				Hint("to restart before that height, %s; if the upgrade was cancelled, then also %s: %s",
-					remedy.UseCurrentImage.As("restore the running image in the pod template"), remedy.RemoveUpgrade.As("remove its entry from spec.upgrades"), edit.Network(n))
+					remedy.UseCurrentImage.As("restore the running image in the pod template"),
+					remedy.RemoveUpgrade.As("remove its entry from spec.upgrades"), edit.Network(vnet))
 		}
 	}
 	return nil
 }
 
-// RefuseWithoutTrial refuses a pod template that has failed, for an operation that could not roll it back.
-func RefuseWithoutTrial(f *rollout.Facts, nodes roster.Ordinals, consequence string) error {
-	if !f.FailedBefore(nodes...) || control.Disabled("recover-failed-template") {
+// CheckTemplateNotFailed returns an error if a validator has already failed to sign with the nodes' pending pod
+// template. It is for operations that could not roll the template back. consequence completes the error message.
+func RefuseWithoutTrial(planner *rollout.Facts, nodes roster.Ordinals, consequence string) error {
+	if !planner.FailedBefore(nodes...) || control.Disabled("recover-failed-template") {
 		return nil
 	}
 	return fault.New(fault.Refused, "a validator did not sign with the current pod template, and %s", consequence).
 		Hint("%s, then %s", remedy.FixTemplate.As("fix or revert the pod template"), remedy.CommandAgain)
 }
 
-// UpgradeRemedy returns the advice for a validator that still runs the binary from before an upgrade.
-func UpgradeRemedy(n *v1alpha1.ValidatorNetwork, order roster.Order, ordinal int) remedy.Advice {
-	switch e := network.Entry(n, ordinal); {
-	case e == nil || chain.Status(e.State) != chain.Moved:
+// PendingUpgradeAdvice returns the advice for a validator that still runs the binary from before an upgrade.
+func UpgradeRemedy(vnet *v1alpha1.ValidatorNetwork, order roster.Order, ordinal int) remedy.Advice {
+	switch entry := network.Entry(vnet, ordinal); {
+	case entry == nil || chain.Status(entry.State) != chain.Moved:
 		return remedy.New("%s; if the node cannot reach that height, run %s, and otherwise: %s",
 			remedy.FixNode.As("check its node's log"), remedy.Resync(order.Name(ordinal)), remedy.Upgrade())
-	case e.RemoteSigner:
+	case entry.RemoteSigner:
 		return remedy.New("its key has moved, so its node may never reach that height; run: %s", remedy.Remove(order.Name(ordinal)))
 	}
 	return remedy.New("its handover can continue only after the upgrade, so %s, and run: %s",
 		remedy.UseTemporaryKey.As("restore the temporary key in its Secret"), remedy.Upgrade())
 }
 
-// RefuseFailedPod refuses to stake a validator whose pod has a template that has failed, unless a member signs with it.
-func RefuseFailedPod(n *v1alpha1.ValidatorNetwork, c *census.Census, v census.Validator) error {
-	revision := c.Units.Each[v.Ordinal].Revision
+// CheckPodTemplateBeforeStake returns an error for staking a validator whose pod has a revision with which another
+// validator has failed to sign. It allows that revision if a validator in the consensus set signs with it now.
+func RefuseFailedPod(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator census.Validator) error {
+	revision := observed.Units.Each[validator.Ordinal].Revision
 	signsWithIt := func(other census.Validator) bool {
-		return other.Member != nil && c.Units.Each[other.Ordinal].Revision == revision && c.Alive(other.Identity.Address)
+		return other.Member != nil && observed.Units.Each[other.Ordinal].Revision == revision && observed.Alive(other.Identity.Address)
 	}
-	// Separate StatefulSets share no revision. There, the change counts as failed while any member's pending
-	// template is recorded as failed.
+	// Separate StatefulSets have different revisions for the same template change. For them, the change counts as
+	// failed while the pending template of any validator in the set is recorded as failed.
 	stillFailed := func(other census.Validator) bool {
-		return other.Member != nil && rollout.Of(n, c.Units).FailedBefore(other.Ordinal) && !control.Disabled("failed-template-of-a-spare")
+		return other.Member != nil && rollout.Of(vnet, observed.Units).FailedBefore(other.Ordinal) && !control.Disabled("failed-template-of-a-spare")
 	}
-	proven := slices.ContainsFunc(c.Validators, signsWithIt) || c.Units.Set == nil && !slices.ContainsFunc(c.Validators, stillFailed)
-	if v.Staked() || proven || !network.Failed(n, revision) {
+	knownToWork := slices.ContainsFunc(observed.Validators, signsWithIt) ||
+		observed.Units.Set == nil && !slices.ContainsFunc(observed.Validators, stillFailed)
+	if validator.Staked() || knownToWork || !network.Failed(vnet, revision) {
 		return nil
 	}
-	return fault.New(fault.Refused, "%s is not staked, because another validator did not sign with its pod template", c.Title(v.Ordinal)).
+	return fault.New(fault.Refused, "%s is not staked, because another validator did not sign with its pod template",
+		observed.Title(validator.Ordinal)).
 		Hint("%s, and deploy it before you repeat this command: %s", remedy.FixTemplate.As("fix or revert the pod template"), remedy.Roll())
 }

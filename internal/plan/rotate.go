@@ -10,51 +10,55 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Outage is the default of spec.safety.restartSeconds.
+// DefaultRestartTime is the default of spec.safety.restartSeconds: how long a validator is expected not to sign during
+// a restart.
 const Outage = 15 * time.Second
 
-// MakeRotation plans a new consensus key for one validator. The key is first changed on the chain, and then the
-// pod is restarted as r describes.
+// MakeRotation plans a new consensus key for one validator. The key is first changed on the chain, and then the pod is
+// restarted as roll describes.
 //
-// remote is true if a user starts a remote signer with the new key, which adds Silence blocks to the expected
-// downtime. mayMiss is how many blocks the validator may miss before it is jailed; negative if that is unknown.
-func MakeRotation(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, key string, remote bool, mayMiss int64) (*Plan, error) {
-	v := c.Get(r.Ordinals[0])
-	if err := RefuseInactiveKey(c, r.Ordinals[0], key); err != nil {
+// usesRemoteSigner is true if a user starts a remote signer with the new key, which adds UnsignedBlocksBeforeHandover
+// to the expected downtime. missableBlocks is how many blocks the validator may miss before it is jailed; negative if
+// that is unknown.
+func MakeRotation(
+	vnet *v1alpha1.ValidatorNetwork, observed *census.Census, roll Rolling, newKeyAddress string, usesRemoteSigner bool, missableBlocks int64,
+) (*Plan, error) {
+	validator := observed.Get(roll.Ordinals[0])
+	if err := RefuseInactiveKey(observed, roll.Ordinals[0], newKeyAddress); err != nil {
 		return nil, err
 	}
-	if c.Voting(*v) {
-		need := int64(census.ProofBlocks(n))
-		if c.Interval > 0 {
-			need += c.BlocksIn(LeastOutage(n, v.Pod))
+	if observed.Voting(*validator) {
+		downtimeBlocks := int64(census.ProofBlocks(vnet))
+		if observed.Interval > 0 {
+			downtimeBlocks += observed.BlocksIn(LeastOutage(vnet, validator.Pod))
 		}
-		if remote {
-			need += Silence
+		if usesRemoteSigner {
+			downtimeBlocks += Silence
 		}
-		if err := refuseDowntime(n, c, v, mayMiss, need, "a key rotation"); err != nil {
+		if err := refuseDowntime(vnet, observed, validator, missableBlocks, downtimeBlocks, "a key rotation"); err != nil {
 			return nil, err
 		}
 	}
-	p, err := MakeRoll(n, c, r, Pace{AtOnce: 1})
+	p, err := MakeRoll(vnet, observed, roll, Pace{AtOnce: 1})
 	if err != nil {
 		return nil, err
 	}
-	p.Operation, p.Key = operation.Rotate, key
+	p.Operation, p.Key = operation.Rotate, newKeyAddress
 	for i := range p.Changes {
 		p.Changes[i].Transaction = "new key"
 	}
 	return p, nil
 }
 
-// RefuseInactiveKey refuses the rotation of a validator outside the consensus set. Once the chain has the
-// new key, only the restart is left, even if the validator was jailed since.
-func RefuseInactiveKey(c *census.Census, ordinal int, key string) error {
-	v, name := c.Get(ordinal), c.Units.Order.Name(ordinal)
-	if v != nil && (v.Member != nil || v.Record.Address == key) {
+// RequireActiveKey returns an error for a key rotation of a validator outside the consensus set. It returns nil if the
+// chain already has the new key. Only the restart is left then, even if the validator was jailed since.
+func RefuseInactiveKey(observed *census.Census, ordinal int, newKeyAddress string) error {
+	validator, name := observed.Get(ordinal), observed.Units.Order.Name(ordinal)
+	if validator != nil && (validator.Member != nil || validator.Record.Address == newKeyAddress) {
 		return nil
 	}
-	refusal := fault.New(fault.Refused, "%s is not in consensus, so it has no active key to rotate", c.Title(ordinal))
-	if v != nil && v.Staked() {
+	refusal := fault.New(fault.Refused, "%s is not in consensus, so it has no active key to rotate", observed.Title(ordinal))
+	if validator != nil && validator.Staked() {
 		return refusal.Hint("%s, and rotate it after the validator has returned; if it is jailed, run: %s",
 			remedy.RestoreKey.As("restore the staked key"), remedy.Unjail(name))
 	}

@@ -8,26 +8,26 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// oneNodeEach selects one node for each validator, since several nodes may share a validator's remote signer.
-// Power then counts once, and a validator's nodes restart one at a time. Among the nodes that are left to restart,
-// a failing node goes first.
+// oneNodePerValidator selects one node for each validator, since several nodes may share a validator's remote signer.
+// The validator's power then counts once, and its nodes restart one at a time. It prefers a node in remaining, the
+// nodes that have yet to restart, and among those a failing node.
 //
-// A signature does not show which node sent it. Restarting a working node therefore counts as losing the
-// validator's whole power, although the other nodes usually keep signing.
-func oneNodeEach(c *census.Census, left roster.Ordinals) []census.Validator {
-	if len(c.Further) == 0 {
-		return c.Validators
+// A signature does not show which node sent it. Restarting a working node therefore counts as losing the validator's
+// whole power, although the other nodes usually keep signing.
+func oneNodeEach(observed *census.Census, remaining roster.Ordinals) []census.Validator {
+	if len(observed.Further) == 0 {
+		return observed.Validators
 	}
-	chosen := make([]census.Validator, len(c.Validators))
-	for i, v := range c.Validators {
-		due := slices.DeleteFunc(c.NodesOf(v), func(node census.Validator) bool { return !left.Has(node.Ordinal) })
-		switch failing := slices.IndexFunc(due, func(node census.Validator) bool { return !c.Serves(node) }); {
-		case len(due) == 0:
-			chosen[i] = c.Serving(v)
-		case failing >= 0 && !control.Disabled("failing-node-first"):
-			chosen[i] = due[failing]
+	chosen := make([]census.Validator, len(observed.Validators))
+	for i, validator := range observed.Validators {
+		toRestart := slices.DeleteFunc(observed.NodesOf(validator), func(node census.Validator) bool { return !remaining.Has(node.Ordinal) })
+		switch failingIndex := slices.IndexFunc(toRestart, func(node census.Validator) bool { return !observed.Serves(node) }); {
+		case len(toRestart) == 0:
+			chosen[i] = observed.Serving(validator)
+		case failingIndex >= 0 && !control.Disabled("failing-node-first"):
+			chosen[i] = toRestart[failingIndex]
 		default:
-			chosen[i] = due[0]
+			chosen[i] = toRestart[0]
 		}
 	}
 	return chosen

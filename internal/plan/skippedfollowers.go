@@ -18,67 +18,70 @@ import (
 // This file decides which followers an upgrade or a recovery skips, and which validators depend on them. A
 // follower is a managed node without a stake, such as a sentry.
 
-// OtherImage reports whether a follower's image repository differs from those of all validators, and from that of
-// image, which may be empty. Such a node may run another binary or start script.
-func OtherImage(u *workload.Units, follower int, image string) bool {
-	own := workload.Repository(u.Each[follower].Image)
-	for o, unit := range u.Each {
-		if !roster.IsFollower(o) &&
-			(workload.Repository(unit.Image) == own || workload.Repository(workload.NodeContainer(unit.Pod).Image) == own) {
+// UsesOtherRepository reports whether a follower's image repository is used by no validator, and is not the repository
+// of newImage, which may be empty. Such a follower may run another binary or start script, so it must not get the
+// validators' image.
+func OtherImage(states *workload.Units, follower int, newImage string) bool {
+	repository := workload.Repository(states.Each[follower].Image)
+	for ordinal, state := range states.Each {
+		if !roster.IsFollower(ordinal) &&
+			(workload.Repository(state.Image) == repository || workload.Repository(workload.NodeContainer(state.Pod).Image) == repository) {
 			return false
 		}
 	}
-	return own != workload.Repository(image)
+	return repository != workload.Repository(newImage)
 }
 
-// LeftBehind returns why a follower is skipped when an image is deployed. An empty image means its pending pod
-// template. The result is empty for a follower that is not skipped, and for a validator's node.
-func LeftBehind(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinal int, image string) string {
+// FollowerSkipReason returns why a follower is skipped when an image is deployed. If image is empty, the follower's
+// pending pod template is deployed instead. The result is empty for a follower that is not skipped, and for a
+// validator's node.
+func LeftBehind(vnet *v1alpha1.ValidatorNetwork, states *workload.Units, ordinal int, image string) string {
 	if !roster.IsFollower(ordinal) {
 		return ""
 	}
-	switch unit, t := u.Each[ordinal], network.Transition(n, ordinal); {
-	case unit.Image == "":
-		return cmp.Or(unit.Lacks, "Rollcall does not edit its workload")
-	case t != nil && t.Kind == v1alpha1.TransitionUpgrade:
-	case image == "" && !unit.Old && !unit.MaySwitch():
+	switch state, pending := states.Each[ordinal], network.Transition(vnet, ordinal); {
+	case state.Image == "":
+		return cmp.Or(state.Lacks, "Rollcall does not edit its workload")
+	case pending != nil && pending.Kind == v1alpha1.TransitionUpgrade: // its upgrade has already begun
+	case image == "" && !state.Old && !state.MaySwitch():
 		return "its pod template has no pending change"
-	case image != "" && OtherImage(u, ordinal, image) && rollout.Predates(n, "", unit.Image) == nil:
-		return "its image " + unit.Image + " is from another repository than the validators'"
+	case image != "" && OtherImage(states, ordinal, image) && rollout.Predates(vnet, "", state.Image) == nil:
+		return "its image " + state.Image + " is from another repository than the validators'"
 	}
 	return ""
 }
 
-// Stranded returns the signing validators that lose the quorum without some followers, and without the
-// unmanaged peers that gone selects. gone may be nil.
-func Stranded(c *census.Census, followers roster.Ordinals, gone func(chain.Peer) bool) roster.Ordinals {
-	rest, identified := *c, c.Mesh.Identified()
-	rest.Mesh = maps.Clone(c.Mesh)
-	for o, node := range c.Mesh {
-		if gone != nil && !roster.IsFollower(o) {
-			node.Peers = slices.DeleteFunc(slices.Clone(node.Peers), func(p chain.Peer) bool {
-				return gone(p) && !slices.Contains(identified[o].Peers, p)
+// ValidatorsCutOffWithout returns the validators that would be cut off from the quorum if the given followers stopped.
+// isLostPeer selects the peers outside this network that would stop too, and may be nil.
+func Stranded(observed *census.Census, followers roster.Ordinals, isLostPeer func(chain.Peer) bool) roster.Ordinals {
+	withoutLostPeers, identified := *observed, observed.Mesh.Identified()
+	withoutLostPeers.Mesh = maps.Clone(observed.Mesh)
+	for ordinal, node := range observed.Mesh {
+		if isLostPeer != nil && !roster.IsFollower(ordinal) {
+			node.Peers = slices.DeleteFunc(slices.Clone(node.Peers), func(peer chain.Peer) bool {
+				return isLostPeer(peer) && !slices.Contains(identified[ordinal].Peers, peer)
 			})
-			rest.Mesh[o] = node
+			withoutLostPeers.Mesh[ordinal] = node
 		}
 	}
-	before, after := strongestGroup(c, mesh.OutsideConnected, nil), strongestGroup(&rest, mesh.OutsideConnected, followers)
+	before, after := strongestGroup(observed, mesh.OutsideConnected, nil), strongestGroup(&withoutLostPeers, mesh.OutsideConnected, followers)
 	if before.OK() && !after.OK() {
 		after.ordinals = nil
 	}
-	return slices.DeleteFunc(before.ordinals.Without(after.ordinals), func(o int) bool { return c.Get(o) == nil || c.Get(o).Member == nil })
+	return slices.DeleteFunc(before.ordinals.Without(after.ordinals),
+		func(ordinal int) bool { return observed.Get(ordinal) == nil || observed.Get(ordinal).Member == nil })
 }
 
-// HaltingNodes returns the nodes on which to set a halt height, or from which to remove it if height is 0. It
+// NodesForHaltHeight returns the nodes on which to set a halt height, or from which to remove it if height is 0. It
 // omits failed followers, because their restart could not be verified.
-func HaltingNodes(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals, height int64) roster.Ordinals {
-	return Covered(n, c, wanted).And(slices.DeleteFunc(RunningFollowers(c.Units), func(o int) bool {
-		unit, t := c.Units.Each[o], network.Transition(n, o)
-		stalled := t != nil && t.Stalled != ""
-		failed := c.Get(o) == nil || t == nil && !c.Serves(*c.Get(o)) ||
-			stalled || rollout.Of(n, c.Units).FailedBefore(o)
-		uneditable := unit.Image == "" || unit.Controller != "" || unit.Obstacle != nil
+func HaltingNodes(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desired roster.Ordinals, height int64) roster.Ordinals {
+	return Covered(vnet, observed, desired).And(slices.DeleteFunc(RunningFollowers(observed.Units), func(ordinal int) bool {
+		state, pending := observed.Units.Each[ordinal], network.Transition(vnet, ordinal)
+		stalled := pending != nil && pending.Stalled != ""
+		failed := observed.Get(ordinal) == nil || pending == nil && !observed.Serves(*observed.Get(ordinal)) ||
+			stalled || rollout.Of(vnet, observed.Units).FailedBefore(ordinal)
+		uneditable := state.Image == "" || state.Controller != "" || state.Obstacle != nil
 		return uneditable || failed ||
-			height > 0 && OtherImage(c.Units, o, "")
+			height > 0 && OtherImage(observed.Units, ordinal, "")
 	}))
 }

@@ -7,18 +7,18 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// RefuseStakeless returns an error if an operation needs a staking transaction on a chain whose validator set is
+// RequireStakingChain returns an error if an operation needs a staking transaction on a chain whose validator set is
 // not decided by stake, such as a proof-of-authority or consumer chain. An operation that only starts or stops
 // pods is allowed.
-func RefuseStakeless(op string, c *census.Census, wanted roster.Ordinals) error {
-	for _, v := range Joining(c, wanted) {
-		if v.Record.Stakeless && operation.Of(op).Stakes {
-			return chain.RefuseStakeless("add " + c.Title(v.Ordinal))
+func RefuseStakeless(op string, observed *census.Census, desired roster.Ordinals) error {
+	for _, validator := range Joining(observed, desired) {
+		if validator.Record.Stakeless && operation.Of(op).Stakes {
+			return chain.RefuseStakeless("add " + observed.Title(validator.Ordinal))
 		}
 	}
-	for _, v := range Leaving(c, wanted) {
-		if v.Record.Stakeless && !operation.Of(op).OnlyStakes() {
-			return chain.RefuseStakeless("remove " + c.Title(v.Ordinal))
+	for _, validator := range Leaving(observed, desired) {
+		if validator.Record.Stakeless && !operation.Of(op).OnlyStakes() {
+			return chain.RefuseStakeless("remove " + observed.Title(validator.Ordinal))
 		}
 	}
 	return nil

@@ -15,15 +15,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Membership checks a change of the validator set against spec.safety.survive, which requires the chain to survive
-// the loss of one failure domain. Only the end state is checked. Growing from four validators in four zones to
-// eight passes through five, which would violate the rule.
+// SetChange checks a change of the validator set against spec.safety.survive. That rule requires the chain to survive
+// the loss of one failure domain: a Kubernetes node, a zone or a cluster.
+//
+// Only the end state is checked, because an intermediate state may have to violate the rule. For example, growing from
+// four validators in four zones to eight passes through five validators, two of them in one zone.
 type Membership struct {
 	Network   *v1alpha1.ValidatorNetwork
-	Census    *census.Census
+	Census    *census.Census // the observed state of the pods and the chain
 	Operation string
 	Wanted    roster.Ordinals
-	// Stake is the voting power of one new stake.
+	// StakePower is the voting power of one new stake.
 	Stake int64
 }
 
@@ -39,82 +41,86 @@ func (m Membership) joining() []census.Validator {
 	return Joining(m.Census, m.Wanted)
 }
 
-// returns reports whether a joining validator has left the set without a request.
-func (m Membership) returns(v census.Validator) bool {
-	return v.Record.Status == chain.Jailed || slices.ContainsFunc(m.Network.Status.Roster, func(e v1alpha1.RosterEntry) bool {
-		return int(e.Ordinal) == v.Ordinal && e.JoinedHeight > 0 && e.LeftHeight == 0
+// isReturning reports whether a joining validator was in the set before, and has left it without being removed, for
+// example by being jailed.
+func (m Membership) returns(validator census.Validator) bool {
+	return validator.Record.Status == chain.Jailed || slices.ContainsFunc(m.Network.Status.Roster, func(e v1alpha1.RosterEntry) bool {
+		return int(e.Ordinal) == validator.Ordinal && e.JoinedHeight > 0 && e.LeftHeight == 0
 	})
 }
 
-// After returns the consensus set once the joining validators sign and the leaving ones have left.
+// ResultingSet returns the consensus set once the joining validators sign and the leaving ones have left.
 func (m Membership) After() domains.Set {
-	c := m.Census
-	set, zones := c.UsualPlacement(), c.Zones()
-	leaves := map[string]bool{}
-	for _, v := range Leaving(c, m.Wanted) {
-		leaves[c.Units.Order.Name(v.Ordinal)] = true
+	observed := m.Census
+	set, zones := observed.UsualPlacement(), observed.Zones()
+	isLeaving := map[string]bool{}
+	for _, validator := range Leaving(observed, m.Wanted) {
+		isLeaving[observed.Units.Order.Name(validator.Ordinal)] = true
 	}
-	set.Holders = slices.DeleteFunc(set.Holders, func(h domains.Holder) bool {
-		if leaves[h.Name] {
-			set.Power.Total -= h.Power
-			if h.Signs {
-				set.Power.Live -= h.Power
+	set.Holders = slices.DeleteFunc(set.Holders, func(holder domains.Holder) bool {
+		if isLeaving[holder.Name] {
+			set.Power.Total -= holder.Power
+			if holder.Signs {
+				set.Power.Live -= holder.Power
 			}
 		}
-		return leaves[h.Name]
+		return isLeaving[holder.Name]
 	})
-	for _, v := range m.joining() {
-		power := JoinPower(v, m.Stake)
+	for _, validator := range m.joining() {
+		power := JoinPower(validator, m.Stake)
 		set.Power.Total, set.Power.Live = set.Power.Total+power, set.Power.Live+power
-		set.Holders = append(set.Holders, domains.Holder{Name: c.Units.Order.Name(v.Ordinal), Location: c.Locate(zones, v), Power: power, Signs: true})
+		set.Holders = append(set.Holders, domains.Holder{Name: observed.Units.Order.Name(validator.Ordinal),
+			Location: observed.Locate(zones, validator), Power: power, Signs: true})
 	}
 	return set
 }
 
-// Judged reports whether spec.safety.survive applies to the change. It does not apply to a repair, or to the
-// remainder of a removal that was already accepted.
+// IsSubjectToRule reports whether spec.safety.survive applies to the change. It does not apply to a repair, which only
+// replaces or brings back failed validators. Nor does it apply to the remainder of a removal that was already accepted.
 func (m Membership) Judged() bool {
 	if m.Network.Spec.Safety.Survive == "" || m.Census.Halted() {
 		return false
 	}
-	c, members := m.Census, roster.Members(m.Network)
-	failed := 0 // leaving validators, whose replacement is a repair
-	for _, v := range Leaving(c, m.Wanted) {
+	observed, members := m.Census, roster.Members(m.Network)
+	failed := 0 // leaving validators that no longer work; replacing them is a repair
+	for _, validator := range Leaving(observed, m.Wanted) {
 		switch {
-		case c.MayRun(v) && v.Member != nil && c.Voting(v):
-			if len(members) == 0 || slices.Contains(members, c.Units.Order.Name(v.Ordinal)) {
+		case observed.MayRun(validator) && validator.Member != nil && observed.Voting(validator):
+			if len(members) == 0 || slices.Contains(members, observed.Units.Order.Name(validator.Ordinal)) {
 				return true
 			}
 		// A tombstoned record stays forever. It must not make every later scale-up count as a repair.
-		case v.Record.Status != chain.Tombstoned || operation.Of(m.Operation).Replaces():
+		case validator.Record.Status != chain.Tombstoned || operation.Of(m.Operation).Replaces():
 			failed++
 		}
 	}
 	return len(m.Newcomers()) > failed
 }
 
-// RefusePlan returns a fault.Refused error if the change breaks the rule wherever its new pods are
-// scheduled. A scale-up that also repairs a validator is left to RefuseStake, which lets the repair pass.
+// CheckBeforeScheduling returns a fault.Refused error if the change breaks the rule wherever its new pods are
+// scheduled. It does not check a scale-up that also repairs a validator. CheckBeforeStaking checks that scale-up later,
+// and lets the repair pass.
 func (m Membership) RefusePlan() error {
-	repairs := func(v census.Validator) bool {
-		return m.Wanted.Has(v.Ordinal) &&
-			(v.Member != nil && !m.Census.MayRun(v) ||
-				v.Member == nil && m.returns(v))
+	needsRepair := func(validator census.Validator) bool {
+		return m.Wanted.Has(validator.Ordinal) &&
+			(validator.Member != nil && !m.Census.MayRun(validator) ||
+				validator.Member == nil && m.returns(validator))
 	}
-	if !m.Judged() || operation.Of(m.Operation).OnlyStakes() && slices.ContainsFunc(m.Census.Validators, repairs) {
+	if !m.Judged() || operation.Of(m.Operation).OnlyStakes() && slices.ContainsFunc(m.Census.Validators, needsRepair) {
 		return nil
 	}
 	after := m.After()
-	for i, h := range after.Holders {
-		if h.Signs && h.Node == "" { // at best, it gets a Kubernetes node and a zone of its own
-			own := "of " + h.Name
-			after.Holders[i].Location = domains.Location{Node: own, Zone: own, Cluster: h.Cluster}
+	for i, holder := range after.Holders {
+		if holder.Signs && holder.Node == "" { // assume the best case for an unscheduled pod: its own Kubernetes node and zone
+			ownDomain := "of " + holder.Name
+			after.Holders[i].Location = domains.Location{Node: ownDomain, Zone: ownDomain, Cluster: holder.Cluster}
 		}
 	}
 	return m.refuse(after, remedy.ChooseCount.As("choose other validators or another count").Advice())
 }
 
-// RefuseStake returns a fault.Refused error if the Newcomers, where their pods run, break the rule.
+// CheckBeforeStaking returns a fault.Refused error if staking the Newcomers would break the rule, given where their
+// pods were scheduled.
 func (m Membership) RefuseStake() error {
 	if !m.Judged() {
 		return nil
@@ -122,7 +128,9 @@ func (m Membership) RefuseStake() error {
 	return m.refuse(m.After(), remedy.New("the new pods keep running without a stake: move them, or %s", remedy.ChooseCount.As("undo the change")))
 }
 
-func (m Membership) refuse(set domains.Set, otherwise remedy.Advice) error {
+// checkSurvival returns an error if the chain with the given set would not survive the loss of one failure domain, and
+// the change makes that worse. alternative is the advice for that error.
+func (m Membership) refuse(set domains.Set, alternative remedy.Advice) error {
 	kind := m.Network.Spec.Safety.Survive
 	before, after := m.Census.UsualPlacement().By(kind), set.By(kind)
 	if after.IfLost == domains.Continues {
@@ -137,20 +145,20 @@ func (m Membership) refuse(set domains.Set, otherwise remedy.Advice) error {
 			Because("the %s of %s is unknown", domains.Noun(kind), fault.Names(after.Unlocated.Validators)).
 			Hint("%s (docs/guides/failure-domains.md), or %s", advice, remedy.Field("remove", "spec.safety.survive"))
 	}
-	if remaining(after).Cmp(remaining(before)) >= 0 { // so the rule was broken before
+	if remaining(after).Cmp(remaining(before)) >= 0 { // the rule was already broken, and the change does not make that worse
 		return nil
 	}
-	verb, now := "break", ""
+	verb, currentText := "break", ""
 	if before.IfLost == domains.Halts {
-		verb, now = "further violate", fmt.Sprintf("; now %d of %d would sign", before.Live-before.Heaviest().Live, before.Total)
+		verb, currentText = "further violate", fmt.Sprintf("; now %d of %d would sign", before.Live-before.Heaviest().Live, before.Total)
 	}
 	return fault.New(fault.Refused, "the change would %s spec.safety.survive: %s", verb, kind).
-		Because("afterwards, %s%s", after.Verdict(), now).
+		Because("afterwards, %s%s", after.Verdict(), currentText).
 		Hint("%s; %s shows the voting power in each %s, which must stay below a third; to accept the risk, %s",
-			otherwise, remedy.Status(), domains.Noun(kind), remedy.Field("remove", "spec.safety.survive"))
+			alternative, remedy.Status(), domains.Noun(kind), remedy.Field("remove", "spec.safety.survive"))
 }
 
-// remaining is the share of the voting power that signs after the worst single loss.
+// survivingShare returns the share of the voting power that still signs after the loss of the strongest failure domain.
 func remaining(s domains.Spread) *big.Rat {
 	return big.NewRat(s.Live-s.Heaviest().Live, max(s.Total, 1))
 }

@@ -47,8 +47,8 @@ func (p *Plan) Write(w io.Writer) error {
 	for _, d := range p.Delegations {
 		fmt.Fprintf(w, "Delegations that stop earning rewards: %s from other accounts to %s\n", d.Amount, d.Validator)
 	}
-	for _, what := range p.Missing {
-		fmt.Fprintf(w, "Waiting for: %s\n", what)
+	for _, prerequisite := range p.Missing {
+		fmt.Fprintf(w, "Waiting for: %s\n", prerequisite)
 	}
 	if err := p.writeChanges(w); err != nil {
 		return err
@@ -60,12 +60,12 @@ func (p *Plan) writeChanges(w io.Writer) error {
 	if len(p.Changes) == 0 {
 		return nil
 	}
-	t := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
-	fmt.Fprintln(t, strings.ToUpper(p.noun())+"\tSTATE\tACTION\tPOWER\tADDRESS")
-	for _, c := range p.Changes {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%s\n", c.Pod, c.State, c.Transaction, c.Power, cmp.Or(c.Address, "-"))
+	table := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
+	fmt.Fprintln(table, strings.ToUpper(p.noun())+"\tSTATE\tACTION\tPOWER\tADDRESS")
+	for _, change := range p.Changes {
+		fmt.Fprintf(table, "%s\t%s\t%s\t%d\t%s\n", change.Pod, change.State, change.Transaction, change.Power, cmp.Or(change.Address, "-"))
 	}
-	return t.Flush()
+	return table.Flush()
 }
 
 func (p *Plan) writeBatches(w io.Writer) error {
@@ -73,20 +73,20 @@ func (p *Plan) writeBatches(w io.Writer) error {
 		return nil
 	}
 	fmt.Fprintln(w, "Batches, with the voting power that may fail without halting the chain (the margin):")
-	t := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
-	fmt.Fprintf(t, "BATCH\t%sS\tMARGIN BEFORE\tDURING\tAFTER\n", strings.ToUpper(p.noun()))
+	table := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
+	fmt.Fprintf(table, "BATCH\t%sS\tMARGIN BEFORE\tDURING\tAFTER\n", strings.ToUpper(p.noun()))
 	pods := map[int]string{}
-	for _, c := range p.Changes {
-		pods[c.Ordinal] = c.Pod
+	for _, change := range p.Changes {
+		pods[change.Ordinal] = change.Pod
 	}
-	for i, b := range p.Batches {
-		during := margin(b.During)
-		if p.Pause != nil && !b.During.OK() {
+	for i, batch := range p.Batches {
+		during := margin(batch.During)
+		if p.Pause != nil && !batch.During.OK() {
 			during = "paused"
 		}
-		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\n", i+1, strings.Join(b.namesAmong(pods), ", "), margin(b.Before), during, margin(b.After))
+		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", i+1, strings.Join(batch.namesAmong(pods), ", "), margin(batch.Before), during, margin(batch.After))
 	}
-	return t.Flush()
+	return table.Flush()
 }
 
 // namesAmong returns the names of a batch's nodes. A batch of numbered validators stores only their ordinals.
@@ -94,11 +94,12 @@ func (b Batch) namesAmong(pods map[int]string) (names []string) {
 	if len(b.Names) > 0 {
 		return b.Names
 	}
-	for _, o := range b.Ordinals {
-		names = append(names, pods[o])
+	for _, ordinal := range b.Ordinals {
+		names = append(names, pods[ordinal])
 	}
 	return names
 }
 
-// margin shows the power that may still fail, of the total.
+// formatMargin formats the voting power that may still fail without halting the chain, and the total power, such as "10
+// of 40".
 func margin(p quorum.Power) string { return fmt.Sprintf("%d of %d", p.Margin(), p.Total) }

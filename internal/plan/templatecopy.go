@@ -12,39 +12,43 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// RefuseCopy returns an error if a validator's own StatefulSet must not be started, or copied from
-// spec.workload.template, now. That is the case if the image is for a future upgrade or from before a past one, or
-// if the pod template has failed.
-func RefuseCopy(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals roster.Ordinals) error {
-	if u.CopyImage == "" || control.Disabled("staged-copy") {
+// If spec.workload.template names a StatefulSet, Rollcall creates the StatefulSet of each new validator as a copy of
+// it. This file checks that a validator does not start with an image or a pod template that cannot work.
+
+// CheckStartTemplate returns an error if the StatefulSet of one of the given validators must not be started or created
+// now. That is the case if its image is for a future upgrade or from before a past upgrade. It is also the case if a
+// validator has failed to sign with the pod template that would be copied.
+func RefuseCopy(vnet *v1alpha1.ValidatorNetwork, states *workload.Units, ordinals roster.Ordinals) error {
+	if states.CopyImage == "" || control.Disabled("staged-copy") {
 		return nil
 	}
-	source := slices.DeleteFunc(u.Asked(), func(o int) bool { return u.Order.StatefulSet(o) != n.Spec.Workload.Template })
-	running := map[string]bool{}
-	for _, pod := range u.Pods() {
-		running[workload.NodeContainer(pod).Image] = true
+	sourceNodes := slices.DeleteFunc(states.Asked(),
+		func(ordinal int) bool { return states.Order.StatefulSet(ordinal) != vnet.Spec.Workload.Template })
+	runningImages := map[string]bool{}
+	for _, pod := range states.Pods() {
+		runningImages[workload.NodeContainer(pod).Image] = true
 	}
-	for _, o := range ordinals {
-		set, image := u.Order.StatefulSet(o), u.Each[o].Image
+	for _, ordinal := range ordinals {
+		set, image := states.Order.StatefulSet(ordinal), states.Each[ordinal].Image
 		if image == "" {
-			set, image = n.Spec.Workload.Template, u.CopyImage
-			if rollout.Of(n, u).FailedBefore(source...) {
+			set, image = vnet.Spec.Workload.Template, states.CopyImage
+			if rollout.Of(vnet, states).FailedBefore(sourceNodes...) {
 				return fault.New(fault.Refused, "%s cannot be started: a validator did not sign with the pod template that it would get from StatefulSet %s",
-					u.Order.Title(o), set).
+					states.Order.Title(ordinal), set).
 					Hint("%s, then %s", remedy.FixTemplate.As("fix or revert that pod template"), remedy.CommandAgain)
 			}
-			if r := rollout.Predates(n, "", image); r != nil && !u.Each[o].Asked {
+			if upgrade := rollout.Predates(vnet, "", image); upgrade != nil && !states.Each[ordinal].Asked {
 				return fault.New(fault.Refused, "%s cannot be started: image %s of StatefulSet %s predates upgrade %q",
-					u.Order.Title(o), image, set, r.Name).
+					states.Order.Title(ordinal), image, set, upgrade.Name).
 					Hint("%s of that StatefulSet, apply it, and %s",
 						remedy.UseCurrentImage.As("put the upgraded image into the manifest"), remedy.CommandAgain)
 			}
 		}
-		for _, entry := range rollout.FutureUpgrades(n) {
-			if !u.Each[o].Asked && !running[image] &&
+		for _, entry := range rollout.FutureUpgrades(vnet) {
+			if !states.Each[ordinal].Asked && !runningImages[image] &&
 				(entry.Image == "" || entry.Image == image) {
 				return fault.New(fault.Refused, "%s cannot be started: image %s of StatefulSet %s belongs to upgrade %q and cannot run before its height",
-					u.Order.Title(o), image, set, entry.Name).
+					states.Order.Title(ordinal), image, set, entry.Name).
 					Hint("%s, or %s and name the new image in spec.upgrades",
 						remedy.Wait.As("wait for the upgrade"), remedy.UseCurrentImage.As("restore the current image in that StatefulSet"))
 			}
@@ -53,15 +57,17 @@ func RefuseCopy(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals roster
 	return nil
 }
 
-// RefuseUntriedArrival returns an error if a validator that is handed over from another network would get a pod
+// CheckIncomingTemplateDeployed returns an error if a validator that is handed over from another network would get a pod
 // template that is not deployed yet. That validator would be the first to test the template, and a handover cannot
 // be rolled back.
-func RefuseUntriedArrival(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinal int) error {
-	pending := func(o int) bool { return u.Order.StatefulSet(o) == n.Spec.Workload.Template && u.Each[o].Old }
-	if u.Each[ordinal].Image != "" || !slices.ContainsFunc(u.Asked(), pending) {
+func RefuseUntriedArrival(vnet *v1alpha1.ValidatorNetwork, states *workload.Units, ordinal int) error {
+	sourceIsOutdated := func(o int) bool {
+		return states.Order.StatefulSet(o) == vnet.Spec.Workload.Template && states.Each[o].Old
+	}
+	if states.Each[ordinal].Image != "" || !slices.ContainsFunc(states.Asked(), sourceIsOutdated) {
 		return nil
 	}
 	return fault.New(fault.Refused, "%s would get the pending pod template of StatefulSet %s, with which no validator has signed",
-		u.Order.Title(ordinal), n.Spec.Workload.Template).
+		states.Order.Title(ordinal), vnet.Spec.Workload.Template).
 		Hint("%s, or deploy it first: %s", remedy.FixTemplate.As("revert the pod template"), remedy.Roll())
 }

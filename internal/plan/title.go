@@ -11,11 +11,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
+// This file describes an operation that is recorded in the network's status, and rebuilds the command that repeats it.
+
 // Title names a recorded operation, such as "scale-up to 5" or "roll".
 func Title(op *v1alpha1.Operation) string { return operation.Of(op.Type).Headline(int(op.Validators)) }
 
-// DescribeRun identifies the run of an operation, such as "Workflow scale-up-x, token 7". The token is the lock's
-// fencing token. A run outside a cluster has only a token.
+// DescribeRun identifies the run of an operation, such as "Workflow scale-up-x, token 7". The token is a number that
+// rises with each acquisition of the network's lock. A run outside a cluster has only a token.
 func DescribeRun(op *v1alpha1.Operation) string {
 	if op.Run.Kind == "" && op.Run.Name == "" {
 		return fmt.Sprintf("token %d", op.Token)
@@ -23,9 +25,8 @@ func DescribeRun(op *v1alpha1.Operation) string {
 	return fmt.Sprintf("%s, token %d", strings.TrimSpace(op.Run.Kind+" "+op.Run.Name), op.Token)
 }
 
-// Retry returns the command that continues a failed operation.
-// It is empty when the recorded plan does not show what was requested: a
-// guess could restart or remove other validators.
+// RetryCommand returns the command that continues a failed operation. It is empty if the recorded plan does not show
+// what was requested, because a guess could restart or remove other validators.
 func Retry(op *v1alpha1.Operation, order roster.Order) remedy.Command {
 	definition := operation.Of(op.Type)
 	values := retryValues(definition.Retry, op, order)
@@ -35,7 +36,8 @@ func Retry(op *v1alpha1.Operation, order roster.Order) remedy.Command {
 	return remedy.Run(op.Type, values)
 }
 
-// WithoutRollback reports whether an operation, which may be nil, is an unfinished roll with noRollback.
+// IsUnfinishedNoRollbackRoll reports whether an operation, which may be nil, is an unfinished rolling restart with the
+// parameter noRollback.
 func WithoutRollback(op *v1alpha1.Operation) bool {
 	if op == nil || op.Phase == v1alpha1.OperationSucceeded {
 		return false
@@ -97,7 +99,7 @@ func (p *Plan) rollValues(order roster.Order) operation.Values {
 	case len(roster.WithoutFollowers(p.Rolling.Ordinals)) < p.Wanted:
 		names = order.Names(p.Rolling.In(order).Ordinals)
 		if len(names) == 0 && len(p.Rolling.Ordinals) > 0 {
-			return nil // its followers are gone
+			return nil // all of its nodes were followers that the spec no longer lists
 		}
 	}
 	return operation.Values{
@@ -118,7 +120,7 @@ func (p *Plan) image() string {
 	return ""
 }
 
-// values returns the parameters that repeat a key handover. It omits oldIsStopped, which only a user can confirm.
+// retryValues returns the parameters that repeat a key handover. It omits oldIsStopped, which only a user can confirm.
 func (m *Moving) values(order roster.Order) operation.Values {
 	if m == nil {
 		return nil

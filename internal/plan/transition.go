@@ -14,9 +14,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// FinishCommand returns the command that finishes a node's transition: a restart, key change or data replacement
-// that is recorded in the status until it is verified. The roll command needs no node name, and then continues
-// with the other nodes.
+// A transition is a node's restart, key change or data replacement. It is recorded in the network's status from its
+// start until its result is verified. A transition is stalled if it cannot continue without a user. This file decides
+// what can be done about a recorded transition.
+
+// FinishCommand returns the command that finishes the named node's transition. The roll command is returned without the
+// name, so that it also continues with the other nodes.
 func FinishCommand(kind v1alpha1.TransitionKind, name string) remedy.Command {
 	if op := transition.OfKind(kind).Finisher; op != operation.Roll {
 		return remedy.On(op, name)
@@ -24,70 +27,73 @@ func FinishCommand(kind v1alpha1.TransitionKind, name string) remedy.Command {
 	return remedy.Roll()
 }
 
-// Obsolete reports whether a transition is the stalled restart or key change of a validator that a user has removed
-// since. A shared StatefulSet keeps its pod, but nothing depends on that pod.
-func Obsolete(c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
-	v, order := c.Get(ordinal), c.Units.Order
-	// Other transitions are never obsolete: their key must still stop signing, or their request to the node must
-	// be withdrawn.
-	released := t.Kind == v1alpha1.TransitionHandover && t.ToCluster == "" && t.MinSigningHeight > 0
-	unstaked := v != nil && v.Member == nil && !v.Staked()
+// IsTransitionObsolete reports whether a transition is the stalled restart or key change of a validator that a user has
+// removed since. A shared StatefulSet keeps its pod, but nothing depends on that pod.
+func Obsolete(observed *census.Census, ordinal int, pending *v1alpha1.Transition) bool {
+	validator, order := observed.Get(ordinal), observed.Units.Order
+	// Only two kinds can be obsolete: a transition that needs nothing but a working pod, and a handover whose previous
+	// signer has stopped. In any other transition, a key must still stop signing, or a request to the node must be
+	// withdrawn.
+	previousSignerStopped := pending.Kind == v1alpha1.TransitionHandover && pending.ToCluster == "" && pending.MinSigningHeight > 0
+	unstaked := validator != nil && validator.Member == nil && !validator.Staked()
 	removed := unstaked && slices.Contains(order.RetiredNames(), order.Name(order.ValidatorOf(ordinal)))
-	return (transition.Of(t).OnlyNeedsPod || released) &&
-		t.Stalled != "" && removed
+	return (transition.Of(pending).OnlyNeedsPod || previousSignerStopped) &&
+		pending.Stalled != "" && removed
 }
 
-// Unblocked reports whether a stalled transition can continue, because its validator works again
+// CanResumeTransition reports whether a stalled transition can continue, because its validator works again
 // or is gone.
-func Unblocked(c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
-	v, unit := c.Get(ordinal), c.Units.Each[ordinal]
+func Unblocked(observed *census.Census, ordinal int, pending *v1alpha1.Transition) bool {
+	validator, state := observed.Get(ordinal), observed.Units.Each[ordinal]
 	switch {
-	case v == nil:
+	case validator == nil:
 		return false
-	case mayTakeKey(c, v):
+	case mayTakeKey(observed, validator):
 		return true
-	case !unit.Asked && unit.Pod == nil:
-		return v.Member == nil && !v.Staked() || c.Redundant(*v)
-	case Obsolete(c, ordinal, t):
+	case !state.Asked && state.Pod == nil:
+		return validator.Member == nil && !validator.Staked() || observed.Redundant(*validator)
+	case Obsolete(observed, ordinal, pending):
 		return true
-	case t.AwaitsRelease():
-		return false // the key signs although it must not
-	case t.Kind == v1alpha1.TransitionRecover && !c.Halted() && c.Height > t.Height+1 &&
-		(t.Height > 0 || c.Taken.Sub(c.BlockTime) < lagBlocks*c.Interval):
-		return true // it has stalled for a halt that is over
-	case t.Kind == v1alpha1.TransitionRotate && c.Streak(t.ToKey) > 0:
+	case pending.AwaitsRelease():
+		return false // the previous signer still signs, although it must stop
+	case pending.Kind == v1alpha1.TransitionRecover && !observed.Halted() && observed.Height > pending.Height+1 &&
+		(pending.Height > 0 || observed.Taken.Sub(observed.BlockTime) < lagBlocks*observed.Interval):
+		return true // the recovery stalled during a halt, and that halt is over
+	case pending.Kind == v1alpha1.TransitionRotate && observed.Streak(pending.ToKey) > 0:
 		return true
-	case !workload.Ready(unit.Pod) || string(unit.Pod.UID) == t.Pod:
+	case !workload.Ready(state.Pod) || string(state.Pod.UID) == pending.Pod:
 		return false
-	case v.Member != nil:
-		return c.Health(*v).State == census.Healthy
+	case validator.Member != nil:
+		return observed.Health(*validator).State == census.Healthy
 	}
-	synced, _ := c.Synced(v)
+	synced, _ := observed.Synced(validator)
 	return synced
 }
 
-// KeyChanged reports whether a roster entry already has the key and the signer that a rotation or a handover was
-// meant to set. It covers handovers to a remote signer or to this pod. Only the check that the node signs then
-// remains.
-func KeyChanged(e *v1alpha1.RosterEntry, t *v1alpha1.Transition) bool {
-	endsHere := t.Side == In || t.Side == "" && t.ToCluster == ""
-	released := t.Kind == v1alpha1.TransitionHandover && endsHere && t.MinSigningHeight > 0
-	return (released || t.Kind == v1alpha1.TransitionRotate) &&
-		e.Address == t.ToKey && e.RemoteSigner == t.RemoteSigner
+// KeyChanged reports whether a validator's entry in status.roster already has the key and the signer that a rotation or
+// a handover was meant to set. For a handover, that applies only if the key ends up in this network and cluster. The
+// transition then only has to verify that the node signs.
+func KeyChanged(entry *v1alpha1.RosterEntry, pending *v1alpha1.Transition) bool {
+	endsHere := pending.Side == In || pending.Side == "" && pending.ToCluster == ""
+	previousSignerStopped := pending.Kind == v1alpha1.TransitionHandover && endsHere && pending.MinSigningHeight > 0
+	return (previousSignerStopped || pending.Kind == v1alpha1.TransitionRotate) &&
+		entry.Address == pending.ToKey && entry.RemoteSigner == pending.RemoteSigner
 }
 
-// RequireUnjailed returns an error if a validator is jailed after its key has moved or changed. The earlier checks
-// can miss that: outside the consensus set, they only verify that the node has the key and is synced.
-func RequireUnjailed(c *census.Census, ordinal int, change string) error {
-	if v := c.Get(ordinal); v == nil || v.Record.Status != chain.Jailed {
+// RequireUnjailed returns an error if a validator is jailed after its key has moved or changed. The earlier checks can
+// miss that: outside the consensus set, they only verify that the node has the key and is synced. change says in the
+// message what has happened to the key.
+func RequireUnjailed(observed *census.Census, ordinal int, change string) error {
+	if validator := observed.Get(ordinal); validator == nil || validator.Record.Status != chain.Jailed {
 		return nil
 	}
-	return fault.New(fault.TimedOut, "the key of %s %s, but the chain has jailed the validator", c.Title(ordinal), change).
-		Hint("do not start the previous signer again; run: %s", remedy.Unjail(c.Units.Order.Name(ordinal)))
+	return fault.New(fault.TimedOut, "the key of %s %s, but the chain has jailed the validator", observed.Title(ordinal), change).
+		Hint("do not start the previous signer again; run: %s", remedy.Unjail(observed.Units.Order.Name(ordinal)))
 }
 
-// Arriving reports whether another network has a validator's key, and its node here has a temporary key.
-func Arriving(n *v1alpha1.ValidatorNetwork, ordinal int) bool {
-	e := network.Entry(n, ordinal)
-	return e != nil && chain.Status(e.State) == chain.Moved && !e.RemoteSigner
+// IsAwaitingKey reports whether a validator waits for a handover from another network. The other network still has its
+// key, and its node in this network runs with a temporary key.
+func Arriving(vnet *v1alpha1.ValidatorNetwork, ordinal int) bool {
+	entry := network.Entry(vnet, ordinal)
+	return entry != nil && chain.Status(entry.State) == chain.Moved && !entry.RemoteSigner
 }

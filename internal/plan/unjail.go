@@ -16,36 +16,36 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// MakeUnjail plans the return of one member to the consensus set. The plan of a validator that is
-// not jailed has no transaction, and only its signatures are verified.
-func MakeUnjail(c *census.Census, wanted roster.Ordinals, ordinal int) (*Plan, error) {
-	v, title := c.Get(ordinal), c.Title(ordinal)
+// MakeUnjail plans the return of one validator to the consensus set. If the validator is not jailed, the plan has no
+// transaction, and only its signatures are verified.
+func MakeUnjail(observed *census.Census, desired roster.Ordinals, ordinal int) (*Plan, error) {
+	validator, title := observed.Get(ordinal), observed.Title(ordinal)
 	switch {
-	case v == nil || !wanted.Has(ordinal):
+	case validator == nil || !desired.Has(ordinal):
 		return nil, fault.New(fault.Refused, "%s is not a member of the network", title).Hint("list the members: %s", remedy.Status())
-	case v.Elsewhere():
+	case validator.Elsewhere():
 		return nil, fault.New(fault.Refused, "another network has the key of %s", title).
 			Hint("run %s in that network", remedy.Unjail("NAME").Elsewhere())
-	case v.Record.Status == chain.Tombstoned:
-		return nil, refuseTombstoned(c.Units.Order, ordinal)
-	case !v.Staked() && v.Record.Stakeless:
+	case validator.Record.Status == chain.Tombstoned:
+		return nil, refuseTombstoned(observed.Units.Order, ordinal)
+	case !validator.Staked() && validator.Record.Stakeless:
 		return nil, chain.RefuseStakeless("unjail " + title)
-	case !v.Staked():
-		return nil, fault.New(fault.Refused, "%s is not jailed: it has no stake", title).Hint("stake it: %s", remedy.Scale(len(wanted)))
+	case !validator.Staked():
+		return nil, fault.New(fault.Refused, "%s is not jailed: it has no stake", title).Hint("stake it: %s", remedy.Scale(len(desired)))
 	}
 	p := &Plan{
 		Operation: operation.Unjail,
-		Wanted:    len(wanted),
-		Replicas:  c.Running(),
-		Height:    c.Height,
-		Interval:  c.Interval.Round(time.Millisecond).String(),
+		Wanted:    len(desired),
+		Replicas:  observed.Running(),
+		Height:    observed.Height,
+		Interval:  observed.Interval.Round(time.Millisecond).String(),
 	}
-	if v.Record.Status != chain.Jailed {
-		p.addChange(c, *v, "none", v.Power())
+	if validator.Record.Status != chain.Jailed {
+		p.addChange(observed, *validator, "none", validator.Power())
 		return p, nil
 	}
-	p.addChange(c, *v, "unjail", v.Record.Power)
-	_, err := p.planJoins([]census.Validator{*v}, []int64{v.Record.Power}, c)
+	p.addChange(observed, *validator, "unjail", validator.Record.Power)
+	_, err := p.planJoins([]census.Validator{*validator}, []int64{validator.Record.Power}, observed)
 	return p, err
 }
 
@@ -54,75 +54,80 @@ func refuseTombstoned(order roster.Order, ordinal int) error {
 		Hint("run: %s", remedy.Replace(order.Name(ordinal)))
 }
 
-// RefuseUnsynced returns an error unless a jailed validator's node could sign now. The chain would
+// RequireSynced returns an error unless a jailed validator's node could sign now. The chain would
 // otherwise jail and slash the validator again.
-func RefuseUnsynced(c *census.Census, v *census.Validator) error {
-	synced, why := c.Synced(v)
-	reason, problem := census.PodProblem(v.Pod, c.Taken)
+func RefuseUnsynced(observed *census.Census, validator *census.Validator) error {
+	synced, syncProblem := observed.Synced(validator)
+	reason, problem := census.PodProblem(validator.Pod, observed.Taken)
 	if synced && reason == "" || control.Disabled("unjail-synced") {
 		return nil
 	}
 	if !synced {
-		problem = "its node " + why
+		problem = "its node " + syncProblem
 	}
-	refusal := fault.New(fault.Refused, "%s is not unjailed, because the chain would jail it again", c.Title(v.Ordinal)).
+	refusal := fault.New(fault.Refused, "%s is not unjailed, because the chain would jail it again", observed.Title(validator.Ordinal)).
 		Because("%s", problem)
-	if reason == census.ReasonPodCrashing { // no wait helps
+	if reason == census.ReasonPodCrashing { // waiting does not help
 		return refusal.Hint("%s and run %s, or, if its log shows damaged chain data: %s",
-			remedy.FixNode.As("fix the pod"), remedy.Roll(c.Units.Order.Name(v.Ordinal)), remedy.Resync(c.Units.Order.Name(v.Ordinal)))
+			remedy.FixNode.As("fix the pod"), remedy.Roll(observed.Units.Order.Name(validator.Ordinal)), remedy.Resync(observed.Units.Order.Name(validator.Ordinal)))
 	}
 	return refusal.Hint("wait until %s shows the node as synced, and %s; if the node makes no progress, restart it: %s",
-		remedy.Status(), remedy.CommandAgain, remedy.Roll(c.Units.Order.Name(v.Ordinal)))
+		remedy.Status(), remedy.CommandAgain, remedy.Roll(observed.Units.Order.Name(validator.Ordinal)))
 }
 
-// Displacing returns the check for validators that enter a full active set, and so push others out. joining is
-// their total power. Only external validators may be pushed out, and the remaining signing power must keep the
-// quorum.
-func Displacing(c *census.Census, joining int64) chain.Displace {
+// DisplacementCheck returns the check for validators that enter a full active set, and so push other validators out.
+// joiningPower is their total power. Only validators that this network does not manage may be pushed out, and the
+// remaining signing power must keep the quorum.
+func Displacing(observed *census.Census, joiningPower int64) chain.Displace {
 	return func(addresses []string) error {
-		if err := DisplacingExternal(c)(addresses); err != nil {
+		if err := DisplacingExternal(observed)(addresses); err != nil {
 			return err
 		}
-		var out quorum.Power
+		var displaced quorum.Power
 		for _, address := range addresses {
-			m, _ := c.Set.Find(address)
-			out.Total += m.Power
-			if c.Alive(address) {
-				out.Live += m.Power
+			member, _ := observed.Set.Find(address)
+			displaced.Total += member.Power
+			if observed.Alive(address) {
+				displaced.Live += member.Power
 			}
 		}
-		if rest := c.Power.Less(out); !rest.MayStake(joining) {
+		if rest := observed.Power.Less(displaced); !rest.MayStake(joiningPower) {
 			return fault.New(fault.Refused, "without it, %d of %d voting power is proven to sign, which could halt the chain",
-				rest.Live, rest.Total+joining).
+				rest.Live, rest.Total+joiningPower).
 				Hint("%s", remedy.Wait.As("wait until more validators sign"))
 		}
 		return nil
 	}
 }
 
-// DisplacingExternal is the part of Displacing that does not depend on who signs at the time of the transaction.
-func DisplacingExternal(c *census.Census) chain.Displace {
+// ExternalOnlyDisplacementCheck returns the check that no validator of this network is pushed out of the active set.
+// Unlike DisplacementCheck, it does not depend on who signs at the time of the transaction.
+func DisplacingExternal(observed *census.Census) chain.Displace {
 	return func(addresses []string) error {
-		for _, v := range c.Validators {
-			if slices.Contains(addresses, v.Identity.Address) {
-				return fault.New(fault.Refused, "%s would lose its place, and Rollcall never displaces a validator of this network", c.Title(v.Ordinal)).
+		for _, validator := range observed.Validators {
+			if slices.Contains(addresses, validator.Identity.Address) {
+				return fault.New(fault.Refused, "%s would lose its place, and Rollcall never displaces a validator of this network",
+					observed.Title(validator.Ordinal)).
 					Hint("%s, remove a validator first, or delegate to %s until an external validator has the lowest power",
-						remedy.RaiseMaxValidators.As("raise the staking parameter max_validators"), c.Title(v.Ordinal))
+						remedy.RaiseMaxValidators.As("raise the staking parameter max_validators"), observed.Title(validator.Ordinal))
 			}
 		}
 		return nil
 	}
 }
 
-// FailedJoins counts the failed operations since the last success and since the validator's pod was created.
-// failed counts those that waited for its signatures without success. refused counts those that were refused
-// between two batches: the validator may have joined, but its signatures were never checked.
-func FailedJoins(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Validator) (failed, refused int) {
-	for _, op := range network.Operations(n) {
+// FailedJoins counts the operations that have failed to bring a validator into the set, since the last successful
+// operation and since the validator's pod was created.
+//
+// failed counts the operations that waited for the validator's signatures without success. refused counts the
+// operations that were refused between two batches. In that case the validator may have joined, but its signatures were
+// never checked.
+func FailedJoins(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator *census.Validator) (failed, refused int) {
+	for _, op := range network.Operations(vnet) {
 		switch {
-		case op.Phase == v1alpha1.OperationSucceeded || v.Pod == nil || op.FinishedAt.Before(&v.Pod.CreationTimestamp):
+		case op.Phase == v1alpha1.OperationSucceeded || validator.Pod == nil || op.FinishedAt.Before(&validator.Pod.CreationTimestamp):
 			return failed, refused
-		case op.Step == "verify-consensus" && network.FailedFor(op, c.Units.Order.Name(v.Ordinal), c.Title(v.Ordinal)):
+		case op.Step == "verify-consensus" && network.FailedFor(op, observed.Units.Order.Name(validator.Ordinal), observed.Title(validator.Ordinal)):
 			failed++
 		case op.Step == "stake" && op.Failure != nil && op.Failure.Reason == fault.Refused.String():
 			refused++
@@ -131,18 +136,19 @@ func FailedJoins(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Valid
 	return failed, refused
 }
 
-// RefuseUnfixed returns an error for unjailing a validator whose pod has failed to sign, or has a failed template,
-// while a newer pod template is pending. The newer template is the likely fix, and another jailing would slash the
-// stake again.
-func RefuseUnfixed(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Validator) error {
-	unit := c.Units.Each[v.Ordinal]
-	if unit.Old && network.Failed(n, unit.Revision) {
-		return fault.New(fault.Refused, "the pod of %s has a pod template with which a validator did not sign", c.Title(v.Ordinal)).
-			Hint("deploy the current template first: %s", remedy.Roll(c.Units.Order.Name(v.Ordinal)))
+// CheckNoPendingFix returns an error for unjailing a validator while a newer pod template is pending, if its pod has
+// failed to sign or has a template that is known to fail. The newer template is the likely fix, and another jailing
+// would slash the stake again.
+func RefuseUnfixed(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator *census.Validator) error {
+	state := observed.Units.Each[validator.Ordinal]
+	if state.Old && network.Failed(vnet, state.Revision) {
+		return fault.New(fault.Refused, "the pod of %s has a pod template with which a validator did not sign", observed.Title(validator.Ordinal)).
+			Hint("deploy the current template first: %s", remedy.Roll(observed.Units.Order.Name(validator.Ordinal)))
 	}
-	if failed, _ := FailedJoins(n, c, v); !unit.Old || failed == 0 {
+	if failed, _ := FailedJoins(vnet, observed, validator); !state.Old || failed == 0 {
 		return nil
 	}
-	return fault.New(fault.Refused, "the pod of %s did not sign after it had joined, and lacks the current pod template", c.Title(v.Ordinal)).
-		Hint("%s, or deploy it first: %s", remedy.FixTemplate.As("revert the template"), remedy.Roll(c.Units.Order.Name(v.Ordinal)))
+	return fault.New(fault.Refused, "the pod of %s did not sign after it had joined, and lacks the current pod template",
+		observed.Title(validator.Ordinal)).
+		Hint("%s, or deploy it first: %s", remedy.FixTemplate.As("revert the template"), remedy.Roll(observed.Units.Order.Name(validator.Ordinal)))
 }

@@ -18,45 +18,47 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Upgrading describes a chain upgrade. It is stored in the status, because x/upgrade no longer reports the plan
+// Upgrade describes a chain upgrade. It is stored in the status, because x/upgrade no longer reports the plan
 // after its height.
 type Upgrading struct {
 	chain.Upgrade
 	// Image is the image to write into the pod template; empty if the template already has it.
 	Image string `json:"image,omitempty"`
-	From  string `json:"from,omitempty"` // the template's image before
-	// Requested is the image of the entry in spec.upgrades. Entered is true if the Rollcall version that made the
-	// plan writes such entries.
+	From  string `json:"from,omitempty"` // the template's image before the upgrade
+	// RequestedImage is the image of the entry in spec.upgrades. UsesSpecUpgrades is true if the Rollcall version that
+	// made the plan writes such entries; earlier versions did not.
 	Requested string `json:"requested,omitempty"`
 	Entered   bool   `json:"entered,omitempty"`
-	// Itself is true if the nodes switch binaries themselves, as with Cosmovisor, and no pod is replaced.
+	// SwitchesInPlace is true if the nodes switch binaries themselves, as with Cosmovisor, and no pod is replaced.
 	Itself bool  `json:"itself,omitempty"`
 	Ours   int64 `json:"ours"`  // voting power of this network's validators
 	Total  int64 `json:"total"` // power of the whole set; 0 if it is unknown
-	// LockSeconds shortens the lock's TTL for this run; 0 keeps it.
+	// LockSeconds is a shorter TTL for the network's lock during this run; 0 keeps the usual TTL.
 	LockSeconds int32 `json:"lockSeconds,omitempty"`
-	// Vote describes the proposal and the votes that the run sends first; empty if the chain plans the upgrade.
+	// Vote describes the governance proposal and the votes that the run sends first; empty if the chain already has the
+	// upgrade plan.
 	Vote string `json:"vote,omitempty"`
-	// HeightRule describes how the height relates to the vote; empty unless the run submits the proposal.
+	// HeightRule describes how the upgrade's height relates to the voting period; empty unless the run submits the
+	// proposal.
 	HeightRule string `json:"heightRule,omitempty"`
 	// Warnings are printed with the plan, and not recorded.
 	Warnings []remedy.Advice `json:"-"`
-	// cosmovisor is the result of CosmovisorWarnings.
+	// cosmovisorWarnings is the result of CosmovisorWarnings.
 	cosmovisor []remedy.Advice
 }
 
-// Asked has the inputs for selecting the upgrade that a run performs.
+// UpgradeSelection has the inputs for selecting the upgrade that a run performs.
 type Asked struct {
 	Height     int64         // the requested height; 0 for the next upgrade
 	Planned    chain.Upgrade // the chain's plan; zero if there is none, or no node responds
-	Unfinished chain.Upgrade // of the last run, if that was an upgrade that didn't succeed
-	Head       int64         // the highest block; 0 when no node answers
+	Unfinished chain.Upgrade // the upgrade of the last run, if that run did not succeed
+	Head       int64         // the highest block; 0 if no node responds
 }
 
-// Next returns the upgrade to perform. A past upgrade is selected only if the user specifies its height or an
+// Select returns the upgrade to perform. A past upgrade is selected only if the user specifies its height or an
 // earlier run has started it, because some validators may still be stopped at that height.
 func (a Asked) Next() (chain.Upgrade, error) {
-	past := func(u chain.Upgrade) bool { return u.Height > 0 && (a.Head == 0 || a.Head >= u.Height) }
+	isPast := func(u chain.Upgrade) bool { return u.Height > 0 && (a.Head == 0 || a.Head >= u.Height) }
 	switch {
 	case a.Planned.Height > 0 && a.Height > 0 && a.Height != a.Planned.Height:
 		return chain.Upgrade{}, fault.New(fault.Config, "the chain plans upgrade %s at height %d, not at %d",
@@ -64,7 +66,7 @@ func (a Asked) Next() (chain.Upgrade, error) {
 			Hint("omit the height, or specify the planned height")
 	case a.Planned.Height > 0:
 		return a.Planned, nil
-	case past(a.Unfinished) && (a.Height == 0 || a.Height == a.Unfinished.Height):
+	case isPast(a.Unfinished) && (a.Height == 0 || a.Height == a.Unfinished.Height):
 		return a.Unfinished, nil
 	case a.Height > 0 && (a.Head == 0 || a.Head > a.Height):
 		return chain.Upgrade{Height: a.Height}, nil
@@ -74,60 +76,62 @@ func (a Asked) Next() (chain.Upgrade, error) {
 			"to deploy a pod template that needs no upgrade height, run: %s", remedy.Roll())
 }
 
-// MakeUpgrade plans an upgrade of the pods in scope that lack the image or, without an image, the
-// template. begun is true when an earlier run has started it.
-func MakeUpgrade(c *census.Census, scope roster.Ordinals, u chain.Upgrade, begun bool, image string) (*Plan, error) {
-	up := &Upgrading{Upgrade: u, Requested: image, Entered: true, Total: c.Power.Total, cosmovisor: CosmovisorWarnings(c.Units, scope)}
-	validators := len(c.Units.Order.ValidatorsOf(scope))
+// MakeUpgrade plans an upgrade of the nodes in scope. A pod is replaced if it lacks image or the current pod template.
+// image may be empty. hasBegun is true if an earlier run has started the upgrade.
+func MakeUpgrade(observed *census.Census, scope roster.Ordinals, upgrade chain.Upgrade, hasBegun bool, image string) (*Plan, error) {
+	details := &Upgrading{Upgrade: upgrade, Requested: image, Entered: true, Total: observed.Power.Total,
+		cosmovisor: CosmovisorWarnings(observed.Units, scope)}
+	validators := len(observed.Units.Order.ValidatorsOf(scope))
 	p := &Plan{
-		Operation: operation.Upgrade, Wanted: validators, Replicas: validators, Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String(),
-		Rolling: &Rolling{Ordinals: scope, Fresh: true, Upgrade: up},
+		Operation: operation.Upgrade, Wanted: validators, Replicas: validators,
+		Height: observed.Height, Interval: observed.Interval.Round(time.Millisecond).String(),
+		Rolling: &Rolling{Ordinals: scope, Fresh: true, Upgrade: details},
 	}
-	var itself []census.Validator
-	for _, o := range scope {
-		unit, v := c.Units.Each[o], census.Validator{Ordinal: o}
-		if found := c.Get(o); found != nil {
+	var switchingInPlace []census.Validator
+	for _, ordinal := range scope {
+		state, v := observed.Units.Each[ordinal], census.Validator{Ordinal: ordinal}
+		if found := observed.Get(ordinal); found != nil {
 			v = *found
 		}
-		up.From = cmp.Or(up.From, unit.Image)
-		if !roster.IsFurther(o) {
-			up.Ours += v.Power()
+		details.From = cmp.Or(details.From, state.Image)
+		if !roster.IsFurther(ordinal) {
+			details.Ours += v.Power()
 		}
-		lacks := image != "" && unit.Image != image
-		if lacks && (up.Image == "" || !v.Follower()) {
-			up.Image, up.From = image, unit.Image
+		lacksImage := image != "" && state.Image != image
+		if lacksImage && (details.Image == "" || !v.Follower()) {
+			details.Image, details.From = image, state.Image
 		}
 		switch {
-		case !unit.Asked:
-		case !lacks && !unit.Old:
-			if unit.MaySwitch() && c.Height <= u.Height {
-				itself = append(itself, v)
+		case !state.Asked:
+		case !lacksImage && !state.Old:
+			if state.MaySwitch() && observed.Height <= upgrade.Height {
+				switchingInPlace = append(switchingInPlace, v)
 			}
-		case v.Node == nil || v.Node.Height <= u.Height:
-			p.addChange(c, v, "new binary", v.Power())
-		case !begun:
+		case v.Node == nil || v.Node.Height <= upgrade.Height:
+			p.addChange(observed, v, "new binary", v.Power())
+		case !hasBegun:
 			return nil, fault.New(fault.Config, "%s is at height %d, and has already passed the upgrade at height %d",
-				c.Title(o), v.Node.Height, u.Height).
+				observed.Title(ordinal), v.Node.Height, upgrade.Height).
 				Hint("to deploy a new pod template after the upgrade, run: %s", remedy.Roll())
 		}
 	}
-	if p.Empty() && len(itself) > 0 {
+	if p.Empty() && len(switchingInPlace) > 0 {
 		p.Rolling.Upgrade.Itself = true
-		if c.Units.MayHideCosmovisor(c.Units.Order.ValidatorsOf(scope)) {
-			up.cosmovisor = append(up.cosmovisor, remedy.Text(UnconfirmedCosmovisor))
+		if observed.Units.MayHideCosmovisor(observed.Units.Order.ValidatorsOf(scope)) {
+			details.cosmovisor = append(details.cosmovisor, remedy.Text(UnconfirmedCosmovisor))
 		}
-		for _, v := range itself {
-			p.addChange(c, v, "self-upgrade", v.Power())
+		for _, v := range switchingInPlace {
+			p.addChange(observed, v, "self-upgrade", v.Power())
 		}
 	}
-	if p.Empty() && !begun && c.Height <= u.Height {
+	if p.Empty() && !hasBegun && observed.Height <= upgrade.Height {
 		return nil, fault.New(fault.Config, "there is nothing to deploy for upgrade %s at height %d: all pods have the current pod template, with image %s",
-			strconv.Quote(u.Name), u.Height, up.From).
+			strconv.Quote(upgrade.Name), upgrade.Height, details.From).
 			Hint("specify the new image, %s; if cosmovisor switches the binary, set spec.workload.cosmovisor to true",
-				stagingAdvice(c.Units.Order))
+				stagingAdvice(observed.Units.Order))
 	}
-	if left := u.Height - c.Height; left > 0 && c.Interval > 0 {
-		p.Takes = census.Blocks(int(left), c.Interval)
+	if blocksLeft := upgrade.Height - observed.Height; blocksLeft > 0 && observed.Interval > 0 {
+		p.Takes = census.Blocks(int(blocksLeft), observed.Interval)
 	}
 	return p, nil
 }
@@ -186,14 +190,14 @@ func stagingAdvice(order roster.Order) string {
 	return "or put it in the pod template, which is not deployed before the height"
 }
 
-// Repeats reports whether p is the same upgrade as an earlier plan, which may be nil, and has no new warning.
+// IsSameUpgradeAs reports whether p is the same upgrade as an earlier plan, which may be nil, and has no new warning.
 func (p *Plan) Repeats(earlier *Plan) bool {
 	if earlier == nil || p.Operation != operation.Upgrade || earlier.Operation != operation.Upgrade {
 		return false
 	}
-	now, then := p.Rolling.Upgrade, earlier.Rolling.Upgrade
+	current, previous := p.Rolling.Upgrade, earlier.Rolling.Upgrade
 	sameAction := func(a, b Change) bool { return a.Pod == b.Pod && a.Transaction == b.Transaction }
-	sameUpgrade := now.Name == then.Name && now.Height == then.Height && now.Image == then.Image
+	sameUpgrade := current.Name == previous.Name && current.Height == previous.Height && current.Image == previous.Image
 	return sameUpgrade &&
 		slices.EqualFunc(p.Changes, earlier.Changes, sameAction) && sets.New(earlier.AllWarnings()...).HasAll(p.AllWarnings()...)
 }

@@ -19,50 +19,54 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// peerAddress matches the host and the port of ID@HOST:PORT, also where a script fills in parts.
+// This file checks the addresses at which chain nodes reach each other, and at which Rollcall reaches their RPC
+// servers.
+
+// peerAddress matches the host and the port of a CometBFT peer address, ID@HOST:PORT. The host may contain shell
+// variables.
 var peerAddress = regexp.MustCompile(`@([A-Za-z0-9$(){}_.-]+):([0-9]+)`)
 
-// peers reports nodes that dial their peers at pod IP addresses. CometBFT resolves a persistent
-// peer once, at its start, and keeps dialing that address after the peer's pod was replaced.
+// checkPeerAddresses reports chain nodes whose peers' host names resolve to pod IP addresses. CometBFT resolves a
+// persistent peer once, at its start, and keeps dialing that address after the peer's pod was replaced.
 func (s *search) peers(ctx context.Context) {
-	var dialing, pods []string
+	var affectedPods, statefulSetPods []string
 	var host, port string
-	for _, n := range s.nodes {
-		if n.Set != nil && workload.Of(n.Set).Kind == roster.StatefulSet {
-			pods = append(pods, n.Pod.Name)
+	for _, node := range s.nodes {
+		if node.Set != nil && workload.Of(node.Set).Kind == roster.StatefulSet {
+			statefulSetPods = append(statefulSetPods, node.Pod.Name)
 		}
-		if nodepod.Runs(workload.NodeContainer(n.Pod)) { // it waits for current addresses before each start
+		if nodepod.Runs(workload.NodeContainer(node.Pod)) { // rollcall-node waits for current addresses before each start
 			continue
 		}
-		if h, p := s.podPeer(s.sources(ctx, n.Pod)); h != "" {
-			dialing, host, port = append(dialing, n.Pod.Name), h, p
+		if peerHost, peerPort := s.podPeer(s.sources(ctx, node.Pod)); peerHost != "" {
+			affectedPods, host, port = append(affectedPods, node.Pod.Name), peerHost, peerPort
 		}
 	}
-	if len(dialing) == 0 {
+	if len(affectedPods) == 0 {
 		return
 	}
-	fix := remedy.Text("give each pod a ClusterIP Service with publishNotReadyAddresses: true, and list these Services as the peers")
-	if len(pods) == len(s.nodes) {
+	advice := remedy.Text("give each pod a ClusterIP Service with publishNotReadyAddresses: true, and list these Services as the peers")
+	if len(statefulSetPods) == len(s.nodes) {
 		expose := remedy.Kubectl(`expose pod $pod --name $pod-p2p --port %s --selector %s=$pod --labels app.kubernetes.io/component=p2p `+
 			`--overrides '{"spec":{"publishNotReadyAddresses":true}}'`, port, appsv1.StatefulSetPodNameLabel).In(s.clients.Namespace)
-		fix = remedy.New("list the peers as ID@POD-p2p:%s and run %s, after you have given each pod a ClusterIP Service: for pod in %s; do %s; done",
-			port, remedy.Roll(), strings.Join(pods, " "), expose)
+		advice = remedy.New("list the peers as ID@POD-p2p:%s and run %s, after you have given each pod a ClusterIP Service: for pod in %s; do %s; done",
+			port, remedy.Roll(), strings.Join(statefulSetPods, " "), expose)
 	}
 	verb := "are"
 	if !slices.ContainsFunc(s.serviceNames(host), func(name string) bool { return s.service(name) != nil }) {
-		verb, fix = "may be", remedy.New("its Service could not be read, so check that with: %s", remedy.Doctor())
+		verb, advice = "may be", remedy.New("its Service could not be read, so check that with: %s", remedy.Doctor())
 	}
-	s.add(Finding{Kind: PeersByPodName, Fix: fix, Message: fmt.Sprintf(
+	s.add(Finding{Kind: PeersByPodName, Fix: advice, Message: fmt.Sprintf(
 		"the peers of %s %s pod DNS names, such as %s: CometBFT resolves them only at its start, so restarted nodes can lose each other",
-		fault.Names(dialing), verb, host)})
+		fault.Names(affectedPods), verb, host)})
 }
 
-// podPeer returns the first peer in the sources whose name resolves to a pod's IP address.
+// findPeerWithPodAddress returns the first peer in the sources whose name resolves to a pod's IP address.
 func (s *search) podPeer(sources []source) (host, port string) {
-	for _, from := range sources {
-		for _, m := range peerAddress.FindAllStringSubmatch(from.text, -1) {
-			if slices.ContainsFunc(s.serviceNames(m[1]), s.headless) {
-				return m[1], m[2]
+	for _, candidate := range sources {
+		for _, match := range peerAddress.FindAllStringSubmatch(candidate.text, -1) {
+			if slices.ContainsFunc(s.serviceNames(match[1]), s.headless) {
+				return match[1], match[2]
 			}
 		}
 	}
@@ -93,17 +97,18 @@ func (s *search) headless(name string) bool {
 		return service.Spec.ClusterIP == corev1.ClusterIPNone
 	}
 	// The Services may be unreadable. The Service that governs a StatefulSet is normally headless.
-	return slices.ContainsFunc(s.nodes, func(n Node) bool { return n.Set != nil && n.Set.Spec.ServiceName == name })
+	return slices.ContainsFunc(s.nodes, func(node Node) bool { return node.Set != nil && node.Set.Spec.ServiceName == name })
 }
 
-// unreadyAddresses reports the Services through which runs reach a node only while its pod is ready.
+// checkRPCServices reports each Service through which Rollcall reaches a node's RPC server, if that Service omits pods
+// that are not ready.
 func (s *search) unreadyAddresses() {
-	for _, n := range s.nodes {
-		at, err := url.Parse(n.RPC)
+	for _, node := range s.nodes {
+		rpcURL, err := url.Parse(node.RPC)
 		if err != nil {
 			continue
 		}
-		for _, name := range s.serviceNames(at.Hostname()) {
+		for _, name := range s.serviceNames(rpcURL.Hostname()) {
 			if service := s.service(name); service != nil {
 				if len(service.Spec.Selector) > 0 && !service.Spec.PublishNotReadyAddresses {
 					s.add(Unready(service))
@@ -114,7 +119,7 @@ func (s *search) unreadyAddresses() {
 	}
 }
 
-// Unready returns the hazard of a Service that lacks publishNotReadyAddresses.
+// UnreadyServiceFinding returns the hazard of a Service that lacks publishNotReadyAddresses.
 func Unready(service *corev1.Service) Finding {
 	return Finding{
 		Kind:    UnreadyAddress,

@@ -16,11 +16,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
+// This file checks the settings of an Argo CD Application that applies the chain nodes' StatefulSets. It reports
+// settings with which Argo CD would revert Rollcall's changes, or show a commit as healthy before it is deployed.
+
 var application = managerKind{
 	tool: "Argo CD", kind: "Application", missingSettings: missingInApplication,
 	resource: schema.GroupVersionResource{Group: "argoproj.io", Version: "v1alpha1", Resource: "applications"},
 }
 
+// argoSpec has the fields of an Application's spec that this file checks.
 type argoSpec struct {
 	IgnoreDifferences []argoRule
 	SyncPolicy        struct {
@@ -33,31 +37,34 @@ type argoSpec struct {
 	}
 }
 
+// argoRule is an entry of spec.ignoreDifferences.
 type argoRule struct {
 	Group, Kind, Name, Namespace    string
 	JSONPointers, JQPathExpressions []string
 }
 
 func (r argoRule) ignores(set *appsv1.StatefulSet, path string) bool {
-	ofKind := (r.Group == "*" || r.Group == "apps") && (r.Kind == "*" || r.Kind == "StatefulSet")
-	named := cmp.Or(r.Name, set.Name) == set.Name && cmp.Or(r.Namespace, set.Namespace) == set.Namespace
+	matchesKind := (r.Group == "*" || r.Group == "apps") && (r.Kind == "*" || r.Kind == "StatefulSet")
+	matchesName := cmp.Or(r.Name, set.Name) == set.Name && cmp.Or(r.Namespace, set.Namespace) == set.Namespace
 	hasPath := slices.Contains(r.JSONPointers, path) || slices.Contains(r.JQPathExpressions, strings.ReplaceAll(path, "/", "."))
-	return ofKind && named && hasPath
+	return matchesKind && matchesName && hasPath
 }
 
-func applicationOf(o metav1.Object) (manager, bool) {
-	name, _, _ := strings.Cut(o.GetAnnotations()["argocd.argoproj.io/tracking-id"], ":")
-	if slices.ContainsFunc(o.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool { return e.Manager == fieldmanager.ArgoCD }) {
-		name = cmp.Or(name, o.GetLabels()["argocd.argoproj.io/instance"], o.GetLabels()["app.kubernetes.io/instance"]) // tracking by label
+// applicationOf returns the Application that applies an object, and whether there is such an Application.
+func applicationOf(object metav1.Object) (manager, bool) {
+	name, _, _ := strings.Cut(object.GetAnnotations()["argocd.argoproj.io/tracking-id"], ":")
+	if slices.ContainsFunc(object.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool { return e.Manager == fieldmanager.ArgoCD }) {
+		name = cmp.Or(name, object.GetLabels()["argocd.argoproj.io/instance"], object.GetLabels()["app.kubernetes.io/instance"]) // tracking by label
 	}
-	if namespace, own, qualified := strings.Cut(name, "_"); qualified {
-		return manager{&application, namespace, own}, true
+	if namespace, shortName, hasNamespace := strings.Cut(name, "_"); hasNamespace {
+		return manager{&application, namespace, shortName}, true
 	}
 	return manager{&application, "", name}, name != ""
 }
 
-// missingInApplication returns the settings that an Argo CD Application lacks. They are needed even without
-// self-healing, because the sync of any commit applies all fields.
+// missingInApplication returns the settings that an Argo CD Application lacks. paths are the fields of the StatefulSet
+// that Rollcall sets. The settings are needed even without self-healing, because the sync of any commit applies all
+// fields.
 func missingInApplication(spec managerSpec, set *appsv1.StatefulSet, paths []string) (all []setting) {
 	paths = slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
 		return slices.ContainsFunc(spec.IgnoreDifferences, func(r argoRule) bool { return r.ignores(set, path) })
@@ -84,32 +91,36 @@ func missingInApplication(spec managerSpec, set *appsv1.StatefulSet, paths []str
 // syncOptionsAnnotation has the sync options of one object, separated by commas.
 const syncOptionsAnnotation = "argocd.argoproj.io/sync-options"
 
-// destructiveOptions are the sync options that bypass an apply, and with it the ignored fields.
+// destructiveOptions are the sync options with which Argo CD replaces an object instead of applying it. A replacement
+// also overwrites the fields in ignoreDifferences.
 var destructiveOptions = []struct{ option, consequence string }{
 	{"Replace=true", "replaces StatefulSet %s, which resumes its rollout and removes Rollcall's annotations"},
 	{"Force=true", "can delete and recreate StatefulSet %s, which stops all of its pods"},
 }
 
-// syncOptions reports the destructive options of a node's StatefulSet and of its Application. object may be nil.
-func (s *search) syncOptions(m manager, object *managerObject, n Node) {
-	ofSet := strings.Split(strings.ReplaceAll(n.Set.Annotations[syncOptionsAnnotation], " ", ""), ",")
-	for _, d := range destructiveOptions {
+// checkSyncOptions reports the destructiveOptions of a node's StatefulSet and of its Application. object is that
+// Application, or nil if it is unreadable.
+func (s *search) syncOptions(app manager, object *managerObject, node Node) {
+	setOptions := strings.Split(strings.ReplaceAll(node.Set.Annotations[syncOptionsAnnotation], " ", ""), ",")
+	for _, destructive := range destructiveOptions {
 		report := func(place string) {
-			message := m.String() + " " + fmt.Sprintf(d.consequence, n.Set.Name)
-			s.add(Finding{Kind: SelfHeal, StopsMembers: !n.Follower, Message: message, Fix: remedy.New("remove %s from %s", d.option, place)})
+			message := app.String() + " " + fmt.Sprintf(destructive.consequence, node.Set.Name)
+			s.add(Finding{Kind: SelfHeal, StopsMembers: !node.Follower, Message: message,
+				Fix: remedy.New("remove %s from %s", destructive.option, place)})
 		}
-		if slices.Contains(ofSet, d.option) {
+		if slices.Contains(setOptions, destructive.option) {
 			report("the annotation " + syncOptionsAnnotation + " in the StatefulSet's manifest")
 		}
-		if object != nil && slices.Contains(object.Spec.SyncPolicy.SyncOptions, d.option) {
+		if object != nil && slices.Contains(object.Spec.SyncPolicy.SyncOptions, destructive.option) {
 			report("its syncPolicy.syncOptions")
 		}
 	}
 }
 
-// argoHealth checks the health checks of the installation that has an Application.
-func (s *search) argoHealth(ctx context.Context, m manager) {
-	object := s.readManager(ctx, m)
+// checkArgoHealthChecks reports the custom health checks that are missing from the Argo CD installation of an
+// Application.
+func (s *search) argoHealth(ctx context.Context, app manager) {
+	object := s.readManager(ctx, app)
 	if object == nil {
 		return
 	}

@@ -17,31 +17,33 @@ var doubleSignSetting = regexp.MustCompile(`(?i)double[_-]sign[_-]check[_-]heigh
 
 const doubleSignEffect = "a validator that restarts while the chain is halted then finds its own signature and cannot start"
 
-// DoubleSignAdvice is the fix for a node whose log shows nodelog.DoubleSignPanic.
+// DoubleSignAdvice is the advice for a chain node whose log shows nodelog.DoubleSignPanic.
 const DoubleSignAdvice = "remove consensus.double_sign_check_height from the nodes' settings"
 
-// doubleSignCheck reports CometBFT's consensus.double_sign_check_height. CometBFT searches that
-// many of the latest commits for the node's key, and a halted chain has no newer commits.
+// checkDoubleSignSetting reports validators that set CometBFT's consensus.double_sign_check_height. At its start,
+// CometBFT searches that many of the latest commits for the node's own signature, and exits if it finds the signature.
+// A halted chain gets no newer commits, so the node can never start.
 func (s *search) doubleSignCheck(ctx context.Context) {
-	for _, n := range s.nodes {
-		if n.Follower {
+	for _, node := range s.nodes {
+		if node.Follower {
 			continue
 		}
-		if from, value := s.doubleSignHeight(ctx, n.Pod); value != "" {
-			s.add(s.doubleSignFinding(n, from, value))
-		} else if n.Running != nil {
-			if _, value := s.doubleSignHeight(ctx, n.Running); value != "" {
+		if from, value := s.doubleSignHeight(ctx, node.Pod); value != "" {
+			s.add(s.doubleSignFinding(node, from, value))
+		} else if node.Running != nil {
+			if _, value := s.doubleSignHeight(ctx, node.Running); value != "" {
 				s.add(Finding{
 					Kind: DoubleSignCheck, Staged: true, Fix: remedy.New("deploy the pod template: %s", remedy.Roll()),
-					Message: fmt.Sprintf("pods of %s have an older revision that sets double_sign_check_height to %s: %s", n.workload(), value, doubleSignEffect),
+					Message: fmt.Sprintf("pods of %s have an older revision that sets double_sign_check_height to %s: %s",
+						node.workload(), value, doubleSignEffect),
 				})
 			}
 		}
 	}
 }
 
-func (s *search) doubleSignFinding(n Node, from source, value string) Finding {
-	where := fmt.Sprintf("container %s of %s", from.container, n.workload())
+func (s *search) doubleSignFinding(node Node, from source, value string) Finding {
+	where := fmt.Sprintf("container %s of %s", from.container, node.workload())
 	fix := remedy.New("set it to 0 in the pod template, then run: %s", remedy.Roll())
 	if from.configMap != "" {
 		where = fmt.Sprintf("entry %s of ConfigMap %s", from.entry, from.configMap)
@@ -52,16 +54,17 @@ func (s *search) doubleSignFinding(n Node, from source, value string) Finding {
 	}
 }
 
-// doubleSignHeight returns a value above 0 that a pod's node would use, and its source.
+// doubleSignHeight returns the double_sign_check_height that a pod's chain node would use, and where it is set. value
+// is empty if the setting is absent or 0.
 func (s *search) doubleSignHeight(ctx context.Context, pod *corev1.Pod) (from source, value string) {
 	for i, from := range s.sources(ctx, pod) {
-		all := doubleSignSetting.FindAllStringSubmatch(from.text, -1)
-		if len(all) == 0 {
+		matches := doubleSignSetting.FindAllStringSubmatch(from.text, -1)
+		if len(matches) == 0 {
 			continue
 		}
 		// The last value counts, as in a sed command that replaces one value with another.
-		value := strings.TrimLeft(all[len(all)-1][1], "0")
-		if value != "" || i == 0 { // a 0 in the node's container overrides the files
+		value := strings.TrimLeft(matches[len(matches)-1][1], "0")
+		if value != "" || i == 0 { // the first source is the node's container, where a 0 overrides the files
 			return from, value
 		}
 	}

@@ -14,46 +14,53 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// Kind is a class of hazards to upgrades and recoveries. Its value is the name of doctor's check.
+// Kind is a class of hazards: settings that can hinder an upgrade or a recovery. Its value is the name under which the
+// doctor command shows the check.
 type Kind string
 
 // The kinds that Find reports.
 const (
-	// DoubleSignCheck is certain to keep a restarted validator of a halted chain from starting.
+	// DoubleSignCheck means that double_sign_check_height is set. A validator that restarts on a halted chain then
+	// cannot start.
 	DoubleSignCheck Kind = "double_sign_check_height"
-	OrderedReady    Kind = "pod management"
-	PeersByPodName  Kind = "peer addresses"
-	UnreadyAddress  Kind = "RPC Services"
-	SelfHeal        Kind = "GitOps self-heal"
-	// HealthChecks is reported by Results.
+	// OrderedReady means that the StatefulSet recreates a lost pod only while all lower pods are ready.
+	OrderedReady Kind = "pod management"
+	// PeersByPodName means that peer addresses resolve to pod IP addresses, which change with each restart.
+	PeersByPodName Kind = "peer addresses"
+	// UnreadyAddress means that an RPC Service omits pods that are not ready.
+	UnreadyAddress Kind = "RPC Services"
+	// GitOpsSelfHeal means that Flux or Argo CD would revert Rollcall's changes.
+	SelfHeal Kind = "GitOps self-heal"
+	// GitOpsHealthChecks means that Flux or Argo CD can report success for a commit that is not deployed. Only
+	// FindHealthCheckGaps reports it.
 	HealthChecks Kind = "GitOps results"
 )
 
 // Node describes a chain node and the workload that runs it.
 type Node struct {
-	// Pod is the pod that the workload creates next. It needs a name, annotations and a complete spec.
+	// NextPod is the pod that the workload creates next. It needs a name, annotations and a complete spec.
 	Pod *corev1.Pod
-	// Running is the existing pod if its revision is an older one; otherwise nil.
+	// OutdatedPod is the existing pod if it has an older revision than the pod template; otherwise nil.
 	Running *corev1.Pod
-	// Set is a StatefulSet or the view of a Deployment; nil for a workload of another kind.
+	// StatefulSet is the node's StatefulSet, or its Deployment converted to a StatefulSet. It is nil for a workload of
+	// another kind.
 	Set *appsv1.StatefulSet
-	// RPC is the URL at which runs reach the node; empty if it needs no check.
+	// RPC is the URL at which Rollcall reaches the node; empty if it needs no check.
 	RPC string
-	// Cluster is the member that runs the node; empty for the cluster of the clients.
+	// Cluster is the Kubernetes cluster that runs the node; empty for the cluster of the clients.
 	Cluster string
-	// Follower is true for a node that never signs.
+	// IsFollower is true for a non-validator node, such as a sentry.
 	Follower bool
 }
 
 // Report is the result of Find.
 type Report struct {
 	Findings []Finding
-	// Unchecked lists what could not be read, usually for lack of an optional permission. Its
-	// entries have no fix.
+	// Unchecked lists what could not be read, usually for lack of an optional permission. Its entries have no advice.
 	Unchecked []Finding
 }
 
-// Blocking returns the first hazard that would keep a halted chain from resuming after a restart of its pods.
+// FirstRestartBlocker returns the first hazard that would keep a halted chain from resuming after a restart of its pods.
 // withTemplate is true if the new pods get the latest pod template instead of their current revision.
 func (r Report) Blocking(withTemplate bool) (Finding, bool) {
 	for _, f := range r.Findings {
@@ -65,13 +72,13 @@ func (r Report) Blocking(withTemplate bool) (Finding, bool) {
 }
 
 // Find reports the settings that would hinder an upgrade or a recovery of the nodes. It changes nothing.
-func Find(ctx context.Context, c *kube.Clients, nodes []Node) (all Report) {
+func Find(ctx context.Context, clients *kube.Clients, nodes []Node) (all Report) {
 	groups := map[string][]Node{}
 	for _, n := range nodes {
 		groups[n.Cluster] = append(groups[n.Cluster], n)
 	}
 	for _, cluster := range slices.Sorted(maps.Keys(groups)) {
-		r := findIn(ctx, c.In(cluster), groups[cluster])
+		r := findIn(ctx, clients.In(cluster), groups[cluster])
 		all.Findings = append(all.Findings, prefixCluster(cluster, r.Findings)...)
 		all.Unchecked = append(all.Unchecked, prefixCluster(cluster, r.Unchecked)...)
 	}
@@ -89,26 +96,26 @@ func prefixCluster(cluster string, findings []Finding) []Finding {
 }
 
 // findIn is Find for the nodes of one cluster.
-func findIn(ctx context.Context, c *kube.Clients, nodes []Node) Report {
-	s := newSearch(c, nodes)
-	if l, err := c.Kube.CoreV1().Services(c.Namespace).List(ctx, metav1.ListOptions{}); err != nil {
-		s.unchecked(UnreadyAddress, "cannot list Services: %v", err)
+func findIn(ctx context.Context, clients *kube.Clients, nodes []Node) Report {
+	scan := newSearch(clients, nodes)
+	if services, err := clients.Kube.CoreV1().Services(clients.Namespace).List(ctx, metav1.ListOptions{}); err != nil {
+		scan.unchecked(UnreadyAddress, "cannot list Services: %v", err)
 	} else {
-		s.services = l.Items
+		scan.services = services.Items
 	}
-	s.doubleSignCheck(ctx)
-	s.peers(ctx)
-	s.unreadyAddresses()
-	var sets []string
-	for _, n := range nodes {
-		if n.Set != nil && !slices.Contains(sets, n.workload()) {
-			sets = append(sets, n.workload())
-			s.podManagement(n.Set)
-			s.gitOps(ctx, n)
+	scan.doubleSignCheck(ctx)
+	scan.peers(ctx)
+	scan.unreadyAddresses()
+	var checkedWorkloads []string
+	for _, node := range nodes {
+		if node.Set != nil && !slices.Contains(checkedWorkloads, node.workload()) {
+			checkedWorkloads = append(checkedWorkloads, node.workload())
+			scan.podManagement(node.Set)
+			scan.gitOps(ctx, node)
 		}
 	}
-	s.guard(ctx)
-	return s.Report
+	scan.guard(ctx)
+	return scan.Report
 }
 
 // search is the state of one call of Find.
@@ -120,7 +127,7 @@ type search struct {
 	configMaps  map[string]*corev1.ConfigMap    // a cache, by name
 	managers    map[manager]*managerObject      // a cache
 	schemas     map[*managerKind]*openAPISchema // a cache
-	needsGuard  bool                            // a GitOps tool applies a StatefulSet
+	needsGuard  bool                            // a GitOps tool applies a StatefulSet, so Rollcall's admission policy gitops-guard is needed
 	resetsCount bool                            // that tool may restore an earlier replica count
 }
 
@@ -141,7 +148,7 @@ func (s *search) unchecked(kind Kind, format string, args ...any) {
 	s.Unchecked = append(s.Unchecked, Finding{Kind: kind, Message: fmt.Sprintf(format, args...)})
 }
 
-// workload returns the name of the node's workload, for a message.
+// workloadName returns the name of the node's workload, for a message.
 func (n Node) workload() string {
 	if n.Set != nil {
 		return workload.Of(n.Set).String()

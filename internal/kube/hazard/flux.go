@@ -17,6 +17,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
+// This file checks the settings of the Flux Kustomizations and HelmReleases that apply the chain nodes' StatefulSets.
+// It reports settings with which Flux would revert Rollcall's changes, or report success before a commit is deployed.
+
 var (
 	kustomization = managerKind{
 		tool: "Flux", kind: "Kustomization", missingSettings: missingInKustomization,
@@ -28,6 +31,7 @@ var (
 	}
 )
 
+// fluxSpec has the fields of a Kustomization's and of a HelmRelease's spec that this file checks.
 type fluxSpec struct {
 	Ignore           []fluxRule
 	DependsOn        []fluxReference
@@ -74,9 +78,9 @@ func (t fluxTarget) selects(set *appsv1.StatefulSet) bool {
 		has(t.LabelSelector, set.Labels) && has(t.AnnotationSelector, set.Annotations)
 }
 
-// missingRule returns the ignore rule for the paths that no existing rule covers. format embeds that rule in its parent
-// YAML.
-func missingRule(format string, needs newField, rules []fluxRule, set *appsv1.StatefulSet, paths []string) []setting {
+// missingRule returns the Flux ignore rule that must be added for the paths that no existing rule covers. format is the
+// YAML around that rule, with %s in the rule's place.
+func missingRule(format string, requiredField newField, rules []fluxRule, set *appsv1.StatefulSet, paths []string) []setting {
 	paths = slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
 		return slices.ContainsFunc(rules, func(r fluxRule) bool { return r.Target.selects(set) && slices.Contains(r.Paths, path) })
 	})
@@ -84,23 +88,24 @@ func missingRule(format string, needs newField, rules []fluxRule, set *appsv1.St
 		return nil
 	}
 	rule := fmt.Sprintf("ignore: [{paths: [%s], target: {kind: StatefulSet, name: %s}}]", strings.Join(paths, ", "), set.Name)
-	return []setting{{fmt.Sprintf(format, rule), reverts(set, paths), needs}}
+	return []setting{{fmt.Sprintf(format, rule), reverts(set, paths), requiredField}}
 }
 
 func missingInKustomization(spec managerSpec, set *appsv1.StatefulSet, paths []string) []setting {
 	return missingRule("%s", ignoreField, spec.Ignore, set, paths)
 }
 
-// missingInHelmRelease requires a manifest without the update strategy, because a Helm upgrade disregards the ignore rules.
+// missingInHelmRelease returns the settings that a HelmRelease lacks. A Helm upgrade disregards ignore rules, so a
+// post-renderer must remove the update strategy from the manifest.
 func missingInHelmRelease(spec managerSpec, set *appsv1.StatefulSet, paths []string) (all []setting) {
-	removed := false
+	strategyRemoved := false
 	for _, r := range spec.PostRenderers {
-		removed = removed || slices.ContainsFunc(r.Kustomize.Patches, func(p fluxPatch) bool {
+		strategyRemoved = strategyRemoved || slices.ContainsFunc(r.Kustomize.Patches, func(p fluxPatch) bool {
 			return p.Target.selects(set) && p.removesStrategy()
 		})
 	}
-	chosen := set.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType && set.Annotations[workload.OverrideAnnotation] == ""
-	if !removed && !chosen {
+	ownerChoseOnDelete := set.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType && set.Annotations[workload.OverrideAnnotation] == ""
+	if !strategyRemoved && !ownerChoseOnDelete {
 		all = append(all, setting{
 			yaml: `postRenderers: [{kustomize: {patches: [{target: {kind: StatefulSet}, ` +
 				`patch: "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: all}, spec: {updateStrategy: null}}"}]}}]`,
@@ -121,7 +126,8 @@ func missingInHelmRelease(spec managerSpec, set *appsv1.StatefulSet, paths []str
 	return all
 }
 
-// removesStrategy accepts a JSON patch and a strategic merge patch.
+// removesStrategy reports whether the patch removes spec.updateStrategy. It understands JSON patches and strategic
+// merge patches.
 func (p fluxPatch) removesStrategy() bool {
 	type edit struct{ Op, Path string }
 	var edits []edit
@@ -132,15 +138,16 @@ func (p fluxPatch) removesStrategy() bool {
 	return yaml.Unmarshal([]byte(p.Patch), &merged) == nil && string(merged.Spec["updateStrategy"]) == "null"
 }
 
-// fluxHealth checks the Kustomization that waits for a network. owner applies that network.
+// checkFluxHealthChecks reports what is missing from the Kustomization that checks the health of the named
+// ValidatorNetwork. owner is the object that applies that ValidatorNetwork.
 func (s *search) fluxHealth(ctx context.Context, owner manager, name string, statefulSets []*appsv1.StatefulSet) {
-	all, err := s.listManagers(ctx, owner, "")
+	kustomizations, err := s.listManagers(ctx, owner, "")
 	if err != nil {
 		s.unchecked(HealthChecks, "cannot read Flux's health checks: %v", err)
 		return
 	}
 	const example = "examples/gitops/flux/cluster/health.yaml"
-	i := slices.IndexFunc(all, func(k managerObject) bool { return k.awaits(fluxReference{"ValidatorNetwork", name}, owner) })
+	i := slices.IndexFunc(kustomizations, func(k managerObject) bool { return k.awaits(fluxReference{"ValidatorNetwork", name}, owner) })
 	if i < 0 {
 		s.add(Finding{
 			Kind: HealthChecks, Message: "no Flux Kustomization waits for the network, so Flux reports success after a rollback",
@@ -148,39 +155,41 @@ func (s *search) fluxHealth(ctx context.Context, owner manager, name string, sta
 		})
 		return
 	}
-	health := all[i]
-	message := "Flux Kustomization " + health.Metadata.Name + " can report success for a commit that is not deployed"
+	healthChecker := kustomizations[i]
+	message := "Flux Kustomization " + healthChecker.Metadata.Name + " can report success for a commit that is not deployed"
 	report := func(format string, args ...any) {
 		s.add(Finding{Kind: HealthChecks, Message: message, Fix: remedy.New(format, args...)})
 	}
 	for _, kind := range []string{"ValidatorNetwork", "StatefulSet"} {
-		if !slices.Contains(health.Spec.HealthCheckExprs, fluxReference{Kind: kind}) {
-			fix := remedy.New("add the healthCheckExprs for %s from %s", kind, example)
-			s.add(Finding{Kind: HealthChecks, Message: message, Fix: s.ifServed(ctx, &kustomization, expressionsField, fix)})
+		if !slices.Contains(healthChecker.Spec.HealthCheckExprs, fluxReference{Kind: kind}) {
+			advice := remedy.New("add the healthCheckExprs for %s from %s", kind, example)
+			s.add(Finding{Kind: HealthChecks, Message: message, Fix: s.ifServed(ctx, &kustomization, expressionsField, advice)})
 		}
 	}
 	for _, set := range statefulSets {
-		m, _ := managerOf(set)
-		if !health.awaits(fluxReference{"StatefulSet", set.Name}, m) {
+		setOwner, _ := managerOf(set)
+		if !healthChecker.awaits(fluxReference{"StatefulSet", set.Name}, setOwner) {
 			report("omit wait, and add to its healthChecks: {apiVersion: apps/v1, kind: StatefulSet, name: %s, namespace: %s}", set.Name, set.Namespace)
 		}
-		if m.managerKind == &helmRelease {
-			release := m
-			m = s.awaiterOf(ctx, all, release)
-			if m.name == "" {
+		if setOwner.managerKind == &helmRelease {
+			release := setOwner
+			setOwner = s.awaiterOf(ctx, kustomizations, release)
+			if setOwner.name == "" {
 				report("in the Kustomization that applies the release, add to healthChecks: "+
 					"{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, name: %s, namespace: %s}", release.name, release.namespace)
 			}
 		}
-		for _, earlier := range []string{owner.name, m.name} {
-			if earlier != "" && earlier != health.Metadata.Name && !slices.Contains(health.Spec.DependsOn, fluxReference{Name: earlier}) {
-				report("add to its spec: dependsOn: [{name: %s}]", earlier)
+		for _, dependency := range []string{owner.name, setOwner.name} {
+			if dependency != "" && dependency != healthChecker.Metadata.Name &&
+				!slices.Contains(healthChecker.Spec.DependsOn, fluxReference{Name: dependency}) {
+				report("add to its spec: dependsOn: [{name: %s}]", dependency)
 			}
 		}
 	}
 }
 
-// awaits reports whether a Kustomization checks the health of an object. With wait, it checks only its own objects.
+// checksHealthOf reports whether a Kustomization checks the health of an object that owner applies. With spec.wait, a
+// Kustomization checks only the objects that it applies itself.
 func (k managerObject) awaits(object fluxReference, owner manager) bool {
 	if k.Spec.Wait {
 		return owner.managerKind == &kustomization && owner.name == k.Metadata.Name
@@ -188,7 +197,7 @@ func (k managerObject) awaits(object fluxReference, owner manager) bool {
 	return slices.Contains(k.Spec.HealthChecks, object)
 }
 
-// awaiterOf returns the Kustomization that waits for a HelmRelease; the zero value if there is none.
+// kustomizationWaitingFor returns the Kustomization that waits for a HelmRelease; the zero value if there is none.
 func (s *search) awaiterOf(ctx context.Context, all []managerObject, release manager) manager {
 	var owner manager
 	if object := s.readManager(ctx, release); object != nil {

@@ -19,7 +19,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file compares the settings of Flux and Argo CD with those of examples/gitops.
+// This file compares the settings of Flux and Argo CD with the recommended settings in examples/gitops. Rollcall
+// changes the replicas, the update strategy and the pod template of StatefulSets, and a GitOps tool must not revert
+// those changes.
 
 const (
 	strategyPath = "/spec/updateStrategy"
@@ -29,10 +31,10 @@ const (
 	guide     = "docs/guides/gitops.md"
 )
 
-// SelfHealAdvice is the fix for a StatefulSet whose changes a tool reverts.
+// SelfHealAdvice is the advice for a StatefulSet in which a GitOps tool reverts Rollcall's changes.
 const SelfHealAdvice = "give the tool the settings of " + guide + ", and install the GitOps guard"
 
-// manager identifies the object by which a GitOps tool applies another object.
+// manager identifies the Argo CD Application, Flux Kustomization or Flux HelmRelease that applies an object.
 type manager struct {
 	*managerKind
 	namespace, name string // the namespace is empty if it is unknown
@@ -40,6 +42,7 @@ type manager struct {
 
 func (m manager) String() string { return m.tool + " " + m.kind + " " + m.name }
 
+// managerKind describes one of those three kinds.
 type managerKind struct {
 	tool, kind string
 	resource   schema.GroupVersionResource
@@ -48,7 +51,7 @@ type managerKind struct {
 	missingSettings func(spec managerSpec, set *appsv1.StatefulSet, paths []string) []setting
 }
 
-// setting is a missing part of a spec, in YAML, and the consequence of its absence.
+// missingSetting is a missing part of a spec, in YAML, and the consequence of its absence.
 type setting struct {
 	yaml, consequence string
 	needs             newField // zero if every release of the tool has the field
@@ -60,63 +63,67 @@ type managerSpec struct {
 	fluxSpec
 }
 
+// managerObject is the content of a manager, as read from the API server.
 type managerObject struct {
 	Metadata metav1.ObjectMeta
 	Spec     managerSpec
 	Status   struct{ ControllerNamespace string }
 }
 
-func managerOf(o metav1.Object) (manager, bool) {
-	if m, found := applicationOf(o); found {
+// managerOf returns the manager that applies an object, and whether that manager reconciles the object.
+func managerOf(object metav1.Object) (manager, bool) {
+	if m, found := applicationOf(object); found {
 		return m, true
 	}
 	for _, kind := range []*managerKind{&kustomization, &helmRelease} {
-		if group := kind.resource.Group; o.GetLabels()[group+"/name"] != "" {
-			m := manager{kind, o.GetLabels()[group+"/namespace"], o.GetLabels()[group+"/name"]}
-			return m, o.GetAnnotations()[group+"/reconcile"] != "disabled"
+		if group := kind.resource.Group; object.GetLabels()[group+"/name"] != "" {
+			m := manager{kind, object.GetLabels()[group+"/namespace"], object.GetLabels()[group+"/name"]}
+			return m, object.GetAnnotations()[group+"/reconcile"] != "disabled"
 		}
 	}
 	return manager{}, false
 }
 
-// gitOps reports the settings without which a tool reverts Rollcall's changes of a node's workload.
-func (s *search) gitOps(ctx context.Context, n Node) {
-	m, managed := managerOf(n.Set)
+// checkGitOpsSettings reports the settings without which a tool reverts Rollcall's changes of a node's workload.
+func (s *search) gitOps(ctx context.Context, node Node) {
+	owner, managed := managerOf(node.Set)
 	if !managed {
 		return
 	}
-	object := s.readManager(ctx, m)
-	if workload.Of(n.Set).Kind == roster.Deployment { // an image that is committed early would restart the pod
+	object := s.readManager(ctx, owner)
+	if workload.Of(node.Set).Kind == roster.Deployment { // committing the new image in advance is no solution, because that would restart the pod
 		s.add(Finding{
-			Kind:    SelfHeal,
-			Message: fmt.Sprintf("%s may revert the image of Deployment %s during an upgrade, and so restart the previous binary", m, n.Set.Name),
-			Fix:     remedy.New("suspend %s %s before an upgrade, a recovery or a resync, and commit the new image before you resume it", m.kind, m.name),
+			Kind: SelfHeal,
+			Message: fmt.Sprintf("%s may revert the image of Deployment %s during an upgrade, and so restart the previous binary",
+				owner, node.Set.Name),
+			Fix: remedy.New("suspend %s %s before an upgrade, a recovery or a resync, and commit the new image before you resume it",
+				owner.kind, owner.name),
 		})
 		return
 	}
 	s.needsGuard = true
-	if m.managerKind == &application {
-		s.syncOptions(m, object, n)
+	if owner.managerKind == &application {
+		s.syncOptions(owner, object, node)
 	}
 	if object == nil {
 		return
 	}
 	paths := []string{replicasPath, strategyPath}
-	if n.Follower && workload.Replicas(n.Set) > 1 { // neither a scale nor a resync changes its replicas
+	if node.Follower && workload.Replicas(node.Set) > 1 { // Rollcall never changes the replicas of a StatefulSet with several non-validator nodes
 		paths = paths[1:]
 	}
-	scaled := !n.Follower && workload.Replicas(n.Set) > 1
-	if scaled && (m.managerKind == &helmRelease || len(m.missingSettings(object.Spec, n.Set, paths[:1])) > 0) {
+	scaledByRollcall := !node.Follower && workload.Replicas(node.Set) > 1
+	if scaledByRollcall && (owner.managerKind == &helmRelease || len(owner.missingSettings(object.Spec, node.Set, paths[:1])) > 0) {
 		s.resetsCount = true
 	}
-	for _, missing := range m.missingSettings(object.Spec, n.Set, paths) {
-		fix := s.ifServed(ctx, m.managerKind, missing.needs, remedy.New("add to its spec: %s", missing.yaml))
-		s.add(Finding{Kind: SelfHeal, Message: m.String() + " " + missing.consequence, Fix: fix})
+	for _, missing := range owner.missingSettings(object.Spec, node.Set, paths) {
+		advice := s.ifServed(ctx, owner.managerKind, missing.needs, remedy.New("add to its spec: %s", missing.yaml))
+		s.add(Finding{Kind: SelfHeal, Message: owner.String() + " " + missing.consequence, Fix: advice})
 	}
 }
 
-// guard reports a missing GitOps guard: Rollcall's ValidatingAdmissionPolicy. It is needed because no setting of Flux
-// or Argo CD protects a pod template.
+// checkGitOpsGuard reports a missing GitOps guard: Rollcall's ValidatingAdmissionPolicy. It is needed because no
+// setting of Flux or Argo CD protects a pod template.
 func (s *search) guard(ctx context.Context) {
 	if !s.needsGuard {
 		return
@@ -134,7 +141,8 @@ func (s *search) guard(ctx context.Context) {
 	}
 }
 
-// readManager returns nil for an object that cannot be read. It is often in another namespace or cluster.
+// readManager reads a manager, or returns nil if it cannot be read. That is common, because a manager is often in
+// another namespace or cluster.
 func (s *search) readManager(ctx context.Context, m manager) *managerObject {
 	if object, known := s.managers[m]; known {
 		return object
@@ -162,29 +170,29 @@ func (s *search) listManagers(ctx context.Context, m manager, selector string) (
 	return all, err
 }
 
-// Results reports the settings that keep the network's GitOps tool from deploying a commit, or from showing whether the
-// deployment has succeeded.
-func Results(ctx context.Context, c *kube.Clients, n *v1alpha1.ValidatorNetwork, statefulSets []*appsv1.StatefulSet) Report {
-	s := newSearch(c, nil)
-	m, managed := managerOf(n)
+// FindHealthCheckGaps reports the settings that keep the network's GitOps tool from deploying a commit, or from showing
+// whether the deployment has succeeded.
+func Results(ctx context.Context, clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork, statefulSets []*appsv1.StatefulSet) Report {
+	scan := newSearch(clients, nil)
+	owner, managed := managerOf(vnet)
 	if !managed {
 		return Report{}
 	}
-	if n.Spec.Drift.Templates == "" && !n.Spec.Drift.Rolls() {
-		s.add(Finding{
-			Kind: HealthChecks, Message: "a commit only stages a pod template, and " + m.tool + " reports that as success",
+	if vnet.Spec.Drift.Templates == "" && !vnet.Spec.Drift.Rolls() {
+		scan.add(Finding{
+			Kind: HealthChecks, Message: "a commit only stages a pod template, and " + owner.tool + " reports that as success",
 			Fix: templatesAdvice,
 		})
 	}
-	switch m.managerKind {
+	switch owner.managerKind {
 	case &application:
-		s.argoHealth(ctx, m)
+		scan.argoHealth(ctx, owner)
 	case &kustomization:
-		s.fluxHealth(ctx, m, n.Name, statefulSets)
+		scan.fluxHealth(ctx, owner, vnet.Name, statefulSets)
 	default: // the Kustomization of a HelmRelease may be in any namespace
-		s.fluxHealth(ctx, manager{managerKind: &kustomization}, n.Name, statefulSets)
+		scan.fluxHealth(ctx, manager{managerKind: &kustomization}, vnet.Name, statefulSets)
 	}
-	return s.Report
+	return scan.Report
 }
 
 var templatesAdvice = remedy.Text("add to the ValidatorNetwork's spec: drift: {templates: roll}, or {templates: pause} to deploy by command")

@@ -21,20 +21,21 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 )
 
-// Finding is a hazard, with the command or the edit that removes it.
+// Finding is a hazardous setting, with the command or the edit that corrects it.
 type Finding struct {
 	Message string
 	Fix     remedy.Advice
 	// Kind is set in the findings of Find.
 	Kind Kind
-	// Staged is true if only a running pod has the hazard, and its pod template does not.
+	// FixedInTemplate is true if only a running pod has the hazard, and its pod template does not.
 	Staged bool
-	// StopsMembers is true if a routine commit can stop validators that are in consensus.
+	// CanStopValidators is true if a routine commit can stop validators that are in consensus.
 	StopsMembers bool
 }
 
-// Strategy reports a StatefulSet whose controller restarts validators when the pod template
-// changes. The controller waits for readiness, not for signatures, and not for other StatefulSets.
+// FindUnpausedRollout returns a finding if the controller of a StatefulSet would restart validators when the pod
+// template changes. That is unsafe: the controller waits only for a pod's readiness, not for its signatures, and it
+// ignores other StatefulSets. A rollout is paused by a partition above all ordinals, or by OnDelete.
 func Strategy(set *appsv1.StatefulSet) (Finding, bool) {
 	strategy := set.Spec.UpdateStrategy
 	if strategy.Type == appsv1.OnDeleteStatefulSetStrategyType {
@@ -43,7 +44,7 @@ func Strategy(set *appsv1.StatefulSet) (Finding, bool) {
 	if r := strategy.RollingUpdate; r != nil && ptr.Deref(r.Partition, 0) >= max(ptr.Deref(set.Spec.Replicas, 1), 1) {
 		return Finding{}, false
 	}
-	if fieldmanager.GitOps(set) != "" && metav1.GetControllerOf(set) == nil { // the chart need not have a value for the partition
+	if fieldmanager.GitOps(set) != "" && metav1.GetControllerOf(set) == nil { // the manifest may come from a chart that has no value for the partition
 		return Finding{Message: Unpaused([]string{set.Name}), Fix: remedy.New("%s; reconcile then pauses the rollout", templatesAdvice)}, true
 	}
 	return Finding{
@@ -52,7 +53,7 @@ func Strategy(set *appsv1.StatefulSet) (Finding, bool) {
 	}, true
 }
 
-// Unpaused describes the hazard of Strategy for one or more StatefulSets.
+// DescribeUnpausedRollout returns the message of FindUnpausedRollout for one or more StatefulSets.
 func Unpaused(sets []string) string {
 	if len(sets) == 1 {
 		return fmt.Sprintf("a change of the pod template of StatefulSet %s restarts its pods without a quorum check", sets[0])
@@ -60,17 +61,19 @@ func Unpaused(sets []string) string {
 	return fmt.Sprintf("a change of the pod templates of StatefulSets %s restarts their pods without a quorum check", strings.Join(sets, ", "))
 }
 
-// Pausable reports whether a paused rollout would last. An operator or a GitOps tool may revert it.
+// CanPauseRollout reports whether Rollcall can pause a StatefulSet's rollout permanently. It cannot if a Kubernetes
+// operator or a GitOps tool may revert the partition.
 func Pausable(set *appsv1.StatefulSet) bool {
 	return metav1.GetControllerOf(set) == nil && fieldmanager.GitOps(set) == ""
 }
 
-// Claim reports a PersistentVolumeClaim that is deleted together with the validator's workload. set
-// is nil for a workload of another kind. The data survives if the volume's reclaim policy is Retain.
+// FindVolumeDeletionRisk returns a finding if a PersistentVolumeClaim would be deleted together with the validator's
+// workload. set is nil for a workload that is not a StatefulSet. The data survives if the volume's reclaim policy is
+// Retain.
 func Claim(claim *corev1.PersistentVolumeClaim, set *appsv1.StatefulSet) (Finding, bool) {
-	deletes := func(what string, fix remedy.Command) (Finding, bool) {
+	deletedBy := func(cause string, command remedy.Command) (Finding, bool) {
 		return Finding{
-			Message: fmt.Sprintf("%s deletes PersistentVolumeClaim %s with the signing state", what, claim.Name), Fix: fix.Advice(),
+			Message: fmt.Sprintf("%s deletes PersistentVolumeClaim %s with the signing state", cause, claim.Name), Fix: command.Advice(),
 		}, true
 	}
 	retain := remedy.Kubectl(`patch persistentvolume %s -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'`, claim.Spec.VolumeName)
@@ -78,24 +81,24 @@ func Claim(claim *corev1.PersistentVolumeClaim, set *appsv1.StatefulSet) (Findin
 		return edit.With("PersistentVolumeClaim", claim, "annotate --overwrite persistentvolumeclaim %s %s", claim.Name, annotation)
 	}
 	if deletesWithPod(set, claim) {
-		return deletes("deleting or scaling down StatefulSet "+set.Name,
+		return deletedBy("deleting or scaling down StatefulSet "+set.Name,
 			edit.Patch("StatefulSet", set, `{"spec":{"persistentVolumeClaimRetentionPolicy":{"whenDeleted":"Retain","whenScaled":"Retain"}}}`))
 	}
 	if owners := claim.OwnerReferences; len(owners) > 0 {
-		return deletes("deleting "+owners[0].Kind+" "+owners[0].Name, retain)
+		return deletedBy("deleting "+owners[0].Kind+" "+owners[0].Name, retain)
 	}
 	if release := claim.Annotations["meta.helm.sh/release-name"]; release != "" && !keptByHelm(claim) {
-		return deletes("helm uninstall "+release, retain)
+		return deletedBy("helm uninstall "+release, retain)
 	}
 	const fluxPrune = "kustomize.toolkit.fluxcd.io/prune"
 	if options := claim.Annotations[syncOptionsAnnotation]; claim.Annotations["argocd.argoproj.io/tracking-id"] != "" &&
 		!strings.Contains(options, "Delete=false") && claim.Annotations[helmPolicy] != "keep" {
-		return deletes("deleting the Argo CD application",
+		return deletedBy("deleting the Argo CD application",
 			annotate(syncOptionsAnnotation+"="+strings.TrimPrefix(options+",Delete=false,Prune=false", ",")))
 	}
 	pruned := claim.Annotations[fluxPrune] != "disabled" && claim.Labels[fluxPrune] != "disabled"
 	if name := claim.Labels["kustomize.toolkit.fluxcd.io/name"]; name != "" && pruned {
-		return deletes("pruning the Flux Kustomization "+name, annotate(fluxPrune+"=disabled"))
+		return deletedBy("pruning the Flux Kustomization "+name, annotate(fluxPrune+"=disabled"))
 	}
 	return Finding{}, false
 }
@@ -114,8 +117,8 @@ func deletesWithPod(set *appsv1.StatefulSet, claim *corev1.PersistentVolumeClaim
 
 const helmPolicy = "helm.sh/resource-policy"
 
-// keptByHelm reports whether the chart itself sets the policy. helm uninstall reads it from the
-// release's manifest, so an annotation added with kubectl has no effect.
+// keptByHelm reports whether the chart itself sets helm.sh/resource-policy to keep. helm uninstall reads that
+// annotation from the release's manifest, so an annotation added with kubectl has no effect.
 func keptByHelm(claim *corev1.PersistentVolumeClaim) bool {
 	writers := fieldmanager.Writers(claim.ManagedFields, "metadata", "annotations", helmPolicy)
 	byChart := func(w fieldmanager.Writer) bool {

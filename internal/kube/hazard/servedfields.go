@@ -11,10 +11,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// This file limits advice to the fields that the installed Flux or Argo CD serves. An unknown field in a commit is
-// either dropped, or fails the apply of every later commit.
+// This file limits advice to the fields that the installed Flux or Argo CD supports. If a user commits an unknown
+// field, the API server either drops the field, or rejects the apply of every later commit.
 
-// newField is a field of a tool's spec that its older releases lack.
+// versionedField is a field of a tool's spec that its older releases lack.
 type newField struct {
 	path  string // below spec
 	since string // the first release of the tool that has it
@@ -45,26 +45,28 @@ func (s openAPISchema) has(path string) bool {
 	return true
 }
 
-// ifServed returns a fix that sets a field, or the advice to upgrade a tool that lacks the field.
-func (s *search) ifServed(ctx context.Context, kind *managerKind, field newField, fix remedy.Advice) remedy.Advice {
+// adviceForField returns advice, which tells the user to set a field, if the installed tool supports that field.
+// Otherwise it returns the advice to upgrade the tool.
+func (s *search) ifServed(ctx context.Context, kind *managerKind, field newField, advice remedy.Advice) remedy.Advice {
 	if field == (newField{}) {
-		return fix
+		return advice
 	}
-	served, known := s.schemas[kind]
-	if !known {
-		served = s.readSchema(ctx, kind)
-		s.schemas[kind] = served
+	installedSchema, cached := s.schemas[kind]
+	if !cached {
+		installedSchema = s.readSchema(ctx, kind)
+		s.schemas[kind] = installedSchema
 	}
 	switch {
-	case served == nil:
-		return remedy.New("with %s %s or later, %s", kind.tool, field.since, fix)
-	case served.has("spec." + field.path):
-		return fix
+	case installedSchema == nil:
+		return remedy.New("with %s %s or later, %s", kind.tool, field.since, advice)
+	case installedSchema.has("spec." + field.path):
+		return advice
 	}
 	return remedy.New("upgrade %s to %s or later, because its %s has no field spec.%s", kind.tool, field.since, kind.kind, field.path)
 }
 
-// readSchema returns nil if the schema is unknown. Every user may read the OpenAPI document, unlike the CRD.
+// readSchema returns the schema of a kind from the API server's OpenAPI document; nil if it is unavailable. Every user
+// may read that document, whereas reading the CRD needs a permission.
 func (s *search) readSchema(ctx context.Context, kind *managerKind) *openAPISchema {
 	client := s.clients.Kube.Discovery().RESTClient()
 	if client == nil {

@@ -17,10 +17,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// source is a text that may configure a chain node: a file, a command line or an environment.
+// This file collects the texts in which a chain node's settings may appear, so that the checks can search them for a
+// setting such as double_sign_check_height.
+
+// settingSource is a text that may configure a chain node: a file, a command line or an environment.
 type source struct {
 	text string
-	// Either a container, or a ConfigMap and its entry.
+	// The origin of the text: either container is set, or configMap and entry are.
 	container, configMap, entry string
 }
 
@@ -29,7 +32,7 @@ const chainSettings = "chain-settings"
 // configMapsOf returns the names of the ConfigMaps that may hold settings of a pod's chain node.
 func configMapsOf(pod *corev1.Pod) []string {
 	node, spec := workload.NodeContainer(pod), pod.Spec
-	if name, err := nodepod.SettingsConfigMap(spec, node); err == nil && nodepod.Runs(node) { // it takes settings from no other volume
+	if name, err := nodepod.SettingsConfigMap(spec, node); err == nil && nodepod.Runs(node) { // the wrapper rollcall-node takes settings from no other volume
 		spec.Volumes = slices.DeleteFunc(slices.Clone(spec.Volumes), func(v corev1.Volume) bool {
 			return v.ConfigMap == nil || v.ConfigMap.Name != name
 		})
@@ -37,8 +40,8 @@ func configMapsOf(pod *corev1.Pod) []string {
 	return workload.ReferencedNames(&spec, workload.KindConfigMap)
 }
 
-// sources returns the visible settings of a pod without comments. Those of the node's container
-// come first, because flags and variables override files.
+// settingSources returns the settings of a pod that can be read through the Kubernetes API, without comments. The
+// source for the chain node's container comes first, because flags and variables override files.
 func (s *search) sources(ctx context.Context, pod *corev1.Pod) (all []source) {
 	node := workload.NodeContainer(pod)
 	others := slices.DeleteFunc(slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers), func(c corev1.Container) bool {
@@ -57,19 +60,20 @@ func (s *search) sources(ctx context.Context, pod *corev1.Pod) (all []source) {
 	return all
 }
 
-// containerText returns a container's variables, and then its command line with their values.
-func (s *search) containerText(ctx context.Context, c corev1.Container) string {
+// containerText returns a container's environment variables as NAME=VALUE lines, followed by its command line with
+// those variables expanded.
+func (s *search) containerText(ctx context.Context, container corev1.Container) string {
 	var text strings.Builder
-	var references []string
-	for _, e := range c.Env {
+	var replacements []string
+	for _, e := range container.Env {
 		value := e.Value
 		if e.ValueFrom != nil && e.ValueFrom.ConfigMapKeyRef != nil {
 			value = s.configMap(ctx, e.ValueFrom.ConfigMapKeyRef.Name)[e.ValueFrom.ConfigMapKeyRef.Key]
 		}
 		fmt.Fprintf(&text, "%s=%s\n", e.Name, value)
-		references = append(references, "$("+e.Name+")", value, "${"+e.Name+"}", value, "$"+e.Name, value)
+		replacements = append(replacements, "$("+e.Name+")", value, "${"+e.Name+"}", value, "$"+e.Name, value)
 	}
-	text.WriteString(strings.NewReplacer(references...).Replace(strings.Join(slices.Concat(c.Command, c.Args), " ")))
+	text.WriteString(strings.NewReplacer(replacements...).Replace(strings.Join(slices.Concat(container.Command, container.Args), " ")))
 	return withoutComments(text.String())
 }
 
@@ -88,20 +92,21 @@ func withoutComments(text string) string {
 
 // configMap returns the entries of a ConfigMap; none if it is absent or unreadable.
 func (s *search) configMap(ctx context.Context, name string) map[string]string {
-	if m, requested := s.configMaps[name]; requested {
-		return m.Data
+	if object, requested := s.configMaps[name]; requested {
+		return object.Data
 	}
 	api := s.clients.Kube.CoreV1().ConfigMaps(s.clients.Namespace)
-	m, err := api.Get(ctx, name, metav1.GetOptions{})
+	object, err := api.Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsForbidden(err) && name == chainSettings {
-		// Every installation lets runs patch this ConfigMap, and an empty dry run returns it.
-		m, err = api.Patch(ctx, name, types.MergePatchType, []byte("{}"), metav1.PatchOptions{
+		// Rollcall may lack the permission to get this ConfigMap, but it may always patch it. The dry run of an empty
+		// patch changes nothing and returns the object.
+		object, err = api.Patch(ctx, name, types.MergePatchType, []byte("{}"), metav1.PatchOptions{
 			FieldManager: fieldmanager.Rollcall, DryRun: []string{metav1.DryRunAll},
 		})
 	}
 	s.configMaps[name] = &corev1.ConfigMap{}
 	if err == nil {
-		s.configMaps[name] = m
+		s.configMaps[name] = object
 	} else if !apierrors.IsNotFound(err) {
 		s.unchecked(DoubleSignCheck, "cannot read ConfigMap %s, which may set double_sign_check_height: %v", name, err)
 	}

@@ -9,16 +9,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
-// signerSetting matches the setting as a TOML key, a flag or an environment variable, and its scheme if it has one.
+// signerSetting matches CometBFT's priv_validator_laddr as a TOML key, a flag or an environment variable. The submatch
+// is the scheme of the address, and is empty if no address is set.
 var signerSetting = regexp.MustCompile(`(?i)priv[_-]validator[_-]laddr["']?[ \t]*[=: \t][ \t]*\\?["']?(tcp://|unix://)?`)
 
-// UsesRemoteSigner reports whether a pod's visible settings give its node a priv_validator_laddr.
-// CometBFT then signs with no key file. It is false if the settings are unknown.
+// UsesRemoteSigner reports whether a pod's settings give its chain node a priv_validator_laddr. CometBFT then signs
+// through a remote signer instead of a key file. The result is false if the settings cannot be read.
 func UsesRemoteSigner(ctx context.Context, c *kube.Clients, pod *corev1.Pod) bool {
-	s := &search{clients: c, configMaps: map[string]*corev1.ConfigMap{}}
-	for _, from := range s.sources(ctx, pod) {
-		if all := signerSetting.FindAllStringSubmatch(from.text, -1); len(all) > 0 {
-			return all[len(all)-1][1] != "" && len(s.Unchecked) == 0
+	scan := &search{clients: c, configMaps: map[string]*corev1.ConfigMap{}}
+	for _, from := range scan.sources(ctx, pod) {
+		if matches := signerSetting.FindAllStringSubmatch(from.text, -1); len(matches) > 0 {
+			return matches[len(matches)-1][1] != "" && len(scan.Unchecked) == 0
 		}
 	}
 	return false

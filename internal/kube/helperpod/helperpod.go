@@ -1,5 +1,6 @@
-// Package helperpod applies an installation's settings to the pods that a step creates: the pods that
-// pull images, and the pod of the resync Job. Their scheduling and user follow from the validator.
+// Package helperpod applies an administrator's labels, annotations and resources to the helper pods that Rollcall
+// creates. These are the pods that pull images in advance, and the pod of the resync Job, which replaces a node's chain
+// data. The scheduling and the user ID of those pods are copied from the validator, and cannot be configured.
 package helperpod
 
 import (
@@ -14,7 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Variable is the environment variable that has the Settings as JSON.
+// SettingsEnvVar is the environment variable that has the Settings as JSON.
 const Variable = "ROLLCALL_HELPER_PODS"
 
 // Settings are what a cluster's policies may require of the pods.
@@ -25,30 +26,31 @@ type Settings struct {
 	ResyncResources *corev1.ResourceRequirements `json:"resyncResources"`
 }
 
-// Parse returns the settings in the value of Variable, which may be empty.
-func Parse(value string) (s Settings, err error) {
+// Parse decodes the value of SettingsEnvVar, which may be empty.
+func Parse(value string) (settings Settings, err error) {
 	if value == "" {
-		return s, nil
+		return settings, nil
 	}
-	d := json.NewDecoder(strings.NewReader(value))
-	d.DisallowUnknownFields()
-	if err := d.Decode(&s); err != nil {
-		return s, fault.New(fault.Config, "%s is invalid: %w", Variable, err).
+	decoder := json.NewDecoder(strings.NewReader(value))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(&settings); err != nil {
+		return settings, fault.New(fault.Config, "%s is invalid: %w", Variable, err).
 			Hint("correct it: %s", remedy.Kubectl("edit configmap rollcall-settings"))
 	}
-	return s, nil
+	return settings, nil
 }
 
-// Pull applies the settings to a pod that pulls images.
-func (s Settings) Pull(p *corev1.Pod) { s.apply(&p.ObjectMeta, &p.Spec, s.PullResources) }
+// ApplyToPullPod applies the settings to a pod that pulls images.
+func (s Settings) Pull(pod *corev1.Pod) { s.apply(&pod.ObjectMeta, &pod.Spec, s.PullResources) }
 
-// Resync applies the settings to the pod template of a resync Job.
+// ApplyToResyncPod applies the settings to the pod template of a resync Job.
 func (s Settings) Resync(t *corev1.PodTemplateSpec) {
 	s.apply(&t.ObjectMeta, &t.Spec, s.ResyncResources)
 }
 
 func (s Settings) apply(meta *metav1.ObjectMeta, spec *corev1.PodSpec, resources *corev1.ResourceRequirements) {
-	// Selectors depend on Rollcall's own labels, so those take precedence.
+	// Rollcall's own labels take precedence, because selectors depend on them. For annotations, the settings take
+	// precedence.
 	meta.Labels, meta.Annotations = merged(s.Labels, meta.Labels), merged(meta.Annotations, s.Annotations)
 	for i := 0; resources != nil && i < len(spec.Containers); i++ {
 		spec.Containers[i].Resources = *resources

@@ -10,32 +10,36 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
+// This file finds a chain node's home directory, and the volume that holds it, from the command line of its container.
+// The command line may be a shell script.
+
 var (
 	homeFlag = regexp.MustCompile(`(?:^|\s)--?home[=\s]+([^\s;]+)`)
 	variable = regexp.MustCompile(`\$(?:\(\w+\)|\{\w+\}|\w+)`)
 )
 
 // CommandLine returns a container's command and arguments, without a script's comments and line continuations.
-func CommandLine(c corev1.Container) string {
-	return strings.ReplaceAll(shellComment.ReplaceAllString(strings.Join(slices.Concat(c.Command, c.Args), " "), ""), "\\\n", " ")
+func CommandLine(container corev1.Container) string {
+	return strings.ReplaceAll(shellComment.ReplaceAllString(strings.Join(slices.Concat(container.Command, container.Args), " "), ""), "\\\n", " ")
 }
 
-// HomeFlag returns the value of the last --home in a part of a container's command line, as Directory expands it.
-func HomeFlag(c corev1.Container, part string) (home string, found bool) {
-	all := homeFlag.FindAllStringSubmatch(part, -1)
-	if len(all) == 0 {
+// HomeFlag returns the value of the last --home flag in commandLine, which is all or a part of the container's command
+// line. The value is expanded with ExpandPath.
+func HomeFlag(container corev1.Container, commandLine string) (home string, found bool) {
+	matches := homeFlag.FindAllStringSubmatch(commandLine, -1)
+	if len(matches) == 0 {
 		return "", false
 	}
-	return Directory(c, all[len(all)-1][1]), true
+	return Directory(container, matches[len(matches)-1][1]), true
 }
 
-// Directory returns a path with the literal variables of a container and of its script expanded; empty
-// unless the result is an absolute path.
-func Directory(c corev1.Container, text string) string {
+// ExpandPath expands the variables in a path, using the container's literal environment values and the assignments in
+// its script. It returns "" unless the result is an absolute path without variables.
+func Directory(container corev1.Container, text string) string {
 	const maxNesting = 4
 	for range maxNesting {
 		text = variable.ReplaceAllStringFunc(text, func(reference string) string {
-			return cmp.Or(valueOf(c, strings.Trim(reference, "$(){}")), reference)
+			return cmp.Or(valueOf(container, strings.Trim(reference, "$(){}")), reference)
 		})
 	}
 	text = strings.NewReplacer(`"`, "", "'", "").Replace(text)
@@ -45,18 +49,20 @@ func Directory(c corev1.Container, text string) string {
 	return path.Clean(text)
 }
 
-// valueOf returns the only value that a container gives a variable; empty if that is unknown.
-func valueOf(c corev1.Container, name string) string {
-	line := CommandLine(c)
+// variableValue returns the value of a variable in a container, from its environment or its script. It returns "" if the
+// variable is set more than once, or may be set conditionally.
+func valueOf(container corev1.Container, name string) string {
+	line := CommandLine(container)
 	assignments := len(regexp.MustCompile(`(?:^|[^\w-])`+name+`\+?=`).FindAllString(line, -1))
-	for _, e := range slices.Backward(c.Env) {
+	for _, e := range slices.Backward(container.Env) {
 		if e.Name == name && assignments == 0 {
 			return e.Value
 		} else if e.Name == name {
 			return ""
 		}
 	}
-	// An assignment that is indented, or follows another command, may be conditional.
+	// Accept only an assignment at the start of a line or of the script. An assignment that is indented, or follows
+	// another command, may be conditional.
 	statement := regexp.MustCompile(`(?m)(?:^|\s-\w*c )(?:export )?` + name + `=([^\s;&|]+) *(?:$|;|&&)`).FindStringSubmatch(line)
 	if assignments != 1 || statement == nil {
 		return ""
@@ -64,14 +70,14 @@ func valueOf(c corev1.Container, name string) string {
 	return statement[1]
 }
 
-// Within reports whether a path is a directory or lies below it.
+// IsWithinDir reports whether file is dir itself or lies below dir.
 func Within(file, dir string) bool {
 	return strings.HasPrefix(file+"/", strings.TrimSuffix(dir, "/")+"/")
 }
 
 // MountOf returns the innermost mount of a container that holds a directory; the zero value for none.
-func MountOf(c corev1.Container, dir string) (mount corev1.VolumeMount) {
-	for _, m := range c.VolumeMounts {
+func MountOf(container corev1.Container, dir string) (mount corev1.VolumeMount) {
+	for _, m := range container.VolumeMounts {
 		if Within(dir, m.MountPath) && len(m.MountPath) > len(mount.MountPath) {
 			mount = m
 		}

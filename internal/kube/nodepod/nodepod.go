@@ -23,64 +23,66 @@ var (
 	binaryName   = regexp.MustCompile(`(?:^|[^\w.-])rollcall-node(?:$|[^\w./-])`)
 )
 
-// Runs reports whether a container starts its chain binary through rollcall-node.
-func Runs(c corev1.Container) bool {
-	return slices.ContainsFunc(c.Command, func(arg string) bool { return binaryName.MatchString(shellComment.ReplaceAllString(arg, "")) })
+// UsesWrapper reports whether a container starts its chain binary through the wrapper rollcall-node.
+func Runs(container corev1.Container) bool {
+	return slices.ContainsFunc(container.Command, func(arg string) bool { return binaryName.MatchString(shellComment.ReplaceAllString(arg, "")) })
 }
 
-// SettingsConfigMap returns the name of the ConfigMap from which rollcall-node in container c of
-// a pod reads its settings and requests.
-func SettingsConfigMap(pod corev1.PodSpec, c corev1.Container) (string, error) {
+// SettingsConfigMap returns the name of the ConfigMap from which rollcall-node in the given container reads its
+// settings, and the requests that Rollcall sends to it.
+func SettingsConfigMap(pod corev1.PodSpec, container corev1.Container) (string, error) {
 	dir := "/settings"
-	args := slices.Concat(c.Command, c.Args)
+	args := slices.Concat(container.Command, container.Args)
 	for i, arg := range args {
 		if arg == "--" {
 			break
 		}
-		switch name, value, joined := strings.Cut(arg, "="); {
+		switch name, value, hasValue := strings.Cut(arg, "="); {
 		case name != "--settings" && name != "-settings":
-		case joined:
+		case hasValue:
 			dir = value
 		case i+1 < len(args):
 			dir = args[i+1]
 		}
 	}
-	for _, m := range c.VolumeMounts {
+	for _, m := range container.VolumeMounts {
 		for _, v := range pod.Volumes {
 			if m.MountPath == dir && m.SubPath == "" && v.Name == m.Name && v.ConfigMap != nil && len(v.ConfigMap.Items) == 0 {
 				return v.ConfigMap.Name, nil
 			}
 		}
 	}
-	return "", fmt.Errorf("container %s does not mount a whole ConfigMap at %s", c.Name, dir)
+	return "", fmt.Errorf("container %s does not mount a whole ConfigMap at %s", container.Name, dir)
 }
 
-// RequireSnapshots returns a fault.Refused if the logs of the pods show that none of their nodes
-// offers state sync snapshots. A log that is unreadable, or rotated, shows nothing.
-func RequireSnapshots(ctx context.Context, c *kube.Clients, pods []*corev1.Pod) error {
-	var disabled, older []string
-	for _, p := range pods {
-		if !Runs(workload.NodeContainer(p)) {
+// RequireSnapshots returns a fault.Refused error if the logs of the pods show that none of their nodes offers state
+// sync snapshots. It returns nil in case of doubt, such as for a log that is unreadable or rotated.
+func RequireSnapshots(ctx context.Context, clients *kube.Clients, pods []*corev1.Pod) error {
+	var snapshotsDisabled, outdatedWrapper []string
+	for _, pod := range pods {
+		if !Runs(workload.NodeContainer(pod)) {
 			return nil
 		}
-		log, _ := workload.LogHead(ctx, c, p)
+		log, _ := workload.LogHead(ctx, clients, pod)
 		switch prepared := nodeapi.ReadLog(log).Prepared; {
 		case prepared == nil || prepared.Joined:
 			return nil
 		case prepared.SnapshotInterval == nil:
-			older = append(older, p.Name)
+			outdatedWrapper = append(outdatedWrapper, pod.Name)
 		case *prepared.SnapshotInterval == 0:
-			disabled = append(disabled, p.Name)
+			snapshotsDisabled = append(snapshotsDisabled, pod.Name)
 		default:
 			return nil
 		}
 	}
 	switch {
-	case len(older) > 0:
-		return fault.New(fault.Refused, "no node offers state sync snapshots: the rollcall-node in %s is too old", strings.Join(older, ", ")).
+	case len(outdatedWrapper) > 0:
+		return fault.New(fault.Refused, "no node offers state sync snapshots: the rollcall-node in %s is too old",
+			strings.Join(outdatedWrapper, ", ")).
 			Hint("%s, then run: %s", remedy.UpdateRollcallNode.As("update the rollcall-node image in the pod template"), remedy.Roll())
-	case len(disabled) > 0:
-		return fault.New(fault.Refused, "no node offers state sync snapshots: the settings of %s disable them", strings.Join(disabled, ", ")).
+	case len(snapshotsDisabled) > 0:
+		return fault.New(fault.Refused, "no node offers state sync snapshots: the settings of %s disable them",
+			strings.Join(snapshotsDisabled, ", ")).
 			Hint(`in app.toml of ConfigMap chain-settings, set state-sync.snapshot-interval above 0 and a pruning other than "everything", then run: %s`, remedy.Roll())
 	}
 	return nil

@@ -13,15 +13,18 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
+// The URL of a snapshot archive may contain credentials. Rollcall therefore keeps such a URL in a Secret, and refers to
+// it by the name of an environment variable.
+
 const (
-	// SnapshotSecret holds the snapshot URLs that the plugin has taken from a command line. Unlike
-	// chain.CredentialSecret it has no other settings, so a node can load all of its entries.
+	// SnapshotSecret holds the snapshot URLs that the kubectl plugin has taken from a command line. Unlike
+	// chain.CredentialSecret it holds nothing else, so a chain node may safely load all of its entries.
 	SnapshotSecret = "rollcall-snapshots"
 	// SnapshotPrefix begins the names of its entries.
 	SnapshotPrefix = chain.CredentialPrefix + "STORED_"
 )
 
-// SecretOf returns the Secret with a variable that a snapshot's address refers to.
+// SecretForEnvVar returns the name of the Secret that holds the given environment variable of a snapshot URL.
 func SecretOf(variable string) string {
 	if strings.HasPrefix(variable, SnapshotPrefix) {
 		return SnapshotSecret
@@ -29,18 +32,20 @@ func SecretOf(variable string) string {
 	return chain.CredentialSecret
 }
 
-// MayHave reports whether a container may have a variable. The contents of an envFrom are unknown,
-// except that SnapshotSecret has exactly the variables with SnapshotPrefix.
-func MayHave(c corev1.Container, variable string) bool {
-	return slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == variable }) ||
-		slices.ContainsFunc(c.EnvFrom, func(from corev1.EnvFromSource) bool {
-			snapshots := from.SecretRef != nil && from.SecretRef.Name == SnapshotSecret && from.Prefix == ""
-			return snapshots == (SecretOf(variable) == SnapshotSecret)
+// MayHaveEnvVar reports whether a container may have an environment variable. The contents of an envFrom source are not
+// read, so any source may supply the variable. The exception is that variables with SnapshotPrefix come only from
+// SnapshotSecret, and that Secret supplies no others.
+func MayHave(container corev1.Container, variable string) bool {
+	return slices.ContainsFunc(container.Env, func(e corev1.EnvVar) bool { return e.Name == variable }) ||
+		slices.ContainsFunc(container.EnvFrom, func(from corev1.EnvFromSource) bool {
+			isSnapshotSecret := from.SecretRef != nil && from.SecretRef.Name == SnapshotSecret && from.Prefix == ""
+			return isSnapshotSecret == (SecretOf(variable) == SnapshotSecret)
 		})
 }
 
-// Container reads a pod's node container with its variables, which a list of workloads omits.
-func Container(ctx context.Context, c *kube.Clients, pod string) (corev1.Container, error) {
-	p, err := c.Kube.CoreV1().Pods(c.Namespace).Get(ctx, pod, metav1.GetOptions{})
-	return workload.NodeContainer(p), kube.Explain(err, "get", "pods", c.Namespace, pod)
+// ReadNodeContainer reads a pod, and returns its chain node's container. Unlike the pods that package workload lists,
+// the result includes all environment variables.
+func Container(ctx context.Context, clients *kube.Clients, pod string) (corev1.Container, error) {
+	p, err := clients.Kube.CoreV1().Pods(clients.Namespace).Get(ctx, pod, metav1.GetOptions{})
+	return workload.NodeContainer(p), kube.Explain(err, "get", "pods", clients.Namespace, pod)
 }

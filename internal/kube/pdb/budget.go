@@ -5,13 +5,14 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// Budget is a PodDisruptionBudget with its original setting, from before the guard closed it.
+// Budget describes a PodDisruptionBudget as its owner has configured it. Guard temporarily overwrites minAvailable or
+// maxUnavailable to block evictions; this type has the original values.
 type Budget struct {
 	Name                         string
 	Covers                       labels.Selector
 	MinAvailable, MaxUnavailable *intstr.IntOrString
-	// Cluster is the member cluster whose pods it covers; empty if the network assigns no clusters.
+	// Cluster is the Kubernetes cluster of the budget; empty if the network runs in a single cluster.
 	Cluster string
-	// Pods is how many pods its controller has counted, which may include other than validators.
+	// ExpectedPods is the budget's status.expectedPods. It may include pods that are not validators.
 	Pods int
 }

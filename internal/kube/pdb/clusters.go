@@ -10,15 +10,16 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// Cluster is a member cluster that has PodDisruptionBudgets to guard.
+// Cluster is one of the Kubernetes clusters in which Guard closes PodDisruptionBudgets (to block evictions) and opens
+// them again.
 type Cluster struct {
 	Name string
-	// Idle is true if no validator depends on the cluster. Its budgets are still closed and restored, but a failure to
-	// read them does not keep other budgets closed.
+	// HasNoValidators is true if no validator depends on the cluster. Its budgets are still closed and opened, but a
+	// failure to read them does not keep the budgets of other clusters closed.
 	Idle bool
 }
 
-// in returns a copy of the guard that acts on one member cluster.
+// forCluster returns a copy of the guard that acts on one member cluster.
 func (g Guard) in(cluster string) Guard {
 	if cluster != "" {
 		g.home, g.cluster, g.Clients, g.Log = g.Clients.Cluster, cluster, g.Clients.In(cluster), g.Log.With("cluster", cluster)
@@ -26,24 +27,25 @@ func (g Guard) in(cluster string) Guard {
 	return g
 }
 
-// visitor reads or writes a budget in the cluster of a guard.
+// visitor reads or writes the named budget, in the cluster on which g acts.
 type visitor func(g Guard, name string) (*budget, error)
 
-// visit calls do for each budget of each cluster, and returns the results. Clusters are visited concurrently, so an
-// unresponsive cluster does not delay the others.
-func (g Guard) visit(do visitor) (all []*budget, errs []error) {
+// visitAllClusters calls do for each budget of each cluster, and returns the results. Clusters are visited
+// concurrently, so an unresponsive cluster does not delay the others.
+func (g Guard) visit(visitBudget visitor) (all []*budget, errs []error) {
 	if len(g.Clusters) == 0 {
-		return g.visitHere(do)
+		return g.visitHere(visitBudget)
 	}
 	found, failed := make([][]*budget, len(g.Clusters)), make([][]error, len(g.Clusters))
 	var visits sync.WaitGroup
 	for i, c := range g.Clusters {
-		visits.Go(func() { found[i], failed[i] = g.in(c.Name).visitHere(do) })
+		visits.Go(func() { found[i], failed[i] = g.in(c.Name).visitHere(visitBudget) })
 	}
 	visits.Wait()
 	for i, c := range g.Clusters {
 		for _, err := range failed[i] {
-			if !c.Idle && (len(found[i]) == 0 || !errors.Is(err, errMissing)) { // it may be another cluster's budget
+			// A budget need not exist in every cluster, as long as this cluster has at least one of the budgets.
+			if !c.Idle && (len(found[i]) == 0 || !errors.Is(err, errMissing)) {
 				errs = append(errs, fmt.Errorf("cluster %s: %w", c.Name, err))
 			}
 		}
@@ -57,9 +59,9 @@ func (g Guard) visit(do visitor) (all []*budget, errs []error) {
 	return all, errs
 }
 
-func (g Guard) visitHere(do visitor) (all []*budget, errs []error) {
+func (g Guard) visitHere(visitBudget visitor) (all []*budget, errs []error) {
 	for _, name := range g.Budgets {
-		if b, err := do(g, name); err != nil {
+		if b, err := visitBudget(g, name); err != nil {
 			errs = append(errs, err)
 		} else {
 			all = append(all, b)

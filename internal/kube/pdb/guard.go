@@ -1,11 +1,12 @@
-// Package pdb makes node drains wait for consensus. It closes the validators' PodDisruptionBudgets, so that they allow
-// no eviction, and opens them again by restoring their settings. A budget alone counts ready pods, and a pod is ready
-// before its validator signs.
+// Package pdb makes the drain of a Kubernetes node wait until the chain can spare a validator. A PodDisruptionBudget
+// alone is not enough: it counts ready pods, and a pod is ready before its validator signs.
 //
-// Any later process restores a budget's original setting exactly, and does so immediately if the
-// owner disables the guard. Budgets are open at the same time only if they were evaluated as
-// safe together, even with concurrent processes; otherwise they take turns. The package cannot
-// prevent a direct pod deletion, which ignores budgets.
+// The package closes a budget by changing it to allow no eviction, and opens it by restoring the original setting. That
+// setting is stored in an annotation, so any later process can restore it exactly. It is restored immediately if the
+// budget's owner disables the guard.
+//
+// Several budgets are open at the same time only if evictions under all of them are safe, even with concurrent
+// processes. Otherwise they take turns. The package cannot prevent a direct pod deletion, which ignores budgets.
 package pdb
 
 import (
@@ -33,9 +34,9 @@ import (
 
 // Annotations of a PodDisruptionBudget.
 const (
-	// SwitchAnnotation lets a user disable the guard for a budget, with the value "off".
+	// GuardSwitchAnnotation lets a user disable the guard for a budget, with the value "off".
 	SwitchAnnotation = "rollcall.dev/guard"
-	// HeldAnnotation exists while the guard keeps a budget closed. It stores the original setting, the reason and the
+	// ClosureAnnotation exists while the guard keeps a budget closed. It stores the original setting, the reason and the
 	// time.
 	HeldAnnotation = "rollcall.dev/held"
 )
@@ -46,8 +47,8 @@ type setting struct {
 	MaxUnavailable *intstr.IntOrString `json:"maxUnavailable,omitempty"`
 }
 
-func settingOf(b *policyv1.PodDisruptionBudget) setting {
-	return setting{b.Spec.MinAvailable, b.Spec.MaxUnavailable}
+func settingOf(object *policyv1.PodDisruptionBudget) setting {
+	return setting{object.Spec.MinAvailable, object.Spec.MaxUnavailable}
 }
 
 // closed returns the setting that allows no eviction. It uses the same field as s. Otherwise a manifest that is applied
@@ -61,19 +62,20 @@ func (s setting) closed() setting {
 
 func (s setting) equals(other setting) bool { return reflect.DeepEqual(s, other) }
 
-// hold is the content of HeldAnnotation.
+// closure is the content of ClosureAnnotation: the record that a budget is closed.
 type hold struct {
 	setting           // the original setting
 	Why     string    `json:"why"`
 	Since   time.Time `json:"since"`
-	// Queued is when the budget began to wait only for its turn.
+	// QueuedAt is set while the budget is safe to open by itself, but must wait until other budgets have had their turn.
+	// It is the start of that wait.
 	Queued time.Time `json:"queued,omitzero"`
-	// Claim identifies the call of Open that is about to open the budget. Any other write removes it.
+	// OpenerID is the random ID of the call of Open that is about to open the budget. Any other write removes it.
 	Claim string `json:"claim,omitempty"`
 }
 
 func (h *hold) encode() string {
-	b, _ := json.Marshal(h) // a hold always encodes
+	b, _ := json.Marshal(h) // this type has no value that JSON cannot encode
 	return string(b)
 }
 
@@ -83,24 +85,24 @@ type Guard struct {
 	Budgets []string // names
 	Log     *slog.Logger
 	Now     func() time.Time
-	// Clusters may each have any of the budgets. If it is empty, all are in the cluster of Clients.
+	// Clusters are the clusters to search for the budgets. If it is empty, all budgets are in the cluster of Clients.
 	Clusters []Cluster
 
-	cluster, home string // the cluster that Clients reach, and the cluster of this process; see Guard.in
+	cluster, home string // the cluster that Clients reach, and the cluster of this process; see forCluster
 }
 
-// Close closes every budget, and records why. It returns the time at which the earliest of them was closed, and all
-// errors joined.
-func (g Guard) Close(ctx context.Context, why string) (since time.Time, err error) {
-	all, errs := g.visit(func(g Guard, name string) (*budget, error) { return g.write(ctx, name, nil, g.closing(why)) })
-	r := outcome{errs: errs}
+// Close closes every budget, and records the reason. It returns the earliest time at which any of the budgets was
+// closed, and all errors joined.
+func (g Guard) Close(ctx context.Context, reason string) (earliestClosedAt time.Time, err error) {
+	all, errs := g.visit(func(g Guard, name string) (*budget, error) { return g.write(ctx, name, nil, g.closing(reason)) })
+	results := outcome{errs: errs}
 	for _, b := range all {
-		r.add(b, nil)
+		results.add(b, nil)
 	}
-	return r.since, errors.Join(r.errs...)
+	return results.since, errors.Join(results.errs...)
 }
 
-// budget is a PodDisruptionBudget as it was read.
+// budgetState is a PodDisruptionBudget as it was read.
 type budget struct {
 	*policyv1.PodDisruptionBudget
 	hold     *hold // nil while the budget is open
@@ -109,9 +111,9 @@ type budget struct {
 
 func (b *budget) switchedOff() bool { return b.Annotations[SwitchAnnotation] == "off" }
 
-// outcome collects the results of writes.
+// writeResults collects the results of writes.
 type outcome struct {
-	since    time.Time // of the budget that has been closed longest
+	since    time.Time // when the budget that has been closed longest was closed
 	evicting bool      // the API server has granted an eviction whose pod may still look healthy
 	errs     []error
 }
@@ -128,51 +130,51 @@ func (o *outcome) add(b *budget, err error) {
 }
 
 func (g Guard) read(ctx context.Context, name string) (*budget, error) {
-	b, err := g.Clients.Kube.PolicyV1().PodDisruptionBudgets(g.Clients.Namespace).Get(ctx, name, metav1.GetOptions{})
+	object, err := g.Clients.Kube.PolicyV1().PodDisruptionBudgets(g.Clients.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
 		return nil, g.explain(err, "get", name)
 	}
-	covers, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
+	selector, err := metav1.LabelSelectorAsSelector(object.Spec.Selector)
 	if err != nil {
 		return nil, fault.New(fault.Config, "read the selector of PodDisruptionBudget %s", name).Wrap(err)
 	}
-	h, err := readHold(b)
+	record, err := readHold(object)
 	if err != nil {
 		return nil, err
 	}
-	s := originalSetting(b, h)
+	original := originalSetting(object, record)
 	return &budget{
-		b, h,
+		object, record,
 		Budget{
-			Name: name, Cluster: g.cluster, Covers: covers, MinAvailable: s.MinAvailable,
-			MaxUnavailable: s.MaxUnavailable, Pods: int(b.Status.ExpectedPods),
+			Name: name, Cluster: g.cluster, Covers: selector, MinAvailable: original.MinAvailable,
+			MaxUnavailable: original.MaxUnavailable, Pods: int(object.Status.ExpectedPods),
 		},
 	}, nil
 }
 
-// closing returns a decide function for write that closes a budget with a reason.
-func (g Guard) closing(why string) func(*budget) *hold {
-	return func(b *budget) *hold { return nextHold(b.PodDisruptionBudget, b.hold, why, g.Now()) }
+// decideToClose returns a decide function for write that closes a budget with a reason.
+func (g Guard) closing(reason string) func(*budget) *hold {
+	return func(b *budget) *hold { return nextHold(b.PodDisruptionBudget, b.hold, reason, g.Now()) }
 }
 
 // maxWriteAttempts bounds the retries after conflicts with the disruption controller, which also writes the budget.
 const maxWriteAttempts = 10
 
-// write updates a budget by compare-and-swap, and returns its new state. decide returns the hold that the budget should
-// have, or nil to open it. b is the state to start from; if it is nil, write reads the budget.
-func (g Guard) write(ctx context.Context, name string, b *budget, decide func(*budget) *hold) (_ *budget, err error) {
+// write updates a budget by compare-and-swap, and returns its new state. decide returns the closure that the budget
+// should have, or nil to open the budget. current is the state to start from; if it is nil, write reads the budget.
+func (g Guard) write(ctx context.Context, name string, current *budget, decide func(*budget) *hold) (_ *budget, err error) {
 	for range maxWriteAttempts {
-		if b == nil {
-			if b, err = g.read(ctx, name); err != nil {
+		if current == nil {
+			if current, err = g.read(ctx, name); err != nil {
 				return nil, err
 			}
 		}
-		desired := decide(b)
-		patch := patchFor(b.PodDisruptionBudget, b.hold, desired)
+		desired := decide(current)
+		patch := patchFor(current.PodDisruptionBudget, current.hold, desired)
 		if patch == nil {
-			return b, nil
+			return current, nil
 		}
-		patch["metadata"]["resourceVersion"], patch["metadata"]["uid"] = b.ResourceVersion, b.UID
+		patch["metadata"]["resourceVersion"], patch["metadata"]["uid"] = current.ResourceVersion, current.UID
 		raw, err := json.Marshal(patch)
 		if err != nil {
 			return nil, err
@@ -183,111 +185,113 @@ func (g Guard) write(ctx context.Context, name string, b *budget, decide func(*b
 			return nil, g.explain(err, "patch", name)
 		}
 		if err == nil {
-			g.logChange(name, b.hold, desired)
+			g.logChange(name, current.hold, desired)
 		}
-		b = nil
+		current = nil
 	}
 	return nil, fault.New(fault.Transient, "patch PodDisruptionBudget %s: too many conflicting updates", name)
 }
 
-func (g Guard) logChange(name string, before, now *hold) {
+func (g Guard) logChange(name string, before, after *hold) {
 	switch {
-	case now != nil && now.Claim != "":
-	case cmp.Or(now, before) != nil && !cmp.Or(now, before).Queued.IsZero():
-		g.Log.Debug("alternating between disruption budgets", "budget", name, "open", now == nil) // several times a minute
-	case now != nil:
-		g.Log.Info("node drains are blocked", "budget", name, "why", now.Why)
+	case after != nil && after.Claim != "": // the budget is about to open, which is logged then
+	case cmp.Or(after, before) != nil && !cmp.Or(after, before).Queued.IsZero():
+		g.Log.Debug("alternating between disruption budgets", "budget", name, "open", after == nil) // several times a minute
+	case after != nil:
+		g.Log.Info("node drains are blocked", "budget", name, "why", after.Why)
 	case before != nil:
 		g.Log.Info("node drains are allowed again", "budget", name, "waited", g.Now().Sub(before.Since).Round(time.Second).String())
 	}
 }
 
-// readHold parses a budget's HeldAnnotation. It returns nil if there is none.
-func readHold(b *policyv1.PodDisruptionBudget) (*hold, error) {
-	text, ok := b.Annotations[HeldAnnotation]
+// readClosure parses a budget's ClosureAnnotation. It returns nil if there is none.
+func readHold(object *policyv1.PodDisruptionBudget) (*hold, error) {
+	text, ok := object.Annotations[HeldAnnotation]
 	if !ok {
 		return nil, nil
 	}
 	h := &hold{}
 	if err := json.Unmarshal([]byte(text), h); err != nil {
-		return nil, fault.New(fault.Config, "read annotation %s of PodDisruptionBudget %s", HeldAnnotation, b.Name).Wrap(err).
+		return nil, fault.New(fault.Config, "read annotation %s of PodDisruptionBudget %s", HeldAnnotation, object.Name).Wrap(err).
 			Hint("set minAvailable or maxUnavailable to the intended value, then remove the annotation")
 	}
 	return h, nil
 }
 
-// originalSetting returns the setting that a budget's owner has chosen. If a closed budget no longer has the closed
-// setting, the owner has edited it since, and that edit counts.
-func originalSetting(b *policyv1.PodDisruptionBudget, before *hold) setting {
-	current := settingOf(b)
-	if before != nil && current.equals(before.closed()) {
-		return before.setting
+// originalSetting returns the setting that a budget's owner has chosen. That is normally the setting in the recorded
+// closure. But if a closed budget allows evictions again, the owner has edited it since, and the edited setting is
+// returned.
+func originalSetting(object *policyv1.PodDisruptionBudget, recorded *hold) setting {
+	current := settingOf(object)
+	if recorded != nil && current.equals(recorded.closed()) {
+		return recorded.setting
 	}
 	return current
 }
 
-// nextHold returns the hold that closes a budget, or nil if the budget should have its original setting. A budget whose
-// original setting allows no eviction needs no hold.
-func nextHold(b *policyv1.PodDisruptionBudget, before *hold, why string, now time.Time) *hold {
-	s := originalSetting(b, before)
-	if why == "" || b.Annotations[SwitchAnnotation] == "off" || s.equals(s.closed()) {
+// nextClosure returns the closure that a budget should have for the given reason, or nil if the budget should have its
+// original setting. A budget whose original setting allows no eviction needs no closure.
+func nextHold(object *policyv1.PodDisruptionBudget, before *hold, reason string, now time.Time) *hold {
+	original := originalSetting(object, before)
+	if reason == "" || object.Annotations[SwitchAnnotation] == "off" || original.equals(original.closed()) {
 		return nil
 	}
-	h := &hold{setting: s, Why: why, Since: now.UTC().Truncate(time.Second)}
+	next := &hold{setting: original, Why: reason, Since: now.UTC().Truncate(time.Second)}
 	if before != nil {
-		h.Since = before.Since
+		next.Since = before.Since
 	}
-	if why == whyTurn {
-		h.Queued = now.UTC().Truncate(time.Second)
+	if reason == whyTurn {
+		next.Queued = now.UTC().Truncate(time.Second)
 		if before != nil && !before.Queued.IsZero() {
-			h.Queued = before.Queued
+			next.Queued = before.Queued
 		}
 	}
-	return h
+	return next
 }
 
-// patchFor returns the merge patch that takes a budget from the hold before to the hold now, or nil if nothing changes.
-func patchFor(b *policyv1.PodDisruptionBudget, before, now *hold) map[string]map[string]any {
-	current, to := settingOf(b), originalSetting(b, before)
-	if now != nil {
-		to = now.closed()
+// patchFor returns the merge patch that changes a budget's closure from before to after, or nil if nothing changes. A
+// nil closure means an open budget.
+func patchFor(object *policyv1.PodDisruptionBudget, before, after *hold) map[string]map[string]any {
+	current, desired := settingOf(object), originalSetting(object, before)
+	if after != nil {
+		desired = after.closed()
 	}
-	if !current.equals(to) || !reflect.DeepEqual(before, now) {
-		var note any
-		if now != nil {
-			note = now.encode()
+	if !current.equals(desired) || !reflect.DeepEqual(before, after) {
+		var annotation any
+		if after != nil {
+			annotation = after.encode()
 		}
 		return map[string]map[string]any{
-			"metadata": {"annotations": map[string]any{HeldAnnotation: note}},
-			"spec":     {"minAvailable": to.MinAvailable, "maxUnavailable": to.MaxUnavailable},
+			"metadata": {"annotations": map[string]any{HeldAnnotation: annotation}},
+			"spec":     {"minAvailable": desired.MinAvailable, "maxUnavailable": desired.MaxUnavailable},
 		}
 	}
-	if now != nil {
+	if after != nil {
 		return nil
 	}
-	return disown(b)
+	return disown(object)
 }
 
-// disown returns a patch that removes Rollcall as a field manager of the setting. Otherwise a server-side apply of
-// another value would fail with a conflict.
-func disown(b *policyv1.PodDisruptionBudget) map[string]map[string]any {
-	fields := b.ManagedFields
+// releaseOwnershipPatch returns a patch that removes Rollcall as a field manager of the setting. Otherwise a
+// server-side apply of another value would fail with a conflict.
+func disown(object *policyv1.PodDisruptionBudget) map[string]map[string]any {
+	fields := object.ManagedFields
 	for _, name := range []string{"minAvailable", "maxUnavailable"} {
 		writers := fieldmanager.Writers(fields, "spec", name)
 		if slices.ContainsFunc(writers, func(w fieldmanager.Writer) bool { return w.Kind == fieldmanager.Run }) {
 			fields, _ = fieldmanager.Without(fields, "spec", name)
 		}
 	}
-	if reflect.DeepEqual(fields, b.ManagedFields) {
+	if reflect.DeepEqual(fields, object.ManagedFields) {
 		return nil
 	}
 	return map[string]map[string]any{"metadata": {"managedFields": fields}}
 }
 
-// errMissing is in the error of a budget that does not exist.
+// errMissing is wrapped by the error for a budget that does not exist.
 var errMissing = errors.New("does not exist")
 
-// explain adds a hint to an error of the API server.
+// wrapAPIError adds advice to an error of the API server.
 func (g Guard) explain(err error, verb, name string) error {
 	switch {
 	case g.cluster != "" && g.cluster != g.home && (apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err)):

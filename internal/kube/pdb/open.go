@@ -8,7 +8,10 @@ import (
 	"time"
 )
 
-// Judge returns why it is unsafe to allow evictions under the given budgets at the same time, or "" if it is safe.
+// This file decides which PodDisruptionBudgets are open (allow evictions) and which are closed. If the chain can
+// tolerate an eviction under each budget, but not under all of them at once, the budgets take turns.
+
+// SafetyCheck returns why it is unsafe to allow evictions under the given budgets at the same time, or "" if it is safe.
 type Judge func(open ...Budget) string
 
 // turnDuration is how long budgets stay open while others wait. kubectl drain retries every 5 seconds.
@@ -22,68 +25,72 @@ const (
 )
 
 // Open opens as many budgets as are safe together, and closes the others. observe reads the current state of the pods.
-// Open returns the time at which the earliest closed budget was closed, or zero if all are open, and all errors joined.
+// Open returns the earliest time at which a budget that stays closed was closed, or zero if all are open. It also
+// returns all errors joined.
 //
-// The watcher and the CronJob may call Open concurrently, and no write is atomic across two budgets. So Open first
-// marks a closed budget with a random claim. It then closes all other budgets, which removes their claims. Finally it
-// opens the budget only if its claim is still there. Of two concurrent calls, at least one therefore sees the other.
-// This needs no common API server, so it also works across clusters.
-func (g Guard) Open(ctx context.Context, observe func(context.Context) Judge) (since time.Time, err error) {
+// Two Rollcall processes may call Open concurrently, and no write is atomic across two budgets. So Open first claims a
+// closed budget by writing a random ID into it. It then closes all other budgets, which removes their claims. Finally
+// it opens the budget only if its own claim is still there. Of two concurrent calls, at least one therefore notices the
+// other. This needs no common API server, so it also works across clusters.
+func (g Guard) Open(ctx context.Context, observe func(context.Context) Judge) (earliestClosedAt time.Time, err error) {
 	all, errs := g.visit(func(g Guard, name string) (*budget, error) { return g.read(ctx, name) })
-	r := outcome{errs: errs}
-	open, closed := choose(all, observe(ctx), g.Now())
+	results := outcome{errs: errs}
+	toOpen, reasonsToClose := choose(all, observe(ctx), g.Now())
 	claim, claimed := rand.Text(), false
-	for _, b := range open {
+	for _, b := range toOpen {
 		if b.hold != nil && !b.switchedOff() {
 			claimed = true
 			if _, err := g.in(b.original.Cluster).write(ctx, b.Name, nil, g.claiming(claim)); err != nil {
-				r.errs = append(r.errs, err)
+				results.errs = append(results.errs, err)
 			}
 		}
 	}
 	// After a claim, earlier reads are stale: nil makes write read the budget again.
-	known := func(b *budget) *budget {
+	stateIfCurrent := func(b *budget) *budget {
 		if claimed {
 			return nil
 		}
 		return b
 	}
 	for _, b := range all {
-		if why, ok := closed[b]; ok {
-			r.add(g.in(b.original.Cluster).write(ctx, b.Name, known(b), g.closing(why)))
+		if reason, ok := reasonsToClose[b]; ok {
+			results.add(g.in(b.original.Cluster).write(ctx, b.Name, stateIfCurrent(b), g.closing(reason)))
 		}
 	}
 	decide := g.opening(claim)
-	if claimed || r.unknown() {
-		if why := r.recheck(ctx, observe, open); why != "" {
-			decide = g.closing(why)
+	if claimed || results.unknown() {
+		if reason := results.recheck(ctx, observe, toOpen); reason != "" {
+			decide = g.closing(reason)
 		}
 	}
-	for _, b := range open {
-		r.add(g.in(b.original.Cluster).write(ctx, b.Name, known(b), decide))
+	for _, b := range toOpen {
+		results.add(g.in(b.original.Cluster).write(ctx, b.Name, stateIfCurrent(b), decide))
 	}
-	return r.since, errors.Join(r.errs...)
+	return results.since, errors.Join(results.errs...)
 }
 
-// unknown reports whether a budget that exists could not be read or closed, and so may be open.
+// hasUnknownBudget reports whether a budget that exists could not be read or closed, and so may be open.
 func (o *outcome) unknown() bool {
 	return slices.ContainsFunc(o.errs, func(err error) bool { return !errors.Is(err, errMissing) })
 }
 
-// recheck returns why the chosen budgets must stay closed after all, now that the others are
-// closed. An eviction that was granted before is still in its budget's status, or shows in its pod:
-// the disruption controller removes the entry only after it has seen the deletion.
-func (o *outcome) recheck(ctx context.Context, observe func(context.Context) Judge, open []*budget) string {
+// recheck is called after the other budgets were closed. It returns why the budgets in toOpen must stay closed after
+// all, or "" if they may open.
+//
+// It cannot miss an eviction that was granted earlier. That eviction is either still in its budget's
+// status.disruptedPods, or its pod is terminating: the disruption controller removes the entry only after it has seen
+// the deletion.
+func (o *outcome) recheck(ctx context.Context, observe func(context.Context) Judge, toOpen []*budget) string {
 	switch {
 	case o.unknown():
 		return whyUnknown
-	case o.evicting || slices.ContainsFunc(open, func(b *budget) bool { return len(b.Status.DisruptedPods) > 0 }):
+	case o.evicting || slices.ContainsFunc(toOpen, func(b *budget) bool { return len(b.Status.DisruptedPods) > 0 }):
 		return whyEvicting
 	}
-	return observe(ctx)(settings(open)...)
+	return observe(ctx)(settings(toOpen)...)
 }
 
-// claiming returns a decide function for write that marks a closed budget with a claim.
+// decideToClaim returns a decide function for write that marks a closed budget with a claim.
 func (g Guard) claiming(claim string) func(*budget) *hold {
 	return func(b *budget) *hold {
 		if b.hold == nil {
@@ -97,8 +104,8 @@ func (g Guard) claiming(claim string) func(*budget) *hold {
 	}
 }
 
-// opening returns a decide function for write that opens a budget, unless another writer has closed it or removed the
-// claim.
+// decideToOpen returns a decide function for write that opens a budget, unless another writer has closed it or removed
+// the claim.
 func (g Guard) opening(claim string) func(*budget) *hold {
 	return func(b *budget) *hold {
 		if b.hold == nil || b.hold.Claim == claim || b.switchedOff() {
@@ -108,17 +115,17 @@ func (g Guard) opening(claim string) func(*budget) *hold {
 	}
 }
 
-// choose returns the budgets that are to be open, and why each other one is closed. A
-// budget whose guard is switched off is open in any case, and uses up the margin first.
-func choose(all []*budget, judge Judge, now time.Time) (open []*budget, closed map[*budget]string) {
+// chooseOpenBudgets returns the budgets to open, and the reason for closing each of the others. A budget whose guard is
+// switched off is always open, so the other budgets open only if they are safe together with it.
+func choose(all []*budget, checkSafety Judge, now time.Time) (open []*budget, closed map[*budget]string) {
 	closed = map[*budget]string{}
 	for _, b := range queue(all, now) {
-		switch why := judge(b.original); {
+		switch reason := checkSafety(b.original); {
 		case b.switchedOff():
 			open = append(open, b)
-		case why != "":
-			closed[b] = why
-		case len(open) > 0 && judge(append(settings(open), b.original)...) != "":
+		case reason != "":
+			closed[b] = reason
+		case len(open) > 0 && checkSafety(append(settings(open), b.original)...) != "":
 			closed[b] = whyTurn
 		default:
 			open = append(open, b)
@@ -127,29 +134,29 @@ func choose(all []*budget, judge Judge, now time.Time) (open []*budget, closed m
 	return open, closed
 }
 
-// queue orders budgets by their priority for being open. Open budgets come first during their turn, and last after it.
-// Among closed budgets, the longest wait comes first.
+// sortByPriority orders budgets by their priority for being open. Open budgets come first during their turn, and last
+// after it. Among closed budgets, the longest wait comes first.
 func queue(all []*budget, now time.Time) []*budget {
-	var off, open, waiting []*budget
-	var began time.Time // the start of the current turn
+	var unguarded, open, waiting []*budget
+	var turnStartedAt time.Time // the start of the current turn
 	for _, b := range all {
 		switch {
 		case b.switchedOff():
-			off = append(off, b)
+			unguarded = append(unguarded, b)
 		case b.hold == nil:
 			open = append(open, b)
 		default:
 			waiting = append(waiting, b)
-			if b.hold.Queued.After(began) {
-				began = b.hold.Queued
+			if b.hold.Queued.After(turnStartedAt) {
+				turnStartedAt = b.hold.Queued
 			}
 		}
 	}
 	slices.SortStableFunc(waiting, func(a, b *budget) int { return a.hold.Since.Compare(b.hold.Since) })
-	if began.IsZero() || now.Sub(began) < turnDuration {
-		return slices.Concat(off, open, waiting)
+	if turnStartedAt.IsZero() || now.Sub(turnStartedAt) < turnDuration {
+		return slices.Concat(unguarded, open, waiting)
 	}
-	return slices.Concat(off, waiting, open)
+	return slices.Concat(unguarded, waiting, open)
 }
 
 func settings(all []*budget) []Budget {

@@ -17,10 +17,11 @@ import (
 	"github.com/coder/websocket"
 )
 
-// maxMessage bounds the memory of a connection. A container runtime sends 32 KiB at a time.
+// maxMessageBytes bounds the memory of a connection. A container runtime sends 32 KiB at a time.
 const maxMessage = 4 << 20
 
-// Each message begins with the number of its channel, and each channel with two bytes for the port.
+// In the kubelet's protocol, the first byte of each message is the number of its channel. The first two bytes of each
+// channel's content are the port number, which a client skips.
 const (
 	protocol     = "v4.channel.k8s.io"
 	dataChannel  = 0
@@ -28,13 +29,15 @@ const (
 	portBytes    = 2
 )
 
-// ErrForbidden is the error for a user without the permission. Kubernetes 1.35 added the check of create.
+// ErrForbidden is the error for a user who may not forward ports. Since Kubernetes 1.35, that needs the verb create as
+// well as get.
 var ErrForbidden = errors.New("no permission to get and create pods/portforward")
 
-// Dial connects to a port. subresource is the URL of a pod's portforward with one port in the parameter ports.
-// ctx bounds only the handshake, and the connection has no deadlines: close it to end a read.
+// Dial connects to a port of a pod. subresource is the URL of the pod's portforward subresource, with exactly one port
+// in the query parameter "ports". ctx bounds only the handshake. The connection does not support deadlines: close it to
+// end a read.
 func Dial(ctx context.Context, transport http.RoundTripper, subresource *url.URL) (net.Conn, error) {
-	// The transport would send its credentials to the target of a redirect.
+	// Do not follow redirects, because the transport would send its credentials to the new address.
 	client := &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	socket, response, err := websocket.Dial(ctx, subresource.String(), &websocket.DialOptions{HTTPClient: client, Subprotocols: []string{protocol}}) //nolint:bodyclose // Dial closes it
 	switch {
@@ -53,7 +56,7 @@ func Dial(ctx context.Context, transport http.RoundTripper, subresource *url.URL
 type conn struct {
 	socket *websocket.Conn
 	unread []byte
-	skip   [2]int // by channel
+	skip   [2]int // by channel: how many bytes of the port number have yet to be skipped
 }
 
 // Read implements net.Conn.

@@ -1,8 +1,8 @@
-// Package pullpod builds the pod that makes a validator's Kubernetes node pull images, and reads the
-// result from its status.
+// Package pullpod builds a pod that makes a validator's Kubernetes node pull images before the validator restarts, and
+// reads the result from that pod's status.
 //
-// Except with NewTrial, the pod's command does not exist, so it needs no shell and runs nothing from the images. It has
-// no volume and no token, and meets the restricted Pod Security Standard.
+// The pod's command deliberately does not exist, so the pod needs no shell and runs nothing from the images. The
+// exception is NewImageTest. The pod has no volume and no token, and meets the restricted Pod Security Standard.
 package pullpod
 
 import (
@@ -17,38 +17,41 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// Name returns the name of the pod that pulls for a validator's pod.
+// Name returns the name of the pull pod for the validator pod with the given name.
 func Name(validatorPod string) string { return validatorPod + "-pull" }
 
-// NameFor is Name for a pod. A Role cannot name the pods of a Deployment, so these use the Deployment's name.
+// NameForPod returns the name of the pull pod for a validator's pod. An RBAC Role must list that name in advance, and
+// the pods of a Deployment have random names. For such a pod, the Deployment's name is used instead.
 func NameFor(validator *corev1.Pod) string {
 	return Name(cmp.Or(workload.DeploymentOf(validator), validator.Name))
 }
 
-// New returns the pod that pulls some images of a template on the node of a validator's pod. That pod
-// owns it, so it does not outlast the restart even if the run is killed.
+// New returns a pod that pulls some images of a pod template on the Kubernetes node of a validator's pod. The
+// validator's pod owns the new pod, so Kubernetes deletes it at the validator's restart, even if Rollcall is killed
+// first.
 func New(validator *corev1.Pod, template *corev1.PodSpec, images []string) *corev1.Pod {
-	small := corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("10m"), corev1.ResourceMemory: resource.MustParse("16Mi")}
+	minimalResources := corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("10m"), corev1.ResourceMemory: resource.MustParse("16Mi")}
 	spec := corev1.PodSpec{
 		NodeName: validator.Spec.NodeName, Tolerations: template.Tolerations, RuntimeClassName: template.RuntimeClassName,
 		ImagePullSecrets: template.ImagePullSecrets, ServiceAccountName: template.ServiceAccountName, // the account may have pull secrets, too
 		RestartPolicy: corev1.RestartPolicyNever, TerminationGracePeriodSeconds: new(int64(0)),
 		AutomountServiceAccountToken: new(false), EnableServiceLinks: new(false),
-		// The kubelet checks the user only after the pull, so an image for root needs no user ID.
+		// The kubelet checks runAsNonRoot only after the pull. An image that runs as root is therefore pulled without a
+		// runAsUser.
 		SecurityContext: &corev1.PodSecurityContext{
 			RunAsNonRoot: new(true), SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 		},
 	}
 	for n, image := range images {
-		c := corev1.Container{
+		container := corev1.Container{
 			Name: fmt.Sprint("pull-", n), Image: image, ImagePullPolicy: policyOf(template, image), Command: []string{"/rollcall-pull-only"},
-			Resources: corev1.ResourceRequirements{Requests: small, Limits: small},
+			Resources: corev1.ResourceRequirements{Requests: minimalResources, Limits: minimalResources},
 			SecurityContext: &corev1.SecurityContext{
 				AllowPrivilegeEscalation: new(false), ReadOnlyRootFilesystem: new(true),
 				Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 			},
 		}
-		spec.Containers = append(spec.Containers, c)
+		spec.Containers = append(spec.Containers, container)
 	}
 	return &corev1.Pod{Spec: spec, ObjectMeta: metav1.ObjectMeta{
 		Name: NameFor(validator),
@@ -60,7 +63,8 @@ func New(validator *corev1.Pod, template *corev1.PodSpec, images []string) *core
 	}}
 }
 
-// policyOf returns the pull policy of an image in a template. Always prevails if its containers differ.
+// pullPolicyOf returns the pull policy of an image in a template. If several containers use the image, and any of them
+// has the policy Always, the result is Always.
 func policyOf(template *corev1.PodSpec, image string) (policy corev1.PullPolicy) {
 	for _, c := range slices.Concat(template.InitContainers, template.Containers) {
 		if c.Image == image && (policy == "" || c.ImagePullPolicy == corev1.PullAlways) {
@@ -70,16 +74,17 @@ func policyOf(template *corev1.PodSpec, image string) (policy corev1.PullPolicy)
 	return policy
 }
 
-// afterPull are the kubelet's reasons for a container that failed after its image was pulled.
+// reasonsAfterPull are the kubelet's reasons for a container that failed after its image was pulled.
 var afterPull = []string{"CreateContainerConfigError", "CreateContainerError", "RunContainerError"}
 
-// Progress reports whether the node has all images, and otherwise the error of a pull, if there is one.
-func Progress(p *corev1.Pod) (pulled bool, trouble workload.Diagnosis) {
-	pending := &corev1.Pod{ObjectMeta: p.ObjectMeta}
-	for _, c := range p.Status.ContainerStatuses {
-		if w := c.State.Waiting; w != nil && !slices.Contains(afterPull, w.Reason) {
+// Progress reports whether a pull pod's Kubernetes node has all images. If not, problem describes a failed pull, if
+// any.
+func Progress(pod *corev1.Pod) (pulled bool, problem workload.Diagnosis) {
+	pending := &corev1.Pod{ObjectMeta: pod.ObjectMeta}
+	for _, c := range pod.Status.ContainerStatuses {
+		if waiting := c.State.Waiting; waiting != nil && !slices.Contains(afterPull, waiting.Reason) {
 			pending.Status.ContainerStatuses = append(pending.Status.ContainerStatuses, c)
 		}
 	}
-	return len(p.Status.ContainerStatuses) > 0 && len(pending.Status.ContainerStatuses) == 0, workload.Diagnose(pending)
+	return len(pod.Status.ContainerStatuses) > 0 && len(pending.Status.ContainerStatuses) == 0, workload.Diagnose(pending)
 }

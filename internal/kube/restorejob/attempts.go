@@ -7,15 +7,17 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// An evicted pod is deleted, so only the Job's count of failed pods shows that it may have changed the
-// volume. A failure policy that ignored evictions would not count it. So the Job's own limit is high, and
-// Failed applies the limit for crashes.
+// Rollcall must know whether an earlier pod of the Job may have changed the volume. An evicted pod is deleted, so only
+// the Job's count of failed pods shows that it existed. The Job's failure policy therefore must not ignore evictions.
+//
+// To keep evictions from failing the Job, its backoffLimit (maxPods) is high. HasFailed applies the lower limit
+// maxCrashes to the pods that really crashed.
 const (
 	maxPods    = 100
 	maxCrashes = 3
 )
 
-// Failed reports whether a Job has failed permanently. An evicted or deleted pod does not count as a failure.
+// HasFailed reports whether a Job has failed permanently. An evicted or deleted pod does not count as a failure.
 func Failed(job *batchv1.Job, pods []corev1.Pod) bool {
 	crashes := 0
 	for _, p := range pods {
@@ -31,7 +33,7 @@ func Failed(job *batchv1.Job, pods []corev1.Pod) bool {
 	})
 }
 
-// Retried reports whether an earlier pod of a Job has ended, and may have changed the volume.
+// HasEarlierAttempt reports whether an earlier pod of a Job has ended, and may have changed the volume.
 func Retried(job *batchv1.Job) bool {
 	uncounted := job.Status.UncountedTerminatedPods
 	return job.Status.Failed > 0 || uncounted != nil && len(uncounted.Failed)+len(uncounted.Succeeded) > 0

@@ -16,10 +16,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 )
 
+// A resync replaces a node's chain data from an archive. This file checks whether the node's workload allows a Job to
+// do that, and determines the home directory, the user ID and the Kubernetes node for that Job.
+
 var (
-	// ErrNeedsFlag is in the error for a resync that lacks --home or --run-as, and may need no change of the workload.
+	// ErrNeedsFlag is wrapped by the error for a resync that needs the flag --home or --run-as. The workload itself may
+	// need no change. The text is part of a longer message.
 	ErrNeedsFlag = errors.New("is unknown")
-	// ErrShared is in the error for a node whose StatefulSet also runs other nodes.
+	// ErrSharedStatefulSet is wrapped by the error for a node whose StatefulSet also runs other nodes.
 	ErrShared = errors.New("cannot be stopped alone")
 )
 
@@ -27,36 +31,36 @@ var (
 // empty for a node that runs the wrapper rollcall-node, which replaces the data itself and needs no Job.
 type Plan struct {
 	v1alpha1.ResyncRequest
-	// Risk is set if it is unknown whether the node's next pod gets the same volume.
+	// VolumeWarning is set if Rollcall could not verify that the node's next pod gets the same hostPath volume.
 	Risk error
 }
 
-// Check returns how the data of a node would be replaced from an archive without further flags, or why its
-// workload does not allow that. The error's hint is the change that is needed. Check writes nothing.
-func Check(ctx context.Context, c *kube.Clients, u *workload.Units, ordinal int) (Plan, error) {
-	if err := u.Order.RefuseEdit(ordinal); err != nil {
+// PlanWithDefaults returns the plan for a resync without flags, or an error if the node's workload does not allow a
+// resync. The error's advice describes the change that is needed. Nothing is written.
+func Check(ctx context.Context, clients *kube.Clients, states *workload.Units, ordinal int) (Plan, error) {
+	if err := states.Order.RefuseEdit(ordinal); err != nil {
 		return Plan{}, err
 	}
-	set, err := workload.StatefulSetOf(ctx, c, u.Order, ordinal)
+	set, err := workload.StatefulSetOf(ctx, clients, states.Order, ordinal)
 	if err != nil || nodepod.Runs(workload.TemplateNode(set)) {
 		return Plan{}, err
 	}
-	if err := RefuseStop(u, ordinal, set); err != nil {
+	if err := RefuseStop(states, ordinal, set); err != nil {
 		return Plan{}, err
 	}
-	return Complete(ctx, c, set, u.Each[ordinal].Pod, v1alpha1.ResyncRequest{})
+	return Complete(ctx, clients, set, states.Each[ordinal].Pod, v1alpha1.ResyncRequest{})
 }
 
-// RefuseStop returns why the workload of a node cannot be scaled to zero for a Job.
-func RefuseStop(u *workload.Units, ordinal int, set *appsv1.StatefulSet) error {
+// CheckScaleToZero returns an error if the workload of a chain node cannot be scaled to zero while the Job runs.
+func RefuseStop(states *workload.Units, ordinal int, set *appsv1.StatefulSet) error {
 	switch retention := set.Spec.PersistentVolumeClaimRetentionPolicy; {
-	case u.Each[ordinal].Obstacle != nil:
-		return u.Each[ordinal].Obstacle
-	case u.Shared(ordinal):
-		return fault.New(fault.Refused, "%s does not run rollcall-node, and its pod %w in %s", u.Order.Title(ordinal), ErrShared, title(set)).
+	case states.Each[ordinal].Obstacle != nil:
+		return states.Each[ordinal].Obstacle
+	case states.Shared(ordinal):
+		return fault.New(fault.Refused, "%s does not run rollcall-node, and its pod %w in %s", states.Order.Title(ordinal), ErrShared, title(set)).
 			Hint("give each node a StatefulSet of its own")
-	case u.Each[ordinal].Controller != "":
-		return workload.RefuseEdit(set.Name, u.Each[ordinal].Controller)
+	case states.Each[ordinal].Controller != "":
+		return workload.RefuseEdit(set.Name, states.Each[ordinal].Controller)
 	case retention != nil && retention.WhenScaled == appsv1.DeletePersistentVolumeClaimRetentionPolicyType &&
 		len(set.Spec.VolumeClaimTemplates) > 0:
 		return fault.New(fault.Refused, "%s would delete its claims, and with them the signing state, when a resync stops its pod", title(set)).
@@ -65,28 +69,31 @@ func RefuseStop(u *workload.Units, ordinal int, set *appsv1.StatefulSet) error {
 	return nil
 }
 
-// Complete adds to a user's request what its Job needs. pod is the node's listed pod; nil if it has none.
-func Complete(ctx context.Context, c *kube.Clients, set *appsv1.StatefulSet, pod *corev1.Pod, r v1alpha1.ResyncRequest) (p Plan, err error) {
-	p.ResyncRequest = r
-	if p.RunAsUser == nil && pod != nil && templateUser(set) == nil {
-		if p.RunAsUser, err = runningUser(ctx, c.Of(pod), pod); err != nil {
-			return p, err
+// CompleteRequest adds the home directory, the user ID and the Kubernetes node to a user's request. pod is the chain
+// node's current pod, or nil.
+func Complete(
+	ctx context.Context, clients *kube.Clients, set *appsv1.StatefulSet, pod *corev1.Pod, request v1alpha1.ResyncRequest,
+) (plan Plan, err error) {
+	plan.ResyncRequest = request
+	if plan.RunAsUser == nil && pod != nil && templateUser(set) == nil {
+		if plan.RunAsUser, err = runningUser(ctx, clients.Of(pod), pod); err != nil {
+			return plan, err
 		}
 	}
-	_, userErr := securityContext(set, p.RunAsUser)
-	if p.Home, err = homeOf(set, r.Home); err != nil {
+	_, userErr := securityContext(set, plan.RunAsUser)
+	if plan.Home, err = homeOf(set, request.Home); err != nil {
 		if errors.Is(userErr, ErrNeedsFlag) {
 			err = fault.New(fault.Config, "the home directory of the node in %s %w, and so is its user", title(set), ErrNeedsFlag).
 				Hint("specify the directory that contains data/ with --home DIR, and the user ID of the node's process with --run-as UID")
 		}
-		return p, err
+		return plan, err
 	}
-	s, err := storageOf(set, p.Home)
-	if err == nil && s.onHost() {
-		err = p.pinToHost(ctx, c.Of(pod), set, pod)
+	volumes, err := storageOf(set, plan.Home)
+	if err == nil && volumes.onHost() {
+		err = plan.pinToHost(ctx, clients.Of(pod), set, pod)
 	}
-	return p, cmp.Or(err, userErr)
+	return plan, cmp.Or(err, userErr)
 }
 
-// title names a workload in a message.
+// workloadTitle names a workload in a message.
 func title(set *appsv1.StatefulSet) string { return workload.Of(set).String() }

@@ -13,60 +13,64 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/schedule"
 )
 
-// placement returns a spec with the scheduling constraints of a chain node's pod. A nonempty host restricts it to that
-// Kubernetes node. Pod affinity and spread constraints are omitted: they depend on the pod's labels, which the Job must
-// not copy because a Service may select them.
-func placement(t corev1.PodSpec, host string) corev1.PodSpec {
-	p := corev1.PodSpec{
-		NodeName: t.NodeName, NodeSelector: t.NodeSelector, Tolerations: t.Tolerations, SchedulerName: t.SchedulerName,
-		PriorityClassName: t.PriorityClassName, RuntimeClassName: t.RuntimeClassName, HostUsers: t.HostUsers,
+// schedulingSpec returns a pod spec with only the scheduling constraints of a chain node's pod template. A nonempty host
+// restricts the spec to that Kubernetes node.
+//
+// Pod affinity and topology spread constraints are omitted, because they depend on the pod's labels. The Job must not
+// copy those labels, because a Service may select them.
+func placement(template corev1.PodSpec, host string) corev1.PodSpec {
+	spec := corev1.PodSpec{
+		NodeName: template.NodeName, NodeSelector: template.NodeSelector, Tolerations: template.Tolerations, SchedulerName: template.SchedulerName,
+		PriorityClassName: template.PriorityClassName, RuntimeClassName: template.RuntimeClassName, HostUsers: template.HostUsers,
 	}
 	switch {
 	case host != "":
-		p.Affinity = &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: &corev1.NodeSelector{
+		spec.Affinity = &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: &corev1.NodeSelector{
 			NodeSelectorTerms: []corev1.NodeSelectorTerm{{
 				MatchFields: []corev1.NodeSelectorRequirement{
 					{Key: metav1.ObjectNameField, Operator: corev1.NodeSelectorOpIn, Values: []string{host}},
 				},
 			}},
 		}}}
-	case t.Affinity != nil && t.Affinity.NodeAffinity != nil:
-		p.Affinity = &corev1.Affinity{NodeAffinity: t.Affinity.NodeAffinity}
+	case template.Affinity != nil && template.Affinity.NodeAffinity != nil:
+		spec.Affinity = &corev1.Affinity{NodeAffinity: template.Affinity.NodeAffinity}
 	}
-	return p
+	return spec
 }
 
-// pinToHost binds the Job to the Kubernetes node that has a pod's hostPath. It refuses a pod that could move: on
-// another Kubernetes node, it would find other data and an older signing state.
-func (p *Plan) pinToHost(ctx context.Context, c *kube.Clients, set *appsv1.StatefulSet, pod *corev1.Pod) error {
+// pinToHost binds the Job to the Kubernetes node that has a pod's hostPath volume. It returns an error if the chain
+// node's pod could be scheduled elsewhere. There, the chain node would find other data and an older
+// priv_validator_state.json, and could double-sign.
+func (p *Plan) pinToHost(ctx context.Context, clients *kube.Clients, set *appsv1.StatefulSet, pod *corev1.Pod) error {
 	template := set.Spec.Template.Spec
 	if namesHost(template) {
 		return nil
 	}
-	const hint = "add a nodeSelector for the label " + corev1.LabelHostname + " of %s to the pod template"
-	unbound := fault.New(fault.Refused, "%s uses a hostPath, and its next pod may start on another Kubernetes node, without its signing state", title(set))
+	const adviceFormat = "add a nodeSelector for the label " + corev1.LabelHostname + " of %s to the pod template"
+	errMayMove := fault.New(fault.Refused, "%s uses a hostPath, and its next pod may start on another Kubernetes node, without its signing state",
+		title(set))
 	if pod == nil || pod.Spec.NodeName == "" {
-		return unbound.Hint(hint, "the Kubernetes node that has the data")
+		return errMayMove.Hint(adviceFormat, "the Kubernetes node that has the data")
 	}
 	p.KubernetesNode = pod.Spec.NodeName
-	switch elsewhere, err := schedule.FitsElsewhere(ctx, c, template, p.KubernetesNode); {
+	switch fitsElsewhere, err := schedule.FitsElsewhere(ctx, clients, template, p.KubernetesNode); {
 	case err != nil:
-		p.Risk = unbound.Because("the Kubernetes nodes cannot be listed: %w", err).Hint(hint, p.KubernetesNode)
-	case elsewhere:
-		return unbound.Hint(hint, p.KubernetesNode)
+		p.Risk = errMayMove.Because("the Kubernetes nodes cannot be listed: %w", err).Hint(adviceFormat, p.KubernetesNode)
+	case fitsElsewhere:
+		return errMayMove.Hint(adviceFormat, p.KubernetesNode)
 	}
 	return nil
 }
 
-// namesHost reports whether a spec allows only one Kubernetes node, by its name.
-func namesHost(t corev1.PodSpec) bool {
-	if t.NodeName != "" || t.NodeSelector[corev1.LabelHostname] != "" {
+// selectsSingleHost reports whether a spec allows only one Kubernetes node, by its name.
+func namesHost(spec corev1.PodSpec) bool {
+	if spec.NodeName != "" || spec.NodeSelector[corev1.LabelHostname] != "" {
 		return true
 	}
-	if t.Affinity == nil || t.Affinity.NodeAffinity == nil || t.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution == nil {
+	if spec.Affinity == nil || spec.Affinity.NodeAffinity == nil || spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution == nil {
 		return false
 	}
-	terms := t.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms
+	terms := spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms
 	selectsOneHost := func(r corev1.NodeSelectorRequirement) bool {
 		byName := r.Key == corev1.LabelHostname || r.Key == metav1.ObjectNameField
 		return byName && r.Operator == corev1.NodeSelectorOpIn && len(r.Values) == 1

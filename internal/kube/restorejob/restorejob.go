@@ -1,8 +1,9 @@
-// Package restorejob builds the Job that replaces the chain data on the volume of a stopped node
-// which does not run rollcall-node, and decides whether a workload allows such a Job.
+// Package restorejob builds the Job for a resync, which replaces the chain data on the volume of a stopped chain node.
+// It also decides whether a workload allows such a Job. A node that runs the wrapper rollcall-node needs no Job,
+// because the wrapper replaces the data.
 //
-// The Job mounts only the volumes with the node's data and settings, and no Secret or token. The
-// package does not check that the node is stopped.
+// The Job mounts only the volumes with the node's data and settings, and no Secret or token. The package does not check
+// that the node is stopped.
 package restorejob
 
 import (
@@ -22,10 +23,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
-// Command is the argument of the rollcall binary that the Job runs, followed by the home directory.
+// Command is the subcommand of the rollcall binary that the Job runs. Its argument is the chain node's home directory.
 const Command = "restore-volume"
 
-// The ConfigMaps that every pod of Rollcall may have. The image's SSL_CERT_DIR includes authoritiesDir.
+// The optional ConfigMaps with Rollcall's settings and with additional CA certificates. The image's SSL_CERT_DIR
+// includes caDir.
 const (
 	settings       = "rollcall-settings"
 	authorities    = "rollcall-ca"
@@ -37,9 +39,10 @@ func Name(r nodeapi.Resync) string {
 	return "resync-" + strings.ToLower(cmp.Or(string(r.Conclude), "data")) + "-" + r.ID
 }
 
-// New returns the Job for a request. own is a pod of Rollcall, whose image the Job runs. planned is a result of Complete.
-func New(set *appsv1.StatefulSet, own *corev1.Pod, planned v1alpha1.ResyncRequest, r nodeapi.Resync) (*batchv1.Job, error) {
-	s, err := storageOf(set, planned.Home)
+// New returns the Job for a request. rollcallPod is a pod of Rollcall, whose image the Job runs. planned is a result of
+// CompleteRequest.
+func New(set *appsv1.StatefulSet, rollcallPod *corev1.Pod, planned v1alpha1.ResyncRequest, request nodeapi.Resync) (*batchv1.Job, error) {
+	volumes, err := storageOf(set, planned.Home)
 	if err != nil {
 		return nil, err
 	}
@@ -47,22 +50,22 @@ func New(set *appsv1.StatefulSet, own *corev1.Pod, planned v1alpha1.ResyncReques
 	if err != nil {
 		return nil, err
 	}
-	i := slices.IndexFunc(own.Spec.Containers, func(c corev1.Container) bool {
-		return slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == "ROLLCALL_POD" })
+	i := slices.IndexFunc(rollcallPod.Spec.Containers, func(container corev1.Container) bool {
+		return slices.ContainsFunc(container.Env, func(e corev1.EnvVar) bool { return e.Name == "ROLLCALL_POD" })
 	})
 	if i < 0 {
-		return nil, fault.New(fault.Config, "pod %s has no container of Rollcall", own.Name)
+		return nil, fault.New(fault.Config, "pod %s has no container of Rollcall", rollcallPod.Name)
 	}
-	r.DataOnly, r.CheckOwner = s.dataOnly, planned.RunAsUser != nil
-	s.add(corev1.VolumeMount{Name: authorities, MountPath: authoritiesDir, ReadOnly: true}, corev1.VolumeSource{
+	request.DataOnly, request.CheckOwner = volumes.dataOnly, planned.RunAsUser != nil
+	volumes.add(corev1.VolumeMount{Name: authorities, MountPath: authoritiesDir, ReadOnly: true}, corev1.VolumeSource{
 		ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: authorities}, Optional: new(true)},
 	})
 	pod := placement(set.Spec.Template.Spec, planned.KubernetesNode)
 	pod.RestartPolicy, pod.AutomountServiceAccountToken, pod.EnableServiceLinks = corev1.RestartPolicyNever, new(false), new(false)
-	pod.SecurityContext, pod.ImagePullSecrets, pod.Volumes = set.Spec.Template.Spec.SecurityContext, own.Spec.ImagePullSecrets, s.volumes
+	pod.SecurityContext, pod.ImagePullSecrets, pod.Volumes = set.Spec.Template.Spec.SecurityContext, rollcallPod.Spec.ImagePullSecrets, volumes.volumes
 	pod.Containers = []corev1.Container{{
-		Name: "restore", Image: own.Spec.Containers[i].Image, Command: []string{"rollcall", Command, planned.Home},
-		Env: environment(r, planned.From != ""),
+		Name: "restore", Image: rollcallPod.Spec.Containers[i].Image, Command: []string{"rollcall", Command, planned.Home},
+		Env: environment(request, planned.From != ""),
 		EnvFrom: []corev1.EnvFromSource{
 			{
 				ConfigMapRef: &corev1.ConfigMapEnvSource{
@@ -70,7 +73,7 @@ func New(set *appsv1.StatefulSet, own *corev1.Pod, planned v1alpha1.ResyncReques
 				},
 			},
 		},
-		VolumeMounts: s.mounts, SecurityContext: security, TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
+		VolumeMounts: volumes.mounts, SecurityContext: security, TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
 		Resources: corev1.ResourceRequirements{
 			Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("100m"), corev1.ResourceMemory: resource.MustParse("128Mi")},
 			Limits:   corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("1Gi")},
@@ -81,10 +84,10 @@ func New(set *appsv1.StatefulSet, own *corev1.Pod, planned v1alpha1.ResyncReques
 	}
 	annotations := map[string]string{
 		"sidecar.istio.io/inject": "false", "linkerd.io/inject": "disabled", // a sidecar would outlive the Job
-		// Without the node's pod, its Kubernetes node seems underused.
+		// While the chain node is stopped, an autoscaler would consider its Kubernetes node underused and remove it.
 		"karpenter.sh/do-not-disrupt": "true", "cluster-autoscaler.kubernetes.io/safe-to-evict": "false",
 	}
-	return &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: Name(r), Labels: labels}, Spec: batchv1.JobSpec{
+	return &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: Name(request), Labels: labels}, Spec: batchv1.JobSpec{
 		BackoffLimit: new(int32(maxPods)),
 		// With a failure policy, a replacement pod starts only after its predecessor has ended.
 		PodFailurePolicy: &batchv1.PodFailurePolicy{Rules: []batchv1.PodFailurePolicyRule{{
@@ -97,16 +100,18 @@ func New(set *appsv1.StatefulSet, own *corev1.Pod, planned v1alpha1.ResyncReques
 	}}, nil
 }
 
-// environment returns the request and the proxy settings. fromPod is true if the source is the address of a pod.
-func environment(r nodeapi.Resync, fromPod bool) []corev1.EnvVar {
+// environment returns the Job's environment variables: the request and the proxy settings. sourceIsPod is true if the
+// data is downloaded from another pod, which needs no proxy.
+func environment(request nodeapi.Resync, sourceIsPod bool) []corev1.EnvVar {
 	env := []corev1.EnvVar{
-		{Name: nodeapi.ResyncVariable, Value: strings.ReplaceAll(r.Encode(), "$", "$$")}, // Kubernetes expands $(NAME) in a value
+		{Name: nodeapi.ResyncVariable, Value: strings.ReplaceAll(request.Encode(), "$", "$$")}, // Kubernetes expands $(NAME) in a value
 		{Name: "ROLLCALL_NAMESPACE", ValueFrom: &corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{FieldPath: "metadata.namespace"}}},
 	}
-	if fromPod {
+	if sourceIsPod {
 		return append(env, corev1.EnvVar{Name: "NO_PROXY", Value: "*"})
 	}
-	// A proxy's URL may have a password. The Job needs no other entry of that Secret.
+	// The proxy settings are in a Secret, because a proxy's URL may have a password. The Job needs no other entry of
+	// that Secret.
 	for _, name := range []string{"HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "http_proxy", "https_proxy", "no_proxy"} {
 		env = append(env, corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{SecretKeyRef: &corev1.SecretKeySelector{
 			LocalObjectReference: corev1.LocalObjectReference{Name: chain.CredentialSecret}, Key: name, Optional: new(true),

@@ -14,13 +14,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// homeOf returns the node's home directory: given, or else the one in its command or environment. It is
-// never guessed, because a node whose real data stayed would seem to have been resynced.
-func homeOf(set *appsv1.StatefulSet, given string) (string, error) {
+// homeOf returns the chain node's home directory. It uses homeOverride if that is set, and otherwise the container's
+// --home flag or DAEMON_HOME. It never guesses: with a wrong directory, the Job would succeed and leave the real data
+// unchanged.
+func homeOf(set *appsv1.StatefulSet, homeOverride string) (string, error) {
 	node := workload.TemplateNode(set)
 	home, found := nodepod.HomeFlag(node, nodepod.CommandLine(node))
-	if given != "" || !found {
-		home = nodepod.Directory(node, cmp.Or(given, "$DAEMON_HOME")) // Cosmovisor's variable
+	if homeOverride != "" || !found {
+		home = nodepod.Directory(node, cmp.Or(homeOverride, "$DAEMON_HOME")) // Cosmovisor's variable
 	}
 	if home == "" {
 		return "", fault.New(fault.Config, "the home directory of the node in %s %w", title(set), ErrNeedsFlag).
@@ -51,62 +52,63 @@ func (s *storage) onHost() bool {
 }
 
 // storageOf returns the mounts of the node container that hold its data, its home and its settings.
-func storageOf(set *appsv1.StatefulSet, home string) (s storage, err error) {
-	node, data := workload.TemplateNode(set), path.Join(home, "data")
-	m, source := volumeAt(set, data)
+func storageOf(set *appsv1.StatefulSet, home string) (result storage, err error) {
+	node, dataDir := workload.TemplateNode(set), path.Join(home, "data")
+	mount, source := volumeAt(set, dataDir)
 	switch {
-	case m.SubPathExpr != "":
-		return s, fault.New(fault.Config, "%s mounts %s with a subPathExpr, which may name another directory in a Job", title(set), m.MountPath).
+	case mount.SubPathExpr != "":
+		return result, fault.New(fault.Config, "%s mounts %s with a subPathExpr, which may name another directory in a Job",
+			title(set), mount.MountPath).
 			Hint("replace it with the equivalent subPath")
 	case !persistent(source):
-		return s, fault.New(fault.Config, "no PersistentVolumeClaim or hostPath of %s holds %s", title(set), data).
+		return result, fault.New(fault.Config, "no PersistentVolumeClaim or hostPath of %s holds %s", title(set), dataDir).
 			Hint("mount a claim there, or specify the node's real home directory with --home DIR")
 	}
 	for _, inner := range node.VolumeMounts {
-		if at := path.Clean(inner.MountPath); path.Dir(at) == data && path.Ext(at) == ".db" {
-			return s, fault.New(fault.Config, "%s has the database %s on a mount of its own", title(set), at).
-				Hint("keep all databases on the volume at %s", m.MountPath)
+		if mountPath := path.Clean(inner.MountPath); path.Dir(mountPath) == dataDir && path.Ext(mountPath) == ".db" {
+			return result, fault.New(fault.Config, "%s has the database %s on a mount of its own", title(set), mountPath).
+				Hint("keep all databases on the volume at %s", mount.MountPath)
 		}
 	}
-	s.add(m, source)
-	m, source = volumeAt(set, home)
+	result.add(mount, source)
+	mount, source = volumeAt(set, home)
 	if persistent(source) {
-		s.add(m, source)
+		result.add(mount, source)
 	} else {
-		s.dataOnly = true
+		result.dataOnly = true
 	}
-	// The settings name the signing state and the database backends.
+	// The Job reads these files to find priv_validator_state.json and the database backends.
 	for _, file := range []string{"config.toml", "app.toml"} {
-		m, source = volumeAt(set, path.Join(home, "config", file))
+		mount, source = volumeAt(set, path.Join(home, "config", file))
 		if persistent(source) || source.ConfigMap != nil {
-			s.add(m, source)
+			result.add(mount, source)
 		}
 	}
-	return s, nil
+	return result, nil
 }
 
 func persistent(v corev1.VolumeSource) bool {
 	return v.PersistentVolumeClaim != nil || v.HostPath != nil
 }
 
-// volumeAt returns the innermost mount of the node container that holds a path. Its source is empty if another
-// pod cannot repeat the mount.
-func volumeAt(set *appsv1.StatefulSet, file string) (m corev1.VolumeMount, source corev1.VolumeSource) {
-	m = nodepod.MountOf(workload.TemplateNode(set), file)
-	if m.SubPathExpr != "" {
-		return m, source
+// volumeAt returns the innermost mount of the chain node's container that holds a path. source is empty if another pod
+// cannot mount the same directory.
+func volumeAt(set *appsv1.StatefulSet, file string) (mount corev1.VolumeMount, source corev1.VolumeSource) {
+	mount = nodepod.MountOf(workload.TemplateNode(set), file)
+	if mount.SubPathExpr != "" {
+		return mount, source
 	}
-	for _, t := range set.Spec.VolumeClaimTemplates {
-		if t.Name == m.Name {
-			return m, corev1.VolumeSource{
-				PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: t.Name + "-" + roster.PodName(set.Name, 0)},
+	for _, claim := range set.Spec.VolumeClaimTemplates {
+		if claim.Name == mount.Name {
+			return mount, corev1.VolumeSource{
+				PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim.Name + "-" + roster.PodName(set.Name, 0)},
 			}
 		}
 	}
 	for _, v := range set.Spec.Template.Spec.Volumes {
-		if v.Name == m.Name {
+		if v.Name == mount.Name {
 			source = v.VolumeSource
 		}
 	}
-	return m, source
+	return mount, source
 }

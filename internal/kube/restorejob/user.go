@@ -14,12 +14,16 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
+// This file determines the user ID of the Job. The Job must run as the same user as the chain node, so that the node
+// can open the restored files.
+
 var specifyUser = remedy.Parameter("runAs", "specify the user ID of the node's process with --run-as UID")
 
-// runAs returns the user that a spec sets for a container, or nil, and whether it forbids root.
-func runAs(spec corev1.PodSpec, c corev1.Container) (user *int64, nonRoot bool) {
-	pod, own := cmp.Or(spec.SecurityContext, &corev1.PodSecurityContext{}), cmp.Or(c.SecurityContext, &corev1.SecurityContext{})
-	return cmp.Or(own.RunAsUser, pod.RunAsUser), *cmp.Or(own.RunAsNonRoot, pod.RunAsNonRoot, new(false))
+// configuredUser returns a container's effective runAsUser, which may be nil, and its effective runAsNonRoot.
+func runAs(spec corev1.PodSpec, container corev1.Container) (user *int64, nonRoot bool) {
+	podContext, containerContext := cmp.Or(spec.SecurityContext,
+		&corev1.PodSecurityContext{}), cmp.Or(container.SecurityContext, &corev1.SecurityContext{})
+	return cmp.Or(containerContext.RunAsUser, podContext.RunAsUser), *cmp.Or(containerContext.RunAsNonRoot, podContext.RunAsNonRoot, new(false))
 }
 
 func templateUser(set *appsv1.StatefulSet) *int64 {
@@ -27,21 +31,22 @@ func templateUser(set *appsv1.StatefulSet) *int64 {
 	return user
 }
 
-// runningUser returns the user that the container runtime reports for a node, or that admission has
-// assigned, as on OpenShift; nil if there is neither.
-func runningUser(ctx context.Context, c *kube.Clients, listed *corev1.Pod) (*int64, error) {
+// runningUser returns the user ID of a running chain node. It is taken from the container's status, or else from the
+// pod's spec, where admission may have assigned it, as on OpenShift. It is nil if neither has a user ID.
+func runningUser(ctx context.Context, clients *kube.Clients, listed *corev1.Pod) (*int64, error) {
 	if user := workload.NodeStatus(listed).User; user != nil && user.Linux != nil {
 		return new(user.Linux.UID), nil
 	}
-	pod, err := c.Kube.CoreV1().Pods(c.Namespace).Get(ctx, listed.Name, metav1.GetOptions{}) // a listed pod's spec is abridged
+	pod, err := clients.Kube.CoreV1().Pods(clients.Namespace).Get(ctx, listed.Name, metav1.GetOptions{}) // a listed pod's spec is abridged
 	if err != nil {
-		return nil, kube.Explain(err, "get", "pods", c.Namespace, listed.Name)
+		return nil, kube.Explain(err, "get", "pods", clients.Namespace, listed.Name)
 	}
 	user, _ := runAs(pod.Spec, workload.NodeContainer(pod))
 	return user, nil
 }
 
-// securityContext returns that of the node's container, with the user that must own the new files.
+// securityContext returns the Job's security context, which is a copy of the chain node container's. A non-nil user
+// replaces runAsUser.
 func securityContext(set *appsv1.StatefulSet, user *int64) (*corev1.SecurityContext, error) {
 	node := workload.TemplateNode(set)
 	switch specified, nonRoot := runAs(set.Spec.Template.Spec, node); {

@@ -10,17 +10,17 @@ import (
 // Kubernetes node for a pending pod. No API reports which nodes an autoscaler could create.
 const AutoscalerAnnotation = "rollcall.dev/node-autoscaler"
 
-// provisioned returns the node that an autoscaler would create for a pod: a node in the topology of
-// the current node, unless the pod selects other labels. It lacks the labels that identify the current
-// node, so a local volume does not match it.
-func provisioned(p *corev1.Pod, current *corev1.Node) *corev1.Node {
-	n := &corev1.Node{}
-	n.Name, n.Labels = current.Name+"-successor", map[string]string{}
+// predictAutoscaledNode returns the Kubernetes node that an autoscaler would probably create for a pod. The result has
+// the labels of the pod's current Kubernetes node, such as its zone, and those of the pod's nodeSelector. It lacks the
+// labels that identify the current Kubernetes node, so a local volume does not match it.
+func provisioned(pod *corev1.Pod, current *corev1.Node) *corev1.Node {
+	node := &corev1.Node{}
+	node.Name, node.Labels = current.Name+"-successor", map[string]string{}
 	for key, value := range current.Labels {
 		if value != current.Name && value != current.Labels[corev1.LabelHostname] {
-			n.Labels[key] = value
+			node.Labels[key] = value
 		}
 	}
-	maps.Copy(n.Labels, p.Spec.NodeSelector)
-	return n
+	maps.Copy(node.Labels, pod.Spec.NodeSelector)
+	return node
 }

@@ -17,21 +17,25 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file has the only writer of a StatefulSet's pod template and update strategy.
+// This file has the only code that writes a StatefulSet's pod template and update strategy. Rollcall keeps rollouts
+// paused, so a new template restarts no pod. It reaches a pod only when that pod is deleted.
 
-// SetPlan is a change of one StatefulSet or Deployment. Applying it restarts no pod.
+// Update is a change of one StatefulSet or Deployment. Applying it restarts no pod.
 type SetPlan struct {
-	// Node is the ordinal of any chain node that the workload runs.
+	// Ordinal identifies the workload, by the ordinal of any chain node that it runs.
 	Node int
-	// Base is an earlier revision whose pod template replaces the current one, before the other changes.
+	// BaseRevision is an earlier revision, or empty. Its pod template replaces the current template before the other
+	// changes are applied.
 	Base string
 	// Image replaces the node's image in every container that has it.
 	Image string
-	// HaltHeight is the node's halt height; 0 removes it, and nil keeps it.
+	// HaltHeight is the height at which the node must stop. A value of 0 removes the setting, and nil leaves it
+	// unchanged.
 	HaltHeight *int64
-	// HaltVariable is the chain binary's own variable for a positive HaltHeight; empty for rollcall-node.
+	// HaltVariable is the environment variable from which the chain binary reads a positive HaltHeight. It is empty for
+	// a node that runs the wrapper rollcall-node, which has a fixed variable.
 	HaltVariable string
-	// Volume is merged into the volume with its name. It cannot be combined with Base.
+	// Volume is merged into the template's volume of the same name. It cannot be combined with BaseRevision.
 	Volume   *corev1.Volume
 	Strategy Strategy
 }
@@ -41,147 +45,152 @@ type SetPlan struct {
 type Strategy int
 
 const (
-	// Keep leaves the update strategy unchanged, unless the change of the template would restart pods.
+	// KeepStrategy leaves the update strategy unchanged, unless the change of the template would restart pods.
 	Keep Strategy = iota
-	// Pause sets a partition, so that a recreated pod gets status.currentRevision. An earlier Pin stays in effect until
-	// every pod has the pinned template.
+	// PauseRollout sets a partition above all ordinals, so that a recreated pod gets status.currentRevision. An earlier
+	// PinTemplate stays in effect until every pod has the pinned template.
 	Pause
-	// Pin sets OnDelete, so that a recreated pod gets the latest template. In a Deployment, it affects only a pod that
-	// is already gone.
+	// PinTemplate sets the OnDelete strategy, so that a recreated pod gets the latest template. This is called a pin.
+	// In a Deployment, it affects only a pod that is already gone.
 	Pin
 )
 
 // Apply implements Workloads.
-func (w sets) Apply(ctx context.Context, plans []SetPlan, c Change) (map[int]string, error) {
-	first := map[roster.Workload]SetPlan{}
-	for _, p := range slices.Backward(plans) {
-		if w.order.Editable(p.Node) {
-			first[w.order.Workload(p.Node)] = p
+func (w sets) Apply(ctx context.Context, plans []SetPlan, auth Change) (map[int]string, error) {
+	planByWorkload := map[roster.Workload]SetPlan{}
+	for _, plan := range slices.Backward(plans) {
+		if w.order.Editable(plan.Node) {
+			planByWorkload[w.order.Workload(plan.Node)] = plan
 		}
 	}
 	var mutex sync.Mutex
-	templates := map[int]string{}
-	owners := slices.SortedFunc(maps.Keys(first), roster.Workload.Compare)
+	revisions := map[int]string{}
+	owners := slices.SortedFunc(maps.Keys(planByWorkload), roster.Workload.Compare)
 	errs := concurrent.Map(owners, concurrentSets, func(owner roster.Workload) error {
-		p := first[owner]
-		revision, err := w.applyTo(ctx, owner.Kind, p, c)
+		plan := planByWorkload[owner]
+		revision, err := w.applyTo(ctx, owner.Kind, plan, auth)
 		if err == nil {
 			mutex.Lock()
 			defer mutex.Unlock()
-			templates[p.Node] = revision
+			revisions[plan.Node] = revision
 		}
 		return err
 	})
-	return templates, errors.Join(errs...)
+	return revisions, errors.Join(errs...)
 }
 
-func (w sets) applyTo(ctx context.Context, kind roster.Kind, p SetPlan, c Change) (revision string, _ error) {
+func (w sets) applyTo(ctx context.Context, kind roster.Kind, plan SetPlan, auth Change) (revision string, _ error) {
 	if kind == roster.Deployment {
-		return w.deployment(p.Node).apply(ctx, p, c)
+		return w.deployment(plan.Node).apply(ctx, plan, auth)
 	}
-	s, err := w.of(p.Node).apply(ctx, p, c)
+	s, err := w.of(plan.Node).apply(ctx, plan, auth)
 	if err != nil {
 		return "", err
 	}
 	return s.Status.UpdateRevision, nil
 }
 
-func (w *statefulSet) apply(ctx context.Context, p SetPlan, c Change) (*appsv1.StatefulSet, error) {
-	base, err := w.baseTemplate(ctx, p)
-	if err == nil && p.Strategy == Pause { // only the status shows whether a pin may end
+func (w *statefulSet) apply(ctx context.Context, plan SetPlan, auth Change) (*appsv1.StatefulSet, error) {
+	base, err := w.baseTemplate(ctx, plan)
+	if err == nil && plan.Strategy == Pause { // only an up-to-date status shows whether a pin may end
 		_, err = w.awaitObserved(ctx)
 	}
 	if err != nil {
 		return nil, err
 	}
-	restores := p.Base != "" && p.Image == "" && p.HaltHeight == nil
-	var generation int64 // of the restored template
-	var unpinned bool
-	s, err := w.write(ctx, c, func(s *appsv1.StatefulSet) (e setWrite) {
-		e.template = base
-		if base == nil || observed(s) && s.Status.UpdateRevision == p.Base {
-			e.template = templatePatch(s, p)
+	onlyRestores := plan.Base != "" && plan.Image == "" && plan.HaltHeight == nil
+	var expectedGeneration int64 // the StatefulSet's generation after this write
+	var endsPin bool
+	set, err := w.write(ctx, auth, func(set *appsv1.StatefulSet) (edit setWrite) {
+		edit.template = base
+		if base == nil || observed(set) && set.Status.UpdateRevision == plan.Base {
+			edit.template = templatePatch(set, plan)
 		}
-		generation = s.Generation
-		if e.template != nil {
-			generation++
+		expectedGeneration = set.Generation
+		if edit.template != nil {
+			expectedGeneration++
 		}
-		e.strategy, unpinned = overrideFor(s, p.Strategy)
-		e.restores = restores
-		return e
+		edit.strategy, endsPin = overrideFor(set, plan.Strategy)
+		edit.restores = onlyRestores
+		return edit
 	})
 	switch {
 	case err != nil:
 		return nil, err
-	// The restored template may get a new revision name, but another writer's later edit must not be mistaken for it.
-	case restores && s.Status.UpdateRevision != p.Base && s.Generation > generation:
+	// A restored template may get a new revision name, so a different name alone is no error. A generation above that
+	// of this write shows that another writer has edited the StatefulSet since.
+	case onlyRestores && set.Status.UpdateRevision != plan.Base && set.Generation > expectedGeneration:
 		return nil, fault.New(fault.Transient, "another writer has replaced the restored pod template of StatefulSet %s", w.name).
 			Hint("suspend the tool that manages that StatefulSet, or %s in its manifest; then %s", remedy.FixTemplate.As("revert the template"), remedy.CommandAgain)
-	case unpinned && s.Status.CurrentRevision != s.Status.UpdateRevision: // a pod has stopped in between
-		return w.apply(ctx, SetPlan{Strategy: Pin}, c)
+	case endsPin && set.Status.CurrentRevision != set.Status.UpdateRevision: // a pod has stopped while the pin was being removed, so pin again
+		return w.apply(ctx, SetPlan{Strategy: Pin}, auth)
 	}
-	return s, nil
+	return set, nil
 }
 
-// overrideFor converts a Strategy to the value of setWrite.strategy. unpins is true if that ends a Pin.
-func overrideFor(s *appsv1.StatefulSet, strategy Strategy) (_ *Override, unpins bool) {
-	switch pinned := override(s) == OverridePinned && !rolledOutSincePin(s); {
+// onDeleteReasonFor converts a Strategy to the value of statefulSetWrite.strategy. unpins is true if that value ends a
+// pin.
+func overrideFor(set *appsv1.StatefulSet, strategy Strategy) (_ *Override, unpins bool) {
+	switch pinned := override(set) == OverridePinned && !rolledOutSincePin(set); {
 	case strategy == Pin && !control.Disabled("pin-revision"):
 		return new(OverridePinned), false
-	case strategy == Keep, pinned && !rolledOut(s):
+	case strategy == Keep, pinned && !rolledOut(set):
 		return nil, false
 	default:
 		return new(Override("")), pinned
 	}
 }
 
-// setWrite is one write of a StatefulSet. The zero value writes nothing.
+// statefulSetWrite is one write of a StatefulSet. The zero value writes nothing.
 type setWrite struct {
 	template map[string]any // a strategic merge patch
 	strategy *Override      // nil keeps the strategy, "" sets the partition, and any other value sets OnDelete
 	restores bool           // the template is that of an earlier revision
 }
 
-// withGitOpsHold adds HoldAnnotation to a write that pins a template, so that a GitOps tool does not replace that
+// withGitOpsHold adds HoldAnnotation to a write that pins a template, so that a GitOpsState tool does not replace that
 // template.
-func (e setWrite) withGitOpsHold(s *appsv1.StatefulSet, annotations map[string]string) map[string]string {
+func (e setWrite) withGitOpsHold(set *appsv1.StatefulSet, annotations map[string]string) map[string]string {
 	switch {
 	case e.strategy == nil || *e.strategy != OverridePinned:
 		return annotations
 	case e.template == nil:
-		return withHold(annotations, s, gitOpsOf(s).SetAside())
+		return withHold(annotations, set, gitOpsOf(set).SetAside())
 	case e.restores:
-		return withHold(annotations, s, s.Status.UpdateRevision)
+		return withHold(annotations, set, set.Status.UpdateRevision)
 	}
-	return withHold(annotations, s, "")
+	return withHold(annotations, set, "")
 }
 
-// write changes the template, the strategy and their annotations in one patch that carries the fencing token. Between
-// two patches, a pod could be recreated, or a GitOps tool could apply its template again. write waits until the
-// controller has observed the change, and then removes Rollcall as the manager of the written fields.
-func (w *statefulSet) write(ctx context.Context, c Change, to func(*appsv1.StatefulSet) setWrite) (*appsv1.StatefulSet, error) {
-	var e setWrite
-	_, err := w.change(ctx, "update", c, func(s *appsv1.StatefulSet) (spec map[string]any, annotations map[string]string) {
-		e = to(s)
-		if e.strategy == nil && e.template != nil && !paused(s) { // a manifest was applied since the last pause
-			e.strategy = new(Override(""))
+// write applies the edit that decide returns for the current StatefulSet. It changes the template, the strategy and
+// their annotations in a single patch. Between two patches, a pod could be recreated, or a GitOpsState tool could apply
+// its template again.
+//
+// write waits until the controller has observed the change, and then removes Rollcall as the field manager of the
+// written fields.
+func (w *statefulSet) write(ctx context.Context, auth Change, decide func(*appsv1.StatefulSet) setWrite) (*appsv1.StatefulSet, error) {
+	var edit setWrite
+	_, err := w.change(ctx, "update", auth, func(set *appsv1.StatefulSet) (spec map[string]any, annotations map[string]string) {
+		edit = decide(set)
+		if edit.strategy == nil && edit.template != nil && !paused(set) { // an applied manifest has removed the partition, so set it again
+			edit.strategy = new(Override(""))
 		}
-		if e.strategy != nil {
-			spec, annotations = strategyFor(s, *e.strategy, e.template != nil)
+		if edit.strategy != nil {
+			spec, annotations = strategyFor(set, *edit.strategy, edit.template != nil)
 		}
-		if e.template != nil {
-			both := map[string]any{"template": e.template}
-			maps.Copy(both, spec)
-			spec = both
+		if edit.template != nil {
+			merged := map[string]any{"template": edit.template}
+			maps.Copy(merged, spec)
+			spec = merged
 		}
-		return spec, e.withGitOpsHold(s, annotations)
+		return spec, edit.withGitOpsHold(set, annotations)
 	})
 	if err != nil {
 		return nil, err
 	}
-	s, err := w.awaitObserved(ctx)
+	set, err := w.awaitObserved(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return s, w.disown(ctx, s, e.restores, c)
+	return set, w.disown(ctx, set, edit.restores, auth)
 }

@@ -16,10 +16,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file lists the nodes of several member clusters. A cluster that cannot be read may still run its
-// validators, so their pods are unknown, and no timeout makes them absent.
+// This file lists the chain nodes of a network that spans several Kubernetes clusters. A cluster that cannot be read
+// may still be running its validators. Their pods are therefore reported as unknown, and never as absent, however long
+// the outage lasts.
 
-// ErrUnknown is in the error of a list for which a member cluster could not be read.
+// ErrClusterUnreadable is wrapped by the error of Workloads.List if a cluster could not be read. Its text is part of a
+// longer message.
 var ErrUnknown = errors.New("may still be signing")
 
 // unreadableError marks a failed API request, as opposed to a problem with the objects that a request returned.
@@ -29,119 +31,122 @@ func (e unreadableError) Unwrap() error { return e.error }
 
 // inEachCluster calls read for each cluster, concurrently if there are several.
 func inEachCluster[T any](clusters []string, read func(cluster string) (T, error)) ([]T, []error) {
-	answers, errs := make([]T, len(clusters)), make([]error, len(clusters))
-	var all sync.WaitGroup
+	results, errs := make([]T, len(clusters)), make([]error, len(clusters))
+	var readers sync.WaitGroup
 	for i, cluster := range clusters {
-		readOne := func() { answers[i], errs[i] = read(cluster) }
+		readOne := func() { results[i], errs[i] = read(cluster) }
 		if i == len(clusters)-1 {
 			readOne()
 		} else {
-			all.Go(readOne)
+			readers.Go(readOne)
 		}
 	}
-	all.Wait()
-	return answers, errs
+	readers.Wait()
+	return results, errs
 }
 
-// addFromClusters reads the nodes that have workloads of their own from their clusters, and adds a Unit for each.
-func (w sets) addFromClusters(ctx context.Context, u *Units, nodes roster.Ordinals, template string) error {
-	groups := u.Order.ByCluster(nodes)
-	clusters := slices.Sorted(maps.Keys(groups))
-	parts, errs := inEachCluster(clusters, func(cluster string) (*Units, error) {
-		part := &Units{Order: u.Order, Each: map[int]Unit{}}
-		for o, unit := range u.Each { // a selector must not match their pods
-			if unit.Cluster == cluster {
-				part.Each[o] = unit
+// addFromClusters reads the given nodes, which are not in the validators' shared StatefulSet, and adds a NodeState for
+// each. copySource is the name of the StatefulSet in spec.workload.template, or empty.
+func (w sets) addFromClusters(ctx context.Context, states *Units, nodes roster.Ordinals, copySource string) error {
+	nodesByCluster := states.Order.ByCluster(nodes)
+	clusters := slices.Sorted(maps.Keys(nodesByCluster))
+	perCluster, errs := inEachCluster(clusters, func(cluster string) (*Units, error) {
+		clusterStates := &Units{Order: states.Order, Each: map[int]Unit{}}
+		for ordinal, state := range states.Each { // include the nodes that are already known, to detect a selector that matches their pods
+			if state.Cluster == cluster {
+				clusterStates.Each[ordinal] = state
 			}
 		}
-		return part, w.listIn(ctx, cluster, part, groups[cluster], template)
+		return clusterStates, w.listIn(ctx, cluster, clusterStates, nodesByCluster[cluster], copySource)
 	})
-	selected := map[int]string{}
+	podNames := map[int]string{}
 	for i, cluster := range clusters {
 		if errs[i] != nil {
-			if err := w.addUnknown(ctx, u, cluster, groups[cluster], errs[i]); err != nil {
+			if err := w.addUnknown(ctx, states, cluster, nodesByCluster[cluster], errs[i]); err != nil {
 				return err
 			}
 			continue
 		}
-		u.CopyImage = parts[i].CopyImage
-		for _, o := range groups[cluster] {
-			u.Each[o] = parts[i].Each[o]
-			if u.Order.PodNameVaries(o) {
-				selected[o] = parts[i].Order.Pod(o)
+		states.CopyImage = perCluster[i].CopyImage
+		for _, ordinal := range nodesByCluster[cluster] {
+			states.Each[ordinal] = perCluster[i].Each[ordinal]
+			if states.Order.PodNameVaries(ordinal) {
+				podNames[ordinal] = perCluster[i].Order.Pod(ordinal)
 			}
 		}
 	}
-	if len(selected) > 0 {
-		u.Order = u.Order.WithPods(selected)
+	if len(podNames) > 0 {
+		states.Order = states.Order.WithPods(podNames)
 	}
 	return nil
 }
 
-// listIn adds the units of some nodes of one cluster.
-func (w sets) listIn(ctx context.Context, cluster string, u *Units, nodes roster.Ordinals, template string) error {
+// listInCluster adds the states of the given nodes, which all run in one cluster.
+func (w sets) listIn(ctx context.Context, cluster string, states *Units, nodes roster.Ordinals, copySource string) error {
 	if err := w.client.Knows(cluster); err != nil {
 		return unreadableError{err}
 	}
-	c := w.client.In(cluster)
-	// List all pods, because those of separate Helm releases have no label in common.
-	pods := podList(func(see func(*corev1.Pod)) error { return eachPod(ctx, c, "", see) })
-	if c != w.client {
+	clients := w.client.In(cluster)
+	// List all pods, because the pods of separate Helm releases have no label in common.
+	pods := podList(func(visit func(*corev1.Pod)) error { return eachPod(ctx, clients, "", visit) })
+	if clients != w.client {
 		pods = pods.prefetch()
 	}
-	sets, err := listSets(ctx, c)
+	sets, err := listSets(ctx, clients)
 	if err != nil {
 		return unreadableError{err}
 	}
-	if source := sets[template]; source != nil {
-		u.CopyImage = templateNode(source).Image
+	if source := sets[copySource]; source != nil {
+		states.CopyImage = templateNode(source).Image
 	}
-	deployments, err := listDeployments(ctx, c, u.Order, nodes)
+	deployments, err := listDeployments(ctx, clients, states.Order, nodes)
 	if err != nil {
 		return unreadableError{err}
 	}
-	selected, err := newSelection(u.Order, slices.DeleteFunc(slices.Clone(nodes), func(o int) bool { return u.Order.StatefulSet(o) != "" }))
+	selected, err := newSelection(states.Order,
+		slices.DeleteFunc(slices.Clone(nodes), func(ordinal int) bool { return states.Order.StatefulSet(ordinal) != "" }))
 	if err != nil {
 		return err
 	}
-	err = u.addSeparate(sets, selected, pods, nodes)
+	err = states.addSeparate(sets, selected, pods, nodes)
 	if err == nil {
-		err = w.addDeployments(ctx, u, deployments, selected)
+		err = w.addDeployments(ctx, states, deployments, selected)
 	}
-	u.setCluster(cluster)
+	states.setCluster(cluster)
 	return err
 }
 
-// setCluster records the cluster in all units and their pods.
+// setCluster records the cluster in all node states and their pods.
 func (u *Units) setCluster(cluster string) {
 	if cluster == "" {
 		return
 	}
-	for o, unit := range u.Each {
-		unit.Cluster = cluster
-		if unit.Lacks != "" {
-			unit.Lacks += " in cluster " + cluster
+	for ordinal, state := range u.Each {
+		state.Cluster = cluster
+		if state.Lacks != "" {
+			state.Lacks += " in cluster " + cluster
 		}
-		kube.Mark(unit.Pod, cluster)
-		u.Each[o] = unit
+		kube.Mark(state.Pod, cluster)
+		u.Each[ordinal] = state
 	}
 }
 
-// addUnknown adds the nodes of a cluster whose list has failed, or returns the error that ends the whole list.
-func (w sets) addUnknown(ctx context.Context, u *Units, cluster string, nodes roster.Ordinals, cause error) error {
+// addUnreadableNodes records that the given nodes are unknown, because reading their cluster failed with cause. It
+// returns an error instead if the caller of List does not accept that, or if cause is not a failed request.
+func (w sets) addUnknown(ctx context.Context, states *Units, cluster string, nodes roster.Ordinals, cause error) error {
 	if !errors.As(cause, &unreadableError{}) || cluster == "" || ctx.Err() != nil {
 		return cause
 	}
 	if control.Disabled("unknown-cluster") {
 		return nil
 	}
-	needed := slices.DeleteFunc(slices.Clone(nodes), u.Order.Dispensable)
-	if slices.ContainsFunc(needed, func(o int) bool { return w.tolerates == nil || !w.tolerates(o) }) {
-		return unknownError(u.Order, cluster, needed, cause)
+	needed := slices.DeleteFunc(slices.Clone(nodes), states.Order.Dispensable)
+	if slices.ContainsFunc(needed, func(ordinal int) bool { return w.tolerates == nil || !w.tolerates(ordinal) }) {
+		return unknownError(states.Order, cluster, needed, cause)
 	}
-	for _, o := range nodes {
-		u.Each[o] = Unit{
-			Asked: needed.Has(o), Cluster: cluster, Unknown: unknownError(u.Order, cluster, roster.Ordinals{o}, cause),
+	for _, ordinal := range nodes {
+		states.Each[ordinal] = Unit{
+			Asked: needed.Has(ordinal), Cluster: cluster, Unknown: unknownError(states.Order, cluster, roster.Ordinals{ordinal}, cause),
 			Lacks: "cluster " + cluster + " cannot be read",
 		}
 	}
@@ -157,14 +162,14 @@ func unknownError(order roster.Order, cluster string, nodes roster.Ordinals, cau
 	return err.Hint("%s when the cluster responds, and do not start its keys elsewhere; if the cluster is lost, see docs/guides/multi-cluster.md#a-lost-cluster", remedy.CommandAgain)
 }
 
-// Unknown returns the nodes whose cluster could not be read, except those that the network can do without.
+// UnreadableNodes returns the nodes whose cluster could not be read, except those that the network can do without.
 func (u *Units) Unknown() (nodes roster.Ordinals) {
 	if u == nil || !u.Order.Spread() {
 		return nil
 	}
-	for o, unit := range u.Each {
-		if unit.Unknown != nil && unit.Asked {
-			nodes = append(nodes, o)
+	for ordinal, state := range u.Each {
+		if state.Unknown != nil && state.Asked {
+			nodes = append(nodes, ordinal)
 		}
 	}
 	return nodes.And(nil)

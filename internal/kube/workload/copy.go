@@ -14,42 +14,45 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
+// If spec.workload.template names a StatefulSet, Rollcall creates the StatefulSet of each new validator as a copy of
+// it. This file builds that copy, and makes sure that the copy gets its own key and volume.
+
 // ValidatorLabel holds the validator's name on the pods of a StatefulSet that Rollcall has copied. A pod can read it
 // through the downward API to select its own settings.
 const ValidatorLabel = "rollcall.dev/validator"
 
-// maxSetName is the longest StatefulSet name that can create pods. Their revision label adds a dash and ten characters,
-// and a label value has at most 63.
+// maxStatefulSetNameLength is the longest StatefulSet name that can create pods. Their revision label adds a dash and
+// ten characters, and a label value has at most 63.
 const maxSetName = 52
 
-// copyFor builds a StatefulSet for a validator that has none, from the one that spec.workload.template names.
+// copyFor builds the StatefulSet of a new validator, as a copy of the StatefulSet that spec.workload.template names.
 func (w *namedWorkloads) copyFor(ctx context.Context, ordinal int) (*appsv1.StatefulSet, error) {
 	source, err := w.set(w.template).Get(ctx)
 	if err != nil {
 		return nil, err
 	}
-	from, ok := w.order.NameOf(source.Name)
+	sourceValidator, ok := w.order.NameOf(source.Name)
 	if !ok {
 		return nil, fault.New(fault.Config, "spec.workload.template %s does not match the name pattern %s of spec.workload.statefulSet", source.Name, w.order.Pattern())
 	}
-	sourceSecret, err := w.order.ExpandFor(w.secret, from)
+	sourceSecret, err := w.order.ExpandFor(w.secret, sourceValidator)
 	if err != nil {
 		return nil, err
 	}
 	secret := w.order.Expand(w.secret, ordinal)
 	if secret == sourceSecret {
-		if err := selectsOwnKey(w.order, source, from, secret); err != nil {
+		if err := selectsOwnKey(w.order, source, sourceValidator, secret); err != nil {
 			return nil, err
 		}
 	}
 	return copyStatefulSet(source, w.order.StatefulSet(ordinal), w.order.Name(ordinal), sourceSecret, secret)
 }
 
-// selectsOwnKey refuses a template whose copies would all load the same consensus key from a
-// shared Secret. A copy differs only in its name and ValidatorLabel, so the pod must select its
-// entry by one of those.
-func selectsOwnKey(o roster.Order, source *appsv1.StatefulSet, name, secret string) error {
-	entry, err := o.ExpandFor(o.ConsensusEntryPattern(), name)
+// requireDistinctKeys returns an error if all copies of source would load the same consensus key from a Secret that the
+// validators share. A copy differs from source only in its name and its ValidatorLabel, so the pod must use either of
+// them to select its entry of the Secret.
+func selectsOwnKey(order roster.Order, source *appsv1.StatefulSet, name, secret string) error {
+	entry, err := order.ExpandFor(order.ConsensusEntryPattern(), name)
 	if err != nil {
 		return err
 	}
@@ -57,9 +60,9 @@ func selectsOwnKey(o roster.Order, source *appsv1.StatefulSet, name, secret stri
 	if err != nil {
 		return fmt.Errorf("encode the pod template of StatefulSet %s: %w", source.Name, err)
 	}
-	pod := string(encoded)
-	knowsName := strings.Contains(pod, `"metadata.labels['`+ValidatorLabel+`']"`) || strings.Contains(pod, `"metadata.name"`)
-	if entry != o.ConsensusEntryPattern() && knowsName && !strings.Contains(pod, entry) {
+	podJSON := string(encoded)
+	readsOwnName := strings.Contains(podJSON, `"metadata.labels['`+ValidatorLabel+`']"`) || strings.Contains(podJSON, `"metadata.name"`)
+	if entry != order.ConsensusEntryPattern() && readsOwnName && !strings.Contains(podJSON, entry) {
 		return nil
 	}
 	return fault.New(fault.Config, "StatefulSet %s cannot be copied: all validators share Secret %s, and a copy would sign with the template's key (entry %s)", source.Name, secret, entry).
@@ -67,37 +70,38 @@ func selectsOwnKey(o roster.Order, source *appsv1.StatefulSet, name, secret stri
 }
 
 // copyStatefulSet returns a validator's StatefulSet with the spec of source, but with secret in place of sourceSecret.
-// It copies no other metadata: a deployment tool would prune a copy that had its labels.
+// It does not copy the labels and annotations of source, because Helm or a GitOpsState tool would prune an object that
+// has its labels but is not in its manifests.
 func copyStatefulSet(source *appsv1.StatefulSet, name, validator, sourceSecret, secret string) (*appsv1.StatefulSet, error) {
 	if len(name) > maxSetName {
 		return nil, fault.New(fault.Config, "StatefulSet %s could not create pods: its name is longer than %d characters", name, maxSetName)
 	}
-	c := &appsv1.StatefulSet{
+	result := &appsv1.StatefulSet{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: source.Namespace, Labels: map[string]string{ValidatorLabel: validator}},
 	}
-	source.Spec.DeepCopyInto(&c.Spec)
+	source.Spec.DeepCopyInto(&result.Spec)
 	one := int32(1)
-	c.Spec.Replicas = &one
-	c.Spec.PersistentVolumeClaimRetentionPolicy = nil // Kubernetes keeps the claims then
-	if c.Spec.Selector == nil {
-		c.Spec.Selector = &metav1.LabelSelector{}
+	result.Spec.Replicas = &one
+	result.Spec.PersistentVolumeClaimRetentionPolicy = nil // without a policy, Kubernetes keeps the claims
+	if result.Spec.Selector == nil {
+		result.Spec.Selector = &metav1.LabelSelector{}
 	}
-	for _, labels := range []*map[string]string{&c.Spec.Selector.MatchLabels, &c.Spec.Template.Labels} {
+	for _, labels := range []*map[string]string{&result.Spec.Selector.MatchLabels, &result.Spec.Template.Labels} {
 		if *labels == nil {
 			*labels = map[string]string{}
 		}
 		(*labels)[ValidatorLabel] = validator
 	}
-	pod := &c.Spec.Template.Spec
-	isolated := replaceSecret(pod, sourceSecret, secret)
+	pod := &result.Spec.Template.Spec
+	hasOwnKeyAndData := replaceSecret(pod, sourceSecret, secret)
 	for _, v := range pod.Volumes {
-		isolated = isolated && v.PersistentVolumeClaim == nil
+		hasOwnKeyAndData = hasOwnKeyAndData && v.PersistentVolumeClaim == nil
 	}
-	if !isolated || len(c.Spec.VolumeClaimTemplates) == 0 {
+	if !hasOwnKeyAndData || len(result.Spec.VolumeClaimTemplates) == 0 {
 		return nil, fault.New(fault.Config, "StatefulSet %s cannot be copied: each copy needs its own volume and keys", source.Name).
 			Hint("add a volumeClaimTemplate to the StatefulSet, and mount its Secret %s", sourceSecret)
 	}
-	return c, nil
+	return result, nil
 }
 
 // replaceSecret replaces a pod's references to the Secret from, and reports whether there were any.

@@ -14,49 +14,49 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
-// declaredImages gives the node container of each listed pod the image of the pod's revision.
-// Admission may add a mirror or a digest to a pod's image, which then equals no image in a template,
-// a command or the status. The zero value is ready to use.
+// declaredImages undoes, in memory, the changes that admission webhooks make to the images of pods. A webhook may add a
+// registry mirror or a digest to an image, which then no longer equals the image in the pod template, in a user's
+// command or in the network's status. The zero value is ready to use.
 type declaredImages struct {
 	mutex      sync.Mutex
-	byRevision map[string]string // a revision never changes
+	byRevision map[string]string // a cache; the image of a revision never changes
 }
 
-// restore replaces the rewritten images in u. It sends no request unless a pod differs from its template in both
-// revision and image.
-func (d *declaredImages) restore(ctx context.Context, c *kube.Clients, u *Units) (err error) {
-	for _, o := range slices.Sorted(maps.Keys(u.Each)) {
-		unit := u.Each[o]
-		if unit.Revision == "" || unit.Image == "" {
+// restore sets the image of each pod's chain node container to the image in the pod's revision. It sends no request
+// unless a pod differs from its template in both revision and image.
+func (d *declaredImages) restore(ctx context.Context, clients *kube.Clients, states *Units) (err error) {
+	for _, ordinal := range slices.Sorted(maps.Keys(states.Each)) {
+		state := states.Each[ordinal]
+		if state.Revision == "" || state.Image == "" {
 			continue
 		}
-		if NodeContainer(unit.Pod).Image == unit.Image || len(imageEdits(unit.Pod)) > 0 {
+		if NodeContainer(state.Pod).Image == state.Image || len(imageEdits(state.Pod)) > 0 {
 			continue
 		}
-		image := unit.Image
-		if unit.Revision != unit.Template || unit.Unobserved {
-			if image, err = d.of(ctx, c.In(unit.Cluster), unit.Revision); err != nil {
+		image := state.Image
+		if state.Revision != state.Template || state.Unobserved {
+			if image, err = d.of(ctx, clients.In(state.Cluster), state.Revision); err != nil {
 				return err
 			}
 		}
-		if image != "" { // listed pods share this slice, in which the node container is first
-			unit.Pod.Spec.Containers = slices.Clone(unit.Pod.Spec.Containers)
-			unit.Pod.Spec.Containers[0].Image = image
+		if image != "" { // clone the slice, because listed pods share it; the chain node's container is first
+			state.Pod.Spec.Containers = slices.Clone(state.Pod.Spec.Containers)
+			state.Pod.Spec.Containers[0].Image = image
 		}
 	}
 	return nil
 }
 
-// of returns the node's image in a revision. It is empty if the revision is gone, or if the client
-// may not read it, as is the case for a viewer.
-func (d *declaredImages) of(ctx context.Context, c *kube.Clients, revision string) (string, error) {
+// imageOfRevision returns the chain node's image in a revision. It is empty if the revision is gone, or if the client
+// lacks the permission to read revisions, as a read-only user does.
+func (d *declaredImages) of(ctx context.Context, clients *kube.Clients, revision string) (string, error) {
 	d.mutex.Lock()
 	image, known := d.byRevision[revision]
 	d.mutex.Unlock()
 	if known {
 		return image, nil
 	}
-	t, err := RevisionTemplate(ctx, c, revision)
+	t, err := RevisionTemplate(ctx, clients, revision)
 	if fault.Is(err, fault.Config) {
 		return "", nil
 	} else if err != nil {
@@ -71,10 +71,13 @@ func (d *declaredImages) of(ctx context.Context, c *kube.Clients, revision strin
 	return d.byRevision[revision], nil
 }
 
-// imageEdits returns the writers that have changed an image of an existing pod, as kubectl set image
-// does. Such a pod no longer runs its revision. Only a pod's creator owns its immutable restart policy.
-func imageEdits(p *corev1.Pod) (edits []metav1.ManagedFieldsEntry) {
-	for _, e := range p.ManagedFields {
+// imageEdits returns the managedFields entries of the clients that have changed an image of an existing pod, as kubectl
+// set image does. Such a pod no longer runs its revision.
+//
+// The pod's creator also owns the images. Its entry is recognized and skipped, because only the creator owns the
+// immutable restartPolicy.
+func imageEdits(pod *corev1.Pod) (edits []metav1.ManagedFieldsEntry) {
+	for _, e := range pod.ManagedFields {
 		if e.Subresource != "" || e.FieldsV1 == nil {
 			continue
 		}

@@ -20,13 +20,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file reads the state of a chain node that runs in a Deployment, as a Unit.
+// This file reads the NodeState of a chain node that runs in a Deployment.
 
 // deployment is the Deployment of one node.
 type deployment struct {
 	clients *kube.Clients
 	name    string
-	// templates has the pod templates of ReplicaSets by UID, which the controller never changes.
+	// templates caches the pod templates of ReplicaSets by UID. The controller never changes the template of a
+	// ReplicaSet.
 	templates *sync.Map
 }
 
@@ -35,12 +36,12 @@ func (w sets) deployment(ordinal int) deployment {
 }
 
 // DeploymentOf returns the name of a pod's Deployment; empty for nil and for any other pod.
-func DeploymentOf(p *corev1.Pod) string {
-	if p == nil {
+func DeploymentOf(pod *corev1.Pod) string {
+	if pod == nil {
 		return ""
 	}
-	if owner := metav1.GetControllerOfNoCopy(p); owner != nil && owner.Kind == "ReplicaSet" {
-		if name, ok := strings.CutSuffix(owner.Name, "-"+p.Labels[appsv1.DefaultDeploymentUniqueLabelKey]); ok {
+	if owner := metav1.GetControllerOfNoCopy(pod); owner != nil && owner.Kind == "ReplicaSet" {
+		if name, ok := strings.CutSuffix(owner.Name, "-"+pod.Labels[appsv1.DefaultDeploymentUniqueLabelKey]); ok {
 			return name
 		}
 	}
@@ -54,18 +55,18 @@ func (w deployment) get(ctx context.Context) (*appsv1.Deployment, error) {
 
 // listDeployments returns the namespace's Deployments by name. It sends no request, and so needs no
 // permission, unless one of the nodes has a Deployment.
-func listDeployments(ctx context.Context, c *kube.Clients, order roster.Order, nodes roster.Ordinals) (map[string]*appsv1.Deployment, error) {
+func listDeployments(ctx context.Context, clients *kube.Clients, order roster.Order, nodes roster.Ordinals) (map[string]*appsv1.Deployment, error) {
 	all := map[string]*appsv1.Deployment{}
 	if !slices.ContainsFunc(nodes, func(o int) bool { return order.Workload(o).Kind == roster.Deployment }) {
 		return all, nil
 	}
 	return all, pages(func(o metav1.ListOptions) (string, error) {
-		l, err := c.Kube.AppsV1().Deployments(c.Namespace).List(ctx, o)
+		l, err := clients.Kube.AppsV1().Deployments(clients.Namespace).List(ctx, o)
 		if apierrors.IsForbidden(err) {
-			return "", fault.New(fault.Config, "cannot list the Deployments of namespace %s", c.Namespace).Wrap(err).
+			return "", fault.New(fault.Config, "cannot list the Deployments of namespace %s", clients.Namespace).Wrap(err).
 				Hint("give runs the permission with %s; a user needs this version's Role rollcall-viewer", remedy.ApplyRBAC())
 		} else if err != nil {
-			return "", kube.Explain(err, "list", "deployments.apps", c.Namespace, "")
+			return "", kube.Explain(err, "list", "deployments.apps", clients.Namespace, "")
 		}
 		for i := range l.Items {
 			all[l.Items[i].Name] = &l.Items[i]
@@ -74,19 +75,20 @@ func listDeployments(ctx context.Context, c *kube.Clients, order roster.Order, n
 	})
 }
 
-// addDeployments completes the units of the selection's Deployments.
-func (w sets) addDeployments(ctx context.Context, u *Units, all map[string]*appsv1.Deployment, s *selection) (err error) {
-	for _, o := range s.nodes {
-		name := u.Order.Workload(o)
-		switch d := all[name.Name]; {
-		case name.Kind != roster.Deployment:
+// addDeployments completes the states of those selected nodes that run in Deployments.
+func (w sets) addDeployments(ctx context.Context, states *Units, deployments map[string]*appsv1.Deployment, selected *selection) (err error) {
+	for _, ordinal := range selected.nodes {
+		owner := states.Order.Workload(ordinal)
+		switch d := deployments[owner.Name]; {
+		case owner.Kind != roster.Deployment:
 		case d == nil:
-			u.Each[o] = Unit{Pod: u.Each[o].Pod, Lacks: name.String() + " does not exist and must be installed"}
-		case d.Spec.Replicas != nil && *d.Spec.Replicas > 1 && !roster.IsFollower(o):
-			return fault.New(fault.Refused, "%s has %d replicas: two processes with the same consensus key would double-sign", name, *d.Spec.Replicas).
+			states.Each[ordinal] = Unit{Pod: states.Each[ordinal].Pod, Lacks: owner.String() + " does not exist and must be installed"}
+		case d.Spec.Replicas != nil && *d.Spec.Replicas > 1 && !roster.IsFollower(ordinal):
+			return fault.New(fault.Refused, "%s has %d replicas: two processes with the same consensus key would double-sign",
+				owner, *d.Spec.Replicas).
 				Hint("run: %s", scaleToOne(d))
 		default:
-			if u.Each[o], err = w.deployment(o).unit(ctx, u.Order, d, s.pods[o]); err != nil {
+			if states.Each[ordinal], err = w.deployment(ordinal).unit(ctx, states.Order, d, selected.pods[ordinal]); err != nil {
 				return unreadableError{err}
 			}
 		}
@@ -94,60 +96,61 @@ func (w sets) addDeployments(ctx context.Context, u *Units, all map[string]*apps
 	return nil
 }
 
-func scaleToOne(d *appsv1.Deployment) remedy.Command {
-	return edit.With("Deployment", d, "scale deployment %s --replicas=1", d.Name)
+func scaleToOne(object *appsv1.Deployment) remedy.Command {
+	return edit.With("Deployment", object, "scale deployment %s --replicas=1", object.Name)
 }
 
-// read returns the unit of a Deployment with its current pods.
-func (w deployment) read(ctx context.Context, d *appsv1.Deployment) (Unit, error) {
+// readNodeState lists the pods of a Deployment, and returns the state of its chain node.
+func (w deployment) read(ctx context.Context, object *appsv1.Deployment) (Unit, error) {
 	var pods []*corev1.Pod
-	err := eachPod(ctx, w.clients, metav1.FormatLabelSelector(d.Spec.Selector), func(p *corev1.Pod) {
-		if DeploymentOf(p) == w.name && !Finished(p) {
-			pods = append(pods, p)
+	err := eachPod(ctx, w.clients, metav1.FormatLabelSelector(object.Spec.Selector), func(pod *corev1.Pod) {
+		if DeploymentOf(pod) == w.name && !Finished(pod) {
+			pods = append(pods, pod)
 		}
 	})
 	if err != nil {
 		return Unit{}, err
 	}
-	return w.unit(ctx, roster.Order{}, d, pods)
+	return w.unit(ctx, roster.Order{}, object, pods)
 }
 
-// unit returns the unit of a Deployment. pods are those that may still run.
-func (w deployment) unit(ctx context.Context, order roster.Order, d *appsv1.Deployment, pods []*corev1.Pod) (Unit, error) {
-	unit := unitOf(order, viewOf(d), 0)
-	unit.Pod, unit.Obstacle = currentPod(pods), obstacleOf(d)
-	if !unit.Asked {
-		unit.Lacks = fmt.Sprintf("Deployment %s is scaled to 0", d.Name)
+// nodeState returns the state of a Deployment's chain node. pods are the Deployment's pods that have not finished.
+func (w deployment) unit(ctx context.Context, order roster.Order, object *appsv1.Deployment, pods []*corev1.Pod) (Unit, error) {
+	state := unitOf(order, viewOf(object), 0)
+	state.Pod, state.Obstacle = currentPod(pods), obstacleOf(object)
+	if !state.Asked {
+		state.Lacks = fmt.Sprintf("Deployment %s is scaled to 0", object.Name)
 	}
-	if unit.Pod == nil {
-		return unit, nil
+	if state.Pod == nil {
+		return state, nil
 	}
-	template, err := w.templateOf(ctx, unit.Pod)
-	if apierrors.IsNotFound(err) { // the garbage collector deletes the pod
-		template = d.Spec.Template
+	template, err := w.templateOf(ctx, state.Pod)
+	if apierrors.IsNotFound(err) { // the ReplicaSet is gone, so the garbage collector is about to delete the pod
+		template = object.Spec.Template
 	} else if err != nil {
-		return unit, err
+		return state, err
 	}
-	// The controller compares in this way, so that 1Gi equals the same number of bytes.
-	unit.Revision = unit.Current
-	if !apiequality.Semantic.DeepEqual(normalized(template), normalized(d.Spec.Template)) {
-		unit.Revision = revisionOf(d.Name, template)
+	// Compare the templates semantically, as the controller does, so that a quantity of 1Gi equals 1073741824.
+	state.Revision = state.Current
+	if !apiequality.Semantic.DeepEqual(normalized(template), normalized(object.Spec.Template)) {
+		state.Revision = revisionOf(object.Name, template)
 	}
-	unit.Old = unit.Revision != unit.Template
+	state.Old = state.Revision != state.Template
 	// After a template change, the Deployment and ReplicaSet controllers take a moment to delete the pod. Meanwhile the
 	// pod must count as being replaced.
-	replaced := unit.Revision != unit.Current || template.Annotations[RestartAnnotation] != d.Spec.Template.Annotations[RestartAnnotation]
-	unit.Unobserved = replaced && unit.Obstacle == nil && unit.Pod.DeletionTimestamp == nil
-	if i := slices.IndexFunc(pods, func(p *corev1.Pod) bool { return p != unit.Pod }); i >= 0 && unit.Obstacle == nil {
-		unit.Obstacle = fault.New(fault.Refused, "Deployment %s still has a second pod, %s, for which the new pod would wait", d.Name, pods[i].Name).
+	replaced := state.Revision != state.Current || template.Annotations[RestartAnnotation] != object.Spec.Template.Annotations[RestartAnnotation]
+	state.Unobserved = replaced && state.Obstacle == nil && state.Pod.DeletionTimestamp == nil
+	if i := slices.IndexFunc(pods, func(pod *corev1.Pod) bool { return pod != state.Pod }); i >= 0 && state.Obstacle == nil {
+		state.Obstacle = fault.New(fault.Refused, "Deployment %s still has a second pod, %s, for which the new pod would wait",
+			object.Name, pods[i].Name).
 			Hint("wait until that pod is gone; if it remains, %s", LostNodeAdvice(pods[i]))
 	}
-	return unit, nil
+	return state, nil
 }
 
 // templateOf returns the pod template of a pod's ReplicaSet.
-func (w deployment) templateOf(ctx context.Context, p *corev1.Pod) (corev1.PodTemplateSpec, error) {
-	owner := metav1.GetControllerOfNoCopy(p)
+func (w deployment) templateOf(ctx context.Context, pod *corev1.Pod) (corev1.PodTemplateSpec, error) {
+	owner := metav1.GetControllerOfNoCopy(pod)
 	cached, _ := w.templates.Load(owner.UID)
 	if template, known := cached.(corev1.PodTemplateSpec); known {
 		return template, nil
@@ -160,25 +163,27 @@ func (w deployment) templateOf(ctx context.Context, p *corev1.Pod) (corev1.PodTe
 	return set.Spec.Template, nil
 }
 
-// obstacleOf returns why an edit of a Deployment's template would not replace one pod after it has stopped; nil if it would.
-func obstacleOf(d *appsv1.Deployment) *fault.Error {
-	switch owner := controllerOf(d); {
-	case owner != "": // a return to the old template starts a pod beside the terminating one
-		return fault.New(fault.Refused, "%s controls Deployment %s, and could revert its restart", owner, d.Name).
+// restartBlockerOf returns why Rollcall cannot restart a Deployment's pod safely; nil if it can. A restart is safe if
+// an edit of the template stops the only pod, and starts its replacement only afterwards.
+func obstacleOf(object *appsv1.Deployment) *fault.Error {
+	switch owner := controllerOf(object); {
+	case owner != "": // if the owner restored the old template, a second pod would start beside the terminating pod
+		return fault.New(fault.Refused, "%s controls Deployment %s, and could revert its restart", owner, object.Name).
 			Hint("restart the node through %s, and then run: %s", owner, remedy.Verify())
-	case d.DeletionTimestamp != nil:
-		return fault.New(fault.Refused, "Deployment %s is being deleted", d.Name).Hint("install it again once its pod is gone")
-	case d.Spec.Strategy.Type != appsv1.RecreateDeploymentStrategyType:
-		return fault.New(fault.Refused, "Deployment %s has the strategy %s, which starts the new pod before the old pod has stopped", d.Name, d.Spec.Strategy.Type).
+	case object.DeletionTimestamp != nil:
+		return fault.New(fault.Refused, "Deployment %s is being deleted", object.Name).Hint("install it again once its pod is gone")
+	case object.Spec.Strategy.Type != appsv1.RecreateDeploymentStrategyType:
+		return fault.New(fault.Refused, "Deployment %s has the strategy %s, which starts the new pod before the old pod has stopped",
+			object.Name, object.Spec.Strategy.Type).
 			Hint("set the strategy Recreate, also in its manifest; that restarts no pod: %s",
-				edit.Patch("Deployment", d, `{"spec":{"strategy":{"type":"Recreate","rollingUpdate":null}}}`))
-	case d.Spec.Replicas != nil && *d.Spec.Replicas > 1:
-		return fault.New(fault.Refused, "Deployment %s has %d replicas, which would all stop together", d.Name, *d.Spec.Replicas).
-			Hint("give each node its own Deployment, or run: %s", scaleToOne(d))
-	case d.Spec.Paused:
-		return fault.New(fault.Refused, "Deployment %s is paused", d.Name).
+				edit.Patch("Deployment", object, `{"spec":{"strategy":{"type":"Recreate","rollingUpdate":null}}}`))
+	case object.Spec.Replicas != nil && *object.Spec.Replicas > 1:
+		return fault.New(fault.Refused, "Deployment %s has %d replicas, which would all stop together", object.Name, *object.Spec.Replicas).
+			Hint("give each node its own Deployment, or run: %s", scaleToOne(object))
+	case object.Spec.Paused:
+		return fault.New(fault.Refused, "Deployment %s is paused", object.Name).
 			Hint("resume it, which restarts the pod if its template has changed: %s",
-				edit.With("Deployment", d, "rollout resume deployment %s", d.Name))
+				edit.With("Deployment", object, "rollout resume deployment %s", object.Name))
 	}
 	return nil
 }

@@ -17,47 +17,49 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
-// Outlook classifies whether a pod's startup problem can resolve without intervention.
+// Persistence classifies whether a pod's startup problem can resolve without intervention.
 type Outlook int
 
-// The outlooks.
+// The values of Persistence.
 const (
-	// Unclear means that Kubernetes reports no cause. An earlier diagnosis still applies.
+	// ProblemUnknown means that Kubernetes reports no cause at the moment. An earlier diagnosis of the pod still
+	// applies.
 	Unclear Outlook = iota
-	// Passing problems resolve by themselves on a healthy cluster. Examples are a Kubernetes node or a volume that is
-	// still being provisioned, a crash while a dependency starts, and a registry outage.
+	// ProblemTemporary is a problem that resolves by itself on a healthy cluster. Examples are a Kubernetes node or a
+	// volume that is still being provisioned, a crash while a dependency starts, and a registry outage.
 	Passing
-	// Lasting problems need a user's action. Examples are a missing image, command or Secret.
+	// ProblemPermanent is a problem that needs a user's action. Examples are a missing image, command or Secret.
 	Lasting
 )
 
-// Diagnosis is why a pod doesn't run.
+// Diagnosis describes why a pod does not run.
 type Diagnosis struct {
-	Text    string // one line with Kubernetes' own reason; empty when there is no sign of trouble
+	Text    string // one line with Kubernetes' own reason; empty if there is no sign of a problem
 	Outlook Outlook
-	// Crashing is the container that keeps exiting, whose previous log has the details.
+	// CrashingContainer is the container that keeps exiting, whose previous log has the details.
 	Crashing string
 }
 
-// Trouble returns in one line why a pod does not run, such as a failed image pull. It is empty if the status shows no
-// problem.
-func Trouble(p *corev1.Pod) string { return Diagnose(p).Text }
+// StartupProblem returns in one line why a pod does not run, such as a failed image pull. It is empty if the status
+// shows no problem.
+func Trouble(pod *corev1.Pod) string { return Diagnose(pod).Text }
 
-// Diagnose finds why a pod does not run, from its status. Volume mount failures appear only in events; see Preparing.
-func Diagnose(p *corev1.Pod) Diagnosis {
-	if p == nil {
+// Diagnose finds why a pod does not run, from its status. Volume mount failures appear only in events; see
+// DiagnoseFromEvents.
+func Diagnose(pod *corev1.Pod) Diagnosis {
+	if pod == nil {
 		return Diagnosis{}
 	}
-	for _, c := range p.Status.Conditions {
+	for _, c := range pod.Status.Conditions {
 		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse {
 			// A user or an autoscaler may add nodes and volumes at any time.
-			return Diagnosis{Text: fmt.Sprintf("pod %s cannot be scheduled: %s", p.Name, c.Message), Outlook: Passing}
+			return Diagnosis{Text: fmt.Sprintf("pod %s cannot be scheduled: %s", pod.Name, c.Message), Outlook: Passing}
 		}
 	}
-	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
-		if reason, why, outlook := diagnoseContainer(c); reason != "" {
-			d := Diagnosis{Text: fmt.Sprintf("pod %s, container %s: %s: %s", p.Name, c.Name, reason, why), Outlook: outlook}
-			if reason == "CrashLoopBackOff" && outlook == Passing { // a command that cannot start writes no log
+	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
+		if reason, message, persistence := diagnoseContainer(c); reason != "" {
+			d := Diagnosis{Text: fmt.Sprintf("pod %s, container %s: %s: %s", pod.Name, c.Name, reason, message), Outlook: persistence}
+			if reason == "CrashLoopBackOff" && persistence == Passing { // a command that cannot start writes no log
 				d.Crashing = c.Name
 			}
 			return d
@@ -66,61 +68,61 @@ func Diagnose(p *corev1.Pod) Diagnosis {
 	return Diagnosis{}
 }
 
-// CrashLooping reports whether a container of the pod is in CrashLoopBackOff.
-func CrashLooping(p *corev1.Pod) bool {
-	all := slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses)
+// IsCrashLooping reports whether a container of the pod is in CrashLoopBackOff.
+func CrashLooping(pod *corev1.Pod) bool {
+	all := slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
 	return slices.ContainsFunc(all, func(c corev1.ContainerStatus) bool {
 		return c.State.Waiting != nil && c.State.Waiting.Reason == "CrashLoopBackOff"
 	})
 }
 
-// unstartable are the termination reasons of containerd and Docker for a command that cannot be started.
+// startErrorReasons are the termination reasons of containerd and Docker for a command that cannot be started.
 var unstartable = []string{"StartError", "ContainerCannotRun"}
 
 // diagnoseContainer returns why a container does not run. reason is empty if there is no problem. The reasons come from
 // the kubelet (pkg/kubelet/images/types.go, pkg/kubelet/container and pkg/kubelet/kuberuntime) and from the CRI
 // (k8s.io/cri-api/pkg/errors).
-func diagnoseContainer(c corev1.ContainerStatus) (reason, why string, outlook Outlook) {
-	if t := c.State.Terminated; t != nil && slices.Contains(unstartable, t.Reason) {
-		return t.Reason, strings.TrimSpace(t.Message), Lasting
+func diagnoseContainer(status corev1.ContainerStatus) (reason, message string, persistence Outlook) {
+	if terminated := status.State.Terminated; terminated != nil && slices.Contains(unstartable, terminated.Reason) {
+		return terminated.Reason, strings.TrimSpace(terminated.Message), Lasting
 	}
-	w := c.State.Waiting
-	if w == nil {
+	waiting := status.State.Waiting
+	if waiting == nil {
 		return "", "", Unclear
 	}
-	why = w.Message
-	if t := c.LastTerminationState.Terminated; t != nil && t.Message != "" {
-		why = nodelog.CrashCause(t.Message)
+	message = waiting.Message
+	if terminated := status.LastTerminationState.Terminated; terminated != nil && terminated.Message != "" {
+		message = nodelog.CrashCause(terminated.Message)
 	}
-	switch w.Reason {
+	switch waiting.Reason {
 	case "", "ContainerCreating", "PodInitializing":
 		return "", "", Unclear
 	case "CrashLoopBackOff":
-		why, outlook = crashLoop(c.LastTerminationState.Terminated, why)
-		return w.Reason, why, outlook
+		message, persistence = crashLoop(status.LastTerminationState.Terminated, message)
+		return waiting.Reason, message, persistence
 	case "RegistryUnavailable", "ImageInspectError":
-		return w.Reason, why, Passing
+		return waiting.Reason, message, Passing
 	case "ImagePullBackOff":
 		// Before Kubernetes 1.32, only ErrImagePull has the cause. The two reasons alternate.
-		if bareBackOff.MatchString(w.Message) {
-			return w.Reason, why, Unclear
+		if bareBackOff.MatchString(waiting.Message) {
+			return waiting.Reason, message, Unclear
 		}
 	}
-	isFailure := strings.HasPrefix(w.Reason, "Err") ||
-		strings.HasPrefix(w.Reason, "Invalid") ||
-		strings.HasSuffix(w.Reason, "BackOff") ||
-		strings.HasSuffix(w.Reason, "Error") ||
-		strings.HasSuffix(w.Reason, "Failed")
+	isFailure := strings.HasPrefix(waiting.Reason, "Err") ||
+		strings.HasPrefix(waiting.Reason, "Invalid") ||
+		strings.HasSuffix(waiting.Reason, "BackOff") ||
+		strings.HasSuffix(waiting.Reason, "Error") ||
+		strings.HasSuffix(waiting.Reason, "Failed")
 	if !isFailure {
 		return "", "", Unclear
 	}
-	if transientMessage.MatchString(why) {
-		return w.Reason, why, Passing
+	if transientMessage.MatchString(message) {
+		return waiting.Reason, message, Passing
 	}
-	return w.Reason, why, Lasting
+	return waiting.Reason, message, Lasting
 }
 
-// crashLoop returns the cause and the outlook of a container in CrashLoopBackOff.
+// diagnoseCrashLoop returns the cause of a container's CrashLoopBackOff, and whether it can resolve by itself.
 func crashLoop(last *corev1.ContainerStateTerminated, message string) (string, Outlook) {
 	switch {
 	case last == nil:
@@ -132,6 +134,7 @@ func crashLoop(last *corev1.ContainerStateTerminated, message string) (string, O
 	return message, Passing
 }
 
+// bareBackOff matches an ImagePullBackOff message that does not include the cause.
 var bareBackOff = regexp.MustCompile(`^Back-off pulling image "[^"]*"$`)
 
 // transientMessage matches the registry and runtime errors that a retry may overcome: a slow, busy or unreachable
@@ -139,36 +142,37 @@ var bareBackOff = regexp.MustCompile(`^Back-off pulling image "[^"]*"$`)
 var transientMessage = regexp.MustCompile(`(?i)time-?out|timed out|deadline exceeded|connection (refused|reset)|no route to host|network is unreachable|` +
 	`temporar|unavailable|too ?many ?requests|unexpected EOF|is reserved for|server misbehaving|\b(429|50[0-4]) [A-Z]|no space left`)
 
-// Creating reports whether a pod is pending and none of its containers has started, as while the kubelet mounts its
-// volumes and creates its sandbox.
-func Creating(p *corev1.Pod) bool {
-	all := slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses)
-	return p.Status.Phase == corev1.PodPending && !slices.ContainsFunc(all, func(c corev1.ContainerStatus) bool {
+// IsBeingCreated reports whether a pod is pending and none of its containers has started, as while the kubelet mounts
+// its volumes and creates its sandbox.
+func Creating(pod *corev1.Pod) bool {
+	all := slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
+	return pod.Status.Phase == corev1.PodPending && !slices.ContainsFunc(all, func(c corev1.ContainerStatus) bool {
 		return c.State.Waiting == nil || c.State.Waiting.Reason != "ContainerCreating" && c.State.Waiting.Reason != "PodInitializing"
 	})
 }
 
-// Preparing returns why a pod is stuck in Creating. The kubelet and the attach-detach controller report that only in
-// events, so the result is empty without permission to list events.
-func Preparing(ctx context.Context, c *kube.Clients, p *corev1.Pod) Diagnosis {
+// DiagnoseFromEvents returns why a pod is stuck while IsBeingCreated is true. The kubelet and the attach-detach
+// controller report the cause only in events, so the result is empty without permission to list events.
+func Preparing(ctx context.Context, clients *kube.Clients, pod *corev1.Pod) Diagnosis {
 	warnings := fields.AndSelectors(
-		fields.Set{"regarding.uid": string(p.UID), "type": corev1.EventTypeWarning}.AsSelector(),
+		fields.Set{"regarding.uid": string(pod.UID), "type": corev1.EventTypeWarning}.AsSelector(),
 		fields.OneTermNotEqualSelector("reason", "FailedScheduling"), // obsolete once the pod has a node
 		fields.OneTermNotEqualSelector("reason", ownershipReason),    // reports progress, not a failure
 	)
-	l, err := c.Of(p).Kube.EventsV1().Events(c.Namespace).List(ctx, metav1.ListOptions{FieldSelector: warnings.String(), Limit: maxWarnings})
-	if err != nil || len(l.Items) == 0 {
+	events, err := clients.Of(pod).Kube.EventsV1().Events(clients.Namespace).List(ctx,
+		metav1.ListOptions{FieldSelector: warnings.String(), Limit: maxWarnings})
+	if err != nil || len(events.Items) == 0 {
 		return Diagnosis{}
 	}
-	last := slices.MaxFunc(l.Items, func(a, b eventsv1.Event) int { return lastObserved(a).Compare(lastObserved(b)) })
-	outlook := Passing
+	last := slices.MaxFunc(events.Items, func(a, b eventsv1.Event) int { return lastObserved(a).Compare(lastObserved(b)) })
+	persistence := Passing
 	if missingVolumeSource.MatchString(last.Note) {
-		outlook = Lasting
+		persistence = Lasting
 	}
-	return Diagnosis{Text: fmt.Sprintf("pod %s has not started: %s: %s", p.Name, last.Reason, last.Note), Outlook: outlook}
+	return Diagnosis{Text: fmt.Sprintf("pod %s has not started: %s: %s", pod.Name, last.Reason, last.Note), Outlook: persistence}
 }
 
-// maxWarnings bounds how many events of one pod are read.
+// maxEvents bounds how many events of one pod are read.
 const maxWarnings = 100
 
 // lastObserved returns when an event last occurred. Older components set only the deprecated fields.

@@ -7,7 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// exit is the last termination of a container.
+// containerExit is the last termination of a container.
 type exit struct {
 	*corev1.ContainerStateTerminated
 	container string
@@ -15,39 +15,41 @@ type exit struct {
 	down      bool // the container has not started again
 }
 
-// exitOf returns how a container ended last; nil if it has only completed or stopped with its pod.
-func exitOf(p *corev1.Pod, c corev1.ContainerStatus, initContainer bool) *exit {
-	if t := c.State.Terminated; t != nil && p.DeletionTimestamp == nil && (!initContainer || t.ExitCode != 0) {
-		return &exit{ContainerStateTerminated: t, container: c.Name, down: true}
+// exitOf returns the last termination of a container; nil if there is none. The successful completion of an init
+// container does not count, and neither does a stop because the pod is being deleted.
+func exitOf(pod *corev1.Pod, status corev1.ContainerStatus, isInitContainer bool) *exit {
+	if terminated := status.State.Terminated; terminated != nil && pod.DeletionTimestamp == nil && (!isInitContainer || terminated.ExitCode != 0) {
+		return &exit{ContainerStateTerminated: terminated, container: status.Name, down: true}
 	}
-	if t := c.LastTerminationState.Terminated; t != nil {
+	if terminated := status.LastTerminationState.Terminated; terminated != nil {
 		return &exit{
-			ContainerStateTerminated: t, container: c.Name, previous: true, down: c.State.Running == nil && c.State.Terminated == nil,
+			ContainerStateTerminated: terminated, container: status.Name, previous: true, down: status.State.Running == nil &&
+				status.State.Terminated == nil,
 		}
 	}
 	return nil
 }
 
-// relevantExit returns the exit that explains a pod best; nil if there is none. A container that is still
-// down comes first, in the order of init containers, the chain node and the others. Otherwise the latest
-// exit counts.
-func relevantExit(p *corev1.Pod) *exit {
-	if p == nil {
+// relevantExit returns the container exit that best explains a pod's failure; nil if there is none. It prefers a
+// container that is still down, searching the init containers, then the chain node's container, then the others. If all
+// have started again, it returns the latest exit.
+func relevantExit(pod *corev1.Pod) *exit {
+	if pod == nil {
 		return nil
 	}
-	var inits, node, others []*exit
-	for _, c := range p.Status.InitContainerStatuses {
-		inits = append(inits, exitOf(p, c, true))
+	var initExits, nodeExits, otherExits []*exit
+	for _, c := range pod.Status.InitContainerStatuses {
+		initExits = append(initExits, exitOf(pod, c, true /* isInitContainer */))
 	}
-	for _, c := range p.Status.ContainerStatuses {
-		if c.Name == NodeContainer(p).Name {
-			node = append(node, exitOf(p, c, false))
+	for _, c := range pod.Status.ContainerStatuses {
+		if c.Name == NodeContainer(pod).Name {
+			nodeExits = append(nodeExits, exitOf(pod, c, false /* isInitContainer */))
 		} else {
-			others = append(others, exitOf(p, c, false))
+			otherExits = append(otherExits, exitOf(pod, c, false /* isInitContainer */))
 		}
 	}
 	var latest *exit
-	for _, e := range slices.Concat(inits, node, others) {
+	for _, e := range slices.Concat(initExits, nodeExits, otherExits) {
 		switch {
 		case e == nil:
 		case e.down:
@@ -59,16 +61,16 @@ func relevantExit(p *corev1.Pod) *exit {
 	return latest
 }
 
-// ExitedSince reports whether a container of the pod has exited after a time, or has not started again
-// since an earlier exit. The completion of an init container is no exit.
-func ExitedSince(p *corev1.Pod, since time.Time) bool {
-	e := relevantExit(p)
+// ExitedSince reports whether a container of the pod has exited after the given time, or has not started again since an
+// earlier exit. The successful completion of an init container does not count.
+func ExitedSince(pod *corev1.Pod, since time.Time) bool {
+	e := relevantExit(pod)
 	return e != nil && (e.down || e.FinishedAt.After(since))
 }
 
 // RestartCount is the sum of the restarts of a pod's containers.
-func RestartCount(p *corev1.Pod) (n int32) {
-	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
+func RestartCount(pod *corev1.Pod) (n int32) {
+	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		n += c.RestartCount
 	}
 	return n

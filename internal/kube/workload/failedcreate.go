@@ -21,28 +21,29 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file finds the pods that the API server refuses to create.
+// This file explains why the API server refuses to create a chain node's pod, for example because of a quota or an
+// admission policy.
 
-// eventPause is how long a controller drops the events of an object after a burst.
+// eventSuppression is how long a controller may drop the events of an object after it has sent many of them.
 const eventPause = 5 * time.Minute
 
-// Absent returns those of the nodes whose pods their controllers should have created.
+// NodesMissingPods returns the given nodes that have no pod, although their controllers should have created the pod.
 func (u *Units) Absent(nodes roster.Ordinals) roster.Ordinals {
-	return slices.DeleteFunc(slices.Clone(nodes.Without(u.HeldBack())), func(o int) bool {
-		unit := u.Each[o]
-		expected := unit.Asked && unit.Unknown == nil && u.Order.Editable(o)
-		return unit.Pod != nil || !expected
+	return slices.DeleteFunc(slices.Clone(nodes.Without(u.HeldBack())), func(ordinal int) bool {
+		state := u.Each[ordinal]
+		expected := state.Asked && state.Unknown == nil && u.Order.Editable(ordinal)
+		return state.Pod != nil || !expected
 	})
 }
 
-// Refusals returns, by ordinal, the controllers' FailedCreate messages for the first MaxExplained missing pods. It
-// omits a cause that cannot be read.
-func Refusals(ctx context.Context, c *kube.Clients, u *Units, nodes roster.Ordinals) map[int]Failure {
-	found, absent := map[int]Failure{}, u.Absent(nodes)
-	for _, o := range absent[:min(len(absent), MaxExplained)] {
-		if note := failedCreate(ctx, c, u.Order, o); note != "" {
+// CreateFailures returns, by ordinal, the controllers' FailedCreate messages for the first MaxExplainedPods missing
+// pods. It omits a cause that cannot be read.
+func Refusals(ctx context.Context, clients *kube.Clients, states *Units, nodes roster.Ordinals) map[int]Failure {
+	found, absent := map[int]Failure{}, states.Absent(nodes)
+	for _, ordinal := range absent[:min(len(absent), MaxExplained)] {
+		if note := failedCreate(ctx, clients, states.Order, ordinal); note != "" {
 			text := string(FailureCreate) + ": " + fault.Clip(strings.Join(strings.Fields(note), " "), 600)
-			found[o] = Failure{Kind: FailureCreate, Pod: u.Order.Pod(o), Text: text}
+			found[ordinal] = Failure{Kind: FailureCreate, Pod: states.Order.Pod(ordinal), Text: text}
 		}
 	}
 	return found
@@ -51,22 +52,24 @@ func Refusals(ctx context.Context, c *kube.Clients, u *Units, nodes roster.Ordin
 func failedCreate(ctx context.Context, c *kube.Clients, order roster.Order, node int) string {
 	ctx, cancel := context.WithTimeout(ctx, explainTimeout)
 	defer cancel()
-	c, w := c.In(order.Cluster(node)), order.Workload(node)
-	if w.Kind == roster.Deployment {
-		return deployment{clients: c, name: w.Name}.replicaFailure(ctx)
+	c, owner := c.In(order.Cluster(node)), order.Workload(node)
+	if owner.Kind == roster.Deployment {
+		return deployment{clients: c, name: owner.Name}.replicaFailure(ctx)
 	}
-	selector := fields.Set{"regarding.kind": string(w.Kind), "regarding.name": w.Name, "reason": string(FailureCreate)}
-	l, err := c.Kube.EventsV1().Events(c.Namespace).List(ctx, metav1.ListOptions{FieldSelector: selector.String(), Limit: maxWarnings})
+	selector := fields.Set{"regarding.kind": string(owner.Kind), "regarding.name": owner.Name, "reason": string(FailureCreate)}
+	events, err := c.Kube.EventsV1().Events(c.Namespace).List(ctx, metav1.ListOptions{FieldSelector: selector.String(), Limit: maxWarnings})
 	if err != nil {
 		return ""
 	}
-	slices.SortStableFunc(l.Items, func(a, b eventsv1.Event) int { return lastObserved(b).Compare(lastObserved(a)) })
-	if i := slices.IndexFunc(l.Items, func(e eventsv1.Event) bool { return strings.Contains(e.Note, " "+order.Pod(node)+" ") }); i >= 0 {
-		return l.Items[i].Note
+	// Sort the newest event first.
+	slices.SortStableFunc(events.Items, func(a, b eventsv1.Event) int { return lastObserved(b).Compare(lastObserved(a)) })
+	if i := slices.IndexFunc(events.Items, func(e eventsv1.Event) bool { return strings.Contains(e.Note, " "+order.Pod(node)+" ") }); i >= 0 {
+		return events.Items[i].Note
 	}
-	// The controller stops at the first pod that fails, and this pod's own event may have been dropped.
-	if len(l.Items) > 0 && time.Since(lastObserved(l.Items[0])) < eventPause {
-		return l.Items[0].Note
+	// The controller stops at the first pod that fails, and this pod's own event may have been dropped. So use a recent
+	// event about another pod.
+	if len(events.Items) > 0 && time.Since(lastObserved(events.Items[0])) < eventPause {
+		return events.Items[0].Note
 	}
 	return ""
 }
@@ -84,7 +87,8 @@ func (w deployment) replicaFailure(ctx context.Context) string {
 	return ""
 }
 
-// RefusalRemedy is the remedy for the API server's refusal of a node's pod or claim.
+// CreateFailureAdvice returns the advice for the message with which the API server has refused a pod or its
+// PersistentVolumeClaim.
 func RefusalRemedy(refusal string) remedy.Advice {
 	if strings.Contains(refusal, "exceeded quota") {
 		return remedy.FixNode.As("raise the ResourceQuota, or free what it limits").Advice()
@@ -92,27 +96,28 @@ func RefusalRemedy(refusal string) remedy.Advice {
 	return remedy.FixTemplate.As("make the workload comply with that rule, or have the cluster administrator change the rule").Advice()
 }
 
-// TrySuccessor creates a pod from a template as a dry run, with the identity of the node's pod. A nonempty image replaces the
-// node's. It returns the API server's error unchanged, or nil if the pod is admitted.
-func TrySuccessor(ctx context.Context, c *kube.Clients, u *Units, node int, template *corev1.Pod, image string) error {
-	unit, pod := u.Each[node], WithImage(template, image)
-	if w := u.Order.Workload(node); w.Kind == roster.StatefulSet {
+// DryRunReplacementPod checks by a dry run that the API server would admit the replacement of a chain node's pod. The
+// replacement is built from template, with the name and the owner of the current pod. A nonempty image replaces the
+// chain node's image. It returns the API server's error unchanged.
+func TrySuccessor(ctx context.Context, clients *kube.Clients, states *Units, node int, template *corev1.Pod, image string) error {
+	state, pod := states.Each[node], WithImage(template, image)
+	if w := states.Order.Workload(node); w.Kind == roster.StatefulSet {
 		set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: w.Name}}
-		for _, claim := range unit.Claims {
+		for _, claim := range state.Claims {
 			set.Spec.VolumeClaimTemplates = append(set.Spec.VolumeClaimTemplates,
 				corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: claim}})
 		}
-		index, _ := strconv.Atoi(strings.TrimPrefix(unit.Pod.Name, w.Name+"-")) // the controller has named the pod
-		pod = podOf(set, &corev1.PodTemplateSpec{ObjectMeta: pod.ObjectMeta, Spec: pod.Spec}, unit.Revision, index)
+		index, _ := strconv.Atoi(strings.TrimPrefix(state.Pod.Name, w.Name+"-")) // cannot fail: the controller names its pods NAME-ORDINAL
+		pod = podOf(set, &corev1.PodTemplateSpec{ObjectMeta: pod.ObjectMeta, Spec: pod.Spec}, state.Revision, index)
 	}
-	pod.Name, pod.GenerateName, pod.Namespace, pod.OwnerReferences = unit.Pod.Name, "", "", slices.Clone(unit.Pod.OwnerReferences)
+	pod.Name, pod.GenerateName, pod.Namespace, pod.OwnerReferences = state.Pod.Name, "", "", slices.Clone(state.Pod.OwnerReferences)
 	for i := range pod.OwnerReferences {
-		pod.OwnerReferences[i].BlockOwnerDeletion = nil // it would need a permission for the owner's finalizers
+		pod.OwnerReferences[i].BlockOwnerDeletion = nil // setting it would need a permission for the owner's finalizers
 	}
-	c = c.In(unit.Cluster)
+	clients = clients.In(state.Cluster)
 	options := metav1.CreateOptions{FieldManager: fieldmanager.Rollcall, DryRun: []string{metav1.DryRunAll}}
-	if _, err := c.Kube.CoreV1().Pods(c.Namespace).Create(ctx, pod, options); !apierrors.IsAlreadyExists(err) {
+	if _, err := clients.Kube.CoreV1().Pods(clients.Namespace).Create(ctx, pod, options); !apierrors.IsAlreadyExists(err) {
 		return err
 	}
-	return nil // admission precedes the check of the name
+	return nil // admission runs before the name is checked, so AlreadyExists means that the pod was admitted
 }

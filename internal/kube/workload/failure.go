@@ -20,6 +20,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/redact"
 )
 
+// This file explains in one line why a container has exited or cannot work. It combines the pod's status, its events
+// and the container's log.
+
 // FailureKind classifies the failure of a container.
 type FailureKind string
 
@@ -37,9 +40,10 @@ const (
 type Failure struct {
 	Kind           FailureKind
 	Pod, Container string
-	// Text is one bounded and redacted line that begins with "container NAME", or with FailureCreate.
+	// Text is one line of limited length, with secrets redacted. It begins with "container NAME", or with
+	// "FailedCreate".
 	Text string
-	// incomplete is true if another attempt may find the log line.
+	// incomplete is true if the log did not show the cause yet, so that reading it again may help.
 	incomplete bool
 }
 
@@ -51,26 +55,28 @@ func (f Failure) String() string {
 	return "pod " + f.Pod + ", " + f.Text
 }
 
-// quotation matches the forms in which Failure and Trouble quote a container's output.
+// containerOutputPattern matches the messages of Failure and StartupProblem that quote a container's output. The
+// submatch is the text before that output.
 var quotation = regexp.MustCompile(`(container \S+ (?:exited -?\d+|has a full disk|was killed after|CrashLoopBackOff)[^:\n]*: ).*`)
 
-// WithoutQuotations removes the output of containers from messages, up to the end of each line.
+// RedactContainerOutput removes the output of containers from messages, up to the end of each line.
 func WithoutQuotations(text string) string {
 	return quotation.ReplaceAllString(text, "${1}"+redact.Mark)
 }
 
-// explainTimeout bounds the requests for one pod, so that an unreachable kubelet delays no rollback.
+// explainTimeout bounds the requests for one pod, so that an unreachable kubelet does not delay a rollback.
 const explainTimeout = 3 * time.Second
 
 const oomKilled = "OOMKilled"
 
-// ExplainExit returns in one line why the most relevant container of a pod has exited or restarted; empty
-// if none has. The pod may be nil or abridged. A call makes up to four requests, so a poll uses an Explainer.
-func ExplainExit(ctx context.Context, c *kube.Clients, p *corev1.Pod) string {
-	if f := ExitFailure(ctx, c, p); f.Text != "" || p == nil {
+// ExplainExit returns in one line why the most relevant container of a pod has exited or restarted; empty if none has.
+// The pod may be nil, and needs no complete spec. A call makes up to four requests, so a caller that polls should use
+// an Explainer.
+func ExplainExit(ctx context.Context, clients *kube.Clients, pod *corev1.Pod) string {
+	if f := ExitFailure(ctx, clients, pod); f.Text != "" || pod == nil {
 		return f.Text
 	}
-	for _, s := range slices.Concat(p.Status.ContainerStatuses, p.Status.InitContainerStatuses) {
+	for _, s := range slices.Concat(pod.Status.ContainerStatuses, pod.Status.InitContainerStatuses) {
 		if s.RestartCount > 0 { // the kubelet has removed the previous container
 			return "container " + s.Name + " has restarted"
 		}
@@ -79,84 +85,87 @@ func ExplainExit(ctx context.Context, c *kube.Clients, p *corev1.Pod) string {
 }
 
 // ExitFailure explains the most relevant exit in a pod's status. It omits what cannot be read.
-func ExitFailure(ctx context.Context, c *kube.Clients, p *corev1.Pod) Failure {
-	e := relevantExit(p)
-	if e == nil {
+func ExitFailure(ctx context.Context, clients *kube.Clients, pod *corev1.Pod) Failure {
+	lastExit := relevantExit(pod)
+	if lastExit == nil {
 		return Failure{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, explainTimeout)
 	defer cancel()
-	f := Failure{Kind: FailureExit, Pod: p.Name, Container: e.container, Text: "container " + e.container}
-	if e.Reason == oomKilled {
-		f.Kind, f.Text = FailureMemory, f.Text+" was OOMKilled"+memoryLimit(ctx, c, p, e.container)
-		return f
+	failure := Failure{Kind: FailureExit, Pod: pod.Name, Container: lastExit.container, Text: "container " + lastExit.container}
+	if lastExit.Reason == oomKilled {
+		failure.Kind, failure.Text = FailureMemory, failure.Text+" was OOMKilled"+memoryLimit(ctx, clients, pod, lastExit.container)
+		return failure
 	}
-	probe := probeKill(ctx, c, p, e)
-	output, err := exitOutput(ctx, c, p, e)
+	probeText := probeKill(ctx, clients, pod, lastExit)
+	output, err := exitOutput(ctx, clients, pod, lastExit)
 	cause := nodelog.CrashCause(output)
-	exited := fmt.Sprintf("%s exited %d", f.Text, e.ExitCode)
+	exitText := fmt.Sprintf("%s exited %d", failure.Text, lastExit.ExitCode)
 	switch line, path := nodelog.FullDisk(output); {
-	case line != "" && nodelog.Parse(cause).Kind <= nodelog.StateSyncFailure: // a full disk also fails probes
-		f.Kind, f.Text = FailureDisk, exited+" with a full disk"+volumeAt(ctx, c, p, e.container, path)+": "+line
-	case probe != "":
-		f.Kind, f.Text = FailureProbe, f.Text+" "+probe
+	// A full disk takes precedence over a failed probe, which it also causes.
+	case line != "" && nodelog.Parse(cause).Kind <= nodelog.StateSyncFailure:
+		failure.Kind, failure.Text = FailureDisk, exitText+" with a full disk"+volumeAt(ctx, clients, pod, lastExit.container, path)+": "+line
+	case probeText != "":
+		failure.Kind, failure.Text = FailureProbe, failure.Text+" "+probeText
 	case cause != "":
-		f.Text = exited + ": " + cause
+		failure.Text = exitText + ": " + cause
 	case errors.Is(err, ErrNoLogs):
-		f.Text = fmt.Sprintf("%s (%v)", exited, err)
+		failure.Text = fmt.Sprintf("%s (%v)", exitText, err)
 	default:
-		f.Text, f.incomplete = exited, true
+		failure.Text, failure.incomplete = exitText, true
 	}
-	return f
+	return failure
 }
 
-// RunningFailure finds a full disk in the log of a running chain node: CometBFT then stops its consensus
-// routine, but does not exit. The line may be old, so the caller must know that the node does not work.
-func RunningFailure(ctx context.Context, c *kube.Clients, p *corev1.Pod) Failure {
-	if !nodeRuns(p) {
+// RunningFailure searches the log of a running chain node for a full disk. With a full disk, CometBFT stops its
+// consensus routine but does not exit. The log line may be old, so call this only for a node that is known not to work.
+func RunningFailure(ctx context.Context, clients *kube.Clients, pod *corev1.Pod) Failure {
+	if !nodeRuns(pod) {
 		return Failure{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, explainTimeout)
 	defer cancel()
-	name := NodeContainer(p).Name
-	log, _ := containerLog(ctx, c, p, corev1.PodLogOptions{Container: name, TailLines: new(longTailLines), LimitBytes: new(longLogBytes)})
+	name := NodeContainer(pod).Name
+	log, _ := containerLog(ctx, clients, pod, corev1.PodLogOptions{Container: name, TailLines: new(longTailLines), LimitBytes: new(longLogBytes)})
 	line, path := nodelog.FullDisk(log)
 	if line == "" {
 		return Failure{}
 	}
 	return Failure{
-		Kind: FailureDisk, Pod: p.Name, Container: name,
-		Text: "container " + name + " has a full disk" + volumeAt(ctx, c, p, name, path) + ": " + line,
+		Kind: FailureDisk, Pod: pod.Name, Container: name,
+		Text: "container " + name + " has a full disk" + volumeAt(ctx, clients, pod, name, path) + ": " + line,
 	}
 }
 
-func nodeRuns(p *corev1.Pod) bool {
-	return p != nil && !NodeLost(p) && slices.ContainsFunc(p.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool {
-		return s.Name == NodeContainer(p).Name && s.State.Running != nil
+func nodeRuns(pod *corev1.Pod) bool {
+	return pod != nil && !NodeLost(pod) && slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool {
+		return s.Name == NodeContainer(pod).Name && s.State.Running != nil
 	})
 }
 
-// The kubelet's limits for a termination message that it takes from the log, less a margin.
+// The kubelet truncates a termination message that it takes from the log to 2048 bytes or 80 lines. A message that
+// reaches these slightly lower limits is assumed to be truncated.
 const (
 	fallbackBytes = 2000
 	fallbackLines = 79
 )
 
-// exitOutput returns a container's termination message, or the end of its log if the message is empty or
-// truncated. The error is that of the log.
-func exitOutput(ctx context.Context, c *kube.Clients, p *corev1.Pod, e *exit) (string, error) {
-	if e.Message != "" && len(e.Message) < fallbackBytes && strings.Count(e.Message, "\n") < fallbackLines {
-		return e.Message, nil
+// exitOutput returns a container's termination message, or the end of its log if the message is empty or truncated. If
+// the log cannot be read, it returns the message together with that error.
+func exitOutput(ctx context.Context, clients *kube.Clients, pod *corev1.Pod, lastExit *exit) (string, error) {
+	if lastExit.Message != "" && len(lastExit.Message) < fallbackBytes && strings.Count(lastExit.Message, "\n") < fallbackLines {
+		return lastExit.Message, nil
 	}
-	o := corev1.PodLogOptions{Container: e.container, Previous: e.previous, TailLines: new(tailLines), LimitBytes: new(longLogBytes)}
-	log, err := containerLog(ctx, c, p, o)
+	options := corev1.PodLogOptions{Container: lastExit.container, Previous: lastExit.previous,
+		TailLines: new(tailLines), LimitBytes: new(longLogBytes)}
+	log, err := containerLog(ctx, clients, pod, options)
 	// The kubelet reports a removed container in the body of a successful response.
 	if err != nil || log == "" || strings.HasPrefix(log, "unable to retrieve container logs") {
-		return e.Message, err
+		return lastExit.Message, err
 	}
 	if nodelog.OnlyStackTraces(log) {
-		o.TailLines = new(longTailLines)
-		if longer, err := containerLog(ctx, c, p, o); err == nil {
+		options.TailLines = new(longTailLines)
+		if longer, err := containerLog(ctx, clients, pod, options); err == nil {
 			log = longer
 		}
 	}
@@ -169,32 +178,34 @@ var killedByProbe = regexp.MustCompile(`failed (liveness|startup) probe`)
 // stopCodes are the exit codes after a graceful stop, SIGKILL and SIGTERM.
 var stopCodes = []int32{0, 137, 143}
 
-// probeKill describes the probe that has ended a container; empty if the pod's events show none.
-func probeKill(ctx context.Context, c *kube.Clients, p *corev1.Pod, e *exit) string {
-	selector := fields.OneTermEqualSelector("regarding.uid", string(p.UID)).String()
-	l, err := c.Of(p).Kube.EventsV1().Events(c.Namespace).List(ctx, metav1.ListOptions{FieldSelector: selector, Limit: maxWarnings})
+// describeProbeKill describes the probe that has ended a container; empty if the pod's events show none.
+func probeKill(ctx context.Context, clients *kube.Clients, pod *corev1.Pod, lastExit *exit) string {
+	selector := fields.OneTermEqualSelector("regarding.uid", string(pod.UID)).String()
+	list, err := clients.Of(pod).Kube.EventsV1().Events(clients.Namespace).List(ctx, metav1.ListOptions{FieldSelector: selector, Limit: maxWarnings})
 	if err != nil {
 		return ""
 	}
-	events := slices.DeleteFunc(l.Items, func(v eventsv1.Event) bool {
-		return !strings.HasSuffix(v.Regarding.FieldPath, "{"+e.container+"}")
+	events := slices.DeleteFunc(list.Items, func(event eventsv1.Event) bool {
+		return !strings.HasSuffix(event.Regarding.FieldPath, "{"+lastExit.container+"}")
 	})
 	slices.SortStableFunc(events, func(a, b eventsv1.Event) int { return lastObserved(b).Compare(lastObserved(a)) })
-	i := slices.IndexFunc(events, func(v eventsv1.Event) bool { return v.Reason == "Killing" && killedByProbe.MatchString(v.Note) })
+	i := slices.IndexFunc(events, func(event eventsv1.Event) bool {
+		return event.Reason == "Killing" && killedByProbe.MatchString(event.Note)
+	})
 	if i < 0 {
 		return ""
 	}
 	probe := killedByProbe.FindStringSubmatch(events[i].Note)[1]
 	text := "was killed after a failed " + probe + " probe"
-	if !lastObserved(events[i]).After(e.StartedAt.Time) {
+	if !lastObserved(events[i]).After(lastExit.StartedAt.Time) {
 		// The kubelet drops most events of a pod after the first 25, so a long crash loop has only old events.
-		if !slices.Contains(stopCodes, e.ExitCode) {
+		if !slices.Contains(stopCodes, lastExit.ExitCode) {
 			return ""
 		}
-		text = fmt.Sprintf("exited %d, and an earlier instance %s", e.ExitCode, text)
+		text = fmt.Sprintf("exited %d, and an earlier instance %s", lastExit.ExitCode, text)
 	}
-	for _, v := range events {
-		before, output, found := strings.Cut(v.Note, " probe failed: ")
+	for _, event := range events {
+		before, output, found := strings.Cut(event.Note, " probe failed: ")
 		if found && strings.HasSuffix(strings.ToLower(before), probe) {
 			return strings.TrimSuffix(text+": "+redact.Line(output), ": ")
 		}
@@ -202,10 +213,10 @@ func probeKill(ctx context.Context, c *kube.Clients, p *corev1.Pod, e *exit) str
 	return text
 }
 
-// unabridged reads a container's specification and the pod's volumes; nil if the pod cannot be read.
-func unabridged(ctx context.Context, c *kube.Clients, p *corev1.Pod, name string) (*corev1.Container, []corev1.Volume) {
-	full, err := c.Of(p).Kube.CoreV1().Pods(c.Namespace).Get(ctx, p.Name, metav1.GetOptions{})
-	if err != nil || full.UID != p.UID {
+// readContainerSpec reads a container's specification and the pod's volumes; nil if the pod cannot be read.
+func unabridged(ctx context.Context, clients *kube.Clients, pod *corev1.Pod, name string) (*corev1.Container, []corev1.Volume) {
+	full, err := clients.Of(pod).Kube.CoreV1().Pods(clients.Namespace).Get(ctx, pod.Name, metav1.GetOptions{})
+	if err != nil || full.UID != pod.UID {
 		return nil, nil
 	}
 	for _, spec := range slices.Concat(full.Spec.InitContainers, full.Spec.Containers) {
@@ -216,9 +227,9 @@ func unabridged(ctx context.Context, c *kube.Clients, p *corev1.Pod, name string
 	return nil, nil
 }
 
-// memoryLimit returns a container's memory limit in parentheses; empty if it is unknown.
-func memoryLimit(ctx context.Context, c *kube.Clients, p *corev1.Pod, name string) string {
-	spec, _ := unabridged(ctx, c, p, name)
+// describeMemoryLimit returns a container's memory limit in parentheses; empty if it is unknown.
+func memoryLimit(ctx context.Context, clients *kube.Clients, pod *corev1.Pod, name string) string {
+	spec, _ := unabridged(ctx, clients, pod, name)
 	switch {
 	case spec == nil:
 		return ""
@@ -228,9 +239,9 @@ func memoryLimit(ctx context.Context, c *kube.Clients, p *corev1.Pod, name strin
 	return fmt.Sprintf(" (memory limit %s)", spec.Resources.Limits.Memory())
 }
 
-// volumeAt returns the volume that holds a container's file in parentheses; empty if it is unknown.
-func volumeAt(ctx context.Context, c *kube.Clients, p *corev1.Pod, name, path string) string {
-	spec, volumes := unabridged(ctx, c, p, name)
+// describeVolumeAt returns the volume that holds a container's file in parentheses; empty if it is unknown.
+func volumeAt(ctx context.Context, clients *kube.Clients, pod *corev1.Pod, name, path string) string {
+	spec, volumes := unabridged(ctx, clients, pod, name)
 	if spec == nil || path == "" {
 		return ""
 	}

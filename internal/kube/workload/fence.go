@@ -14,31 +14,36 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// KeyMovedGate is the scheduling gate that keeps a StatefulSet's pod from starting after its consensus key has moved
-// elsewhere. A deployment tool may restore the replicas and the Secret. It keeps the gate, because client-side and
-// server-side apply both merge that list by name. At zero replicas the template becomes the current revision, so the
-// gate also applies below a partition.
+// When a validator's consensus key moves to another signer, the old pod must never start again, or the key would
+// double-sign. This file fences the old StatefulSet: it scales it to zero, and adds a scheduling gate to its pod
+// template.
+
+// KeyMovedGate is the scheduling gate that keeps a StatefulSet's pod from starting after its consensus key has moved.
+//
+// Scaling to zero is not enough, because Helm or a GitOpsState tool may restore the replicas and the Secret. Such a tool
+// keeps the gate, because client-side and server-side apply both merge the list of gates by name. A partition does not
+// bypass the gate either: at zero replicas, the template becomes the current revision.
 const KeyMovedGate = "rollcall.dev/key-moved"
 
 // HasFence reports whether a StatefulSet's pod template has KeyMovedGate.
-func HasFence(s *appsv1.StatefulSet) bool {
-	return slices.Contains(s.Spec.Template.Spec.SchedulingGates, corev1.PodSchedulingGate{Name: KeyMovedGate})
+func HasFence(set *appsv1.StatefulSet) bool {
+	return slices.Contains(set.Spec.Template.Spec.SchedulingGates, corev1.PodSchedulingGate{Name: KeyMovedGate})
 }
 
 // Stop scales a StatefulSet to zero.
-func Stop(ctx context.Context, clients *kube.Clients, name string, c Change) error {
-	_, err := (&statefulSet{clients, name}).scale(ctx, c, func(*appsv1.StatefulSet) int { return 0 })
+func Stop(ctx context.Context, clients *kube.Clients, name string, auth Change) error {
+	_, err := (&statefulSet{clients, name}).scale(ctx, auth, func(*appsv1.StatefulSet) int { return 0 })
 	return err
 }
 
 // Fence scales a StatefulSet to zero, and adds KeyMovedGate. If admission rejects the pod template, Fence
 // returns that error, but the StatefulSet is stopped.
-func Fence(ctx context.Context, clients *kube.Clients, name string, c Change) error {
-	if err := Stop(ctx, clients, name, c); err != nil {
+func Fence(ctx context.Context, clients *kube.Clients, name string, auth Change) error {
+	if err := Stop(ctx, clients, name, auth); err != nil {
 		return err
 	}
-	_, err := (&statefulSet{clients, name}).change(ctx, "fence", c, func(s *appsv1.StatefulSet) (map[string]any, map[string]string) {
-		if HasFence(s) {
+	_, err := (&statefulSet{clients, name}).change(ctx, "fence", auth, func(set *appsv1.StatefulSet) (map[string]any, map[string]string) {
+		if HasFence(set) {
 			return nil, nil
 		}
 		return stoppedWithGate(map[string]string{"name": KeyMovedGate})
@@ -46,23 +51,23 @@ func Fence(ctx context.Context, clients *kube.Clients, name string, c Change) er
 	return err
 }
 
-// Unfence removes KeyMovedGate, and reports whether the StatefulSet had it. Such a StatefulSet is left
-// without a pod, so that the next pod gets the revision without the gate.
-func Unfence(ctx context.Context, clients *kube.Clients, name string, c Change) (removed bool, err error) {
+// Unfence removes KeyMovedGate, and reports whether the StatefulSet had it. In that case it also scales the StatefulSet
+// to zero and waits until no pod is left, so that the next pod gets the revision without the gate.
+func Unfence(ctx context.Context, clients *kube.Clients, name string, auth Change) (removed bool, err error) {
 	w := &statefulSet{clients, name}
-	s, err := w.change(ctx, "unfence", c, func(s *appsv1.StatefulSet) (map[string]any, map[string]string) {
-		if !HasFence(s) {
+	set, err := w.change(ctx, "unfence", auth, func(set *appsv1.StatefulSet) (map[string]any, map[string]string) {
+		if !HasFence(set) {
 			return nil, nil
 		}
 		return stoppedWithGate(map[string]string{"name": KeyMovedGate, "$patch": "delete"})
 	})
-	if err != nil || s == nil {
+	if err != nil || set == nil {
 		return false, err
 	}
 	backoff := retry.WithMaxDuration(terminationSlack, retry.NewConstant(200*time.Millisecond))
 	return true, retry.Do(ctx, backoff, func(ctx context.Context) error {
-		s, err := w.Get(ctx)
-		if err != nil || observed(s) && s.Status.Replicas == 0 {
+		set, err := w.Get(ctx)
+		if err != nil || observed(set) && set.Status.Replicas == 0 {
 			return err
 		}
 		return retry.RetryableError(fault.New(fault.TimedOut, "StatefulSet %s still has a pod after the removal of its scheduling gate", name).

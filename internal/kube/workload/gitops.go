@@ -14,11 +14,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file has the annotations of a StatefulSet that Flux or Argo CD applies. The admission policy
-// gitops-guard and the tools' health checks read them.
+// This file has the annotations that Rollcall sets on a StatefulSet that Flux or Argo CD applies. Rollcall's admission
+// policy gitops-guard reads them to reject unsafe changes by those tools, and the tools' health checks read them too.
 
 const (
-	// HoldAnnotation keeps the GitOps tool from changing the spec. Rollcall sets it in the same patch as the change
+	// HoldAnnotation keeps the GitOpsState tool from changing the spec. Rollcall sets it in the same patch as the change
 	// that it protects.
 	HoldAnnotation = "rollcall.dev/hold"
 
@@ -31,19 +31,22 @@ const (
 	plainHold = "true"
 )
 
-// Marks are the values of Rollcall's GitOps annotations on a StatefulSet.
+// GitOpsAnnotations are the values of Rollcall's GitOpsState annotations on a StatefulSet.
 type Marks struct {
+	// Hold is the value of HoldAnnotation; empty if the GitOpsState tool may change the spec.
 	Hold string
-	// ScaledBy is the network whose count determines the replicas.
+	// ScaledBy is the name of the ValidatorNetwork whose validator count determines the replicas.
 	ScaledBy string
-	// OutdatedImages, separated by commas, must not return to the pod template.
+	// OutdatedImages lists the images from before the last chain upgrade, separated by commas. They must not return to
+	// the pod template.
 	OutdatedImages string
-	// Reported is a pending revision that no automatic rolling restart will deploy. The network's conditions have the
-	// reason.
+	// ReportedRevision is a pending revision that Rollcall will not deploy automatically. The network's conditions have
+	// the reason.
 	Reported string
 }
 
-// SetAside returns the tool's revision that a rollback has replaced; empty if there is none.
+// RolledBackRevision returns the revision that the GitOpsState tool had applied before Rollcall rolled it back; empty
+// if there was no rollback.
 func (m Marks) SetAside() string {
 	if m.Hold == plainHold {
 		return ""
@@ -51,54 +54,59 @@ func (m Marks) SetAside() string {
 	return m.Hold
 }
 
-// GitOps describes a StatefulSet that Flux or Argo CD applies; it is zero for any other workload.
+// GitOpsState describes a StatefulSet that Flux or Argo CD applies; it is zero for any other workload.
 type GitOps struct {
 	Tool      string
 	AppliedAt time.Time
-	// Known is true once the StatefulSet has TokenAnnotation, by which the admission policy and the health checks
+	// HasToken is true once the StatefulSet has TokenAnnotation, by which the admission policy and the health checks
 	// recognize it.
 	Known bool
 	Token int64
 	Marks
 }
 
-// Has reports whether Mark would change nothing.
+// HasAnnotations reports whether the StatefulSet already has these annotations, so that SetGitOpsAnnotations would
+// change nothing.
 func (g GitOps) Has(m Marks) bool { return g.Known && g.Marks == m }
 
-func gitOpsOf(s *appsv1.StatefulSet) GitOps {
-	tool, a := fieldmanager.GitOps(s), s.Annotations
-	// A field manager remains after the tool has given up an object. Argo CD may track its objects by any label.
-	tracked := tool == "Argo CD" || fieldmanager.GitOps(&metav1.ObjectMeta{Labels: s.Labels}) != ""
-	if !tracked || controllerOf(s) != "" || Of(s).Kind != roster.StatefulSet {
+func gitOpsOf(set *appsv1.StatefulSet) GitOps {
+	tool, annotations := fieldmanager.GitOps(set), set.Annotations
+	// A managedFields entry remains after a tool has stopped managing an object, so Flux must also have its tracking
+	// label. That cannot be required of Argo CD, which can be configured to track objects by any label.
+	tracked := tool == "Argo CD" || fieldmanager.GitOps(&metav1.ObjectMeta{Labels: set.Labels}) != ""
+	if !tracked || controllerOf(set) != "" || Of(set).Kind != roster.StatefulSet {
 		return GitOps{}
 	}
-	marks := Marks{
-		Hold: a[HoldAnnotation], ScaledBy: a[scaledByAnnotation], OutdatedImages: a[outdatedAnnotation], Reported: a[reportedAnnotation],
+	current := Marks{
+		Hold: annotations[HoldAnnotation], ScaledBy: annotations[scaledByAnnotation],
+		OutdatedImages: annotations[outdatedAnnotation], Reported: annotations[reportedAnnotation],
 	}
-	return GitOps{Tool: tool, AppliedAt: fieldmanager.AppliedAt(s), Known: a[TokenAnnotation] != "", Token: claimOf(s).Token, Marks: marks}
+	return GitOps{Tool: tool, AppliedAt: fieldmanager.AppliedAt(set), Known: annotations[TokenAnnotation] != "",
+		Token: claimOf(set).Token, Marks: current}
 }
 
-// withHold adds the hold to the annotations of a write. setAside is the revision that a rollback replaces.
-func withHold(annotations map[string]string, s *appsv1.StatefulSet, setAside string) map[string]string {
-	if gitOpsOf(s).Tool == "" {
+// withHold adds HoldAnnotation to the annotations of a write, if a GitOpsState tool applies the StatefulSet.
+// rolledBackRevision is the revision that the write rolls back, or empty.
+func withHold(annotations map[string]string, set *appsv1.StatefulSet, rolledBackRevision string) map[string]string {
+	if gitOpsOf(set).Tool == "" {
 		return annotations
 	}
-	held := map[string]string{HoldAnnotation: cmp.Or(setAside, plainHold)}
-	maps.Copy(held, annotations)
-	return held
+	result := map[string]string{HoldAnnotation: cmp.Or(rolledBackRevision, plainHold)}
+	maps.Copy(result, annotations)
+	return result
 }
 
-// Mark replaces the marks of a StatefulSet.
-func Mark(ctx context.Context, clients *kube.Clients, name string, m Marks, c Change) error {
-	_, err := (&statefulSet{clients, name}).change(ctx, "annotate", c, func(*appsv1.StatefulSet) (map[string]any, map[string]string) {
+// SetGitOpsAnnotations replaces Rollcall's GitOpsState annotations on a StatefulSet.
+func Mark(ctx context.Context, clients *kube.Clients, name string, values Marks, auth Change) error {
+	_, err := (&statefulSet{clients, name}).change(ctx, "annotate", auth, func(*appsv1.StatefulSet) (map[string]any, map[string]string) {
 		return map[string]any{}, map[string]string{
-			HoldAnnotation: m.Hold, scaledByAnnotation: m.ScaledBy, outdatedAnnotation: m.OutdatedImages, reportedAnnotation: m.Reported,
+			HoldAnnotation: values.Hold, scaledByAnnotation: values.ScaledBy, outdatedAnnotation: values.OutdatedImages, reportedAnnotation: values.Reported,
 		}
 	})
 	return err
 }
 
-// OtherWriter names the cause of a reverted change, for a message.
+// DescribeOtherWriter names, for a message, the client that has probably reverted a change of the workload.
 func (s SetSettings) OtherWriter() string {
 	if s.GitOps.Tool == "" {
 		return "another writer"

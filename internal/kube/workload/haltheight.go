@@ -13,43 +13,49 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
-// haltMarker holds the name of the variable that Rollcall has set for a node without rollcall-node. It
-// distinguishes that variable from a user's, and lets Rollcall remove it when no node responds.
+// A halt height makes a chain node stop at a given block, for an upgrade without a governance vote. Rollcall sets it
+// through an environment variable: either the fixed variable of its wrapper rollcall-node, or the chain binary's own
+// variable.
+
+// haltMarkerVariable is set for a node without rollcall-node. Its value is the name of the chain binary's variable that
+// Rollcall has set. The marker distinguishes that variable from a user's variable, and lets Rollcall remove the
+// variable without querying a node for its name.
 const haltMarker = "ROLLCALL_HALT_VARIABLE"
 
-func valueOf(c corev1.Container, name string) string {
-	if i := slices.IndexFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == name }); i >= 0 {
-		return c.Env[i].Value
+func valueOf(container corev1.Container, name string) string {
+	if i := slices.IndexFunc(container.Env, func(e corev1.EnvVar) bool { return e.Name == name }); i >= 0 {
+		return container.Env[i].Value
 	}
 	return ""
 }
 
 // HaltVariable returns the chain binary's own variable through which Rollcall has set a container's halt
 // height. It is empty without a halt height, and for rollcall-node.
-func HaltVariable(c corev1.Container) string { return valueOf(c, haltMarker) }
+func HaltVariable(container corev1.Container) string { return valueOf(container, haltMarker) }
 
 // HaltHeight returns the halt height that Rollcall has set in a container; 0 if there is none.
-func HaltHeight(c corev1.Container) int64 {
-	height, _ := strconv.ParseInt(valueOf(c, cmp.Or(HaltVariable(c), nodeapi.HaltHeightVariable)), 10, 64) // Rollcall writes only numbers
+func HaltHeight(container corev1.Container) int64 {
+	height, _ := strconv.ParseInt(valueOf(container,
+		cmp.Or(HaltVariable(container), nodeapi.HaltHeightVariable)), 10, 64) // Rollcall writes only numbers
 	return height
 }
 
-// setsHaltHeight reports whether Rollcall has added a variable to a container for a halt height.
-func setsHaltHeight(c corev1.Container, name string) bool {
-	return name == nodeapi.HaltHeightVariable || name == haltMarker || name == HaltVariable(c)
+// isHaltVariable reports whether name is one of the variables that Rollcall adds to a container for a halt height.
+func setsHaltHeight(container corev1.Container, name string) bool {
+	return name == nodeapi.HaltHeightVariable || name == haltMarker || name == HaltVariable(container)
 }
 
-// haltVariables returns all such variables of a container.
-func haltVariables(c corev1.Container) (all []corev1.EnvVar) {
-	for _, e := range c.Env {
-		if setsHaltHeight(c, e.Name) {
+// haltVariables returns the variables that Rollcall has added to a container for a halt height.
+func haltVariables(container corev1.Container) (all []corev1.EnvVar) {
+	for _, e := range container.Env {
+		if setsHaltHeight(container, e.Name) {
 			all = append(all, e)
 		}
 	}
 	return all
 }
 
-// haltVariables returns the variables for a plan's halt height.
+// haltVariables returns the variables that set the update's halt height.
 func (p SetPlan) haltVariables() []corev1.EnvVar {
 	height := strconv.FormatInt(*p.HaltHeight, 10)
 	switch {
@@ -66,51 +72,53 @@ func (p SetPlan) changesHaltHeight(node corev1.Container) bool {
 }
 
 // haltPatch returns the strategic merge patch of a container's environment for a plan's halt height.
-func haltPatch(node corev1.Container, p SetPlan) []any {
-	env := withHaltHeight(nil, node, p)
+func haltPatch(node corev1.Container, plan SetPlan) []any {
+	env := withHaltHeight(nil, node, plan)
 	for _, old := range haltVariables(node) {
-		if !slices.ContainsFunc(p.haltVariables(), func(e corev1.EnvVar) bool { return e.Name == old.Name }) {
+		if !slices.ContainsFunc(plan.haltVariables(), func(e corev1.EnvVar) bool { return e.Name == old.Name }) {
 			env = append(env, map[string]any{"name": old.Name, "$patch": "delete"})
 		}
 	}
 	return env
 }
 
-// withHaltHeight gives the untyped environment of a container a plan's halt height.
-func withHaltHeight(env []any, node corev1.Container, p SetPlan) []any {
+// withHaltHeight replaces the halt height variables in env, a container's environment as decoded JSON, with those of
+// the update.
+func withHaltHeight(env []any, node corev1.Container, plan SetPlan) []any {
 	env = slices.DeleteFunc(env, func(item any) bool {
 		variable, _ := item.(map[string]any)
 		name, _ := variable["name"].(string)
 		return setsHaltHeight(node, name)
 	})
-	for _, e := range p.haltVariables() {
+	for _, e := range plan.haltVariables() {
 		env = append(env, map[string]any{"name": e.Name, "value": e.Value})
 	}
 	return env
 }
 
-// PendingChange reports whether a pod's template differs from its revision in more than the halt height.
-func PendingChange(ctx context.Context, c *kube.Clients, u Unit) (bool, error) {
-	if !u.Old {
+// HasPendingChange reports whether the workload's pod template differs from the pod's revision in more than the halt
+// height.
+func PendingChange(ctx context.Context, clients *kube.Clients, state Unit) (bool, error) {
+	if !state.Old {
 		return false, nil
 	}
-	return DifferBesidesHaltHeight(ctx, c.In(u.Cluster), u.Revision, u.Template)
+	return DifferBesidesHaltHeight(ctx, clients.In(state.Cluster), state.Revision, state.Template)
 }
 
-// DifferBesidesHaltHeight compares two revisions.
-func DifferBesidesHaltHeight(ctx context.Context, c *kube.Clients, a, b string) (bool, error) {
-	var both []corev1.PodTemplateSpec
+// DifferBesidesHaltHeight reports whether the pod templates of two revisions differ in more than the halt height.
+func DifferBesidesHaltHeight(ctx context.Context, clients *kube.Clients, a, b string) (bool, error) {
+	var templates []corev1.PodTemplateSpec
 	for _, revision := range []string{a, b} {
-		t, err := RevisionTemplate(ctx, c, revision)
+		template, err := RevisionTemplate(ctx, clients, revision)
 		if err != nil {
 			return false, err
 		}
-		for i, container := range t.Spec.Containers {
-			t.Spec.Containers[i].Env = slices.DeleteFunc(slices.Clone(container.Env), func(e corev1.EnvVar) bool {
+		for i, container := range template.Spec.Containers {
+			template.Spec.Containers[i].Env = slices.DeleteFunc(slices.Clone(container.Env), func(e corev1.EnvVar) bool {
 				return setsHaltHeight(container, e.Name)
 			})
 		}
-		both = append(both, t)
+		templates = append(templates, template)
 	}
-	return !apiequality.Semantic.DeepEqual(both[0], both[1]), nil
+	return !apiequality.Semantic.DeepEqual(templates[0], templates[1]), nil
 }

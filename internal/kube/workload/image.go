@@ -19,8 +19,9 @@ const (
 	rpcPort, p2pPort = 26657, 26656
 )
 
-// nodeContainer returns the container that runs the chain node: kubectl's default container, else one with a CometBFT
-// port, else the first. The position is the last resort, because a strategic merge patch puts a new sidecar first.
+// nodeContainer returns the container that runs the chain node. That is kubectl's default container if the annotation
+// names it, or else a container with a CometBFT port, or else the first container. The position is the last resort,
+// because a strategic merge patch puts a new sidecar first.
 func nodeContainer(annotations map[string]string, all []corev1.Container) corev1.Container {
 	if len(all) == 0 {
 		return corev1.Container{}
@@ -29,11 +30,13 @@ func nodeContainer(annotations map[string]string, all []corev1.Container) corev1
 		return all[0]
 	}
 	listens := func(port int32) func(corev1.Container) bool {
-		return func(c corev1.Container) bool {
-			return slices.ContainsFunc(c.Ports, func(p corev1.ContainerPort) bool { return p.ContainerPort == port })
+		return func(container corev1.Container) bool {
+			return slices.ContainsFunc(container.Ports, func(p corev1.ContainerPort) bool { return p.ContainerPort == port })
 		}
 	}
-	isDefault := func(c corev1.Container) bool { return c.Name == annotations[defaultContainerAnnotation] }
+	isDefault := func(container corev1.Container) bool {
+		return container.Name == annotations[defaultContainerAnnotation]
+	}
 	for _, matches := range []func(corev1.Container) bool{isDefault, listens(p2pPort), listens(rpcPort)} {
 		if i := slices.IndexFunc(all, matches); i >= 0 {
 			return all[i]
@@ -43,32 +46,34 @@ func nodeContainer(annotations map[string]string, all []corev1.Container) corev1
 }
 
 // NodeContainer returns the container of a pod that runs the chain node; the zero value for nil.
-func NodeContainer(p *corev1.Pod) corev1.Container {
-	if p == nil {
+func NodeContainer(pod *corev1.Pod) corev1.Container {
+	if pod == nil {
 		return corev1.Container{}
 	}
-	marked := nodeContainer(p.Annotations, p.Spec.Containers)
-	if p.Annotations[defaultContainerAnnotation] == "" || !defaultIsInjected(p) {
+	marked := nodeContainer(pod.Annotations, pod.Spec.Containers)
+	if pod.Annotations[defaultContainerAnnotation] == "" || !defaultIsInjected(pod) {
 		return marked
 	}
-	// Istio marks the template's first container, and may put its proxy before it.
-	return nodeContainer(nil, append([]corev1.Container{marked}, p.Spec.Containers...))
+	// The annotation was injected, so prefer a container with a CometBFT port. Otherwise use the marked container:
+	// Istio marks the template's first container, and may put its own proxy before that container.
+	return nodeContainer(nil, append([]corev1.Container{marked}, pod.Spec.Containers...))
 }
 
-// defaultIsInjected reports whether a pod's default container is not from its template. The pod's creator,
-// which owns the immutable restart policy, does not own what admission adds.
-func defaultIsInjected(p *corev1.Pod) bool {
-	return slices.ContainsFunc(p.ManagedFields, func(e metav1.ManagedFieldsEntry) bool {
+// defaultIsInjected reports whether a pod's default-container annotation was added by an admission webhook. In
+// managedFields, the pod's creator then does not own the annotation. The creator is recognized as the owner of the
+// immutable restartPolicy.
+func defaultIsInjected(pod *corev1.Pod) bool {
+	return slices.ContainsFunc(pod.ManagedFields, func(e metav1.ManagedFieldsEntry) bool {
 		owns := func(field string) bool { return bytes.Contains(e.FieldsV1.GetRawBytes(), []byte(`"f:`+field+`"`)) }
 		return e.FieldsV1 != nil && owns("restartPolicy") && !owns(defaultContainerAnnotation)
 	})
 }
 
-// NodeStatus returns the status of the container that runs the chain node; the zero value if it has none.
-func NodeStatus(p *corev1.Pod) corev1.ContainerStatus {
-	if p != nil {
-		name := NodeContainer(p).Name
-		for _, c := range p.Status.ContainerStatuses {
+// NodeContainerStatus returns the status of the container that runs the chain node; the zero value if it has none.
+func NodeStatus(pod *corev1.Pod) corev1.ContainerStatus {
+	if pod != nil {
+		name := NodeContainer(pod).Name
+		for _, c := range pod.Status.ContainerStatuses {
 			if c.Name == name {
 				return c
 			}
@@ -79,8 +84,8 @@ func NodeStatus(p *corev1.Pod) corev1.ContainerStatus {
 
 // ImageID returns the image that a pod's node runs: NAME@DIGEST, or a local ID for an imported image.
 // It is empty until the container has started.
-func ImageID(p *corev1.Pod) string {
-	return strings.TrimPrefix(NodeStatus(p).ImageID, "docker-pullable://")
+func ImageID(pod *corev1.Pod) string {
+	return strings.TrimPrefix(NodeStatus(pod).ImageID, "docker-pullable://")
 }
 
 // WithImage returns a copy of a pod in which an image replaces that of the chain node, in every container.
@@ -100,17 +105,17 @@ func WithImage(p *corev1.Pod, image string) *corev1.Pod {
 // Digest returns an image ID without its name, which depends on the registry mirror.
 func Digest(imageID string) string { return imageID[strings.LastIndexByte(imageID, '@')+1:] }
 
-// OtherDigest reports whether two image IDs are known to differ. A local ID and a registry's digest
-// are hashes of different documents.
+// DigestsDiffer reports whether two image IDs are known to identify different images. It is false if one is a local ID
+// and the other a registry's digest, because those hash different documents and cannot be compared.
 func OtherDigest(a, b string) bool {
 	return a != "" && b != "" && strings.Contains(a, "@") == strings.Contains(b, "@") && Digest(a) != Digest(b)
 }
 
-func templateNode(s *appsv1.StatefulSet) corev1.Container {
-	return nodeContainer(s.Spec.Template.Annotations, s.Spec.Template.Spec.Containers)
+func templateNode(set *appsv1.StatefulSet) corev1.Container {
+	return nodeContainer(set.Spec.Template.Annotations, set.Spec.Template.Spec.Containers)
 }
 
-// Image implements Workloads.
+// TemplateImage implements Workloads.
 func (w sets) Image(ctx context.Context, ordinal int) (string, error) {
 	s, err := StatefulSetOf(ctx, w.client, w.order, ordinal)
 	if err != nil {

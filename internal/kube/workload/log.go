@@ -12,42 +12,43 @@ import (
 )
 
 // LastExit returns how a pod's node container ended last; nil if it has never ended.
-func LastExit(p *corev1.Pod) *corev1.ContainerStateTerminated {
-	status := NodeStatus(p)
+func LastExit(pod *corev1.Pod) *corev1.ContainerStateTerminated {
+	status := NodeStatus(pod)
 	return cmp.Or(status.State.Terminated, status.LastTerminationState.Terminated)
 }
 
-// Bounds of a read of a container's log.
+// Limits for reading a container's log.
 const (
 	logBytes  int64 = 256 << 10
 	tailLines int64 = 200
-	// A dump of all goroutines, or the peer errors of a stopped node, may follow the line that matters.
+	// The long limits are for a log in which the important line is followed by much output, such as a dump of all
+	// goroutines or repeated peer errors.
 	longLogBytes  int64 = 2 << 20
 	longTailLines int64 = 5000
 )
 
 // LogHead returns the beginning of the node container's log.
-func LogHead(ctx context.Context, c *kube.Clients, p *corev1.Pod) (string, error) {
-	return readLog(ctx, c, p, nil)
+func LogHead(ctx context.Context, clients *kube.Clients, pod *corev1.Pod) (string, error) {
+	return readLog(ctx, clients, pod, nil)
 }
 
 // LogTail returns the end of the node container's log. For a container in CrashLoopBackOff the
 // kubelet serves the log of its last run.
-func LogTail(ctx context.Context, c *kube.Clients, p *corev1.Pod) (string, error) {
-	return readLog(ctx, c, p, new(tailLines))
+func LogTail(ctx context.Context, clients *kube.Clients, pod *corev1.Pod) (string, error) {
+	return readLog(ctx, clients, pod, new(tailLines))
 }
 
 // ErrNoLogs is the error for a service account without the permission to get pods/log.
 var ErrNoLogs = errors.New("no permission to get pods/log")
 
-func readLog(ctx context.Context, c *kube.Clients, p *corev1.Pod, tail *int64) (string, error) {
-	return containerLog(ctx, c, p, corev1.PodLogOptions{Container: NodeContainer(p).Name, TailLines: tail, LimitBytes: new(logBytes)})
+func readLog(ctx context.Context, clients *kube.Clients, pod *corev1.Pod, tail *int64) (string, error) {
+	return containerLog(ctx, clients, pod, corev1.PodLogOptions{Container: NodeContainer(pod).Name, TailLines: tail, LimitBytes: new(logBytes)})
 }
 
-func containerLog(ctx context.Context, c *kube.Clients, p *corev1.Pod, o corev1.PodLogOptions) (string, error) {
-	raw, err := c.Of(p).Kube.CoreV1().Pods(c.Namespace).GetLogs(p.Name, &o).DoRaw(ctx)
+func containerLog(ctx context.Context, clients *kube.Clients, pod *corev1.Pod, o corev1.PodLogOptions) (string, error) {
+	raw, err := clients.Of(pod).Kube.CoreV1().Pods(clients.Namespace).GetLogs(pod.Name, &o).DoRaw(ctx)
 	if apierrors.IsForbidden(err) {
 		return "", ErrNoLogs
 	}
-	return string(raw), kube.Explain(err, "get", "pods/log", c.Namespace, p.Name)
+	return string(raw), kube.Explain(err, "get", "pods/log", clients.Namespace, pod.Name)
 }

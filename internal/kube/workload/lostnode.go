@@ -6,23 +6,25 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// NodeLost reports whether Kubernetes has lost contact with the node of a pod that was ready. It needs no
-// permission to read Nodes: the node lifecycle controller clears only the condition Ready, whereas a
-// kubelet also clears ContainersReady or states a reason.
-func NodeLost(p *corev1.Pod) bool {
-	ready := Readiness(p)
-	return ready.Status == corev1.ConditionFalse && ready.Reason == "" && condition(p, corev1.ContainersReady).Status == corev1.ConditionTrue
+// IsKubernetesNodeLost reports whether Kubernetes has lost contact with the Kubernetes node of a pod that was ready.
+//
+// It infers that from the pod's conditions, and so needs no permission to read Nodes. For a lost node, the node
+// lifecycle controller sets only Ready to false, without a reason. A working kubelet also sets ContainersReady to
+// false, or states a reason.
+func NodeLost(pod *corev1.Pod) bool {
+	ready := Readiness(pod)
+	return ready.Status == corev1.ConditionFalse && ready.Reason == "" && condition(pod, corev1.ContainersReady).Status == corev1.ConditionTrue
 }
 
-// Unscheduled reports whether the scheduler has found no Kubernetes node for a pod.
-func Unscheduled(p *corev1.Pod) bool {
-	return condition(p, corev1.PodScheduled).Status == corev1.ConditionFalse
+// IsUnschedulable reports whether the scheduler has found no Kubernetes node for a pod.
+func Unscheduled(pod *corev1.Pod) bool {
+	return condition(pod, corev1.PodScheduled).Status == corev1.ConditionFalse
 }
 
-// condition returns a condition of a pod; the zero value if it or the pod is absent.
-func condition(p *corev1.Pod, kind corev1.PodConditionType) corev1.PodCondition {
-	if p != nil {
-		for _, c := range p.Status.Conditions {
+// condition returns a condition of a pod; the zero value if the pod is nil or lacks that condition.
+func condition(pod *corev1.Pod, kind corev1.PodConditionType) corev1.PodCondition {
+	if pod != nil {
+		for _, c := range pod.Status.Conditions {
 			if c.Type == kind {
 				return c
 			}
@@ -32,7 +34,7 @@ func condition(p *corev1.Pod, kind corev1.PodConditionType) corev1.PodCondition 
 }
 
 // LostNodeAdvice is the safe next step for a pod whose Kubernetes node does not respond.
-func LostNodeAdvice(p *corev1.Pod) remedy.Advice {
+func LostNodeAdvice(pod *corev1.Pod) remedy.Advice {
 	return remedy.New("do not force-delete the pod, which may still sign; bring node %s back, or only if the node is powered off: %s",
-		p.Spec.NodeName, remedy.Kubectl("taint node %s %s=nodeshutdown:NoExecute", p.Spec.NodeName, corev1.TaintNodeOutOfService))
+		pod.Spec.NodeName, remedy.Kubectl("taint node %s %s=nodeshutdown:NoExecute", pod.Spec.NodeName, corev1.TaintNodeOutOfService))
 }

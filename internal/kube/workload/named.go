@@ -25,11 +25,12 @@ type namedWorkloads struct {
 	template string // the StatefulSet to copy; empty if another tool creates the workloads
 	secret   string // spec.keys.secret
 	images   declaredImages
-	// replicated is true if other clusters have a copy of the network, and its validators have run.
+	// hasRunInMultiCluster is true if the ValidatorNetwork has spec.clusters, and at least one of its validators has
+	// joined the chain.
 	replicated bool
 }
 
-// Order implements Workloads.
+// Layout implements Workloads.
 func (w *namedWorkloads) Order(context.Context) (roster.Order, error) { return w.order, nil }
 
 // List implements Workloads.
@@ -44,9 +45,9 @@ func (w *namedWorkloads) List(ctx context.Context) (*Units, error) {
 	if err := w.images.restore(ctx, w.clients, u); err != nil {
 		return nil, err
 	}
-	// The workloads may run in another member cluster. Reporting them as absent would corrupt the status, which all
-	// clusters share.
-	exists := func(o int) bool { return u.Each[o].Pod != nil || len(u.Each[o].Images) > 0 }
+	// If the network spans several clusters and none of its workloads is here, they probably run in another cluster.
+	// Reporting them as absent would corrupt the network's status, which all clusters share.
+	exists := func(ordinal int) bool { return u.Each[ordinal].Pod != nil || len(u.Each[ordinal].Images) > 0 }
 	if w.replicated && !w.order.Spread() && !slices.ContainsFunc(w.order.Separate(), exists) {
 		return nil, fault.New(fault.Config, "namespace %s of this member cluster has no workload of the network's validators", w.clients.Namespace).
 			Hint("run Rollcall in the member of spec.clusters that runs the validators, or name it in spec.clusters.default; if that is this cluster, install their workloads again")
@@ -55,17 +56,19 @@ func (w *namedWorkloads) List(ctx context.Context) (*Units, error) {
 }
 
 // listSets returns the namespace's StatefulSets by name, with only the node container of each template.
-func listSets(ctx context.Context, c *kube.Clients) (map[string]*appsv1.StatefulSet, error) {
+func listSets(ctx context.Context, clients *kube.Clients) (map[string]*appsv1.StatefulSet, error) {
 	sets := map[string]*appsv1.StatefulSet{}
 	return sets, pages(func(o metav1.ListOptions) (string, error) {
-		l, err := c.Kube.AppsV1().StatefulSets(c.Namespace).List(ctx, o)
+		l, err := clients.Kube.AppsV1().StatefulSets(clients.Namespace).List(ctx, o)
 		if err != nil {
-			return "", kube.Explain(err, "list", "statefulsets.apps", c.Namespace, "")
+			return "", kube.Explain(err, "list", "statefulsets.apps", clients.Namespace, "")
 		}
 		for i := range l.Items {
 			s := &l.Items[i]
 			s.Spec.Template = corev1.PodTemplateSpec{Spec: corev1.PodSpec{Containers: []corev1.Container{templateNode(s)}}}
-			if !onDelete(s) && fieldmanager.GitOps(s) == "" { // otherwise they show who chose the strategy, or when the tool wrote
+			// Drop managedFields to save memory, unless they are needed to find who chose OnDelete, or when a
+			// GitOpsState tool last wrote.
+			if !onDelete(s) && fieldmanager.GitOps(s) == "" {
 				s.ManagedFields = nil
 			}
 			sets[s.Name] = s
@@ -74,7 +77,7 @@ func listSets(ctx context.Context, c *kube.Clients) (map[string]*appsv1.Stateful
 	})
 }
 
-// Changes implements Workloads.
+// WatchPods implements Workloads.
 func (w *namedWorkloads) Changes(ctx context.Context) <-chan struct{} {
 	changed := make(chan struct{}, 1)
 	for _, cluster := range w.order.Clusters() {
@@ -83,18 +86,18 @@ func (w *namedWorkloads) Changes(ctx context.Context) <-chan struct{} {
 	return changed
 }
 
-// Run implements Workloads.
-func (w *namedWorkloads) Run(ctx context.Context, wanted roster.Ordinals, c Change) (changed bool, err error) {
+// ScaleTo implements Workloads.
+func (w *namedWorkloads) Run(ctx context.Context, desired roster.Ordinals, auth Change) (changed bool, err error) {
 	if w.template == "" {
 		return false, nil
 	}
-	err = w.forEachChange(ctx, wanted, func(name string, replicas int, missing *appsv1.StatefulSet) error {
+	err = w.forEachChange(ctx, desired, func(name string, replicas int, toCreate *appsv1.StatefulSet) error {
 		applied := true
 		var err error
-		if missing != nil {
-			err = w.create(ctx, missing, c)
+		if toCreate != nil {
+			err = w.create(ctx, toCreate, auth)
 		} else {
-			applied, err = w.set(name).scale(ctx, c, func(*appsv1.StatefulSet) int { return replicas })
+			applied, err = w.set(name).scale(ctx, auth, func(*appsv1.StatefulSet) int { return replicas })
 		}
 		changed = changed || applied && err == nil
 		return err
@@ -102,18 +105,18 @@ func (w *namedWorkloads) Run(ctx context.Context, wanted roster.Ordinals, c Chan
 	return changed, err
 }
 
-// MayRun implements Workloads.
-func (w *namedWorkloads) MayRun(ctx context.Context, wanted roster.Ordinals) error {
+// DryRunScale implements Workloads.
+func (w *namedWorkloads) MayRun(ctx context.Context, desired roster.Ordinals) error {
 	if w.template == "" {
 		return nil
 	}
-	return w.forEachChange(ctx, wanted, func(name string, replicas int, missing *appsv1.StatefulSet) error {
-		if missing == nil {
+	return w.forEachChange(ctx, desired, func(name string, replicas int, toCreate *appsv1.StatefulSet) error {
+		if toCreate == nil {
 			return w.set(name).mayScale(ctx, replicas)
 		}
 		return kube.Repeat(ctx, func() error {
 			_, err := w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).
-				Create(ctx, missing, metav1.CreateOptions{FieldManager: fieldmanager.Rollcall, DryRun: []string{metav1.DryRunAll}})
+				Create(ctx, toCreate, metav1.CreateOptions{FieldManager: fieldmanager.Rollcall, DryRun: []string{metav1.DryRunAll}})
 			return w.explainCreate(err, name)
 		})
 	})
@@ -123,10 +126,10 @@ func (w *namedWorkloads) set(name string) *statefulSet {
 	return &statefulSet{clients: w.clients, name: name}
 }
 
-// forEachChange calls do for each StatefulSet that differs from the desired state. It passes the desired replicas and,
-// if the StatefulSet does not exist, the copy to create. It returns all errors joined.
+// forEachChange calls apply for each StatefulSet that differs from the desired state. It passes the desired replicas
+// and, if the StatefulSet does not exist, the copy to create. It returns all errors joined.
 func (w *namedWorkloads) forEachChange(
-	ctx context.Context, wanted roster.Ordinals, do func(name string, replicas int, missing *appsv1.StatefulSet) error,
+	ctx context.Context, desired roster.Ordinals, apply func(name string, replicas int, toCreate *appsv1.StatefulSet) error,
 ) error {
 	sets, err := listSets(ctx, w.clients)
 	if err != nil {
@@ -135,43 +138,45 @@ func (w *namedWorkloads) forEachChange(
 	var errs []error
 	for ordinal := range w.order.NameCount() {
 		name, replicas := w.order.StatefulSet(ordinal), 0
-		if wanted.Has(ordinal) {
+		if desired.Has(ordinal) {
 			replicas = 1
 		}
-		s := sets[name]
-		var missing *appsv1.StatefulSet
+		set := sets[name]
+		var toCreate *appsv1.StatefulSet
 		switch {
-		case s == nil && replicas == 0, s != nil && Replicas(s) == replicas:
+		case set == nil && replicas == 0, set != nil && Replicas(set) == replicas:
 			continue
-		case s == nil:
-			if missing, err = w.copyFor(ctx, ordinal); err != nil {
+		case set == nil:
+			if toCreate, err = w.copyFor(ctx, ordinal); err != nil {
 				errs = append(errs, err)
 				continue
 			}
 		default:
-			if by := fieldmanager.Owner(s); by != "" {
-				errs = append(errs, fault.New(fault.Config, "StatefulSet %s/%s is managed by %s, which would revert Rollcall's changes", w.clients.Namespace, name, by).
+			if owner := fieldmanager.Owner(set); owner != "" {
+				errs = append(errs, fault.New(fault.Config, "StatefulSet %s/%s is managed by %s, which would revert Rollcall's changes",
+					w.clients.Namespace, name, owner).
 					Hint("remove spec.workload.template, so that the StatefulSet's owner starts and stops it"))
 				continue
 			}
 		}
-		errs = append(errs, do(name, replicas, missing))
+		errs = append(errs, apply(name, replicas, toCreate))
 	}
 	return errors.Join(errs...)
 }
 
-func (w *namedWorkloads) create(ctx context.Context, s *appsv1.StatefulSet, c Change) error {
-	if image := templateNode(s).Image; c.CopyImage != "" && image != c.CopyImage {
-		return fault.New(fault.Transient, "StatefulSet %s is not created, because the image of its template %s has just changed to %s", s.Name, w.template, image).
+func (w *namedWorkloads) create(ctx context.Context, set *appsv1.StatefulSet, auth Change) error {
+	if image := templateNode(set).Image; auth.CopyImage != "" && image != auth.CopyImage {
+		return fault.New(fault.Transient, "StatefulSet %s is not created, because the image of its template %s has just changed to %s",
+			set.Name, w.template, image).
 			Hint("%s", remedy.CommandAgain)
 	}
-	s.Annotations = map[string]string{TokenAnnotation: strconv.FormatInt(c.Token, 10), OrderAnnotation: "1", NetworkAnnotation: c.Network}
-	if err := c.Check(ctx); err != nil {
+	set.Annotations = map[string]string{TokenAnnotation: strconv.FormatInt(auth.Token, 10), OrderAnnotation: "1", NetworkAnnotation: auth.Network}
+	if err := auth.Check(ctx); err != nil {
 		return err
 	}
 	_, err := w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).
-		Create(ctx, s, metav1.CreateOptions{FieldManager: fieldmanager.Rollcall})
-	return w.explainCreate(err, s.Name)
+		Create(ctx, set, metav1.CreateOptions{FieldManager: fieldmanager.Rollcall})
+	return w.explainCreate(err, set.Name)
 }
 
 func (w *namedWorkloads) explainCreate(err error, name string) error {

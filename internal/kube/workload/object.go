@@ -19,7 +19,9 @@ import (
 
 const conflictRetries = 8
 
-// object writes one StatefulSet or Deployment. Each write checks and records the run's fencing token.
+// fencedObject writes one StatefulSet or Deployment. Each write checks and records the run's fencing token: a number
+// that rises with every acquisition of the network's lock. A run that has lost the lock therefore cannot overwrite the
+// changes of a newer run.
 type object[T metav1.Object] struct {
 	name      roster.Workload
 	namespace string
@@ -30,46 +32,47 @@ type object[T metav1.Object] struct {
 // change patches the spec fields and annotations that mutate returns, and returns the updated object. It returns nil if
 // mutate has nothing to write. After a conflict or a brief failure, it reads the object and calls mutate again.
 func (w object[T]) change(
-	ctx context.Context, verb string, c Change, mutate func(T) (spec map[string]any, annotations map[string]string, _ error),
+	ctx context.Context, verb string, auth Change, mutate func(T) (spec map[string]any, annotations map[string]string, _ error),
 ) (result T, err error) {
-	var none T
+	var zero T
 	backoff := retry.WithMaxRetries(conflictRetries, retry.WithJitter(20*time.Millisecond, retry.NewConstant(50*time.Millisecond)))
-	unanswered := false // a patch may have been applied
+	mayHaveApplied := false // an earlier patch has failed in a way that leaves its outcome unknown
 	err = retry.Do(ctx, backoff, func(ctx context.Context) error {
-		s, err := w.get(ctx)
+		current, err := w.get(ctx)
 		if err != nil {
 			return err
 		}
-		if err := w.checkToken(s, verb, c); err != nil {
+		if err := w.checkToken(current, verb, auth); err != nil {
 			return err
 		}
-		spec, annotations, err := mutate(s)
+		spec, annotations, err := mutate(current)
 		if err != nil {
 			return err
 		}
-		result = none
+		result = zero
 		if spec == nil {
-			if unanswered {
-				result = s
+			if mayHaveApplied {
+				result = current
 			}
 			return nil
 		}
-		if err := c.Check(ctx); err != nil {
+		if err := auth.Check(ctx); err != nil {
 			return err
 		}
-		all := map[string]any{TokenAnnotation: strconv.FormatInt(c.Token, 10)}
-		if c.Network != "" {
-			all[NetworkAnnotation] = c.Network
+		allAnnotations := map[string]any{TokenAnnotation: strconv.FormatInt(auth.Token, 10)}
+		if auth.Network != "" {
+			allAnnotations[NetworkAnnotation] = auth.Network
 		}
 		for key, value := range annotations {
-			all[key] = value
+			allAnnotations[key] = value
 			if value == "" {
-				all[key] = nil // removes the annotation
+				allAnnotations[key] = nil // removes the annotation
 			}
 		}
 		patch, err := json.Marshal(map[string]any{
-			"metadata": map[string]any{"resourceVersion": s.GetResourceVersion(), "uid": string(s.GetUID()), "annotations": all},
-			"spec":     spec,
+			"metadata": map[string]any{"resourceVersion": current.GetResourceVersion(),
+				"uid": string(current.GetUID()), "annotations": allAnnotations},
+			"spec": spec,
 		})
 		if err != nil {
 			return err
@@ -81,21 +84,21 @@ func (w object[T]) change(
 		}
 		err = w.explain(err)
 		if kube.BriefFailure(err) {
-			unanswered = true
+			mayHaveApplied = true
 			return retry.RetryableError(err)
 		}
 		return err
 	})
 	if err != nil {
-		return none, err
+		return zero, err
 	}
 	return result, nil
 }
 
-// checkToken refuses a run whose fencing token is older than that of the object's last change.
-func (w object[T]) checkToken(s T, verb string, c Change) error {
-	if last := claimOf(s).Token; last > c.Token {
-		return fault.New(fault.LockLost, "%s %s: a newer run with token %d has changed it; this run has token %d", verb, w.name, last, c.Token)
+// checkToken returns an error if a run with a higher fencing token has changed the object.
+func (w object[T]) checkToken(s T, verb string, auth Change) error {
+	if last := claimOf(s).Token; last > auth.Token {
+		return fault.New(fault.LockLost, "%s %s: a newer run with token %d has changed it; this run has token %d", verb, w.name, last, auth.Token)
 	}
 	return nil
 }
@@ -104,7 +107,7 @@ func (w object[T]) patch(ctx context.Context, kind types.PatchType, patch []byte
 	return w.send(ctx, w.name.Name, kind, patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
 }
 
-// mayPatch asks the API server whether it would accept a merge patch.
+// dryRunPatch checks by a dry run that the API server would accept a merge patch.
 func (w object[T]) mayPatch(ctx context.Context, patch []byte) error {
 	return kube.Repeat(ctx, func() error {
 		_, err := w.patch(ctx, types.MergePatchType, patch, metav1.DryRunAll)

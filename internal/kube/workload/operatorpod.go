@@ -12,41 +12,44 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// A Kubernetes operator recreates a deleted pod under the same name. The API server keeps that name unique, so two such
-// pods never run together. The operator's template is unknown, so the node has one revision: its current pod.
+// This file handles a chain node whose pod is owned directly by a Kubernetes operator, such as cosmos-operator.
+//
+// The operator recreates a deleted pod under the same name. The API server keeps that name unique, so the old and the
+// new pod never run together. Rollcall cannot read the operator's pod template, so it treats the current pod as the
+// node's only revision.
 
-// podPrefix starts the name of that revision.
+// podRevisionPrefix starts the revision name of an operator's pod. The pod's name follows.
 const podPrefix = "pod/"
 
-// FixedRevision reports whether the pod template of a revision never changes, so that it may be cached.
+// IsImmutableRevision reports whether the pod template of a revision never changes, so that it may be cached.
 func FixedRevision(revision string) bool { return !strings.HasPrefix(revision, podPrefix) }
 
-// operatorUnit returns the unit of an operator's pod. p is nil while it does not exist.
-func operatorUnit(order roster.Order, ordinal int, p *corev1.Pod) Unit {
+// operatorPodState returns the state of a node that runs in an operator's pod. pod is nil while the pod does not exist.
+func operatorUnit(order roster.Order, ordinal int, pod *corev1.Pod) Unit {
 	name := order.Pod(ordinal)
-	// Rollcall cannot see whether the operator will recreate a missing pod. It expects that only for followers and for
-	// the validators in status.members.
+	// Rollcall cannot see whether the operator will recreate a missing pod. It expects that only for non-validator
+	// nodes, and for the validators in status.members.
 	expected := roster.IsFollower(ordinal) || !order.HasMembers() || order.Members().Has(order.ValidatorOf(ordinal))
-	if p == nil && !expected {
+	if pod == nil && !expected {
 		return Unit{Lacks: "pod " + name + " does not exist"}
 	}
 	revision := podPrefix + name
-	unit := Unit{Asked: true, Pod: p, Template: revision, Next: revision, Paused: true}
-	if p == nil {
-		return unit
+	state := Unit{Asked: true, Pod: pod, Template: revision, Next: revision, Paused: true}
+	if pod == nil {
+		return state
 	}
-	unit.Revision, unit.Controller = revision, controllerOf(p)
-	if OwnerOf(p).Kind != roster.OperatorPod {
-		unit.Obstacle = fault.New(fault.Refused, "no operator would recreate pod %s under its name", name).
+	state.Revision, state.Controller = revision, controllerOf(pod)
+	if OwnerOf(pod).Kind != roster.OperatorPod {
+		state.Obstacle = fault.New(fault.Refused, "no operator would recreate pod %s under its name", name).
 			Hint("in the node's entry of the ValidatorNetwork, replace pod with statefulSet, deployment or selector")
 	}
-	return unit
+	return state
 }
 
-func podAsTemplate(ctx context.Context, c *kube.Clients, name string) (corev1.PodTemplateSpec, error) {
-	p, err := c.Kube.CoreV1().Pods(c.Namespace).Get(ctx, name, metav1.GetOptions{})
+func podAsTemplate(ctx context.Context, clients *kube.Clients, name string) (corev1.PodTemplateSpec, error) {
+	p, err := clients.Kube.CoreV1().Pods(clients.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
-		return corev1.PodTemplateSpec{}, kube.Explain(err, "get", "pods", c.Namespace, name)
+		return corev1.PodTemplateSpec{}, kube.Explain(err, "get", "pods", clients.Namespace, name)
 	}
 	return corev1.PodTemplateSpec{ObjectMeta: p.ObjectMeta, Spec: p.Spec}, nil
 }

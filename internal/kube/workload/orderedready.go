@@ -18,123 +18,131 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Under podManagementPolicy OrderedReady, the StatefulSet controller creates a pod only when all
-// lower pods are ready. On a halted chain a pod may need the others to become ready, and slow starts
-// add up. The policy is immutable, so Rollcall creates the pods that the controller holds back. The
-// controller accepts any pod with the right name and owner, and the API server keeps the name unique.
+// Under podManagementPolicy OrderedReady, the StatefulSet controller creates a pod only when all lower pods are ready.
+// That can block a halted chain, where a pod may become ready only once the other pods run. It also makes slow starts
+// add up.
+//
+// The policy is immutable, so Rollcall creates the blocked pods itself. The controller adopts any pod with the right
+// name and owner, and the API server keeps the name unique.
 
-// sequential reports whether a StatefulSet's controller starts one pod at a time.
-func sequential(s *appsv1.StatefulSet) bool {
-	return s != nil && Replicas(s) > 1 && s.Spec.PodManagementPolicy != appsv1.ParallelPodManagement
+// startsPodsSequentially reports whether a StatefulSet's controller starts one pod at a time.
+func sequential(set *appsv1.StatefulSet) bool {
+	return set != nil && Replicas(set) > 1 && set.Spec.PodManagementPolicy != appsv1.ParallelPodManagement
 }
 
-// HeldBack returns the validators whose missing pods the controller does not create yet.
-func (u *Units) HeldBack() (held roster.Ordinals) {
+// BlockedByOrderedReady returns the validators whose missing pods the controller does not create yet, because it waits
+// for a lower pod.
+func (u *Units) HeldBack() (blocked roster.Ordinals) {
 	if !sequential(u.Set) || u.Set.DeletionTimestamp != nil || u.Unobserved() {
 		return nil
 	}
-	waits := false
-	for _, o := range u.Asked() {
-		pod := u.Each[o].Pod
-		if pod == nil && waits {
-			held = append(held, o)
+	controllerWaits := false
+	for _, ordinal := range u.Asked() {
+		pod := u.Each[ordinal].Pod
+		if pod == nil && controllerWaits {
+			blocked = append(blocked, ordinal)
 		}
-		waits = waits || !Ready(pod) || u.Set.Spec.MinReadySeconds > 0
+		controllerWaits = controllerWaits || !Ready(pod) || u.Set.Spec.MinReadySeconds > 0
 	}
-	return held
+	return blocked
 }
 
-// Lingers reports whether the controller keeps a pod above the replicas, because a lower pod is not ready.
+// IsScaleDownBlocked reports whether the controller has not deleted a pod above the replica count, because a lower pod
+// is not ready.
 func (u *Units) Lingers(ordinal int) bool {
-	unit := u.Each[ordinal]
+	state := u.Each[ordinal]
 	orderedReady := u.Set != nil && u.Set.Spec.PodManagementPolicy != appsv1.ParallelPodManagement
-	if !orderedReady || unit.Asked || unit.Pod == nil {
+	if !orderedReady || state.Asked || state.Pod == nil {
 		return false
 	}
-	return unit.Pod.DeletionTimestamp == nil && slices.ContainsFunc(u.Asked(), func(o int) bool { return !Ready(u.Each[o].Pod) })
+	return state.Pod.DeletionTimestamp == nil && slices.ContainsFunc(u.Asked(), func(o int) bool { return !Ready(u.Each[o].Pod) })
 }
 
-// StartHeldBack creates the pods of u.HeldBack, with the revisions that the controller would use.
-func StartHeldBack(ctx context.Context, clients *kube.Clients, u *Units, c Change) error {
-	for _, o := range u.Order.Separate() { // these nodes may share a StatefulSet
-		if unit := u.Each[o]; unit.Asked && unit.Pod == nil && u.Shared(o) {
-			if err := (&statefulSet{clients.In(unit.Cluster), u.Order.StatefulSet(o)}).startHeldBack(ctx, c); err != nil {
+// CreateBlockedPods creates the pods of NodeStates.BlockedByOrderedReady, with the revisions that the controller would
+// use.
+func StartHeldBack(ctx context.Context, clients *kube.Clients, states *Units, auth Change) error {
+	for _, ordinal := range states.Order.Separate() { // nodes outside the main StatefulSet may share another StatefulSet
+		if state := states.Each[ordinal]; state.Asked && state.Pod == nil && states.Shared(ordinal) {
+			if err := (&statefulSet{clients.In(state.Cluster), states.Order.StatefulSet(ordinal)}).startHeldBack(ctx, auth); err != nil {
 				return err
 			}
 		}
 	}
-	for _, o := range u.HeldBack() {
-		template, revision := u.Set.Spec.Template, u.Each[o].Next
-		if revision != u.Each[o].Template {
+	for _, ordinal := range states.HeldBack() {
+		template, revision := states.Set.Spec.Template, states.Each[ordinal].Next
+		if revision != states.Each[ordinal].Template {
 			var err error
-			if template, err = RevisionTemplate(ctx, clients.In(u.Each[o].Cluster), revision); err != nil {
+			if template, err = RevisionTemplate(ctx, clients.In(states.Each[ordinal].Cluster), revision); err != nil {
 				return err
 			}
 		}
-		if err := c.Check(ctx); err != nil {
+		if err := auth.Check(ctx); err != nil {
 			return err
 		}
-		if err := createPod(ctx, clients.In(u.Each[o].Cluster), u.Set, podOf(u.Set, &template, revision, o), nil); err != nil {
+		if err := createPod(ctx, clients.In(states.Each[ordinal].Cluster), states.Set,
+			podOf(states.Set, &template, revision, ordinal), nil); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// startHeldBack is StartHeldBack for the current state of a StatefulSet.
-func (w *statefulSet) startHeldBack(ctx context.Context, c Change) error {
-	s, err := w.Get(ctx)
-	if err != nil || !sequential(s) {
+// createBlockedPods reads the StatefulSet and its pods, and calls CreateBlockedPods for them.
+func (w *statefulSet) startHeldBack(ctx context.Context, auth Change) error {
+	set, err := w.Get(ctx)
+	if err != nil || !sequential(set) {
 		return err
 	}
 	u, err := (&Single{statefulSet: *w}).List(ctx)
 	if err != nil {
 		return err
 	}
-	return StartHeldBack(ctx, w.clients, u, c)
+	return StartHeldBack(ctx, w.clients, u, auth)
 }
 
-// MayStartHeldBack returns an error if StartHeldBack could be needed, and lacks its permission.
-func MayStartHeldBack(ctx context.Context, clients *kube.Clients, u *Units) error {
-	if !sequential(u.Set) {
+// DryRunCreateBlockedPods returns an error if CreateBlockedPods could become necessary, and Rollcall may not create the
+// pods.
+func MayStartHeldBack(ctx context.Context, clients *kube.Clients, states *Units) error {
+	if !sequential(states.Set) {
 		return nil
 	}
-	pod := podOf(u.Set, &u.Set.Spec.Template, u.Set.Status.UpdateRevision, firstOrdinal(u.Set))
-	return createPod(ctx, clients.In(u.Order.Cluster(0)), u.Set, pod, []string{metav1.DryRunAll})
+	pod := podOf(states.Set, &states.Set.Spec.Template, states.Set.Status.UpdateRevision, firstOrdinal(states.Set))
+	return createPod(ctx, clients.In(states.Order.Cluster(0)), states.Set, pod, []string{metav1.DryRunAll})
 }
 
-func createPod(ctx context.Context, clients *kube.Clients, s *appsv1.StatefulSet, pod *corev1.Pod, dryRun []string) error {
+func createPod(ctx context.Context, clients *kube.Clients, set *appsv1.StatefulSet, pod *corev1.Pod, dryRun []string) error {
 	_, err := clients.Kube.CoreV1().Pods(clients.Namespace).Create(ctx, pod, metav1.CreateOptions{
 		FieldManager: fieldmanager.Rollcall, DryRun: dryRun,
 	})
 	switch {
-	// A quota counts the dry run's pod in addition to the pod that it would replace.
+	// In a dry run, an exceeded quota is no error: the quota counts the new pod in addition to the pod that it would
+	// replace.
 	case apierrors.IsAlreadyExists(err),
 		dryRun != nil && apierrors.IsForbidden(err) && strings.Contains(err.Error(), "exceeded quota"):
 		return nil
 	case apierrors.IsForbidden(err):
-		return fault.New(fault.Config, "StatefulSet %s starts its pods sequentially, and Rollcall may not create them to start them together", s.Name).
+		return fault.New(fault.Config, "StatefulSet %s starts its pods sequentially, and Rollcall may not create them to start them together", set.Name).
 			Because("%w", err).
 			Hint("run: %s; if an admission policy rejects the pod, recreate the StatefulSet with podManagementPolicy: Parallel after kubectl delete --cascade=orphan", remedy.ApplyRBAC())
 	}
 	return kube.Explain(err, "create", "pods", clients.Namespace, pod.Name)
 }
 
-// podOf returns a StatefulSet's pod with the identity and the claims that the controller gives it.
-func podOf(s *appsv1.StatefulSet, template *corev1.PodTemplateSpec, revision string, ordinal int) *corev1.Pod {
-	t, name := template.DeepCopy(), roster.PodName(s.Name, ordinal)
+// buildStatefulSetPod returns a StatefulSet's pod with the identity and the claims that the controller gives it.
+func podOf(set *appsv1.StatefulSet, template *corev1.PodTemplateSpec, revision string, ordinal int) *corev1.Pod {
+	t, name := template.DeepCopy(), roster.PodName(set.Name, ordinal)
 	pod := &corev1.Pod{Spec: t.Spec, ObjectMeta: metav1.ObjectMeta{
-		Name: name, GenerateName: s.Name + "-", Labels: t.Labels, Annotations: t.Annotations, Finalizers: t.Finalizers,
+		Name: name, GenerateName: set.Name + "-", Labels: t.Labels, Annotations: t.Annotations, Finalizers: t.Finalizers,
 		// blockOwnerDeletion would need a permission for the StatefulSet's finalizers.
 		OwnerReferences: []metav1.OwnerReference{
-			{APIVersion: "apps/v1", Kind: "StatefulSet", Name: s.Name, UID: s.UID, Controller: new(true)},
+			{APIVersion: "apps/v1", Kind: "StatefulSet", Name: set.Name, UID: set.UID, Controller: new(true)},
 		},
 	}}
 	metav1.SetMetaDataLabel(&pod.ObjectMeta, appsv1.StatefulSetPodNameLabel, name)
 	metav1.SetMetaDataLabel(&pod.ObjectMeta, appsv1.PodIndexLabel, strconv.Itoa(ordinal))
 	metav1.SetMetaDataLabel(&pod.ObjectMeta, appsv1.ControllerRevisionHashLabelKey, revision)
-	pod.Spec.Hostname, pod.Spec.Subdomain = name, s.Spec.ServiceName
-	for _, claim := range s.Spec.VolumeClaimTemplates {
+	pod.Spec.Hostname, pod.Spec.Subdomain = name, set.Spec.ServiceName
+	for _, claim := range set.Spec.VolumeClaimTemplates {
 		source := corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim.Name + "-" + name}}
 		others := slices.DeleteFunc(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == claim.Name })
 		pod.Spec.Volumes = slices.Insert(others, 0, corev1.Volume{Name: claim.Name, VolumeSource: source})

@@ -17,12 +17,12 @@ func WaitsForImage(c corev1.ContainerStatus) bool {
 	return c.State.Waiting != nil && slices.Contains(pullFailures, c.State.Waiting.Reason)
 }
 
-// FailedPull returns the first image that the kubelet cannot get for a pod; empty if there is none, or no pod.
-func FailedPull(p *corev1.Pod) string {
-	if p == nil {
+// UnpullableImage returns the first image that the kubelet cannot get for a pod; empty if there is none, or no pod.
+func FailedPull(pod *corev1.Pod) string {
+	if pod == nil {
 		return ""
 	}
-	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
+	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		if WaitsForImage(c) {
 			return c.Image
 		}
@@ -30,7 +30,7 @@ func FailedPull(p *corev1.Pod) string {
 	return ""
 }
 
-// AlwaysPulled returns the distinct images for which the kubelet asks the registry at each start of a pod, sorted.
+// AlwaysPulledImages returns the distinct images for which the kubelet asks the registry at each start of a pod, sorted.
 func AlwaysPulled(p *corev1.PodSpec) (images []string) {
 	for _, c := range slices.Concat(p.InitContainers, p.Containers) {
 		if c.ImagePullPolicy == corev1.PullAlways {
@@ -50,7 +50,7 @@ func Registry(image string) string {
 	return "docker.io"
 }
 
-// PullRemedy is the advice for an image that a Kubernetes node cannot pull.
+// PullFailureAdvice is the advice for an image that a Kubernetes node cannot pull.
 func PullRemedy(image string) remedy.Advice {
 	return remedy.New("%s, or %s",
 		remedy.FixNode.As("make sure that registry %s responds, has the image and accepts the pull secret", Registry(image)),

@@ -68,8 +68,8 @@ func volumeReferences(v corev1.Volume, add addReference) {
 	}
 }
 
-func variableReferences(c corev1.Container, add addReference) {
-	for _, from := range c.EnvFrom {
+func variableReferences(container corev1.Container, add addReference) {
+	for _, from := range container.EnvFrom {
 		if s := from.SecretRef; s != nil {
 			add(KindSecret, s.Name, s.Optional)
 		}
@@ -77,7 +77,7 @@ func variableReferences(c corev1.Container, add addReference) {
 			add(KindConfigMap, m.Name, m.Optional)
 		}
 	}
-	for _, e := range c.Env {
+	for _, e := range container.Env {
 		if e.ValueFrom == nil {
 			continue
 		}

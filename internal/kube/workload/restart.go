@@ -23,19 +23,23 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Replacement is a pod to delete, and the revision that its successor must have.
+// This file restarts chain nodes by deleting their pods. For a StatefulSet, it first sets the update strategy under
+// which the controller recreates the pod with the requested revision, and restores the strategy afterwards.
+
+// Replacement is a pod to delete, and the revision that the recreated pod (its successor) must have.
 type Replacement struct {
 	Pod      *corev1.Pod
 	Revision string
 	// GraceSeconds replaces the pod's own grace period if it is positive, except in a Deployment.
 	GraceSeconds int64
-	// Pin keeps the OnDelete strategy afterwards if the revision needed it, so that later pods get that revision too.
+	// KeepPinned applies if the StatefulSet must be switched to OnDelete to create Revision. OnDelete then stays in
+	// place, so that pods that are recreated later get that revision too.
 	Pin bool
-	// Surplus is true if a scale-down follows, so that no successor is intended.
+	// IsSurplus is true if a scale-down follows, so that no successor is intended.
 	Surplus bool
 	// Deadline is when the checks that permit the deletion expire. Zero means never.
 	Deadline time.Time
-	// Recheck repeats a check immediately before the deletion, which its error prevents. It may be nil.
+	// Recheck is called immediately before the deletion. If it returns an error, the pod is not deleted. It may be nil.
 	Recheck func(context.Context) error
 }
 
@@ -47,28 +51,30 @@ func (r Replacement) recheck(ctx context.Context) error {
 	return r.Recheck(ctx)
 }
 
-// ErrLate is the error for a pod that was not deleted, because its Deadline had passed.
+// ErrChecksExpired is the error for a pod that was not deleted, because its Deadline had passed.
 var ErrLate = errors.New("the checks for the restart are outdated")
 
 // Revision returns the StatefulSet revision of a pod; empty for nil.
-func Revision(p *corev1.Pod) string {
-	if p == nil {
+func Revision(pod *corev1.Pod) string {
+	if pod == nil {
 		return ""
 	}
-	return p.Labels[appsv1.ControllerRevisionHashLabelKey]
+	return pod.Labels[appsv1.ControllerRevisionHashLabelKey]
 }
 
-// sets changes the workloads of a network.
+// commonWorkloads has the methods of Workloads that are the same whether the validators share a StatefulSet or have
+// separate workloads.
 type sets struct {
 	client *kube.Clients
 	order  roster.Order
-	// tolerates accepts the nodes that List may report as unknown; nil accepts none.
+	// mayBeUnreadable reports whether List may succeed although the node's cluster cannot be read. If it is nil, no
+	// node may be unreadable.
 	tolerates func(ordinal int) bool
-	templates *sync.Map // see deployment
+	templates *sync.Map // the cache for deployment.templates
 }
 
-// concurrentSets bounds the workloads that are changed concurrently. Sequential changes would be slow: each waits for
-// the controller, and a pod may take its whole grace period to stop.
+// maxConcurrentWorkloads bounds the workloads that are changed concurrently. Sequential changes would be slow: each
+// waits for the controller, and a pod may take its whole grace period to stop.
 const concurrentSets = 32
 
 func (w sets) of(ordinal int) *statefulSet {
@@ -76,108 +82,112 @@ func (w sets) of(ordinal int) *statefulSet {
 }
 
 // OwnerOf returns the workload that would replace a pod; the zero value for none.
-func OwnerOf(p *corev1.Pod) roster.Workload {
-	switch owner := metav1.GetControllerOfNoCopy(p); {
+func OwnerOf(pod *corev1.Pod) roster.Workload {
+	switch owner := metav1.GetControllerOfNoCopy(pod); {
 	case owner == nil:
-	case DeploymentOf(p) != "":
-		return roster.Workload{Kind: roster.Deployment, Name: DeploymentOf(p)}
+	case DeploymentOf(pod) != "":
+		return roster.Workload{Kind: roster.Deployment, Name: DeploymentOf(pod)}
 	case owner.Kind == string(roster.StatefulSet):
 		return roster.Workload{Kind: roster.StatefulSet, Name: owner.Name}
-	case p.GenerateName == "":
-		return roster.Workload{Kind: roster.OperatorPod, Name: p.Name}
+	case pod.GenerateName == "":
+		return roster.Workload{Kind: roster.OperatorPod, Name: pod.Name}
 	}
 	return roster.Workload{}
 }
 
 // Recreate implements Workloads.
-func (w sets) Recreate(ctx context.Context, all []Replacement, c Change) error {
-	nodes, pods := w.order.Workloads(), map[roster.Workload][]Replacement{}
-	for _, r := range all {
+func (w sets) Recreate(ctx context.Context, replacements []Replacement, auth Change) error {
+	ordinalByWorkload, podsByWorkload := w.order.Workloads(), map[roster.Workload][]Replacement{}
+	for _, r := range replacements {
 		owner := OwnerOf(r.Pod)
-		if _, known := nodes[owner]; !known {
+		if _, known := ordinalByWorkload[owner]; !known {
 			return fault.New(fault.Refused, "pod %s belongs to none of the network's workloads, so Rollcall does not restart it", r.Pod.Name).
 				Hint("restart it with the tool that manages its workload")
 		}
-		pods[owner] = append(pods[owner], r)
+		podsByWorkload[owner] = append(podsByWorkload[owner], r)
 	}
-	owners := slices.SortedFunc(maps.Keys(pods), roster.Workload.Compare)
+	owners := slices.SortedFunc(maps.Keys(podsByWorkload), roster.Workload.Compare)
 	errs := concurrent.Map(owners, concurrentSets, func(owner roster.Workload) error {
-		owned := pods[owner]
-		switch node := nodes[owner]; owner.Kind {
+		owned := podsByWorkload[owner]
+		switch node := ordinalByWorkload[owner]; owner.Kind {
 		case roster.Deployment:
-			return w.deployment(node).recreate(ctx, owned[0], c)
+			return w.deployment(node).recreate(ctx, owned[0], auth)
 		case roster.OperatorPod:
-			return deleteInTime(ctx, w.client.In(w.order.Cluster(node)), owned[0], c)
+			return deleteInTime(ctx, w.client.In(w.order.Cluster(node)), owned[0], auth)
 		default:
-			return w.of(node).recreateByRevision(ctx, owned, c)
+			return w.of(node).recreateByRevision(ctx, owned, auth)
 		}
 	})
 	return errors.Join(errs...)
 }
 
-func (w *statefulSet) recreateByRevision(ctx context.Context, all []Replacement, c Change) error {
-	if all[0].Surplus {
-		return w.replace(ctx, all, false, c)
+// recreateByRevision restarts the pods in groups, one for each requested revision, because each revision may need
+// another update strategy.
+func (w *statefulSet) recreateByRevision(ctx context.Context, replacements []Replacement, auth Change) error {
+	if replacements[0].Surplus {
+		return w.replace(ctx, replacements, false /* wait */, auth)
 	}
-	pods := map[string][]Replacement{}
-	for _, r := range all {
-		pods[r.Revision] = append(pods[r.Revision], r)
+	podsByRevision := map[string][]Replacement{}
+	for _, r := range replacements {
+		podsByRevision[r.Revision] = append(podsByRevision[r.Revision], r)
 	}
-	for i, revision := range slices.Sorted(maps.Keys(pods)) {
-		if err := w.recreate(ctx, pods[revision], revision, i < len(pods)-1, c); err != nil {
+	for i, revision := range slices.Sorted(maps.Keys(podsByRevision)) {
+		if err := w.recreate(ctx, podsByRevision[revision], revision, i < len(podsByRevision)-1, auth); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// restoreLimit bounds the restoration of the update strategy after the run was interrupted.
+// restoreStrategyTimeout bounds the restoration of the update strategy after the run was interrupted.
 const restoreLimit = 10 * time.Second
 
 // recreate deletes pods under the update strategy that gives their successors the revision. With strategyChangesNext,
 // it waits until the successors exist.
-func (w *statefulSet) recreate(ctx context.Context, pods []Replacement, revision string, strategyChangesNext bool, c Change) (err error) {
-	s, err := w.awaitObserved(ctx)
+func (w *statefulSet) recreate(ctx context.Context, pods []Replacement, revision string, strategyChangesNext bool, auth Change) (err error) {
+	set, err := w.awaitObserved(ctx)
 	if err != nil {
 		return err
 	}
-	if err := w.object().checkToken(s, "restart pods of", c); err != nil {
+	if err := w.object().checkToken(set, "restart pods of", auth); err != nil {
 		return err
 	}
-	var needed Override
+	var duringRestart Override
 	switch {
-	case paused(s) && revision == nextRevision(s, 0):
-		return w.replace(ctx, pods, strategyChangesNext || override(s) == OverrideRestart, c)
-	case revision == s.Status.CurrentRevision && (!onDelete(s) || override(s) != ""):
-	case revision == s.Status.UpdateRevision && pods[0].Pin && !control.Disabled("pin-revision"):
-		needed = OverridePinned
-	case revision == s.Status.UpdateRevision:
-		needed = OverrideRestart
+	case paused(set) && revision == nextRevision(set, 0):
+		return w.replace(ctx, pods, strategyChangesNext || override(set) == OverrideRestart, auth)
+	case revision == set.Status.CurrentRevision &&
+		(!onDelete(set) || override(set) != ""): // the partition, which the empty reason sets, gives this revision
+	case revision == set.Status.UpdateRevision && pods[0].Pin && !control.Disabled("pin-revision"):
+		duringRestart = OverridePinned
+	case revision == set.Status.UpdateRevision:
+		duringRestart = OverrideRestart
 	default:
-		return fault.New(fault.Refused, "StatefulSet %s cannot create a pod with revision %s: its pod template has revision %s", w.name, revision, s.Status.UpdateRevision).
+		return fault.New(fault.Refused, "StatefulSet %s cannot create a pod with revision %s: its pod template has revision %s",
+			w.name, revision, set.Status.UpdateRevision).
 			Hint("deploy the pod template first: %s", remedy.Roll())
 	}
-	var after Override
-	if override(s) == OverridePinned && Replicas(s) > 1 { // a single pod that has returned to its revision needs no pin
-		after = OverridePinned
+	var afterRestart Override
+	if override(set) == OverridePinned && Replicas(set) > 1 { // a single pod that has returned to its revision no longer needs OnDelete
+		afterRestart = OverridePinned
 	}
-	defer func() { err = errors.Join(err, w.restoreStrategy(ctx, after, c)) }()
-	if err := w.setStrategyUnlessEdited(ctx, s, needed, c); err != nil {
+	defer func() { err = errors.Join(err, w.restoreStrategy(ctx, afterRestart, auth)) }()
+	if err := w.setStrategyUnlessEdited(ctx, set, duringRestart, auth); err != nil {
 		return err
 	}
-	if needed == OverridePinned {
-		after = needed
+	if duringRestart == OverridePinned {
+		afterRestart = duringRestart
 	}
-	return w.replace(ctx, pods, true, c)
+	return w.replace(ctx, pods, true /* wait */, auth)
 }
 
 // restoreStrategy sets the update strategy even if ctx is canceled. It retries failed requests, because a leftover
 // OnDelete would give the latest template to every recreated pod.
-func (w *statefulSet) restoreStrategy(ctx context.Context, reason Override, c Change) error {
+func (w *statefulSet) restoreStrategy(ctx context.Context, reason Override, auth Change) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreLimit)
 	defer cancel()
 	return retry.Do(ctx, retry.WithMaxDuration(restoreLimit/2, retry.NewConstant(time.Second)), func(ctx context.Context) error {
-		_, err := w.write(ctx, c, func(*appsv1.StatefulSet) setWrite { return setWrite{strategy: &reason} })
+		_, err := w.write(ctx, auth, func(*appsv1.StatefulSet) setWrite { return setWrite{strategy: &reason} })
 		if fault.Is(err, fault.Transient) && ctx.Err() == nil {
 			return retry.RetryableError(err)
 		}
@@ -185,30 +195,30 @@ func (w *statefulSet) restoreStrategy(ctx context.Context, reason Override, c Ch
 	})
 }
 
-// setStrategyUnlessEdited sets the update strategy, unless the pod template differs from that of checked. Under
-// OnDelete, such an unchecked template would reach every recreated pod.
-func (w *statefulSet) setStrategyUnlessEdited(ctx context.Context, checked *appsv1.StatefulSet, reason Override, c Change) error {
-	edited := func(now *appsv1.StatefulSet) bool {
-		return reason != "" && !apiequality.Semantic.DeepEqual(now.Spec.Template, checked.Spec.Template) &&
+// setStrategyUnlessEdited sets the update strategy, unless the pod template was edited after the StatefulSet checked
+// was read. Under OnDelete, the edited template would reach every recreated pod without having been checked.
+func (w *statefulSet) setStrategyUnlessEdited(ctx context.Context, checked *appsv1.StatefulSet, reason Override, auth Change) error {
+	wasEdited := func(current *appsv1.StatefulSet) bool {
+		return reason != "" && !apiequality.Semantic.DeepEqual(current.Spec.Template, checked.Spec.Template) &&
 			!control.Disabled("recheck-template")
 	}
-	now, err := w.write(ctx, c, func(now *appsv1.StatefulSet) setWrite {
-		if edited(now) {
+	current, err := w.write(ctx, auth, func(current *appsv1.StatefulSet) setWrite {
+		if wasEdited(current) {
 			return setWrite{}
 		}
 		return setWrite{strategy: &reason}
 	})
-	if err != nil || !edited(now) {
+	if err != nil || !wasEdited(current) {
 		return err
 	}
 	return fault.New(fault.Refused, "the pod template of StatefulSet %s was changed during the restart, so no pod was deleted", w.name).
 		Hint("to deploy the changed template, run: %s", remedy.Roll())
 }
 
-// replace deletes pods and, with wait, returns only when their successors exist.
-func (w *statefulSet) replace(ctx context.Context, pods []Replacement, wait bool, c Change) error {
+// deletePods deletes pods. If wait is true, it returns only when their successors exist.
+func (w *statefulSet) replace(ctx context.Context, pods []Replacement, wait bool, auth Change) error {
 	for _, p := range pods {
-		if err := deleteInTime(ctx, w.clients, p, c); err != nil {
+		if err := deleteInTime(ctx, w.clients, p, auth); err != nil {
 			return err
 		}
 	}
@@ -216,89 +226,90 @@ func (w *statefulSet) replace(ctx context.Context, pods []Replacement, wait bool
 		return nil
 	}
 	for _, p := range pods {
-		if err := w.awaitSuccessor(ctx, p.Pod, c); err != nil {
+		if err := w.awaitSuccessor(ctx, p.Pod, auth); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// deleteInTime deletes a pod while the run has the lock, and its checks are current.
-func deleteInTime(ctx context.Context, clients *kube.Clients, p Replacement, c Change) error {
+// deleteIfStillAllowed deletes a pod, provided that the run still holds the network's lock, Recheck passes, and
+// Deadline has not passed.
+func deleteInTime(ctx context.Context, clients *kube.Clients, replacement Replacement, auth Change) error {
 	return kube.Repeat(ctx, func() error {
-		if err := p.recheck(ctx); err != nil {
+		if err := replacement.recheck(ctx); err != nil {
 			return err
 		}
-		if err := c.before(p.Deadline, "pod "+p.Pod.Name+" was not deleted").Check(ctx); err != nil {
+		if err := auth.before(replacement.Deadline, "pod "+replacement.Pod.Name+" was not deleted").Check(ctx); err != nil {
 			return err
 		}
-		return deletePod(ctx, clients, p, nil)
+		return deletePod(ctx, clients, replacement, nil)
 	})
 }
 
-// deletePod deletes exactly this pod, and never by force. A pod that is gone is no error.
-func deletePod(ctx context.Context, c *kube.Clients, r Replacement, dryRun []string) error {
-	p := r.Pod
+// deletePod deletes the pod with exactly this UID, and never by force. It succeeds if the pod is already gone.
+func deletePod(ctx context.Context, clients *kube.Clients, replacement Replacement, dryRun []string) error {
+	p := replacement.Pod
 	options := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &p.UID}, DryRun: dryRun}
-	if r.GraceSeconds > 0 {
-		options.GracePeriodSeconds = &r.GraceSeconds
+	if replacement.GraceSeconds > 0 {
+		options.GracePeriodSeconds = &replacement.GraceSeconds
 	}
-	err := c.Kube.CoreV1().Pods(c.Namespace).Delete(ctx, p.Name, options)
+	err := clients.Kube.CoreV1().Pods(clients.Namespace).Delete(ctx, p.Name, options)
 	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
 		return nil
 	}
-	return kube.Explain(err, "delete", "pods", c.Namespace, p.Name)
+	return kube.Explain(err, "delete", "pods", clients.Namespace, p.Name)
 }
 
-// MayRestart implements Workloads.
-func (w sets) MayRestart(ctx context.Context, p *corev1.Pod) error {
-	if name := DeploymentOf(p); name != "" {
-		return deployment{clients: w.client.Of(p), name: name}.mayRestart(ctx)
+// DryRunRestart implements Workloads.
+func (w sets) MayRestart(ctx context.Context, pod *corev1.Pod) error {
+	if name := DeploymentOf(pod); name != "" {
+		return deployment{clients: w.client.Of(pod), name: name}.mayRestart(ctx)
 	}
 	return kube.Repeat(ctx, func() error {
-		return deletePod(ctx, w.client.Of(p), Replacement{Pod: p}, []string{metav1.DryRunAll})
+		return deletePod(ctx, w.client.Of(pod), Replacement{Pod: pod}, []string{metav1.DryRunAll})
 	})
 }
 
 // terminationSlack is how long a pod may exist after its grace period has ended.
 const terminationSlack = 2 * time.Minute
 
-// StuckTerminating is the error for a pod that outlives its grace period, as one on an
-// unreachable node does.
-func StuckTerminating(p *corev1.Pod) error {
-	return fault.New(fault.TimedOut, "pod %s on node %s is still terminating after its grace period", p.Name, p.Spec.NodeName).
-		Hint("%s", LostNodeAdvice(p))
+// StuckTerminatingError returns the error for a pod that outlives its grace period, as happens on an unreachable
+// Kubernetes node.
+func StuckTerminating(pod *corev1.Pod) error {
+	return fault.New(fault.TimedOut, "pod %s on node %s is still terminating after its grace period", pod.Name, pod.Spec.NodeName).
+		Hint("%s", LostNodeAdvice(pod))
 }
 
 // awaitSuccessor waits until a deleted pod's successor exists.
-func (w *statefulSet) awaitSuccessor(ctx context.Context, p *corev1.Pod, c Change) error {
-	began, limit := time.Now(), terminationSlack
+func (w *statefulSet) awaitSuccessor(ctx context.Context, pod *corev1.Pod, auth Change) error {
+	startedAt, limit := time.Now(), terminationSlack
 	return retry.Do(ctx, retry.NewConstant(200*time.Millisecond), func(ctx context.Context) error {
-		now, err := w.clients.Kube.CoreV1().Pods(w.clients.Namespace).Get(ctx, p.Name, metav1.GetOptions{})
+		current, err := w.clients.Kube.CoreV1().Pods(w.clients.Namespace).Get(ctx, pod.Name, metav1.GetOptions{})
 		switch {
 		case apierrors.IsNotFound(err):
-			held := w.startHeldBack(ctx, c)
-			if fault.Is(held, fault.LockLost) {
-				return held
+			createErr := w.startHeldBack(ctx, auth)
+			if fault.Is(createErr, fault.LockLost) {
+				return createErr
 			}
-			missing := fault.New(fault.TimedOut, "StatefulSet %s has not recreated pod %s", w.name, p.Name).
+			missing := fault.New(fault.TimedOut, "StatefulSet %s has not recreated pod %s", w.name, pod.Name).
 				Hint("%s", remedy.Kubectl("describe statefulset %s", w.name))
-			err = errors.Join(missing, held)
+			err = errors.Join(missing, createErr)
 		case err != nil:
-			err = kube.Explain(err, "get", "pods", w.clients.Namespace, p.Name)
+			err = kube.Explain(err, "get", "pods", w.clients.Namespace, pod.Name)
 			if !fault.Is(err, fault.Transient) {
 				return err
 			}
-		case now.UID != p.UID:
+		case current.UID != pod.UID:
 			return nil
 		default:
 			// The API server sets the grace period only when the pod is deleted.
-			if s := now.DeletionGracePeriodSeconds; s != nil {
-				limit = terminationSlack + time.Duration(*s)*time.Second
+			if graceSeconds := current.DeletionGracePeriodSeconds; graceSeconds != nil {
+				limit = terminationSlack + time.Duration(*graceSeconds)*time.Second
 			}
-			err = StuckTerminating(now)
+			err = StuckTerminating(current)
 		}
-		if time.Since(began) > limit {
+		if time.Since(startedAt) > limit {
 			return err
 		}
 		return retry.RetryableError(err)

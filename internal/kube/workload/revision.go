@@ -15,10 +15,10 @@ import (
 
 // revisionPatch returns a revision's pod template as a strategic merge patch that replaces the
 // current template, as kubectl rollout undo applies it.
-func revisionPatch(ctx context.Context, c *kube.Clients, revision string) (json.RawMessage, error) {
-	r, err := c.Kube.AppsV1().ControllerRevisions(c.Namespace).Get(ctx, revision, metav1.GetOptions{})
+func revisionPatch(ctx context.Context, clients *kube.Clients, revision string) (json.RawMessage, error) {
+	r, err := clients.Kube.AppsV1().ControllerRevisions(clients.Namespace).Get(ctx, revision, metav1.GetOptions{})
 	if err != nil {
-		return nil, kube.Explain(err, "get", "controllerrevisions.apps", c.Namespace, revision)
+		return nil, kube.Explain(err, "get", "controllerrevisions.apps", clients.Namespace, revision)
 	}
 	var patch struct {
 		Spec struct {
@@ -31,31 +31,32 @@ func revisionPatch(ctx context.Context, c *kube.Clients, revision string) (json.
 	return patch.Spec.Template, nil
 }
 
-// RevisionTemplate returns the pod template of a revision.
-func RevisionTemplate(ctx context.Context, c *kube.Clients, revision string) (t corev1.PodTemplateSpec, err error) {
+// RevisionTemplate returns the pod template of a revision. revision is the name of a ControllerRevision, or the name
+// that Rollcall gives to the template of a Deployment or to a Kubernetes operator's pod.
+func RevisionTemplate(ctx context.Context, clients *kube.Clients, revision string) (template corev1.PodTemplateSpec, err error) {
 	if strings.HasPrefix(revision, deploymentPrefix) {
-		t, _, err = deploymentRevision(ctx, c, revision)
-		return t, err
+		template, _, err = deploymentRevision(ctx, clients, revision)
+		return template, err
 	}
 	if name, ok := strings.CutPrefix(revision, podPrefix); ok {
-		return podAsTemplate(ctx, c, name)
+		return podAsTemplate(ctx, clients, name)
 	}
-	raw, err := revisionPatch(ctx, c, revision)
+	raw, err := revisionPatch(ctx, clients, revision)
 	if err == nil {
-		err = json.Unmarshal(raw, &t)
+		err = json.Unmarshal(raw, &template)
 	}
-	return t, err
+	return template, err
 }
 
 // RevisionCreated returns when a StatefulSet or a Deployment first had the pod template of a revision.
-func RevisionCreated(ctx context.Context, c *kube.Clients, revision string) (time.Time, error) {
+func RevisionCreated(ctx context.Context, clients *kube.Clients, revision string) (time.Time, error) {
 	if strings.HasPrefix(revision, deploymentPrefix) {
-		_, written, err := deploymentRevision(ctx, c, revision)
+		_, written, err := deploymentRevision(ctx, clients, revision)
 		return written, err
 	}
-	r, err := c.Kube.AppsV1().ControllerRevisions(c.Namespace).Get(ctx, revision, metav1.GetOptions{})
+	r, err := clients.Kube.AppsV1().ControllerRevisions(clients.Namespace).Get(ctx, revision, metav1.GetOptions{})
 	if err != nil {
-		return time.Time{}, kube.Explain(err, "get", "controllerrevisions.apps", c.Namespace, revision)
+		return time.Time{}, kube.Explain(err, "get", "controllerrevisions.apps", clients.Namespace, revision)
 	}
 	return r.CreationTimestamp.Time, nil
 }

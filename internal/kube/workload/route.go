@@ -11,21 +11,23 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// ToNodes returns a transport that reaches a network's nodes through the API server, like kube.ToPods. A request's host
-// must be a result of Order.Pod. The request goes to the node's current pod, and to its podPort if that is set.
-func ToNodes(c *kube.Clients, n *v1alpha1.ValidatorNetwork) http.RoundTripper {
-	r := &router{clients: c, order: roster.OrderOf(n), ordinals: map[string]int{}, pods: map[int]string{}}
-	for _, node := range n.Spec.Workload.Nodes {
-		if ordinal, ok := r.order.Ordinal(node.Name); ok {
-			r.ordinals[r.order.Pod(ordinal)] = ordinal
+// NewNodeTransport returns a transport that reaches a network's chain nodes through the API server's pod proxy. A
+// request's host must be the pod name that package roster derives for the node. For a Deployment or a selector, whose
+// real pod names vary, the transport looks up the current pod. If the node's entry in the spec sets podPort, that port
+// replaces the request's port.
+func ToNodes(c *kube.Clients, vnet *v1alpha1.ValidatorNetwork) http.RoundTripper {
+	transport := &router{clients: c, order: roster.OrderOf(vnet), ordinals: map[string]int{}, pods: map[int]string{}}
+	for _, node := range vnet.Spec.Workload.Nodes {
+		if ordinal, ok := transport.order.Ordinal(node.Name); ok {
+			transport.ordinals[transport.order.Pod(ordinal)] = ordinal
 		}
 	}
-	if r.order.Spread() || len(n.Spec.Workload.Followers) > 0 {
-		for _, ordinal := range r.order.Separate() {
-			r.ordinals[r.order.Pod(ordinal)] = ordinal
+	if transport.order.Spread() || len(vnet.Spec.Workload.Followers) > 0 {
+		for _, ordinal := range transport.order.Separate() {
+			transport.ordinals[transport.order.Pod(ordinal)] = ordinal
 		}
 	}
-	return r
+	return transport
 }
 
 type router struct {
@@ -40,13 +42,13 @@ type router struct {
 // RoundTrip implements http.RoundTripper.
 func (r *router) RoundTrip(request *http.Request) (*http.Response, error) {
 	pod, port := request.URL.Hostname(), request.URL.Port()
-	ordinal, ok := r.ordinals[pod] // otherwise a pod of the shared StatefulSet, like ordinal 0
+	ordinal, isListed := r.ordinals[pod] // an unlisted host is a pod of the shared StatefulSet, whose cluster is that of ordinal 0
 	proxy := kube.ToPods{Clients: r.clients.In(r.order.Cluster(ordinal))}
-	if !ok {
+	if !isListed {
 		return proxy.RoundTrip(request)
 	}
-	if own := r.order.Node(ordinal).PodPort; own != 0 {
-		port = strconv.Itoa(int(own))
+	if podPort := r.order.Node(ordinal).PodPort; podPort != 0 {
+		port = strconv.Itoa(int(podPort))
 	}
 	if r.order.PodNameVaries(ordinal) {
 		pod = r.known(ordinal)

@@ -8,9 +8,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// GetsEntry reports whether a container of a pod gets an entry of a Secret, as a file or as a variable.
+// ReadsSecretEntry reports whether a container of a pod gets an entry of a Secret, as a file or as a variable.
 func GetsEntry(pod *corev1.PodSpec, secret, entry string) bool {
-	files := map[string][]string{} // by volume
+	files := map[string][]string{} // the entry's paths in each volume, by the volume's name
 	for _, v := range pod.Volumes {
 		volumeReferences(v, func(kind, name string, _ *bool, items ...corev1.KeyToPath) {
 			if kind == KindSecret && name == secret {
@@ -45,7 +45,8 @@ func pathsOf(entry string, items []corev1.KeyToPath) (paths []string) {
 
 var variableInPath = regexp.MustCompile(`\$\([^)]*\)`)
 
-// includes reports whether a mount may show a file of its volume. The values of variables are unknown.
+// mountIncludesFile reports whether a mount may expose a file of its volume. A variable in subPathExpr is assumed to
+// match any name.
 func includes(m corev1.VolumeMount, file string) bool {
 	pattern := path.Join("/", m.SubPath, variableInPath.ReplaceAllString(m.SubPathExpr, "*"))
 	for dir := path.Join("/", file); dir != "/"; dir = path.Dir(dir) {

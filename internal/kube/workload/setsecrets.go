@@ -8,13 +8,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
-// SecretsBySet returns the Secrets that each StatefulSet of the namespace references, by its name.
-func SecretsBySet(ctx context.Context, c *kube.Clients) (map[string][]string, error) {
+// SecretsByStatefulSet returns the Secrets that each StatefulSet of the namespace references, by its name.
+func SecretsBySet(ctx context.Context, clients *kube.Clients) (map[string][]string, error) {
 	all := map[string][]string{}
 	return all, pages(func(o metav1.ListOptions) (string, error) {
-		l, err := c.Kube.AppsV1().StatefulSets(c.Namespace).List(ctx, o)
+		l, err := clients.Kube.AppsV1().StatefulSets(clients.Namespace).List(ctx, o)
 		if err != nil {
-			return "", kube.Explain(err, "list", "statefulsets.apps", c.Namespace, "")
+			return "", kube.Explain(err, "list", "statefulsets.apps", clients.Namespace, "")
 		}
 		for i := range l.Items {
 			all[l.Items[i].Name] = SecretsOf(l.Items[i].Spec.Template.Spec)

@@ -7,12 +7,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// SetSettings are the fields of a workload, outside its pod template, that matter for a restart.
+// Settings are the fields of a workload, outside its pod template, that matter for a restart.
 type SetSettings struct {
-	// Controller is the kind and the name of the operator's object that owns the workload; empty for none.
+	// Controller is the kind and the name of the object that owns the workload, such as a Kubernetes operator's custom
+	// resource. It is empty if there is no owner.
 	Controller string
 	Replicas   int
-	// Claims are the names of the volume claim templates.
+	// VolumeClaimNames are the names of the volume claim templates.
 	Claims          []string
 	MinReadySeconds int32
 	// PrunesRevisions is true if Kubernetes deletes a revision as soon as no pod uses it.
@@ -20,14 +21,14 @@ type SetSettings struct {
 	GitOps          GitOps
 }
 
-func settingsOf(s *appsv1.StatefulSet) SetSettings {
-	limit := s.Spec.RevisionHistoryLimit
+func settingsOf(set *appsv1.StatefulSet) SetSettings {
+	limit := set.Spec.RevisionHistoryLimit
 	settings := SetSettings{
-		Controller: controllerOf(s), Replicas: Replicas(s), MinReadySeconds: s.Spec.MinReadySeconds,
-		PrunesRevisions: limit != nil && *limit == 0, GitOps: gitOpsOf(s),
+		Controller: controllerOf(set), Replicas: Replicas(set), MinReadySeconds: set.Spec.MinReadySeconds,
+		PrunesRevisions: limit != nil && *limit == 0, GitOps: gitOpsOf(set),
 	}
-	for i := range s.Spec.VolumeClaimTemplates {
-		settings.Claims = append(settings.Claims, s.Spec.VolumeClaimTemplates[i].Name)
+	for i := range set.Spec.VolumeClaimTemplates {
+		settings.Claims = append(settings.Claims, set.Spec.VolumeClaimTemplates[i].Name)
 	}
 	return settings
 }
@@ -39,16 +40,17 @@ func controllerOf(s metav1.Object) string {
 	return ""
 }
 
-// RefuseEdit is the error for a change of the pod template or the replicas of an operator's StatefulSet.
+// OperatorOwnedError returns the error for an attempt to change the pod template or the replicas of a StatefulSet that a
+// Kubernetes operator owns.
 func RefuseEdit(set, controller string) *fault.Error {
 	return fault.New(fault.Refused, "%s controls StatefulSet %s, and would revert a change of its pod template or its replicas", controller, set).
 		Hint("make the change in %s; Rollcall can still restart the pods", controller)
 }
 
-// RefuseOwned returns the error of RefuseEdit for an operator's StatefulSet. s may be nil.
-func RefuseOwned(s *appsv1.StatefulSet) error {
-	if s == nil || controllerOf(s) == "" {
+// CheckNotOperatorOwned returns OperatorOwnedError if a Kubernetes operator owns the StatefulSet, which may be nil.
+func RefuseOwned(set *appsv1.StatefulSet) error {
+	if set == nil || controllerOf(set) == "" {
 		return nil
 	}
-	return RefuseEdit(s.Name, controllerOf(s))
+	return RefuseEdit(set.Name, controllerOf(set))
 }

@@ -19,22 +19,23 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// TokenAnnotation of a StatefulSet holds the fencing token of the run that
-// last changed its replicas.
+// TokenAnnotation of a StatefulSet holds the fencing token of the Rollcall run that last changed it. The token is a
+// number that rises with every acquisition of the network's lock.
 const TokenAnnotation = "rollcall.dev/token"
 
 // NetworkAnnotation of a StatefulSet holds the name of the ValidatorNetwork whose run wrote
 // TokenAnnotation.
 const NetworkAnnotation = "rollcall.dev/network"
 
-// OrderAnnotation of a StatefulSet holds the replicas that Rollcall has set last.
+// LastReplicasAnnotation of a StatefulSet holds the replicas that Rollcall has set last.
 const OrderAnnotation = "rollcall.dev/replicas"
 
-// KeptAnnotation of a StatefulSet holds the token of the last run that scaled it. The admission policy keep-replicas
-// writes it, and then lets only Rollcall change spec.replicas. Manifests may therefore include that field.
+// KeepReplicasAnnotation of a StatefulSet holds the token of the last run that scaled it. The admission policy
+// keep-replicas writes it, and then lets only Rollcall change spec.replicas. Manifests may therefore include that
+// field.
 const KeptAnnotation = "rollcall.dev/kept"
 
-// Single is one StatefulSet that runs all validators of a network.
+// SingleStatefulSet implements Workloads for a network whose validators all run in one StatefulSet.
 type Single struct {
 	statefulSet
 	sets
@@ -61,20 +62,20 @@ func (w *statefulSet) Get(ctx context.Context) (*appsv1.StatefulSet, error) {
 }
 
 // firstOrdinal returns the lowest ordinal of a StatefulSet's pods.
-func firstOrdinal(s *appsv1.StatefulSet) int {
-	if s.Spec.Ordinals == nil {
+func firstOrdinal(set *appsv1.StatefulSet) int {
+	if set.Spec.Ordinals == nil {
 		return 0
 	}
-	return int(s.Spec.Ordinals.Start)
+	return int(set.Spec.Ordinals.Start)
 }
 
-// Order implements Workloads.
+// Layout implements Workloads.
 func (w *Single) Order(ctx context.Context) (roster.Order, error) {
-	s, err := w.Get(ctx)
+	set, err := w.Get(ctx)
 	if err != nil {
 		return w.order, err
 	}
-	return w.order.StartingAt(firstOrdinal(s)), nil
+	return w.order.StartingAt(firstOrdinal(set)), nil
 }
 
 // List implements Workloads.
@@ -82,17 +83,17 @@ func (w *Single) List(ctx context.Context) (*Units, error) {
 	if err := w.order.CheckClusters(); err != nil {
 		return nil, err
 	}
-	s, err := w.Get(ctx)
+	set, err := w.Get(ctx)
 	if err != nil {
 		return nil, err
 	}
-	pods, err := w.Pods(ctx, s)
+	pods, err := w.Pods(ctx, set)
 	if err != nil {
 		return nil, err
 	}
-	u := UnitsOf(w.order, s)
-	for o, p := range pods {
-		u.setPod(o, p)
+	u := UnitsOf(w.order, set)
+	for ordinal, p := range pods {
+		u.setPod(ordinal, p)
 	}
 	u.setCluster(w.order.Cluster(0))
 	if err := w.addFromClusters(ctx, u, w.order.Further(), ""); err != nil {
@@ -104,71 +105,72 @@ func (w *Single) List(ctx context.Context) (*Units, error) {
 	return u, nil
 }
 
-// Including returns a copy of u with a Unit for a validator whose ordinal is above the replicas of the shared
-// StatefulSet.
+// WithValidator returns node states that include a validator whose ordinal is above the replicas of the shared
+// StatefulSet. It does not modify u.
 func (u *Units) Including(ordinal int) *Units {
 	if u.Set == nil || u.Each[ordinal].Template != "" {
 		return u
 	}
-	unit := unitOf(u.Order, u.Set, ordinal-firstOrdinal(u.Set))
-	unit.Cluster = u.Order.Cluster(ordinal)
+	state := unitOf(u.Order, u.Set, ordinal-firstOrdinal(u.Set))
+	state.Cluster = u.Order.Cluster(ordinal)
 	extended := *u
 	extended.Each = maps.Clone(u.Each)
-	extended.Each[ordinal] = unit
+	extended.Each[ordinal] = state
 	return &extended
 }
 
-// UnitsOf returns a Unit for each replica of a StatefulSet.
-func UnitsOf(o roster.Order, s *appsv1.StatefulSet) *Units {
-	u := &Units{Order: o.StartingAt(firstOrdinal(s)), Set: s, Each: map[int]Unit{}}
-	for ordinal := firstOrdinal(s); ordinal < firstOrdinal(s)+Replicas(s); ordinal++ {
-		u.Each[ordinal] = unitOf(o, s, ordinal-firstOrdinal(s))
+// NodeStatesOf returns a NodeState, without its pod, for each replica of a StatefulSet.
+func UnitsOf(order roster.Order, set *appsv1.StatefulSet) *Units {
+	u := &Units{Order: order.StartingAt(firstOrdinal(set)), Set: set, Each: map[int]Unit{}}
+	for ordinal := firstOrdinal(set); ordinal < firstOrdinal(set)+Replicas(set); ordinal++ {
+		u.Each[ordinal] = unitOf(order, set, ordinal-firstOrdinal(set))
 	}
 	return u
 }
 
-// Run implements Workloads.
-func (w *Single) Run(ctx context.Context, wanted roster.Ordinals, c Change) (changed bool, err error) {
-	return w.scale(ctx, c, func(s *appsv1.StatefulSet) int { return replicasFor(s, wanted) })
+// ScaleTo implements Workloads.
+func (w *Single) Run(ctx context.Context, desired roster.Ordinals, auth Change) (changed bool, err error) {
+	return w.scale(ctx, auth, func(set *appsv1.StatefulSet) int { return replicasFor(set, desired) })
 }
 
-// replicasFor returns the replica count that includes all wanted ordinals.
-func replicasFor(s *appsv1.StatefulSet, wanted roster.Ordinals) int {
-	if len(wanted) == 0 {
+// replicasFor returns the replica count that includes all desired ordinals.
+func replicasFor(set *appsv1.StatefulSet, desired roster.Ordinals) int {
+	if len(desired) == 0 {
 		return 0
 	}
-	return wanted[len(wanted)-1] + 1 - firstOrdinal(s)
+	return desired[len(desired)-1] + 1 - firstOrdinal(set)
 }
 
-// MayRun implements Workloads.
-func (w *Single) MayRun(ctx context.Context, wanted roster.Ordinals) error {
-	s, err := w.Get(ctx)
+// DryRunScale implements Workloads.
+func (w *Single) MayRun(ctx context.Context, desired roster.Ordinals) error {
+	set, err := w.Get(ctx)
 	if err != nil {
 		return err
 	}
-	return w.mayScale(ctx, replicasFor(s, wanted))
+	return w.mayScale(ctx, replicasFor(set, desired))
 }
 
-// Ordered returns the replica count that Rollcall has set last. ok is false if it has never set one.
-func Ordered(s *appsv1.StatefulSet) (replicas int, ok bool) {
-	replicas, err := strconv.Atoi(s.Annotations[OrderAnnotation])
+// LastSetReplicas returns the replica count that Rollcall has set last. ok is false if it has never set one.
+func Ordered(set *appsv1.StatefulSet) (replicas int, ok bool) {
+	replicas, err := strconv.Atoi(set.Annotations[OrderAnnotation])
 	return replicas, err == nil
 }
 
 // Replicas returns spec.replicas, or Kubernetes' default of 1.
-func Replicas(s *appsv1.StatefulSet) int {
-	if s.Spec.Replicas == nil {
+func Replicas(set *appsv1.StatefulSet) int {
+	if set.Spec.Replicas == nil {
 		return 1
 	}
-	return int(*s.Spec.Replicas)
+	return int(*set.Spec.Replicas)
 }
 
-// Pods returns the StatefulSet's pods by ordinal, including terminating pods. Their specs are reduced; see abridged.
-func (w *Single) Pods(ctx context.Context, s *appsv1.StatefulSet) (map[int]*corev1.Pod, error) {
+// Pods returns the StatefulSet's pods by ordinal, including terminating pods. To save memory, their specs have only the
+// fields that trimPodSpec keeps.
+func (w *Single) Pods(ctx context.Context, set *appsv1.StatefulSet) (map[int]*corev1.Pod, error) {
 	pods := map[int]*corev1.Pod{}
-	err := eachPod(ctx, w.clients, metav1.FormatLabelSelector(s.Spec.Selector), func(p *corev1.Pod) {
-		if o, ok := roster.Ordinal(w.name, p.Name); ok && metav1.IsControlledBy(p, s) {
-			pods[o] = p
+	err := eachPod(ctx, w.clients, metav1.FormatLabelSelector(set.Spec.Selector), func(pod *corev1.Pod) {
+		if ordinal, ok := roster.Ordinal(w.name, pod.Name); ok && metav1.IsControlledBy(pod, set) {
+			pods[ordinal] = pod
 		}
 	})
 	if err != nil {
@@ -177,30 +179,30 @@ func (w *Single) Pods(ctx context.Context, s *appsv1.StatefulSet) (map[int]*core
 	return pods, nil
 }
 
-// watchPause is the delay before a watch is restarted. Each watch ends at the client's request timeout.
+// watchRestartDelay is the delay before a watch is restarted. Each watch ends at the client's request timeout.
 const watchPause = time.Second
 
-// Changes implements Workloads.
+// WatchPods implements Workloads.
 func (w *Single) Changes(ctx context.Context) <-chan struct{} {
 	changed := make(chan struct{}, 1)
 	watchPods(ctx, w.clients, changed, func(ctx context.Context) (string, error) {
-		s, err := w.Get(ctx)
+		set, err := w.Get(ctx)
 		if err != nil {
 			return "", err
 		}
-		return metav1.FormatLabelSelector(s.Spec.Selector), nil
+		return metav1.FormatLabelSelector(set.Spec.Selector), nil
 	})
 	return changed
 }
 
 // watchPods signals on changed whenever a pod that matches the selector changes, until ctx ends.
-func watchPods(ctx context.Context, c *kube.Clients, changed chan<- struct{}, selector func(context.Context) (string, error)) {
+func watchPods(ctx context.Context, clients *kube.Clients, changed chan<- struct{}, selector func(context.Context) (string, error)) {
 	go func() {
 		for ctx.Err() == nil {
 			labels, err := selector(ctx)
 			var events watch.Interface
 			if err == nil {
-				events, err = c.Kube.CoreV1().Pods(c.Namespace).Watch(ctx, metav1.ListOptions{LabelSelector: labels})
+				events, err = clients.Kube.CoreV1().Pods(clients.Namespace).Watch(ctx, metav1.ListOptions{LabelSelector: labels})
 			}
 			if err == nil {
 				for range events.ResultChan() {
@@ -219,17 +221,17 @@ func watchPods(ctx context.Context, c *kube.Clients, changed chan<- struct{}, se
 	}()
 }
 
-// Ready reports whether a pod is ready and not terminating.
-func Ready(p *corev1.Pod) bool {
-	return p != nil && p.DeletionTimestamp == nil && Readiness(p).Status == corev1.ConditionTrue
+// IsReady reports whether a pod is ready and not terminating.
+func Ready(pod *corev1.Pod) bool {
+	return pod != nil && pod.DeletionTimestamp == nil && Readiness(pod).Status == corev1.ConditionTrue
 }
 
-// Readiness returns a pod's condition Ready; the zero value if it has none.
-func Readiness(p *corev1.Pod) corev1.PodCondition { return condition(p, corev1.PodReady) }
+// ReadyCondition returns a pod's condition Ready; the zero value if it has none.
+func Readiness(pod *corev1.Pod) corev1.PodCondition { return condition(pod, corev1.PodReady) }
 
-// Started returns the latest start time of a pod's running containers, or zero if none is running.
-func Started(p *corev1.Pod) (at time.Time) {
-	for _, c := range p.Status.ContainerStatuses {
+// StartedAt returns the latest start time of a pod's running containers, or zero if none is running.
+func Started(pod *corev1.Pod) (at time.Time) {
+	for _, c := range pod.Status.ContainerStatuses {
 		if r := c.State.Running; r != nil && r.StartedAt.After(at) {
 			at = r.StartedAt.Time
 		}
@@ -238,41 +240,41 @@ func Started(p *corev1.Pod) (at time.Time) {
 }
 
 // Scale sets spec.replicas with a fencing token, and reports whether the value has changed. It records the count in
-// OrderAnnotation, so that a later change by another writer can be detected.
+// LastReplicasAnnotation, so that a later change by another writer can be detected.
 func (w *statefulSet) Scale(ctx context.Context, replicas int, token int64, check func(context.Context) error) (changed bool, err error) {
 	return w.scale(ctx, Change{Token: token, Check: check}, func(*appsv1.StatefulSet) int { return replicas })
 }
 
 // scale is Scale with a count that is computed from the current StatefulSet.
-func (w *statefulSet) scale(ctx context.Context, c Change, desired func(*appsv1.StatefulSet) (replicas int)) (changed bool, err error) {
-	s, err := w.change(ctx, "scale", c, func(s *appsv1.StatefulSet) (map[string]any, map[string]string) {
-		replicas := desired(s)
-		if lastSet, ok := Ordered(s); Replicas(s) == replicas && (!ok || lastSet == replicas) {
+func (w *statefulSet) scale(ctx context.Context, auth Change, desired func(*appsv1.StatefulSet) (replicas int)) (changed bool, err error) {
+	set, err := w.change(ctx, "scale", auth, func(set *appsv1.StatefulSet) (map[string]any, map[string]string) {
+		replicas := desired(set)
+		if lastSet, ok := Ordered(set); Replicas(set) == replicas && (!ok || lastSet == replicas) {
 			return nil, nil
 		}
-		changed = Replicas(s) != replicas
+		changed = Replicas(set) != replicas
 		annotations := map[string]string{OrderAnnotation: strconv.Itoa(replicas)}
-		if c.holdGitOps {
-			annotations = withHold(annotations, s, "")
+		if auth.holdGitOps {
+			annotations = withHold(annotations, set, "")
 		}
 		return map[string]any{"replicas": replicas}, annotations
 	})
-	if err != nil || s == nil {
+	if err != nil || set == nil {
 		return false, err
 	}
-	w.disownReplicas(ctx, s, c)
+	w.disownReplicas(ctx, set, auth)
 	return changed, nil
 }
 
-// change patches the StatefulSet like object.change. It refuses a change that the StatefulSet's Kubernetes operator
-// would revert.
+// change patches the fields and annotations that desired returns, like fencedObject.change. It returns an error for a
+// change that the StatefulSet's Kubernetes operator would revert.
 func (w *statefulSet) change(
-	ctx context.Context, verb string, c Change, desired func(*appsv1.StatefulSet) (spec map[string]any, annotations map[string]string),
+	ctx context.Context, verb string, auth Change, desired func(*appsv1.StatefulSet) (spec map[string]any, annotations map[string]string),
 ) (*appsv1.StatefulSet, error) {
-	return w.object().change(ctx, verb, c, func(s *appsv1.StatefulSet) (map[string]any, map[string]string, error) {
-		spec, annotations := desired(s)
-		scales := spec["replicas"] != nil && spec["replicas"] != Replicas(s)
-		if owner := controllerOf(s); owner != "" && (spec["template"] != nil || scales) {
+	return w.object().change(ctx, verb, auth, func(set *appsv1.StatefulSet) (map[string]any, map[string]string, error) {
+		spec, annotations := desired(set)
+		scales := spec["replicas"] != nil && spec["replicas"] != Replicas(set)
+		if owner := controllerOf(set); owner != "" && (spec["template"] != nil || scales) {
 			return nil, nil, RefuseEdit(w.name, owner)
 		}
 		return spec, annotations, nil
@@ -286,15 +288,18 @@ func (w *statefulSet) object() object[*appsv1.StatefulSet] {
 	}
 }
 
-// disownReplicas removes Rollcall as the field manager of spec.replicas, so that a server-side apply of a manifest does
-// not conflict. It does so only if the admission policy keep-replicas protects the field: without the policy, that
-// conflict is what keeps the pods running. An error is ignored, because it only leaves the conflict in place.
-func (w *statefulSet) disownReplicas(ctx context.Context, s *appsv1.StatefulSet, c Change) {
-	_ = w.object().setManagers(ctx, s, c, func(s *appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool) {
-		if s.Annotations[KeptAnnotation] != strconv.FormatInt(c.Token, 10) {
+// releaseReplicasOwnership removes Rollcall as the field manager of spec.replicas, so that a server-side apply of a
+// manifest does not fail with a conflict.
+//
+// It does so only if the admission policy keep-replicas protects the field. Without that policy, only the conflict
+// keeps a manifest with an outdated count from stopping validators. An error is ignored, because it merely leaves the
+// conflict in place.
+func (w *statefulSet) disownReplicas(ctx context.Context, set *appsv1.StatefulSet, auth Change) {
+	_ = w.object().setManagers(ctx, set, auth, func(set *appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool) {
+		if set.Annotations[KeptAnnotation] != strconv.FormatInt(auth.Token, 10) {
 			return nil, false
 		}
-		return fieldmanager.Without(s.ManagedFields, "spec", "replicas")
+		return fieldmanager.Without(set.ManagedFields, "spec", "replicas")
 	})
 }
 

@@ -19,26 +19,29 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
-// This file gives a Deployment revisions and a pending pod template.
+// This file lets Rollcall treat a Deployment like a StatefulSet with a paused rollout. It names the Deployment's pod
+// templates as revisions, and stores a template change without deploying it.
 //
-// An edit of a Deployment's template restarts its pod, so Apply only stages the change in an annotation.
-// spec.paused cannot serve for that: a Deployment that is paused during a restart scales its ReplicaSet up
-// again, although the old pod still runs.
+// An edit of a Deployment's template restarts its pod, so Workloads.Apply only stages the change: it stores the change
+// in an annotation until the next restart. spec.paused cannot be used instead. A Deployment that is paused during a
+// restart scales its ReplicaSet up again, although the old pod still runs.
 
 // StagedAnnotation of a Deployment holds the change that its next restart by Rollcall may deploy.
 const StagedAnnotation = "rollcall.dev/staged"
 
-// RestartAnnotation of a Deployment's pod template has a new value for each restart. It is no part of the revision.
+// RestartAnnotation of a Deployment's pod template gets a new value for each restart. It does not affect the revision's
+// name.
 const RestartAnnotation = "rollcall.dev/restart"
 
-// deploymentPrefix starts the name of a Deployment's revision. No ControllerRevision has such a name.
+// deploymentRevisionPrefix starts the name of a Deployment's revision. No ControllerRevision has such a name.
 const deploymentPrefix = "deployment/"
 
-// staged is the value of StagedAnnotation.
+// stagedChange is the value of StagedAnnotation.
 type staged struct {
-	// From is the revision that Patch changes. Another writer's edit of the template discards the change.
+	// FromRevision is the revision that Patch changes. Another writer's edit of the template discards the change.
 	From string `json:"from"`
-	// Patch is a strategic merge patch, so that the template keeps the fields of a newer API server.
+	// Patch is a strategic merge patch. Storing a whole template would lose the fields that a newer API server has and
+	// this client does not know.
 	Patch json.RawMessage `json:"patch"`
 	At    metav1.Time     `json:"at"`
 }
@@ -58,34 +61,34 @@ func revisionOf(deployment string, t corev1.PodTemplateSpec) string {
 	return fmt.Sprintf("%s%s-%.5x", deploymentPrefix, deployment, sha256.Sum256(content))
 }
 
-// stagedOn returns a Deployment's staged change, and its pod template with that change. A change
+// stagedChangeOf returns a Deployment's staged change, and its pod template with that change. A change
 // that is outdated or invalid counts as absent.
-func stagedOn(d *appsv1.Deployment) (staged, corev1.PodTemplateSpec) {
-	var s staged
-	own := normalized(d.Spec.Template)
-	if json.Unmarshal([]byte(d.Annotations[StagedAnnotation]), &s) == nil && s.From == revisionOf(d.Name, own) {
-		if template, err := patched(own, s.Patch); err == nil && revisionOf(d.Name, template) != s.From {
-			return s, template
+func stagedOn(object *appsv1.Deployment) (staged, corev1.PodTemplateSpec) {
+	var change staged
+	current := normalized(object.Spec.Template)
+	if json.Unmarshal([]byte(object.Annotations[StagedAnnotation]), &change) == nil && change.From == revisionOf(object.Name, current) {
+		if template, err := patched(current, change.Patch); err == nil && revisionOf(object.Name, template) != change.From {
+			return change, template
 		}
 	}
-	return staged{}, own
+	return staged{}, current
 }
 
-// stage returns the change that gives a Deployment a pod template; the zero value if it has that template.
-func stage(d *appsv1.Deployment, template corev1.PodTemplateSpec) (staged, error) {
-	s := staged{From: revisionOf(d.Name, d.Spec.Template), At: metav1.Now()}
-	if s.From == revisionOf(d.Name, template) {
+// newStagedChange returns the change that gives a Deployment a pod template; the zero value if it has that template.
+func stage(object *appsv1.Deployment, template corev1.PodTemplateSpec) (staged, error) {
+	change := staged{From: revisionOf(object.Name, object.Spec.Template), At: metav1.Now()}
+	if change.From == revisionOf(object.Name, template) {
 		return staged{}, nil
 	}
-	before, errBefore := json.Marshal(withRestart(normalized(d.Spec.Template)))
+	before, errBefore := json.Marshal(withRestart(normalized(object.Spec.Template)))
 	after, errAfter := json.Marshal(withRestart(normalized(template)))
 	patch, err := strategicpatch.CreateTwoWayMergePatch(before, after, template)
-	s.Patch = patch
-	return s, errors.Join(errBefore, errAfter, err)
+	change.Patch = patch
+	return change, errors.Join(errBefore, errAfter, err)
 }
 
-// withRestart adds an empty RestartAnnotation, so that a patch between two templates never deletes the whole
-// annotations map.
+// withEmptyRestartAnnotation adds an empty RestartAnnotation, so that a patch between two templates never deletes the
+// whole annotations map.
 func withRestart(t corev1.PodTemplateSpec) corev1.PodTemplateSpec {
 	metav1.SetMetaDataAnnotation(&t.ObjectMeta, RestartAnnotation, "")
 	return t
@@ -104,33 +107,33 @@ func patched(t corev1.PodTemplateSpec, patch any) (result corev1.PodTemplateSpec
 }
 
 // deploymentRevision returns the pod template of a Deployment's revision, and when it was first written.
-func deploymentRevision(ctx context.Context, c *kube.Clients, revision string) (template corev1.PodTemplateSpec, written time.Time, _ error) {
+func deploymentRevision(ctx context.Context, c *kube.Clients, revision string) (template corev1.PodTemplateSpec, firstWrittenAt time.Time, _ error) {
 	name := strings.TrimPrefix(revision[:max(0, strings.LastIndexByte(revision, '-'))], deploymentPrefix)
 	d, err := deployment{clients: c, name: name}.get(ctx)
 	if err != nil {
-		return template, written, err
+		return template, firstWrittenAt, err
 	}
-	history, err := c.Kube.AppsV1().ReplicaSets(c.Namespace).List(ctx, metav1.ListOptions{
+	replicaSets, err := c.Kube.AppsV1().ReplicaSets(c.Namespace).List(ctx, metav1.ListOptions{
 		LabelSelector: metav1.FormatLabelSelector(d.Spec.Selector),
 	})
 	if err != nil {
-		return template, written, kube.Explain(err, "list", "replicasets.apps", c.Namespace, "")
+		return template, firstWrittenAt, kube.Explain(err, "list", "replicasets.apps", c.Namespace, "")
 	}
 	found := false
 	consider := func(t corev1.PodTemplateSpec, at time.Time) {
-		if revisionOf(name, t) == revision && (!found || at.Before(written)) {
-			template, written, found = normalized(t), at, true
+		if revisionOf(name, t) == revision && (!found || at.Before(firstWrittenAt)) {
+			template, firstWrittenAt, found = normalized(t), at, true
 		}
 	}
-	consider(d.Spec.Template, time.Now()) // it has no ReplicaSet until the previous pod is gone
+	consider(d.Spec.Template, time.Now()) // the current template gets its ReplicaSet only after the previous pod is gone
 	if s, t := stagedOn(d); s.From != "" {
 		consider(t, s.At.Time)
 	}
-	for i := range history.Items {
-		consider(history.Items[i].Spec.Template, history.Items[i].CreationTimestamp.Time)
+	for i := range replicaSets.Items {
+		consider(replicaSets.Items[i].Spec.Template, replicaSets.Items[i].CreationTimestamp.Time)
 	}
 	if !found {
 		err = apierrors.NewNotFound(appsv1.Resource("replicasets"), revision)
 	}
-	return template, written, kube.Explain(err, "find", "revision", c.Namespace, revision)
+	return template, firstWrittenAt, kube.Explain(err, "find", "revision", c.Namespace, revision)
 }

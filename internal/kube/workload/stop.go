@@ -11,24 +11,24 @@ import (
 )
 
 // SetRunning implements Workloads.
-func (w sets) SetRunning(ctx context.Context, ordinal int, running bool, c Change) error {
+func (w sets) SetRunning(ctx context.Context, ordinal int, running bool, auth Change) error {
 	replicas := 0
 	if running {
 		replicas = 1
 	}
 	switch owner := w.order.Workload(ordinal); {
 	case owner.Kind == roster.Deployment:
-		return w.deployment(ordinal).scale(ctx, replicas, c)
+		return w.deployment(ordinal).scale(ctx, replicas, auth)
 	case w.order.Uneditable(ordinal):
 		return w.order.RefuseEdit(ordinal)
 	case w.order.SharesSet(ordinal):
 		return fault.New(fault.Refused, "%s cannot be started or stopped alone in %s", w.order.Title(ordinal), owner).
 			Hint("move it to a StatefulSet of its own")
 	}
-	c.holdGitOps = !running
-	_, err := w.of(ordinal).scale(ctx, c, func(*appsv1.StatefulSet) int { return replicas })
+	auth.holdGitOps = !running
+	_, err := w.of(ordinal).scale(ctx, auth, func(*appsv1.StatefulSet) int { return replicas })
 	return err
 }
 
-// TemplateNode returns the container of a StatefulSet's pod template that runs the chain node.
-func TemplateNode(s *appsv1.StatefulSet) corev1.Container { return templateNode(s) }
+// TemplateNodeContainer returns the container of a StatefulSet's pod template that runs the chain node.
+func TemplateNode(set *appsv1.StatefulSet) corev1.Container { return templateNode(set) }

@@ -13,143 +13,144 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 )
 
-// The update strategy decides which revision a recreated pod gets. Below a partition that is
-// status.currentRevision, which advances only when every replica is updated and ready. With
-// OnDelete it is status.updateRevision, the revision of the pod template.
+// The update strategy of a StatefulSet decides which revision a recreated pod gets. A pod below the partition gets
+// status.currentRevision, which advances only when every replica is updated and ready. With OnDelete, a pod gets
+// status.updateRevision, the revision of the pod template.
 //
-// Rollcall pauses rollouts with a partition above every ordinal, because the StatefulSet
-// controller checks readiness and not signatures. It switches to OnDelete while pods must get
-// the template. An OnDelete that the StatefulSet's owner chose is never changed.
+// Rollcall pauses rollouts with a partition above every ordinal, because the StatefulSet controller checks readiness
+// and not signatures. It switches to OnDelete while pods must get the template. If OnDelete stays after a restart, the
+// StatefulSet is called pinned. Rollcall never changes an OnDelete that the StatefulSet's owner chose.
 
 // pausePartition is a partition above the ordinal of every validator.
 const pausePartition = 1000
 
-// OverrideAnnotation marks a StatefulSet whose OnDelete strategy Rollcall has set. Its value is
-// an Override.
+// OnDeleteAnnotation marks a StatefulSet whose OnDelete strategy Rollcall has set. Its value is an OnDeleteReason.
 const OverrideAnnotation = "rollcall.dev/on-delete"
 
-// pinnedFromAnnotation holds the status.currentRevision at the time of a Pin: the revision that must not run again.
+// pinnedFromAnnotation holds the status.currentRevision at the time when the StatefulSet was pinned. That revision must
+// not run again.
 const pinnedFromAnnotation = "rollcall.dev/pinned-from"
 
-// Override is the reason why Rollcall has set OnDelete.
+// OnDeleteReason is the reason why Rollcall has set OnDelete.
 type Override string
 
 const (
-	// OverrideRestart lasts until the replacement of a deleted pod exists.
+	// OnDeleteForRestart lasts until the replacement of a deleted pod exists.
 	OverrideRestart Override = "restart"
-	// OverridePinned lasts until every replica is updated and ready: status.currentRevision must
-	// not run again.
+	// OnDeleteForPin lasts until every replica is updated and ready, because status.currentRevision must not run again.
 	OverridePinned Override = "pinned"
 )
 
-func onDelete(s *appsv1.StatefulSet) bool {
-	return s.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType
+func onDelete(set *appsv1.StatefulSet) bool {
+	return set.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType
 }
 
 // partition is the number of pods that are created from status.currentRevision.
-func partition(s *appsv1.StatefulSet) int {
-	if r := s.Spec.UpdateStrategy.RollingUpdate; !onDelete(s) && r != nil && r.Partition != nil {
+func partition(set *appsv1.StatefulSet) int {
+	if r := set.Spec.UpdateStrategy.RollingUpdate; !onDelete(set) && r != nil && r.Partition != nil {
 		return int(*r.Partition)
 	}
 	return 0
 }
 
-// paused reports whether a template change restarts no pod.
-func paused(s *appsv1.StatefulSet) bool { return onDelete(s) || partition(s) >= pausePartition }
+// isRolloutPaused reports whether a template change restarts no pod.
+func paused(set *appsv1.StatefulSet) bool { return onDelete(set) || partition(set) >= pausePartition }
 
 // nextRevision is the revision that the pod at an index, counted from the first ordinal, gets
 // when it is recreated.
-func nextRevision(s *appsv1.StatefulSet, index int) string {
-	if index < partition(s) {
-		return s.Status.CurrentRevision
+func nextRevision(set *appsv1.StatefulSet, index int) string {
+	if index < partition(set) {
+		return set.Status.CurrentRevision
 	}
-	return s.Status.UpdateRevision
+	return set.Status.UpdateRevision
 }
 
-// override returns why Rollcall has set OnDelete; empty if it has not.
-func override(s *appsv1.StatefulSet) Override {
-	if !onDelete(s) {
+// onDeleteReasonOf returns why Rollcall has set OnDelete; empty if it has not.
+func override(set *appsv1.StatefulSet) Override {
+	if !onDelete(set) {
 		return ""
 	}
-	writers := fieldmanager.Writers(s.ManagedFields, "spec", "updateStrategy", "type")
-	marked := Override(s.Annotations[OverrideAnnotation])
-	chose := func(w fieldmanager.Writer) bool {
+	writers := fieldmanager.Writers(set.ManagedFields, "spec", "updateStrategy", "type")
+	annotated := Override(set.Annotations[OverrideAnnotation])
+	choseOnDelete := func(w fieldmanager.Writer) bool {
 		// These tools copy the live value of an ignored field into their apply, and so become its manager.
-		copyStatefulSet := marked != "" && (w.Name == fieldmanager.Flux || w.Name == fieldmanager.ArgoCD)
-		return w.Kind != fieldmanager.Run && !copyStatefulSet
+		copiedLiveValue := annotated != "" && (w.Name == fieldmanager.Flux || w.Name == fieldmanager.ArgoCD)
+		return w.Kind != fieldmanager.Run && !copiedLiveValue
 	}
-	if slices.ContainsFunc(writers, chose) {
+	if slices.ContainsFunc(writers, choseOnDelete) {
 		return "" // the owner has applied OnDelete since
 	}
-	if marked != "" {
-		return marked
+	if annotated != "" {
+		return annotated
 	}
 	if len(writers) > 0 {
-		return OverrideRestart // left by a release that wrote no annotation
+		return OverrideRestart // set by an earlier Rollcall release, which wrote no annotation
 	}
 	return ""
 }
 
-// rolledOut reports whether every replica is updated and ready. Older controllers do not advance
-// status.currentRevision under OnDelete, so the revisions cannot be compared.
-func rolledOut(s *appsv1.StatefulSet) bool {
-	n := int32(Replicas(s))
-	return observed(s) && s.Status.Replicas == n && s.Status.UpdatedReplicas == n && s.Status.ReadyReplicas == n
+// isRolledOut reports whether every replica is updated and ready. It counts replicas instead of comparing revisions,
+// because older controllers do not advance status.currentRevision under OnDelete.
+func rolledOut(set *appsv1.StatefulSet) bool {
+	n := int32(Replicas(set))
+	return observed(set) && set.Status.Replicas == n && set.Status.UpdatedReplicas == n && set.Status.ReadyReplicas == n
 }
 
 // rolledOutSincePin reports whether a pinned StatefulSet has been rolled out, although its template may have been
 // edited since. Keeping OnDelete would then only give that untested template to every recreated pod.
-func rolledOutSincePin(s *appsv1.StatefulSet) bool {
-	return pinIsStale(s) && observed(s) && s.Status.CurrentReplicas == s.Status.Replicas
+func rolledOutSincePin(set *appsv1.StatefulSet) bool {
+	return pinIsStale(set) && observed(set) && set.Status.CurrentReplicas == set.Status.Replicas
 }
 
-func pinIsStale(s *appsv1.StatefulSet) bool {
-	from := s.Annotations[pinnedFromAnnotation]
-	return from != "" && from != s.Status.CurrentRevision
+// pinIsStale reports whether status.currentRevision has advanced since the StatefulSet was pinned.
+func pinIsStale(set *appsv1.StatefulSet) bool {
+	from := set.Annotations[pinnedFromAnnotation]
+	return from != "" && from != set.Status.CurrentRevision
 }
 
-func observed(s *appsv1.StatefulSet) bool { return s.Status.ObservedGeneration >= s.Generation }
+// isStatusCurrent reports whether the controller has observed the latest spec.
+func observed(set *appsv1.StatefulSet) bool { return set.Status.ObservedGeneration >= set.Generation }
 
-// strategyFor returns the spec fields and annotations that set OnDelete with a reason, or the partition if reason is
+// strategyPatch returns the spec fields and annotations that set OnDelete with a reason, or the partition if reason is
 // empty. It returns nil if there is nothing to write. newTemplate is true if the same write changes the template.
-func strategyFor(s *appsv1.StatefulSet, reason Override, newTemplate bool) (map[string]any, map[string]string) {
-	unmark := map[string]string{OverrideAnnotation: "", pinnedFromAnnotation: ""}
-	mark := map[string]string{OverrideAnnotation: string(reason), pinnedFromAnnotation: ""}
+func strategyFor(set *appsv1.StatefulSet, reason Override, newTemplate bool) (map[string]any, map[string]string) {
+	clearedAnnotations := map[string]string{OverrideAnnotation: "", pinnedFromAnnotation: ""}
+	newAnnotations := map[string]string{OverrideAnnotation: string(reason), pinnedFromAnnotation: ""}
 	if reason == OverridePinned {
-		mark[pinnedFromAnnotation] = s.Status.CurrentRevision
+		newAnnotations[pinnedFromAnnotation] = set.Status.CurrentRevision
 	}
-	current := override(s)
+	current := override(set)
 	staysPinned := current == OverridePinned && reason == current
-	hasPendingTemplate := newTemplate || s.Status.CurrentRevision != s.Status.UpdateRevision
+	hasPendingTemplate := newTemplate || set.Status.CurrentRevision != set.Status.UpdateRevision
 	switch {
-	case staysPinned && pinIsStale(s) && hasPendingTemplate:
-		return map[string]any{}, mark
-	case onDelete(s) && current == "" && !control.Disabled("respect-on-delete"), current == reason && paused(s):
-		if current == "" && s.Annotations[OverrideAnnotation] != "" {
-			return map[string]any{}, unmark
+	case staysPinned && pinIsStale(set) && hasPendingTemplate:
+		return map[string]any{}, newAnnotations
+	case onDelete(set) && current == "" && !control.Disabled("respect-on-delete"), current == reason && paused(set):
+		if current == "" && set.Annotations[OverrideAnnotation] != "" {
+			return map[string]any{}, clearedAnnotations
 		}
 		return nil, nil
 	case reason != "":
-		return map[string]any{"updateStrategy": map[string]any{"type": appsv1.OnDeleteStatefulSetStrategyType, "rollingUpdate": nil}}, mark
+		return map[string]any{"updateStrategy": map[string]any{"type": appsv1.OnDeleteStatefulSetStrategyType, "rollingUpdate": nil}}, newAnnotations
 	}
 	return map[string]any{"updateStrategy": map[string]any{
 		"type": appsv1.RollingUpdateStatefulSetStrategyType, "rollingUpdate": map[string]int{"partition": pausePartition},
-	}}, mark
+	}}, newAnnotations
 }
 
-// controllerLimit is how long the StatefulSet controller may take to observe a change.
+// controllerTimeout is how long the StatefulSet controller may take to observe a change.
 const controllerLimit = time.Minute
 
 // awaitObserved returns the StatefulSet once its status describes its spec.
 func (w *statefulSet) awaitObserved(ctx context.Context) (*appsv1.StatefulSet, error) {
 	backoff := retry.WithMaxDuration(controllerLimit, retry.NewConstant(50*time.Millisecond))
 	return retry.DoValue(ctx, backoff, func(ctx context.Context) (*appsv1.StatefulSet, error) {
-		s, err := w.Get(ctx)
-		if err != nil || observed(s) {
-			return s, err
+		set, err := w.Get(ctx)
+		if err != nil || observed(set) {
+			return set, err
 		}
 		return nil, retry.RetryableError(fault.New(fault.TimedOut,
-			"the controller of StatefulSet %s has not observed generation %d", w.name, s.Generation).
+			"the controller of StatefulSet %s has not observed generation %d", w.name, set.Generation).
 			Hint("check that kube-controller-manager is running"))
 	})
 }

@@ -12,22 +12,24 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// This file builds the patches of a pod template. They are untyped, so that they keep the fields of a newer API server.
+// This file builds the patches of a pod template. They use maps instead of the Kubernetes types, which would drop the
+// fields that a newer API server has and this client does not know.
 
-// templatePatch returns the patch that gives the current template a plan's image, halt height and volume; nil if that changes nothing.
-func templatePatch(s *appsv1.StatefulSet, p SetPlan) map[string]any {
-	node, pod := templateNode(s), map[string]any{}
-	spec := &s.Spec.Template.Spec
+// templatePatch returns the patch that applies an update's image, halt height and volume to the current template; nil
+// if that changes nothing.
+func templatePatch(set *appsv1.StatefulSet, plan SetPlan) map[string]any {
+	node, pod := templateNode(set), map[string]any{}
+	spec := &set.Spec.Template.Spec
 	for field, all := range map[string][]corev1.Container{"initContainers": spec.InitContainers, "containers": spec.Containers} {
 		var changed []map[string]any
 		for _, c := range all {
 			container := map[string]any{"name": c.Name}
 			// Other containers, such as one that prepares the volume, often run the same binary.
-			if p.Image != "" && p.Image != node.Image && c.Image == node.Image {
-				container["image"] = p.Image
+			if plan.Image != "" && plan.Image != node.Image && c.Image == node.Image {
+				container["image"] = plan.Image
 			}
-			if p.changesHaltHeight(node) && c.Name == node.Name {
-				container["env"] = haltPatch(node, p)
+			if plan.changesHaltHeight(node) && c.Name == node.Name {
+				container["env"] = haltPatch(node, plan)
 			}
 			if len(container) > 1 {
 				changed = append(changed, container)
@@ -35,8 +37,8 @@ func templatePatch(s *appsv1.StatefulSet, p SetPlan) map[string]any {
 			}
 		}
 	}
-	if p.Volume != nil {
-		pod["volumes"] = []*corev1.Volume{p.Volume}
+	if plan.Volume != nil {
+		pod["volumes"] = []*corev1.Volume{plan.Volume}
 	}
 	if len(pod) == 0 {
 		return nil
@@ -44,18 +46,19 @@ func templatePatch(s *appsv1.StatefulSet, p SetPlan) map[string]any {
 	return map[string]any{"spec": pod}
 }
 
-// baseTemplate returns the patch that replaces the template with a plan's base, image and halt height; nil without a base.
-func (w *statefulSet) baseTemplate(ctx context.Context, p SetPlan) (template map[string]any, _ error) {
-	if p.Base == "" {
+// baseTemplate returns the patch that replaces the whole template with that of the update's BaseRevision, changed to
+// the update's image and halt height. It returns nil if the update has no BaseRevision.
+func (w *statefulSet) baseTemplate(ctx context.Context, plan SetPlan) (template map[string]any, _ error) {
+	if plan.Base == "" {
 		return template, nil
 	}
-	raw, err := revisionPatch(ctx, w.clients, p.Base)
+	raw, err := revisionPatch(ctx, w.clients, plan.Base)
 	if err != nil {
 		return nil, err
 	}
 	var typed corev1.PodTemplateSpec
 	if err := errors.Join(json.Unmarshal(raw, &typed), utiljson.Unmarshal(raw, &template)); err != nil {
-		return nil, fault.New(fault.Config, "ControllerRevision %s contains an invalid pod template", p.Base).Wrap(err)
+		return nil, fault.New(fault.Config, "ControllerRevision %s contains an invalid pod template", plan.Base).Wrap(err)
 	}
 	node := nodeContainer(typed.Annotations, typed.Spec.Containers)
 	pod, _ := template["spec"].(map[string]any)
@@ -63,12 +66,12 @@ func (w *statefulSet) baseTemplate(ctx context.Context, p SetPlan) (template map
 		containers, _ := pod[field].([]any)
 		for _, item := range containers {
 			container, _ := item.(map[string]any)
-			if p.Image != "" && container["image"] == node.Image {
-				container["image"] = p.Image
+			if plan.Image != "" && container["image"] == node.Image {
+				container["image"] = plan.Image
 			}
-			if p.changesHaltHeight(node) && container["name"] == node.Name {
+			if plan.changesHaltHeight(node) && container["name"] == node.Name {
 				env, _ := container["env"].([]any)
-				container["env"] = withHaltHeight(env, node, p)
+				container["env"] = withHaltHeight(env, node, plan)
 			}
 		}
 	}

@@ -20,15 +20,15 @@ func Repository(image string) string {
 	return image
 }
 
-// UnmanagedPods returns the names of the namespace's running pods that have a node's image, in any version, and that
-// the network does not describe.
-func UnmanagedPods(ctx context.Context, c *kube.Clients, u *Units) (names []string, _ error) {
+// UnmanagedPods returns the names of the namespace's running pods that use the same image repository as a chain node,
+// but that the ValidatorNetwork does not describe.
+func UnmanagedPods(ctx context.Context, clients *kube.Clients, states *Units) (names []string, _ error) {
 	repositories, managed := map[string]bool{}, map[string]bool{}
-	for _, p := range u.Pods() {
+	for _, p := range states.Pods() {
 		repositories[Repository(NodeContainer(p).Image)], managed[p.Name] = true, true
 	}
-	for _, cluster := range u.Order.Clusters() {
-		err := eachPod(ctx, c.In(cluster), "", func(p *corev1.Pod) {
+	for _, cluster := range states.Order.Clusters() {
+		err := eachPod(ctx, clients.In(cluster), "", func(p *corev1.Pod) {
 			if repositories[Repository(NodeContainer(p).Image)] && !managed[p.Name] && keepsRunning(p) {
 				names = append(names, p.Name)
 			}
@@ -41,8 +41,9 @@ func UnmanagedPods(ctx context.Context, c *kube.Clients, u *Units) (names []stri
 	return names, nil
 }
 
-// keepsRunning is false for a pod that only does a task with an image, such as its pull or its trial before an upgrade.
-func keepsRunning(p *corev1.Pod) bool {
-	task := func(o metav1.OwnerReference) bool { return o.Kind == "Job" || o.Kind == "Workflow" || o.Kind == "Pod" }
-	return p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil && !slices.ContainsFunc(p.OwnerReferences, task)
+// isLongRunning reports whether a pod is running, and is not a short task. Such tasks are the pods of Jobs and
+// Workflows, and the pods that pull or test an image before an upgrade.
+func keepsRunning(pod *corev1.Pod) bool {
+	isTaskOwner := func(o metav1.OwnerReference) bool { return o.Kind == "Job" || o.Kind == "Workflow" || o.Kind == "Pod" }
+	return pod.Status.Phase == corev1.PodRunning && pod.DeletionTimestamp == nil && !slices.ContainsFunc(pod.OwnerReferences, isTaskOwner)
 }

@@ -15,9 +15,9 @@ import (
 // StatefulSetOf returns the StatefulSet that runs a node. For a Deployment or a Kubernetes operator's pod, it returns a
 // view: an in-memory StatefulSet with that object's metadata, replicas and pod template. A view must not be written to
 // the API server.
-func StatefulSetOf(ctx context.Context, c *kube.Clients, o roster.Order, ordinal int) (*appsv1.StatefulSet, error) {
-	c = c.In(o.Cluster(ordinal))
-	switch w := o.Workload(ordinal); w.Kind {
+func StatefulSetOf(ctx context.Context, c *kube.Clients, order roster.Order, ordinal int) (*appsv1.StatefulSet, error) {
+	c = c.In(order.Cluster(ordinal))
+	switch w := order.Workload(ordinal); w.Kind {
 	case roster.Deployment:
 		d, err := deployment{clients: c, name: w.Name}.get(ctx)
 		if err != nil {
@@ -35,9 +35,9 @@ func StatefulSetOf(ctx context.Context, c *kube.Clients, o roster.Order, ordinal
 	}
 }
 
-// Of names the object behind a result of StatefulSetOf.
-func Of(s *appsv1.StatefulSet) roster.Workload {
-	return roster.Workload{Kind: cmp.Or(roster.Kind(s.Kind), roster.StatefulSet), Name: s.Name}
+// SourceWorkload returns the kind and the name of the real object from which StatefulSetOf has built its result.
+func Of(set *appsv1.StatefulSet) roster.Workload {
+	return roster.Workload{Kind: cmp.Or(roster.Kind(set.Kind), roster.StatefulSet), Name: set.Name}
 }
 
 func newView(kind roster.Kind, meta metav1.ObjectMeta, template corev1.PodTemplateSpec) *appsv1.StatefulSet {
@@ -46,18 +46,18 @@ func newView(kind roster.Kind, meta metav1.ObjectMeta, template corev1.PodTempla
 	}
 }
 
-// viewOf presents a Deployment as a StatefulSet with a paused rollout. The update revision includes the change in
-// StagedAnnotation, and the current revision is the Deployment's actual template.
-func viewOf(d *appsv1.Deployment) *appsv1.StatefulSet {
-	change, template := stagedOn(d)
-	s := newView(roster.Deployment, d.ObjectMeta, template)
-	s.Spec.Replicas, s.Spec.Selector = d.Spec.Replicas, d.Spec.Selector
-	s.Spec.MinReadySeconds, s.Spec.RevisionHistoryLimit = d.Spec.MinReadySeconds, d.Spec.RevisionHistoryLimit
+// deploymentAsStatefulSet presents a Deployment as a StatefulSet with a paused rollout. The update revision includes
+// the change in StagedAnnotation, and the current revision is the Deployment's actual template.
+func viewOf(object *appsv1.Deployment) *appsv1.StatefulSet {
+	change, template := stagedOn(object)
+	s := newView(roster.Deployment, object.ObjectMeta, template)
+	s.Spec.Replicas, s.Spec.Selector = object.Spec.Replicas, object.Spec.Selector
+	s.Spec.MinReadySeconds, s.Spec.RevisionHistoryLimit = object.Spec.MinReadySeconds, object.Spec.RevisionHistoryLimit
 	s.Spec.PodManagementPolicy = appsv1.ParallelPodManagement
 	s.Spec.UpdateStrategy.RollingUpdate = &appsv1.RollingUpdateStatefulSetStrategy{Partition: new(int32(pausePartition))}
-	revision := revisionOf(d.Name, template)
+	revision := revisionOf(object.Name, template)
 	s.Status = appsv1.StatefulSetStatus{
-		ObservedGeneration: d.Generation, CurrentRevision: cmp.Or(change.From, revision), UpdateRevision: revision,
+		ObservedGeneration: object.Generation, CurrentRevision: cmp.Or(change.From, revision), UpdateRevision: revision,
 	}
 	return s
 }

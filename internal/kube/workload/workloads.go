@@ -1,9 +1,10 @@
-// Package workload reads, scales and updates the StatefulSets and Deployments that run the nodes. Callers
-// see a Deployment as a paused StatefulSet of one pod. It only restarts an operator's pod, and only reads any other.
+// Package workload reads, scales and updates the StatefulSets and Deployments that run a network's chain nodes. Callers
+// see a Deployment as a StatefulSet with one pod and a paused rollout. A pod that a Kubernetes operator owns can be
+// restarted, but not changed. Any other pod is only read.
 //
-// Every change carries the run's fencing token, applies only to the resource version that was
-// read, and is refused if a run with a higher token has changed the workload. The package
-// does not decide whether a change is safe for consensus.
+// Every change carries the run's fencing token, a number that rises with each acquisition of the network's lock. A
+// change applies only to the resource version that was read, and is refused if a run with a higher token has changed
+// the workload. The package does not decide whether a change is safe for consensus.
 package workload
 
 import (
@@ -28,49 +29,53 @@ import (
 // Workloads manages the Kubernetes workloads that run one network's nodes. A node is identified by its ordinal, which
 // is its index in the network.
 type Workloads interface {
-	// Order returns the mapping between ordinals, validator names and workloads.
+	// Layout returns the mapping between ordinals, validator names and workloads.
 	Order(ctx context.Context) (roster.Order, error)
-	// List returns the current state of all nodes. A pod's node container has the image of its revision, even if
-	// admission has rewritten that image. List fails with ErrUnknown if a validator's cluster cannot be read.
+	// List returns the current state of all nodes. In the returned pods, the chain node's container has the image of
+	// the pod's revision, even if admission has rewritten that image. List fails with ErrClusterUnreadable if a
+	// validator's cluster cannot be read.
 	List(ctx context.Context) (*Units, error)
-	// Run scales the workloads so that exactly the pods of Units.After(wanted) run. It reports whether it changed
-	// anything.
-	Run(ctx context.Context, wanted roster.Ordinals, c Change) (changed bool, err error)
-	// MayRun checks by a server-side dry run that RBAC and admission control would allow Run.
-	MayRun(ctx context.Context, wanted roster.Ordinals) error
-	// Apply changes pod templates and update strategies, with one write for each StatefulSet. Of several plans
-	// for one StatefulSet, the first counts. It returns each template's revision, by the node of its plan.
-	Apply(ctx context.Context, plans []SetPlan, c Change) (templates map[int]string, err error)
-	// Recreate replaces pods so that their successors get the given revisions, which their units
-	// must be able to create. The caller verifies the result: another writer may interfere.
+	// ScaleTo scales the workloads so that exactly the pods of NodeStates.ValidatorsAfterScaling(desired) run. It
+	// reports whether it changed anything.
+	Run(ctx context.Context, desired roster.Ordinals, c Change) (changed bool, err error)
+	// DryRunScale checks by a server-side dry run that RBAC and admission control would allow ScaleTo.
+	MayRun(ctx context.Context, desired roster.Ordinals) error
+	// Apply changes pod templates and update strategies, with one write for each StatefulSet. If several updates are
+	// for the same StatefulSet, only the first is applied. It returns each template's new revision, by the Ordinal of
+	// its update.
+	Apply(ctx context.Context, updates []SetPlan, c Change) (revisions map[int]string, err error)
+	// Recreate replaces pods so that the new pods get the given revisions. NodeState.CanCreateRevision must be true for
+	// each revision. The caller verifies the result, because another writer may interfere.
 	Recreate(ctx context.Context, pods []Replacement, c Change) error
-	// Image returns the image of the node container in a validator's pod template.
+	// TemplateImage returns the image of the node container in a validator's pod template.
 	Image(ctx context.Context, ordinal int) (string, error)
 	// SetRunning starts or stops the pod of a node that has a StatefulSet or a Deployment of its own,
 	// whichever tool manages that workload.
 	SetRunning(ctx context.Context, ordinal int, running bool, c Change) error
-	// MayRestart asks the API server whether it would let this run restart a pod.
+	// DryRunRestart asks the API server whether it would let this run restart a pod.
 	MayRestart(ctx context.Context, p *corev1.Pod) error
-	// Changes returns a channel that signals pod changes until ctx ends. Use it only to poll earlier: a watch may end
+	// WatchPods returns a channel that signals pod changes until ctx ends. Use it only to poll earlier: a watch may end
 	// or hang, and changes between two watches are missed.
 	Changes(ctx context.Context) <-chan struct{}
 }
 
-// Change authorizes a write to a workload on behalf of the run that holds the network's lock.
+// WriteAuth authorizes a write to a workload on behalf of the run that holds the network's lock.
 type Change struct {
 	// Token is the lock's fencing token.
 	Token int64
-	// Check is called right before each write, and fails if the run has lost the lock.
+	// CheckLock is called right before each write, and fails if the run has lost the lock.
 	Check func(context.Context) error
 	// Network is the name of the run's ValidatorNetwork; see NetworkAnnotation.
 	Network string
-	// CopyImage is the Units.CopyImage that the caller of Run has checked; empty to copy any image.
+	// CopySourceImage is the NodeStates.CopySourceImage that the caller of ScaleTo has checked. ScaleTo creates no
+	// StatefulSet if that image has changed since. An empty value accepts any image.
 	CopyImage string
 
-	holdGitOps bool // a GitOps tool must not restore the replicas
+	holdGitOps bool // while the workload is stopped, a GitOpsState tool must not restore its replicas
 }
 
-// before returns a copy whose Check also fails with ErrLate after a deadline. A zero deadline never expires.
+// withDeadline returns a copy whose CheckLock also fails with ErrChecksExpired after a deadline. consequence is the
+// text of that error. A zero deadline never expires.
 func (c Change) before(deadline time.Time, consequence string) Change {
 	check := c.Check
 	c.Check = func(ctx context.Context) error {
@@ -83,172 +88,181 @@ func (c Change) before(deadline time.Time, consequence string) Change {
 }
 
 // New returns the workloads of a network.
-func New(c *kube.Clients, n *v1alpha1.ValidatorNetwork) Workloads { return NewTolerating(c, n, nil) }
-
-// NewPartial is New for a caller that handles Unit.Unknown: List does not fail for a member cluster
-// that cannot be read.
-func NewPartial(c *kube.Clients, n *v1alpha1.ValidatorNetwork) Workloads {
-	return NewTolerating(c, n, func(int) bool { return true })
+func New(clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork) Workloads {
+	return NewTolerating(clients, vnet, nil)
 }
 
-// NewTolerating is NewPartial for the nodes that tolerates accepts, and New for all others.
-func NewTolerating(c *kube.Clients, n *v1alpha1.ValidatorNetwork, tolerates func(ordinal int) bool) Workloads {
-	o := roster.OrderOf(n)
-	if o.Named() {
-		joined := slices.ContainsFunc(n.Status.Roster, func(e v1alpha1.RosterEntry) bool { return e.JoinedHeight > 0 })
+// NewAllowingUnreadable is like New, but List does not fail for a cluster that cannot be read. It sets
+// NodeState.ClusterErr instead, which the caller must handle.
+func NewPartial(clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork) Workloads {
+	return NewTolerating(clients, vnet, func(int) bool { return true })
+}
+
+// NewAllowingUnreadableFor is like NewAllowingUnreadable, but only for the nodes for which mayBeUnreadable returns true.
+func NewTolerating(c *kube.Clients, vnet *v1alpha1.ValidatorNetwork, mayBeUnreadable func(ordinal int) bool) Workloads {
+	order := roster.OrderOf(vnet)
+	if order.Named() {
+		anyJoined := slices.ContainsFunc(vnet.Status.Roster, func(e v1alpha1.RosterEntry) bool { return e.JoinedHeight > 0 })
 		return &namedWorkloads{
-			clients: c, sets: sets{c, o, tolerates, &sync.Map{}}, template: n.Spec.Workload.Template,
-			secret: n.Spec.Keys.Secret, replicated: n.Spec.Clusters != nil && joined,
+			clients: c, sets: sets{c, order, mayBeUnreadable, &sync.Map{}}, template: vnet.Spec.Workload.Template,
+			secret: vnet.Spec.Keys.Secret, replicated: vnet.Spec.Clusters != nil && anyJoined,
 		}
 	}
-	w := NewSingle(c, o)
-	w.tolerates = tolerates
-	return w
+	single := NewSingle(c, order)
+	single.tolerates = mayBeUnreadable
+	return single
 }
 
 // NewSingle returns the workloads of a network with one StatefulSet.
-func NewSingle(c *kube.Clients, o roster.Order) *Single {
-	return &Single{statefulSet: statefulSet{c.In(o.Cluster(0)), o.Pattern()}, sets: sets{client: c, order: o, templates: &sync.Map{}}}
+func NewSingle(clients *kube.Clients, o roster.Order) *Single {
+	return &Single{statefulSet: statefulSet{clients.In(o.Cluster(0)), o.Pattern()}, sets: sets{client: clients, order: o, templates: &sync.Map{}}}
 }
 
-// Unit is the state of one chain node's pod and workload.
+// NodeState is the state of one chain node's pod and workload.
 type Unit struct {
-	// Cluster is the member that runs it; empty unless the network assigns clusters.
+	// Cluster is the Kubernetes cluster that runs the node; empty if the network runs in a single cluster.
 	Cluster string
-	// Unknown is the error if that cluster could not be read. A pod may then run although Pod is nil.
+	// ClusterErr is the error if that cluster could not be read. A pod may then run although Pod is nil.
 	Unknown error
 
 	Asked bool        // the workload's spec calls for this pod
 	Pod   *corev1.Pod // nil if there is none; may be terminating
 	Old   bool        // the pod's revision is not the latest template
 	Lacks string      // why no pod can exist until a user acts; empty otherwise
-	// Revision is the pod's revision, and Template is the revision of the workload's pod template. Next is the revision
-	// that the pod would get if it were recreated now.
+	// PodRevision is the pod's revision, and TemplateRevision is the revision of the workload's pod template.
+	// NextPodRevision is the revision that the pod would get if it were recreated now.
 	Revision, Template, Next string
-	// Current is the StatefulSet's status.currentRevision. It is empty if the StatefulSet's owner has chosen OnDelete.
+	// CurrentRevision is the StatefulSet's status.currentRevision. It is empty if the StatefulSet's owner has chosen
+	// OnDelete.
 	Current string
-	// Image of the node container in the pod template; empty unless the node is roster.Order.Editable.
+	// TemplateImage is the image of the chain node's container in the pod template. It is empty if the node has no
+	// workload that Rollcall can edit.
 	Image string
-	// Images are those of all containers in the pod template.
+	// TemplateImages are the images of all containers in the pod template.
 	Images []string
-	// Unobserved is true while the revisions describe an earlier spec of the StatefulSet, or while
+	// HasUnobservedChange is true while the revisions describe an earlier spec of the StatefulSet, or while
 	// a Deployment's controller has yet to stop a replaced pod.
 	Unobserved bool
-	// Paused is true if a change of the pod template restarts no pod.
+	// IsRolloutPaused is true if a change of the pod template restarts no pod.
 	Paused bool
-	// Override is why Rollcall has set OnDelete. Unpinnable is true once the rollout that needed a Pin is complete.
+	// OnDeleteReason is why Rollcall has set the OnDelete strategy; empty if it has not. CanUnpin is true if that
+	// reason is OnDeleteForPin, and all pods have been updated since.
 	Override   Override
 	Unpinnable bool
-	// Switches is true when cosmovisor changes the binary at an upgrade.
+	// RunsCosmovisor is true if Cosmovisor changes the binary at an upgrade.
 	Switches bool
 	// SuggestsCosmovisor is true when only DAEMON_NAME indicates Cosmovisor.
 	SuggestsCosmovisor bool
 	// HaltHeight is the halt height that Rollcall has set in the pod template, or 0.
 	HaltHeight int64
-	// HaltVariable is the result of HaltVariable for the pod template.
+	// HaltVariable is the chain binary's environment variable through which Rollcall has set HaltHeight, if any.
 	HaltVariable string
-	// Obstacle is why the workload would not replace its pod with exactly one successor; nil if it would.
+	// RestartBlocker is why a restart is unsafe: the workload would not replace its pod with exactly one new pod. It is
+	// nil if the workload would.
 	Obstacle *fault.Error
 
 	SetSettings
 }
 
-// CanCreate reports whether Recreate can give the pod a revision.
+// CanCreateRevision reports whether Workloads.Recreate can give the node's next pod a revision.
 func (u Unit) CanCreate(revision string) bool { return revision == u.Template || revision == u.Current }
 
-// OverrideEnded reports whether the OnDelete that Rollcall has set is no longer needed.
+// IsOnDeleteObsolete reports whether the OnDelete that Rollcall has set is no longer needed.
 func (u Unit) OverrideEnded() bool { return u.Override == OverrideRestart || u.Unpinnable }
 
-// unitOf is the unit at an index of a StatefulSet, counted from its first ordinal.
-func unitOf(o roster.Order, s *appsv1.StatefulSet, index int) Unit {
-	node := templateNode(s)
-	u := Unit{
-		Asked: index < Replicas(s), Template: s.Status.UpdateRevision, Next: nextRevision(s, index), Image: node.Image,
-		Unobserved: !observed(s), Paused: paused(s), Override: override(s), Switches: runsCosmovisor(o, node),
+// nodeStateOf returns the state, without the pod, of the replica at an index of a StatefulSet. The index counts from the
+// first ordinal.
+func unitOf(order roster.Order, set *appsv1.StatefulSet, index int) Unit {
+	node := templateNode(set)
+	state := Unit{
+		Asked: index < Replicas(set), Template: set.Status.UpdateRevision, Next: nextRevision(set, index), Image: node.Image,
+		Unobserved: !observed(set), Paused: paused(set), Override: override(set), Switches: runsCosmovisor(order, node),
 		HaltHeight: HaltHeight(node), HaltVariable: HaltVariable(node),
-		Images: Images(&s.Spec.Template.Spec), SetSettings: settingsOf(s), SuggestsCosmovisor: suggestsCosmovisor(o, node),
+		Images: Images(&set.Spec.Template.Spec), SetSettings: settingsOf(set), SuggestsCosmovisor: suggestsCosmovisor(order, node),
 	}
-	u.Unpinnable = u.Override == OverridePinned && (rolledOut(s) || rolledOutSincePin(s))
-	if !onDelete(s) || u.Override != "" {
-		u.Current = s.Status.CurrentRevision
+	state.Unpinnable = state.Override == OverridePinned && (rolledOut(set) || rolledOutSincePin(set))
+	if !onDelete(set) || state.Override != "" {
+		state.Current = set.Status.CurrentRevision
 	}
-	return u
+	return state
 }
 
-// Units is a snapshot of the pods and workloads of a network's nodes.
+// NodeStates is a snapshot of the pods and workloads of a network's nodes.
 type Units struct {
+	// Layout maps the nodes' ordinals to their names and workloads.
 	Order roster.Order
-	// Set is the StatefulSet that runs all validators. It is nil if they have separate workloads.
+	// SharedStatefulSet is the StatefulSet that runs all validators. It is nil if they have separate workloads.
 	Set  *appsv1.StatefulSet
-	Each map[int]Unit // by ordinal; includes followers and the additional nodes of validators
-	// CopyImage is the node image in the StatefulSet that spec.workload.template names; empty without one.
+	Each map[int]Unit // includes non-validator nodes, and the additional nodes that share a validator's remote signer
+	// CopySourceImage is the node image in the StatefulSet that spec.workload.template names; empty without one.
 	CopyImage string
-	// foreign is true if another tool starts and stops the pods.
+	// scaledExternally is true if another tool starts and stops the pods.
 	foreign bool
 }
 
-// Asked returns the validators whose workloads call for a pod.
-func (u *Units) Asked() (w roster.Ordinals) {
-	for _, o := range slices.Sorted(maps.Keys(u.Each)) {
-		if u.Each[o].Asked && !roster.IsFurther(o) {
-			w = append(w, o)
+// ExpectedValidators returns the validators whose workloads call for a pod.
+func (u *Units) Asked() (validators roster.Ordinals) {
+	for _, ordinal := range slices.Sorted(maps.Keys(u.Each)) {
+		if u.Each[ordinal].Asked && !roster.IsFurther(ordinal) {
+			validators = append(validators, ordinal)
 		}
 	}
-	return w
+	return validators
 }
 
-// After returns the validators that have a pod after scaling to the desired validators w. A shared StatefulSet cannot
-// skip an ordinal, so a retired validator below a desired one keeps running without a stake.
-func (u *Units) After(w roster.Ordinals) (after roster.Ordinals) {
+// ValidatorsAfterScaling returns the validators that have a pod after scaling to the desired validators. A shared
+// StatefulSet cannot skip an ordinal, so the result may be larger: for the desired validators 0 and 2, validator 1
+// keeps running without a stake.
+func (u *Units) After(desired roster.Ordinals) (running roster.Ordinals) {
 	switch {
 	case u.foreign:
 		return u.Asked()
 	case u.Set == nil:
-		return w
+		return desired
 	}
-	for o := u.Order.Start(); len(w) > 0 && o <= w[len(w)-1]; o++ {
-		after = append(after, o)
+	for ordinal := u.Order.Start(); len(desired) > 0 && ordinal <= desired[len(desired)-1]; ordinal++ {
+		running = append(running, ordinal)
 	}
-	return after
+	return running
 }
 
 // setPod records a node's pod.
-func (u *Units) setPod(ordinal int, p *corev1.Pod) {
-	unit := u.Each[ordinal]
-	unit.Pod, unit.Revision = p, Revision(p)
-	unit.Old = unit.Template != "" && unit.Revision != unit.Template
-	u.Each[ordinal] = unit
+func (u *Units) setPod(ordinal int, pod *corev1.Pod) {
+	state := u.Each[ordinal]
+	state.Pod, state.Revision = pod, Revision(pod)
+	state.Old = state.Template != "" && state.Revision != state.Template
+	u.Each[ordinal] = state
 }
 
-// Unobserved reports whether the controller has yet to observe a StatefulSet's spec. The
-// revisions of its units are unknown until then.
+// HasUnobservedChange reports whether the controller has yet to observe the spec of any StatefulSet. The revisions of
+// its nodes are unknown until then.
 func (u *Units) Unobserved() bool {
-	for _, unit := range u.Each {
-		if unit.Unobserved {
+	for _, state := range u.Each {
+		if state.Unobserved {
 			return true
 		}
 	}
 	return false
 }
 
-// Templates returns a hash of the validators' template revisions, to detect a change of any of them.
-func (u *Units) Templates(w roster.Ordinals) string {
-	h := fnv.New64a()
-	for _, o := range w {
-		fmt.Fprintln(h, u.Each[o].Template)
+// TemplatesHash returns a hash of the validators' template revisions, to detect a change of any of them.
+func (u *Units) Templates(validators roster.Ordinals) string {
+	hash := fnv.New64a()
+	for _, ordinal := range validators {
+		fmt.Fprintln(hash, u.Each[ordinal].Template)
 	}
-	return strconv.FormatUint(h.Sum64(), 36)
+	return strconv.FormatUint(hash.Sum64(), 36)
 }
 
-// Foreign reports whether another tool starts and stops the pods.
+// IsScaledExternally reports whether another tool starts and stops the pods.
 func (u *Units) Foreign() bool { return u.foreign }
 
 // Pods returns the pods by ordinal, including terminating pods.
 func (u *Units) Pods() map[int]*corev1.Pod {
 	pods := map[int]*corev1.Pod{}
-	for o, unit := range u.Each {
-		if unit.Pod != nil {
-			pods[o] = unit.Pod
+	for ordinal, state := range u.Each {
+		if state.Pod != nil {
+			pods[ordinal] = state.Pod
 		}
 	}
 	return pods

@@ -16,42 +16,44 @@ import (
 // wrongly listed as a follower.
 const FollowerDown Kind = v1alpha1.ReasonFollowerDown
 
-// followers reports the followers that need a user. They block no repair.
+// reportFollowers reports the followers that need a user. They block no repair.
 func (f *finder) followers() {
-	for _, v := range f.c.Followers() {
-		h := f.c.Finding(f.n, v)
-		found := "does not follow the chain: " + h.Message
-		switch misfit, _ := f.c.Misfit(v); {
+	for _, follower := range f.c.Followers() {
+		finding := f.c.Finding(f.n, follower)
+		observation := "does not follow the chain: " + finding.Message
+		switch misfit, _ := f.c.Misfit(follower); {
 		case misfit != "":
-			f.report(FollowerDown, h.Node, "is no follower of this chain: "+h.Message, h)
-		case h.State != census.Down:
-		case f.followerWaits(v) != "":
-			f.add(FollowerDown, h.Node, found, remedy.Text(f.followerWaits(v)))
+			f.report(FollowerDown, finding.Node, "is no follower of this chain: "+finding.Message, finding)
+		case finding.State != census.Down:
+		case f.followerWaits(follower) != "":
+			f.add(FollowerDown, finding.Node, observation, remedy.Text(f.followerWaits(follower)))
 		default:
-			f.report(FollowerDown, h.Node, found, h)
+			f.report(FollowerDown, finding.Node, observation, finding)
 		}
 	}
 }
 
-// followerWaits returns why a follower that is down needs no user yet; otherwise it is empty.
-func (f *finder) followerWaits(v census.Validator) string {
-	switch t := network.Transition(f.n, v.Ordinal); {
-	case t != nil:
-		return "none: its " + transition.Of(t).Noun + " is unfinished"
-	case f.unknown(v.Ordinal):
-		return "deferred while " + f.c.Units.Each[v.Ordinal].Lacks
-	case v.Node != nil && v.Node.CatchingUp &&
-		v.Node.Peers > 0 && v.Divergence == "":
+// followerWaitReason returns why a follower that is down needs no user yet; otherwise it is empty.
+func (f *finder) followerWaits(follower census.Validator) string {
+	switch pending := network.Transition(f.n, follower.Ordinal); {
+	case pending != nil:
+		return "none: its " + transition.Of(pending).Noun + " is unfinished"
+	case f.unknown(follower.Ordinal):
+		return "deferred while " + f.c.Units.Each[follower.Ordinal].Lacks
+	case follower.Node != nil && follower.Node.CatchingUp &&
+		follower.Node.Peers > 0 && follower.Divergence == "":
 		return "none: its node is catching up"
 	}
 	return ""
 }
 
-// nextToRoll returns the nodes whose pending pod templates are deployed next: the validators if any is outdated,
-// and otherwise the healthy followers.
+// nextToRoll returns the nodes whose pending pod templates are deployed next: the validators if any of them is
+// outdated, and otherwise the healthy followers.
 func (f *finder) nextToRoll() roster.Ordinals {
-	if covered := plan.Covered(f.n, f.c, f.wanted); slices.ContainsFunc(covered, func(o int) bool { return f.c.Units.Each[o].Old }) {
-		return covered
+	if validators := plan.Covered(f.n, f.c, f.wanted); slices.ContainsFunc(validators,
+		func(ordinal int) bool { return f.c.Units.Each[ordinal].Old }) {
+		return validators
 	}
-	return slices.DeleteFunc(plan.RunningFollowers(f.c.Units), func(o int) bool { return f.c.Health(*f.c.Get(o)).State != census.Healthy })
+	return slices.DeleteFunc(plan.RunningFollowers(f.c.Units),
+		func(ordinal int) bool { return f.c.Health(*f.c.Get(ordinal)).State != census.Healthy })
 }

@@ -12,20 +12,24 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// work identifies a repair by a digest of the inputs that could change its result, so that repeated attempts can
+// Rollcall stops retrying a repair that has failed twice with the same inputs. This file defines those inputs, and
+// hashes them.
+
+// identifyWork identifies a repair by a digest of the inputs that could change its result, so that repeated attempts can
 // be counted. It omits what changes with every run or block, such as pod UIDs and the height of a running chain.
-func (f *finder) work(r *Repair) network.Work {
+func (f *finder) work(repair *Repair) network.Work {
 	if f.inputs == nil {
 		f.inputs = f.digestFacts()
 	}
-	sum := sha256.Sum256(fmt.Appendf(nil, "%x %d %t", f.inputs, r.Wanted, r.Resume))
-	return network.Work{Operation: r.Operation, Validators: r.Wanted, Inputs: fmt.Sprintf("%x", sum[:8])}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%x %d %t", f.inputs, repair.Wanted, repair.Resume))
+	return network.Work{Operation: repair.Operation, Validators: repair.Wanted, Inputs: fmt.Sprintf("%x", sum[:8])}
 }
 
+// digestFacts hashes the spec, and the state of the chain and of each node.
 func (f *finder) digestFacts() []byte {
 	digest := sha256.New()
-	// Hash the spec instead of using the generation, which differs between clusters and rises with each scaling
-	// run.
+	// Hash the spec instead of using metadata.generation, which differs between the copies of a network in several
+	// clusters. Omit spec.token, which every scaling run changes.
 	spec := f.n.Spec
 	spec.Token = 0
 	encoded, _ := json.Marshal(spec) // cannot fail: the spec was decoded from JSON
@@ -33,26 +37,28 @@ func (f *finder) digestFacts() []byte {
 	if f.halted() {
 		fmt.Fprintln(digest, "halted", f.c.Height)
 	}
-	if units := f.units(); units != nil {
-		for _, o := range slices.Sorted(maps.Keys(units.Each)) {
-			f.describeNode(digest, o, units.Each[o])
+	if states := f.units(); states != nil {
+		for _, ordinal := range slices.Sorted(maps.Keys(states.Each)) {
+			f.describeNode(digest, ordinal, states.Each[ordinal])
 		}
 	}
 	return digest.Sum(nil)
 }
 
-func (f *finder) describeNode(w io.Writer, ordinal int, unit workload.Unit) {
-	fmt.Fprintln(w, ordinal, unit.Asked, unit.Unknown == nil, unit.Pod != nil, workload.Ready(unit.Pod), unit.Revision, unit.Template)
-	if e := network.Entry(f.n, ordinal); e != nil {
-		fmt.Fprintln(w, e.KeyMismatch)
+// describeNode writes the state of one node into the digest.
+func (f *finder) describeNode(w io.Writer, ordinal int, state workload.Unit) {
+	fmt.Fprintln(w, ordinal, state.Asked, state.Unknown == nil, state.Pod != nil, workload.Ready(state.Pod), state.Revision, state.Template)
+	if entry := network.Entry(f.n, ordinal); entry != nil {
+		fmt.Fprintln(w, entry.KeyMismatch)
 	}
-	if t := network.Transition(f.n, ordinal); t != nil {
-		fmt.Fprintln(w, t.Kind, t.ToRevision, t.Stalled == "")
+	if pending := network.Transition(f.n, ordinal); pending != nil {
+		fmt.Fprintln(w, pending.Kind, pending.ToRevision, pending.Stalled == "")
 	}
 	if f.c == nil {
 		return
 	}
-	if v := f.c.Get(ordinal); v != nil {
-		fmt.Fprintln(w, v.Identity.Address, v.Identity.Operator, v.Record.Status, v.Member != nil, f.c.Alive(v.Identity.Address), v.KeySupplied)
+	if validator := f.c.Get(ordinal); validator != nil {
+		fmt.Fprintln(w, validator.Identity.Address, validator.Identity.Operator, validator.Record.Status, validator.Member != nil,
+			f.c.Alive(validator.Identity.Address), validator.KeySupplied)
 	}
 }

@@ -2,9 +2,12 @@ package drift
 
 import "github.com/rollcall-dev/rollcall/internal/census"
 
-// KeyMismatch is the kind for a validator whose Secret does not hold its staked key.
+// KeyMismatch is the kind of drift in which a validator's Secret does not hold the consensus key that is staked on the
+// chain.
 const KeyMismatch = Kind(census.ReasonKeyMismatch)
 
+// reportKeyMismatches reports those validators. Their nodes still sign with the loaded key, but would lose it at a
+// restart.
 func (f *finder) keys() {
 	for _, finding := range f.c.KeyFindings(f.n) {
 		f.report(KeyMismatch, finding.Node, "cannot be restarted: "+finding.Message, finding)

@@ -18,50 +18,55 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
+// This file finds the work that a user has requested and that is not finished: upgrades, and interrupted restarts or
+// key changes. Reconcile continues such work under every drift policy.
+
 // Upgrades is the state of the chain's upgrades.
 type Upgrades struct {
-	// Planned names the chain's next upgrade, at Height; empty if there is none. Due is true when a
-	// run must start for it now.
+	// PlannedName names the chain's next upgrade, at Height; empty if there is none. IsDue is true if a run must start
+	// for that upgrade now.
 	Planned string
 	Height  int64
 	Due     bool
-	// Below is true if no census could be taken, and the nodes that respond are still below Height.
+	// NodesBelowHeight is true if the chain's state could not be read, and the nodes that respond are still below
+	// Height.
 	Below bool
-	// Started names an incomplete upgrade, and Remaining describes what is left to do. Actionable is true if a run
-	// can make progress on it.
+	// StartedName names an incomplete upgrade, and RemainingWork describes what is left to do. CanProgress is true if a
+	// run can make progress on that upgrade.
 	Started, Remaining string
 	Actionable         bool
 	// HaltRefusal is why the next halt height of spec.upgrades must not be set; empty if it may.
 	HaltRefusal remedy.Advice
-	// Hold explains why a pending pod template may be meant for an upgrade that the chain has not planned yet. It
-	// is empty otherwise.
+	// TemplateDeferReason explains why a pending pod template is not deployed: it may be meant for an upgrade that the
+	// chain has not planned yet. It is empty otherwise.
 	Hold string
-	// Trying is the image of an entry of spec.upgrades whose advance test has no result yet.
+	// ImageUnderTest is the image of an entry of spec.upgrades that is being tested in advance, and has no result yet.
 	Trying string
 }
 
-// accepted reports the unfinished work that a user has requested, and returns the repair that continues it. Such
-// work is finished under every drift policy.
+// reportRequestedWork reports the unfinished work that a user has requested, and returns the repair that continues it,
+// or nil.
 func (f *finder) accepted() (next *Repair) {
-	u, next := f.o.Upgrades, f.transitions()
+	upgrades, next := f.o.Upgrades, f.transitions()
 	roll, upgrade := f.resume(operation.Roll), f.resume(operation.Upgrade)
 	mayRoll := next == nil && f.awaitedCluster() == ""
-	if u.Remaining != "" {
-		answer := remedy.Text("not repaired: check that node and its pod template")
-		if u.Actionable && f.defers(upgrade) {
-			answer, u.Actionable = deferralNote, false
-		} else if u.Actionable {
-			answer = remedy.Text("repair: complete the upgrade")
+	if upgrades.Remaining != "" {
+		action := remedy.Text("not repaired: check that node and its pod template")
+		if upgrades.Actionable && f.defers(upgrade) {
+			action, upgrades.Actionable = deferralNote, false
+		} else if upgrades.Actionable {
+			action = remedy.Text("repair: complete the upgrade")
 		}
-		f.add(UpgradeIncomplete, u.Started, "is incomplete: "+u.Remaining, answer)
+		f.add(UpgradeIncomplete, upgrades.Started, "is incomplete: "+upgrades.Remaining, action)
 	}
-	urgent, repairable := f.haltHeight()
+	haltHeightFirst, repairable := f.haltHeight()
 	if repairable && mayRoll && !f.defers(roll) {
 		next = roll
 	}
-	// An upgrade would hold the lock that the roll needs.
-	if u.Due && !urgent && !f.defers(upgrade) ||
-		u.Actionable {
+	// If a halt height must be changed first, do not start the upgrade. The upgrade would hold the lock that the
+	// rolling restart needs.
+	if upgrades.Due && !haltHeightFirst && !f.defers(upgrade) ||
+		upgrades.Actionable {
 		return upgrade
 	}
 	if f.c != nil && (f.strategies() || len(f.heldBack) > 0) &&
@@ -71,96 +76,98 @@ func (f *finder) accepted() (next *Repair) {
 	return next
 }
 
-// precedes reports whether unfinished requested work runs before the repair of the validator set. On a halted
-// chain the repair goes first, because nothing can be verified until the pods are back. Work that was refused
-// alternates with the repair, which may restore the voting power that it needs.
-func (f *finder) precedes(accepted *Repair) bool {
-	if f.Repair == nil || operation.Of(accepted.Operation).WaitsForHeight {
+// runsBeforeSetRepair reports whether unfinished requested work runs before the repair of the validator set.
+//
+// On a halted chain the repair goes first, because nothing can be verified until the pods are back. If the requested
+// work was refused last time, the repair goes first too, because it may restore the voting power that the work needs.
+func (f *finder) precedes(requested *Repair) bool {
+	if f.Repair == nil || operation.Of(requested.Operation).WaitsForHeight {
 		return true
 	}
-	yields := f.lastFailed(accepted.Operation, fault.Refused) && f.backoff(f.Repair) == 0
-	return !f.halted() && !yields
+	repairGoesFirst := f.lastFailed(requested.Operation, fault.Refused) && f.backoff(f.Repair) == 0
+	return !f.halted() && !repairGoesFirst
 }
 
-// lastFailed reports whether the last operation is of a type, and has failed with a code.
+// lastFailed reports whether the last operation has the given name, and has failed with the given code.
 func (f *finder) lastFailed(name string, code fault.Code) bool {
 	op, stalled := f.n.Status.LastOperation, meta.FindStatusCondition(f.n.Status.Conditions, v1alpha1.ConditionStalled)
 	return op != nil && op.Type == name && op.Phase == v1alpha1.OperationFailed &&
 		stalled != nil && stalled.Reason == code.String()
 }
 
-// transitions reports each node's transition: a restart, key change or data replacement that has started and is
+// reportTransitions reports each node's transition: a restart, key change or data replacement that has started and is
 // not verified. It returns the repair for the first transition that can continue.
 func (f *finder) transitions() (next *Repair) {
 	order := roster.OrderOf(f.n)
-	for _, o := range network.InTransition(f.n) {
-		t := network.Transition(f.n, o)
-		switch found := "has an unfinished " + transition.Of(t).Noun; {
-		case t.Kind == v1alpha1.TransitionUpgrade: // reported with its upgrade
-		case f.unknown(o):
-			f.add(TransitionPending, order.Name(o), found, remedy.Text("deferred while "+f.c.Units.Each[o].Lacks))
-		case t.Stalled != "" && (f.c == nil || !plan.Unblocked(f.c, o, t)):
-			f.add(TransitionPending, order.Name(o), found, network.Advice(f.n, t.Stalled))
-			if f.wanted.Has(order.ValidatorOf(o)) && !f.halted() {
-				f.scaleUpBlockers = append(f.scaleUpBlockers, remedy.Text(order.Name(o)+" "+found))
+	for _, ordinal := range network.InTransition(f.n) {
+		pending := network.Transition(f.n, ordinal)
+		switch observation := "has an unfinished " + transition.Of(pending).Noun; {
+		case pending.Kind == v1alpha1.TransitionUpgrade: // reported with its upgrade
+		case f.unknown(ordinal):
+			f.add(TransitionPending, order.Name(ordinal), observation, remedy.Text("deferred while "+f.c.Units.Each[ordinal].Lacks))
+		case pending.Stalled != "" && (f.c == nil || !plan.Unblocked(f.c, ordinal, pending)):
+			f.add(TransitionPending, order.Name(ordinal), observation, network.Advice(f.n, pending.Stalled))
+			if f.wanted.Has(order.ValidatorOf(ordinal)) && !f.halted() {
+				f.scaleUpBlockers = append(f.scaleUpBlockers, remedy.Text(order.Name(ordinal)+" "+observation))
 			}
-			f.stalled = f.stalled || !roster.IsFollower(o)
-		case f.defers(f.resume(transition.Of(t).Finisher)):
-			f.add(TransitionPending, order.Name(o), found, deferralNote)
-			f.stalled = f.stalled || !roster.IsFollower(o)
-		case transition.Of(t).Trial && f.upgradeAwaitsUser():
-			f.add(TransitionPending, order.Name(o), found, remedy.Text("deferred until "+f.o.Upgrades.Started+" is applied"))
+			f.stalled = f.stalled || !roster.IsFollower(ordinal)
+		case f.defers(f.resume(transition.Of(pending).Finisher)):
+			f.add(TransitionPending, order.Name(ordinal), observation, deferralNote)
+			f.stalled = f.stalled || !roster.IsFollower(ordinal)
+		case transition.Of(pending).Trial && f.upgradeAwaitsUser():
+			f.add(TransitionPending, order.Name(ordinal), observation, remedy.Text("deferred until "+f.o.Upgrades.Started+" is applied"))
 		default:
-			f.add(TransitionPending, order.Name(o), found, remedy.Text("repair: complete or roll back"))
+			f.add(TransitionPending, order.Name(ordinal), observation, remedy.Text("repair: complete or roll back"))
 			if next == nil && !control.Disabled("finish-transitions") {
-				next = f.resume(transition.Of(t).Finisher)
+				next = f.resume(transition.Of(pending).Finisher)
 			}
 		}
 	}
 	return next
 }
 
+// resumeRepair returns the repair that continues unfinished work with the named operation.
 func (f *finder) resume(name string) *Repair {
 	return &Repair{Operation: name, Wanted: int(network.Target(f.n, network.Facts{})), Resume: true}
 }
 
 func (f *finder) halted() bool { return f.c != nil && f.c.Halted() }
 
-// strategies reports StatefulSets whose update strategy is unsafe or left over from a run, such as one that would
+// reportStrategies reports StatefulSets whose update strategy is unsafe or left over from a run, such as one that would
 // recreate a lost pod from an earlier revision. It returns whether a run can correct a strategy.
 func (f *finder) strategies() (correctable bool) {
-	units := f.c.Units
-	if units.Unobserved() || len(network.InBlockingTransition(f.n)) > 0 {
+	states := f.c.Units
+	if states.Unobserved() || len(network.InBlockingTransition(f.n)) > 0 {
 		return false
 	}
-	facts := rollout.Of(f.n, units)
-	pins, pauses := facts.Pins(), facts.Pauses(f.wanted)
+	planner := rollout.Of(f.n, states)
+	pins, pauses := planner.Pins(), planner.Pauses(f.wanted)
 	mayPin := f.n.Spec.Drift.Policy != v1alpha1.DriftReport || f.n.Spec.Drift.Rolls()
 	var reported []string
-	for _, o := range units.AskedNodes() {
-		unit, set := units.Each[o], units.Order.Workload(o).String()
+	for _, ordinal := range states.AskedNodes() {
+		state, workloadName := states.Each[ordinal], states.Order.Workload(ordinal).String()
 		switch {
-		case slices.Contains(reported, set):
+		case slices.Contains(reported, workloadName):
 			continue
-		case unit.OverrideEnded():
-			f.add(StrategyOverridden, set, "still has the OnDelete strategy that a run set", remedy.Text("repair: restore the partition"))
+		case state.OverrideEnded():
+			f.add(StrategyOverridden, workloadName, "still has the OnDelete strategy that a run set", remedy.Text("repair: restore the partition"))
 			correctable = true
-		case f.n.Spec.Drift.Templates != "" && units.Order.Editable(o) &&
-			slices.Contains(pauses, workload.SetPlan{Node: o, Strategy: workload.Pause}):
-			f.add(RolloutUnpaused, set, "would restart its pods without a quorum check if its pod template changed",
+		case f.n.Spec.Drift.Templates != "" && states.Order.Editable(ordinal) &&
+			slices.Contains(pauses, workload.SetPlan{Node: ordinal, Strategy: workload.Pause}):
+			f.add(RolloutUnpaused, workloadName, "would restart its pods without a quorum check if its pod template changed",
 				remedy.Text("repair: pause the rollout"))
 			correctable = true
-		case !facts.Exposed(o):
+		case !planner.Exposed(ordinal):
 			continue
-		case slices.Contains(pins, workload.SetPlan{Node: o, Strategy: workload.Pin}) && mayPin:
-			f.add(MixedRevisions, set, "would recreate a lost pod from an earlier revision, because a pod is not ready or not updated",
+		case slices.Contains(pins, workload.SetPlan{Node: ordinal, Strategy: workload.Pin}) && mayPin:
+			f.add(MixedRevisions, workloadName, "would recreate a lost pod from an earlier revision, because a pod is not ready or not updated",
 				remedy.Text("repair: set OnDelete until all pods are ready"))
 			correctable = true
 		default:
-			f.add(MixedRevisions, set, "would recreate pod "+unit.Pod.Name+" from an earlier revision if it were lost",
-				remedy.New("not repaired: run %s", f.roll(units.AskedNodes())))
+			f.add(MixedRevisions, workloadName, "would recreate pod "+state.Pod.Name+" from an earlier revision if it were lost",
+				remedy.New("not repaired: run %s", f.roll(states.AskedNodes())))
 		}
-		reported = append(reported, set)
+		reported = append(reported, workloadName)
 	}
 	return correctable
 }
@@ -168,7 +175,7 @@ func (f *finder) strategies() (correctable bool) {
 // upgradeAwaitsUser reports whether the chain is halted in an upgrade that has stalled. No restart can be verified
 // without blocks. Attempting one would hide the upgrade's error, and hold the lock that the user needs to fix it.
 func (f *finder) upgradeAwaitsUser() bool {
-	u, started := f.o.Upgrades, f.n.Status.Upgrades
-	return u.Remaining != "" && !u.Actionable && len(started) > 0 &&
+	upgrades, started := f.o.Upgrades, f.n.Status.Upgrades
+	return upgrades.Remaining != "" && !upgrades.Actionable && len(started) > 0 &&
 		!started[0].Applied && (f.c == nil || f.halted())
 }

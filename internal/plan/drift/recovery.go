@@ -12,64 +12,66 @@ import (
 )
 
 const (
-	// Diverged is the kind for a node that has computed another app hash than the chain.
+	// Diverged is the kind of drift in which a node has computed another app hash than the chain.
 	Diverged = Kind(census.ReasonDiverged)
-	// HaltHeightPending is the kind for nodes whose halt height does not match spec.upgrades.
+	// HaltHeightPending is the kind of drift in which the nodes' halt height does not match spec.upgrades.
 	HaltHeightPending Kind = "HaltHeightPending"
 )
 
-// diverged reports a node with a wrong app hash, and returns whether that explains the validator's state. It is
+// reportDivergence reports a node with a wrong app hash, and returns whether that explains the validator's state. It is
 // never repaired automatically, because only a user can decide which node's data is right.
-func (f *finder) diverged(v *census.Validator, name string) bool {
-	if v.Divergence == "" {
+func (f *finder) diverged(validator *census.Validator, name string) bool {
+	if validator.Divergence == "" {
 		return false
 	}
-	f.report(Diverged, name, "has diverged: "+v.Divergence, f.c.Subject(f.n, *v).Finding(census.Verdict{Reason: census.ReasonDiverged}))
+	f.report(Diverged, name, "has diverged: "+validator.Divergence,
+		f.c.Subject(f.n, *validator).Finding(census.Verdict{Reason: census.ReasonDiverged}))
 	f.scaleUpBlockers = append(f.scaleUpBlockers, remedy.Text(name+" has diverged"))
-	return v.Member != nil
+	return validator.Member != nil
 }
 
-// haltHeight reports nodes that lack the halt height of spec.upgrades, or keep a cancelled one. urgent is true if
-// that height is not above the height of the next upgrade.
-func (f *finder) haltHeight() (urgent, repairable bool) {
+// reportHaltHeight reports nodes that lack the halt height of spec.upgrades, or keep a canceled halt height.
+// beforeUpgrade is true if that height is not above the height of the next upgrade. repairable is true if a rolling
+// restart can correct it now.
+func (f *finder) haltHeight() (beforeUpgrade, repairable bool) {
 	if f.c == nil {
 		return false, false
 	}
-	h := plan.PendingHaltHeight(f.n, f.c, f.wanted)
-	late := h.RefuseLate(f.n, f.c)
-	if h.Empty() && late == nil {
+	change := plan.PendingHaltHeight(f.n, f.c, f.wanted)
+	tooLateErr := change.RefuseLate(f.n, f.c)
+	if change.Empty() && tooLateErr == nil {
 		return false, false
 	}
-	found, answer := fmt.Sprintf("lacks halt height %d in a pod or a pod template",
-		max(h.Height, h.Abandoned)), remedy.Text("repair: set it, and restart one validator at a time")
+	observation, action := fmt.Sprintf("lacks halt height %d in a pod or a pod template",
+		max(change.Height, change.Abandoned)), remedy.Text("repair: set it, and restart one validator at a time")
 	switch {
-	case late != nil:
-		answer = remedy.Text("repair: remove it from the other validators, because too little time is left")
-	case h.Height == 0:
-		found, answer = "has a halt height without an entry in spec.upgrades", remedy.Text("repair: remove it, and restart one validator at a time")
+	case tooLateErr != nil:
+		action = remedy.Text("repair: remove it from the other validators, because too little time is left")
+	case change.Height == 0:
+		observation, action = "has a halt height without an entry in spec.upgrades", remedy.Text("repair: remove it, and restart one validator at a time")
 	}
-	failed := f.failed(h.Pods)
-	if h.Urgent() { // only a template that is known to fail ends it
-		failed = rollout.Of(f.n, f.c.Units).FailedBefore(h.Pods...)
+	failed := f.failed(change.Pods)
+	if change.Urgent() { // an urgent change is given up only if the template is known to fail
+		failed = rollout.Of(f.n, f.c.Units).FailedBefore(change.Pods...)
 	}
 	switch refusal := f.o.Upgrades.HaltRefusal; {
-	case h.Empty():
-		answer = remedy.New("not repaired: %s", fault.Message(late))
-	case !refusal.Empty() && h.Height > 0:
-		answer = remedy.New("not repaired: %s", refusal)
-	case f.stalled && !h.Urgent() ||
-		len(h.Templates) == 0 && failed:
-		answer = remedy.New("not repaired: a restart has failed; fix its cause, then run %s", f.roll(h.Pods))
+	case change.Empty():
+		action = remedy.New("not repaired: %s", fault.Message(tooLateErr))
+	case !refusal.Empty() && change.Height > 0:
+		action = remedy.New("not repaired: %s", refusal)
+	case f.stalled && !change.Urgent() ||
+		len(change.Templates) == 0 && failed:
+		action = remedy.New("not repaired: a restart has failed; fix its cause, then run %s", f.roll(change.Pods))
 	default:
 		repairable = true
 	}
-	f.add(HaltHeightPending, f.n.Kind+" "+f.n.Name, found, answer)
-	return max(h.Height, h.Abandoned) <= f.o.Upgrades.Height, repairable
+	f.add(HaltHeightPending, f.n.Kind+" "+f.n.Name, observation, action)
+	return max(change.Height, change.Abandoned) <= f.o.Upgrades.Height, repairable
 }
 
 // blockedByHalt reports whether a change of the validator set could only wait for blocks, while holding the lock
 // that a recovery needs. It is false if the change starts missing pods, or takes over from a run that has died.
-func (f *finder) blockedByHalt(r *Repair) bool {
-	return f.halted() && r.Changes > 0 && !network.Died(f.n.Status.LastOperation) &&
+func (f *finder) blockedByHalt(repair *Repair) bool {
+	return f.halted() && repair.Changes > 0 && !network.Died(f.n.Status.LastOperation) &&
 		len(plan.MissingPods(f.n, f.c.Units, f.wanted)) == 0
 }

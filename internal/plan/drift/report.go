@@ -19,11 +19,11 @@ type Difference struct {
 	Kind Kind
 	// Subject is what differs: a validator's pod, an address, or an object.
 	Subject string
-	// Found describes the observed state, with its cause if that is known.
+	// Observation describes the observed state, with its cause if that is known.
 	Found string
-	// Answer is the action that reconcile takes.
+	// Action is the action that the reconcile step takes.
 	Answer remedy.Advice
-	// Next is the advice for the user, and may be empty.
+	// Advice is the advice for the user, and may be empty.
 	Next remedy.Advice
 }
 
@@ -33,7 +33,7 @@ type Repair struct {
 	Wanted    int
 	// Changes is the number of validators that are started, stopped, staked, unstaked or restarted.
 	Changes int
-	// Resume is true if the repair only continues unfinished work that was accepted earlier.
+	// IsResumption is true if the repair only continues unfinished work that was accepted earlier.
 	Resume bool
 }
 
@@ -52,76 +52,78 @@ type Report struct {
 	Height   int64
 	Interval time.Duration // between blocks
 	Power    quorum.Power
-	// Faults is how many of the strongest live validators may fail before the
+	// FaultTolerance is how many of the strongest live validators may fail before the
 	// chain stops.
 	Faults      int
 	Target      int // number of validators that the network should have
 	Differences []Difference
 	// Repair is nil if no repair is needed or allowed.
 	Repair *Repair
-	// Work identifies Repair in status.attempts. Backoff is how long a continuously running reconciler must wait
-	// before it starts Repair.
+	// Work identifies Repair in status.attempts, which counts repeated runs. Backoff is how long a continuously running
+	// reconciler must wait before it starts Repair.
 	Work    network.Work
 	Backoff time.Duration
-	// Needed are the operations that reconcile starts now or later.
+	// NeededOperations are the operations that the reconcile step starts now or later.
 	Needed []string
-	// Stalled is the message of such an operation if two runs with the same inputs have not helped.
+	// StallAdvice is the message for one of NeededOperations if two runs with the same inputs have not helped; empty
+	// otherwise.
 	Stalled remedy.Advice
-	// Others is the number of external validators in the consensus set, once they have been reported. They then no
-	// longer count as drift.
+	// ExternalValidators is the number of validators in the consensus set that this network does not manage. It is set
+	// once they have been reported, after which they no longer count as drift.
 	Others int
-	// Blocked is why there is no repair although one is needed; empty otherwise.
+	// BlockedReason is why there is no repair although a repair is needed; empty otherwise.
 	Blocked remedy.Advice
 	// Rollout is the state of the pending pod templates.
 	Rollout network.RolloutProgress
 }
 
-// Summary is the text of Message.
+// Summary returns Message as plain text.
 func (r Report) Summary() string { return r.Message().String() }
 
 // Message is the report in one line, for the condition Drifted.
 func (r Report) Message() remedy.Advice {
-	var all []remedy.Advice
+	var parts []remedy.Advice
 	if len(r.Differences) == 0 {
-		all = append(all, remedy.New("no drift: %d validators are in the desired state at height %d", r.Target, r.Height))
+		parts = append(parts, remedy.New("no drift: %d validators are in the desired state at height %d", r.Target, r.Height))
 	}
 	if r.Others > 0 {
-		all = append(all, remedy.Text(externalNote)) // without their number, whose changes would cause writes
+		parts = append(parts, remedy.Text(externalNote)) // omit their number, because each change of it would cause a write of the status
 	}
+	// Differences that differ only in their subject are merged into one part.
 	var distinct []Difference
 	subjects := map[Difference][]string{}
-	for _, d := range r.Differences {
-		same := Difference{Kind: d.Kind, Found: d.Found, Next: d.Next}
-		subjects[same] = append(subjects[same], d.Subject)
-		if len(subjects[same]) == 1 {
-			distinct = append(distinct, same)
+	for _, difference := range r.Differences {
+		key := Difference{Kind: difference.Kind, Found: difference.Found, Next: difference.Next}
+		subjects[key] = append(subjects[key], difference.Subject)
+		if len(subjects[key]) == 1 {
+			distinct = append(distinct, key)
 		}
 	}
-	for _, d := range distinct {
-		subject := strings.Join(subjects[d], ", ")
-		if len(subjects[d]) > 1 {
+	for _, difference := range distinct {
+		subject := strings.Join(subjects[difference], ", ")
+		if len(subjects[difference]) > 1 {
 			subject = "each of " + subject
 		}
-		line := remedy.New("%s: %s %s", d.Kind, subject, d.Found)
-		if !d.Next.Empty() {
-			line = remedy.New("%s (%s)", line, d.Next)
+		line := remedy.New("%s: %s %s", difference.Kind, subject, difference.Found)
+		if !difference.Next.Empty() {
+			line = remedy.New("%s (%s)", line, difference.Next)
 		}
-		all = append(all, line)
+		parts = append(parts, line)
 	}
-	return remedy.Join("; ", all...)
+	return remedy.Join("; ", parts...)
 }
 
 // Write writes the differences as a table.
 func (r Report) Write(w io.Writer) error {
-	t := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
-	fmt.Fprintln(t, "DRIFT\tSUBJECT\tFOUND\tACTION")
-	for _, d := range r.Differences {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", d.Kind, d.Subject, d.Found, d.Answer)
+	table := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
+	fmt.Fprintln(table, "DRIFT\tSUBJECT\tFOUND\tACTION")
+	for _, difference := range r.Differences {
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", difference.Kind, difference.Subject, difference.Found, difference.Answer)
 	}
-	return t.Flush()
+	return table.Flush()
 }
 
-// Reason is the first difference's kind, for a condition.
+// Reason returns the first difference's kind, as the reason of the condition Drifted.
 func (r Report) Reason() string {
 	if len(r.Differences) == 0 {
 		return "AsWanted"

@@ -9,21 +9,23 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// RestartRefused is the kind for a node that would not return after the loss or the roll of its pod.
+// RestartRefused is the kind of drift in which a node would not start again if its pod were lost or restarted.
 const RestartRefused Kind = v1alpha1.ReasonRestartRefused
 
-// Restarts has the failed restart checks of the nodes with a pending pod template.
+// RestartFailures has the failed checks of whether the nodes with a pending pod template would start again.
 type Restarts struct {
-	// Lost has the failures for the revision that a lost pod would get, and Roll those for the pending template.
+	// IfPodLost has the failures for the revision that a lost pod would get. IfRolled has the failures for the pending
+	// template, which a rolling restart would deploy.
 	Lost, Roll []restartcheck.Result
 }
 
 func (f *finder) restarts() {
 	reported := map[string]bool{}
-	for _, r := range slices.Concat(f.o.Restarts.Lost, f.o.Restarts.Roll) {
-		if !reported[r.Message] {
-			reported[r.Message] = true
-			f.add(RestartRefused, strings.Join(r.Nodes, ", "), "cannot be restarted: "+r.Message, remedy.New("not repaired: %s", r.Fix))
+	for _, failure := range slices.Concat(f.o.Restarts.Lost, f.o.Restarts.Roll) {
+		if !reported[failure.Message] {
+			reported[failure.Message] = true
+			f.add(RestartRefused, strings.Join(failure.Nodes, ", "), "cannot be restarted: "+failure.Message,
+				remedy.New("not repaired: %s", failure.Fix))
 		}
 	}
 }

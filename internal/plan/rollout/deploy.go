@@ -13,114 +13,120 @@ import (
 )
 
 // This file chooses the pod templates for an upgrade or a recovery from a halt. The nodes restart together, so no
-// template can be tested on one node first. The new image is therefore added to the revision that the nodes are
-// known to work with.
+// template can be tested on one node first. The new image is therefore added to the base revision: the revision that
+// the nodes are known to work with. Other pending changes of the template are left out.
 
-// Withheld returns the revision to which an image is added, if the node's pending pod template is left out. It is
-// empty if the pending template is deployed. That happens if no image is given or the template already has it,
+// BaseForImage returns the base revision to which image is added, if the node's pending pod template is left out. It
+// returns "" if the pending template is deployed. That happens if image is empty or the template already has it,
 // because the user has then requested that template.
 func (f *Facts) Withheld(node int, image string) string {
-	unit := f.u.Each[node]
-	// A validator above the replicas of a shared StatefulSet has no template here. The validators with pods decide
-	// for it.
-	if image == "" || unit.Template == "" || unit.Image == image ||
-		f.Base(node) == unit.Template || control.Disabled("upgrade-failed-template") {
+	state := f.u.Each[node]
+	// A validator above the replicas of a shared StatefulSet has no TemplateRevision. The validators that have pods
+	// decide for the whole StatefulSet.
+	if image == "" || state.Template == "" || state.Image == image ||
+		f.Base(node) == state.Template || control.Disabled("upgrade-failed-template") {
 		return ""
 	}
 	return f.Base(node)
 }
 
-// Rejected reports whether a node's pod template is known not to end a halt: it has failed, or is from before an
-// upgrade.
+// IsTemplateUnusable reports whether a node's pod template is known not to end a halt: a validator has failed to sign
+// with it, or it is from before an upgrade.
 func (f *Facts) Rejected(node int) bool {
 	template := f.u.Each[node].Template
 	return network.Failed(f.n, template) || Predates(f.n, template, "") != nil
 }
 
-// Deployment is the state of an upgrade or a recovery. It is unrelated to the Kubernetes kind.
+// ImageDeployment describes the deployment of an image for an upgrade or a recovery.
 type Deployment struct {
 	// Image is empty to deploy the templates as they are.
 	Image string
-	// Bases maps each pending template that no user has requested to the revision that gets the image instead.
+	// Bases maps the revision of each pending template that is left out to the base revision that gets the image
+	// instead.
 	Bases map[string]string
-	// Nodes are all nodes that need the image. Of these, Halted restart now, Behind still need the previous
-	// binary, and Following already run the new binary and follow the chain.
+	// Nodes are all nodes that need the image. Of these, HaltedNodes restart now, NodesBelowHeight still need the
+	// previous binary, and UpgradedNodes already run the new binary and follow the chain.
 	Nodes, Halted, Behind, Following roster.Ordinals
-	// Applied is true once the chain has continued, and Requested is true if a user has started this run. Once
-	// Applied, a later image is kept, except on the halted nodes of a Requested run.
+	// ChainResumed is true once the chain has produced blocks again. From then on, a template that has got a newer
+	// image keeps that image. StartedByUser is true if a user has started this run, in which case HaltedNodes get Image
+	// regardless.
 	Applied, Requested bool
-	// Late is true if an automatic run finishes an upgrade that was applied before the run began.
+	// IsLateCleanup is true if an automatic run finishes an upgrade that was applied before the run began.
 	Late bool
-	// SpentHeights are the halt heights to remove.
+	// HaltHeightsToRemove are the halt heights to remove.
 	SpentHeights []int64
 }
 
-// Deploy returns the changes that write a deployment's image, and keep the previous revision from running again.
-func (f *Facts) Deploy(d Deployment) (plans []workload.SetPlan) {
-	index := map[*setDecision]int{}
-	for _, o := range d.Nodes {
-		image, pin, writable := f.requiredChanges(d, o)
+// UpdatesToDeploy returns the updates that write a deployment's image, and keep the previous revision from running
+// again.
+func (f *Facts) Deploy(deployment Deployment) (updates []workload.SetPlan) {
+	indexBySet := map[*setDecision]int{}
+	for _, ordinal := range deployment.Nodes {
+		needsImage, needsPin, writable := f.requiredChanges(deployment, ordinal)
 		if !writable {
 			continue
 		}
-		s := f.setOf(o)
-		if _, known := index[s]; !known {
-			index[s], plans = len(plans), append(plans, workload.SetPlan{Node: o})
+		decision := f.setOf(ordinal)
+		if _, known := indexBySet[decision]; !known {
+			indexBySet[decision], updates = len(updates), append(updates, workload.SetPlan{Node: ordinal})
 		}
-		if image {
-			plans[index[s]].Image = d.Image
+		if needsImage {
+			updates[indexBySet[decision]].Image = deployment.Image
 		}
-		if pin {
-			plans[index[s]].Strategy = workload.Pin
-		}
-	}
-	for i := range plans {
-		p, unit := &plans[i], f.u.Each[plans[i].Node]
-		f.chooseBase(d, p)
-		// Without the image, a lost pod would pass the height with the previous binary.
-		renewed := p.Image != "" || d.Image == "" || unit.Image == d.Image
-		removesHaltHeight := slices.Contains(d.SpentHeights, unit.HaltHeight) || p.Base != "" && len(d.SpentHeights) > 0
-		if renewed && removesHaltHeight {
-			p.HaltHeight = new(int64(0))
+		if needsPin {
+			updates[indexBySet[decision]].Strategy = workload.Pin
 		}
 	}
-	return slices.DeleteFunc(plans, func(p workload.SetPlan) bool { return p == workload.SetPlan{Node: p.Node} })
+	for i := range updates {
+		update, state := &updates[i], f.u.Each[updates[i].Node]
+		f.chooseBase(deployment, update)
+		// Remove the halt height only together with the new image. Otherwise a lost pod would pass the height with the
+		// previous binary.
+		getsNewBinary := update.Image != "" || deployment.Image == "" || state.Image == deployment.Image
+		removesHaltHeight := slices.Contains(deployment.SpentHeights, state.HaltHeight) || update.Base != "" && len(deployment.SpentHeights) > 0
+		if getsNewBinary && removesHaltHeight {
+			update.HaltHeight = new(int64(0))
+		}
+	}
+	return slices.DeleteFunc(updates, func(update workload.SetPlan) bool { return update == workload.SetPlan{Node: update.Node} })
 }
 
-// requiredChanges returns whether a node's StatefulSet needs the image, and whether it must be pinned to its
-// template with the OnDelete strategy. writable is false if the StatefulSet is unknown or deleted, or if a
-// Kubernetes operator would revert the image.
-func (f *Facts) requiredChanges(d Deployment, node int) (image, pin, writable bool) {
-	unit, halted := f.u.Each[node], d.Halted.Has(node)
-	outdated := !d.Applied || d.Requested && halted ||
-		Predates(f.n, unit.Template, unit.Image) != nil
-	image = d.Image != "" && unit.Image != d.Image && outdated
-	writable = (unit.Image != "" || f.u.Set != nil && halted) &&
-		(unit.Controller == "" || !image)
-	if d.Behind.Has(node) && !f.u.Shared(node) { // only a partition keeps creating the previous revision
-		return image && unit.Asked && unit.Current != "" &&
-			unit.Override == "", false, writable
+// requiredChanges returns whether a node's StatefulSet needs the image, and whether it must be pinned: set to the
+// OnDelete strategy, so that every recreated pod gets the template. writable is false if the StatefulSet is unknown or
+// deleted, or if a Kubernetes operator would revert the image.
+func (f *Facts) requiredChanges(deployment Deployment, node int) (needsImage, needsPin, writable bool) {
+	state, halted := f.u.Each[node], deployment.Halted.Has(node)
+	outdated := !deployment.Applied || deployment.Requested && halted ||
+		Predates(f.n, state.Template, state.Image) != nil
+	needsImage = deployment.Image != "" && state.Image != deployment.Image && outdated
+	writable = (state.Image != "" || f.u.Set != nil && halted) &&
+		(state.Controller == "" || !needsImage)
+	// This node still needs the previous binary. Its template may get the image only if a partition keeps recreating
+	// its pod from the previous revision.
+	if deployment.Behind.Has(node) && !f.u.Shared(node) {
+		return needsImage && state.Asked && state.Current != "" &&
+			state.Override == "", false, writable
 	}
-	return image, halted || unit.Asked && NextPredates(f.n, unit) != nil, writable
+	return needsImage, halted || state.Asked && NextPredates(f.n, state) != nil, writable
 }
 
-// chooseBase sets p.Base to an earlier revision if the pending template would otherwise reach pods untested and
-// unrequested.
-func (f *Facts) chooseBase(d Deployment, p *workload.SetPlan) {
-	unit, s, pinned := f.u.Each[p.Node], f.setOf(p.Node), p.Strategy == workload.Pin
+// chooseBase sets update.BaseRevision to an earlier revision if the pending template would otherwise reach pods,
+// although it is untested and no user has requested it.
+func (f *Facts) chooseBase(deployment Deployment, update *workload.SetPlan) {
+	state, decision, pinned := f.u.Each[update.Node], f.setOf(update.Node), update.Strategy == workload.Pin
 	switch {
-	case p.Image != "":
-		if !d.Applied || pinned || f.FailedBefore(p.Node) {
-			p.Base = d.Bases[unit.Template]
+	case update.Image != "":
+		if !deployment.Applied || pinned || f.FailedBefore(update.Node) {
+			update.Base = deployment.Bases[state.Template]
 		}
-	case slices.ContainsFunc(s.nodes, d.Halted.Has):
-		if d.Late && d.Image != "" &&
-			!f.u.Shared(p.Node) && f.FailedBefore(p.Node) {
-			p.Base, p.Image = s.base, d.Image
+	case slices.ContainsFunc(decision.nodes, deployment.Halted.Has):
+		if deployment.Late && deployment.Image != "" &&
+			!f.u.Shared(update.Node) && f.FailedBefore(update.Node) {
+			update.Base, update.Image = decision.base, deployment.Image
 		}
-	case pinned && unit.Next != unit.Template && slices.ContainsFunc(s.nodes, d.Following.Has):
-		if !slices.ContainsFunc(s.nodes, func(o int) bool { return f.u.Each[o].Revision == unit.Template }) {
-			p.Base = s.base
+	case pinned && state.Next != state.Template && slices.ContainsFunc(decision.nodes, deployment.Following.Has):
+		if !slices.ContainsFunc(decision.nodes, func(ordinal int) bool { return f.u.Each[ordinal].Revision == state.Template }) {
+			update.Base = decision.base
 		}
 	}
 }
@@ -128,19 +134,19 @@ func (f *Facts) chooseBase(d Deployment, p *workload.SetPlan) {
 // HaltHeights returns the halt heights of all pods and templates.
 func (f *Facts) HaltHeights() []int64 {
 	all := sets.New[int64]()
-	for _, unit := range f.u.Each {
-		all.Insert(unit.HaltHeight, workload.HaltHeight(workload.NodeContainer(unit.Pod)))
+	for _, state := range f.u.Each {
+		all.Insert(state.HaltHeight, workload.HaltHeight(workload.NodeContainer(state.Pod)))
 	}
 	return sets.List(all.Delete(0))
 }
 
-// Reverted returns the message for a pending template change that a workload.SetPlan with a Base undoes. image is
-// the image of that plan.
-func Reverted(u *workload.Units, node int, image string) string {
-	again := "afterwards"
+// RevertedChangeMessage returns the message that a node's pending template change is undone, because an earlier
+// revision replaces the template. image is the image that is added to that revision, or empty.
+func Reverted(states *workload.Units, node int, image string) string {
+	when := "afterwards"
 	if image != "" {
-		again = "with image " + image
+		when = "with image " + image
 	}
 	return fmt.Sprintf("the pending change of the pod template of %s (revision %s) is reverted, not deployed; apply it again %s",
-		u.Order.Workload(node), u.Each[node].Template, again)
+		states.Order.Workload(node), states.Each[node].Template, when)
 }

@@ -1,11 +1,11 @@
 // Package rollout decides which revision of its pod template each node must run, now and if its pod is lost. It
 // performs no I/O, so runs, dry runs and reconcile reach the same decision. workload.Apply writes the result.
 //
-// A node's proven revision is the one with which it last worked. docs/development/spec/restarts.md explains the
+// A node's proven revision is the revision with which it last worked. docs/development/spec/restarts.md explains the
 // rules:
 //
 //  1. A node keeps its proven revision until the new pod template is requested for it.
-//  2. Any other revision is on trial: if the node fails with it, the node returns to its proven revision.
+//  2. Any other revision is on trial, which means unverified: if the node fails with it, the node returns to its proven revision.
 //  3. No rollback crosses an upgrade or an irreversible change. A failed change needs a new request.
 //  4. A StatefulSet gives every lost pod the same revision. If a node has migrated its data, that node's
 //     revision is chosen. Otherwise the revision with the most voting power is chosen.
@@ -28,47 +28,48 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// Facts holds a network's status and workloads at one moment. It is not safe for concurrent use.
+// Planner makes those decisions from a network's status and workloads at one moment. It is not safe for concurrent use.
 type Facts struct {
 	n    *v1alpha1.ValidatorNetwork
 	u    *workload.Units
-	sets map[int]*setDecision // by node
+	sets map[int]*setDecision // a cache, by the ordinal of each node of the StatefulSet
 }
 
-// Of returns the facts for a decision.
-func Of(n *v1alpha1.ValidatorNetwork, u *workload.Units) *Facts {
-	return &Facts{n: n, u: u, sets: map[int]*setDecision{}}
+// NewPlanner returns a Planner for the given status and workloads.
+func Of(vnet *v1alpha1.ValidatorNetwork, states *workload.Units) *Facts {
+	return &Facts{n: vnet, u: states, sets: map[int]*setDecision{}}
 }
 
-// Proven returns the revision with which a node last worked; empty if it has neither a pod nor a record.
+// ProvenRevision returns the revision with which a node last worked; empty if it has neither a pod nor a record.
 //
 // The record in the status may be missing or outdated, because another tool may have replaced the pod since the
 // last reconciliation. So the pod's own revision is used, unless the node's transition (its unfinished change) or
 // status.rollouts shows that the revision is on trial. No other function infers a missing record.
 func (f *Facts) Proven(node int) string {
-	unit, t := f.u.Each[node], network.Transition(f.n, node)
+	state, pending := f.u.Each[node], network.Transition(f.n, node)
 	switch {
-	case t == nil, t.FromRevision == "":
-	case transition.Of(t).Returns:
-		return t.ToRevision
-	case deployed(t, unit) && PodPredates(f.n, unit) == nil:
-		return unit.Revision
-	case t.FromRevision != unit.Revision:
-		return t.FromRevision
+	case pending == nil, pending.FromRevision == "":
+	case transition.Of(pending).Returns:
+		return pending.ToRevision
+	case deployed(pending, state) && PodPredates(f.n, state) == nil:
+		return state.Revision
+	case pending.FromRevision != state.Revision:
+		return pending.FromRevision
 	}
-	if unit.Revision == "" || network.RolloutOf(f.n, unit.Revision) != nil || network.Failed(f.n, unit.Revision) {
-		return cmp.Or(f.recorded(node), unit.Revision)
+	if state.Revision == "" || network.RolloutOf(f.n, state.Revision) != nil || network.Failed(f.n, state.Revision) {
+		return cmp.Or(f.recorded(node), state.Revision)
 	}
-	return unit.Revision
+	return state.Revision
 }
 
-// deployed reports whether a transition without a trial has replaced a pod.
-func deployed(t *v1alpha1.Transition, unit workload.Unit) bool {
-	withoutTrial := transition.Of(t).AtHalt || transition.Of(t).ReplacesData && t.NoRollback
-	return withoutTrial && unit.Pod != nil && string(unit.Pod.UID) != t.Pod
+// replacedWithoutTrial reports whether a node's pod was replaced by a transition that is never rolled back, such as an
+// upgrade or a recovery.
+func deployed(pending *v1alpha1.Transition, state workload.Unit) bool {
+	withoutTrial := transition.Of(pending).AtHalt || transition.Of(pending).ReplacesData && pending.NoRollback
+	return withoutTrial && state.Pod != nil && string(state.Pod.UID) != pending.Pod
 }
 
-// recorded returns a node's entry of status.provenRevisions, unless its pod has passed an upgrade since.
+// recordedRevision returns a node's entry of status.provenRevisions, unless its pod has passed an upgrade since.
 func (f *Facts) recorded(node int) string {
 	revision := f.n.Status.ProvenRevisions[f.u.Order.Name(node)]
 	if upgrade := Predates(f.n, revision, ""); upgrade != nil && upgrade != PodPredates(f.n, f.u.Each[node]) {
@@ -77,15 +78,15 @@ func (f *Facts) recorded(node int) string {
 	return revision
 }
 
-// migrated reports whether a node's pod has a revision that may have migrated its data.
+// mayHaveMigrated reports whether a node's pod has a revision that may have migrated its data.
 func (f *Facts) migrated(node int) bool {
-	revision, t := f.u.Each[node].Revision, network.Transition(f.n, node)
-	return network.Irreversible(f.n, revision) || network.Migrates(t) && t.ToRevision == revision
+	revision, pending := f.u.Each[node].Revision, network.Transition(f.n, node)
+	return network.Irreversible(f.n, revision) || network.Migrates(pending) && pending.ToRevision == revision
 }
 
-// Needs returns the revision that a node keeps if its trial ends now. That is the proven revision, unless an
-// irreversible one has started. An irreversible revision that fails is not imposed on the other nodes of a shared
-// StatefulSet.
+// RequiredRevision returns the revision that a node keeps if its trial ends now. That is the proven revision, unless
+// the node has started with a revision that may have migrated its data. In a shared StatefulSet, that newer revision
+// counts only if it can start, so that a broken revision is not imposed on the other nodes.
 func (f *Facts) Needs(node int) string {
 	if f.migrated(node) &&
 		(!f.u.Shared(node) || f.starts(node) && !control.Disabled("migration-before-a-halt")) {
@@ -94,19 +95,20 @@ func (f *Facts) Needs(node int) string {
 	return f.Proven(node)
 }
 
-// starts reports whether a node's revision can start. That is true if the node runs, has exited for an upgrade, or
-// exits in the same way as nodes with another revision.
+// revisionCanStart reports whether a node's revision can start. That is true if the node runs, or has exited for an
+// upgrade. It is also true if the node exits in the same way as nodes with another revision, because the revision is
+// then not the cause.
 func (f *Facts) starts(node int) bool {
-	unit := f.u.Each[node]
-	exit := workload.LastExit(unit.Pod)
-	if exit == nil || workload.Ready(unit.Pod) {
-		return workload.NodeStatus(unit.Pod).State.Running != nil
+	state := f.u.Each[node]
+	exit := workload.LastExit(state.Pod)
+	if exit == nil || workload.Ready(state.Pod) {
+		return workload.NodeStatus(state.Pod).State.Running != nil
 	}
 	for _, other := range f.u.Each {
-		if other.Revision == unit.Revision || workload.Ready(other.Pod) {
+		if other.Revision == state.Revision || workload.Ready(other.Pod) {
 			continue
 		}
-		if sameCause(exit, workload.LastExit(other.Pod)) && !network.Failed(f.n, unit.Revision) {
+		if sameCause(exit, workload.LastExit(other.Pod)) && !network.Failed(f.n, state.Revision) {
 			return true
 		}
 	}
@@ -124,79 +126,80 @@ func sameCause(a, b *corev1.ContainerStateTerminated) bool {
 // setDecision is the decision for one StatefulSet.
 type setDecision struct {
 	nodes      roster.Ordinals
-	base       string
-	superseded []string // the revisions that may not open the data of one of its nodes
+	base       string   // the revision that suits all of its nodes best
+	superseded []string // the revisions that may be unable to open the migrated data of one of its nodes
 }
 
-// Base returns the revision that suits all nodes of a node's StatefulSet best; empty if none has a revision.
+// BaseRevision returns the revision that suits all nodes of a node's StatefulSet best; empty if none has a revision.
 func (f *Facts) Base(node int) string { return f.setOf(node).base }
 
-// superseded reports whether a revision may be unable to open the migrated data of another node in the
+// isSuperseded reports whether a revision may be unable to open the migrated data of another node in the
 // StatefulSet.
 func (f *Facts) superseded(node int, revision string) bool {
-	s := f.setOf(node)
-	return f.u.Shared(node) && revision != s.base &&
-		slices.Contains(s.superseded, revision) && !control.Disabled("irreversible-change")
+	decision := f.setOf(node)
+	return f.u.Shared(node) && revision != decision.base &&
+		slices.Contains(decision.superseded, revision) && !control.Disabled("irreversible-change")
 }
 
 func (f *Facts) setOf(node int) *setDecision {
-	if s := f.sets[node]; s != nil {
-		return s
+	if decision := f.sets[node]; decision != nil {
+		return decision
 	}
-	s := &setDecision{nodes: roster.Ordinals{node}, superseded: slices.Clip(f.n.Status.SupersededRevisions)}
+	decision := &setDecision{nodes: roster.Ordinals{node}, superseded: slices.Clip(f.n.Status.SupersededRevisions)}
 	if f.u.Shared(node) {
-		s.nodes = slices.DeleteFunc(slices.Sorted(maps.Keys(f.u.Each)), func(o int) bool { return !f.u.SameSet(o, node) })
+		decision.nodes = slices.DeleteFunc(slices.Sorted(maps.Keys(f.u.Each)), func(ordinal int) bool { return !f.u.SameSet(ordinal, node) })
 	}
-	f.choose(s)
-	for _, o := range append(slices.Clip(s.nodes), node) {
-		f.sets[o] = s
+	f.choose(decision)
+	for _, ordinal := range append(slices.Clip(decision.nodes), node) {
+		f.sets[ordinal] = decision
 	}
-	return s
+	return decision
 }
 
-// candidate is a revision that some nodes of a StatefulSet need.
+// candidate describes a revision that some nodes of a StatefulSet need, for ranking it against the other revisions.
 type candidate struct {
 	upgraded, works, pending bool
-	power, nodes             int64
+	power, nodes             int64 // the voting power and the number of the nodes that need the revision
 }
 
-// choose sets the base of a StatefulSet by rule 4.
-func (f *Facts) choose(s *setDecision) {
+// chooseSetBase sets the base revision of a StatefulSet by rule 4 of the package comment.
+func (f *Facts) choose(decision *setDecision) {
 	candidates := map[string]candidate{}
-	for _, o := range s.nodes {
-		unit, revision, e := f.u.Each[o], f.Needs(o), network.Entry(f.n, o)
-		if revision == "" || !unit.Asked && unit.Pod == nil {
+	for _, ordinal := range decision.nodes {
+		state, revision, entry := f.u.Each[ordinal], f.Needs(ordinal), network.Entry(f.n, ordinal)
+		if revision == "" || !state.Asked && state.Pod == nil {
 			continue
 		}
-		c, proven := candidates[revision], f.Proven(o)
+		option, proven := candidates[revision], f.Proven(ordinal)
 		if proven != revision {
-			s.superseded = append(s.superseded, proven)
+			decision.superseded = append(decision.superseded, proven)
 		}
-		c.nodes++
-		if e != nil {
-			c.power += e.Power
+		option.nodes++
+		if entry != nil {
+			option.power += entry.Power
 		}
-		// A change can fail for another cause than its revision.
+		// A revision that is recorded as failed may still work, because the failure can have had another cause.
 		hasWorked := proven != revision ||
-			f.recorded(o) == revision || e != nil && e.Signing
-		c.works = c.works || !network.Failed(f.n, revision) || hasWorked
-		c.upgraded, c.pending = Predates(f.n, revision, "") == nil && PodPredates(f.n, unit) == nil, revision == unit.Template
-		candidates[revision] = c
+			f.recorded(ordinal) == revision || entry != nil && entry.Signing
+		option.works = option.works || !network.Failed(f.n, revision) || hasWorked
+		option.upgraded, option.pending = Predates(f.n, revision, "") == nil && PodPredates(f.n, state) == nil, revision == state.Template
+		candidates[revision] = option
 	}
-	var best []int64
+	var bestRank []int64
 	for _, revision := range slices.Sorted(maps.Keys(candidates)) {
-		c, opensData := candidates[revision], !slices.Contains(s.superseded, revision) || control.Disabled("migration-of-a-failed-roll")
+		option, opensData := candidates[revision], !slices.Contains(decision.superseded, revision) || control.Disabled("migration-of-a-failed-roll")
+		// The criteria are compared in this order.
 		rank := []int64{
-			score(c.upgraded),
-			score(c.works),
+			score(option.upgraded),
+			score(option.works),
 			score(opensData),
 			score(!network.Failed(f.n, revision)),
-			c.power,
-			c.nodes,
-			score(!c.pending),
+			option.power,
+			option.nodes,
+			score(!option.pending),
 		}
-		if slices.Compare(rank, best) > 0 {
-			s.base, best = revision, rank
+		if slices.Compare(rank, bestRank) > 0 {
+			decision.base, bestRank = revision, rank
 		}
 	}
 }

@@ -9,56 +9,59 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// This file decides which revision a lost pod gets.
+// This file decides which revision a lost pod gets, by choosing the update strategy of its StatefulSet. Below a
+// partition, a pod is recreated from status.currentRevision. With OnDelete (a pin), it is recreated from the pod
+// template.
 
-// Pauses returns the changes that pause the StatefulSets' rollouts, so that editing a pod template restarts no
-// managed or desired node. They also remove any OnDelete strategy that Rollcall has set and no longer needs.
-func (f *Facts) Pauses(desired roster.Ordinals) (plans []workload.SetPlan) {
-	for _, o := range f.u.AskedNodes() {
-		unit := f.u.Each[o]
-		managed := desired.Has(o) || roster.IsFollower(o) || network.Entry(f.n, o) != nil
-		if !unit.Paused && managed || unit.OverrideEnded() {
-			plans = append(plans, workload.SetPlan{Node: o, Strategy: workload.Pause})
+// UpdatesToPause returns the updates that pause the StatefulSets' rollouts with a partition, so that editing a pod
+// template restarts no managed or desired node. They also remove any OnDelete strategy that Rollcall has set and no
+// longer needs.
+func (f *Facts) Pauses(desired roster.Ordinals) (updates []workload.SetPlan) {
+	for _, ordinal := range f.u.AskedNodes() {
+		state := f.u.Each[ordinal]
+		managed := desired.Has(ordinal) || roster.IsFollower(ordinal) || network.Entry(f.n, ordinal) != nil
+		if !state.Paused && managed || state.OverrideEnded() {
+			updates = append(updates, workload.SetPlan{Node: ordinal, Strategy: workload.Pause})
 		}
 	}
-	return plans
+	return updates
 }
 
-// Exposed reports whether a node's pod would return with an earlier revision if it were lost.
+// WouldRevertIfLost reports whether a node's pod would return with an earlier revision if it were lost.
 func (f *Facts) Exposed(node int) bool {
-	unit := f.u.Each[node]
-	return unit.Paused && unit.Pod != nil &&
-		unit.Next != unit.Revision && unit.Next != unit.Template
+	state := f.u.Each[node]
+	return state.Paused && state.Pod != nil &&
+		state.Next != state.Revision && state.Next != state.Template
 }
 
-// Pins returns the changes that set OnDelete, so that a lost pod is recreated from the current template. That is
-// needed if every node runs the template, or if migrated data requires it. Kubernetes does so by itself only once
-// all pods are updated and ready.
-func (f *Facts) Pins() (plans []workload.SetPlan) {
+// UpdatesToPin returns the updates that set OnDelete, so that a lost pod is recreated from the current template. That
+// is needed if every node already runs the template, or if migrated data requires it. Without OnDelete, Kubernetes uses
+// the template only once all pods are updated and ready.
+func (f *Facts) Pins() (updates []workload.SetPlan) {
 	seen := map[*setDecision]bool{}
-	for _, o := range f.u.AskedNodes() {
-		if !f.Exposed(o) || seen[f.setOf(o)] {
+	for _, ordinal := range f.u.AskedNodes() {
+		if !f.Exposed(ordinal) || seen[f.setOf(ordinal)] {
 			continue
 		}
-		unit, s := f.u.Each[o], f.setOf(o)
-		seen[s] = true
-		unfinished := network.Failed(f.n, unit.Template) || slices.ContainsFunc(s.nodes, func(o int) bool {
-			return f.u.Each[o].Asked && (f.u.Each[o].Revision != unit.Template || network.Transition(f.n, o) != nil)
+		state, decision := f.u.Each[ordinal], f.setOf(ordinal)
+		seen[decision] = true
+		unfinished := network.Failed(f.n, state.Template) || slices.ContainsFunc(decision.nodes, func(ordinal int) bool {
+			return f.u.Each[ordinal].Asked && (f.u.Each[ordinal].Revision != state.Template || network.Transition(f.n, ordinal) != nil)
 		})
-		if !unfinished || s.base == unit.Template && f.superseded(o, unit.Next) {
-			plans = append(plans, workload.SetPlan{Node: o, Strategy: workload.Pin})
+		if !unfinished || decision.base == state.Template && f.superseded(ordinal, state.Next) {
+			updates = append(updates, workload.SetPlan{Node: ordinal, Strategy: workload.Pin})
 		}
 	}
-	return plans
+	return updates
 }
 
-// Return returns the change that makes a node's StatefulSet create pods from an earlier revision; none if it
-// already does. The template must be rewritten: currentRevision advances once all pods are ready, and OnDelete
-// uses only the template.
+// UpdatesToRollBack returns the update that makes a node's StatefulSet create pods from an earlier revision; nil if it
+// already does. The update rewrites the template, because a partition is not enough: currentRevision advances once all
+// pods are ready, and OnDelete uses only the template.
 func (f *Facts) Return(node int, revision string) []workload.SetPlan {
-	unit := f.u.Each[node]
-	if unit.Next == revision ||
-		unit.Current == revision && unit.Override == "" || control.Disabled("restore-template") {
+	state := f.u.Each[node]
+	if state.Next == revision ||
+		state.Current == revision && state.Override == "" || control.Disabled("restore-template") {
 		return nil
 	}
 	return []workload.SetPlan{{Node: node, Base: revision, Strategy: workload.Pin}}

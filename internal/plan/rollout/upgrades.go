@@ -10,55 +10,57 @@ import (
 
 // This file relates revisions and images to the upgrades of the chain.
 
-// FutureUpgrades returns the entries of spec.upgrades that have not started. If status.upgrades is full, an entry
-// before a started one counts as past, because its record may have been dropped.
-func FutureUpgrades(n *v1alpha1.ValidatorNetwork) (future []v1alpha1.UpgradeSpec) {
-	for _, entry := range n.Spec.Upgrades {
-		if network.UpgradeRecord(n, entry.Name) == nil {
+// FutureUpgrades returns the entries of spec.upgrades that have not started. If status.upgrades is full, an entry that
+// is listed before a started entry counts as past, because its record may have been dropped.
+func FutureUpgrades(vnet *v1alpha1.ValidatorNetwork) (future []v1alpha1.UpgradeSpec) {
+	for _, entry := range vnet.Spec.Upgrades {
+		if network.UpgradeRecord(vnet, entry.Name) == nil {
 			future = append(future, entry)
-		} else if len(n.Status.Upgrades) >= maxRecords {
+		} else if len(vnet.Status.Upgrades) >= maxRecords {
 			future = nil
 		}
 	}
 	return future
 }
 
-// maxRecords is how many upgrades the status keeps.
+// maxUpgradeRecords is how many upgrades the status keeps.
 const maxRecords = 8
 
-// Predates returns the upgrade above whose height a revision or an image cannot run, or nil.
-func Predates(n *v1alpha1.ValidatorNetwork, revision, image string) *v1alpha1.UpgradeStatus {
-	for i, u := range n.Status.Upgrades {
-		if revision != "" && slices.Contains(u.PreviousRevisions, revision) ||
-			image != "" && slices.Contains(u.PreviousImages, image) {
-			return &n.Status.Upgrades[i]
+// UpgradeThatOutdates returns the started upgrade that has made a revision or an image outdated, or nil. The revision
+// or image is from before that upgrade, and cannot run above its height. Either argument may be empty.
+func Predates(vnet *v1alpha1.ValidatorNetwork, revision, image string) *v1alpha1.UpgradeStatus {
+	for i, upgrade := range vnet.Status.Upgrades {
+		if revision != "" && slices.Contains(upgrade.PreviousRevisions, revision) ||
+			image != "" && slices.Contains(upgrade.PreviousImages, image) {
+			return &vnet.Status.Upgrades[i]
 		}
 	}
 	return nil
 }
 
-// PodPredates calls Predates for a node's current pod.
-func PodPredates(n *v1alpha1.ValidatorNetwork, u workload.Unit) *v1alpha1.UpgradeStatus {
-	return Predates(n, u.Revision, workload.NodeContainer(u.Pod).Image)
+// UpgradeThatOutdatesPod calls UpgradeThatOutdates for a node's current pod.
+func PodPredates(vnet *v1alpha1.ValidatorNetwork, state workload.Unit) *v1alpha1.UpgradeStatus {
+	return Predates(vnet, state.Revision, workload.NodeContainer(state.Pod).Image)
 }
 
-// NextPredates calls Predates for the pod that would replace a node's pod if it were lost now.
-func NextPredates(n *v1alpha1.ValidatorNetwork, u workload.Unit) *v1alpha1.UpgradeStatus {
-	if u.Next == u.Template {
-		return Predates(n, u.Template, u.Image)
+// UpgradeThatOutdatesNextPod calls UpgradeThatOutdates for the pod that would replace a node's pod if it were lost now.
+func NextPredates(vnet *v1alpha1.ValidatorNetwork, state workload.Unit) *v1alpha1.UpgradeStatus {
+	if state.Next == state.Template {
+		return Predates(vnet, state.Template, state.Image)
 	}
-	return Predates(n, u.Next, "")
+	return Predates(vnet, state.Next, "")
 }
 
-// BeforeStart returns the change that restores a stopped node's revision, if its pod template got the image of a
-// future upgrade during an unfinished change of the node. A StatefulSet with no replicas makes every new template
-// its current revision, so a partition would not hold that image back.
+// UpdatesBeforeStart returns the update that is needed before a stopped node starts again during an unfinished change,
+// such as a resync. If its pod template has meanwhile got the image of a future upgrade, the update restores the
+// intended revision. A partition would not hold that image back, because a StatefulSet with no replicas makes every new
+// template its current revision.
 func (f *Facts) BeforeStart(node int) []workload.SetPlan {
-	t, unit := network.Transition(f.n, node), f.u.Each[node]
-	staged := slices.ContainsFunc(FutureUpgrades(f.n), func(e v1alpha1.UpgradeSpec) bool { return e.Image == unit.Image })
-	if t == nil || !staged || unit.Asked ||
-		unit.Template == t.ToRevision || Predates(f.n, t.ToRevision, "") != nil {
+	pending, state := network.Transition(f.n, node), f.u.Each[node]
+	hasFutureImage := slices.ContainsFunc(FutureUpgrades(f.n), func(e v1alpha1.UpgradeSpec) bool { return e.Image == state.Image })
+	if pending == nil || !hasFutureImage || state.Asked ||
+		state.Template == pending.ToRevision || Predates(f.n, pending.ToRevision, "") != nil {
 		return nil
 	}
-	return []workload.SetPlan{{Node: node, Base: t.ToRevision}}
+	return []workload.SetPlan{{Node: node, Base: pending.ToRevision}}
 }

@@ -12,28 +12,28 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/proxy"
 )
 
-// ErrInsideOnly is the error for a request that FromOutside refuses to send.
+// ErrAddressNotAllowed is the error for a request that OutsideClusterTransport refuses to send.
 var ErrInsideOnly = errors.New("outside the cluster, only Service names and HTTPS addresses are queried")
 
-// FromOutside is the transport for requests from a user's computer to an address that a cluster object specifies. It
-// reaches a Service or its pod through the API server, and any other host only by HTTPS. The object's author therefore
-// cannot direct requests at plain HTTP services on the user's network.
+// OutsideClusterTransport is the transport for requests from a user's computer to an address that is read from a
+// Kubernetes object. It reaches a Service or its pod through the API server, and any other host only by HTTPS. The
+// object's author therefore cannot direct requests at plain HTTP services on the user's local network.
 type FromOutside struct{ Clients *Clients }
 
 var direct = proxy.Transport()
 
 // RoundTrip implements http.RoundTripper.
-func (t FromOutside) RoundTrip(r *http.Request) (*http.Response, error) {
-	if to, ok := clusterName(r.URL.Scheme, r.URL.Hostname(), t.Clients.Namespace); ok {
-		return throughAPIServer(t.Clients, to, r)
+func (t FromOutside) RoundTrip(request *http.Request) (*http.Response, error) {
+	if target, ok := clusterName(request.URL.Scheme, request.URL.Hostname(), t.Clients.Namespace); ok {
+		return throughAPIServer(t.Clients, target, request)
 	}
-	if r.URL.Scheme != "https" {
+	if request.URL.Scheme != "https" {
 		return nil, ErrInsideOnly
 	}
-	return direct.RoundTrip(r)
+	return direct.RoundTrip(request)
 }
 
-// Internal reports whether a node's URL names a Service or its pod, and so resolves only inside its cluster.
+// IsClusterInternalURL reports whether a URL names a Service or a pod, and so resolves only inside its cluster.
 func Internal(u *url.URL, namespace string) bool {
 	_, internal := clusterName(u.Scheme, u.Hostname(), namespace)
 	return internal && !seemsPublic(strings.Split(strings.TrimSuffix(u.Hostname(), "."), "."), namespace)
@@ -42,33 +42,36 @@ func Internal(u *url.URL, namespace string) bool {
 // proxyTarget is a pod or a Service to which the API server forwards requests.
 type proxyTarget struct{ namespace, resource, name string }
 
-// clusterName resolves a host name to a Service or a pod, as cluster DNS would in the namespace. With HTTPS, a dotted
-// name without the suffix .svc counts as public.
+// resolveClusterHost resolves a host name to a Service or a pod, as cluster DNS would in the namespace. With HTTPS, a
+// dotted name without the suffix .svc counts as public.
 func clusterName(scheme, host, namespace string) (proxyTarget, bool) {
-	host, qualified := strings.CutSuffix(strings.TrimSuffix(strings.TrimSuffix(host, "."), ".cluster.local"), ".svc")
+	host, hasSvcSuffix := strings.CutSuffix(strings.TrimSuffix(strings.TrimSuffix(host, "."), ".cluster.local"), ".svc")
 	_, parseErr := netip.ParseAddr(host)
-	switch labels := strings.Split(host, "."); {
+	labels := strings.Split(host, ".")
+	switch {
 	case parseErr == nil: // an IP address
 	case len(labels) == 1:
 		return proxyTarget{namespace, "services", host}, true
-	case !qualified && scheme == "https":
-	case len(labels) == 2 && !qualified && strings.HasPrefix(labels[0], labels[1]+"-"): // sentry-0.sentry
+	case !hasSvcSuffix && scheme == "https": // a public name
+	case len(labels) == 2 && !hasSvcSuffix && strings.HasPrefix(labels[0], labels[1]+"-"): // sentry-0.sentry
 		return proxyTarget{namespace, "pods", labels[0]}, true
-	case len(labels) == 2:
+	case len(labels) == 2: // SERVICE.NAMESPACE
 		return proxyTarget{labels[1], "services", labels[0]}, true
-	case len(labels) == 3:
+	case len(labels) == 3: // POD.SERVICE.NAMESPACE
 		return proxyTarget{labels[2], "pods", labels[0]}, true
 	}
 	return proxyTarget{}, false
 }
 
 var (
-	// commonDomain matches top-level domains that are unusual names for a namespace, unlike dev or network.
+	// commonDomain matches top-level domains that are unlikely names for a namespace. It omits "dev" and "network",
+	// which are likely names.
 	commonDomain  = regexp.MustCompile(`^(com|net|org|io|info|xyz|internal|local|lan|corp)$`)
 	ordinalSuffix = regexp.MustCompile(`-\d+$`)
 )
 
-// seemsPublic distinguishes bob.example.com from SERVICE.NAMESPACE and POD.SERVICE.NAMESPACE.
+// seemsPublic guesses whether the labels of a host name are a public name, such as bob.example.com, and not
+// SERVICE.NAMESPACE or POD.SERVICE.NAMESPACE.
 func seemsPublic(labels []string, namespace string) bool {
 	last := labels[len(labels)-1]
 	if len(labels) == 1 || last == namespace || slices.Contains(labels, "svc") {

@@ -11,15 +11,15 @@ import (
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 )
 
-// A request is repeated immediately, and again after each pause. The pauses take 0.6 seconds in all, which is
-// short against the lock's TTL and a jail deadline.
+// A failed request is retried up to three times: immediately, after 0.2 seconds, and after another 0.4 seconds. That is
+// short compared with the TTL of the network's lock, and with the downtime after which a validator is jailed.
 const (
 	pauses     = 2
 	firstPause = 200 * time.Millisecond
 )
 
-// BriefFailure reports whether a request has failed as it does when etcd elects a leader or one of
-// several API servers restarts. It may have taken effect.
+// IsBriefFailure reports whether an error is typical of a short disruption, such as an etcd leader election or the
+// restart of one of several API servers. The failed request may still have taken effect.
 func BriefFailure(err error) bool {
 	for ; err != nil; err = errors.Unwrap(err) { // IsProbableEOF does not unwrap
 		if apierrors.IsInternalError(err) || apierrors.IsServiceUnavailable(err) || utilnet.IsProbableEOF(err) {
@@ -29,12 +29,12 @@ func BriefFailure(err error) bool {
 	return false
 }
 
-// Repeat sends an idempotent write again after a BriefFailure. If no attempt succeeds, it returns the first
-// error: a later one would hide that the outcome is unknown.
+// RetryIdempotentWrite calls write, and retries it while IsBriefFailure accepts the error. If no attempt succeeds, it
+// returns the first error. A later error could hide that the first attempt may have taken effect.
 func Repeat(ctx context.Context, write func() error) error {
-	first := write()
-	if !BriefFailure(first) {
-		return first
+	firstErr := write()
+	if !BriefFailure(firstErr) {
+		return firstErr
 	}
 	err := retry.Do(ctx, retry.WithMaxRetries(pauses, retry.NewExponential(firstPause)), func(context.Context) error {
 		err := write()
@@ -44,22 +44,22 @@ func Repeat(ctx context.Context, write func() error) error {
 		return err
 	})
 	if err != nil {
-		return first
+		return firstErr
 	}
 	return nil
 }
 
-// repeatReads is a transport that sends a read again after status 500 or 503. client-go repeats it only
-// after a lost connection, or if the response has a Retry-After header.
+// readRetryTransport is a transport that retries a read after status 500 or 503. client-go retries a read only after a
+// lost connection, or if the response has a Retry-After header.
 type repeatReads struct{ next http.RoundTripper }
 
 // WrappedRoundTripper lets client-go reach the transport below.
 func (t repeatReads) WrappedRoundTripper() http.RoundTripper { return t.next }
 
 // RoundTrip implements http.RoundTripper.
-func (t repeatReads) RoundTrip(r *http.Request) (*http.Response, error) {
-	response, err := t.next.RoundTrip(r)
-	if r.Method != http.MethodGet || reachesPod(r) {
+func (t repeatReads) RoundTrip(request *http.Request) (*http.Response, error) {
+	response, err := t.next.RoundTrip(request)
+	if request.Method != http.MethodGet || reachesPod(request) {
 		return response, err
 	}
 	for _, pause := range [pauses + 1]time.Duration{0, firstPause, 2 * firstPause} {
@@ -67,12 +67,12 @@ func (t repeatReads) RoundTrip(r *http.Request) (*http.Response, error) {
 			break
 		}
 		select {
-		case <-r.Context().Done():
+		case <-request.Context().Done():
 			return response, nil
 		case <-time.After(pause):
 		}
 		_ = response.Body.Close() // the next response replaces it
-		response, err = t.next.RoundTrip(r)
+		response, err = t.next.RoundTrip(request)
 	}
 	return response, err
 }

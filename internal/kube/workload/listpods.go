@@ -16,7 +16,7 @@ import (
 // for specifications that are then discarded.
 const perPage = 40
 
-// pages reads a paginated list. list reads one page, and returns its continue token.
+// forEachPage reads a paginated list. list reads one page, and returns its continue token.
 func pages(list func(metav1.ListOptions) (next string, err error)) error {
 	o := metav1.ListOptions{Limit: perPage}
 	for {
@@ -29,20 +29,23 @@ func pages(list func(metav1.ListOptions) (next string, err error)) error {
 }
 
 // eachPod calls visit for each pod that matches a selector, including terminating pods. To save memory, each spec is
-// reduced by abridged, and pods may share their slice of containers.
-func eachPod(ctx context.Context, c *kube.Clients, selector string, visit func(*corev1.Pod)) error {
+// reduced by trimPodSpec, and pods with equal containers share one slice.
+func eachPod(ctx context.Context, clients *kube.Clients, selector string, visit func(*corev1.Pod)) error {
 	var previous []corev1.Container
-	return pages(func(o metav1.ListOptions) (string, error) {
-		o.LabelSelector = selector
-		l, err := c.Kube.CoreV1().Pods(c.Namespace).List(ctx, o)
+	return pages(func(options metav1.ListOptions) (string, error) {
+		options.LabelSelector = selector
+		page, err := clients.Kube.CoreV1().Pods(clients.Namespace).List(ctx, options)
 		if err != nil {
-			return "", kube.Explain(err, "list", "pods", c.Namespace, "")
+			return "", kube.Explain(err, "list", "pods", clients.Namespace, "")
 		}
-		for _, p := range l.Items { // a copy, so that a kept pod does not keep its page in memory
+		for _, p := range page.Items { // p is a copy, so a caller that keeps the pod does not keep the whole page in memory
 			p.Spec, p.ManagedFields = abridged(&p), imageEdits(&p)
-			if marked := p.Annotations[defaultContainerAnnotation]; marked != "" && marked != p.Spec.Containers[0].Name {
+			if defaultContainer := p.Annotations[defaultContainerAnnotation]; defaultContainer != "" &&
+				defaultContainer != p.Spec.Containers[0].Name {
 				p.Annotations = maps.Clone(p.Annotations)
-				delete(p.Annotations, defaultContainerAnnotation) // only the managed fields showed that it is injected
+				// The annotation was injected and names the wrong container. Remove it, because the managed fields that
+				// showed the injection were dropped above.
+				delete(p.Annotations, defaultContainerAnnotation)
 			}
 			if reflect.DeepEqual(p.Spec.Containers, previous) {
 				p.Spec.Containers = previous
@@ -50,14 +53,15 @@ func eachPod(ctx context.Context, c *kube.Clients, selector string, visit func(*
 			previous = p.Spec.Containers
 			visit(&p)
 		}
-		return l.Continue, nil
+		return page.Continue, nil
 	})
 }
 
 // podList calls visit for each pod of a list.
 type podList func(visit func(*corev1.Pod)) error
 
-// prefetch starts the list now. That saves a round trip, but keeps all abridged pods in memory.
+// prefetch starts listing the pods in the background, and returns a podList that replays the result. That saves a round
+// trip, but keeps all pods in memory.
 func (list podList) prefetch() podList {
 	var pods []*corev1.Pod
 	done := make(chan error, 1)
@@ -71,23 +75,23 @@ func (list podList) prefetch() podList {
 	}
 }
 
-// abridged returns the parts of a pod's spec that Rollcall needs: its Kubernetes node, grace period, pull secrets and
-// containers. The chain node's container comes first. Other containers are kept only if their image or pull policy
-// differs, and have only these fields and their name.
-func abridged(p *corev1.Pod) corev1.PodSpec {
-	node := NodeContainer(p)
+// trimPodSpec returns the parts of a pod's spec that Rollcall needs: its Kubernetes node, grace period, pull secrets and
+// containers. The chain node's container comes first. Another container is kept only if its image or pull policy
+// differs from the chain node's, and only with its name, image and pull policy.
+func abridged(pod *corev1.Pod) corev1.PodSpec {
+	node := NodeContainer(pod)
 	containers := []corev1.Container{{
 		Name: node.Name, Image: node.Image, ImagePullPolicy: node.ImagePullPolicy,
 		Command: node.Command, Env: slices.Concat(haltVariables(node), cosmovisorMark(node)), Lifecycle: node.Lifecycle,
 	}}
-	for _, c := range slices.Concat(p.Spec.Containers, p.Spec.InitContainers) {
+	for _, c := range slices.Concat(pod.Spec.Containers, pod.Spec.InitContainers) {
 		if c.Image != node.Image || c.ImagePullPolicy != node.ImagePullPolicy {
 			containers = append(containers, corev1.Container{Name: c.Name, Image: c.Image, ImagePullPolicy: c.ImagePullPolicy})
 		}
 	}
 	return corev1.PodSpec{
-		NodeName: p.Spec.NodeName, TerminationGracePeriodSeconds: p.Spec.TerminationGracePeriodSeconds,
-		ImagePullSecrets: p.Spec.ImagePullSecrets, Containers: containers,
+		NodeName: pod.Spec.NodeName, TerminationGracePeriodSeconds: pod.Spec.TerminationGracePeriodSeconds,
+		ImagePullSecrets: pod.Spec.ImagePullSecrets, Containers: containers,
 	}
 }
 

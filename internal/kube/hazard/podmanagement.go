@@ -9,7 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// podManagement reports a StatefulSet whose controller starts a pod only while all earlier pods are ready.
+// checkPodManagement reports a StatefulSet whose controller starts a pod only while all earlier pods are ready.
 func (s *search) podManagement(set *appsv1.StatefulSet) {
 	if workload.Replicas(set) < 2 || set.Spec.PodManagementPolicy == appsv1.ParallelPodManagement {
 		return
@@ -18,14 +18,14 @@ func (s *search) podManagement(set *appsv1.StatefulSet) {
 		"StatefulSet %s has podManagementPolicy: OrderedReady, so Kubernetes does not recreate a lost pod while a lower pod is not ready", set.Name)})
 }
 
-// MakeParallel returns the advice that changes a StatefulSet's podManagementPolicy and keeps its
+// ParallelPolicyAdvice returns the advice that changes a StatefulSet's podManagementPolicy and keeps its
 // pods. The field is immutable, so the StatefulSet is recreated.
 func MakeParallel(set *appsv1.StatefulSet) remedy.Advice {
-	first := remedy.None
-	if set.Status.UpdatedReplicas < set.Status.Replicas { // a new StatefulSet takes its template for the current revision
-		first = remedy.New("deploy the staged pod template with %s; then ", remedy.Roll())
+	precondition := remedy.None
+	if set.Status.UpdatedReplicas < set.Status.Replicas { // the recreated StatefulSet would treat its undeployed template as the current revision
+		precondition = remedy.New("deploy the staged pod template with %s; then ", remedy.Roll())
 	}
-	return remedy.New("%sset podManagementPolicy: Parallel in its manifest, and recreate it, which keeps the pods: %s", first,
+	return remedy.New("%sset podManagementPolicy: Parallel in its manifest, and recreate it, which keeps the pods: %s", precondition,
 		remedy.Kubectl("get statefulset %s -o yaml", set.Name).In(set.Namespace).
 			Into("sed 's/^  podManagementPolicy: .*/  podManagementPolicy: Parallel/' | kubectl replace --force --cascade=orphan -f -"))
 }

@@ -1,0 +1,189 @@
+package workload
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/sethvargo/go-retry"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	utiljson "k8s.io/apimachinery/pkg/util/json"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// This file has the only code that writes Deployments. It must never let two pods run with the same consensus key.
+//
+// A ReplicaSet replaces a pod as soon as the pod is terminating, so Rollcall never deletes a Deployment's pod. Instead,
+// every write that starts a pod changes RestartAnnotation in the template, which creates a new ReplicaSet. Under the
+// Recreate strategy, the controller starts the new ReplicaSet only after the pods of all other ReplicaSets have ended.
+// That holds even if Rollcall is killed, or the old pod's Kubernetes node is lost.
+
+// deploymentWrite is one write of a Deployment. The zero value writes nothing.
+type deploymentWrite struct {
+	// stagedChange is a template change to store in StagedAnnotation, where it waits for the next restart. If restart is
+	// true, it is written to the pod template instead.
+	change   *staged
+	restart  bool
+	replicas *int
+}
+
+// hasLastingPod reports whether a node has a pod that is neither terminating nor about to be replaced.
+func podStays(state Unit) bool {
+	return state.Pod != nil && state.Pod.DeletionTimestamp == nil && !state.Unobserved
+}
+
+// apply stores an update in StagedAnnotation, and returns the resulting revision. It writes the pod template directly
+// if that restarts no pod. That is the case if the Deployment is scaled to zero, or if the strategy is PinTemplate and
+// the pod is already gone or being replaced.
+func (w deployment) apply(ctx context.Context, plan SetPlan, auth Change) (revision string, err error) {
+	err = w.write(ctx, "update", auth, time.Time{}, func(object *appsv1.Deployment, state Unit) (deploymentWrite, error) {
+		template, err := w.planned(ctx, object, plan)
+		if err != nil {
+			return deploymentWrite{}, err
+		}
+		revision = revisionOf(object.Name, template)
+		restartsNothing := !state.Asked || (plan.Strategy == Pin && !podStays(state))
+		writeTemplate := revision != state.Current && restartsNothing && obstacleOf(object) == nil
+		if revision == state.Template && !writeTemplate {
+			return deploymentWrite{}, nil
+		}
+		change, err := stage(object, template)
+		return deploymentWrite{change: &change, restart: writeTemplate}, err
+	})
+	return revision, err
+}
+
+// updatedTemplate returns the Deployment's pod template with an update applied.
+func (w deployment) planned(ctx context.Context, object *appsv1.Deployment, plan SetPlan) (_ corev1.PodTemplateSpec, err error) {
+	view := viewOf(object)
+	if plan.Base != "" {
+		if view.Spec.Template, err = RevisionTemplate(ctx, w.clients, plan.Base); err != nil {
+			return view.Spec.Template, err
+		}
+	}
+	if patch := templatePatch(view, plan); patch != nil {
+		return patched(view.Spec.Template, patch)
+	}
+	return view.Spec.Template, nil
+}
+
+// recreate replaces a pod, and returns once that pod is terminating. If the pod was already replaced, the new pod is
+// restarted only if it lacks the requested revision. That can happen because Kubernetes does not know about the change
+// in StagedAnnotation.
+func (w deployment) recreate(ctx context.Context, replacement Replacement, auth Change) error {
+	if err := replacement.recheck(ctx); err != nil {
+		return err
+	}
+	err := w.write(ctx, "restart", auth, replacement.Deadline, func(d *appsv1.Deployment, u Unit) (deploymentWrite, error) {
+		switch change, _ := stagedOn(d); {
+		case replacement.Revision == u.Current && (!podStays(u) || u.Pod.UID != replacement.Pod.UID):
+			return deploymentWrite{}, nil
+		case replacement.Revision == u.Current:
+			return deploymentWrite{restart: true}, nil
+		case replacement.Revision == u.Template:
+			return deploymentWrite{change: &change, restart: true}, nil
+		case !podStays(u) || u.Pod.UID != replacement.Pod.UID: // another writer's template has replaced the pod
+			return deploymentWrite{}, nil
+		}
+		return deploymentWrite{}, fault.New(fault.Refused,
+			"Deployment %s cannot create a pod with revision %s: its pod template has revision %s", w.name, replacement.Revision, u.Template).
+			Hint("%s", remedy.CommandAgain)
+	})
+	if err != nil {
+		return err
+	}
+	return retry.Do(ctx, retry.WithMaxDuration(controllerLimit, retry.NewConstant(100*time.Millisecond)), func(ctx context.Context) error {
+		d, err := w.get(ctx)
+		if err != nil {
+			return err
+		}
+		if u, err := w.read(ctx, d); err != nil || !u.Unobserved {
+			return err
+		}
+		return retry.RetryableError(fault.New(fault.TimedOut, "the controller of Deployment %s has not stopped pod %s", w.name, replacement.Pod.Name).
+			Hint("check that kube-controller-manager is running"))
+	})
+}
+
+// scale sets the replicas. It also writes a staged change to the pod template, so that the next pod gets the latest
+// template, as it does in a StatefulSet that was scaled to zero.
+func (w deployment) scale(ctx context.Context, replicas int, auth Change) error {
+	return w.write(ctx, "scale", auth, time.Time{}, func(object *appsv1.Deployment, state Unit) (deploymentWrite, error) {
+		if state.Replicas == replicas {
+			return deploymentWrite{}, nil
+		}
+		change, _ := stagedOn(object)
+		return deploymentWrite{change: &change, restart: true, replicas: &replicas}, nil
+	})
+}
+
+// write sends the patch that decide returns, with the run's fencing token. It fails if a nonzero deadline has passed.
+// Afterwards it removes Rollcall as the field manager of the template.
+func (w deployment) write(
+	ctx context.Context, verb string, auth Change, deadline time.Time, decide func(*appsv1.Deployment, Unit) (deploymentWrite, error),
+) error {
+	authWithDeadline := auth.before(deadline, "Deployment "+w.name+" was not restarted")
+	object, err := w.object().change(ctx, verb, authWithDeadline, func(object *appsv1.Deployment) (map[string]any, map[string]string, error) {
+		state, err := w.read(ctx, object)
+		if err != nil {
+			return nil, nil, err
+		}
+		edit, err := decide(object, state)
+		if err != nil || edit == (deploymentWrite{}) {
+			return nil, nil, err
+		}
+		// The patch applies only to this resource version, so the strategy cannot change in between.
+		if blocker := obstacleOf(object); blocker != nil && edit.restart && (state.Asked || state.Pod != nil) {
+			return nil, nil, blocker
+		}
+		return edit.patch(fmt.Sprintf("%d-%d", auth.Token, object.Generation))
+	})
+	if err != nil || object == nil {
+		return err
+	}
+	return w.object().setManagers(ctx, object, auth, func(object *appsv1.Deployment) ([]metav1.ManagedFieldsEntry, bool) {
+		return fieldmanager.Release(object.ManagedFields, []string{"spec", "template"})
+	})
+}
+
+// patch returns the spec and the annotations of a write. restartID is a value that RestartAnnotation has never had.
+func (e deploymentWrite) patch(restartID string) (spec map[string]any, annotations map[string]string, err error) {
+	spec, annotations, template := map[string]any{}, map[string]string{}, map[string]any{}
+	if e.replicas != nil {
+		spec["replicas"] = *e.replicas
+	}
+	if e.change != nil {
+		var value []byte
+		switch {
+		case e.change.From == "": // there is no change, so the empty value removes the annotation
+		case e.restart:
+			err = utiljson.Unmarshal(e.change.Patch, &template)
+		default:
+			value, err = json.Marshal(e.change)
+		}
+		annotations[StagedAnnotation] = string(value)
+	}
+	if e.restart && err == nil {
+		spec["template"], err = template, unstructured.SetNestedField(template, restartID, "metadata", "annotations", RestartAnnotation)
+	}
+	return spec, annotations, err
+}
+
+func (w deployment) mayRestart(ctx context.Context) error {
+	return w.object().mayPatch(ctx, fmt.Appendf(nil, `{"spec":{"template":{"metadata":{"annotations":{%q:"check"}}}}}`, RestartAnnotation))
+}
+
+func (w deployment) object() object[*appsv1.Deployment] {
+	ns := w.clients.Namespace
+	return object[*appsv1.Deployment]{
+		roster.Workload{Kind: roster.Deployment, Name: w.name}, ns, w.get, w.clients.Kube.AppsV1().Deployments(ns).Patch,
+	}
+}

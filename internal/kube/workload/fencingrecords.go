@@ -1,0 +1,79 @@
+package workload
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	appsv1 "k8s.io/api/apps/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// Each run of Rollcall holds the network's lock, and has a fencing token: a number that rises with every acquisition of
+// the lock. A run writes its token into each workload that it changes. This file reads those tokens.
+
+// FencingRecord is the fencing token and the network of the last run that changed a workload. The zero value means that
+// no run has changed the workload.
+type Claim struct {
+	Token   int64
+	Network string
+}
+
+func claimOf(object metav1.Object) Claim {
+	token, _ := strconv.ParseInt(object.GetAnnotations()[TokenAnnotation], 10, 64) // a missing annotation yields 0
+	return Claim{Token: token, Network: object.GetAnnotations()[NetworkAnnotation]}
+}
+
+// FencingRecords returns the record of each existing workload. It omits the workloads of a remote cluster that cannot
+// be read. That is safe, because every write checks the workload's token again.
+func Claims(ctx context.Context, clients *kube.Clients, order roster.Order) (map[roster.Workload]Claim, error) {
+	clusters := order.Clusters()
+	found, errs := inEachCluster(clusters, func(cluster string) (map[roster.Workload]Claim,
+		error) {
+		return claimsIn(ctx, clients.In(cluster), order)
+	})
+	records := map[roster.Workload]Claim{}
+	for owner, node := range order.Workloads() {
+		i := slices.Index(clusters, order.Cluster(node))
+		if errs[i] != nil && (clusters[i] == "" || clusters[i] == clients.Cluster) {
+			return nil, errs[i]
+		}
+		if record, exists := found[i][owner]; exists || owner.Kind == roster.OperatorPod {
+			records[owner] = record
+		}
+	}
+	return records, nil
+}
+
+// fencingRecordsIn returns the records of a network's workloads in one cluster. It may include other workloads of the
+// namespace.
+func claimsIn(ctx context.Context, clients *kube.Clients, order roster.Order) (map[roster.Workload]Claim, error) {
+	sets, err := existingSets(ctx, clients, order)
+	if err != nil {
+		return nil, err
+	}
+	deployments, err := listDeployments(ctx, clients, order, order.Separate())
+	records := map[roster.Workload]Claim{}
+	for name, s := range sets {
+		records[roster.Workload{Kind: roster.StatefulSet, Name: name}] = claimOf(s)
+	}
+	for name, d := range deployments {
+		records[roster.Workload{Kind: roster.Deployment, Name: name}] = claimOf(d)
+	}
+	return records, err
+}
+
+func existingSets(ctx context.Context, clients *kube.Clients, order roster.Order) (map[string]*appsv1.StatefulSet, error) {
+	if order.Named() || len(order.Further()) > 0 {
+		return listSets(ctx, clients)
+	}
+	s, err := clients.Kube.AppsV1().StatefulSets(clients.Namespace).Get(ctx, order.Pattern(), metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return map[string]*appsv1.StatefulSet{}, nil
+	}
+	return map[string]*appsv1.StatefulSet{order.Pattern(): s}, kube.Explain(err, "get", "statefulsets.apps", clients.Namespace, order.Pattern())
+}

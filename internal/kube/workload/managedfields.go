@@ -1,0 +1,62 @@
+package workload
+
+import (
+	"context"
+	"encoding/json"
+
+	appsv1 "k8s.io/api/apps/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+)
+
+// This file removes Rollcall from metadata.managedFields after it has written a workload, so that the user's deployment
+// tool can still change the same fields.
+
+// releaseOwnership removes Rollcall as a field manager of the update strategy and the pod template. A server-side apply
+// that changes them, such as Helm 4's, would otherwise fail with a conflict. If rolledBack is true, Rollcall has
+// restored an earlier template, and the GitOpsState tool becomes the manager of that template.
+func (w *statefulSet) disown(ctx context.Context, set *appsv1.StatefulSet, rolledBack bool, auth Change) error {
+	return w.object().setManagers(ctx, set, auth, func(set *appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool) {
+		if onDelete(set) && set.Annotations[OverrideAnnotation] == "" && override(set) != "" {
+			return nil, false // without the annotation, only the ownership shows that Rollcall has set this OnDelete
+		}
+		fields := set.ManagedFields
+		if rolledBack {
+			fields = fieldmanager.ShareWithGitOps(fields, "spec", "template")
+		}
+		return fieldmanager.Release(fields, []string{"spec", "updateStrategy"}, []string{"spec", "template"})
+	})
+}
+
+// setManagers replaces metadata.managedFields with what edit returns, if edit reports a change.
+func (w object[T]) setManagers(ctx context.Context, current T, auth Change, edit func(T) ([]metav1.ManagedFieldsEntry, bool)) error {
+	for attempt := range conflictRetries {
+		fields, changed := edit(current)
+		if !changed {
+			return nil
+		}
+		if err := auth.Check(ctx); err != nil {
+			return err
+		}
+		patch, err := json.Marshal(map[string]any{
+			"metadata": map[string]any{"resourceVersion": current.GetResourceVersion(), "uid": string(current.GetUID()), "managedFields": fields},
+		})
+		if err != nil {
+			return err
+		}
+		// A conflict is likely, because the controller writes the status concurrently.
+		_, err = w.patch(ctx, types.MergePatchType, patch)
+		retryable := apierrors.IsConflict(err) || (kube.BriefFailure(err) && attempt+1 < conflictRetries)
+		if !retryable {
+			return w.explain(err)
+		}
+		if current, err = w.get(ctx); err != nil {
+			return err
+		}
+	}
+	return nil // give up; the next change of the workload tries again
+}

@@ -1,0 +1,67 @@
+package plan
+
+import (
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+)
+
+// This file estimates how long a validator is down during a restart, and chooses the termination grace period for its
+// pod.
+
+// usualGracePeriod is at least as long as Kubernetes' default grace period, and the period in the manifests that
+// Rollcall generates. A pod with a longer period is assumed to need that time.
+const usualGrace = time.Minute
+
+// RestartTime is how long a validator does not sign during a restart, if its node stops promptly.
+func RestartTime(vnet *v1alpha1.ValidatorNetwork) time.Duration {
+	if s := vnet.Spec.Safety.RestartSeconds; s > 0 {
+		return time.Duration(s) * time.Second
+	}
+	return Outage
+}
+
+// PodGracePeriod is the termination grace period in a pod's spec; 0 for a nil pod.
+func OwnGrace(pod *corev1.Pod) time.Duration {
+	if pod == nil || pod.Spec.TerminationGracePeriodSeconds == nil {
+		return 0
+	}
+	return time.Duration(*pod.Spec.TerminationGracePeriodSeconds) * time.Second
+}
+
+// StopsSlowly reports whether a pod's spec suggests that its node needs time to stop. That is always assumed for a
+// Deployment's pod, because its controller grants the whole grace period.
+func StopsSlowly(pod *corev1.Pod) bool {
+	hooks := workload.NodeContainer(pod).Lifecycle
+	return OwnGrace(pod) > usualGrace ||
+		hooks != nil && hooks.PreStop != nil || workload.DeploymentOf(pod) != ""
+}
+
+// NeedsFullGracePeriod reports whether a pod seems to need its whole grace period, and spec.safety.restartSeconds
+// does not state otherwise.
+func NeedsGrace(vnet *v1alpha1.ValidatorNetwork, pod *corev1.Pod) bool {
+	return StopsSlowly(pod) && vnet.Spec.Safety.RestartSeconds == 0
+}
+
+// RestartGracePeriod returns the grace period for deleting a validator's pod. untilJail is the downtime after which the
+// validator is jailed. Unless NeedsFullGracePeriod is true, the period is shortened so that the stop and the restart
+// fit into half of that time.
+func Grace(vnet *v1alpha1.ValidatorNetwork, pod *corev1.Pod, untilJail time.Duration) time.Duration {
+	specified := OwnGrace(pod)
+	switch {
+	case control.Disabled("restart-grace"):
+		return 0
+	case NeedsGrace(vnet, pod):
+		return specified
+	}
+	return min(specified, max(RestartTime(vnet), untilJail/2-RestartTime(vnet)))
+}
+
+// MinRestartDowntime returns the minimum downtime to allow for the restart of a validator's pod.
+func LeastOutage(vnet *v1alpha1.ValidatorNetwork, pod *corev1.Pod) time.Duration {
+	return max(RestartTime(vnet), Grace(vnet, pod, 0))
+}
