@@ -8,37 +8,40 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
+// This file converts between numbers of blocks and durations. It uses the block times in a Census, which is the
+// observed state of the pods and the chain at one moment.
+
 // minEstimatedWait is the shortest wait for which an estimate is printed.
 const minEstimatedWait = 15 * time.Second
 
-// Takes returns a message suffix with the duration of some blocks, such as "; 7 blocks, about 7 min". It is empty
-// for a short wait.
+// WaitEstimateSuffix returns a suffix for a progress message that estimates how long the blocks will take, such as ";
+// 7 blocks, about 7 min". It is empty for a short wait.
 func (c *Census) Takes(blocks int) string {
-	took := time.Duration(blocks) * c.Interval
-	if took < minEstimatedWait {
+	duration := time.Duration(blocks) * c.Interval
+	if duration < minEstimatedWait {
 		return ""
 	}
 	return "; " + Blocks(blocks, c.Interval)
 }
 
-// Blocks formats the duration of n blocks, such as "7 blocks, about 7 min".
-func Blocks(n int, interval time.Duration) string {
-	word := "blocks"
-	if n == 1 {
-		word = "block"
+// FormatBlocks formats a number of blocks with their duration, such as "7 blocks, about 7 min".
+func Blocks(count int, interval time.Duration) string {
+	noun := "blocks"
+	if count == 1 {
+		noun = "block"
 	}
-	took := time.Duration(n) * interval
+	duration := time.Duration(count) * interval
 	switch {
-	case took < 99*time.Second:
-		return fmt.Sprintf("%d %s, about %.0f s", n, word, took.Seconds())
-	case took < 99*time.Minute:
-		return fmt.Sprintf("%d %s, about %.0f min", n, word, took.Minutes())
+	case duration < 99*time.Second:
+		return fmt.Sprintf("%d %s, about %.0f s", count, noun, duration.Seconds())
+	case duration < 99*time.Minute:
+		return fmt.Sprintf("%d %s, about %.0f min", count, noun, duration.Minutes())
 	}
-	return fmt.Sprintf("%d %s, about %.1f h", n, word, took.Hours())
+	return fmt.Sprintf("%d %s, about %.1f h", count, noun, duration.Hours())
 }
 
-// Lasts returns a lower estimate of the duration of some blocks. It uses the median block interval if that is
-// shorter, because a pause inflates the average.
+// DurationOfBlocks estimates how long the chain takes to produce a number of blocks, and errs on the short side. It
+// uses the median block interval if that is shorter than the average, because one long pause inflates the average.
 func (c *Census) Lasts(blocks int64) time.Duration {
 	interval := c.Interval
 	if gaps := slices.Sorted(slices.Values(chain.Gaps(c.Commits))); len(gaps) > 0 && gaps[len(gaps)/2] > 0 {
@@ -47,5 +50,6 @@ func (c *Census) Lasts(blocks int64) time.Duration {
 	return time.Duration(blocks) * interval
 }
 
-// BlocksIn returns how many blocks are produced in d, at the rate that Lasts uses. Interval must not be zero.
-func (c *Census) BlocksIn(d time.Duration) int64 { return int64(d / c.Lasts(1)) }
+// BlocksIn returns how many blocks the chain produces in a duration, at the rate that DurationOfBlocks uses.
+// BlockInterval must not be zero.
+func (c *Census) BlocksIn(duration time.Duration) int64 { return int64(duration / c.Lasts(1)) }

@@ -1,12 +1,12 @@
-// Package census takes a census: a snapshot of a network's pods, consensus set, signatures and staking records at
-// one height. It also evaluates the health of each validator and of the chain.
+// Package census takes a census: the observed state of a network's pods, consensus set, signatures and staking
+// records at one moment. It also evaluates the health of each validator and of the chain.
 //
-// The consensus data is read from the most advanced reachable node. It is cross-checked with a second node and
-// with every witness, which is an RPC node in spec.chain.witnesses. A census can become outdated at any time. A
-// caller that acts on it must hold the network's lock, and take a new census after each change.
+// The consensus data is read from the reachable chain node with the highest block. It is cross-checked with a second
+// node and with every witness (an independent RPC node, listed in spec.chain.witnesses). A census can become outdated
+// at any time. A caller that acts on it must hold the network's lock, and take a new census after each change.
 //
-// An ordinal is the number that identifies a node within its network. A member is a validator in the consensus
-// set. The roster is the list of validators in the ValidatorNetwork's status.
+// An ordinal is the number that identifies a chain node within its network. The roster is the list of validators in
+// the ValidatorNetwork's status.
 package census
 
 import (
@@ -33,47 +33,48 @@ import (
 )
 
 const (
-	// Window is the number of latest canonical commits that are checked for signatures.
+	// CommitWindow is the number of latest canonical commits that are checked for signatures.
 	Window = 10
 	// nodeTimeout is the timeout of a request to one node.
 	nodeTimeout = 6 * time.Second
-	// parallel is the maximum number of concurrent requests.
+	// maxConcurrentRequests is the maximum number of concurrent requests.
 	parallel = 16
-	// maxLag is how many blocks a node may be behind the head and count as synced.
+	// maxLagBlocks is how many blocks a node may be behind the head and count as synced.
 	maxLag = 2
-	// maxObservers is how many nodes of signing validators are queried for their status. They only serve as
-	// sources of consensus data, so a few are enough.
+	// maxQueriedSigners limits how many nodes of signing validators are queried for their status. Their signatures
+	// already show that they work, and a few of them are enough as sources of consensus data.
 	maxObservers = 16
-	// freshFor is how long the responses in a census may replace new requests.
+	// maxFreshAge is how long a caller may reuse the responses in a census instead of querying the nodes again.
 	freshFor = 2 * time.Second
 )
 
 // Validator is the observed state of one validator of this network. The type also describes the nodes in
-// Census.Further.
+// Census.AuxiliaryNodes.
 type Validator struct {
 	Ordinal  int
 	Identity chain.Identity
 	Pod      *corev1.Pod   // nil when there is none
-	Node     *chain.Node   // nil if the node did not respond, or was not queried; see Take
+	Node     *chain.Node   // nil if the node did not respond, or was not queried; see TakeCensus
 	NodeErr  error         // why the node did not respond
-	Member   *chain.Member // nil when its key isn't in the consensus set
+	Member   *chain.Member // its entry in the consensus set; nil if it has none
 	Record   chain.Record
 	Signed   int // how many of Census.Commits it has signed
-	// Retired is the previous consensus address, if the chain has rotated the key since the roster was written.
+	// PreviousAddress is the old consensus address, if the chain has rotated the key since the roster was written.
 	// Otherwise it is empty.
 	Retired string
-	// Divergence describes an app hash that differs from the chain's. Only CompareAppHashes sets it.
+	// Divergence describes how the node's app hash differs from the chain's; empty if it does not. Only
+	// CompareAppHashes sets it.
 	Divergence string
-	// Excluded is true if the chain bonds the validator, but gives it no place in the consensus set.
-	// Record.Status is then Waiting.
+	// IsExcludedFromSet is true if x/staking has bonded the validator, but the chain gives it no place in the
+	// consensus set. StakingRecord.Status is then chain.Waiting.
 	Excluded bool
 	// SharesSigner is true if other nodes sign for the same validator.
 	SharesSigner bool
-	// KeySupplied is true if the validator's move to another cluster has stalled for lack of the private key, and
-	// its Secret now holds that key.
+	// KeySupplied is true if the validator's move to another cluster has stalled because the private key was missing
+	// there, and a user has since put that key into the Secret.
 	KeySupplied bool
-	// KeyMismatch is empty if the validator's Secret holds the right key; see RosterEntry.KeyMismatch. It is copied
-	// from the roster, and ReadSecretKeys updates it.
+	// KeyMismatch is empty if the validator's Secret holds the right key; see v1alpha1.RosterEntry.KeyMismatch. It is
+	// copied from the roster, and RefreshKeyMismatches updates it.
 	KeyMismatch string
 }
 
@@ -85,104 +86,105 @@ func (v Validator) Power() int64 {
 	return v.Member.Power
 }
 
-// Staked reports whether a validator has a stake to withdraw.
+// IsStaked reports whether a validator has a stake to withdraw.
 func (v Validator) Staked() bool { return v.Record.Status.Staked() }
 
-// Elsewhere reports whether the roster records that the validator's key has moved to another network. This network
+// HasMovedKey reports whether the roster records that the validator's key has moved to another network. This network
 // then ignores the validator's state on the chain.
 func (v Validator) Elsewhere() bool { return v.Record.Status == chain.Moved }
 
-// Elsewhere returns the validators in the roster whose keys have moved to another network.
-func Elsewhere(n *v1alpha1.ValidatorNetwork) (away roster.Ordinals) {
-	for _, e := range n.Status.Roster { // by ordinal
-		if chain.Status(e.State) == chain.Moved {
-			away = append(away, int(e.Ordinal))
+// ValidatorsWithMovedKey returns the validators in the roster whose keys have moved to another network.
+func Elsewhere(vnet *v1alpha1.ValidatorNetwork) (moved roster.Ordinals) {
+	for _, entry := range vnet.Status.Roster { // the roster is sorted by ordinal, so the result is sorted too
+		if chain.Status(entry.State) == chain.Moved {
+			moved = append(moved, int(entry.Ordinal))
 		}
 	}
-	return away
+	return moved
 }
 
 // Census is the observed state of a network at one height.
 type Census struct {
-	Units      *workload.Units
-	Height     int64 // the highest block seen
+	Units      *workload.Units // the workload and pod of each chain node
+	Height     int64           // the highest block seen
 	BlockTime  time.Time
 	Taken      time.Time      // when the nodes were queried, by the local clock
-	Progress   Progress       // see Halted
+	Progress   Progress       // whether the chain produces blocks
 	Interval   time.Duration  // average time between the last blocks
-	Set        chain.Set      // of the source node's latest block; with Next, of the block after it
-	Next       bool           // see Options.Next
-	Commits    []chain.Commit // the last canonical ones, oldest first
+	Set        chain.Set      // of the latest block; with UsesNextBlockSet, of the next block
+	Next       bool           // see Options.UseNextBlockSet
+	Commits    []chain.Commit // the latest canonical commits, oldest first
 	Power      quorum.Power
 	Validators []Validator // by ordinal
-	// Further has the nodes besides each validator's first node. These are additional nodes that share a
-	// validator's remote signer, and followers: nodes without a stake, such as sentries. An additional node has
-	// its validator's identity and staking record.
+	// AuxiliaryNodes are the chain nodes other than each validator's primary node. A redundant node shares a
+	// validator's remote signer, and has that validator's identity and staking record. A follower is a non-validator
+	// node, such as a sentry.
 	Further []Validator
-	// Others are the members of the consensus set that do not belong to this network.
+	// UnmanagedValidators are the validators in the consensus set that do not belong to this network.
 	Others []chain.Member
-	// Successors are the validators that wait for a place in the set, the strongest first; nil until ReadSuccessors.
+	// WaitingValidators wait for a place in the active set, and are sorted by descending power. The field is nil
+	// until ReadWaitingValidators sets it.
 	Successors []chain.Member
 	// Witnesses are the RPC nodes of spec.chain.witnesses, with their responses.
 	Witnesses []Witness
-	// Mesh has the connections between the validators' nodes; nil until ReadMesh or readMeshIfNeeded sets it.
+	// Mesh is the graph of peer connections between the nodes; nil until ReadMesh or readMeshIfNeeded sets it.
 	Mesh mesh.Mesh
-	// HaltIgnored has the cause for each node that does not report the halt height that its pod sets. It is nil
-	// until ReadHaltHeights.
+	// IgnoredHaltHeights explains, by ordinal, each node that does not report the halt height that its pod sets. It
+	// is nil until ReadIgnoredHaltHeights sets it.
 	HaltIgnored map[int]string
-	// Slashing has the chain's downtime limits, Allowed and Window. It is read only if a validator keeps missing
-	// commits.
+	// Slashing has the downtime limits of x/slashing. Only Allowed and Window are set, and only if a validator keeps
+	// missing commits.
 	Slashing chain.Downtime
 
 	zones  domains.Zones  // nil until ReadZones
 	source chain.Endpoint // the node from which Commits were read
-	// history is a longer series of commits that ends with Commits; nil until SetHistory. silences has an entry
-	// for each member whose votes may arrive late: the number of missed commits in a row after which the member
-	// counts as stopped.
-	history  []chain.Commit
+	// history is a longer series of commits that ends with Commits; nil until SetHistory.
+	history []chain.Commit
+	// stopThresholds has an entry, by address, for each validator whose votes often arrive too late for the commit.
+	// The value is the number of missed commits in a row after which that validator counts as stopped.
 	silences map[string]int
 }
 
-// Fresh reports whether the census was taken a moment ago. It is false for nil.
+// IsFresh reports whether the census was taken a moment ago. It is false for nil.
 func (c *Census) Fresh() bool { return c != nil && time.Since(c.Taken) < freshFor }
 
-// Running returns the number of validators that the network has now, without the retired ones. With a shared
-// StatefulSet, it is derived from the replicas. With a workload for each validator, a node may run as a spare, so
-// only validators with a stake count.
-func (c *Census) Running() (n int) {
+// CurrentValidatorCount returns the number of validators that the network has now, without those that a user has
+// retired. With a shared StatefulSet, the number is derived from the replicas. With a workload for each validator, an
+// unstaked node may run as a spare, so only validators with a stake count.
+func (c *Census) Running() (count int) {
 	if c.Units.Set != nil {
 		return c.Units.Order.Count(workload.Replicas(c.Units.Set))
 	}
-	for _, v := range c.Validators {
-		order := c.Units.Order
+	for _, validator := range c.Validators {
+		layout := c.Units.Order
 		// A validator whose key has moved has no stake to withdraw, so it counts until a scale-down removes its
 		// pod.
-		hosted := v.Elsewhere() &&
-			(c.Units.Each[v.Ordinal].Asked || !order.HasMembers() || order.Members().Has(v.Ordinal))
-		counts := v.Member != nil || v.Staked() || hosted
-		if counts && !order.IsRetired(v.Ordinal) {
-			n++
+		movedButStillHosted := validator.Elsewhere() &&
+			(c.Units.Each[validator.Ordinal].Asked || !layout.HasMembers() || layout.Members().Has(validator.Ordinal))
+		counts := validator.Member != nil || validator.Staked() || movedButStillHosted
+		if counts && !layout.IsRetired(validator.Ordinal) {
+			count++
 		}
 	}
-	return n
+	return count
 }
 
-// External returns the members for which no node of this network signs: Others, and those whose key
-// has moved to another network.
+// ExternalValidators returns the validators in the consensus set for which no node of this network signs:
+// UnmanagedValidators, and the validators whose key has moved to another network.
 func (c *Census) External() []chain.Member {
 	external := slices.Clone(c.Others)
-	for _, v := range c.Validators {
-		if !v.Elsewhere() {
+	for _, validator := range c.Validators {
+		if !validator.Elsewhere() {
 			continue
 		}
-		if m, found := c.Set.Find(v.Identity.Address); found {
+		if m, found := c.Set.Find(validator.Identity.Address); found {
 			external = append(external, m)
 		}
 	}
 	return external
 }
 
-// Title returns the name of a validator for use in messages.
+// DisplayName returns the name of a validator for use in messages.
 func (c *Census) Title(ordinal int) string {
 	if c.Units == nil {
 		return roster.Order{}.Title(ordinal)
@@ -190,15 +192,18 @@ func (c *Census) Title(ordinal int) string {
 	return c.Units.Order.Title(ordinal)
 }
 
-// Unknown reports whether a node should run, but its cluster could not be read.
-func (c *Census) Unknown(v Validator) bool {
-	return c.Units != nil && c.Units.Each[v.Ordinal].Unknown != nil && c.Units.Each[v.Ordinal].Asked
+// IsPodUnknown reports whether a node should have a pod, but its Kubernetes cluster could not be read.
+func (c *Census) Unknown(validator Validator) bool {
+	return c.Units != nil && c.Units.Each[validator.Ordinal].Unknown != nil &&
+		c.Units.Each[validator.Ordinal].Asked
 }
 
-// MayRun reports whether a node has a pod, or may have one in a cluster that could not be read.
-func (c *Census) MayRun(v Validator) bool { return v.Pod != nil || c.Unknown(v) }
+// MayHavePod reports whether a node has a pod, or may have one in a cluster that could not be read.
+func (c *Census) MayRun(validator Validator) bool {
+	return validator.Pod != nil || c.Unknown(validator)
+}
 
-// Get returns the node with an ordinal from Validators or Further, or nil.
+// Get returns the entry of Validators or AuxiliaryNodes with the given ordinal; nil if there is none.
 func (c *Census) Get(ordinal int) *Validator {
 	all := c.Validators
 	if roster.IsFurther(ordinal) {
@@ -212,7 +217,7 @@ func (c *Census) Get(ordinal int) *Validator {
 	return nil
 }
 
-// Taker takes censuses of one network.
+// Collector queries Kubernetes and the chain nodes, to take censuses of one network.
 type Taker struct {
 	Clients  *kube.Clients
 	Network  *v1alpha1.ValidatorNetwork
@@ -221,159 +226,166 @@ type Taker struct {
 	Adapter  chain.Adapter
 	// Witnesses are queried besides the validators' nodes. The Adapter must be able to reach them.
 	Witnesses []Witness
-	// Route returns the endpoint of a validator's node; nil uses spec.chain.rpc.
+	// EndpointOverride returns the RPC endpoint of a node. If it is nil, the endpoint comes from the spec.
 	Route func(ordinal int) chain.Endpoint
 
 	nodeReader domains.NodeReader
-	history    atomic.Value // the []chain.Commit of the last census that had a history
-	slashing   atomic.Value // the last slashingWindow
+	history    atomic.Value // caches the last Census.history, a []chain.Commit
+	slashing   atomic.Value // caches the last slashingWindow
 }
 
 // ClientsOf returns the clients of the cluster that runs a node.
-func (t *Taker) ClientsOf(ordinal int) *kube.Clients { return t.Clients.In(t.Order.Cluster(ordinal)) }
+func (col *Taker) ClientsOf(ordinal int) *kube.Clients {
+	return col.Clients.In(col.Order.Cluster(ordinal))
+}
 
 // queryByOrdinal wraps concurrent.Map for requests that can fail. It returns the results and the errors by ordinal.
-func queryByOrdinal[T any](ordinals []int, ask func(ordinal int) (T, error)) (map[int]T, map[int]error) {
+func queryByOrdinal[T any](ordinals []int, query func(ordinal int) (T, error)) (map[int]T, map[int]error) {
 	type reply struct {
 		answer T
 		err    error
 	}
 	replies := concurrent.Map(ordinals, parallel, func(o int) (r reply) {
-		r.answer, r.err = ask(o)
+		r.answer, r.err = query(o)
 		return r
 	})
-	answers, errs := map[int]T{}, map[int]error{}
+	results, errs := map[int]T{}, map[int]error{}
 	for i, r := range replies {
 		if r.err != nil {
 			errs[ordinals[i]] = r.err
 		} else {
-			answers[ordinals[i]] = r.answer
+			results[ordinals[i]] = r.answer
 		}
 	}
-	return answers, errs
+	return results, errs
 }
 
 // Options configure a census.
 type Options struct {
-	// Wanted are validators to include besides those that run or are in the roster.
+	// DesiredValidators are included in the census even if they have no pod and no roster entry yet.
 	Wanted roster.Ordinals
-	// Subjects are the nodes that the caller changes. Consensus data is read from other nodes if possible.
+	// ChangingNodes are the nodes that the caller is changing. Consensus data is read from other nodes if possible.
 	Subjects []int
-	// Next selects the validator set of the next block. That set matters while an idle chain waits for a
-	// transaction.
+	// UseNextBlockSet selects the validator set of the next block instead of the latest block. On a chain without
+	// empty blocks, a change of the set may be pending until the next transaction arrives.
 	Next bool
 }
 
-// Take takes a census. In a large network it skips the status query for most members of the consensus set, but
-// queries all other nodes.
-func (t *Taker) Take(ctx context.Context, o Options) (*Census, error) {
-	units, err := t.Workload.List(ctx)
+// TakeCensus takes a census. In a large network, it skips the status query for most validators in the consensus set,
+// but it queries all other nodes.
+func (col *Taker) Take(ctx context.Context, options Options) (*Census, error) {
+	nodeStates, err := col.Workload.List(ctx)
 	if err != nil {
 		return nil, err
 	}
-	known := map[int]bool{}
-	for ordinal, unit := range units.Each {
-		// A workload that is not requested and has no pod is a spare, and may have no keys yet.
+	included := map[int]bool{}
+	for ordinal, unit := range nodeStates.Each {
+		// A validator whose workload requests no pod, and that has none, is only a candidate. It may have no keys
+		// yet.
 		if !roster.IsFurther(ordinal) &&
-			units.AmongValidators(ordinal) && (unit.Asked || unit.Pod != nil) {
-			known[ordinal] = true
+			nodeStates.AmongValidators(ordinal) && (unit.Asked || unit.Pod != nil) {
+			included[ordinal] = true
 		}
 	}
-	for _, ordinal := range o.Wanted {
-		if unit := units.Each[ordinal]; unit.Unknown == nil || !unit.Asked { // only the roster can identify an unknown member
-			known[ordinal] = true
+	for _, ordinal := range options.Wanted {
+		if unit := nodeStates.Each[ordinal]; unit.Unknown == nil || !unit.Asked {
+			// In an unreadable cluster, only the roster identifies a validator.
+			included[ordinal] = true
 		}
 	}
-	for _, r := range t.Network.Status.Roster {
-		known[int(r.Ordinal)] = true
+	for _, entry := range col.Network.Status.Roster {
+		included[int(entry.Ordinal)] = true
 	}
-	ordinals := slices.Sorted(maps.Keys(known))
-	ids, err := t.identities(ctx, ordinals)
+	ordinals := slices.Sorted(maps.Keys(included))
+	identityByOrdinal, err := col.identities(ctx, ordinals)
 	if err != nil {
 		return nil, err
 	}
-	c, away := &Census{Units: units, Next: o.Next}, Elsewhere(t.Network)
+	c := &Census{Units: nodeStates, Next: options.Next}
+	movedKeys := Elsewhere(col.Network)
 	for _, o := range ordinals {
-		v := Validator{Ordinal: o, Identity: ids[o], Pod: units.Each[o].Pod}
-		if away.Has(o) {
-			v.Record.Status = chain.Moved
+		validator := Validator{Ordinal: o, Identity: identityByOrdinal[o], Pod: nodeStates.Each[o].Pod}
+		if movedKeys.Has(o) {
+			validator.Record.Status = chain.Moved
 		}
-		c.Validators = append(c.Validators, v)
+		c.Validators = append(c.Validators, validator)
 	}
-	t.findSuppliedKeys(ctx, c)
+	col.findSuppliedKeys(ctx, c)
 	c.addFurther()
-	if err := t.observe(ctx, c, o); err != nil {
+	if err := col.observe(ctx, c, options); err != nil {
 		return nil, noWitnessError{err}
 	}
-	err = t.readRecords(ctx, c)
-	c.addRecordedKeys(t.Network)
+	err = col.readRecords(ctx, c)
+	c.addRecordedKeys(col.Network)
 	return c, err
 }
 
-// ErrNoWitness is wrapped by the error of a census for which no node provided usable consensus data.
+// ErrNoConsensusData is wrapped by the error of a census for which no node provided usable consensus data.
 var ErrNoWitness = errors.New("no chain node reports the consensus state")
 
-// noWitnessError marks an error as ErrNoWitness, and keeps its text, hint and exit code.
+// noConsensusDataError marks an error as ErrNoConsensusData, and keeps its text, advice and exit code.
 type noWitnessError struct{ error }
 
 func (e noWitnessError) Unwrap() error { return e.error }
 
-// Is makes the error an ErrNoWitness.
+// Is reports that the error matches ErrNoConsensusData, for errors.Is.
 func (noWitnessError) Is(target error) bool { return target == ErrNoWitness }
 
 // observe adds the nodes' status and the consensus data to a census.
-func (t *Taker) observe(ctx context.Context, c *Census, o Options) (err error) {
-	first, rest := t.splitForQuery(c.running(o.Subjects))
-	c.Taken = time.Now() // before the queries: a node that times out must not age the others' blocks
-	// The witnesses come first, so that their latency never makes a validator's node seem behind.
-	if c.Witnesses, err = t.AskWitnesses(ctx); err != nil {
+func (col *Taker) observe(ctx context.Context, census *Census, options Options) (err error) {
+	queriedFirst, remaining := col.splitForQuery(census.running(options.Subjects))
+	// Set before the queries, so that one slow node does not make the other nodes' blocks seem old.
+	census.Taken = time.Now()
+	// Query the witnesses first. If they were queried later, they could report a newer block, and the validators'
+	// nodes would seem to be behind.
+	if census.Witnesses, err = col.AskWitnesses(ctx); err != nil {
 		return err
 	}
-	c.rejectOwnWitnesses()
-	answered, err := t.queryNodes(ctx, c, first)
-	if err == nil && answered == 0 {
-		answered, err = t.queryNodes(ctx, c, rest)
+	census.rejectOwnWitnesses()
+	responseCount, err := col.queryNodes(ctx, census, queriedFirst)
+	if err == nil && responseCount == 0 {
+		responseCount, err = col.queryNodes(ctx, census, remaining)
 	}
 	if err != nil {
 		return err
 	}
-	if answered == 0 && !slices.ContainsFunc(c.Witnesses, func(w Witness) bool { return w.Node != nil }) {
-		return unreachable(c)
+	if responseCount == 0 && !slices.ContainsFunc(census.Witnesses, func(witness Witness) bool { return witness.Node != nil }) {
+		return unreachable(census)
 	}
-	if err := t.checkChainHeight(c); err != nil {
+	if err := col.checkChainHeight(census); err != nil {
 		return err
 	}
-	if err := t.refuseLeftoverHead(c); err != nil {
+	if err := col.refuseLeftoverHead(census); err != nil {
 		return err
 	}
-	if err := t.readConsensus(ctx, c, o); err != nil {
+	if err := col.readConsensus(ctx, census, options); err != nil {
 		return err
 	}
-	if err := t.checkChainHistory(ctx, c); err != nil {
+	if err := col.checkChainHistory(ctx, census); err != nil {
 		return err
 	}
-	rest = slices.DeleteFunc(rest, func(o int) bool {
-		v := c.Get(o)
-		return v.Member != nil && !v.SharesSigner || v.Node != nil
+	remaining = slices.DeleteFunc(remaining, func(ordinal int) bool {
+		validator := census.Get(ordinal)
+		return validator.Member != nil && !validator.SharesSigner || validator.Node != nil
 	})
-	if _, err := t.queryNodes(ctx, c, rest); err != nil {
+	if _, err := col.queryNodes(ctx, census, remaining); err != nil {
 		return err
 	}
-	t.steer(c)
-	t.readSlashingWindow(ctx, c)
-	t.readMeshIfNeeded(ctx, c)
-	c.Progress, err = t.progress(ctx, c)
+	col.steer(census)
+	col.readSlashingWindow(ctx, census)
+	col.readMeshIfNeeded(ctx, census)
+	census.Progress, err = col.progress(ctx, census)
 	return err
 }
 
-// running returns the nodes to query: those with a pod. In a multi-cluster network, a subject whose pod is
-// terminating counts as not responding, because the API server's pod proxy hangs for seconds once the pod's
-// address is gone.
-func (c *Census) running(subjects []int) (all []int) {
+// nodesToQuery returns the nodes that have a pod. In a network that spans several clusters, it skips a changing node
+// whose pod is terminating, and records an error for that node. The API server's pod proxy would hang for seconds
+// once the pod's address is gone.
+func (c *Census) running(changingNodes []int) (all []int) {
 	for _, v := range c.Nodes() {
 		switch {
 		case v.Pod == nil:
-		case v.Pod.DeletionTimestamp != nil && c.Units.Order.Spread() && slices.Contains(subjects, v.Ordinal):
+		case v.Pod.DeletionTimestamp != nil && c.Units.Order.Spread() && slices.Contains(changingNodes, v.Ordinal):
 			c.Get(v.Ordinal).NodeErr = fault.New(fault.Transient, "pod %s is terminating", v.Pod.Name)
 		default:
 			all = append(all, v.Ordinal)
@@ -382,50 +394,50 @@ func (c *Census) running(subjects []int) (all []int) {
 	return all
 }
 
-func (t *Taker) readRecords(ctx context.Context, c *Census) error {
-	here := map[int]chain.Identity{}
-	for _, v := range c.Validators {
-		if !v.Elsewhere() {
-			here[v.Ordinal] = v.Identity
+func (col *Taker) readRecords(ctx context.Context, census *Census) error {
+	identityByOrdinal := map[int]chain.Identity{}
+	for _, validator := range census.Validators {
+		if !validator.Elsewhere() {
+			identityByOrdinal[validator.Ordinal] = validator.Identity
 		}
 	}
-	records, errs := queryByOrdinal(slices.Sorted(maps.Keys(here)), func(o int) (chain.Record, error) {
-		r, err := t.Adapter.Record(ctx, here[o])
+	records, errs := queryByOrdinal(slices.Sorted(maps.Keys(identityByOrdinal)), func(ordinal int) (chain.Record, error) {
+		record, err := col.Adapter.Record(ctx, identityByOrdinal[ordinal])
 		if err != nil {
-			err = fmt.Errorf("read the staking record of %s: %w", c.Title(o), err)
+			err = fmt.Errorf("read the staking record of %s: %w", census.Title(ordinal), err)
 		}
-		return r, err
+		return record, err
 	})
-	for i := range c.Validators {
-		if v := &c.Validators[i]; !v.Elsewhere() {
-			v.Record = records[v.Ordinal]
-			if v.Identity.Operator == "" { // the adapter has searched by the consensus key
-				v.Identity.Operator = v.Record.Operator
+	for i := range census.Validators {
+		if validator := &census.Validators[i]; !validator.Elsewhere() {
+			validator.Record = records[validator.Ordinal]
+			if validator.Identity.Operator == "" { // the operator was unknown, and the adapter has found it by the consensus key
+				validator.Identity.Operator = validator.Record.Operator
 			}
-			v.dropForeignRecord(t.Network)
-			c.adoptRotatedKey(v)
+			validator.dropForeignRecord(col.Network)
+			census.adoptRotatedKey(validator)
 		}
 	}
-	t.markExcluded(ctx, c)
-	c.copyToFurtherNodes()
+	col.markExcluded(ctx, census)
+	census.copyToFurtherNodes()
 	return fault.ByOrdinal(errs)
 }
 
 // adoptRotatedKey handles a key that the chain has rotated since the roster was written. The validator gets the
 // consensus key in its staking record, if that key is in the set and belongs to no other validator of this
 // network.
-func (c *Census) adoptRotatedKey(v *Validator) {
-	i := slices.IndexFunc(c.Others, func(m chain.Member) bool { return m.Address == v.Record.Address })
-	if !v.Record.Foreign || i < 0 {
+func (c *Census) adoptRotatedKey(validator *Validator) {
+	i := slices.IndexFunc(c.Others, func(setEntry chain.Member) bool { return setEntry.Address == validator.Record.Address })
+	if !validator.Record.Foreign || i < 0 {
 		return
 	}
-	v.Member, v.Signed = &chain.Member{}, 0
-	*v.Member = c.Others[i]
-	v.Retired = v.Identity.Address
-	v.Identity.Address, v.Identity.PubKey = v.Member.Address, v.Member.PubKey
-	for _, k := range c.Commits {
-		if k.Signed(v.Identity.Address) {
-			v.Signed++
+	validator.Member, validator.Signed = &chain.Member{}, 0
+	*validator.Member = c.Others[i]
+	validator.Retired = validator.Identity.Address
+	validator.Identity.Address, validator.Identity.PubKey = validator.Member.Address, validator.Member.PubKey
+	for _, commit := range c.Commits {
+		if commit.Signed(validator.Identity.Address) {
+			validator.Signed++
 		}
 	}
 	c.Others = slices.Delete(c.Others, i, i+1)

@@ -13,73 +13,78 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// splitForQuery selects the nodes to query first: all that are not recorded as signing, and up to maxObservers of
-// the signing ones.
-func (t *Taker) splitForQuery(ordinals []int) (first, rest []int) {
-	signs := map[int]bool{}
-	for _, r := range t.Network.Status.Roster {
-		signs[int(r.Ordinal)] = r.Signing
+// This file reads the consensus data of a census (the observed state of the pods and the chain at one moment): the
+// chain's height, validator set and latest commits. A witness is an independent RPC node, listed in
+// spec.chain.witnesses.
+
+// splitForQuery selects the nodes to query first: all nodes that status.roster does not record as signing, and up to
+// maxQueriedSigners of the signing nodes. It returns the other nodes as rest.
+func (col *Taker) splitForQuery(ordinals []int) (first, rest []int) {
+	isSigning := map[int]bool{}
+	for _, entry := range col.Network.Status.Roster {
+		isSigning[int(entry.Ordinal)] = entry.Signing
 	}
-	signing := 0
-	for _, o := range ordinals {
-		if signs[o] {
-			signing++
+	signingCount := 0
+	for _, ordinal := range ordinals {
+		if isSigning[ordinal] {
+			signingCount++
 		}
-		if signs[o] && signing > maxObservers {
-			rest = append(rest, o)
+		if isSigning[ordinal] && signingCount > maxObservers {
+			rest = append(rest, ordinal)
 			continue
 		}
-		first = append(first, o)
+		first = append(first, ordinal)
 	}
 	return first, rest
 }
 
 // readConsensus adds the chain's height, validator set and latest commits to a census. It reads them from the most
 // advanced node, and confirms them with a second node.
-func (t *Taker) readConsensus(ctx context.Context, c *Census, o Options) error {
-	for _, v := range c.Nodes() {
-		if v.Node != nil && v.Node.Height > c.Height {
-			c.Height, c.BlockTime = v.Node.Height, v.Node.BlockTime
+func (col *Taker) readConsensus(ctx context.Context, census *Census, options Options) error {
+	for _, v := range census.Nodes() {
+		if v.Node != nil && v.Node.Height > census.Height {
+			census.Height, census.BlockTime = v.Node.Height, v.Node.BlockTime
 		}
 	}
-	for _, w := range c.Witnesses {
-		if w.Node != nil && w.Node.Height > c.Height {
-			c.Height, c.BlockTime = w.Node.Height, w.Node.BlockTime
+	for _, witness := range census.Witnesses {
+		if witness.Node != nil && witness.Node.Height > census.Height {
+			census.Height, census.BlockTime = witness.Node.Height, witness.Node.BlockTime
 		}
 	}
-	if c.Height == 0 {
+	if census.Height == 0 {
 		return fault.New(fault.Transient, "the chain has no block yet").
 			Hint("if the chain has produced blocks, the nodes that have them are down; check them with: %s", remedy.Doctor())
 	}
-	sources := t.sourcesFor(ctx, c, o.Subjects)
+	sources := col.sourcesFor(ctx, census, options.Subjects)
 	if len(sources) == 0 {
-		return fault.New(fault.Transient, "no validator's node has caught up with the chain at height %d", c.Height).
+		return fault.New(fault.Transient, "no validator's node has caught up with the chain at height %d", census.Height).
 			Hint("find the cause with: %s", remedy.Doctor())
 	}
-	if err := t.readSetAndCommits(ctx, c, sources, o.Next); err != nil {
+	if err := col.readSetAndCommits(ctx, census, sources, options.Next); err != nil {
 		return err
 	}
-	c.Tally()
+	census.Tally()
 	return nil
 }
 
-// Tally derives the interval, the power and each validator's membership from Set and Commits.
+// ComputeTotals derives the block interval, the voting power totals, and each validator's set entry and signature
+// count from ConsensusSet and Commits.
 func (c *Census) Tally() {
 	c.Interval = chain.Pace(c.Commits)
 	c.Power = quorum.Power{Total: c.Set.Power()}
-	own := map[string]bool{}
+	isManaged := map[string]bool{}
 	for i := range c.Validators {
-		v := &c.Validators[i]
-		own[v.Identity.Address] = true
-		if v.Elsewhere() {
+		validator := &c.Validators[i]
+		isManaged[validator.Identity.Address] = true
+		if validator.Elsewhere() {
 			continue
 		}
-		if m, ok := c.Set.Find(v.Identity.Address); ok {
-			v.Member = &m
+		if m, ok := c.Set.Find(validator.Identity.Address); ok {
+			validator.Member = &m
 		}
-		for _, k := range c.Commits {
-			if k.Signed(v.Identity.Address) {
-				v.Signed++
+		for _, commit := range c.Commits {
+			if commit.Signed(validator.Identity.Address) {
+				validator.Signed++
 			}
 		}
 	}
@@ -87,89 +92,90 @@ func (c *Census) Tally() {
 		if c.Alive(m.Address) {
 			c.Power.Live += m.Power
 		}
-		if !own[m.Address] {
+		if !isManaged[m.Address] {
 			c.Others = append(c.Others, m)
 		}
 	}
 }
 
-// sourcesFor returns the nodes from which consensus data is read, the best first. The subjects, which the caller
-// changes, are used only if no other node of the network is synced, and come after the witnesses. A validator that
-// has a quorum by itself needs no peers, and is its own source.
-func (t *Taker) sourcesFor(ctx context.Context, c *Census, subjects []int) []Source {
-	if len(c.Observers()) == 0 {
-		for _, v := range c.Nodes() {
-			if set, ok := t.Lone(ctx, v.Ordinal, v.Node); ok {
-				c.Set = set
+// sourcesFor returns the nodes from which consensus data is read, the best first. The nodes that the caller is
+// changing are used only if no other node of the network is synced, and come after the witnesses.
+func (col *Taker) sourcesFor(ctx context.Context, census *Census, changingNodes []int) []Source {
+	// A node without peers does not count as synced, unless its validator has a quorum by itself. Recognizing that
+	// case needs the validator set, so read the set from such a node first.
+	if len(census.Observers()) == 0 {
+		for _, v := range census.Nodes() {
+			if set, ok := col.Lone(ctx, v.Ordinal, v.Node); ok {
+				census.Set = set
 			}
 		}
 	}
-	sources := t.Sources(c, subjects...)
-	if len(c.Observers(subjects...)) == 0 {
-		for _, o := range c.Observers() {
-			sources = append(sources, t.source(c, c.Get(o)))
+	sources := col.Sources(census, changingNodes...)
+	if len(census.Observers(changingNodes...)) == 0 {
+		for _, ordinal := range census.Observers() {
+			sources = append(sources, col.source(census, census.Get(ordinal)))
 		}
 	}
 	return sources
 }
 
 // readSetAndCommits reads the validator set and the latest commits from the first source that has them all, and
-// confirms them with other sources. A node that was just state-synced has only the newest commits. On a young
-// chain, no node has a full Window.
-func (t *Taker) readSetAndCommits(ctx context.Context, c *Census, sources []Source, next bool) (err error) {
+// confirms them with other sources. If no source has CommitWindow commits, it uses the source with the most. That
+// happens after a state sync, and on a young chain.
+func (col *Taker) readSetAndCommits(ctx context.Context, census *Census, sources []Source, useNextBlockSet bool) (err error) {
 	var best Source
-	for _, s := range sources {
-		commits, failed := t.last(ctx, s.Endpoint, s.Height-1, Window)
-		setHeight := s.Height
-		if next {
+	for _, source := range sources {
+		commits, readErr := col.last(ctx, source.Endpoint, source.Height-1, Window)
+		setHeight := source.Height
+		if useNextBlockSet {
 			setHeight++
 		}
 		var set chain.Set
-		if failed == nil {
-			set, failed = t.Adapter.Set(ctx, s.Endpoint, setHeight)
+		if readErr == nil {
+			set, readErr = col.Adapter.Set(ctx, source.Endpoint, setHeight)
 		}
-		if s.Witness > 0 && fault.Is(failed, fault.Config) {
-			return misconfigured(c.Witnesses[s.Witness-1], failed)
+		if source.Witness > 0 && fault.Is(readErr, fault.Config) {
+			return misconfigured(census.Witnesses[source.Witness-1], readErr)
 		}
-		if s.Witness > 0 && failed != nil { // whatever a provider answers, a later attempt may succeed
-			c.Witnesses[s.Witness-1].reject(failed)
-			failed = fault.New(fault.Transient, "witness %d is unavailable", s.Witness).Wrap(failed)
+		if source.Witness > 0 && readErr != nil { // any error of an external RPC provider may be temporary
+			census.Witnesses[source.Witness-1].reject(readErr)
+			readErr = fault.New(fault.Transient, "witness %d is unavailable", source.Witness).Wrap(readErr)
 		}
-		if failed != nil {
-			err = cmp.Or(err, failed)
-			if ctx.Err() != nil || fault.Is(failed, fault.Config) {
+		if readErr != nil {
+			err = cmp.Or(err, readErr)
+			if ctx.Err() != nil || fault.Is(readErr, fault.Config) {
 				break
 			}
 			continue
 		}
-		if best.Endpoint == "" || len(commits) > len(c.Commits) {
-			c.Set, c.Commits, best = set, commits, s
+		if best.Endpoint == "" || len(commits) > len(census.Commits) {
+			census.Set, census.Commits, best = set, commits, source
 		}
-		if len(commits) == Window || s.Height <= Window {
+		if len(commits) == Window || source.Height <= Window {
 			break
 		}
 	}
 	if best.Endpoint == "" {
 		return err
 	}
-	second := slices.IndexFunc(sources, func(s Source) bool { return s != best && s.Witness == 0 })
-	if second >= 0 && best.Witness == 0 && len(c.Commits) > 0 {
-		if err := t.confirm(ctx, c, sources[second]); err != nil {
+	second := slices.IndexFunc(sources, func(source Source) bool { return source != best && source.Witness == 0 })
+	if second >= 0 && best.Witness == 0 && len(census.Commits) > 0 {
+		if err := col.confirm(ctx, census, sources[second]); err != nil {
 			return err
 		}
 	}
-	if err := t.crossCheck(ctx, c, best); err != nil {
+	if err := col.crossCheck(ctx, census, best); err != nil {
 		return err
 	}
-	c.source = best.Endpoint
-	t.readHistory(ctx, c, best.Endpoint)
+	census.source = best.Endpoint
+	col.readHistory(ctx, census, best.Endpoint)
 	return nil
 }
 
-// Idle reports whether the chain waits for a transaction before it makes a block.
-func (t *Taker) Idle(ctx context.Context, c *Census) bool {
-	phased, ok := t.Adapter.(chain.Phased)
-	sources := t.Sources(c)
+// IsChainIdle reports whether the chain waits for a transaction before it makes a block.
+func (col *Taker) Idle(ctx context.Context, census *Census) bool {
+	phased, ok := col.Adapter.(chain.Phased)
+	sources := col.Sources(census)
 	if !ok || len(sources) == 0 {
 		return false
 	}
@@ -177,72 +183,73 @@ func (t *Taker) Idle(ctx context.Context, c *Census) bool {
 	return err == nil && p == chain.Idle
 }
 
-// RecordedLead is how many blocks the height in the status may be ahead of the nodes before a chain reset is
-// suspected.
+// MaxRecordedHeightLead is how many blocks the height in the ValidatorNetwork's status may be ahead of the nodes
+// before a chain reset is suspected.
 const RecordedLead = 10
 
 // checkChainHeight returns an error if the chain is far below the height in the ValidatorNetwork's status. The
 // chain may have been reset under its old ID, and then has other keys and stakes.
-func (t *Taker) checkChainHeight(c *Census) error {
+func (col *Taker) checkChainHeight(census *Census) error {
 	var height int64
-	for _, v := range c.Nodes() {
+	for _, v := range census.Nodes() {
 		if v.Node == nil || v.Follower() && v.Node.CatchingUp {
 			continue
 		}
 		if !v.Node.CatchingUp {
 			height = max(height, v.Node.Height)
-		} else if len(c.Witnesses) == 0 {
+		} else if len(census.Witnesses) == 0 {
 			return nil // the chain may be far ahead of a node that is catching up
 		}
 	}
-	complete := height > 0 && mostRespond(c) // every witness must respond too
-	for _, w := range c.Witnesses {
-		complete = complete && w.Node != nil
-		if w.Node != nil {
-			height = max(height, w.Node.Height)
+	enoughRespond := height > 0 && mostRespond(census) // every witness must respond too
+	for _, witness := range census.Witnesses {
+		enoughRespond = enoughRespond && witness.Node != nil
+		if witness.Node != nil {
+			height = max(height, witness.Node.Height)
 		}
 	}
-	recorded := RecordedHeight(t.Network)
-	if height == 0 || recorded <= height+RecordedLead {
+	recordedHeight := RecordedHeight(col.Network)
+	if height == 0 || recordedHeight <= height+RecordedLead {
 		return nil
 	}
-	if !complete { // the recorded height may be that of a node which is unavailable now
-		return fault.New(fault.Transient, "the nodes that respond are behind the chain: the best is at height %d, but the ValidatorNetwork's status records height %d", height, recorded).
+	if !enoughRespond { // the recorded height may have come from a node that is unreachable now
+		return fault.New(fault.Transient, "the nodes that respond are behind the chain: the best is at height %d, but the ValidatorNetwork's status records height %d",
+			height, recordedHeight).
 			Hint("check the validators' nodes and spec.chain.witnesses: %s", remedy.Doctor())
 	}
-	return ResetError(t.Network, height)
+	return ResetError(col.Network, height)
 }
 
-// mostRespond reports whether more than two thirds of the queried nodes have responded. A smaller group may be
+// mostNodesRespond reports whether more than two thirds of the queried nodes have responded. A smaller group may be
 // behind only because it has lost its peers.
-func mostRespond(c *Census) bool {
+func mostRespond(census *Census) bool {
 	var responding, failing int
-	for _, v := range c.OfValidators() {
+	for _, v := range census.OfValidators() {
 		if v.Node != nil {
 			responding++
-		} else if v.Pod != nil && v.NodeErr != nil || c.Unknown(v) {
+		} else if v.Pod != nil && v.NodeErr != nil || census.Unknown(v) {
 			failing++
 		}
 	}
 	return responding > 2*failing
 }
 
-// confirm checks that a second node reports the same votes for the newest canonical commit that both nodes have.
-func (t *Taker) confirm(ctx context.Context, c *Census, second Source) error {
-	h := min(c.Commits[len(c.Commits)-1].Height, second.Height-1)
-	i := slices.IndexFunc(c.Commits, func(k chain.Commit) bool { return k.Height == h })
+// confirmVotes checks that a second node reports the same votes for the newest canonical commit that both nodes have.
+func (col *Taker) confirm(ctx context.Context, census *Census, second Source) error {
+	height := min(census.Commits[len(census.Commits)-1].Height, second.Height-1)
+	i := slices.IndexFunc(census.Commits, func(k chain.Commit) bool { return k.Height == height })
 	if i < 0 {
-		return nil // too far behind to compare; Synced allows 2 blocks
+		return nil // the second node is too far behind to compare; a synced node lags by at most 2 blocks
 	}
-	got, err := t.Adapter.Commits(ctx, second.Endpoint, h, h)
+	secondCommits, err := col.Adapter.Commits(ctx, second.Endpoint, height, height)
 	if errors.Is(err, chain.ErrPruned) {
-		return nil // it was synced after that block
+		return nil // the second node was state-synced after that block
 	}
 	if err != nil {
 		return err
 	}
-	if len(got) != 1 || !maps.Equal(got[0].Votes, c.Commits[i].Votes) {
-		return fault.New(fault.Refused, "chain nodes disagree about the signatures of block %d: %s differs from another node", h, second.Title).
+	if len(secondCommits) != 1 || !maps.Equal(secondCommits[0].Votes, census.Commits[i].Votes) {
+		return fault.New(fault.Refused, "chain nodes disagree about the signatures of block %d: %s differs from another node", height, second.Title).
 			Hint("%s", remedy.FixNode.As("check for a fork by comparing the nodes' app hashes"))
 	}
 	return nil

@@ -17,15 +17,19 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
+// This file determines why a chain has halted, and what the user should do. Its input is one nodeReport for each
+// chain node, with the node's pod, RPC status and log. A follower is a non-validator node, such as a sentry. A
+// handover is an operation that moves a consensus key to a remote signer or to another network.
+
 // Cause is the likely cause of a halt.
 type Cause string
 
-// The causes.
+// The causes of a halt.
 const (
 	CauseMissedUpgrade   Cause = "MissedUpgrade"
 	CauseHaltHeight      Cause = "HaltHeight"
 	CauseAppHash         Cause = "AppHashMismatch"
-	CausePreviousHistory Cause = "PreviousHistory" // a node runs on data from before a reset
+	CausePreviousHistory Cause = "PreviousHistory" // a node runs on data from before a chain reset
 	CauseBinaryFails     Cause = "BinaryFails"
 	CauseProbeFailed     Cause = "ProbeFailed"
 	CauseOOMKilled       Cause = "OOMKilled"
@@ -40,8 +44,8 @@ const (
 	CauseUnknown         Cause = "Unknown"
 )
 
-// causeKeyless is a validator whose key an unfinished handover has removed. It is reported last, because the
-// handover can continue once the other validators are repaired.
+// causeKeyRemoved means that an unfinished handover has removed a validator's key. It is reported only if no other
+// cause applies, because the handover can continue once the other validators are repaired.
 const causeKeyless Cause = "Keyless"
 
 // Diagnosis explains a halt.
@@ -49,55 +53,55 @@ type Diagnosis struct {
 	Cause Cause
 	// Message names the cause and the validators that it affects.
 	Message string
-	// Remedy is what a user must do. Command is an optional command to run as part of it.
+	// Remedy is the advice for the user. Command is an optional command to run as part of that advice.
 	Remedy  remedy.Advice
 	Command remedy.Command
 	// Groups are the nodes with equal state, the most voting power first.
 	Groups []Group
 	Total  int64 // voting power of the consensus set
-	// Stuck are the pods whose nodes cannot leave the current round; see chain.Inspection.
+	// StuckPods are the pods whose nodes cannot leave the current round; see chain.Inspection.
 	Stuck []types.UID `json:"-"`
 	// FailedFollowers are the nodes without a stake, such as sentries, that relay no votes. On a halted chain they
 	// may still have the last block.
 	FailedFollowers []string `json:"-"`
-	// MayPass is true if the halt may end without action here: the validators lack peers that are starting, or
-	// that other operators may repair.
+	// MayResolveItself is true if the halt may end without any action by this network's user. The validators then
+	// lack peers that are still starting, or that other operators may repair.
 	MayPass bool `json:"-"`
 
-	blamed affectedNodes // the validators in Message
+	blamed affectedNodes // the validators that Message names
 }
 
-// Next returns Remedy followed by Command.
+// FullAdvice returns Remedy followed by Command.
 func (d *Diagnosis) Next() remedy.Advice { return Fix{d.Remedy, d.Command}.Next() }
 
-// Group is the validators whose nodes report the same state.
+// Group is a set of validators whose nodes report the same state.
 type Group struct {
 	NodeState
 	Names []string
 	Power int64
 }
 
-// NodeState is where a node has stopped. Height is 0 for a node that does not respond.
+// HaltState is the point at which a node has stopped. Height is 0 for a node that does not respond.
 type NodeState struct {
 	Height  int64
 	Round   int
-	AppHash string // empty if the node does not report its own
-	Version string // of the application, with the image
+	AppHash string // empty if the node does not report its app hash
+	Version string // the application's version and the container image
 }
 
-// Describe returns a group in one line.
-func (d *Diagnosis) Describe(g Group) string {
+// DescribeGroup returns a group in one line.
+func (d *Diagnosis) Describe(group Group) string {
 	state := "no response"
-	if g.Height > 0 {
-		state = fmt.Sprintf("height %d, round %d, app hash %.12s", g.Height, g.Round, cmp.Or(g.AppHash, "unknown"))
+	if group.Height > 0 {
+		state = fmt.Sprintf("height %d, round %d, app hash %.12s", group.Height, group.Round, cmp.Or(group.AppHash, "unknown"))
 	}
-	return fmt.Sprintf("%s (power %d of %d): %s, %s", listNames(g.Names), g.Power, d.Total, state, g.Version)
+	return fmt.Sprintf("%s (power %d of %d): %s, %s", listNames(group.Names), group.Power, d.Total, state, group.Version)
 }
 
 func listNames(names []string) string {
-	const most = 5
-	if len(names) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	const maxListed = 5
+	if len(names) > maxListed {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxListed], ", "), len(names)-maxListed)
 	}
 	return strings.Join(names, ", ")
 }
@@ -124,8 +128,8 @@ func missedUpgrade(log string) string {
 }
 
 // problem returns why a node cannot vote for the next block. The cause is empty if no problem is visible.
-// responding is the number of validator nodes that respond to RPC requests.
-func (r nodeReport) problem(responding int) (cause Cause, detail string) {
+// respondingCount is the number of validator nodes that respond to RPC requests.
+func (r nodeReport) problem(respondingCount int) (cause Cause, detail string) {
 	if cause, detail := r.symptom(); cause != "" {
 		return cause, detail
 	}
@@ -133,19 +137,20 @@ func (r nodeReport) problem(responding int) (cause Cause, detail string) {
 	case r.wrongKey != "":
 		return CauseKeyMismatch, r.wrongKey
 	case r.node != nil:
-		// The last node of a network has no peers because the others are down.
-		if r.node.Peers == 0 && responding > 1 {
+		// Having no peers is not a fault if this is the only node that runs.
+		if r.node.Peers == 0 && respondingCount > 1 {
 			return CauseNoPeers, ""
 		}
 		if r.inspection.Stuck {
 			return CauseStuckRound, ""
 		}
-	case workload.Ready(r.pod) && responding == 0: // a NetworkPolicy or a wrong address may hide all nodes
+	case workload.Ready(r.pod) && respondingCount == 0:
+		// The nodes may work, and only be hidden by a NetworkPolicy or a wrong address.
 	case r.starting && r.keyless:
 		return causeKeyless, ""
 	case r.starting:
 		return CauseStarting, ""
-	case workload.Ready(r.pod):
+	case workload.Ready(r.pod): // no problem is visible
 	case workload.LastExit(r.pod) != nil && !workload.NodeLost(r.pod):
 		return CauseBinaryFails, workload.Trouble(r.pod)
 	default:
@@ -184,22 +189,22 @@ type affectedNodes struct {
 }
 
 // diagnose groups the nodes by state, and selects as the cause the problem that affects the most voting power.
-func diagnose(reports []nodeReport, total int64) *Diagnosis {
-	d := &Diagnosis{Total: total, Groups: groupByState(reports)}
+func diagnose(reports []nodeReport, totalPower int64) *Diagnosis {
+	d := &Diagnosis{Total: totalPower, Groups: groupByState(reports)}
 	responding := countResponding(reports)
-	findings := map[Cause]affectedNodes{}
-	able := quorum.Power{Total: total, Live: total} // Live is the power without a known problem
-	var ours int64                                  // the power of this network's validators
-	for _, r := range reports {
-		ours += r.power
-		cause, detail := r.problem(responding)
-		if f := findings[cause]; cause != "" && r.power > 0 {
-			findings[cause] = affectedNodes{append(f.names, r.name), f.power + r.power, cmp.Or(f.detail, detail)}
-			able.Live -= r.power
+	affectedByCause := map[Cause]affectedNodes{}
+	healthyPower := quorum.Power{Total: totalPower, Live: totalPower} // Live is the power without a known problem
+	var managedPower int64                                            // the power of this network's validators
+	for _, report := range reports {
+		managedPower += report.power
+		cause, detail := report.problem(responding)
+		if affected := affectedByCause[cause]; cause != "" && report.power > 0 {
+			affectedByCause[cause] = affectedNodes{append(affected.names, report.name), affected.power + report.power, cmp.Or(affected.detail, detail)}
+			healthyPower.Live -= report.power
 		}
 	}
-	starting := findings[CauseStarting]
-	able.Live += starting.power // these nodes need no remedy
+	starting := affectedByCause[CauseStarting]
+	healthyPower.Live += starting.power // starting nodes will vote without any action
 	causes := []Cause{
 		CauseMissedUpgrade,
 		CauseHaltHeight,
@@ -212,26 +217,29 @@ func diagnose(reports []nodeReport, total int64) *Diagnosis {
 		CauseStuckRound,
 	}
 	// A restart fixes the last two causes. Ignore them if the other problems would still prevent a quorum.
-	if restarted := (quorum.Power{Total: total, Live: able.Live + findings[CauseNoPeers].power + findings[CauseStuckRound].power}); !restarted.OK() {
+	fixedByRestart := affectedByCause[CauseNoPeers].power + affectedByCause[CauseStuckRound].power
+	powerAfterRestart := quorum.Power{Total: totalPower, Live: healthyPower.Live + fixedByRestart}
+	if !powerAfterRestart.OK() {
 		causes = causes[:len(causes)-2]
 	}
-	worst := slices.MaxFunc(causes, func(a, b Cause) int { return cmp.Compare(findings[a].power, findings[b].power) })
-	// A restart cannot repair a node with a wrong app hash, and that node may be the only peer of the others.
-	divergedRelay := findings[CauseAppHash].power > 0 &&
+	worst := slices.MaxFunc(causes, func(a, b Cause) int { return cmp.Compare(affectedByCause[a].power, affectedByCause[b].power) })
+	// Prefer a wrong app hash to a weaker explanation. The diverged node may be the only peer of the other nodes, and
+	// a restart cannot repair it.
+	blameDivergedNode := affectedByCause[CauseAppHash].power > 0 &&
 		(worst == CauseNoPeers ||
-			able.OK() && starting.power == 0 && ours == total)
-	if divergedRelay {
+			healthyPower.OK() && starting.power == 0 && managedPower == totalPower)
+	if blameDivergedNode {
 		worst = CauseAppHash
 	}
-	switch f := findings[worst]; {
-	case f.power > 0 && (!able.OK() || ours < total), divergedRelay:
-		d.blame(worst, findings, reports)
-	case starting.power > 0 && (!(quorum.Power{Total: total, Live: able.Live - starting.power}).OK() || ours < total):
+	switch affected := affectedByCause[worst]; {
+	case affected.power > 0 && (!healthyPower.OK() || managedPower < totalPower), blameDivergedNode:
+		d.blame(worst, affectedByCause, reports)
+	case starting.power > 0 && (!(quorum.Power{Total: totalPower, Live: healthyPower.Live - starting.power}).OK() || managedPower < totalPower):
 		d.explain(CauseStarting, starting)
-	case findings[causeKeyless].power > 0 && !able.OK():
-		d.explain(causeKeyless, findings[causeKeyless])
-	case !(quorum.Power{Total: total, Live: ours}).OK() && ours > 0:
-		d.explainMinority(reports, ours)
+	case affectedByCause[causeKeyless].power > 0 && !healthyPower.OK():
+		d.explain(causeKeyless, affectedByCause[causeKeyless])
+	case !(quorum.Power{Total: totalPower, Live: managedPower}).OK() && managedPower > 0:
+		d.explainMinority(reports, managedPower)
 	default:
 		d.Cause, d.Message = CauseUnknown, "the nodes with more than two thirds of the voting power show no fault"
 		d.Remedy, d.Command = remedy.New("read the nodes' logs, %s, then restart the nodes together",
@@ -240,36 +248,36 @@ func diagnose(reports []nodeReport, total int64) *Diagnosis {
 	return d
 }
 
-// groupByState returns the groups, the strongest first.
+// groupByState groups the nodes by their state. The group with the most voting power comes first.
 func groupByState(reports []nodeReport) (groups []Group) {
-	for _, r := range reports {
-		i := slices.IndexFunc(groups, func(g Group) bool { return g.NodeState == r.state() })
+	for _, report := range reports {
+		i := slices.IndexFunc(groups, func(g Group) bool { return g.NodeState == report.state() })
 		if i < 0 {
-			i, groups = len(groups), append(groups, Group{NodeState: r.state()})
+			i, groups = len(groups), append(groups, Group{NodeState: report.state()})
 		}
-		groups[i].Names, groups[i].Power = append(groups[i].Names, r.name), groups[i].Power+r.power
+		groups[i].Names, groups[i].Power = append(groups[i].Names, report.name), groups[i].Power+report.power
 	}
 	slices.SortStableFunc(groups, func(a, b Group) int { return cmp.Compare(b.Power, a.Power) })
 	return groups
 }
 
-// blame sets the cause of the halt, and adds the advice that is specific to that cause.
-func (d *Diagnosis) blame(cause Cause, findings map[Cause]affectedNodes, reports []nodeReport) {
-	f := findings[cause]
-	d.explain(cause, f)
+// setCauseWithRepairAdvice calls setCause, and then refines the advice by naming the nodes to repair.
+func (d *Diagnosis) blame(cause Cause, affectedByCause map[Cause]affectedNodes, reports []nodeReport) {
+	affected := affectedByCause[cause]
+	d.explain(cause, affected)
 	switch cause {
 	case CauseAppHash:
-		d.adviseCopy(reports, f.names)
+		d.adviseCopy(reports, affected.names)
 	case CauseBinaryFails:
-		d.adviseRepair(reports, f.names)
+		d.adviseRepair(reports, affected.names)
 	case CauseNoPeers:
-		d.adviseHub(findings[CauseBinaryFails].names)
+		d.adviseHub(affectedByCause[CauseBinaryFails].names)
 	}
 }
 
 func countResponding(reports []nodeReport) (count int) {
-	for _, r := range reports {
-		if r.node != nil && !roster.IsFollower(r.ordinal) {
+	for _, report := range reports {
+		if report.node != nil && !roster.IsFollower(report.ordinal) {
 			count++
 		}
 	}
@@ -277,71 +285,75 @@ func countResponding(reports []nodeReport) (count int) {
 }
 
 // explainMinority handles a network whose validators work, but need external validators for a quorum.
-func (d *Diagnosis) explainMinority(reports []nodeReport, ours int64) {
+func (d *Diagnosis) explainMinority(reports []nodeReport, managedPower int64) {
 	const contact = "contact the operators of the other validators"
-	if i := slices.IndexFunc(reports, func(r nodeReport) bool { return r.power > 0 && r.node != nil && r.node.Peers == 0 }); i >= 0 {
+	if i := slices.IndexFunc(reports, func(report nodeReport) bool { return report.power > 0 && report.node != nil && report.node.Peers == 0 }); i >= 0 {
 		d.explain(CauseNoPeers, affectedNodes{names: []string{reports[i].name}, power: reports[i].power})
 		d.Remedy, d.Command, d.MayPass = remedy.Text(checkPeers+", or "+contact), remedy.Command{}, true
 		return
 	}
 	d.Cause, d.Remedy = CauseTooLittlePower, remedy.Text(contact)
-	d.Message = fmt.Sprintf("this network's validators show no fault, but have only %d of %d voting power", ours, d.Total)
+	d.Message = fmt.Sprintf("this network's validators show no fault, but have only %d of %d voting power", managedPower, d.Total)
 }
 
 const checkPeers = "check the sentries (if any), the NetworkPolicies and the peer settings"
 
-func (d *Diagnosis) explain(cause Cause, f affectedNodes) {
-	what, detail := "", fault.Clip(f.detail, 500)
-	d.Cause, d.blamed = cause, f
+// setCause sets the cause, the message and the standard advice for that cause.
+func (d *Diagnosis) explain(cause Cause, affected affectedNodes) {
+	problem, detail := "", fault.Clip(affected.detail, 500)
+	d.Cause, d.blamed = cause, affected
 	switch cause {
 	case CauseMissedUpgrade:
-		what, detail = fmt.Sprintf("the binary for upgrade %q is missing", detail), ""
+		problem, detail = fmt.Sprintf("the binary for upgrade %q is missing", detail), ""
 		d.Remedy, d.Command = remedy.Text("deploy the upgrade's image"), remedy.UpgradeTo("IMAGE")
 	case CauseHaltHeight:
-		what = "the configured halt height or halt time is reached"
-		d.Remedy, d.Command = remedy.Text("unless spec.upgrades has an entry for this height, remove the setting and restart the nodes with the next release"), remedy.RecoverWith("IMAGE")
+		problem = "the configured halt height or halt time is reached"
+		d.Remedy, d.Command = remedy.Text("unless spec.upgrades has an entry for this height, remove the setting and restart the nodes with the next release"),
+			remedy.RecoverWith("IMAGE")
 	case CauseAppHash:
-		what = "the app hash differs"
-		d.Remedy, d.Command = remedy.Text("find out which side is right, give all nodes its binary, and replace the data of the other side"), remedy.Resync("NAME")
+		problem = "the app hash differs"
+		d.Remedy, d.Command = remedy.Text("find out which side is right, give all nodes its binary, and replace the data of the other side"),
+			remedy.Resync("NAME")
 	case CauseBinaryFails:
-		what = "the chain binary fails"
+		problem = "the chain binary fails"
 		d.Remedy, d.Command = remedy.New("%s, and restart all nodes with a fixed image",
 			remedy.FixTemplate.As("correct the pod template")), remedy.RecoverWith("IMAGE")
 	case CauseProbeFailed:
-		what = "a failing probe restarts the container"
+		problem = "a failing probe restarts the container"
 		d.Remedy, d.Command = remedy.New("%s, then restart the nodes",
 			remedy.FixTemplate.As("correct or remove the probe in the pod template")), remedy.Recover()
 	case CauseOOMKilled:
-		what = "the container runs out of memory"
+		problem = "the container runs out of memory"
 		d.Remedy, d.Command = remedy.Text("give the container more memory in the pod template, then restart the nodes"), remedy.Recover()
 	case CauseDiskFull:
-		what = "the disk is full"
+		problem = "the disk is full"
 		d.Remedy, d.Command = remedy.Text("expand the volumes or free space on them, then restart the nodes"), remedy.Recover()
 	case CauseTooLittlePower:
-		what = "too little voting power is online, because no node is running"
+		problem = "too little voting power is online, because no node is running"
 		d.Remedy, d.Command = remedy.New("%s, and bring back the missing pods",
 			remedy.FixNode.As("fix the pods that cannot start")), remedy.Recover()
 	case causeKeyless:
-		d.Cause, what = CauseTooLittlePower, "too little voting power is online, because a handover has removed the key"
+		d.Cause, problem = CauseTooLittlePower, "too little voting power is online, because a handover has removed the key"
 		d.Remedy = remedy.Text("the handover cannot continue without blocks: make sure that no other process has the key, then start one signer with the key and the node's priv_validator_state.json")
 	case CauseKeyMismatch:
-		what = "the staked key is missing"
+		problem = "the staked key is missing"
 		d.Remedy = remedy.New("stop any other process that has the key and give the node its priv_validator_state.json, %s, then restart the nodes",
 			remedy.RestoreKey.As("restore the key in the Secret"))
 		d.Command = remedy.Recover()
 	case CauseDoubleSignCheck:
-		what = "double_sign_check_height stops the node at its own signature"
+		problem = "double_sign_check_height stops the node at its own signature"
 		d.Remedy, d.Command = remedy.Text(hazard.DoubleSignAdvice+", then restart the nodes"), remedy.Recover()
 	case CauseStarting:
-		what = "the node runs without RPC, so it is starting or migrating"
+		problem = "the node runs without RPC, so it is starting or migrating"
 		d.Remedy = remedy.New("wait, and follow the logs with %s; only if a node makes no progress, restart it with %s",
 			remedy.Kubectl("logs -f POD"), remedy.Kubectl("delete pod POD"))
 	case CauseStuckRound:
-		what = "consensus does not leave the prevote step"
+		problem = "consensus does not leave the prevote step"
 		d.Remedy, d.Command = remedy.Text("restart the nodes"), remedy.Recover()
 	case CauseNoPeers:
-		what = "no peer is connected"
+		problem = "no peer is connected"
 		d.Remedy, d.Command = remedy.Text(checkPeers+", then restart the nodes together"), remedy.Recover()
 	}
-	d.Message = strings.TrimSuffix(fmt.Sprintf("%s on %s (power %d of %d): %s", what, listNames(f.names), f.power, d.Total, detail), ": ")
+	d.Message = strings.TrimSuffix(fmt.Sprintf("%s on %s (power %d of %d): %s", problem,
+		listNames(affected.names), affected.power, d.Total, detail), ": ")
 }

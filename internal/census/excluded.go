@@ -6,29 +6,32 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// markExcluded marks the bonded validators that will not enter the consensus set, so that no operation waits for
-// them. If the query fails, the validator still counts as entering, which only delays changes.
-func (t *Taker) markExcluded(ctx context.Context, c *Census) {
-	capped, ok := t.Adapter.(chain.Capped)
+// markExcluded finds the bonded validators that will not enter the consensus set, and marks them in the census (the
+// observed state of the network). This happens on chains whose consensus set has fewer places than x/staking has
+// bonded validators. Without the mark, an operation would wait for such a validator to join.
+//
+// If the query fails, the validator still counts as joining, which only delays changes.
+func (col *Taker) markExcluded(ctx context.Context, census *Census) {
+	capped, ok := col.Adapter.(chain.Capped)
 	if !ok {
 		return
 	}
-	var outside []int
-	for _, v := range c.Validators {
-		r := v.Record
-		if v.Member == nil &&
-			r.Status == chain.Bonded && !r.Foreign && !r.Stakeless {
-			outside = append(outside, v.Ordinal)
+	var bondedOutsideSet []int
+	for _, validator := range census.Validators {
+		record := validator.Record
+		if validator.Member == nil &&
+			record.Status == chain.Bonded && !record.Foreign && !record.Stakeless {
+			bondedOutsideSet = append(bondedOutsideSet, validator.Ordinal)
 		}
 	}
-	answers, _ := queryByOrdinal(outside, func(o int) (bool, error) {
+	isExcluded, _ := queryByOrdinal(bondedOutsideSet, func(ordinal int) (bool, error) {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
-		return capped.Excluded(ctx, c.Get(o).Identity)
+		return capped.Excluded(ctx, census.Get(ordinal).Identity)
 	})
-	for o, excluded := range answers {
-		if v := c.Get(o); excluded {
-			v.Excluded, v.Record.Status = true, chain.Waiting
+	for ordinal, excluded := range isExcluded {
+		if validator := census.Get(ordinal); excluded {
+			validator.Excluded, validator.Record.Status = true, chain.Waiting
 		}
 	}
 }

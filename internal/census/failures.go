@@ -10,62 +10,68 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// outsideBinary maps the container failures that a different image would not fix to their causes.
+// This file makes the diagnosis of a chain halt more specific, by checking why the validators' containers have
+// failed. A nodeReport holds the pod, the RPC status and the voting power of one chain node.
+
+// environmentCauses maps each container failure that a different image would not fix to the cause of the halt.
 var outsideBinary = map[workload.FailureKind]Cause{
 	workload.FailureProbe: CauseProbeFailed, workload.FailureMemory: CauseOOMKilled, workload.FailureDisk: CauseDiskFull,
 }
 
-// addFailures refines a generic diagnosis with the container failures of the suspected validators that have the
-// most voting power.
-func (t *Taker) addFailures(ctx context.Context, d *Diagnosis, reports []nodeReport) {
-	if !slices.Contains([]Cause{CauseBinaryFails, CauseTooLittlePower, CauseStuckRound, CauseUnknown}, d.Cause) {
+// addContainerFailures refines a generic diagnosis with the container failures of the suspected validators. It
+// examines only the suspects with the most voting power.
+func (col *Taker) addFailures(ctx context.Context, diagnosis *Diagnosis, reports []nodeReport) {
+	if !slices.Contains([]Cause{CauseBinaryFails, CauseTooLittlePower, CauseStuckRound, CauseUnknown}, diagnosis.Cause) {
 		return
 	}
-	suspects := slices.DeleteFunc(slices.Clone(reports), func(r nodeReport) bool {
-		notBlamed := d.Cause != CauseUnknown && !slices.Contains(d.blamed.names, r.name)
-		return r.pod == nil || r.power == 0 ||
-			workload.NodeLost(r.pod) || notBlamed
+	suspects := slices.DeleteFunc(slices.Clone(reports), func(report nodeReport) bool {
+		notBlamed := diagnosis.Cause != CauseUnknown && !slices.Contains(diagnosis.blamed.names, report.name)
+		return report.pod == nil || report.power == 0 ||
+			workload.NodeLost(report.pod) || notBlamed
 	})
 	slices.SortStableFunc(suspects, func(a, b nodeReport) int { return cmp.Compare(b.power, a.power) })
 	suspects = suspects[:min(len(suspects), workload.MaxExplained)]
-	d.refine(suspects, concurrent.Map(suspects, workload.MaxExplained, func(r nodeReport) workload.Failure {
-		switch trouble := workload.Diagnose(r.pod); {
-		case r.node != nil || r.starting || workload.Ready(r.pod):
-			return workload.RunningFailure(ctx, t.Clients, r.pod)
-		case trouble.Text != "" && trouble.Crashing == "": // Kubernetes has a reason that is newer than any exit
+	diagnosis.refine(suspects, concurrent.Map(suspects, workload.MaxExplained, func(report nodeReport) workload.Failure {
+		switch trouble := workload.Diagnose(report.pod); {
+		case report.node != nil || report.starting || workload.Ready(report.pod):
+			return workload.RunningFailure(ctx, col.Clients, report.pod)
+		case trouble.Text != "" && trouble.Crashing == "":
+			// The pod has a current problem, such as a failed pull, so its last exit is outdated.
 			return workload.Failure{}
 		}
-		return workload.ExitFailure(ctx, t.Clients, r.pod)
+		return workload.ExitFailure(ctx, col.Clients, report.pod)
 	}))
 }
 
-// refine adds the container failure that affects the most voting power to the message. That failure becomes the
-// cause if it is in outsideBinary, and either prevents a quorum or affects all suspects.
+// applyContainerFailures adds the container failure that affects the most voting power to the message. That failure
+// also becomes the cause if it is in environmentCauses, and either prevents a quorum or affects all suspects.
+// failures has one entry for each suspect.
 func (d *Diagnosis) refine(suspects []nodeReport, failures []workload.Failure) {
 	var worst workload.FailureKind
-	findings := map[workload.FailureKind]affectedNodes{}
+	affectedByKind := map[workload.FailureKind]affectedNodes{}
 	for i, failure := range failures {
-		if f := findings[failure.Kind]; failure.Kind != "" {
-			findings[failure.Kind] = affectedNodes{append(f.names, suspects[i].name), f.power + suspects[i].power, cmp.Or(f.detail, failure.String())}
+		if affected := affectedByKind[failure.Kind]; failure.Kind != "" {
+			affectedByKind[failure.Kind] = affectedNodes{append(affected.names, suspects[i].name),
+				affected.power + suspects[i].power, cmp.Or(affected.detail, failure.String())}
 		}
-		if findings[failure.Kind].power > findings[worst].power {
+		if affectedByKind[failure.Kind].power > affectedByKind[worst].power {
 			worst = failure.Kind
 		}
 	}
-	f, cause := findings[worst], outsideBinary[worst]
-	all := affectedNodes{d.blamed.names, d.blamed.power, f.detail}
-	switch alike := len(f.names) == len(suspects); {
+	affected, cause := affectedByKind[worst], outsideBinary[worst]
+	allAffected := affectedNodes{d.blamed.names, d.blamed.power, affected.detail}
+	switch affectsAllSuspects := len(affected.names) == len(suspects); {
 	case worst == "":
-	case cause != "" && alike && d.Cause == CauseBinaryFails:
-		d.explain(cause, all)
+	case cause != "" && affectsAllSuspects && d.Cause == CauseBinaryFails:
+		d.explain(cause, allAffected)
 	case cause != "" &&
-		(alike && d.Cause == CauseUnknown || !(quorum.Power{Total: d.Total, Live: d.Total - f.power}).OK()):
-		d.explain(cause, f)
+		(affectsAllSuspects && d.Cause == CauseUnknown || !(quorum.Power{Total: d.Total, Live: d.Total - affected.power}).OK()):
+		d.explain(cause, affected)
 	case d.Cause == CauseUnknown:
-		d.Message += "; " + f.detail
+		d.Message += "; " + affected.detail
 	default:
-		remedy := d.Remedy // it may have more advice than explain gives
-		d.explain(d.Cause, all)
-		d.Remedy = remedy
+		advice := d.Remedy // keep it, because setCause would replace it with the standard advice
+		d.explain(d.Cause, allAffected)
+		d.Remedy = advice
 	}
 }

@@ -14,8 +14,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Finding is the health of a node or of the chain, with advice for the user. The status and doctor commands, the
-// board and reconcile all display findings, so they give the same advice.
+// This file adds advice to the health of a chain node or of the chain. The health comes from a Census, which is the
+// observed state of the pods and the chain at one moment.
+
+// Finding is the health of a chain node or of the chain, with advice for the user. The status and doctor commands,
+// the web dashboard and the automatic repair all display findings, so they give the same advice.
 type Finding struct {
 	// Node is the node's name; empty for the chain.
 	Node string
@@ -23,14 +26,14 @@ type Finding struct {
 	Fix
 }
 
-// Fix is what a user can do about a finding. The zero value means that nothing is to be done.
+// Recommendation is what a user can do about a finding. The zero value means that nothing is to be done.
 type Fix struct {
 	Remedy remedy.Advice
-	// Command is an optional command to run as part of Remedy.
+	// Command is an optional command to run as part of Advice.
 	Command remedy.Command
 }
 
-// Next returns Remedy followed by Command.
+// FullAdvice returns Advice followed by Command.
 func (f Fix) Next() remedy.Advice { return remedy.Join(": ", f.Remedy, f.Command.Advice()) }
 
 // NeedsAttention reports whether a validator has stopped signing for a reason other than a chain halt.
@@ -47,12 +50,12 @@ func ruleIndex(reason Reason) int {
 	return len(Rules)
 }
 
-// Foremost returns the finding whose reason comes first in Rules. The list must not be empty.
-func Foremost(all []Finding) Finding {
-	return slices.MinFunc(all, func(a, b Finding) int { return ruleIndex(a.Reason) - ruleIndex(b.Reason) })
+// MostImportantFinding returns the finding whose reason comes first in Rules. The list must not be empty.
+func Foremost(findings []Finding) Finding {
+	return slices.MinFunc(findings, func(a, b Finding) int { return ruleIndex(a.Reason) - ruleIndex(b.Reason) })
 }
 
-// Subject is the node that a finding is about.
+// FindingSubject is the node that a finding is about.
 type Subject struct {
 	Network *v1alpha1.ValidatorNetwork
 	Order   roster.Order
@@ -60,16 +63,16 @@ type Subject struct {
 	Pod     *corev1.Pod // may be nil
 	Halted  bool        // whether the chain is halted
 
-	entry v1alpha1.RosterEntry // only for ReasonKeyMismatch
+	entry v1alpha1.RosterEntry // the validator's entry in status.roster; set only for ReasonKeyMismatch
 }
 
 // Finding combines a health verdict with the advice for its reason.
-func (s Subject) Finding(v Verdict) Finding {
-	f := Finding{Node: s.name(), Verdict: v}
-	if i := ruleIndex(v.Reason); i < len(Rules) {
-		f.Fix = Rules[i].Fix(s)
+func (s Subject) Finding(verdict Verdict) Finding {
+	finding := Finding{Node: s.name(), Verdict: verdict}
+	if i := ruleIndex(verdict.Reason); i < len(Rules) {
+		finding.Fix = Rules[i].Fix(s)
 	}
-	return f
+	return finding
 }
 
 // PodFinding returns the finding for a failing node, based only on its pod.
@@ -93,35 +96,35 @@ func (s Subject) podName() string {
 	return s.Order.Pod(s.Ordinal)
 }
 
-// kubectl returns a fix whose command is for the node's cluster.
+// recommendKubectl recommends a kubectl command, addressed to the cluster that runs the node.
 func (s Subject) kubectl(purpose, args string) Fix {
 	return Fix{remedy.Text(purpose), remedy.Kubectl("%s", args).InCluster(s.Order.Cluster(s.Ordinal))}
 }
 
-// Subject returns a node of the census as the subject of a finding.
-func (c *Census) Subject(n *v1alpha1.ValidatorNetwork, v Validator) Subject {
-	return Subject{Network: n, Order: c.Units.Order, Ordinal: v.Ordinal, Pod: v.Pod, Halted: c.Halted()}
+// FindingSubject returns a node of the census as the subject of a finding.
+func (c *Census) Subject(vnet *v1alpha1.ValidatorNetwork, validator Validator) Subject {
+	return Subject{Network: vnet, Order: c.Units.Order, Ordinal: validator.Ordinal, Pod: validator.Pod, Halted: c.Halted()}
 }
 
 // Finding returns the health of one node, with advice.
-func (c *Census) Finding(n *v1alpha1.ValidatorNetwork, v Validator) Finding {
-	return c.Subject(n, v).Finding(c.Health(v))
+func (c *Census) Finding(vnet *v1alpha1.ValidatorNetwork, validator Validator) Finding {
+	return c.Subject(vnet, validator).Finding(c.Health(validator))
 }
 
 // Findings returns the finding for each validator, by ordinal. If several nodes share the validator's remote
 // signer, a working node is preferred.
-func (c *Census) Findings(n *v1alpha1.ValidatorNetwork) map[int]Finding {
+func (c *Census) Findings(vnet *v1alpha1.ValidatorNetwork) map[int]Finding {
 	all := make(map[int]Finding, len(c.Validators))
-	for _, v := range c.Validators {
-		all[v.Ordinal] = c.Finding(n, c.Serving(v))
+	for _, validator := range c.Validators {
+		all[validator.Ordinal] = c.Finding(vnet, c.Serving(validator))
 	}
 	return all
 }
 
-// ChainFinding returns the health of the chain, with advice. It does not determine the cause of a halt; Diagnose
-// does.
-func (c *Census) ChainFinding(n *v1alpha1.ValidatorNetwork) Finding {
-	if f, halted := UpgradeFinding(n, c.Height); halted {
+// ChainFinding returns the health of the chain, with advice. It does not determine the cause of a halt; use
+// Collector.DiagnoseHalt for that.
+func (c *Census) ChainFinding(vnet *v1alpha1.ValidatorNetwork) Finding {
+	if f, halted := UpgradeFinding(vnet, c.Height); halted {
 		return f
 	}
 	f := Finding{Verdict: c.ChainHealth()}
@@ -133,14 +136,15 @@ func (c *Census) ChainFinding(n *v1alpha1.ValidatorNetwork) Finding {
 
 var diagnoseHalt = Fix{remedy.Text("find the cause, and the command that restarts the chain"), remedy.Doctor()}
 
-// UpgradeFinding returns the finding for a chain that is at the height of a started upgrade. It needs its own
-// check, because the last commits still look healthy, and Halted may not detect so short a halt.
-func UpgradeFinding(n *v1alpha1.ValidatorNetwork, height int64) (_ Finding, halted bool) {
-	if len(n.Status.Upgrades) == 0 {
+// UpgradeFinding returns the finding for a chain that has stopped at the height of an unfinished upgrade. This case
+// needs its own check: the last commits still look healthy, and the halt may be too recent for Census.IsHalted.
+func UpgradeFinding(vnet *v1alpha1.ValidatorNetwork, height int64) (_ Finding, halted bool) {
+	if len(vnet.Status.Upgrades) == 0 {
 		return Finding{}, false
 	}
-	u := n.Status.Upgrades[0]
-	message := fmt.Sprintf("the chain is halted at height %d for upgrade %q", u.Height, u.Name)
-	fix := Fix{remedy.New("if the upgrade fails, %s", diagnoseHalt.Remedy), diagnoseHalt.Command}
-	return Finding{Verdict: Verdict{Down, ReasonHalted, message}, Fix: fix}, !u.Applied && (height == u.Height || height == u.Height-1)
+	upgrade := vnet.Status.Upgrades[0]
+	message := fmt.Sprintf("the chain is halted at height %d for upgrade %q", upgrade.Height, upgrade.Name)
+	recommendation := Fix{remedy.New("if the upgrade fails, %s", diagnoseHalt.Remedy), diagnoseHalt.Command}
+	halted = !upgrade.Applied && (height == upgrade.Height || height == upgrade.Height-1)
+	return Finding{Verdict: Verdict{Down, ReasonHalted, message}, Fix: recommendation}, halted
 }

@@ -11,8 +11,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// followerTimeout is the request timeout for a follower: a managed node without a stake, such as a sentry or an
-// RPC node. It is short, so that an overloaded follower does not delay the data on the validators.
+// This file evaluates followers: chain nodes that the network manages but that are not validators, such as sentries
+// and RPC nodes. A Census (the observed state of the pods and the chain) stores followers in the type Validator too.
+
+// followerTimeout is the request timeout for a follower. It is short, so that an overloaded follower does not delay
+// the data on the validators.
 const followerTimeout = 2 * time.Second
 
 func timeoutOf(ordinal int) time.Duration {
@@ -29,7 +32,7 @@ const (
 	ReasonHasStake   Reason = "HasStake"
 )
 
-// Follower reports whether a node is a follower. Its Identity, Member and Record are then empty.
+// IsFollower reports whether a node is a follower. Its Identity, SetEntry and StakingRecord are then empty.
 func (v Validator) Follower() bool { return roster.IsFollower(v.Ordinal) }
 
 // Followers returns the nodes of spec.workload.followers.
@@ -37,57 +40,57 @@ func (c *Census) Followers() []Validator {
 	return slices.DeleteFunc(slices.Clone(c.Further), func(v Validator) bool { return !v.Follower() })
 }
 
-// OfValidators returns all nodes except the followers.
+// NonFollowerNodes returns all nodes except the followers.
 func (c *Census) OfValidators() []Validator {
 	return slices.Concat(c.Validators, slices.DeleteFunc(slices.Clone(c.Further), Validator.Follower))
 }
 
-// Misfit returns why a node is wrongly listed as a follower: it serves another chain, or runs a validator's key.
-// The reason is empty otherwise.
-func (c *Census) Misfit(v Validator) (Reason, string) {
+// FollowerMisconfiguration returns a reason and a message if a node should not be listed as a follower: it serves
+// another chain, or runs with a validator's key. Both results are empty otherwise.
+func (c *Census) Misfit(node Validator) (Reason, string) {
 	switch {
-	case !v.Follower():
-	case fault.Is(v.NodeErr, fault.Config):
-		return ReasonOtherChain, "its RPC endpoint does not serve this chain: " + v.NodeErr.Error()
-	case v.Node != nil && v.Node.Address != "":
-		if _, member := c.Set.Find(v.Node.Address); member {
-			return ReasonHasStake, "its node runs with key " + v.Node.Address + ", which is in the consensus set"
+	case !node.Follower():
+	case fault.Is(node.NodeErr, fault.Config):
+		return ReasonOtherChain, "its RPC endpoint does not serve this chain: " + node.NodeErr.Error()
+	case node.Node != nil && node.Node.Address != "":
+		if _, inSet := c.Set.Find(node.Node.Address); inSet {
+			return ReasonHasStake, "its node runs with key " + node.Node.Address + ", which is in the consensus set"
 		}
 	}
 	return "", ""
 }
 
 // followerHealth returns the health of a follower. A follower that lacks the chain's latest blocks is Down.
-func (c *Census) followerHealth(v Validator) Verdict {
-	unit := c.Units.Each[v.Ordinal]
-	synced, _ := c.Synced(&v)
+func (c *Census) followerHealth(node Validator) Verdict {
+	nodeWorkload := c.Units.Each[node.Ordinal]
+	synced, _ := c.Synced(&node)
 	state := Down
 	if synced {
 		state = Degraded
 	}
-	if reason, message := c.Misfit(v); reason != "" {
+	if reason, message := c.Misfit(node); reason != "" {
 		return Verdict{state, reason, message}
 	}
-	switch reason, message := PodProblem(v.Pod, c.Taken); {
-	case unit.Unknown != nil:
-		return Verdict{Down, ReasonClusterUnknown, "the pod is unknown, because " + unit.Lacks}
-	case v.Pod == nil:
-		return Verdict{Down, ReasonPodMissing, cmp.Or(unit.Lacks, "the follower has no pod")}
-	case v.Divergence != "":
-		return Verdict{Down, ReasonDiverged, v.Divergence}
+	switch reason, message := PodProblem(node.Pod, c.Taken); {
+	case nodeWorkload.Unknown != nil:
+		return Verdict{Down, ReasonClusterUnknown, "the pod is unknown, because " + nodeWorkload.Lacks}
+	case node.Pod == nil:
+		return Verdict{Down, ReasonPodMissing, cmp.Or(nodeWorkload.Lacks, "the follower has no pod")}
+	case node.Divergence != "":
+		return Verdict{Down, ReasonDiverged, node.Divergence}
 	case reason != "":
 		return Verdict{state, reason, message}
 	case synced:
 		return Verdict{Healthy, ReasonFollowing, ""}
 	}
-	reason, message := c.silence(v)
+	reason, message := c.silence(node)
 	return Verdict{Down, reason, message}
 }
 
 // FollowerEndpoints returns the RPC endpoints of a network's followers.
-func FollowerEndpoints(n *v1alpha1.ValidatorNetwork) (all []chain.Endpoint) {
-	for _, o := range roster.FollowersOf(n) {
-		all = append(all, Endpoint(n, o))
+func FollowerEndpoints(vnet *v1alpha1.ValidatorNetwork) (all []chain.Endpoint) {
+	for _, ordinal := range roster.FollowersOf(vnet) {
+		all = append(all, Endpoint(vnet, ordinal))
 	}
 	return all
 }

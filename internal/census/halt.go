@@ -12,16 +12,19 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// Progress is whether a chain produces blocks.
+// This file decides whether the chain has halted. It uses a Census, the observed state of the pods and the chain at
+// one moment. A witness is an independent RPC node, listed in spec.chain.witnesses.
+
+// ChainProgress is whether a chain produces blocks.
 type Progress int
 
-// The kinds of progress.
+// The values of ChainProgress.
 const (
-	// Producing means that the last block is recent, or that the nodes are in the pause between two blocks.
+	// ChainProducing means that the last block is recent, or that the nodes are in the pause between two blocks.
 	Producing Progress = iota
-	// AwaitingTx means that the chain creates no empty blocks, and is waiting for a transaction.
+	// ChainAwaitingTx means that the chain creates no empty blocks, and is waiting for a transaction.
 	AwaitingTx
-	// Stopped means that the chain is halted.
+	// ChainHalted means that the chain is halted.
 	Stopped
 )
 
@@ -32,30 +35,35 @@ const (
 	minRecheck, maxRecheck = 500 * time.Millisecond, 2 * time.Second
 )
 
-// Halted reports whether a halt is confirmed: the last block is older than halt.Confirmed,
-// and the nodes are neither between two blocks nor waiting for a transaction. The last commits
-// of a halted chain do not show who would sign now. A halt younger than the threshold is not
-// detected, and neither is a halt of a chain that reports no block times.
+// IsHalted reports whether a halt is confirmed: the last block is older than the threshold halt.Confirmed, and the
+// nodes are neither pausing between two blocks nor waiting for a transaction. Callers should check this before they
+// rely on signatures, because the last commits of a halted chain do not show who would sign now.
+//
+// A halt that is younger than the threshold is not detected. Neither is a halt of a chain that reports no block
+// times.
 func (c *Census) Halted() bool { return c.Progress == Stopped }
 
-// Stuck reports whether a validator's node has stopped while the witnesses (spec.chain.witnesses) show that the
+// IsNodeStuck reports whether a validator's node has stopped while the witnesses (spec.chain.witnesses) show that the
 // chain continues. Such a node does not report that it is catching up, and its last block is older than the
 // chain's by more than the halt threshold.
-func (c *Census) Stuck(v Validator) bool {
-	n := v.Node
-	behind := n != nil && !n.CatchingUp &&
-		n.Height > 0 && c.Height-n.Height > maxLag
+func (c *Census) Stuck(validator Validator) bool {
+	node := validator.Node
+	behind := node != nil && !node.CatchingUp &&
+		node.Height > 0 && c.Height-node.Height > maxLag
+	const reportsPhase = true
 	return behind && c.Witnessed() &&
-		c.BlockTime.Sub(n.BlockTime) > halt.Confirmed.After(chain.MedianInterval(c.Commits), true)
+		c.BlockTime.Sub(node.BlockTime) > halt.Confirmed.After(chain.MedianInterval(c.Commits), reportsPhase)
 }
 
-// haltCaveat returns a suffix for the message of a halt that only this network's nodes report. It is empty unless
-// the external validators could continue without those nodes.
+// haltCaveat returns a warning to append to the message of a halt that only this network's nodes report. If the
+// external validators have a quorum by themselves, the chain may be running, and only this network's nodes may be
+// stuck. The result is empty in all other cases.
 func (c *Census) haltCaveat() string {
-	independent := func(w Witness) bool { return !w.follower && c.Follows(w) } // sentries get stuck with their validators
-	others := quorum.Power{Total: c.Power.Total, Live: chain.Set{Members: c.Others}.Power()}
+	// A sentry gets stuck with its validators.
+	isIndependent := func(witness Witness) bool { return !witness.follower && c.Follows(witness) }
+	externalPower := quorum.Power{Total: c.Power.Total, Live: chain.Set{Members: c.Others}.Power()}
 	switch {
-	case slices.ContainsFunc(c.Witnesses, independent) || len(c.Others) == 0 || !others.OK():
+	case slices.ContainsFunc(c.Witnesses, isIndependent) || len(c.Others) == 0 || !externalPower.OK():
 		return ""
 	case len(c.Witnesses) > 0:
 		return "; no witness confirms this, so this network's nodes may be stuck instead"
@@ -63,37 +71,37 @@ func (c *Census) haltCaveat() string {
 	return "; without spec.chain.witnesses, this cannot be distinguished from stuck nodes of this network"
 }
 
-// progress determines whether the chain produces blocks. It queries nodes only when the last
+// detectChainProgress determines whether the chain produces blocks. It queries nodes only when the last
 // block is overdue.
-func (t *Taker) progress(ctx context.Context, c *Census) (Progress, error) {
-	_, phased := t.Adapter.(chain.Phased)
-	interval := chain.MedianInterval(c.Commits)
-	if c.BlockTime.IsZero() || c.Taken.Sub(c.BlockTime) <= halt.Confirmed.After(interval, phased) {
+func (col *Taker) progress(ctx context.Context, census *Census) (Progress, error) {
+	_, reportsPhase := col.Adapter.(chain.Phased)
+	interval := chain.MedianInterval(census.Commits)
+	if census.BlockTime.IsZero() || census.Taken.Sub(census.BlockTime) <= halt.Confirmed.After(interval, reportsPhase) {
 		return Producing, nil
 	}
-	sources := t.Sources(c)
+	sources := col.Sources(census)
 	sources = sources[:min(len(sources), haltSources)]
-	if p := t.progressByPhase(ctx, c, sources); p != Stopped {
-		return p, nil
+	if state := col.progressByPhase(ctx, census, sources); state != Stopped {
+		return state, nil
 	}
-	// An old block time alone is no proof: clocks differ, and the first block after a halt or
-	// after an idle period carries the time at which that period began.
+	// An old block time alone does not prove a halt. Clocks may differ, and the first block after a halt or an idle
+	// period carries the time at which that period began. Wait briefly, and check again.
 	select {
 	case <-ctx.Done():
 		return Producing, context.Cause(ctx)
 	case <-time.After(min(max(2*interval, minRecheck), maxRecheck)):
 	}
-	p := t.progressByPhase(ctx, c, sources)
-	if t.Advanced(ctx, c, haltSources) {
+	state := col.progressByPhase(ctx, census, sources)
+	if col.Advanced(ctx, census, haltSources) {
 		return Producing, nil
 	}
-	return p, context.Cause(ctx)
+	return state, context.Cause(ctx)
 }
 
 // progressByPhase derives the progress from the consensus phase that most sources report. A single node can
 // mislead: a restarted node pauses even on a halted chain, and a node whose consensus has failed never pauses.
-func (t *Taker) progressByPhase(ctx context.Context, c *Census, sources []Source) Progress {
-	phased, ok := t.Adapter.(chain.Phased)
+func (col *Taker) progressByPhase(ctx context.Context, census *Census, sources []Source) Progress {
+	phased, ok := col.Adapter.(chain.Phased)
 	if !ok {
 		return Stopped
 	}
@@ -114,7 +122,7 @@ func (t *Taker) progressByPhase(ctx context.Context, c *Census, sources []Source
 		}
 	}
 	switch {
-	case count[chain.Idle]+count[chain.Pausing] <= count[chain.Deciding], !c.quorumRuns():
+	case count[chain.Idle]+count[chain.Pausing] <= count[chain.Deciding], !census.quorumRuns():
 		return Stopped
 	case count[chain.Idle] > 0:
 		return AwaitingTx
@@ -122,16 +130,16 @@ func (t *Taker) progressByPhase(ctx context.Context, c *Census, sources []Source
 	return Producing
 }
 
-// quorumRuns reports whether the members whose nodes are not known to be down can commit a block.
+// runningNodesHaveQuorum reports whether the validators whose nodes are not known to be down can commit a block.
 func (c *Census) quorumRuns() bool {
 	power := c.Power
 	power.Live = power.Total
-	for _, v := range c.Validators {
-		if !slices.ContainsFunc(c.NodesOf(v), func(n Validator) bool {
-			return c.Unknown(n) ||
-				n.Pod != nil && (n.NodeErr == nil || workload.Ready(n.Pod))
+	for _, validator := range c.Validators {
+		if !slices.ContainsFunc(c.NodesOf(validator), func(node Validator) bool {
+			return c.Unknown(node) ||
+				node.Pod != nil && (node.NodeErr == nil || workload.Ready(node.Pod))
 		}) {
-			power.Live -= v.Power()
+			power.Live -= validator.Power()
 		}
 	}
 	return power.OK()

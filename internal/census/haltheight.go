@@ -11,47 +11,55 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// HaltHeights queries the halt height that is in effect on each node. It returns the heights and the errors by
+// This file verifies that a halt height which is set in a pod's environment is in effect on the chain node. Nodes are
+// identified by their ordinal, their number in the network.
+
+// QueryHaltHeights queries the halt height that is in effect on each node. It returns the heights and the errors by
 // ordinal.
-func (t *Taker) HaltHeights(ctx context.Context, ordinals []int) (map[int]int64, map[int]error) {
-	return queryByOrdinal(ordinals, func(o int) (int64, error) {
-		halter, ok := t.Adapter.(chain.Halter)
+func (col *Taker) HaltHeights(ctx context.Context, ordinals []int) (map[int]int64, map[int]error) {
+	return queryByOrdinal(ordinals, func(ordinal int) (int64, error) {
+		halter, ok := col.Adapter.(chain.Halter)
 		if !ok {
 			return 0, chain.ErrHaltUnreported
 		}
-		ctx, cancel := context.WithTimeout(ctx, timeoutOf(o))
+		ctx, cancel := context.WithTimeout(ctx, timeoutOf(ordinal))
 		defer cancel()
-		return halter.HaltHeight(ctx, t.endpoint(o))
+		return halter.HaltHeight(ctx, col.endpoint(ordinal))
 	})
 }
 
 // ConfirmHaltHeights checks that nodes report the halt height that their pods set through the chain binary's
 // environment variable. It returns the cause for each node that does not, and the errors of failed queries.
-func (t *Taker) ConfirmHaltHeights(ctx context.Context, u *workload.Units, ordinals []int) (ignored map[int]string, failed map[int]error) {
-	ordinals = slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool {
-		return workload.HaltVariable(workload.NodeContainer(u.Each[o].Pod)) == ""
+func (col *Taker) ConfirmHaltHeights(
+	ctx context.Context, nodeStates *workload.Units, ordinals []int,
+) (causeByOrdinal map[int]string, errByOrdinal map[int]error) {
+	ordinals = slices.DeleteFunc(slices.Clone(ordinals), func(ordinal int) bool {
+		return workload.HaltVariable(workload.NodeContainer(nodeStates.Each[ordinal].Pod)) == ""
 	})
 	if len(ordinals) == 0 {
 		return nil, nil
 	}
-	heights, failed := t.HaltHeights(ctx, ordinals)
-	ignored = map[int]string{}
-	for _, o := range ordinals {
-		switch node := workload.NodeContainer(u.Each[o].Pod); {
-		case errors.Is(failed[o], chain.ErrHaltUnreported):
-			ignored[o] = failed[o].Error()
-			delete(failed, o)
-		case failed[o] == nil && heights[o] != workload.HaltHeight(node):
-			ignored[o] = fmt.Sprintf("its pod sets %s, but the node reports halt height %d", workload.HaltVariable(node), heights[o])
+	heights, errByOrdinal := col.HaltHeights(ctx, ordinals)
+	causeByOrdinal = map[int]string{}
+	for _, ordinal := range ordinals {
+		switch container := workload.NodeContainer(nodeStates.Each[ordinal].Pod); {
+		case errors.Is(errByOrdinal[ordinal], chain.ErrHaltUnreported):
+			causeByOrdinal[ordinal] = errByOrdinal[ordinal].Error()
+			delete(errByOrdinal, ordinal)
+		case errByOrdinal[ordinal] == nil && heights[ordinal] != workload.HaltHeight(container):
+			causeByOrdinal[ordinal] = fmt.Sprintf("its pod sets %s, but the node reports halt height %d", workload.HaltVariable(container), heights[ordinal])
 		}
 	}
-	return ignored, failed
+	return causeByOrdinal, errByOrdinal
 }
 
-// ReadHaltHeights sets HaltIgnored. It omits the nodes that are not ready or do not respond.
-func (t *Taker) ReadHaltHeights(ctx context.Context, c *Census) {
-	if c.HaltIgnored == nil {
-		ready := slices.DeleteFunc(slices.Sorted(maps.Keys(c.Units.Each)), func(o int) bool { return !workload.Ready(c.Units.Each[o].Pod) })
-		c.HaltIgnored, _ = t.ConfirmHaltHeights(ctx, c.Units, ready)
+// ReadIgnoredHaltHeights stores the result of ConfirmHaltHeights in the census (the observed state of the network),
+// unless it is stored already. It omits the nodes that are not ready or do not respond.
+func (col *Taker) ReadHaltHeights(ctx context.Context, census *Census) {
+	if census.HaltIgnored == nil {
+		ready := slices.DeleteFunc(slices.Sorted(maps.Keys(census.Units.Each)), func(ordinal int) bool {
+			return !workload.Ready(census.Units.Each[ordinal].Pod)
+		})
+		census.HaltIgnored, _ = col.ConfirmHaltHeights(ctx, census.Units, ready)
 	}
 }

@@ -11,17 +11,20 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
+// This file evaluates the health of each validator and of the chain from a Census, which is the observed state of the
+// pods and the chain at one moment.
+
 // State is the summary of a health verdict.
 type State string
 
 // The states.
 const (
-	// Healthy means that a validator signs from a ready pod, or that all members sign a chain's blocks.
+	// Healthy means that a validator signs from a ready pod, or that all validators sign a chain's blocks.
 	Healthy State = "Healthy"
 	// Degraded means that a validator signs from a pod with a problem, misses too many blocks, or has only just
-	// joined. For a chain, it means that blocks are produced without some members.
+	// joined. For a chain, it means that blocks are produced without some validators.
 	Degraded State = "Degraded"
-	// Down means that a member of the consensus set does not sign, or that a chain is halted.
+	// Down means that a validator in the consensus set does not sign, or that a chain is halted.
 	Down State = "Down"
 	// Inactive means that a validator is not in the consensus set, or that its key has moved to another network.
 	Inactive State = "Inactive"
@@ -42,7 +45,7 @@ const (
 	ReasonStuck            Reason = "NodeStuck" // the chain continues without the node
 	ReasonNodeUnreachable  Reason = "NodeUnreachable"
 	ReasonPodMissing       Reason = "PodMissing"
-	ReasonClusterUnknown   Reason = "ClusterUnknown" // its member cluster cannot be read
+	ReasonClusterUnknown   Reason = "ClusterUnknown" // its Kubernetes cluster cannot be read
 	ReasonPodOverdue       Reason = "PodOverdue"     // still exists after its deletion time
 	ReasonNodeLost         Reason = "NodeLost"       // the pod's Kubernetes node does not respond
 	ReasonPodTerminating   Reason = "PodTerminating"
@@ -53,7 +56,7 @@ const (
 	ReasonTombstoned       Reason = "Tombstoned"
 	ReasonOutsideActiveSet Reason = "OutsideActiveSet"
 	ReasonNotStaked        Reason = "NotStaked"
-	ReasonElsewhere        Reason = "Elsewhere"
+	ReasonElsewhere        Reason = "Elsewhere" // its key was handed over to another network
 )
 
 // The reasons of a chain's state. A validator with a healthy pod on a halted chain also has ReasonHalted.
@@ -73,84 +76,85 @@ type Verdict struct {
 	Message string `json:"message,omitempty"`
 }
 
-// Signs reports whether a validator is a member of the consensus set and signs. On a halted
+// IsSigning reports whether a validator is in the consensus set and signs. On a halted
 // chain no validator does, whatever the last commits show.
-func (c *Census) Signs(v Validator) bool {
-	return v.Member != nil && !c.Halted() && c.Alive(v.Identity.Address)
+func (c *Census) Signs(validator Validator) bool {
+	return validator.Member != nil && !c.Halted() && c.Alive(validator.Identity.Address)
 }
 
-// Health returns the health of a validator, or of a follower (a node without a stake).
-func (c *Census) Health(v Validator) Verdict {
-	if v.Follower() {
-		return c.followerHealth(v)
+// Health returns the health of a validator, or of a follower (a non-validator node, such as a sentry).
+func (c *Census) Health(validator Validator) Verdict {
+	if validator.Follower() {
+		return c.followerHealth(validator)
 	}
-	return c.validatorHealth(v)
+	return c.validatorHealth(validator)
 }
 
-func (c *Census) validatorHealth(v Validator) Verdict {
-	if reason, message := whyInactive(v); reason != "" {
+func (c *Census) validatorHealth(validator Validator) Verdict {
+	if reason, message := whyInactive(validator); reason != "" {
 		return Verdict{Inactive, reason, message}
 	}
-	reason, message := PodProblem(v.Pod, c.Taken)
-	if c.Unknown(v) {
-		reason, message = ReasonClusterUnknown, "the pod is unknown, because "+c.Units.Each[v.Ordinal].Lacks
+	reason, message := PodProblem(validator.Pod, c.Taken)
+	if c.Unknown(validator) {
+		reason, message = ReasonClusterUnknown, "the pod is unknown, because "+c.Units.Each[validator.Ordinal].Lacks
 	}
-	switch signs := c.Signs(v); {
+	switch signs := c.Signs(validator); {
 	case signs && reason == "" &&
-		v.SharesSigner && !c.Serves(v):
-		reason, message = c.silence(v)
+		validator.SharesSigner && !c.Serves(validator):
+		reason, message = c.silence(validator)
 		return Verdict{Degraded, reason, message}
-	case signs && reason == "" && c.missesTooMany(v) != "":
-		return Verdict{Degraded, ReasonMissesBlocks, c.missesTooMany(v)}
+	case signs && reason == "" && c.missesTooMany(validator) != "":
+		return Verdict{Degraded, ReasonMissesBlocks, c.missesTooMany(validator)}
 	case signs && reason == "":
 		return Verdict{Healthy, ReasonSigning, ""}
 	case signs:
 		return Verdict{Degraded, reason, message}
-	case v.Divergence != "":
-		return Verdict{Down, ReasonDiverged, v.Divergence}
-	case c.Stuck(v):
+	case validator.Divergence != "":
+		return Verdict{Down, ReasonDiverged, validator.Divergence}
+	case c.Stuck(validator):
 		return Verdict{Down, ReasonStuck, "the node is stuck, while witnesses show that the chain continues"}
-	case reason == ReasonPodNotReady && c.isolated(&v):
-		return Verdict{Down, reason, message + ", and its node has no peers" + c.whyIsolated(v)}
+	case reason == ReasonPodNotReady && c.isolated(&validator):
+		return Verdict{Down, reason, message + ", and its node has no peers" + c.whyIsolated(validator)}
 	case reason != "":
 		return Verdict{Down, reason, message}
 	case c.Halted():
 		return Verdict{Down, ReasonHalted, "the chain is halted"}
-	case c.Joined(v.Identity.Address):
+	case c.Joined(validator.Identity.Address):
 		return Verdict{Degraded, ReasonJoining, "the validator has just joined the consensus set"}
 	}
-	reason, message = c.silence(v)
+	reason, message = c.silence(validator)
 	return Verdict{Down, reason, message}
 }
 
-// whyInactive returns why a validator takes no part in consensus. The reason is empty for an active member.
-func whyInactive(v Validator) (Reason, string) {
-	switch s := v.Record.Status; {
-	case s == chain.Moved:
+// whyInactive returns why a validator takes no part in consensus. The reason is empty for a validator that is active.
+func whyInactive(validator Validator) (Reason, string) {
+	switch status := validator.Record.Status; {
+	case status == chain.Moved:
 		return ReasonElsewhere, "the validator's key was handed over to another network"
-	case s == chain.Tombstoned:
+	case status == chain.Tombstoned:
 		return ReasonTombstoned, "the validator's key double-signed and can never be used again"
-	case v.Member != nil: // the set follows the stake record two blocks later
+	case validator.Member != nil:
+		// A validator stays in the consensus set for two blocks after its staking record changes.
 		return "", ""
-	case s == chain.Jailed:
+	case status == chain.Jailed:
 		return ReasonJailed, "the validator is jailed"
-	case v.Record.Stakeless:
+	case validator.Record.Stakeless:
 		return ReasonOutsideActiveSet, "the chain's authority or provider chain has not put the validator's key into the consensus set"
-	case v.Excluded:
+	case validator.Excluded:
 		return ReasonOutsideActiveSet, "the validator is bonded, but the consensus set has fewer places than x/staking has bonded validators"
-	case s == chain.Waiting, s == chain.Bonded:
+	case status == chain.Waiting, status == chain.Bonded:
 		return ReasonOutsideActiveSet, "the validator is staked but not in the active set"
 	}
 	return ReasonNotStaked, "the validator has no stake"
 }
 
-// silence returns why a member with a ready pod does not sign, based on its node's status.
-func (c *Census) silence(v Validator) (Reason, string) {
+// whyNotSigning returns why a validator with a ready pod does not sign, based on its chain node's status.
+func (c *Census) silence(validator Validator) (Reason, string) {
 	for _, rule := range Rules {
 		if rule.InNode == nil {
 			continue
 		}
-		if message := rule.InNode(c, v); message != "" {
+		if message := rule.InNode(c, validator); message != "" {
 			return rule.Reason, message
 		}
 	}
@@ -158,15 +162,15 @@ func (c *Census) silence(v Validator) (Reason, string) {
 }
 
 // PodProblem returns what is wrong with a validator's pod. The reason is empty for a ready pod.
-func PodProblem(p *corev1.Pod, now time.Time) (Reason, string) {
-	if p == nil {
+func PodProblem(pod *corev1.Pod, now time.Time) (Reason, string) {
+	if pod == nil {
 		return ReasonPodMissing, "the validator has no pod"
 	}
 	for _, rule := range Rules {
 		if rule.InPod == nil {
 			continue
 		}
-		if message := rule.InPod(p, now); message != "" {
+		if message := rule.InPod(pod, now); message != "" {
 			return rule.Reason, message
 		}
 	}
@@ -175,14 +179,14 @@ func PodProblem(p *corev1.Pod, now time.Time) (Reason, string) {
 
 // PodAdvice is the safe next step for a pod that may still run on an unreachable Kubernetes node;
 // empty for any other pod.
-func PodAdvice(p *corev1.Pod, now time.Time) remedy.Advice {
-	if reason, _ := PodProblem(p, now); reason == ReasonNodeLost || reason == ReasonPodOverdue {
-		return workload.LostNodeAdvice(p)
+func PodAdvice(pod *corev1.Pod, now time.Time) remedy.Advice {
+	if reason, _ := PodProblem(pod, now); reason == ReasonNodeLost || reason == ReasonPodOverdue {
+		return workload.LostNodeAdvice(pod)
 	}
 	return remedy.None
 }
 
-// ChainHealth is the verdict on the chain.
+// ChainHealth returns the health of the chain as a whole.
 func (c *Census) ChainHealth() Verdict {
 	switch {
 	case c.Halted():
@@ -199,36 +203,36 @@ func (c *Census) ChainHealth() Verdict {
 	return Verdict{Healthy, ReasonProducing, "the chain is producing blocks"}
 }
 
-// Unproven reports whether a member is new in the set, and has not yet signed the number of consecutive blocks
-// given by proof.
-func (c *Census) Unproven(address string, proof int) bool {
-	return c.Joined(address) && c.Streak(address) < proof
+// IsUnverifiedNewcomer reports whether a validator has just joined the consensus set, and has not yet signed
+// requiredBlocks consecutive blocks.
+func (c *Census) Unproven(address string, requiredBlocks int) bool {
+	return c.Joined(address) && c.Streak(address) < requiredBlocks
 }
 
-// Faults returns how many of the signing members with the most power may fail before the chain halts. This
-// network's Unproven validators do not count as signing.
-func (c *Census) Faults(proof int) int {
+// TolerableFailures returns how many signing validators may fail before the chain halts, if those with the most power
+// fail first. A newcomer of this network counts as signing only after requiredBlocks consecutive signatures.
+func (c *Census) Faults(requiredBlocks int) int {
 	if c.Halted() {
 		return 0
 	}
-	own := map[string]bool{}
-	for _, v := range c.Validators {
-		own[v.Identity.Address] = true
+	isManaged := map[string]bool{}
+	for _, validator := range c.Validators {
+		isManaged[validator.Identity.Address] = true
 	}
-	power, live := c.Power, []int64{}
+	power, livePowers := c.Power, []int64{}
 	power.Live = 0
-	for _, m := range c.Set.Members {
-		if c.Alive(m.Address) && (!own[m.Address] || !c.Unproven(m.Address, proof)) {
-			power.Live += m.Power
-			live = append(live, m.Power)
+	for _, setEntry := range c.Set.Members {
+		if c.Alive(setEntry.Address) && (!isManaged[setEntry.Address] || !c.Unproven(setEntry.Address, requiredBlocks)) {
+			power.Live += setEntry.Power
+			livePowers = append(livePowers, setEntry.Power)
 		}
 	}
-	return power.Faults(live)
+	return power.Faults(livePowers)
 }
 
-// Voting reports whether an outage would make a validator miss blocks that it would otherwise sign. Unlike Alive,
-// it includes a validator that has just returned or missed a vote. Use Alive to count a quorum, and Voting to
-// protect a validator.
-func (c *Census) Voting(v Validator) bool {
-	return c.Alive(v.Identity.Address) || c.SignedLately(v.Identity.Address) && workload.Ready(v.Pod)
+// OutageWouldCostSignatures reports whether an outage would make a validator miss blocks that it would otherwise
+// sign. Unlike CountsAsLive, it is also true for a validator that has just returned or has missed a vote. Use
+// CountsAsLive to count a quorum, and this method to protect a validator from being jailed.
+func (c *Census) Voting(validator Validator) bool {
+	return c.Alive(validator.Identity.Address) || c.SignedLately(validator.Identity.Address) && workload.Ready(validator.Pod)
 }

@@ -7,23 +7,27 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// ReasonKeyMismatch means that a validator's Secret does not hold its consensus key. Health never returns it,
-// because the running pod may still sign. A key rotation, or a handover to another signer, also starts from this
-// state.
+// This file reports validators whose Secret holds the wrong consensus key, so that their next pod would not sign. A
+// Finding is such a problem together with advice for the user. The data comes from a Census (the observed state of
+// the pods and the chain), or from status.roster, the list of validators in the ValidatorNetwork's status.
+
+// ReasonKeyMismatch means that a validator's Secret does not hold its consensus key. Census.Health never returns it,
+// because the running pod may still sign. The state may be intended: a user edits the Secret before a key rotation,
+// and before a handover (a move of the key to a remote signer or another network).
 const ReasonKeyMismatch Reason = v1alpha1.ReasonKeyMismatch
 
 // KeyFinding returns the finding for a validator whose next pod would get another key than the staked one.
-func (c *Census) KeyFinding(n *v1alpha1.ValidatorNetwork, v Validator) (_ Finding, found bool) {
-	if v.KeyMismatch == "" {
+func (c *Census) KeyFinding(vnet *v1alpha1.ValidatorNetwork, validator Validator) (_ Finding, found bool) {
+	if validator.KeyMismatch == "" {
 		return Finding{}, false
 	}
-	return c.Subject(n, v).KeyFinding(entryOf(n, v))
+	return c.Subject(vnet, validator).KeyFinding(entryOf(vnet, validator))
 }
 
-// KeyFindings returns the KeyFinding of each validator that has one.
-func (c *Census) KeyFindings(n *v1alpha1.ValidatorNetwork) (all []Finding) {
-	for _, v := range c.Validators {
-		if f, found := c.KeyFinding(n, v); found {
+// KeyFindings returns the findings of all validators whose Secret holds the wrong key.
+func (c *Census) KeyFindings(vnet *v1alpha1.ValidatorNetwork) (all []Finding) {
+	for _, validator := range c.Validators {
+		if f, found := c.KeyFinding(vnet, validator); found {
 			all = append(all, f)
 		}
 	}
@@ -32,11 +36,11 @@ func (c *Census) KeyFindings(n *v1alpha1.ValidatorNetwork) (all []Finding) {
 
 // RecordedKeyFindings is like KeyFindings, but uses only status.roster and needs no chain node. halted is true if
 // the chain cannot include a transaction.
-func RecordedKeyFindings(n *v1alpha1.ValidatorNetwork, halted bool) (all []Finding) {
-	order := roster.OrderOf(n)
-	for _, e := range n.Status.Roster {
-		s := Subject{Network: n, Order: order, Ordinal: int(e.Ordinal), Halted: halted}
-		if f, found := s.KeyFinding(e); found {
+func RecordedKeyFindings(vnet *v1alpha1.ValidatorNetwork, halted bool) (all []Finding) {
+	layout := roster.OrderOf(vnet)
+	for _, entry := range vnet.Status.Roster {
+		s := Subject{Network: vnet, Order: layout, Ordinal: int(entry.Ordinal), Halted: halted}
+		if f, found := s.KeyFinding(entry); found {
 			all = append(all, f)
 		}
 	}
@@ -44,28 +48,28 @@ func RecordedKeyFindings(n *v1alpha1.ValidatorNetwork, halted bool) (all []Findi
 }
 
 // KeyFinding returns the finding for the key that the subject's roster entry records. It needs no census.
-func (s Subject) KeyFinding(e v1alpha1.RosterEntry) (_ Finding, found bool) {
-	message := keyMismatch(e)
+func (s Subject) KeyFinding(entry v1alpha1.RosterEntry) (_ Finding, found bool) {
+	message := keyMismatch(entry)
 	if message == "" {
 		return Finding{}, false
 	}
-	s.entry = e
+	s.entry = entry
 	return s.Finding(Verdict{Degraded, ReasonKeyMismatch, message}), true
 }
 
-// restoreKey advises the user to undo or finish the change of a Secret. A halted chain allows only the undo,
-// because rotations and handovers need blocks.
-func restoreKey(s Subject) Fix {
+// recommendKeyRestore advises the user to undo the change of a Secret, or to finish it with a rotation or a handover.
+// On a halted chain only the undo is possible, because rotations and handovers need new blocks.
+func restoreKey(subject Subject) Fix {
 	undo := remedy.RestoreKey.As("restore the staked key in the Secret")
-	finish := remedy.Rotate(s.name())
+	finish := remedy.Rotate(subject.name())
 	switch {
-	case awaitsArrival(s.entry):
+	case awaitsArrival(subject.entry):
 		undo = remedy.UseTemporaryKey.As("restore the temporary key in the Secret")
-		finish = remedy.Handover(s.name()).With(operation.ParamSide, "in").With(operation.ParamFloor, "HEIGHT")
-	case s.entry.KeyMismatch == SecretPublicOnly:
-		finish = remedy.Handover(s.name())
+		finish = remedy.Handover(subject.name()).With(operation.ParamSide, "in").With(operation.ParamFloor, "HEIGHT")
+	case subject.entry.KeyMismatch == SecretPublicOnly:
+		finish = remedy.Handover(subject.name())
 	}
-	if s.Halted || s.entry.KeyMismatch == SecretUnusable {
+	if subject.Halted || subject.entry.KeyMismatch == SecretUnusable {
 		return Fix{Remedy: undo.Advice()}
 	}
 	return Fix{remedy.New("%s, or finish the change", undo), finish}

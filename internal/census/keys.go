@@ -19,128 +19,131 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
+// This file reads validators' keys from their Secrets, or from status.roster, the list of validators in the
+// ValidatorNetwork's status. A validator is identified by its ordinal, its number in the network.
+
 // SecretName returns the name of a validator's Secret.
-func SecretName(n *v1alpha1.ValidatorNetwork, ordinal int) string {
-	return roster.OrderOf(n).Secret(ordinal)
+func SecretName(vnet *v1alpha1.ValidatorNetwork, ordinal int) string {
+	return roster.OrderOf(vnet).Secret(ordinal)
 }
 
-// entries returns the names of the data keys that hold a validator's key material in its Secret.
-func entries(n *v1alpha1.ValidatorNetwork, ordinal int) keys.Entries {
-	order, k := roster.OrderOf(n), n.Spec.Keys
+// secretEntryNames returns the names of the data keys that hold a validator's key material in its Secret.
+func entries(vnet *v1alpha1.ValidatorNetwork, ordinal int) keys.Entries {
+	layout, k := roster.OrderOf(vnet), vnet.Spec.Keys
 	return keys.Entries{
-		Consensus: order.ConsensusEntry(ordinal), Public: order.Expand(k.PublicEntry, ordinal),
-		Operator: OperatorEntry(n, ordinal),
+		Consensus: layout.ConsensusEntry(ordinal), Public: layout.Expand(k.PublicEntry, ordinal),
+		Operator: OperatorEntry(vnet, ordinal),
 	}
 }
 
 // LoadKeys reads a validator's keys from the data of its Secret, which several validators may share. The operator
 // key is optional.
-func LoadKeys(n *v1alpha1.ValidatorNetwork, data map[string][]byte, source string, ordinal int) (keys.Validator, error) {
-	e := entries(n, ordinal)
-	if _, has := data[e.Operator]; !has {
-		e.Operator = ""
+func LoadKeys(vnet *v1alpha1.ValidatorNetwork, data map[string][]byte, source string, ordinal int) (keys.Validator, error) {
+	entryNames := entries(vnet, ordinal)
+	if _, hasOperatorKey := data[entryNames.Operator]; !hasOperatorKey {
+		entryNames.Operator = ""
 	}
-	k, err := keys.Load(data, source, ordinal, e)
+	loaded, err := keys.Load(data, source, ordinal, entryNames)
 	if err != nil {
-		return k, fault.New(fault.Config, "%s: %w", roster.OrderOf(n).Title(ordinal), err)
+		return loaded, fault.New(fault.Config, "%s: %w", roster.OrderOf(vnet).Title(ordinal), err)
 	}
-	return withOperatorAddress(n, k), nil
+	return withOperatorAddress(vnet, loaded), nil
 }
 
-// Keys reads the key material of the given validators, and combines all failures in one error. It does not read a
+// ReadKeys reads the key material of the given validators, and combines all failures in one error. It does not read a
 // separate operator Secret; see WithOperatorKey.
-func (t *Taker) Keys(ctx context.Context, ordinals []int) (map[int]keys.Validator, error) {
-	all, errs := queryByOrdinal(ordinals, func(o int) (keys.Validator, error) { return t.key(ctx, o) })
+func (col *Taker) Keys(ctx context.Context, ordinals []int) (map[int]keys.Validator, error) {
+	keysByOrdinal, errs := queryByOrdinal(ordinals, func(ordinal int) (keys.Validator, error) { return col.key(ctx, ordinal) })
 	if len(errs) > 0 {
 		return nil, fault.ByOrdinal(errs)
 	}
-	return all, nil
+	return keysByOrdinal, nil
 }
 
-func (t *Taker) key(ctx context.Context, ordinal int) (keys.Validator, error) {
-	order := roster.OrderOf(t.Network)
-	ordinal = order.ValidatorOf(ordinal)
-	if key := order.PublicKey(ordinal); key != nil {
-		return withOperatorAddress(t.Network, keys.Validator{Ordinal: ordinal, Consensus: key, Source: "spec.workload.nodes"}), nil
+func (col *Taker) key(ctx context.Context, ordinal int) (keys.Validator, error) {
+	layout := roster.OrderOf(col.Network)
+	ordinal = layout.ValidatorOf(ordinal)
+	if key := layout.PublicKey(ordinal); key != nil {
+		return withOperatorAddress(col.Network, keys.Validator{Ordinal: ordinal, Consensus: key, Source: "spec.workload.nodes"}), nil
 	}
-	name, ns := SecretName(t.Network, ordinal), t.Clients.Namespace
-	s, err := t.ClientsOf(ordinal).Kube.CoreV1().Secrets(ns).Get(ctx, name, metav1.GetOptions{})
+	name, namespace := SecretName(col.Network, ordinal), col.Clients.Namespace
+	secret, err := col.ClientsOf(ordinal).Kube.CoreV1().Secrets(namespace).Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
-		needed := entries(t.Network, ordinal)
-		if t.Network.Spec.Keys.OperatorSecret != "" {
-			needed.Operator = ""
+		neededEntries := entries(col.Network, ordinal)
+		if col.Network.Spec.Keys.OperatorSecret != "" {
+			neededEntries.Operator = ""
 		}
-		next := remedy.RestoreKey.As("create the Secret with the entries %s", needed).Advice()
-		enrolled := t.Network.Status.Roster
-		if !slices.ContainsFunc(enrolled, func(e v1alpha1.RosterEntry) bool { return int(e.Ordinal) == ordinal }) {
-			if len(enrolled) > 0 {
-				next = remedy.New("%s, or %s", next, remedy.ChooseCount.As("request fewer validators"))
+		advice := remedy.RestoreKey.As("create the Secret with the entries %s", neededEntries).Advice()
+		rosterEntries := col.Network.Status.Roster
+		if !slices.ContainsFunc(rosterEntries, func(e v1alpha1.RosterEntry) bool { return int(e.Ordinal) == ordinal }) {
+			if len(rosterEntries) > 0 {
+				advice = remedy.New("%s, or %s", advice, remedy.ChooseCount.As("request fewer validators"))
 			}
-			next = order.OrAddCandidate(next, ordinal)
+			advice = layout.OrAddCandidate(advice, ordinal)
 		}
 		return keys.Validator{}, fault.New(fault.Config, "load keys of %s: Secret %s/%s does not exist%s",
-			t.Order.Title(ordinal), ns, name, kube.InCluster(t.Order.Cluster(ordinal))).
-			Hint("%s", next)
+			col.Order.Title(ordinal), namespace, name, kube.InCluster(col.Order.Cluster(ordinal))).
+			Hint("%s", advice)
 	}
 	if err != nil {
-		return keys.Validator{}, kube.Explain(err, "get", "secrets", ns, name)
+		return keys.Validator{}, kube.Explain(err, "get", "secrets", namespace, name)
 	}
-	return LoadKeys(t.Network, s.Data, "Secret "+ns+"/"+name, ordinal)
+	return LoadKeys(col.Network, secret.Data, "Secret "+namespace+"/"+name, ordinal)
 }
 
 // RecordedKey returns a validator's public key from status.roster, if the recorded key matches the recorded
 // address.
-func (t *Taker) RecordedKey(ordinal int) (k keys.Validator, recorded bool) {
-	for _, e := range t.Network.Status.Roster {
-		if int(e.Ordinal) != ordinal {
+func (col *Taker) RecordedKey(ordinal int) (validatorKeys keys.Validator, recorded bool) {
+	for _, entry := range col.Network.Status.Roster {
+		if int(entry.Ordinal) != ordinal {
 			continue
 		}
-		key, err := base64.StdEncoding.DecodeString(e.PublicKey)
-		if err == nil && len(key) == ed25519.PublicKeySize && keys.Address(key) == e.Address {
-			return keys.Validator{Ordinal: ordinal, Consensus: key, Remote: e.RemoteSigner, OperatorAddress: e.Operator, Source: RosterSource}, true
+		key, err := base64.StdEncoding.DecodeString(entry.PublicKey)
+		if err == nil && len(key) == ed25519.PublicKeySize && keys.Address(key) == entry.Address {
+			return keys.Validator{Ordinal: ordinal, Consensus: key, Remote: entry.RemoteSigner, OperatorAddress: entry.Operator, Source: RosterSource}, true
 		}
 	}
-	return k, false
+	return validatorKeys, false
 }
 
-// RosterSource is the source of the keys that RecordedKey returns.
+// KeySourceRoster is the source of the keys that RecordedKey returns.
 const RosterSource = "status.roster"
 
-// findSuppliedKeys sets Validator.KeySupplied for stalled moves between clusters. It stays false if the Secret
-// cannot be read.
-func (t *Taker) findSuppliedKeys(ctx context.Context, c *Census) {
-	for _, e := range t.Network.Status.Roster {
-		o, move := int(e.Ordinal), e.Transition
+// findSuppliedKeys handles validators whose move to another cluster has stalled because the private key was missing.
+// It sets Validator.KeySupplied if the Secret now holds that key. The field stays false if the Secret cannot be read.
+func (col *Taker) findSuppliedKeys(ctx context.Context, census *Census) {
+	for _, entry := range col.Network.Status.Roster {
+		ordinal, move := int(entry.Ordinal), entry.Transition
 		stalled := move != nil && move.ToCluster != "" && move.Stalled != ""
 		if stalled && move.MinSigningHeight > 0 && move.Side == "" &&
-			!move.RemoteSigner && c.Units.Each[o].Unknown == nil {
-			k, err := t.key(ctx, o)
-			c.Get(o).KeySupplied = err == nil && !k.Remote && keys.Address(k.Consensus) == move.ToKey
+			!move.RemoteSigner && census.Units.Each[ordinal].Unknown == nil {
+			secretKeys, err := col.key(ctx, ordinal)
+			census.Get(ordinal).KeySupplied = err == nil && !secretKeys.Remote && keys.Address(secretKeys.Consensus) == move.ToKey
 		}
 	}
 }
 
-// identities returns the public identities of the given validators. It prefers status.roster to the Secrets, so
-// that a read-only step needs no permission to read Secrets.
-func (t *Taker) identities(ctx context.Context, ordinals []int) (map[int]chain.Identity, error) {
+// identities returns the public identities of the given validators. It prefers status.roster to the Secrets, so that
+// a read-only operation needs no permission to read Secrets.
+func (col *Taker) identities(ctx context.Context, ordinals []int) (map[int]chain.Identity, error) {
 	ids := map[int]chain.Identity{}
-	for _, r := range t.Network.Status.Roster {
-		operatorSettled := r.Operator != "" || chain.Status(r.State) == chain.Unstaked || adapters.Stakeless(t.Network.Spec.Chain)
-		if r.Address != "" && operatorSettled {
-			ids[int(r.Ordinal)] = chain.Identity{Operator: r.Operator, Address: r.Address}
+	for _, entry := range col.Network.Status.Roster {
+		operatorKnownOrUnneeded := entry.Operator != "" || chain.Status(entry.State) == chain.Unstaked || adapters.Stakeless(col.Network.Spec.Chain)
+		if entry.Address != "" && operatorKnownOrUnneeded {
+			ids[int(entry.Ordinal)] = chain.Identity{Operator: entry.Operator, Address: entry.Address}
 		}
 	}
-	missing := slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { _, ok := ids[o]; return ok })
-	ks, err := t.Keys(ctx, missing)
+	missing := slices.DeleteFunc(slices.Clone(ordinals), func(ordinal int) bool { _, ok := ids[ordinal]; return ok })
+	missingKeys, err := col.Keys(ctx, missing)
 	if err != nil {
 		return nil, err
 	}
-	for o, k := range ks {
-		id, err := t.Adapter.Identity(k)
+	for ordinal, validatorKeys := range missingKeys {
+		id, err := col.Adapter.Identity(validatorKeys)
 		if err != nil {
 			return nil, err
 		}
-		ids[o] = id
+		ids[ordinal] = id
 	}
 	return ids, nil
 }

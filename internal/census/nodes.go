@@ -18,70 +18,75 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
+// This file queries the RPC status of the chain nodes, and decides whether each node is synced. The results are part
+// of a Census, the observed state of the pods and the chain at one moment. Nodes are identified by their ordinal,
+// their number in the network.
+
 // passwordVariable is the environment variable that replaces {password} in the nodes' RPC URLs. The password then
 // needs to be stored only in a Secret.
 const passwordVariable = "ROLLCALL_RPC_PASSWORD"
 
 // Endpoint returns the RPC endpoint of a node. If passwordVariable is unset, {password} is not replaced, and the
 // endpoint is not a valid URL.
-func Endpoint(n *v1alpha1.ValidatorNetwork, ordinal int) chain.Endpoint {
-	order := roster.OrderOf(n)
-	rpc := order.Expand(cmp.Or(order.Node(ordinal).RPC, n.Spec.Chain.RPC), ordinal)
-	if p := os.Getenv(passwordVariable); p != "" {
-		rpc = strings.ReplaceAll(rpc, ":"+chain.Password+"@", url.UserPassword("", p).String()+"@")
+func Endpoint(vnet *v1alpha1.ValidatorNetwork, ordinal int) chain.Endpoint {
+	layout := roster.OrderOf(vnet)
+	rpc := layout.Expand(cmp.Or(layout.Node(ordinal).RPC, vnet.Spec.Chain.RPC), ordinal)
+	if password := os.Getenv(passwordVariable); password != "" {
+		rpc = strings.ReplaceAll(rpc, ":"+chain.Password+"@", url.UserPassword("", password).String()+"@")
 	}
 	return chain.Endpoint(rpc)
 }
 
-func (t *Taker) endpoint(ordinal int) chain.Endpoint {
-	if t.Route != nil {
-		return t.Route(ordinal)
+func (col *Taker) endpoint(ordinal int) chain.Endpoint {
+	if col.Route != nil {
+		return col.Route(ordinal)
 	}
-	return Endpoint(t.Network, ordinal)
+	return Endpoint(col.Network, ordinal)
 }
 
-// Nodes queries the status of the given nodes. It returns the results and the errors by ordinal.
-func (t *Taker) Nodes(ctx context.Context, ordinals []int) (map[int]chain.Node, map[int]error) {
-	return queryByOrdinal(ordinals, func(o int) (chain.Node, error) {
-		ctx, cancel := context.WithTimeout(ctx, timeoutOf(o))
+// QueryNodeStatus queries the status of the given nodes. It returns the results and the errors by ordinal.
+func (col *Taker) Nodes(ctx context.Context, ordinals []int) (map[int]chain.Node, map[int]error) {
+	return queryByOrdinal(ordinals, func(ordinal int) (chain.Node, error) {
+		ctx, cancel := context.WithTimeout(ctx, timeoutOf(ordinal))
 		defer cancel()
-		return t.Adapter.Node(ctx, t.endpoint(o))
+		return col.Adapter.Node(ctx, col.endpoint(ordinal))
 	})
 }
 
 // queryNodes stores the status of the given nodes in the census, and returns how many responded. It fails if a
 // validator's node serves another chain.
-func (t *Taker) queryNodes(ctx context.Context, c *Census, ordinals []int) (answered int, err error) {
-	nodes, errs := t.Nodes(ctx, ordinals)
-	for _, o := range ordinals {
-		if fault.Is(errs[o], fault.Config) && !roster.IsFollower(o) {
-			return 0, errs[o]
+func (col *Taker) queryNodes(ctx context.Context, census *Census, ordinals []int) (responseCount int, err error) {
+	nodes, errs := col.Nodes(ctx, ordinals)
+	for _, ordinal := range ordinals {
+		if fault.Is(errs[ordinal], fault.Config) && !roster.IsFollower(ordinal) {
+			return 0, errs[ordinal]
 		}
-		v := c.Get(o)
-		v.NodeErr = errs[o]
-		if n, ok := nodes[o]; ok {
-			v.Node = &n
+		validator := census.Get(ordinal)
+		validator.NodeErr = errs[ordinal]
+		if status, ok := nodes[ordinal]; ok {
+			validator.Node = &status
 		}
 	}
 	return len(nodes), nil
 }
 
-func unreachable(c *Census) error {
+// allUnreachableError returns the error for a census in which no chain node has responded.
+func unreachable(census *Census) error {
 	errs := map[int]error{}
-	for _, v := range c.OfValidators() {
+	for _, v := range census.OfValidators() {
 		if v.NodeErr != nil {
 			errs[v.Ordinal] = v.NodeErr
 		}
 	}
-	if len(errs) == 0 && len(c.Units.Unknown()) > 0 {
-		return c.Units.Each[c.Units.Unknown()[0]].Unknown
+	if len(errs) == 0 && len(census.Units.Unknown()) > 0 {
+		return census.Units.Each[census.Units.Unknown()[0]].Unknown
 	}
-	witnesses := ""
-	if len(c.Witnesses) > 0 {
-		witnesses = "; no witness is available: " + fault.Several(c.WitnessProblems())
+	witnessSuffix := ""
+	if len(census.Witnesses) > 0 {
+		witnessSuffix = "; no witness is available: " + fault.Several(census.WitnessProblems())
 	}
 	if len(errs) == 0 {
-		return fault.New(fault.Transient, "cannot query the chain: no validator pod is running%s", witnesses).
+		return fault.New(fault.Transient, "cannot query the chain: no validator pod is running%s", witnessSuffix).
 			Hint("check the workloads: %s", remedy.Kubectl("get statefulsets,pods"))
 	}
 	// If every node returned an invalid response, the cause is not a temporary outage, and a retry will not help.
@@ -92,92 +97,96 @@ func unreachable(c *Census) error {
 		}
 	}
 	var lines []string
-	for _, o := range slices.Sorted(maps.Keys(errs)) {
-		lines = append(lines, fmt.Sprintf("%s: %v", c.Title(o), errs[o]))
+	for _, ordinal := range slices.Sorted(maps.Keys(errs)) {
+		lines = append(lines, fmt.Sprintf("%s: %v", census.Title(ordinal), errs[ordinal]))
 	}
-	return fault.New(code, "no validator's RPC endpoint responded: %s%s", fault.Several(lines), witnesses).
+	return fault.New(code, "no validator's RPC endpoint responded: %s%s", fault.Several(lines), witnessSuffix).
 		Hint("check the pods and spec.chain.rpc of the ValidatorNetwork: %s", remedy.Doctor())
 }
 
-// Lone reports whether a validator's node produces blocks without a peer, and returns the consensus set.
-func (t *Taker) Lone(ctx context.Context, ordinal int, n *chain.Node) (chain.Set, bool) {
-	if n == nil || n.Peers > 0 ||
-		n.CatchingUp || n.Height == 0 {
+// ProducesBlocksAlone reports whether a node has no peers and needs none, because its validator has a quorum by
+// itself. It also returns the consensus set that the node reports.
+func (col *Taker) Lone(ctx context.Context, ordinal int, node *chain.Node) (chain.Set, bool) {
+	if node == nil || node.Peers > 0 ||
+		node.CatchingUp || node.Height == 0 {
 		return chain.Set{}, false
 	}
-	set, err := t.Adapter.Set(ctx, t.endpoint(ordinal), n.Height)
-	return set, err == nil && slices.ContainsFunc(set.Members, func(m chain.Member) bool {
-		return n.Runs(m.Address) && decidesAlone(set, m)
+	set, err := col.Adapter.Set(ctx, col.endpoint(ordinal), node.Height)
+	return set, err == nil && slices.ContainsFunc(set.Members, func(setEntry chain.Member) bool {
+		return node.Runs(setEntry.Address) && decidesAlone(set, setEntry)
 	})
 }
 
-// Synced reports whether a validator's node has caught up with the chain, and if not, why. It compares heights,
-// because catching_up can be false on a node that is behind.
-func (c *Census) Synced(v *Validator) (bool, string) {
+// IsSynced reports whether a validator's node has caught up with the chain. If it has not, the second result is the
+// reason, worded to follow "the node". It compares heights, because catching_up can be false on a node that is
+// behind.
+func (c *Census) Synced(validator *Validator) (bool, string) {
 	switch {
-	case v != nil && c.Unknown(*v):
+	case validator != nil && c.Unknown(*validator):
 		return false, "is in a cluster that cannot be read"
-	case v == nil || v.Pod == nil:
+	case validator == nil || validator.Pod == nil:
 		return false, "has no pod"
-	case v.NodeErr != nil:
-		return false, fmt.Sprintf("does not respond to RPC requests: %v", v.NodeErr)
-	case v.Node == nil:
+	case validator.NodeErr != nil:
+		return false, fmt.Sprintf("does not respond to RPC requests: %v", validator.NodeErr)
+	case validator.Node == nil:
 		return false, "was not queried"
-	case !v.Follower() && !v.Node.Runs(v.Identity.Address):
-		return false, fmt.Sprintf("runs with consensus key %s instead of %s", v.Node.Address, v.Identity.Address)
-	case c.isolated(v): // such a node also reports that it is catching up
+	case !validator.Follower() && !validator.Node.Runs(validator.Identity.Address):
+		return false, fmt.Sprintf("runs with consensus key %s instead of %s", validator.Node.Address, validator.Identity.Address)
+	case c.isolated(validator): // such a node also reports that it is catching up
 		return false, "has no peers"
 	}
-	why := WhyBehind(*v.Node, c.Height)
-	return why == "", why
+	reason := WhyBehind(*validator.Node, c.Height)
+	return reason == "", reason
 }
 
 // WhyBehind returns how a node lags behind a chain at a height; empty if it has caught up.
-func WhyBehind(n chain.Node, height int64) string {
+func WhyBehind(node chain.Node, height int64) string {
 	switch {
-	case n.Height == 0:
+	case node.Height == 0:
 		return "has no block yet"
-	case n.CatchingUp:
-		return fmt.Sprintf("is catching up, at height %d of %d", n.Height, height)
-	case height-n.Height > maxLag:
-		return fmt.Sprintf("is %d blocks behind, at height %d of %d", height-n.Height, n.Height, height)
+	case node.CatchingUp:
+		return fmt.Sprintf("is catching up, at height %d of %d", node.Height, height)
+	case height-node.Height > maxLag:
+		return fmt.Sprintf("is %d blocks behind, at height %d of %d", height-node.Height, node.Height, height)
 	}
 	return ""
 }
 
-// isolated reports whether a validator's node responds, needs peers and has none.
-func (c *Census) isolated(v *Validator) bool { return v.Node != nil && v.Node.Peers == 0 && !c.lone(v) }
+// isIsolated reports whether a validator's node responds, needs peers and has none.
+func (c *Census) isolated(validator *Validator) bool {
+	return validator.Node != nil && validator.Node.Peers == 0 && !c.lone(validator)
+}
 
-// lone reports whether a validator has more than two thirds of the power: it needs no peers.
-func (c *Census) lone(v *Validator) bool {
-	m, member := c.Set.Find(v.Identity.Address)
-	return member && decidesAlone(c.Set, m)
+// needsNoPeers reports whether a validator has more than two thirds of the power: it needs no peers.
+func (c *Census) lone(validator *Validator) bool {
+	m, inSet := c.Set.Find(validator.Identity.Address)
+	return inSet && decidesAlone(c.Set, m)
 }
 
 func decidesAlone(set chain.Set, m chain.Member) bool {
 	return len(set.Members) == 1 || quorum.Power{Total: set.Power(), Live: m.Power}.OK()
 }
 
-// Observers returns the synced nodes other than subjects, the most advanced first. Followers (nodes without a
-// stake) come last, because public traffic may overload them.
-func (c *Census) Observers(subjects ...int) []int {
-	var vs []*Validator
+// SyncedNodes returns the synced nodes other than the excluded nodes, the highest block first. Followers
+// (non-validator nodes, such as sentries) come last, because public traffic may overload them.
+func (c *Census) Observers(excluded ...int) []int {
+	var synced []*Validator
 	nodes := c.Nodes()
 	for i := range nodes {
 		v := &nodes[i]
-		if ok, _ := c.Synced(v); ok && !slices.Contains(subjects, v.Ordinal) {
-			vs = append(vs, v)
+		if ok, _ := c.Synced(v); ok && !slices.Contains(excluded, v.Ordinal) {
+			synced = append(synced, v)
 		}
 	}
-	slices.SortStableFunc(vs, func(a, b *Validator) int {
+	slices.SortStableFunc(synced, func(a, b *Validator) int {
 		if a.Follower() != b.Follower() {
 			return cmp.Compare(a.Ordinal, b.Ordinal)
 		}
 		return cmp.Compare(b.Node.Height, a.Node.Height)
 	})
-	var out []int
-	for _, v := range vs {
-		out = append(out, v.Ordinal)
+	var ordinals []int
+	for _, v := range synced {
+		ordinals = append(ordinals, v.Ordinal)
 	}
-	return out
+	return ordinals
 }

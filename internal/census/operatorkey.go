@@ -17,78 +17,85 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
+// This file finds a validator's operator key, the account key that signs its staking transactions, and the address of
+// that account. A validator is identified by its ordinal, its number in the network. status.roster is the list of
+// validators in the ValidatorNetwork's status.
+
 // ErrNoOperatorKey is wrapped by the error for a transaction whose operator key is not in the cluster.
 var ErrNoOperatorKey = errors.New("its operator key is not in the cluster")
 
 // OperatorSecretName returns the name of the Secret that holds only a validator's operator key. It
 // is empty if the network has no such Secrets, or reads no operator key.
-func OperatorSecretName(n *v1alpha1.ValidatorNetwork, ordinal int) string {
-	if OperatorEntry(n, ordinal) == "" {
+func OperatorSecretName(vnet *v1alpha1.ValidatorNetwork, ordinal int) string {
+	if OperatorEntry(vnet, ordinal) == "" {
 		return ""
 	}
-	return roster.OrderOf(n).Expand(n.Spec.Keys.OperatorSecret, ordinal)
+	return roster.OrderOf(vnet).Expand(vnet.Spec.Keys.OperatorSecret, ordinal)
 }
 
-// OperatorEntry is the Secret entry with a validator's operator key; empty if none is read.
-func OperatorEntry(n *v1alpha1.ValidatorNetwork, ordinal int) string {
-	if n.Spec.Keys.Offline {
+// OperatorEntry returns the name of the data key under which a Secret stores a validator's operator key. It is empty
+// if Rollcall reads no operator key, as with offline signing.
+func OperatorEntry(vnet *v1alpha1.ValidatorNetwork, ordinal int) string {
+	if vnet.Spec.Keys.Offline {
 		return ""
 	}
-	return roster.OrderOf(n).Expand(adapters.OperatorEntry(n.Spec), ordinal)
+	return roster.OrderOf(vnet).Expand(adapters.OperatorEntry(vnet.Spec), ordinal)
 }
 
-// WithOperatorKey adds the operator key to a validator's keys, for a transaction. It returns k
-// unchanged if k has the key, or if the network needs none.
-func (t *Taker) WithOperatorKey(ctx context.Context, k keys.Validator) (keys.Validator, error) {
-	entry := OperatorEntry(t.Network, k.Ordinal)
-	if entry == "" || len(k.Operator) > 0 {
-		return k, nil
+// WithOperatorKey adds the operator key to a validator's keys, so that a transaction can be signed. It returns the
+// keys unchanged if they already include the operator key, or if the network needs none.
+func (col *Taker) WithOperatorKey(ctx context.Context, validatorKeys keys.Validator) (keys.Validator, error) {
+	entry := OperatorEntry(col.Network, validatorKeys.Ordinal)
+	if entry == "" || len(validatorKeys.Operator) > 0 {
+		return validatorKeys, nil
 	}
-	name, ns := OperatorSecretName(t.Network, k.Ordinal), t.Clients.Namespace
+	name, namespace := OperatorSecretName(col.Network, validatorKeys.Ordinal), col.Clients.Namespace
 	if name == "" {
-		name = SecretName(t.Network, k.Ordinal)
+		name = SecretName(col.Network, validatorKeys.Ordinal)
 	}
-	cluster := t.Order.Cluster(k.Ordinal)
-	if k.Source == RosterSource { // the validator's own cluster cannot be read
-		cluster = t.Clients.Cluster
+	cluster := col.Order.Cluster(validatorKeys.Ordinal)
+	if validatorKeys.Source == RosterSource {
+		// The keys came from the status, because the validator's cluster is unreachable.
+		cluster = col.Clients.Cluster
 	}
-	s, err := t.Clients.In(cluster).Kube.CoreV1().Secrets(ns).Get(ctx, name, metav1.GetOptions{})
+	secret, err := col.Clients.In(cluster).Kube.CoreV1().Secrets(namespace).Get(ctx, name, metav1.GetOptions{})
 	switch {
-	case apierrors.IsNotFound(err), err == nil && s.Data[entry] == nil:
-		return k, fault.New(fault.Config, "%s needs a transaction, but %w", t.Order.Title(k.Ordinal), ErrNoOperatorKey).
+	case apierrors.IsNotFound(err), err == nil && secret.Data[entry] == nil:
+		return validatorKeys, fault.New(fault.Config, "%s needs a transaction, but %w", col.Order.Title(validatorKeys.Ordinal), ErrNoOperatorKey).
 			Hint("%s, or set spec.keys.offline to sign outside the cluster",
-				remedy.SupplyOperatorKey.As("store the key as entry %s of Secret %s/%s%s", entry, ns, name, kube.InCluster(cluster)))
+				remedy.SupplyOperatorKey.As("store the key as entry %s of Secret %s/%s%s", entry, namespace, name, kube.InCluster(cluster)))
 	case err != nil:
-		return k, kube.Explain(err, "get", "secrets", ns, name)
+		return validatorKeys, kube.Explain(err, "get", "secrets", namespace, name)
 	}
-	k.Source = "Secret " + ns + "/" + name
-	k.Operator, err = keys.LoadOperator(s.Data, k.Source, entry)
-	return k, err
+	validatorKeys.Source = "Secret " + namespace + "/" + name
+	validatorKeys.Operator, err = keys.LoadOperator(secret.Data, validatorKeys.Source, entry)
+	return validatorKeys, err
 }
 
-// withOperatorAddress adds the operator address from the spec or from status.roster. If the validator's own Secret
-// has an operator key, only the spec is used: the step load-keys compares that key with the roster.
-func withOperatorAddress(n *v1alpha1.ValidatorNetwork, k keys.Validator) keys.Validator {
-	k.OperatorAddress = n.Spec.Stake.Profile(roster.OrderOf(n).Name(k.Ordinal)).Operator
-	if k.OperatorAddress != "" || len(k.Operator) > 0 {
-		return k
+// withOperatorAddress adds the operator address from the spec, or else from status.roster. If the validator's Secret
+// has an operator key, status.roster is not used here, because the workflow step load-keys compares that key with the
+// recorded address.
+func withOperatorAddress(vnet *v1alpha1.ValidatorNetwork, validatorKeys keys.Validator) keys.Validator {
+	validatorKeys.OperatorAddress = vnet.Spec.Stake.Profile(roster.OrderOf(vnet).Name(validatorKeys.Ordinal)).Operator
+	if validatorKeys.OperatorAddress != "" || len(validatorKeys.Operator) > 0 {
+		return validatorKeys
 	}
-	for _, e := range n.Status.Roster {
-		if int(e.Ordinal) == k.Ordinal && bindsOperator(e, keys.Address(k.Consensus)) {
-			k.OperatorAddress = e.Operator
+	for _, entry := range vnet.Status.Roster {
+		if int(entry.Ordinal) == validatorKeys.Ordinal && bindsOperator(entry, keys.Address(validatorKeys.Consensus)) {
+			validatorKeys.OperatorAddress = entry.Operator
 		}
 	}
-	return k
+	return validatorKeys
 }
 
-// bindsOperator reports whether the operator in a roster entry still applies to the validator whose Secret holds
+// recordedOperatorApplies reports whether the operator in a roster entry still applies to the validator whose Secret holds
 // the given consensus address. A validator without a stake may change its operator.
-func bindsOperator(e v1alpha1.RosterEntry, address string) bool {
-	switch chain.Status(e.State) {
+func bindsOperator(entry v1alpha1.RosterEntry, address string) bool {
+	switch chain.Status(entry.State) {
 	case chain.Bonded, chain.Waiting, chain.Jailed, chain.Moved:
 		return true
 	case chain.Unstaking, chain.Tombstoned:
-		return e.Address == address
+		return entry.Address == address
 	}
-	return e.Transition != nil
+	return entry.Transition != nil
 }

@@ -13,81 +13,88 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Mesh returns the peer connections of the given nodes, which need not be synced. If the census c is fresh, it
-// reuses the peer lists in c.
-func (t *Taker) Mesh(ctx context.Context, c *Census, ordinals []int) mesh.Mesh {
-	nodes, _ := queryByOrdinal(ordinals, func(o int) (mesh.Node, error) { // a node that does not respond connects nothing
-		if c.Fresh() {
-			if v := c.Get(o); v != nil && v.Node != nil && v.Node.Links != nil {
-				return mesh.Node{Links: *v.Node.Links}, nil
+// This file reads the mesh, the graph of peer connections between the chain nodes. The mesh is an optional part of a
+// Census, the observed state of the pods and the chain at one moment.
+
+// QueryMesh returns the peer connections of the given nodes, which need not be synced. If the census was taken a
+// moment ago, its peer lists are reused. The census may be nil.
+func (col *Taker) Mesh(ctx context.Context, census *Census, ordinals []int) mesh.Mesh {
+	nodes, _ := queryByOrdinal(ordinals, func(ordinal int) (mesh.Node, error) {
+		// A node that does not respond is left out.
+		if census.Fresh() {
+			if validator := census.Get(ordinal); validator != nil && validator.Node != nil && validator.Node.Links != nil {
+				return mesh.Node{Links: *validator.Node.Links}, nil
 			}
 		}
-		ctx, cancel := context.WithTimeout(ctx, timeoutOf(o))
+		ctx, cancel := context.WithTimeout(ctx, timeoutOf(ordinal))
 		defer cancel()
-		if linked, ok := t.Adapter.(chain.Linked); ok {
-			links, err := linked.Links(ctx, t.endpoint(o))
+		if linked, ok := col.Adapter.(chain.Linked); ok {
+			links, err := linked.Links(ctx, col.endpoint(ordinal))
 			if err != nil && control.Disabled("unknown-peers") {
 				return mesh.Node{Unlisted: true}, nil
 			}
 			return mesh.Node{Links: links}, err
 		}
-		n, err := t.Adapter.Node(ctx, t.endpoint(o))
-		return mesh.Node{Unlisted: n.Peers > 0}, err
+		status, err := col.Adapter.Node(ctx, col.endpoint(ordinal))
+		return mesh.Node{Unlisted: status.Peers > 0}, err
 	})
 	return nodes
 }
 
-// ReadMesh adds the connections of the validators' nodes to a census that decides on a restart.
-func (t *Taker) ReadMesh(ctx context.Context, c *Census) {
+// ReadMesh stores the peer connections of all responding nodes in the census. Call it before deciding whether a node
+// may restart.
+func (col *Taker) ReadMesh(ctx context.Context, census *Census) {
 	var responsive []int
-	for _, v := range c.Nodes() {
+	for _, v := range census.Nodes() {
 		if v.Pod != nil && v.NodeErr == nil {
 			responsive = append(responsive, v.Ordinal)
 		}
 	}
-	c.Mesh = t.Mesh(ctx, c, responsive)
+	census.Mesh = col.Mesh(ctx, census, responsive)
 }
 
-// ReadMeshFor calls ReadMesh if a follower (a node without a stake) is among the restarted nodes. Only the
-// connections show whether the chain can continue without a sentry.
-func (t *Taker) ReadMeshFor(ctx context.Context, c *Census, restarted roster.Ordinals) {
+// ReadMeshForFollowerRestart calls ReadMesh if a follower (a non-validator node, such as a sentry) is among the
+// restarted nodes. Only the connections show whether the chain can continue without a sentry.
+func (col *Taker) ReadMeshFor(ctx context.Context, census *Census, restarted roster.Ordinals) {
 	if slices.ContainsFunc(restarted, roster.IsFollower) {
-		t.ReadMesh(ctx, c)
+		col.ReadMesh(ctx, census)
 	}
 }
 
 // readMeshIfNeeded reads the peer connections only if a node has no peers, or if a follower would run past the
 // validators' halt height. A healthy network needs no extra requests.
-func (t *Taker) readMeshIfNeeded(ctx context.Context, c *Census) {
-	halts := func(v Validator) bool { return workload.HaltHeight(workload.NodeContainer(v.Pod)) > c.Height }
-	passes := func(v Validator) bool {
+func (col *Taker) readMeshIfNeeded(ctx context.Context, census *Census) {
+	willHalt := func(v Validator) bool { return workload.HaltHeight(workload.NodeContainer(v.Pod)) > census.Height }
+	willRunPastHalt := func(v Validator) bool {
 		return v.Node != nil &&
-			(v.Follower() || v.Member != nil) && !halts(v)
+			(v.Follower() || v.Member != nil) && !willHalt(v)
 	}
-	hasIsolatedNode := slices.ContainsFunc(c.Nodes(), func(v Validator) bool { return c.isolated(&v) })
-	validatorsHalt := slices.ContainsFunc(c.Validators, halts) && !slices.ContainsFunc(c.Validators, passes)
-	if hasIsolatedNode || validatorsHalt && slices.ContainsFunc(c.Followers(), passes) {
-		t.ReadMesh(ctx, c)
+	hasIsolatedNode := slices.ContainsFunc(census.Nodes(), func(v Validator) bool { return census.isolated(&v) })
+	validatorsHalt := slices.ContainsFunc(census.Validators, willHalt) && !slices.ContainsFunc(census.Validators, willRunPastHalt)
+	if hasIsolatedNode || validatorsHalt && slices.ContainsFunc(census.Followers(), willRunPastHalt) {
+		col.ReadMesh(ctx, census)
 	}
 }
 
-// DuplicateID explains why other nodes reject a validator's node, with the remedy. It is empty if no
-// node holds a connection to a previous pod of the validator.
-func DuplicateID(u *workload.Units, m mesh.Mesh, ordinal int) string {
-	stale := m.Stale(ordinal)
-	// A node whose own connections have just been cut is listed with its current address.
-	if len(stale) == 0 || stale[0].IP == "" || stale[0].IP == u.Each[ordinal].Pod.Status.PodIP {
+// ExplainDuplicateNodeID explains, with advice, why other nodes reject a validator's new pod: they still hold a
+// connection to its previous pod, which had the same node ID. It is empty if no node holds such a connection.
+func DuplicateID(nodeStates *workload.Units, connections mesh.Mesh, ordinal int) string {
+	stale := connections.Stale(ordinal)
+	// If the stale connection leads to the pod's current IP address, no previous pod is involved. The node's
+	// connections have only just been cut.
+	if len(stale) == 0 || stale[0].IP == "" || stale[0].IP == nodeStates.Each[ordinal].Pod.Status.PodIP {
 		return ""
 	}
 	// The result is plain text, so the command is formatted here.
-	restart := remedy.Kubectl("delete pod %s", u.Each[stale[0].Holder].Pod.Name).InCluster(u.Each[stale[0].Holder].Cluster)
+	restart := remedy.Kubectl("delete pod %s", nodeStates.Each[stale[0].Holder].Pod.Name).InCluster(nodeStates.Each[stale[0].Holder].Cluster)
 	return fmt.Sprintf("its peers reject it as a duplicate ID for up to 15 minutes, because they keep a dead connection to %s; "+
-		"to end that, restart one of them, which pauses a chain that cannot spare both: %s", stale[0].IP, remedy.Caller{Namespace: u.Order.Namespace()}.Line(restart))
+		"to end that, restart one of them, which pauses a chain that cannot spare both: %s",
+		stale[0].IP, remedy.Caller{Namespace: nodeStates.Order.Namespace()}.Line(restart))
 }
 
 // whyIsolated returns the known cause of a node's lack of peers, to be appended to a message.
-func (c *Census) whyIsolated(v Validator) string {
-	if cause := DuplicateID(c.Units, c.Mesh, v.Ordinal); cause != "" {
+func (c *Census) whyIsolated(validator Validator) string {
+	if cause := DuplicateID(c.Units, c.Mesh, validator.Ordinal); cause != "" {
 		return ": " + cause
 	}
 	return ""

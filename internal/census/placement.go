@@ -7,13 +7,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census/domains"
 )
 
-// ReadZones adds the zones that are only available from Node objects. It skips the Nodes that it cannot read.
-func (t *Taker) ReadZones(ctx context.Context, c *Census) {
-	c.zones = t.nodeReader.Zones(ctx, t.Clients, c.Units.Pods())
+// This file determines where each validator runs: on which Kubernetes node, and in which zone and cluster. It works
+// on a Census, the observed state of the pods and the chain at one moment.
+
+// ReadZones stores the zone of each pod's Kubernetes node in the census. If a pod has no zone label, it reads the
+// Node object. It skips the Nodes that it cannot read.
+func (col *Taker) ReadZones(ctx context.Context, census *Census) {
+	census.zones = col.nodeReader.Zones(ctx, col.Clients, census.Units.Pods())
 }
 
-// Zones returns the zones of the validators' Kubernetes nodes: those of ReadZones, or else those
-// that the pods show.
+// Zones returns the zones of the validators' Kubernetes nodes. Unless ReadZones has been called, it uses only the
+// pods' labels.
 func (c *Census) Zones() domains.Zones {
 	if c.zones != nil {
 		return c.zones
@@ -21,39 +25,40 @@ func (c *Census) Zones() domains.Zones {
 	return domains.ZonesOf(c.Units.Pods())
 }
 
-// Locate returns where a node runs. Its cluster is known even without a pod.
-func (c *Census) Locate(zones domains.Zones, v Validator) domains.Location {
-	at := zones.Locate(v.Pod)
-	at.Cluster = cmp.Or(at.Cluster, c.Units.Each[v.Ordinal].Cluster, c.Units.Order.Cluster(v.Ordinal))
-	return at
+// Locate returns where a chain node runs. Its cluster is known even if it has no pod.
+func (c *Census) Locate(zones domains.Zones, validator Validator) domains.Location {
+	location := zones.Locate(validator.Pod)
+	location.Cluster = cmp.Or(location.Cluster, c.Units.Each[validator.Ordinal].Cluster, c.Units.Order.Cluster(validator.Ordinal))
+	return location
 }
 
-// Placement returns the consensus set with the location of each of the network's members.
+// Placement returns the voting power of the consensus set, with the location of each of this network's validators.
 func (c *Census) Placement() domains.Set { return c.placement(c.Signs) }
 
-// UsualPlacement is like Placement, but a member that has only missed some votes counts as signing.
+// PlacementIgnoringMissedVotes is like Placement, but a validator that has only missed some votes counts as signing.
 func (c *Census) UsualPlacement() domains.Set {
 	return c.placement(func(v Validator) bool { return !c.Halted() && c.Voting(v) })
 }
 
-func (c *Census) placement(signs func(Validator) bool) domains.Set {
-	set, zones := domains.Set{Power: c.Power}, c.Zones()
+func (c *Census) placement(isSigning func(Validator) bool) domains.Set {
+	result, zones := domains.Set{Power: c.Power}, c.Zones()
 	if c.Halted() {
-		set.Power.Live = 0
+		result.Power.Live = 0
 	}
-	for _, v := range c.Validators {
-		if v.Member == nil {
+	for _, validator := range c.Validators {
+		if validator.Member == nil {
 			continue
 		}
-		node := c.Serving(v)
-		h := domains.Holder{Name: c.Units.Order.Name(v.Ordinal), Location: c.Locate(zones, node), Power: v.Power(), Signs: signs(v)}
-		if h.Signs && !c.Signs(v) {
-			set.Power.Live += h.Power
+		node := c.Serving(validator)
+		placed := domains.Holder{Name: c.Units.Order.Name(validator.Ordinal), Location: c.Locate(zones, node),
+			Power: validator.Power(), Signs: isSigning(validator)}
+		if placed.Signs && !c.Signs(validator) {
+			result.Power.Live += placed.Power
 		}
-		if h.Signs && !c.MayRun(node) { // the last commits predate the loss of its pod
-			h.Signs, set.Power.Live = false, set.Power.Live-h.Power
+		if placed.Signs && !c.MayRun(node) { // it signed the last commits, but has lost its pod since
+			placed.Signs, result.Power.Live = false, result.Power.Live-placed.Power
 		}
-		set.Holders = append(set.Holders, h)
+		result.Holders = append(result.Holders, placed)
 	}
-	return set
+	return result
 }

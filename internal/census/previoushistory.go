@@ -18,23 +18,24 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file finds leftover nodes: nodes that still run on data from before a chain reset, beside the nodes of the
-// new chain.
+// This file finds leftover nodes. When a chain is reset, it starts a new history of blocks under the same chain ID. A
+// leftover node is a node whose data was not deleted, and that still runs the previous history beside the nodes of
+// the new chain. Nodes are identified by their ordinal, their number in the network.
 
-// blockTimes returns the time of a block on a node.
+// blockTimeFunc returns the time of the block that a node has at a height.
 type blockTimes func(ordinal int, height int64) (time.Time, error)
 
 var errNoBlockTime = errors.New("the time of the block is unknown")
 
-// noBlockTimes is a blockTimes that makes no request. Leftover nodes below the new chain's height are not detected
-// with it.
+// noBlockTimes is a blockTimeFunc that makes no request and always fails. With it, only the leftover nodes at or
+// above the new chain's height are detected.
 func noBlockTimes(int, int64) (time.Time, error) { return time.Time{}, errNoBlockTime }
 
-func (t *Taker) queryBlockTimes(ctx context.Context) blockTimes {
+func (col *Taker) queryBlockTimes(ctx context.Context) blockTimes {
 	return func(ordinal int, height int64) (time.Time, error) {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
-		commits, err := t.Adapter.Commits(ctx, t.endpoint(ordinal), height, height)
+		commits, err := col.Adapter.Commits(ctx, col.endpoint(ordinal), height, height)
 		if err != nil || len(commits) == 0 {
 			return time.Time{}, cmp.Or(err, errNoBlockTime)
 		}
@@ -42,18 +43,19 @@ func (t *Taker) queryBlockTimes(ctx context.Context) blockTimes {
 	}
 }
 
-// leftovers returns the nodes whose last block is not in the history of the node with the most recent block. It
-// returns none if they are the majority, because a single node that lost its volume may have restarted the chain.
-func (t *Taker) leftovers(nodes map[int]chain.Node, timeAt blockTimes) roster.Ordinals {
-	ordinals := slices.DeleteFunc(slices.Sorted(maps.Keys(nodes)), func(o int) bool { return nodes[o].Height == 0 })
-	if len(ordinals) == 0 || !adapters.OnCometBFT(t.Network.Spec.Chain.Adapter) {
+// findLeftoverNodes returns the nodes whose last block is not in the history of the node with the most recent block.
+// If those nodes are the majority, it returns none. The node with the most recent block may then be the faulty node:
+// it may have lost its volume and started again from genesis.
+func (col *Taker) leftovers(nodes map[int]chain.Node, timeAt blockTimes) roster.Ordinals {
+	ordinals := slices.DeleteFunc(slices.Sorted(maps.Keys(nodes)), func(ordinal int) bool { return nodes[ordinal].Height == 0 })
+	if len(ordinals) == 0 || !adapters.OnCometBFT(col.Network.Spec.Chain.Adapter) {
 		return nil
 	}
 	newest := slices.MaxFunc(ordinals, func(a, b int) int { return nodes[a].BlockTime.Compare(nodes[b].BlockTime) })
-	histories, _ := queryByOrdinal(ordinals, func(o int) (chain.History, error) {
-		return chain.CompareHistory(nodes[o], nodes[newest], func(height int64) (time.Time, error) { return timeAt(newest, height) }), nil
+	histories, _ := queryByOrdinal(ordinals, func(ordinal int) (chain.History, error) {
+		return chain.CompareHistory(nodes[ordinal], nodes[newest], func(height int64) (time.Time, error) { return timeAt(newest, height) }), nil
 	})
-	found := slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return histories[o] != chain.NewerHistory })
+	found := slices.DeleteFunc(slices.Clone(ordinals), func(ordinal int) bool { return histories[ordinal] != chain.NewerHistory })
 	if 2*len(found) > len(ordinals) {
 		return nil
 	}
@@ -62,79 +64,80 @@ func (t *Taker) leftovers(nodes map[int]chain.Node, timeAt blockTimes) roster.Or
 
 // predatesRecordedBlock reports whether a node is on an earlier history than status.block: its last block is at
 // least as high, but older.
-func (t *Taker) predatesRecordedBlock(node chain.Node) bool {
-	block, recorded := recordedBlock(t.Network)
-	return recorded && adapters.OnCometBFT(t.Network.Spec.Chain.Adapter) &&
+func (col *Taker) predatesRecordedBlock(node chain.Node) bool {
+	block, recorded := recordedBlock(col.Network)
+	return recorded && adapters.OnCometBFT(col.Network.Spec.Chain.Adapter) &&
 		node.Height >= block.Height && node.BlockTime.Before(block.Time)
 }
 
-// refuseLeftoverHead returns an error if a leftover node has the highest block. Its height would otherwise be used
+// checkHeadIsCurrentHistory returns an error if a leftover node has the highest block. Its height would otherwise be used
 // as the chain's, and all other nodes would seem to lag.
-func (t *Taker) refuseLeftoverHead(c *Census) error {
+func (col *Taker) refuseLeftoverHead(census *Census) error {
 	nodes := map[int]chain.Node{}
-	for _, v := range c.Nodes() {
+	for _, v := range census.Nodes() {
 		if v.Node != nil {
 			nodes[v.Ordinal] = *v.Node
 		}
 	}
-	ahead := leftoversAbove(t.leftovers(nodes, noBlockTimes), nodes, maxLag)
+	ahead := leftoversAbove(col.leftovers(nodes, noBlockTimes), nodes, maxLag)
 	if len(ahead) == 0 {
 		return nil
 	}
-	return leftoverError(c.Units, ahead[0], nodes[ahead[0]])
+	return leftoverError(census.Units, ahead[0], nodes[ahead[0]])
 }
 
-// leftoversAbove returns the leftover nodes that are more than a margin of blocks above all nodes of the current history.
+// leftoversAbove returns the leftover nodes that are more than margin blocks above all nodes of the current history.
 func leftoversAbove(leftovers roster.Ordinals, nodes map[int]chain.Node, margin int64) roster.Ordinals {
 	var height int64
-	for o, n := range nodes {
-		if !leftovers.Has(o) {
+	for ordinal, n := range nodes {
+		if !leftovers.Has(ordinal) {
 			height = max(height, n.Height)
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(leftovers), func(o int) bool { return nodes[o].Height <= height+margin })
+	return slices.DeleteFunc(slices.Clone(leftovers), func(ordinal int) bool { return nodes[ordinal].Height <= height+margin })
 }
 
-func leftoverError(u *workload.Units, ordinal int, node chain.Node) error {
-	return fault.New(fault.Refused, "the node of %s runs a previous history of the chain", u.Order.Title(ordinal)).
+func leftoverError(nodeStates *workload.Units, ordinal int, node chain.Node) error {
+	return fault.New(fault.Refused, "the node of %s runs a previous history of the chain", nodeStates.Order.Title(ordinal)).
 		Because("it ends with block %d of %s, and the chain on the other nodes has replaced that block",
 			node.Height, node.BlockTime.UTC().Format(time.RFC3339)).
-		Hint("%s", leftoverAdvice(u, ordinal))
+		Hint("%s", leftoverAdvice(nodeStates, ordinal))
 }
 
-// leftoverAdvice does not offer a resync, which would keep the signing state of the previous history.
-func leftoverAdvice(u *workload.Units, ordinal int) remedy.Advice {
+// leftoverAdvice returns the advice for a leftover node. It does not suggest the resync command, because that command
+// would keep the priv_validator_state.json of the previous history.
+func leftoverAdvice(nodeStates *workload.Units, ordinal int) remedy.Advice {
 	return remedy.New("if the chain was reset on purpose, %s; if the other nodes have failed on the old blocks, reset the chain again: see docs/guides/reset-a-chain.md",
-		DiscardDataAdvice(u, ordinal))
+		DiscardDataAdvice(nodeStates, ordinal))
 }
 
-// DiscardDataAdvice returns the advice for emptying a node's volume. It suggests deleting the claims only for a
-// StatefulSet, which recreates them.
-func DiscardDataAdvice(u *workload.Units, ordinal int) remedy.Advice {
-	unit := u.Each[ordinal]
-	if unit.Pod == nil || len(unit.Claims) == 0 {
-		return remedy.New("stop %s, and delete its chain data and its signing state", u.Order.Title(ordinal))
+// DiscardDataAdvice returns the advice for emptying a node's volume. It suggests deleting the PersistentVolumeClaims
+// only for a StatefulSet, which recreates them.
+func DiscardDataAdvice(nodeStates *workload.Units, ordinal int) remedy.Advice {
+	node := nodeStates.Each[ordinal]
+	if node.Pod == nil || len(node.Claims) == 0 {
+		return remedy.New("stop %s, and delete its chain data and its signing state", nodeStates.Order.Title(ordinal))
 	}
 	var objects []string
-	for _, template := range unit.Claims {
-		objects = append(objects, "pvc/"+template+"-"+unit.Pod.Name)
+	for _, claimTemplate := range node.Claims {
+		objects = append(objects, "pvc/"+claimTemplate+"-"+node.Pod.Name)
 	}
-	command := remedy.Kubectl("delete %s pod/%s", strings.Join(objects, " "), unit.Pod.Name).InCluster(unit.Cluster)
-	return remedy.New("delete the data of %s with %s", u.Order.Title(ordinal), command)
+	command := remedy.Kubectl("delete %s pod/%s", strings.Join(objects, " "), node.Pod.Name).InCluster(node.Cluster)
+	return remedy.New("delete the data of %s with %s", nodeStates.Order.Title(ordinal), command)
 }
 
-// setLeftoversAside separates the nodes on the current history from the leftover nodes. ahead are the leftover
-// nodes with blocks above the chain's height, whose commits halt the validators.
-func (t *Taker) setLeftoversAside(
-	ctx context.Context, nodes map[int]chain.Node, running int,
-) (current map[int]chain.Node, leftovers, ahead roster.Ordinals) {
+// separateLeftoverNodes separates the nodes on the current history from the leftover nodes. leftoversAhead are the
+// leftover nodes with blocks above the chain's height. Their commits make the validators halt.
+func (col *Taker) setLeftoversAside(
+	ctx context.Context, nodes map[int]chain.Node, runningCount int,
+) (current map[int]chain.Node, leftovers, leftoversAhead roster.Ordinals) {
 	for o, node := range nodes {
-		if t.predatesRecordedBlock(node) {
+		if col.predatesRecordedBlock(node) {
 			leftovers = append(leftovers, o)
 		}
 	}
-	leftovers = leftovers.And(t.leftovers(nodes, t.queryBlockTimes(ctx)))
-	if 2*len(leftovers) > running { // the user may have restored the previous history on purpose
+	leftovers = leftovers.And(col.leftovers(nodes, col.queryBlockTimes(ctx)))
+	if 2*len(leftovers) > runningCount { // the user may have restored the previous history on purpose
 		return nodes, nil, nil
 	}
 	current = maps.Clone(nodes)
@@ -142,9 +145,10 @@ func (t *Taker) setLeftoversAside(
 	return current, leftovers, leftoversAbove(leftovers, nodes, 0)
 }
 
-// blameLeftovers replaces a diagnosis of the other nodes, whose failures are only the consequence.
-func (d *Diagnosis) blameLeftovers(u *workload.Units, leftovers roster.Ordinals) {
-	d.Cause, d.blamed, d.MayPass = CausePreviousHistory, affectedNodes{names: u.Order.Names(leftovers)}, false
+// attributeToLeftoverNodes makes the leftover nodes the cause of a halt. It replaces the earlier diagnosis, because
+// the failures of the other nodes are only a consequence.
+func (d *Diagnosis) blameLeftovers(nodeStates *workload.Units, leftovers roster.Ordinals) {
+	d.Cause, d.blamed, d.MayPass = CausePreviousHistory, affectedNodes{names: nodeStates.Order.Names(leftovers)}, false
 	d.Message = fmt.Sprintf("the chain data is from a previous history of the chain on %s", listNames(d.blamed.names))
-	d.Remedy, d.Command = leftoverAdvice(u, leftovers[0]), remedy.Command{}
+	d.Remedy, d.Command = leftoverAdvice(nodeStates, leftovers[0]), remedy.Command{}
 }

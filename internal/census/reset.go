@@ -19,34 +19,38 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file detects a chain reset, by comparing the nodes' blocks with the ValidatorNetwork's status.
+// This file detects a chain reset: the chain was started again from genesis, or rolled back, and has a different
+// history of blocks. It compares the nodes' blocks with what the ValidatorNetwork's status has recorded. A census is
+// the observed state of the pods and the chain, and a witness is an independent RPC node.
 
 // ErrReset is wrapped by the error for a chain whose history contradicts the network's status.
 var ErrReset = errors.New("the chain was restarted with the same chain ID, or rolled back")
 
 // ResetError is the error for a chain that is far below the height in the network's status.
-func ResetError(n *v1alpha1.ValidatorNetwork, height int64) error {
-	return resetError(n, describeBelowRecorded(n, height))
+func ResetError(vnet *v1alpha1.ValidatorNetwork, height int64) error {
+	return resetError(vnet, describeBelowRecorded(vnet, height))
 }
 
-func resetError(n *v1alpha1.ValidatorNetwork, evidence string) error {
-	return fault.New(fault.Refused, "chain %s %s: %w", n.Spec.Chain.ChainID, evidence, ErrReset).
-		Hint("if this is intended, run: %s", ResetRemedy(n))
+func resetError(vnet *v1alpha1.ValidatorNetwork, evidence string) error {
+	return fault.New(fault.Refused, "chain %s %s: %w", vnet.Spec.Chain.ChainID, evidence, ErrReset).
+		Hint("if this is intended, run: %s", ResetRemedy(vnet))
 }
 
-// ResetRemedy returns the command that clears the status after a reset with the same chain ID. The plugin's
-// command works only with CometBFT nodes. Other adapters record no upgrades, so a status patch is enough for them.
-func ResetRemedy(n *v1alpha1.ValidatorNetwork) remedy.Command {
-	if adapters.OnCometBFT(n.Spec.Chain.Adapter) {
+// ClearStatusCommand returns the command that clears the status after a reset with the same chain ID. The command
+// forget-chain works only with CometBFT nodes. For other kinds of chain, the status records no upgrades, so a kubectl
+// patch is enough.
+func ResetRemedy(vnet *v1alpha1.ValidatorNetwork) remedy.Command {
+	if adapters.OnCometBFT(vnet.Spec.Chain.Adapter) {
 		return remedy.ForgetChain()
 	}
-	return remedy.Kubectl(`patch validatornetwork %s --subresource=status --type=merge -p '{"status":{"height":null,"roster":null}}'`, n.Name).In(n.Namespace)
+	return remedy.Kubectl(`patch validatornetwork %s --subresource=status --type=merge -p '{"status":{"height":null,"roster":null}}'`, vnet.Name).
+		In(vnet.Namespace)
 }
 
 // RecordedHeight is the highest block that the chain has reached according to the status; 0 if none is recorded.
-func RecordedHeight(n *v1alpha1.ValidatorNetwork) int64 {
-	height := n.Status.Height
-	for _, u := range n.Status.Upgrades {
+func RecordedHeight(vnet *v1alpha1.ValidatorNetwork) int64 {
+	height := vnet.Status.Height
+	for _, u := range vnet.Status.Upgrades {
 		if u.Applied {
 			height = max(height, u.Height)
 		}
@@ -54,13 +58,13 @@ func RecordedHeight(n *v1alpha1.ValidatorNetwork) int64 {
 	return height
 }
 
-func describeBelowRecorded(n *v1alpha1.ValidatorNetwork, height int64) string {
-	return fmt.Sprintf("is at height %d, but the ValidatorNetwork's status records height %d", height, RecordedHeight(n))
+func describeBelowRecorded(vnet *v1alpha1.ValidatorNetwork, height int64) string {
+	return fmt.Sprintf("is at height %d, but the ValidatorNetwork's status records height %d", height, RecordedHeight(vnet))
 }
 
-// Landmark returns the block to store in the status, so that a later reset can be detected; nil if the chain is
-// too young. It avoids the newest block, which a recovery may produce again. It also avoids the first block, which
-// has the genesis time in every history.
+// BlockToRecord returns the block to store in the status, so that a later reset can be detected; nil if the chain is
+// too young. It avoids the newest block, which a recovery from a halt may produce again. It also avoids the first
+// block, which has the genesis time in every history.
 func (c *Census) Landmark() *v1alpha1.BlockStatus {
 	if len(c.Commits) < 3 || c.Commits[1].Time.IsZero() {
 		return nil
@@ -70,59 +74,60 @@ func (c *Census) Landmark() *v1alpha1.BlockStatus {
 
 // recordedBlock returns status.block. It is ignored if it is above status.height, so clearing the height also
 // clears the block.
-func recordedBlock(n *v1alpha1.ValidatorNetwork) (_ chain.Commit, recorded bool) {
-	b := n.Status.Block
-	if b == nil || b.Height > n.Status.Height {
+func recordedBlock(vnet *v1alpha1.ValidatorNetwork) (_ chain.Commit, recorded bool) {
+	stored := vnet.Status.Block
+	if stored == nil || stored.Height > vnet.Status.Height {
 		return chain.Commit{}, false
 	}
-	at, err := time.Parse(time.RFC3339Nano, b.Time)
-	return chain.Commit{Height: b.Height, Time: at}, err == nil
+	blockTime, err := time.Parse(time.RFC3339Nano, stored.Time)
+	return chain.Commit{Height: stored.Height, Time: blockTime}, err == nil
 }
 
 // checkChainHistory detects a reset after which the new chain has already passed the recorded height. It usually
 // makes no request: a node that has been running since before the recorded block cannot have another history.
-func (t *Taker) checkChainHistory(ctx context.Context, c *Census) error {
-	observers := roster.WithoutFollowers(c.Observers())
-	if len(observers) == 0 {
+func (col *Taker) checkChainHistory(ctx context.Context, census *Census) error {
+	syncedNodes := roster.WithoutFollowers(census.Observers())
+	if len(syncedNodes) == 0 {
 		return nil
 	}
-	v, evidence := c.Get(observers[0]), ""
-	block, _ := recordedBlock(t.Network)
-	ranBefore := func(o int) bool {
-		at := workload.Started(c.Get(o).Pod)
-		return !at.IsZero() && at.Before(block.Time)
+	validator, evidence := census.Get(syncedNodes[0]), ""
+	block, _ := recordedBlock(col.Network)
+	startedBeforeBlock := func(ordinal int) bool {
+		startedAt := workload.Started(census.Get(ordinal).Pod)
+		return !startedAt.IsZero() && startedAt.Before(block.Time)
 	}
-	if !slices.ContainsFunc(observers, ranBefore) {
-		evidence = t.describeBlockMismatch(ctx, t.endpoint(v.Ordinal), *v.Node, c.Commits)
+	if !slices.ContainsFunc(syncedNodes, startedBeforeBlock) {
+		evidence = col.describeBlockMismatch(ctx, col.endpoint(validator.Ordinal), *validator.Node, census.Commits)
 	}
-	for _, u := range t.Network.Status.Upgrades {
-		if evidence == "" && slices.Contains(u.PreviousImages, workload.NodeContainer(v.Pod).Image) {
-			evidence = t.lacksUpgrade(ctx, t.endpoint(v.Ordinal), *v.Node, u)
+	for _, upgrade := range col.Network.Status.Upgrades {
+		if evidence == "" && slices.Contains(upgrade.PreviousImages, workload.NodeContainer(validator.Pod).Image) {
+			evidence = col.lacksUpgrade(ctx, col.endpoint(validator.Ordinal), *validator.Node, upgrade)
 		}
 	}
 	if evidence == "" {
 		return nil
 	}
-	if !mostRespond(c) {
-		return fault.New(fault.Transient, "the node of %s %s, and too few other nodes respond", c.Title(v.Ordinal), evidence).
+	if !mostRespond(census) {
+		return fault.New(fault.Transient, "the node of %s %s, and too few other nodes respond", census.Title(validator.Ordinal), evidence).
 			Hint("check the validators' nodes: %s", remedy.Doctor())
 	}
-	return resetError(t.Network, evidence)
+	return resetError(col.Network, evidence)
 }
 
 // describeBlockMismatch describes how a node's blocks contradict status.block. It is empty if they do not, or if
 // the query fails.
-func (t *Taker) describeBlockMismatch(ctx context.Context, e chain.Endpoint, node chain.Node, known []chain.Commit) string {
-	block, recorded := recordedBlock(t.Network)
+func (col *Taker) describeBlockMismatch(ctx context.Context, endpoint chain.Endpoint, node chain.Node, knownCommits []chain.Commit) string {
+	block, recorded := recordedBlock(col.Network)
 	if !recorded || node.Earliest > block.Height || node.Height == 0 {
 		return ""
 	}
-	differs := node.BlockTime.After(block.Time) // in one history, no lower block is later
+	// Within one history, a block at or below the recorded height cannot be newer.
+	differs := node.BlockTime.After(block.Time)
 	if node.Height > block.Height {
-		if len(known) == 0 || known[0].Height > block.Height {
-			known, _ = t.Adapter.Commits(ctx, e, block.Height, block.Height)
+		if len(knownCommits) == 0 || knownCommits[0].Height > block.Height {
+			knownCommits, _ = col.Adapter.Commits(ctx, endpoint, block.Height, block.Height)
 		}
-		differs = slices.ContainsFunc(known, func(k chain.Commit) bool { return k.Height == block.Height && !k.Time.Equal(block.Time) })
+		differs = slices.ContainsFunc(knownCommits, func(k chain.Commit) bool { return k.Height == block.Height && !k.Time.Equal(block.Time) })
 	}
 	if !differs {
 		return ""
@@ -130,51 +135,55 @@ func (t *Taker) describeBlockMismatch(ctx context.Context, e chain.Endpoint, nod
 	return fmt.Sprintf("lacks the block %d that the ValidatorNetwork's status records", block.Height)
 }
 
-// onChain reports whether x/upgrade must have a record of an upgrade as applied.
-func onChain(u v1alpha1.UpgradeStatus) bool { return u.Applied && !u.Skipped && !u.Unvoted }
-
-// lacksUpgrade describes a recorded upgrade that a node has not applied, although it has passed the height. It is
-// empty otherwise, or if the query fails.
-func (t *Taker) lacksUpgrade(ctx context.Context, e chain.Endpoint, node chain.Node, u v1alpha1.UpgradeStatus) string {
-	history, ok := t.Adapter.(chain.UpgradeHistory)
-	if !ok || !onChain(u) || node.Height <= u.Height+1 {
-		return ""
-	}
-	if at, err := history.AppliedUpgrade(ctx, e, u.Name); err != nil || at == u.Height {
-		return ""
-	}
-	return fmt.Sprintf("has not applied upgrade %q at height %d, as the ValidatorNetwork's status records", u.Name, u.Height)
+// isAppliedOnChain reports whether x/upgrade should list an upgrade as applied. It does not list upgrades that were
+// skipped, or that took place without a governance vote.
+func onChain(upgrade v1alpha1.UpgradeStatus) bool {
+	return upgrade.Applied && !upgrade.Skipped && !upgrade.Unvoted
 }
 
-// RefuseReplanned returns an ErrReset if the chain plans an upgrade that the status records as applied at another
+// describeMissingUpgrade describes a recorded upgrade that a node has not applied, although it has passed the height. It is
+// empty otherwise, or if the query fails.
+func (col *Taker) lacksUpgrade(ctx context.Context, endpoint chain.Endpoint, node chain.Node, upgrade v1alpha1.UpgradeStatus) string {
+	history, ok := col.Adapter.(chain.UpgradeHistory)
+	if !ok || !onChain(upgrade) || node.Height <= upgrade.Height+1 {
+		return ""
+	}
+	if appliedHeight, err := history.AppliedUpgrade(ctx, endpoint, upgrade.Name); err != nil || appliedHeight == upgrade.Height {
+		return ""
+	}
+	return fmt.Sprintf("has not applied upgrade %q at height %d, as the ValidatorNetwork's status records", upgrade.Name, upgrade.Height)
+}
+
+// CheckUpgradeNotReplanned returns an ErrReset if the chain plans an upgrade that the status records as applied at another
 // height. x/upgrade never accepts a name twice, so the chain must have been reset. head is the height of the node
 // that reports the plan.
-func RefuseReplanned(n *v1alpha1.ValidatorNetwork, planned chain.Upgrade, head int64) error {
-	if evidence := replanned(n, planned, head); evidence != "" {
-		return resetError(n, evidence)
+func RefuseReplanned(vnet *v1alpha1.ValidatorNetwork, planned chain.Upgrade, head int64) error {
+	if evidence := replanned(vnet, planned, head); evidence != "" {
+		return resetError(vnet, evidence)
 	}
 	return nil
 }
 
-func replanned(n *v1alpha1.ValidatorNetwork, planned chain.Upgrade, head int64) string {
-	behind := head > 0 && head+RecordedLead < n.Status.Height // its plan may have been moved since
-	for _, u := range n.Status.Upgrades {
-		if u.Name == planned.Name &&
-			u.Height != planned.Height && onChain(u) && !behind {
+func replanned(vnet *v1alpha1.ValidatorNetwork, planned chain.Upgrade, head int64) string {
+	// A lagging node may report a plan whose height has changed since.
+	nodeIsBehind := head > 0 && head+RecordedLead < vnet.Status.Height
+	for _, upgrade := range vnet.Status.Upgrades {
+		if upgrade.Name == planned.Name &&
+			upgrade.Height != planned.Height && onChain(upgrade) && !nodeIsBehind {
 			return fmt.Sprintf("plans upgrade %q at height %d, but the ValidatorNetwork's status records it as applied at height %d",
-				u.Name, planned.Height, u.Height)
+				upgrade.Name, planned.Height, upgrade.Height)
 		}
 	}
 	return ""
 }
 
-// Reset is the evidence that the validators run another chain than the one in the status.
+// ResetEvidence is the evidence that the validators run another chain than the one in the status.
 type Reset struct {
-	// ChainID is that of the new chain.
+	// ChainID is the ID of the new chain.
 	ChainID string
-	// Evidence describes the difference, as part of a message.
+	// Description describes the difference, as part of a message.
 	Evidence string
-	// Proven are the nodes that are confirmed to run the new chain.
+	// ConfirmedNodes are the nodes that are confirmed to run the new chain.
 	Proven roster.Ordinals
 }
 
@@ -184,32 +193,34 @@ type historyReport struct {
 	evidence string // of another history; empty if there is none
 }
 
-// ProveReset confirms a chain reset with every node and every witness (spec.chain.witnesses). It returns a
-// fault.Refused if any of them has the recorded history or an earlier one. It returns a fault.Transient unless
-// more than two thirds of the validators' nodes and witnesses have a new history.
-func (t *Taker) ProveReset(ctx context.Context, u *workload.Units) (r Reset, _ error) {
-	ordinals := u.AskedNodes().And(slices.Sorted(maps.Keys(u.Pods())))
-	answers, errs := queryByOrdinal(ordinals, func(o int) (historyReport, error) { return t.readHistoryReport(ctx, t.endpoint(o)) })
+// ConfirmReset confirms a chain reset by querying every node and every witness. It returns a fault.Refused error if
+// any of them has the recorded history or an earlier history. It returns a fault.Transient error unless more than two
+// thirds of the validators' nodes and witnesses have a new history.
+func (col *Taker) ProveReset(ctx context.Context, nodeStates *workload.Units) (reset Reset, _ error) {
+	ordinals := nodeStates.AskedNodes().And(slices.Sorted(maps.Keys(nodeStates.Pods())))
+	reportByOrdinal, errs := queryByOrdinal(ordinals, func(ordinal int) (historyReport, error) {
+		return col.readHistoryReport(ctx, col.endpoint(ordinal))
+	})
 	nodes := map[int]chain.Node{}
-	for o, answer := range answers {
-		nodes[o] = answer.Node
+	for ordinal, report := range reportByOrdinal {
+		nodes[ordinal] = report.Node
 	}
-	if leftovers := t.leftovers(nodes, t.queryBlockTimes(ctx)); len(leftovers) > 0 {
-		return r, leftoverError(u, leftovers[0], nodes[leftovers[0]])
+	if leftovers := col.leftovers(nodes, col.queryBlockTimes(ctx)); len(leftovers) > 0 {
+		return reset, leftoverError(nodeStates, leftovers[0], nodes[leftovers[0]])
 	}
 	var reports []namedReport
-	for _, o := range roster.WithoutFollowers(ordinals) {
-		reports = append(reports, namedReport{"the node of " + u.Order.Title(o), answers[o], errs[o]})
+	for _, ordinal := range roster.WithoutFollowers(ordinals) {
+		reports = append(reports, namedReport{"the node of " + nodeStates.Order.Title(ordinal), reportByOrdinal[ordinal], errs[ordinal]})
 	}
-	reports = append(reports, t.witnessReports(ctx)...)
-	r, err := agreeOnReset(reports)
+	reports = append(reports, col.witnessReports(ctx)...)
+	reset, err := agreeOnReset(reports)
 	if err != nil {
-		return r, err
+		return reset, err
 	}
-	r.Proven = slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool {
-		return answers[o].evidence == "" || answers[o].ChainID != r.ChainID
+	reset.Proven = slices.DeleteFunc(slices.Clone(ordinals), func(ordinal int) bool {
+		return reportByOrdinal[ordinal].evidence == "" || reportByOrdinal[ordinal].ChainID != reset.ChainID
 	})
-	return r, nil
+	return reset, nil
 }
 
 // namedReport is the historyReport of a node or a witness, or the error of its query.
@@ -219,64 +230,64 @@ type namedReport struct {
 	err error
 }
 
-func (t *Taker) witnessReports(ctx context.Context) []namedReport {
-	usable := slices.DeleteFunc(slices.Clone(t.Witnesses), func(w Witness) bool { return w.Err != nil })
-	return concurrent.Map(usable, max(1, len(usable)), func(w Witness) namedReport {
-		answer, err := t.readHistoryReport(ctx, w.Endpoint)
-		return namedReport{w.Title(), answer, err}
+func (col *Taker) witnessReports(ctx context.Context) []namedReport {
+	usable := slices.DeleteFunc(slices.Clone(col.Witnesses), func(witness Witness) bool { return witness.Err != nil })
+	return concurrent.Map(usable, max(1, len(usable)), func(witness Witness) namedReport {
+		answer, err := col.readHistoryReport(ctx, witness.Endpoint)
+		return namedReport{witness.Title(), answer, err}
 	})
 }
 
-// agreeOnReset returns the ID of the new chain, and the evidence for it.
-func agreeOnReset(reports []namedReport) (r Reset, _ error) {
-	var silent []string
-	for _, s := range reports {
+// agreeOnReset checks that the reports agree on a reset. It returns the ID of the new chain, and the evidence.
+func agreeOnReset(reports []namedReport) (reset Reset, _ error) {
+	var failedQueries []string
+	for _, report := range reports {
 		switch {
-		case s.err != nil:
-			silent = append(silent, fmt.Sprintf("%s: %v", s.title, s.err))
-		case s.evidence == "":
-			return r, fault.New(fault.Refused, "%s still runs the recorded history of chain %s, at height %d",
-				s.title, s.ChainID, s.Height).
+		case report.err != nil:
+			failedQueries = append(failedQueries, fmt.Sprintf("%s: %v", report.title, report.err))
+		case report.evidence == "":
+			return reset, fault.New(fault.Refused, "%s still runs the recorded history of chain %s, at height %d",
+				report.title, report.ChainID, report.Height).
 				Hint("to reset the chain, first stop all nodes and delete their data: see docs/guides/reset-a-chain.md")
-		case r.ChainID != "" && r.ChainID != s.ChainID:
-			return r, fault.New(fault.Refused, "%s runs chain %q, but other nodes run chain %q", s.title, s.ChainID, r.ChainID).
+		case reset.ChainID != "" && reset.ChainID != report.ChainID:
+			return reset, fault.New(fault.Refused, "%s runs chain %q, but other nodes run chain %q", report.title, report.ChainID, reset.ChainID).
 				Hint("give all nodes the same genesis, then %s", remedy.CommandAgain)
 		default:
-			r.ChainID, r.Evidence = s.ChainID, cmp.Or(r.Evidence, "the nodes' chain "+s.evidence)
+			reset.ChainID, reset.Evidence = report.ChainID, cmp.Or(reset.Evidence, "the nodes' chain "+report.evidence)
 		}
 	}
-	if answered := len(reports) - len(silent); answered <= 2*len(silent) {
-		return r, fault.New(fault.Transient, "only %d of %d nodes show a new chain", answered, len(reports)).
-			Because("%s", fault.Several(silent)).
+	if responseCount := len(reports) - len(failedQueries); responseCount <= 2*len(failedQueries) {
+		return reset, fault.New(fault.Transient, "only %d of %d nodes show a new chain", responseCount, len(reports)).
+			Because("%s", fault.Several(failedQueries)).
 			Hint("wait until the nodes produce blocks, or stop them and delete their claims; then %s", remedy.CommandAgain)
 	}
-	return r, nil
+	return reset, nil
 }
 
-func (t *Taker) readHistoryReport(ctx context.Context, e chain.Endpoint) (historyReport, error) {
+func (col *Taker) readHistoryReport(ctx context.Context, endpoint chain.Endpoint) (historyReport, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*nodeTimeout)
 	defer cancel()
-	node, err := t.Adapter.Node(ctx, e)
-	var other *chain.IDError
+	node, err := col.Adapter.Node(ctx, endpoint)
+	var idErr *chain.IDError
 	switch {
-	case errors.As(err, &other):
-		node.ChainID = other.Found
-		return historyReport{node, fmt.Sprintf("has the ID %q", other.Found)}, nil
+	case errors.As(err, &idErr):
+		node.ChainID = idErr.Found
+		return historyReport{node, fmt.Sprintf("has the ID %q", idErr.Found)}, nil
 	case err != nil:
 		return historyReport{}, err
 	}
-	evidence := t.describeBlockMismatch(ctx, e, node, nil)
+	evidence := col.describeBlockMismatch(ctx, endpoint, node, nil)
 	if evidence == "" && (node.CatchingUp || node.Height == 0) {
 		return historyReport{}, errors.New("it is catching up")
 	}
-	if node.Height+RecordedLead < RecordedHeight(t.Network) {
-		evidence = describeBelowRecorded(t.Network, node.Height)
+	if node.Height+RecordedLead < RecordedHeight(col.Network) {
+		evidence = describeBelowRecorded(col.Network, node.Height)
 	}
-	if upgrader, ok := t.Adapter.(chain.Upgrader); ok && evidence == "" {
-		planned, _ := upgrader.PlannedUpgradeAt(ctx, e) // a failed query is no evidence
-		evidence = replanned(t.Network, planned, node.Height)
-		for _, u := range t.Network.Status.Upgrades {
-			evidence = cmp.Or(evidence, t.lacksUpgrade(ctx, e, node, u))
+	if upgrader, ok := col.Adapter.(chain.Upgrader); ok && evidence == "" {
+		planned, _ := upgrader.PlannedUpgradeAt(ctx, endpoint) // a failed query is no evidence
+		evidence = replanned(col.Network, planned, node.Height)
+		for _, upgrade := range col.Network.Status.Upgrades {
+			evidence = cmp.Or(evidence, col.lacksUpgrade(ctx, endpoint, node, upgrade))
 		}
 	}
 	return historyReport{node, evidence}, nil

@@ -16,46 +16,50 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// CountVoting counts the network's validators in the validator set of a new chain, whether or not their nodes
+// This file counts a network's validators after a chain reset, when the ValidatorNetwork's status still describes the
+// old chain. Validators are identified by their ordinal, their number in the network. A witness is an independent RPC
+// node.
+
+// CountValidatorsInSet counts the network's validators in the validator set of a new chain, whether or not their nodes
 // respond. It returns 0 if the chain has no validator set yet.
-func (t *Taker) CountVoting(ctx context.Context, u *workload.Units) (int, error) {
-	nodes, _ := t.Nodes(ctx, slices.Sorted(maps.Keys(u.Pods()))) // any node can report the set
-	witnesses, _ := t.AskWitnesses(ctx)
-	sources := t.references(nodes, witnesses)
+func (col *Taker) CountVoting(ctx context.Context, nodeStates *workload.Units) (int, error) {
+	nodes, _ := col.Nodes(ctx, slices.Sorted(maps.Keys(nodeStates.Pods()))) // any node can report the set
+	witnesses, _ := col.AskWitnesses(ctx)
+	sources := col.references(nodes, witnesses)
 	if len(sources) == 0 {
 		return 0, fault.New(fault.Transient, "no node reports the validator set of the new chain").Hint("%s", remedy.CommandAgain)
 	}
 	highest := slices.MaxFunc(sources, func(a, b reference) int { return cmp.Compare(a.Height, b.Height) })
-	set, err := t.Adapter.Set(ctx, highest.endpoint, max(1, highest.Height))
+	set, err := col.Adapter.Set(ctx, highest.endpoint, max(1, highest.Height))
 	if err != nil && highest.Height > 0 {
 		return 0, fmt.Errorf("read the validator set of the new chain: %w", err)
 	}
-	addresses := t.validatorAddresses(ctx, u, nodes)
-	voting := 0
-	for _, m := range set.Members {
-		if slices.Contains(addresses, m.Address) {
-			voting++
+	addresses := col.validatorAddresses(ctx, nodeStates, nodes)
+	count := 0
+	for _, setEntry := range set.Members {
+		if slices.Contains(addresses, setEntry.Address) {
+			count++
 		}
 	}
-	return voting, nil
+	return count, nil
 }
 
-// validatorAddresses returns the consensus addresses of the network's validators. A relaunch may have changed the
-// keys, so it prefers the node's own response, then its Secret, and then status.roster.
-func (t *Taker) validatorAddresses(ctx context.Context, u *workload.Units, nodes map[int]chain.Node) []string {
+// validatorAddresses returns the consensus addresses of the network's validators. The keys may have changed with the
+// reset, so it prefers the address that the node reports, then the key in the Secret, and then status.roster.
+func (col *Taker) validatorAddresses(ctx context.Context, nodeStates *workload.Units, nodes map[int]chain.Node) []string {
 	recorded := map[int]string{}
-	for _, e := range t.Network.Status.Roster {
-		recorded[int(e.Ordinal)] = e.Address
+	for _, entry := range col.Network.Status.Roster {
+		recorded[int(entry.Ordinal)] = entry.Address
 	}
-	known := u.Order.Listed().And(u.AskedNodes()).And(slices.Collect(maps.Keys(recorded)))
-	validators := slices.DeleteFunc(known.Without(Elsewhere(t.Network)), roster.IsFurther)
-	return concurrent.Map(validators, parallel, func(o int) string {
-		if address := nodes[o].Address; address != "" {
+	known := nodeStates.Order.Listed().And(nodeStates.AskedNodes()).And(slices.Collect(maps.Keys(recorded)))
+	validators := slices.DeleteFunc(known.Without(Elsewhere(col.Network)), roster.IsFurther)
+	return concurrent.Map(validators, parallel, func(ordinal int) string {
+		if address := nodes[ordinal].Address; address != "" {
 			return address
 		}
-		if k, err := t.key(ctx, o); err == nil { // a candidate may have no Secret
+		if k, err := col.key(ctx, ordinal); err == nil { // a validator that was never staked may have no Secret
 			return keys.Address(k.Consensus)
 		}
-		return recorded[o]
+		return recorded[ordinal]
 	})
 }

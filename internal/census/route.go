@@ -14,72 +14,76 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
+// This file routes RPC requests to chain nodes whose addresses the process cannot reach directly. That is the case
+// for a process outside Kubernetes, and for a pod in a different cluster than the chain node.
+
 // PodProxy is an http.RoundTripper that sends requests for the network's nodes through the pod proxy of each
 // node's API server.
 type PodProxy struct {
-	others http.RoundTripper
+	others http.RoundTripper // for requests that are not addressed to one of the pods
 	nodes  http.RoundTripper
-	pods   map[string]string // by the host and port of their RPC URLs
+	pods   map[string]string // pod names, by the host and port of their RPC URLs
 }
 
-// NewPodProxy returns the transport for a process outside the clusters. Requests to other addresses go to the
-// witnesses of spec.chain.witnesses.
-func NewPodProxy(c *kube.Clients, n *v1alpha1.ValidatorNetwork) *PodProxy {
-	return podProxy(c, n, kube.FromOutside{Clients: c}, func(string, *url.URL) bool { return true })
+// NewPodProxy returns the transport for a process outside the clusters. Requests to addresses other than the
+// network's nodes, such as the RPC nodes in spec.chain.witnesses, use kube.FromOutside.
+func NewPodProxy(clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork) *PodProxy {
+	return podProxy(clients, vnet, kube.FromOutside{Clients: clients}, func(string, *url.URL) bool { return true })
 }
 
-// AcrossClusters returns the client options with which a pod reaches nodes in other clusters, whose DNS names
+// CrossClusterOptions returns the client options with which a pod reaches nodes in other clusters, whose DNS names
 // resolve only there. It returns none for a single-cluster network.
-func AcrossClusters(c *kube.Clients, n *v1alpha1.ValidatorNetwork) []comet.Option {
-	if !roster.OrderOf(n).Spread() {
+func AcrossClusters(clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork) []comet.Option {
+	if !roster.OrderOf(vnet).Spread() {
 		return nil
 	}
-	return []comet.Option{comet.Through(podProxy(c, n, direct, func(cluster string, rpc *url.URL) bool {
-		return cluster != c.Cluster && kube.Internal(rpc, c.Namespace)
+	return []comet.Option{comet.Through(podProxy(clients, vnet, direct, func(cluster string, rpc *url.URL) bool {
+		return cluster != clients.Cluster && kube.Internal(rpc, clients.Namespace)
 	}))}
 }
 
-// direct is shared, so that a long-running process reuses its connections.
+// directTransport is shared, so that a long-running process reuses its connections.
 var direct = proxy.Transport()
 
 func podProxy(
-	c *kube.Clients, n *v1alpha1.ValidatorNetwork, others http.RoundTripper, proxied func(cluster string, rpc *url.URL) bool,
+	clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork, fallback http.RoundTripper, needsProxy func(cluster string, rpc *url.URL) bool,
 ) *PodProxy {
-	p := &PodProxy{others: others, nodes: workload.ToNodes(c, n), pods: map[string]string{}}
-	order := roster.OrderOf(n)
-	ordinals := order.Further()
-	for o := range ordinalLimit(n) {
-		ordinals = append(ordinals, o)
+	transport := &PodProxy{others: fallback, nodes: workload.ToNodes(clients, vnet), pods: map[string]string{}}
+	layout := roster.OrderOf(vnet)
+	ordinals := layout.Further()
+	for ordinal := range ordinalLimit(vnet) {
+		ordinals = append(ordinals, ordinal)
 	}
-	for _, o := range ordinals {
-		if u, err := url.Parse(string(Endpoint(n, o))); err == nil && p.pods[u.Host] == "" && proxied(order.Cluster(o), u) {
-			p.pods[u.Host] = order.Pod(o)
+	for _, ordinal := range ordinals {
+		if rpcURL, err := url.Parse(string(Endpoint(vnet, ordinal))); err == nil &&
+			transport.pods[rpcURL.Host] == "" && needsProxy(layout.Cluster(ordinal), rpcURL) {
+			transport.pods[rpcURL.Host] = layout.Pod(ordinal)
 		}
 	}
-	return p
+	return transport
 }
 
-// ordinalLimit returns an upper bound for the validators' pod ordinals. A StatefulSet's ordinals may start above
-// 0, and the pods of retired validators may still run.
-func ordinalLimit(n *v1alpha1.ValidatorNetwork) int {
-	most := int(n.Spec.Safety.MaxValidators) + len(roster.Retired(n))
-	for _, e := range n.Status.Roster {
-		most = max(most, int(e.Ordinal)+1+int(n.Spec.Safety.MaxValidators))
+// ordinalLimit returns an upper bound for the validators' pod ordinals. It can exceed the validator count, because a
+// StatefulSet's ordinals may start above 0, and the pods of removed (retired) validators may still run.
+func ordinalLimit(vnet *v1alpha1.ValidatorNetwork) int {
+	limit := int(vnet.Spec.Safety.MaxValidators) + len(roster.Retired(vnet))
+	for _, entry := range vnet.Status.Roster {
+		limit = max(limit, int(entry.Ordinal)+1+int(vnet.Spec.Safety.MaxValidators))
 	}
-	return max(most, len(n.Spec.Workload.Names))
+	return max(limit, len(vnet.Spec.Workload.Names))
 }
 
 // RoundTrip implements http.RoundTripper.
-func (p *PodProxy) RoundTrip(r *http.Request) (*http.Response, error) {
-	pod, ok := p.pods[r.URL.Host]
+func (p *PodProxy) RoundTrip(request *http.Request) (*http.Response, error) {
+	pod, ok := p.pods[request.URL.Host]
 	if !ok {
-		return p.others.RoundTrip(r)
+		return p.others.RoundTrip(request)
 	}
-	there := r.Clone(r.Context())
-	there.URL.Host = net.JoinHostPort(pod, r.URL.Port())
-	answer, err := p.nodes.RoundTrip(there)
+	proxied := request.Clone(request.Context())
+	proxied.URL.Host = net.JoinHostPort(pod, request.URL.Port())
+	response, err := p.nodes.RoundTrip(proxied)
 	if err != nil {
 		return nil, fmt.Errorf("through the API server: %w", err)
 	}
-	return answer, nil
+	return response, nil
 }

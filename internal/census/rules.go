@@ -12,18 +12,24 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
+// This file lists the reasons why a chain node may not work, each with its detection and its advice. The input is the
+// node's pod, or a Census (the observed state of the pods and the chain). A follower is a non-validator node, such as
+// a sentry.
+
 // Rule describes one reason why a node does not work: how to detect it, and how to fix it.
 type Rule struct {
 	Reason Reason
-	// InPod returns the message if a pod shows the reason. It is nil for a reason that no pod shows.
+	// DetectInPod returns a message if the pod shows this reason, and "" otherwise. It is nil for a reason that a pod
+	// cannot show.
 	InPod func(p *corev1.Pod, now time.Time) string
-	// InNode returns the message if the status of the chain node in a ready pod shows the reason. It may be nil.
+	// DetectInChainNode returns a message if the RPC status of the chain node in a ready pod shows this reason, and
+	// "" otherwise. It may be nil.
 	InNode func(*Census, Validator) string
 	Fix    func(Subject) Fix
 }
 
-// Rules are in order of precedence: the first reason that is detected is reported. Health and KeyFinding detect
-// the reasons that have neither InPod nor InNode.
+// Rules are in order of precedence: the first reason that is detected is reported. A rule without a detection
+// function only supplies the advice; Census.Health or Census.KeyFinding detects its reason.
 var Rules = []Rule{
 	{Reason: ReasonPodOverdue, InPod: overdue, Fix: fenceLostNode},
 	{Reason: ReasonNodeLost, Fix: fenceLostNode, InPod: func(p *corev1.Pod, _ time.Time) string {
@@ -32,7 +38,10 @@ var Rules = []Rule{
 	{Reason: ReasonPodCrashing, Fix: readCrashLog, InPod: func(p *corev1.Pod, _ time.Time) string {
 		return textIf(workload.CrashLooping(p), workload.Trouble(p))
 	}},
-	{Reason: ReasonPodStuck, Fix: inspectPod, InPod: func(p *corev1.Pod, _ time.Time) string { return workload.Trouble(p) }},
+	{Reason: ReasonPodStuck, Fix: inspectPod, InPod: func(p *corev1.Pod,
+		_ time.Time) string {
+		return workload.Trouble(p)
+	}},
 	{Reason: ReasonPodMissing, Fix: inspectWorkload},
 	{Reason: ReasonPodTerminating, Fix: inspectPod, InPod: func(p *corev1.Pod, _ time.Time) string {
 		return textIf(p.DeletionTimestamp != nil, placedPod(p)+" is terminating")
@@ -48,8 +57,8 @@ var Rules = []Rule{
 		return textIf(v.NodeErr != nil, podIsReady+", but its RPC endpoint does not respond")
 	}},
 	{Reason: ReasonWrongKey, Fix: readLog, InNode: func(c *Census, v Validator) string {
-		why := c.unsynced(v)
-		return textIf(why != "" && !v.Follower() && !v.Node.Runs(v.Identity.Address), "the node "+why)
+		syncProblem := c.unsynced(v)
+		return textIf(syncProblem != "" && !v.Follower() && !v.Node.Runs(v.Identity.Address), "the node "+syncProblem)
 	}},
 	{Reason: ReasonNoPeers, Fix: readLog, InNode: func(c *Census, v Validator) string {
 		if c.unsynced(v) == "" || !c.isolated(&v) {
@@ -88,69 +97,74 @@ func textIf(condition bool, message string) string {
 	return message
 }
 
-func placedPod(p *corev1.Pod) string {
-	return "pod " + p.Name + textIf(p.Spec.NodeName != "", " on Kubernetes node "+p.Spec.NodeName)
+func placedPod(pod *corev1.Pod) string {
+	return "pod " + pod.Name + textIf(pod.Spec.NodeName != "", " on Kubernetes node "+pod.Spec.NodeName)
 }
 
 // deletionSlack is how long a kubelet may take to remove a pod after its grace period.
 const deletionSlack = 30 * time.Second
 
-func overdue(p *corev1.Pod, now time.Time) string {
-	if p.DeletionTimestamp == nil || now.Sub(p.DeletionTimestamp.Time) <= deletionSlack {
+func overdue(pod *corev1.Pod, now time.Time) string {
+	if pod.DeletionTimestamp == nil || now.Sub(pod.DeletionTimestamp.Time) <= deletionSlack {
 		return ""
 	}
-	return placedPod(p) + " is past its deletion time " + p.DeletionTimestamp.UTC().Format(time.RFC3339) +
-		textIf(workload.NodeLost(p), ", and that node does not respond")
+	return placedPod(pod) + " is past its deletion time " + pod.DeletionTimestamp.UTC().Format(time.RFC3339) +
+		textIf(workload.NodeLost(pod), ", and that node does not respond")
 }
 
-// unsynced returns why a node that responds is not synced; otherwise it is empty.
-func (c *Census) unsynced(v Validator) string {
-	synced, why := c.Synced(&v)
-	return textIf(v.Node != nil && !synced, why)
+// whyUnsynced returns why a node that responds is not synced; otherwise it is empty.
+func (c *Census) unsynced(validator Validator) string {
+	synced, reason := c.Synced(&validator)
+	return textIf(validator.Node != nil && !synced, reason)
 }
 
-func fenceLostNode(s Subject) Fix { return Fix{Remedy: workload.LostNodeAdvice(s.Pod)} }
+func fenceLostNode(subject Subject) Fix { return Fix{Remedy: workload.LostNodeAdvice(subject.Pod)} }
 
-func inspectPod(s Subject) Fix { return s.kubectl("inspect the pod", "describe pod "+s.podName()) }
+func inspectPod(subject Subject) Fix {
+	return subject.kubectl("inspect the pod", "describe pod "+subject.podName())
+}
 
-func readLog(s Subject) Fix { return orResync(s, s.kubectl("check the log", "logs "+s.podName())) }
+func readLog(subject Subject) Fix {
+	return orResync(subject, subject.kubectl("check the log", "logs "+subject.podName()))
+}
 
-func readCrashLog(s Subject) Fix {
+func readCrashLog(subject Subject) Fix {
 	container := ""
-	for _, c := range s.Pod.Status.InitContainerStatuses {
+	for _, c := range subject.Pod.Status.InitContainerStatuses {
 		container = cmp.Or(container, textIf(!c.Ready && c.RestartCount > 0, " -c "+c.Name))
 	}
-	return orResync(s, s.kubectl("check the log", "logs "+s.podName()+container+" --previous"))
+	return orResync(subject, subject.kubectl("check the log", "logs "+subject.podName()+container+" --previous"))
 }
 
-// orResync adds the advice to replace the chain data of a follower (a node without a stake), which has no signing
-// state to lose.
-func orResync(s Subject, first Fix) Fix {
-	if !roster.IsFollower(s.Ordinal) {
-		return first
+// addResyncForFollower adds the suggestion to replace a follower's chain data. That is always safe for a follower,
+// which has no priv_validator_state.json to lose.
+func orResync(subject Subject, base Fix) Fix {
+	if !roster.IsFollower(subject.Ordinal) {
+		return base
 	}
-	return Fix{remedy.New("%s (%s); if the data is damaged, run", first.Remedy, first.Command), remedy.Resync(s.name())}
+	return Fix{remedy.New("%s (%s); if the data is damaged, run", base.Remedy, base.Command), remedy.Resync(subject.name())}
 }
 
-func inspectWorkload(s Subject) Fix {
+func inspectWorkload(subject Subject) Fix {
 	const purpose = "if Kubernetes does not recreate the pod, find the cause"
-	switch w := s.Order.Workload(s.Ordinal); {
-	case roster.IsFollower(s.Ordinal):
-		return removeFollower(s, "start it")
-	case s.Order.Uneditable(s.Ordinal):
-		return s.kubectl(purpose, "events --types=Warning")
+	switch w := subject.Order.Workload(subject.Ordinal); {
+	case roster.IsFollower(subject.Ordinal):
+		return removeFollower(subject, "start it")
+	case subject.Order.Uneditable(subject.Ordinal):
+		return subject.kubectl(purpose, "events --types=Warning")
 	default:
-		return s.kubectl(purpose, "describe "+w.Resource()+" "+w.Name)
+		return subject.kubectl(purpose, "describe "+w.Resource()+" "+w.Name)
 	}
 }
 
-func removeFollower(s Subject, alternative string) Fix {
-	return Fix{remedy.Text(alternative + ", or remove it from spec.workload.followers and spec.chain.witnesses"), edit.Network(s.Network)}
+func removeFollower(subject Subject, alternative string) Fix {
+	return Fix{remedy.Text(alternative + ", or remove it from spec.workload.followers and spec.chain.witnesses"),
+		edit.Network(subject.Network)}
 }
 
-func replaceData(s Subject) Fix {
-	if s.Halted { // no block shows which side is right
+func replaceData(subject Subject) Fix {
+	if subject.Halted { // on a halted chain, no later block shows which app hash is correct
 		return diagnoseHalt
 	}
-	return Fix{remedy.Text("compare its binary and settings with the other nodes', then replace its data"), remedy.Resync(s.name())}
+	return Fix{remedy.Text("compare its binary and settings with the other nodes', then replace its data"), remedy.Resync(subject.name())}
 }

@@ -19,8 +19,11 @@ import (
 )
 
 // This file checks which consensus key a validator's next pod would get from its Secret. The result is stored as
-// KeyMismatch in the validator's entry of status.roster: empty for the right key, and otherwise the other key's
-// address or a constant below.
+// KeyMismatch in the validator's entry of status.roster, the list of validators in the ValidatorNetwork's status. The
+// value is empty for the right key. Otherwise it is the address of the wrong key, or one of the constants below.
+//
+// A handover is an operation that moves a consensus key to a remote signer or to another network. A census is the
+// observed state of the pods and the chain.
 
 // The values of RosterEntry.KeyMismatch that are not addresses.
 const (
@@ -33,177 +36,184 @@ const (
 // secretsTimeout bounds the reads of Secrets, which must not delay a repair.
 const secretsTimeout = 5 * time.Second
 
-// SecretKeyOf returns the value of RosterEntry.KeyMismatch for the keys in a validator's Secret.
-func SecretKeyOf(n *v1alpha1.ValidatorNetwork, e v1alpha1.RosterEntry, k keys.Validator) string {
-	if k.Remote && e.RemoteSigner { // the signer has the key, whichever public key the Secret names
+// KeyMismatchOf returns the value of RosterEntry.KeyMismatch for the keys in a validator's Secret.
+func SecretKeyOf(vnet *v1alpha1.ValidatorNetwork, entry v1alpha1.RosterEntry, validatorKeys keys.Validator) string {
+	if validatorKeys.Remote && entry.RemoteSigner {
+		// The remote signer has the key, so the public key in the Secret does not matter.
 		return ""
 	}
-	e.KeyMismatch = keys.Address(k.Consensus)
-	if e.KeyMismatch == e.Address && k.Remote && signersRecorded(n) {
-		e.KeyMismatch = SecretPublicOnly
+	entry.KeyMismatch = keys.Address(validatorKeys.Consensus)
+	if entry.KeyMismatch == entry.Address && validatorKeys.Remote && signersRecorded(vnet) {
+		entry.KeyMismatch = SecretPublicOnly
 	}
-	return differingKey(e)
+	return differingKey(entry)
 }
 
-// differingKey returns an entry's KeyMismatch, unless a rotation, a handover or an unstake has made it harmless.
-func differingKey(e v1alpha1.RosterEntry) string {
-	needsPrivateKey := !e.RemoteSigner && e.Power > 0
+// effectiveKeyMismatch returns an entry's KeyMismatch, unless a rotation, a handover or an unstake has made it harmless.
+func differingKey(entry v1alpha1.RosterEntry) string {
+	needsPrivateKey := !entry.RemoteSigner && entry.Power > 0
 	switch {
-	case !dependsOnSecret(e), e.KeyMismatch == e.Address:
+	case !dependsOnSecret(entry), entry.KeyMismatch == entry.Address:
 		return ""
-	case e.KeyMismatch == SecretPublicOnly && !needsPrivateKey:
+	case entry.KeyMismatch == SecretPublicOnly && !needsPrivateKey:
 		return ""
-	case e.KeyMismatch == SecretUnusable && awaitsArrival(e):
+	case entry.KeyMismatch == SecretUnusable && awaitsArrival(entry):
 		return "" // its pod signs nothing yet
 	}
-	return e.KeyMismatch
+	return entry.KeyMismatch
 }
 
-// dependsOnSecret reports whether another key in a validator's Secret can cost signatures, or cause a second signer.
-func dependsOnSecret(e v1alpha1.RosterEntry) bool {
-	return e.Address != "" && (chain.Status(e.State).Eligible() || awaitsArrival(e))
+// dependsOnSecret reports whether a wrong key in a validator's Secret would do harm, by costing signatures or by
+// causing a double signature.
+func dependsOnSecret(entry v1alpha1.RosterEntry) bool {
+	return entry.Address != "" && (chain.Status(entry.State).Eligible() || awaitsArrival(entry))
 }
 
-// awaitsArrival reports whether a validator's key is being handed over to this network. Until then, its node runs
+// awaitsIncomingKey reports whether a validator's key is being handed over to this network. Until then, its node runs
 // with a temporary key, which its entry records.
-func awaitsArrival(e v1alpha1.RosterEntry) bool {
-	return chain.Status(e.State) == chain.Moved && !e.RemoteSigner
+func awaitsArrival(entry v1alpha1.RosterEntry) bool {
+	return chain.Status(entry.State) == chain.Moved && !entry.RemoteSigner
 }
 
-// signersRecorded reports whether an operation has completed the step load-keys, which records the remote signers
-// in the roster. Rolls and upgrades do not count, because reconcile runs them without that step.
-func signersRecorded(n *v1alpha1.ValidatorNetwork) bool {
-	passed := func(op v1alpha1.Operation) bool {
+// remoteSignersAreRecorded reports whether status.roster can be trusted to mark the validators that use a remote
+// signer. The workflow step load-keys writes those marks, so some operation must have completed that step. Rolling
+// restarts and upgrades do not count, because the automatic repair runs them without that step.
+func signersRecorded(vnet *v1alpha1.ValidatorNetwork) bool {
+	completedLoadKeys := func(op v1alpha1.Operation) bool {
 		return !operation.Of(op.Type).Resumes && !slices.Contains([]string{"", "acquire-lock", "load-keys"}, op.Step)
 	}
-	if last := n.Status.LastOperation; last != nil && passed(*last) {
+	if last := vnet.Status.LastOperation; last != nil && completedLoadKeys(*last) {
 		return true
 	}
-	return slices.ContainsFunc(n.Status.History, passed) || roster.HasAcceptedPlan(n)
+	return slices.ContainsFunc(vnet.Status.History, completedLoadKeys) || roster.HasAcceptedPlan(vnet)
 }
 
-// entryOf returns a validator's roster entry, updated by the census.
-func entryOf(n *v1alpha1.ValidatorNetwork, v Validator) v1alpha1.RosterEntry {
-	e := v1alpha1.RosterEntry{Ordinal: int32(v.Ordinal)}
-	if i := slices.IndexFunc(n.Status.Roster, func(r v1alpha1.RosterEntry) bool { return r.Ordinal == e.Ordinal }); i >= 0 {
-		e = n.Status.Roster[i]
+// updatedRosterEntry returns a validator's roster entry, updated by the census.
+func entryOf(vnet *v1alpha1.ValidatorNetwork, validator Validator) v1alpha1.RosterEntry {
+	e := v1alpha1.RosterEntry{Ordinal: int32(validator.Ordinal)}
+	if i := slices.IndexFunc(vnet.Status.Roster, func(r v1alpha1.RosterEntry) bool { return r.Ordinal == e.Ordinal }); i >= 0 {
+		e = vnet.Status.Roster[i]
 	}
-	e.Address, e.KeyMismatch = v.Identity.Address, v.KeyMismatch
-	e.State, e.Power = v1alpha1.BondState(v.Record.Status), v.Power()
+	e.Address, e.KeyMismatch = validator.Identity.Address, validator.KeyMismatch
+	e.State, e.Power = v1alpha1.BondState(validator.Record.Status), validator.Power()
 	return e
 }
 
-// addRecordedKeys sets Validator.KeyMismatch from the roster, so that a census needs no permission for Secrets.
-func (c *Census) addRecordedKeys(n *v1alpha1.ValidatorNetwork) {
-	for _, e := range n.Status.Roster {
-		if e.KeyMismatch == "" {
+// addRecordedKeyMismatches sets Validator.KeyMismatch from the roster, so that a census needs no permission for Secrets.
+func (c *Census) addRecordedKeys(vnet *v1alpha1.ValidatorNetwork) {
+	for _, entry := range vnet.Status.Roster {
+		if entry.KeyMismatch == "" {
 			continue
 		}
-		if v := c.Get(int(e.Ordinal)); v != nil {
-			v.KeyMismatch = e.KeyMismatch
-			v.KeyMismatch = differingKey(entryOf(n, *v))
+		if validator := c.Get(int(entry.Ordinal)); validator != nil {
+			validator.KeyMismatch = entry.KeyMismatch
+			validator.KeyMismatch = differingKey(entryOf(vnet, *validator))
 		}
 	}
 }
 
 // Ordinals returns the ordinals of the validators.
 func (c *Census) Ordinals() (all roster.Ordinals) {
-	for _, v := range c.Validators {
-		all = append(all, v.Ordinal)
+	for _, validator := range c.Validators {
+		all = append(all, validator.Ordinal)
 	}
 	return all
 }
 
-// ReadSecretKeys updates Validator.KeyMismatch for the given validators. If a Secret cannot be read, the recorded
+// RefreshKeyMismatches updates Validator.KeyMismatch for the given validators. If a Secret cannot be read, the recorded
 // value stays.
-func (t *Taker) ReadSecretKeys(ctx context.Context, c *Census, ordinals roster.Ordinals) {
+func (col *Taker) ReadSecretKeys(ctx context.Context, census *Census, ordinals roster.Ordinals) {
 	var selected []v1alpha1.RosterEntry
-	for _, v := range c.Validators {
-		if ordinals.Has(v.Ordinal) {
-			selected = append(selected, entryOf(t.Network, v))
+	for _, validator := range census.Validators {
+		if ordinals.Has(validator.Ordinal) {
+			selected = append(selected, entryOf(col.Network, validator))
 		}
 	}
-	for ordinal, key := range t.SecretKeys(ctx, c.Units, selected) {
-		c.Get(ordinal).KeyMismatch = key
+	for ordinal, mismatch := range col.SecretKeys(ctx, census.Units, selected) {
+		census.Get(ordinal).KeyMismatch = mismatch
 	}
 }
 
 // secretRef identifies a Secret, which several validators may share.
 type secretRef struct{ cluster, name string }
 
-// SecretKeys returns the current value of KeyMismatch for roster entries, by ordinal. It omits those whose
+// ReadKeyMismatches returns the current value of KeyMismatch for roster entries, by ordinal. It omits those whose
 // Secret cannot be read. It makes one request for each Secret, and needs no chain node.
-func (t *Taker) SecretKeys(ctx context.Context, units *workload.Units, selected []v1alpha1.RosterEntry) map[int]string {
-	order, found := roster.OrderOf(t.Network), map[int]string{}
+func (col *Taker) SecretKeys(ctx context.Context, nodeStates *workload.Units, rosterEntries []v1alpha1.RosterEntry) map[int]string {
+	layout, mismatchByOrdinal := roster.OrderOf(col.Network), map[int]string{}
 	var secrets []secretRef
-	users := map[secretRef][]v1alpha1.RosterEntry{}
-	for _, e := range selected {
+	entriesBySecret := map[secretRef][]v1alpha1.RosterEntry{}
+	for _, e := range rosterEntries {
 		ordinal := int(e.Ordinal)
 		switch {
-		case !dependsOnSecret(e), order.PublicKey(ordinal) != nil:
-			found[ordinal] = ""
-		case units.Each[ordinal].Unknown == nil:
-			ref := secretRef{order.Cluster(ordinal), order.Secret(ordinal)}
-			if users[ref] == nil {
+		case !dependsOnSecret(e), layout.PublicKey(ordinal) != nil:
+			mismatchByOrdinal[ordinal] = ""
+		case nodeStates.Each[ordinal].Unknown == nil:
+			ref := secretRef{layout.Cluster(ordinal), layout.Secret(ordinal)}
+			if entriesBySecret[ref] == nil {
 				secrets = append(secrets, ref)
 			}
-			users[ref] = append(users[ref], e)
+			entriesBySecret[ref] = append(entriesBySecret[ref], e)
 		}
 	}
 	if len(secrets) == 0 {
-		return found
+		return mismatchByOrdinal
 	}
 	ctx, cancel := context.WithTimeout(ctx, secretsTimeout)
 	defer cancel()
-	observed := concurrent.Map(secrets, parallel, func(ref secretRef) []string { return t.keysIn(ctx, ref, users[ref]) })
+	mismatches := concurrent.Map(secrets, parallel, func(ref secretRef) []string {
+		return col.keysIn(ctx, ref, entriesBySecret[ref])
+	})
 	for i, ref := range secrets {
-		for j, key := range observed[i] {
-			found[int(users[ref][j].Ordinal)] = key
+		for j, mismatch := range mismatches[i] {
+			mismatchByOrdinal[int(entriesBySecret[ref][j].Ordinal)] = mismatch
 		}
 	}
-	return found
+	return mismatchByOrdinal
 }
 
-// keysIn returns the value of KeyMismatch for each validator of one Secret; nil if the Secret cannot be read.
-func (t *Taker) keysIn(ctx context.Context, ref secretRef, users []v1alpha1.RosterEntry) (observed []string) {
+// keyMismatchesInSecret returns the value of KeyMismatch for each validator of one Secret; nil if the Secret cannot
+// be read.
+func (col *Taker) keysIn(ctx context.Context, ref secretRef, rosterEntries []v1alpha1.RosterEntry) (mismatches []string) {
 	var data map[string][]byte
-	secret, err := t.Clients.In(ref.cluster).Kube.CoreV1().Secrets(t.Clients.Namespace).Get(ctx, ref.name, metav1.GetOptions{})
+	secret, err := col.Clients.In(ref.cluster).Kube.CoreV1().Secrets(col.Clients.Namespace).Get(ctx, ref.name, metav1.GetOptions{})
 	if err == nil {
 		data = secret.Data
 	} else if !apierrors.IsNotFound(err) {
 		return nil
 	}
-	for _, e := range users {
-		names := entries(t.Network, int(e.Ordinal))
+	for _, e := range rosterEntries {
+		names := entries(col.Network, int(e.Ordinal))
 		names.Operator = "" // a pod does not need the operator key
-		if k, err := keys.Load(data, ref.name, int(e.Ordinal), names); err == nil {
-			observed = append(observed, SecretKeyOf(t.Network, e, k))
+		if loaded, err := keys.Load(data, ref.name, int(e.Ordinal), names); err == nil {
+			mismatches = append(mismatches, SecretKeyOf(col.Network, e, loaded))
 		} else {
 			e.KeyMismatch = SecretUnusable
-			observed = append(observed, differingKey(e))
+			mismatches = append(mismatches, differingKey(e))
 		}
 	}
-	return observed
+	return mismatches
 }
 
-// keyMismatch describes what a validator's Secret holds in place of its key; empty if the next pod gets the right key.
-// A pending rotation or handover has changed the Secret on purpose, and reports its own failure.
-func keyMismatch(e v1alpha1.RosterEntry) string {
-	t := e.Transition
-	if t != nil && (t.Kind == v1alpha1.TransitionRotate || t.Kind == v1alpha1.TransitionHandover) {
+// describeKeyMismatch describes what a validator's Secret holds in place of its key; empty if the next pod gets the
+// right key. It is also empty during a key rotation or a handover. The Secret was then changed on purpose, and that
+// operation reports its own failures.
+func keyMismatch(entry v1alpha1.RosterEntry) string {
+	pending := entry.Transition
+	if pending != nil && (pending.Kind == v1alpha1.TransitionRotate || pending.Kind == v1alpha1.TransitionHandover) {
 		return ""
 	}
-	const silent = ", so its next pod would not sign"
-	switch key := differingKey(e); {
+	const consequence = ", so its next pod would not sign"
+	switch key := differingKey(entry); {
 	case key == "":
 		return ""
 	case key == SecretUnusable:
-		return "its Secret is missing or has no valid consensus key" + silent
+		return "its Secret is missing or has no valid consensus key" + consequence
 	case key == SecretPublicOnly:
-		return "its Secret holds only the public key" + silent
-	case awaitsArrival(e):
+		return "its Secret holds only the public key" + consequence
+	case awaitsArrival(entry):
 		return fmt.Sprintf("its Secret holds consensus key %s, which no handover has accepted, so its next pod could double-sign", key)
 	default:
-		return fmt.Sprintf("its Secret holds consensus key %s instead of the staked key %s%s", key, e.Address, silent)
+		return fmt.Sprintf("its Secret holds consensus key %s instead of the staked key %s%s", key, entry.Address, consequence)
 	}
 }

@@ -7,32 +7,36 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Several nodes may sign for one validator through a remote signer. The nodes after the first are called further
-// nodes. A signature does not show which node sent it, so each node is evaluated by its pod, its height and the
-// key that it reports.
+// Several chain nodes may sign for one validator through a shared remote signer. The nodes after the primary node are
+// called redundant nodes. A signature does not show which node requested it, so this file evaluates each node by its
+// pod, its height and the key that it reports.
+//
+// A Census (the observed state of the pods and the chain) describes every node with the type Validator. That includes
+// redundant nodes, and followers (non-validator nodes, such as sentries).
 
-// Nodes returns the validators, their further nodes and the followers (nodes without a stake). Do not sum voting
-// power over the result, because each further node repeats its validator's power.
+// AllNodes returns the validators, their redundant nodes and the followers. Do not sum voting power over the result,
+// because each redundant node repeats its validator's power.
 func (c *Census) Nodes() []Validator { return append(slices.Clip(c.Validators), c.Further...) }
 
 // NodesOf returns all nodes that sign for a node's validator.
-func (c *Census) NodesOf(v Validator) []Validator {
-	if !v.SharesSigner {
-		return []Validator{v}
+func (c *Census) NodesOf(node Validator) []Validator {
+	if !node.SharesSigner {
+		return []Validator{node}
 	}
-	order := c.Units.Order
+	layout := c.Units.Order
 	return slices.DeleteFunc(c.Nodes(), func(other Validator) bool {
-		return order.ValidatorOf(other.Ordinal) != order.ValidatorOf(v.Ordinal)
+		return layout.ValidatorOf(other.Ordinal) != layout.ValidatorOf(node.Ordinal)
 	})
 }
 
-// Serves reports whether a node's pod is ready, and the node is synced and reports its validator's key.
-func (c *Census) Serves(v Validator) bool {
-	synced, _ := c.Synced(&v)
-	return synced && workload.Ready(v.Pod)
+// IsReadyAndSynced reports whether a node's pod is ready, and the node is synced and reports its validator's key.
+func (c *Census) Serves(node Validator) bool {
+	synced, _ := c.Synced(&node)
+	return synced && workload.Ready(node.Pod)
 }
 
-// Serving returns a node of v's validator for which Serves is true, or v if there is none.
+// WorkingNodeOf returns a ready and synced node that signs for the same validator as the given node. It returns the
+// given node if there is no such node.
 func (c *Census) Serving(v Validator) Validator {
 	if !v.SharesSigner {
 		return v
@@ -45,49 +49,50 @@ func (c *Census) Serving(v Validator) Validator {
 	return v
 }
 
-// Redundant reports whether a node is known not to vote, while its validator signs through another node.
-func (c *Census) Redundant(v Validator) bool {
-	if !v.SharesSigner || c.Unknown(v) {
+// IsDownButCovered reports whether a node is known not to vote, while its validator signs through another node.
+func (c *Census) Redundant(node Validator) bool {
+	if !node.SharesSigner || c.Unknown(node) {
 		return false
 	}
-	synced, _ := c.Synced(&v)
-	down := v.Node == nil && !workload.Ready(v.Pod) ||
-		v.Node != nil && !synced
-	return down && c.Signs(v) && c.Serves(c.Serving(v))
+	synced, _ := c.Synced(&node)
+	down := node.Node == nil && !workload.Ready(node.Pod) ||
+		node.Node != nil && !synced
+	return down && c.Signs(node) && c.Serves(c.Serving(node))
 }
 
-// addFurther adds the further nodes of the census' validators, and the followers.
+// addAuxiliaryNodes adds the validators' redundant nodes and the followers to the census.
 func (c *Census) addFurther() {
-	for _, o := range c.Units.Order.Further() {
-		if roster.IsFollower(o) {
-			c.Further = append(c.Further, Validator{Ordinal: o, Pod: c.Units.Each[o].Pod})
-		} else if v := c.Get(c.Units.Order.ValidatorOf(o)); v != nil {
-			v.SharesSigner = true
-			c.Further = append(c.Further, Validator{Ordinal: o, Pod: c.Units.Each[o].Pod, SharesSigner: true})
+	for _, ordinal := range c.Units.Order.Further() {
+		if roster.IsFollower(ordinal) {
+			c.Further = append(c.Further, Validator{Ordinal: ordinal, Pod: c.Units.Each[ordinal].Pod})
+		} else if validator := c.Get(c.Units.Order.ValidatorOf(ordinal)); validator != nil {
+			validator.SharesSigner = true
+			c.Further = append(c.Further, Validator{Ordinal: ordinal, Pod: c.Units.Each[ordinal].Pod, SharesSigner: true})
 		}
 	}
 	c.copyToFurtherNodes()
 }
 
-// copyToFurtherNodes copies each validator's on-chain state to its further nodes.
+// copyToRedundantNodes copies each validator's on-chain state to its redundant nodes.
 func (c *Census) copyToFurtherNodes() {
 	for i := range c.Further {
 		node := &c.Further[i]
 		if node.Follower() {
 			continue
 		}
-		v := c.Get(c.Units.Order.ValidatorOf(node.Ordinal))
-		node.Identity, node.Member, node.Record, node.Signed, node.Excluded = v.Identity, v.Member, v.Record, v.Signed, v.Excluded
+		validator := c.Get(c.Units.Order.ValidatorOf(node.Ordinal))
+		node.Identity, node.Member, node.Record = validator.Identity, validator.Member, validator.Record
+		node.Signed, node.Excluded = validator.Signed, validator.Excluded
 	}
 }
 
-// NodeProblem returns why a node does not serve its validator; empty if it does.
-func (c *Census) NodeProblem(v Validator) string {
-	if _, problem := PodProblem(v.Pod, c.Taken); problem != "" && v.Pod != nil {
+// NodeProblem returns why a node is not ready or not synced; empty if it is both.
+func (c *Census) NodeProblem(node Validator) string {
+	if _, problem := PodProblem(node.Pod, c.Taken); problem != "" && node.Pod != nil {
 		return problem
 	}
-	if synced, why := c.Synced(&v); !synced {
-		return "the node " + why
+	if synced, reason := c.Synced(&node); !synced {
+		return "the node " + reason
 	}
 	return ""
 }

@@ -9,9 +9,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// This file finds members that sign, but so few blocks that x/slashing will jail them.
+// This file finds validators that sign, but so few blocks that x/slashing will jail them. It uses the recent commits
+// in a Census, the observed state of the pods and the chain at one moment. A gap is a series of consecutive commits
+// without the validator's vote.
 
-// slashingWindowLife is how long a Taker caches the slashing parameters, which only governance changes.
+// slashingWindowTTL is how long a Collector caches the slashing parameters, which only governance changes.
 const slashingWindowLife = time.Minute
 
 // slashingWindow holds the cached parameters of x/slashing.
@@ -20,46 +22,48 @@ type slashingWindow struct {
 	read time.Time
 }
 
-// persistentMissShare returns the share of commits that a member's current pod regularly misses; 0 if it has only
+// persistentMissShare returns the share of commits that a validator's current pod regularly misses; 0 if it has only
 // had isolated outages.
-func (c *Census) persistentMissShare(v Validator) float64 {
-	if v.Member == nil || v.Pod == nil {
+func (c *Census) persistentMissShare(validator Validator) float64 {
+	if validator.Member == nil || validator.Pod == nil {
 		return 0
 	}
-	commits := notBefore(c.history, v.Pod.CreationTimestamp.Time)
-	a := attendanceBy(chain.Commit.Voted, commits, v.Identity.Address) // x/slashing also accepts a vote for nil
-	if a.gaps < lateGaps || a.commits < HistoryWindow/2 {
+	commits := notBefore(c.history, validator.Pod.CreationTimestamp.Time)
+	// x/slashing also counts a vote for nil as present.
+	stats := attendanceBy(chain.Commit.Voted, commits, validator.Identity.Address)
+	if stats.gaps < lateGaps || stats.commits < HistoryWindow/2 {
 		return 0
 	}
-	return a.withoutLongestGap().missedShare()
+	return stats.withoutLongestGap().missedShare()
 }
 
-// missesTooMany returns a message if the member misses enough blocks to be jailed eventually. It is empty
+// describeExcessiveMisses returns a message if the validator misses enough blocks to be jailed eventually. It is empty
 // otherwise, or if the limits are unknown.
-func (c *Census) missesTooMany(v Validator) string {
+func (c *Census) missesTooMany(validator Validator) string {
 	limit := c.Slashing
-	if limit.Window == 0 || c.persistentMissShare(v) <= float64(limit.Allowed)/float64(limit.Window) {
+	if limit.Window == 0 || c.persistentMissShare(validator) <= float64(limit.Allowed)/float64(limit.Window) {
 		return ""
 	}
 	return fmt.Sprintf("the validator signs too few blocks: the chain jails it unless it signs %d of every %d",
 		limit.Window-limit.Allowed, limit.Window)
 }
 
-// readSlashingWindow sets Slashing if a validator of this network keeps missing commits. A failed query keeps the last answer.
-func (t *Taker) readSlashingWindow(ctx context.Context, c *Census) {
-	reporter, reports := t.Adapter.(chain.DowntimeReporter)
-	i := slices.IndexFunc(c.Validators, func(v Validator) bool { return c.persistentMissShare(v) > 0 })
-	if !reports || i < 0 {
+// readSlashingWindow sets Census.Slashing if a validator of this network keeps missing commits. If the query fails,
+// the cached parameters are used.
+func (col *Taker) readSlashingWindow(ctx context.Context, census *Census) {
+	reporter, isReporter := col.Adapter.(chain.DowntimeReporter)
+	i := slices.IndexFunc(census.Validators, func(v Validator) bool { return census.persistentMissShare(v) > 0 })
+	if !isReporter || i < 0 {
 		return
 	}
-	known, _ := t.slashing.Load().(slashingWindow)
-	if time.Since(known.read) > slashingWindowLife {
+	cached, _ := col.slashing.Load().(slashingWindow)
+	if time.Since(cached.read) > slashingWindowLife {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
-		if d, err := reporter.Downtime(ctx, c.Validators[i].Identity); err == nil {
-			known = slashingWindow{chain.Downtime{Allowed: d.Allowed, Window: d.Window}, time.Now()}
-			t.slashing.Store(known)
+		if downtime, err := reporter.Downtime(ctx, census.Validators[i].Identity); err == nil {
+			cached = slashingWindow{chain.Downtime{Allowed: downtime.Allowed, Window: downtime.Window}, time.Now()}
+			col.slashing.Store(cached)
 		}
 	}
-	c.Slashing = known.Downtime
+	census.Slashing = cached.Downtime
 }

@@ -11,99 +11,107 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
+// This file selects the chain nodes from which blocks are read, and reads commits from them. The selection is based
+// on a Census, the observed state of the pods and the chain at one moment. A witness is an independent RPC node,
+// listed in spec.chain.witnesses.
+
 // Source is a node at the chain's head, from which blocks and state can be read.
 type Source struct {
 	Title    string
 	Endpoint chain.Endpoint
 	Height   int64
-	Witness  int // its Witness.Number; 0 for a validator's node
+	Witness  int // see Witness.Number; 0 for a node of this network
 }
 
 func (w Witness) source() Source {
 	return Source{Title: w.Title(), Endpoint: w.Endpoint, Height: w.Node.Height, Witness: w.Number}
 }
 
-func (t *Taker) source(c *Census, v *Validator) Source {
-	return Source{Title: "the node of " + c.Title(v.Ordinal), Endpoint: t.endpoint(v.Ordinal), Height: v.Node.Height}
+func (col *Taker) source(census *Census, validator *Validator) Source {
+	return Source{Title: "the node of " + census.Title(validator.Ordinal),
+		Endpoint: col.endpoint(validator.Ordinal), Height: validator.Node.Height}
 }
 
-// Sources returns the synced nodes other than subjects. The validators' nodes come first, because they have no
-// rate limit. Then come the followers (managed nodes without a stake) and the witnesses (spec.chain.witnesses). In
-// each group the most advanced node is first.
-func (t *Taker) Sources(c *Census, subjects ...int) (all []Source) {
-	observers := c.Observers(subjects...)
-	own := len(roster.WithoutFollowers(observers))
-	for _, o := range slices.Concat(t.localFirst(observers[:own]), observers[own:]) {
-		all = append(all, t.source(c, c.Get(o)))
+// DataSources returns the synced nodes other than the excluded nodes. The validators' nodes come first, because they
+// have no rate limit. Then come the followers (the network's non-validator nodes) and the witnesses. Within each of
+// the two groups, the node with the highest block is first.
+func (col *Taker) Sources(census *Census, excluded ...int) (all []Source) {
+	syncedNodes := census.Observers(excluded...)
+	validatorCount := len(roster.WithoutFollowers(syncedNodes))
+	for _, ordinal := range slices.Concat(col.localFirst(syncedNodes[:validatorCount]), syncedNodes[validatorCount:]) {
+		all = append(all, col.source(census, census.Get(ordinal)))
 	}
-	for _, w := range c.Witnesses {
-		if w.Node != nil && c.Height-w.Node.Height <= maxLag && !w.follower {
-			all = append(all, w.source())
+	for _, witness := range census.Witnesses {
+		if witness.Node != nil && census.Height-witness.Node.Height <= maxLag && !witness.follower {
+			all = append(all, witness.source())
 		}
 	}
-	for _, group := range [][]Source{all[:own], all[own:]} {
+	for _, group := range [][]Source{all[:validatorCount], all[validatorCount:]} {
 		slices.SortStableFunc(group, func(a, b Source) int { return cmp.Compare(b.Height, a.Height) })
 	}
 	return all
 }
 
-// localFirst prefers the nodes that need no request between clusters.
-func (t *Taker) localFirst(nodes []int) []int {
-	if !t.Order.Spread() {
+// localFirst sorts the nodes in this process's own Kubernetes cluster first, to save requests between clusters.
+func (col *Taker) localFirst(nodes []int) []int {
+	if !col.Order.Spread() {
 		return nodes
 	}
-	return t.Order.LocalFirst(t.Clients.Cluster, nodes)
+	return col.Order.LocalFirst(col.Clients.Cluster, nodes)
 }
 
-// Advanced reports whether the chain has produced a block since the census. few is the number of sources to query.
-func (t *Taker) Advanced(ctx context.Context, c *Census, few int) bool {
-	sources := t.Sources(c)
-	sources = sources[:min(len(sources), few)]
-	ahead := concurrent.Map(sources, parallel, func(s Source) bool {
+// HasNewBlockSince reports whether the chain has produced a block since the census was taken. It queries at most
+// maxSources nodes.
+func (col *Taker) Advanced(ctx context.Context, census *Census, maxSources int) bool {
+	sources := col.Sources(census)
+	sources = sources[:min(len(sources), maxSources)]
+	hasNewBlock := concurrent.Map(sources, parallel, func(s Source) bool {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
-		node, err := t.Adapter.Node(ctx, s.Endpoint)
-		return err == nil && node.Height > c.Height
+		node, err := col.Adapter.Node(ctx, s.Endpoint)
+		return err == nil && node.Height > census.Height
 	})
-	return slices.Contains(ahead, true)
+	return slices.Contains(hasNewBlock, true)
 }
 
-// Recent returns the last n commits up to a height, from the first source that has them all, or
-// as many as any source has.
-func (t *Taker) Recent(ctx context.Context, c *Census, to int64, n int) (most []chain.Commit, err error) {
-	for _, s := range t.Sources(c) {
-		commits, failed := t.last(ctx, s.Endpoint, to, n)
-		if len(commits) > len(most) {
-			most = commits
+// ReadRecentCommits returns the last count commits up to toHeight, from the first source that has them all. If no
+// source has them all, it returns the longest series that it has found.
+func (col *Taker) Recent(ctx context.Context, census *Census, toHeight int64, count int) (longest []chain.Commit, err error) {
+	for _, s := range col.Sources(census) {
+		commits, readErr := col.last(ctx, s.Endpoint, toHeight, count)
+		if len(commits) > len(longest) {
+			longest = commits
 		}
-		err = errors.Join(err, failed)
-		if failed == nil && len(most) == n || ctx.Err() != nil {
+		err = errors.Join(err, readErr)
+		if readErr == nil && len(longest) == count || ctx.Err() != nil {
 			break
 		}
 	}
-	if len(most) > 0 {
-		return most, nil
+	if len(longest) > 0 {
+		return longest, nil
 	}
 	return nil, err
 }
 
-// last returns the last n commits up to a height, or those of them that a node has.
-func (t *Taker) last(ctx context.Context, e chain.Endpoint, to int64, n int) ([]chain.Commit, error) {
-	from := max(1, to-int64(n)+1)
-	if to < from {
+// readLastCommits returns the last count commits up to toHeight. It returns fewer if the node has pruned some of
+// them.
+func (col *Taker) last(ctx context.Context, endpoint chain.Endpoint, toHeight int64, count int) ([]chain.Commit, error) {
+	fromHeight := max(1, toHeight-int64(count)+1)
+	if toHeight < fromHeight {
 		return []chain.Commit{}, nil
 	}
-	commits, err := t.Adapter.Commits(ctx, e, from, to)
+	commits, err := col.Adapter.Commits(ctx, endpoint, fromHeight, toHeight)
 	var pruned chain.Pruned
 	if !errors.As(err, &pruned) {
 		return commits, err
 	}
-	if pruned.Lowest > to {
+	if pruned.Lowest > toHeight {
 		return []chain.Commit{}, nil
 	}
-	return t.Adapter.Commits(ctx, e, max(from, pruned.Lowest), to)
+	return col.Adapter.Commits(ctx, endpoint, max(fromHeight, pruned.Lowest), toHeight)
 }
 
+// indexes returns the valid indexes of the slice: 0, 1, 2 and so on.
 func indexes(sources []Source) []int {
 	all := make([]int, len(sources))
 	for i := range all {

@@ -16,80 +16,82 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// RefuseStaleKey returns a fault.Refused error if the validator's next pod could get an earlier
-// version of its Secret.
+// CheckSecretNotCached returns a fault.Refused error if a validator's next pod could get an earlier version of its
+// key Secret from the kubelet's cache. It is called before a key change. The ordinal is the validator's number in the
+// network.
 //
-// A kubelet stops watching a Secret once it is immutable, and serves its copy until no pod on
-// the Kubernetes node references the name (pkg/kubelet/util/manager/watch_based_manager.go).
-// Deleting and recreating the Secret does not refresh that copy. A recreated Secret may not show
-// that it was immutable, so the other validators' Secrets in the same pod count as evidence.
-func (t *Taker) RefuseStaleKey(ctx context.Context, ordinal int) error {
+// A kubelet stops watching a Secret once the Secret is immutable. It then serves its cached copy until no pod on the
+// Kubernetes node references that name (see pkg/kubelet/util/manager/watch_based_manager.go). Deleting and recreating
+// the Secret does not refresh the copy. A recreated Secret may no longer show that it was immutable, so the other
+// validators' Secrets in the same pod template are checked too.
+func (col *Taker) RefuseStaleKey(ctx context.Context, ordinal int) error {
 	if control.Disabled("stale-key") {
 		return nil
 	}
-	ns, own, setName := t.Clients.Namespace, SecretName(t.Network, ordinal), t.Order.StatefulSet(ordinal)
-	set, err := t.ClientsOf(ordinal).Kube.AppsV1().StatefulSets(ns).Get(ctx, setName, metav1.GetOptions{})
+	namespace, keySecret, setName := col.Clients.Namespace, SecretName(col.Network, ordinal), col.Order.StatefulSet(ordinal)
+	statefulSet, err := col.ClientsOf(ordinal).Kube.AppsV1().StatefulSets(namespace).Get(ctx, setName, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil
 	}
 	if err != nil {
-		return kube.Explain(err, "get", "statefulsets", ns, setName)
+		return kube.Explain(err, "get", "statefulsets", namespace, setName)
 	}
-	mounted := workload.SecretsOf(set.Spec.Template.Spec)
-	shared := workload.Replicas(set) > 1
-	if t.Order.Named() {
-		shared = len(t.Network.Spec.Workload.Names) > 1 && SecretName(t.Network, 0) == SecretName(t.Network, 1)
+	mounted := workload.SecretsOf(statefulSet.Spec.Template.Spec)
+	severalPodsMountSecret := workload.Replicas(statefulSet) > 1
+	if col.Order.Named() {
+		severalPodsMountSecret = len(col.Network.Spec.Workload.Names) > 1 && SecretName(col.Network, 0) == SecretName(col.Network, 1)
 	}
-	if !shared || !slices.Contains(mounted, own) {
+	if !severalPodsMountSecret || !slices.Contains(mounted, keySecret) {
 		return nil
 	}
-	candidates := []string{own}
-	for _, e := range t.Network.Status.Roster {
-		if name := SecretName(t.Network, int(e.Ordinal)); slices.Contains(mounted, name) && !slices.Contains(candidates, name) {
+	candidates := []string{keySecret}
+	for _, entry := range col.Network.Status.Roster {
+		if name := SecretName(col.Network, int(entry.Ordinal)); slices.Contains(mounted, name) && !slices.Contains(candidates, name) {
 			candidates = append(candidates, name)
 		}
 	}
 	for _, name := range candidates {
-		s, err := t.ClientsOf(ordinal).Kube.CoreV1().Secrets(ns).Get(ctx, name, metav1.GetOptions{})
+		secret, err := col.ClientsOf(ordinal).Kube.CoreV1().Secrets(namespace).Get(ctx, name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
 			continue
 		}
 		if err != nil {
-			return kube.Explain(err, "get", "secrets", ns, name)
+			return kube.Explain(err, "get", "secrets", namespace, name)
 		}
-		if wasImmutable(s) {
+		if wasImmutable(secret) {
 			return fault.New(fault.Refused, "the next pod of %s could get its previous key: several pods mount Secret %s, Secret %s is or was immutable, and a kubelet never refreshes its copy of an immutable Secret",
-				t.Order.Title(ordinal), own, name).
+				col.Order.Title(ordinal), keySecret, name).
 				Hint("%s: copy the data of every validator's Secret, with the key that its node runs now, to a mutable Secret with a new name; use the new names in StatefulSet %s and spec.keys.secret; run %s and %s; then change the key and run this command again",
 					remedy.MigrateSecrets.As("migrate first"), setName, remedy.ApplyRBAC(), remedy.Roll())
 		}
 	}
-	return t.refuseUnmounted(ctx, ordinal, own)
+	return col.refuseUnmounted(ctx, ordinal, keySecret)
 }
 
-// refuseUnmounted returns an error if the pod does not mount the Secret, because its revision is older than the
-// Secret's name. A restart would keep that revision.
-func (t *Taker) refuseUnmounted(ctx context.Context, ordinal int, secret string) error {
-	ns, name := t.Clients.Namespace, t.Order.Pod(ordinal)
-	pod, err := t.ClientsOf(ordinal).Kube.CoreV1().Pods(ns).Get(ctx, name, metav1.GetOptions{})
+// checkPodMountsSecret returns an error if the running pod does not mount the key Secret. The pod then has an older
+// revision of the pod template, from before the Secret got its current name, and a restart would keep that revision.
+func (col *Taker) refuseUnmounted(ctx context.Context, ordinal int, secret string) error {
+	namespace, podName := col.Clients.Namespace, col.Order.Pod(ordinal)
+	pod, err := col.ClientsOf(ordinal).Kube.CoreV1().Pods(namespace).Get(ctx, podName, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil
 	}
 	if err != nil {
-		return kube.Explain(err, "get", "pods", ns, name)
+		return kube.Explain(err, "get", "pods", namespace, podName)
 	}
 	// A pod without any Secret gets its key by other means.
 	if mounted := workload.SecretsOf(pod.Spec); len(mounted) == 0 || slices.Contains(mounted, secret) {
 		return nil
 	}
 	return fault.New(fault.Refused, "the next pod of %s could get its previous key: pod %s has an older revision, which does not mount Secret %s",
-		t.Order.Title(ordinal), name, secret).
+		col.Order.Title(ordinal), podName, secret).
 		Hint("with the key that the node runs now in that Secret, run %s; then change the key and run this command again", remedy.Roll())
 }
 
-// wasImmutable reports whether a Secret is immutable, or was recreated from the manifest of an
-// immutable Secret. Only releases that made every Secret immutable set both labels.
-func wasImmutable(s *corev1.Secret) bool {
-	return ptr.Deref(s.Immutable, false) ||
-		s.Labels["app.kubernetes.io/part-of"] == "rollcall" && s.Labels["app.kubernetes.io/component"] == "validator-keys"
+// wasImmutable reports whether a Secret is immutable, or was recreated from the manifest of an immutable Secret. The
+// two labels identify such a manifest, because only the old Rollcall releases that made every Secret immutable set
+// both.
+func wasImmutable(secret *corev1.Secret) bool {
+	return ptr.Deref(secret.Immutable, false) ||
+		secret.Labels["app.kubernetes.io/part-of"] == "rollcall" && secret.Labels["app.kubernetes.io/component"] == "validator-keys"
 }

@@ -18,25 +18,29 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
+// This file collects the data from which a chain halt is diagnosed: the pod, RPC status, app hash and log of each
+// chain node. Nodes are identified by their ordinal, their number in the network. A witness is an independent RPC
+// node, listed in spec.chain.witnesses.
+
 // nodeReport is the data on one node from which a halt is diagnosed.
 type nodeReport struct {
 	ordinal    int
 	name       string
 	power      int64
 	pod        *corev1.Pod
-	unknown    bool        // its cluster cannot be read
+	unknown    bool        // its Kubernetes cluster cannot be read
 	node       *chain.Node // nil if it does not respond
 	inspection chain.Inspection
-	divergence string
-	planned    chain.Upgrade // in the state of a node that has not executed its last block
+	divergence string        // how its app hash differs from the chain's; empty if it does not
+	planned    chain.Upgrade // read only from a node that has not executed its last block
 	starting   bool          // its process runs without RPC, and shows no sign of failing
-	leftover   bool          // its data is from a previous history of the chain
-	keyless    bool          // a key handover has removed its key, and needs blocks to continue
+	leftover   bool          // its data is from before a chain reset
+	keyless    bool          // an unfinished move to another signer has removed its key
 	wrongKey   string        // why its Secret keeps it from signing
 	log        string        // the tail of the log, and the last termination message
 }
 
-// survey is the state of all nodes.
+// survey holds the reports on all chain nodes of a network.
 type survey struct {
 	units    *workload.Units
 	ordinals roster.Ordinals // of the nodes in reports
@@ -46,53 +50,56 @@ type survey struct {
 	leftoversAhead roster.Ordinals
 }
 
-// Diagnose finds the likely cause of a halt. Unlike Take, it needs no synced node and no Secret. It does not check
-// that the chain is halted.
-func (t *Taker) Diagnose(ctx context.Context) (*Diagnosis, error) {
-	s, err := t.survey(ctx)
+// DiagnoseHalt finds the likely cause of a halt. Unlike TakeCensus, it needs no synced node and no Secret. It does
+// not check that the chain is halted.
+func (col *Taker) Diagnose(ctx context.Context) (*Diagnosis, error) {
+	surveyed, err := col.survey(ctx)
 	if err != nil {
 		return nil, err
 	}
-	d := diagnose(s.reports, s.total)
-	t.addFailures(ctx, d, s.reports)
-	for _, r := range s.reports {
-		if r.inspection.Stuck && r.power > 0 && r.pod != nil {
-			d.Stuck = append(d.Stuck, r.pod.UID)
+	diagnosis := diagnose(surveyed.reports, surveyed.total)
+	col.addFailures(ctx, diagnosis, surveyed.reports)
+	for _, report := range surveyed.reports {
+		if report.inspection.Stuck && report.power > 0 && report.pod != nil {
+			diagnosis.Stuck = append(diagnosis.Stuck, report.pod.UID)
 		}
 	}
-	d.adaptRemedy(t.Network, s.units.Order, roster.WithoutFollowers(s.ordinals), s.reports)
-	t.addPeers(ctx, d, s)
-	if len(s.leftoversAhead) > 0 {
-		d.blameLeftovers(s.units, s.leftoversAhead)
+	diagnosis.adaptRemedy(col.Network, surveyed.units.Order, roster.WithoutFollowers(surveyed.ordinals), surveyed.reports)
+	col.addPeers(ctx, diagnosis, surveyed)
+	if len(surveyed.leftoversAhead) > 0 {
+		diagnosis.blameLeftovers(surveyed.units, surveyed.leftoversAhead)
 	}
-	if nodes := s.units.Unknown(); len(nodes) > 0 && !d.Command.Is(remedy.Upgrade()) { // any other command would stop
-		d.Remedy, d.Command = remedy.Text("restore access to cluster "+s.units.Each[nodes[0]].Cluster+", whose validators may still be signing, then run doctor again"), remedy.Command{}
+	if unknownNodes := surveyed.units.Unknown(); len(unknownNodes) > 0 && !diagnosis.Command.Is(remedy.Upgrade()) {
+		// Only an upgrade runs without every cluster.
+		cluster := surveyed.units.Each[unknownNodes[0]].Cluster
+		diagnosis.Remedy = remedy.Text("restore access to cluster " + cluster + ", whose validators may still be signing, then run doctor again")
+		diagnosis.Command = remedy.Command{}
 	}
-	return d, nil
+	return diagnosis, nil
 }
 
-func (t *Taker) survey(ctx context.Context) (*survey, error) {
-	units, err := t.Workload.List(ctx)
+func (col *Taker) survey(ctx context.Context) (*survey, error) {
+	units, err := col.Workload.List(ctx)
 	if err != nil {
 		return nil, err
 	}
 	pods := units.Pods()
-	running := roster.Ordinals(slices.Sorted(maps.Keys(pods))).Without(Elsewhere(t.Network))
-	nodes, _ := t.Nodes(ctx, running)   // a node that does not respond is a finding
-	witnesses, _ := t.AskWitnesses(ctx) // a census reports a witness of another chain
-	current, leftovers, ahead := t.setLeftoversAside(ctx, nodes, len(running))
-	power, total := t.votingPower(ctx, current, witnesses)
-	inspected := t.inspect(ctx, slices.Sorted(maps.Keys(nodes)))
-	diverged := t.divergences(ctx, t.references(current, witnesses), inspected, power)
+	running := roster.Ordinals(slices.Sorted(maps.Keys(pods))).Without(Elsewhere(col.Network))
+	nodes, _ := col.Nodes(ctx, running)   // a missing response is itself evidence
+	witnesses, _ := col.AskWitnesses(ctx) // TakeCensus reports a misconfigured witness
+	currentNodes, leftovers, ahead := col.setLeftoversAside(ctx, nodes, len(running))
+	power, total := col.votingPower(ctx, currentNodes, witnesses)
+	inspected := col.inspect(ctx, slices.Sorted(maps.Keys(nodes)))
+	diverged := col.divergences(ctx, col.references(currentNodes, witnesses), inspected, power)
 	ordinals := running.And(slices.Collect(maps.Keys(power))).And(units.Order.Followers())
 	recorded := map[int]v1alpha1.RosterEntry{}
-	for _, e := range t.Network.Status.Roster {
-		recorded[int(e.Ordinal)] = e
+	for _, entry := range col.Network.Status.Roster {
+		recorded[int(entry.Ordinal)] = entry
 	}
 	reports := concurrent.Map(ordinals, parallel, func(o int) nodeReport {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
-		r := nodeReport{
+		report := nodeReport{
 			ordinal:    o,
 			name:       units.Order.Name(o),
 			power:      power[o],
@@ -101,23 +108,24 @@ func (t *Taker) survey(ctx context.Context) (*survey, error) {
 			inspection: inspected[o],
 			divergence: diverged[o],
 		}
-		r.keyless, r.leftover = recorded[o].Transition.AwaitsRelease(), leftovers.Has(o)
-		if n, responds := nodes[o]; responds {
-			r.node = &n
+		report.keyless, report.leftover = recorded[o].Transition.AwaitsRelease(), leftovers.Has(o)
+		if status, responds := nodes[o]; responds {
+			report.node = &status
 		}
-		if !r.mayRunKey(recorded[o].Address) {
-			r.wrongKey = keyMismatch(recorded[o])
+		if !report.mayRunKey(recorded[o].Address) {
+			report.wrongKey = keyMismatch(recorded[o])
 		}
-		if upgrader, ok := t.Adapter.(chain.Upgrader); ok && r.unexecuted() {
-			r.planned, _ = upgrader.PlannedUpgradeAt(ctx, t.endpoint(o)) // the log may name the upgrade too
+		if upgrader, ok := col.Adapter.(chain.Upgrader); ok && report.unexecuted() {
+			report.planned, _ = upgrader.PlannedUpgradeAt(ctx, col.endpoint(o)) // the log may name the upgrade too
 		}
-		var tail string
-		if r.pod != nil &&
-			(!workload.Ready(r.pod) || r.node == nil || r.unexecuted()) {
-			tail, _ = workload.LogTail(ctx, t.Clients, r.pod) // without the permission the cause is less specific
+		var logTail string
+		if report.pod != nil &&
+			(!workload.Ready(report.pod) || report.node == nil || report.unexecuted()) {
+			// Without permission to read logs, the diagnosis is less specific.
+			logTail, _ = workload.LogTail(ctx, col.Clients, report.pod)
 		}
-		r.readLogs(tail, time.Now())
-		return r
+		report.readLogs(logTail, time.Now())
+		return report
 	})
 	return &survey{units: units, ordinals: ordinals, reports: reports, total: total, leftoversAhead: ahead}, nil
 }
@@ -130,7 +138,8 @@ func (r nodeReport) mayRunKey(address string) bool {
 	return workload.Ready(r.pod)
 }
 
-// startMargin is how much longer than its predecessor a container must run to count as starting.
+// startMargin is how much longer than its previous attempt a container must run to count as starting, and not as
+// crash-looping.
 const startMargin = 30 * time.Second
 
 // readLogs sets log and starting from the pod's status and the end of the node's log.
@@ -139,67 +148,69 @@ func (r *nodeReport) readLogs(tail string, now time.Time) {
 	if r.node != nil {
 		return
 	}
-	// Cosmovisor starts the new binary in the same container, so the log still has the halt.
+	// Cosmovisor starts the new binary in the same container, so the log still has the upgrade halt. Ignore that
+	// part.
 	var migrating bool
 	r.log, migrating = nodelog.SinceMigration(tail)
-	since, runs := runningSince(r.pod)
+	startedAt, isRunning := runningSince(r.pod)
 	exit := workload.LastExit(r.pod)
-	r.starting = runs
+	r.starting = isRunning
 	if exit == nil {
 		return
 	}
 	// A container in a crash loop also runs for a while, but not much longer than in its previous attempt.
-	outlasts := now.Sub(since) > exit.FinishedAt.Sub(exit.StartedAt.Time)+startMargin
-	r.starting = runs &&
-		(outlasts || migrating && missedUpgrade(exit.Message) != "")
+	outlastsLastAttempt := now.Sub(startedAt) > exit.FinishedAt.Sub(exit.StartedAt.Time)+startMargin
+	r.starting = isRunning &&
+		(outlastsLastAttempt || migrating && missedUpgrade(exit.Message) != "")
 	if !r.starting {
 		r.log = exit.Message + "\n" + r.log
 	}
 }
 
 // runningSince returns when a pod's node container started, and whether it is known to run.
-func runningSince(p *corev1.Pod) (time.Time, bool) {
-	if p == nil || p.DeletionTimestamp != nil || workload.NodeLost(p) {
+func runningSince(pod *corev1.Pod) (time.Time, bool) {
+	if pod == nil || pod.DeletionTimestamp != nil || workload.NodeLost(pod) {
 		return time.Time{}, false
 	}
-	for _, c := range p.Status.ContainerStatuses {
-		if c.Name == workload.NodeContainer(p).Name && c.State.Running != nil {
+	for _, c := range pod.Status.ContainerStatuses {
+		if c.Name == workload.NodeContainer(pod).Name && c.State.Running != nil {
 			return c.State.Running.StartedAt.Time, true
 		}
 	}
 	return time.Time{}, false
 }
 
-// unexecuted reports whether the node has a block that its application has not committed.
+// hasUnexecutedBlock reports whether the node has a block that its application has not committed.
 func (r nodeReport) unexecuted() bool {
 	return r.node != nil && r.inspection.Height > 0 && r.inspection.Height < r.node.Height
 }
 
 // votingPower returns the power of this network's validators by ordinal, and the power of the whole set. If no
 // node reports the set, both come from status.roster.
-func (t *Taker) votingPower(ctx context.Context, nodes map[int]chain.Node, witnesses []Witness) (power map[int]int64, total int64) {
+func (col *Taker) votingPower(ctx context.Context, nodes map[int]chain.Node, witnesses []Witness) (power map[int]int64, total int64) {
 	var set chain.Set
 	if len(nodes) > 0 {
 		highest := slices.MaxFunc(slices.Sorted(maps.Keys(nodes)), func(a, b int) int {
 			return cmp.Compare(nodes[a].Height, nodes[b].Height)
 		})
-		set, _ = t.Adapter.Set(ctx, t.endpoint(highest), nodes[highest].Height)
+		set, _ = col.Adapter.Set(ctx, col.endpoint(highest), nodes[highest].Height)
 	}
-	for _, w := range witnesses {
-		if len(set.Members) == 0 && w.Node != nil {
-			set, _ = t.Adapter.Set(ctx, w.Endpoint, w.Node.Height)
+	for _, witness := range witnesses {
+		if len(set.Members) == 0 && witness.Node != nil {
+			set, _ = col.Adapter.Set(ctx, witness.Endpoint, witness.Node.Height)
 		}
 	}
 	power, total = map[int]int64{}, set.Power()
-	order := roster.OrderOf(t.Network)
-	for _, e := range t.Network.Status.Roster {
-		m, _ := set.Find(e.Address)
+	layout := roster.OrderOf(col.Network)
+	for _, entry := range col.Network.Status.Roster {
+		setEntry, _ := set.Find(entry.Address)
 		if len(set.Members) == 0 {
-			m.Power, total = e.Power, total+e.Power
+			setEntry.Power, total = entry.Power, total+entry.Power
 		}
-		if m.Power > 0 && chain.Status(e.State) != chain.Moved {
-			own := order.NodesOf(roster.Ordinals{int(e.Ordinal)}) // the power is with the most advanced node
-			power[slices.MaxFunc(own, func(a, b int) int { return cmp.Compare(nodes[a].Height, nodes[b].Height) })] = m.Power
+		if setEntry.Power > 0 && chain.Status(entry.State) != chain.Moved {
+			// Assign the power to the node with the highest block.
+			validatorNodes := layout.NodesOf(roster.Ordinals{int(entry.Ordinal)})
+			power[slices.MaxFunc(validatorNodes, func(a, b int) int { return cmp.Compare(nodes[a].Height, nodes[b].Height) })] = setEntry.Power
 		}
 	}
 	return power, total

@@ -8,31 +8,35 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// This file collects the signatures for a trial: the period in which a restarted or new validator must show that
-// it signs. It also determines how many late votes to tolerate. The validator's votes during the trial never
-// affect that tolerance, because a node could otherwise raise it by missing blocks.
+// This file collects the signatures for a trial: the period in which a restarted or new validator must show that it
+// signs. The commits come from a Census, the observed state of the pods and the chain at one moment.
+//
+// On a fast chain, even a healthy validator's votes are sometimes too late for the commit, so the file also
+// determines how many missed commits to tolerate. The validator's votes during the trial never affect that tolerance.
+// A faulty node could otherwise raise its own tolerance by missing blocks.
 
-// Trial tracks the signatures of a validator that has just been restarted, staked or unjailed. Taker.ObserveTrials
-// updates it.
+// Trial tracks the signatures of a validator that has just been restarted, staked or unjailed.
+// Collector.ObserveTrials updates it.
 type Trial struct {
 	Address string
-	// Above is the height above which commits count. With 0, all commits of the first observation count.
+	// CountAboveHeight is the height above which commits count. It rises as commits are counted. With 0, all commits
+	// of the first census count.
 	Above int64
-	// Previous is the validator's pod before the restart; the zero value for a new validator.
+	// PreviousPod is the validator's pod before the restart; the zero value for a new validator.
 	Previous Predecessor
-	// NewTemplate is true if the trial decides whether other nodes get the same pod template.
+	// TestsNewTemplate is true if the trial decides whether other nodes get the same pod template.
 	NewTemplate bool
 
 	signatures []signature
 	gap        int // commits since the last signature
 
-	earlier     []chain.Commit // up to Previous.Height
+	earlier     []chain.Commit // the commits before the restart, up to PreviousPod.Height
 	earlierRead bool
-	othersMiss  float64 // the other members' share of late votes, in the last census that had a history
+	othersMiss  float64 // the other validators' share of late votes, when it was last measured
 	usual       tolerance
 }
 
-// Predecessor is the pod that a restart has replaced.
+// PreviousPod is the pod that a restart has replaced.
 type Predecessor struct {
 	Address string
 	// Created is the pod's creation time. Earlier votes are ignored; with the zero value, all votes count.
@@ -41,119 +45,120 @@ type Predecessor struct {
 	Height int64
 }
 
-// signature is a commit with the member's vote.
+// signature is a commit with the validator's vote.
 type signature struct {
 	time time.Time
-	gap  int // the commits that it missed since its previous signature
+	gap  int // the commits that the validator missed before this signature
 }
 
-// tolerance describes the late votes that are expected of a member. The zero value is that of a punctual one.
+// tolerance describes the late votes that are expected of a validator. The zero value tolerates no late votes.
 type tolerance struct {
-	misses  float64 // the share of commits
-	silence int     // the length of a gap that late votes do not explain
+	misses  float64 // the expected share of missed commits
+	silence int     // the number of missed commits in a row that means a real stop
 }
 
 // ObserveTrials adds the new commits of a census to the trials. It also sets each validator's tolerance for late
-// votes in the census, from its votes before the trial and from the other members' votes. A failed query is
+// votes in the census, from its votes before the trial and from the other validators' votes. A failed query is
 // repeated in the next call.
-func (t *Taker) ObserveTrials(ctx context.Context, c *Census, trials []*Trial) {
-	if len(trials) == 0 || len(c.Commits) == 0 {
+func (col *Taker) ObserveTrials(ctx context.Context, census *Census, trials []*Trial) {
+	if len(trials) == 0 || len(census.Commits) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout) // a slow witness must not delay a rollback
 	defer cancel()
-	commits := t.commitsFor(ctx, c, trials)
-	if c.silences == nil {
-		c.silences = map[string]int{}
+	commits := col.commitsFor(ctx, census, trials)
+	if census.silences == nil {
+		census.silences = map[string]int{}
 	}
 	for _, trial := range trials {
 		trial.add(commits)
-		t.readEarlier(ctx, c, trial)
-		trial.setTolerance(c, c.referenceMembers(trial, trials))
-		delete(c.silences, trial.Address)
-		// Without a tolerance, the jail deadline applies at the member's next missed block.
+		col.readEarlier(ctx, census, trial)
+		trial.setTolerance(census, census.referenceMembers(trial, trials))
+		delete(census.silences, trial.Address)
+		// Withhold the tolerance from a validator that is failing its trial. Its next missed block then counts as an
+		// outage, so that a rollback can start before the chain jails it.
 		if trial.usual.silence > 0 && !trial.evaluate().likelyToFail() {
-			c.silences[trial.Address] = trial.usual.silence
+			census.silences[trial.Address] = trial.usual.silence
 		}
 	}
 }
 
 // commitsFor returns the commits of a census, preceded by any that a fast chain has produced since the trials were
 // last updated.
-func (t *Taker) commitsFor(ctx context.Context, c *Census, trials []*Trial) []chain.Commit {
-	commits := c.recent()
-	last := commits[0].Height - 1
+func (col *Taker) commitsFor(ctx context.Context, census *Census, trials []*Trial) []chain.Commit {
+	commits := census.recent()
+	lastSkippedHeight := commits[0].Height - 1
 	var skipped int64
 	for _, trial := range trials {
 		if trial.Above > 0 {
-			skipped = max(skipped, last-trial.Above)
+			skipped = max(skipped, lastSkippedHeight-trial.Above)
 		}
 	}
-	older, err := t.last(ctx, c.source, last, int(min(skipped, HistoryWindow)))
+	older, err := col.last(ctx, census.source, lastSkippedHeight, int(min(skipped, HistoryWindow)))
 	if err != nil {
 		return nil
 	}
 	return slices.Concat(older, commits)
 }
 
-// add counts the commits from the member's first signature on.
+// addCommits counts the commits from the validator's first signature on.
 func (t *Trial) add(commits []chain.Commit) {
-	for _, k := range commits {
-		if k.Height <= t.Above {
+	for _, commit := range commits {
+		if commit.Height <= t.Above {
 			continue
 		}
-		t.Above = k.Height
-		_, member := k.Votes[t.Address]
+		t.Above = commit.Height
+		_, inSet := commit.Votes[t.Address]
 		switch {
-		case k.Signed(t.Address):
-			t.signatures = append(t.signatures, signature{k.Time, t.gap})
+		case commit.Signed(t.Address):
+			t.signatures = append(t.signatures, signature{commit.Time, t.gap})
 			t.gap = 0
-		case member && len(t.signatures) > 0:
+		case inSet && len(t.signatures) > 0:
 			t.gap++
 		}
 	}
 }
 
-// readEarlier reads the commits from before a restart, once the new pod has missed a block. They are on the chain,
-// so a resumed operation gets the same result.
-func (t *Taker) readEarlier(ctx context.Context, c *Census, trial *Trial) {
+// readEarlierCommits reads the commits from before the restart, once the new pod has missed a block. It reads them
+// from the chain and not from memory, so that an interrupted and resumed operation gets the same result.
+func (col *Taker) readEarlier(ctx context.Context, census *Census, trial *Trial) {
 	hasMissed := trial.gap > 0 || slices.ContainsFunc(trial.signatures, func(s signature) bool { return s.gap > 0 })
 	if trial.earlierRead || !hasMissed {
 		return
 	}
-	to := min(trial.Previous.Height, c.Commits[len(c.Commits)-1].Height)
-	earlier, err := t.last(ctx, c.source, to, HistoryWindow)
+	toHeight := min(trial.Previous.Height, census.Commits[len(census.Commits)-1].Height)
+	earlier, err := col.last(ctx, census.source, toHeight, HistoryWindow)
 	if err == nil {
 		trial.earlier, trial.earlierRead = earlier, true
 	}
 }
 
-// referenceMembers returns the members whose late votes are the baseline for a trial. Other members on trial are
-// included only if the rest has no quorum, as after an upgrade.
-func (c *Census) referenceMembers(trial *Trial, all []*Trial) []chain.Member {
-	settled := chain.Set{Members: slices.DeleteFunc(slices.Clone(c.Set.Members), func(m chain.Member) bool {
-		return slices.ContainsFunc(all, func(other *Trial) bool { return other.Address == m.Address })
+// referenceValidators returns the validators with whose late votes a trial is compared. Validators that are on trial
+// themselves are included only if the remaining validators have no quorum, as after an upgrade.
+func (c *Census) referenceMembers(trial *Trial, allTrials []*Trial) []chain.Member {
+	notOnTrial := chain.Set{Members: slices.DeleteFunc(slices.Clone(c.Set.Members), func(setEntry chain.Member) bool {
+		return slices.ContainsFunc(allTrials, func(other *Trial) bool { return other.Address == setEntry.Address })
 	})}
-	if 3*settled.Power() > 2*c.Set.Power() {
-		return settled.Members
+	if 3*notOnTrial.Power() > 2*c.Set.Power() {
+		return notOnTrial.Members
 	}
-	return slices.DeleteFunc(slices.Clone(c.Set.Members), func(m chain.Member) bool { return m.Address == trial.Address })
+	return slices.DeleteFunc(slices.Clone(c.Set.Members), func(setEntry chain.Member) bool { return setEntry.Address == trial.Address })
 }
 
-// setTolerance uses the most lenient of three baselines: the previous pod's votes, and the other members' votes
+// setTolerance uses the most lenient of three baselines: the previous pod's votes, and the other validators' votes
 // before and during the trial.
-func (t *Trial) setTolerance(c *Census, peers []chain.Member) {
-	if len(c.history) > 0 {
-		t.othersMiss = lateVotesOf(c.history, peers).missedShare()
+func (t *Trial) setTolerance(census *Census, referenceValidators []chain.Member) {
+	if len(census.history) > 0 {
+		t.othersMiss = lateVotesOf(census.history, referenceValidators).missedShare()
 	}
 	t.usual = tolerance{}
-	if misses := max(t.othersMiss, lateVotesOf(t.earlier, peers).missedShare()); misses >= lateChain {
-		t.usual = tolerance{misses, unexplainedGap(misses)}
+	if missShare := max(t.othersMiss, lateVotesOf(t.earlier, referenceValidators).missedShare()); missShare >= lateChain {
+		t.usual = tolerance{missShare, unexplainedGap(missShare)}
 	}
 	// Ignore commits from before the previous pod. They may reflect a pod template that was rolled back.
-	own := notBefore(t.earlier, t.Previous.Created)
-	if a := attendanceOf(own, t.Previous.Address); a.oftenLate() {
-		t.usual.misses = max(t.usual.misses, a.withoutLongestGap().missedShare())
-		t.usual.silence = max(t.usual.silence, a.silence())
+	previousPodCommits := notBefore(t.earlier, t.Previous.Created)
+	if stats := attendanceOf(previousPodCommits, t.Previous.Address); stats.oftenLate() {
+		t.usual.misses = max(t.usual.misses, stats.withoutLongestGap().missedShare())
+		t.usual.silence = max(t.usual.silence, stats.silence())
 	}
 }

@@ -19,6 +19,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
+// This file queries the witnesses, and cross-checks their blocks with those of the network's own nodes. A witness is
+// an RPC node outside the validators that shows whether the chain continues. The results are part of a Census, the
+// observed state of the pods and the chain at one moment.
+
 const (
 	// witnessTimeout bounds the query of one witness, including its retries.
 	witnessTimeout = 4 * time.Second
@@ -36,10 +40,10 @@ type Witness struct {
 	Node     *chain.Node
 	Err      error // why it cannot be used
 
-	follower bool // it is also an entry of spec.workload.followers
+	follower bool // it is also a non-validator node that the network manages (spec.workload.followers)
 }
 
-// Title names the witness in a sentence, without its credentials.
+// DisplayName names the witness in a sentence, without its credentials.
 func (w Witness) Title() string {
 	if w.Endpoint == "" {
 		return fmt.Sprintf("witness %d", w.Number)
@@ -49,19 +53,19 @@ func (w Witness) Title() string {
 
 func (w *Witness) reject(err error) { w.Node, w.Err = nil, err }
 
-// WitnessesOf returns a network's witnesses, and the endpoints of those with a usable address. A missing
-// credential makes only that witness unavailable. The endpoints omit followers (spec.workload.followers), which an
-// adapter must treat as the network's own nodes.
-func WitnessesOf(n *v1alpha1.ValidatorNetwork) (all []Witness, usable []chain.Endpoint) {
-	for i, address := range n.Spec.Chain.Witnesses {
-		filled, err := chain.FillCredentials(address)
+// WitnessesOf returns a network's witnesses, and the endpoints of those with a valid address. A missing credential
+// makes only that witness unavailable. The endpoints omit witnesses that are also in spec.workload.followers, because
+// the chain adapter must treat those as the network's own nodes.
+func WitnessesOf(vnet *v1alpha1.ValidatorNetwork) (all []Witness, usable []chain.Endpoint) {
+	for i, address := range vnet.Spec.Chain.Witnesses {
+		withCredentials, err := chain.FillCredentials(address)
 		if err == nil {
-			_, err = comet.URL(chain.Endpoint(filled))
+			_, err = comet.URL(chain.Endpoint(withCredentials))
 		}
 		w := Witness{Number: i + 1, Err: err}
-		w.follower = slices.Contains(FollowerEndpoints(n), chain.Endpoint(filled))
+		w.follower = slices.Contains(FollowerEndpoints(vnet), chain.Endpoint(withCredentials))
 		if err == nil {
-			w.Endpoint = chain.Endpoint(filled)
+			w.Endpoint = chain.Endpoint(withCredentials)
 		}
 		if err == nil && !w.follower {
 			usable = append(usable, w.Endpoint)
@@ -71,10 +75,10 @@ func WitnessesOf(n *v1alpha1.ValidatorNetwork) (all []Witness, usable []chain.En
 	return all, usable
 }
 
-// AskWitnesses queries every witness for its latest block. A witness of another chain is an error, unless it is a follower;
-// any other failure is recorded in that witness.
-func (t *Taker) AskWitnesses(ctx context.Context) ([]Witness, error) {
-	if len(t.Witnesses) == 0 {
+// QueryWitnesses queries every witness for its latest block. It returns an error for a witness that serves another
+// chain, unless the network manages that witness. Any other failure is recorded in the witness's Err field.
+func (col *Taker) AskWitnesses(ctx context.Context) ([]Witness, error) {
+	if len(col.Witnesses) == 0 {
 		return nil, nil
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -82,40 +86,40 @@ func (t *Taker) AskWitnesses(ctx context.Context) ([]Witness, error) {
 	deadline := time.AfterFunc(witnessTimeout, func() { cancel(errSlowWitness) })
 	defer deadline.Stop()
 	shortenDeadline := sync.OnceFunc(func() { deadline.Reset(witnessGrace) })
-	all := slices.Clone(t.Witnesses)
-	foreign := make([]error, len(all))
+	witnesses := slices.Clone(col.Witnesses)
+	wrongChainErrs := make([]error, len(witnesses))
 	var wg sync.WaitGroup
-	for i := range all {
-		w := &all[i]
+	for i := range witnesses {
+		w := &witnesses[i]
 		if w.Err != nil {
 			continue
 		}
 		wg.Go(func() {
-			switch n, err := t.Adapter.Node(ctx, w.Endpoint); {
+			switch status, err := col.Adapter.Node(ctx, w.Endpoint); {
 			case fault.Is(err, fault.Config) && !w.follower:
-				foreign[i] = misconfigured(*w, err)
+				wrongChainErrs[i] = misconfigured(*w, err)
 			case err != nil:
 				w.Err = err
-			case n.CatchingUp || n.Height == 0:
+			case status.CatchingUp || status.Height == 0:
 				w.Err = fault.New(fault.Transient, "it is catching up")
 			default:
-				w.Node = &n
-				if time.Since(n.BlockTime) < halt.Confirmed.Floor(true) {
+				w.Node = &status
+				if time.Since(status.BlockTime) < halt.Confirmed.Floor(true) {
 					shortenDeadline()
 				}
 			}
 		})
 	}
 	wg.Wait()
-	return all, errors.Join(foreign...)
+	return witnesses, errors.Join(wrongChainErrs...)
 }
 
-func misconfigured(w Witness, cause error) error {
-	return fault.New(fault.Config, "witness %d of spec.chain.witnesses is unusable", w.Number).Wrap(cause)
+func misconfigured(witness Witness, cause error) error {
+	return fault.New(fault.Config, "witness %d of spec.chain.witnesses is unusable", witness.Number).Wrap(cause)
 }
 
-// rejectOwnWitnesses discards witnesses that are validators of this network, such as a Service in
-// front of them. They stop together with the validator that they are to observe.
+// rejectOwnWitnesses discards each witness that turns out to be a validator of this network, for example through a
+// Service in front of the validators. Such a witness would stop together with the validator that it should observe.
 func (c *Census) rejectOwnWitnesses() {
 	for i := range c.Witnesses {
 		for _, v := range c.Nodes() {
@@ -128,124 +132,126 @@ func (c *Census) rejectOwnWitnesses() {
 	}
 }
 
-// Follows reports whether a witness has responded, is near the chain's head, and keeps enough
+// IsWitnessUsable reports whether a witness has responded, is near the chain's head, and keeps enough
 // blocks for a census.
-func (c *Census) Follows(w Witness) bool { return c.WitnessProblem(w) == "" }
+func (c *Census) Follows(witness Witness) bool { return c.WitnessProblem(witness) == "" }
 
-// WitnessProblem is why a witness does not follow the chain; empty if it does.
-func (c *Census) WitnessProblem(w Witness) string {
-	switch n := w.Node; {
-	case n == nil:
-		return w.Err.Error()
-	case c.Height-n.Height > Window && c.BlockTime.Sub(n.BlockTime) > nodeTimeout+witnessTimeout: // the census itself may take that long
-		return fmt.Sprintf("it is %d blocks behind", c.Height-n.Height)
-	case n.Earliest > 1 && n.Height-n.Earliest < Window:
+// WitnessProblem returns why a witness is not usable; empty if it is usable.
+func (c *Census) WitnessProblem(witness Witness) string {
+	switch status := witness.Node; {
+	case status == nil:
+		return witness.Err.Error()
+	case c.Height-status.Height > Window && c.BlockTime.Sub(status.BlockTime) > nodeTimeout+witnessTimeout:
+		// The census itself may take that long.
+		return fmt.Sprintf("it is %d blocks behind", c.Height-status.Height)
+	case status.Earliest > 1 && status.Height-status.Earliest < Window:
 		return fmt.Sprintf("it has fewer than %d blocks", Window)
 	}
 	return ""
 }
 
-// WitnessProblems describes the witnesses that do not follow the chain.
+// WitnessProblems describes the witnesses that are not usable.
 func (c *Census) WitnessProblems() (all []string) {
-	for _, w := range c.Witnesses {
-		if problem := c.WitnessProblem(w); problem != "" {
-			all = append(all, w.Title()+": "+problem)
+	for _, witness := range c.Witnesses {
+		if problem := c.WitnessProblem(witness); problem != "" {
+			all = append(all, witness.Title()+": "+problem)
 		}
 	}
 	return all
 }
 
-// Witnessed reports whether a witness follows the chain.
+// HasUsableWitness reports whether at least one witness is usable.
 func (c *Census) Witnessed() bool { return slices.ContainsFunc(c.Witnesses, c.Follows) }
 
-// RefuseUnobserved returns an error if stopping a validator's node would leave no node to report what its key
-// signs. proof is the end of the message "no other node can verify that ...".
-func (c *Census) RefuseUnobserved(ordinal int, proof string) error {
+// RequireOtherObserver returns an error if stopping a validator's node would leave no node that can report what the
+// validator's key signs. factToVerify completes the message "no other node can verify that ...".
+func (c *Census) RefuseUnobserved(ordinal int, factToVerify string) error {
 	switch {
 	case len(c.Observers(ordinal)) > 0 || c.Witnessed() || control.Disabled("unobserved-key"):
 		return nil
 	case len(c.Witnesses) > 0:
-		return fault.New(fault.Refused, "no witness and no other synced node of this network can verify that %s", proof).
+		return fault.New(fault.Refused, "no witness and no other synced node of this network can verify that %s", factToVerify).
 			Because("%s", fault.Several(c.WitnessProblems())).
 			Hint("fix or replace the entries of spec.chain.witnesses, and %s", remedy.Again)
 	}
-	return fault.New(fault.Refused, "no other synced node of this network can verify that %s", proof).
+	return fault.New(fault.Refused, "no other synced node of this network can verify that %s", factToVerify).
 		Hint("%s, and %s", remedy.Field("list sentries or other RPC nodes of the chain in", "spec.chain.witnesses"), remedy.Again)
 }
 
-// crossCheck compares the reference with every other witness, at the newest canonical commit that
-// both have. If the reference is a witness, it is also compared with the network's best node.
-func (t *Taker) crossCheck(ctx context.Context, c *Census, reference Source) error {
+// crossCheck compares the node from which the census was read with every other witness, at the newest canonical
+// commit that both have. If that node is itself a witness, it is also compared with the network's most advanced node.
+func (col *Taker) crossCheck(ctx context.Context, census *Census, primary Source) error {
 	var others []Source
-	for _, w := range c.Witnesses {
-		if w.Node != nil && w.Endpoint != reference.Endpoint {
-			others = append(others, w.source())
+	for _, witness := range census.Witnesses {
+		if witness.Node != nil && witness.Endpoint != primary.Endpoint {
+			others = append(others, witness.source())
 		}
 	}
-	if v := c.mostAdvanced(); v != nil && reference.Witness > 0 {
-		others = append(others, t.source(c, v))
+	if v := census.mostAdvanced(); v != nil && primary.Witness > 0 {
+		others = append(others, col.source(census, v))
 	}
 	if len(others) == 0 || control.Disabled("witness-agreement") {
 		return nil
 	}
-	limited, cancel := context.WithTimeoutCause(ctx, witnessTimeout, errSlowWitness)
+	compareCtx, cancel := context.WithTimeoutCause(ctx, witnessTimeout, errSlowWitness)
 	defer cancel()
 	errs := concurrent.Map(indexes(others), parallel, func(i int) error {
-		return t.compare(limited, others[i], slices.Concat([]Source{reference}, others[:i], others[i+1:]))
+		return col.compare(compareCtx, others[i], slices.Concat([]Source{primary}, others[:i], others[i+1:]))
 	})
 	for i, err := range errs {
 		if err == nil {
 			continue
 		}
-		switch number := others[i].Witness; {
+		switch witnessNumber := others[i].Witness; {
 		case fault.Is(err, fault.Refused):
 			return err
-		case number == 0 || errors.Is(err, chain.ErrPruned):
+		case witnessNumber == 0 || errors.Is(err, chain.ErrPruned):
+			// The node cannot be compared, which is no fault of a witness.
 		case fault.Is(err, fault.Config):
-			return misconfigured(c.Witnesses[number-1], err)
+			return misconfigured(census.Witnesses[witnessNumber-1], err)
 		default:
-			c.Witnesses[number-1].reject(err)
+			census.Witnesses[witnessNumber-1].reject(err)
 		}
 	}
 	return context.Cause(ctx)
 }
 
-// compare returns a fault.Refused if a node's block differs from that of the first reference that has
-// it. Any other error means that the node is unconfirmed.
-func (t *Taker) compare(ctx context.Context, node Source, references []Source) error {
-	h := min(references[0].Height, node.Height) - 1
-	if h < 1 {
+// compareBlock compares one block of a node with the same block of the first reference that has it. It returns a
+// fault.Refused error if the blocks differ. Any other error means that the comparison was not possible.
+func (col *Taker) compare(ctx context.Context, node Source, references []Source) error {
+	height := min(references[0].Height, node.Height) - 1
+	if height < 1 {
 		return nil
 	}
-	got, err := t.Adapter.Commits(ctx, node.Endpoint, h, h)
+	nodeCommits, err := col.Adapter.Commits(ctx, node.Endpoint, height, height)
 	if err != nil {
 		return err
 	}
-	var unanswered error
-	for _, reference := range references {
-		if reference.Height <= h {
+	var queryErr error
+	for _, other := range references {
+		if other.Height <= height {
 			continue
 		}
-		want, err := t.Adapter.Commits(ctx, reference.Endpoint, h, h)
+		referenceCommits, err := col.Adapter.Commits(ctx, other.Endpoint, height, height)
 		if err != nil {
-			if !errors.Is(err, chain.ErrPruned) { // it may have pruned a block that is far below its head
-				unanswered = fault.New(fault.Transient, "its block %d cannot be compared with %s: %s", h, reference.Title, err.Error())
+			if !errors.Is(err, chain.ErrPruned) { // a pruned block is normal if the reference is far ahead
+				queryErr = fault.New(fault.Transient, "its block %d cannot be compared with %s: %s", height, other.Title, err.Error())
 			}
 			continue
 		}
 		// Two chains with the same validators have the same signers, but not the same block times.
-		if len(got) == 1 && len(want) == 1 && got[0].Time.Equal(want[0].Time) &&
-			maps.Equal(got[0].Votes, want[0].Votes) {
+		if len(nodeCommits) == 1 && len(referenceCommits) == 1 && nodeCommits[0].Time.Equal(referenceCommits[0].Time) &&
+			maps.Equal(nodeCommits[0].Votes, referenceCommits[0].Votes) {
 			return nil
 		}
-		return fault.New(fault.Refused, "chain nodes disagree about block %d: %s differs from %s", h, node.Title, reference.Title).
+		return fault.New(fault.Refused, "chain nodes disagree about block %d: %s differs from %s", height, node.Title, other.Title).
 			Hint("compare that block's hash with a source that you trust, %s, and %s",
 				remedy.Field("remove a wrong witness from", "spec.chain.witnesses"), remedy.Again)
 	}
-	return unanswered
+	return queryErr
 }
 
-// mostAdvanced returns the validator whose node has the highest block; nil if none has responded.
+// mostAdvancedNode returns the validator whose node has the highest block; nil if none has responded.
 func (c *Census) mostAdvanced() (best *Validator) {
 	nodes := c.Nodes()
 	for i := range nodes {
@@ -256,26 +262,27 @@ func (c *Census) mostAdvanced() (best *Validator) {
 	return best
 }
 
-// steer directs the adapter's queries, such as those for staking records, away from nodes that are behind.
-func (t *Taker) steer(c *Census) {
-	a, ok := t.Adapter.(chain.Steerable)
+// steerAdapterToSyncedNodes directs the adapter's queries, such as those for staking records, away from nodes that
+// are behind.
+func (col *Taker) steer(census *Census) {
+	steerable, ok := col.Adapter.(chain.Steerable)
 	if !ok {
 		return
 	}
-	sources := t.Sources(c)
+	sources := col.Sources(census)
 	if len(sources) == 0 {
 		return
 	}
 	var outdated []chain.Endpoint
-	for _, v := range c.Nodes() {
-		if v.Node != nil && c.Height-v.Node.Height > maxLag {
-			outdated = append(outdated, t.endpoint(v.Ordinal))
+	for _, v := range census.Nodes() {
+		if v.Node != nil && census.Height-v.Node.Height > maxLag {
+			outdated = append(outdated, col.endpoint(v.Ordinal))
 		}
 	}
-	for _, w := range c.Witnesses {
-		if w.Node != nil && c.Height-w.Node.Height > maxLag && !c.Follows(w) {
-			outdated = append(outdated, w.Endpoint)
+	for _, witness := range census.Witnesses {
+		if witness.Node != nil && census.Height-witness.Node.Height > maxLag && !census.Follows(witness) {
+			outdated = append(outdated, witness.Endpoint)
 		}
 	}
-	a.Steer(sources[0].Endpoint, outdated)
+	steerable.Steer(sources[0].Endpoint, outdated)
 }

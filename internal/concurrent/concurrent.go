@@ -8,21 +8,21 @@ import (
 )
 
 // Map calls do for each item, at most limit at a time, and returns the results in the items' order.
-func Map[T, R any](items []T, limit int, do func(T) R) []R {
+func Map[T, R any](items []T, limit int, process func(T) R) []R {
 	var calls errgroup.Group
 	calls.SetLimit(limit)
 	results := make([]R, len(items))
 	for i, item := range items {
 		calls.Go(func() error {
-			results[i] = do(item)
+			results[i] = process(item)
 			return nil
 		})
 	}
-	_ = calls.Wait() // the results have the errors
+	_ = calls.Wait() // the calls above always return nil; a caller that needs errors puts them in R
 	return results
 }
 
-// All calls the functions concurrently, and waits for all of them. It returns the first error in the
+// RunAll calls the functions concurrently, and waits for all of them. It returns the first error in the
 // order of the arguments, so the result does not depend on timing.
 func All(calls ...func() error) error {
 	return cmp.Or(Map(calls, len(calls), func(call func() error) error { return call() })...)

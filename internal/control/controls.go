@@ -4,10 +4,11 @@ package control
 
 import "os"
 
-// Variable names the guard that is disabled in this process.
+// Variable is the environment variable that names the one safety check (guard) to disable in this process. This file
+// is compiled only with the build tag "controls", for tests which verify that a missing check is detected.
 const Variable = "ROLLCALL_DISABLED_GUARD"
 
 var disabled = os.Getenv(Variable)
 
-// Disabled reports whether the named guard is disabled.
+// Disabled reports whether a test has disabled the named safety check.
 func Disabled(guard string) bool { return guard == disabled }

@@ -1,7 +1,7 @@
-// Package control disables one safety guard at a time, so that a test can show that the simulator
-// detects the guard's absence.
+// Package control disables one guard (a safety check, such as the quorum check before a restart) at a time. A test
+// can then show that the simulator detects the failure that the guard normally prevents.
 //
-// A guard is disabled only in binaries built with the tag "controls". In every other build Disabled
-// is the constant false, and the compiler removes the check. Pass a string literal: the controls
-// suite finds the guards by scanning the source for calls.
+// A guard can be disabled only in binaries built with the tag "controls". In every other build, Disabled always
+// returns false, and the compiler removes the call. Pass the guard's name as a string literal, because the tests find
+// the guards by scanning the source for calls.
 package control

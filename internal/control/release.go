@@ -2,5 +2,6 @@
 
 package control
 
-// Disabled reports whether the named guard is disabled, which it never is in this build.
+// Disabled reports whether a test has disabled the named safety check. It is always false in this file, which is
+// compiled into every build without the tag "controls".
 func Disabled(string) bool { return false }

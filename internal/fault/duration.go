@@ -5,18 +5,18 @@ import (
 	"time"
 )
 
-// roundDurations rounds the measured durations among the arguments of a format. A duration of whole
-// milliseconds may be a user's setting, and stays as it is.
+// roundDurations returns a copy of printf arguments in which measured durations are rounded for display: 1.234567s
+// becomes 1.2s. A duration of whole milliseconds may be a user's setting, and is not rounded.
 func roundDurations(args []any) []any {
 	args = slices.Clone(args)
 	for i, arg := range args {
-		d, isDuration := arg.(time.Duration)
+		duration, isDuration := arg.(time.Duration)
 		switch {
-		case !isDuration || d%time.Millisecond == 0:
-		case d >= time.Second:
-			args[i] = d.Round(100 * time.Millisecond)
-		case d >= time.Millisecond:
-			args[i] = d.Round(time.Millisecond)
+		case !isDuration || duration%time.Millisecond == 0:
+		case duration >= time.Second:
+			args[i] = duration.Round(100 * time.Millisecond)
+		case duration >= time.Millisecond:
+			args[i] = duration.Round(time.Millisecond)
 		}
 	}
 	return args

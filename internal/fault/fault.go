@@ -1,7 +1,7 @@
-// Package fault gives an error its exit code, its cause and the user's next step, and formats
-// these for a terminal.
+// Package fault defines errors that carry a process exit code, a cause, and advice on what the user should do next.
+// It also formats such errors for a terminal.
 //
-// Wrapping with %w keeps all three. An error without a code counts as Unexpected.
+// Wrapping an error with %w keeps its code, cause and advice. An error without a code counts as Unexpected.
 package fault
 
 import (
@@ -15,9 +15,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Code is a process exit code. The values are part of Rollcall's interface:
-// workflows and podFailurePolicy rules are written against them. 64 belongs to
-// Argo's executor, and everything from 128 up to signals.
+// Code is a process exit code. The values must not change, because Argo workflows and the podFailurePolicy rules of
+// Jobs depend on them. Two ranges are reserved: Argo's executor uses 64, and signals use 128 and above.
 type Code int
 
 // The exit codes of every Rollcall binary.
@@ -25,11 +24,11 @@ const (
 	OK                Code = 0  // done, or nothing to do
 	Unexpected        Code = 1  // a bug or an unclassified error
 	Config            Code = 2  // bad configuration or parameter; a retry can't help
-	LockBusy          Code = 3  // another run holds the lock
+	LockBusy          Code = 3  // another run (a Job or Workflow) holds the network's lock
 	LockLost          Code = 4  // the lock was lost or taken over while working
 	Refused           Code = 5  // refused for the safety of the network
-	TimedOut          Code = 6  // a bounded wait ended
-	Chain             Code = 7  // the chain refused
+	TimedOut          Code = 6  // a wait reached its timeout
+	Chain             Code = 7  // the chain rejected a transaction or a query
 	SignatureRequired Code = 8  // a transaction waits for an offline signature
 	Transient         Code = 75 // an external service failed temporarily
 )
@@ -54,9 +53,9 @@ var Codes = []struct {
 
 // String returns the code's name, as used in event and condition reasons.
 func (c Code) String() string {
-	for _, e := range Codes {
-		if e.Code == c {
-			return e.Name
+	for _, entry := range Codes {
+		if entry.Code == c {
+			return entry.Name
 		}
 	}
 	return fmt.Sprintf("Code%d", int(c))
@@ -80,11 +79,12 @@ func (e *Error) Error() string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// New makes an Error; format may use %w.
-func New(c Code, format string, args ...any) *Error {
-	return &Error{Code: c, Err: errorf(format, args...)}
+// New returns an Error with the given exit code and message. The format may use %w.
+func New(code Code, format string, args ...any) *Error {
+	return &Error{Code: code, Err: errorf(format, args...)}
 }
 
+// errorf is like fmt.Errorf, but rounds durations, and keeps the suggested commands among the arguments as data.
 func errorf(format string, args ...any) error {
 	err := fmt.Errorf(format, roundDurations(args)...)
 	if commands := remedy.Among(args); commands != nil {
@@ -93,7 +93,8 @@ func errorf(format string, args ...any) error {
 	return err
 }
 
-// formattedError keeps the commands that its text contains.
+// formattedError is an error whose message quotes suggested commands. It also stores those commands as data, so that
+// the user's kubectl flags can be added when the message is printed.
 type formattedError struct {
 	error
 	commands []remedy.Command
@@ -107,13 +108,15 @@ func (e *Error) Because(format string, args ...any) *Error {
 	return e
 }
 
-// Wrap adds an error as the cause. If that error has a cause from Because, a report shows that cause instead.
+// Wrap adds err as the cause of the failure. If err has its own cause, which was added with Because, a Report shows
+// only that inner cause in its Cause field.
 func (e *Error) Wrap(err error) *Error {
 	e.Err = Wrap(err, "%w", e.Err)
 	return e
 }
 
-// Wrap is Error.Wrap for a failure that keeps the code of its cause.
+// Wrap returns an error with the formatted message and err as its cause. Unlike Error.Wrap, it sets no exit code, so
+// the result keeps the exit code of err.
 func Wrap(err error, format string, args ...any) error {
 	if err == nil {
 		return errorf(format, args...)
@@ -136,8 +139,8 @@ func (c *causedError) Error() string {
 
 func (c *causedError) Unwrap() []error { return []error{c.what, c.cause} }
 
-// Hint adds the user's next step: an instruction, with each command as an argument of type
-// remedy.Command or remedy.Advice.
+// WithAdvice adds the instruction that the user should follow next. Pass each suggested command as an argument of
+// type remedy.Command or remedy.Advice, and not as text, so that the user's kubectl flags can be added later.
 func (e *Error) Hint(format string, args ...any) *Error {
 	e.Advice = remedy.New(format, args...)
 	return e
@@ -145,8 +148,8 @@ func (e *Error) Hint(format string, args ...any) *Error {
 
 var resumeHint = remedy.New("fix the cause, then %s", remedy.Resume)
 
-// DefaultHint adds a generic next step, for code that has no specific advice. A hint that a caller adds
-// replaces it.
+// WithDefaultAdvice adds generic advice, for code that has nothing more specific. If a caller later adds its own
+// advice, the generic advice is not printed.
 func (e *Error) DefaultHint() *Error {
 	e.Advice = resumeHint
 	return e
@@ -159,9 +162,9 @@ func CodeOf(err error) Code {
 	if err == nil {
 		return OK
 	}
-	var f *Error
-	if errors.As(err, &f) {
-		return f.Code
+	var faultErr *Error
+	if errors.As(err, &faultErr) {
+		return faultErr.Code
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		return TimedOut
@@ -169,23 +172,24 @@ func CodeOf(err error) Code {
 	return Unexpected
 }
 
-// Is reports whether err carries code c.
-func Is(err error, c Code) bool { return err != nil && CodeOf(err) == c }
+// HasCode reports whether err is not nil and has the given exit code.
+func Is(err error, code Code) bool { return err != nil && CodeOf(err) == code }
 
-// ByOrdinal joins the errors of several validators, in the order of their ordinals (the map's keys).
-func ByOrdinal(failed map[int]error) error {
-	var all []error
-	for _, o := range slices.Sorted(maps.Keys(failed)) {
-		all = append(all, failed[o])
+// JoinByOrdinal joins the errors of several validators, in the order of their ordinals (the map's keys).
+func ByOrdinal(errByOrdinal map[int]error) error {
+	var errs []error
+	for _, ordinal := range slices.Sorted(maps.Keys(errByOrdinal)) {
+		errs = append(errs, errByOrdinal[ordinal])
 	}
-	return errors.Join(all...)
+	return errors.Join(errs...)
 }
 
-// Clip truncates external text, such as a server's response, to n bytes of valid UTF-8 plus an ellipsis.
-func Clip(s string, n int) string {
-	s = strings.ToValidUTF8(s, "?")
-	if len(s) <= n {
-		return s
+// Truncate cuts text from an external source, such as a server's response, to maxBytes bytes of valid UTF-8. It
+// appends an ellipsis if it has cut anything.
+func Clip(text string, maxBytes int) string {
+	text = strings.ToValidUTF8(text, "?")
+	if len(text) <= maxBytes {
+		return text
 	}
-	return strings.ToValidUTF8(s[:n], "") + "..."
+	return strings.ToValidUTF8(text[:maxBytes], "") + "..."
 }

@@ -7,26 +7,27 @@ import (
 	"strings"
 )
 
-// Names joins names for a sentence: "a, b and c". With more than four, it lists three and counts the rest.
+// JoinNames joins names for a sentence: "a, b and c". With more than four names, it lists three and counts the rest.
 func Names(names []string) string { return list(names, "and") }
 
-// Alternatives is Names with "or".
+// JoinAlternatives is like JoinNames, but joins with "or".
 func Alternatives(names []string) string { return list(names, "or") }
 
 func list(names []string, conjunction string) string {
-	const few = 4
+	const maxListed = 4
 	switch last := len(names) - 1; {
 	case last < 1:
 		return strings.Join(names, "")
-	case last >= few:
-		return fmt.Sprintf("%s %s %d more", strings.Join(names[:few-1], ", "), conjunction, len(names)-few+1)
+	case last >= maxListed:
+		return fmt.Sprintf("%s %s %d more", strings.Join(names[:maxListed-1], ", "), conjunction, len(names)-maxListed+1)
 	default:
 		return strings.Join(names[:last], ", ") + " " + conjunction + " " + names[last]
 	}
 }
 
-// Several joins the first three clauses with semicolons, and counts the rest. It first merges clauses that
-// differ only in the node: "node a to sign" and "node b to sign" become "nodes a and b to sign".
+// JoinClauses joins the first three clauses with semicolons, and counts the rest. It first merges clauses that differ
+// only in the node's name. The clauses usually complete the words "waiting for": "node a to sign" and "node b to
+// sign" become "nodes a and b to sign".
 func Several(clauses []string) string {
 	clauses = shareInfinitives(clauses)
 	if more := len(clauses) - 3; more > 0 {
@@ -35,39 +36,41 @@ func Several(clauses []string) string {
 	return strings.Join(clauses, "; ")
 }
 
-// awaited matches a clause such as "node a to sign", and captures the subject and the infinitive.
+// nodeClausePattern matches a clause such as "node a to sign". It captures the subject ("node a") and the action ("
+// to sign").
 var awaited = regexp.MustCompile(`^((?:validator|follower|node|pod)[- ][\w.-]+)( to .+)$`)
 
-func shareInfinitives(clauses []string) (shared []string) {
-	position, subjects := map[string]int{}, map[string][]string{}
+// mergeNodeClauses merges the clauses that have the same action. A merged clause takes the position of its first
+// occurrence.
+func shareInfinitives(clauses []string) (merged []string) {
+	indexByAction, subjectsByAction := map[string]int{}, map[string][]string{}
 	for _, clause := range clauses {
-		m := awaited.FindStringSubmatch(clause)
-		if m == nil {
-			shared = append(shared, clause)
+		match := awaited.FindStringSubmatch(clause)
+		if match == nil {
+			merged = append(merged, clause)
 			continue
 		}
-		subject, infinitive := m[1], m[2]
-		if subjects[infinitive] == nil {
-			position[infinitive] = len(shared)
-			shared = append(shared, "")
+		subject, action := match[1], match[2]
+		if subjectsByAction[action] == nil {
+			indexByAction[action] = len(merged)
+			merged = append(merged, "")
 		}
-		subjects[infinitive] = append(subjects[infinitive], subject)
+		subjectsByAction[action] = append(subjectsByAction[action], subject)
 	}
-	for infinitive, i := range position {
-		shared[i] = titles(subjects[infinitive]) + infinitive
+	for action, i := range indexByAction {
+		merged[i] = titles(subjectsByAction[action]) + action
 	}
-	return shared
+	return merged
 }
 
-// titles is like Names, but merges a common first word: "follower a" and "follower b" become "followers a and
-// b".
-func titles(all []string) string {
-	noun, _, _ := strings.Cut(all[0], " ")
+// joinTitles is like JoinNames, but merges a common first word: "node a" and "node b" become "nodes a and b".
+func titles(fullNames []string) string {
+	noun, _, _ := strings.Cut(fullNames[0], " ")
 	var names []string
-	for _, title := range all {
-		name, found := strings.CutPrefix(title, noun+" ")
-		if !found || len(all) == 1 {
-			return Names(all)
+	for _, fullName := range fullNames {
+		name, found := strings.CutPrefix(fullName, noun+" ")
+		if !found || len(fullNames) == 1 {
+			return Names(fullNames)
 		}
 		names = append(names, name)
 	}

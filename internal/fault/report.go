@@ -7,75 +7,76 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Report is an error split into the three parts that the plugin prints. Each part may have
-// several lines.
+// Report is an error split into the three parts that the kubectl plugin prints. Each part may have several lines.
 type Report struct {
 	Summary string // what failed
 	Cause   string // why, if that is known separately
-	Next    string // what the user can do, one hint on each line
+	Next    string // advice on what the user can do, one instruction on each line
 	// Commands are the commands in Next, followed by those that the other parts quote.
 	Commands []remedy.Command
 }
 
-// Describe splits an error into a Report. No text of err.Error() is lost, except for hints that
-// are repeated, and a default hint that a later hint replaces. The most specific hint comes first.
+// Describe splits an error into a Report. The report contains all text of err.Error(), except duplicate advice, and
+// generic advice that more specific advice replaces. The advice of the innermost error comes first.
 func Describe(err error) Report {
-	var text []piece
-	var next []remedy.Advice
-	for _, p := range withoutRedundant(piecesOf(err)) {
-		if p.isHint() {
-			next = append(next, p.text)
+	var statements []piece
+	var adviceLines []remedy.Advice
+	for _, part := range withoutRedundant(piecesOf(err)) {
+		if part.isHint() {
+			adviceLines = append(adviceLines, part.text)
 		} else {
-			text = append(text, p)
+			statements = append(statements, part)
 		}
 	}
-	hints := remedy.Join("\n", next...)
-	r := Report{Next: hints.String(), Commands: slices.Concat(hints.Commands(), join(text).Commands())}
+	advice := remedy.Join("\n", adviceLines...)
+	report := Report{Next: advice.String(), Commands: slices.Concat(advice.Commands(), join(statements).Commands())}
 	for _, separator := range []role{beforeCause, beforeWrapped} {
-		if i := slices.IndexFunc(text, func(p piece) bool { return p.role == separator }); i >= 0 {
-			text, r.Cause = text[:i], strings.TrimSpace(join(text[i+1:]).String())
+		if i := slices.IndexFunc(statements, func(part piece) bool { return part.role == separator }); i >= 0 {
+			statements, report.Cause = statements[:i], strings.TrimSpace(join(statements[i+1:]).String())
 			break
 		}
 	}
-	r.Summary = strings.TrimSpace(join(text).String())
-	return r
+	report.Summary = strings.TrimSpace(join(statements).String())
+	return report
 }
 
-// Message returns an error's text with its commands. If the text ends with a hint that has a command line,
-// Message drops duplicate and default hints.
+// Message returns an error's text as a remedy.Advice, which keeps the suggested commands in the text as data. If the
+// text ends with advice that contains a command line, Message drops duplicate and generic advice.
 func Message(err error) remedy.Advice {
 	if err == nil {
 		return remedy.None
 	}
-	pieces := piecesOf(err)
-	for _, p := range slices.Backward(pieces) {
-		if p.isHint() && p.text.HasCommandLine() {
-			return join(withoutRedundant(pieces))
+	parts := piecesOf(err)
+	for _, part := range slices.Backward(parts) {
+		if part.isHint() && part.text.HasCommandLine() {
+			return join(withoutRedundant(parts))
 		}
-		if !p.text.Empty() {
+		if !part.text.Empty() {
 			break
 		}
 	}
-	return join(pieces)
+	return join(parts)
 }
 
 // Advice returns Next with its commands.
 func (r Report) Advice() remedy.Advice { return remedy.Attach(r.Next, r.Commands) }
 
-// Err turns a report back into an error, for example one that was read from a step's log.
-func (r Report) Err(c Code) *Error {
-	return New(c, "%s", remedy.Attach(r.Summary, r.Commands)).Because("%s", remedy.Attach(r.Cause, r.Commands)).Hint("%s", r.Advice())
+// ToError turns a report back into an error, for example one that was read from a step's log.
+func (r Report) Err(code Code) *Error {
+	return New(code, "%s", remedy.Attach(r.Summary, r.Commands)).
+		Because("%s", remedy.Attach(r.Cause, r.Commands)).Hint("%s", r.Advice())
 }
 
-// For renders the three parts for a caller.
-func (r Report) For(to remedy.Caller) (summary, cause, next string) {
-	return to.Render(remedy.Attach(r.Summary, r.Commands)), to.Render(remedy.Attach(r.Cause, r.Commands)), to.Render(r.Advice())
+// RenderParts returns the three parts as text, with the caller's kubectl flags added to each suggested command.
+func (r Report) For(caller remedy.Caller) (summary, cause, next string) {
+	return caller.Render(remedy.Attach(r.Summary, r.Commands)),
+		caller.Render(remedy.Attach(r.Cause, r.Commands)), caller.Render(r.Advice())
 }
 
 // Text formats the report as the lines "error:", "cause:" and "next:". It omits empty parts.
-func (r Report) Text(to remedy.Caller) string {
+func (r Report) Text(caller remedy.Caller) string {
 	var b strings.Builder
-	summary, cause, next := r.For(to)
+	summary, cause, next := r.For(caller)
 	for _, part := range []struct{ label, text string }{{"error: ", summary}, {"cause: ", cause}, {"next:  ", next}} {
 		label := part.label
 		for line := range strings.Lines(part.text) {
@@ -89,5 +90,5 @@ func (r Report) Text(to remedy.Caller) string {
 	return b.String()
 }
 
-// String is Text without a user's connection flags.
+// String is like Text, but adds no kubectl flags, such as --context, to the suggested commands.
 func (r Report) String() string { return r.Text(remedy.Caller{}) }

@@ -5,15 +5,15 @@ import (
 	"slices"
 )
 
-// Subject identifies what an error is about. Unlike the message, it contains no durations or heights, so it is
-// equal for repetitions of the same failure.
+// Subject identifies what an error is about, so that a caller can recognize a repetition of the same failure.
+// Comparing messages would not work, because they contain durations and block heights.
 type Subject struct {
-	Awaited    string   // the goal of the wait that has timed out
-	Validators []string // by name
+	Awaited    string   // what the operation was waiting for when it timed out
+	Validators []string // the names of the affected validators
 }
 
-// About adds a subject to an error, which must not be nil.
-func About(err error, s Subject) error { return &subjectError{err, s} }
+// WithSubject adds a subject to an error, which must not be nil.
+func About(err error, subject Subject) error { return &subjectError{err, subject} }
 
 type subjectError struct {
 	error
@@ -22,16 +22,16 @@ type subjectError struct {
 
 func (e *subjectError) Unwrap() error { return e.error }
 
-// SubjectOf merges the subjects of err and the errors that it wraps: the outermost Awaited, and all
-// Validators.
-func SubjectOf(err error) (s Subject) {
+// SubjectOf merges the subjects of err and of the errors that it wraps. The result has the outermost WaitGoal, and
+// the Validators of all subjects.
+func SubjectOf(err error) (merged Subject) {
 	if e, ok := err.(*subjectError); ok { //nolint:errorlint // the whole tree is walked
-		s = e.subject
+		merged = e.subject
 	}
 	for _, e := range wrapped(err) {
 		inner := SubjectOf(e)
-		s.Awaited, s.Validators = cmp.Or(s.Awaited, inner.Awaited), slices.Concat(s.Validators, inner.Validators)
+		merged.Awaited, merged.Validators = cmp.Or(merged.Awaited, inner.Awaited), slices.Concat(merged.Validators, inner.Validators)
 	}
-	s.Validators = slices.Compact(slices.Sorted(slices.Values(s.Validators)))
-	return s
+	merged.Validators = slices.Compact(slices.Sorted(slices.Values(merged.Validators)))
+	return merged
 }

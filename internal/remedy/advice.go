@@ -1,8 +1,8 @@
 // Package remedy describes what a user can do about a problem, and renders it for that user.
 //
-// A Command is data, and Advice is a sentence that contains commands. Code that finds a problem does not
-// know how the user reaches the network, so it passes both on as values. The code that prints them adds
-// the user's connection flags: see Caller.
+// A Command describes one action as data, and Advice is a sentence that contains commands. The code that finds a
+// problem does not know which kubeconfig, context or namespace the user needs, so it does not format the commands.
+// The code that prints the advice adds those flags: see Caller.
 package remedy
 
 import (
@@ -20,7 +20,7 @@ type Advice struct {
 	spans string
 }
 
-// span is a command and its place in the text, in bytes.
+// span is a command and its byte range in the text of an Advice.
 type span struct {
 	From, To int
 	Command  Command
@@ -49,7 +49,7 @@ func fromParts(parts []part) Advice {
 	if spans == nil {
 		return Text(text.String())
 	}
-	encoded, _ := json.Marshal(spans) // strings and numbers cannot fail
+	encoded, _ := json.Marshal(spans) // encoding cannot fail, because a span has only plain values
 	return Advice{text.String(), string(encoded)}
 }
 
@@ -58,12 +58,12 @@ func (a Advice) parts() (parts []part) {
 	if a.spans != "" {
 		_ = json.Unmarshal([]byte(a.spans), &spans) // fromParts has encoded them
 	}
-	at := 0
+	offset := 0
 	for _, s := range spans {
-		parts = append(parts, part{text: a.text[at:s.From]}, part{command: &s.Command})
-		at = s.To
+		parts = append(parts, part{text: a.text[offset:s.From]}, part{command: &s.Command})
+		offset = s.To
 	}
-	return append(parts, part{text: a.text[at:]})
+	return append(parts, part{text: a.text[offset:]})
 }
 
 // Text returns advice without a command.
@@ -73,31 +73,33 @@ func Text(text string) Advice { return Advice{text: text} }
 func New(format string, args ...any) Advice {
 	// Format each command as a marker that occurs nowhere else in the text, and then split the text at the
 	// markers.
-	mark := "\x00\x01"
-	for plain := fmt.Sprintf(format, args...); strings.Contains(plain, mark); { // a node's log may contain any bytes
-		mark += "\x01"
+	marker := "\x00\x01"
+	for plainText := fmt.Sprintf(format, args...); strings.Contains(plainText, marker); {
+		// An argument such as a log excerpt may contain the marker's bytes.
+		marker += "\x01"
 	}
-	var used []Advice
-	slots := slices.Clone(args)
+	var printedArgs []Advice
+	formatArgs := slices.Clone(args)
 	for i, arg := range args {
-		if a, ok := asAdvice(arg); ok {
-			slots[i] = slot(func() string {
-				used = append(used, a)
-				return mark
+		if advice, ok := asAdvice(arg); ok {
+			formatArgs[i] = slot(func() string {
+				printedArgs = append(printedArgs, advice)
+				return marker
 			})
 		}
 	}
 	var parts []part
-	for i, text := range strings.Split(fmt.Sprintf(format, slots...), mark) {
+	for i, text := range strings.Split(fmt.Sprintf(format, formatArgs...), marker) {
 		parts = append(parts, part{text: text})
-		if i < len(used) {
-			parts = append(parts, used[i].parts()...)
+		if i < len(printedArgs) {
+			parts = append(parts, printedArgs[i].parts()...)
 		}
 	}
 	return fromParts(parts)
 }
 
-// slot replaces a Command or Advice argument during formatting, and records when fmt prints it.
+// markerArg takes the place of a Command or Advice argument in fmt.Sprintf. Its function returns the marker, and
+// records that fmt has printed the argument.
 type slot func() string
 
 // String implements fmt.Stringer.
@@ -111,7 +113,7 @@ func asAdvice(arg any) (Advice, bool) {
 	return a, ok
 }
 
-// Among returns the commands in the arguments of a format.
+// CommandsInArgs returns the commands that occur in printf arguments of type Command or Advice.
 func Among(args []any) (commands []Command) {
 	for _, arg := range args {
 		a, _ := asAdvice(arg)
@@ -135,7 +137,7 @@ func Join(separator string, pieces ...Advice) Advice {
 	return fromParts(parts)
 }
 
-// Empty reports whether the advice has no text.
+// IsEmpty reports whether the advice has no text.
 func (a Advice) Empty() bool { return a == None }
 
 // Commands returns the commands in the order of the text.
@@ -160,7 +162,7 @@ func (a Advice) OnlyCommandLine() Command {
 	return Command{}
 }
 
-// Map returns the advice with each command replaced.
+// MapCommands returns the advice with each command replaced.
 func (a Advice) Map(replace func(Command) Advice) Advice {
 	var parts []part
 	for _, p := range a.parts() {
@@ -173,7 +175,8 @@ func (a Advice) Map(replace func(Command) Advice) Advice {
 	return fromParts(parts)
 }
 
-// Repeating replaces "run again" with the given command, for a user who did not start the failed run.
+// WithRepeatCommand replaces each request to "run again" with the given command line. Use it when the reader did not
+// start the failed operation, and so does not know which command to repeat.
 func (a Advice) Repeating(command Command) Advice {
 	return a.Map(func(c Command) Advice {
 		if c.Type == TypeRepeat {
@@ -183,14 +186,15 @@ func (a Advice) Repeating(command Command) Advice {
 	})
 }
 
-// String renders the advice without a user's connection flags, as in logs and in the ValidatorNetwork's
-// status.
+// String renders the advice without kubectl flags such as --context. This form is used in logs and in the
+// ValidatorNetwork's status.
 func (a Advice) String() string { return a.text }
 
 // MarshalText implements encoding.TextMarshaler.
 func (a Advice) MarshalText() ([]byte, error) { return []byte(a.String()), nil }
 
-// UnmarshalText implements encoding.TextUnmarshaler. Only Attach restores the commands.
+// UnmarshalText implements encoding.TextUnmarshaler. The result is plain text; use RestoreAdvice to get the commands
+// back.
 func (a *Advice) UnmarshalText(text []byte) error {
 	*a = Text(string(text))
 	return nil

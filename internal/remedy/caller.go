@@ -8,16 +8,20 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
-// The interfaces through which a user starts Rollcall, besides the environment of a step.
+// This file renders suggested commands for one user. It adds that user's kubectl flags, such as --context and -n, so
+// that a command can be pasted into a shell.
+
+// The values of Caller.Via: the user has started Rollcall through the kubectl plugin, or through an Argo workflow.
+// Any other value means that the user runs Rollcall's container directly, with environment variables.
 const (
 	ViaPlugin   = "Plugin"
 	ViaWorkflow = "Workflow"
 )
 
-// Caller describes how the user who reads advice connects to the network. An empty field means the user's
-// default.
+// Caller describes how the user who reads the advice connects to the cluster, and which ValidatorNetwork the user has
+// selected. An empty field means that the user's default applies.
 type Caller struct {
-	Via                                             string
+	Via                                             string // ViaPlugin, ViaWorkflow or empty
 	Kubeconfig, Context, Server, Namespace, Network string
 	// Flags are further connection flags that belong to Context, such as --as. They contain no credentials.
 	Flags []string
@@ -27,113 +31,121 @@ type Caller struct {
 
 // Remedy is a suggested command in JSON or YAML output.
 type Remedy struct {
-	// Reason is the code of the problem.
+	// Reason is the machine-readable code of the problem that the command addresses.
 	Reason string `json:"reason,omitempty"`
-	// Line is the command for a shell; empty for a task, and if the user has to repeat a command.
+	// Line is the command line for a shell. It is empty for manual work, and for a request to repeat the failed
+	// command.
 	Line string `json:"command,omitempty"`
 	Command
 }
 
-// Render returns the text of advice, with commands that reach the caller's network.
-func (to Caller) Render(a Advice) string {
+// Render returns the text of the advice, with the caller's flags added to each command.
+func (caller Caller) Render(advice Advice) string {
 	var b strings.Builder
-	for _, p := range a.parts() {
+	for _, p := range advice.parts() {
 		b.WriteString(p.text)
 		if p.command != nil {
-			b.WriteString(to.phrase(*p.command))
+			b.WriteString(caller.phrase(*p.command))
 		}
 	}
 	return b.String()
 }
 
-// Remedies returns the distinct commands of advice.
-func (to Caller) Remedies(reason string, a Advice) (all []Remedy) {
-	for _, c := range a.Commands() {
-		r := Remedy{reason, to.Line(c), c}
-		duplicate := func(earlier Remedy) bool { return earlier.Is(c) && earlier.Line == r.Line && earlier.Args == c.Args }
-		if c.Type != TypeSetting && !slices.ContainsFunc(all, duplicate) {
-			all = append(all, r)
+// Remedies returns the distinct commands of the advice, for JSON or YAML output.
+func (caller Caller) Remedies(reason string, advice Advice) (all []Remedy) {
+	for _, c := range advice.Commands() {
+		candidate := Remedy{reason, caller.Line(c), c}
+		isDuplicate := func(earlier Remedy) bool {
+			return earlier.Is(c) && earlier.Line == candidate.Line && earlier.Args == c.Args
+		}
+		if c.Type != TypeSetting && !slices.ContainsFunc(all, isDuplicate) {
+			all = append(all, candidate)
 		}
 	}
 	return all
 }
 
-// phrase returns a command as a part of a sentence.
-func (to Caller) phrase(c Command) string {
+// formatForSentence returns a command as a part of a sentence.
+func (caller Caller) phrase(command Command) string {
 	switch {
-	case c.Type == TypeRepeat:
-		return c.Name
-	case c.Type == TypeTask:
-		return c.Args
-	case c.Type == TypeSetting:
-		return to.setting(c)
-	case c.ManagedBy != "": // the command remains, because Rollcall and users also set fields that no manifest has
-		return fmt.Sprintf("change %s in Git, because %s manages it (for a field that is not in Git: %s)", c.Object, c.ManagedBy, to.Line(c))
+	case command.Type == TypeRepeat:
+		return command.Name
+	case command.Type == TypeTask:
+		return command.Args
+	case command.Type == TypeSetting:
+		return caller.setting(command)
+	case command.ManagedBy != "": // also print the command: some fields are in no manifest
+		return fmt.Sprintf("change %s in Git, because %s manages it (for a field that is not in Git: %s)", command.Object,
+			command.ManagedBy, caller.Line(command))
 	}
-	return to.Line(c)
+	return caller.Line(command)
 }
 
-func (to Caller) setting(c Command) string {
+// formatSetting returns the way in which this caller sets an input: an environment variable, a flag or a workflow
+// parameter.
+func (caller Caller) setting(command Command) string {
 	switch {
-	case to.Via != ViaPlugin && to.Via != ViaWorkflow:
-		return operation.Variable(c.Name)
-	case c.Is(NamespaceSetting):
+	case caller.Via != ViaPlugin && caller.Via != ViaWorkflow:
+		return operation.Variable(command.Name)
+	case command.Is(NamespaceSetting):
 		return "-n NAMESPACE"
-	case to.Via == ViaPlugin:
-		return "--" + c.Name + " NAME"
+	case caller.Via == ViaPlugin:
+		return "--" + command.Name + " NAME"
 	}
-	return "-p " + c.Name + "=NAME"
+	return "-p " + command.Name + "=NAME"
 }
 
 // Line returns a command for a shell. The caller's flags come last by default, so that a search for the command in a
 // log or in the documentation finds it.
-func (to Caller) Line(c Command) string {
-	if !c.hasLine() {
+func (caller Caller) Line(command Command) string {
+	if !command.hasLine() {
 		return ""
 	}
-	binary, args := "kubectl", words(c.Name, c.Args)
-	if c.ofPlugin() {
+	binary, args := "kubectl", words(command.Name, command.Args)
+	if command.ofPlugin() {
 		binary = "kubectl rollcall"
 	}
-	if c.Type == TypeOperation {
-		args = c.submits().CommandLine(c.Values)
+	if command.Type == TypeOperation {
+		args = command.submits().CommandLine(command.Values)
 	}
-	own := Caller{Context: c.Context, Namespace: c.Namespace, Network: c.Network}.flags()
-	added := to.missingIn(c).flags()
+	commandFlags := Caller{Context: command.Context, Namespace: command.Namespace, Network: command.Network}.flags()
+	callerFlags := caller.missingIn(command).flags()
 	switch {
-	case c.Pipe == "" && (to.FlagsFirst || strings.Contains(c.Args, " -- ")): // kubectl exec would pass trailing flags to the container
-		return words(binary, added, own, args)
-	case c.Pipe == "":
-		return words(binary, own, args, added)
-	case c.ofPlugin(): // the plugin only prints a manifest, so the flags go to kubectl
-		return words(binary, args, "|", c.Pipe, own, added)
+	case command.Pipe == "" && (caller.FlagsFirst || strings.Contains(command.Args, " -- ")):
+		// Kubectl exec would pass trailing flags to the container.
+		return words(binary, callerFlags, commandFlags, args)
+	case command.Pipe == "":
+		return words(binary, commandFlags, args, callerFlags)
+	case command.ofPlugin(): // the plugin only prints a manifest, so the flags go to kubectl
+		return words(binary, args, "|", command.Pipe, commandFlags, callerFlags)
 	}
-	return words(binary, own, args, added, "|", c.Pipe, flag("--context", c.Context), added)
+	return words(binary, commandFlags, args, callerFlags, "|", command.Pipe, flag("--context", command.Context), callerFlags)
 }
 
-// missingIn returns the caller's connection settings that a command needs and does not specify itself.
-func (to Caller) missingIn(c Command) Caller {
-	if c.External {
+// settingsMissingFrom returns the caller's connection settings that a command needs and does not specify itself.
+func (caller Caller) missingIn(command Command) Caller {
+	if command.External {
 		return Caller{}
 	}
-	if c.Context != "" {
-		to.Context, to.Server, to.Flags = "", "", nil
+	if command.Context != "" {
+		caller.Context, caller.Server, caller.Flags = "", "", nil
 	}
-	if c.Is(AddCluster("")) { // clusters add uses --server for the address of the new cluster
-		to.Server = ""
+	if command.Is(AddCluster("")) { // clusters add uses --server for the address of the new cluster
+		caller.Server = ""
 	}
-	if c.Namespace != "" || c.Is(UpdateCRDs()) || slices.ContainsFunc(strings.Fields(c.Args), selectsAllNamespaces) {
-		to.Namespace = ""
+	if command.Namespace != "" || command.Is(UpdateCRDs()) || slices.ContainsFunc(strings.Fields(command.Args), selectsAllNamespaces) {
+		caller.Namespace = ""
 	}
-	if c.Network != "" || !c.ofPlugin() || c.Pipe != "" {
-		to.Network = ""
+	if command.Network != "" || !command.ofPlugin() || command.Pipe != "" {
+		caller.Network = ""
 	}
-	return to
+	return caller
 }
 
-func (to Caller) flags() string {
-	return words(flag("--kubeconfig", to.Kubeconfig), flag("--context", to.Context), flag("--server", to.Server), operation.ShellJoin(to.Flags...),
-		flag("-n", to.Namespace), flag("--network", to.Network))
+func (caller Caller) flags() string {
+	return words(flag("--kubeconfig", caller.Kubeconfig), flag("--context", caller.Context),
+		flag("--server", caller.Server), operation.ShellJoin(caller.Flags...),
+		flag("-n", caller.Namespace), flag("--network", caller.Network))
 }
 
 func selectsAllNamespaces(arg string) bool { return arg == "-A" || arg == "--all-namespaces" }

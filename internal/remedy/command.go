@@ -8,19 +8,22 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
+// This file defines Command, a suggestion for the user that is stored as data. "The plugin" is kubectl rollcall, and
+// an operation is a change that the plugin submits to the cluster, such as a restart or an upgrade.
+
 // The types of commands.
 const (
 	TypeOperation = "Operation" // a command of the plugin that submits an operation
 	TypePlugin    = "Plugin"    // another command of the plugin
 	TypeKubectl   = "Kubectl"
-	TypeEdit      = "Edit"    // a kubectl command that changes what a manifest specifies
+	TypeEdit      = "Edit"    // a kubectl command that edits a field which a user's manifest may also set
 	TypeRepeat    = "Repeat"  // repeat the command that has failed
-	TypeSetting   = "Setting" // an input of that command: a flag, a workflow parameter or an environment variable
+	TypeSetting   = "Setting" // an input of the failed command: a flag, a workflow parameter or an environment variable
 	TypeTask      = "Task"    // manual work, which has no command line
 )
 
-// Command is one thing that a user can do. Use a constructor. v1alpha1.RemedyAction has the same
-// fields, and documents them.
+// Command is one action that Rollcall suggests to a user. Create it with a constructor, such as Kubectl. The fields
+// are documented on v1alpha1.RemedyAction, which stores a Command in a status.
 type Command struct {
 	Type      string            `json:"type"`
 	Name      string            `json:"name,omitempty"`
@@ -35,12 +38,13 @@ type Command struct {
 	ManagedBy string            `json:"managedBy,omitempty"`
 }
 
-// The requests to repeat the command that has failed.
+// The commands that ask the user to repeat the command that has failed. They differ only in their wording.
 var (
 	Again        = Command{Type: TypeRepeat, Name: "run again"}
 	CommandAgain = Command{Type: TypeRepeat, Name: "run the command again"}
 	Resume       = Command{Type: TypeRepeat, Name: "run again to resume"}
-	// OperationAgain is the operation that has prepared a transaction, as opposed to its submission.
+	// RunOperationAgain is for offline signing. It asks the user to repeat the operation that prepared the
+	// transaction, and not the command that submitted the signed transaction.
 	OperationAgain = Command{Type: TypeRepeat, Name: "run the operation again"}
 )
 
@@ -50,18 +54,19 @@ var (
 	NamespaceSetting = Command{Type: TypeSetting, Name: "namespace"}
 )
 
-// Kubectl returns a command of kubectl itself. The arguments are formatted for a shell. For a change of
-// what a manifest specifies, use the package edit.
+// Kubectl returns a plain kubectl command. The formatted arguments must already be quoted for a shell. To suggest an
+// edit of a Kubernetes object, use package edit, which accounts for GitOps tools.
 func Kubectl(format string, args ...any) Command {
 	return Command{Type: TypeKubectl, Args: fmt.Sprintf(format, args...)}
 }
 
-// With sets a parameter of an operation. It ignores a default, and a parameter that the command lacks.
+// WithParameter returns the command with one parameter of its operation set. It returns the command unchanged if the
+// value is the default, or if the command has no such parameter.
 func (c Command) With(parameter string, value any) Command {
 	text := fmt.Sprint(value)
-	p, accepted := c.submits().Parameter(parameter)
-	isDefault := text == "" || text == p.Default
-	if !accepted || p.Implicit || isDefault {
+	definition, accepted := c.submits().Parameter(parameter)
+	isDefault := text == "" || text == definition.Default
+	if !accepted || definition.Implicit || isDefault {
 		return c
 	}
 	values := map[string]string{}
@@ -71,43 +76,47 @@ func (c Command) With(parameter string, value any) Command {
 	return c
 }
 
-// In sets the namespace, which is then printed for every caller.
+// InNamespace returns the command with a fixed namespace, which is printed in place of the user's own.
 func (c Command) In(namespace string) Command {
 	c.Namespace = namespace
 	return c
 }
 
-// Of sets the network and its namespace, which are then printed for every caller.
+// ForNetwork returns the command with a fixed ValidatorNetwork and namespace, which are printed in place of the
+// user's own.
 func (c Command) Of(namespace, network string) Command {
 	c.Namespace, c.Network = namespace, network
 	return c
 }
 
-// InCluster selects a member cluster instead of the caller's. The name may be empty.
-func (c Command) InCluster(member string) Command {
-	c.Context = member
+// InCluster returns the command with a fixed --context, for a network that spans several Kubernetes clusters. With an
+// empty name, the user's own context applies.
+func (c Command) InCluster(cluster string) Command {
+	c.Context = cluster
 	return c
 }
 
-// Elsewhere marks a command that is not for the caller's network, and so gets none of the caller's flags.
+// WithoutCallerFlags marks a command that does not address the user's network, such as one that only prints a
+// manifest. The user's --context, -n and similar flags are not added to it.
 func (c Command) Elsewhere() Command {
 	c.External = true
 	return c
 }
 
-// Into pipes the output into shell commands, of which the last is kubectl.
+// PipedTo returns the command with its output piped into a shell pipeline. The last command of the pipeline must be
+// kubectl.
 func (c Command) Into(pipe string) Command {
 	c.Pipe = pipe
 	return c
 }
 
-// Is reports whether two commands have the same type and name, regardless of their arguments.
+// HasSameTypeAndName reports whether two commands have the same type and name, regardless of their arguments.
 func (c Command) Is(other Command) bool { return c.Type == other.Type && c.Name == other.Name }
 
 // Equal reports whether two commands are the same in all fields.
 func (c Command) Equal(other Command) bool { return reflect.DeepEqual(c, other) }
 
-// Empty reports whether c is the zero value, which renders as nothing.
+// IsEmpty reports whether the command is the zero value, which renders as nothing.
 func (c Command) Empty() bool { return c.Type == "" }
 
 // Advice returns advice that consists of the command.
@@ -125,7 +134,8 @@ func (c Command) ofPlugin() bool { return c.Type == TypeOperation || c.Type == T
 
 func (c Command) hasLine() bool { return c.ofPlugin() || c.Type == TypeKubectl || c.Type == TypeEdit }
 
-// submits returns the command's operation, with the parameters of all operations that share the command.
+// submittedOperation returns the operation that the command submits. Several operations may share one command, as
+// scale-up and scale-down do. The result then has the parameters of all of them.
 func (c Command) submits() operation.Operation {
 	merged := operation.Operation{Command: operation.Command{Name: c.Name}}
 	for _, op := range operation.ByCommand(c.Name) {

@@ -2,23 +2,24 @@ package remedy
 
 import "github.com/rollcall-dev/rollcall/internal/operation"
 
-// Continuing copies the flags by which the user accepted a risk, such as --allow-pause, from an interrupted
-// command to the suggested commands that continue its work. It never copies a confirmation, such as --yes or
-// --old-is-stopped.
+// WithConsentFlagsFrom copies flags from an interrupted command to the suggested commands that continue its work. It
+// copies only the flags with which the user accepted a risk, such as --allow-pause (the chain may stop producing
+// blocks for a moment). It never copies a confirmation such as --yes or --old-is-stopped, which the user must give
+// again.
 func (a Advice) Continuing(interrupted Command) Advice {
-	return a.Map(func(c Command) Advice {
-		argument := c.submits().Command.Argument
-		var kept []string
+	return a.Map(func(suggested Command) Advice {
+		mainArgument := suggested.submits().Command.Argument
+		var copiedParameters []string
 		switch {
-		case c.External:
-		case c.Is(Roll()): // roll finishes the interrupted restarts of any operation
-			kept = []string{operation.ParamAllowPause, operation.ParamNoRollback}
-		case c.Is(interrupted) && c.Values[argument] == interrupted.Values[argument]:
-			kept = []string{operation.ParamAllowPause, operation.ParamAbandonDelegations, operation.ParamKeepOld}
+		case suggested.External: // the command is not about this network, so nothing is copied
+		case suggested.Is(Roll()): // the roll command finishes the interrupted restarts of any operation
+			copiedParameters = []string{operation.ParamAllowPause, operation.ParamNoRollback}
+		case suggested.Is(interrupted) && suggested.Values[mainArgument] == interrupted.Values[mainArgument]:
+			copiedParameters = []string{operation.ParamAllowPause, operation.ParamAbandonDelegations, operation.ParamKeepOld}
 		}
-		for _, parameter := range kept {
-			c = c.With(parameter, interrupted.Values[parameter])
+		for _, parameter := range copiedParameters {
+			suggested = suggested.With(parameter, interrupted.Values[parameter])
 		}
-		return c.Advice()
+		return suggested.Advice()
 	})
 }

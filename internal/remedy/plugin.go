@@ -7,11 +7,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
-// This file has a constructor for every kubectl rollcall command that advice can suggest. Each returns the
-// command as data, and its comment describes what the command does. A test of the plugin parses each command.
-// An argument in capitals, such as "IMAGE", is a placeholder for the user.
+// This file has a constructor for every kubectl rollcall command that advice can suggest. A constructor does not run
+// anything. It returns the command as data, and its comment describes what the command does when the user runs it. An
+// argument in capitals, such as "IMAGE", is a placeholder that the user must fill in. A test of the plugin checks
+// that each command parses.
 
-// Run returns the command that submits an operation. A required argument is a placeholder until With sets it.
+// Run returns the command that submits the named operation. A required argument is printed as a placeholder until
+// WithParameter sets it.
 func Run[T ~string](name T, values operation.Values) Command {
 	op := operation.Of(name)
 	c := Command{Type: TypeOperation, Name: cmp.Or(op.Command.Name, string(name))}
@@ -24,12 +26,13 @@ func Run[T ~string](name T, values operation.Values) Command {
 	return c
 }
 
-// On returns the command that submits an operation for validators, if the operation accepts names.
+// On returns the command that submits an operation for the named validators. The names are ignored if the operation
+// accepts none.
 func On(op string, names ...string) Command {
 	return Run(op, operation.Values{operation.ParamNames: strings.Join(names, ",")})
 }
 
-// Roll restarts the named validators, or all.
+// Roll restarts the named validators. Without names, it restarts all validators.
 func Roll(names ...string) Command { return On(operation.Roll, names...) }
 
 // Remove unstakes validators.
@@ -78,25 +81,25 @@ func Doctor() Command { return plugin("doctor") }
 // Status prints the state of the network.
 func Status() Command { return plugin("status") }
 
-// Reinstate makes retired validators members of the network again.
+// Reinstate takes validators off the retired list, so that the network stakes and runs them again.
 func Reinstate(names ...string) Command { return plugin("reinstate", names...) }
 
 // AddCandidate generates and funds the keys of a new validator.
 func AddCandidate(name string) Command { return plugin("add-candidate", name, "--from", "ACCOUNT") }
 
-// RestoreCandidate repeats the edits of add-candidate for a validator whose keys it has generated.
+// RestoreCandidate repeats the workload edits of add-candidate for a validator whose keys already exist.
 func RestoreCandidate(name string) Command { return plugin("add-candidate", name) }
 
-// PrintRBAC prints the permissions of the runs.
+// PrintRBAC prints the RBAC objects that Rollcall's Jobs and Workflows need.
 func PrintRBAC() Command { return plugin("rbac") }
 
-// ApplyRBAC updates the permissions of the runs.
+// ApplyRBAC applies the RBAC objects that Rollcall's Jobs and Workflows need.
 func ApplyRBAC() Command { return plugin("rbac", "--apply") }
 
-// AddCluster adds a member cluster, or renews its credentials.
-func AddCluster(member string) Command { return plugin("clusters add", member) }
+// AddCluster adds a Kubernetes cluster to a network that spans several clusters, or renews its credentials.
+func AddCluster(cluster string) Command { return plugin("clusters add", cluster) }
 
-// ShowTx prints the prepared transaction of a validator.
+// ShowTx prints a validator's transaction that waits for an offline signature.
 func ShowTx(name string) Command { return plugin("tx show", name) }
 
 // SubmitTx submits a signed transaction.
@@ -119,22 +122,23 @@ func Verify() Command { return plugin("verify") }
 // History lists the operations.
 func History() Command { return plugin("history") }
 
-// Follow follows a run, such as job/NAME.
+// Follow prints the progress of a running operation, such as job/NAME.
 func Follow(run string) Command { return plugin("follow", run) }
 
-// AwaitLock waits until the lock is free.
+// AwaitLock waits until no operation holds the network's lock.
 func AwaitLock() Command { return plugin("lock", "--wait", "10m") }
 
-// ForceUnlock releases the lock with an ID.
+// ForceUnlock releases the network's lock, if it is still held under the given ID.
 func ForceUnlock(id string) Command { return plugin("force-unlock", id, "--reason", "TEXT") }
 
-// Adopt adopts running validators.
+// Adopt brings validators that already run under Rollcall's management.
 func Adopt() Command { return plugin("adopt") }
 
 // AdoptDryRun prints which operations work on each node.
 func AdoptDryRun() Command { return plugin("adopt", "--dry-run") }
 
-// PauseRollouts pauses the rollouts of a network's StatefulSets, and adds no follower.
+// PauseRollouts configures a network's StatefulSets so that a new pod template restarts no pod. It adopts no
+// non-validator nodes.
 func PauseRollouts() Command { return plugin("adopt", "--pause-rollouts", "--no-followers") }
 
 // AdoptSpare adopts a node that may be staked later.
@@ -161,9 +165,9 @@ func ListProfiles() Command { return plugin("profile list").Elsewhere() }
 // ShowProfile prints the profile of a built-in chain.
 func ShowProfile(name string) Command { return plugin("profile show", name).Elsewhere() }
 
-// AddClusterAt is AddCluster with the address at which pods reach the member.
-func AddClusterAt(member, server string) Command {
-	return plugin("clusters add", member, "--server", server)
+// AddClusterAt is like AddCluster, with the address at which pods reach that cluster's API server.
+func AddClusterAt(cluster, server string) Command {
+	return plugin("clusters add", cluster, "--server", server)
 }
 
 // Lock prints the holder of the lock.

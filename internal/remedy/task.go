@@ -5,7 +5,8 @@ import "fmt"
 // Task is work for which Rollcall has no command line, because it needs the user's keys, manifests or judgment.
 type Task string
 
-// The tasks. Scripts read these names, and docs/reference/remedies.md describes them.
+// The tasks. Their names appear in JSON output that scripts read, so they must not change. They are described in
+// docs/reference/remedies.md.
 const (
 	AddPeers            Task = "AddPeers"
 	ChooseCount         Task = "ChooseCount"
@@ -36,7 +37,7 @@ const (
 // subjectKey is the entry of Command.Values that names the field or the parameter of a task.
 const subjectKey = "name"
 
-// As returns the task as a Command with the given wording. The wording must not contain another command.
+// WithText returns the task as a Command with the given wording. The wording must not contain another command.
 func (t Task) As(format string, args ...any) Command {
 	return Command{Type: TypeTask, Name: string(t), Args: fmt.Sprintf(format, args...)}
 }
@@ -47,11 +48,12 @@ func (t Task) about(subject, phrase string) Command {
 	return c
 }
 
-// Field returns the task to change a field of the ValidatorNetwork. It is rendered as the verb followed by the
-// path.
+// SetFieldTask returns the task to change a field of the ValidatorNetwork. It is printed as the verb followed by the
+// path, such as "set spec.chain.rpc".
 func Field(verb, path string) Command { return SetField.about(path, verb+" "+path) }
 
-// Parameter returns the task to repeat the failed command with an additional parameter.
+// SetParameterTask returns the task to repeat the failed command with an additional parameter. It is printed as
+// phrase.
 func Parameter(name, phrase string) Command { return SetParameter.about(name, phrase) }
 
 // Task returns the task; empty for a command of another type.
@@ -62,5 +64,5 @@ func (c Command) Task() Task {
 	return Task(c.Name)
 }
 
-// Subject returns the path of a Field, or the name of a Parameter.
+// Subject returns the field path of a SetFieldTask, or the parameter name of a SetParameterTask.
 func (c Command) Subject() string { return c.Values[subjectKey] }

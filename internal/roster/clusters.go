@@ -10,162 +10,174 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 )
 
-// placement assigns the nodes of a network to its member clusters.
+// This file determines which Kubernetes cluster runs each chain node, for a network that spans several clusters. A
+// Layout lists the network's chain nodes, and identifies each by a number, its ordinal.
+
+// placement assigns the chain nodes of a network to Kubernetes clusters.
 type placement struct {
 	members     []string          // spec.clusters.names
 	fallback    string            // spec.clusters.default
-	recorded    map[string]string // the cluster of each validator according to status.roster, by name
+	recorded    map[string]string // by validator name, from status.roster; the key "" is the shared StatefulSet
 	engaged     []string          // validators with a stake, voting power or an unfinished restart
-	hasTemplate bool
+	hasTemplate bool              // spec.workload.template is set
 }
 
-// placementOf returns nil for a network that assigns no clusters.
-func placementOf(n *v1alpha1.ValidatorNetwork) *placement {
+// placementOf returns the placement of a network; nil if the network runs in a single cluster.
+func placementOf(vnet *v1alpha1.ValidatorNetwork) *placement {
 	var spec v1alpha1.ClustersSpec
-	if n.Spec.Clusters != nil {
-		spec = *n.Spec.Clusters
+	if vnet.Spec.Clusters != nil {
+		spec = *vnet.Spec.Clusters
 	}
-	var used []string
-	for i := range n.Status.Roster {
-		if e := &n.Status.Roster[i]; e.Cluster != "" && engaged(e) && !slices.Contains(used, e.Cluster) {
-			used = append(used, e.Cluster)
+	var clustersInUse []string
+	for i := range vnet.Status.Roster {
+		if e := &vnet.Status.Roster[i]; e.Cluster != "" && engaged(e) && !slices.Contains(clustersInUse, e.Cluster) {
+			clustersInUse = append(clustersInUse, e.Cluster)
 		}
 	}
-	assigned := spec.Default != "" ||
-		slices.ContainsFunc(n.Spec.Workload.Nodes, func(node v1alpha1.NodeSpec) bool { return node.Cluster != "" }) ||
-		slices.ContainsFunc(n.Spec.Workload.Followers, func(f v1alpha1.FollowerSpec) bool { return f.Cluster != "" })
-	if !assigned && len(used) <= 1 { // after a migration, a network may return to one cluster
+	specAssignsClusters := spec.Default != "" ||
+		slices.ContainsFunc(vnet.Spec.Workload.Nodes, func(node v1alpha1.NodeSpec) bool { return node.Cluster != "" }) ||
+		slices.ContainsFunc(vnet.Spec.Workload.Followers, func(f v1alpha1.FollowerSpec) bool { return f.Cluster != "" })
+	if !specAssignsClusters && len(clustersInUse) <= 1 { // after a migration, a network may return to one cluster
 		return nil
 	}
-	p := &placement{members: spec.Names, fallback: spec.Default, recorded: map[string]string{}, hasTemplate: n.Spec.Workload.Template != ""}
-	for _, e := range n.Status.Roster {
+	p := &placement{members: spec.Names, fallback: spec.Default, recorded: map[string]string{},
+		hasTemplate: vnet.Spec.Workload.Template != ""}
+	for _, e := range vnet.Status.Roster {
 		if e.Cluster != "" {
-			p.recorded[entryName(n, e)] = e.Cluster
-			if e.Name == "" { // the shared StatefulSet also runs the future validators
+			p.recorded[entryName(vnet, e)] = e.Cluster
+			if e.Name == "" { // an entry without a name is in the shared StatefulSet, which also runs future validators
 				p.recorded[""] = e.Cluster
 			}
 		}
-		if slices.Contains(Retired(n), entryName(n, e)) {
-			e.Transition = nil // a retired validator's restart is irrelevant once it is unstaked
+		if slices.Contains(Retired(vnet), entryName(vnet, e)) {
+			e.Transition = nil // an unfinished restart alone does not keep a retired validator in use
 		}
 		if engaged(&e) {
-			p.engaged = append(p.engaged, entryName(n, e))
+			p.engaged = append(p.engaged, entryName(vnet, e))
 		}
 	}
 	return p
 }
 
-func engaged(e *v1alpha1.RosterEntry) bool { return hasStake(*e) || e.Power > 0 || e.Transition != nil }
+// isInUse reports whether a validator has a stake, voting power or an unfinished restart.
+func engaged(entry *v1alpha1.RosterEntry) bool {
+	return hasStake(*entry) || entry.Power > 0 || entry.Transition != nil
+}
 
-// Spread reports whether the network assigns its validators to member clusters. Otherwise they run in the
+// IsMultiCluster reports whether the network assigns its validators to named clusters. Otherwise they all run in the
 // cluster that this process connects to.
-func (o Order) Spread() bool { return o.placement != nil }
+func (l Order) Spread() bool { return l.placement != nil }
 
-// Cluster returns the member cluster that runs a node, from status.roster or else from the spec. It is empty
-// unless the network is Spread.
-func (o Order) Cluster(ordinal int) string {
+// Cluster returns the cluster that runs a chain node, from status.roster or else from the spec. It is empty in a
+// single-cluster network.
+func (l Order) Cluster(ordinal int) string {
 	switch {
-	case !o.Spread():
+	case !l.Spread():
 		return ""
-	case !o.Named() && !IsFurther(ordinal):
-		return cmp.Or(o.placement.recorded[""], o.placement.fallback)
+	case !l.Named() && !IsFurther(ordinal):
+		return cmp.Or(l.placement.recorded[""], l.placement.fallback)
 	}
-	return cmp.Or(o.placement.recorded[o.Name(ordinal)], o.SpecifiedCluster(ordinal))
+	return cmp.Or(l.placement.recorded[l.Name(ordinal)], l.SpecifiedCluster(ordinal))
 }
 
-// SpecifiedCluster returns the member cluster that the spec gives a node.
-func (o Order) SpecifiedCluster(ordinal int) string {
-	if !o.Spread() {
+// SpecifiedCluster returns the cluster that the spec assigns to a chain node. It differs from Cluster until a
+// requested move has finished.
+func (l Order) SpecifiedCluster(ordinal int) string {
+	if !l.Spread() {
 		return ""
 	}
-	return cmp.Or(o.Node(ordinal).Cluster, o.placement.fallback)
+	return cmp.Or(l.Node(ordinal).Cluster, l.placement.fallback)
 }
 
-// Placing returns a copy of the order in which a validator runs in the given cluster. The order must be Named
-// and Spread.
-func (o Order) Placing(ordinal int, cluster string) Order {
-	p := *o.placement
+// WithValidatorInCluster returns a copy of the layout in which a validator runs in the given cluster. Both
+// HasNamedValidators and IsMultiCluster must be true.
+func (l Order) Placing(ordinal int, cluster string) Order {
+	p := *l.placement
 	p.recorded = maps.Clone(p.recorded)
-	p.recorded[o.Name(ordinal)], o.placement = cluster, &p
-	return o
+	p.recorded[l.Name(ordinal)], l.placement = cluster, &p
+	return l
 }
 
-// ByCluster groups nodes by their cluster.
-func (o Order) ByCluster(nodes Ordinals) map[string]Ordinals {
+// GroupByCluster groups nodes by their cluster.
+func (l Order) ByCluster(nodes Ordinals) map[string]Ordinals {
 	groups := map[string]Ordinals{}
 	for _, ordinal := range nodes {
-		cluster := o.Cluster(ordinal)
+		cluster := l.Cluster(ordinal)
 		groups[cluster] = append(groups[cluster], ordinal)
 	}
 	return groups
 }
 
-// Clusters returns the sorted member clusters that have nodes; one empty name unless the network is Spread.
-func (o Order) Clusters() []string {
-	if !o.Spread() {
+// Clusters returns the sorted names of the clusters that run chain nodes. In a single-cluster network, it returns one
+// empty name.
+func (l Order) Clusters() []string {
+	if !l.Spread() {
 		return []string{""}
 	}
-	return slices.Sorted(maps.Keys(o.ByCluster(o.workloads())))
+	return slices.Sorted(maps.Keys(l.ByCluster(l.workloads())))
 }
 
-// workloads returns at least one node of each workload.
-func (o Order) workloads() Ordinals { return o.Separate().And(Ordinals{o.first}) }
+// workloadRepresentatives returns at least one chain node of each workload, such as a StatefulSet.
+func (l Order) workloads() Ordinals { return l.Separate().And(Ordinals{l.first}) }
 
-// ClusterOfSet returns the member cluster of one of the network's StatefulSets.
-func (o Order) ClusterOfSet(name string) string {
-	if node, ok := o.Workloads()[Workload{StatefulSet, name}]; ok {
-		return o.Cluster(node)
+// ClusterOfStatefulSet returns the cluster that holds one of the network's StatefulSets.
+func (l Order) ClusterOfSet(name string) string {
+	if node, ok := l.Workloads()[Workload{StatefulSet, name}]; ok {
+		return l.Cluster(node)
 	}
 	return ""
 }
 
-// Dispensable reports whether operations may continue if a node's cluster is unreachable. That applies to a
-// follower (a non-validator node), and to a validator that has left both the network and the chain. A lost
-// cluster therefore blocks nothing once its validators are replaced.
-func (o Order) Dispensable(ordinal int) bool {
+// MayBeUnreachable reports whether operations may continue although a chain node's cluster is unreachable. That is
+// true for a follower (a non-validator node, such as a sentry). It is also true for a validator that the network no
+// longer wants and that has left the chain. A lost cluster therefore stops blocking operations once its validators
+// are replaced.
+func (l Order) Dispensable(ordinal int) bool {
 	if IsFollower(ordinal) {
-		return o.Spread()
+		return l.Spread()
 	}
-	ordinal = o.ValidatorOf(ordinal)
-	if !o.Spread() || slices.Contains(o.placement.engaged, o.Name(ordinal)) {
+	ordinal = l.ValidatorOf(ordinal)
+	if !l.Spread() || slices.Contains(l.placement.engaged, l.Name(ordinal)) {
 		return false
 	}
-	return o.IsRetired(ordinal) || o.HasMembers() && !o.Members().Has(ordinal)
+	return l.IsRetired(ordinal) || l.HasMembers() && !l.Members().Has(ordinal)
 }
 
 // CheckClusters returns a fault.Config error if the assignment of nodes to clusters is incomplete or
 // ambiguous.
-func (o Order) CheckClusters() error {
-	if !o.Spread() {
+func (l Order) CheckClusters() error {
+	if !l.Spread() {
 		return nil
 	}
-	if o.placement.hasTemplate {
+	if l.placement.hasTemplate {
 		return fault.New(fault.Config, "spec.workload.template cannot be combined with spec.clusters.default").
 			Hint("remove spec.workload.template, and install each validator's StatefulSet in its cluster")
 	}
-	owners := map[Workload]int{}
-	for _, ordinal := range o.workloads() {
-		cluster, set := o.Cluster(ordinal), o.Workload(ordinal)
-		switch other, taken := owners[set]; {
+	nodeByWorkload := map[Workload]int{}
+	for _, ordinal := range l.workloads() {
+		cluster, workload := l.Cluster(ordinal), l.Workload(ordinal)
+		switch other, seenBefore := nodeByWorkload[workload]; {
 		case cluster == "":
-			return fault.New(fault.Config, "%s has no cluster", o.Title(ordinal)).Hint("set spec.clusters.default: %s", edit.Network(o.object))
-		case !slices.Contains(o.placement.members, cluster) && !o.Dispensable(ordinal):
-			return fault.New(fault.Config, "cluster %s of %s is not in spec.clusters.names", cluster, o.Title(ordinal)).
-				Hint("list the cluster until its validators are moved or replaced: %s", edit.Network(o.object))
-		case taken && !o.WatchOnly(ordinal) && o.Cluster(other) != cluster:
-			return fault.New(fault.Config, "%s and %s run in different clusters, but both in a %s named %s", o.Title(other), o.Title(ordinal), set.Kind, set.Name).
-				Hint("give each %s a name that is unique across the clusters", set.Kind)
+			return fault.New(fault.Config, "%s has no cluster", l.Title(ordinal)).
+				Hint("set spec.clusters.default: %s", edit.Network(l.object))
+		case !slices.Contains(l.placement.members, cluster) && !l.Dispensable(ordinal):
+			return fault.New(fault.Config, "cluster %s of %s is not in spec.clusters.names", cluster, l.Title(ordinal)).
+				Hint("list the cluster until its validators are moved or replaced: %s", edit.Network(l.object))
+		case seenBefore && !l.WatchOnly(ordinal) && l.Cluster(other) != cluster:
+			return fault.New(fault.Config, "%s and %s run in different clusters, but both in a %s named %s",
+				l.Title(other), l.Title(ordinal), workload.Kind, workload.Name).
+				Hint("give each %s a name that is unique across the clusters", workload.Kind)
 		}
-		owners[set] = ordinal
+		nodeByWorkload[workload] = ordinal
 	}
 	return nil
 }
 
-// LocalFirst returns the nodes of a cluster, and then the others, each in the given order.
-func (o Order) LocalFirst(cluster string, nodes []int) (ordered []int) {
+// SortLocalFirst returns the nodes in the given cluster, followed by the other nodes. Each group keeps its order.
+func (l Order) LocalFirst(cluster string, nodes []int) (ordered []int) {
 	var remote []int
 	for _, node := range nodes {
-		if o.Cluster(node) == cluster {
+		if l.Cluster(node) == cluster {
 			ordered = append(ordered, node)
 		} else {
 			remote = append(remote, node)

@@ -8,8 +8,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 )
 
-// firstFollower is the ordinal (a node's numeric ID in an Order) of the first entry of
-// spec.workload.followers.
+// This file handles followers: chain nodes that the network manages but that are not validators, such as sentries and
+// RPC nodes. A Layout lists all chain nodes of a network, and identifies each by a number, its ordinal.
+
+// firstFollower is the ordinal of the first entry of spec.workload.followers. It is far above all other ordinals, so
+// the number alone shows that a node is a follower.
 const firstFollower = 2_000_000_000
 
 // IsFollower reports whether an ordinal is that of a follower: a full node that signs for no validator.
@@ -27,66 +30,66 @@ func WithoutFollowers(nodes Ordinals) Ordinals {
 func FollowersAmong(nodes Ordinals) Ordinals { return nodes.Without(WithoutFollowers(nodes)) }
 
 // Followers returns all followers.
-func (o Order) Followers() (all Ordinals) {
-	for i := range o.followers {
+func (l Order) Followers() (all Ordinals) {
+	for i := range l.followers {
 		all = append(all, firstFollower+i)
 	}
 	return all
 }
 
-// FollowersOf is OrderOf(n).Followers() without the cost of an order.
-func FollowersOf(n *v1alpha1.ValidatorNetwork) Ordinals {
-	return Order{followers: n.Spec.Workload.Followers}.Followers()
+// FollowersOf returns the ordinals of a network's followers. It is cheaper than building the whole Layout.
+func FollowersOf(vnet *v1alpha1.ValidatorNetwork) Ordinals {
+	return Order{followers: vnet.Spec.Workload.Followers}.Followers()
 }
 
-// FollowerName is OrderOf(n).Name(ordinal) for a follower, without the cost of an order.
-func FollowerName(n *v1alpha1.ValidatorNetwork, ordinal int) string {
-	return Order{followers: n.Spec.Workload.Followers}.Name(ordinal)
+// FollowerName returns the name of a network's follower. It is cheaper than building the whole Layout.
+func FollowerName(vnet *v1alpha1.ValidatorNetwork, ordinal int) string {
+	return Order{followers: vnet.Spec.Workload.Followers}.Name(ordinal)
 }
 
-func (o Order) followerNamed(name string) (ordinal int, ok bool) {
-	i := slices.IndexFunc(o.followers, func(f v1alpha1.FollowerSpec) bool { return f.Name == name })
+func (l Order) followerNamed(name string) (ordinal int, ok bool) {
+	i := slices.IndexFunc(l.followers, func(f v1alpha1.FollowerSpec) bool { return f.Name == name })
 	return firstFollower + i, i >= 0
 }
 
-func (o Order) followerEntry(ordinal int) v1alpha1.NodeSpec {
-	if ordinal-firstFollower >= len(o.followers) {
+func (l Order) followerEntry(ordinal int) v1alpha1.NodeSpec {
+	if ordinal-firstFollower >= len(l.followers) {
 		return v1alpha1.NodeSpec{}
 	}
-	f := o.followers[ordinal-firstFollower]
+	follower := l.followers[ordinal-firstFollower]
 	return v1alpha1.NodeSpec{
-		Name: f.Name, Cluster: f.Cluster, StatefulSet: f.StatefulSet, Replica: f.Replica,
-		Deployment: f.Deployment, Pod: f.Pod, Selector: f.Selector, RPC: f.RPC, PodPort: f.PodPort,
+		Name: follower.Name, Cluster: follower.Cluster, StatefulSet: follower.StatefulSet, Replica: follower.Replica,
+		Deployment: follower.Deployment, Pod: follower.Pod, Selector: follower.Selector, RPC: follower.RPC, PodPort: follower.PodPort,
 	}
 }
 
 // checkFollowers returns a fault.Config error if a follower has the name or the pod of another node.
-func (o Order) checkFollowers() error {
-	if len(o.followers) == 0 {
+func (l Order) checkFollowers() error {
+	if len(l.followers) == 0 {
 		return nil
 	}
-	type place struct{ cluster, deployment, pod string }
-	owners := map[place]string{}
-	for _, ordinal := range o.Separate() {
-		node, at := o.Node(ordinal), place{cluster: o.Cluster(ordinal)}
-		at.deployment = node.Deployment
-		if at.deployment == "" {
-			at.pod = o.Pod(ordinal)
+	type podLocation struct{ cluster, deployment, pod string }
+	owners := map[podLocation]string{}
+	for _, ordinal := range l.Separate() {
+		node, location := l.Node(ordinal), podLocation{cluster: l.Cluster(ordinal)}
+		location.deployment = node.Deployment
+		if location.deployment == "" {
+			location.pod = l.Pod(ordinal)
 		}
-		var why string
-		switch named, _ := o.Ordinal(node.Name); {
-		case !IsFollower(ordinal):
-		case named != ordinal:
-			why = "another node has that name"
-		case node.StatefulSet == o.set && !o.Named():
-			why = "each pod of StatefulSet " + o.set + " is a validator"
-		case owners[at] != "":
-			why = "its pod belongs to " + owners[at]
+		var problem string
+		switch ordinalOfName, _ := l.Ordinal(node.Name); {
+		case !IsFollower(ordinal): // a validator's node only records its pod below
+		case ordinalOfName != ordinal:
+			problem = "another node has that name"
+		case node.StatefulSet == l.set && !l.Named():
+			problem = "each pod of StatefulSet " + l.set + " is a validator"
+		case owners[location] != "":
+			problem = "its pod belongs to " + owners[location]
 		}
-		owners[at] = o.Title(ordinal)
-		if why != "" {
-			return fault.New(fault.Config, "entry %s of spec.workload.followers is invalid", node.Name).Because("%s", why).
-				Hint("correct or remove the entry: %s", edit.Network(o.object))
+		owners[location] = l.Title(ordinal)
+		if problem != "" {
+			return fault.New(fault.Config, "entry %s of spec.workload.followers is invalid", node.Name).Because("%s", problem).
+				Hint("correct or remove the entry: %s", edit.Network(l.object))
 		}
 	}
 	return nil

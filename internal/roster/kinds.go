@@ -10,7 +10,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 )
 
-// Kind is the kind of object that runs a node.
+// This file describes which Kubernetes object runs each chain node, and what Rollcall can therefore do with the node.
+// A Layout lists the chain nodes of a network, and identifies each by a number, its ordinal.
+
+// Kind is the kind of Kubernetes object that runs a chain node.
 type Kind string
 
 // The kinds of workload. A node whose pod is found by a label selector has the empty kind.
@@ -39,7 +42,7 @@ func (w Workload) Path() string { return w.Resource() + "/" + w.Name }
 // Compare orders workloads by kind and name.
 func (w Workload) Compare(other Workload) int { return cmp.Compare(w.String(), other.String()) }
 
-// NameOf returns the workload's name if it is of the given kind, and "" otherwise.
+// NameIfKind returns the workload's name if it is of the given kind, and "" otherwise.
 func (w Workload) NameOf(kind Kind) string {
 	if w.Kind != kind {
 		return ""
@@ -47,12 +50,12 @@ func (w Workload) NameOf(kind Kind) string {
 	return w.Name
 }
 
-// Workload returns what runs a node; the zero value if the node is WatchOnly.
-func (o Order) Workload(ordinal int) Workload {
-	if !o.Named() && !IsFurther(ordinal) {
-		return Workload{StatefulSet, o.set}
+// Workload returns the object that runs a chain node; the zero value if the node's pod is found by a label selector.
+func (l Order) Workload(ordinal int) Workload {
+	if !l.Named() && !IsFurther(ordinal) {
+		return Workload{StatefulSet, l.set}
 	}
-	switch node := o.Node(ordinal); {
+	switch node := l.Node(ordinal); {
 	case node.Selector != "":
 		return Workload{}
 	case node.Deployment != "":
@@ -60,56 +63,62 @@ func (o Order) Workload(ordinal int) Workload {
 	case node.Pod != "":
 		return Workload{OperatorPod, node.Pod}
 	default:
-		return Workload{StatefulSet, strings.ReplaceAll(cmp.Or(node.StatefulSet, o.set), NamePlaceholder, o.Name(ordinal))}
+		return Workload{StatefulSet, strings.ReplaceAll(cmp.Or(node.StatefulSet, l.set), NamePlaceholder, l.Name(ordinal))}
 	}
 }
 
-// WatchOnly reports whether a node's pod is found by a selector. Rollcall never restarts it.
-func (o Order) WatchOnly(ordinal int) bool { return o.Workload(ordinal).Kind == "" }
+// IsWatchOnly reports whether a node's pod is found by a label selector. Rollcall monitors such a node, but never
+// restarts it.
+func (l Order) WatchOnly(ordinal int) bool { return l.Workload(ordinal).Kind == "" }
 
-// Editable reports whether a node has a pod template, which an upgrade, a recovery and a resync need.
-func (o Order) Editable(ordinal int) bool {
-	kind := o.Workload(ordinal).Kind
+// HasPodTemplate reports whether a node's workload has a pod template that Rollcall can edit. An upgrade, a recovery
+// from a halt and a replacement of the chain data all need to edit it.
+func (l Order) Editable(ordinal int) bool {
+	kind := l.Workload(ordinal).Kind
 	return kind == StatefulSet || kind == Deployment
 }
 
-// Uneditable is the opposite of Editable, for filters.
-func (o Order) Uneditable(ordinal int) bool { return !o.Editable(ordinal) }
+// LacksPodTemplate is the opposite of HasPodTemplate, for use with functions such as slices.DeleteFunc.
+func (l Order) Uneditable(ordinal int) bool { return !l.Editable(ordinal) }
 
-// HasDeployments reports whether a node runs in a Deployment, in which a user cannot stage a pod template.
-func (o Order) HasDeployments() bool {
-	return slices.ContainsFunc(o.Separate(), func(node int) bool { return o.Workload(node).Kind == Deployment })
+// HasDeployments reports whether any node runs in a Deployment. Editing a Deployment's pod template restarts the pod
+// immediately, so a user cannot prepare a template there for Rollcall to deploy later.
+func (l Order) HasDeployments() bool {
+	return slices.ContainsFunc(l.Separate(), func(node int) bool { return l.Workload(node).Kind == Deployment })
 }
 
 // PodNameVaries reports whether a node's next pod may have another name.
-func (o Order) PodNameVaries(ordinal int) bool {
-	kind := o.Workload(ordinal).Kind
+func (l Order) PodNameVaries(ordinal int) bool {
+	kind := l.Workload(ordinal).Kind
 	return kind == "" || kind == Deployment
 }
 
-// OwnsSet reports whether a node is the only node of a StatefulSet, so that a scale to zero stops no other.
-func (o Order) OwnsSet(ordinal int) bool {
-	listedByName := o.Named() || IsFurther(ordinal)
-	return listedByName && o.StatefulSet(ordinal) != "" && !o.SharesSet(ordinal)
+// HasOwnStatefulSet reports whether a node is the only node of a StatefulSet. Scaling that StatefulSet to zero then
+// stops no other node.
+func (l Order) OwnsSet(ordinal int) bool {
+	listedByName := l.Named() || IsFurther(ordinal)
+	return listedByName && l.StatefulSet(ordinal) != "" && !l.SharesSet(ordinal)
 }
 
-// RefuseRestart returns a fault.Refused error if a node is WatchOnly.
-func (o Order) RefuseRestart(ordinal int) error {
-	if !o.WatchOnly(ordinal) {
+// RequireRestartable returns a fault.Refused error if Rollcall only watches the node, and so cannot restart it.
+func (l Order) RefuseRestart(ordinal int) error {
+	if !l.WatchOnly(ordinal) {
 		return nil
 	}
-	return fault.New(fault.Refused, "Rollcall cannot restart %s", o.Title(ordinal)).
-		Because("its pod is found by the selector %s, so Rollcall controls neither when its next pod starts nor with which image and key", o.Node(ordinal).Selector).
+	return fault.New(fault.Refused, "Rollcall cannot restart %s", l.Title(ordinal)).
+		Because("its pod is found by the selector %s, so Rollcall controls neither when its next pod starts nor with which image and key",
+			l.Node(ordinal).Selector).
 		Hint("if the pod has a persistent volume, replace selector in its entry with deployment, statefulSet or pod (%s), and run %s; "+
-			"otherwise use the tool that manages the pod, for one validator at a time, and after each run: %s", edit.Network(o.object), remedy.ApplyRBAC(), remedy.Verify())
+			"otherwise use the tool that manages the pod, for one validator at a time, and after each run: %s",
+			edit.Network(l.object), remedy.ApplyRBAC(), remedy.Verify())
 }
 
-// RefuseEdit returns a fault.Refused error unless a node is Editable.
-func (o Order) RefuseEdit(ordinal int) error {
-	if o.Workload(ordinal).Kind != OperatorPod {
-		return o.RefuseRestart(ordinal)
+// RequirePodTemplate returns a fault.Refused error if the node has no pod template that Rollcall can edit.
+func (l Order) RefuseEdit(ordinal int) error {
+	if l.Workload(ordinal).Kind != OperatorPod {
+		return l.RefuseRestart(ordinal)
 	}
-	return fault.New(fault.Refused, "Rollcall can only restart %s", o.Title(ordinal)).
-		Because("an operator decides the image, the keys and the volumes of pod %s", o.Pod(ordinal)).
-		Hint("make the change in the operator's resource; for a plain restart, run: %s", remedy.Roll(o.Name(ordinal)))
+	return fault.New(fault.Refused, "Rollcall can only restart %s", l.Title(ordinal)).
+		Because("an operator decides the image, the keys and the volumes of pod %s", l.Pod(ordinal)).
+		Hint("make the change in the operator's resource; for a plain restart, run: %s", remedy.Roll(l.Name(ordinal)))
 }

@@ -12,73 +12,78 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Members returns the names of the network's members: the validators that the last accepted plan chose to be
-// staked. It is empty for a network that has not been compared with the chain yet. Releases without
-// status.members recorded only a count, so their members are derived from status.roster.
-func Members(n *v1alpha1.ValidatorNetwork) []string {
-	if len(n.Status.Members) > 0 || !HasAcceptedPlan(n) {
-		return n.Status.Members
+// This file decides which validators a network should have. The members are the validators that the last scaling
+// operation chose to stake. A retired validator was removed by name, and stays out at any validator count. A
+// candidate is any other validator that could be added. A Layout lists the validators in the order in which they
+// join, and identifies each by a number, its ordinal.
+
+// Members returns the names of the network's members. It is empty for a network that no operation has compared with
+// the chain yet. Older Rollcall releases recorded only a count and no status.members, so for their networks the
+// members are derived from status.roster.
+func Members(vnet *v1alpha1.ValidatorNetwork) []string {
+	if len(vnet.Status.Members) > 0 || !HasAcceptedPlan(vnet) {
+		return vnet.Status.Members
 	}
 	var staked, others []string
-	for _, e := range n.Status.Roster {
-		switch name := entryName(n, e); {
-		case slices.Contains(n.Spec.Retired, name) || slices.Contains(n.Status.Retired, name):
-		case hasStake(e) || chain.Status(e.State) == chain.Moved:
+	for _, entry := range vnet.Status.Roster {
+		switch name := entryName(vnet, entry); {
+		case slices.Contains(vnet.Spec.Retired, name) || slices.Contains(vnet.Status.Retired, name):
+		case hasStake(entry) || chain.Status(entry.State) == chain.Moved:
 			staked = append(staked, name)
 		default:
 			others = append(others, name)
 		}
 	}
-	count := cmp.Or(int(n.Status.Wanted), int(n.Spec.Wanted), int(n.Spec.Validators), len(staked))
+	count := cmp.Or(int(vnet.Status.Wanted), int(vnet.Spec.Wanted), int(vnet.Spec.Validators), len(staked))
 	all := slices.Concat(staked, others)
 	return all[:min(count, len(all))]
 }
 
 // HasAcceptedPlan reports whether an operation of any Rollcall release has set the network's validator count.
-func HasAcceptedPlan(n *v1alpha1.ValidatorNetwork) bool {
-	setCount := func(op v1alpha1.Operation) bool {
+func HasAcceptedPlan(vnet *v1alpha1.ValidatorNetwork) bool {
+	hasSetCount := func(op v1alpha1.Operation) bool {
 		return op.Phase == v1alpha1.OperationSucceeded &&
 			slices.Contains([]string{"scale-up", "scale-down", "remove", "replace", "restore-state"}, op.Type)
 	}
-	if op := n.Status.LastOperation; op != nil && setCount(*op) {
+	if op := vnet.Status.LastOperation; op != nil && hasSetCount(*op) {
 		return true
 	}
-	return slices.ContainsFunc(n.Status.History, setCount) ||
-		slices.ContainsFunc(n.Status.Manifests, func(m v1alpha1.ManifestNumbers) bool { return m.By == fieldmanager.Rollcall })
+	return slices.ContainsFunc(vnet.Status.History, hasSetCount) ||
+		slices.ContainsFunc(vnet.Status.Manifests, func(m v1alpha1.ManifestNumbers) bool { return m.By == fieldmanager.Rollcall })
 }
 
-func entryName(n *v1alpha1.ValidatorNetwork, e v1alpha1.RosterEntry) string {
-	return cmp.Or(e.Name, PodName(n.Spec.Workload.StatefulSet, int(e.Ordinal)))
+func entryName(vnet *v1alpha1.ValidatorNetwork, entry v1alpha1.RosterEntry) string {
+	return cmp.Or(entry.Name, PodName(vnet.Spec.Workload.StatefulSet, int(entry.Ordinal)))
 }
 
-func hasStake(e v1alpha1.RosterEntry) bool { return chain.Status(e.State).Eligible() }
+func hasStake(entry v1alpha1.RosterEntry) bool { return chain.Status(entry.State).Eligible() }
 
-// preferred returns the validators that join before any other candidate: those that still have
-// a stake, then those that a user has cleared from spec.retired since the last accepted plan.
-func preferred(n *v1alpha1.ValidatorNetwork) []string {
-	var staked, cleared []string
-	for _, e := range n.Status.Roster {
-		switch name := entryName(n, e); {
-		case hasStake(e):
+// preferredCandidates returns the validators that join before any other candidate. First come the validators that
+// still have a stake. Then come those that a user has removed from spec.retired since the last scaling operation.
+func preferred(vnet *v1alpha1.ValidatorNetwork) []string {
+	var staked, unretired []string
+	for _, entry := range vnet.Status.Roster {
+		switch name := entryName(vnet, entry); {
+		case hasStake(entry):
 			staked = append(staked, name)
-		case slices.Contains(n.Status.Retired, name):
-			cleared = append(cleared, name)
+		case slices.Contains(vnet.Status.Retired, name):
+			unretired = append(unretired, name)
 		}
 	}
-	return slices.Concat(staked, cleared)
+	return slices.Concat(staked, unretired)
 }
 
-// HasMembers reports whether the network has accepted members. Without them, only the order of
-// the list decides who is a validator.
-func (o Order) HasMembers() bool { return len(o.members) > 0 }
+// HasMembers reports whether an operation has recorded the network's members. Until then, a network with a count of N
+// consists of the first N validators of the layout.
+func (l Order) HasMembers() bool { return len(l.members) > 0 }
 
-// Members returns the accepted members that are not retired.
-func (o Order) Members() Ordinals { return Ordinals(o.active(o.members)).And(nil) }
+// Members returns the members that are not retired, in ascending order.
+func (l Order) Members() Ordinals { return Ordinals(l.active(l.members)).And(nil) }
 
-// active returns the ordinals of the names that exist and are not retired, in the same order.
-func (o Order) active(names []string) (ordinals []int) {
+// nonRetiredOrdinals returns the ordinals of the names that exist and are not retired, in the same order.
+func (l Order) active(names []string) (ordinals []int) {
 	for _, name := range names {
-		if ordinal, ok := o.validatorNamed(name); ok && ordinal >= o.first && !o.IsRetired(ordinal) {
+		if ordinal, ok := l.validatorNamed(name); ok && ordinal >= l.first && !l.IsRetired(ordinal) {
 			ordinals = append(ordinals, ordinal)
 		}
 	}
@@ -86,119 +91,128 @@ func (o Order) active(names []string) (ordinals []int) {
 }
 
 // Names returns the names of validators.
-func (o Order) Names(validators Ordinals) []string {
+func (l Order) Names(validators Ordinals) []string {
 	names := make([]string, len(validators))
 	for i, ordinal := range validators {
-		names[i] = o.Name(ordinal)
+		names[i] = l.Name(ordinal)
 	}
 	return names
 }
 
-// Listed returns the validators of spec.workload.names; none with one shared StatefulSet.
-func (o Order) Listed() (all Ordinals) {
-	for ordinal := range o.listed {
+// ListedValidators returns the validators of spec.workload.names. It is empty if all validators share one
+// StatefulSet.
+func (l Order) Listed() (all Ordinals) {
+	for ordinal := range l.listed {
 		all = append(all, ordinal)
 	}
 	return all
 }
 
-// First returns the validators that the network has at the given count. A count below the number of members
+// ValidatorsForCount returns the validators that the network has at the given count. A count below the number of members
 // drops the last members, and a higher count adds the next candidates. If there are too few candidates, it
 // returns all of them together with an error.
-func (o Order) First(count int) (Ordinals, error) {
-	validators := o.Members()
+func (l Order) First(count int) (Ordinals, error) {
+	validators := l.Members()
 	if len(validators) >= count {
 		return validators[:count], nil
 	}
 	add := func(ordinal int) {
-		if len(validators) >= count || o.IsRetired(ordinal) || o.Unlisted(ordinal) {
+		if len(validators) >= count || l.IsRetired(ordinal) || l.Unlisted(ordinal) {
 			return
 		}
 		if i, found := slices.BinarySearch(validators, ordinal); !found {
 			validators = slices.Insert(validators, i, ordinal)
 		}
 	}
-	for _, ordinal := range o.active(o.preferred) {
+	for _, ordinal := range l.active(l.preferred) {
 		add(ordinal)
 	}
-	for ordinal := o.first; len(validators) < count; ordinal++ {
-		if o.Unlisted(ordinal) {
-			return validators, fault.New(fault.Config, "the desired count is %d, but only %d of the %d listed validators are not retired", count, len(validators), o.listed).
-				Hint("%s", o.OrAddCandidate(remedy.New("add a name to spec.workload.names, or %s", remedy.ChooseCount.As("lower the count")), ordinal))
+	for ordinal := l.first; len(validators) < count; ordinal++ {
+		if l.Unlisted(ordinal) {
+			return validators, fault.New(fault.Config, "the desired count is %d, but only %d of the %d listed validators are not retired",
+				count, len(validators), l.listed).
+				Hint("%s", l.OrAddCandidate(remedy.New("add a name to spec.workload.names, or %s",
+					remedy.ChooseCount.As("lower the count")), ordinal))
 		}
 		add(ordinal)
 	}
 	return validators, nil
 }
 
-// CandidateAnnotation is set on a Secret that add-candidate has generated. Its value is the validator's name.
+// CandidateAnnotation is set on a key Secret that the command add-candidate has generated. Its value is the
+// validator's name.
 const CandidateAnnotation = "rollcall.dev/candidate"
 
-// GeneratesKeys reports whether add-candidate supports the chain.
-func (o Order) GeneratesKeys() bool { return o.generatesKeys }
+// CanGenerateKeys reports whether the command add-candidate can generate validator keys for this chain.
+func (l Order) GeneratesKeys() bool { return l.generatesKeys }
 
-// OrAddCandidate appends the add-candidate command to advice, if that command supports the chain.
-func (o Order) OrAddCandidate(advice remedy.Advice, ordinal int) remedy.Advice {
-	name := o.Name(ordinal)
+// AppendAddCandidateAdvice appends the add-candidate command to advice, if that command supports the chain.
+func (l Order) OrAddCandidate(advice remedy.Advice, ordinal int) remedy.Advice {
+	name := l.Name(ordinal)
 	switch {
-	case !o.generatesKeys:
+	case !l.generatesKeys:
 		return advice
-	case o.Unlisted(ordinal):
+	case l.Unlisted(ordinal):
 		name = "NAME"
 	}
 	return remedy.New("%s; for a new validator without keys, run: %s", advice, remedy.AddCandidate(name))
 }
 
-// Next returns the validator that joins when the count rises above count. It is Unlisted if there is no such name.
-func (o Order) Next(count int) int {
-	before, _ := o.First(count) // with too few names, both results are the same
-	after, _ := o.First(count + 1)
-	return append(after.Without(before), o.end())[0]
+// NextValidatorToJoin returns the validator that joins when the validator count rises from count to count+1. If
+// spec.workload.names has no name left, IsUnlisted is true for the result.
+func (l Order) Next(count int) int {
+	before, _ := l.First(count) // with too few names, both results are the same
+	after, _ := l.First(count + 1)
+	return append(after.Without(before), l.end())[0]
 }
 
-// Skipped returns the validators that are neither members nor retired, and precede a member in
-// the order. They result from an edit of spec.retired or spec.workload.names.
-func (o Order) Skipped() (skipped Ordinals) {
-	members := o.Members().Below(o.end())
+// SkippedValidators returns the validators that are neither members nor retired, but have a lower ordinal than some
+// member. For example, with the members 0, 1 and 3, validator 2 is skipped. Such gaps result from an edit of
+// spec.retired or spec.workload.names.
+func (l Order) Skipped() (skipped Ordinals) {
+	members := l.Members().Below(l.end())
 	if len(members) == 0 {
 		return nil
 	}
-	for ordinal := o.first; ordinal < members[len(members)-1]; ordinal++ {
-		if !members.Has(ordinal) && !o.IsRetired(ordinal) {
+	for ordinal := l.first; ordinal < members[len(members)-1]; ordinal++ {
+		if !members.Has(ordinal) && !l.IsRetired(ordinal) {
 			skipped = append(skipped, ordinal)
 		}
 	}
 	return skipped
 }
 
-// IsIdle reports whether a validator's pod does not count as a validator: it is retired or skipped.
-func (o Order) IsIdle(ordinal int) bool { return o.IsRetired(ordinal) || o.Skipped().Has(ordinal) }
+// IsRetiredOrSkipped reports whether a validator is retired or skipped. Its pod, if any, then does not count as a
+// validator.
+func (l Order) IsIdle(ordinal int) bool { return l.IsRetired(ordinal) || l.Skipped().Has(ordinal) }
 
-// Count converts the replicas of the shared StatefulSet into a number of validators. A skipped validator does
-// not count, because its pod runs only to let members with higher ordinals run. Replicas beyond the last
-// member request more validators. Skipped validators join first in that case, so they count.
-func (o Order) Count(replicas int) int {
+// ValidatorCountForReplicas converts the replica count of the shared StatefulSet into a number of validators.
+//
+// Retired validators never count. A skipped validator normally does not count, because its pod runs only so that
+// members with higher ordinals can run. Replicas beyond the last member, however, are a request for more validators.
+// Skipped validators are the first to join in that case, so they count too.
+func (l Order) Count(replicas int) int {
 	var pods Ordinals
-	for ordinal := o.first; ordinal < o.first+replicas; ordinal++ {
-		if !o.IsRetired(ordinal) {
+	for ordinal := l.first; ordinal < l.first+replicas; ordinal++ {
+		if !l.IsRetired(ordinal) {
 			pods = append(pods, ordinal)
 		}
 	}
-	counted := pods.Without(o.Skipped())
-	if len(counted.Without(o.Members())) > 0 {
+	counted := pods.Without(l.Skipped())
+	if len(counted.Without(l.Members())) > 0 {
 		return len(pods)
 	}
 	return len(counted)
 }
 
-// withMembers returns the order with the network's accepted members.
-func (o Order) withMembers(n *v1alpha1.ValidatorNetwork) Order {
+// withMembers returns a copy of the layout that has the network's members and preferred candidates.
+func (l Order) withMembers(vnet *v1alpha1.ValidatorNetwork) Order {
 	if control.Disabled("members-by-name") {
-		return o
+		return l
 	}
-	o.members = Members(n)
-	if o.HasMembers() {
-		o.preferred = preferred(n)
+	l.members = Members(vnet)
+	if l.HasMembers() {
+		l.preferred = preferred(vnet)
 	}
-	return o
+	return l
 }

@@ -2,22 +2,23 @@ package roster
 
 import "slices"
 
-// Ordinals is a set of nodes in ascending order. An ordinal is a node's numeric ID; see Order.
+// Ordinals is a set of chain nodes, stored in ascending order. An ordinal is the number that identifies a chain node
+// within its network.
 type Ordinals []int
 
-// Has reports whether the set contains a validator.
+// Has reports whether the set contains an ordinal.
 func (s Ordinals) Has(ordinal int) bool {
 	_, ok := slices.BinarySearch(s, ordinal)
 	return ok
 }
 
-// Below returns the ordinals that are lower than the given ordinal.
+// LowerThan returns the ordinals that are lower than the given ordinal.
 func (s Ordinals) Below(ordinal int) Ordinals {
 	i, _ := slices.BinarySearch(s, ordinal)
 	return s[:i]
 }
 
-// And returns the union of two sets.
+// Union returns the union of two sets.
 func (s Ordinals) And(other Ordinals) Ordinals {
 	all := slices.Concat(s, other)
 	slices.Sort(all)

@@ -9,113 +9,123 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// PodName is a StatefulSet's name for a pod.
+// This file maps between chain nodes and the names of their StatefulSets and pods. A Layout lists the chain nodes of
+// a network, and identifies each by a number, its ordinal. Either all validators are pods of one shared StatefulSet,
+// or each validator has a name and a workload of its own.
+
+// PodName returns the name that a StatefulSet gives to the pod with an ordinal.
 func PodName(statefulSet string, ordinal int) string {
 	return statefulSet + "-" + strconv.Itoa(ordinal)
 }
 
-// Ordinal is the inverse of PodName.
+// PodOrdinal is the inverse of PodName.
 func Ordinal(statefulSet, pod string) (int, bool) {
-	s, ok := strings.CutPrefix(pod, statefulSet+"-")
+	suffix, ok := strings.CutPrefix(pod, statefulSet+"-")
 	if !ok {
 		return 0, false
 	}
-	n, err := strconv.Atoi(s)
-	return n, err == nil && n >= 0 && strconv.Itoa(n) == s
+	ordinal, err := strconv.Atoi(suffix)
+	return ordinal, err == nil && ordinal >= 0 && strconv.Itoa(ordinal) == suffix
 }
 
-// StatefulSets returns the names of all StatefulSets that run, or may come to run, validators.
-func (o Order) StatefulSets() (names []string) {
-	if !o.Named() {
-		names = []string{o.set}
+// StatefulSets returns the names of all StatefulSets that run the network's chain nodes, or that will run them after
+// a scale-up.
+func (l Order) StatefulSets() (names []string) {
+	if !l.Named() {
+		names = []string{l.set}
 	}
-	for _, ordinal := range o.Separate() {
-		if name := o.StatefulSet(ordinal); name != "" && !slices.Contains(names, name) {
+	for _, ordinal := range l.Separate() {
+		if name := l.StatefulSet(ordinal); name != "" && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
 	return names
 }
 
-// Workloads returns one node of each workload that Rollcall can restart.
-func (o Order) Workloads() map[Workload]int {
+// Workloads maps each workload that Rollcall can restart to the ordinal of one of its nodes.
+func (l Order) Workloads() map[Workload]int {
 	all := map[Workload]int{}
-	for _, ordinal := range slices.Backward(o.workloads()) {
-		all[o.Workload(ordinal)] = ordinal
+	for _, ordinal := range slices.Backward(l.workloads()) {
+		all[l.Workload(ordinal)] = ordinal
 	}
-	delete(all, Workload{})
+	delete(all, Workload{}) // the zero value stands for nodes that Rollcall only watches
 	return all
 }
 
-// SharesSet reports whether the spec assigns a node to a replica other than 0 of this node's StatefulSet.
-func (o Order) SharesSet(ordinal int) bool {
+// SharesStatefulSet reports whether a node's StatefulSet runs several nodes. That is assumed if the spec assigns any
+// node to a replica above 0 of that StatefulSet.
+func (l Order) SharesSet(ordinal int) bool {
 	inSet := func(name string) bool {
-		other, ok := o.Ordinal(name)
-		return ok && o.StatefulSet(other) != "" && o.StatefulSet(other) == o.StatefulSet(ordinal)
+		other, ok := l.Ordinal(name)
+		return ok && l.StatefulSet(other) != "" && l.StatefulSet(other) == l.StatefulSet(ordinal)
 	}
-	return slices.ContainsFunc(o.nodes, func(n v1alpha1.NodeSpec) bool { return n.Replica > 0 && inSet(n.Name) }) ||
-		slices.ContainsFunc(o.followers, func(f v1alpha1.FollowerSpec) bool { return f.Replica > 0 && inSet(f.Name) })
+	return slices.ContainsFunc(l.nodes, func(n v1alpha1.NodeSpec) bool { return n.Replica > 0 && inSet(n.Name) }) ||
+		slices.ContainsFunc(l.followers, func(f v1alpha1.FollowerSpec) bool { return f.Replica > 0 && inSet(f.Name) })
 }
 
-// Separate returns the nodes that the spec lists by name, as opposed to the pods of a StatefulSet shared by
+// NamedNodes returns the nodes that the spec lists by name, as opposed to the pods of a StatefulSetName shared by
 // all validators.
-func (o Order) Separate() (all Ordinals) {
-	for ordinal := range o.names {
+func (l Order) Separate() (all Ordinals) {
+	for ordinal := range l.names {
 		all = append(all, ordinal)
 	}
-	return append(all, o.Further()...)
+	return append(all, l.Further()...)
 }
 
-// ExpandFor expands a pattern of spec.keys for the validator that spec.workload.template runs. That validator
-// need not be in spec.workload.names.
-func (o Order) ExpandFor(pattern, name string) (string, error) {
-	if ordinal, ok := o.Ordinal(name); ok && !o.Unlisted(ordinal) {
-		return o.Expand(pattern, ordinal), nil
+// ExpandPlaceholdersForName replaces the placeholders, such as {name}, in a pattern of spec.keys for the named
+// validator. That validator need not be in spec.workload.names. It is used for the validator whose StatefulSet
+// spec.workload.template names as the model for new validators.
+func (l Order) ExpandFor(pattern, name string) (string, error) {
+	if ordinal, ok := l.Ordinal(name); ok && !l.Unlisted(ordinal) {
+		return l.Expand(pattern, ordinal), nil
 	}
 	if strings.Contains(pattern, "{ordinal}") || strings.Contains(pattern, "{id}") {
-		return "", fault.New(fault.Config, "cannot determine which keys the template mounts: spec.keys uses %s, but %s is not in spec.workload.names and has no ordinal", pattern, name).
+		return "", fault.New(fault.Config,
+			"cannot determine which keys the template mounts: spec.keys uses %s, but %s is not in spec.workload.names and has no ordinal", pattern, name).
 			Hint("use {name} in spec.keys, or set spec.workload.template to the StatefulSet of a listed validator")
 	}
-	o.names = []string{name}
-	return o.Expand(pattern, 0), nil
+	l.names = []string{name}
+	return l.Expand(pattern, 0), nil
 }
 
-// NameOf extracts a validator's name from the name of its StatefulSet. The validator need not be listed.
-func (o Order) NameOf(set string) (name string, ok bool) {
-	before, after, _ := strings.Cut(o.set, NamePlaceholder)
-	name, ok = strings.CutPrefix(set, before)
+// ValidatorNameOfStatefulSet extracts a validator's name from the name of its StatefulSetName. The validator need not
+// be listed.
+func (l Order) NameOf(statefulSet string) (name string, ok bool) {
+	prefix, suffix, _ := strings.Cut(l.set, NamePlaceholder)
+	name, ok = strings.CutPrefix(statefulSet, prefix)
 	if !ok {
 		return "", false
 	}
-	name, ok = strings.CutSuffix(name, after)
+	name, ok = strings.CutSuffix(name, suffix)
 	return name, ok && name != ""
 }
 
-// Pattern returns the name of the shared StatefulSet or, if the order is Named, the pattern of the
-// StatefulSets' names.
-func (o Order) Pattern() string { return o.set }
+// StatefulSetPattern returns the name of the shared StatefulSet. If each validator has its own StatefulSet, it
+// returns their name pattern, which contains {name}.
+func (l Order) Pattern() string { return l.set }
 
 // Namespace returns the network's namespace.
-func (o Order) Namespace() string { return o.namespace }
+func (l Order) Namespace() string { return l.namespace }
 
 // ConsensusEntryPattern returns spec.keys.consensusEntry.
-func (o Order) ConsensusEntryPattern() string { return o.keys.ConsensusEntry }
+func (l Order) ConsensusEntryPattern() string { return l.keys.ConsensusEntry }
 
-// NameCount returns the number of validators that have a name of their own, including those that
-// are only in the roster.
-func (o Order) NameCount() int { return len(o.names) }
+// NameCount returns the number of validators that have a name of their own, including those that remain only in
+// status.roster.
+func (l Order) NameCount() int { return len(l.names) }
 
-// Start returns the lowest ordinal.
-func (o Order) Start() int { return o.first }
+// FirstOrdinal returns the lowest pod ordinal of the shared StatefulSet.
+func (l Order) Start() int { return l.first }
 
-// StartingAt returns the order of a shared StatefulSet whose ordinals begin at first.
-func (o Order) StartingAt(first int) Order {
-	o.first = first
-	return o
+// WithFirstOrdinal returns a copy of the layout for a shared StatefulSet whose pod ordinals begin at first.
+func (l Order) StartingAt(first int) Order {
+	l.first = first
+	return l
 }
 
-// WithPods returns the order with the names of the pods whose names vary, by ordinal.
-func (o Order) WithPods(pods map[int]string) Order {
-	o.pods = pods
-	return o
+// WithPods returns a copy of the layout that knows the current pod names, by ordinal. Only nodes without a fixed pod
+// name, such as those in a Deployment, need this.
+func (l Order) WithPods(pods map[int]string) Order {
+	l.pods = pods
+	return l
 }

@@ -1,8 +1,8 @@
 // Package transition describes the kinds of transition, and converts one kind into another. A transition is a
 // node restart in progress, recorded in status.roster so that a later run can finish it after an interruption.
 //
-// Code that all operations share tests a trait instead of the kind. A new kind therefore needs only an entry
-// here and an operation that finishes it.
+// Code that is shared by all operations checks a trait, such as ChangesKey, and does not compare kinds. A new kind
+// therefore needs only an entry in this file, and an operation that finishes it.
 package transition
 
 import (
@@ -16,24 +16,25 @@ import (
 type Traits struct {
 	// Noun names the kind in a sentence.
 	Noun string
-	// Finisher is the operation whose steps finish the transition.
+	// FinishingOperation is the operation whose steps finish the transition.
 	Finisher string
-	// Urgency orders the transitions that an interrupted run has left: those with the highest value are
-	// finished first, as a batch. With 0, each transition is finished separately.
+	// Urgency is the order in which unfinished transitions are finished after an interruption. All transitions with
+	// the highest value are finished first, together. Transitions with the value 0 are finished one at a time.
 	Urgency int
-	// Trial is true if the restart tests a changed revision, and its result decides whether other nodes get
-	// that revision.
+	// IsRollingRestart is true for an ordinary restart. If it deploys a new revision of the pod template, its result
+	// decides whether other nodes get that revision too.
 	Trial bool
-	// Returns is true if the node rolls back to its previous revision.
+	// IsRollback is true if the node rolls back to its previous revision.
 	Returns bool
-	// AtHalt is true if all nodes of a halted chain restart together, without a trial or a rollback.
+	// RestartsAtHalt is true if all nodes of a halted chain restart together. No node tests the change first, and
+	// there is no rollback.
 	AtHalt bool
-	// ChangesKey is true if the node gets another key or signer.
+	// ChangesKey is true if the node gets a different consensus key or remote signer.
 	ChangesKey bool
-	// ReplacesData is true if the node gets other chain data.
+	// ReplacesData is true if the node's chain data is replaced.
 	ReplacesData bool
-	// OnlyNeedsPod is true if a working pod completes the transition: no old signer must be stopped, and no
-	// request to the node must be withdrawn.
+	// OnlyNeedsPod is true if the transition is complete as soon as the new pod works. It is false if cleanup may
+	// remain, such as stopping an old signer, or withdrawing a request that Rollcall has made to the node.
 	OnlyNeedsPod bool
 }
 
@@ -47,8 +48,8 @@ var kinds = map[v1alpha1.TransitionKind]Traits{
 	v1alpha1.TransitionResync:   {Noun: "resync", Finisher: operation.Resync, ReplacesData: true},
 }
 
-// OfKind returns the traits of a kind. An unknown kind, written by a later release, is finished by the roll
-// operation.
+// TraitsOfKind returns the traits of a kind. A newer Rollcall release may have written a kind that this release does
+// not know. The operation roll (rolling restart) finishes such a transition.
 func OfKind(kind v1alpha1.TransitionKind) Traits {
 	if traits, known := kinds[kind]; known {
 		return traits
@@ -56,48 +57,56 @@ func OfKind(kind v1alpha1.TransitionKind) Traits {
 	return Traits{Noun: strings.ToLower(string(kind)), Finisher: operation.Roll}
 }
 
-// Of returns the traits of a transition; the zero value for nil.
-func Of(t *v1alpha1.Transition) Traits {
-	if t == nil {
+// TraitsOf returns the traits of a transition; the zero value for nil.
+func Of(transition *v1alpha1.Transition) Traits {
+	if transition == nil {
 		return Traits{}
 	}
-	return OfKind(t.Kind)
+	return OfKind(transition.Kind)
 }
 
-// RestartsOnly reports whether the kind is a restart or its rollback, and so changes neither the key, the data nor the chain's binary.
-func (k Traits) RestartsOnly() bool { return k.Trial || k.Returns }
+// IsRestartOrRollback reports whether the kind is an ordinary restart or its rollback. Such a transition changes
+// neither the key, the data nor the chain's binary.
+func (t Traits) RestartsOnly() bool { return t.Trial || t.Returns }
 
-// KeepsRevision reports whether the kind changes the key or the data. Such a transition continues after a
-// chain upgrade.
-func (k Traits) KeepsRevision() bool { return k.ChangesKey || k.ReplacesData }
+// KeepsRevision reports whether the purpose of the transition is to change the key or the data, and not the revision
+// of the pod template. Such a transition continues after a chain upgrade.
+func (t Traits) KeepsRevision() bool { return t.ChangesKey || t.ReplacesData }
 
 // KeepsData reports whether the new pod must find the data that the deleted pod had.
-func (k Traits) KeepsData() bool { return !k.ReplacesData && !k.Returns }
+func (t Traits) KeepsData() bool { return !t.ReplacesData && !t.Returns }
 
-// TriesRevision reports whether a transition is a restart that tests a new revision.
-func TriesRevision(t *v1alpha1.Transition) bool { return Of(t).Trial && t.FromRevision != t.ToRevision }
-
-// Plain reports whether a transition is a restart that changes nothing.
-func Plain(t *v1alpha1.Transition) bool { return Of(t).Trial && t.FromRevision == t.ToRevision }
-
-// Revertible reports whether a transition brings a new revision that is rolled back if it fails.
-func Revertible(t *v1alpha1.Transition) bool {
-	revertibleKind := Of(t).Trial || Of(t).ChangesKey
-	return revertibleKind && t.FromRevision != t.ToRevision && !t.NoRollback
+// TestsNewRevision reports whether a transition is a restart that tests a new revision.
+func TriesRevision(transition *v1alpha1.Transition) bool {
+	return Of(transition).Trial && transition.FromRevision != transition.ToRevision
 }
 
-// RevertibleTrial reports whether a transition tries a new revision, and is rolled back if that fails.
-func RevertibleTrial(t *v1alpha1.Transition) bool { return Of(t).Trial && Revertible(t) }
+// IsPlainRestart reports whether a transition is a restart that keeps the pod's revision.
+func Plain(transition *v1alpha1.Transition) bool {
+	return Of(transition).Trial && transition.FromRevision == transition.ToRevision
+}
 
-// Become changes the kind of a transition, and the fields whose meaning depends on the kind.
-func Become(t *v1alpha1.Transition, kind v1alpha1.TransitionKind) {
+// CanRollBack reports whether a transition deploys a new revision, and rolls back to the old revision if the node
+// fails.
+func Revertible(transition *v1alpha1.Transition) bool {
+	revertibleKind := Of(transition).Trial || Of(transition).ChangesKey
+	return revertibleKind && transition.FromRevision != transition.ToRevision && !transition.NoRollback
+}
+
+// IsRestartWithRollback is like CanRollBack, but is true only for an ordinary restart, and not for a key change.
+func RevertibleTrial(transition *v1alpha1.Transition) bool {
+	return Of(transition).Trial && Revertible(transition)
+}
+
+// ChangeKind changes the kind of a transition, and the fields whose meaning depends on the kind.
+func Become(transition *v1alpha1.Transition, kind v1alpha1.TransitionKind) {
 	switch to := OfKind(kind); {
-	case t.Kind == kind:
+	case transition.Kind == kind:
 	case to.Returns:
-		t.FromRevision, t.ToRevision = t.ToRevision, t.FromRevision
+		transition.FromRevision, transition.ToRevision = transition.ToRevision, transition.FromRevision
 	case to.Trial: // the previous kind's work is done; it only remains to verify that the current pod works
-		t.FromRevision, t.NoRollback = t.ToRevision, true
-		t.Image, t.Resync, t.MinSigningHeight, t.JailHeight = "", nil, 0, 0
+		transition.FromRevision, transition.NoRollback = transition.ToRevision, true
+		transition.Image, transition.Resync, transition.MinSigningHeight, transition.JailHeight = "", nil, 0, 0
 	}
-	t.Kind = kind
+	transition.Kind = kind
 }

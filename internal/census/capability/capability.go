@@ -1,5 +1,6 @@
-// Package capability predicts whether the operations roll (restart), upgrade and resync (replace the chain data)
-// will work on a node's workload.
+// Package capability predicts whether three operations will work on a chain node's workload: roll (a rolling
+// restart), upgrade, and resync (the replacement of the chain data). A node is identified by its ordinal, its number
+// in the network.
 //
 // It calls the same checks as the operations do. It ignores temporary states, such as a cordon or a validator that
 // is down.
@@ -17,43 +18,47 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Answer states whether an operation will work.
+// Support states whether an operation will work.
 type Answer string
 
-// The answers.
+// The values of Support.
 const (
-	Yes     Answer = "yes" // possibly with the flag or the setting in Verdict.Fix
+	Yes     Answer = "yes" // possibly only with the flag or the setting in Prediction.Advice
 	No      Answer = "no"
 	Unknown Answer = "unknown"
 )
 
-// Verdict is the answer for one operation on one node. Reason is empty if the operation works as it is.
+// Prediction states whether one operation will work on one node. Reason is empty if the operation works without any
+// change.
 type Verdict struct {
 	Answer Answer
 	Reason string
 	Fix    remedy.Advice
 }
 
-// Roll returns whether a node can be restarted with its pod template.
-func Roll(ctx context.Context, c restartcheck.Checker, ordinal int) Verdict {
-	if err := c.Units.Order.RefuseRestart(ordinal); err != nil {
+// PredictRoll predicts whether a node can be restarted with its current pod template.
+func Roll(ctx context.Context, checker restartcheck.Checker, ordinal int) Verdict {
+	if err := checker.Units.Order.RefuseRestart(ordinal); err != nil {
 		return verdictOf(No, err)
 	}
-	unit := c.Units.Each[ordinal]
-	return restart(ctx, c, restartcheck.Restart{Ordinal: ordinal, Revision: unit.Template, Fallback: unit.Revision})
+	unit := checker.Units.Each[ordinal]
+	return restart(ctx, checker, restartcheck.Restart{Ordinal: ordinal, Revision: unit.Template, Fallback: unit.Revision})
 }
 
-// Upgrade returns whether a node can be given a new image.
-func Upgrade(ctx context.Context, c restartcheck.Checker, ordinal int) Verdict {
-	return edit(ctx, c, ordinal, "upgrade", true)
+// PredictUpgrade predicts whether a node can be given a new image.
+func Upgrade(ctx context.Context, checker restartcheck.Checker, ordinal int) Verdict {
+	const editsTemplate = true
+	return edit(ctx, checker, ordinal, "upgrade", editsTemplate)
 }
 
-// Resync returns whether the data of a node can be replaced. byJob is true if that takes a Job and an archive.
-func Resync(ctx context.Context, c restartcheck.Checker, ordinal int) (_ Verdict, byJob bool) {
-	if v := edit(ctx, c, ordinal, "resync", false); v.Answer != Yes {
-		return v, false
+// PredictResync predicts whether the chain data of a node can be replaced. needsJob is true if a Job must restore the
+// data from an archive.
+func Resync(ctx context.Context, checker restartcheck.Checker, ordinal int) (_ Verdict, needsJob bool) {
+	const editsTemplate = false
+	if prediction := edit(ctx, checker, ordinal, "resync", editsTemplate); prediction.Answer != Yes {
+		return prediction, false
 	}
-	switch p, err := restorejob.Check(ctx, c.Clients, c.Units, ordinal); {
+	switch plan, err := restorejob.Check(ctx, checker.Clients, checker.Units, ordinal); {
 	case errors.Is(err, restorejob.ErrNeedsFlag):
 		return verdictOf(Yes, err), true
 	case fault.Is(err, fault.Refused), fault.Is(err, fault.Config):
@@ -61,20 +66,22 @@ func Resync(ctx context.Context, c restartcheck.Checker, ordinal int) (_ Verdict
 	case err != nil:
 		return verdictOf(Unknown, err), false
 	default:
-		return verdictOf(Yes, p.Risk), p.Home != ""
+		return verdictOf(Yes, plan.Risk), plan.Home != ""
 	}
 }
 
-func edit(ctx context.Context, c restartcheck.Checker, ordinal int, operation string, ofTemplate bool) Verdict {
-	if err := cmp.Or(adapters.RefuseUnknownApplication(c.Network.Spec.Chain, operation), c.Units.Order.RefuseEdit(ordinal)); err != nil {
+func edit(ctx context.Context, checker restartcheck.Checker, ordinal int, operation string, editsTemplate bool) Verdict {
+	if err := cmp.Or(adapters.RefuseUnknownApplication(checker.Network.Spec.Chain, operation),
+		checker.Units.Order.RefuseEdit(ordinal)); err != nil {
 		return verdictOf(No, err)
 	}
-	return restart(ctx, c, restartcheck.Restart{Ordinal: ordinal, Revision: c.Units.Each[ordinal].Template, Edits: ofTemplate})
+	return restart(ctx, checker, restartcheck.Restart{Ordinal: ordinal,
+		Revision: checker.Units.Each[ordinal].Template, Edits: editsTemplate})
 }
 
-func restart(ctx context.Context, c restartcheck.Checker, r restartcheck.Restart) Verdict {
-	r.Skip = []restartcheck.Name{restartcheck.Scheduling}
-	switch err := c.Refuse(ctx, r); {
+func restart(ctx context.Context, checker restartcheck.Checker, request restartcheck.Restart) Verdict {
+	request.Skip = []restartcheck.Name{restartcheck.Scheduling}
+	switch err := checker.Refuse(ctx, request); {
 	case err == nil:
 		return Verdict{Answer: Yes}
 	case fault.Is(err, fault.Refused):
@@ -84,18 +91,18 @@ func restart(ctx context.Context, c restartcheck.Checker, r restartcheck.Restart
 	}
 }
 
-func verdictOf(answer Answer, err error) Verdict {
+func verdictOf(support Answer, err error) Verdict {
 	if err == nil {
-		return Verdict{Answer: answer}
+		return Verdict{Answer: support}
 	}
-	r := fault.Describe(err)
-	reason := r.Summary
+	report := fault.Describe(err)
+	reason := report.Summary
 	switch {
-	case r.Cause == "":
-	case answer == No: // the summary only repeats the answer
-		reason = r.Cause
+	case report.Cause == "":
+	case support == No: // the summary would only repeat that the operation is unsupported
+		reason = report.Cause
 	default:
-		reason += ": " + r.Cause
+		reason += ": " + report.Cause
 	}
-	return Verdict{answer, reason, r.Advice()}
+	return Verdict{support, reason, report.Advice()}
 }

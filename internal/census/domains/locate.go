@@ -12,11 +12,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
-// Location is where a pod runs. A field is empty if it is unknown. Zones of the same name are one zone,
-// because clusters can share a data center.
+// Location is where a pod runs: its Kubernetes node, zone and cluster. A field is empty if it is unknown. Zones with
+// the same name in different clusters count as one zone, because clusters can share a data center.
 type Location struct{ Node, Zone, Cluster string }
 
-// In returns the name of the location's domain of a kind.
+// DomainName returns the name of the location's Kubernetes node, zone or cluster, depending on the kind.
 func (l Location) In(kind v1alpha1.DomainKind) string {
 	switch kind {
 	case v1alpha1.DomainCluster:
@@ -28,23 +28,24 @@ func (l Location) In(kind v1alpha1.DomainKind) string {
 	}
 }
 
-// nodeOf names a pod's Kubernetes node. The name includes a member cluster, because clusters can repeat names.
-func nodeOf(p *corev1.Pod) string {
-	if cluster := kube.ClusterOf(p); cluster != "" && p.Spec.NodeName != "" {
-		return cluster + "/" + p.Spec.NodeName
+// kubernetesNodeOf returns the name of a pod's Kubernetes node. In a network that spans several clusters, the name is
+// prefixed with the cluster, because two clusters may use the same node name.
+func nodeOf(pod *corev1.Pod) string {
+	if cluster := kube.ClusterOf(pod); cluster != "" && pod.Spec.NodeName != "" {
+		return cluster + "/" + pod.Spec.NodeName
 	}
-	return p.Spec.NodeName
+	return pod.Spec.NodeName
 }
 
-// Zones are the zones of Kubernetes nodes, by Location.Node.
+// Zones maps the name of a Kubernetes node, as in Location.Node, to its zone.
 type Zones map[string]string
 
 // ZonesOf returns the zones that the pods' labels show. From Kubernetes 1.35 on, the API server copies
 // the label from the Node when it binds a pod (plugin/pkg/admission/podtopologylabels).
 func ZonesOf(pods map[int]*corev1.Pod) Zones {
 	zones, contradicted := Zones{}, map[string]bool{}
-	for _, p := range pods {
-		node, zone := nodeOf(p), p.Labels[corev1.LabelTopologyZone]
+	for _, pod := range pods {
+		node, zone := nodeOf(pod), pod.Labels[corev1.LabelTopologyZone]
 		switch {
 		case node == "" || zone == "" || contradicted[node]:
 		case zones[node] != "" && zones[node] != zone: // the Node was relabeled, or a pod template is wrong
@@ -58,11 +59,11 @@ func ZonesOf(pods map[int]*corev1.Pod) Zones {
 }
 
 // Locate returns where a pod runs. The pod may be nil.
-func (z Zones) Locate(p *corev1.Pod) Location {
-	if p == nil {
+func (z Zones) Locate(pod *corev1.Pod) Location {
+	if pod == nil {
 		return Location{}
 	}
-	return Location{Node: nodeOf(p), Zone: z[nodeOf(p)], Cluster: kube.ClusterOf(p)}
+	return Location{Node: nodeOf(pod), Zone: z[nodeOf(pod)], Cluster: kube.ClusterOf(pod)}
 }
 
 // zoneCacheTTL is how long a NodeReader caches zones and Forbidden responses.
@@ -78,23 +79,23 @@ type NodeReader struct {
 
 // Zones returns the zones of the pods' Kubernetes nodes. A Node that cannot be read is left out,
 // because the permission is optional.
-func (r *NodeReader) Zones(ctx context.Context, c *kube.Clients, pods map[int]*corev1.Pod) Zones {
+func (r *NodeReader) Zones(ctx context.Context, clients *kube.Clients, pods map[int]*corev1.Pod) Zones {
 	if time.Since(r.since) > zoneCacheTTL {
 		*r = NodeReader{since: time.Now(), read: Zones{}, denied: map[string]bool{}}
 	}
 	zones, failed := ZonesOf(pods), map[string]bool{}
-	for _, p := range pods {
-		name, cluster := nodeOf(p), kube.ClusterOf(p)
+	for _, pod := range pods {
+		name, cluster := nodeOf(pod), kube.ClusterOf(pod)
 		if name == "" || zones[name] != "" {
 			continue
 		}
 		if _, known := r.read[name]; !known && !r.denied[cluster] && !failed[cluster] {
-			switch node, err := c.Of(p).Kube.CoreV1().Nodes().Get(ctx, p.Spec.NodeName, metav1.GetOptions{}); {
+			switch node, err := clients.Of(pod).Kube.CoreV1().Nodes().Get(ctx, pod.Spec.NodeName, metav1.GetOptions{}); {
 			case err == nil:
 				r.read[name] = node.Labels[corev1.LabelTopologyZone]
 			case apierrors.IsNotFound(err):
 				r.read[name] = ""
-			default: // the next request would fail, too
+			default: // further requests to this cluster would fail too
 				r.denied[cluster], failed[cluster] = apierrors.IsForbidden(err), true
 			}
 		}

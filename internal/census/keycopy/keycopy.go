@@ -1,5 +1,6 @@
-// Package keycopy finds private consensus keys in Secrets that must not hold them, and the deployment
-// tools that would put them there.
+// Package keycopy finds private consensus keys in Secrets that must not hold them, because a pod with such a copy
+// could double-sign. It also detects deployment tools that would put a removed key back. A validator is identified by
+// its ordinal, its number in the network.
 package keycopy
 
 import (
@@ -24,9 +25,9 @@ import (
 )
 
 const (
-	// searchTimeout bounds a search, so that a lost member cluster does not delay its caller.
+	// searchTimeout bounds a search, so that an unreachable cluster does not delay the caller.
 	searchTimeout = 3 * time.Second
-	// concurrentReads bounds the requests to one cluster that are in flight.
+	// concurrentReads is the maximum number of concurrent requests to one cluster.
 	concurrentReads = 32
 )
 
@@ -41,25 +42,28 @@ type Copy struct {
 // Result is what a search has found.
 type Result struct {
 	Copies []Copy
-	// Unread has an error for each Secret or cluster that could not be read, and may hold another copy.
+	// ReadErrors has an error for each Secret or cluster that could not be read, and so may hold another copy.
 	Unread []error
-	// Denied has an error for each Secret that a workload references, but that the network's Role does not allow
+	// PermissionErrors has an error for each Secret that a workload references, but that the network's Role does not allow
 	// reading.
 	Denied []error
-	// Keyless has, by ordinal, each validator's own Secret that was read and lacks its private key.
+	// SecretsWithoutKey has, by ordinal, each validator's own Secret that was read and lacks the private key.
 	Keyless map[int]*corev1.Secret
 }
 
-func merge(parts []Result) (r Result) {
-	r.Keyless = map[int]*corev1.Secret{}
-	for _, p := range parts {
-		maps.Copy(r.Keyless, p.Keyless)
-		r.Copies, r.Unread, r.Denied = append(r.Copies, p.Copies...), append(r.Unread, p.Unread...), append(r.Denied, p.Denied...)
+func merge(parts []Result) (merged Result) {
+	merged.Keyless = map[int]*corev1.Secret{}
+	for _, part := range parts {
+		maps.Copy(merged.Keyless, part.Keyless)
+		merged.Copies = append(merged.Copies, part.Copies...)
+		merged.Unread = append(merged.Unread, part.Unread...)
+		merged.Denied = append(merged.Denied, part.Denied...)
 	}
-	return r
+	return merged
 }
 
-// Places are the consensus addresses whose private keys must be absent, by cluster and ordinal.
+// Locations lists where private keys must be absent. It maps a cluster and a validator's ordinal to the consensus
+// address of the key.
 type Places map[string]map[int]string
 
 // Add records that a validator's private key must be absent from a cluster.
@@ -70,31 +74,32 @@ func (p Places) Add(cluster string, ordinal int, address string) {
 	p[cluster][ordinal] = address
 }
 
-// Forbidden returns where private keys must be absent according to status.roster. A key must be absent from its
-// validator's own Secret once a remote signer or another network has it. It must also be absent from every cluster
-// that does not run the validator.
-func Forbidden(n *v1alpha1.ValidatorNetwork) Places {
-	order, places := roster.OrderOf(n), Places{}
-	for _, e := range n.Status.Roster {
-		o, t, state := int(e.Ordinal), e.Transition, chain.Status(e.State)
-		if e.Address == "" || !state.Eligible() && state != chain.Moved {
+// ForbiddenLocations returns where private keys must be absent, according to the validators in status.roster. A key
+// must be absent from its validator's own Secret once a remote signer or another network has it. It must also be
+// absent from every cluster that does not run the validator.
+func Forbidden(vnet *v1alpha1.ValidatorNetwork) Places {
+	layout, locations := roster.OrderOf(vnet), Places{}
+	for _, entry := range vnet.Status.Roster {
+		ordinal, pending, state := int(entry.Ordinal), entry.Transition, chain.Status(entry.State)
+		if entry.Address == "" || !state.Eligible() && state != chain.Moved {
 			continue
 		}
-		requested := t != nil && t.ToKey == e.Address && !t.RemoteSigner
-		if e.RemoteSigner && !requested && order.PublicKey(o) == nil {
-			places.Add(order.Cluster(o), o, e.Address)
+		keyIsMovingBack := pending != nil && pending.ToKey == entry.Address && !pending.RemoteSigner
+		if entry.RemoteSigner && !keyIsMovingBack && layout.PublicKey(ordinal) == nil {
+			locations.Add(layout.Cluster(ordinal), ordinal, entry.Address)
 		}
 		// A key that has moved to another network may legitimately be in one of these clusters.
-		if !order.Spread() || n.Spec.Clusters == nil || state == chain.Moved {
+		if !layout.Spread() || vnet.Spec.Clusters == nil || state == chain.Moved {
 			continue
 		}
-		for _, member := range n.Spec.Clusters.Names {
-			if member != order.Cluster(o) && (t == nil || member != t.ToCluster) { // a move checks its destination itself
-				places.Add(member, o, e.Address)
+		for _, cluster := range vnet.Spec.Clusters.Names {
+			if cluster != layout.Cluster(ordinal) && (pending == nil || cluster != pending.ToCluster) {
+				// The move operation checks its destination itself.
+				locations.Add(cluster, ordinal, entry.Address)
 			}
 		}
 	}
-	return places
+	return locations
 }
 
 // Search looks for copies of keys in each validator's key Secret. In a cluster that does not run the validator, it
@@ -102,29 +107,30 @@ func Forbidden(n *v1alpha1.ValidatorNetwork) Places {
 type Search struct {
 	Clients *kube.Clients
 	Order   roster.Order
-	// OnlyInstalled skips a validator in the other clusters that have no StatefulSet for it, which saves most requests.
+	// SkipWithoutStatefulSet skips a validator in the other clusters that have no StatefulSet for it. This saves most
+	// requests.
 	OnlyInstalled bool
 }
 
-// In searches the given places, and returns the copies that it finds.
-func (s Search) In(ctx context.Context, places Places) Result {
-	if len(places) == 0 {
+// FindCopies searches the given locations, and returns the copies that it finds.
+func (s Search) In(ctx context.Context, locations Places) Result {
+	if len(locations) == 0 {
 		return Result{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
-	return merge(concurrent.Map(slices.Sorted(maps.Keys(places)), len(places), func(cluster string) Result {
-		return s.inCluster(ctx, cluster, places[cluster])
+	return merge(concurrent.Map(slices.Sorted(maps.Keys(locations)), len(locations), func(cluster string) Result {
+		return s.inCluster(ctx, cluster, locations[cluster])
 	}))
 }
 
 func (s Search) inCluster(ctx context.Context, cluster string, addresses map[int]string) Result {
-	c, ordinals := s.Clients.In(cluster), slices.Sorted(maps.Keys(addresses))
+	clients, ordinals := s.Clients.In(cluster), slices.Sorted(maps.Keys(addresses))
 	isKeySecret, err := s.secrets(ctx, cluster, ordinals)
-	found := merge(concurrent.Map(slices.Sorted(maps.Keys(isKeySecret)), concurrentReads, func(name string) (r Result) {
-		secret, err := c.Kube.CoreV1().Secrets(c.Namespace).Get(ctx, name, metav1.GetOptions{})
+	found := merge(concurrent.Map(slices.Sorted(maps.Keys(isKeySecret)), concurrentReads, func(name string) (result Result) {
+		secret, err := clients.Kube.CoreV1().Secrets(clients.Namespace).Get(ctx, name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
-			return r
+			return result
 		}
 		if err != nil {
 			failure := []error{fmt.Errorf("read Secret %s%s: %w", name, kube.InCluster(cluster), err)}
@@ -133,15 +139,15 @@ func (s Search) inCluster(ctx context.Context, cluster string, addresses map[int
 			}
 			return Result{Unread: failure}
 		}
-		r.Keyless = map[int]*corev1.Secret{}
-		for _, o := range ordinals {
-			if entry := keys.PrivateEntry(secret.Data, addresses[o]); entry != "" {
-				r.Copies = append(r.Copies, Copy{Ordinal: o, Cluster: cluster, Secret: name, Entry: entry})
-			} else if s.Order.Cluster(o) == cluster && s.Order.Secret(o) == name {
-				r.Keyless[o] = secret
+		result.Keyless = map[int]*corev1.Secret{}
+		for _, ordinal := range ordinals {
+			if entry := keys.PrivateEntry(secret.Data, addresses[ordinal]); entry != "" {
+				result.Copies = append(result.Copies, Copy{Ordinal: ordinal, Cluster: cluster, Secret: name, Entry: entry})
+			} else if s.Order.Cluster(ordinal) == cluster && s.Order.Secret(ordinal) == name {
+				result.Keyless[ordinal] = secret
 			}
 		}
-		return r
+		return result
 	}))
 	if err != nil {
 		found.Unread = append(found.Unread, fmt.Errorf("cluster %s: %w", cluster, err))
@@ -149,27 +155,27 @@ func (s Search) inCluster(ctx context.Context, cluster string, addresses map[int
 	return found
 }
 
-// secrets returns the names of the Secrets to read, and whether each is a key Secret of the network. After an
+// secretsToRead returns the names of the Secrets to read, and whether each is a key Secret of the network. After an
 // error, the result may be incomplete.
 func (s Search) secrets(ctx context.Context, cluster string, ordinals []int) (isKeySecret map[string]bool, err error) {
-	foreign := func(o int) bool { return s.Order.Cluster(o) != cluster }
+	runsInOtherCluster := func(ordinal int) bool { return s.Order.Cluster(ordinal) != cluster }
 	var referenced map[string][]string
-	if slices.ContainsFunc(ordinals, foreign) {
+	if slices.ContainsFunc(ordinals, runsInOtherCluster) {
 		referenced, err = workload.SecretsBySet(ctx, s.Clients.In(cluster))
 	}
 	isKeySecret = map[string]bool{}
-	for _, o := range ordinals {
-		names, installed := referenced[s.Order.StatefulSet(o)]
+	for _, ordinal := range ordinals {
+		names, hasStatefulSet := referenced[s.Order.StatefulSet(ordinal)]
 		for _, name := range names {
-			// Pods of rollcall-node reference the snapshot Secret for its URLs. Workflows have no permission to
-			// read it.
-			if foreign(o) && !isKeySecret[name] && name != nodepod.SnapshotSecret {
+			// Pods that run the wrapper rollcall-node also reference a Secret with snapshot URLs. Skip that Secret,
+			// because Rollcall's workflows have no permission to read it.
+			if runsInOtherCluster(ordinal) && !isKeySecret[name] && name != nodepod.SnapshotSecret {
 				isKeySecret[name] = false
 			}
 		}
-		searched := installed || !foreign(o) || !s.OnlyInstalled
-		if s.Order.PublicKey(o) == nil && searched {
-			isKeySecret[s.Order.Secret(o)] = true
+		shouldSearch := hasStatefulSet || !runsInOtherCluster(ordinal) || !s.OnlyInstalled
+		if s.Order.PublicKey(ordinal) == nil && shouldSearch {
+			isKeySecret[s.Order.Secret(ordinal)] = true
 		}
 	}
 	return isKeySecret, err

@@ -11,28 +11,33 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
+// This file checks that a private key was removed at the origin of its Secret, such as Git, Helm values or a secret
+// store. If the key was removed only in the cluster, the deployment tool would restore it, and the validator could
+// double-sign.
+
 // RemovedAnnotation is set on a Secret, with a validator's name as its value. With it, a user confirms that no
-// deployment tool still has that validator's private key. Field managers cannot show this if the tool had nothing
-// to change, or was uninstalled.
+// deployment tool still has that validator's private key. The annotation is needed when the Secret's managedFields
+// cannot show the removal, because the tool had nothing to change, or was uninstalled.
 const RemovedAnnotation = "rollcall.dev/key-removed-at-origin"
 
-// RefuseRestorable returns a fault.Refused if a validator's private key was removed from its Secret, but not by
+// CheckKeyRemovedAtOrigin returns a fault.Refused if a validator's private key was removed from its Secret, but not by
 // the tool that deploys that Secret.
-func RefuseRestorable(n *v1alpha1.ValidatorNetwork, ordinal int, s *corev1.Secret) error {
-	order, tool := roster.OrderOf(n), fieldmanager.Deployer(s)
-	private, public := order.ConsensusEntry(ordinal), order.Expand(n.Spec.Keys.PublicEntry, ordinal)
-	// A removed entry has no field manager, so the entry that replaces it shows who made the change.
-	atOrigin := fieldmanager.Deployed(s, public) && !fieldmanager.Deployed(s, private)
-	if _, otherKey := s.Data[private]; otherKey {
-		atOrigin = fieldmanager.Wrote(s, private)
+func RefuseRestorable(vnet *v1alpha1.ValidatorNetwork, ordinal int, secret *corev1.Secret) error {
+	layout, tool := roster.OrderOf(vnet), fieldmanager.Deployer(secret)
+	privateEntry, publicEntry := layout.ConsensusEntry(ordinal), layout.Expand(vnet.Spec.Keys.PublicEntry, ordinal)
+	// A removed entry has no field manager. The public key entry that replaces it therefore shows who made the
+	// change.
+	removedAtOrigin := fieldmanager.Deployed(secret, publicEntry) && !fieldmanager.Deployed(secret, privateEntry)
+	if _, holdsOtherKey := secret.Data[privateEntry]; holdsOtherKey {
+		removedAtOrigin = fieldmanager.Wrote(secret, privateEntry)
 	}
-	if tool == "" || atOrigin || s.Annotations[RemovedAnnotation] == order.Name(ordinal) {
+	if tool == "" || removedAtOrigin || secret.Annotations[RemovedAnnotation] == layout.Name(ordinal) {
 		return nil
 	}
-	confirm := remedy.Kubectl("annotate --overwrite secret %s %s=%s",
-		s.Name, RemovedAnnotation, order.Name(ordinal)).In(s.Namespace).InCluster(order.Cluster(ordinal))
-	return fault.New(fault.Refused, "%s would restore the private key of %s, which could then double-sign", tool, order.Title(ordinal)).
-		Because("Secret %s%s was changed manually, and not by the tool that deploys it", s.Name, kube.InCluster(order.Cluster(ordinal))).
+	confirmCommand := remedy.Kubectl("annotate --overwrite secret %s %s=%s",
+		secret.Name, RemovedAnnotation, layout.Name(ordinal)).In(secret.Namespace).InCluster(layout.Cluster(ordinal))
+	return fault.New(fault.Refused, "%s would restore the private key of %s, which could then double-sign", tool, layout.Title(ordinal)).
+		Because("Secret %s%s was changed manually, and not by the tool that deploys it", secret.Name, kube.InCluster(layout.Cluster(ordinal))).
 		Hint("replace %s with %s in the Secret's origin (Git, Helm values or a secret store), deploy that, and %s; if the origin no longer has the key, confirm that: %s",
-			private, public, remedy.CommandAgain, confirm)
+			privateEntry, publicEntry, remedy.CommandAgain, confirmCommand)
 }

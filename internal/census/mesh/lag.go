@@ -9,32 +9,34 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 )
 
-// CometBFT passes on only the votes of its own consensus state. A node that syncs, or whose consensus has
-// failed, keeps its connections and relays nothing.
+// This file finds chain nodes that are connected to their peers, but relay no votes. CometBFT relays only the votes
+// of the height that it is working on. A node that is syncing, or whose consensus has failed, therefore does not link
+// its peers to each other. A Mesh is the graph of peer connections, with the nodes indexed by ordinal (their number
+// in the network).
 
-// A node lags if a peer is ahead by more than both limits. They allow for nodes reporting their heights at
-// different moments.
+// A node lags if a peer is ahead of it by more than both limits. The limits allow for the fact that the nodes report
+// their heights at different moments.
 const (
 	lagBlocks = 2
 	lagTime   = 10 * time.Second
 )
 
-// lags reports whether a node is far behind a node to which it is connected.
+// isLagging reports whether a node is far behind a node to which it is connected.
 func (m Mesh) lags(ordinal int, neighbors []int) bool {
-	own := m[ordinal].Head
-	return own != chain.Head{} && !m[ordinal].willSync &&
+	head := m[ordinal].Head
+	return head != chain.Head{} && !m[ordinal].willSync &&
 		!control.Disabled("lagging-relay") && slices.ContainsFunc(neighbors, func(o int) bool {
-		return m[o].Head.Height > own.Height+lagBlocks && m[o].Head.Time.Sub(own.Time) > lagTime
+		return m[o].Head.Height > head.Height+lagBlocks && m[o].Head.Time.Sub(head.Time) > lagTime
 	})
 }
 
-// OnceSynced returns the mesh as it will be when the syncing nodes have caught up.
+// AssumingAllSynced returns the mesh as it will be when the syncing nodes have caught up.
 func (m Mesh) OnceSynced() Mesh {
 	synced := maps.Clone(m)
-	for o, n := range m {
+	for ordinal, n := range m {
 		if n.Head.CatchingUp {
 			n.willSync = true
-			synced[o] = n
+			synced[ordinal] = n
 		}
 	}
 	return synced

@@ -1,7 +1,7 @@
 // Package mesh determines which validators can reach each other, from the peers that their nodes report.
 //
-// Nodes outside the network, such as unmanaged sentries and external validators, are not queried. Together
-// they are called the outside.
+// Nodes that the network does not manage, such as external sentries and validators, are not queried. They are called
+// outside nodes.
 package mesh
 
 import (
@@ -11,12 +11,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// Node is a validator's node that has reported its connections.
+// Node is a chain node of the network that has reported its connections.
 type Node struct {
 	chain.Links
-	// Unlisted is true if the node has peers and does not identify them.
+	// HasUnidentifiedPeers is true if the node reports a number of peers, but not who they are.
 	Unlisted bool
-	// willSync is true if the node counts as a relay although it lags.
+	// willSync is true if the node is assumed to catch up, so that it counts as relaying votes although it lags.
 	willSync bool
 }
 
@@ -27,7 +27,7 @@ type Mesh map[int]Node
 // Group is a set of validators whose nodes reach each other.
 type Group struct {
 	Ordinals []int // ascending
-	// Outside is true if the group has a peer that is not in the mesh.
+	// HasOutsidePeer is true if the group has a peer that is not in the mesh.
 	Outside bool
 }
 
@@ -36,92 +36,93 @@ type Assumption bool
 
 // The assumptions.
 const (
-	// Reported uses only reported connections: an outside node joins the nodes that list it.
+	// ReportedConnectionsOnly assumes no connection between outside nodes. An outside node links only the nodes that
+	// list it as a peer.
 	Reported Assumption = false
 	// OutsideConnected assumes that all outside nodes reach each other.
 	OutsideConnected Assumption = true
 )
 
-// Groups returns the connected components of the mesh, as if the nodes in without were stopped. The groups are
-// sorted by their lowest ordinals. A node that lags is in no group.
-func (m Mesh) Groups(assume Assumption, without ...int) (groups []Group) {
-	ordinals, index := slices.Sorted(maps.Keys(m)), m.index()
-	sharing := map[string][]int{} // the nodes that list an outside node
+// ConnectedGroups returns the connected components of the mesh, as if the given nodes were stopped. The groups are
+// sorted by their lowest ordinals. A node that lags far behind its peers relays no votes, and is in no group.
+func (m Mesh) Groups(assume Assumption, stopped ...int) (groups []Group) {
+	ordinals, ordinalByID := slices.Sorted(maps.Keys(m)), m.index()
+	nodesByOutsidePeer := map[string][]int{} // for each outside node's ID, the nodes that list it as a peer
 	for _, o := range ordinals {
-		for _, id := range m.outside(o, index, assume) {
-			sharing[id] = append(sharing[id], o)
+		for _, id := range m.outside(o, ordinalByID, assume) {
+			nodesByOutsidePeer[id] = append(nodesByOutsidePeer[id], o)
 		}
 	}
 	seen := map[int]bool{}
-	for _, o := range without {
+	for _, o := range stopped {
 		seen[o] = true
 	}
 	for _, first := range ordinals {
-		var g Group
+		var group Group
 		for queue := []int{first}; len(queue) > 0; queue = queue[1:] {
 			o := queue[0]
 			if seen[o] {
 				continue
 			}
-			neighbors := m.neighbors(o, index)
+			neighbors := m.neighbors(o, ordinalByID)
 			seen[o] = true
 			if m.lags(o, neighbors) {
 				continue
 			}
-			g.Ordinals, queue = append(g.Ordinals, o), append(queue, neighbors...)
-			for _, id := range m.outside(o, index, assume) {
-				g.Outside, queue = true, append(queue, sharing[id]...)
-				delete(sharing, id)
+			group.Ordinals, queue = append(group.Ordinals, o), append(queue, neighbors...)
+			for _, id := range m.outside(o, ordinalByID, assume) {
+				group.Outside, queue = true, append(queue, nodesByOutsidePeer[id]...)
+				delete(nodesByOutsidePeer, id)
 			}
 		}
-		if len(g.Ordinals) > 0 {
-			slices.Sort(g.Ordinals)
-			groups = append(groups, g)
+		if len(group.Ordinals) > 0 {
+			slices.Sort(group.Ordinals)
+			groups = append(groups, group)
 		}
 	}
 	return groups
 }
 
-// Identified returns the mesh without the peers that are not in it.
+// WithoutOutsidePeers returns a copy of the mesh in which each node lists only the peers that are in the mesh too.
 func (m Mesh) Identified() Mesh {
-	index, identified := m.index(), make(Mesh, len(m))
-	for o, n := range m {
-		n.Peers = slices.DeleteFunc(slices.Clone(n.Peers), func(p chain.Peer) bool {
-			_, own := index[p.ID]
-			return !own
+	index, result := m.index(), make(Mesh, len(m))
+	for ordinal, node := range m {
+		node.Peers = slices.DeleteFunc(slices.Clone(node.Peers), func(p chain.Peer) bool {
+			_, inMesh := index[p.ID]
+			return !inMesh
 		})
-		identified[o] = n
+		result[ordinal] = node
 	}
-	return identified
+	return result
 }
 
-// index returns the ordinals by node ID.
+// ordinalsByNodeID returns the ordinals by node ID.
 func (m Mesh) index() map[string]int {
 	index := make(map[string]int, len(m))
-	for _, o := range slices.Sorted(maps.Keys(m)) {
-		if id := m[o].ID; id != "" {
-			index[id] = o
+	for _, ordinal := range slices.Sorted(maps.Keys(m)) {
+		if id := m[ordinal].ID; id != "" {
+			index[id] = ordinal
 		}
 	}
 	return index
 }
 
-// neighbors returns the nodes to which a node is connected. Both ends must report the connection:
-// a node keeps listing a peer whose pod was lost.
-func (m Mesh) neighbors(ordinal int, index map[string]int) (neighbors []int) {
+// neighbors returns the nodes to which a node is connected. Both ends must report the connection, because a node
+// keeps listing a peer for a while after that peer's pod was lost.
+func (m Mesh) neighbors(ordinal int, ordinalByID map[string]int) (neighbors []int) {
 	for _, p := range m[ordinal].Peers {
-		if other, own := index[p.ID]; own && m[other].lists(m[ordinal].ID) {
+		if other, inMesh := ordinalByID[p.ID]; inMesh && m[other].lists(m[ordinal].ID) {
 			neighbors = append(neighbors, other)
 		}
 	}
 	return neighbors
 }
 
-// outside returns the IDs of a node's peers outside the mesh. Peers that are assumed to be connected to each other
+// outsidePeerIDs returns the IDs of a node's peers outside the mesh. Peers that are assumed to be connected to each other
 // share the empty ID.
-func (m Mesh) outside(ordinal int, index map[string]int, assume Assumption) (ids []string) {
+func (m Mesh) outside(ordinal int, ordinalByID map[string]int, assume Assumption) (ids []string) {
 	for _, p := range m[ordinal].Peers {
-		if _, own := index[p.ID]; !own {
+		if _, inMesh := ordinalByID[p.ID]; !inMesh {
 			ids = append(ids, p.ID)
 		}
 	}
@@ -135,20 +136,20 @@ func (n Node) lists(id string) bool {
 	return slices.ContainsFunc(n.Peers, func(p chain.Peer) bool { return p.ID == id })
 }
 
-// Stale is a connection that only one of its two ends reports.
+// StaleConnection is a connection that only one of its two ends reports.
 type Stale struct {
 	Holder int    // the ordinal of the node that reports it
-	IP     string // to which it leads
+	IP     string // the address of the other end
 }
 
-// Stale returns the connections that other nodes still have to a previous process of a node. CometBFT
-// rejects the node's new connections for as long as they last.
+// StaleConnectionsTo returns the connections that other nodes still have to a previous process of a node. While such
+// a connection exists, CometBFT rejects the node's new connection as a duplicate.
 func (m Mesh) Stale(ordinal int) (all []Stale) {
 	node, known := m[ordinal]
-	for _, holder := range slices.Sorted(maps.Keys(m)) {
-		for _, p := range m[holder].Peers {
-			if known && p.ID == node.ID && !node.lists(m[holder].ID) {
-				all = append(all, Stale{holder, p.IP})
+	for _, reporter := range slices.Sorted(maps.Keys(m)) {
+		for _, p := range m[reporter].Peers {
+			if known && p.ID == node.ID && !node.lists(m[reporter].ID) {
+				all = append(all, Stale{reporter, p.IP})
 			}
 		}
 	}

@@ -19,6 +19,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
+// This file reads and caches the Kubernetes objects that the checks before a pod restart need: revisions of the pod
+// template, and the ConfigMaps, Secrets and other objects that a pod references. A chain node is identified by its
+// ordinal, its number in the network.
+
 // objectTTL is how long a referenced object is cached. The nodes of one operation share most of their objects.
 const objectTTL = 2 * time.Second
 
@@ -30,17 +34,18 @@ type Cache struct {
 	mutex     sync.Mutex
 	revisions map[string]*corev1.Pod // a revision never changes
 	objects   map[string]object
-	// storage has the entries of status.storage that the API server has pruned, because the installed CRD is
-	// older.
+	// storage has entries of the ValidatorNetwork's status.storage, which records whether chain data has survived
+	// restarts. They are kept here if the installed CRD is too old to store them.
 	storage map[string]v1alpha1.StorageStatus
 }
 
-// object is what is known about a referenced object. The values of its entries are not kept.
+// objectInfo is what is known about an object that a pod references. For a ConfigMap or a Secret, only the names of
+// the data keys are kept, and not their values.
 type object struct {
 	read               time.Time
 	missing, forbidden bool
 	keys               []string
-	// candidate is the validator for which the command add-candidate has generated this Secret.
+	// generatedFor is the validator for which the command add-candidate has generated this Secret, if any.
 	candidate string
 }
 
@@ -60,59 +65,60 @@ func store[V any](c *Cache, into *map[string]V, key string, value V) {
 	(*into)[key] = value
 }
 
-// Remember keeps an entry of status.storage in memory, for use when the installed CRD cannot store it.
+// RememberStorageStatus keeps an entry of status.storage in memory, for use when the installed CRD cannot store it.
 func (c *Cache) Remember(record v1alpha1.StorageStatus) { store(c, &c.storage, record.Layout, record) }
 
-// Template returns the pod that a node's workload creates from a revision. The caller must not modify it.
+// PodFromRevision returns the pod that a node's workload creates from a revision. An empty revision means the current
+// pod template. The caller must not modify the result.
 func (c Checker) Template(ctx context.Context, ordinal int, revision string) (*corev1.Pod, error) {
 	cluster := c.Units.Each[ordinal].Cluster
 	revision = cmp.Or(revision, c.Units.Each[ordinal].Template)
 	if pod, found := load(c.Cache, &c.Cache.revisions, cluster+"/"+revision); found {
 		return pod, nil
 	}
-	t, err := workload.RevisionTemplate(ctx, c.Clients.In(cluster), revision)
+	template, err := workload.RevisionTemplate(ctx, c.Clients.In(cluster), revision)
 	if err != nil {
 		return nil, err
 	}
-	pod := &corev1.Pod{ObjectMeta: t.ObjectMeta, Spec: t.Spec}
+	pod := &corev1.Pod{ObjectMeta: template.ObjectMeta, Spec: template.Spec}
 	if workload.FixedRevision(revision) {
 		store(c.Cache, &c.Cache.revisions, cluster+"/"+revision, pod)
 	}
 	return pod, nil
 }
 
-func (s *subject) object(ctx context.Context, r workload.Reference) (object, error) {
-	key := s.unit.Cluster + "/" + r.String()
-	if o, found := load(s.Cache, &s.Cache.objects, key); found && time.Since(o.read) < objectTTL {
-		return o, nil
+func (in *subject) object(ctx context.Context, ref workload.Reference) (object, error) {
+	key := in.unit.Cluster + "/" + ref.String()
+	if info, found := load(in.Cache, &in.Cache.objects, key); found && time.Since(info.read) < objectTTL {
+		return info, nil
 	}
-	o, err := readObject(ctx, s.Clients.In(s.unit.Cluster), r)
-	o.read, o.missing, o.forbidden = time.Now(), apierrors.IsNotFound(err), apierrors.IsForbidden(err)
-	if err != nil && !o.missing && !o.forbidden {
-		return o, kube.Explain(err, "get", strings.ToLower(r.Kind)+"s", s.Clients.Namespace, r.Name)
+	info, err := readObject(ctx, in.Clients.In(in.unit.Cluster), ref)
+	info.read, info.missing, info.forbidden = time.Now(), apierrors.IsNotFound(err), apierrors.IsForbidden(err)
+	if err != nil && !info.missing && !info.forbidden {
+		return info, kube.Explain(err, "get", strings.ToLower(ref.Kind)+"s", in.Clients.Namespace, ref.Name)
 	}
-	store(s.Cache, &s.Cache.objects, key, o)
-	return o, nil
+	store(in.Cache, &in.Cache.objects, key, info)
+	return info, nil
 }
 
-func readObject(ctx context.Context, c *kube.Clients, r workload.Reference) (_ object, err error) {
-	switch api, options := c.Kube.CoreV1(), (metav1.GetOptions{}); r.Kind {
+func readObject(ctx context.Context, clients *kube.Clients, ref workload.Reference) (_ object, err error) {
+	switch api, options := clients.Kube.CoreV1(), (metav1.GetOptions{}); ref.Kind {
 	case workload.KindConfigMap:
-		m, err := api.ConfigMaps(c.Namespace).Get(ctx, r.Name, options)
+		configMap, err := api.ConfigMaps(clients.Namespace).Get(ctx, ref.Name, options)
 		if err != nil {
 			return object{}, err
 		}
-		return object{keys: slices.AppendSeq(slices.Collect(maps.Keys(m.Data)), maps.Keys(m.BinaryData))}, nil
+		return object{keys: slices.AppendSeq(slices.Collect(maps.Keys(configMap.Data)), maps.Keys(configMap.BinaryData))}, nil
 	case workload.KindSecret:
-		s, err := api.Secrets(c.Namespace).Get(ctx, r.Name, options)
+		secret, err := api.Secrets(clients.Namespace).Get(ctx, ref.Name, options)
 		if err != nil {
 			return object{}, err
 		}
-		return object{keys: slices.Collect(maps.Keys(s.Data)), candidate: s.Annotations[roster.CandidateAnnotation]}, nil
+		return object{keys: slices.Collect(maps.Keys(secret.Data)), candidate: secret.Annotations[roster.CandidateAnnotation]}, nil
 	case workload.KindClaim:
-		_, err = api.PersistentVolumeClaims(c.Namespace).Get(ctx, r.Name, options)
+		_, err = api.PersistentVolumeClaims(clients.Namespace).Get(ctx, ref.Name, options)
 	case workload.KindServiceAccount:
-		_, err = api.ServiceAccounts(c.Namespace).Get(ctx, r.Name, options)
+		_, err = api.ServiceAccounts(clients.Namespace).Get(ctx, ref.Name, options)
 	}
 	return object{}, err
 }

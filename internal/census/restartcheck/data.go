@@ -12,26 +12,31 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// ConsentAnnotation of a ValidatorNetwork lists the nodes whose chain data a restart may lose.
+// This file checks that a chain node's data survives the replacement of its pod. A pod spec does not always show
+// this, so Rollcall also records in the ValidatorNetwork's status.storage whether the data has survived earlier
+// restarts with the same mounts.
+
+// AcceptDataLossAnnotation is set by a user on a ValidatorNetwork. It lists the nodes whose chain data a restart may
+// lose.
 const ConsentAnnotation = "rollcall.dev/accept-data-loss"
 
-// Consents reports whether a user has accepted that a node loses its data.
-func Consents(n *v1alpha1.ValidatorNetwork, name string) bool {
-	return slices.Contains(strings.Fields(strings.ReplaceAll(strings.ToLower(n.Annotations[ConsentAnnotation]), ",", " ")), name)
+// IsDataLossAccepted reports whether a user has accepted that a node loses its data.
+func Consents(vnet *v1alpha1.ValidatorNetwork, name string) bool {
+	return slices.Contains(strings.Fields(strings.ReplaceAll(strings.ToLower(vnet.Annotations[ConsentAnnotation]), ",", " ")), name)
 }
 
-// ConsentCommand returns the command that accepts the loss of a node's data.
-func ConsentCommand(n *v1alpha1.ValidatorNetwork, name string) remedy.Advice {
-	return remedy.Kubectl("annotate --overwrite vnet %s %s=%s", n.Name, ConsentAnnotation, name).In(n.Namespace).Advice()
+// AcceptDataLossCommand returns the command that accepts the loss of a node's data.
+func ConsentCommand(vnet *v1alpha1.ValidatorNetwork, name string) remedy.Advice {
+	return remedy.Kubectl("annotate --overwrite vnet %s %s=%s", vnet.Name, ConsentAnnotation, name).In(vnet.Namespace).Advice()
 }
 
-// DataAdvice is the remedy for a node whose data does not outlive its pod.
-func DataAdvice(n *v1alpha1.ValidatorNetwork, name string) remedy.Advice {
+// PersistDataAdvice returns the advice for a node whose data does not outlive its pod.
+func DataAdvice(vnet *v1alpha1.ValidatorNetwork, name string) remedy.Advice {
 	return remedy.New("%s; then copy the data to it or let the node sync again, and allow the restart of one node at a time: %s",
-		remedy.MountVolume.As("mount the volume at the node's home directory"), ConsentCommand(n, name))
+		remedy.MountVolume.As("mount the volume at the node's home directory"), ConsentCommand(vnet, name))
 }
 
-// dataMove has the data's location before a restart, and the location at which the new pod expects it.
+// dataMove has the location of the data before a restart, and the location at which the new pod expects the data.
 type dataMove struct{ from, to storage }
 
 // keepsDataBySpec reports whether the specs alone show that the new pod finds the data.
@@ -39,12 +44,12 @@ func (m dataMove) keepsDataBySpec() bool {
 	return m.from.persistence == persistent && m.to.persistence == persistent && m.from.layout == m.to.layout
 }
 
-func (c Checker) dataMoveOf(ctx context.Context, ordinal int, from, to string) (dataMove, error) {
-	before, err := c.Template(ctx, ordinal, cmp.Or(from, to))
+func (c Checker) dataMoveOf(ctx context.Context, ordinal int, fromRevision, toRevision string) (dataMove, error) {
+	before, err := c.Template(ctx, ordinal, cmp.Or(fromRevision, toRevision))
 	if err != nil {
 		return dataMove{}, err
 	}
-	after, err := c.Template(ctx, ordinal, to)
+	after, err := c.Template(ctx, ordinal, toRevision)
 	if err != nil {
 		return dataMove{}, err
 	}
@@ -52,11 +57,14 @@ func (c Checker) dataMoveOf(ctx context.Context, ordinal int, from, to string) (
 	return dataMove{storageOf(before, claims), storageOf(after, claims)}, nil
 }
 
-func (c Checker) recordOf(m dataMove) v1alpha1.StorageStatus {
-	if m.keepsDataBySpec() && m.from.managed && m.to.managed {
+// storageStatusOf returns what earlier restarts have shown about the same pair of data locations. The entry's Layout
+// is a hash that identifies the pair. The result is empty if no evidence is needed, because the data is on a
+// persistent volume and no start script can delete it.
+func (c Checker) recordOf(move dataMove) v1alpha1.StorageStatus {
+	if move.keepsDataBySpec() && move.from.managed && move.to.managed {
 		return v1alpha1.StorageStatus{}
 	}
-	layout := fmt.Sprintf("%.8x", sha256.Sum256([]byte(m.from.layout+"\x00"+m.to.layout)))
+	layout := fmt.Sprintf("%.8x", sha256.Sum256([]byte(move.from.layout+"\x00"+move.to.layout)))
 	for _, record := range c.Network.Status.Storage {
 		if record.Layout == layout {
 			return record
@@ -67,61 +75,67 @@ func (c Checker) recordOf(m dataMove) v1alpha1.StorageStatus {
 	return record
 }
 
-// Record returns the entry of status.storage that shows whether data has survived restarts between two revisions.
-// Its Layout is empty if one node's restart is no evidence about other nodes. settled is true if another
-// successful restart need not be recorded.
-func (c Checker) Record(ctx context.Context, ordinal int, from, to string) (record v1alpha1.StorageStatus, settled bool, err error) {
-	m, err := c.dataMoveOf(ctx, ordinal, from, to)
+// StorageStatus returns the entry of status.storage that shows whether data has survived restarts between two
+// revisions. The entry's Layout is empty if the result of this node's restart would show nothing about other nodes.
+// isSettled is true if another successful restart need not be recorded.
+func (c Checker) Record(
+	ctx context.Context, ordinal int, fromRevision, toRevision string,
+) (record v1alpha1.StorageStatus, isSettled bool, err error) {
+	move, err := c.dataMoveOf(ctx, ordinal, fromRevision, toRevision)
 	if err != nil {
 		return record, true, err
 	}
-	record = c.recordOf(m)
-	return record, record.KeptSince != nil || m.keepsDataBySpec() && record.LostBy == "", nil
+	record = c.recordOf(move)
+	return record, record.KeptSince != nil || move.keepsDataBySpec() && record.LostBy == "", nil
 }
 
-// data checks that the new pod finds the chain data and the signing state. Evidence from a restart
-// outweighs the spec, which shows neither symbolic links nor what a start script deletes.
-func (s *subject) data(ctx context.Context) (Result, error) {
-	if s.unit.Pod == nil {
+// checkDataSurvives checks that the new pod finds the chain data and priv_validator_state.json. Evidence from an
+// earlier restart outweighs the pod spec, which shows neither symbolic links nor what a start script deletes.
+func (in *subject) data(ctx context.Context) (Result, error) {
+	if in.unit.Pod == nil {
 		return Result{}, nil
 	}
-	m, err := s.dataMoveOf(ctx, s.Ordinal, s.unit.Revision, s.Revision)
+	move, err := in.dataMoveOf(ctx, in.Ordinal, in.unit.Revision, in.Revision)
 	if err != nil {
 		return Result{}, err
 	}
-	name, stay := s.Units.Order.Name(s.Ordinal), dataMove{m.from, m.from}
-	// A user may have copied one node's data to a corrected mount, which shows nothing about the other nodes.
-	if !s.survives(stay) && (m.from.persistence == ephemeral || s.recordOf(stay).LostBy != "") {
-		m = stay
+	name, sameLocation := in.Units.Order.Name(in.Ordinal), dataMove{move.from, move.from}
+	// If the current location is known to lose data, judge the restart by that location, even if the new template has
+	// corrected the mount. A user may have copied another node's data to the corrected mount, and that node's
+	// successful restart shows nothing about this node.
+	if !in.survives(sameLocation) && (move.from.persistence == ephemeral || in.recordOf(sameLocation).LostBy != "") {
+		move = sameLocation
 	}
-	r := Result{Verdict: Refused, Fix: DataAdvice(s.Network, name)}
-	switch lostBy := s.recordOf(m).LostBy; {
-	case s.survives(m):
+	result := Result{Verdict: Refused, Fix: DataAdvice(in.Network, name)}
+	switch lostBy := in.recordOf(move).LostBy; {
+	case in.survives(move):
 		return Result{}, nil
-	case m.from.persistence == ephemeral:
-		r.Message = m.from.problem + ", so a new pod loses the chain data and the signing state"
-	case m.to.persistence == ephemeral:
-		r.Message = "in the pending pod template, " + m.to.problem
-		r.Fix = remedy.New("correct the mount or --home in the pod template, or accept the loss of the data: %s",
-			ConsentCommand(s.Network, name))
+	case move.from.persistence == ephemeral:
+		result.Message = move.from.problem + ", so a new pod loses the chain data and the signing state"
+	case move.to.persistence == ephemeral:
+		result.Message = "in the pending pod template, " + move.to.problem
+		result.Fix = remedy.New("correct the mount or --home in the pod template, or accept the loss of the data: %s",
+			ConsentCommand(in.Network, name))
 	case lostBy != "":
-		r.Message = lostBy + " has lost its chain data in a restart with the same mounts"
-		r.Fix = remedy.New("if that node was reset on purpose, only set the annotation; otherwise %s", r.Fix)
-	case m.keepsDataBySpec():
+		result.Message = lostBy + " has lost its chain data in a restart with the same mounts"
+		result.Fix = remedy.New("if that node was reset on purpose, only set the annotation; otherwise %s", result.Fix)
+	case move.keepsDataBySpec():
 		return Result{}, nil
 	default:
-		r = Result{Verdict: Unknown, Fix: remedy.New("restart one node, which shows whether the data survives: %s", remedy.Roll(name)),
+		result = Result{Verdict: Unknown, Fix: remedy.New("restart one node, which shows whether the data survives: %s", remedy.Roll(name)),
 			Message: "the pod's spec does not show that the node keeps its data directory, and Rollcall has not seen its data survive a restart"}
 	}
-	if Consents(s.Network, name) {
-		r.Verdict, r.Message, r.Fix = Warning, r.Message+"; the annotation "+ConsentAnnotation+" accepts a loss", remedy.Text("remove the annotation after the restart")
+	if Consents(in.Network, name) {
+		result.Verdict = Warning
+		result.Message += "; the annotation " + ConsentAnnotation + " accepts a loss"
+		result.Fix = remedy.Text("remove the annotation after the restart")
 	}
-	return r, nil
+	return result, nil
 }
 
-// survives reports whether an earlier restart shows that this pod's data survives the change m.
-func (s *subject) survives(m dataMove) bool {
-	record := s.recordOf(m)
+// isKnownToSurvive reports whether an earlier restart shows that this pod's data survives the move.
+func (in *subject) survives(move dataMove) bool {
+	record := in.recordOf(move)
 	return record.KeptSince != nil &&
-		(record.LostBy == "" || m.keepsDataBySpec() || !s.unit.Pod.CreationTimestamp.Before(record.KeptSince))
+		(record.LostBy == "" || move.keepsDataBySpec() || !in.unit.Pod.CreationTimestamp.Before(record.KeptSince))
 }

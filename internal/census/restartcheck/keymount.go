@@ -16,73 +16,78 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// CheckFirstPod runs the check KeyMount for a validator whose pod is not requested yet.
+// This file checks that a validator's next pod mounts the Secret with its consensus key. rollcall-node is Rollcall's
+// optional wrapper that starts the chain binary. A validator is identified by its ordinal, its number in the network.
+
+// CheckFirstPodKeyMount checks the key mount for a validator that a scale-up is about to start for the first time.
 func (c Checker) CheckFirstPod(ctx context.Context, ordinal int) (Result, error) {
 	c.Units = c.Units.Including(ordinal)
 	return c.Check(ctx, KeyMount, Restart{Ordinal: ordinal, Revision: c.Units.Each[ordinal].Next})
 }
 
-// RefuseFirstPod returns a fault.Refused if a validator whose pod is not requested yet would start without its key.
+// RequireFirstPodHasKey is like CheckFirstPodKeyMount, but returns a fault.Refused error if the check fails.
 func (c Checker) RefuseFirstPod(ctx context.Context, ordinal int) error {
-	r, err := c.CheckFirstPod(ctx, ordinal)
-	if r.Verdict != Refused {
+	result, err := c.CheckFirstPod(ctx, ordinal)
+	if result.Verdict != Refused {
 		return err
 	}
-	return fault.New(fault.Refused, "%s is not started, because the check %q has failed", r.Nodes[0], r.Check).
-		Because("%s", r.Message).Hint("%s", r.Fix)
+	return fault.New(fault.Refused, "%s is not started, because the check %q has failed", result.Nodes[0], result.Check).
+		Because("%s", result.Message).Hint("%s", result.Fix)
 }
 
-// keyMount checks that the new pod gets its validator's key. A key can also come from a CSI driver, an injector or
-// the volume, so a missing mount counts only if the node has depended on it, or if the other validators do.
-func (s *subject) keyMount(ctx context.Context) (Result, error) {
-	order := s.Units.Order
-	if roster.IsFurther(s.Ordinal) || order.PublicKey(s.Ordinal) != nil || order.IsRetired(s.Ordinal) {
+// checkKeyMount checks that the new pod gets its validator's key. A key can also come from a CSI driver, an injector
+// or the data volume. A missing mount is therefore a problem only if the node's previous pod had the mount, or if the
+// pod template mounts the keys of other validators.
+func (in *subject) keyMount(ctx context.Context) (Result, error) {
+	layout := in.Units.Order
+	if roster.IsFurther(in.Ordinal) || layout.PublicKey(in.Ordinal) != nil || layout.IsRetired(in.Ordinal) {
 		return Result{}, nil
 	}
-	next, err := s.Template(ctx, s.Ordinal, s.Revision)
-	if err != nil || s.mountsKey(next, s.Ordinal) {
+	nextPod, err := in.Template(ctx, in.Ordinal, in.Revision)
+	if err != nil || in.mountsKey(nextPod, in.Ordinal) {
 		return Result{}, err
 	}
-	previous, err := s.previousPod(ctx)
+	previous, err := in.previousPod(ctx)
 	if err != nil {
 		return Result{}, err
 	}
-	removed, omitted := previous != nil && s.mountsKey(previous, s.Ordinal), s.mountsOtherKey(next)
-	// rollcall-node has one directory for its keys, so it cannot get one validator's key in another way.
-	mayHaveOtherSource := previous != nil && (workload.Ready(s.unit.Pod) || !runsRollcallNode(next))
-	if !removed && (!omitted || mayHaveOtherSource) {
+	mountWasRemoved, mountsOnlyOtherKeys := previous != nil && in.mountsKey(previous, in.Ordinal), in.mountsOtherKey(nextPod)
+	// A node that has run without the mount may get its key in another way. That is impossible with rollcall-node,
+	// which reads all keys from one directory.
+	mayHaveOtherSource := previous != nil && (workload.Ready(in.unit.Pod) || !runsRollcallNode(nextPod))
+	if !mountWasRemoved && (!mountsOnlyOtherKeys || mayHaveOtherSource) {
 		return Result{}, nil
 	}
-	secret, needed, err := s.neededSecret(ctx, next)
+	secret, needed, err := in.neededSecret(ctx, nextPod)
 	if err != nil || !needed {
 		return Result{}, err
 	}
-	if removed {
-		source, err := s.newKeySource(ctx, previous, next, omitted)
+	if mountWasRemoved {
+		source, err := in.newKeySource(ctx, previous, nextPod, mountsOnlyOtherKeys)
 		if err != nil {
 			return Result{}, err
 		}
 		if source != "" {
 			return Result{
-				Verdict: Warning, Message: fmt.Sprintf("%s, so the key must come from %s", s.describeUnmounted(), source),
+				Verdict: Warning, Message: fmt.Sprintf("%s, so the key must come from %s", in.describeUnmounted(), source),
 				Fix: remedy.Text("check that before the restart"),
 			}, nil
 		}
 	}
-	fix, err := s.adviseMount(ctx, next, secret)
-	return Result{Verdict: Refused, Message: s.describeUnmounted(), Fix: fix}, err
+	advice, err := in.adviseMount(ctx, nextPod, secret)
+	return Result{Verdict: Refused, Message: in.describeUnmounted(), Fix: advice}, err
 }
 
 func runsRollcallNode(pod *corev1.Pod) bool { return nodepod.Runs(workload.NodeContainer(pod)) }
 
-func (s *subject) mountsKey(pod *corev1.Pod, ordinal int) bool {
-	return workload.GetsEntry(&pod.Spec, s.Units.Order.Secret(ordinal), s.Units.Order.ConsensusEntry(ordinal))
+func (in *subject) mountsKey(pod *corev1.Pod, ordinal int) bool {
+	return workload.GetsEntry(&pod.Spec, in.Units.Order.Secret(ordinal), in.Units.Order.ConsensusEntry(ordinal))
 }
 
 // mountsOtherKey reports whether a pod mounts the key of another validator.
-func (s *subject) mountsOtherKey(pod *corev1.Pod) bool {
-	for o := range s.Units.Each {
-		if o != s.Ordinal && !roster.IsFurther(o) && s.mountsKey(pod, o) {
+func (in *subject) mountsOtherKey(pod *corev1.Pod) bool {
+	for ordinal := range in.Units.Each {
+		if ordinal != in.Ordinal && !roster.IsFurther(ordinal) && in.mountsKey(pod, ordinal) {
 			return true
 		}
 	}
@@ -91,72 +96,74 @@ func (s *subject) mountsOtherKey(pod *corev1.Pod) bool {
 
 // previousPod returns the pod template that the node runs or last worked with; nil if there is none, or if its
 // revision was deleted.
-func (s *subject) previousPod(ctx context.Context) (*corev1.Pod, error) {
-	revision := cmp.Or(s.unit.Revision, s.Network.Status.ProvenRevisions[s.Units.Order.Name(s.Ordinal)])
+func (in *subject) previousPod(ctx context.Context) (*corev1.Pod, error) {
+	revision := cmp.Or(in.unit.Revision, in.Network.Status.ProvenRevisions[in.Units.Order.Name(in.Ordinal)])
 	if revision == "" {
 		return nil, nil
 	}
-	pod, err := s.Template(ctx, s.Ordinal, revision)
-	if fault.Is(err, fault.Config) && s.unit.Revision == "" {
+	pod, err := in.Template(ctx, in.Ordinal, revision)
+	if fault.Is(err, fault.Config) && in.unit.Revision == "" {
 		return nil, nil
 	}
 	return pod, err
 }
 
-// neededSecret returns the validator's Secret, and whether it holds something that the pod needs and does not get.
-func (s *subject) neededSecret(ctx context.Context, pod *corev1.Pod) (secret object, needed bool, _ error) {
-	order := s.Units.Order
-	name := order.Secret(s.Ordinal)
-	secret, err := s.object(ctx, workload.Reference{Kind: workload.KindSecret, Name: name})
-	if err != nil || secret.missing { // the checks of the keys report a missing Secret
+// neededSecret returns the validator's Secret. It also reports whether the Secret holds a key that the pod needs and
+// does not mount.
+func (in *subject) neededSecret(ctx context.Context, pod *corev1.Pod) (secret object, needed bool, _ error) {
+	layout := in.Units.Order
+	name := layout.Secret(in.Ordinal)
+	secret, err := in.object(ctx, workload.Reference{Kind: workload.KindSecret, Name: name})
+	if err != nil || secret.missing { // a different check reports a missing Secret
 		return secret, false, err
 	}
-	private := slices.Contains(secret.keys, order.ConsensusEntry(s.Ordinal))
+	hasPrivateKey := slices.Contains(secret.keys, layout.ConsensusEntry(in.Ordinal))
 	if secret.forbidden {
-		private = !slices.ContainsFunc(s.Network.Status.Roster, func(entry v1alpha1.RosterEntry) bool {
-			return int(entry.Ordinal) == s.Ordinal && entry.RemoteSigner
+		hasPrivateKey = !slices.ContainsFunc(in.Network.Status.Roster, func(entry v1alpha1.RosterEntry) bool {
+			return int(entry.Ordinal) == in.Ordinal && entry.RemoteSigner
 		})
 	}
 	// With a remote signer, rollcall-node still reads the public key.
-	lacksPublic := runsRollcallNode(pod) && !workload.GetsEntry(&pod.Spec, name, order.Expand(s.Network.Spec.Keys.PublicEntry, s.Ordinal))
-	return secret, private || lacksPublic, nil
+	lacksPublic := runsRollcallNode(pod) && !workload.GetsEntry(&pod.Spec, name,
+		layout.Expand(in.Network.Spec.Keys.PublicEntry, in.Ordinal))
+	return secret, hasPrivateKey || lacksPublic, nil
 }
 
-func (s *subject) pending() bool { return s.Revision == "" || s.Revision == s.unit.Template }
+func (in *subject) pending() bool { return in.Revision == "" || in.Revision == in.unit.Template }
 
-func (s *subject) describeUnmounted() string {
-	what := "the pod template of " + s.Units.Order.Workload(s.Ordinal).String()
-	if !s.pending() {
-		what = "revision " + s.Revision + ", which its next pod gets,"
+func (in *subject) describeUnmounted() string {
+	description := "the pod template of " + in.Units.Order.Workload(in.Ordinal).String()
+	if !in.pending() {
+		description = "revision " + in.Revision + ", which its next pod gets,"
 	}
-	return what + " does not mount the key in Secret " + s.Units.Order.Secret(s.Ordinal)
+	return description + " does not mount the key in Secret " + in.Units.Order.Secret(in.Ordinal)
 }
 
 // adviseMount returns the advice for a pod template that does not mount the validator's key.
-func (s *subject) adviseMount(ctx context.Context, next *corev1.Pod, secret object) (remedy.Advice, error) {
-	order := s.Units.Order
-	template, err := s.Template(ctx, s.Ordinal, "")
+func (in *subject) adviseMount(ctx context.Context, nextPod *corev1.Pod, secret object) (remedy.Advice, error) {
+	layout := in.Units.Order
+	template, err := in.Template(ctx, in.Ordinal, "")
 	if err != nil {
 		return remedy.None, err
 	}
-	if s.mountsKey(template, s.Ordinal) {
+	if in.mountsKey(template, in.Ordinal) {
 		return remedy.New("the pending pod template mounts it, so deploy it first: %s", remedy.Roll()), nil
 	}
-	name, shared := order.Name(s.Ordinal), s.Units.Set != nil
-	fix := remedy.FixTemplate.As("mount Secret %s in the pod template", order.Secret(s.Ordinal)).Advice()
-	if shared && runsRollcallNode(next) && name == fmt.Sprint("validator-", s.Ordinal) {
-		accounts := max(s.Ordinal+1, int(s.Network.Spec.Safety.MaxValidators), len(s.Units.Asked()))
-		fix = remedy.New("%s (for a generated manifest, generate it again with --accounts %d, and apply it)", fix, accounts)
+	name, inSharedStatefulSet := layout.Name(in.Ordinal), in.Units.Set != nil
+	advice := remedy.FixTemplate.As("mount Secret %s in the pod template", layout.Secret(in.Ordinal)).Advice()
+	if inSharedStatefulSet && runsRollcallNode(nextPod) && name == fmt.Sprint("validator-", in.Ordinal) {
+		accounts := max(in.Ordinal+1, int(in.Network.Spec.Safety.MaxValidators), len(in.Units.Asked()))
+		advice = remedy.New("%s (for a generated manifest, generate it again with --accounts %d, and apply it)", advice, accounts)
 	}
-	needsRoll := !s.pending() || s.unit.Revision == s.unit.Template || !s.unit.Asked
-	if shared && needsRoll { // a new pod gets the revision of the running pods
-		fix = remedy.New("%s, and deploy that with %s", fix, remedy.Roll())
+	needsRoll := !in.pending() || in.unit.Revision == in.unit.Template || !in.unit.Asked
+	if inSharedStatefulSet && needsRoll { // a new pod gets the revision of the running pods
+		advice = remedy.New("%s, and deploy that with %s", advice, remedy.Roll())
 	}
 	switch {
-	case shared && secret.candidate == name:
-		fix = remedy.New("restore the mount with %s, or %s", remedy.RestoreCandidate(name), fix)
-	case !runsRollcallNode(next):
-		fix = remedy.New("%s; if the node gets its key in another way, set publicKey in its entry of spec.workload.nodes", fix)
+	case inSharedStatefulSet && secret.candidate == name:
+		advice = remedy.New("restore the mount with %s, or %s", remedy.RestoreCandidate(name), advice)
+	case !runsRollcallNode(nextPod):
+		advice = remedy.New("%s; if the node gets its key in another way, set publicKey in its entry of spec.workload.nodes", advice)
 	}
-	return fix, nil
+	return advice, nil
 }

@@ -14,29 +14,33 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
+// This file handles a new pod template that no longer mounts the Secret with a validator's consensus key. It searches
+// the template for signs that the key now comes from somewhere else, such as another Secret, a CSI volume or an
+// injector.
+
 var (
-	// injectorSetting matches the labels and annotations with which a webhook adds secrets to a pod.
+	// injectorPattern matches the labels and annotations with which a webhook adds secrets to a pod.
 	injectorSetting = regexp.MustCompile(`(?i)vault|secret.*inject|inject.*secret`)
-	// keySetting matches the words of a command or a variable that may specify the location of a key.
+	// keyLocationPattern matches the words of a command or a variable that may specify the location of a key.
 	keySetting = regexp.MustCompile(`(?i)key|secret|priv.?val`)
 )
 
-// newKeySource describes a change of the pod that may supply the key in place of the removed mount; empty if there
-// is none. othersMount is true if the other validators still get their keys from their Secrets.
-func (s *subject) newKeySource(ctx context.Context, previous, next *corev1.Pod, othersMount bool) (string, error) {
-	if secret, err := s.newKeySecret(ctx, previous, next); secret != "" || err != nil {
+// newKeySource describes a change of the pod that may supply the key in place of the removed mount; empty if there is
+// none. othersMountSecrets is true if the other validators still get their keys from their Secrets.
+func (in *subject) newKeySource(ctx context.Context, previous, next *corev1.Pod, othersMountSecrets bool) (string, error) {
+	if secret, err := in.newKeySecret(ctx, previous, next); secret != "" || err != nil {
 		return secret, err
 	}
-	for _, v := range s.mounted(next.Spec).Volumes {
-		existed := slices.ContainsFunc(previous.Spec.Volumes, func(old corev1.Volume) bool { return equality.Semantic.DeepEqual(old, v) })
-		writable, _ := classifyVolume(next, nil, v.Name)
+	for _, volume := range in.mounted(next.Spec).Volumes {
+		existed := slices.ContainsFunc(previous.Spec.Volumes, func(old corev1.Volume) bool { return equality.Semantic.DeepEqual(old, volume) })
+		writable, _ := classifyVolume(next, nil, volume.Name)
 		if !existed &&
-			(v.CSI != nil || writable && !othersMount) {
-			return "volume " + v.Name, nil
+			(volume.CSI != nil || writable && !othersMountSecrets) {
+			return "volume " + volume.Name, nil
 		}
 	}
 	switch {
-	case othersMount:
+	case othersMountSecrets: // the template's injector settings and commands are no evidence for one validator
 	case injectorSettings(next).Difference(injectorSettings(previous)).Len() > 0:
 		return "an injector", nil
 	case !keySettings(next).Equal(keySettings(previous)):
@@ -46,19 +50,20 @@ func (s *subject) newKeySource(ctx context.Context, previous, next *corev1.Pod, 
 }
 
 // newKeySecret describes a Secret that only the next pod mounts, that belongs to no validator, and that may hold the key.
-func (s *subject) newKeySecret(ctx context.Context, previous, next *corev1.Pod) (string, error) {
-	order := s.Units.Order
-	known := sets.New(workload.SecretsOf(previous.Spec)...)
-	validators, _ := order.First(max(int(s.Network.Spec.Safety.MaxValidators), len(s.Units.Each))) // a list may have fewer names
-	for _, o := range validators {
-		known.Insert(order.Secret(o))
+func (in *subject) newKeySecret(ctx context.Context, previous, next *corev1.Pod) (string, error) {
+	layout := in.Units.Order
+	knownSecrets := sets.New(workload.SecretsOf(previous.Spec)...)
+	// Fails only if fewer validators are listed.
+	validators, _ := layout.First(max(int(in.Network.Spec.Safety.MaxValidators), len(in.Units.Each)))
+	for _, ordinal := range validators {
+		knownSecrets.Insert(layout.Secret(ordinal))
 	}
-	entry := order.ConsensusEntry(s.Ordinal)
+	entry := layout.ConsensusEntry(in.Ordinal)
 	for _, name := range workload.SecretsOf(next.Spec) {
-		if known.Has(name) || !workload.GetsEntry(&next.Spec, name, entry) {
+		if knownSecrets.Has(name) || !workload.GetsEntry(&next.Spec, name, entry) {
 			continue
 		}
-		secret, err := s.object(ctx, workload.Reference{Kind: workload.KindSecret, Name: name})
+		secret, err := in.object(ctx, workload.Reference{Kind: workload.KindSecret, Name: name})
 		if err != nil {
 			return "", err
 		}

@@ -8,9 +8,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// volumeOwner warns if fsGroup makes the kubelet change the ownership of every data file before the node starts.
-func (s *subject) volumeOwner(ctx context.Context) (Result, error) {
-	pod, err := s.Template(ctx, s.Ordinal, s.Revision)
+// checkVolumeOwnership is one of the checks before a chain node's pod is restarted. It warns if fsGroup makes the
+// kubelet change the owner of every data file before the node starts.
+func (in *subject) volumeOwner(ctx context.Context) (Result, error) {
+	pod, err := in.Template(ctx, in.Ordinal, in.Revision)
 	if err != nil {
 		return Result{}, err
 	}

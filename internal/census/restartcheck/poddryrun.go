@@ -16,63 +16,68 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
+// This file checks, before a chain node's pod is deleted, that the API server would accept the replacement pod. It
+// creates that pod with a server-side dry run, so that admission webhooks, Pod Security and quotas all apply.
+
 // skipAdmissionAnnotation on a ValidatorNetwork disables the admission check. It is for policies that admit a
 // controller's pods, but reject the same pods from another user.
 const skipAdmissionAnnotation = "rollcall.dev/skip-admission-check"
 
-// admission checks by a dry run that the API server would create the new pod.
-func (s *subject) admission(ctx context.Context) (Result, error) {
-	if s.unit.Pod == nil || !s.Units.Order.Editable(s.Ordinal) {
+// checkPodAdmission checks by a dry run that the API server would create the new pod.
+func (in *subject) admission(ctx context.Context) (Result, error) {
+	if in.unit.Pod == nil || !in.Units.Order.Editable(in.Ordinal) {
 		return Result{}, nil
 	}
-	if s.Network.Annotations[skipAdmissionAnnotation] == "true" {
+	if in.Network.Annotations[skipAdmissionAnnotation] == "true" {
 		return Result{Verdict: Unknown, Message: "not checked because of the annotation " + skipAdmissionAnnotation}, nil
 	}
-	template, err := s.Template(ctx, s.Ordinal, s.Revision)
+	template, err := in.Template(ctx, in.Ordinal, in.Revision)
 	if err != nil {
 		return Result{}, err
 	}
-	if answer := workload.TrySuccessor(ctx, s.Clients, s.Units, s.Ordinal, template, s.Image); answer != nil {
-		return s.classifyDryRunError(ctx, answer), nil
+	if dryRunErr := workload.TrySuccessor(ctx, in.Clients, in.Units, in.Ordinal, template, in.Image); dryRunErr != nil {
+		return in.classifyDryRunError(ctx, dryRunErr), nil
 	}
 	return Result{}, nil
 }
 
 // classifyDryRunError decides whether the workload's controller would get the same error as the dry run.
-func (s *subject) classifyDryRunError(ctx context.Context, answer error) Result {
-	text := strings.TrimPrefix(answer.Error(), `pods "`+s.unit.Pod.Name+`" is forbidden: `) // so that a report merges equal causes
-	fix := remedy.New("%s, then %s", workload.RefusalRemedy(text), remedy.CommandAgain)
+func (in *subject) classifyDryRunError(ctx context.Context, dryRunErr error) Result {
+	// Without the pod's name, equal causes can be merged.
+	text := strings.TrimPrefix(dryRunErr.Error(), `pods "`+in.unit.Pod.Name+`" is forbidden: `)
+	advice := remedy.New("%s, then %s", workload.RefusalRemedy(text), remedy.CommandAgain)
 	switch quota := exceededQuota.FindStringSubmatch(text); {
 	case quota != nil:
-		c := s.Clients.In(s.unit.Cluster)
-		old, err := c.Kube.CoreV1().Pods(c.Namespace).Get(ctx, s.unit.Pod.Name, metav1.GetOptions{}) // the cached pod has only a part of the spec
+		clients := in.Clients.In(in.unit.Cluster)
+		// The cached pod has only a part of the spec.
+		oldPod, err := clients.Kube.CoreV1().Pods(clients.Namespace).Get(ctx, in.unit.Pod.Name, metav1.GetOptions{})
 		if err != nil {
 			return notChecked(err)
 		}
-		if fitsAfterDeletion(old, quantities(quota[1]), quantities(quota[2]), quantities(quota[3])) {
+		if fitsAfterDeletion(oldPod, quantities(quota[1]), quantities(quota[2]), quantities(quota[3])) {
 			return Result{}
 		}
-	case rejected(answer):
-		fix = remedy.New("%s; if the rule exempts the workload's controller, annotate the ValidatorNetwork with %s=true",
-			fix, skipAdmissionAnnotation)
-	case apierrors.IsForbidden(answer):
+	case rejected(dryRunErr):
+		advice = remedy.New("%s; if the rule exempts the workload's controller, annotate the ValidatorNetwork with %s=true",
+			advice, skipAdmissionAnnotation)
+	case apierrors.IsForbidden(dryRunErr):
 		return Result{Verdict: Unknown, Message: "not checked without the optional permission to create pods"}
 	default:
-		return notChecked(answer)
+		return notChecked(dryRunErr)
 	}
-	return Result{Verdict: Refused, Message: "the API server would refuse its new pod: " + text, Fix: fix}
+	return Result{Verdict: Refused, Message: "the API server would refuse its new pod: " + text, Fix: advice}
 }
 
-// rejected reports whether an error comes from validation or admission control. It also matches the text, because
-// a webhook chooses its own status code.
+// isAdmissionRejection reports whether an error comes from validation or admission control. It also matches the text,
+// because a webhook chooses its own status code.
 func rejected(err error) bool {
 	text := err.Error()
 	return apierrors.IsInvalid(err) || apierrors.IsForbidden(err) && !kube.Refusal(text).Empty() ||
 		strings.Contains(text, "denied the request") || strings.Contains(text, "failed calling webhook")
 }
 
-// exceededQuota matches the message of the ResourceQuota admission plugin. Workflows have no permission to read
-// the quota itself.
+// exceededQuotaPattern matches the message of the ResourceQuota admission plugin. The message is parsed because
+// Rollcall's workflows have no permission to read the quota itself.
 var exceededQuota = regexp.MustCompile(`exceeded quota: \S+, requested: (\S+), used: (\S+), limited: (\S+)`)
 
 func quantities(list string) map[string]resource.Quantity {
@@ -86,7 +91,8 @@ func quantities(list string) map[string]resource.Quantity {
 	return all
 }
 
-// fitsAfterDeletion reports whether a quota has room for the new pod once the old pod is gone. The dry run has counted both.
+// fitsAfterDeletion reports whether a quota has room for the new pod once the old pod is gone. The dry run has
+// counted both pods, because the old pod still exists.
 func fitsAfterDeletion(old *corev1.Pod, requested, used, limited map[string]resource.Quantity) bool {
 	for name, limit := range limited {
 		total := used[name].DeepCopy()
@@ -99,7 +105,7 @@ func fitsAfterDeletion(old *corev1.Pod, requested, used, limited map[string]reso
 	return true
 }
 
-// usage is what a pod occupies of one resource of a quota.
+// quotaUsage returns how much of one quota resource, such as limits.memory, a pod uses.
 func usage(pod *corev1.Pod, name string) resource.Quantity {
 	if name == "pods" || name == "count/pods" {
 		return resource.MustParse("1")

@@ -15,47 +15,54 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
+// This file examines a chain node's probes before a restart. A probe that fails too early makes the kubelet kill a
+// node that is still starting.
+
 // migrationTime is how long a node should be allowed to start. It runs the migrations of an upgrade
 // before it opens its ports.
 const migrationTime = 30 * time.Minute
 
-// liveness checks that the kubelet lets the node finish a migration.
-func (s *subject) liveness(ctx context.Context) (Result, error) {
-	pod, err := s.Template(ctx, s.Ordinal, s.Revision)
+// checkLivenessProbe warns if the kubelet would kill the node before it can finish the store migrations of an
+// upgrade.
+func (in *subject) liveness(ctx context.Context) (Result, error) {
+	pod, err := in.Template(ctx, in.Ordinal, in.Revision)
 	if err != nil {
 		return Result{}, err
 	}
-	c := workload.NodeContainer(pod)
-	kind, probe := "liveness", c.LivenessProbe
-	if c.StartupProbe != nil { // it holds back the liveness probe
-		kind, probe = "startup", c.StartupProbe
+	container := workload.NodeContainer(pod)
+	kind, probe := "liveness", container.LivenessProbe
+	if container.StartupProbe != nil { // the liveness probe does not run until the startup probe has passed
+		kind, probe = "startup", container.StartupProbe
 	}
 	if probe == nil || failsAfter(probe) >= migrationTime {
 		return Result{}, nil
 	}
-	return Result{Verdict: Warning, Message: fmt.Sprintf("the %s probe kills a node that needs more than %s to start, as in the migration of an upgrade", kind, failsAfter(probe)),
+	return Result{Verdict: Warning, Message: fmt.Sprintf("the %s probe kills a node that needs more than %s to start, as in the migration of an upgrade",
+		kind, failsAfter(probe)),
 		Fix: remedy.New("set a startupProbe with periodSeconds: 10 and failureThreshold: 360, then run: %s", remedy.Roll())}, nil
 }
 
-// failsAfter is the latest time after a container's start at which a probe that never passes has
-// failed. The fallbacks are the defaults of Kubernetes.
-func failsAfter(p *corev1.Probe) time.Duration {
-	period := int64(max(cmp.Or(p.PeriodSeconds, 10), p.TimeoutSeconds))
-	return time.Duration(min(int64(p.InitialDelaySeconds)+period*int64(cmp.Or(p.FailureThreshold, 3)), math.MaxInt32)) * time.Second
+// timeUntilProbeFails returns the longest time after a container's start until the kubelet gives up on a probe that
+// never passes. Unset fields get the Kubernetes defaults: a period of 10 seconds, and 3 failures.
+func failsAfter(probe *corev1.Probe) time.Duration {
+	period := int64(max(cmp.Or(probe.PeriodSeconds, 10), probe.TimeoutSeconds))
+	return time.Duration(min(int64(probe.InitialDelaySeconds)+period*int64(cmp.Or(probe.FailureThreshold, 3)), math.MaxInt32)) * time.Second
 }
 
-// ProbeTime returns how long a ready pod must run until every new or changed liveness probe could have failed; 0
-// if there is no such probe. Readiness already shows that the other probes have passed.
+// TimeToVerifyProbes returns how long a ready pod must be watched until every new or changed liveness probe has had
+// the time to fail; 0 if there is no such probe. Startup and readiness probes need no wait, because a ready pod has
+// passed them.
 func ProbeTime(previous, next *corev1.Pod) (longest time.Duration) {
-	known := map[string]corev1.Container{}
+	oldContainers := map[string]corev1.Container{}
 	for _, c := range slices.Concat(previous.Spec.InitContainers, previous.Spec.Containers) {
-		known[c.Name] = c
+		oldContainers[c.Name] = c
 	}
 	for _, c := range slices.Concat(next.Spec.InitContainers, next.Spec.Containers) {
-		was := known[c.Name]
-		// A probe may refer to a port by its name.
-		if p := c.LivenessProbe; p != nil && !(apiequality.Semantic.DeepEqual(p, was.LivenessProbe) && slices.Equal(c.Ports, was.Ports)) {
-			longest = max(longest, failsAfter(p)+time.Duration(p.TimeoutSeconds)*time.Second)
+		oldContainer := oldContainers[c.Name]
+		// A probe may refer to a port by its name, so changed ports count as a changed probe.
+		if probe := c.LivenessProbe; probe != nil &&
+			!(apiequality.Semantic.DeepEqual(probe, oldContainer.LivenessProbe) && slices.Equal(c.Ports, oldContainer.Ports)) {
+			longest = max(longest, failsAfter(probe)+time.Duration(probe.TimeoutSeconds)*time.Second)
 		}
 	}
 	return longest

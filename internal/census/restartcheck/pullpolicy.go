@@ -10,12 +10,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// pullPolicy warns if a pod cannot start without its image registry. Rollcall tests the pull before it stops a
-// node, but nothing does so before an eviction or a crash.
-func (s *subject) pullPolicy(ctx context.Context) (Result, error) {
-	pod := s.unit.Pod // unlike its revision, it has the changes of admission
-	if pod == nil || s.Revision != s.unit.Revision {
-		template, err := s.Template(ctx, s.Ordinal, s.Revision)
+// checkPullPolicy warns if a chain node's pod cannot start without its image registry, because of imagePullPolicy:
+// Always. Rollcall tests the pull before it stops a node, but nothing tests the pull before an eviction or a crash.
+func (in *subject) pullPolicy(ctx context.Context) (Result, error) {
+	pod := in.unit.Pod // prefer the real pod, because admission webhooks may have changed its pull policy
+	if pod == nil || in.Revision != in.unit.Revision {
+		template, err := in.Template(ctx, in.Ordinal, in.Revision)
 		if err != nil {
 			return Result{}, err
 		}

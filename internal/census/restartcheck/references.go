@@ -12,19 +12,23 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// references checks that the objects exist without which the new pod would not start.
-func (s *subject) references(ctx context.Context) (Result, error) {
-	missing, unreadable, err := s.resolve(ctx, s.Revision)
+// This file checks, before a chain node's pod is deleted, that the ConfigMaps, Secrets and other objects exist that
+// the replacement pod references. It checks the same for the revision that a rollback would restore.
+
+// checkReferences checks that all objects exist that the new pod needs in order to start.
+func (in *subject) references(ctx context.Context) (Result, error) {
+	missing, unreadable, err := in.resolve(ctx, in.Revision)
 	switch {
 	case err != nil:
 		return Result{}, err
-	case missing != "" && s.Revision != "" && s.Revision != s.unit.Template:
-		fix := remedy.New("restore it, or deploy the pending pod template first: %s", remedy.Roll())
-		if s.Edits { // no roll starts shortly before an upgrade
-			fix = remedy.New("%s; if the height is too near for that, put the new image into the pod template, and %s",
-				fix, remedy.CommandAgain)
+	case missing != "" && in.Revision != "" && in.Revision != in.unit.Template:
+		advice := remedy.New("restore it, or deploy the pending pod template first: %s", remedy.Roll())
+		if in.Edits { // for an upgrade: Rollcall refuses a rolling restart shortly before the upgrade height
+			advice = remedy.New("%s; if the height is too near for that, put the new image into the pod template, and %s",
+				advice, remedy.CommandAgain)
 		}
-		return Result{Verdict: Refused, Message: fmt.Sprintf("a new pod of revision %s cannot start, because %s", s.Revision, missing), Fix: fix}, nil
+		return Result{Verdict: Refused, Message: fmt.Sprintf("a new pod of revision %s cannot start, because %s", in.Revision, missing),
+			Fix: advice}, nil
 	case missing != "":
 		return Result{Verdict: Refused, Message: "a new pod with the current template cannot start, because " + missing,
 			Fix: remedy.New("restore it or %s, then %s", remedy.FixTemplate.As("correct the pod template"), remedy.CommandAgain)}, nil
@@ -35,65 +39,66 @@ func (s *subject) references(ctx context.Context) (Result, error) {
 	return Result{}, nil
 }
 
-// resolve describes the first missing object or key that a revision requires. It also lists the objects that it
-// has no permission to read.
-func (s *subject) resolve(ctx context.Context, revision string) (missing string, unreadable []string, _ error) {
-	pod, err := s.Template(ctx, s.Ordinal, revision)
+// findMissingReference describes the first missing object or data key that a revision requires. It also lists the
+// objects that it has no permission to read.
+func (in *subject) resolve(ctx context.Context, revision string) (missing string, unreadable []string, _ error) {
+	pod, err := in.Template(ctx, in.Ordinal, revision)
 	if err != nil {
 		return "", nil, err
 	}
-	for _, r := range workload.References(s.mounted(pod.Spec)) {
-		// Kubernetes keeps a claim for as long as a pod uses it.
-		if r.Optional || r.Kind == workload.KindClaim && revision == s.unit.Revision {
+	for _, ref := range workload.References(in.mounted(pod.Spec)) {
+		// A PersistentVolumeClaim of the running revision must exist, because Kubernetes keeps a claim while a pod
+		// uses it.
+		if ref.Optional || ref.Kind == workload.KindClaim && revision == in.unit.Revision {
 			continue
 		}
-		o, err := s.object(ctx, r)
-		absent := slices.IndexFunc(r.Keys, func(key string) bool { return !slices.Contains(o.keys, key) })
+		info, err := in.object(ctx, ref)
+		missingKeyIndex := slices.IndexFunc(ref.Keys, func(key string) bool { return !slices.Contains(info.keys, key) })
 		switch {
 		case err != nil:
 			return "", nil, err
-		case o.forbidden:
-			unreadable = append(unreadable, r.String())
-		case o.missing:
-			return r.String() + " does not exist", nil, nil
-		case absent >= 0:
-			return r.String() + " has no key " + r.Keys[absent], nil, nil
+		case info.forbidden:
+			unreadable = append(unreadable, ref.String())
+		case info.missing:
+			return ref.String() + " does not exist", nil, nil
+		case missingKeyIndex >= 0:
+			return ref.String() + " has no key " + ref.Keys[missingKeyIndex], nil, nil
 		}
 	}
 	slices.Sort(unreadable)
 	return "", slices.Compact(unreadable), nil
 }
 
-// mounted leaves out the volumes that the kubelet does not set up: those that no container mounts,
-// and those that a claim template replaces.
-func (s *subject) mounted(pod corev1.PodSpec) *corev1.PodSpec {
+// withMountedVolumesOnly returns the pod spec without the volumes that the kubelet does not set up: volumes that no
+// container mounts, and volumes that a StatefulSet's claim template replaces.
+func (in *subject) mounted(pod corev1.PodSpec) *corev1.PodSpec {
 	used := map[string]bool{}
 	for _, c := range slices.Concat(pod.InitContainers, pod.Containers) {
 		for _, m := range c.VolumeMounts {
-			used[m.Name] = !slices.Contains(s.unit.Claims, m.Name)
+			used[m.Name] = !slices.Contains(in.unit.Claims, m.Name)
 		}
 	}
 	pod.Volumes = slices.DeleteFunc(slices.Clone(pod.Volumes), func(v corev1.Volume) bool { return !used[v.Name] })
 	return &pod
 }
 
-// rollback checks that the node could return to its previous revision if the new one fails. If an object of the
-// previous revision is missing, it only warns, because deploying the new revision fixes that.
-func (s *subject) rollback(ctx context.Context) (Result, error) {
-	trial := s.Fallback != "" && s.Fallback != s.Revision
-	if s.unit.PrunesRevisions {
-		r := Result{Verdict: Warning, Message: "with revisionHistoryLimit: 0, Kubernetes deletes the revision that a rollback needs",
+// checkRollback checks that the node could return to its previous revision if the new revision fails. If an object of
+// the previous revision is missing, it only warns, because deploying the new revision removes that dependency.
+func (in *subject) rollback(ctx context.Context) (Result, error) {
+	mayNeedRollback := in.Fallback != "" && in.Fallback != in.Revision
+	if in.unit.PrunesRevisions {
+		result := Result{Verdict: Warning, Message: "with revisionHistoryLimit: 0, Kubernetes deletes the revision that a rollback needs",
 			Fix: remedy.New("remove revisionHistoryLimit from the %s's manifest, or roll with --no-rollback",
-				s.Units.Order.Workload(s.Ordinal).Kind)}
-		if trial {
-			r.Verdict = Refused
+				in.Units.Order.Workload(in.Ordinal).Kind)}
+		if mayNeedRollback {
+			result.Verdict = Refused
 		}
-		return r, nil
+		return result, nil
 	}
-	if !trial {
+	if !mayNeedRollback {
 		return Result{}, nil
 	}
-	missing, _, err := s.resolve(ctx, s.Fallback)
+	missing, _, err := in.resolve(ctx, in.Fallback)
 	if missing == "" {
 		return Result{}, err
 	}

@@ -13,42 +13,47 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// replacement checks that the workload starts exactly one new pod, after the old pod has stopped.
-func (s *subject) replacement(context.Context) (Result, error) {
-	if obstacle := s.unit.Obstacle; obstacle != nil {
+// This file has two checks of how a workload replaces a chain node's pod. If the old and the new pod of a validator
+// run at the same time, the validator could double-sign.
+
+// checkPodReplacement checks that the workload starts exactly one new pod, after the old pod has stopped.
+func (in *subject) replacement(context.Context) (Result, error) {
+	if obstacle := in.unit.Obstacle; obstacle != nil {
 		return Result{Verdict: Refused, Message: obstacle.Err.Error(), Fix: obstacle.Advice}, nil //nolint:nilerr // an obstacle is the answer of the check
 	}
 	return Result{}, nil
 }
 
-// unguarded warns that Kubernetes restarts the pods of a validator's Deployment without Rollcall's quorum check.
-func (s *subject) unguarded(ctx context.Context) (Result, error) {
-	if s.Units.Order.Workload(s.Ordinal).Kind != roster.Deployment || roster.IsFollower(s.Ordinal) {
+// checkUnguardedRestarts warns if a validator runs in a Deployment. Kubernetes restarts such a pod after any edit of
+// the pod template, without Rollcall's check that the chain keeps its quorum.
+func (in *subject) unguarded(ctx context.Context) (Result, error) {
+	if in.Units.Order.Workload(in.Ordinal).Kind != roster.Deployment || roster.IsFollower(in.Ordinal) {
 		return Result{}, nil
 	}
-	r := Result{
+	result := Result{
 		Verdict: Warning, Message: "an edit of a Deployment's pod template, as by helm upgrade, restarts its pod without a quorum check",
 		Fix: remedy.New("edit one validator at a time, and after each run: %s", remedy.Verify()),
 	}
-	exclusive, err := s.hasExclusiveClaim(ctx)
+	exclusive, err := in.hasExclusiveClaim(ctx)
 	if !exclusive {
-		r.Message += "; after an eviction, its next pod may start before the old pod has stopped"
-		r.Fix = remedy.New("give the claim the access mode ReadWriteOncePod; %s", r.Fix)
+		result.Message += "; after an eviction, its next pod may start before the old pod has stopped"
+		result.Fix = remedy.New("give the claim the access mode ReadWriteOncePod; %s", result.Fix)
 	}
-	return r, err
+	return result, err
 }
 
-// hasExclusiveClaim reports whether the scheduler keeps a second pod of the node pending.
-func (s *subject) hasExclusiveClaim(ctx context.Context) (bool, error) {
-	pod, err := s.Template(ctx, s.Ordinal, s.Revision)
+// hasExclusiveClaim reports whether the pod uses a ReadWriteOncePod claim. The scheduler then keeps a second pod of
+// the chain node pending until the first pod is gone.
+func (in *subject) hasExclusiveClaim(ctx context.Context) (bool, error) {
+	pod, err := in.Template(ctx, in.Ordinal, in.Revision)
 	if err != nil {
 		return false, err
 	}
-	c := s.Clients.In(s.unit.Cluster)
+	clients := in.Clients.In(in.unit.Cluster)
 	for _, name := range workload.ReferencedNames(&pod.Spec, workload.KindClaim) {
-		claim, err := c.Kube.CoreV1().PersistentVolumeClaims(c.Namespace).Get(ctx, name, metav1.GetOptions{})
+		claim, err := clients.Kube.CoreV1().PersistentVolumeClaims(clients.Namespace).Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
-			return false, kube.Explain(err, "get", "persistentvolumeclaims", c.Namespace, name)
+			return false, kube.Explain(err, "get", "persistentvolumeclaims", clients.Namespace, name)
 		}
 		if slices.Contains(claim.Spec.AccessModes, corev1.ReadWriteOncePod) {
 			return true, nil

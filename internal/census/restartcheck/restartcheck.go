@@ -1,7 +1,9 @@
-// Package restartcheck decides whether a node would start again after the deletion of its pod.
+// Package restartcheck decides whether a chain node would start again after the deletion of its pod. A node is
+// identified by its ordinal, its number in the network.
 //
-// It has one list of named checks. The commands adopt and doctor, dry runs, reconcile and every restart use that
-// list, so they cannot disagree. Package plan decides whether the chain can continue without the node.
+// The package has one list of named checks. Every restart, dry run and diagnostic command uses that list, so they
+// cannot disagree. Whether the chain can continue without the node is a separate question, which package plan
+// decides.
 package restartcheck
 
 import (
@@ -20,7 +22,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Name identifies a check. doctor prints it.
+// CheckName identifies a check. The doctor command prints it.
 type Name string
 
 // The checks.
@@ -45,7 +47,7 @@ var checks = []struct {
 	run  func(*subject, context.Context) (Result, error)
 	// passed is the message for a check that finds no problem; empty to print nothing.
 	passed string
-	// refuses is false for a check that only warns.
+	// refuses is true if a failure of the check prevents the restart, and false if the check only warns.
 	refuses bool
 }{
 	{Data, (*subject).data, "the chain data outlives the pods", true},
@@ -63,18 +65,18 @@ var checks = []struct {
 	{Digests, (*subject).digests, "nodes with the same image have the same digest", false},
 }
 
-// Verdict is the answer of a check.
+// Verdict is the outcome of a check.
 type Verdict int
 
 // The verdicts.
 const (
 	OK      Verdict = iota
-	Unknown         // the pod's spec or the permissions do not allow an answer
-	Warning
-	Refused
+	Unknown         // the pod's spec or missing permissions prevent a decision
+	Warning         // the restart is allowed, but has a risk
+	Refused         // the restart must not happen
 )
 
-// Result is the answer of one check, with its reason and its remedy.
+// Result is the outcome of one check, with an explanation and advice for the user.
 type Result struct {
 	Check   Name
 	Verdict Verdict
@@ -86,10 +88,10 @@ type Result struct {
 
 // Text returns the message with the nodes that it applies to.
 func (r Result) Text() string {
-	const most = 4
-	nodes := strings.Join(r.Nodes[:min(len(r.Nodes), most)], ", ")
-	if len(r.Nodes) > most {
-		nodes += fmt.Sprintf(" and %d more", len(r.Nodes)-most)
+	const maxListed = 4
+	nodes := strings.Join(r.Nodes[:min(len(r.Nodes), maxListed)], ", ")
+	if len(r.Nodes) > maxListed {
+		nodes += fmt.Sprintf(" and %d more", len(r.Nodes)-maxListed)
 	}
 	return nodes + ": " + r.Message
 }
@@ -106,26 +108,26 @@ func (r Result) Err() error {
 // Restart is the replacement of one node's pod.
 type Restart struct {
 	Ordinal int
-	// Revision is the revision of the new pod; empty for the pod template.
+	// Revision is the revision of the new pod; empty for the current pod template.
 	Revision string
-	// Fallback is the revision to roll back to if the new pod fails; empty if there is no rollback.
+	// RollbackRevision is the revision to roll back to if the new pod fails; empty if there is no rollback.
 	Fallback string
 	// Image replaces the node's image in that revision; empty if it stays.
 	Image string
-	// Edits is true if the operation changes the pod template or the replicas.
+	// EditsWorkload is true if the operation changes the pod template or the replicas.
 	Edits bool
-	// Skip lists the checks whose answers do not matter to the operation.
+	// SkippedChecks lists the checks whose results do not matter to the operation.
 	Skip []Name
 }
 
-// Possible returns the restarts that can happen without another edit: a lost pod is recreated, or the pending pod
-// template is deployed.
-func Possible(u *workload.Units, ordinals roster.Ordinals) (all []Restart) {
-	for _, o := range ordinals {
-		unit := u.Each[o]
-		all = append(all, Restart{Ordinal: o, Revision: unit.Next})
-		if unit.Next != unit.Template {
-			all = append(all, Restart{Ordinal: o, Revision: unit.Template})
+// PossibleRestarts returns the restarts that can happen without another edit of the workloads. A node has up to two:
+// Kubernetes may recreate a lost pod, or Rollcall may deploy a pod template that the pod does not run yet.
+func Possible(nodeStates *workload.Units, ordinals roster.Ordinals) (all []Restart) {
+	for _, ordinal := range ordinals {
+		node := nodeStates.Each[ordinal]
+		all = append(all, Restart{Ordinal: ordinal, Revision: node.Next})
+		if node.Next != node.Template {
+			all = append(all, Restart{Ordinal: ordinal, Revision: node.Template})
 		}
 	}
 	return all
@@ -143,15 +145,15 @@ type Checker struct {
 	images imageIDs
 }
 
-// subject is the input of the checks for one restart.
+// checkInput is the input of the checks for one restart.
 type subject struct {
 	Checker
 	Restart
-	unit workload.Unit
+	unit workload.Unit // the workload and pod of the node that restarts
 }
 
-// Refuse runs the blocking checks for the restarts. It returns the first refusal, or the error of a request that
-// may succeed later.
+// RequireRestartable runs the blocking checks for the restarts. It returns the first refusal, or the error of a
+// request that may succeed later.
 func (c Checker) Refuse(ctx context.Context, restarts ...Restart) error {
 	for _, restart := range restarts {
 		for _, check := range checks {
@@ -167,7 +169,8 @@ func (c Checker) Refuse(ctx context.Context, restarts ...Restart) error {
 	return nil
 }
 
-// Check runs one check. A node that is only watched passes, because Rollcall never deletes its pod.
+// Check runs one check. A node that Rollcall only monitors passes every check, because Rollcall never deletes its
+// pod.
 func (c Checker) Check(ctx context.Context, name Name, restart Restart) (result Result, err error) {
 	for _, check := range checks {
 		if check.name == name && c.covers(restart) && !slices.Contains(restart.Skip, name) {
@@ -181,7 +184,8 @@ func (c Checker) Check(ctx context.Context, name Name, restart Restart) (result 
 	return result, err
 }
 
-func (c Checker) covers(r Restart) bool { return c.Units.Each[r.Ordinal].Template != "" }
+// appliesTo reports whether the restarted node has a pod template that can be checked.
+func (c Checker) covers(restart Restart) bool { return c.Units.Each[restart.Ordinal].Template != "" }
 
 func notChecked(err error) Result {
 	return Result{Verdict: Unknown, Message: "not checked: " + fault.Message(err).String()}
@@ -195,34 +199,35 @@ func (c Checker) Report(ctx context.Context, restarts []Restart) (all []Result) 
 	}
 	c.images = c.runningImages()
 	for _, check := range checks {
-		found := map[string]int{} // the index of each message
+		indexByMessage := map[string]int{}
 		for _, restart := range restarts {
-			r, err := c.Check(ctx, check.name, restart)
+			result, err := c.Check(ctx, check.name, restart)
 			if err != nil {
-				r.Verdict, r.Message = Unknown, notChecked(err).Message
+				result.Verdict, result.Message = Unknown, notChecked(err).Message
 			}
-			switch i, repeated := found[r.Message]; {
-			case r.Verdict == OK:
+			switch i, repeated := indexByMessage[result.Message]; {
+			case result.Verdict == OK:
 			case repeated:
-				all[i].Nodes = slices.Compact(append(all[i].Nodes, r.Nodes...))
+				all[i].Nodes = slices.Compact(append(all[i].Nodes, result.Nodes...))
 			default:
-				found[r.Message], all = len(all), append(all, r)
+				indexByMessage[result.Message], all = len(all), append(all, result)
 			}
 		}
-		if len(found) == 0 && check.passed != "" {
+		if len(indexByMessage) == 0 && check.passed != "" {
 			all = append(all, Result{Check: check.name, Message: check.passed})
 		}
 	}
 	return all
 }
 
-// Warnings returns the warnings that a plan prints about its restarts. It omits Scheduling and Admission, which
-// never warn and need optional permissions. It also omits Unguarded and PullPolicy, which concern restarts that
-// Rollcall does not make.
+// Warnings returns the warnings to show to a user before the restarts. It omits SchedulingCheck and AdmissionCheck,
+// which never warn and need optional permissions. It also omits UnguardedRestartsCheck and PullPolicyCheck, which
+// concern restarts that Rollcall does not make.
 func (c Checker) Warnings(ctx context.Context, restarts []Restart, skip ...Name) (lines []remedy.Advice) {
 	restarts = slices.Clone(restarts)
 	for i := range restarts {
-		restarts[i].Skip = slices.Concat(restarts[i].Skip, skip, []Name{Scheduling, Admission, Unguarded, PullPolicy})
+		restarts[i].Skip = slices.Concat(restarts[i].Skip, skip,
+			[]Name{Scheduling, Admission, Unguarded, PullPolicy})
 	}
 	for _, r := range c.Report(ctx, restarts) {
 		if r.Verdict != OK {

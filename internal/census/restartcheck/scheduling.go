@@ -16,39 +16,45 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Unreachable returns an error for a pod whose deletion no kubelet would finish.
-func Unreachable(p *corev1.Pod, now time.Time) error {
-	if workload.NodeLost(p) {
-		return fault.New(fault.TimedOut, "Kubernetes node %s of pod %s does not respond", p.Spec.NodeName, p.Name).
-			Hint("%s", workload.LostNodeAdvice(p))
+// This file checks, before a chain node's pod is deleted, that the deletion can finish and that the replacement pod
+// can be scheduled.
+
+// CheckDeletionCanFinish returns an error if no kubelet would finish the deletion of a pod: its Kubernetes node is
+// unreachable, or the pod is already stuck terminating.
+func Unreachable(pod *corev1.Pod, now time.Time) error {
+	if workload.NodeLost(pod) {
+		return fault.New(fault.TimedOut, "Kubernetes node %s of pod %s does not respond", pod.Spec.NodeName, pod.Name).
+			Hint("%s", workload.LostNodeAdvice(pod))
 	}
-	if problem, _ := census.PodProblem(p, now); problem == census.ReasonPodOverdue {
-		return workload.StuckTerminating(p)
+	if problem, _ := census.PodProblem(pod, now); problem == census.ReasonPodOverdue {
+		return workload.StuckTerminating(pod)
 	}
 	return nil
 }
 
-// scheduling checks that the pod's Kubernetes node responds, and that a node would accept the new pod.
-func (s *subject) scheduling(ctx context.Context) (Result, error) {
-	pod := s.unit.Pod
-	var lost *fault.Error
-	if errors.As(Unreachable(pod, s.Now), &lost) {
-		return Result{Verdict: Refused, Message: lost.Err.Error(), Fix: lost.Advice}, nil
+// checkScheduling checks that the pod's Kubernetes node responds, and that some Kubernetes node would accept the new
+// pod.
+func (in *subject) scheduling(ctx context.Context) (Result, error) {
+	pod := in.unit.Pod
+	var deletionErr *fault.Error
+	if errors.As(Unreachable(pod, in.Now), &deletionErr) {
+		return Result{Verdict: Refused, Message: deletionErr.Err.Error(), Fix: deletionErr.Advice}, nil
 	}
 	if pod == nil || pod.Spec.NodeName == "" || control.Disabled("restart-schedulable") {
 		return Result{}, nil
 	}
-	autoscaler := s.Network.Annotations[schedule.AutoscalerAnnotation] == "true"
-	why, err := schedule.Obstacle(ctx, s.Clients.In(s.unit.Cluster), pod.Name, pod.Spec.NodeName, autoscaler, func() (*corev1.PodSpec, error) {
-		if s.Revision == s.unit.Revision {
-			return nil, nil
-		}
-		next, err := s.Template(ctx, s.Ordinal, s.Revision)
-		if err != nil {
-			return nil, err
-		}
-		return &next.Spec, nil
-	})
+	hasAutoscaler := in.Network.Annotations[schedule.AutoscalerAnnotation] == "true"
+	obstacle, err := schedule.Obstacle(ctx, in.Clients.In(in.unit.Cluster), pod.Name,
+		pod.Spec.NodeName, hasAutoscaler, func() (*corev1.PodSpec, error) {
+			if in.Revision == in.unit.Revision {
+				return nil, nil
+			}
+			next, err := in.Template(ctx, in.Ordinal, in.Revision)
+			if err != nil {
+				return nil, err
+			}
+			return &next.Spec, nil
+		})
 	switch {
 	case apierrors.IsForbidden(err):
 		return Result{Verdict: Unknown, Message: "not checked without the optional permission to read Nodes and PersistentVolumes"}, nil
@@ -56,14 +62,14 @@ func (s *subject) scheduling(ctx context.Context) (Result, error) {
 		return notChecked(err), nil
 	case err != nil:
 		return Result{}, fault.New(fault.Transient, "whether pod %s could be scheduled again is unknown", pod.Name).Wrap(err)
-	case why == "":
+	case obstacle == "":
 		return Result{}, nil
 	}
-	fix := remedy.New("make the node schedulable, for example with %s, then %s",
+	advice := remedy.New("make the node schedulable, for example with %s, then %s",
 		remedy.Kubectl("uncordon %s", pod.Spec.NodeName), remedy.CommandAgain)
-	if !autoscaler {
-		fix = remedy.New("%s; if an autoscaler creates the node, annotate the ValidatorNetwork with %s=true",
-			fix, schedule.AutoscalerAnnotation)
+	if !hasAutoscaler {
+		advice = remedy.New("%s; if an autoscaler creates the node, annotate the ValidatorNetwork with %s=true",
+			advice, schedule.AutoscalerAnnotation)
 	}
-	return Result{Verdict: Refused, Message: "its pod could not be scheduled again: " + why, Fix: fix}, nil
+	return Result{Verdict: Refused, Message: "its pod could not be scheduled again: " + obstacle, Fix: advice}, nil
 }

@@ -21,6 +21,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
+// This file finds chain nodes that run with outdated settings, because a ConfigMap was edited after they started.
+// rollcall-node is Rollcall's optional wrapper that starts the chain binary. A node is identified by its ordinal, its
+// number in the network.
+
 // StaleSetting is a ConfigMap that was changed after some nodes had started with it.
 type StaleSetting struct {
 	ConfigMap string   `json:"configMap"`
@@ -31,88 +35,92 @@ func (s StaleSetting) String() string {
 	return fmt.Sprintf("%s started before the last change of ConfigMap %s, and may run older settings", fault.Names(s.Nodes), s.ConfigMap)
 }
 
-// maxRevisions bounds the requests of StaleSettings in a network with a StatefulSet for each node.
+// maxRevisions limits how many pod template revisions StaleSettings reads. A network with a StatefulSet for each node
+// has a revision for each node.
 const maxRevisions = 32
 
-// The limits of the requests for the settings that the nodes run with.
+// The concurrency and the timeout of the requests that ask rollcall-node which settings it runs with.
 const (
 	parallelNodes = 16
 	nodeTimeout   = 2 * time.Second
 )
 
-// StaleSettings finds the nodes that need a restart although their pod template is unchanged. It omits what it cannot read.
-// Kubernetes records only when a writer last changed an object. A change of a label or of genesis.yaml therefore counts
-// too, unless the node reports that it runs the current settings.
+// StaleSettings finds the nodes that need a restart although their pod template is unchanged. It skips objects that
+// it cannot read.
+//
+// Kubernetes records only when a writer last changed an object, and not what changed. A harmless edit, such as that
+// of a label or of genesis.yaml, therefore counts too, unless the node reports that it runs the current settings.
 func (c Checker) StaleSettings(ctx context.Context) (all []StaleSetting) {
-	nodes, suspects := map[string][]string{}, c.startedBeforeEdits(ctx)
-	current := concurrent.Map(suspects, parallelNodes, func(s suspect) bool { return c.runsCurrent(ctx, s) })
-	for i, s := range suspects {
-		if !current[i] {
-			nodes[s.configMap.Name] = append(nodes[s.configMap.Name], c.Units.Order.Name(s.ordinal))
+	nodesByConfigMap, suspects := map[string][]string{}, c.startedBeforeEdits(ctx)
+	isCurrent := concurrent.Map(suspects, parallelNodes, func(candidate suspect) bool { return c.runsCurrent(ctx, candidate) })
+	for i, candidate := range suspects {
+		if !isCurrent[i] {
+			nodesByConfigMap[candidate.configMap.Name] = append(nodesByConfigMap[candidate.configMap.Name], c.Units.Order.Name(candidate.ordinal))
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(nodes)) {
-		all = append(all, StaleSetting{name, nodes[name]})
+	for _, name := range slices.Sorted(maps.Keys(nodesByConfigMap)) {
+		all = append(all, StaleSetting{name, nodesByConfigMap[name]})
 	}
 	return all
 }
 
-// suspect is a node that started before the last write to one of its ConfigMaps.
+// possiblyStaleNode is a node that started before the last write to one of its ConfigMaps.
 type suspect struct {
 	ordinal   int
 	configMap *corev1.ConfigMap
 }
 
 func (c Checker) startedBeforeEdits(ctx context.Context) (all []suspect) {
-	read, configMaps := map[string][]string{}, map[string]*corev1.ConfigMap{}
-	for _, o := range c.Units.AskedNodes() {
-		unit := c.Units.Each[o]
-		if unit.Pod == nil || unit.Old ||
-			unit.Revision == "" || firstStart(unit.Pod).IsZero() {
+	namesByRevision, configMaps := map[string][]string{}, map[string]*corev1.ConfigMap{}
+	for _, ordinal := range c.Units.AskedNodes() {
+		node := c.Units.Each[ordinal]
+		if node.Pod == nil || node.Old ||
+			node.Revision == "" || firstStart(node.Pod).IsZero() {
 			continue
 		}
-		if _, known := read[unit.Revision]; !known && len(read) < maxRevisions {
-			read[unit.Revision] = c.configMapsOf(ctx, o)
+		if _, known := namesByRevision[node.Revision]; !known && len(namesByRevision) < maxRevisions {
+			namesByRevision[node.Revision] = c.configMapsOf(ctx, ordinal)
 		}
-		for _, name := range read[unit.Revision] {
-			key := unit.Cluster + "/" + name
+		for _, name := range namesByRevision[node.Revision] {
+			key := node.Cluster + "/" + name
 			if _, known := configMaps[key]; !known {
-				configMaps[key] = readConfigMap(ctx, c.Clients.In(unit.Cluster), name)
+				configMaps[key] = readConfigMap(ctx, c.Clients.In(node.Cluster), name)
 			}
-			if m := configMaps[key]; m != nil && lastEdit(m).After(firstStart(unit.Pod)) {
-				all = append(all, suspect{o, m})
+			if configMap := configMaps[key]; configMap != nil && lastEdit(configMap).After(firstStart(node.Pod)) {
+				all = append(all, suspect{ordinal, configMap})
 			}
 		}
 	}
 	return all
 }
 
-// runsCurrent reports whether rollcall-node, the wrapper that starts the chain binary, confirms that it runs with
-// the ConfigMap's current settings.
-func (c Checker) runsCurrent(ctx context.Context, s suspect) bool {
-	unit := c.Units.Each[s.ordinal]
-	if !nodepod.Runs(workload.NodeContainer(unit.Pod)) || hasOtherFiles(s.configMap) {
+// runsCurrentSettings reports whether rollcall-node confirms that it runs with the ConfigMap's current settings.
+func (c Checker) runsCurrent(ctx context.Context, candidate suspect) bool {
+	node := c.Units.Each[candidate.ordinal]
+	if !nodepod.Runs(workload.NodeContainer(node.Pod)) || hasOtherFiles(candidate.configMap) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
-	clients := c.Clients.In(unit.Cluster)
-	digest, err := clients.Kube.CoreV1().Pods(clients.Namespace).ProxyGet("http", unit.Pod.Name, strconv.Itoa(nodeapi.Port), nodeapi.SettingsPath, nil).DoRaw(ctx)
-	return err == nil && string(digest) == nodeapi.SettingsDigest(s.configMap.Data)
+	clients := c.Clients.In(node.Cluster)
+	digest, err := clients.Kube.CoreV1().Pods(clients.Namespace).ProxyGet("http", node.Pod.Name,
+		strconv.Itoa(nodeapi.Port), nodeapi.SettingsPath, nil).DoRaw(ctx)
+	return err == nil && string(digest) == nodeapi.SettingsDigest(candidate.configMap.Data)
 }
 
 // hasOtherFiles reports whether a ConfigMap has entries that the chain binary may read without rollcall-node.
-func hasOtherFiles(m *corev1.ConfigMap) bool {
-	for entry := range m.Data {
+func hasOtherFiles(configMap *corev1.ConfigMap) bool {
+	for entry := range configMap.Data {
 		needsNoRestart := nodeapi.IsRequest(entry) || entry == nodeapi.GenesisEntry || entry == nodeapi.SyncModeEntry
 		if !nodeapi.IsSetting(entry) && !needsNoRestart {
 			return true
 		}
 	}
-	return len(m.BinaryData) > 0
+	return len(configMap.BinaryData) > 0
 }
 
-// configMapsOf returns the ConfigMaps of a node's container and of the init containers. A sidecar may reload its own.
+// configMapsOf returns the ConfigMaps that a node's container and the init containers use. It ignores sidecars, which
+// may reload their settings without a restart.
 func (c Checker) configMapsOf(ctx context.Context, ordinal int) []string {
 	pod, err := c.Template(ctx, ordinal, c.Units.Each[ordinal].Revision)
 	if err != nil {
@@ -130,31 +138,33 @@ func (c Checker) configMapsOf(ctx context.Context, ordinal int) []string {
 }
 
 // readConfigMap returns nil if the ConfigMap cannot be read.
-func readConfigMap(ctx context.Context, c *kube.Clients, name string) *corev1.ConfigMap {
-	m, err := c.Kube.CoreV1().ConfigMaps(c.Namespace).Get(ctx, name, metav1.GetOptions{})
+func readConfigMap(ctx context.Context, clients *kube.Clients, name string) *corev1.ConfigMap {
+	m, err := clients.Kube.CoreV1().ConfigMaps(clients.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
 		return nil
 	}
 	return m
 }
 
-// lastEdit returns when a ConfigMap's data was last written; zero if that is unknown. Rollcall's own requests to a node do not count.
-func lastEdit(m *corev1.ConfigMap) time.Time {
-	others := slices.DeleteFunc(slices.Clone(m.ManagedFields), func(e metav1.ManagedFieldsEntry) bool {
+// lastEdit returns when a ConfigMap's data was last written; zero if that is unknown. Rollcall's own writes do not
+// count: they pass requests to a running node, and need no restart.
+func lastEdit(configMap *corev1.ConfigMap) time.Time {
+	otherWriters := slices.DeleteFunc(slices.Clone(configMap.ManagedFields), func(e metav1.ManagedFieldsEntry) bool {
 		return strings.HasSuffix(e.Manager, fieldmanager.Rollcall)
 	})
-	_, at := fieldmanager.LastWrite(others, "data")
-	return at
+	_, writtenAt := fieldmanager.LastWrite(otherWriters, "data")
+	return writtenAt
 }
 
-// firstStart returns when a pod first read its settings: an init container may copy them. It is zero unless the node runs.
-func firstStart(p *corev1.Pod) time.Time {
-	node := workload.NodeStatus(p).State.Running
-	if node == nil {
+// firstStart returns when a pod first read its settings. That is the start of the first init container, if there is
+// one, because an init container may copy the settings. The result is zero unless the chain node runs.
+func firstStart(pod *corev1.Pod) time.Time {
+	running := workload.NodeStatus(pod).State.Running
+	if running == nil {
 		return time.Time{}
 	}
-	if all := p.Status.InitContainerStatuses; len(all) > 0 && all[0].State.Terminated != nil {
-		return all[0].State.Terminated.StartedAt.Time
+	if initStatuses := pod.Status.InitContainerStatuses; len(initStatuses) > 0 && initStatuses[0].State.Terminated != nil {
+		return initStatuses[0].State.Terminated.StartedAt.Time
 	}
-	return node.StartedAt.Time
+	return running.StartedAt.Time
 }

@@ -14,7 +14,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
-// persistence is what a pod's spec shows about the node's data directory.
+// This file determines from a pod spec where a chain node keeps its data directory, and whether that directory
+// outlives the pod. rollcall-node is Rollcall's optional wrapper that starts the chain binary.
+
+// persistence is what a pod's spec shows about whether the node's data directory outlives the pod.
 type persistence int
 
 const (
@@ -26,34 +29,34 @@ const (
 // storage is where a revision keeps the chain data.
 type storage struct {
 	persistence
-	// problem describes ephemeral storage.
+	// problem explains why the storage is ephemeral, if it is.
 	problem string
 	// layout identifies the data's location. Two pods have the same layout if their specs keep the data in the
 	// same place.
 	layout string
-	// managed is true if rollcall-node starts the node, so that no script can move or reset the data.
+	// startedByRollcallNode is true if rollcall-node starts the node, so that no script can move or reset the data.
 	managed bool
 }
 
 var (
-	// startCommand matches the whole command of a script that starts the node.
+	// startCommandPattern matches the whole command of a script that starts the node.
 	startCommand = regexp.MustCompile(`(?m)[^\n;&|]*[ \t]start(?:$|[ \t][^\n;&|]*)`)
-	// movesData matches the ways to keep the data outside the home directory.
+	// dataRelocationPattern matches the ways to keep the data outside the home directory.
 	movesData = regexp.MustCompile(`(?i)\bln\s+-\w*s|db[_-]dir`)
 )
 
 // homeOf returns the home directory of a node; empty if its container does not show it.
-func homeOf(c corev1.Container) string {
-	line := nodepod.CommandLine(c)
-	if nodepod.Runs(c) {
-		if home, found := nodepod.HomeFlag(c, line); found {
+func homeOf(container corev1.Container) string {
+	line := nodepod.CommandLine(container)
+	if nodepod.Runs(container) {
+		if home, found := nodepod.HomeFlag(container, line); found {
 			return home
 		}
 		return nodeapi.DefaultHome
 	}
 	var homes []string
 	for _, command := range startCommand.FindAllString(" "+line, -1) {
-		home, _ := nodepod.HomeFlag(c, command)
+		home, _ := nodepod.HomeFlag(container, command)
 		homes = append(homes, home)
 	}
 	homes = slices.Compact(homes)
@@ -72,53 +75,54 @@ func mayMoveData(pod *corev1.Pod) bool {
 	})
 }
 
-// storageOf locates the data of a pod. claims are the volume claim templates of its StatefulSet.
+// storageOf locates the chain data of a pod. claims are the names of the volume claim templates of its StatefulSet.
 func storageOf(pod *corev1.Pod, claims []string) storage {
-	c := workload.NodeContainer(pod)
-	home := homeOf(c)
-	data := path.Join(home, "data")
-	s := storage{managed: nodepod.Runs(c)}
-	var kept []string
-	places := []string{home, c.WorkingDir}
-	for _, m := range c.VolumeMounts {
-		writable, outlives := classifyVolume(pod, claims, m.Name)
-		if writable && !m.ReadOnly {
-			places = append(places, fmt.Sprint(m.Name, m.MountPath, outlives, m.SubPath, m.SubPathExpr))
+	container := workload.NodeContainer(pod)
+	home := homeOf(container)
+	dataDir := path.Join(home, "data")
+	result := storage{managed: nodepod.Runs(container)}
+	var persistentMounts []string
+	layoutParts := []string{home, container.WorkingDir}
+	for _, mount := range container.VolumeMounts {
+		writable, outlives := classifyVolume(pod, claims, mount.Name)
+		if writable && !mount.ReadOnly {
+			layoutParts = append(layoutParts, fmt.Sprint(mount.Name, mount.MountPath, outlives, mount.SubPath, mount.SubPathExpr))
 			if outlives {
-				kept = append(kept, m.MountPath)
+				persistentMounts = append(persistentMounts, mount.MountPath)
 			}
 		}
 	}
-	for _, e := range c.Env {
-		if strings.Contains(e.Name, "HOME") {
-			places = append(places, e.Name+"="+e.Value)
+	for _, variable := range container.Env {
+		if strings.Contains(variable.Name, "HOME") {
+			layoutParts = append(layoutParts, variable.Name+"="+variable.Value)
 		}
 	}
-	slices.Sort(places)
-	s.layout = strings.Join(places, "\n")
-	switch m := nodepod.MountOf(c, data); {
-	case len(kept) == 0:
-		s.persistence, s.problem = ephemeral, "container "+c.Name+" mounts no persistent volume"
-	case home == "" || mayMoveData(pod):
-	case slices.Contains(kept, m.MountPath):
-		s.persistence, s.layout = persistent, path.Join(m.Name, m.SubPath, m.SubPathExpr, strings.TrimPrefix(data, m.MountPath))
-	case !slices.ContainsFunc(kept, func(dir string) bool { return nodepod.Within(dir, data) }):
-		s.persistence, s.problem = ephemeral, fmt.Sprintf("the data directory %s is outside the persistent volume at %s",
-			data, strings.Join(kept, " and "))
+	slices.Sort(layoutParts)
+	result.layout = strings.Join(layoutParts, "\n")
+	switch mount := nodepod.MountOf(container, dataDir); {
+	case len(persistentMounts) == 0:
+		result.persistence, result.problem = ephemeral, "container "+container.Name+" mounts no persistent volume"
+	case home == "" || mayMoveData(pod): // the location is undetermined
+	case slices.Contains(persistentMounts, mount.MountPath):
+		result.persistence, result.layout = persistent, path.Join(mount.Name, mount.SubPath,
+			mount.SubPathExpr, strings.TrimPrefix(dataDir, mount.MountPath))
+	case !slices.ContainsFunc(persistentMounts, func(dir string) bool { return nodepod.Within(dir, dataDir) }):
+		result.persistence, result.problem = ephemeral, fmt.Sprintf("the data directory %s is outside the persistent volume at %s",
+			dataDir, strings.Join(persistentMounts, " and "))
 	}
-	return s
+	return result
 }
 
 // classifyVolume reports whether a volume can hold data, and whether that data outlives the pod.
-func classifyVolume(pod *corev1.Pod, claims []string, name string) (writable, outlives bool) {
+func classifyVolume(pod *corev1.Pod, claims []string, name string) (writable, outlivesPod bool) {
 	if slices.Contains(claims, name) { // a claim template replaces a volume with its name
 		return true, true
 	}
-	for _, v := range pod.Spec.Volumes {
-		holdsData := v.ConfigMap == nil && v.Secret == nil &&
-			v.Projected == nil && v.DownwardAPI == nil && v.Image == nil
-		if v.Name == name && holdsData {
-			return true, v.EmptyDir == nil && v.Ephemeral == nil && v.CSI == nil
+	for _, volume := range pod.Spec.Volumes {
+		holdsData := volume.ConfigMap == nil && volume.Secret == nil &&
+			volume.Projected == nil && volume.DownwardAPI == nil && volume.Image == nil
+		if volume.Name == name && holdsData {
+			return true, volume.EmptyDir == nil && volume.Ephemeral == nil && volume.CSI == nil
 		}
 	}
 	return false, false

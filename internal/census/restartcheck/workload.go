@@ -11,35 +11,40 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// owner checks that no Kubernetes operator controls the workload, and would revert Rollcall's changes.
-func (s *subject) owner(context.Context) (Result, error) {
-	var onlyRestarts *fault.Error
-	if s.Edits && errors.As(s.Units.Order.RefuseEdit(s.Ordinal), &onlyRestarts) {
+// This file has two checks that run before a chain node's pod is restarted: whether a Kubernetes operator controls
+// the workload, and whether all nodes run the same image digest.
+
+// checkWorkloadOwner checks that no Kubernetes operator controls the workload. Such an operator would revert
+// Rollcall's changes.
+func (in *subject) owner(context.Context) (Result, error) {
+	var editErr *fault.Error
+	if in.Edits && errors.As(in.Units.Order.RefuseEdit(in.Ordinal), &editErr) {
 		return Result{Verdict: Refused, Message: "an operator controls its pod, which Rollcall can only restart",
-			Fix: onlyRestarts.Advice}, nil
+			Fix: editErr.Advice}, nil
 	}
-	if s.unit.Controller == "" || s.Units.Order.Workload(s.Ordinal).Kind != roster.StatefulSet {
+	if in.unit.Controller == "" || in.Units.Order.Workload(in.Ordinal).Kind != roster.StatefulSet {
 		return Result{}, nil
 	}
-	refusal := workload.RefuseEdit(s.Units.Order.StatefulSet(s.Ordinal), s.unit.Controller)
-	r := Result{Verdict: Warning, Message: refusal.Err.Error(), Fix: refusal.Advice}
-	if s.Edits {
-		r.Verdict = Refused
+	refusal := workload.RefuseEdit(in.Units.Order.StatefulSet(in.Ordinal), in.unit.Controller)
+	result := Result{Verdict: Warning, Message: refusal.Err.Error(), Fix: refusal.Advice}
+	if in.Edits {
+		result.Verdict = Refused
 	}
-	return r, nil
+	return result, nil
 }
 
-// digests checks that an image tag resolves to the same digest on all nodes.
-func (s *subject) digests(context.Context) (Result, error) {
-	name, own := workload.NodeContainer(s.unit.Pod).Image, workload.ImageID(s.unit.Pod)
-	if own == "" {
+// checkImageDigests checks that an image tag resolves to the same digest on all nodes.
+func (in *subject) digests(context.Context) (Result, error) {
+	image, imageID := workload.NodeContainer(in.unit.Pod).Image, workload.ImageID(in.unit.Pod)
+	if imageID == "" {
 		return Result{Verdict: Unknown, Message: "the pod has not reported the digest of its image"}, nil
 	}
-	for other := range s.runningImages()[name] {
-		if workload.OtherDigest(own, other) {
-			// CRI-O may report the digest of one architecture in place of the index's.
-			const moved = "the tag of image %s has moved, unless the architectures or runtimes differ: it is %s here, and another digest on other nodes"
-			return Result{Verdict: Warning, Message: fmt.Sprintf(moved, name, workload.Digest(own)),
+	for otherID := range in.runningImages()[image] {
+		if workload.OtherDigest(imageID, otherID) {
+			// This is only a warning, because CRI-O may report the digest of one architecture's image instead of the
+			// digest of the multi-architecture index.
+			const movedTagMessage = "the tag of image %s has moved, unless the architectures or runtimes differ: it is %s here, and another digest on other nodes"
+			return Result{Verdict: Warning, Message: fmt.Sprintf(movedTagMessage, image, workload.Digest(imageID)),
 				Fix: remedy.New("put the intended digest into the pod template, then run: %s", remedy.Roll())}, nil
 		}
 	}

@@ -9,6 +9,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
+// This file words the failures in a Verdict, which is the evaluated health of a whole network, for status conditions
+// and command output.
+
 // Failure describes a known failure of the network; empty if there is none.
 func (v Verdict) Failure() string {
 	switch {
@@ -29,12 +32,12 @@ func (v Verdict) Failure() string {
 	return strings.Join(failures, "; ")
 }
 
-// atRisk reports whether a validator signs now, but will stop or be jailed unless a user acts.
+// isAtRisk reports whether a validator signs now, but will stop or be jailed unless a user acts.
 func (v Validator) atRisk() bool {
 	return v.Signs() && (v.Finding.State == census.Down || v.Finding.Reason == census.ReasonMissesBlocks)
 }
 
-// Summary names the failing validators, such as "validator-4 is jailed"; it is empty if there are none. It omits
+// FailureSummary names the failing validators, such as "validator-4 is jailed"; it is empty if there are none. It omits
 // why a validator is not signing. That cause changes often, and each change would rewrite the status condition.
 func (v Verdict) Summary() string {
 	var failures []string
@@ -65,7 +68,7 @@ func (v Validator) Failure() string {
 	switch {
 	case v.Standing == Released:
 		return ""
-	case v.Stake == chain.Tombstoned: // also during its last two blocks in the set
+	case v.Stake == chain.Tombstoned: // also true while it is still in the consensus set, for two more blocks
 		return "tombstoned"
 	case v.Standing == Silent:
 		return "not signing"

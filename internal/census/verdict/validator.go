@@ -11,26 +11,33 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Standing classifies a validator by comparing its actual state with its desired state.
+// This file classifies each validator of a network by comparing its desired state with a census, the observed state
+// of the pods and the chain at one moment. A validator is identified by its ordinal, its number in the network.
+
+// SigningState classifies a validator by comparing its actual state with its desired state.
 type Standing string
 
-// The standings.
+// The signing states.
 const (
-	// Signing is a member of the consensus set that signs.
+	// Signing means that the validator is in the consensus set and signs.
 	Signing Standing = "Signing"
-	// Joining is a validator that a run is staking, or that has just entered the set and does not sign yet.
+	// Joining means that an operation is staking the validator, or that it has just entered the set and does not sign
+	// yet.
 	Joining Standing = "Joining"
-	// Silent is a member that does not sign. On a halted chain, it is a member with a fault of its own.
+	// NotSigning means that the validator is in the set, but does not sign. On a halted chain, it applies only to a
+	// validator with a fault of its own.
 	Silent Standing = "Silent"
-	// Missing is a desired validator outside the set: jailed, tombstoned, displaced or not staked.
+	// MissingFromSet means that a desired validator is outside the set: it is jailed, tombstoned, not staked, or
+	// displaced by validators with more stake.
 	Missing Standing = "Missing"
-	// Waiting is a member without a known fault, while the chain is halted or not observed.
+	// AwaitingBlocks means that the validator is in the set and has no known fault, while the chain is halted or its
+	// state is unknown.
 	Waiting Standing = "Waiting"
-	// Released is a validator that need not sign: it was removed, or another network has its key.
+	// NotRequired means that the validator need not sign: it was removed, or another network has its key.
 	Released Standing = "Released"
 )
 
-// Validator is the verdict on one validator.
+// Validator is the evaluated state of one validator.
 type Validator struct {
 	Ordinal  int
 	Name     string
@@ -40,27 +47,28 @@ type Validator struct {
 	Stake    chain.Status
 	// PodReady is true if one of the validator's nodes has a ready pod.
 	PodReady bool
-	// Unverified is true for a new member that has yet to sign spec.safety.signedBlocks blocks.
+	// Unverified is true for a validator that has just joined the set, and has yet to sign spec.safety.signedBlocks
+	// blocks.
 	Unverified bool
 	Finding    census.Finding
 }
 
-// Signs reports whether the validator signs now.
+// IsSigning reports whether the validator signs now.
 func (v Validator) Signs() bool { return v.Standing == Signing }
 
-// Expected reports whether the validator should sign now.
+// ShouldSign reports whether the validator should sign now.
 func (v Validator) Expected() bool { return v.Standing != Joining && v.Standing != Released }
 
-// Failing reports whether the validator should sign, and does not for a reason of its own. It stays true
-// when the chain jails a silent validator.
+// IsFailing reports whether the validator should sign, but does not because of a fault of its own. It stays true when
+// the chain jails the validator for downtime.
 func (v Validator) Failing() bool { return v.Standing == Silent || v.Standing == Missing }
 
-// Jailed reports whether a validator that should sign is jailed or tombstoned.
+// IsJailed reports whether a validator that should sign is jailed or tombstoned.
 func (v Validator) Jailed() bool {
 	return v.Standing != Released && (v.Stake == chain.Jailed || v.Stake == chain.Tombstoned)
 }
 
-// HasProblem reports whether a view must show the validator's finding.
+// HasProblem reports whether the validator's Finding (its health, with advice) should be shown to the user.
 func (v Validator) HasProblem() bool {
 	switch v.Standing {
 	case Signing:
@@ -72,7 +80,7 @@ func (v Validator) HasProblem() bool {
 	}
 }
 
-// classifier determines the Standing of each validator.
+// classifier determines the SigningState of each validator.
 type classifier struct {
 	network *v1alpha1.ValidatorNetwork
 	census  *census.Census
@@ -80,92 +88,93 @@ type classifier struct {
 	chain   State // Healthy if it produces blocks
 }
 
-func (j classifier) validators(desired int) (all []Validator) {
-	c := j.census
-	order := roster.OrderOf(j.network).StartingAt(c.Units.Order.Start())
-	wanted := wantedValidators(c, order, desired)
-	observed := slices.Clone(c.Validators)
-	for _, o := range wanted {
-		if c.Get(o) == nil {
-			observed = append(observed, census.Validator{Ordinal: o, Record: chain.Record{Status: chain.Unstaked}})
+func (cl classifier) validators(desiredCount int) (all []Validator) {
+	c := cl.census
+	layout := roster.OrderOf(cl.network).StartingAt(c.Units.Order.Start())
+	desiredOrdinals := wantedValidators(c, layout, desiredCount)
+	actualValidators := slices.Clone(c.Validators)
+	for _, ordinal := range desiredOrdinals {
+		if c.Get(ordinal) == nil {
+			actualValidators = append(actualValidators, census.Validator{Ordinal: ordinal, Record: chain.Record{Status: chain.Unstaked}})
 		}
 	}
-	slices.SortFunc(observed, func(a, b census.Validator) int { return a.Ordinal - b.Ordinal })
-	for _, seen := range observed {
-		v := Validator{
-			Ordinal: seen.Ordinal, Name: order.Name(seen.Ordinal), Address: seen.Identity.Address, Power: seen.Power(),
-			Stake: seen.Record.Status, PodReady: hasReadyPod(c, seen), Standing: j.standing(seen, wanted.Has(seen.Ordinal)),
-			Unverified: seen.Member != nil && c.Unproven(seen.Identity.Address, census.ProofBlocks(j.network)),
+	slices.SortFunc(actualValidators, func(a, b census.Validator) int { return a.Ordinal - b.Ordinal })
+	for _, actual := range actualValidators {
+		validator := Validator{
+			Ordinal: actual.Ordinal, Name: layout.Name(actual.Ordinal), Address: actual.Identity.Address, Power: actual.Power(),
+			Stake: actual.Record.Status, PodReady: hasReadyPod(c, actual),
+			Standing:   cl.standing(actual, desiredOrdinals.Has(actual.Ordinal)),
+			Unverified: actual.Member != nil && c.Unproven(actual.Identity.Address, census.ProofBlocks(cl.network)),
 		}
-		v.Finding = j.finding(v, seen)
-		if j.chain == Halted && v.Standing == Waiting && v.Finding.NeedsAttention() {
-			v.Standing = Silent
+		validator.Finding = cl.finding(validator, actual)
+		if cl.chain == Halted && validator.Standing == Waiting && validator.Finding.NeedsAttention() {
+			validator.Standing = Silent
 		}
-		all = append(all, v)
+		all = append(all, validator)
 	}
 	return all
 }
 
-func (j classifier) finding(v Validator, seen census.Validator) census.Finding {
-	if j.options.Explain != nil {
-		return j.options.Explain(v)
+func (cl classifier) finding(validator Validator, actual census.Validator) census.Finding {
+	if cl.options.Explain != nil {
+		return cl.options.Explain(validator)
 	}
-	f := j.census.Finding(j.network, j.census.Serving(seen))
-	if key, found := j.census.KeyFinding(j.network, seen); found && f.State == census.Healthy {
-		return key
+	healthFinding := cl.census.Finding(cl.network, cl.census.Serving(actual))
+	if keyFinding, found := cl.census.KeyFinding(cl.network, actual); found && healthFinding.State == census.Healthy {
+		return keyFinding
 	}
-	return f
+	return healthFinding
 }
 
-// wantedValidators returns the validators that belong in the consensus set. Until the first operation has recorded
+// desiredValidators returns the validators that belong in the consensus set. Until the first operation has recorded
 // status.members, it prefers the listed validators that have a stake.
-func wantedValidators(c *census.Census, order roster.Order, desired int) roster.Ordinals {
-	first, _ := order.First(desired) // a run reports too few names
-	if order.HasMembers() {
-		return first
+func wantedValidators(observed *census.Census, layout roster.Order, desiredCount int) roster.Ordinals {
+	planned, _ := layout.First(desiredCount) // an operation reports the error if too few validators are listed
+	if layout.HasMembers() {
+		return planned
 	}
 	var staked roster.Ordinals
-	for _, v := range c.Validators {
-		hasPlace := v.Member != nil || v.Staked() || v.Elsewhere()
-		if hasPlace && !order.IsRetired(v.Ordinal) {
-			staked = append(staked, v.Ordinal)
+	for _, validator := range observed.Validators {
+		hasPlace := validator.Member != nil || validator.Staked() || validator.Elsewhere()
+		if hasPlace && !layout.IsRetired(validator.Ordinal) {
+			staked = append(staked, validator.Ordinal)
 		}
 	}
-	candidates := first.Without(staked)
-	lacking := min(max(0, desired-len(staked)), len(candidates))
-	return staked.And(candidates[:lacking])
+	candidates := planned.Without(staked)
+	missingCount := min(max(0, desiredCount-len(staked)), len(candidates))
+	return staked.And(candidates[:missingCount])
 }
 
-func (j classifier) standing(v census.Validator, wanted bool) Standing {
+func (cl classifier) standing(validator census.Validator, isDesired bool) Standing {
 	switch {
-	case v.Member == nil && (!wanted || v.Elsewhere()):
+	case validator.Member == nil && (!isDesired || validator.Elsewhere()):
 		return Released
-	case v.Member == nil && j.isBeingStaked(v):
+	case validator.Member == nil && cl.isBeingStaked(validator):
 		return Joining
-	case v.Member == nil:
+	case validator.Member == nil:
 		return Missing
-	case j.chain != Healthy:
+	case cl.chain != Healthy:
 		return Waiting
-	case j.census.Signs(v):
+	case cl.census.Signs(validator):
 		return Signing
-	case j.census.Joined(v.Identity.Address):
+	case cl.census.Joined(validator.Identity.Address):
 		return Joining
 	}
 	return Silent
 }
 
 // isBeingStaked reports whether a running operation is bringing a validator into the set.
-func (j classifier) isBeingStaked(v census.Validator) bool {
-	op := j.network.Status.LastOperation
-	if op == nil || op.Phase != v1alpha1.OperationRunning || j.options.RunEnded {
+func (cl classifier) isBeingStaked(validator census.Validator) bool {
+	op := cl.network.Status.LastOperation
+	if op == nil || op.Phase != v1alpha1.OperationRunning || cl.options.RunEnded {
 		return false
 	}
 	kind := operation.Of(op.Type)
-	switch v.Record.Status {
+	switch validator.Record.Status {
 	case chain.Jailed, chain.Tombstoned, chain.Waiting:
 		return false
-	case chain.Bonded: // the set follows the stake record two blocks later
-		return (kind.Stakes || kind.Unjails) && !j.hasDroppedOut(v)
+	case chain.Bonded: // a bonded validator enters the consensus set two blocks later
+		return (kind.Stakes || kind.Unjails) && !cl.hasDroppedOut(validator)
 	default:
 		return kind.Stakes
 	}
@@ -173,13 +182,13 @@ func (j classifier) isBeingStaked(v census.Validator) bool {
 
 // hasDroppedOut reports whether status.roster records that a validator had already joined the set. If it is no
 // longer in the set, its staking record may be outdated.
-func (j classifier) hasDroppedOut(v census.Validator) bool {
-	return slices.ContainsFunc(j.network.Status.Roster, func(e v1alpha1.RosterEntry) bool {
-		return int(e.Ordinal) == v.Ordinal && e.LeftHeight == 0 &&
-			e.JoinedHeight > 0 && e.JoinedHeight < j.census.Set.Height
+func (cl classifier) hasDroppedOut(validator census.Validator) bool {
+	return slices.ContainsFunc(cl.network.Status.Roster, func(e v1alpha1.RosterEntry) bool {
+		return int(e.Ordinal) == validator.Ordinal && e.LeftHeight == 0 &&
+			e.JoinedHeight > 0 && e.JoinedHeight < cl.census.Set.Height
 	})
 }
 
-func hasReadyPod(c *census.Census, v census.Validator) bool {
-	return slices.ContainsFunc(c.NodesOf(v), func(node census.Validator) bool { return workload.Ready(node.Pod) })
+func hasReadyPod(observed *census.Census, validator census.Validator) bool {
+	return slices.ContainsFunc(observed.NodesOf(validator), func(node census.Validator) bool { return workload.Ready(node.Pod) })
 }

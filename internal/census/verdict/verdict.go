@@ -1,8 +1,9 @@
-// Package verdict evaluates a whole network from one census (a snapshot of its pods and chain): which validators
-// should sign, which of them do, and how many more may fail.
+// Package verdict evaluates the health of a whole network: which validators should sign, which of them do, and how
+// many more may fail. Its input is one census, the observed state of the pods and the chain at one moment. A finding
+// is a validator's problem, with advice for the user.
 //
-// The status command, the board, the Ready condition and the metrics all present a Verdict, and never evaluate
-// signatures themselves. Of is a pure function, so views of the same census cannot disagree.
+// The status command, the web dashboard, the Ready condition and the metrics all present a Verdict, and never
+// evaluate signatures themselves. Evaluate is a pure function, so their results for the same census cannot disagree.
 package verdict
 
 import (
@@ -39,7 +40,7 @@ const (
 // States lists every state.
 var States = []State{Healthy, Degraded, Halted, Unknown}
 
-// The reasons of Unknown, besides census.ReasonClusterUnknown.
+// The reasons for the state Unknown, besides census.ReasonClusterUnknown.
 const (
 	ReasonNoCensus  census.Reason = "NoCensus"
 	ReasonOutdated  census.Reason = "Outdated"
@@ -48,11 +49,13 @@ const (
 	ReasonBlockOverdue census.Reason = "BlockOverdue"
 )
 
-// Verdict is the state of a network. External validators that do not sign affect only Power and Faults.
+// Verdict is the evaluated state of a network. External validators that do not sign affect only Power and
+// TolerableFailures, and not State.
 type Verdict struct {
 	State  State
 	Reason census.Reason
-	// Observed is false if it is unknown who signs. No validator is then Signing, and Faults is 0.
+	// SignersKnown is false if it is unknown who signs. No validator then counts as Signing, and TolerableFailures is
+	// 0.
 	Observed bool
 	Height   int64
 	Desired  int
@@ -62,15 +65,18 @@ type Verdict struct {
 
 	// Power has the signing power in Live, which is 0 unless the chain is known to produce blocks.
 	Power quorum.Power
-	// Ready are the members with a ready pod, and the external ones that signed the last commits.
+	// ReadyValidators are this network's validators in the consensus set that have a ready pod, and the external
+	// validators that signed the last commits. ReadyPower is their voting power.
 	Ready      []chain.Member
 	ReadyPower quorum.Power
-	// Reliable are the signing members of the set, except new ones that are still Unverified. They are sorted by
-	// ascending power.
+	// VerifiedSigners are the signing validators, except newcomers that have not signed enough blocks yet. They are
+	// sorted by ascending power.
 	Reliable []chain.Member
-	// Faults is how many of the strongest Reliable members may fail before the chain halts.
+	// TolerableFailures is how many VerifiedSigners may fail before the chain halts, if those with the most power
+	// fail first.
 	Faults int
-	// External counts the members that this network does not manage, and ExternalSigning those that sign.
+	// ExternalCount counts the validators in the set that this network does not manage. ExternalSigningCount counts
+	// how many of them sign.
 	External, ExternalSigning int
 }
 
@@ -78,70 +84,72 @@ type Verdict struct {
 type Options struct {
 	// Now is the time at which the verdict is presented. The zero value is the time of the census.
 	Now time.Time
-	// RunEnded is true if the network's lock shows that the operation in the status is no longer running.
+	// RunEnded is true if the status still shows a running operation, but the network's lock shows that the operation
+	// has ended.
 	RunEnded bool
-	// PodsUnread is true if the census has no information on pods.
+	// LacksPodData is true if the census has no information on pods.
 	PodsUnread bool
-	// Explain, if set, provides the findings for a census that was taken without the nodes' status.
+	// FindingFor, if set, provides the findings for a census that was taken without the nodes' status.
 	Explain func(Validator) census.Finding
 }
 
-// Of evaluates a network against a desired validator count. The census may be nil.
-func Of(n *v1alpha1.ValidatorNetwork, c *census.Census, desired int, o Options) Verdict {
-	if c == nil {
-		return Verdict{State: Unknown, Reason: ReasonNoCensus, Desired: desired}
+// Evaluate evaluates a network against a desired validator count. The census may be nil.
+func Of(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desiredCount int, o Options) Verdict {
+	if observed == nil {
+		return Verdict{State: Unknown, Reason: ReasonNoCensus, Desired: desiredCount}
 	}
-	v := Verdict{Height: c.Height, Desired: desired, Chain: c.ChainFinding(n), Ready: readyMembers(c)}
-	v.Power.Total = c.Set.Power()
-	v.ReadyPower = quorum.Power{Total: v.Power.Total, Live: chain.Set{Members: v.Ready}.Power()}
-	v.State, v.Reason = v.progress(c, o)
-	v.Observed = v.State != Unknown
-	producing := v.State == Healthy
-	v.Validators = classifier{network: n, census: c, options: o, chain: v.State}.validators(desired)
-	v.addMembers(c, producing)
+	result := Verdict{Height: observed.Height, Desired: desiredCount, Chain: observed.ChainFinding(vnet), Ready: readyMembers(observed)}
+	result.Power.Total = observed.Set.Power()
+	result.ReadyPower = quorum.Power{Total: result.Power.Total, Live: chain.Set{Members: result.Ready}.Power()}
+	result.State, result.Reason = result.progress(observed, o)
+	result.Observed = result.State != Unknown
+	producing := result.State == Healthy
+	result.Validators = classifier{network: vnet, census: observed, options: o, chain: result.State}.validators(desiredCount)
+	result.addMembers(observed, producing)
 	if producing {
-		v.State, v.Reason = v.health()
+		result.State, result.Reason = result.health()
 	}
-	return v
+	return result
 }
 
-// progress returns Healthy if the census shows a chain that produces blocks now.
-func (v Verdict) progress(c *census.Census, o Options) (State, census.Reason) {
+// chainProgress returns Healthy if the census shows a chain that produces blocks now.
+func (v Verdict) progress(observed *census.Census, options Options) (State, census.Reason) {
 	switch {
-	case !o.Now.IsZero() && o.Now.Sub(c.Taken) > MaxAge:
+	case !options.Now.IsZero() && options.Now.Sub(observed.Taken) > MaxAge:
 		return Unknown, ReasonOutdated
 	case v.Chain.State == census.Down:
 		return Halted, v.Chain.Reason
-	case len(c.Commits) == 0:
+	case len(observed.Commits) == 0:
 		return Unknown, ReasonNoCommits
-	case BlockOverdue(c) && !o.PodsUnread && !v.ReadyPower.OK():
-		// The last commits predate the pod failures. Both signs are required, because clock skew alone can make a
-		// block seem late.
+	case BlockOverdue(observed) && !options.PodsUnread && !v.ReadyPower.OK():
+		// The last commits predate the pod failures, so they do not show who signs now. An overdue block alone is not
+		// enough, because clock skew can make a block seem late.
 		return Unknown, ReasonBlockOverdue
 	}
 	return Healthy, census.ReasonSigning
 }
 
-// BlockOverdue reports whether the next block is late enough to suspect a halt.
-func BlockOverdue(c *census.Census) bool {
-	if c.Progress != census.Producing || c.BlockTime.IsZero() {
+// IsBlockOverdue reports whether the next block is late enough to suspect a halt.
+func BlockOverdue(observed *census.Census) bool {
+	if observed.Progress != census.Producing || observed.BlockTime.IsZero() {
 		return false
 	}
-	return c.Taken.Sub(c.BlockTime) > halt.Suspected.After(chain.MedianInterval(c.Commits), true)
+	const reportsPhase = true // selects the threshold for chains that report their consensus phase
+	return observed.Taken.Sub(observed.BlockTime) > halt.Suspected.After(chain.MedianInterval(observed.Commits), reportsPhase)
 }
 
 // health returns the state of a network whose chain produces blocks.
 func (v Verdict) health() (State, census.Reason) {
-	var known []census.Finding
+	var knownFailures []census.Finding
 	problems := v.Problems()
-	for _, p := range problems {
-		if p.Failing() || p.Finding.Reason != census.ReasonClusterUnknown {
-			known = append(known, p.Finding)
+	for _, validator := range problems {
+		if validator.Failing() || validator.Finding.Reason != census.ReasonClusterUnknown {
+			knownFailures = append(knownFailures, validator.Finding)
 		}
 	}
 	switch {
-	case len(known) > 0:
-		return Degraded, census.Foremost(known).Reason
+	case len(knownFailures) > 0:
+		return Degraded, census.Foremost(knownFailures).Reason
 	case len(problems) > 0:
 		return Unknown, census.ReasonClusterUnknown
 	case v.Count(Signing) == 0:
@@ -150,8 +158,9 @@ func (v Verdict) health() (State, census.Reason) {
 	return Healthy, census.ReasonSigning
 }
 
-// addMembers counts the consensus set, including its external members.
-func (v *Verdict) addMembers(c *census.Census, producing bool) {
+// countConsensusSet sums the signing power of the consensus set, including external validators, and derives
+// TolerableFailures.
+func (v *Verdict) addMembers(observed *census.Census, producing bool) {
 	managed := map[string]Validator{}
 	for _, validator := range v.Validators {
 		if validator.Power > 0 {
@@ -159,59 +168,59 @@ func (v *Verdict) addMembers(c *census.Census, producing bool) {
 		}
 	}
 	var powers []int64
-	for _, m := range c.Set.Members {
-		validator, own := managed[m.Address]
-		signs := producing && c.Alive(m.Address)
-		if !own {
+	for _, setEntry := range observed.Set.Members {
+		validator, isManaged := managed[setEntry.Address]
+		signs := producing && observed.Alive(setEntry.Address)
+		if !isManaged {
 			v.External++
 		}
 		if !signs {
 			continue
 		}
-		v.Power.Live += m.Power
-		if !own {
+		v.Power.Live += setEntry.Power
+		if !isManaged {
 			v.ExternalSigning++
 		}
 		if !validator.Unverified {
-			v.Reliable, powers = append(v.Reliable, m), append(powers, m.Power)
+			v.Reliable, powers = append(v.Reliable, setEntry), append(powers, setEntry.Power)
 		}
 	}
 	slices.SortStableFunc(v.Reliable, func(a, b chain.Member) int { return cmp.Compare(a.Power, b.Power) })
 	v.Faults = v.ReliablePower().Faults(powers)
 }
 
-func readyMembers(c *census.Census) (members []chain.Member) {
+func readyMembers(observed *census.Census) (result []chain.Member) {
 	ready := map[string]bool{}
-	for _, v := range c.Validators {
-		if v.Member != nil {
-			ready[v.Identity.Address] = hasReadyPod(c, v)
+	for _, validator := range observed.Validators {
+		if validator.Member != nil {
+			ready[validator.Identity.Address] = hasReadyPod(observed, validator)
 		}
 	}
-	for _, m := range c.Set.Members {
-		isReady, own := ready[m.Address]
-		if isReady || !own && c.Alive(m.Address) {
-			members = append(members, m)
+	for _, setEntry := range observed.Set.Members {
+		isReady, isManaged := ready[setEntry.Address]
+		if isReady || !isManaged && observed.Alive(setEntry.Address) {
+			result = append(result, setEntry)
 		}
 	}
-	return members
+	return result
 }
 
-// ReliablePower is Power without the unverified newcomers.
+// VerifiedPower is like Power, but does not count unverified newcomers as signing.
 func (v Verdict) ReliablePower() quorum.Power {
 	return quorum.Power{Total: v.Power.Total, Live: chain.Set{Members: v.Reliable}.Power()}
 }
 
-// Count returns the number of validators that have one of the standings.
-func (v Verdict) Count(standings ...Standing) (n int) {
+// Count returns the number of validators that are in one of the given states.
+func (v Verdict) Count(states ...Standing) (count int) {
 	for _, validator := range v.Validators {
-		if slices.Contains(standings, validator.Standing) {
-			n++
+		if slices.Contains(states, validator.Standing) {
+			count++
 		}
 	}
-	return n
+	return count
 }
 
-// Expected returns the number of validators that should sign now.
+// ExpectedSignerCount returns the number of validators that should sign now.
 func (v Verdict) Expected() int { return len(v.Validators) - v.Count(Joining, Released) }
 
 // Get returns the validator with an ordinal; the zero value if there is none.
@@ -223,12 +232,12 @@ func (v Verdict) Get(ordinal int) Validator {
 	return v.Validators[i]
 }
 
-// Problems returns the validators that fail or have a finding.
+// ValidatorsWithProblems returns the validators that fail or have a finding.
 func (v Verdict) Problems() []Validator {
 	return slices.DeleteFunc(slices.Clone(v.Validators), func(validator Validator) bool { return !validator.HasProblem() })
 }
 
-// WhyUnknown explains a verdict that is not Observed.
+// WhyUnknown explains why SignersKnown is false.
 func (v Verdict) WhyUnknown() string {
 	switch v.Reason {
 	case ReasonOutdated:

@@ -1,7 +1,8 @@
 // Package edit builds the suggested commands that change a Kubernetes object. Flux and Argo CD revert changes
 // in the cluster, so for an object that they manage, the suggestion is to change it in Git.
 //
-// It is separate from package remedy, which must not link the Kubernetes API into every binary.
+// This package is separate from package remedy because it imports the Kubernetes API, which not every binary that
+// uses remedy should link.
 package edit
 
 import (
@@ -14,24 +15,25 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// With returns the edit that kubectl makes with the formatted arguments.
-func With(kind string, o metav1.Object, format string, args ...any) remedy.Command {
-	c := remedy.Kubectl(format, args...).In(o.GetNamespace())
-	c.Type, c.Object, c.ManagedBy = remedy.TypeEdit, kind+" "+o.GetName(), fieldmanager.GitOps(o)
-	return c
+// Kubectl returns a kubectl command that edits the object, with the formatted arguments. The command records which
+// GitOps tool, if any, manages the object.
+func With(kind string, object metav1.Object, format string, args ...any) remedy.Command {
+	command := remedy.Kubectl(format, args...).In(object.GetNamespace())
+	command.Type, command.Object, command.ManagedBy = remedy.TypeEdit, kind+" "+object.GetName(), fieldmanager.GitOps(object)
+	return command
 }
 
-// Object opens an object in an editor.
-func Object(kind string, o metav1.Object) remedy.Command {
-	return With(kind, o, "edit %s %s", strings.ToLower(kind), o.GetName())
+// Object returns the kubectl edit command for an object.
+func Object(kind string, object metav1.Object) remedy.Command {
+	return With(kind, object, "edit %s %s", strings.ToLower(kind), object.GetName())
 }
 
-// Network opens a ValidatorNetwork in an editor.
-func Network(n metav1.Object) remedy.Command {
-	return With("ValidatorNetwork", n, "edit vnet %s", n.GetName())
+// Network returns the kubectl edit command for a ValidatorNetwork.
+func Network(vnet metav1.Object) remedy.Command {
+	return With("ValidatorNetwork", vnet, "edit vnet %s", vnet.GetName())
 }
 
-// Patch applies a strategic merge patch.
-func Patch(kind string, o metav1.Object, patch string) remedy.Command {
-	return With(kind, o, "patch %s %s -p %s", strings.ToLower(kind), o.GetName(), operation.ShellJoin(patch))
+// Patch returns the kubectl command that applies a strategic merge patch to an object.
+func Patch(kind string, object metav1.Object, patch string) remedy.Command {
+	return With(kind, object, "patch %s %s -p %s", strings.ToLower(kind), object.GetName(), operation.ShellJoin(patch))
 }

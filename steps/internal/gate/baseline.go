@@ -19,137 +19,145 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// This file checks that a restarted node has the same data, block history and image as before its restart.
+// This file checks that a restarted chain node has the same data, block history and image as before its restart. A
+// census is the observed state of the pods and the chain at one moment. A node is identified by its ordinal, its
+// number in the network.
 
 // Baselines records the state of each node before its restart (its baseline), and compares the new pod with it. The
 // baseline is stored in the node's transition, which is the entry for an unfinished restart in the
 // ValidatorNetwork's status.
 type Baselines struct {
 	g *Gate
-	// anchor holds the height and hash of a block that the chain must still contain after this run's restarts.
+	// referenceBlock holds the height and hash of a block that the chain must still contain after this run's restarts.
 	anchor v1alpha1.Baseline
-	// keptData marks the new pods whose data check is complete, and sameHistory those whose history check is complete.
+	// dataChecked marks the new pods whose data check is complete, and historyChecked those whose history check is complete.
 	keptData, sameHistory map[types.UID]bool
 }
 
 // ErrOtherHistory reports that a restarted node's chain has a different block at the recorded height.
 var ErrOtherHistory = errors.New("is on another history of the chain")
 
-// anchorDepth is how far the recorded block is below the head. A rollback of the last block, which
-// is a remedy for a wrong app hash, does not change the history.
+// referenceBlockDepth is how far the reference block is below the chain's head. Operators may roll back the last
+// block to fix a wrong app hash, and that must not count as a different history.
 const anchorDepth = 3
 
-// Anchor records the hash of a block shortly below head, unless this run has recorded a block already. Call it
-// early: nodes that exit at a halt cannot be queried afterwards.
-func (b *Baselines) Anchor(ctx context.Context, e chain.Endpoint, head int64) {
+// RecordReferenceBlock records the hash of a block shortly below headHeight, unless a block is already recorded. Call
+// it early, because nodes that exit at a halt cannot be queried afterwards.
+func (b *Baselines) Anchor(ctx context.Context, endpoint chain.Endpoint, headHeight int64) {
 	historian, ok := b.g.s.Adapter.(chain.Historian)
-	if !ok || b.anchor.BlockHash != "" || head <= anchorDepth+1 { // two histories share their first block
+	if !ok || b.anchor.BlockHash != "" || headHeight <= anchorDepth+1 {
+		// All histories with the same genesis share their first block.
 		return
 	}
-	if hash, _, err := historian.BlockHash(ctx, e, head-anchorDepth); err == nil { // otherwise the next node supplies it
-		b.anchor = v1alpha1.Baseline{BlockHeight: head - anchorDepth, BlockHash: hash}
+	if hash, _, err := historian.BlockHash(ctx, endpoint, headHeight-anchorDepth); err == nil {
+		// After an error, the call for the next node tries again.
+		b.anchor = v1alpha1.Baseline{BlockHeight: headHeight - anchorDepth, BlockHash: hash}
 	}
 }
 
-// Take adds the baseline to a transition that has none. dataHeight is a height that the node is known to have
+// RecordBaseline adds the baseline to a transition that has none. dataHeight is a height that the node is known to have
 // reached, or 0 if that is unknown.
-func (b *Baselines) Take(ordinal int, t *v1alpha1.Transition, pod *corev1.Pod, dataHeight int64) {
-	if t.Before == nil && pod != nil {
+func (b *Baselines) Take(ordinal int, restart *v1alpha1.Transition, pod *corev1.Pod, dataHeight int64) {
+	if restart.Before == nil && pod != nil {
 		before := b.anchor
 		before.DataHeight, before.PodCreated = dataHeight, new(pod.CreationTimestamp)
 		before.Image, before.ImageID = workload.NodeContainer(pod).Image, workload.ImageID(pod)
-		t.Before = &before
+		restart.Before = &before
 	}
-	b.g.begun[ordinal] = t.DeepCopy()
+	b.g.begun[ordinal] = restart.DeepCopy()
 }
 
-// takeFromCensus calls Take with the data of the gate's latest census (its snapshot of the pods and the chain).
-func (b *Baselines) takeFromCensus(ctx context.Context, ordinal int, t *v1alpha1.Transition) {
-	c := b.g.Last
-	otherData := !transition.Of(t).KeepsData() || t.ToCluster != ""
-	if c == nil || t.Before != nil ||
-		otherData || !Untouched(c.Units.Each[ordinal], t) {
-		b.Take(ordinal, t, nil, 0)
+// recordBaselineFromCensus calls RecordBaseline with the data of the gate's latest census. It records no baseline if
+// the node is meant to get different data, or if the old pod is already gone.
+func (b *Baselines) takeFromCensus(ctx context.Context, ordinal int, restart *v1alpha1.Transition) {
+	observed := b.g.Last
+	getsOtherData := !transition.Of(restart).KeepsData() || restart.ToCluster != ""
+	if observed == nil || restart.Before != nil ||
+		getsOtherData || !Untouched(observed.Units.Each[ordinal], restart) {
+		b.Take(ordinal, restart, nil, 0)
 		return
 	}
-	for _, source := range b.g.s.Sources(c) {
-		b.Anchor(ctx, source.Endpoint, c.Height)
+	for _, source := range b.g.s.Sources(observed) {
+		b.Anchor(ctx, source.Endpoint, observed.Height)
 	}
-	b.Take(ordinal, t, c.Units.Each[ordinal].Pod, b.g.NodesOf(ctx, c, roster.Ordinals{ordinal})[ordinal].Height)
+	b.Take(ordinal, restart, observed.Units.Each[ordinal].Pod,
+		b.g.NodesOf(ctx, observed, roster.Ordinals{ordinal})[ordinal].Height)
 }
 
-// CompareChain returns an error unless the chain on which a restarted node signs has the block from
-// before its restart. A pruned node may lack that block, so other nodes can supply it.
-func (b *Baselines) CompareChain(ctx context.Context, c *census.Census, ordinal int) error {
-	s, t, pod := b.g.s, b.g.Pending(ordinal), c.Units.Each[ordinal].Pod
-	historian, ok := s.Adapter.(chain.Historian)
-	if !ok || t == nil || t.Before == nil ||
+// CheckSameHistory returns an error unless the chain on which a restarted node signs still has the reference block
+// from before the restart. A pruned node may lack that block, so other nodes are queried too.
+func (b *Baselines) CompareChain(ctx context.Context, observed *census.Census, ordinal int) error {
+	session, restart, pod := b.g.s, b.g.Pending(ordinal), observed.Units.Each[ordinal].Pod
+	historian, ok := session.Adapter.(chain.Historian)
+	if !ok || restart == nil || restart.Before == nil ||
 		pod == nil || b.sameHistory[pod.UID] {
 		return nil
 	}
-	unchecked := func(cause string) {
+	skipCheck := func(cause string) {
 		b.sameHistory[pod.UID] = true
-		s.Log.Warn("cannot check that " + c.Title(ordinal) + " continues the same history: " + cause)
+		session.Log.Warn("cannot check that " + observed.Title(ordinal) + " continues the same history: " + cause)
 	}
-	if t.Before.BlockHash == "" {
-		unchecked("no node reported a block before the restart")
+	if restart.Before.BlockHash == "" {
+		skipCheck("no node reported a block before the restart")
 		return nil
 	}
 	var endpoints []chain.Endpoint
-	if v := c.Get(ordinal); v != nil && v.Node != nil {
-		endpoints = append(endpoints, census.Endpoint(s.Network, ordinal))
+	if validator := observed.Get(ordinal); validator != nil && validator.Node != nil {
+		endpoints = append(endpoints, census.Endpoint(session.Network, ordinal))
 	}
-	for _, source := range s.Sources(c) {
+	for _, source := range session.Sources(observed) {
 		endpoints = append(endpoints, source.Endpoint)
 	}
-	var unknown error
-	for _, e := range endpoints {
-		switch hash, _, err := historian.BlockHash(ctx, e, t.Before.BlockHeight); {
+	var queryErr error
+	for _, endpoint := range endpoints {
+		switch hash, _, err := historian.BlockHash(ctx, endpoint, restart.Before.BlockHeight); {
 		case errors.Is(err, chain.ErrPruned):
 		case err != nil:
-			unknown = fault.New(fault.Transient, "cannot compare block %d with the block from before the restart", t.Before.BlockHeight).Wrap(err)
-		case hash != t.Before.BlockHash:
+			queryErr = fault.New(fault.Transient, "cannot compare block %d with the block from before the restart", restart.Before.BlockHeight).Wrap(err)
+		case hash != restart.Before.BlockHash:
 			return fault.New(fault.TimedOut, "%s %w: block %d had hash %.16s before the restart, and now has %.16s",
-				c.Title(ordinal), ErrOtherHistory, t.Before.BlockHeight, t.Before.BlockHash, hash)
+				observed.Title(ordinal), ErrOtherHistory, restart.Before.BlockHeight, restart.Before.BlockHash, hash)
 		default:
 			b.sameHistory[pod.UID] = true
 			return nil
 		}
 	}
-	if unknown == nil {
-		unchecked(fmt.Sprintf("no node still has block %d", t.Before.BlockHeight))
+	if queryErr == nil {
+		skipCheck(fmt.Sprintf("no node still has block %d", restart.Before.BlockHeight))
 	}
-	return unknown
+	return queryErr
 }
 
-// MovedTag describes a new pod whose image has the previous name and another digest; otherwise it is empty.
-func MovedTag(t *v1alpha1.Transition, pod *corev1.Pod) string {
-	if t.Before == nil || workload.NodeContainer(pod).Image != t.Before.Image ||
-		!workload.OtherDigest(t.Before.ImageID, workload.ImageID(pod)) {
+// DescribeMovedTag returns a message if a new pod has the same image name as the old pod, but a different digest.
+// Otherwise it returns "".
+func MovedTag(restart *v1alpha1.Transition, pod *corev1.Pod) string {
+	if restart.Before == nil || workload.NodeContainer(pod).Image != restart.Before.Image ||
+		!workload.OtherDigest(restart.Before.ImageID, workload.ImageID(pod)) {
 		return ""
 	}
 	return fmt.Sprintf("the tag of image %s has moved from %s to %s, unless the architecture or the runtime differs",
 
-		t.Before.Image, workload.Digest(t.Before.ImageID), workload.Digest(workload.ImageID(pod)))
+		restart.Before.Image, workload.Digest(restart.Before.ImageID), workload.Digest(workload.ImageID(pod)))
 }
 
-// OtherHistoryAdvice is the remedy for nodes that have started another history.
+// OtherHistoryAdvice is the advice for restarted nodes that have started a different history of the chain.
 var OtherHistoryAdvice = remedy.New("stop the restarted nodes, because their keys sign a second history; restore their data and signing state from the volumes or a backup, and check their mounts: %s",
 	remedy.Doctor())
 
-// Remedy returns the hint for an error of a comparison with a baseline; empty for any other error.
+// AdviceFor returns the advice for an error from the comparison with a baseline; empty for any other error.
 func (b *Baselines) Remedy(err error) remedy.Advice {
-	var data *dataError
+	var dataErr *dataError
 	switch {
 	case errors.Is(err, ErrOtherHistory):
 		return OtherHistoryAdvice
-	case errors.As(err, &data):
-		return data.advice
+	case errors.As(err, &dataErr):
+		return dataErr.advice
 	}
 	return remedy.None
 }
 
-// Outcome converts the error of a baseline comparison into the result of a poll. A mismatch ends the wait.
+// PollOutcome converts the error of a baseline comparison into the result of a poll. A mismatch with the baseline
+// ends the wait as a failure. Any other error is returned unchanged.
 func (b *Baselines) Outcome(err error) (step.Outcome, error) {
 	if b.Remedy(err).Empty() {
 		return step.Outcome{}, err

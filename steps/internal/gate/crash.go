@@ -13,44 +13,49 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// KeepsCrashing returns an error with the node's exit message if a pod has been crashing for longer than timeout.
-// Failing early releases the network's lock, which the fix needs; the kubelet's back-off grows to five minutes.
-func (p *Proof) KeepsCrashing(ctx context.Context, pod *corev1.Pod, timeout time.Duration) error {
+// This file detects a restarted chain node that keeps crashing, so that an operation can fail before its timeout. A
+// Verifier watches the new pods after a restart.
+
+// CheckCrashLoop returns an error with the node's exit message if a pod has been crashing for longer than timeout.
+// Waiting longer is of little use, because the kubelet's back-off grows to five minutes. Failing early also releases
+// the network's lock, which the user needs in order to deploy a fix.
+func (vf *Proof) KeepsCrashing(ctx context.Context, pod *corev1.Pod, timeout time.Duration) error {
 	if pod == nil || pod.DeletionTimestamp != nil || Exits(pod) == 0 {
 		return nil
 	}
-	since := cmp.Or(p.crashed[pod.UID], time.Now())
-	p.crashed[pod.UID] = since
-	if time.Since(since) < timeout || !inCrashLoop(pod) {
+	firstCrash := cmp.Or(vf.crashed[pod.UID], time.Now())
+	vf.crashed[pod.UID] = firstCrash
+	if time.Since(firstCrash) < timeout || !inCrashLoop(pod) {
 		return nil
 	}
 	if exit := workload.LastExit(pod); exit != nil && (exit.ExitCode == ExitSettings || fault.Code(exit.ExitCode) == fault.Transient) {
-		return nil // rollcall-node starts with the previous settings, or once its peers respond
+		return nil // the wrapper rollcall-node recovers: it restores the previous settings, or retries its peers
 	}
-	cause := workload.ExplainExit(ctx, p.session.Clients, pod)
+	cause := workload.ExplainExit(ctx, vf.session.Clients, pod)
 	if nodelog.DoubleSignPanic(cause) || nodelog.Last(cause, nodelog.SignerMissing).Kind != nodelog.None {
 		// These crashes stop once the chain has new blocks, or the remote signer connects.
-		p.crashed[pod.UID] = time.Now()
+		vf.crashed[pod.UID] = time.Now()
 		return nil
 	}
 	return fault.New(fault.TimedOut, "pod %s keeps crashing: %s", pod.Name, cause)
 }
 
-// inCrashLoop reports whether the node's container or an init container has failed again after a restart.
-// A sidecar may crash until a slow node has started. The kubelet may report CrashLoopBackOff late.
-func inCrashLoop(p *corev1.Pod) bool {
+// inCrashLoop reports whether the chain node's container or an init container has failed again after a restart. It
+// ignores sidecars, which may crash until a slow node has started. It does not rely on CrashLoopBackOff, which the
+// kubelet may report late.
+func inCrashLoop(pod *corev1.Pod) bool {
 	failedAgain := func(c corev1.ContainerStatus) bool { return c.RestartCount > 0 && c.State.Running == nil && !c.Ready }
-	own := workload.NodeStatus(p)
-	return failedAgain(own) || own.State.Running == nil && slices.ContainsFunc(p.Status.InitContainerStatuses, failedAgain)
+	nodeStatus := workload.NodeStatus(pod)
+	return failedAgain(nodeStatus) || nodeStatus.State.Running == nil && slices.ContainsFunc(pod.Status.InitContainerStatuses, failedAgain)
 }
 
-// Exits counts how often the containers of a pod have exited, excluding init containers that have completed.
-func Exits(p *corev1.Pod) int32 {
-	n := workload.RestartCount(p)
-	for _, c := range p.Status.ContainerStatuses {
+// ExitCount counts how often the containers of a pod have exited, excluding init containers that have completed.
+func Exits(pod *corev1.Pod) int32 {
+	count := workload.RestartCount(pod)
+	for _, c := range pod.Status.ContainerStatuses {
 		if c.State.Terminated != nil || c.State.Waiting != nil && c.LastTerminationState.Terminated != nil {
-			n++
+			count++
 		}
 	}
-	return n
+	return count
 }

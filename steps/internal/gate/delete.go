@@ -20,22 +20,27 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// Order requests the deletion of one pod, and specifies the StatefulSet revision of the replacement pod.
+// This file deletes the pods of chain nodes, or scales their workloads to zero, after the last safety checks. A
+// transition is the record of an unfinished restart in the ValidatorNetwork's status. A node is identified by its
+// ordinal, its number in the network.
+
+// PodDeletion requests the deletion of one pod, and specifies the StatefulSet revision of the replacement pod.
 type Order struct {
 	Ordinal  int
 	Pod      *corev1.Pod
 	Revision string
 }
 
-// Due reports whether a transition (an unfinished restart in the ValidatorNetwork's status) still has to replace the
-// node's pod. In a recovery, that includes a pod that a Deployment has recreated in the meantime, because only the
-// restart gives it the new image.
-func Due(u workload.Unit, t *v1alpha1.Transition) bool {
-	staged := workload.DeploymentOf(u.Pod) != "" && u.Next != u.Template
-	return Untouched(u, t) || staged && t.Kind == v1alpha1.TransitionRecover && t.ToRevision == u.Template
+// NeedsPodReplacement reports whether a transition still has to replace the node's pod. That is true while the old
+// pod exists. In the recovery of a halted chain, it is also true for a pod that a Deployment has recreated in the
+// meantime, because that pod still has the old image.
+func Due(node workload.Unit, restart *v1alpha1.Transition) bool {
+	lacksNewTemplate := workload.DeploymentOf(node.Pod) != "" && node.Next != node.Template
+	return Untouched(node, restart) || lacksNewTemplate &&
+		restart.Kind == v1alpha1.TransitionRecover && restart.ToRevision == node.Template
 }
 
-// deletion stops nodes after the caller has checked that the chain keeps its quorum without them.
+// deleter stops nodes after the caller has checked that the chain keeps its quorum without them.
 type deletion struct {
 	g       *Gate
 	units   *workload.Units
@@ -45,125 +50,131 @@ type deletion struct {
 	recheck  func(context.Context) error // may be nil
 }
 
-// dueOrders returns the pod deletions that the nodes' transitions still require.
-func (d deletion) dueOrders(nodes roster.Ordinals) (orders []Order) {
-	for _, o := range nodes {
-		t, unit := d.g.Pending(o), d.units.Each[o]
-		if !Due(unit, t) {
+// pendingDeletions returns the pod deletions that the nodes' transitions still require.
+func (d deletion) dueOrders(nodes roster.Ordinals) (deletions []Order) {
+	for _, ordinal := range nodes {
+		restart, node := d.g.Pending(ordinal), d.units.Each[ordinal]
+		if !Due(node, restart) {
 			continue
 		}
-		revision := t.ToRevision
-		undoesUpgrade := d.units.Unpins(o, revision) && rollout.PodPredates(d.g.s.Network, unit) != nil
-		if !transition.Of(t).Trial && (!unit.CanCreate(revision) || undoesUpgrade) {
-			revision = unit.Next // the recorded revision cannot be used any more
+		revision := restart.ToRevision
+		undoesUpgrade := d.units.Unpins(ordinal, revision) && rollout.PodPredates(d.g.s.Network, node) != nil
+		if !transition.Of(restart).Trial && (!node.CanCreate(revision) || undoesUpgrade) {
+			revision = node.Next // the recorded revision is unusable, so use the revision that Kubernetes would choose
 		}
-		orders = append(orders, Order{Ordinal: o, Pod: unit.Pod, Revision: revision})
+		deletions = append(deletions, Order{Ordinal: ordinal, Pod: node.Pod, Revision: revision})
 	}
-	return orders
+	return deletions
 }
 
-// replacement converts an order into a pod replacement, with the revision pinning and the grace period that the
-// node's transition requires. An upgrade ignores the transition, which stays pending.
-func (d deletion) replacement(order Order) workload.Replacement {
-	r := workload.Replacement{
-		Pod: order.Pod, Revision: order.Revision,
+// replacement converts a deletion into a workload.Replacement. The node's transition determines the grace period, and
+// whether the StatefulSet is pinned: set to OnDelete, so that a lost pod cannot return to the old revision. An
+// upgrade ignores the transition, which stays pending.
+func (d deletion) replacement(target Order) workload.Replacement {
+	result := workload.Replacement{
+		Pod: target.Pod, Revision: target.Revision,
 		Deadline: d.deadline, Recheck: d.recheck, Surplus: d.purpose == admission.Surplus,
 	}
-	if t := d.g.Pending(order.Ordinal); t != nil && t.Pod == string(order.Pod.UID) && d.purpose != admission.Upgrade {
-		r.Pin, r.GraceSeconds = network.Migrates(t), d.g.graceSeconds(order.Pod, t)
+	if restart := d.g.Pending(target.Ordinal); restart != nil &&
+		restart.Pod == string(target.Pod.UID) && d.purpose != admission.Upgrade {
+		result.Pin, result.GraceSeconds = network.Migrates(restart), d.g.graceSeconds(target.Pod, restart)
 	}
-	return r
+	return result
 }
 
-// replace deletes the pods that pass the checks. If it is unknown whether the chain data of some nodes survives a
-// restart, only one of those is restarted first. The others are checked again after it has started.
-func (d deletion) replace(ctx context.Context, orders []Order, refused Refusals) error {
+// replacePods deletes the pods that pass the checks. If it is unknown whether the chain data of some nodes survives a
+// restart, only one of those nodes is restarted first. The other nodes are checked again after that node has started.
+func (d deletion) replace(ctx context.Context, deletions []Order, refused Refusals) error {
 	for {
-		ready, unknown := d.admit(ctx, orders, refused)
-		var first int
-		if len(unknown) > 0 {
-			first = d.g.Baselines.firstToRestart(d.units, unknown)
+		ready, dataUnknown := d.admit(ctx, deletions, refused)
+		var firstNode int
+		if len(dataUnknown) > 0 {
+			firstNode = d.g.Baselines.firstToRestart(d.units, dataUnknown)
 		}
-		orders = nil
-		for _, order := range unknown {
-			if order.Ordinal == first {
-				ready = append(ready, d.replacement(order))
+		deletions = nil
+		for _, target := range dataUnknown {
+			if target.Ordinal == firstNode {
+				ready = append(ready, d.replacement(target))
 			} else {
-				orders = append(orders, order)
+				deletions = append(deletions, target)
 			}
 		}
-		began := time.Now()
-		if err := d.g.s.Workload.Recreate(ctx, ready, d.g.s.Change()); err != nil || len(orders) == 0 {
+		startedAt := time.Now()
+		if err := d.g.s.Workload.Recreate(ctx, ready, d.g.s.Change()); err != nil || len(deletions) == 0 {
 			return err
 		}
-		switch resumed, err := d.g.Baselines.awaitReturn(ctx, first); {
+		switch chainResumed, err := d.g.Baselines.awaitReturn(ctx, firstNode); {
 		case err != nil:
 			return err
-		case d.deadline.IsZero():
-		case resumed:
-			return fault.New(fault.Transient, "the chain has continued since the restart of %s", d.units.Order.Name(first)).Wrap(workload.ErrLate)
+		case d.deadline.IsZero(): // the checks never expire
+		case chainResumed:
+			return fault.New(fault.Transient, "the chain has continued since the restart of %s", d.units.Order.Name(firstNode)).
+				Wrap(workload.ErrLate)
 		default: // the checks stay valid while the chain is halted
-			d.deadline = d.deadline.Add(time.Since(began))
+			d.deadline = d.deadline.Add(time.Since(startedAt))
 		}
 	}
 }
 
-// admit runs the checks before a stop. It returns the pods that can be deleted now, and separately those whose data
-// may not survive. It adds the nodes that fail a check to refused.
-func (d deletion) admit(ctx context.Context, orders []Order, refused Refusals) (ready []workload.Replacement, unknown []Order) {
-	for _, order := range orders {
-		o := order.Ordinal
-		x := admission.Subject{Session: d.g.s, Ordinal: o, Purpose: d.purpose, Action: admission.Replace, Units: d.units, Revision: order.Revision}
-		if err := admission.Refuse(ctx, x); err != nil {
-			refused[o] = err
+// checkDeletions runs the checks before a stop. It returns the pods that can be deleted now, and separately the pods
+// whose data may not survive. It adds the nodes that fail a check to refused.
+func (d deletion) admit(
+	ctx context.Context, deletions []Order, refused Refusals,
+) (ready []workload.Replacement, dataUnknown []Order) {
+	for _, target := range deletions {
+		ordinal := target.Ordinal
+		subject := admission.Subject{Session: d.g.s, Ordinal: ordinal, Purpose: d.purpose,
+			Action: admission.Replace, Units: d.units, Revision: target.Revision}
+		if err := admission.Refuse(ctx, subject); err != nil {
+			refused[ordinal] = err
 			continue
 		}
-		gone := d.units.Each[o].Pod == nil || d.units.Each[o].Pod.UID != order.Pod.UID
-		data, err := admission.CheckData(ctx, x)
-		survivalKnown := err == nil && data.Verdict != restartcheck.Unknown
-		if gone || survivalKnown || control.Disabled("one-node-first") {
-			ready = append(ready, d.replacement(order))
+		podIsGone := d.units.Each[ordinal].Pod == nil || d.units.Each[ordinal].Pod.UID != target.Pod.UID
+		dataResult, err := admission.CheckData(ctx, subject)
+		survivalKnown := err == nil && dataResult.Verdict != restartcheck.Unknown
+		if podIsGone || survivalKnown || control.Disabled("one-node-first") {
+			ready = append(ready, d.replacement(target))
 		} else {
-			unknown = append(unknown, order)
+			dataUnknown = append(dataUnknown, target)
 		}
 	}
-	return ready, unknown
+	return ready, dataUnknown
 }
 
 // scaleToZero stops the workloads of the nodes that pass the checks.
 func (d deletion) scaleToZero(ctx context.Context, nodes roster.Ordinals, refused Refusals) error {
-	s := d.g.s
-	for _, o := range nodes {
-		if !d.units.Each[o].Asked {
+	session := d.g.s
+	for _, ordinal := range nodes {
+		if !d.units.Each[ordinal].Asked {
 			continue
 		}
 		// A scale-down gives a pod its whole grace period, during which the validator could be jailed. Such a pod is first
 		// deleted with a shorter grace period.
-		shortGrace := slices.DeleteFunc(d.dueOrders(roster.Ordinals{o}), func(order Order) bool {
-			return d.replacement(order).GraceSeconds == 0 || order.Revision != d.units.Each[o].Next
+		shortGrace := slices.DeleteFunc(d.dueOrders(roster.Ordinals{ordinal}), func(target Order) bool {
+			return d.replacement(target).GraceSeconds == 0 || target.Revision != d.units.Each[ordinal].Next
 		})
 		if err := d.replace(ctx, shortGrace, refused); err != nil {
 			return err
 		}
-		refused.Add(roster.Ordinals{o}, admit(ctx, s, d.purpose, admission.Stop, o))
-		if refused[o] != nil {
+		refused.Add(roster.Ordinals{ordinal}, admit(ctx, session, d.purpose, admission.Stop, ordinal))
+		if refused[ordinal] != nil {
 			continue
 		}
 		if !d.deadline.IsZero() && time.Now().After(d.deadline) {
 			return workload.ErrLate
 		}
-		s.Log.Info("stopping " + Locate(s, o))
-		if err := s.Workload.SetRunning(ctx, o, false, s.Change()); err != nil {
+		session.Log.Info("stopping " + Locate(session, ordinal))
+		if err := session.Workload.SetRunning(ctx, ordinal, false, session.Change()); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// Locate names a node, with its cluster if the network has several.
-func Locate(s *step.Session, ordinal int) string {
-	if !s.Order.Spread() {
-		return s.Order.Name(ordinal)
+// NameWithCluster names a node, with its cluster if the network has several.
+func Locate(session *step.Session, ordinal int) string {
+	if !session.Order.Spread() {
+		return session.Order.Name(ordinal)
 	}
-	return s.Order.Name(ordinal) + " in cluster " + s.Order.Cluster(ordinal)
+	return session.Order.Name(ordinal) + " in cluster " + session.Order.Cluster(ordinal)
 }

@@ -1,13 +1,15 @@
 // Package gate stops and starts the pods of chain nodes, after checking that this is safe. No other package stops or
 // starts a node.
 //
-// Each restart is first recorded in the ValidatorNetwork's status as a transition, so that a later run can finish it
-// if this run is interrupted. PlanRestart and CheckJailRisk prepare the transition with the intended revision,
-// consensus key and jail deadline. Begin records it. Apply updates the StatefulSet as package rollout has decided.
-// Stop runs the checks of package admission, and deletes the pod.
+// A run is one Job or Workflow that carries out an operation. It first records each restart in the ValidatorNetwork's
+// status as a transition, so that a later run can finish the restart after an interruption. The steps are:
 //
-// Package restart does what follows: it verifies that the new pod signs (the proof), rolls back a failed pod
-// template, and repairs peer connections.
+// PlanRestart and CheckJailRisk prepare the transition, with the intended revision, the consensus key and the height
+// at which the validator would be jailed. BeginTransitions records it. ApplyWorkloadChanges updates the StatefulSet
+// as package rollout has decided. Stop runs the checks of package admission, and deletes the pod.
+//
+// Package restart continues from there: it verifies that the new pod signs, rolls back a failed pod template, and
+// repairs peer connections.
 //
 // Nodes are identified by their ordinal, which is their index in the network.
 package gate
@@ -39,50 +41,53 @@ import (
 type Gate struct {
 	s        *step.Session
 	Patience readiness.Patience
-	// Inherited is true if the transitions were left by an earlier run. No user is watching them, so the gate does not
-	// wait for a user's action or for a halted chain.
+	// ResumesEarlierRun is true if the transitions were left by an earlier run. No user is watching them, so the gate
+	// does not wait for a user's action or for a halted chain.
 	Inherited bool
-	// Gap is the longest time between two blocks that the gate has seen.
+	// LongestBlockGap is the longest time between two blocks that the gate has seen.
 	Gap time.Duration
-	// Last is the latest census (a snapshot of the pods and the chain); nil before the first.
+	// LastCensus is the latest census (the observed state of the pods and the chain); nil until TakeCensus is called.
 	Last *census.Census
 	// Baselines compares restarted nodes with their state before the restart.
 	Baselines *Baselines
-	// Signing are the nodes that were signing or following the chain at the last call of Decide.
+	// WorkingNodes are the validators that were signing, and the non-validator nodes that were synced, at the last
+	// call of TakeCensusWithPeers.
 	Signing roster.Ordinals
 
 	slowest time.Duration // the longest downtime of a completed restart, if it was longer than expected
-	late    time.Duration // added to DecisionLife after a slow API server has missed that deadline
-	// begun holds the transitions that this run has recorded, including fields that an older CRD prunes.
+	late    time.Duration // added to MaxCheckAge after a slow API server has missed that deadline
+	// recordedTransitions holds the transitions that this run has recorded, including fields that an older CRD
+	// prunes.
 	begun map[int]*v1alpha1.Transition
-	// pulled holds the time at which the images for each replacement were last checked.
+	// imagesCheckedAt holds the time at which the images for each replacement were last checked.
 	pulled map[replacement]time.Time
 }
 
-// New returns the gate for a run's own transitions.
-func New(s *step.Session, p readiness.Patience) *Gate {
-	g := &Gate{s: s, Patience: p, begun: map[int]*v1alpha1.Transition{}, pulled: map[replacement]time.Time{}}
+// New returns a gate for the restarts that the session's run begins.
+func New(s *step.Session, timeouts readiness.Patience) *Gate {
+	g := &Gate{s: s, Patience: timeouts, begun: map[int]*v1alpha1.Transition{}, pulled: map[replacement]time.Time{}}
 	g.Baselines = &Baselines{g: g, keptData: map[types.UID]bool{}, sameHistory: map[types.UID]bool{}}
 	return g
 }
 
 var updateCRDs = remedy.New("update the CRDs: %s", remedy.UpdateCRDs())
 
-// Census takes a snapshot of the pods and the chain. It does not read the chain's state from the nodes of subjects,
-// because those are being verified.
-func (g *Gate) Census(ctx context.Context, subjects ...int) (*census.Census, error) {
-	c, err := g.s.Take(ctx, census.Options{Wanted: g.s.Wanted, Subjects: subjects})
+// TakeCensus observes the pods and the chain, and stores the result in LastCensus. It avoids reading the chain's
+// state from changingNodes, because those nodes are being verified.
+func (g *Gate) Census(ctx context.Context, changingNodes ...int) (*census.Census, error) {
+	observed, err := g.s.Take(ctx, census.Options{Wanted: g.s.Wanted, Subjects: changingNodes})
 	if err != nil {
 		return nil, err
 	}
-	g.Last = c
-	for _, gap := range chain.Gaps(c.Commits) {
+	g.Last = observed
+	for _, gap := range chain.Gaps(observed.Commits) {
 		g.Gap = max(g.Gap, gap)
 	}
-	return c, nil
+	return observed, nil
 }
 
-// Record updates the ValidatorNetwork's status with the run's fencing token.
+// UpdateStatus changes the ValidatorNetwork's status. The write carries the lock's fencing token, so it fails if
+// another run has taken over the lock.
 func (g *Gate) Record(ctx context.Context, change func(*v1alpha1.ValidatorNetwork)) error {
 	n, err := g.s.Store.UpdateStatus(ctx, g.s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		change(n)
@@ -94,101 +99,108 @@ func (g *Gate) Record(ctx context.Context, change func(*v1alpha1.ValidatorNetwor
 	return err
 }
 
-// Begin records transitions, and replaces any that the validators had.
-func (g *Gate) Begin(ctx context.Context, all map[int]*v1alpha1.Transition) error {
-	for _, o := range slices.Sorted(maps.Keys(all)) {
-		g.Baselines.takeFromCensus(ctx, o, all[o])
+// BeginTransitions records transitions, by ordinal. They replace any transitions that the nodes had.
+func (g *Gate) Begin(ctx context.Context, transitions map[int]*v1alpha1.Transition) error {
+	for _, ordinal := range slices.Sorted(maps.Keys(transitions)) {
+		g.Baselines.takeFromCensus(ctx, ordinal, transitions[ordinal])
 	}
 	err := g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
-		for o, t := range all {
-			network.SetTransition(n, o, t)
+		for ordinal, restart := range transitions {
+			network.SetTransition(n, ordinal, restart)
 		}
 	})
 	if err != nil {
 		return err
 	}
-	for o, t := range all {
-		if stored := g.Pending(o); stored == nil || stored.Pause != t.Pause { // the API server prunes unknown fields
+	for ordinal, restart := range transitions {
+		if stored := g.Pending(ordinal); stored == nil || stored.Pause != restart.Pause { // the API server prunes unknown fields
 			return fault.New(fault.Config, "the ValidatorNetwork CRD lacks fields of status.roster.transition, so an interrupted restart could not be finished").
 				Hint("%s", updateCRDs)
 		}
-		if t.Before != nil && network.Transition(g.s.Network, o).Before == nil {
-			g.s.Warn(remedy.New("the ValidatorNetwork CRD lacks status.roster.transition.before, so only this run can compare %s with its previous pod; %s", g.s.Order.Name(o), updateCRDs))
+		if restart.Before != nil && network.Transition(g.s.Network, ordinal).Before == nil {
+			g.s.Warn(remedy.New("the ValidatorNetwork CRD lacks status.roster.transition.before, so only this run can compare %s with its previous pod; %s",
+				g.s.Order.Name(ordinal), updateCRDs))
 		}
 	}
 	return nil
 }
 
-// Pending returns a copy of a validator's transition; nil if it has none.
+// PendingTransition returns a copy of a node's transition; nil if it has none. It restores the fields that an older
+// CRD has pruned.
 func (g *Gate) Pending(ordinal int) *v1alpha1.Transition {
-	t := network.Transition(g.s.Network, ordinal)
-	if own := g.begun[ordinal]; t != nil && own != nil && t.Before == nil && t.Pod == own.Pod {
-		t.Before, t.TrialSeconds = own.Before.DeepCopy(), own.TrialSeconds
+	restart := network.Transition(g.s.Network, ordinal)
+	if recorded := g.begun[ordinal]; restart != nil && recorded != nil && restart.Before == nil && restart.Pod == recorded.Pod {
+		restart.Before, restart.TrialSeconds = recorded.Before.DeepCopy(), recorded.TrialSeconds
 	}
-	return t
+	return restart
 }
 
-// Edit changes the pending transitions of validators.
+// EditTransitions changes the pending transitions of validators.
 func (g *Gate) Edit(ctx context.Context, ordinals roster.Ordinals, change func(*v1alpha1.Transition)) error {
 	return g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
-		for _, o := range ordinals {
-			if t := network.Transition(n, o); t != nil {
+		for _, ordinal := range ordinals {
+			if t := network.Transition(n, ordinal); t != nil {
 				change(t)
-				network.SetTransition(n, o, t)
+				network.SetTransition(n, ordinal, t)
 			}
 		}
 	})
 }
 
-// Stall marks transitions as needing manual intervention, stores the advice of cause with them, and returns cause.
+// MarkStalled marks transitions as needing manual intervention, and stores the advice of the error cause with them.
+// It returns cause.
 func (g *Gate) Stall(ctx context.Context, ordinals roster.Ordinals, cause error) error {
 	if len(ordinals) == 0 {
 		return cause
 	}
-	why := step.Advice(g.s.CompleteHints(cause))
+	advice := step.Advice(g.s.CompleteHints(cause))
 	if control.Disabled("stalled-advice") {
 		cause = fault.New(fault.CodeOf(cause), "the transition has stalled")
-		why = step.Advice(cause)
+		advice = step.Advice(cause)
 	}
-	if err := g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.Stall(n, ordinals, why) }); err != nil {
+	if err := g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.Stall(n, ordinals, advice) }); err != nil {
 		return err
 	}
 	return fault.About(cause, fault.Subject{Validators: g.s.Order.Names(ordinals)})
 }
 
-// Drop removes a transition that had no effect.
+// DropTransition removes a transition that had no effect.
 func (g *Gate) Drop(ctx context.Context, ordinal int) error {
 	return g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.SetTransition(n, ordinal, nil) })
 }
 
-// Units lists each node's workload and pod, after the StatefulSet controller has observed every current spec.
-func (g *Gate) Units(ctx context.Context) (u *workload.Units, err error) {
-	err = g.s.Wait(ctx, "the StatefulSet controller", time.Minute, 100*time.Millisecond, func(ctx context.Context) (_ step.Outcome, err error) {
-		u, err = g.s.Workload.List(ctx)
-		return step.DoneIf(err == nil && !u.Unobserved(), "the revisions of the current spec"), err
-	})
-	return u, err
+// ListNodeStates lists each node's workload and pod, after the StatefulSet controller has observed every current spec.
+func (g *Gate) Units(ctx context.Context) (nodeStates *workload.Units, err error) {
+	err = g.s.Wait(ctx, "the StatefulSet controller", time.Minute, 100*time.Millisecond,
+		func(ctx context.Context) (_ step.Outcome, err error) {
+			nodeStates, err = g.s.Workload.List(ctx)
+			return step.DoneIf(err == nil && !nodeStates.Unobserved(), "the revisions of the current spec"), err
+		})
+	return nodeStates, err
 }
 
-// Facts returns the state from which package rollout decides the revision of each node.
-func (g *Gate) Facts(u *workload.Units) *rollout.Facts { return rollout.Of(g.s.Network, u) }
+// RolloutFacts returns the state from which package rollout decides the revision of each node.
+func (g *Gate) Facts(nodeStates *workload.Units) *rollout.Facts {
+	return rollout.Of(g.s.Network, nodeStates)
+}
 
-// Apply changes pod templates and update strategies.
+// ApplyWorkloadChanges changes pod templates and update strategies.
 func (g *Gate) Apply(ctx context.Context, plans []workload.SetPlan) error {
 	_, err := g.s.Workload.Apply(ctx, plans, g.s.Change())
 	return err
 }
 
-// ReportReverted emits an event for each pending template of u that the plans have replaced.
-func ReportReverted(ctx context.Context, s *step.Session, u *workload.Units, plans []workload.SetPlan) {
+// ReportReverted emits a warning event for each workload whose undeployed pod template the plans have replaced.
+func ReportReverted(ctx context.Context, session *step.Session, nodeStates *workload.Units, plans []workload.SetPlan) {
 	for _, p := range plans {
 		if p.Base != "" {
-			s.Event(ctx, network.Warning, "TemplateReverted", rollout.Reverted(u, p.Node, p.Image))
+			session.Event(ctx, network.Warning, "TemplateReverted", rollout.Reverted(nodeStates, p.Node, p.Image))
 		}
 	}
 }
 
-// Pause stops Kubernetes from restarting the network's validators when a template changes.
+// PauseRollouts configures the StatefulSets so that Kubernetes restarts no validator when a pod template changes. It
+// returns the current workloads.
 func (g *Gate) Pause(ctx context.Context) (*workload.Units, error) {
 	u, err := g.Units(ctx)
 	if err != nil {
@@ -205,7 +217,8 @@ func (g *Gate) Pause(ctx context.Context) (*workload.Units, error) {
 	return g.releaseHolds(ctx, u)
 }
 
-// Settle gives each StatefulSet the update strategy under which an evicted pod is recreated with the same revision.
+// SettleUpdateStrategies gives each StatefulSet the update strategy under which an evicted pod is recreated with the
+// same revision.
 func (g *Gate) Settle(ctx context.Context) error {
 	u, err := g.Pause(ctx)
 	if err != nil {
@@ -214,12 +227,12 @@ func (g *Gate) Settle(ctx context.Context) error {
 	return g.Apply(ctx, g.Facts(u).Pins())
 }
 
-// Untouched reports whether the pod that a transition is to replace still exists and is not terminating.
-func Untouched(u workload.Unit, t *v1alpha1.Transition) bool {
-	return u.Pod != nil && string(u.Pod.UID) == t.Pod && u.Pod.DeletionTimestamp == nil
+// OldPodStillExists reports whether the pod that a transition is to replace still exists and is not terminating.
+func Untouched(node workload.Unit, restart *v1alpha1.Transition) bool {
+	return node.Pod != nil && string(node.Pod.UID) == restart.Pod && node.Pod.DeletionTimestamp == nil
 }
 
-// Names lists validators for a message.
+// JoinNames lists validators for a message.
 func (g *Gate) Names(ordinals roster.Ordinals) string {
 	names := make([]string, len(ordinals))
 	for i, o := range ordinals {
@@ -228,19 +241,19 @@ func (g *Gate) Names(ordinals roster.Ordinals) string {
 	return strings.Join(names, ", ")
 }
 
-// DropUntouched removes the transitions whose pods were not deleted, and returns their validators.
+// DropUnstartedTransitions removes the transitions whose pods were not deleted, and returns their validators.
 func (g *Gate) DropUntouched(ctx context.Context, ordinals roster.Ordinals) (dropped roster.Ordinals, err error) {
 	u, err := g.Pause(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for _, o := range ordinals {
-		if Untouched(u.Each[o], g.Pending(o)) {
-			if err := g.Drop(ctx, o); err != nil {
+	for _, ordinal := range ordinals {
+		if Untouched(u.Each[ordinal], g.Pending(ordinal)) {
+			if err := g.Drop(ctx, ordinal); err != nil {
 				return nil, err
 			}
-			g.s.Log.Info("the restart has not begun, and needs new checks", "validator", g.s.ID(o))
-			dropped = append(dropped, o)
+			g.s.Log.Info("the restart has not begun, and needs new checks", "validator", g.s.ID(ordinal))
+			dropped = append(dropped, ordinal)
 		}
 	}
 	return dropped, nil

@@ -17,50 +17,56 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
 )
 
-// This file refuses to stop a working node if its replacement pod could not pull its images.
+// This file prevents the stop of a working chain node if its replacement pod could not pull its images. A census is
+// the observed state of the pods and the chain. A node is identified by its ordinal, its number in the network.
 
-// pullLimit bounds the pull of an image with the policy Always, which is usually cached.
+// pullTimeout bounds the pull of an image with the policy Always, which is usually cached.
 const pullLimit = 2 * time.Minute
 
-// replacement identifies a pod and the revision of the pod that replaces it.
+// replacementKey identifies a pod and the revision of the pod that replaces it.
 type replacement struct {
 	pod      types.UID
 	revision string
 }
 
-// Works reports whether a node is ready and signs blocks or, as a non-validator, serves the chain. c is a snapshot
-// of the chain. If it is nil or lacks the node, only the pod's readiness counts.
-func Works(c *census.Census, u *workload.Units, ordinal int) bool {
-	if !workload.Ready(u.Each[ordinal].Pod) {
+// IsWorking reports whether a node's pod is ready, and the node signs blocks or, if it is not a validator, is synced.
+// If the census is nil or lacks the node, only the pod's readiness counts.
+func Works(observed *census.Census, nodeStates *workload.Units, ordinal int) bool {
+	if !workload.Ready(nodeStates.Each[ordinal].Pod) {
 		return false
 	}
-	if c == nil || c.Get(ordinal) == nil {
+	if observed == nil || observed.Get(ordinal) == nil {
 		return true
 	}
-	v := *c.Get(ordinal)
-	return c.Signs(v) || v.Follower() && c.Serves(v)
+	validator := *observed.Get(ordinal)
+	return observed.Signs(validator) || validator.Follower() && observed.Serves(validator)
 }
 
-// PlanImages refuses planned restarts if a working node cannot pull an image with the pull policy Always. It
-// returns, and logs, warnings about pulls whose result is unknown.
-func PlanImages(ctx context.Context, s *step.Session, c *census.Census, restarts ...restartcheck.Restart) ([]remedy.Advice, error) {
-	working := slices.DeleteFunc(slices.Clone(restarts), func(r restartcheck.Restart) bool { return !Works(c, c.Units, r.Ordinal) })
-	result, err := imagepull.Pull(ctx, s, c.Units, working, imagepull.AlwaysPulled, pullLimit)
+// CheckImagePulls returns an error if the planned restart of a working node could not pull an image with the pull
+// policy Always. It returns, and logs, warnings about pulls whose result is unknown.
+func PlanImages(
+	ctx context.Context, session *step.Session, observed *census.Census, restarts ...restartcheck.Restart,
+) ([]remedy.Advice, error) {
+	working := slices.DeleteFunc(slices.Clone(restarts), func(r restartcheck.Restart) bool {
+		return !Works(observed, observed.Units, r.Ordinal)
+	})
+	result, err := imagepull.Pull(ctx, session, observed.Units, working, imagepull.AlwaysPulled, pullLimit)
 	if err == nil && result.Failure != nil {
-		err = result.Failure.Refusal(c.Units)
+		err = result.Failure.Refusal(observed.Units)
 	}
 	return result.Unchecked, err
 }
 
-// PullImages calls imagepull.Pull for the working nodes. After a success, Stop skips its own pull for DecisionLife.
+// PullImages tests the image pulls for the restarts of working nodes. After a success, Stop does not repeat the test
+// for the duration MaxCheckAge.
 func (g *Gate) PullImages(
-	ctx context.Context, u *workload.Units, restarts []restartcheck.Restart, scope imagepull.Scope, limit time.Duration,
+	ctx context.Context, nodeStates *workload.Units, restarts []restartcheck.Restart, scope imagepull.Scope, limit time.Duration,
 ) (imagepull.Result, error) {
-	working := slices.DeleteFunc(slices.Clone(restarts), func(r restartcheck.Restart) bool { return !Works(g.Last, u, r.Ordinal) })
-	result, err := imagepull.Pull(ctx, g.s, u, working, scope, limit)
+	working := slices.DeleteFunc(slices.Clone(restarts), func(r restartcheck.Restart) bool { return !Works(g.Last, nodeStates, r.Ordinal) })
+	result, err := imagepull.Pull(ctx, g.s, nodeStates, working, scope, limit)
 	if err == nil && result.Failure == nil {
 		for _, r := range working {
-			g.pulled[replacement{u.Each[r.Ordinal].Pod.UID, r.Revision}] = time.Now()
+			g.pulled[replacement{nodeStates.Each[r.Ordinal].Pod.UID, r.Revision}] = time.Now()
 		}
 	}
 	return result, err
@@ -68,36 +74,38 @@ func (g *Gate) PullImages(
 
 // filterByImages returns the nodes that pass the image check, and adds the others to refused. A registry can fail in
 // the middle of a run, so this check precedes each stop.
-func (g *Gate) filterByImages(ctx context.Context, r Request, u *workload.Units, nodes roster.Ordinals, refused Refusals) (roster.Ordinals, error) {
-	if !admission.Images.Requires(r.Purpose) {
+func (g *Gate) filterByImages(
+	ctx context.Context, request Request, nodeStates *workload.Units, nodes roster.Ordinals, refused Refusals,
+) (roster.Ordinals, error) {
+	if !admission.Images.Requires(request.Purpose) {
 		return nodes, nil
 	}
-	result, err := g.PullImages(ctx, u, g.unchecked(r, u, nodes), imagepull.AlwaysPulled, pullLimit)
+	result, err := g.PullImages(ctx, nodeStates, g.unchecked(request, nodeStates, nodes), imagepull.AlwaysPulled, pullLimit)
 	if err != nil || result.Failure == nil {
 		return nodes, err
 	}
 	// The first failure has canceled the other pulls, so only nodes that are already down may stop.
-	down := slices.DeleteFunc(slices.Clone(nodes), func(o int) bool { return Works(g.Last, u, o) })
-	refused.Add(nodes.Without(down), result.Failure.Refusal(u))
+	down := slices.DeleteFunc(slices.Clone(nodes), func(ordinal int) bool { return Works(g.Last, nodeStates, ordinal) })
+	refused.Add(nodes.Without(down), result.Failure.Refusal(nodeStates))
 	return down, nil
 }
 
-// unchecked returns the restarts of a request whose images were not checked recently.
-func (g *Gate) unchecked(r Request, u *workload.Units, nodes roster.Ordinals) (restarts []restartcheck.Restart) {
-	orders := r.Orders
-	if orders == nil {
-		orders = deletion{g: g, units: u}.dueOrders(nodes)
+// restartsNeedingImageCheck returns the restarts of a request whose images were not checked recently.
+func (g *Gate) unchecked(request Request, nodeStates *workload.Units, nodes roster.Ordinals) (restarts []restartcheck.Restart) {
+	deletions := request.Orders
+	if deletions == nil {
+		deletions = deletion{g: g, units: nodeStates}.dueOrders(nodes)
 	}
-	for _, order := range orders {
-		o := order.Ordinal
-		recent := time.Since(g.pulled[replacement{order.Pod.UID, order.Revision}]) < DecisionLife
-		failedTrial := r.Purpose == admission.Rollback && NeverSigned(g.Last, o)
-		if !nodes.Has(o) || recent || failedTrial {
+	for _, target := range deletions {
+		ordinal := target.Ordinal
+		checkedRecently := time.Since(g.pulled[replacement{target.Pod.UID, target.Revision}]) < DecisionLife
+		rollsBackBrokenPod := request.Purpose == admission.Rollback && NeverSigned(g.Last, ordinal)
+		if !nodes.Has(ordinal) || checkedRecently || rollsBackBrokenPod {
 			continue
 		}
-		restart := restartcheck.Restart{Ordinal: o, Revision: order.Revision}
-		if t := g.Pending(o); t != nil && r.Purpose == admission.Restart {
-			restart.Fallback = RestartOf(o, t).Fallback
+		restart := restartcheck.Restart{Ordinal: ordinal, Revision: target.Revision}
+		if pending := g.Pending(ordinal); pending != nil && request.Purpose == admission.Restart {
+			restart.Fallback = RestartOf(ordinal, pending).Fallback
 		}
 		restarts = append(restarts, restart)
 	}

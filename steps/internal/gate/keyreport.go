@@ -14,8 +14,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step/admission"
 )
 
-// KeyState is whether a pod has loaded a private consensus key, according to the log of its entrypoint
-// rollcall-node.
+// This file determines whether a running pod has loaded a private consensus key. Before a key is used somewhere else,
+// Rollcall must know that the old pod no longer has it. The evidence is the log of rollcall-node, Rollcall's optional
+// wrapper that starts the chain binary.
+
+// KeyState is whether a pod has loaded a private consensus key.
 type KeyState int
 
 // The states of a key.
@@ -27,26 +30,27 @@ const (
 	KeyReportLost // its log was rotated, and rollcall-node has not repeated the report
 )
 
-// Keyless reports whether a pod that was started with only a public key is assumed to have no private key. For a pod
-// that cannot report its key, the only evidence is that the key does not sign.
+// IsAssumedKeyless reports whether a pod that was started with only a public key may be treated as having no private
+// key. That includes a pod that cannot report its key. For such a pod, the only evidence is that the key does not
+// sign.
 func (k KeyState) Keyless() bool { return k == NoKey || k == KeyUnreported }
 
-// ReportsKey reports whether a pod's node starts through rollcall-node.
-func ReportsKey(p *corev1.Pod) bool {
-	return nodepod.Runs(workload.NodeContainer(p))
+// CanReportKey reports whether a pod's node starts through rollcall-node.
+func ReportsKey(pod *corev1.Pod) bool {
+	return nodepod.Runs(workload.NodeContainer(pod))
 }
 
-// KeyReport reads from rollcall-node's log which key it has loaded.
-func KeyReport(ctx context.Context, s *step.Session, p *corev1.Pod) KeyState {
-	if p == nil {
+// ReadKeyState reads from rollcall-node's log which key it has loaded.
+func KeyReport(ctx context.Context, session *step.Session, pod *corev1.Pod) KeyState {
+	if pod == nil {
 		return KeyUnknown
 	}
-	if !ReportsKey(p) {
+	if !ReportsKey(pod) {
 		return KeyUnreported
 	}
-	log, err := workload.LogHead(ctx, s.Clients, p)
+	log, err := workload.LogHead(ctx, session.Clients, pod)
 	if errors.Is(err, workload.ErrNoLogs) {
-		s.Log.Warn("the key that the pod has loaded is not checked", "pod", p.Name, "error", err)
+		session.Log.Warn("the key that the pod has loaded is not checked", "pod", pod.Name, "error", err)
 		return KeyUnreported
 	}
 	for line := range strings.Lines(log) {
@@ -61,14 +65,14 @@ func KeyReport(ctx context.Context, s *step.Session, p *corev1.Pod) KeyState {
 			return HasKey
 		}
 	}
-	if err == nil && workload.Ready(p) {
+	if err == nil && workload.Ready(pod) {
 		return KeyReportLost
 	}
 	return KeyUnknown
 }
 
 // LacksPrivateKey reports whether neither a validator's Secret nor its pod has a private consensus key.
-func LacksPrivateKey(ctx context.Context, s *step.Session, ordinal int, p *corev1.Pod) (bool, error) {
-	_, remote, err := admission.SecretKey(ctx, s, ordinal)
-	return err == nil && remote && KeyReport(ctx, s, p).Keyless(), err
+func LacksPrivateKey(ctx context.Context, session *step.Session, ordinal int, pod *corev1.Pod) (bool, error) {
+	_, hasOnlyPublicKey, err := admission.SecretKey(ctx, session, ordinal)
+	return err == nil && hasOnlyPublicKey && KeyReport(ctx, session, pod).Keyless(), err
 }

@@ -12,13 +12,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file confirms that the chain is still halted immediately before a pod is deleted. The quorum check is skipped
-// on a halted chain, but the halt can end while the run updates the status and waits for the StatefulSet controller.
+// This file confirms that the chain is still halted immediately before a pod is deleted. Rollcall skips the quorum
+// check on a halted chain. However, the halt can end while Rollcall updates the status and waits for the StatefulSet
+// controller, and deleting the pods would then halt the chain again.
 
 const (
 	// recheckTimeout bounds the confirmation. The halt was verified before, so a timeout counts as still halted.
 	recheckTimeout = 2 * time.Second
-	// recheckLife is how long the deletions of a batch reuse one confirmation.
+	// recheckValidity is how long the deletions of a batch reuse one confirmation.
 	recheckLife = time.Second
 	// recheckSources is the number of nodes that are asked for a new block.
 	recheckSources = 3
@@ -26,26 +27,26 @@ const (
 
 var errResumed = errors.New("the chain is resuming")
 
-// Resumed returns the function for Request.Resumed. c is the snapshot of the halted chain from which nodes were
-// chosen. The function reports true if there is a new block, or if one of those nodes has become ready and may be
-// about to vote.
-func (g *Gate) Resumed(c *census.Census, nodes roster.Ordinals) func(context.Context) bool {
+// HaltEndDetector returns the function for StopRequest.IsHaltEnding. The census is the observed state of the halted
+// chain from which the nodes were chosen. The function reports true if there is a new block, or if one of the nodes
+// has become ready and may be about to vote.
+func (g *Gate) Resumed(observed *census.Census, nodes roster.Ordinals) func(context.Context) bool {
 	return func(ctx context.Context) bool {
-		now, err := g.s.Workload.List(ctx)
-		for _, o := range nodes {
-			before := c.Units.Each[o].Pod
-			if err != nil || before == nil || workload.Ready(before) {
+		current, err := g.s.Workload.List(ctx)
+		for _, ordinal := range nodes {
+			oldPod := observed.Units.Each[ordinal].Pod
+			if err != nil || oldPod == nil || workload.Ready(oldPod) {
 				continue
 			}
-			if pod := now.Each[o].Pod; workload.Ready(pod) && pod.UID == before.UID {
+			if pod := current.Each[ordinal].Pod; workload.Ready(pod) && pod.UID == oldPod.UID {
 				return true
 			}
 		}
-		return g.s.Advanced(ctx, c, recheckSources)
+		return g.s.Advanced(ctx, observed, recheckSources)
 	}
 }
 
-// haltCheck shares the result of Request.Resumed among the concurrent deletions of a batch.
+// haltCheck shares the result of StopRequest.IsHaltEnding among concurrent pod deletions.
 type haltCheck struct {
 	resumed func(context.Context) bool
 	turn    chan struct{} // a mutex whose wait can be canceled
@@ -53,13 +54,14 @@ type haltCheck struct {
 	err     error
 }
 
-// recheckOf returns the workload.Replacement.Recheck of a request; nil if the request does not depend on a halt.
-func recheckOf(r Request) func(context.Context) error {
-	if r.Resumed == nil || control.Disabled("halt-proof") {
+// haltRecheckOf returns the function that runs immediately before each pod deletion of a request; nil if the request
+// does not depend on a halt.
+func recheckOf(request Request) func(context.Context) error {
+	if request.Resumed == nil || control.Disabled("halt-proof") {
 		return nil
 	}
-	h := &haltCheck{resumed: r.Resumed, turn: make(chan struct{}, 1)}
-	return h.check
+	shared := &haltCheck{resumed: request.Resumed, turn: make(chan struct{}, 1)}
+	return shared.check
 }
 
 func (h *haltCheck) check(ctx context.Context) error {

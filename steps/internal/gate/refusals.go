@@ -9,14 +9,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Refusals maps the ordinal of each node that was not stopped to the reason.
+// Refusals records why Gate.Stop has not stopped some chain nodes. It maps the ordinal of each such node (its number
+// in the network) to the error of the failed safety check.
 type Refusals map[int]error
 
-// Add records a cause for some nodes, unless it is nil.
+// Add records the cause for each of the nodes. It does nothing if the cause is nil.
 func (r Refusals) Add(nodes roster.Ordinals, cause error) {
-	for _, o := range nodes {
+	for _, ordinal := range nodes {
 		if cause != nil {
-			r[o] = cause
+			r[ordinal] = cause
 		}
 	}
 }
@@ -24,22 +25,22 @@ func (r Refusals) Add(nodes roster.Ordinals, cause error) {
 // Nodes returns the refused nodes.
 func (r Refusals) Nodes() roster.Ordinals { return slices.Sorted(maps.Keys(r)) }
 
-// Err returns the first transient reason, because a retry may then help, and otherwise the first reason. It returns
-// nil if no node was refused.
+// Err returns one error for all refusals; nil if there are none. It prefers the first transient error, because a
+// retry may then help. Otherwise it uses the error of the first node.
 func (r Refusals) Err() error {
 	if len(r) == 0 {
 		return nil
 	}
 	nodes := r.Nodes()
-	transient := slices.IndexFunc(nodes, func(o int) bool { return fault.Is(r[o], fault.Transient) })
-	return &refusalsError{r[nodes[max(0, transient)]], r}
+	transientIndex := slices.IndexFunc(nodes, func(ordinal int) bool { return fault.Is(r[ordinal], fault.Transient) })
+	return &refusalsError{r[nodes[max(0, transientIndex)]], r}
 }
 
 // RefusalsIn extracts the refusals from an error of Stop. If the result is not nil, all other nodes of the request
 // were stopped.
 func RefusalsIn(err error) Refusals {
-	if e := new(refusalsError); errors.As(err, &e) {
-		return e.all
+	if refusalsErr := new(refusalsError); errors.As(err, &refusalsErr) {
+		return refusalsErr.all
 	}
 	return nil
 }

@@ -17,78 +17,82 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
 
-// This file has the stops and starts that change the replicas of a workload.
+// This file stops and starts chain nodes by changing the replicas of their workloads. Package admission has the
+// safety checks for each stop and start. A node is identified by its ordinal, its number in the network.
 
-func admit(ctx context.Context, s *step.Session, purpose admission.Purpose, action admission.Action, ordinal int) error {
-	return admission.Refuse(ctx, admission.Subject{Session: s, Ordinal: ordinal, Purpose: purpose, Action: action})
+func admit(ctx context.Context, session *step.Session, purpose admission.Purpose, action admission.Action, ordinal int) error {
+	return admission.Refuse(ctx, admission.Subject{Session: session, Ordinal: ordinal, Purpose: purpose, Action: action})
 }
 
 // Scale starts and stops validator pods so that exactly the given ordinals run. If a stop is refused, nothing
-// changes. If a start is refused, the pods that do not depend on it still start, because their validators may be
-// missing blocks.
-func Scale(ctx context.Context, s *step.Session, u *workload.Units, pods roster.Ordinals) (changed bool, err error) {
-	for _, o := range u.Asked().Without(pods) {
-		if err := admit(ctx, s, admission.Scaling, admission.Stop, o); err != nil {
+// changes. If a start is refused, the other pods still start, because their validators may be missing blocks. In a
+// shared StatefulSet, however, the pods with higher ordinals than the refused pod cannot start either.
+func Scale(ctx context.Context, session *step.Session, nodeStates *workload.Units, pods roster.Ordinals) (changed bool, err error) {
+	for _, ordinal := range nodeStates.Asked().Without(pods) {
+		if err := admit(ctx, session, admission.Scaling, admission.Stop, ordinal); err != nil {
 			return false, err
 		}
 	}
 	var refusal error
-	for _, o := range pods.Without(u.Asked()) {
-		start := admission.Subject{Session: s, Ordinal: o, Purpose: admission.Scaling, Action: admission.Start, Units: u}
+	for _, ordinal := range pods.Without(nodeStates.Asked()) {
+		start := admission.Subject{Session: session, Ordinal: ordinal,
+			Purpose: admission.Scaling, Action: admission.Start, Units: nodeStates}
 		if err := admission.Refuse(ctx, start); err != nil {
 			refusal = cmp.Or(refusal, err)
-			pods = slices.DeleteFunc(slices.Clone(pods), func(other int) bool { return other == o || other > o && u.Set != nil })
+			pods = slices.DeleteFunc(slices.Clone(pods), func(other int) bool { return other == ordinal || other > ordinal && nodeStates.Set != nil })
 		}
 	}
-	change := s.Change()
-	change.CopyImage = u.CopyImage
-	changed, err = s.Workload.Run(ctx, pods, change)
+	change := session.Change()
+	change.CopyImage = nodeStates.CopyImage
+	changed, err = session.Workload.Run(ctx, pods, change)
 	return changed, cmp.Or(err, refusal)
 }
 
 // StartNode starts a node whose own workload is scaled to zero.
-func StartNode(ctx context.Context, s *step.Session, purpose admission.Purpose, ordinal int) error {
-	if refusal := admit(ctx, s, purpose, admission.Start, ordinal); refusal != nil {
-		if u, err := s.Workload.List(ctx); err != nil || !u.Each[ordinal].Asked {
+func StartNode(ctx context.Context, session *step.Session, purpose admission.Purpose, ordinal int) error {
+	if refusal := admit(ctx, session, purpose, admission.Start, ordinal); refusal != nil {
+		if u, err := session.Workload.List(ctx); err != nil || !u.Each[ordinal].Asked {
 			return refusal
 		}
 		return nil // it runs already
 	}
-	return s.Workload.SetRunning(ctx, ordinal, true, s.Change())
+	return session.Workload.SetRunning(ctx, ordinal, true, session.Change())
 }
 
-// Fence stops a node in the cluster that its key was moved out of, and keeps its StatefulSet from starting another
-// pod.
-func Fence(ctx context.Context, s *step.Session, ordinal int, cluster string) error {
-	if err := admit(ctx, s, admission.Move, admission.Stop, ordinal); err != nil {
+// FenceOldNode stops a node in the cluster that its key was moved out of. It also keeps the node's StatefulSet from
+// starting another pod, which could double-sign.
+func Fence(ctx context.Context, session *step.Session, ordinal int, cluster string) error {
+	if err := admit(ctx, session, admission.Move, admission.Stop, ordinal); err != nil {
 		return err
 	}
-	return workload.Fence(ctx, s.Clients.In(cluster), s.Order.StatefulSet(ordinal), s.Change())
+	return workload.Fence(ctx, session.Clients.In(cluster), session.Order.StatefulSet(ordinal), session.Change())
 }
 
-// DeleteSurplus deletes the pods that a scale-down is about to remove, if the chain could not tolerate the same
-// number of evictions. After a scale-down, a PodDisruptionBudget expects fewer pods, but counts a removed pod as
-// healthy until it terminates. Each such pod would therefore allow the eviction of another validator.
-func DeleteSurplus(ctx context.Context, s *step.Session, c *census.Census, surplus roster.Ordinals) error {
-	if len(surplus) == 0 || plan.AffordsSurplus(s.Network, c, surplus) || control.Disabled("surplus-pods") {
+// DeleteSurplusPods deletes the pods that a scale-down is about to remove, if the chain could not tolerate the same
+// number of evictions. The census is the observed state of the pods and the chain.
+//
+// The reason is a gap in PodDisruptionBudgets. After a scale-down, the budget expects fewer pods, but counts a
+// removed pod as healthy until it terminates. Each such pod would therefore allow the eviction of another validator.
+func DeleteSurplus(ctx context.Context, session *step.Session, observed *census.Census, surplus roster.Ordinals) error {
+	if len(surplus) == 0 || plan.AffordsSurplus(session.Network, observed, surplus) || control.Disabled("surplus-pods") {
 		return nil
 	}
-	var orders []Order
-	for _, o := range surplus {
-		// The pod is recreated if the run ends before the scale-down. Pods of a Deployment are skipped, because the
-		// replacement would start while the old pod still runs.
-		pod, e := c.Units.Each[o].Pod, network.Entry(s.Network, o)
+	var deletions []Order
+	for _, ordinal := range surplus {
+		// The StatefulSet recreates the pod if the operation ends before the scale-down. Pods of a Deployment are
+		// skipped, because the replacement would start while the old pod still runs.
+		pod, entry := observed.Units.Each[ordinal].Pod, network.Entry(session.Network, ordinal)
 		if workload.Ready(pod) && workload.OwnerOf(pod).Kind == roster.StatefulSet &&
-			e != nil && e.Transition == nil {
-			orders = append(orders, Order{Ordinal: o, Pod: pod})
+			entry != nil && entry.Transition == nil {
+			deletions = append(deletions, Order{Ordinal: ordinal, Pod: pod})
 		}
 	}
-	err := New(s, readiness.Patience{}).Stop(ctx, Request{Purpose: admission.Surplus, Orders: orders, Units: c.Units})
+	err := New(session, readiness.Patience{}).Stop(ctx, Request{Purpose: admission.Surplus, Orders: deletions, Units: observed.Units})
 	if RefusalsIn(err) != nil { // the scale-down stops those pods anyway
 		return nil
 	}
 	if fault.Is(err, fault.Config) { // the Role may allow scaling, but not the deletion of pods
-		s.Log.Warn("a node drain can evict a validator until the removed pods terminate", "error", err)
+		session.Log.Warn("a node drain can evict a validator until the removed pods terminate", "error", err)
 		return nil
 	}
 	return err

@@ -15,18 +15,22 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// StartLimit is how long a new pod may show no progress: readyTimeout, or twice the time of a
-// restart if spec.safety.restartSeconds or an earlier restart of this run shows that to be longer.
+// This file decides whether a restarted chain node is still making progress with its start, so that a slow start is
+// not mistaken for a failure. A node is identified by its ordinal, its number in the network.
+
+// StartTimeout returns how long a new pod may show no progress. It is the setting readyTimeout, or twice the expected
+// time of a restart if that is longer. The expected time comes from spec.safety.restartSeconds, or from an earlier
+// restart of this operation.
 func (g *Gate) StartLimit() time.Duration {
 	return max(g.Patience.StartLimit(g.s.Network), 2*g.slowest)
 }
 
-// startExtensions is the multiple of StartLimit for which a node without measurable progress counts as starting. A
-// node opens its RPC port only at the end of its start, so until then a slow process is indistinguishable from a
-// hung one.
+// slowStartFactor is the multiple of StartTimeout for which a node without measurable progress counts as starting. A
+// node opens its RPC port only at the end of its start, so until then a slow process cannot be distinguished from a
+// hung process.
 const startExtensions = 5
 
-// Starts distinguishes new pods that are slow from those that fail.
+// StartTracker distinguishes new pods that are slow from those that fail.
 type Starts struct {
 	watched *Proof
 	limit   time.Duration
@@ -40,77 +44,77 @@ type start struct {
 	height    int64
 }
 
-// NewStarts returns a Starts that has seen no pod. The proof must watch the same pods.
-func (g *Gate) NewStarts(watched *Proof) *Starts {
-	return &Starts{watched: watched, limit: startExtensions * g.StartLimit(), now: g.s.Now, pods: map[types.UID]*start{}}
+// NewStartTracker returns a StartTracker that has seen no pod. The verifier must check the same pods.
+func (g *Gate) NewStarts(verifier *Proof) *Starts {
+	return &Starts{watched: verifier, limit: startExtensions * g.StartLimit(), now: g.s.Now, pods: map[types.UID]*start{}}
 }
 
-// Progress reports whether any of the validators' pods makes progress with its start, or is terminating within its
+// ObserveProgress reports whether any of the validators' pods makes progress with its start, or is terminating within its
 // grace period. nodes holds the status of the nodes that have responded.
 //
 // Two more cases count as progress for a limited time: a node that syncs without getting closer to the head, and a
 // process that runs without a crash, reports no progress, and has not opened its RPC port yet.
-func (s *Starts) Progress(u *workload.Units, nodes map[int]chain.Node, ordinals roster.Ordinals) (progress bool) {
-	for _, o := range ordinals {
-		pod := u.Each[o].Pod
+func (st *Starts) Progress(nodeStates *workload.Units, nodes map[int]chain.Node, ordinals roster.Ordinals) (progress bool) {
+	for _, ordinal := range ordinals {
+		pod := nodeStates.Each[ordinal].Pod
 		if pod == nil || pod.DeletionTimestamp != nil {
-			progress = progress || pod != nil && s.now().Before(pod.DeletionTimestamp.Time)
+			progress = progress || pod != nil && st.now().Before(pod.DeletionTimestamp.Time)
 			continue
 		}
-		if s.pods[pod.UID] == nil {
-			s.pods[pod.UID] = &start{seen: time.Now()}
+		if st.pods[pod.UID] == nil {
+			st.pods[pod.UID] = &start{seen: time.Now()}
 		}
-		known := s.pods[pod.UID]
-		if s.watched.Advances(roster.Ordinals{o}) {
-			progress, known.seen = true, time.Now()
+		state := st.pods[pod.UID]
+		if st.watched.Advances(roster.Ordinals{ordinal}) {
+			progress, state.seen = true, time.Now()
 		}
-		node, responds := nodes[o]
-		starting := !responds && !known.responded &&
-			RunsWithoutCrash(pod) && !s.watched.watcherOf(o).ReportsWork(o)
-		syncing := responds && node.CatchingUp && node.Height > known.height
-		known.responded, known.height = known.responded || responds, max(known.height, node.Height)
-		progress = progress || (starting || syncing) && time.Since(known.seen) < s.limit
+		node, responds := nodes[ordinal]
+		starting := !responds && !state.responded &&
+			RunsWithoutCrash(pod) && !st.watched.watcherOf(ordinal).ReportsWork(ordinal)
+		syncing := responds && node.CatchingUp && node.Height > state.height
+		state.responded, state.height = state.responded || responds, max(state.height, node.Height)
+		progress = progress || (starting || syncing) && time.Since(state.seen) < st.limit
 	}
 	return progress && !control.Disabled("slow-start")
 }
 
-// Responded reports whether Progress has seen the current process of each node respond.
-func (s *Starts) Responded(u *workload.Units, ordinals roster.Ordinals) bool {
-	return !slices.ContainsFunc(ordinals, func(o int) bool {
-		pod := u.Each[o].Pod
-		return pod == nil || s.pods[pod.UID] == nil || !s.pods[pod.UID].responded || !RunsWithoutCrash(pod)
+// AllResponded reports whether ObserveProgress has seen the current process of each node respond.
+func (st *Starts) Responded(nodeStates *workload.Units, ordinals roster.Ordinals) bool {
+	return !slices.ContainsFunc(ordinals, func(ordinal int) bool {
+		pod := nodeStates.Each[ordinal].Pod
+		return pod == nil || st.pods[pod.UID] == nil || !st.pods[pod.UID].responded || !RunsWithoutCrash(pod)
 	})
 }
 
 // RunsWithoutCrash reports whether an init container or the node's container runs, and none of them has failed.
-func RunsWithoutCrash(p *corev1.Pod) bool {
-	node := workload.NodeContainer(p).Name
-	own := slices.DeleteFunc(slices.Clone(p.Status.ContainerStatuses), func(c corev1.ContainerStatus) bool { return c.Name != node })
-	own = append(own, p.Status.InitContainerStatuses...)
-	return slices.ContainsFunc(own, func(c corev1.ContainerStatus) bool { return c.State.Running != nil }) &&
-		!slices.ContainsFunc(own, func(c corev1.ContainerStatus) bool { return c.RestartCount > 0 }) && workload.Trouble(p) == ""
+func RunsWithoutCrash(pod *corev1.Pod) bool {
+	nodeContainer := workload.NodeContainer(pod).Name
+	statuses := slices.DeleteFunc(slices.Clone(pod.Status.ContainerStatuses), func(c corev1.ContainerStatus) bool { return c.Name != nodeContainer })
+	statuses = append(statuses, pod.Status.InitContainerStatuses...)
+	return slices.ContainsFunc(statuses, func(c corev1.ContainerStatus) bool { return c.State.Running != nil }) &&
+		!slices.ContainsFunc(statuses, func(c corev1.ContainerStatus) bool { return c.RestartCount > 0 }) && workload.Trouble(pod) == ""
 }
 
-// NodesOf returns the status of the validators' nodes that respond. It queries the nodes that the snapshot c does
-// not cover. c may be nil.
-func (g *Gate) NodesOf(ctx context.Context, c *census.Census, ordinals roster.Ordinals) map[int]chain.Node {
-	known := map[int]chain.Node{}
+// NodeStatuses returns the RPC status of the nodes that respond. It reuses the responses in the census (the observed
+// state of the pods and the chain), and queries only the other nodes. The census may be nil.
+func (g *Gate) NodesOf(ctx context.Context, observed *census.Census, ordinals roster.Ordinals) map[int]chain.Node {
+	statuses := map[int]chain.Node{}
 	var unqueried []int
-	for _, o := range ordinals {
+	for _, ordinal := range ordinals {
 		var v *census.Validator
-		if c != nil {
-			v = c.Get(o)
+		if observed != nil {
+			v = observed.Get(ordinal)
 		}
 		switch {
 		case v != nil && v.Node != nil:
-			known[o] = *v.Node
+			statuses[ordinal] = *v.Node
 		case v == nil || v.NodeErr == nil && v.Pod != nil:
-			unqueried = append(unqueried, o)
+			unqueried = append(unqueried, ordinal)
 		}
 	}
 	nodes, _ := g.s.Nodes(ctx, unqueried) // a node that does not respond has not started
-	for o, n := range nodes {
-		known[o] = n
+	for ordinal, status := range nodes {
+		statuses[ordinal] = status
 	}
-	return known
+	return statuses
 }

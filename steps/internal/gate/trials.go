@@ -17,7 +17,8 @@ import (
 )
 
 // This file checks that a new pod signs about the same share of blocks as the previous pod and the other validators.
-// The measurement for one pod is called a trial.
+// The measurement for one pod is called a trial. A Verifier checks the nodes after a restart, using a census: the
+// observed state of the pods and the chain at one moment.
 
 // ErrSignsTooFew reports that a new pod signs clearly fewer blocks than expected.
 var ErrSignsTooFew = errors.New("misses too many blocks")
@@ -28,58 +29,63 @@ type podTrial struct {
 	pod types.UID
 }
 
-// Observe counts the signatures of the validators' new pods. It also excludes those pods from the estimate of how
-// many missed votes are normal. Call it before Missing. pending returns a validator's unfinished restart, or nil.
-func (p *Proof) Observe(ctx context.Context, c *census.Census, ordinals roster.Ordinals, pending func(int) *v1alpha1.Transition) {
+// ObserveSignatures counts the signatures of the validators' new pods. It also excludes those pods from the estimate
+// of how many missed votes are normal. Call it before UnmetRequirement. pendingRestart returns the record of a
+// validator's unfinished restart, or nil.
+func (vf *Proof) Observe(
+	ctx context.Context, observed *census.Census, ordinals roster.Ordinals, pendingRestart func(int) *v1alpha1.Transition,
+) {
 	var trials []*census.Trial
-	for _, o := range ordinals {
-		v, pod, t := c.Get(o), c.Units.Each[o].Pod, pending(o)
-		inSet := v != nil && v.Member != nil
-		signsFromNewPod := inSet && pod != nil && (t == nil || string(pod.UID) != t.Pod)
+	for _, ordinal := range ordinals {
+		validator, pod, restart := observed.Get(ordinal), observed.Units.Each[ordinal].Pod, pendingRestart(ordinal)
+		inSet := validator != nil && validator.Member != nil
+		signsFromNewPod := inSet && pod != nil && (restart == nil || string(pod.UID) != restart.Pod)
 		if !signsFromNewPod || control.Disabled("restart-proof") {
-			delete(p.trials, o)
+			delete(vf.trials, ordinal)
 			continue
 		}
-		address := v.Identity.Address
-		if known := p.trials[o]; known.pod != pod.UID || known.Address != address {
-			trial := &census.Trial{Address: address, Above: c.Height, Previous: predecessor(c, address, t), NewTemplate: transition.TriesRevision(t)}
-			p.trials[o] = podTrial{trial, pod.UID}
+		address := validator.Identity.Address
+		if existing := vf.trials[ordinal]; existing.pod != pod.UID || existing.Address != address {
+			trial := &census.Trial{Address: address, Above: observed.Height, Previous: predecessor(observed, address, restart),
+				NewTemplate: transition.TriesRevision(restart)}
+			vf.trials[ordinal] = podTrial{trial, pod.UID}
 		}
-		trials = append(trials, p.trials[o].Trial)
+		trials = append(trials, vf.trials[ordinal].Trial)
 	}
-	p.session.ObserveTrials(ctx, c, trials)
+	vf.session.ObserveTrials(ctx, observed, trials)
 }
 
-// predecessor describes the pod that the restart t replaces. If t is nil, the current pod is compared with its own
-// past.
-func predecessor(c *census.Census, address string, t *v1alpha1.Transition) census.Predecessor {
-	if t == nil {
-		return census.Predecessor{Address: address, Height: c.Height}
+// previousPodOf describes the pod that a restart replaces. If the restart is nil, the current pod is compared with
+// its own earlier blocks.
+func predecessor(observed *census.Census, address string, restart *v1alpha1.Transition) census.Predecessor {
+	if restart == nil {
+		return census.Predecessor{Address: address, Height: observed.Height}
 	}
-	previous := census.Predecessor{Address: cmp.Or(t.FromKey, address), Height: t.Height}
-	if t.Before == nil {
+	previous := census.Predecessor{Address: cmp.Or(restart.FromKey, address), Height: restart.Height}
+	if restart.Before == nil {
 		return previous
 	}
-	previous.Height = cmp.Or(max(t.Before.DataHeight, t.Before.BlockHeight), t.Height) // a new jail deadline moves t.Height
-	if t.Before.PodCreated != nil && !transition.Of(t).Returns {
-		previous.Created = t.Before.PodCreated.Time
+	// Height alone is unreliable: it changes with the jail deadline.
+	previous.Height = cmp.Or(max(restart.Before.DataHeight, restart.Before.BlockHeight), restart.Height)
+	if restart.Before.PodCreated != nil && !transition.Of(restart).Returns {
+		previous.Created = restart.Before.PodCreated.Time
 	}
 	return previous
 }
 
-// SignsTooFew returns an error if an observed pod signs clearly fewer blocks than expected.
-func (p *Proof) SignsTooFew(c *census.Census, ordinal int) error {
-	trial, observed := p.trials[ordinal]
-	if !observed || trial.Shortfall() == "" {
+// CheckSigningShare returns an error if an observed pod signs clearly fewer blocks than expected.
+func (vf *Proof) SignsTooFew(observed *census.Census, ordinal int) error {
+	trial, isMeasured := vf.trials[ordinal]
+	if !isMeasured || trial.Shortfall() == "" {
 		return nil
 	}
-	return fault.New(fault.TimedOut, "%s %w: %s", c.Title(ordinal), ErrSignsTooFew, trial.Shortfall())
+	return fault.New(fault.TimedOut, "%s %w: %s", observed.Title(ordinal), ErrSignsTooFew, trial.Shortfall())
 }
 
-// Samples reports whether an observed pod signs, but more blocks are needed to measure its share.
-func (p *Proof) Samples(ordinals roster.Ordinals) bool {
-	return slices.ContainsFunc(ordinals, func(o int) bool {
-		trial, observed := p.trials[o]
-		return observed && trial.Samples()
+// NeedsMoreBlocks reports whether an observed pod signs, but more blocks are needed to measure its share.
+func (vf *Proof) Samples(ordinals roster.Ordinals) bool {
+	return slices.ContainsFunc(ordinals, func(ordinal int) bool {
+		trial, isMeasured := vf.trials[ordinal]
+		return isMeasured && trial.Samples()
 	})
 }

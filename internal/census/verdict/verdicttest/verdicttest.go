@@ -1,5 +1,5 @@
-// Package verdicttest builds fake networks and their observed state, for tests of the code that presents a
-// verdict.Verdict.
+// Package verdicttest builds fake networks, each with a census (the observed state of its pods and chain). It is for
+// tests of the code that presents a verdict.Verdict, the evaluated health of a network.
 package verdicttest
 
 import (
@@ -31,55 +31,57 @@ const (
 	Stopped    Role = "stopped"
 	Jailed     Role = "jailed"
 	Tombstoned Role = "tombstoned"
-	Displaced  Role = "displaced"
+	Displaced  Role = "displaced" // staked, but outside the active set
 	Unstaked   Role = "unstaked"
-	Retired    Role = "retired" // tombstoned, and removed on purpose
-	HandedOver Role = "handed over"
+	Retired    Role = "retired"     // tombstoned, and removed on purpose
+	HandedOver Role = "handed over" // its key has moved to another network
 )
 
 var stakes = map[Role]chain.Status{
-	Jailed: chain.Jailed, Tombstoned: chain.Tombstoned, Displaced: chain.Waiting, Unstaked: chain.Unstaked, Retired: chain.Tombstoned, HandedOver: chain.Moved,
+	Jailed: chain.Jailed, Tombstoned: chain.Tombstoned, Displaced: chain.Waiting,
+	Unstaked: chain.Unstaked, Retired: chain.Tombstoned, HandedOver: chain.Moved,
 }
 
 // InSet reports whether a validator with the role is in the consensus set.
 func (r Role) InSet() bool { return stakes[r] == "" }
 
-// Scene describes a fake network.
+// Scenario describes a fake network.
 type Scene struct {
 	Roles    []Role
-	External int // members that sign every block
+	External int // the number of unmanaged validators, which sign every block
 	Halted   bool
 	// ScalingUp is true while a scale-up runs.
 	ScalingUp bool
-	// Recorded is true if a reconciliation has recorded the stakes. Otherwise the status has every validator as bonded.
+	// StakesRecorded is true if the ValidatorNetwork's status has the current staking states. Otherwise it still
+	// lists the validators as bonded, except those that an operation has changed.
 	Recorded bool
 }
 
-// Random returns a scene that depends only on the seed.
+// RandomScenario returns a scenario that depends only on the seed.
 func Random(seed uint64) Scene {
 	random := rand.New(rand.NewPCG(seed, 0))
-	s := Scene{
+	scenario := Scene{
 		External:  random.IntN(2) * random.IntN(8),
 		Halted:    random.IntN(6) == 0,
 		ScalingUp: random.IntN(4) == 0,
 		Recorded:  random.IntN(2) == 0,
 	}
-	others := []Role{Late, Late, Unready, Stopped, Jailed, Tombstoned, Displaced, Unstaked, Retired, HandedOver}
-	signing, stopped := s.External, 0
-	for o := range 2 + random.IntN(8) {
+	unusualRoles := []Role{Late, Late, Unready, Stopped, Jailed, Tombstoned, Displaced, Unstaked, Retired, HandedOver}
+	signing, stopped := scenario.External, 0
+	for ordinal := range 2 + random.IntN(8) {
 		role := Signs
-		if o > 0 && random.IntN(3) == 0 {
-			role = others[random.IntN(len(others))]
+		if ordinal > 0 && random.IntN(3) == 0 {
+			role = unusualRoles[random.IntN(len(unusualRoles))]
 		}
-		s.Roles = append(s.Roles, role)
+		scenario.Roles = append(scenario.Roles, role)
 		if role == Stopped {
 			stopped++
 		} else if role.InSet() {
 			signing++
 		}
 	}
-	s.Halted = s.Halted || signing <= 2*stopped
-	return s
+	scenario.Halted = scenario.Halted || signing <= 2*stopped
+	return scenario
 }
 
 const (
@@ -87,89 +89,92 @@ const (
 	power  = 100
 )
 
-// Build returns the scene's network, and a census that was taken at a time.
+// Build returns the scenario's network, and a census that was taken at now.
 func (s Scene) Build(now time.Time) (*v1alpha1.ValidatorNetwork, *census.Census) {
-	n := s.network()
-	c := &census.Census{Height: height, BlockTime: now, Taken: now, Set: chain.Set{Height: height}}
+	vnet := s.network()
+	observed := &census.Census{Height: height, BlockTime: now, Taken: now, Set: chain.Set{Height: height}}
 	if s.Halted {
-		c.Progress, c.BlockTime = census.Stopped, now.Add(-4*time.Minute)
+		observed.Progress, observed.BlockTime = census.Stopped, now.Add(-4*time.Minute)
 	}
-	set := &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: new(int32(len(s.Roles)))}}
-	c.Units = &workload.Units{Set: set, Order: roster.OrderOf(n), Each: map[int]workload.Unit{}}
-	for o, role := range s.Roles {
-		v := census.Validator{Ordinal: o, Identity: chain.Identity{Address: address(o)}, Record: chain.Record{Status: stakes[role]}}
-		v.Pod = pod(c.Units.Order.Name(o), role != Stopped && role != Unready)
+	statefulSet := &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: new(int32(len(s.Roles)))}}
+	observed.Units = &workload.Units{Set: statefulSet, Order: roster.OrderOf(vnet), Each: map[int]workload.Unit{}}
+	for ordinal, role := range s.Roles {
+		v := census.Validator{Ordinal: ordinal, Identity: chain.Identity{Address: address(ordinal)},
+			Record: chain.Record{Status: stakes[role]}}
+		v.Pod = pod(observed.Units.Order.Name(ordinal), role != Stopped && role != Unready)
 		if role.InSet() {
 			v.Record.Status = chain.Bonded
 		}
-		c.Validators = append(c.Validators, v)
-		c.Units.Each[o] = workload.Unit{Asked: true, Pod: v.Pod}
+		observed.Validators = append(observed.Validators, v)
+		observed.Units.Each[ordinal] = workload.Unit{Asked: true, Pod: v.Pod}
 	}
-	for o, role := range s.allRoles() {
+	for ordinal, role := range s.allRoles() {
 		if role.InSet() {
-			c.Set.Members = append(c.Set.Members, chain.Member{Address: address(o), Power: power})
+			observed.Set.Members = append(observed.Set.Members, chain.Member{Address: address(ordinal), Power: power})
 		}
 	}
-	c.SetHistory(s.Commits(c.BlockTime))
-	c.Tally()
-	return n, c
+	observed.SetHistory(s.Commits(observed.BlockTime))
+	observed.Tally()
+	return vnet, observed
 }
 
 func (s Scene) network() *v1alpha1.ValidatorNetwork {
-	n := &v1alpha1.ValidatorNetwork{ObjectMeta: metav1.ObjectMeta{Name: "demo", Namespace: "chain"}}
-	n.Spec.Workload.StatefulSet, n.Spec.Chain.ChainID, n.Spec.Chain.Adapter = "validator", "demo-1", "cosmos"
-	n.Spec.Safety.SignedBlocks, n.Spec.Safety.MinValidators = 5, 1
-	for o, role := range s.Roles {
-		name := fmt.Sprintf("validator-%d", o)
+	vnet := &v1alpha1.ValidatorNetwork{ObjectMeta: metav1.ObjectMeta{Name: "demo", Namespace: "chain"}}
+	vnet.Spec.Workload.StatefulSet, vnet.Spec.Chain.ChainID, vnet.Spec.Chain.Adapter = "validator", "demo-1", "cosmos"
+	vnet.Spec.Safety.SignedBlocks, vnet.Spec.Safety.MinValidators = 5, 1
+	for ordinal, role := range s.Roles {
+		name := fmt.Sprintf("validator-%d", ordinal)
 		e := v1alpha1.RosterEntry{
-			Ordinal:      int32(o),
-			Address:      address(o),
+			Ordinal:      int32(ordinal),
+			Address:      address(ordinal),
 			State:        v1alpha1.BondBonded,
 			Power:        power,
 			JoinedHeight: 1,
 			Signing:      true,
 		}
-		changedByRun := role == Retired || role == HandedOver || role == Unstaked
-		if !role.InSet() && (s.Recorded || changedByRun) {
+		changedByOperation := role == Retired || role == HandedOver || role == Unstaked
+		if !role.InSet() && (s.Recorded || changedByOperation) {
 			e.State, e.Power, e.LeftHeight, e.Signing = v1alpha1.BondState(stakes[role]), 0, 2, false
 		}
-		n.Status.Roster = append(n.Status.Roster, e)
+		vnet.Status.Roster = append(vnet.Status.Roster, e)
 		if role == Retired {
-			n.Spec.Retired = append(n.Spec.Retired, name)
+			vnet.Spec.Retired = append(vnet.Spec.Retired, name)
 		} else {
-			n.Status.Members = append(n.Status.Members, name)
+			vnet.Status.Members = append(vnet.Status.Members, name)
 		}
 	}
-	count := int32(len(n.Status.Members))
-	n.Spec.Wanted, n.Status.Wanted, n.Status.Validators, n.Status.Height = count, count, count, 100
-	n.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionReady, Status: metav1.ConditionTrue, Reason: v1alpha1.ReasonAllSigning, Message: "as recorded"}}
+	count := int32(len(vnet.Status.Members))
+	vnet.Spec.Wanted, vnet.Status.Wanted, vnet.Status.Validators, vnet.Status.Height = count, count, count, 100
+	vnet.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionReady, Status: metav1.ConditionTrue,
+		Reason: v1alpha1.ReasonAllSigning, Message: "as recorded"}}
 	if s.ScalingUp {
-		n.Status.LastOperation = &v1alpha1.Operation{Type: operation.ScaleUp, Validators: count, Phase: v1alpha1.OperationRunning}
+		vnet.Status.LastOperation = &v1alpha1.Operation{Type: operation.ScaleUp, Validators: count, Phase: v1alpha1.OperationRunning}
 	}
-	return n
+	return vnet
 }
 
 func (s Scene) allRoles() []Role {
 	return slices.Concat(s.Roles, slices.Repeat([]Role{Signs}, s.External))
 }
 
-// Commits returns the history of the scene's chain, whose last block has a time.
-func (s Scene) Commits(last time.Time) (all []chain.Commit) {
+// Commits returns the recent commits of the scenario's chain, one per second before lastBlockTime.
+func (s Scene) Commits(lastBlockTime time.Time) (all []chain.Commit) {
 	roles := s.allRoles()
 	for age := census.HistoryWindow; age > 0; age-- {
-		k := chain.Commit{Height: int64(height - age), Time: last.Add(-time.Duration(age) * time.Second), Votes: map[string]chain.Vote{}}
-		for o, role := range roles {
-			// The gaps are so far apart that the last ten commits alone do not show that they are usual.
-			late := role == Late && (age+o)%6 < 2
+		commit := chain.Commit{Height: int64(height - age), Time: lastBlockTime.Add(-time.Duration(age) * time.Second), Votes: map[string]chain.Vote{}}
+		for ordinal, role := range roles {
+			// A late validator misses two of every six commits. The last ten commits alone then have too few gaps to
+			// show that the misses are normal, so the longer history is needed.
+			late := role == Late && (age+ordinal)%6 < 2
 			switch {
 			case !role.InSet():
 			case late, role == Stopped && age <= 2*census.MaxSilence:
-				k.Votes[address(o)] = chain.Absent
+				commit.Votes[address(ordinal)] = chain.Absent
 			default:
-				k.Votes[address(o)] = chain.ForBlock
+				commit.Votes[address(ordinal)] = chain.ForBlock
 			}
 		}
-		all = append(all, k)
+		all = append(all, commit)
 	}
 	return all
 }

@@ -2,7 +2,8 @@ package fault
 
 import "strings"
 
-// Shorten cuts the middle out of a message of more than limit bytes, because its advice is at the end.
+// TruncateMiddle shortens a message to limit bytes by removing its middle. The end is kept because error messages end
+// with the advice for the user.
 func Shorten(message string, limit int) string {
 	const gap = " ... "
 	if len(message) <= limit {
@@ -10,6 +11,7 @@ func Shorten(message string, limit int) string {
 	}
 	tail := (limit - len(gap)) / 2
 	head := limit - len(gap) - tail
-	// Drop a partial UTF-8 sequence: its replacement character could exceed the limit.
+	// The cuts may split a UTF-8 sequence. Drop the partial bytes, because a replacement character could exceed the
+	// limit.
 	return strings.ToValidUTF8(message[:head], "") + gap + strings.ToValidUTF8(message[len(message)-tail:], "")
 }

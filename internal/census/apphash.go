@@ -1,0 +1,137 @@
+package census
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// This file finds chain nodes that have diverged: they have computed a different app hash than the rest of the chain.
+// Nodes are identified by their ordinal, their number in the network. A witness is an independent RPC node.
+
+// ReasonDiverged is the health reason of a validator whose node has computed a different app hash than the chain.
+const ReasonDiverged Reason = "Diverged"
+
+// ExitedWithWrongAppHash reports whether a pod's node has last exited because of a wrong app hash.
+func ExitedDiverged(pod *corev1.Pod) bool {
+	exit := workload.LastExit(pod)
+	return exit != nil && nodelog.WrongAppHash(exit.Message)
+}
+
+// CompareAppHashes sets Validator.Divergence for each node whose app hash differs from the chain's. A node that
+// keeps up with the chain has the right hash, so only lagging nodes and the nodes of a halted chain are queried.
+func (col *Taker) CompareAppHashes(ctx context.Context, census *Census) {
+	nodes, power := map[int]chain.Node{}, map[int]int64{}
+	var suspects []int
+	for _, v := range census.Nodes() {
+		if v.Node == nil {
+			continue
+		}
+		nodes[v.Ordinal] = *v.Node
+		if !roster.IsFurther(v.Ordinal) { // a redundant node shares its validator's power, which must count only once
+			power[v.Ordinal] = v.Power()
+		}
+		if v.Node.Height > 0 && (census.Halted() || census.Height-v.Node.Height > maxLag) {
+			suspects = append(suspects, v.Ordinal)
+		}
+	}
+	divergenceByOrdinal := col.divergences(ctx, col.references(nodes, census.Witnesses), col.inspect(ctx, suspects), power)
+	for _, node := range census.Nodes() {
+		v := census.Get(node.Ordinal)
+		v.Divergence = divergenceByOrdinal[v.Ordinal]
+		if v.NodeErr != nil && ExitedDiverged(v.Pod) {
+			v.Divergence = "the node has exited because its app hash differs from the chain's"
+		}
+	}
+}
+
+// inspect queries the height and the app hash of each node's application. It omits the nodes that do not respond.
+func (col *Taker) inspect(ctx context.Context, ordinals []int) map[int]chain.Inspection {
+	inspector, ok := col.Adapter.(chain.Inspector)
+	if !ok {
+		return nil
+	}
+	inspections, _ := queryByOrdinal(ordinals, func(ordinal int) (chain.Inspection, error) {
+		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+		defer cancel()
+		return inspector.Inspect(ctx, col.endpoint(ordinal))
+	})
+	maps.DeleteFunc(inspections, func(_ int, inspection chain.Inspection) bool { return inspection.Height == 0 })
+	return inspections
+}
+
+// referenceNode is a node whose block headers show the chain's app hashes.
+type reference struct {
+	chain.Node
+	endpoint chain.Endpoint
+}
+
+// referenceNodes returns the nodes from which the correct app hash can be read. The network's own nodes come before
+// the witnesses, because they have no rate limit.
+func (col *Taker) references(nodes map[int]chain.Node, witnesses []Witness) (all []reference) {
+	for _, ordinal := range slices.Sorted(maps.Keys(nodes)) {
+		all = append(all, reference{nodes[ordinal], col.endpoint(ordinal)})
+	}
+	for _, witness := range witnesses {
+		if witness.Node != nil {
+			all = append(all, reference{*witness.Node, witness.Endpoint})
+		}
+	}
+	return all
+}
+
+// findDivergences describes, by ordinal, the inspected nodes with a wrong app hash. The right hash is the one in the
+// next block's header. If that block does not exist, it is the hash with the most voting power.
+func (col *Taker) divergences(
+	ctx context.Context, references []reference, inspected map[int]chain.Inspection, power map[int]int64,
+) map[int]string {
+	inspector, _ := col.Adapter.(chain.Inspector) // inspected is empty unless the adapter is an Inspector
+	descriptions, _ := queryByOrdinal(slices.Sorted(maps.Keys(inspected)), func(ordinal int) (string, error) {
+		inspection := inspected[ordinal]
+		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+		defer cancel()
+		for _, candidate := range references {
+			if candidate.Height <= inspection.Height || candidate.Earliest > inspection.Height+1 {
+				continue
+			}
+			if chainHash, err := inspector.AppHashAfter(ctx, candidate.endpoint, inspection.Height); err == nil {
+				return describeDivergence(inspection, chainHash, "the chain has"), nil
+			}
+		}
+		return describeDivergence(inspection, competingAppHash(inspection, inspected, power), "other nodes have"), nil
+	})
+	return descriptions
+}
+
+// competingAppHash returns a different app hash for the same height that has at least as much voting power as the
+// node's hash. It returns the node's hash if there is no such competitor. In a tie, all sides therefore count as
+// diverged.
+func competingAppHash(node chain.Inspection, inspected map[int]chain.Inspection, power map[int]int64) string {
+	powerByHash := map[string]int64{}
+	for ordinal, other := range inspected {
+		if other.Height == node.Height {
+			powerByHash[other.AppHash] += power[ordinal]
+		}
+	}
+	for _, hash := range slices.Sorted(maps.Keys(powerByHash)) {
+		if hash != node.AppHash && powerByHash[hash] >= powerByHash[node.AppHash] {
+			return hash
+		}
+	}
+	return node.AppHash
+}
+
+func describeDivergence(inspection chain.Inspection, expected, source string) string {
+	if inspection.AppHash == expected {
+		return ""
+	}
+	return fmt.Sprintf("the node has app hash %.12s after block %d, but %s %.12s", inspection.AppHash, inspection.Height, source, expected)
+}

@@ -1,0 +1,215 @@
+package census
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/census/mesh"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// This file finds working validators that are disconnected from a quorum, and the failed peers that cause this. A
+// node whose consensus has failed keeps its connections but relays no votes, so the number of peers does not reveal
+// the problem.
+//
+// A follower is a non-validator node that the network manages, such as a sentry. A survey holds one nodeReport with
+// the state and the log of each managed node. A mesh is the graph of peer connections.
+
+// maxBlockExecutionTime is how long a node may take to execute a stored block before it counts as failed.
+const executionTime = 10 * time.Second
+
+// failedFollower is a follower that relays no votes.
+type failedFollower struct {
+	nodeReport
+	cause  Cause
+	detail string
+}
+
+// disconnection describes the validators whose peers have failed, and those peers.
+type cutOff struct {
+	validators affectedNodes
+	followers  []failedFollower
+	unmanaged  []chain.PeerState // stuck peers that the network does not manage
+	// followersAssumed is true if the followers are only assumed to be the validators' peers. The followers are down,
+	// so no connection can confirm the assumption.
+	presumed bool
+}
+
+func (d cutOff) explained() bool { return len(d.followers)+len(d.unmanaged) > 0 }
+
+// DiagnoseDisconnection identifies the failed peers that disconnect validators from a running chain. It returns nil if
+// there are none.
+func (col *Taker) DiagnoseCutOff(ctx context.Context) (*Diagnosis, error) {
+	s, err := col.survey(ctx)
+	if err != nil {
+		return nil, err
+	}
+	cut := col.findCutOff(ctx, s)
+	if !cut.explained() {
+		return nil, nil
+	}
+	d := &Diagnosis{Total: s.total, FailedFollowers: namesOf(s.failedFollowers())}
+	d.explainCutOff(col.Network, s, cut)
+	return d, nil
+}
+
+// addPeerDiagnosis attributes a halt to the validators' peers if the state of the validators' own nodes does not
+// explain it.
+func (col *Taker) addPeers(ctx context.Context, diagnosis *Diagnosis, surveyed *survey) {
+	failed := surveyed.failedFollowers()
+	diagnosis.FailedFollowers = namesOf(failed)
+	if len(diagnosis.blamed.names) > 0 && diagnosis.Cause != CauseNoPeers {
+		return
+	}
+	if cut := col.findCutOff(ctx, surveyed); cut.explained() && !surveyed.quorum(surveyed.workingPower()-cut.validators.power) {
+		diagnosis.explainCutOff(col.Network, surveyed, cut)
+	} else if len(failed) > 0 {
+		diagnosis.Message += "; " + describeFollowers(failed)
+	}
+}
+
+func (s *survey) quorum(power int64) bool { return quorum.Power{Total: s.total, Live: power}.OK() }
+
+// relaysVotes reports whether a node responds and takes part in consensus.
+func (r nodeReport) relays() bool {
+	cause, _ := r.symptom()
+	return r.node != nil &&
+		(cause == "" || cause == CauseBinaryFails && time.Since(r.node.BlockTime) < executionTime)
+}
+
+func (s *survey) workingPower() (power int64) {
+	for _, report := range s.reports {
+		if report.relays() {
+			power += report.power
+		}
+	}
+	return power
+}
+
+// failedFollowers returns the followers that are known to relay no votes. Followers that are still starting come
+// last.
+func (s *survey) failedFollowers() []failedFollower {
+	var failed, starting []failedFollower
+	responding := countResponding(s.reports)
+	for _, report := range s.reports {
+		if !roster.IsFollower(report.ordinal) || report.unknown || report.relays() {
+			continue
+		}
+		if cause, detail := report.problem(responding); cause == CauseStarting {
+			starting = append(starting, failedFollower{report, cause, detail})
+		} else if cause != "" {
+			failed = append(failed, failedFollower{report, cause, detail})
+		}
+	}
+	return append(failed, starting...)
+}
+
+func (col *Taker) findCutOff(ctx context.Context, surveyed *survey) cutOff {
+	if _, inspects := col.Adapter.(chain.PeerInspector); !inspects && len(surveyed.failedFollowers()) == 0 {
+		return cutOff{}
+	}
+	var responding []int
+	heights := map[int]int64{}
+	for _, report := range surveyed.reports {
+		if report.node != nil {
+			responding = append(responding, report.ordinal)
+		}
+		if report.relays() {
+			heights[report.ordinal] = report.node.Height
+		}
+	}
+	connections := col.Mesh(ctx, nil, responding)
+	return surveyed.cutOff(connections, col.stuckPeers(ctx, connections, heights))
+}
+
+// stuckPeers returns, by node ID, the unmanaged peers that are still in consensus on a block which a connected
+// node has already committed. heights has the nodes to query, with their heights.
+func (col *Taker) stuckPeers(ctx context.Context, connections mesh.Mesh, heights map[int]int64) map[string]chain.PeerState {
+	inspector, inspects := col.Adapter.(chain.PeerInspector)
+	if !inspects {
+		return nil
+	}
+	managed := connections.Identified()
+	// Query only the nodes that have an unmanaged peer.
+	ordinals := slices.DeleteFunc(slices.Sorted(maps.Keys(heights)), func(ordinal int) bool {
+		return len(managed[ordinal].Peers) == len(connections[ordinal].Peers)
+	})
+	states, _ := queryByOrdinal(ordinals, func(ordinal int) ([]chain.PeerState, error) {
+		// Without a response, the peers count as working.
+		ctx, cancel := context.WithTimeout(ctx, timeoutOf(ordinal))
+		defer cancel()
+		return inspector.PeerStates(ctx, col.endpoint(ordinal))
+	})
+	stuck := map[string]chain.PeerState{}
+	for _, ordinal := range ordinals {
+		for _, peer := range states[ordinal] {
+			if peer.Deciding > 0 && peer.Deciding <= heights[ordinal] {
+				stuck[peer.ID] = peer
+			}
+		}
+	}
+	for _, node := range connections {
+		delete(stuck, node.ID)
+	}
+	return stuck
+}
+
+// connectedGroups divides the working nodes into groups whose nodes reach each other through working peers.
+func (s *survey) groups(connections mesh.Mesh, stuck map[string]chain.PeerState) []mesh.Group {
+	working := mesh.Mesh{}
+	for ordinal, node := range connections {
+		node.Peers = slices.DeleteFunc(slices.Clone(node.Peers), func(p chain.Peer) bool { return stuck[p.ID].Deciding > 0 })
+		working[ordinal] = node
+	}
+	var failed []int
+	for _, report := range s.reports {
+		if !report.relays() {
+			failed = append(failed, report.ordinal)
+		}
+	}
+	return working.Groups(mesh.OutsideConnected, failed...)
+}
+
+func (s *survey) validatorsAmong(nodes []int) (affected affectedNodes) {
+	for _, report := range s.reports {
+		if report.power > 0 && slices.Contains(nodes, report.ordinal) {
+			affected.names, affected.power = append(affected.names, report.name), affected.power+report.power
+		}
+	}
+	return affected
+}
+
+// disconnectedValidators finds the validators whose connected group has neither a quorum nor a working unmanaged
+// peer. It returns them together with their failed peers.
+func (s *survey) cutOff(connections mesh.Mesh, stuck map[string]chain.PeerState) (cut cutOff) {
+	var disconnected []int
+	groupLacksFollower := false
+	for _, group := range s.groups(connections, stuck) {
+		if power := s.validatorsAmong(group.Ordinals).power; power > 0 && !group.Outside && !s.quorum(power) {
+			disconnected = append(disconnected, group.Ordinals...)
+			groupLacksFollower = groupLacksFollower || !slices.ContainsFunc(group.Ordinals, roster.IsFollower)
+		}
+	}
+	isPeerOfDisconnected := map[string]bool{}
+	for _, ordinal := range disconnected {
+		for _, p := range connections[ordinal].Peers {
+			isPeerOfDisconnected[p.ID] = true
+		}
+	}
+	cut.validators = s.validatorsAmong(disconnected)
+	cut.followers = slices.DeleteFunc(s.failedFollowers(), func(f failedFollower) bool { return !isPeerOfDisconnected[connections[f.ordinal].ID] })
+	cut.unmanaged = slices.DeleteFunc(slices.Collect(maps.Values(stuck)), func(p chain.PeerState) bool { return !isPeerOfDisconnected[p.ID] })
+	slices.SortFunc(cut.unmanaged, func(a, b chain.PeerState) int {
+		return cmp.Or(strings.Compare(a.Moniker, b.Moniker), strings.Compare(a.ID, b.ID))
+	})
+	if !cut.explained() && groupLacksFollower {
+		cut.followers, cut.presumed = s.failedFollowers(), true
+	}
+	return cut
+}

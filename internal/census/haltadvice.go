@@ -1,0 +1,124 @@
+package census
+
+import (
+	"slices"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// This file adjusts the advice in the Diagnosis of a chain halt to the state of the network. A nodeReport holds the
+// pod, the RPC status and the voting power of one chain node. Package remedy builds the suggested commands.
+
+// adaptAdvice replaces the suggested command if Rollcall would refuse it in the network's current state, or if it
+// could not help.
+func (d *Diagnosis) adaptRemedy(vnet *v1alpha1.ValidatorNetwork, layout roster.Order, ordinals []int, reports []nodeReport) {
+	supportsCommand := func(ordinal int) bool {
+		return layout.Editable(ordinal) || !layout.WatchOnly(ordinal) && d.Command.Is(remedy.Roll())
+	}
+	if !d.Command.Empty() && len(ordinals) > 0 && !slices.ContainsFunc(ordinals, supportsCommand) {
+		d.Remedy, d.Command = remedy.New("%s, with the tool that manages the validators' workloads", d.Remedy), remedy.Command{}
+	}
+	if !d.Command.Is(remedy.Recover()) {
+		return
+	}
+	var height int64
+	for _, report := range reports {
+		height = max(height, report.state().Height)
+		// Kubernetes does not replace a pod that may still run on an unreachable Kubernetes node, so a restart cannot
+		// help.
+		if advice := PodAdvice(report.pod, time.Now()); !advice.Empty() && report.power > 0 && d.Cause == CauseTooLittlePower {
+			d.Remedy, d.Command = advice, remedy.Command{}
+			return
+		}
+	}
+	switch upgrades := vnet.Status.Upgrades; {
+	case len(upgrades) > 0 && !upgrades[0].Applied:
+		// During an unfinished upgrade, suggest the upgrade command instead of recover. Only the upgrade records
+		// which binaries must not run again.
+		d.Command = remedy.Upgrade()
+		if d.Cause == CauseBinaryFails || d.Cause == CauseHaltHeight {
+			d.Command = remedy.UpgradeTo("IMAGE")
+		}
+	case d.Cause == CauseHaltHeight && declaresHalt(vnet, height):
+		d.Remedy, d.Command = remedy.Text("deploy the image that spec.upgrades has for this height"), remedy.Upgrade()
+	}
+}
+
+// declaresHalt reports whether spec.upgrades has an upgrade that has not started, with the given halt height. A
+// height of 0 means unknown, and matches any halt height.
+func declaresHalt(vnet *v1alpha1.ValidatorNetwork, height int64) bool {
+	return slices.ContainsFunc(vnet.Spec.Upgrades, func(u v1alpha1.UpgradeSpec) bool {
+		started := slices.ContainsFunc(vnet.Status.Upgrades, func(s v1alpha1.UpgradeStatus) bool { return s.Name == u.Name })
+		return u.HaltHeight > 0 && !started &&
+			(height == 0 || u.HaltHeight == height)
+	})
+}
+
+// adviseDataCopy suggests copying the data of one node to a node whose app hash has diverged. A halted chain creates
+// no snapshots, so a copy is the only repair.
+func (d *Diagnosis) adviseCopy(reports []nodeReport, diverged []string) {
+	sources := slices.DeleteFunc(slices.Clone(reports), func(report nodeReport) bool { return report.inspection.Height == 0 || report.leftover })
+	if countResponding(reports) == 0 {
+		d.Remedy = remedy.New("if no node of the chain works, %s; otherwise %s",
+			remedy.RestoreData.As("restore the chain data from a backup"), d.Remedy)
+	}
+	if len(sources) == 0 {
+		return
+	}
+	// Prefer a source that has not diverged. In a tie all nodes count as diverged, and the first is used.
+	goodIndex := slices.IndexFunc(sources, func(report nodeReport) bool { return !slices.Contains(diverged, report.name) })
+	if i := slices.IndexFunc(sources, func(report nodeReport) bool {
+		return report.servesData() &&
+			!slices.Contains(diverged, report.name)
+	}); i >= 0 {
+		goodIndex = i
+	}
+	source := sources[max(goodIndex, 0)]
+	for _, report := range reports {
+		disagreesWithSource := report.inspection.Height == source.inspection.Height && report.inspection.AppHash != source.inspection.AppHash
+		if slices.Contains(diverged, report.name) && (disagreesWithSource || goodIndex >= 0) {
+			d.Remedy = remedy.New("if the state of %s is the right one, copy it to %s (otherwise swap the names), and then run doctor again",
+				source.name, report.name)
+			d.Command = remedy.Resync(report.name).With(operation.ParamFrom, source.name).With(operation.ParamKeepOld, true)
+			if !source.servesData() {
+				backup := remedy.RestoreData.As("restore the chain data of %s from a backup of its volume", report.name)
+				d.Remedy, d.Command = remedy.New("if the state of %s is the right one, %s, and keep the current priv_validator_state.json",
+					source.name, backup), remedy.Command{}
+			}
+			return
+		}
+	}
+}
+
+// canServeResync reports whether a node is synced with the current history, so that another node can be resynced from
+// it.
+func (r nodeReport) servesData() bool {
+	return r.node != nil && r.node.Peers > 0 &&
+		!r.node.CatchingUp && !r.leftover
+}
+
+// adviseDataRepair adds advice for the case that a failing node has damaged data. Such a node fails in the same way
+// as a node with a faulty binary, and only its log shows the difference.
+func (d *Diagnosis) adviseRepair(reports []nodeReport, failing []string) {
+	repair := remedy.RestoreData.As("use a backup of its volume").Advice()
+	if i := slices.IndexFunc(reports, func(report nodeReport) bool {
+		return report.servesData() &&
+			!slices.Contains(failing, report.name)
+	}); i >= 0 {
+		repair = remedy.New("run %s", remedy.Resync(failing[0]).With(operation.ParamFrom, reports[i].name))
+	}
+	d.Remedy = remedy.New("if the log of %s shows damaged data, %s; otherwise %s", failing[0], repair, d.Remedy)
+}
+
+// adviseFixingOnlyPeer adds advice for nodes without peers, in case their only peer is one of the failing nodes.
+// Restarting the nodes without peers would then not reconnect them.
+func (d *Diagnosis) adviseHub(failing []string) {
+	if len(failing) > 0 {
+		d.Remedy = remedy.New("if their only peer is %s, %s first; otherwise %s",
+			failing[0], remedy.FixNode.As("fix that failing node"), d.Remedy)
+	}
+}

@@ -1,0 +1,43 @@
+package fault
+
+import (
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+)
+
+// MapAdvice returns err with each piece of advice in its chain replaced by the result of replace. It returns err
+// itself if no advice changes.
+func MapHints(err error, replace func(remedy.Advice) remedy.Advice) error {
+	if err == nil {
+		return nil
+	}
+	parts, changed := piecesOf(err), false
+	for i, part := range parts {
+		if part.isHint() {
+			parts[i].text = replace(part.text)
+			changed = changed || parts[i].text != part.text
+		}
+	}
+	if !changed {
+		return err
+	}
+	return &revisedError{err, slices.DeleteFunc(parts, func(part piece) bool { return part.text.Empty() })}
+}
+
+// ReplaceAdvice replaces every piece of advice in the chain of err with the formatted text. Use it in a caller that
+// has more specific advice than the function that failed.
+func ReplaceHints(err error, format string, args ...any) error {
+	return MapHints(err, func(remedy.Advice) remedy.Advice { return remedy.New(format, args...) })
+}
+
+// replacedAdviceError wraps an error, and presents its message with different advice. The wrapped error cannot be
+// changed in place, because an outer fmt.Errorf has already copied the old advice into its own message.
+type revisedError struct {
+	err    error
+	pieces []piece
+}
+
+func (r *revisedError) Error() string { return join(r.pieces).String() }
+
+func (r *revisedError) Unwrap() error { return r.err }

@@ -1,0 +1,185 @@
+package gate
+
+import (
+	"context"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/transition"
+)
+
+// This file checks whether a chain node's data has survived its restart, and records the result in the
+// ValidatorNetwork's status.storage. Baselines holds each node's height from before the restart, in the node's
+// transition (the record of an unfinished restart). rollcall-node is Rollcall's optional wrapper that starts the
+// chain binary.
+
+// dataError is a loss of chain data, or a failure to rule one out.
+type dataError struct {
+	error
+	advice remedy.Advice
+}
+
+func (e *dataError) Unwrap() error { return e.error }
+
+// dataSurvival classifies the chain data with which a new pod has started.
+type survival int
+
+const (
+	notStarted survival = iota
+	kept
+	lost
+	caughtUp // the node has the blocks, but it had the time to download them
+)
+
+// maxSyncRate is an upper bound for the number of blocks that any node can download and execute in a second.
+const maxSyncRate = 2000
+
+// classifySurvival compares the height at which a new pod started with the height of its data before the restart.
+// logHead is the beginning of the pod's log. status is nil while the node does not respond.
+func classifySurvival(heightBefore int64, logHead string, status *chain.Node, podAge time.Duration) (_ survival, startHeight int64) {
+	startHeight, inLog := nodelog.StartHeight(logHead)
+	if !inLog && status != nil {
+		startHeight = status.Height
+	}
+	switch {
+	case !inLog && status == nil:
+		return notStarted, 0
+	case startHeight == 0 || startHeight < heightBefore-census.Window:
+		return lost, startHeight
+	case inLog || float64(startHeight-status.Earliest) > maxSyncRate*max(1, podAge.Seconds()):
+		return kept, startHeight
+	}
+	return caughtUp, startHeight
+}
+
+// awaitsDataCheck reports whether a node's pod was deleted, and the data of its replacement is not checked yet.
+func (b *Baselines) awaitsDataCheck(ordinal int, unit workload.Unit) bool {
+	t := b.g.Pending(ordinal)
+	hadData := t != nil && t.Before != nil && t.Before.DataHeight > 0
+	if !hadData || transition.Of(t).Returns {
+		return false
+	}
+	deleted := unit.Asked && !Untouched(unit, t)
+	return deleted && (unit.Pod == nil || !b.keptData[unit.Pod.UID])
+}
+
+// CheckDataSurvived is called on each poll of a wait for new pods. It returns a fault.TimedOut error if a new pod has
+// started without its data. The node statuses must have been queried after the workloads were listed.
+func (b *Baselines) CompareData(ctx context.Context, nodeStates *workload.Units, nodes map[int]chain.Node, ordinals roster.Ordinals) error {
+	for _, ordinal := range ordinals {
+		if pod := nodeStates.Each[ordinal].Pod; !b.awaitsDataCheck(ordinal, nodeStates.Each[ordinal]) ||
+			pod == nil || pod.DeletionTimestamp != nil {
+			continue
+		}
+		var status *chain.Node
+		if nodeStatus, responds := nodes[ordinal]; responds {
+			status = &nodeStatus
+		}
+		if err := b.compareData(ctx, nodeStates, ordinal, status); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *Baselines) compareData(ctx context.Context, nodeStates *workload.Units, ordinal int, status *chain.Node) error {
+	session, restart, node := b.g.s, b.g.Pending(ordinal), nodeStates.Each[ordinal]
+	record, isSettled, err := session.Checks(nodeStates).Record(ctx, ordinal, restart.FromRevision, node.Revision)
+	if err != nil && !fault.Is(err, fault.Config) {
+		return err
+	}
+	var logHead string
+	if record.Layout != "" && !workload.Creating(node.Pod) {
+		logHead, _ = workload.LogHead(ctx, session.Clients, node.Pod) // without the log, the node's height is the evidence
+	}
+	result, startHeight := classifySurvival(restart.Before.DataHeight, logHead, status, session.Now().Sub(node.Pod.CreationTimestamp.Time))
+	if result == lost && b.replacesOutdatedData(ctx, node.Pod, restart.Before.DataHeight) {
+		result = kept
+	}
+	switch {
+	case result == lost && isSettled && restartcheck.Consents(session.Network, nodeStates.Order.Name(ordinal)):
+		// A user has reset this node on purpose.
+		return b.reportLoss(ctx, ordinal, v1alpha1.StorageStatus{}, startHeight)
+	case result == lost:
+		return b.reportLoss(ctx, ordinal, record, startHeight)
+	case result == kept && !isSettled:
+		record.KeptSince = new(node.Pod.CreationTimestamp)
+		if err := b.store(ctx, record, func(*v1alpha1.ValidatorNetwork) {}); err != nil {
+			return err
+		}
+		session.Log.Info("the chain data of " + nodeStates.Order.Name(ordinal) + " has survived the restart")
+	}
+	b.keptData[node.Pod.UID] = result != notStarted
+	return nil
+}
+
+// replacesOutdatedData reports whether rollcall-node has found the node's data, and has set it aside because a state
+// sync is faster than a replay.
+func (b *Baselines) replacesOutdatedData(ctx context.Context, pod *corev1.Pod, heightBefore int64) bool {
+	if !nodepod.Runs(workload.NodeContainer(pod)) {
+		return false
+	}
+	log, _ := workload.LogHead(ctx, b.g.s.Clients, pod) // without the log, the data counts as lost
+	prepared := nodeapi.ReadLog(log).Prepared
+	return prepared != nil && prepared.SetAsideHeight >= max(1, heightBefore-census.Window)
+}
+
+// reportLoss records a data loss and clears the expected height, so that a later run can verify the node after it
+// has synced again.
+func (b *Baselines) reportLoss(ctx context.Context, ordinal int, record v1alpha1.StorageStatus, startHeight int64) error {
+	session, restart, name := b.g.s, b.g.Pending(ordinal), b.g.s.Order.Name(ordinal)
+	loss := fault.New(fault.TimedOut, "%s has lost its chain data in the restart: its node started again at height %d", name, startHeight)
+	advice := remedy.New("delete no other pod; check that the start script keeps the data, and %s", restartcheck.DataAdvice(session.Network, name))
+	if record.Layout == "" {
+		advice = remedy.New("find out why its volume was empty; %s once the node has synced, or run: %s",
+			remedy.Wait.As("reconcile completes the restart"), remedy.Resync(name))
+	}
+	accepted := restartcheck.Consents(session.Network, name)
+	record.LostBy, record.KeptSince, restart.Before.DataHeight = name, nil, 0
+	err := b.store(ctx, record, func(n *v1alpha1.ValidatorNetwork) {
+		network.SetTransition(n, ordinal, restart)
+		if !accepted && !transition.Revertible(restart) {
+			// Mark the restart as stalled in the same write, because a later check cannot find the loss.
+			network.Stall(n, []int{ordinal}, remedy.New("%s; %s", loss, advice))
+		}
+	})
+	if err != nil {
+		return err
+	}
+	b.g.begun[ordinal] = restart
+	session.Event(ctx, network.Warning, v1alpha1.EventDataLost, loss.Error())
+	if accepted {
+		session.Warn(fault.Message(loss))
+		return nil
+	}
+	return &dataError{loss, advice}
+}
+
+// recordStorageStatus writes an entry of status.storage and another change in one status update.
+func (b *Baselines) store(ctx context.Context, record v1alpha1.StorageStatus, change func(*v1alpha1.ValidatorNetwork)) error {
+	err := b.g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
+		change(n)
+		if record.Layout != "" {
+			network.SetStorage(n, record)
+		}
+	})
+	if session := b.g.s; err == nil && record.Layout != "" && len(session.Network.Status.Storage) == 0 {
+		session.Checks(nil).Cache.Remember(record)
+		session.Warn(remedy.New("the ValidatorNetwork CRD lacks status.storage, so only this run knows whether the data survives a restart; %s",
+			updateCRDs))
+	}
+	return err
+}
