@@ -95,7 +95,7 @@ func installedTemplates(t *testing.T) map[string]wfv1.WorkflowSpec {
 			specs[template.Name] = template.Spec
 		}
 	}
-	require.Len(t, specs, len(operation.Templates())+2, "the operations, backup-state and restore-state")
+	require.Len(t, specs, len(operation.AllWithTemplates())+2, "the operations, backup-state and restore-state")
 	return specs
 }
 

@@ -35,7 +35,7 @@ func TestEveryStepExplainsItself(t *testing.T) {
 		require.NoError(t, s.Help(&help))
 		require.True(t, strings.HasPrefix(help.String(), s.Name()+": "+s.Summary()), s.Name())
 		for line := range strings.Lines(help.String()) {
-			if strings.HasPrefix(line, step.Prefix+"_") {
+			if strings.HasPrefix(line, step.EnvPrefix+"_") {
 				require.GreaterOrEqual(t, len(strings.Fields(line)), 5, "%s: a variable without a meaning: %s", s.Name(), line)
 			}
 		}
@@ -57,7 +57,7 @@ func configOf(s step.Step) any {
 func variables(t *testing.T, s step.Step) (names []string, defaults map[string]string) {
 	t.Helper()
 	var lines strings.Builder
-	require.NoError(t, envconfig.Usagef(step.Prefix, configOf(s), &lines, "{{range .}}{{usage_key .}}={{usage_default .}}\n{{end}}"))
+	require.NoError(t, envconfig.Usagef(step.EnvPrefix, configOf(s), &lines, "{{range .}}{{usage_key .}}={{usage_default .}}\n{{end}}"))
 	defaults = map[string]string{}
 	for line := range strings.Lines(lines.String()) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
@@ -74,7 +74,7 @@ func TestHelpListsTheVariablesThatEnvconfigReads(t *testing.T) {
 		require.NoError(t, s.Help(&help))
 		var listed []string
 		for line := range strings.Lines(help.String()) {
-			if strings.HasPrefix(line, step.Prefix+"_") {
+			if strings.HasPrefix(line, step.EnvPrefix+"_") {
 				listed = append(listed, strings.Fields(line)[0])
 			}
 		}
@@ -85,10 +85,10 @@ func TestHelpListsTheVariablesThatEnvconfigReads(t *testing.T) {
 
 func TestEveryParameterHasAConfigFieldInAStepOfItsOperation(t *testing.T) {
 	t.Parallel()
-	for _, o := range operation.Templates() {
+	for _, o := range operation.AllWithTemplates() {
 		names := o.StepNames()
 		if o.Name == operation.RepairName {
-			names = operation.Of(operation.ScaleUp).StepNames()
+			names = operation.Get(operation.ScaleUp).StepNames()
 		}
 		for _, p := range o.Parameters() {
 			read := false
@@ -96,14 +96,14 @@ func TestEveryParameterHasAConfigFieldInAStepOfItsOperation(t *testing.T) {
 				s, ok := steps.Find(name)
 				require.True(t, ok, name)
 				_, defaults := variables(t, s)
-				own, has := defaults[p.Variable()]
+				own, has := defaults[p.EnvVar()]
 				read = read || has
 				// A Job gets the step's default unless its CronJob sets the variable.
 				if has && !p.InCronJob && !p.Required && (own != "" || p.Default != "false") {
 					require.Equal(t, p.Default, own, "%s: the default of %s differs in step %s", o.Name, p.Name, name)
 				}
 			}
-			require.True(t, read, "%s: no step reads %s", o.Name, p.Variable())
+			require.True(t, read, "%s: no step reads %s", o.Name, p.EnvVar())
 		}
 	}
 }
@@ -118,7 +118,7 @@ func TestChainsRunTheStepsOfTheTable(t *testing.T) {
 
 func TestAResumedUpgradeHasTheTimeoutOfASubmittedOne(t *testing.T) {
 	t.Parallel()
-	p, _ := operation.Of(operation.Upgrade).Parameter(operation.ParamReadyTimeout)
+	p, _ := operation.Get(operation.Upgrade).Parameter(operation.ParamReadyTimeout)
 	timeout, err := time.ParseDuration(p.Default)
 	require.NoError(t, err)
 	require.Equal(t, roll.MigrationLimit, timeout)

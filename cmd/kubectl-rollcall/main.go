@@ -16,9 +16,9 @@ import (
 )
 
 // signalError is the cause of a context that was canceled by a signal.
-type interrupted struct{ syscall.Signal }
+type signalError struct{ syscall.Signal }
 
-func (i interrupted) Error() string { return "stopped by a signal: " + i.String() }
+func (i signalError) Error() string { return "stopped by a signal: " + i.String() }
 
 // duplicateWindow is how long further signals count as copies of the first. The timeout(1) command sends its signal
 // twice: to the process, and then to the process group.
@@ -26,20 +26,20 @@ const duplicateWindow = 500 * time.Millisecond
 
 // contextUntilSignal returns a context that SIGINT or SIGTERM cancels. Further signals are ignored for the duration of window. After that,
 // another signal ends the process immediately.
-func untilSignal(window time.Duration) context.Context {
+func contextUntilSignal(window time.Duration) context.Context {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	go func() {
 		received, _ := (<-signals).(syscall.Signal)
-		cancel(interrupted{received})
+		cancel(signalError{received})
 		time.AfterFunc(window, func() { signal.Stop(signals) })
 	}()
 	return ctx
 }
 
 func main() {
-	ctx := untilSignal(duplicateWindow)
+	ctx := contextUntilSignal(duplicateWindow)
 	root := cli.Command()
 	root.SetArgs(cli.Args(os.Args))
 	err := root.ExecuteContext(ctx)
@@ -48,7 +48,7 @@ func main() {
 	}
 	cli.PrintError(os.Stderr, err)
 	code := int(fault.CodeOf(err))
-	if interruption := (interrupted{}); errors.As(context.Cause(ctx), &interruption) {
+	if interruption := (signalError{}); errors.As(context.Cause(ctx), &interruption) {
 		code = 128 + int(interruption.Signal) // the shell convention
 	}
 	os.Exit(code)

@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 	if err != nil {
 		os.Exit(m.Run())
 	}
-	ctx := untilSignal(window)
+	ctx := contextUntilSignal(window)
 	fmt.Println("running")
 	<-ctx.Done()
 	fmt.Println("stopping")

@@ -48,18 +48,18 @@ func realMain(args []string) (code int, err error) {
 	config := node.Config{Name: os.Getenv("POD_NAME"), IP: os.Getenv("POD_IP")}
 	flags := flag.NewFlagSet("rollcall-node", flag.ContinueOnError)
 	flags.Usage = func() { fmt.Fprint(flags.Output(), usage); flags.PrintDefaults() }
-	config.Join.Flags(flags)
+	config.Join.RegisterFlags(flags)
 	flags.StringVar(&config.Home, "home", nodeapi.DefaultHome, "home directory of the chain node, on its volume")
-	flags.StringVar(&config.Memory, "memory", "/tmp", "in-memory directory for keys and default files")
-	flags.StringVar(&config.Secrets, "secrets", "/secrets", "directory with node_key.json and priv_validator_key.json "+
+	flags.StringVar(&config.MemoryDir, "memory", "/tmp", "in-memory directory for keys and default files")
+	flags.StringVar(&config.SecretsDir, "secrets", "/secrets", "directory with node_key.json and priv_validator_key.json "+
 		"(pub_validator_key.json if a remote signer holds the key)")
-	flags.StringVar(&config.Genesis, "genesis", "/genesis", "directory where ConfigMap chain-genesis is mounted")
-	flags.StringVar(&config.Settings, "settings", "/settings", "directory where ConfigMap chain-settings is mounted")
-	flags.StringVar(&config.Listen, "listen", "0.0.0.0", "run: address that the chain node listens on")
-	flags.StringVar(&config.Ready, "ready", ":26670", "run: address of /readyz, which reports whether the node follows its chain")
-	flags.DurationVar(&config.Wait, "wait", time.Minute,
+	flags.StringVar(&config.GenesisDir, "genesis", "/genesis", "directory where ConfigMap chain-genesis is mounted")
+	flags.StringVar(&config.SettingsDir, "settings", "/settings", "directory where ConfigMap chain-settings is mounted")
+	flags.StringVar(&config.ListenAddress, "listen", "0.0.0.0", "run: address that the chain node listens on")
+	flags.StringVar(&config.ReadyAddress, "ready", ":26670", "run: address of /readyz, which reports whether the node follows its chain")
+	flags.DurationVar(&config.PeerTimeout, "wait", time.Minute,
 		"maximum wait for the first peer's name to resolve, and for a peer to report whether the key is in use")
-	flags.DurationVar(&config.Settle, "settle", 10*time.Second, "maximum wait for the other peers' names after the first name resolves")
+	flags.DurationVar(&config.DNSSettleTime, "settle", 10*time.Second, "maximum wait for the other peers' names after the first name resolves")
 	doubleSignGuard := flags.Bool("double-sign-guard", true, "run: refuse to start while another process signs with the key; "+
 		"disable only if no other process has the key")
 	initCommand := flags.String("init", "init", "run: subcommand of the chain binary that writes its default files")
@@ -86,7 +86,7 @@ func realMain(args []string) (code int, err error) {
 		return 0, node.Install(rest[0])
 	case "init", "validate", "run":
 	default:
-		return 0, fault.New(fault.Config, "unknown command %q", command).Hint("run: rollcall-node --help")
+		return 0, fault.New(fault.Config, "unknown command %q", command).WithAdvice("run: rollcall-node --help")
 	}
 	if err := flags.Parse(rest); err != nil {
 		return 0, fault.New(fault.Config, "%w", err)
@@ -94,16 +94,16 @@ func realMain(args []string) (code int, err error) {
 	lacksSubcommand := flags.NArg() == 1 && command != "validate"
 	if flags.NArg() == 0 || lacksSubcommand {
 		return 0, fault.New(fault.Config, "specify the chain binary and its subcommand after --").
-			Hint("for example: rollcall-node run -- gaiad start")
+			WithAdvice("for example: rollcall-node run -- gaiad start")
 	}
-	config.Program = flags.Arg(0)
-	config.Start = flags.Args()[1:]
-	config.Init = strings.Fields(*initCommand)
-	config.Unguarded = !*doubleSignGuard
+	config.BinaryName = flags.Arg(0)
+	config.StartArgs = flags.Args()[1:]
+	config.InitArgs = strings.Fields(*initCommand)
+	config.SkipDoubleSignGuard = !*doubleSignGuard
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	if command == "init" {
-		config.Init = flags.Args()[1:]
+		config.InitArgs = flags.Args()[1:]
 		return 0, node.DefaultGenesis(ctx, config, *chainID, *outputDir)
 	}
 	log := slog.New(slog.NewJSONHandler(os.Stderr, nil))

@@ -21,7 +21,7 @@ func printLog(steps []string) int {
 	defer stop()
 	dir := spool.FromEnvironment()
 	if dir == "" || len(steps) == 0 {
-		fmt.Fprintf(os.Stderr, "rollcall: %s takes the names of the pod's steps, and their directory in %s\n", spool.Command, spool.Variable)
+		fmt.Fprintf(os.Stderr, "rollcall: %s takes the names of the pod's steps, and their directory in %s\n", spool.Command, spool.DirVariable)
 		return int(fault.Config)
 	}
 	// Print to standard error, where Argo's executor logs too. Lines keep their order only within one stream.

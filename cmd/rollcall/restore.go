@@ -31,7 +31,7 @@ func restoreVolume(args []string) int {
 		err = resync.Restore(ctx, args[0], request, step.NewLogger(os.Stderr))
 	}
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "rollcall:", step.Line(err))
+		fmt.Fprintln(os.Stderr, "rollcall:", step.ErrorLine(err))
 	}
 	return int(fault.CodeOf(err))
 }

@@ -51,9 +51,9 @@ type Options struct {
 	// paused.
 	PauseRollouts bool
 	// HasOutdatedCRDs is true if the installed CRDs are too old to describe followers, Deployments, and pods that a Kubernetes operator owns.
-	OlderCRDs bool
+	HasOutdatedCRDs bool
 	// ClustersWithoutCRDs lists the clusters in which the CRDs are not installed. A proposal for them cannot be applied.
-	WithoutCRDs []string
+	ClustersWithoutCRDs []string
 	// OperatorKeys holds the operator keys to store in Secrets, by node name.
 	OperatorKeys map[string]keys.Secret
 	// Stake and ChainOptions replace the proposed values of a new network.
@@ -66,12 +66,12 @@ type Role string
 
 // The roles.
 const (
-	Validator Role = "validator" // has a stake, and is added as a validator
-	Spare     Role = "spare"     // has no stake, and is added so that a scale-up can stake it
-	Listed    Role = "listed"    // is already a validator of the existing ValidatorNetwork
-	Further   Role = "further"   // an additional node of a validator, behind the same remote signer
-	Follower  Role = "follower"  // has no stake; is restarted and upgraded, but never staked
-	Ignored   Role = "ignored"   // has no stake, and stays outside the network
+	Validator         Role = "validator" // has a stake, and is added as a validator
+	Spare             Role = "spare"     // has no stake, and is added so that a scale-up can stake it
+	ExistingValidator Role = "listed"    // is already a validator of the existing ValidatorNetwork
+	AdditionalNode    Role = "further"   // an additional node of a validator, behind the same remote signer
+	Follower          Role = "follower"  // has no stake; is restarted and upgraded, but never staked
+	Ignored           Role = "ignored"   // has no stake, and stays outside the network
 )
 
 // node is a pod that runs a chain node.
@@ -83,7 +83,7 @@ type node struct {
 	key     ed25519.PublicKey
 	// isFuturePod is true for a pod that does not exist yet, and that the validators' shared StatefulSet will create in a scale-up. The field
 	// pod is then built from the pod template.
-	future bool
+	isFuturePod bool
 	// extraNodes are the other nodes that use this node's remote signer. They are not in adoption.nodes.
 	extraNodes []*node
 	// signerGroup holds all nodes that use that signer, including this node. It is empty for a single node.
@@ -91,24 +91,24 @@ type node struct {
 	listedAsValidator bool // the existing network lists the pod as a validator's node
 	listedAsFollower  bool // the existing network lists the pod as a follower
 
-	name       string
-	set        *appsv1.StatefulSet // statefulSet and deployment are mutually exclusive
-	deployment *appsv1.Deployment
+	name        string
+	statefulSet *appsv1.StatefulSet // statefulSet and deployment are mutually exclusive
+	deployment  *appsv1.Deployment
 
-	record  chain.Record
-	role    Role
-	source  keySource
-	account string // the address of the operator key's account, if Rollcall has that key
+	stakingRecord chain.StakingRecord
+	role          Role
+	keySource     keySource
+	account       string // the address of the operator key's account, if Rollcall has that key
 	// newOperatorKey is the node's entry of Options.OperatorKeys.
 	newOperatorKey keys.Secret
 	operations     *Operations
 }
 
-func (n *node) added() bool { return n.role == Validator || n.role == Spare }
+func (n *node) isNewValidatorOrSpare() bool { return n.role == Validator || n.role == Spare }
 
 // isStaked reports whether the node's key has a stake, so that it can sign now or after an unjail.
-func (n *node) staked() bool {
-	return n.record.Status.Eligible()
+func (n *node) isStaked() bool {
+	return n.stakingRecord.Status.IsEligible()
 }
 
 // adoption is the state of one call of Propose.
@@ -127,38 +127,38 @@ type adoption struct {
 	existing *v1alpha1.ValidatorNetwork // nil for a new network
 	network  *v1alpha1.ValidatorNetwork // the proposed network
 	// sharedSet is the StatefulSet that runs all validators, or nil if each validator has its own workload.
-	shared      *appsv1.StatefulSet
+	sharedSet   *appsv1.StatefulSet
 	newServices []*corev1.Service
 	newSecrets  []*corev1.Secret
 	hazards     []Hazard
 	edits       []string // describes the changes to the network, other than new validators
 	otherChains []*node  // nodes that are left out because they run another chain
 
-	units           *workload.Units // the pods and workloads of the proposed network
-	checker         restartcheck.Checker
-	recoveryHazards hazard.Report // what would hinder an upgrade or a recovery
-	totalPower      int64
-	unpaused        []int // for each StatefulSet whose rollout can be paused, the ordinal of one of its nodes
+	workloads        *workload.NodeStates // the pods and workloads of the proposed network
+	checker          restartcheck.Checker
+	recoveryHazards  hazard.Report // what would hinder an upgrade or a recovery
+	totalPower       int64
+	unpausedOrdinals []int // for each StatefulSet whose rollout can be paused, the ordinal of one of its nodes
 }
 
 // Propose examines the namespace and returns the changes that adopting its chain nodes would make.
 func Propose(ctx context.Context, clients *kube.Clients, options Options) (*Proposal, error) {
 	a := &adoption{Options: options, clients: clients, secrets: map[string]map[string][]byte{}}
-	err := inOrder(ctx,
+	err := runStages(ctx,
 		a.takeInventory,
 		a.findNodes,
 		a.checkSharedKeys,
 		a.findNetwork,
 		a.groupSharedKeys,
 		a.queryChain,
-		a.readPower,
+		a.readTotalPower,
 		a.checkNamesAcrossClusters,
 		a.assignRoles,
 		a.findKeys,
-		a.describeAll,
+		a.writeSpec,
 		a.checkFutureSpares,
 		a.checkOperatorKeys,
-		a.listUnits,
+		a.listWorkloads,
 		a.findHazards,
 		a.predictOperations,
 	)
@@ -169,18 +169,18 @@ func Propose(ctx context.Context, clients *kube.Clients, options Options) (*Prop
 }
 
 // writeSpec writes all chain nodes into the spec of the proposed network.
-func (a *adoption) describeAll(ctx context.Context) error {
-	return inOrder(ctx,
-		a.releaseFollowers,
+func (a *adoption) writeSpec(ctx context.Context) error {
+	return runStages(ctx,
+		a.removePromotedFollowers,
 		a.assignFollowers,
-		a.describe,
-		a.describeExtraNodes,
-		a.describeFollowers,
+		a.writeValidators,
+		a.writeExtraNodes,
+		a.writeFollowers,
 		a.replaceSelectors,
 	)
 }
 
-func inOrder(ctx context.Context, stages ...func(context.Context) error) error {
+func runStages(ctx context.Context, stages ...func(context.Context) error) error {
 	for _, stage := range stages {
 		if err := stage(ctx); err != nil {
 			return err
@@ -191,22 +191,22 @@ func inOrder(ctx context.Context, stages ...func(context.Context) error) error {
 
 // order returns the proposed network's mapping between node names and ordinals, which are the nodes' numbers in the
 // network.
-func (a *adoption) order() roster.Order { return a.orderOf(a.network) }
+func (a *adoption) order() roster.Layout { return a.orderOf(a.network) }
 
-func (a *adoption) orderOf(n *v1alpha1.ValidatorNetwork) roster.Order {
-	if a.shared != nil {
-		return workload.UnitsOf(roster.OrderOf(n), a.shared).Order
+func (a *adoption) orderOf(n *v1alpha1.ValidatorNetwork) roster.Layout {
+	if a.sharedSet != nil {
+		return workload.NodeStatesOf(roster.LayoutOf(n), a.sharedSet).Layout
 	}
-	return roster.OrderOf(n)
+	return roster.LayoutOf(n)
 }
 
 // nodesWithRole returns the nodes that have one of the roles.
-func (a *adoption) nodesWith(roles ...Role) []*node {
+func (a *adoption) nodesWithRole(roles ...Role) []*node {
 	return slices.DeleteFunc(slices.Clone(a.nodes), func(chainNode *node) bool { return !slices.Contains(roles, chainNode.role) })
 }
 
 // nodeNamed returns the node that has this name or, failing that, this pod name. It returns nil if there is none.
-func (a *adoption) find(name string) *node {
+func (a *adoption) nodeNamed(name string) *node {
 	for _, matches := range []func(*node) bool{
 		func(chainNode *node) bool { return chainNode.name == name },
 		func(chainNode *node) bool { return chainNode.pod.Name == name },
@@ -219,8 +219,8 @@ func (a *adoption) find(name string) *node {
 }
 
 func (a *adoption) unknownNodeError(flag, name string) error {
-	return fault.New(fault.Config, "%s names %+q, which is not a running node of chain %s", flag, fault.Clip(name, 80), a.chainID()).
-		Hint("use one of these names: %s", strings.Join(namesOf(a.nodes), ", "))
+	return fault.New(fault.Config, "%s names %+q, which is not a running node of chain %s", flag, fault.Truncate(name, 80), a.chainID()).
+		WithAdvice("use one of these names: %s", strings.Join(namesOf(a.nodes), ", "))
 }
 
 func (a *adoption) chainID() string { return a.nodes[0].status.ChainID }

@@ -34,17 +34,17 @@ func (a *adoption) queryChain(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := a.connect(); err != nil {
+	if err := a.createAdapter(); err != nil {
 		return err
 	}
-	stakeless := adapters.Stakeless(a.network.Spec.Chain)
+	stakeless := adapters.IsStakeless(a.network.Spec.Chain)
 	if stakeless && (a.Stake != "" || len(a.OperatorKeys) > 0) {
 		return fault.New(fault.Config, "the validator set of chain %s does not come from x/staking, so Rollcall sends no transaction",
 			a.chainID()).
-			Hint("omit --stake and --operator-key")
+			WithAdvice("omit --stake and --operator-key")
 	}
-	errs := forEach(a.nodes, func(chainNode *node) (err error) {
-		if chainNode.record, err = a.adapter.Record(ctx, chain.Identity{Address: chainNode.status.Address}); err != nil {
+	errs := forEachConcurrently(a.nodes, func(chainNode *node) (err error) {
+		if chainNode.stakingRecord, err = a.adapter.Record(ctx, chain.Identity{Address: chainNode.status.Address}); err != nil {
 			return fmt.Errorf("read the staking record of %s: %w", chainNode.name, err)
 		}
 		return nil
@@ -64,7 +64,7 @@ func newNetwork(namespace, name, chainID string) *v1alpha1.ValidatorNetwork {
 			Chain: v1alpha1.ChainSpec{Adapter: cosmosAdapter, ChainID: chainID},
 			Keys: v1alpha1.KeysSpec{
 				Secret: "{pod}-keys", ConsensusEntry: "priv_validator_key.json", PublicEntry: "pub_validator_key.json",
-				OperatorSecret: operatorSecret, OperatorEntry: "operator.mnemonic",
+				OperatorSecret: operatorSecretTemplate, OperatorEntry: "operator.mnemonic",
 			},
 			Drift: v1alpha1.DriftSpec{Policy: v1alpha1.DriftReport},
 		},
@@ -72,7 +72,7 @@ func newNetwork(namespace, name, chainID string) *v1alpha1.ValidatorNetwork {
 }
 
 // createAdapter creates the adapter for the current chain options of the proposed network.
-func (a *adoption) connect() error {
+func (a *adoption) createAdapter() error {
 	endpoints, route, err := a.syncedNodes()
 	if err == nil {
 		a.adapter, err = adapters.New(a.network.Spec.Chain, endpoints, route)
@@ -81,7 +81,7 @@ func (a *adoption) connect() error {
 }
 
 // newSDKAdapter returns an adapter for the queries that only the Cosmos SDK answers.
-func (a *adoption) connectSDK(options map[string]string) (*cosmos.Adapter, error) {
+func (a *adoption) newSDKAdapter(options map[string]string) (*cosmos.Adapter, error) {
 	endpoints, route, err := a.syncedNodes()
 	if err != nil {
 		return nil, err
@@ -94,7 +94,7 @@ func (a *adoption) syncedNodes() ([]chain.Endpoint, comet.Option, error) {
 	synced := slices.DeleteFunc(slices.Clone(a.nodes), func(chainNode *node) bool { return chainNode.status.CatchingUp || chainNode.status.Height == 0 })
 	if len(synced) == 0 {
 		return nil, nil, fault.New(fault.Transient, "no node of chain %s is synced, so the current validators are unknown", a.chainID()).
-			Hint("run the command again when a node has caught up")
+			WithAdvice("run the command again when a node has caught up")
 	}
 	slices.SortStableFunc(synced, func(chainNode, other *node) int { return cmp.Compare(other.status.Height, chainNode.status.Height) })
 	var endpoints []chain.Endpoint
@@ -102,17 +102,17 @@ func (a *adoption) syncedNodes() ([]chain.Endpoint, comet.Option, error) {
 	for _, chainNode := range synced {
 		if route[chainNode.pod.Name] == nil { // requests are routed by pod name, so skip a name that repeats in another cluster
 			endpoints = append(endpoints, chainNode.endpoint())
-			route[chainNode.pod.Name] = a.clients.In(chainNode.cluster)
+			route[chainNode.pod.Name] = a.clients.ForCluster(chainNode.cluster)
 		}
 	}
-	return endpoints, comet.Through(route), nil
+	return endpoints, comet.WithTransport(route), nil
 }
 
 // detectChain sets the adapter and the chain options of a new network.
 func (a *adoption) detectChain(ctx context.Context, spec *v1alpha1.ChainSpec) error {
 	validatorSetOption := maps.Clone(a.ChainOptions)
-	maps.DeleteFunc(validatorSetOption, func(name, _ string) bool { return name != cosmos.SetOption })
-	sdk, err := a.connectSDK(validatorSetOption)
+	maps.DeleteFunc(validatorSetOption, func(name, _ string) bool { return name != cosmos.ValidatorSetOption })
+	sdk, err := a.newSDKAdapter(validatorSetOption)
 	if err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func (a *adoption) detectChain(ctx context.Context, spec *v1alpha1.ChainSpec) er
 	case usesSDK:
 		spec.Options, err = a.detectSDKOptions(ctx, sdk)
 	default:
-		spec.Adapter, spec.Options = cometAdapter, cometbft.ConsensusOptions()
+		spec.Adapter, spec.Options = cometAdapter, cometbft.ConsensusOnlyOptions()
 		maps.Copy(spec.Options, a.ChainOptions)
 		a.warn("the application is not built with the Cosmos SDK, so no jail deadline is known",
 			remedy.Text("before a roll, check how many blocks the application lets a validator miss"))
@@ -133,11 +133,11 @@ func (a *adoption) detectChain(ctx context.Context, spec *v1alpha1.ChainSpec) er
 
 // detectSDKOptions returns the chain options of a Cosmos SDK chain.
 func (a *adoption) detectSDKOptions(ctx context.Context, sdk *cosmos.Adapter) (map[string]string, error) {
-	options, err := sdk.Survey(ctx)
-	if fault.Is(err, fault.Chain) {
+	options, err := sdk.DetectOptions(ctx)
+	if fault.HasCode(err, fault.Chain) {
 		return nil, fault.New(fault.Config, "chain %s does not answer the queries of the Cosmos SDK's x/staking module", a.chainID()).
 			Because("%w", err).
-			Hint("if its validator set does not come from x/staking, add --chain-option validatorSet=consensus; " +
+			WithAdvice("if its validator set does not come from x/staking, add --chain-option validatorSet=consensus; " +
 				"for other adapters, see docs/reference/chains.md")
 	}
 	if err != nil {
@@ -159,16 +159,16 @@ func (a *adoption) detectSDKOptions(ctx context.Context, sdk *cosmos.Adapter) (m
 // proposeStake sets the stake and the commission for validators that are added later. It copies them from the
 // adopted validator with the smallest self-delegation.
 func (a *adoption) proposeStake(ctx context.Context) error {
-	sdk, err := a.connectSDK(a.network.Spec.Chain.Options)
+	sdk, err := a.newSDKAdapter(a.network.Spec.Chain.Options)
 	if err != nil {
 		return err
 	}
-	var smallest *cosmos.Terms
+	var smallest *cosmos.ValidatorTerms
 	for _, chainNode := range a.nodes {
-		if !chainNode.staked() {
+		if !chainNode.isStaked() {
 			continue
 		}
-		terms, err := sdk.TermsOf(ctx, chainNode.record.Operator)
+		terms, err := sdk.QueryValidatorTerms(ctx, chainNode.stakingRecord.Operator)
 		if err != nil {
 			return fmt.Errorf("read the self-delegation of %s: %w", chainNode.name, err)
 		}
@@ -183,12 +183,12 @@ func (a *adoption) proposeStake(ctx context.Context) error {
 		maps.Copy(spec.Chain.Options, smallest.Commission)
 		maps.Copy(spec.Chain.Options, a.ChainOptions)
 	}
-	if err := a.connect(); err != nil || !slices.ContainsFunc(a.nodes, (*node).staked) {
+	if err := a.createAdapter(); err != nil || !slices.ContainsFunc(a.nodes, (*node).isStaked) {
 		return err
 	}
 	if spec.Stake.Amount == "" {
 		return fault.New(fault.Config, "no validator has a self-delegation, so the stake of later validators is unknown").
-			Hint("add --stake AMOUNT%s", spec.Chain.Options["denom"])
+			WithAdvice("add --stake AMOUNT%s", spec.Chain.Options["denom"])
 	}
 	if strings.Trim(spec.Stake.Amount, "0123456789") == "" {
 		spec.Stake.Amount += spec.Chain.Options["denom"]

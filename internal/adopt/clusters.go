@@ -47,16 +47,16 @@ func setCluster(object *metav1.ObjectMeta, cluster string) {
 func clusterOf(object metav1.Object) string { return object.GetAnnotations()[clusterAnnotation] }
 
 // podTitle names the node's pod in a message.
-func (n *node) podTitle() string { return n.pod.Name + kube.InCluster(n.cluster) }
+func (n *node) podTitle() string { return n.pod.Name + kube.ClusterSuffix(n.cluster) }
 
 // runsInPod reports whether the node runs in pod p. cluster is the cluster whose clients have listed the pod.
-func (n *node) runs(p *corev1.Pod, cluster string) bool {
+func (n *node) runsInPod(p *corev1.Pod, cluster string) bool {
 	return n.pod.Name == p.Name && n.inCluster(cmp.Or(kube.ClusterOf(p), cluster))
 }
 
 func (n *node) inCluster(cluster string) bool { return n.cluster == "" || n.cluster == cluster }
 
-// podRouter sends each request to a pod through its cluster's API server, like kube.ToPods. It maps pod names to
+// podRouter sends each request to a pod through its cluster's API server, like kube.PodProxyTransport. It maps pod names to
 // the clients of their clusters.
 type podRouter map[string]*kube.Clients
 
@@ -66,7 +66,7 @@ func (router podRouter) RoundTrip(r *http.Request) (*http.Response, error) {
 	if clients == nil {
 		return nil, fmt.Errorf("%s is not a queried pod", r.URL.Hostname())
 	}
-	return kube.ToPods{Clients: clients}.RoundTrip(r)
+	return kube.PodProxyTransport{Clients: clients}.RoundTrip(r)
 }
 
 // readExisting checks that an existing network has exactly the member clusters of Options.Clusters. It then replaces a.existing, which is one
@@ -80,23 +80,23 @@ func (a *adoption) readExisting(ctx context.Context) (err error) {
 		clusterCopy := a.inventoryOf(cluster).networkNamed(existing.Name)
 		if clusterCopy != nil && (clusterCopy.Spec.Clusters == nil || clusterCopy.Spec.Clusters.Default == "") {
 			return fault.New(fault.Config, "ValidatorNetwork %s%s has no spec.clusters.default, so the clusters of its validators are unknown",
-				existing.Name, kube.InCluster(cluster)).
-				Hint("set spec.clusters.names and spec.clusters.default, and run the command with --clusters: %s", edit.Network(existing))
+				existing.Name, kube.ClusterSuffix(cluster)).
+				WithAdvice("set spec.clusters.names and spec.clusters.default, and run the command with --clusters: %s", edit.Network(existing))
 		}
 	}
 	names := existing.Spec.Clusters.Names
 	if !slices.Equal(slices.Sorted(slices.Values(names)), slices.Sorted(slices.Values(a.Clusters))) {
 		return fault.New(fault.Config, "ValidatorNetwork %s has the member clusters %s", existing.Name, strings.Join(names, ", ")).
-			Hint("add --clusters %s", strings.Join(names, ","))
+			WithAdvice("add --clusters %s", strings.Join(names, ","))
 	}
-	a.existing, err = acrossMembers(a.clients, existing.Name).Get(ctx)
+	a.existing, err = multiClusterStore(a.clients, existing.Name).Get(ctx)
 	return err
 }
 
 // multiClusterStore returns a store that reads and writes a ValidatorNetwork in all member clusters.
-func acrossMembers(c *kube.Clients, name string) *network.Store {
+func multiClusterStore(c *kube.Clients, name string) *network.Store {
 	store := network.Open(c, name)
-	store.Across(c.Cluster, c.Members, slog.New(slog.DiscardHandler))
+	store.EnableReplication(c.Cluster, c.MemberClusters, slog.New(slog.DiscardHandler))
 	return store
 }
 
@@ -108,9 +108,9 @@ func acrossMembers(c *kube.Clients, name string) *network.Store {
 func (a *adoption) checkNamesAcrossClusters(context.Context) error {
 	var managed, others []*node
 	for _, chainNode := range a.nodes {
-		listed := chainNode.role == Listed || chainNode.listedAsFollower
+		listed := chainNode.role == ExistingValidator || chainNode.listedAsFollower
 		spare := slices.Contains(a.Spares, chainNode.name) || slices.Contains(a.Spares, chainNode.pod.Name)
-		if listed || chainNode.staked() || spare {
+		if listed || chainNode.isStaked() || spare {
 			managed = append(append(managed, chainNode), chainNode.extraNodes...)
 		} else {
 			others = append(others, chainNode)
@@ -118,11 +118,11 @@ func (a *adoption) checkNamesAcrossClusters(context.Context) error {
 	}
 	for i, chainNode := range managed {
 		for _, other := range managed[:i] {
-			sameSetName := chainNode.set != nil && chainNode.workload() == other.workload()
+			sameSetName := chainNode.statefulSet != nil && chainNode.workload() == other.workload()
 			if chainNode.cluster != other.cluster && (chainNode.pod.Name == other.pod.Name || sameSetName) {
 				return fault.New(fault.Config, "clusters %s and %s both run a node in %s", other.cluster, chainNode.cluster, chainNode.workload()).
 					Because("Rollcall identifies StatefulSets and pods by name, so the names must be unique across the clusters").
-					Hint("install one of the nodes under another name, or exclude it with --selector")
+					WithAdvice("install one of the nodes under another name, or exclude it with --selector")
 			}
 		}
 	}
@@ -135,26 +135,26 @@ func (a *adoption) checkNamesAcrossClusters(context.Context) error {
 }
 
 // setSpecClusters sets spec.clusters of a new network.
-func (a *adoption) listClusters() {
+func (a *adoption) setSpecClusters() {
 	if a.existing != nil || len(a.Clusters) == 0 {
 		return
 	}
 	a.network.Spec.Clusters = &v1alpha1.ClustersSpec{Names: a.Clusters, Default: a.Clusters[0], Generation: 1}
-	if a.shared != nil {
-		a.network.Spec.Clusters.Default = a.nodesWith(Validator)[0].cluster
+	if a.sharedSet != nil {
+		a.network.Spec.Clusters.Default = a.nodesWithRole(Validator)[0].cluster
 	}
 }
 
 // sharedCluster returns the cluster of the StatefulSet that runs all validators.
 func (a *adoption) sharedCluster() string {
 	if a.existing != nil {
-		return roster.OrderOf(a.existing).Cluster(0)
+		return roster.LayoutOf(a.existing).Cluster(0)
 	}
-	return a.nodesWith(Validator)[0].cluster
+	return a.nodesWithRole(Validator)[0].cluster
 }
 
 // isAddressAmbiguous reports whether a managed node in another cluster has the same in-cluster address as chainNode.
-func (a *adoption) ambiguous(chainNode *node, addr address, find finder) bool {
+func (a *adoption) isAddressAmbiguous(chainNode *node, addr address, find addressFinder) bool {
 	return slices.ContainsFunc(a.managedNodes(), func(other *node) bool {
 		if other.cluster == chainNode.cluster {
 			return false

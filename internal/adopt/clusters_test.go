@@ -29,13 +29,13 @@ func inTwoClusters(east, west *namespace) *adoption {
 		a.inventories[cluster] = &ns.inventory
 		clients[cluster] = &kube.Clients{
 			Kube: fake.NewClientset(), Dynamic: dynamicfake.NewSimpleDynamicClient(runtime.NewScheme()), Namespace: "ns", Cluster: cluster,
-			Members: func() (map[string]*kube.Clients, error) { return clients, nil },
+			MemberClusters: func() (map[string]*kube.Clients, error) { return clients, nil },
 		}
 		for i := range ns.pods {
 			v := &node{cluster: cluster, pod: &ns.pods[i], port: defaultRPCPort, key: bytes.Repeat([]byte{byte(len(a.nodes))}, 32)}
 			v.status.Address = keys.Address(v.key)
 			if ns.staked[v.pod.Name] {
-				v.record.Status = chain.Bonded
+				v.stakingRecord.Status = chain.Bonded
 			}
 			a.nodes = append(a.nodes, v)
 		}
@@ -57,14 +57,14 @@ func TestNodesOfSeveralClustersFormOneNetwork(t *testing.T) {
 	a := inTwoClusters(east, west)
 	require.NoError(t, a.checkNamesAcrossClusters(ctx))
 	require.NoError(t, a.assignRoles(ctx))
-	require.NoError(t, a.describe(ctx))
-	require.Equal(t, Ignored, a.find("bob@east").role)
+	require.NoError(t, a.writeValidators(ctx))
+	require.Equal(t, Ignored, a.nodeNamed("bob@east").role)
 	require.NoError(t, a.proposal().Apply(ctx))
 	for ordinal, cluster := range a.Clusters {
-		c := a.clients.In(cluster)
+		c := a.clients.ForCluster(cluster)
 		n, err := network.Open(c, "net").Get(ctx)
 		require.NoError(t, err)
-		order := roster.OrderOf(n)
+		order := roster.LayoutOf(n)
 		require.NoError(t, order.CheckClusters())
 		require.Equal(t, []string{"alice", "bob"}, n.Spec.Workload.Names)
 		require.Equal(t, cluster, order.Cluster(ordinal))
@@ -80,7 +80,7 @@ func TestNodesOfSeveralClustersFormOneNetwork(t *testing.T) {
 	require.Empty(t, a.proposal().Changes())
 	a.network.Spec.Workload.Names = append(a.network.Spec.Workload.Names, "erin")
 	require.NoError(t, a.proposal().Apply(ctx))
-	require.True(t, a.proposal().describedIn(ctx, "west"), "an extension reaches every member")
+	require.True(t, a.proposal().hasProposedNodesIn(ctx, "west"), "an extension reaches every member")
 
 	a.Clusters = nil
 	require.ErrorContains(t, a.readExisting(ctx), "add --clusters east,west")

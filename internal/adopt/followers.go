@@ -26,7 +26,7 @@ const maxFollowers, maxWitnesses = 256, 8
 func (a *adoption) assignFollowers(context.Context) error {
 	named := map[*node]bool{}
 	for _, name := range a.Followers {
-		chainNode := a.find(name)
+		chainNode := a.nodeNamed(name)
 		if chainNode == nil {
 			return a.unknownNodeError("--follower", name)
 		}
@@ -34,19 +34,19 @@ func (a *adoption) assignFollowers(context.Context) error {
 		isValidatorOrSpare := chainNode.role != Ignored && chainNode.role != Follower
 		if isValidatorOrSpare || a.inSharedSet(chainNode) {
 			return fault.New(fault.Config, "%s is a validator or a candidate, so it cannot be a follower", chainNode.name).
-				Hint("omit --follower %s", name)
+				WithAdvice("omit --follower %s", name)
 		}
 	}
 	onlyNamed := a.NoFollowers || a.outdatedReason != ""
-	for _, chainNode := range a.nodesWith(Ignored) {
+	for _, chainNode := range a.nodesWithRole(Ignored) {
 		if a.inSharedSet(chainNode) || onlyNamed && !named[chainNode] {
 			continue
 		}
-		switch reason, fix := a.whyNotFollower(chainNode, named[chainNode]); {
+		switch reason, fix := a.reasonNotFollower(chainNode, named[chainNode]); {
 		case reason == "":
 			chainNode.role = Follower
 		case named[chainNode]:
-			return fault.New(fault.Config, "%s cannot be a follower", chainNode.name).Because("%s", reason).Hint("%s", fix)
+			return fault.New(fault.Config, "%s cannot be a follower", chainNode.name).Because("%s", reason).WithAdvice("%s", fix)
 		default:
 			a.warn(fmt.Sprintf("%s is left out, so an upgrade leaves it behind: %s", chainNode.name, reason), fix)
 		}
@@ -55,35 +55,35 @@ func (a *adoption) assignFollowers(context.Context) error {
 }
 
 func (a *adoption) inSharedSet(chainNode *node) bool {
-	return a.shared != nil && chainNode.set == a.shared
+	return a.sharedSet != nil && chainNode.statefulSet == a.sharedSet
 }
 
 // reasonNotFollower returns why a node without a stake cannot become a follower, and advice on how to fix that. The reason is empty if the
 // node can become a follower. named is true if the user has named the node with --follower.
-func (a *adoption) whyNotFollower(chainNode *node, named bool) (reason string, fix remedy.Advice) {
+func (a *adoption) reasonNotFollower(chainNode *node, named bool) (reason string, fix remedy.Advice) {
 	upgradeManually, includeAdvice := remedy.Text("upgrade it with its own tool"), remedy.Text("to include it, add --follower "+chainNode.name)
 	switch owner := metav1.GetControllerOf(chainNode.pod); {
 	case a.outdatedReason != "":
-		return a.outdatedReason, upgradeRollcall()
+		return a.outdatedReason, upgradeRollcallAdvice()
 	case chainNode.status.VotingPower > 0:
-		return "its key still has voting power", remedy.New("%s when it has left the consensus set", remedy.CommandAgain)
+		return "its key still has voting power", remedy.New("%s when it has left the consensus set", remedy.RunCommandAgain)
 	case len(chainNode.extraNodes) > 0:
 		return "it shares a remote signer with other nodes", remedy.Text("to make it a candidate, add --spare " + chainNode.name)
 	case owner != nil && owner.Kind == "Job":
 		return "a Job runs it", upgradeManually
-	case a.nameTaken(chainNode):
+	case a.isNameTaken(chainNode):
 		return "another node has its name, or a workload of the same name",
 			remedy.Text("unless it is the destination of a move, install it under a name that is unique across the clusters")
 	case len(a.network.Spec.Workload.Followers)+len(a.newFollowers()) >= maxFollowers:
 		return fmt.Sprintf("a network has at most %d followers", maxFollowers), upgradeManually
 	case named: // --follower overrides the two checks below
-	case chainNode.record.Operator != "":
-		return fmt.Sprintf("its key belongs to validator %s, which is %s", chainNode.record.Operator, chainNode.record.Status), includeAdvice
+	case chainNode.stakingRecord.Operator != "":
+		return fmt.Sprintf("its key belongs to validator %s, which is %s", chainNode.stakingRecord.Operator, chainNode.stakingRecord.Status), includeAdvice
 	case a.imageDiffers(chainNode, workload.Repository):
 		return "it runs " + chainNode.image() + ", which is not from the repository of a validator's image", includeAdvice
 	}
 	scratch := *a // a copy, because withLocation may add a Service to the proposal
-	if _, err := scratch.locate(chainNode, v1alpha1.NodeSpec{}); err != nil {
+	if _, err := scratch.withLocation(chainNode, v1alpha1.NodeSpec{}); err != nil {
 		described := fault.Describe(err)
 		return described.Summary, described.Advice()
 	}
@@ -91,14 +91,14 @@ func (a *adoption) whyNotFollower(chainNode *node, named bool) (reason string, f
 }
 
 // isNameTaken reports whether a node could be confused with another node, even with a node that is not running.
-func (a *adoption) nameTaken(chainNode *node) bool {
+func (a *adoption) isNameTaken(chainNode *node) bool {
 	if a.existing != nil {
 		order := a.orderOf(a.existing)
 		_, taken := order.Ordinal(chainNode.name)
 		sameWorkloadElsewhere := func(o int) bool {
 			return order.Workload(o).Path() == chainNode.workload() && !chainNode.inCluster(order.Cluster(o))
 		}
-		if taken || slices.ContainsFunc(order.Separate(), sameWorkloadElsewhere) {
+		if taken || slices.ContainsFunc(order.NamedNodes(), sameWorkloadElsewhere) {
 			return true
 		}
 	}
@@ -115,12 +115,12 @@ func (a *adoption) imageDiffers(chainNode *node, imagePart func(image string) st
 }
 
 func (a *adoption) newFollowers() []*node {
-	return slices.DeleteFunc(a.nodesWith(Follower), func(chainNode *node) bool { return chainNode.listedAsFollower })
+	return slices.DeleteFunc(a.nodesWithRole(Follower), func(chainNode *node) bool { return chainNode.listedAsFollower })
 }
 
 // removePromotedFollowers removes from the spec the followers that become a validator, a spare (a node that a later scale-up may stake), or an
 // additional node behind a validator's remote signer.
-func (a *adoption) releaseFollowers(context.Context) error {
+func (a *adoption) removePromotedFollowers(context.Context) error {
 	spec := &a.network.Spec
 	for _, chainNode := range a.validatorNodes() {
 		if !chainNode.listedAsFollower {
@@ -140,11 +140,11 @@ func (a *adoption) releaseFollowers(context.Context) error {
 }
 
 // writeFollowers adds the new followers to the spec. Only new followers become witnesses, so a witness that a user has removed stays removed.
-func (a *adoption) describeFollowers(context.Context) error {
+func (a *adoption) writeFollowers(context.Context) error {
 	spec, added := &a.network.Spec, a.newFollowers()
 	var witnesses []string
 	for _, chainNode := range added {
-		entry, err := a.locate(chainNode, v1alpha1.NodeSpec{Name: chainNode.name})
+		entry, err := a.withLocation(chainNode, v1alpha1.NodeSpec{Name: chainNode.name})
 		if err != nil {
 			return err
 		}
@@ -175,24 +175,24 @@ func followerOf(e v1alpha1.NodeSpec) v1alpha1.FollowerSpec {
 func (a *adoption) witnessURL(chainNode *node) string {
 	order := a.order()
 	ordinal, _ := order.Ordinal(chainNode.name)
-	return order.Expand(order.Node(ordinal).RPC, ordinal)
+	return order.ExpandPlaceholders(order.NodeSpec(ordinal).RPC, ordinal)
 }
 
 // checkFollowers reports the followers that are gone, or that run another chain or another image.
 func (a *adoption) checkFollowers() {
-	order := a.units.Order
+	order := a.workloads.Layout
 	removeAdvice := remedy.New("restore it, or remove it from spec.workload.followers and spec.chain.witnesses: %s", edit.Network(a.network))
 	for _, o := range order.Followers() {
 		if chainNode := nodeAt(order, o, a.otherChains); chainNode != nil {
-			a.warn(fmt.Sprintf("%s now runs chain %+q", order.Title(o), chainNode.status.ChainID), removeAdvice)
-		} else if a.units.Each[o].Pod == nil {
-			a.warn(order.Title(o)+" has no pod", removeAdvice)
+			a.warn(fmt.Sprintf("%s now runs chain %+q", order.DisplayName(o), chainNode.status.ChainID), removeAdvice)
+		} else if a.workloads.ByOrdinal[o].Pod == nil {
+			a.warn(order.DisplayName(o)+" has no pod", removeAdvice)
 		}
 	}
 	wholeImage := func(image string) string { return image }
-	for _, chainNode := range a.nodesWith(Follower) {
+	for _, chainNode := range a.nodesWithRole(Follower) {
 		ordinal, _ := order.Ordinal(chainNode.name)
-		if order.Editable(ordinal) && !a.imageDiffers(chainNode, workload.Repository) && a.imageDiffers(chainNode, wholeImage) {
+		if order.HasPodTemplate(ordinal) && !a.imageDiffers(chainNode, workload.Repository) && a.imageDiffers(chainNode, wholeImage) {
 			a.warn(fmt.Sprintf("follower %s runs %s, unlike the validators, and an upgrade gives it their new image", chainNode.name, chainNode.image()),
 				remedy.Text("if it needs a build of its own, exclude it with --selector, or remove it from spec.workload.followers"))
 		}

@@ -14,7 +14,7 @@ import (
 )
 
 func followersOf(p *Proposal) []string {
-	order := roster.OrderOf(p.Network)
+	order := roster.LayoutOf(p.Network)
 	return order.Names(order.Followers())
 }
 
@@ -27,7 +27,7 @@ func TestNodesWithoutAStakeBecomeFollowersAndWitnesses(t *testing.T) {
 		s.deployment("rpc", 1, appsv1.RecreateDeploymentStrategyType, nodeTemplate("rpc"))
 		s.operatorPod("seed")
 		require.Empty(t, followersOf(s.adopt(Options{NoFollowers: true})))
-		require.Empty(t, s.adopt(Options{OlderCRDs: true}).Changes())
+		require.Empty(t, s.adopt(Options{HasOutdatedCRDs: true}).Changes())
 
 		spec := s.adopt(Options{}).Network.Spec
 		require.Equal(t, validators, spec.Validators)
@@ -51,7 +51,7 @@ func TestANodeThatDoesNotFitIsReported(t *testing.T) {
 		s.set(name, 1, withImage(image))
 	}
 	s.deployment("pool", 2, appsv1.RollingUpdateDeploymentStrategyType, nodeTemplate("pool"))
-	s.answers["banned-0"] = func(v *node) { v.record = chain.Record{Status: chain.Tombstoned, Operator: "valoper1"} }
+	s.answers["banned-0"] = func(v *node) { v.stakingRecord = chain.StakingRecord{Status: chain.Tombstoned, Operator: "valoper1"} }
 	s.answers["testnet-0"] = func(v *node) { v.status.ChainID = "other" }
 	p := s.adopt(Options{})
 	require.Equal(t, []string{"archive"}, followersOf(p))
@@ -89,8 +89,8 @@ func TestANamedFollowerNeedsCurrentCRDs(t *testing.T) {
 	s := newSite(t)
 	s.set("val", 1)
 	s.set("sentry", 1)
-	_, err := s.try(Options{Followers: []string{"sentry"}, OlderCRDs: true})
+	_, err := s.try(Options{Followers: []string{"sentry"}, HasOutdatedCRDs: true})
 	require.Equal(t, fault.Config, fault.CodeOf(err))
-	require.ErrorContains(t, err, olderCRDs)
+	require.ErrorContains(t, err, reasonOutdatedCRDs)
 	require.Equal(t, []string{"sentry"}, followersOf(s.adopt(Options{Followers: []string{"sentry"}})))
 }

@@ -22,7 +22,7 @@ import (
 type Hazard = hazard.Finding
 
 func (a *adoption) warn(message string, fix remedy.Advice) {
-	if h := (Hazard{Message: message, Fix: fix}); !slices.Contains(a.hazards, h) {
+	if h := (Hazard{Message: message, Advice: fix}); !slices.Contains(a.hazards, h) {
 		a.hazards = append(a.hazards, h)
 	}
 }
@@ -30,17 +30,17 @@ func (a *adoption) warn(message string, fix remedy.Advice) {
 func (a *adoption) findHazards(ctx context.Context) error {
 	// Other errors are ignored, because the user may lack permission to read ServiceAccounts.
 	_, err := a.clients.Kube.CoreV1().ServiceAccounts(a.namespace).Get(ctx, "rollcall", metav1.GetOptions{})
-	if apierrors.IsNotFound(err) || len(a.WithoutCRDs) > 0 {
+	if apierrors.IsNotFound(err) || len(a.ClustersWithoutCRDs) > 0 {
 		a.warn("Rollcall is not installed in namespace "+a.namespace+", so no operation can run",
 			remedy.Text("install it: docs/guides/install.md"))
 	}
 	if a.outdatedReason != "" {
-		a.warn(a.outdatedReason+", so nodes without a stake are left out, and only StatefulSets can be restarted", upgradeRollcall())
+		a.warn(a.outdatedReason+", so nodes without a stake are left out, and only StatefulSets can be restarted", upgradeRollcallAdvice())
 	}
 	a.checkRollouts()
 	a.checkFollowers()
 	for _, chainNode := range a.validatorNodes() {
-		if chainNode.future {
+		if chainNode.isFuturePod {
 			continue
 		}
 		a.checkWorkload(chainNode)
@@ -51,9 +51,9 @@ func (a *adoption) findHazards(ctx context.Context) error {
 	a.checkSharedSet()
 	a.checkRecoveryHazards(ctx)
 	a.checkRestarts(ctx)
-	for _, chainNode := range a.nodesWith(Validator) {
-		if chainNode.record.Status != chain.Bonded {
-			a.warn(fmt.Sprintf("%s is %s, so it does not sign and verify fails", chainNode.name, chainNode.record.Status),
+	for _, chainNode := range a.nodesWithRole(Validator) {
+		if chainNode.stakingRecord.Status != chain.Bonded {
+			a.warn(fmt.Sprintf("%s is %s, so it does not sign and verify fails", chainNode.name, chainNode.stakingRecord.Status),
 				remedy.New("after the adoption: %s", remedy.Doctor()))
 		} else if chainNode.status.VotingPower == 0 && !chainNode.status.CatchingUp {
 			a.warn(chainNode.name+" is bonded but not in the consensus set, which may have fewer places than x/staking has bonded validators",
@@ -65,13 +65,13 @@ func (a *adoption) findHazards(ctx context.Context) error {
 
 // checkRecoveryHazards reports what would hinder an upgrade or a recovery.
 func (a *adoption) checkRecoveryHazards(ctx context.Context) {
-	report, err := hazard.OfNetwork(ctx, a.clients, a.network, a.units)
+	report, err := hazard.FindInNetwork(ctx, a.clients, a.network, a.workloads)
 	if err != nil {
-		report.Unchecked = append(report.Unchecked, Hazard{Message: step.Line(err)})
+		report.Unchecked = append(report.Unchecked, Hazard{Message: step.ErrorLine(err)})
 	}
 	a.recoveryHazards = report
 	for _, finding := range report.Findings {
-		a.warn(finding.Message, finding.Fix)
+		a.warn(finding.Message, finding.Advice)
 	}
 	for _, finding := range report.Unchecked {
 		a.warn(finding.Message, remedy.New("after the adoption, run as an administrator of the namespace: %s", remedy.Doctor()))
@@ -80,33 +80,33 @@ func (a *adoption) checkRecoveryHazards(ctx context.Context) {
 
 // checkRestarts runs the checks that precede every restart, and warns about each node that might not start again.
 func (a *adoption) checkRestarts(ctx context.Context) {
-	workloads := a.units
-	if workloads.MayHideCosmovisor(workloads.Asked()) {
+	workloads := a.workloads
+	if workloads.MayHideCosmovisor(workloads.ExpectedValidators()) {
 		a.warn("a node sets DAEMON_NAME, but its command does not show Cosmovisor, so an upgrade without a new image raises an alert",
 			remedy.Text("if a script starts Cosmovisor, set spec.workload.cosmovisor to true after the adoption"))
 	}
-	for _, result := range a.checker.Report(ctx, restartcheck.Possible(workloads, workloads.AskedNodes())) {
+	for _, result := range a.checker.Report(ctx, restartcheck.PossibleRestarts(workloads, workloads.ExpectedNodes())) {
 		// An inconclusive check is reported only if it concerns the node's data. The doctor command lists the others.
-		dataUnknown := result.Verdict == restartcheck.Unknown && result.Check == restartcheck.Data
+		dataUnknown := result.Verdict == restartcheck.Unknown && result.Check == restartcheck.DataCheck
 		if result.Verdict >= restartcheck.Warning || dataUnknown {
-			a.warn(result.Text(), result.Fix)
+			a.warn(result.Text(), result.Advice)
 		}
 	}
 }
 
 func (a *adoption) checkWorkload(chainNode *node) {
-	ordinal, _ := a.units.Order.Ordinal(chainNode.name)
+	ordinal, _ := a.workloads.Layout.Ordinal(chainNode.name)
 	// checkRestarts covers the Deployments that Rollcall restarts. This check is for a Deployment that Rollcall only observes.
 	deployment := chainNode.deployment
-	if deployment != nil && a.units.Order.WatchOnly(ordinal) && deployment.Spec.Strategy.Type != appsv1.RecreateDeploymentStrategyType {
+	if deployment != nil && a.workloads.Layout.IsWatchOnly(ordinal) && deployment.Spec.Strategy.Type != appsv1.RecreateDeploymentStrategyType {
 		a.warn(fmt.Sprintf("Deployment %s may start a new pod before the old pod stops, and the two would double-sign", deployment.Name),
 			remedy.Text("set strategy.type: Recreate in its manifest or values"))
 	}
-	if !chainNode.persistent() {
+	if !chainNode.hasPersistentVolume() {
 		a.warn(fmt.Sprintf("%s has no persistent volume, so a new pod loses the signing state and may double-sign", chainNode.workload()),
 			remedy.Text("store the node's data directory on a PersistentVolumeClaim"))
 	}
-	if name := chainNode.source.configMap; name != "" {
+	if name := chainNode.keySource.configMap; name != "" {
 		a.warn(fmt.Sprintf("ConfigMap %s holds a private consensus key, which every user with the view role can read", name),
 			remedy.Text("move the key to a Secret"))
 	}
@@ -118,12 +118,12 @@ func (a *adoption) checkClaims(ctx context.Context, chainNode *node) error {
 			continue
 		}
 		name := volume.PersistentVolumeClaim.ClaimName
-		claim, err := a.clients.In(chainNode.cluster).Kube.CoreV1().PersistentVolumeClaims(a.namespace).Get(ctx, name, metav1.GetOptions{})
+		claim, err := a.clients.ForCluster(chainNode.cluster).Kube.CoreV1().PersistentVolumeClaims(a.namespace).Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
-			return explain(err, "get", "persistentvolumeclaims", a.namespace, name)
+			return explainAPIError(err, "get", "persistentvolumeclaims", a.namespace, name)
 		}
-		if f, found := hazard.Claim(claim, chainNode.set); found {
-			a.warn(f.Message, f.Fix)
+		if f, found := hazard.FindVolumeDeletionRisk(claim, chainNode.statefulSet); found {
+			a.warn(f.Message, f.Advice)
 		}
 	}
 	return nil
@@ -131,20 +131,20 @@ func (a *adoption) checkClaims(ctx context.Context, chainNode *node) error {
 
 // checkSharedSet adds the warnings that apply if all validators share one StatefulSet. Rollcall then controls that StatefulSet's replicas.
 func (a *adoption) checkSharedSet() {
-	if a.shared == nil {
+	if a.sharedSet == nil {
 		return
 	}
-	if release := a.shared.Annotations[releaseAnnotation]; release != "" && fieldmanager.GitOps(a.shared) == "" {
+	if release := a.sharedSet.Annotations[releaseAnnotation]; release != "" && fieldmanager.GitOpsTool(a.sharedSet) == "" {
 		a.warn(fmt.Sprintf("Rollcall scales StatefulSet %s, and an upgrade of release %s may reset its replicas and stop validators",
-			a.shared.Name, release),
+			a.sharedSet.Name, release),
 			remedy.Text("after each change of the count, put the same number of replicas into the release's values (docs/guides/manifests.md)"))
 	}
 	for _, chainNode := range a.nodes {
 		switch {
-		case a.idleInSharedSet(chainNode):
+		case a.isIgnoredInSharedSet(chainNode):
 			a.warn(fmt.Sprintf("%s has no stake and is recorded as retired: a roll restarts it, and a scale-down may stop it", chainNode.name),
 				remedy.Text("to stake it instead, add --spare "+chainNode.name))
-		case chainNode.role == Spare && !chainNode.future:
+		case chainNode.role == Spare && !chainNode.isFuturePod:
 			a.warn(fmt.Sprintf("spare %s runs in the validators' StatefulSet, so the network reports drift and is not Ready until it is staked", chainNode.name),
 				remedy.New("after the adoption: %s", remedy.ScaleN()))
 		}

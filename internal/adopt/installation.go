@@ -11,30 +11,30 @@ import (
 )
 
 const (
-	olderCRDs         = "the CRDs are older than this plugin"
-	olderInstallation = "the installation of Rollcall in this namespace is older than this plugin"
+	reasonOutdatedCRDs         = "the CRDs are older than this plugin"
+	reasonOutdatedInstallation = "the installation of Rollcall in this namespace is older than this plugin"
 )
 
 // revisionAnnotation shows that the installed Rollcall is recent enough. It is on the CronJobs of every version that supports non-validator
 // nodes, Deployments, and pods that a Kubernetes operator owns.
 const revisionAnnotation = "rollcall.dev/crd-revision"
 
-func upgradeRollcall() remedy.Advice {
-	return remedy.New("upgrade Rollcall (docs/guides/upgrade-rollcall.md), and %s", remedy.CommandAgain)
+func upgradeRollcallAdvice() remedy.Advice {
+	return remedy.New("upgrade Rollcall (docs/guides/upgrade-rollcall.md), and %s", remedy.RunCommandAgain)
 }
 
 // findOutdatedComponent describes the installed part of Rollcall that is too old for the spec that this version writes. It returns an empty
 // string if nothing is too old. The CRDs and the namespace's installation are checked separately, because they can have different versions:
 // all namespaces share the CRDs.
-func (a *adoption) findOutdated(ctx context.Context) string {
-	if a.OlderCRDs {
-		return olderCRDs
+func (a *adoption) findOutdatedComponent(ctx context.Context) string {
+	if a.HasOutdatedCRDs {
+		return reasonOutdatedCRDs
 	}
 	for _, cluster := range a.clusters() {
-		clients := a.clients.In(cluster)
+		clients := a.clients.ForCluster(cluster)
 		cronJob, err := clients.Kube.BatchV1().CronJobs(clients.Namespace).Get(ctx, "scale-up", metav1.GetOptions{})
 		if err == nil && cronJob.Labels["app.kubernetes.io/part-of"] == "rollcall" && cronJob.Annotations[revisionAnnotation] == "" {
-			return olderInstallation
+			return reasonOutdatedInstallation
 		}
 		if err != nil && !apierrors.IsNotFound(err) {
 			a.warn(fmt.Sprintf("the version of Rollcall in this namespace is unknown: %s", err),

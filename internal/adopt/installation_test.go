@@ -20,7 +20,7 @@ func TestAnOlderInstallationGetsNoEntryThatItWouldMisread(t *testing.T) {
 	template.Labels = map[string]string{"app.kubernetes.io/part-of": "rollcall"}
 	s.add(template)
 	p := s.adopt(Options{})
-	require.Contains(t, hazardsOf(p), olderInstallation)
+	require.Contains(t, hazardsOf(p), reasonOutdatedInstallation)
 	require.Empty(t, p.Network.Spec.Workload.Followers)
 	require.Equal(t, "no/no/no", answersOf(p)["val-operated"])
 

@@ -32,15 +32,15 @@ func (a *adoption) takeInventory(ctx context.Context) error {
 	a.inventories = map[string]*inventory{}
 	for _, cluster := range a.clusters() {
 		in := &inventory{}
-		if err := in.read(ctx, a.clients.In(cluster), !slices.Contains(a.WithoutCRDs, cluster)); err != nil {
-			return kube.FailedIn(cluster, err)
+		if err := in.read(ctx, a.clients.ForCluster(cluster), !slices.Contains(a.ClustersWithoutCRDs, cluster)); err != nil {
+			return kube.WrapWithCluster(cluster, err)
 		}
 		a.inventories[cluster] = in
 		if a.inventory == nil || cluster == a.clients.Cluster {
 			a.inventory = in
 		}
 	}
-	a.outdatedReason = a.findOutdated(ctx)
+	a.outdatedReason = a.findOutdatedComponent(ctx)
 	return nil
 }
 
@@ -62,30 +62,30 @@ func (in *inventory) read(ctx context.Context, clients *kube.Clients, hasCRDs bo
 	client, ns, all := clients.Kube, clients.Namespace, metav1.ListOptions{}
 	pods, err := client.CoreV1().Pods(ns).List(ctx, all)
 	if err != nil {
-		return explain(err, "list", "pods", ns, "")
+		return explainAPIError(err, "list", "pods", ns, "")
 	}
 	services, err := client.CoreV1().Services(ns).List(ctx, all)
 	if err != nil {
-		return explain(err, "list", "services", ns, "")
+		return explainAPIError(err, "list", "services", ns, "")
 	}
 	sets, err := client.AppsV1().StatefulSets(ns).List(ctx, all)
 	if err != nil {
-		return explain(err, "list", "statefulsets.apps", ns, "")
+		return explainAPIError(err, "list", "statefulsets.apps", ns, "")
 	}
 	deployments, err := client.AppsV1().Deployments(ns).List(ctx, all)
 	if err != nil {
-		return explain(err, "list", "deployments.apps", ns, "")
+		return explainAPIError(err, "list", "deployments.apps", ns, "")
 	}
 	var networks []*v1alpha1.ValidatorNetwork
 	if hasCRDs {
-		networks, err = network.Open(clients, "").Others(ctx)
+		networks, err = network.Open(clients, "").OtherNetworks(ctx)
 	}
-	if status := missingPermission(err); status != nil {
-		return explain(status, "list", networkResource, ns, "")
+	if status := permissionError(err); status != nil {
+		return explainAPIError(status, "list", networkResource, ns, "")
 	}
 	*in = inventory{
 		namespace: ns, services: services.Items, sets: sets.Items, deployments: deployments.Items, networks: networks,
-		pods: slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { return workload.Finished(&p) }),
+		pods: slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { return workload.IsFinished(&p) }),
 	}
 	return err
 }
@@ -104,22 +104,22 @@ func selects(selector labels.Set, p *corev1.Pod) bool {
 const networkResource = "validatornetworks.rollcall.dev"
 
 // permissionError returns the API server's error in err if RBAC has denied a request, and otherwise nil.
-func missingPermission(err error) error {
+func permissionError(err error) error {
 	status, ok := errors.AsType[*apierrors.StatusError](err)
-	if ok && apierrors.IsForbidden(status) && kube.Refusal(status.Error()).Empty() {
+	if ok && apierrors.IsForbidden(status) && kube.AdmissionAdvice(status.Error()).IsEmpty() {
 		return status
 	}
 	return nil
 }
 
-// explainAPIError adds context and advice to an API error. Unlike kube.Explain, it assumes that the request was made with the user's
+// explainAPIError adds context and advice to an API error. Unlike kube.WrapAPIError, it assumes that the request was made with the user's
 // credentials, and not with Rollcall's ServiceAccount.
-func explain(err error, verb, resource, namespace, name string) error {
-	status := missingPermission(err)
+func explainAPIError(err error, verb, resource, namespace, name string) error {
+	status := permissionError(err)
 	if status == nil {
-		return kube.Explain(err, verb, resource, namespace, name)
+		return kube.WrapAPIError(err, verb, resource, namespace, name)
 	}
 	return fault.New(fault.Config, "adoption needs permission to %s %s in namespace %s", verb, resource, namespace).
 		Because("%w", status).
-		Hint("run the command as an administrator of the namespace; docs/guides/adopt-a-network.md lists the permissions")
+		WithAdvice("run the command as an administrator of the namespace; docs/guides/adopt-a-network.md lists the permissions")
 }

@@ -39,17 +39,17 @@ func (s keySource) String() string {
 }
 
 // readSecret returns the data of a Secret, or nil if the Secret does not exist. The result is cached.
-func (a *adoption) secret(ctx context.Context, cluster, name string) (map[string][]byte, error) {
+func (a *adoption) readSecret(ctx context.Context, cluster, name string) (map[string][]byte, error) {
 	id := path.Join(cluster, name)
 	if data, cached := a.secrets[id]; cached {
 		return data, nil
 	}
-	s, err := a.clients.In(cluster).Kube.CoreV1().Secrets(a.namespace).Get(ctx, name, metav1.GetOptions{})
+	s, err := a.clients.ForCluster(cluster).Kube.CoreV1().Secrets(a.namespace).Get(ctx, name, metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err):
 		a.secrets[id] = nil
 	case err != nil:
-		return nil, kube.FailedIn(cluster, explain(err, "get", "secrets", a.namespace, name))
+		return nil, kube.WrapWithCluster(cluster, explainAPIError(err, "get", "secrets", a.namespace, name))
 	default:
 		a.secrets[id] = map[string][]byte{}
 		maps.Copy(a.secrets[id], s.Data)
@@ -61,15 +61,15 @@ func (a *adoption) secret(ctx context.Context, cluster, name string) (map[string
 // that the network will not list as validators, so that their Secrets are not read.
 func (a *adoption) findKeys(ctx context.Context) (err error) {
 	for _, chainNode := range a.nodes {
-		leftOut := chainNode.role == Ignored && !a.idleInSharedSet(chainNode)
-		if chainNode.future || chainNode.role == Follower || leftOut {
+		leftOut := chainNode.role == Ignored && !a.isIgnoredInSharedSet(chainNode)
+		if chainNode.isFuturePod || chainNode.role == Follower || leftOut {
 			continue
 		}
-		if chainNode.source, err = a.searchSecrets(ctx, chainNode); err != nil {
+		if chainNode.keySource, err = a.searchSecrets(ctx, chainNode); err != nil {
 			return err
 		}
-		if chainNode.source.secret == "" {
-			chainNode.source.configMap = a.searchConfigMaps(ctx, chainNode)
+		if chainNode.keySource.secret == "" {
+			chainNode.keySource.configMap = a.searchConfigMaps(ctx, chainNode)
 		}
 	}
 	return nil
@@ -78,9 +78,9 @@ func (a *adoption) findKeys(ctx context.Context) (err error) {
 // searchSecrets returns the Secret with the node's private key or, failing that, with its public key.
 func (a *adoption) searchSecrets(ctx context.Context, chainNode *node) (found keySource, readErr error) {
 	for _, name := range workload.SecretsOf(chainNode.pod.Spec) {
-		data, err := a.secret(ctx, chainNode.cluster, name)
+		data, err := a.readSecret(ctx, chainNode.cluster, name)
 		readErr = cmp.Or(readErr, err) // the error is dropped if another Secret has the private key
-		if entry := keys.PrivateEntry(data, keys.Address(chainNode.key)); entry != "" {
+		if entry := keys.FindPrivateKeyEntry(data, keys.Address(chainNode.key)); entry != "" {
 			return keySource{secret: name, entry: entry}, nil
 		}
 		if public, err := keys.ParsePublic(data[a.network.Spec.Keys.PublicEntry]); err == nil && public.Equal(chainNode.key) {
@@ -94,7 +94,7 @@ func (a *adoption) searchSecrets(ctx context.Context, chainNode *node) (found ke
 // a ConfigMap that cannot be read, because the result mainly serves a warning.
 func (a *adoption) searchConfigMaps(ctx context.Context, chainNode *node) string {
 	for _, name := range configMapsOf(chainNode.pod.Spec) {
-		configMap, err := a.clients.In(chainNode.cluster).Kube.CoreV1().ConfigMaps(a.namespace).Get(ctx, name, metav1.GetOptions{})
+		configMap, err := a.clients.ForCluster(chainNode.cluster).Kube.CoreV1().ConfigMaps(a.namespace).Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			continue
 		}
@@ -103,7 +103,7 @@ func (a *adoption) searchConfigMaps(ctx context.Context, chainNode *node) string
 		for entry, text := range configMap.Data {
 			data[entry] = []byte(text)
 		}
-		if keys.PrivateEntry(data, keys.Address(chainNode.key)) != "" {
+		if keys.FindPrivateKeyEntry(data, keys.Address(chainNode.key)) != "" {
 			return name
 		}
 	}
@@ -132,15 +132,15 @@ func configMapsOf(pod corev1.PodSpec) (names []string) {
 func (a *adoption) loadFutureKey(ctx context.Context, chainNode *node) error {
 	order := a.order()
 	ordinal, _ := order.Ordinal(chainNode.name)
-	chainNode.source = keySource{secret: order.Secret(ordinal), entry: order.ConsensusEntry(ordinal)}
-	data, err := a.secret(ctx, chainNode.cluster, chainNode.source.secret)
+	chainNode.keySource = keySource{secret: order.SecretName(ordinal), entry: order.ConsensusKeyEntry(ordinal)}
+	data, err := a.readSecret(ctx, chainNode.cluster, chainNode.keySource.secret)
 	if err != nil {
 		return err
 	}
-	if chainNode.key, err = keys.ParseConsensus(data[chainNode.source.entry]); err != nil {
+	if chainNode.key, err = keys.ParseConsensus(data[chainNode.keySource.entry]); err != nil {
 		return fault.New(fault.Config, "spare %s has no pod yet, and Secret %s has no valid consensus key in entry %s",
-			chainNode.name, chainNode.source.secret, chainNode.source.entry).
-			Hint("create the key first, in the same way as for the other pods of StatefulSet %s", a.shared.Name)
+			chainNode.name, chainNode.keySource.secret, chainNode.keySource.entry).
+			WithAdvice("create the key first, in the same way as for the other pods of StatefulSet %s", a.sharedSet.Name)
 	}
 	chainNode.status.Address = keys.Address(chainNode.key)
 	return nil
@@ -150,20 +150,20 @@ func (a *adoption) loadFutureKey(ctx context.Context, chainNode *node) error {
 // keys must exist, and must not be in use.
 func (a *adoption) checkFutureSpares(ctx context.Context) (err error) {
 	for _, chainNode := range a.nodes {
-		if !chainNode.future {
+		if !chainNode.isFuturePod {
 			continue
 		}
 		if err := a.loadFutureKey(ctx, chainNode); err != nil {
 			return err
 		}
-		if chainNode.record, err = a.adapter.Record(ctx, chain.Identity{Address: chainNode.status.Address}); err != nil {
+		if chainNode.stakingRecord, err = a.adapter.Record(ctx, chain.Identity{Address: chainNode.status.Address}); err != nil {
 			return err
 		}
-		if chainNode.staked() || chainNode.record.Status == chain.Tombstoned {
+		if chainNode.isStaked() || chainNode.stakingRecord.Status == chain.Tombstoned {
 			return fault.New(fault.Refused, "the consensus key in Secret %s belongs to validator %s, which is %s, so %s must not start with it",
-				chainNode.source.secret, chainNode.record.Operator, chainNode.record.Status, chainNode.name).
-				Hint("give %s its own consensus key", chainNode.name)
+				chainNode.keySource.secret, chainNode.stakingRecord.Operator, chainNode.stakingRecord.Status, chainNode.name).
+				WithAdvice("give %s its own consensus key", chainNode.name)
 		}
 	}
-	return refuseSharedKeys(a.nodes)
+	return requireDistinctKeys(a.nodes)
 }

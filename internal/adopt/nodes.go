@@ -32,23 +32,23 @@ const (
 	defaultRPCPort, defaultP2PPort = 26657, 26656
 	rpcPortName                    = "rpc"
 	// maxConcurrentRequests limits the requests in flight.
-	parallel = 16
+	maxConcurrentRequests = 16
 	// maxStatusBytes limits the size of a chain node's response to /status, which is normally about 1 KiB.
-	maxStatus = 64 << 10
+	maxStatusBytes = 64 << 10
 )
 
 // findNodes queries every pod that declares an RPC port, and keeps the nodes of one chain.
 func (a *adoption) findNodes(ctx context.Context) error {
-	candidates := a.candidates()
+	candidates := a.possibleNodes()
 	var unreachable []string
-	for i, err := range forEach(candidates, func(chainNode *node) error { return a.probe(ctx, chainNode) }) {
+	for i, err := range forEachConcurrently(candidates, func(chainNode *node) error { return a.probe(ctx, chainNode) }) {
 		switch chainNode := candidates[i]; {
 		case err == nil:
 			a.nodes = append(a.nodes, chainNode)
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
-		case fault.Is(err, fault.Config):
-			return kube.FailedIn(chainNode.cluster, err)
+		case fault.HasCode(err, fault.Config):
+			return kube.WrapWithCluster(chainNode.cluster, err)
 		case errors.Is(err, chain.ErrInvalidResponse) && chainNode.port != defaultRPCPort && a.RPCPort == 0:
 			// Other applications have ports named rpc, too.
 		default:
@@ -57,10 +57,10 @@ func (a *adoption) findNodes(ctx context.Context) error {
 	}
 	if unreachable != nil {
 		return fault.New(fault.Transient, "a node is unreachable, so its chain and its consensus key are unknown").
-			Because("%s", fault.Several(unreachable)).
-			Hint("%s when the pod is running and reachable, or exclude it with --selector; "+
+			Because("%s", fault.JoinClauses(unreachable)).
+			WithAdvice("%s when the pod is running and reachable, or exclude it with --selector; "+
 				"if its RPC listens only on loopback, set rpc.laddr to tcp://0.0.0.0:PORT, "+
-				"and restart one validator at a time, because Rollcall cannot guard that first restart", remedy.CommandAgain)
+				"and restart one validator at a time, because Rollcall cannot guard that first restart", remedy.RunCommandAgain)
 	}
 	if err := a.chooseChain(); err != nil {
 		return err
@@ -70,7 +70,7 @@ func (a *adoption) findNodes(ctx context.Context) error {
 }
 
 // possibleNodes returns the selected pods that may serve a chain node's RPC.
-func (a *adoption) candidates() (all []*node) {
+func (a *adoption) possibleNodes() (all []*node) {
 	for _, cluster := range a.clusters() {
 		in := a.inventoryOf(cluster)
 		for i := range in.pods {
@@ -87,8 +87,8 @@ func (a *adoption) candidates() (all []*node) {
 }
 
 // forEachConcurrently calls do for every node, and returns the errors in the order of the nodes.
-func forEach(nodes []*node, do func(*node) error) []error {
-	return concurrent.Map(nodes, parallel, do)
+func forEachConcurrently(nodes []*node, do func(*node) error) []error {
+	return concurrent.Map(nodes, maxConcurrentRequests, do)
 }
 
 // rpcPort returns the port on which a pod probably serves CometBFT's RPC; 0 if nothing suggests one.
@@ -124,7 +124,7 @@ func containerPorts(p *corev1.Pod) (ports []corev1.ContainerPort) {
 	return ports
 }
 
-// endpoint returns the node's RPC URL with the pod's name as host, which kube.ToPods routes through the API server.
+// endpoint returns the node's RPC URL with the pod's name as host, which kube.PodProxyTransport routes through the API server.
 func (n *node) endpoint() chain.Endpoint {
 	return chain.Endpoint("http://" + net.JoinHostPort(n.pod.Name, strconv.Itoa(int(n.port))))
 }
@@ -136,14 +136,14 @@ func (a *adoption) probe(ctx context.Context, chainNode *node) (err error) {
 	case p.DeletionTimestamp != nil:
 		return errors.New("the pod is terminating")
 	case p.Status.Phase != corev1.PodRunning:
-		return errors.New(cmp.Or(workload.Trouble(p), "the pod has not started"))
+		return errors.New(cmp.Or(workload.StartupProblem(p), "the pod has not started"))
 	}
-	proxy := kube.ToPods{Clients: a.clients.In(chainNode.cluster)}
-	chainNode.status, err = comet.New(comet.Through(proxy)).Status(ctx, chainNode.endpoint())
-	if missingPermission(err) != nil {
-		return explain(err, "create", "pods/proxy", a.namespace, chainNode.pod.Name)
+	proxy := kube.PodProxyTransport{Clients: a.clients.ForCluster(chainNode.cluster)}
+	chainNode.status, err = comet.New(comet.WithTransport(proxy)).Status(ctx, chainNode.endpoint())
+	if permissionError(err) != nil {
+		return explainAPIError(err, "create", "pods/proxy", a.namespace, chainNode.pod.Name)
 	}
-	if trouble := workload.Trouble(chainNode.pod); err != nil && trouble != "" {
+	if trouble := workload.StartupProblem(chainNode.pod); err != nil && trouble != "" {
 		return errors.New(trouble)
 	}
 	if err != nil {
@@ -151,15 +151,15 @@ func (a *adoption) probe(ctx context.Context, chainNode *node) (err error) {
 	}
 	// The parsed status has only the key's address, so the public key is read from the raw response.
 	status, err := rawStatus(ctx, proxy, chainNode.endpoint())
-	if missingPermission(err) != nil {
-		return explain(err, "get", "pods/proxy", a.namespace, chainNode.pod.Name)
+	if permissionError(err) != nil {
+		return explainAPIError(err, "get", "pods/proxy", a.namespace, chainNode.pod.Name)
 	}
 	if err != nil {
 		return err
 	}
 	if chainNode.key, err = keys.ParsePublic(status); err != nil {
 		return fault.New(fault.Config, "cannot use the consensus key of pod %s", chainNode.pod.Name).Because("%w", err).
-			Hint("exclude the pod with --selector")
+			WithAdvice("exclude the pod with --selector")
 	}
 	if keys.Address(chainNode.key) != chainNode.status.Address {
 		return errors.New("the node reported two different consensus keys")
@@ -182,7 +182,7 @@ func rawStatus(ctx context.Context, transport http.RoundTripper, endpoint chain.
 	if response.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("GET /status: %s", response.Status)
 	}
-	return io.ReadAll(io.LimitReader(response.Body, maxStatus))
+	return io.ReadAll(io.LimitReader(response.Body, maxStatusBytes))
 }
 
 // chooseChain keeps the nodes of the chain that the user has named. Without a name, all nodes must run the same
@@ -194,7 +194,7 @@ func (a *adoption) chooseChain() error {
 	}
 	var descriptions []string
 	for _, chainID := range slices.Sorted(maps.Keys(podsByChain)) {
-		descriptions = append(descriptions, fmt.Sprintf("%+q in %s", chainID, fault.Names(podsByChain[chainID])))
+		descriptions = append(descriptions, fmt.Sprintf("%+q in %s", chainID, fault.JoinNames(podsByChain[chainID])))
 	}
 	chainID := a.ChainID
 	if n := a.allNetworks().networkNamed(a.Network); n != nil {
@@ -204,15 +204,15 @@ func (a *adoption) chooseChain() error {
 	case len(podsByChain) == 0:
 		return fault.New(fault.Config, "found no chain node in namespace %s", a.namespace).
 			Because("no selected pod serves CometBFT's RPC on port %d, or on a port named %s", defaultRPCPort, rpcPortName).
-			Hint("check -n NAMESPACE; for another port, add --selector SELECTOR --rpc-port PORT")
+			WithAdvice("check -n NAMESPACE; for another port, add --selector SELECTOR --rpc-port PORT")
 	case chainID == "" && len(podsByChain) > 1:
 		return fault.New(fault.Config, "namespace %s has nodes of %d chains", a.namespace, len(podsByChain)).
 			Because("%s", strings.Join(descriptions, "; ")).
-			Hint("adopt one chain at a time: add --chain-id ID")
+			WithAdvice("adopt one chain at a time: add --chain-id ID")
 	case chainID != "" && podsByChain[chainID] == nil:
 		return fault.New(fault.Config, "found no node of chain %+q in namespace %s", chainID, a.namespace).
 			Because("the nodes run %s", strings.Join(descriptions, "; ")).
-			Hint("correct --chain-id or --network")
+			WithAdvice("correct --chain-id or --network")
 	}
 	for _, chainNode := range a.nodes {
 		if chainID != "" && chainNode.status.ChainID != chainID {
@@ -225,13 +225,13 @@ func (a *adoption) chooseChain() error {
 }
 
 // requireDistinctKeys returns an error if two nodes report the same consensus key.
-func refuseSharedKeys(nodes []*node) error {
+func requireDistinctKeys(nodes []*node) error {
 	pods := map[string]string{}
 	for _, chainNode := range nodes {
 		if other, taken := pods[chainNode.status.Address]; taken {
 			return fault.New(fault.Refused, "pods %s and %s run with the same consensus key %s", other, chainNode.podTitle(), chainNode.status.Address).
 				Because("two processes with one key double-sign, and the chain then slashes the validator and bans it permanently").
-				Hint("stop one of the pods now; only if both use one remote signer, " +
+				WithAdvice("stop one of the pods now; only if both use one remote signer, " +
 					"give them priv_validator_laddr as a flag or a variable and no private key, or exclude all but one with --selector")
 		}
 		pods[chainNode.status.Address] = chainNode.podTitle()

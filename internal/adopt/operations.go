@@ -15,53 +15,53 @@ import (
 // Operations predicts whether three operations will work on a chain node after the adoption: a rolling restart (Roll), an upgrade, and a
 // replacement of the chain data (Resync).
 type Operations struct {
-	Roll, Upgrade, Resync capability.Verdict
+	Roll, Upgrade, Resync capability.Prediction
 	// ResyncByJob is true if a resync would run in a Job. It then needs a snapshot archive, and the permission to create the Job.
 	ResyncByJob bool
 }
 
 // listWorkloads reads the pods and workloads of the proposed network, in the same way as an operation does.
-func (a *adoption) listUnits(ctx context.Context) (err error) {
-	a.units, err = workload.New(a.clients, a.network).List(ctx)
+func (a *adoption) listWorkloads(ctx context.Context) (err error) {
+	a.workloads, err = workload.New(a.clients, a.network).List(ctx)
 	a.checker = restartcheck.Checker{
-		Clients: a.clients,
-		Network: a.network,
-		Units:   a.units,
-		Now:     time.Now(),
-		Cache:   &restartcheck.Cache{},
+		Clients:    a.clients,
+		Network:    a.network,
+		NodeStates: a.workloads,
+		Now:        time.Now(),
+		Cache:      &restartcheck.Cache{},
 	}
 	return err
 }
 
 // readTotalPower reads the voting power of the whole chain, which includes the validators outside this network.
-func (a *adoption) readPower(ctx context.Context) error {
+func (a *adoption) readTotalPower(ctx context.Context) error {
 	set, err := a.adapter.Set(ctx, a.adapter.Endpoints()[0], 0)
 	if err != nil {
 		return fmt.Errorf("read the consensus set: %w", err)
 	}
-	a.totalPower = set.Power()
+	a.totalPower = set.TotalPower()
 	return nil
 }
 
 // predictOperations sets the Operations of each node of the proposed network.
 func (a *adoption) predictOperations(ctx context.Context) error {
 	for _, chainNode := range a.managedNodes() {
-		if !chainNode.future {
+		if !chainNode.isFuturePod {
 			chainNode.operations = a.operationsOf(ctx, chainNode)
 		}
 	}
-	var obstacle capability.Verdict // an upgrade covers all nodes, so one obstacle blocks it for every node
+	var obstacle capability.Prediction // an upgrade covers all nodes, so one obstacle blocks it for every node
 	for _, chainNode := range a.validatorNodes() {
-		if chainNode.operations != nil && chainNode.operations.Upgrade.Answer == capability.No && chainNode.status.VotingPower > 0 {
+		if chainNode.operations != nil && chainNode.operations.Upgrade.Support == capability.Unsupported && chainNode.status.VotingPower > 0 {
 			obstacle = chainNode.operations.Upgrade
 			obstacle.Reason = "an upgrade must include validator " + chainNode.name
 		}
 	}
-	if finding, blocks := a.recoveryHazards.Blocking(false); blocks {
-		obstacle = capability.Verdict{Answer: capability.No, Reason: finding.Message, Fix: finding.Fix}
+	if finding, blocks := a.recoveryHazards.FirstRestartBlocker(false); blocks {
+		obstacle = capability.Prediction{Support: capability.Unsupported, Reason: finding.Message, Advice: finding.Advice}
 	}
 	for _, chainNode := range a.managedNodes() {
-		if chainNode.operations != nil && chainNode.operations.Upgrade.Answer == capability.Yes && obstacle.Reason != "" {
+		if chainNode.operations != nil && chainNode.operations.Upgrade.Support == capability.Supported && obstacle.Reason != "" {
 			chainNode.operations.Upgrade = obstacle
 		}
 	}
@@ -69,25 +69,25 @@ func (a *adoption) predictOperations(ctx context.Context) error {
 }
 
 func (a *adoption) operationsOf(ctx context.Context, chainNode *node) *Operations {
-	ordinal, _ := a.units.Order.Ordinal(chainNode.name)
-	if reason, fix := a.whyWatchOnly(chainNode); reason != "" && a.units.Order.WatchOnly(ordinal) {
-		unsupported := capability.Verdict{Answer: capability.No, Reason: reason, Fix: fix}
+	ordinal, _ := a.workloads.Layout.Ordinal(chainNode.name)
+	if reason, fix := a.reasonWatchOnly(chainNode); reason != "" && a.workloads.Layout.IsWatchOnly(ordinal) {
+		unsupported := capability.Prediction{Support: capability.Unsupported, Reason: reason, Advice: fix}
 		return &Operations{Roll: unsupported, Upgrade: unsupported, Resync: unsupported}
 	}
-	operations := &Operations{Roll: capability.Roll(ctx, a.checker, ordinal), Upgrade: capability.Upgrade(ctx, a.checker, ordinal)}
-	operations.Resync, operations.ResyncByJob = capability.Resync(ctx, a.checker, ordinal)
-	if chainNode.role == Follower && operations.Upgrade.Answer == capability.Yes && a.imageDiffers(chainNode, workload.Repository) {
-		operations.Upgrade = capability.Verdict{
-			Answer: capability.No, Reason: chainNode.image() + " is not from the repository of a validator's image",
-			Fix: remedy.Text("run the validators' image, or upgrade the node with its own tool"),
+	operations := &Operations{Roll: capability.PredictRoll(ctx, a.checker, ordinal), Upgrade: capability.PredictUpgrade(ctx, a.checker, ordinal)}
+	operations.Resync, operations.ResyncByJob = capability.PredictResync(ctx, a.checker, ordinal)
+	if chainNode.role == Follower && operations.Upgrade.Support == capability.Supported && a.imageDiffers(chainNode, workload.Repository) {
+		operations.Upgrade = capability.Prediction{
+			Support: capability.Unsupported, Reason: chainNode.image() + " is not from the repository of a validator's image",
+			Advice: remedy.Text("run the validators' image, or upgrade the node with its own tool"),
 		}
 	}
 	power := quorum.Power{Total: a.totalPower, Live: a.totalPower}
 	if len(chainNode.signerGroup) == 0 && !power.MayStop(chainNode.status.VotingPower) {
-		for _, verdict := range []*capability.Verdict{&operations.Roll, &operations.Resync} {
+		for _, verdict := range []*capability.Prediction{&operations.Roll, &operations.Resync} {
 			if verdict.Reason == "" {
 				verdict.Reason = "the validator has a third of the voting power or more, so blocks pause while it restarts"
-				verdict.Fix = remedy.Text("add --allow-pause to the operation")
+				verdict.Advice = remedy.Text("add --allow-pause to the operation")
 			}
 		}
 	}

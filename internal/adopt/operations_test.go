@@ -22,7 +22,7 @@ func answersOf(p *Proposal) map[string]string {
 	all := map[string]string{}
 	for _, v := range p.Nodes {
 		if o := v.Operations; o != nil {
-			all[v.Name] = fmt.Sprintf("%s/%s/%s", o.Roll.Answer, o.Upgrade.Answer, o.Resync.Answer)
+			all[v.Name] = fmt.Sprintf("%s/%s/%s", o.Roll.Support, o.Upgrade.Support, o.Resync.Support)
 		}
 	}
 	return all
@@ -50,11 +50,11 @@ func TestEachNodeGetsItsOperationsWithoutCRDs(t *testing.T) {
 	s.operatorPod("operated")
 	s.pod("bare", nodeTemplate("bare"), nil, nil)
 
-	p, err := s.try(Options{WithoutCRDs: []string{""}})
+	p, err := s.try(Options{ClustersWithoutCRDs: []string{""}})
 	require.NoError(t, err)
 	answers, fixes := answersOf(p), map[string]string{}
 	for _, v := range p.Nodes {
-		fixes[v.Name] = v.Operations.Resync.Fix.String()
+		fixes[v.Name] = v.Operations.Resync.Advice.String()
 	}
 	for name, want := range map[string]string{
 		"val": "yes/yes/yes .*--allow-pause", "shared-1": "yes/yes/no .*of its own", "owned": "yes/no/no .*ChainNode a", "empty": "no/no/no .*PersistentVolumeClaim",
@@ -65,7 +65,7 @@ func TestEachNodeGetsItsOperationsWithoutCRDs(t *testing.T) {
 	}
 
 	withPod("val-checking", checksSignatures)
-	p, err = s.try(Options{WithoutCRDs: []string{""}})
+	p, err = s.try(Options{ClustersWithoutCRDs: []string{""}})
 	require.NoError(t, err)
 	require.Equal(t, "yes/no/yes", answersOf(p)["val"])
 }
@@ -77,10 +77,10 @@ func TestASecondRunReplacesTheSelectorsOfOlderCRDs(t *testing.T) {
 	shared := s.set("val", 2)
 	s.deployment("val-deployed", 1, appsv1.RecreateDeploymentStrategyType, nodeTemplate("deployed"))
 	s.operatorPod("val-operated-pod")
-	p := s.adopt(Options{OlderCRDs: true})
-	require.Contains(t, hazardsOf(p), olderCRDs)
-	require.Equal(t, []string{"val-own"}, roster.OrderOf(p.Network).StatefulSets())
-	require.Len(t, roster.OrderOf(p.Network).Workloads(), 1)
+	p := s.adopt(Options{HasOutdatedCRDs: true})
+	require.Contains(t, hazardsOf(p), reasonOutdatedCRDs)
+	require.Equal(t, []string{"val-own"}, roster.LayoutOf(p.Network).StatefulSets())
+	require.Len(t, roster.LayoutOf(p.Network).Workloads(), 1)
 
 	partly, err := labels.Parse(appsv1.StatefulSetPodNameLabel + "!=val-1")
 	require.NoError(t, err)
@@ -94,7 +94,7 @@ func TestASecondRunReplacesTheSelectorsOfOlderCRDs(t *testing.T) {
 	_, err = s.api.AppsV1().StatefulSets("ns").Update(t.Context(), shared, metav1.UpdateOptions{})
 	require.NoError(t, err)
 	s.replica(shared, 2)
-	require.Equal(t, "val-2", roster.OrderOf(s.adopt(Options{}).Network).Pod(5))
+	require.Equal(t, "val-2", roster.LayoutOf(s.adopt(Options{}).Network).PodName(5))
 }
 
 func TestAReplacedSelectorKeepsTheURLAndTheSecrets(t *testing.T) {
@@ -121,13 +121,13 @@ func TestOnlyPauseChangesAStatefulSet(t *testing.T) {
 	p := s.adopt(Options{})
 	require.Regexp(t, "StatefulSets val, sentry restarts.*--pause-rollouts", hazardsOf(p))
 
-	require.NoError(t, p.Pause(t.Context()))
+	require.NoError(t, p.PauseRollouts(t.Context()))
 	for name, token := range map[string]string{"val": "7", "sentry": "0", "owned": ""} {
 		set, err := s.api.AppsV1().StatefulSets("ns").Get(t.Context(), name, metav1.GetOptions{})
 		require.NoError(t, err)
-		_, restarts := hazard.Strategy(set)
+		_, restarts := hazard.FindUnpausedRollout(set)
 		require.Equal(t, name == "owned", restarts, name)
 		require.Equal(t, token, set.Annotations[workload.TokenAnnotation], name)
 	}
-	require.Empty(t, s.adopt(Options{}).Pauses())
+	require.Empty(t, s.adopt(Options{}).DescribeRolloutPause())
 }

@@ -19,7 +19,7 @@ import (
 )
 
 // operatorSecretTemplate is the name template of the Secrets with operator keys. No pod mounts these Secrets.
-const operatorSecret = "{name}-operator"
+const operatorSecretTemplate = "{name}-operator"
 
 // checkOperatorKeys validates the chain options and the operator keys against the chain. It covers the keys from
 // --operator-key and those in existing Secrets, and proposes a Secret for each new key.
@@ -27,12 +27,12 @@ func (a *adoption) checkOperatorKeys(ctx context.Context) error {
 	if err := a.assignOperatorKeys(); err != nil {
 		return err
 	}
-	if _, err := adapters.Of(a.network.Spec, a.adapter.Endpoints()); err != nil { // the adapter must support the proposed spec
+	if _, err := adapters.FromSpec(a.network.Spec, a.adapter.Endpoints()); err != nil { // the adapter must support the proposed spec
 		return err
 	}
 	var identities []chain.Identity
 	owners := map[string]string{}
-	for _, chainNode := range a.nodesWith(Validator, Spare, Listed) {
+	for _, chainNode := range a.nodesWithRole(Validator, Spare, ExistingValidator) {
 		validatorKeys, err := a.keysOf(ctx, chainNode)
 		if err != nil {
 			return err
@@ -47,20 +47,20 @@ func (a *adoption) checkOperatorKeys(ctx context.Context) error {
 		if other, taken := owners[identity.Operator]; taken {
 			return fault.New(fault.Refused, "%s and %s have the same operator key, for %s: a chain allows one validator per operator",
 				other, chainNode.name, identity.Operator).
-				Hint("give each validator its own operator key")
+				WithAdvice("give each validator its own operator key")
 		}
 		identities = append(identities, identity)
 		owners[identity.Operator] = chainNode.name
 		chainNode.account = identity.Account
-		if chainNode.record.Operator == "" {
-			if err := a.checkCandidate(ctx, chainNode, validatorKeys, identity); err != nil {
+		if chainNode.stakingRecord.Operator == "" {
+			if err := a.checkUnstakedNode(ctx, chainNode, validatorKeys, identity); err != nil {
 				return err
 			}
 		}
 	}
 	err := a.adapter.Check(ctx, identities)
-	if fault.Is(err, fault.Config) && a.existing == nil {
-		return fault.ReplaceHints(err, "correct --operator-key, or set the option with --chain-option NAME=VALUE")
+	if fault.HasCode(err, fault.Config) && a.existing == nil {
+		return fault.ReplaceAdvice(err, "correct --operator-key, or set the option with --chain-option NAME=VALUE")
 	}
 	return err
 }
@@ -68,20 +68,20 @@ func (a *adoption) checkOperatorKeys(ctx context.Context) error {
 func (a *adoption) assignOperatorKeys() error {
 	spec := &a.network.Spec.Keys
 	for _, name := range slices.Sorted(maps.Keys(a.OperatorKeys)) {
-		switch chainNode := a.find(name); {
+		switch chainNode := a.nodeNamed(name); {
 		case chainNode == nil:
 			return a.unknownNodeError("--operator-key", name)
 		case chainNode.role == Ignored, chainNode.role == Follower:
 			return fault.New(fault.Config, "%s has no stake and is not a spare, so it needs no operator key", chainNode.name).
-				Hint("add --spare %s", chainNode.name)
+				WithAdvice("add --spare %s", chainNode.name)
 		case spec.Offline:
 			return fault.New(fault.Config, "ValidatorNetwork %s signs offline, so it uses no operator key", a.Network).
-				Hint("omit --operator-key")
+				WithAdvice("omit --operator-key")
 		default:
 			chainNode.newOperatorKey = a.OperatorKeys[name]
 		}
 		if spec.OperatorSecret == "" {
-			spec.OperatorSecret = operatorSecret
+			spec.OperatorSecret = operatorSecretTemplate
 		}
 	}
 	return nil
@@ -93,13 +93,13 @@ func (a *adoption) keysOf(ctx context.Context, chainNode *node) (keys.Validator,
 	order := a.order()
 	ordinal, _ := order.Ordinal(chainNode.name)
 	validatorKeys := keys.Validator{Ordinal: ordinal, Consensus: chainNode.key, Operator: chainNode.newOperatorKey, Source: "--operator-key " + chainNode.name}
-	entry := order.Expand(a.network.Spec.Keys.OperatorEntry, ordinal)
+	entry := order.ExpandPlaceholders(a.network.Spec.Keys.OperatorEntry, ordinal)
 	operatorSecretName := census.OperatorSecretName(a.network, ordinal)
-	for _, name := range []string{chainNode.source.secret, operatorSecretName} {
-		if name == "" || a.network.Spec.Keys.Offline || adapters.Stakeless(a.network.Spec.Chain) {
+	for _, name := range []string{chainNode.keySource.secret, operatorSecretName} {
+		if name == "" || a.network.Spec.Keys.Offline || adapters.IsStakeless(a.network.Spec.Chain) {
 			continue
 		}
-		data, err := a.secret(ctx, chainNode.cluster, name)
+		data, err := a.readSecret(ctx, chainNode.cluster, name)
 		if err != nil {
 			return validatorKeys, err
 		}
@@ -114,9 +114,9 @@ func (a *adoption) keysOf(ctx context.Context, chainNode *node) (keys.Validator,
 		case validatorKeys.Operator != nil && !bytes.Equal(stored, validatorKeys.Operator):
 			return validatorKeys, fault.New(fault.Refused,
 				"Secret %s exists and does not hold the given operator key of %s, and adoption never overwrites a Secret", name, chainNode.name).
-				Hint("omit --operator-key for %s, or back up the Secret and correct its entry %s", chainNode.name, entry)
+				WithAdvice("omit --operator-key for %s, or back up the Secret and correct its entry %s", chainNode.name, entry)
 		case err != nil:
-			return validatorKeys, fault.New(fault.Config, "entry %s of Secret %s", entry, name).Wrap(err).Hint("correct or remove the entry")
+			return validatorKeys, fault.New(fault.Config, "entry %s of Secret %s", entry, name).Wrap(err).WithAdvice("correct or remove the entry")
 		}
 		validatorKeys.Operator, validatorKeys.Source = stored, "Secret "+name
 		return validatorKeys, nil
@@ -134,20 +134,20 @@ func (a *adoption) keysOf(ctx context.Context, chainNode *node) (keys.Validator,
 
 // checkUnstakedNode checks a chain node that has no stake yet. It returns an error if the node's operator key belongs to another validator,
 // and warns about anything that would prevent staking the node.
-func (a *adoption) checkCandidate(ctx context.Context, chainNode *node, validatorKeys keys.Validator, identity chain.Identity) error {
+func (a *adoption) checkUnstakedNode(ctx context.Context, chainNode *node, validatorKeys keys.Validator, identity chain.Identity) error {
 	record, err := a.adapter.Record(ctx, identity)
 	if err != nil {
 		return err
 	}
 	if record.Foreign {
 		return fault.New(fault.Refused, "the operator key of %s belongs to validator %s, which has another consensus key", chainNode.name, identity.Operator).
-			Hint("give %s its own operator key", chainNode.name)
+			WithAdvice("give %s its own operator key", chainNode.name)
 	}
 	if chainNode.role != Spare && chainNode.newOperatorKey == nil {
 		return nil
 	}
 	if err := a.adapter.Preflight(ctx, chain.StakeRequest{Keys: validatorKeys, Moniker: chainNode.name, Amount: a.network.Spec.Stake.Amount}); err != nil {
-		a.warn(chainNode.name+" cannot be staked yet: "+step.Line(err),
+		a.warn(chainNode.name+" cannot be staked yet: "+step.ErrorLine(err),
 			remedy.Text("if "+identity.Account+" is not the expected account, check the chain options coinType and operatorIndex"))
 	}
 	return nil

@@ -30,15 +30,15 @@ import (
 
 // Node describes a chain node that Propose has found.
 type Node struct {
-	Name     string
-	Cluster  string // empty without Options.Clusters
-	Role     Role
-	Workload string // such as statefulset/alice
-	Key      string // where the consensus key is; empty if it was not searched
-	Address  string // consensus address
-	Operator string // empty without a staking record
-	State    chain.Status
-	Power    int64
+	Name        string
+	Cluster     string // empty without Options.Clusters
+	Role        Role
+	Workload    string // such as statefulset/alice
+	KeyLocation string // where the consensus key is; empty if it was not searched
+	Address     string // consensus address
+	Operator    string // empty without a staking record
+	State       chain.Status
+	Power       int64
 	// Operations is nil for a node that stays outside the network, or that has no pod yet.
 	Operations *Operations
 	// Account is the operator key's account address. It is empty if Rollcall has no operator key.
@@ -55,37 +55,37 @@ type Proposal struct {
 	// Network is the ValidatorNetwork after the adoption.
 	Network *v1alpha1.ValidatorNetwork
 
-	clients         *kube.Clients
-	existing        *v1alpha1.ValidatorNetwork // nil if the network is new
-	clusters        []string
-	copies          map[string]*v1alpha1.ValidatorNetwork // each cluster's copy of the existing network
-	grant           rbac.Grant                            // the network's Role and RoleBinding
-	services        []*corev1.Service
-	earlierServices []*corev1.Service // created by an earlier adoption
-	secrets         []*corev1.Secret
-	edits           []string // descriptions of the changes to the network, other than new validators
-	unpaused        []int    // one chain node's ordinal for each StatefulSet whose rollout can be paused
+	clients          *kube.Clients
+	existing         *v1alpha1.ValidatorNetwork // nil if the network is new
+	clusters         []string
+	storedByCluster  map[string]*v1alpha1.ValidatorNetwork // each cluster's copy of the existing network
+	grant            rbac.Grant                            // the network's Role and RoleBinding
+	services         []*corev1.Service
+	earlierServices  []*corev1.Service // created by an earlier adoption
+	secrets          []*corev1.Secret
+	edits            []string // descriptions of the changes to the network, other than new validators
+	unpausedOrdinals []int    // one chain node's ordinal for each StatefulSet whose rollout can be paused
 }
 
 func (a *adoption) proposal() *Proposal {
 	order := a.order()
 	p := &Proposal{
-		Hazards:         a.hazards,
-		OtherChains:     map[string][]string{},
-		Network:         a.network,
-		clients:         a.clients,
-		existing:        a.existing,
-		clusters:        a.clusters(),
-		copies:          map[string]*v1alpha1.ValidatorNetwork{"": a.existing},
-		grant:           rbac.ForNetwork(a.network, order),
-		services:        a.newServices,
-		earlierServices: a.earlierServices(),
-		secrets:         a.newSecrets,
-		edits:           a.edits,
-		unpaused:        a.unpaused,
+		Hazards:          a.hazards,
+		OtherChains:      map[string][]string{},
+		Network:          a.network,
+		clients:          a.clients,
+		existing:         a.existing,
+		clusters:         a.clusters(),
+		storedByCluster:  map[string]*v1alpha1.ValidatorNetwork{"": a.existing},
+		grant:            rbac.NetworkGrant(a.network, order),
+		services:         a.newServices,
+		earlierServices:  a.earlierServices(),
+		secrets:          a.newSecrets,
+		edits:            a.edits,
+		unpausedOrdinals: a.unpausedOrdinals,
 	}
 	for _, cluster := range a.Clusters {
-		p.copies[cluster] = a.inventoryOf(cluster).networkNamed(a.Network)
+		p.storedByCluster[cluster] = a.inventoryOf(cluster).networkNamed(a.Network)
 	}
 	for _, chainNode := range a.otherChains {
 		p.OtherChains[chainNode.status.ChainID] = append(p.OtherChains[chainNode.status.ChainID], chainNode.podTitle())
@@ -97,14 +97,14 @@ func (a *adoption) proposal() *Proposal {
 			Role:       chainNode.role,
 			Workload:   chainNode.workload(),
 			Address:    chainNode.status.Address,
-			Operator:   chainNode.record.Operator,
-			State:      chainNode.record.Status,
+			Operator:   chainNode.stakingRecord.Operator,
+			State:      chainNode.stakingRecord.Status,
 			Power:      chainNode.status.VotingPower,
 			Account:    chainNode.account,
 			Operations: chainNode.operations,
 		}
 		if chainNode.role != Ignored && chainNode.role != Follower {
-			found.Key = chainNode.source.String()
+			found.KeyLocation = chainNode.keySource.String()
 		}
 		p.Nodes = append(p.Nodes, found)
 		p.Height = max(p.Height, chainNode.status.Height)
@@ -112,7 +112,7 @@ func (a *adoption) proposal() *Proposal {
 		for _, extra := range chainNode.extraNodes {
 			found.Name = extra.name
 			found.Cluster = extra.cluster
-			found.Role = Further
+			found.Role = AdditionalNode
 			found.Workload = extra.workload()
 			found.Operations = extra.operations
 			found.Power = 0
@@ -127,10 +127,10 @@ func (a *adoption) proposal() *Proposal {
 // describes every node.
 func (p *Proposal) Changes() (lines []string) {
 	for _, s := range p.secrets {
-		lines = append(lines, "create Secret "+s.Name+kube.InCluster(clusterOf(s))+", with the operator key")
+		lines = append(lines, "create Secret "+s.Name+kube.ClusterSuffix(clusterOf(s))+", with the operator key")
 	}
 	for _, s := range p.services {
-		lines = append(lines, "create Service "+s.Name+kube.InCluster(clusterOf(s))+", for the node's RPC")
+		lines = append(lines, "create Service "+s.Name+kube.ClusterSuffix(clusterOf(s))+", for the node's RPC")
 	}
 	if lines == nil && !p.changesNetwork() {
 		return nil
@@ -157,7 +157,7 @@ func (p *Proposal) changesNetwork() bool {
 }
 
 func (p *Proposal) needsWrite(cluster string) bool {
-	return p.copies[cluster] == nil || !apiequality.Semantic.DeepEqual(p.existing.Spec, p.Network.Spec)
+	return p.storedByCluster[cluster] == nil || !apiequality.Semantic.DeepEqual(p.existing.Spec, p.Network.Spec)
 }
 
 // Manifests returns all objects of the network for a Git repository. They include neither Secrets
@@ -168,7 +168,7 @@ func (p *Proposal) Manifests() (all []*unstructured.Unstructured, err error) {
 		objects = append(objects, s)
 	}
 	for _, object := range append(objects, p.networkManifest()) {
-		o, err := manifest(object)
+		o, err := toManifest(object)
 		if err != nil {
 			return nil, err
 		}
@@ -191,7 +191,7 @@ func (p *Proposal) networkManifest() *v1alpha1.ValidatorNetwork {
 }
 
 // toManifest converts an object to unstructured form, without its status and without the empty sections of its spec.
-func manifest(object runtime.Object) (*unstructured.Unstructured, error) {
+func toManifest(object runtime.Object) (*unstructured.Unstructured, error) {
 	content, err := runtime.DefaultUnstructuredConverter.ToUnstructured(object)
 	if err != nil {
 		return nil, fmt.Errorf("encode %T: %w", object, err)
@@ -208,24 +208,24 @@ func manifest(object runtime.Object) (*unstructured.Unstructured, error) {
 }
 
 // DryRun asks the API server whether it would accept every change, and changes nothing.
-func (p *Proposal) Check(ctx context.Context) error { return p.write(ctx, []string{metav1.DryRunAll}) }
+func (p *Proposal) DryRun(ctx context.Context) error { return p.write(ctx, []string{metav1.DryRunAll}) }
 
 // Apply makes the changes. The ValidatorNetwork is written last, because Rollcall starts to reconcile it immediately. If Apply fails, calling
 // Propose again returns the remaining changes.
 func (p *Proposal) Apply(ctx context.Context) error {
 	err := p.write(ctx, nil)
 	if err == nil && p.Network.Spec.Clusters != nil { // sync the clusters' copies, so that a later edit of one copy is recognized as newer
-		_, err = acrossMembers(p.clients, p.Network.Name).Sync(ctx)
+		_, err = multiClusterStore(p.clients, p.Network.Name).Sync(ctx)
 	}
 	return err
 }
 
 func (p *Proposal) write(ctx context.Context, dryRun []string) error {
-	options := metav1.CreateOptions{DryRun: dryRun, FieldManager: fieldmanager.Rollcall, FieldValidation: metav1.FieldValidationStrict}
-	for _, stage := range []func(context.Context, string, metav1.CreateOptions) error{p.prepare, p.writeNetwork} {
+	options := metav1.CreateOptions{DryRun: dryRun, FieldManager: fieldmanager.RollcallName, FieldValidation: metav1.FieldValidationStrict}
+	for _, stage := range []func(context.Context, string, metav1.CreateOptions) error{p.writeSupportingObjects, p.writeNetwork} {
 		for _, cluster := range p.clusters {
 			if err := stage(ctx, cluster, options); err != nil {
-				return kube.FailedIn(cluster, err)
+				return kube.WrapWithCluster(cluster, err)
 			}
 		}
 	}
@@ -233,15 +233,15 @@ func (p *Proposal) write(ctx context.Context, dryRun []string) error {
 }
 
 // writeSupportingObjects writes a cluster's Secrets, Services and Role.
-func (p *Proposal) prepare(ctx context.Context, cluster string, options metav1.CreateOptions) error {
-	clients := p.clients.In(cluster)
+func (p *Proposal) writeSupportingObjects(ctx context.Context, cluster string, options metav1.CreateOptions) error {
+	clients := p.clients.ForCluster(cluster)
 	core, ns := clients.Kube.CoreV1(), clients.Namespace
 	for _, s := range p.secrets {
 		if clusterOf(s) != cluster {
 			continue
 		}
 		if _, err := core.Secrets(ns).Create(ctx, s, options); err != nil {
-			return explain(err, "create", "secrets", ns, s.Name)
+			return explainAPIError(err, "create", "secrets", ns, s.Name)
 		}
 	}
 	for _, s := range p.services {
@@ -249,7 +249,7 @@ func (p *Proposal) prepare(ctx context.Context, cluster string, options metav1.C
 			continue
 		}
 		if _, err := core.Services(ns).Create(ctx, s, options); err != nil {
-			return explain(err, "create", "services", ns, s.Name)
+			return explainAPIError(err, "create", "services", ns, s.Name)
 		}
 	}
 	return p.grant.Apply(ctx, clients, options.DryRun != nil)
@@ -257,34 +257,34 @@ func (p *Proposal) prepare(ctx context.Context, cluster string, options metav1.C
 
 // writeNetwork creates or extends a cluster's copy of the network.
 func (p *Proposal) writeNetwork(ctx context.Context, cluster string, options metav1.CreateOptions) error {
-	networks := p.clients.In(cluster).Dynamic.Resource(v1alpha1.NetworkResource).Namespace(p.clients.Namespace)
+	networks := p.clients.ForCluster(cluster).Dynamic.Resource(v1alpha1.NetworkResource).Namespace(p.clients.Namespace)
 	// Once the first cluster has the change, Rollcall may replicate it to the other clusters before this function writes it there.
 	alreadyCopied := func(err error) bool {
-		conflict := apierrors.IsAlreadyExists(err) || apierrors.IsConflict(err) || errors.Is(err, errChanged)
-		return cluster != p.clusters[0] && conflict && p.describedIn(ctx, cluster)
+		conflict := apierrors.IsAlreadyExists(err) || apierrors.IsConflict(err) || errors.Is(err, errSpecChanged)
+		return cluster != p.clusters[0] && conflict && p.hasProposedNodesIn(ctx, cluster)
 	}
-	switch stored := p.copies[cluster]; {
+	switch stored := p.storedByCluster[cluster]; {
 	case stored == nil:
 		n := p.networkManifest()
 		n.Spec = p.Network.Spec // the complete spec, so that all clusters' copies are equal
-		object, err := manifest(n)
+		object, err := toManifest(n)
 		if err == nil {
 			_, err = networks.Create(ctx, object, options)
 		}
 		if !alreadyCopied(err) {
-			return p.explainNetwork(err, "create")
+			return p.explainNetworkError(err, "create")
 		}
 	case p.needsWrite(cluster):
 		if err := p.patchNetwork(ctx, networks, stored, options.DryRun); !alreadyCopied(err) {
-			return p.explainNetwork(err, "patch")
+			return p.explainNetworkError(err, "patch")
 		}
 	}
 	return nil
 }
 
 // hasProposedNodesIn reports whether a cluster's copy of the network already has the proposed nodes.
-func (p *Proposal) describedIn(ctx context.Context, cluster string) bool {
-	n, err := network.Open(p.clients.In(cluster), p.Network.Name).Get(ctx)
+func (p *Proposal) hasProposedNodesIn(ctx context.Context, cluster string) bool {
+	n, err := network.Open(p.clients.ForCluster(cluster), p.Network.Name).Get(ctx)
 	want := p.Network.Spec.Workload
 	return err == nil &&
 		slices.Equal(n.Spec.Workload.Names, want.Names) &&
@@ -302,7 +302,7 @@ func (p *Proposal) patchNetwork(
 		return err
 	}
 	if current.GetUID() != stored.UID || current.GetGeneration() != stored.Generation {
-		return errChanged
+		return errSpecChanged
 	}
 	before, err := json.Marshal(v1alpha1.ValidatorNetwork{Spec: p.existing.Spec})
 	if err != nil {
@@ -320,20 +320,20 @@ func (p *Proposal) patchNetwork(
 		return err
 	}
 	_, err = networks.Patch(ctx, p.Network.Name, types.MergePatchType, patch,
-		metav1.PatchOptions{DryRun: dryRun, FieldManager: fieldmanager.Rollcall, FieldValidation: metav1.FieldValidationStrict})
+		metav1.PatchOptions{DryRun: dryRun, FieldManager: fieldmanager.RollcallName, FieldValidation: metav1.FieldValidationStrict})
 	return err
 }
 
-var errChanged = errors.New("the spec has changed")
+var errSpecChanged = errors.New("the spec has changed")
 
-func (p *Proposal) explainNetwork(err error, verb string) error {
+func (p *Proposal) explainNetworkError(err error, verb string) error {
 	switch {
-	case errors.Is(err, errChanged), apierrors.IsConflict(err), apierrors.IsAlreadyExists(err):
+	case errors.Is(err, errSpecChanged), apierrors.IsConflict(err), apierrors.IsAlreadyExists(err):
 		return fault.New(fault.Transient, "another client changed ValidatorNetwork %s during the adoption", p.Network.Name).
-			Hint("run the command again")
+			WithAdvice("run the command again")
 	case apierrors.IsBadRequest(err): // strict decoding
 		return fault.New(fault.Config, "the API server rejects ValidatorNetwork %s", p.Network.Name).Because("%w", err).
-			Hint("if a field is unknown, update the CRDs: %s", remedy.UpdateCRDs())
+			WithAdvice("if a field is unknown, update the CRDs: %s", remedy.UpdateCRDs())
 	}
-	return explain(err, verb, networkResource, p.clients.Namespace, p.Network.Name)
+	return explainAPIError(err, verb, networkResource, p.clients.Namespace, p.Network.Name)
 }

@@ -35,7 +35,7 @@ func (a *adoption) findNetwork(ctx context.Context) error {
 	chainID := a.chainID()
 	networksOfChain := slices.DeleteFunc(a.allNetworks().networks, func(n *v1alpha1.ValidatorNetwork) bool { return n.Spec.Chain.ChainID != chainID })
 	if len(networksOfChain) == 0 {
-		if err := a.refuseRelaunched(); err != nil {
+		if err := a.checkNotRelaunched(); err != nil {
 			return err
 		}
 	}
@@ -46,7 +46,7 @@ func (a *adoption) findNetwork(ctx context.Context) error {
 		return err
 	}
 	if a.existing != nil {
-		if err := a.markListed(ctx); err != nil {
+		if err := a.markExistingNodes(ctx); err != nil {
 			return err
 		}
 	}
@@ -65,18 +65,18 @@ func (a *adoption) findNetwork(ctx context.Context) error {
 
 // checkNotRelaunched returns an error if the nodes' workloads belong to a ValidatorNetwork with another chain ID, as after a relaunch of the
 // chain. A second network would not be allowed to change those workloads.
-func (a *adoption) refuseRelaunched() error {
+func (a *adoption) checkNotRelaunched() error {
 	for _, n := range a.allNetworks().networks {
-		order := roster.OrderOf(n)
+		order := roster.LayoutOf(n)
 		inSet := func(chainNode *node) bool {
-			return !order.Named() && chainNode.set != nil && chainNode.set.Name == order.Pattern()
+			return !order.HasNamedValidators() && chainNode.statefulSet != nil && chainNode.statefulSet.Name == order.StatefulSetPattern()
 		}
 		listed := func(o int) bool { return nodeAt(order, o, a.nodes) != nil }
-		if slices.ContainsFunc(a.nodes, inSet) || slices.ContainsFunc(roster.WithoutFollowers(order.Separate()), listed) {
+		if slices.ContainsFunc(a.nodes, inSet) || slices.ContainsFunc(roster.WithoutFollowers(order.NamedNodes()), listed) {
 			return fault.New(fault.Refused, "the nodes run chain %s, but their workloads belong to ValidatorNetwork %s of chain %s",
 				a.chainID(), n.Name, n.Spec.Chain.ChainID).
-				Hint("to keep that network for the new chain, run %s; otherwise delete it first: %s",
-					remedy.ForgetChain().Of(n.Namespace, n.Name), remedy.Kubectl("delete vnet %s", n.Name).In(n.Namespace))
+				WithAdvice("to keep that network for the new chain, run %s; otherwise delete it first: %s",
+					remedy.ForgetChain().ForNetwork(n.Namespace, n.Name), remedy.Kubectl("delete vnet %s", n.Name).InNamespace(n.Namespace))
 		}
 	}
 	return nil
@@ -84,16 +84,16 @@ func (a *adoption) refuseRelaunched() error {
 
 // dropNodesOf removes the nodes that belong to another ValidatorNetwork. cluster is where that network is stored.
 func (a *adoption) dropNodesOf(ctx context.Context, n *v1alpha1.ValidatorNetwork, cluster string) error {
-	if n.Spec.Clusters != nil && roster.OrderOf(n).Spread() && len(a.Clusters) == 0 {
+	if n.Spec.Clusters != nil && roster.LayoutOf(n).IsMultiCluster() && len(a.Clusters) == 0 {
 		return fault.New(fault.Config, "ValidatorNetwork %s has validators of this chain in several clusters", n.Name).
-			Hint("add --clusters %s", strings.Join(n.Spec.Clusters.Names, ","))
+			WithAdvice("add --clusters %s", strings.Join(n.Spec.Clusters.Names, ","))
 	}
-	workloads, err := workload.New(a.clients.In(cluster), n).List(ctx)
+	workloads, err := workload.New(a.clients.ForCluster(cluster), n).List(ctx)
 	if err != nil {
 		return err
 	}
 	for _, pod := range workloads.Pods() {
-		if i := slices.IndexFunc(a.nodes, func(chainNode *node) bool { return chainNode.runs(pod, cluster) }); i >= 0 {
+		if i := slices.IndexFunc(a.nodes, func(chainNode *node) bool { return chainNode.runsInPod(pod, cluster) }); i >= 0 {
 			key := a.nodes[i].status.Address // all nodes with this consensus key belong to that network
 			a.nodes = slices.DeleteFunc(a.nodes, func(chainNode *node) bool { return chainNode.status.Address == key })
 		}
@@ -101,14 +101,14 @@ func (a *adoption) dropNodesOf(ctx context.Context, n *v1alpha1.ValidatorNetwork
 	if len(a.nodes) == 0 {
 		return fault.New(fault.Refused, "the nodes of chain %s belong to ValidatorNetwork %s, so %s must not manage them",
 			n.Spec.Chain.ChainID, n.Name, a.Network).
-			Hint("to add validators to that network: add --network %s", n.Name)
+			WithAdvice("to add validators to that network: add --network %s", n.Name)
 	}
 	return nil
 }
 
 // CanExtend reports whether chain nodes can be adopted into an existing network with this chain adapter.
-func Extends(c v1alpha1.ChainSpec) bool {
-	return c.Adapter == cosmosAdapter || adapters.ConsensusOnly(c)
+func CanExtend(c v1alpha1.ChainSpec) bool {
+	return c.Adapter == cosmosAdapter || adapters.IsConsensusOnly(c)
 }
 
 // chooseNetwork sets the network's name. networksOfChain are the existing networks with the nodes' chain ID.
@@ -117,7 +117,7 @@ func (a *adoption) chooseNetwork(networksOfChain []*v1alpha1.ValidatorNetwork) e
 	case a.Network != "":
 	case len(networksOfChain) > 1:
 		return fault.New(fault.Config, "ValidatorNetworks %s and %s both manage chain %s", networksOfChain[0].Name, networksOfChain[1].Name, a.chainID()).
-			Hint("add --network NAME")
+			WithAdvice("add --network NAME")
 	case len(networksOfChain) == 1:
 		a.Network = networksOfChain[0].Name
 	default:
@@ -126,18 +126,18 @@ func (a *adoption) chooseNetwork(networksOfChain []*v1alpha1.ValidatorNetwork) e
 	a.existing = a.allNetworks().networkNamed(a.Network)
 	switch n := a.existing; {
 	case n == nil && validation.IsDNS1123Label(a.Network) != nil:
-		return fault.New(fault.Config, "%+q is not a valid name for a ValidatorNetwork", fault.Clip(a.Network, 80)).
-			Hint("add --network NAME, with at most 63 lowercase letters, digits and hyphens")
+		return fault.New(fault.Config, "%+q is not a valid name for a ValidatorNetwork", fault.Truncate(a.Network, 80)).
+			WithAdvice("add --network NAME, with at most 63 lowercase letters, digits and hyphens")
 	case n == nil:
 	case !slices.Contains(networksOfChain, n):
 		return fault.New(fault.Config, "ValidatorNetwork %s manages chain %s, not %s", n.Name, n.Spec.Chain.ChainID, a.chainID()).
-			Hint("add --network with another name")
-	case !Extends(n.Spec.Chain):
+			WithAdvice("add --network with another name")
+	case !CanExtend(n.Spec.Chain):
 		return fault.New(fault.Config, "adopt extends only networks with the cosmos adapter, which %s does not use", n.Name).
-			Hint("add the validators manually: %s", edit.Network(a.existing))
+			WithAdvice("add the validators manually: %s", edit.Network(a.existing))
 	case a.Stake != "" || len(a.ChainOptions) > 0:
 		return fault.New(fault.Config, "--stake and --chain-option apply only to a new network, but ValidatorNetwork %s exists", n.Name).
-			Hint("%s", edit.Network(a.existing))
+			WithAdvice("%s", edit.Network(a.existing))
 	}
 	return nil
 }
@@ -148,18 +148,18 @@ func (a *adoption) chooseNetwork(networksOfChain []*v1alpha1.ValidatorNetwork) e
 //
 // It matches the pods against the spec directly. Listing the network's workloads is not possible yet, because that fails for a StatefulSet
 // with a pod that the network does not list.
-func (a *adoption) markListed(ctx context.Context) error {
-	order, err := workload.New(a.clients, a.existing).Order(ctx)
+func (a *adoption) markExistingNodes(ctx context.Context) error {
+	order, err := workload.New(a.clients, a.existing).Layout(ctx)
 	if err != nil {
 		return err
 	}
-	ordinals := order.Separate()
+	ordinals := order.NamedNodes()
 	sets := a.inventoryOf(order.Cluster(0)).sets
-	if i := slices.IndexFunc(sets, func(s appsv1.StatefulSet) bool { return s.Name == order.Pattern() }); i >= 0 {
-		a.shared = &sets[i]
-		ordinals = ordinals.And(workload.UnitsOf(order, a.shared).Asked())
+	if i := slices.IndexFunc(sets, func(s appsv1.StatefulSet) bool { return s.Name == order.StatefulSetPattern() }); i >= 0 {
+		a.sharedSet = &sets[i]
+		ordinals = ordinals.Union(workload.NodeStatesOf(order, a.sharedSet).ExpectedValidators())
 	}
-	desired, _ := order.First(int(network.Target(a.existing, network.Facts{}))) // if the spec has too few names, reconcile reports that
+	desired, _ := order.ValidatorsForCount(int(network.TargetCount(a.existing, network.CountInputs{}))) // if the spec has too few names, reconcile reports that
 	for _, ordinal := range ordinals {
 		chainNode := nodeAt(order, ordinal, a.nodes)
 		if chainNode == nil || chainNode.listedAsValidator { // listWorkloads reports a pod that has two entries
@@ -168,9 +168,9 @@ func (a *adoption) markListed(ctx context.Context) error {
 		chainNode.name = order.Name(ordinal)
 		chainNode.listedAsFollower = roster.IsFollower(ordinal)
 		chainNode.listedAsValidator = !chainNode.listedAsFollower
-		counted := order.Named() || desired.Has(ordinal) || order.IsRetired(ordinal)
-		if !roster.IsFurther(ordinal) && counted {
-			chainNode.role = Listed
+		counted := order.HasNamedValidators() || desired.Has(ordinal) || order.IsRetired(ordinal)
+		if !roster.IsAuxiliary(ordinal) && counted {
+			chainNode.role = ExistingValidator
 		}
 	}
 	a.sortNodes()
@@ -181,8 +181,8 @@ func (a *adoption) markListed(ctx context.Context) error {
 func (a *adoption) assignRoles(context.Context) (err error) {
 	for _, chainNode := range a.nodes {
 		switch {
-		case chainNode.role == Listed:
-		case chainNode.staked():
+		case chainNode.role == ExistingValidator:
+		case chainNode.isStaked():
 			chainNode.role = Validator
 		case chainNode.listedAsFollower:
 			chainNode.role = Follower
@@ -190,21 +190,21 @@ func (a *adoption) assignRoles(context.Context) (err error) {
 			chainNode.role = Ignored
 		}
 	}
-	if a.existing == nil && len(a.nodesWith(Validator)) == 0 {
+	if a.existing == nil && len(a.nodesWithRole(Validator)) == 0 {
 		return fault.New(fault.Refused, "no node of chain %s has a stake, so there is no validator to adopt", a.chainID()).
 			Because("the chain has no staked validator with the consensus key of %s", strings.Join(namesOf(a.nodes), ", ")).
-			Hint("to create a first validator, see docs/guides/join-a-network.md")
+			WithAdvice("to create a first validator, see docs/guides/join-a-network.md")
 	}
 	var namesWithoutPod []string
 	for _, name := range a.Spares {
-		if chainNode := a.find(name); chainNode == nil {
+		if chainNode := a.nodeNamed(name); chainNode == nil {
 			namesWithoutPod = append(namesWithoutPod, name)
 		} else if err := a.makeSpare(chainNode); err != nil {
 			return err
 		}
 	}
 	if a.existing == nil {
-		if a.shared, err = a.findSharedSet(a.nodesWith(Validator, Spare)); err != nil {
+		if a.sharedSet, err = a.findSharedSet(a.nodesWithRole(Validator, Spare)); err != nil {
 			return err
 		}
 	}
@@ -213,21 +213,21 @@ func (a *adoption) assignRoles(context.Context) (err error) {
 			return err
 		}
 	}
-	return a.refuseConflicts()
+	return a.checkNewNodeConflicts()
 }
 
 // makeSpare marks a node without a stake as a spare, which a later scale-up may stake.
 func (a *adoption) makeSpare(chainNode *node) error {
 	switch {
-	case a.existing != nil && chainNode.role == Listed && slices.Contains(roster.Retired(a.existing), chainNode.name):
-		return fault.New(fault.Config, "%s is retired, so it cannot be a spare", chainNode.name).Hint("to stake it: %s", remedy.Reinstate(chainNode.name))
-	case chainNode.role == Listed:
+	case a.existing != nil && chainNode.role == ExistingValidator && slices.Contains(roster.RetiredNames(a.existing), chainNode.name):
+		return fault.New(fault.Config, "%s is retired, so it cannot be a spare", chainNode.name).WithAdvice("to stake it: %s", remedy.Reinstate(chainNode.name))
+	case chainNode.role == ExistingValidator:
 		return nil
 	case chainNode.role == Validator:
-		return fault.New(fault.Config, "%s has a stake, so it is a validator and not a spare", chainNode.name).Hint("omit --spare %s", chainNode.name)
-	case chainNode.record.Status == chain.Tombstoned:
+		return fault.New(fault.Config, "%s has a stake, so it is a validator and not a spare", chainNode.name).WithAdvice("omit --spare %s", chainNode.name)
+	case chainNode.stakingRecord.Status == chain.Tombstoned:
 		return fault.New(fault.Refused, "%s is tombstoned: its key double-signed and can never be staked again", chainNode.name).
-			Hint("give the node a new consensus key and an empty volume")
+			WithAdvice("give the node a new consensus key and an empty volume")
 	}
 	chainNode.role = Spare
 	return nil
@@ -235,19 +235,19 @@ func (a *adoption) makeSpare(chainNode *node) error {
 
 // addFutureSpare adds a spare whose pod the validators' shared StatefulSet has yet to create.
 func (a *adoption) addFutureSpare(name string) error {
-	if a.find(name) != nil { // the user has named it twice
+	if a.nodeNamed(name) != nil { // the user has named it twice
 		return nil
 	}
 	var chainNode *node
-	if a.shared != nil {
-		chainNode = futureNode(a.shared, name, a.nodes[0].port)
+	if a.sharedSet != nil {
+		chainNode = futureNode(a.sharedSet, name, a.nodes[0].port)
 	}
 	if chainNode == nil {
 		return a.unknownNodeError("--spare", name)
 	}
 	chainNode.cluster = a.sharedCluster()
 	chainNode.role = Spare
-	chainNode.record.Status = chain.Unstaked
+	chainNode.stakingRecord.Status = chain.Unstaked
 	chainNode.status.ChainID = a.chainID()
 	a.nodes = append(a.nodes, chainNode)
 	return nil
@@ -255,20 +255,20 @@ func (a *adoption) addFutureSpare(name string) error {
 
 // runsInSharedSet compares the node's StatefulSet with a.shared by name and cluster.
 func (a *adoption) runsInSharedSet(chainNode *node) bool {
-	return chainNode.set != nil && chainNode.set.Name == a.shared.Name && chainNode.cluster == a.sharedCluster()
+	return chainNode.statefulSet != nil && chainNode.statefulSet.Name == a.sharedSet.Name && chainNode.cluster == a.sharedCluster()
 }
 
 // checkNewNodeConflicts returns an error for a new node that conflicts with the network's other validators: it runs outside their shared
 // StatefulSet, or its name or its consensus key is taken.
-func (a *adoption) refuseConflicts() error {
+func (a *adoption) checkNewNodeConflicts() error {
 	for i, chainNode := range a.nodes {
-		if !chainNode.added() {
+		if !chainNode.isNewValidatorOrSpare() {
 			continue
 		}
-		if a.shared != nil && !a.runsInSharedSet(chainNode) {
+		if a.sharedSet != nil && !a.runsInSharedSet(chainNode) {
 			return fault.New(fault.Config, "cannot add %s to ValidatorNetwork %s, whose validators share StatefulSet %s",
-				chainNode.workload(), a.Network, a.shared.Name).
-				Hint("adopt it as a separate network with --network NAME, or exclude it with --selector; " +
+				chainNode.workload(), a.Network, a.sharedSet.Name).
+				WithAdvice("adopt it as a separate network with --network NAME, or exclude it with --selector; " +
 					"two networks share no lock, so operate one at a time")
 		}
 		var listed []string
@@ -279,14 +279,14 @@ func (a *adoption) refuseConflicts() error {
 		if slices.Contains(listed, chainNode.name) || slices.Contains(namesOf(a.nodes[:i]), chainNode.name) {
 			return fault.New(fault.Config, "cannot add %s to ValidatorNetwork %s: another workload has the name %s",
 				chainNode.workload(), a.Network, chainNode.name).
-				Hint("if it is the same validator, correct spec.workload.nodes; otherwise exclude it with --selector, and list it under another name")
+				WithAdvice("if it is the same validator, correct spec.workload.nodes; otherwise exclude it with --selector, and list it under another name")
 		}
 		for _, entry := range entries {
-			name := roster.OrderOf(a.existing).Name(int(entry.Ordinal))
+			name := roster.LayoutOf(a.existing).Name(int(entry.Ordinal))
 			if entry.Address == chainNode.status.Address && entry.Address != "" && name != chainNode.name {
 				return fault.New(fault.Refused,
 					"%s runs with the consensus key of validator %s, and would double-sign beside that validator's own pod", chainNode.workload(), name).
-					Hint("if the validator has moved, correct its entry of spec.workload.nodes: %s", edit.Network(a.existing))
+					WithAdvice("if the validator has moved, correct its entry of spec.workload.nodes: %s", edit.Network(a.existing))
 			}
 		}
 	}

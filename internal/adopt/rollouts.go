@@ -22,39 +22,39 @@ import (
 // warns about the others.
 func (a *adoption) checkRollouts() {
 	var seen []*appsv1.StatefulSet
-	order := a.units.Order
+	order := a.workloads.Layout
 	for _, chainNode := range a.managedNodes() {
-		if chainNode.set == nil || slices.Contains(seen, chainNode.set) {
+		if chainNode.statefulSet == nil || slices.Contains(seen, chainNode.statefulSet) {
 			continue
 		}
-		seen = append(seen, chainNode.set)
+		seen = append(seen, chainNode.statefulSet)
 		ordinal, _ := order.Ordinal(chainNode.name)
-		switch finding, isHazard := hazard.Strategy(chainNode.set); {
-		case !isHazard, order.WatchOnly(ordinal) && chainNode.role == Follower: // no risk, or a non-validator node that Rollcall only observes
-		case order.WatchOnly(ordinal) || !hazard.Pausable(chainNode.set):
-			a.warn(finding.Message, finding.Fix)
+		switch finding, isHazard := hazard.FindUnpausedRollout(chainNode.statefulSet); {
+		case !isHazard, order.IsWatchOnly(ordinal) && chainNode.role == Follower: // no risk, or a non-validator node that Rollcall only observes
+		case order.IsWatchOnly(ordinal) || !hazard.CanPauseRollout(chainNode.statefulSet):
+			a.warn(finding.Message, finding.Advice)
 		default:
-			a.unpaused = append(a.unpaused, ordinal)
+			a.unpausedOrdinals = append(a.unpausedOrdinals, ordinal)
 		}
 	}
-	if len(a.unpaused) > 0 && !a.PauseRollouts {
-		a.warn(hazard.Unpaused(setsOf(order, a.unpaused)), remedy.Text("add --pause-rollouts"))
+	if len(a.unpausedOrdinals) > 0 && !a.PauseRollouts {
+		a.warn(hazard.DescribeUnpausedRollout(statefulSetNames(order, a.unpausedOrdinals)), remedy.Text("add --pause-rollouts"))
 	}
 }
 
-func setsOf(order roster.Order, ordinals []int) (names []string) {
+func statefulSetNames(order roster.Layout, ordinals []int) (names []string) {
 	for _, ordinal := range ordinals {
-		names = append(names, order.StatefulSet(ordinal))
+		names = append(names, order.StatefulSetName(ordinal))
 	}
 	return names
 }
 
 // DescribeRolloutPause describes what PauseRollouts would do. It returns "" if there is nothing to pause.
-func (p *Proposal) Pauses() string {
-	if len(p.unpaused) == 0 {
+func (p *Proposal) DescribeRolloutPause() string {
+	if len(p.unpausedOrdinals) == 0 {
 		return ""
 	}
-	sets := strings.Join(setsOf(roster.OrderOf(p.Network), p.unpaused), ", ")
+	sets := strings.Join(statefulSetNames(roster.LayoutOf(p.Network), p.unpausedOrdinals), ", ")
 	return fmt.Sprintf("pause the rollouts of %s, so that only roll deploys a new pod template", sets)
 }
 
@@ -63,15 +63,15 @@ func (p *Proposal) Pauses() string {
 // It does not acquire the network's lock, which operations hold while they change workloads. That is safe for two reasons. Each write leaves
 // the lock's fencing token on the StatefulSet unchanged. Each write also checks that the lock is free after reading the StatefulSet, and fails
 // if the StatefulSet has changed since that read.
-func (p *Proposal) Pause(ctx context.Context) error {
-	order := roster.OrderOf(p.Network)
-	claims, err := workload.Claims(ctx, p.clients, order)
+func (p *Proposal) PauseRollouts(ctx context.Context) error {
+	order := roster.LayoutOf(p.Network)
+	claims, err := workload.FencingRecords(ctx, p.clients, order)
 	if err != nil {
 		return err
 	}
-	for _, ordinal := range p.unpaused {
-		change := workload.Change{Token: claims[order.Workload(ordinal)].Token, Check: p.checkIdle}
-		plans := []workload.SetPlan{{Node: ordinal, Strategy: workload.Pause}}
+	for _, ordinal := range p.unpausedOrdinals {
+		change := workload.WriteAuth{Token: claims[order.Workload(ordinal)].Token, CheckLock: p.requireFreeLock}
+		plans := []workload.Update{{Ordinal: ordinal, Strategy: workload.PauseRollout}}
 		if _, err := workload.New(p.clients, p.Network).Apply(ctx, plans, change); err != nil {
 			return fault.Wrap(err, "the nodes are adopted, but the rollout of %s may not be paused", order.Workload(ordinal))
 		}
@@ -80,12 +80,12 @@ func (p *Proposal) Pause(ctx context.Context) error {
 }
 
 // requireFreeLock returns an error while an operation holds the network's lock, because that operation may depend on the update strategy.
-func (p *Proposal) checkIdle(ctx context.Context) (err error) {
+func (p *Proposal) requireFreeLock(ctx context.Context) (err error) {
 	spec := p.Network.Spec
 	options := lock.Options{Name: cmp.Or(spec.Lock.Name, p.Network.Name), Clients: p.clients}
 	if clusters := spec.Clusters; clusters != nil {
 		options.Clients, options.Names, options.Generation = nil, clusters.Names, clusters.Generation
-		if options.Members, err = p.clients.Members(); err != nil {
+		if options.Members, err = p.clients.MemberClusters(); err != nil {
 			return err
 		}
 	}
@@ -93,10 +93,10 @@ func (p *Proposal) checkIdle(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	state, err := networkLock.Look(ctx)
-	if err == nil && state.Busy() {
+	state, err := networkLock.InspectHolder(ctx)
+	if err == nil && state.IsBusy() {
 		return fault.New(fault.Transient, "a run holds the lock").
-			Hint("wait with %s, and %s", remedy.AwaitLock().Of(p.Network.Namespace, p.Network.Name), remedy.CommandAgain)
+			WithAdvice("wait with %s, and %s", remedy.AwaitLock().ForNetwork(p.Network.Namespace, p.Network.Name), remedy.RunCommandAgain)
 	}
 	return err
 }

@@ -25,7 +25,7 @@ type address struct {
 func (a address) url() string { return fmt.Sprintf("http://%s.{namespace}:%d", a.host, a.port) }
 
 // addressFinder searches the Services of a chain node's cluster for an address of that node.
-type finder func(*inventory, *node) (address, bool)
+type addressFinder func(*inventory, *node) (address, bool)
 
 // addressOf returns an address that leads only to this node. The address must work while the pod is not ready, for
 // example on a halted chain. If no such address exists, addressOf proposes a new Service.
@@ -33,12 +33,12 @@ func (a *adoption) addressOf(chainNode *node) (address, error) {
 	objects := a.inventoryOf(chainNode.cluster)
 	// In a shared StatefulSet the pod's DNS name is preferred, because the same pattern also fits pods that are
 	// added later.
-	finders := []finder{(*inventory).ownService, (*inventory).podDNS}
-	if a.shared != nil {
+	finders := []addressFinder{(*inventory).findDedicatedService, (*inventory).findPodDNSName}
+	if a.sharedSet != nil {
 		slices.Reverse(finders)
 	}
 	for _, find := range finders {
-		if addr, ok := find(objects, chainNode); ok && !a.ambiguous(chainNode, addr, find) {
+		if addr, ok := find(objects, chainNode); ok && !a.isAddressAmbiguous(chainNode, addr, find) {
 			return addr, nil
 		}
 	}
@@ -50,12 +50,12 @@ func (a *adoption) addressOf(chainNode *node) (address, error) {
 	if i := slices.IndexFunc(objects.services, func(other corev1.Service) bool { return other.Name == service.Name }); i >= 0 {
 		// The Service may be from an interrupted adoption. Reuse it if it leads to this node. The loop above misses it if it has found another
 		// Service, whose address is ambiguous across clusters.
-		if addr, ok := (&inventory{pods: objects.pods, services: objects.services[i : i+1]}).ownService(chainNode); ok {
+		if addr, ok := (&inventory{pods: objects.pods, services: objects.services[i : i+1]}).findDedicatedService(chainNode); ok {
 			return addr, nil
 		}
 		return address{}, fault.New(fault.Config,
 			"no Service with publishNotReadyAddresses selects only pod %s, and the name %s for a new Service is taken", chainNode.pod.Name, service.Name).
-			Hint("create a Service with publishNotReadyAddresses: true that selects only that pod and exposes its port %d", chainNode.port)
+			WithAdvice("create a Service with publishNotReadyAddresses: true that selects only that pod and exposes its port %d", chainNode.port)
 	}
 	setCluster(&service.ObjectMeta, chainNode.cluster)
 	a.newServices = append(a.newServices, service)
@@ -64,7 +64,7 @@ func (a *adoption) addressOf(chainNode *node) (address, error) {
 
 // findDedicatedService finds a Service that selects only the node's pod. It prefers the type ClusterIP, because an externally exposed Service
 // is more likely to have its RPC port removed.
-func (in *inventory) ownService(chainNode *node) (addr address, ok bool) {
+func (in *inventory) findDedicatedService(chainNode *node) (addr address, ok bool) {
 	for _, service := range in.services {
 		i := slices.IndexFunc(service.Spec.Ports, func(p corev1.ServicePort) bool { return kube.TargetPort(chainNode.pod, p.TargetPort) == chainNode.port })
 		usable := i >= 0 && service.Spec.Type != corev1.ServiceTypeExternalName && service.Spec.PublishNotReadyAddresses
@@ -72,7 +72,7 @@ func (in *inventory) ownService(chainNode *node) (addr address, ok bool) {
 			continue
 		}
 		addr, ok = address{service.Name, service.Spec.Ports[i].Port}, true
-		if headless(service) { // its name resolves to the pod, so no port is translated
+		if isHeadless(service) { // its name resolves to the pod, so no port is translated
 			addr.port = chainNode.port
 		}
 		if service.Spec.Type == corev1.ServiceTypeClusterIP {
@@ -83,18 +83,18 @@ func (in *inventory) ownService(chainNode *node) (addr address, ok bool) {
 }
 
 // findPodDNSName finds the DNS name that a headless Service gives a pod with a hostname and a subdomain.
-func (in *inventory) podDNS(chainNode *node) (address, bool) {
+func (in *inventory) findPodDNSName(chainNode *node) (address, bool) {
 	pod := chainNode.pod.Spec
 	hasService := slices.ContainsFunc(in.services, func(s corev1.Service) bool {
 		return s.Name == pod.Subdomain &&
-			headless(s) &&
+			isHeadless(s) &&
 			s.Spec.PublishNotReadyAddresses &&
 			selects(s.Spec.Selector, chainNode.pod)
 	})
 	return address{pod.Hostname + "." + pod.Subdomain, chainNode.port}, hasService && pod.Hostname != ""
 }
 
-func headless(s corev1.Service) bool { return s.Spec.ClusterIP == corev1.ClusterIPNone }
+func isHeadless(s corev1.Service) bool { return s.Spec.ClusterIP == corev1.ClusterIPNone }
 
 func rpcService(network metav1.ObjectMeta, name string, selector labels.Set, port int32) *corev1.Service {
 	return &corev1.Service{

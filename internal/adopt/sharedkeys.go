@@ -19,7 +19,7 @@ import (
 // represents the validator, and the others are its extra nodes. Without a remote signer, they would double-sign.
 
 // nodesSharingKey returns the other nodes that report the same consensus key as chainNode.
-func (a *adoption) sharingKey(chainNode *node) []*node {
+func (a *adoption) nodesSharingKey(chainNode *node) []*node {
 	return slices.DeleteFunc(slices.Clone(a.nodes), func(other *node) bool {
 		return other == chainNode || other.status.Address != chainNode.status.Address
 	})
@@ -29,8 +29,8 @@ func (a *adoption) sharingKey(chainNode *node) []*node {
 // remote signer and has no access to the private key.
 func (a *adoption) checkSharedKeys(ctx context.Context) error {
 	for _, chainNode := range a.nodes {
-		if others := a.sharingKey(chainNode); len(others) > 0 && !a.signsRemotely(ctx, chainNode) {
-			return refuseSharedKeys([]*node{chainNode, others[0]})
+		if others := a.nodesSharingKey(chainNode); len(others) > 0 && !a.signsRemotely(ctx, chainNode) {
+			return requireDistinctKeys([]*node{chainNode, others[0]})
 		}
 	}
 	return nil
@@ -38,11 +38,11 @@ func (a *adoption) checkSharedKeys(ctx context.Context) error {
 
 func (a *adoption) signsRemotely(ctx context.Context, chainNode *node) bool {
 	for _, name := range workload.SecretsOf(chainNode.pod.Spec) {
-		if data, err := a.secret(ctx, chainNode.cluster, name); err != nil || keys.PrivateEntry(data, keys.Address(chainNode.key)) != "" {
+		if data, err := a.readSecret(ctx, chainNode.cluster, name); err != nil || keys.FindPrivateKeyEntry(data, keys.Address(chainNode.key)) != "" {
 			return false
 		}
 	}
-	return a.searchConfigMaps(ctx, chainNode) == "" && hazard.UsesRemoteSigner(ctx, a.clients.In(chainNode.cluster), chainNode.pod)
+	return a.searchConfigMaps(ctx, chainNode) == "" && hazard.UsesRemoteSigner(ctx, a.clients.ForCluster(chainNode.cluster), chainNode.pod)
 }
 
 // groupSharedKeys keeps one node for each consensus key, so that its voting power counts once, and makes the others its extra nodes. It
@@ -50,15 +50,15 @@ func (a *adoption) signsRemotely(ctx context.Context, chainNode *node) bool {
 func (a *adoption) groupSharedKeys(context.Context) error {
 	amongValidators := slices.DeleteFunc(slices.Clone(a.nodes), func(chainNode *node) bool {
 		return !slices.ContainsFunc(a.nodes, func(other *node) bool {
-			return chainNode.set != nil && other.set == chainNode.set && other.status.Address != chainNode.status.Address
+			return chainNode.statefulSet != nil && other.statefulSet == chainNode.statefulSet && other.status.Address != chainNode.status.Address
 		})
 	})
-	for _, chainNode := range slices.Concat(a.nodesWith(Listed), amongValidators, a.nodes) {
-		others := a.sharingKey(chainNode)
+	for _, chainNode := range slices.Concat(a.nodesWithRole(ExistingValidator), amongValidators, a.nodes) {
+		others := a.nodesSharingKey(chainNode)
 		if len(others) == 0 || !slices.Contains(a.nodes, chainNode) {
 			continue
 		}
-		if err := a.refuseGroup(chainNode, others); err != nil {
+		if err := a.checkCountedOnce(chainNode, others); err != nil {
 			return err
 		}
 		chainNode.extraNodes = others
@@ -75,15 +75,15 @@ func (a *adoption) groupSharedKeys(context.Context) error {
 }
 
 // checkCountedOnce returns an error if the existing network counts one of a validator's extra nodes as a separate validator.
-func (a *adoption) refuseGroup(chainNode *node, others []*node) error {
+func (a *adoption) checkCountedOnce(chainNode *node, others []*node) error {
 	for _, other := range others {
 		refusal := fault.New(fault.Config, "%s and %s share a remote signer, but ValidatorNetwork %s counts each as a validator",
 			chainNode.name, other.name, a.Network)
 		switch {
-		case a.shared != nil && other.set != nil && other.set.Name == a.shared.Name:
-			return refusal.Hint("run the further nodes in another StatefulSet than %s", a.shared.Name)
-		case other.role == Listed:
-			return refusal.Hint("list only %s in spec.workload, and run the command again: %s", chainNode.name, edit.Network(a.existing))
+		case a.sharedSet != nil && other.statefulSet != nil && other.statefulSet.Name == a.sharedSet.Name:
+			return refusal.WithAdvice("run the further nodes in another StatefulSet than %s", a.sharedSet.Name)
+		case other.role == ExistingValidator:
+			return refusal.WithAdvice("list only %s in spec.workload, and run the command again: %s", chainNode.name, edit.Network(a.existing))
 		}
 	}
 	return nil
@@ -91,20 +91,20 @@ func (a *adoption) refuseGroup(chainNode *node, others []*node) error {
 
 // managedNodes returns the nodes of the proposed network.
 func (a *adoption) managedNodes() []*node {
-	return append(a.validatorNodes(), a.nodesWith(Follower)...)
+	return append(a.validatorNodes(), a.nodesWithRole(Follower)...)
 }
 
 // validatorNodes returns each validator of the proposed network, followed by its extra nodes.
 func (a *adoption) validatorNodes() (all []*node) {
-	for _, chainNode := range a.nodesWith(Validator, Spare, Listed) {
+	for _, chainNode := range a.nodesWithRole(Validator, Spare, ExistingValidator) {
 		all = append(append(all, chainNode), chainNode.extraNodes...)
 	}
 	return all
 }
 
 // writeExtraNodes adds an entry to spec.workload.nodes for each extra node that the network does not list yet.
-func (a *adoption) describeExtraNodes(context.Context) error {
-	for _, chainNode := range a.nodesWith(Validator, Spare, Listed) {
+func (a *adoption) writeExtraNodes(context.Context) error {
+	for _, chainNode := range a.nodesWithRole(Validator, Spare, ExistingValidator) {
 		for _, extra := range chainNode.extraNodes {
 			if extra.listedAsValidator {
 				continue
@@ -112,9 +112,9 @@ func (a *adoption) describeExtraNodes(context.Context) error {
 			if _, taken := a.order().Ordinal(extra.name); taken {
 				return fault.New(fault.Config, "cannot add %s to ValidatorNetwork %s: the name %s is taken",
 					extra.workload(), a.Network, extra.name).
-					Hint("add it to spec.workload.nodes under another name, with signsFor: %s", chainNode.name)
+					WithAdvice("add it to spec.workload.nodes under another name, with signsFor: %s", chainNode.name)
 			}
-			entry, err := a.locate(extra, v1alpha1.NodeSpec{Name: extra.name, SignsFor: chainNode.name})
+			entry, err := a.withLocation(extra, v1alpha1.NodeSpec{Name: extra.name, SignsFor: chainNode.name})
 			if err != nil {
 				return err
 			}

@@ -29,7 +29,7 @@ func sharingOneKey(t *testing.T, bobsFlag, bobsSecret string) *adoption {
 	a := &adoption{inventory: &ns.inventory, network: newNetwork("ns", "net", "net"), secrets: map[string]map[string][]byte{"private": private, "other": {}}}
 	for i, flag := range []string{signerFlag, bobsFlag} {
 		ns.pods[i].Spec.Containers = []corev1.Container{{Args: []string{flag}}}
-		a.nodes = append(a.nodes, &node{pod: &ns.pods[i], port: defaultRPCPort, key: key, status: chain.Node{Address: keys.Address(key)}, record: chain.Record{Status: chain.Bonded}})
+		a.nodes = append(a.nodes, &node{pod: &ns.pods[i], port: defaultRPCPort, key: key, status: chain.Node{Address: keys.Address(key)}, stakingRecord: chain.StakingRecord{Status: chain.Bonded}})
 	}
 	a.identifyWorkloads()
 	return a
@@ -41,17 +41,17 @@ func TestNodesBehindOneSignerAreOneValidator(t *testing.T) {
 	require.NoError(t, a.checkSharedKeys(ctx))
 	require.NoError(t, a.groupSharedKeys(ctx))
 	require.NoError(t, a.assignRoles(ctx))
-	require.NoError(t, a.describe(ctx))
-	require.NoError(t, a.describeExtraNodes(ctx))
+	require.NoError(t, a.writeValidators(ctx))
+	require.NoError(t, a.writeExtraNodes(ctx))
 	require.Equal(t, []string{"alice"}, a.network.Spec.Workload.Names)
 	order := a.order()
-	require.Equal(t, []string{"bob"}, order.Names(order.Siblings(0)))
+	require.Equal(t, []string{"bob"}, order.Names(order.NodesSharingSignerWith(0)))
 	require.Equal(t, []string{"alice-chaind", "bob-chaind"}, order.StatefulSets())
-	require.Contains(t, order.Node(order.Further()[0]).RPC, "bob")
-	require.ErrorContains(t, order.RefuseKeyChange(0), "shares its remote signer with bob")
+	require.Contains(t, order.NodeSpec(order.AuxiliaryNodes()[0]).RPC, "bob")
+	require.ErrorContains(t, order.RequireChangeableKey(0), "shares its remote signer with bob")
 
 	a = sharingOneKey(t, signerFlag, "other")
-	a.existing, a.find("alice").role, a.find("bob").role = a.network, Listed, Listed
+	a.existing, a.nodeNamed("alice").role, a.nodeNamed("bob").role = a.network, ExistingValidator, ExistingValidator
 	require.ErrorContains(t, a.groupSharedKeys(ctx), "list only alice")
 }
 

@@ -106,10 +106,10 @@ func (s *site) try(o Options) (*Proposal, error) {
 	o.ChainID = "net"
 	a, ctx := &adoption{Options: o, clients: s.clients}, s.t.Context()
 	require.NoError(s.t, a.takeInventory(ctx))
-	a.nodes = a.candidates()
+	a.nodes = a.possibleNodes()
 	for _, v := range a.nodes {
 		v.key = bytes.Repeat([]byte(v.pod.Name), 32)[:32]
-		v.status, v.record.Status = chain.Node{ChainID: "net", Address: keys.Address(v.key)}, chain.Unstaked
+		v.status, v.stakingRecord.Status = chain.Node{ChainID: "net", Address: keys.Address(v.key)}, chain.Unstaked
 		if strings.HasPrefix(v.pod.Name, "val") {
 			stake(v)
 		}
@@ -127,13 +127,13 @@ func (s *site) try(o Options) (*Proposal, error) {
 	if a.network == nil {
 		a.network = newNetwork("ns", "net", "net")
 	}
-	if err := inOrder(ctx, a.assignRoles, a.describeAll, a.listUnits, a.findHazards, a.predictOperations); err != nil {
+	if err := runStages(ctx, a.assignRoles, a.writeSpec, a.listWorkloads, a.findHazards, a.predictOperations); err != nil {
 		return nil, err
 	}
 	return a.proposal(), nil
 }
 
-func stake(v *node) { v.record.Status, v.status.VotingPower = chain.Bonded, 100 }
+func stake(v *node) { v.stakingRecord.Status, v.status.VotingPower = chain.Bonded, 100 }
 
 func (s *site) adopt(o Options) *Proposal {
 	s.t.Helper()
@@ -145,7 +145,7 @@ func (s *site) adopt(o Options) *Proposal {
 
 func hazardsOf(p *Proposal) (text string) {
 	for _, h := range p.Hazards {
-		text += h.Message + "; " + h.Fix.String() + "\n"
+		text += h.Message + "; " + h.Advice.String() + "\n"
 	}
 	return text
 }

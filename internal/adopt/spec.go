@@ -26,26 +26,26 @@ const defaultMinValidators, defaultMaxValidators = 4, 16
 
 // isIgnoredInSharedSet reports whether a node is not adopted, but runs in the StatefulSet of a new network's validators. Such a node is added
 // to spec.retired, because Rollcall would otherwise count its pod as a validator.
-func (a *adoption) idleInSharedSet(chainNode *node) bool {
+func (a *adoption) isIgnoredInSharedSet(chainNode *node) bool {
 	return chainNode.role == Ignored && a.existing == nil && a.inSharedSet(chainNode)
 }
 
 // writeValidators adds the new validators and spares to the spec of the proposed network.
-func (a *adoption) describe(context.Context) error {
+func (a *adoption) writeValidators(context.Context) error {
 	var existingValidators []string // the existing network's desired validators
 	if a.existing != nil {
 		order := a.orderOf(a.existing)
-		desired, _ := order.First(int(network.Target(a.existing, network.Facts{}))) // if the spec has too few names, reconcile reports that
+		desired, _ := order.ValidatorsForCount(int(network.TargetCount(a.existing, network.CountInputs{}))) // if the spec has too few names, reconcile reports that
 		existingValidators = order.Names(desired)
 	}
-	a.listClusters()
+	a.setSpecClusters()
 	a.addNames(existingValidators)
 	if err := a.setCount(existingValidators); err != nil {
 		return err
 	}
 	var entries []v1alpha1.NodeSpec
 	for _, chainNode := range a.nodes {
-		if !chainNode.added() && !a.idleInSharedSet(chainNode) {
+		if !chainNode.isNewValidatorOrSpare() && !a.isIgnoredInSharedSet(chainNode) {
 			continue
 		}
 		entry, err := a.entryOf(chainNode)
@@ -75,10 +75,10 @@ func (a *adoption) describe(context.Context) error {
 // selects them. existingValidators lists the existing network's desired validators.
 func (a *adoption) addNames(existingValidators []string) {
 	spec := &a.network.Spec
-	if a.shared != nil {
-		spec.Workload.StatefulSet = a.shared.Name
+	if a.sharedSet != nil {
+		spec.Workload.StatefulSet = a.sharedSet.Name
 		for _, chainNode := range a.nodes {
-			if a.idleInSharedSet(chainNode) {
+			if a.isIgnoredInSharedSet(chainNode) {
 				spec.Retired = append(spec.Retired, chainNode.name)
 			}
 		}
@@ -89,9 +89,9 @@ func (a *adoption) addNames(existingValidators []string) {
 	for _, name := range existingValidators {
 		position = max(position, slices.Index(spec.Workload.Names, name)+1)
 	}
-	spec.Workload.Names = slices.Insert(spec.Workload.Names, position, namesOf(a.nodesWith(Validator))...)
+	spec.Workload.Names = slices.Insert(spec.Workload.Names, position, namesOf(a.nodesWithRole(Validator))...)
 	for _, name := range a.Spares {
-		if chainNode := a.find(name); !slices.Contains(spec.Workload.Names, chainNode.name) {
+		if chainNode := a.nodeNamed(name); !slices.Contains(spec.Workload.Names, chainNode.name) {
 			spec.Workload.Names = append(spec.Workload.Names, chainNode.name)
 		}
 	}
@@ -100,25 +100,25 @@ func (a *adoption) addNames(existingValidators []string) {
 // setCount sets the desired count and its limits. It returns an error if that count would select a node without a
 // stake, because the next operation would then move stake.
 func (a *adoption) setCount(existingValidators []string) error {
-	spec, order, staked := &a.network.Spec, a.order(), namesOf(a.nodesWith(Validator))
+	spec, order, staked := &a.network.Spec, a.order(), namesOf(a.nodesWithRole(Validator))
 	count := len(existingValidators) + len(staked)
-	desired, _ := order.First(count) // cannot fail, because addNames has added enough names
+	desired, _ := order.ValidatorsForCount(count) // cannot fail, because addNames has added enough names
 	for _, name := range order.Names(desired) {
 		if !slices.Contains(existingValidators, name) && !slices.Contains(staked, name) {
-			return a.outOfOrder(name, staked)
+			return a.joinOrderError(name, staked)
 		}
 	}
 	maxValidators := max(count, int(spec.Safety.MaxValidators))
-	if a.shared != nil {
+	if a.sharedSet != nil {
 		var err error
-		if maxValidators, err = a.sharedLimit(order, maxValidators); err != nil {
+		if maxValidators, err = a.maxValidatorsForSharedSet(order, maxValidators); err != nil {
 			return err
 		}
 	}
 	switch {
 	case a.existing == nil:
 		spec.Validators, spec.Safety.MinValidators = int32(count), int32(min(count, defaultMinValidators))
-		if a.shared == nil {
+		if a.sharedSet == nil {
 			maxValidators = max(defaultMaxValidators, len(spec.Workload.Names))
 		}
 	case len(staked) > 0:
@@ -131,26 +131,26 @@ func (a *adoption) setCount(existingValidators []string) error {
 	return nil
 }
 
-func (a *adoption) outOfOrder(candidate string, staked []string) error {
+func (a *adoption) joinOrderError(candidate string, staked []string) error {
 	err := fault.New(fault.Refused, "cannot add %s: %s has no stake and comes first in the order of joining, so the next run would stake it",
 		strings.Join(staked, ", "), candidate)
 	if a.existing == nil {
-		return err.Hint("omit --spare %s; after the adoption, stake it with: %s", candidate, remedy.Reinstate(candidate))
+		return err.WithAdvice("omit --spare %s; after the adoption, stake it with: %s", candidate, remedy.Reinstate(candidate))
 	}
-	return err.Hint("add %s to spec.retired, and run the command again: %s", candidate, edit.Network(a.existing))
+	return err.WithAdvice("add %s to spec.retired, and run the command again: %s", candidate, edit.Network(a.existing))
 }
 
 // maxValidatorsForSharedSet raises limit, the value of spec.safety.maxValidators, until it includes the last spare of a shared StatefulSet. A
 // scale-up may stake any pod of such a StatefulSet, so only this limit keeps out the pods that the user has not named.
-func (a *adoption) sharedLimit(order roster.Order, limit int) (int, error) {
-	for _, chainNode := range a.nodesWith(Spare) {
+func (a *adoption) maxValidatorsForSharedSet(order roster.Layout, limit int) (int, error) {
+	for _, chainNode := range a.nodesWithRole(Spare) {
 		ordinal, _ := order.Ordinal(chainNode.name)
-		for included, _ := order.First(limit); !included.Has(ordinal); limit++ {
-			withNext, _ := order.First(limit + 1) // cannot fail, because a StatefulSet's pod names never run out
+		for included, _ := order.ValidatorsForCount(limit); !included.Has(ordinal); limit++ {
+			withNext, _ := order.ValidatorsForCount(limit + 1) // cannot fail, because a StatefulSet's pod names never run out
 			next := order.Name(withNext.Without(included)[0])
-			if other := a.find(next); other == nil || other.role != Spare {
+			if other := a.nodeNamed(next); other == nil || other.role != Spare {
 				return 0, fault.New(fault.Config, "%s cannot be a spare unless %s is, because the pods of a StatefulSet join in order", chainNode.name, next).
-					Hint("add --spare %s", next)
+					WithAdvice("add --spare %s", next)
 			}
 			included = withNext
 		}
@@ -161,16 +161,16 @@ func (a *adoption) sharedLimit(order roster.Order, limit int) (int, error) {
 // entryOf returns a node's complete entry for spec.workload.nodes. For a pod that does not exist yet, only the RPC
 // address is known.
 func (a *adoption) entryOf(chainNode *node) (v1alpha1.NodeSpec, error) {
-	entry := v1alpha1.NodeSpec{Name: chainNode.name, Secret: chainNode.source.secret, ConsensusEntry: chainNode.source.entry}
-	if chainNode.source.secret == "" && !chainNode.future {
+	entry := v1alpha1.NodeSpec{Name: chainNode.name, Secret: chainNode.keySource.secret, ConsensusEntry: chainNode.keySource.entry}
+	if chainNode.keySource.secret == "" && !chainNode.isFuturePod {
 		entry.PublicKey = base64.StdEncoding.EncodeToString(chainNode.key)
 	}
-	return a.locate(chainNode, entry)
+	return a.withLocation(chainNode, entry)
 }
 
 // withLocation returns the entry with the node's workload, cluster and RPC endpoint added.
-func (a *adoption) locate(chainNode *node, entry v1alpha1.NodeSpec) (v1alpha1.NodeSpec, error) {
-	switch reason, _ := a.whyWatchOnly(chainNode); {
+func (a *adoption) withLocation(chainNode *node, entry v1alpha1.NodeSpec) (v1alpha1.NodeSpec, error) {
+	switch reason, _ := a.reasonWatchOnly(chainNode); {
 	case a.inSharedSet(chainNode): // the workload follows from the shared StatefulSet
 	case reason == "":
 		entry = chainNode.withWorkload(entry)
@@ -207,7 +207,7 @@ func (a *adoption) deriveTemplates(entries []v1alpha1.NodeSpec) {
 		}
 		return commonTemplate(order, ordinals, values, allowConstant)
 	}
-	if order.Named() {
+	if order.HasNamedValidators() {
 		statefulSet := derive(distinctNames, func(e v1alpha1.NodeSpec) string { return e.StatefulSet })
 		spec.Workload.StatefulSet = cmp.Or(statefulSet, roster.NamePlaceholder)
 	}
@@ -221,9 +221,9 @@ func (a *adoption) deriveTemplates(entries []v1alpha1.NodeSpec) {
 }
 
 // withoutTemplateValues clears the fields of an entry whose values already follow from the name templates.
-func (a *adoption) withoutTemplateValues(order roster.Order, entry v1alpha1.NodeSpec) v1alpha1.NodeSpec {
+func (a *adoption) withoutTemplateValues(order roster.Layout, entry v1alpha1.NodeSpec) v1alpha1.NodeSpec {
 	ordinal, _ := order.Ordinal(entry.Name)
-	if entry.StatefulSet == order.StatefulSet(ordinal) {
+	if entry.StatefulSet == order.StatefulSetName(ordinal) {
 		entry.StatefulSet = ""
 	}
 	// The value of {pod} depends on the entry's workload, so the templates are expanded in a network with that
@@ -244,7 +244,7 @@ func (a *adoption) withoutTemplateValues(order roster.Order, entry v1alpha1.Node
 		&entry.ConsensusEntry: scratch.Spec.Keys.ConsensusEntry,
 	}
 	for value, template := range templates {
-		if order.Expand(*value, ordinal) == order.Expand(template, ordinal) {
+		if order.ExpandPlaceholders(*value, ordinal) == order.ExpandPlaceholders(template, ordinal) {
 			*value = ""
 		}
 	}

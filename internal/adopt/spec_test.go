@@ -79,13 +79,13 @@ func (ns *namespace) describe(t *testing.T, existing *v1alpha1.ValidatorNetwork,
 	t.Helper()
 	a := &adoption{Options: Options{Network: "net", Spares: spares}, inventory: &ns.inventory, existing: existing, network: newNetwork("ns", "net", "net")}
 	for i := range ns.pods {
-		v := &node{pod: &ns.pods[i], port: defaultRPCPort, key: bytes.Repeat([]byte{byte(i)}, 32), record: chain.Record{Status: chain.Unstaked}}
+		v := &node{pod: &ns.pods[i], port: defaultRPCPort, key: bytes.Repeat([]byte{byte(i)}, 32), stakingRecord: chain.StakingRecord{Status: chain.Unstaked}}
 		v.status.Address = keys.Address(v.key)
 		if ns.staked[v.pod.Name] {
-			v.record.Status = chain.Bonded
+			v.stakingRecord.Status = chain.Bonded
 		}
 		if secret := ns.secrets[v.pod.Name]; secret != "" {
-			v.source = keySource{secret: secret, entry: a.network.Spec.Keys.ConsensusEntry}
+			v.keySource = keySource{secret: secret, entry: a.network.Spec.Keys.ConsensusEntry}
 		}
 		a.nodes = append(a.nodes, v)
 	}
@@ -93,13 +93,13 @@ func (ns *namespace) describe(t *testing.T, existing *v1alpha1.ValidatorNetwork,
 	if existing != nil {
 		a.network = existing.DeepCopy()
 		for _, name := range existing.Spec.Workload.Names {
-			a.find(name).role = Listed
+			a.nodeNamed(name).role = ExistingValidator
 		}
 	}
 	if err := a.assignRoles(t.Context()); err != nil {
 		return nil, err
 	}
-	return a, a.describe(t.Context())
+	return a, a.writeValidators(t.Context())
 }
 
 func TestReleasesGetTemplatesAndOnlyExceptionsGetEntries(t *testing.T) {
@@ -163,7 +163,7 @@ func TestAStatefulSetWithoutAPersistentVolumeIsOnlyWatched(t *testing.T) {
 	ns.pods[0].Spec.Volumes = nil
 	a, err := ns.describe(t, nil)
 	require.NoError(t, err)
-	require.Error(t, a.order().RefuseRestart(0))
+	require.Error(t, a.order().RequireRestartable(0))
 }
 
 func TestBarePodsGetStableSelectorsAndServices(t *testing.T) {
@@ -176,7 +176,7 @@ func TestBarePodsGetStableSelectorsAndServices(t *testing.T) {
 	a, err := ns.describe(t, nil)
 	require.NoError(t, err)
 	order := a.order()
-	require.Equal(t, "app=chain,chain-node=bob", order.Node(1).Selector)
+	require.Equal(t, "app=chain,chain-node=bob", order.NodeSpec(1).Selector)
 	require.Equal(t, a.nodes[1].key, order.PublicKey(1))
 	require.Equal(t, "http://rollcall-rpc-{name}.{namespace}:26657", a.network.Spec.Chain.RPC)
 	require.Len(t, a.newServices, 2)

@@ -20,23 +20,23 @@ import (
 
 // reasonWatchOnly returns why a node must be described by a selector, and advice on how to fix that. The reason is empty if the node's entry
 // can name its workload.
-func (a *adoption) whyWatchOnly(chainNode *node) (reason string, fix remedy.Advice) {
-	switch unmanagedPod := a.undescribedReplica(chainNode); {
-	case !chainNode.persistent():
+func (a *adoption) reasonWatchOnly(chainNode *node) (reason string, fix remedy.Advice) {
+	switch unmanagedPod := a.findUnmanagedReplica(chainNode); {
+	case !chainNode.hasPersistentVolume():
 		return chainNode.workload() + " has no persistent volume, so a restart would lose the chain data",
-			remedy.New("store the node's data directory on a PersistentVolumeClaim, and %s", remedy.CommandAgain)
-	case chainNode.set == nil && chainNode.deployment == nil && workload.OwnerOf(chainNode.pod).Kind != roster.OperatorPod:
+			remedy.New("store the node's data directory on a PersistentVolumeClaim, and %s", remedy.RunCommandAgain)
+	case chainNode.statefulSet == nil && chainNode.deployment == nil && workload.OwnerOf(chainNode.pod).Kind != roster.OperatorPod:
 		return "no controller recreates pod " + chainNode.pod.Name + " under its name", remedy.Text("run the node in a StatefulSet")
 	case chainNode.deployment != nil && ptr.Deref(chainNode.deployment.Spec.Replicas, 1) != 1:
 		return "Deployment " + chainNode.deployment.Name + " does not have exactly one replica",
-			remedy.New("set replicas: 1, and %s", remedy.CommandAgain)
-	case a.outdatedReason != "" && !chainNode.ownsSet():
-		return a.outdatedReason, upgradeRollcall()
+			remedy.New("set replicas: 1, and %s", remedy.RunCommandAgain)
+	case a.outdatedReason != "" && !chainNode.hasOwnStatefulSet():
+		return a.outdatedReason, upgradeRollcallAdvice()
 	case chainNode.deployment != nil && slices.ContainsFunc(a.managedNodes(), chainNode.sharesWorkloadName):
 		return "another cluster also has a Deployment " + chainNode.deployment.Name,
 			remedy.Text("give each Deployment a name that is unique across the clusters")
 	case unmanagedPod != "":
-		return fmt.Sprintf("StatefulSet %s also runs pod %s, which the network does not describe", chainNode.set.Name, unmanagedPod),
+		return fmt.Sprintf("StatefulSet %s also runs pod %s, which the network does not describe", chainNode.statefulSet.Name, unmanagedPod),
 			remedy.Text("adopt every pod of the StatefulSet: select it with --selector, and name a pod without a stake with --follower")
 	}
 	return "", remedy.None
@@ -49,26 +49,26 @@ func (n *node) sharesWorkloadName(other *node) bool {
 
 // findUnmanagedReplica returns the name of a pod of the node's StatefulSet that stays outside the network, or "" if there is none. Rollcall
 // must not edit such a StatefulSet, because a change of the pod template would also reach that pod, which may be a validator.
-func (a *adoption) undescribedReplica(chainNode *node) string {
-	if chainNode.set == nil {
+func (a *adoption) findUnmanagedReplica(chainNode *node) string {
+	if chainNode.statefulSet == nil {
 		return ""
 	}
 	managedPods := map[string]bool{chainNode.pod.Name: true}
 	for _, other := range a.managedNodes() {
-		if other.set == chainNode.set {
+		if other.statefulSet == chainNode.statefulSet {
 			managedPods[other.pod.Name] = true
 		}
 	}
 	if a.existing != nil {
-		order := roster.OrderOf(a.existing)
-		for _, ordinal := range order.Separate() {
-			if order.StatefulSet(ordinal) == chainNode.set.Name {
-				managedPods[order.Pod(ordinal)] = true
+		order := roster.LayoutOf(a.existing)
+		for _, ordinal := range order.NamedNodes() {
+			if order.StatefulSetName(ordinal) == chainNode.statefulSet.Name {
+				managedPods[order.PodName(ordinal)] = true
 			}
 		}
 	}
-	for _, replica := range workload.UnitsOf(roster.Order{}, chainNode.set).Asked() {
-		if pod := roster.PodName(chainNode.set.Name, replica); !managedPods[pod] {
+	for _, replica := range workload.NodeStatesOf(roster.Layout{}, chainNode.statefulSet).ExpectedValidators() {
+		if pod := roster.PodName(chainNode.statefulSet.Name, replica); !managedPods[pod] {
 			return pod
 		}
 	}
@@ -79,8 +79,8 @@ func (a *adoption) undescribedReplica(chainNode *node) string {
 func (n *node) withWorkload(entry v1alpha1.NodeSpec) v1alpha1.NodeSpec {
 	entry.Selector = ""
 	switch {
-	case n.set != nil:
-		entry.StatefulSet, entry.Replica = n.set.Name, n.replica()
+	case n.statefulSet != nil:
+		entry.StatefulSet, entry.Replica = n.statefulSet.Name, n.replica()
 	case n.deployment != nil:
 		entry.Deployment = n.deployment.Name
 	default:
@@ -90,15 +90,15 @@ func (n *node) withWorkload(entry v1alpha1.NodeSpec) v1alpha1.NodeSpec {
 }
 
 // nodeAt returns the node that a network lists at an ordinal (an index in the network), or nil if that node is not among nodes.
-func nodeAt(order roster.Order, ordinal int, nodes []*node) *node {
+func nodeAt(order roster.Layout, ordinal int, nodes []*node) *node {
 	matches := func(chainNode *node) bool {
-		aloneInWorkload := chainNode.set == nil || order.OwnsSet(ordinal) && workload.Replicas(chainNode.set) == 1
+		aloneInWorkload := chainNode.statefulSet == nil || order.HasOwnStatefulSet(ordinal) && workload.Replicas(chainNode.statefulSet) == 1
 		sameWorkload := aloneInWorkload && order.Workload(ordinal).Path() == chainNode.workload()
-		samePod := !order.PodNameVaries(ordinal) && chainNode.pod.Name == order.Pod(ordinal)
+		samePod := !order.PodNameVaries(ordinal) && chainNode.pod.Name == order.PodName(ordinal)
 		return sameWorkload || samePod
 	}
-	if order.WatchOnly(ordinal) {
-		selector, err := labels.Parse(order.Node(ordinal).Selector) // listWorkloads reports an invalid selector
+	if order.IsWatchOnly(ordinal) {
+		selector, err := labels.Parse(order.NodeSpec(ordinal).Selector) // listWorkloads reports an invalid selector
 		matches = func(chainNode *node) bool { return err == nil && selector.Matches(labels.Set(chainNode.pod.Labels)) }
 	}
 	for _, chainNode := range nodes {
@@ -115,10 +115,10 @@ func (a *adoption) replaceSelectors(context.Context) error {
 	for _, chainNode := range a.managedNodes() {
 		order := a.order()
 		ordinal, _ := order.Ordinal(chainNode.name)
-		if reason, _ := a.whyWatchOnly(chainNode); a.outdatedReason != "" || !order.WatchOnly(ordinal) || reason != "" {
+		if reason, _ := a.reasonWatchOnly(chainNode); a.outdatedReason != "" || !order.IsWatchOnly(ordinal) || reason != "" {
 			continue
 		}
-		if n, ok := withEntry(a.network, ordinal, chainNode.withWorkload(order.Node(ordinal))); ok {
+		if n, ok := withEntry(a.network, ordinal, chainNode.withWorkload(order.NodeSpec(ordinal))); ok {
 			a.network = n
 			a.edits = append(a.edits, fmt.Sprintf("replace the selector of %s with %s, so that Rollcall can restart it", chainNode.name, chainNode.workload()))
 		}
@@ -143,15 +143,17 @@ func withEntry(n *v1alpha1.ValidatorNetwork, ordinal int, entry v1alpha1.NodeSpe
 		}
 	}
 	store()
-	before, after, keysSpec := roster.OrderOf(n), roster.OrderOf(next), n.Spec.Keys
-	expandsDifferently := func(template string) bool { return before.Expand(template, ordinal) != after.Expand(template, ordinal) }
-	if rpc := cmp.Or(entry.RPC, n.Spec.Chain.RPC); expandsDifferently(rpc) {
-		entry.RPC = before.Expand(rpc, ordinal)
+	before, after, keysSpec := roster.LayoutOf(n), roster.LayoutOf(next), n.Spec.Keys
+	expandsDifferently := func(template string) bool {
+		return before.ExpandPlaceholders(template, ordinal) != after.ExpandPlaceholders(template, ordinal)
 	}
-	hasKeys := !roster.IsFurther(ordinal)
+	if rpc := cmp.Or(entry.RPC, n.Spec.Chain.RPC); expandsDifferently(rpc) {
+		entry.RPC = before.ExpandPlaceholders(rpc, ordinal)
+	}
+	hasKeys := !roster.IsAuxiliary(ordinal)
 	usesSecret := entry.PublicKey == "" || entry.Secret != "" || keysSpec.OperatorSecret == ""
 	if hasKeys && usesSecret && expandsDifferently(cmp.Or(entry.Secret, keysSpec.Secret)) {
-		entry.Secret = before.Secret(ordinal)
+		entry.Secret = before.SecretName(ordinal)
 	}
 	store()
 	otherTemplates := []string{

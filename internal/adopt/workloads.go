@@ -63,7 +63,7 @@ func (a *adoption) sortNodes() {
 func (in *inventory) findOwner(chainNode *node) {
 	for i := range in.sets {
 		if metav1.IsControlledBy(chainNode.pod, &in.sets[i]) {
-			chainNode.set = &in.sets[i]
+			chainNode.statefulSet = &in.sets[i]
 		}
 	}
 	name := workload.DeploymentOf(chainNode.pod)
@@ -76,10 +76,10 @@ func (in *inventory) findOwner(chainNode *node) {
 func (n *node) possibleNames() (names []string) {
 	all := []string{n.pod.Annotations[releaseAnnotation], n.pod.Labels[instanceLabel], n.pod.Name}
 	switch {
-	case n.set != nil && workload.Replicas(n.set) > 1:
+	case n.statefulSet != nil && workload.Replicas(n.statefulSet) > 1:
 		all = []string{n.pod.Name}
-	case n.set != nil:
-		all = []string{n.set.Annotations[releaseAnnotation], n.pod.Labels[instanceLabel], n.set.Name, n.pod.Name}
+	case n.statefulSet != nil:
+		all = []string{n.statefulSet.Annotations[releaseAnnotation], n.pod.Labels[instanceLabel], n.statefulSet.Name, n.pod.Name}
 	case n.deployment != nil:
 		all = []string{n.deployment.Annotations[releaseAnnotation], n.pod.Labels[instanceLabel], n.deployment.Name, n.pod.Name}
 	}
@@ -92,22 +92,22 @@ func (n *node) possibleNames() (names []string) {
 	return names
 }
 
-var notInLabel = regexp.MustCompile(`[^a-z0-9]+`)
+var invalidDNSLabelChars = regexp.MustCompile(`[^a-z0-9]+`)
 
 // dnsLabel turns text into a name that Kubernetes accepts; empty if nothing is left.
 func dnsLabel(text string) string {
 	if validation.IsDNS1123Label(text) == nil {
 		return text
 	}
-	text = notInLabel.ReplaceAllString(strings.ToLower(text), "-")
+	text = invalidDNSLabelChars.ReplaceAllString(strings.ToLower(text), "-")
 	return strings.Trim(text[:min(len(text), validation.DNS1123LabelMaxLength)], "-")
 }
 
 // workload returns the node's workload in kubectl's format, such as statefulset/alice.
 func (n *node) workload() string {
 	switch {
-	case n.set != nil:
-		return "statefulset/" + n.set.Name
+	case n.statefulSet != nil:
+		return "statefulset/" + n.statefulSet.Name
 	case n.deployment != nil:
 		return "deployment/" + n.deployment.Name
 	}
@@ -115,7 +115,7 @@ func (n *node) workload() string {
 }
 
 // hasPersistentVolume reports whether the pod has a volume that outlives the pod.
-func (n *node) persistent() bool {
+func (n *node) hasPersistentVolume() bool {
 	return slices.ContainsFunc(n.pod.Spec.Volumes, func(volume corev1.Volume) bool {
 		return volume.PersistentVolumeClaim != nil || volume.HostPath != nil
 	})
@@ -125,8 +125,8 @@ func (n *node) persistent() bool {
 func (n *node) image() string {
 	template := corev1.PodTemplateSpec{ObjectMeta: n.pod.ObjectMeta, Spec: n.pod.Spec}
 	switch {
-	case n.set != nil:
-		template = n.set.Spec.Template
+	case n.statefulSet != nil:
+		template = n.statefulSet.Spec.Template
 	case n.deployment != nil:
 		template = n.deployment.Spec.Template
 	}
@@ -134,12 +134,12 @@ func (n *node) image() string {
 }
 
 // hasOwnStatefulSet reports whether the node's StatefulSet runs only this node, or other nodes that share its remote signer.
-func (n *node) ownsSet() bool {
-	if n.set == nil || int(n.replica()) >= workload.Replicas(n.set) {
+func (n *node) hasOwnStatefulSet() bool {
+	if n.statefulSet == nil || int(n.replica()) >= workload.Replicas(n.statefulSet) {
 		return false
 	}
-	for replica := range workload.Replicas(n.set) {
-		runs := func(other *node) bool { return other.pod.Name == roster.PodName(n.set.Name, replica) }
+	for replica := range workload.Replicas(n.statefulSet) {
+		runs := func(other *node) bool { return other.pod.Name == roster.PodName(n.statefulSet.Name, replica) }
 		if !runs(n) && !slices.ContainsFunc(n.signerGroup, runs) {
 			return false
 		}
@@ -149,29 +149,29 @@ func (n *node) ownsSet() bool {
 
 // replica returns the ordinal of the node's pod in its StatefulSet.
 func (n *node) replica() int32 {
-	ordinal, _ := roster.Ordinal(n.set.Name, n.pod.Name)
+	ordinal, _ := roster.PodOrdinal(n.statefulSet.Name, n.pod.Name)
 	return int32(ordinal)
 }
 
 // findSharedSet returns the StatefulSet that runs all the given nodes, if it has several replicas. Otherwise it returns nil. Rollcall manages
 // all pods of such a StatefulSet, so it qualifies only if each of its pods is a chain node that the adoption has queried.
 func (a *adoption) findSharedSet(nodes []*node) (*appsv1.StatefulSet, error) {
-	set := nodes[0].set
-	unsuitable := func(chainNode *node) bool { return chainNode.set != set || !chainNode.persistent() }
+	set := nodes[0].statefulSet
+	unsuitable := func(chainNode *node) bool { return chainNode.statefulSet != set || !chainNode.hasPersistentVolume() }
 	if set == nil || workload.Replicas(set) < 2 || slices.ContainsFunc(nodes, unsuitable) {
 		return nil, nil
 	}
-	for _, ordinal := range workload.UnitsOf(roster.Order{}, set).Asked() {
+	for _, ordinal := range workload.NodeStatesOf(roster.Layout{}, set).ExpectedValidators() {
 		name := roster.PodName(set.Name, ordinal)
 		switch {
-		case slices.ContainsFunc(a.nodes, func(chainNode *node) bool { return chainNode.set == set && chainNode.pod.Name == name }):
+		case slices.ContainsFunc(a.nodes, func(chainNode *node) bool { return chainNode.statefulSet == set && chainNode.pod.Name == name }):
 			continue
 		case slices.ContainsFunc(a.inventoryOf(nodes[0].cluster).pods, func(p corev1.Pod) bool { return p.Name == name }):
 			return nil, nil
 		default:
 			return nil, fault.New(fault.Transient, "a node is unreachable, so its chain and its consensus key are unknown").
 				Because("StatefulSet %s has no pod %s", set.Name, name).
-				Hint("%s", remedy.Kubectl("describe statefulset %s", set.Name).In(a.namespace))
+				WithAdvice("%s", remedy.Kubectl("describe statefulset %s", set.Name).InNamespace(a.namespace))
 		}
 	}
 	return set, nil
@@ -180,15 +180,15 @@ func (a *adoption) findSharedSet(nodes []*node) (*appsv1.StatefulSet, error) {
 // futureNode returns a node for a pod that the StatefulSet would create in a scale-up. It returns nil if name is
 // not such a pod.
 func futureNode(set *appsv1.StatefulSet, name string, port int32) *node {
-	ordinal, ok := roster.Ordinal(set.Name, name)
-	current := workload.UnitsOf(roster.Order{}, set).Asked() // the ordinals of the StatefulSet's replicas
+	ordinal, ok := roster.PodOrdinal(set.Name, name)
+	current := workload.NodeStatesOf(roster.Layout{}, set).ExpectedValidators() // the ordinals of the StatefulSet's replicas
 	if !ok || len(current) == 0 || ordinal <= current[len(current)-1] {
 		return nil
 	}
 	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: *set.Spec.Template.Spec.DeepCopy()}
 	p.Labels = labels.Merge(set.Spec.Template.Labels, labels.Set{appsv1.StatefulSetPodNameLabel: name})
 	p.Spec.Hostname, p.Spec.Subdomain = name, set.Spec.ServiceName
-	return &node{pod: p, port: port, future: true, name: name, set: set}
+	return &node{pod: p, port: port, isFuturePod: true, name: name, statefulSet: set}
 }
 
 // identityLabels are the labels that keep their values when a pod is replaced, unlike labels for a version, a revision or a state.
@@ -198,7 +198,7 @@ var identityLabels = []string{instanceLabel, "app.kubernetes.io/name", "app.kube
 func (in *inventory) selectorOf(chainNode *node) (labels.Set, error) {
 	selector := labels.Set{}
 	switch {
-	case chainNode.set != nil:
+	case chainNode.statefulSet != nil:
 		return labels.Set{appsv1.StatefulSetPodNameLabel: chainNode.pod.Name}, nil
 	case chainNode.deployment != nil:
 		maps.Copy(selector, chainNode.deployment.Spec.Selector.MatchLabels)
@@ -217,7 +217,7 @@ func (in *inventory) selectorOf(chainNode *node) (labels.Set, error) {
 	}
 	if !in.matchesOnly(selector, chainNode.pod) {
 		return nil, fault.New(fault.Config, "no stable labels select only pod %s, so Rollcall could not find its successor", chainNode.pod.Name).
-			Hint("give each node's pod its own value of the label %s, or run the nodes in a StatefulSet", instanceLabel)
+			WithAdvice("give each node's pod its own value of the label %s, or run the nodes in a StatefulSet", instanceLabel)
 	}
 	return selector, nil
 }

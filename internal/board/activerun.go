@@ -16,11 +16,11 @@ type activeRun struct {
 // operation counts only while the network's lock is held (or cannot be read).
 func (f *Facts) currentRun() activeRun {
 	op := f.Network.Status.LastOperation
-	lockFree := f.Lock != nil && !f.Lock.Busy()
+	lockFree := f.Lock != nil && !f.Lock.IsBusy()
 	if op == nil || op.Phase != v1alpha1.OperationRunning || lockFree {
 		return activeRun{}
 	}
-	p, _ := plan.Recorded(op) // an unreadable plan counts as empty
+	p, _ := plan.FromStatus(op) // an unreadable plan counts as empty
 	return activeRun{Operation: op, plan: p}
 }
 
@@ -38,10 +38,10 @@ func (r activeRun) change(ordinal int) *plan.Change {
 // unstakes reports whether the operation will remove a validator from the active set.
 func (r activeRun) unstakes(ordinal int) bool {
 	c := r.change(ordinal)
-	return c != nil && c.Transaction == "unstake"
+	return c != nil && c.Action == "unstake"
 }
 
 // restarts reports whether the operation restarts a validator's node or its remote signer.
 func (r activeRun) restarts(ordinal int) bool {
-	return r.Operation != nil && operation.Of(r.Type).Restarts && r.change(ordinal) != nil
+	return r.Operation != nil && operation.Get(r.Type).Restarts && r.change(ordinal) != nil
 }

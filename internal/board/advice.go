@@ -26,23 +26,23 @@ import (
 // command. Package remedy supplies the commands.
 
 // advise returns the recommended actions, the most urgent first. It returns nil for a healthy network.
-func advise(f *Facts, signing *signers, pageStatus state) (advice []Advice) {
+func advise(f *Facts, signing *signingStatus, pageStatus pageState) (advice []Advice) {
 	switch pageStatus {
 	case stale:
 		advice = append(advice, f.adviseStale())
 	case noValidators:
 		return append(advice,
 			Advice{"Set the validator count", "Rollcall starts, stakes and records the validators, and verifies that they sign.",
-				f.Caller.Line(remedy.Scale(max(f.Network.Spec.Safety.MinValidators, f.Network.Spec.Validators)))})
+				f.CommandContext.Line(remedy.Scale(max(f.Network.Spec.Safety.MinValidators, f.Network.Spec.Validators)))})
 	case noResponse:
 		advice = append(advice, f.adviseNoResponse())
 	case signersUnknown:
-		advice = append(advice, Advice{"Check the pods and the chain nodes", "", f.Caller.Line(remedy.Doctor())})
+		advice = append(advice, Advice{"Check the pods and the chain nodes", "", f.CommandContext.Line(remedy.Doctor())})
 	case chainHalted:
 		advice = append(advice, signing.adviseHalt(f))
 	case producing:
 		advice = append(advice, signing.adviseProblems(f)...)
-		if signing.Faults == 0 && !signing.noneMayFail() && len(signing.newcomers()) == 0 {
+		if signing.TolerableFailures == 0 && !signing.isEveryValidatorCritical() && len(signing.awaitedValidatorNames()) == 0 {
 			advice = append(advice, Advice{
 				"Distribute the voting power more evenly",
 				"A validator with a third of the voting power can halt the chain alone. Delegate more stake to the other validators.",
@@ -50,54 +50,54 @@ func advise(f *Facts, signing *signers, pageStatus state) (advice []Advice) {
 			})
 		}
 	}
-	advice = slices.Concat(advice, f.adviseUnknownClusters(), f.adviseFromDiagnosis(pageStatus))
+	advice = slices.Concat(advice, f.adviseUnreadableClusters(), f.adviseFromDiagnosis(pageStatus))
 	if pageStatus == producing || pageStatus == noResponse || pageStatus == unsupported {
 		advice = append(advice, f.adviseFailedRun()...)
 	}
 	if apierrors.IsForbidden(f.LockErr) {
-		advice = append(advice, f.missingPermission("The lock holder cannot be shown", "get", "deploymentlocks.rollcall.dev"))
+		advice = append(advice, f.adviseMissingPermission("The lock holder cannot be shown", "get", "deploymentlocks.rollcall.dev"))
 	}
 	if apierrors.IsForbidden(f.PodsErr) && (pageStatus == chainHalted || signing.needsPods()) {
-		advice = append(advice, f.missingPermission("Pod status cannot be shown", "list", "pods"))
+		advice = append(advice, f.adviseMissingPermission("Pod status cannot be shown", "list", "pods"))
 	}
 	return advice
 }
 
 // adviseMissingPermission returns the advice for a request that the API server has forbidden.
-func (f *Facts) missingPermission(title, verb, resource string) Advice {
+func (f *Facts) adviseMissingPermission(title, verb, resource string) Advice {
 	kind, subresourceFlag, _ := strings.Cut(resource, "/")
 	if subresourceFlag != "" {
 		subresourceFlag = " --subresource=" + subresourceFlag
 	}
 	return Advice{title, fmt.Sprintf("The board needs permission to %s %s in namespace %s.", verb, resource, f.Network.Namespace),
-		f.Caller.Line(remedy.Kubectl("auth can-i %s %s%s", verb, kind, subresourceFlag))}
+		f.CommandContext.Line(remedy.Kubectl("auth can-i %s %s%s", verb, kind, subresourceFlag))}
 }
 
 // adviseStale returns the advice for data that the board can no longer refresh.
 func (f *Facts) adviseStale() Advice {
 	const recoveryNote = " The page recovers automatically."
 	switch err := f.NetworkErr; {
-	case f.unrefreshedFor(f.NetworkAt) < staleAfter: // the API server responds, so the chain nodes are the cause
+	case f.timeSinceRefresh(f.NetworkReadAt) < staleAfter: // the API server responds, so the chain nodes are the cause
 		return f.adviseNoResponse()
 	case errors.Is(err, network.ErrNotFound):
 		return Advice{
 			"Find the network",
 			fmt.Sprintf("ValidatorNetwork %s was deleted.%s", f.Network.Name, recoveryNote),
-			f.Caller.Line(remedy.Kubectl("get validatornetworks --all-namespaces")),
+			f.CommandContext.Line(remedy.Kubectl("get validatornetworks --all-namespaces")),
 		}
 	case apierrors.IsForbidden(err):
-		return f.missingPermission("The ValidatorNetwork cannot be read", "get", "validatornetworks.rollcall.dev")
+		return f.adviseMissingPermission("The ValidatorNetwork cannot be read", "get", "validatornetworks.rollcall.dev")
 	case err != nil:
 		return Advice{
 			"Check your connection to the cluster",
 			errorSentence(err) + recoveryNote,
-			f.Caller.Line(remedy.Kubectl("get --raw /readyz")),
+			f.CommandContext.Line(remedy.Kubectl("get --raw /readyz")),
 		}
 	}
 	return Advice{
 		"Check your connection to the cluster",
 		"The API server is not responding." + recoveryNote,
-		f.Caller.Line(remedy.Kubectl("get --raw /readyz")),
+		f.CommandContext.Line(remedy.Kubectl("get --raw /readyz")),
 	}
 }
 
@@ -105,47 +105,47 @@ func (f *Facts) adviseStale() Advice {
 func (f *Facts) adviseNoResponse() Advice {
 	errs := f.Chain.Errs
 	if len(errs) == 0 {
-		return Advice{"Check the chain nodes", "The nodes are not responding.", f.Caller.Line(remedy.Doctor())}
+		return Advice{"Check the chain nodes", "The nodes are not responding.", f.CommandContext.Line(remedy.Doctor())}
 	}
 	if slices.ContainsFunc(errs, apierrors.IsForbidden) {
-		return f.missingPermission("The chain nodes cannot be queried", "create", "pods/proxy")
+		return f.adviseMissingPermission("The chain nodes cannot be queried", "create", "pods/proxy")
 	}
 	reason := errorSentence(errs[0])
 	if len(errs) > 1 {
 		reason += fmt.Sprintf(" Queries to the other nodes (%d) also failed.", len(errs)-1)
 	}
 	title := "Check the chain nodes"
-	if errors.Is(errs[0], comet.ErrInvalidResponse) || fault.Is(errs[0], fault.Config) {
+	if errors.Is(errs[0], comet.ErrInvalidResponse) || fault.HasCode(errs[0], fault.Config) {
 		title = "Fix spec.chain.rpc of the ValidatorNetwork"
 	}
-	return Advice{title, reason, f.Caller.Line(remedy.Doctor())}
+	return Advice{title, reason, f.CommandContext.Line(remedy.Doctor())}
 }
 
 // adviseHalt returns the advice for a halted chain. It names the validators whose recovery would resume the chain.
-func (s *signers) adviseHalt(f *Facts) Advice {
+func (s *signingStatus) adviseHalt(f *Facts) Advice {
 	if upgrade, halted := census.UpgradeFinding(f.Network, s.Height); halted {
-		return Advice{capitalize(f.Caller.Render(upgrade.Remedy)), "", f.Caller.Line(upgrade.Command)}
+		return Advice{capitalize(f.CommandContext.Render(upgrade.Advice)), "", f.CommandContext.Line(upgrade.Command)}
 	}
-	var notReady []member
-	for _, m := range s.members {
+	var notReady []validatorStatus
+	for _, m := range s.rows {
 		if m.Power > 0 && !m.PodReady {
 			notReady = append(notReady, m)
 		}
 	}
-	if f.Pods == nil || s.ReadyPower.OK() || len(notReady) == 0 {
+	if f.Pods == nil || s.ReadyPower.HasQuorum() || len(notReady) == 0 {
 		return Advice{
 			"Check the logs of the chain nodes",
 			"No validator can be staked or unstaked until the chain resumes.",
-			f.Caller.Line(remedy.Doctor()),
+			f.CommandContext.Line(remedy.Doctor()),
 		}
 	}
-	slices.SortStableFunc(notReady, func(a, b member) int { return cmp.Compare(a.Power, b.Power) })
+	slices.SortStableFunc(notReady, func(a, b validatorStatus) int { return cmp.Compare(a.Power, b.Power) })
 	neededCount, restoredPower := 0, s.ReadyPower
 	// Count how many validators must recover, starting with the weakest. Any other choice of that many is enough too.
-	for ; neededCount < len(notReady) && !restoredPower.OK(); neededCount++ {
+	for ; neededCount < len(notReady) && !restoredPower.HasQuorum(); neededCount++ {
 		restoredPower.Live += notReady[neededCount].Power
 	}
-	slices.SortFunc(notReady, func(a, b member) int { return a.Ordinal - b.Ordinal })
+	slices.SortFunc(notReady, func(a, b validatorStatus) int { return a.Ordinal - b.Ordinal })
 	names := namesOf(notReady)
 	title := "Recover " + joinNames(names, "and")
 	switch {
@@ -155,7 +155,7 @@ func (s *signers) adviseHalt(f *Facts) Advice {
 		title = fmt.Sprintf("Recover %d of %s", neededCount, joinNames(names, "and"))
 	}
 	a := f.adviceFor(title, notReady)
-	a.Why = "No validator can be staked or unstaked until the chain resumes. " + a.Why
+	a.Reason = "No validator can be staked or unstaked until the chain resumes. " + a.Reason
 	return a
 }
 
@@ -165,26 +165,26 @@ func (f *Facts) adviseFailedRun() []Advice {
 	stalled := meta.FindStatusCondition(f.Network.Status.Conditions, v1alpha1.ConditionStalled)
 	failed := op != nil && op.Phase == v1alpha1.OperationFailed
 	isStalled := stalled != nil && stalled.Status == metav1.ConditionTrue
-	lockBusy := f.Lock != nil && f.Lock.Busy()
+	lockBusy := f.Lock != nil && f.Lock.IsBusy()
 	if !failed || !isStalled || lockBusy {
 		return nil
 	}
-	advice := Advice{"The " + plan.Title(op) + " failed", f.storedMessage(op.Message), f.Caller.Line(remedy.History())}
+	advice := Advice{"The " + plan.Title(op) + " failed", f.renderStoredMessage(op.Message), f.CommandContext.Line(remedy.History())}
 	// The reason of the Stalled condition is the name of the run's exit code. A run that was interrupted or has timed
 	// out can simply be repeated. A restart that has failed in any other way must not be repeated, because the same
 	// command could harm the next validator. The page then shows the command from the run's own error.
 	interrupted := stalled.Reason == fault.Transient.String() || stalled.Reason == fault.Unexpected.String()
-	storedAdvice := network.Advice(f.Network, op.Message)
-	if !interrupted && (storedAdvice.HasCommandLine() || operation.Of(op.Type).Restarts) {
-		advice.Run = cmp.Or(f.Caller.Line(storedAdvice.OnlyCommandLine()), advice.Run)
+	storedAdvice := network.AdviceFromMessage(f.Network, op.Message)
+	if !interrupted && (storedAdvice.HasCommandLine() || operation.Get(op.Type).Restarts) {
+		advice.Command = cmp.Or(f.CommandContext.Line(storedAdvice.OnlyCommandLine()), advice.Command)
 	} else if interrupted || stalled.Reason == fault.TimedOut.String() {
-		advice.Why += " Run it again to resume."
-		advice.Run = cmp.Or(f.Caller.Line(plan.Retry(op, roster.OrderOf(f.Network))), advice.Run)
+		advice.Reason += " Run it again to resume."
+		advice.Command = cmp.Or(f.CommandContext.Line(plan.RetryCommand(op, roster.LayoutOf(f.Network))), advice.Command)
 	}
 	return []Advice{advice}
 }
 
-func namesOf(members []member) (names []string) {
+func namesOf(members []validatorStatus) (names []string) {
 	for _, m := range members {
 		names = append(names, m.Name)
 	}

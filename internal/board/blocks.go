@@ -18,7 +18,7 @@ import (
 
 const (
 	// blocksShown is the number of blocks that the page shows.
-	window = census.HistoryWindow
+	blocksShown = census.HistoryWindow
 	// setRefreshBlocks is the number of blocks after which the voting powers are read again. A validator that joins or
 	// leaves the set is detected sooner, because every commit lists the validators.
 	setRefreshBlocks = 20
@@ -39,7 +39,7 @@ type statusReader interface {
 	Status(ctx context.Context, e chain.Endpoint) (chain.Node, error)
 }
 
-func statusOf(ctx context.Context, client chain.Observer, endpoint chain.Endpoint) (chain.Node, error) {
+func queryStatus(ctx context.Context, client chain.Observer, endpoint chain.Endpoint) (chain.Node, error) {
 	if s, ok := client.(statusReader); ok {
 		return s.Status(ctx, endpoint)
 	}
@@ -48,54 +48,54 @@ func statusOf(ctx context.Context, client chain.Observer, endpoint chain.Endpoin
 
 // blockPoller polls a chain's nodes for new blocks and their signatures. It is not safe for concurrent use.
 type blockPoller struct {
-	chainID   string
-	nodes     chain.Observer
-	endpoints []chain.Endpoint
-	errs      []error // the last error of each endpoint; nil if it has not failed
-	current   int     // the index of the endpoint that responded last
-	fallback  int     // the index of the last fallback endpoint; fallbacks are tried in rotation
+	chainID              string
+	client               chain.Observer
+	endpoints            []chain.Endpoint
+	errs                 []error // the last error of each endpoint; nil if it has not failed
+	currentEndpoint      int     // the index of the endpoint that responded last
+	lastFallbackEndpoint int     // the index of the last fallback endpoint; fallbacks are tried in rotation
 
 	haltDetector chain.HaltDetector
 	lowestHeight int64 // the lowest height that is not known to be pruned
-	observed     Chain
+	observed     ChainObservation
 }
 
 func newBlockPoller(chainID string, client chain.Observer, endpoints []chain.Endpoint) *blockPoller {
-	return &blockPoller{chainID: chainID, nodes: client, endpoints: endpoints, errs: make([]error, len(endpoints)), lowestHeight: 1}
+	return &blockPoller{chainID: chainID, client: client, endpoints: endpoints, errs: make([]error, len(endpoints)), lowestHeight: 1}
 }
 
 // poll reads any new blocks. It returns the observed state of the chain, and the delay until the next poll.
-func (b *blockPoller) poll(ctx context.Context) (Chain, time.Duration) {
+func (b *blockPoller) poll(ctx context.Context) (ChainObservation, time.Duration) {
 	previousHeight := b.observed.Height
 	status, err := b.bestStatus(ctx)
 	if err != nil {
-		return b.failed()
+		return b.failedPollResult()
 	}
 	now := time.Now()
 	if status.Height > previousHeight {
-		arrivedAt := b.arrival(status, now)
+		arrivedAt := b.estimateArrival(status, now)
 		b.haltDetector.Observe(status.Height, arrivedAt)
 		b.observed.Height, b.observed.LastBlockAt = status.Height, arrivedAt
 		b.observed.Stopped, b.observed.Idle = false, false
 	}
 	if err := b.readCommits(ctx); err != nil {
-		b.errs[b.current] = err
-		b.current = (b.current + 1) % len(b.endpoints)
-		return b.failed()
+		b.errs[b.currentEndpoint] = err
+		b.currentEndpoint = (b.currentEndpoint + 1) % len(b.endpoints)
+		return b.failedPollResult()
 	}
-	b.errs[b.current], b.observed.Errs = nil, nil
+	b.errs[b.currentEndpoint], b.observed.Errs = nil, nil
 	b.observed.RespondedAt = now
-	if status.Height <= previousHeight || b.haltDetector.Waited(now) > staleAfter {
-		mayBeHalted := b.haltDetector.Halted(ctx, b.nodes, b.endpoints[b.current], 0)
-		b.observed.Idle = b.haltDetector.Idle()
-		b.observed.Stopped = mayBeHalted && (b.observed.Idle || b.haltConfirmed(now))
+	if status.Height <= previousHeight || b.haltDetector.TimeSinceProgress(now) > staleAfter {
+		mayBeHalted := b.haltDetector.IsHalted(ctx, b.client, b.endpoints[b.currentEndpoint], 0)
+		b.observed.Idle = b.haltDetector.IsIdle()
+		b.observed.Stopped = mayBeHalted && (b.observed.Idle || b.isHaltConfirmed(now))
 	}
 	return b.observed, b.pollDelay(status.Height > previousHeight)
 }
 
 // estimateArrival estimates when a node's latest block came. Normally that is now. If the board has not polled for a while, the
 // block may be much older, so the time in its header is used.
-func (b *blockPoller) arrival(status chain.Node, now time.Time) time.Time {
+func (b *blockPoller) estimateArrival(status chain.Node, now time.Time) time.Time {
 	lastPoll := b.observed.RespondedAt
 	switch {
 	case now.Sub(lastPoll) <= staleAfter, status.BlockTime.IsZero(), status.BlockTime.After(now):
@@ -108,15 +108,15 @@ func (b *blockPoller) arrival(status chain.Node, now time.Time) time.Time {
 
 // isHaltConfirmed reports whether the chain has gone without a block for long enough to count as halted. It uses the
 // same threshold as the code that writes the ValidatorNetwork's status, so that the board and the status agree.
-func (b *blockPoller) haltConfirmed(now time.Time) bool {
-	_, isPhased := b.nodes.(chain.Phased)
-	recent := b.observed.Commits[max(0, len(b.observed.Commits)-census.Window):]
-	return b.haltDetector.Waited(now) > halt.Confirmed.After(chain.MedianInterval(recent), isPhased)
+func (b *blockPoller) isHaltConfirmed(now time.Time) bool {
+	_, isPhased := b.client.(chain.PhaseReporter)
+	recent := b.observed.Commits[max(0, len(b.observed.Commits)-census.CommitWindow):]
+	return b.haltDetector.TimeSinceProgress(now) > halt.Confirmed.Duration(chain.MedianInterval(recent), isPhased)
 }
 
 // failedPollResult returns the result of a poll without a valid response. If no node has ever responded, the errors are
 // reported only after every node has been tried.
-func (b *blockPoller) failed() (Chain, time.Duration) {
+func (b *blockPoller) failedPollResult() (ChainObservation, time.Duration) {
 	if slices.Contains(b.errs, nil) && b.observed.RespondedAt.IsZero() {
 		return b.observed, minPollDelay
 	}
@@ -126,8 +126,8 @@ func (b *blockPoller) failed() (Chain, time.Duration) {
 
 // pollDelay returns the time until the next poll. newBlock is true if this poll has found a block.
 func (b *blockPoller) pollDelay(newBlock bool) time.Duration {
-	blockInterval, minDelay := b.observed.Interval, minPollDelay
-	if _, isCheap := b.nodes.(statusReader); !isCheap {
+	blockInterval, minDelay := b.observed.BlockInterval, minPollDelay
+	if _, isCheap := b.client.(statusReader); !isCheap {
 		minDelay = minCostlyPollDelay
 	}
 	switch {
@@ -144,17 +144,17 @@ func (b *blockPoller) pollDelay(newBlock bool) time.Duration {
 // lacksHistory reports whether older blocks are still to be read.
 func (b *blockPoller) lacksHistory() bool {
 	n := len(b.observed.Commits)
-	return n > 0 && n < window && b.observed.Commits[0].Height > b.lowestHeight
+	return n > 0 && n < blocksShown && b.observed.Commits[0].Height > b.lowestHeight
 }
 
 // bestStatus returns the status of the node that responded last or, if that node fails, of a fallback node. If a
 // block is overdue, it also queries one other node, because the current node may be cut off from its peers.
 func (b *blockPoller) bestStatus(ctx context.Context) (chain.Node, error) {
-	best, err := b.syncedStatus(ctx, b.current)
+	best, err := b.syncedStatus(ctx, b.currentEndpoint)
 	fallbackCount := 0
 	if err != nil {
-		b.errs[b.current], fallbackCount = err, concurrentQueries
-	} else if b.observed.Height > 0 && b.haltDetector.Waited(time.Now()) > 3*max(b.observed.Interval, time.Second) {
+		b.errs[b.currentEndpoint], fallbackCount = err, concurrentQueries
+	} else if b.observed.Height > 0 && b.haltDetector.TimeSinceProgress(time.Now()) > 3*max(b.observed.BlockInterval, time.Second) {
 		fallbackCount = 1
 	}
 	type response struct {
@@ -165,11 +165,11 @@ func (b *blockPoller) bestStatus(ctx context.Context) (chain.Node, error) {
 	responses := make([]response, min(fallbackCount, len(b.endpoints)-1))
 	var wg sync.WaitGroup
 	for i := range responses {
-		b.fallback = (b.fallback + 1) % len(b.endpoints)
-		if b.fallback == b.current {
-			b.fallback = (b.fallback + 1) % len(b.endpoints)
+		b.lastFallbackEndpoint = (b.lastFallbackEndpoint + 1) % len(b.endpoints)
+		if b.lastFallbackEndpoint == b.currentEndpoint {
+			b.lastFallbackEndpoint = (b.lastFallbackEndpoint + 1) % len(b.endpoints)
 		}
-		responses[i].index = b.fallback
+		responses[i].index = b.lastFallbackEndpoint
 		wg.Go(func() { responses[i].node, responses[i].err = b.syncedStatus(ctx, responses[i].index) })
 	}
 	wg.Wait()
@@ -179,7 +179,7 @@ func (b *blockPoller) bestStatus(ctx context.Context) (chain.Node, error) {
 			b.errs[answer.index] = answer.err
 		case err != nil || answer.node.Height > best.Height:
 			best, err = answer.node, nil
-			b.current = answer.index
+			b.currentEndpoint = answer.index
 		}
 	}
 	return best, err
@@ -188,7 +188,7 @@ func (b *blockPoller) bestStatus(ctx context.Context) (chain.Node, error) {
 // syncedStatus returns a node's status. It fails if the node is on another chain or is catching up.
 func (b *blockPoller) syncedStatus(ctx context.Context, index int) (status chain.Node, err error) {
 	endpoint := b.endpoints[index]
-	status, err = statusOf(ctx, b.nodes, endpoint)
+	status, err = queryStatus(ctx, b.client, endpoint)
 	switch {
 	case err != nil:
 		return status, err
@@ -204,9 +204,9 @@ func (b *blockPoller) syncedStatus(ctx context.Context, index int) (status chain
 // commit is not final: it has only the votes that this node has received.
 func (b *blockPoller) readCommits(ctx context.Context) error {
 	observed, lastFinal := &b.observed, b.observed.Height-1
-	firstNew := max(lastFinal-census.Window+1, 1)
+	firstNew := max(lastFinal-census.CommitWindow+1, 1)
 	if n := len(observed.Commits); n > 0 {
-		if last := observed.Commits[n-1].Height; lastFinal-last > window {
+		if last := observed.Commits[n-1].Height; lastFinal-last > blocksShown {
 			observed.Commits = nil // polling was suspended for more blocks than the page shows
 		} else {
 			firstNew = last + 1
@@ -224,10 +224,10 @@ func (b *blockPoller) readCommits(ctx context.Context) error {
 	// votes from an outage. Otherwise the older commits are read in parts, over several polls.
 	olderCount := int64(0)
 	switch {
-	case slices.ContainsFunc(observed.Commits, lacksVote):
-		olderCount = int64(window - len(observed.Commits))
+	case slices.ContainsFunc(observed.Commits, hasMissingVote):
+		olderCount = int64(blocksShown - len(observed.Commits))
 	case len(known) > 0:
-		olderCount = census.Window
+		olderCount = census.CommitWindow
 	}
 	if olderCount > 0 && b.lacksHistory() {
 		first := observed.Commits[0].Height
@@ -237,12 +237,12 @@ func (b *blockPoller) readCommits(ctx context.Context) error {
 		}
 		observed.Commits = slices.Concat(history, observed.Commits)
 	}
-	observed.Commits = observed.Commits[max(0, len(observed.Commits)-window):]
-	observed.Interval = chain.Pace(observed.Commits[max(0, len(observed.Commits)-census.Window):])
-	return b.refreshSet(ctx)
+	observed.Commits = observed.Commits[max(0, len(observed.Commits)-blocksShown):]
+	observed.BlockInterval = chain.AverageInterval(observed.Commits[max(0, len(observed.Commits)-census.CommitWindow):])
+	return b.refreshValidatorSet(ctx)
 }
 
-func lacksVote(commit chain.Commit) bool {
+func hasMissingVote(commit chain.Commit) bool {
 	for address := range commit.Votes {
 		if !commit.Signed(address) {
 			return true
@@ -253,9 +253,9 @@ func lacksVote(commit chain.Commit) bool {
 
 // fetchCommits returns the commits from one height to another, without those that the node has pruned.
 func (b *blockPoller) fetchCommits(ctx context.Context, from, to int64) ([]chain.Commit, error) {
-	endpoint := b.endpoints[b.current]
-	commits, err := b.nodes.Commits(ctx, endpoint, from, to)
-	var pruned chain.Pruned
+	endpoint := b.endpoints[b.currentEndpoint]
+	commits, err := b.client.Commits(ctx, endpoint, from, to)
+	var pruned chain.PrunedError
 	if !errors.As(err, &pruned) {
 		return commits, err
 	}
@@ -263,17 +263,17 @@ func (b *blockPoller) fetchCommits(ctx context.Context, from, to int64) ([]chain
 	if pruned.Lowest > to {
 		return nil, nil
 	}
-	return b.nodes.Commits(ctx, endpoint, max(from, pruned.Lowest), to)
+	return b.client.Commits(ctx, endpoint, max(from, pruned.Lowest), to)
 }
 
 // refreshValidatorSet reads the validator set if the last commit lists different validators, or after setRefreshBlocks.
-func (b *blockPoller) refreshSet(ctx context.Context) error {
+func (b *blockPoller) refreshValidatorSet(ctx context.Context) error {
 	observed := &b.observed
 	if len(observed.Commits) == 0 {
 		return nil
 	}
 	votes := observed.Commits[len(observed.Commits)-1].Votes
-	notInCommit := func(m chain.Member) bool {
+	notInCommit := func(m chain.SetMember) bool {
 		_, found := votes[m.Address]
 		return !found
 	}
@@ -281,7 +281,7 @@ func (b *blockPoller) refreshSet(ctx context.Context) error {
 	if sameValidators && observed.Height-observed.Set.Height < setRefreshBlocks {
 		return nil
 	}
-	set, err := b.nodes.Set(ctx, b.endpoints[b.current], observed.Height)
+	set, err := b.client.Set(ctx, b.endpoints[b.currentEndpoint], observed.Height)
 	if err == nil {
 		observed.Set = set
 	}

@@ -35,23 +35,23 @@ const (
 
 // Board polls one network, and serves its dashboard.
 type Board struct {
-	source  Source
+	source  DataSource
 	viewers viewers
 
 	mu    sync.Mutex
 	facts Facts
 
 	// Only pollChain uses these fields. The poller is rebuilt when one of its inputs changes.
-	poller         *blockPoller
-	chainSpec      v1alpha1.ChainSpec
-	polledOrdinals []int    // the indexes, in the network, of the chain nodes that are polled
-	polledClusters []string // the Kubernetes cluster of each node in polledOrdinals
-	unsupported    string   // why this process cannot query the nodes; poller is nil then
-	followerSpecs  []v1alpha1.FollowerSpec
+	poller            *blockPoller
+	chainSpec         v1alpha1.ChainSpec
+	polledOrdinals    []int    // the indexes, in the network, of the chain nodes that are polled
+	polledClusters    []string // the Kubernetes cluster of each node in polledOrdinals
+	unsupportedReason string   // why this process cannot query the nodes; poller is nil then
+	followerSpecs     []v1alpha1.FollowerSpec
 
-	followers followerRoute // used only by checkFollowers
+	followers followerClient // used only by checkFollowers
 
-	located time.Time // when pollCluster last stored the pods' locations
+	locatedAt time.Time // when pollCluster last stored the pods' locations
 }
 
 // Options configure a Board.
@@ -62,20 +62,20 @@ type Options struct {
 }
 
 // New returns the board of a network that the caller has just read. It sends no request.
-func New(source Source, vnet *v1alpha1.ValidatorNetwork, options Options) *Board {
+func New(source DataSource, vnet *v1alpha1.ValidatorNetwork, options Options) *Board {
 	options.Caller.Namespace, options.Caller.FlagsFirst = vnet.Namespace, true
 	return &Board{source: source, viewers: viewers{requested: make(chan struct{})}, facts: Facts{
-		Network: vnet, NetworkAt: time.Now(), Caller: options.Caller,
+		Network: vnet, NetworkReadAt: time.Now(), CommandContext: options.Caller,
 	}}
 }
 
 // Run polls the cluster and the chain while the page has a viewer. It returns when ctx ends.
 func (b *Board) Run(ctx context.Context) {
 	var wg sync.WaitGroup
-	wg.Go(func() { b.loop(ctx, b.pollCluster) })
-	wg.Go(func() { b.loop(ctx, b.pollChain) })
-	wg.Go(func() { b.loop(ctx, b.diagnose) })
-	wg.Go(func() { b.loop(ctx, b.checkFollowers) })
+	wg.Go(func() { b.pollWhileViewed(ctx, b.pollCluster) })
+	wg.Go(func() { b.pollWhileViewed(ctx, b.pollChain) })
+	wg.Go(func() { b.pollWhileViewed(ctx, b.diagnose) })
+	wg.Go(func() { b.pollWhileViewed(ctx, b.checkFollowers) })
 	wg.Wait()
 }
 
@@ -84,11 +84,11 @@ func (b *Board) Run(ctx context.Context) {
 func (b *Board) PollOnce(ctx context.Context) View {
 	b.viewers.recordRequest()
 	b.pollCluster(ctx)
-	for delay := b.pollChain(ctx); b.snapshot().state() == loading && sleep(ctx, delay); {
+	for delay := b.pollChain(ctx); b.snapshot().pageState() == loading && sleep(ctx, delay); {
 		delay = b.pollChain(ctx)
 	}
-	if b.snapshot().state() == loading {
-		b.update(func(f *Facts) { f.Chain.Errs = append(f.Chain.Errs, errSlow) })
+	if b.snapshot().pageState() == loading {
+		b.update(func(f *Facts) { f.Chain.Errs = append(f.Chain.Errs, errNoResponseInTime) })
 	}
 	if b.snapshot().needsPods() {
 		b.pollCluster(ctx) // this time it also reads the pods
@@ -96,11 +96,11 @@ func (b *Board) PollOnce(ctx context.Context) View {
 	return Render(b.snapshot())
 }
 
-var errSlow = fault.New(fault.Transient, "timed out waiting for a chain node to report signatures")
+var errNoResponseInTime = fault.New(fault.Transient, "timed out waiting for a chain node to report signatures")
 
 // pollWhileViewed calls poll repeatedly while the page has a viewer. poll returns the delay until its next call.
-func (b *Board) loop(ctx context.Context, poll func(context.Context) time.Duration) {
-	for b.viewers.wait(ctx) {
+func (b *Board) pollWhileViewed(ctx context.Context, poll func(context.Context) time.Duration) {
+	for b.viewers.waitForViewer(ctx) {
 		sleep(ctx, poll(ctx))
 	}
 }
@@ -122,9 +122,9 @@ func (b *Board) snapshot() *Facts {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	f := b.facts
-	f.Now, f.Since = time.Now(), b.viewers.since()
-	if f.ExaminedAt.Before(f.Since) { // the result is outdated, because polling was suspended in between
-		f.Examined, f.ExaminedAt = verdict.Verdict{}, time.Time{}
+	f.Now, f.PollingSince = time.Now(), b.viewers.pollingSince()
+	if f.FullVerdictAt.Before(f.PollingSince) { // the result is outdated, because polling was suspended in between
+		f.FullVerdict, f.FullVerdictAt = verdict.Verdict{}, time.Time{}
 	}
 	return &f
 }
@@ -138,9 +138,9 @@ func (b *Board) update(change func(*Facts)) {
 // needsPods reports whether the pods must be read, because they could explain a problem such as a validator that is
 // joining or not signing.
 func (f *Facts) needsPods() bool {
-	switch f.state() {
+	switch f.pageState() {
 	case producing:
-		return signersOf(f).needsPods() || len(f.Unknown) > 0
+		return signingStatusOf(f).needsPods() || len(f.NodesInUnreadableClusters) > 0
 	case chainHalted, noResponse, stale:
 		return true
 	}
@@ -156,7 +156,7 @@ func (b *Board) pollCluster(ctx context.Context) time.Duration {
 	}
 	lockStatus, lockErr := b.source.Lock(ctx, vnet)
 	b.update(func(f *Facts) {
-		f.Network, f.NetworkErr, f.NetworkAt = vnet, nil, time.Now()
+		f.Network, f.NetworkErr, f.NetworkReadAt = vnet, nil, time.Now()
 		f.Lock, f.LockErr = &lockStatus, lockErr
 		if lockErr != nil {
 			f.Lock = nil
@@ -165,16 +165,16 @@ func (b *Board) pollCluster(ctx context.Context) time.Duration {
 	if !b.snapshot().needsPods() {
 		b.update(func(f *Facts) { f.Pods, f.PodsErr = nil, nil })
 		// The pods are still read now and then, to show on which Kubernetes nodes and in which zones they run.
-		if b.source.Zones != nil && time.Since(b.located) >= locateEvery {
+		if b.source.Zones != nil && time.Since(b.locatedAt) >= locationRefreshInterval {
 			pods, unreadable, _ := b.source.Pods(ctx, vnet) // the permission is optional
-			b.update(func(f *Facts) { f.Pods, f.Unknown = pods, unreadable })
-			b.locate(ctx, pods)
+			b.update(func(f *Facts) { f.Pods, f.NodesInUnreadableClusters = pods, unreadable })
+			b.storeLocations(ctx, pods)
 		}
 		return clusterPollInterval
 	}
 	pods, unreadable, err := b.source.Pods(ctx, vnet)
-	b.update(func(f *Facts) { f.Pods, f.Unknown, f.PodsErr = pods, unreadable, err })
-	b.locate(ctx, pods)
+	b.update(func(f *Facts) { f.Pods, f.NodesInUnreadableClusters, f.PodsErr = pods, unreadable, err })
+	b.storeLocations(ctx, pods)
 	return clusterPollInterval
 }
 
@@ -183,7 +183,7 @@ func (b *Board) pollChain(ctx context.Context) time.Duration {
 	vnet := b.snapshot().Network
 	if err := b.updatePoller(vnet); err != nil || b.poller == nil {
 		b.update(func(f *Facts) {
-			f.Chain = Chain{Unsupported: b.unsupported}
+			f.Chain = ChainObservation{UnsupportedReason: b.unsupportedReason}
 			if err != nil {
 				f.Chain.Errs = []error{err}
 			}
@@ -210,12 +210,12 @@ func (b *Board) updatePoller(vnet *v1alpha1.ValidatorNetwork) error {
 		b.poller, b.polledOrdinals = nil, nil
 		return nil
 	}
-	client, endpoints, unsupported, err := b.source.Nodes(vnet, ordinals)
+	client, endpoints, unsupported, err := b.source.ChainClient(vnet, ordinals)
 	if err != nil {
 		return err
 	}
 	previous := b.poller
-	b.poller, b.unsupported = nil, unsupported
+	b.poller, b.unsupportedReason = nil, unsupported
 	if unsupported == "" {
 		b.poller = newBlockPoller(vnet.Spec.Chain.ChainID, client, endpoints)
 		if previous != nil && reflect.DeepEqual(vnet.Spec.Chain, b.chainSpec) {
@@ -250,35 +250,35 @@ func ordinalsToPoll(vnet *v1alpha1.ValidatorNetwork) (selected []int) {
 
 // viewers tracks whether any browser has the page open.
 type viewers struct {
-	mu        sync.Mutex
-	first     time.Time     // when the current period with viewers began
-	last      time.Time     // the time of the last request
-	requested chan struct{} // closed and replaced at each request
+	mu            sync.Mutex
+	activeSince   time.Time     // when the current period with viewers began
+	lastRequestAt time.Time     // the time of the last request
+	requested     chan struct{} // closed and replaced at each request
 }
 
 func (v *viewers) recordRequest() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	now := time.Now()
-	if now.Sub(v.last) >= viewerTimeout {
-		v.first = now
+	if now.Sub(v.lastRequestAt) >= viewerTimeout {
+		v.activeSince = now
 	}
-	v.last = now
+	v.lastRequestAt = now
 	close(v.requested)
 	v.requested = make(chan struct{})
 }
 
-func (v *viewers) since() time.Time {
+func (v *viewers) pollingSince() time.Time {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.first
+	return v.activeSince
 }
 
 // waitForViewer blocks until the page has a viewer. It returns false if ctx ends first.
-func (v *viewers) wait(ctx context.Context) bool {
+func (v *viewers) waitForViewer(ctx context.Context) bool {
 	for ctx.Err() == nil {
 		v.mu.Lock()
-		last, requested := v.last, v.requested
+		last, requested := v.lastRequestAt, v.requested
 		v.mu.Unlock()
 		if time.Since(last) < viewerTimeout {
 			return true

@@ -102,22 +102,22 @@ func (w *world) Set(_ context.Context, _ chain.Endpoint, h int64) (chain.Set, er
 	return chain.Set{Height: h, Members: w.set.Members}, nil
 }
 
-func (w *world) Phase(context.Context, chain.Endpoint) (chain.Phase, error) {
+func (w *world) Phase(context.Context, chain.Endpoint) (chain.ConsensusPhase, error) {
 	w.count("node")
-	return chain.Deciding, nil
+	return chain.PhaseDeciding, nil
 }
 
 func (w *world) Commits(_ context.Context, _ chain.Endpoint, from, to int64) (ks []chain.Commit, _ error) {
 	if from < w.pruned {
-		return nil, fault.New(fault.Chain, "%w", chain.Pruned{Lowest: w.pruned})
+		return nil, fault.New(fault.Chain, "%w", chain.PrunedError{Lowest: w.pruned})
 	}
 	for h := from; h <= to; h++ {
 		w.count("node")
 		k := chain.Commit{Height: h, Time: w.timeOf(h), Votes: map[string]chain.Vote{}}
 		for i, m := range w.set.Members {
-			k.Votes[m.Address] = chain.ForBlock
+			k.Votes[m.Address] = chain.VoteForBlock
 			if w.absent != nil && w.absent(i, h) {
-				k.Votes[m.Address] = chain.Absent
+				k.Votes[m.Address] = chain.VoteAbsent
 			}
 		}
 		ks = append(ks, k)
@@ -125,23 +125,23 @@ func (w *world) Commits(_ context.Context, _ chain.Endpoint, from, to int64) (ks
 	return ks, nil
 }
 
-func (w *world) source() Source {
-	return Source{
+func (w *world) source() DataSource {
+	return DataSource{
 		Network: func(context.Context) (*v1alpha1.ValidatorNetwork, error) {
 			w.count("cluster")
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			return w.network, w.broken
 		},
-		Lock: func(context.Context, *v1alpha1.ValidatorNetwork) (lock.Standing, error) {
+		Lock: func(context.Context, *v1alpha1.ValidatorNetwork) (lock.HolderState, error) {
 			w.count("cluster")
-			return lock.Standing{}, nil
+			return lock.HolderState{}, nil
 		},
 		Pods: func(context.Context, *v1alpha1.ValidatorNetwork) (map[int]*corev1.Pod, roster.Ordinals, error) {
 			w.count("pods")
 			return map[int]*corev1.Pod{0: pod(0, true, ""), 1: pod(1, true, "")}, nil, nil
 		},
-		Nodes: func(_ *v1alpha1.ValidatorNetwork, ordinals []int) (chain.Observer, []chain.Endpoint, string, error) {
+		ChainClient: func(_ *v1alpha1.ValidatorNetwork, ordinals []int) (chain.Observer, []chain.Endpoint, string, error) {
 			var es []chain.Endpoint
 			for _, o := range ordinals {
 				es = append(es, endpoint(o))
@@ -222,13 +222,13 @@ func TestAHaltIsSeen(t *testing.T) {
 			time.Sleep(20 * time.Second)
 			w.change(func() { w.halted = time.Now() })
 			time.Sleep(9 * time.Second)
-			require.Equal(t, Fine, Render(b.snapshot()).Severity, "a pause is no halt")
+			require.Equal(t, SeverityHealthy, Render(b.snapshot()).Severity, "a pause is no halt")
 			time.Sleep(19 * time.Second)
-			require.NotEqual(t, Bad, Render(b.snapshot()).Severity, "the status reports no halt yet")
+			require.NotEqual(t, SeverityCritical, Render(b.snapshot()).Severity, "the status reports no halt yet")
 			time.Sleep(7 * time.Second)
 			p := Render(b.snapshot())
 			require.Equal(t, "The chain is halted", p.Headline)
-			require.Equal(t, "Recover 2 of validator-2, validator-3 and validator-4", p.Advice[0].What)
+			require.Equal(t, "Recover 2 of validator-2, validator-3 and validator-4", p.Advice[0].Title)
 			w.taken()
 			time.Sleep(time.Minute)
 			asked := w.taken()
@@ -268,7 +268,7 @@ func TestNodesThatTellNothing(t *testing.T) {
 					p := Render(b.snapshot())
 					require.Equal(t, c.headline, p.Headline)
 					if c.headline != "Signing status unknown" {
-						require.GreaterOrEqual(t, p.Last, w.height()-2, "the head of the chain")
+						require.GreaterOrEqual(t, p.LastHeight, w.height()-2, "the head of the chain")
 					}
 				})
 			})
@@ -316,7 +316,7 @@ func TestAnotherKindOfChain(t *testing.T) {
 			time.Sleep(30*time.Second + time.Second/2) // between two looks: those of this instant would count or not
 			p := Render(b.snapshot())
 			require.Equal(t, "All 5 validators are signing", p.Headline)
-			require.EqualValues(t, 59, p.Last-p.First)
+			require.EqualValues(t, 59, p.LastHeight-p.FirstHeight)
 			w.taken()
 			time.Sleep(time.Minute)
 			require.LessOrEqual(t, w.taken()["node"], 30+60+3, "a look every two seconds, a commit for each block, and the set")
@@ -358,7 +358,7 @@ func TestOneLookEnds(t *testing.T) {
 		w.change(func() { w.hang = true })
 		p := New(w.source(), w.network, Options{}).PollOnce(ctx)
 		require.Equal(t, "Signing status unknown", p.Headline)
-		require.Equal(t, "timed out waiting for a chain node to report signatures.", p.Advice[0].Why)
+		require.Equal(t, "timed out waiting for a chain node to report signatures.", p.Advice[0].Reason)
 	})
 }
 
@@ -455,7 +455,7 @@ func TestAnOverdueBlockWithoutAQuorumOfPodsIsNoAllClear(t *testing.T) {
 			time.Sleep(15 * time.Second)
 			p := Render(b.snapshot())
 			require.Equal(t, "Signing status unknown", p.Headline)
-			require.Equal(t, Unsure, p.Severity)
+			require.Equal(t, SeverityUnknown, p.Severity)
 		})
 	})
 }

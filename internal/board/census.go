@@ -16,36 +16,36 @@ import (
 
 // partialCensus returns the partial census. Its staking states come from the ValidatorNetwork's status or from the
 // last full census. It has no status of individual nodes.
-func (f *Facts) censusOfBlocks() *census.Census {
-	order, entries := roster.OrderOf(f.Network), f.Network.Status.Roster
-	if len(entries) > 0 && !order.Named() {
-		order = order.StartingAt(int(entries[0].Ordinal))
+func (f *Facts) partialCensus() *census.Census {
+	order, entries := roster.LayoutOf(f.Network), f.Network.Status.Roster
+	if len(entries) > 0 && !order.HasNamedValidators() {
+		order = order.WithFirstOrdinal(int(entries[0].Ordinal))
 	}
 	c := &census.Census{
-		Units: &workload.Units{Order: order}, Height: f.Chain.Height, BlockTime: f.Chain.LastBlockAt, Taken: f.Chain.RespondedAt, Set: f.Chain.Set,
+		NodeStates: &workload.NodeStates{Layout: order}, Height: f.Chain.Height, BlockTime: f.Chain.LastBlockAt, TakenAt: f.Chain.RespondedAt, ConsensusSet: f.Chain.Set,
 	}
 	switch {
 	case f.Chain.Stopped && f.Chain.Idle:
-		c.Progress = census.AwaitingTx
+		c.Progress = census.ChainAwaitingTx
 	case f.Chain.Stopped:
-		c.Progress = census.Stopped
+		c.Progress = census.ChainHalted
 	}
 	for _, entry := range entries {
 		ordinal := int(entry.Ordinal)
-		v := census.Validator{Ordinal: ordinal, Identity: chain.Identity{Address: entry.Address}, Record: chain.Record{Status: chain.Status(entry.State)}}
-		if fromFullCensus := f.Examined.Get(ordinal); fromFullCensus.Address == entry.Address && fromFullCensus.Stake != "" {
-			v.Record.Status = fromFullCensus.Stake
+		v := census.Validator{Ordinal: ordinal, Identity: chain.Identity{Address: entry.Address}, StakingRecord: chain.StakingRecord{Status: chain.Status(entry.State)}}
+		if fromFullCensus := f.FullVerdict.Get(ordinal); fromFullCensus.Address == entry.Address && fromFullCensus.Stake != "" {
+			v.StakingRecord.Status = fromFullCensus.Stake
 		}
 		// A validator with a remote signer may have several nodes. Use the first ready pod.
 		for _, node := range order.NodesOf(roster.Ordinals{ordinal}) {
-			if !workload.Ready(v.Pod) {
+			if !workload.IsReady(v.Pod) {
 				v.Pod = f.Pods[node]
 			}
 		}
 		c.Validators = append(c.Validators, v)
 	}
 	c.SetHistory(f.Chain.Commits)
-	c.Tally()
+	c.ComputeTotals()
 	return c
 }
 
@@ -53,10 +53,10 @@ func (f *Facts) censusOfBlocks() *census.Census {
 // finding of the last full census, because the board has read the pod more recently. Otherwise the full census is used
 // while the validator's state is unchanged, because only that census can explain a staking state, or a node that fails
 // although its pod is ready.
-func (f *Facts) explain(v verdict.Validator) census.Finding {
-	subject := census.Subject{Network: f.Network, Order: roster.OrderOf(f.Network), Ordinal: v.Ordinal, Pod: f.Pods[v.Ordinal]}
-	fromFullCensus := f.Examined.Get(v.Ordinal)
-	stateUnchanged := fromFullCensus.Standing == v.Standing
+func (f *Facts) findProblem(v verdict.Validator) census.Finding {
+	subject := census.FindingSubject{Network: f.Network, Order: roster.LayoutOf(f.Network), Ordinal: v.Ordinal, Pod: f.Pods[v.Ordinal]}
+	fromFullCensus := f.FullVerdict.Get(v.Ordinal)
+	stateUnchanged := fromFullCensus.SigningState == v.SigningState
 	fromPod, podFails := f.podFinding(subject, v)
 	switch {
 	case stateUnchanged && (!podFails || fromFullCensus.Finding.Reason == census.ReasonDiverged):
@@ -67,16 +67,16 @@ func (f *Facts) explain(v verdict.Validator) census.Finding {
 	case v.Power == 0:
 		return subject.StakeFinding(v.Stake)
 	case podFails:
-		if v.Signs() {
+		if v.IsSigning() {
 			fromPod.State = census.Degraded
 		}
 		return fromPod
-	case v.Standing == verdict.Silent && f.Pods == nil:
-		return subject.Finding(census.Verdict{State: census.Down, Reason: census.ReasonSilent, Message: "the pod's status is unknown"})
-	case v.Standing == verdict.Silent:
+	case v.SigningState == verdict.NotSigning && f.Pods == nil:
+		return subject.Finding(census.Verdict{State: census.Down, Reason: census.ReasonNotSigning, Message: "the pod's status is unknown"})
+	case v.SigningState == verdict.NotSigning:
 		return subject.PodFinding(f.Now)
 	}
-	if entry := network.Entry(f.Network, v.Ordinal); entry != nil {
+	if entry := network.RosterEntryOf(f.Network, v.Ordinal); entry != nil {
 		if key, found := subject.KeyFinding(*entry); found {
 			return key
 		}
@@ -86,15 +86,15 @@ func (f *Facts) explain(v verdict.Validator) census.Finding {
 
 // podFinding returns the problem with the pod of a validator in the active set, if the board has read that pod.
 // podFails is false if no problem is known.
-func (f *Facts) podFinding(subject census.Subject, v verdict.Validator) (_ census.Finding, podFails bool) {
+func (f *Facts) podFinding(subject census.FindingSubject, v verdict.Validator) (_ census.Finding, podFails bool) {
 	if v.Power == 0 {
 		return census.Finding{}, false
 	}
-	if f.Unknown.Has(v.Ordinal) {
+	if f.NodesInUnreadableClusters.Has(v.Ordinal) {
 		message := "the pod is unknown, because cluster " + f.clusterOf(v.Ordinal) + " cannot be read"
 		return subject.Finding(census.Verdict{State: census.Down, Reason: census.ReasonClusterUnknown, Message: message}), true
 	}
-	servedByAnotherNode := v.PodReady && !workload.Ready(subject.Pod)
+	servedByAnotherNode := v.PodReady && !workload.IsReady(subject.Pod)
 	found := subject.PodFinding(f.Now)
-	return found, f.Pods != nil && !servedByAnotherNode && found.Reason != census.ReasonSilent
+	return found, f.Pods != nil && !servedByAnotherNode && found.Reason != census.ReasonNotSigning
 }

@@ -19,7 +19,7 @@ func (f *Facts) withLostCluster() *Facts {
 	for o, name := range spec.Workload.Names {
 		f.Network.Status.Roster[o].Name, f.Network.Status.Roster[o].Cluster = name, spec.Clusters.Names[o]
 	}
-	f.Pods, f.Unknown = map[int]*corev1.Pod{0: pod(0, true, ""), 1: pod(1, true, ""), 2: pod(2, false, "")}, roster.Ordinals{3}
+	f.Pods, f.NodesInUnreadableClusters = map[int]*corev1.Pod{0: pod(0, true, ""), 1: pod(1, true, ""), 2: pod(2, false, "")}, roster.Ordinals{3}
 	return f
 }
 
@@ -39,5 +39,5 @@ func TestAPodInAnUnreadableClusterIsUnknown(t *testing.T) {
 	}
 	halted := Render(facts(many(4)).halted().withLostCluster())
 	require.Contains(t, halted.Detail, "The pods in cluster d are unknown.")
-	require.Equal(t, "kubectl -n ns --context c describe pod carol-0", halted.Advice[0].Run)
+	require.Equal(t, "kubectl -n ns --context c describe pod carol-0", halted.Advice[0].Command)
 }

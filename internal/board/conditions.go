@@ -17,13 +17,13 @@ import (
 // describeConditions returns the ValidatorNetwork's conditions, worded for the page. The stored conditions are older
 // than health, which is the board's own evaluation of the latest blocks. If health contradicts the Ready condition, the
 // page shows health instead. If health cannot confirm a condition, the page shows it in the past tense.
-func conditions(f *Facts, health verdict.Verdict) (shown []Condition) {
+func describeConditions(f *Facts, health verdict.Verdict) (shown []Condition) {
 	stored := f.Network.Status.Conditions
 	ready := meta.FindStatusCondition(stored, v1alpha1.ConditionReady)
-	recovered := ready != nil && health.Failure() == "" && slices.Contains(reasonsOfOutage, ready.Reason)
-	outdated := recovered || !health.Observed || health.Count(verdict.Joining) > 0
+	recovered := ready != nil && health.Failure() == "" && slices.Contains(outageReasons, ready.Reason)
+	outdated := recovered || !health.SignersKnown || health.Count(verdict.Joining) > 0
 	if ready != nil {
-		shown = append(shown, f.readiness(ready, health, outdated))
+		shown = append(shown, f.describeReadyCondition(ready, health, outdated))
 	}
 	for _, kind := range []struct{ name, label string }{
 		{v1alpha1.ConditionReconciling, "Reconciling"},
@@ -35,44 +35,44 @@ func conditions(f *Facts, health verdict.Verdict) (shown []Condition) {
 		switch condition := meta.FindStatusCondition(stored, kind.name); {
 		case condition == nil || condition.Status != metav1.ConditionTrue:
 		case kind.name == v1alpha1.ConditionDrifted:
-			shown = append(shown, f.asRecorded(kind.label, condition, outdated))
-		case kind.name == v1alpha1.ConditionReconciling && f.runDied():
-			shown = append(shown, Condition{"Interrupted", sentence("the last run ended without a result")})
+			shown = append(shown, f.describeStoredCondition(kind.label, condition, outdated))
+		case kind.name == v1alpha1.ConditionReconciling && f.runWasInterrupted():
+			shown = append(shown, Condition{"Interrupted", asSentence("the last run ended without a result")})
 		default:
-			shown = append(shown, Condition{kind.label, f.storedMessage(condition.Message)})
+			shown = append(shown, Condition{kind.label, f.renderStoredMessage(condition.Message)})
 		}
 	}
 	return shown
 }
 
 // describeReadyCondition words the Ready condition. A current failure in health replaces the stored message.
-func (f *Facts) readiness(ready *metav1.Condition, health verdict.Verdict, outdated bool) Condition {
+func (f *Facts) describeReadyCondition(ready *metav1.Condition, health verdict.Verdict, outdated bool) Condition {
 	failure, isReady := health.Failure(), ready.Status == metav1.ConditionTrue
 	if health.State == verdict.Halted { // omit the block's time: the board has only the time of its arrival
 		failure = fmt.Sprintf("the chain is halted at height %d", health.Height)
 	}
 	switch {
 	case ready.Reason == v1alpha1.ReasonTransitionPending && f.currentRun().Operation == nil:
-		return Condition{"Not ready", sentence("unfinished: " + network.DescribeTransitions(f.Network))}
-	case failure != "" && (isReady || slices.Contains(reasonsOfOutage, ready.Reason)):
-		return Condition{"Not ready", sentence(failure)}
+		return Condition{"Not ready", asSentence("unfinished: " + network.DescribeTransitions(f.Network))}
+	case failure != "" && (isReady || slices.Contains(outageReasons, ready.Reason)):
+		return Condition{"Not ready", asSentence(failure)}
 	case isReady:
-		return f.asRecorded("Ready", ready, outdated)
+		return f.describeStoredCondition("Ready", ready, outdated)
 	}
-	return f.asRecorded("Not ready", ready, outdated)
+	return f.describeStoredCondition("Not ready", ready, outdated)
 }
 
 // describeStoredCondition returns a condition with its stored message. An outdated condition gets a label in the past
 // tense.
-func (f *Facts) asRecorded(label string, condition *metav1.Condition, outdated bool) Condition {
+func (f *Facts) describeStoredCondition(label string, condition *metav1.Condition, outdated bool) Condition {
 	if outdated {
 		label = fmt.Sprintf("Was %s at block %d", strings.ToLower(label), f.Network.Status.Height)
 	}
-	return Condition{label, f.storedMessage(condition.Message)}
+	return Condition{label, f.renderStoredMessage(condition.Message)}
 }
 
 // outageReasons are the reasons of Ready that mean that some validators are not signing.
-var reasonsOfOutage = []string{
+var outageReasons = []string{
 	v1alpha1.ReasonNotAllSigning,
 	v1alpha1.ReasonChainHalted,
 	v1alpha1.ReasonChainUnreachable,
@@ -81,7 +81,7 @@ var reasonsOfOutage = []string{
 
 // runWasInterrupted reports whether the process of an operation has died. The status then still lists the operation as
 // running, but nothing holds the lock that every operation needs.
-func (f *Facts) runDied() bool {
+func (f *Facts) runWasInterrupted() bool {
 	op := f.Network.Status.LastOperation
 	return op != nil && op.Phase == v1alpha1.OperationRunning && f.currentRun().Operation == nil
 }

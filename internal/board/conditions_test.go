@@ -26,7 +26,7 @@ func TestNoConditionContradictsTheHeadline(t *testing.T) {
 	paused := facts(many(5)).withCondition(v1alpha1.ConditionReady, "False", v1alpha1.ReasonTransitionPending, "in progress: restart of validator-0")
 	paused.Network.Status.Roster[0].Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart}
 	died := facts(many(5)).at("stake", "scale-up", 4, 5).withCondition(v1alpha1.ConditionReconciling, "True", v1alpha1.ReasonOperation, "scale-up is running")
-	died.Lock.Info.Held = false
+	died.Lock.Info.IsHeld = false
 	for name, c := range map[string]struct {
 		facts *Facts
 		want  []Condition
@@ -74,13 +74,13 @@ func TestAHaltWithoutAReadyPodHasABarThatThePageCanDraw(t *testing.T) {
 func TestANetworkWithoutARosterHasNoRows(t *testing.T) {
 	t.Parallel()
 	f := facts(many(5))
-	f.Network.Status, f.Chain = v1alpha1.ValidatorNetworkStatus{}, Chain{}
+	f.Network.Status, f.Chain = v1alpha1.ValidatorNetworkStatus{}, ChainObservation{}
 	require.Empty(t, Render(f).Validators)
 }
 
 func TestTheOperationIsUnknownWithoutTheAPIServer(t *testing.T) {
 	t.Parallel()
 	f := facts(many(5))
-	f.NetworkAt = noon.Add(-40 * time.Second)
-	require.Equal(t, "The lock cannot be read.", Render(f).Work.Message)
+	f.NetworkReadAt = noon.Add(-40 * time.Second)
+	require.Equal(t, "The lock cannot be read.", Render(f).CurrentOperation.Message)
 }

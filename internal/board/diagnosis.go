@@ -25,7 +25,7 @@ import (
 // of one validator while the chain runs.
 
 // diagnosisInterval limits the load of a diagnosis, which queries every node.
-const diagnoseEvery = 15 * time.Second
+const diagnosisInterval = 15 * time.Second
 
 // The minimum intervals between two full censuses. A census queries the pod, node and stake of every validator.
 const (
@@ -37,11 +37,11 @@ const (
 // it refreshes the full census instead.
 func (b *Board) diagnose(ctx context.Context) time.Duration {
 	f := b.snapshot()
-	pageStatus := f.state()
+	pageStatus := f.pageState()
 	if pageStatus == producing {
 		b.refreshCensus(ctx, f)
 	} else {
-		b.update(func(f *Facts) { f.Examined, f.ExaminedAt = verdict.Verdict{}, time.Time{} })
+		b.update(func(f *Facts) { f.FullVerdict, f.FullVerdictAt = verdict.Verdict{}, time.Time{} })
 	}
 	needsDiagnosis := pageStatus == chainHalted || pageStatus == noResponse || pageStatus == stale
 	if !needsDiagnosis || b.source.Diagnose == nil {
@@ -50,40 +50,40 @@ func (b *Board) diagnose(ctx context.Context) time.Duration {
 	}
 	diagnosis, _ := b.source.Diagnose(ctx, f.Network) // other advice on the page already reports what cannot be read
 	b.update(func(f *Facts) { f.Diagnosis = diagnosis })
-	return diagnoseEvery
+	return diagnosisInterval
 }
 
 // refreshCensus takes a full census if one is due.
 func (b *Board) refreshCensus(ctx context.Context, f *Facts) {
-	interval, needed := signersOf(f).censusInterval(f)
-	if needed && f.Now.Sub(f.ExaminedAt) < interval {
+	interval, needed := signingStatusOf(f).censusInterval(f)
+	if needed && f.Now.Sub(f.FullVerdictAt) < interval {
 		return
 	}
 	var examined verdict.Verdict
 	var takenAt time.Time
 	if needed && b.source.Census != nil {
 		c, _ := b.source.Census(ctx, f.Network) // after a failure, the view relies on the pods
-		examined, takenAt = network.Verdict(f.Network, c, verdict.Options{RunEnded: f.runDied()}), time.Now()
+		examined, takenAt = network.EvaluateHealth(f.Network, c, verdict.Options{RunEnded: f.runWasInterrupted()}), time.Now()
 	}
-	b.update(func(f *Facts) { f.Examined, f.ExaminedAt = examined, takenAt })
+	b.update(func(f *Facts) { f.FullVerdict, f.FullVerdictAt = examined, takenAt })
 }
 
 // censusInterval returns how often a full census is needed. A census is needed if a validator has a visible problem. It
 // is also needed, less often, if the ValidatorNetwork's conditions or frequently missed blocks suggest a problem that
 // the latest block and the pods do not show.
-func (s *signers) censusInterval(f *Facts) (_ time.Duration, needed bool) {
+func (s *signingStatus) censusInterval(f *Facts) (_ time.Duration, needed bool) {
 	if len(s.adviseProblems(f)) > 0 {
 		return censusIntervalOnProblem, true
 	}
 	stored := f.Network.Status.Conditions
 	conditionsShowProblem := meta.IsStatusConditionTrue(stored, v1alpha1.ConditionDrifted) ||
 		meta.IsStatusConditionFalse(stored, v1alpha1.ConditionReady)
-	oftenLate := slices.ContainsFunc(s.members, func(m member) bool { return s.census.UsualMisses(m.Address) > 0 })
+	oftenLate := slices.ContainsFunc(s.rows, func(m validatorStatus) bool { return s.census.UsualMissShare(m.Address) > 0 })
 	return censusIntervalOnSuspicion, conditionsShowProblem && s.run.Operation == nil || oftenLate
 }
 
 // adviseFromDiagnosis returns the advice for the diagnosed cause of a halt.
-func (f *Facts) adviseFromDiagnosis(pageStatus state) []Advice {
+func (f *Facts) adviseFromDiagnosis(pageStatus pageState) []Advice {
 	diagnosis := f.Diagnosis
 	if diagnosis == nil || pageStatus == producing {
 		return nil
@@ -91,32 +91,32 @@ func (f *Facts) adviseFromDiagnosis(pageStatus state) []Advice {
 	if pageStatus != chainHalted && diagnosis.Cause == census.CauseUnknown {
 		return nil
 	}
-	reasons := []string{capitalize(sentence(diagnosis.Message))}
+	reasons := []string{capitalize(asSentence(diagnosis.Message))}
 	for _, group := range diagnosis.Groups {
-		reasons = append(reasons, sentence(diagnosis.Describe(group)))
+		reasons = append(reasons, asSentence(diagnosis.DescribeGroup(group)))
 	}
-	return []Advice{{What: capitalize(f.Caller.Render(diagnosis.Remedy)), Why: strings.Join(reasons, " "), Run: f.Caller.Line(diagnosis.Command)}}
+	return []Advice{{Title: capitalize(f.CommandContext.Render(diagnosis.Remedy)), Reason: strings.Join(reasons, " "), Command: f.CommandContext.Line(diagnosis.Command)}}
 }
 
 // takerFactory returns the client that takes a network's census, or nil if this process cannot query the network's
 // nodes.
-type takerFactory func(*step.Session, *v1alpha1.ValidatorNetwork) (*census.Taker, error)
+type takerFactory func(*step.Session, *v1alpha1.ValidatorNetwork) (*census.Collector, error)
 
-// addCensusFuncs sets the functions of a source that need a census.Taker.
-func (source *Source) queryWith(session *step.Session, newTaker takerFactory) {
+// addCensusFuncs sets the functions of a source that need a census.Collector.
+func (source *DataSource) addCensusFuncs(session *step.Session, newTaker takerFactory) {
 	source.Diagnose = func(ctx context.Context, vnet *v1alpha1.ValidatorNetwork) (*census.Diagnosis, error) {
 		taker, err := newTaker(session, vnet)
 		if taker == nil {
 			return nil, err
 		}
-		return taker.Diagnose(ctx)
+		return taker.DiagnoseHalt(ctx)
 	}
 	source.Census = func(ctx context.Context, vnet *v1alpha1.ValidatorNetwork) (*census.Census, error) {
 		taker, err := newTaker(session, vnet)
 		if taker == nil {
 			return nil, err
 		}
-		c, err := taker.Take(ctx, census.Options{})
+		c, err := taker.TakeCensus(ctx, census.Options{})
 		if err != nil {
 			return nil, err
 		}
@@ -126,27 +126,27 @@ func (source *Source) queryWith(session *step.Session, newTaker takerFactory) {
 }
 
 // inClusterTaker is the takerFactory of a process in the cluster.
-func takerInside(session *step.Session, vnet *v1alpha1.ValidatorNetwork) (*census.Taker, error) {
+func inClusterTaker(session *step.Session, vnet *v1alpha1.ValidatorNetwork) (*census.Collector, error) {
 	witnesses, witnessEndpoints := census.WitnessesOf(vnet)
 	adapter, err := adapters.New(vnet.Spec.Chain, append([]chain.Endpoint{census.Endpoint(vnet, 0)}, witnessEndpoints...),
-		append(census.AcrossClusters(session.Clients, vnet), comet.Witnesses(witnessEndpoints...))...)
+		append(census.CrossClusterOptions(session.Clients, vnet), comet.WithWitnesses(witnessEndpoints...))...)
 	if err != nil {
 		return nil, err
 	}
-	return &census.Taker{
+	return &census.Collector{
 		Clients:   session.Clients,
 		Network:   vnet,
-		Workload:  workload.NewPartial(session.Clients, vnet),
-		Order:     roster.OrderOf(vnet),
+		Workload:  workload.NewAllowingUnreadable(session.Clients, vnet),
+		Layout:    roster.LayoutOf(vnet),
 		Adapter:   adapter,
 		Witnesses: witnesses,
 	}, nil
 }
 
 // pluginTaker is the takerFactory of the kubectl plugin.
-func takerOutside(session *step.Session, vnet *v1alpha1.ValidatorNetwork) (*census.Taker, error) {
-	if !adapters.OnCometBFT(vnet.Spec.Chain.Adapter) || len(ordinalsToPoll(vnet)) == 0 {
+func pluginTaker(session *step.Session, vnet *v1alpha1.ValidatorNetwork) (*census.Collector, error) {
+	if !adapters.UsesCometBFT(vnet.Spec.Chain.Adapter) || len(ordinalsToPoll(vnet)) == 0 {
 		return nil, nil
 	}
-	return ThroughAPIServer(session.Clients, vnet, ordinalsToPoll(vnet))
+	return NewProxiedCensusTaker(session.Clients, vnet, ordinalsToPoll(vnet))
 }

@@ -14,11 +14,11 @@ func TestTheBoardAdvisesOnTheCauseOfAHalt(t *testing.T) {
 	f := facts([]string{all, all, all, all})
 	f.Diagnosis = &census.Diagnosis{
 		Cause: census.CauseBinaryFails, Message: "the chain binary fails", Remedy: remedy.Text("restart all nodes with a fixed image"), Command: remedy.RecoverWith("IMAGE"), Total: 400,
-		Groups: []census.Group{{NodeState: census.NodeState{Version: "image chain:v1"}, Names: []string{"validator-0"}, Power: 100}},
+		Groups: []census.Group{{HaltState: census.HaltState{Version: "image chain:v1"}, Names: []string{"validator-0"}, Power: 100}},
 	}
-	require.Empty(t, f.adviseFromDiagnosis(f.state()), "the chain has resumed")
+	require.Empty(t, f.adviseFromDiagnosis(f.pageState()), "the chain has resumed")
 	require.Equal(t, []Advice{{
-		What: "Restart all nodes with a fixed image", Run: "kubectl rollcall -n ns recover --image IMAGE",
-		Why: "The chain binary fails. validator-0 (power 100 of 400): no response, image chain:v1.",
-	}}, f.halted().adviseFromDiagnosis(f.state()))
+		Title: "Restart all nodes with a fixed image", Command: "kubectl rollcall -n ns recover --image IMAGE",
+		Reason: "The chain binary fails. validator-0 (power 100 of 400): no response, image chain:v1.",
+	}}, f.halted().adviseFromDiagnosis(f.pageState()))
 }

@@ -16,13 +16,13 @@ import (
 const (
 	// locationRefreshInterval is how often the pods are read while all validators sign. That is enough, because a validator whose
 	// pod moves misses blocks, and the board then reads the pods immediately.
-	locateEvery = time.Minute
+	locationRefreshInterval = time.Minute
 	// maxDomainsShown is the number of failure domains of each kind that the page lists.
 	maxDomainsShown = 8
 )
 
 // storeLocations stores the Kubernetes node and zone of each pod. pods is nil if the pods could not be read.
-func (b *Board) locate(ctx context.Context, pods map[int]*corev1.Pod) {
+func (b *Board) storeLocations(ctx context.Context, pods map[int]*corev1.Pod) {
 	if b.source.Zones == nil {
 		return
 	}
@@ -30,35 +30,35 @@ func (b *Board) locate(ctx context.Context, pods map[int]*corev1.Pod) {
 	for ordinal, pod := range pods {
 		locations[ordinal] = zones.Locate(pod)
 	}
-	b.located = time.Now()
+	b.locatedAt = time.Now()
 	b.update(func(f *Facts) { f.Locations = locations })
 }
 
 // failureDomains describes the voting power by Kubernetes node, zone and cluster, while blocks are produced.
-func failureDomains(f *Facts, signing *signers, pageStatus state) (groups []Domains) {
+func failureDomains(f *Facts, signing *signingStatus, pageStatus pageState) (groups []DomainGroup) {
 	if pageStatus != producing {
 		return nil
 	}
-	set := domains.Set{Power: signing.Power}
-	for _, m := range signing.members {
+	set := domains.Placement{Power: signing.Power}
+	for _, m := range signing.rows {
 		if m.Power > 0 {
 			location := f.Locations[m.Ordinal]
 			location.Cluster = f.clusterOf(m.Ordinal) // also known without a pod
-			set.Holders = append(set.Holders, domains.Holder{Name: m.Name, Location: location, Power: m.Power, Signs: m.Signs()})
+			set.Validators = append(set.Validators, domains.Validator{Name: m.Name, Location: location, Power: m.Power, IsSigning: m.IsSigning()})
 		}
 	}
-	for _, distribution := range set.Spreads() {
-		group := Domains{Title: capitalize(domains.Noun(distribution.Kind)) + "s", Verdict: capitalize(sentence(distribution.Verdict()))}
-		shown := distribution.Largest(maxDomainsShown)
+	for _, distribution := range set.Distributions() {
+		group := DomainGroup{Title: capitalize(domains.KindName(distribution.Kind)) + "s", Summary: capitalize(asSentence(distribution.DescribeRisk()))}
+		shown := distribution.LimitedTo(maxDomainsShown)
 		for _, domain := range shown.Domains {
-			group.Each = append(group.Each,
-				Domain{Name: sanitize(domain.Name), Share: share(domain.Power, distribution.Total), Halts: domain.IfLost == domains.Halts})
+			group.Domains = append(group.Domains,
+				Domain{Name: sanitize(domain.Name), Share: formatShare(domain.Power, distribution.Total), LossHaltsChain: domain.IfLost == domains.ChainHalts})
 		}
 		if shown.Omitted > 0 {
-			group.Each = append(group.Each, Domain{Name: fmt.Sprintf("%d more", shown.Omitted)})
+			group.Domains = append(group.Domains, Domain{Name: fmt.Sprintf("%d more", shown.Omitted)})
 		}
 		if power := distribution.Unlocated.Power; power > 0 {
-			group.Each = append(group.Each, Domain{Name: "unknown", Share: share(power, distribution.Total)})
+			group.Domains = append(group.Domains, Domain{Name: "unknown", Share: formatShare(power, distribution.Total)})
 		}
 		groups = append(groups, group)
 	}

@@ -23,13 +23,13 @@ type Facts struct {
 	Now time.Time
 	// PollingSince is when the first viewer connected. The board does not poll without viewers, so data does not count as
 	// stale for the time before.
-	Since time.Time
+	PollingSince time.Time
 
-	Network    *v1alpha1.ValidatorNetwork
-	NetworkErr error     // the error of the last read
-	NetworkAt  time.Time // the time of the last successful read
+	Network       *v1alpha1.ValidatorNetwork
+	NetworkErr    error     // the error of the last read
+	NetworkReadAt time.Time // the time of the last successful read
 
-	Lock    *lock.Standing // the lock that admits one operation at a time; nil if it cannot be read
+	Lock    *lock.HolderState // the lock that admits one operation at a time; nil if it cannot be read
 	LockErr error
 
 	// Pods are the nodes' pods, by ordinal (a node's index in the network). They are read mainly while a validator has a
@@ -38,50 +38,50 @@ type Facts struct {
 	PodsErr error
 	// NodesInUnreadableClusters are the chain nodes whose Kubernetes clusters could not be read. They are not in Pods,
 	// but may be running.
-	Unknown roster.Ordinals
+	NodesInUnreadableClusters roster.Ordinals
 	// Locations are where the pods ran when they were last read, by ordinal.
 	Locations map[int]domains.Location
 
-	Chain Chain
+	Chain ChainObservation
 	// FollowerProblems has the problem of each queried follower (a sentry, RPC node or seed) by name. The text is empty for a
 	// follower that is synced.
-	Followers map[string]string
+	FollowerProblems map[string]string
 	// FullVerdict is the evaluation of the last full census, which is a query of every validator's pod, node and stake.
 	// It is the zero value if no problem needs an explanation, or if the board lacks the permissions.
-	Examined   verdict.Verdict
-	ExaminedAt time.Time
+	FullVerdict   verdict.Verdict
+	FullVerdictAt time.Time
 	// Diagnosis is the cause of a halt. It is nil unless the chain is halted or no node responds.
 	Diagnosis *census.Diagnosis
 	// CommandContext adds the user's flags, such as the namespace, to the commands that the page shows.
-	Caller remedy.Caller
+	CommandContext remedy.Caller
 
-	census *census.Census // set if the caller has taken a full census; Chain is then derived from it
+	providedCensus *census.Census // set if the caller has taken a full census; Chain is then derived from it
 }
 
 // ChainObservation is what the chain nodes have reported about the chain.
-type Chain struct {
+type ChainObservation struct {
 	// UnsupportedReason is the reason why this process cannot query the nodes at all; empty if it can.
-	Unsupported string
+	UnsupportedReason string
 	// RespondedAt is the time of the last valid response from a node; zero before the first.
 	RespondedAt time.Time
 	// Errs are the nodes' errors, if the last poll has failed.
 	Errs []error
 
-	Height      int64
-	LastBlockAt time.Time     // when the latest block arrived
-	Interval    time.Duration // the time between blocks
-	Stopped     bool          // the chain produces no blocks
-	Idle        bool          // the chain has stopped only because it waits for a transaction
+	Height        int64
+	LastBlockAt   time.Time     // when the latest block arrived
+	BlockInterval time.Duration // the time between blocks
+	Stopped       bool          // the chain produces no blocks
+	Idle          bool          // the chain has stopped only because it waits for a transaction
 
 	Set     chain.Set      // the validator set at Height, or a few blocks earlier
 	Commits []chain.Commit // the latest commits, oldest first, without a gap
 }
 
 // pageState selects the page's headline.
-type state int
+type pageState int
 
 const (
-	producing state = iota // the chain produces blocks, or waits for a transaction
+	producing pageState = iota // the chain produces blocks, or waits for a transaction
 	chainHalted
 	signersUnknown // the nodes respond, but their responses do not show which validators are signing
 	loading        // the first responses have not arrived yet
@@ -91,24 +91,24 @@ const (
 	noValidators   // the ValidatorNetwork's status lists no validator
 )
 
-func (f *Facts) state() state {
+func (f *Facts) pageState() pageState {
 	observed := f.Chain
 	switch {
-	case f.census != nil:
+	case f.providedCensus != nil:
 		return producing // signingStatus.refineState may correct this, for example to chainHalted
-	case f.unrefreshedFor(f.NetworkAt) >= staleAfter:
+	case f.timeSinceRefresh(f.NetworkReadAt) >= staleAfter:
 		return stale
 	case len(f.Network.Status.Roster) == 0:
 		return noValidators
-	case observed.Unsupported != "":
+	case observed.UnsupportedReason != "":
 		return unsupported
 	case observed.RespondedAt.IsZero() && len(observed.Errs) > 0:
 		return noResponse
-	case len(observed.Commits) == 0 || f.NetworkAt.Before(f.Since):
+	case len(observed.Commits) == 0 || f.NetworkReadAt.Before(f.PollingSince):
 		return loading
-	case f.unrefreshedFor(observed.RespondedAt) >= staleAfter:
+	case f.timeSinceRefresh(observed.RespondedAt) >= staleAfter:
 		return stale
-	case observed.RespondedAt.Before(f.Since):
+	case observed.RespondedAt.Before(f.PollingSince):
 		return loading
 	case observed.Stopped && !observed.Idle:
 		return chainHalted
@@ -117,17 +117,17 @@ func (f *Facts) state() state {
 }
 
 // timeSinceRefresh returns the time since lastRead. It does not count the time before the first viewer connected.
-func (f *Facts) unrefreshedFor(lastRead time.Time) time.Duration {
-	if lastRead.Before(f.Since) {
-		lastRead = f.Since
+func (f *Facts) timeSinceRefresh(lastRead time.Time) time.Duration {
+	if lastRead.Before(f.PollingSince) {
+		lastRead = f.PollingSince
 	}
 	return f.Now.Sub(lastRead)
 }
 
 // oldestReadAt returns the time of the older of the last reads from the cluster and from the chain.
-func (f *Facts) readAt() time.Time {
-	if f.Chain.RespondedAt.IsZero() || f.NetworkAt.Before(f.Chain.RespondedAt) {
-		return f.NetworkAt
+func (f *Facts) oldestReadAt() time.Time {
+	if f.Chain.RespondedAt.IsZero() || f.NetworkReadAt.Before(f.Chain.RespondedAt) {
+		return f.NetworkReadAt
 	}
 	return f.Chain.RespondedAt
 }

@@ -12,44 +12,44 @@ import (
 // should do, why, and with which command.
 
 // adviceFor returns the advice for a group of validators, based on their most significant finding.
-func (f *Facts) adviceFor(title string, rows []member) Advice {
+func (f *Facts) adviceFor(title string, rows []validatorStatus) Advice {
 	findings := make([]census.Finding, len(rows))
 	for i, row := range rows {
 		findings[i] = row.Finding
 	}
-	finding := census.Foremost(findings)
-	advice := Advice{What: title, Why: capitalize(sentence(finding.Message)), Run: sanitize(f.Caller.Line(finding.Command))}
-	switch instruction := capitalize(sanitize(f.Caller.Render(finding.Remedy))); {
+	finding := census.MostImportantFinding(findings)
+	advice := Advice{Title: title, Reason: capitalize(asSentence(finding.Message)), Command: sanitize(f.CommandContext.Line(finding.Command))}
+	switch instruction := capitalize(sanitize(f.CommandContext.Render(finding.Advice))); {
 	case instruction == "":
-		advice.Run = f.Caller.Line(remedy.Verify())
-	case advice.Run == "":
-		advice.Why += " " + sentence(instruction)
+		advice.Command = f.CommandContext.Line(remedy.Verify())
+	case advice.Command == "":
+		advice.Reason += " " + asSentence(instruction)
 	default:
-		advice.Why += " " + instruction + ":"
+		advice.Reason += " " + instruction + ":"
 	}
 	return advice
 }
 
 // adviseProblems returns the advice for a chain that produces blocks. Validators with the same problem share an
 // entry.
-func (s *signers) adviseProblems(f *Facts) (advice []Advice) {
+func (s *signingStatus) adviseProblems(f *Facts) (advice []Advice) {
 	type problem struct {
-		standing verdict.Standing
+		standing verdict.SigningState
 		reason   census.Reason
 	}
-	groups := map[problem][]member{}
+	groups := map[problem][]validatorStatus{}
 	var failures, warnings []problem
-	for _, row := range s.members {
+	for _, row := range s.rows {
 		// A validator that an operation is restarting needs no advice, and an unreadable cluster has its own advice.
-		onlyClusterUnreadable := !row.Failing() && row.Finding.Reason == census.ReasonClusterUnknown
+		onlyClusterUnreadable := !row.IsFailing() && row.Finding.Reason == census.ReasonClusterUnknown
 		needsNoAdvice := s.run.restarts(row.Ordinal) || onlyClusterUnreadable
 		if !row.HasProblem() || needsNoAdvice {
 			continue
 		}
-		key := problem{row.Standing, row.Finding.Reason}
+		key := problem{row.SigningState, row.Finding.Reason}
 		switch {
 		case groups[key] != nil: // the problem is listed already
-		case row.Failing():
+		case row.IsFailing():
 			failures = append(failures, key)
 		default:
 			warnings = append(warnings, key)
@@ -60,9 +60,9 @@ func (s *signers) adviseProblems(f *Facts) (advice []Advice) {
 	problems := slices.Concat(failures, warnings)
 	for _, key := range problems[:min(len(problems), maxEntries)] {
 		rows := groups[key]
-		predicate := byNumber(len(rows), " needs", " need") + " attention"
-		if rows[0].Failing() {
-			predicate = byNumber(len(rows), " is ", " are ") + rows[0].Failure()
+		predicate := pluralize(len(rows), " needs", " need") + " attention"
+		if rows[0].IsFailing() {
+			predicate = pluralize(len(rows), " is ", " are ") + rows[0].Failure()
 		}
 		advice = append(advice, f.adviceFor(joinNames(namesOf(rows), "and")+predicate, rows))
 	}

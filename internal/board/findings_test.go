@@ -18,8 +18,8 @@ func TestTheBoardDoesNotAdviseRepeatingAFailedRestart(t *testing.T) {
 	}
 	f.Network.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionStalled, Status: "True", Reason: "TimedOut"}}
 	advice := Render(f).Advice[0]
-	require.NotContains(t, advice.Why, "again")
-	require.Equal(t, "kubectl rollcall -n ns history", advice.Run)
+	require.NotContains(t, advice.Reason, "again")
+	require.Equal(t, "kubectl rollcall -n ns history", advice.Command)
 }
 
 func TestTheHeadlineNamesTheHaltForAnUpgrade(t *testing.T) {
@@ -42,5 +42,5 @@ func TestARecordedForeignKeyIsShownWithoutAFullCensus(t *testing.T) {
 	f.Network.Status.Roster[2].KeyMismatch = "OTHER"
 	p := Render(f)
 	require.Equal(t, "All 5 validators are signing, but 1 needs attention", p.Headline)
-	require.Contains(t, p.Advice[0].Why, "holds consensus key OTHER")
+	require.Contains(t, p.Advice[0].Reason, "holds consensus key OTHER")
 }

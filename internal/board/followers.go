@@ -21,13 +21,13 @@ import (
 // that the followers keep up with the chain, and adds their rows to the page.
 
 // followerPollInterval is how often the followers are queried, and how long each may take.
-const followersEvery = 5 * time.Second
+const followerPollInterval = 5 * time.Second
 
 // followerClient has the client and the endpoints with which the followers are queried. It is rebuilt when the spec
 // changes.
-type followerRoute struct {
+type followerClient struct {
 	spec      *v1alpha1.ValidatorNetworkSpec
-	nodes     chain.Observer
+	client    chain.Observer
 	endpoints []chain.Endpoint
 }
 
@@ -40,17 +40,17 @@ func (b *Board) checkFollowers(ctx context.Context) time.Duration {
 		return time.Second
 	}
 	if !reflect.DeepEqual(b.followers.spec, &vnet.Spec) {
-		client, endpoints, unsupported, err := b.source.Nodes(vnet, followers)
+		client, endpoints, unsupported, err := b.source.ChainClient(vnet, followers)
 		if err != nil || unsupported != "" { // the page shows the recorded status
-			b.update(func(f *Facts) { f.Followers = nil })
-			return followersEvery
+			b.update(func(f *Facts) { f.FollowerProblems = nil })
+			return followerPollInterval
 		}
-		b.followers = followerRoute{&vnet.Spec, client, endpoints[:len(followers)]}
+		b.followers = followerClient{&vnet.Spec, client, endpoints[:len(followers)]}
 	}
 	problems := concurrent.Map(b.followers.endpoints, concurrentQueries, func(endpoint chain.Endpoint) string {
-		ctx, cancel := context.WithTimeout(ctx, followersEvery)
+		ctx, cancel := context.WithTimeout(ctx, followerPollInterval)
 		defer cancel()
-		node, err := statusOf(ctx, b.followers.nodes, endpoint)
+		node, err := queryStatus(ctx, b.followers.client, endpoint)
 		switch {
 		case err != nil:
 			return "does not respond"
@@ -63,28 +63,28 @@ func (b *Board) checkFollowers(ctx context.Context) time.Duration {
 	for i, ordinal := range followers {
 		byName[roster.FollowerName(vnet, ordinal)] = problems[i]
 	}
-	b.update(func(f *Facts) { f.Followers = byName })
-	return followersEvery
+	b.update(func(f *Facts) { f.FollowerProblems = byName })
+	return followerPollInterval
 }
 
 // followerProblems derives Facts.FollowerProblems from a census (the observed state of all nodes), which has already queried
 // the followers.
-func followersOf(c *census.Census) map[string]string {
+func followerProblems(c *census.Census) map[string]string {
 	problems := map[string]string{}
 	for _, v := range c.Followers() {
-		_, problems[c.Units.Order.Name(v.Ordinal)] = c.Synced(&v)
+		_, problems[c.NodeStates.Layout.Name(v.Ordinal)] = c.IsSynced(&v)
 	}
 	return problems
 }
 
 // addFollowers adds a row for each follower. A failed follower does not change the view's severity, because
 // followers have no voting power.
-func (view *View) addFollowers(f *Facts, pageStatus state) {
+func (view *View) addFollowers(f *Facts, pageStatus pageState) {
 	var failed []string
 	for _, ordinal := range roster.FollowersOf(f.Network) {
-		row := Follower{Name: sanitize(roster.FollowerName(f.Network, ordinal)), Cluster: sanitize(f.clusterOf(ordinal))}
-		row.Note, row.Wrong = f.followerNote(ordinal, pageStatus)
-		if row.Wrong {
+		row := FollowerRow{Name: sanitize(roster.FollowerName(f.Network, ordinal)), Cluster: sanitize(f.clusterOf(ordinal))}
+		row.Note, row.HasProblem = f.followerNote(ordinal, pageStatus)
+		if row.HasProblem {
 			failed = append(failed, row.Name)
 		}
 		view.Followers = append(view.Followers, row)
@@ -98,14 +98,14 @@ func (view *View) addFollowers(f *Facts, pageStatus state) {
 	}
 	view.Detail += " " + title + "."
 	view.Advice = append(view.Advice,
-		Advice{title, "A validator cannot sign once all of its sentries have failed.", f.Caller.Line(remedy.Status())})
+		Advice{title, "A validator cannot sign once all of its sentries have failed.", f.CommandContext.Line(remedy.Status())})
 }
 
 // followerNote returns the text in a follower's row, and whether that text reports a problem.
-func (f *Facts) followerNote(ordinal int, pageStatus state) (note string, hasProblem bool) {
-	name, recorded := roster.FollowerName(f.Network, ordinal), network.Follower(f.Network, ordinal)
-	problem, queried := f.Followers[name]
-	switch transition := network.Transition(f.Network, ordinal); {
+func (f *Facts) followerNote(ordinal int, pageStatus pageState) (note string, hasProblem bool) {
+	name, recorded := roster.FollowerName(f.Network, ordinal), network.FollowerStatusOf(f.Network, ordinal)
+	problem, queried := f.FollowerProblems[name]
+	switch transition := network.TransitionOf(f.Network, ordinal); {
 	case transition != nil && transition.Stalled == "": // an operation is restarting or changing the follower
 		return strings.ToLower(string(transition.Kind)) + " in progress", false
 	case pageStatus != producing && f.Diagnosis != nil && slices.Contains(f.Diagnosis.FailedFollowers, name):

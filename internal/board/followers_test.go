@@ -37,30 +37,30 @@ func TestTheBoardShowsFollowers(t *testing.T) {
 	t.Parallel()
 	f := facts(many(5)).withFollowers("a", "b", "c", "d")
 	f.Network.Status.Followers = []v1alpha1.FollowerStatus{{Name: "a", Following: true}, {Name: "d", Transition: &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart}}}
-	require.Equal(t, []Follower{{Name: "a", Note: "was following"}, {Name: "b", Note: "not checked yet"}}, Render(f).Followers[:2])
+	require.Equal(t, []FollowerRow{{Name: "a", Note: "was following"}, {Name: "b", Note: "not checked yet"}}, Render(f).Followers[:2])
 
 	id := f.Network.Spec.Chain.ChainID
 	nodes := fixedNodes{nodes: map[chain.Endpoint]chain.Node{"a": {ChainID: id, Height: f.Chain.Height}, "b": {ChainID: id}}}
-	b := &Board{facts: *f, source: Source{Nodes: func(*v1alpha1.ValidatorNetwork, []int) (chain.Observer, []chain.Endpoint, string, error) {
+	b := &Board{facts: *f, source: DataSource{ChainClient: func(*v1alpha1.ValidatorNetwork, []int) (chain.Observer, []chain.Endpoint, string, error) {
 		return nodes, []chain.Endpoint{"a", "b", "c", "d", "witness"}, "", nil
 	}}}
 	b.checkFollowers(t.Context())
 	p := Render(&b.facts)
-	require.Equal(t, []Follower{
-		{Name: "a", Note: "following"}, {Name: "b", Note: "has no block yet", Wrong: true}, {Name: "c", Note: "does not respond", Wrong: true}, {Name: "d", Note: "restart in progress"},
+	require.Equal(t, []FollowerRow{
+		{Name: "a", Note: "following"}, {Name: "b", Note: "has no block yet", HasProblem: true}, {Name: "c", Note: "does not respond", HasProblem: true}, {Name: "d", Note: "restart in progress"},
 	}, p.Followers)
-	require.Equal(t, Fine, p.Severity)
-	require.Equal(t, "Followers b and c do not follow the chain", p.Advice[0].What)
+	require.Equal(t, SeverityHealthy, p.Severity)
+	require.Equal(t, "Followers b and c do not follow the chain", p.Advice[0].Title)
 
 	b.facts.Diagnosis = &census.Diagnosis{FailedFollowers: []string{"a"}}
-	require.Equal(t, Follower{Name: "a", Note: "is stuck", Wrong: true}, Render(b.facts.halted()).Followers[0])
+	require.Equal(t, FollowerRow{Name: "a", Note: "is stuck", HasProblem: true}, Render(b.facts.halted()).Followers[0])
 }
 
 func TestAWitnessThatIsAFollowerIsReachedThroughItsPod(t *testing.T) {
 	t.Parallel()
 	n := facts(many(1)).withFollowers("sentry").Network
 	n.Spec.Chain.Adapter, n.Spec.Chain.RPC, n.Spec.Chain.Witnesses = "cometbft", "http://{pod}:26657", []string{"http://sentry:26657"}
-	taker, err := ThroughAPIServer(&kube.Clients{}, n, ordinalsToPoll(n))
+	taker, err := NewProxiedCensusTaker(&kube.Clients{}, n, ordinalsToPoll(n))
 	require.NoError(t, err)
 	require.Equal(t, chain.Endpoint("http://sentry-0:26657"), taker.Witnesses[0].Endpoint)
 	require.Contains(t, taker.Adapter.Endpoints(), taker.Witnesses[0].Endpoint)

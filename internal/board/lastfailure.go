@@ -14,8 +14,8 @@ func (view *View) showFailureOnce(f *Facts) {
 	if op == nil || op.Phase != v1alpha1.OperationFailed || op.Message == "" {
 		return
 	}
-	failure := f.storedMessage(op.Message)
-	alreadyShown := slices.ContainsFunc(view.Advice, func(a Advice) bool { return strings.HasPrefix(a.Why, failure) })
+	failure := f.renderStoredMessage(op.Message)
+	alreadyShown := slices.ContainsFunc(view.Advice, func(a Advice) bool { return strings.HasPrefix(a.Reason, failure) })
 	for i := range view.Conditions {
 		switch condition := &view.Conditions[i]; {
 		case condition.Message != failure: // the condition is about something else
@@ -26,6 +26,6 @@ func (view *View) showFailureOnce(f *Facts) {
 		}
 	}
 	if alreadyShown && len(view.History) > 0 && view.History[0].Failed {
-		view.History[0].Message = failedIn(op) + "."
+		view.History[0].Message = describeFailedStep(op) + "."
 	}
 }

@@ -15,8 +15,8 @@ import (
 
 func afterFailure(message string) *Facts {
 	f := facts(many(5))
-	network.Begin(f.Network, v1alpha1.Operation{Type: "scale-down", Validators: 4, Run: v1alpha1.RunReference{Kind: "Workflow", Name: "down", UID: "a"}}, noon)
-	network.Fail(f.Network, "a", "plan", fault.Transient.String(), remedy.Text(message), noon)
+	network.BeginOperation(f.Network, v1alpha1.Operation{Type: "scale-down", Validators: 4, Run: v1alpha1.RunReference{Kind: "Workflow", Name: "down", UID: "a"}}, noon)
+	network.FailOperation(f.Network, "a", "plan", fault.Transient.String(), remedy.Text(message), noon)
 	return f
 }
 

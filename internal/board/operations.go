@@ -20,19 +20,19 @@ import (
 // holds the network's lock while it runs, so the lock shows who is changing the network.
 
 // describeCurrentOperation describes the user who holds the lock, and the progress of that user's operation.
-func describeWork(f *Facts, signing *signers) Work {
+func describeCurrentOperation(f *Facts, signing *signingStatus) CurrentOperation {
 	switch {
 	case f.Lock == nil && f.LockErr == nil:
-		return Work{Message: "Loading.", StepIndex: -1}
-	case f.Lock == nil || f.unrefreshedFor(f.NetworkAt) >= staleAfter:
-		return Work{Message: "The lock cannot be read.", StepIndex: -1}
-	case !f.Lock.Info.Held:
-		return Work{Message: "No operation is in progress.", StepIndex: -1}
+		return CurrentOperation{Message: "Loading.", StepIndex: -1}
+	case f.Lock == nil || f.timeSinceRefresh(f.NetworkReadAt) >= staleAfter:
+		return CurrentOperation{Message: "The lock cannot be read.", StepIndex: -1}
+	case !f.Lock.Info.IsHeld:
+		return CurrentOperation{Message: "No operation is in progress.", StepIndex: -1}
 	}
 	info, holder, run := f.Lock.Info, f.Lock.Info.Holder, signing.run
-	current := Work{
-		Who:       cmp.Or(sanitize(holder.User), "An unknown user"),
-		Why:       sanitize(holder.Reason),
+	current := CurrentOperation{
+		User:      cmp.Or(sanitize(holder.User), "An unknown user"),
+		Reason:    sanitize(holder.Reason),
 		Activity:  "holds the lock",
 		Message:   describeLock(f, info),
 		StepIndex: -1,
@@ -41,11 +41,11 @@ func describeWork(f *Facts, signing *signers) Work {
 		return current
 	}
 	current.Activity = signing.describeGoal()
-	for index, step := range operation.Of(run.Type).Steps {
+	for index, step := range operation.Get(run.Type).Steps {
 		current.Steps = append(current.Steps, step.Name)
 		// An operation that adds validators and then removes others runs some steps twice. The second occurrence applies
 		// once a validator has left the set.
-		if step.Name == cmp.Or(run.Step, holder.Step) && (current.StepIndex < 0 || signing.departed()) {
+		if step.Name == cmp.Or(run.Step, holder.Step) && (current.StepIndex < 0 || signing.hasUnstakedValidatorLeft()) {
 			current.StepIndex, current.StepSummary = index, step.Summary
 		}
 	}
@@ -53,20 +53,20 @@ func describeWork(f *Facts, signing *signers) Work {
 }
 
 // describeGoal describes the goal of the operation in progress, from its plan.
-func (s *signers) describeGoal() string {
+func (s *signingStatus) describeGoal() string {
 	var leaving []string
-	for _, row := range s.members {
+	for _, row := range s.rows {
 		if s.run.unstakes(row.Ordinal) {
 			leaving = append(leaving, row.Name)
 		}
 	}
 	countBefore, countAfter := s.run.plan.Replicas, int(s.run.Validators)
-	switch activity := operation.Of(s.run.Type).Activity; {
+	switch activity := operation.Get(s.run.Type).Activity; {
 	case activity != "":
 		return activity
-	case operation.Of(s.run.Type).Replaces() && len(leaving) > 0:
+	case operation.Get(s.run.Type).Replaces() && len(leaving) > 0:
 		return "replaces " + joinNames(leaving, "and")
-	case operation.Of(s.run.Type).Removes() && len(leaving) > 0:
+	case operation.Get(s.run.Type).Removes() && len(leaving) > 0:
 		return "removes " + joinNames(leaving, "and")
 	case countBefore > 0 && countBefore != countAfter:
 		return fmt.Sprintf("scales the network from %d to %d validators", countBefore, countAfter)
@@ -75,9 +75,9 @@ func (s *signers) describeGoal() string {
 }
 
 // hasUnstakedValidatorLeft reports whether a validator that the operation unstakes has left the active set.
-func (s *signers) departed() bool {
-	for _, row := range s.members {
-		if s.run.unstakes(row.Ordinal) && row.Standing == verdict.Released {
+func (s *signingStatus) hasUnstakedValidatorLeft() bool {
+	for _, row := range s.rows {
+		if s.run.unstakes(row.Ordinal) && row.SigningState == verdict.NotRequired {
 			return true
 		}
 	}
@@ -91,9 +91,9 @@ func describeLock(f *Facts, info lock.Info) string {
 		holder = strings.ToLower(run.Kind) + " " + run.Name
 	}
 	if info.AcquiredAt != nil {
-		prefix = "Held for " + age(f.Now.Sub(info.AcquiredAt.Time)) + " by "
+		prefix = "Held for " + formatDuration(f.Now.Sub(info.AcquiredAt.Time)) + " by "
 	}
-	if f.Lock.Over != "" { // the holder has ended without releasing the lock
+	if f.Lock.RunEndReason != "" { // the holder has ended without releasing the lock
 		return prefix + holder + ", which has ended. The next run takes over lock " + info.ID + "."
 	}
 	return prefix + holder + ". Other runs wait for lock " + info.ID + "."
@@ -101,40 +101,40 @@ func describeLock(f *Facts, info lock.Info) string {
 
 // renderStoredMessage renders a message from the ValidatorNetwork's status, and adds the user's flags, such as the namespace,
 // to the commands in it.
-func (f *Facts) storedMessage(message string) string {
-	return sentence(f.Caller.Render(network.Advice(f.Network, message)))
+func (f *Facts) renderStoredMessage(message string) string {
+	return asSentence(f.CommandContext.Render(network.AdviceFromMessage(f.Network, message)))
 }
 
 // maxHistory is the number of operations on the page. kubectl rollcall history lists all of them.
 const maxHistory = 8
 
 // pastOperations returns the operations that have ended, newest first.
-func history(f *Facts) (entries []PastOperation) {
+func pastOperations(f *Facts) (entries []PastOperation) {
 	ops := slices.Clone(f.Network.Status.History)
-	if op := f.Network.Status.LastOperation; op != nil && !network.Retrying(f.Network) {
+	if op := f.Network.Status.LastOperation; op != nil && !network.IsRetryPending(f.Network) {
 		ops = slices.Insert(ops, 0, *op)
 	}
 	for _, op := range ops {
 		if op.FinishedAt == nil || len(entries) == maxHistory {
 			continue
 		}
-		entry := PastOperation{What: plan.Title(&op), Who: sanitize(op.User), When: age(f.Now.Sub(op.FinishedAt.Time)) + " ago"}
+		entry := PastOperation{Title: plan.Title(&op), User: sanitize(op.User), Age: formatDuration(f.Now.Sub(op.FinishedAt.Time)) + " ago"}
 		if op.Phase == v1alpha1.OperationFailed {
-			entry.Failed, entry.Message = true, failedIn(&op)+": "+f.storedMessage(op.Message)
+			entry.Failed, entry.Message = true, describeFailedStep(&op)+": "+f.renderStoredMessage(op.Message)
 			entry.Superseded = len(entries) > 0 || !meta.IsStatusConditionTrue(f.Network.Status.Conditions, v1alpha1.ConditionStalled)
 			entries = append(entries, entry)
 			continue
 		}
 		if op.StartedAt != nil {
-			entry.Message = "Took " + age(op.FinishedAt.Sub(op.StartedAt.Time)) + ". "
+			entry.Message = "Took " + formatDuration(op.FinishedAt.Sub(op.StartedAt.Time)) + ". "
 		}
-		entry.Message += sentence(withoutTitle(&op))
+		entry.Message += asSentence(withoutTitle(&op))
 		entries = append(entries, entry)
 	}
 	return entries
 }
 
-func failedIn(op *v1alpha1.Operation) string {
+func describeFailedStep(op *v1alpha1.Operation) string {
 	return "Failed in step " + sanitize(cmp.Or(op.Step, "unknown"))
 }
 
@@ -142,7 +142,7 @@ func failedIn(op *v1alpha1.Operation) string {
 // heading already shows.
 func withoutTitle(op *v1alpha1.Operation) string {
 	titles := []string{
-		op.Type + " to " + plan.Count(int(op.Validators), "validator"),
+		op.Type + " to " + plan.CountNoun(int(op.Validators), "validator"),
 		fmt.Sprintf("%s to %d validators", op.Type, op.Validators),
 		op.Type,
 	}

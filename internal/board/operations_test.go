@@ -41,7 +41,7 @@ func TestTheNewsOfAValidator(t *testing.T) {
 				f.at("verify-consensus", "scale-up", 4, 5)
 			}
 			v := Render(f).Validators[4]
-			require.Equal(t, Validator{Name: "validator-4", Share: v.Share, Votes: c.line, VotesText: c.told, Note: c.note, Wrong: c.wrong}, v)
+			require.Equal(t, ValidatorRow{Name: "validator-4", Share: v.Share, Votes: c.line, VotesText: c.told, Note: c.note, HasProblem: c.wrong}, v)
 		})
 	}
 }
@@ -88,7 +88,7 @@ func TestWhatToDoAboutSilence(t *testing.T) {
 		})
 	}
 	p := Render(facts(many(150, gone, gone, gone, gone, gone, gone)))
-	require.Equal(t, "validator-144, validator-145, validator-146 and 3 more are not signing", p.Advice[0].What)
+	require.Equal(t, "validator-144, validator-145, validator-146 and 3 more are not signing", p.Advice[0].Title)
 }
 
 func TestWhatToDoAboutAHalt(t *testing.T) {
@@ -105,7 +105,7 @@ func TestWhatToDoAboutAHalt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, c.want, Render(c.facts).Advice[0].What)
+			require.Equal(t, c.want, Render(c.facts).Advice[0].Title)
 		})
 	}
 }
@@ -113,28 +113,28 @@ func TestWhatToDoAboutAHalt(t *testing.T) {
 func TestWorkAndHistory(t *testing.T) {
 	t.Parallel()
 	f := facts(many(5))
-	require.Equal(t, "No operation is in progress.", Render(f).Work.Message)
+	require.Equal(t, "No operation is in progress.", Render(f).CurrentOperation.Message)
 	begun, ended := metav1.NewTime(noon.Add(-150*time.Second)), metav1.NewTime(noon.Add(-2*time.Minute))
 	f.Network.Status.LastOperation = &v1alpha1.Operation{Type: "scale-up", Validators: 5, Phase: v1alpha1.OperationFailed, Step: "wait-ready", User: "b\u202een", StartedAt: &begun, FinishedAt: &ended, Message: "not after 10m"}
 	f.Network.Status.History = []v1alpha1.Operation{{Type: "scale-up", Validators: 4, Phase: v1alpha1.OperationSucceeded, User: "ana", StartedAt: &begun, FinishedAt: &ended, Message: "scale-up to 4 validators done at height 98: 4 bonded, 4 signing"}}
 	meta.SetStatusCondition(&f.Network.Status.Conditions, metav1.Condition{Type: v1alpha1.ConditionStalled, Status: "True", Reason: "TimedOut", Message: "not after 10m"})
 	p := Render(f)
 	require.Equal(t, []PastOperation{
-		{What: "scale-up to 5", Who: "ben", When: "2 min ago", Message: "Failed in step wait-ready.", Failed: true},
-		{What: "scale-up to 4", Who: "ana", When: "2 min ago", Message: "Took 30 s. Done at height 98: 4 bonded, 4 signing."},
+		{Title: "scale-up to 5", User: "ben", Age: "2 min ago", Message: "Failed in step wait-ready.", Failed: true},
+		{Title: "scale-up to 4", User: "ana", Age: "2 min ago", Message: "Took 30 s. Done at height 98: 4 bonded, 4 signing."},
 	}, p.History)
 	require.Equal(t, []Advice{{"The scale-up to 5 failed", "not after 10m. Run it again to resume.", "kubectl rollcall -n ns scale 5"}}, p.Advice)
 	require.Equal(t, []Condition{{"Stalled", "The last operation failed."}}, p.Conditions)
 
-	w := Render(f.at("stake", "scale-up", 4, 5)).Work
-	require.Equal(t, "ana", w.Who)
+	w := Render(f.at("stake", "scale-up", 4, 5)).CurrentOperation
+	require.Equal(t, "ana", w.User)
 	require.Equal(t, "scales the network from 4 to 5 validators", w.Activity)
 	require.Equal(t, "Held for 21 s by workflow up-1. Other runs wait for lock demo-5.", w.Message)
 	require.Equal(t, "leaving", Render(facts(many(5)).at("unstake", "scale-down", 5, 4)).Validators[4].Note)
 	require.Equal(t, "stake", w.Steps[w.StepIndex])
 	require.NotEmpty(t, w.StepSummary)
-	f.Lock.Over = "Workflow up-1 is gone"
-	require.Contains(t, Render(f).Work.Message, "which has ended. The next run takes over lock demo-5.")
+	f.Lock.RunEndReason = "Workflow up-1 is gone"
+	require.Contains(t, Render(f).CurrentOperation.Message, "which has ended. The next run takes over lock demo-5.")
 }
 
 func TestAReplacementHasSomeStepsTwice(t *testing.T) {
@@ -144,7 +144,7 @@ func TestAReplacementHasSomeStepsTwice(t *testing.T) {
 		f.Network.Status.LastOperation.Type = "replace"
 		f.Network.Spec.Retired = []string{"validator-1"}
 		f.Network.Status.LastOperation.Plan = `{"replicas":4,"changes":[{"ordinal":4,"transaction":"stake"},{"ordinal":1,"transaction":"unstake"}]}`
-		w := Render(f).Work
+		w := Render(f).CurrentOperation
 		require.Equal(t, "replaces validator-1", w.Activity)
 		require.Equal(t, c.at, w.StepIndex, w.Steps)
 	}

@@ -27,7 +27,7 @@ import (
 // sixty makes facts of 20 blocks those of 60, as a page mostly has them.
 func (f *Facts) sixty() *Facts {
 	first := f.Chain.Commits[0]
-	for h := first.Height - 1; len(f.Chain.Commits) < window; h-- {
+	for h := first.Height - 1; len(f.Chain.Commits) < blocksShown; h-- {
 		earlier := first
 		earlier.Height = h
 		f.Chain.Commits = slices.Insert(f.Chain.Commits, 0, earlier)
@@ -68,7 +68,7 @@ func scenes() map[string]*Facts {
 	halted := facts(many(5)).halted(0, 1, 2).lived()
 	halted.Pods[3] = pod(3, false, "CrashLoopBackOff")
 	away := facts(many(5)).lived()
-	away.NetworkAt, away.Chain.RespondedAt, away.Chain.LastBlockAt = noon.Add(-40*time.Second), noon.Add(-40*time.Second), noon.Add(-40*time.Second)
+	away.NetworkReadAt, away.Chain.RespondedAt, away.Chain.LastBlockAt = noon.Add(-40*time.Second), noon.Add(-40*time.Second), noon.Add(-40*time.Second)
 	away.NetworkErr = fault.New(fault.Transient, "get validatornetworks.rollcall.dev ns/demo: no answer within 5s")
 	silent := facts(many(5, gone)).lived()
 	silent.Pods = map[int]*corev1.Pod{4: pod(4, false, "CrashLoopBackOff")}
@@ -76,11 +76,11 @@ func scenes() map[string]*Facts {
 		silent.Pods[o] = pod(o, true, "")
 	}
 	unheard := facts(many(5)).lived()
-	unheard.Chain = Chain{Errs: []error{fault.New(fault.Chain, `http://validator-0:8080 returned an invalid response to a CometBFT RPC request (status): invalid character '<'; the response begins with "<html><head><title>404 Not Found</title>"`)}}
+	unheard.Chain = ChainObservation{Errs: []error{fault.New(fault.Chain, `http://validator-0:8080 returned an invalid response to a CometBFT RPC request (status): invalid character '<'; the response begins with "<html><head><title>404 Not Found</title>"`)}}
 	unrecorded := facts(many(5))
-	unrecorded.Network.Status, unrecorded.Chain = v1alpha1.ValidatorNetworkStatus{}, Chain{}
+	unrecorded.Network.Status, unrecorded.Chain = v1alpha1.ValidatorNetworkStatus{}, ChainObservation{}
 	sentries := facts(many(5)).withFollowers("sentry-0", "sentry-1", "rpc").sixty().lived()
-	sentries.Followers = map[string]string{"sentry-0": "", "sentry-1": "", "rpc": "is 2500 blocks behind, at height 12000000 of 12002500"}
+	sentries.FollowerProblems = map[string]string{"sentry-0": "", "sentry-1": "", "rpc": "is 2500 blocks behind, at height 12000000 of 12002500"}
 	jailed := facts(many(5, "AAAAAAAAAAAAAA------")).recordedAs(4, v1alpha1.BondJailed).lived()
 	pullError := strings.Repeat(`ErrImagePull: failed to pull and unpack image "registry.example/chain:v2": connection refused; `, 6)
 	jailed.Network.Status.History[1].Message = pullError
@@ -106,7 +106,7 @@ func serve(t *testing.T, f *Facts) string {
 	t.Helper()
 	body, err := json.Marshal(Render(f))
 	require.NoError(t, err)
-	page := New(Source{}, f.Network, Options{}).Handler(true)
+	page := New(DataSource{}, f.Network, Options{}).Handler(true)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/data.json" {
 			_, _ = w.Write(body)

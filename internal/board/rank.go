@@ -8,15 +8,15 @@ import (
 
 // minExternalForRanks is the number of external validators (those that Rollcall does not manage) at which the page starts to show
 // ranks. In a large set, a share of the voting power does not indicate a validator's rank.
-const largeSet = 20
+const minExternalForRanks = 20
 
 // describeRanks describes the ranks of the managed validators in a large set. The rank matters because a full active set
 // drops its weakest validator first.
-func (s *signers) ranks() string {
+func (s *signingStatus) describeRanks() string {
 	var ranks []int
 	var phrases []string
-	set := s.census.Set.Members
-	for _, row := range s.members {
+	set := s.census.ConsensusSet.Members
+	for _, row := range s.rows {
 		if row.Power == 0 {
 			continue
 		}
@@ -31,7 +31,7 @@ func (s *signers) ranks() string {
 	}
 	const maxNamed = 3
 	switch {
-	case s.External < largeSet || len(ranks) == 0:
+	case s.ExternalCount < minExternalForRanks || len(ranks) == 0:
 		return ""
 	case len(ranks) > maxNamed:
 		return fmt.Sprintf(" By voting power, the managed validators rank from %d to %d of %d.",

@@ -37,9 +37,9 @@ func facts(lines []string, powers ...int64) *Facts {
 	n.Spec.Safety.SignedBlocks, n.Spec.Safety.MinValidators = 5, 4
 	n.Spec.Wanted, n.Status.Wanted, n.Status.Validators, n.Status.Height = int32(len(lines)), int32(len(lines)), int32(len(lines)), 180
 	f := &Facts{
-		Now: noon, Since: noon.Add(-time.Minute), Network: n, NetworkAt: noon, Caller: remedy.Caller{Namespace: "ns", FlagsFirst: true},
-		Lock:  &lock.Standing{Info: lock.Info{ID: "demo-5", Token: 5}},
-		Chain: Chain{RespondedAt: noon, Height: 187, LastBlockAt: noon, Interval: 1200 * time.Millisecond},
+		Now: noon, PollingSince: noon.Add(-time.Minute), Network: n, NetworkReadAt: noon, CommandContext: remedy.Caller{Namespace: "ns", FlagsFirst: true},
+		Lock:  &lock.HolderState{Info: lock.Info{ID: "demo-5", Token: 5}},
+		Chain: ChainObservation{RespondedAt: noon, Height: 187, LastBlockAt: noon, BlockInterval: 1200 * time.Millisecond},
 	}
 	for i := range len(all) {
 		f.Chain.Commits = append(f.Chain.Commits, chain.Commit{Height: 167 + int64(i), Votes: map[string]chain.Vote{}})
@@ -64,12 +64,12 @@ func facts(lines []string, powers ...int64) *Facts {
 func (f *Facts) member(line string, power int64) (address string) {
 	address = fmt.Sprintf("A%d", len(f.Chain.Set.Members)+1000*len(f.Network.Status.Roster))
 	for i, letter := range line {
-		if v, in := map[rune]chain.Vote{'S': chain.ForBlock, 'N': chain.ForNil, 'A': chain.Absent}[letter]; in {
+		if v, in := map[rune]chain.Vote{'S': chain.VoteForBlock, 'N': chain.VoteForNil, 'A': chain.VoteAbsent}[letter]; in {
 			f.Chain.Commits[i].Votes[address] = v
 		}
 	}
 	if !strings.HasSuffix(line, "-") {
-		f.Chain.Set.Members = append(f.Chain.Set.Members, chain.Member{Address: address, Power: power})
+		f.Chain.Set.Members = append(f.Chain.Set.Members, chain.SetMember{Address: address, Power: power})
 	}
 	return address
 }
@@ -90,7 +90,7 @@ const (
 
 // at is the facts with a run at work.
 func (f *Facts) at(step, operation string, from, to int32) *Facts {
-	f.Lock.Info.Held = true
+	f.Lock.Info.IsHeld = true
 	f.Lock.Info.Holder = v1alpha1.Holder{User: "ana", Reason: "quieter", Step: step, Operation: operation, Run: v1alpha1.RunReference{Kind: "Workflow", Name: "up-1", UID: "u"}}
 	f.Lock.Info.AcquiredAt = &metav1.MicroTime{Time: noon.Add(-21 * time.Second)}
 	f.accept(to)
@@ -99,7 +99,7 @@ func (f *Facts) at(step, operation string, from, to int32) *Facts {
 		does = "unstake"
 	}
 	for o := min(from, to); o < max(from, to); o++ {
-		p.Changes = append(p.Changes, plan.Change{Ordinal: int(o), Transaction: does})
+		p.Changes = append(p.Changes, plan.Change{Ordinal: int(o), Action: does})
 	}
 	b, err := json.Marshal(p)
 	if err != nil {
@@ -160,35 +160,35 @@ func TestHeadlines(t *testing.T) {
 		mood             Severity
 		headline, detail string
 	}{
-		"one":                     {facts(many(1)), Thin, "The only validator is signing", "If it fails, the chain halts."},
-		"three":                   {facts(many(3)), Thin, "All 3 validators are signing, and none may fail", "If any validator fails, the chain halts."},
-		"four":                    {facts(many(4)), Fine, "All 4 validators are signing", "Any one of them can fail without halting the chain."},
-		"five":                    {facts(many(5)), Fine, "All 5 validators are signing", "Any one of them can fail without halting the chain."},
-		"150":                     {facts(many(150)), Fine, "All 150 validators are signing", "Any 49 of them can fail without halting the chain."},
-		"150 without two":         {facts(many(150, gone, gone)), Thin, "148 of 150 validators are signing", "validator-148 and validator-149 are not signing. Any 47 more can fail without halting the chain."},
-		"seven without one":       {facts(many(7, gone)), Thin, "6 of 7 validators are signing", "validator-6 is not signing. One more can fail without halting the chain."},
-		"five without one":        {facts(many(5, gone)), Thin, "4 of 5 validators are signing, and no other may fail", "validator-4 is not signing. If one more validator fails, the chain halts."},
-		"one missed block":        {facts(many(4, "SSSSSSSSSSSSSSSSSASS")), Fine, "All 4 validators are signing", "Any one of them can fail without halting the chain."},
-		"one too strong":          {facts(many(4), 40, 25, 20, 15), Thin, "All 4 validators are signing, but one must not fail", "validator-0 has 40 % of the voting power. Any one of the others can fail without halting the chain."},
-		"two too strong":          {facts(many(4), 40, 40, 10, 10), Thin, "All 4 validators are signing, but 2 must not fail", "Each of these can halt the chain alone: validator-0, validator-1. Any one of the others can fail without halting the chain."},
-		"one joins":               {facts(many(5, newer)).at("verify-consensus", "scale-up", 4, 5), Thin, "All 4 validators are signing, 1 is joining", "Until validator-4 is verified to be signing, no other validator may fail."},
-		"one has just begun":      {facts(many(5, "-----------------SSS")).at("verify-consensus", "scale-up", 4, 5), Thin, "All 5 validators are signing, 1 is not verified yet", "Until validator-4 is verified to be signing, no other validator may fail."},
-		"one will join":           {facts(many(5, ahead)).at("wait-ready", "scale-up", 4, 5), Fine, "All 4 validators are signing, 1 is joining", "Any one of them can fail without halting the chain."},
-		"two join":                {facts(many(6, newer, newer)).at("verify-consensus", "scale-up", 4, 6), Thin, "All 4 validators are signing, 2 are joining", "Until validator-4 and validator-5 are verified to be signing, no other validator may fail."},
-		"one never came":          {facts(many(5, ahead)), Thin, "4 of 5 validators are signing", "validator-4 is not staked. One more can fail without halting the chain."},
-		"one leaves":              {facts(many(5)).at("unstake", "scale-down", 5, 4), Fine, "All 5 validators are signing", "Any one of them can fail without halting the chain."},
-		"one has left":            {facts(many(5, "SSSSSSSSSSSSSSSSSS--")).at("scale", "scale-down", 5, 4), Fine, "All 4 validators are signing", "Any one of them can fail without halting the chain."},
-		"one is missing":          {facts(many(5, "SSSSSSSSSSSSSSSSSS--")), Thin, "4 of 5 validators are signing", "validator-4 is not in the consensus set. One more can fail without halting the chain."},
-		"one was jailed long ago": {facts(many(5, ahead)).recordedAs(4, v1alpha1.BondJailed), Thin, "4 of 5 validators are signing", "validator-4 is jailed. One more can fail without halting the chain."},
-		"our three":               {facts(many(3)).others(147, all), Fine, "All 3 managed validators are signing", "Any 49 of the 150 in the set can fail without halting the chain."},
-		"two of our three":        {facts(many(3, gone)).others(147, all), Thin, "2 of 3 managed validators are signing", "validator-2 is not signing. Any 48 more of the 150 in the set can fail without halting the chain."},
-		"none of ours":            {facts([]string{gone, gone}).others(20, all), Thin, "None of the 2 managed validators is signing", "validator-0 and validator-1 are not signing. Any 5 more of the 22 in the set can fail without halting the chain."},
-		"our only one":            {facts(many(1)).others(9, all), Fine, "The only managed validator is signing", "Any 3 of the 10 in the set can fail without halting the chain."},
-		"our only one silent":     {facts([]string{gone}).others(9, all), Thin, "The only managed validator is not signing", "validator-0 is not signing. Any 2 more of the 10 in the set can fail without halting the chain."},
-		"a strong stranger":       {facts(many(3), 10, 10, 10).others(1, all), Thin, "All 3 managed validators are signing, but one must not fail", "An external validator has 77 % of the voting power. Any one of the others can fail without halting the chain."},
-		"halted":                  {facts(many(5)).halted(0, 1, 2), Bad, "The chain is halted", "No new block for 4 min. The ready pods have only 60 % of the voting power."},
-		"halted, none ready":      {facts(many(5)).halted(), Bad, "The chain is halted", "No new block for 4 min. No validator pod is ready."},
-		"halted, all ready":       {facts(many(5)).halted(0, 1, 2, 3, 4), Bad, "The chain is halted", "No new block for 4 min. The ready pods have enough voting power, so either the nodes cannot reach each other or the chain’s application has stopped."},
+		"one":                     {facts(many(1)), SeverityWarning, "The only validator is signing", "If it fails, the chain halts."},
+		"three":                   {facts(many(3)), SeverityWarning, "All 3 validators are signing, and none may fail", "If any validator fails, the chain halts."},
+		"four":                    {facts(many(4)), SeverityHealthy, "All 4 validators are signing", "Any one of them can fail without halting the chain."},
+		"five":                    {facts(many(5)), SeverityHealthy, "All 5 validators are signing", "Any one of them can fail without halting the chain."},
+		"150":                     {facts(many(150)), SeverityHealthy, "All 150 validators are signing", "Any 49 of them can fail without halting the chain."},
+		"150 without two":         {facts(many(150, gone, gone)), SeverityWarning, "148 of 150 validators are signing", "validator-148 and validator-149 are not signing. Any 47 more can fail without halting the chain."},
+		"seven without one":       {facts(many(7, gone)), SeverityWarning, "6 of 7 validators are signing", "validator-6 is not signing. One more can fail without halting the chain."},
+		"five without one":        {facts(many(5, gone)), SeverityWarning, "4 of 5 validators are signing, and no other may fail", "validator-4 is not signing. If one more validator fails, the chain halts."},
+		"one missed block":        {facts(many(4, "SSSSSSSSSSSSSSSSSASS")), SeverityHealthy, "All 4 validators are signing", "Any one of them can fail without halting the chain."},
+		"one too strong":          {facts(many(4), 40, 25, 20, 15), SeverityWarning, "All 4 validators are signing, but one must not fail", "validator-0 has 40 % of the voting power. Any one of the others can fail without halting the chain."},
+		"two too strong":          {facts(many(4), 40, 40, 10, 10), SeverityWarning, "All 4 validators are signing, but 2 must not fail", "Each of these can halt the chain alone: validator-0, validator-1. Any one of the others can fail without halting the chain."},
+		"one joins":               {facts(many(5, newer)).at("verify-consensus", "scale-up", 4, 5), SeverityWarning, "All 4 validators are signing, 1 is joining", "Until validator-4 is verified to be signing, no other validator may fail."},
+		"one has just begun":      {facts(many(5, "-----------------SSS")).at("verify-consensus", "scale-up", 4, 5), SeverityWarning, "All 5 validators are signing, 1 is not verified yet", "Until validator-4 is verified to be signing, no other validator may fail."},
+		"one will join":           {facts(many(5, ahead)).at("wait-ready", "scale-up", 4, 5), SeverityHealthy, "All 4 validators are signing, 1 is joining", "Any one of them can fail without halting the chain."},
+		"two join":                {facts(many(6, newer, newer)).at("verify-consensus", "scale-up", 4, 6), SeverityWarning, "All 4 validators are signing, 2 are joining", "Until validator-4 and validator-5 are verified to be signing, no other validator may fail."},
+		"one never came":          {facts(many(5, ahead)), SeverityWarning, "4 of 5 validators are signing", "validator-4 is not staked. One more can fail without halting the chain."},
+		"one leaves":              {facts(many(5)).at("unstake", "scale-down", 5, 4), SeverityHealthy, "All 5 validators are signing", "Any one of them can fail without halting the chain."},
+		"one has left":            {facts(many(5, "SSSSSSSSSSSSSSSSSS--")).at("scale", "scale-down", 5, 4), SeverityHealthy, "All 4 validators are signing", "Any one of them can fail without halting the chain."},
+		"one is missing":          {facts(many(5, "SSSSSSSSSSSSSSSSSS--")), SeverityWarning, "4 of 5 validators are signing", "validator-4 is not in the consensus set. One more can fail without halting the chain."},
+		"one was jailed long ago": {facts(many(5, ahead)).recordedAs(4, v1alpha1.BondJailed), SeverityWarning, "4 of 5 validators are signing", "validator-4 is jailed. One more can fail without halting the chain."},
+		"our three":               {facts(many(3)).others(147, all), SeverityHealthy, "All 3 managed validators are signing", "Any 49 of the 150 in the set can fail without halting the chain."},
+		"two of our three":        {facts(many(3, gone)).others(147, all), SeverityWarning, "2 of 3 managed validators are signing", "validator-2 is not signing. Any 48 more of the 150 in the set can fail without halting the chain."},
+		"none of ours":            {facts([]string{gone, gone}).others(20, all), SeverityWarning, "None of the 2 managed validators is signing", "validator-0 and validator-1 are not signing. Any 5 more of the 22 in the set can fail without halting the chain."},
+		"our only one":            {facts(many(1)).others(9, all), SeverityHealthy, "The only managed validator is signing", "Any 3 of the 10 in the set can fail without halting the chain."},
+		"our only one silent":     {facts([]string{gone}).others(9, all), SeverityWarning, "The only managed validator is not signing", "validator-0 is not signing. Any 2 more of the 10 in the set can fail without halting the chain."},
+		"a strong stranger":       {facts(many(3), 10, 10, 10).others(1, all), SeverityWarning, "All 3 managed validators are signing, but one must not fail", "An external validator has 77 % of the voting power. Any one of the others can fail without halting the chain."},
+		"halted":                  {facts(many(5)).halted(0, 1, 2), SeverityCritical, "The chain is halted", "No new block for 4 min. The ready pods have only 60 % of the voting power."},
+		"halted, none ready":      {facts(many(5)).halted(), SeverityCritical, "The chain is halted", "No new block for 4 min. No validator pod is ready."},
+		"halted, all ready":       {facts(many(5)).halted(0, 1, 2, 3, 4), SeverityCritical, "The chain is halted", "No new block for 4 min. The ready pods have enough voting power, so either the nodes cannot reach each other or the chain’s application has stopped."},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -196,7 +196,7 @@ func TestHeadlines(t *testing.T) {
 			require.Equal(t, c.headline, p.Headline)
 			require.Equal(t, c.detail, p.Detail)
 			require.Equal(t, c.mood, p.Severity)
-			require.Equal(t, c.headline, p.Aloud)
+			require.Equal(t, c.headline, p.SpokenHeadline)
 			require.Equal(t, c.headline+" · demo", p.Title)
 		})
 	}
@@ -208,7 +208,7 @@ func forbidden(resource, name string) error {
 
 func TestWhatCanNotBeTold(t *testing.T) {
 	t.Parallel()
-	quiet := func(f *Facts) *Facts { f.Chain = Chain{}; return f }
+	quiet := func(f *Facts) *Facts { f.Chain = ChainObservation{}; return f }
 	for name, c := range map[string]struct {
 		change                func(*Facts)
 		headline, detail, do  string // of the first advice
@@ -217,7 +217,7 @@ func TestWhatCanNotBeTold(t *testing.T) {
 		"the first moment": {change: func(f *Facts) { quiet(f) }, headline: "Loading", detail: "Querying the chain nodes for signatures.", block: "recorded at block 180"},
 		"no roster": {change: func(f *Facts) { f.Network.Status.Roster = nil; quiet(f); f.Network.Status.Height = 0 }, headline: "No validators recorded yet",
 			detail: "Rollcall has not run on this network yet.", do: "Set the validator count", why: "Rollcall starts, stakes and records the validators, and verifies that they sign.", run: "kubectl rollcall -n ns scale 4"},
-		"another kind of chain": {change: func(f *Facts) { quiet(f).Chain.Unsupported = "They are elsewhere." }, headline: "Signing status unknown",
+		"another kind of chain": {change: func(f *Facts) { quiet(f).Chain.UnsupportedReason = "They are elsewhere." }, headline: "Signing status unknown",
 			detail: "They are elsewhere. The last recorded status is shown below.", block: "recorded at block 180"},
 		"HTML": {change: func(f *Facts) {
 			quiet(f).Chain.Errs = []error{fault.New(fault.Chain, "http://validator-0:8080 %w", comet.ErrInvalidResponse), errors.New("x"), errors.New("x")}
@@ -233,16 +233,16 @@ func TestWhatCanNotBeTold(t *testing.T) {
 			do: "The chain nodes cannot be queried", why: "The board needs permission to create pods/proxy in namespace ns.",
 			run: "kubectl -n ns auth can-i create pods --subresource=proxy", block: "recorded at block 180"},
 		"the cluster is away": {change: func(f *Facts) {
-			f.NetworkAt, f.Chain.RespondedAt, f.Chain.LastBlockAt = noon.Add(-40*time.Second), noon.Add(-39*time.Second), noon.Add(-39*time.Second)
+			f.NetworkReadAt, f.Chain.RespondedAt, f.Chain.LastBlockAt = noon.Add(-40*time.Second), noon.Add(-39*time.Second), noon.Add(-39*time.Second)
 			f.NetworkErr = fault.New(fault.Transient, "get network: no route")
 		}, headline: "This data is 40 s old", detail: "The API server is not responding. At the last update, all 5 validators were signing.",
 			do: "Check your connection to the cluster", why: "get network: no route. The page recovers automatically.", run: "kubectl -n ns get --raw /readyz", block: "block 187, 39 s ago"},
 		"the network was deleted": {change: func(f *Facts) {
-			f.NetworkAt, f.NetworkErr = noon.Add(-40*time.Second), fault.New(fault.Config, "get: it %w", network.ErrNotFound)
+			f.NetworkReadAt, f.NetworkErr = noon.Add(-40*time.Second), fault.New(fault.Config, "get: it %w", network.ErrNotFound)
 		}, headline: "This data is 40 s old", detail: "The ValidatorNetwork can no longer be read. At the last update, all 5 validators were signing.",
 			do: "Find the network", why: "ValidatorNetwork demo was deleted. The page recovers automatically.", run: "kubectl get validatornetworks --all-namespaces", block: "block 187, 0 s ago"},
 		"the right to it was withdrawn": {change: func(f *Facts) {
-			f.NetworkAt, f.NetworkErr = noon.Add(-40*time.Second), fault.New(fault.Config, "get: %w", forbidden("validatornetworks", "demo"))
+			f.NetworkReadAt, f.NetworkErr = noon.Add(-40*time.Second), fault.New(fault.Config, "get: %w", forbidden("validatornetworks", "demo"))
 		}, headline: "This data is 40 s old", detail: "The ValidatorNetwork can no longer be read. At the last update, all 5 validators were signing.",
 			do: "The ValidatorNetwork cannot be read", why: "The board needs permission to get validatornetworks.rollcall.dev in namespace ns.",
 			run: "kubectl -n ns auth can-i get validatornetworks.rollcall.dev", block: "block 187, 0 s ago"},
@@ -251,7 +251,7 @@ func TestWhatCanNotBeTold(t *testing.T) {
 		}, headline: "This data is 20 s old", detail: "The chain nodes are not responding. At the last update, all 5 validators were signing.",
 			do: "Check the chain nodes", why: "refused.", run: "kubectl rollcall -n ns doctor", block: "block 187, 20 s ago"},
 		"somebody has only just come back": {change: func(f *Facts) {
-			f.Since, f.NetworkAt, f.Chain.RespondedAt = noon.Add(-time.Second), noon, noon.Add(-time.Hour)
+			f.PollingSince, f.NetworkReadAt, f.Chain.RespondedAt = noon.Add(-time.Second), noon, noon.Add(-time.Hour)
 		}, headline: "Loading", detail: "Querying the chain nodes for signatures.", block: "block 187, one every 1.2 s"},
 		"no right to the lock": {change: func(f *Facts) {
 			f.Lock, f.LockErr = nil, fault.New(fault.Config, "get: %w", forbidden("deploymentlocks", "demo"))
@@ -267,8 +267,8 @@ func TestWhatCanNotBeTold(t *testing.T) {
 			p := Render(f)
 			require.Equal(t, c.headline, p.Headline)
 			require.Equal(t, c.detail, p.Detail)
-			require.Equal(t, c.block, p.Block)
-			require.NotContains(t, p.Aloud, "40 s", "an age would be said again and again")
+			require.Equal(t, c.block, p.LatestBlock)
+			require.NotContains(t, p.SpokenHeadline, "40 s", "an age would be said again and again")
 			if c.do == "" {
 				require.Empty(t, p.Advice)
 				return

@@ -22,21 +22,21 @@ import (
 )
 
 //go:embed page
-var embedded embed.FS
+var embeddedPage embed.FS
 
 // pageFiles has the content of the page's files, by URL path.
-var files, pageVersion = loadPage()
+var pageFiles, pageVersion = loadPage()
 
 // loadPage reads the embedded files. The version includes their hash, so that an open page reloads itself after the
 // server was updated.
 func loadPage() (map[string][]byte, string) {
 	contents, sum := map[string][]byte{}, sha256.New()
-	entries, err := fs.ReadDir(embedded, "page")
+	entries, err := fs.ReadDir(embeddedPage, "page")
 	if err != nil {
 		panic(err) // the binary was built without the page
 	}
 	for _, entry := range entries {
-		content, err := embedded.ReadFile("page/" + entry.Name())
+		content, err := embeddedPage.ReadFile("page/" + entry.Name())
 		if err != nil {
 			panic(err)
 		}
@@ -63,7 +63,7 @@ func ServeInBackground(ctx context.Context, session *step.Session, address strin
 		return fault.New(fault.Config, "listen on ROLLCALL_BOARD: %w", err)
 	}
 	go func() {
-		if err := New(Inside(session), vnet, Options{}).Serve(ctx, listener); err != nil {
+		if err := New(InClusterSource(session), vnet, Options{}).Serve(ctx, listener); err != nil {
 			session.Log.Error("board server failed", "error", err)
 		}
 	}()
@@ -106,7 +106,7 @@ func (b *Board) Handler(localOnly bool) http.Handler {
 			http.Error(w, "the board is read-only", http.StatusMethodNotAllowed)
 			return
 		}
-		body, ok := files[r.URL.Path]
+		body, ok := pageFiles[r.URL.Path]
 		if r.URL.Path == "/data.json" {
 			b.viewers.recordRequest()
 			var err error
@@ -121,12 +121,12 @@ func (b *Board) Handler(localOnly bool) http.Handler {
 			http.NotFound(w, r)
 			return
 		}
-		send(w, r, body)
+		writeResponse(w, r, body)
 	})
 }
 
 // writeResponse writes a response body, or 304 Not Modified if the browser has cached it.
-func send(w http.ResponseWriter, r *http.Request, body []byte) {
+func writeResponse(w http.ResponseWriter, r *http.Request, body []byte) {
 	header, sum := w.Header(), sha256.Sum256(body)
 	header.Set("Cache-Control", "no-cache") // the browser revalidates with the ETag on each request
 	header.Set("Vary", "Accept-Encoding")

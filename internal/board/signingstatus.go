@@ -14,68 +14,70 @@ import (
 // judges the network's health from a census, which is the observed state of the validators and their pods.
 
 // validatorStatus is a validator that has a row on the page.
-type member struct {
+type validatorStatus struct {
 	verdict.Validator
 	votes string // a letter for each block; see voteLetters
 }
 
 // signingStatus is the evaluation of which validators are signing. It adds to the verdict the data that the page needs.
-type signers struct {
+type signingStatus struct {
 	verdict.Verdict
-	members []member
-	run     activeRun
-	census  *census.Census // the snapshot of the validators on which the verdict is based
+	rows   []validatorStatus
+	run    activeRun
+	census *census.Census // the snapshot of the validators on which the verdict is based
 }
 
 // signingStatusOf evaluates the census in f if there is one. Otherwise it evaluates the blocks that the board has read.
-func signersOf(f *Facts) *signers {
-	signing := &signers{run: f.currentRun(), census: f.census}
+func signingStatusOf(f *Facts) *signingStatus {
+	signing := &signingStatus{run: f.currentRun(), census: f.providedCensus}
 	options := verdict.Options{RunEnded: signing.run.Operation == nil}
 	if signing.census == nil {
-		signing.census = f.censusOfBlocks()
-		options.PodsUnread = f.Pods == nil
-		options.Explain = f.explain
+		signing.census = f.partialCensus()
+		options.LacksPodData = f.Pods == nil
+		options.FindingFor = f.findProblem
 	}
-	signing.Verdict = network.Verdict(f.Network, signing.census, options)
+	signing.Verdict = network.EvaluateHealth(f.Network, signing.census, options)
 	for _, v := range signing.Validators {
-		row := member{v, voteLetters(f.Chain.Commits, v.Address)}
-		leftLongAgo := v.Standing == verdict.Released && strings.Trim(row.votes, "-") == ""
-		nothingKnown := v.Address == "" && !signing.Observed
+		row := validatorStatus{v, voteLetters(f.Chain.Commits, v.Address)}
+		leftLongAgo := v.SigningState == verdict.NotRequired && strings.Trim(row.votes, "-") == ""
+		nothingKnown := v.Address == "" && !signing.SignersKnown
 		if !leftLongAgo && !nothingKnown {
-			signing.members = append(signing.members, row)
+			signing.rows = append(signing.rows, row)
 		}
 	}
 	return signing
 }
 
 // criticalValidators returns the signing validators whose failure alone would halt the chain.
-func (s *signers) critical() []chain.Member {
-	power := s.ReliablePower()
+func (s *signingStatus) criticalValidators() []chain.SetMember {
+	power := s.VerifiedPower()
 	// The validators that sign reliably are sorted from the weakest to the strongest.
-	i := slices.IndexFunc(s.Reliable, func(m chain.Member) bool { return !power.MayStop(m.Power) })
+	i := slices.IndexFunc(s.VerifiedSigners, func(m chain.SetMember) bool { return !power.MayStop(m.Power) })
 	if i < 0 {
 		return nil
 	}
-	return s.Reliable[i:]
+	return s.VerifiedSigners[i:]
 }
 
 // isEveryValidatorCritical reports whether the failure of any signing validator would halt the chain.
-func (s *signers) noneMayFail() bool { return len(s.critical()) == len(s.Reliable) }
+func (s *signingStatus) isEveryValidatorCritical() bool {
+	return len(s.criticalValidators()) == len(s.VerifiedSigners)
+}
 
 // isFullSetSigning reports whether every validator in the active set signs reliably, and no managed validator is missing from
 // that set.
-func (s *signers) complete() bool {
-	return len(s.Reliable) == len(s.census.Set.Members) && s.Count(verdict.Missing) == 0
+func (s *signingStatus) isFullSetSigning() bool {
+	return len(s.VerifiedSigners) == len(s.census.ConsensusSet.Members) && s.Count(verdict.MissingFromSet) == 0
 }
 
 // needsPods reports whether the pods could explain the verdict, or change it.
-func (s *signers) needsPods() bool {
-	return s.State != verdict.Healthy || s.Count(verdict.Joining) > 0 || verdict.BlockOverdue(s.census)
+func (s *signingStatus) needsPods() bool {
+	return s.State != verdict.Healthy || s.Count(verdict.Joining) > 0 || verdict.IsBlockOverdue(s.census)
 }
 
 // namesWithWarnings returns the names of the validators that have a warning but no failure.
-func (s *signers) warned() (names []string) {
-	for _, v := range s.Problems() {
+func (s *signingStatus) namesWithWarnings() (names []string) {
+	for _, v := range s.ValidatorsWithProblems() {
 		if v.Failure() == "" && v.Finding.Reason != census.ReasonClusterUnknown {
 			names = append(names, v.Name)
 		}
@@ -91,9 +93,9 @@ func voteLetters(commits []chain.Commit, address string) string {
 		switch {
 		case !inSet:
 			letters[i] = '-'
-		case vote == chain.ForBlock:
+		case vote == chain.VoteForBlock:
 			letters[i] = 'S'
-		case vote == chain.ForNil:
+		case vote == chain.VoteForNil:
 			letters[i] = 'N'
 		default:
 			letters[i] = 'A'

@@ -28,10 +28,10 @@ import (
 // node, listed in spec.chain.witnesses, that shows whether the chain continues.
 
 // DataSource has the functions with which a board reads the cluster and the chain.
-type Source struct {
+type DataSource struct {
 	Network func(context.Context) (*v1alpha1.ValidatorNetwork, error)
 	// Lock returns the state of the lock that admits one operation at a time.
-	Lock func(context.Context, *v1alpha1.ValidatorNetwork) (lock.Standing, error)
+	Lock func(context.Context, *v1alpha1.ValidatorNetwork) (lock.HolderState, error)
 	// Pods returns the pods by ordinal (a chain node's index in the network). It also returns the ordinals of the nodes
 	// whose Kubernetes clusters cannot be read.
 	Pods func(context.Context, *v1alpha1.ValidatorNetwork) (map[int]*corev1.Pod, roster.Ordinals, error)
@@ -39,7 +39,7 @@ type Source struct {
 	Zones func(context.Context, map[int]*corev1.Pod) domains.Zones
 	// ChainClient returns a client for the nodes with the given ordinals (indexes in the network). The endpoints of those
 	// nodes come first. If this process cannot query the nodes, unsupported has the reason.
-	Nodes func(n *v1alpha1.ValidatorNetwork, ordinals []int) (
+	ChainClient func(n *v1alpha1.ValidatorNetwork, ordinals []int) (
 		nodes chain.Observer, endpoints []chain.Endpoint, unsupported string, err error,
 	)
 	// Diagnose finds the cause of a halt. It may be nil, or return no diagnosis.
@@ -49,32 +49,32 @@ type Source struct {
 }
 
 // InClusterSource returns the source for a process in the cluster, which connects to the nodes directly.
-func Inside(session *step.Session) Source {
-	source := clusterSource(session)
-	source.queryWith(session, takerInside)
-	source.Nodes = func(vnet *v1alpha1.ValidatorNetwork, ordinals []int) (chain.Observer, []chain.Endpoint, string, error) {
+func InClusterSource(session *step.Session) DataSource {
+	source := apiServerSource(session)
+	source.addCensusFuncs(session, inClusterTaker)
+	source.ChainClient = func(vnet *v1alpha1.ValidatorNetwork, ordinals []int) (chain.Observer, []chain.Endpoint, string, error) {
 		var endpoints []chain.Endpoint
 		for _, ordinal := range ordinals {
 			endpoints = append(endpoints, census.Endpoint(vnet, ordinal))
 		}
 		_, witnesses := census.WitnessesOf(vnet)
 		endpoints = append(endpoints, witnesses...)
-		adapter, err := adapters.New(vnet.Spec.Chain, endpoints, append(census.AcrossClusters(session.Clients, vnet), comet.Witnesses(witnesses...))...)
+		adapter, err := adapters.New(vnet.Spec.Chain, endpoints, append(census.CrossClusterOptions(session.Clients, vnet), comet.WithWitnesses(witnesses...))...)
 		return adapter, endpoints, "", err
 	}
 	return source
 }
 
 // PluginSource returns the source for the kubectl plugin. It reaches the nodes only through the API server's pod proxy.
-// Requests to the witnesses go through kube.FromOutside, which restricts the addresses that the plugin contacts.
-func Outside(session *step.Session) Source {
-	source := clusterSource(session)
-	source.queryWith(session, takerOutside)
-	source.Nodes = func(vnet *v1alpha1.ValidatorNetwork, ordinals []int) (chain.Observer, []chain.Endpoint, string, error) {
-		if kind := vnet.Spec.Chain.Adapter; !adapters.OnCometBFT(kind) {
+// Requests to the witnesses go through kube.OutsideClusterTransport, which restricts the addresses that the plugin contacts.
+func PluginSource(session *step.Session) DataSource {
+	source := apiServerSource(session)
+	source.addCensusFuncs(session, pluginTaker)
+	source.ChainClient = func(vnet *v1alpha1.ValidatorNetwork, ordinals []int) (chain.Observer, []chain.Endpoint, string, error) {
+		if kind := vnet.Spec.Chain.Adapter; !adapters.UsesCometBFT(kind) {
 			return nil, nil, "With adapter " + kind + ", the chain nodes can be queried only from inside the cluster.", nil
 		}
-		taker, err := ThroughAPIServer(session.Clients, vnet, ordinals)
+		taker, err := NewProxiedCensusTaker(session.Clients, vnet, ordinals)
 		if err != nil {
 			return nil, nil, "", err
 		}
@@ -85,7 +85,7 @@ func Outside(session *step.Session) Source {
 
 // NewProxiedCensusTaker returns a client that reads the state of a CometBFT chain's nodes only through the API server's
 // pod proxy. It queries the nodes with the given ordinals, and the witnesses.
-func ThroughAPIServer(clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork, ordinals []int) (*census.Taker, error) {
+func NewProxiedCensusTaker(clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork, ordinals []int) (*census.Collector, error) {
 	var endpoints []chain.Endpoint
 	for _, o := range ordinals {
 		endpoint, err := podEndpoint(vnet, o)
@@ -100,8 +100,8 @@ func ThroughAPIServer(clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork, or
 			witnesses[i].Endpoint, witnesses[i].Err = podEndpoint(vnet, o)
 		}
 	}
-	transport := splitTransport{nodes: workload.ToNodes(clients, vnet), others: kube.FromOutside{Clients: clients}, witnesses: witnessEndpoints}
-	adapter, err := adapters.New(vnet.Spec.Chain, append(endpoints, witnessEndpoints...), comet.Through(transport), comet.Witnesses(witnessEndpoints...))
+	transport := splitTransport{podProxy: workload.NewNodeTransport(clients, vnet), witnessTransport: kube.OutsideClusterTransport{Clients: clients}, witnesses: witnessEndpoints}
+	adapter, err := adapters.New(vnet.Spec.Chain, append(endpoints, witnessEndpoints...), comet.WithTransport(transport), comet.WithWitnesses(witnessEndpoints...))
 	if err != nil {
 		return nil, err
 	}
@@ -109,67 +109,67 @@ func ThroughAPIServer(clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork, or
 		endpoint, _ := podEndpoint(vnet, ordinal) // the same URL template has been parsed without error above
 		return endpoint
 	}
-	return &census.Taker{Clients: clients, Network: vnet, Workload: workload.NewPartial(clients, vnet),
-		Order: roster.OrderOf(vnet), Adapter: adapter, Route: route, Witnesses: witnesses}, nil
+	return &census.Collector{Clients: clients, Network: vnet, Workload: workload.NewAllowingUnreadable(clients, vnet),
+		Layout: roster.LayoutOf(vnet), Adapter: adapter, EndpointOverride: route, Witnesses: witnesses}, nil
 }
 
 // splitTransport sends the requests for witnesses through one transport, and all other requests through the pod
 // proxy.
 type splitTransport struct {
-	nodes, others http.RoundTripper
-	witnesses     []chain.Endpoint
+	podProxy, witnessTransport http.RoundTripper
+	witnesses                  []chain.Endpoint
 }
 
 // RoundTrip implements http.RoundTripper.
 func (t splitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	for _, endpoint := range t.witnesses {
-		if u, err := comet.URL(endpoint); err == nil && u.Host == r.URL.Host {
-			return t.others.RoundTrip(r)
+		if u, err := comet.ParseEndpoint(endpoint); err == nil && u.Host == r.URL.Host {
+			return t.witnessTransport.RoundTrip(r)
 		}
 	}
-	return t.nodes.RoundTrip(r)
+	return t.podProxy.RoundTrip(r)
 }
 
-// podEndpoint returns a node's RPC endpoint with its pod's name as the host, as workload.ToNodes requires. It drops the
+// podEndpoint returns a node's RPC endpoint with its pod's name as the host, as workload.NewNodeTransport requires. It drops the
 // URL's password. That password is meant for a reverse proxy in front of the node, which a request to the pod bypasses.
 func podEndpoint(vnet *v1alpha1.ValidatorNetwork, ordinal int) (chain.Endpoint, error) {
-	u, err := comet.URL(chain.Endpoint(strings.ReplaceAll(string(census.Endpoint(vnet, ordinal)), chain.Password, "")))
+	u, err := comet.ParseEndpoint(chain.Endpoint(strings.ReplaceAll(string(census.Endpoint(vnet, ordinal)), chain.PasswordPlaceholder, "")))
 	if err != nil {
 		return "", err
 	}
 	port := cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
-	podURL := url.URL{Scheme: u.Scheme, Host: roster.OrderOf(vnet).Pod(ordinal) + ":" + port, Path: u.Path}
+	podURL := url.URL{Scheme: u.Scheme, Host: roster.LayoutOf(vnet).PodName(ordinal) + ":" + port, Path: u.Path}
 	return chain.Endpoint(podURL.String()), nil
 }
 
 // apiServerSource returns a DataSource with the functions that read from the API server.
-func clusterSource(session *step.Session) Source {
+func apiServerSource(session *step.Session) DataSource {
 	// The lock is reused between polls, because it keeps state from its earlier reads.
 	var lockName string
 	var lockReader *lock.Lock
 	var zoneReader domains.NodeReader
-	return Source{
+	return DataSource{
 		Zones: func(ctx context.Context, pods map[int]*corev1.Pod) domains.Zones {
 			return zoneReader.Zones(ctx, session.Clients, pods)
 		},
 		Network: session.Store.Get,
-		Lock: func(ctx context.Context, vnet *v1alpha1.ValidatorNetwork) (lock.Standing, error) {
+		Lock: func(ctx context.Context, vnet *v1alpha1.ValidatorNetwork) (lock.HolderState, error) {
 			if lockReader == nil || lockName != vnet.Spec.Lock.Name {
 				var err error
-				lockReader, err = session.LockView(vnet)
+				lockReader, err = session.NewReadOnlyLock(vnet)
 				if err != nil {
-					return lock.Standing{}, err
+					return lock.HolderState{}, err
 				}
 				lockName = vnet.Spec.Lock.Name
 			}
-			return lockReader.Look(ctx)
+			return lockReader.InspectHolder(ctx)
 		},
 		Pods: func(ctx context.Context, vnet *v1alpha1.ValidatorNetwork) (map[int]*corev1.Pod, roster.Ordinals, error) {
-			units, err := workload.NewPartial(session.Clients, vnet).List(ctx)
+			units, err := workload.NewAllowingUnreadable(session.Clients, vnet).List(ctx)
 			if err != nil {
 				return nil, nil, err
 			}
-			return units.Pods(), units.Unknown(), nil
+			return units.Pods(), units.UnreadableNodes(), nil
 		},
 	}
 }

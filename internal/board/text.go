@@ -16,11 +16,11 @@ import (
 const maxTextLength = 1024
 
 // errorSentence formats an error for the page.
-func errorSentence(err error) string { return sentence(step.Line(err)) }
+func errorSentence(err error) string { return asSentence(step.ErrorLine(err)) }
 
 // asSentence sanitizes and shortens external text, and ends it with a period.
-func sentence(s string) string {
-	s = fault.Shorten(sanitize(s), maxTextLength)
+func asSentence(s string) string {
+	s = fault.TruncateMiddle(sanitize(s), maxTextLength)
 	if s == "" || strings.HasSuffix(s, ".") {
 		return s
 	}
@@ -48,7 +48,7 @@ func sanitize(s string) string {
 }
 
 // formatShare formats a fraction as a percentage. It returns an empty string for zero.
-func share(part, whole int64) string {
+func formatShare(part, whole int64) string {
 	switch percent := 100 * float64(part) / float64(max(whole, 1)); {
 	case percent == 0:
 		return ""
@@ -62,7 +62,7 @@ func share(part, whole int64) string {
 }
 
 // formatDuration formats a duration with a single unit.
-func age(d time.Duration) string {
+func formatDuration(d time.Duration) string {
 	d = max(d, 0)
 	switch {
 	case d < 100*time.Second:
@@ -84,7 +84,7 @@ func formatBlockInterval(d time.Duration) string {
 }
 
 // pluralize returns singular if count is 1, and plural otherwise.
-func byNumber(count int, singular, plural string) string {
+func pluralize(count int, singular, plural string) string {
 	if count == 1 {
 		return singular
 	}

@@ -15,20 +15,20 @@ import (
 // signed, N voted nil, A absent, - not in the validator set.
 
 // addValidators adds the table of validators and their signatures to a view.
-func addValidators(view *View, f *Facts, signing *signers, pageStatus state) {
+func addValidators(view *View, f *Facts, signing *signingStatus, pageStatus pageState) {
 	blocks := len(f.Chain.Commits)
 	view.TableTitle = "Last recorded signing status"
 	if blocks > 0 {
 		view.TableTitle = fmt.Sprintf("Signatures in the last %d blocks", blocks)
-		view.First, view.Last = f.Chain.Commits[0].Height, f.Chain.Commits[blocks-1].Height
+		view.FirstHeight, view.LastHeight = f.Chain.Commits[0].Height, f.Chain.Commits[blocks-1].Height
 	}
-	for _, row := range signing.members {
-		v := Validator{Name: row.Name, Cluster: sanitize(f.clusterOf(row.Ordinal)), Share: share(row.Power, signing.Power.Total), Votes: row.votes}
+	for _, row := range signing.rows {
+		v := ValidatorRow{Name: row.Name, Cluster: sanitize(f.clusterOf(row.Ordinal)), Share: formatShare(row.Power, signing.Power.Total), Votes: row.votes}
 		if blocks > 0 {
-			v.VotesText = describeVotes(row.votes, view.First)
+			v.VotesText = describeVotes(row.votes, view.FirstHeight)
 		}
-		v.Note, v.Wrong = signing.note(f, row, pageStatus)
-		if f.Unknown.Has(row.Ordinal) && pageStatus != chainHalted && pageStatus != signersUnknown {
+		v.Note, v.HasProblem = signing.validatorNote(f, row, pageStatus)
+		if f.NodesInUnreadableClusters.Has(row.Ordinal) && pageStatus != chainHalted && pageStatus != signersUnknown {
 			v.Note = cmp.Or(v.Note, "signing") + ", pod unknown"
 		}
 		view.Validators = append(view.Validators, v)
@@ -41,55 +41,55 @@ func addValidators(view *View, f *Facts, signing *signers, pageStatus state) {
 	}
 	switch withoutNote := len(view.Validators) - withNote; {
 	case withNote == 0 && withoutNote > 0:
-		view.More = fmt.Sprintf("Show all %d validators, which signed every block", withoutNote)
+		view.ShowMoreLabel = fmt.Sprintf("Show all %d validators, which signed every block", withoutNote)
 	case withoutNote > 0:
-		view.More = fmt.Sprintf("Show %d more, which signed every block", withoutNote)
+		view.ShowMoreLabel = fmt.Sprintf("Show %d more, which signed every block", withoutNote)
 	}
-	if signing.External > 0 && len(signing.members) > 0 && pageStatus == producing {
-		view.Others = signing.describeExternal() + signing.ranks()
+	if signing.ExternalCount > 0 && len(signing.rows) > 0 && pageStatus == producing {
+		view.ExternalSummary = signing.describeExternal() + signing.describeRanks()
 	}
 }
 
 // describeExternal summarizes the validators that Rollcall does not manage.
-func (s *signers) describeExternal() string {
+func (s *signingStatus) describeExternal() string {
 	switch {
-	case s.External == 1 && s.ExternalSigning == 1:
+	case s.ExternalCount == 1 && s.ExternalSigningCount == 1:
 		return "1 external validator is in the set and is signing."
-	case s.External == 1:
+	case s.ExternalCount == 1:
 		return "1 external validator is in the set and is not signing."
-	case s.External == s.ExternalSigning:
-		return fmt.Sprintf("%d external validators are in the set, and all are signing.", s.External)
+	case s.ExternalCount == s.ExternalSigningCount:
+		return fmt.Sprintf("%d external validators are in the set, and all are signing.", s.ExternalCount)
 	}
-	return fmt.Sprintf("%d external validators are in the set; %d of them are signing.", s.External, s.ExternalSigning)
+	return fmt.Sprintf("%d external validators are in the set; %d of them are signing.", s.ExternalCount, s.ExternalSigningCount)
 }
 
 // validatorNote returns the text beside a validator's blocks, and whether that text reports a problem. The text is empty only
 // if the validator has signed every block.
-func (s *signers) note(f *Facts, row member, pageStatus state) (note string, hasProblem bool) {
+func (s *signingStatus) validatorNote(f *Facts, row validatorStatus, pageStatus pageState) (note string, hasProblem bool) {
 	switch {
 	case row.votes == "":
-		entry := network.Entry(f.Network, row.Ordinal)
+		entry := network.RosterEntryOf(f.Network, row.Ordinal)
 		return pastNote(entry != nil && entry.Signing), false
-	case row.Standing == verdict.Released:
+	case row.SigningState == verdict.NotRequired:
 		return fmt.Sprintf("left after block %d", f.Chain.Commits[0].Height+int64(strings.LastIndexAny(row.votes, "SAN"))), false
 	case pageStatus != producing && pageStatus != chainHalted && pageStatus != signersUnknown:
-		return pastNote(row.Signs()), false
-	case row.Standing == verdict.Missing:
+		return pastNote(row.IsSigning()), false
+	case row.SigningState == verdict.MissingFromSet:
 		return row.Failure(), true
 	case row.Power == 0:
 		return "joining", false
 	case pageStatus != producing:
 		return f.podNote(row)
-	case row.Signs() && s.run.unstakes(row.Ordinal):
+	case row.IsSigning() && s.run.unstakes(row.Ordinal):
 		return "leaving", false
 	case row.Unverified:
-		progress := fmt.Sprintf("%d of %d signed", s.census.Streak(row.Address), census.ProofBlocks(f.Network))
-		if row.Signs() {
+		progress := fmt.Sprintf("%d of %d signed", s.census.SigningStreak(row.Address), census.RequiredSignedBlocks(f.Network))
+		if row.IsSigning() {
 			return "new: " + progress, false
 		}
 		return "joining: " + progress, false
 	}
-	return votesNote(row, f.Chain.Commits[0].Height), row.Failing()
+	return votesNote(row, f.Chain.Commits[0].Height), row.IsFailing()
 }
 
 // pastNote returns the note for a validator whose current state is unknown.
@@ -101,16 +101,16 @@ func pastNote(signed bool) string {
 }
 
 // votesNote summarizes a validator's votes. firstHeight is the height of the first vote.
-func votesNote(row member, firstHeight int64) string {
+func votesNote(row validatorStatus, firstHeight int64) string {
 	blocks := len(row.votes) - strings.Count(row.votes, "-")
 	missed := blocks - strings.Count(row.votes, "S")
 	missedInARow := len(row.votes) - len(strings.TrimRight(row.votes, "AN"))
 	switch {
-	case row.Failing() && missedInARow == len(row.votes):
+	case row.IsFailing() && missedInARow == len(row.votes):
 		return fmt.Sprintf("missed last %d+ blocks", missedInARow)
-	case row.Failing() && missedInARow == 1:
+	case row.IsFailing() && missedInARow == 1:
 		return "missed the last block"
-	case row.Failing() && missedInARow > 0:
+	case row.IsFailing() && missedInARow > 0:
 		return fmt.Sprintf("missed last %d blocks", missedInARow)
 	case missed > 0:
 		return fmt.Sprintf("missed %d of %d", missed, blocks)
@@ -123,11 +123,11 @@ func votesNote(row member, firstHeight int64) string {
 }
 
 // podNote describes a validator by its pod, for use when no new block shows whether it signs.
-func (f *Facts) podNote(row member) (note string, hasProblem bool) {
+func (f *Facts) podNote(row validatorStatus) (note string, hasProblem bool) {
 	switch {
 	case f.Pods == nil:
 		return "pod unknown", false
-	case f.Unknown.Has(row.Ordinal):
+	case f.NodesInUnreadableClusters.Has(row.Ordinal):
 		return "pod unknown", true
 	case row.PodReady:
 		return "pod ready", false

@@ -21,68 +21,68 @@ import (
 const ReasonDiverged Reason = "Diverged"
 
 // ExitedWithWrongAppHash reports whether a pod's node has last exited because of a wrong app hash.
-func ExitedDiverged(pod *corev1.Pod) bool {
+func ExitedWithWrongAppHash(pod *corev1.Pod) bool {
 	exit := workload.LastExit(pod)
-	return exit != nil && nodelog.WrongAppHash(exit.Message)
+	return exit != nil && nodelog.HasAppHashMismatch(exit.Message)
 }
 
 // CompareAppHashes sets Validator.Divergence for each node whose app hash differs from the chain's. A node that
 // keeps up with the chain has the right hash, so only lagging nodes and the nodes of a halted chain are queried.
-func (col *Taker) CompareAppHashes(ctx context.Context, census *Census) {
+func (col *Collector) CompareAppHashes(ctx context.Context, census *Census) {
 	nodes, power := map[int]chain.Node{}, map[int]int64{}
 	var suspects []int
-	for _, v := range census.Nodes() {
+	for _, v := range census.AllNodes() {
 		if v.Node == nil {
 			continue
 		}
 		nodes[v.Ordinal] = *v.Node
-		if !roster.IsFurther(v.Ordinal) { // a redundant node shares its validator's power, which must count only once
+		if !roster.IsAuxiliary(v.Ordinal) { // a redundant node shares its validator's power, which must count only once
 			power[v.Ordinal] = v.Power()
 		}
-		if v.Node.Height > 0 && (census.Halted() || census.Height-v.Node.Height > maxLag) {
+		if v.Node.Height > 0 && (census.IsHalted() || census.Height-v.Node.Height > maxLagBlocks) {
 			suspects = append(suspects, v.Ordinal)
 		}
 	}
-	divergenceByOrdinal := col.divergences(ctx, col.references(nodes, census.Witnesses), col.inspect(ctx, suspects), power)
-	for _, node := range census.Nodes() {
+	divergenceByOrdinal := col.findDivergences(ctx, col.referenceNodes(nodes, census.Witnesses), col.inspect(ctx, suspects), power)
+	for _, node := range census.AllNodes() {
 		v := census.Get(node.Ordinal)
 		v.Divergence = divergenceByOrdinal[v.Ordinal]
-		if v.NodeErr != nil && ExitedDiverged(v.Pod) {
+		if v.NodeErr != nil && ExitedWithWrongAppHash(v.Pod) {
 			v.Divergence = "the node has exited because its app hash differs from the chain's"
 		}
 	}
 }
 
 // inspect queries the height and the app hash of each node's application. It omits the nodes that do not respond.
-func (col *Taker) inspect(ctx context.Context, ordinals []int) map[int]chain.Inspection {
+func (col *Collector) inspect(ctx context.Context, ordinals []int) map[int]chain.NodeInspection {
 	inspector, ok := col.Adapter.(chain.Inspector)
 	if !ok {
 		return nil
 	}
-	inspections, _ := queryByOrdinal(ordinals, func(ordinal int) (chain.Inspection, error) {
+	inspections, _ := queryByOrdinal(ordinals, func(ordinal int) (chain.NodeInspection, error) {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
 		return inspector.Inspect(ctx, col.endpoint(ordinal))
 	})
-	maps.DeleteFunc(inspections, func(_ int, inspection chain.Inspection) bool { return inspection.Height == 0 })
+	maps.DeleteFunc(inspections, func(_ int, inspection chain.NodeInspection) bool { return inspection.Height == 0 })
 	return inspections
 }
 
 // referenceNode is a node whose block headers show the chain's app hashes.
-type reference struct {
+type referenceNode struct {
 	chain.Node
 	endpoint chain.Endpoint
 }
 
 // referenceNodes returns the nodes from which the correct app hash can be read. The network's own nodes come before
 // the witnesses, because they have no rate limit.
-func (col *Taker) references(nodes map[int]chain.Node, witnesses []Witness) (all []reference) {
+func (col *Collector) referenceNodes(nodes map[int]chain.Node, witnesses []Witness) (all []referenceNode) {
 	for _, ordinal := range slices.Sorted(maps.Keys(nodes)) {
-		all = append(all, reference{nodes[ordinal], col.endpoint(ordinal)})
+		all = append(all, referenceNode{nodes[ordinal], col.endpoint(ordinal)})
 	}
 	for _, witness := range witnesses {
 		if witness.Node != nil {
-			all = append(all, reference{*witness.Node, witness.Endpoint})
+			all = append(all, referenceNode{*witness.Node, witness.Endpoint})
 		}
 	}
 	return all
@@ -90,8 +90,8 @@ func (col *Taker) references(nodes map[int]chain.Node, witnesses []Witness) (all
 
 // findDivergences describes, by ordinal, the inspected nodes with a wrong app hash. The right hash is the one in the
 // next block's header. If that block does not exist, it is the hash with the most voting power.
-func (col *Taker) divergences(
-	ctx context.Context, references []reference, inspected map[int]chain.Inspection, power map[int]int64,
+func (col *Collector) findDivergences(
+	ctx context.Context, references []referenceNode, inspected map[int]chain.NodeInspection, power map[int]int64,
 ) map[int]string {
 	inspector, _ := col.Adapter.(chain.Inspector) // inspected is empty unless the adapter is an Inspector
 	descriptions, _ := queryByOrdinal(slices.Sorted(maps.Keys(inspected)), func(ordinal int) (string, error) {
@@ -114,7 +114,7 @@ func (col *Taker) divergences(
 // competingAppHash returns a different app hash for the same height that has at least as much voting power as the
 // node's hash. It returns the node's hash if there is no such competitor. In a tie, all sides therefore count as
 // diverged.
-func competingAppHash(node chain.Inspection, inspected map[int]chain.Inspection, power map[int]int64) string {
+func competingAppHash(node chain.NodeInspection, inspected map[int]chain.NodeInspection, power map[int]int64) string {
 	powerByHash := map[string]int64{}
 	for ordinal, other := range inspected {
 		if other.Height == node.Height {
@@ -129,7 +129,7 @@ func competingAppHash(node chain.Inspection, inspected map[int]chain.Inspection,
 	return node.AppHash
 }
 
-func describeDivergence(inspection chain.Inspection, expected, source string) string {
+func describeDivergence(inspection chain.NodeInspection, expected, source string) string {
 	if inspection.AppHash == expected {
 		return ""
 	}

@@ -14,8 +14,8 @@ import (
 // fakeSplit is a halted chain on which each node's endpoint is its app hash.
 type fakeSplit struct{ fakeInspector }
 
-func (fakeSplit) Inspect(_ context.Context, e chain.Endpoint) (chain.Inspection, error) {
-	return chain.Inspection{Height: liveHead, AppHash: string(e)}, nil
+func (fakeSplit) Inspect(_ context.Context, e chain.Endpoint) (chain.NodeInspection, error) {
+	return chain.NodeInspection{Height: liveHead, AppHash: string(e)}, nil
 }
 
 func TestAnAppHashSplitCountsEachValidatorsPowerOnce(t *testing.T) {
@@ -30,13 +30,13 @@ func TestAnAppHashSplitCountsEachValidatorsPowerOnce(t *testing.T) {
 	} {
 		k, found := taker(fakeSplit{}, liveHead, liveHead)
 		k.Network.Spec.Workload.Nodes = []v1alpha1.NodeSpec{{Name: "standby", SignsFor: "v-1"}}
-		found.Get(0).Member, found.Get(1).Member = &chain.Member{Power: 3}, &chain.Member{Power: c.power}
+		found.Get(0).SetEntry, found.Get(1).SetEntry = &chain.SetMember{Power: 3}, &chain.SetMember{Power: c.power}
 		standby := *found.Get(1)
-		standby.Ordinal = roster.OrderOf(k.Network).Further()[0]
-		found.Height, found.Progress, found.Further = liveHead, Stopped, []Validator{standby}
-		k.Route = func(o int) chain.Endpoint { return map[int]chain.Endpoint{0: "AA", 1: "BB", standby.Ordinal: "BB"}[o] }
+		standby.Ordinal = roster.LayoutOf(k.Network).AuxiliaryNodes()[0]
+		found.Height, found.Progress, found.AuxiliaryNodes = liveHead, ChainHalted, []Validator{standby}
+		k.EndpointOverride = func(o int) chain.Endpoint { return map[int]chain.Endpoint{0: "AA", 1: "BB", standby.Ordinal: "BB"}[o] }
 		k.CompareAppHashes(t.Context(), found)
-		for i, v := range found.Nodes() {
+		for i, v := range found.AllNodes() {
 			require.Equal(t, c.diverged[i], v.Divergence != "", "%s: node %d", name, i)
 		}
 	}

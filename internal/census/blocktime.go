@@ -16,16 +16,16 @@ const minEstimatedWait = 15 * time.Second
 
 // WaitEstimateSuffix returns a suffix for a progress message that estimates how long the blocks will take, such as ";
 // 7 blocks, about 7 min". It is empty for a short wait.
-func (c *Census) Takes(blocks int) string {
-	duration := time.Duration(blocks) * c.Interval
+func (c *Census) WaitEstimateSuffix(blocks int) string {
+	duration := time.Duration(blocks) * c.BlockInterval
 	if duration < minEstimatedWait {
 		return ""
 	}
-	return "; " + Blocks(blocks, c.Interval)
+	return "; " + FormatBlocks(blocks, c.BlockInterval)
 }
 
 // FormatBlocks formats a number of blocks with their duration, such as "7 blocks, about 7 min".
-func Blocks(count int, interval time.Duration) string {
+func FormatBlocks(count int, interval time.Duration) string {
 	noun := "blocks"
 	if count == 1 {
 		noun = "block"
@@ -42,9 +42,9 @@ func Blocks(count int, interval time.Duration) string {
 
 // DurationOfBlocks estimates how long the chain takes to produce a number of blocks, and errs on the short side. It
 // uses the median block interval if that is shorter than the average, because one long pause inflates the average.
-func (c *Census) Lasts(blocks int64) time.Duration {
-	interval := c.Interval
-	if gaps := slices.Sorted(slices.Values(chain.Gaps(c.Commits))); len(gaps) > 0 && gaps[len(gaps)/2] > 0 {
+func (c *Census) DurationOfBlocks(blocks int64) time.Duration {
+	interval := c.BlockInterval
+	if gaps := slices.Sorted(slices.Values(chain.BlockIntervals(c.Commits))); len(gaps) > 0 && gaps[len(gaps)/2] > 0 {
 		interval = min(interval, gaps[len(gaps)/2])
 	}
 	return time.Duration(blocks) * interval
@@ -52,4 +52,6 @@ func (c *Census) Lasts(blocks int64) time.Duration {
 
 // BlocksIn returns how many blocks the chain produces in a duration, at the rate that DurationOfBlocks uses.
 // BlockInterval must not be zero.
-func (c *Census) BlocksIn(duration time.Duration) int64 { return int64(duration / c.Lasts(1)) }
+func (c *Census) BlocksIn(duration time.Duration) int64 {
+	return int64(duration / c.DurationOfBlocks(1))
+}

@@ -18,6 +18,6 @@ func TestTheUnitOfAnEstimateFitsItsLength(t *testing.T) {
 		5939: "5939 blocks, about 99 min",
 		5940: "5940 blocks, about 1.6 h",
 	} {
-		require.Equal(t, want, census.Blocks(blocks, time.Second))
+		require.Equal(t, want, census.FormatBlocks(blocks, time.Second))
 	}
 }

@@ -18,8 +18,8 @@ import (
 func isCandidate(vnet *v1alpha1.ValidatorNetwork, ordinal int) bool {
 	wasStaked := func(e v1alpha1.RosterEntry) bool {
 		// A plain restart would not imply a stake.
-		changesKey := e.Transition != nil && transition.Of(e.Transition).ChangesKey
-		return e.JoinedHeight > 0 || changesKey || chain.Status(e.State).Staked()
+		changesKey := e.Transition != nil && transition.TraitsOf(e.Transition).ChangesKey
+		return e.JoinedHeight > 0 || changesKey || chain.Status(e.State).IsStaked()
 	}
 	isThisAndWasStaked := func(e v1alpha1.RosterEntry) bool { return int(e.Ordinal) == ordinal && wasStaked(e) }
 	return slices.ContainsFunc(vnet.Status.Roster, wasStaked) && !slices.ContainsFunc(vnet.Status.Roster, isThisAndWasStaked)
@@ -28,16 +28,16 @@ func isCandidate(vnet *v1alpha1.ValidatorNetwork, ordinal int) bool {
 // dropUnrelatedStakingRecord resets the staking record of a candidate to "unstaked" if its operator account has a
 // stake under another consensus key (the record is marked Foreign). That stake belongs to a validator that runs
 // elsewhere, and Rollcall might otherwise unstake it.
-func (v *Validator) dropForeignRecord(vnet *v1alpha1.ValidatorNetwork) {
-	stakedWithOtherKey := v.Record.Foreign && v.Member == nil && v.Staked()
+func (v *Validator) dropUnrelatedStakingRecord(vnet *v1alpha1.ValidatorNetwork) {
+	stakedWithOtherKey := v.StakingRecord.Foreign && v.SetEntry == nil && v.IsStaked()
 	if stakedWithOtherKey && isCandidate(vnet, v.Ordinal) && !control.Disabled("foreign-operator") {
-		v.Record = chain.Record{Status: chain.Unstaked, Tokens: "0",
-			Height: v.Record.Height, Operator: v.Record.Operator, Foreign: true}
+		v.StakingRecord = chain.StakingRecord{Status: chain.Unstaked, Tokens: "0",
+			Height: v.StakingRecord.Height, Operator: v.StakingRecord.Operator, Foreign: true}
 	}
 }
 
 // OperatorHasOtherStake reports whether the operator account of a never-staked validator already has a stake
 // under another consensus key.
-func (v Validator) OperatorStakedElsewhere() bool {
-	return v.Record.Foreign && v.Record.Status == chain.Unstaked && v.Record.Address == ""
+func (v Validator) OperatorHasOtherStake() bool {
+	return v.StakingRecord.Foreign && v.StakingRecord.Status == chain.Unstaked && v.StakingRecord.Address == ""
 }

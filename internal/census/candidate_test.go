@@ -16,8 +16,8 @@ func TestARestartGivesACandidateNoClaimToItsOperatorsValidator(t *testing.T) {
 	} {
 		n := &v1alpha1.ValidatorNetwork{}
 		n.Status.Roster = []v1alpha1.RosterEntry{{JoinedHeight: 1}, {Ordinal: 1, Transition: &v1alpha1.Transition{Kind: kind}}}
-		v := Validator{Ordinal: 1, Record: chain.Record{Status: chain.Bonded, Address: "OTHER", Foreign: true}}
-		v.dropForeignRecord(n)
-		require.Equal(t, disowned, v.OperatorStakedElsewhere(), kind)
+		v := Validator{Ordinal: 1, StakingRecord: chain.StakingRecord{Status: chain.Bonded, Address: "OTHER", Foreign: true}}
+		v.dropUnrelatedStakingRecord(n)
+		require.Equal(t, disowned, v.OperatorHasOtherStake(), kind)
 	}
 }

@@ -34,40 +34,40 @@ import (
 
 const (
 	// CommitWindow is the number of latest canonical commits that are checked for signatures.
-	Window = 10
+	CommitWindow = 10
 	// nodeTimeout is the timeout of a request to one node.
 	nodeTimeout = 6 * time.Second
 	// maxConcurrentRequests is the maximum number of concurrent requests.
-	parallel = 16
+	maxConcurrentRequests = 16
 	// maxLagBlocks is how many blocks a node may be behind the head and count as synced.
-	maxLag = 2
+	maxLagBlocks = 2
 	// maxQueriedSigners limits how many nodes of signing validators are queried for their status. Their signatures
 	// already show that they work, and a few of them are enough as sources of consensus data.
-	maxObservers = 16
+	maxQueriedSigners = 16
 	// maxFreshAge is how long a caller may reuse the responses in a census instead of querying the nodes again.
-	freshFor = 2 * time.Second
+	maxFreshAge = 2 * time.Second
 )
 
 // Validator is the observed state of one validator of this network. The type also describes the nodes in
 // Census.AuxiliaryNodes.
 type Validator struct {
-	Ordinal  int
-	Identity chain.Identity
-	Pod      *corev1.Pod   // nil when there is none
-	Node     *chain.Node   // nil if the node did not respond, or was not queried; see TakeCensus
-	NodeErr  error         // why the node did not respond
-	Member   *chain.Member // its entry in the consensus set; nil if it has none
-	Record   chain.Record
-	Signed   int // how many of Census.Commits it has signed
+	Ordinal       int
+	Identity      chain.Identity
+	Pod           *corev1.Pod      // nil when there is none
+	Node          *chain.Node      // nil if the node did not respond, or was not queried; see TakeCensus
+	NodeErr       error            // why the node did not respond
+	SetEntry      *chain.SetMember // its entry in the consensus set; nil if it has none
+	StakingRecord chain.StakingRecord
+	SignedCommits int // how many of Census.Commits it has signed
 	// PreviousAddress is the old consensus address, if the chain has rotated the key since the roster was written.
 	// Otherwise it is empty.
-	Retired string
+	PreviousAddress string
 	// Divergence describes how the node's app hash differs from the chain's; empty if it does not. Only
 	// CompareAppHashes sets it.
 	Divergence string
 	// IsExcludedFromSet is true if x/staking has bonded the validator, but the chain gives it no place in the
 	// consensus set. StakingRecord.Status is then chain.Waiting.
-	Excluded bool
+	IsExcludedFromSet bool
 	// SharesSigner is true if other nodes sign for the same validator.
 	SharesSigner bool
 	// KeySupplied is true if the validator's move to another cluster has stalled because the private key was missing
@@ -80,21 +80,21 @@ type Validator struct {
 
 // Power returns the validator's voting power; 0 outside the consensus set.
 func (v Validator) Power() int64 {
-	if v.Member == nil {
+	if v.SetEntry == nil {
 		return 0
 	}
-	return v.Member.Power
+	return v.SetEntry.Power
 }
 
 // IsStaked reports whether a validator has a stake to withdraw.
-func (v Validator) Staked() bool { return v.Record.Status.Staked() }
+func (v Validator) IsStaked() bool { return v.StakingRecord.Status.IsStaked() }
 
 // HasMovedKey reports whether the roster records that the validator's key has moved to another network. This network
 // then ignores the validator's state on the chain.
-func (v Validator) Elsewhere() bool { return v.Record.Status == chain.Moved }
+func (v Validator) HasMovedKey() bool { return v.StakingRecord.Status == chain.Moved }
 
 // ValidatorsWithMovedKey returns the validators in the roster whose keys have moved to another network.
-func Elsewhere(vnet *v1alpha1.ValidatorNetwork) (moved roster.Ordinals) {
+func ValidatorsWithMovedKey(vnet *v1alpha1.ValidatorNetwork) (moved roster.Ordinals) {
 	for _, entry := range vnet.Status.Roster { // the roster is sorted by ordinal, so the result is sorted too
 		if chain.Status(entry.State) == chain.Moved {
 			moved = append(moved, int(entry.Ordinal))
@@ -105,33 +105,33 @@ func Elsewhere(vnet *v1alpha1.ValidatorNetwork) (moved roster.Ordinals) {
 
 // Census is the observed state of a network at one height.
 type Census struct {
-	Units      *workload.Units // the workload and pod of each chain node
-	Height     int64           // the highest block seen
-	BlockTime  time.Time
-	Taken      time.Time      // when the nodes were queried, by the local clock
-	Progress   Progress       // whether the chain produces blocks
-	Interval   time.Duration  // average time between the last blocks
-	Set        chain.Set      // of the latest block; with UsesNextBlockSet, of the next block
-	Next       bool           // see Options.UseNextBlockSet
-	Commits    []chain.Commit // the latest canonical commits, oldest first
-	Power      quorum.Power
-	Validators []Validator // by ordinal
+	NodeStates       *workload.NodeStates // the workload and pod of each chain node
+	Height           int64                // the highest block seen
+	BlockTime        time.Time
+	TakenAt          time.Time      // when the nodes were queried, by the local clock
+	Progress         ChainProgress  // whether the chain produces blocks
+	BlockInterval    time.Duration  // average time between the last blocks
+	ConsensusSet     chain.Set      // of the latest block; with UsesNextBlockSet, of the next block
+	UsesNextBlockSet bool           // see Options.UseNextBlockSet
+	Commits          []chain.Commit // the latest canonical commits, oldest first
+	Power            quorum.Power
+	Validators       []Validator // by ordinal
 	// AuxiliaryNodes are the chain nodes other than each validator's primary node. A redundant node shares a
 	// validator's remote signer, and has that validator's identity and staking record. A follower is a non-validator
 	// node, such as a sentry.
-	Further []Validator
+	AuxiliaryNodes []Validator
 	// UnmanagedValidators are the validators in the consensus set that do not belong to this network.
-	Others []chain.Member
+	UnmanagedValidators []chain.SetMember
 	// WaitingValidators wait for a place in the active set, and are sorted by descending power. The field is nil
 	// until ReadWaitingValidators sets it.
-	Successors []chain.Member
+	WaitingValidators []chain.SetMember
 	// Witnesses are the RPC nodes of spec.chain.witnesses, with their responses.
 	Witnesses []Witness
 	// Mesh is the graph of peer connections between the nodes; nil until ReadMesh or readMeshIfNeeded sets it.
 	Mesh mesh.Mesh
 	// IgnoredHaltHeights explains, by ordinal, each node that does not report the halt height that its pod sets. It
 	// is nil until ReadIgnoredHaltHeights sets it.
-	HaltIgnored map[int]string
+	IgnoredHaltHeights map[int]string
 	// Slashing has the downtime limits of x/slashing. Only Allowed and Window are set, and only if a validator keeps
 	// missing commits.
 	Slashing chain.Downtime
@@ -142,26 +142,26 @@ type Census struct {
 	history []chain.Commit
 	// stopThresholds has an entry, by address, for each validator whose votes often arrive too late for the commit.
 	// The value is the number of missed commits in a row after which that validator counts as stopped.
-	silences map[string]int
+	stopThresholds map[string]int
 }
 
 // IsFresh reports whether the census was taken a moment ago. It is false for nil.
-func (c *Census) Fresh() bool { return c != nil && time.Since(c.Taken) < freshFor }
+func (c *Census) IsFresh() bool { return c != nil && time.Since(c.TakenAt) < maxFreshAge }
 
 // CurrentValidatorCount returns the number of validators that the network has now, without those that a user has
 // retired. With a shared StatefulSet, the number is derived from the replicas. With a workload for each validator, an
 // unstaked node may run as a spare, so only validators with a stake count.
-func (c *Census) Running() (count int) {
-	if c.Units.Set != nil {
-		return c.Units.Order.Count(workload.Replicas(c.Units.Set))
+func (c *Census) CurrentValidatorCount() (count int) {
+	if c.NodeStates.SharedStatefulSet != nil {
+		return c.NodeStates.Layout.ValidatorCountForReplicas(workload.Replicas(c.NodeStates.SharedStatefulSet))
 	}
 	for _, validator := range c.Validators {
-		layout := c.Units.Order
+		layout := c.NodeStates.Layout
 		// A validator whose key has moved has no stake to withdraw, so it counts until a scale-down removes its
 		// pod.
-		movedButStillHosted := validator.Elsewhere() &&
-			(c.Units.Each[validator.Ordinal].Asked || !layout.HasMembers() || layout.Members().Has(validator.Ordinal))
-		counts := validator.Member != nil || validator.Staked() || movedButStillHosted
+		movedButStillHosted := validator.HasMovedKey() &&
+			(c.NodeStates.ByOrdinal[validator.Ordinal].ExpectsPod || !layout.HasMembers() || layout.Members().Has(validator.Ordinal))
+		counts := validator.SetEntry != nil || validator.IsStaked() || movedButStillHosted
 		if counts && !layout.IsRetired(validator.Ordinal) {
 			count++
 		}
@@ -171,13 +171,13 @@ func (c *Census) Running() (count int) {
 
 // ExternalValidators returns the validators in the consensus set for which no node of this network signs:
 // UnmanagedValidators, and the validators whose key has moved to another network.
-func (c *Census) External() []chain.Member {
-	external := slices.Clone(c.Others)
+func (c *Census) ExternalValidators() []chain.SetMember {
+	external := slices.Clone(c.UnmanagedValidators)
 	for _, validator := range c.Validators {
-		if !validator.Elsewhere() {
+		if !validator.HasMovedKey() {
 			continue
 		}
-		if m, found := c.Set.Find(validator.Identity.Address); found {
+		if m, found := c.ConsensusSet.Find(validator.Identity.Address); found {
 			external = append(external, m)
 		}
 	}
@@ -185,29 +185,29 @@ func (c *Census) External() []chain.Member {
 }
 
 // DisplayName returns the name of a validator for use in messages.
-func (c *Census) Title(ordinal int) string {
-	if c.Units == nil {
-		return roster.Order{}.Title(ordinal)
+func (c *Census) DisplayName(ordinal int) string {
+	if c.NodeStates == nil {
+		return roster.Layout{}.DisplayName(ordinal)
 	}
-	return c.Units.Order.Title(ordinal)
+	return c.NodeStates.Layout.DisplayName(ordinal)
 }
 
 // IsPodUnknown reports whether a node should have a pod, but its Kubernetes cluster could not be read.
-func (c *Census) Unknown(validator Validator) bool {
-	return c.Units != nil && c.Units.Each[validator.Ordinal].Unknown != nil &&
-		c.Units.Each[validator.Ordinal].Asked
+func (c *Census) IsPodUnknown(validator Validator) bool {
+	return c.NodeStates != nil && c.NodeStates.ByOrdinal[validator.Ordinal].ClusterErr != nil &&
+		c.NodeStates.ByOrdinal[validator.Ordinal].ExpectsPod
 }
 
 // MayHavePod reports whether a node has a pod, or may have one in a cluster that could not be read.
-func (c *Census) MayRun(validator Validator) bool {
-	return validator.Pod != nil || c.Unknown(validator)
+func (c *Census) MayHavePod(validator Validator) bool {
+	return validator.Pod != nil || c.IsPodUnknown(validator)
 }
 
 // Get returns the entry of Validators or AuxiliaryNodes with the given ordinal; nil if there is none.
 func (c *Census) Get(ordinal int) *Validator {
 	all := c.Validators
-	if roster.IsFurther(ordinal) {
-		all = c.Further
+	if roster.IsAuxiliary(ordinal) {
+		all = c.AuxiliaryNodes
 	}
 	for i := range all {
 		if all[i].Ordinal == ordinal {
@@ -218,16 +218,16 @@ func (c *Census) Get(ordinal int) *Validator {
 }
 
 // Collector queries Kubernetes and the chain nodes, to take censuses of one network.
-type Taker struct {
+type Collector struct {
 	Clients  *kube.Clients
 	Network  *v1alpha1.ValidatorNetwork
 	Workload workload.Workloads
-	Order    roster.Order
+	Layout   roster.Layout
 	Adapter  chain.Adapter
 	// Witnesses are queried besides the validators' nodes. The Adapter must be able to reach them.
 	Witnesses []Witness
 	// EndpointOverride returns the RPC endpoint of a node. If it is nil, the endpoint comes from the spec.
-	Route func(ordinal int) chain.Endpoint
+	EndpointOverride func(ordinal int) chain.Endpoint
 
 	nodeReader domains.NodeReader
 	history    atomic.Value // caches the last Census.history, a []chain.Commit
@@ -235,8 +235,8 @@ type Taker struct {
 }
 
 // ClientsOf returns the clients of the cluster that runs a node.
-func (col *Taker) ClientsOf(ordinal int) *kube.Clients {
-	return col.Clients.In(col.Order.Cluster(ordinal))
+func (col *Collector) ClientsOf(ordinal int) *kube.Clients {
+	return col.Clients.ForCluster(col.Layout.Cluster(ordinal))
 }
 
 // queryByOrdinal wraps concurrent.Map for requests that can fail. It returns the results and the errors by ordinal.
@@ -245,7 +245,7 @@ func queryByOrdinal[T any](ordinals []int, query func(ordinal int) (T, error)) (
 		answer T
 		err    error
 	}
-	replies := concurrent.Map(ordinals, parallel, func(o int) (r reply) {
+	replies := concurrent.Map(ordinals, maxConcurrentRequests, func(o int) (r reply) {
 		r.answer, r.err = query(o)
 		return r
 	})
@@ -263,32 +263,32 @@ func queryByOrdinal[T any](ordinals []int, query func(ordinal int) (T, error)) (
 // Options configure a census.
 type Options struct {
 	// DesiredValidators are included in the census even if they have no pod and no roster entry yet.
-	Wanted roster.Ordinals
+	DesiredValidators roster.Ordinals
 	// ChangingNodes are the nodes that the caller is changing. Consensus data is read from other nodes if possible.
-	Subjects []int
+	ChangingNodes []int
 	// UseNextBlockSet selects the validator set of the next block instead of the latest block. On a chain without
 	// empty blocks, a change of the set may be pending until the next transaction arrives.
-	Next bool
+	UseNextBlockSet bool
 }
 
 // TakeCensus takes a census. In a large network, it skips the status query for most validators in the consensus set,
 // but it queries all other nodes.
-func (col *Taker) Take(ctx context.Context, options Options) (*Census, error) {
+func (col *Collector) TakeCensus(ctx context.Context, options Options) (*Census, error) {
 	nodeStates, err := col.Workload.List(ctx)
 	if err != nil {
 		return nil, err
 	}
 	included := map[int]bool{}
-	for ordinal, unit := range nodeStates.Each {
+	for ordinal, unit := range nodeStates.ByOrdinal {
 		// A validator whose workload requests no pod, and that has none, is only a candidate. It may have no keys
 		// yet.
-		if !roster.IsFurther(ordinal) &&
-			nodeStates.AmongValidators(ordinal) && (unit.Asked || unit.Pod != nil) {
+		if !roster.IsAuxiliary(ordinal) &&
+			nodeStates.SharesSetWithValidators(ordinal) && (unit.ExpectsPod || unit.Pod != nil) {
 			included[ordinal] = true
 		}
 	}
-	for _, ordinal := range options.Wanted {
-		if unit := nodeStates.Each[ordinal]; unit.Unknown == nil || !unit.Asked {
+	for _, ordinal := range options.DesiredValidators {
+		if unit := nodeStates.ByOrdinal[ordinal]; unit.ClusterErr == nil || !unit.ExpectsPod {
 			// In an unreadable cluster, only the roster identifies a validator.
 			included[ordinal] = true
 		}
@@ -301,44 +301,44 @@ func (col *Taker) Take(ctx context.Context, options Options) (*Census, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Census{Units: nodeStates, Next: options.Next}
-	movedKeys := Elsewhere(col.Network)
+	c := &Census{NodeStates: nodeStates, UsesNextBlockSet: options.UseNextBlockSet}
+	movedKeys := ValidatorsWithMovedKey(col.Network)
 	for _, o := range ordinals {
-		validator := Validator{Ordinal: o, Identity: identityByOrdinal[o], Pod: nodeStates.Each[o].Pod}
+		validator := Validator{Ordinal: o, Identity: identityByOrdinal[o], Pod: nodeStates.ByOrdinal[o].Pod}
 		if movedKeys.Has(o) {
-			validator.Record.Status = chain.Moved
+			validator.StakingRecord.Status = chain.Moved
 		}
 		c.Validators = append(c.Validators, validator)
 	}
 	col.findSuppliedKeys(ctx, c)
-	c.addFurther()
+	c.addAuxiliaryNodes()
 	if err := col.observe(ctx, c, options); err != nil {
-		return nil, noWitnessError{err}
+		return nil, noConsensusDataError{err}
 	}
-	err = col.readRecords(ctx, c)
-	c.addRecordedKeys(col.Network)
+	err = col.readStakingRecords(ctx, c)
+	c.addRecordedKeyMismatches(col.Network)
 	return c, err
 }
 
 // ErrNoConsensusData is wrapped by the error of a census for which no node provided usable consensus data.
-var ErrNoWitness = errors.New("no chain node reports the consensus state")
+var ErrNoConsensusData = errors.New("no chain node reports the consensus state")
 
 // noConsensusDataError marks an error as ErrNoConsensusData, and keeps its text, advice and exit code.
-type noWitnessError struct{ error }
+type noConsensusDataError struct{ error }
 
-func (e noWitnessError) Unwrap() error { return e.error }
+func (e noConsensusDataError) Unwrap() error { return e.error }
 
 // Is reports that the error matches ErrNoConsensusData, for errors.Is.
-func (noWitnessError) Is(target error) bool { return target == ErrNoWitness }
+func (noConsensusDataError) Is(target error) bool { return target == ErrNoConsensusData }
 
 // observe adds the nodes' status and the consensus data to a census.
-func (col *Taker) observe(ctx context.Context, census *Census, options Options) (err error) {
-	queriedFirst, remaining := col.splitForQuery(census.running(options.Subjects))
+func (col *Collector) observe(ctx context.Context, census *Census, options Options) (err error) {
+	queriedFirst, remaining := col.splitForQuery(census.nodesToQuery(options.ChangingNodes))
 	// Set before the queries, so that one slow node does not make the other nodes' blocks seem old.
-	census.Taken = time.Now()
+	census.TakenAt = time.Now()
 	// Query the witnesses first. If they were queried later, they could report a newer block, and the validators'
 	// nodes would seem to be behind.
-	if census.Witnesses, err = col.AskWitnesses(ctx); err != nil {
+	if census.Witnesses, err = col.QueryWitnesses(ctx); err != nil {
 		return err
 	}
 	census.rejectOwnWitnesses()
@@ -350,12 +350,12 @@ func (col *Taker) observe(ctx context.Context, census *Census, options Options) 
 		return err
 	}
 	if responseCount == 0 && !slices.ContainsFunc(census.Witnesses, func(witness Witness) bool { return witness.Node != nil }) {
-		return unreachable(census)
+		return allUnreachableError(census)
 	}
 	if err := col.checkChainHeight(census); err != nil {
 		return err
 	}
-	if err := col.refuseLeftoverHead(census); err != nil {
+	if err := col.checkHeadIsCurrentHistory(census); err != nil {
 		return err
 	}
 	if err := col.readConsensus(ctx, census, options); err != nil {
@@ -366,26 +366,26 @@ func (col *Taker) observe(ctx context.Context, census *Census, options Options) 
 	}
 	remaining = slices.DeleteFunc(remaining, func(ordinal int) bool {
 		validator := census.Get(ordinal)
-		return validator.Member != nil && !validator.SharesSigner || validator.Node != nil
+		return validator.SetEntry != nil && !validator.SharesSigner || validator.Node != nil
 	})
 	if _, err := col.queryNodes(ctx, census, remaining); err != nil {
 		return err
 	}
-	col.steer(census)
+	col.steerAdapterToSyncedNodes(census)
 	col.readSlashingWindow(ctx, census)
 	col.readMeshIfNeeded(ctx, census)
-	census.Progress, err = col.progress(ctx, census)
+	census.Progress, err = col.detectChainProgress(ctx, census)
 	return err
 }
 
 // nodesToQuery returns the nodes that have a pod. In a network that spans several clusters, it skips a changing node
 // whose pod is terminating, and records an error for that node. The API server's pod proxy would hang for seconds
 // once the pod's address is gone.
-func (c *Census) running(changingNodes []int) (all []int) {
-	for _, v := range c.Nodes() {
+func (c *Census) nodesToQuery(changingNodes []int) (all []int) {
+	for _, v := range c.AllNodes() {
 		switch {
 		case v.Pod == nil:
-		case v.Pod.DeletionTimestamp != nil && c.Units.Order.Spread() && slices.Contains(changingNodes, v.Ordinal):
+		case v.Pod.DeletionTimestamp != nil && c.NodeStates.Layout.IsMultiCluster() && slices.Contains(changingNodes, v.Ordinal):
 			c.Get(v.Ordinal).NodeErr = fault.New(fault.Transient, "pod %s is terminating", v.Pod.Name)
 		default:
 			all = append(all, v.Ordinal)
@@ -394,51 +394,51 @@ func (c *Census) running(changingNodes []int) (all []int) {
 	return all
 }
 
-func (col *Taker) readRecords(ctx context.Context, census *Census) error {
+func (col *Collector) readStakingRecords(ctx context.Context, census *Census) error {
 	identityByOrdinal := map[int]chain.Identity{}
 	for _, validator := range census.Validators {
-		if !validator.Elsewhere() {
+		if !validator.HasMovedKey() {
 			identityByOrdinal[validator.Ordinal] = validator.Identity
 		}
 	}
-	records, errs := queryByOrdinal(slices.Sorted(maps.Keys(identityByOrdinal)), func(ordinal int) (chain.Record, error) {
+	records, errs := queryByOrdinal(slices.Sorted(maps.Keys(identityByOrdinal)), func(ordinal int) (chain.StakingRecord, error) {
 		record, err := col.Adapter.Record(ctx, identityByOrdinal[ordinal])
 		if err != nil {
-			err = fmt.Errorf("read the staking record of %s: %w", census.Title(ordinal), err)
+			err = fmt.Errorf("read the staking record of %s: %w", census.DisplayName(ordinal), err)
 		}
 		return record, err
 	})
 	for i := range census.Validators {
-		if validator := &census.Validators[i]; !validator.Elsewhere() {
-			validator.Record = records[validator.Ordinal]
+		if validator := &census.Validators[i]; !validator.HasMovedKey() {
+			validator.StakingRecord = records[validator.Ordinal]
 			if validator.Identity.Operator == "" { // the operator was unknown, and the adapter has found it by the consensus key
-				validator.Identity.Operator = validator.Record.Operator
+				validator.Identity.Operator = validator.StakingRecord.Operator
 			}
-			validator.dropForeignRecord(col.Network)
+			validator.dropUnrelatedStakingRecord(col.Network)
 			census.adoptRotatedKey(validator)
 		}
 	}
 	col.markExcluded(ctx, census)
-	census.copyToFurtherNodes()
-	return fault.ByOrdinal(errs)
+	census.copyToRedundantNodes()
+	return fault.JoinByOrdinal(errs)
 }
 
 // adoptRotatedKey handles a key that the chain has rotated since the roster was written. The validator gets the
 // consensus key in its staking record, if that key is in the set and belongs to no other validator of this
 // network.
 func (c *Census) adoptRotatedKey(validator *Validator) {
-	i := slices.IndexFunc(c.Others, func(setEntry chain.Member) bool { return setEntry.Address == validator.Record.Address })
-	if !validator.Record.Foreign || i < 0 {
+	i := slices.IndexFunc(c.UnmanagedValidators, func(setEntry chain.SetMember) bool { return setEntry.Address == validator.StakingRecord.Address })
+	if !validator.StakingRecord.Foreign || i < 0 {
 		return
 	}
-	validator.Member, validator.Signed = &chain.Member{}, 0
-	*validator.Member = c.Others[i]
-	validator.Retired = validator.Identity.Address
-	validator.Identity.Address, validator.Identity.PubKey = validator.Member.Address, validator.Member.PubKey
+	validator.SetEntry, validator.SignedCommits = &chain.SetMember{}, 0
+	*validator.SetEntry = c.UnmanagedValidators[i]
+	validator.PreviousAddress = validator.Identity.Address
+	validator.Identity.Address, validator.Identity.PubKey = validator.SetEntry.Address, validator.SetEntry.PubKey
 	for _, commit := range c.Commits {
 		if commit.Signed(validator.Identity.Address) {
-			validator.Signed++
+			validator.SignedCommits++
 		}
 	}
-	c.Others = slices.Delete(c.Others, i, i+1)
+	c.UnmanagedValidators = slices.Delete(c.UnmanagedValidators, i, i+1)
 }

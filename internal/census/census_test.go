@@ -23,15 +23,15 @@ func votes(lines map[string]string) *census.Census {
 		for i, letter := range line {
 			switch letter {
 			case 'S':
-				c.Commits[i].Votes[address] = chain.ForBlock
+				c.Commits[i].Votes[address] = chain.VoteForBlock
 			case 'N':
-				c.Commits[i].Votes[address] = chain.ForNil
+				c.Commits[i].Votes[address] = chain.VoteForNil
 			case 'A':
-				c.Commits[i].Votes[address] = chain.Absent
+				c.Commits[i].Votes[address] = chain.VoteAbsent
 			}
 		}
 	}
-	c.Set.Height = int64(100 + len(c.Commits))
+	c.ConsensusSet.Height = int64(100 + len(c.Commits))
 	return c
 }
 
@@ -60,7 +60,7 @@ func TestAlive(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, c.want, votes(map[string]string{"A": c.line}).Alive("A"), c.line)
+			require.Equal(t, c.want, votes(map[string]string{"A": c.line}).CountsAsLive("A"), c.line)
 		})
 	}
 }
@@ -72,8 +72,8 @@ func TestStreakAndOutCountTheLatestCommits(t *testing.T) {
 		"SSS--": {0, 2}, "-----": {0, 5}, "--SSS": {3, 0}, "-S-S-": {0, 1}, "": {0, 0},
 	} {
 		c := votes(map[string]string{"A": line})
-		require.Equal(t, want.streak, c.Streak("A"), "streak of %q", line)
-		require.Equal(t, want.out, c.Out("A"), "out of %q", line)
+		require.Equal(t, want.streak, c.SigningStreak("A"), "streak of %q", line)
+		require.Equal(t, want.out, c.CommitsOutsideSet("A"), "out of %q", line)
 	}
 }
 
@@ -95,9 +95,9 @@ func TestJoined(t *testing.T) {
 			t.Parallel()
 			found := votes(map[string]string{"A": c.line})
 			if c.in {
-				found.Set.Members = []chain.Member{{Address: "A", Power: 1}}
+				found.ConsensusSet.Members = []chain.SetMember{{Address: "A", Power: 1}}
 			}
-			require.Equal(t, c.want, found.Joined("A"))
+			require.Equal(t, c.want, found.JoinedRecently("A"))
 		})
 	}
 }
@@ -129,16 +129,16 @@ func TestSynced(t *testing.T) {
 			if c.change != nil {
 				c.change(v)
 			}
-			ok, why := (&census.Census{Height: 100}).Synced(v)
+			ok, why := (&census.Census{Height: 100}).IsSynced(v)
 			require.Equal(t, c.why == "", ok)
 			require.Equal(t, c.why, why)
 		})
 	}
 	v := good()
 	v.Node.Peers = 0
-	ok, _ := (&census.Census{Height: 100, Set: chain.Set{Members: []chain.Member{{Address: "A", Power: 1}}}}).Synced(v)
+	ok, _ := (&census.Census{Height: 100, ConsensusSet: chain.Set{Members: []chain.SetMember{{Address: "A", Power: 1}}}}).IsSynced(v)
 	require.True(t, ok, "a chain's only validator needs no peers")
-	ok, _ = (&census.Census{}).Synced(nil)
+	ok, _ = (&census.Census{}).IsSynced(nil)
 	require.False(t, ok, "a validator that isn't known isn't synced")
 }
 
@@ -150,14 +150,14 @@ func TestObserversAreSyncedAndTheMostAdvancedFirst(t *testing.T) {
 			Ordinal: o, Pod: &corev1.Pod{}, Node: &chain.Node{Height: height, Peers: 1},
 		})
 	}
-	require.Equal(t, []int{1, 3, 0, 4}, c.Observers())
-	require.Equal(t, []int{3, 0}, c.Observers(1, 4), "subjects don't testify")
-	require.Empty(t, c.Observers(0, 1, 3, 4))
+	require.Equal(t, []int{1, 3, 0, 4}, c.SyncedNodes())
+	require.Equal(t, []int{3, 0}, c.SyncedNodes(1, 4), "subjects don't testify")
+	require.Empty(t, c.SyncedNodes(0, 1, 3, 4))
 }
 
 func TestGetFindsByOrdinal(t *testing.T) {
 	t.Parallel()
-	c := &census.Census{Validators: []census.Validator{{Ordinal: 2}, {Ordinal: 5, Member: &chain.Member{Power: 7}}}}
+	c := &census.Census{Validators: []census.Validator{{Ordinal: 2}, {Ordinal: 5, SetEntry: &chain.SetMember{Power: 7}}}}
 	require.EqualValues(t, 7, c.Get(5).Power())
 	require.Zero(t, c.Get(2).Power(), "no power outside of the set")
 	require.Nil(t, c.Get(0))
@@ -184,7 +184,7 @@ func TestAProcessIsProvenByWhatItSignedItself(t *testing.T) {
 			for i := range v.Commits {
 				v.Commits[i].Time = start.Add(time.Duration(i) * time.Second)
 			}
-			require.Equal(t, c.want, v.Proven("A", start.Add(time.Duration(c.began)*time.Second-time.Millisecond), 5))
+			require.Equal(t, c.want, v.HasSignedSinceStart("A", start.Add(time.Duration(c.began)*time.Second-time.Millisecond), 5))
 		})
 	}
 }

@@ -19,7 +19,7 @@ import (
 
 // splitForQuery selects the nodes to query first: all nodes that status.roster does not record as signing, and up to
 // maxQueriedSigners of the signing nodes. It returns the other nodes as rest.
-func (col *Taker) splitForQuery(ordinals []int) (first, rest []int) {
+func (col *Collector) splitForQuery(ordinals []int) (first, rest []int) {
 	isSigning := map[int]bool{}
 	for _, entry := range col.Network.Status.Roster {
 		isSigning[int(entry.Ordinal)] = entry.Signing
@@ -29,7 +29,7 @@ func (col *Taker) splitForQuery(ordinals []int) (first, rest []int) {
 		if isSigning[ordinal] {
 			signingCount++
 		}
-		if isSigning[ordinal] && signingCount > maxObservers {
+		if isSigning[ordinal] && signingCount > maxQueriedSigners {
 			rest = append(rest, ordinal)
 			continue
 		}
@@ -40,8 +40,8 @@ func (col *Taker) splitForQuery(ordinals []int) (first, rest []int) {
 
 // readConsensus adds the chain's height, validator set and latest commits to a census. It reads them from the most
 // advanced node, and confirms them with a second node.
-func (col *Taker) readConsensus(ctx context.Context, census *Census, options Options) error {
-	for _, v := range census.Nodes() {
+func (col *Collector) readConsensus(ctx context.Context, census *Census, options Options) error {
+	for _, v := range census.AllNodes() {
 		if v.Node != nil && v.Node.Height > census.Height {
 			census.Height, census.BlockTime = v.Node.Height, v.Node.BlockTime
 		}
@@ -53,66 +53,66 @@ func (col *Taker) readConsensus(ctx context.Context, census *Census, options Opt
 	}
 	if census.Height == 0 {
 		return fault.New(fault.Transient, "the chain has no block yet").
-			Hint("if the chain has produced blocks, the nodes that have them are down; check them with: %s", remedy.Doctor())
+			WithAdvice("if the chain has produced blocks, the nodes that have them are down; check them with: %s", remedy.Doctor())
 	}
-	sources := col.sourcesFor(ctx, census, options.Subjects)
+	sources := col.sourcesFor(ctx, census, options.ChangingNodes)
 	if len(sources) == 0 {
 		return fault.New(fault.Transient, "no validator's node has caught up with the chain at height %d", census.Height).
-			Hint("find the cause with: %s", remedy.Doctor())
+			WithAdvice("find the cause with: %s", remedy.Doctor())
 	}
-	if err := col.readSetAndCommits(ctx, census, sources, options.Next); err != nil {
+	if err := col.readSetAndCommits(ctx, census, sources, options.UseNextBlockSet); err != nil {
 		return err
 	}
-	census.Tally()
+	census.ComputeTotals()
 	return nil
 }
 
 // ComputeTotals derives the block interval, the voting power totals, and each validator's set entry and signature
 // count from ConsensusSet and Commits.
-func (c *Census) Tally() {
-	c.Interval = chain.Pace(c.Commits)
-	c.Power = quorum.Power{Total: c.Set.Power()}
+func (c *Census) ComputeTotals() {
+	c.BlockInterval = chain.AverageInterval(c.Commits)
+	c.Power = quorum.Power{Total: c.ConsensusSet.TotalPower()}
 	isManaged := map[string]bool{}
 	for i := range c.Validators {
 		validator := &c.Validators[i]
 		isManaged[validator.Identity.Address] = true
-		if validator.Elsewhere() {
+		if validator.HasMovedKey() {
 			continue
 		}
-		if m, ok := c.Set.Find(validator.Identity.Address); ok {
-			validator.Member = &m
+		if m, ok := c.ConsensusSet.Find(validator.Identity.Address); ok {
+			validator.SetEntry = &m
 		}
 		for _, commit := range c.Commits {
 			if commit.Signed(validator.Identity.Address) {
-				validator.Signed++
+				validator.SignedCommits++
 			}
 		}
 	}
-	for _, m := range c.Set.Members {
-		if c.Alive(m.Address) {
+	for _, m := range c.ConsensusSet.Members {
+		if c.CountsAsLive(m.Address) {
 			c.Power.Live += m.Power
 		}
 		if !isManaged[m.Address] {
-			c.Others = append(c.Others, m)
+			c.UnmanagedValidators = append(c.UnmanagedValidators, m)
 		}
 	}
 }
 
 // sourcesFor returns the nodes from which consensus data is read, the best first. The nodes that the caller is
 // changing are used only if no other node of the network is synced, and come after the witnesses.
-func (col *Taker) sourcesFor(ctx context.Context, census *Census, changingNodes []int) []Source {
+func (col *Collector) sourcesFor(ctx context.Context, census *Census, changingNodes []int) []Source {
 	// A node without peers does not count as synced, unless its validator has a quorum by itself. Recognizing that
 	// case needs the validator set, so read the set from such a node first.
-	if len(census.Observers()) == 0 {
-		for _, v := range census.Nodes() {
-			if set, ok := col.Lone(ctx, v.Ordinal, v.Node); ok {
-				census.Set = set
+	if len(census.SyncedNodes()) == 0 {
+		for _, v := range census.AllNodes() {
+			if set, ok := col.ProducesBlocksAlone(ctx, v.Ordinal, v.Node); ok {
+				census.ConsensusSet = set
 			}
 		}
 	}
-	sources := col.Sources(census, changingNodes...)
-	if len(census.Observers(changingNodes...)) == 0 {
-		for _, ordinal := range census.Observers() {
+	sources := col.DataSources(census, changingNodes...)
+	if len(census.SyncedNodes(changingNodes...)) == 0 {
+		for _, ordinal := range census.SyncedNodes() {
 			sources = append(sources, col.source(census, census.Get(ordinal)))
 		}
 	}
@@ -122,10 +122,10 @@ func (col *Taker) sourcesFor(ctx context.Context, census *Census, changingNodes 
 // readSetAndCommits reads the validator set and the latest commits from the first source that has them all, and
 // confirms them with other sources. If no source has CommitWindow commits, it uses the source with the most. That
 // happens after a state sync, and on a young chain.
-func (col *Taker) readSetAndCommits(ctx context.Context, census *Census, sources []Source, useNextBlockSet bool) (err error) {
+func (col *Collector) readSetAndCommits(ctx context.Context, census *Census, sources []Source, useNextBlockSet bool) (err error) {
 	var best Source
 	for _, source := range sources {
-		commits, readErr := col.last(ctx, source.Endpoint, source.Height-1, Window)
+		commits, readErr := col.readLastCommits(ctx, source.Endpoint, source.Height-1, CommitWindow)
 		setHeight := source.Height
 		if useNextBlockSet {
 			setHeight++
@@ -134,33 +134,33 @@ func (col *Taker) readSetAndCommits(ctx context.Context, census *Census, sources
 		if readErr == nil {
 			set, readErr = col.Adapter.Set(ctx, source.Endpoint, setHeight)
 		}
-		if source.Witness > 0 && fault.Is(readErr, fault.Config) {
-			return misconfigured(census.Witnesses[source.Witness-1], readErr)
+		if source.WitnessNumber > 0 && fault.HasCode(readErr, fault.Config) {
+			return misconfiguredWitnessError(census.Witnesses[source.WitnessNumber-1], readErr)
 		}
-		if source.Witness > 0 && readErr != nil { // any error of an external RPC provider may be temporary
-			census.Witnesses[source.Witness-1].reject(readErr)
-			readErr = fault.New(fault.Transient, "witness %d is unavailable", source.Witness).Wrap(readErr)
+		if source.WitnessNumber > 0 && readErr != nil { // any error of an external RPC provider may be temporary
+			census.Witnesses[source.WitnessNumber-1].reject(readErr)
+			readErr = fault.New(fault.Transient, "witness %d is unavailable", source.WitnessNumber).Wrap(readErr)
 		}
 		if readErr != nil {
 			err = cmp.Or(err, readErr)
-			if ctx.Err() != nil || fault.Is(readErr, fault.Config) {
+			if ctx.Err() != nil || fault.HasCode(readErr, fault.Config) {
 				break
 			}
 			continue
 		}
 		if best.Endpoint == "" || len(commits) > len(census.Commits) {
-			census.Set, census.Commits, best = set, commits, source
+			census.ConsensusSet, census.Commits, best = set, commits, source
 		}
-		if len(commits) == Window || source.Height <= Window {
+		if len(commits) == CommitWindow || source.Height <= CommitWindow {
 			break
 		}
 	}
 	if best.Endpoint == "" {
 		return err
 	}
-	second := slices.IndexFunc(sources, func(source Source) bool { return source != best && source.Witness == 0 })
-	if second >= 0 && best.Witness == 0 && len(census.Commits) > 0 {
-		if err := col.confirm(ctx, census, sources[second]); err != nil {
+	second := slices.IndexFunc(sources, func(source Source) bool { return source != best && source.WitnessNumber == 0 })
+	if second >= 0 && best.WitnessNumber == 0 && len(census.Commits) > 0 {
+		if err := col.confirmVotes(ctx, census, sources[second]); err != nil {
 			return err
 		}
 	}
@@ -173,26 +173,26 @@ func (col *Taker) readSetAndCommits(ctx context.Context, census *Census, sources
 }
 
 // IsChainIdle reports whether the chain waits for a transaction before it makes a block.
-func (col *Taker) Idle(ctx context.Context, census *Census) bool {
-	phased, ok := col.Adapter.(chain.Phased)
-	sources := col.Sources(census)
+func (col *Collector) IsChainIdle(ctx context.Context, census *Census) bool {
+	phased, ok := col.Adapter.(chain.PhaseReporter)
+	sources := col.DataSources(census)
 	if !ok || len(sources) == 0 {
 		return false
 	}
 	p, err := phased.Phase(ctx, sources[0].Endpoint)
-	return err == nil && p == chain.Idle
+	return err == nil && p == chain.PhaseIdle
 }
 
 // MaxRecordedHeightLead is how many blocks the height in the ValidatorNetwork's status may be ahead of the nodes
 // before a chain reset is suspected.
-const RecordedLead = 10
+const MaxRecordedHeightLead = 10
 
 // checkChainHeight returns an error if the chain is far below the height in the ValidatorNetwork's status. The
 // chain may have been reset under its old ID, and then has other keys and stakes.
-func (col *Taker) checkChainHeight(census *Census) error {
+func (col *Collector) checkChainHeight(census *Census) error {
 	var height int64
-	for _, v := range census.Nodes() {
-		if v.Node == nil || v.Follower() && v.Node.CatchingUp {
+	for _, v := range census.AllNodes() {
+		if v.Node == nil || v.IsFollower() && v.Node.CatchingUp {
 			continue
 		}
 		if !v.Node.CatchingUp {
@@ -201,7 +201,7 @@ func (col *Taker) checkChainHeight(census *Census) error {
 			return nil // the chain may be far ahead of a node that is catching up
 		}
 	}
-	enoughRespond := height > 0 && mostRespond(census) // every witness must respond too
+	enoughRespond := height > 0 && mostNodesRespond(census) // every witness must respond too
 	for _, witness := range census.Witnesses {
 		enoughRespond = enoughRespond && witness.Node != nil
 		if witness.Node != nil {
@@ -209,25 +209,25 @@ func (col *Taker) checkChainHeight(census *Census) error {
 		}
 	}
 	recordedHeight := RecordedHeight(col.Network)
-	if height == 0 || recordedHeight <= height+RecordedLead {
+	if height == 0 || recordedHeight <= height+MaxRecordedHeightLead {
 		return nil
 	}
 	if !enoughRespond { // the recorded height may have come from a node that is unreachable now
 		return fault.New(fault.Transient, "the nodes that respond are behind the chain: the best is at height %d, but the ValidatorNetwork's status records height %d",
 			height, recordedHeight).
-			Hint("check the validators' nodes and spec.chain.witnesses: %s", remedy.Doctor())
+			WithAdvice("check the validators' nodes and spec.chain.witnesses: %s", remedy.Doctor())
 	}
 	return ResetError(col.Network, height)
 }
 
 // mostNodesRespond reports whether more than two thirds of the queried nodes have responded. A smaller group may be
 // behind only because it has lost its peers.
-func mostRespond(census *Census) bool {
+func mostNodesRespond(census *Census) bool {
 	var responding, failing int
-	for _, v := range census.OfValidators() {
+	for _, v := range census.NonFollowerNodes() {
 		if v.Node != nil {
 			responding++
-		} else if v.Pod != nil && v.NodeErr != nil || census.Unknown(v) {
+		} else if v.Pod != nil && v.NodeErr != nil || census.IsPodUnknown(v) {
 			failing++
 		}
 	}
@@ -235,7 +235,7 @@ func mostRespond(census *Census) bool {
 }
 
 // confirmVotes checks that a second node reports the same votes for the newest canonical commit that both nodes have.
-func (col *Taker) confirm(ctx context.Context, census *Census, second Source) error {
+func (col *Collector) confirmVotes(ctx context.Context, census *Census, second Source) error {
 	height := min(census.Commits[len(census.Commits)-1].Height, second.Height-1)
 	i := slices.IndexFunc(census.Commits, func(k chain.Commit) bool { return k.Height == height })
 	if i < 0 {
@@ -249,8 +249,8 @@ func (col *Taker) confirm(ctx context.Context, census *Census, second Source) er
 		return err
 	}
 	if len(secondCommits) != 1 || !maps.Equal(secondCommits[0].Votes, census.Commits[i].Votes) {
-		return fault.New(fault.Refused, "chain nodes disagree about the signatures of block %d: %s differs from another node", height, second.Title).
-			Hint("%s", remedy.FixNode.As("check for a fork by comparing the nodes' app hashes"))
+		return fault.New(fault.Refused, "chain nodes disagree about the signatures of block %d: %s differs from another node", height, second.DisplayName).
+			WithAdvice("%s", remedy.FixNode.WithText("check for a fork by comparing the nodes' app hashes"))
 	}
 	return nil
 }

@@ -25,22 +25,22 @@ func (h histories) Set(_ context.Context, e chain.Endpoint, height int64) (chain
 	if h.lowest[e] == 0 {
 		return chain.Set{}, fault.New(fault.Transient, "no answer")
 	}
-	return chain.Set{Height: height, Members: []chain.Member{{Address: "A", Power: 1}}}, nil
+	return chain.Set{Height: height, Members: []chain.SetMember{{Address: "A", Power: 1}}}, nil
 }
 
 func (h histories) Commits(_ context.Context, e chain.Endpoint, from, to int64) (ks []chain.Commit, _ error) {
 	lowest := h.lowest[e]
 	if from < lowest {
-		return nil, fault.New(fault.Chain, "ask: %w", chain.Pruned{Lowest: lowest})
+		return nil, fault.New(fault.Chain, "ask: %w", chain.PrunedError{Lowest: lowest})
 	}
 	for ; from <= to; from++ {
-		ks = append(ks, chain.Commit{Height: from, Time: time.Unix(from, 0), Votes: map[string]chain.Vote{"A": chain.ForBlock}})
+		ks = append(ks, chain.Commit{Height: from, Time: time.Unix(from, 0), Votes: map[string]chain.Vote{"A": chain.VoteForBlock}})
 	}
 	return ks, nil
 }
 
 // taker knows validators 0 and up, whose nodes are at the heights.
-func taker(a chain.Adapter, heights ...int64) (*Taker, *Census) {
+func taker(a chain.Adapter, heights ...int64) (*Collector, *Census) {
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Chain.RPC, n.Spec.Workload.StatefulSet = "http://{pod}", "v"
 	c := &Census{}
@@ -50,7 +50,7 @@ func taker(a chain.Adapter, heights ...int64) (*Taker, *Census) {
 			Node: &chain.Node{Height: h, Peers: 2, Address: string(rune('A' + o))},
 		})
 	}
-	return &Taker{Network: n, Adapter: a}, c
+	return &Collector{Network: n, Adapter: a}, c
 }
 
 func TestWitnessesWithoutAllBlocks(t *testing.T) {
@@ -80,12 +80,12 @@ func TestWitnessesWithoutAllBlocks(t *testing.T) {
 			require.Len(t, found.Commits, int(c.n))
 			if c.n > 0 {
 				require.Equal(t, c.from, found.Commits[0].Height)
-				require.True(t, found.Alive("A"))
+				require.True(t, found.CountsAsLive("A"))
 			}
 		})
 	}
 	k, found := taker(histories{}, 10, 10)
-	require.True(t, fault.Is(k.readConsensus(t.Context(), found, Options{}), fault.Transient), "nobody answers")
+	require.True(t, fault.HasCode(k.readConsensus(t.Context(), found, Options{}), fault.Transient), "nobody answers")
 }
 
 func TestALoneValidatorIsItsOwnWitness(t *testing.T) {
@@ -94,7 +94,7 @@ func TestALoneValidatorIsItsOwnWitness(t *testing.T) {
 	k, found := taker(a, 100)
 	found.Validators[0].Node.Peers = 0
 	require.NoError(t, k.readConsensus(t.Context(), found, Options{}))
-	require.Equal(t, []int{0}, found.Observers())
+	require.Equal(t, []int{0}, found.SyncedNodes())
 
 	k, found = taker(a, 100, 100)
 	found = &Census{Validators: found.Validators[1:]} // it isn't the member
@@ -110,7 +110,7 @@ func TestAChainThatBeganAnewIsTold(t *testing.T) {
 		k.Network.Status.Height = height
 		err := k.checkChainHeight(found)
 		require.Equal(t, ok, err == nil, "%d: %v", height, err)
-		require.True(t, ok || fault.Is(err, fault.Refused))
+		require.True(t, ok || fault.HasCode(err, fault.Refused))
 	}
 	require.ErrorContains(t, k.checkChainHeight(found), "restarted with the same chain ID")
 	found.Validators[1].Node.CatchingUp = true
@@ -129,25 +129,25 @@ func TestANodeThatLagsBesideNodesThatAreDownShowsNoReset(t *testing.T) {
 func TestARotatedKeyIsItsValidators(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		record chain.Record
+		record chain.StakingRecord
 		others []string
 		want   string
 	}{
-		"the chain has swapped it":            {chain.Record{Status: chain.Bonded, Address: "NEW", Foreign: true}, []string{"X", "NEW"}, "NEW"},
-		"the record has the roster's":         {chain.Record{Status: chain.Bonded, Address: "A"}, []string{"X"}, "A"},
-		"the record's isn't in the set":       {chain.Record{Status: chain.Unstaking, Address: "OLD", Foreign: true}, []string{"X"}, "A"},
-		"another validator has that operator": {chain.Record{Status: chain.Bonded, Address: "B", Foreign: true}, nil, "A"},
+		"the chain has swapped it":            {chain.StakingRecord{Status: chain.Bonded, Address: "NEW", Foreign: true}, []string{"X", "NEW"}, "NEW"},
+		"the record has the roster's":         {chain.StakingRecord{Status: chain.Bonded, Address: "A"}, []string{"X"}, "A"},
+		"the record's isn't in the set":       {chain.StakingRecord{Status: chain.Unstaking, Address: "OLD", Foreign: true}, []string{"X"}, "A"},
+		"another validator has that operator": {chain.StakingRecord{Status: chain.Bonded, Address: "B", Foreign: true}, nil, "A"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			found := &Census{Validators: []Validator{{Identity: chain.Identity{Address: "A"}, Record: c.record}}}
+			found := &Census{Validators: []Validator{{Identity: chain.Identity{Address: "A"}, StakingRecord: c.record}}}
 			for _, a := range c.others {
-				found.Others = append(found.Others, chain.Member{Address: a, Power: 7})
+				found.UnmanagedValidators = append(found.UnmanagedValidators, chain.SetMember{Address: a, Power: 7})
 			}
 			found.adoptRotatedKey(&found.Validators[0])
-			require.Equal(t, c.want != "A", found.Validators[0].Retired == "A")
+			require.Equal(t, c.want != "A", found.Validators[0].PreviousAddress == "A")
 			require.Equal(t, c.want, found.Validators[0].Identity.Address)
-			for _, m := range found.Others {
+			for _, m := range found.UnmanagedValidators {
 				require.NotEqual(t, c.want, m.Address)
 			}
 			if c.want == "NEW" {

@@ -46,7 +46,7 @@ const (
 
 // causeKeyRemoved means that an unfinished handover has removed a validator's key. It is reported only if no other
 // cause applies, because the handover can continue once the other validators are repaired.
-const causeKeyless Cause = "Keyless"
+const causeKeyRemoved Cause = "Keyless"
 
 // Diagnosis explains a halt.
 type Diagnosis struct {
@@ -59,30 +59,32 @@ type Diagnosis struct {
 	// Groups are the nodes with equal state, the most voting power first.
 	Groups []Group
 	Total  int64 // voting power of the consensus set
-	// StuckPods are the pods whose nodes cannot leave the current round; see chain.Inspection.
-	Stuck []types.UID `json:"-"`
+	// StuckPods are the pods whose nodes cannot leave the current round; see chain.NodeInspection.
+	StuckPods []types.UID `json:"-"`
 	// FailedFollowers are the nodes without a stake, such as sentries, that relay no votes. On a halted chain they
 	// may still have the last block.
 	FailedFollowers []string `json:"-"`
 	// MayResolveItself is true if the halt may end without any action by this network's user. The validators then
 	// lack peers that are still starting, or that other operators may repair.
-	MayPass bool `json:"-"`
+	MayResolveItself bool `json:"-"`
 
-	blamed affectedNodes // the validators that Message names
+	affected affectedNodes // the validators that Message names
 }
 
 // FullAdvice returns Remedy followed by Command.
-func (d *Diagnosis) Next() remedy.Advice { return Fix{d.Remedy, d.Command}.Next() }
+func (d *Diagnosis) FullAdvice() remedy.Advice {
+	return Recommendation{d.Remedy, d.Command}.FullAdvice()
+}
 
 // Group is a set of validators whose nodes report the same state.
 type Group struct {
-	NodeState
+	HaltState
 	Names []string
 	Power int64
 }
 
 // HaltState is the point at which a node has stopped. Height is 0 for a node that does not respond.
-type NodeState struct {
+type HaltState struct {
 	Height  int64
 	Round   int
 	AppHash string // empty if the node does not report its app hash
@@ -90,7 +92,7 @@ type NodeState struct {
 }
 
 // DescribeGroup returns a group in one line.
-func (d *Diagnosis) Describe(group Group) string {
+func (d *Diagnosis) DescribeGroup(group Group) string {
 	state := "no response"
 	if group.Height > 0 {
 		state = fmt.Sprintf("height %d, round %d, app hash %.12s", group.Height, group.Round, cmp.Or(group.AppHash, "unknown"))
@@ -106,12 +108,12 @@ func listNames(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-func (r nodeReport) state() NodeState {
-	s := NodeState{Round: r.inspection.Round, AppHash: r.inspection.AppHash, Version: "no pod"}
+func (r nodeReport) state() HaltState {
+	s := HaltState{Round: r.inspection.Round, AppHash: r.inspection.AppHash, Version: "no pod"}
 	if r.node != nil {
 		s.Height = r.node.Height
 	}
-	if r.unknown {
+	if r.clusterUnreachable {
 		s.Version = "pod unknown"
 	} else if r.pod != nil {
 		s.Version = "image " + workload.NodeContainer(r.pod).Image
@@ -124,7 +126,7 @@ func (r nodeReport) state() NodeState {
 
 // missedUpgrade returns the upgrade whose binary a node lacks according to its log; empty if none.
 func missedUpgrade(log string) string {
-	return nodelog.Last(log, nodelog.UpgradeNeeded, nodelog.BinaryTooOld).Upgrade
+	return nodelog.LastMessage(log, nodelog.UpgradeNeeded, nodelog.BinaryTooOld).Upgrade
 }
 
 // problem returns why a node cannot vote for the next block. The cause is empty if no problem is visible.
@@ -144,17 +146,17 @@ func (r nodeReport) problem(respondingCount int) (cause Cause, detail string) {
 		if r.inspection.Stuck {
 			return CauseStuckRound, ""
 		}
-	case workload.Ready(r.pod) && respondingCount == 0:
+	case workload.IsReady(r.pod) && respondingCount == 0:
 		// The nodes may work, and only be hidden by a NetworkPolicy or a wrong address.
-	case r.starting && r.keyless:
-		return causeKeyless, ""
+	case r.starting && r.keyRemoved:
+		return causeKeyRemoved, ""
 	case r.starting:
 		return CauseStarting, ""
-	case workload.Ready(r.pod): // no problem is visible
-	case workload.LastExit(r.pod) != nil && !workload.NodeLost(r.pod):
-		return CauseBinaryFails, workload.Trouble(r.pod)
+	case workload.IsReady(r.pod): // no problem is visible
+	case workload.LastExit(r.pod) != nil && !workload.IsKubernetesNodeLost(r.pod):
+		return CauseBinaryFails, workload.StartupProblem(r.pod)
 	default:
-		return CauseTooLittlePower, workload.Trouble(r.pod)
+		return CauseTooLittlePower, workload.StartupProblem(r.pod)
 	}
 	return "", ""
 }
@@ -163,20 +165,20 @@ func (r nodeReport) problem(respondingCount int) (cause Cause, detail string) {
 func (r nodeReport) symptom() (cause Cause, detail string) {
 	upgrade := missedUpgrade(r.log)
 	switch {
-	case r.node == nil && nodelog.DoubleSignPanic(r.log):
+	case r.node == nil && nodelog.HasDoubleSignPanic(r.log):
 		return CauseDoubleSignCheck, ""
-	case r.unexecuted() && r.planned.Height == r.node.Height:
-		return CauseMissedUpgrade, r.planned.Name
+	case r.hasUnexecutedBlock() && r.plannedUpgrade.Height == r.node.Height:
+		return CauseMissedUpgrade, r.plannedUpgrade.Name
 	case upgrade != "":
 		return CauseMissedUpgrade, upgrade
-	case nodelog.Last(r.log, nodelog.HaltReached).Kind != nodelog.None:
+	case nodelog.LastMessage(r.log, nodelog.HaltReached).Kind != nodelog.Unrecognized:
 		return CauseHaltHeight, ""
-	case r.divergence != "", nodelog.WrongAppHash(r.log):
+	case r.divergence != "", nodelog.HasAppHashMismatch(r.log):
 		return CauseAppHash, r.divergence
-	case r.unexecuted():
+	case r.hasUnexecutedBlock():
 		return CauseBinaryFails, fmt.Sprintf("block %d is stored but not executed", r.node.Height)
 	case nodelog.ConsensusFailed(r.log):
-		return CauseBinaryFails, cmp.Or(workload.Trouble(r.pod), "the log reports CONSENSUS FAILURE")
+		return CauseBinaryFails, cmp.Or(workload.StartupProblem(r.pod), "the log reports CONSENSUS FAILURE")
 	}
 	return "", ""
 }
@@ -219,7 +221,7 @@ func diagnose(reports []nodeReport, totalPower int64) *Diagnosis {
 	// A restart fixes the last two causes. Ignore them if the other problems would still prevent a quorum.
 	fixedByRestart := affectedByCause[CauseNoPeers].power + affectedByCause[CauseStuckRound].power
 	powerAfterRestart := quorum.Power{Total: totalPower, Live: healthyPower.Live + fixedByRestart}
-	if !powerAfterRestart.OK() {
+	if !powerAfterRestart.HasQuorum() {
 		causes = causes[:len(causes)-2]
 	}
 	worst := slices.MaxFunc(causes, func(a, b Cause) int { return cmp.Compare(affectedByCause[a].power, affectedByCause[b].power) })
@@ -227,23 +229,23 @@ func diagnose(reports []nodeReport, totalPower int64) *Diagnosis {
 	// a restart cannot repair it.
 	blameDivergedNode := affectedByCause[CauseAppHash].power > 0 &&
 		(worst == CauseNoPeers ||
-			healthyPower.OK() && starting.power == 0 && managedPower == totalPower)
+			healthyPower.HasQuorum() && starting.power == 0 && managedPower == totalPower)
 	if blameDivergedNode {
 		worst = CauseAppHash
 	}
 	switch affected := affectedByCause[worst]; {
-	case affected.power > 0 && (!healthyPower.OK() || managedPower < totalPower), blameDivergedNode:
-		d.blame(worst, affectedByCause, reports)
-	case starting.power > 0 && (!(quorum.Power{Total: totalPower, Live: healthyPower.Live - starting.power}).OK() || managedPower < totalPower):
-		d.explain(CauseStarting, starting)
-	case affectedByCause[causeKeyless].power > 0 && !healthyPower.OK():
-		d.explain(causeKeyless, affectedByCause[causeKeyless])
-	case !(quorum.Power{Total: totalPower, Live: managedPower}).OK() && managedPower > 0:
+	case affected.power > 0 && (!healthyPower.HasQuorum() || managedPower < totalPower), blameDivergedNode:
+		d.setCauseWithRepairAdvice(worst, affectedByCause, reports)
+	case starting.power > 0 && (!(quorum.Power{Total: totalPower, Live: healthyPower.Live - starting.power}).HasQuorum() || managedPower < totalPower):
+		d.setCause(CauseStarting, starting)
+	case affectedByCause[causeKeyRemoved].power > 0 && !healthyPower.HasQuorum():
+		d.setCause(causeKeyRemoved, affectedByCause[causeKeyRemoved])
+	case !(quorum.Power{Total: totalPower, Live: managedPower}).HasQuorum() && managedPower > 0:
 		d.explainMinority(reports, managedPower)
 	default:
 		d.Cause, d.Message = CauseUnknown, "the nodes with more than two thirds of the voting power show no fault"
 		d.Remedy, d.Command = remedy.New("read the nodes' logs, %s, then restart the nodes together",
-			remedy.FixTemplate.As("revert a pod template that has not produced a block yet")), remedy.Recover()
+			remedy.FixTemplate.WithText("revert a pod template that has not produced a block yet")), remedy.Recover()
 	}
 	return d
 }
@@ -251,9 +253,9 @@ func diagnose(reports []nodeReport, totalPower int64) *Diagnosis {
 // groupByState groups the nodes by their state. The group with the most voting power comes first.
 func groupByState(reports []nodeReport) (groups []Group) {
 	for _, report := range reports {
-		i := slices.IndexFunc(groups, func(g Group) bool { return g.NodeState == report.state() })
+		i := slices.IndexFunc(groups, func(g Group) bool { return g.HaltState == report.state() })
 		if i < 0 {
-			i, groups = len(groups), append(groups, Group{NodeState: report.state()})
+			i, groups = len(groups), append(groups, Group{HaltState: report.state()})
 		}
 		groups[i].Names, groups[i].Power = append(groups[i].Names, report.name), groups[i].Power+report.power
 	}
@@ -262,16 +264,16 @@ func groupByState(reports []nodeReport) (groups []Group) {
 }
 
 // setCauseWithRepairAdvice calls setCause, and then refines the advice by naming the nodes to repair.
-func (d *Diagnosis) blame(cause Cause, affectedByCause map[Cause]affectedNodes, reports []nodeReport) {
+func (d *Diagnosis) setCauseWithRepairAdvice(cause Cause, affectedByCause map[Cause]affectedNodes, reports []nodeReport) {
 	affected := affectedByCause[cause]
-	d.explain(cause, affected)
+	d.setCause(cause, affected)
 	switch cause {
 	case CauseAppHash:
-		d.adviseCopy(reports, affected.names)
+		d.adviseDataCopy(reports, affected.names)
 	case CauseBinaryFails:
-		d.adviseRepair(reports, affected.names)
+		d.adviseDataRepair(reports, affected.names)
 	case CauseNoPeers:
-		d.adviseHub(affectedByCause[CauseBinaryFails].names)
+		d.adviseFixingOnlyPeer(affectedByCause[CauseBinaryFails].names)
 	}
 }
 
@@ -288,20 +290,20 @@ func countResponding(reports []nodeReport) (count int) {
 func (d *Diagnosis) explainMinority(reports []nodeReport, managedPower int64) {
 	const contact = "contact the operators of the other validators"
 	if i := slices.IndexFunc(reports, func(report nodeReport) bool { return report.power > 0 && report.node != nil && report.node.Peers == 0 }); i >= 0 {
-		d.explain(CauseNoPeers, affectedNodes{names: []string{reports[i].name}, power: reports[i].power})
-		d.Remedy, d.Command, d.MayPass = remedy.Text(checkPeers+", or "+contact), remedy.Command{}, true
+		d.setCause(CauseNoPeers, affectedNodes{names: []string{reports[i].name}, power: reports[i].power})
+		d.Remedy, d.Command, d.MayResolveItself = remedy.Text(checkPeersAdvice+", or "+contact), remedy.Command{}, true
 		return
 	}
 	d.Cause, d.Remedy = CauseTooLittlePower, remedy.Text(contact)
 	d.Message = fmt.Sprintf("this network's validators show no fault, but have only %d of %d voting power", managedPower, d.Total)
 }
 
-const checkPeers = "check the sentries (if any), the NetworkPolicies and the peer settings"
+const checkPeersAdvice = "check the sentries (if any), the NetworkPolicies and the peer settings"
 
 // setCause sets the cause, the message and the standard advice for that cause.
-func (d *Diagnosis) explain(cause Cause, affected affectedNodes) {
-	problem, detail := "", fault.Clip(affected.detail, 500)
-	d.Cause, d.blamed = cause, affected
+func (d *Diagnosis) setCause(cause Cause, affected affectedNodes) {
+	problem, detail := "", fault.Truncate(affected.detail, 500)
+	d.Cause, d.affected = cause, affected
 	switch cause {
 	case CauseMissedUpgrade:
 		problem, detail = fmt.Sprintf("the binary for upgrade %q is missing", detail), ""
@@ -317,11 +319,11 @@ func (d *Diagnosis) explain(cause Cause, affected affectedNodes) {
 	case CauseBinaryFails:
 		problem = "the chain binary fails"
 		d.Remedy, d.Command = remedy.New("%s, and restart all nodes with a fixed image",
-			remedy.FixTemplate.As("correct the pod template")), remedy.RecoverWith("IMAGE")
+			remedy.FixTemplate.WithText("correct the pod template")), remedy.RecoverWith("IMAGE")
 	case CauseProbeFailed:
 		problem = "a failing probe restarts the container"
 		d.Remedy, d.Command = remedy.New("%s, then restart the nodes",
-			remedy.FixTemplate.As("correct or remove the probe in the pod template")), remedy.Recover()
+			remedy.FixTemplate.WithText("correct or remove the probe in the pod template")), remedy.Recover()
 	case CauseOOMKilled:
 		problem = "the container runs out of memory"
 		d.Remedy, d.Command = remedy.Text("give the container more memory in the pod template, then restart the nodes"), remedy.Recover()
@@ -331,14 +333,14 @@ func (d *Diagnosis) explain(cause Cause, affected affectedNodes) {
 	case CauseTooLittlePower:
 		problem = "too little voting power is online, because no node is running"
 		d.Remedy, d.Command = remedy.New("%s, and bring back the missing pods",
-			remedy.FixNode.As("fix the pods that cannot start")), remedy.Recover()
-	case causeKeyless:
+			remedy.FixNode.WithText("fix the pods that cannot start")), remedy.Recover()
+	case causeKeyRemoved:
 		d.Cause, problem = CauseTooLittlePower, "too little voting power is online, because a handover has removed the key"
 		d.Remedy = remedy.Text("the handover cannot continue without blocks: make sure that no other process has the key, then start one signer with the key and the node's priv_validator_state.json")
 	case CauseKeyMismatch:
 		problem = "the staked key is missing"
 		d.Remedy = remedy.New("stop any other process that has the key and give the node its priv_validator_state.json, %s, then restart the nodes",
-			remedy.RestoreKey.As("restore the key in the Secret"))
+			remedy.RestoreKey.WithText("restore the key in the Secret"))
 		d.Command = remedy.Recover()
 	case CauseDoubleSignCheck:
 		problem = "double_sign_check_height stops the node at its own signature"
@@ -352,7 +354,7 @@ func (d *Diagnosis) explain(cause Cause, affected affectedNodes) {
 		d.Remedy, d.Command = remedy.Text("restart the nodes"), remedy.Recover()
 	case CauseNoPeers:
 		problem = "no peer is connected"
-		d.Remedy, d.Command = remedy.Text(checkPeers+", then restart the nodes together"), remedy.Recover()
+		d.Remedy, d.Command = remedy.Text(checkPeersAdvice+", then restart the nodes together"), remedy.Recover()
 	}
 	d.Message = strings.TrimSuffix(fmt.Sprintf("%s on %s (power %d of %d): %s", problem,
 		listNames(affected.names), affected.power, d.Total, detail), ": ")

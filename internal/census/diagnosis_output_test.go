@@ -13,7 +13,7 @@ import (
 // The plugin's tests print this diagnosis for the runbook.
 func TestTheDiagnosisOfMissingPods(t *testing.T) {
 	t.Parallel()
-	d := diagnose(reportsOf(2, func(r *nodeReport) { r.node, r.pod, r.inspection = nil, nil, chain.Inspection{} }), 400)
+	d := diagnose(reportsOf(2, func(r *nodeReport) { r.node, r.pod, r.inspection = nil, nil, chain.NodeInspection{} }), 400)
 	text, err := json.MarshalIndent(d, "", "  ")
 	require.NoError(t, err)
 	golden.Require(t, "missing-pods", string(text)+"\n")

@@ -17,7 +17,7 @@ func reportsOf(changed int, change func(*nodeReport)) (reports []nodeReport) {
 		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 		r := nodeReport{
 			name: fmt.Sprint("validator-", i), power: 100, pod: pod, node: &chain.Node{Height: 50, Peers: 3},
-			inspection: chain.Inspection{Height: 50, AppHash: "AA"},
+			inspection: chain.NodeInspection{Height: 50, AppHash: "AA"},
 		}
 		if i < changed {
 			change(&r)
@@ -29,7 +29,7 @@ func reportsOf(changed int, change func(*nodeReport)) (reports []nodeReport) {
 
 func crashedWith(log string) func(*nodeReport) {
 	return func(r *nodeReport) {
-		r.node, r.inspection, r.log = nil, chain.Inspection{}, log
+		r.node, r.inspection, r.log = nil, chain.NodeInspection{}, log
 		r.pod.Status = corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{
 			Name: "node", LastTerminationState: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 2, Message: log}},
 		}}}
@@ -38,7 +38,7 @@ func crashedWith(log string) func(*nodeReport) {
 
 func TestTheCauseOfAHalt(t *testing.T) {
 	t.Parallel()
-	withoutPod := func(r *nodeReport) { r.node, r.pod, r.inspection = nil, nil, chain.Inspection{} }
+	withoutPod := func(r *nodeReport) { r.node, r.pod, r.inspection = nil, nil, chain.NodeInspection{} }
 	for name, c := range map[string]struct {
 		changed int
 		change  func(*nodeReport)
@@ -46,7 +46,7 @@ func TestTheCauseOfAHalt(t *testing.T) {
 		cause   Cause
 		message string
 	}{
-		"a plan in the state": {4, func(r *nodeReport) { r.inspection.Height, r.planned = 49, chain.Upgrade{Name: "v2", Height: 50} }, 400, CauseMissedUpgrade, `upgrade "v2" is missing`},
+		"a plan in the state": {4, func(r *nodeReport) { r.inspection.Height, r.plannedUpgrade = 49, chain.Upgrade{Name: "v2", Height: 50} }, 400, CauseMissedUpgrade, `upgrade "v2" is missing`},
 		"a plan in the log":   {4, crashedWith(`{"err":"UPGRADE \"v2\" NEEDED at height: 50"}`), 400, CauseMissedUpgrade, `upgrade "v2" is missing`},
 		"a halt height":       {4, crashedWith("halt per configuration height 50 time 0"), 400, CauseHaltHeight, "halt height"},
 		"a panic":             {4, func(r *nodeReport) { r.inspection.Height = 49 }, 400, CauseBinaryFails, "block 50 is stored but not executed"},
@@ -62,7 +62,7 @@ func TestTheCauseOfAHalt(t *testing.T) {
 			}
 		}, 450, CauseBinaryFails, "on validator-0 (power 150 of 450)"},
 		"a handover of a key that the quorum needs": {1, func(r *nodeReport) {
-			r.node, r.power, r.starting, r.keyless = nil, 150, true, true
+			r.node, r.power, r.starting, r.keyRemoved = nil, 150, true, true
 		}, 450, CauseTooLittlePower, "a handover has removed the key on validator-0"},
 		"another key in the Secret": {2, func(r *nodeReport) {
 			r.node, r.starting, r.wrongKey = nil, true, "its Secret holds only the public key"
@@ -84,14 +84,14 @@ func TestNodesAreGroupedByTheirState(t *testing.T) {
 	t.Parallel()
 	d := diagnose(reportsOf(1, func(r *nodeReport) { r.inspection.AppHash, r.inspection.Round = "BB", 2 }), 400)
 	require.Len(t, d.Groups, 2)
-	require.Equal(t, "validator-1, validator-2, validator-3 (power 300 of 400): height 50, round 0, app hash AA, image chain:v1", d.Describe(d.Groups[0]))
-	require.Equal(t, "validator-0 (power 100 of 400): height 50, round 2, app hash BB, image chain:v1", d.Describe(d.Groups[1]))
+	require.Equal(t, "validator-1, validator-2, validator-3 (power 300 of 400): height 50, round 0, app hash AA, image chain:v1", d.DescribeGroup(d.Groups[0]))
+	require.Equal(t, "validator-0 (power 100 of 400): height 50, round 2, app hash BB, image chain:v1", d.DescribeGroup(d.Groups[1]))
 }
 
 func TestWithoutANextBlockTheWeakerAppHashHasDiverged(t *testing.T) {
 	t.Parallel()
-	a, b := chain.Inspection{Height: 50, AppHash: "AA"}, chain.Inspection{Height: 50, AppHash: "BB"}
-	inspected := map[int]chain.Inspection{0: a, 1: b, 2: {Height: 49, AppHash: "CC"}}
+	a, b := chain.NodeInspection{Height: 50, AppHash: "AA"}, chain.NodeInspection{Height: 50, AppHash: "BB"}
+	inspected := map[int]chain.NodeInspection{0: a, 1: b, 2: {Height: 49, AppHash: "CC"}}
 	require.Equal(t, "AA", competingAppHash(a, inspected, map[int]int64{0: 2, 1: 1, 2: 9}))
 	require.Equal(t, "AA", competingAppHash(b, inspected, map[int]int64{0: 2, 1: 1, 2: 9}))
 	require.Equal(t, "BB", competingAppHash(a, inspected, map[int]int64{0: 1, 1: 1}), "a tie")

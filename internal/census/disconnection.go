@@ -22,7 +22,7 @@ import (
 // the state and the log of each managed node. A mesh is the graph of peer connections.
 
 // maxBlockExecutionTime is how long a node may take to execute a stored block before it counts as failed.
-const executionTime = 10 * time.Second
+const maxBlockExecutionTime = 10 * time.Second
 
 // failedFollower is a follower that relays no votes.
 type failedFollower struct {
@@ -32,60 +32,62 @@ type failedFollower struct {
 }
 
 // disconnection describes the validators whose peers have failed, and those peers.
-type cutOff struct {
+type disconnection struct {
 	validators affectedNodes
 	followers  []failedFollower
 	unmanaged  []chain.PeerState // stuck peers that the network does not manage
 	// followersAssumed is true if the followers are only assumed to be the validators' peers. The followers are down,
 	// so no connection can confirm the assumption.
-	presumed bool
+	followersAssumed bool
 }
 
-func (d cutOff) explained() bool { return len(d.followers)+len(d.unmanaged) > 0 }
+func (d disconnection) hasFailedPeers() bool { return len(d.followers)+len(d.unmanaged) > 0 }
 
 // DiagnoseDisconnection identifies the failed peers that disconnect validators from a running chain. It returns nil if
 // there are none.
-func (col *Taker) DiagnoseCutOff(ctx context.Context) (*Diagnosis, error) {
-	s, err := col.survey(ctx)
+func (col *Collector) DiagnoseDisconnection(ctx context.Context) (*Diagnosis, error) {
+	s, err := col.surveyNodes(ctx)
 	if err != nil {
 		return nil, err
 	}
-	cut := col.findCutOff(ctx, s)
-	if !cut.explained() {
+	cut := col.findDisconnection(ctx, s)
+	if !cut.hasFailedPeers() {
 		return nil, nil
 	}
 	d := &Diagnosis{Total: s.total, FailedFollowers: namesOf(s.failedFollowers())}
-	d.explainCutOff(col.Network, s, cut)
+	d.explainDisconnection(col.Network, s, cut)
 	return d, nil
 }
 
 // addPeerDiagnosis attributes a halt to the validators' peers if the state of the validators' own nodes does not
 // explain it.
-func (col *Taker) addPeers(ctx context.Context, diagnosis *Diagnosis, surveyed *survey) {
+func (col *Collector) addPeerDiagnosis(ctx context.Context, diagnosis *Diagnosis, surveyed *survey) {
 	failed := surveyed.failedFollowers()
 	diagnosis.FailedFollowers = namesOf(failed)
-	if len(diagnosis.blamed.names) > 0 && diagnosis.Cause != CauseNoPeers {
+	if len(diagnosis.affected.names) > 0 && diagnosis.Cause != CauseNoPeers {
 		return
 	}
-	if cut := col.findCutOff(ctx, surveyed); cut.explained() && !surveyed.quorum(surveyed.workingPower()-cut.validators.power) {
-		diagnosis.explainCutOff(col.Network, surveyed, cut)
+	if cut := col.findDisconnection(ctx, surveyed); cut.hasFailedPeers() && !surveyed.isQuorum(surveyed.workingPower()-cut.validators.power) {
+		diagnosis.explainDisconnection(col.Network, surveyed, cut)
 	} else if len(failed) > 0 {
 		diagnosis.Message += "; " + describeFollowers(failed)
 	}
 }
 
-func (s *survey) quorum(power int64) bool { return quorum.Power{Total: s.total, Live: power}.OK() }
+func (s *survey) isQuorum(power int64) bool {
+	return quorum.Power{Total: s.total, Live: power}.HasQuorum()
+}
 
 // relaysVotes reports whether a node responds and takes part in consensus.
-func (r nodeReport) relays() bool {
+func (r nodeReport) relaysVotes() bool {
 	cause, _ := r.symptom()
 	return r.node != nil &&
-		(cause == "" || cause == CauseBinaryFails && time.Since(r.node.BlockTime) < executionTime)
+		(cause == "" || cause == CauseBinaryFails && time.Since(r.node.BlockTime) < maxBlockExecutionTime)
 }
 
 func (s *survey) workingPower() (power int64) {
 	for _, report := range s.reports {
-		if report.relays() {
+		if report.relaysVotes() {
 			power += report.power
 		}
 	}
@@ -98,7 +100,7 @@ func (s *survey) failedFollowers() []failedFollower {
 	var failed, starting []failedFollower
 	responding := countResponding(s.reports)
 	for _, report := range s.reports {
-		if !roster.IsFollower(report.ordinal) || report.unknown || report.relays() {
+		if !roster.IsFollower(report.ordinal) || report.clusterUnreachable || report.relaysVotes() {
 			continue
 		}
 		if cause, detail := report.problem(responding); cause == CauseStarting {
@@ -110,9 +112,9 @@ func (s *survey) failedFollowers() []failedFollower {
 	return append(failed, starting...)
 }
 
-func (col *Taker) findCutOff(ctx context.Context, surveyed *survey) cutOff {
+func (col *Collector) findDisconnection(ctx context.Context, surveyed *survey) disconnection {
 	if _, inspects := col.Adapter.(chain.PeerInspector); !inspects && len(surveyed.failedFollowers()) == 0 {
-		return cutOff{}
+		return disconnection{}
 	}
 	var responding []int
 	heights := map[int]int64{}
@@ -120,22 +122,22 @@ func (col *Taker) findCutOff(ctx context.Context, surveyed *survey) cutOff {
 		if report.node != nil {
 			responding = append(responding, report.ordinal)
 		}
-		if report.relays() {
+		if report.relaysVotes() {
 			heights[report.ordinal] = report.node.Height
 		}
 	}
-	connections := col.Mesh(ctx, nil, responding)
-	return surveyed.cutOff(connections, col.stuckPeers(ctx, connections, heights))
+	connections := col.QueryMesh(ctx, nil, responding)
+	return surveyed.disconnectedValidators(connections, col.stuckPeers(ctx, connections, heights))
 }
 
 // stuckPeers returns, by node ID, the unmanaged peers that are still in consensus on a block which a connected
 // node has already committed. heights has the nodes to query, with their heights.
-func (col *Taker) stuckPeers(ctx context.Context, connections mesh.Mesh, heights map[int]int64) map[string]chain.PeerState {
+func (col *Collector) stuckPeers(ctx context.Context, connections mesh.Mesh, heights map[int]int64) map[string]chain.PeerState {
 	inspector, inspects := col.Adapter.(chain.PeerInspector)
 	if !inspects {
 		return nil
 	}
-	managed := connections.Identified()
+	managed := connections.WithoutOutsidePeers()
 	// Query only the nodes that have an unmanaged peer.
 	ordinals := slices.DeleteFunc(slices.Sorted(maps.Keys(heights)), func(ordinal int) bool {
 		return len(managed[ordinal].Peers) == len(connections[ordinal].Peers)
@@ -161,7 +163,7 @@ func (col *Taker) stuckPeers(ctx context.Context, connections mesh.Mesh, heights
 }
 
 // connectedGroups divides the working nodes into groups whose nodes reach each other through working peers.
-func (s *survey) groups(connections mesh.Mesh, stuck map[string]chain.PeerState) []mesh.Group {
+func (s *survey) connectedGroups(connections mesh.Mesh, stuck map[string]chain.PeerState) []mesh.Group {
 	working := mesh.Mesh{}
 	for ordinal, node := range connections {
 		node.Peers = slices.DeleteFunc(slices.Clone(node.Peers), func(p chain.Peer) bool { return stuck[p.ID].Deciding > 0 })
@@ -169,11 +171,11 @@ func (s *survey) groups(connections mesh.Mesh, stuck map[string]chain.PeerState)
 	}
 	var failed []int
 	for _, report := range s.reports {
-		if !report.relays() {
+		if !report.relaysVotes() {
 			failed = append(failed, report.ordinal)
 		}
 	}
-	return working.Groups(mesh.OutsideConnected, failed...)
+	return working.ConnectedGroups(mesh.OutsideConnected, failed...)
 }
 
 func (s *survey) validatorsAmong(nodes []int) (affected affectedNodes) {
@@ -187,11 +189,11 @@ func (s *survey) validatorsAmong(nodes []int) (affected affectedNodes) {
 
 // disconnectedValidators finds the validators whose connected group has neither a quorum nor a working unmanaged
 // peer. It returns them together with their failed peers.
-func (s *survey) cutOff(connections mesh.Mesh, stuck map[string]chain.PeerState) (cut cutOff) {
+func (s *survey) disconnectedValidators(connections mesh.Mesh, stuck map[string]chain.PeerState) (cut disconnection) {
 	var disconnected []int
 	groupLacksFollower := false
-	for _, group := range s.groups(connections, stuck) {
-		if power := s.validatorsAmong(group.Ordinals).power; power > 0 && !group.Outside && !s.quorum(power) {
+	for _, group := range s.connectedGroups(connections, stuck) {
+		if power := s.validatorsAmong(group.Ordinals).power; power > 0 && !group.HasOutsidePeer && !s.isQuorum(power) {
 			disconnected = append(disconnected, group.Ordinals...)
 			groupLacksFollower = groupLacksFollower || !slices.ContainsFunc(group.Ordinals, roster.IsFollower)
 		}
@@ -208,8 +210,8 @@ func (s *survey) cutOff(connections mesh.Mesh, stuck map[string]chain.PeerState)
 	slices.SortFunc(cut.unmanaged, func(a, b chain.PeerState) int {
 		return cmp.Or(strings.Compare(a.Moniker, b.Moniker), strings.Compare(a.ID, b.ID))
 	})
-	if !cut.explained() && groupLacksFollower {
-		cut.followers, cut.presumed = s.failedFollowers(), true
+	if !cut.hasFailedPeers() && groupLacksFollower {
+		cut.followers, cut.followersAssumed = s.failedFollowers(), true
 	}
 	return cut
 }

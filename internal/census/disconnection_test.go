@@ -22,7 +22,7 @@ import (
 type layout struct {
 	chain.Adapter
 	chain.Inspector
-	chain.Upgrader
+	chain.UpgradePlanReporter
 	validators int
 	external   int64             // voting power
 	followers  map[string]string // the images by name
@@ -42,8 +42,8 @@ func (l layout) executed(id string) int64 {
 	return upgradeHeight
 }
 
-func (l layout) Links(_ context.Context, e chain.Endpoint) (chain.Links, error) {
-	links := chain.Links{ID: hostOf(e)}
+func (l layout) Links(_ context.Context, e chain.Endpoint) (chain.PeerConnections, error) {
+	links := chain.PeerConnections{ID: hostOf(e)}
 	if l.exited[links.ID] != "" {
 		return links, fault.New(fault.Transient, "connection refused")
 	}
@@ -69,8 +69,8 @@ func (l layout) PeerStates(ctx context.Context, e chain.Endpoint) (states []chai
 	return states, err
 }
 
-func (l layout) Inspect(_ context.Context, e chain.Endpoint) (chain.Inspection, error) {
-	return chain.Inspection{Height: l.executed(hostOf(e))}, nil
+func (l layout) Inspect(_ context.Context, e chain.Endpoint) (chain.NodeInspection, error) {
+	return chain.NodeInspection{Height: l.executed(hostOf(e))}, nil
 }
 
 func (layout) AppHashAfter(context.Context, chain.Endpoint, int64) (string, error) { return "", nil }
@@ -80,23 +80,23 @@ func (layout) PlannedUpgradeAt(context.Context, chain.Endpoint) (chain.Upgrade, 
 }
 
 func (l layout) Set(context.Context, chain.Endpoint, int64) (chain.Set, error) {
-	set := chain.Set{Members: []chain.Member{{Address: "X", Power: l.external}}}
+	set := chain.Set{Members: []chain.SetMember{{Address: "X", Power: l.external}}}
 	for o := range l.validators {
-		set.Members = append(set.Members, chain.Member{Address: string(rune('A' + o)), Power: 1})
+		set.Members = append(set.Members, chain.SetMember{Address: string(rune('A' + o)), Power: 1})
 	}
 	return set, nil
 }
 
-func (l layout) taker() *Taker {
+func (l layout) taker() *Collector {
 	k, _ := downNetwork(l.validators, nodeContainer(time.Hour, ""))
 	n, units := k.Network, k.Workload.(fakeWorkloads).units
 	n.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "v2", Height: upgradeHeight, Image: "chain:v2", PreviousImages: []string{"chain:v1"}}}
 	for name, image := range l.followers {
 		n.Spec.Workload.Followers = append(n.Spec.Workload.Followers, v1alpha1.FollowerSpec{Name: name, StatefulSet: name, RPC: "http://" + name})
 		pod := &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "node", Image: image}}}, Status: nodeContainer(0, l.exited[name])}
-		units.Each[slices.Max(roster.FollowersOf(n))] = workload.Unit{Asked: true, Pod: pod}
+		units.ByOrdinal[slices.Max(roster.FollowersOf(n))] = workload.NodeState{ExpectsPod: true, Pod: pod}
 	}
-	k.Adapter, k.Order, units.Order = l, roster.OrderOf(n), roster.OrderOf(n)
+	k.Adapter, k.Layout, units.Layout = l, roster.LayoutOf(n), roster.LayoutOf(n)
 	return k
 }
 
@@ -146,12 +146,12 @@ func TestADiagnosisNamesFailedPeers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			d, err := c.layout.taker().Diagnose(t.Context())
+			d, err := c.layout.taker().DiagnoseHalt(t.Context())
 			require.NoError(t, err)
 			require.Equal(t, c.cause, d.Cause, d.Message)
 			require.Regexp(t, c.message, d.Message)
-			require.Regexp(t, c.next, d.Next().String())
-			require.Equal(t, c.mayPass, d.MayPass)
+			require.Regexp(t, c.next, d.FullAdvice().String())
+			require.Equal(t, c.mayPass, d.MayResolveItself)
 		})
 	}
 }
@@ -159,11 +159,11 @@ func TestADiagnosisNamesFailedPeers(t *testing.T) {
 func TestAValidatorIsCutOffWhileTheOthersHaveAQuorum(t *testing.T) {
 	t.Parallel()
 	l := layout{validators: 4, links: "v-0=s v-1=v-2 v-2=v-3 v-3=s"}
-	d, err := l.taker().DiagnoseCutOff(t.Context())
+	d, err := l.taker().DiagnoseDisconnection(t.Context())
 	require.NoError(t, err)
 	require.Nil(t, d)
 	l.stuck = []string{"s"}
-	d, err = l.taker().DiagnoseCutOff(t.Context())
+	d, err = l.taker().DiagnoseDisconnection(t.Context())
 	require.NoError(t, err)
 	require.Contains(t, d.Message, `connects v-0 (power 1 of 4) to a quorum: unmanaged peer "s"`)
 }

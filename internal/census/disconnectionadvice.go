@@ -20,29 +20,29 @@ import (
 // any node that the network does not list.
 
 // explainDisconnection sets the cause, the message and the advice of the diagnosis from the failed peers.
-func (d *Diagnosis) explainCutOff(vnet *v1alpha1.ValidatorNetwork, surveyed *survey, cut cutOff) {
+func (d *Diagnosis) explainDisconnection(vnet *v1alpha1.ValidatorNetwork, surveyed *survey, cut disconnection) {
 	var causes []string
 	workingPower := surveyed.workingPower()
-	needsExternalValidators := !surveyed.quorum(workingPower)
-	d.Cause, d.blamed = CausePeersFailed, cut.validators
-	d.MayPass = needsExternalValidators && (len(cut.unmanaged) > 0 || cut.validators.power < workingPower)
+	needsExternalValidators := !surveyed.isQuorum(workingPower)
+	d.Cause, d.affected = CausePeersFailed, cut.validators
+	d.MayResolveItself = needsExternalValidators && (len(cut.unmanaged) > 0 || cut.validators.power < workingPower)
 	if len(cut.unmanaged) > 0 {
 		causes = append(causes, describeUnmanaged(cut.unmanaged))
-		d.Remedy, d.Command = unmanagedRemedy(vnet, cut.unmanaged)
+		d.Remedy, d.Command = unmanagedPeerAdvice(vnet, cut.unmanaged)
 		if needsExternalValidators {
 			d.Remedy = remedy.New("if other operators run those peers, wait for them or add working peers; otherwise %s", d.Remedy)
 		}
 	}
 	if len(cut.followers) > 0 {
 		causes = slices.Insert(causes, 0, describeFollowers(cut.followers))
-		d.MayPass = d.MayPass || cut.followers[0].cause == CauseStarting
-		d.Remedy, d.Command = followerRemedy(vnet, surveyed.units.Order, cut.followers)
-		if cut.presumed {
-			d.Remedy = remedy.New("if the validators do not connect through those followers, %s; otherwise %s", checkPeers, d.Remedy)
+		d.MayResolveItself = d.MayResolveItself || cut.followers[0].cause == CauseStarting
+		d.Remedy, d.Command = followerAdvice(vnet, surveyed.nodeStates.Layout, cut.followers)
+		if cut.followersAssumed {
+			d.Remedy = remedy.New("if the validators do not connect through those followers, %s; otherwise %s", checkPeersAdvice, d.Remedy)
 		}
 	}
 	d.Message = fmt.Sprintf("no working peer connects %s (power %d of %d) to a quorum: %s",
-		listNames(d.blamed.names), d.blamed.power, d.Total, strings.Join(causes, "; "))
+		listNames(d.affected.names), d.affected.power, d.Total, strings.Join(causes, "; "))
 }
 
 func namesOf(followers []failedFollower) (names []string) {
@@ -55,7 +55,7 @@ func namesOf(followers []failedFollower) (names []string) {
 func describeFollowers(followers []failedFollower) string {
 	var clauses []string
 	for _, follower := range followers {
-		problem, detail := "fails", fault.Clip(follower.detail, 160)
+		problem, detail := "fails", fault.Truncate(follower.detail, 160)
 		switch follower.cause {
 		case CauseMissedUpgrade:
 			problem, detail = fmt.Sprintf("lacks the binary for upgrade %q", detail), ""
@@ -74,7 +74,7 @@ func describeFollowers(followers []failedFollower) string {
 		}
 		clauses = append(clauses, strings.TrimSuffix("follower "+follower.name+" "+problem+": "+detail, ": "))
 	}
-	return fault.Several(clauses)
+	return fault.JoinClauses(clauses)
 }
 
 // describeUnmanaged lists the stuck peers. It truncates and quotes each moniker, because the peer controls that
@@ -86,9 +86,9 @@ func describeUnmanaged(peers []chain.PeerState) string {
 		if ip, err := netip.ParseAddr(peer.IP); err == nil {
 			location = " at " + ip.WithZone("").String()
 		}
-		clauses = append(clauses, fmt.Sprintf("unmanaged peer %+q%s is stuck at height %d", fault.Clip(peer.Moniker, 32), location, peer.Deciding))
+		clauses = append(clauses, fmt.Sprintf("unmanaged peer %+q%s is stuck at height %d", fault.Truncate(peer.Moniker, 32), location, peer.Deciding))
 	}
-	return fault.Several(clauses)
+	return fault.JoinClauses(clauses)
 }
 
 func lastUpgrade(vnet *v1alpha1.ValidatorNetwork) (last v1alpha1.UpgradeStatus) {
@@ -98,7 +98,7 @@ func lastUpgrade(vnet *v1alpha1.ValidatorNetwork) (last v1alpha1.UpgradeStatus) 
 	return last
 }
 
-func unmanagedRemedy(vnet *v1alpha1.ValidatorNetwork, peers []chain.PeerState) (remedy.Advice, remedy.Command) {
+func unmanagedPeerAdvice(vnet *v1alpha1.ValidatorNetwork, peers []chain.PeerState) (remedy.Advice, remedy.Command) {
 	// A peer that was not configured to halt for the upgrade executes the upgrade block with the old binary, and then
 	// rejects the next block. It may therefore be stuck at either height.
 	height := lastUpgrade(vnet).Height
@@ -107,15 +107,15 @@ func unmanagedRemedy(vnet *v1alpha1.ValidatorNetwork, peers []chain.PeerState) (
 			remedy.Adopt()), remedy.Upgrade()
 	}
 	return remedy.New("read the logs of those peers, and %s or give them the validators' binary",
-		remedy.FixNode.As("repair them")), remedy.Command{}
+		remedy.FixNode.WithText("repair them")), remedy.Command{}
 }
 
 // followerAdvice returns the advice and the command that repair the first follower, and the other followers that have
 // failed in the same way.
-func followerRemedy(vnet *v1alpha1.ValidatorNetwork, layout roster.Order, followers []failedFollower) (remedy.Advice, remedy.Command) {
+func followerAdvice(vnet *v1alpha1.ValidatorNetwork, layout roster.Layout, followers []failedFollower) (remedy.Advice, remedy.Command) {
 	first := followers[0]
 	sameFailure := namesOf(slices.DeleteFunc(slices.Clone(followers), func(f failedFollower) bool {
-		return f.cause != first.cause || layout.Editable(f.ordinal) != layout.Editable(first.ordinal)
+		return f.cause != first.cause || layout.HasPodTemplate(f.ordinal) != layout.HasPodTemplate(first.ordinal)
 	}))
 	names := listNames(sameFailure)
 	instruction := cmp.Or(map[Cause]string{
@@ -127,21 +127,21 @@ func followerRemedy(vnet *v1alpha1.ValidatorNetwork, layout roster.Order, follow
 		return remedy.New("wait for %s to start, and follow the log with %s",
 			names, remedy.Kubectl("logs -f %s", first.pod.Name).InCluster(layout.Cluster(first.ordinal))), remedy.Command{}
 	case first.cause == CauseTooLittlePower:
-		return remedy.New("start %s, or %s", names, remedy.FixNode.As("fix what keeps the pod from starting")), remedy.Command{}
-	case !layout.Editable(first.ordinal):
+		return remedy.New("start %s, or %s", names, remedy.FixNode.WithText("fix what keeps the pod from starting")), remedy.Command{}
+	case !layout.HasPodTemplate(first.ordinal):
 		return remedy.New("%s, with the tool that manages that workload", instruction), remedy.Command{}
 	case first.cause == CauseAppHash:
 		return remedy.New("give %s the validators' binary, and replace its data", first.name), remedy.Resync(first.name)
-	case first.awaits(lastUpgrade(vnet)):
+	case first.needsUpgradeImage(lastUpgrade(vnet)):
 		return remedy.New("deploy the upgrade's image to %s", names), remedy.Upgrade()
-	case first.upgrading(vnet):
+	case first.isUpgrading(vnet):
 		return remedy.New("%s, then finish the upgrade", instruction), remedy.Upgrade()
 	}
 	return remedy.New("%s, then run", instruction), remedy.Roll(sameFailure...)
 }
 
 // needsUpgradeImage reports whether running the upgrade again would deploy the new image to the follower.
-func (f failedFollower) awaits(upgrade v1alpha1.UpgradeStatus) bool {
+func (f failedFollower) needsUpgradeImage(upgrade v1alpha1.UpgradeStatus) bool {
 	image := workload.NodeContainer(f.pod).Image
 	halted := f.cause == CauseMissedUpgrade || f.cause == CauseHaltHeight
 	lacksImage := upgrade.Image != "" && image != upgrade.Image
@@ -149,7 +149,7 @@ func (f failedFollower) awaits(upgrade v1alpha1.UpgradeStatus) bool {
 		(slices.Contains(upgrade.PreviousImages, image) || !upgrade.Applied && workload.Repository(image) == workload.Repository(upgrade.Image))
 }
 
-func (f failedFollower) upgrading(vnet *v1alpha1.ValidatorNetwork) bool {
+func (f failedFollower) isUpgrading(vnet *v1alpha1.ValidatorNetwork) bool {
 	return slices.ContainsFunc(vnet.Status.Followers, func(s v1alpha1.FollowerStatus) bool {
 		return s.Name == f.name && s.Transition != nil && s.Transition.Kind == v1alpha1.TransitionUpgrade
 	})

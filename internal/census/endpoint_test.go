@@ -18,14 +18,14 @@ func TestPasswordOfTheNodesIsInNoObject(t *testing.T) {
 	n.Spec.Chain.RPC = "https://rollcall:{password}@{pod}.example:443"
 
 	t.Setenv("ROLLCALL_RPC_PASSWORD", "")
-	_, err := comet.URL(census.Endpoint(n, 1))
+	_, err := comet.ParseEndpoint(census.Endpoint(n, 1))
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 	require.ErrorContains(t, err, "requires a password, but none is set; run in the network's namespace: kubectl create secret generic rollcall-settings")
 
 	const secret = "p@ss/w:rd %7B#?{pod}"
 	t.Setenv("ROLLCALL_RPC_PASSWORD", secret)
 	e := census.Endpoint(n, 1)
-	u, err := comet.URL(e)
+	u, err := comet.ParseEndpoint(e)
 	require.NoError(t, err)
 	got, _ := u.User.Password()
 	require.Equal(t, secret, got)

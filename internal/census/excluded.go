@@ -11,15 +11,15 @@ import (
 // bonded validators. Without the mark, an operation would wait for such a validator to join.
 //
 // If the query fails, the validator still counts as joining, which only delays changes.
-func (col *Taker) markExcluded(ctx context.Context, census *Census) {
-	capped, ok := col.Adapter.(chain.Capped)
+func (col *Collector) markExcluded(ctx context.Context, census *Census) {
+	capped, ok := col.Adapter.(chain.ExclusionReporter)
 	if !ok {
 		return
 	}
 	var bondedOutsideSet []int
 	for _, validator := range census.Validators {
-		record := validator.Record
-		if validator.Member == nil &&
+		record := validator.StakingRecord
+		if validator.SetEntry == nil &&
 			record.Status == chain.Bonded && !record.Foreign && !record.Stakeless {
 			bondedOutsideSet = append(bondedOutsideSet, validator.Ordinal)
 		}
@@ -31,7 +31,7 @@ func (col *Taker) markExcluded(ctx context.Context, census *Census) {
 	})
 	for ordinal, excluded := range isExcluded {
 		if validator := census.Get(ordinal); excluded {
-			validator.Excluded, validator.Record.Status = true, chain.Waiting
+			validator.IsExcludedFromSet, validator.StakingRecord.Status = true, chain.Waiting
 		}
 	}
 }

@@ -12,8 +12,8 @@ import (
 // fakeCapped bonds every validator. An address names the answer to Excluded.
 type fakeCapped struct{ chain.Adapter }
 
-func (fakeCapped) Record(context.Context, chain.Identity) (chain.Record, error) {
-	return chain.Record{Status: chain.Bonded}, nil
+func (fakeCapped) Record(context.Context, chain.Identity) (chain.StakingRecord, error) {
+	return chain.StakingRecord{Status: chain.Bonded}, nil
 }
 
 func (fakeCapped) Excluded(_ context.Context, id chain.Identity) (bool, error) {
@@ -27,8 +27,8 @@ func TestABondedValidatorOutsideTheConsensusSetIsExplained(t *testing.T) {
 	t.Parallel()
 	for address, want := range map[string]chain.Status{"excluded": chain.Waiting, "entering": chain.Bonded, "unknown": chain.Bonded} {
 		c := &Census{Validators: []Validator{{Identity: chain.Identity{Address: address}}}}
-		require.NoError(t, (&Taker{Adapter: fakeCapped{}}).readRecords(t.Context(), c))
-		require.Equal(t, want, c.Get(0).Record.Status, address)
+		require.NoError(t, (&Collector{Adapter: fakeCapped{}}).readStakingRecords(t.Context(), c))
+		require.Equal(t, want, c.Get(0).StakingRecord.Status, address)
 		if want == chain.Waiting {
 			require.Contains(t, c.Health(*c.Get(0)).Message, "fewer places")
 		}

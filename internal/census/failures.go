@@ -14,28 +14,28 @@ import (
 // failed. A nodeReport holds the pod, the RPC status and the voting power of one chain node.
 
 // environmentCauses maps each container failure that a different image would not fix to the cause of the halt.
-var outsideBinary = map[workload.FailureKind]Cause{
+var environmentCauses = map[workload.FailureKind]Cause{
 	workload.FailureProbe: CauseProbeFailed, workload.FailureMemory: CauseOOMKilled, workload.FailureDisk: CauseDiskFull,
 }
 
 // addContainerFailures refines a generic diagnosis with the container failures of the suspected validators. It
 // examines only the suspects with the most voting power.
-func (col *Taker) addFailures(ctx context.Context, diagnosis *Diagnosis, reports []nodeReport) {
+func (col *Collector) addContainerFailures(ctx context.Context, diagnosis *Diagnosis, reports []nodeReport) {
 	if !slices.Contains([]Cause{CauseBinaryFails, CauseTooLittlePower, CauseStuckRound, CauseUnknown}, diagnosis.Cause) {
 		return
 	}
 	suspects := slices.DeleteFunc(slices.Clone(reports), func(report nodeReport) bool {
-		notBlamed := diagnosis.Cause != CauseUnknown && !slices.Contains(diagnosis.blamed.names, report.name)
+		notBlamed := diagnosis.Cause != CauseUnknown && !slices.Contains(diagnosis.affected.names, report.name)
 		return report.pod == nil || report.power == 0 ||
-			workload.NodeLost(report.pod) || notBlamed
+			workload.IsKubernetesNodeLost(report.pod) || notBlamed
 	})
 	slices.SortStableFunc(suspects, func(a, b nodeReport) int { return cmp.Compare(b.power, a.power) })
-	suspects = suspects[:min(len(suspects), workload.MaxExplained)]
-	diagnosis.refine(suspects, concurrent.Map(suspects, workload.MaxExplained, func(report nodeReport) workload.Failure {
+	suspects = suspects[:min(len(suspects), workload.MaxExplainedPods)]
+	diagnosis.applyContainerFailures(suspects, concurrent.Map(suspects, workload.MaxExplainedPods, func(report nodeReport) workload.Failure {
 		switch trouble := workload.Diagnose(report.pod); {
-		case report.node != nil || report.starting || workload.Ready(report.pod):
+		case report.node != nil || report.starting || workload.IsReady(report.pod):
 			return workload.RunningFailure(ctx, col.Clients, report.pod)
-		case trouble.Text != "" && trouble.Crashing == "":
+		case trouble.Text != "" && trouble.CrashingContainer == "":
 			// The pod has a current problem, such as a failed pull, so its last exit is outdated.
 			return workload.Failure{}
 		}
@@ -46,7 +46,7 @@ func (col *Taker) addFailures(ctx context.Context, diagnosis *Diagnosis, reports
 // applyContainerFailures adds the container failure that affects the most voting power to the message. That failure
 // also becomes the cause if it is in environmentCauses, and either prevents a quorum or affects all suspects.
 // failures has one entry for each suspect.
-func (d *Diagnosis) refine(suspects []nodeReport, failures []workload.Failure) {
+func (d *Diagnosis) applyContainerFailures(suspects []nodeReport, failures []workload.Failure) {
 	var worst workload.FailureKind
 	affectedByKind := map[workload.FailureKind]affectedNodes{}
 	for i, failure := range failures {
@@ -58,20 +58,20 @@ func (d *Diagnosis) refine(suspects []nodeReport, failures []workload.Failure) {
 			worst = failure.Kind
 		}
 	}
-	affected, cause := affectedByKind[worst], outsideBinary[worst]
-	allAffected := affectedNodes{d.blamed.names, d.blamed.power, affected.detail}
+	affected, cause := affectedByKind[worst], environmentCauses[worst]
+	allAffected := affectedNodes{d.affected.names, d.affected.power, affected.detail}
 	switch affectsAllSuspects := len(affected.names) == len(suspects); {
 	case worst == "":
 	case cause != "" && affectsAllSuspects && d.Cause == CauseBinaryFails:
-		d.explain(cause, allAffected)
+		d.setCause(cause, allAffected)
 	case cause != "" &&
-		(affectsAllSuspects && d.Cause == CauseUnknown || !(quorum.Power{Total: d.Total, Live: d.Total - affected.power}).OK()):
-		d.explain(cause, affected)
+		(affectsAllSuspects && d.Cause == CauseUnknown || !(quorum.Power{Total: d.Total, Live: d.Total - affected.power}).HasQuorum()):
+		d.setCause(cause, affected)
 	case d.Cause == CauseUnknown:
 		d.Message += "; " + affected.detail
 	default:
 		advice := d.Remedy // keep it, because setCause would replace it with the standard advice
-		d.explain(d.Cause, allAffected)
+		d.setCause(d.Cause, allAffected)
 		d.Remedy = advice
 	}
 }

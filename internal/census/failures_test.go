@@ -31,7 +31,7 @@ func TestADiagnosisNamesTheFailureOfTheContainers(t *testing.T) {
 		k.Clients.Kube = fake.NewClientset(&eventsv1.Event{
 			Reason: "Killing", Note: c.event, DeprecatedLastTimestamp: metav1.Now(), Regarding: corev1.ObjectReference{FieldPath: "spec.containers{node}"},
 		})
-		d, err := k.Diagnose(t.Context())
+		d, err := k.DiagnoseHalt(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, cause, d.Cause, d.Message)
 		require.Contains(t, d.Message, "(power 20 of 20): pod v-0, container node")
@@ -46,7 +46,7 @@ func TestFullDisksAreTheCauseOnlyIfTheyPreventAQuorum(t *testing.T) {
 	for cause, failures := range map[Cause][]workload.Failure{CauseUnknown: {{}, full, {}, {}}, CauseDiskFull: {{}, full, full, {}}} {
 		reports := reportsOf(0, nil)
 		d := diagnose(reports, 400)
-		d.refine(reports, failures)
+		d.applyContainerFailures(reports, failures)
 		require.Equal(t, cause, d.Cause)
 		require.Contains(t, d.Message, full.Text)
 	}

@@ -23,18 +23,20 @@ type Finding struct {
 	// Node is the node's name; empty for the chain.
 	Node string
 	Verdict
-	Fix
+	Recommendation
 }
 
 // Recommendation is what a user can do about a finding. The zero value means that nothing is to be done.
-type Fix struct {
-	Remedy remedy.Advice
+type Recommendation struct {
+	Advice remedy.Advice
 	// Command is an optional command to run as part of Advice.
 	Command remedy.Command
 }
 
 // FullAdvice returns Advice followed by Command.
-func (f Fix) Next() remedy.Advice { return remedy.Join(": ", f.Remedy, f.Command.Advice()) }
+func (f Recommendation) FullAdvice() remedy.Advice {
+	return remedy.Join(": ", f.Advice, f.Command.Advice())
+}
 
 // NeedsAttention reports whether a validator has stopped signing for a reason other than a chain halt.
 func (v Verdict) NeedsAttention() bool {
@@ -51,14 +53,14 @@ func ruleIndex(reason Reason) int {
 }
 
 // MostImportantFinding returns the finding whose reason comes first in Rules. The list must not be empty.
-func Foremost(findings []Finding) Finding {
+func MostImportantFinding(findings []Finding) Finding {
 	return slices.MinFunc(findings, func(a, b Finding) int { return ruleIndex(a.Reason) - ruleIndex(b.Reason) })
 }
 
 // FindingSubject is the node that a finding is about.
-type Subject struct {
+type FindingSubject struct {
 	Network *v1alpha1.ValidatorNetwork
-	Order   roster.Order
+	Order   roster.Layout
 	Ordinal int
 	Pod     *corev1.Pod // may be nil
 	Halted  bool        // whether the chain is halted
@@ -67,48 +69,48 @@ type Subject struct {
 }
 
 // Finding combines a health verdict with the advice for its reason.
-func (s Subject) Finding(verdict Verdict) Finding {
+func (s FindingSubject) Finding(verdict Verdict) Finding {
 	finding := Finding{Node: s.name(), Verdict: verdict}
 	if i := ruleIndex(verdict.Reason); i < len(Rules) {
-		finding.Fix = Rules[i].Fix(s)
+		finding.Recommendation = Rules[i].Recommend(s)
 	}
 	return finding
 }
 
 // PodFinding returns the finding for a failing node, based only on its pod.
-func (s Subject) PodFinding(now time.Time) Finding {
+func (s FindingSubject) PodFinding(now time.Time) Finding {
 	reason, message := PodProblem(s.Pod, now)
-	return s.Finding(Verdict{Down, cmp.Or(reason, ReasonSilent), cmp.Or(message, podIsReady)})
+	return s.Finding(Verdict{Down, cmp.Or(reason, ReasonNotSigning), cmp.Or(message, podIsReady)})
 }
 
 // StakeFinding returns the finding for a validator outside the consensus set, based only on its staking status.
-func (s Subject) StakeFinding(status chain.Status) Finding {
-	reason, message := whyInactive(Validator{Record: chain.Record{Status: status}})
+func (s FindingSubject) StakeFinding(status chain.Status) Finding {
+	reason, message := whyInactive(Validator{StakingRecord: chain.StakingRecord{Status: status}})
 	return s.Finding(Verdict{Inactive, reason, message})
 }
 
-func (s Subject) name() string { return s.Order.Name(s.Ordinal) }
+func (s FindingSubject) name() string { return s.Order.Name(s.Ordinal) }
 
-func (s Subject) podName() string {
+func (s FindingSubject) podName() string {
 	if s.Pod != nil && s.Order.PodNameVaries(s.Ordinal) {
 		return s.Pod.Name
 	}
-	return s.Order.Pod(s.Ordinal)
+	return s.Order.PodName(s.Ordinal)
 }
 
 // recommendKubectl recommends a kubectl command, addressed to the cluster that runs the node.
-func (s Subject) kubectl(purpose, args string) Fix {
-	return Fix{remedy.Text(purpose), remedy.Kubectl("%s", args).InCluster(s.Order.Cluster(s.Ordinal))}
+func (s FindingSubject) recommendKubectl(purpose, args string) Recommendation {
+	return Recommendation{remedy.Text(purpose), remedy.Kubectl("%s", args).InCluster(s.Order.Cluster(s.Ordinal))}
 }
 
 // FindingSubject returns a node of the census as the subject of a finding.
-func (c *Census) Subject(vnet *v1alpha1.ValidatorNetwork, validator Validator) Subject {
-	return Subject{Network: vnet, Order: c.Units.Order, Ordinal: validator.Ordinal, Pod: validator.Pod, Halted: c.Halted()}
+func (c *Census) FindingSubject(vnet *v1alpha1.ValidatorNetwork, validator Validator) FindingSubject {
+	return FindingSubject{Network: vnet, Order: c.NodeStates.Layout, Ordinal: validator.Ordinal, Pod: validator.Pod, Halted: c.IsHalted()}
 }
 
 // Finding returns the health of one node, with advice.
 func (c *Census) Finding(vnet *v1alpha1.ValidatorNetwork, validator Validator) Finding {
-	return c.Subject(vnet, validator).Finding(c.Health(validator))
+	return c.FindingSubject(vnet, validator).Finding(c.Health(validator))
 }
 
 // Findings returns the finding for each validator, by ordinal. If several nodes share the validator's remote
@@ -116,7 +118,7 @@ func (c *Census) Finding(vnet *v1alpha1.ValidatorNetwork, validator Validator) F
 func (c *Census) Findings(vnet *v1alpha1.ValidatorNetwork) map[int]Finding {
 	all := make(map[int]Finding, len(c.Validators))
 	for _, validator := range c.Validators {
-		all[validator.Ordinal] = c.Finding(vnet, c.Serving(validator))
+		all[validator.Ordinal] = c.Finding(vnet, c.WorkingNodeOf(validator))
 	}
 	return all
 }
@@ -129,12 +131,12 @@ func (c *Census) ChainFinding(vnet *v1alpha1.ValidatorNetwork) Finding {
 	}
 	f := Finding{Verdict: c.ChainHealth()}
 	if f.State == Down {
-		f.Fix = diagnoseHalt
+		f.Recommendation = recommendHaltDiagnosis
 	}
 	return f
 }
 
-var diagnoseHalt = Fix{remedy.Text("find the cause, and the command that restarts the chain"), remedy.Doctor()}
+var recommendHaltDiagnosis = Recommendation{remedy.Text("find the cause, and the command that restarts the chain"), remedy.Doctor()}
 
 // UpgradeFinding returns the finding for a chain that has stopped at the height of an unfinished upgrade. This case
 // needs its own check: the last commits still look healthy, and the halt may be too recent for Census.IsHalted.
@@ -144,7 +146,7 @@ func UpgradeFinding(vnet *v1alpha1.ValidatorNetwork, height int64) (_ Finding, h
 	}
 	upgrade := vnet.Status.Upgrades[0]
 	message := fmt.Sprintf("the chain is halted at height %d for upgrade %q", upgrade.Height, upgrade.Name)
-	recommendation := Fix{remedy.New("if the upgrade fails, %s", diagnoseHalt.Remedy), diagnoseHalt.Command}
+	recommendation := Recommendation{remedy.New("if the upgrade fails, %s", recommendHaltDiagnosis.Advice), recommendHaltDiagnosis.Command}
 	halted = !upgrade.Applied && (height == upgrade.Height || height == upgrade.Height-1)
-	return Finding{Verdict: Verdict{Down, ReasonHalted, message}, Fix: recommendation}, halted
+	return Finding{Verdict: Verdict{Down, ReasonHalted, message}, Recommendation: recommendation}, halted
 }

@@ -33,27 +33,27 @@ const (
 )
 
 // IsFollower reports whether a node is a follower. Its Identity, SetEntry and StakingRecord are then empty.
-func (v Validator) Follower() bool { return roster.IsFollower(v.Ordinal) }
+func (v Validator) IsFollower() bool { return roster.IsFollower(v.Ordinal) }
 
 // Followers returns the nodes of spec.workload.followers.
 func (c *Census) Followers() []Validator {
-	return slices.DeleteFunc(slices.Clone(c.Further), func(v Validator) bool { return !v.Follower() })
+	return slices.DeleteFunc(slices.Clone(c.AuxiliaryNodes), func(v Validator) bool { return !v.IsFollower() })
 }
 
 // NonFollowerNodes returns all nodes except the followers.
-func (c *Census) OfValidators() []Validator {
-	return slices.Concat(c.Validators, slices.DeleteFunc(slices.Clone(c.Further), Validator.Follower))
+func (c *Census) NonFollowerNodes() []Validator {
+	return slices.Concat(c.Validators, slices.DeleteFunc(slices.Clone(c.AuxiliaryNodes), Validator.IsFollower))
 }
 
 // FollowerMisconfiguration returns a reason and a message if a node should not be listed as a follower: it serves
 // another chain, or runs with a validator's key. Both results are empty otherwise.
-func (c *Census) Misfit(node Validator) (Reason, string) {
+func (c *Census) FollowerMisconfiguration(node Validator) (Reason, string) {
 	switch {
-	case !node.Follower():
-	case fault.Is(node.NodeErr, fault.Config):
+	case !node.IsFollower():
+	case fault.HasCode(node.NodeErr, fault.Config):
 		return ReasonOtherChain, "its RPC endpoint does not serve this chain: " + node.NodeErr.Error()
 	case node.Node != nil && node.Node.Address != "":
-		if _, inSet := c.Set.Find(node.Node.Address); inSet {
+		if _, inSet := c.ConsensusSet.Find(node.Node.Address); inSet {
 			return ReasonHasStake, "its node runs with key " + node.Node.Address + ", which is in the consensus set"
 		}
 	}
@@ -62,20 +62,20 @@ func (c *Census) Misfit(node Validator) (Reason, string) {
 
 // followerHealth returns the health of a follower. A follower that lacks the chain's latest blocks is Down.
 func (c *Census) followerHealth(node Validator) Verdict {
-	nodeWorkload := c.Units.Each[node.Ordinal]
-	synced, _ := c.Synced(&node)
+	nodeWorkload := c.NodeStates.ByOrdinal[node.Ordinal]
+	synced, _ := c.IsSynced(&node)
 	state := Down
 	if synced {
 		state = Degraded
 	}
-	if reason, message := c.Misfit(node); reason != "" {
+	if reason, message := c.FollowerMisconfiguration(node); reason != "" {
 		return Verdict{state, reason, message}
 	}
-	switch reason, message := PodProblem(node.Pod, c.Taken); {
-	case nodeWorkload.Unknown != nil:
-		return Verdict{Down, ReasonClusterUnknown, "the pod is unknown, because " + nodeWorkload.Lacks}
+	switch reason, message := PodProblem(node.Pod, c.TakenAt); {
+	case nodeWorkload.ClusterErr != nil:
+		return Verdict{Down, ReasonClusterUnknown, "the pod is unknown, because " + nodeWorkload.NoPodReason}
 	case node.Pod == nil:
-		return Verdict{Down, ReasonPodMissing, cmp.Or(nodeWorkload.Lacks, "the follower has no pod")}
+		return Verdict{Down, ReasonPodMissing, cmp.Or(nodeWorkload.NoPodReason, "the follower has no pod")}
 	case node.Divergence != "":
 		return Verdict{Down, ReasonDiverged, node.Divergence}
 	case reason != "":
@@ -83,7 +83,7 @@ func (c *Census) followerHealth(node Validator) Verdict {
 	case synced:
 		return Verdict{Healthy, ReasonFollowing, ""}
 	}
-	reason, message := c.silence(node)
+	reason, message := c.whyNotSigning(node)
 	return Verdict{Down, reason, message}
 }
 

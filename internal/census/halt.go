@@ -16,16 +16,16 @@ import (
 // one moment. A witness is an independent RPC node, listed in spec.chain.witnesses.
 
 // ChainProgress is whether a chain produces blocks.
-type Progress int
+type ChainProgress int
 
 // The values of ChainProgress.
 const (
 	// ChainProducing means that the last block is recent, or that the nodes are in the pause between two blocks.
-	Producing Progress = iota
+	ChainProducing ChainProgress = iota
 	// ChainAwaitingTx means that the chain creates no empty blocks, and is waiting for a transaction.
-	AwaitingTx
+	ChainAwaitingTx
 	// ChainHalted means that the chain is halted.
-	Stopped
+	ChainHalted
 )
 
 const (
@@ -41,18 +41,18 @@ const (
 //
 // A halt that is younger than the threshold is not detected. Neither is a halt of a chain that reports no block
 // times.
-func (c *Census) Halted() bool { return c.Progress == Stopped }
+func (c *Census) IsHalted() bool { return c.Progress == ChainHalted }
 
 // IsNodeStuck reports whether a validator's node has stopped while the witnesses (spec.chain.witnesses) show that the
 // chain continues. Such a node does not report that it is catching up, and its last block is older than the
 // chain's by more than the halt threshold.
-func (c *Census) Stuck(validator Validator) bool {
+func (c *Census) IsNodeStuck(validator Validator) bool {
 	node := validator.Node
 	behind := node != nil && !node.CatchingUp &&
-		node.Height > 0 && c.Height-node.Height > maxLag
+		node.Height > 0 && c.Height-node.Height > maxLagBlocks
 	const reportsPhase = true
-	return behind && c.Witnessed() &&
-		c.BlockTime.Sub(node.BlockTime) > halt.Confirmed.After(chain.MedianInterval(c.Commits), reportsPhase)
+	return behind && c.HasUsableWitness() &&
+		c.BlockTime.Sub(node.BlockTime) > halt.Confirmed.Duration(chain.MedianInterval(c.Commits), reportsPhase)
 }
 
 // haltCaveat returns a warning to append to the message of a halt that only this network's nodes report. If the
@@ -60,10 +60,10 @@ func (c *Census) Stuck(validator Validator) bool {
 // stuck. The result is empty in all other cases.
 func (c *Census) haltCaveat() string {
 	// A sentry gets stuck with its validators.
-	isIndependent := func(witness Witness) bool { return !witness.follower && c.Follows(witness) }
-	externalPower := quorum.Power{Total: c.Power.Total, Live: chain.Set{Members: c.Others}.Power()}
+	isIndependent := func(witness Witness) bool { return !witness.isFollower && c.IsWitnessUsable(witness) }
+	externalPower := quorum.Power{Total: c.Power.Total, Live: chain.Set{Members: c.UnmanagedValidators}.TotalPower()}
 	switch {
-	case slices.ContainsFunc(c.Witnesses, isIndependent) || len(c.Others) == 0 || !externalPower.OK():
+	case slices.ContainsFunc(c.Witnesses, isIndependent) || len(c.UnmanagedValidators) == 0 || !externalPower.HasQuorum():
 		return ""
 	case len(c.Witnesses) > 0:
 		return "; no witness confirms this, so this network's nodes may be stuck instead"
@@ -73,74 +73,74 @@ func (c *Census) haltCaveat() string {
 
 // detectChainProgress determines whether the chain produces blocks. It queries nodes only when the last
 // block is overdue.
-func (col *Taker) progress(ctx context.Context, census *Census) (Progress, error) {
-	_, reportsPhase := col.Adapter.(chain.Phased)
+func (col *Collector) detectChainProgress(ctx context.Context, census *Census) (ChainProgress, error) {
+	_, reportsPhase := col.Adapter.(chain.PhaseReporter)
 	interval := chain.MedianInterval(census.Commits)
-	if census.BlockTime.IsZero() || census.Taken.Sub(census.BlockTime) <= halt.Confirmed.After(interval, reportsPhase) {
-		return Producing, nil
+	if census.BlockTime.IsZero() || census.TakenAt.Sub(census.BlockTime) <= halt.Confirmed.Duration(interval, reportsPhase) {
+		return ChainProducing, nil
 	}
-	sources := col.Sources(census)
+	sources := col.DataSources(census)
 	sources = sources[:min(len(sources), haltSources)]
-	if state := col.progressByPhase(ctx, census, sources); state != Stopped {
+	if state := col.progressByPhase(ctx, census, sources); state != ChainHalted {
 		return state, nil
 	}
 	// An old block time alone does not prove a halt. Clocks may differ, and the first block after a halt or an idle
 	// period carries the time at which that period began. Wait briefly, and check again.
 	select {
 	case <-ctx.Done():
-		return Producing, context.Cause(ctx)
+		return ChainProducing, context.Cause(ctx)
 	case <-time.After(min(max(2*interval, minRecheck), maxRecheck)):
 	}
 	state := col.progressByPhase(ctx, census, sources)
-	if col.Advanced(ctx, census, haltSources) {
-		return Producing, nil
+	if col.HasNewBlockSince(ctx, census, haltSources) {
+		return ChainProducing, nil
 	}
 	return state, context.Cause(ctx)
 }
 
 // progressByPhase derives the progress from the consensus phase that most sources report. A single node can
 // mislead: a restarted node pauses even on a halted chain, and a node whose consensus has failed never pauses.
-func (col *Taker) progressByPhase(ctx context.Context, census *Census, sources []Source) Progress {
-	phased, ok := col.Adapter.(chain.Phased)
+func (col *Collector) progressByPhase(ctx context.Context, census *Census, sources []Source) ChainProgress {
+	phased, ok := col.Adapter.(chain.PhaseReporter)
 	if !ok {
-		return Stopped
+		return ChainHalted
 	}
 	type response struct {
-		phase chain.Phase
+		phase chain.ConsensusPhase
 		err   error
 	}
-	responses := concurrent.Map(sources, parallel, func(s Source) response {
+	responses := concurrent.Map(sources, maxConcurrentRequests, func(s Source) response {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
 		phase, err := phased.Phase(ctx, s.Endpoint)
 		return response{phase, err}
 	})
-	count := map[chain.Phase]int{}
+	count := map[chain.ConsensusPhase]int{}
 	for _, r := range responses {
 		if r.err == nil {
 			count[r.phase]++
 		}
 	}
 	switch {
-	case count[chain.Idle]+count[chain.Pausing] <= count[chain.Deciding], !census.quorumRuns():
-		return Stopped
-	case count[chain.Idle] > 0:
-		return AwaitingTx
+	case count[chain.PhaseIdle]+count[chain.PhaseCommitTimeout] <= count[chain.PhaseDeciding], !census.runningNodesHaveQuorum():
+		return ChainHalted
+	case count[chain.PhaseIdle] > 0:
+		return ChainAwaitingTx
 	}
-	return Producing
+	return ChainProducing
 }
 
 // runningNodesHaveQuorum reports whether the validators whose nodes are not known to be down can commit a block.
-func (c *Census) quorumRuns() bool {
+func (c *Census) runningNodesHaveQuorum() bool {
 	power := c.Power
 	power.Live = power.Total
 	for _, validator := range c.Validators {
 		if !slices.ContainsFunc(c.NodesOf(validator), func(node Validator) bool {
-			return c.Unknown(node) ||
-				node.Pod != nil && (node.NodeErr == nil || workload.Ready(node.Pod))
+			return c.IsPodUnknown(node) ||
+				node.Pod != nil && (node.NodeErr == nil || workload.IsReady(node.Pod))
 		}) {
 			power.Live -= validator.Power()
 		}
 	}
-	return power.OK()
+	return power.HasQuorum()
 }

@@ -15,14 +15,14 @@ import (
 
 // adaptAdvice replaces the suggested command if Rollcall would refuse it in the network's current state, or if it
 // could not help.
-func (d *Diagnosis) adaptRemedy(vnet *v1alpha1.ValidatorNetwork, layout roster.Order, ordinals []int, reports []nodeReport) {
+func (d *Diagnosis) adaptAdvice(vnet *v1alpha1.ValidatorNetwork, layout roster.Layout, ordinals []int, reports []nodeReport) {
 	supportsCommand := func(ordinal int) bool {
-		return layout.Editable(ordinal) || !layout.WatchOnly(ordinal) && d.Command.Is(remedy.Roll())
+		return layout.HasPodTemplate(ordinal) || !layout.IsWatchOnly(ordinal) && d.Command.HasSameTypeAndName(remedy.Roll())
 	}
-	if !d.Command.Empty() && len(ordinals) > 0 && !slices.ContainsFunc(ordinals, supportsCommand) {
+	if !d.Command.IsEmpty() && len(ordinals) > 0 && !slices.ContainsFunc(ordinals, supportsCommand) {
 		d.Remedy, d.Command = remedy.New("%s, with the tool that manages the validators' workloads", d.Remedy), remedy.Command{}
 	}
-	if !d.Command.Is(remedy.Recover()) {
+	if !d.Command.HasSameTypeAndName(remedy.Recover()) {
 		return
 	}
 	var height int64
@@ -30,7 +30,7 @@ func (d *Diagnosis) adaptRemedy(vnet *v1alpha1.ValidatorNetwork, layout roster.O
 		height = max(height, report.state().Height)
 		// Kubernetes does not replace a pod that may still run on an unreachable Kubernetes node, so a restart cannot
 		// help.
-		if advice := PodAdvice(report.pod, time.Now()); !advice.Empty() && report.power > 0 && d.Cause == CauseTooLittlePower {
+		if advice := PodAdvice(report.pod, time.Now()); !advice.IsEmpty() && report.power > 0 && d.Cause == CauseTooLittlePower {
 			d.Remedy, d.Command = advice, remedy.Command{}
 			return
 		}
@@ -60,11 +60,11 @@ func declaresHalt(vnet *v1alpha1.ValidatorNetwork, height int64) bool {
 
 // adviseDataCopy suggests copying the data of one node to a node whose app hash has diverged. A halted chain creates
 // no snapshots, so a copy is the only repair.
-func (d *Diagnosis) adviseCopy(reports []nodeReport, diverged []string) {
-	sources := slices.DeleteFunc(slices.Clone(reports), func(report nodeReport) bool { return report.inspection.Height == 0 || report.leftover })
+func (d *Diagnosis) adviseDataCopy(reports []nodeReport, diverged []string) {
+	sources := slices.DeleteFunc(slices.Clone(reports), func(report nodeReport) bool { return report.inspection.Height == 0 || report.hasPreResetData })
 	if countResponding(reports) == 0 {
 		d.Remedy = remedy.New("if no node of the chain works, %s; otherwise %s",
-			remedy.RestoreData.As("restore the chain data from a backup"), d.Remedy)
+			remedy.RestoreData.WithText("restore the chain data from a backup"), d.Remedy)
 	}
 	if len(sources) == 0 {
 		return
@@ -72,7 +72,7 @@ func (d *Diagnosis) adviseCopy(reports []nodeReport, diverged []string) {
 	// Prefer a source that has not diverged. In a tie all nodes count as diverged, and the first is used.
 	goodIndex := slices.IndexFunc(sources, func(report nodeReport) bool { return !slices.Contains(diverged, report.name) })
 	if i := slices.IndexFunc(sources, func(report nodeReport) bool {
-		return report.servesData() &&
+		return report.canServeResync() &&
 			!slices.Contains(diverged, report.name)
 	}); i >= 0 {
 		goodIndex = i
@@ -83,9 +83,9 @@ func (d *Diagnosis) adviseCopy(reports []nodeReport, diverged []string) {
 		if slices.Contains(diverged, report.name) && (disagreesWithSource || goodIndex >= 0) {
 			d.Remedy = remedy.New("if the state of %s is the right one, copy it to %s (otherwise swap the names), and then run doctor again",
 				source.name, report.name)
-			d.Command = remedy.Resync(report.name).With(operation.ParamFrom, source.name).With(operation.ParamKeepOld, true)
-			if !source.servesData() {
-				backup := remedy.RestoreData.As("restore the chain data of %s from a backup of its volume", report.name)
+			d.Command = remedy.Resync(report.name).WithParameter(operation.ParamFrom, source.name).WithParameter(operation.ParamKeepOld, true)
+			if !source.canServeResync() {
+				backup := remedy.RestoreData.WithText("restore the chain data of %s from a backup of its volume", report.name)
 				d.Remedy, d.Command = remedy.New("if the state of %s is the right one, %s, and keep the current priv_validator_state.json",
 					source.name, backup), remedy.Command{}
 			}
@@ -96,29 +96,29 @@ func (d *Diagnosis) adviseCopy(reports []nodeReport, diverged []string) {
 
 // canServeResync reports whether a node is synced with the current history, so that another node can be resynced from
 // it.
-func (r nodeReport) servesData() bool {
+func (r nodeReport) canServeResync() bool {
 	return r.node != nil && r.node.Peers > 0 &&
-		!r.node.CatchingUp && !r.leftover
+		!r.node.CatchingUp && !r.hasPreResetData
 }
 
 // adviseDataRepair adds advice for the case that a failing node has damaged data. Such a node fails in the same way
 // as a node with a faulty binary, and only its log shows the difference.
-func (d *Diagnosis) adviseRepair(reports []nodeReport, failing []string) {
-	repair := remedy.RestoreData.As("use a backup of its volume").Advice()
+func (d *Diagnosis) adviseDataRepair(reports []nodeReport, failing []string) {
+	repair := remedy.RestoreData.WithText("use a backup of its volume").Advice()
 	if i := slices.IndexFunc(reports, func(report nodeReport) bool {
-		return report.servesData() &&
+		return report.canServeResync() &&
 			!slices.Contains(failing, report.name)
 	}); i >= 0 {
-		repair = remedy.New("run %s", remedy.Resync(failing[0]).With(operation.ParamFrom, reports[i].name))
+		repair = remedy.New("run %s", remedy.Resync(failing[0]).WithParameter(operation.ParamFrom, reports[i].name))
 	}
 	d.Remedy = remedy.New("if the log of %s shows damaged data, %s; otherwise %s", failing[0], repair, d.Remedy)
 }
 
 // adviseFixingOnlyPeer adds advice for nodes without peers, in case their only peer is one of the failing nodes.
 // Restarting the nodes without peers would then not reconnect them.
-func (d *Diagnosis) adviseHub(failing []string) {
+func (d *Diagnosis) adviseFixingOnlyPeer(failing []string) {
 	if len(failing) > 0 {
 		d.Remedy = remedy.New("if their only peer is %s, %s first; otherwise %s",
-			failing[0], remedy.FixNode.As("fix that failing node"), d.Remedy)
+			failing[0], remedy.FixNode.WithText("fix that failing node"), d.Remedy)
 	}
 }

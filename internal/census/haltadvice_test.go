@@ -24,26 +24,26 @@ import (
 // fakeWorkloads lists fixed units.
 type fakeWorkloads struct {
 	workload.Workloads
-	units *workload.Units
+	units *workload.NodeStates
 }
 
-func (f fakeWorkloads) List(context.Context) (*workload.Units, error) { return f.units, nil }
+func (f fakeWorkloads) List(context.Context) (*workload.NodeStates, error) { return f.units, nil }
 
 // downNetwork has validators of equal power whose pods have a status and whose nodes do not respond.
-func downNetwork(count int, status corev1.PodStatus) (*Taker, fakeChain) {
+func downNetwork(count int, status corev1.PodStatus) (*Collector, fakeChain) {
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Chain.RPC, n.Spec.Workload.StatefulSet = "http://{pod}", "v"
-	units := &workload.Units{Order: roster.OrderOf(n), Each: map[int]workload.Unit{}}
+	units := &workload.NodeStates{Layout: roster.LayoutOf(n), ByOrdinal: map[int]workload.NodeState{}}
 	a := fakeChain{nodes: map[chain.Endpoint]fakeNode{}, headAt: time.Now()}
 	for o := range count {
 		name := fmt.Sprint("v-", o)
-		units.Each[o] = workload.Unit{Asked: true, Pod: &corev1.Pod{
+		units.ByOrdinal[o] = workload.NodeState{ExpectsPod: true, Pod: &corev1.Pod{
 			ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PodSpec{NodeName: "worker", Containers: []corev1.Container{{Name: "node"}}}, Status: status,
 		}}
 		a.nodes[chain.Endpoint("http://"+name)] = fakeNode{err: fault.New(fault.Transient, "connection refused")}
 		n.Status.Roster = append(n.Status.Roster, v1alpha1.RosterEntry{Ordinal: int32(o), Address: string(rune('A' + o)), Power: 1})
 	}
-	return &Taker{Clients: &kube.Clients{Kube: fake.NewClientset()}, Network: n, Workload: fakeWorkloads{units: units}, Order: units.Order, Adapter: a}, a
+	return &Collector{Clients: &kube.Clients{Kube: fake.NewClientset()}, Network: n, Workload: fakeWorkloads{units: units}, Layout: units.Layout, Adapter: a}, a
 }
 
 // nodeContainer is the status of a container that has run for a duration, unless that is 0, after a
@@ -93,7 +93,7 @@ func TestTheAdviceFitsTheStateOfTheNetwork(t *testing.T) {
 			t.Parallel()
 			k, _ := downNetwork(4, c.status)
 			c.network(k.Network)
-			d, err := k.Diagnose(t.Context())
+			d, err := k.DiagnoseHalt(t.Context())
 			require.NoError(t, err)
 			require.Equal(t, c.cause, d.Cause, d.Message)
 			require.Contains(t, d.Remedy.String(), c.remedy)
@@ -106,7 +106,7 @@ func TestWitnessesSupplyTheTotalPowerOfADiagnosis(t *testing.T) {
 	t.Parallel()
 	k, a := downNetwork(1, nodeContainer(time.Hour, ""))
 	a.nodes["http://w"], k.Witnesses = fakeNode{height: liveHead}, []Witness{{Number: 1, Endpoint: "http://w"}}
-	d, err := k.Diagnose(t.Context())
+	d, err := k.DiagnoseHalt(t.Context())
 	require.NoError(t, err)
 	require.EqualValues(t, 100, d.Total)
 }
@@ -114,8 +114,8 @@ func TestWitnessesSupplyTheTotalPowerOfADiagnosis(t *testing.T) {
 // fakeInspector is a chain whose headers have the app hash AA, while every inspected node has BB.
 type fakeInspector struct{ fakeChain }
 
-func (f fakeInspector) Inspect(_ context.Context, e chain.Endpoint) (chain.Inspection, error) {
-	return chain.Inspection{Height: f.nodes[e].height, AppHash: "BB"}, nil
+func (f fakeInspector) Inspect(_ context.Context, e chain.Endpoint) (chain.NodeInspection, error) {
+	return chain.NodeInspection{Height: f.nodes[e].height, AppHash: "BB"}, nil
 }
 
 func (fakeInspector) AppHashAfter(context.Context, chain.Endpoint, int64) (string, error) {
@@ -127,7 +127,7 @@ func TestAWitnessShowsThatASoleValidatorHasDiverged(t *testing.T) {
 	k, a := downNetwork(1, corev1.PodStatus{})
 	a.nodes["http://v-0"], k.Adapter = fakeNode{height: 900}, fakeInspector{a}
 	c := &Census{
-		Height: liveHead, Validators: []Validator{{Node: &chain.Node{Height: 900}, Member: &chain.Member{Power: 1}}},
+		Height: liveHead, Validators: []Validator{{Node: &chain.Node{Height: 900}, SetEntry: &chain.SetMember{Power: 1}}},
 		Witnesses: []Witness{{Number: 1, Endpoint: "http://w", Node: &chain.Node{Height: liveHead}}},
 	}
 	k.CompareAppHashes(t.Context(), c)
@@ -140,7 +140,7 @@ func TestNoCommandIsAdvisedForWorkloadsThatRollcallCannotRestart(t *testing.T) {
 	n.Spec.Workload = v1alpha1.WorkloadSpec{StatefulSet: "{name}", Names: []string{"a"}, Nodes: []v1alpha1.NodeSpec{{Name: "a", Selector: "app=a"}}}
 	for _, command := range []remedy.Command{remedy.Recover(), remedy.UpgradeTo("IMAGE")} {
 		d := &Diagnosis{Command: command}
-		d.adaptRemedy(n, roster.OrderOf(n), []int{0}, nil)
+		d.adaptAdvice(n, roster.LayoutOf(n), []int{0}, nil)
 		require.Empty(t, d.Command.String())
 		require.Contains(t, d.Remedy.String(), "the tool that manages")
 	}

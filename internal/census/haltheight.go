@@ -16,11 +16,11 @@ import (
 
 // QueryHaltHeights queries the halt height that is in effect on each node. It returns the heights and the errors by
 // ordinal.
-func (col *Taker) HaltHeights(ctx context.Context, ordinals []int) (map[int]int64, map[int]error) {
+func (col *Collector) QueryHaltHeights(ctx context.Context, ordinals []int) (map[int]int64, map[int]error) {
 	return queryByOrdinal(ordinals, func(ordinal int) (int64, error) {
-		halter, ok := col.Adapter.(chain.Halter)
+		halter, ok := col.Adapter.(chain.HaltHeightReporter)
 		if !ok {
-			return 0, chain.ErrHaltUnreported
+			return 0, chain.ErrHaltHeightUnreported
 		}
 		ctx, cancel := context.WithTimeout(ctx, timeoutOf(ordinal))
 		defer cancel()
@@ -30,20 +30,20 @@ func (col *Taker) HaltHeights(ctx context.Context, ordinals []int) (map[int]int6
 
 // ConfirmHaltHeights checks that nodes report the halt height that their pods set through the chain binary's
 // environment variable. It returns the cause for each node that does not, and the errors of failed queries.
-func (col *Taker) ConfirmHaltHeights(
-	ctx context.Context, nodeStates *workload.Units, ordinals []int,
+func (col *Collector) ConfirmHaltHeights(
+	ctx context.Context, nodeStates *workload.NodeStates, ordinals []int,
 ) (causeByOrdinal map[int]string, errByOrdinal map[int]error) {
 	ordinals = slices.DeleteFunc(slices.Clone(ordinals), func(ordinal int) bool {
-		return workload.HaltVariable(workload.NodeContainer(nodeStates.Each[ordinal].Pod)) == ""
+		return workload.HaltVariable(workload.NodeContainer(nodeStates.ByOrdinal[ordinal].Pod)) == ""
 	})
 	if len(ordinals) == 0 {
 		return nil, nil
 	}
-	heights, errByOrdinal := col.HaltHeights(ctx, ordinals)
+	heights, errByOrdinal := col.QueryHaltHeights(ctx, ordinals)
 	causeByOrdinal = map[int]string{}
 	for _, ordinal := range ordinals {
-		switch container := workload.NodeContainer(nodeStates.Each[ordinal].Pod); {
-		case errors.Is(errByOrdinal[ordinal], chain.ErrHaltUnreported):
+		switch container := workload.NodeContainer(nodeStates.ByOrdinal[ordinal].Pod); {
+		case errors.Is(errByOrdinal[ordinal], chain.ErrHaltHeightUnreported):
 			causeByOrdinal[ordinal] = errByOrdinal[ordinal].Error()
 			delete(errByOrdinal, ordinal)
 		case errByOrdinal[ordinal] == nil && heights[ordinal] != workload.HaltHeight(container):
@@ -55,11 +55,11 @@ func (col *Taker) ConfirmHaltHeights(
 
 // ReadIgnoredHaltHeights stores the result of ConfirmHaltHeights in the census (the observed state of the network),
 // unless it is stored already. It omits the nodes that are not ready or do not respond.
-func (col *Taker) ReadHaltHeights(ctx context.Context, census *Census) {
-	if census.HaltIgnored == nil {
-		ready := slices.DeleteFunc(slices.Sorted(maps.Keys(census.Units.Each)), func(ordinal int) bool {
-			return !workload.Ready(census.Units.Each[ordinal].Pod)
+func (col *Collector) ReadIgnoredHaltHeights(ctx context.Context, census *Census) {
+	if census.IgnoredHaltHeights == nil {
+		ready := slices.DeleteFunc(slices.Sorted(maps.Keys(census.NodeStates.ByOrdinal)), func(ordinal int) bool {
+			return !workload.IsReady(census.NodeStates.ByOrdinal[ordinal].Pod)
 		})
-		census.HaltIgnored, _ = col.ConfirmHaltHeights(ctx, census.Units, ready)
+		census.IgnoredHaltHeights, _ = col.ConfirmHaltHeights(ctx, census.NodeStates, ready)
 	}
 }

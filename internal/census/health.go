@@ -37,7 +37,7 @@ type Reason string
 const (
 	ReasonSigning          Reason = "Signing"
 	ReasonJoining          Reason = "Joining"      // entered the set within the last commits
-	ReasonSilent           Reason = "Silent"       // does not sign, and neither pod nor node shows why
+	ReasonNotSigning       Reason = "Silent"       // does not sign, and neither pod nor node shows why
 	ReasonMissesBlocks     Reason = "MissesBlocks" // signs, but too few blocks for the slashing window
 	ReasonWrongKey         Reason = "WrongKey"
 	ReasonNotSynced        Reason = "NotSynced"
@@ -56,15 +56,15 @@ const (
 	ReasonTombstoned       Reason = "Tombstoned"
 	ReasonOutsideActiveSet Reason = "OutsideActiveSet"
 	ReasonNotStaked        Reason = "NotStaked"
-	ReasonElsewhere        Reason = "Elsewhere" // its key was handed over to another network
+	ReasonKeyMoved         Reason = "Elsewhere" // its key was handed over to another network
 )
 
 // The reasons of a chain's state. A validator with a healthy pod on a halted chain also has ReasonHalted.
 const (
-	ReasonProducing     Reason = "Producing"
-	ReasonIdle          Reason = "Idle"
-	ReasonMembersSilent Reason = "MembersSilent"
-	ReasonHalted        Reason = "ChainHalted"
+	ReasonProducing            Reason = "Producing"
+	ReasonIdle                 Reason = "Idle"
+	ReasonValidatorsNotSigning Reason = "MembersSilent"
+	ReasonHalted               Reason = "ChainHalted"
 )
 
 // Verdict is the health of one validator or of the chain.
@@ -78,13 +78,13 @@ type Verdict struct {
 
 // IsSigning reports whether a validator is in the consensus set and signs. On a halted
 // chain no validator does, whatever the last commits show.
-func (c *Census) Signs(validator Validator) bool {
-	return validator.Member != nil && !c.Halted() && c.Alive(validator.Identity.Address)
+func (c *Census) IsSigning(validator Validator) bool {
+	return validator.SetEntry != nil && !c.IsHalted() && c.CountsAsLive(validator.Identity.Address)
 }
 
 // Health returns the health of a validator, or of a follower (a non-validator node, such as a sentry).
 func (c *Census) Health(validator Validator) Verdict {
-	if validator.Follower() {
+	if validator.IsFollower() {
 		return c.followerHealth(validator)
 	}
 	return c.validatorHealth(validator)
@@ -94,53 +94,53 @@ func (c *Census) validatorHealth(validator Validator) Verdict {
 	if reason, message := whyInactive(validator); reason != "" {
 		return Verdict{Inactive, reason, message}
 	}
-	reason, message := PodProblem(validator.Pod, c.Taken)
-	if c.Unknown(validator) {
-		reason, message = ReasonClusterUnknown, "the pod is unknown, because "+c.Units.Each[validator.Ordinal].Lacks
+	reason, message := PodProblem(validator.Pod, c.TakenAt)
+	if c.IsPodUnknown(validator) {
+		reason, message = ReasonClusterUnknown, "the pod is unknown, because "+c.NodeStates.ByOrdinal[validator.Ordinal].NoPodReason
 	}
-	switch signs := c.Signs(validator); {
+	switch signs := c.IsSigning(validator); {
 	case signs && reason == "" &&
-		validator.SharesSigner && !c.Serves(validator):
-		reason, message = c.silence(validator)
+		validator.SharesSigner && !c.IsReadyAndSynced(validator):
+		reason, message = c.whyNotSigning(validator)
 		return Verdict{Degraded, reason, message}
-	case signs && reason == "" && c.missesTooMany(validator) != "":
-		return Verdict{Degraded, ReasonMissesBlocks, c.missesTooMany(validator)}
+	case signs && reason == "" && c.describeExcessiveMisses(validator) != "":
+		return Verdict{Degraded, ReasonMissesBlocks, c.describeExcessiveMisses(validator)}
 	case signs && reason == "":
 		return Verdict{Healthy, ReasonSigning, ""}
 	case signs:
 		return Verdict{Degraded, reason, message}
 	case validator.Divergence != "":
 		return Verdict{Down, ReasonDiverged, validator.Divergence}
-	case c.Stuck(validator):
+	case c.IsNodeStuck(validator):
 		return Verdict{Down, ReasonStuck, "the node is stuck, while witnesses show that the chain continues"}
-	case reason == ReasonPodNotReady && c.isolated(&validator):
+	case reason == ReasonPodNotReady && c.isIsolated(&validator):
 		return Verdict{Down, reason, message + ", and its node has no peers" + c.whyIsolated(validator)}
 	case reason != "":
 		return Verdict{Down, reason, message}
-	case c.Halted():
+	case c.IsHalted():
 		return Verdict{Down, ReasonHalted, "the chain is halted"}
-	case c.Joined(validator.Identity.Address):
+	case c.JoinedRecently(validator.Identity.Address):
 		return Verdict{Degraded, ReasonJoining, "the validator has just joined the consensus set"}
 	}
-	reason, message = c.silence(validator)
+	reason, message = c.whyNotSigning(validator)
 	return Verdict{Down, reason, message}
 }
 
 // whyInactive returns why a validator takes no part in consensus. The reason is empty for a validator that is active.
 func whyInactive(validator Validator) (Reason, string) {
-	switch status := validator.Record.Status; {
+	switch status := validator.StakingRecord.Status; {
 	case status == chain.Moved:
-		return ReasonElsewhere, "the validator's key was handed over to another network"
+		return ReasonKeyMoved, "the validator's key was handed over to another network"
 	case status == chain.Tombstoned:
 		return ReasonTombstoned, "the validator's key double-signed and can never be used again"
-	case validator.Member != nil:
+	case validator.SetEntry != nil:
 		// A validator stays in the consensus set for two blocks after its staking record changes.
 		return "", ""
 	case status == chain.Jailed:
 		return ReasonJailed, "the validator is jailed"
-	case validator.Record.Stakeless:
+	case validator.StakingRecord.Stakeless:
 		return ReasonOutsideActiveSet, "the chain's authority or provider chain has not put the validator's key into the consensus set"
-	case validator.Excluded:
+	case validator.IsExcludedFromSet:
 		return ReasonOutsideActiveSet, "the validator is bonded, but the consensus set has fewer places than x/staking has bonded validators"
 	case status == chain.Waiting, status == chain.Bonded:
 		return ReasonOutsideActiveSet, "the validator is staked but not in the active set"
@@ -149,16 +149,16 @@ func whyInactive(validator Validator) (Reason, string) {
 }
 
 // whyNotSigning returns why a validator with a ready pod does not sign, based on its chain node's status.
-func (c *Census) silence(validator Validator) (Reason, string) {
+func (c *Census) whyNotSigning(validator Validator) (Reason, string) {
 	for _, rule := range Rules {
-		if rule.InNode == nil {
+		if rule.DetectInChainNode == nil {
 			continue
 		}
-		if message := rule.InNode(c, validator); message != "" {
+		if message := rule.DetectInChainNode(c, validator); message != "" {
 			return rule.Reason, message
 		}
 	}
-	return ReasonSilent, podIsReady
+	return ReasonNotSigning, podIsReady
 }
 
 // PodProblem returns what is wrong with a validator's pod. The reason is empty for a ready pod.
@@ -167,10 +167,10 @@ func PodProblem(pod *corev1.Pod, now time.Time) (Reason, string) {
 		return ReasonPodMissing, "the validator has no pod"
 	}
 	for _, rule := range Rules {
-		if rule.InPod == nil {
+		if rule.DetectInPod == nil {
 			continue
 		}
-		if message := rule.InPod(pod, now); message != "" {
+		if message := rule.DetectInPod(pod, now); message != "" {
 			return rule.Reason, message
 		}
 	}
@@ -189,15 +189,15 @@ func PodAdvice(pod *corev1.Pod, now time.Time) remedy.Advice {
 // ChainHealth returns the health of the chain as a whole.
 func (c *Census) ChainHealth() Verdict {
 	switch {
-	case c.Halted():
+	case c.IsHalted():
 		return Verdict{
 			Down,
 			ReasonHalted,
 			fmt.Sprintf("the chain is halted at height %d, whose block time is %s%s", c.Height, c.BlockTime.UTC().Format(time.RFC3339), c.haltCaveat()),
 		}
 	case c.Power.Live < c.Power.Total:
-		return Verdict{Degraded, ReasonMembersSilent, c.Power.String()}
-	case c.Progress == AwaitingTx:
+		return Verdict{Degraded, ReasonValidatorsNotSigning, c.Power.String()}
+	case c.Progress == ChainAwaitingTx:
 		return Verdict{Healthy, ReasonIdle, "the chain is idle until it receives a transaction"}
 	}
 	return Verdict{Healthy, ReasonProducing, "the chain is producing blocks"}
@@ -205,14 +205,14 @@ func (c *Census) ChainHealth() Verdict {
 
 // IsUnverifiedNewcomer reports whether a validator has just joined the consensus set, and has not yet signed
 // requiredBlocks consecutive blocks.
-func (c *Census) Unproven(address string, requiredBlocks int) bool {
-	return c.Joined(address) && c.Streak(address) < requiredBlocks
+func (c *Census) IsUnverifiedNewcomer(address string, requiredBlocks int) bool {
+	return c.JoinedRecently(address) && c.SigningStreak(address) < requiredBlocks
 }
 
 // TolerableFailures returns how many signing validators may fail before the chain halts, if those with the most power
 // fail first. A newcomer of this network counts as signing only after requiredBlocks consecutive signatures.
-func (c *Census) Faults(requiredBlocks int) int {
-	if c.Halted() {
+func (c *Census) TolerableFailures(requiredBlocks int) int {
+	if c.IsHalted() {
 		return 0
 	}
 	isManaged := map[string]bool{}
@@ -221,18 +221,18 @@ func (c *Census) Faults(requiredBlocks int) int {
 	}
 	power, livePowers := c.Power, []int64{}
 	power.Live = 0
-	for _, setEntry := range c.Set.Members {
-		if c.Alive(setEntry.Address) && (!isManaged[setEntry.Address] || !c.Unproven(setEntry.Address, requiredBlocks)) {
+	for _, setEntry := range c.ConsensusSet.Members {
+		if c.CountsAsLive(setEntry.Address) && (!isManaged[setEntry.Address] || !c.IsUnverifiedNewcomer(setEntry.Address, requiredBlocks)) {
 			power.Live += setEntry.Power
 			livePowers = append(livePowers, setEntry.Power)
 		}
 	}
-	return power.Faults(livePowers)
+	return power.ToleratedFailures(livePowers)
 }
 
 // OutageWouldCostSignatures reports whether an outage would make a validator miss blocks that it would otherwise
 // sign. Unlike CountsAsLive, it is also true for a validator that has just returned or has missed a vote. Use
 // CountsAsLive to count a quorum, and this method to protect a validator from being jailed.
-func (c *Census) Voting(validator Validator) bool {
-	return c.Alive(validator.Identity.Address) || c.SignedLately(validator.Identity.Address) && workload.Ready(validator.Pod)
+func (c *Census) OutageWouldCostSignatures(validator Validator) bool {
+	return c.CountsAsLive(validator.Identity.Address) || c.SignedRecently(validator.Identity.Address) && workload.IsReady(validator.Pod)
 }

@@ -30,7 +30,7 @@ func TestEachValidatorHasOneVerdict(t *testing.T) {
 		}
 	}
 	outside := func(s chain.Status) change {
-		return func(_ *census.Census, v *census.Validator) { v.Member, v.Record.Status = nil, s }
+		return func(_ *census.Census, v *census.Validator) { v.SetEntry, v.StakingRecord.Status = nil, s }
 	}
 	for name, c := range map[string]struct {
 		line    string
@@ -42,9 +42,9 @@ func TestEachValidatorHasOneVerdict(t *testing.T) {
 		"it signs":                          {signing, nil, census.Healthy, census.ReasonSigning, ""},
 		"it signed, but its pod terminates": {signing, deleted(-time.Minute), census.Degraded, census.ReasonPodTerminating, ""},
 		"it signed, but its pod is gone":    {signing, func(_ *census.Census, v *census.Validator) { v.Pod = nil }, census.Degraded, census.ReasonPodMissing, ""},
-		"it signed before a halt":           {signing, func(c *census.Census, _ *census.Validator) { c.Progress = census.Stopped }, census.Down, census.ReasonHalted, ""},
+		"it signed before a halt":           {signing, func(c *census.Census, _ *census.Validator) { c.Progress = census.ChainHalted }, census.Down, census.ReasonHalted, ""},
 		"it has just joined":                {"--------NN", nil, census.Degraded, census.ReasonJoining, ""},
-		"nothing explains its silence":      {silent, nil, census.Down, census.ReasonSilent, ""},
+		"nothing explains its silence":      {silent, nil, census.Down, census.ReasonNotSigning, ""},
 		"its Kubernetes node is lost": {
 			silent, func(_ *census.Census, v *census.Validator) {
 				v.Pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse}, {Type: corev1.ContainersReady, Status: corev1.ConditionTrue}}
@@ -60,7 +60,7 @@ func TestEachValidatorHasOneVerdict(t *testing.T) {
 		"its consensus has failed":      {silent, func(_ *census.Census, v *census.Validator) { v.Node.Height = 98 }, census.Down, census.ReasonNotSynced, ""},
 		"its node has no peers": {
 			silent, func(c *census.Census, v *census.Validator) {
-				c.Set.Members, v.Node.Peers, v.Node.CatchingUp = append(c.Set.Members, chain.Member{Address: "B", Power: 9}), 0, true
+				c.ConsensusSet.Members, v.Node.Peers, v.Node.CatchingUp = append(c.ConsensusSet.Members, chain.SetMember{Address: "B", Power: 9}), 0, true
 			}, census.Down, census.ReasonNoPeers, "the node has no peers",
 		},
 		"its node has another key": {silent, func(_ *census.Census, v *census.Validator) { v.Node.Address = "B" }, census.Down, census.ReasonWrongKey, "consensus key B"},
@@ -68,14 +68,14 @@ func TestEachValidatorHasOneVerdict(t *testing.T) {
 		"it is tombstoned":         {silent, outside(chain.Tombstoned), census.Inactive, census.ReasonTombstoned, ""},
 		"the active set is full":   {silent, outside(chain.Waiting), census.Inactive, census.ReasonOutsideActiveSet, ""},
 		"it is unstaking":          {silent, outside(chain.Unstaking), census.Inactive, census.ReasonNotStaked, ""},
-		"its key was handed over":  {signing, outside(chain.Moved), census.Inactive, census.ReasonElsewhere, ""},
+		"its key was handed over":  {signing, outside(chain.Moved), census.Inactive, census.ReasonKeyMoved, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			found := votes(map[string]string{"A": c.line})
-			found.Height, found.Taken, found.Set.Members = 110, now, []chain.Member{{Address: "A", Power: 1}}
+			found.Height, found.TakenAt, found.ConsensusSet.Members = 110, now, []chain.SetMember{{Address: "A", Power: 1}}
 			v := census.Validator{
-				Identity: chain.Identity{Address: "A"}, Member: &found.Set.Members[0], Record: chain.Record{Status: chain.Bonded},
+				Identity: chain.Identity{Address: "A"}, SetEntry: &found.ConsensusSet.Members[0], StakingRecord: chain.StakingRecord{Status: chain.Bonded},
 				Node: &chain.Node{Address: "A", Height: 110, Peers: 3},
 				Pod: &corev1.Pod{
 					ObjectMeta: metav1.ObjectMeta{Name: "validator-0"}, Spec: corev1.PodSpec{NodeName: "worker-2"},
@@ -100,10 +100,10 @@ func TestTheChainHasOneVerdict(t *testing.T) {
 		census census.Census
 		state  census.State
 	}{
-		census.ReasonProducing:     {census.Census{Power: all}, census.Healthy},
-		census.ReasonIdle:          {census.Census{Power: all, Progress: census.AwaitingTx}, census.Healthy},
-		census.ReasonMembersSilent: {census.Census{Power: most}, census.Degraded},
-		census.ReasonHalted:        {census.Census{Power: all, Progress: census.Stopped}, census.Down},
+		census.ReasonProducing:            {census.Census{Power: all}, census.Healthy},
+		census.ReasonIdle:                 {census.Census{Power: all, Progress: census.ChainAwaitingTx}, census.Healthy},
+		census.ReasonValidatorsNotSigning: {census.Census{Power: most}, census.Degraded},
+		census.ReasonHalted:               {census.Census{Power: all, Progress: census.ChainHalted}, census.Down},
 	} {
 		got := c.census.ChainHealth()
 		require.Equal(t, reason, got.Reason)
@@ -115,12 +115,12 @@ func TestFaultsCountOnlyProvenSigners(t *testing.T) {
 	t.Parallel()
 	c := votes(map[string]string{"A": "SSSSSSSSSS", "B": "SSSSSSSSSS", "C": "SSSSSSSSSS", "D": "-------SSS"})
 	for _, address := range []string{"A", "B", "C", "D"} {
-		c.Set.Members = append(c.Set.Members, chain.Member{Address: address, Power: 1})
+		c.ConsensusSet.Members = append(c.ConsensusSet.Members, chain.SetMember{Address: address, Power: 1})
 		c.Validators = append(c.Validators, census.Validator{Identity: chain.Identity{Address: address}})
 	}
 	c.Power = quorum.Power{Total: 4, Live: 4}
-	require.Equal(t, 1, c.Faults(3))
-	require.Zero(t, c.Faults(5), "the new validator has signed three of five blocks")
-	c.Progress = census.Stopped
-	require.Zero(t, c.Faults(3), "the chain is halted")
+	require.Equal(t, 1, c.TolerableFailures(3))
+	require.Zero(t, c.TolerableFailures(5), "the new validator has signed three of five blocks")
+	c.Progress = census.ChainHalted
+	require.Zero(t, c.TolerableFailures(3), "the chain is halted")
 }

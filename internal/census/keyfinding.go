@@ -21,7 +21,7 @@ func (c *Census) KeyFinding(vnet *v1alpha1.ValidatorNetwork, validator Validator
 	if validator.KeyMismatch == "" {
 		return Finding{}, false
 	}
-	return c.Subject(vnet, validator).KeyFinding(entryOf(vnet, validator))
+	return c.FindingSubject(vnet, validator).KeyFinding(updatedRosterEntry(vnet, validator))
 }
 
 // KeyFindings returns the findings of all validators whose Secret holds the wrong key.
@@ -37,9 +37,9 @@ func (c *Census) KeyFindings(vnet *v1alpha1.ValidatorNetwork) (all []Finding) {
 // RecordedKeyFindings is like KeyFindings, but uses only status.roster and needs no chain node. halted is true if
 // the chain cannot include a transaction.
 func RecordedKeyFindings(vnet *v1alpha1.ValidatorNetwork, halted bool) (all []Finding) {
-	layout := roster.OrderOf(vnet)
+	layout := roster.LayoutOf(vnet)
 	for _, entry := range vnet.Status.Roster {
-		s := Subject{Network: vnet, Order: layout, Ordinal: int(entry.Ordinal), Halted: halted}
+		s := FindingSubject{Network: vnet, Order: layout, Ordinal: int(entry.Ordinal), Halted: halted}
 		if f, found := s.KeyFinding(entry); found {
 			all = append(all, f)
 		}
@@ -48,8 +48,8 @@ func RecordedKeyFindings(vnet *v1alpha1.ValidatorNetwork, halted bool) (all []Fi
 }
 
 // KeyFinding returns the finding for the key that the subject's roster entry records. It needs no census.
-func (s Subject) KeyFinding(entry v1alpha1.RosterEntry) (_ Finding, found bool) {
-	message := keyMismatch(entry)
+func (s FindingSubject) KeyFinding(entry v1alpha1.RosterEntry) (_ Finding, found bool) {
+	message := describeKeyMismatch(entry)
 	if message == "" {
 		return Finding{}, false
 	}
@@ -59,18 +59,18 @@ func (s Subject) KeyFinding(entry v1alpha1.RosterEntry) (_ Finding, found bool) 
 
 // recommendKeyRestore advises the user to undo the change of a Secret, or to finish it with a rotation or a handover.
 // On a halted chain only the undo is possible, because rotations and handovers need new blocks.
-func restoreKey(subject Subject) Fix {
-	undo := remedy.RestoreKey.As("restore the staked key in the Secret")
+func recommendKeyRestore(subject FindingSubject) Recommendation {
+	undo := remedy.RestoreKey.WithText("restore the staked key in the Secret")
 	finish := remedy.Rotate(subject.name())
 	switch {
-	case awaitsArrival(subject.entry):
-		undo = remedy.UseTemporaryKey.As("restore the temporary key in the Secret")
-		finish = remedy.Handover(subject.name()).With(operation.ParamSide, "in").With(operation.ParamFloor, "HEIGHT")
+	case awaitsIncomingKey(subject.entry):
+		undo = remedy.UseTemporaryKey.WithText("restore the temporary key in the Secret")
+		finish = remedy.Handover(subject.name()).WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamFloor, "HEIGHT")
 	case subject.entry.KeyMismatch == SecretPublicOnly:
 		finish = remedy.Handover(subject.name())
 	}
 	if subject.Halted || subject.entry.KeyMismatch == SecretUnusable {
-		return Fix{Remedy: undo.Advice()}
+		return Recommendation{Advice: undo.Advice()}
 	}
-	return Fix{remedy.New("%s, or finish the change", undo), finish}
+	return Recommendation{remedy.New("%s, or finish the change", undo), finish}
 }

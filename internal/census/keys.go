@@ -24,14 +24,14 @@ import (
 
 // SecretName returns the name of a validator's Secret.
 func SecretName(vnet *v1alpha1.ValidatorNetwork, ordinal int) string {
-	return roster.OrderOf(vnet).Secret(ordinal)
+	return roster.LayoutOf(vnet).SecretName(ordinal)
 }
 
 // secretEntryNames returns the names of the data keys that hold a validator's key material in its Secret.
-func entries(vnet *v1alpha1.ValidatorNetwork, ordinal int) keys.Entries {
-	layout, k := roster.OrderOf(vnet), vnet.Spec.Keys
+func secretEntryNames(vnet *v1alpha1.ValidatorNetwork, ordinal int) keys.Entries {
+	layout, k := roster.LayoutOf(vnet), vnet.Spec.Keys
 	return keys.Entries{
-		Consensus: layout.ConsensusEntry(ordinal), Public: layout.Expand(k.PublicEntry, ordinal),
+		Consensus: layout.ConsensusKeyEntry(ordinal), Public: layout.ExpandPlaceholders(k.PublicEntry, ordinal),
 		Operator: OperatorEntry(vnet, ordinal),
 	}
 }
@@ -39,29 +39,29 @@ func entries(vnet *v1alpha1.ValidatorNetwork, ordinal int) keys.Entries {
 // LoadKeys reads a validator's keys from the data of its Secret, which several validators may share. The operator
 // key is optional.
 func LoadKeys(vnet *v1alpha1.ValidatorNetwork, data map[string][]byte, source string, ordinal int) (keys.Validator, error) {
-	entryNames := entries(vnet, ordinal)
+	entryNames := secretEntryNames(vnet, ordinal)
 	if _, hasOperatorKey := data[entryNames.Operator]; !hasOperatorKey {
 		entryNames.Operator = ""
 	}
 	loaded, err := keys.Load(data, source, ordinal, entryNames)
 	if err != nil {
-		return loaded, fault.New(fault.Config, "%s: %w", roster.OrderOf(vnet).Title(ordinal), err)
+		return loaded, fault.New(fault.Config, "%s: %w", roster.LayoutOf(vnet).DisplayName(ordinal), err)
 	}
 	return withOperatorAddress(vnet, loaded), nil
 }
 
 // ReadKeys reads the key material of the given validators, and combines all failures in one error. It does not read a
 // separate operator Secret; see WithOperatorKey.
-func (col *Taker) Keys(ctx context.Context, ordinals []int) (map[int]keys.Validator, error) {
-	keysByOrdinal, errs := queryByOrdinal(ordinals, func(ordinal int) (keys.Validator, error) { return col.key(ctx, ordinal) })
+func (col *Collector) ReadKeys(ctx context.Context, ordinals []int) (map[int]keys.Validator, error) {
+	keysByOrdinal, errs := queryByOrdinal(ordinals, func(ordinal int) (keys.Validator, error) { return col.readValidatorKeys(ctx, ordinal) })
 	if len(errs) > 0 {
-		return nil, fault.ByOrdinal(errs)
+		return nil, fault.JoinByOrdinal(errs)
 	}
 	return keysByOrdinal, nil
 }
 
-func (col *Taker) key(ctx context.Context, ordinal int) (keys.Validator, error) {
-	layout := roster.OrderOf(col.Network)
+func (col *Collector) readValidatorKeys(ctx context.Context, ordinal int) (keys.Validator, error) {
+	layout := roster.LayoutOf(col.Network)
 	ordinal = layout.ValidatorOf(ordinal)
 	if key := layout.PublicKey(ordinal); key != nil {
 		return withOperatorAddress(col.Network, keys.Validator{Ordinal: ordinal, Consensus: key, Source: "spec.workload.nodes"}), nil
@@ -69,72 +69,72 @@ func (col *Taker) key(ctx context.Context, ordinal int) (keys.Validator, error) 
 	name, namespace := SecretName(col.Network, ordinal), col.Clients.Namespace
 	secret, err := col.ClientsOf(ordinal).Kube.CoreV1().Secrets(namespace).Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
-		neededEntries := entries(col.Network, ordinal)
+		neededEntries := secretEntryNames(col.Network, ordinal)
 		if col.Network.Spec.Keys.OperatorSecret != "" {
 			neededEntries.Operator = ""
 		}
-		advice := remedy.RestoreKey.As("create the Secret with the entries %s", neededEntries).Advice()
+		advice := remedy.RestoreKey.WithText("create the Secret with the entries %s", neededEntries).Advice()
 		rosterEntries := col.Network.Status.Roster
 		if !slices.ContainsFunc(rosterEntries, func(e v1alpha1.RosterEntry) bool { return int(e.Ordinal) == ordinal }) {
 			if len(rosterEntries) > 0 {
-				advice = remedy.New("%s, or %s", advice, remedy.ChooseCount.As("request fewer validators"))
+				advice = remedy.New("%s, or %s", advice, remedy.ChooseCount.WithText("request fewer validators"))
 			}
-			advice = layout.OrAddCandidate(advice, ordinal)
+			advice = layout.AppendAddCandidateAdvice(advice, ordinal)
 		}
 		return keys.Validator{}, fault.New(fault.Config, "load keys of %s: Secret %s/%s does not exist%s",
-			col.Order.Title(ordinal), namespace, name, kube.InCluster(col.Order.Cluster(ordinal))).
-			Hint("%s", advice)
+			col.Layout.DisplayName(ordinal), namespace, name, kube.ClusterSuffix(col.Layout.Cluster(ordinal))).
+			WithAdvice("%s", advice)
 	}
 	if err != nil {
-		return keys.Validator{}, kube.Explain(err, "get", "secrets", namespace, name)
+		return keys.Validator{}, kube.WrapAPIError(err, "get", "secrets", namespace, name)
 	}
 	return LoadKeys(col.Network, secret.Data, "Secret "+namespace+"/"+name, ordinal)
 }
 
 // RecordedKey returns a validator's public key from status.roster, if the recorded key matches the recorded
 // address.
-func (col *Taker) RecordedKey(ordinal int) (validatorKeys keys.Validator, recorded bool) {
+func (col *Collector) RecordedKey(ordinal int) (validatorKeys keys.Validator, recorded bool) {
 	for _, entry := range col.Network.Status.Roster {
 		if int(entry.Ordinal) != ordinal {
 			continue
 		}
 		key, err := base64.StdEncoding.DecodeString(entry.PublicKey)
 		if err == nil && len(key) == ed25519.PublicKeySize && keys.Address(key) == entry.Address {
-			return keys.Validator{Ordinal: ordinal, Consensus: key, Remote: entry.RemoteSigner, OperatorAddress: entry.Operator, Source: RosterSource}, true
+			return keys.Validator{Ordinal: ordinal, Consensus: key, HasRemoteSigner: entry.RemoteSigner, OperatorAddress: entry.Operator, Source: KeySourceRoster}, true
 		}
 	}
 	return validatorKeys, false
 }
 
 // KeySourceRoster is the source of the keys that RecordedKey returns.
-const RosterSource = "status.roster"
+const KeySourceRoster = "status.roster"
 
 // findSuppliedKeys handles validators whose move to another cluster has stalled because the private key was missing.
 // It sets Validator.KeySupplied if the Secret now holds that key. The field stays false if the Secret cannot be read.
-func (col *Taker) findSuppliedKeys(ctx context.Context, census *Census) {
+func (col *Collector) findSuppliedKeys(ctx context.Context, census *Census) {
 	for _, entry := range col.Network.Status.Roster {
 		ordinal, move := int(entry.Ordinal), entry.Transition
 		stalled := move != nil && move.ToCluster != "" && move.Stalled != ""
 		if stalled && move.MinSigningHeight > 0 && move.Side == "" &&
-			!move.RemoteSigner && census.Units.Each[ordinal].Unknown == nil {
-			secretKeys, err := col.key(ctx, ordinal)
-			census.Get(ordinal).KeySupplied = err == nil && !secretKeys.Remote && keys.Address(secretKeys.Consensus) == move.ToKey
+			!move.RemoteSigner && census.NodeStates.ByOrdinal[ordinal].ClusterErr == nil {
+			secretKeys, err := col.readValidatorKeys(ctx, ordinal)
+			census.Get(ordinal).KeySupplied = err == nil && !secretKeys.HasRemoteSigner && keys.Address(secretKeys.Consensus) == move.ToKey
 		}
 	}
 }
 
 // identities returns the public identities of the given validators. It prefers status.roster to the Secrets, so that
 // a read-only operation needs no permission to read Secrets.
-func (col *Taker) identities(ctx context.Context, ordinals []int) (map[int]chain.Identity, error) {
+func (col *Collector) identities(ctx context.Context, ordinals []int) (map[int]chain.Identity, error) {
 	ids := map[int]chain.Identity{}
 	for _, entry := range col.Network.Status.Roster {
-		operatorKnownOrUnneeded := entry.Operator != "" || chain.Status(entry.State) == chain.Unstaked || adapters.Stakeless(col.Network.Spec.Chain)
+		operatorKnownOrUnneeded := entry.Operator != "" || chain.Status(entry.State) == chain.Unstaked || adapters.IsStakeless(col.Network.Spec.Chain)
 		if entry.Address != "" && operatorKnownOrUnneeded {
 			ids[int(entry.Ordinal)] = chain.Identity{Operator: entry.Operator, Address: entry.Address}
 		}
 	}
 	missing := slices.DeleteFunc(slices.Clone(ordinals), func(ordinal int) bool { _, ok := ids[ordinal]; return ok })
-	missingKeys, err := col.Keys(ctx, missing)
+	missingKeys, err := col.ReadKeys(ctx, missing)
 	if err != nil {
 		return nil, err
 	}

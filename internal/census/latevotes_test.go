@@ -25,14 +25,14 @@ type modelVotes struct {
 func newModelVotes(members, blocks int, signs func(member, block int) bool) *modelVotes {
 	m := &modelVotes{}
 	for i := range members {
-		m.set.Members = append(m.set.Members, chain.Member{Address: fmt.Sprint(i), Power: 1})
+		m.set.Members = append(m.set.Members, chain.SetMember{Address: fmt.Sprint(i), Power: 1})
 	}
 	for block := range blocks {
 		k := chain.Commit{Height: int64(block + 1), Time: time.Unix(int64(block), 0), Votes: map[string]chain.Vote{}}
 		for i, member := range m.set.Members {
-			k.Votes[member.Address] = chain.Absent
+			k.Votes[member.Address] = chain.VoteAbsent
 			if signs(i, block) {
-				k.Votes[member.Address] = chain.ForBlock
+				k.Votes[member.Address] = chain.VoteForBlock
 			}
 		}
 		m.commits = append(m.commits, k)
@@ -45,14 +45,16 @@ func (m *modelVotes) Commits(_ context.Context, _ chain.Endpoint, from, to int64
 	return m.commits[from-1 : to], nil
 }
 
-func (m *modelVotes) taker() *Taker { return &Taker{Adapter: m, Network: &v1alpha1.ValidatorNetwork{}} }
+func (m *modelVotes) taker() *Collector {
+	return &Collector{Adapter: m, Network: &v1alpha1.ValidatorNetwork{}}
+}
 
-func (m *modelVotes) censusAt(ctx context.Context, t *Taker, height int) *Census {
-	c := &Census{Set: m.set, Commits: m.commits[height-Window : height]}
+func (m *modelVotes) censusAt(ctx context.Context, t *Collector, height int) *Census {
+	c := &Census{ConsensusSet: m.set, Commits: m.commits[height-CommitWindow : height]}
 	t.readHistory(ctx, c, "node")
 	for _, member := range m.set.Members {
 		c.Power.Total++
-		if c.Alive(member.Address) {
+		if c.CountsAsLive(member.Address) {
 			c.Power.Live++
 		}
 	}
@@ -85,7 +87,7 @@ func TestAMemberIsJudgedByItsOwnShare(t *testing.T) {
 		"half of the commits":           {half, true, true},
 		"a gap that late votes explain": {half + ".....", true, false},
 		"a longer gap":                  {half + strings.Repeat(".", 14), false, false},
-		"the longest tolerated gap":     {strings.Repeat("....S", 12) + strings.Repeat(".", MaxSilence), false, false},
+		"the longest tolerated gap":     {strings.Repeat("....S", 12) + strings.Repeat(".", MaxMissedCommits), false, false},
 		"two votes after an outage":     {half + strings.Repeat(".", 25) + "S..S", false, false},
 		"three votes after an outage":   {half + strings.Repeat(".", 25) + "S..S.S", true, true},
 		"a punctual member stops":       {strings.Repeat("S", 60) + "..", false, false},
@@ -93,10 +95,10 @@ func TestAMemberIsJudgedByItsOwnShare(t *testing.T) {
 		"a crash loop":                  {strings.Repeat("........SSS", 6) + "..", false, false},
 	} {
 		m := newModelVotes(4, len(c.votes), func(member, block int) bool { return member > 0 || c.votes[block] == 'S' })
-		found := &Census{Set: m.set}
+		found := &Census{ConsensusSet: m.set}
 		found.SetHistory(m.commits)
-		require.Equal(t, c.alive, found.Alive("0"), name)
-		require.Equal(t, c.confirmed, c.alive && found.Confirmed().Power == found.Power, name)
+		require.Equal(t, c.alive, found.CountsAsLive("0"), name)
+		require.Equal(t, c.confirmed, c.alive && found.WithConfirmedPower().Power == found.Power, name)
 	}
 }
 
@@ -104,10 +106,10 @@ func TestOnlyNewSignaturesProveALateMember(t *testing.T) {
 	t.Parallel()
 	m := newModelVotes(4, 100, func(member, block int) bool { return member > 0 || block%2 == 1 })
 	c := m.censusAt(t.Context(), m.taker(), 100)
-	require.Equal(t, 2, c.SignedSince("0", 96))
-	require.Equal(t, Window, c.SignedSince("0", 80), "the longest proof")
-	require.InDelta(t, 0.5, c.UsualMisses("0"), 0.02)
-	require.Zero(t, c.UsualMisses("1"))
+	require.Equal(t, 2, c.SigningStreakAbove("0", 96))
+	require.Equal(t, CommitWindow, c.SigningStreakAbove("0", 80), "the longest proof")
+	require.InDelta(t, 0.5, c.UsualMissShare("0"), 0.02)
+	require.Zero(t, c.UsualMissShare("1"))
 }
 
 func TestOlderCommitsAreReadOnceAndOnlyForLateVotes(t *testing.T) {
@@ -129,11 +131,11 @@ func TestOlderCommitsAreReadOnceAndOnlyForLateVotes(t *testing.T) {
 func TestTheLowestShareThatCountsAsSigning(t *testing.T) {
 	t.Parallel()
 	const readings = 100
-	for oneIn, signing := range map[int]bool{2: true, 4: true, 5: true, 6: false, 8: false, MaxSilence: false} {
+	for oneIn, signing := range map[int]bool{2: true, 4: true, 5: true, 6: false, 8: false, MaxMissedCommits: false} {
 		m := newModelVotes(4, HistoryWindow+readings, func(member, block int) bool { return member > 0 || block%oneIn == 0 })
 		for height := HistoryWindow; height < HistoryWindow+readings; height++ {
 			c := m.censusAt(t.Context(), m.taker(), height)
-			require.Equal(t, signing, c.Alive("0"), "in one of %d commits, at height %d", oneIn, height)
+			require.Equal(t, signing, c.CountsAsLive("0"), "in one of %d commits, at height %d", oneIn, height)
 		}
 	}
 }

@@ -30,7 +30,7 @@ func OperatorSecretName(vnet *v1alpha1.ValidatorNetwork, ordinal int) string {
 	if OperatorEntry(vnet, ordinal) == "" {
 		return ""
 	}
-	return roster.OrderOf(vnet).Expand(vnet.Spec.Keys.OperatorSecret, ordinal)
+	return roster.LayoutOf(vnet).ExpandPlaceholders(vnet.Spec.Keys.OperatorSecret, ordinal)
 }
 
 // OperatorEntry returns the name of the data key under which a Secret stores a validator's operator key. It is empty
@@ -39,12 +39,12 @@ func OperatorEntry(vnet *v1alpha1.ValidatorNetwork, ordinal int) string {
 	if vnet.Spec.Keys.Offline {
 		return ""
 	}
-	return roster.OrderOf(vnet).Expand(adapters.OperatorEntry(vnet.Spec), ordinal)
+	return roster.LayoutOf(vnet).ExpandPlaceholders(adapters.OperatorEntry(vnet.Spec), ordinal)
 }
 
 // WithOperatorKey adds the operator key to a validator's keys, so that a transaction can be signed. It returns the
 // keys unchanged if they already include the operator key, or if the network needs none.
-func (col *Taker) WithOperatorKey(ctx context.Context, validatorKeys keys.Validator) (keys.Validator, error) {
+func (col *Collector) WithOperatorKey(ctx context.Context, validatorKeys keys.Validator) (keys.Validator, error) {
 	entry := OperatorEntry(col.Network, validatorKeys.Ordinal)
 	if entry == "" || len(validatorKeys.Operator) > 0 {
 		return validatorKeys, nil
@@ -53,19 +53,19 @@ func (col *Taker) WithOperatorKey(ctx context.Context, validatorKeys keys.Valida
 	if name == "" {
 		name = SecretName(col.Network, validatorKeys.Ordinal)
 	}
-	cluster := col.Order.Cluster(validatorKeys.Ordinal)
-	if validatorKeys.Source == RosterSource {
+	cluster := col.Layout.Cluster(validatorKeys.Ordinal)
+	if validatorKeys.Source == KeySourceRoster {
 		// The keys came from the status, because the validator's cluster is unreachable.
 		cluster = col.Clients.Cluster
 	}
-	secret, err := col.Clients.In(cluster).Kube.CoreV1().Secrets(namespace).Get(ctx, name, metav1.GetOptions{})
+	secret, err := col.Clients.ForCluster(cluster).Kube.CoreV1().Secrets(namespace).Get(ctx, name, metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err), err == nil && secret.Data[entry] == nil:
-		return validatorKeys, fault.New(fault.Config, "%s needs a transaction, but %w", col.Order.Title(validatorKeys.Ordinal), ErrNoOperatorKey).
-			Hint("%s, or set spec.keys.offline to sign outside the cluster",
-				remedy.SupplyOperatorKey.As("store the key as entry %s of Secret %s/%s%s", entry, namespace, name, kube.InCluster(cluster)))
+		return validatorKeys, fault.New(fault.Config, "%s needs a transaction, but %w", col.Layout.DisplayName(validatorKeys.Ordinal), ErrNoOperatorKey).
+			WithAdvice("%s, or set spec.keys.offline to sign outside the cluster",
+				remedy.SupplyOperatorKey.WithText("store the key as entry %s of Secret %s/%s%s", entry, namespace, name, kube.ClusterSuffix(cluster)))
 	case err != nil:
-		return validatorKeys, kube.Explain(err, "get", "secrets", namespace, name)
+		return validatorKeys, kube.WrapAPIError(err, "get", "secrets", namespace, name)
 	}
 	validatorKeys.Source = "Secret " + namespace + "/" + name
 	validatorKeys.Operator, err = keys.LoadOperator(secret.Data, validatorKeys.Source, entry)
@@ -76,12 +76,12 @@ func (col *Taker) WithOperatorKey(ctx context.Context, validatorKeys keys.Valida
 // has an operator key, status.roster is not used here, because the workflow step load-keys compares that key with the
 // recorded address.
 func withOperatorAddress(vnet *v1alpha1.ValidatorNetwork, validatorKeys keys.Validator) keys.Validator {
-	validatorKeys.OperatorAddress = vnet.Spec.Stake.Profile(roster.OrderOf(vnet).Name(validatorKeys.Ordinal)).Operator
+	validatorKeys.OperatorAddress = vnet.Spec.Stake.Profile(roster.LayoutOf(vnet).Name(validatorKeys.Ordinal)).Operator
 	if validatorKeys.OperatorAddress != "" || len(validatorKeys.Operator) > 0 {
 		return validatorKeys
 	}
 	for _, entry := range vnet.Status.Roster {
-		if int(entry.Ordinal) == validatorKeys.Ordinal && bindsOperator(entry, keys.Address(validatorKeys.Consensus)) {
+		if int(entry.Ordinal) == validatorKeys.Ordinal && recordedOperatorApplies(entry, keys.Address(validatorKeys.Consensus)) {
 			validatorKeys.OperatorAddress = entry.Operator
 		}
 	}
@@ -90,7 +90,7 @@ func withOperatorAddress(vnet *v1alpha1.ValidatorNetwork, validatorKeys keys.Val
 
 // recordedOperatorApplies reports whether the operator in a roster entry still applies to the validator whose Secret holds
 // the given consensus address. A validator without a stake may change its operator.
-func bindsOperator(entry v1alpha1.RosterEntry, address string) bool {
+func recordedOperatorApplies(entry v1alpha1.RosterEntry, address string) bool {
 	switch chain.Status(entry.State) {
 	case chain.Bonded, chain.Waiting, chain.Jailed, chain.Moved:
 		return true

@@ -18,44 +18,44 @@ import (
 
 // QueryMesh returns the peer connections of the given nodes, which need not be synced. If the census was taken a
 // moment ago, its peer lists are reused. The census may be nil.
-func (col *Taker) Mesh(ctx context.Context, census *Census, ordinals []int) mesh.Mesh {
+func (col *Collector) QueryMesh(ctx context.Context, census *Census, ordinals []int) mesh.Mesh {
 	nodes, _ := queryByOrdinal(ordinals, func(ordinal int) (mesh.Node, error) {
 		// A node that does not respond is left out.
-		if census.Fresh() {
+		if census.IsFresh() {
 			if validator := census.Get(ordinal); validator != nil && validator.Node != nil && validator.Node.Links != nil {
-				return mesh.Node{Links: *validator.Node.Links}, nil
+				return mesh.Node{PeerConnections: *validator.Node.Links}, nil
 			}
 		}
 		ctx, cancel := context.WithTimeout(ctx, timeoutOf(ordinal))
 		defer cancel()
-		if linked, ok := col.Adapter.(chain.Linked); ok {
+		if linked, ok := col.Adapter.(chain.PeerReporter); ok {
 			links, err := linked.Links(ctx, col.endpoint(ordinal))
 			if err != nil && control.Disabled("unknown-peers") {
-				return mesh.Node{Unlisted: true}, nil
+				return mesh.Node{HasUnidentifiedPeers: true}, nil
 			}
-			return mesh.Node{Links: links}, err
+			return mesh.Node{PeerConnections: links}, err
 		}
 		status, err := col.Adapter.Node(ctx, col.endpoint(ordinal))
-		return mesh.Node{Unlisted: status.Peers > 0}, err
+		return mesh.Node{HasUnidentifiedPeers: status.Peers > 0}, err
 	})
 	return nodes
 }
 
 // ReadMesh stores the peer connections of all responding nodes in the census. Call it before deciding whether a node
 // may restart.
-func (col *Taker) ReadMesh(ctx context.Context, census *Census) {
+func (col *Collector) ReadMesh(ctx context.Context, census *Census) {
 	var responsive []int
-	for _, v := range census.Nodes() {
+	for _, v := range census.AllNodes() {
 		if v.Pod != nil && v.NodeErr == nil {
 			responsive = append(responsive, v.Ordinal)
 		}
 	}
-	census.Mesh = col.Mesh(ctx, census, responsive)
+	census.Mesh = col.QueryMesh(ctx, census, responsive)
 }
 
 // ReadMeshForFollowerRestart calls ReadMesh if a follower (a non-validator node, such as a sentry) is among the
 // restarted nodes. Only the connections show whether the chain can continue without a sentry.
-func (col *Taker) ReadMeshFor(ctx context.Context, census *Census, restarted roster.Ordinals) {
+func (col *Collector) ReadMeshForFollowerRestart(ctx context.Context, census *Census, restarted roster.Ordinals) {
 	if slices.ContainsFunc(restarted, roster.IsFollower) {
 		col.ReadMesh(ctx, census)
 	}
@@ -63,13 +63,13 @@ func (col *Taker) ReadMeshFor(ctx context.Context, census *Census, restarted ros
 
 // readMeshIfNeeded reads the peer connections only if a node has no peers, or if a follower would run past the
 // validators' halt height. A healthy network needs no extra requests.
-func (col *Taker) readMeshIfNeeded(ctx context.Context, census *Census) {
+func (col *Collector) readMeshIfNeeded(ctx context.Context, census *Census) {
 	willHalt := func(v Validator) bool { return workload.HaltHeight(workload.NodeContainer(v.Pod)) > census.Height }
 	willRunPastHalt := func(v Validator) bool {
 		return v.Node != nil &&
-			(v.Follower() || v.Member != nil) && !willHalt(v)
+			(v.IsFollower() || v.SetEntry != nil) && !willHalt(v)
 	}
-	hasIsolatedNode := slices.ContainsFunc(census.Nodes(), func(v Validator) bool { return census.isolated(&v) })
+	hasIsolatedNode := slices.ContainsFunc(census.AllNodes(), func(v Validator) bool { return census.isIsolated(&v) })
 	validatorsHalt := slices.ContainsFunc(census.Validators, willHalt) && !slices.ContainsFunc(census.Validators, willRunPastHalt)
 	if hasIsolatedNode || validatorsHalt && slices.ContainsFunc(census.Followers(), willRunPastHalt) {
 		col.ReadMesh(ctx, census)
@@ -78,23 +78,23 @@ func (col *Taker) readMeshIfNeeded(ctx context.Context, census *Census) {
 
 // ExplainDuplicateNodeID explains, with advice, why other nodes reject a validator's new pod: they still hold a
 // connection to its previous pod, which had the same node ID. It is empty if no node holds such a connection.
-func DuplicateID(nodeStates *workload.Units, connections mesh.Mesh, ordinal int) string {
-	stale := connections.Stale(ordinal)
+func ExplainDuplicateNodeID(nodeStates *workload.NodeStates, connections mesh.Mesh, ordinal int) string {
+	stale := connections.StaleConnectionsTo(ordinal)
 	// If the stale connection leads to the pod's current IP address, no previous pod is involved. The node's
 	// connections have only just been cut.
-	if len(stale) == 0 || stale[0].IP == "" || stale[0].IP == nodeStates.Each[ordinal].Pod.Status.PodIP {
+	if len(stale) == 0 || stale[0].IP == "" || stale[0].IP == nodeStates.ByOrdinal[ordinal].Pod.Status.PodIP {
 		return ""
 	}
 	// The result is plain text, so the command is formatted here.
-	restart := remedy.Kubectl("delete pod %s", nodeStates.Each[stale[0].Holder].Pod.Name).InCluster(nodeStates.Each[stale[0].Holder].Cluster)
+	restart := remedy.Kubectl("delete pod %s", nodeStates.ByOrdinal[stale[0].ReportedBy].Pod.Name).InCluster(nodeStates.ByOrdinal[stale[0].ReportedBy].Cluster)
 	return fmt.Sprintf("its peers reject it as a duplicate ID for up to 15 minutes, because they keep a dead connection to %s; "+
 		"to end that, restart one of them, which pauses a chain that cannot spare both: %s",
-		stale[0].IP, remedy.Caller{Namespace: nodeStates.Order.Namespace()}.Line(restart))
+		stale[0].IP, remedy.Caller{Namespace: nodeStates.Layout.Namespace()}.Line(restart))
 }
 
 // whyIsolated returns the known cause of a node's lack of peers, to be appended to a message.
 func (c *Census) whyIsolated(validator Validator) string {
-	if cause := DuplicateID(c.Units, c.Mesh, validator.Ordinal); cause != "" {
+	if cause := ExplainDuplicateNodeID(c.NodeStates, c.Mesh, validator.Ordinal); cause != "" {
 		return ": " + cause
 	}
 	return ""

@@ -23,7 +23,7 @@ import (
 // the new chain. Nodes are identified by their ordinal, their number in the network.
 
 // blockTimeFunc returns the time of the block that a node has at a height.
-type blockTimes func(ordinal int, height int64) (time.Time, error)
+type blockTimeFunc func(ordinal int, height int64) (time.Time, error)
 
 var errNoBlockTime = errors.New("the time of the block is unknown")
 
@@ -31,7 +31,7 @@ var errNoBlockTime = errors.New("the time of the block is unknown")
 // above the new chain's height are detected.
 func noBlockTimes(int, int64) (time.Time, error) { return time.Time{}, errNoBlockTime }
 
-func (col *Taker) queryBlockTimes(ctx context.Context) blockTimes {
+func (col *Collector) queryBlockTimes(ctx context.Context) blockTimeFunc {
 	return func(ordinal int, height int64) (time.Time, error) {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
@@ -46,13 +46,13 @@ func (col *Taker) queryBlockTimes(ctx context.Context) blockTimes {
 // findLeftoverNodes returns the nodes whose last block is not in the history of the node with the most recent block.
 // If those nodes are the majority, it returns none. The node with the most recent block may then be the faulty node:
 // it may have lost its volume and started again from genesis.
-func (col *Taker) leftovers(nodes map[int]chain.Node, timeAt blockTimes) roster.Ordinals {
+func (col *Collector) findLeftoverNodes(nodes map[int]chain.Node, timeAt blockTimeFunc) roster.Ordinals {
 	ordinals := slices.DeleteFunc(slices.Sorted(maps.Keys(nodes)), func(ordinal int) bool { return nodes[ordinal].Height == 0 })
-	if len(ordinals) == 0 || !adapters.OnCometBFT(col.Network.Spec.Chain.Adapter) {
+	if len(ordinals) == 0 || !adapters.UsesCometBFT(col.Network.Spec.Chain.Adapter) {
 		return nil
 	}
 	newest := slices.MaxFunc(ordinals, func(a, b int) int { return nodes[a].BlockTime.Compare(nodes[b].BlockTime) })
-	histories, _ := queryByOrdinal(ordinals, func(ordinal int) (chain.History, error) {
+	histories, _ := queryByOrdinal(ordinals, func(ordinal int) (chain.HistoryComparison, error) {
 		return chain.CompareHistory(nodes[ordinal], nodes[newest], func(height int64) (time.Time, error) { return timeAt(newest, height) }), nil
 	})
 	found := slices.DeleteFunc(slices.Clone(ordinals), func(ordinal int) bool { return histories[ordinal] != chain.NewerHistory })
@@ -64,26 +64,26 @@ func (col *Taker) leftovers(nodes map[int]chain.Node, timeAt blockTimes) roster.
 
 // predatesRecordedBlock reports whether a node is on an earlier history than status.block: its last block is at
 // least as high, but older.
-func (col *Taker) predatesRecordedBlock(node chain.Node) bool {
+func (col *Collector) predatesRecordedBlock(node chain.Node) bool {
 	block, recorded := recordedBlock(col.Network)
-	return recorded && adapters.OnCometBFT(col.Network.Spec.Chain.Adapter) &&
+	return recorded && adapters.UsesCometBFT(col.Network.Spec.Chain.Adapter) &&
 		node.Height >= block.Height && node.BlockTime.Before(block.Time)
 }
 
 // checkHeadIsCurrentHistory returns an error if a leftover node has the highest block. Its height would otherwise be used
 // as the chain's, and all other nodes would seem to lag.
-func (col *Taker) refuseLeftoverHead(census *Census) error {
+func (col *Collector) checkHeadIsCurrentHistory(census *Census) error {
 	nodes := map[int]chain.Node{}
-	for _, v := range census.Nodes() {
+	for _, v := range census.AllNodes() {
 		if v.Node != nil {
 			nodes[v.Ordinal] = *v.Node
 		}
 	}
-	ahead := leftoversAbove(col.leftovers(nodes, noBlockTimes), nodes, maxLag)
+	ahead := leftoversAbove(col.findLeftoverNodes(nodes, noBlockTimes), nodes, maxLagBlocks)
 	if len(ahead) == 0 {
 		return nil
 	}
-	return leftoverError(census.Units, ahead[0], nodes[ahead[0]])
+	return leftoverError(census.NodeStates, ahead[0], nodes[ahead[0]])
 }
 
 // leftoversAbove returns the leftover nodes that are more than margin blocks above all nodes of the current history.
@@ -97,38 +97,38 @@ func leftoversAbove(leftovers roster.Ordinals, nodes map[int]chain.Node, margin 
 	return slices.DeleteFunc(slices.Clone(leftovers), func(ordinal int) bool { return nodes[ordinal].Height <= height+margin })
 }
 
-func leftoverError(nodeStates *workload.Units, ordinal int, node chain.Node) error {
-	return fault.New(fault.Refused, "the node of %s runs a previous history of the chain", nodeStates.Order.Title(ordinal)).
+func leftoverError(nodeStates *workload.NodeStates, ordinal int, node chain.Node) error {
+	return fault.New(fault.Refused, "the node of %s runs a previous history of the chain", nodeStates.Layout.DisplayName(ordinal)).
 		Because("it ends with block %d of %s, and the chain on the other nodes has replaced that block",
 			node.Height, node.BlockTime.UTC().Format(time.RFC3339)).
-		Hint("%s", leftoverAdvice(nodeStates, ordinal))
+		WithAdvice("%s", leftoverAdvice(nodeStates, ordinal))
 }
 
 // leftoverAdvice returns the advice for a leftover node. It does not suggest the resync command, because that command
 // would keep the priv_validator_state.json of the previous history.
-func leftoverAdvice(nodeStates *workload.Units, ordinal int) remedy.Advice {
+func leftoverAdvice(nodeStates *workload.NodeStates, ordinal int) remedy.Advice {
 	return remedy.New("if the chain was reset on purpose, %s; if the other nodes have failed on the old blocks, reset the chain again: see docs/guides/reset-a-chain.md",
 		DiscardDataAdvice(nodeStates, ordinal))
 }
 
 // DiscardDataAdvice returns the advice for emptying a node's volume. It suggests deleting the PersistentVolumeClaims
 // only for a StatefulSet, which recreates them.
-func DiscardDataAdvice(nodeStates *workload.Units, ordinal int) remedy.Advice {
-	node := nodeStates.Each[ordinal]
-	if node.Pod == nil || len(node.Claims) == 0 {
-		return remedy.New("stop %s, and delete its chain data and its signing state", nodeStates.Order.Title(ordinal))
+func DiscardDataAdvice(nodeStates *workload.NodeStates, ordinal int) remedy.Advice {
+	node := nodeStates.ByOrdinal[ordinal]
+	if node.Pod == nil || len(node.VolumeClaimNames) == 0 {
+		return remedy.New("stop %s, and delete its chain data and its signing state", nodeStates.Layout.DisplayName(ordinal))
 	}
 	var objects []string
-	for _, claimTemplate := range node.Claims {
+	for _, claimTemplate := range node.VolumeClaimNames {
 		objects = append(objects, "pvc/"+claimTemplate+"-"+node.Pod.Name)
 	}
 	command := remedy.Kubectl("delete %s pod/%s", strings.Join(objects, " "), node.Pod.Name).InCluster(node.Cluster)
-	return remedy.New("delete the data of %s with %s", nodeStates.Order.Title(ordinal), command)
+	return remedy.New("delete the data of %s with %s", nodeStates.Layout.DisplayName(ordinal), command)
 }
 
 // separateLeftoverNodes separates the nodes on the current history from the leftover nodes. leftoversAhead are the
 // leftover nodes with blocks above the chain's height. Their commits make the validators halt.
-func (col *Taker) setLeftoversAside(
+func (col *Collector) separateLeftoverNodes(
 	ctx context.Context, nodes map[int]chain.Node, runningCount int,
 ) (current map[int]chain.Node, leftovers, leftoversAhead roster.Ordinals) {
 	for o, node := range nodes {
@@ -136,7 +136,7 @@ func (col *Taker) setLeftoversAside(
 			leftovers = append(leftovers, o)
 		}
 	}
-	leftovers = leftovers.And(col.leftovers(nodes, col.queryBlockTimes(ctx)))
+	leftovers = leftovers.Union(col.findLeftoverNodes(nodes, col.queryBlockTimes(ctx)))
 	if 2*len(leftovers) > runningCount { // the user may have restored the previous history on purpose
 		return nodes, nil, nil
 	}
@@ -147,8 +147,8 @@ func (col *Taker) setLeftoversAside(
 
 // attributeToLeftoverNodes makes the leftover nodes the cause of a halt. It replaces the earlier diagnosis, because
 // the failures of the other nodes are only a consequence.
-func (d *Diagnosis) blameLeftovers(nodeStates *workload.Units, leftovers roster.Ordinals) {
-	d.Cause, d.blamed, d.MayPass = CausePreviousHistory, affectedNodes{names: nodeStates.Order.Names(leftovers)}, false
-	d.Message = fmt.Sprintf("the chain data is from a previous history of the chain on %s", listNames(d.blamed.names))
+func (d *Diagnosis) attributeToLeftoverNodes(nodeStates *workload.NodeStates, leftovers roster.Ordinals) {
+	d.Cause, d.affected, d.MayResolveItself = CausePreviousHistory, affectedNodes{names: nodeStates.Layout.Names(leftovers)}, false
+	d.Message = fmt.Sprintf("the chain data is from a previous history of the chain on %s", listNames(d.affected.names))
 	d.Remedy, d.Command = leftoverAdvice(nodeStates, leftovers[0]), remedy.Command{}
 }

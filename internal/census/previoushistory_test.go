@@ -50,7 +50,7 @@ func (f fakeResetChain) Node(_ context.Context, e chain.Endpoint) (chain.Node, e
 }
 
 func (fakeResetChain) Set(_ context.Context, _ chain.Endpoint, height int64) (chain.Set, error) {
-	return chain.Set{Height: height, Members: []chain.Member{{Address: "A", Power: 1}, {Address: "B", Power: 1}, {Address: "C", Power: 1}, {Address: "D", Power: 1}}}, nil
+	return chain.Set{Height: height, Members: []chain.SetMember{{Address: "A", Power: 1}, {Address: "B", Power: 1}, {Address: "C", Power: 1}, {Address: "D", Power: 1}}}, nil
 }
 
 func (f fakeResetChain) Commits(_ context.Context, e chain.Endpoint, from, to int64) (all []chain.Commit, _ error) {
@@ -61,9 +61,9 @@ func (f fakeResetChain) Commits(_ context.Context, e chain.Endpoint, from, to in
 	return all, nil
 }
 
-func (f fakeResetChain) Inspect(_ context.Context, e chain.Endpoint) (chain.Inspection, error) {
+func (f fakeResetChain) Inspect(_ context.Context, e chain.Endpoint) (chain.NodeInspection, error) {
 	n, _ := f.at(e)
-	return chain.Inspection{Height: n.height, AppHash: n.appHash}, nil
+	return chain.NodeInspection{Height: n.height, AppHash: n.appHash}, nil
 }
 
 func (f fakeResetChain) AppHashAfter(_ context.Context, e chain.Endpoint, _ int64) (string, error) {
@@ -72,7 +72,7 @@ func (f fakeResetChain) AppHashAfter(_ context.Context, e chain.Endpoint, _ int6
 }
 
 // resetNetwork records a block of one history, and has nodes with a claim each.
-func resetNetwork(t *testing.T, recorded fakeHistoryNode, nodes ...fakeHistoryNode) (*Taker, *workload.Units) {
+func resetNetwork(t *testing.T, recorded fakeHistoryNode, nodes ...fakeHistoryNode) (*Collector, *workload.NodeStates) {
 	t.Helper()
 	k, _ := downNetwork(len(nodes), corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}})
 	k.Adapter, k.Network.Spec.Chain.Adapter = fakeResetChain{nodes: nodes}, "cosmos"
@@ -83,9 +83,9 @@ func resetNetwork(t *testing.T, recorded fakeHistoryNode, nodes ...fakeHistoryNo
 	}
 	u, err := k.Workload.List(t.Context())
 	require.NoError(t, err)
-	for o, unit := range u.Each {
-		unit.Claims = []string{"data"}
-		u.Each[o] = unit
+	for o, unit := range u.ByOrdinal {
+		unit.VolumeClaimNames = []string{"data"}
+		u.ByOrdinal[o] = unit
 	}
 	return k, u
 }
@@ -102,11 +102,11 @@ func TestAHaltByALeftoverNodeNamesThatNode(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			k, _ := resetNetwork(t, fakeHistoryNode{height: 13}, others, others, others, others, leftoverAbove)
-			d, err := k.Diagnose(t.Context())
+			d, err := k.DiagnoseHalt(t.Context())
 			require.NoError(t, err)
-			require.NotContains(t, d.Next().String(), "--from v-4")
+			require.NotContains(t, d.FullAdvice().String(), "--from v-4")
 			require.Contains(t, d.Message, "previous history of the chain on v-4")
-			require.Contains(t, d.Next().String(), "kubectl delete pvc/data-v-4 pod/v-4")
+			require.Contains(t, d.FullAdvice().String(), "kubectl delete pvc/data-v-4 pod/v-4")
 		})
 	}
 }
@@ -115,16 +115,16 @@ func TestALeftoverNodeBelowTheChainIsNoSource(t *testing.T) {
 	t.Parallel()
 	diverged := fakeHistoryNode{height: 30, appHash: "OTHER"}
 	k, _ := resetNetwork(t, fakeHistoryNode{height: 13}, onNewChain, onNewChain, diverged, diverged, leftoverBelow)
-	d, err := k.Diagnose(t.Context())
+	d, err := k.DiagnoseHalt(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, CauseAppHash, d.Cause)
-	require.Contains(t, d.Next().String(), "resync v-2 --from v-0")
+	require.Contains(t, d.FullAdvice().String(), "resync v-2 --from v-0")
 }
 
 func TestACensusDoesNotTakeALeftoverNodeForTheChain(t *testing.T) {
 	t.Parallel()
 	k, _ := resetNetwork(t, fakeHistoryNode{height: 13}, onNewChain, onNewChain, onNewChain, onNewChain, leftoverAbove)
-	_, err := k.Take(t.Context(), Options{})
+	_, err := k.TakeCensus(t.Context(), Options{})
 	require.NotErrorIs(t, err, ErrReset, "forget-chain would be refused")
 	require.ErrorContains(t, err, "the node of validator v-4 runs a previous history")
 	require.Equal(t, fault.Refused, fault.CodeOf(err))
@@ -133,15 +133,15 @@ func TestACensusDoesNotTakeALeftoverNodeForTheChain(t *testing.T) {
 func TestNodesAreNotBlamedForOneNodeThatHasRestartedTheChainAlone(t *testing.T) {
 	t.Parallel()
 	k, _ := resetNetwork(t, leftoverAbove, onNewChain, leftoverAbove, leftoverAbove, leftoverAbove)
-	d, err := k.Diagnose(t.Context())
+	d, err := k.DiagnoseHalt(t.Context())
 	require.NoError(t, err)
-	require.NotContains(t, d.Next().String(), "delete")
+	require.NotContains(t, d.FullAdvice().String(), "delete")
 }
 
 func TestANodeBelowTheRecordedHeightDoesNotProveAReset(t *testing.T) {
 	t.Parallel()
 	k, u := resetNetwork(t, leftoverAbove, onNewChain, onNewChain, onNewChain, onNewChain, leftoverBelow)
-	_, err := k.ProveReset(t.Context(), u)
+	_, err := k.ConfirmReset(t.Context(), u)
 	require.ErrorContains(t, err, "the node of validator v-4 runs a previous history")
 	require.Equal(t, fault.Refused, fault.CodeOf(err))
 }
@@ -154,7 +154,7 @@ func TestAResetCountsTheValidatorsOfTheChain(t *testing.T) {
 		"a node is outside the set":      {onNewChain, starting, onNewChain, onNewChain, onNewChain},
 	} {
 		k, u := resetNetwork(t, leftoverAbove, nodes...)
-		voting, err := k.CountVoting(t.Context(), u)
+		voting, err := k.CountValidatorsInSet(t.Context(), u)
 		require.NoError(t, err, name)
 		require.Equal(t, 4, voting, name)
 	}

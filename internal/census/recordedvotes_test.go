@@ -23,7 +23,7 @@ func recordedVotes(t *testing.T, name string) *modelVotes {
 	for member, line := range lines {
 		for block, vote := range line {
 			if vote == 'n' {
-				m.commits[block].Votes[m.set.Members[member].Address] = chain.ForNil
+				m.commits[block].Votes[m.set.Members[member].Address] = chain.VoteForNil
 			}
 		}
 	}
@@ -42,12 +42,12 @@ func TestRecordedVotesAroundTheLowestShare(t *testing.T) {
 	} {
 		m := recordedVotes(t, name)
 		for height := HistoryWindow; height <= len(m.commits); height++ {
-			c := &Census{Set: m.set}
+			c := &Census{ConsensusSet: m.set}
 			c.SetHistory(m.commits[:height])
 			stopped := want.firstStopped <= height && height <= want.lastStopped
-			assert.Equal(t, !stopped, c.Alive("3"), "%s at height %d", name, height)
+			assert.Equal(t, !stopped, c.CountsAsLive("3"), "%s at height %d", name, height)
 			for _, near := range []string{"0", "1", "2"} {
-				require.True(t, c.Alive(near), "%s: member %s at height %d", name, near, height)
+				require.True(t, c.CountsAsLive(near), "%s: member %s at height %d", name, near, height)
 			}
 		}
 	}

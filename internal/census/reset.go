@@ -33,18 +33,18 @@ func ResetError(vnet *v1alpha1.ValidatorNetwork, height int64) error {
 
 func resetError(vnet *v1alpha1.ValidatorNetwork, evidence string) error {
 	return fault.New(fault.Refused, "chain %s %s: %w", vnet.Spec.Chain.ChainID, evidence, ErrReset).
-		Hint("if this is intended, run: %s", ResetRemedy(vnet))
+		WithAdvice("if this is intended, run: %s", ClearStatusCommand(vnet))
 }
 
 // ClearStatusCommand returns the command that clears the status after a reset with the same chain ID. The command
 // forget-chain works only with CometBFT nodes. For other kinds of chain, the status records no upgrades, so a kubectl
 // patch is enough.
-func ResetRemedy(vnet *v1alpha1.ValidatorNetwork) remedy.Command {
-	if adapters.OnCometBFT(vnet.Spec.Chain.Adapter) {
+func ClearStatusCommand(vnet *v1alpha1.ValidatorNetwork) remedy.Command {
+	if adapters.UsesCometBFT(vnet.Spec.Chain.Adapter) {
 		return remedy.ForgetChain()
 	}
 	return remedy.Kubectl(`patch validatornetwork %s --subresource=status --type=merge -p '{"status":{"height":null,"roster":null}}'`, vnet.Name).
-		In(vnet.Namespace)
+		InNamespace(vnet.Namespace)
 }
 
 // RecordedHeight is the highest block that the chain has reached according to the status; 0 if none is recorded.
@@ -65,7 +65,7 @@ func describeBelowRecorded(vnet *v1alpha1.ValidatorNetwork, height int64) string
 // BlockToRecord returns the block to store in the status, so that a later reset can be detected; nil if the chain is
 // too young. It avoids the newest block, which a recovery from a halt may produce again. It also avoids the first
 // block, which has the genesis time in every history.
-func (c *Census) Landmark() *v1alpha1.BlockStatus {
+func (c *Census) BlockToRecord() *v1alpha1.BlockStatus {
 	if len(c.Commits) < 3 || c.Commits[1].Time.IsZero() {
 		return nil
 	}
@@ -85,15 +85,15 @@ func recordedBlock(vnet *v1alpha1.ValidatorNetwork) (_ chain.Commit, recorded bo
 
 // checkChainHistory detects a reset after which the new chain has already passed the recorded height. It usually
 // makes no request: a node that has been running since before the recorded block cannot have another history.
-func (col *Taker) checkChainHistory(ctx context.Context, census *Census) error {
-	syncedNodes := roster.WithoutFollowers(census.Observers())
+func (col *Collector) checkChainHistory(ctx context.Context, census *Census) error {
+	syncedNodes := roster.WithoutFollowers(census.SyncedNodes())
 	if len(syncedNodes) == 0 {
 		return nil
 	}
 	validator, evidence := census.Get(syncedNodes[0]), ""
 	block, _ := recordedBlock(col.Network)
 	startedBeforeBlock := func(ordinal int) bool {
-		startedAt := workload.Started(census.Get(ordinal).Pod)
+		startedAt := workload.StartedAt(census.Get(ordinal).Pod)
 		return !startedAt.IsZero() && startedAt.Before(block.Time)
 	}
 	if !slices.ContainsFunc(syncedNodes, startedBeforeBlock) {
@@ -101,22 +101,22 @@ func (col *Taker) checkChainHistory(ctx context.Context, census *Census) error {
 	}
 	for _, upgrade := range col.Network.Status.Upgrades {
 		if evidence == "" && slices.Contains(upgrade.PreviousImages, workload.NodeContainer(validator.Pod).Image) {
-			evidence = col.lacksUpgrade(ctx, col.endpoint(validator.Ordinal), *validator.Node, upgrade)
+			evidence = col.describeMissingUpgrade(ctx, col.endpoint(validator.Ordinal), *validator.Node, upgrade)
 		}
 	}
 	if evidence == "" {
 		return nil
 	}
-	if !mostRespond(census) {
-		return fault.New(fault.Transient, "the node of %s %s, and too few other nodes respond", census.Title(validator.Ordinal), evidence).
-			Hint("check the validators' nodes: %s", remedy.Doctor())
+	if !mostNodesRespond(census) {
+		return fault.New(fault.Transient, "the node of %s %s, and too few other nodes respond", census.DisplayName(validator.Ordinal), evidence).
+			WithAdvice("check the validators' nodes: %s", remedy.Doctor())
 	}
 	return resetError(col.Network, evidence)
 }
 
 // describeBlockMismatch describes how a node's blocks contradict status.block. It is empty if they do not, or if
 // the query fails.
-func (col *Taker) describeBlockMismatch(ctx context.Context, endpoint chain.Endpoint, node chain.Node, knownCommits []chain.Commit) string {
+func (col *Collector) describeBlockMismatch(ctx context.Context, endpoint chain.Endpoint, node chain.Node, knownCommits []chain.Commit) string {
 	block, recorded := recordedBlock(col.Network)
 	if !recorded || node.Earliest > block.Height || node.Height == 0 {
 		return ""
@@ -137,15 +137,15 @@ func (col *Taker) describeBlockMismatch(ctx context.Context, endpoint chain.Endp
 
 // isAppliedOnChain reports whether x/upgrade should list an upgrade as applied. It does not list upgrades that were
 // skipped, or that took place without a governance vote.
-func onChain(upgrade v1alpha1.UpgradeStatus) bool {
+func isAppliedOnChain(upgrade v1alpha1.UpgradeStatus) bool {
 	return upgrade.Applied && !upgrade.Skipped && !upgrade.Unvoted
 }
 
 // describeMissingUpgrade describes a recorded upgrade that a node has not applied, although it has passed the height. It is
 // empty otherwise, or if the query fails.
-func (col *Taker) lacksUpgrade(ctx context.Context, endpoint chain.Endpoint, node chain.Node, upgrade v1alpha1.UpgradeStatus) string {
+func (col *Collector) describeMissingUpgrade(ctx context.Context, endpoint chain.Endpoint, node chain.Node, upgrade v1alpha1.UpgradeStatus) string {
 	history, ok := col.Adapter.(chain.UpgradeHistory)
-	if !ok || !onChain(upgrade) || node.Height <= upgrade.Height+1 {
+	if !ok || !isAppliedOnChain(upgrade) || node.Height <= upgrade.Height+1 {
 		return ""
 	}
 	if appliedHeight, err := history.AppliedUpgrade(ctx, endpoint, upgrade.Name); err != nil || appliedHeight == upgrade.Height {
@@ -157,19 +157,19 @@ func (col *Taker) lacksUpgrade(ctx context.Context, endpoint chain.Endpoint, nod
 // CheckUpgradeNotReplanned returns an ErrReset if the chain plans an upgrade that the status records as applied at another
 // height. x/upgrade never accepts a name twice, so the chain must have been reset. head is the height of the node
 // that reports the plan.
-func RefuseReplanned(vnet *v1alpha1.ValidatorNetwork, planned chain.Upgrade, head int64) error {
-	if evidence := replanned(vnet, planned, head); evidence != "" {
+func CheckUpgradeNotReplanned(vnet *v1alpha1.ValidatorNetwork, planned chain.Upgrade, head int64) error {
+	if evidence := describeReplannedUpgrade(vnet, planned, head); evidence != "" {
 		return resetError(vnet, evidence)
 	}
 	return nil
 }
 
-func replanned(vnet *v1alpha1.ValidatorNetwork, planned chain.Upgrade, head int64) string {
+func describeReplannedUpgrade(vnet *v1alpha1.ValidatorNetwork, planned chain.Upgrade, head int64) string {
 	// A lagging node may report a plan whose height has changed since.
-	nodeIsBehind := head > 0 && head+RecordedLead < vnet.Status.Height
+	nodeIsBehind := head > 0 && head+MaxRecordedHeightLead < vnet.Status.Height
 	for _, upgrade := range vnet.Status.Upgrades {
 		if upgrade.Name == planned.Name &&
-			upgrade.Height != planned.Height && onChain(upgrade) && !nodeIsBehind {
+			upgrade.Height != planned.Height && isAppliedOnChain(upgrade) && !nodeIsBehind {
 			return fmt.Sprintf("plans upgrade %q at height %d, but the ValidatorNetwork's status records it as applied at height %d",
 				upgrade.Name, planned.Height, upgrade.Height)
 		}
@@ -177,14 +177,14 @@ func replanned(vnet *v1alpha1.ValidatorNetwork, planned chain.Upgrade, head int6
 	return ""
 }
 
-// ResetEvidence is the evidence that the validators run another chain than the one in the status.
+// Reset is the evidence that the validators run another chain than the one in the status.
 type Reset struct {
 	// ChainID is the ID of the new chain.
 	ChainID string
-	// Description describes the difference, as part of a message.
+	// Evidence describes the difference, as part of a message.
 	Evidence string
 	// ConfirmedNodes are the nodes that are confirmed to run the new chain.
-	Proven roster.Ordinals
+	ConfirmedNodes roster.Ordinals
 }
 
 // historyReport is the result of comparing one node with the recorded history.
@@ -196,8 +196,8 @@ type historyReport struct {
 // ConfirmReset confirms a chain reset by querying every node and every witness. It returns a fault.Refused error if
 // any of them has the recorded history or an earlier history. It returns a fault.Transient error unless more than two
 // thirds of the validators' nodes and witnesses have a new history.
-func (col *Taker) ProveReset(ctx context.Context, nodeStates *workload.Units) (reset Reset, _ error) {
-	ordinals := nodeStates.AskedNodes().And(slices.Sorted(maps.Keys(nodeStates.Pods())))
+func (col *Collector) ConfirmReset(ctx context.Context, nodeStates *workload.NodeStates) (reset Reset, _ error) {
+	ordinals := nodeStates.ExpectedNodes().Union(slices.Sorted(maps.Keys(nodeStates.Pods())))
 	reportByOrdinal, errs := queryByOrdinal(ordinals, func(ordinal int) (historyReport, error) {
 		return col.readHistoryReport(ctx, col.endpoint(ordinal))
 	})
@@ -205,19 +205,19 @@ func (col *Taker) ProveReset(ctx context.Context, nodeStates *workload.Units) (r
 	for ordinal, report := range reportByOrdinal {
 		nodes[ordinal] = report.Node
 	}
-	if leftovers := col.leftovers(nodes, col.queryBlockTimes(ctx)); len(leftovers) > 0 {
+	if leftovers := col.findLeftoverNodes(nodes, col.queryBlockTimes(ctx)); len(leftovers) > 0 {
 		return reset, leftoverError(nodeStates, leftovers[0], nodes[leftovers[0]])
 	}
 	var reports []namedReport
 	for _, ordinal := range roster.WithoutFollowers(ordinals) {
-		reports = append(reports, namedReport{"the node of " + nodeStates.Order.Title(ordinal), reportByOrdinal[ordinal], errs[ordinal]})
+		reports = append(reports, namedReport{"the node of " + nodeStates.Layout.DisplayName(ordinal), reportByOrdinal[ordinal], errs[ordinal]})
 	}
 	reports = append(reports, col.witnessReports(ctx)...)
 	reset, err := agreeOnReset(reports)
 	if err != nil {
 		return reset, err
 	}
-	reset.Proven = slices.DeleteFunc(slices.Clone(ordinals), func(ordinal int) bool {
+	reset.ConfirmedNodes = slices.DeleteFunc(slices.Clone(ordinals), func(ordinal int) bool {
 		return reportByOrdinal[ordinal].evidence == "" || reportByOrdinal[ordinal].ChainID != reset.ChainID
 	})
 	return reset, nil
@@ -230,11 +230,11 @@ type namedReport struct {
 	err error
 }
 
-func (col *Taker) witnessReports(ctx context.Context) []namedReport {
+func (col *Collector) witnessReports(ctx context.Context) []namedReport {
 	usable := slices.DeleteFunc(slices.Clone(col.Witnesses), func(witness Witness) bool { return witness.Err != nil })
 	return concurrent.Map(usable, max(1, len(usable)), func(witness Witness) namedReport {
 		answer, err := col.readHistoryReport(ctx, witness.Endpoint)
-		return namedReport{witness.Title(), answer, err}
+		return namedReport{witness.DisplayName(), answer, err}
 	})
 }
 
@@ -248,27 +248,27 @@ func agreeOnReset(reports []namedReport) (reset Reset, _ error) {
 		case report.evidence == "":
 			return reset, fault.New(fault.Refused, "%s still runs the recorded history of chain %s, at height %d",
 				report.title, report.ChainID, report.Height).
-				Hint("to reset the chain, first stop all nodes and delete their data: see docs/guides/reset-a-chain.md")
+				WithAdvice("to reset the chain, first stop all nodes and delete their data: see docs/guides/reset-a-chain.md")
 		case reset.ChainID != "" && reset.ChainID != report.ChainID:
 			return reset, fault.New(fault.Refused, "%s runs chain %q, but other nodes run chain %q", report.title, report.ChainID, reset.ChainID).
-				Hint("give all nodes the same genesis, then %s", remedy.CommandAgain)
+				WithAdvice("give all nodes the same genesis, then %s", remedy.RunCommandAgain)
 		default:
 			reset.ChainID, reset.Evidence = report.ChainID, cmp.Or(reset.Evidence, "the nodes' chain "+report.evidence)
 		}
 	}
 	if responseCount := len(reports) - len(failedQueries); responseCount <= 2*len(failedQueries) {
 		return reset, fault.New(fault.Transient, "only %d of %d nodes show a new chain", responseCount, len(reports)).
-			Because("%s", fault.Several(failedQueries)).
-			Hint("wait until the nodes produce blocks, or stop them and delete their claims; then %s", remedy.CommandAgain)
+			Because("%s", fault.JoinClauses(failedQueries)).
+			WithAdvice("wait until the nodes produce blocks, or stop them and delete their claims; then %s", remedy.RunCommandAgain)
 	}
 	return reset, nil
 }
 
-func (col *Taker) readHistoryReport(ctx context.Context, endpoint chain.Endpoint) (historyReport, error) {
+func (col *Collector) readHistoryReport(ctx context.Context, endpoint chain.Endpoint) (historyReport, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*nodeTimeout)
 	defer cancel()
 	node, err := col.Adapter.Node(ctx, endpoint)
-	var idErr *chain.IDError
+	var idErr *chain.WrongChainError
 	switch {
 	case errors.As(err, &idErr):
 		node.ChainID = idErr.Found
@@ -280,14 +280,14 @@ func (col *Taker) readHistoryReport(ctx context.Context, endpoint chain.Endpoint
 	if evidence == "" && (node.CatchingUp || node.Height == 0) {
 		return historyReport{}, errors.New("it is catching up")
 	}
-	if node.Height+RecordedLead < RecordedHeight(col.Network) {
+	if node.Height+MaxRecordedHeightLead < RecordedHeight(col.Network) {
 		evidence = describeBelowRecorded(col.Network, node.Height)
 	}
-	if upgrader, ok := col.Adapter.(chain.Upgrader); ok && evidence == "" {
+	if upgrader, ok := col.Adapter.(chain.UpgradePlanReporter); ok && evidence == "" {
 		planned, _ := upgrader.PlannedUpgradeAt(ctx, endpoint) // a failed query is no evidence
-		evidence = replanned(col.Network, planned, node.Height)
+		evidence = describeReplannedUpgrade(col.Network, planned, node.Height)
 		for _, upgrade := range col.Network.Status.Upgrades {
-			evidence = cmp.Or(evidence, col.lacksUpgrade(ctx, endpoint, node, upgrade))
+			evidence = cmp.Or(evidence, col.describeMissingUpgrade(ctx, endpoint, node, upgrade))
 		}
 	}
 	return historyReport{node, evidence}, nil

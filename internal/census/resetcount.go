@@ -22,14 +22,14 @@ import (
 
 // CountValidatorsInSet counts the network's validators in the validator set of a new chain, whether or not their nodes
 // respond. It returns 0 if the chain has no validator set yet.
-func (col *Taker) CountVoting(ctx context.Context, nodeStates *workload.Units) (int, error) {
-	nodes, _ := col.Nodes(ctx, slices.Sorted(maps.Keys(nodeStates.Pods()))) // any node can report the set
-	witnesses, _ := col.AskWitnesses(ctx)
-	sources := col.references(nodes, witnesses)
+func (col *Collector) CountValidatorsInSet(ctx context.Context, nodeStates *workload.NodeStates) (int, error) {
+	nodes, _ := col.QueryNodeStatus(ctx, slices.Sorted(maps.Keys(nodeStates.Pods()))) // any node can report the set
+	witnesses, _ := col.QueryWitnesses(ctx)
+	sources := col.referenceNodes(nodes, witnesses)
 	if len(sources) == 0 {
-		return 0, fault.New(fault.Transient, "no node reports the validator set of the new chain").Hint("%s", remedy.CommandAgain)
+		return 0, fault.New(fault.Transient, "no node reports the validator set of the new chain").WithAdvice("%s", remedy.RunCommandAgain)
 	}
-	highest := slices.MaxFunc(sources, func(a, b reference) int { return cmp.Compare(a.Height, b.Height) })
+	highest := slices.MaxFunc(sources, func(a, b referenceNode) int { return cmp.Compare(a.Height, b.Height) })
 	set, err := col.Adapter.Set(ctx, highest.endpoint, max(1, highest.Height))
 	if err != nil && highest.Height > 0 {
 		return 0, fmt.Errorf("read the validator set of the new chain: %w", err)
@@ -46,18 +46,18 @@ func (col *Taker) CountVoting(ctx context.Context, nodeStates *workload.Units) (
 
 // validatorAddresses returns the consensus addresses of the network's validators. The keys may have changed with the
 // reset, so it prefers the address that the node reports, then the key in the Secret, and then status.roster.
-func (col *Taker) validatorAddresses(ctx context.Context, nodeStates *workload.Units, nodes map[int]chain.Node) []string {
+func (col *Collector) validatorAddresses(ctx context.Context, nodeStates *workload.NodeStates, nodes map[int]chain.Node) []string {
 	recorded := map[int]string{}
 	for _, entry := range col.Network.Status.Roster {
 		recorded[int(entry.Ordinal)] = entry.Address
 	}
-	known := nodeStates.Order.Listed().And(nodeStates.AskedNodes()).And(slices.Collect(maps.Keys(recorded)))
-	validators := slices.DeleteFunc(known.Without(Elsewhere(col.Network)), roster.IsFurther)
-	return concurrent.Map(validators, parallel, func(ordinal int) string {
+	known := nodeStates.Layout.ListedValidators().Union(nodeStates.ExpectedNodes()).Union(slices.Collect(maps.Keys(recorded)))
+	validators := slices.DeleteFunc(known.Without(ValidatorsWithMovedKey(col.Network)), roster.IsAuxiliary)
+	return concurrent.Map(validators, maxConcurrentRequests, func(ordinal int) string {
 		if address := nodes[ordinal].Address; address != "" {
 			return address
 		}
-		if k, err := col.key(ctx, ordinal); err == nil { // a validator that was never staked may have no Secret
+		if k, err := col.readValidatorKeys(ctx, ordinal); err == nil { // a validator that was never staked may have no Secret
 			return keys.Address(k.Consensus)
 		}
 		return recorded[ordinal]

@@ -20,44 +20,44 @@ import (
 // PodProxy is an http.RoundTripper that sends requests for the network's nodes through the pod proxy of each
 // node's API server.
 type PodProxy struct {
-	others http.RoundTripper // for requests that are not addressed to one of the pods
-	nodes  http.RoundTripper
-	pods   map[string]string // pod names, by the host and port of their RPC URLs
+	fallback       http.RoundTripper // for requests that are not addressed to one of the pods
+	apiServerProxy http.RoundTripper
+	pods           map[string]string // pod names, by the host and port of their RPC URLs
 }
 
 // NewPodProxy returns the transport for a process outside the clusters. Requests to addresses other than the
-// network's nodes, such as the RPC nodes in spec.chain.witnesses, use kube.FromOutside.
+// network's nodes, such as the RPC nodes in spec.chain.witnesses, use kube.OutsideClusterTransport.
 func NewPodProxy(clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork) *PodProxy {
-	return podProxy(clients, vnet, kube.FromOutside{Clients: clients}, func(string, *url.URL) bool { return true })
+	return buildPodProxy(clients, vnet, kube.OutsideClusterTransport{Clients: clients}, func(string, *url.URL) bool { return true })
 }
 
 // CrossClusterOptions returns the client options with which a pod reaches nodes in other clusters, whose DNS names
 // resolve only there. It returns none for a single-cluster network.
-func AcrossClusters(clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork) []comet.Option {
-	if !roster.OrderOf(vnet).Spread() {
+func CrossClusterOptions(clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork) []comet.Option {
+	if !roster.LayoutOf(vnet).IsMultiCluster() {
 		return nil
 	}
-	return []comet.Option{comet.Through(podProxy(clients, vnet, direct, func(cluster string, rpc *url.URL) bool {
-		return cluster != clients.Cluster && kube.Internal(rpc, clients.Namespace)
+	return []comet.Option{comet.WithTransport(buildPodProxy(clients, vnet, directTransport, func(cluster string, rpc *url.URL) bool {
+		return cluster != clients.Cluster && kube.IsClusterInternalURL(rpc, clients.Namespace)
 	}))}
 }
 
 // directTransport is shared, so that a long-running process reuses its connections.
-var direct = proxy.Transport()
+var directTransport = proxy.Transport()
 
-func podProxy(
+func buildPodProxy(
 	clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork, fallback http.RoundTripper, needsProxy func(cluster string, rpc *url.URL) bool,
 ) *PodProxy {
-	transport := &PodProxy{others: fallback, nodes: workload.ToNodes(clients, vnet), pods: map[string]string{}}
-	layout := roster.OrderOf(vnet)
-	ordinals := layout.Further()
+	transport := &PodProxy{fallback: fallback, apiServerProxy: workload.NewNodeTransport(clients, vnet), pods: map[string]string{}}
+	layout := roster.LayoutOf(vnet)
+	ordinals := layout.AuxiliaryNodes()
 	for ordinal := range ordinalLimit(vnet) {
 		ordinals = append(ordinals, ordinal)
 	}
 	for _, ordinal := range ordinals {
 		if rpcURL, err := url.Parse(string(Endpoint(vnet, ordinal))); err == nil &&
 			transport.pods[rpcURL.Host] == "" && needsProxy(layout.Cluster(ordinal), rpcURL) {
-			transport.pods[rpcURL.Host] = layout.Pod(ordinal)
+			transport.pods[rpcURL.Host] = layout.PodName(ordinal)
 		}
 	}
 	return transport
@@ -66,7 +66,7 @@ func podProxy(
 // ordinalLimit returns an upper bound for the validators' pod ordinals. It can exceed the validator count, because a
 // StatefulSet's ordinals may start above 0, and the pods of removed (retired) validators may still run.
 func ordinalLimit(vnet *v1alpha1.ValidatorNetwork) int {
-	limit := int(vnet.Spec.Safety.MaxValidators) + len(roster.Retired(vnet))
+	limit := int(vnet.Spec.Safety.MaxValidators) + len(roster.RetiredNames(vnet))
 	for _, entry := range vnet.Status.Roster {
 		limit = max(limit, int(entry.Ordinal)+1+int(vnet.Spec.Safety.MaxValidators))
 	}
@@ -77,11 +77,11 @@ func ordinalLimit(vnet *v1alpha1.ValidatorNetwork) int {
 func (p *PodProxy) RoundTrip(request *http.Request) (*http.Response, error) {
 	pod, ok := p.pods[request.URL.Host]
 	if !ok {
-		return p.others.RoundTrip(request)
+		return p.fallback.RoundTrip(request)
 	}
 	proxied := request.Clone(request.Context())
 	proxied.URL.Host = net.JoinHostPort(pod, request.URL.Port())
-	response, err := p.nodes.RoundTrip(proxied)
+	response, err := p.apiServerProxy.RoundTrip(proxied)
 	if err != nil {
 		return nil, fmt.Errorf("through the API server: %w", err)
 	}

@@ -21,70 +21,72 @@ type Rule struct {
 	Reason Reason
 	// DetectInPod returns a message if the pod shows this reason, and "" otherwise. It is nil for a reason that a pod
 	// cannot show.
-	InPod func(p *corev1.Pod, now time.Time) string
+	DetectInPod func(p *corev1.Pod, now time.Time) string
 	// DetectInChainNode returns a message if the RPC status of the chain node in a ready pod shows this reason, and
 	// "" otherwise. It may be nil.
-	InNode func(*Census, Validator) string
-	Fix    func(Subject) Fix
+	DetectInChainNode func(*Census, Validator) string
+	Recommend         func(FindingSubject) Recommendation
 }
 
 // Rules are in order of precedence: the first reason that is detected is reported. A rule without a detection
 // function only supplies the advice; Census.Health or Census.KeyFinding detects its reason.
 var Rules = []Rule{
-	{Reason: ReasonPodOverdue, InPod: overdue, Fix: fenceLostNode},
-	{Reason: ReasonNodeLost, Fix: fenceLostNode, InPod: func(p *corev1.Pod, _ time.Time) string {
-		return textIf(workload.NodeLost(p), "Kubernetes node "+p.Spec.NodeName+" of pod "+p.Name+" does not respond")
+	{Reason: ReasonPodOverdue, DetectInPod: describeOverduePod, Recommend: recommendFencingLostNode},
+	{Reason: ReasonNodeLost, Recommend: recommendFencingLostNode, DetectInPod: func(p *corev1.Pod, _ time.Time) string {
+		return textIf(workload.IsKubernetesNodeLost(p), "Kubernetes node "+p.Spec.NodeName+" of pod "+p.Name+" does not respond")
 	}},
-	{Reason: ReasonPodCrashing, Fix: readCrashLog, InPod: func(p *corev1.Pod, _ time.Time) string {
-		return textIf(workload.CrashLooping(p), workload.Trouble(p))
+	{Reason: ReasonPodCrashing, Recommend: recommendReadingCrashLog, DetectInPod: func(p *corev1.Pod, _ time.Time) string {
+		return textIf(workload.IsCrashLooping(p), workload.StartupProblem(p))
 	}},
-	{Reason: ReasonPodStuck, Fix: inspectPod, InPod: func(p *corev1.Pod,
+	{Reason: ReasonPodStuck, Recommend: recommendInspectingPod, DetectInPod: func(p *corev1.Pod,
 		_ time.Time) string {
-		return workload.Trouble(p)
+		return workload.StartupProblem(p)
 	}},
-	{Reason: ReasonPodMissing, Fix: inspectWorkload},
-	{Reason: ReasonPodTerminating, Fix: inspectPod, InPod: func(p *corev1.Pod, _ time.Time) string {
-		return textIf(p.DeletionTimestamp != nil, placedPod(p)+" is terminating")
+	{Reason: ReasonPodMissing, Recommend: recommendInspectingWorkload},
+	{Reason: ReasonPodTerminating, Recommend: recommendInspectingPod, DetectInPod: func(p *corev1.Pod, _ time.Time) string {
+		return textIf(p.DeletionTimestamp != nil, podWithLocation(p)+" is terminating")
 	}},
-	{Reason: ReasonPodNotReady, Fix: inspectPod, InPod: func(p *corev1.Pod, _ time.Time) string {
-		return textIf(!workload.Ready(p), placedPod(p)+" is not ready")
+	{Reason: ReasonPodNotReady, Recommend: recommendInspectingPod, DetectInPod: func(p *corev1.Pod, _ time.Time) string {
+		return textIf(!workload.IsReady(p), podWithLocation(p)+" is not ready")
 	}},
-	{Reason: ReasonClusterUnknown, Fix: func(s Subject) Fix { return s.kubectl("check the cluster's API server", "get --raw /readyz") }},
+	{Reason: ReasonClusterUnknown, Recommend: func(s FindingSubject) Recommendation {
+		return s.recommendKubectl("check the cluster's API server", "get --raw /readyz")
+	}},
 
-	{Reason: ReasonDiverged, Fix: replaceData},
-	{Reason: ReasonStuck, Fix: readLog},
-	{Reason: ReasonNodeUnreachable, Fix: readLog, InNode: func(_ *Census, v Validator) string {
+	{Reason: ReasonDiverged, Recommend: recommendReplacingData},
+	{Reason: ReasonStuck, Recommend: recommendReadingLog},
+	{Reason: ReasonNodeUnreachable, Recommend: recommendReadingLog, DetectInChainNode: func(_ *Census, v Validator) string {
 		return textIf(v.NodeErr != nil, podIsReady+", but its RPC endpoint does not respond")
 	}},
-	{Reason: ReasonWrongKey, Fix: readLog, InNode: func(c *Census, v Validator) string {
-		syncProblem := c.unsynced(v)
-		return textIf(syncProblem != "" && !v.Follower() && !v.Node.Runs(v.Identity.Address), "the node "+syncProblem)
+	{Reason: ReasonWrongKey, Recommend: recommendReadingLog, DetectInChainNode: func(c *Census, v Validator) string {
+		syncProblem := c.whyUnsynced(v)
+		return textIf(syncProblem != "" && !v.IsFollower() && !v.Node.MayUseKey(v.Identity.Address), "the node "+syncProblem)
 	}},
-	{Reason: ReasonNoPeers, Fix: readLog, InNode: func(c *Census, v Validator) string {
-		if c.unsynced(v) == "" || !c.isolated(&v) {
+	{Reason: ReasonNoPeers, Recommend: recommendReadingLog, DetectInChainNode: func(c *Census, v Validator) string {
+		if c.whyUnsynced(v) == "" || !c.isIsolated(&v) {
 			return ""
 		}
 		return podIsReady + ", but the node has no peers" + c.whyIsolated(v)
 	}},
-	{Reason: ReasonNotSynced, Fix: readLog, InNode: func(c *Census, v Validator) string {
-		return textIf(c.unsynced(v) != "", podIsReady+", but the node is not synced")
+	{Reason: ReasonNotSynced, Recommend: recommendReadingLog, DetectInChainNode: func(c *Census, v Validator) string {
+		return textIf(c.whyUnsynced(v) != "", podIsReady+", but the node is not synced")
 	}},
-	{Reason: ReasonSilent, Fix: readLog},
-	{Reason: ReasonMissesBlocks, Fix: func(s Subject) Fix {
-		return s.kubectl("check the node's CPU, disk and latency to its peers and signer; start with the log", "logs "+s.podName())
+	{Reason: ReasonNotSigning, Recommend: recommendReadingLog},
+	{Reason: ReasonMissesBlocks, Recommend: func(s FindingSubject) Recommendation {
+		return s.recommendKubectl("check the node's CPU, disk and latency to its peers and signer; start with the log", "logs "+s.podName())
 	}},
-	{Reason: ReasonKeyMismatch, Fix: restoreKey},
+	{Reason: ReasonKeyMismatch, Recommend: recommendKeyRestore},
 
-	{Reason: ReasonJailed, Fix: func(s Subject) Fix {
-		return Fix{remedy.Text("fix the cause, then run"), remedy.Unjail(s.Order.Name(s.Order.ValidatorOf(s.Ordinal)))}
+	{Reason: ReasonJailed, Recommend: func(s FindingSubject) Recommendation {
+		return Recommendation{remedy.Text("fix the cause, then run"), remedy.Unjail(s.Order.Name(s.Order.ValidatorOf(s.Ordinal)))}
 	}},
-	{Reason: ReasonTombstoned, Fix: func(s Subject) Fix {
-		return Fix{remedy.Text("stop the other signer, then run"), remedy.Replace(s.Order.Name(s.Order.ValidatorOf(s.Ordinal)))}
+	{Reason: ReasonTombstoned, Recommend: func(s FindingSubject) Recommendation {
+		return Recommendation{remedy.Text("stop the other signer, then run"), remedy.Replace(s.Order.Name(s.Order.ValidatorOf(s.Ordinal)))}
 	}},
-	{Reason: ReasonOtherChain, Fix: func(s Subject) Fix { return removeFollower(s, "correct its RPC address") }},
-	{Reason: ReasonHasStake, Fix: func(s Subject) Fix {
+	{Reason: ReasonOtherChain, Recommend: func(s FindingSubject) Recommendation { return recommendRemovingFollower(s, "correct its RPC address") }},
+	{Reason: ReasonHasStake, Recommend: func(s FindingSubject) Recommendation {
 		const advice = "if another node has that key, stop this node now; otherwise remove its entry from spec.workload.followers (%s), then run"
-		return Fix{remedy.New(advice, edit.Network(s.Network)), remedy.Adopt()}
+		return Recommendation{remedy.New(advice, edit.Network(s.Network)), remedy.Adopt()}
 	}},
 }
 
@@ -97,74 +99,76 @@ func textIf(condition bool, message string) string {
 	return message
 }
 
-func placedPod(pod *corev1.Pod) string {
+func podWithLocation(pod *corev1.Pod) string {
 	return "pod " + pod.Name + textIf(pod.Spec.NodeName != "", " on Kubernetes node "+pod.Spec.NodeName)
 }
 
 // deletionSlack is how long a kubelet may take to remove a pod after its grace period.
 const deletionSlack = 30 * time.Second
 
-func overdue(pod *corev1.Pod, now time.Time) string {
+func describeOverduePod(pod *corev1.Pod, now time.Time) string {
 	if pod.DeletionTimestamp == nil || now.Sub(pod.DeletionTimestamp.Time) <= deletionSlack {
 		return ""
 	}
-	return placedPod(pod) + " is past its deletion time " + pod.DeletionTimestamp.UTC().Format(time.RFC3339) +
-		textIf(workload.NodeLost(pod), ", and that node does not respond")
+	return podWithLocation(pod) + " is past its deletion time " + pod.DeletionTimestamp.UTC().Format(time.RFC3339) +
+		textIf(workload.IsKubernetesNodeLost(pod), ", and that node does not respond")
 }
 
 // whyUnsynced returns why a node that responds is not synced; otherwise it is empty.
-func (c *Census) unsynced(validator Validator) string {
-	synced, reason := c.Synced(&validator)
+func (c *Census) whyUnsynced(validator Validator) string {
+	synced, reason := c.IsSynced(&validator)
 	return textIf(validator.Node != nil && !synced, reason)
 }
 
-func fenceLostNode(subject Subject) Fix { return Fix{Remedy: workload.LostNodeAdvice(subject.Pod)} }
-
-func inspectPod(subject Subject) Fix {
-	return subject.kubectl("inspect the pod", "describe pod "+subject.podName())
+func recommendFencingLostNode(subject FindingSubject) Recommendation {
+	return Recommendation{Advice: workload.LostNodeAdvice(subject.Pod)}
 }
 
-func readLog(subject Subject) Fix {
-	return orResync(subject, subject.kubectl("check the log", "logs "+subject.podName()))
+func recommendInspectingPod(subject FindingSubject) Recommendation {
+	return subject.recommendKubectl("inspect the pod", "describe pod "+subject.podName())
 }
 
-func readCrashLog(subject Subject) Fix {
+func recommendReadingLog(subject FindingSubject) Recommendation {
+	return addResyncForFollower(subject, subject.recommendKubectl("check the log", "logs "+subject.podName()))
+}
+
+func recommendReadingCrashLog(subject FindingSubject) Recommendation {
 	container := ""
 	for _, c := range subject.Pod.Status.InitContainerStatuses {
 		container = cmp.Or(container, textIf(!c.Ready && c.RestartCount > 0, " -c "+c.Name))
 	}
-	return orResync(subject, subject.kubectl("check the log", "logs "+subject.podName()+container+" --previous"))
+	return addResyncForFollower(subject, subject.recommendKubectl("check the log", "logs "+subject.podName()+container+" --previous"))
 }
 
 // addResyncForFollower adds the suggestion to replace a follower's chain data. That is always safe for a follower,
 // which has no priv_validator_state.json to lose.
-func orResync(subject Subject, base Fix) Fix {
+func addResyncForFollower(subject FindingSubject, base Recommendation) Recommendation {
 	if !roster.IsFollower(subject.Ordinal) {
 		return base
 	}
-	return Fix{remedy.New("%s (%s); if the data is damaged, run", base.Remedy, base.Command), remedy.Resync(subject.name())}
+	return Recommendation{remedy.New("%s (%s); if the data is damaged, run", base.Advice, base.Command), remedy.Resync(subject.name())}
 }
 
-func inspectWorkload(subject Subject) Fix {
+func recommendInspectingWorkload(subject FindingSubject) Recommendation {
 	const purpose = "if Kubernetes does not recreate the pod, find the cause"
 	switch w := subject.Order.Workload(subject.Ordinal); {
 	case roster.IsFollower(subject.Ordinal):
-		return removeFollower(subject, "start it")
-	case subject.Order.Uneditable(subject.Ordinal):
-		return subject.kubectl(purpose, "events --types=Warning")
+		return recommendRemovingFollower(subject, "start it")
+	case subject.Order.LacksPodTemplate(subject.Ordinal):
+		return subject.recommendKubectl(purpose, "events --types=Warning")
 	default:
-		return subject.kubectl(purpose, "describe "+w.Resource()+" "+w.Name)
+		return subject.recommendKubectl(purpose, "describe "+w.Resource()+" "+w.Name)
 	}
 }
 
-func removeFollower(subject Subject, alternative string) Fix {
-	return Fix{remedy.Text(alternative + ", or remove it from spec.workload.followers and spec.chain.witnesses"),
+func recommendRemovingFollower(subject FindingSubject, alternative string) Recommendation {
+	return Recommendation{remedy.Text(alternative + ", or remove it from spec.workload.followers and spec.chain.witnesses"),
 		edit.Network(subject.Network)}
 }
 
-func replaceData(subject Subject) Fix {
+func recommendReplacingData(subject FindingSubject) Recommendation {
 	if subject.Halted { // on a halted chain, no later block shows which app hash is correct
-		return diagnoseHalt
+		return recommendHaltDiagnosis
 	}
-	return Fix{remedy.Text("compare its binary and settings with the other nodes', then replace its data"), remedy.Resync(subject.name())}
+	return Recommendation{remedy.Text("compare its binary and settings with the other nodes', then replace its data"), remedy.Resync(subject.name())}
 }

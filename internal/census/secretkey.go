@@ -37,27 +37,27 @@ const (
 const secretsTimeout = 5 * time.Second
 
 // KeyMismatchOf returns the value of RosterEntry.KeyMismatch for the keys in a validator's Secret.
-func SecretKeyOf(vnet *v1alpha1.ValidatorNetwork, entry v1alpha1.RosterEntry, validatorKeys keys.Validator) string {
-	if validatorKeys.Remote && entry.RemoteSigner {
+func KeyMismatchOf(vnet *v1alpha1.ValidatorNetwork, entry v1alpha1.RosterEntry, validatorKeys keys.Validator) string {
+	if validatorKeys.HasRemoteSigner && entry.RemoteSigner {
 		// The remote signer has the key, so the public key in the Secret does not matter.
 		return ""
 	}
 	entry.KeyMismatch = keys.Address(validatorKeys.Consensus)
-	if entry.KeyMismatch == entry.Address && validatorKeys.Remote && signersRecorded(vnet) {
+	if entry.KeyMismatch == entry.Address && validatorKeys.HasRemoteSigner && remoteSignersAreRecorded(vnet) {
 		entry.KeyMismatch = SecretPublicOnly
 	}
-	return differingKey(entry)
+	return effectiveKeyMismatch(entry)
 }
 
 // effectiveKeyMismatch returns an entry's KeyMismatch, unless a rotation, a handover or an unstake has made it harmless.
-func differingKey(entry v1alpha1.RosterEntry) string {
+func effectiveKeyMismatch(entry v1alpha1.RosterEntry) string {
 	needsPrivateKey := !entry.RemoteSigner && entry.Power > 0
 	switch {
 	case !dependsOnSecret(entry), entry.KeyMismatch == entry.Address:
 		return ""
 	case entry.KeyMismatch == SecretPublicOnly && !needsPrivateKey:
 		return ""
-	case entry.KeyMismatch == SecretUnusable && awaitsArrival(entry):
+	case entry.KeyMismatch == SecretUnusable && awaitsIncomingKey(entry):
 		return "" // its pod signs nothing yet
 	}
 	return entry.KeyMismatch
@@ -66,21 +66,21 @@ func differingKey(entry v1alpha1.RosterEntry) string {
 // dependsOnSecret reports whether a wrong key in a validator's Secret would do harm, by costing signatures or by
 // causing a double signature.
 func dependsOnSecret(entry v1alpha1.RosterEntry) bool {
-	return entry.Address != "" && (chain.Status(entry.State).Eligible() || awaitsArrival(entry))
+	return entry.Address != "" && (chain.Status(entry.State).IsEligible() || awaitsIncomingKey(entry))
 }
 
 // awaitsIncomingKey reports whether a validator's key is being handed over to this network. Until then, its node runs
 // with a temporary key, which its entry records.
-func awaitsArrival(entry v1alpha1.RosterEntry) bool {
+func awaitsIncomingKey(entry v1alpha1.RosterEntry) bool {
 	return chain.Status(entry.State) == chain.Moved && !entry.RemoteSigner
 }
 
 // remoteSignersAreRecorded reports whether status.roster can be trusted to mark the validators that use a remote
 // signer. The workflow step load-keys writes those marks, so some operation must have completed that step. Rolling
 // restarts and upgrades do not count, because the automatic repair runs them without that step.
-func signersRecorded(vnet *v1alpha1.ValidatorNetwork) bool {
+func remoteSignersAreRecorded(vnet *v1alpha1.ValidatorNetwork) bool {
 	completedLoadKeys := func(op v1alpha1.Operation) bool {
-		return !operation.Of(op.Type).Resumes && !slices.Contains([]string{"", "acquire-lock", "load-keys"}, op.Step)
+		return !operation.Get(op.Type).IsResumable && !slices.Contains([]string{"", "acquire-lock", "load-keys"}, op.Step)
 	}
 	if last := vnet.Status.LastOperation; last != nil && completedLoadKeys(*last) {
 		return true
@@ -89,25 +89,25 @@ func signersRecorded(vnet *v1alpha1.ValidatorNetwork) bool {
 }
 
 // updatedRosterEntry returns a validator's roster entry, updated by the census.
-func entryOf(vnet *v1alpha1.ValidatorNetwork, validator Validator) v1alpha1.RosterEntry {
+func updatedRosterEntry(vnet *v1alpha1.ValidatorNetwork, validator Validator) v1alpha1.RosterEntry {
 	e := v1alpha1.RosterEntry{Ordinal: int32(validator.Ordinal)}
 	if i := slices.IndexFunc(vnet.Status.Roster, func(r v1alpha1.RosterEntry) bool { return r.Ordinal == e.Ordinal }); i >= 0 {
 		e = vnet.Status.Roster[i]
 	}
 	e.Address, e.KeyMismatch = validator.Identity.Address, validator.KeyMismatch
-	e.State, e.Power = v1alpha1.BondState(validator.Record.Status), validator.Power()
+	e.State, e.Power = v1alpha1.BondState(validator.StakingRecord.Status), validator.Power()
 	return e
 }
 
 // addRecordedKeyMismatches sets Validator.KeyMismatch from the roster, so that a census needs no permission for Secrets.
-func (c *Census) addRecordedKeys(vnet *v1alpha1.ValidatorNetwork) {
+func (c *Census) addRecordedKeyMismatches(vnet *v1alpha1.ValidatorNetwork) {
 	for _, entry := range vnet.Status.Roster {
 		if entry.KeyMismatch == "" {
 			continue
 		}
 		if validator := c.Get(int(entry.Ordinal)); validator != nil {
 			validator.KeyMismatch = entry.KeyMismatch
-			validator.KeyMismatch = differingKey(entryOf(vnet, *validator))
+			validator.KeyMismatch = effectiveKeyMismatch(updatedRosterEntry(vnet, *validator))
 		}
 	}
 }
@@ -122,14 +122,14 @@ func (c *Census) Ordinals() (all roster.Ordinals) {
 
 // RefreshKeyMismatches updates Validator.KeyMismatch for the given validators. If a Secret cannot be read, the recorded
 // value stays.
-func (col *Taker) ReadSecretKeys(ctx context.Context, census *Census, ordinals roster.Ordinals) {
+func (col *Collector) RefreshKeyMismatches(ctx context.Context, census *Census, ordinals roster.Ordinals) {
 	var selected []v1alpha1.RosterEntry
 	for _, validator := range census.Validators {
 		if ordinals.Has(validator.Ordinal) {
-			selected = append(selected, entryOf(col.Network, validator))
+			selected = append(selected, updatedRosterEntry(col.Network, validator))
 		}
 	}
-	for ordinal, mismatch := range col.SecretKeys(ctx, census.Units, selected) {
+	for ordinal, mismatch := range col.ReadKeyMismatches(ctx, census.NodeStates, selected) {
 		census.Get(ordinal).KeyMismatch = mismatch
 	}
 }
@@ -139,8 +139,8 @@ type secretRef struct{ cluster, name string }
 
 // ReadKeyMismatches returns the current value of KeyMismatch for roster entries, by ordinal. It omits those whose
 // Secret cannot be read. It makes one request for each Secret, and needs no chain node.
-func (col *Taker) SecretKeys(ctx context.Context, nodeStates *workload.Units, rosterEntries []v1alpha1.RosterEntry) map[int]string {
-	layout, mismatchByOrdinal := roster.OrderOf(col.Network), map[int]string{}
+func (col *Collector) ReadKeyMismatches(ctx context.Context, nodeStates *workload.NodeStates, rosterEntries []v1alpha1.RosterEntry) map[int]string {
+	layout, mismatchByOrdinal := roster.LayoutOf(col.Network), map[int]string{}
 	var secrets []secretRef
 	entriesBySecret := map[secretRef][]v1alpha1.RosterEntry{}
 	for _, e := range rosterEntries {
@@ -148,8 +148,8 @@ func (col *Taker) SecretKeys(ctx context.Context, nodeStates *workload.Units, ro
 		switch {
 		case !dependsOnSecret(e), layout.PublicKey(ordinal) != nil:
 			mismatchByOrdinal[ordinal] = ""
-		case nodeStates.Each[ordinal].Unknown == nil:
-			ref := secretRef{layout.Cluster(ordinal), layout.Secret(ordinal)}
+		case nodeStates.ByOrdinal[ordinal].ClusterErr == nil:
+			ref := secretRef{layout.Cluster(ordinal), layout.SecretName(ordinal)}
 			if entriesBySecret[ref] == nil {
 				secrets = append(secrets, ref)
 			}
@@ -161,8 +161,8 @@ func (col *Taker) SecretKeys(ctx context.Context, nodeStates *workload.Units, ro
 	}
 	ctx, cancel := context.WithTimeout(ctx, secretsTimeout)
 	defer cancel()
-	mismatches := concurrent.Map(secrets, parallel, func(ref secretRef) []string {
-		return col.keysIn(ctx, ref, entriesBySecret[ref])
+	mismatches := concurrent.Map(secrets, maxConcurrentRequests, func(ref secretRef) []string {
+		return col.keyMismatchesInSecret(ctx, ref, entriesBySecret[ref])
 	})
 	for i, ref := range secrets {
 		for j, mismatch := range mismatches[i] {
@@ -174,22 +174,22 @@ func (col *Taker) SecretKeys(ctx context.Context, nodeStates *workload.Units, ro
 
 // keyMismatchesInSecret returns the value of KeyMismatch for each validator of one Secret; nil if the Secret cannot
 // be read.
-func (col *Taker) keysIn(ctx context.Context, ref secretRef, rosterEntries []v1alpha1.RosterEntry) (mismatches []string) {
+func (col *Collector) keyMismatchesInSecret(ctx context.Context, ref secretRef, rosterEntries []v1alpha1.RosterEntry) (mismatches []string) {
 	var data map[string][]byte
-	secret, err := col.Clients.In(ref.cluster).Kube.CoreV1().Secrets(col.Clients.Namespace).Get(ctx, ref.name, metav1.GetOptions{})
+	secret, err := col.Clients.ForCluster(ref.cluster).Kube.CoreV1().Secrets(col.Clients.Namespace).Get(ctx, ref.name, metav1.GetOptions{})
 	if err == nil {
 		data = secret.Data
 	} else if !apierrors.IsNotFound(err) {
 		return nil
 	}
 	for _, e := range rosterEntries {
-		names := entries(col.Network, int(e.Ordinal))
+		names := secretEntryNames(col.Network, int(e.Ordinal))
 		names.Operator = "" // a pod does not need the operator key
 		if loaded, err := keys.Load(data, ref.name, int(e.Ordinal), names); err == nil {
-			mismatches = append(mismatches, SecretKeyOf(col.Network, e, loaded))
+			mismatches = append(mismatches, KeyMismatchOf(col.Network, e, loaded))
 		} else {
 			e.KeyMismatch = SecretUnusable
-			mismatches = append(mismatches, differingKey(e))
+			mismatches = append(mismatches, effectiveKeyMismatch(e))
 		}
 	}
 	return mismatches
@@ -198,20 +198,20 @@ func (col *Taker) keysIn(ctx context.Context, ref secretRef, rosterEntries []v1a
 // describeKeyMismatch describes what a validator's Secret holds in place of its key; empty if the next pod gets the
 // right key. It is also empty during a key rotation or a handover. The Secret was then changed on purpose, and that
 // operation reports its own failures.
-func keyMismatch(entry v1alpha1.RosterEntry) string {
+func describeKeyMismatch(entry v1alpha1.RosterEntry) string {
 	pending := entry.Transition
 	if pending != nil && (pending.Kind == v1alpha1.TransitionRotate || pending.Kind == v1alpha1.TransitionHandover) {
 		return ""
 	}
 	const consequence = ", so its next pod would not sign"
-	switch key := differingKey(entry); {
+	switch key := effectiveKeyMismatch(entry); {
 	case key == "":
 		return ""
 	case key == SecretUnusable:
 		return "its Secret is missing or has no valid consensus key" + consequence
 	case key == SecretPublicOnly:
 		return "its Secret holds only the public key" + consequence
-	case awaitsArrival(entry):
+	case awaitsIncomingKey(entry):
 		return fmt.Sprintf("its Secret holds consensus key %s, which no handover has accepted, so its next pod could double-sign", key)
 	default:
 		return fmt.Sprintf("its Secret holds consensus key %s instead of the staked key %s%s", key, entry.Address, consequence)

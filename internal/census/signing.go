@@ -18,17 +18,17 @@ import (
 const (
 	// minLiveStreak is the number of consecutive latest signatures that make a validator count as live, regardless of
 	// earlier misses. A new validator often misses its first blocks.
-	streak = 3
+	minLiveStreak = 3
 	// minStopThreshold is the number of missed commits in a row after which a validator that is never late counts as
 	// stopped.
-	minSilence = 2
+	minStopThreshold = 2
 )
 
 // CountsAsLive reports whether a validator in the consensus set signs reliably enough to count toward the quorum.
 // That is true if it has signed the last minLiveStreak commits. It is also true if the validator has not stopped
 // signing, and has signed at least 90% of the latest commits for which it was in the set.
-func (c *Census) Alive(address string) bool {
-	if c.Streak(address) >= streak {
+func (c *Census) CountsAsLive(address string) bool {
+	if c.SigningStreak(address) >= minLiveStreak {
 		return true
 	}
 	var expected, signed int
@@ -40,60 +40,62 @@ func (c *Census) Alive(address string) bool {
 			signed++
 		}
 	}
-	return !c.Stopped(address) && expected > 0 && signed >= expected-expected/10
+	return !c.HasStoppedSigning(address) && expected > 0 && signed >= expected-expected/10
 }
 
 // HasStoppedSigning reports whether a validator is missing from more of the last commits than late votes explain.
-func (c *Census) Stopped(address string) bool {
-	return len(c.Commits) >= minSilence && !c.signedWithin(address, max(minSilence, c.silences[address]))
+func (c *Census) HasStoppedSigning(address string) bool {
+	return len(c.Commits) >= minStopThreshold && !c.signedWithin(address, max(minStopThreshold, c.stopThresholds[address]))
 }
 
 // IsMissingBlocks reports whether a validator is missing blocks now. It is false for a validator that has just
 // returned, or has missed only one vote.
-func (c *Census) Absent(address string) bool { return c.Streak(address) == 0 && !c.Alive(address) }
+func (c *Census) IsMissingBlocks(address string) bool {
+	return c.SigningStreak(address) == 0 && !c.CountsAsLive(address)
+}
 
 // SignedLastCommit reports whether the latest commit has a validator's signature.
-func (c *Census) SignedLast(address string) bool { return c.signedWithin(address, 1) }
+func (c *Census) SignedLastCommit(address string) bool { return c.signedWithin(address, 1) }
 
 func (c *Census) signedWithin(address string, commitCount int) bool {
-	commits := c.evidence(address)
+	commits := c.commitsToCheck(address)
 	return slices.ContainsFunc(commits[max(0, len(commits)-commitCount):], func(k chain.Commit) bool { return k.Signed(address) })
 }
 
 // commitsToCheck returns the commits to check for a validator's signatures: more of them if its votes may be late.
-func (c *Census) evidence(address string) []chain.Commit {
-	if c.MayBeLate(address) {
-		return c.recent()
+func (c *Census) commitsToCheck(address string) []chain.Commit {
+	if c.MayVoteLate(address) {
+		return c.allCommits()
 	}
 	return c.Commits
 }
 
 // JoinedRecently reports whether a validator has entered the consensus set within the last commits.
-func (c *Census) Joined(address string) bool {
+func (c *Census) JoinedRecently(address string) bool {
 	if len(c.Commits) == 0 {
 		return false
 	}
 	_, wasInSet := c.Commits[0].Votes[address]
-	_, isInSet := c.Set.Find(address)
+	_, isInSet := c.ConsensusSet.Find(address)
 	return isInSet && !wasInSet
 }
 
 // SignedRecently reports whether a validator has signed any of the last few commits. Unlike CountsAsLive, it is true
 // for a validator that misses many votes. An outage could still get such a validator jailed.
-func (c *Census) SignedLately(address string) bool {
+func (c *Census) SignedRecently(address string) bool {
 	const recentCommits = 5
-	return c.Alive(address) || c.signedWithin(address, max(recentCommits, c.silences[address]))
+	return c.CountsAsLive(address) || c.signedWithin(address, max(recentCommits, c.stopThresholds[address]))
 }
 
 // RequiredSignedBlocks returns how many consecutive blocks a validator must sign to count as verified. It is
 // spec.safety.signedBlocks, limited to the CommitWindow commits that a census reads.
-func ProofBlocks(vnet *v1alpha1.ValidatorNetwork) int {
-	return min(int(vnet.Spec.Safety.SignedBlocks), Window)
+func RequiredSignedBlocks(vnet *v1alpha1.ValidatorNetwork) int {
+	return min(int(vnet.Spec.Safety.SignedBlocks), CommitWindow)
 }
 
 // DescribeStreak words a number of required signatures for users. It avoids "in a row" if late votes are tolerated.
 func (c *Census) DescribeStreak(count int) string {
-	if len(c.silences) > 0 {
+	if len(c.stopThresholds) > 0 {
 		return fmt.Sprintf("%d recent blocks", count)
 	}
 	return fmt.Sprintf("%d blocks in a row", count)
@@ -101,23 +103,25 @@ func (c *Census) DescribeStreak(count int) string {
 
 // SigningStreak returns how many of the latest commits a validator has signed without an interruption. If the
 // validator's votes may be late, only a gap that reaches its stop threshold is an interruption.
-func (c *Census) Streak(address string) int { return c.SignedSince(address, math.MinInt64) }
+func (c *Census) SigningStreak(address string) int {
+	return c.SigningStreakAbove(address, math.MinInt64)
+}
 
 // SigningStreakAbove is like SigningStreak, but counts only commits above a height.
-func (c *Census) SignedSince(address string, height int64) int {
+func (c *Census) SigningStreakAbove(address string, height int64) int {
 	count, _ := c.streakAbove(address, height)
 	return count
 }
 
 // StreakStartHeight returns the height at which a validator's SigningStreak begins; 0 if it has no streak.
-func (c *Census) StreakStart(address string) int64 {
+func (c *Census) StreakStartHeight(address string) int64 {
 	_, first := c.streakAbove(address, 0)
 	return first
 }
 
 func (c *Census) streakAbove(address string, height int64) (count int, startHeight int64) {
 	gap := 0
-	for _, commit := range slices.Backward(c.evidence(address)) {
+	for _, commit := range slices.Backward(c.commitsToCheck(address)) {
 		if _, inSet := commit.Votes[address]; !inSet || commit.Height <= height {
 			break
 		}
@@ -126,7 +130,7 @@ func (c *Census) streakAbove(address string, height int64) (count int, startHeig
 			continue
 		}
 		gap++
-		if gap >= c.silences[address] {
+		if gap >= c.stopThresholds[address] {
 			break
 		}
 	}
@@ -136,12 +140,12 @@ func (c *Census) streakAbove(address string, height int64) (count int, startHeig
 // HasSignedSinceStart reports whether a validator counts as live, and has signed at least required commits since its
 // process started at startedAt. Counting as live is enough if the process started before all known commits, or if the
 // chain reports no block times.
-func (c *Census) Proven(address string, startedAt time.Time, required int) bool {
-	if !c.Alive(address) {
+func (c *Census) HasSignedSinceStart(address string, startedAt time.Time, required int) bool {
+	if !c.CountsAsLive(address) {
 		return false
 	}
 	var commitsSinceStart, signed int
-	commits := c.evidence(address)
+	commits := c.commitsToCheck(address)
 	for _, commit := range commits {
 		if commit.Time.IsZero() || commit.Time.After(startedAt) {
 			commitsSinceStart++
@@ -154,7 +158,7 @@ func (c *Census) Proven(address string, startedAt time.Time, required int) bool 
 }
 
 // CommitsOutsideSet returns for how many of the latest consecutive commits a key was outside the validator set.
-func (c *Census) Out(address string) (count int) {
+func (c *Census) CommitsOutsideSet(address string) (count int) {
 	for i := len(c.Commits) - 1; i >= 0; i-- {
 		if _, ok := c.Commits[i].Votes[address]; ok {
 			break

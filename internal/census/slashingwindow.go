@@ -14,24 +14,24 @@ import (
 // without the validator's vote.
 
 // slashingWindowTTL is how long a Collector caches the slashing parameters, which only governance changes.
-const slashingWindowLife = time.Minute
+const slashingWindowTTL = time.Minute
 
 // slashingWindow holds the cached parameters of x/slashing.
 type slashingWindow struct {
 	chain.Downtime
-	read time.Time
+	readAt time.Time
 }
 
 // persistentMissShare returns the share of commits that a validator's current pod regularly misses; 0 if it has only
 // had isolated outages.
 func (c *Census) persistentMissShare(validator Validator) float64 {
-	if validator.Member == nil || validator.Pod == nil {
+	if validator.SetEntry == nil || validator.Pod == nil {
 		return 0
 	}
-	commits := notBefore(c.history, validator.Pod.CreationTimestamp.Time)
+	commits := commitsSince(c.history, validator.Pod.CreationTimestamp.Time)
 	// x/slashing also counts a vote for nil as present.
-	stats := attendanceBy(chain.Commit.Voted, commits, validator.Identity.Address)
-	if stats.gaps < lateGaps || stats.commits < HistoryWindow/2 {
+	stats := voteStatsBy(chain.Commit.Voted, commits, validator.Identity.Address)
+	if stats.gaps < minLateGaps || stats.commits < HistoryWindow/2 {
 		return 0
 	}
 	return stats.withoutLongestGap().missedShare()
@@ -39,7 +39,7 @@ func (c *Census) persistentMissShare(validator Validator) float64 {
 
 // describeExcessiveMisses returns a message if the validator misses enough blocks to be jailed eventually. It is empty
 // otherwise, or if the limits are unknown.
-func (c *Census) missesTooMany(validator Validator) string {
+func (c *Census) describeExcessiveMisses(validator Validator) string {
 	limit := c.Slashing
 	if limit.Window == 0 || c.persistentMissShare(validator) <= float64(limit.Allowed)/float64(limit.Window) {
 		return ""
@@ -50,14 +50,14 @@ func (c *Census) missesTooMany(validator Validator) string {
 
 // readSlashingWindow sets Census.Slashing if a validator of this network keeps missing commits. If the query fails,
 // the cached parameters are used.
-func (col *Taker) readSlashingWindow(ctx context.Context, census *Census) {
+func (col *Collector) readSlashingWindow(ctx context.Context, census *Census) {
 	reporter, isReporter := col.Adapter.(chain.DowntimeReporter)
 	i := slices.IndexFunc(census.Validators, func(v Validator) bool { return census.persistentMissShare(v) > 0 })
 	if !isReporter || i < 0 {
 		return
 	}
 	cached, _ := col.slashing.Load().(slashingWindow)
-	if time.Since(cached.read) > slashingWindowLife {
+	if time.Since(cached.readAt) > slashingWindowTTL {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
 		if downtime, err := reporter.Downtime(ctx, census.Validators[i].Identity); err == nil {

@@ -45,26 +45,26 @@ func TestAMemberThatCannotMeetTheSlashingWindowIsNotHealthy(t *testing.T) {
 		m := newModelVotes(4, len(test.votes), func(member, block int) bool { return member > 0 || test.votes[block] == 'S' })
 		for block, vote := range test.votes {
 			if vote == 'N' {
-				m.commits[block].Votes["0"] = chain.ForNil
+				m.commits[block].Votes["0"] = chain.VoteForNil
 			}
 		}
 		adapter, taker := &fakeSlashing{modelVotes: m, allowed: test.allowed}, m.taker()
 		taker.Adapter = adapter
 		ready := &corev1.Pod{Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}}}
-		v := Validator{Identity: chain.Identity{Address: "0"}, Member: &m.set.Members[0], Pod: ready}
+		v := Validator{Identity: chain.Identity{Address: "0"}, SetEntry: &m.set.Members[0], Pod: ready}
 		for range 2 {
-			c := &Census{Units: &workload.Units{}, Set: m.set, Commits: m.commits[len(m.commits)-Window:], Validators: []Validator{v}}
+			c := &Census{NodeStates: &workload.NodeStates{}, ConsensusSet: m.set, Commits: m.commits[len(m.commits)-CommitWindow:], Validators: []Validator{v}}
 			taker.readHistory(t.Context(), c, "node")
 			taker.readSlashingWindow(t.Context(), c)
 			f := c.Finding(taker.Network, v)
 			require.Equal(t, test.reason, f.Reason, name)
 			require.Equal(t, test.reason == ReasonSigning, f.State == Healthy, name)
-			require.Equal(t, test.reason == ReasonSigning, f.Next().Empty(), name)
-			require.True(t, c.Signs(v), name)
+			require.Equal(t, test.reason == ReasonSigning, f.FullAdvice().IsEmpty(), name)
+			require.True(t, c.IsSigning(v), name)
 		}
-		c := &Census{Units: &workload.Units{}, Set: m.set, Slashing: chain.Downtime{Allowed: test.allowed, Window: 100}}
+		c := &Census{NodeStates: &workload.NodeStates{}, ConsensusSet: m.set, Slashing: chain.Downtime{Allowed: test.allowed, Window: 100}}
 		c.SetHistory(m.commits)
-		ready.CreationTimestamp.Time = m.commits[len(m.commits)-Window].Time
+		ready.CreationTimestamp.Time = m.commits[len(m.commits)-CommitWindow].Time
 		require.Equal(t, ReasonSigning, c.Health(v).Reason, "%s: a new pod is not judged by its predecessor", name)
 		require.Equal(t, test.queries, adapter.queries, name)
 	}

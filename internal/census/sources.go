@@ -17,32 +17,32 @@ import (
 
 // Source is a node at the chain's head, from which blocks and state can be read.
 type Source struct {
-	Title    string
-	Endpoint chain.Endpoint
-	Height   int64
-	Witness  int // see Witness.Number; 0 for a node of this network
+	DisplayName   string
+	Endpoint      chain.Endpoint
+	Height        int64
+	WitnessNumber int // see Witness.Number; 0 for a node of this network
 }
 
 func (w Witness) source() Source {
-	return Source{Title: w.Title(), Endpoint: w.Endpoint, Height: w.Node.Height, Witness: w.Number}
+	return Source{DisplayName: w.DisplayName(), Endpoint: w.Endpoint, Height: w.Node.Height, WitnessNumber: w.Number}
 }
 
-func (col *Taker) source(census *Census, validator *Validator) Source {
-	return Source{Title: "the node of " + census.Title(validator.Ordinal),
+func (col *Collector) source(census *Census, validator *Validator) Source {
+	return Source{DisplayName: "the node of " + census.DisplayName(validator.Ordinal),
 		Endpoint: col.endpoint(validator.Ordinal), Height: validator.Node.Height}
 }
 
 // DataSources returns the synced nodes other than the excluded nodes. The validators' nodes come first, because they
 // have no rate limit. Then come the followers (the network's non-validator nodes) and the witnesses. Within each of
 // the two groups, the node with the highest block is first.
-func (col *Taker) Sources(census *Census, excluded ...int) (all []Source) {
-	syncedNodes := census.Observers(excluded...)
+func (col *Collector) DataSources(census *Census, excluded ...int) (all []Source) {
+	syncedNodes := census.SyncedNodes(excluded...)
 	validatorCount := len(roster.WithoutFollowers(syncedNodes))
 	for _, ordinal := range slices.Concat(col.localFirst(syncedNodes[:validatorCount]), syncedNodes[validatorCount:]) {
 		all = append(all, col.source(census, census.Get(ordinal)))
 	}
 	for _, witness := range census.Witnesses {
-		if witness.Node != nil && census.Height-witness.Node.Height <= maxLag && !witness.follower {
+		if witness.Node != nil && census.Height-witness.Node.Height <= maxLagBlocks && !witness.isFollower {
 			all = append(all, witness.source())
 		}
 	}
@@ -53,19 +53,19 @@ func (col *Taker) Sources(census *Census, excluded ...int) (all []Source) {
 }
 
 // localFirst sorts the nodes in this process's own Kubernetes cluster first, to save requests between clusters.
-func (col *Taker) localFirst(nodes []int) []int {
-	if !col.Order.Spread() {
+func (col *Collector) localFirst(nodes []int) []int {
+	if !col.Layout.IsMultiCluster() {
 		return nodes
 	}
-	return col.Order.LocalFirst(col.Clients.Cluster, nodes)
+	return col.Layout.SortLocalFirst(col.Clients.Cluster, nodes)
 }
 
 // HasNewBlockSince reports whether the chain has produced a block since the census was taken. It queries at most
 // maxSources nodes.
-func (col *Taker) Advanced(ctx context.Context, census *Census, maxSources int) bool {
-	sources := col.Sources(census)
+func (col *Collector) HasNewBlockSince(ctx context.Context, census *Census, maxSources int) bool {
+	sources := col.DataSources(census)
 	sources = sources[:min(len(sources), maxSources)]
-	hasNewBlock := concurrent.Map(sources, parallel, func(s Source) bool {
+	hasNewBlock := concurrent.Map(sources, maxConcurrentRequests, func(s Source) bool {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
 		node, err := col.Adapter.Node(ctx, s.Endpoint)
@@ -76,9 +76,9 @@ func (col *Taker) Advanced(ctx context.Context, census *Census, maxSources int) 
 
 // ReadRecentCommits returns the last count commits up to toHeight, from the first source that has them all. If no
 // source has them all, it returns the longest series that it has found.
-func (col *Taker) Recent(ctx context.Context, census *Census, toHeight int64, count int) (longest []chain.Commit, err error) {
-	for _, s := range col.Sources(census) {
-		commits, readErr := col.last(ctx, s.Endpoint, toHeight, count)
+func (col *Collector) ReadRecentCommits(ctx context.Context, census *Census, toHeight int64, count int) (longest []chain.Commit, err error) {
+	for _, s := range col.DataSources(census) {
+		commits, readErr := col.readLastCommits(ctx, s.Endpoint, toHeight, count)
 		if len(commits) > len(longest) {
 			longest = commits
 		}
@@ -95,13 +95,13 @@ func (col *Taker) Recent(ctx context.Context, census *Census, toHeight int64, co
 
 // readLastCommits returns the last count commits up to toHeight. It returns fewer if the node has pruned some of
 // them.
-func (col *Taker) last(ctx context.Context, endpoint chain.Endpoint, toHeight int64, count int) ([]chain.Commit, error) {
+func (col *Collector) readLastCommits(ctx context.Context, endpoint chain.Endpoint, toHeight int64, count int) ([]chain.Commit, error) {
 	fromHeight := max(1, toHeight-int64(count)+1)
 	if toHeight < fromHeight {
 		return []chain.Commit{}, nil
 	}
 	commits, err := col.Adapter.Commits(ctx, endpoint, fromHeight, toHeight)
-	var pruned chain.Pruned
+	var pruned chain.PrunedError
 	if !errors.As(err, &pruned) {
 		return commits, err
 	}

@@ -24,21 +24,21 @@ import (
 // Kubernetes node references that name (see pkg/kubelet/util/manager/watch_based_manager.go). Deleting and recreating
 // the Secret does not refresh the copy. A recreated Secret may no longer show that it was immutable, so the other
 // validators' Secrets in the same pod template are checked too.
-func (col *Taker) RefuseStaleKey(ctx context.Context, ordinal int) error {
+func (col *Collector) CheckSecretNotCached(ctx context.Context, ordinal int) error {
 	if control.Disabled("stale-key") {
 		return nil
 	}
-	namespace, keySecret, setName := col.Clients.Namespace, SecretName(col.Network, ordinal), col.Order.StatefulSet(ordinal)
+	namespace, keySecret, setName := col.Clients.Namespace, SecretName(col.Network, ordinal), col.Layout.StatefulSetName(ordinal)
 	statefulSet, err := col.ClientsOf(ordinal).Kube.AppsV1().StatefulSets(namespace).Get(ctx, setName, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil
 	}
 	if err != nil {
-		return kube.Explain(err, "get", "statefulsets", namespace, setName)
+		return kube.WrapAPIError(err, "get", "statefulsets", namespace, setName)
 	}
 	mounted := workload.SecretsOf(statefulSet.Spec.Template.Spec)
 	severalPodsMountSecret := workload.Replicas(statefulSet) > 1
-	if col.Order.Named() {
+	if col.Layout.HasNamedValidators() {
 		severalPodsMountSecret = len(col.Network.Spec.Workload.Names) > 1 && SecretName(col.Network, 0) == SecretName(col.Network, 1)
 	}
 	if !severalPodsMountSecret || !slices.Contains(mounted, keySecret) {
@@ -56,36 +56,36 @@ func (col *Taker) RefuseStaleKey(ctx context.Context, ordinal int) error {
 			continue
 		}
 		if err != nil {
-			return kube.Explain(err, "get", "secrets", namespace, name)
+			return kube.WrapAPIError(err, "get", "secrets", namespace, name)
 		}
 		if wasImmutable(secret) {
 			return fault.New(fault.Refused, "the next pod of %s could get its previous key: several pods mount Secret %s, Secret %s is or was immutable, and a kubelet never refreshes its copy of an immutable Secret",
-				col.Order.Title(ordinal), keySecret, name).
-				Hint("%s: copy the data of every validator's Secret, with the key that its node runs now, to a mutable Secret with a new name; use the new names in StatefulSet %s and spec.keys.secret; run %s and %s; then change the key and run this command again",
-					remedy.MigrateSecrets.As("migrate first"), setName, remedy.ApplyRBAC(), remedy.Roll())
+				col.Layout.DisplayName(ordinal), keySecret, name).
+				WithAdvice("%s: copy the data of every validator's Secret, with the key that its node runs now, to a mutable Secret with a new name; use the new names in StatefulSet %s and spec.keys.secret; run %s and %s; then change the key and run this command again",
+					remedy.MigrateSecrets.WithText("migrate first"), setName, remedy.ApplyRBAC(), remedy.Roll())
 		}
 	}
-	return col.refuseUnmounted(ctx, ordinal, keySecret)
+	return col.checkPodMountsSecret(ctx, ordinal, keySecret)
 }
 
 // checkPodMountsSecret returns an error if the running pod does not mount the key Secret. The pod then has an older
 // revision of the pod template, from before the Secret got its current name, and a restart would keep that revision.
-func (col *Taker) refuseUnmounted(ctx context.Context, ordinal int, secret string) error {
-	namespace, podName := col.Clients.Namespace, col.Order.Pod(ordinal)
+func (col *Collector) checkPodMountsSecret(ctx context.Context, ordinal int, secret string) error {
+	namespace, podName := col.Clients.Namespace, col.Layout.PodName(ordinal)
 	pod, err := col.ClientsOf(ordinal).Kube.CoreV1().Pods(namespace).Get(ctx, podName, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil
 	}
 	if err != nil {
-		return kube.Explain(err, "get", "pods", namespace, podName)
+		return kube.WrapAPIError(err, "get", "pods", namespace, podName)
 	}
 	// A pod without any Secret gets its key by other means.
 	if mounted := workload.SecretsOf(pod.Spec); len(mounted) == 0 || slices.Contains(mounted, secret) {
 		return nil
 	}
 	return fault.New(fault.Refused, "the next pod of %s could get its previous key: pod %s has an older revision, which does not mount Secret %s",
-		col.Order.Title(ordinal), podName, secret).
-		Hint("with the key that the node runs now in that Secret, run %s; then change the key and run this command again", remedy.Roll())
+		col.Layout.DisplayName(ordinal), podName, secret).
+		WithAdvice("with the key that the node runs now in that Secret, run %s; then change the key and run this command again", remedy.Roll())
 }
 
 // wasImmutable reports whether a Secret is immutable, or was recreated from the manifest of an immutable Secret. The

@@ -65,8 +65,8 @@ func TestAKeyChangeIsRefusedWhereAKubeletMayServeAStaleSecret(t *testing.T) {
 			n := &v1alpha1.ValidatorNetwork{}
 			n.Spec.Workload.StatefulSet, n.Spec.Keys.Secret = "validator", "{pod}-keys"
 			n.Status.Roster = []v1alpha1.RosterEntry{{Ordinal: 0}, {Ordinal: 1}, {Ordinal: 2}}
-			taker := census.Taker{Clients: site.Clients(t, "test"), Network: n, Order: roster.OrderOf(n)}
-			err := taker.RefuseStaleKey(t.Context(), 0)
+			taker := census.Collector{Clients: site.Clients(t, "test"), Network: n, Layout: roster.LayoutOf(n)}
+			err := taker.CheckSecretNotCached(t.Context(), 0)
 			if scene.want == "" {
 				require.NoError(t, err)
 				return

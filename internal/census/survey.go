@@ -24,118 +24,118 @@ import (
 
 // nodeReport is the data on one node from which a halt is diagnosed.
 type nodeReport struct {
-	ordinal    int
-	name       string
-	power      int64
-	pod        *corev1.Pod
-	unknown    bool        // its Kubernetes cluster cannot be read
-	node       *chain.Node // nil if it does not respond
-	inspection chain.Inspection
-	divergence string        // how its app hash differs from the chain's; empty if it does not
-	planned    chain.Upgrade // read only from a node that has not executed its last block
-	starting   bool          // its process runs without RPC, and shows no sign of failing
-	leftover   bool          // its data is from before a chain reset
-	keyless    bool          // an unfinished move to another signer has removed its key
-	wrongKey   string        // why its Secret keeps it from signing
-	log        string        // the tail of the log, and the last termination message
+	ordinal            int
+	name               string
+	power              int64
+	pod                *corev1.Pod
+	clusterUnreachable bool        // its Kubernetes cluster cannot be read
+	node               *chain.Node // nil if it does not respond
+	inspection         chain.NodeInspection
+	divergence         string        // how its app hash differs from the chain's; empty if it does not
+	plannedUpgrade     chain.Upgrade // read only from a node that has not executed its last block
+	starting           bool          // its process runs without RPC, and shows no sign of failing
+	hasPreResetData    bool          // its data is from before a chain reset
+	keyRemoved         bool          // an unfinished move to another signer has removed its key
+	wrongKey           string        // why its Secret keeps it from signing
+	log                string        // the tail of the log, and the last termination message
 }
 
 // survey holds the reports on all chain nodes of a network.
 type survey struct {
-	units    *workload.Units
-	ordinals roster.Ordinals // of the nodes in reports
-	reports  []nodeReport
-	total    int64 // voting power of the consensus set
+	nodeStates *workload.NodeStates
+	ordinals   roster.Ordinals // of the nodes in reports
+	reports    []nodeReport
+	total      int64 // voting power of the consensus set
 	// leftoversAhead are nodes that run on data from before a chain reset, with blocks above the current height.
 	leftoversAhead roster.Ordinals
 }
 
 // DiagnoseHalt finds the likely cause of a halt. Unlike TakeCensus, it needs no synced node and no Secret. It does
 // not check that the chain is halted.
-func (col *Taker) Diagnose(ctx context.Context) (*Diagnosis, error) {
-	surveyed, err := col.survey(ctx)
+func (col *Collector) DiagnoseHalt(ctx context.Context) (*Diagnosis, error) {
+	surveyed, err := col.surveyNodes(ctx)
 	if err != nil {
 		return nil, err
 	}
 	diagnosis := diagnose(surveyed.reports, surveyed.total)
-	col.addFailures(ctx, diagnosis, surveyed.reports)
+	col.addContainerFailures(ctx, diagnosis, surveyed.reports)
 	for _, report := range surveyed.reports {
 		if report.inspection.Stuck && report.power > 0 && report.pod != nil {
-			diagnosis.Stuck = append(diagnosis.Stuck, report.pod.UID)
+			diagnosis.StuckPods = append(diagnosis.StuckPods, report.pod.UID)
 		}
 	}
-	diagnosis.adaptRemedy(col.Network, surveyed.units.Order, roster.WithoutFollowers(surveyed.ordinals), surveyed.reports)
-	col.addPeers(ctx, diagnosis, surveyed)
+	diagnosis.adaptAdvice(col.Network, surveyed.nodeStates.Layout, roster.WithoutFollowers(surveyed.ordinals), surveyed.reports)
+	col.addPeerDiagnosis(ctx, diagnosis, surveyed)
 	if len(surveyed.leftoversAhead) > 0 {
-		diagnosis.blameLeftovers(surveyed.units, surveyed.leftoversAhead)
+		diagnosis.attributeToLeftoverNodes(surveyed.nodeStates, surveyed.leftoversAhead)
 	}
-	if unknownNodes := surveyed.units.Unknown(); len(unknownNodes) > 0 && !diagnosis.Command.Is(remedy.Upgrade()) {
+	if unknownNodes := surveyed.nodeStates.UnreadableNodes(); len(unknownNodes) > 0 && !diagnosis.Command.HasSameTypeAndName(remedy.Upgrade()) {
 		// Only an upgrade runs without every cluster.
-		cluster := surveyed.units.Each[unknownNodes[0]].Cluster
+		cluster := surveyed.nodeStates.ByOrdinal[unknownNodes[0]].Cluster
 		diagnosis.Remedy = remedy.Text("restore access to cluster " + cluster + ", whose validators may still be signing, then run doctor again")
 		diagnosis.Command = remedy.Command{}
 	}
 	return diagnosis, nil
 }
 
-func (col *Taker) survey(ctx context.Context) (*survey, error) {
+func (col *Collector) surveyNodes(ctx context.Context) (*survey, error) {
 	units, err := col.Workload.List(ctx)
 	if err != nil {
 		return nil, err
 	}
 	pods := units.Pods()
-	running := roster.Ordinals(slices.Sorted(maps.Keys(pods))).Without(Elsewhere(col.Network))
-	nodes, _ := col.Nodes(ctx, running)   // a missing response is itself evidence
-	witnesses, _ := col.AskWitnesses(ctx) // TakeCensus reports a misconfigured witness
-	currentNodes, leftovers, ahead := col.setLeftoversAside(ctx, nodes, len(running))
+	running := roster.Ordinals(slices.Sorted(maps.Keys(pods))).Without(ValidatorsWithMovedKey(col.Network))
+	nodes, _ := col.QueryNodeStatus(ctx, running) // a missing response is itself evidence
+	witnesses, _ := col.QueryWitnesses(ctx)       // TakeCensus reports a misconfigured witness
+	currentNodes, leftovers, ahead := col.separateLeftoverNodes(ctx, nodes, len(running))
 	power, total := col.votingPower(ctx, currentNodes, witnesses)
 	inspected := col.inspect(ctx, slices.Sorted(maps.Keys(nodes)))
-	diverged := col.divergences(ctx, col.references(currentNodes, witnesses), inspected, power)
-	ordinals := running.And(slices.Collect(maps.Keys(power))).And(units.Order.Followers())
+	diverged := col.findDivergences(ctx, col.referenceNodes(currentNodes, witnesses), inspected, power)
+	ordinals := running.Union(slices.Collect(maps.Keys(power))).Union(units.Layout.Followers())
 	recorded := map[int]v1alpha1.RosterEntry{}
 	for _, entry := range col.Network.Status.Roster {
 		recorded[int(entry.Ordinal)] = entry
 	}
-	reports := concurrent.Map(ordinals, parallel, func(o int) nodeReport {
+	reports := concurrent.Map(ordinals, maxConcurrentRequests, func(o int) nodeReport {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
 		report := nodeReport{
-			ordinal:    o,
-			name:       units.Order.Name(o),
-			power:      power[o],
-			pod:        pods[o],
-			unknown:    units.Each[o].Unknown != nil,
-			inspection: inspected[o],
-			divergence: diverged[o],
+			ordinal:            o,
+			name:               units.Layout.Name(o),
+			power:              power[o],
+			pod:                pods[o],
+			clusterUnreachable: units.ByOrdinal[o].ClusterErr != nil,
+			inspection:         inspected[o],
+			divergence:         diverged[o],
 		}
-		report.keyless, report.leftover = recorded[o].Transition.AwaitsRelease(), leftovers.Has(o)
+		report.keyRemoved, report.hasPreResetData = recorded[o].Transition.AwaitsRelease(), leftovers.Has(o)
 		if status, responds := nodes[o]; responds {
 			report.node = &status
 		}
 		if !report.mayRunKey(recorded[o].Address) {
-			report.wrongKey = keyMismatch(recorded[o])
+			report.wrongKey = describeKeyMismatch(recorded[o])
 		}
-		if upgrader, ok := col.Adapter.(chain.Upgrader); ok && report.unexecuted() {
-			report.planned, _ = upgrader.PlannedUpgradeAt(ctx, col.endpoint(o)) // the log may name the upgrade too
+		if upgrader, ok := col.Adapter.(chain.UpgradePlanReporter); ok && report.hasUnexecutedBlock() {
+			report.plannedUpgrade, _ = upgrader.PlannedUpgradeAt(ctx, col.endpoint(o)) // the log may name the upgrade too
 		}
 		var logTail string
 		if report.pod != nil &&
-			(!workload.Ready(report.pod) || report.node == nil || report.unexecuted()) {
+			(!workload.IsReady(report.pod) || report.node == nil || report.hasUnexecutedBlock()) {
 			// Without permission to read logs, the diagnosis is less specific.
 			logTail, _ = workload.LogTail(ctx, col.Clients, report.pod)
 		}
 		report.readLogs(logTail, time.Now())
 		return report
 	})
-	return &survey{units: units, ordinals: ordinals, reports: reports, total: total, leftoversAhead: ahead}, nil
+	return &survey{nodeStates: units, ordinals: ordinals, reports: reports, total: total, leftoversAhead: ahead}, nil
 }
 
 // mayRunKey reports whether a node may still have a key that it loaded before an edit of its Secret.
 func (r nodeReport) mayRunKey(address string) bool {
 	if r.node != nil {
-		return r.node.Runs(address)
+		return r.node.MayUseKey(address)
 	}
-	return workload.Ready(r.pod)
+	return workload.IsReady(r.pod)
 }
 
 // startMargin is how much longer than its previous attempt a container must run to count as starting, and not as
@@ -169,7 +169,7 @@ func (r *nodeReport) readLogs(tail string, now time.Time) {
 
 // runningSince returns when a pod's node container started, and whether it is known to run.
 func runningSince(pod *corev1.Pod) (time.Time, bool) {
-	if pod == nil || pod.DeletionTimestamp != nil || workload.NodeLost(pod) {
+	if pod == nil || pod.DeletionTimestamp != nil || workload.IsKubernetesNodeLost(pod) {
 		return time.Time{}, false
 	}
 	for _, c := range pod.Status.ContainerStatuses {
@@ -181,13 +181,13 @@ func runningSince(pod *corev1.Pod) (time.Time, bool) {
 }
 
 // hasUnexecutedBlock reports whether the node has a block that its application has not committed.
-func (r nodeReport) unexecuted() bool {
+func (r nodeReport) hasUnexecutedBlock() bool {
 	return r.node != nil && r.inspection.Height > 0 && r.inspection.Height < r.node.Height
 }
 
 // votingPower returns the power of this network's validators by ordinal, and the power of the whole set. If no
 // node reports the set, both come from status.roster.
-func (col *Taker) votingPower(ctx context.Context, nodes map[int]chain.Node, witnesses []Witness) (power map[int]int64, total int64) {
+func (col *Collector) votingPower(ctx context.Context, nodes map[int]chain.Node, witnesses []Witness) (power map[int]int64, total int64) {
 	var set chain.Set
 	if len(nodes) > 0 {
 		highest := slices.MaxFunc(slices.Sorted(maps.Keys(nodes)), func(a, b int) int {
@@ -200,8 +200,8 @@ func (col *Taker) votingPower(ctx context.Context, nodes map[int]chain.Node, wit
 			set, _ = col.Adapter.Set(ctx, witness.Endpoint, witness.Node.Height)
 		}
 	}
-	power, total = map[int]int64{}, set.Power()
-	layout := roster.OrderOf(col.Network)
+	power, total = map[int]int64{}, set.TotalPower()
+	layout := roster.LayoutOf(col.Network)
 	for _, entry := range col.Network.Status.Roster {
 		setEntry, _ := set.Find(entry.Address)
 		if len(set.Members) == 0 {

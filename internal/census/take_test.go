@@ -25,8 +25,8 @@ func (fakeUnstaked) Identity(keys.Validator) (chain.Identity, error) {
 	return chain.Identity{Address: "B"}, nil
 }
 
-func (fakeUnstaked) Record(context.Context, chain.Identity) (chain.Record, error) {
-	return chain.Record{Status: chain.Unstaked}, nil
+func (fakeUnstaked) Record(context.Context, chain.Identity) (chain.StakingRecord, error) {
+	return chain.StakingRecord{Status: chain.Unstaked}, nil
 }
 
 func TestWhichNodesOutsideTheRosterAreCounted(t *testing.T) {
@@ -34,14 +34,14 @@ func TestWhichNodesOutsideTheRosterAreCounted(t *testing.T) {
 	shared, pod := &appsv1.StatefulSet{}, &corev1.Pod{}
 	for name, c := range map[string]struct {
 		set     *appsv1.StatefulSet
-		unit    workload.Unit
+		unit    workload.NodeState
 		wanted  roster.Ordinals
 		counted bool
 	}{
-		"a replica without a pod":       {set: shared, unit: workload.Unit{Asked: true}, counted: true},
-		"a pod above the replicas":      {set: shared, unit: workload.Unit{Pod: pod}, counted: true},
+		"a replica without a pod":       {set: shared, unit: workload.NodeState{ExpectsPod: true}, counted: true},
+		"a pod above the replicas":      {set: shared, unit: workload.NodeState{Pod: pod}, counted: true},
 		"neither a replica nor a pod":   {set: shared},
-		"a spare with its own workload": {unit: workload.Unit{Asked: true, Pod: pod}},
+		"a spare with its own workload": {unit: workload.NodeState{ExpectsPod: true, Pod: pod}},
 		"a desired validator":           {wanted: roster.Ordinals{1}, counted: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -52,8 +52,8 @@ func TestWhichNodesOutsideTheRosterAreCounted(t *testing.T) {
 				k.Network.Status.Roster[0].Operator = "operator"
 				k.Network.Spec.Workload.Nodes = []v1alpha1.NodeSpec{{Name: "v-1", PublicKey: base64.StdEncoding.EncodeToString(make([]byte, ed25519.PublicKeySize))}}
 				units := k.Workload.(fakeWorkloads).units
-				units.Set, units.Each[1] = c.set, c.unit
-				found, err := k.Take(t.Context(), Options{Wanted: c.wanted})
+				units.SharedStatefulSet, units.ByOrdinal[1] = c.set, c.unit
+				found, err := k.TakeCensus(t.Context(), Options{DesiredValidators: c.wanted})
 				require.NoError(t, err)
 				require.NotNil(t, found.Get(0))
 				require.Equal(t, c.counted, found.Get(1) != nil)

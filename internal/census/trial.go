@@ -21,23 +21,23 @@ type Trial struct {
 	Address string
 	// CountAboveHeight is the height above which commits count. It rises as commits are counted. With 0, all commits
 	// of the first census count.
-	Above int64
+	CountAboveHeight int64
 	// PreviousPod is the validator's pod before the restart; the zero value for a new validator.
-	Previous Predecessor
+	PreviousPod PreviousPod
 	// TestsNewTemplate is true if the trial decides whether other nodes get the same pod template.
-	NewTemplate bool
+	TestsNewTemplate bool
 
 	signatures []signature
 	gap        int // commits since the last signature
 
-	earlier     []chain.Commit // the commits before the restart, up to PreviousPod.Height
-	earlierRead bool
-	othersMiss  float64 // the other validators' share of late votes, when it was last measured
-	usual       tolerance
+	earlierCommits    []chain.Commit // the commits before the restart, up to PreviousPod.Height
+	hasEarlierCommits bool
+	othersMissShare   float64 // the other validators' share of late votes, when it was last measured
+	tolerance         tolerance
 }
 
 // PreviousPod is the pod that a restart has replaced.
-type Predecessor struct {
+type PreviousPod struct {
 	Address string
 	// Created is the pod's creation time. Earlier votes are ignored; with the zero value, all votes count.
 	Created time.Time
@@ -53,48 +53,48 @@ type signature struct {
 
 // tolerance describes the late votes that are expected of a validator. The zero value tolerates no late votes.
 type tolerance struct {
-	misses  float64 // the expected share of missed commits
-	silence int     // the number of missed commits in a row that means a real stop
+	missShare     float64 // the expected share of missed commits
+	stopThreshold int     // the number of missed commits in a row that means a real stop
 }
 
 // ObserveTrials adds the new commits of a census to the trials. It also sets each validator's tolerance for late
 // votes in the census, from its votes before the trial and from the other validators' votes. A failed query is
 // repeated in the next call.
-func (col *Taker) ObserveTrials(ctx context.Context, census *Census, trials []*Trial) {
+func (col *Collector) ObserveTrials(ctx context.Context, census *Census, trials []*Trial) {
 	if len(trials) == 0 || len(census.Commits) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout) // a slow witness must not delay a rollback
 	defer cancel()
 	commits := col.commitsFor(ctx, census, trials)
-	if census.silences == nil {
-		census.silences = map[string]int{}
+	if census.stopThresholds == nil {
+		census.stopThresholds = map[string]int{}
 	}
 	for _, trial := range trials {
-		trial.add(commits)
-		col.readEarlier(ctx, census, trial)
-		trial.setTolerance(census, census.referenceMembers(trial, trials))
-		delete(census.silences, trial.Address)
+		trial.addCommits(commits)
+		col.readEarlierCommits(ctx, census, trial)
+		trial.setTolerance(census, census.referenceValidators(trial, trials))
+		delete(census.stopThresholds, trial.Address)
 		// Withhold the tolerance from a validator that is failing its trial. Its next missed block then counts as an
 		// outage, so that a rollback can start before the chain jails it.
-		if trial.usual.silence > 0 && !trial.evaluate().likelyToFail() {
-			census.silences[trial.Address] = trial.usual.silence
+		if trial.tolerance.stopThreshold > 0 && !trial.evaluate().likelyToFail() {
+			census.stopThresholds[trial.Address] = trial.tolerance.stopThreshold
 		}
 	}
 }
 
 // commitsFor returns the commits of a census, preceded by any that a fast chain has produced since the trials were
 // last updated.
-func (col *Taker) commitsFor(ctx context.Context, census *Census, trials []*Trial) []chain.Commit {
-	commits := census.recent()
+func (col *Collector) commitsFor(ctx context.Context, census *Census, trials []*Trial) []chain.Commit {
+	commits := census.allCommits()
 	lastSkippedHeight := commits[0].Height - 1
 	var skipped int64
 	for _, trial := range trials {
-		if trial.Above > 0 {
-			skipped = max(skipped, lastSkippedHeight-trial.Above)
+		if trial.CountAboveHeight > 0 {
+			skipped = max(skipped, lastSkippedHeight-trial.CountAboveHeight)
 		}
 	}
-	older, err := col.last(ctx, census.source, lastSkippedHeight, int(min(skipped, HistoryWindow)))
+	older, err := col.readLastCommits(ctx, census.source, lastSkippedHeight, int(min(skipped, HistoryWindow)))
 	if err != nil {
 		return nil
 	}
@@ -102,12 +102,12 @@ func (col *Taker) commitsFor(ctx context.Context, census *Census, trials []*Tria
 }
 
 // addCommits counts the commits from the validator's first signature on.
-func (t *Trial) add(commits []chain.Commit) {
+func (t *Trial) addCommits(commits []chain.Commit) {
 	for _, commit := range commits {
-		if commit.Height <= t.Above {
+		if commit.Height <= t.CountAboveHeight {
 			continue
 		}
-		t.Above = commit.Height
+		t.CountAboveHeight = commit.Height
 		_, inSet := commit.Votes[t.Address]
 		switch {
 		case commit.Signed(t.Address):
@@ -121,44 +121,44 @@ func (t *Trial) add(commits []chain.Commit) {
 
 // readEarlierCommits reads the commits from before the restart, once the new pod has missed a block. It reads them
 // from the chain and not from memory, so that an interrupted and resumed operation gets the same result.
-func (col *Taker) readEarlier(ctx context.Context, census *Census, trial *Trial) {
+func (col *Collector) readEarlierCommits(ctx context.Context, census *Census, trial *Trial) {
 	hasMissed := trial.gap > 0 || slices.ContainsFunc(trial.signatures, func(s signature) bool { return s.gap > 0 })
-	if trial.earlierRead || !hasMissed {
+	if trial.hasEarlierCommits || !hasMissed {
 		return
 	}
-	toHeight := min(trial.Previous.Height, census.Commits[len(census.Commits)-1].Height)
-	earlier, err := col.last(ctx, census.source, toHeight, HistoryWindow)
+	toHeight := min(trial.PreviousPod.Height, census.Commits[len(census.Commits)-1].Height)
+	earlier, err := col.readLastCommits(ctx, census.source, toHeight, HistoryWindow)
 	if err == nil {
-		trial.earlier, trial.earlierRead = earlier, true
+		trial.earlierCommits, trial.hasEarlierCommits = earlier, true
 	}
 }
 
 // referenceValidators returns the validators with whose late votes a trial is compared. Validators that are on trial
 // themselves are included only if the remaining validators have no quorum, as after an upgrade.
-func (c *Census) referenceMembers(trial *Trial, allTrials []*Trial) []chain.Member {
-	notOnTrial := chain.Set{Members: slices.DeleteFunc(slices.Clone(c.Set.Members), func(setEntry chain.Member) bool {
+func (c *Census) referenceValidators(trial *Trial, allTrials []*Trial) []chain.SetMember {
+	notOnTrial := chain.Set{Members: slices.DeleteFunc(slices.Clone(c.ConsensusSet.Members), func(setEntry chain.SetMember) bool {
 		return slices.ContainsFunc(allTrials, func(other *Trial) bool { return other.Address == setEntry.Address })
 	})}
-	if 3*notOnTrial.Power() > 2*c.Set.Power() {
+	if 3*notOnTrial.TotalPower() > 2*c.ConsensusSet.TotalPower() {
 		return notOnTrial.Members
 	}
-	return slices.DeleteFunc(slices.Clone(c.Set.Members), func(setEntry chain.Member) bool { return setEntry.Address == trial.Address })
+	return slices.DeleteFunc(slices.Clone(c.ConsensusSet.Members), func(setEntry chain.SetMember) bool { return setEntry.Address == trial.Address })
 }
 
 // setTolerance uses the most lenient of three baselines: the previous pod's votes, and the other validators' votes
 // before and during the trial.
-func (t *Trial) setTolerance(census *Census, referenceValidators []chain.Member) {
+func (t *Trial) setTolerance(census *Census, referenceValidators []chain.SetMember) {
 	if len(census.history) > 0 {
-		t.othersMiss = lateVotesOf(census.history, referenceValidators).missedShare()
+		t.othersMissShare = lateVotesOf(census.history, referenceValidators).missedShare()
 	}
-	t.usual = tolerance{}
-	if missShare := max(t.othersMiss, lateVotesOf(t.earlier, referenceValidators).missedShare()); missShare >= lateChain {
-		t.usual = tolerance{missShare, unexplainedGap(missShare)}
+	t.tolerance = tolerance{}
+	if missShare := max(t.othersMissShare, lateVotesOf(t.earlierCommits, referenceValidators).missedShare()); missShare >= minChainLateShare {
+		t.tolerance = tolerance{missShare, shortestUnlikelyGap(missShare)}
 	}
 	// Ignore commits from before the previous pod. They may reflect a pod template that was rolled back.
-	previousPodCommits := notBefore(t.earlier, t.Previous.Created)
-	if stats := attendanceOf(previousPodCommits, t.Previous.Address); stats.oftenLate() {
-		t.usual.misses = max(t.usual.misses, stats.withoutLongestGap().missedShare())
-		t.usual.silence = max(t.usual.silence, stats.silence())
+	previousPodCommits := commitsSince(t.earlierCommits, t.PreviousPod.Created)
+	if stats := voteStatsOf(previousPodCommits, t.PreviousPod.Address); stats.isOftenLate() {
+		t.tolerance.missShare = max(t.tolerance.missShare, stats.withoutLongestGap().missedShare())
+		t.tolerance.stopThreshold = max(t.tolerance.stopThreshold, stats.stopThreshold())
 	}
 }

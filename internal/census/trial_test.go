@@ -17,14 +17,14 @@ func playTrial(t *testing.T, m *modelVotes, every int) (passes, fails bool) {
 	t.Helper()
 	const blocks = 5
 	taker := m.taker()
-	trial := &Trial{Address: "0", Above: restartHeight, Previous: Predecessor{Address: "0", Height: restartHeight}, NewTemplate: true}
+	trial := &Trial{Address: "0", CountAboveHeight: restartHeight, PreviousPod: PreviousPod{Address: "0", Height: restartHeight}, TestsNewTemplate: true}
 	for height := restartHeight + every; height <= len(m.commits); height += every {
 		c := m.censusAt(t.Context(), taker, height)
 		taker.ObserveTrials(t.Context(), c, []*Trial{trial})
-		if trial.Shortfall() != "" {
+		if trial.DescribeShortfall() != "" {
 			return false, true
 		}
-		if c.SignedSince("0", restartHeight) >= blocks && trial.Lacks(blocks) == "" {
+		if c.SigningStreakAbove("0", restartHeight) >= blocks && trial.UnmetRequirement(blocks) == "" {
 			return true, false
 		}
 	}
@@ -40,7 +40,7 @@ func TestTheErrorRatesOfATrial(t *testing.T) {
 	}{{0.95, 0.95, true}, {0.95, 0.85, true}, {0.8, 0.8, true}, {0.67, 0.67, true}, {1, 0.3, false}, {0.8, 0.25, false}, {0.67, 0.2, false}} {
 		random, right := rand.New(rand.NewPCG(1, 2)), 0
 		for range trials {
-			m := newModelVotes(5, restartHeight+longestSample, func(member, block int) bool {
+			m := newModelVotes(5, restartHeight+maxSampleCommits, func(member, block int) bool {
 				if member == 0 && block >= restartHeight {
 					return random.Float64() < test.now
 				}

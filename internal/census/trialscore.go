@@ -25,12 +25,12 @@ const (
 	// passScore and failScore are the logarithms of odds of 100 to 1 and of 1 to 10,000.
 	passScore, failScore = 4.6, -9.2
 	// warmUpCommits is the number of commits in which a trial cannot fail, because a new process may be slow at first.
-	warmUp = 30
+	warmUpCommits = 30
 	// maxOutages is the number of outages at which a trial fails. The count restarts after HistoryWindow signatures
 	// without an outage.
 	maxOutages = 5
 	// maxSampleCommits is the number of commits after which an undecided trial no longer extends a caller's timeout.
-	longestSample = 120
+	maxSampleCommits = 120
 )
 
 // trialResult summarizes the signatures of a trial so far.
@@ -39,7 +39,7 @@ type trialResult struct {
 	commits, missed int
 	gaps, outages   int
 	// timeSinceOutage is the time from the end of the last outage to the last signature.
-	steady time.Duration
+	timeSinceOutage time.Duration
 }
 
 func (r trialResult) likelyToFail() bool { return r.score <= failScore/2 || r.outages >= maxOutages }
@@ -48,7 +48,7 @@ func (t *Trial) evaluate() (result trialResult) {
 	if len(t.signatures) == 0 {
 		return result
 	}
-	goodRate, badRate := goodShare*(1-t.usual.misses), badShare*(1-t.usual.misses)
+	goodRate, badRate := goodShare*(1-t.tolerance.missShare), badShare*(1-t.tolerance.missShare)
 	scorePerSignature, scorePerMiss := math.Log(goodRate/badRate), math.Log((1-goodRate)/(1-badRate))
 	excusedIndex := t.excusedGap()
 	lastOutageIndex := 0
@@ -56,7 +56,7 @@ func (t *Trial) evaluate() (result trialResult) {
 		if i-lastOutageIndex >= HistoryWindow {
 			result.outages = 0
 		}
-		if signed.gap >= max(t.usual.silence, shortGap+1) {
+		if signed.gap >= max(t.tolerance.stopThreshold, maxShortGap+1) {
 			result.outages++
 			lastOutageIndex = i
 		}
@@ -68,7 +68,7 @@ func (t *Trial) evaluate() (result trialResult) {
 		result.missed += signed.gap
 		// Clamp the score, so that old signatures or misses cannot outweigh recent behavior.
 		result.score = min(max(result.score+scorePerSignature, failScore), -failScore)
-		result.steady = signed.time.Sub(t.signatures[lastOutageIndex].time)
+		result.timeSinceOutage = signed.time.Sub(t.signatures[lastOutageIndex].time)
 	}
 	return result
 }
@@ -78,7 +78,7 @@ func (t *Trial) evaluate() (result trialResult) {
 // signatures.
 func (t *Trial) excusedGap() int {
 	longest := slices.MaxFunc(t.signatures, func(a, b signature) int { return a.gap - b.gap }).gap
-	if longest < max(1, t.usual.silence) {
+	if longest < max(1, t.tolerance.stopThreshold) {
 		return -1
 	}
 	return slices.IndexFunc(t.signatures, func(s signature) bool { return s.gap == longest })
@@ -86,24 +86,24 @@ func (t *Trial) excusedGap() int {
 
 // isShareProven reports whether the validator is shown to sign its expected share. A validator that is never late
 // and has no gaps needs no statistical test.
-func (t *Trial) shareProven(result trialResult) bool {
-	return result.score >= passScore || result.gaps == 0 && t.usual.silence == 0
+func (t *Trial) isShareProven(result trialResult) bool {
+	return result.score >= passScore || result.gaps == 0 && t.tolerance.stopThreshold == 0
 }
 
 // UnmetRequirement describes what the validator must still do, besides signing the given number of consecutive
 // blocks. The text follows "waiting for the validator", as in "to keep signing for 4s". It is empty if nothing else
 // is required.
-func (t *Trial) Lacks(blocks int) string {
+func (t *Trial) UnmetRequirement(blocks int) string {
 	result := t.evaluate()
-	if !t.shareProven(result) {
+	if !t.isShareProven(result) {
 		return fmt.Sprintf("to sign its expected share of the blocks (%d of %d so far)", result.commits-result.missed, result.commits)
 	}
 	// On a fast chain, a CPU-starved process can sign all required blocks in one time slice, so a minimum duration
 	// applies too.
 	minDuration := time.Duration(blocks-1) * time.Second
 	hasTimes := len(t.signatures) > 0 && !t.signatures[0].time.IsZero()
-	if hasTimes && result.steady < minDuration &&
-		(t.NewTemplate || t.usual.silence > 0) {
+	if hasTimes && result.timeSinceOutage < minDuration &&
+		(t.TestsNewTemplate || t.tolerance.stopThreshold > 0) {
 		return "to keep signing for " + minDuration.String()
 	}
 	return ""
@@ -111,31 +111,31 @@ func (t *Trial) Lacks(blocks int) string {
 
 // DescribeShortfall describes the signatures of a validator that signs clearly fewer blocks than expected; otherwise
 // it is empty.
-func (t *Trial) Shortfall() string {
+func (t *Trial) DescribeShortfall() string {
 	result := t.evaluate()
-	tooFew := result.score <= failScore && result.gaps >= lateGaps
-	if !t.earlierRead || result.commits < warmUp ||
+	tooFew := result.score <= failScore && result.gaps >= minLateGaps
+	if !t.hasEarlierCommits || result.commits < warmUpCommits ||
 		!tooFew && result.outages < maxOutages {
 		return ""
 	}
 	comparedWith := "the other members"
-	if t.Previous.Height > 0 {
+	if t.PreviousPod.Height > 0 {
 		comparedWith = "its earlier blocks and " + comparedWith
 	}
 	return fmt.Sprintf("it has signed only %d of %d blocks, where %s suggest about %.0f",
-		result.commits-result.missed, result.commits, comparedWith, (1-t.usual.misses)*float64(result.commits))
+		result.commits-result.missed, result.commits, comparedWith, (1-t.tolerance.missShare)*float64(result.commits))
 }
 
 // TooFewBlocksError returns the error for a new or unjailed validator whose trial shows that it signs too few blocks.
-func (c *Census) RefuseFewBlocks(vnet *v1alpha1.ValidatorNetwork, validator Validator, trial *Trial) error {
-	finding := c.Subject(vnet, validator).Finding(Verdict{Reason: ReasonMissesBlocks})
-	return fault.New(fault.TimedOut, "%s is in the consensus set, but misses too many blocks", c.Title(validator.Ordinal)).
-		Because("%s", trial.Shortfall()).Hint("%s", finding.Next())
+func (c *Census) TooFewBlocksError(vnet *v1alpha1.ValidatorNetwork, validator Validator, trial *Trial) error {
+	finding := c.FindingSubject(vnet, validator).Finding(Verdict{Reason: ReasonMissesBlocks})
+	return fault.New(fault.TimedOut, "%s is in the consensus set, but misses too many blocks", c.DisplayName(validator.Ordinal)).
+		Because("%s", trial.DescribeShortfall()).WithAdvice("%s", finding.FullAdvice())
 }
 
 // NeedsMoreBlocks reports whether the trial needs more blocks: the validator signs, but its share is not yet established.
-func (t *Trial) Samples() bool {
+func (t *Trial) NeedsMoreBlocks() bool {
 	result := t.evaluate()
-	return len(t.signatures) > 0 && t.gap < MaxSilence &&
-		result.commits < longestSample && !t.shareProven(result)
+	return len(t.signatures) > 0 && t.gap < MaxMissedCommits &&
+		result.commits < maxSampleCommits && !t.isShareProven(result)
 }

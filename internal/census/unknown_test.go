@@ -19,7 +19,7 @@ func TestAWitnessThatCannotBeComparedIsNoEvidence(t *testing.T) {
 	k, c := taker(a, liveHead)
 	c.Height, c.Witnesses = liveHead, []Witness{{Number: 1, Endpoint: "http://w", Node: &chain.Node{Height: liveHead}}}
 	require.NoError(t, k.crossCheck(t.Context(), c, k.source(c, c.Get(0))))
-	require.False(t, c.Witnessed())
+	require.False(t, c.HasUsableWitness())
 	require.Contains(t, c.WitnessProblem(c.Witnesses[0]), "cannot be compared")
 }
 
@@ -30,7 +30,7 @@ type fakeSteerable struct {
 	outdated []chain.Endpoint
 }
 
-func (f *fakeSteerable) Steer(first chain.Endpoint, outdated []chain.Endpoint) {
+func (f *fakeSteerable) PreferNode(first chain.Endpoint, outdated []chain.Endpoint) {
 	f.first, f.outdated = first, outdated
 }
 
@@ -39,6 +39,6 @@ func TestStakingRecordsAreNotReadFromAStuckNode(t *testing.T) {
 	a := &fakeSteerable{}
 	k, c := taker(a, 900, 1000)
 	c.Height = 1000
-	k.steer(c)
+	k.steerAdapterToSyncedNodes(c)
 	require.Equal(t, &fakeSteerable{first: "http://v-1", outdated: []chain.Endpoint{"http://v-0"}}, a)
 }

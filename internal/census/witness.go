@@ -40,11 +40,11 @@ type Witness struct {
 	Node     *chain.Node
 	Err      error // why it cannot be used
 
-	follower bool // it is also a non-validator node that the network manages (spec.workload.followers)
+	isFollower bool // it is also a non-validator node that the network manages (spec.workload.followers)
 }
 
 // DisplayName names the witness in a sentence, without its credentials.
-func (w Witness) Title() string {
+func (w Witness) DisplayName() string {
 	if w.Endpoint == "" {
 		return fmt.Sprintf("witness %d", w.Number)
 	}
@@ -60,14 +60,14 @@ func WitnessesOf(vnet *v1alpha1.ValidatorNetwork) (all []Witness, usable []chain
 	for i, address := range vnet.Spec.Chain.Witnesses {
 		withCredentials, err := chain.FillCredentials(address)
 		if err == nil {
-			_, err = comet.URL(chain.Endpoint(withCredentials))
+			_, err = comet.ParseEndpoint(chain.Endpoint(withCredentials))
 		}
 		w := Witness{Number: i + 1, Err: err}
-		w.follower = slices.Contains(FollowerEndpoints(vnet), chain.Endpoint(withCredentials))
+		w.isFollower = slices.Contains(FollowerEndpoints(vnet), chain.Endpoint(withCredentials))
 		if err == nil {
 			w.Endpoint = chain.Endpoint(withCredentials)
 		}
-		if err == nil && !w.follower {
+		if err == nil && !w.isFollower {
 			usable = append(usable, w.Endpoint)
 		}
 		all = append(all, w)
@@ -77,7 +77,7 @@ func WitnessesOf(vnet *v1alpha1.ValidatorNetwork) (all []Witness, usable []chain
 
 // QueryWitnesses queries every witness for its latest block. It returns an error for a witness that serves another
 // chain, unless the network manages that witness. Any other failure is recorded in the witness's Err field.
-func (col *Taker) AskWitnesses(ctx context.Context) ([]Witness, error) {
+func (col *Collector) QueryWitnesses(ctx context.Context) ([]Witness, error) {
 	if len(col.Witnesses) == 0 {
 		return nil, nil
 	}
@@ -96,15 +96,15 @@ func (col *Taker) AskWitnesses(ctx context.Context) ([]Witness, error) {
 		}
 		wg.Go(func() {
 			switch status, err := col.Adapter.Node(ctx, w.Endpoint); {
-			case fault.Is(err, fault.Config) && !w.follower:
-				wrongChainErrs[i] = misconfigured(*w, err)
+			case fault.HasCode(err, fault.Config) && !w.isFollower:
+				wrongChainErrs[i] = misconfiguredWitnessError(*w, err)
 			case err != nil:
 				w.Err = err
 			case status.CatchingUp || status.Height == 0:
 				w.Err = fault.New(fault.Transient, "it is catching up")
 			default:
 				w.Node = &status
-				if time.Since(status.BlockTime) < halt.Confirmed.Floor(true) {
+				if time.Since(status.BlockTime) < halt.Confirmed.MinDuration(true) {
 					shortenDeadline()
 				}
 			}
@@ -114,7 +114,7 @@ func (col *Taker) AskWitnesses(ctx context.Context) ([]Witness, error) {
 	return witnesses, errors.Join(wrongChainErrs...)
 }
 
-func misconfigured(witness Witness, cause error) error {
+func misconfiguredWitnessError(witness Witness, cause error) error {
 	return fault.New(fault.Config, "witness %d of spec.chain.witnesses is unusable", witness.Number).Wrap(cause)
 }
 
@@ -122,11 +122,11 @@ func misconfigured(witness Witness, cause error) error {
 // Service in front of the validators. Such a witness would stop together with the validator that it should observe.
 func (c *Census) rejectOwnWitnesses() {
 	for i := range c.Witnesses {
-		for _, v := range c.Nodes() {
+		for _, v := range c.AllNodes() {
 			w := &c.Witnesses[i]
 			if w.Node != nil && w.Node.Address != "" &&
-				w.Node.Address == v.Identity.Address && !v.Elsewhere() {
-				w.reject(fault.New(fault.Config, "it is the node of %s", c.Title(v.Ordinal)))
+				w.Node.Address == v.Identity.Address && !v.HasMovedKey() {
+				w.reject(fault.New(fault.Config, "it is the node of %s", c.DisplayName(v.Ordinal)))
 			}
 		}
 	}
@@ -134,18 +134,18 @@ func (c *Census) rejectOwnWitnesses() {
 
 // IsWitnessUsable reports whether a witness has responded, is near the chain's head, and keeps enough
 // blocks for a census.
-func (c *Census) Follows(witness Witness) bool { return c.WitnessProblem(witness) == "" }
+func (c *Census) IsWitnessUsable(witness Witness) bool { return c.WitnessProblem(witness) == "" }
 
 // WitnessProblem returns why a witness is not usable; empty if it is usable.
 func (c *Census) WitnessProblem(witness Witness) string {
 	switch status := witness.Node; {
 	case status == nil:
 		return witness.Err.Error()
-	case c.Height-status.Height > Window && c.BlockTime.Sub(status.BlockTime) > nodeTimeout+witnessTimeout:
+	case c.Height-status.Height > CommitWindow && c.BlockTime.Sub(status.BlockTime) > nodeTimeout+witnessTimeout:
 		// The census itself may take that long.
 		return fmt.Sprintf("it is %d blocks behind", c.Height-status.Height)
-	case status.Earliest > 1 && status.Height-status.Earliest < Window:
-		return fmt.Sprintf("it has fewer than %d blocks", Window)
+	case status.Earliest > 1 && status.Height-status.Earliest < CommitWindow:
+		return fmt.Sprintf("it has fewer than %d blocks", CommitWindow)
 	}
 	return ""
 }
@@ -154,40 +154,40 @@ func (c *Census) WitnessProblem(witness Witness) string {
 func (c *Census) WitnessProblems() (all []string) {
 	for _, witness := range c.Witnesses {
 		if problem := c.WitnessProblem(witness); problem != "" {
-			all = append(all, witness.Title()+": "+problem)
+			all = append(all, witness.DisplayName()+": "+problem)
 		}
 	}
 	return all
 }
 
 // HasUsableWitness reports whether at least one witness is usable.
-func (c *Census) Witnessed() bool { return slices.ContainsFunc(c.Witnesses, c.Follows) }
+func (c *Census) HasUsableWitness() bool { return slices.ContainsFunc(c.Witnesses, c.IsWitnessUsable) }
 
 // RequireOtherObserver returns an error if stopping a validator's node would leave no node that can report what the
 // validator's key signs. factToVerify completes the message "no other node can verify that ...".
-func (c *Census) RefuseUnobserved(ordinal int, factToVerify string) error {
+func (c *Census) RequireOtherObserver(ordinal int, factToVerify string) error {
 	switch {
-	case len(c.Observers(ordinal)) > 0 || c.Witnessed() || control.Disabled("unobserved-key"):
+	case len(c.SyncedNodes(ordinal)) > 0 || c.HasUsableWitness() || control.Disabled("unobserved-key"):
 		return nil
 	case len(c.Witnesses) > 0:
 		return fault.New(fault.Refused, "no witness and no other synced node of this network can verify that %s", factToVerify).
-			Because("%s", fault.Several(c.WitnessProblems())).
-			Hint("fix or replace the entries of spec.chain.witnesses, and %s", remedy.Again)
+			Because("%s", fault.JoinClauses(c.WitnessProblems())).
+			WithAdvice("fix or replace the entries of spec.chain.witnesses, and %s", remedy.RunAgain)
 	}
 	return fault.New(fault.Refused, "no other synced node of this network can verify that %s", factToVerify).
-		Hint("%s, and %s", remedy.Field("list sentries or other RPC nodes of the chain in", "spec.chain.witnesses"), remedy.Again)
+		WithAdvice("%s, and %s", remedy.SetFieldTask("list sentries or other RPC nodes of the chain in", "spec.chain.witnesses"), remedy.RunAgain)
 }
 
 // crossCheck compares the node from which the census was read with every other witness, at the newest canonical
 // commit that both have. If that node is itself a witness, it is also compared with the network's most advanced node.
-func (col *Taker) crossCheck(ctx context.Context, census *Census, primary Source) error {
+func (col *Collector) crossCheck(ctx context.Context, census *Census, primary Source) error {
 	var others []Source
 	for _, witness := range census.Witnesses {
 		if witness.Node != nil && witness.Endpoint != primary.Endpoint {
 			others = append(others, witness.source())
 		}
 	}
-	if v := census.mostAdvanced(); v != nil && primary.Witness > 0 {
+	if v := census.mostAdvancedNode(); v != nil && primary.WitnessNumber > 0 {
 		others = append(others, col.source(census, v))
 	}
 	if len(others) == 0 || control.Disabled("witness-agreement") {
@@ -195,20 +195,20 @@ func (col *Taker) crossCheck(ctx context.Context, census *Census, primary Source
 	}
 	compareCtx, cancel := context.WithTimeoutCause(ctx, witnessTimeout, errSlowWitness)
 	defer cancel()
-	errs := concurrent.Map(indexes(others), parallel, func(i int) error {
-		return col.compare(compareCtx, others[i], slices.Concat([]Source{primary}, others[:i], others[i+1:]))
+	errs := concurrent.Map(indexes(others), maxConcurrentRequests, func(i int) error {
+		return col.compareBlock(compareCtx, others[i], slices.Concat([]Source{primary}, others[:i], others[i+1:]))
 	})
 	for i, err := range errs {
 		if err == nil {
 			continue
 		}
-		switch witnessNumber := others[i].Witness; {
-		case fault.Is(err, fault.Refused):
+		switch witnessNumber := others[i].WitnessNumber; {
+		case fault.HasCode(err, fault.Refused):
 			return err
 		case witnessNumber == 0 || errors.Is(err, chain.ErrPruned):
 			// The node cannot be compared, which is no fault of a witness.
-		case fault.Is(err, fault.Config):
-			return misconfigured(census.Witnesses[witnessNumber-1], err)
+		case fault.HasCode(err, fault.Config):
+			return misconfiguredWitnessError(census.Witnesses[witnessNumber-1], err)
 		default:
 			census.Witnesses[witnessNumber-1].reject(err)
 		}
@@ -218,7 +218,7 @@ func (col *Taker) crossCheck(ctx context.Context, census *Census, primary Source
 
 // compareBlock compares one block of a node with the same block of the first reference that has it. It returns a
 // fault.Refused error if the blocks differ. Any other error means that the comparison was not possible.
-func (col *Taker) compare(ctx context.Context, node Source, references []Source) error {
+func (col *Collector) compareBlock(ctx context.Context, node Source, references []Source) error {
 	height := min(references[0].Height, node.Height) - 1
 	if height < 1 {
 		return nil
@@ -235,7 +235,7 @@ func (col *Taker) compare(ctx context.Context, node Source, references []Source)
 		referenceCommits, err := col.Adapter.Commits(ctx, other.Endpoint, height, height)
 		if err != nil {
 			if !errors.Is(err, chain.ErrPruned) { // a pruned block is normal if the reference is far ahead
-				queryErr = fault.New(fault.Transient, "its block %d cannot be compared with %s: %s", height, other.Title, err.Error())
+				queryErr = fault.New(fault.Transient, "its block %d cannot be compared with %s: %s", height, other.DisplayName, err.Error())
 			}
 			continue
 		}
@@ -244,16 +244,16 @@ func (col *Taker) compare(ctx context.Context, node Source, references []Source)
 			maps.Equal(nodeCommits[0].Votes, referenceCommits[0].Votes) {
 			return nil
 		}
-		return fault.New(fault.Refused, "chain nodes disagree about block %d: %s differs from %s", height, node.Title, other.Title).
-			Hint("compare that block's hash with a source that you trust, %s, and %s",
-				remedy.Field("remove a wrong witness from", "spec.chain.witnesses"), remedy.Again)
+		return fault.New(fault.Refused, "chain nodes disagree about block %d: %s differs from %s", height, node.DisplayName, other.DisplayName).
+			WithAdvice("compare that block's hash with a source that you trust, %s, and %s",
+				remedy.SetFieldTask("remove a wrong witness from", "spec.chain.witnesses"), remedy.RunAgain)
 	}
 	return queryErr
 }
 
 // mostAdvancedNode returns the validator whose node has the highest block; nil if none has responded.
-func (c *Census) mostAdvanced() (best *Validator) {
-	nodes := c.Nodes()
+func (c *Census) mostAdvancedNode() (best *Validator) {
+	nodes := c.AllNodes()
 	for i := range nodes {
 		if v := &nodes[i]; v.Node != nil && (best == nil || v.Node.Height > best.Node.Height) {
 			best = v
@@ -264,25 +264,25 @@ func (c *Census) mostAdvanced() (best *Validator) {
 
 // steerAdapterToSyncedNodes directs the adapter's queries, such as those for staking records, away from nodes that
 // are behind.
-func (col *Taker) steer(census *Census) {
-	steerable, ok := col.Adapter.(chain.Steerable)
+func (col *Collector) steerAdapterToSyncedNodes(census *Census) {
+	steerable, ok := col.Adapter.(chain.NodeSelector)
 	if !ok {
 		return
 	}
-	sources := col.Sources(census)
+	sources := col.DataSources(census)
 	if len(sources) == 0 {
 		return
 	}
 	var outdated []chain.Endpoint
-	for _, v := range census.Nodes() {
-		if v.Node != nil && census.Height-v.Node.Height > maxLag {
+	for _, v := range census.AllNodes() {
+		if v.Node != nil && census.Height-v.Node.Height > maxLagBlocks {
 			outdated = append(outdated, col.endpoint(v.Ordinal))
 		}
 	}
 	for _, witness := range census.Witnesses {
-		if witness.Node != nil && census.Height-witness.Node.Height > maxLag && !census.Follows(witness) {
+		if witness.Node != nil && census.Height-witness.Node.Height > maxLagBlocks && !census.IsWitnessUsable(witness) {
 			outdated = append(outdated, witness.Endpoint)
 		}
 	}
-	steerable.Steer(sources[0].Endpoint, outdated)
+	steerable.PreferNode(sources[0].Endpoint, outdated)
 }

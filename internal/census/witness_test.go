@@ -47,18 +47,18 @@ func (f fakeChain) Node(ctx context.Context, e chain.Endpoint) (chain.Node, erro
 }
 
 func (fakeChain) Set(_ context.Context, _ chain.Endpoint, height int64) (chain.Set, error) {
-	return chain.Set{Height: height, Members: []chain.Member{{Address: "A", Power: 1}, {Address: "X", Power: 99}}}, nil
+	return chain.Set{Height: height, Members: []chain.SetMember{{Address: "A", Power: 1}, {Address: "X", Power: 99}}}, nil
 }
 
 func (f fakeChain) Commits(_ context.Context, e chain.Endpoint, from, to int64) (all []chain.Commit, _ error) {
 	n := f.nodes[e]
 	if from < n.earliest {
-		return nil, fault.New(fault.Chain, "query: %w", chain.Pruned{Lowest: n.earliest})
+		return nil, fault.New(fault.Chain, "query: %w", chain.PrunedError{Lowest: n.earliest})
 	}
 	for h := from; h <= to; h++ {
-		k := chain.Commit{Height: h, Time: f.timeOf(h), Votes: map[string]chain.Vote{"A": chain.Absent, "X": chain.ForBlock}}
+		k := chain.Commit{Height: h, Time: f.timeOf(h), Votes: map[string]chain.Vote{"A": chain.VoteAbsent, "X": chain.VoteForBlock}}
 		if h <= f.nodes["http://v-0"].height {
-			k.Votes["A"] = chain.ForBlock
+			k.Votes["A"] = chain.VoteForBlock
 		}
 		if n.fork {
 			k.Time = k.Time.Add(time.Millisecond)
@@ -122,7 +122,7 @@ func TestWhatWitnessesShowOfASoleValidator(t *testing.T) {
 				require.NoError(t, err)
 				require.Equal(t, c.reason, found.Health(found.Validators[0]).Reason)
 				require.Contains(t, found.ChainHealth().Message, c.message)
-				require.Equal(t, c.observed, found.RefuseUnobserved(0, "it is silent") == nil)
+				require.Equal(t, c.observed, found.RequireOtherObserver(0, "it is silent") == nil)
 			})
 		})
 	}
@@ -135,6 +135,6 @@ func TestAWitnessTakesItsCredentialsFromTheEnvironment(t *testing.T) {
 	n.Spec.Chain.Witnesses = []string{"{ROLLCALL_RPC_1}", "https://b.example.com?key={ROLLCALL_RPC_KEY}", "{ROLLCALL_RPC_UNSET}", "https://c.example.com/{HOME}"}
 	all, usable := WitnessesOf(n)
 	require.Equal(t, []chain.Endpoint{"https://a.example.com/s3cret", "https://b.example.com?key=s3cret", "https://c.example.com/{HOME}"}, usable)
-	require.Equal(t, "witness 1 (https://a.example.com/...)", all[0].Title())
+	require.Equal(t, "witness 1 (https://a.example.com/...)", all[0].DisplayName())
 	require.ErrorContains(t, all[2].Err, "add the entry ROLLCALL_RPC_UNSET to Secret rollcall-settings")
 }

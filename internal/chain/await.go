@@ -13,10 +13,10 @@ import (
 
 const (
 	// NoBlockLimit makes AwaitBlock wait for any number of blocks.
-	NoLimit = 1 << 40
+	NoBlockLimit = 1 << 40
 	// idleCheckInterval is the time without a new block after which a wait checks whether the chain is idle. A chain
 	// with create_empty_blocks = false is idle, and produces no block, until it receives a transaction.
-	idleAfter = 5 * time.Second
+	idleCheckInterval = 5 * time.Second
 )
 
 // Nodes gives access to the nodes of one chain.
@@ -26,7 +26,7 @@ type Nodes interface {
 	Endpoints() []Endpoint
 	// TryNodes calls query with each node's endpoint and status, until a call succeeds or fails with an error for
 	// which IsRetryable is false. query must be safe to repeat.
-	Ask(ctx context.Context, query func(endpoint Endpoint, node Node) error) error
+	TryNodes(ctx context.Context, query func(endpoint Endpoint, node Node) error) error
 	// WaitTimings returns the poll interval, and the minimum time without a block after which a wait
 	// fails. A slow chain gets more time; see HaltDetector.
 	WaitTimings() (pollInterval, haltAfter time.Duration)
@@ -43,9 +43,9 @@ type waiter struct {
 
 // queryAndObserve runs query through Nodes.TryNodes, and passes the node's height to the halt detector. It reads the
 // clock after query returns, so that a slow query does not count as time without a block.
-func (w *waiter) ask(ctx context.Context, query func(endpoint Endpoint, node Node) error) error {
+func (w *waiter) queryAndObserve(ctx context.Context, query func(endpoint Endpoint, node Node) error) error {
 	var height int64
-	err := w.nodes.Ask(ctx, func(endpoint Endpoint, node Node) error {
+	err := w.nodes.TryNodes(ctx, func(endpoint Endpoint, node Node) error {
 		w.lastNode, height = endpoint, node.Height
 		return query(endpoint, node)
 	})
@@ -58,18 +58,18 @@ func (w *waiter) ask(ctx context.Context, query func(endpoint Endpoint, node Nod
 // isIdle reports whether the chain has had time for a block, but waits for a transaction instead.
 // It queries a node at most once in idleCheckInterval, and returns false in between.
 func (w *waiter) isIdle(ctx context.Context) bool {
-	phaseReporter, reportsPhase := w.nodes.(Phased)
-	if !reportsPhase || min(w.Waited(time.Now()), time.Since(w.phaseCheckedAt)) < idleAfter {
+	phaseReporter, reportsPhase := w.nodes.(PhaseReporter)
+	if !reportsPhase || min(w.TimeSinceProgress(time.Now()), time.Since(w.phaseCheckedAt)) < idleCheckInterval {
 		return false
 	}
 	w.phaseCheckedAt = time.Now()
 	phase, err := phaseReporter.Phase(ctx, w.lastNode)
-	return err == nil && phase == Idle
+	return err == nil && phase == PhaseIdle
 }
 
 // pollChain calls poll until it returns done. The wait fails if ctx ends, if the chain halts, or if poll returns an
 // error that is not retryable.
-func await(ctx context.Context, nodes Nodes, poll func(wait *waiter) (done bool, err error)) error {
+func pollChain(ctx context.Context, nodes Nodes, poll func(wait *waiter) (done bool, err error)) error {
 	interval, haltAfter := nodes.WaitTimings()
 	wait := &waiter{HaltDetector: NewHaltDetector(time.Now()), nodes: nodes}
 	for {
@@ -79,9 +79,9 @@ func await(ctx context.Context, nodes Nodes, poll func(wait *waiter) (done bool,
 			return err
 		case ctx.Err() != nil:
 			return fmt.Errorf("after block %d of chain %s: %w", wait.Height(), nodes.ChainID(), context.Cause(ctx))
-		case err != nil && !Retryable(err):
+		case err != nil && !IsRetryable(err):
 			return err
-		case wait.Halted(ctx, nodes, wait.lastNode, haltAfter) && !(wait.waitWhileIdle && wait.Idle()):
+		case wait.IsHalted(ctx, nodes, wait.lastNode, haltAfter) && !(wait.waitWhileIdle && wait.IsIdle()):
 			return wait.haltError(err)
 		}
 		select {
@@ -93,12 +93,12 @@ func await(ctx context.Context, nodes Nodes, poll func(wait *waiter) (done bool,
 
 // haltError returns the error for a wait that saw no new block. pollErr is set if no node responded either.
 func (w *waiter) haltError(pollErr error) error {
-	id, waited := w.nodes.ChainID(), w.Waited(time.Now()).Round(time.Second)
+	id, waited := w.nodes.ChainID(), w.TimeSinceProgress(time.Now()).Round(time.Second)
 	if pollErr != nil {
 		return fault.New(fault.TimedOut, "no node of chain %s responded for %s", id, waited).Wrap(pollErr)
 	}
 	return fault.New(fault.TimedOut, "chain %s produced no block after height %d for %s", id, w.Height(), waited).
-		Hint("find the cause with: %s", remedy.Doctor())
+		WithAdvice("find the cause with: %s", remedy.Doctor())
 }
 
 // AwaitBlock waits until the chain has produced a number of blocks, or until isDone returns true. isDone may be nil.
@@ -106,10 +106,10 @@ func (w *waiter) haltError(pollErr error) error {
 // Unless blocks is NoBlockLimit, AwaitBlock also returns when the chain is idle. An idle chain has no pending
 // transaction, so the blocks might never come.
 func AwaitBlock(ctx context.Context, nodes Nodes, blocks int64, isDone func(ctx context.Context, endpoint Endpoint) (bool, error)) error {
-	return await(ctx, nodes, func(wait *waiter) (bool, error) {
+	return pollChain(ctx, nodes, func(wait *waiter) (bool, error) {
 		finished := false
-		wait.waitWhileIdle = blocks == NoLimit
-		err := wait.ask(ctx, func(endpoint Endpoint, _ Node) (err error) {
+		wait.waitWhileIdle = blocks == NoBlockLimit
+		err := wait.queryAndObserve(ctx, func(endpoint Endpoint, _ Node) (err error) {
 			if isDone != nil {
 				finished, err = isDone(ctx, endpoint)
 			}
@@ -118,7 +118,7 @@ func AwaitBlock(ctx context.Context, nodes Nodes, blocks int64, isDone func(ctx 
 		if err != nil {
 			return false, err
 		}
-		if finished || wait.Blocks() >= blocks {
+		if finished || wait.BlocksSinceStart() >= blocks {
 			return true, nil
 		}
 		return !wait.waitWhileIdle && wait.isIdle(ctx), nil

@@ -44,15 +44,15 @@ type Node struct {
 	Peers       int       // number of connected peers
 	Address     string    // consensus address of the node's own key, uppercase hex; empty if not reported
 	VotingPower int64
-	Links       *Links `json:"-"` // nil unless the response also identified every peer
+	Links       *PeerConnections `json:"-"` // nil unless the response also identified every peer
 }
 
 // MayUseKey reports whether the node signs with the key of a consensus address, or might do so. It is also true if the
 // node does not report its address.
-func (n Node) Runs(address string) bool { return n.Address == "" || n.Address == address }
+func (n Node) MayUseKey(address string) bool { return n.Address == "" || n.Address == address }
 
 // SetMember is one validator of a consensus set.
-type Member struct {
+type SetMember struct {
 	Address string // consensus address, uppercase hex
 	PubKey  []byte
 	Power   int64
@@ -61,11 +61,11 @@ type Member struct {
 // Set is the consensus set that decides the block at Height.
 type Set struct {
 	Height  int64
-	Members []Member
+	Members []SetMember
 }
 
 // TotalPower returns the total voting power of the set.
-func (s Set) Power() (total int64) {
+func (s Set) TotalPower() (total int64) {
 	for _, m := range s.Members {
 		total += m.Power
 	}
@@ -73,13 +73,13 @@ func (s Set) Power() (total int64) {
 }
 
 // Find returns the member with the consensus address.
-func (s Set) Find(address string) (Member, bool) {
+func (s Set) Find(address string) (SetMember, bool) {
 	for _, m := range s.Members {
 		if m.Address == address {
 			return m, true
 		}
 	}
-	return Member{}, false
+	return SetMember{}, false
 }
 
 // Vote is a validator's precommit in a commit.
@@ -87,9 +87,9 @@ type Vote int
 
 // The three kinds of votes (CometBFT block_id_flag 1, 2, 3).
 const (
-	Absent   Vote = 1
-	ForBlock Vote = 2
-	ForNil   Vote = 3
+	VoteAbsent   Vote = 1
+	VoteForBlock Vote = 2
+	VoteForNil   Vote = 3
 )
 
 // Commit is the canonical commit of one height.
@@ -100,13 +100,13 @@ type Commit struct {
 }
 
 // Signed reports whether the address voted for the block. Only such votes count toward the quorum.
-func (c Commit) Signed(address string) bool { return c.Votes[address] == ForBlock }
+func (c Commit) Signed(address string) bool { return c.Votes[address] == VoteForBlock }
 
 // Voted reports whether the address voted at all, for the block or for nil. Any vote shows that the key
 // is in use, so check Voted, not Signed, before a second process gets the key.
 func (c Commit) Voted(address string) bool {
 	v := c.Votes[address]
-	return v == ForBlock || v == ForNil
+	return v == VoteForBlock || v == VoteForNil
 }
 
 // Status is a validator's staking status.
@@ -126,13 +126,13 @@ const (
 )
 
 // IsStaked reports whether a validator has a stake that it has not begun to withdraw.
-func (s Status) Staked() bool { return s.Eligible() || s == Tombstoned }
+func (s Status) IsStaked() bool { return s.IsEligible() || s == Tombstoned }
 
 // IsEligible reports whether a validator is in the consensus set, or can return to it with its stake and its key.
-func (s Status) Eligible() bool { return s == Bonded || s == Waiting || s == Jailed }
+func (s Status) IsEligible() bool { return s == Bonded || s == Waiting || s == Jailed }
 
 // StakingRecord is a validator's staking state on the chain.
-type Record struct {
+type StakingRecord struct {
 	Status      Status
 	Tokens      string // amount staked, in the smallest unit, decimal digits
 	Power       int64  // voting power of the tokens
@@ -182,12 +182,12 @@ type Receipt struct {
 var ErrPruned = errors.New("the height is pruned or otherwise unavailable on the node")
 
 // PrunedError is an ErrPruned that includes the node's lowest available height.
-type Pruned struct{ Lowest int64 }
+type PrunedError struct{ Lowest int64 }
 
-func (Pruned) Error() string { return ErrPruned.Error() }
+func (PrunedError) Error() string { return ErrPruned.Error() }
 
 // Is makes errors.Is match ErrPruned.
-func (Pruned) Is(target error) bool { return target == ErrPruned }
+func (PrunedError) Is(target error) bool { return target == ErrPruned }
 
 // Origin identifies the run that sends a transaction, and holds that run's callbacks. A run is one execution of an
 // operation, such as a scale-up, and holds a lock so that no other run changes the same validators. Token and Run
@@ -197,20 +197,20 @@ type Origin struct {
 	Run   string // run UID
 	// CheckLock verifies that the run still holds the lock. It is called right before each broadcast, and an error
 	// prevents the broadcast.
-	Check func(context.Context) error
+	CheckLock func(context.Context) error
 	// RecheckSafety, if set, repeats the checks that allowed the transaction. It is called before a rebroadcast at a
 	// later height, and before a delayed first broadcast. An error postpones the broadcast by a block.
-	Recheck func(context.Context) error
+	RecheckSafety func(context.Context) error
 	// RecordTx, if set, stores a transaction before its first broadcast. An error prevents the broadcast.
-	Record func(context.Context, InFlight) error
+	RecordTx func(context.Context, InFlightTx) error
 	// OnSettled, if set, is called when the recorded transaction no longer needs to be tracked. final is true if a
 	// block includes the transaction or its sequence is used. It is false if no node has the transaction or it has
 	// expired.
-	Settled func(final bool)
+	OnSettled func(final bool)
 	// OnSending, if set, receives a transaction's hash before its first broadcast.
-	Sending func(hash string)
+	OnSending func(hash string)
 	// Offline, if set, has the transaction signed outside the cluster instead of with the operator key.
-	Offline *Offline
+	Offline *OfflineSigning
 }
 
 // Memo returns the transaction memo that identifies the run; empty if there is no run.
@@ -225,17 +225,17 @@ func (o Origin) Memo() string {
 type StakeRequest struct {
 	Keys     keys.Validator
 	Moniker  string
-	Profile  Profile
+	Profile  ValidatorProfile
 	Amount   string // with or without the denomination, as the adapter's chain writes it
 	Origin   Origin
-	Displace Displace
+	Displace DisplacementCheck
 }
 
 // UnstakeRequest asks that a validator's whole self-delegation be withdrawn. Unjail and Rotate also use it.
 type UnstakeRequest struct {
 	Keys     keys.Validator
 	Origin   Origin
-	Displace Displace // for Unjail
+	Displace DisplacementCheck // for Unjail
 }
 
 // Observer reads consensus facts from one node.
@@ -266,7 +266,7 @@ type Adapter interface {
 	// Power converts a stake amount to voting power, without a query.
 	Power(amount string) (int64, error)
 	// Record returns a validator's staking state.
-	Record(ctx context.Context, id Identity) (Record, error)
+	Record(ctx context.Context, id Identity) (StakingRecord, error)
 	// Preflight finds everything that would make a stake fail, without sending:
 	// funds, denomination, minimum, a used or tombstoned key, a full set.
 	Preflight(ctx context.Context, request StakeRequest) error
@@ -275,11 +275,11 @@ type Adapter interface {
 	Unjail(ctx context.Context, request UnstakeRequest) (Receipt, error)
 	// Outcome reports whether a transaction that was passed to Origin.RecordTx can still
 	// be included. It does not wait, and needs no key.
-	Outcome(ctx context.Context, tx InFlight) (Outcome, error)
+	Outcome(ctx context.Context, tx InFlightTx) (TxOutcome, error)
 }
 
 // KeyRotator is an Adapter of a chain on which a validator can rotate its consensus key.
-type Rotator interface {
+type KeyRotator interface {
 	// PreflightRotate finds everything that would make Rotate fail, without sending.
 	PreflightRotate(ctx context.Context, request UnstakeRequest) error
 	// Rotate changes the consensus key of the operator's validator to the request's key. The old key
@@ -288,8 +288,8 @@ type Rotator interface {
 }
 
 // DowntimeLimiter is an Adapter of a chain that jails validators for downtime.
-type Jailer interface {
+type DowntimeLimiter interface {
 	// MissableBlocks returns how many more blocks in a row a validator may miss before it is jailed. The result is
 	// negative if the chain reports that it does not count missed blocks.
-	MayMiss(ctx context.Context, id Identity) (blocks int64, err error)
+	MissableBlocks(ctx context.Context, id Identity) (blocks int64, err error)
 }

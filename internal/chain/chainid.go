@@ -8,18 +8,18 @@ import (
 )
 
 // WrongChainError describes a node that reports another chain ID than the one in the ValidatorNetwork's spec.
-type IDError struct {
+type WrongChainError struct {
 	Endpoint    Endpoint
 	Found, Want string
 }
 
-func (e *IDError) Error() string {
+func (e *WrongChainError) Error() string {
 	return fmt.Sprintf("%s is a node of chain %q, but the network's chain is %q", e.Endpoint, e.Found, e.Want)
 }
 
 // NewWrongChainError returns a fault.Config that wraps a WrongChainError. Its advice does not suggest an edit of the
 // chain ID in the spec, because that field is immutable.
-func OtherID(endpoint Endpoint, found, want string) error {
-	return fault.New(fault.Config, "%w", &IDError{endpoint, found, want}).
-		Hint("correct the endpoint; if all validators run chain %q, run: %s", found, remedy.ForgetChain())
+func NewWrongChainError(endpoint Endpoint, found, want string) error {
+	return fault.New(fault.Config, "%w", &WrongChainError{endpoint, found, want}).
+		WithAdvice("correct the endpoint; if all validators run chain %q, run: %s", found, remedy.ForgetChain())
 }

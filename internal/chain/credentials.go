@@ -31,7 +31,7 @@ func FillCredentials(text string) (filled string, err error) {
 		value := strings.TrimSpace(os.Getenv(name)) // a value from a file often ends with a line break
 		if value == "" && err == nil {
 			err = fault.New(fault.Config, "an address refers to %s, which is not set", name).
-				Hint("add the entry %s to Secret %s in the network's namespace", name, CredentialSecret)
+				WithAdvice("add the entry %s to Secret %s in the network's namespace", name, CredentialSecret)
 		}
 		return value
 	})
@@ -56,7 +56,7 @@ func IsCredentialReference(address string) bool {
 }
 
 // omittedURLSuffix replaces the parts of a URL that may hold credentials.
-const omitted = "/..."
+const omittedURLSuffix = "/..."
 
 // WithoutCredentials returns a URL without its user, path and query, because providers put tokens into
 // each of them. Other text is unchanged.
@@ -68,7 +68,7 @@ func WithoutCredentials(address string) string {
 	if parsed.User == nil && parsed.RawQuery == "" && strings.Trim(parsed.Path, "/") == "" {
 		return address
 	}
-	return parsed.Scheme + "://" + parsed.Host + omitted
+	return parsed.Scheme + "://" + parsed.Host + omittedURLSuffix
 }
 
 // MayHoldCredentials reports whether a URL may contain credentials. It is false for a URL that refers to variables,

@@ -21,12 +21,12 @@ const (
 	indexLagBlocks = 2
 	// safetyCheckLifetime is how long the checks that the caller made before Deliver stay valid. If an outage delays
 	// the first broadcast for longer, the checks are repeated.
-	checksLife = 15 * time.Second
+	safetyCheckLifetime = 15 * time.Second
 )
 
 // Delivery is a signed transaction, with the adapter's functions to broadcast it and to find it.
 type Delivery struct {
-	InFlight
+	InFlightTx
 	// Broadcast sends the transaction to a node, always with the same bytes. A nil error means that the node
 	// accepted the transaction. With an error, mayHaveSent reports that the node may still have received it.
 	// Deliver broadcasts again after a retryable error. Any other error is a rejection by the chain.
@@ -47,21 +47,21 @@ type TxResult struct {
 // once. Before every broadcast, Origin.CheckLock verifies that the caller still holds its lock. The error's message
 // states whether the transaction may still be included.
 func Deliver(ctx context.Context, nodes Nodes, delivery Delivery, origin Origin) (Receipt, error) {
-	tx := pendingTx{Delivery: delivery, origin: origin, requested: time.Now()}
-	if origin.Record != nil {
-		if err := origin.Record(ctx, delivery.InFlight); err != nil {
+	tx := pendingTx{Delivery: delivery, origin: origin, requestedAt: time.Now()}
+	if origin.RecordTx != nil {
+		if err := origin.RecordTx(ctx, delivery.InFlightTx); err != nil {
 			return Receipt{}, fmt.Errorf("record transaction %s, which was not sent: %w", delivery.Hash, err)
 		}
 	}
-	if origin.Sending != nil {
-		origin.Sending(delivery.Hash)
+	if origin.OnSending != nil {
+		origin.OnSending(delivery.Hash)
 	}
-	err := await(ctx, nodes, func(wait *waiter) (bool, error) {
-		err := tx.poll(ctx, wait, origin.Recheck)
+	err := pollChain(ctx, nodes, func(wait *waiter) (bool, error) {
+		err := tx.poll(ctx, wait, origin.RecheckSafety)
 		return tx.result != nil, err
 	})
-	if origin.Settled != nil && (tx.found || !tx.mayBeInMempool) {
-		origin.Settled(tx.found)
+	if origin.OnSettled != nil && (tx.found || !tx.mayBeInMempool) {
+		origin.OnSettled(tx.found)
 	}
 	switch {
 	case tx.result == nil:
@@ -75,14 +75,14 @@ func Deliver(ctx context.Context, nodes Nodes, delivery Delivery, origin Origin)
 // pendingTx is the state of one call of Deliver.
 type pendingTx struct {
 	Delivery
-	origin         Origin
-	requested      time.Time // when Deliver was called
-	result         *TxResult // set when the wait is over
-	attempted      bool      // Broadcast was called at least once
-	found          bool      // result comes from Find
-	mayBeInMempool bool      // a node has the transaction, or may have it
-	nextBroadcast  int64     // a node must have this height to get the next broadcast
-	lastErr        error     // why the last broadcast or search failed
+	origin              Origin
+	requestedAt         time.Time // when Deliver was called
+	result              *TxResult // set when the wait is over
+	attempted           bool      // Broadcast was called at least once
+	found               bool      // result comes from Find
+	mayBeInMempool      bool      // a node has the transaction, or may have it
+	nextBroadcastHeight int64     // a node must have this height to get the next broadcast
+	lastErr             error     // why the last broadcast or search failed
 }
 
 // poll searches for the transaction, and broadcasts it if a broadcast is due. If recheck is not nil,
@@ -90,22 +90,22 @@ type pendingTx struct {
 func (tx *pendingTx) poll(ctx context.Context, wait *waiter, recheck func(context.Context) error) error {
 	if wait.isIdle(ctx) {
 		// An idle chain has empty mempools, so the node that had the transaction has lost it.
-		tx.mayBeInMempool, tx.nextBroadcast = false, 0
+		tx.mayBeInMempool, tx.nextBroadcastHeight = false, 0
 	}
 	var height int64
 	var needsRecheck bool
-	err := wait.ask(ctx, func(endpoint Endpoint, node Node) (err error) {
+	err := wait.queryAndObserve(ctx, func(endpoint Endpoint, node Node) (err error) {
 		height = node.Height
 		if tx.attempted {
 			tx.result, err = tx.Find(endpoint, height)
 			tx.found = tx.result != nil
 		}
-		broadcastDue := height >= tx.nextBroadcast && height < tx.Until
+		broadcastDue := height >= tx.nextBroadcastHeight && height < tx.Until
 		if err != nil || tx.result != nil || !broadcastDue {
 			return err
 		}
-		delayed := !tx.attempted && time.Since(tx.requested) > checksLife
-		needsRecheck = (tx.nextBroadcast > 0 || delayed) && recheck != nil
+		delayed := !tx.attempted && time.Since(tx.requestedAt) > safetyCheckLifetime
+		needsRecheck = (tx.nextBroadcastHeight > 0 || delayed) && recheck != nil
 		if needsRecheck {
 			return nil
 		}
@@ -118,24 +118,24 @@ func (tx *pendingTx) poll(ctx context.Context, wait *waiter, recheck func(contex
 			return tx.poll(ctx, wait, nil)
 		}
 		tx.lastErr = fmt.Errorf("it was not sent again: %w", recheckErr)
-		tx.nextBroadcast = height + 1
-	case err != nil && !Retryable(err):
+		tx.nextBroadcastHeight = height + 1
+	case err != nil && !IsRetryable(err):
 		return err
 	case err != nil:
 		// Every node has failed. Wait for the next block before another broadcast.
 		tx.lastErr = err
-		tx.nextBroadcast = max(tx.nextBroadcast, height+1)
+		tx.nextBroadcastHeight = max(tx.nextBroadcastHeight, height+1)
 	}
 	if tx.result == nil && height >= tx.Until+indexLagBlocks {
-		tx.result = &TxResult{Err: tx.timeOut()}
+		tx.result = &TxResult{Err: tx.giveUp()}
 	}
 	return err
 }
 
 // broadcast sends the transaction to a node. If the caller has lost its lock, it ends the delivery instead.
 func (tx *pendingTx) broadcast(ctx context.Context, endpoint Endpoint, height int64) error {
-	if tx.origin.Check != nil {
-		if err := tx.origin.Check(ctx); err != nil {
+	if tx.origin.CheckLock != nil {
+		if err := tx.origin.CheckLock(ctx); err != nil {
 			tx.result = &TxResult{Err: tx.wrapError(err)}
 			return nil
 		}
@@ -146,11 +146,11 @@ func (tx *pendingTx) broadcast(ctx context.Context, endpoint Endpoint, height in
 	switch {
 	case err == nil:
 		tx.lastErr = nil
-		tx.nextBroadcast = height + rebroadcastAfter
-	case tx.mayBeInMempool && !Retryable(err):
+		tx.nextBroadcastHeight = height + rebroadcastAfter
+	case tx.mayBeInMempool && !IsRetryable(err):
 		// The rejection is not final, because another node may have the transaction in its mempool.
 		tx.lastErr = err
-		tx.nextBroadcast = height + 1
+		tx.nextBroadcastHeight = height + 1
 		return nil
 	}
 	return err
@@ -158,7 +158,7 @@ func (tx *pendingTx) broadcast(ctx context.Context, endpoint Endpoint, height in
 
 // giveUp returns the error for a transaction that was not included by height Until. It also notes that an expired
 // transaction has left the mempools.
-func (tx *pendingTx) timeOut() error {
+func (tx *pendingTx) giveUp() error {
 	err := fmt.Errorf("the transaction is in no block up to height %d", tx.Until)
 	if tx.Expires {
 		tx.mayBeInMempool = false
@@ -167,7 +167,7 @@ func (tx *pendingTx) timeOut() error {
 	if tx.lastErr != nil {
 		err = fmt.Errorf("%w: %w", err, tx.lastErr)
 	}
-	return tx.wrapError(fault.New(fault.TimedOut, "%w", err).Hint("rerun the operation"))
+	return tx.wrapError(fault.New(fault.TimedOut, "%w", err).WithAdvice("rerun the operation"))
 }
 
 // wrapError adds to an error whether the transaction may still be included.
@@ -183,7 +183,7 @@ func (tx *pendingTx) wrapError(err error) error {
 
 // IsDialError reports whether the connection could not be opened, so that the request certainly did not reach the
 // node.
-func Unsent(err error) bool {
+func IsDialError(err error) bool {
 	var op *net.OpError
 	return errors.As(err, &op) && op.Op == "dial"
 }

@@ -23,8 +23,8 @@ func (*ledger) ChainID() string                      { return "ledger-1" }
 func (*ledger) Endpoints() []chain.Endpoint          { return []chain.Endpoint{"a", "b"} }
 func (*ledger) WaitTimings() (poll, _ time.Duration) { return 200 * time.Millisecond, time.Minute }
 
-func (l *ledger) Ask(ctx context.Context, f func(chain.Endpoint, chain.Node) error) error {
-	return chain.Ask(ctx, l, f)
+func (l *ledger) TryNodes(ctx context.Context, f func(chain.Endpoint, chain.Node) error) error {
+	return chain.TryNodes(ctx, l, f)
 }
 
 func (l *ledger) Node(ctx context.Context, _ chain.Endpoint) (chain.Node, error) {
@@ -42,11 +42,11 @@ func (*ledger) Commits(context.Context, chain.Endpoint, int64, int64) ([]chain.C
 	return nil, errors.New("not told")
 }
 
-func (l *ledger) Phase(context.Context, chain.Endpoint) (chain.Phase, error) {
+func (l *ledger) Phase(context.Context, chain.Endpoint) (chain.ConsensusPhase, error) {
 	if l.idle {
-		return chain.Idle, nil
+		return chain.PhaseIdle, nil
 	}
-	return chain.Deciding, nil
+	return chain.PhaseDeciding, nil
 }
 
 func TestDelivery(t *testing.T) {
@@ -89,7 +89,7 @@ func TestDelivery(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				offers, announced, checks := "", "", 0
 				r, err := chain.Deliver(t.Context(), &ledger{began: time.Now(), idle: c.idle}, chain.Delivery{
-					InFlight: chain.InFlight{Hash: "AB", Until: 19, Expires: c.expires},
+					InFlightTx: chain.InFlightTx{Hash: "AB", Until: 19, Expires: c.expires},
 					Broadcast: func(e chain.Endpoint) (bool, error) {
 						require.Equal(t, "AB", announced, "told before it is sent")
 						offers += string(e)
@@ -106,8 +106,8 @@ func TestDelivery(t *testing.T) {
 						return &chain.TxResult{Height: c.in}, nil
 					},
 				}, chain.Origin{
-					Sending: func(hash string) { announced += hash },
-					Check: func(context.Context) error {
+					OnSending: func(hash string) { announced += hash },
+					CheckLock: func(context.Context) error {
 						checks++
 						if checks <= len(c.lock) {
 							return c.lock[checks-1]
@@ -135,7 +135,7 @@ func TestAWaitWithoutLimitGoesOnWhileTheChainWaitsForATransaction(t *testing.T) 
 		open := time.Now().Add(2 * time.Minute)
 		done := func(context.Context, chain.Endpoint) (bool, error) { return time.Now().After(open), nil }
 		l := &ledger{began: time.Now(), idle: true}
-		require.NoError(t, chain.AwaitBlock(t.Context(), l, chain.NoLimit, done))
+		require.NoError(t, chain.AwaitBlock(t.Context(), l, chain.NoBlockLimit, done))
 		require.True(t, time.Now().After(open))
 		began := time.Now()
 		require.NoError(t, chain.AwaitBlock(t.Context(), l, 3, nil), "nothing is under way")
@@ -147,7 +147,7 @@ func TestTheTimeThatALookTakesIsNoStandstill(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		looks := 0
-		require.NoError(t, chain.AwaitBlock(t.Context(), &ledger{began: time.Now()}, chain.NoLimit, func(context.Context, chain.Endpoint) (bool, error) {
+		require.NoError(t, chain.AwaitBlock(t.Context(), &ledger{began: time.Now()}, chain.NoBlockLimit, func(context.Context, chain.Endpoint) (bool, error) {
 			time.Sleep(2 * time.Minute) // while the chain makes its blocks
 			looks++
 			return looks == 3, nil
@@ -163,7 +163,7 @@ func TestAQuestionThatNobodyAnswersEndsThoughTheChainGoesOn(t *testing.T) {
 		err := chain.AwaitBlock(ctx, &ledger{began: time.Now()}, 5, func(context.Context, chain.Endpoint) (bool, error) {
 			return false, fault.New(fault.Transient, "busy")
 		})
-		require.True(t, fault.Is(err, fault.TimedOut), "%v", err)
+		require.True(t, fault.HasCode(err, fault.TimedOut), "%v", err)
 		require.ErrorContains(t, err, "no node of chain ledger-1 responded for 1m0s")
 	})
 }

@@ -10,7 +10,7 @@ type Downtime struct {
 }
 
 // RemainingMisses returns the number of further blocks that the validator may miss.
-func (d Downtime) Left() int64 { return max(0, d.Allowed-d.Missed) }
+func (d Downtime) RemainingMisses() int64 { return max(0, d.Allowed-d.Missed) }
 
 // LongestOutage returns how many consecutive blocks a validator may miss, if it also misses a share of the window's
 // other blocks in normal operation. usualMissRate is that share, from 0 to 1.
@@ -19,7 +19,7 @@ func (d Downtime) Left() int64 { return max(0, d.Allowed-d.Missed) }
 // of the validator's usual misses.
 func (d Downtime) LongestOutage(usualMissRate float64) int64 {
 	outage := (float64(d.Allowed) - usualMissRate*float64(d.Window)) / (1 - usualMissRate)
-	return min(d.Left(), int64(max(0, outage)))
+	return min(d.RemainingMisses(), int64(max(0, outage)))
 }
 
 // DowntimeReporter is an Adapter of a chain that reports how many blocks a validator has missed.

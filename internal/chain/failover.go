@@ -13,7 +13,7 @@ import (
 // that fallback, and the printing of an endpoint without its credentials.
 
 // PasswordPlaceholder stands in an endpoint's URL in place of a password that this process does not have.
-const Password = "{password}"
+const PasswordPlaceholder = "{password}"
 
 // String returns the endpoint without credentials, for messages. RPC providers put API keys into the
 // path, the query or the user name, so all of them are hidden. "/..." replaces whatever follows the host.
@@ -49,13 +49,13 @@ func (e Endpoint) String() string {
 var ErrInvalidResponse = errors.New("returned an invalid response")
 
 // IsRetryable reports whether a failed request may succeed on another node, or later on the same node.
-func Retryable(err error) bool {
-	return fault.Is(err, fault.Transient) || errors.Is(err, ErrInvalidResponse) || errors.Is(err, ErrPruned)
+func IsRetryable(err error) bool {
+	return fault.HasCode(err, fault.Transient) || errors.Is(err, ErrInvalidResponse) || errors.Is(err, ErrPruned)
 }
 
 // TryNodes calls query for each node in order, until a call succeeds or fails with an error for which IsRetryable is
 // false. It skips nodes that are catching up. query must be safe to repeat.
-func Ask(ctx context.Context, nodes Nodes, query func(endpoint Endpoint, node Node) error) error {
+func TryNodes(ctx context.Context, nodes Nodes, query func(endpoint Endpoint, node Node) error) error {
 	var failures []error
 	for _, endpoint := range nodes.Endpoints() {
 		node, err := nodes.Node(ctx, endpoint)
@@ -65,12 +65,12 @@ func Ask(ctx context.Context, nodes Nodes, query func(endpoint Endpoint, node No
 		if err == nil {
 			err = query(endpoint, node)
 		}
-		if err == nil || ctx.Err() != nil || !Retryable(err) {
+		if err == nil || ctx.Err() != nil || !IsRetryable(err) {
 			return err
 		}
 		failures = append(failures, err)
 	}
-	return NoAnswer(nodes.ChainID(), failures)
+	return AllNodesFailedError(nodes.ChainID(), failures)
 }
 
 // nodeErrors holds one error for each node that failed.
@@ -88,13 +88,13 @@ func (all nodeErrors) Unwrap() []error { return all }
 
 // AllNodesFailedError returns the error for a query that failed on every node of a chain. Its code is fault.Transient
 // if all failures are transient. Otherwise it is the code of the first failure that is not transient.
-func NoAnswer(chainID string, failures []error) error {
+func AllNodesFailedError(chainID string, failures []error) error {
 	if len(failures) == 1 {
 		return failures[0]
 	}
 	code := fault.Transient
 	for _, err := range failures {
-		if !fault.Is(err, code) {
+		if !fault.HasCode(err, code) {
 			code = fault.CodeOf(err)
 			break
 		}

@@ -20,7 +20,7 @@ type VoteRules struct {
 
 // GuaranteesPassage reports whether a proposal passes if yesPower, out of totalPower, votes yes, however the other
 // validators vote.
-func (r VoteRules) PassesAlone(yesPower, totalPower int64) bool {
+func (r VoteRules) GuaranteesPassage(yesPower, totalPower int64) bool {
 	if totalPower <= 0 {
 		return false
 	}
@@ -56,7 +56,9 @@ type ProposalRecord struct {
 }
 
 // IsOpen reports whether the proposal may still pass.
-func (p ProposalRecord) Open() bool { return p.Status == InDepositPeriod || p.Status == InVotingPeriod }
+func (p ProposalRecord) IsOpen() bool {
+	return p.Status == InDepositPeriod || p.Status == InVotingPeriod
+}
 
 // ProposeRequest asks a validator's operator to propose an upgrade, and to pay the deposit.
 type ProposeRequest struct {
@@ -75,7 +77,7 @@ type VoteRequest struct {
 }
 
 // UpgradeProposer is an Adapter that can submit an upgrade proposal, and vote for it.
-type Proposer interface {
+type UpgradeProposer interface {
 	VoteRules(ctx context.Context) (VoteRules, error)
 	// UpgradeProposals returns the upgrades among the recent proposals, newest first, from a state of at least minHeight.
 	UpgradeProposals(ctx context.Context, minHeight int64) ([]ProposalRecord, error)

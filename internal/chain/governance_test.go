@@ -18,8 +18,8 @@ func TestWhichPowerPassesAVoteAlone(t *testing.T) {
 		"the threshold must be exceeded":    {334, 750, 334, 751},
 	} {
 		rules := chain.VoteRules{Quorum: big.NewRat(c.quorum, 1000), Threshold: big.NewRat(c.threshold, 1000), Veto: big.NewRat(c.veto, 1000)}
-		assert.True(t, rules.PassesAlone(c.least, 1000), name)
-		assert.False(t, rules.PassesAlone(c.least-1, 1000), name)
-		assert.False(t, rules.PassesAlone(0, 0), name)
+		assert.True(t, rules.GuaranteesPassage(c.least, 1000), name)
+		assert.False(t, rules.GuaranteesPassage(c.least-1, 1000), name)
+		assert.False(t, rules.GuaranteesPassage(0, 0), name)
 	}
 }

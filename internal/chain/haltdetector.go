@@ -12,39 +12,39 @@ import (
 // This file measures a chain's block interval, and decides from it whether the chain has halted or is only slow.
 
 // intervalSampleBlocks is the number of recent blocks from which the block interval is computed.
-const intervalBlocks = 10
+const intervalSampleBlocks = 10
 
 // ConsensusPhase is the state of a node's consensus between two blocks.
-type Phase int
+type ConsensusPhase int
 
 // The phases.
 const (
-	Deciding Phase = iota // deciding the next block; a halted chain stays in this phase
-	Pausing               // waiting for timeout_commit after the last block
-	Idle                  // waiting for a transaction (create_empty_blocks = false)
+	PhaseDeciding      ConsensusPhase = iota // deciding the next block; a halted chain stays in this phase
+	PhaseCommitTimeout                       // waiting for timeout_commit after the last block
+	PhaseIdle                                // waiting for a transaction (create_empty_blocks = false)
 )
 
 // PhaseReporter is an Observer whose nodes report their phase.
-type Phased interface {
-	Phase(ctx context.Context, endpoint Endpoint) (Phase, error)
+type PhaseReporter interface {
+	Phase(ctx context.Context, endpoint Endpoint) (ConsensusPhase, error)
 }
 
 // QueryBlockInterval returns the average time between the last blocks below height; 0 if the node cannot provide them.
-func Interval(ctx context.Context, observer Observer, endpoint Endpoint, height int64) time.Duration {
+func QueryBlockInterval(ctx context.Context, observer Observer, endpoint Endpoint, height int64) time.Duration {
 	to := height - 1 // the commit of the latest block is not canonical yet
-	from := max(1, to-intervalBlocks+1)
+	from := max(1, to-intervalSampleBlocks+1)
 	if to <= from {
 		return 0
 	}
 	commits, err := observer.Commits(ctx, endpoint, from, to)
-	var pruned Pruned
+	var pruned PrunedError
 	if errors.As(err, &pruned) && pruned.Lowest > from && pruned.Lowest < to { // the node was just state-synced
 		commits, err = observer.Commits(ctx, endpoint, pruned.Lowest, to)
 	}
 	if err != nil {
 		return 0
 	}
-	return Pace(commits)
+	return AverageInterval(commits)
 }
 
 // AverageInterval returns the average time between consecutive commits, or 0 if there are too few commits.
@@ -52,7 +52,7 @@ func Interval(ctx context.Context, observer Observer, endpoint Endpoint, height 
 // It ignores block 1, which has the genesis time and may be much older than block 2. It also ignores the longest gap
 // if that gap was a halt. A halt would inflate the average, and a deadline in blocks would then seem much further away
 // than it is.
-func Pace(commits []Commit) time.Duration {
+func AverageInterval(commits []Commit) time.Duration {
 	if len(commits) > 0 && commits[0].Height == 1 {
 		commits = commits[1:]
 	}
@@ -67,7 +67,7 @@ func Pace(commits []Commit) time.Duration {
 	if gapCount > 1 {
 		usualInterval := (total - longest) / time.Duration(gapCount-1)
 		const reportsPhase = true // selects the lower minimum of the threshold
-		if longest > halt.Suspected.After(usualInterval, reportsPhase) {
+		if longest > halt.Suspected.Duration(usualInterval, reportsPhase) {
 			return usualInterval
 		}
 	}
@@ -75,7 +75,7 @@ func Pace(commits []Commit) time.Duration {
 }
 
 // BlockIntervals returns the times between consecutive blocks.
-func Gaps(commits []Commit) (gaps []time.Duration) {
+func BlockIntervals(commits []Commit) (gaps []time.Duration) {
 	for i := 1; i < len(commits); i++ {
 		if previous := commits[i-1]; previous.Height > 1 { // the first block has the genesis time
 			gaps = append(gaps, commits[i].Time.Sub(previous.Time))
@@ -87,7 +87,7 @@ func Gaps(commits []Commit) (gaps []time.Duration) {
 // MedianInterval returns the median time between consecutive commits. Unlike a plain average, the median is not raised
 // by a halt between two of the commits.
 func MedianInterval(commits []Commit) time.Duration {
-	gaps := Gaps(commits)
+	gaps := BlockIntervals(commits)
 	if len(gaps) == 0 {
 		return 0
 	}
@@ -123,43 +123,43 @@ func (d *HaltDetector) Observe(height int64, now time.Time) {
 func (d *HaltDetector) Height() int64 { return d.height }
 
 // BlocksSinceStart returns the number of blocks since the first observed height.
-func (d *HaltDetector) Blocks() int64 { return d.height - d.firstHeight }
+func (d *HaltDetector) BlocksSinceStart() int64 { return d.height - d.firstHeight }
 
-// IsIdle reports whether the last call of IsHalted found that the chain only waits for a transaction.
-func (d *HaltDetector) Idle() bool { return d.idle }
+// IsRetiredOrSkipped reports whether the last call of IsHalted found that the chain only waits for a transaction.
+func (d *HaltDetector) IsIdle() bool { return d.idle }
 
 // TimeSinceProgress returns the time since the chain last showed progress.
-func (d *HaltDetector) Waited(now time.Time) time.Duration { return now.Sub(d.progressAt) }
+func (d *HaltDetector) TimeSinceProgress(now time.Time) time.Duration { return now.Sub(d.progressAt) }
 
 // IsHalted reports whether the chain has produced no block for minWait and for ten block intervals. A node that waits
-// for timeout_commit counts as progress. An idle chain counts as halted after minWait; use IsIdle to distinguish it. A
+// for timeout_commit counts as progress. An idle chain counts as halted after minWait; use IsRetiredOrSkipped to distinguish it. A
 // minWait of 0 selects the minimum wait of halt.Suspected.
 //
 // The node at endpoint is queried only after minWait has passed, and must not be catching up.
-func (d *HaltDetector) Halted(ctx context.Context, observer Observer, endpoint Endpoint, minWait time.Duration) bool {
-	phaseReporter, reportsPhase := observer.(Phased)
+func (d *HaltDetector) IsHalted(ctx context.Context, observer Observer, endpoint Endpoint, minWait time.Duration) bool {
+	phaseReporter, reportsPhase := observer.(PhaseReporter)
 	if minWait == 0 {
-		minWait = halt.Suspected.Floor(reportsPhase)
+		minWait = halt.Suspected.MinDuration(reportsPhase)
 	}
-	if d.progressAt.IsZero() || d.Waited(time.Now()) < minWait {
+	if d.progressAt.IsZero() || d.TimeSinceProgress(time.Now()) < minWait {
 		return false
 	}
 	if reportsPhase {
 		phase, err := phaseReporter.Phase(ctx, endpoint)
-		d.idle = err == nil && phase == Idle
+		d.idle = err == nil && phase == PhaseIdle
 		if d.idle {
 			return true
 		}
-		if err == nil && phase == Pausing {
+		if err == nil && phase == PhaseCommitTimeout {
 			d.progressAt = time.Now()
 			return false
 		}
 	}
 	if d.intervalHeight != d.height {
-		d.interval = Interval(ctx, observer, endpoint, d.height)
+		d.interval = QueryBlockInterval(ctx, observer, endpoint, d.height)
 		if d.interval > 0 {
 			d.intervalHeight = d.height
 		}
 	}
-	return d.Waited(time.Now()) >= halt.Suspected.Blocks(d.interval)
+	return d.TimeSinceProgress(time.Now()) >= halt.Suspected.IntervalsDuration(d.interval)
 }

@@ -36,10 +36,12 @@ func (p paced) Commits(_ context.Context, _ chain.Endpoint, from, to int64) (ks 
 // phased is paced whose nodes tell their phase.
 type phased struct {
 	paced
-	phase *chain.Phase
+	phase *chain.ConsensusPhase
 }
 
-func (p phased) Phase(context.Context, chain.Endpoint) (chain.Phase, error) { return *p.phase, nil }
+func (p phased) Phase(context.Context, chain.Endpoint) (chain.ConsensusPhase, error) {
+	return *p.phase, nil
+}
 
 func TestAStandstillIsTenBlockTimesWithoutABlock(t *testing.T) {
 	t.Parallel()
@@ -61,24 +63,24 @@ func TestAStandstillIsTenBlockTimesWithoutABlock(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var o chain.Observer = paced(c.interval)
 				if !c.unheard {
-					o = phased{paced(c.interval), new(chain.Phase)}
+					o = phased{paced(c.interval), new(chain.ConsensusPhase)}
 				}
 				var s chain.HaltDetector
-				require.False(t, s.Halted(t.Context(), o, "", c.least), "nothing seen yet")
+				require.False(t, s.IsHalted(t.Context(), o, "", c.least), "nothing seen yet")
 				s.Observe(100, time.Now())
-				require.Zero(t, s.Blocks())
+				require.Zero(t, s.BlocksSinceStart())
 				time.Sleep(c.from - time.Millisecond)
 				s.Observe(100, time.Now())
-				require.False(t, s.Halted(t.Context(), o, "", c.least), "%s", s.Waited(time.Now()))
+				require.False(t, s.IsHalted(t.Context(), o, "", c.least), "%s", s.TimeSinceProgress(time.Now()))
 				time.Sleep(time.Millisecond)
-				require.True(t, s.Halted(t.Context(), o, "", c.least))
+				require.True(t, s.IsHalted(t.Context(), o, "", c.least))
 				s.Observe(101, time.Now())
-				require.EqualValues(t, 1, s.Blocks())
-				require.False(t, s.Halted(t.Context(), o, "", c.least))
+				require.EqualValues(t, 1, s.BlocksSinceStart())
+				require.False(t, s.IsHalted(t.Context(), o, "", c.least))
 				time.Sleep(c.from)
 				s.Observe(99, time.Now()) // a node that lags says nothing
-				require.True(t, s.Halted(t.Context(), o, "", c.least))
-				require.False(t, s.Idle())
+				require.True(t, s.IsHalted(t.Context(), o, "", c.least))
+				require.False(t, s.IsIdle())
 			})
 		})
 	}
@@ -87,37 +89,37 @@ func TestAStandstillIsTenBlockTimesWithoutABlock(t *testing.T) {
 func TestAChainThatBecomesSlowDoesNotStand(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		now := chain.Pausing
+		now := chain.PhaseCommitTimeout
 		o := phased{paced(time.Second), &now} // as its last blocks were
 		var s chain.HaltDetector
 		s.Observe(100, time.Now())
 		for range 300 { // five minutes until the next block
 			time.Sleep(time.Second)
-			require.False(t, s.Halted(t.Context(), o, "", 0))
+			require.False(t, s.IsHalted(t.Context(), o, "", 0))
 		}
-		now = chain.Deciding // and that one doesn't come
+		now = chain.PhaseDeciding // and that one doesn't come
 		time.Sleep(20 * time.Second)
-		require.True(t, s.Halted(t.Context(), o, "", 0))
+		require.True(t, s.IsHalted(t.Context(), o, "", 0))
 	})
 }
 
 func TestAChainThatWaitsForATransactionIsIdle(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		now := chain.Idle
+		now := chain.PhaseIdle
 		o := phased{paced(time.Second), &now}
 		var s chain.HaltDetector
 		s.Observe(100, time.Now())
 		time.Sleep(10 * time.Second)
-		require.True(t, s.Halted(t.Context(), o, "", 0), "no block is to be expected")
-		require.True(t, s.Idle())
+		require.True(t, s.IsHalted(t.Context(), o, "", 0), "no block is to be expected")
+		require.True(t, s.IsIdle())
 		s.Observe(101, time.Now())
-		require.False(t, s.Idle())
+		require.False(t, s.IsIdle())
 	})
 }
 
 func TestTheTimeSinceTheGenesisIsNoGap(t *testing.T) {
 	t.Parallel()
 	commits := []chain.Commit{{Height: 1, Time: time.Unix(0, 0)}, {Height: 2, Time: time.Unix(60, 0)}, {Height: 3, Time: time.Unix(62, 0)}}
-	require.Equal(t, []time.Duration{2 * time.Second}, chain.Gaps(commits))
+	require.Equal(t, []time.Duration{2 * time.Second}, chain.BlockIntervals(commits))
 }

@@ -9,10 +9,10 @@ import (
 const HaltVariableOption = "haltHeightVariable"
 
 // ErrHaltHeightUnreported means that a node responds, but does not report its halt height.
-var ErrHaltUnreported = errors.New("the node does not report its halt height")
+var ErrHaltHeightUnreported = errors.New("the node does not report its halt height")
 
 // HaltHeightReporter is an Adapter whose nodes take a halt height from their environment.
-type Halter interface {
+type HaltHeightReporter interface {
 	// HaltHeight returns the halt height that is in effect on a node; 0 for none.
 	HaltHeight(ctx context.Context, endpoint Endpoint) (int64, error)
 	// HaltVariable returns the environment variable that sets a node's halt-height. The result is wrong if

@@ -3,7 +3,7 @@ package chain
 import "context"
 
 // InFlightTx describes a signed transaction, so that another process can learn its outcome.
-type InFlight struct {
+type InFlightTx struct {
 	Hash string // uppercase hex
 	// Account and Sequence identify the signer's account and its sequence number. Account is empty if
 	// the adapter does not know the sequence.
@@ -30,7 +30,7 @@ const (
 )
 
 // TxOutcome is the state of a transaction at a height.
-type Outcome struct {
+type TxOutcome struct {
 	State  TxState
 	Height int64
 }
@@ -38,12 +38,12 @@ type Outcome struct {
 // OutcomeByHash implements Adapter.Outcome for a chain on which only the hash identifies a transaction. find searches
 // a node's blocks up to height, and returns nil if none of them includes the transaction.
 func OutcomeByHash(
-	ctx context.Context, nodes Nodes, tx InFlight, find func(endpoint Endpoint, height int64) (*TxResult, error),
-) (outcome Outcome, err error) {
-	err = nodes.Ask(ctx, func(endpoint Endpoint, node Node) error {
+	ctx context.Context, nodes Nodes, tx InFlightTx, find func(endpoint Endpoint, height int64) (*TxResult, error),
+) (outcome TxOutcome, err error) {
+	err = nodes.TryNodes(ctx, func(endpoint Endpoint, node Node) error {
 		result, err := find(endpoint, node.Height)
 		expired := tx.Expires && node.Height >= tx.Until+indexLagBlocks
-		outcome = Outcome{State: TxPending, Height: node.Height}
+		outcome = TxOutcome{State: TxPending, Height: node.Height}
 		switch {
 		case err != nil && expired:
 			outcome.State, err = TxPastTimeout, nil

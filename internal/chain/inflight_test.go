@@ -36,12 +36,12 @@ func TestATransactionIsOnRecordWhileItMayBeIncluded(t *testing.T) {
 						calls = append(calls, call)
 					}
 				}
-				tx := chain.InFlight{Hash: "AB", Account: "alice", Sequence: 7, Until: 19, Expires: c.expires}
+				tx := chain.InFlightTx{Hash: "AB", Account: "alice", Sequence: 7, Until: 19, Expires: c.expires}
 				_, err := chain.Deliver(t.Context(), &ledger{began: time.Now()}, chain.Delivery{
-					InFlight: tx,
+					InFlightTx: tx,
 					Broadcast: func(chain.Endpoint) (bool, error) {
 						note("offer")
-						return !fault.Is(c.offer, fault.Chain), c.offer
+						return !fault.HasCode(c.offer, fault.Chain), c.offer
 					},
 					Find: func(_ chain.Endpoint, height int64) (*chain.TxResult, error) {
 						if !c.included {
@@ -50,12 +50,12 @@ func TestATransactionIsOnRecordWhileItMayBeIncluded(t *testing.T) {
 						return &chain.TxResult{Height: height}, nil
 					},
 				}, chain.Origin{
-					Record: func(_ context.Context, got chain.InFlight) error {
+					RecordTx: func(_ context.Context, got chain.InFlightTx) error {
 						require.Equal(t, tx, got)
 						note("record")
 						return c.record
 					},
-					Settled: func(final bool) { note(map[bool]string{true: "final", false: "void"}[final]) },
+					OnSettled: func(final bool) { note(map[bool]string{true: "final", false: "void"}[final]) },
 				})
 				require.Equal(t, c.included, err == nil, "%v", err)
 				require.Equal(t, c.calls, calls)
@@ -69,18 +69,18 @@ func TestOutcomeByHash(t *testing.T) {
 	t.Parallel()
 	failed := fault.New(fault.Transient, "no index")
 	for name, c := range map[string]struct {
-		tx   chain.InFlight
+		tx   chain.InFlightTx
 		fate *chain.TxResult
 		err  error
 		want chain.TxState // empty for an error
 	}{
-		"in a block":                           {tx: chain.InFlight{Until: 19}, fate: &chain.TxResult{Height: 9}, want: chain.TxIncluded},
-		"below its timeout height":             {tx: chain.InFlight{Until: 19, Expires: true}, want: chain.TxPending},
-		"the index may lag":                    {tx: chain.InFlight{Until: 9, Expires: true}, want: chain.TxPending},
-		"above its timeout height":             {tx: chain.InFlight{Until: 5, Expires: true}, want: chain.TxExpired},
-		"without a timeout height":             {tx: chain.InFlight{Until: 5}, want: chain.TxPending},
-		"the search fails":                     {tx: chain.InFlight{Until: 5}, err: failed},
-		"it fails, but the timeout has passed": {tx: chain.InFlight{Until: 5, Expires: true}, err: failed, want: chain.TxPastTimeout},
+		"in a block":                           {tx: chain.InFlightTx{Until: 19}, fate: &chain.TxResult{Height: 9}, want: chain.TxIncluded},
+		"below its timeout height":             {tx: chain.InFlightTx{Until: 19, Expires: true}, want: chain.TxPending},
+		"the index may lag":                    {tx: chain.InFlightTx{Until: 9, Expires: true}, want: chain.TxPending},
+		"above its timeout height":             {tx: chain.InFlightTx{Until: 5, Expires: true}, want: chain.TxExpired},
+		"without a timeout height":             {tx: chain.InFlightTx{Until: 5}, want: chain.TxPending},
+		"the search fails":                     {tx: chain.InFlightTx{Until: 5}, err: failed},
+		"it fails, but the timeout has passed": {tx: chain.InFlightTx{Until: 5, Expires: true}, err: failed, want: chain.TxPastTimeout},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -90,7 +90,7 @@ func TestOutcomeByHash(t *testing.T) {
 				return
 			}
 			require.NoError(t, err)
-			require.Equal(t, chain.Outcome{State: c.want, Height: 10}, o)
+			require.Equal(t, chain.TxOutcome{State: c.want, Height: 10}, o)
 		})
 	}
 }

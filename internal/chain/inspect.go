@@ -3,7 +3,7 @@ package chain
 import "context"
 
 // NodeInspection is the state of a node's application, and of its consensus on the next block.
-type Inspection struct {
+type NodeInspection struct {
 	// Height is the last block that the application has committed. It is below Node.Height while
 	// the node has a block that it has not executed.
 	Height  int64
@@ -22,7 +22,7 @@ type Inspection struct {
 // node whose state has diverged. Node.AppHash cannot show a divergence, because it comes from a header on which the
 // validators have agreed.
 type Inspector interface {
-	Inspect(ctx context.Context, endpoint Endpoint) (Inspection, error)
+	Inspect(ctx context.Context, endpoint Endpoint) (NodeInspection, error)
 	// AppHashAfter returns the app hash that the validators agreed on after a block. The node must
 	// have the next block.
 	AppHashAfter(ctx context.Context, endpoint Endpoint, height int64) (string, error)

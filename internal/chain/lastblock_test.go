@@ -18,8 +18,8 @@ func TestATransactionExpiresOnlyIfTheLastSearchSucceeds(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var searched int64
 			_, err := chain.Deliver(t.Context(), &ledger{began: time.Now()}, chain.Delivery{
-				InFlight:  chain.InFlight{Hash: "AB", Until: until, Expires: true},
-				Broadcast: func(chain.Endpoint) (bool, error) { return true, nil },
+				InFlightTx: chain.InFlightTx{Hash: "AB", Until: until, Expires: true},
+				Broadcast:  func(chain.Endpoint) (bool, error) { return true, nil },
 				Find: func(_ chain.Endpoint, height int64) (*chain.TxResult, error) {
 					searched = height
 					if height < lastSearch {

@@ -9,22 +9,22 @@ import (
 
 // ExclusionReporter is an Adapter of a chain whose consensus set may omit bonded validators. The Cosmos Hub, for
 // example, bonds more validators than it admits to consensus.
-type Capped interface {
+type ExclusionReporter interface {
 	// Excluded reports whether a validator has been bonded long enough to be in the consensus set, and is not.
 	Excluded(ctx context.Context, id Identity) (bool, error)
 }
 
 // CandidateLister is an Adapter of a chain that fills a limited consensus set with the validators that have the most power.
-type Ranked interface {
+type CandidateLister interface {
 	// Candidates returns the validators that are eligible for the consensus set, whether or not they are in it.
 	// Address is empty for a validator outside the set whose type of key is not supported.
-	Candidates(ctx context.Context) ([]Member, error)
+	Candidates(ctx context.Context) ([]SetMember, error)
 }
 
 // StakelessChainError returns the error for an action that needs a transaction, on a chain whose set does not depend
 // on stake. A proof-of-authority chain is an example.
-func RefuseStakeless(action string) *fault.Error {
+func StakelessChainError(action string) *fault.Error {
 	return fault.New(fault.Refused, "cannot %s: the chain's validator set does not come from x/staking", action).
-		Hint("change the set through the chain's authority or provider chain (add a key only once its node is synced), then run %s or %s",
+		WithAdvice("change the set through the chain's authority or provider chain (add a key only once its node is synced), then run %s or %s",
 			remedy.ScaleN(), remedy.Remove("NAME"))
 }

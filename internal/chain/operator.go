@@ -7,20 +7,20 @@ import "context"
 
 // ValidatorProfile is the description and the commission of a new validator. An empty rate selects the
 // adapter's default.
-type Profile struct {
+type ValidatorProfile struct {
 	Identity, Website, SecurityContact, Details                string
 	CommissionRate, CommissionMaxRate, CommissionMaxChangeRate string
 }
 
 // ProfileChecker is an Adapter of a chain whose validators have a ValidatorProfile.
-type Profiler interface {
+type ProfileChecker interface {
 	// CheckProfile returns a fault.Config error if the chain would reject a new validator's
 	// moniker or profile. It needs neither keys nor funds.
-	CheckProfile(ctx context.Context, moniker string, profile Profile) error
+	CheckProfile(ctx context.Context, moniker string, profile ValidatorProfile) error
 }
 
 // DelegationReporter is an Adapter of a chain on which other accounts can delegate to a validator.
-type Delegator interface {
+type DelegationReporter interface {
 	// Delegated returns the stake that other accounts have delegated, with its denomination. It is
 	// empty if there is none.
 	Delegated(ctx context.Context, id Identity) (amount string, err error)
@@ -29,10 +29,10 @@ type Delegator interface {
 // DisplacementCheck decides whether a validator may join a full active set, and so push other validators out.
 // addresses are the consensus addresses of the validators that would drop out. An error forbids the change, and so
 // does a nil DisplacementCheck.
-type Displace func(addresses []string) error
+type DisplacementCheck func(addresses []string) error
 
 // UnsignedTx is a transaction for a signer outside the cluster.
-type Unsigned struct {
+type UnsignedTx struct {
 	// JSON is the form that the chain's CLI signs.
 	JSON string
 	// Account is the account that must sign. The signature also covers AccountNumber and Sequence, which are decimal.
@@ -41,22 +41,22 @@ type Unsigned struct {
 
 // OfflineSigning makes an OfflineSigner's Stake, Unstake and similar methods work without the operator key. If a
 // transaction is needed, the method sends Signed. If Signed is empty, it returns a *SignatureRequiredError.
-type Offline struct {
+type OfflineSigning struct {
 	// Prepared is the unsigned transaction from an earlier attempt, or nil. The adapter returns the same transaction
 	// again while it is valid, because signatures may have been collected for it.
-	Prepared *Unsigned
+	Prepared *UnsignedTx
 	// Signed is Prepared with its signatures, as the chain's CLI writes it.
 	Signed []byte
 }
 
 // SignatureRequiredError is the error that carries a transaction which is prepared for offline signing.
-type SignatureRequired struct{ Unsigned }
+type SignatureRequiredError struct{ UnsignedTx }
 
-func (e *SignatureRequired) Error() string { return "account " + e.Account + " must sign offline" }
+func (e *SignatureRequiredError) Error() string { return "account " + e.Account + " must sign offline" }
 
 // OfflineSigner is an Adapter that supports Origin.Offline.
 type OfflineSigner interface {
 	// CheckSigned returns an error unless signed is the prepared transaction and the account's
 	// sequence is still unused. It sends nothing, and does not verify the signatures.
-	CheckSigned(ctx context.Context, prepared Unsigned, signed []byte) error
+	CheckSigned(ctx context.Context, prepared UnsignedTx, signed []byte) error
 }

@@ -12,14 +12,14 @@ import (
 )
 
 // OptionParser parses an adapter's options (spec.chain.options), and collects all problems for Err.
-type Options struct {
+type OptionParser struct {
 	given, defaults map[string]string
 	problems        []string
 }
 
 // NewOptionParser returns a parser for the given options. An option without an entry in defaults is a problem.
-func ReadOptions(given, defaults map[string]string) *Options {
-	o := &Options{given: given, defaults: defaults}
+func NewOptionParser(given, defaults map[string]string) *OptionParser {
+	o := &OptionParser{given: given, defaults: defaults}
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		if _, ok := defaults[name]; !ok {
 			o.problems = append(o.problems, fmt.Sprintf("unknown option %q (valid options: %s)",
@@ -30,7 +30,7 @@ func ReadOptions(given, defaults map[string]string) *Options {
 }
 
 // Text returns an option, or its default.
-func (o *Options) Text(name string) string {
+func (o *OptionParser) Text(name string) string {
 	if v, ok := o.given[name]; ok {
 		return strings.TrimSpace(v)
 	}
@@ -38,39 +38,39 @@ func (o *Options) Text(name string) string {
 }
 
 // MarkInvalid records that an option is invalid. expected describes the valid values.
-func (o *Options) Bad(name, expected string) {
+func (o *OptionParser) MarkInvalid(name, expected string) {
 	o.problems = append(o.problems, fmt.Sprintf("%s %q is not %s", name, o.Text(name), expected))
 }
 
 // Number returns an option that is a whole number from low to high.
-func (o *Options) Number(name string, low, high int64) int64 {
+func (o *OptionParser) Number(name string, low, high int64) int64 {
 	n, err := strconv.ParseInt(o.Text(name), 10, 64)
 	if err != nil || n < low || n > high {
-		o.Bad(name, fmt.Sprintf("a number from %d to %d", low, high))
+		o.MarkInvalid(name, fmt.Sprintf("a number from %d to %d", low, high))
 	}
 	return n
 }
 
 // Bool returns an option that is true or false.
-func (o *Options) Bool(name string) bool {
+func (o *OptionParser) Bool(name string) bool {
 	b, err := strconv.ParseBool(o.Text(name))
 	if err != nil {
-		o.Bad(name, "true or false")
+		o.MarkInvalid(name, "true or false")
 	}
 	return b
 }
 
 // Duration returns an option that is a duration from one second to one day.
-func (o *Options) Duration(name string) time.Duration {
+func (o *OptionParser) Duration(name string) time.Duration {
 	d, err := time.ParseDuration(o.Text(name))
 	if err != nil || d < time.Second || d > 24*time.Hour {
-		o.Bad(name, "a duration from 1s to 24h")
+		o.MarkInvalid(name, "a duration from 1s to 24h")
 	}
 	return d
 }
 
 // Err returns a fault.Config that lists all problems, or nil.
-func (o *Options) Err() error {
+func (o *OptionParser) Err() error {
 	if o.problems == nil {
 		return nil
 	}

@@ -12,27 +12,29 @@ type Peer struct {
 }
 
 // PeerConnections are a node's peer-to-peer connections.
-type Links struct {
+type PeerConnections struct {
 	ID    string // the node's own ID
 	Peers []Peer
 	// Head is the node's latest block; zero if it is unknown.
-	Head Head
+	Head LatestBlock
 }
 
 // LatestBlock describes a node's latest block.
-type Head struct {
+type LatestBlock struct {
 	Height     int64
 	Time       time.Time
 	CatchingUp bool
 }
 
 // Head returns the node's latest block.
-func (n Node) Head() Head { return Head{Height: n.Height, Time: n.BlockTime, CatchingUp: n.CatchingUp} }
+func (n Node) Head() LatestBlock {
+	return LatestBlock{Height: n.Height, Time: n.BlockTime, CatchingUp: n.CatchingUp}
+}
 
 // PeerReporter is an Observer that can list the peers of a node. Any other Observer reports only their number, in
 // Node.Peers.
-type Linked interface {
-	Links(ctx context.Context, endpoint Endpoint) (Links, error)
+type PeerReporter interface {
+	Links(ctx context.Context, endpoint Endpoint) (PeerConnections, error)
 }
 
 // PeerState is what a peer has announced to a node. Nothing in it is verified.

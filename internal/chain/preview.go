@@ -15,32 +15,32 @@ type Previewer interface {
 }
 
 // TxKind is the kind of a transaction: stake, unstake or unjail.
-type Effect string
+type TxKind string
 
 // The kinds of transactions.
 const (
-	Stake   Effect = "stake"
-	Unstake Effect = "unstake"
-	Unjail  Effect = "unjail"
+	TxStake   TxKind = "stake"
+	TxUnstake TxKind = "unstake"
+	TxUnjail  TxKind = "unjail"
 )
 
 // PlannedTx is a transaction that an operation will send. Only a stake uses the moniker, the profile and the amount.
 type PlannedTx struct {
-	Effect Effect
+	Kind TxKind
 	StakeRequest
 	// EarlierJoins has the validators that the operation adds to the set before this transaction. It maps operator
 	// address to voting power.
-	After map[string]int64
+	EarlierJoins map[string]int64
 }
 
 // TemporaryError is a refusal that ends by itself, such as that of an account whose tokens are still unbonding.
-type Temporary struct {
+type TemporaryError struct {
 	Err error
 	// Remaining is the time until the refusal ends, by the chain's clock.
-	Left time.Duration
+	Remaining time.Duration
 }
 
-func (t *Temporary) Error() string { return t.Err.Error() }
+func (t *TemporaryError) Error() string { return t.Err.Error() }
 
 // Unwrap returns the refusal.
-func (t *Temporary) Unwrap() error { return t.Err }
+func (t *TemporaryError) Unwrap() error { return t.Err }

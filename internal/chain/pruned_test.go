@@ -18,7 +18,7 @@ type fresh struct {
 
 func (f fresh) Commits(_ context.Context, _ chain.Endpoint, from, to int64) (ks []chain.Commit, _ error) {
 	if from < f.lowest {
-		return nil, chain.Pruned{Lowest: f.lowest}
+		return nil, chain.PrunedError{Lowest: f.lowest}
 	}
 	for h := from; h <= to; h++ {
 		ks = append(ks, chain.Commit{Height: h, Time: time.Unix(60*h, 0)})
@@ -28,8 +28,8 @@ func (f fresh) Commits(_ context.Context, _ chain.Endpoint, from, to int64) (ks 
 
 func TestANodeThatWasJustSyncedTellsOfTheFewBlocksThatItHas(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, time.Minute, chain.Interval(t.Context(), fresh{lowest: 1000}, "", 1005))
-	require.Zero(t, chain.Interval(t.Context(), fresh{lowest: 1004}, "", 1005), "one block has no pace")
+	require.Equal(t, time.Minute, chain.QueryBlockInterval(t.Context(), fresh{lowest: 1000}, "", 1005))
+	require.Zero(t, chain.QueryBlockInterval(t.Context(), fresh{lowest: 1004}, "", 1005), "one block has no pace")
 	_, err := fresh{lowest: 1000}.Commits(t.Context(), "", 5, 1005)
 	require.ErrorIs(t, err, chain.ErrPruned)
 }
@@ -41,10 +41,10 @@ func TestTheFirstBlockHasTheTimeOfTheGenesis(t *testing.T) {
 	for h := range int64(3) {
 		ks = append(ks, chain.Commit{Height: 2 + h, Time: genesis.Add(time.Hour + time.Duration(h)*time.Second)})
 	}
-	require.Equal(t, time.Second, chain.Pace(ks))
-	require.Equal(t, time.Second, chain.Pace(ks[1:]))
-	require.Zero(t, chain.Pace(ks[:2]))
-	require.Zero(t, chain.Pace(nil))
+	require.Equal(t, time.Second, chain.AverageInterval(ks))
+	require.Equal(t, time.Second, chain.AverageInterval(ks[1:]))
+	require.Zero(t, chain.AverageInterval(ks[:2]))
+	require.Zero(t, chain.AverageInterval(nil))
 }
 
 func TestASingleHaltDoesNotChangeThePace(t *testing.T) {
@@ -54,7 +54,7 @@ func TestASingleHaltDoesNotChangeThePace(t *testing.T) {
 		for i, gap := range gaps {
 			ks = append(ks, chain.Commit{Height: ks[i].Height + 1, Time: ks[i].Time.Add(time.Duration(gap) * time.Second)})
 		}
-		return chain.Pace(ks)
+		return chain.AverageInterval(ks)
 	}
 	require.Equal(t, time.Second, pace(1, 1, 300, 1))
 	require.Equal(t, 2*time.Second, pace(1, 1, 5, 1), "an absent proposer is part of the pace")

@@ -5,12 +5,12 @@ import "time"
 // This file detects that a chain was reset or rolled back, so that a node's data belongs to an abandoned history.
 
 // HistoryComparison is the result of comparing a node's last block with the blocks of another node.
-type History int
+type HistoryComparison int
 
 // The results of CompareHistory.
 const (
 	// UnknownHistory means that the comparison is inconclusive, or that the other node has the older history.
-	UnknownHistory History = iota
+	UnknownHistory HistoryComparison = iota
 	// SameHistory means that the other node has the same block.
 	SameHistory
 	// NewerHistory means that the other node has a newer block in its place, because the chain was reset or rolled
@@ -25,7 +25,7 @@ const (
 // increase with the height. If other has a later time at the same height or at a lower height, its blocks must
 // therefore belong to a newer history. Hashes would not do: they cannot be compared across heights, and do not show
 // which history came first.
-func CompareHistory(node, other Node, otherBlockTime func(height int64) (time.Time, error)) History {
+func CompareHistory(node, other Node, otherBlockTime func(height int64) (time.Time, error)) HistoryComparison {
 	noBlock := node.Height == 0 || node.BlockTime.IsZero() || other.Height == 0
 	if noBlock || other.Earliest > node.Height {
 		return UnknownHistory

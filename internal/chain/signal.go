@@ -4,13 +4,13 @@ import "context"
 
 // SignalledUpgrade is an upgrade that the validators have signalled for. It needs no halt: the new binary
 // runs before Height, and changes the application version there by itself.
-type Signal struct {
+type SignalledUpgrade struct {
 	Version uint64
 	Height  int64 // 0 until enough voting power has signalled
 }
 
 // UpgradeSignalReporter is an Adapter of chains that may upgrade by signalling, as Celestia does.
-type Signaller interface {
+type UpgradeSignalReporter interface {
 	// SignalledUpgrade returns the pending upgrade. It fails on a chain without signalling.
-	SignalledUpgrade(ctx context.Context, endpoint Endpoint) (Signal, error)
+	SignalledUpgrade(ctx context.Context, endpoint Endpoint) (SignalledUpgrade, error)
 }

@@ -18,9 +18,9 @@ import (
 
 func TestOnlyAFailedDialProvesThatNothingWasSent(t *testing.T) {
 	t.Parallel()
-	require.True(t, chain.Unsent(fmt.Errorf("broadcast: %w", &net.OpError{Op: "dial", Err: io.EOF})))
-	require.False(t, chain.Unsent(&net.OpError{Op: "read", Err: io.EOF}))
-	require.False(t, chain.Unsent(io.EOF))
+	require.True(t, chain.IsDialError(fmt.Errorf("broadcast: %w", &net.OpError{Op: "dial", Err: io.EOF})))
+	require.False(t, chain.IsDialError(&net.OpError{Op: "read", Err: io.EOF}))
+	require.False(t, chain.IsDialError(io.EOF))
 }
 
 func TestNodesThatTakeNoTransactionAreAskedOncePerBlock(t *testing.T) {
@@ -29,7 +29,7 @@ func TestNodesThatTakeNoTransactionAreAskedOncePerBlock(t *testing.T) {
 		began := time.Now()
 		offers := map[time.Duration]string{} // by block
 		_, err := chain.Deliver(t.Context(), &ledger{began: began}, chain.Delivery{
-			InFlight: chain.InFlight{Hash: "AB", Until: 13, Expires: true},
+			InFlightTx: chain.InFlightTx{Hash: "AB", Until: 13, Expires: true},
 			Broadcast: func(e chain.Endpoint) (bool, error) {
 				offers[time.Since(began).Truncate(time.Second)] += string(e)
 				return false, fault.New(fault.Transient, "the mempool is full")
@@ -58,13 +58,13 @@ func TestARepeatedBroadcastWaitsForItsRecheck(t *testing.T) {
 				began, refusal := time.Now(), fault.New(fault.Refused, "no margin")
 				var offers []int
 				_, err := chain.Deliver(t.Context(), &ledger{began: began}, chain.Delivery{
-					InFlight: chain.InFlight{Hash: "AB", Until: 19, Expires: true},
+					InFlightTx: chain.InFlightTx{Hash: "AB", Until: 19, Expires: true},
 					Broadcast: func(chain.Endpoint) (bool, error) {
 						offers = append(offers, int(time.Since(began).Seconds()))
 						return true, nil
 					},
 					Find: func(chain.Endpoint, int64) (*chain.TxResult, error) { return nil, nil },
-				}, chain.Origin{Recheck: func(context.Context) error {
+				}, chain.Origin{RecheckSafety: func(context.Context) error {
 					c.refusals--
 					if c.refusals >= 0 {
 						return refusal
@@ -85,15 +85,15 @@ func TestADelayedFirstBroadcastWaitsForItsRecheck(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			sent := false
 			_, err := chain.Deliver(t.Context(), &ledger{began: time.Now()}, chain.Delivery{
-				InFlight: chain.InFlight{Hash: "AB", Until: 40, Expires: true},
+				InFlightTx: chain.InFlightTx{Hash: "AB", Until: 40, Expires: true},
 				Broadcast: func(chain.Endpoint) (bool, error) {
 					sent = true
 					return true, nil
 				},
 				Find: func(chain.Endpoint, int64) (*chain.TxResult, error) { return nil, nil },
 			}, chain.Origin{
-				Sending: func(string) { time.Sleep(delay) },
-				Recheck: func(context.Context) error { return fault.New(fault.Refused, "no margin") },
+				OnSending:     func(string) { time.Sleep(delay) },
+				RecheckSafety: func(context.Context) error { return fault.New(fault.Refused, "no margin") },
 			})
 			require.Error(t, err)
 			require.Equal(t, wantSent, sent, "after %s", delay)

@@ -16,7 +16,7 @@ type Upgrade struct {
 var ErrNoUpgrades = errors.New("no x/upgrade module")
 
 // UpgradePlanReporter is an Adapter of a chain that schedules upgrades on chain.
-type Upgrader interface {
+type UpgradePlanReporter interface {
 	// PlannedUpgrade returns the next upgrade; its Height is 0 if none is scheduled. The plan disappears
 	// when the new binary commits the block at Height. A chain without x/upgrade returns ErrNoUpgrades.
 	PlannedUpgrade(ctx context.Context) (Upgrade, error)
@@ -38,7 +38,7 @@ type Proposal struct {
 }
 
 // ProposalReporter is an UpgradePlanReporter whose chain may vote on its upgrades.
-type Governed interface {
+type ProposalReporter interface {
 	// ProposedUpgradesAt returns the upgrade proposals that are in their voting period, according to one node's last
 	// state. A chain without governance has none.
 	ProposedUpgradesAt(ctx context.Context, endpoint Endpoint) ([]Proposal, error)

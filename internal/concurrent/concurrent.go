@@ -24,6 +24,6 @@ func Map[T, R any](items []T, limit int, process func(T) R) []R {
 
 // RunAll calls the functions concurrently, and waits for all of them. It returns the first error in the
 // order of the arguments, so the result does not depend on timing.
-func All(calls ...func() error) error {
+func RunAll(calls ...func() error) error {
 	return cmp.Or(Map(calls, len(calls), func(call func() error) error { return call() })...)
 }

@@ -32,8 +32,8 @@ func TestAllReturnsTheFirstErrorInArgumentOrder(t *testing.T) {
 		}
 		slow, fast := errors.New("slow"), errors.New("fast")
 		began := time.Now()
-		require.ErrorIs(t, All(after(3, nil), after(2, slow), after(1, fast)), slow)
+		require.ErrorIs(t, RunAll(after(3, nil), after(2, slow), after(1, fast)), slow)
 		require.Equal(t, time.Duration(3), time.Since(began), "the calls overlap, and All waits for each")
-		require.NoError(t, All())
+		require.NoError(t, RunAll())
 	})
 }

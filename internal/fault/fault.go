@@ -70,7 +70,7 @@ type Error struct {
 
 // Error returns the cause and the advice in one line.
 func (e *Error) Error() string {
-	if e.Advice.Empty() {
+	if e.Advice.IsEmpty() {
 		return e.Err.Error()
 	}
 	return e.Err.Error() + "; " + e.Advice.String()
@@ -87,7 +87,7 @@ func New(code Code, format string, args ...any) *Error {
 // errorf is like fmt.Errorf, but rounds durations, and keeps the suggested commands among the arguments as data.
 func errorf(format string, args ...any) error {
 	err := fmt.Errorf(format, roundDurations(args)...)
-	if commands := remedy.Among(args); commands != nil {
+	if commands := remedy.CommandsInArgs(args); commands != nil {
 		return &formattedError{err, commands}
 	}
 	return err
@@ -104,7 +104,7 @@ func (f *formattedError) Unwrap() error { return f.error }
 
 // Because adds the cause of the failure; format may use %w.
 func (e *Error) Because(format string, args ...any) *Error {
-	e.Err = &causedError{what: e.Err, cause: errorf(format, args...), separator: beforeCause}
+	e.Err = &causedError{failure: e.Err, cause: errorf(format, args...), separator: roleCauseSeparator}
 	return e
 }
 
@@ -121,37 +121,37 @@ func Wrap(err error, format string, args ...any) error {
 	if err == nil {
 		return errorf(format, args...)
 	}
-	return &causedError{what: errorf(format, args...), cause: err, separator: beforeWrapped}
+	return &causedError{failure: errorf(format, args...), cause: err, separator: roleWrapSeparator}
 }
 
 // causedError stores a failure and its cause separately, so that Describe need not parse the message.
 type causedError struct {
-	what, cause error
-	separator   role
+	failure, cause error
+	separator      segmentRole
 }
 
 func (c *causedError) Error() string {
 	if c.cause.Error() == "" {
-		return c.what.Error()
+		return c.failure.Error()
 	}
-	return c.what.Error() + ": " + c.cause.Error()
+	return c.failure.Error() + ": " + c.cause.Error()
 }
 
-func (c *causedError) Unwrap() []error { return []error{c.what, c.cause} }
+func (c *causedError) Unwrap() []error { return []error{c.failure, c.cause} }
 
 // WithAdvice adds the instruction that the user should follow next. Pass each suggested command as an argument of
 // type remedy.Command or remedy.Advice, and not as text, so that the user's kubectl flags can be added later.
-func (e *Error) Hint(format string, args ...any) *Error {
+func (e *Error) WithAdvice(format string, args ...any) *Error {
 	e.Advice = remedy.New(format, args...)
 	return e
 }
 
-var resumeHint = remedy.New("fix the cause, then %s", remedy.Resume)
+var defaultAdvice = remedy.New("fix the cause, then %s", remedy.RunAgainToResume)
 
 // WithDefaultAdvice adds generic advice, for code that has nothing more specific. If a caller later adds its own
 // advice, the generic advice is not printed.
-func (e *Error) DefaultHint() *Error {
-	e.Advice = resumeHint
+func (e *Error) WithDefaultAdvice() *Error {
+	e.Advice = defaultAdvice
 	return e
 }
 
@@ -173,10 +173,10 @@ func CodeOf(err error) Code {
 }
 
 // HasCode reports whether err is not nil and has the given exit code.
-func Is(err error, code Code) bool { return err != nil && CodeOf(err) == code }
+func HasCode(err error, code Code) bool { return err != nil && CodeOf(err) == code }
 
 // JoinByOrdinal joins the errors of several validators, in the order of their ordinals (the map's keys).
-func ByOrdinal(errByOrdinal map[int]error) error {
+func JoinByOrdinal(errByOrdinal map[int]error) error {
 	var errs []error
 	for _, ordinal := range slices.Sorted(maps.Keys(errByOrdinal)) {
 		errs = append(errs, errByOrdinal[ordinal])
@@ -186,7 +186,7 @@ func ByOrdinal(errByOrdinal map[int]error) error {
 
 // Truncate cuts text from an external source, such as a server's response, to maxBytes bytes of valid UTF-8. It
 // appends an ellipsis if it has cut anything.
-func Clip(text string, maxBytes int) string {
+func Truncate(text string, maxBytes int) string {
 	text = strings.ToValidUTF8(text, "?")
 	if len(text) <= maxBytes {
 		return text

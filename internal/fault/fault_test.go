@@ -62,14 +62,14 @@ func TestCodeOf(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			require.Equal(t, c.want, fault.CodeOf(c.err))
-			require.Equal(t, c.err != nil, fault.Is(c.err, c.want), "no error is no fault, not even OK")
+			require.Equal(t, c.err != nil, fault.HasCode(c.err, c.want), "no error is no fault, not even OK")
 		})
 	}
 }
 
 func TestAdviceFollowsTheCauseInOneLine(t *testing.T) {
 	t.Parallel()
-	err := fault.New(fault.Config, "get Secret %s: %w", "a", io.EOF).Hint("create %s", "it")
+	err := fault.New(fault.Config, "get Secret %s: %w", "a", io.EOF).WithAdvice("create %s", "it")
 	require.Equal(t, "get Secret a: EOF; create it", err.Error())
 	require.ErrorIs(t, err, io.EOF)
 	require.Equal(t, "get Secret a", fault.New(fault.Config, "get Secret a").Error())
@@ -78,23 +78,23 @@ func TestAdviceFollowsTheCauseInOneLine(t *testing.T) {
 func TestSeveralShowsThreeAndCountsTheRest(t *testing.T) {
 	t.Parallel()
 	all := []string{"a", "b", "c", "d", "e"}
-	require.Equal(t, "a; b; c", fault.Several(all[:3]))
-	require.Equal(t, "a; b; c; and 2 more", fault.Several(all))
+	require.Equal(t, "a; b; c", fault.JoinClauses(all[:3]))
+	require.Equal(t, "a; b; c; and 2 more", fault.JoinClauses(all))
 	require.Equal(t, []string{"a", "b", "c", "d", "e"}, all)
-	require.Empty(t, fault.Several(nil))
+	require.Empty(t, fault.JoinClauses(nil))
 }
 
 func TestNamesAreListedAsInASentence(t *testing.T) {
 	t.Parallel()
 	names := []string{"a", "b", "c", "d", "e"}
 	for n, want := range []string{"", "a", "a and b", "a, b and c", "a, b, c and d", "a, b, c and 2 more"} {
-		require.Equal(t, want, fault.Names(names[:n]))
+		require.Equal(t, want, fault.JoinNames(names[:n]))
 	}
 }
 
 func TestNodesShareWhatIsAwaitedOfThem(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, "followers a and b to sync", fault.Several([]string{"follower a to sync", "follower b to sync"}))
+	require.Equal(t, "followers a and b to sync", fault.JoinClauses([]string{"follower a to sync", "follower b to sync"}))
 	require.Equal(t, "validator-0 and validator bob to sign; validator-1 has no route to a peer; validator-2 has no route to a peer",
-		fault.Several([]string{"validator-0 to sign", "validator-1 has no route to a peer", "validator-2 has no route to a peer", "validator bob to sign"}))
+		fault.JoinClauses([]string{"validator-0 to sign", "validator-1 has no route to a peer", "validator-2 has no route to a peer", "validator bob to sign"}))
 }

@@ -8,12 +8,12 @@ import (
 )
 
 // JoinNames joins names for a sentence: "a, b and c". With more than four names, it lists three and counts the rest.
-func Names(names []string) string { return list(names, "and") }
+func JoinNames(names []string) string { return joinWithConjunction(names, "and") }
 
 // JoinAlternatives is like JoinNames, but joins with "or".
-func Alternatives(names []string) string { return list(names, "or") }
+func JoinAlternatives(names []string) string { return joinWithConjunction(names, "or") }
 
-func list(names []string, conjunction string) string {
+func joinWithConjunction(names []string, conjunction string) string {
 	const maxListed = 4
 	switch last := len(names) - 1; {
 	case last < 1:
@@ -28,8 +28,8 @@ func list(names []string, conjunction string) string {
 // JoinClauses joins the first three clauses with semicolons, and counts the rest. It first merges clauses that differ
 // only in the node's name. The clauses usually complete the words "waiting for": "node a to sign" and "node b to
 // sign" become "nodes a and b to sign".
-func Several(clauses []string) string {
-	clauses = shareInfinitives(clauses)
+func JoinClauses(clauses []string) string {
+	clauses = mergeNodeClauses(clauses)
 	if more := len(clauses) - 3; more > 0 {
 		clauses = append(slices.Clone(clauses[:3]), fmt.Sprintf("and %d more", more))
 	}
@@ -38,14 +38,14 @@ func Several(clauses []string) string {
 
 // nodeClausePattern matches a clause such as "node a to sign". It captures the subject ("node a") and the action ("
 // to sign").
-var awaited = regexp.MustCompile(`^((?:validator|follower|node|pod)[- ][\w.-]+)( to .+)$`)
+var nodeClausePattern = regexp.MustCompile(`^((?:validator|follower|node|pod)[- ][\w.-]+)( to .+)$`)
 
 // mergeNodeClauses merges the clauses that have the same action. A merged clause takes the position of its first
 // occurrence.
-func shareInfinitives(clauses []string) (merged []string) {
+func mergeNodeClauses(clauses []string) (merged []string) {
 	indexByAction, subjectsByAction := map[string]int{}, map[string][]string{}
 	for _, clause := range clauses {
-		match := awaited.FindStringSubmatch(clause)
+		match := nodeClausePattern.FindStringSubmatch(clause)
 		if match == nil {
 			merged = append(merged, clause)
 			continue
@@ -58,21 +58,21 @@ func shareInfinitives(clauses []string) (merged []string) {
 		subjectsByAction[action] = append(subjectsByAction[action], subject)
 	}
 	for action, i := range indexByAction {
-		merged[i] = titles(subjectsByAction[action]) + action
+		merged[i] = joinTitles(subjectsByAction[action]) + action
 	}
 	return merged
 }
 
 // joinTitles is like JoinNames, but merges a common first word: "node a" and "node b" become "nodes a and b".
-func titles(fullNames []string) string {
+func joinTitles(fullNames []string) string {
 	noun, _, _ := strings.Cut(fullNames[0], " ")
 	var names []string
 	for _, fullName := range fullNames {
 		name, found := strings.CutPrefix(fullName, noun+" ")
 		if !found || len(fullNames) == 1 {
-			return Names(fullNames)
+			return JoinNames(fullNames)
 		}
 		names = append(names, name)
 	}
-	return noun + "s " + Names(names)
+	return noun + "s " + JoinNames(names)
 }

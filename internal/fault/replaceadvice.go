@@ -8,13 +8,13 @@ import (
 
 // MapAdvice returns err with each piece of advice in its chain replaced by the result of replace. It returns err
 // itself if no advice changes.
-func MapHints(err error, replace func(remedy.Advice) remedy.Advice) error {
+func MapAdvice(err error, replace func(remedy.Advice) remedy.Advice) error {
 	if err == nil {
 		return nil
 	}
-	parts, changed := piecesOf(err), false
+	parts, changed := segmentsOf(err), false
 	for i, part := range parts {
-		if part.isHint() {
+		if part.isAdvice() {
 			parts[i].text = replace(part.text)
 			changed = changed || parts[i].text != part.text
 		}
@@ -22,22 +22,22 @@ func MapHints(err error, replace func(remedy.Advice) remedy.Advice) error {
 	if !changed {
 		return err
 	}
-	return &revisedError{err, slices.DeleteFunc(parts, func(part piece) bool { return part.text.Empty() })}
+	return &replacedAdviceError{err, slices.DeleteFunc(parts, func(part segment) bool { return part.text.IsEmpty() })}
 }
 
 // ReplaceAdvice replaces every piece of advice in the chain of err with the formatted text. Use it in a caller that
 // has more specific advice than the function that failed.
-func ReplaceHints(err error, format string, args ...any) error {
-	return MapHints(err, func(remedy.Advice) remedy.Advice { return remedy.New(format, args...) })
+func ReplaceAdvice(err error, format string, args ...any) error {
+	return MapAdvice(err, func(remedy.Advice) remedy.Advice { return remedy.New(format, args...) })
 }
 
 // replacedAdviceError wraps an error, and presents its message with different advice. The wrapped error cannot be
 // changed in place, because an outer fmt.Errorf has already copied the old advice into its own message.
-type revisedError struct {
-	err    error
-	pieces []piece
+type replacedAdviceError struct {
+	err      error
+	segments []segment
 }
 
-func (r *revisedError) Error() string { return join(r.pieces).String() }
+func (r *replacedAdviceError) Error() string { return joinSegments(r.segments).String() }
 
-func (r *revisedError) Unwrap() error { return r.err }
+func (r *replacedAdviceError) Unwrap() error { return r.err }

@@ -19,24 +19,24 @@ type Report struct {
 // Describe splits an error into a Report. The report contains all text of err.Error(), except duplicate advice, and
 // generic advice that more specific advice replaces. The advice of the innermost error comes first.
 func Describe(err error) Report {
-	var statements []piece
+	var statements []segment
 	var adviceLines []remedy.Advice
-	for _, part := range withoutRedundant(piecesOf(err)) {
-		if part.isHint() {
+	for _, part := range withoutRedundantAdvice(segmentsOf(err)) {
+		if part.isAdvice() {
 			adviceLines = append(adviceLines, part.text)
 		} else {
 			statements = append(statements, part)
 		}
 	}
 	advice := remedy.Join("\n", adviceLines...)
-	report := Report{Next: advice.String(), Commands: slices.Concat(advice.Commands(), join(statements).Commands())}
-	for _, separator := range []role{beforeCause, beforeWrapped} {
-		if i := slices.IndexFunc(statements, func(part piece) bool { return part.role == separator }); i >= 0 {
-			statements, report.Cause = statements[:i], strings.TrimSpace(join(statements[i+1:]).String())
+	report := Report{Next: advice.String(), Commands: slices.Concat(advice.Commands(), joinSegments(statements).Commands())}
+	for _, separator := range []segmentRole{roleCauseSeparator, roleWrapSeparator} {
+		if i := slices.IndexFunc(statements, func(part segment) bool { return part.role == separator }); i >= 0 {
+			statements, report.Cause = statements[:i], strings.TrimSpace(joinSegments(statements[i+1:]).String())
 			break
 		}
 	}
-	report.Summary = strings.TrimSpace(join(statements).String())
+	report.Summary = strings.TrimSpace(joinSegments(statements).String())
 	return report
 }
 
@@ -46,37 +46,37 @@ func Message(err error) remedy.Advice {
 	if err == nil {
 		return remedy.None
 	}
-	parts := piecesOf(err)
+	parts := segmentsOf(err)
 	for _, part := range slices.Backward(parts) {
-		if part.isHint() && part.text.HasCommandLine() {
-			return join(withoutRedundant(parts))
+		if part.isAdvice() && part.text.HasCommandLine() {
+			return joinSegments(withoutRedundantAdvice(parts))
 		}
-		if !part.text.Empty() {
+		if !part.text.IsEmpty() {
 			break
 		}
 	}
-	return join(parts)
+	return joinSegments(parts)
 }
 
 // Advice returns Next with its commands.
-func (r Report) Advice() remedy.Advice { return remedy.Attach(r.Next, r.Commands) }
+func (r Report) Advice() remedy.Advice { return remedy.RestoreAdvice(r.Next, r.Commands) }
 
 // ToError turns a report back into an error, for example one that was read from a step's log.
-func (r Report) Err(code Code) *Error {
-	return New(code, "%s", remedy.Attach(r.Summary, r.Commands)).
-		Because("%s", remedy.Attach(r.Cause, r.Commands)).Hint("%s", r.Advice())
+func (r Report) ToError(code Code) *Error {
+	return New(code, "%s", remedy.RestoreAdvice(r.Summary, r.Commands)).
+		Because("%s", remedy.RestoreAdvice(r.Cause, r.Commands)).WithAdvice("%s", r.Advice())
 }
 
 // RenderParts returns the three parts as text, with the caller's kubectl flags added to each suggested command.
-func (r Report) For(caller remedy.Caller) (summary, cause, next string) {
-	return caller.Render(remedy.Attach(r.Summary, r.Commands)),
-		caller.Render(remedy.Attach(r.Cause, r.Commands)), caller.Render(r.Advice())
+func (r Report) RenderParts(caller remedy.Caller) (summary, cause, next string) {
+	return caller.Render(remedy.RestoreAdvice(r.Summary, r.Commands)),
+		caller.Render(remedy.RestoreAdvice(r.Cause, r.Commands)), caller.Render(r.Advice())
 }
 
 // Text formats the report as the lines "error:", "cause:" and "next:". It omits empty parts.
 func (r Report) Text(caller remedy.Caller) string {
 	var b strings.Builder
-	summary, cause, next := r.For(caller)
+	summary, cause, next := r.RenderParts(caller)
 	for _, part := range []struct{ label, text string }{{"error: ", summary}, {"cause: ", cause}, {"next:  ", next}} {
 		label := part.label
 		for line := range strings.Lines(part.text) {

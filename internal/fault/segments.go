@@ -11,79 +11,79 @@ import (
 // The segments let the package print the failure, its cause and the advice on separate lines.
 
 // segmentRole is the purpose of a segment in an error message.
-type role int
+type segmentRole int
 
 const (
-	statement     role = iota // text that describes the failure
-	beforeCause               // the ": " that Error.Because inserts before a cause
-	beforeWrapped             // the ": " that Wrap inserts before a cause
-	hint                      // text from Error.WithAdvice
-	defaultHint               // text from Error.WithDefaultAdvice
+	roleStatement      segmentRole = iota // text that describes the failure
+	roleCauseSeparator                    // the ": " that Error.Because inserts before a cause
+	roleWrapSeparator                     // the ": " that Wrap inserts before a cause
+	roleAdvice                            // text from Error.WithAdvice
+	roleDefaultAdvice                     // text from Error.WithDefaultAdvice
 )
 
 // segment is a part of an error message: a statement, a separator before a cause, or advice for the user.
-type piece struct {
-	role role
+type segment struct {
+	role segmentRole
 	text remedy.Advice
 }
 
-func (s piece) isHint() bool { return s.role == hint || s.role == defaultHint }
+func (s segment) isAdvice() bool { return s.role == roleAdvice || s.role == roleDefaultAdvice }
 
 // segmentsOf splits an error's message into segments by walking the errors that it wraps.
-func piecesOf(err error) []piece {
+func segmentsOf(err error) []segment {
 	switch e := err.(type) { //nolint:errorlint // the whole tree is walked
 	case *Error:
-		return e.pieces()
+		return e.segments()
 	case *causedError:
 		if e.cause.Error() == "" {
-			return piecesOf(e.what)
+			return segmentsOf(e.failure)
 		}
-		return slices.Concat(piecesOf(e.what), []piece{{e.separator, remedy.Text(": ")}}, piecesOf(e.cause))
-	case *revisedError:
-		return slices.Clone(e.pieces)
+		return slices.Concat(segmentsOf(e.failure), []segment{{e.separator, remedy.Text(": ")}}, segmentsOf(e.cause))
+	case *replacedAdviceError:
+		return slices.Clone(e.segments)
 	case interface{ Commands() []remedy.Command }:
-		return splitForeign(err, e.Commands())
+		return splitExternalError(err, e.Commands())
 	case *formattedError:
-		return splitForeign(e.error, e.commands)
+		return splitExternalError(e.error, e.commands)
 	}
-	return splitForeign(err, nil)
+	return splitExternalError(err, nil)
 }
 
-func (e *Error) pieces() []piece {
-	switch all := piecesOf(e.Err); {
-	case e.Advice.Empty():
+func (e *Error) segments() []segment {
+	switch all := segmentsOf(e.Err); {
+	case e.Advice.IsEmpty():
 		return all
-	case e.Advice == resumeHint:
-		return append(all, piece{defaultHint, e.Advice})
+	case e.Advice == defaultAdvice:
+		return append(all, segment{roleDefaultAdvice, e.Advice})
 	default:
-		return append(all, piece{hint, e.Advice})
+		return append(all, segment{roleAdvice, e.Advice})
 	}
 }
 
 // splitExternalError splits an error that another package, such as fmt, has created. Such an error exposes only its
 // formatted message and the errors that it wraps, so the function searches the message for the text of each wrapped
 // error.
-func splitForeign(err error, commands []remedy.Command) (all []piece) {
-	remainingText, innerErrs := err.Error(), wrapped(err)
+func splitExternalError(err error, commands []remedy.Command) (all []segment) {
+	remainingText, innerErrs := err.Error(), unwrapOneLevel(err)
 	for _, innerErr := range innerErrs {
 		before, after, found := strings.Cut(remainingText, innerErr.Error())
 		if !found {
 			continue
 		}
-		all = append(all, piece{statement, remedy.Attach(before, commands)})
+		all = append(all, segment{roleStatement, remedy.RestoreAdvice(before, commands)})
 		remainingText = after
-		for _, part := range piecesOf(innerErr) {
-			if len(innerErrs) > 1 && !part.isHint() { // with several wrapped errors, no single error is the cause
-				part.role = statement
+		for _, part := range segmentsOf(innerErr) {
+			if len(innerErrs) > 1 && !part.isAdvice() { // with several wrapped errors, no single error is the cause
+				part.role = roleStatement
 			}
 			all = append(all, part)
 		}
 	}
-	return append(all, piece{statement, remedy.Attach(remainingText, commands)})
+	return append(all, segment{roleStatement, remedy.RestoreAdvice(remainingText, commands)})
 }
 
 // unwrapOneLevel returns the errors that err wraps directly.
-func wrapped(err error) []error {
+func unwrapOneLevel(err error) []error {
 	switch e := err.(type) { //nolint:errorlint // one level only
 	case interface{ Unwrap() []error }:
 		return e.Unwrap()
@@ -95,10 +95,10 @@ func wrapped(err error) []error {
 	return nil
 }
 
-func join(parts []piece) remedy.Advice {
+func joinSegments(parts []segment) remedy.Advice {
 	var all []remedy.Advice
 	for _, p := range parts {
-		if p.isHint() {
+		if p.isAdvice() {
 			all = append(all, remedy.Text("; "))
 		}
 		all = append(all, p.text)
@@ -108,12 +108,12 @@ func join(parts []piece) remedy.Advice {
 
 // withoutRedundantAdvice drops advice that later advice makes unnecessary: exact duplicates, and the generic default
 // advice.
-func withoutRedundant(parts []piece) (kept []piece) {
+func withoutRedundantAdvice(parts []segment) (kept []segment) {
 	for i, current := range parts {
-		supersedesCurrent := func(later piece) bool {
-			return later.isHint() && (current.role == defaultHint || later.text == current.text)
+		supersedesCurrent := func(later segment) bool {
+			return later.isAdvice() && (current.role == roleDefaultAdvice || later.text == current.text)
 		}
-		if !current.isHint() || !slices.ContainsFunc(parts[i+1:], supersedesCurrent) {
+		if !current.isAdvice() || !slices.ContainsFunc(parts[i+1:], supersedesCurrent) {
 			kept = append(kept, current)
 		}
 	}

@@ -8,12 +8,12 @@ import (
 // Subject identifies what an error is about, so that a caller can recognize a repetition of the same failure.
 // Comparing messages would not work, because they contain durations and block heights.
 type Subject struct {
-	Awaited    string   // what the operation was waiting for when it timed out
+	WaitGoal   string   // what the operation was waiting for when it timed out
 	Validators []string // the names of the affected validators
 }
 
 // WithSubject adds a subject to an error, which must not be nil.
-func About(err error, subject Subject) error { return &subjectError{err, subject} }
+func WithSubject(err error, subject Subject) error { return &subjectError{err, subject} }
 
 type subjectError struct {
 	error
@@ -28,9 +28,9 @@ func SubjectOf(err error) (merged Subject) {
 	if e, ok := err.(*subjectError); ok { //nolint:errorlint // the whole tree is walked
 		merged = e.subject
 	}
-	for _, e := range wrapped(err) {
+	for _, e := range unwrapOneLevel(err) {
 		inner := SubjectOf(e)
-		merged.Awaited, merged.Validators = cmp.Or(merged.Awaited, inner.Awaited), slices.Concat(merged.Validators, inner.Validators)
+		merged.WaitGoal, merged.Validators = cmp.Or(merged.WaitGoal, inner.WaitGoal), slices.Concat(merged.Validators, inner.Validators)
 	}
 	merged.Validators = slices.Compact(slices.Sorted(slices.Values(merged.Validators)))
 	return merged

@@ -4,7 +4,7 @@ import "strings"
 
 // TruncateMiddle shortens a message to limit bytes by removing its middle. The end is kept because error messages end
 // with the advice for the user.
-func Shorten(message string, limit int) string {
+func TruncateMiddle(message string, limit int) string {
 	const gap = " ... "
 	if len(message) <= limit {
 		return message

@@ -9,10 +9,10 @@ import (
 
 // UserOwnsListItem reports whether a field manager other than Rollcall owns the item with the given name in a list,
 // such as an environment variable. list is the path of that list.
-func UserHasEntry(fields []metav1.ManagedFieldsEntry, name string, list ...string) bool {
+func UserOwnsListItem(fields []metav1.ManagedFieldsEntry, name string, list ...string) bool {
 	entry := append(fieldPath(list), fieldpath.PathElement{Key: fieldpath.KeyByFields("name", name)})
 	return slices.ContainsFunc(fields, func(e metav1.ManagedFieldsEntry) bool {
 		s, ok := fieldSet(e)
-		return ok && Of(e).Kind != Run && s.Has(entry)
+		return ok && WriterOf(e).Kind != KindRollcall && s.Has(entry)
 	})
 }

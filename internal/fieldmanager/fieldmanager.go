@@ -16,7 +16,7 @@ import (
 
 // RollcallName is the field manager name of Rollcall's own writes. The admission policy keep-replicas recognizes those
 // writes by this name.
-const Rollcall = "rollcall"
+const RollcallName = "rollcall"
 
 // Writer is a field manager that has written a field.
 type Writer struct {
@@ -30,9 +30,9 @@ type WriterKind int
 
 // The kinds of writers.
 const (
-	Manifest WriterKind = iota // a tool that applies files, and may reapply an outdated value
-	Manual                     // a user or an autoscaler that has changed this field on purpose
-	Run                        // an operation of Rollcall
+	KindManifest WriterKind = iota // a tool that applies files, and may reapply an outdated value
+	KindManual                     // a user or an autoscaler that has changed this field on purpose
+	KindRollcall                   // an operation of Rollcall
 )
 
 // manualManagers are the field managers of commands that change a single field, and of web consoles, which are
@@ -41,28 +41,30 @@ var manualManagers = []string{"kubectl-edit", "kubectl-patch", "Mozilla"}
 
 // ClusterSeparator separates a manager's name from a cluster's name, as in "helm in cluster east". Rollcall appends the
 // cluster's name when it compares the managed fields of an object's copies in several clusters.
-const InCluster = " in cluster "
+const ClusterSeparator = " in cluster "
 
 // WriterOf classifies the manager of a managedFields entry.
-func Of(e metav1.ManagedFieldsEntry) Writer {
-	managerIs := func(name string) bool { return e.Manager == name || strings.HasPrefix(e.Manager, name+InCluster) }
+func WriterOf(e metav1.ManagedFieldsEntry) Writer {
+	managerIs := func(name string) bool {
+		return e.Manager == name || strings.HasPrefix(e.Manager, name+ClusterSeparator)
+	}
 	switch {
 	case e.Subresource == "scale":
-		return Writer{e.Manager + " scale", Manual}
+		return Writer{e.Manager + " scale", KindManual}
 	case slices.ContainsFunc(manualManagers, managerIs):
-		return Writer{e.Manager, Manual}
-	case managerIs(Rollcall) && e.Operation == metav1.ManagedFieldsOperationUpdate:
-		return Writer{e.Manager, Run}
+		return Writer{e.Manager, KindManual}
+	case managerIs(RollcallName) && e.Operation == metav1.ManagedFieldsOperationUpdate:
+		return Writer{e.Manager, KindRollcall}
 	case managerIs("kubectl-create"): // counts as kubectl replace, which later updates the object from the same file
-		return Writer{"kubectl-replace" + Cluster([]metav1.ManagedFieldsEntry{e}), Manifest}
+		return Writer{"kubectl-replace" + ClusterSuffix([]metav1.ManagedFieldsEntry{e}), KindManifest}
 	}
-	return Writer{e.Manager, Manifest}
+	return Writer{e.Manager, KindManifest}
 }
 
 // Writers returns the writers that own the field at path.
 func Writers(fields []metav1.ManagedFieldsEntry, path ...string) (out []Writer) {
 	for _, e := range fields {
-		if w := Of(e); Has(e, path...) && !slices.Contains(out, w) {
+		if w := WriterOf(e); OwnsField(e, path...) && !slices.Contains(out, w) {
 			out = append(out, w)
 		}
 	}
@@ -70,7 +72,7 @@ func Writers(fields []metav1.ManagedFieldsEntry, path ...string) (out []Writer) 
 }
 
 // LastManager returns the most recent manager among those that own a field below path, or an empty string.
-func LastWithin(fields []metav1.ManagedFieldsEntry, path ...string) string {
+func LastManager(fields []metav1.ManagedFieldsEntry, path ...string) string {
 	name, _ := LastWrite(fields, path...)
 	return name
 }
@@ -93,7 +95,7 @@ func LastWrite(fields []metav1.ManagedFieldsEntry, path ...string) (name string,
 }
 
 // OwnsField reports whether a managedFields entry owns the field at path.
-func Has(e metav1.ManagedFieldsEntry, path ...string) bool {
+func OwnsField(e metav1.ManagedFieldsEntry, path ...string) bool {
 	// Parsing is slow, and most entries do not even mention the field.
 	raw := e.FieldsV1.GetRawString()
 	if slices.ContainsFunc(path, func(name string) bool { return !strings.Contains(raw, `"f:`+name+`"`) }) {
@@ -120,9 +122,9 @@ func fieldPath(names []string) (p fieldpath.Path) {
 
 // ReleaseField removes the field at path from the entries of Rollcall and of manual changes, and reports whether any of
 // them owned the field. Their ownership would cause a conflict for a server-side apply without force.
-func Without(fields []metav1.ManagedFieldsEntry, path ...string) (out []metav1.ManagedFieldsEntry, changed bool) {
+func ReleaseField(fields []metav1.ManagedFieldsEntry, path ...string) (out []metav1.ManagedFieldsEntry, changed bool) {
 	for _, entry := range fields {
-		if Of(entry).Kind != Manifest && Has(entry, path...) {
+		if WriterOf(entry).Kind != KindManifest && OwnsField(entry, path...) {
 			owned, _ := fieldSet(entry)
 			rest, err := owned.Difference(fieldpath.NewSet(fieldPath(path))).ToJSON()
 			if err != nil {
@@ -137,13 +139,13 @@ func Without(fields []metav1.ManagedFieldsEntry, path ...string) (out []metav1.M
 
 // ReleaseSubtrees removes the fields at and below the paths from Rollcall's entries, and reports whether Rollcall owned
 // any of them.
-func Release(fields []metav1.ManagedFieldsEntry, paths ...[]string) (out []metav1.ManagedFieldsEntry, changed bool) {
+func ReleaseSubtrees(fields []metav1.ManagedFieldsEntry, paths ...[]string) (out []metav1.ManagedFieldsEntry, changed bool) {
 	subtrees := fieldpath.NewSet()
 	for _, path := range paths {
 		subtrees.Insert(fieldPath(path))
 	}
 	for _, entry := range fields {
-		if owned, ok := fieldSet(entry); ok && Of(entry).Kind == Run {
+		if owned, ok := fieldSet(entry); ok && WriterOf(entry).Kind == KindRollcall {
 			if rest := owned.RecursiveDifference(subtrees); !rest.Equals(owned) {
 				raw, err := rest.ToJSON()
 				if err != nil {
@@ -159,12 +161,12 @@ func Release(fields []metav1.ManagedFieldsEntry, paths ...[]string) (out []metav
 
 // ClusterSuffix returns the suffix of the managers' names that identifies their cluster, including ClusterSeparator. It
 // is empty if the names have no such suffix.
-func Cluster(fields []metav1.ManagedFieldsEntry) string {
+func ClusterSuffix(fields []metav1.ManagedFieldsEntry) string {
 	if len(fields) == 0 {
 		return ""
 	}
-	if _, name, ok := strings.Cut(fields[0].Manager, InCluster); ok {
-		return InCluster + name
+	if _, name, ok := strings.Cut(fields[0].Manager, ClusterSeparator); ok {
+		return ClusterSeparator + name
 	}
 	return ""
 }

@@ -36,7 +36,7 @@ var trackingKeys = []struct{ key, tool string }{
 }
 
 // ManagingTool names the controller or the tool that has marked an object as its own; empty if there is none.
-func Owner(object metav1.Object) string {
+func ManagingTool(object metav1.Object) string {
 	if c := metav1.GetControllerOf(object); c != nil {
 		return c.Kind + " " + c.Name
 	}
@@ -50,8 +50,8 @@ func Owner(object metav1.Object) string {
 
 // SecretDeployer names the tool that writes a Secret from an origin such as Git, a Helm release or a secret store.
 // It is empty if there is none. kubectl does not count, because it keeps no copy that it could apply again.
-func Deployer(secret *corev1.Secret) string {
-	tool := Owner(secret)
+func SecretDeployer(secret *corev1.Secret) string {
+	tool := ManagingTool(secret)
 	for _, e := range secret.ManagedFields {
 		if isDeploymentTool(e) {
 			tool = cmp.Or(tool, toolsByManager[e.Manager], e.Manager)
@@ -62,44 +62,44 @@ func Deployer(secret *corev1.Secret) string {
 
 // SourceHasEntry reports whether the Secret's metadata shows that an entry exists in the source from which the Secret is
 // deployed, such as Git.
-func Deployed(secret *corev1.Secret, entry string) bool {
-	return Wrote(secret, entry) || slices.ContainsFunc(secret.ManagedFields, func(e metav1.ManagedFieldsEntry) bool {
-		applied := Has(e, "metadata", "annotations", corev1.LastAppliedConfigAnnotation) && lastApplied(secret, entry)
-		return isDeploymentTool(e) && (applied || Has(e, "stringData", entry))
+func SourceHasEntry(secret *corev1.Secret, entry string) bool {
+	return DeployerWroteEntry(secret, entry) || slices.ContainsFunc(secret.ManagedFields, func(e metav1.ManagedFieldsEntry) bool {
+		applied := OwnsField(e, "metadata", "annotations", corev1.LastAppliedConfigAnnotation) && lastAppliedHasEntry(secret, entry)
+		return isDeploymentTool(e) && (applied || OwnsField(e, "stringData", entry))
 	})
 }
 
 // DeployerWroteEntry reports whether the Secret's deployment tool has written the present value of an entry.
-func Wrote(secret *corev1.Secret, entry string) bool {
-	return slices.ContainsFunc(secret.ManagedFields, func(e metav1.ManagedFieldsEntry) bool { return isDeploymentTool(e) && Has(e, "data", entry) })
+func DeployerWroteEntry(secret *corev1.Secret, entry string) bool {
+	return slices.ContainsFunc(secret.ManagedFields, func(e metav1.ManagedFieldsEntry) bool { return isDeploymentTool(e) && OwnsField(e, "data", entry) })
 }
 
 // isDeploymentTool reports whether a managedFields entry of a Secret belongs to a tool that would write the Secret
 // again.
 func isDeploymentTool(e metav1.ManagedFieldsEntry) bool {
-	if strings.HasPrefix(e.Manager, "kubectl") || Of(e).Kind != Manifest {
+	if strings.HasPrefix(e.Manager, "kubectl") || WriterOf(e).Kind != KindManifest {
 		return false
 	}
 	for _, m := range trackingKeys {
-		if Has(e, "metadata", "annotations", m.key) || Has(e, "metadata", "labels", m.key) {
+		if OwnsField(e, "metadata", "annotations", m.key) || OwnsField(e, "metadata", "labels", m.key) {
 			return true
 		}
 	}
-	owns := func(path ...string) bool { return LastWithin([]metav1.ManagedFieldsEntry{e}, path...) != "" }
+	owns := func(path ...string) bool { return LastManager([]metav1.ManagedFieldsEntry{e}, path...) != "" }
 	reapplies := e.Operation == metav1.ManagedFieldsOperationApply || owns("metadata", "ownerReferences")
 	ownsData := owns("data") || owns("stringData")
 	return toolsByManager[e.Manager] != "" || reapplies && ownsData
 }
 
 // lastAppliedHasEntry reports whether the manifest of the last client-side apply has an entry.
-func lastApplied(secret *corev1.Secret, entry string) bool {
+func lastAppliedHasEntry(secret *corev1.Secret, entry string) bool {
 	var manifest corev1.Secret
 	err := json.Unmarshal([]byte(secret.Annotations[corev1.LastAppliedConfigAnnotation]), &manifest)
 	return err == nil && (len(manifest.Data[entry]) > 0 || manifest.StringData[entry] != "")
 }
 
 // GitOpsTool returns "Flux" or "Argo CD" if that tool applies an object, also through a chart; otherwise it is empty.
-func GitOps(object metav1.Object) string {
+func GitOpsTool(object metav1.Object) string {
 	var tools []string
 	for _, m := range trackingKeys {
 		if object.GetAnnotations()[m.key] != "" || object.GetLabels()[m.key] != "" {
@@ -123,7 +123,7 @@ func isGitOps(e metav1.ManagedFieldsEntry) bool {
 }
 
 // GitOpsAppliedAt returns when Flux or Argo CD last changed an object; zero if neither has.
-func AppliedAt(object metav1.Object) (at time.Time) {
+func GitOpsAppliedAt(object metav1.Object) (at time.Time) {
 	for _, e := range object.GetManagedFields() {
 		if isGitOps(e) && e.Time != nil && e.Time.After(at) {
 			at = e.Time.Time
@@ -138,7 +138,7 @@ func ShareWithGitOps(fields []metav1.ManagedFieldsEntry, path ...string) []metav
 	toolIndex := slices.IndexFunc(fields, func(e metav1.ManagedFieldsEntry) bool {
 		return isGitOps(e) && e.Operation == metav1.ManagedFieldsOperationApply
 	})
-	rollcallIndex := slices.IndexFunc(fields, func(e metav1.ManagedFieldsEntry) bool { return Of(e).Kind == Run })
+	rollcallIndex := slices.IndexFunc(fields, func(e metav1.ManagedFieldsEntry) bool { return WriterOf(e).Kind == KindRollcall })
 	if toolIndex < 0 || rollcallIndex < 0 {
 		return fields
 	}

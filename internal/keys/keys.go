@@ -47,7 +47,7 @@ type Validator struct {
 	// Consensus is the public part of the key that signs blocks.
 	Consensus ed25519.PublicKey
 	// HasRemoteSigner is true if the Kubernetes Secret has only the public key, because a remote signer holds the private key.
-	Remote bool
+	HasRemoteSigner bool
 	// Operator is the key of the account that owns the stake and pays the fees. It is either a BIP39 mnemonic in
 	// lowercase with single spaces, or a private key in lowercase hex. The chain adapter derives the account from
 	// it. It is empty if the key was not loaded.

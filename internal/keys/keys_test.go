@@ -165,7 +165,7 @@ func TestLoadSaysWhatIsWrongWithoutQuotingIt(t *testing.T) {
 			}
 			v, err := keys.Load(data, source, 4, entries)
 			require.Zero(t, v)
-			require.True(t, fault.Is(err, fault.Config), "%v", err)
+			require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 			require.ErrorContains(t, err, source+" entry ")
 			require.ErrorContains(t, err, c.want)
 			for _, secret := range []string{"hunter2", "aHVudGVy", "abandon", "about", hexKey[:8], secretOf(2), secretOf(3), pocketKey(2)[:8]} {

@@ -28,7 +28,7 @@ const (
 	addressLen = 20
 
 	// maxEntrySize is the size limit of an entry. A key file has about 350 bytes.
-	maxEntry = 64 << 10
+	maxEntrySize = 64 << 10
 )
 
 // Entries names the entries of a validator's Secret.
@@ -63,8 +63,8 @@ func Load(secretData map[string][]byte, source string, ordinal int, entries Entr
 	}
 	_, hasPrivate := secretData[entries.Consensus]
 	publicContent, hasPublic := secretData[entries.Public]
-	v.Remote = hasPublic && !hasPrivate
-	if v.Remote {
+	v.HasRemoteSigner = hasPublic && !hasPrivate
+	if v.HasRemoteSigner {
 		read(entries.Public, func(content []byte) (err error) {
 			v.Consensus, err = ParsePublic(content)
 			return err
@@ -92,10 +92,10 @@ func Load(secretData map[string][]byte, source string, ordinal int, entries Entr
 	}
 	err := fault.New(fault.Config, "load keys: %s %s", source, strings.Join(problems, "; "))
 	if !hasPrivate && !hasPublic && entries.Public != "" {
-		return Validator{}, err.Hint("store the validator's own %s in the Secret; "+
+		return Validator{}, err.WithAdvice("store the validator's own %s in the Secret; "+
 			"if a remote signer holds the consensus key, use %s instead of %s", entries, entries.Public, entries.Consensus)
 	}
-	return Validator{}, err.Hint("store the validator's own %s in the Secret", entries)
+	return Validator{}, err.WithAdvice("store the validator's own %s in the Secret", entries)
 }
 
 // LoadOperator reads only the operator key from a Secret's data. Its error is a fault.Config.
@@ -106,7 +106,7 @@ func LoadOperator(secretData map[string][]byte, source, entry string) (key Secre
 	})
 	if err != nil {
 		return nil, fault.New(fault.Config, "load the operator key: %s %w", source, err).
-			Hint("store the operator's mnemonic or private key in that entry")
+			WithAdvice("store the operator's mnemonic or private key in that entry")
 	}
 	return key, nil
 }
@@ -118,8 +118,8 @@ func readEntry(secretData map[string][]byte, entry string, parse func([]byte) er
 		err = errors.New("missing")
 	case len(bytes.TrimSpace(content)) == 0:
 		err = errors.New("empty")
-	case len(content) > maxEntry:
-		err = fmt.Errorf("longer than %d bytes", maxEntry)
+	case len(content) > maxEntrySize:
+		err = fmt.Errorf("longer than %d bytes", maxEntrySize)
 	default:
 		err = parse(content)
 	}
@@ -195,7 +195,7 @@ func explainInvalidJSON(content []byte, err error) string {
 		return fmt.Sprintf("the file is saved as %s, which a node cannot read; save it as UTF-8 without a byte order mark", savedAs)
 	case isHexKey:
 		return "the key has a 0x prefix; remove the prefix"
-	case encodedTwice(text):
+	case isEncodedTwice(text):
 		return errEncodedTwice.Error()
 	case bytes.ContainsAny(text, "\u201c\u201d\u201e\u2018\u2019"):
 		return "the file has typographic quotes, as inserted by text editors; copy the original file"
@@ -254,7 +254,7 @@ func ParseOperator(content []byte) (Secret, error) {
 	if err != nil {
 		return nil, fmt.Errorf(errPrefix+"%w", err)
 	}
-	if len(words) < 12 && encodedTwice(raw) {
+	if len(words) < 12 && isEncodedTwice(raw) {
 		return nil, fmt.Errorf(errPrefix+"%w", errEncodedTwice)
 	}
 	switch len(words) {
@@ -281,7 +281,7 @@ func ParseOperator(content []byte) (Secret, error) {
 }
 
 // FindPrivateKeyEntry returns the entry of a Secret that holds the private key of a consensus address; empty if none does.
-func PrivateEntry(data map[string][]byte, address string) string {
+func FindPrivateKeyEntry(data map[string][]byte, address string) string {
 	for _, entry := range slices.Sorted(maps.Keys(data)) {
 		if public, err := ParseConsensus(data[entry]); err == nil && Address(public) == address {
 			return entry

@@ -15,16 +15,16 @@ const typeSDK = "/cosmos.crypto.ed25519.PubKey"
 
 // publicKeyJSON is a public key in the JSON format of CometBFT or the Cosmos SDK. The key may be nested in a node's
 // /status response.
-type publicFile struct {
+type publicKeyJSON struct {
 	Type    string          `json:"type"`
 	Value   string          `json:"value"`
 	SDKType string          `json:"@type"`
 	SDKKey  string          `json:"key"`
 	Private json.RawMessage `json:"priv_key"`
 
-	Result    *publicFile `json:"result"`
-	Validator *publicFile `json:"validator_info"`
-	Public    *publicFile `json:"pub_key"`
+	Result    *publicKeyJSON `json:"result"`
+	Validator *publicKeyJSON `json:"validator_info"`
+	Public    *publicKeyJSON `json:"pub_key"`
 }
 
 // ParsePublic parses a public consensus key, for a validator with a remote signer. It accepts
@@ -33,7 +33,7 @@ type publicFile struct {
 func ParsePublic(content []byte) (ed25519.PublicKey, error) {
 	const errPrefix = "not a public key: "
 	text, _ := toUTF8(content)
-	parsed := &publicFile{}
+	parsed := &publicKeyJSON{}
 	// The decoder's error is not wrapped, because it may quote a private key.
 	if json.Unmarshal(text, parsed) != nil {
 		if decoded, err := base64.StdEncoding.DecodeString(string(bytes.TrimSpace(text))); err == nil && json.Valid(decoded) {
@@ -46,8 +46,8 @@ func ParsePublic(content []byte) (ed25519.PublicKey, error) {
 		if len(parsed.Private) > 0 {
 			return nil, errors.New(errPrefix + "the content includes the private key; keep only the value of pub_key")
 		}
-		nested := []*publicFile{parsed.Result, parsed.Validator, parsed.Public}
-		i := slices.IndexFunc(nested, func(p *publicFile) bool { return p != nil })
+		nested := []*publicKeyJSON{parsed.Result, parsed.Validator, parsed.Public}
+		i := slices.IndexFunc(nested, func(p *publicKeyJSON) bool { return p != nil })
 		if i < 0 {
 			return nil, errors.New(errPrefix + "the type is missing")
 		}

@@ -35,14 +35,14 @@ func TestAPublicHalfIsEnough(t *testing.T) {
 			t.Parallel()
 			v, err := keys.Load(map[string][]byte{entryP: []byte(entry), entryO: []byte(words12)}, source, 4, entries)
 			require.NoError(t, err)
-			require.True(t, v.Remote)
+			require.True(t, v.HasRemoteSigner)
 			require.Equal(t, publicOf(1), base64.StdEncoding.EncodeToString(v.Consensus))
 		})
 	}
 	for _, beside := range []string{comet, "", publicOf(2), "notes"} {
 		v, err := keys.Load(map[string][]byte{entryC: keyFile(1, nil), entryP: []byte(beside), entryO: []byte(words12)}, source, 4, entries)
 		require.NoError(t, err, "%q beside the key itself says nothing", beside)
-		require.False(t, v.Remote, "the node has the key")
+		require.False(t, v.HasRemoteSigner, "the node has the key")
 	}
 }
 
@@ -80,7 +80,7 @@ func TestBadPublicHalves(t *testing.T) {
 				data[entryP] = []byte(c.public)
 			}
 			_, err := keys.Load(data, source, 4, entries)
-			require.True(t, fault.Is(err, fault.Config), "%v", err)
+			require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 			require.ErrorContains(t, err, source+" entry ")
 			require.ErrorContains(t, err, c.want)
 			for _, secret := range []string{seed, secretOf(1), "aHVudGVy", publicOf(1), publicOf(2)} {

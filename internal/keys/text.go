@@ -59,7 +59,7 @@ func toUTF8(content []byte) ([]byte, encoding) {
 
 // isEncodedTwice reports whether content is readable text in base64. That happens if a user encodes a Secret's data
 // manually, and a tool then encodes it again.
-func encodedTwice(content []byte) bool {
+func isEncodedTwice(content []byte) bool {
 	withoutSpaces := strings.Join(strings.Fields(string(content)), "")
 	decoded, err := base64.StdEncoding.DecodeString(withoutSpaces)
 	if err != nil || len(decoded) < 16 || !utf8.Valid(decoded) {

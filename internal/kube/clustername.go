@@ -6,7 +6,7 @@ import (
 
 // ClusterSuffix returns " in cluster NAME", to follow an object's name in a message. It is empty if cluster is empty,
 // as it is for a network that runs in a single Kubernetes cluster.
-func InCluster(cluster string) string {
+func ClusterSuffix(cluster string) string {
 	if cluster == "" {
 		return ""
 	}
@@ -15,7 +15,7 @@ func InCluster(cluster string) string {
 
 // WrapWithCluster prefixes an error with the name of the Kubernetes cluster in which it occurred. It returns err
 // unchanged if err is nil or cluster is empty.
-func FailedIn(cluster string, err error) error {
+func WrapWithCluster(cluster string, err error) error {
 	if err == nil || cluster == "" {
 		return err
 	}

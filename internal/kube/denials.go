@@ -21,18 +21,18 @@ type denialsKey struct{}
 func TraceDenials(ctx context.Context) (_ context.Context, wasAllowedBefore func(error) bool) {
 	deniedAfterSuccess := &atomic.Bool{}
 	return context.WithValue(ctx, denialsKey{}, deniedAfterSuccess), func(err error) bool {
-		return deniedAfterSuccess.Load() && (apierrors.IsUnauthorized(err) || apierrors.IsForbidden(err) && Refusal(err.Error()).Empty())
+		return deniedAfterSuccess.Load() && (apierrors.IsUnauthorized(err) || apierrors.IsForbidden(err) && AdmissionAdvice(err.Error()).IsEmpty())
 	}
 }
 
 // accessTracker is a transport that remembers which requests the API server has allowed.
-type accessLog struct {
+type accessTracker struct {
 	next    http.RoundTripper
 	allowed sync.Map // the keys are "METHOD PATH"
 }
 
 // RoundTrip implements http.RoundTripper.
-func (a *accessLog) RoundTrip(r *http.Request) (*http.Response, error) {
+func (a *accessTracker) RoundTrip(r *http.Request) (*http.Response, error) {
 	response, err := a.next.RoundTrip(r)
 	if err != nil {
 		return nil, err
@@ -51,4 +51,4 @@ func (a *accessLog) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // WrappedRoundTripper lets client-go reach the transport below, to close its idle connections.
-func (a *accessLog) WrappedRoundTripper() http.RoundTripper { return a.next }
+func (a *accessTracker) WrappedRoundTripper() http.RoundTripper { return a.next }

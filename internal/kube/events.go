@@ -12,7 +12,7 @@ import (
 )
 
 // ReportingController is the reportingController of every event.
-const Controller = "rollcall.dev/rollcall"
+const ReportingController = "rollcall.dev/rollcall"
 
 // Limits of the events API, in bytes.
 const (
@@ -32,14 +32,14 @@ type Event struct {
 
 // RecordEvent creates the event in the clients' namespace. The event's name includes the time, because kubectl describe
 // sorts events by name if they lack the deprecated timestamp fields.
-func (c *Clients) Record(ctx context.Context, event Event, now time.Time) error {
+func (c *Clients) RecordEvent(ctx context.Context, event Event, now time.Time) error {
 	if event.Instance == "" {
 		event.Instance = "rollcall"
 	}
 	_, err := c.Kube.EventsV1().Events(c.Namespace).Create(ctx, &eventsv1.Event{
 		ObjectMeta:          metav1.ObjectMeta{Name: fmt.Sprintf("%s.%016x", event.Regarding.Name, now.UnixNano()), Namespace: c.Namespace},
 		EventTime:           metav1.NewMicroTime(now),
-		ReportingController: Controller,
+		ReportingController: ReportingController,
 		ReportingInstance:   truncate(event.Instance, maxInstance),
 		Action:              event.Action,
 		Reason:              event.Reason,
@@ -47,7 +47,7 @@ func (c *Clients) Record(ctx context.Context, event Event, now time.Time) error 
 		Type:                event.Type,
 		Regarding:           event.Regarding,
 	}, metav1.CreateOptions{})
-	return Explain(err, "create", "events.events.k8s.io", c.Namespace, event.Regarding.Name)
+	return WrapAPIError(err, "create", "events.events.k8s.io", c.Namespace, event.Regarding.Name)
 }
 
 // truncate shortens s to at most n bytes, without splitting a character.

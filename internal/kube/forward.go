@@ -22,15 +22,15 @@ import (
 // Port-forwarding connections are reused, because each new connection needs a handshake with the API server and the
 // kubelet.
 const (
-	idleForwards = 8
-	forwardIdle  = 30 * time.Second
+	maxIdleForwardConns = 8
+	forwardIdleTimeout  = 30 * time.Second
 )
 
 // newPortForwardTransport returns a transport that connects to a pod or a Service by port forwarding. apiTransport is
 // the transport to the API server.
-func forwarder(clients *Clients, apiTransport http.RoundTripper, target proxyTarget) *http.Transport {
+func newPortForwardTransport(clients *Clients, apiTransport http.RoundTripper, target proxyTarget) *http.Transport {
 	return &http.Transport{
-		MaxIdleConnsPerHost: idleForwards, IdleConnTimeout: forwardIdle, TLSHandshakeTimeout: clients.Timeout(),
+		MaxIdleConnsPerHost: maxIdleForwardConns, IdleConnTimeout: forwardIdleTimeout, TLSHandshakeTimeout: clients.Timeout(),
 		// The certificate is not verified, because no certificate contains the pod's name. The API server guarantees
 		// that the connection reaches the right pod. Its pod proxy skips the verification too.
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
@@ -40,7 +40,7 @@ func forwarder(clients *Clients, apiTransport http.RoundTripper, target proxyTar
 			pod := target.name
 			_, port, err := net.SplitHostPort(address)
 			if err == nil && target.resource == "services" {
-				pod, port, err = backend(ctx, clients, target, port)
+				pod, port, err = readyServiceBackend(ctx, clients, target, port)
 			}
 			if err != nil {
 				return nil, err
@@ -53,7 +53,7 @@ func forwarder(clients *Clients, apiTransport http.RoundTripper, target proxyTar
 }
 
 // readyServiceBackend returns the name of a ready pod of a Service, and the pod's port to which servicePort leads.
-func backend(ctx context.Context, c *Clients, target proxyTarget, servicePort string) (pod, port string, err error) {
+func readyServiceBackend(ctx context.Context, c *Clients, target proxyTarget, servicePort string) (pod, port string, err error) {
 	service, err := c.Kube.CoreV1().Services(target.namespace).Get(ctx, target.name, metav1.GetOptions{})
 	if err != nil {
 		return "", "", err

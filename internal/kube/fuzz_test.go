@@ -19,7 +19,7 @@ func FuzzContexts(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		path := filepath.Join(t.TempDir(), "kubeconfig")
 		require.NoError(t, os.WriteFile(path, b, 0o600))
-		cs, err := kube.Contexts(path, "net")
+		cs, err := kube.ClientsByContext(path, "net")
 		if err != nil {
 			require.Equal(t, fault.Config, fault.CodeOf(err), "%v", err)
 			return

@@ -41,10 +41,10 @@ type Clients struct {
 	Cluster string
 	// MemberClusters returns the clients of all clusters that the network spans, by name. It is called only for a
 	// network with spec.clusters, and may be nil.
-	Members func() (map[string]*Clients, error)
+	MemberClusters func() (map[string]*Clients, error)
 
 	timeout time.Duration
-	routes  *routes // how each pod is reached; nil if port forwarding is unavailable
+	routes  *routeCache // how each pod is reached; nil if port forwarding is unavailable
 }
 
 // Timeout returns the deadline of one request.
@@ -57,13 +57,13 @@ func TimeoutOf(config *rest.Config) time.Duration {
 
 // LoadConfig returns the REST configuration and the namespace. In a pod it uses the service account, and otherwise
 // KUBECONFIG or ~/.kube/config. A nonempty namespace overrides the configured namespace.
-func Config(namespace string) (*rest.Config, string, error) {
+func LoadConfig(namespace string) (*rest.Config, string, error) {
 	c, err := rest.InClusterConfig()
 	if err == nil {
 		if namespace == "" {
 			b, err := os.ReadFile(namespaceFile)
 			if err != nil {
-				return nil, "", fault.New(fault.Config, "read namespace: %w", err).Hint("set %s", remedy.NamespaceSetting)
+				return nil, "", fault.New(fault.Config, "read namespace: %w", err).WithAdvice("set %s", remedy.NamespaceSetting)
 			}
 			namespace = strings.TrimSpace(string(b))
 		}
@@ -72,21 +72,21 @@ func Config(namespace string) (*rest.Config, string, error) {
 	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(clientcmd.NewDefaultClientConfigLoadingRules(), nil)
 	if namespace == "" {
 		if namespace, _, err = loader.Namespace(); err != nil {
-			return nil, "", fault.New(fault.Config, "read kubeconfig: %w", err).Hint("set KUBECONFIG")
+			return nil, "", fault.New(fault.Config, "read kubeconfig: %w", err).WithAdvice("set KUBECONFIG")
 		}
 	}
 	if c, err = loader.ClientConfig(); err != nil {
-		return nil, "", fault.New(fault.Config, "load the cluster configuration").Wrap(err).Hint("run inside a cluster or set KUBECONFIG")
+		return nil, "", fault.New(fault.Config, "load the cluster configuration").Wrap(err).WithAdvice("run inside a cluster or set KUBECONFIG")
 	}
 	return c, namespace, nil
 }
 
 // ClientsByContext returns clients for every context of a kubeconfig file, by the context's name.
-func Contexts(path, namespace string) (map[string]*Clients, error) {
+func ClientsByContext(path, namespace string) (map[string]*Clients, error) {
 	kubeconfig, err := clientcmd.LoadFromFile(path)
 	if err != nil {
 		return nil, fault.New(fault.Config, "read the member clusters' kubeconfig").Wrap(err).
-			Hint("mount the kubeconfig from its Secret, or set ROLLCALL_CLUSTERS_KUBECONFIG")
+			WithAdvice("mount the kubeconfig from its Secret, or set ROLLCALL_CLUSTERS_KUBECONFIG")
 	}
 	clientsByName := map[string]*Clients{}
 	for name := range kubeconfig.Contexts {
@@ -98,14 +98,14 @@ func Contexts(path, namespace string) (map[string]*Clients, error) {
 			if _, err := exec.LookPath(plugin.Command); err != nil {
 				return nil, fault.New(fault.Config, "cluster %s of %s uses the credential plugin %s, which is not installed",
 					name, path, plugin.Command).
-					Hint("use a service account token for that cluster (docs/guides/multi-cluster.md)")
+					WithAdvice("use a service account token for that cluster (docs/guides/multi-cluster.md)")
 			}
 		}
 		if err := Login(config, MemberLoginTimeout); err != nil {
-			clientsByName[name] = Failing(err, namespace)
+			clientsByName[name] = NewFailingClients(err, namespace)
 			continue
 		}
-		FailFast(config)
+		EnableFailFast(config)
 		if clientsByName[name], err = New(config, namespace); err != nil {
 			return nil, err
 		}
@@ -121,19 +121,19 @@ func New(config *rest.Config, namespace string) (*Clients, error) {
 	if config.UserAgent == "" {
 		config.UserAgent = "rollcall"
 	}
-	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return &accessLog{next: repeatReads{next}} })
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return &accessTracker{next: readRetryTransport{next}} })
 	httpClient, err := rest.HTTPClientFor(config)
 	if err != nil {
 		return nil, fault.New(fault.Config, "create the Kubernetes client").Wrap(err)
 	}
-	clients, err := newFor(config, httpClient, namespace)
+	clients, err := newWithHTTPClient(config, httpClient, namespace)
 	if err == nil && config.Transport == nil { // a transport that the caller supplies may not support the WebSocket upgrade of port forwarding
-		clients.routes = &routes{}
+		clients.routes = &routeCache{}
 	}
 	return clients, err
 }
 
-func newFor(config *rest.Config, httpClient *http.Client, namespace string) (*Clients, error) {
+func newWithHTTPClient(config *rest.Config, httpClient *http.Client, namespace string) (*Clients, error) {
 	typedClient, err := kubernetes.NewForConfigAndClient(config, httpClient)
 	if err != nil {
 		return nil, fault.New(fault.Config, "create the Kubernetes client").Wrap(err)
@@ -146,7 +146,7 @@ func newFor(config *rest.Config, httpClient *http.Client, namespace string) (*Cl
 }
 
 // admissionAdviceTable maps parts of error messages to advice, for 403 Forbidden responses that are not caused by RBAC.
-var refusals = []struct {
+var admissionAdviceTable = []struct {
 	substring string
 	advice    remedy.Advice
 }{
@@ -166,8 +166,8 @@ var refusals = []struct {
 
 // AdmissionAdvice returns advice for the message of a request that a quota, a LimitRange, Pod Security or another
 // admission rule has rejected. It returns empty advice for a missing RBAC permission.
-func Refusal(text string) remedy.Advice {
-	for _, r := range refusals {
+func AdmissionAdvice(text string) remedy.Advice {
+	for _, r := range admissionAdviceTable {
 		if strings.Contains(text, r.substring) {
 			return r.advice
 		}
@@ -181,7 +181,7 @@ func Refusal(text string) remedy.Advice {
 }
 
 // WrapAPIError adds an exit code and advice to an API error. verb, resource, namespace and name describe the request.
-func Explain(err error, verb, resource, namespace, name string) error {
+func WrapAPIError(err error, verb, resource, namespace, name string) error {
 	if err == nil {
 		return nil
 	}
@@ -189,14 +189,14 @@ func Explain(err error, verb, resource, namespace, name string) error {
 	switch {
 	case apierrors.IsForbidden(err):
 		forbidden := fault.New(fault.Config, "%s: %w", request, err)
-		if advice := Refusal(err.Error()); !advice.Empty() {
-			return forbidden.Hint("%s", advice)
+		if advice := AdmissionAdvice(err.Error()); !advice.IsEmpty() {
+			return forbidden.WithAdvice("%s", advice)
 		}
-		return forbidden.Hint("grant this service account permission to %s %s in namespace %s; %s prints the command",
-			verb, resource, namespace, remedy.Doctor().In(namespace))
+		return forbidden.WithAdvice("grant this service account permission to %s %s in namespace %s; %s prints the command",
+			verb, resource, namespace, remedy.Doctor().InNamespace(namespace))
 	case apierrors.IsUnauthorized(err):
 		return fault.New(fault.Config, "%s: %w", request, err).
-			Hint("the cluster rejected the credentials: renew them and %s", remedy.CommandAgain)
+			WithAdvice("the cluster rejected the credentials: renew them and %s", remedy.RunCommandAgain)
 	case apierrors.IsNotFound(err), apierrors.IsInvalid(err), apierrors.IsBadRequest(err):
 		return fault.New(fault.Config, "%s: %w", request, err)
 	default:

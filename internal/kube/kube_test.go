@@ -49,7 +49,7 @@ func TestExplain(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			err := kube.Explain(c.err, "get", "secrets", "net", "k")
+			err := kube.WrapAPIError(c.err, "get", "secrets", "net", "k")
 			require.Equal(t, c.code, fault.CodeOf(err))
 			require.ErrorIs(t, err, c.err)
 			for _, p := range c.parts {
@@ -57,7 +57,7 @@ func TestExplain(t *testing.T) {
 			}
 		})
 	}
-	require.NoError(t, kube.Explain(nil, "get", "secrets", "net", "k"))
+	require.NoError(t, kube.WrapAPIError(nil, "get", "secrets", "net", "k"))
 }
 
 const kubeconfig = `{"apiVersion":"v1","kind":"Config","current-context":"x",
@@ -69,11 +69,11 @@ func TestConfigOutsideOfACluster(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "config")
 	require.NoError(t, os.WriteFile(path, []byte(kubeconfig), 0o600))
 	t.Setenv("KUBECONFIG", path)
-	c, ns, err := kube.Config("")
+	c, ns, err := kube.LoadConfig("")
 	require.NoError(t, err)
 	require.Equal(t, "https://192.0.2.1", c.Host)
 	require.Equal(t, "net", ns, "the kubeconfig's own namespace")
-	_, ns, err = kube.Config("other")
+	_, ns, err = kube.LoadConfig("other")
 	require.NoError(t, err)
 	require.Equal(t, "other", ns)
 }
@@ -82,14 +82,14 @@ func TestConfigSaysWhatToDoWithoutACluster(t *testing.T) {
 	t.Setenv("KUBERNETES_SERVICE_HOST", "")
 	t.Setenv("HOME", t.TempDir())
 	t.Setenv("KUBECONFIG", filepath.Join(t.TempDir(), "missing"))
-	_, _, err := kube.Config("net")
+	_, _, err := kube.LoadConfig("net")
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 	require.ErrorContains(t, err, "run inside a cluster or set KUBECONFIG")
 
 	path := filepath.Join(t.TempDir(), "config")
 	require.NoError(t, os.WriteFile(path, []byte("{nonsense"), 0o600))
 	t.Setenv("KUBECONFIG", path)
-	_, _, err = kube.Config("")
+	_, _, err = kube.LoadConfig("")
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 	require.ErrorContains(t, err, "set KUBECONFIG")
 }
@@ -106,8 +106,8 @@ func TestRefusalsAreToldByTheirWords(t *testing.T) {
 		`jobs.batch "a" is forbidden: unable to create new content in namespace net because it is being terminated`:                     "being deleted",
 		`pods is forbidden: User "ana" cannot list resource "pods" in API group "" in the namespace "net"`:                              "",
 	} {
-		require.Contains(t, kube.Refusal(words).String(), advice, words)
-		require.Equal(t, advice == "", kube.Refusal(words).Empty(), words)
+		require.Contains(t, kube.AdmissionAdvice(words).String(), advice, words)
+		require.Equal(t, advice == "", kube.AdmissionAdvice(words).IsEmpty(), words)
 	}
 }
 
@@ -118,7 +118,7 @@ func TestMemberClusterThatLogsInByAProgramIsToldApart(t *testing.T) {
 		"clusters":[{"name":"c","cluster":{"server":"https://192.0.2.1"}}],
 		"users":[{"name":"u","user":{"exec":{"apiVersion":"client.authentication.k8s.io/v1","command":"no-such-login","interactiveMode":"Never"}}}],
 		"contexts":[{"name":"east","context":{"cluster":"c","user":"u"}}]}`), 0o600))
-	_, err := kube.Contexts(path, "net")
+	_, err := kube.ClientsByContext(path, "net")
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 	require.ErrorContains(t, err, "cluster east of "+path+" uses the credential plugin no-such-login, which is not installed; use a service account token for that cluster")
 }

@@ -43,7 +43,7 @@ func Login(config *rest.Config, timeout time.Duration) error {
 	if err != nil {
 		return fault.New(fault.Transient, "cannot log in to %s with the credential plugin %s", config.Host, config.ExecProvider.Command).
 			Because("%w", err).
-			Hint("log in with your provider's tool, and %s", remedy.CommandAgain)
+			WithAdvice("log in with your provider's tool, and %s", remedy.RunCommandAgain)
 	}
 	return nil
 }

@@ -16,58 +16,58 @@ import (
 
 // ForCluster returns the clients of the named cluster. It returns c for c's own cluster and for an empty name. If there
 // are no credentials for the cluster, every request of the returned clients fails with an error that explains why.
-func (c *Clients) In(cluster string) *Clients {
+func (c *Clients) ForCluster(cluster string) *Clients {
 	if cluster == "" || cluster == c.Cluster {
 		return c
 	}
-	member, err := c.member(cluster)
+	member, err := c.memberClients(cluster)
 	if err != nil {
-		member = Failing(err, c.Namespace)
+		member = NewFailingClients(err, c.Namespace)
 	}
 	return &Clients{
 		Kube: member.Kube, Dynamic: member.Dynamic, Namespace: c.Namespace, Cluster: cluster,
-		Members: c.Members, timeout: member.timeout, routes: member.routes,
+		MemberClusters: c.MemberClusters, timeout: member.timeout, routes: member.routes,
 	}
 }
 
 // CheckCredentials returns a fault.Config error if there are no credentials for a member cluster.
-func (c *Clients) Knows(cluster string) (err error) {
+func (c *Clients) CheckCredentials(cluster string) (err error) {
 	if cluster != "" && cluster != c.Cluster {
-		_, err = c.member(cluster)
+		_, err = c.memberClients(cluster)
 	}
 	return err
 }
 
-func (c *Clients) member(cluster string) (*Clients, error) {
-	if c.Members != nil {
-		if all, err := c.Members(); err != nil || all[cluster] != nil {
+func (c *Clients) memberClients(cluster string) (*Clients, error) {
+	if c.MemberClusters != nil {
+		if all, err := c.MemberClusters(); err != nil || all[cluster] != nil {
 			return all[cluster], err
 		}
 	}
-	return nil, fault.New(fault.Config, "there are no credentials for member cluster %s", cluster).Hint("run: %s", remedy.AddCluster(cluster))
+	return nil, fault.New(fault.Config, "there are no credentials for member cluster %s", cluster).WithAdvice("run: %s", remedy.AddCluster(cluster))
 }
 
 // NewFailingClients returns clients whose every request fails with the error cause.
-func Failing(cause error, namespace string) *Clients {
+func NewFailingClients(cause error, namespace string) *Clients {
 	// The error is ignored, because this constant configuration is valid. The transport never contacts the host.
-	c, _ := newFor(&rest.Config{Host: "https://member.invalid"}, &http.Client{Transport: failing{cause}}, namespace)
+	c, _ := newWithHTTPClient(&rest.Config{Host: "https://member.invalid"}, &http.Client{Transport: failingTransport{cause}}, namespace)
 	return c
 }
 
 // failingTransport is a transport that fails every request.
-type failing struct{ err error }
+type failingTransport struct{ err error }
 
 // RoundTrip implements http.RoundTripper.
-func (f failing) RoundTrip(*http.Request) (*http.Response, error) { return nil, f.err }
+func (f failingTransport) RoundTrip(*http.Request) (*http.Response, error) { return nil, f.err }
 
 // clusterAnnotation is the key under which SetPodCluster stores the cluster's name. It is deliberately not a valid
 // annotation key, so no pod from an API server can have it.
-const clusterMark = "member cluster"
+const clusterAnnotation = "member cluster"
 
 // SetPodCluster records, in memory only, the member cluster from which a pod was read.
-func Mark(pod *corev1.Pod, cluster string) {
+func SetPodCluster(pod *corev1.Pod, cluster string) {
 	if pod != nil && cluster != "" {
-		metav1.SetMetaDataAnnotation(&pod.ObjectMeta, clusterMark, cluster)
+		metav1.SetMetaDataAnnotation(&pod.ObjectMeta, clusterAnnotation, cluster)
 	}
 }
 
@@ -77,8 +77,8 @@ func ClusterOf(pod *corev1.Pod) string {
 	if pod == nil {
 		return ""
 	}
-	return pod.Annotations[clusterMark]
+	return pod.Annotations[clusterAnnotation]
 }
 
 // ForPod returns the clients of the cluster that SetPodCluster has recorded in a pod.
-func (c *Clients) Of(pod *corev1.Pod) *Clients { return c.In(ClusterOf(pod)) }
+func (c *Clients) ForPod(pod *corev1.Pod) *Clients { return c.ForCluster(ClusterOf(pod)) }

@@ -26,32 +26,32 @@ var errOutage = errors.New("the API server has stopped responding")
 var outages sync.Map
 
 // EnableFailFast makes the clients of a member cluster stop waiting for an API server that does not respond.
-func FailFast(config *rest.Config) {
+func EnableFailFast(config *rest.Config) {
 	shared, _ := outages.LoadOrStore(config.Host, &outage{})
 	o, _ := shared.(*outage)
-	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return failFast{next, o} })
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return failFastTransport{next, o} })
 }
 
 // outage is what is known about the reachability of one API server.
 type outage struct {
-	mu        sync.Mutex
-	down      bool
-	responded time.Time
-	probing   <-chan struct{} // nil without a probe; closed when it has ended or is probeWait old
+	mu             sync.Mutex
+	down           bool
+	lastResponseAt time.Time
+	probeDone      <-chan struct{} // nil without a probe; closed when it has ended or is probeWait old
 }
 
 // failFastTransport fails requests immediately while its API server is down.
-type failFast struct {
+type failFastTransport struct {
 	next http.RoundTripper
 	*outage
 }
 
 // WrappedRoundTripper lets client-go find the transport.
-func (f failFast) WrappedRoundTripper() http.RoundTripper { return f.next }
+func (f failFastTransport) WrappedRoundTripper() http.RoundTripper { return f.next }
 
 // RoundTrip implements http.RoundTripper.
-func (f failFast) RoundTrip(request *http.Request) (*http.Response, error) {
-	if probeDone := f.probe(request); probeDone != nil {
+func (f failFastTransport) RoundTrip(request *http.Request) (*http.Response, error) {
+	if probeDone := f.probeIfDown(request); probeDone != nil {
 		select {
 		case <-probeDone:
 		case <-request.Context().Done():
@@ -70,44 +70,44 @@ func (o *outage) isDown() bool {
 }
 
 // send sends a request, and updates the outage state from the result.
-func (f failFast) send(request *http.Request) (*http.Response, error) {
+func (f failFastTransport) send(request *http.Request) (*http.Response, error) {
 	start := time.Now()
 	response, err := f.next.RoundTrip(request)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch {
 	case err == nil:
-		f.down, f.responded = false, time.Now()
-	case reachesPod(request): // a timeout may be the fault of the pod or its kubelet
-	case time.Since(start) > RequestTimeout*4/5 && !f.responded.After(start): // the request has timed out, and no other request got a response meanwhile
+		f.down, f.lastResponseAt = false, time.Now()
+	case isForwardedToPod(request): // a timeout may be the fault of the pod or its kubelet
+	case time.Since(start) > RequestTimeout*4/5 && !f.lastResponseAt.After(start): // the request has timed out, and no other request got a response meanwhile
 		f.down = true
 	}
 	return response, err
 }
 
 // isForwardedToPod reports whether the API server only forwards a request, so that a failure may be the pod's.
-func reachesPod(request *http.Request) bool {
+func isForwardedToPod(request *http.Request) bool {
 	return strings.Contains(request.URL.Path, "/proxy") || strings.HasSuffix(request.URL.Path, "/log") ||
 		strings.HasSuffix(request.URL.Path, "/portforward")
 }
 
 // probeIfDown returns nil while the server is up. Otherwise it starts a probe, unless a probe is already in flight, and
 // returns probeDone.
-func (f failFast) probe(r *http.Request) <-chan struct{} {
+func (f failFastTransport) probeIfDown(r *http.Request) <-chan struct{} {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.down {
 		return nil
 	}
-	if f.probing != nil {
-		return f.probing
+	if f.probeDone != nil {
+		return f.probeDone
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), RequestTimeout)
 	waiting, stop := context.WithTimeout(ctx, probeWait)
 	request := &http.Request{
 		Method: http.MethodGet, URL: &url.URL{Scheme: r.URL.Scheme, Host: r.URL.Host, Path: "/version"}, Header: r.Header.Clone(),
 	}
-	f.probing = waiting.Done()
+	f.probeDone = waiting.Done()
 	go func() {
 		defer cancel()
 		defer stop()
@@ -116,7 +116,7 @@ func (f failFast) probe(r *http.Request) <-chan struct{} {
 		}
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		f.probing = nil
+		f.probeDone = nil
 	}()
-	return f.probing
+	return f.probeDone
 }

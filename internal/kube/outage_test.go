@@ -25,7 +25,7 @@ func (l *fakeLink) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestALostMemberCostsOneTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		link := &fakeLink{}
-		transport := failFast{link, &outage{}}
+		transport := failFastTransport{link, &outage{}}
 		took := func(path string) time.Duration {
 			ctx, cancel := context.WithTimeout(t.Context(), RequestTimeout)
 			defer cancel()

@@ -13,29 +13,29 @@ import (
 )
 
 // ErrAddressNotAllowed is the error for a request that OutsideClusterTransport refuses to send.
-var ErrInsideOnly = errors.New("outside the cluster, only Service names and HTTPS addresses are queried")
+var ErrAddressNotAllowed = errors.New("outside the cluster, only Service names and HTTPS addresses are queried")
 
 // OutsideClusterTransport is the transport for requests from a user's computer to an address that is read from a
 // Kubernetes object. It reaches a Service or its pod through the API server, and any other host only by HTTPS. The
 // object's author therefore cannot direct requests at plain HTTP services on the user's local network.
-type FromOutside struct{ Clients *Clients }
+type OutsideClusterTransport struct{ Clients *Clients }
 
-var direct = proxy.Transport()
+var directTransport = proxy.Transport()
 
 // RoundTrip implements http.RoundTripper.
-func (t FromOutside) RoundTrip(request *http.Request) (*http.Response, error) {
-	if target, ok := clusterName(request.URL.Scheme, request.URL.Hostname(), t.Clients.Namespace); ok {
+func (t OutsideClusterTransport) RoundTrip(request *http.Request) (*http.Response, error) {
+	if target, ok := resolveClusterHost(request.URL.Scheme, request.URL.Hostname(), t.Clients.Namespace); ok {
 		return throughAPIServer(t.Clients, target, request)
 	}
 	if request.URL.Scheme != "https" {
-		return nil, ErrInsideOnly
+		return nil, ErrAddressNotAllowed
 	}
-	return direct.RoundTrip(request)
+	return directTransport.RoundTrip(request)
 }
 
 // IsClusterInternalURL reports whether a URL names a Service or a pod, and so resolves only inside its cluster.
-func Internal(u *url.URL, namespace string) bool {
-	_, internal := clusterName(u.Scheme, u.Hostname(), namespace)
+func IsClusterInternalURL(u *url.URL, namespace string) bool {
+	_, internal := resolveClusterHost(u.Scheme, u.Hostname(), namespace)
 	return internal && !seemsPublic(strings.Split(strings.TrimSuffix(u.Hostname(), "."), "."), namespace)
 }
 
@@ -44,7 +44,7 @@ type proxyTarget struct{ namespace, resource, name string }
 
 // resolveClusterHost resolves a host name to a Service or a pod, as cluster DNS would in the namespace. With HTTPS, a
 // dotted name without the suffix .svc counts as public.
-func clusterName(scheme, host, namespace string) (proxyTarget, bool) {
+func resolveClusterHost(scheme, host, namespace string) (proxyTarget, bool) {
 	host, hasSvcSuffix := strings.CutSuffix(strings.TrimSuffix(strings.TrimSuffix(host, "."), ".cluster.local"), ".svc")
 	_, parseErr := netip.ParseAddr(host)
 	labels := strings.Split(host, ".")

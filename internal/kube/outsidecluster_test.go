@@ -23,7 +23,7 @@ func TestWhichWitnessesAreReachedThroughTheAPIServer(t *testing.T) {
 		{"https", "rpc.example.com", proxyTarget{}},
 		{"http", "127.0.0.1", proxyTarget{}},
 	} {
-		got, inside := clusterName(c.scheme, c.host, "own")
+		got, inside := resolveClusterHost(c.scheme, c.host, "own")
 		require.Equal(t, c.want, got, c.host)
 		require.Equal(t, c.want.name != "", inside, c.host)
 	}
@@ -35,8 +35,8 @@ func TestAPlainAddressIsNotQueriedFromOutside(t *testing.T) {
 	t.Cleanup(local.Close)
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, local.URL, http.NoBody)
 	require.NoError(t, err)
-	_, err = FromOutside{Clients: &Clients{}}.RoundTrip(r) //nolint:bodyclose // there is no response
-	require.ErrorIs(t, err, ErrInsideOnly)
+	_, err = OutsideClusterTransport{Clients: &Clients{}}.RoundTrip(r) //nolint:bodyclose // there is no response
+	require.ErrorIs(t, err, ErrAddressNotAllowed)
 }
 
 func TestANodeWithAPublicNameIsQueriedDirectly(t *testing.T) {
@@ -45,6 +45,6 @@ func TestANodeWithAPublicNameIsQueriedDirectly(t *testing.T) {
 		"bob.example.com": false, "validator-0.example.de": false, "bob.example.network": false, "example.com": false,
 		"bob": true, "bob-0.nodes": true, "bob.nodes.own": true, "bob.own.svc": true, "bob-0.nodes.own.svc.cluster.local.": true,
 	} {
-		require.Equal(t, want, Internal(&url.URL{Scheme: "http", Host: host + ":26657"}, "own"), host)
+		require.Equal(t, want, IsClusterInternalURL(&url.URL{Scheme: "http", Host: host + ":26657"}, "own"), host)
 	}
 }

@@ -21,10 +21,10 @@ import (
 //
 // The API server's own failures, such as a missing permission or a missing or unreachable pod, are returned as errors.
 // Callers therefore cannot mistake them for the pod's response.
-type ToPods struct{ Clients *Clients }
+type PodProxyTransport struct{ Clients *Clients }
 
 // RoundTrip implements http.RoundTripper.
-func (t ToPods) RoundTrip(request *http.Request) (*http.Response, error) {
+func (t PodProxyTransport) RoundTrip(request *http.Request) (*http.Response, error) {
 	return throughAPIServer(t.Clients, proxyTarget{t.Clients.Namespace, "pods", request.URL.Hostname()}, request)
 }
 
@@ -46,7 +46,7 @@ func throughAPIServer(clients *Clients, target proxyTarget, request *http.Reques
 		return sendByProxy(request.Context())
 	}
 	key := targetPort{target, request.URL.Port()}
-	cached, hasRoute := clients.routes.known.Load(key)
+	cached, hasRoute := clients.routes.transportByPort.Load(key)
 	transport, usesPortForward := cached.(http.RoundTripper)
 	sendByPortForward := func(ctx context.Context) (*http.Response, error) {
 		return resend(ctx, transport, &url.URL{Scheme: request.URL.Scheme, Host: request.URL.Host, Path: request.URL.Path}, request, body)
@@ -58,14 +58,14 @@ func throughAPIServer(clients *Clients, target proxyTarget, request *http.Reques
 	case hasRoute:
 		response, err = sendByProxy(request.Context())
 	default:
-		transport = forwarder(clients, client.Client.Transport, target)
+		transport = newPortForwardTransport(clients, client.Client.Transport, target)
 		response, usesPortForward, err = clients.routes.race(request.Context(), sendByProxy, sendByPortForward)
 		if err == nil {
 			clients.routes.remember(key, transport, usesPortForward)
 		}
 	}
 	if err != nil {
-		clients.routes.known.Delete(key)
+		clients.routes.transportByPort.Delete(key)
 	}
 	return response, err
 }

@@ -35,7 +35,7 @@ func TestToPods(t *testing.T) {
 	defer server.Close()
 	c, err := New(&rest.Config{Host: server.URL}, "ns")
 	require.NoError(t, err)
-	client := &http.Client{Transport: ToPods{c}}
+	client := &http.Client{Transport: PodProxyTransport{c}}
 	post := func(url string) (string, int, error) {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url, strings.NewReader("question"))
 		require.NoError(t, err)

@@ -9,7 +9,7 @@ import (
 func Majority(n int) int { return n/2 + 1 }
 
 // SlowClusterWait is how long a caller waits for the remaining clusters once a majority has responded.
-const Straggle = time.Second
+const SlowClusterWait = time.Second
 
 // QueryClusters calls query for all clusters concurrently, and returns the results in the order of their arrival.
 //
@@ -18,7 +18,7 @@ const Straggle = time.Second
 //
 // A query that is still running then is omitted from the results, but it is not canceled until queryTimeout has passed.
 // Otherwise a slow cluster that has to catch up would be interrupted every time by the faster clusters.
-func Gather[C, T any](
+func QueryClusters[C, T any](
 	ctx context.Context, queryTimeout time.Duration, clusters []C, query func(context.Context, C) T, stopSignal func([]T) <-chan time.Time,
 ) []T {
 	results := make(chan T, len(clusters))

@@ -21,8 +21,8 @@ func TestGatherWaitsForEnoughAndNoLonger(t *testing.T) {
 	t.Parallel()
 	never := func([]int) <-chan time.Time { return nil }
 	echo := func(_ context.Context, i int) int { return i }
-	require.ElementsMatch(t, []int{1, 2, 3}, kube.Gather(t.Context(), time.Minute, []int{1, 2, 3}, echo, never))
-	require.Empty(t, kube.Gather(t.Context(), time.Minute, nil, echo, never))
+	require.ElementsMatch(t, []int{1, 2, 3}, kube.QueryClusters(t.Context(), time.Minute, []int{1, 2, 3}, echo, never))
+	require.Empty(t, kube.QueryClusters(t.Context(), time.Minute, nil, echo, never))
 
 	hang := make(chan struct{})
 	defer close(hang)
@@ -32,7 +32,7 @@ func TestGatherWaitsForEnoughAndNoLonger(t *testing.T) {
 		}
 		return i
 	}
-	got := kube.Gather(t.Context(), time.Minute, []int{1, 2, 3}, slow, func(got []int) <-chan time.Time {
+	got := kube.QueryClusters(t.Context(), time.Minute, []int{1, 2, 3}, slow, func(got []int) <-chan time.Time {
 		if len(got) < 2 {
 			return nil
 		}
@@ -42,5 +42,5 @@ func TestGatherWaitsForEnoughAndNoLonger(t *testing.T) {
 
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	require.NotContains(t, kube.Gather(ctx, time.Minute, []int{3}, slow, never), 3, "the caller's context ends the wait")
+	require.NotContains(t, kube.QueryClusters(ctx, time.Minute, []int{3}, slow, never), 3, "the caller's context ends the wait")
 }

@@ -14,13 +14,13 @@ import (
 // A failed request is retried up to three times: immediately, after 0.2 seconds, and after another 0.4 seconds. That is
 // short compared with the TTL of the network's lock, and with the downtime after which a validator is jailed.
 const (
-	pauses     = 2
-	firstPause = 200 * time.Millisecond
+	retryPauseCount = 2
+	firstRetryPause = 200 * time.Millisecond
 )
 
 // IsBriefFailure reports whether an error is typical of a short disruption, such as an etcd leader election or the
 // restart of one of several API servers. The failed request may still have taken effect.
-func BriefFailure(err error) bool {
+func IsBriefFailure(err error) bool {
 	for ; err != nil; err = errors.Unwrap(err) { // IsProbableEOF does not unwrap
 		if apierrors.IsInternalError(err) || apierrors.IsServiceUnavailable(err) || utilnet.IsProbableEOF(err) {
 			return true
@@ -31,14 +31,14 @@ func BriefFailure(err error) bool {
 
 // RetryIdempotentWrite calls write, and retries it while IsBriefFailure accepts the error. If no attempt succeeds, it
 // returns the first error. A later error could hide that the first attempt may have taken effect.
-func Repeat(ctx context.Context, write func() error) error {
+func RetryIdempotentWrite(ctx context.Context, write func() error) error {
 	firstErr := write()
-	if !BriefFailure(firstErr) {
+	if !IsBriefFailure(firstErr) {
 		return firstErr
 	}
-	err := retry.Do(ctx, retry.WithMaxRetries(pauses, retry.NewExponential(firstPause)), func(context.Context) error {
+	err := retry.Do(ctx, retry.WithMaxRetries(retryPauseCount, retry.NewExponential(firstRetryPause)), func(context.Context) error {
 		err := write()
-		if BriefFailure(err) {
+		if IsBriefFailure(err) {
 			return retry.RetryableError(err)
 		}
 		return err
@@ -51,19 +51,19 @@ func Repeat(ctx context.Context, write func() error) error {
 
 // readRetryTransport is a transport that retries a read after status 500 or 503. client-go retries a read only after a
 // lost connection, or if the response has a Retry-After header.
-type repeatReads struct{ next http.RoundTripper }
+type readRetryTransport struct{ next http.RoundTripper }
 
 // WrappedRoundTripper lets client-go reach the transport below.
-func (t repeatReads) WrappedRoundTripper() http.RoundTripper { return t.next }
+func (t readRetryTransport) WrappedRoundTripper() http.RoundTripper { return t.next }
 
 // RoundTrip implements http.RoundTripper.
-func (t repeatReads) RoundTrip(request *http.Request) (*http.Response, error) {
+func (t readRetryTransport) RoundTrip(request *http.Request) (*http.Response, error) {
 	response, err := t.next.RoundTrip(request)
-	if request.Method != http.MethodGet || reachesPod(request) {
+	if request.Method != http.MethodGet || isForwardedToPod(request) {
 		return response, err
 	}
-	for _, pause := range [pauses + 1]time.Duration{0, firstPause, 2 * firstPause} {
-		if err != nil || !briefStatus(response) {
+	for _, pause := range [retryPauseCount + 1]time.Duration{0, firstRetryPause, 2 * firstRetryPause} {
+		if err != nil || !hasRetryableStatus(response) {
 			break
 		}
 		select {
@@ -77,7 +77,7 @@ func (t repeatReads) RoundTrip(request *http.Request) (*http.Response, error) {
 	return response, err
 }
 
-func briefStatus(r *http.Response) bool {
+func hasRetryableStatus(r *http.Response) bool {
 	return (r.StatusCode == http.StatusInternalServerError || r.StatusCode == http.StatusServiceUnavailable) &&
 		r.Header.Get("Retry-After") == ""
 }

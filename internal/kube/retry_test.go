@@ -33,9 +33,9 @@ func TestWhichWritesAreRepeated(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				sent := 0
-				err := Repeat(t.Context(), func() error {
+				err := RetryIdempotentWrite(t.Context(), func() error {
 					sent++
-					return Explain(c.replies[sent-1], "patch", "pods", "ns", "a")
+					return WrapAPIError(c.replies[sent-1], "patch", "pods", "ns", "a")
 				})
 				require.ErrorIs(t, err, c.want)
 				require.Len(t, c.replies, sent)
@@ -72,7 +72,7 @@ func TestWhichReadsAreRepeated(t *testing.T) {
 		"one client-go repeats": {http.MethodGet, pod, fakeStatuses{statuses: []int{503}, header: http.Header{"Retry-After": {"1"}}}, 1, 503},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			response, err := repeatReads{&c.fake}.RoundTrip(httptest.NewRequestWithContext(t.Context(), c.method, c.path, http.NoBody))
+			response, err := readRetryTransport{&c.fake}.RoundTrip(httptest.NewRequestWithContext(t.Context(), c.method, c.path, http.NoBody))
 			require.NoError(t, err, name)
 			require.NoError(t, response.Body.Close(), name)
 			require.Equal(t, c.status, response.StatusCode, name)

@@ -24,20 +24,20 @@ import (
 // request twice, which is harmless for a query and for a signed transaction.
 const (
 	// proxyHeadStart is how long the proxy may take before port forwarding is tried too.
-	headStart = time.Second
+	proxyHeadStart = time.Second
 	// shortProxyHeadStart applies after port forwarding was faster for another pod of the cluster.
-	shortHeadStart = 200 * time.Millisecond
+	shortProxyHeadStart = 200 * time.Millisecond
 )
 
 // route sends a request to a pod.
 type route func(context.Context) (*http.Response, error)
 
 // routeCache remembers how the pods of a cluster are reached.
-type routes struct {
+type routeCache struct {
 	// transportByPort maps a targetPort to its port-forwarding http.RoundTripper, or to nil if the proxy works.
-	known sync.Map
+	transportByPort sync.Map
 	// proxySeemsBlocked is true if port forwarding has won the latest race.
-	firewalled atomic.Bool
+	proxySeemsBlocked atomic.Bool
 }
 
 type targetPort struct {
@@ -45,12 +45,12 @@ type targetPort struct {
 	port string
 }
 
-func (rs *routes) remember(key targetPort, forwarder http.RoundTripper, forwarded bool) {
-	rs.firewalled.Store(forwarded)
+func (rs *routeCache) remember(key targetPort, forwarder http.RoundTripper, forwarded bool) {
+	rs.proxySeemsBlocked.Store(forwarded)
 	if !forwarded {
 		forwarder = nil
 	}
-	rs.known.Store(key, forwarder)
+	rs.transportByPort.Store(key, forwarder)
 }
 
 // attempt is a request that is in flight until done is closed.
@@ -61,7 +61,7 @@ type attempt struct {
 	err      error
 }
 
-func try(ctx context.Context, send route) *attempt {
+func startAttempt(ctx context.Context, send route) *attempt {
 	a := &attempt{done: make(chan struct{})}
 	ctx, a.cancel = context.WithCancel(ctx)
 	go func() {
@@ -97,12 +97,12 @@ func (b cancelingBody) Close() error {
 }
 
 // race returns the first response of the two routes, and whether port forwarding gave it.
-func (rs *routes) race(ctx context.Context, proxy, forward route) (_ *http.Response, forwarded bool, _ error) {
-	wait := headStart
-	if rs.firewalled.Load() {
-		wait = shortHeadStart
+func (rs *routeCache) race(ctx context.Context, proxy, forward route) (_ *http.Response, forwarded bool, _ error) {
+	wait := proxyHeadStart
+	if rs.proxySeemsBlocked.Load() {
+		wait = shortProxyHeadStart
 	}
-	viaProxy := try(ctx, proxy)
+	viaProxy := startAttempt(ctx, proxy)
 	select {
 	case <-viaProxy.done:
 		if !mayBeBlocked(viaProxy.err) || ctx.Err() != nil {
@@ -110,7 +110,7 @@ func (rs *routes) race(ctx context.Context, proxy, forward route) (_ *http.Respo
 		}
 	case <-time.After(wait):
 	}
-	viaForwarding := try(ctx, forward)
+	viaForwarding := startAttempt(ctx, forward)
 	select {
 	case <-viaProxy.done:
 		if !mayBeBlocked(viaProxy.err) {
@@ -129,7 +129,7 @@ func (rs *routes) race(ctx context.Context, proxy, forward route) (_ *http.Respo
 		return viaProxy.response, false, viaProxy.err
 	}
 	return nil, false, fault.New(fault.Transient, "the pod proxy, which a firewall may block, failed: %w; and port forwarding failed: %s",
-		viaProxy.err, fault.Clip(viaForwarding.err.Error(), 200))
+		viaProxy.err, fault.Truncate(viaForwarding.err.Error(), 200))
 }
 
 // mayBeBlocked reports whether a firewall can explain an error of the proxy.

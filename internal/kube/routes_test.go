@@ -82,7 +82,7 @@ func TestAPodBehindAFirewallIsReachedByPortForwarding(t *testing.T) {
 	c, err := New(&rest.Config{Host: server.URL, BearerToken: "token", TLSClientConfig: rest.TLSClientConfig{Insecure: true}}, "ns")
 	require.NoError(t, err)
 
-	for url, transport := range map[string]http.RoundTripper{"http://node-0:26657/rpc": ToPods{c}, "http://sentry/rpc": FromOutside{c}} {
+	for url, transport := range map[string]http.RoundTripper{"http://node-0:26657/rpc": PodProxyTransport{c}, "http://sentry/rpc": OutsideClusterTransport{c}} {
 		for _, size := range []int{0, 200, 1 << 20} {
 			body := strings.Repeat("x", size)
 			r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url, strings.NewReader(body))
@@ -117,7 +117,7 @@ func TestWhenPortForwardingReplacesTheProxy(t *testing.T) {
 		err            string
 	}{
 		"the proxy works":      {proxy: works},
-		"it is slow":           {proxy: after(2*headStart, nil), forward: denied},
+		"it is slow":           {proxy: after(2*proxyHeadStart, nil), forward: denied},
 		"packets are dropped":  {proxy: hangs, forward: works, forwarded: true},
 		"packets are rejected": {proxy: after(0, apierrors.NewServiceUnavailable("no route to host")), forward: works, forwarded: true},
 		"nothing listens":      {proxy: after(0, apierrors.NewServiceUnavailable("connect: connection refused")), err: "refused$"},
@@ -127,7 +127,7 @@ func TestWhenPortForwardingReplacesTheProxy(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), RequestTimeout)
 			defer cancel()
-			response, forwarded, err := new(routes).race(ctx, scene.proxy, scene.forward)
+			response, forwarded, err := new(routeCache).race(ctx, scene.proxy, scene.forward)
 			require.Equal(t, scene.forwarded, forwarded, name)
 			if scene.err != "" {
 				require.Regexp(t, scene.err, err, name)

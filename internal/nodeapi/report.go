@@ -10,48 +10,48 @@ import (
 
 // Messages of the JSON log lines that ParseReports reads.
 const (
-	PreparedMessage = "node prepared"
-	SyncMessage     = "chain data"
-	WorkMessage     = "node is starting"
+	PreparedMessage        = "node prepared"
+	ResyncStatusMessage    = "chain data"
+	StartupActivityMessage = "node is starting"
 )
 
 // ResyncPhase is a stage of a resync, which replaces the chain data on a node's volume.
-type Phase string
+type ResyncPhase string
 
 // The phases. Replaced and ResyncFailed are final.
 const (
 	// WaitingForSnapshot means that no peer offers a usable state sync snapshot yet.
-	WaitingForSnapshot Phase = "WaitingForSnapshot"
+	WaitingForSnapshot ResyncPhase = "WaitingForSnapshot"
 	// Downloading means that an archive is being extracted.
-	Downloading Phase = "Downloading"
+	Downloading ResyncPhase = "Downloading"
 	// StateSyncing means that the node restores a peer's snapshot.
-	StateSyncing Phase = "StateSyncing"
+	StateSyncing ResyncPhase = "StateSyncing"
 	// Verifying means that the new data is in place, and has not been proven to work yet.
-	Verifying Phase = "Verifying"
+	Verifying ResyncPhase = "Verifying"
 	// Replaced means that the node keeps the new data. It may still have to catch up.
-	Replaced Phase = "Replaced"
+	Replaced ResyncPhase = "Replaced"
 	// ResyncFailed means that the request has failed and is not tried again.
-	Refused Phase = "Refused"
+	ResyncFailed ResyncPhase = "Refused"
 )
 
 // ResyncStatus reports the progress or the result of a resync. It is the field "sync" of a log line.
-type Sync struct {
+type ResyncStatus struct {
 	// ID is the ID of the ResyncRequest. It is empty if the node syncs without a request.
-	ID    string `json:"id,omitempty"`
-	Phase Phase  `json:"phase"`
+	ID    string      `json:"id,omitempty"`
+	Phase ResyncPhase `json:"phase"`
 	// Detail is one line for users: the progress, or why the request failed and how to fix that.
 	Detail string `json:"detail,omitempty"`
 	// DownloadedBytes is how much of the archive has been read.
-	Bytes int64 `json:"bytes,omitempty"`
+	DownloadedBytes int64 `json:"bytes,omitempty"`
 	// DataLost is true once the request has deleted the previous data before the new data worked.
 	DataLost bool `json:"dataLost,omitempty"`
 	// CanRollBack is true while the volume still has the previous data, and the node can roll back to it.
-	Revertible bool `json:"revertible,omitempty"`
+	CanRollBack bool `json:"revertible,omitempty"`
 }
 
 // StartupActivity reports the activity of a chain binary that is starting and has no block yet. It is the field "work" of a
 // log line.
-type Work struct {
+type StartupActivity struct {
 	// Phase describes to users what the binary is doing, such as "loading the chain data".
 	Phase string `json:"phase"`
 	// BusySeconds grows while the binary uses the CPU or the disk.
@@ -62,7 +62,7 @@ type Work struct {
 // binary.
 type Prepared struct {
 	// ResyncID is the ID of the resync request in the pod's ConfigMap. It is empty if there is no request.
-	Resync string `json:"resync"`
+	ResyncID string `json:"resync"`
 	// SnapshotInterval is the number of blocks between the node's state sync snapshots, or 0 if the node takes
 	// none. It is nil if rollcall-node is too old to support resync requests.
 	SnapshotInterval *int64 `json:"snapshotInterval"`
@@ -70,9 +70,9 @@ type Prepared struct {
 	HaltHeight int64 `json:"haltHeight"`
 	// JoinedExistingChain is true if the node has joined an existing chain. It then state-syncs from public nodes, and not from
 	// the other nodes of its ValidatorNetwork.
-	Joined bool `json:"joined"`
+	JoinedExistingChain bool `json:"joined"`
 	// SupportsRollback is true if rollcall-node keeps the previous data until the new data works. Older versions do not.
-	Reverts bool `json:"reverts"`
+	SupportsRollback bool `json:"reverts"`
 	// SetAsideHeight is the last block of the data that the node has moved aside, because a state sync is faster
 	// than a replay of the missing blocks. Otherwise it is 0.
 	SetAsideHeight int64 `json:"setAsideHeight,omitempty"`
@@ -81,26 +81,26 @@ type Prepared struct {
 }
 
 // Reports holds the latest report of each kind in a container's log. A field is nil if the log has no such report.
-type Log struct {
+type Reports struct {
 	Prepared *Prepared
-	Sync     *Sync
-	Work     *Work
+	Sync     *ResyncStatus
+	Work     *StartupActivity
 }
 
 // ParseReports finds the reports in any part of a container's log.
-func ReadLog(text string) (reports Log) {
+func ParseReports(text string) (reports Reports) {
 	for line := range strings.Lines(text) {
 		mayBeReport := strings.Contains(line, PreparedMessage) ||
-			strings.Contains(line, SyncMessage) ||
-			strings.Contains(line, WorkMessage)
+			strings.Contains(line, ResyncStatusMessage) ||
+			strings.Contains(line, StartupActivityMessage)
 		if !mayBeReport {
 			continue
 		}
 		var entry struct {
 			Prepared
-			Message string `json:"msg"`
-			Sync    *Sync  `json:"sync"`
-			Work    *Work  `json:"work"`
+			Message string           `json:"msg"`
+			Sync    *ResyncStatus    `json:"sync"`
+			Work    *StartupActivity `json:"work"`
 		}
 		if err := json.Unmarshal([]byte(line), &entry); err != nil {
 			continue
@@ -108,9 +108,9 @@ func ReadLog(text string) (reports Log) {
 		switch {
 		case entry.Message == PreparedMessage:
 			reports.Prepared = &entry.Prepared
-		case entry.Message == SyncMessage && entry.Sync != nil:
+		case entry.Message == ResyncStatusMessage && entry.Sync != nil:
 			reports.Sync = entry.Sync
-		case entry.Message == WorkMessage:
+		case entry.Message == StartupActivityMessage:
 			reports.Work = entry.Work
 		}
 	}

@@ -27,16 +27,16 @@ const (
 
 // ResyncRequest is a request to replace the chain data on a node's volume. The signing state (priv_validator_state.json)
 // is kept. Either rollcall-node carries out the request, or a restore Job that mounts the volume does.
-type Resync struct {
+type ResyncRequest struct {
 	// ID identifies the request. Each ID is carried out only once on a volume.
 	ID string `json:"id"`
 	// SnapshotURL is the URL of an archive. Without it, the node uses state sync.
-	Snapshot string `json:"snapshot,omitempty"`
+	SnapshotURL string `json:"snapshot,omitempty"`
 	// SHA256 is the archive's digest in hex; optional.
 	SHA256 string `json:"sha256,omitempty"`
 	// KeepOldData keeps the previous data permanently, in old-data/ID on the volume. By default it is deleted once the
 	// new data works.
-	KeepOld bool `json:"keepOld,omitempty"`
+	KeepOldData bool `json:"keepOld,omitempty"`
 	// DeleteFirst allows the deletion of the previous data before the new data works, if the volume
 	// cannot hold both.
 	DeleteFirst bool `json:"deleteFirst,omitempty"`
@@ -51,23 +51,23 @@ type Resync struct {
 	// reads it.
 	RPC []string `json:"rpc,omitempty"`
 	// MountsDataDirOnly is true if the restore Job mounts the data directory, but not the home directory.
-	DataOnly bool `json:"dataOnly,omitempty"`
+	MountsDataDirOnly bool `json:"dataOnly,omitempty"`
 	// CheckOwner makes the restore Job refuse data that belongs to another user.
 	CheckOwner bool `json:"checkOwner,omitempty"`
 	// FinalAction is set for a follow-up restore Job, after an earlier Job has installed the new data. The Job then
 	// only restores or deletes the previous data.
-	Conclude Conclusion `json:"conclude,omitempty"`
+	FinalAction PreviousDataAction `json:"conclude,omitempty"`
 }
 
 // PreviousDataAction specifies what happens to the previous chain data, which a resync has moved aside.
-type Conclusion string
+type PreviousDataAction string
 
 // The values of PreviousDataAction.
 const (
 	// RestorePreviousData rolls back to the previous data.
-	Revert Conclusion = "Revert"
+	RestorePreviousData PreviousDataAction = "Revert"
 	// DeletePreviousData deletes the previous data.
-	Discard Conclusion = "Discard"
+	DeletePreviousData PreviousDataAction = "Discard"
 )
 
 // ResyncEntry returns the key in the settings ConfigMap that holds a validator's resync request. name is the value
@@ -75,31 +75,31 @@ const (
 func ResyncEntry(name string) string { return "resync." + name + ".json" }
 
 // Encode returns the request as ParseResync reads it.
-func (r Resync) Encode() string {
+func (r ResyncRequest) Encode() string {
 	raw, _ := json.Marshal(r) // strings and numbers always encode
 	return string(raw)
 }
 
 var (
-	idForm     = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$`)
-	digestForm = regexp.MustCompile(`^[0-9a-f]{64}$`)
+	idPattern     = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$`)
+	digestPattern = regexp.MustCompile(`^[0-9a-f]{64}$`)
 )
 
 // ParseResync decodes and validates a request. Errors are a fault.Config, and never quote the URL.
-func ParseResync(text string) (r Resync, err error) {
+func ParseResync(text string) (r ResyncRequest, err error) {
 	if err := json.Unmarshal([]byte(text), &r); err != nil {
-		return Resync{}, fault.New(fault.Config, "the resync request is not valid JSON").Wrap(err)
+		return ResyncRequest{}, fault.New(fault.Config, "the resync request is not valid JSON").Wrap(err)
 	}
 	if r.SHA256, err = ParseDigest(r.SHA256); err != nil {
-		return Resync{}, err
+		return ResyncRequest{}, err
 	}
 	switch {
-	case !idForm.MatchString(r.ID):
-		return Resync{}, fault.New(fault.Config, "the resync request's id must be 1 to 128 letters, digits, dots, dashes or underscores")
-	case r.SHA256 != "" && r.Snapshot == "":
-		return Resync{}, fault.New(fault.Config, "the resync request has a SHA-256 but no snapshot")
+	case !idPattern.MatchString(r.ID):
+		return ResyncRequest{}, fault.New(fault.Config, "the resync request's id must be 1 to 128 letters, digits, dots, dashes or underscores")
+	case r.SHA256 != "" && r.SnapshotURL == "":
+		return ResyncRequest{}, fault.New(fault.Config, "the resync request has a SHA-256 but no snapshot")
 	case r.MinSigningHeight < 0 || r.UpgradeHeight < 0:
-		return Resync{}, fault.New(fault.Config, "the resync request has a negative height")
+		return ResyncRequest{}, fault.New(fault.Config, "the resync request has a negative height")
 	}
 	return r, nil
 }
@@ -111,8 +111,8 @@ func ParseDigest(text string) (string, error) {
 	if len(words) == 0 {
 		return "", nil
 	}
-	if digest := strings.TrimPrefix(words[0], "sha256:"); digestForm.MatchString(digest) {
+	if digest := strings.TrimPrefix(words[0], "sha256:"); digestPattern.MatchString(digest) {
 		return digest, nil
 	}
-	return "", fault.New(fault.Config, "%q is not a SHA-256", fault.Clip(text, 80)).Hint("specify 64 hex digits, as sha256sum prints them")
+	return "", fault.New(fault.Config, "%q is not a SHA-256", fault.Truncate(text, 80)).WithAdvice("specify 64 hex digits, as sha256sum prints them")
 }

@@ -17,7 +17,7 @@ const GenesisEntry = "genesis.yaml"
 
 // IsWrittenByRollcall reports whether Rollcall, and not the user, writes an entry of the settings ConfigMap. Those
 // entries are the resync requests (ResyncEntry) and the addresses of added peers (PeerEntry).
-func IsRequest(entry string) bool {
+func IsWrittenByRollcall(entry string) bool {
 	return strings.HasPrefix(entry, PeerEntry("")) || strings.HasPrefix(entry, "resync.")
 }
 

@@ -8,7 +8,7 @@ import "strings"
 const brace, hiddenBrace = "{", "{\u2060"
 
 // EscapeArgoTags returns a value in which Argo finds no tag such as {{workflow.name}}.
-func HideTags(value string) string {
+func EscapeArgoTags(value string) string {
 	if !strings.Contains(value, brace+brace) {
 		return value
 	}
@@ -16,4 +16,4 @@ func HideTags(value string) string {
 }
 
 // UnescapeArgoTags is the inverse of EscapeArgoTags.
-func RestoreTags(value string) string { return strings.ReplaceAll(value, hiddenBrace, brace) }
+func UnescapeArgoTags(value string) string { return strings.ReplaceAll(value, hiddenBrace, brace) }

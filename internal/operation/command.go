@@ -13,16 +13,16 @@ type Command struct {
 	// Argument is the parameter that the positional arguments set; empty if the command takes none.
 	Argument string
 	// ArgsUsage shows the positional arguments in the help, such as "NAME...". With "...", the command accepts several arguments.
-	Args string
+	ArgsUsage string
 	// Short replaces the operation's title in the help.
 	Short string
 	// Notes follow the operation's description in the help.
 	Notes   string
 	Example string
 	// ExclusiveFlags are flags that cannot be combined.
-	Exclusive []string
+	ExclusiveFlags []string
 	// AcceptsFollowers is true if the argument may also name followers, which are non-validator nodes such as sentries.
-	Followers bool
+	AcceptsFollowers bool
 	// PlanInCluster is true if a dry run is always submitted to the cluster, because its plan
 	// needs Secrets that the user may not have permission to read.
 	PlanInCluster bool
@@ -36,9 +36,9 @@ type Confirmation struct {
 	// network.
 	Consequence string
 	// RequiredInScripts is true if a script must confirm too, with --yes. Otherwise the command asks only on a terminal.
-	Always bool
+	RequiredInScripts bool
 	// SkipIfParameter optionally names a Boolean parameter that avoids the consequence. If that parameter is true, the command does not ask.
-	Unless string
+	SkipIfParameter string
 }
 
 // RetrySource tells how to build the command that retries a failed run. It specifies which values in the ValidatorNetwork's status become the

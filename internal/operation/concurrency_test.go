@@ -10,7 +10,7 @@ import (
 
 func TestAtOnceIsANumberOrAuto(t *testing.T) {
 	t.Parallel()
-	var a operation.AtOnce
+	var a operation.RestartLimit
 	for text, want := range map[string]string{"3": "3", "0": "0", "auto": "auto", " Auto\n": "auto"} {
 		require.NoError(t, a.Set(text))
 		require.Equal(t, want, a.String())

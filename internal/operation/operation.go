@@ -44,9 +44,9 @@ type Operation struct {
 	Steps    []Step
 	// OwnParameters are the operation's parameters in addition to those that all operations share. An entry with the name of a shared
 	// parameter overrides that parameter.
-	Own     []Parameter
-	Command Command
-	Retry   RetrySource
+	OwnParameters []Parameter
+	Command       Command
+	RetrySource   RetrySource
 
 	// Stakes is true if the operation stakes the desired validators that lack a stake, and Unstakes if it
 	// unstakes the validators that are not desired.
@@ -65,11 +65,11 @@ type Operation struct {
 	// not retried after that code, because a retry would stop the validator again for the same change.
 	RollsBack bool
 	// IsResumable is true if reconcile, Rollcall's drift repair, continues an interrupted run from the request that the run has recorded.
-	Resumes bool
+	IsResumable bool
 	// Retires is true if the named validators are added to spec.retired, which keeps them out at any validator count.
 	Retires bool
 	// IsUsableForRepair is true if reconcile may run the operation to repair drift.
-	Repairs bool
+	IsUsableForRepair bool
 	// WaitsForHeight is true if a run waits for a block height, which may take months. Before the wait, its Workflow tests the new image on
 	// each Kubernetes node.
 	WaitsForHeight bool
@@ -84,7 +84,7 @@ type Step struct {
 	Summary string
 	// ActsAs is the operation whose rules the step follows. For example, the steps of replace act first as scale-up and then as scale-down. It
 	// is empty if the step follows the rules of the run's own operation.
-	As Name
+	ActsAs Name
 }
 
 // Find returns the operation with a name, and whether it exists. For an unknown name, such as a name that a later release has recorded, it
@@ -98,26 +98,26 @@ func Find[T ~string](name T) (Operation, bool) {
 }
 
 // Get is like Find, but does not report whether the operation exists.
-func Of[T ~string](name T) Operation {
+func Get[T ~string](name T) Operation {
 	o, _ := Find(name)
 	return o
 }
 
 // TargetsCount reports whether the operation's goal is a validator count, as for scale-up and scale-down.
-func (o Operation) Scales() bool { return o.Command.Argument == ParamValidators }
+func (o Operation) TargetsCount() bool { return o.Command.Argument == ParamValidators }
 
 // Headline names a run, such as "scale-up to 5" or "roll".
 func (o Operation) Headline(validators int) string {
-	if o.Scales() {
+	if o.TargetsCount() {
 		return fmt.Sprintf("%s to %d", o.Name, validators)
 	}
 	return string(o.Name)
 }
 
 // HeadlineWithUnit names a run at the start of a message, such as "scale-up to 5 validators" or "roll".
-func (o Operation) Subject(validators int) string {
+func (o Operation) HeadlineWithUnit(validators int) string {
 	switch {
-	case !o.Scales():
+	case !o.TargetsCount():
 		return string(o.Name)
 	case validators == 1:
 		return o.Headline(validators) + " validator"
@@ -135,4 +135,4 @@ func (o Operation) StepNames() []string {
 }
 
 // AllWithTemplates returns everything that has a WorkflowTemplate: all operations, and Repair.
-func Templates() []Operation { return append(slices.Clone(All), Repair()) }
+func AllWithTemplates() []Operation { return append(slices.Clone(All), Repair()) }

@@ -14,10 +14,10 @@ import (
 // before its pod stops, and the chain has a new key before the pod does.
 func TestOnlyScalingNamesACount(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, "scale-up to 5 validators", operation.Of(operation.ScaleUp).Subject(5))
-	require.Equal(t, "scale-down to 1 validator", operation.Of(operation.ScaleDown).Subject(1))
+	require.Equal(t, "scale-up to 5 validators", operation.Get(operation.ScaleUp).HeadlineWithUnit(5))
+	require.Equal(t, "scale-down to 1 validator", operation.Get(operation.ScaleDown).HeadlineWithUnit(1))
 	for _, name := range []string{operation.Roll, operation.Recover, operation.Replace, operation.Unjail} {
-		require.Equal(t, name, operation.Of(name).Subject(4))
+		require.Equal(t, name, operation.Get(name).HeadlineWithUnit(4))
 	}
 }
 
@@ -36,8 +36,8 @@ func TestTheReleasedOperationsKeepTheirStepOrder(t *testing.T) {
 		operation.Rotate:   begin + "rotate roll" + end,
 	} {
 		var got []string
-		for _, s := range operation.Of(name).Steps {
-			got = append(got, strings.TrimSuffix(s.Name+"/"+string(s.As), "/"))
+		for _, s := range operation.Get(name).Steps {
+			got = append(got, strings.TrimSuffix(s.Name+"/"+string(s.ActsAs), "/"))
 		}
 		require.Equal(t, want, strings.Join(got, " "), name)
 	}
@@ -53,7 +53,7 @@ func TestEveryOperationPlansUnderTheLockBeforeItActs(t *testing.T) {
 func TestEveryEntryIsComplete(t *testing.T) {
 	t.Parallel()
 	names := map[operation.Name]bool{}
-	for _, o := range operation.Templates() {
+	for _, o := range operation.AllWithTemplates() {
 		require.False(t, names[o.Name], "%s is declared twice", o.Name)
 		names[o.Name] = true
 		require.NotEmpty(t, o.Title, o.Name)
@@ -71,7 +71,7 @@ func TestEveryEntryIsComplete(t *testing.T) {
 		steps := map[string]bool{}
 		for _, s := range o.Steps {
 			require.NotEmpty(t, s.Summary, "%s: %s", o.Name, s.Name)
-			require.False(t, o.ContainerPerStep && (steps[s.Name] || s.As != ""), "%s: %s cannot run in a container of its own", o.Name, s.Name)
+			require.False(t, o.ContainerPerStep && (steps[s.Name] || s.ActsAs != ""), "%s: %s cannot run in a container of its own", o.Name, s.Name)
 			steps[s.Name] = true
 		}
 	}
@@ -79,7 +79,7 @@ func TestEveryEntryIsComplete(t *testing.T) {
 
 func TestAParameterHasThreeSpellings(t *testing.T) {
 	t.Parallel()
-	handover := operation.Of(operation.Handover)
+	handover := operation.Get(operation.Handover)
 	for name, c := range map[string]struct {
 		variable string
 		flags    []string
@@ -91,7 +91,7 @@ func TestAParameterHasThreeSpellings(t *testing.T) {
 	} {
 		p, ok := handover.Parameter(name)
 		require.True(t, ok, name)
-		require.Equal(t, c.variable, p.Variable())
+		require.Equal(t, c.variable, p.EnvVar())
 		require.Equal(t, c.flags, handover.Flags(p))
 	}
 }
@@ -99,7 +99,7 @@ func TestAParameterHasThreeSpellings(t *testing.T) {
 func TestAnOwnParameterReplacesTheSharedOneOnlyInItsOperation(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]string{operation.Upgrade: "1h", operation.ScaleUp: "10m"} {
-		p, _ := operation.Of(name).Parameter(operation.ParamReadyTimeout)
+		p, _ := operation.Get(name).Parameter(operation.ParamReadyTimeout)
 		require.Equal(t, want, p.Default, name)
 	}
 }
@@ -107,7 +107,7 @@ func TestAnOwnParameterReplacesTheSharedOneOnlyInItsOperation(t *testing.T) {
 func TestACommandLineOmitsDefaults(t *testing.T) {
 	t.Parallel()
 	values := operation.Values{"names": "a,b", "atOnce": "1", "noRollback": "true", "readyTimeout": "5m", "user": "ann"}
-	require.Equal(t, "roll a b --no-rollback --ready-timeout 5m", operation.Of(operation.Roll).CommandLine(values))
+	require.Equal(t, "roll a b --no-rollback --ready-timeout 5m", operation.Get(operation.Roll).CommandLine(values))
 }
 
 func TestAnUnknownNameIsRejected(t *testing.T) {

@@ -48,11 +48,11 @@ type Values map[string]string
 // Parameters returns the operation's own parameters, followed by the shared ones.
 func (o Operation) Parameters() []Parameter {
 	if o.Name == RepairName {
-		return o.Own
+		return o.OwnParameters
 	}
 	var own []Parameter
-	common := slices.Clone(shared)
-	for _, p := range o.Own {
+	common := slices.Clone(sharedParameters)
+	for _, p := range o.OwnParameters {
 		if i := slices.IndexFunc(common, p.sameName); i >= 0 {
 			common[i] = p
 		} else {
@@ -75,16 +75,16 @@ func (o Operation) Parameter(name string) (Parameter, bool) {
 func (p Parameter) sameName(other Parameter) bool { return p.Name == other.Name }
 
 // withDefaultAndDescription returns a copy with another default and description.
-func (p Parameter) with(defaultValue, description string) Parameter {
+func (p Parameter) withDefaultAndDescription(defaultValue, description string) Parameter {
 	p.Default, p.Description = defaultValue, description
 	return p
 }
 
 // EnvVar returns the name of the parameter's environment variable.
-func (p Parameter) Variable() string { return Variable(p.Name) }
+func (p Parameter) EnvVar() string { return EnvVar(p.Name) }
 
 // EnvVar returns the name of a parameter's environment variable: lockWait becomes ROLLCALL_LOCK_WAIT.
-func Variable(parameter string) string {
+func EnvVar(parameter string) string {
 	return "ROLLCALL_" + strings.ToUpper(splitWords(parameter, '_'))
 }
 

@@ -11,10 +11,10 @@ pods, and verifies that they sign new blocks. The pods get the current pod templ
 image that the template lacks, a change that was pending before the halt is reverted first.
 No block or signing state is rolled back. A running chain is refused.`,
 	Activity: "restarts the halted chain",
-	Steps:    slices.Concat(begin, []Step{{Name: "restart-chain", Summary: "restart all validators together and verify new blocks"}}, end),
-	Own: []Parameter{
+	Steps:    slices.Concat(openingSteps, []Step{{Name: "restart-chain", Summary: "restart all validators together and verify new blocks"}}, closingSteps),
+	OwnParameters: []Parameter{
 		{Name: ParamImage, Description: "Image with a fixed binary; if unset, the pod template keeps its image."},
-		readyTimeout.with("10m", "How long the restarted validators may take to sign new blocks."),
+		readyTimeoutParam.withDefaultAndDescription("10m", "How long the restarted validators may take to sign new blocks."),
 	},
 	Command: Command{
 		Name: Recover, PlanInCluster: true,
@@ -22,6 +22,6 @@ No block or signing state is rolled back. A running chain is refused.`,
 		Example: `  kubectl rollcall recover --dry-run
   kubectl rollcall recover --image registry.example.com/chain:v2.0.1`,
 	},
-	Retry:    RetryImage,
-	Restarts: true, Repairs: true,
+	RetrySource: RetryImage,
+	Restarts:    true, IsUsableForRepair: true,
 }

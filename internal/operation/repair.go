@@ -16,12 +16,12 @@ const (
 func Repair() Operation {
 	operationParam := Parameter{Name: ParamOperation, Required: true, Description: "Operation to run."}
 	for _, op := range All {
-		if op.Repairs {
+		if op.IsUsableForRepair {
 			operationParam.Choices = append(operationParam.Choices, Choice{string(op.Name), op.Title})
 		}
 	}
-	parameters := []Parameter{operationParam, validators}
-	for _, p := range shared {
+	parameters := []Parameter{operationParam, validatorsParam}
+	for _, p := range sharedParameters {
 		switch p.Name {
 		case ParamLockWait, ParamDryRun:
 			// A repair has neither parameter. It must not wait for the lock, because it was chosen for the current state, which the wait would
@@ -36,9 +36,9 @@ func Repair() Operation {
 		}
 	}
 	return Operation{
-		Name:        RepairName,
-		Title:       "Repair drift in the validator set",
-		Description: "Runs the operation that reconcile or the watcher has chosen, with the same safety checks\nas a run that a user starts.",
-		Own:         parameters,
+		Name:          RepairName,
+		Title:         "Repair drift in the validator set",
+		Description:   "Runs the operation that reconcile or the watcher has chosen, with the same safety checks\nas a run that a user starts.",
+		OwnParameters: parameters,
 	}
 }

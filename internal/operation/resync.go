@@ -13,11 +13,11 @@ state is kept; a volume that has lost it gets a minimum signing height. A jailed
 is unjailed if spec.safety.unjail is set. The name may also be that of a follower, such as a
 sentry or an RPC node, unless a validator has no other connection to the chain.`,
 	Activity: "replaces a validator's chain data",
-	Steps: slices.Concat(begin, []Step{
+	Steps: slices.Concat(openingSteps, []Step{
 		{Name: "resync", Summary: "replace the chain data and verify that the validator signs again"},
-	}, end),
-	Own: []Parameter{
-		oneValidator,
+	}, closingSteps),
+	OwnParameters: []Parameter{
+		validatorNameParam,
 		{Name: ParamSnapshot, Description: "The URL of a tar archive, optionally compressed with lz4, zstd or gzip; if unset, the node uses state sync."},
 		{Name: "sha256", Description: "Expected SHA-256 of the archive."},
 		{Name: ParamFrom, Description: "On a halted chain: the validator whose chain data is copied."},
@@ -26,13 +26,13 @@ sentry or an RPC node, unless a validator has no other connection to the chain.`
 		{Name: "home", Description: "Home directory of a node that does not run rollcall-node, if its command has no --home."},
 		{Name: "runAs", Description: "User ID of a node that does not run rollcall-node, if its pod does not show it."},
 		{Name: ParamYes, Kind: Boolean, Default: "false", Description: "Confirm that the previous chain data is deleted, with the data that earlier resyncs have kept."},
-		allowPause.with("false", "Accept that blocks pause until a validator with a third of the voting power or more has its new data."),
-		readyTimeout.with("10m", "How long the replacement may make no progress, and how long the synced validator may take to sign."),
+		allowPauseParam.withDefaultAndDescription("false", "Accept that blocks pause until a validator with a third of the voting power or more has its new data."),
+		readyTimeoutParam.withDefaultAndDescription("10m", "How long the replacement may make no progress, and how long the synced validator may take to sign."),
 	},
 	Command: Command{
-		Name: Resync, Argument: ParamNames, Args: "NAME", Followers: true, PlanInCluster: true,
+		Name: Resync, Argument: ParamNames, ArgsUsage: "NAME", AcceptsFollowers: true, PlanInCluster: true,
 		Confirm: &Confirmation{
-			Always: true, Unless: ParamKeepOld,
+			RequiredInScripts: true, SkipIfParameter: ParamKeepOld,
 			Consequence: `This deletes the chain data of TARGET, and any data that --keep-old has set aside before.
 The signing state is kept. The deletion waits until the new data works, unless the volume cannot
 hold both, and the data has failed, the validator is jailed, or --delete-first is set.`,
@@ -43,5 +43,5 @@ hold both, and the data has failed, the validator is jailed, or --delete-first i
   kubectl rollcall resync validator-2 --from validator-0 --keep-old`,
 	},
 	// Rollcall's drift repair never starts a resync. It only finishes a resync that a user has started.
-	Restarts: true, RollsBack: true, Unjails: true, Repairs: true,
+	Restarts: true, RollsBack: true, Unjails: true, IsUsableForRepair: true,
 }

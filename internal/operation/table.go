@@ -46,13 +46,13 @@ const (
 )
 
 // sharedParameters are the parameters of every operation.
-var shared = []Parameter{
+var sharedParameters = []Parameter{
 	{Name: ParamNetwork, Implicit: true, Description: "Name of the ValidatorNetwork; optional if the namespace has exactly one."},
 	{
 		Name: ParamLockWait, Kind: Duration, Default: "10m", AlwaysSent: true, InCronJob: true,
 		Description: "How long to wait while another run holds the lock; 0s fails immediately with exit code 3.",
 	},
-	readyTimeout,
+	readyTimeoutParam,
 	{
 		Name: ParamTroubleAfter, Kind: Duration, Default: "45s", InCronJob: true,
 		Description: "How long a new pod may have a startup error, such as a missing image, before the run fails.",
@@ -64,25 +64,25 @@ var shared = []Parameter{
 
 // Parameters that several operations have or adapt.
 var (
-	readyTimeout = Parameter{
+	readyTimeoutParam = Parameter{
 		Name: ParamReadyTimeout, Kind: Duration, Default: "10m", InCronJob: true,
 		Description: "How long pods may take to become ready and synced or to terminate, including the provisioning of nodes and volumes.",
 	}
-	validators = Parameter{
+	validatorsParam = Parameter{
 		Name: ParamValidators, Kind: Integer, Required: true, Description: "Desired number of validators, in decimal digits.",
 	}
-	leaving      = Parameter{Name: ParamNames, Required: true, Description: "Comma-separated names of the validators to remove; pod names if they share a StatefulSet."}
-	oneValidator = Parameter{Name: ParamNames, Required: true, Description: "Name of the validator; its pod name if the validators share a StatefulSet."}
+	namesToRemoveParam = Parameter{Name: ParamNames, Required: true, Description: "Comma-separated names of the validators to remove; pod names if they share a StatefulSet."}
+	validatorNameParam = Parameter{Name: ParamNames, Required: true, Description: "Name of the validator; its pod name if the validators share a StatefulSet."}
 
-	signedTx = Parameter{
+	signedTxParam = Parameter{
 		Name: ParamSignedTx, Implicit: true,
 		Description: "With spec.keys.offline, the prepared transaction with its signatures: the validator's name, a colon, and the JSON in base64.",
 	}
-	allowPause = Parameter{
+	allowPauseParam = Parameter{
 		Name: ParamAllowPause, Kind: Boolean, Default: "false",
 		Description: "Accept that the chain produces no blocks while a validator with a third of the voting power or more restarts.",
 	}
-	abandonDelegations = Parameter{
+	abandonDelegationsParam = Parameter{
 		Name: ParamAbandonDelegations, Kind: Boolean, Default: "false",
 		Description: "Confirm a removal despite spec.safety.protectDelegations; the validators' delegators stop earning rewards.",
 	}
@@ -90,25 +90,25 @@ var (
 
 // Steps that several operations have.
 var (
-	acquireLock = Step{Name: "acquire-lock", Summary: "acquire the network's lock"}
-	makePlan    = Step{Name: "plan", Summary: "plan the operation and check that it is safe"}
+	acquireLockStep = Step{Name: "acquire-lock", Summary: "acquire the network's lock"}
+	planStep        = Step{Name: "plan", Summary: "plan the operation and check that it is safe"}
 
-	begin = []Step{acquireLock, {Name: "load-keys", Summary: "validate the validators' keys"}, makePlan}
+	openingSteps = []Step{acquireLockStep, {Name: "load-keys", Summary: "validate the validators' keys"}, planStep}
 	// joinSteps add validators. A chain node is synced before it is staked.
-	join = []Step{
+	joinSteps = []Step{
 		{Name: "scale", Summary: "start the new validators' pods"},
 		{Name: "wait-ready", Summary: "wait until the new nodes are synced"},
 		{Name: "stake", Summary: "stake the new validators in safe batches"},
 		{Name: "verify-consensus", Summary: "verify that the new validators sign blocks"},
 	}
 	// leaveSteps remove validators. A validator leaves consensus before its pod stops.
-	leave = []Step{
+	leaveSteps = []Step{
 		{Name: "unstake", Summary: "unstake the departing validators in safe batches"},
 		{Name: "verify-consensus", Summary: "verify that the departing validators have left consensus"},
 		{Name: "scale", Summary: "stop the removed validators' pods"},
 		{Name: "wait-ready", Summary: "wait until the removed pods have terminated"},
 	}
-	end = []Step{
+	closingSteps = []Step{
 		{Name: "save-state", Summary: "record the result in the ValidatorNetwork's status"},
 		{Name: "release-lock", Summary: "release the network's lock"},
 	}
@@ -116,18 +116,18 @@ var (
 
 // actingAs returns a copy of steps that follow the rules of the named operation, and not those of the operation that contains them. For
 // example, the operation replace uses the steps of scale-up and of scale-down.
-func as(name Name, steps []Step) []Step {
+func actingAs(name Name, steps []Step) []Step {
 	steps = slices.Clone(steps)
 	for i := range steps {
-		steps[i].As = name
+		steps[i].ActsAs = name
 	}
 	return steps
 }
 
 var confirmUnstaking = &Confirmation{Consequence: "This unstakes TARGET. The stake stays locked for the chain's unbonding period."}
 
-var scale = Command{
-	Name: "scale", Argument: ParamValidators, Args: "N",
+var scaleCommand = Command{
+	Name: "scale", Argument: ParamValidators, ArgsUsage: "N",
 	Short: "Scale the validator set to N validators",
 	Notes: "The command submits the operation that leads to N validators.",
 	Example: `  kubectl rollcall scale 5 --reason "more capacity"
@@ -142,22 +142,22 @@ var All = []Operation{
 		Description: `Starts pods up to the desired count and waits until their nodes are synced. Then stakes
 them in batches that keep the quorum, and verifies that they sign blocks. Repeating the
 operation with the same count changes nothing.`,
-		Steps:   slices.Concat(begin, join, end),
-		Own:     []Parameter{validators, signedTx},
-		Command: scale,
-		Retry:   RetryCount,
-		Stakes:  true, Repairs: true, ContainerPerStep: true,
+		Steps:         slices.Concat(openingSteps, joinSteps, closingSteps),
+		OwnParameters: []Parameter{validatorsParam, signedTxParam},
+		Command:       scaleCommand,
+		RetrySource:   RetryCount,
+		Stakes:        true, IsUsableForRepair: true, ContainerPerStep: true,
 	},
 	{
 		Name:  ScaleDown,
 		Title: "Scale the validator set down",
 		Description: `Unstakes the validators above the desired count in batches that keep the quorum, and
 verifies that they have left consensus. Then stops their pods. Keys and volumes are kept.`,
-		Steps:    slices.Concat(begin, leave, end),
-		Own:      []Parameter{validators, abandonDelegations, signedTx},
-		Command:  scale,
-		Retry:    RetryCount,
-		Unstakes: true, Repairs: true, ContainerPerStep: true,
+		Steps:         slices.Concat(openingSteps, leaveSteps, closingSteps),
+		OwnParameters: []Parameter{validatorsParam, abandonDelegationsParam, signedTxParam},
+		Command:       scaleCommand,
+		RetrySource:   RetryCount,
+		Unstakes:      true, IsUsableForRepair: true, ContainerPerStep: true,
 	},
 	{
 		Name:  Remove,
@@ -165,29 +165,29 @@ verifies that they have left consensus. Then stops their pods. Keys and volumes 
 		Description: `Unstakes the named validators in batches that keep the quorum, and verifies that they have
 left consensus. Then stops their pods, if Rollcall manages them. The desired count is
 lowered accordingly.`,
-		Steps: slices.Concat(begin, as(ScaleDown, leave), end),
-		Own:   []Parameter{leaving, abandonDelegations, signedTx},
+		Steps:         slices.Concat(openingSteps, actingAs(ScaleDown, leaveSteps), closingSteps),
+		OwnParameters: []Parameter{namesToRemoveParam, abandonDelegationsParam, signedTxParam},
 		Command: Command{
-			Name: Remove, Argument: ParamNames, Args: "NAME...", Confirm: confirmUnstaking,
+			Name: Remove, Argument: ParamNames, ArgsUsage: "NAME...", Confirm: confirmUnstaking,
 			Example: `  kubectl rollcall remove bob && helm uninstall bob
   kubectl rollcall remove validator-2 --reason "failing disk"`,
 		},
-		Retry:    RetryUnstaked,
-		Unstakes: true, Retires: true,
+		RetrySource: RetryUnstaked,
+		Unstakes:    true, Retires: true,
 	},
 	{
 		Name:  Replace,
 		Title: "Replace validators by name",
 		Description: `Adds the next candidates and verifies that they sign blocks. Then removes the named
 validators, so the validator set never shrinks.`,
-		Steps: slices.Concat(begin, as(ScaleUp, join), as(ScaleDown, leave), end),
-		Own:   []Parameter{leaving, abandonDelegations, signedTx},
+		Steps:         slices.Concat(openingSteps, actingAs(ScaleUp, joinSteps), actingAs(ScaleDown, leaveSteps), closingSteps),
+		OwnParameters: []Parameter{namesToRemoveParam, abandonDelegationsParam, signedTxParam},
 		Command: Command{
-			Name: Replace, Argument: ParamNames, Args: "NAME...", Confirm: confirmUnstaking,
+			Name: Replace, Argument: ParamNames, ArgsUsage: "NAME...", Confirm: confirmUnstaking,
 			Example: `  kubectl rollcall replace carol && helm uninstall carol`,
 		},
-		Retry:  RetryUnstaked,
-		Stakes: true, Unstakes: true, Retires: true,
+		RetrySource: RetryUnstaked,
+		Stakes:      true, Unstakes: true, Retires: true,
 	},
 	{
 		Name:  Roll,
@@ -197,8 +197,8 @@ none does. With names, only those nodes are restarted. Each validator must sign 
 before the next one restarts. A validator that does not sign with a new template is rolled back.
 Followers, such as sentries and RPC nodes, restart last, and must execute new blocks.`,
 		Activity: "restarts the validators in turn",
-		Steps:    slices.Concat(begin, []Step{{Name: "roll", Summary: "restart the validators and verify that each signs again"}}, end),
-		Own: []Parameter{
+		Steps:    slices.Concat(openingSteps, []Step{{Name: "roll", Summary: "restart the validators and verify that each signs again"}}, closingSteps),
+		OwnParameters: []Parameter{
 			{Name: ParamNames, Description: "Comma-separated names of the validators or followers to restart, or empty for all; pod names if they share a StatefulSet."},
 			{
 				Name: "atOnce", Kind: Concurrency, Default: "1", AlwaysSent: true,
@@ -208,19 +208,19 @@ Followers, such as sentries and RPC nodes, restart last, and must execute new bl
 				Name: ParamNoRollback, Kind: Boolean, Default: "false", InCronJob: true,
 				Description: "Keep the new pod template on a validator that does not sign with it, for releases that migrate data.",
 			},
-			allowPause,
-			readyTimeout.with("10m", "How long a restarted validator may take to sign again."),
+			allowPauseParam,
+			readyTimeoutParam.withDefaultAndDescription("10m", "How long a restarted validator may take to sign again."),
 		},
 		Command: Command{
-			Name: Roll, Argument: ParamNames, Args: "[NAME...]", Followers: true,
+			Name: Roll, Argument: ParamNames, ArgsUsage: "[NAME...]", AcceptsFollowers: true,
 			Example: `  kubectl rollcall roll --reason "new image"
   kubectl rollcall roll --at-once auto
   kubectl rollcall roll --allow-pause   # up to three validators, or unequal stake
   kubectl rollcall roll validator-2
   kubectl rollcall roll sentry-0`,
 		},
-		Retry:    RetryRestarted,
-		Restarts: true, SelectsPods: true, RollsBack: true, Resumes: true, Repairs: true,
+		RetrySource: RetryRestarted,
+		Restarts:    true, SelectsPods: true, RollsBack: true, IsResumable: true, IsUsableForRepair: true,
 	},
 	upgradeOperation,
 	{
@@ -231,9 +231,9 @@ prints the height from which the new signer may sign, and waits for the new sign
 is never active in two places. First replace the private key in the validator's Secret with
 its public key. A move between two networks takes runs in both networks.`,
 		Activity: "moves a consensus key to another signer",
-		Steps:    slices.Concat(begin, []Step{{Name: "handover", Summary: "release the key and wait for the new signer"}}, end),
-		Own: []Parameter{
-			oneValidator,
+		Steps:    slices.Concat(openingSteps, []Step{{Name: "handover", Summary: "release the key and wait for the new signer"}}, closingSteps),
+		OwnParameters: []Parameter{
+			validatorNameParam,
 			{
 				Name: "oldIsStopped", Kind: Boolean, Default: "false", AlwaysSent: true,
 				Description: "Confirm that the remote signer that had the key is stopped and cannot sign again.",
@@ -250,10 +250,10 @@ its public key. A move between two networks takes runs in both networks.`,
 				Description: "In the destination network, the minimum signing height that the source printed; if unset, the node runs without the key.",
 			},
 			{Name: ParamTo, Description: "Member of spec.clusters to which the validator moves."},
-			readyTimeout.with("10m", "How long to wait for the new signer to start and for the validator to sign again."),
+			readyTimeoutParam.withDefaultAndDescription("10m", "How long to wait for the new signer to start and for the validator to sign again."),
 		},
 		Command: Command{
-			Name: Handover, Argument: ParamNames, Args: "NAME", Exclusive: []string{"out", ParamFloor}, PlanInCluster: true,
+			Name: Handover, Argument: ParamNames, ArgsUsage: "NAME", ExclusiveFlags: []string{"out", ParamFloor}, PlanInCluster: true,
 			Notes: `To move a validator to another member cluster:
   1. Install its StatefulSet and Secret there, with a temporary key or the remote signer's
      public key, and wait until the node is synced.
@@ -273,8 +273,8 @@ To move a validator to another network:
   kubectl rollcall handover validator-2 --out
   kubectl rollcall --context east handover validator-0 --in --floor 48231`,
 		},
-		Retry:    RetryHandover,
-		Restarts: true, ChangesKey: true, Repairs: true,
+		RetrySource: RetryHandover,
+		Restarts:    true, ChangesKey: true, IsUsableForRepair: true,
 	},
 	{
 		Name:  Rotate,
@@ -285,21 +285,21 @@ run has ended. With a remote signer, put the new public key in the Secret; the r
 when to switch signers.`,
 		Activity: "rotates a consensus key",
 		// The key is registered first, so that the chain accepts the new key before the pod loads it.
-		Steps: slices.Concat(begin, []Step{
+		Steps: slices.Concat(openingSteps, []Step{
 			{Name: "rotate", Summary: "register the new consensus key with the chain"},
 			{Name: "roll", Summary: "restart the validator and verify that the new key signs"},
-		}, end),
-		Own: []Parameter{
-			oneValidator, signedTx,
-			readyTimeout.with("10m", "How long the validator may take to sign with the new key, including the switch of remote signers."),
+		}, closingSteps),
+		OwnParameters: []Parameter{
+			validatorNameParam, signedTxParam,
+			readyTimeoutParam.withDefaultAndDescription("10m", "How long the validator may take to sign with the new key, including the switch of remote signers."),
 		},
 		Command: Command{
-			Name: Rotate, Argument: ParamNames, Args: "NAME", PlanInCluster: true,
+			Name: Rotate, Argument: ParamNames, ArgsUsage: "NAME", PlanInCluster: true,
 			Example: `  kubectl rollcall rotate validator-2 --dry-run
   kubectl rollcall rotate validator-2 --reason "the old key was on a laptop"`,
 		},
-		Retry:    RetryChanged,
-		Restarts: true, ChangesKey: true, RegistersKey: true, Repairs: true,
+		RetrySource: RetryChanged,
+		Restarts:    true, ChangesKey: true, RegistersKey: true, IsUsableForRepair: true,
 	},
 	{
 		Name:  Unjail,
@@ -307,15 +307,15 @@ when to switch signers.`,
 		Description: `Sends the unjail transaction if the validator's node is synced and its jail period has ended,
 and verifies that the validator signs again. In a full active set it displaces an external
 validator, but never a validator of this network. First fix the cause of the jailing.`,
-		Activity: "unjails a validator",
-		Steps:    slices.Concat(begin, []Step{{Name: "unjail", Summary: "unjail the validator and verify that it signs again"}}, end),
-		Own:      []Parameter{oneValidator, signedTx},
+		Activity:      "unjails a validator",
+		Steps:         slices.Concat(openingSteps, []Step{{Name: "unjail", Summary: "unjail the validator and verify that it signs again"}}, closingSteps),
+		OwnParameters: []Parameter{validatorNameParam, signedTxParam},
 		Command: Command{
-			Name: Unjail, Argument: ParamNames, Args: "NAME", PlanInCluster: true,
+			Name: Unjail, Argument: ParamNames, ArgsUsage: "NAME", PlanInCluster: true,
 			Example: `  kubectl rollcall unjail validator-0 --reason "the disk was full"`,
 		},
-		Unjails: true,
-		Retry:   RetryChanged,
+		Unjails:     true,
+		RetrySource: RetryChanged,
 	},
 	resyncOperation,
 	recoverOperation,

@@ -19,7 +19,7 @@ func (o Operation) Removes() bool { return o.OnlyUnstakes() && o.Retires }
 func (o Operation) Replaces() bool { return o.Stakes && o.Retires }
 
 // HasParameter reports whether the operation has the named parameter.
-func (o Operation) Accepts(parameter string) bool {
+func (o Operation) HasParameter(parameter string) bool {
 	_, found := o.Parameter(parameter)
 	return found
 }

@@ -22,8 +22,8 @@ func TestWhichOperationsHaveATrait(t *testing.T) {
 		"registers a key":  {func(o Operation) bool { return o.RegistersKey }, []Name{Rotate}},
 		"selects its pods": {func(o Operation) bool { return o.SelectsPods }, []Name{Roll}},
 		"waits for height": {func(o Operation) bool { return o.WaitsForHeight }, []Name{Upgrade}},
-		"has two sides":    {func(o Operation) bool { return o.Accepts(ParamSide) }, []Name{Handover}},
-		"asks for consent": {func(o Operation) bool { return o.Accepts(ParamYes) }, []Name{Resync}},
+		"has two sides":    {func(o Operation) bool { return o.HasParameter(ParamSide) }, []Name{Handover}},
+		"asks for consent": {func(o Operation) bool { return o.HasParameter(ParamYes) }, []Name{Resync}},
 	} {
 		var names []Name
 		for _, o := range All {

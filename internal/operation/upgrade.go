@@ -15,10 +15,10 @@ reconcile CronJob carries out the upgrade.`,
 	// During that wait, the lock and the keys are needed only to submit a governance proposal.
 	Steps: slices.Concat([]Step{
 		{Name: "await-height", Summary: "record the upgrade and wait until its height is near"},
-		acquireLock, makePlan,
+		acquireLockStep, planStep,
 		{Name: "roll", Summary: "replace each pod when its node halts, and verify that it signs again"},
-	}, end),
-	Own: []Parameter{
+	}, closingSteps),
+	OwnParameters: []Parameter{
 		{Name: ParamImage, Description: "Image with the new binary; optional if the pod template already has it."},
 		{Name: "height", Kind: Integer, Description: "Expected upgrade height, or the height to propose; the run fails if the chain plans another height."},
 		{
@@ -29,17 +29,17 @@ reconcile CronJob carries out the upgrade.`,
 			Name: ParamHaltHeight, Kind: Integer,
 			Description: "For an upgrade without a vote, the first block that the new binary executes; the validators are first restarted with this halt-height.",
 		},
-		allowPause.with("false", "Accept that blocks pause while a validator with a third of the voting power or more restarts to get the halt height."),
-		readyTimeout.with("1h", "How long the new binary may take until each validator signs, including migrations."),
+		allowPauseParam.withDefaultAndDescription("false", "Accept that blocks pause while a validator with a third of the voting power or more restarts to get the halt height."),
+		readyTimeoutParam.withDefaultAndDescription("1h", "How long the new binary may take until each validator signs, including migrations."),
 	},
 	Command: Command{
-		Name: Upgrade, Argument: ParamImage, Args: "[IMAGE]", Exclusive: []string{"height", "halt-height"},
+		Name: Upgrade, Argument: ParamImage, ArgsUsage: "[IMAGE]", ExclusiveFlags: []string{"height", "halt-height"},
 		Notes: "The pods keep their running revision apart from the image. They get the pod template if it has that image, or if no image is given.",
 		Example: `  kubectl rollcall upgrade registry.example.com/chain:v2
   kubectl rollcall upgrade registry.example.com/chain:v2 --propose v2   # on your own testnet
   kubectl rollcall upgrade registry.example.com/chain:v2.0.1 --halt-height 48000
   kubectl rollcall upgrade --dry-run`,
 	},
-	Retry:    RetryImage,
-	Restarts: true, Resumes: true, Repairs: true, WaitsForHeight: true,
+	RetrySource: RetryImage,
+	Restarts:    true, IsResumable: true, IsUsableForRepair: true, WaitsForHeight: true,
 }

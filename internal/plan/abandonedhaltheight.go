@@ -22,30 +22,30 @@ import (
 // already executed the block with the current binary, and the validators that could still upgrade have no quorum. If
 // the chain also has validators that this network does not manage, it returns nil, because a user must decide.
 func stoppedAtAbandonedHeight(observed *census.Census) (stopped roster.Ordinals) {
-	if !observed.Halted() || len(observed.External()) > 0 || control.Disabled("late-halt-height-removal") {
+	if !observed.IsHalted() || len(observed.ExternalValidators()) > 0 || control.Disabled("late-halt-height-removal") {
 		return nil
 	}
 	anyPassedHeight, cannotUpgrade, images := false, map[string]int64{}, map[string]bool{}
-	for _, node := range observed.Nodes() {
-		state, height := observed.Units.Each[node.Ordinal], haltHeightOf(node)
+	for _, node := range observed.AllNodes() {
+		state, height := observed.NodeStates.ByOrdinal[node.Ordinal], haltHeightOf(node)
 		switch {
 		case node.Pod == nil:
 			continue
-		case FailsOtherwise(node.Pod):
+		case CrashesWithoutHaltMessage(node.Pod):
 			cannotUpgrade[node.Identity.Address] = node.Power()
-		case height == 0 && node.Member != nil &&
+		case height == 0 && node.SetEntry != nil &&
 			node.Node != nil && node.Node.Height == observed.Height:
 			anyPassedHeight, cannotUpgrade[node.Identity.Address] = true, node.Power()
 		case height > 0 && height <= observed.Height && state.HaltHeight == 0:
-			stopped = stopped.And(roster.Ordinals{node.Ordinal})
+			stopped = stopped.Union(roster.Ordinals{node.Ordinal})
 		}
-		images[state.Image], images[workload.NodeContainer(node.Pod).Image] = true, true
+		images[state.TemplateImage], images[workload.NodeContainer(node.Pod).Image] = true, true
 	}
 	upgradable := quorum.Power{Total: observed.Power.Total, Live: observed.Power.Total}
 	for _, power := range cannotUpgrade {
 		upgradable.Live -= power
 	}
-	if !anyPassedHeight || upgradable.OK() || len(images) > 1 { // a second image may be the new binary
+	if !anyPassedHeight || upgradable.HasQuorum() || len(images) > 1 { // a second image may be the new binary
 		return nil
 	}
 	return stopped
@@ -57,8 +57,8 @@ func haltHeightOf(validator census.Validator) int64 {
 
 // CrashesWithoutHaltMessage reports whether a pod's chain node is crash-looping, and its exit message is not the
 // message for a reached halt height.
-func FailsOtherwise(pod *corev1.Pod) bool {
+func CrashesWithoutHaltMessage(pod *corev1.Pod) bool {
 	exit := workload.LastExit(pod)
-	return exit != nil && exit.Message != "" && workload.CrashLooping(pod) &&
-		nodelog.Last(exit.Message, nodelog.HaltReached).Kind == nodelog.None
+	return exit != nil && exit.Message != "" && workload.IsCrashLooping(pod) &&
+		nodelog.LastMessage(exit.Message, nodelog.HaltReached).Kind == nodelog.Unrecognized
 }

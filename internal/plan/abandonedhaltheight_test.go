@@ -31,12 +31,12 @@ func TestWhenTheRemovalOfAHaltHeightContinuesOnAHaltedChain(t *testing.T) {
 		"other operators take part":        {nodes: "ppss", external: true},
 	} {
 		n, c := connected(make([]string, len(k.nodes))...)
-		c.Height, c.Progress, c.Units.Each = 50, census.Stopped, map[int]workload.Unit{}
+		c.Height, c.Progress, c.NodeStates.ByOrdinal = 50, census.ChainHalted, map[int]workload.NodeState{}
 		if k.external {
-			c.Others = []chain.Member{{Address: "external", Power: 1}}
+			c.UnmanagedValidators = []chain.SetMember{{Address: "external", Power: 1}}
 		}
 		for o, state := range k.nodes {
-			v, unit := &c.Validators[o], workload.Unit{Image: "v1"}
+			v, unit := &c.Validators[o], workload.NodeState{TemplateImage: "v1"}
 			v.Node, v.Pod = &chain.Node{Height: 50}, &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Image: "v1"}}}}
 			switch node := &v.Pod.Spec.Containers[0]; state {
 			case 'n':
@@ -54,8 +54,8 @@ func TestWhenTheRemovalOfAHaltHeightContinuesOnAHaltedChain(t *testing.T) {
 			case 's':
 				node.Env = []corev1.EnvVar{{Name: nodeapi.HaltHeightVariable, Value: "50"}}
 			}
-			c.Units.Each[o] = unit
+			c.NodeStates.ByOrdinal[o] = unit
 		}
-		require.Equal(t, k.want, PendingHaltHeight(n, c, nil).Pods, name)
+		require.Equal(t, k.want, PendingHaltHeight(n, c, nil).PodsToRestart, name)
 	}
 }

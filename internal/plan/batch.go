@@ -16,17 +16,17 @@ import (
 
 // restartBatch returns the signing validators that restart together next. It returns no validator if the chain cannot
 // continue without the first in signing. signing must be sorted by ascending power, which gives the largest batch.
-func restartBatch(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, signing []census.Validator, atOnce operation.AtOnce) []census.Validator {
+func restartBatch(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, signing []census.Validator, atOnce operation.RestartLimit) []census.Validator {
 	batchSizeOf := func(order []census.Validator) int {
-		return survivable(vnet, observed, order[:min(mayStop(vnet, observed, order), max(1, int(atOnce)))])
+		return survivableBatchSize(vnet, observed, order[:min(maxStoppable(vnet, observed, order), max(1, int(atOnce)))])
 	}
 	batch := signing[:batchSizeOf(signing)]
-	if atOnce != operation.Auto || len(batch) == 0 {
+	if atOnce != operation.AutoRestartLimit || len(batch) == 0 {
 		return batch
 	}
 	// Prefer a batch that keeps each failure domain together, unless it is smaller.
 	orders := ordersByDomain(observed, signing, len(batch), v1alpha1.DomainZone)
-	if len(observed.Placement().By(v1alpha1.DomainCluster).Domains) > 1 {
+	if len(observed.Placement().DistributionBy(v1alpha1.DomainCluster).Domains) > 1 {
 		orders = append(ordersByDomain(observed, signing, len(batch), v1alpha1.DomainCluster), orders...)
 	}
 	for _, order := range slices.Backward(orders) {
@@ -46,7 +46,7 @@ func ordersByDomain(observed *census.Census, signing []census.Validator, batchSi
 	zones, byDomain := observed.Zones(), map[string][]census.Validator{}
 	for _, validator := range signing {
 		location := observed.Locate(zones, validator)
-		name := cmp.Or(location.In(kind), location.Node)
+		name := cmp.Or(location.DomainName(kind), location.Node)
 		byDomain[name] = append(byDomain[name], validator)
 	}
 	var groups [][]census.Validator
@@ -72,19 +72,19 @@ func ordersByDomain(observed *census.Census, signing []census.Validator, batchSi
 // survivableBatchSize returns how many of a batch's first validators may be down while spec.safety.survive still holds,
 // which means that the chain would survive the additional loss of one failure domain. It always allows one restart, as
 // spec.safety.faultBudget does.
-func survivable(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, batch []census.Validator) int {
+func survivableBatchSize(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, batch []census.Validator) int {
 	kind := vnet.Spec.Safety.Survive
 	if kind == "" || len(batch) < 2 {
 		return len(batch)
 	}
 	set, indexByName := observed.Placement(), map[string]int{}
-	for i, holder := range set.Holders {
+	for i, holder := range set.Validators {
 		indexByName[holder.Name] = i
 	}
 	for i, validator := range batch {
-		holder := &set.Holders[indexByName[observed.Units.Order.Name(observed.Units.Order.ValidatorOf(validator.Ordinal))]]
-		holder.Signs, set.Power.Live = false, set.Power.Live-holder.Power
-		if set.By(kind).IfLost != domains.Continues {
+		holder := &set.Validators[indexByName[observed.NodeStates.Layout.Name(observed.NodeStates.Layout.ValidatorOf(validator.Ordinal))]]
+		holder.IsSigning, set.Power.Live = false, set.Power.Live-holder.Power
+		if set.DistributionBy(kind).IfLost != domains.ChainContinues {
 			return max(i, 1)
 		}
 	}
@@ -92,6 +92,6 @@ func survivable(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, batch 
 }
 
 // NeedsZones reports whether the plan depends on the zones of the Kubernetes nodes, so that the caller must read them.
-func NeedsZones(vnet *v1alpha1.ValidatorNetwork, atOnce operation.AtOnce) bool {
-	return vnet.Spec.Safety.Survive == v1alpha1.DomainZone || atOnce == operation.Auto
+func NeedsZones(vnet *v1alpha1.ValidatorNetwork, atOnce operation.RestartLimit) bool {
+	return vnet.Spec.Safety.Survive == v1alpha1.DomainZone || atOnce == operation.AutoRestartLimit
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 )
 
-func rollOf(t *testing.T, n *v1alpha1.ValidatorNetwork, f facts, atOnce operation.AtOnce) *plan.Plan {
+func rollOf(t *testing.T, n *v1alpha1.ValidatorNetwork, f facts, atOnce operation.RestartLimit) *plan.Plan {
 	t.Helper()
-	p, err := plan.MakeRoll(n, f.serving().Census, plan.Rolling{Ordinals: first(t, len(f.Validators))}, plan.Pace{AtOnce: atOnce})
+	p, err := plan.MakeRoll(n, f.serving().Census, plan.RollingRestart{Ordinals: first(t, len(f.Validators))}, plan.Batcher{AtOnce: atOnce})
 	require.NoError(t, err)
 	return p
 }
@@ -26,16 +26,16 @@ func TestTheBatchesOfARoll(t *testing.T) {
 	for name, c := range map[string]struct {
 		zones   string
 		network *v1alpha1.ValidatorNetwork
-		atOnce  operation.AtOnce
+		atOnce  operation.RestartLimit
 		want    string
 	}{
-		"13 validators take five batches":    {"?????????????", network(), operation.Auto, "0|1 10 11|2 3 12|4 5 6|7 8 9"},
-		"zone by zone":                       {"abcdabcdabcda", network(), operation.Auto, "0|4 8 12|1 5 9|2 6 10|3 7 11"},
-		"remainders share a batch":           {"aaabbbbcccddd", network(), operation.Auto, "0|7 8 9|10 11 12|3 4 5|1 2 6"},
+		"13 validators take five batches":    {"?????????????", network(), operation.AutoRestartLimit, "0|1 10 11|2 3 12|4 5 6|7 8 9"},
+		"zone by zone":                       {"abcdabcdabcda", network(), operation.AutoRestartLimit, "0|4 8 12|1 5 9|2 6 10|3 7 11"},
+		"remainders share a batch":           {"aaabbbbcccddd", network(), operation.AutoRestartLimit, "0|7 8 9|10 11 12|3 4 5|1 2 6"},
 		"a number keeps the order":           {"abcdabcdabcda", network(), 3, "0|1 2 3|4 5 6|7 8 9|10 11 12"},
-		"four validators go one at a time":   {"abcd", network(), operation.Auto, "0|1|2|3"},
-		"without a fault budget":             {"abcdabc", network(budget(0)), operation.Auto, "0|1 5|2 6|3 4"},
-		"a zone must still be able to fail":  {"abcdefgabcdef", network(survive(v1alpha1.DomainZone)), operation.Auto, "0|1 8|2 9|3 10|4 11|5 12|6 7"},
+		"four validators go one at a time":   {"abcd", network(), operation.AutoRestartLimit, "0|1|2|3"},
+		"without a fault budget":             {"abcdabc", network(budget(0)), operation.AutoRestartLimit, "0|1 5|2 6|3 4"},
+		"a zone must still be able to fail":  {"abcdefgabcdef", network(survive(v1alpha1.DomainZone)), operation.AutoRestartLimit, "0|1 8|2 9|3 10|4 11|5 12|6 7"},
 		"one at a time if no zone can, then": {"abcdabcdab", network(survive(v1alpha1.DomainZone)), 9, "0|1|2|3|4|5|6|7|8|9"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -55,7 +55,7 @@ func TestAutomaticBatchesAreLargestAndKeepTheFaultBudget(t *testing.T) {
 			f.add(o, chain.Bonded).in(o, 50+r.Int64N(100))
 			zones.WriteByte("abcde?"[r.IntN(6)])
 		}
-		p, restarted := rollOf(t, network(), f.placed(zones.String()), operation.Auto), 0
+		p, restarted := rollOf(t, network(), f.placed(zones.String()), operation.AutoRestartLimit), 0
 		require.Len(t, p.Batches[0].Ordinals, 1)
 		require.GreaterOrEqual(t, len(p.Batches[1].Ordinals), len(rollOf(t, network(), f, 1000).Batches[1].Ordinals))
 		for _, b := range p.Batches {
@@ -77,8 +77,8 @@ func TestAutomaticBatchesAreLargestAndKeepTheFaultBudget(t *testing.T) {
 
 func TestThePlanHasSingleRestartsWhileDataMightBeLost(t *testing.T) {
 	t.Parallel()
-	pace := plan.Pace{AtOnce: 2, DataUnknown: func(*census.Census, int) bool { return true }}
-	p, err := plan.MakeRoll(network(budget(0)), running(7).serving().Census, plan.Rolling{Ordinals: first(t, 7)}, pace)
+	pace := plan.Batcher{AtOnce: 2, MayLoseData: func(*census.Census, int) bool { return true }}
+	p, err := plan.MakeRoll(network(budget(0)), running(7).serving().Census, plan.RollingRestart{Ordinals: first(t, 7)}, pace)
 	require.NoError(t, err)
 	require.Len(t, p.Batches, 7)
 	require.Contains(t, p.Warnings[0].String(), "one at a time")

@@ -13,60 +13,60 @@ import (
 
 // Batcher divides a roll (a rolling restart) into batches. Planning and execution both use it, so the printed plan
 // shows the actual batches.
-type Pace struct {
-	// AtOnce is the number of concurrent restarts that the user has requested, or operation.Auto.
-	AtOnce operation.AtOnce
+type Batcher struct {
+	// AtOnce is the number of concurrent restarts that the user has requested, or operation.AutoRestartLimit.
+	AtOnce operation.RestartLimit
 	// MayLoseData reports whether a restart might lose a node's chain data, because it is unknown whether that data is
 	// on a persistent volume. It is nil if there is no such risk.
-	DataUnknown func(c *census.Census, ordinal int) bool
+	MayLoseData func(c *census.Census, ordinal int) bool
 	// TemplateVerified is true once a restarted validator has signed, which shows that the pod template works.
-	Tried bool
+	TemplateVerified bool
 }
 
 // MaxBatchSize returns the size limit of the next batch. The first validator in the consensus set restarts alone, to
 // test the pod template. All nodes restart one at a time while any of them might lose its data.
-func (p Pace) Size(observed *census.Census, remaining roster.Ordinals) operation.AtOnce {
-	if !p.Tried || p.AtOnce == 1 || p.risksData(observed, remaining) {
+func (p Batcher) MaxBatchSize(observed *census.Census, remaining roster.Ordinals) operation.RestartLimit {
+	if !p.TemplateVerified || p.AtOnce == 1 || p.risksData(observed, remaining) {
 		return 1
 	}
 	return p.AtOnce
 }
 
-func (p Pace) risksData(observed *census.Census, remaining roster.Ordinals) bool {
-	return p.DataUnknown != nil && slices.ContainsFunc(remaining, func(ordinal int) bool { return p.DataUnknown(observed, ordinal) })
+func (p Batcher) risksData(observed *census.Census, remaining roster.Ordinals) bool {
+	return p.MayLoseData != nil && slices.ContainsFunc(remaining, func(ordinal int) bool { return p.MayLoseData(observed, ordinal) })
 }
 
 // NextBatch returns the next batch on a running chain. The string describes what to wait for if no node may restart yet.
-func (p Pace) Next(
-	vnet *v1alpha1.ValidatorNetwork, observed *census.Census, roll Rolling, remaining roster.Ordinals,
+func (p Batcher) NextBatch(
+	vnet *v1alpha1.ValidatorNetwork, observed *census.Census, roll RollingRestart, remaining roster.Ordinals,
 ) ([]census.Validator, string, error) {
-	size := p.Size(observed, remaining)
-	inConsensusSet := func(ordinal int) bool { return observed.Get(ordinal) != nil && observed.Get(ordinal).Member != nil }
-	if roll.Fresh && !p.Tried && slices.ContainsFunc(remaining, inConsensusSet) {
+	size := p.MaxBatchSize(observed, remaining)
+	inConsensusSet := func(ordinal int) bool { return observed.Get(ordinal) != nil && observed.Get(ordinal).SetEntry != nil }
+	if roll.DeploysTemplate && !p.TemplateVerified && slices.ContainsFunc(remaining, inConsensusSet) {
 		// A validator whose key is being handed over to this network must not be the first to test the template, so it
 		// waits until another validator has done so. A rollback would not reach its separate StatefulSet, and its
 		// handover cannot be undone.
 		remaining = slices.DeleteFunc(slices.Clone(remaining), func(ordinal int) bool {
-			return Arriving(vnet, ordinal) && !inConsensusSet(ordinal) &&
-				!observed.Units.Shared(ordinal) && workload.Ready(observed.Units.Each[ordinal].Pod)
+			return IsAwaitingKey(vnet, ordinal) && !inConsensusSet(ordinal) &&
+				!observed.NodeStates.SharesStatefulSet(ordinal) && workload.IsReady(observed.NodeStates.ByOrdinal[ordinal].Pod)
 		})
 	}
-	return roll.Next(vnet, observed, remaining, size)
+	return roll.NextBatch(vnet, observed, remaining, size)
 }
 
 // RecordSuccess records that a batch has restarted successfully.
-func (p *Pace) Pass(batch []census.Validator) {
-	p.Tried = p.Tried || slices.ContainsFunc(batch, ProvesTemplate)
+func (p *Batcher) RecordSuccess(batch []census.Validator) {
+	p.TemplateVerified = p.TemplateVerified || slices.ContainsFunc(batch, ProvesTemplate)
 }
 
 // ProvesTemplate reports whether signatures after a node's restart show that its pod template works. They do not if the
 // node shares a remote signer with other nodes, because another node may have caused the signatures.
 func ProvesTemplate(validator census.Validator) bool {
-	return validator.Member != nil && !validator.SharesSigner
+	return validator.SetEntry != nil && !validator.SharesSigner
 }
 
 // warnings explains batches that are smaller than requested.
-func (p Pace) warnings(observed *census.Census, remaining roster.Ordinals) []remedy.Advice {
+func (p Batcher) warnings(observed *census.Census, remaining roster.Ordinals) []remedy.Advice {
 	if p.AtOnce == 1 || !p.risksData(observed, remaining) {
 		return nil
 	}

@@ -13,18 +13,18 @@ import (
 // BlockedByStalledPod returns the validators in the consensus set whose lost pods an OrderedReady StatefulSet does not
 // recreate, because Rollcall has left a pod with a lower ordinal unready. Rollcall does that if the lower pod's restart
 // or key change has stalled, or if its key has moved to another network.
-func HeldBack(vnet *v1alpha1.ValidatorNetwork, states *workload.Units) roster.Ordinals {
-	blocked := states.HeldBack()
+func BlockedByStalledPod(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates) roster.Ordinals {
+	blocked := states.BlockedByOrderedReady()
 	if len(blocked) == 0 {
 		return nil
 	}
 	lowestUnready, inConsensusSet := math.MaxInt, map[int]bool{}
 	for _, entry := range vnet.Status.Roster {
 		o := int(entry.Ordinal)
-		inConsensusSet[o] = InSet(entry)
+		inConsensusSet[o] = WasInConsensusSet(entry)
 		stalled := entry.Transition != nil && entry.Transition.Stalled != ""
 		moved := chain.Status(entry.State) == chain.Moved
-		if (stalled || moved) && !workload.Ready(states.Each[o].Pod) {
+		if (stalled || moved) && !workload.IsReady(states.ByOrdinal[o].Pod) {
 			lowestUnready = min(lowestUnready, o)
 		}
 	}

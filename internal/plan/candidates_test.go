@@ -32,37 +32,37 @@ func TestWhichValidatorsNeedATransactionOrAWait(t *testing.T) {
 		if c.member {
 			f.in(0, 1)
 		}
-		require.Equal(t, c.joins, len(plan.Joining(f.Census, desired)) > 0, name)
-		require.Equal(t, c.leaves, len(plan.Leaving(f.Census, nil)) > 0, name)
-		require.Equal(t, c.settles, len(plan.Settling(f.Census)) > 0, name)
-		require.Empty(t, plan.Joining(f.Census, nil), name)
-		require.Empty(t, plan.Leaving(f.Census, desired), name)
+		require.Equal(t, c.joins, len(plan.JoiningValidators(f.Census, desired)) > 0, name)
+		require.Equal(t, c.leaves, len(plan.LeavingValidators(f.Census, nil)) > 0, name)
+		require.Equal(t, c.settles, len(plan.SettlingValidators(f.Census)) > 0, name)
+		require.Empty(t, plan.JoiningValidators(f.Census, nil), name)
+		require.Empty(t, plan.LeavingValidators(f.Census, desired), name)
 	}
 }
 
 func TestOnlyAConfirmedRunRemovesAValidatorWithProtectedDelegations(t *testing.T) {
 	t.Parallel()
 	protected, c := network(func(s *v1alpha1.SafetySpec) { s.ProtectDelegations = true }), running(4).Census
-	require.ErrorContains(t, plan.ProtectDelegations(protected, c, first(t, 3), false), "prevents the removal of validator-3")
-	require.NoError(t, plan.ProtectDelegations(protected, c, first(t, 3), true))
-	require.NoError(t, plan.ProtectDelegations(protected, c, first(t, 4), false))
-	require.NoError(t, plan.ProtectDelegations(network(), c, first(t, 3), false))
+	require.ErrorContains(t, plan.CheckDelegationsProtected(protected, c, first(t, 3), false), "prevents the removal of validator-3")
+	require.NoError(t, plan.CheckDelegationsProtected(protected, c, first(t, 3), true))
+	require.NoError(t, plan.CheckDelegationsProtected(protected, c, first(t, 4), false))
+	require.NoError(t, plan.CheckDelegationsProtected(network(), c, first(t, 3), false))
 }
 
 func TestAScaleUpUnjailsOnlyWithTheSetting(t *testing.T) {
 	t.Parallel()
-	withPod, withoutPod := *running(0).add(0, chain.Jailed).Get(0), census.Validator{Record: chain.Record{Status: chain.Jailed}}
-	_, err := plan.Admit(network(), withPod)
+	withPod, withoutPod := *running(0).add(0, chain.Jailed).Get(0), census.Validator{StakingRecord: chain.StakingRecord{Status: chain.Jailed}}
+	_, err := plan.JoinTransaction(network(), withPod)
 	require.ErrorContains(t, err, "fix the cause")
-	_, err = plan.Admit(network(), withoutPod)
+	_, err = plan.JoinTransaction(network(), withoutPod)
 	require.ErrorContains(t, err, "to start its pod")
-	transaction, err := plan.Admit(network(func(s *v1alpha1.SafetySpec) { s.Unjail = true }), withoutPod)
+	transaction, err := plan.JoinTransaction(network(func(s *v1alpha1.SafetySpec) { s.Unjail = true }), withoutPod)
 	require.NoError(t, err)
 	require.Equal(t, "unjail", transaction)
 }
 
 func TestOnlyTheMembersOfABatchCountForARepeatedUnstake(t *testing.T) {
 	t.Parallel()
-	err := plan.RefuseResend(network(), running(5).silent(0).add(5, chain.Unstaking).Census, v1alpha1.TxUnstake, roster.Ordinals{5}, 0)
+	err := plan.CheckResend(network(), running(5).silent(0).add(5, chain.Unstaking).Census, v1alpha1.TxUnstake, roster.Ordinals{5}, 0)
 	require.NoError(t, err, "the validator has left the set")
 }

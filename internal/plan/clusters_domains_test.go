@@ -24,8 +24,8 @@ func (f facts) inClusters(clusters string) facts {
 		if pod != nil {
 			pod.Spec.NodeName = "worker"
 		}
-		kube.Mark(pod, string(cluster))
-		f.Units.Each[o] = workload.Unit{Asked: true, Pod: pod, Cluster: string(cluster)}
+		kube.SetPodCluster(pod, string(cluster))
+		f.NodeStates.ByOrdinal[o] = workload.NodeState{ExpectsPod: true, Pod: pod, Cluster: string(cluster)}
 	}
 	return f
 }
@@ -33,15 +33,15 @@ func (f facts) inClusters(clusters string) facts {
 func (f facts) unreadable(o int) facts {
 	n := network()
 	n.Spec.Workload.StatefulSet, n.Spec.Clusters = "validator", &v1alpha1.ClustersSpec{Default: "a"}
-	f.Units.Order = roster.OrderOf(n)
-	f.Get(o).Pod, f.Units.Each[o] = nil, workload.Unit{Asked: true, Cluster: f.Units.Each[o].Cluster, Unknown: workload.ErrUnknown}
+	f.NodeStates.Layout = roster.LayoutOf(n)
+	f.Get(o).Pod, f.NodeStates.ByOrdinal[o] = nil, workload.NodeState{ExpectsPod: true, Cluster: f.NodeStates.ByOrdinal[o].Cluster, ClusterErr: workload.ErrClusterUnreadable}
 	return f
 }
 
 func TestTheRuleToSurviveACluster(t *testing.T) {
 	t.Parallel()
 	refusal := func(f facts, op string, wanted ...int) error {
-		return plan.Membership{Network: network(survive(v1alpha1.DomainCluster)), Census: f.Census, Operation: op, Wanted: wanted, Stake: 100}.RefusePlan()
+		return plan.SetChange{Network: network(survive(v1alpha1.DomainCluster)), Census: f.Census, Operation: op, Desired: wanted, StakePower: 100}.CheckBeforeScheduling()
 	}
 	five := func(clusters string) facts { return running(4).spares(1).placed("????.").inClusters(clusters) }
 	require.NoError(t, refusal(five("abcde"), operation.ScaleUp, 0, 1, 2, 3, 4))
@@ -54,9 +54,9 @@ func TestTheRuleToSurviveACluster(t *testing.T) {
 func TestSignaturesDecideWhetherAnUnreadableClusterIsLive(t *testing.T) {
 	t.Parallel()
 	f := running(4).inClusters("abcd")
-	require.Len(t, f.Placement().By(v1alpha1.DomainNode).Domains, 4)
-	require.Equal(t, "the chain survives the loss of any one cluster", f.unreadable(3).Placement().Spreads()[2].Verdict())
-	require.Contains(t, f.silent(3).Placement().Spreads()[2].Verdict(), "losing cluster a, b or c would halt the chain")
+	require.Len(t, f.Placement().DistributionBy(v1alpha1.DomainNode).Domains, 4)
+	require.Equal(t, "the chain survives the loss of any one cluster", f.unreadable(3).Placement().Distributions()[2].DescribeRisk())
+	require.Contains(t, f.silent(3).Placement().Distributions()[2].DescribeRisk(), "losing cluster a, b or c would halt the chain")
 }
 
 func TestAutomaticBatchesGoClusterByCluster(t *testing.T) {
@@ -65,16 +65,16 @@ func TestAutomaticBatchesGoClusterByCluster(t *testing.T) {
 	for o := range f.Validators {
 		f.Get(o).Pod.Spec.NodeName = fmt.Sprint("worker-", o)
 	}
-	require.Equal(t, "0|4 8 12|1 5 9|2 6 10|3 7 11", batches(rollOf(t, network(), f, operation.Auto)))
+	require.Equal(t, "0|4 8 12|1 5 9|2 6 10|3 7 11", batches(rollOf(t, network(), f, operation.AutoRestartLimit)))
 }
 
 func TestABudgetCoversOnlyThePodsOfItsCluster(t *testing.T) {
 	t.Parallel()
 	f := running(4).ready().inClusters("abcd")
 	in := func(cluster string) pdb.Budget {
-		return pdb.Budget{Cluster: cluster, Covers: labels.Everything(), MaxUnavailable: new(intstr.FromInt32(2))}
+		return pdb.Budget{Cluster: cluster, Selector: labels.Everything(), MaxUnavailable: new(intstr.FromInt32(2))}
 	}
-	require.Empty(t, plan.RefuseDrain(network(), f.Census, f.Units, in("a"), in("e")))
-	require.Contains(t, plan.RefuseDrain(network(), f.Census, f.Units, in("a"), in("b")), "the chain would halt")
-	require.Contains(t, plan.RefuseDrain(network(), f.unreadable(3).Census, f.Units, in("a")), "cluster d cannot be read")
+	require.Empty(t, plan.DrainBlocker(network(), f.Census, f.NodeStates, in("a"), in("e")))
+	require.Contains(t, plan.DrainBlocker(network(), f.Census, f.NodeStates, in("a"), in("b")), "the chain would halt")
+	require.Contains(t, plan.DrainBlocker(network(), f.unreadable(3).Census, f.NodeStates, in("a")), "cluster d cannot be read")
 }

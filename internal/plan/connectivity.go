@@ -25,12 +25,12 @@ import (
 // network does not manage.
 
 // unknownPeersAdvice is the advice for a restart or a removal that is refused because peer connections are unknown.
-var unknownPeersHint = remedy.New("make the RPC method net_info of those nodes reachable, then %s; to check them: %s",
-	remedy.CommandAgain, remedy.Doctor())
+var unknownPeersAdvice = remedy.New("make the RPC method net_info of those nodes reachable, then %s; to check them: %s",
+	remedy.RunCommandAgain, remedy.Doctor())
 
-func dependentsHint(names []string) remedy.Advice {
+func dependentsAdvice(names []string) remedy.Advice {
 	return remedy.New("%s of those nodes, then restart them first: %s",
-		remedy.AddPeers.As("list the other validators in p2p.persistent_peers"), remedy.Roll(names...))
+		remedy.AddPeers.WithText("list the other validators in p2p.persistent_peers"), remedy.Roll(names...))
 }
 
 // DependentsError is the cause of a refused restart that would disconnect validators which the quorum needs.
@@ -55,28 +55,28 @@ type connectedGroup struct {
 func strongestGroup(observed *census.Census, assume mesh.Assumption, stopped roster.Ordinals) connectedGroup {
 	signingPower := map[int]int64{}
 	for _, validator := range observed.Validators {
-		if observed.Alive(validator.Identity.Address) {
+		if observed.CountsAsLive(validator.Identity.Address) {
 			signingPower[validator.Ordinal] = validator.Power()
 		}
 	}
 	for _, ordinal := range stopped { // stopping one of several nodes that share a remote signer counts as losing the validator
-		if validator := observed.Get(ordinal); validator != nil && validator.SharesSigner && !observed.Redundant(*validator) {
-			delete(signingPower, observed.Units.Order.ValidatorOf(ordinal))
+		if validator := observed.Get(ordinal); validator != nil && validator.SharesSigner && !observed.IsDownButCovered(*validator) {
+			delete(signingPower, observed.NodeStates.Layout.ValidatorOf(ordinal))
 		}
 	}
 	var externalPower int64
-	for _, member := range observed.External() {
-		if observed.Alive(member.Address) {
+	for _, member := range observed.ExternalValidators() {
+		if observed.CountsAsLive(member.Address) {
 			externalPower += member.Power
 		}
 	}
 	best := connectedGroup{Power: quorum.Power{Total: observed.Power.Total, Live: externalPower}}
-	for _, group := range knownMesh(observed, stopped).Groups(assume, stopped...) {
+	for _, group := range knownMesh(observed, stopped).ConnectedGroups(assume, stopped...) {
 		var power int64
-		if group.Outside {
+		if group.HasOutsidePeer {
 			power = externalPower
 		}
-		validators := observed.Units.Order.ValidatorsOf(group.Ordinals)
+		validators := observed.NodeStates.Layout.ValidatorsOf(group.Ordinals)
 		for _, ordinal := range validators {
 			power += signingPower[ordinal]
 		}
@@ -92,22 +92,22 @@ func strongestGroup(observed *census.Census, assume mesh.Assumption, stopped ros
 // A node that has not reported its ID looks like an unmanaged peer in the other nodes' lists. Connections through that
 // node would wrongly seem to survive its restart. If there is such a node, all unmanaged peers are therefore left out.
 func knownMesh(observed *census.Census, stopped roster.Ordinals) mesh.Mesh {
-	if slices.ContainsFunc(observed.Nodes(), func(validator census.Validator) bool { return unidentified(observed, validator, stopped) }) &&
+	if slices.ContainsFunc(observed.AllNodes(), func(validator census.Validator) bool { return isUnidentified(observed, validator, stopped) }) &&
 		!control.Disabled("unreported-relay") {
-		return observed.Mesh.Identified()
+		return observed.Mesh.WithoutOutsidePeers()
 	}
 	if slices.ContainsFunc(stopped, roster.IsFollower) {
-		return withoutSilentSentries(observed)
+		return meshWithoutUnreachableSentries(observed)
 	}
 	return observed.Mesh
 }
 
 // isUnidentified reports whether a node runs, but has not reported its ID and peers. It is false for a node that neither
 // signs nor responds. Such a node counts as down, so that it can be restarted.
-func unidentified(observed *census.Census, validator census.Validator, stopped roster.Ordinals) bool {
+func isUnidentified(observed *census.Census, validator census.Validator, stopped roster.Ordinals) bool {
 	_, reported := observed.Mesh[validator.Ordinal]
-	signs := !powerless(observed, validator) && !validator.Elsewhere() && observed.Voting(validator)
-	return !reported && observed.MayRun(validator) &&
+	signs := !restartCostsNoPower(observed, validator) && !validator.HasMovedKey() && observed.OutageWouldCostSignatures(validator)
+	return !reported && observed.MayHavePod(validator) &&
 		(signs || stopped.Has(validator.Ordinal) && validator.Node != nil)
 }
 
@@ -116,10 +116,10 @@ func unidentified(observed *census.Census, validator census.Validator, stopped r
 // If the reported connections alone form a quorum now, it uses only those connections, provided that the quorum remains
 // or that the stop separates validators. Otherwise it assumes that unmanaged peers can reach each other.
 func connectedWithout(observed *census.Census, stopped roster.Ordinals) connectedGroup {
-	before, after := strongestGroup(observed, mesh.Reported, nil), strongestGroup(observed, mesh.Reported, stopped)
-	separated := before.ordinals.Without(observed.Units.Order.ValidatorsOf(stopped)).Without(after.ordinals)
-	if before.OK() &&
-		(after.OK() || len(separated) > 0) {
+	before, after := strongestGroup(observed, mesh.ReportedConnectionsOnly, nil), strongestGroup(observed, mesh.ReportedConnectionsOnly, stopped)
+	separated := before.ordinals.Without(observed.NodeStates.Layout.ValidatorsOf(stopped)).Without(after.ordinals)
+	if before.HasQuorum() &&
+		(after.HasQuorum() || len(separated) > 0) {
 		return after
 	}
 	return strongestGroup(observed, mesh.OutsideConnected, stopped)
@@ -129,7 +129,7 @@ func connectedWithout(observed *census.Census, stopped roster.Ordinals) connecte
 // batch, it checks the present state. It is true if the connections were not read. That happens only in a preview, and
 // the check is repeated before the restart.
 func staysConnected(observed *census.Census, batch ...census.Validator) bool {
-	return observed.Mesh == nil || connectedWithout(observed, ordinalsOf(batch)).OK() || control.Disabled("restart-connectivity")
+	return observed.Mesh == nil || connectedWithout(observed, ordinalsOf(batch)).HasQuorum() || control.Disabled("restart-connectivity")
 }
 
 // mayRestartNonSigning is the connectivity check for validators that do not sign. Their restart may be what the
@@ -137,29 +137,29 @@ func staysConnected(observed *census.Census, batch ...census.Validator) bool {
 // connection data must be incomplete, and the restart must then separate no nodes.
 func mayRestartNonSigning(observed *census.Census, batch ...census.Validator) bool {
 	return staysConnected(observed, batch...) ||
-		!staysConnected(observed) && (observed.Halted() || !maySeparate(observed, batch))
+		!staysConnected(observed) && (observed.IsHalted() || !maySeparate(observed, batch))
 }
 
 // maySeparate reports whether some nodes may reach each other only through a batch.
 func maySeparate(observed *census.Census, batch []census.Validator) bool {
 	stopped := ordinalsOf(batch)
 	known := knownMesh(observed, stopped)
-	return splits(known, mesh.OutsideConnected, stopped) || slices.ContainsFunc(batch, func(validator census.Validator) bool {
+	return splitsMesh(known, mesh.OutsideConnected, stopped) || slices.ContainsFunc(batch, func(validator census.Validator) bool {
 		// A peer that knownMesh leaves out may be a validator, so other nodes must report a connection to it.
 		hasOmittedPeers := len(known[validator.Ordinal].Peers) < len(observed.Mesh[validator.Ordinal].Peers)
-		return unidentified(observed, validator, stopped) ||
-			hasOmittedPeers && (splits(observed.Mesh, mesh.Reported, stopped) || isOnlyPeer(observed.Mesh, validator.Ordinal, stopped))
+		return isUnidentified(observed, validator, stopped) ||
+			hasOmittedPeers && (splitsMesh(observed.Mesh, mesh.ReportedConnectionsOnly, stopped) || isOnlyLinkToPeer(observed.Mesh, validator.Ordinal, stopped))
 	})
 }
 
 // splitsMesh reports whether the other nodes form more groups once some nodes are stopped.
-func splits(connections mesh.Mesh, assume mesh.Assumption, stopped roster.Ordinals) bool {
-	before := slices.DeleteFunc(connections.Groups(assume), func(g mesh.Group) bool { return len(roster.Ordinals(g.Ordinals).Without(stopped)) == 0 })
-	return len(connections.Groups(assume, stopped...)) > len(before)
+func splitsMesh(connections mesh.Mesh, assume mesh.Assumption, stopped roster.Ordinals) bool {
+	before := slices.DeleteFunc(connections.ConnectedGroups(assume), func(g mesh.Group) bool { return len(roster.Ordinals(g.Ordinals).Without(stopped)) == 0 })
+	return len(connections.ConnectedGroups(assume, stopped...)) > len(before)
 }
 
 // isOnlyLinkToPeer reports whether a node has an unmanaged peer to which only the stopped nodes are connected.
-func isOnlyPeer(connections mesh.Mesh, ordinal int, stopped roster.Ordinals) bool {
+func isOnlyLinkToPeer(connections mesh.Mesh, ordinal int, stopped roster.Ordinals) bool {
 	stillReachable := map[string]bool{}
 	for o, node := range connections {
 		stillReachable[node.ID] = true
@@ -180,28 +180,28 @@ func ordinalsOf(batch []census.Validator) (ordinals roster.Ordinals) {
 
 // ValidatorsDependingOn returns the signing validators that reach the quorum only through the node relay. They miss
 // blocks while that node restarts.
-func Dependents(observed *census.Census, relay census.Validator) roster.Ordinals {
+func ValidatorsDependingOn(observed *census.Census, relay census.Validator) roster.Ordinals {
 	if observed.Mesh == nil {
 		return nil
 	}
 	stopped := roster.Ordinals{relay.Ordinal}
 	before, after := strongestGroup(observed, mesh.OutsideConnected, nil), strongestGroup(observed, mesh.OutsideConnected, stopped)
-	return slices.DeleteFunc(before.ordinals.Without(after.ordinals).Without(observed.Units.Order.ValidatorsOf(stopped)), func(ordinal int) bool {
+	return slices.DeleteFunc(before.ordinals.Without(after.ordinals).Without(observed.NodeStates.Layout.ValidatorsOf(stopped)), func(ordinal int) bool {
 		other := observed.Get(ordinal)
-		return other == nil || other.Member == nil ||
-			other.Elsewhere() || !observed.Voting(*other)
+		return other == nil || other.SetEntry == nil ||
+			other.HasMovedKey() || !observed.OutageWouldCostSignatures(*other)
 	})
 }
 
 // moveLeafToFront moves the first leaf to the front of signing. A leaf is a validator that can be stopped, and that
 // relays for no other node. The first restart tests the new pod template, and a faulty template on a relay would also
 // cut off the validators behind it.
-func leafFirst(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, signing []census.Validator) []census.Validator {
+func moveLeafToFront(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, signing []census.Validator) []census.Validator {
 	if observed.Mesh == nil {
 		return signing
 	}
 	for i, validator := range signing {
-		if alone := signing[i : i+1]; !maySeparate(observed, alone) && mayStop(vnet, observed, alone) > 0 {
+		if alone := signing[i : i+1]; !maySeparate(observed, alone) && maxStoppable(vnet, observed, alone) > 0 {
 			return slices.Concat([]census.Validator{validator}, signing[:i], signing[i+1:])
 		}
 	}
@@ -221,15 +221,15 @@ func connectedPrefix(
 var errOnlyGateway = errors.New("it is the only connection to the external validators")
 
 // disconnectError returns the error for a validator whose restart would leave no quorum connected.
-func refuseDisconnect(observed *census.Census, validator census.Validator) error {
+func disconnectError(observed *census.Census, validator census.Validator) error {
 	remainingGroup := connectedWithout(observed, roster.Ordinals{validator.Ordinal})
 	var dependents, peersUnknown roster.Ordinals
-	for _, other := range observed.Nodes() {
+	for _, other := range observed.AllNodes() {
 		switch _, reported := observed.Mesh[other.Ordinal]; {
-		case unidentified(observed, other, roster.Ordinals{validator.Ordinal}):
+		case isUnidentified(observed, other, roster.Ordinals{validator.Ordinal}):
 			peersUnknown = append(peersUnknown, other.Ordinal)
-		case other.Ordinal == validator.Ordinal || powerless(observed, other) ||
-			!observed.Alive(other.Identity.Address) || remainingGroup.ordinals.Has(observed.Units.Order.ValidatorOf(other.Ordinal)):
+		case other.Ordinal == validator.Ordinal || restartCostsNoPower(observed, other) ||
+			!observed.CountsAsLive(other.Identity.Address) || remainingGroup.ordinals.Has(observed.NodeStates.Layout.ValidatorOf(other.Ordinal)):
 		case reported:
 			dependents = append(dependents, other.Ordinal)
 		default:
@@ -238,43 +238,43 @@ func refuseDisconnect(observed *census.Census, validator census.Validator) error
 	}
 	if len(peersUnknown) > 0 {
 		return fault.New(fault.Refused, "%s is not restarted, because the peers of %s are unknown",
-			observed.Title(validator.Ordinal), fault.Names(observed.Units.Order.Names(peersUnknown))).
-			Hint("%s", unknownPeersHint)
+			observed.DisplayName(validator.Ordinal), fault.JoinNames(observed.NodeStates.Layout.Names(peersUnknown))).
+			WithAdvice("%s", unknownPeersAdvice)
 	}
 	if len(dependents) == 0 {
 		return fault.New(fault.Refused, "restarting %s would halt the chain, with %d of %d power connected",
-			observed.Title(validator.Ordinal), remainingGroup.Live, remainingGroup.Total).
+			observed.DisplayName(validator.Ordinal), remainingGroup.Live, remainingGroup.Total).
 			Wrap(errOnlyGateway).
-			Hint("%s of another node, then restart that node first: %s",
-				remedy.AddPeers.As("list the external validators in p2p.persistent_peers"), remedy.Roll("NAME"))
+			WithAdvice("%s of another node, then restart that node first: %s",
+				remedy.AddPeers.WithText("list the external validators in p2p.persistent_peers"), remedy.Roll("NAME"))
 	}
-	names := observed.Units.Order.Names(dependents)
-	cause := &DependentsError{dependents, "it is the only connection of " + fault.Names(names) + " to the other validators"}
+	names := observed.NodeStates.Layout.Names(dependents)
+	cause := &DependentsError{dependents, "it is the only connection of " + fault.JoinNames(names) + " to the other validators"}
 	return fault.New(fault.Refused, "restarting %s would halt the chain, with %d of %d power connected",
-		observed.Title(validator.Ordinal), remainingGroup.Live, remainingGroup.Total).
+		observed.DisplayName(validator.Ordinal), remainingGroup.Live, remainingGroup.Total).
 		Wrap(cause).
-		Hint("%s", dependentsHint(names))
+		WithAdvice("%s", dependentsAdvice(names))
 }
 
 // CheckNonSigningRestart returns an error if a node that does not sign must not be restarted, because validators reach
 // the quorum only through that node.
-func RefuseRelay(observed *census.Census, validator census.Validator) error {
+func CheckNonSigningRestart(observed *census.Census, validator census.Validator) error {
 	if mayRestartNonSigning(observed, validator) {
 		return nil
 	}
-	return refuseDisconnect(observed, validator)
+	return disconnectError(observed, validator)
 }
 
 // CheckNoSoleRelay is the check before a change that must restart all given nodes, one after another. It returns an
 // error if the quorum is connected only through one of those nodes. It skips the validators whose own power the quorum
 // needs, which RequireNoPause checks.
-func RefuseHubs(observed *census.Census, nodes roster.Ordinals) error {
-	for _, ordinal := range nodes.Without(ordinalsOf(Indispensable(observed, nodes))) {
+func CheckNoSoleRelay(observed *census.Census, nodes roster.Ordinals) error {
+	for _, ordinal := range nodes.Without(ordinalsOf(NeededForQuorum(observed, nodes))) {
 		validator := observed.Get(ordinal)
 		if validator == nil || staysConnected(observed, *validator) {
 			continue
 		}
-		switch err := refuseDisconnect(observed, *validator); {
+		switch err := disconnectError(observed, *validator); {
 		case errors.As(err, new(*DependentsError)):
 			if staysConnected(observed) || maySeparate(observed, []census.Validator{*validator}) {
 				return err
@@ -282,7 +282,7 @@ func RefuseHubs(observed *census.Census, nodes roster.Ordinals) error {
 		case !errors.Is(err, errOnlyGateway): // some peers are unknown, so a sole relay cannot be ruled out
 			return fault.New(fault.Transient, "%w", err)
 		case staysConnected(observed) &&
-			observed.Power.Less(quorum.Power{Live: validator.Power()}).OK(): // otherwise the problem is missing votes, not missing connections
+			observed.Power.Without(quorum.Power{Live: validator.Power()}).HasQuorum(): // otherwise the problem is missing votes, not missing connections
 			return err
 		}
 	}
@@ -291,15 +291,15 @@ func RefuseHubs(observed *census.Census, nodes roster.Ordinals) error {
 
 // CheckRemovalConnectivity returns an error if a signing validator reaches the others only through the leaving nodes.
 // Those nodes stop permanently, so that validator would stay disconnected until it is jailed.
-func RefuseCutOff(observed *census.Census, leaving roster.Ordinals) error {
+func CheckRemovalConnectivity(observed *census.Census, leaving roster.Ordinals) error {
 	if observed.Mesh == nil || control.Disabled("removal-connectivity") {
 		return nil
 	}
 	before := strongestGroup(observed, mesh.OutsideConnected, nil)
-	after, unreported := reachAfterRemoval(observed, leaving)
+	after, unreported := groupAfterRemoval(observed, leaving)
 	var disconnected, peersUnknown roster.Ordinals
 	for _, validator := range observed.Validators {
-		voting := validator.Member != nil && !validator.Elsewhere() && observed.Voting(validator)
+		voting := validator.SetEntry != nil && !validator.HasMovedKey() && observed.OutageWouldCostSignatures(validator)
 		stays := voting && validator.Pod != nil && !leaving.Has(validator.Ordinal)
 		switch {
 		case !stays || after.ordinals.Has(validator.Ordinal):
@@ -311,32 +311,32 @@ func RefuseCutOff(observed *census.Census, leaving roster.Ordinals) error {
 			peersUnknown = append(peersUnknown, validator.Ordinal)
 		}
 	}
-	mayRelay := slices.ContainsFunc(leaving, func(ordinal int) bool { return workload.Ready(observed.Units.Each[ordinal].Pod) })
+	mayRelay := slices.ContainsFunc(leaving, func(ordinal int) bool { return workload.IsReady(observed.NodeStates.ByOrdinal[ordinal].Pod) })
 	if len(peersUnknown) > 0 && mayRelay {
 		return fault.New(fault.Transient, "no pod is stopped, because the peers of %s are unknown",
-			fault.Names(observed.Units.Order.Names(peersUnknown))).
-			Hint("%s", unknownPeersHint)
+			fault.JoinNames(observed.NodeStates.Layout.Names(peersUnknown))).
+			WithAdvice("%s", unknownPeersAdvice)
 	}
 	if len(disconnected) == 0 {
 		return nil
 	}
-	names := observed.Units.Order.Names(disconnected)
+	names := observed.NodeStates.Layout.Names(disconnected)
 	return fault.New(fault.Refused, "without %s, %s would have no connection to the other validators",
-		fault.Names(observed.Units.Order.Names(leaving)), fault.Names(names)).
-		Hint("%s", dependentsHint(names))
+		fault.JoinNames(observed.NodeStates.Layout.Names(leaving)), fault.JoinNames(names)).
+		WithAdvice("%s", dependentsAdvice(names))
 }
 
 // groupAfterRemoval returns the strongest connected group without the leaving nodes. It also returns the leaving
 // nodes that are ready but have not reported their peers. If there are any, all unmanaged peers are ignored,
 // because each could be such a node.
-func reachAfterRemoval(observed *census.Census, leaving roster.Ordinals) (after connectedGroup, unreported roster.Ordinals) {
+func groupAfterRemoval(observed *census.Census, leaving roster.Ordinals) (after connectedGroup, unreported roster.Ordinals) {
 	unreported = slices.DeleteFunc(slices.Clone(leaving), func(ordinal int) bool {
 		_, reported := observed.Mesh[ordinal]
-		return reported || !workload.Ready(observed.Units.Each[ordinal].Pod)
+		return reported || !workload.IsReady(observed.NodeStates.ByOrdinal[ordinal].Pod)
 	})
 	known := *observed
 	if len(unreported) > 0 && !control.Disabled("unreported-relay") {
-		known.Mesh = observed.Mesh.Identified()
+		known.Mesh = observed.Mesh.WithoutOutsidePeers()
 	}
 	return strongestGroup(&known, mesh.OutsideConnected, leaving), unreported
 }
@@ -344,7 +344,7 @@ func reachAfterRemoval(observed *census.Census, leaving roster.Ordinals) (after 
 // NextRestartToReconnect returns a validator whose restart may resolve a DependentsError, or nil. A restarted node
 // resolves and dials its peers again. attempts counts each validator's earlier restarts for this purpose, by ordinal,
 // and maxAttempts is the limit.
-func Redial(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, refusal error, attempts map[int]int, maxAttempts int) *census.Validator {
+func NextRestartToReconnect(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, refusal error, attempts map[int]int, maxAttempts int) *census.Validator {
 	var cause *DependentsError
 	if !errors.As(refusal, &cause) {
 		return nil
@@ -352,9 +352,9 @@ func Redial(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, refusal er
 	dependents := slices.Clone(cause.Dependents)
 	slices.SortStableFunc(dependents, func(a, b int) int { return cmp.Compare(attempts[a], attempts[b]) })
 	for _, ordinal := range dependents {
-		state := observed.Units.Each[ordinal]
-		if attempts[ordinal] < maxAttempts && state.CanCreate(state.Revision) &&
-			!observed.Units.Unpins(ordinal, state.Revision) && RefuseRestart(vnet, observed, ordinal) == nil {
+		state := observed.NodeStates.ByOrdinal[ordinal]
+		if attempts[ordinal] < maxAttempts && state.CanCreateRevision(state.PodRevision) &&
+			!observed.NodeStates.WouldSuspendPin(ordinal, state.PodRevision) && CheckRestart(vnet, observed, ordinal) == nil {
 			return observed.Get(ordinal)
 		}
 	}
@@ -363,13 +363,13 @@ func Redial(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, refusal er
 
 // IsolatedGroups returns the groups of nodes that cannot be contributing to blocks: a group has no peer outside itself,
 // and too little power to commit blocks alone. power has the validators' voting power by ordinal.
-func CutOff(order roster.Order, connections mesh.Mesh, power map[int]int64, total int64) (groups []roster.Ordinals) {
-	for _, group := range connections.OnceSynced().Groups(mesh.OutsideConnected) {
+func IsolatedGroups(order roster.Layout, connections mesh.Mesh, power map[int]int64, total int64) (groups []roster.Ordinals) {
+	for _, group := range connections.AssumingAllSynced().ConnectedGroups(mesh.OutsideConnected) {
 		groupPower := quorum.Power{Total: total}
 		for _, ordinal := range order.ValidatorsOf(group.Ordinals) {
 			groupPower.Live += power[ordinal]
 		}
-		if !group.Outside && !groupPower.OK() {
+		if !group.HasOutsidePeer && !groupPower.HasQuorum() {
 			groups = append(groups, group.Ordinals)
 		}
 	}

@@ -27,19 +27,19 @@ func connected(peers ...string) (*v1alpha1.ValidatorNetwork, *census.Census) {
 	n.Spec.Workload.StatefulSet = "validator"
 	votes, total := map[string]chain.Vote{}, int64(100*len(peers))
 	c := &census.Census{
-		Units: &workload.Units{Order: roster.OrderOf(n)}, Mesh: mesh.Mesh{}, Power: quorum.Power{Total: total, Live: total},
+		NodeStates: &workload.NodeStates{Layout: roster.LayoutOf(n)}, Mesh: mesh.Mesh{}, Power: quorum.Power{Total: total, Live: total},
 		Commits: []chain.Commit{{Votes: votes}, {Votes: votes}, {Votes: votes}},
 	}
 	for o, list := range peers {
-		member := chain.Member{Address: fmt.Sprint(o), Power: 100}
-		votes[member.Address], c.Set.Members = chain.ForBlock, append(c.Set.Members, member)
-		c.Validators = append(c.Validators, census.Validator{Ordinal: o, Identity: chain.Identity{Address: member.Address}, Member: &member})
-		links := chain.Links{ID: member.Address}
+		member := chain.SetMember{Address: fmt.Sprint(o), Power: 100}
+		votes[member.Address], c.ConsensusSet.Members = chain.VoteForBlock, append(c.ConsensusSet.Members, member)
+		c.Validators = append(c.Validators, census.Validator{Ordinal: o, Identity: chain.Identity{Address: member.Address}, SetEntry: &member})
+		links := chain.PeerConnections{ID: member.Address}
 		for _, id := range strings.Fields(list) {
 			links.Peers = append(links.Peers, chain.Peer{ID: id})
 		}
 		if list != "-" {
-			c.Mesh[o] = mesh.Node{Links: links}
+			c.Mesh[o] = mesh.Node{PeerConnections: links}
 		}
 	}
 	return n, c
@@ -82,30 +82,30 @@ func TestAQuorumStaysConnectedDuringARestart(t *testing.T) {
 func TestExternalValidatorsCountWhileANodeReachesTheOutside(t *testing.T) {
 	t.Parallel()
 	n, c := connected("1 2 3 4", "0 2 3", "0 1 3", "0 1 2", "-")
-	c.Validators[4].Record.Status, c.Validators[4].Member = chain.Moved, nil
+	c.Validators[4].StakingRecord.Status, c.Validators[4].SetEntry = chain.Moved, nil
 	_, err := signingBatch(n, c, c.Validators[1:2], 1)
 	require.NoError(t, err, "with a key that has moved to another network")
-	c.Validators, c.Others = c.Validators[:4], c.Set.Members[4:]
+	c.Validators, c.UnmanagedValidators = c.Validators[:4], c.ConsensusSet.Members[4:]
 	_, err = signingBatch(n, c, c.Validators[1:2], 1)
 	require.NoError(t, err)
 	_, err = signingBatch(n, c, c.Validators[:1], 1)
 	require.ErrorContains(t, err, "the only connection to the external validators")
-	require.ErrorIs(t, RefuseHubs(c, roster.Ordinals{0, 1, 2, 3}), errOnlyGateway)
+	require.ErrorIs(t, CheckNoSoleRelay(c, roster.Ordinals{0, 1, 2, 3}), errOnlyGateway)
 }
 
 func TestAHubThatDoesNotReportItsPeersPermitsNothing(t *testing.T) {
 	t.Parallel()
 	_, c := connected("-", "0", "0", "0")
 	c.Get(0).Pod = &corev1.Pod{Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}}}
-	require.ErrorContains(t, RefuseHubs(c, roster.Ordinals{0, 1, 2, 3}), "the peers of validator-0 are unknown")
+	require.ErrorContains(t, CheckNoSoleRelay(c, roster.Ordinals{0, 1, 2, 3}), "the peers of validator-0 are unknown")
 }
 
 func TestASilentNodeMayRelayForAnUnreportedPeer(t *testing.T) {
 	t.Parallel()
 	refuse := func(peers ...string) error {
 		_, c := connected(peers...)
-		c.Get(3).Pod, c.Commits[0].Votes["2"] = &corev1.Pod{}, chain.Absent
-		return RefuseRelay(c, *c.Get(2))
+		c.Get(3).Pod, c.Commits[0].Votes["2"] = &corev1.Pod{}, chain.VoteAbsent
+		return CheckNonSigningRestart(c, *c.Get(2))
 	}
 	require.ErrorContains(t, refuse("1", "0 2", "1 3", "-", "3"), "the peers of validator-3 are unknown")
 	require.ErrorContains(t, refuse("1", "0 2", "1 3", "-"), "the peers of validator-3 are unknown")
@@ -115,20 +115,20 @@ func TestASilentNodeMayRelayForAnUnreportedPeer(t *testing.T) {
 func TestASilentValidatorMakesNoHub(t *testing.T) {
 	t.Parallel()
 	_, c := connected("1 2 3 4", "0 2 3 4", "0 1 3 4", "0 1 2 4", "-")
-	c.Validators, c.Others = c.Validators[:4], c.Set.Members[4:]
-	c.Commits[0].Votes["3"], c.Power.Live = chain.Absent, 400
-	require.NoError(t, RefuseHubs(c, roster.Ordinals{0, 1, 2, 3}))
+	c.Validators, c.UnmanagedValidators = c.Validators[:4], c.ConsensusSet.Members[4:]
+	c.Commits[0].Votes["3"], c.Power.Live = chain.VoteAbsent, 400
+	require.NoError(t, CheckNoSoleRelay(c, roster.Ordinals{0, 1, 2, 3}))
 }
 
 func TestAMissedVoteDoesNotExposeADependent(t *testing.T) {
 	t.Parallel()
 	_, c := connected("1 2 3 4", "0 2 3", "0 1 3", "0 1 2", "0")
 	c.Commits[2].Votes = maps.Clone(c.Commits[2].Votes)
-	c.Commits[2].Votes["4"] = chain.Absent
+	c.Commits[2].Votes["4"] = chain.VoteAbsent
 	c.Get(4).Pod = &corev1.Pod{Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}}}
-	require.False(t, c.Alive("4"))
-	require.Equal(t, roster.Ordinals{4}, Dependents(c, *c.Get(0)))
-	require.ErrorContains(t, RefuseCutOff(c, roster.Ordinals{0}), "validator-4 would have no connection")
+	require.False(t, c.CountsAsLive("4"))
+	require.Equal(t, roster.Ordinals{4}, ValidatorsDependingOn(c, *c.Get(0)))
+	require.ErrorContains(t, CheckRemovalConnectivity(c, roster.Ordinals{0}), "validator-4 would have no connection")
 }
 
 func TestOnlyNodesThatCannotBeVotingAreCutOff(t *testing.T) {
@@ -141,7 +141,7 @@ func TestOnlyNodesThatCannotBeVotingAreCutOff(t *testing.T) {
 		"[]":              {"1 2 3", "0", "0", "0"},
 	} {
 		_, c := connected(peers...)
-		require.Equal(t, want, fmt.Sprint(CutOff(roster.Order{}, c.Mesh, power, 400)), peers)
+		require.Equal(t, want, fmt.Sprint(IsolatedGroups(roster.Layout{}, c.Mesh, power, 400)), peers)
 	}
 }
 
@@ -159,13 +159,13 @@ func TestWhichDependentDialsItsPeersAgain(t *testing.T) {
 	for i := range c.Validators {
 		c.Validators[i].Pod = &corev1.Pod{Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}}}
 	}
-	refusal := RefuseRestart(n, c, 3)
-	require.Equal(t, c.Get(1), Redial(n, c, refusal, nil, 2))
-	require.Equal(t, c.Get(2), Redial(n, c, refusal, map[int]int{1: 1}, 2), "the one with the fewest restarts")
-	require.Nil(t, Redial(n, c, refusal, map[int]int{1: 2, 2: 2}, 2))
-	require.Nil(t, Redial(n, c, errors.New("another refusal"), nil, 2))
-	c.Units.Each = map[int]workload.Unit{1: {Revision: "lost"}}
-	require.Equal(t, c.Get(2), Redial(n, c, refusal, nil, 2), "a pod must be able to keep its revision")
+	refusal := CheckRestart(n, c, 3)
+	require.Equal(t, c.Get(1), NextRestartToReconnect(n, c, refusal, nil, 2))
+	require.Equal(t, c.Get(2), NextRestartToReconnect(n, c, refusal, map[int]int{1: 1}, 2), "the one with the fewest restarts")
+	require.Nil(t, NextRestartToReconnect(n, c, refusal, map[int]int{1: 2, 2: 2}, 2))
+	require.Nil(t, NextRestartToReconnect(n, c, errors.New("another refusal"), nil, 2))
+	c.NodeStates.ByOrdinal = map[int]workload.NodeState{1: {PodRevision: "lost"}}
+	require.Equal(t, c.Get(2), NextRestartToReconnect(n, c, refusal, nil, 2), "a pod must be able to keep its revision")
 }
 
 // withLateMember makes every pod ready, and lets validator 0 sign every other block, except for the last few.
@@ -173,13 +173,13 @@ func withLateMember(c *census.Census, missed int) {
 	for i := range c.Validators {
 		v := &c.Validators[i]
 		v.Pod = &corev1.Pod{Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}}}
-		v.Record.Status = chain.Bonded
+		v.StakingRecord.Status = chain.Bonded
 	}
 	var commits []chain.Commit
 	for i, vote := range strings.Repeat(".S", 25) + strings.Repeat(".", missed) {
 		votes := maps.Clone(c.Commits[0].Votes)
 		if vote != 'S' {
-			votes["0"] = chain.Absent
+			votes["0"] = chain.VoteAbsent
 		}
 		commits = append(commits, chain.Commit{Height: int64(i + 1), Votes: votes})
 	}
@@ -191,14 +191,14 @@ func TestALateMemberThatMayHaveStoppedPermitsNoRedialAndNoResend(t *testing.T) {
 	for missed, permitted := range map[int]bool{0: true, 5: false} {
 		n, c := connected("3", "3", "3", "0 1 2")
 		withLateMember(c, missed)
-		require.True(t, c.Alive("0"), "late votes explain %d missed blocks", missed)
+		require.True(t, c.CountsAsLive("0"), "late votes explain %d missed blocks", missed)
 		refusal := &DependentsError{Dependents: roster.Ordinals{1, 2}}
-		assert.Equal(t, permitted, Redial(n, c, refusal, nil, 2) != nil, "a redial after %d missed blocks", missed)
+		assert.Equal(t, permitted, NextRestartToReconnect(n, c, refusal, nil, 2) != nil, "a redial after %d missed blocks", missed)
 
 		n, c = connected("1 2 3 4", "0 2 3 4", "0 1 3 4", "0 1 2 4", "0 1 2 3")
 		withLateMember(c, missed)
 		for _, kind := range []v1alpha1.TxKind{v1alpha1.TxRotate, v1alpha1.TxUnstake} {
-			err := RefuseResend(n, c, kind, roster.Ordinals{3}, 0)
+			err := CheckResend(n, c, kind, roster.Ordinals{3}, 0)
 			assert.Equal(t, permitted, err == nil, "%s after %d missed blocks: %v", kind, missed, err)
 		}
 	}

@@ -13,13 +13,13 @@ const CosmovisorAdvice = "make sure that Cosmovisor has the new binary on every 
 
 // UnconfirmedCosmovisorWarning is the warning for an upgrade without a new image, if DAEMON_NAME is the only sign of
 // Cosmovisor.
-const UnconfirmedCosmovisor = "the upgrade has no new image, and only DAEMON_NAME suggests that Cosmovisor runs; if it does, set spec.workload.cosmovisor to true; otherwise specify the image, or the nodes stay halted"
+const UnconfirmedCosmovisorWarning = "the upgrade has no new image, and only DAEMON_NAME suggests that Cosmovisor runs; if it does, set spec.workload.cosmovisor to true; otherwise specify the image, or the nodes stay halted"
 
 // CosmovisorWarnings returns the warning that a new image may not replace the binary that Cosmovisor runs. Charts often
 // copy the image's binary to the volume only at the first start. The result is nil if none of the nodes runs
 // Cosmovisor.
-func CosmovisorWarnings(states *workload.Units, nodes roster.Ordinals) []remedy.Advice {
-	if !slices.ContainsFunc(nodes, func(ordinal int) bool { return states.Each[ordinal].Switches }) {
+func CosmovisorWarnings(states *workload.NodeStates, nodes roster.Ordinals) []remedy.Advice {
+	if !slices.ContainsFunc(nodes, func(ordinal int) bool { return states.ByOrdinal[ordinal].RunsCosmovisor }) {
 		return nil
 	}
 	return []remedy.Advice{

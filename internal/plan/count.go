@@ -6,7 +6,7 @@ import (
 )
 
 // CountNoun formats a number with a noun in the singular or plural: "1 pod", "2 pods".
-func Count(count int, singular string) string {
+func CountNoun(count int, singular string) string {
 	switch {
 	case count == 1:
 		return "1 " + singular
@@ -17,9 +17,9 @@ func Count(count int, singular string) string {
 }
 
 // CountNounWithVerb is like CountNoun, and adds the verb: "1 pod is", "2 pods are".
-func CountAre(count int, singular string) string {
+func CountNounWithVerb(count int, singular string) string {
 	if count == 1 {
-		return Count(count, singular) + " is"
+		return CountNoun(count, singular) + " is"
 	}
-	return Count(count, singular) + " are"
+	return CountNoun(count, singular) + " are"
 }

@@ -8,7 +8,7 @@ import (
 
 func TestCount(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, "0 pods", Count(0, "pod"))
-	require.Equal(t, "1 batch", Count(1, "batch"))
-	require.Equal(t, "2 batches", Count(2, "batch"))
+	require.Equal(t, "0 pods", CountNoun(0, "pod"))
+	require.Equal(t, "1 batch", CountNoun(1, "batch"))
+	require.Equal(t, "2 batches", CountNoun(2, "batch"))
 }

@@ -21,25 +21,25 @@ type Delegation struct {
 
 // LeavingWithDelegators returns the validators outside desired whose removal affects delegators. It omits tombstoned
 // validators, whose delegators have already stopped earning rewards.
-func Removed(observed *census.Census, desired roster.Ordinals) []census.Validator {
-	return slices.DeleteFunc(Leaving(observed, desired), func(validator census.Validator) bool { return validator.Record.Status == chain.Tombstoned })
+func LeavingWithDelegators(observed *census.Census, desired roster.Ordinals) []census.Validator {
+	return slices.DeleteFunc(LeavingValidators(observed, desired), func(validator census.Validator) bool { return validator.StakingRecord.Status == chain.Tombstoned })
 }
 
 // CheckDelegationsProtected returns an error if spec.safety.protectDelegations is set, and scaling to the desired
 // validators would remove a validator. If confirmed is true, the user has accepted that, and the result is nil.
-func ProtectDelegations(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desired roster.Ordinals, confirmed bool) error {
+func CheckDelegationsProtected(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desired roster.Ordinals, confirmed bool) error {
 	if !vnet.Spec.Safety.ProtectDelegations || confirmed || control.Disabled("protect-delegations") {
 		return nil
 	}
 	var titles []string
-	for _, validator := range Removed(observed, desired) {
-		titles = append(titles, observed.Title(validator.Ordinal))
+	for _, validator := range LeavingWithDelegators(observed, desired) {
+		titles = append(titles, observed.DisplayName(validator.Ordinal))
 	}
 	if titles == nil {
 		return nil
 	}
-	return fault.New(fault.Refused, "spec.safety.protectDelegations prevents the removal of %s", fault.Names(titles)).
+	return fault.New(fault.Refused, "spec.safety.protectDelegations prevents the removal of %s", fault.JoinNames(titles)).
 		Because("delegations stay with a removed validator, and earn no rewards").
-		Hint("notify the delegators, then %s (in a workflow: -p abandonDelegations=true)",
-			remedy.Parameter(operation.ParamAbandonDelegations, "run the command again with --abandon-delegations"))
+		WithAdvice("notify the delegators, then %s (in a workflow: -p abandonDelegations=true)",
+			remedy.SetParameterTask(operation.ParamAbandonDelegations, "run the command again with --abandon-delegations"))
 }

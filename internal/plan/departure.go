@@ -17,24 +17,24 @@ import (
 // full, a waiting validator enters for each validator that leaves. That successor may not sign, so it counts against
 // the quorum.
 type Departure struct {
-	c          *census.Census
-	budget     int // how many more validators may fail meanwhile
-	power      quorum.Power
-	leaving    []census.Validator
-	stay       []int64        // of the validators that stay in the consensus set
-	successors []chain.Member // the waiting validators, the strongest first
+	observed        *census.Census
+	faultBudget     int // how many more validators may fail meanwhile
+	power           quorum.Power
+	leaving         []census.Validator
+	remainingPowers []int64           // of the validators that stay in the consensus set
+	successors      []chain.SetMember // the waiting validators, the strongest first
 }
 
-// NewDeparture returns the Departure of the given validators, in that order. Call census.Taker.ReadSuccessors first, so
+// NewDeparture returns the Departure of the given validators, in that order. Call census.Collector.ReadWaitingValidators first, so
 // that it accounts for the waiting validators that would take their places.
-func Depart(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, leaving []census.Validator) Departure {
+func NewDeparture(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, leaving []census.Validator) Departure {
 	return Departure{
-		c:          observed,
-		budget:     Budget(vnet.Spec.Safety),
-		power:      observed.Power,
-		leaving:    leaving,
-		stay:       Remaining(observed, leaving),
-		successors: observed.Successors,
+		observed:        observed,
+		faultBudget:     FaultBudget(vnet.Spec.Safety),
+		power:           observed.Power,
+		leaving:         leaving,
+		remainingPowers: RemainingPowers(observed, leaving),
+		successors:      observed.WaitingValidators,
 	}
 }
 
@@ -42,69 +42,69 @@ func Depart(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, leaving []
 // set's power at that point, and joined has the new validators' powers. Validators of this network that are already
 // entering the set are assumed to have entered it.
 func (d Departure) afterJoining(power quorum.Power, joined []int64) Departure {
-	entering := slices.DeleteFunc(Settling(d.c), func(validator census.Validator) bool { return validator.Member != nil })
-	d.power, d.stay, d.successors = power, append(joined, d.stay...), without(d.successors, entering)
+	entering := slices.DeleteFunc(SettlingValidators(d.observed), func(validator census.Validator) bool { return validator.SetEntry != nil })
+	d.power, d.remainingPowers, d.successors = power, append(joined, d.remainingPowers...), withoutValidators(d.successors, entering)
 	return d
 }
 
 // NextBatchSize returns how many of the first leaving validators may be unstaked now.
-func (d Departure) Batch() int {
-	return d.power.UnstakeBatch(Powers(d.c, d.leaving), d.stay, powersOf(d.successors), d.budget)
+func (d Departure) NextBatchSize() int {
+	return d.power.UnstakeBatchSize(Powers(d.observed, d.leaving), d.remainingPowers, powersOf(d.successors), d.faultBudget)
 }
 
 // After returns the remaining Departure once the first count validators have left. The waiting validators that take
 // their places count as not signing.
 func (d Departure) After(count int) Departure {
-	leavingPowers := Powers(d.c, d.leaving[:count])
-	d.successors = without(d.successors, d.leaving[:count])
-	admitted := min(quorum.Places(leavingPowers), len(d.successors))
-	d.power = d.power.Replace(quorum.Sum(leavingPowers), total(powersOf(d.successors[:admitted])))
+	leavingPowers := Powers(d.observed, d.leaving[:count])
+	d.successors = withoutValidators(d.successors, d.leaving[:count])
+	admitted := min(quorum.OccupiedSlots(leavingPowers), len(d.successors))
+	d.power = d.power.Replace(quorum.Sum(leavingPowers), sumPowers(powersOf(d.successors[:admitted])))
 	d.leaving, d.successors = d.leaving[count:], d.successors[admitted:]
 	return d
 }
 
 // RefusalError returns the error that explains, with the voting powers, why the first validator may not leave.
-func (d Departure) Refusal() error {
-	observed, power, validator := d.c, d.power, d.leaving[0]
-	action := fmt.Sprintf("unstaking %s (power %d)", observed.Title(validator.Ordinal), validator.Power())
+func (d Departure) RefusalError() error {
+	observed, power, validator := d.observed, d.power, d.leaving[0]
+	action := fmt.Sprintf("unstaking %s (power %d)", observed.DisplayName(validator.Ordinal), validator.Power())
 	if 3*validator.Power() > power.Total {
 		return fault.New(fault.Refused, "%s would remove more than a third of the total power of %d in one block, which light clients cannot follow",
 			action, power.Total).
-			Hint("first raise the total power to %d with more validators (%s), or undelegate a part of its stake",
+			WithAdvice("first raise the total power to %d with more validators (%s), or undelegate a part of its stake",
 				3*validator.Power(), remedy.ScaleN())
 	}
-	condition, advice := "without it", remedy.New("%s, or %s", remedy.FixNode.As("fix the validators that are not signing"),
-		remedy.ChooseCount.As("keep more validators"))
-	if d.budget > 0 {
-		condition = fmt.Sprintf("if %d of the %d remaining validators then failed,", d.budget, len(d.stay))
+	condition, advice := "without it", remedy.New("%s, or %s", remedy.FixNode.WithText("fix the validators that are not signing"),
+		remedy.ChooseCount.WithText("keep more validators"))
+	if d.faultBudget > 0 {
+		condition = fmt.Sprintf("if %d of the %d remaining validators then failed,", d.faultBudget, len(d.remainingPowers))
 		advice = remedy.New("%s, %s, or %s",
-			remedy.FixNode.As("fix the validators that are not signing"), remedy.ChooseCount.As("keep more validators"), remedy.Field("lower", "spec.safety.faultBudget"))
+			remedy.FixNode.WithText("fix the validators that are not signing"), remedy.ChooseCount.WithText("keep more validators"), remedy.SetFieldTask("lower", "spec.safety.faultBudget"))
 	}
-	if validator.Member != nil && len(d.successors) > 0 {
+	if validator.SetEntry != nil && len(d.successors) > 0 {
 		next := d.successors[0]
 		condition = fmt.Sprintf("waiting validator %s (power %d) would take its place and may not sign; %s", d.title(next), next.Power, condition)
 		advice = remedy.New("%s; or %s, so that the waiting validator enters first",
-			advice, remedy.RaiseMaxValidators.As("raise the staking parameter max_validators"))
+			advice, remedy.RaiseMaxValidators.WithText("raise the staking parameter max_validators"))
 	}
 	return fault.New(fault.Refused,
 		"%s could halt the chain: the total power is %d and %d is live; %s the live power would not exceed two thirds of %d; not signing: %s; no validator may leave now",
-		action, power.Total, power.Live, condition, d.After(1).power.Total, silentNames(observed)).Hint("%s", advice)
+		action, power.Total, power.Live, condition, d.After(1).power.Total, nonSigningNames(observed)).WithAdvice("%s", advice)
 }
 
-func (d Departure) title(m chain.Member) string {
-	if i := slices.IndexFunc(d.c.Validators, func(validator census.Validator) bool { return validator.Identity.Address == m.Address }); i >= 0 {
-		return d.c.Title(d.c.Validators[i].Ordinal)
+func (d Departure) title(m chain.SetMember) string {
+	if i := slices.IndexFunc(d.observed.Validators, func(validator census.Validator) bool { return validator.Identity.Address == m.Address }); i >= 0 {
+		return d.observed.DisplayName(d.observed.Validators[i].Ordinal)
 	}
 	return cmp.Or(m.Address, "with another type of key")
 }
 
-func without(members []chain.Member, validators []census.Validator) []chain.Member {
-	return slices.DeleteFunc(slices.Clone(members), func(m chain.Member) bool {
+func withoutValidators(members []chain.SetMember, validators []census.Validator) []chain.SetMember {
+	return slices.DeleteFunc(slices.Clone(members), func(m chain.SetMember) bool {
 		return slices.ContainsFunc(validators, func(validator census.Validator) bool { return validator.Identity.Address == m.Address })
 	})
 }
 
-func powersOf(members []chain.Member) (powers []int64) {
+func powersOf(members []chain.SetMember) (powers []int64) {
 	for _, m := range members {
 		powers = append(powers, m.Power)
 	}

@@ -16,11 +16,11 @@ import (
 func TestAnUnstakeIsRefusedIfItsSuccessorWouldUseTheFaultBudget(t *testing.T) {
 	t.Parallel()
 	f := running(5)
-	f.Successors = []chain.Member{{Address: "NEXT", Power: 50}}
+	f.WaitingValidators = []chain.SetMember{{Address: "NEXT", Power: 50}}
 	_, err := plan.Make(network(), f.Census, string(operation.ScaleDown), first(t, 4), power)
 	require.ErrorContains(t, err, "waiting validator NEXT (power 50) would take its place")
 	require.ErrorContains(t, err, "two thirds of 450")
-	require.ErrorContains(t, plan.RefuseResend(network(), f.Census, v1alpha1.TxUnstake, roster.Ordinals{4}, 0), "waiting validator NEXT")
+	require.ErrorContains(t, plan.CheckResend(network(), f.Census, v1alpha1.TxUnstake, roster.Ordinals{4}, 0), "waiting validator NEXT")
 
 	p, err := plan.Make(network(budget(0)), f.Census, string(operation.ScaleDown), first(t, 4), power)
 	require.NoError(t, err)
@@ -30,7 +30,7 @@ func TestAnUnstakeIsRefusedIfItsSuccessorWouldUseTheFaultBudget(t *testing.T) {
 func TestEachSuccessorIsAdmittedOnce(t *testing.T) {
 	t.Parallel()
 	f := running(7)
-	f.Successors = []chain.Member{{Address: "NEXT", Power: 30}, {Address: "LAST", Power: 10}}
+	f.WaitingValidators = []chain.SetMember{{Address: "NEXT", Power: 30}, {Address: "LAST", Power: 10}}
 	p, err := plan.Make(network(), f.Census, string(operation.ScaleDown), first(t, 4), power)
 	require.NoError(t, err)
 	require.Len(t, p.Batches, 2)
@@ -40,7 +40,7 @@ func TestEachSuccessorIsAdmittedOnce(t *testing.T) {
 func TestAWaitingValidatorLeavesBeforeItCanSucceedAnother(t *testing.T) {
 	t.Parallel()
 	f := running(5).holds(5, chain.Waiting, 90).replicas(6)
-	f.Successors = []chain.Member{{Address: address(5), Power: 90}}
+	f.WaitingValidators = []chain.SetMember{{Address: address(5), Power: 90}}
 	p, err := plan.Make(network(), f.Census, string(operation.ScaleDown), first(t, 4), power)
 	require.NoError(t, err)
 	require.Len(t, p.Batches, 2)
@@ -51,7 +51,7 @@ func TestAWaitingValidatorLeavesBeforeItCanSucceedAnother(t *testing.T) {
 func TestAPlanDoesNotTakeAnEnteringValidatorForASuccessor(t *testing.T) {
 	t.Parallel()
 	f := running(5).holds(5, chain.Bonded, power).replicas(6)
-	f.Successors = []chain.Member{{Address: address(5), Power: power}}
+	f.WaitingValidators = []chain.SetMember{{Address: address(5), Power: power}}
 	_, err := plan.Make(network(), f.Census, string(operation.Replace), roster.Ordinals{1, 2, 3, 4, 5}, power)
 	require.NoError(t, err)
 }

@@ -21,26 +21,28 @@ type description struct {
 // share a default wording.
 var descriptions = map[string]description{
 	operation.Upgrade: {
-		heading: func(w io.Writer, p *Plan) { p.Rolling.Upgrade.write(w, p) },
+		heading: func(w io.Writer, p *Plan) { p.RollingRestart.Upgrade.write(w, p) },
 		summary: func(p *Plan) string {
-			return fmt.Sprintf("upgrade at height %d: %s to get the new binary", p.Rolling.Upgrade.Height, p.changed())
+			return fmt.Sprintf("upgrade at height %d: %s to get the new binary", p.RollingRestart.Upgrade.Height, p.describeChangeCount())
 		},
 	},
 	operation.Resync: {
-		heading: func(w io.Writer, p *Plan) { p.Resyncing.write(w, p) },
-		summary: func(p *Plan) string { return fmt.Sprintf("resync of %s from %s", p.Changes[0].Pod, p.Resyncing.Source) },
+		heading: func(w io.Writer, p *Plan) { p.Resync.write(w, p) },
+		summary: func(p *Plan) string { return fmt.Sprintf("resync of %s from %s", p.Changes[0].Pod, p.Resync.Source) },
 	},
 	operation.Recover: {
-		heading: func(w io.Writer, p *Plan) { p.Recovering.write(w, p) },
-		summary: func(p *Plan) string { return "the chain is halted: " + p.changed() + " to restart together" },
+		heading: func(w io.Writer, p *Plan) { p.Recovery.write(w, p) },
+		summary: func(p *Plan) string {
+			return "the chain is halted: " + p.describeChangeCount() + " to restart together"
+		},
 	},
 	operation.Rotate: {
-		heading: func(w io.Writer, p *Plan) { p.writeLine(w, p.newKey()) },
-		summary: (*Plan).newKey,
+		heading: func(w io.Writer, p *Plan) { p.writeLine(w, p.describeNewKey()) },
+		summary: (*Plan).describeNewKey,
 	},
 	operation.Roll: {
-		heading: func(w io.Writer, p *Plan) { p.writeLine(w, "roll "+p.changed()) },
-		summary: func(p *Plan) string { return "roll: " + p.changed() + " to restart" },
+		heading: func(w io.Writer, p *Plan) { p.writeLine(w, "roll "+p.describeChangeCount()) },
+		summary: func(p *Plan) string { return "roll: " + p.describeChangeCount() + " to restart" },
 	},
 	operation.Handover: {
 		heading: func(w io.Writer, p *Plan) { p.writeLine(w, "hand over a validator's consensus key") },
@@ -60,10 +62,10 @@ func (p *Plan) Summary() string {
 		return d.summary(p)
 	}
 	if p.Empty() {
-		return fmt.Sprintf("nothing to do: %s running and in consensus", CountAre(p.Replicas, "validator"))
+		return fmt.Sprintf("nothing to do: %s running and in consensus", CountNounWithVerb(p.Replicas, "validator"))
 	}
-	return fmt.Sprintf("%s from %d to %d: %s to start, %s in %s, %s to stop", p.Operation, p.Replicas, p.Wanted,
-		Count(len(p.Added), "pod"), Count(len(p.Changes), "transaction"), Count(len(p.Batches), "batch"), Count(len(p.Removed), "pod"))
+	return fmt.Sprintf("%s from %d to %d: %s to start, %s in %s, %s to stop", p.Operation, p.Replicas, p.DesiredCount,
+		CountNoun(len(p.PodsToStart), "pod"), CountNoun(len(p.Changes), "transaction"), CountNoun(len(p.Batches), "batch"), CountNoun(len(p.PodsToStop), "pod"))
 }
 
 func (p *Plan) writeHeading(w io.Writer) {
@@ -71,24 +73,24 @@ func (p *Plan) writeHeading(w io.Writer) {
 		d.heading(w, p)
 		return
 	}
-	p.writeLine(w, fmt.Sprintf("%s from %d to %s", p.Operation, p.Replicas, Count(p.Wanted, "validator")))
+	p.writeLine(w, fmt.Sprintf("%s from %d to %s", p.Operation, p.Replicas, CountNoun(p.DesiredCount, "validator")))
 }
 
 func (p *Plan) writeLine(w io.Writer, what string) {
 	fmt.Fprintf(w, "Plan: %s, at height %d (a block every %s)\n", what, p.Height, p.Interval)
 }
 
-func (p *Plan) changed() string { return Count(len(p.Changes), p.noun()) }
+func (p *Plan) describeChangeCount() string { return CountNoun(len(p.Changes), p.nodeNoun()) }
 
 // nodeNoun returns "validator" if the plan changes only the validators' primary nodes. It returns "node" if the plan
 // also changes a non-validator node, or an additional node that shares a validator's remote signer.
-func (p *Plan) noun() string {
-	if slices.ContainsFunc(p.Changes, func(auth Change) bool { return roster.IsFurther(auth.Ordinal) }) {
+func (p *Plan) nodeNoun() string {
+	if slices.ContainsFunc(p.Changes, func(auth Change) bool { return roster.IsAuxiliary(auth.Ordinal) }) {
 		return "node"
 	}
 	return "validator"
 }
 
-func (p *Plan) newKey() string {
-	return fmt.Sprintf("new consensus key %s for %s", p.Key, p.Changes[0].Pod)
+func (p *Plan) describeNewKey() string {
+	return fmt.Sprintf("new consensus key %s for %s", p.NewKeyAddress, p.Changes[0].Pod)
 }

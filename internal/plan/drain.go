@@ -24,15 +24,15 @@ import (
 // IsAvailable reports whether the chain can rely on a validator while another validator restarts. The validator must be
 // in the consensus set and sign, and its pod must be ready and not terminating. The pod is checked because commits show
 // a lost pod only two or three blocks later. On a halted chain no validator is available.
-func Available(observed *census.Census, validator census.Validator) bool {
+func IsAvailable(observed *census.Census, validator census.Validator) bool {
 	health := observed.Health(validator)
 	return health.State == census.Healthy || health.Reason == census.ReasonMissesBlocks // a late vote still counts if the quorum needs it
 }
 
 // allowedEvictions returns how many concurrent evictions a PodDisruptionBudget allows when all pods are ready. Like the
 // disruption controller, it rounds percentages up, and allows no eviction without a setting.
-func evictions(budget pdb.Budget, validators int) int {
-	setting, pods := cmp.Or(budget.MaxUnavailable, budget.MinAvailable), max(budget.Pods, validators)
+func allowedEvictions(budget pdb.Budget, validators int) int {
+	setting, pods := cmp.Or(budget.MaxUnavailable, budget.MinAvailable), max(budget.ExpectedPods, validators)
 	if setting == nil {
 		return 0
 	}
@@ -52,32 +52,32 @@ func evictions(budget pdb.Budget, validators int) int {
 //
 // The pods in latest may be newer than the pods in observed. The text contains nothing that changes from block to
 // block, because the caller writes every new text into the budget.
-func RefuseDrain(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, latest *workload.Units, open ...pdb.Budget) string {
-	if reason := refuseEveryDrain(vnet, observed, latest); reason != "" {
+func DrainBlocker(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, latest *workload.NodeStates, open ...pdb.Budget) string {
+	if reason := globalDrainBlocker(vnet, observed, latest); reason != "" {
 		return reason
 	}
 	var lostPower int64
 	var evictionCandidates [][]census.Validator
 	for _, budget := range open {
 		members, pods := coveredMembers(budget, observed, latest)
-		if reason := cmp.Or(refuseKeyChange(vnet, observed, members), refuseRevisionChange(observed, latest, members)); reason != "" {
+		if reason := cmp.Or(keyChangeBlocker(vnet, observed, members), revisionChangeBlocker(observed, latest, members)); reason != "" {
 			return reason
 		}
-		allowed := evictions(budget, len(pods))
-		for range min(allowed, len(pods), checkedEvictions) {
+		allowed := allowedEvictions(budget, len(pods))
+		for range min(allowed, len(pods), maxCheckedEvictions) {
 			evictionCandidates = append(evictionCandidates, pods)
 		}
 		members = members[:min(len(members), allowed)]
 		for _, validator := range members {
 			if !observed.Power.MayStop(validator.Power()) {
-				return fmt.Sprintf("the chain would halt without %s", observed.Title(validator.Ordinal))
+				return fmt.Sprintf("the chain would halt without %s", observed.DisplayName(validator.Ordinal))
 			}
 			lostPower += validator.Power()
 		}
 	}
 	switch {
 	case lostPower == 0 || observed.Power.MayStop(lostPower):
-		return refuseDrainCut(observed, evictionCandidates)
+		return connectivityBlocker(observed, evictionCandidates)
 	case len(open) == 1:
 		return "the budget allows more concurrent evictions than the chain can tolerate: set its maxUnavailable to 1"
 	}
@@ -87,38 +87,38 @@ func RefuseDrain(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, lates
 // ToleratesSurplusEvictions reports whether the chain would continue if one validator were evicted for each surplus
 // pod. A surplus pod runs without being needed. A PodDisruptionBudget still counts it as healthy, and so allows one
 // extra eviction in its cluster.
-func AffordsSurplus(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, surplus roster.Ordinals) bool {
+func ToleratesSurplusEvictions(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, surplus roster.Ordinals) bool {
 	var open []pdb.Budget
-	for cluster, pods := range observed.Units.Order.ByCluster(surplus) {
-		open = append(open, pdb.Budget{Cluster: cluster, Covers: labels.Everything(), MaxUnavailable: new(intstr.FromInt(len(pods)))})
+	for cluster, pods := range observed.NodeStates.Layout.GroupByCluster(surplus) {
+		open = append(open, pdb.Budget{Cluster: cluster, Selector: labels.Everything(), MaxUnavailable: new(intstr.FromInt(len(pods)))})
 	}
-	return RefuseDrain(vnet, observed, observed.Units, open...) == ""
+	return DrainBlocker(vnet, observed, observed.NodeStates, open...) == ""
 }
 
 // globalDrainBlocker returns why no validator may be evicted at all.
-func refuseEveryDrain(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, latest *workload.Units) string {
-	if observed.Halted() {
+func globalDrainBlocker(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, latest *workload.NodeStates) string {
+	if observed.IsHalted() {
 		return "the chain is halted"
 	}
-	if unknown := latest.Unknown(); len(unknown) > 0 {
-		return fmt.Sprintf("cluster %s cannot be read, and its budgets may be open", latest.Each[unknown[0]].Cluster)
+	if unknown := latest.UnreadableNodes(); len(unknown) > 0 {
+		return fmt.Sprintf("cluster %s cannot be read, and its budgets may be open", latest.ByOrdinal[unknown[0]].Cluster)
 	}
-	if pending := network.InBlockingTransition(vnet); len(pending) > 0 {
-		return fmt.Sprintf("%s has a pending %s", observed.Title(pending[0]), strings.ToLower(string(network.Transition(vnet, pending[0]).Kind)))
+	if pending := network.NodesInBlockingTransition(vnet); len(pending) > 0 {
+		return fmt.Sprintf("%s has a pending %s", observed.DisplayName(pending[0]), strings.ToLower(string(network.TransitionOf(vnet, pending[0]).Kind)))
 	}
 	for _, entry := range vnet.Status.Roster {
 		if entry.InFlight != nil {
-			return fmt.Sprintf("%s has a transaction in flight, which may change the consensus set", observed.Title(int(entry.Ordinal)))
+			return fmt.Sprintf("%s has a transaction in flight, which may change the consensus set", observed.DisplayName(int(entry.Ordinal)))
 		}
 	}
-	requiredBlocks := census.ProofBlocks(vnet)
-	for _, node := range observed.Nodes() {
-		node.Pod = latest.Each[node.Ordinal].Pod
-		if observed.Redundant(node) {
-			return fmt.Sprintf("%s is not ready and synced, so its signer has fewer nodes", observed.Title(node.Ordinal))
+	requiredBlocks := census.RequiredSignedBlocks(vnet)
+	for _, node := range observed.AllNodes() {
+		node.Pod = latest.ByOrdinal[node.Ordinal].Pod
+		if observed.IsDownButCovered(node) {
+			return fmt.Sprintf("%s is not ready and synced, so its signer has fewer nodes", observed.DisplayName(node.Ordinal))
 		}
-		if node.Member != nil && (!Available(observed, node) || !observed.Proven(node.Identity.Address, workload.Started(node.Pod), requiredBlocks)) {
-			return fmt.Sprintf("%s has not signed %s since its pod started", observed.Title(node.Ordinal), Count(requiredBlocks, "block"))
+		if node.SetEntry != nil && (!IsAvailable(observed, node) || !observed.HasSignedSinceStart(node.Identity.Address, workload.StartedAt(node.Pod), requiredBlocks)) {
+			return fmt.Sprintf("%s has not signed %s since its pod started", observed.DisplayName(node.Ordinal), CountNoun(requiredBlocks, "block"))
 		}
 	}
 	return ""
@@ -126,13 +126,13 @@ func refuseEveryDrain(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, 
 
 // coveredMembers returns the members of the consensus set whose pods the budget covers, the strongest
 // first, and all validators whose pods it covers.
-func coveredMembers(budget pdb.Budget, observed *census.Census, latest *workload.Units) (members, pods []census.Validator) {
-	for _, validator := range observed.Nodes() {
-		pod := latest.Each[validator.Ordinal].Pod
+func coveredMembers(budget pdb.Budget, observed *census.Census, latest *workload.NodeStates) (members, pods []census.Validator) {
+	for _, validator := range observed.AllNodes() {
+		pod := latest.ByOrdinal[validator.Ordinal].Pod
 		if pod != nil &&
-			latest.Each[validator.Ordinal].Cluster == budget.Cluster && budget.Covers.Matches(labels.Set(pod.Labels)) {
+			latest.ByOrdinal[validator.Ordinal].Cluster == budget.Cluster && budget.Selector.Matches(labels.Set(pod.Labels)) {
 			pods = append(pods, validator)
-			if validator.Member != nil {
+			if validator.SetEntry != nil {
 				members = append(members, validator)
 			}
 		}
@@ -143,10 +143,10 @@ func coveredMembers(budget pdb.Budget, observed *census.Census, latest *workload
 
 // keyChangeBlocker returns a reason if one of the members would come back from an eviction without its staked key;
 // otherwise "".
-func refuseKeyChange(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, members []census.Validator) string {
+func keyChangeBlocker(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, members []census.Validator) string {
 	for _, validator := range members {
 		if finding, found := observed.KeyFinding(vnet, validator); found {
-			return fmt.Sprintf("%s must keep its pod: %s; %s", observed.Title(validator.Ordinal), finding.Message, finding.Next())
+			return fmt.Sprintf("%s must keep its pod: %s; %s", observed.DisplayName(validator.Ordinal), finding.Message, finding.FullAdvice())
 		}
 	}
 	return ""
@@ -154,15 +154,15 @@ func refuseKeyChange(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, m
 
 // revisionChangeBlocker returns a reason if one of the members would come back from an eviction with another revision;
 // otherwise "". That revision is an older revision below a partition, or an untested template under OnDelete.
-func refuseRevisionChange(observed *census.Census, latest *workload.Units, members []census.Validator) string {
+func revisionChangeBlocker(observed *census.Census, latest *workload.NodeStates, members []census.Validator) string {
 	for _, validator := range members {
-		switch state := latest.Each[validator.Ordinal]; {
-		case state.Unobserved:
+		switch state := latest.ByOrdinal[validator.Ordinal]; {
+		case state.HasUnobservedChange:
 			return fmt.Sprintf("the StatefulSet of %s has changed, and its controller has not observed the change yet",
-				observed.Title(validator.Ordinal))
-		case state.Next != state.Revision:
+				observed.DisplayName(validator.Ordinal))
+		case state.NextPodRevision != state.PodRevision:
 			return fmt.Sprintf("an eviction would change the revision of %s from %s to %s: run %s, or revert the template",
-				observed.Title(validator.Ordinal), state.Revision, state.Next, remedy.Roll())
+				observed.DisplayName(validator.Ordinal), state.PodRevision, state.NextPodRevision, remedy.Roll())
 		}
 	}
 	return ""

@@ -32,7 +32,7 @@ func (f facts) ready() facts {
 		v := &f.Validators[i]
 		v.Pod = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"validator": fmt.Sprint(v.Ordinal)}}}
 		v.Pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
-		f.Units.Each[v.Ordinal] = workload.Unit{Pod: v.Pod.DeepCopy()} // what happens to it, the census doesn't know
+		f.NodeStates.ByOrdinal[v.Ordinal] = workload.NodeState{Pod: v.Pod.DeepCopy()} // what happens to it, the census doesn't know
 	}
 	return f
 }
@@ -40,34 +40,34 @@ func (f facts) ready() facts {
 // restarted lets a validator's process have begun so many blocks ago.
 func (f facts) restarted(o, blocks int) facts {
 	began := midnight.Add(time.Duration(len(f.Commits)-blocks)*time.Second - time.Millisecond)
-	f.Units.Each[o].Pod.Status.ContainerStatuses = []corev1.ContainerStatus{
+	f.NodeStates.ByOrdinal[o].Pod.Status.ContainerStatuses = []corev1.ContainerStatus{
 		{State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.NewTime(began)}}},
 	}
 	return f
 }
 
 func (f facts) ending(o int) facts {
-	f.Units.Each[o].Pod.DeletionTimestamp = &metav1.Time{}
+	f.NodeStates.ByOrdinal[o].Pod.DeletionTimestamp = &metav1.Time{}
 	return f
 }
 
 // recreatedWith gives a validator's pod revision v1, and its successor another one.
 func (f facts) recreatedWith(o int, next string) facts {
-	u := f.Units.Each[o]
-	u.Revision, u.Next = "v1", next
-	f.Units.Each[o] = u
+	u := f.NodeStates.ByOrdinal[o]
+	u.PodRevision, u.NextPodRevision = "v1", next
+	f.NodeStates.ByOrdinal[o] = u
 	return f
 }
 
 func (f facts) haltedChain() facts {
-	f.Progress = census.Stopped
+	f.Progress = census.ChainHalted
 	return f
 }
 
 // budgetsFor returns a budget of maxUnavailable 1 for each of the ordinals.
 func budgetsFor(ordinals ...string) (all []pdb.Budget) {
 	for _, o := range ordinals {
-		all = append(all, pdb.Budget{Covers: labels.SelectorFromSet(labels.Set{"validator": o}), MaxUnavailable: new(intstr.FromInt32(1))})
+		all = append(all, pdb.Budget{Selector: labels.SelectorFromSet(labels.Set{"validator": o}), MaxUnavailable: new(intstr.FromInt32(1))})
 	}
 	return all
 }
@@ -76,10 +76,10 @@ func TestWhoMayBeDrained(t *testing.T) {
 	t.Parallel()
 	const tooWide, together = "allows more concurrent evictions", "if all open budgets were used concurrently"
 	unavailable := func(n string) []pdb.Budget {
-		return []pdb.Budget{{Covers: labels.Everything(), MaxUnavailable: new(intstr.Parse(n))}}
+		return []pdb.Budget{{Selector: labels.Everything(), MaxUnavailable: new(intstr.Parse(n))}}
 	}
 	available := func(n string, pods int) []pdb.Budget {
-		return []pdb.Budget{{Covers: labels.Everything(), MinAvailable: new(intstr.Parse(n)), Pods: pods}}
+		return []pdb.Budget{{Selector: labels.Everything(), MinAvailable: new(intstr.Parse(n)), ExpectedPods: pods}}
 	}
 	unequal := func() facts { return running(4).add(4, chain.Bonded).in(4, 200).ready() }
 	for name, c := range map[string]struct {
@@ -127,7 +127,7 @@ func TestWhoMayBeDrained(t *testing.T) {
 			if c.open == nil {
 				c.open = unavailable("1")
 			}
-			why := plan.RefuseDrain(n, c.facts.Census, c.facts.Units, c.open...)
+			why := plan.DrainBlocker(n, c.facts.Census, c.facts.NodeStates, c.open...)
 			require.Equal(t, c.want == "", why == "", why)
 			require.Contains(t, why, c.want)
 		})
@@ -148,16 +148,16 @@ func TestNoDrainWhileASharedSignerLacksANode(t *testing.T) {
 	} {
 		n, f := network(), running(4).ready()
 		n.Spec.Workload.Nodes = []v1alpha1.NodeSpec{{Name: "standby", SignsFor: "validator-0"}}
-		f.Units.Order = roster.OrderOf(n)
+		f.NodeStates.Layout = roster.LayoutOf(n)
 		v := f.Get(0)
 		v.SharesSigner, v.Node = true, &chain.Node{Address: address(0), Height: f.Height, Peers: 3}
 		standby := *v
-		standby.Ordinal, standby.Node = f.Units.Order.Further()[0], &chain.Node{Address: address(0), Height: c.height, Peers: 3}
-		f.Further = []census.Validator{standby}
+		standby.Ordinal, standby.Node = f.NodeStates.Layout.AuxiliaryNodes()[0], &chain.Node{Address: address(0), Height: c.height, Peers: 3}
+		f.AuxiliaryNodes = []census.Validator{standby}
 		if !c.lost {
-			f.Units.Each[standby.Ordinal] = workload.Unit{Pod: standby.Pod}
+			f.NodeStates.ByOrdinal[standby.Ordinal] = workload.NodeState{Pod: standby.Pod}
 		}
-		why := plan.RefuseDrain(n, f.Census, f.Units, budgetsFor("1")...)
+		why := plan.DrainBlocker(n, f.Census, f.NodeStates, budgetsFor("1")...)
 		require.Equal(t, c.want == "", why == "", "%s: %s", name, why)
 		require.Contains(t, why, c.want, name)
 	}

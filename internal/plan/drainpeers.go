@@ -15,21 +15,21 @@ import (
 const (
 	// maxCheckedEvictions is how many concurrent evictions under one budget are checked for connectivity.
 	// The combinations grow exponentially with it.
-	checkedEvictions = 2
+	maxCheckedEvictions = 2
 	// maxConnectivityChecks bounds the work of connectivityBlocker. It is reached only if many PodDisruptionBudgets
 	// allow evictions at once. The result is then a refusal, so the caller tries fewer budgets.
-	cutSearchLimit = 1000
+	maxConnectivityChecks = 1000
 )
 
 // connectivityBlocker returns why concurrent evictions could leave no quorum connected; empty if they cannot. Each
 // element of evictions lists the validators that one eviction could hit.
-func refuseDrainCut(observed *census.Census, evictions [][]census.Validator) string {
+func connectivityBlocker(observed *census.Census, evictions [][]census.Validator) string {
 	if len(evictions) == 0 {
 		return ""
 	}
 	stack := [][][]census.Validator{evictions}
 	for checks := 0; len(stack) > 0; checks++ {
-		if checks == cutSearchLimit {
+		if checks == maxConnectivityChecks {
 			return "too many concurrent evictions are allowed to check that a quorum stays connected"
 		}
 		candidateLists := stack[len(stack)-1]
@@ -47,7 +47,7 @@ func refuseDrainCut(observed *census.Census, evictions [][]census.Validator) str
 			}
 		}
 		if len(candidateLists[longest]) == 1 {
-			return describeCut(observed, candidates)
+			return describeDisconnect(observed, candidates)
 		}
 		for half := range slices.Chunk(candidateLists[longest], (len(candidateLists[longest])+1)/2) {
 			stack = append(stack, slices.Replace(slices.Clone(candidateLists), longest, longest+1, half))
@@ -56,13 +56,13 @@ func refuseDrainCut(observed *census.Census, evictions [][]census.Validator) str
 	return ""
 }
 
-func describeCut(observed *census.Census, evicted []census.Validator) string {
+func describeDisconnect(observed *census.Census, evicted []census.Validator) string {
 	ordinals := slices.Compact(ordinalsOf(evicted))
-	for _, validator := range observed.Nodes() {
-		if unidentified(observed, validator, ordinals) {
-			return fmt.Sprintf("the peers of %s are unknown: make the RPC method net_info of its node reachable", observed.Title(validator.Ordinal))
+	for _, validator := range observed.AllNodes() {
+		if isUnidentified(observed, validator, ordinals) {
+			return fmt.Sprintf("the peers of %s are unknown: make the RPC method net_info of its node reachable", observed.DisplayName(validator.Ordinal))
 		}
 	}
 	return fmt.Sprintf("no quorum would be connected without %s: list more validators in p2p.persistent_peers of the other nodes, and restart those with %s",
-		fault.Names(observed.Units.Order.Names(ordinals)), remedy.Roll("NAME"))
+		fault.JoinNames(observed.NodeStates.Layout.Names(ordinals)), remedy.Roll("NAME"))
 }

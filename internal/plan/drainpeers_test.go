@@ -32,7 +32,7 @@ func TestADrainKeepsAQuorumConnected(t *testing.T) {
 		"two neighbors in a ring":      {ring, 2, 2, ""},
 		"any two of three in a ring":   {ring, 3, 2, "without validator-0 and validator-2:"},
 		"a node that does not respond": {[]string{"1 2 3", "0 2 3", "0 1 3", "-"}, 4, 1, "the peers of validator-3 are unknown"},
-		"two of a hundred":             {slices.Repeat([]string{hundred}, 100), 100, checkedEvictions, ""},
+		"two of a hundred":             {slices.Repeat([]string{hundred}, 100), 100, maxCheckedEvictions, ""},
 		"too many combinations":        {slices.Repeat([]string{"sentry"}, 30), 30, 9, "too many concurrent evictions"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -41,7 +41,7 @@ func TestADrainKeepsAQuorumConnected(t *testing.T) {
 			for i := range c.Validators {
 				c.Validators[i].Pod = &corev1.Pod{}
 			}
-			why := refuseDrainCut(c, slices.Repeat([][]census.Validator{c.Validators[:k.covered]}, k.evictions))
+			why := connectivityBlocker(c, slices.Repeat([][]census.Validator{c.Validators[:k.covered]}, k.evictions))
 			require.Equal(t, k.want == "", why == "", why)
 			require.Contains(t, why, k.want)
 		})

@@ -22,20 +22,22 @@ import (
 const redialTime = 30 * time.Second
 
 // RunningFollowers returns the followers whose pods Rollcall can restart.
-func RunningFollowers(states *workload.Units) roster.Ordinals {
-	return slices.DeleteFunc(states.Order.Followers(),
-		func(ordinal int) bool { return !states.Each[ordinal].Asked || states.Order.WatchOnly(ordinal) })
+func RunningFollowers(states *workload.NodeStates) roster.Ordinals {
+	return slices.DeleteFunc(states.Layout.Followers(),
+		func(ordinal int) bool {
+			return !states.ByOrdinal[ordinal].ExpectsPod || states.Layout.IsWatchOnly(ordinal)
+		})
 }
 
 // RequireValidFollower returns an error for a node that is listed as a follower, but has a stake or serves another
 // chain.
-func RefuseMisfit(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, follower census.Validator) error {
-	reason, cause := observed.Misfit(follower)
+func RequireValidFollower(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, follower census.Validator) error {
+	reason, cause := observed.FollowerMisconfiguration(follower)
 	if reason == "" {
 		return nil
 	}
-	return fault.New(fault.Refused, "%s is not restarted", observed.Title(follower.Ordinal)).Because("%s",
-		cause).Hint("%s", observed.Finding(vnet, follower).Next())
+	return fault.New(fault.Refused, "%s is not restarted", observed.DisplayName(follower.Ordinal)).Because("%s",
+		cause).WithAdvice("%s", observed.Finding(vnet, follower).FullAdvice())
 }
 
 // nextFollower selects the next follower to restart, once no validator is left to restart. Followers restart one at a
@@ -51,13 +53,13 @@ func nextFollower(
 	}
 	for _, isWorking := range []bool{false, true} {
 		for _, follower := range candidates {
-			if observed.Serves(follower) == isWorking &&
-				(len(Dependents(observed, follower)) == 0 && mayRestartNonSigning(observed, follower) || control.Disabled("last-sentry")) {
+			if observed.IsReadyAndSynced(follower) == isWorking &&
+				(len(ValidatorsDependingOn(observed, follower)) == 0 && mayRestartNonSigning(observed, follower) || control.Disabled("last-sentry")) {
 				return []census.Validator{follower}, "", nil
 			}
 		}
 	}
-	waitFor, refusal = refuseLastSentry(vnet, observed, candidates[0])
+	waitFor, refusal = checkLastSentry(vnet, observed, candidates[0])
 	if waitFor != "" || refusal != nil {
 		return nil, waitFor, refusal
 	}
@@ -66,72 +68,72 @@ func nextFollower(
 
 // checkLastSentry checks the restart of a follower that is the only connection of some validators. It applies the
 // rules for restarting those validators, because they will miss blocks too.
-func refuseLastSentry(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, sentry census.Validator) (waitFor string, refusal error) {
+func checkLastSentry(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, sentry census.Validator) (waitFor string, refusal error) {
 	for _, other := range observed.Followers() {
-		if other.Ordinal != sentry.Ordinal && observed.Serves(other) && observed.Taken.Sub(workload.Started(other.Pod)) < redialTime {
-			return "the validators to connect to " + observed.Title(other.Ordinal), nil
+		if other.Ordinal != sentry.Ordinal && observed.IsReadyAndSynced(other) && observed.TakenAt.Sub(workload.StartedAt(other.Pod)) < redialTime {
+			return "the validators to connect to " + observed.DisplayName(other.Ordinal), nil
 		}
 	}
 	var cutOff []census.Validator
-	dependents := Dependents(observed, sentry)
-	for _, member := range oneNodeEach(observed, nil) {
-		if dependents.Has(observed.Units.Order.ValidatorOf(member.Ordinal)) {
+	dependents := ValidatorsDependingOn(observed, sentry)
+	for _, member := range oneNodePerValidator(observed, nil) {
+		if dependents.Has(observed.NodeStates.Layout.ValidatorOf(member.Ordinal)) {
 			cutOff = append(cutOff, member)
-		} else if member.Member != nil && !dependable(observed, member) {
-			return observed.Title(member.Ordinal) + " to sign from a ready pod: other validators depend on " + observed.Title(sentry.Ordinal), nil
+		} else if member.SetEntry != nil && !isDependable(observed, member) {
+			return observed.DisplayName(member.Ordinal) + " to sign from a ready pod: other validators depend on " + observed.DisplayName(sentry.Ordinal), nil
 		}
 	}
 	switch {
 	case pausesChain(observed, sentry):
-		return "", refusePause(observed, sentry).Hint("%s", anotherSentry(observed, dependents))
+		return "", pauseRefusal(observed, sentry).WithAdvice("%s", addSentryAdvice(observed, dependents))
 	case !staysConnected(observed, sentry):
-		return "", refuseDisconnect(observed, sentry)
-	case mayStop(vnet, observed, cutOff) < len(cutOff):
+		return "", disconnectError(observed, sentry)
+	case maxStoppable(vnet, observed, cutOff) < len(cutOff):
 		return "", fault.New(fault.Refused, "%s is not restarted, because the chain cannot spare %s, which have no other connection",
-			observed.Title(sentry.Ordinal), fault.Names(observed.Units.Order.Names(dependents))).
-			Hint("%s", anotherSentry(observed, dependents))
+			observed.DisplayName(sentry.Ordinal), fault.JoinNames(observed.NodeStates.Layout.Names(dependents))).
+			WithAdvice("%s", addSentryAdvice(observed, dependents))
 	}
 	return "", nil
 }
 
 // pausesChain reports whether a node is a follower through which alone a quorum of signing validators is connected.
 func pausesChain(observed *census.Census, node census.Validator) bool {
-	return node.Follower() && !observed.Halted() &&
+	return node.IsFollower() && !observed.IsHalted() &&
 		staysConnected(observed) && !staysConnected(observed, node)
 }
 
-func anotherSentry(observed *census.Census, dependents roster.Ordinals) remedy.Advice {
+func addSentryAdvice(observed *census.Census, dependents roster.Ordinals) remedy.Advice {
 	return remedy.New("repair or add another sentry, list it in the validators' p2p.persistent_peers, and restart them first: %s",
-		remedy.Roll(observed.Units.Order.Names(dependents)...))
+		remedy.Roll(observed.NodeStates.Layout.Names(dependents)...))
 }
 
 // CheckFollowerCanStayDown returns an error if validators depend on a follower that is about to stop for an unknown
 // time.
-func RefuseLongOutage(observed *census.Census, node census.Validator) error {
-	if !node.Follower() || observed.Halted() {
+func CheckFollowerCanStayDown(observed *census.Census, node census.Validator) error {
+	if !node.IsFollower() || observed.IsHalted() {
 		return nil
 	}
-	dependents := Dependents(observed, node)
+	dependents := ValidatorsDependingOn(observed, node)
 	if len(dependents) == 0 {
-		return RefuseRelay(observed, node)
+		return CheckNonSigningRestart(observed, node)
 	}
 	return fault.New(fault.Refused, "%s would miss blocks until %s has synced again",
-		fault.Names(observed.Units.Order.Names(dependents)), observed.Title(node.Ordinal)).
-		Because("no other connection to the chain is known").Hint("%s", anotherSentry(observed, dependents))
+		fault.JoinNames(observed.NodeStates.Layout.Names(dependents)), observed.DisplayName(node.Ordinal)).
+		Because("no other connection to the chain is known").WithAdvice("%s", addSentryAdvice(observed, dependents))
 }
 
 // meshWithoutUnreachableSentries returns the connections on which the restart of a follower may rely. A follower that
 // runs but is unreachable has no known ID, so any unknown peer of a validator may be that follower. If there is such a
 // follower, the validators' unknown peers are left out.
-func withoutSilentSentries(observed *census.Census) mesh.Mesh {
+func meshWithoutUnreachableSentries(observed *census.Census) mesh.Mesh {
 	isUnreachable := func(validator census.Validator) bool {
 		_, reported := observed.Mesh[validator.Ordinal]
-		return !reported && workload.NodeStatus(validator.Pod).State.Running != nil
+		return !reported && workload.NodeContainerStatus(validator.Pod).State.Running != nil
 	}
 	if !slices.ContainsFunc(observed.Followers(), isUnreachable) {
 		return observed.Mesh
 	}
-	known := observed.Mesh.Identified()
+	known := observed.Mesh.WithoutOutsidePeers()
 	for ordinal, node := range observed.Mesh {
 		if roster.IsFollower(ordinal) {
 			known[ordinal] = node
@@ -142,7 +144,7 @@ func withoutSilentSentries(observed *census.Census) mesh.Mesh {
 
 // WithCurrentOrdinals returns a copy of a recorded rolling restart with the followers' current ordinals. Those ordinals
 // change when spec.workload.followers is edited, so the followers are looked up by name. r may be nil.
-func (r *Rolling) In(order roster.Order) *Rolling {
+func (r *RollingRestart) WithCurrentOrdinals(order roster.Layout) *RollingRestart {
 	if r == nil {
 		return nil
 	}

@@ -14,17 +14,17 @@ import (
 
 func TestTheRetryOfARollNamesItsFollower(t *testing.T) {
 	t.Parallel()
-	orderOf := func(followers ...string) roster.Order {
+	orderOf := func(followers ...string) roster.Layout {
 		n := &v1alpha1.ValidatorNetwork{}
 		for _, name := range followers {
 			n.Spec.Workload.Followers = append(n.Spec.Workload.Followers, v1alpha1.FollowerSpec{Name: name, StatefulSet: name})
 		}
-		return roster.OrderOf(n)
+		return roster.LayoutOf(n)
 	}
-	recorded, err := json.Marshal(plan.Plan{Wanted: 1, Rolling: &plan.Rolling{Ordinals: orderOf("sentry").Followers(), Followers: []string{"sentry"}}})
+	recorded, err := json.Marshal(plan.Plan{DesiredCount: 1, RollingRestart: &plan.RollingRestart{Ordinals: orderOf("sentry").Followers(), Followers: []string{"sentry"}}})
 	require.NoError(t, err)
 	op := &v1alpha1.Operation{Type: operation.Roll, Plan: string(recorded)}
-	require.Equal(t, "sentry", plan.Retry(op, orderOf("sentry")).Values[operation.ParamNames])
-	require.Equal(t, "sentry", plan.Retry(op, orderOf("rpc", "sentry")).Values[operation.ParamNames])
-	require.Zero(t, plan.Retry(op, orderOf("rpc")), "a roll without names would restart every node")
+	require.Equal(t, "sentry", plan.RetryCommand(op, orderOf("sentry")).Values[operation.ParamNames])
+	require.Equal(t, "sentry", plan.RetryCommand(op, orderOf("rpc", "sentry")).Values[operation.ParamNames])
+	require.Zero(t, plan.RetryCommand(op, orderOf("rpc")), "a roll without names would restart every node")
 }

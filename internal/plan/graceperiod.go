@@ -15,18 +15,18 @@ import (
 
 // usualGracePeriod is at least as long as Kubernetes' default grace period, and the period in the manifests that
 // Rollcall generates. A pod with a longer period is assumed to need that time.
-const usualGrace = time.Minute
+const usualGracePeriod = time.Minute
 
 // RestartTime is how long a validator does not sign during a restart, if its node stops promptly.
 func RestartTime(vnet *v1alpha1.ValidatorNetwork) time.Duration {
 	if s := vnet.Spec.Safety.RestartSeconds; s > 0 {
 		return time.Duration(s) * time.Second
 	}
-	return Outage
+	return DefaultRestartTime
 }
 
 // PodGracePeriod is the termination grace period in a pod's spec; 0 for a nil pod.
-func OwnGrace(pod *corev1.Pod) time.Duration {
+func PodGracePeriod(pod *corev1.Pod) time.Duration {
 	if pod == nil || pod.Spec.TerminationGracePeriodSeconds == nil {
 		return 0
 	}
@@ -37,31 +37,31 @@ func OwnGrace(pod *corev1.Pod) time.Duration {
 // Deployment's pod, because its controller grants the whole grace period.
 func StopsSlowly(pod *corev1.Pod) bool {
 	hooks := workload.NodeContainer(pod).Lifecycle
-	return OwnGrace(pod) > usualGrace ||
+	return PodGracePeriod(pod) > usualGracePeriod ||
 		hooks != nil && hooks.PreStop != nil || workload.DeploymentOf(pod) != ""
 }
 
 // NeedsFullGracePeriod reports whether a pod seems to need its whole grace period, and spec.safety.restartSeconds
 // does not state otherwise.
-func NeedsGrace(vnet *v1alpha1.ValidatorNetwork, pod *corev1.Pod) bool {
+func NeedsFullGracePeriod(vnet *v1alpha1.ValidatorNetwork, pod *corev1.Pod) bool {
 	return StopsSlowly(pod) && vnet.Spec.Safety.RestartSeconds == 0
 }
 
 // RestartGracePeriod returns the grace period for deleting a validator's pod. untilJail is the downtime after which the
 // validator is jailed. Unless NeedsFullGracePeriod is true, the period is shortened so that the stop and the restart
 // fit into half of that time.
-func Grace(vnet *v1alpha1.ValidatorNetwork, pod *corev1.Pod, untilJail time.Duration) time.Duration {
-	specified := OwnGrace(pod)
+func RestartGracePeriod(vnet *v1alpha1.ValidatorNetwork, pod *corev1.Pod, untilJail time.Duration) time.Duration {
+	specified := PodGracePeriod(pod)
 	switch {
 	case control.Disabled("restart-grace"):
 		return 0
-	case NeedsGrace(vnet, pod):
+	case NeedsFullGracePeriod(vnet, pod):
 		return specified
 	}
 	return min(specified, max(RestartTime(vnet), untilJail/2-RestartTime(vnet)))
 }
 
 // MinRestartDowntime returns the minimum downtime to allow for the restart of a validator's pod.
-func LeastOutage(vnet *v1alpha1.ValidatorNetwork, pod *corev1.Pod) time.Duration {
-	return max(RestartTime(vnet), Grace(vnet, pod, 0))
+func MinRestartDowntime(vnet *v1alpha1.ValidatorNetwork, pod *corev1.Pod) time.Duration {
+	return max(RestartTime(vnet), RestartGracePeriod(vnet, pod, 0))
 }

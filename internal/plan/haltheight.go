@@ -24,7 +24,7 @@ import (
 // spec.upgrades, and whether enough blocks are left for that.
 
 // HaltHeightUpgradeSpec returns the entry of spec.upgrades for an upgrade at a halt height.
-func HaltUpgrade(height int64, image string) v1alpha1.UpgradeSpec {
+func HaltHeightUpgradeSpec(height int64, image string) v1alpha1.UpgradeSpec {
 	return v1alpha1.UpgradeSpec{Name: fmt.Sprint("halt-height-", height), Image: image, HaltHeight: height}
 }
 
@@ -58,30 +58,30 @@ type HaltHeightChange struct {
 	// AbandonedHeight is a halt height of spec.upgrades that is too near to be set on every node in time, or 0. The
 	// change then removes the height from all nodes, because the nodes without it would execute that block with the
 	// previous binary.
-	Abandoned int64
+	AbandonedHeight int64
 	// TemplatesToEdit and PodsToRestart are the nodes whose pod template or pod has another halt height. PodsToRestart
 	// includes nodes that ignore the setting.
-	Templates, Pods roster.Ordinals
+	TemplatesToEdit, PodsToRestart roster.Ordinals
 	// Variables has, by ordinal, the environment variable to set in each of TemplatesToEdit that does not use the
 	// rollcall-node wrapper. The checks before the rolling restart fill it in.
 	Variables map[int]string
 }
 
 // Empty reports whether all nodes have the right halt height.
-func (h HaltHeightChange) Empty() bool { return len(h.Templates)+len(h.Pods) == 0 }
+func (h HaltHeightChange) Empty() bool { return len(h.TemplatesToEdit)+len(h.PodsToRestart) == 0 }
 
 // IsRemoval reports whether the change removes a halt height. Without it, nodes would stop at a height at which no
 // upgrade takes place.
-func (h HaltHeightChange) Removes() bool {
+func (h HaltHeightChange) IsRemoval() bool {
 	return h.Height == 0 && !h.Empty() && !control.Disabled("halt-height-removal")
 }
 
 // IsUrgent reports whether the change must proceed even if another node's restart has stalled. That applies to a
 // removal. It also applies if all validators have the halt height, but their sentries would pass it with the
 // previous binary.
-func (h HaltHeightChange) Urgent() bool {
-	return h.Removes() ||
-		h.Height > 0 && len(h.Pods) > 0 && roster.IsFollower(h.Pods[0])
+func (h HaltHeightChange) IsUrgent() bool {
+	return h.IsRemoval() ||
+		h.Height > 0 && len(h.PodsToRestart) > 0 && roster.IsFollower(h.PodsToRestart[0])
 }
 
 // PendingHaltHeight returns the change that makes the nodes' halt height match spec.upgrades. On a halted chain,
@@ -89,22 +89,22 @@ func (h HaltHeightChange) Urgent() bool {
 func PendingHaltHeight(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desired roster.Ordinals) HaltHeightChange {
 	height := NextHaltHeight(vnet, observed.Height)
 	if stopped := stoppedAtAbandonedHeight(observed); len(stopped) > 0 {
-		return HaltHeightChange{Abandoned: haltHeightOf(*observed.Get(stopped[0])), Pods: stopped}
+		return HaltHeightChange{AbandonedHeight: haltHeightOf(*observed.Get(stopped[0])), PodsToRestart: stopped}
 	}
-	if observed.Halted() || observed.Height == height { // a rolling restart would only hold the lock that the upgrade needs
+	if observed.IsHalted() || observed.Height == height { // a rolling restart would only hold the lock that the upgrade needs
 		return HaltHeightChange{Height: height}
 	}
 	setting, removal := haltHeightChangeTo(vnet, observed, desired, height), haltHeightChangeTo(vnet, observed, desired, 0)
-	if len(setting.Pods) == 0 || height == 0 {
+	if len(setting.PodsToRestart) == 0 || height == 0 {
 		return setting
 	}
 	// Set the height only while there is time to restart every node, so that it can still be removed after a failure.
 	// If too few blocks are left for either setting or removing the height everywhere, choose the option with fewer
 	// restarts.
-	blocksLeft, podsWithoutHeight, podsWithHeight := height-observed.Height, len(setting.Pods), len(removal.Pods.Without(setting.Pods))
+	blocksLeft, podsWithoutHeight, podsWithHeight := height-observed.Height, len(setting.PodsToRestart), len(removal.PodsToRestart.Without(setting.PodsToRestart))
 	// A follower (a node without a stake) that lacks the height is no reason to abandon the upgrade, unless the
 	// quorum is connected only through it.
-	if roster.IsFollower(setting.Pods[0]) && len(Indispensable(observed, setting.Pods)) == 0 {
+	if roster.IsFollower(setting.PodsToRestart[0]) && len(NeededForQuorum(observed, setting.PodsToRestart)) == 0 {
 		if blocksLeft < restartBlocks(vnet, observed, 1) {
 			return HaltHeightChange{Height: height}
 		}
@@ -114,44 +114,44 @@ func PendingHaltHeight(vnet *v1alpha1.ValidatorNetwork, observed *census.Census,
 		podsWithHeight >= podsWithoutHeight && blocksLeft < restartBlocks(vnet, observed, podsWithHeight) {
 		return setting
 	}
-	removal.Abandoned = height
+	removal.AbandonedHeight = height
 	return removal
 }
 
 // restartBlocks is how many blocks a roll of some pods may take; 0 if the block interval is unknown.
 func restartBlocks(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, pods int) int64 {
-	if observed.Interval <= 0 {
+	if observed.BlockInterval <= 0 {
 		return 0
 	}
-	perPod := RestartTime(vnet) + time.Duration(2*census.ProofBlocks(vnet))*observed.Interval
-	return int64(time.Duration(pods) * perPod / observed.Interval)
+	perPod := RestartTime(vnet) + time.Duration(2*census.RequiredSignedBlocks(vnet))*observed.BlockInterval
+	return int64(time.Duration(pods) * perPod / observed.BlockInterval)
 }
 
 // haltHeightChangeTo returns the change that gives all nodes a halt height, or removes it if height is 0.
 func haltHeightChangeTo(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desired roster.Ordinals, height int64) HaltHeightChange {
 	change := HaltHeightChange{Height: height}
-	needsChange := func(current int64) bool { return current != height && !startedAt(vnet, current) }
-	for _, ordinal := range HaltingNodes(vnet, observed, desired, height) {
-		state := observed.Units.Each[ordinal]
+	needsChange := func(current int64) bool { return current != height && !upgradeStartedAt(vnet, current) }
+	for _, ordinal := range NodesForHaltHeight(vnet, observed, desired, height) {
+		state := observed.NodeStates.ByOrdinal[ordinal]
 		otherVariable := state.HaltHeight == height && ReplacesHaltVariable(vnet, state.HaltVariable)
-		if state.Image != "" && (needsChange(state.HaltHeight) || otherVariable) {
-			change.Templates = append(change.Templates, ordinal)
+		if state.TemplateImage != "" && (needsChange(state.HaltHeight) || otherVariable) {
+			change.TemplatesToEdit = append(change.TemplatesToEdit, ordinal)
 		}
 		// Skip a validator whose restart has stalled: it needs a user, and the removal from the others cannot
 		// wait.
-		if pending := network.Transition(vnet, ordinal); height == 0 && pending != nil && pending.Stalled != "" {
+		if pending := network.TransitionOf(vnet, ordinal); height == 0 && pending != nil && pending.Stalled != "" {
 			continue
 		}
-		ignored := height > 0 && observed.HaltIgnored[ordinal] != ""
+		ignored := height > 0 && observed.IgnoredHaltHeights[ordinal] != ""
 		if state.Pod != nil && needsChange(workload.HaltHeight(workload.NodeContainer(state.Pod))) || ignored {
-			change.Pods = append(change.Pods, ordinal)
+			change.PodsToRestart = append(change.PodsToRestart, ordinal)
 		}
 	}
 	// A failed follower is not restarted, but a canceled halt height must still be removed from its template. Otherwise
 	// that follower would stop at the height again after every later restart.
-	for _, ordinal := range observed.Units.Order.Followers() {
-		if height == 0 && needsChange(observed.Units.Each[ordinal].HaltHeight) {
-			change.Templates = change.Templates.And(roster.Ordinals{ordinal})
+	for _, ordinal := range observed.NodeStates.Layout.Followers() {
+		if height == 0 && needsChange(observed.NodeStates.ByOrdinal[ordinal].HaltHeight) {
+			change.TemplatesToEdit = change.TemplatesToEdit.Union(roster.Ordinals{ordinal})
 		}
 	}
 	return change
@@ -159,22 +159,22 @@ func haltHeightChangeTo(vnet *v1alpha1.ValidatorNetwork, observed *census.Census
 
 // upgradeStartedAt reports whether an upgrade has started at a halt height. The recorded height is one block higher if
 // the nodes halted late.
-func startedAt(vnet *v1alpha1.ValidatorNetwork, height int64) bool {
+func upgradeStartedAt(vnet *v1alpha1.ValidatorNetwork, height int64) bool {
 	return height > 0 && slices.ContainsFunc(vnet.Status.Upgrades, func(u v1alpha1.UpgradeStatus) bool {
 		return u.Height == height || u.Height == height+1
 	})
 }
 
 // CheckNotTooLate returns an error if the change has an AbandonedHeight.
-func (h HaltHeightChange) RefuseLate(vnet *v1alpha1.ValidatorNetwork, observed *census.Census) error {
-	if h.Abandoned == 0 {
+func (h HaltHeightChange) CheckNotTooLate(vnet *v1alpha1.ValidatorNetwork, observed *census.Census) error {
+	if h.AbandonedHeight == 0 {
 		return nil
 	}
-	pods := len(observed.Units.Pods())
+	pods := len(observed.NodeStates.Pods())
 	return fault.New(fault.Refused, "halt height %d is too near to restart %s with the setting, which takes up to %s",
-		h.Abandoned, Count(pods, "node"), Count(int(restartBlocks(vnet, observed, pods)), "block")).
-		Hint("choose a later height; if spec.upgrades has an entry for this height, %s: %s",
-			remedy.RemoveUpgrade.As("remove it first"), edit.Network(vnet))
+		h.AbandonedHeight, CountNoun(pods, "node"), CountNoun(int(restartBlocks(vnet, observed, pods)), "block")).
+		WithAdvice("choose a later height; if spec.upgrades has an entry for this height, %s: %s",
+			remedy.RemoveUpgrade.WithText("remove it first"), edit.Network(vnet))
 }
 
 // MissedHaltHeight returns an entry of spec.upgrades whose halt height the chain has passed without upgrading, or

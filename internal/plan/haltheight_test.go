@@ -36,19 +36,19 @@ func TestTheDirectionOfAnUnfinishedHaltHeight(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := &v1alpha1.ValidatorNetwork{}
-			n.Spec.Upgrades = []v1alpha1.UpgradeSpec{plan.HaltUpgrade(height, "chain:v2")}
-			facts := &census.Census{Height: height - c.left, Interval: time.Second, Units: &workload.Units{Each: map[int]workload.Unit{}}}
+			n.Spec.Upgrades = []v1alpha1.UpgradeSpec{plan.HaltHeightUpgradeSpec(height, "chain:v2")}
+			facts := &census.Census{Height: height - c.left, BlockInterval: time.Second, NodeStates: &workload.NodeStates{ByOrdinal: map[int]workload.NodeState{}}}
 			for _, o := range all {
 				var node corev1.Container
 				if o < c.having {
 					node.Env = []corev1.EnvVar{{Name: nodeapi.HaltHeightVariable, Value: fmt.Sprint(height)}}
 				}
-				facts.Units.Each[o] = workload.Unit{Asked: true, Pod: &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{node}}}}
+				facts.NodeStates.ByOrdinal[o] = workload.NodeState{ExpectsPod: true, Pod: &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{node}}}}
 			}
 			h := plan.PendingHaltHeight(n, facts, all)
-			require.Equal(t, c.restarts, h.Pods)
+			require.Equal(t, c.restarts, h.PodsToRestart)
 			require.Equal(t, c.abandoned, h.Height == 0)
-			require.Equal(t, c.abandoned, h.RefuseLate(n, facts) != nil)
+			require.Equal(t, c.abandoned, h.CheckNotTooLate(n, facts) != nil)
 		})
 	}
 }
@@ -56,15 +56,15 @@ func TestTheDirectionOfAnUnfinishedHaltHeight(t *testing.T) {
 func TestWhichTemplatesHaveAnotherHaltHeight(t *testing.T) {
 	t.Parallel()
 	n := &v1alpha1.ValidatorNetwork{}
-	n.Spec.Upgrades = []v1alpha1.UpgradeSpec{plan.HaltUpgrade(1000, "chain:v3")}
+	n.Spec.Upgrades = []v1alpha1.UpgradeSpec{plan.HaltHeightUpgradeSpec(1000, "chain:v3")}
 	n.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "started", Height: 50}}
-	facts := &census.Census{Height: 100, Units: &workload.Units{Each: map[int]workload.Unit{
-		0: {Image: "chain:v2"},
-		1: {Image: "chain:v2", HaltHeight: 1000},
-		2: {Image: "chain:v2", HaltHeight: 900},
-		3: {Image: "chain:v2", HaltHeight: 50}, // it leaves with the started upgrade
-		4: {Image: "chain:v2", HaltHeight: 49}, // likewise, if the nodes halted late
-		5: {},                                  // no StatefulSet
+	facts := &census.Census{Height: 100, NodeStates: &workload.NodeStates{ByOrdinal: map[int]workload.NodeState{
+		0: {TemplateImage: "chain:v2"},
+		1: {TemplateImage: "chain:v2", HaltHeight: 1000},
+		2: {TemplateImage: "chain:v2", HaltHeight: 900},
+		3: {TemplateImage: "chain:v2", HaltHeight: 50}, // it leaves with the started upgrade
+		4: {TemplateImage: "chain:v2", HaltHeight: 49}, // likewise, if the nodes halted late
+		5: {},                                          // no StatefulSet
 	}}}
-	require.Equal(t, roster.Ordinals{0, 2}, plan.PendingHaltHeight(n, facts, roster.Ordinals{0, 1, 2, 3, 4, 5}).Templates)
+	require.Equal(t, roster.Ordinals{0, 2}, plan.PendingHaltHeight(n, facts, roster.Ordinals{0, 1, 2, 3, 4, 5}).TemplatesToEdit)
 }

@@ -15,9 +15,9 @@ import (
 )
 
 // unitWith is a validator whose pod and template have one image and one revision.
-func unitWith(image, revision string) workload.Unit {
+func unitWith(image, revision string) workload.NodeState {
 	pod := &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Image: image}}}}
-	return workload.Unit{Asked: true, Pod: pod, Image: image, Revision: revision, Template: revision}
+	return workload.NodeState{ExpectsPod: true, Pod: pod, TemplateImage: image, PodRevision: revision, TemplateRevision: revision}
 }
 
 func TestAStagedImageIsNotCopied(t *testing.T) {
@@ -35,8 +35,8 @@ func TestAStagedImageIsNotCopied(t *testing.T) {
 	} {
 		n := network()
 		n.Spec.Upgrades = []v1alpha1.UpgradeSpec{{Name: "next", Image: c.upgrade}}
-		u := &workload.Units{Order: roster.OrderOf(n), CopyImage: c.copied, Each: map[int]workload.Unit{0: unitWith("v1", "a"), 1: {Image: c.own}}}
-		require.Equal(t, c.refused, plan.RefuseCopy(n, u, roster.Ordinals{0, 1}) != nil, name)
+		u := &workload.NodeStates{Layout: roster.LayoutOf(n), CopySourceImage: c.copied, ByOrdinal: map[int]workload.NodeState{0: unitWith("v1", "a"), 1: {TemplateImage: c.own}}}
+		require.Equal(t, c.refused, plan.CheckStartTemplate(n, u, roster.Ordinals{0, 1}) != nil, name)
 	}
 }
 
@@ -44,10 +44,10 @@ func TestARecoveryDeploysNoImageFromBeforeAnUpgrade(t *testing.T) {
 	t.Parallel()
 	n := rostered(1)
 	n.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "second", Applied: true, PreviousImages: []string{"v1"}}}
-	u := &workload.Units{Order: roster.OrderOf(n), Each: map[int]workload.Unit{0: unitWith("v2", "a")}}
-	require.NoError(t, plan.RefuseRecovery(n, u, roster.Ordinals{0}, ""))
-	require.NoError(t, plan.RefuseRecovery(n, u, roster.Ordinals{0}, "v2-fixed"))
-	require.ErrorContains(t, plan.RefuseRecovery(n, u, roster.Ordinals{0}, "v1"), `predates upgrade "second"`)
+	u := &workload.NodeStates{Layout: roster.LayoutOf(n), ByOrdinal: map[int]workload.NodeState{0: unitWith("v2", "a")}}
+	require.NoError(t, plan.CheckRecovery(n, u, roster.Ordinals{0}, ""))
+	require.NoError(t, plan.CheckRecovery(n, u, roster.Ordinals{0}, "v2-fixed"))
+	require.ErrorContains(t, plan.CheckRecovery(n, u, roster.Ordinals{0}, "v1"), `predates upgrade "second"`)
 }
 
 func TestOnlyAMovedValidatorThatMissedAnUpgradeIsToBeRemoved(t *testing.T) {
@@ -55,40 +55,40 @@ func TestOnlyAMovedValidatorThatMissedAnUpgradeIsToBeRemoved(t *testing.T) {
 	n := rostered(2)
 	n.Status.Roster[1].State = v1alpha1.BondState(chain.Moved)
 	n.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "second", PreviousImages: []string{"v1"}}}
-	u := &workload.Units{Order: roster.OrderOf(n), Each: map[int]workload.Unit{0: unitWith("v1", "a"), 1: unitWith("v1", "a")}}
-	require.ErrorContains(t, plan.RefuseRevision(n, u, 0, "a", chain.Upgrade{}), "kubectl rollcall upgrade")
-	require.ErrorContains(t, plan.RefuseRevision(n, u, 1, "a", chain.Upgrade{}), "restore the temporary key", "its key is yet to arrive")
+	u := &workload.NodeStates{Layout: roster.LayoutOf(n), ByOrdinal: map[int]workload.NodeState{0: unitWith("v1", "a"), 1: unitWith("v1", "a")}}
+	require.ErrorContains(t, plan.CheckRevision(n, u, 0, "a", chain.Upgrade{}), "kubectl rollcall upgrade")
+	require.ErrorContains(t, plan.CheckRevision(n, u, 1, "a", chain.Upgrade{}), "restore the temporary key", "its key is yet to arrive")
 	n.Status.Roster[1].RemoteSigner = true
-	require.ErrorContains(t, plan.RefuseRevision(n, u, 1, "a", chain.Upgrade{}), "kubectl rollcall remove validator-1")
+	require.ErrorContains(t, plan.CheckRevision(n, u, 1, "a", chain.Upgrade{}), "kubectl rollcall remove validator-1")
 }
 
 func TestAnImageFromBeforeAnUpgradeIsNotCopied(t *testing.T) {
 	t.Parallel()
 	n := network()
 	n.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "second", Applied: true, PreviousImages: []string{"v1"}}}
-	u := &workload.Units{Order: roster.OrderOf(n), CopyImage: "v1", Each: map[int]workload.Unit{0: unitWith("v2", "a")}}
-	require.NoError(t, plan.RefuseCopy(n, u, roster.Ordinals{0}))
-	require.ErrorContains(t, plan.RefuseCopy(n, u, roster.Ordinals{0, 1}), `predates upgrade "second"`)
+	u := &workload.NodeStates{Layout: roster.LayoutOf(n), CopySourceImage: "v1", ByOrdinal: map[int]workload.NodeState{0: unitWith("v2", "a")}}
+	require.NoError(t, plan.CheckStartTemplate(n, u, roster.Ordinals{0}))
+	require.ErrorContains(t, plan.CheckStartTemplate(n, u, roster.Ordinals{0, 1}), `predates upgrade "second"`)
 }
 
 func TestNoRestartLiftsAPinThatAnotherPodNeeds(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		override        workload.Override
+		override        workload.OnDeleteReason
 		other, revision string
 		refused         bool
 	}{
-		"the other pod has migrated":       {workload.OverridePinned, "new", "old", true},
-		"the other pod is missing":         {workload.OverridePinned, "", "old", true},
-		"both pods have the old revision":  {workload.OverridePinned, "old", "old", false},
-		"the restart deploys the template": {workload.OverridePinned, "new", "new", false},
+		"the other pod has migrated":       {workload.OnDeleteForPin, "new", "old", true},
+		"the other pod is missing":         {workload.OnDeleteForPin, "", "old", true},
+		"both pods have the old revision":  {workload.OnDeleteForPin, "old", "old", false},
+		"the restart deploys the template": {workload.OnDeleteForPin, "new", "new", false},
 		"no pin":                           {"", "new", "old", false},
 	} {
 		n := network()
-		u := &workload.Units{Order: roster.OrderOf(n), Set: &appsv1.StatefulSet{}, Each: map[int]workload.Unit{}}
+		u := &workload.NodeStates{Layout: roster.LayoutOf(n), SharedStatefulSet: &appsv1.StatefulSet{}, ByOrdinal: map[int]workload.NodeState{}}
 		for o, revision := range []string{"old", c.other} {
-			u.Each[o] = workload.Unit{Asked: true, Revision: revision, Current: "old", Template: "new", Override: c.override}
+			u.ByOrdinal[o] = workload.NodeState{ExpectsPod: true, PodRevision: revision, CurrentRevision: "old", TemplateRevision: "new", OnDeleteReason: c.override}
 		}
-		require.Equal(t, c.refused, plan.RefuseRevision(n, u, 0, c.revision, chain.Upgrade{}) != nil, name)
+		require.Equal(t, c.refused, plan.CheckRevision(n, u, 0, c.revision, chain.Upgrade{}) != nil, name)
 	}
 }

@@ -16,7 +16,7 @@ const minLockTTL = 20 * time.Second
 // jailed after untilJail. It returns 0 if the network's own TTL is short enough.
 //
 // The TTL is a third of untilJail. A takeover needs about 1.5 TTLs, which leaves half of the time for the restart.
-func TTLBefore(vnet *v1alpha1.ValidatorNetwork, untilJail time.Duration) int32 {
+func LockTTLBeforeJail(vnet *v1alpha1.ValidatorNetwork, untilJail time.Duration) int32 {
 	if seconds := max(minLockTTL, untilJail/3) / time.Second; seconds < time.Duration(vnet.Spec.Lock.TTLSeconds) {
 		return int32(seconds)
 	}
@@ -28,10 +28,10 @@ func TTLBefore(vnet *v1alpha1.ValidatorNetwork, untilJail time.Duration) int32 {
 func LockTTL(vnet *v1alpha1.ValidatorNetwork, runUID string) time.Duration {
 	seconds := vnet.Spec.Lock.TTLSeconds
 	if op := vnet.Status.LastOperation; op != nil && op.Run.UID == runUID && op.Phase == v1alpha1.OperationRunning {
-		recorded, err := Recorded(op)
-		if err == nil && recorded.Rolling != nil &&
-			recorded.Rolling.Upgrade != nil && recorded.Rolling.Upgrade.LockSeconds > 0 {
-			seconds = min(seconds, recorded.Rolling.Upgrade.LockSeconds)
+		recorded, err := FromStatus(op)
+		if err == nil && recorded.RollingRestart != nil &&
+			recorded.RollingRestart.Upgrade != nil && recorded.RollingRestart.Upgrade.LockSeconds > 0 {
+			seconds = min(seconds, recorded.RollingRestart.Upgrade.LockSeconds)
 		}
 	}
 	return time.Duration(seconds) * time.Second

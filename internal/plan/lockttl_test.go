@@ -16,7 +16,7 @@ func TestTheLockExpiresInTimeForASuccessor(t *testing.T) {
 	n := network()
 	n.Spec.Lock.TTLSeconds = 60
 	for untilJail, want := range map[time.Duration]int32{time.Second: 20, 90 * time.Second: 30, 179 * time.Second: 59, 180 * time.Second: 0, time.Hour: 0} {
-		require.Equal(t, want, plan.TTLBefore(n, untilJail), untilJail)
+		require.Equal(t, want, plan.LockTTLBeforeJail(n, untilJail), untilJail)
 	}
 }
 
@@ -34,7 +34,7 @@ func TestOnlyARunsOwnPlanShortensItsLock(t *testing.T) {
 		"a plan without a TTL":   {"own", v1alpha1.OperationRunning, 0, time.Minute},
 		"a plan with a long TTL": {"own", v1alpha1.OperationRunning, 90, time.Minute},
 	} {
-		recorded, err := json.Marshal(plan.Plan{Rolling: &plan.Rolling{Upgrade: &plan.Upgrading{LockSeconds: c.planned}}})
+		recorded, err := json.Marshal(plan.Plan{RollingRestart: &plan.RollingRestart{Upgrade: &plan.Upgrade{LockSeconds: c.planned}}})
 		require.NoError(t, err)
 		n := network()
 		n.Spec.Lock.TTLSeconds = 60

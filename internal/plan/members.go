@@ -18,11 +18,11 @@ import (
 
 // StakedValidators returns the validators that have a stake or are in the consensus set, except those in spec.retired. A
 // tombstoned validator does not count as staked, because its staking record remains after it has left.
-func Holders(observed *census.Census) (ordinals roster.Ordinals) {
+func StakedValidators(observed *census.Census) (ordinals roster.Ordinals) {
 	for _, validator := range observed.Validators {
-		staked := validator.Staked() && validator.Record.Status != chain.Tombstoned
-		if (staked || validator.Member != nil || validator.Elsewhere()) &&
-			!observed.Units.Order.IsRetired(validator.Ordinal) {
+		staked := validator.IsStaked() && validator.StakingRecord.Status != chain.Tombstoned
+		if (staked || validator.SetEntry != nil || validator.HasMovedKey()) &&
+			!observed.NodeStates.Layout.IsRetired(validator.Ordinal) {
 			ordinals = append(ordinals, validator.Ordinal)
 		}
 	}
@@ -32,15 +32,15 @@ func Holders(observed *census.Census) (ordinals roster.Ordinals) {
 // CheckOrderMatchesChain returns an error if status.members is not recorded yet, and a staked validator comes after an
 // unstaked validator in the network's order. For example, if only validators 0 and 2 have a stake, a count of 2 selects
 // 0 and 1. Applying that count would stake 1 and unstake 2.
-func Contradiction(observed *census.Census) *fault.Error {
-	order, staked := observed.Units.Order, Holders(observed)
+func CheckOrderMatchesChain(observed *census.Census) *fault.Error {
+	order, staked := observed.NodeStates.Layout, StakedValidators(observed)
 	if order.HasMembers() || len(staked) == 0 || control.Disabled("order-matches-chain") {
 		return nil
 	}
 	lastStaked := staked[len(staked)-1]
-	unstaked := slices.DeleteFunc(order.Listed().And(observed.Units.Asked()).Below(lastStaked).Without(staked), func(ordinal int) bool {
+	unstaked := slices.DeleteFunc(order.ListedValidators().Union(observed.NodeStates.ExpectedValidators()).LowerThan(lastStaked).Without(staked), func(ordinal int) bool {
 		validator := observed.Get(ordinal)
-		return order.IsRetired(ordinal) || validator != nil && validator.Record.Status == chain.Tombstoned
+		return order.IsRetired(ordinal) || validator != nil && validator.StakingRecord.Status == chain.Tombstoned
 	})
 	if len(unstaked) == 0 {
 		return nil
@@ -49,28 +49,28 @@ func Contradiction(observed *census.Census) *fault.Error {
 	err := fault.New(fault.Refused, "the order of the validators contradicts the chain: %s has a stake but follows %s, without a stake",
 		order.Name(lastStaked), names)
 	advice := "add " + names + " to spec.retired and set the count to"
-	if order.Named() {
+	if order.HasNamedValidators() {
 		advice = "move " + names + " after " + order.Name(lastStaked) + " in spec.workload.names and set the count to"
 	}
-	return err.Hint("%s %d; or stake all of them with: %s", advice, len(staked), remedy.Scale(len(staked)+len(unstaked)))
+	return err.WithAdvice("%s %d; or stake all of them with: %s", advice, len(staked), remedy.Scale(len(staked)+len(unstaked)))
 }
 
 // CheckFirstPlan returns an error if a network's first operation, before status.members is recorded, would move a
 // validator's stake by accident. countIsExplicit is true if the user gave the count as a parameter. The argument order
 // must already list as retired the validators that the operation removes by name.
-func CheckFirstPlan(observed *census.Census, order roster.Order, desired roster.Ordinals, countIsExplicit bool) error {
+func CheckFirstPlan(observed *census.Census, order roster.Layout, desired roster.Ordinals, countIsExplicit bool) error {
 	if order.HasMembers() {
 		return nil
 	}
-	staked := Holders(observed)
+	staked := StakedValidators(observed)
 	toUnstake := slices.DeleteFunc(staked.Without(desired), order.IsRetired)
-	if err := Contradiction(observed); err != nil && (!countIsExplicit || len(toUnstake) > 0) {
+	if err := CheckOrderMatchesChain(observed); err != nil && (!countIsExplicit || len(toUnstake) > 0) {
 		return err
 	}
 	if !countIsExplicit && len(toUnstake) > 0 && slices.ContainsFunc(staked, order.IsRetired) {
 		return fault.New(fault.Refused, "this run would also unstake %s: %d validators have a stake, more than the network's count",
 			strings.Join(order.Names(toUnstake), ", "), len(staked)).
-			Hint("accept the current validators first with: %s", remedy.Scale(len(staked)))
+			WithAdvice("accept the current validators first with: %s", remedy.Scale(len(staked)))
 	}
 	return nil
 }

@@ -41,13 +41,13 @@ func TestTheFirstPlanMustMatchTheChain(t *testing.T) {
 			t.Parallel()
 			n := &v1alpha1.ValidatorNetwork{}
 			n.Spec.Workload, n.Spec.Retired = v1alpha1.WorkloadSpec{StatefulSet: "{name}", Names: []string{"a", "b", "c", "d"}}, c.retired
-			found := &census.Census{Units: &workload.Units{Order: roster.OrderOf(n)}}
+			found := &census.Census{NodeStates: &workload.NodeStates{Layout: roster.LayoutOf(n)}}
 			for o, state := range c.states {
-				found.Validators = append(found.Validators, census.Validator{Ordinal: o, Record: chain.Record{Status: state}})
+				found.Validators = append(found.Validators, census.Validator{Ordinal: o, StakingRecord: chain.StakingRecord{Status: state}})
 			}
-			order, err := found.Units.Order.Retiring(c.removes)
+			order, err := found.NodeStates.Layout.WithRetired(c.removes)
 			require.NoError(t, err)
-			wanted, err := order.First(c.count)
+			wanted, err := order.ValidatorsForCount(c.count)
 			require.NoError(t, err)
 			err = plan.CheckFirstPlan(found, order, wanted, c.explicit)
 			if !c.refused {
@@ -65,8 +65,8 @@ func TestAReplacementLastsUntilTheSuccessorHasAStake(t *testing.T) {
 	n.Spec.Retired = []string{"validator-1"}
 	for status, want := range map[chain.Status]bool{chain.Unstaked: true, chain.Unstaking: true, chain.Jailed: false, chain.Waiting: false} {
 		f := running(4).add(4, status)
-		require.False(t, plan.Replacing(f.Census, first(t, 5)), "no member is retired")
-		f.Units.Order = roster.OrderOf(n)
-		require.Equal(t, want, plan.Replacing(f.Census, roster.Ordinals{0, 2, 3, 4}), status)
+		require.False(t, plan.HasUnstakedReplacement(f.Census, first(t, 5)), "no member is retired")
+		f.NodeStates.Layout = roster.LayoutOf(n)
+		require.Equal(t, want, plan.HasUnstakedReplacement(f.Census, roster.Ordinals{0, 2, 3, 4}), status)
 	}
 }

@@ -23,35 +23,35 @@ import (
 type Pause struct {
 	Validators []string `json:"validators"`
 	// Duration is the expected duration of one pause.
-	Each string `json:"each"`
+	Duration string `json:"each"`
 }
 
 // PauseOf returns the pauses that restarting the given nodes would cause; nil if the chain can continue without each of
 // them.
 func PauseOf(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, ordinals roster.Ordinals) *Pause {
-	needed := Indispensable(observed, ordinals)
+	needed := NeededForQuorum(observed, ordinals)
 	if len(needed) == 0 {
 		return nil
 	}
 	longest := RestartTime(vnet)
 	for _, validator := range needed {
-		longest = max(longest, LeastOutage(vnet, validator.Pod))
+		longest = max(longest, MinRestartDowntime(vnet, validator.Pod))
 	}
-	return &Pause{Validators: observed.Units.Order.Names(ordinalsOf(needed)), Each: longest.String()}
+	return &Pause{Validators: observed.NodeStates.Layout.Names(ordinalsOf(needed)), Duration: longest.String()}
 }
 
 func (p *Pause) write(w io.Writer) {
 	fmt.Fprintf(w, "Pause: no blocks for about %s during each restart of %s; longer if a node fails to sign\n",
-		p.Each, strings.Join(p.Validators, ", "))
+		p.Duration, strings.Join(p.Validators, ", "))
 }
 
 // NeededForQuorum returns those of the given validators that sign, and without which the others have no quorum even if
 // all of them sign. If the peer connections were read, it also returns each given follower (a non-validator node) that
 // is the quorum's only connection.
-func Indispensable(observed *census.Census, ordinals roster.Ordinals) (found []census.Validator) {
-	for _, node := range observed.Nodes() {
+func NeededForQuorum(observed *census.Census, ordinals roster.Ordinals) (found []census.Validator) {
+	for _, node := range observed.AllNodes() {
 		if ordinals.Has(node.Ordinal) &&
-			(!powerless(observed, node) && indispensable(observed.Power, node) && observed.Alive(node.Identity.Address) ||
+			(!restartCostsNoPower(observed, node) && isNeededForQuorum(observed.Power, node) && observed.CountsAsLive(node.Identity.Address) ||
 				pausesChain(observed, node)) {
 			found = append(found, node)
 		}
@@ -59,8 +59,8 @@ func Indispensable(observed *census.Census, ordinals roster.Ordinals) (found []c
 	return found
 }
 
-func indispensable(p quorum.Power, validator census.Validator) bool {
-	return !quorum.Power{Total: p.Total, Live: p.Total - validator.Power()}.OK()
+func isNeededForQuorum(p quorum.Power, validator census.Validator) bool {
+	return !quorum.Power{Total: p.Total, Live: p.Total - validator.Power()}.HasQuorum()
 }
 
 // pauseError is the cause of a refusal that the user can override with --allow-pause.
@@ -78,29 +78,29 @@ func (e *pauseError) Error() string {
 
 // pauseRefusal returns the error for a restart that would pause the chain. The caller adds the advice, because only some
 // operations accept a pause.
-func refusePause(observed *census.Census, validator census.Validator) *fault.Error {
-	return fault.New(fault.Refused, "%s", wouldHalt(observed, validator)).Because("%w",
-		&pauseError{validator.Ordinal, observed.Title(validator.Ordinal)})
+func pauseRefusal(observed *census.Census, validator census.Validator) *fault.Error {
+	return fault.New(fault.Refused, "%s", describeHaltRisk(observed, validator)).Because("%w",
+		&pauseError{validator.Ordinal, observed.DisplayName(validator.Ordinal)})
 }
 
 // RequireNoPause returns an error if restarting any of the given nodes would pause the chain. The error's advice
 // suggests command, which accepts the pause.
-func RefuseIndispensable(observed *census.Census, ordinals roster.Ordinals, command remedy.Command) error {
-	needed := Indispensable(observed, ordinals)
+func RequireNoPause(observed *census.Census, ordinals roster.Ordinals, command remedy.Command) error {
+	needed := NeededForQuorum(observed, ordinals)
 	if len(needed) == 0 {
 		return nil
 	}
-	if needed[0].Follower() {
-		return refusePause(observed, needed[0]).
-			Hint("repair or add another sentry first; or, to accept that blocks pause during its restart, run: %s", command)
+	if needed[0].IsFollower() {
+		return pauseRefusal(observed, needed[0]).
+			WithAdvice("repair or add another sentry first; or, to accept that blocks pause during its restart, run: %s", command)
 	}
-	return refusePause(observed, needed[0]).Hint("to accept that blocks pause during its restart, run: %s", command)
+	return pauseRefusal(observed, needed[0]).WithAdvice("to accept that blocks pause during its restart, run: %s", command)
 }
 
 // NextBatch returns the next nodes to restart, like the function NextRestart. If AllowPause is set, it does not refuse a
 // validator without which the chain pauses, but returns that validator alone. All other checks still apply.
-func (r Rolling) Next(
-	vnet *v1alpha1.ValidatorNetwork, observed *census.Census, remaining roster.Ordinals, atOnce operation.AtOnce,
+func (r RollingRestart) NextBatch(
+	vnet *v1alpha1.ValidatorNetwork, observed *census.Census, remaining roster.Ordinals, atOnce operation.RestartLimit,
 ) (batch []census.Validator, waitFor string, refusal error) {
 	batch, waitFor, refusal = NextRestart(vnet, observed, remaining, atOnce)
 	var pause *pauseError
@@ -110,16 +110,16 @@ func (r Rolling) Next(
 	case r.AllowPause:
 		return []census.Validator{*observed.Get(pause.ordinal)}, "", nil
 	}
-	return nil, "", RefuseIndispensable(observed, remaining, r.withConsent(observed, remaining))
+	return nil, "", RequireNoPause(observed, remaining, r.commandAllowingPause(observed, remaining))
 }
 
 // commandAllowingPause returns the roll command that restarts exactly the remaining nodes, with --allow-pause.
-func (r Rolling) withConsent(observed *census.Census, remaining roster.Ordinals) remedy.Command {
+func (r RollingRestart) commandAllowingPause(observed *census.Census, remaining roster.Ordinals) remedy.Command {
 	values := operation.Values{operation.ParamAllowPause: "true", operation.ParamNoRollback: strconv.FormatBool(r.NoRollback)}
-	for _, validator := range observed.Nodes() {
+	for _, validator := range observed.AllNodes() {
 		if validator.Pod != nil && !remaining.Has(validator.Ordinal) &&
-			(observed.Units.Each[validator.Ordinal].Old || !r.Fresh) { // without a list of names, the command could also restart this node
-			values[operation.ParamNames] = strings.Join(observed.Units.Order.Names(remaining), ",")
+			(observed.NodeStates.ByOrdinal[validator.Ordinal].IsOutdated || !r.DeploysTemplate) { // without a list of names, the command could also restart this node
+			values[operation.ParamNames] = strings.Join(observed.NodeStates.Layout.Names(remaining), ",")
 			break
 		}
 	}

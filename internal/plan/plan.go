@@ -32,7 +32,7 @@ type Change struct {
 	Power   int64  `json:"power"`
 	State   string `json:"state"`
 	// Action is the planned action, such as stake, unjail, unstake, restart or none.
-	Transaction string `json:"transaction"`
+	Action string `json:"transaction"`
 }
 
 // Batch is a group of changes that may be in flight together.
@@ -49,38 +49,38 @@ type Batch struct {
 
 // Plan is what an operation will do.
 type Plan struct {
-	Operation string   `json:"operation"`
-	Wanted    int      `json:"wanted"`   // validators after the operation
-	Replicas  int      `json:"replicas"` // validators that run before the operation
-	Height    int64    `json:"height"`
-	Changes   []Change `json:"changes"`
-	Batches   []Batch  `json:"batches"`
+	Operation    string   `json:"operation"`
+	DesiredCount int      `json:"wanted"`   // validators after the operation
+	Replicas     int      `json:"replicas"` // validators that run before the operation
+	Height       int64    `json:"height"`
+	Changes      []Change `json:"changes"`
+	Batches      []Batch  `json:"batches"`
 	// PodsToStop are the pods that will be deleted; their volumes and keys stay.
-	Removed []string `json:"removed"`
-	Added   []string `json:"added"`
+	PodsToStop  []string `json:"removed"`
+	PodsToStart []string `json:"added"`
 	// Prerequisites lists what a user or another tool must provide before the validators can join.
-	Missing []string `json:"missing,omitempty"`
+	Prerequisites []string `json:"missing,omitempty"`
 	// IdlePods are pods that keep running without a stake, because a StatefulSet cannot skip an ordinal.
-	Idle []string `json:"idle,omitempty"`
+	IdlePods []string `json:"idle,omitempty"`
 	// Delegations are the stakes of other accounts that a removal affects.
 	Delegations []Delegation `json:"delegations,omitempty"`
 	// Domains is the distribution of the voting power over Kubernetes nodes, zones and clusters afterwards. It is not
 	// stored in the status.
-	Domains []Forecast `json:"domains,omitempty"`
+	Domains []DomainForecast `json:"domains,omitempty"`
 	// RollingRestart describes the restarts of a roll (a rolling restart), an upgrade or a key rotation.
-	Rolling *Rolling `json:"rolling,omitempty"`
+	RollingRestart *RollingRestart `json:"rolling,omitempty"`
 	// Pause is set if a restart stops the production of blocks.
 	Pause *Pause `json:"pause,omitempty"`
 	// Handover describes a handover, which moves a consensus key to another signer.
-	Moving *Moving `json:"moving,omitempty"`
+	Handover *KeyHandover `json:"moving,omitempty"`
 	// Resync is the chain data that a resync replaces.
-	Resyncing *Resyncing `json:"resyncing,omitempty"`
+	Resync *Resync `json:"resyncing,omitempty"`
 	// Recovery describes the restart of a halted chain.
-	Recovering *Recovering `json:"recovering,omitempty"`
+	Recovery *Recovery `json:"recovering,omitempty"`
 	// Request has the parameters of a roll or an upgrade. It is recorded before the rest of the plan is made.
-	Asked *Request `json:"asked,omitempty"`
+	Request *Request `json:"asked,omitempty"`
 	// NewKeyAddress is the address of the new consensus key in a key rotation.
-	Key string `json:"key,omitempty"`
+	NewKeyAddress string `json:"key,omitempty"`
 	// Interval is the average time between blocks, which determines how long the operation waits.
 	Interval string `json:"blockInterval"`
 	// TrialSeconds is how long the first restarted validator must stay ready before a rolling restart continues.
@@ -91,20 +91,20 @@ type Plan struct {
 	Warnings []remedy.Advice `json:"-"`
 	// EstimatedDuration is an estimate of the duration. For changes of the validator set, it is set only on a slow
 	// chain.
-	Takes string `json:"takes,omitempty"`
+	EstimatedDuration string `json:"takes,omitempty"`
 }
 
 // Empty reports whether there is nothing to do.
 func (p *Plan) Empty() bool {
-	return len(p.Changes) == 0 && len(p.Removed) == 0 && len(p.Added) == 0
+	return len(p.Changes) == 0 && len(p.PodsToStop) == 0 && len(p.PodsToStart) == 0
 }
 
 // JoiningValidators returns the desired validators that are not in the consensus set. It omits those that are already
 // bonded and about to enter it, and those whose key has moved to another network.
-func Joining(observed *census.Census, desired roster.Ordinals) (joining []census.Validator) {
+func JoiningValidators(observed *census.Census, desired roster.Ordinals) (joining []census.Validator) {
 	for _, validator := range observed.Validators {
-		if desired.Has(validator.Ordinal) && validator.Member == nil &&
-			validator.Record.Status != chain.Bonded && !validator.Elsewhere() {
+		if desired.Has(validator.Ordinal) && validator.SetEntry == nil &&
+			validator.StakingRecord.Status != chain.Bonded && !validator.HasMovedKey() {
 			joining = append(joining, validator)
 		}
 	}
@@ -114,23 +114,23 @@ func Joining(observed *census.Census, desired roster.Ordinals) (joining []census
 // JoinPower returns the voting power with which a validator will join. stake is the power of a new stake, which is
 // added to any stake that the validator still has. A jailed validator returns with its existing stake only.
 func JoinPower(validator census.Validator, stake int64) int64 {
-	if validator.Record.Status != chain.Jailed {
-		return stake + validator.Record.Power
+	if validator.StakingRecord.Status != chain.Jailed {
+		return stake + validator.StakingRecord.Power
 	}
-	if validator.Record.Power == 0 { // not reported by every chain
+	if validator.StakingRecord.Power == 0 { // not reported by every chain
 		return stake
 	}
-	return validator.Record.Power
+	return validator.StakingRecord.Power
 }
 
 // LeavingValidators returns the validators that are not desired and still have a stake. Validators that wait for a
 // place in the full set come first. If they left last, they would enter the set as soon as the others left.
-func Leaving(observed *census.Census, desired roster.Ordinals) []census.Validator {
+func LeavingValidators(observed *census.Census, desired roster.Ordinals) []census.Validator {
 	var waiting, others []census.Validator
 	for _, validator := range observed.Validators {
 		switch {
-		case desired.Has(validator.Ordinal) || !validator.Staked():
-		case validator.Record.Status == chain.Waiting:
+		case desired.Has(validator.Ordinal) || !validator.IsStaked():
+		case validator.StakingRecord.Status == chain.Waiting:
 			waiting = append(waiting, validator)
 		default:
 			others = append(others, validator)
@@ -141,12 +141,12 @@ func Leaving(observed *census.Census, desired roster.Ordinals) []census.Validato
 
 // SettlingValidators returns the validators that are about to enter or leave the set: bonded but not in it yet, or
 // unstaked or jailed but still in it. A new change must wait for them.
-func Settling(observed *census.Census) (settling []census.Validator) {
+func SettlingValidators(observed *census.Census) (settling []census.Validator) {
 	for _, validator := range observed.Validators {
 		switch {
-		case validator.Member == nil && validator.Record.Status == chain.Bonded,
-			validator.Member != nil &&
-				(validator.Record.Status == chain.Unstaked || validator.Record.Status == chain.Unstaking || validator.Record.Status == chain.Jailed):
+		case validator.SetEntry == nil && validator.StakingRecord.Status == chain.Bonded,
+			validator.SetEntry != nil &&
+				(validator.StakingRecord.Status == chain.Unstaked || validator.StakingRecord.Status == chain.Unstaking || validator.StakingRecord.Status == chain.Jailed):
 			settling = append(settling, validator)
 		}
 	}
@@ -154,12 +154,12 @@ func Settling(observed *census.Census) (settling []census.Validator) {
 }
 
 // RemainingPowers returns the voting power of each member of the set that is not leaving.
-func Remaining(observed *census.Census, leaving []census.Validator) (powers []int64) {
+func RemainingPowers(observed *census.Census, leaving []census.Validator) (powers []int64) {
 	gone := map[string]bool{}
 	for _, validator := range leaving {
 		gone[validator.Identity.Address] = true
 	}
-	for _, m := range observed.Set.Members {
+	for _, m := range observed.ConsensusSet.Members {
 		if !gone[m.Address] {
 			powers = append(powers, m.Power)
 		}
@@ -171,7 +171,7 @@ func Remaining(observed *census.Census, leaving []census.Validator) (powers []in
 func Powers(observed *census.Census, validators []census.Validator) (powers []quorum.Power) {
 	for _, validator := range validators {
 		power := quorum.Power{Total: validator.Power()}
-		if observed.Alive(validator.Identity.Address) {
+		if observed.CountsAsLive(validator.Identity.Address) {
 			power.Live = power.Total
 		}
 		powers = append(powers, power)
@@ -181,7 +181,7 @@ func Powers(observed *census.Census, validators []census.Validator) (powers []qu
 
 // FaultBudget returns spec.safety.faultBudget: how many validators may fail during a change without halting the chain.
 // The default is 1.
-func Budget(s v1alpha1.SafetySpec) int {
+func FaultBudget(s v1alpha1.SafetySpec) int {
 	if s.FaultBudget == nil {
 		return 1
 	}
@@ -190,36 +190,36 @@ func Budget(s v1alpha1.SafetySpec) int {
 
 // HasUnstakedReplacement reports whether a replacement is in progress: a removed validator still has its stake, and a
 // validator that should join has no stake yet.
-func Replacing(observed *census.Census, desired roster.Ordinals) bool {
-	order, members := observed.Units.Order, observed.Units.Order.Members()
+func HasUnstakedReplacement(observed *census.Census, desired roster.Ordinals) bool {
+	order, members := observed.NodeStates.Layout, observed.NodeStates.Layout.Members()
 	isRemovedWithStake := func(validator census.Validator) bool {
 		removed := order.IsRetired(validator.Ordinal) || order.HasMembers() && !members.Has(validator.Ordinal)
-		return (validator.Member != nil || validator.Staked()) && removed
+		return (validator.SetEntry != nil || validator.IsStaked()) && removed
 	}
 	// A jailed or waiting replacement does not count. It already has its stake, and a scale-up may be unable to bring
 	// it into the set.
 	needsStake := func(validator census.Validator) bool {
-		return !validator.Staked() && (validator.Record.Status == chain.Unstaked || !control.Disabled("unbonding-successor"))
+		return !validator.IsStaked() && (validator.StakingRecord.Status == chain.Unstaked || !control.Disabled("unbonding-successor"))
 	}
 	return slices.ContainsFunc(observed.Validators, isRemovedWithStake) &&
-		slices.ContainsFunc(Joining(observed, desired), needsStake) && !control.Disabled("replacement-first")
+		slices.ContainsFunc(JoiningValidators(observed, desired), needsStake) && !control.Disabled("replacement-first")
 }
 
 // CheckReplacementsStaked returns an error if a removal would also unstake a validator whose replacement has no stake
 // yet. named are the validators that the user has asked to remove; it is empty for a scale-down.
-func RefuseUnreplaced(op string, observed *census.Census, desired roster.Ordinals, named []string) error {
-	if operation.Of(op).Stakes || !Replacing(observed, desired) {
+func CheckReplacementsStaked(op string, observed *census.Census, desired roster.Ordinals, named []string) error {
+	if operation.Get(op).Stakes || !HasUnstakedReplacement(observed, desired) {
 		return nil
 	}
-	for _, validator := range Leaving(observed, desired) {
-		name := observed.Units.Order.Name(validator.Ordinal)
-		if len(named) == 0 && observed.Units.Order.IsRetired(validator.Ordinal) {
+	for _, validator := range LeavingValidators(observed, desired) {
+		name := observed.NodeStates.Layout.Name(validator.Ordinal)
+		if len(named) == 0 && observed.NodeStates.Layout.IsRetired(validator.Ordinal) {
 			return fault.New(fault.Refused, "this scale-down would unstake %s, whose replacement has no stake yet", name).
-				Hint("to accept that, run %s; otherwise finish the replacement first: %s", remedy.Remove(name), remedy.Replace(name))
+				WithAdvice("to accept that, run %s; otherwise finish the replacement first: %s", remedy.Remove(name), remedy.Replace(name))
 		}
-		if len(named) > 0 && validator.Member != nil && !slices.Contains(named, name) {
+		if len(named) > 0 && validator.SetEntry != nil && !slices.Contains(named, name) {
 			return fault.New(fault.Refused, "this removal would also unstake %s, whose replacement has no stake yet", name).
-				Hint("to accept that, name %s too; otherwise finish the replacement first: %s", name, remedy.Replace(name))
+				WithAdvice("to accept that, name %s too; otherwise finish the replacement first: %s", name, remedy.Replace(name))
 		}
 	}
 	return nil
@@ -227,14 +227,14 @@ func RefuseUnreplaced(op string, observed *census.Census, desired roster.Ordinal
 
 // CheckScaleDirection returns an error if a scale-up would lower the number of validators, or a scale-down would raise
 // it. A scale-up may stake a replacement although more pods run than desired, because it stops no pod.
-func Direction(op string, observed *census.Census, desired roster.Ordinals) error {
-	switch count, running := len(desired), observed.Running(); {
-	case operation.Of(op).OnlyStakes() && count < running && !Replacing(observed, desired):
+func CheckScaleDirection(op string, observed *census.Census, desired roster.Ordinals) error {
+	switch count, running := len(desired), observed.CurrentValidatorCount(); {
+	case operation.Get(op).OnlyStakes() && count < running && !HasUnstakedReplacement(observed, desired):
 		return fault.New(fault.Config, "scale-up to %d: %d validators are already running", count, running).
-			Hint("use scale-down to lower the number: %s", remedy.Scale(count))
-	case operation.Of(op).ScalesDown() && count > running:
+			WithAdvice("use scale-down to lower the number: %s", remedy.Scale(count))
+	case operation.Get(op).ScalesDown() && count > running:
 		return fault.New(fault.Config, "scale-down to %d: only %d validators are running", count, running).
-			Hint("use scale-up to raise the number: %s", remedy.Scale(count))
+			WithAdvice("use scale-up to raise the number: %s", remedy.Scale(count))
 	}
 	return nil
 }
@@ -242,31 +242,31 @@ func Direction(op string, observed *census.Census, desired roster.Ordinals) erro
 // Make plans an operation that adds or removes validators. stakePower is the voting power of one new stake.
 func Make(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, op string, desired roster.Ordinals, stakePower int64) (*Plan, error) {
 	p := &Plan{
-		Operation: op,
-		Wanted:    len(desired),
-		Replicas:  observed.Running(),
-		Height:    observed.Height,
-		Interval:  observed.Interval.Round(time.Millisecond).String(),
+		Operation:    op,
+		DesiredCount: len(desired),
+		Replicas:     observed.CurrentValidatorCount(),
+		Height:       observed.Height,
+		Interval:     observed.BlockInterval.Round(time.Millisecond).String(),
 	}
-	if err := Direction(op, observed, desired); err != nil {
+	if err := CheckScaleDirection(op, observed, desired); err != nil {
 		return nil, err
 	}
-	if err := refuseUnlisted(observed); err != nil {
+	if err := requireStakedAreListed(observed); err != nil {
 		return nil, err
 	}
-	if err := RefuseCopy(vnet, observed.Units, desired); err != nil {
+	if err := CheckStartTemplate(vnet, observed.NodeStates, desired); err != nil {
 		return nil, err
 	}
-	if err := RefuseStakeless(op, observed, desired); err != nil {
+	if err := RequireStakingChain(op, observed, desired); err != nil {
 		return nil, err
 	}
 	p.addPodChanges(observed, desired)
 	powerAfterJoins, joinPowers := observed.Power, []int64(nil)
-	if operation.Of(op).Stakes {
-		joining := Joining(observed, desired)
+	if operation.Get(op).Stakes {
+		joining := JoiningValidators(observed, desired)
 		for _, validator := range joining {
-			tx, err := Admit(vnet, validator)
-			if err != nil && operation.Of(op).OnlyStakes() && LacksPods(vnet, observed, desired) {
+			tx, err := JoinTransaction(vnet, validator)
+			if err != nil && operation.Get(op).OnlyStakes() && IsHaltedWithMissingPods(vnet, observed, desired) {
 				return p, nil // start the missing pods first; the workflow step "stake" reports the error afterwards
 			}
 			if err != nil {
@@ -280,26 +280,26 @@ func Make(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, op string, d
 			return p, err
 		}
 	}
-	if !operation.Of(op).OnlyStakes() {
-		leaving := Leaving(observed, desired)
+	if !operation.Get(op).OnlyStakes() {
+		leaving := LeavingValidators(observed, desired)
 		for _, validator := range leaving {
 			p.addChange(observed, validator, "unstake", validator.Power())
 		}
-		if err := p.planDepartures(Depart(vnet, observed, leaving).afterJoining(powerAfterJoins, joinPowers)); err != nil {
+		if err := p.planDepartures(NewDeparture(vnet, observed, leaving).afterJoining(powerAfterJoins, joinPowers)); err != nil {
 			return p, err
 		}
 	}
-	p.estimate(vnet, observed)
+	p.estimateDuration(vnet, observed)
 	return p, nil
 }
 
 // requireStakedAreListed returns an error if a staked validator was removed from spec.workload.names. Its stake would no
 // longer be managed.
-func refuseUnlisted(observed *census.Census) error {
+func requireStakedAreListed(observed *census.Census) error {
 	for _, validator := range observed.Validators {
-		if observed.Units.Order.Unlisted(validator.Ordinal) && validator.Staked() {
-			return fault.New(fault.Config, "%s is staked, but not listed in spec.workload.names", observed.Title(validator.Ordinal)).
-				Hint("add the name to the list again, then run: %s", remedy.Remove(observed.Units.Order.Name(validator.Ordinal)))
+		if observed.NodeStates.Layout.IsUnlisted(validator.Ordinal) && validator.IsStaked() {
+			return fault.New(fault.Config, "%s is staked, but not listed in spec.workload.names", observed.DisplayName(validator.Ordinal)).
+				WithAdvice("add the name to the list again, then run: %s", remedy.Remove(observed.NodeStates.Layout.Name(validator.Ordinal)))
 		}
 	}
 	return nil
@@ -307,38 +307,38 @@ func refuseUnlisted(observed *census.Census) error {
 
 // addPodChanges describes which pods start and stop, and which ones run on without a stake.
 func (p *Plan) addPodChanges(observed *census.Census, desired roster.Ordinals) {
-	order, expected, after := observed.Units.Order, observed.Units.Asked(), observed.Units.After(desired)
+	order, expected, after := observed.NodeStates.Layout, observed.NodeStates.ExpectedValidators(), observed.NodeStates.ValidatorsAfterScaling(desired)
 	for _, ordinal := range after.Without(expected) {
-		p.Added = append(p.Added, order.Name(ordinal))
+		p.PodsToStart = append(p.PodsToStart, order.Name(ordinal))
 	}
-	if !operation.Of(p.Operation).OnlyStakes() { // an operation that only stakes stops no pod
+	if !operation.Get(p.Operation).OnlyStakes() { // an operation that only stakes stops no pod
 		for _, ordinal := range expected.Without(after) {
-			p.Removed = append(p.Removed, order.Name(ordinal))
+			p.PodsToStop = append(p.PodsToStop, order.Name(ordinal))
 		}
 	}
-	if observed.Units.Set != nil {
+	if observed.NodeStates.SharedStatefulSet != nil {
 		for _, ordinal := range after.Without(desired) {
-			p.Idle = append(p.Idle, order.Name(ordinal))
+			p.IdlePods = append(p.IdlePods, order.Name(ordinal))
 		}
 	}
 	for _, ordinal := range desired {
-		noPodReason := observed.Units.Each[ordinal].Lacks
+		noPodReason := observed.NodeStates.ByOrdinal[ordinal].NoPodReason
 		if noPodReason != "" &&
-			!after.Has(ordinal) && (observed.Get(ordinal) == nil || !observed.Get(ordinal).Elsewhere()) {
-			p.Missing = append(p.Missing, noPodReason)
+			!after.Has(ordinal) && (observed.Get(ordinal) == nil || !observed.Get(ordinal).HasMovedKey()) {
+			p.Prerequisites = append(p.Prerequisites, noPodReason)
 		}
 	}
 }
 
 func (p *Plan) addChange(observed *census.Census, validator census.Validator, action string, power int64) {
-	if roster.IsFurther(validator.Ordinal) {
+	if roster.IsAuxiliary(validator.Ordinal) {
 		power = 0 // the power is listed only with the validator's primary node
 	}
-	state := string(validator.Record.Status)
-	if validator.Follower() {
+	state := string(validator.StakingRecord.Status)
+	if validator.IsFollower() {
 		state = "Follower"
 	}
-	p.Changes = append(p.Changes, Change{validator.Ordinal, observed.Units.Order.Name(validator.Ordinal),
+	p.Changes = append(p.Changes, Change{validator.Ordinal, observed.NodeStates.Layout.Name(validator.Ordinal),
 		validator.Identity.Address, power, state, action})
 }
 
@@ -351,34 +351,34 @@ const BatchBlocks = 1 + 2 + 3
 
 // estimateDuration sets EstimatedDuration to the minimum duration of all batches. The last batch is followed by the full
 // signature check instead of the three signed blocks in BatchBlocks.
-func (p *Plan) estimate(vnet *v1alpha1.ValidatorNetwork, observed *census.Census) {
-	if observed.Interval < slowBlockInterval || len(p.Batches) == 0 {
+func (p *Plan) estimateDuration(vnet *v1alpha1.ValidatorNetwork, observed *census.Census) {
+	if observed.BlockInterval < slowBlockInterval || len(p.Batches) == 0 {
 		return
 	}
-	p.Takes = census.Blocks(BatchBlocks*len(p.Batches)+max(0, census.ProofBlocks(vnet)-3), observed.Interval)
+	p.EstimatedDuration = census.FormatBlocks(BatchBlocks*len(p.Batches)+max(0, census.RequiredSignedBlocks(vnet)-3), observed.BlockInterval)
 }
 
 // JoinTransaction returns the transaction that brings a validator into the set, "stake" or "unjail", or an error if
 // neither is allowed.
-func Admit(vnet *v1alpha1.ValidatorNetwork, validator census.Validator) (string, error) {
-	title := roster.OrderOf(vnet).Title(validator.Ordinal)
-	switch validator.Record.Status {
+func JoinTransaction(vnet *v1alpha1.ValidatorNetwork, validator census.Validator) (string, error) {
+	title := roster.LayoutOf(vnet).DisplayName(validator.Ordinal)
+	switch validator.StakingRecord.Status {
 	case chain.Tombstoned:
-		return "", refuseTombstoned(roster.OrderOf(vnet), validator.Ordinal)
+		return "", tombstonedError(roster.LayoutOf(vnet), validator.Ordinal)
 	case chain.Jailed:
 		if !vnet.Spec.Safety.Unjail && validator.Pod == nil { // the unjail command would not start the pod, so do not suggest it
 			return "", fault.New(fault.Refused, "%s is jailed", title).
-				Hint("to start its pod and unjail it, %s: true, and %s", remedy.Field("set", "spec.safety.unjail"), remedy.CommandAgain)
+				WithAdvice("to start its pod and unjail it, %s: true, and %s", remedy.SetFieldTask("set", "spec.safety.unjail"), remedy.RunCommandAgain)
 		}
 		if !vnet.Spec.Safety.Unjail {
 			return "", fault.New(fault.Refused, "%s is jailed", title).
-				Hint("%s, then run %s, or %s: true", remedy.FixNode.As("fix the cause"), remedy.Unjail(roster.OrderOf(vnet).Name(validator.Ordinal)),
-					remedy.Field("set", "spec.safety.unjail"))
+				WithAdvice("%s, then run %s, or %s: true", remedy.FixNode.WithText("fix the cause"), remedy.Unjail(roster.LayoutOf(vnet).Name(validator.Ordinal)),
+					remedy.SetFieldTask("set", "spec.safety.unjail"))
 		}
 		return "unjail", nil
 	case chain.Waiting:
 		return "", fault.New(fault.Refused, "%s is staked but not in the active set: the chain has reached its maximum number of validators", title).
-			Hint("%s, or increase the stake", remedy.RaiseMaxValidators.As("raise the chain's maximum number of validators"))
+			WithAdvice("%s, or increase the stake", remedy.RaiseMaxValidators.WithText("raise the chain's maximum number of validators"))
 	}
 	return "stake", nil
 }
@@ -387,11 +387,11 @@ func Admit(vnet *v1alpha1.ValidatorNetwork, validator census.Validator) (string,
 func (p *Plan) planJoins(joining []census.Validator, powers []int64, observed *census.Census) (current quorum.Power, err error) {
 	current = observed.Power
 	for len(joining) > 0 {
-		batchSize := current.StakeBatch(powers)
+		batchSize := current.StakeBatchSize(powers)
 		if batchSize == 0 {
-			return current, RefuseStake(current, powers[0], joining[0].Ordinal, observed)
+			return current, UnsafeStakeError(current, powers[0], joining[0].Ordinal, observed)
 		}
-		sum := total(powers[:batchSize])
+		sum := sumPowers(powers[:batchSize])
 		after := quorum.Power{Total: current.Total + sum, Live: current.Live + sum}
 		p.addBatch(observed, joining[:batchSize], current, quorum.Power{Total: current.Total + sum, Live: current.Live}, after)
 		joining, powers, current = joining[batchSize:], powers[batchSize:], after
@@ -401,18 +401,18 @@ func (p *Plan) planJoins(joining []census.Validator, powers []int64, observed *c
 
 // planDepartures plans the batches in which validators leave.
 func (p *Plan) planDepartures(departure Departure) error {
-	if len(departure.leaving) > 0 && len(departure.stay) == 0 {
+	if len(departure.leaving) > 0 && len(departure.remainingPowers) == 0 {
 		return fault.New(fault.Refused, "%s to %d would remove the last validator from consensus: the chain would halt permanently",
-			p.Operation, p.Wanted).
-			Hint("add another validator first: %s", remedy.ScaleN())
+			p.Operation, p.DesiredCount).
+			WithAdvice("add another validator first: %s", remedy.ScaleN())
 	}
 	for len(departure.leaving) > 0 {
-		batchSize := departure.Batch()
+		batchSize := departure.NextBatchSize()
 		if batchSize == 0 {
-			return departure.Refusal()
+			return departure.RefusalError()
 		}
 		next := departure.After(batchSize)
-		p.addBatch(departure.c, departure.leaving[:batchSize], departure.power, departure.power, next.power)
+		p.addBatch(departure.observed, departure.leaving[:batchSize], departure.power, departure.power, next.power)
 		departure = next
 	}
 	return nil
@@ -422,14 +422,14 @@ func (p *Plan) addBatch(observed *census.Census, validators []census.Validator, 
 	batch := Batch{Before: before, During: during, After: after}
 	for _, validator := range validators {
 		batch.Ordinals = append(batch.Ordinals, validator.Ordinal)
-		if observed.Units.Order.Named() || len(observed.Units.Order.Further()) > 0 {
-			batch.Names = append(batch.Names, observed.Units.Order.Name(validator.Ordinal))
+		if observed.NodeStates.Layout.HasNamedValidators() || len(observed.NodeStates.Layout.AuxiliaryNodes()) > 0 {
+			batch.Names = append(batch.Names, observed.NodeStates.Layout.Name(validator.Ordinal))
 		}
 	}
 	p.Batches = append(p.Batches, batch)
 }
 
-func total(powers []int64) (sum int64) {
+func sumPowers(powers []int64) (sum int64) {
 	for _, p := range powers {
 		sum += p
 	}

@@ -32,10 +32,10 @@ type facts struct{ *census.Census }
 func running(n int) facts {
 	replicas := int32(n)
 	f := facts{&census.Census{
-		Height: 100, Interval: time.Second,
-		Units: unitsOf(&appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: &replicas}}),
+		Height: 100, BlockInterval: time.Second,
+		NodeStates: unitsOf(&appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: &replicas}}),
 	}}
-	for h := range int64(census.Window) {
+	for h := range int64(census.CommitWindow) {
 		f.Commits = append(f.Commits, chain.Commit{Height: 90 + h, Votes: map[string]chain.Vote{}})
 	}
 	for o := range n {
@@ -44,14 +44,14 @@ func running(n int) facts {
 	return f
 }
 
-func unitsOf(s *appsv1.StatefulSet) *workload.Units {
-	return workload.UnitsOf(roster.OrderOf(network()), s)
+func unitsOf(s *appsv1.StatefulSet) *workload.NodeStates {
+	return workload.NodeStatesOf(roster.LayoutOf(network()), s)
 }
 
 // first is so many validators from ordinal 0 on.
 func first(t *testing.T, count int) roster.Ordinals {
 	t.Helper()
-	w, err := roster.Order{}.First(count)
+	w, err := roster.Layout{}.ValidatorsForCount(count)
 	require.NoError(t, err)
 	return w
 }
@@ -61,7 +61,7 @@ func address(o int) string { return fmt.Sprintf("ADDR%d", o) }
 // add adds a validator that isn't in the set.
 func (f facts) add(o int, s chain.Status) facts {
 	f.Validators = append(f.Validators, census.Validator{
-		Ordinal: o, Identity: chain.Identity{Address: address(o)}, Pod: &corev1.Pod{}, Record: chain.Record{Status: s},
+		Ordinal: o, Identity: chain.Identity{Address: address(o)}, Pod: &corev1.Pod{}, StakingRecord: chain.StakingRecord{Status: s},
 	})
 	return f
 }
@@ -76,28 +76,28 @@ func (f facts) spares(n int) facts {
 
 // holds adds a validator outside of the set for which the chain holds a stake.
 func (f facts) holds(o int, s chain.Status, power int64) facts {
-	f.add(o, s).Get(o).Record.Power = power
+	f.add(o, s).Get(o).StakingRecord.Power = power
 	return f
 }
 
 // in puts a validator into the set and lets it sign.
 func (f facts) in(o int, power int64) facts {
-	m := chain.Member{Address: address(o), Power: power}
-	f.Get(o).Member = &m
+	m := chain.SetMember{Address: address(o), Power: power}
+	f.Get(o).SetEntry = &m
 	return f.member(m)
 }
 
 // stranger is a member of the set that isn't of this deployment.
 func (f facts) stranger(name string, power int64) facts {
-	m := chain.Member{Address: name, Power: power}
-	f.Others = append(f.Others, m)
+	m := chain.SetMember{Address: name, Power: power}
+	f.UnmanagedValidators = append(f.UnmanagedValidators, m)
 	return f.member(m)
 }
 
-func (f facts) member(m chain.Member) facts {
-	f.Set.Members = append(f.Set.Members, m)
+func (f facts) member(m chain.SetMember) facts {
+	f.ConsensusSet.Members = append(f.ConsensusSet.Members, m)
 	for _, k := range f.Commits {
-		k.Votes[m.Address] = chain.ForBlock
+		k.Votes[m.Address] = chain.VoteForBlock
 	}
 	f.Power = quorum.Power{Total: f.Power.Total + m.Power, Live: f.Power.Live + m.Power}
 	return f
@@ -106,14 +106,14 @@ func (f facts) member(m chain.Member) facts {
 // silent lets a member sign nothing.
 func (f facts) silent(o int) facts {
 	for _, k := range f.Commits {
-		k.Votes[address(o)] = chain.Absent
+		k.Votes[address(o)] = chain.VoteAbsent
 	}
-	f.Power.Live -= f.Get(o).Member.Power
+	f.Power.Live -= f.Get(o).SetEntry.Power
 	return f
 }
 
 func (f facts) replicas(n int32) facts {
-	f.Units = unitsOf(&appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: &n}})
+	f.NodeStates = unitsOf(&appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: &n}})
 	return f
 }
 
@@ -142,7 +142,7 @@ func batches(p *plan.Plan) string {
 func transactions(p *plan.Plan) string {
 	var all []string
 	for _, c := range p.Changes {
-		all = append(all, fmt.Sprintf("%s %s", c.Transaction, c.Pod))
+		all = append(all, fmt.Sprintf("%s %s", c.Action, c.Pod))
 	}
 	return strings.Join(all, ", ")
 }
@@ -239,8 +239,8 @@ func TestMakeDecidesWhoMoves(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, c.txs, transactions(p))
 			require.Equal(t, c.batches, batches(p))
-			require.Equal(t, c.added, p.Added)
-			require.Equal(t, c.removed, p.Removed)
+			require.Equal(t, c.added, p.PodsToStart)
+			require.Equal(t, c.removed, p.PodsToStop)
 			require.Equal(t, c.txs == "" && c.added == nil && c.removed == nil, p.Empty())
 			var text strings.Builder
 			require.NoError(t, p.Write(&text))
@@ -280,11 +280,11 @@ func TestParticularValidatorsLeave(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, c.txs, transactions(p))
 			require.Equal(t, c.batches, batches(p))
-			require.Equal(t, c.added, p.Added)
+			require.Equal(t, c.added, p.PodsToStart)
 			if c.idle != nil {
-				require.Equal(t, c.idle, p.Idle)
+				require.Equal(t, c.idle, p.IdlePods)
 			}
-			require.Empty(t, p.Removed, "one StatefulSet can't leave out an ordinal")
+			require.Empty(t, p.PodsToStop, "one StatefulSet can't leave out an ordinal")
 		})
 	}
 }
@@ -344,7 +344,7 @@ func TestMakeRefusesWithNumbers(t *testing.T) {
 			func() facts {
 				f := running(4).stranger("STRANGER", power).add(4, chain.Unstaked)
 				for _, k := range f.Commits {
-					k.Votes["STRANGER"] = chain.Absent
+					k.Votes["STRANGER"] = chain.VoteAbsent
 				}
 				f.Power.Live -= power
 				return f
@@ -386,7 +386,7 @@ func TestEveryBatchKeepsTheQuorum(t *testing.T) {
 		}
 		p, err := plan.Make(network(), f.Census, op, first(t, wanted), 1+rnd.Int64N(50))
 		if err != nil {
-			require.True(t, fault.Is(err, fault.Refused), "%v", err)
+			require.True(t, fault.HasCode(err, fault.Refused), "%v", err)
 			continue
 		}
 		made++
@@ -395,7 +395,7 @@ func TestEveryBatchKeepsTheQuorum(t *testing.T) {
 			require.NotEmpty(t, b.Ordinals)
 			moved += len(b.Ordinals)
 			for when, q := range map[string]quorum.Power{"before": b.Before, "during": b.During, "after": b.After} {
-				require.True(t, q.OK(), "%s %v: %s", when, b.Ordinals, q)
+				require.True(t, q.HasQuorum(), "%s %v: %s", when, b.Ordinals, q)
 			}
 		}
 		require.Equal(t, len(p.Changes), moved, "every change is in one batch")
@@ -408,16 +408,16 @@ func TestSettlingNamesThoseWhosePlaceIsAboutToChange(t *testing.T) {
 	f := running(4).add(4, chain.Bonded).add(5, chain.Unstaked).add(6, chain.Unstaking).in(6, power).
 		add(7, chain.Jailed).in(7, power).add(8, chain.Jailed).add(9, chain.Waiting)
 	var got []int
-	for _, v := range plan.Settling(f.Census) {
+	for _, v := range plan.SettlingValidators(f.Census) {
 		got = append(got, v.Ordinal)
 	}
 	require.Equal(t, []int{4, 6, 7}, got)
-	require.Empty(t, plan.Settling(running(4).Census))
+	require.Empty(t, plan.SettlingValidators(running(4).Census))
 }
 
 func TestBudgetIsOneUnlessGiven(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, 1, plan.Budget(v1alpha1.SafetySpec{}))
-	require.Equal(t, 0, plan.Budget(network(budget(0)).Spec.Safety), "zero is a choice, not a default")
-	require.Equal(t, 3, plan.Budget(network(budget(3)).Spec.Safety))
+	require.Equal(t, 1, plan.FaultBudget(v1alpha1.SafetySpec{}))
+	require.Equal(t, 0, plan.FaultBudget(network(budget(0)).Spec.Safety), "zero is a choice, not a default")
+	require.Equal(t, 3, plan.FaultBudget(network(budget(3)).Spec.Safety))
 }

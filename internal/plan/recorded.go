@@ -10,7 +10,7 @@ import (
 )
 
 // FromStatus returns the plan that is stored in an operation's status, or an empty plan if there is none.
-func Recorded(op *v1alpha1.Operation) (p Plan, err error) {
+func FromStatus(op *v1alpha1.Operation) (p Plan, err error) {
 	if op == nil || op.Plan == "" {
 		return p, nil
 	}
@@ -28,17 +28,17 @@ func storedOperation(p Plan) string {
 	switch {
 	case p.Operation != "":
 		return p.Operation
-	case p.Rolling != nil && p.Rolling.Upgrade != nil:
+	case p.RollingRestart != nil && p.RollingRestart.Upgrade != nil:
 		return operation.Upgrade
-	case p.Key != "":
+	case p.NewKeyAddress != "":
 		return operation.Rotate
-	case p.Rolling != nil:
+	case p.RollingRestart != nil:
 		return operation.Roll
-	case p.Moving != nil:
+	case p.Handover != nil:
 		return operation.Handover
-	case p.Resyncing != nil:
+	case p.Resync != nil:
 		return operation.Resync
-	case p.Recovering != nil:
+	case p.Recovery != nil:
 		return operation.Recover
 	}
 	return ""
@@ -46,7 +46,7 @@ func storedOperation(p Plan) string {
 
 // HasResynced reports whether an earlier attempt of the resync run with this UID has already replaced the node's chain
 // data.
-func Resynced(op *v1alpha1.Operation, runUID string) bool {
-	p, _ := Recorded(op) // an unreadable plan was not written by this run
-	return p.Resyncing != nil && p.Resyncing.Synced && p.Resyncing.Run == runUID
+func HasResynced(op *v1alpha1.Operation, runUID string) bool {
+	p, _ := FromStatus(op) // an unreadable plan was not written by this run
+	return p.Resync != nil && p.Resync.Synced && p.Resync.RunUID == runUID
 }

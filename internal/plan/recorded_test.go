@@ -23,7 +23,7 @@ func TestAStoredPlanAlwaysNamesItsOperation(t *testing.T) {
 		`{"recovering":{}}`:                             operation.Recover,
 		`{"replicas":4}`:                                operation.ScaleUp,
 	} {
-		p, err := plan.Recorded(&v1alpha1.Operation{Type: operation.ScaleUp, Plan: stored})
+		p, err := plan.FromStatus(&v1alpha1.Operation{Type: operation.ScaleUp, Plan: stored})
 		require.NoError(t, err)
 		require.Equal(t, want, p.Operation, stored)
 	}

@@ -10,11 +10,11 @@ import (
 // HaveThirdOfPower reports whether the nodes in subset have at least a third of the voting power of the nodes in all.
 // It uses the powers that are recorded in status.roster, so it works when the chain cannot be queried. If no power is
 // recorded, the nodes count equally.
-func HoldAThird(vnet *v1alpha1.ValidatorNetwork, subset, all roster.Ordinals) bool {
-	order := roster.OrderOf(vnet)
+func HaveThirdOfPower(vnet *v1alpha1.ValidatorNetwork, subset, all roster.Ordinals) bool {
+	order := roster.LayoutOf(vnet)
 	powerOf := func(nodes roster.Ordinals) (power int64) {
 		for _, ordinal := range order.ValidatorsOf(nodes) {
-			if entry := network.Entry(vnet, ordinal); entry != nil && InSet(*entry) {
+			if entry := network.RosterEntryOf(vnet, ordinal); entry != nil && WasInConsensusSet(*entry) {
 				power += entry.Power
 			}
 		}
@@ -24,5 +24,5 @@ func HoldAThird(vnet *v1alpha1.ValidatorNetwork, subset, all roster.Ordinals) bo
 	if withoutSubset.Total == 0 {
 		withoutSubset = quorum.Power{Total: int64(len(all)), Live: int64(len(all.Without(subset)))}
 	}
-	return len(subset) > 0 && !withoutSubset.OK()
+	return len(subset) > 0 && !withoutSubset.HasQuorum()
 }

@@ -26,6 +26,6 @@ func TestAThirdIsCountedInVotingPower(t *testing.T) {
 		for i, power := range c.powers {
 			n.Status.Roster[i].Power = power
 		}
-		require.Equal(t, c.want, plan.HoldAThird(n, c.some, roster.Ordinals{0, 1, 2}), name)
+		require.Equal(t, c.want, plan.HaveThirdOfPower(n, c.some, roster.Ordinals{0, 1, 2}), name)
 	}
 }

@@ -23,49 +23,49 @@ import (
 )
 
 // Recovery describes a recovery: the simultaneous restart of the validators of a halted chain.
-type Recovering struct {
+type Recovery struct {
 	// Image replaces the chain node's image in the pod template; empty keeps that image.
 	Image string `json:"image,omitempty"`
 	// RunUID is the UID of the run that has verified that the chain is halted.
-	Run string `json:"run,omitempty"`
+	RunUID string `json:"run,omitempty"`
 	// Warnings are printed with the plan, and not recorded.
 	Warnings []remedy.Advice `json:"-"`
 }
 
 // WasInConsensusSet reports whether a validator was in the consensus set according to its entry in status.roster. It is
 // for use when the chain cannot be queried.
-func InSet(entry v1alpha1.RosterEntry) bool {
+func WasInConsensusSet(entry v1alpha1.RosterEntry) bool {
 	return chain.Status(entry.State) != chain.Moved &&
 		(entry.Power > 0 || entry.JoinedHeight > 0 && entry.LeftHeight == 0)
 }
 
 // MissingPods returns the validators whose pods must be started so that every member of the consensus set has a pod. It
 // is empty if another tool starts the pods.
-func MissingPods(vnet *v1alpha1.ValidatorNetwork, states *workload.Units, desired roster.Ordinals) roster.Ordinals {
+func MissingPods(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, desired roster.Ordinals) roster.Ordinals {
 	var members roster.Ordinals
 	for _, e := range vnet.Status.Roster {
-		if ordinal := int(e.Ordinal); InSet(e) && (desired.Has(ordinal) || chain.Status(e.State) == chain.Bonded) {
+		if ordinal := int(e.Ordinal); WasInConsensusSet(e) && (desired.Has(ordinal) || chain.Status(e.State) == chain.Bonded) {
 			members = append(members, ordinal)
 		}
 	}
-	return states.After(members.And(states.Asked())).Without(states.Asked())
+	return states.ValidatorsAfterScaling(members.Union(states.ExpectedValidators())).Without(states.ExpectedValidators())
 }
 
 // IsHaltedWithMissingPods reports whether the chain is halted while members of the consensus set have no pod. Starting
 // those pods must not wait for any other validator.
-func LacksPods(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desired roster.Ordinals) bool {
-	return observed.Halted() && len(MissingPods(vnet, observed.Units, desired)) > 0
+func IsHaltedWithMissingPods(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desired roster.Ordinals) bool {
+	return observed.IsHalted() && len(MissingPods(vnet, observed.NodeStates, desired)) > 0
 }
 
 // NodesToRecover returns the nodes that a recovery restarts or starts. It omits a node whose key or data is being
 // replaced, and a node that still needs the binary from before an upgrade.
-func Recovered(vnet *v1alpha1.ValidatorNetwork, states *workload.Units, desired roster.Ordinals) (nodes roster.Ordinals) {
-	for _, ordinal := range states.AskedNodes().And(MissingPods(vnet, states, desired)) {
-		entry := network.Entry(vnet, ordinal)
+func NodesToRecover(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, desired roster.Ordinals) (nodes roster.Ordinals) {
+	for _, ordinal := range states.ExpectedNodes().Union(MissingPods(vnet, states, desired)) {
+		entry := network.RosterEntryOf(vnet, ordinal)
 		if entry != nil &&
-			(states.AmongValidators(ordinal) || desired.Has(int(entry.Ordinal)) || InSet(*entry)) &&
-			!keepsPod(entry, network.Transition(vnet, ordinal), states.Each[ordinal]) &&
-			rollout.PodPredates(vnet, states.Each[ordinal]) == nil {
+			(states.SharesSetWithValidators(ordinal) || desired.Has(int(entry.Ordinal)) || WasInConsensusSet(*entry)) &&
+			!mustKeepPod(entry, network.TransitionOf(vnet, ordinal), states.ByOrdinal[ordinal]) &&
+			rollout.UpgradeThatOutdatesPod(vnet, states.ByOrdinal[ordinal]) == nil {
 			nodes = append(nodes, ordinal)
 		}
 	}
@@ -75,76 +75,76 @@ func Recovered(vnet *v1alpha1.ValidatorNetwork, states *workload.Units, desired 
 // mustKeepPod reports whether a recovery must skip a node because of pending, the node's unfinished change of its key or
 // data. A node whose key and pod are already replaced is not skipped. That node only has to sign, which the recovery
 // verifies.
-func keepsPod(entry *v1alpha1.RosterEntry, pending *v1alpha1.Transition, state workload.Unit) bool {
+func mustKeepPod(entry *v1alpha1.RosterEntry, pending *v1alpha1.Transition, state workload.NodeState) bool {
 	switch {
 	case pending == nil:
 		return false
-	case transition.Of(pending).ChangesKey:
+	case transition.TraitsOf(pending).ChangesKey:
 		return !KeyChanged(entry, pending) || state.Pod == nil || string(state.Pod.UID) == pending.Pod
 	}
-	return transition.Of(pending).ReplacesData && pending.Stalled == "" // a stalled resync no longer asks the node to replace its data
+	return transition.TraitsOf(pending).ReplacesData && pending.Stalled == "" // a stalled resync no longer asks the node to replace its data
 }
 
 // CheckRecovery returns an error if a recovery must not deploy the validators' pod templates. image replaces the
 // templates' image, and may be empty.
-func RefuseRecovery(vnet *v1alpha1.ValidatorNetwork, states *workload.Units, ordinals roster.Ordinals, image string) error {
+func CheckRecovery(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, ordinals roster.Ordinals, image string) error {
 	if len(vnet.Status.Upgrades) > 0 && !vnet.Status.Upgrades[0].Applied {
 		return fault.New(fault.Refused, "upgrade %q has started and is not applied", vnet.Status.Upgrades[0].Name).
-			Hint("finish it, with another image if necessary: %s", remedy.UpgradeTo("IMAGE"))
+			WithAdvice("finish it, with another image if necessary: %s", remedy.UpgradeTo("IMAGE"))
 	}
 	if len(ordinals) == 0 {
 		return fault.New(fault.Refused, "the roster has no validator that a recovery could restart").
-			Hint("find the cause with: %s", remedy.Doctor())
+			WithAdvice("find the cause with: %s", remedy.Doctor())
 	}
 	// With an image, a recovery adds that image to a revision that has worked, and not to a pending pod template. So
 	// check only the nodes that do get their pending template.
-	planner := rollout.Of(vnet, states)
-	gettingTemplate := slices.DeleteFunc(slices.Clone(ordinals), func(ordinal int) bool { return planner.Withheld(ordinal, image) != "" })
-	if err := RefuseWithoutTrial(planner, gettingTemplate, "a recovery would give it to all validators"); err != nil {
+	planner := rollout.NewPlanner(vnet, states)
+	gettingTemplate := slices.DeleteFunc(slices.Clone(ordinals), func(ordinal int) bool { return planner.BaseForImage(ordinal, image) != "" })
+	if err := CheckTemplateNotFailed(planner, gettingTemplate, "a recovery would give it to all validators"); err != nil {
 		return err
 	}
 	for _, ordinal := range ordinals {
-		state := states.Each[ordinal]
-		if state.Image == "" {
+		state := states.ByOrdinal[ordinal]
+		if state.TemplateImage == "" {
 			continue // its pod is created from another validator's template
 		}
-		if image != "" && image != state.Image {
-			state.Image, state.Template = image, "with "+image
+		if image != "" && image != state.TemplateImage {
+			state.TemplateImage, state.TemplateRevision = image, "with "+image
 		}
-		after := &workload.Units{Order: states.Order, Each: map[int]workload.Unit{ordinal: state}}
-		if err := RefuseRevision(vnet, after, ordinal, state.Template, chain.Upgrade{}); err != nil {
+		after := &workload.NodeStates{Layout: states.Layout, ByOrdinal: map[int]workload.NodeState{ordinal: state}}
+		if err := CheckRevision(vnet, after, ordinal, state.TemplateRevision, chain.Upgrade{}); err != nil {
 			return err
 		}
 	}
-	return RefuseCopy(vnet, states, ordinals)
+	return CheckStartTemplate(vnet, states, ordinals)
 }
 
 // CheckQuorumHasPods returns an error if the quorum needs validators whose workloads are scaled down, and only another
 // tool can scale those workloads. totalPower is the voting power of the consensus set.
-func RefuseScaledDown(vnet *v1alpha1.ValidatorNetwork, states *workload.Units, totalPower int64) error {
-	withPods, running := quorum.Power{Total: totalPower, Live: totalPower}, states.Order.ValidatorsOf(states.AskedNodes())
+func CheckQuorumHasPods(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, totalPower int64) error {
+	withPods, running := quorum.Power{Total: totalPower, Live: totalPower}, states.Layout.ValidatorsOf(states.ExpectedNodes())
 	var stopped roster.Ordinals
 	for _, entry := range vnet.Status.Roster {
-		if o := int(entry.Ordinal); InSet(entry) && !running.Has(o) && states.Order.Editable(o) {
+		if o := int(entry.Ordinal); WasInConsensusSet(entry) && !running.Has(o) && states.Layout.HasPodTemplate(o) {
 			withPods.Live -= entry.Power
 			stopped = append(stopped, o)
 		}
 	}
-	if withPods.Live == totalPower || withPods.OK() {
+	if withPods.Live == totalPower || withPods.HasQuorum() {
 		return nil
 	}
 	return fault.New(fault.Refused, "the chain cannot resume while validators with %d of %d voting power have no pod",
 		totalPower-withPods.Live, totalPower).
 		Because("without spec.workload.template, Rollcall neither creates nor scales their workloads").
-		Hint("start them, and %s if the chain stays halted: %s", remedy.CommandAgain, scaleUp(states.Order, stopped))
+		WithAdvice("start them, and %s if the chain stays halted: %s", remedy.RunCommandAgain, scaleUpCommands(states.Layout, stopped))
 }
 
 // scaleUpCommands returns the kubectl commands that start the given nodes. Workloads of the same kind that need the same
 // replica count share a command.
-func scaleUp(order roster.Order, nodes roster.Ordinals) (commands remedy.Advice) {
+func scaleUpCommands(order roster.Layout, nodes roster.Ordinals) (commands remedy.Advice) {
 	replicas := map[roster.Workload]int32{}
 	for _, ordinal := range nodes {
-		replicas[order.Workload(ordinal)] = max(replicas[order.Workload(ordinal)], order.Node(ordinal).Replica+1)
+		replicas[order.Workload(ordinal)] = max(replicas[order.Workload(ordinal)], order.NodeSpec(ordinal).Replica+1)
 	}
 	for workloads := slices.SortedFunc(maps.Keys(replicas), roster.Workload.Compare); len(workloads) > 0; {
 		first, names := workloads[0], []string{}
@@ -152,37 +152,37 @@ func scaleUp(order roster.Order, nodes roster.Ordinals) (commands remedy.Advice)
 			names = append(names, workloads[0].Name)
 		}
 		scale := remedy.Kubectl("scale %s %s --replicas=%d",
-			first.Resource(), strings.Join(names, " "), replicas[first]).In(order.Namespace())
+			first.Resource(), strings.Join(names, " "), replicas[first]).InNamespace(order.Namespace())
 		commands = remedy.Join("; ", commands, scale.Advice())
 	}
 	return commands
 }
 
 // MakeRecovery plans the restart of a halted chain. height is the chain's height, or 0 if no node responds.
-func MakeRecovery(vnet *v1alpha1.ValidatorNetwork, states *workload.Units, ordinals roster.Ordinals, height int64, recovery Recovering) *Plan {
+func MakeRecovery(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, ordinals roster.Ordinals, height int64, recovery Recovery) *Plan {
 	p := &Plan{
-		Operation:  operation.Recover,
-		Wanted:     len(states.Order.ValidatorsOf(ordinals)),
-		Replicas:   len(states.Asked()),
-		Height:     height,
-		Recovering: &recovery,
+		Operation:    operation.Recover,
+		DesiredCount: len(states.Layout.ValidatorsOf(ordinals)),
+		Replicas:     len(states.ExpectedValidators()),
+		Height:       height,
+		Recovery:     &recovery,
 	}
 	for _, ordinal := range ordinals {
-		entry, action := cmp.Or(network.Entry(vnet, ordinal), &v1alpha1.RosterEntry{}), "restart" // a follower has no entry
-		switch state := states.Each[ordinal]; {
-		case !state.Asked:
-			action, p.Added = "start", append(p.Added, states.Order.Name(ordinal))
-		case state.Old || recovery.Image != "" && recovery.Image != state.Image:
+		entry, action := cmp.Or(network.RosterEntryOf(vnet, ordinal), &v1alpha1.RosterEntry{}), "restart" // a follower has no entry
+		switch state := states.ByOrdinal[ordinal]; {
+		case !state.ExpectsPod:
+			action, p.PodsToStart = "start", append(p.PodsToStart, states.Layout.Name(ordinal))
+		case state.IsOutdated || recovery.Image != "" && recovery.Image != state.TemplateImage:
 			action = "new template"
 		}
 		v := census.Validator{Ordinal: ordinal, Identity: chain.Identity{Address: entry.Address},
-			Record: chain.Record{Status: chain.Status(entry.State)}}
-		p.addChange(&census.Census{Units: states}, v, action, entry.Power)
+			StakingRecord: chain.StakingRecord{Status: chain.Status(entry.State)}}
+		p.addChange(&census.Census{NodeStates: states}, v, action, entry.Power)
 	}
 	return p
 }
 
-func (r *Recovering) write(w io.Writer, p *Plan) {
+func (r *Recovery) write(w io.Writer, p *Plan) {
 	haltText, templateText := fmt.Sprintf("at height %d", p.Height), "the current pod template"
 	if p.Height == 0 {
 		haltText = "with no node responding"

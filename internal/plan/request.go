@@ -16,30 +16,30 @@ type Request struct {
 	NoRollback bool     `json:"noRollback,omitempty"`
 	// UsesSpecUpgrades is true if the Rollcall version that recorded the request stores upgrades in spec.upgrades.
 	// Earlier versions did not.
-	Entered bool `json:"entered,omitempty"`
+	UsesSpecUpgrades bool `json:"entered,omitempty"`
 }
 
 // Encode encodes the request as a preliminary plan for the network's status, so that another run can finish the
 // operation if this run dies before planning. It returns "" for an operation that is never resumed, and if the result
 // exceeds MaxRecordedBytes.
-func (r Request) Record(operationName string) string {
-	if !operation.Of(operationName).Resumes {
+func (r Request) Encode(operationName string) string {
+	if !operation.Get(operationName).IsResumable {
 		return ""
 	}
-	r.Entered = operation.Of(operationName).WaitsForHeight
-	encoded, err := json.Marshal(Plan{Operation: operationName, Asked: &r})
-	if err != nil || len(encoded) > MaxRecord {
+	r.UsesSpecUpgrades = operation.Get(operationName).WaitsForHeight
+	encoded, err := json.Marshal(Plan{Operation: operationName, Request: &r})
+	if err != nil || len(encoded) > MaxRecordedBytes {
 		return ""
 	}
 	return string(encoded)
 }
 
 // MaxRecordedBytes is the CRD's limit for a recorded plan, in bytes.
-const MaxRecord = 8192
+const MaxRecordedBytes = 8192
 
 // SubjectOrdinal returns the ordinal of the single validator that a key rotation, handover or resync changes. It
 // resolves the recorded name first, because an edit of spec.workload.names changes ordinals.
-func (p *Plan) Subject(order roster.Order) int {
+func (p *Plan) SubjectOrdinal(order roster.Layout) int {
 	if ordinal, ok := order.Ordinal(p.Changes[0].Pod); ok {
 		return ordinal
 	}

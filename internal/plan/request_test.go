@@ -13,10 +13,10 @@ import (
 func TestARequestIsRecordedIfItFitsTheCRD(t *testing.T) {
 	t.Parallel()
 	record := func(length int) string {
-		return plan.Request{Image: strings.Repeat("x", length)}.Record(operation.Upgrade)
+		return plan.Request{Image: strings.Repeat("x", length)}.Encode(operation.Upgrade)
 	}
-	longest := plan.MaxRecord - len(record(1)) + 1
-	require.Len(t, record(longest), plan.MaxRecord)
+	longest := plan.MaxRecordedBytes - len(record(1)) + 1
+	require.Len(t, record(longest), plan.MaxRecordedBytes)
 	require.Empty(t, record(longest+1))
-	require.Empty(t, plan.Request{}.Record(operation.ScaleUp), "no run resumes it from a record")
+	require.Empty(t, plan.Request{}.Encode(operation.ScaleUp), "no run resumes it from a record")
 }

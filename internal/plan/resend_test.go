@@ -40,7 +40,7 @@ func TestWhichTransactionsMayBeSentAgain(t *testing.T) {
 		"a rotation":                   {running(4).serving(), v1alpha1.TxRotate, roster.Ordinals{3}, ""},
 		"a rotation after a failure":   {running(4).serving().silent(0), v1alpha1.TxRotate, roster.Ordinals{3}, "validator-0 to sign"},
 	} {
-		err := plan.RefuseResend(network(), c.facts.Census, c.kind, c.batch, power)
+		err := plan.CheckResend(network(), c.facts.Census, c.kind, c.batch, power)
 		if c.refusal == "" {
 			require.NoError(t, err, name)
 		} else {

@@ -20,7 +20,7 @@ import (
 )
 
 // Resync describes a resync: the replacement of one node's chain data.
-type Resyncing struct {
+type Resync struct {
 	// Source names where the data comes from. If it is a URL, the credentials and the query are removed.
 	Source string `json:"source"`
 	// KeepOld is true if the previous data stays on the volume afterwards.
@@ -29,115 +29,115 @@ type Resyncing struct {
 	DeleteFirst bool `json:"deleteFirst,omitempty"`
 	// MissableBlocks is how many blocks the validator may miss before it is jailed. It is 0 if the validator does not
 	// sign, or if the number is unknown.
-	MayMiss int64 `json:"mayMiss,omitempty"`
+	MissableBlocks int64 `json:"mayMiss,omitempty"`
 	// PausesChain is true if the chain produces no blocks without the validator, and a user has accepted that.
-	Pause bool `json:"pause,omitempty"`
+	PausesChain bool `json:"pause,omitempty"`
 	// RunUID identifies the run that planned the resync. Synced is true once the node has synced with the new data. A
 	// retry of that run then replaces nothing.
-	Run    string `json:"run,omitempty"`
+	RunUID string `json:"run,omitempty"`
 	Synced bool   `json:"synced,omitempty"`
 }
 
 // CheckResync returns an error if a node must not be stopped for a resync now. missableBlocks is how many blocks its
 // validator may miss before it is jailed; negative if the chain does not report that.
-func RefuseResync(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator *census.Validator, missableBlocks int64) error {
-	title := observed.Title(validator.Ordinal)
+func CheckResync(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator *census.Validator, missableBlocks int64) error {
+	title := observed.DisplayName(validator.Ordinal)
 	switch {
-	case validator.Follower():
-		return cmp.Or(RefuseMisfit(vnet, observed, *validator), RefuseLongOutage(observed, *validator))
-	case validator.Elsewhere():
-		advice := remedy.New("run %s in that network", remedy.Resync("NAME").Elsewhere())
-		if Arriving(vnet, validator.Ordinal) { // never suggest that to the network that gave the key away: its volume records the handover
-			advice = remedy.New("%s; to repair the node in this network, %s", advice, remedy.EmptyVolume.As("give it an empty volume"))
+	case validator.IsFollower():
+		return cmp.Or(RequireValidFollower(vnet, observed, *validator), CheckFollowerCanStayDown(observed, *validator))
+	case validator.HasMovedKey():
+		advice := remedy.New("run %s in that network", remedy.Resync("NAME").WithoutCallerFlags())
+		if IsAwaitingKey(vnet, validator.Ordinal) { // never suggest that to the network that gave the key away: its volume records the handover
+			advice = remedy.New("%s; to repair the node in this network, %s", advice, remedy.EmptyVolume.WithText("give it an empty volume"))
 		}
-		return fault.New(fault.Refused, "another network has the key of %s", title).Hint("%s", advice)
-	case validator.Record.Status == chain.Tombstoned:
+		return fault.New(fault.Refused, "another network has the key of %s", title).WithAdvice("%s", advice)
+	case validator.StakingRecord.Status == chain.Tombstoned:
 		return fault.New(fault.Refused, "%s is tombstoned: its key can never sign again", title).
-			Hint("run: %s", remedy.Replace(observed.Units.Order.Name(validator.Ordinal)))
+			WithAdvice("run: %s", remedy.Replace(observed.NodeStates.Layout.Name(validator.Ordinal)))
 	case control.Disabled("resync-quorum"):
 		return nil
-	case observed.Halted() && workload.Ready(validator.Pod) && validator.Divergence == "":
+	case observed.IsHalted() && workload.IsReady(validator.Pod) && validator.Divergence == "":
 		return fault.New(fault.Refused, "the chain is halted at height %d, and may need %s, whose node shows no fault", observed.Height, title).
-			Hint("%s", soundNodeAdvice(observed))
-	case observed.Halted():
+			WithAdvice("%s", healthyNodeAdvice(observed))
+	case observed.IsHalted():
 		return nil
-	case !observed.Signs(*validator) || !workload.Ready(validator.Pod) || observed.Redundant(*validator):
+	case !observed.IsSigning(*validator) || !workload.IsReady(validator.Pod) || observed.IsDownButCovered(*validator):
 		return nil
 	}
-	downtimeBlocks := int64(Silence + signerStart)
-	if observed.Interval > 0 { // allow for the shortest sync, and for the restart that aborts a sync that is too slow
-		downtimeBlocks = max(downtimeBlocks, observed.BlocksIn(3*LeastOutage(vnet, validator.Pod)))
+	downtimeBlocks := int64(UnsignedBlocksBeforeHandover + signerStartBlocks)
+	if observed.BlockInterval > 0 { // allow for the shortest sync, and for the restart that aborts a sync that is too slow
+		downtimeBlocks = max(downtimeBlocks, observed.BlocksIn(3*MinRestartDowntime(vnet, validator.Pod)))
 	}
-	return refuseDowntime(vnet, observed, validator, missableBlocks, downtimeBlocks, "a resync")
+	return checkDowntime(vnet, observed, validator, missableBlocks, downtimeBlocks, "a resync")
 }
 
 // healthyNodeAdvice returns the advice for a refused resync of a node that shows no fault. If other nodes have diverged,
 // this node's app hash matches most of the voting power, but may still be the wrong hash.
-func soundNodeAdvice(observed *census.Census) remedy.Advice {
+func healthyNodeAdvice(observed *census.Census) remedy.Advice {
 	advice := remedy.New("find the cause with: %s", remedy.Doctor())
 	if !slices.ContainsFunc(observed.Validators,
 		func(validator census.Validator) bool { return validator.Node != nil && validator.Divergence != "" }) {
 		return advice
 	}
 	return remedy.New("if its app hash is the wrong one, specify --keep-old with --from or --snapshot, or %s; %s",
-		remedy.RestoreData.As("restore its data from a backup"), advice)
+		remedy.RestoreData.WithText("restore its data from a backup"), advice)
 }
 
 // DataMayBeIntact reports whether the current chain data of a validator in the consensus set, or of a follower (a node
 // without a stake), may be intact. Missing signatures alone are no evidence of damage: a lost Kubernetes node or a
 // network partition has the same effect.
-func DataMayWork(observed *census.Census, validator census.Validator) bool {
-	if observed.Signs(validator) {
+func DataMayBeIntact(observed *census.Census, validator census.Validator) bool {
+	if observed.IsSigning(validator) {
 		return true
 	}
 	exit := workload.LastExit(validator.Pod)
-	crashes := exit != nil && exit.ExitCode != 0 && !workload.Ready(validator.Pod)
-	if validator.Follower() {
+	crashes := exit != nil && exit.ExitCode != 0 && !workload.IsReady(validator.Pod)
+	if validator.IsFollower() {
 		return validator.Divergence == "" && !crashes
 	}
 	notSigningDespitePeers := validator.Node != nil && validator.Node.Peers > 0
 	showsNoFault := validator.Divergence == "" && !crashes && !notSigningDespitePeers
-	return validator.Member != nil && !observed.Halted() && showsNoFault &&
+	return validator.SetEntry != nil && !observed.IsHalted() && showsNoFault &&
 		!control.Disabled("resync-of-unknown-data")
 }
 
 // CheckResyncPause handles a resync without whose validator the chain produces no blocks. refusal is the result of
 // CheckResync, and allowPause is the user's consent. It returns true if the resync may proceed and pauses the chain.
 // Any other refusal is returned unchanged.
-func ResyncPauses(observed *census.Census, validator census.Validator, refusal error, allowPause bool) (bool, error) {
+func CheckResyncPause(observed *census.Census, validator census.Validator, refusal error, allowPause bool) (bool, error) {
 	switch {
 	case !errors.As(refusal, new(*pauseError)):
 		return false, refusal
 	// The validator must fetch the blocks after its snapshot from another node. It has already signed those heights, so
 	// it cannot take part in deciding them again.
-	case len(observed.Observers(validator.Ordinal)) == 0 && !slices.ContainsFunc(observed.Witnesses, observed.Follows):
+	case len(observed.SyncedNodes(validator.Ordinal)) == 0 && !slices.ContainsFunc(observed.Witnesses, observed.IsWitnessUsable):
 		return false, fault.New(fault.Refused, "the chain cannot continue without %s, and no other node is known to have its latest blocks",
-			observed.Title(validator.Ordinal)).
-			Hint("add a validator, or connect a node and %s; then %s",
-				remedy.Field("list it in", "spec.chain.witnesses"), remedy.CommandAgain)
+			observed.DisplayName(validator.Ordinal)).
+			WithAdvice("add a validator, or connect a node and %s; then %s",
+				remedy.SetFieldTask("list it in", "spec.chain.witnesses"), remedy.RunCommandAgain)
 	case !allowPause:
-		return false, refusePause(observed, validator).
-			Hint("to accept that blocks pause until it has its new data, %s",
-				remedy.Parameter(operation.ParamAllowPause, "run the command again with --allow-pause"))
+		return false, pauseRefusal(observed, validator).
+			WithAdvice("to accept that blocks pause until it has its new data, %s",
+				remedy.SetParameterTask(operation.ParamAllowPause, "run the command again with --allow-pause"))
 	}
 	return true, nil
 }
 
 // MakeResync plans the resync of a validator.
-func MakeResync(observed *census.Census, validator census.Validator, resync Resyncing) *Plan {
+func MakeResync(observed *census.Census, validator census.Validator, resync Resync) *Plan {
 	p := &Plan{
-		Operation: operation.Resync,
-		Wanted:    observed.Running(),
-		Replicas:  observed.Running(),
-		Height:    observed.Height,
-		Interval:  observed.Interval.Round(time.Millisecond).String(),
-		Resyncing: &resync,
+		Operation:    operation.Resync,
+		DesiredCount: observed.CurrentValidatorCount(),
+		Replicas:     observed.CurrentValidatorCount(),
+		Height:       observed.Height,
+		Interval:     observed.BlockInterval.Round(time.Millisecond).String(),
+		Resync:       &resync,
 	}
 	p.addChange(observed, validator, "new data", validator.Power())
 	return p
 }
 
-func (r *Resyncing) write(w io.Writer, p *Plan) {
+func (r *Resync) write(w io.Writer, p *Plan) {
 	oldDataText := "deleted once the new data works, with the data that earlier resyncs have kept"
 	if r.KeepOld {
 		oldDataText = "kept in old-data on the volume"
@@ -151,9 +151,9 @@ func (r *Resyncing) write(w io.Writer, p *Plan) {
 	if r.DeleteFirst && !r.KeepOld {
 		fmt.Fprintln(w, "Risk: if the volume cannot hold both, the previous data is deleted before the new data works")
 	}
-	if r.Pause {
+	if r.PausesChain {
 		fmt.Fprintln(w, "Pause: no blocks until the node has its new data and has caught up, or has returned to its previous data")
-	} else if r.MayMiss > 0 {
-		fmt.Fprintf(w, "Risk: the validator is signing, and is jailed if it misses more than %d blocks\n", r.MayMiss)
+	} else if r.MissableBlocks > 0 {
+		fmt.Fprintf(w, "Risk: the validator is signing, and is jailed if it misses more than %d blocks\n", r.MissableBlocks)
 	}
 }

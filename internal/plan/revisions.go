@@ -21,54 +21,54 @@ import (
 
 // CheckRevision returns an error if a node must not be restarted with a revision of its pod template outside of
 // an upgrade. planned is the chain's next upgrade; zero if there is none.
-func RefuseRevision(vnet *v1alpha1.ValidatorNetwork, states *workload.Units, ordinal int, revision string, planned chain.Upgrade) error {
-	state, title := states.Each[ordinal], states.Order.Title(ordinal)
-	if err := states.Order.RefuseRestart(ordinal); err != nil {
+func CheckRevision(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, ordinal int, revision string, planned chain.Upgrade) error {
+	state, title := states.ByOrdinal[ordinal], states.Layout.DisplayName(ordinal)
+	if err := states.Layout.RequireRestartable(ordinal); err != nil {
 		return err
 	}
-	if !state.CanCreate(revision) {
+	if !state.CanCreateRevision(revision) {
 		return fault.New(fault.Refused, "%s cannot be restarted with its revision %s: %s would create the pod from another pod template",
-			title, revision, states.Order.Workload(ordinal)).
-			Hint("%s, or deploy it first: %s", remedy.FixTemplate.As("revert the pod template"), remedy.Roll(states.Order.Name(ordinal)))
+			title, revision, states.Layout.Workload(ordinal)).
+			WithAdvice("%s, or deploy it first: %s", remedy.FixTemplate.WithText("revert the pod template"), remedy.Roll(states.Layout.Name(ordinal)))
 	}
 	if control.Disabled("upgrade-revisions") {
 		return nil
 	}
-	if upgrade := rollout.PodPredates(vnet, state); upgrade != nil {
+	if upgrade := rollout.UpgradeThatOutdatesPod(vnet, state); upgrade != nil {
 		return fault.New(fault.Refused, "%s still runs the binary from before upgrade %q, and gets the new one when its node halts at height %d",
 			title, upgrade.Name, upgrade.Height).
-			Hint("%s", UpgradeRemedy(vnet, states.Order, ordinal))
+			WithAdvice("%s", PendingUpgradeAdvice(vnet, states.Layout, ordinal))
 	}
-	if states.Unpins(ordinal, revision) {
+	if states.WouldSuspendPin(ordinal, revision) {
 		return fault.New(fault.Refused, "%s cannot be restarted with its revision %s", title, revision).
 			Because("%s would meanwhile give that revision to every lost pod, including pods whose data a later binary may have migrated",
-				states.Order.Workload(ordinal)).
-			Hint("deploy the pod template first: %s", remedy.Roll(states.Order.Name(ordinal)))
+				states.Layout.Workload(ordinal)).
+			WithAdvice("deploy the pod template first: %s", remedy.Roll(states.Layout.Name(ordinal)))
 	}
-	if revision == state.Revision {
+	if revision == state.PodRevision {
 		return nil
 	}
-	return RefuseTemplate(vnet, states, ordinal, planned)
+	return CheckTemplateAtHeight(vnet, states, ordinal, planned)
 }
 
 // CheckTemplateAtHeight returns an error if a node's pod template cannot run at the chain's height, because it is from
 // before a past upgrade or belongs to a future upgrade.
-func RefuseTemplate(vnet *v1alpha1.ValidatorNetwork, states *workload.Units, ordinal int, planned chain.Upgrade) error {
-	state, title := states.Each[ordinal], states.Order.Title(ordinal)
-	if upgrade := rollout.Predates(vnet, state.Template, state.Image); upgrade != nil {
+func CheckTemplateAtHeight(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, ordinal int, planned chain.Upgrade) error {
+	state, title := states.ByOrdinal[ordinal], states.Layout.DisplayName(ordinal)
+	if upgrade := rollout.UpgradeThatOutdates(vnet, state.TemplateRevision, state.TemplateImage); upgrade != nil {
 		return fault.New(fault.Refused, "the pod template of %s, with image %s, predates upgrade %q and cannot run above height %d",
-			title, state.Image, upgrade.Name, upgrade.Height).
-			Hint("%s of %s, apply it, and %s",
-				remedy.UseCurrentImage.As("put the upgraded image into the manifest"), states.Order.Workload(ordinal), remedy.CommandAgain)
+			title, state.TemplateImage, upgrade.Name, upgrade.Height).
+			WithAdvice("%s of %s, apply it, and %s",
+				remedy.UseCurrentImage.WithText("put the upgraded image into the manifest"), states.Layout.Workload(ordinal), remedy.RunCommandAgain)
 	}
 	for _, entry := range rollout.FutureUpgrades(vnet) {
-		templateIsForUpgrade := entry.Image == "" && entry.Name == planned.Name && !state.MaySwitch()
-		if templateIsForUpgrade || entry.Image == state.Image && entry.Image != workload.NodeContainer(state.Pod).Image {
+		templateIsForUpgrade := entry.Image == "" && entry.Name == planned.Name && !state.MayRunCosmovisor()
+		if templateIsForUpgrade || entry.Image == state.TemplateImage && entry.Image != workload.NodeContainer(state.Pod).Image {
 			return fault.New(fault.Refused, "the pod template of %s, with image %s, belongs to upgrade %q and cannot run before its height",
-				title, state.Image, entry.Name).
-				Hint("to restart before that height, %s; if the upgrade was cancelled, then also %s: %s",
-					remedy.UseCurrentImage.As("restore the running image in the pod template"),
-					remedy.RemoveUpgrade.As("remove its entry from spec.upgrades"), edit.Network(vnet))
+				title, state.TemplateImage, entry.Name).
+				WithAdvice("to restart before that height, %s; if the upgrade was cancelled, then also %s: %s",
+					remedy.UseCurrentImage.WithText("restore the running image in the pod template"),
+					remedy.RemoveUpgrade.WithText("remove its entry from spec.upgrades"), edit.Network(vnet))
 		}
 	}
 	return nil
@@ -76,45 +76,45 @@ func RefuseTemplate(vnet *v1alpha1.ValidatorNetwork, states *workload.Units, ord
 
 // CheckTemplateNotFailed returns an error if a validator has already failed to sign with the nodes' pending pod
 // template. It is for operations that could not roll the template back. consequence completes the error message.
-func RefuseWithoutTrial(planner *rollout.Facts, nodes roster.Ordinals, consequence string) error {
-	if !planner.FailedBefore(nodes...) || control.Disabled("recover-failed-template") {
+func CheckTemplateNotFailed(planner *rollout.Planner, nodes roster.Ordinals, consequence string) error {
+	if !planner.HasFailedTemplate(nodes...) || control.Disabled("recover-failed-template") {
 		return nil
 	}
 	return fault.New(fault.Refused, "a validator did not sign with the current pod template, and %s", consequence).
-		Hint("%s, then %s", remedy.FixTemplate.As("fix or revert the pod template"), remedy.CommandAgain)
+		WithAdvice("%s, then %s", remedy.FixTemplate.WithText("fix or revert the pod template"), remedy.RunCommandAgain)
 }
 
 // PendingUpgradeAdvice returns the advice for a validator that still runs the binary from before an upgrade.
-func UpgradeRemedy(vnet *v1alpha1.ValidatorNetwork, order roster.Order, ordinal int) remedy.Advice {
-	switch entry := network.Entry(vnet, ordinal); {
+func PendingUpgradeAdvice(vnet *v1alpha1.ValidatorNetwork, order roster.Layout, ordinal int) remedy.Advice {
+	switch entry := network.RosterEntryOf(vnet, ordinal); {
 	case entry == nil || chain.Status(entry.State) != chain.Moved:
 		return remedy.New("%s; if the node cannot reach that height, run %s, and otherwise: %s",
-			remedy.FixNode.As("check its node's log"), remedy.Resync(order.Name(ordinal)), remedy.Upgrade())
+			remedy.FixNode.WithText("check its node's log"), remedy.Resync(order.Name(ordinal)), remedy.Upgrade())
 	case entry.RemoteSigner:
 		return remedy.New("its key has moved, so its node may never reach that height; run: %s", remedy.Remove(order.Name(ordinal)))
 	}
 	return remedy.New("its handover can continue only after the upgrade, so %s, and run: %s",
-		remedy.UseTemporaryKey.As("restore the temporary key in its Secret"), remedy.Upgrade())
+		remedy.UseTemporaryKey.WithText("restore the temporary key in its Secret"), remedy.Upgrade())
 }
 
 // CheckPodTemplateBeforeStake returns an error for staking a validator whose pod has a revision with which another
 // validator has failed to sign. It allows that revision if a validator in the consensus set signs with it now.
-func RefuseFailedPod(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator census.Validator) error {
-	revision := observed.Units.Each[validator.Ordinal].Revision
+func CheckPodTemplateBeforeStake(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator census.Validator) error {
+	revision := observed.NodeStates.ByOrdinal[validator.Ordinal].PodRevision
 	signsWithIt := func(other census.Validator) bool {
-		return other.Member != nil && observed.Units.Each[other.Ordinal].Revision == revision && observed.Alive(other.Identity.Address)
+		return other.SetEntry != nil && observed.NodeStates.ByOrdinal[other.Ordinal].PodRevision == revision && observed.CountsAsLive(other.Identity.Address)
 	}
 	// Separate StatefulSets have different revisions for the same template change. For them, the change counts as
 	// failed while the pending template of any validator in the set is recorded as failed.
 	stillFailed := func(other census.Validator) bool {
-		return other.Member != nil && rollout.Of(vnet, observed.Units).FailedBefore(other.Ordinal) && !control.Disabled("failed-template-of-a-spare")
+		return other.SetEntry != nil && rollout.NewPlanner(vnet, observed.NodeStates).HasFailedTemplate(other.Ordinal) && !control.Disabled("failed-template-of-a-spare")
 	}
 	knownToWork := slices.ContainsFunc(observed.Validators, signsWithIt) ||
-		observed.Units.Set == nil && !slices.ContainsFunc(observed.Validators, stillFailed)
-	if validator.Staked() || knownToWork || !network.Failed(vnet, revision) {
+		observed.NodeStates.SharedStatefulSet == nil && !slices.ContainsFunc(observed.Validators, stillFailed)
+	if validator.IsStaked() || knownToWork || !network.IsRevisionFailed(vnet, revision) {
 		return nil
 	}
 	return fault.New(fault.Refused, "%s is not staked, because another validator did not sign with its pod template",
-		observed.Title(validator.Ordinal)).
-		Hint("%s, and deploy it before you repeat this command: %s", remedy.FixTemplate.As("fix or revert the pod template"), remedy.Roll())
+		observed.DisplayName(validator.Ordinal)).
+		WithAdvice("%s, and deploy it before you repeat this command: %s", remedy.FixTemplate.WithText("fix or revert the pod template"), remedy.Roll())
 }

@@ -22,41 +22,41 @@ import (
 
 // RollingRestart describes a roll: a rolling restart of nodes. It is stored in the status, so that another run can
 // continue an interrupted roll without repeating restarts.
-type Rolling struct {
+type RollingRestart struct {
 	Ordinals roster.Ordinals `json:"ordinals"`
 	// Followers has the names of the non-validator nodes among Ordinals. Their ordinals change with an edit of
 	// spec.workload.followers.
 	Followers []string `json:"followers,omitempty"`
 	// DeploysTemplate is true if the pods get the current pod template. Otherwise each pod keeps its revision.
-	Fresh bool `json:"fresh"`
+	DeploysTemplate bool `json:"fresh"`
 	// NoRollback is true if a validator keeps the new template even if it does not sign with it.
 	NoRollback bool `json:"noRollback,omitempty"`
 	// AllowPause is true if the user of the planning run accepts pauses in block production. A run that continues
 	// the roll needs its own consent.
 	AllowPause bool `json:"allowPause,omitempty"`
 	// TemplatesHash is a hash of the pod templates that are deployed if DeploysTemplate is true.
-	Template string `json:"template,omitempty"`
+	TemplatesHash string `json:"template,omitempty"`
 	// Revisions are the revisions of those templates. They are stored in status.rollouts, because a plan's size is
 	// limited.
 	Revisions []string `json:"-"`
 	// NewestPodCreatedAt is the creation time of the newest pod before the first restart. Any pod that is newer has
 	// been restarted by this roll.
-	Since time.Time `json:"since"`
+	NewestPodCreatedAt time.Time `json:"since"`
 	// RunUID is the UID of the run that planned this.
-	Run string `json:"run,omitempty"`
+	RunUID string `json:"run,omitempty"`
 	// Resumptions counts the runs that have continued this roll.
 	Resumptions int `json:"resumptions,omitempty"`
 	// Upgrade is set if all nodes restart together at an upgrade height.
-	Upgrade *Upgrading `json:"upgrade,omitempty"`
+	Upgrade *Upgrade `json:"upgrade,omitempty"`
 }
 
 // RemainingNodes returns the nodes that are still to be restarted.
-func (r Rolling) Left(observed *census.Census) (remaining roster.Ordinals) {
+func (r RollingRestart) RemainingNodes(observed *census.Census) (remaining roster.Ordinals) {
 	for _, ordinal := range r.Ordinals {
-		state := observed.Units.Each[ordinal]
-		done := state.Pod != nil && state.Pod.DeletionTimestamp == nil && state.Pod.CreationTimestamp.After(r.Since)
-		if r.Fresh {
-			done = state.Pod != nil && !state.Old
+		state := observed.NodeStates.ByOrdinal[ordinal]
+		done := state.Pod != nil && state.Pod.DeletionTimestamp == nil && state.Pod.CreationTimestamp.After(r.NewestPodCreatedAt)
+		if r.DeploysTemplate {
+			done = state.Pod != nil && !state.IsOutdated
 		}
 		if !done {
 			remaining = append(remaining, ordinal)
@@ -66,26 +66,26 @@ func (r Rolling) Left(observed *census.Census) (remaining roster.Ordinals) {
 }
 
 // pendingRevisions returns the template revisions that the roll has yet to deploy to the given nodes.
-func (r Rolling) pending(observed *census.Census, nodes roster.Ordinals) (revisions []string) {
+func (r RollingRestart) pendingRevisions(observed *census.Census, nodes roster.Ordinals) (revisions []string) {
 	for _, ordinal := range nodes {
-		if state := observed.Units.Each[ordinal]; r.Fresh && state.Old {
-			revisions = append(revisions, state.Template)
+		if state := observed.NodeStates.ByOrdinal[ordinal]; r.DeploysTemplate && state.IsOutdated {
+			revisions = append(revisions, state.TemplateRevision)
 		}
 	}
 	return revisions
 }
 
 // WithoutTemplateChange returns a copy of the roll that keeps each pod's revision.
-func (r Rolling) Plain() Rolling {
-	r.Fresh, r.Template = false, ""
+func (r RollingRestart) WithoutTemplateChange() RollingRestart {
+	r.DeploysTemplate, r.TemplatesHash = false, ""
 	return r
 }
 
 // Remainder returns the remainder of an interrupted roll. It never adds nodes.
-func (r Rolling) Rest(observed *census.Census) Rolling {
-	if r.Fresh {
-		r.Ordinals = r.Left(observed)
-		r.Template = observed.Units.Templates(r.Ordinals) // the user may have fixed the template since
+func (r RollingRestart) Remainder(observed *census.Census) RollingRestart {
+	if r.DeploysTemplate {
+		r.Ordinals = r.RemainingNodes(observed)
+		r.TemplatesHash = observed.NodeStates.TemplatesHash(r.Ordinals) // the user may have fixed the template since
 	}
 	return r
 }
@@ -96,62 +96,62 @@ func (r Rolling) Rest(observed *census.Census) Rolling {
 //
 // It omits an unstaked pod that still has the binary from before an upgrade. No roll may restart that pod, so it would
 // block every roll. See CheckNoPreUpgradePod.
-func Covered(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desired roster.Ordinals) roster.Ordinals {
+func NodesToUpdate(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desired roster.Ordinals) roster.Ordinals {
 	var others roster.Ordinals
 	for _, validator := range observed.Validators {
-		state := observed.Units.Each[validator.Ordinal]
-		if state.Asked &&
-			(observed.Units.AmongValidators(validator.Ordinal) && rollout.PodPredates(vnet, state) == nil || validator.Staked()) &&
+		state := observed.NodeStates.ByOrdinal[validator.Ordinal]
+		if state.ExpectsPod &&
+			(observed.NodeStates.SharesSetWithValidators(validator.Ordinal) && rollout.UpgradeThatOutdatesPod(vnet, state) == nil || validator.IsStaked()) &&
 			!control.Disabled("roll-idle-pods") {
 			others = append(others, validator.Ordinal)
 		}
 	}
-	return observed.Units.NodesOf(desired.And(others)).Without(observed.Units.Unknown()).Without(StoppedSources(vnet, observed.Units))
+	return observed.NodeStates.NodesOf(desired.Union(others)).Without(observed.NodeStates.UnreadableNodes()).Without(StoppedAfterHandover(vnet, observed.NodeStates))
 }
 
 // CheckNoPreUpgradePod returns an error if a shared StatefulSet has an unstaked pod with the binary from before an
 // upgrade. NodesToUpdate omits that pod, so a roll cannot update the whole StatefulSet.
-func RefuseStraggler(vnet *v1alpha1.ValidatorNetwork, states *workload.Units) error {
-	for _, ordinal := range states.Asked() {
-		state := states.Each[ordinal]
-		upgrade := rollout.PodPredates(vnet, state)
+func CheckNoPreUpgradePod(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates) error {
+	for _, ordinal := range states.ExpectedValidators() {
+		state := states.ByOrdinal[ordinal]
+		upgrade := rollout.UpgradeThatOutdatesPod(vnet, state)
 		if upgrade == nil || state.Pod == nil ||
-			!state.Old || !states.AmongValidators(ordinal) {
+			!state.IsOutdated || !states.SharesSetWithValidators(ordinal) {
 			continue
 		}
 		return fault.New(fault.Refused, "the roll does not give %s the pod template, because it still runs the binary from before upgrade %q",
-			states.Order.Title(ordinal), upgrade.Name).
-			Hint("%s", UpgradeRemedy(vnet, states.Order, ordinal))
+			states.Layout.DisplayName(ordinal), upgrade.Name).
+			WithAdvice("%s", PendingUpgradeAdvice(vnet, states.Layout, ordinal))
 	}
 	return nil
 }
 
 // NewRollingRestart selects the nodes to restart. These are the named nodes if there are any, or else the nodes without
 // the current pod template, or else all desired nodes. unfinished is the record of an interrupted roll, and may be nil.
-func StartRoll(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desired, named roster.Ordinals, unfinished *Rolling) Rolling {
-	roll := Rolling{Ordinals: named}
+func NewRollingRestart(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desired, named roster.Ordinals, unfinished *RollingRestart) RollingRestart {
+	roll := RollingRestart{Ordinals: named}
 	var outdated roster.Ordinals
-	for _, ordinal := range Covered(vnet, observed, desired).And(RunningFollowers(observed.Units)) {
-		if observed.Units.Each[ordinal].Old {
+	for _, ordinal := range NodesToUpdate(vnet, observed, desired).Union(RunningFollowers(observed.NodeStates)) {
+		if observed.NodeStates.ByOrdinal[ordinal].IsOutdated {
 			outdated = append(outdated, ordinal)
 		}
 	}
 	switch {
 	case len(named) > 0:
-		roll.Fresh = slices.ContainsFunc(named, func(ordinal int) bool { return observed.Units.Each[ordinal].Old })
+		roll.DeploysTemplate = slices.ContainsFunc(named, func(ordinal int) bool { return observed.NodeStates.ByOrdinal[ordinal].IsOutdated })
 	case len(outdated) > 0:
-		roll.Ordinals, roll.Fresh = outdated, true
-	case unfinished != nil && !unfinished.Fresh && len(unfinished.Left(observed)) > 0:
+		roll.Ordinals, roll.DeploysTemplate = outdated, true
+	case unfinished != nil && !unfinished.DeploysTemplate && len(unfinished.RemainingNodes(observed)) > 0:
 		return *unfinished
 	default:
-		roll.Ordinals = observed.Units.NodesOf(desired).Without(StoppedSources(vnet, observed.Units)).And(RunningFollowers(observed.Units))
+		roll.Ordinals = observed.NodeStates.NodesOf(desired).Without(StoppedAfterHandover(vnet, observed.NodeStates)).Union(RunningFollowers(observed.NodeStates))
 	}
-	if roll.Fresh {
-		roll.Template = observed.Units.Templates(roll.Ordinals)
+	if roll.DeploysTemplate {
+		roll.TemplatesHash = observed.NodeStates.TemplatesHash(roll.Ordinals)
 	}
-	for _, state := range observed.Units.Each {
-		if state.Pod != nil && state.Pod.CreationTimestamp.After(roll.Since) {
-			roll.Since = state.Pod.CreationTimestamp.Time
+	for _, state := range observed.NodeStates.ByOrdinal {
+		if state.Pod != nil && state.Pod.CreationTimestamp.After(roll.NewestPodCreatedAt) {
+			roll.NewestPodCreatedAt = state.Pod.CreationTimestamp.Time
 		}
 	}
 	return roll
@@ -167,7 +167,7 @@ func StartRoll(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desired
 //
 // No signing validator restarts while IsAvailable is false for another of this network's validators.
 func NextRestart(
-	vnet *v1alpha1.ValidatorNetwork, observed *census.Census, remaining roster.Ordinals, atOnce operation.AtOnce,
+	vnet *v1alpha1.ValidatorNetwork, observed *census.Census, remaining roster.Ordinals, atOnce operation.RestartLimit,
 ) (batch []census.Validator, waitFor string, refusal error) {
 	batch, waitFor, refusal = nextValidators(vnet, observed, remaining, atOnce)
 	if len(batch) > 0 || waitFor != "" || refusal != nil {
@@ -177,28 +177,28 @@ func NextRestart(
 }
 
 func nextValidators(
-	vnet *v1alpha1.ValidatorNetwork, observed *census.Census, remaining roster.Ordinals, atOnce operation.AtOnce,
+	vnet *v1alpha1.ValidatorNetwork, observed *census.Census, remaining roster.Ordinals, atOnce operation.RestartLimit,
 ) (batch []census.Validator, waitFor string, refusal error) {
 	var notSigning, outsideSet, signing, unavailable []census.Validator
-	for _, validator := range oneNodeEach(observed, remaining) {
+	for _, validator := range oneNodePerValidator(observed, remaining) {
 		switch {
-		case powerless(observed, validator) && remaining.Has(validator.Ordinal):
+		case restartCostsNoPower(observed, validator) && remaining.Has(validator.Ordinal):
 			outsideSet = append(outsideSet, validator)
-		case validator.Member == nil && validator.Record.Status == chain.Bonded &&
-			!validator.Record.Foreign && !control.Disabled("joining-member"):
+		case validator.SetEntry == nil && validator.StakingRecord.Status == chain.Bonded &&
+			!validator.StakingRecord.Foreign && !control.Disabled("joining-member"):
 			unavailable = append(unavailable, validator) // it enters the set within two blocks, and may not sign yet
-		case validator.Member == nil:
-		case !observed.Alive(validator.Identity.Address) && remaining.Has(validator.Ordinal):
+		case validator.SetEntry == nil:
+		case !observed.CountsAsLive(validator.Identity.Address) && remaining.Has(validator.Ordinal):
 			notSigning = append(notSigning, validator)
-		case !dependable(observed, validator) && !control.Disabled("restart-quorum"):
+		case !isDependable(observed, validator) && !control.Disabled("restart-quorum"):
 			unavailable = append(unavailable, validator)
 		case remaining.Has(validator.Ordinal):
 			signing = append(signing, validator)
 		}
 	}
 	switch {
-	case len(notSigning) > 0 && len(notSigning)+len(unavailable) > 1 && justReady(observed, notSigning[0]):
-		return nil, observed.Title(notSigning[0].Ordinal) + " to sign: its pod has just started or signed, and the chain may depend on it", nil
+	case len(notSigning) > 0 && len(notSigning)+len(unavailable) > 1 && mayAlreadySign(observed, notSigning[0]):
+		return nil, observed.DisplayName(notSigning[0].Ordinal) + " to sign: its pod has just started or signed, and the chain may depend on it", nil
 	case len(notSigning) > 0:
 		return nonSigningBatch(observed, notSigning, 1 /* maxSize */)
 	case len(outsideSet) > 0:
@@ -208,19 +208,19 @@ func nextValidators(
 	case len(signing) == 0 && !slices.ContainsFunc(unavailable, func(validator census.Validator) bool { return remaining.Has(validator.Ordinal) }):
 		return nil, "", nil
 	case len(unavailable) > 0:
-		return nil, observed.Title(unavailable[0].Ordinal) + " to sign from a ready pod: stopping another validator could halt the chain", nil
+		return nil, observed.DisplayName(unavailable[0].Ordinal) + " to sign from a ready pod: stopping another validator could halt the chain", nil
 	}
 	slices.SortStableFunc(signing, func(a, b census.Validator) int {
 		return cmp.Or(cmp.Compare(a.Power(), b.Power()), cmp.Compare(a.Ordinal, b.Ordinal))
 	})
-	batch, refusal = signingBatch(vnet, observed, leafFirst(vnet, observed, signing), atOnce)
+	batch, refusal = signingBatch(vnet, observed, moveLeafToFront(vnet, observed, signing), atOnce)
 	return batch, "", refusal
 }
 
 // restartCostsNoPower reports whether a node's restart takes no voting power away. That is so if its validator is not
 // in the consensus set, or signs through another node that shares its remote signer.
-func powerless(observed *census.Census, validator census.Validator) bool {
-	return validator.Member == nil || observed.Redundant(validator)
+func restartCostsNoPower(observed *census.Census, validator census.Validator) bool {
+	return validator.SetEntry == nil || observed.IsDownButCovered(validator)
 }
 
 // nonSigningBatch selects up to maxSize of the candidates, which do not sign. It checks connectivity, because their
@@ -229,7 +229,7 @@ func nonSigningBatch(observed *census.Census, candidates []census.Validator, max
 	restartable := slices.DeleteFunc(slices.Clone(candidates),
 		func(validator census.Validator) bool { return !mayRestartNonSigning(observed, validator) })
 	if len(restartable) == 0 {
-		return nil, "", refuseDisconnect(observed, candidates[0])
+		return nil, "", disconnectError(observed, candidates[0])
 	}
 	return connectedPrefix(observed, restartable[:min(maxSize, len(restartable))], mayRestartNonSigning), "", nil
 }
@@ -237,10 +237,10 @@ func nonSigningBatch(observed *census.Census, candidates []census.Validator, max
 // signingBatch returns the signing validators that restart together. A validator that relays for others waits until
 // those others have restarted, and have dialed their peers again.
 func signingBatch(
-	vnet *v1alpha1.ValidatorNetwork, observed *census.Census, signing []census.Validator, atOnce operation.AtOnce,
+	vnet *v1alpha1.ValidatorNetwork, observed *census.Census, signing []census.Validator, atOnce operation.RestartLimit,
 ) ([]census.Validator, error) {
-	if mayStop(vnet, observed, signing) == 0 {
-		return nil, refuseStop(observed, signing[0])
+	if maxStoppable(vnet, observed, signing) == 0 {
+		return nil, unsafeStopError(observed, signing[0])
 	}
 	batch := restartBatch(vnet, observed, signing, atOnce)
 	if staysConnected(observed, batch...) {
@@ -248,47 +248,47 @@ func signingBatch(
 	}
 	restartable := slices.DeleteFunc(slices.Clone(signing), func(validator census.Validator) bool { return !staysConnected(observed, validator) })
 	if len(restartable) == 0 {
-		return nil, refuseDisconnect(observed, signing[0])
+		return nil, disconnectError(observed, signing[0])
 	}
 	return connectedPrefix(observed, restartBatch(vnet, observed, restartable, atOnce), staysConnected), nil
 }
 
 // voteLagBlocks is how many blocks may pass between a pod's readiness and a canonical commit with its vote.
-const lagBlocks = 4
+const voteLagBlocks = 4
 
 // mayAlreadySign reports whether a validator that has just returned may sign already, although too few commits show it
 // yet.
-func justReady(observed *census.Census, validator census.Validator) bool {
-	if !workload.Ready(validator.Pod) {
+func mayAlreadySign(observed *census.Census, validator census.Validator) bool {
+	if !workload.IsReady(validator.Pod) {
 		return false
 	}
-	if started := workload.Started(validator.Pod); !started.IsZero() && observed.Taken.Sub(started) < Outage {
+	if started := workload.StartedAt(validator.Pod); !started.IsZero() && observed.TakenAt.Sub(started) < DefaultRestartTime {
 		return true
 	}
 	// A slow node becomes ready long after its start, so also consider when it became ready.
-	becameReadyRecently := observed.Taken.Sub(workload.Readiness(validator.Pod).LastTransitionTime.Time) < lagBlocks*observed.Interval
-	missedAVote := observed.SignedLately(validator.Identity.Address) && !observed.Halted()
-	return (observed.Streak(validator.Identity.Address) > 0 || becameReadyRecently || missedAVote) &&
+	becameReadyRecently := observed.TakenAt.Sub(workload.ReadyCondition(validator.Pod).LastTransitionTime.Time) < voteLagBlocks*observed.BlockInterval
+	missedAVote := observed.SignedRecently(validator.Identity.Address) && !observed.IsHalted()
+	return (observed.SigningStreak(validator.Identity.Address) > 0 || becameReadyRecently || missedAVote) &&
 		!control.Disabled("returning-member")
 }
 
 // isDependable is a stricter form of IsAvailable. While no new block is produced, the last commits still include a
 // validator whose node was lost, has no peers, or has restarted without voting yet. isDependable excludes those
 // validators.
-func dependable(observed *census.Census, validator census.Validator) bool {
+func isDependable(observed *census.Census, validator census.Validator) bool {
 	isolated := validator.Node != nil && validator.Node.Peers == 0 &&
-		len(observed.Set.Members) > 1 && !control.Disabled("restart-connectivity")
-	return Available(observed, validator) && validator.NodeErr == nil && !isolated &&
-		observed.Proven(validator.Identity.Address, workload.Started(validator.Pod), 1)
+		len(observed.ConsensusSet.Members) > 1 && !control.Disabled("restart-connectivity")
+	return IsAvailable(observed, validator) && validator.NodeErr == nil && !isolated &&
+		observed.HasSignedSinceStart(validator.Identity.Address, workload.StartedAt(validator.Pod), 1)
 }
 
 // CheckRestart returns an error if restarting a validator now would risk the quorum. It counts only the power that has
 // signed the latest commits.
-func RefuseRestart(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, ordinal int) error {
-	_, waitFor, err := NextRestart(vnet, observed.Confirmed(), roster.Ordinals{ordinal}, 1)
+func CheckRestart(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, ordinal int) error {
+	_, waitFor, err := NextRestart(vnet, observed.WithConfirmedPower(), roster.Ordinals{ordinal}, 1)
 	if waitFor != "" {
-		return fault.New(fault.Refused, "%s cannot be restarted safely: waited for %s", observed.Title(ordinal), waitFor).
-			Hint("%s", remedy.Status())
+		return fault.New(fault.Refused, "%s cannot be restarted safely: waited for %s", observed.DisplayName(ordinal), waitFor).
+			WithAdvice("%s", remedy.Status())
 	}
 	return err
 }
@@ -300,81 +300,81 @@ func RestartsWhileHalted(observed *census.Census, remaining roster.Ordinals) (ba
 	// If only followers remain, restart them even if they are ready. A sentry whose consensus routine has failed stays
 	// ready, and may be the cause of the halt.
 	stopped, onlyFollowers := stoppedAtAbandonedHeight(observed), len(roster.WithoutFollowers(remaining)) == 0
-	for _, validator := range observed.Nodes() {
+	for _, validator := range observed.AllNodes() {
 		if remaining.Has(validator.Ordinal) && validator.Pod != nil &&
-			(!workload.Ready(validator.Pod) || stopped.Has(validator.Ordinal) || onlyFollowers) {
+			(!workload.IsReady(validator.Pod) || stopped.Has(validator.Ordinal) || onlyFollowers) {
 			batch = append(batch, validator)
 		}
 	}
 	if len(batch) == 0 {
 		return nil, fault.New(fault.Refused, "the chain is halted at height %d, so no restart of a ready validator can be proven", observed.Height).
-			Hint("find the cause with %s; to restart all validators together with the pod template, run: %s",
+			WithAdvice("find the cause with %s; to restart all validators together with the pod template, run: %s",
 				remedy.Doctor(), remedy.Recover())
 	}
 	return batch, nil
 }
 
 // maxStoppable returns how many of the first validators in signing may be stopped at once.
-func mayStop(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, signing []census.Validator) int {
+func maxStoppable(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, signing []census.Validator) int {
 	stopping := map[string]bool{}
 	var powers, otherPowers []int64
 	for _, validator := range signing {
 		stopping[validator.Identity.Address] = true
 		powers = append(powers, validator.Power())
 	}
-	for _, member := range observed.Set.Members {
-		if !stopping[member.Address] && observed.Alive(member.Address) {
+	for _, member := range observed.ConsensusSet.Members {
+		if !stopping[member.Address] && observed.CountsAsLive(member.Address) {
 			otherPowers = append(otherPowers, member.Power)
 		}
 	}
-	return observed.Power.StopBatch(powers, otherPowers, Budget(vnet.Spec.Safety))
+	return observed.Power.StopBatchSize(powers, otherPowers, FaultBudget(vnet.Spec.Safety))
 }
 
-func wouldHalt(observed *census.Census, validator census.Validator) string {
+func describeHaltRisk(observed *census.Census, validator census.Validator) string {
 	effect := "would halt the chain"
-	if validator.Follower() {
-		return "restarting " + observed.Title(validator.Ordinal) + " " + effect
+	if validator.IsFollower() {
+		return "restarting " + observed.DisplayName(validator.Ordinal) + " " + effect
 	}
 	if validator.SharesSigner {
 		effect = "could halt the chain, because no signature shows that another node of its signer votes"
 	}
 	return fmt.Sprintf("restarting %s (power %d) %s: without it %d of %d power signs, and more than %d is needed",
-		observed.Title(validator.Ordinal), validator.Power(), effect, observed.Power.Live-validator.Power(), observed.Power.Total, 2*observed.Power.Total/3)
+		observed.DisplayName(validator.Ordinal), validator.Power(), effect, observed.Power.Live-validator.Power(), observed.Power.Total, 2*observed.Power.Total/3)
 }
 
-func refuseStop(observed *census.Census, validator census.Validator) error {
-	if indispensable(observed.Power, validator) {
-		return refusePause(observed, validator).
-			Hint("this operation needs blocks while the validator is down, so add validators until the total power exceeds %d: %s",
+func unsafeStopError(observed *census.Census, validator census.Validator) error {
+	if isNeededForQuorum(observed.Power, validator) {
+		return pauseRefusal(observed, validator).
+			WithAdvice("this operation needs blocks while the validator is down, so add validators until the total power exceeds %d: %s",
 				3*validator.Power(), remedy.ScaleN())
 	}
-	return fault.New(fault.Refused, "%s; not signing: %s", wouldHalt(observed, validator), silentNames(observed)).
-		Hint("%s and %s, or add validators: four of equal power tolerate one restart",
-			remedy.FixNode.As("fix the validators that are not signing"), remedy.Again)
+	return fault.New(fault.Refused, "%s; not signing: %s", describeHaltRisk(observed, validator), nonSigningNames(observed)).
+		WithAdvice("%s and %s, or add validators: four of equal power tolerate one restart",
+			remedy.FixNode.WithText("fix the validators that are not signing"), remedy.RunAgain)
 }
 
 // MakeRoll plans the batches of a roll, assuming that every restart succeeds.
-func MakeRoll(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, roll Rolling, batcher Pace) (*Plan, error) {
+func MakeRoll(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, roll RollingRestart, batcher Batcher) (*Plan, error) {
 	p := &Plan{
-		Operation: operation.Roll,
-		Wanted:    observed.Running(),
-		Replicas:  observed.Running(),
-		Height:    observed.Height,
-		Interval:  observed.Interval.Round(time.Millisecond).String(),
-		Rolling:   &roll,
+		Operation:      operation.Roll,
+		DesiredCount:   observed.CurrentValidatorCount(),
+		Replicas:       observed.CurrentValidatorCount(),
+		Height:         observed.Height,
+		Interval:       observed.BlockInterval.Round(time.Millisecond).String(),
+		RollingRestart: &roll,
 	}
 	action := "restart"
-	if roll.Fresh {
+	if roll.DeploysTemplate {
 		action = "new template"
 	}
-	left := roll.Left(observed)
-	for _, validator := range observed.Nodes() {
+	left := roll.RemainingNodes(observed)
+	for _, validator := range observed.AllNodes() {
 		if left.Has(validator.Ordinal) {
 			p.addChange(observed, validator, action, validator.Power())
 		}
 	}
-	roll.Revisions, roll.Followers = roll.pending(observed, left), observed.Units.Order.Names(roster.FollowersAmong(roll.Ordinals))
-	if observed.Halted() && len(left) > 0 {
+	roll.Revisions, roll.Followers = roll.pendingRevisions(observed, left), observed.NodeStates.Layout.Names(roster.FollowersAmong(roll.Ordinals))
+	if observed.IsHalted() && len(left) > 0 {
 		batch, err := RestartsWhileHalted(observed, left)
 		if err != nil {
 			return nil, err
@@ -384,11 +384,11 @@ func MakeRoll(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, roll Rol
 	}
 	p.Pause = PauseOf(vnet, observed, left)
 	if p.Pause != nil && !roll.AllowPause {
-		return nil, RefuseIndispensable(observed, left, roll.withConsent(observed, left))
+		return nil, RequireNoPause(observed, left, roll.commandAllowingPause(observed, left))
 	}
 	p.Warnings = batcher.warnings(observed, left)
 	for len(left) > 0 {
-		batch, waitFor, err := batcher.Next(vnet, observed, roll, left)
+		batch, waitFor, err := batcher.NextBatch(vnet, observed, roll, left)
 		// The later batches cannot be predicted. The workflow step waits for an unavailable validator, or first
 		// restarts the validators that depend on the next one.
 		if waitFor != "" || errors.As(err, new(*DependentsError)) {
@@ -401,20 +401,20 @@ func MakeRoll(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, roll Rol
 			break
 		}
 		left = left.Without(ordinalsOf(batch))
-		batcher.Pass(batch)
-		p.addBatch(observed, batch, observed.Power, quorum.Power{Total: observed.Power.Total, Live: observed.Power.Live - silenced(observed, batch)},
+		batcher.RecordSuccess(batch)
+		p.addBatch(observed, batch, observed.Power, quorum.Power{Total: observed.Power.Total, Live: observed.Power.Live - powerLostDuring(observed, batch)},
 			observed.Power)
 	}
 	return p, nil
 }
 
 // powerLostDuring returns the voting power that does not sign while a batch restarts.
-func silenced(observed *census.Census, batch []census.Validator) (power int64) {
+func powerLostDuring(observed *census.Census, batch []census.Validator) (power int64) {
 	for _, validator := range batch {
-		if !powerless(observed, validator) && observed.Alive(validator.Identity.Address) {
+		if !restartCostsNoPower(observed, validator) && observed.CountsAsLive(validator.Identity.Address) {
 			power += validator.Power()
 		}
-		for _, ordinal := range Dependents(observed, validator) {
+		for _, ordinal := range ValidatorsDependingOn(observed, validator) {
 			power += observed.Get(ordinal).Power()
 		}
 	}

@@ -24,7 +24,7 @@ import (
 func (f facts) born(minutes ...int) facts {
 	for o, m := range minutes {
 		p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(time.Date(2026, 1, 1, 0, max(m, -m), 0, 0, time.UTC))}}
-		f.Units.Each[o] = workload.Unit{Asked: true, Pod: p, Old: m < 0}
+		f.NodeStates.ByOrdinal[o] = workload.NodeState{ExpectsPod: true, Pod: p, IsOutdated: m < 0}
 	}
 	return f
 }
@@ -45,11 +45,11 @@ func (f facts) deleted(o int) facts {
 
 func TestWhoIsRestarted(t *testing.T) {
 	t.Parallel()
-	done := &plan.Rolling{Ordinals: roster.Ordinals{0, 1, 2, 3}, Since: time.Date(2026, 1, 1, 0, 5, 0, 0, time.UTC)}
+	done := &plan.RollingRestart{Ordinals: roster.Ordinals{0, 1, 2, 3}, NewestPodCreatedAt: time.Date(2026, 1, 1, 0, 5, 0, 0, time.UTC)}
 	for name, c := range map[string]struct {
 		facts  facts
 		named  roster.Ordinals
-		before *plan.Rolling
+		before *plan.RollingRestart
 		left   roster.Ordinals
 		fresh  bool
 	}{
@@ -62,19 +62,19 @@ func TestWhoIsRestarted(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := plan.StartRoll(network(), c.facts.Census, roster.Ordinals{0, 1, 2, 3}, c.named, c.before)
-			require.Equal(t, c.left, r.Left(c.facts.Census))
-			require.Equal(t, c.fresh, r.Fresh)
+			r := plan.NewRollingRestart(network(), c.facts.Census, roster.Ordinals{0, 1, 2, 3}, c.named, c.before)
+			require.Equal(t, c.left, r.RemainingNodes(c.facts.Census))
+			require.Equal(t, c.fresh, r.DeploysTemplate)
 		})
 	}
 }
 
 func TestWhatAKilledRollLeft(t *testing.T) {
 	t.Parallel()
-	plain := plan.Rolling{Ordinals: roster.Ordinals{0, 1, 2}, Since: time.Date(2026, 1, 1, 0, 5, 0, 0, time.UTC)}
-	fresh := plan.Rolling{Ordinals: roster.Ordinals{0, 1, 2}, Fresh: true}
+	plain := plan.RollingRestart{Ordinals: roster.Ordinals{0, 1, 2}, NewestPodCreatedAt: time.Date(2026, 1, 1, 0, 5, 0, 0, time.UTC)}
+	fresh := plan.RollingRestart{Ordinals: roster.Ordinals{0, 1, 2}, DeploysTemplate: true}
 	for name, c := range map[string]struct {
-		before plan.Rolling
+		before plan.RollingRestart
 		facts  facts
 		left   roster.Ordinals
 	}{
@@ -86,9 +86,9 @@ func TestWhatAKilledRollLeft(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := c.before.Rest(c.facts.Census)
-			require.Equal(t, c.left, r.Left(c.facts.Census))
-			require.Equal(t, c.before.Fresh, r.Fresh)
+			r := c.before.Remainder(c.facts.Census)
+			require.Equal(t, c.left, r.RemainingNodes(c.facts.Census))
+			require.Equal(t, c.before.DeploysTemplate, r.DeploysTemplate)
 		})
 	}
 }
@@ -99,7 +99,7 @@ func TestTheNextRestart(t *testing.T) {
 	for name, c := range map[string]struct {
 		facts   facts
 		left    roster.Ordinals
-		atOnce  operation.AtOnce
+		atOnce  operation.RestartLimit
 		want    string // ordinals
 		waits   string
 		refused string
@@ -125,7 +125,7 @@ func TestTheNextRestart(t *testing.T) {
 			require.Equal(t, c.want, strings.Join(got, " "))
 			require.True(t, strings.HasPrefix(waits, c.waits) && (c.waits != "" || waits == ""), waits)
 			if c.refused != "" {
-				require.True(t, fault.Is(err, fault.Refused))
+				require.True(t, fault.HasCode(err, fault.Refused))
 				require.ErrorContains(t, err, c.refused)
 				return
 			}
@@ -137,7 +137,7 @@ func TestTheNextRestart(t *testing.T) {
 func TestThePlanOfARollBeginsWithOneAlone(t *testing.T) {
 	t.Parallel()
 	c := running(7).born(1, 2, 3, 4, 5, 6, 7).serving().Census
-	p, err := plan.MakeRoll(network(budget(0)), c, plan.StartRoll(network(), c, roster.Ordinals{0, 1, 2, 3, 4, 5, 6}, nil, nil), plan.Pace{AtOnce: 2})
+	p, err := plan.MakeRoll(network(budget(0)), c, plan.NewRollingRestart(network(), c, roster.Ordinals{0, 1, 2, 3, 4, 5, 6}, nil, nil), plan.Batcher{AtOnce: 2})
 	require.NoError(t, err)
 	var batches []string
 	for _, b := range p.Batches {
@@ -149,12 +149,12 @@ func TestThePlanOfARollBeginsWithOneAlone(t *testing.T) {
 func TestOnAHaltedChainOnlyPodsThatAreNotReadyAreRestarted(t *testing.T) {
 	t.Parallel()
 	f, all := running(4).born(-1, -2, -3, -4).serving(), roster.Ordinals{0, 1, 2, 3}
-	f.Progress = census.Stopped
-	_, err := plan.MakeRoll(network(), f.Census, plan.StartRoll(network(), f.Census, all, nil, nil), plan.Pace{AtOnce: 1})
-	require.True(t, fault.Is(err, fault.Refused), "%v", err)
+	f.Progress = census.ChainHalted
+	_, err := plan.MakeRoll(network(), f.Census, plan.NewRollingRestart(network(), f.Census, all, nil, nil), plan.Batcher{AtOnce: 1})
+	require.True(t, fault.HasCode(err, fault.Refused), "%v", err)
 
 	f.Get(1).Pod.Status.Conditions, f.Get(3).Pod.Status.Conditions = nil, nil
-	p, err := plan.MakeRoll(network(), f.Census, plan.StartRoll(network(), f.Census, all, nil, nil), plan.Pace{AtOnce: 1})
+	p, err := plan.MakeRoll(network(), f.Census, plan.NewRollingRestart(network(), f.Census, all, nil, nil), plan.Batcher{AtOnce: 1})
 	require.NoError(t, err)
 	require.Len(t, p.Batches, 1)
 	require.Equal(t, []int{1, 3}, p.Batches[0].Ordinals)
@@ -163,15 +163,15 @@ func TestOnAHaltedChainOnlyPodsThatAreNotReadyAreRestarted(t *testing.T) {
 func TestWhichPodsATemplateMustReach(t *testing.T) {
 	t.Parallel()
 	f := running(2).add(2, chain.Jailed).add(3, chain.Unstaked).add(4, chain.Bonded).born(1, 1, 1, 1)
-	require.Equal(t, roster.Ordinals{0, 1, 2, 3}, plan.Covered(network(), f.Census, first(t, 2)), "every pod of a shared StatefulSet")
-	f.Units.Set = nil
-	require.Equal(t, roster.Ordinals{0, 1, 2}, plan.Covered(network(), f.Census, first(t, 2)), "otherwise those with a stake")
+	require.Equal(t, roster.Ordinals{0, 1, 2, 3}, plan.NodesToUpdate(network(), f.Census, first(t, 2)), "every pod of a shared StatefulSet")
+	f.NodeStates.SharedStatefulSet = nil
+	require.Equal(t, roster.Ordinals{0, 1, 2}, plan.NodesToUpdate(network(), f.Census, first(t, 2)), "otherwise those with a stake")
 }
 
 func TestARollShowsThePowerThatSignsDuringEachBatch(t *testing.T) {
 	t.Parallel()
 	f := running(4).spares(2).serving()
-	p, err := plan.MakeRoll(network(), f.Census, plan.Rolling{Ordinals: roster.Ordinals{0, 4, 5}}, plan.Pace{AtOnce: 1})
+	p, err := plan.MakeRoll(network(), f.Census, plan.RollingRestart{Ordinals: roster.Ordinals{0, 4, 5}}, plan.Batcher{AtOnce: 1})
 	require.NoError(t, err)
 	require.Len(t, p.Batches, 2)
 	require.Equal(t, []int{4, 5}, p.Batches[0].Ordinals)
@@ -190,7 +190,7 @@ func TestAMemberWithoutPeersHoldsBackARestart(t *testing.T) {
 	t.Parallel()
 	f := running(7).serving()
 	f.Get(1).Node = &chain.Node{}
-	require.ErrorContains(t, plan.RefuseRestart(network(), f.Census, 0), "waited for validator-1")
+	require.ErrorContains(t, plan.CheckRestart(network(), f.Census, 0), "waited for validator-1")
 }
 
 // The last commits of a chain that pauses still show the votes of a node that has lost its peers.

@@ -12,7 +12,7 @@ import (
 
 // DefaultRestartTime is the default of spec.safety.restartSeconds: how long a validator is expected not to sign during
 // a restart.
-const Outage = 15 * time.Second
+const DefaultRestartTime = 15 * time.Second
 
 // MakeRotation plans a new consensus key for one validator. The key is first changed on the chain, and then the pod is
 // restarted as roll describes.
@@ -21,46 +21,46 @@ const Outage = 15 * time.Second
 // to the expected downtime. missableBlocks is how many blocks the validator may miss before it is jailed; negative if
 // that is unknown.
 func MakeRotation(
-	vnet *v1alpha1.ValidatorNetwork, observed *census.Census, roll Rolling, newKeyAddress string, usesRemoteSigner bool, missableBlocks int64,
+	vnet *v1alpha1.ValidatorNetwork, observed *census.Census, roll RollingRestart, newKeyAddress string, usesRemoteSigner bool, missableBlocks int64,
 ) (*Plan, error) {
 	validator := observed.Get(roll.Ordinals[0])
-	if err := RefuseInactiveKey(observed, roll.Ordinals[0], newKeyAddress); err != nil {
+	if err := RequireActiveKey(observed, roll.Ordinals[0], newKeyAddress); err != nil {
 		return nil, err
 	}
-	if observed.Voting(*validator) {
-		downtimeBlocks := int64(census.ProofBlocks(vnet))
-		if observed.Interval > 0 {
-			downtimeBlocks += observed.BlocksIn(LeastOutage(vnet, validator.Pod))
+	if observed.OutageWouldCostSignatures(*validator) {
+		downtimeBlocks := int64(census.RequiredSignedBlocks(vnet))
+		if observed.BlockInterval > 0 {
+			downtimeBlocks += observed.BlocksIn(MinRestartDowntime(vnet, validator.Pod))
 		}
 		if usesRemoteSigner {
-			downtimeBlocks += Silence
+			downtimeBlocks += UnsignedBlocksBeforeHandover
 		}
-		if err := refuseDowntime(vnet, observed, validator, missableBlocks, downtimeBlocks, "a key rotation"); err != nil {
+		if err := checkDowntime(vnet, observed, validator, missableBlocks, downtimeBlocks, "a key rotation"); err != nil {
 			return nil, err
 		}
 	}
-	p, err := MakeRoll(vnet, observed, roll, Pace{AtOnce: 1})
+	p, err := MakeRoll(vnet, observed, roll, Batcher{AtOnce: 1})
 	if err != nil {
 		return nil, err
 	}
-	p.Operation, p.Key = operation.Rotate, newKeyAddress
+	p.Operation, p.NewKeyAddress = operation.Rotate, newKeyAddress
 	for i := range p.Changes {
-		p.Changes[i].Transaction = "new key"
+		p.Changes[i].Action = "new key"
 	}
 	return p, nil
 }
 
 // RequireActiveKey returns an error for a key rotation of a validator outside the consensus set. It returns nil if the
 // chain already has the new key. Only the restart is left then, even if the validator was jailed since.
-func RefuseInactiveKey(observed *census.Census, ordinal int, newKeyAddress string) error {
-	validator, name := observed.Get(ordinal), observed.Units.Order.Name(ordinal)
-	if validator != nil && (validator.Member != nil || validator.Record.Address == newKeyAddress) {
+func RequireActiveKey(observed *census.Census, ordinal int, newKeyAddress string) error {
+	validator, name := observed.Get(ordinal), observed.NodeStates.Layout.Name(ordinal)
+	if validator != nil && (validator.SetEntry != nil || validator.StakingRecord.Address == newKeyAddress) {
 		return nil
 	}
-	refusal := fault.New(fault.Refused, "%s is not in consensus, so it has no active key to rotate", observed.Title(ordinal))
-	if validator != nil && validator.Staked() {
-		return refusal.Hint("%s, and rotate it after the validator has returned; if it is jailed, run: %s",
-			remedy.RestoreKey.As("restore the staked key"), remedy.Unjail(name))
+	refusal := fault.New(fault.Refused, "%s is not in consensus, so it has no active key to rotate", observed.DisplayName(ordinal))
+	if validator != nil && validator.IsStaked() {
+		return refusal.WithAdvice("%s, and rotate it after the validator has returned; if it is jailed, run: %s",
+			remedy.RestoreKey.WithText("restore the staked key"), remedy.Unjail(name))
 	}
-	return refusal.Hint("a validator without a stake joins with the key in its Secret: %s", remedy.ScaleN())
+	return refusal.WithAdvice("a validator without a stake joins with the key in its Secret: %s", remedy.ScaleN())
 }

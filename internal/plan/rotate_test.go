@@ -22,12 +22,12 @@ func TestForHowLongAValidatorIsSilentWithANewKey(t *testing.T) {
 		"while people swap its signer": {true, 40},
 	} {
 		f := running(4).serving()
-		r := plan.StartRoll(network(), f.Census, first(t, 4), roster.Ordinals{1}, nil)
+		r := plan.NewRollingRestart(network(), f.Census, first(t, 4), roster.Ordinals{1}, nil)
 		p, err := plan.MakeRotation(n, f.Census, r, "NEW", c.remote, c.needs)
 		require.NoError(t, err, name)
-		require.Equal(t, "new key", p.Changes[0].Transaction)
+		require.Equal(t, "new key", p.Changes[0].Action)
 		_, err = plan.MakeRotation(n, f.Census, r, "NEW", c.remote, c.needs-1)
-		require.True(t, fault.Is(err, fault.Refused), "%s: %v", name, err)
+		require.True(t, fault.HasCode(err, fault.Refused), "%s: %v", name, err)
 		require.ErrorContains(t, err, "validator-1 would be jailed")
 	}
 }

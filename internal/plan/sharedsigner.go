@@ -14,16 +14,16 @@ import (
 //
 // A signature does not show which node sent it. Restarting a working node therefore counts as losing the validator's
 // whole power, although the other nodes usually keep signing.
-func oneNodeEach(observed *census.Census, remaining roster.Ordinals) []census.Validator {
-	if len(observed.Further) == 0 {
+func oneNodePerValidator(observed *census.Census, remaining roster.Ordinals) []census.Validator {
+	if len(observed.AuxiliaryNodes) == 0 {
 		return observed.Validators
 	}
 	chosen := make([]census.Validator, len(observed.Validators))
 	for i, validator := range observed.Validators {
 		toRestart := slices.DeleteFunc(observed.NodesOf(validator), func(node census.Validator) bool { return !remaining.Has(node.Ordinal) })
-		switch failingIndex := slices.IndexFunc(toRestart, func(node census.Validator) bool { return !observed.Serves(node) }); {
+		switch failingIndex := slices.IndexFunc(toRestart, func(node census.Validator) bool { return !observed.IsReadyAndSynced(node) }); {
 		case len(toRestart) == 0:
-			chosen[i] = observed.Serving(validator)
+			chosen[i] = observed.WorkingNodeOf(validator)
 		case failingIndex >= 0 && !control.Disabled("failing-node-first"):
 			chosen[i] = toRestart[failingIndex]
 		default:

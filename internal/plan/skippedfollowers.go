@@ -21,11 +21,11 @@ import (
 // UsesOtherRepository reports whether a follower's image repository is used by no validator, and is not the repository
 // of newImage, which may be empty. Such a follower may run another binary or start script, so it must not get the
 // validators' image.
-func OtherImage(states *workload.Units, follower int, newImage string) bool {
-	repository := workload.Repository(states.Each[follower].Image)
-	for ordinal, state := range states.Each {
+func UsesOtherRepository(states *workload.NodeStates, follower int, newImage string) bool {
+	repository := workload.Repository(states.ByOrdinal[follower].TemplateImage)
+	for ordinal, state := range states.ByOrdinal {
 		if !roster.IsFollower(ordinal) &&
-			(workload.Repository(state.Image) == repository || workload.Repository(workload.NodeContainer(state.Pod).Image) == repository) {
+			(workload.Repository(state.TemplateImage) == repository || workload.Repository(workload.NodeContainer(state.Pod).Image) == repository) {
 			return false
 		}
 	}
@@ -35,26 +35,26 @@ func OtherImage(states *workload.Units, follower int, newImage string) bool {
 // FollowerSkipReason returns why a follower is skipped when an image is deployed. If image is empty, the follower's
 // pending pod template is deployed instead. The result is empty for a follower that is not skipped, and for a
 // validator's node.
-func LeftBehind(vnet *v1alpha1.ValidatorNetwork, states *workload.Units, ordinal int, image string) string {
+func FollowerSkipReason(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, ordinal int, image string) string {
 	if !roster.IsFollower(ordinal) {
 		return ""
 	}
-	switch state, pending := states.Each[ordinal], network.Transition(vnet, ordinal); {
-	case state.Image == "":
-		return cmp.Or(state.Lacks, "Rollcall does not edit its workload")
+	switch state, pending := states.ByOrdinal[ordinal], network.TransitionOf(vnet, ordinal); {
+	case state.TemplateImage == "":
+		return cmp.Or(state.NoPodReason, "Rollcall does not edit its workload")
 	case pending != nil && pending.Kind == v1alpha1.TransitionUpgrade: // its upgrade has already begun
-	case image == "" && !state.Old && !state.MaySwitch():
+	case image == "" && !state.IsOutdated && !state.MayRunCosmovisor():
 		return "its pod template has no pending change"
-	case image != "" && OtherImage(states, ordinal, image) && rollout.Predates(vnet, "", state.Image) == nil:
-		return "its image " + state.Image + " is from another repository than the validators'"
+	case image != "" && UsesOtherRepository(states, ordinal, image) && rollout.UpgradeThatOutdates(vnet, "", state.TemplateImage) == nil:
+		return "its image " + state.TemplateImage + " is from another repository than the validators'"
 	}
 	return ""
 }
 
 // ValidatorsCutOffWithout returns the validators that would be cut off from the quorum if the given followers stopped.
 // isLostPeer selects the peers outside this network that would stop too, and may be nil.
-func Stranded(observed *census.Census, followers roster.Ordinals, isLostPeer func(chain.Peer) bool) roster.Ordinals {
-	withoutLostPeers, identified := *observed, observed.Mesh.Identified()
+func ValidatorsCutOffWithout(observed *census.Census, followers roster.Ordinals, isLostPeer func(chain.Peer) bool) roster.Ordinals {
+	withoutLostPeers, identified := *observed, observed.Mesh.WithoutOutsidePeers()
 	withoutLostPeers.Mesh = maps.Clone(observed.Mesh)
 	for ordinal, node := range observed.Mesh {
 		if isLostPeer != nil && !roster.IsFollower(ordinal) {
@@ -65,23 +65,23 @@ func Stranded(observed *census.Census, followers roster.Ordinals, isLostPeer fun
 		}
 	}
 	before, after := strongestGroup(observed, mesh.OutsideConnected, nil), strongestGroup(&withoutLostPeers, mesh.OutsideConnected, followers)
-	if before.OK() && !after.OK() {
+	if before.HasQuorum() && !after.HasQuorum() {
 		after.ordinals = nil
 	}
 	return slices.DeleteFunc(before.ordinals.Without(after.ordinals),
-		func(ordinal int) bool { return observed.Get(ordinal) == nil || observed.Get(ordinal).Member == nil })
+		func(ordinal int) bool { return observed.Get(ordinal) == nil || observed.Get(ordinal).SetEntry == nil })
 }
 
 // NodesForHaltHeight returns the nodes on which to set a halt height, or from which to remove it if height is 0. It
 // omits failed followers, because their restart could not be verified.
-func HaltingNodes(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desired roster.Ordinals, height int64) roster.Ordinals {
-	return Covered(vnet, observed, desired).And(slices.DeleteFunc(RunningFollowers(observed.Units), func(ordinal int) bool {
-		state, pending := observed.Units.Each[ordinal], network.Transition(vnet, ordinal)
+func NodesForHaltHeight(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desired roster.Ordinals, height int64) roster.Ordinals {
+	return NodesToUpdate(vnet, observed, desired).Union(slices.DeleteFunc(RunningFollowers(observed.NodeStates), func(ordinal int) bool {
+		state, pending := observed.NodeStates.ByOrdinal[ordinal], network.TransitionOf(vnet, ordinal)
 		stalled := pending != nil && pending.Stalled != ""
-		failed := observed.Get(ordinal) == nil || pending == nil && !observed.Serves(*observed.Get(ordinal)) ||
-			stalled || rollout.Of(vnet, observed.Units).FailedBefore(ordinal)
-		uneditable := state.Image == "" || state.Controller != "" || state.Obstacle != nil
+		failed := observed.Get(ordinal) == nil || pending == nil && !observed.IsReadyAndSynced(*observed.Get(ordinal)) ||
+			stalled || rollout.NewPlanner(vnet, observed.NodeStates).HasFailedTemplate(ordinal)
+		uneditable := state.TemplateImage == "" || state.Controller != "" || state.RestartBlocker != nil
 		return uneditable || failed ||
-			height > 0 && OtherImage(observed.Units, ordinal, "")
+			height > 0 && UsesOtherRepository(observed.NodeStates, ordinal, "")
 	}))
 }

@@ -27,7 +27,7 @@ func (f facts) placed(zones string) facts {
 			continue
 		}
 		v.Pod.Spec.NodeName, v.Pod.Labels = fmt.Sprint("node-", o), map[string]string{corev1.LabelTopologyZone: strings.Trim(string(zone), "?")}
-		f.Units.Each[o] = workload.Unit{Asked: true, Pod: v.Pod}
+		f.NodeStates.ByOrdinal[o] = workload.NodeState{ExpectsPod: true, Pod: v.Pod}
 	}
 	return f
 }
@@ -35,9 +35,9 @@ func (f facts) placed(zones string) facts {
 // missedVotes lets a member miss the last two commits.
 func (f facts) missedVotes(o int) facts {
 	for _, k := range f.Commits[len(f.Commits)-2:] {
-		k.Votes[address(o)] = chain.Absent
+		k.Votes[address(o)] = chain.VoteAbsent
 	}
-	f.Power.Live -= f.Get(o).Member.Power
+	f.Power.Live -= f.Get(o).SetEntry.Power
 	return f
 }
 
@@ -88,16 +88,16 @@ func TestTheRuleToSurviveAZone(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			m := plan.Membership{Network: network(), Census: c.facts.Census, Operation: c.operation, Wanted: c.wanted, Stake: power}
+			m := plan.SetChange{Network: network(), Census: c.facts.Census, Operation: c.operation, Desired: c.wanted, StakePower: power}
 			if c.status != nil {
 				c.status(m.Network)
 			}
-			require.NoError(t, m.RefusePlan(), "without the rule")
-			require.NoError(t, m.RefuseStake(), "without the rule")
+			require.NoError(t, m.CheckBeforeScheduling(), "without the rule")
+			require.NoError(t, m.CheckBeforeStaking(), "without the rule")
 			m.Network.Spec.Safety.Survive = v1alpha1.DomainZone
-			requireRefusal(t, c.plan, m.RefusePlan())
+			requireRefusal(t, c.plan, m.CheckBeforeScheduling())
 			if c.operation == up || c.operation == replace {
-				requireRefusal(t, c.stake, m.RefuseStake())
+				requireRefusal(t, c.stake, m.CheckBeforeStaking())
 			}
 		})
 	}
@@ -110,14 +110,14 @@ func requireRefusal(t *testing.T, part string, err error) {
 		return
 	}
 	require.ErrorContains(t, err, part)
-	require.True(t, fault.Is(err, fault.Refused))
+	require.True(t, fault.HasCode(err, fault.Refused))
 }
 
 func TestAPlanShowsTheDomainsAfterwards(t *testing.T) {
 	t.Parallel()
 	c := running(10).add(10, chain.Unstaked).stranger("X", power).placed("aaaabbbccd.").Census
 	p := &plan.Plan{}
-	p.Predict(plan.Membership{Network: network(), Census: c, Operation: operation.ScaleUp, Wanted: first(t, 11), Stake: power}.After())
+	p.AddDomainForecasts(plan.SetChange{Network: network(), Census: c, Operation: operation.ScaleUp, Desired: first(t, 11), StakePower: power}.ResultingSet())
 	var text strings.Builder
 	require.NoError(t, p.Write(&text))
 	require.Contains(t, text.String(), `node-7 (100), 2 more, location not known (100), external validators (100)
@@ -130,7 +130,7 @@ Voting power by zone afterwards: a (400), b (300), c (200), d (100), location no
 func TestAPlanOmitsZonesInAClusterWithoutThem(t *testing.T) {
 	t.Parallel()
 	p := &plan.Plan{}
-	p.Predict(running(4).placed("????").Placement())
+	p.AddDomainForecasts(running(4).placed("????").Placement())
 	require.Len(t, p.Domains, 1)
 	require.Equal(t, v1alpha1.DomainNode, p.Domains[0].Kind)
 }
@@ -142,7 +142,7 @@ func TestAValidatorThatFellOutOfTheSetIsNoNewcomer(t *testing.T) {
 	n.Status.Roster[7].JoinedHeight = 0
 	f := running(4).add(4, chain.Jailed).spares(4)
 	var newcomers []int
-	for _, v := range (plan.Membership{Network: n, Census: f.Census, Wanted: first(t, 9)}).Newcomers() {
+	for _, v := range (plan.SetChange{Network: n, Census: f.Census, Desired: first(t, 9)}).Newcomers() {
 		newcomers = append(newcomers, v.Ordinal)
 	}
 	require.Equal(t, []int{6, 7, 8}, newcomers)

@@ -23,8 +23,8 @@ func (p *Plan) Write(w io.Writer) error {
 		_, err := fmt.Fprintln(w, "Nothing to do.")
 		return err
 	}
-	if p.Takes != "" && !operation.Of(p.Operation).Restarts {
-		fmt.Fprintf(w, "The changes to the consensus set take at least %s.\n", p.Takes)
+	if p.EstimatedDuration != "" && !operation.Get(p.Operation).Restarts {
+		fmt.Fprintf(w, "The changes to the consensus set take at least %s.\n", p.EstimatedDuration)
 	}
 	if p.TrialSeconds > 0 {
 		fmt.Fprintf(w, "The first validator must stay ready for %s before the roll continues.\n", time.Duration(p.TrialSeconds)*time.Second)
@@ -35,19 +35,19 @@ func (p *Plan) Write(w io.Writer) error {
 	if p.Pause != nil {
 		p.Pause.write(w)
 	}
-	if len(p.Added) > 0 {
-		fmt.Fprintf(w, "Pods to start: %s\n", strings.Join(p.Added, ", "))
+	if len(p.PodsToStart) > 0 {
+		fmt.Fprintf(w, "Pods to start: %s\n", strings.Join(p.PodsToStart, ", "))
 	}
-	if len(p.Removed) > 0 {
-		fmt.Fprintf(w, "Pods to stop after they have left consensus: %s (keys and volumes are kept)\n", strings.Join(p.Removed, ", "))
+	if len(p.PodsToStop) > 0 {
+		fmt.Fprintf(w, "Pods to stop after they have left consensus: %s (keys and volumes are kept)\n", strings.Join(p.PodsToStop, ", "))
 	}
-	if len(p.Idle) > 0 {
-		fmt.Fprintf(w, "Pods that keep running without a stake: %s (a StatefulSet cannot skip an ordinal)\n", strings.Join(p.Idle, ", "))
+	if len(p.IdlePods) > 0 {
+		fmt.Fprintf(w, "Pods that keep running without a stake: %s (a StatefulSet cannot skip an ordinal)\n", strings.Join(p.IdlePods, ", "))
 	}
 	for _, d := range p.Delegations {
 		fmt.Fprintf(w, "Delegations that stop earning rewards: %s from other accounts to %s\n", d.Amount, d.Validator)
 	}
-	for _, prerequisite := range p.Missing {
+	for _, prerequisite := range p.Prerequisites {
 		fmt.Fprintf(w, "Waiting for: %s\n", prerequisite)
 	}
 	if err := p.writeChanges(w); err != nil {
@@ -61,9 +61,9 @@ func (p *Plan) writeChanges(w io.Writer) error {
 		return nil
 	}
 	table := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
-	fmt.Fprintln(table, strings.ToUpper(p.noun())+"\tSTATE\tACTION\tPOWER\tADDRESS")
+	fmt.Fprintln(table, strings.ToUpper(p.nodeNoun())+"\tSTATE\tACTION\tPOWER\tADDRESS")
 	for _, change := range p.Changes {
-		fmt.Fprintf(table, "%s\t%s\t%s\t%d\t%s\n", change.Pod, change.State, change.Transaction, change.Power, cmp.Or(change.Address, "-"))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%d\t%s\n", change.Pod, change.State, change.Action, change.Power, cmp.Or(change.Address, "-"))
 	}
 	return table.Flush()
 }
@@ -74,17 +74,17 @@ func (p *Plan) writeBatches(w io.Writer) error {
 	}
 	fmt.Fprintln(w, "Batches, with the voting power that may fail without halting the chain (the margin):")
 	table := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
-	fmt.Fprintf(table, "BATCH\t%sS\tMARGIN BEFORE\tDURING\tAFTER\n", strings.ToUpper(p.noun()))
+	fmt.Fprintf(table, "BATCH\t%sS\tMARGIN BEFORE\tDURING\tAFTER\n", strings.ToUpper(p.nodeNoun()))
 	pods := map[int]string{}
 	for _, change := range p.Changes {
 		pods[change.Ordinal] = change.Pod
 	}
 	for i, batch := range p.Batches {
-		during := margin(batch.During)
-		if p.Pause != nil && !batch.During.OK() {
+		during := formatMargin(batch.During)
+		if p.Pause != nil && !batch.During.HasQuorum() {
 			during = "paused"
 		}
-		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", i+1, strings.Join(batch.namesAmong(pods), ", "), margin(batch.Before), during, margin(batch.After))
+		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", i+1, strings.Join(batch.namesAmong(pods), ", "), formatMargin(batch.Before), during, formatMargin(batch.After))
 	}
 	return table.Flush()
 }
@@ -102,4 +102,4 @@ func (b Batch) namesAmong(pods map[int]string) (names []string) {
 
 // formatMargin formats the voting power that may still fail without halting the chain, and the total power, such as "10
 // of 40".
-func margin(p quorum.Power) string { return fmt.Sprintf("%d of %d", p.Margin(), p.Total) }
+func formatMargin(p quorum.Power) string { return fmt.Sprintf("%d of %d", p.Margin(), p.Total) }

@@ -12,13 +12,13 @@ import (
 func TestAPlanOnOneKubernetesNodeHasNamesAndNoWarning(t *testing.T) {
 	t.Parallel()
 	c := running(4).serving().placed("????").Census
-	p, err := plan.MakeRoll(network(), c, plan.Rolling{Ordinals: first(t, 2)}, plan.Pace{AtOnce: 1})
+	p, err := plan.MakeRoll(network(), c, plan.RollingRestart{Ordinals: first(t, 2)}, plan.Batcher{AtOnce: 1})
 	require.NoError(t, err)
 	placement := c.Placement()
 	for i, node := range []string{"only", "only", "only", ""} {
-		placement.Holders[i].Node = node
+		placement.Validators[i].Node = node
 	}
-	p.Predict(placement)
+	p.AddDomainForecasts(placement)
 	var text strings.Builder
 	require.NoError(t, p.Write(&text))
 	require.Contains(t, text.String(), `

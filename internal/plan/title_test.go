@@ -15,7 +15,7 @@ import (
 
 func TestEachOperationHasItsTitleAndItsRetryCommand(t *testing.T) {
 	t.Parallel()
-	swap := []plan.Change{{Ordinal: 4, Transaction: "stake"}, {Ordinal: 2, Transaction: "unstake"}}
+	swap := []plan.Change{{Ordinal: 4, Action: "stake"}, {Ordinal: 2, Action: "unstake"}}
 	for name, c := range map[string]struct {
 		operation    string
 		plan         *plan.Plan
@@ -26,15 +26,15 @@ func TestEachOperationHasItsTitleAndItsRetryCommand(t *testing.T) {
 		"a removal":                  {operation.Remove, &plan.Plan{Changes: swap[1:]}, "remove", "remove validator-2"},
 		"a removal without a plan":   {operation.Remove, nil, "remove", ""},
 		"a replacement":              {operation.Replace, &plan.Plan{Changes: swap}, "replace", "replace validator-2"},
-		"a roll of all":              {operation.Roll, &plan.Plan{Wanted: 2, Rolling: &plan.Rolling{Ordinals: roster.Ordinals{0, 1}}}, "roll", "roll"},
-		"a roll of one":              {operation.Roll, &plan.Plan{Wanted: 4, Rolling: &plan.Rolling{Ordinals: roster.Ordinals{1}}}, "roll", "roll validator-1"},
-		"a roll before its plan":     {operation.Roll, &plan.Plan{Asked: &plan.Request{Names: []string{"validator-3"}}}, "roll", "roll validator-3"},
+		"a roll of all":              {operation.Roll, &plan.Plan{DesiredCount: 2, RollingRestart: &plan.RollingRestart{Ordinals: roster.Ordinals{0, 1}}}, "roll", "roll"},
+		"a roll of one":              {operation.Roll, &plan.Plan{DesiredCount: 4, RollingRestart: &plan.RollingRestart{Ordinals: roster.Ordinals{1}}}, "roll", "roll validator-1"},
+		"a roll before its plan":     {operation.Roll, &plan.Plan{Request: &plan.Request{Names: []string{"validator-3"}}}, "roll", "roll validator-3"},
 		"a roll without any record":  {operation.Roll, nil, "roll", ""},
-		"an upgrade":                 {operation.Upgrade, &plan.Plan{Rolling: &plan.Rolling{Upgrade: &plan.Upgrading{Image: "chain:v2"}}}, "upgrade", "upgrade chain:v2"},
-		"an upgrade before its plan": {operation.Upgrade, &plan.Plan{Asked: &plan.Request{Image: "chain:v2"}}, "upgrade", "upgrade chain:v2"},
+		"an upgrade":                 {operation.Upgrade, &plan.Plan{RollingRestart: &plan.RollingRestart{Upgrade: &plan.Upgrade{Image: "chain:v2"}}}, "upgrade", "upgrade chain:v2"},
+		"an upgrade before its plan": {operation.Upgrade, &plan.Plan{Request: &plan.Request{Image: "chain:v2"}}, "upgrade", "upgrade chain:v2"},
 		"a rotation":                 {operation.Rotate, &plan.Plan{Changes: []plan.Change{{Ordinal: 1}}}, "rotate", "rotate validator-1"},
-		"a handover":                 {operation.Handover, &plan.Plan{Moving: &plan.Moving{Ordinal: 1, Floor: 9}}, "handover", "handover validator-1"},
-		"a handover to this network": {operation.Handover, &plan.Plan{Moving: &plan.Moving{Ordinal: 1, Side: plan.In, Floor: 9}}, "handover", "handover validator-1 --in --floor 9"},
+		"a handover":                 {operation.Handover, &plan.Plan{Handover: &plan.KeyHandover{Ordinal: 1, MinSigningHeight: 9}}, "handover", "handover validator-1"},
+		"a handover to this network": {operation.Handover, &plan.Plan{Handover: &plan.KeyHandover{Ordinal: 1, Side: plan.SideIn, MinSigningHeight: 9}}, "handover", "handover validator-1 --in --floor 9"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -47,7 +47,7 @@ func TestEachOperationHasItsTitleAndItsRetryCommand(t *testing.T) {
 			n := &v1alpha1.ValidatorNetwork{}
 			n.Spec.Workload.StatefulSet = "validator"
 			require.Equal(t, c.title, plan.Title(op))
-			require.Equal(t, c.retry, strings.TrimPrefix(plan.Retry(op, roster.OrderOf(n)).String(), "kubectl rollcall "))
+			require.Equal(t, c.retry, strings.TrimPrefix(plan.RetryCommand(op, roster.LayoutOf(n)).String(), "kubectl rollcall "))
 		})
 	}
 }

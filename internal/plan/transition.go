@@ -21,7 +21,7 @@ import (
 // FinishCommand returns the command that finishes the named node's transition. The roll command is returned without the
 // name, so that it also continues with the other nodes.
 func FinishCommand(kind v1alpha1.TransitionKind, name string) remedy.Command {
-	if op := transition.OfKind(kind).Finisher; op != operation.Roll {
+	if op := transition.TraitsOfKind(kind).FinishingOperation; op != operation.Roll {
 		return remedy.On(op, name)
 	}
 	return remedy.Roll()
@@ -29,44 +29,44 @@ func FinishCommand(kind v1alpha1.TransitionKind, name string) remedy.Command {
 
 // IsTransitionObsolete reports whether a transition is the stalled restart or key change of a validator that a user has
 // removed since. A shared StatefulSet keeps its pod, but nothing depends on that pod.
-func Obsolete(observed *census.Census, ordinal int, pending *v1alpha1.Transition) bool {
-	validator, order := observed.Get(ordinal), observed.Units.Order
+func IsTransitionObsolete(observed *census.Census, ordinal int, pending *v1alpha1.Transition) bool {
+	validator, order := observed.Get(ordinal), observed.NodeStates.Layout
 	// Only two kinds can be obsolete: a transition that needs nothing but a working pod, and a handover whose previous
 	// signer has stopped. In any other transition, a key must still stop signing, or a request to the node must be
 	// withdrawn.
 	previousSignerStopped := pending.Kind == v1alpha1.TransitionHandover && pending.ToCluster == "" && pending.MinSigningHeight > 0
-	unstaked := validator != nil && validator.Member == nil && !validator.Staked()
-	removed := unstaked && slices.Contains(order.RetiredNames(), order.Name(order.ValidatorOf(ordinal)))
-	return (transition.Of(pending).OnlyNeedsPod || previousSignerStopped) &&
+	unstaked := validator != nil && validator.SetEntry == nil && !validator.IsStaked()
+	removed := unstaked && slices.Contains(order.ListedRetiredNames(), order.Name(order.ValidatorOf(ordinal)))
+	return (transition.TraitsOf(pending).OnlyNeedsPod || previousSignerStopped) &&
 		pending.Stalled != "" && removed
 }
 
 // CanResumeTransition reports whether a stalled transition can continue, because its validator works again
 // or is gone.
-func Unblocked(observed *census.Census, ordinal int, pending *v1alpha1.Transition) bool {
-	validator, state := observed.Get(ordinal), observed.Units.Each[ordinal]
+func CanResumeTransition(observed *census.Census, ordinal int, pending *v1alpha1.Transition) bool {
+	validator, state := observed.Get(ordinal), observed.NodeStates.ByOrdinal[ordinal]
 	switch {
 	case validator == nil:
 		return false
-	case mayTakeKey(observed, validator):
+	case canResumeMove(observed, validator):
 		return true
-	case !state.Asked && state.Pod == nil:
-		return validator.Member == nil && !validator.Staked() || observed.Redundant(*validator)
-	case Obsolete(observed, ordinal, pending):
+	case !state.ExpectsPod && state.Pod == nil:
+		return validator.SetEntry == nil && !validator.IsStaked() || observed.IsDownButCovered(*validator)
+	case IsTransitionObsolete(observed, ordinal, pending):
 		return true
 	case pending.AwaitsRelease():
 		return false // the previous signer still signs, although it must stop
-	case pending.Kind == v1alpha1.TransitionRecover && !observed.Halted() && observed.Height > pending.Height+1 &&
-		(pending.Height > 0 || observed.Taken.Sub(observed.BlockTime) < lagBlocks*observed.Interval):
+	case pending.Kind == v1alpha1.TransitionRecover && !observed.IsHalted() && observed.Height > pending.Height+1 &&
+		(pending.Height > 0 || observed.TakenAt.Sub(observed.BlockTime) < voteLagBlocks*observed.BlockInterval):
 		return true // the recovery stalled during a halt, and that halt is over
-	case pending.Kind == v1alpha1.TransitionRotate && observed.Streak(pending.ToKey) > 0:
+	case pending.Kind == v1alpha1.TransitionRotate && observed.SigningStreak(pending.ToKey) > 0:
 		return true
-	case !workload.Ready(state.Pod) || string(state.Pod.UID) == pending.Pod:
+	case !workload.IsReady(state.Pod) || string(state.Pod.UID) == pending.Pod:
 		return false
-	case validator.Member != nil:
+	case validator.SetEntry != nil:
 		return observed.Health(*validator).State == census.Healthy
 	}
-	synced, _ := observed.Synced(validator)
+	synced, _ := observed.IsSynced(validator)
 	return synced
 }
 
@@ -74,7 +74,7 @@ func Unblocked(observed *census.Census, ordinal int, pending *v1alpha1.Transitio
 // a handover was meant to set. For a handover, that applies only if the key ends up in this network and cluster. The
 // transition then only has to verify that the node signs.
 func KeyChanged(entry *v1alpha1.RosterEntry, pending *v1alpha1.Transition) bool {
-	endsHere := pending.Side == In || pending.Side == "" && pending.ToCluster == ""
+	endsHere := pending.Side == SideIn || pending.Side == "" && pending.ToCluster == ""
 	previousSignerStopped := pending.Kind == v1alpha1.TransitionHandover && endsHere && pending.MinSigningHeight > 0
 	return (previousSignerStopped || pending.Kind == v1alpha1.TransitionRotate) &&
 		entry.Address == pending.ToKey && entry.RemoteSigner == pending.RemoteSigner
@@ -84,16 +84,16 @@ func KeyChanged(entry *v1alpha1.RosterEntry, pending *v1alpha1.Transition) bool 
 // miss that: outside the consensus set, they only verify that the node has the key and is synced. change says in the
 // message what has happened to the key.
 func RequireUnjailed(observed *census.Census, ordinal int, change string) error {
-	if validator := observed.Get(ordinal); validator == nil || validator.Record.Status != chain.Jailed {
+	if validator := observed.Get(ordinal); validator == nil || validator.StakingRecord.Status != chain.Jailed {
 		return nil
 	}
-	return fault.New(fault.TimedOut, "the key of %s %s, but the chain has jailed the validator", observed.Title(ordinal), change).
-		Hint("do not start the previous signer again; run: %s", remedy.Unjail(observed.Units.Order.Name(ordinal)))
+	return fault.New(fault.TimedOut, "the key of %s %s, but the chain has jailed the validator", observed.DisplayName(ordinal), change).
+		WithAdvice("do not start the previous signer again; run: %s", remedy.Unjail(observed.NodeStates.Layout.Name(ordinal)))
 }
 
 // IsAwaitingKey reports whether a validator waits for a handover from another network. The other network still has its
 // key, and its node in this network runs with a temporary key.
-func Arriving(vnet *v1alpha1.ValidatorNetwork, ordinal int) bool {
-	entry := network.Entry(vnet, ordinal)
+func IsAwaitingKey(vnet *v1alpha1.ValidatorNetwork, ordinal int) bool {
+	entry := network.RosterEntryOf(vnet, ordinal)
 	return entry != nil && chain.Status(entry.State) == chain.Moved && !entry.RemoteSigner
 }

@@ -19,82 +19,82 @@ import (
 // MakeUnjail plans the return of one validator to the consensus set. If the validator is not jailed, the plan has no
 // transaction, and only its signatures are verified.
 func MakeUnjail(observed *census.Census, desired roster.Ordinals, ordinal int) (*Plan, error) {
-	validator, title := observed.Get(ordinal), observed.Title(ordinal)
+	validator, title := observed.Get(ordinal), observed.DisplayName(ordinal)
 	switch {
 	case validator == nil || !desired.Has(ordinal):
-		return nil, fault.New(fault.Refused, "%s is not a member of the network", title).Hint("list the members: %s", remedy.Status())
-	case validator.Elsewhere():
+		return nil, fault.New(fault.Refused, "%s is not a member of the network", title).WithAdvice("list the members: %s", remedy.Status())
+	case validator.HasMovedKey():
 		return nil, fault.New(fault.Refused, "another network has the key of %s", title).
-			Hint("run %s in that network", remedy.Unjail("NAME").Elsewhere())
-	case validator.Record.Status == chain.Tombstoned:
-		return nil, refuseTombstoned(observed.Units.Order, ordinal)
-	case !validator.Staked() && validator.Record.Stakeless:
-		return nil, chain.RefuseStakeless("unjail " + title)
-	case !validator.Staked():
-		return nil, fault.New(fault.Refused, "%s is not jailed: it has no stake", title).Hint("stake it: %s", remedy.Scale(len(desired)))
+			WithAdvice("run %s in that network", remedy.Unjail("NAME").WithoutCallerFlags())
+	case validator.StakingRecord.Status == chain.Tombstoned:
+		return nil, tombstonedError(observed.NodeStates.Layout, ordinal)
+	case !validator.IsStaked() && validator.StakingRecord.Stakeless:
+		return nil, chain.StakelessChainError("unjail " + title)
+	case !validator.IsStaked():
+		return nil, fault.New(fault.Refused, "%s is not jailed: it has no stake", title).WithAdvice("stake it: %s", remedy.Scale(len(desired)))
 	}
 	p := &Plan{
-		Operation: operation.Unjail,
-		Wanted:    len(desired),
-		Replicas:  observed.Running(),
-		Height:    observed.Height,
-		Interval:  observed.Interval.Round(time.Millisecond).String(),
+		Operation:    operation.Unjail,
+		DesiredCount: len(desired),
+		Replicas:     observed.CurrentValidatorCount(),
+		Height:       observed.Height,
+		Interval:     observed.BlockInterval.Round(time.Millisecond).String(),
 	}
-	if validator.Record.Status != chain.Jailed {
+	if validator.StakingRecord.Status != chain.Jailed {
 		p.addChange(observed, *validator, "none", validator.Power())
 		return p, nil
 	}
-	p.addChange(observed, *validator, "unjail", validator.Record.Power)
-	_, err := p.planJoins([]census.Validator{*validator}, []int64{validator.Record.Power}, observed)
+	p.addChange(observed, *validator, "unjail", validator.StakingRecord.Power)
+	_, err := p.planJoins([]census.Validator{*validator}, []int64{validator.StakingRecord.Power}, observed)
 	return p, err
 }
 
-func refuseTombstoned(order roster.Order, ordinal int) error {
-	return fault.New(fault.Refused, "%s is tombstoned: its key double-signed and can never be used again", order.Title(ordinal)).
-		Hint("run: %s", remedy.Replace(order.Name(ordinal)))
+func tombstonedError(order roster.Layout, ordinal int) error {
+	return fault.New(fault.Refused, "%s is tombstoned: its key double-signed and can never be used again", order.DisplayName(ordinal)).
+		WithAdvice("run: %s", remedy.Replace(order.Name(ordinal)))
 }
 
 // RequireSynced returns an error unless a jailed validator's node could sign now. The chain would
 // otherwise jail and slash the validator again.
-func RefuseUnsynced(observed *census.Census, validator *census.Validator) error {
-	synced, syncProblem := observed.Synced(validator)
-	reason, problem := census.PodProblem(validator.Pod, observed.Taken)
+func RequireSynced(observed *census.Census, validator *census.Validator) error {
+	synced, syncProblem := observed.IsSynced(validator)
+	reason, problem := census.PodProblem(validator.Pod, observed.TakenAt)
 	if synced && reason == "" || control.Disabled("unjail-synced") {
 		return nil
 	}
 	if !synced {
 		problem = "its node " + syncProblem
 	}
-	refusal := fault.New(fault.Refused, "%s is not unjailed, because the chain would jail it again", observed.Title(validator.Ordinal)).
+	refusal := fault.New(fault.Refused, "%s is not unjailed, because the chain would jail it again", observed.DisplayName(validator.Ordinal)).
 		Because("%s", problem)
 	if reason == census.ReasonPodCrashing { // waiting does not help
-		return refusal.Hint("%s and run %s, or, if its log shows damaged chain data: %s",
-			remedy.FixNode.As("fix the pod"), remedy.Roll(observed.Units.Order.Name(validator.Ordinal)), remedy.Resync(observed.Units.Order.Name(validator.Ordinal)))
+		return refusal.WithAdvice("%s and run %s, or, if its log shows damaged chain data: %s",
+			remedy.FixNode.WithText("fix the pod"), remedy.Roll(observed.NodeStates.Layout.Name(validator.Ordinal)), remedy.Resync(observed.NodeStates.Layout.Name(validator.Ordinal)))
 	}
-	return refusal.Hint("wait until %s shows the node as synced, and %s; if the node makes no progress, restart it: %s",
-		remedy.Status(), remedy.CommandAgain, remedy.Roll(observed.Units.Order.Name(validator.Ordinal)))
+	return refusal.WithAdvice("wait until %s shows the node as synced, and %s; if the node makes no progress, restart it: %s",
+		remedy.Status(), remedy.RunCommandAgain, remedy.Roll(observed.NodeStates.Layout.Name(validator.Ordinal)))
 }
 
 // DisplacementCheck returns the check for validators that enter a full active set, and so push other validators out.
 // joiningPower is their total power. Only validators that this network does not manage may be pushed out, and the
 // remaining signing power must keep the quorum.
-func Displacing(observed *census.Census, joiningPower int64) chain.Displace {
+func DisplacementCheck(observed *census.Census, joiningPower int64) chain.DisplacementCheck {
 	return func(addresses []string) error {
-		if err := DisplacingExternal(observed)(addresses); err != nil {
+		if err := ExternalOnlyDisplacementCheck(observed)(addresses); err != nil {
 			return err
 		}
 		var displaced quorum.Power
 		for _, address := range addresses {
-			member, _ := observed.Set.Find(address)
+			member, _ := observed.ConsensusSet.Find(address)
 			displaced.Total += member.Power
-			if observed.Alive(address) {
+			if observed.CountsAsLive(address) {
 				displaced.Live += member.Power
 			}
 		}
-		if rest := observed.Power.Less(displaced); !rest.MayStake(joiningPower) {
+		if rest := observed.Power.Without(displaced); !rest.MayStake(joiningPower) {
 			return fault.New(fault.Refused, "without it, %d of %d voting power is proven to sign, which could halt the chain",
 				rest.Live, rest.Total+joiningPower).
-				Hint("%s", remedy.Wait.As("wait until more validators sign"))
+				WithAdvice("%s", remedy.Wait.WithText("wait until more validators sign"))
 		}
 		return nil
 	}
@@ -102,14 +102,14 @@ func Displacing(observed *census.Census, joiningPower int64) chain.Displace {
 
 // ExternalOnlyDisplacementCheck returns the check that no validator of this network is pushed out of the active set.
 // Unlike DisplacementCheck, it does not depend on who signs at the time of the transaction.
-func DisplacingExternal(observed *census.Census) chain.Displace {
+func ExternalOnlyDisplacementCheck(observed *census.Census) chain.DisplacementCheck {
 	return func(addresses []string) error {
 		for _, validator := range observed.Validators {
 			if slices.Contains(addresses, validator.Identity.Address) {
 				return fault.New(fault.Refused, "%s would lose its place, and Rollcall never displaces a validator of this network",
-					observed.Title(validator.Ordinal)).
-					Hint("%s, remove a validator first, or delegate to %s until an external validator has the lowest power",
-						remedy.RaiseMaxValidators.As("raise the staking parameter max_validators"), observed.Title(validator.Ordinal))
+					observed.DisplayName(validator.Ordinal)).
+					WithAdvice("%s, remove a validator first, or delegate to %s until an external validator has the lowest power",
+						remedy.RaiseMaxValidators.WithText("raise the staking parameter max_validators"), observed.DisplayName(validator.Ordinal))
 			}
 		}
 		return nil
@@ -123,11 +123,11 @@ func DisplacingExternal(observed *census.Census) chain.Displace {
 // operations that were refused between two batches. In that case the validator may have joined, but its signatures were
 // never checked.
 func FailedJoins(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator *census.Validator) (failed, refused int) {
-	for _, op := range network.Operations(vnet) {
+	for _, op := range network.OperationsNewestFirst(vnet) {
 		switch {
 		case op.Phase == v1alpha1.OperationSucceeded || validator.Pod == nil || op.FinishedAt.Before(&validator.Pod.CreationTimestamp):
 			return failed, refused
-		case op.Step == "verify-consensus" && network.FailedFor(op, observed.Units.Order.Name(validator.Ordinal), observed.Title(validator.Ordinal)):
+		case op.Step == "verify-consensus" && network.FailedBecauseOf(op, observed.NodeStates.Layout.Name(validator.Ordinal), observed.DisplayName(validator.Ordinal)):
 			failed++
 		case op.Step == "stake" && op.Failure != nil && op.Failure.Reason == fault.Refused.String():
 			refused++
@@ -139,16 +139,16 @@ func FailedJoins(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, valid
 // CheckNoPendingFix returns an error for unjailing a validator while a newer pod template is pending, if its pod has
 // failed to sign or has a template that is known to fail. The newer template is the likely fix, and another jailing
 // would slash the stake again.
-func RefuseUnfixed(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator *census.Validator) error {
-	state := observed.Units.Each[validator.Ordinal]
-	if state.Old && network.Failed(vnet, state.Revision) {
-		return fault.New(fault.Refused, "the pod of %s has a pod template with which a validator did not sign", observed.Title(validator.Ordinal)).
-			Hint("deploy the current template first: %s", remedy.Roll(observed.Units.Order.Name(validator.Ordinal)))
+func CheckNoPendingFix(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator *census.Validator) error {
+	state := observed.NodeStates.ByOrdinal[validator.Ordinal]
+	if state.IsOutdated && network.IsRevisionFailed(vnet, state.PodRevision) {
+		return fault.New(fault.Refused, "the pod of %s has a pod template with which a validator did not sign", observed.DisplayName(validator.Ordinal)).
+			WithAdvice("deploy the current template first: %s", remedy.Roll(observed.NodeStates.Layout.Name(validator.Ordinal)))
 	}
-	if failed, _ := FailedJoins(vnet, observed, validator); !state.Old || failed == 0 {
+	if failed, _ := FailedJoins(vnet, observed, validator); !state.IsOutdated || failed == 0 {
 		return nil
 	}
 	return fault.New(fault.Refused, "the pod of %s did not sign after it had joined, and lacks the current pod template",
-		observed.Title(validator.Ordinal)).
-		Hint("%s, or deploy it first: %s", remedy.FixTemplate.As("revert the template"), remedy.Roll(observed.Units.Order.Name(validator.Ordinal)))
+		observed.DisplayName(validator.Ordinal)).
+		WithAdvice("%s, or deploy it first: %s", remedy.FixTemplate.WithText("revert the template"), remedy.Roll(observed.NodeStates.Layout.Name(validator.Ordinal)))
 }

@@ -14,8 +14,8 @@ import (
 
 func TestOnlyAnExternalValidatorIsDisplaced(t *testing.T) {
 	f := running(4).stranger("STRANGER", power)
-	require.NoError(t, plan.Displacing(f.Census, power)([]string{"STRANGER"}))
-	err := plan.Displacing(f.Census, power)([]string{"STRANGER", address(2)})
+	require.NoError(t, plan.DisplacementCheck(f.Census, power)([]string{"STRANGER"}))
+	err := plan.DisplacementCheck(f.Census, power)([]string{"STRANGER", address(2)})
 	require.ErrorContains(t, err, "validator-2 would lose its place, and Rollcall never displaces a validator of this network")
 	require.Equal(t, fault.Refused, fault.CodeOf(err))
 }
@@ -33,17 +33,17 @@ func TestAJailedValidatorNeedsASyncedNodeInASoundPod(t *testing.T) {
 	f := running(4).add(4, chain.Jailed)
 	v := f.Get(4)
 	v.Node = &chain.Node{Address: address(4), Height: f.Height, Peers: 4}
-	err := plan.RefuseUnsynced(f.Census, v)
+	err := plan.RequireSynced(f.Census, v)
 	require.ErrorContains(t, err, "not ready")
-	require.NoError(t, plan.RefuseUnsynced(f.serving().Census, v))
+	require.NoError(t, plan.RequireSynced(f.serving().Census, v))
 	v.Node.CatchingUp = true
-	require.ErrorContains(t, plan.RefuseUnsynced(f.Census, v), "its node is catching up")
+	require.ErrorContains(t, plan.RequireSynced(f.Census, v), "its node is catching up")
 }
 
 func TestAJailingDuringTheProofIsAFailedJoin(t *testing.T) {
 	f, n := running(4), &v1alpha1.ValidatorNetwork{}
 	for _, message := range []string{"%s has been Jailed for 3 blocks", "at height 9: %s to sign 3 blocks in a row", "at height 9: %s0 to sign", "%s, validator-2 and validator-3 to sign"} {
-		n.Status.History = append(n.Status.History, v1alpha1.Operation{Phase: v1alpha1.OperationFailed, Step: "verify-consensus", Message: fmt.Sprintf(message, f.Title(1))})
+		n.Status.History = append(n.Status.History, v1alpha1.Operation{Phase: v1alpha1.OperationFailed, Step: "verify-consensus", Message: fmt.Sprintf(message, f.DisplayName(1))})
 	}
 	joins, _ := plan.FailedJoins(n, f.Census, f.Get(1))
 	require.Equal(t, 3, joins)

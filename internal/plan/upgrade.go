@@ -20,19 +20,19 @@ import (
 
 // Upgrade describes a chain upgrade. It is stored in the status, because x/upgrade no longer reports the plan
 // after its height.
-type Upgrading struct {
+type Upgrade struct {
 	chain.Upgrade
 	// Image is the image to write into the pod template; empty if the template already has it.
-	Image string `json:"image,omitempty"`
-	From  string `json:"from,omitempty"` // the template's image before the upgrade
+	Image         string `json:"image,omitempty"`
+	PreviousImage string `json:"from,omitempty"` // the template's image before the upgrade
 	// RequestedImage is the image of the entry in spec.upgrades. UsesSpecUpgrades is true if the Rollcall version that
 	// made the plan writes such entries; earlier versions did not.
-	Requested string `json:"requested,omitempty"`
-	Entered   bool   `json:"entered,omitempty"`
+	RequestedImage   string `json:"requested,omitempty"`
+	UsesSpecUpgrades bool   `json:"entered,omitempty"`
 	// SwitchesInPlace is true if the nodes switch binaries themselves, as with Cosmovisor, and no pod is replaced.
-	Itself bool  `json:"itself,omitempty"`
-	Ours   int64 `json:"ours"`  // voting power of this network's validators
-	Total  int64 `json:"total"` // power of the whole set; 0 if it is unknown
+	SwitchesInPlace bool  `json:"itself,omitempty"`
+	ManagedPower    int64 `json:"ours"`  // voting power of this network's validators
+	TotalPower      int64 `json:"total"` // power of the whole set; 0 if it is unknown
 	// LockSeconds is a shorter TTL for the network's lock during this run; 0 keeps the usual TTL.
 	LockSeconds int32 `json:"lockSeconds,omitempty"`
 	// Vote describes the governance proposal and the votes that the run sends first; empty if the chain already has the
@@ -44,11 +44,11 @@ type Upgrading struct {
 	// Warnings are printed with the plan, and not recorded.
 	Warnings []remedy.Advice `json:"-"`
 	// cosmovisorWarnings is the result of CosmovisorWarnings.
-	cosmovisor []remedy.Advice
+	cosmovisorWarnings []remedy.Advice
 }
 
 // UpgradeSelection has the inputs for selecting the upgrade that a run performs.
-type Asked struct {
+type UpgradeSelection struct {
 	Height     int64         // the requested height; 0 for the next upgrade
 	Planned    chain.Upgrade // the chain's plan; zero if there is none, or no node responds
 	Unfinished chain.Upgrade // the upgrade of the last run, if that run did not succeed
@@ -57,13 +57,13 @@ type Asked struct {
 
 // Select returns the upgrade to perform. A past upgrade is selected only if the user specifies its height or an
 // earlier run has started it, because some validators may still be stopped at that height.
-func (a Asked) Next() (chain.Upgrade, error) {
+func (a UpgradeSelection) Select() (chain.Upgrade, error) {
 	isPast := func(u chain.Upgrade) bool { return u.Height > 0 && (a.Head == 0 || a.Head >= u.Height) }
 	switch {
 	case a.Planned.Height > 0 && a.Height > 0 && a.Height != a.Planned.Height:
 		return chain.Upgrade{}, fault.New(fault.Config, "the chain plans upgrade %s at height %d, not at %d",
 			strconv.Quote(a.Planned.Name), a.Planned.Height, a.Height).
-			Hint("omit the height, or specify the planned height")
+			WithAdvice("omit the height, or specify the planned height")
 	case a.Planned.Height > 0:
 		return a.Planned, nil
 	case isPast(a.Unfinished) && (a.Height == 0 || a.Height == a.Unfinished.Height):
@@ -72,53 +72,53 @@ func (a Asked) Next() (chain.Upgrade, error) {
 		return chain.Upgrade{Height: a.Height}, nil
 	}
 	return chain.Upgrade{}, fault.New(fault.Config, "the chain has no upgrade planned; it is at height %d", a.Head).
-		Hint("wait until the proposal has passed, add --propose NAME to vote with your own validators, or add --halt-height for an upgrade without a vote; "+
+		WithAdvice("wait until the proposal has passed, add --propose NAME to vote with your own validators, or add --halt-height for an upgrade without a vote; "+
 			"to deploy a pod template that needs no upgrade height, run: %s", remedy.Roll())
 }
 
 // MakeUpgrade plans an upgrade of the nodes in scope. A pod is replaced if it lacks image or the current pod template.
 // image may be empty. hasBegun is true if an earlier run has started the upgrade.
 func MakeUpgrade(observed *census.Census, scope roster.Ordinals, upgrade chain.Upgrade, hasBegun bool, image string) (*Plan, error) {
-	details := &Upgrading{Upgrade: upgrade, Requested: image, Entered: true, Total: observed.Power.Total,
-		cosmovisor: CosmovisorWarnings(observed.Units, scope)}
-	validators := len(observed.Units.Order.ValidatorsOf(scope))
+	details := &Upgrade{Upgrade: upgrade, RequestedImage: image, UsesSpecUpgrades: true, TotalPower: observed.Power.Total,
+		cosmovisorWarnings: CosmovisorWarnings(observed.NodeStates, scope)}
+	validators := len(observed.NodeStates.Layout.ValidatorsOf(scope))
 	p := &Plan{
-		Operation: operation.Upgrade, Wanted: validators, Replicas: validators,
-		Height: observed.Height, Interval: observed.Interval.Round(time.Millisecond).String(),
-		Rolling: &Rolling{Ordinals: scope, Fresh: true, Upgrade: details},
+		Operation: operation.Upgrade, DesiredCount: validators, Replicas: validators,
+		Height: observed.Height, Interval: observed.BlockInterval.Round(time.Millisecond).String(),
+		RollingRestart: &RollingRestart{Ordinals: scope, DeploysTemplate: true, Upgrade: details},
 	}
 	var switchingInPlace []census.Validator
 	for _, ordinal := range scope {
-		state, v := observed.Units.Each[ordinal], census.Validator{Ordinal: ordinal}
+		state, v := observed.NodeStates.ByOrdinal[ordinal], census.Validator{Ordinal: ordinal}
 		if found := observed.Get(ordinal); found != nil {
 			v = *found
 		}
-		details.From = cmp.Or(details.From, state.Image)
-		if !roster.IsFurther(ordinal) {
-			details.Ours += v.Power()
+		details.PreviousImage = cmp.Or(details.PreviousImage, state.TemplateImage)
+		if !roster.IsAuxiliary(ordinal) {
+			details.ManagedPower += v.Power()
 		}
-		lacksImage := image != "" && state.Image != image
-		if lacksImage && (details.Image == "" || !v.Follower()) {
-			details.Image, details.From = image, state.Image
+		lacksImage := image != "" && state.TemplateImage != image
+		if lacksImage && (details.Image == "" || !v.IsFollower()) {
+			details.Image, details.PreviousImage = image, state.TemplateImage
 		}
 		switch {
-		case !state.Asked:
-		case !lacksImage && !state.Old:
-			if state.MaySwitch() && observed.Height <= upgrade.Height {
+		case !state.ExpectsPod:
+		case !lacksImage && !state.IsOutdated:
+			if state.MayRunCosmovisor() && observed.Height <= upgrade.Height {
 				switchingInPlace = append(switchingInPlace, v)
 			}
 		case v.Node == nil || v.Node.Height <= upgrade.Height:
 			p.addChange(observed, v, "new binary", v.Power())
 		case !hasBegun:
 			return nil, fault.New(fault.Config, "%s is at height %d, and has already passed the upgrade at height %d",
-				observed.Title(ordinal), v.Node.Height, upgrade.Height).
-				Hint("to deploy a new pod template after the upgrade, run: %s", remedy.Roll())
+				observed.DisplayName(ordinal), v.Node.Height, upgrade.Height).
+				WithAdvice("to deploy a new pod template after the upgrade, run: %s", remedy.Roll())
 		}
 	}
 	if p.Empty() && len(switchingInPlace) > 0 {
-		p.Rolling.Upgrade.Itself = true
-		if observed.Units.MayHideCosmovisor(observed.Units.Order.ValidatorsOf(scope)) {
-			details.cosmovisor = append(details.cosmovisor, remedy.Text(UnconfirmedCosmovisor))
+		p.RollingRestart.Upgrade.SwitchesInPlace = true
+		if observed.NodeStates.MayHideCosmovisor(observed.NodeStates.Layout.ValidatorsOf(scope)) {
+			details.cosmovisorWarnings = append(details.cosmovisorWarnings, remedy.Text(UnconfirmedCosmovisorWarning))
 		}
 		for _, v := range switchingInPlace {
 			p.addChange(observed, v, "self-upgrade", v.Power())
@@ -126,22 +126,22 @@ func MakeUpgrade(observed *census.Census, scope roster.Ordinals, upgrade chain.U
 	}
 	if p.Empty() && !hasBegun && observed.Height <= upgrade.Height {
 		return nil, fault.New(fault.Config, "there is nothing to deploy for upgrade %s at height %d: all pods have the current pod template, with image %s",
-			strconv.Quote(upgrade.Name), upgrade.Height, details.From).
-			Hint("specify the new image, %s; if cosmovisor switches the binary, set spec.workload.cosmovisor to true",
-				stagingAdvice(observed.Units.Order))
+			strconv.Quote(upgrade.Name), upgrade.Height, details.PreviousImage).
+			WithAdvice("specify the new image, %s; if cosmovisor switches the binary, set spec.workload.cosmovisor to true",
+				stagingAdvice(observed.NodeStates.Layout))
 	}
-	if blocksLeft := upgrade.Height - observed.Height; blocksLeft > 0 && observed.Interval > 0 {
-		p.Takes = census.Blocks(int(blocksLeft), observed.Interval)
+	if blocksLeft := upgrade.Height - observed.Height; blocksLeft > 0 && observed.BlockInterval > 0 {
+		p.EstimatedDuration = census.FormatBlocks(int(blocksLeft), observed.BlockInterval)
 	}
 	return p, nil
 }
 
 // write writes the first lines of an upgrade's plan.
-func (u *Upgrading) write(w io.Writer, p *Plan) {
+func (u *Upgrade) write(w io.Writer, p *Plan) {
 	when := ", the current height"
 	switch {
-	case p.Takes != "":
-		when = ", in " + p.Takes
+	case p.EstimatedDuration != "":
+		when = ", in " + p.EstimatedDuration
 	case p.Height > u.Height:
 		when = ", which has passed"
 	}
@@ -156,21 +156,21 @@ func (u *Upgrading) write(w io.Writer, p *Plan) {
 	if p.Empty() {
 		return
 	}
-	image := u.From + ", with the pending pod template"
+	image := u.PreviousImage + ", with the pending pod template"
 	if u.Image != "" {
-		image = u.From + " -> " + u.Image
+		image = u.PreviousImage + " -> " + u.Image
 	}
-	if u.Itself {
-		fmt.Fprintf(w, "Image: %s switches to the new binary itself; no pod is replaced\n", u.From)
+	if u.SwitchesInPlace {
+		fmt.Fprintf(w, "Image: %s switches to the new binary itself; no pod is replaced\n", u.PreviousImage)
 	} else {
 		fmt.Fprintf(w, "Image: %s; %s replaced concurrently, and cannot be rolled back after that block\n",
-			image, CountAre(len(p.Changes), "pod"))
+			image, CountNounWithVerb(len(p.Changes), "pod"))
 	}
-	if u.Total > 0 {
+	if u.TotalPower > 0 {
 		fmt.Fprintf(w, "Power: this network has %d of %d; the chain continues when more than %d runs the new version\n",
-			u.Ours, u.Total, 2*u.Total/3)
+			u.ManagedPower, u.TotalPower, 2*u.TotalPower/3)
 	}
-	writeWarnings(w, u.cosmovisor)
+	writeWarnings(w, u.cosmovisorWarnings)
 	writeWarnings(w, u.Warnings)
 }
 
@@ -181,9 +181,11 @@ func writeWarnings(w io.Writer, warnings []remedy.Advice) {
 }
 
 // KeepsPods reports whether the plan is an upgrade whose nodes switch binaries inside their pods.
-func (p *Plan) KeepsPods() bool { return p.Operation == operation.Upgrade && p.Rolling.Upgrade.Itself }
+func (p *Plan) KeepsPods() bool {
+	return p.Operation == operation.Upgrade && p.RollingRestart.Upgrade.SwitchesInPlace
+}
 
-func stagingAdvice(order roster.Order) string {
+func stagingAdvice(order roster.Layout) string {
 	if order.HasDeployments() {
 		return "and do not put it in a Deployment, which would start it immediately"
 	}
@@ -191,12 +193,12 @@ func stagingAdvice(order roster.Order) string {
 }
 
 // IsSameUpgradeAs reports whether p is the same upgrade as an earlier plan, which may be nil, and has no new warning.
-func (p *Plan) Repeats(earlier *Plan) bool {
+func (p *Plan) IsSameUpgradeAs(earlier *Plan) bool {
 	if earlier == nil || p.Operation != operation.Upgrade || earlier.Operation != operation.Upgrade {
 		return false
 	}
-	current, previous := p.Rolling.Upgrade, earlier.Rolling.Upgrade
-	sameAction := func(a, b Change) bool { return a.Pod == b.Pod && a.Transaction == b.Transaction }
+	current, previous := p.RollingRestart.Upgrade, earlier.RollingRestart.Upgrade
+	sameAction := func(a, b Change) bool { return a.Pod == b.Pod && a.Action == b.Action }
 	sameUpgrade := current.Name == previous.Name && current.Height == previous.Height && current.Image == previous.Image
 	return sameUpgrade &&
 		slices.EqualFunc(p.Changes, earlier.Changes, sameAction) && sets.New(earlier.AllWarnings()...).HasAll(p.AllWarnings()...)
@@ -204,11 +206,11 @@ func (p *Plan) Repeats(earlier *Plan) bool {
 
 // AllWarnings returns the warnings of the plan and of its parts.
 func (p *Plan) AllWarnings() (all []remedy.Advice) {
-	if p.Rolling != nil && p.Rolling.Upgrade != nil {
-		all = slices.Concat(p.Rolling.Upgrade.cosmovisor, p.Rolling.Upgrade.Warnings)
+	if p.RollingRestart != nil && p.RollingRestart.Upgrade != nil {
+		all = slices.Concat(p.RollingRestart.Upgrade.cosmovisorWarnings, p.RollingRestart.Upgrade.Warnings)
 	}
-	if p.Recovering != nil {
-		all = append(all, p.Recovering.Warnings...)
+	if p.Recovery != nil {
+		all = append(all, p.Recovery.Warnings...)
 	}
 	return append(all, p.Warnings...)
 }

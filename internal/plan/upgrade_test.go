@@ -17,28 +17,28 @@ func TestWhichUpgradeARunIsFor(t *testing.T) {
 	t.Parallel()
 	v2, v3 := chain.Upgrade{Name: "v2", Height: 500}, chain.Upgrade{Name: "v3", Height: 900}
 	for name, c := range map[string]struct {
-		asked   plan.Asked
+		asked   plan.UpgradeSelection
 		want    chain.Upgrade
 		refused string
 	}{
-		"the planned one":                        {asked: plan.Asked{Planned: v2, Head: 100}, want: v2},
-		"the planned one, by its height":         {asked: plan.Asked{Planned: v2, Head: 100, Height: 500}, want: v2},
-		"another height than the planned one":    {asked: plan.Asked{Planned: v2, Head: 100, Height: 400}, refused: `the chain plans upgrade "v2" at height 500, not at 400`},
-		"none is planned":                        {asked: plan.Asked{Head: 100}, refused: "the chain has no upgrade planned; it is at height 100"},
-		"none is planned at a height to come":    {asked: plan.Asked{Head: 100, Height: 500}, refused: "the chain has no upgrade planned; it is at height 100"},
-		"one that a killed run left":             {asked: plan.Asked{Unfinished: v2, Head: 501}, want: v2},
-		"the next one, though one was left":      {asked: plan.Asked{Unfinished: v2, Planned: v3, Head: 700}, want: v3},
-		"one that was called off":                {asked: plan.Asked{Unfinished: v2, Head: 450}, refused: "no upgrade planned"},
-		"one that is past, by its height":        {asked: plan.Asked{Head: 600, Height: 500}, want: chain.Upgrade{Height: 500}},
-		"nobody answers, and somebody knows it":  {asked: plan.Asked{Height: 500}, want: chain.Upgrade{Height: 500}},
-		"nobody answers after a run that failed": {asked: plan.Asked{Unfinished: v2}, want: v2},
+		"the planned one":                        {asked: plan.UpgradeSelection{Planned: v2, Head: 100}, want: v2},
+		"the planned one, by its height":         {asked: plan.UpgradeSelection{Planned: v2, Head: 100, Height: 500}, want: v2},
+		"another height than the planned one":    {asked: plan.UpgradeSelection{Planned: v2, Head: 100, Height: 400}, refused: `the chain plans upgrade "v2" at height 500, not at 400`},
+		"none is planned":                        {asked: plan.UpgradeSelection{Head: 100}, refused: "the chain has no upgrade planned; it is at height 100"},
+		"none is planned at a height to come":    {asked: plan.UpgradeSelection{Head: 100, Height: 500}, refused: "the chain has no upgrade planned; it is at height 100"},
+		"one that a killed run left":             {asked: plan.UpgradeSelection{Unfinished: v2, Head: 501}, want: v2},
+		"the next one, though one was left":      {asked: plan.UpgradeSelection{Unfinished: v2, Planned: v3, Head: 700}, want: v3},
+		"one that was called off":                {asked: plan.UpgradeSelection{Unfinished: v2, Head: 450}, refused: "no upgrade planned"},
+		"one that is past, by its height":        {asked: plan.UpgradeSelection{Head: 600, Height: 500}, want: chain.Upgrade{Height: 500}},
+		"nobody answers, and somebody knows it":  {asked: plan.UpgradeSelection{Height: 500}, want: chain.Upgrade{Height: 500}},
+		"nobody answers after a run that failed": {asked: plan.UpgradeSelection{Unfinished: v2}, want: v2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			got, err := c.asked.Next()
+			got, err := c.asked.Select()
 			require.Equal(t, c.want, got)
 			if c.refused != "" {
-				require.True(t, fault.Is(err, fault.Config))
+				require.True(t, fault.HasCode(err, fault.Config))
 				require.ErrorContains(t, err, c.refused)
 				return
 			}
@@ -49,24 +49,24 @@ func TestWhichUpgradeARunIsFor(t *testing.T) {
 
 // switching has cosmovisor run the validators' programs.
 func (f facts) switching() facts {
-	for o, u := range f.Units.Each {
-		u.Switches = true
-		f.Units.Each[o] = u
+	for o, u := range f.NodeStates.ByOrdinal {
+		u.RunsCosmovisor = true
+		f.NodeStates.ByOrdinal[o] = u
 	}
 	return f
 }
 
 // image sets the image in one validator's template.
 func (f facts) image(o int, image string) facts {
-	u := f.Units.Each[o]
-	u.Image = image
-	f.Units.Each[o] = u
+	u := f.NodeStates.ByOrdinal[o]
+	u.TemplateImage = image
+	f.NodeStates.ByOrdinal[o] = u
 	return f
 }
 
 // parallel starts the pods of the one StatefulSet all at once.
 func (f facts) parallel() facts {
-	f.Units.Set.Spec.PodManagementPolicy = appsv1.ParallelPodManagement
+	f.NodeStates.SharedStatefulSet.Spec.PodManagementPolicy = appsv1.ParallelPodManagement
 	return f
 }
 
@@ -127,13 +127,13 @@ func TestThePlanOfAnUpgrade(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			for o, u := range c.facts.Units.Each {
-				u.Image = cmp.Or(u.Image, "chain:1")
-				c.facts.Units.Each[o] = u
+			for o, u := range c.facts.NodeStates.ByOrdinal {
+				u.TemplateImage = cmp.Or(u.TemplateImage, "chain:1")
+				c.facts.NodeStates.ByOrdinal[o] = u
 			}
-			p, err := plan.MakeUpgrade(c.facts.Census, c.facts.Units.Asked(), v2, c.begun, c.image)
+			p, err := plan.MakeUpgrade(c.facts.Census, c.facts.NodeStates.ExpectedValidators(), v2, c.begun, c.image)
 			if c.refused != "" {
-				require.True(t, fault.Is(err, fault.Config))
+				require.True(t, fault.HasCode(err, fault.Config))
 				require.ErrorContains(t, err, c.refused)
 				return
 			}

@@ -70,7 +70,7 @@ func isShortName(u *url.URL) bool { return !strings.ContainsAny(u.Hostname(), ".
 
 // AddBypassAdvice adds advice to the error of a request that used a proxy. The advice names the proxy and its environment
 // variable, and explains how to bypass the proxy. Any other error is returned unchanged.
-func Explain(failure *fault.Error, u *url.URL) *fault.Error {
+func AddBypassAdvice(failure *fault.Error, u *url.URL) *fault.Error {
 	if isShortName(u) {
 		return failure
 	}
@@ -78,6 +78,6 @@ func Explain(failure *fault.Error, u *url.URL) *fault.Error {
 	if proxyURL == nil || err != nil {
 		return failure
 	}
-	return failure.Hint("the request used the proxy %s (%s_PROXY); to bypass it, add %s to NO_PROXY in ConfigMap rollcall-settings",
+	return failure.WithAdvice("the request used the proxy %s (%s_PROXY); to bypass it, add %s to NO_PROXY in ConfigMap rollcall-settings",
 		proxyURL.Redacted(), strings.ToUpper(u.Scheme), u.Hostname())
 }

@@ -45,12 +45,12 @@ func TestNamesInsideOfTheClusterGoToNoProxy(t *testing.T) {
 func TestErrorNamesTheProxyAndItsVariable(t *testing.T) {
 	t.Setenv("HTTP_PROXY", "http://ana:secret@proxy.example:3128")
 	t.Setenv("NO_PROXY", "other.example")
-	failed := func() *fault.Error { return fault.New(fault.Transient, "ask the node").Hint("look at it") }
+	failed := func() *fault.Error { return fault.New(fault.Transient, "ask the node").WithAdvice("look at it") }
 	require.Equal(t, "ask the node; the request used the proxy http://ana:xxxxx@proxy.example:3128 (HTTP_PROXY); "+
 		"to bypass it, add node.corp.example to NO_PROXY in ConfigMap rollcall-settings",
-		Explain(failed(), parse(t, "http://node.corp.example:26657")).Error())
+		AddBypassAdvice(failed(), parse(t, "http://node.corp.example:26657")).Error())
 	for _, direct := range []string{"http://other.example", "https://node.corp.example", "http://node-rpc:26657", "http://localhost:1"} {
-		require.Equal(t, "ask the node; look at it", Explain(failed(), parse(t, direct)).Error(), direct)
+		require.Equal(t, "ask the node; look at it", AddBypassAdvice(failed(), parse(t, direct)).Error(), direct)
 	}
 }
 

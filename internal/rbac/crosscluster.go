@@ -13,40 +13,40 @@ import (
 // others. This file defines the permissions for that access.
 
 // CrossClusterAccount is the ServiceAccount with which operations in the network's other clusters access this cluster.
-const MemberAccount = "rollcall-member"
+const CrossClusterAccount = "rollcall-member"
 
 // CrossClusterGrant returns the Role and RoleBinding for CrossClusterAccount. They allow other clusters to replicate
 // the ValidatorNetwork and its lock to this cluster, and to read this cluster's workloads and operations. Reading keys
 // and restarting pods also require the network's own Role; see NetworkGrant.
-func ForMember(namespace string) (Grant, error) {
+func CrossClusterGrant(namespace string) (Grant, error) {
 	rules, err := SharedRules()
 	// Only Argo's executor needs workflowtaskresults, and it uses the ServiceAccount of its own pod.
 	rules = slices.DeleteFunc(rules, func(r rbacv1.PolicyRule) bool { return slices.Contains(r.Resources, "workflowtaskresults") })
-	rules = append(rules, onAll(v1alpha1.GroupVersion.Group, v1alpha1.NetworkResource.Resource, "create")) // to create a missing replica
-	return newGrant(MemberAccount, namespace, rules, []string{MemberAccount}), err
+	rules = append(rules, ruleForAllObjects(v1alpha1.GroupVersion.Group, v1alpha1.NetworkResource.Resource, "create")) // to create a missing replica
+	return newGrant(CrossClusterAccount, namespace, rules, []string{CrossClusterAccount}), err
 }
 
 // CrossClusterRules returns the additional permissions that an operation needs in another cluster: for the chain nodes'
 // RPC, for the PodDisruptionBudgets that block unsafe drains, and for the Job that replaces a node's chain data. In a
 // single cluster, optional parts of Rollcall's installation grant these permissions. The other clusters may have no
 // such installation.
-func SpreadRules() []rbacv1.PolicyRule {
+func CrossClusterRules() []rbacv1.PolicyRule {
 	return []rbacv1.PolicyRule{
-		onAll("", "pods/proxy", "get", "create"),
-		onAll("policy", "poddisruptionbudgets", "get", "patch"),
-		onAll("batch", "jobs", "create", "delete"),
+		ruleForAllObjects("", "pods/proxy", "get", "create"),
+		ruleForAllObjects("policy", "poddisruptionbudgets", "get", "patch"),
+		ruleForAllObjects("batch", "jobs", "create", "delete"),
 	}
 }
 
-func onAll(group, resource string, verbs ...string) rbacv1.PolicyRule {
+func ruleForAllObjects(group, resource string, verbs ...string) rbacv1.PolicyRule {
 	return rbacv1.PolicyRule{APIGroups: []string{group}, Resources: []string{resource}, Verbs: verbs}
 }
 
 // ClustersNeedingRole returns the clusters that need a network's Role. For a network in a single cluster, it returns
 // one empty name. All clusters get the same Role, because a validator keeps the names of its objects when it moves to
 // another cluster.
-func Clusters(vnet *v1alpha1.ValidatorNetwork) []string {
-	if vnet.Spec.Clusters == nil || !roster.OrderOf(vnet).Spread() {
+func ClustersNeedingRole(vnet *v1alpha1.ValidatorNetwork) []string {
+	if vnet.Spec.Clusters == nil || !roster.LayoutOf(vnet).IsMultiCluster() {
 		return []string{""}
 	}
 	return vnet.Spec.Clusters.Names

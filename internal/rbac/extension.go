@@ -16,8 +16,8 @@ import (
 //
 // It only extends permissions that the Role already has to further object names. If the Role grants a permission on no
 // object at all, its author has withheld that permission on purpose.
-func Extension(existing []rbacv1.PolicyRule, vnet *v1alpha1.ValidatorNetwork, order roster.Order, ordinals []int) (added []rbacv1.PolicyRule) {
-	_, missing := validation.Covers(existing, append(Rules(vnet, order, ordinals), optionalRules(order, ordinals)...))
+func RulesToAdd(existing []rbacv1.PolicyRule, vnet *v1alpha1.ValidatorNetwork, order roster.Layout, ordinals []int) (added []rbacv1.PolicyRule) {
+	_, missing := validation.Covers(existing, append(RulesForValidators(vnet, order, ordinals), optionalRules(order, ordinals)...))
 	for _, rule := range missing {
 		samePermission := func(other rbacv1.PolicyRule) bool {
 			other.ResourceNames = nil

@@ -18,18 +18,18 @@ type Manifest struct {
 	// Roles are the rules of each Role, by name.
 	Roles map[string][]rbacv1.PolicyRule
 	// RolesByAccount are the names of the Roles that are bound to each ServiceAccount.
-	Bound map[string][]string
+	RolesByAccount map[string][]string
 }
 
 // ReadManifest returns the permissions that a directory below manifests declares, such as "base" or
 // "components/watcher".
-func Read(dir string) (Manifest, error) {
+func ReadManifest(dir string) (Manifest, error) {
 	file, err := rollcall.Manifests.Open("manifests/" + dir + "/rbac.yaml")
 	if err != nil {
 		return Manifest{}, err
 	}
 	defer func() { _ = file.Close() }()
-	manifest := Manifest{Roles: map[string][]rbacv1.PolicyRule{}, Bound: map[string][]string{}}
+	manifest := Manifest{Roles: map[string][]rbacv1.PolicyRule{}, RolesByAccount: map[string][]string{}}
 	documents := yaml.NewYAMLToJSONDecoder(file)
 	for {
 		var object struct {
@@ -48,7 +48,7 @@ func Read(dir string) (Manifest, error) {
 			manifest.Roles[object.Metadata.Name] = object.Rules
 		}
 		for _, subject := range object.Subjects {
-			manifest.Bound[subject.Name] = append(manifest.Bound[subject.Name], object.RoleRef.Name)
+			manifest.RolesByAccount[subject.Name] = append(manifest.RolesByAccount[subject.Name], object.RoleRef.Name)
 		}
 	}
 }
@@ -56,12 +56,12 @@ func Read(dir string) (Manifest, error) {
 // SharedRules returns the rules of the Role "rollcall" in manifests/base, without those that a network's own Role
 // replaces: the rules that name specific objects, and the permission to patch every StatefulSet.
 func SharedRules() ([]rbacv1.PolicyRule, error) {
-	base, err := Read("base")
+	base, err := ReadManifest("base")
 	if err != nil {
 		return nil, err
 	}
 	var shared []rbacv1.PolicyRule
-	for _, rule := range base.Roles[Accounts[0]] {
+	for _, rule := range base.Roles[ServiceAccounts[0]] {
 		if slices.Contains(rule.Resources, "statefulsets") {
 			rule.Verbs = slices.DeleteFunc(rule.Verbs, func(verb string) bool { return verb == "patch" })
 		}

@@ -28,7 +28,7 @@ import (
 )
 
 // ServiceAccounts are the ServiceAccounts of Rollcall's pods. The first ServiceAccount runs the operations that users start.
-var Accounts = []string{"rollcall", "rollcall-reconcile", "rollcall-watch", "rollcall-restore"}
+var ServiceAccounts = []string{"rollcall", "rollcall-reconcile", "rollcall-watch", "rollcall-restore"}
 
 // The CRD's defaults, for a network that the API server has not stored yet.
 const (
@@ -46,14 +46,14 @@ type Grant struct {
 }
 
 // NetworkGrant returns the grant for all current, retired and future validators of a network.
-func ForNetwork(vnet *v1alpha1.ValidatorNetwork, order roster.Order) Grant {
+func NetworkGrant(vnet *v1alpha1.ValidatorNetwork, order roster.Layout) Grant {
 	vnet = vnet.DeepCopy()
 	vnet.Spec.Keys.OperatorEntry = cmp.Or(vnet.Spec.Keys.OperatorEntry, defaultOperatorEntry)
-	ordinals := validators(vnet, order)
-	rules, accounts := append(Rules(vnet, order, ordinals), optionalRules(order, ordinals)...), Accounts
-	if order.Spread() {
-		rules, accounts = append(rules, SpreadRules()...), append(slices.Clone(accounts), MemberAccount)
-		rules = append(rules, onAll("", "pods/portforward", "get", "create")) // only needed where a firewall blocks the pod proxy
+	ordinals := possibleValidators(vnet, order)
+	rules, accounts := append(RulesForValidators(vnet, order, ordinals), optionalRules(order, ordinals)...), ServiceAccounts
+	if order.IsMultiCluster() {
+		rules, accounts = append(rules, CrossClusterRules()...), append(slices.Clone(accounts), CrossClusterAccount)
+		rules = append(rules, ruleForAllObjects("", "pods/portforward", "get", "create")) // only needed where a firewall blocks the pod proxy
 	}
 	return newGrant(RoleName(vnet.Name), vnet.Namespace, rules, accounts)
 }
@@ -80,65 +80,65 @@ func newGrant(name, namespace string, rules []rbacv1.PolicyRule, accounts []stri
 
 // possibleValidators returns the ordinals (indexes in the network) of all nodes that an operation may affect, as long
 // as the user does not change the names or limits in the network's spec.
-func validators(vnet *v1alpha1.ValidatorNetwork, order roster.Order) roster.Ordinals {
+func possibleValidators(vnet *v1alpha1.ValidatorNetwork, order roster.Layout) roster.Ordinals {
 	// One more than the maximum is needed, because a replacement starts before the validator that it replaces is
 	// removed.
-	ordinals, _ := order.First(cmp.Or(int(vnet.Spec.Safety.MaxValidators), defaultMaxValidators) + 1) // an explicit list of names may be shorter
+	ordinals, _ := order.ValidatorsForCount(cmp.Or(int(vnet.Spec.Safety.MaxValidators), defaultMaxValidators) + 1) // an explicit list of names may be shorter
 	for _, entry := range vnet.Status.Roster {
 		ordinals = append(ordinals, int(entry.Ordinal))
 	}
-	for _, name := range order.RetiredNames() {
+	for _, name := range order.ListedRetiredNames() {
 		if ordinal, ok := order.Ordinal(name); ok {
 			ordinals = append(ordinals, ordinal)
 		}
 	}
-	return ordinals.And(order.Listed()).And(order.Further())
+	return ordinals.Union(order.ListedValidators()).Union(order.AuxiliaryNodes())
 }
 
 // RulesForValidators returns the permissions that operations need for the nodes with the given ordinals (indexes in the network).
-func Rules(vnet *v1alpha1.ValidatorNetwork, order roster.Order, ordinals []int) []rbacv1.PolicyRule {
+func RulesForValidators(vnet *v1alpha1.ValidatorNetwork, order roster.Layout, ordinals []int) []rbacv1.PolicyRule {
 	var statefulSets, deployments, pods, secrets, settings []string
 	for _, ordinal := range ordinals {
 		if !roster.IsFollower(ordinal) { // a follower, such as a sentry, is not a validator and has no keys
 			validator := order.ValidatorOf(ordinal)
 			// The validator's own Secret is omitted only if it holds neither key: the spec has the public consensus key
 			// and names no Secret for the node, and the operator key is in a separate Secret.
-			if order.PublicKey(validator) == nil || order.Node(validator).Secret != "" || vnet.Spec.Keys.OperatorSecret == "" {
+			if order.PublicKey(validator) == nil || order.NodeSpec(validator).Secret != "" || vnet.Spec.Keys.OperatorSecret == "" {
 				secrets = append(secrets, census.SecretName(vnet, validator))
 			}
 			secrets = append(secrets, census.OperatorSecretName(vnet, validator))
 		}
 		workload := order.Workload(ordinal)
-		statefulSets = append(statefulSets, workload.NameOf(roster.StatefulSet))
-		deployments = append(deployments, workload.NameOf(roster.Deployment))
+		statefulSets = append(statefulSets, workload.NameIfKind(roster.StatefulSet))
+		deployments = append(deployments, workload.NameIfKind(roster.Deployment))
 		if !order.PodNameVaries(ordinal) {
-			pods = append(pods, order.Pod(ordinal))
+			pods = append(pods, order.PodName(ordinal))
 		}
-		if order.Editable(ordinal) {
+		if order.HasPodTemplate(ordinal) {
 			settings = []string{"chain-settings"}
 		}
 	}
-	deploymentRules := byName("apps", "deployments", deployments, "patch")
+	deploymentRules := ruleForNames("apps", "deployments", deployments, "patch")
 	if len(deploymentRules) > 0 { // a Deployment's revisions are in ReplicaSets, whose names are not known in advance
-		deploymentRules = append(deploymentRules, onAll("apps", "deployments", "get", "list"), onAll("apps", "replicasets", "get", "list"))
+		deploymentRules = append(deploymentRules, ruleForAllObjects("apps", "deployments", "get", "list"), ruleForAllObjects("apps", "replicasets", "get", "list"))
 	}
 	return slices.Concat(
-		byName("apps", "statefulsets", statefulSets, "patch"),
+		ruleForNames("apps", "statefulsets", statefulSets, "patch"),
 		deploymentRules,
-		byName("", "pods", pods, "delete"),
-		byName("", "secrets", secrets, "get"),
-		byName("", "configmaps", settings, "patch"), // requests to replace a node's chain data are written there
+		ruleForNames("", "pods", pods, "delete"),
+		ruleForNames("", "secrets", secrets, "get"),
+		ruleForNames("", "configmaps", settings, "patch"), // requests to replace a node's chain data are written there
 	)
 }
 
 // optionalRules returns the permissions with which an operation pulls images in advance, and checks the objects that a
 // pod refers to. Some are not restricted by name: RBAC cannot do that for create, and generated ConfigMaps change their
 // names. That adds no privilege, because permission to patch a StatefulSet already allows running any pod.
-func optionalRules(order roster.Order, ordinals []int) []rbacv1.PolicyRule {
+func optionalRules(order roster.Layout, ordinals []int) []rbacv1.PolicyRule {
 	var pods []string
 	for _, ordinal := range ordinals {
-		if order.Editable(ordinal) {
-			pods = append(pods, pullpod.Name(cmp.Or(order.Workload(ordinal).NameOf(roster.Deployment), order.Pod(ordinal))))
+		if order.HasPodTemplate(ordinal) {
+			pods = append(pods, pullpod.Name(cmp.Or(order.Workload(ordinal).NameIfKind(roster.Deployment), order.PodName(ordinal))))
 		}
 	}
 	if len(pods) == 0 {
@@ -149,7 +149,7 @@ func optionalRules(order roster.Order, ordinals []int) []rbacv1.PolicyRule {
 		Resources: []string{"configmaps", "persistentvolumeclaims", "serviceaccounts"},
 		Verbs:     []string{"get"},
 	}
-	return append(byName("", "pods", pods, "delete"),
+	return append(ruleForNames("", "pods", pods, "delete"),
 		rbacv1.PolicyRule{APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"create"}},
 		getReferenced,
 	)
@@ -157,7 +157,7 @@ func optionalRules(order roster.Order, ordinals []int) []rbacv1.PolicyRule {
 
 // ruleForNames returns a rule for the named objects. Without names it returns no rule, because a rule without
 // resourceNames would apply to all objects.
-func byName(group, resource string, names []string, verbs ...string) []rbacv1.PolicyRule {
+func ruleForNames(group, resource string, names []string, verbs ...string) []rbacv1.PolicyRule {
 	var distinct []string
 	for _, name := range names {
 		if name != "" && !slices.Contains(distinct, name) {
@@ -200,7 +200,7 @@ func (g Grant) Apply(ctx context.Context, clients *kube.Clients, dryRun bool) er
 		return err
 	}
 	if _, err := clients.Kube.RbacV1().Roles(clients.Namespace).Patch(ctx, name, types.ApplyPatchType, role, options); err != nil {
-		return explain(err, "roles", clients.Namespace, name)
+		return explainApplyError(err, "roles", clients.Namespace, name)
 	}
 	if g.Binding == nil {
 		return nil
@@ -211,13 +211,13 @@ func (g Grant) Apply(ctx context.Context, clients *kube.Clients, dryRun bool) er
 	if dryRun && apierrors.IsNotFound(err) {
 		return nil
 	}
-	return explain(err, "rolebindings", clients.Namespace, name)
+	return explainApplyError(err, "rolebindings", clients.Namespace, name)
 }
 
-func explain(err error, resource, namespace, name string) error {
+func explainApplyError(err error, resource, namespace, name string) error {
 	if apierrors.IsForbidden(err) {
 		return fault.New(fault.Config, "cannot apply %s %s/%s", resource, namespace, name).Because("%w", err).
-			Hint("run the command as an administrator of namespace %s: Kubernetes lets you grant only permissions that you have", namespace)
+			WithAdvice("run the command as an administrator of namespace %s: Kubernetes lets you grant only permissions that you have", namespace)
 	}
-	return kube.Explain(err, "apply", resource, namespace, name)
+	return kube.WrapAPIError(err, "apply", resource, namespace, name)
 }

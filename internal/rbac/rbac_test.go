@@ -32,7 +32,7 @@ func namesFor(rules []rbacv1.PolicyRule, verb, resource string) (names []string)
 func TestTheRoleNamesEveryListedValidator(t *testing.T) {
 	t.Parallel()
 	n := network("{name}-node", "keys", "a", "b", "c", "d")
-	g := ForNetwork(n, roster.OrderOf(n))
+	g := NetworkGrant(n, roster.LayoutOf(n))
 	require.Equal(t, []string{"a-node", "b-node", "c-node", "d-node"}, namesFor(g.Role.Rules, "patch", "statefulsets"))
 	require.Equal(t, []string{"a-node-0", "b-node-0", "c-node-0", "d-node-0", "a-node-0-pull", "b-node-0-pull", "c-node-0-pull", "d-node-0-pull"}, namesFor(g.Role.Rules, "delete", "pods"))
 	require.Equal(t, []string{"keys"}, namesFor(g.Role.Rules, "get", "secrets"))
@@ -44,7 +44,7 @@ func TestTheRoleOfASharedStatefulSetCoversRetiredValidatorsAndAReplacement(t *te
 	t.Parallel()
 	n := network("node", "{pod}-keys")
 	n.Spec.Retired = []string{"node-1"}
-	rules := ForNetwork(n, roster.OrderOf(n)).Role.Rules
+	rules := NetworkGrant(n, roster.LayoutOf(n)).Role.Rules
 	require.Equal(t, []string{"node"}, namesFor(rules, "patch", "statefulsets"))
 	require.Equal(t, []string{"node-0", "node-1", "node-2", "node-3", "node-0-pull", "node-1-pull", "node-2-pull", "node-3-pull"}, namesFor(rules, "delete", "pods"))
 }
@@ -52,8 +52,8 @@ func TestTheRoleOfASharedStatefulSetCoversRetiredValidatorsAndAReplacement(t *te
 func TestSecretsAndChangesAreRestrictedByName(t *testing.T) {
 	t.Parallel()
 	n := network("node", "")
-	require.Empty(t, Rules(n, roster.OrderOf(n), nil))
-	for _, r := range ForNetwork(n, roster.OrderOf(n)).Role.Rules {
+	require.Empty(t, RulesForValidators(n, roster.LayoutOf(n), nil))
+	for _, r := range NetworkGrant(n, roster.LayoutOf(n)).Role.Rules {
 		readsReferences := slices.Equal(slices.Concat(r.Verbs, r.Resources), []string{"get", "configmaps", "persistentvolumeclaims", "serviceaccounts"})
 		require.Equal(t, readsReferences || slices.Equal(r.Verbs, []string{"create"}), len(r.ResourceNames) == 0, r.Resources[0])
 		require.NotContains(t, r.ResourceNames, "")
@@ -76,11 +76,11 @@ func TestTheSharedRulesReachNoKeyAndChangeNoWorkload(t *testing.T) {
 // An installation with the chart has only the network's Role for these permissions.
 func TestTheRoleOfANetworkReplacesEveryDefaultName(t *testing.T) {
 	t.Parallel()
-	base, err := Read("base")
+	base, err := ReadManifest("base")
 	require.NoError(t, err)
 	n := network("validator", "{pod}-keys")
 	n.Spec.Safety.MaxValidators, n.Spec.Keys.OperatorSecret = defaultMaxValidators, "{pod}-operator"
-	rules := ForNetwork(n, roster.OrderOf(n)).Role.Rules
+	rules := NetworkGrant(n, roster.LayoutOf(n)).Role.Rules
 	for _, r := range base.Roles["rollcall"] {
 		for _, verb := range r.Verbs {
 			anyName := slices.ContainsFunc(rules, func(own rbacv1.PolicyRule) bool {

@@ -15,9 +15,9 @@ func TestEachKindOfWorkloadGetsOnlyItsPermissions(t *testing.T) {
 	t.Parallel()
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload.Followers = []v1alpha1.FollowerSpec{{Name: "a", Deployment: "rpc"}, {Name: "b", Pod: "seed"}, {Name: "c", Selector: "app=c"}}
-	order := roster.OrderOf(n)
+	order := roster.LayoutOf(n)
 	var rules []string
-	for _, r := range rbac.Rules(n, order, order.Followers()) {
+	for _, r := range rbac.RulesForValidators(n, order, order.Followers()) {
 		rules = append(rules, fmt.Sprint(r.Verbs, r.Resources, r.ResourceNames))
 	}
 	require.Equal(t, []string{

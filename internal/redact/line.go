@@ -10,17 +10,17 @@ import (
 
 // MaxLineLength is the maximum length of a result of Line, in bytes. Several lines must fit into a container's
 // termination message.
-const MaxLine = 400
+const MaxLineLength = 400
 
 var (
 	escapeSequence = regexp.MustCompile(`\x1b\[[0-9;?]*[a-zA-Z]`)
 	// labeledCredentialPattern matches a credential after a label such as "token=". Only Line removes these values. Text keeps them,
 	// because Text is applied to Rollcall's own logs, where "token=" is followed by a lock's sequence number and
 	// "secret=" by the name of a Secret.
-	assignment = regexp.MustCompile(`(?i)((?:token|secret|pass(?:word|wd|phrase)|(?:api|access|secret|priv|private)[-_]?key)(?: ?= ?|\\?": ?)|` +
+	labeledCredentialPattern = regexp.MustCompile(`(?i)((?:token|secret|pass(?:word|wd|phrase)|(?:api|access|secret|priv|private)[-_]?key)(?: ?= ?|\\?": ?)|` +
 		`--[\w-]*(?:token|secret|password|passphrase|api-key) |[-_](?:token|secret): |authorization: \w+ )(?:\\?"[^"]*"|'[^']*'|\S+)`)
 	// Go prints a key of type []byte as decimal numbers.
-	byteSlice = regexp.MustCompile(`\[(?:\d{1,3} ){31,}\d{1,3}\]`)
+	byteSlicePattern = regexp.MustCompile(`\[(?:\d{1,3} ){31,}\d{1,3}\]`)
 )
 
 // Line prepares the output of another process for a message: one line of printable characters, without
@@ -32,7 +32,7 @@ func Line(s string) string {
 		}
 		return ' '
 	}, escapeSequence.ReplaceAllString(s, ""))
-	s = assignment.ReplaceAllString(s, "${1}"+Mark)
-	s = byteSlice.ReplaceAllString(s, Mark)
-	return fault.Clip(strings.TrimSpace(Text(s)), MaxLine) // clip last, because a truncated key matches no pattern
+	s = labeledCredentialPattern.ReplaceAllString(s, "${1}"+Placeholder)
+	s = byteSlicePattern.ReplaceAllString(s, Placeholder)
+	return fault.Truncate(strings.TrimSpace(Text(s)), MaxLineLength) // clip last, because a truncated key matches no pattern
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // Placeholder replaces what is removed.
-const Mark = "[redacted]"
+const Placeholder = "[redacted]"
 
 var (
 	urlPattern  = regexp.MustCompile(`[a-zA-Z][a-zA-Z0-9+.-]*://[^\s"]+`)
@@ -28,18 +28,18 @@ var (
 // Text removes keys, mnemonics, passwords and the credentials of URLs.
 func Text(s string) string {
 	s = urlPattern.ReplaceAllStringFunc(s, hostOnly)
-	s = credentialPattern.ReplaceAllString(s, "${1}"+Mark)
+	s = credentialPattern.ReplaceAllString(s, "${1}"+Placeholder)
 	s = hexPattern.ReplaceAllStringFunc(s, func(match string) string {
 		if strings.HasPrefix(match, "sha256:") {
 			return match
 		}
-		return Mark
+		return Placeholder
 	})
 	s = base64Pattern.ReplaceAllStringFunc(s, func(match string) string {
 		if match == strings.ToLower(match) { // lowercase text is a name or a bech32 address, not base64
 			return match
 		}
-		return Mark
+		return Placeholder
 	})
 	return withoutMnemonics(s)
 }
@@ -49,22 +49,22 @@ func hostOnly(url string) string {
 	scheme, rest, _ := strings.Cut(url, "://")
 	if at := strings.LastIndex(rest, "@"); at >= 0 {
 		if strings.ContainsAny(rest[:at], "/?#") { // the password or the path contains @
-			return scheme + "://" + Mark
+			return scheme + "://" + Placeholder
 		}
-		scheme, rest = scheme+"://"+Mark+"@", rest[at+1:]
+		scheme, rest = scheme+"://"+Placeholder+"@", rest[at+1:]
 	} else {
 		scheme += "://"
 	}
 	host := hostPattern.FindString(rest)
 	if strings.Trim(rest[len(host):], `/\,;.)'`) != "" {
-		return scheme + host + "/" + Mark
+		return scheme + host + "/" + Placeholder
 	}
 	return scheme + rest
 }
 
 // minMnemonicWords is the shortest run of BIP 39 words that is removed. Prose rarely has more than four such words in a
 // row, because the list lacks words such as "the" and "is".
-const mnemonicWords = 8
+const minMnemonicWords = 8
 
 // withoutMnemonics replaces each run of at least minMnemonicWords BIP 39 words with Placeholder.
 func withoutMnemonics(s string) string {
@@ -72,8 +72,8 @@ func withoutMnemonics(s string) string {
 	copied := 0                            // how many bytes of s have been handled
 	runStart, runEnd, runLength := 0, 0, 0 // the current run of BIP 39 words
 	endRun := func() {
-		if runLength >= mnemonicWords {
-			out.WriteString(s[copied:runStart] + Mark)
+		if runLength >= minMnemonicWords {
+			out.WriteString(s[copied:runStart] + Placeholder)
 			copied = runEnd
 		}
 		runLength = 0

@@ -82,7 +82,7 @@ func New(format string, args ...any) Advice {
 	formatArgs := slices.Clone(args)
 	for i, arg := range args {
 		if advice, ok := asAdvice(arg); ok {
-			formatArgs[i] = slot(func() string {
+			formatArgs[i] = markerArg(func() string {
 				printedArgs = append(printedArgs, advice)
 				return marker
 			})
@@ -100,10 +100,10 @@ func New(format string, args ...any) Advice {
 
 // markerArg takes the place of a Command or Advice argument in fmt.Sprintf. Its function returns the marker, and
 // records that fmt has printed the argument.
-type slot func() string
+type markerArg func() string
 
 // String implements fmt.Stringer.
-func (s slot) String() string { return s() }
+func (s markerArg) String() string { return s() }
 
 func asAdvice(arg any) (Advice, bool) {
 	if c, ok := arg.(Command); ok {
@@ -114,7 +114,7 @@ func asAdvice(arg any) (Advice, bool) {
 }
 
 // CommandsInArgs returns the commands that occur in printf arguments of type Command or Advice.
-func Among(args []any) (commands []Command) {
+func CommandsInArgs(args []any) (commands []Command) {
 	for _, arg := range args {
 		a, _ := asAdvice(arg)
 		commands = append(commands, a.Commands()...)
@@ -126,7 +126,7 @@ func Among(args []any) (commands []Command) {
 func Join(separator string, pieces ...Advice) Advice {
 	var parts []part
 	for _, a := range pieces {
-		if a.Empty() {
+		if a.IsEmpty() {
 			continue
 		}
 		if len(parts) > 0 {
@@ -138,7 +138,7 @@ func Join(separator string, pieces ...Advice) Advice {
 }
 
 // IsEmpty reports whether the advice has no text.
-func (a Advice) Empty() bool { return a == None }
+func (a Advice) IsEmpty() bool { return a == None }
 
 // Commands returns the commands in the order of the text.
 func (a Advice) Commands() (commands []Command) {
@@ -151,19 +151,21 @@ func (a Advice) Commands() (commands []Command) {
 }
 
 // HasCommandLine reports whether the advice contains a command that a user can paste.
-func (a Advice) HasCommandLine() bool { return slices.ContainsFunc(a.Commands(), Command.hasLine) }
+func (a Advice) HasCommandLine() bool {
+	return slices.ContainsFunc(a.Commands(), Command.hasCommandLine)
+}
 
 // OnlyCommandLine returns the advice's only command if a user can paste it into a shell, and the zero Command
 // otherwise.
 func (a Advice) OnlyCommandLine() Command {
-	if all := slices.CompactFunc(a.Commands(), Command.Equal); len(all) == 1 && all[0].hasLine() {
+	if all := slices.CompactFunc(a.Commands(), Command.Equal); len(all) == 1 && all[0].hasCommandLine() {
 		return all[0]
 	}
 	return Command{}
 }
 
 // MapCommands returns the advice with each command replaced.
-func (a Advice) Map(replace func(Command) Advice) Advice {
+func (a Advice) MapCommands(replace func(Command) Advice) Advice {
 	var parts []part
 	for _, p := range a.parts() {
 		if p.command == nil {
@@ -177,8 +179,8 @@ func (a Advice) Map(replace func(Command) Advice) Advice {
 
 // WithRepeatCommand replaces each request to "run again" with the given command line. Use it when the reader did not
 // start the failed operation, and so does not know which command to repeat.
-func (a Advice) Repeating(command Command) Advice {
-	return a.Map(func(c Command) Advice {
+func (a Advice) WithRepeatCommand(command Command) Advice {
+	return a.MapCommands(func(c Command) Advice {
 		if c.Type == TypeRepeat {
 			return New("run: %s", command)
 		}

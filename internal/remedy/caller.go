@@ -45,7 +45,7 @@ func (caller Caller) Render(advice Advice) string {
 	for _, p := range advice.parts() {
 		b.WriteString(p.text)
 		if p.command != nil {
-			b.WriteString(caller.phrase(*p.command))
+			b.WriteString(caller.formatForSentence(*p.command))
 		}
 	}
 	return b.String()
@@ -56,7 +56,7 @@ func (caller Caller) Remedies(reason string, advice Advice) (all []Remedy) {
 	for _, c := range advice.Commands() {
 		candidate := Remedy{reason, caller.Line(c), c}
 		isDuplicate := func(earlier Remedy) bool {
-			return earlier.Is(c) && earlier.Line == candidate.Line && earlier.Args == c.Args
+			return earlier.HasSameTypeAndName(c) && earlier.Line == candidate.Line && earlier.Args == c.Args
 		}
 		if c.Type != TypeSetting && !slices.ContainsFunc(all, isDuplicate) {
 			all = append(all, candidate)
@@ -66,14 +66,14 @@ func (caller Caller) Remedies(reason string, advice Advice) (all []Remedy) {
 }
 
 // formatForSentence returns a command as a part of a sentence.
-func (caller Caller) phrase(command Command) string {
+func (caller Caller) formatForSentence(command Command) string {
 	switch {
 	case command.Type == TypeRepeat:
 		return command.Name
 	case command.Type == TypeTask:
 		return command.Args
 	case command.Type == TypeSetting:
-		return caller.setting(command)
+		return caller.formatSetting(command)
 	case command.ManagedBy != "": // also print the command: some fields are in no manifest
 		return fmt.Sprintf("change %s in Git, because %s manages it (for a field that is not in Git: %s)", command.Object,
 			command.ManagedBy, caller.Line(command))
@@ -83,11 +83,11 @@ func (caller Caller) phrase(command Command) string {
 
 // formatSetting returns the way in which this caller sets an input: an environment variable, a flag or a workflow
 // parameter.
-func (caller Caller) setting(command Command) string {
+func (caller Caller) formatSetting(command Command) string {
 	switch {
 	case caller.Via != ViaPlugin && caller.Via != ViaWorkflow:
-		return operation.Variable(command.Name)
-	case command.Is(NamespaceSetting):
+		return operation.EnvVar(command.Name)
+	case command.HasSameTypeAndName(NamespaceSetting):
 		return "-n NAMESPACE"
 	case caller.Via == ViaPlugin:
 		return "--" + command.Name + " NAME"
@@ -98,65 +98,65 @@ func (caller Caller) setting(command Command) string {
 // Line returns a command for a shell. The caller's flags come last by default, so that a search for the command in a
 // log or in the documentation finds it.
 func (caller Caller) Line(command Command) string {
-	if !command.hasLine() {
+	if !command.hasCommandLine() {
 		return ""
 	}
-	binary, args := "kubectl", words(command.Name, command.Args)
-	if command.ofPlugin() {
+	binary, args := "kubectl", joinWords(command.Name, command.Args)
+	if command.isPluginCommand() {
 		binary = "kubectl rollcall"
 	}
 	if command.Type == TypeOperation {
-		args = command.submits().CommandLine(command.Values)
+		args = command.submittedOperation().CommandLine(command.Values)
 	}
-	commandFlags := Caller{Context: command.Context, Namespace: command.Namespace, Network: command.Network}.flags()
-	callerFlags := caller.missingIn(command).flags()
+	commandFlags := Caller{Context: command.Context, Namespace: command.Namespace, Network: command.Network}.formatFlags()
+	callerFlags := caller.settingsMissingFrom(command).formatFlags()
 	switch {
 	case command.Pipe == "" && (caller.FlagsFirst || strings.Contains(command.Args, " -- ")):
 		// Kubectl exec would pass trailing flags to the container.
-		return words(binary, callerFlags, commandFlags, args)
+		return joinWords(binary, callerFlags, commandFlags, args)
 	case command.Pipe == "":
-		return words(binary, commandFlags, args, callerFlags)
-	case command.ofPlugin(): // the plugin only prints a manifest, so the flags go to kubectl
-		return words(binary, args, "|", command.Pipe, commandFlags, callerFlags)
+		return joinWords(binary, commandFlags, args, callerFlags)
+	case command.isPluginCommand(): // the plugin only prints a manifest, so the flags go to kubectl
+		return joinWords(binary, args, "|", command.Pipe, commandFlags, callerFlags)
 	}
-	return words(binary, commandFlags, args, callerFlags, "|", command.Pipe, flag("--context", command.Context), callerFlags)
+	return joinWords(binary, commandFlags, args, callerFlags, "|", command.Pipe, formatFlag("--context", command.Context), callerFlags)
 }
 
 // settingsMissingFrom returns the caller's connection settings that a command needs and does not specify itself.
-func (caller Caller) missingIn(command Command) Caller {
+func (caller Caller) settingsMissingFrom(command Command) Caller {
 	if command.External {
 		return Caller{}
 	}
 	if command.Context != "" {
 		caller.Context, caller.Server, caller.Flags = "", "", nil
 	}
-	if command.Is(AddCluster("")) { // clusters add uses --server for the address of the new cluster
+	if command.HasSameTypeAndName(AddCluster("")) { // clusters add uses --server for the address of the new cluster
 		caller.Server = ""
 	}
-	if command.Namespace != "" || command.Is(UpdateCRDs()) || slices.ContainsFunc(strings.Fields(command.Args), selectsAllNamespaces) {
+	if command.Namespace != "" || command.HasSameTypeAndName(UpdateCRDs()) || slices.ContainsFunc(strings.Fields(command.Args), selectsAllNamespaces) {
 		caller.Namespace = ""
 	}
-	if command.Network != "" || !command.ofPlugin() || command.Pipe != "" {
+	if command.Network != "" || !command.isPluginCommand() || command.Pipe != "" {
 		caller.Network = ""
 	}
 	return caller
 }
 
-func (caller Caller) flags() string {
-	return words(flag("--kubeconfig", caller.Kubeconfig), flag("--context", caller.Context),
-		flag("--server", caller.Server), operation.ShellJoin(caller.Flags...),
-		flag("-n", caller.Namespace), flag("--network", caller.Network))
+func (caller Caller) formatFlags() string {
+	return joinWords(formatFlag("--kubeconfig", caller.Kubeconfig), formatFlag("--context", caller.Context),
+		formatFlag("--server", caller.Server), operation.ShellJoin(caller.Flags...),
+		formatFlag("-n", caller.Namespace), formatFlag("--network", caller.Network))
 }
 
 func selectsAllNamespaces(arg string) bool { return arg == "-A" || arg == "--all-namespaces" }
 
-func flag(name, value string) string {
+func formatFlag(name, value string) string {
 	if value == "" {
 		return ""
 	}
 	return operation.ShellJoin(name, value)
 }
 
-func words(all ...string) string {
+func joinWords(all ...string) string {
 	return strings.Join(slices.DeleteFunc(all, func(word string) bool { return word == "" }), " ")
 }

@@ -40,12 +40,12 @@ type Command struct {
 
 // The commands that ask the user to repeat the command that has failed. They differ only in their wording.
 var (
-	Again        = Command{Type: TypeRepeat, Name: "run again"}
-	CommandAgain = Command{Type: TypeRepeat, Name: "run the command again"}
-	Resume       = Command{Type: TypeRepeat, Name: "run again to resume"}
+	RunAgain         = Command{Type: TypeRepeat, Name: "run again"}
+	RunCommandAgain  = Command{Type: TypeRepeat, Name: "run the command again"}
+	RunAgainToResume = Command{Type: TypeRepeat, Name: "run again to resume"}
 	// RunOperationAgain is for offline signing. It asks the user to repeat the operation that prepared the
 	// transaction, and not the command that submitted the signed transaction.
-	OperationAgain = Command{Type: TypeRepeat, Name: "run the operation again"}
+	RunOperationAgain = Command{Type: TypeRepeat, Name: "run the operation again"}
 )
 
 // The inputs that select a network.
@@ -62,9 +62,9 @@ func Kubectl(format string, args ...any) Command {
 
 // WithParameter returns the command with one parameter of its operation set. It returns the command unchanged if the
 // value is the default, or if the command has no such parameter.
-func (c Command) With(parameter string, value any) Command {
+func (c Command) WithParameter(parameter string, value any) Command {
 	text := fmt.Sprint(value)
-	definition, accepted := c.submits().Parameter(parameter)
+	definition, accepted := c.submittedOperation().Parameter(parameter)
 	isDefault := text == "" || text == definition.Default
 	if !accepted || definition.Implicit || isDefault {
 		return c
@@ -77,14 +77,14 @@ func (c Command) With(parameter string, value any) Command {
 }
 
 // InNamespace returns the command with a fixed namespace, which is printed in place of the user's own.
-func (c Command) In(namespace string) Command {
+func (c Command) InNamespace(namespace string) Command {
 	c.Namespace = namespace
 	return c
 }
 
-// ForNetwork returns the command with a fixed ValidatorNetwork and namespace, which are printed in place of the
+// NetworkGrant returns the command with a fixed ValidatorNetwork and namespace, which are printed in place of the
 // user's own.
-func (c Command) Of(namespace, network string) Command {
+func (c Command) ForNetwork(namespace, network string) Command {
 	c.Namespace, c.Network = namespace, network
 	return c
 }
@@ -98,51 +98,55 @@ func (c Command) InCluster(cluster string) Command {
 
 // WithoutCallerFlags marks a command that does not address the user's network, such as one that only prints a
 // manifest. The user's --context, -n and similar flags are not added to it.
-func (c Command) Elsewhere() Command {
+func (c Command) WithoutCallerFlags() Command {
 	c.External = true
 	return c
 }
 
 // PipedTo returns the command with its output piped into a shell pipeline. The last command of the pipeline must be
 // kubectl.
-func (c Command) Into(pipe string) Command {
+func (c Command) PipedTo(pipe string) Command {
 	c.Pipe = pipe
 	return c
 }
 
 // HasSameTypeAndName reports whether two commands have the same type and name, regardless of their arguments.
-func (c Command) Is(other Command) bool { return c.Type == other.Type && c.Name == other.Name }
+func (c Command) HasSameTypeAndName(other Command) bool {
+	return c.Type == other.Type && c.Name == other.Name
+}
 
 // Equal reports whether two commands are the same in all fields.
 func (c Command) Equal(other Command) bool { return reflect.DeepEqual(c, other) }
 
 // IsEmpty reports whether the command is the zero value, which renders as nothing.
-func (c Command) Empty() bool { return c.Type == "" }
+func (c Command) IsEmpty() bool { return c.Type == "" }
 
 // Advice returns advice that consists of the command.
 func (c Command) Advice() Advice {
-	if c.Empty() {
+	if c.IsEmpty() {
 		return None
 	}
 	return fromParts([]part{{command: &c}})
 }
 
 // String renders the command without a user's connection flags.
-func (c Command) String() string { return Caller{}.phrase(c) }
+func (c Command) String() string { return Caller{}.formatForSentence(c) }
 
-func (c Command) ofPlugin() bool { return c.Type == TypeOperation || c.Type == TypePlugin }
+func (c Command) isPluginCommand() bool { return c.Type == TypeOperation || c.Type == TypePlugin }
 
-func (c Command) hasLine() bool { return c.ofPlugin() || c.Type == TypeKubectl || c.Type == TypeEdit }
+func (c Command) hasCommandLine() bool {
+	return c.isPluginCommand() || c.Type == TypeKubectl || c.Type == TypeEdit
+}
 
 // submittedOperation returns the operation that the command submits. Several operations may share one command, as
 // scale-up and scale-down do. The result then has the parameters of all of them.
-func (c Command) submits() operation.Operation {
+func (c Command) submittedOperation() operation.Operation {
 	merged := operation.Operation{Command: operation.Command{Name: c.Name}}
 	for _, op := range operation.ByCommand(c.Name) {
 		merged.Command = op.Command
-		for _, p := range op.Own {
-			if !merged.Accepts(p.Name) {
-				merged.Own = append(merged.Own, p)
+		for _, p := range op.OwnParameters {
+			if !merged.HasParameter(p.Name) {
+				merged.OwnParameters = append(merged.OwnParameters, p)
 			}
 		}
 	}

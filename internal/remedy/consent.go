@@ -6,19 +6,19 @@ import "github.com/rollcall-dev/rollcall/internal/operation"
 // copies only the flags with which the user accepted a risk, such as --allow-pause (the chain may stop producing
 // blocks for a moment). It never copies a confirmation such as --yes or --old-is-stopped, which the user must give
 // again.
-func (a Advice) Continuing(interrupted Command) Advice {
-	return a.Map(func(suggested Command) Advice {
-		mainArgument := suggested.submits().Command.Argument
+func (a Advice) WithConsentFlagsFrom(interrupted Command) Advice {
+	return a.MapCommands(func(suggested Command) Advice {
+		mainArgument := suggested.submittedOperation().Command.Argument
 		var copiedParameters []string
 		switch {
 		case suggested.External: // the command is not about this network, so nothing is copied
-		case suggested.Is(Roll()): // the roll command finishes the interrupted restarts of any operation
+		case suggested.HasSameTypeAndName(Roll()): // the roll command finishes the interrupted restarts of any operation
 			copiedParameters = []string{operation.ParamAllowPause, operation.ParamNoRollback}
-		case suggested.Is(interrupted) && suggested.Values[mainArgument] == interrupted.Values[mainArgument]:
+		case suggested.HasSameTypeAndName(interrupted) && suggested.Values[mainArgument] == interrupted.Values[mainArgument]:
 			copiedParameters = []string{operation.ParamAllowPause, operation.ParamAbandonDelegations, operation.ParamKeepOld}
 		}
 		for _, parameter := range copiedParameters {
-			suggested = suggested.With(parameter, interrupted.Values[parameter])
+			suggested = suggested.WithParameter(parameter, interrupted.Values[parameter])
 		}
 		return suggested.Advice()
 	})

@@ -15,13 +15,13 @@ import (
 // Run returns the command that submits the named operation. A required argument is printed as a placeholder until
 // WithParameter sets it.
 func Run[T ~string](name T, values operation.Values) Command {
-	op := operation.Of(name)
+	op := operation.Get(name)
 	c := Command{Type: TypeOperation, Name: cmp.Or(op.Command.Name, string(name))}
 	if p, _ := op.Parameter(op.Command.Argument); p.Required {
-		c = c.With(p.Name, strings.TrimSuffix(op.Command.Args, "..."))
+		c = c.WithParameter(p.Name, strings.TrimSuffix(op.Command.ArgsUsage, "..."))
 	}
 	for parameter, value := range values {
-		c = c.With(parameter, value)
+		c = c.WithParameter(parameter, value)
 	}
 	return c
 }
@@ -54,7 +54,9 @@ func Rotate(name string) Command { return On(operation.Rotate, name) }
 func Handover(name string) Command { return On(operation.Handover, name) }
 
 // Scale sets the number of validators.
-func Scale[N int | int32](count N) Command { return ScaleN().With(operation.ParamValidators, count) }
+func Scale[N int | int32](count N) Command {
+	return ScaleN().WithParameter(operation.ParamValidators, count)
+}
 
 // ScaleN is Scale with a placeholder for the number of validators.
 func ScaleN() Command { return Run(operation.ScaleUp, nil) }
@@ -63,13 +65,13 @@ func ScaleN() Command { return Run(operation.ScaleUp, nil) }
 func Upgrade() Command { return Run(operation.Upgrade, nil) }
 
 // UpgradeTo deploys an upgrade with an image.
-func UpgradeTo(image string) Command { return Upgrade().With(operation.ParamImage, image) }
+func UpgradeTo(image string) Command { return Upgrade().WithParameter(operation.ParamImage, image) }
 
 // Recover restarts a halted chain.
 func Recover() Command { return Run(operation.Recover, nil) }
 
 // RecoverWith restarts a halted chain with an image, which may be empty.
-func RecoverWith(image string) Command { return Recover().With(operation.ParamImage, image) }
+func RecoverWith(image string) Command { return Recover().WithParameter(operation.ParamImage, image) }
 
 func plugin(name string, args ...string) Command {
 	return Command{Type: TypePlugin, Name: name, Args: operation.ShellJoin(args...)}
@@ -106,11 +108,13 @@ func ShowTx(name string) Command { return plugin("tx show", name) }
 func SubmitTx(file string) Command { return plugin("tx submit", file) }
 
 // UpdateCRDs applies the CRDs of the plugin's version.
-func UpdateCRDs() Command { return plugin("new definitions").Into("kubectl apply --server-side -f -") }
+func UpdateCRDs() Command {
+	return plugin("new definitions").PipedTo("kubectl apply --server-side -f -")
+}
 
 // ForceCRDs is UpdateCRDs for CRDs that another tool has installed.
 func ForceCRDs() Command {
-	return UpdateCRDs().Into("kubectl apply --server-side --force-conflicts -f -")
+	return UpdateCRDs().PipedTo("kubectl apply --server-side --force-conflicts -f -")
 }
 
 // WatchStatus prints the state of the network until it is interrupted.
@@ -154,16 +158,16 @@ func Restore() Command { return plugin("restore", "BACKUP", "--identity", "FILE"
 func ShowOnlyTx() Command { return plugin("tx show") }
 
 // NewDevnet prints the manifest of a new chain.
-func NewDevnet() Command { return plugin("new devnet").Elsewhere() }
+func NewDevnet() Command { return plugin("new devnet").WithoutCallerFlags() }
 
 // NewNode prints the manifest of nodes that join a chain.
-func NewNode() Command { return plugin("new node").Elsewhere() }
+func NewNode() Command { return plugin("new node").WithoutCallerFlags() }
 
 // ListProfiles lists the built-in chains.
-func ListProfiles() Command { return plugin("profile list").Elsewhere() }
+func ListProfiles() Command { return plugin("profile list").WithoutCallerFlags() }
 
 // ShowProfile prints the profile of a built-in chain.
-func ShowProfile(name string) Command { return plugin("profile show", name).Elsewhere() }
+func ShowProfile(name string) Command { return plugin("profile show", name).WithoutCallerFlags() }
 
 // AddClusterAt is like AddCluster, with the address at which pods reach that cluster's API server.
 func AddClusterAt(cluster, server string) Command {

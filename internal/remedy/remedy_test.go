@@ -17,15 +17,15 @@ func TestACommandReachesTheCallersNetwork(t *testing.T) {
 	const context = `--context 'it'\''s'`
 	for want, c := range map[string]remedy.Command{
 		"kubectl rollcall roll a b " + context + " -n ns --network net":                  remedy.Roll("a", "b"),
-		"kubectl rollcall -n x --network y status " + context:                            remedy.Status().Of("x", "y"),
-		"kubectl rollcall handover NAME --in":                                            remedy.Handover("").With(operation.ParamSide, "in").Elsewhere(),
+		"kubectl rollcall -n x --network y status " + context:                            remedy.Status().ForNetwork("x", "y"),
+		"kubectl rollcall handover NAME --in":                                            remedy.Handover("").WithParameter(operation.ParamSide, "in").WithoutCallerFlags(),
 		"kubectl logs a " + context + " -n ns":                                           remedy.Kubectl("logs a"),
 		"kubectl --context west logs a -n ns":                                            remedy.Kubectl("logs a").InCluster("west"),
 		"kubectl " + context + " -n ns exec a -- ls":                                     remedy.Kubectl("exec a -- ls"),
 		"kubectl rollcall new definitions | kubectl apply --server-side -f - " + context: remedy.UpdateCRDs(),
-		"kubectl --context west -n x get a | kubectl replace -f - --context west":        remedy.Kubectl("get a").In("x").InCluster("west").Into("kubectl replace -f -"),
+		"kubectl --context west -n x get a | kubectl replace -f - --context west":        remedy.Kubectl("get a").InNamespace("x").InCluster("west").PipedTo("kubectl replace -f -"),
 		"--network NAME": remedy.NetworkSetting,
-		"run again":      remedy.Again,
+		"run again":      remedy.RunAgain,
 	} {
 		assert.Equal(t, want, to.Render(c.Advice()))
 	}
@@ -40,29 +40,29 @@ func TestTextThatResemblesACommandIsNotChanged(t *testing.T) {
 
 func TestAdviceSurvivesItsStoredForm(t *testing.T) {
 	t.Parallel()
-	advice := remedy.New("run %s, %s (or %s); then %s", remedy.Roll("v-10"), remedy.Roll(), remedy.Roll("v-1"), remedy.Resume)
+	advice := remedy.New("run %s, %s (or %s); then %s", remedy.Roll("v-10"), remedy.Roll(), remedy.Roll("v-1"), remedy.RunAgainToResume)
 	encoded, err := json.Marshal(advice.Commands())
 	require.NoError(t, err)
 	var commands []remedy.Command
 	require.NoError(t, json.Unmarshal(encoded, &commands))
-	require.Equal(t, advice.String(), remedy.Attach(advice.String(), commands).String())
-	require.Empty(t, remedy.Attach("kubectl rollcall roll v-10", []remedy.Command{remedy.Roll("v-1"), {Type: "OfALaterRelease"}}).Commands())
+	require.Equal(t, advice.String(), remedy.RestoreAdvice(advice.String(), commands).String())
+	require.Empty(t, remedy.RestoreAdvice("kubectl rollcall roll v-10", []remedy.Command{remedy.Roll("v-1"), {Type: "OfALaterRelease"}}).Commands())
 }
 
 func TestAConfirmationIsNotRepeated(t *testing.T) {
 	t.Parallel()
-	interrupted := remedy.Resync("a").With(operation.ParamYes, true).With("deleteFirst", true).With(operation.ParamAllowPause, true)
-	advice := remedy.New("%s; %s", remedy.Resync("a"), remedy.Resync("b")).Continuing(interrupted)
+	interrupted := remedy.Resync("a").WithParameter(operation.ParamYes, true).WithParameter("deleteFirst", true).WithParameter(operation.ParamAllowPause, true)
+	advice := remedy.New("%s; %s", remedy.Resync("a"), remedy.Resync("b")).WithConsentFlagsFrom(interrupted)
 	require.Equal(t, "kubectl rollcall resync a --allow-pause; kubectl rollcall resync b", advice.String())
 }
 
 func TestATaskIsDataWithoutACommandLine(t *testing.T) {
 	t.Parallel()
-	advice := remedy.New("%s, %s, or %s", remedy.RestoreKey.As("restore the key"), remedy.Field("set", "spec.a"), remedy.Field("lower", "spec.b"))
+	advice := remedy.New("%s, %s, or %s", remedy.RestoreKey.WithText("restore the key"), remedy.SetFieldTask("set", "spec.a"), remedy.SetFieldTask("lower", "spec.b"))
 	to := remedy.Caller{Namespace: "ns"}
 	require.Equal(t, "restore the key, set spec.a, or lower spec.b", to.Render(advice))
 	require.False(t, advice.HasCommandLine())
-	all := to.Remedies("Refused", remedy.Attach(advice.String(), advice.Commands()))
+	all := to.Remedies("Refused", remedy.RestoreAdvice(advice.String(), advice.Commands()))
 	require.Len(t, all, 3)
 	require.Equal(t, remedy.RestoreKey, all[0].Task())
 	require.Equal(t, "spec.b", all[2].Subject())

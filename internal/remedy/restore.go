@@ -10,7 +10,7 @@ import (
 //
 // A command that does not occur in the text is omitted. That happens if the text was shortened, or was overwritten by
 // an older Rollcall release that does not store commands.
-func Attach(text string, commands []Command) Advice {
+func RestoreAdvice(text string, commands []Command) Advice {
 	rendered := make([]string, len(commands))
 	for i, command := range commands {
 		rendered[i] = command.String()
@@ -21,7 +21,7 @@ func Attach(text string, commands []Command) Advice {
 		// longest.
 		firstCommand, firstOffset := -1, len(text)
 		for i, commandText := range rendered {
-			offset := indexWords(text, commandText)
+			offset := indexWholeWords(text, commandText)
 			if offset < 0 {
 				continue
 			}
@@ -40,7 +40,7 @@ func Attach(text string, commands []Command) Advice {
 
 // indexWholeWords is like strings.Index, but the match must end at a word boundary: it does not find "validator-1" in
 // "validator-10".
-func indexWords(text, phrase string) int {
+func indexWholeWords(text, phrase string) int {
 	for end := 0; phrase != ""; {
 		offset := strings.Index(text[end:], phrase)
 		if offset < 0 {

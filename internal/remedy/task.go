@@ -38,23 +38,23 @@ const (
 const subjectKey = "name"
 
 // WithText returns the task as a Command with the given wording. The wording must not contain another command.
-func (t Task) As(format string, args ...any) Command {
+func (t Task) WithText(format string, args ...any) Command {
 	return Command{Type: TypeTask, Name: string(t), Args: fmt.Sprintf(format, args...)}
 }
 
-func (t Task) about(subject, phrase string) Command {
-	c := t.As("%s", phrase)
+func (t Task) withSubject(subject, phrase string) Command {
+	c := t.WithText("%s", phrase)
 	c.Values = map[string]string{subjectKey: subject}
 	return c
 }
 
 // SetFieldTask returns the task to change a field of the ValidatorNetwork. It is printed as the verb followed by the
 // path, such as "set spec.chain.rpc".
-func Field(verb, path string) Command { return SetField.about(path, verb+" "+path) }
+func SetFieldTask(verb, path string) Command { return SetField.withSubject(path, verb+" "+path) }
 
 // SetParameterTask returns the task to repeat the failed command with an additional parameter. It is printed as
 // phrase.
-func Parameter(name, phrase string) Command { return SetParameter.about(name, phrase) }
+func SetParameterTask(name, phrase string) Command { return SetParameter.withSubject(name, phrase) }
 
 // Task returns the task; empty for a command of another type.
 func (c Command) Task() Task {

@@ -17,12 +17,12 @@ import (
 
 // firstAuxiliary is the ordinal of the first auxiliary node. It is far above the pod ordinals of any real
 // StatefulSet.
-const firstFurther = 1_000_000_000
+const firstAuxiliary = 1_000_000_000
 
 // IsAuxiliary reports whether an ordinal belongs to a redundant node or a follower.
-func IsFurther(ordinal int) bool { return ordinal >= firstFurther }
+func IsAuxiliary(ordinal int) bool { return ordinal >= firstAuxiliary }
 
-func furtherEntries(nodes []v1alpha1.NodeSpec) (redundant []v1alpha1.NodeSpec) {
+func redundantNodeEntries(nodes []v1alpha1.NodeSpec) (redundant []v1alpha1.NodeSpec) {
 	for _, node := range nodes {
 		if node.SignsFor != "" {
 			redundant = append(redundant, node)
@@ -32,71 +32,71 @@ func furtherEntries(nodes []v1alpha1.NodeSpec) (redundant []v1alpha1.NodeSpec) {
 }
 
 // auxiliaryEntry returns the spec entry of an auxiliary node; the zero value if the spec no longer has that entry.
-func (l Order) furtherEntry(ordinal int) v1alpha1.NodeSpec {
+func (l Layout) auxiliaryEntry(ordinal int) v1alpha1.NodeSpec {
 	if IsFollower(ordinal) {
 		return l.followerEntry(ordinal)
 	}
-	if i := ordinal - firstFurther; i < len(l.further) {
-		return l.further[i]
+	if i := ordinal - firstAuxiliary; i < len(l.redundantNodes) {
+		return l.redundantNodes[i]
 	}
 	return v1alpha1.NodeSpec{}
 }
 
 // AuxiliaryNodes returns the redundant nodes, followed by the followers.
-func (l Order) Further() (all Ordinals) {
-	for i := range l.further {
-		all = append(all, firstFurther+i)
+func (l Layout) AuxiliaryNodes() (all Ordinals) {
+	for i := range l.redundantNodes {
+		all = append(all, firstAuxiliary+i)
 	}
 	return append(all, l.Followers()...)
 }
 
 // ValidatorOf returns the validator for which a chain node signs. It returns -1 for a follower, and for a redundant
 // node whose signsFor names no validator.
-func (l Order) ValidatorOf(ordinal int) int {
-	if !IsFurther(ordinal) {
+func (l Layout) ValidatorOf(ordinal int) int {
+	if !IsAuxiliary(ordinal) {
 		return ordinal
 	}
-	if validator, ok := l.validatorNamed(l.furtherEntry(ordinal).SignsFor); ok {
+	if validator, ok := l.validatorNamed(l.auxiliaryEntry(ordinal).SignsFor); ok {
 		return validator
 	}
 	return -1
 }
 
 // ValidatorsOf returns the validators for which the given nodes sign.
-func (l Order) ValidatorsOf(nodes Ordinals) Ordinals {
+func (l Layout) ValidatorsOf(nodes Ordinals) Ordinals {
 	nodes = WithoutFollowers(nodes)
-	if len(l.further) == 0 {
+	if len(l.redundantNodes) == 0 {
 		return nodes
 	}
 	validators := make(Ordinals, len(nodes))
 	for i, node := range nodes {
 		validators[i] = l.ValidatorOf(node)
 	}
-	return validators.And(nil) // sorts, and removes duplicates
+	return validators.Union(nil) // sorts, and removes duplicates
 }
 
 // NodesOf returns all nodes of the given validators.
-func (l Order) NodesOf(validators Ordinals) Ordinals {
-	redundant := slices.DeleteFunc(l.Further(), func(node int) bool {
+func (l Layout) NodesOf(validators Ordinals) Ordinals {
+	redundant := slices.DeleteFunc(l.AuxiliaryNodes(), func(node int) bool {
 		return IsFollower(node) || !validators.Has(l.ValidatorOf(node))
 	})
 	return append(slices.Clip(validators), redundant...)
 }
 
 // NodesSharingSignerWith returns the other nodes that share a node's remote signer.
-func (l Order) Siblings(ordinal int) Ordinals {
-	if len(l.further) == 0 || IsFollower(ordinal) {
+func (l Layout) NodesSharingSignerWith(ordinal int) Ordinals {
+	if len(l.redundantNodes) == 0 || IsFollower(ordinal) {
 		return nil
 	}
 	return l.NodesOf(Ordinals{l.ValidatorOf(ordinal)}).Without(Ordinals{ordinal})
 }
 
 // SharesSigner reports whether a node is one of several that sign for its validator.
-func (l Order) SharesSigner(ordinal int) bool { return len(l.Siblings(ordinal)) > 0 }
+func (l Layout) SharesSigner(ordinal int) bool { return len(l.NodesSharingSignerWith(ordinal)) > 0 }
 
 // CheckAuxiliaryNodes returns a fault.Config error if an entry with signsFor, or a follower, is invalid.
-func (l Order) CheckFurther() error {
-	for _, node := range l.further {
+func (l Layout) CheckAuxiliaryNodes() error {
+	for _, node := range l.redundantNodes {
 		_, isValidator := l.validatorNamed(node.Name)
 		_, signsForKnownValidator := l.validatorNamed(node.SignsFor)
 		var problem string
@@ -105,29 +105,29 @@ func (l Order) CheckFurther() error {
 			problem = "a validator has the name " + node.Name
 		case !signsForKnownValidator:
 			problem = "the network has no such validator"
-		case node.StatefulSet == l.set && !l.Named():
-			problem = "each pod of StatefulSet " + l.set + " is a validator"
+		case node.StatefulSet == l.statefulSetPattern && !l.HasNamedValidators():
+			problem = "each pod of StatefulSet " + l.statefulSetPattern + " is a validator"
 		default:
 			continue
 		}
 		return fault.New(fault.Config, "entry %s of spec.workload.nodes cannot sign for %s", node.Name, node.SignsFor).Because("%s", problem).
-			Hint("correct or remove the entry: %s", edit.Network(l.object))
+			WithAdvice("correct or remove the entry: %s", edit.Network(l.networkMeta))
 	}
 	return l.checkFollowers()
 }
 
 // RequireNotAuxiliary returns a fault.Config error if the name belongs to an auxiliary node. Use it where a user must
 // name a validator.
-func (l Order) RefuseFurther(name string) error {
+func (l Layout) RequireNotAuxiliary(name string) error {
 	ordinal, _ := l.Ordinal(name)
 	if IsFollower(ordinal) {
 		return fault.New(fault.Config, "%s is a follower, and is never staked", name).
-			Hint("name a validator; to stop managing the follower, remove it from spec.workload.followers: %s", edit.Network(l.object))
+			WithAdvice("name a validator; to stop managing the follower, remove it from spec.workload.followers: %s", edit.Network(l.networkMeta))
 	}
-	if IsFurther(ordinal) {
-		validator := l.Node(ordinal).SignsFor
+	if IsAuxiliary(ordinal) {
+		validator := l.NodeSpec(ordinal).SignsFor
 		return fault.New(fault.Config, "%s is a further node of %s, and has no stake of its own", name, validator).
-			Hint("name the validator instead: %s", validator)
+			WithAdvice("name the validator instead: %s", validator)
 	}
 	return nil
 }

@@ -15,11 +15,11 @@ import (
 
 // placement assigns the chain nodes of a network to Kubernetes clusters.
 type placement struct {
-	members     []string          // spec.clusters.names
-	fallback    string            // spec.clusters.default
-	recorded    map[string]string // by validator name, from status.roster; the key "" is the shared StatefulSet
-	engaged     []string          // validators with a stake, voting power or an unfinished restart
-	hasTemplate bool              // spec.workload.template is set
+	clusters         []string          // spec.clusters.names
+	defaultCluster   string            // spec.clusters.default
+	recordedClusters map[string]string // by validator name, from status.roster; the key "" is the shared StatefulSet
+	validatorsInUse  []string          // validators with a stake, voting power or an unfinished restart
+	hasTemplate      bool              // spec.workload.template is set
 }
 
 // placementOf returns the placement of a network; nil if the network runs in a single cluster.
@@ -30,7 +30,7 @@ func placementOf(vnet *v1alpha1.ValidatorNetwork) *placement {
 	}
 	var clustersInUse []string
 	for i := range vnet.Status.Roster {
-		if e := &vnet.Status.Roster[i]; e.Cluster != "" && engaged(e) && !slices.Contains(clustersInUse, e.Cluster) {
+		if e := &vnet.Status.Roster[i]; e.Cluster != "" && isInUse(e) && !slices.Contains(clustersInUse, e.Cluster) {
 			clustersInUse = append(clustersInUse, e.Cluster)
 		}
 	}
@@ -40,66 +40,66 @@ func placementOf(vnet *v1alpha1.ValidatorNetwork) *placement {
 	if !specAssignsClusters && len(clustersInUse) <= 1 { // after a migration, a network may return to one cluster
 		return nil
 	}
-	p := &placement{members: spec.Names, fallback: spec.Default, recorded: map[string]string{},
+	p := &placement{clusters: spec.Names, defaultCluster: spec.Default, recordedClusters: map[string]string{},
 		hasTemplate: vnet.Spec.Workload.Template != ""}
 	for _, e := range vnet.Status.Roster {
 		if e.Cluster != "" {
-			p.recorded[entryName(vnet, e)] = e.Cluster
+			p.recordedClusters[entryName(vnet, e)] = e.Cluster
 			if e.Name == "" { // an entry without a name is in the shared StatefulSet, which also runs future validators
-				p.recorded[""] = e.Cluster
+				p.recordedClusters[""] = e.Cluster
 			}
 		}
-		if slices.Contains(Retired(vnet), entryName(vnet, e)) {
+		if slices.Contains(RetiredNames(vnet), entryName(vnet, e)) {
 			e.Transition = nil // an unfinished restart alone does not keep a retired validator in use
 		}
-		if engaged(&e) {
-			p.engaged = append(p.engaged, entryName(vnet, e))
+		if isInUse(&e) {
+			p.validatorsInUse = append(p.validatorsInUse, entryName(vnet, e))
 		}
 	}
 	return p
 }
 
 // isInUse reports whether a validator has a stake, voting power or an unfinished restart.
-func engaged(entry *v1alpha1.RosterEntry) bool {
+func isInUse(entry *v1alpha1.RosterEntry) bool {
 	return hasStake(*entry) || entry.Power > 0 || entry.Transition != nil
 }
 
 // IsMultiCluster reports whether the network assigns its validators to named clusters. Otherwise they all run in the
 // cluster that this process connects to.
-func (l Order) Spread() bool { return l.placement != nil }
+func (l Layout) IsMultiCluster() bool { return l.placement != nil }
 
 // Cluster returns the cluster that runs a chain node, from status.roster or else from the spec. It is empty in a
 // single-cluster network.
-func (l Order) Cluster(ordinal int) string {
+func (l Layout) Cluster(ordinal int) string {
 	switch {
-	case !l.Spread():
+	case !l.IsMultiCluster():
 		return ""
-	case !l.Named() && !IsFurther(ordinal):
-		return cmp.Or(l.placement.recorded[""], l.placement.fallback)
+	case !l.HasNamedValidators() && !IsAuxiliary(ordinal):
+		return cmp.Or(l.placement.recordedClusters[""], l.placement.defaultCluster)
 	}
-	return cmp.Or(l.placement.recorded[l.Name(ordinal)], l.SpecifiedCluster(ordinal))
+	return cmp.Or(l.placement.recordedClusters[l.Name(ordinal)], l.SpecifiedCluster(ordinal))
 }
 
 // SpecifiedCluster returns the cluster that the spec assigns to a chain node. It differs from Cluster until a
 // requested move has finished.
-func (l Order) SpecifiedCluster(ordinal int) string {
-	if !l.Spread() {
+func (l Layout) SpecifiedCluster(ordinal int) string {
+	if !l.IsMultiCluster() {
 		return ""
 	}
-	return cmp.Or(l.Node(ordinal).Cluster, l.placement.fallback)
+	return cmp.Or(l.NodeSpec(ordinal).Cluster, l.placement.defaultCluster)
 }
 
 // WithValidatorInCluster returns a copy of the layout in which a validator runs in the given cluster. Both
 // HasNamedValidators and IsMultiCluster must be true.
-func (l Order) Placing(ordinal int, cluster string) Order {
+func (l Layout) WithValidatorInCluster(ordinal int, cluster string) Layout {
 	p := *l.placement
-	p.recorded = maps.Clone(p.recorded)
-	p.recorded[l.Name(ordinal)], l.placement = cluster, &p
+	p.recordedClusters = maps.Clone(p.recordedClusters)
+	p.recordedClusters[l.Name(ordinal)], l.placement = cluster, &p
 	return l
 }
 
 // GroupByCluster groups nodes by their cluster.
-func (l Order) ByCluster(nodes Ordinals) map[string]Ordinals {
+func (l Layout) GroupByCluster(nodes Ordinals) map[string]Ordinals {
 	groups := map[string]Ordinals{}
 	for _, ordinal := range nodes {
 		cluster := l.Cluster(ordinal)
@@ -110,18 +110,20 @@ func (l Order) ByCluster(nodes Ordinals) map[string]Ordinals {
 
 // Clusters returns the sorted names of the clusters that run chain nodes. In a single-cluster network, it returns one
 // empty name.
-func (l Order) Clusters() []string {
-	if !l.Spread() {
+func (l Layout) Clusters() []string {
+	if !l.IsMultiCluster() {
 		return []string{""}
 	}
-	return slices.Sorted(maps.Keys(l.ByCluster(l.workloads())))
+	return slices.Sorted(maps.Keys(l.GroupByCluster(l.workloadRepresentatives())))
 }
 
 // workloadRepresentatives returns at least one chain node of each workload, such as a StatefulSet.
-func (l Order) workloads() Ordinals { return l.Separate().And(Ordinals{l.first}) }
+func (l Layout) workloadRepresentatives() Ordinals {
+	return l.NamedNodes().Union(Ordinals{l.firstOrdinal})
+}
 
 // ClusterOfStatefulSet returns the cluster that holds one of the network's StatefulSets.
-func (l Order) ClusterOfSet(name string) string {
+func (l Layout) ClusterOfStatefulSet(name string) string {
 	if node, ok := l.Workloads()[Workload{StatefulSet, name}]; ok {
 		return l.Cluster(node)
 	}
@@ -132,12 +134,12 @@ func (l Order) ClusterOfSet(name string) string {
 // true for a follower (a non-validator node, such as a sentry). It is also true for a validator that the network no
 // longer wants and that has left the chain. A lost cluster therefore stops blocking operations once its validators
 // are replaced.
-func (l Order) Dispensable(ordinal int) bool {
+func (l Layout) MayBeUnreachable(ordinal int) bool {
 	if IsFollower(ordinal) {
-		return l.Spread()
+		return l.IsMultiCluster()
 	}
 	ordinal = l.ValidatorOf(ordinal)
-	if !l.Spread() || slices.Contains(l.placement.engaged, l.Name(ordinal)) {
+	if !l.IsMultiCluster() || slices.Contains(l.placement.validatorsInUse, l.Name(ordinal)) {
 		return false
 	}
 	return l.IsRetired(ordinal) || l.HasMembers() && !l.Members().Has(ordinal)
@@ -145,28 +147,28 @@ func (l Order) Dispensable(ordinal int) bool {
 
 // CheckClusters returns a fault.Config error if the assignment of nodes to clusters is incomplete or
 // ambiguous.
-func (l Order) CheckClusters() error {
-	if !l.Spread() {
+func (l Layout) CheckClusters() error {
+	if !l.IsMultiCluster() {
 		return nil
 	}
 	if l.placement.hasTemplate {
 		return fault.New(fault.Config, "spec.workload.template cannot be combined with spec.clusters.default").
-			Hint("remove spec.workload.template, and install each validator's StatefulSet in its cluster")
+			WithAdvice("remove spec.workload.template, and install each validator's StatefulSet in its cluster")
 	}
 	nodeByWorkload := map[Workload]int{}
-	for _, ordinal := range l.workloads() {
+	for _, ordinal := range l.workloadRepresentatives() {
 		cluster, workload := l.Cluster(ordinal), l.Workload(ordinal)
 		switch other, seenBefore := nodeByWorkload[workload]; {
 		case cluster == "":
-			return fault.New(fault.Config, "%s has no cluster", l.Title(ordinal)).
-				Hint("set spec.clusters.default: %s", edit.Network(l.object))
-		case !slices.Contains(l.placement.members, cluster) && !l.Dispensable(ordinal):
-			return fault.New(fault.Config, "cluster %s of %s is not in spec.clusters.names", cluster, l.Title(ordinal)).
-				Hint("list the cluster until its validators are moved or replaced: %s", edit.Network(l.object))
-		case seenBefore && !l.WatchOnly(ordinal) && l.Cluster(other) != cluster:
+			return fault.New(fault.Config, "%s has no cluster", l.DisplayName(ordinal)).
+				WithAdvice("set spec.clusters.default: %s", edit.Network(l.networkMeta))
+		case !slices.Contains(l.placement.clusters, cluster) && !l.MayBeUnreachable(ordinal):
+			return fault.New(fault.Config, "cluster %s of %s is not in spec.clusters.names", cluster, l.DisplayName(ordinal)).
+				WithAdvice("list the cluster until its validators are moved or replaced: %s", edit.Network(l.networkMeta))
+		case seenBefore && !l.IsWatchOnly(ordinal) && l.Cluster(other) != cluster:
 			return fault.New(fault.Config, "%s and %s run in different clusters, but both in a %s named %s",
-				l.Title(other), l.Title(ordinal), workload.Kind, workload.Name).
-				Hint("give each %s a name that is unique across the clusters", workload.Kind)
+				l.DisplayName(other), l.DisplayName(ordinal), workload.Kind, workload.Name).
+				WithAdvice("give each %s a name that is unique across the clusters", workload.Kind)
 		}
 		nodeByWorkload[workload] = ordinal
 	}
@@ -174,7 +176,7 @@ func (l Order) CheckClusters() error {
 }
 
 // SortLocalFirst returns the nodes in the given cluster, followed by the other nodes. Each group keeps its order.
-func (l Order) LocalFirst(cluster string, nodes []int) (ordered []int) {
+func (l Layout) SortLocalFirst(cluster string, nodes []int) (ordered []int) {
 	var remote []int
 	for _, node := range nodes {
 		if l.Cluster(node) == cluster {

@@ -30,7 +30,7 @@ func WithoutFollowers(nodes Ordinals) Ordinals {
 func FollowersAmong(nodes Ordinals) Ordinals { return nodes.Without(WithoutFollowers(nodes)) }
 
 // Followers returns all followers.
-func (l Order) Followers() (all Ordinals) {
+func (l Layout) Followers() (all Ordinals) {
 	for i := range l.followers {
 		all = append(all, firstFollower+i)
 	}
@@ -39,20 +39,20 @@ func (l Order) Followers() (all Ordinals) {
 
 // FollowersOf returns the ordinals of a network's followers. It is cheaper than building the whole Layout.
 func FollowersOf(vnet *v1alpha1.ValidatorNetwork) Ordinals {
-	return Order{followers: vnet.Spec.Workload.Followers}.Followers()
+	return Layout{followers: vnet.Spec.Workload.Followers}.Followers()
 }
 
 // FollowerName returns the name of a network's follower. It is cheaper than building the whole Layout.
 func FollowerName(vnet *v1alpha1.ValidatorNetwork, ordinal int) string {
-	return Order{followers: vnet.Spec.Workload.Followers}.Name(ordinal)
+	return Layout{followers: vnet.Spec.Workload.Followers}.Name(ordinal)
 }
 
-func (l Order) followerNamed(name string) (ordinal int, ok bool) {
+func (l Layout) followerNamed(name string) (ordinal int, ok bool) {
 	i := slices.IndexFunc(l.followers, func(f v1alpha1.FollowerSpec) bool { return f.Name == name })
 	return firstFollower + i, i >= 0
 }
 
-func (l Order) followerEntry(ordinal int) v1alpha1.NodeSpec {
+func (l Layout) followerEntry(ordinal int) v1alpha1.NodeSpec {
 	if ordinal-firstFollower >= len(l.followers) {
 		return v1alpha1.NodeSpec{}
 	}
@@ -64,32 +64,32 @@ func (l Order) followerEntry(ordinal int) v1alpha1.NodeSpec {
 }
 
 // checkFollowers returns a fault.Config error if a follower has the name or the pod of another node.
-func (l Order) checkFollowers() error {
+func (l Layout) checkFollowers() error {
 	if len(l.followers) == 0 {
 		return nil
 	}
 	type podLocation struct{ cluster, deployment, pod string }
 	owners := map[podLocation]string{}
-	for _, ordinal := range l.Separate() {
-		node, location := l.Node(ordinal), podLocation{cluster: l.Cluster(ordinal)}
+	for _, ordinal := range l.NamedNodes() {
+		node, location := l.NodeSpec(ordinal), podLocation{cluster: l.Cluster(ordinal)}
 		location.deployment = node.Deployment
 		if location.deployment == "" {
-			location.pod = l.Pod(ordinal)
+			location.pod = l.PodName(ordinal)
 		}
 		var problem string
 		switch ordinalOfName, _ := l.Ordinal(node.Name); {
 		case !IsFollower(ordinal): // a validator's node only records its pod below
 		case ordinalOfName != ordinal:
 			problem = "another node has that name"
-		case node.StatefulSet == l.set && !l.Named():
-			problem = "each pod of StatefulSet " + l.set + " is a validator"
+		case node.StatefulSet == l.statefulSetPattern && !l.HasNamedValidators():
+			problem = "each pod of StatefulSet " + l.statefulSetPattern + " is a validator"
 		case owners[location] != "":
 			problem = "its pod belongs to " + owners[location]
 		}
-		owners[location] = l.Title(ordinal)
+		owners[location] = l.DisplayName(ordinal)
 		if problem != "" {
 			return fault.New(fault.Config, "entry %s of spec.workload.followers is invalid", node.Name).Because("%s", problem).
-				Hint("correct or remove the entry: %s", edit.Network(l.object))
+				WithAdvice("correct or remove the entry: %s", edit.Network(l.networkMeta))
 		}
 	}
 	return nil

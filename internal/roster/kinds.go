@@ -43,7 +43,7 @@ func (w Workload) Path() string { return w.Resource() + "/" + w.Name }
 func (w Workload) Compare(other Workload) int { return cmp.Compare(w.String(), other.String()) }
 
 // NameIfKind returns the workload's name if it is of the given kind, and "" otherwise.
-func (w Workload) NameOf(kind Kind) string {
+func (w Workload) NameIfKind(kind Kind) string {
 	if w.Kind != kind {
 		return ""
 	}
@@ -51,11 +51,11 @@ func (w Workload) NameOf(kind Kind) string {
 }
 
 // Workload returns the object that runs a chain node; the zero value if the node's pod is found by a label selector.
-func (l Order) Workload(ordinal int) Workload {
-	if !l.Named() && !IsFurther(ordinal) {
-		return Workload{StatefulSet, l.set}
+func (l Layout) Workload(ordinal int) Workload {
+	if !l.HasNamedValidators() && !IsAuxiliary(ordinal) {
+		return Workload{StatefulSet, l.statefulSetPattern}
 	}
-	switch node := l.Node(ordinal); {
+	switch node := l.NodeSpec(ordinal); {
 	case node.Selector != "":
 		return Workload{}
 	case node.Deployment != "":
@@ -63,62 +63,62 @@ func (l Order) Workload(ordinal int) Workload {
 	case node.Pod != "":
 		return Workload{OperatorPod, node.Pod}
 	default:
-		return Workload{StatefulSet, strings.ReplaceAll(cmp.Or(node.StatefulSet, l.set), NamePlaceholder, l.Name(ordinal))}
+		return Workload{StatefulSet, strings.ReplaceAll(cmp.Or(node.StatefulSet, l.statefulSetPattern), NamePlaceholder, l.Name(ordinal))}
 	}
 }
 
 // IsWatchOnly reports whether a node's pod is found by a label selector. Rollcall monitors such a node, but never
 // restarts it.
-func (l Order) WatchOnly(ordinal int) bool { return l.Workload(ordinal).Kind == "" }
+func (l Layout) IsWatchOnly(ordinal int) bool { return l.Workload(ordinal).Kind == "" }
 
 // HasPodTemplate reports whether a node's workload has a pod template that Rollcall can edit. An upgrade, a recovery
 // from a halt and a replacement of the chain data all need to edit it.
-func (l Order) Editable(ordinal int) bool {
+func (l Layout) HasPodTemplate(ordinal int) bool {
 	kind := l.Workload(ordinal).Kind
 	return kind == StatefulSet || kind == Deployment
 }
 
 // LacksPodTemplate is the opposite of HasPodTemplate, for use with functions such as slices.DeleteFunc.
-func (l Order) Uneditable(ordinal int) bool { return !l.Editable(ordinal) }
+func (l Layout) LacksPodTemplate(ordinal int) bool { return !l.HasPodTemplate(ordinal) }
 
 // HasDeployments reports whether any node runs in a Deployment. Editing a Deployment's pod template restarts the pod
 // immediately, so a user cannot prepare a template there for Rollcall to deploy later.
-func (l Order) HasDeployments() bool {
-	return slices.ContainsFunc(l.Separate(), func(node int) bool { return l.Workload(node).Kind == Deployment })
+func (l Layout) HasDeployments() bool {
+	return slices.ContainsFunc(l.NamedNodes(), func(node int) bool { return l.Workload(node).Kind == Deployment })
 }
 
 // PodNameVaries reports whether a node's next pod may have another name.
-func (l Order) PodNameVaries(ordinal int) bool {
+func (l Layout) PodNameVaries(ordinal int) bool {
 	kind := l.Workload(ordinal).Kind
 	return kind == "" || kind == Deployment
 }
 
 // HasOwnStatefulSet reports whether a node is the only node of a StatefulSet. Scaling that StatefulSet to zero then
 // stops no other node.
-func (l Order) OwnsSet(ordinal int) bool {
-	listedByName := l.Named() || IsFurther(ordinal)
-	return listedByName && l.StatefulSet(ordinal) != "" && !l.SharesSet(ordinal)
+func (l Layout) HasOwnStatefulSet(ordinal int) bool {
+	listedByName := l.HasNamedValidators() || IsAuxiliary(ordinal)
+	return listedByName && l.StatefulSetName(ordinal) != "" && !l.SharesStatefulSet(ordinal)
 }
 
 // RequireRestartable returns a fault.Refused error if Rollcall only watches the node, and so cannot restart it.
-func (l Order) RefuseRestart(ordinal int) error {
-	if !l.WatchOnly(ordinal) {
+func (l Layout) RequireRestartable(ordinal int) error {
+	if !l.IsWatchOnly(ordinal) {
 		return nil
 	}
-	return fault.New(fault.Refused, "Rollcall cannot restart %s", l.Title(ordinal)).
+	return fault.New(fault.Refused, "Rollcall cannot restart %s", l.DisplayName(ordinal)).
 		Because("its pod is found by the selector %s, so Rollcall controls neither when its next pod starts nor with which image and key",
-			l.Node(ordinal).Selector).
-		Hint("if the pod has a persistent volume, replace selector in its entry with deployment, statefulSet or pod (%s), and run %s; "+
+			l.NodeSpec(ordinal).Selector).
+		WithAdvice("if the pod has a persistent volume, replace selector in its entry with deployment, statefulSet or pod (%s), and run %s; "+
 			"otherwise use the tool that manages the pod, for one validator at a time, and after each run: %s",
-			edit.Network(l.object), remedy.ApplyRBAC(), remedy.Verify())
+			edit.Network(l.networkMeta), remedy.ApplyRBAC(), remedy.Verify())
 }
 
 // RequirePodTemplate returns a fault.Refused error if the node has no pod template that Rollcall can edit.
-func (l Order) RefuseEdit(ordinal int) error {
+func (l Layout) RequirePodTemplate(ordinal int) error {
 	if l.Workload(ordinal).Kind != OperatorPod {
-		return l.RefuseRestart(ordinal)
+		return l.RequireRestartable(ordinal)
 	}
-	return fault.New(fault.Refused, "Rollcall can only restart %s", l.Title(ordinal)).
-		Because("an operator decides the image, the keys and the volumes of pod %s", l.Pod(ordinal)).
-		Hint("make the change in the operator's resource; for a plain restart, run: %s", remedy.Roll(l.Name(ordinal)))
+	return fault.New(fault.Refused, "Rollcall can only restart %s", l.DisplayName(ordinal)).
+		Because("an operator decides the image, the keys and the volumes of pod %s", l.PodName(ordinal)).
+		WithAdvice("make the change in the operator's resource; for a plain restart, run: %s", remedy.Roll(l.Name(ordinal)))
 }

@@ -13,22 +13,22 @@ import (
 func TestNamesStandForOrdinals(t *testing.T) {
 	t.Parallel()
 	each := order("{name}-pocketd", "alice", "bob", "carol")
-	require.True(t, each.Named())
+	require.True(t, each.HasNamedValidators())
 	require.Equal(t, "bob", each.Name(1))
-	require.Equal(t, "validator bob", each.Title(1))
-	require.Equal(t, "validator-b", order("{name}-node", "validator-b").Title(0), "no word twice")
-	require.Equal(t, "bob-pocketd", each.StatefulSet(1))
-	require.Equal(t, "bob-pocketd-0", each.Pod(1))
-	require.Equal(t, "http://bob-pocketd.net:26657 bob-pocketd-0 1 002", each.Expand("http://{name}-pocketd.{namespace}:26657 {pod} {ordinal} {id}", 1))
+	require.Equal(t, "validator bob", each.DisplayName(1))
+	require.Equal(t, "validator-b", order("{name}-node", "validator-b").DisplayName(0), "no word twice")
+	require.Equal(t, "bob-pocketd", each.StatefulSetName(1))
+	require.Equal(t, "bob-pocketd-0", each.PodName(1))
+	require.Equal(t, "http://bob-pocketd.net:26657 bob-pocketd-0 1 002", each.ExpandPlaceholders("http://{name}-pocketd.{namespace}:26657 {pod} {ordinal} {id}", 1))
 	o, ok := each.Ordinal("carol")
 	require.True(t, ok)
 	require.Equal(t, 2, o)
 
 	one := order("validator")
-	require.False(t, one.Named())
+	require.False(t, one.HasNamedValidators())
 	require.Equal(t, "validator-2", one.Name(2), "that of its pod")
-	require.Equal(t, "validator-2", one.Title(2))
-	require.Equal(t, "validator-2-keys", one.Expand("{name}-keys", 2))
+	require.Equal(t, "validator-2", one.DisplayName(2))
+	require.Equal(t, "validator-2-keys", one.ExpandPlaceholders("{name}-keys", 2))
 	o, ok = one.Ordinal("validator-2")
 	require.True(t, ok)
 	require.Equal(t, 2, o)
@@ -37,7 +37,7 @@ func TestNamesStandForOrdinals(t *testing.T) {
 func TestTheFirstThatArentRetiredAreWanted(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		order   roster.Order
+		order   roster.Layout
 		retired []string
 		count   int
 		want    roster.Ordinals
@@ -53,10 +53,10 @@ func TestTheFirstThatArentRetiredAreWanted(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			o, err := c.order.Retiring(c.retired)
+			o, err := c.order.WithRetired(c.retired)
 			var got roster.Ordinals
 			if err == nil {
-				got, err = o.First(c.count)
+				got, err = o.ValidatorsForCount(c.count)
 			}
 			if c.err != "" {
 				require.Equal(t, fault.Config, fault.CodeOf(err))
@@ -74,19 +74,19 @@ func TestWhoIsOnlyInTheRosterIsKnownByName(t *testing.T) {
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload.StatefulSet, n.Spec.Workload.Names = "{name}", []string{"alice", "carol"}
 	n.Status.Roster = []v1alpha1.RosterEntry{{Ordinal: 0, Name: "alice"}, {Ordinal: 2, Name: "bob"}}
-	o := roster.OrderOf(n)
+	o := roster.LayoutOf(n)
 	require.Equal(t, "bob", o.Name(2))
-	require.True(t, o.Unlisted(2))
-	require.False(t, o.Unlisted(1))
-	_, err := o.First(3)
+	require.True(t, o.IsUnlisted(2))
+	require.False(t, o.IsUnlisted(1))
+	_, err := o.ValidatorsForCount(3)
 	require.ErrorContains(t, err, "only 2 of the 2 listed validators")
 }
 
 // order is that of a network in the namespace net.
-func order(set string, names ...string) roster.Order {
+func order(set string, names ...string) roster.Layout {
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Namespace, n.Spec.Workload.StatefulSet, n.Spec.Workload.Names = "net", set, names
-	return roster.OrderOf(n)
+	return roster.LayoutOf(n)
 }
 
 func TestExpand(t *testing.T) {
@@ -98,9 +98,9 @@ func TestExpand(t *testing.T) {
 		"{unknown} {POD} {pod":                     "{unknown} {POD} {pod",
 		"":                                         "",
 	} {
-		require.Equal(t, want, order("val").Expand(template, 7), template)
+		require.Equal(t, want, order("val").ExpandPlaceholders(template, 7), template)
 	}
-	require.Equal(t, "{ordinal}-0", order("{ordinal}").Expand("{pod}", 0), "a replacement is not expanded again")
+	require.Equal(t, "{ordinal}-0", order("{ordinal}").ExpandPlaceholders("{pod}", 0), "a replacement is not expanded again")
 }
 
 func TestOnlyListedValidatorsStayRetired(t *testing.T) {
@@ -109,6 +109,6 @@ func TestOnlyListedValidatorsStayRetired(t *testing.T) {
 	n.Spec.Workload.StatefulSet, n.Spec.Workload.Names = "{name}", []string{"alice", "carol"}
 	n.Status.Roster = []v1alpha1.RosterEntry{{Ordinal: 2, Name: "unlisted"}}
 	n.Spec.Retired = []string{"unknown", "unlisted", "carol"}
-	require.Equal(t, []string{"carol"}, roster.OrderOf(n).RetiredNames())
+	require.Equal(t, []string{"carol"}, roster.LayoutOf(n).ListedRetiredNames())
 	require.Equal(t, []string{"unknown", "unlisted", "carol"}, n.Spec.Retired, "the spec is unchanged")
 }

@@ -49,18 +49,18 @@ func HasAcceptedPlan(vnet *v1alpha1.ValidatorNetwork) bool {
 		return true
 	}
 	return slices.ContainsFunc(vnet.Status.History, hasSetCount) ||
-		slices.ContainsFunc(vnet.Status.Manifests, func(m v1alpha1.ManifestNumbers) bool { return m.By == fieldmanager.Rollcall })
+		slices.ContainsFunc(vnet.Status.Manifests, func(m v1alpha1.ManifestNumbers) bool { return m.By == fieldmanager.RollcallName })
 }
 
 func entryName(vnet *v1alpha1.ValidatorNetwork, entry v1alpha1.RosterEntry) string {
 	return cmp.Or(entry.Name, PodName(vnet.Spec.Workload.StatefulSet, int(entry.Ordinal)))
 }
 
-func hasStake(entry v1alpha1.RosterEntry) bool { return chain.Status(entry.State).Eligible() }
+func hasStake(entry v1alpha1.RosterEntry) bool { return chain.Status(entry.State).IsEligible() }
 
 // preferredCandidates returns the validators that join before any other candidate. First come the validators that
 // still have a stake. Then come those that a user has removed from spec.retired since the last scaling operation.
-func preferred(vnet *v1alpha1.ValidatorNetwork) []string {
+func preferredCandidates(vnet *v1alpha1.ValidatorNetwork) []string {
 	var staked, unretired []string
 	for _, entry := range vnet.Status.Roster {
 		switch name := entryName(vnet, entry); {
@@ -75,15 +75,15 @@ func preferred(vnet *v1alpha1.ValidatorNetwork) []string {
 
 // HasMembers reports whether an operation has recorded the network's members. Until then, a network with a count of N
 // consists of the first N validators of the layout.
-func (l Order) HasMembers() bool { return len(l.members) > 0 }
+func (l Layout) HasMembers() bool { return len(l.members) > 0 }
 
 // Members returns the members that are not retired, in ascending order.
-func (l Order) Members() Ordinals { return Ordinals(l.active(l.members)).And(nil) }
+func (l Layout) Members() Ordinals { return Ordinals(l.nonRetiredOrdinals(l.members)).Union(nil) }
 
 // nonRetiredOrdinals returns the ordinals of the names that exist and are not retired, in the same order.
-func (l Order) active(names []string) (ordinals []int) {
+func (l Layout) nonRetiredOrdinals(names []string) (ordinals []int) {
 	for _, name := range names {
-		if ordinal, ok := l.validatorNamed(name); ok && ordinal >= l.first && !l.IsRetired(ordinal) {
+		if ordinal, ok := l.validatorNamed(name); ok && ordinal >= l.firstOrdinal && !l.IsRetired(ordinal) {
 			ordinals = append(ordinals, ordinal)
 		}
 	}
@@ -91,7 +91,7 @@ func (l Order) active(names []string) (ordinals []int) {
 }
 
 // Names returns the names of validators.
-func (l Order) Names(validators Ordinals) []string {
+func (l Layout) Names(validators Ordinals) []string {
 	names := make([]string, len(validators))
 	for i, ordinal := range validators {
 		names[i] = l.Name(ordinal)
@@ -101,8 +101,8 @@ func (l Order) Names(validators Ordinals) []string {
 
 // ListedValidators returns the validators of spec.workload.names. It is empty if all validators share one
 // StatefulSet.
-func (l Order) Listed() (all Ordinals) {
-	for ordinal := range l.listed {
+func (l Layout) ListedValidators() (all Ordinals) {
+	for ordinal := range l.listedCount {
 		all = append(all, ordinal)
 	}
 	return all
@@ -111,28 +111,28 @@ func (l Order) Listed() (all Ordinals) {
 // ValidatorsForCount returns the validators that the network has at the given count. A count below the number of members
 // drops the last members, and a higher count adds the next candidates. If there are too few candidates, it
 // returns all of them together with an error.
-func (l Order) First(count int) (Ordinals, error) {
+func (l Layout) ValidatorsForCount(count int) (Ordinals, error) {
 	validators := l.Members()
 	if len(validators) >= count {
 		return validators[:count], nil
 	}
 	add := func(ordinal int) {
-		if len(validators) >= count || l.IsRetired(ordinal) || l.Unlisted(ordinal) {
+		if len(validators) >= count || l.IsRetired(ordinal) || l.IsUnlisted(ordinal) {
 			return
 		}
 		if i, found := slices.BinarySearch(validators, ordinal); !found {
 			validators = slices.Insert(validators, i, ordinal)
 		}
 	}
-	for _, ordinal := range l.active(l.preferred) {
+	for _, ordinal := range l.nonRetiredOrdinals(l.preferredCandidates) {
 		add(ordinal)
 	}
-	for ordinal := l.first; len(validators) < count; ordinal++ {
-		if l.Unlisted(ordinal) {
+	for ordinal := l.firstOrdinal; len(validators) < count; ordinal++ {
+		if l.IsUnlisted(ordinal) {
 			return validators, fault.New(fault.Config, "the desired count is %d, but only %d of the %d listed validators are not retired",
-				count, len(validators), l.listed).
-				Hint("%s", l.OrAddCandidate(remedy.New("add a name to spec.workload.names, or %s",
-					remedy.ChooseCount.As("lower the count")), ordinal))
+				count, len(validators), l.listedCount).
+				WithAdvice("%s", l.AppendAddCandidateAdvice(remedy.New("add a name to spec.workload.names, or %s",
+					remedy.ChooseCount.WithText("lower the count")), ordinal))
 		}
 		add(ordinal)
 	}
@@ -144,15 +144,15 @@ func (l Order) First(count int) (Ordinals, error) {
 const CandidateAnnotation = "rollcall.dev/candidate"
 
 // CanGenerateKeys reports whether the command add-candidate can generate validator keys for this chain.
-func (l Order) GeneratesKeys() bool { return l.generatesKeys }
+func (l Layout) CanGenerateKeys() bool { return l.canGenerateKeys }
 
 // AppendAddCandidateAdvice appends the add-candidate command to advice, if that command supports the chain.
-func (l Order) OrAddCandidate(advice remedy.Advice, ordinal int) remedy.Advice {
+func (l Layout) AppendAddCandidateAdvice(advice remedy.Advice, ordinal int) remedy.Advice {
 	name := l.Name(ordinal)
 	switch {
-	case !l.generatesKeys:
+	case !l.canGenerateKeys:
 		return advice
-	case l.Unlisted(ordinal):
+	case l.IsUnlisted(ordinal):
 		name = "NAME"
 	}
 	return remedy.New("%s; for a new validator without keys, run: %s", advice, remedy.AddCandidate(name))
@@ -160,21 +160,21 @@ func (l Order) OrAddCandidate(advice remedy.Advice, ordinal int) remedy.Advice {
 
 // NextValidatorToJoin returns the validator that joins when the validator count rises from count to count+1. If
 // spec.workload.names has no name left, IsUnlisted is true for the result.
-func (l Order) Next(count int) int {
-	before, _ := l.First(count) // with too few names, both results are the same
-	after, _ := l.First(count + 1)
-	return append(after.Without(before), l.end())[0]
+func (l Layout) NextValidatorToJoin(count int) int {
+	before, _ := l.ValidatorsForCount(count) // with too few names, both results are the same
+	after, _ := l.ValidatorsForCount(count + 1)
+	return append(after.Without(before), l.endOrdinal())[0]
 }
 
 // SkippedValidators returns the validators that are neither members nor retired, but have a lower ordinal than some
 // member. For example, with the members 0, 1 and 3, validator 2 is skipped. Such gaps result from an edit of
 // spec.retired or spec.workload.names.
-func (l Order) Skipped() (skipped Ordinals) {
-	members := l.Members().Below(l.end())
+func (l Layout) SkippedValidators() (skipped Ordinals) {
+	members := l.Members().LowerThan(l.endOrdinal())
 	if len(members) == 0 {
 		return nil
 	}
-	for ordinal := l.first; ordinal < members[len(members)-1]; ordinal++ {
+	for ordinal := l.firstOrdinal; ordinal < members[len(members)-1]; ordinal++ {
 		if !members.Has(ordinal) && !l.IsRetired(ordinal) {
 			skipped = append(skipped, ordinal)
 		}
@@ -184,21 +184,23 @@ func (l Order) Skipped() (skipped Ordinals) {
 
 // IsRetiredOrSkipped reports whether a validator is retired or skipped. Its pod, if any, then does not count as a
 // validator.
-func (l Order) IsIdle(ordinal int) bool { return l.IsRetired(ordinal) || l.Skipped().Has(ordinal) }
+func (l Layout) IsRetiredOrSkipped(ordinal int) bool {
+	return l.IsRetired(ordinal) || l.SkippedValidators().Has(ordinal)
+}
 
 // ValidatorCountForReplicas converts the replica count of the shared StatefulSet into a number of validators.
 //
 // Retired validators never count. A skipped validator normally does not count, because its pod runs only so that
 // members with higher ordinals can run. Replicas beyond the last member, however, are a request for more validators.
 // Skipped validators are the first to join in that case, so they count too.
-func (l Order) Count(replicas int) int {
+func (l Layout) ValidatorCountForReplicas(replicas int) int {
 	var pods Ordinals
-	for ordinal := l.first; ordinal < l.first+replicas; ordinal++ {
+	for ordinal := l.firstOrdinal; ordinal < l.firstOrdinal+replicas; ordinal++ {
 		if !l.IsRetired(ordinal) {
 			pods = append(pods, ordinal)
 		}
 	}
-	counted := pods.Without(l.Skipped())
+	counted := pods.Without(l.SkippedValidators())
 	if len(counted.Without(l.Members())) > 0 {
 		return len(pods)
 	}
@@ -206,13 +208,13 @@ func (l Order) Count(replicas int) int {
 }
 
 // withMembers returns a copy of the layout that has the network's members and preferred candidates.
-func (l Order) withMembers(vnet *v1alpha1.ValidatorNetwork) Order {
+func (l Layout) withMembers(vnet *v1alpha1.ValidatorNetwork) Layout {
 	if control.Disabled("members-by-name") {
 		return l
 	}
 	l.members = Members(vnet)
 	if l.HasMembers() {
-		l.preferred = preferred(vnet)
+		l.preferredCandidates = preferredCandidates(vnet)
 	}
 	return l
 }

@@ -38,11 +38,11 @@ func TestMembersAreKeptByName(t *testing.T) {
 			n.Spec.Retired, n.Status.Retired, n.Status.Members = strings.Fields(c.retired), strings.Fields(c.wasRetired), strings.Fields(c.members)
 			enroll(n, "Bonded", c.members+" "+c.staked)
 			enroll(n, "Unstaking", c.wasRetired)
-			o := roster.OrderOf(n)
-			got, err := o.First(c.count)
+			o := roster.LayoutOf(n)
+			got, err := o.ValidatorsForCount(c.count)
 			require.NoError(t, err)
 			require.Equal(t, c.want, strings.Join(o.Names(got), " "))
-			require.Equal(t, c.skipped, strings.Join(o.Names(o.Skipped()), " "))
+			require.Equal(t, c.skipped, strings.Join(o.Names(o.SkippedValidators()), " "))
 		})
 	}
 }
@@ -50,7 +50,7 @@ func TestMembersAreKeptByName(t *testing.T) {
 // enroll adds roster entries. A name that is not listed gets the ordinal after the list.
 func enroll(n *v1alpha1.ValidatorNetwork, state v1alpha1.BondState, names string) {
 	for name := range strings.FieldsSeq(names) {
-		ordinal, ok := roster.OrderOf(n).Ordinal(name)
+		ordinal, ok := roster.LayoutOf(n).Ordinal(name)
 		if !ok {
 			ordinal = len(n.Spec.Workload.Names)
 		}
@@ -62,11 +62,11 @@ func TestThePodOfASkippedValidatorDoesNotCount(t *testing.T) {
 	t.Parallel()
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload.StatefulSet, n.Status.Members = "v", []string{"v-0", "v-1", "v-3", "v-4"}
-	o := roster.OrderOf(n)
-	require.True(t, o.IsIdle(2))
+	o := roster.LayoutOf(n)
+	require.True(t, o.IsRetiredOrSkipped(2))
 	for replicas, want := range map[int]int{3: 2, 4: 3, 5: 4, 6: 6} {
-		require.Equal(t, want, o.Count(replicas), "%d replicas", replicas)
-		wanted, err := o.First(want)
+		require.Equal(t, want, o.ValidatorCountForReplicas(replicas), "%d replicas", replicas)
+		wanted, err := o.ValidatorsForCount(want)
 		require.NoError(t, err)
 		require.Less(t, wanted[len(wanted)-1], replicas, "the count needs no more than its %d replicas", replicas)
 	}
@@ -76,7 +76,7 @@ func TestAReturningValidatorJoinsBeforeASkippedOne(t *testing.T) {
 	t.Parallel()
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload.StatefulSet, n.Spec.Retired, n.Status.Members = "v", []string{"v-3"}, []string{"v-0", "v-2"}
-	got, err := roster.OrderOf(n).Returning([]string{"v-3"}).First(3)
+	got, err := roster.LayoutOf(n).WithReinstated([]string{"v-3"}).ValidatorsForCount(3)
 	require.NoError(t, err)
 	require.Equal(t, roster.Ordinals{0, 2, 3}, got)
 }
@@ -84,12 +84,12 @@ func TestAReturningValidatorJoinsBeforeASkippedOne(t *testing.T) {
 func TestTheTemplatesSecretIsFoundByItsOwnOrdinal(t *testing.T) {
 	t.Parallel()
 	o := order("{name}-node", "alice", "bob")
-	secret, err := o.ExpandFor("keys-{ordinal}", "bob")
+	secret, err := o.ExpandPlaceholdersForName("keys-{ordinal}", "bob")
 	require.NoError(t, err)
 	require.Equal(t, "keys-1", secret)
-	secret, err = o.ExpandFor("{pod}-keys", "template")
+	secret, err = o.ExpandPlaceholdersForName("{pod}-keys", "template")
 	require.NoError(t, err)
 	require.Equal(t, "template-node-0-keys", secret)
-	_, err = o.ExpandFor("keys-{id}", "template")
+	_, err = o.ExpandPlaceholdersForName("keys-{id}", "template")
 	require.Equal(t, fault.Config, fault.CodeOf(err), "a template that is not listed has no ordinal")
 }

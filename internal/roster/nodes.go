@@ -14,7 +14,7 @@ import (
 // lists the chain nodes of a network, and identifies each by a number, its ordinal.
 
 // NodeSpec returns a node's entry of spec.workload.nodes or spec.workload.followers; the zero value if it has none.
-func (l Order) Node(ordinal int) v1alpha1.NodeSpec {
+func (l Layout) NodeSpec(ordinal int) v1alpha1.NodeSpec {
 	if IsFollower(ordinal) {
 		return l.followerEntry(ordinal)
 	}
@@ -31,19 +31,19 @@ func (l Order) Node(ordinal int) v1alpha1.NodeSpec {
 }
 
 // SecretName returns the name of the Secret with a validator's keys.
-func (l Order) Secret(ordinal int) string {
-	return l.Expand(cmp.Or(l.Node(ordinal).Secret, l.keys.Secret), ordinal)
+func (l Layout) SecretName(ordinal int) string {
+	return l.ExpandPlaceholders(cmp.Or(l.NodeSpec(ordinal).Secret, l.keys.Secret), ordinal)
 }
 
 // ConsensusKeyEntry returns the entry of a validator's Secret that holds its consensus key.
-func (l Order) ConsensusEntry(ordinal int) string {
-	return l.Expand(cmp.Or(l.Node(ordinal).ConsensusEntry, l.keys.ConsensusEntry), ordinal)
+func (l Layout) ConsensusKeyEntry(ordinal int) string {
+	return l.ExpandPlaceholders(cmp.Or(l.NodeSpec(ordinal).ConsensusEntry, l.keys.ConsensusEntry), ordinal)
 }
 
 // PublicKey returns the public consensus key that the spec states for a validator. It is nil if the spec states none,
 // which means that the key is in the validator's Secret.
-func (l Order) PublicKey(ordinal int) ed25519.PublicKey {
-	key, err := base64.StdEncoding.DecodeString(l.Node(ordinal).PublicKey)
+func (l Layout) PublicKey(ordinal int) ed25519.PublicKey {
+	key, err := base64.StdEncoding.DecodeString(l.NodeSpec(ordinal).PublicKey)
 	if err != nil || len(key) != ed25519.PublicKeySize { // the CRD rejects malformed keys, so the field is empty here
 		return nil
 	}
@@ -53,24 +53,24 @@ func (l Order) PublicKey(ordinal int) ed25519.PublicKey {
 // RequireChangeableKey returns a fault.Refused error if Rollcall cannot safely change a validator's consensus key.
 // There are three such cases: several nodes share the key, the validator has no StatefulSet of its own that could be
 // scaled to zero, or the key is not in a Secret.
-func (l Order) RefuseKeyChange(ordinal int) error {
+func (l Layout) RequireChangeableKey(ordinal int) error {
 	if IsFollower(ordinal) {
-		return l.RefuseFurther(l.Name(ordinal))
+		return l.RequireNotAuxiliary(l.Name(ordinal))
 	}
 	if l.SharesSigner(ordinal) {
-		return fault.New(fault.Refused, "Rollcall cannot change the consensus key or the signer of %s", l.Title(ordinal)).
-			Because("it shares its remote signer with %s", fault.Names(l.Names(l.Siblings(ordinal)))).
-			Hint("stop the validator's further nodes, remove their entries from spec.workload.nodes, and %s", remedy.CommandAgain)
+		return fault.New(fault.Refused, "Rollcall cannot change the consensus key or the signer of %s", l.DisplayName(ordinal)).
+			Because("it shares its remote signer with %s", fault.JoinNames(l.Names(l.NodesSharingSignerWith(ordinal)))).
+			WithAdvice("stop the validator's further nodes, remove their entries from spec.workload.nodes, and %s", remedy.RunCommandAgain)
 	}
-	if l.Named() && !l.WatchOnly(ordinal) && !l.OwnsSet(ordinal) {
-		return fault.New(fault.Refused, "Rollcall cannot change the consensus key or the signer of %s", l.Title(ordinal)).
+	if l.HasNamedValidators() && !l.IsWatchOnly(ordinal) && !l.HasOwnStatefulSet(ordinal) {
+		return fault.New(fault.Refused, "Rollcall cannot change the consensus key or the signer of %s", l.DisplayName(ordinal)).
 			Because("it runs in %s, and not in a StatefulSet of its own", l.Workload(ordinal)).
-			Hint("move it to a StatefulSet of its own, or replace the validator: %s", remedy.Replace(l.Name(ordinal)))
+			WithAdvice("move it to a StatefulSet of its own, or replace the validator: %s", remedy.Replace(l.Name(ordinal)))
 	}
 	if l.PublicKey(ordinal) == nil {
 		return nil
 	}
-	return fault.New(fault.Refused, "Rollcall cannot change the consensus key or the signer of %s", l.Title(ordinal)).
+	return fault.New(fault.Refused, "Rollcall cannot change the consensus key or the signer of %s", l.DisplayName(ordinal)).
 		Because("the key is in no Secret, so Rollcall cannot check which key its next pod gets").
-		Hint("mount the key from a Secret, and replace publicKey with secret in its entry of spec.workload.nodes")
+		WithAdvice("mount the key from a Secret, and replace publicKey with secret in its entry of spec.workload.nodes")
 }

@@ -13,13 +13,13 @@ func (s Ordinals) Has(ordinal int) bool {
 }
 
 // LowerThan returns the ordinals that are lower than the given ordinal.
-func (s Ordinals) Below(ordinal int) Ordinals {
+func (s Ordinals) LowerThan(ordinal int) Ordinals {
 	i, _ := slices.BinarySearch(s, ordinal)
 	return s[:i]
 }
 
 // Union returns the union of two sets.
-func (s Ordinals) And(other Ordinals) Ordinals {
+func (s Ordinals) Union(other Ordinals) Ordinals {
 	all := slices.Concat(s, other)
 	slices.Sort(all)
 	return slices.Compact(all)

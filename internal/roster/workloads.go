@@ -19,7 +19,7 @@ func PodName(statefulSet string, ordinal int) string {
 }
 
 // PodOrdinal is the inverse of PodName.
-func Ordinal(statefulSet, pod string) (int, bool) {
+func PodOrdinal(statefulSet, pod string) (int, bool) {
 	suffix, ok := strings.CutPrefix(pod, statefulSet+"-")
 	if !ok {
 		return 0, false
@@ -30,12 +30,12 @@ func Ordinal(statefulSet, pod string) (int, bool) {
 
 // StatefulSets returns the names of all StatefulSets that run the network's chain nodes, or that will run them after
 // a scale-up.
-func (l Order) StatefulSets() (names []string) {
-	if !l.Named() {
-		names = []string{l.set}
+func (l Layout) StatefulSets() (names []string) {
+	if !l.HasNamedValidators() {
+		names = []string{l.statefulSetPattern}
 	}
-	for _, ordinal := range l.Separate() {
-		if name := l.StatefulSet(ordinal); name != "" && !slices.Contains(names, name) {
+	for _, ordinal := range l.NamedNodes() {
+		if name := l.StatefulSetName(ordinal); name != "" && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
@@ -43,9 +43,9 @@ func (l Order) StatefulSets() (names []string) {
 }
 
 // Workloads maps each workload that Rollcall can restart to the ordinal of one of its nodes.
-func (l Order) Workloads() map[Workload]int {
+func (l Layout) Workloads() map[Workload]int {
 	all := map[Workload]int{}
-	for _, ordinal := range slices.Backward(l.workloads()) {
+	for _, ordinal := range slices.Backward(l.workloadRepresentatives()) {
 		all[l.Workload(ordinal)] = ordinal
 	}
 	delete(all, Workload{}) // the zero value stands for nodes that Rollcall only watches
@@ -54,10 +54,10 @@ func (l Order) Workloads() map[Workload]int {
 
 // SharesStatefulSet reports whether a node's StatefulSet runs several nodes. That is assumed if the spec assigns any
 // node to a replica above 0 of that StatefulSet.
-func (l Order) SharesSet(ordinal int) bool {
+func (l Layout) SharesStatefulSet(ordinal int) bool {
 	inSet := func(name string) bool {
 		other, ok := l.Ordinal(name)
-		return ok && l.StatefulSet(other) != "" && l.StatefulSet(other) == l.StatefulSet(ordinal)
+		return ok && l.StatefulSetName(other) != "" && l.StatefulSetName(other) == l.StatefulSetName(ordinal)
 	}
 	return slices.ContainsFunc(l.nodes, func(n v1alpha1.NodeSpec) bool { return n.Replica > 0 && inSet(n.Name) }) ||
 		slices.ContainsFunc(l.followers, func(f v1alpha1.FollowerSpec) bool { return f.Replica > 0 && inSet(f.Name) })
@@ -65,33 +65,33 @@ func (l Order) SharesSet(ordinal int) bool {
 
 // NamedNodes returns the nodes that the spec lists by name, as opposed to the pods of a StatefulSetName shared by
 // all validators.
-func (l Order) Separate() (all Ordinals) {
+func (l Layout) NamedNodes() (all Ordinals) {
 	for ordinal := range l.names {
 		all = append(all, ordinal)
 	}
-	return append(all, l.Further()...)
+	return append(all, l.AuxiliaryNodes()...)
 }
 
 // ExpandPlaceholdersForName replaces the placeholders, such as {name}, in a pattern of spec.keys for the named
 // validator. That validator need not be in spec.workload.names. It is used for the validator whose StatefulSet
 // spec.workload.template names as the model for new validators.
-func (l Order) ExpandFor(pattern, name string) (string, error) {
-	if ordinal, ok := l.Ordinal(name); ok && !l.Unlisted(ordinal) {
-		return l.Expand(pattern, ordinal), nil
+func (l Layout) ExpandPlaceholdersForName(pattern, name string) (string, error) {
+	if ordinal, ok := l.Ordinal(name); ok && !l.IsUnlisted(ordinal) {
+		return l.ExpandPlaceholders(pattern, ordinal), nil
 	}
 	if strings.Contains(pattern, "{ordinal}") || strings.Contains(pattern, "{id}") {
 		return "", fault.New(fault.Config,
 			"cannot determine which keys the template mounts: spec.keys uses %s, but %s is not in spec.workload.names and has no ordinal", pattern, name).
-			Hint("use {name} in spec.keys, or set spec.workload.template to the StatefulSet of a listed validator")
+			WithAdvice("use {name} in spec.keys, or set spec.workload.template to the StatefulSet of a listed validator")
 	}
 	l.names = []string{name}
-	return l.Expand(pattern, 0), nil
+	return l.ExpandPlaceholders(pattern, 0), nil
 }
 
 // ValidatorNameOfStatefulSet extracts a validator's name from the name of its StatefulSetName. The validator need not
 // be listed.
-func (l Order) NameOf(statefulSet string) (name string, ok bool) {
-	prefix, suffix, _ := strings.Cut(l.set, NamePlaceholder)
+func (l Layout) ValidatorNameOfStatefulSet(statefulSet string) (name string, ok bool) {
+	prefix, suffix, _ := strings.Cut(l.statefulSetPattern, NamePlaceholder)
 	name, ok = strings.CutPrefix(statefulSet, prefix)
 	if !ok {
 		return "", false
@@ -102,30 +102,30 @@ func (l Order) NameOf(statefulSet string) (name string, ok bool) {
 
 // StatefulSetPattern returns the name of the shared StatefulSet. If each validator has its own StatefulSet, it
 // returns their name pattern, which contains {name}.
-func (l Order) Pattern() string { return l.set }
+func (l Layout) StatefulSetPattern() string { return l.statefulSetPattern }
 
 // Namespace returns the network's namespace.
-func (l Order) Namespace() string { return l.namespace }
+func (l Layout) Namespace() string { return l.namespace }
 
 // ConsensusEntryPattern returns spec.keys.consensusEntry.
-func (l Order) ConsensusEntryPattern() string { return l.keys.ConsensusEntry }
+func (l Layout) ConsensusEntryPattern() string { return l.keys.ConsensusEntry }
 
 // NameCount returns the number of validators that have a name of their own, including those that remain only in
 // status.roster.
-func (l Order) NameCount() int { return len(l.names) }
+func (l Layout) NameCount() int { return len(l.names) }
 
 // FirstOrdinal returns the lowest pod ordinal of the shared StatefulSet.
-func (l Order) Start() int { return l.first }
+func (l Layout) FirstOrdinal() int { return l.firstOrdinal }
 
 // WithFirstOrdinal returns a copy of the layout for a shared StatefulSet whose pod ordinals begin at first.
-func (l Order) StartingAt(first int) Order {
-	l.first = first
+func (l Layout) WithFirstOrdinal(first int) Layout {
+	l.firstOrdinal = first
 	return l
 }
 
 // WithPods returns a copy of the layout that knows the current pod names, by ordinal. Only nodes without a fixed pod
 // name, such as those in a Deployment, need this.
-func (l Order) WithPods(pods map[int]string) Order {
+func (l Layout) WithPods(pods map[int]string) Layout {
 	l.pods = pods
 	return l
 }

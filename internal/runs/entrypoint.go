@@ -12,13 +12,13 @@ import (
 
 // OneContainerTemplate names an alternative template in Rollcall's Argo WorkflowTemplates. The default entrypoint runs each step of an
 // operation in its own container. This template runs all steps in one container, so its pod starts several seconds sooner.
-const OneContainer = "one-container"
+const OneContainerTemplate = "one-container"
 
 // fasterEntrypoint returns OneContainerTemplate if that template is equivalent to the WorkflowTemplate's default entrypoint, and "" otherwise.
 // The two can differ, because an administrator may have patched only the default entrypoint, for example with a memory limit, a node selector
 // or an additional step. A Workflow must not bypass such a patch.
-func entrypoint(workflowTemplate *wfv1.WorkflowTemplate) string {
-	perStep, single := workflowTemplate.GetTemplateByName(workflowTemplate.Spec.Entrypoint), workflowTemplate.GetTemplateByName(OneContainer)
+func fasterEntrypoint(workflowTemplate *wfv1.WorkflowTemplate) string {
+	perStep, single := workflowTemplate.GetTemplateByName(workflowTemplate.Spec.Entrypoint), workflowTemplate.GetTemplateByName(OneContainerTemplate)
 	if perStep == nil || single == nil {
 		return ""
 	}
@@ -29,19 +29,19 @@ func entrypoint(workflowTemplate *wfv1.WorkflowTemplate) string {
 	// templates.
 	expanded := single.DeepCopy()
 	expanded.Name, expanded.Annotations, expanded.ContainerSet.Containers = perStep.Name, perStep.Annotations, nil
-	for _, step := range operation.Of(workflowTemplate.Name).StepNames() {
+	for _, step := range operation.Get(workflowTemplate.Name).StepNames() {
 		container := single.ContainerSet.Containers[0]
 		container.Name, container.Command = step, []string{step}
 		expanded.ContainerSet.Containers = append(expanded.ContainerSet.Containers, container)
 	}
 	for _, container := range single.ContainerSet.Containers[1:] {
 		if slices.Contains(container.Command, spool.Command) {
-			container.Args = operation.Of(workflowTemplate.Name).StepNames()
+			container.Args = operation.Get(workflowTemplate.Name).StepNames()
 		}
 		expanded.ContainerSet.Containers = append(expanded.ContainerSet.Containers, container)
 	}
 	if !equality.Semantic.DeepEqual(expanded, perStep) {
 		return ""
 	}
-	return OneContainer
+	return OneContainerTemplate
 }

@@ -25,10 +25,10 @@ func shippedTemplate(t *testing.T, name operation.Name) *wfv1.WorkflowTemplate {
 
 func TestOnlyTemplatesWithAContainerForEachStepGetAnotherEntrypoint(t *testing.T) {
 	t.Parallel()
-	for _, o := range operation.Templates() {
+	for _, o := range operation.AllWithTemplates() {
 		template := shippedTemplate(t, o.Name)
 		require.EqualValues(t, o.Name, template.Spec.Entrypoint, "the entrypoint of argo submit")
-		require.Equal(t, o.ContainerPerStep, entrypoint(template) == OneContainer, o.Name)
+		require.Equal(t, o.ContainerPerStep, fasterEntrypoint(template) == OneContainerTemplate, o.Name)
 	}
 }
 
@@ -36,7 +36,7 @@ func TestAnOlderOrPatchedTemplateKeepsItsEntrypoint(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*wfv1.WorkflowSpec){
 		"an earlier release has no single container": func(s *wfv1.WorkflowSpec) {
-			s.Templates = slices.DeleteFunc(s.Templates, func(t wfv1.Template) bool { return t.Name == OneContainer })
+			s.Templates = slices.DeleteFunc(s.Templates, func(t wfv1.Template) bool { return t.Name == OneContainerTemplate })
 		},
 		"one step has more memory": func(s *wfv1.WorkflowSpec) {
 			s.Templates[0].ContainerSet.Containers[5].Resources.Limits[corev1.ResourceMemory] = resource.MustParse("1Gi")
@@ -54,6 +54,6 @@ func TestAnOlderOrPatchedTemplateKeepsItsEntrypoint(t *testing.T) {
 	} {
 		template := shippedTemplate(t, operation.ScaleUp)
 		change(&template.Spec)
-		require.Empty(t, entrypoint(template), name)
+		require.Empty(t, fasterEntrypoint(template), name)
 	}
 }

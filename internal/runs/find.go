@@ -17,7 +17,7 @@ import (
 )
 
 // FoundRun is a run (the Argo Workflow or Job of an operation) that was submitted earlier, by any client.
-type Found struct {
+type FoundRun struct {
 	Run
 	Runner    Runner
 	Operation operation.Name
@@ -27,34 +27,34 @@ type Found struct {
 }
 
 // Find returns the run that ref names: job/NAME, workflow/NAME, or NAME for either kind.
-func Find(ctx context.Context, workflows *Workflows, jobs Jobs, ref string) (Found, error) {
+func Find(ctx context.Context, workflows *Workflows, jobs Jobs, ref string) (FoundRun, error) {
 	kinds, name := []string{jobKind, workflowKind}, ref
 	if kind, rest, qualified := strings.Cut(ref, "/"); qualified {
 		kind = strings.ToLower(kind)
 		if !slices.Contains(kinds, kind) {
-			return Found{}, fault.New(fault.Config, "%q is not a kind of run", kind).Hint("specify job/NAME or workflow/NAME")
+			return FoundRun{}, fault.New(fault.Config, "%q is not a kind of run", kind).WithAdvice("specify job/NAME or workflow/NAME")
 		}
 		kinds, name = []string{kind}, rest
 	}
-	find := map[string]func(context.Context, string) (Found, error){jobKind: jobs.find, workflowKind: workflows.find}
+	find := map[string]func(context.Context, string) (FoundRun, error){jobKind: jobs.find, workflowKind: workflows.find}
 	for _, kind := range kinds {
 		run, err := find[kind](ctx, name)
 		if apierrors.IsNotFound(err) {
 			continue
 		}
 		if _, known := operation.Find(run.Operation); err == nil && !known {
-			err = fault.New(fault.Config, "%s does not run an operation of Rollcall", run.Run).Hint("%s", run.Inspect())
+			err = fault.New(fault.Config, "%s does not run an operation of Rollcall", run.Run).WithAdvice("%s", run.InspectCommand())
 		}
 		return run, err
 	}
-	return Found{}, fault.New(fault.Config, "run %s does not exist in namespace %s", ref, jobs.Namespace).
-		Hint("a run is deleted a day after it ends; find its result with %s", remedy.History())
+	return FoundRun{}, fault.New(fault.Config, "run %s does not exist in namespace %s", ref, jobs.Namespace).
+		WithAdvice("a run is deleted a day after it ends; find its result with %s", remedy.History())
 }
 
-func (j Jobs) find(ctx context.Context, name string) (Found, error) {
+func (j Jobs) find(ctx context.Context, name string) (FoundRun, error) {
 	job, err := j.Kube.BatchV1().Jobs(j.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
-		return Found{}, kube.Explain(err, "get", "jobs.batch", j.Namespace, name)
+		return FoundRun{}, kube.WrapAPIError(err, "get", "jobs.batch", j.Namespace, name)
 	}
 	variables := map[string]string{}
 	for _, c := range job.Spec.Template.Spec.Containers {
@@ -63,15 +63,15 @@ func (j Jobs) find(ctx context.Context, name string) (Found, error) {
 		}
 	}
 	run := Run{Kind: jobKind, Namespace: j.Namespace, Name: name, UID: string(job.UID)}
-	return found(j, run, func(parameter string) string { return variables[operation.Variable(parameter)] }), nil
+	return newFoundRun(j, run, func(parameter string) string { return variables[operation.EnvVar(parameter)] }), nil
 }
 
-func (w *Workflows) find(ctx context.Context, name string) (Found, error) {
+func (w *Workflows) find(ctx context.Context, name string) (FoundRun, error) {
 	wf, err := w.get(ctx, name)
 	if err != nil {
-		return Found{}, kube.Explain(err, "get", "workflows.argoproj.io", w.namespace, name)
+		return FoundRun{}, kube.WrapAPIError(err, "get", "workflows.argoproj.io", w.namespace, name)
 	}
-	run := found(w, Run{Kind: workflowKind, Namespace: w.namespace, Name: name, UID: string(wf.UID)}, func(parameter string) string {
+	run := newFoundRun(w, Run{Kind: workflowKind, Namespace: w.namespace, Name: name, UID: string(wf.UID)}, func(parameter string) string {
 		arguments := wf.Spec.Arguments
 		if stored := wf.Status.StoredWorkflowSpec; stored != nil { // it also has the template's defaults
 			arguments = stored.Arguments
@@ -87,9 +87,9 @@ func (w *Workflows) find(ctx context.Context, name string) (Found, error) {
 	return run, nil
 }
 
-func found(runner Runner, run Run, parameterValue func(parameter string) string) Found {
+func newFoundRun(runner Runner, run Run, parameterValue func(parameter string) string) FoundRun {
 	dryRun, _ := strconv.ParseBool(parameterValue(operation.ParamDryRun)) // the error is ignored, because a run with an invalid value fails by itself
-	return Found{
+	return FoundRun{
 		Run:       run,
 		Runner:    runner,
 		Operation: operation.Name(parameterValue(operation.ParamOperation)),

@@ -37,7 +37,7 @@ func newSite(t *testing.T, opts ...kubetest.Option) *site {
 	s := &site{Site: kubetest.NewSite(t, opts...)}
 	s.argo = versioned.NewForConfigOrDie(s.Config())
 	var err error
-	s.Workflows, err = runs.Connect(s.Config(), s.NS)
+	s.Workflows, err = runs.NewWorkflows(s.Config(), s.NS)
 	require.NoError(t, err)
 	return s
 }
@@ -86,7 +86,7 @@ func TestRuns(t *testing.T) {
 	s.define(t)
 
 	t.Run("a parameter that the template would ignore is refused", func(t *testing.T) {
-		_, err := s.Submit(t.Context(), runs.Request{Name: "old", Template: "repair", Required: []string{"noRollback"}})
+		_, err := s.Submit(t.Context(), runs.Request{Name: "old", Template: "repair", RequiredParameters: []string{"noRollback"}})
 		require.ErrorContains(t, err, "does not support parameter noRollback")
 		require.NotErrorIs(t, err, runs.ErrNoArgo)
 	})
@@ -107,7 +107,7 @@ func TestRuns(t *testing.T) {
 		count := 0
 		for i := range many {
 			require.Equal(t, "repair-demo-7", submitted[i].Name)
-			if !submitted[i].Existing {
+			if !submitted[i].AlreadyExisted {
 				count++
 			}
 		}
@@ -128,7 +128,7 @@ func TestRuns(t *testing.T) {
 		}
 		done := make(chan answer, 1)
 		go func() {
-			o, err := s.Follow(t.Context(), runs.Run{Name: "repair-demo-7"}, runs.Watch{Phase: func(phase, _ string) { seen <- phase }})
+			o, err := s.Follow(t.Context(), runs.Run{Name: "repair-demo-7"}, runs.FollowOptions{OnPhaseChange: func(phase, _ string) { seen <- phase }})
 			done <- answer{o, err}
 		}()
 		<-seen // it follows
@@ -137,36 +137,36 @@ func TestRuns(t *testing.T) {
 		got := <-done
 		require.NoError(t, got.err)
 		require.False(t, got.Succeeded)
-		require.True(t, got.Busy())
+		require.True(t, got.IsLockBusy())
 	})
 
 	t.Run("one that has ended gets a successor", func(t *testing.T) {
 		run, err := s.Submit(t.Context(), r)
 		require.NoError(t, err)
-		require.False(t, run.Existing)
+		require.False(t, run.AlreadyExisted)
 		require.Equal(t, "repair-demo-7-2", run.Name)
 		s.end(t, run.Name, wfv1.WorkflowSucceeded, "")
-		o, err := s.Follow(t.Context(), run, runs.Watch{})
+		o, err := s.Follow(t.Context(), run, runs.FollowOptions{})
 		require.NoError(t, err)
 		require.True(t, o.Succeeded)
 	})
 
 	t.Run("one that was deleted is told", func(t *testing.T) {
 		require.NoError(t, s.argo.ArgoprojV1alpha1().Workflows(s.NS).Delete(t.Context(), "repair-demo-7-2", metav1.DeleteOptions{}))
-		_, err := s.Follow(t.Context(), runs.Run{Name: "repair-demo-7-2"}, runs.Watch{})
+		_, err := s.Follow(t.Context(), runs.Run{Name: "repair-demo-7-2"}, runs.FollowOptions{})
 		require.ErrorContains(t, err, "was deleted before it ended")
 		require.Equal(t, fault.Transient, fault.CodeOf(err))
 	})
 
 	t.Run("one that no controller takes is told, and withdrawn", func(t *testing.T) {
 		none := ""
-		run, err := s.Submit(t.Context(), runs.Request{Name: "plan-1", Template: "repair", Network: "demo", Instance: &none})
+		run, err := s.Submit(t.Context(), runs.Request{Name: "plan-1", Template: "repair", Network: "demo", InstanceID: &none})
 		require.NoError(t, err)
-		_, err = s.Follow(t.Context(), run, runs.Watch{StartTimeout: time.Nanosecond})
-		require.True(t, runs.NoController(err), "%v", err)
+		_, err = s.Follow(t.Context(), run, runs.FollowOptions{StartTimeout: time.Nanosecond})
+		require.True(t, runs.IsNoController(err), "%v", err)
 		require.ErrorContains(t, err, "no Argo controller has picked up workflow "+s.NS+"/plan-1")
-		_, err = s.Follow(t.Context(), run, runs.Watch{StartTimeout: time.Nanosecond, Withdraw: true})
-		require.True(t, runs.NoController(err), "the first Follow has left the workflow: %v", err)
+		_, err = s.Follow(t.Context(), run, runs.FollowOptions{StartTimeout: time.Nanosecond, DeleteIfNotStarted: true})
+		require.True(t, runs.IsNoController(err), "the first Follow has left the workflow: %v", err)
 		require.Equal(t, fault.Config, fault.CodeOf(err))
 		_, err = s.argo.ArgoprojV1alpha1().Workflows(s.NS).Get(t.Context(), run.Name, metav1.GetOptions{})
 		require.True(t, apierrors.IsNotFound(err), "%v", err)
@@ -191,7 +191,7 @@ func TestRuns(t *testing.T) {
 				s.end(t, "by-hand", wfv1.WorkflowSucceeded, "")
 			}
 		}
-		o, err := s.Follow(t.Context(), runs.Run{Name: "by-hand"}, runs.Watch{StartTimeout: time.Nanosecond, Withdraw: true, Phase: finish})
+		o, err := s.Follow(t.Context(), runs.Run{Name: "by-hand"}, runs.FollowOptions{StartTimeout: time.Nanosecond, DeleteIfNotStarted: true, OnPhaseChange: finish})
 		require.NoError(t, err, "a running workflow is not withdrawn")
 		require.True(t, o.Succeeded)
 		template, err := s.argo.ArgoprojV1alpha1().WorkflowTemplates(s.NS).Get(t.Context(), "repair", metav1.GetOptions{})

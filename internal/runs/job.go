@@ -31,7 +31,7 @@ type Jobs struct {
 func (j Jobs) Submit(ctx context.Context, request Request) (Run, error) {
 	cronJobs := j.Kube.BatchV1().CronJobs(j.Namespace)
 	cronJob, err := cronJobs.Get(ctx, request.Template, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) && operation.Of(request.Template).ChangesKey {
+	if apierrors.IsNotFound(err) && operation.Get(request.Template).ChangesKey {
 		// Rollcall's first release can run the operations that change a key, but has no CronJobs for them. Use the CronJob of the operation
 		// roll, and override its operation.
 		parameters := map[string]string{operation.ParamOperation: request.Template}
@@ -41,19 +41,19 @@ func (j Jobs) Submit(ctx context.Context, request Request) (Run, error) {
 	}
 	if apierrors.IsNotFound(err) {
 		return Run{}, fault.New(fault.Config, "CronJob %s/%s, the template for the Job, does not exist", j.Namespace, request.Template).
-			Hint("install Rollcall in this namespace (docs/guides/install.md), or select another namespace with -n")
+			WithAdvice("install Rollcall in this namespace (docs/guides/install.md), or select another namespace with -n")
 	}
 	if err != nil {
-		return Run{}, kube.Explain(err, "get", "cronjobs.batch", j.Namespace, request.Template)
+		return Run{}, kube.WrapAPIError(err, "get", "cronjobs.batch", j.Namespace, request.Template)
 	}
 	// Rollcall's first release would silently ignore noRollback. Its CronJob is recognized by the absence of that variable.
-	if slices.Contains(request.Required, operation.ParamNoRollback) && !hasVariable(cronJob, operation.ParamNoRollback) {
-		return Run{}, unsupported("CronJob", j.Namespace, cronJob.Name, operation.ParamNoRollback)
+	if slices.Contains(request.RequiredParameters, operation.ParamNoRollback) && !hasVariable(cronJob, operation.ParamNoRollback) {
+		return Run{}, unsupportedParameterError("CronJob", j.Namespace, cronJob.Name, operation.ParamNoRollback)
 	}
-	job := request.job(cronJob)
+	job := request.newJob(cronJob)
 	created, err := j.Kube.BatchV1().Jobs(j.Namespace).Create(ctx, job, metav1.CreateOptions{})
 	if err != nil {
-		return Run{}, kube.Explain(err, "create", "jobs.batch", j.Namespace, job.Name)
+		return Run{}, kube.WrapAPIError(err, "create", "jobs.batch", j.Namespace, job.Name)
 	}
 	return Run{Kind: jobKind, Namespace: j.Namespace, Name: job.Name, UID: string(created.UID)}, nil
 }
@@ -61,16 +61,16 @@ func (j Jobs) Submit(ctx context.Context, request Request) (Run, error) {
 // hasVariable reports whether a CronJob sets the environment variable of a parameter.
 func hasVariable(c *batchv1.CronJob, parameter string) bool {
 	return slices.ContainsFunc(c.Spec.JobTemplate.Spec.Template.Spec.Containers, func(c corev1.Container) bool {
-		return slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == operation.Variable(parameter) })
+		return slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == operation.EnvVar(parameter) })
 	})
 }
 
 // newJob returns the Job that "kubectl create job --from" would create, with the request's parameters added.
-func (r Request) job(cronJob *batchv1.CronJob) *batchv1.Job {
+func (r Request) newJob(cronJob *batchv1.CronJob) *batchv1.Job {
 	template := cronJob.Spec.JobTemplate.DeepCopy()
 	job := &batchv1.Job{
 		ObjectMeta: metav1.ObjectMeta{
-			Name: Short(r.Name, maxName), Labels: template.Labels, Annotations: map[string]string{"cronjob.kubernetes.io/instantiate": "manual"},
+			Name: ShortenName(r.Name, maxNameLength), Labels: template.Labels, Annotations: map[string]string{"cronjob.kubernetes.io/instantiate": "manual"},
 			// The owner reference makes the CronJob's history limits apply to this Job.
 			OwnerReferences: []metav1.OwnerReference{{
 				APIVersion: batchv1.SchemeGroupVersion.String(), Kind: "CronJob", Name: cronJob.Name, UID: cronJob.UID, Controller: ptr.To(true),
@@ -93,7 +93,7 @@ func (r Request) job(cronJob *batchv1.CronJob) *batchv1.Job {
 // setVariables sets the environment variable of each parameter in a container.
 func setVariables(c *corev1.Container, parameters map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(parameters)) {
-		v := corev1.EnvVar{Name: operation.Variable(name), Value: parameters[name]}
+		v := corev1.EnvVar{Name: operation.EnvVar(name), Value: parameters[name]}
 		if i := slices.IndexFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == v.Name }); i >= 0 {
 			c.Env[i] = v
 		} else {
@@ -103,12 +103,12 @@ func setVariables(c *corev1.Container, parameters map[string]string) {
 }
 
 // Follow implements Runner.
-func (j Jobs) Follow(ctx context.Context, run Run, options Watch) (outcome Outcome, err error) {
+func (j Jobs) Follow(ctx context.Context, run Run, options FollowOptions) (outcome Outcome, err error) {
 	var lastErr error
-	err = retry.Do(ctx, retry.NewConstant(followPause), func(ctx context.Context) error {
+	err = retry.Do(ctx, retry.NewConstant(followInterval), func(ctx context.Context) error {
 		job, err := j.Kube.BatchV1().Jobs(j.Namespace).Get(ctx, run.Name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
-			return run.deleted()
+			return run.deletedError()
 		}
 		lastErr = err
 		if err != nil {
@@ -116,7 +116,7 @@ func (j Jobs) Follow(ctx context.Context, run Run, options Watch) (outcome Outco
 		}
 		for _, condition := range job.Status.Conditions {
 			if condition.Status == corev1.ConditionTrue && (condition.Type == batchv1.JobComplete || condition.Type == batchv1.JobFailed) {
-				outcome = Outcome{Succeeded: condition.Type == batchv1.JobComplete, Failure: described(condition.Message), UID: string(job.UID)}
+				outcome = Outcome{Succeeded: condition.Type == batchv1.JobComplete, Failure: failureWithoutCode(condition.Message), UID: string(job.UID)}
 				return nil
 			}
 		}
@@ -124,14 +124,14 @@ func (j Jobs) Follow(ctx context.Context, run Run, options Watch) (outcome Outco
 			outcome = Outcome{Succeeded: true, UID: string(job.UID)}
 			return nil
 		}
-		if reason := j.refused(ctx, job); reason != "" {
-			return j.rejected(ctx, run, options, reason)
+		if reason := j.podRejectionReason(ctx, job); reason != "" {
+			return j.podRejectedError(ctx, run, options, reason)
 		}
 		return retry.RetryableError(fmt.Errorf("%s has not ended", run))
 	})
 	switch {
 	case err != nil && ctx.Err() != nil && lastErr != nil:
-		return outcome, run.abandoned(ctx, lastErr)
+		return outcome, run.followTimeoutError(ctx, lastErr)
 	case err == nil && !outcome.Succeeded:
 		if failure, known := j.lastFailure(ctx, run); known {
 			outcome.Failure = failure
@@ -141,20 +141,20 @@ func (j Jobs) Follow(ctx context.Context, run Run, options Watch) (outcome Outco
 }
 
 // podRejectedError returns the error for a Job whose pod the API server has rejected. It deletes the Job if the options ask for that.
-func (j Jobs) rejected(ctx context.Context, run Run, options Watch, reason string) error {
-	consequence := remedy.New("it may still start unless you run %s", remedy.Kubectl("delete %s", run.Ref()).In(j.Namespace))
-	if options.Withdraw {
+func (j Jobs) podRejectedError(ctx context.Context, run Run, options FollowOptions, reason string) error {
+	consequence := remedy.New("it may still start unless you run %s", remedy.Kubectl("delete %s", run.Ref()).InNamespace(j.Namespace))
+	if options.DeleteIfNotStarted {
 		j.Delete(ctx, run)
 		consequence = remedy.Text("it was deleted and nothing was changed")
 	}
 	return fault.New(fault.Config, "%s cannot create its pod; %s", run, consequence).Because("%s", reason).
-		Hint("if the namespace has a CPU or memory quota, add a LimitRange with defaults; see docs/guides/cluster-requirements.md#quotas-and-limit-ranges")
+		WithAdvice("if the namespace has a CPU or memory quota, add a LimitRange with defaults; see docs/guides/cluster-requirements.md#quotas-and-limit-ranges")
 }
 
 // podSucceeded reports whether all containers of one of a Job's pods have exited with 0. The Job's
 // status shows that only some seconds later, when the kubelet has torn the pod down.
 func (j Jobs) podSucceeded(ctx context.Context, run Run) bool {
-	pods, err := j.Kube.CoreV1().Pods(j.Namespace).List(ctx, metav1.ListOptions{LabelSelector: run.Pods()})
+	pods, err := j.Kube.CoreV1().Pods(j.Namespace).List(ctx, metav1.ListOptions{LabelSelector: run.PodSelector()})
 	return err == nil && slices.ContainsFunc(pods.Items, func(p corev1.Pod) bool {
 		succeeded := 0
 		for _, s := range p.Status.ContainerStatuses {
@@ -168,7 +168,7 @@ func (j Jobs) podSucceeded(ctx context.Context, run Run) bool {
 
 // podRejectionReason returns why a Job could not create its first pod, such as a quota or an admission policy, or "" if there is no such
 // failure. It also returns "" without permission to list events, so the caller then keeps waiting.
-func (j Jobs) refused(ctx context.Context, job *batchv1.Job) string {
+func (j Jobs) podRejectionReason(ctx context.Context, job *batchv1.Job) string {
 	if job.Status.Active+job.Status.Failed+job.Status.Succeeded > 0 {
 		return ""
 	}
@@ -192,7 +192,7 @@ func (j Jobs) Delete(ctx context.Context, run Run) {
 
 // lastFailure returns why a Job's last pod failed.
 func (j Jobs) lastFailure(ctx context.Context, run Run) (failure Failure, known bool) {
-	pods, err := j.Kube.CoreV1().Pods(j.Namespace).List(ctx, metav1.ListOptions{LabelSelector: run.Pods()})
+	pods, err := j.Kube.CoreV1().Pods(j.Namespace).List(ctx, metav1.ListOptions{LabelSelector: run.PodSelector()})
 	if err != nil || len(pods.Items) == 0 {
 		return Failure{}, false
 	}

@@ -55,7 +55,7 @@ func TestJobs(t *testing.T) {
 		t.Helper()
 		var pods *corev1.PodList
 		require.Eventually(t, func() bool {
-			pods, err = client.CoreV1().Pods(ns).List(t.Context(), metav1.ListOptions{LabelSelector: job.Pods()})
+			pods, err = client.CoreV1().Pods(ns).List(t.Context(), metav1.ListOptions{LabelSelector: job.PodSelector()})
 			return err == nil && len(pods.Items) == 1
 		}, time.Minute, 50*time.Millisecond, "the Job's pod")
 		// A patch, as the kubelet's: the scheduler writes the pod's status at the same time.
@@ -66,7 +66,7 @@ func TestJobs(t *testing.T) {
 
 	t.Run("its end is told in the words of its last pod", func(t *testing.T) {
 		exit(t, submitted, corev1.PodFailed, 5, `{"exitCode":5,"message":"too little power","step":"run"}`)
-		o, err := jobs.Follow(t.Context(), submitted, runs.Watch{})
+		o, err := jobs.Follow(t.Context(), submitted, runs.FollowOptions{})
 		require.NoError(t, err)
 		require.Equal(t, runs.Outcome{Failure: runs.Failure{Code: fault.Refused, Report: fault.Report{Summary: "too little power"}}, UID: string(job.UID)}, o)
 	})
@@ -78,7 +78,7 @@ func TestJobs(t *testing.T) {
 		exit(t, submitted, corev1.PodRunning, 0, "")
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		o, err := jobs.Follow(ctx, submitted, runs.Watch{})
+		o, err := jobs.Follow(ctx, submitted, runs.FollowOptions{})
 		require.NoError(t, err)
 		require.True(t, o.Succeeded)
 	})
@@ -95,7 +95,7 @@ func TestJobs(t *testing.T) {
 			require.NoError(t, err)
 			require.Contains(t, job.Spec.Template.Spec.Containers[0].Env, corev1.EnvVar{Name: "ROLLCALL_OPERATION", Value: name})
 		}
-		_, err = jobs.Submit(t.Context(), runs.Request{Name: "roll", Template: "roll", Required: []string{"noRollback"}})
+		_, err = jobs.Submit(t.Context(), runs.Request{Name: "roll", Template: "roll", RequiredParameters: []string{"noRollback"}})
 		require.ErrorContains(t, err, "does not support parameter noRollback")
 		require.Equal(t, fault.Config, fault.CodeOf(err))
 	})
@@ -112,9 +112,9 @@ func TestJobs(t *testing.T) {
 		r.Name = "scale-up-2"
 		submitted, err := jobs.Submit(t.Context(), r)
 		require.NoError(t, err)
-		_, err = jobs.Follow(t.Context(), submitted, runs.Watch{})
+		_, err = jobs.Follow(t.Context(), submitted, runs.FollowOptions{})
 		require.ErrorContains(t, err, "it may still start unless")
-		_, err = jobs.Follow(t.Context(), submitted, runs.Watch{Withdraw: true})
+		_, err = jobs.Follow(t.Context(), submitted, runs.FollowOptions{DeleteIfNotStarted: true})
 		require.ErrorContains(t, err, "quota: none")
 		require.ErrorContains(t, err, "it was deleted and nothing was changed")
 		require.Equal(t, fault.Config, fault.CodeOf(err))

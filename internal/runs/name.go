@@ -9,13 +9,13 @@ import (
 
 // maxNameLength limits the name of a Workflow or Job. Argo copies the name into a pod label of at most 63 characters, and a resubmission
 // appends a number.
-const maxName = 60
+const maxNameLength = 60
 
 // hashLength is how many hex digits distinguish names with the same prefix.
 const hashLength = 8
 
 // ShortenName returns a name of at most limit characters. A longer name is truncated, and ends with a hash of the full name.
-func Short(name string, limit int) string {
+func ShortenName(name string, limit int) string {
 	if len(name) <= limit {
 		return name
 	}
@@ -26,6 +26,6 @@ func Short(name string, limit int) string {
 // RepairWorkflowName returns the name of the Workflow that Rollcall submits to repair a network's drift. token is the latest fencing token of
 // the network's lock, a number that rises with each acquisition. Concurrent reconciliations see the same token and choose the same name, so
 // only one Workflow is created.
-func RepairName(network string, token int64) string {
-	return Short(fmt.Sprintf("repair-%s-%d", network, token+1), maxName)
+func RepairWorkflowName(network string, token int64) string {
+	return ShortenName(fmt.Sprintf("repair-%s-%d", network, token+1), maxNameLength)
 }

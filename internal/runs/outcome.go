@@ -32,7 +32,9 @@ type Failure struct {
 }
 
 // failureWithoutCode returns a Failure without an exit code, for a failure that no step has reported.
-func described(text string) Failure { return Failure{Report: fault.Report{Summary: oneLine(text)}} }
+func failureWithoutCode(text string) Failure {
+	return Failure{Report: fault.Report{Summary: oneLine(text)}}
+}
 
 // Err returns the error of a run that failed, and nil for a run that succeeded.
 func (o Outcome) Err(run Run) error {
@@ -40,29 +42,29 @@ func (o Outcome) Err(run Run) error {
 		return nil
 	}
 	if o.Report.Next == "" {
-		o.Report.Next, o.Report.Commands = run.Inspect().String(), append(run.Inspect().Commands(), o.Report.Commands...)
+		o.Report.Next, o.Report.Commands = run.InspectCommand().String(), append(run.InspectCommand().Commands(), o.Report.Commands...)
 	}
 	if o.Code == fault.SignatureRequired {
-		return o.Explain(run.String() + " needs a signature")
+		return o.AsError(run.String() + " needs a signature")
 	}
-	return o.Explain(run.String() + " failed")
+	return o.AsError(run.String() + " failed")
 }
 
 // AsError returns the failure as an error that begins with a headline, and has the step's exit code.
-func (f Failure) Explain(headline string) error {
+func (f Failure) AsError(headline string) error {
 	r := fault.Report{Summary: headline, Cause: cmp.Or(f.Report.Summary, "the cause is unknown"), Next: f.Report.Next, Commands: f.Report.Commands}
 	if f.Report.Cause != "" {
 		r.Summary, r.Cause = headline+": "+f.Report.Summary, f.Report.Cause
 	}
-	return r.Err(cmp.Or(f.Code, fault.Unexpected))
+	return r.ToError(cmp.Or(f.Code, fault.Unexpected))
 }
 
 // TryImageTemplate is the Argo template with which an upgrade's Workflow tests the new image on a Kubernetes node. Its pod runs no Rollcall
 // code, so it reports no structured failure.
-const TryImage = "try-image"
+const TryImageTemplate = "try-image"
 
 // IsLockBusy reports whether the run ended because another run holds the network's lock, or has held it since this run was planned.
-func (o Outcome) Busy() bool { return o.Code == fault.LockBusy }
+func (o Outcome) IsLockBusy() bool { return o.Code == fault.LockBusy }
 
 // outcomeOf returns the outcome of a Workflow that has ended. It takes the cause of a failure from the failed pod, because the Workflow's own
 // message usually says only that a child failed, or that Argo did not retry it.
@@ -77,9 +79,9 @@ func outcomeOf(w *wfv1.Workflow) Outcome {
 		if !strings.HasPrefix(w.Status.Message, "retryStrategy") {
 			outcome.Failure = parseFailure(w.Status.Message)
 		}
-	case pod.TemplateName == TryImage:
+	case pod.TemplateName == TryImageTemplate:
 		outcome.Failure = Failure{fault.Config, fault.Report{
-			Summary: fmt.Sprintf("image %s does not run on node %s", input(pod, "image"), cmp.Or(pod.HostNodeName, input(pod, "machine"))),
+			Summary: fmt.Sprintf("image %s does not run on node %s", inputParameter(pod, "image"), cmp.Or(pod.HostNodeName, inputParameter(pod, "machine"))),
 			Cause:   oneLine(pod.Message),
 		}}
 	default:
@@ -133,13 +135,13 @@ func podFailure(w *wfv1.Workflow, pod wfv1.NodeStatus) Failure {
 
 // terminationPattern matches Argo's description of a container that has ended: an optional name, the kubelet's reason, the exit code and the
 // termination message.
-var terminated = regexp.MustCompile(`(?s)^([^{]*?) ?\(exit code (\d+)\)(?:: ?(.*))?$`)
+var terminationPattern = regexp.MustCompile(`(?s)^([^{]*?) ?\(exit code (\d+)\)(?:: ?(.*))?$`)
 
 // parseFailure reads one of Argo's messages about a pod or a container.
 func parseFailure(message string) Failure {
-	match := terminated.FindStringSubmatch(message)
+	match := terminationPattern.FindStringSubmatch(message)
 	if match == nil {
-		return described(message)
+		return failureWithoutCode(message)
 	}
 	exitCode, _ := strconv.Atoi(match[2]) // cannot fail, because the pattern matches only digits
 	return containerFailure(match[1], exitCode, match[3])
@@ -156,7 +158,7 @@ func containerFailure(reason string, exitCode int, message string) Failure {
 		}
 		return failure
 	}
-	failure := described(fmt.Sprintf("%s (exit code %d)", reason, exitCode))
+	failure := failureWithoutCode(fmt.Sprintf("%s (exit code %d)", reason, exitCode))
 	if message != "" && !strings.HasPrefix(message, "{") {
 		failure.Report.Summary += ": " + oneLine(message)
 	}
@@ -173,7 +175,7 @@ func containerFailure(reason string, exitCode int, message string) Failure {
 
 func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
 
-func input(n wfv1.NodeStatus, name string) string {
+func inputParameter(n wfv1.NodeStatus, name string) string {
 	if n.Inputs == nil {
 		return ""
 	}

@@ -30,7 +30,7 @@ func attempts(w *wfv1.Workflow, name, template string, messages ...string) {
 		case "pod deleted":
 			pod.Phase = wfv1.NodeError
 		}
-		if template == TryImage {
+		if template == TryImageTemplate {
 			pod.HostNodeName = "worker-1"
 			pod.Inputs = &wfv1.Inputs{Parameters: []wfv1.Parameter{{Name: "image", Value: wfv1.AnyStringPtr("chain:v2")}}}
 		}
@@ -66,11 +66,11 @@ func TestAFailedWorkflowHasTheCodeAndTheMessageOfItsLastAttempt(t *testing.T) {
 			attempts(w, "w[2].run", "run", refused)
 		}, fault.Refused, "plan: too little power"},
 		"a trial succeeded at its second attempt": {func(w *wfv1.Workflow) {
-			attempts(w, "w[1].try-image", TryImage, "The node was low on resource: memory.", "")
+			attempts(w, "w[1].try-image", TryImageTemplate, "The node was low on resource: memory.", "")
 			attempts(w, "w[2].run", "run", refused)
 		}, fault.Refused, "plan: too little power"},
 		"a trial failed": {func(w *wfv1.Workflow) {
-			attempts(w, "w[1].try-image", TryImage, "Pod was active on the node longer than the specified deadline")
+			attempts(w, "w[1].try-image", TryImageTemplate, "Pod was active on the node longer than the specified deadline")
 		}, fault.Config, "image chain:v2 does not run on node worker-1: Pod was active on the node longer than the specified deadline"},
 		"Argo killed a container that had succeeded": {func(w *wfv1.Workflow) {
 			attempts(w, "w", "scale-up", `load-keys: Error (exit code 2): {"exitCode":0,"message":"left out","step":"load-keys"}`)

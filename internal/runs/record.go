@@ -12,27 +12,27 @@ import (
 // authoritative. Argo may report success for a pod that was lost with its Kubernetes node, and failure for a run that has done all its work.
 //
 // operation is the operation that the run was submitted for. Do not call CorrectedByStatus for a dry run, which the status does not record.
-func (o Outcome) Recorded(n *v1alpha1.ValidatorNetwork, operation string) Outcome {
-	recorded := recordOf(n, o.UID, operation)
+func (o Outcome) CorrectedByStatus(n *v1alpha1.ValidatorNetwork, operation string) Outcome {
+	recorded := findRecordedOperation(n, o.UID, operation)
 	switch {
 	case recorded == nil && o.Succeeded:
-		o.Succeeded, o.Failure = false, described("the pod is reported as succeeded, but the ValidatorNetwork's status has no such run")
+		o.Succeeded, o.Failure = false, failureWithoutCode("the pod is reported as succeeded, but the ValidatorNetwork's status has no such run")
 	case recorded == nil:
 	case recorded.Phase == v1alpha1.OperationSucceeded:
 		o.Succeeded = true
 	case o.Succeeded:
-		o.Succeeded, o.Failure = false, described(fmt.Sprintf(
+		o.Succeeded, o.Failure = false, failureWithoutCode(fmt.Sprintf(
 			"the pod is reported as succeeded, but the ValidatorNetwork's status shows that the run ended in step %s: %s",
 			recorded.Step, cmp.Or(recorded.Message, "no message")))
 	case o.Report.Summary == "":
-		o.Report.Summary, o.Report.Commands = recorded.Message, network.Advice(n, recorded.Message).Commands()
+		o.Report.Summary, o.Report.Commands = recorded.Message, network.AdviceFromMessage(n, recorded.Message).Commands()
 	}
 	return o
 }
 
 // FindSucceededOperation returns the status entry of a run's operation if the operation has succeeded, and nil otherwise.
-func Succeeded(n *v1alpha1.ValidatorNetwork, uid, operation string) *v1alpha1.Operation {
-	if op := recordOf(n, uid, operation); op != nil && op.Phase == v1alpha1.OperationSucceeded {
+func FindSucceededOperation(n *v1alpha1.ValidatorNetwork, uid, operation string) *v1alpha1.Operation {
+	if op := findRecordedOperation(n, uid, operation); op != nil && op.Phase == v1alpha1.OperationSucceeded {
 		return op
 	}
 	return nil
@@ -40,8 +40,8 @@ func Succeeded(n *v1alpha1.ValidatorNetwork, uid, operation string) *v1alpha1.Op
 
 // findRecordedOperation returns the newest status entry of a run's operation. The run's UID alone is not enough, because one run can record
 // two operations: an upgrade at a halt height first records a rolling restart.
-func recordOf(n *v1alpha1.ValidatorNetwork, uid, operation string) *v1alpha1.Operation {
-	for _, op := range network.Operations(n) {
+func findRecordedOperation(n *v1alpha1.ValidatorNetwork, uid, operation string) *v1alpha1.Operation {
+	for _, op := range network.OperationsNewestFirst(n) {
 		if op.Run.UID == uid && op.Type == operation {
 			return &op
 		}

@@ -20,7 +20,7 @@ type Runner interface {
 	// Submit creates the run of a request.
 	Submit(ctx context.Context, r Request) (Run, error)
 	// Follow waits until a run has ended. An error means that it has not ended, or never started.
-	Follow(ctx context.Context, r Run, w Watch) (Outcome, error)
+	Follow(ctx context.Context, r Run, w FollowOptions) (Outcome, error)
 }
 
 // Request describes a run.
@@ -32,9 +32,9 @@ type Request struct {
 	Network    string
 	Parameters map[string]string // in addition to network
 	// RequiredParameters are the parameters that the run must not ignore. Submit fails if the installed template is known to lack one of them.
-	Required []string
+	RequiredParameters []string
 	// InstanceID is the instance ID of the Argo controller; nil to detect it.
-	Instance *string
+	InstanceID *string
 }
 
 // The kinds of runs.
@@ -49,7 +49,7 @@ type Run struct {
 	// UID is the UID of the Workflow or Job. The network's lock and the ValidatorNetwork's status identify the run by this UID.
 	UID string
 	// AlreadyExisted is true if another client has already submitted the same request.
-	Existing bool
+	AlreadyExisted bool
 }
 
 // String returns the kind and the name, such as "job roll-x7k2p".
@@ -59,7 +59,7 @@ func (r Run) String() string { return r.Kind + " " + r.Name }
 func (r Run) Ref() string { return r.Kind + "/" + r.Name }
 
 // PodSelector returns the label selector of the run's pods.
-func (r Run) Pods() string {
+func (r Run) PodSelector() string {
 	if r.Kind == jobKind {
 		return batchv1.JobNameLabel + "=" + r.Name
 	}
@@ -67,47 +67,47 @@ func (r Run) Pods() string {
 }
 
 // InspectCommand returns the command with which a user can inspect the run.
-func (r Run) Inspect() remedy.Advice {
+func (r Run) InspectCommand() remedy.Advice {
 	if r.Kind == jobKind {
-		return remedy.Kubectl("logs -f job/%s", r.Name).In(r.Namespace).Advice()
+		return remedy.Kubectl("logs -f job/%s", r.Name).InNamespace(r.Namespace).Advice()
 	}
 	return remedy.New("argo get -n %s %s", r.Namespace, r.Name)
 }
 
-func (r Run) deleted() error {
-	return fault.New(fault.Transient, "%s %s/%s was deleted before it ended", r.Kind, r.Namespace, r.Name).Hint("%s", remedy.OperationAgain)
+func (r Run) deletedError() error {
+	return fault.New(fault.Transient, "%s %s/%s was deleted before it ended", r.Kind, r.Namespace, r.Name).WithAdvice("%s", remedy.RunOperationAgain)
 }
 
 // followTimeoutError is the error of a Follow whose context ended while the API server was failing.
-func (r Run) abandoned(ctx context.Context, lastErr error) error {
+func (r Run) followTimeoutError(ctx context.Context, lastErr error) error {
 	return fault.New(fault.TimedOut, "cannot follow %s: %w; last error: %w", r, context.Cause(ctx), lastErr)
 }
 
 // FollowOptions configures Follow. All fields are optional.
-type Watch struct {
+type FollowOptions struct {
 	// OnWaiting is called once for each reason why the run or one of its pods has not started.
-	Waiting func(reason string)
+	OnWaiting func(reason string)
 	// OnPhaseChange is called with a Workflow's phase and progress, once at the start and then whenever the phase changes.
-	Phase func(phase, progress string)
+	OnPhaseChange func(phase, progress string)
 	// StartTimeout bounds the wait for a controller to pick up a Workflow. After it, Follow returns
 	// a NoControllerError.
 	StartTimeout time.Duration
 	// DeleteIfNotStarted deletes a Workflow after StartTimeout, and a Job whose pod is rejected, so that the run cannot start unexpectedly
 	// much later.
-	Withdraw bool
+	DeleteIfNotStarted bool
 }
 
-func (o Watch) waiting(reason string) {
-	if o.Waiting != nil {
-		o.Waiting(reason)
+func (o FollowOptions) notifyWaiting(reason string) {
+	if o.OnWaiting != nil {
+		o.OnWaiting(reason)
 	}
 }
 
 // followInterval is the interval between polls of a Job, and between watches of a Workflow.
-const followPause = time.Second
+const followInterval = time.Second
 
 // unsupportedParameterError is the error for a parameter that an outdated template would ignore.
-func unsupported(kind, namespace, template, parameter string) error {
+func unsupportedParameterError(kind, namespace, template, parameter string) error {
 	return fault.New(fault.Config, "%s %s/%s does not support parameter %s", kind, namespace, template, parameter).
-		Hint("apply the manifests of this Rollcall version to the namespace")
+		WithAdvice("apply the manifests of this Rollcall version to the namespace")
 }

@@ -15,12 +15,12 @@ import (
 
 func TestShortNamesStayApart(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, "repair-demo-7", runs.Short("repair-demo-7", 60))
+	require.Equal(t, "repair-demo-7", runs.ShortenName("repair-demo-7", 60))
 	long := "repair-" + strings.Repeat("a-long-name.", 12)
 	seen := map[string]bool{}
 	for _, token := range []string{"7", "8", "17"} {
 		for limit := 20; limit <= 63; limit++ {
-			s := runs.Short(long+token, limit)
+			s := runs.ShortenName(long+token, limit)
 			require.LessOrEqual(t, len(s), limit)
 			require.Empty(t, validation.IsDNS1123Subdomain(s), s)
 			require.Empty(t, validation.IsValidLabelValue(s), s)
@@ -55,7 +55,7 @@ func TestARunsEndIsReadFromTheRecord(t *testing.T) {
 		"it was refused before it was recorded":          {runs.Outcome{UID: "other", Failure: failure("(exit code 3)")}, false, "(exit code 3)"},
 		"only the roll for the halt height succeeded":    {runs.Outcome{UID: "rolled", Failure: failure("cancelled")}, false, "cancelled"},
 	} {
-		got := c.argo.Recorded(n, "upgrade")
+		got := c.argo.CorrectedByStatus(n, "upgrade")
 		require.Equal(t, c.succeeded, got.Succeeded, name)
 		require.Contains(t, got.Report.Summary, c.says, name)
 	}

@@ -36,15 +36,15 @@ var ErrNoArgo = errors.New("no such workflow template")
 
 // Workflows is the Runner that runs operations as Argo Workflows.
 type Workflows struct {
-	workflows wfclient.WorkflowInterface
-	templates wfclient.WorkflowTemplateInterface
-	labels    metadata.ResourceInterface // a client that lists only the Workflows' metadata
-	namespace string
-	timeout   time.Duration
+	workflows        wfclient.WorkflowInterface
+	templates        wfclient.WorkflowTemplateInterface
+	workflowMetadata metadata.ResourceInterface // a client that lists only the Workflows' metadata
+	namespace        string
+	timeout          time.Duration
 }
 
 // NewWorkflows returns the Runner for the Workflows of a namespace.
-func Connect(config *rest.Config, namespace string) (*Workflows, error) {
+func NewWorkflows(config *rest.Config, namespace string) (*Workflows, error) {
 	config = rest.CopyConfig(config)
 	timeout := kube.TimeoutOf(config)
 	config.Timeout = 0 // a timeout would cut off watches; other requests use withRequestTimeout
@@ -64,34 +64,34 @@ func Connect(config *rest.Config, namespace string) (*Workflows, error) {
 }
 
 // withRequestTimeout adds the request timeout to ctx. Watches do not use it.
-func (w *Workflows) bounded(ctx context.Context) (context.Context, context.CancelFunc) {
+func (w *Workflows) withRequestTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, w.timeout)
 }
 
 func (w *Workflows) get(ctx context.Context, name string) (*wfv1.Workflow, error) {
-	ctx, cancel := w.bounded(ctx)
+	ctx, cancel := w.withRequestTimeout(ctx)
 	defer cancel()
 	return w.workflows.Get(ctx, name, metav1.GetOptions{})
 }
 
 func (w *Workflows) create(ctx context.Context, wf *wfv1.Workflow) (*wfv1.Workflow, error) {
-	ctx, cancel := w.bounded(ctx)
+	ctx, cancel := w.withRequestTimeout(ctx)
 	defer cancel()
 	return w.workflows.Create(ctx, wf, metav1.CreateOptions{})
 }
 
 func (w *Workflows) template(ctx context.Context, name string) (*wfv1.WorkflowTemplate, error) {
-	ctx, cancel := w.bounded(ctx)
+	ctx, cancel := w.withRequestTimeout(ctx)
 	defer cancel()
 	t, err := w.templates.Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil, fault.New(fault.Config, "WorkflowTemplate %s/%s: %w", w.namespace, name, ErrNoArgo)
 	}
-	return t, kube.Explain(err, "get", "workflowtemplates.argoproj.io", w.namespace, name)
+	return t, kube.WrapAPIError(err, "get", "workflowtemplates.argoproj.io", w.namespace, name)
 }
 
 // maxNameAttempts limits how many names Submit tries if ended Workflows already have the requested name.
-const maxAttempts = 20
+const maxNameAttempts = 20
 
 // Submit implements Runner. If a Workflow with the request's name is in progress, Submit returns that Workflow. If that Workflow has ended,
 // Submit creates a new Workflow, and appends a number to its name.
@@ -100,64 +100,64 @@ func (w *Workflows) Submit(ctx context.Context, request Request) (Run, error) {
 	if err != nil {
 		return Run{}, err
 	}
-	for _, name := range request.Required {
+	for _, name := range request.RequiredParameters {
 		if template.Spec.Arguments.GetParameterByName(name) == nil { // Argo ignores undeclared parameters
-			return Run{}, unsupported("WorkflowTemplate", w.namespace, request.Template, name)
+			return Run{}, unsupportedParameterError("WorkflowTemplate", w.namespace, request.Template, name)
 		}
 	}
-	if err := refuseUnprintable(request.Parameters); err != nil {
+	if err := requirePrintable(request.Parameters); err != nil {
 		return Run{}, err
 	}
-	if request.Instance == nil {
-		request.Instance = ptr.To(w.instance(ctx, template))
+	if request.InstanceID == nil {
+		request.InstanceID = ptr.To(w.detectInstanceID(ctx, template))
 	}
-	for i := range maxAttempts {
-		run := Run{Kind: workflowKind, Namespace: w.namespace, Name: Short(request.Name, maxName)}
+	for i := range maxNameAttempts {
+		run := Run{Kind: workflowKind, Namespace: w.namespace, Name: ShortenName(request.Name, maxNameLength)}
 		if i > 0 {
 			run.Name = fmt.Sprintf("%s-%d", run.Name, i+1)
 		}
-		wf, err := w.create(ctx, request.workflow(run.Name, entrypoint(template)))
+		wf, err := w.create(ctx, request.newWorkflow(run.Name, fasterEntrypoint(template)))
 		if err == nil {
 			run.UID = string(wf.UID)
 			return run, nil
 		}
 		if !apierrors.IsAlreadyExists(err) {
-			return Run{}, kube.Explain(err, "create", "workflows.argoproj.io", w.namespace, run.Name)
+			return Run{}, kube.WrapAPIError(err, "create", "workflows.argoproj.io", w.namespace, run.Name)
 		}
 		wf, err = w.get(ctx, run.Name)
 		switch {
 		case apierrors.IsNotFound(err): // deleted in the meantime
 		case err != nil:
-			return Run{}, kube.Explain(err, "get", "workflows.argoproj.io", w.namespace, run.Name)
+			return Run{}, kube.WrapAPIError(err, "get", "workflows.argoproj.io", w.namespace, run.Name)
 		case !wf.Status.Fulfilled():
-			run.UID, run.Existing = string(wf.UID), true
+			run.UID, run.AlreadyExisted = string(wf.UID), true
 			return run, nil
 		}
 	}
-	return Run{}, fault.New(fault.Refused, "%d runs named %s have already ended without an effect", maxAttempts, request.Name).
-		Hint("argo list -n %s", w.namespace)
+	return Run{}, fault.New(fault.Refused, "%d runs named %s have already ended without an effect", maxNameAttempts, request.Name).
+		WithAdvice("argo list -n %s", w.namespace)
 }
 
 // requirePrintable returns an error for a parameter value that Argo cannot substitute. Argo quotes a value as a Go string and parses the
 // result as JSON, which lacks some of Go's escapes.
-func refuseUnprintable(parameters map[string]string) error {
+func requirePrintable(parameters map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(parameters)) {
 		if !json.Valid([]byte(strconv.Quote(parameters[name]))) {
-			return fault.New(fault.Config, "parameter %s has a character that is not printable", name).Hint("remove that character")
+			return fault.New(fault.Config, "parameter %s has a character that is not printable", name).WithAdvice("remove that character")
 		}
 	}
 	return nil
 }
 
-func (r Request) workflow(name, entrypoint string) *wfv1.Workflow {
-	labels := map[string]string{NetworkLabel: Short(r.Network, validation.LabelValueMaxLength)}
+func (r Request) newWorkflow(name, entrypoint string) *wfv1.Workflow {
+	labels := map[string]string{NetworkLabel: ShortenName(r.Network, validation.LabelValueMaxLength)}
 	wf := &wfv1.Workflow{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}}
-	if r.Instance != nil && *r.Instance != "" {
-		wf.Labels[instanceLabel] = *r.Instance
+	if r.InstanceID != nil && *r.InstanceID != "" {
+		wf.Labels[instanceLabel] = *r.InstanceID
 	}
 	wf.Spec.WorkflowTemplateRef, wf.Spec.Entrypoint = &wfv1.WorkflowTemplateRef{Name: r.Template}, entrypoint
 	add := func(name, value string) {
-		parameter := wfv1.Parameter{Name: name, Value: wfv1.AnyStringPtr(operation.HideTags(value))}
+		parameter := wfv1.Parameter{Name: name, Value: wfv1.AnyStringPtr(operation.EscapeArgoTags(value))}
 		wf.Spec.Arguments.Parameters = append(wf.Spec.Arguments.Parameters, parameter)
 	}
 	add("network", r.Network)
@@ -168,19 +168,19 @@ func (r Request) workflow(name, entrypoint string) *wfv1.Workflow {
 }
 
 // Follow implements Runner.
-func (w *Workflows) Follow(ctx context.Context, run Run, options Watch) (Outcome, error) {
+func (w *Workflows) Follow(ctx context.Context, run Run, options FollowOptions) (Outcome, error) {
 	if err := w.AwaitStart(ctx, run, options); err != nil {
 		return Outcome{}, err
 	}
 	notify := options.notifier()
 	var finished *wfv1.Workflow
 	var lastErr error
-	err := retry.Do(ctx, retry.NewConstant(followPause), func(ctx context.Context) error {
+	err := retry.Do(ctx, retry.NewConstant(followInterval), func(ctx context.Context) error {
 		wf, err := w.get(ctx, run.Name)
 		if apierrors.IsNotFound(err) {
-			return run.deleted()
+			return run.deletedError()
 		}
-		for ; err == nil; wf, err = w.next(ctx, wf) {
+		for ; err == nil; wf, err = w.awaitNextVersion(ctx, wf) {
 			notify(wf)
 			if wf.Status.Fulfilled() && !wf.Status.FinishedAt.IsZero() {
 				finished = wf
@@ -194,20 +194,20 @@ func (w *Workflows) Follow(ctx context.Context, run Run, options Watch) (Outcome
 	case err == nil:
 		return outcomeOf(finished), nil
 	case ctx.Err() != nil && lastErr != nil:
-		return Outcome{}, run.abandoned(ctx, lastErr)
+		return Outcome{}, run.followTimeoutError(ctx, lastErr)
 	}
 	return Outcome{}, err
 }
 
 // notifier returns a function to call with each version of a Workflow. The function passes a new phase, and new reasons why a pod is pending,
 // to the callbacks.
-func (o Watch) notifier() func(*wfv1.Workflow) {
+func (o FollowOptions) notifier() func(*wfv1.Workflow) {
 	var lastPhase *wfv1.WorkflowPhase
 	reported := map[string]bool{}
 	return func(current *wfv1.Workflow) {
-		if o.Phase != nil && (lastPhase == nil || *lastPhase != current.Status.Phase) {
+		if o.OnPhaseChange != nil && (lastPhase == nil || *lastPhase != current.Status.Phase) {
 			lastPhase = &current.Status.Phase
-			o.Phase(string(*lastPhase), string(current.Status.Progress))
+			o.OnPhaseChange(string(*lastPhase), string(current.Status.Progress))
 		}
 		// If a quota or an admission policy rejects a pod, only the message in the Workflow's status.nodes shows that. A message of a single
 		// word, such as PodInitializing, is a normal state.
@@ -215,7 +215,7 @@ func (o Watch) notifier() func(*wfv1.Workflow) {
 			pendingPod := node.Type == wfv1.NodeTypePod && node.Phase == wfv1.NodePending
 			if pendingPod && strings.Contains(node.Message, " ") && !reported[node.Message] {
 				reported[node.Message] = true
-				o.waiting(node.Message)
+				o.notifyWaiting(node.Message)
 			}
 		}
 	}
@@ -225,7 +225,7 @@ func (o Watch) notifier() func(*wfv1.Workflow) {
 const watchSeconds = 60
 
 // awaitNextVersion waits until the Workflow changes, and returns its new version.
-func (w *Workflows) next(ctx context.Context, wf *wfv1.Workflow) (*wfv1.Workflow, error) {
+func (w *Workflows) awaitNextVersion(ctx context.Context, wf *wfv1.Workflow) (*wfv1.Workflow, error) {
 	options := metav1.SingleObject(wf.ObjectMeta)
 	options.TimeoutSeconds = ptr.To[int64](watchSeconds)
 	events, err := w.workflows.Watch(ctx, options)

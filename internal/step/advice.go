@@ -12,59 +12,61 @@ import (
 // commands specific to the current run.
 
 // ErrorAdvice flattens an error into one line, like ErrorLine, and keeps the commands in its advice as structured data.
-func Advice(err error) remedy.Advice {
+func ErrorAdvice(err error) remedy.Advice {
 	message := fault.Message(err)
-	return remedy.Attach(termination.OneLine(message.String()), message.Commands())
+	return remedy.RestoreAdvice(termination.OneLine(message.String()), message.Commands())
 }
 
 // CompleteAdvice rewrites the commands in the advice of err so that a user can run them as printed. It adds the flags
 // by which the user has accepted a risk for this run, such as --allow-pause. It also replaces "run the command again"
 // with the actual command, because a user has never typed the command of an automatic repair, or of the operation that
 // "tx submit" starts.
-func (s *Session) CompleteHints(err error) error {
+func (s *Session) CompleteAdvice(err error) error {
 	if err == nil {
 		return nil
 	}
-	thisCommand := s.command()
-	return fault.MapHints(err, func(advice remedy.Advice) remedy.Advice { return advice.Map(s.expandCommand).Continuing(thisCommand) })
+	thisCommand := s.runCommand()
+	return fault.MapAdvice(err, func(advice remedy.Advice) remedy.Advice {
+		return advice.MapCommands(s.expandCommand).WithConsentFlagsFrom(thisCommand)
+	})
 }
 
 // expandCommand turns a generic command in an error's advice into the concrete command for this run.
 func (s *Session) expandCommand(suggested remedy.Command) remedy.Advice {
-	switch op := operation.Of(s.Common.Operation); {
+	switch op := operation.Get(s.Common.Operation); {
 	case suggested.Type == remedy.TypeSetting && s.Common.RunKind == remedy.ViaWorkflow:
 		return remedy.Text(remedy.Caller{Via: remedy.ViaWorkflow}.Render(suggested.Advice()))
-	case suggested.Is(remedy.OperationAgain) && op.Scales() && len(s.Wanted) > 0:
-		return remedy.New("run %s", remedy.Scale(len(s.Wanted)))
-	case suggested.Is(remedy.OperationAgain) && (op.RegistersKey || op.Unjails) && len(s.Common.Names) == 1:
+	case suggested.HasSameTypeAndName(remedy.RunOperationAgain) && op.TargetsCount() && len(s.DesiredValidators) > 0:
+		return remedy.New("run %s", remedy.Scale(len(s.DesiredValidators)))
+	case suggested.HasSameTypeAndName(remedy.RunOperationAgain) && (op.RegistersKey || op.Unjails) && len(s.Common.Names) == 1:
 		return remedy.New("run %s", remedy.On(string(op.Name), s.Common.Names...))
-	case s.Common.Repair && s.Common.Wanted > 0 && op.Scales():
-		return suggested.Advice().Repeating(remedy.Scale(int(s.Common.Wanted)))
+	case s.Common.Repair && s.Common.Wanted > 0 && op.TargetsCount():
+		return suggested.Advice().WithRepeatCommand(remedy.Scale(int(s.Common.Wanted)))
 	}
 	return suggested.Advice()
 }
 
 // consentFlags holds the flags by which a user accepts a risk. The advice of every step repeats them, but only some
 // steps have them in their configuration, so they are loaded separately.
-type consent struct {
+type consentFlags struct {
 	NoRollback         bool `split_words:"true"`
 	AbandonDelegations bool `split_words:"true"`
 	KeepOld            bool `split_words:"true"`
 }
 
 // runCommand returns this run's command with its consent flags.
-func (s *Session) command() remedy.Command {
-	var flags consent
-	if err := s.load(&flags); err != nil { // an invalid value is reported by the step that uses the parameter
-		flags = consent{}
+func (s *Session) runCommand() remedy.Command {
+	var flags consentFlags
+	if err := s.loadConfig(&flags); err != nil { // an invalid value is reported by the step that uses the parameter
+		flags = consentFlags{}
 	}
-	result := remedy.On(string(s.Common.Operation), s.Common.Names...).With(operation.ParamValidators, s.Common.Wanted).
-		With(operation.ParamAllowPause, s.MayPause()).With(operation.ParamNoRollback, flags.NoRollback).
-		With(operation.ParamAbandonDelegations, flags.AbandonDelegations).With(operation.ParamKeepOld, flags.KeepOld)
+	result := remedy.On(string(s.Common.Operation), s.Common.Names...).WithParameter(operation.ParamValidators, s.Common.Wanted).
+		WithParameter(operation.ParamAllowPause, s.MayPauseChain()).WithParameter(operation.ParamNoRollback, flags.NoRollback).
+		WithParameter(operation.ParamAbandonDelegations, flags.AbandonDelegations).WithParameter(operation.ParamKeepOld, flags.KeepOld)
 	// When a run resumes a rolling restart, the original flags are only in the recorded plan. A run that a user
 	// requests anew also inherits that plan, but must not inherit the accepted risk.
-	if s.Common.Resume && s.Held != nil && s.Network != nil {
-		result = result.With(operation.ParamNoRollback, plan.WithoutRollback(s.Network.Status.LastOperation))
+	if s.Common.Resume && s.LockHold != nil && s.Network != nil {
+		result = result.WithParameter(operation.ParamNoRollback, plan.IsUnfinishedNoRollbackRoll(s.Network.Status.LastOperation))
 	}
 	return result
 }

@@ -15,15 +15,15 @@ import (
 
 // LoadFromParameters fills config, a pointer to a step's configuration, from a run's parameters and the fields'
 // defaults. A step that runs in the kubectl plugin uses it in place of LoadFromEnvironment.
-func Assign(config any, parameters operation.Values) error {
+func LoadFromParameters(config any, parameters operation.Values) error {
 	variables := map[string]string{}
 	for name, value := range parameters {
-		variables[operation.Variable(name)] = value
+		variables[operation.EnvVar(name)] = value
 	}
 	var errs []error
 	visitFields(reflect.ValueOf(config).Elem(), func(field reflect.StructField, fieldValue reflect.Value) {
 		if text := cmp.Or(variables[envKey(field)], field.Tag.Get("default")); text != "" {
-			if err := assign(fieldValue, text); err != nil {
+			if err := setField(fieldValue, text); err != nil {
 				errs = append(errs, fmt.Errorf("%s: %w", envKey(field), err))
 			}
 		}
@@ -35,7 +35,7 @@ func Assign(config any, parameters operation.Values) error {
 }
 
 // setField parses text, and stores the result in a field of a configuration.
-func assign(fieldValue reflect.Value, text string) error {
+func setField(fieldValue reflect.Value, text string) error {
 	err := validateText(fieldValue, text)
 	if err != nil {
 		return err

@@ -16,43 +16,45 @@ const blockPollInterval = 200 * time.Millisecond
 
 // TrackHeightForNextStep polls the chain's height in the background until ctx ends, so that the next step in this process or pod need
 // not wait for a block. It does nothing for a step that runs alone.
-func (s *Session) Follow(ctx context.Context) {
+func (s *Session) TrackHeightForNextStep(ctx context.Context) {
 	if s.recentHeight != nil {
-		s.Pulse(ctx)
+		s.MonitorBlocks(ctx)
 	}
 }
 
 // BlockMonitor tracks the chain's block production during a wait.
-type Pulse struct {
+type BlockMonitor struct {
 	// newBlock signals a new block. It is only a wake-up: the polled node may lag or not respond.
 	newBlock     chan struct{}
 	recentHeight *recentHeight
 
-	mu           sync.Mutex
-	blocks       int64 // the number of blocks produced since the polling began
-	counted      int64 // the highest height that has been counted in blocks
-	interval     time.Duration
-	stopped      bool      // no further block is expected
-	idle         bool      // the chain waits for a transaction
-	lastResponse time.Time // when any chain node last responded
+	mu            sync.Mutex
+	blocks        int64 // the number of blocks produced since the polling began
+	countedHeight int64 // the highest height that has been counted in blocks
+	interval      time.Duration
+	stopped       bool      // no further block is expected
+	idle          bool      // the chain waits for a transaction
+	lastResponse  time.Time // when any chain node last responded
 }
 
 // BlockCount returns the number of blocks produced since the polling began.
-func (p *Pulse) Blocks() int64 { return readLocked(p, func() int64 { return p.blocks }) }
+func (p *BlockMonitor) BlockCount() int64 { return readLocked(p, func() int64 { return p.blocks }) }
 
 // Interval returns how long the last block took, or 0 before the first new block.
-func (p *Pulse) Interval() time.Duration {
+func (p *BlockMonitor) Interval() time.Duration {
 	return readLocked(p, func() time.Duration { return p.interval })
 }
 
 // IsHaltSuspected reports whether no block has been produced for much longer than usual. That is only a suspicion,
 // because one chain node is queried at a time. To confirm a halt, a caller must query every node.
-func (p *Pulse) HaltSuspected() bool {
+func (p *BlockMonitor) IsHaltSuspected() bool {
 	return readLocked(p, func() bool { return p.stopped && !p.idle })
 }
 
-// IsIdle reports whether the chain produces blocks only for transactions, and is waiting for a transaction.
-func (p *Pulse) Idle() bool { return readLocked(p, func() bool { return p.stopped && p.idle }) }
+// IsRetiredOrSkipped reports whether the chain produces blocks only for transactions, and is waiting for a transaction.
+func (p *BlockMonitor) IsIdle() bool {
+	return readLocked(p, func() bool { return p.stopped && p.idle })
+}
 
 // unreachableAfter is the time without a response from any node after which a wait expects no more blocks.
 const unreachableAfter = time.Minute
@@ -62,19 +64,19 @@ const unreachableAfter = time.Minute
 const idleAfter = 2 * time.Minute
 
 // ExpectsNoMoreBlocks reports whether no further block is expected, or no node responds that would report one.
-func (p *Pulse) Ended() bool {
+func (p *BlockMonitor) ExpectsNoMoreBlocks() bool {
 	return readLocked(p, func() bool { return p.stopped || time.Since(p.lastResponse) > unreachableAfter })
 }
 
-func readLocked[T any](p *Pulse, field func() T) T {
+func readLocked[T any](p *BlockMonitor, field func() T) T {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return field()
 }
 
 // MonitorBlocks polls the chain's height in the background until ctx ends.
-func (s *Session) Pulse(ctx context.Context) *Pulse {
-	monitor := &Pulse{newBlock: make(chan struct{}, 1), lastResponse: time.Now(), recentHeight: s.recentHeight}
+func (s *Session) MonitorBlocks(ctx context.Context) *BlockMonitor {
+	monitor := &BlockMonitor{newBlock: make(chan struct{}, 1), lastResponse: time.Now(), recentHeight: s.recentHeight}
 	go monitor.poll(ctx, s.Adapter)
 	return monitor
 }
@@ -86,7 +88,7 @@ type nodeSample struct {
 }
 
 // poll queries one node at a time. It switches to the next node after an error, or when blocks are overdue.
-func (p *Pulse) poll(ctx context.Context, adapter chain.Adapter) {
+func (p *BlockMonitor) poll(ctx context.Context, adapter chain.Adapter) {
 	detector, endpoints, lastSample := chain.NewHaltDetector(time.Now()), adapter.Endpoints(), map[chain.Endpoint]nodeSample{}
 	for i := 0; ctx.Err() == nil; {
 		start := time.Now()
@@ -97,23 +99,23 @@ func (p *Pulse) poll(ctx context.Context, adapter chain.Adapter) {
 			i++
 		default:
 			detector.Observe(node.Height, time.Now())
-			stopped := detector.Halted(ctx, adapter, endpoint, 0) // may query the node
-			if stopped && detector.Idle() && detector.Waited(time.Now()) < idleAfter {
+			stopped := detector.IsHalted(ctx, adapter, endpoint, 0) // may query the node
+			if stopped && detector.IsIdle() && detector.TimeSinceProgress(time.Now()) < idleAfter {
 				// Some chains make an empty block after a longer pause.
-				stopped = detector.Waited(time.Now()) >= 2*chain.Interval(ctx, adapter, endpoint, node.Height)
+				stopped = detector.TimeSinceProgress(time.Now()) >= 2*chain.QueryBlockInterval(ctx, adapter, endpoint, node.Height)
 			}
 			// Compare only two samples of the same node: another node may be ahead without any new block.
 			previous, ok := lastSample[endpoint]
 			if ok && previous.Height > 0 && node.Height > previous.Height {
-				p.record(previous, node)
+				p.countNewBlocks(previous, node)
 			}
 			if node.Height >= previous.Height {
 				lastSample[endpoint] = nodeSample{node, start}
 			}
 			p.mu.Lock()
-			p.stopped, p.idle, p.lastResponse = stopped, detector.Idle(), time.Now()
+			p.stopped, p.idle, p.lastResponse = stopped, detector.IsIdle(), time.Now()
 			p.mu.Unlock()
-			if detector.Waited(time.Now()) > max(recentHeightTTL, 2*p.Interval()) {
+			if detector.TimeSinceProgress(time.Now()) > max(recentHeightTTL, 2*p.Interval()) {
 				i++ // only this node may be stuck
 			}
 		}
@@ -130,14 +132,14 @@ func (p *Pulse) poll(ctx context.Context, adapter chain.Adapter) {
 const maxPlausibleInterval = time.Minute
 
 // countNewBlocks counts the blocks that a node has committed since its previous sample.
-func (p *Pulse) record(previous nodeSample, node chain.Node) {
+func (p *BlockMonitor) countNewBlocks(previous nodeSample, node chain.Node) {
 	blocks := node.Height - previous.Height
 	interval := min(node.BlockTime.Sub(previous.BlockTime)/time.Duration(blocks), max(maxPlausibleInterval, 2*p.Interval()))
 	p.recentHeight.record(previous.Height, previous.at, interval)
 	p.mu.Lock()
 	// After a switch of nodes, do not count the blocks that another node has already reported.
-	p.blocks += max(0, node.Height-max(previous.Height, p.counted))
-	p.counted, p.interval = max(p.counted, node.Height), interval
+	p.blocks += max(0, node.Height-max(previous.Height, p.countedHeight))
+	p.countedHeight, p.interval = max(p.countedHeight, node.Height), interval
 	p.mu.Unlock()
 	select {
 	case p.newBlock <- struct{}{}:

@@ -50,17 +50,17 @@ func TestStepsOfOneProcessKnowThatTheChainMakesBlocks(t *testing.T) {
 			a := &answers{heights: c.heights}
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
-			s := (&Session{Taker: census.Taker{Adapter: a}}).Together()
-			s.Follow(ctx)
+			s := (&Session{Collector: census.Collector{Adapter: a}}).ShareStateAcrossSteps()
+			s.TrackHeightForNextStep(ctx)
 			require.Eventually(t, func() bool { return int(a.asked.Load()) > len(c.heights) }, 10*time.Second, 10*time.Millisecond)
 			now := time.Now()
-			require.Equal(t, c.want, s.recentHeight.freshAt(now))
-			require.Zero(t, s.recentHeight.freshAt(now.Add(recentHeightTTL+time.Second)), "it may have stopped since")
+			require.Equal(t, c.want, s.recentHeight.heightIfFresh(now))
+			require.Zero(t, s.recentHeight.heightIfFresh(now.Add(recentHeightTTL+time.Second)), "it may have stopped since")
 		})
 	}
 	alone := &Session{}
-	alone.Follow(t.Context()) // asks nobody
-	require.Zero(t, alone.recentHeight.freshAt(time.Now()))
+	alone.TrackHeightForNextStep(t.Context()) // asks nobody
+	require.Zero(t, alone.recentHeight.heightIfFresh(time.Now()))
 }
 
 // The first block after the genesis or a halt seems to have taken very long, and so does the block
@@ -68,13 +68,13 @@ func TestStepsOfOneProcessKnowThatTheChainMakesBlocks(t *testing.T) {
 func TestOneLongGapBetweenBlockTimesDoesNotSuspendAWait(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
-	p := &Pulse{recentHeight: &recentHeight{}}
+	p := &BlockMonitor{recentHeight: &recentHeight{}}
 	block := func(gap time.Duration) {
-		p.record(nodeSample{chain.Node{Height: 5, BlockTime: now.Add(-gap)}, now}, chain.Node{Height: 6, BlockTime: now})
+		p.countNewBlocks(nodeSample{chain.Node{Height: 5, BlockTime: now.Add(-gap)}, now}, chain.Node{Height: 6, BlockTime: now})
 	}
 	block(now.Sub(time.Unix(0, 0)))
-	require.Less(t, wait{every: time.Second, pulse: p}.pause(0), 4*time.Second)
-	require.Zero(t, p.recentHeight.freshAt(now.Add(2*time.Minute)), "the chain may have halted again")
+	require.Less(t, waitSpec{pollInterval: time.Second, blocks: p}.nextPollDelay(0), 4*time.Second)
+	require.Zero(t, p.recentHeight.heightIfFresh(now.Add(2*time.Minute)), "the chain may have halted again")
 
 	for range 3 {
 		block(5 * time.Minute)

@@ -12,14 +12,14 @@ import (
 
 // checkInputs returns an error for an environment variable or a workflow parameter that the run would ignore, such as a
 // misspelled request for a dry run. Only the first step of a pod makes this check.
-func (s *Session) checkInputs(ctx context.Context, requirements needs) error {
+func (s *Session) checkInputs(ctx context.Context, requirements sessionRequirements) error {
 	checkedByEarlierStep := slices.Index(turnOrder(), s.Step) > 0
 	if requirements.cleanup || checkedByEarlierStep {
 		return nil
 	}
 	if requirements.noDryRun && s.Common.DryRun {
 		return fault.New(fault.Config, "%s has no dry run; nothing was changed", s.Step).
-			Hint("remove %s_DRY_RUN; to see the drift without a repair, run: %s", Prefix, remedy.Status().In(s.Clients.Namespace))
+			WithAdvice("remove %s_DRY_RUN; to see the drift without a repair, run: %s", EnvPrefix, remedy.Status().InNamespace(s.Clients.Namespace))
 	}
 	if err := inputs.CheckVariables(os.Environ()); err != nil {
 		return err

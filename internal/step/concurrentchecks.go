@@ -7,13 +7,13 @@ import (
 )
 
 // maxConcurrentChecks bounds the checks that run at the same time.
-const maxOverlap = 16
+const maxConcurrentChecks = 16
 
 // RunChecks runs independent checks that change nothing, and returns the error of the first failed check in the list.
 // If the validators run in several Kubernetes clusters, the checks run concurrently, because each costs a round trip
 // between clusters.
-func (s *Session) Overlap(checks ...func() error) error {
-	if !s.Order.Spread() {
+func (s *Session) RunChecks(checks ...func() error) error {
+	if !s.Layout.IsMultiCluster() {
 		for _, check := range checks {
 			if err := check(); err != nil {
 				return err
@@ -21,5 +21,5 @@ func (s *Session) Overlap(checks ...func() error) error {
 		}
 		return nil
 	}
-	return cmp.Or(concurrent.Map(checks, maxOverlap, func(check func() error) error { return check() })...)
+	return cmp.Or(concurrent.Map(checks, maxConcurrentChecks, func(check func() error) error { return check() })...)
 }

@@ -17,7 +17,7 @@ type Step interface {
 	Help(w io.Writer) error
 	// Run reads the configuration from the environment and runs the step.
 	Run(ctx context.Context, log *slog.Logger) (Result, error)
-	// RunInSession runs the step as part of a run that has started in this process. The run's common parameters
+	// In runs the step as part of a run that has started in this process. The run's common parameters
 	// override the environment.
 	In(ctx context.Context, run *Session) (Result, error)
 }
@@ -25,22 +25,22 @@ type Step interface {
 // Definition is a Step made of a configuration type and a function that does the work.
 type Definition[C any] struct {
 	name, summary string
-	shared        func(*C) *Common
+	commonOf      func(*C) *Common
 	work          func(context.Context, *Session, C) (Result, error)
-	needs         needs
-	given         *C // set by With; replaces the environment
+	requirements  sessionRequirements
+	fixedConfig   *C // set by With; replaces the environment
 }
 
 // New defines a step. By default the step's session locates the ValidatorNetwork but does not load its spec, because an
 // invalid spec may be the problem that the step has to handle.
 func New[C any, P interface {
 	*C
-	shared() *Common
+	commonConfig() *Common
 }](name, summary string, work func(context.Context, *Session, C) (Result, error), options ...Option) Definition[C] {
-	d := Definition[C]{name: name, summary: summary, work: work, shared: func(c *C) *Common { return P(c).shared() }}
-	d.needs.level = levelNetworkFound
+	d := Definition[C]{name: name, summary: summary, work: work, commonOf: func(c *C) *Common { return P(c).commonConfig() }}
+	d.requirements.level = levelNetworkFound
 	for _, o := range options {
-		o(&d.needs)
+		o(&d.requirements)
 	}
 	return d
 }
@@ -56,55 +56,55 @@ const (
 )
 
 // sessionRequirements describes what a step requires of its session.
-type needs struct {
-	level         sessionLevel
-	dryRunMessage string // if set, a dry run returns this message and skips the step
-	readsInDryRun bool   // a dry run executes the step without the lock
-	standalone    bool   // the step also works outside a run, without the lock
+type sessionRequirements struct {
+	level          sessionLevel
+	dryRunMessage  string // if set, a dry run returns this message and skips the step
+	readsInDryRun  bool   // a dry run executes the step without the lock
+	runsStandalone bool   // the step also works outside a run, without the lock
 
 	cleanup  bool // see IgnoreUnknownInputs
 	noDryRun bool // see WithoutDryRun
 }
 
 // Option configures a Definition.
-type Option func(*needs)
+type Option func(*sessionRequirements)
 
 // NeedsOnlyCluster is the option for a step that finds its network itself, or must work before a network exists.
-func OnCluster(n *needs) { n.level = levelCluster }
+func NeedsOnlyCluster(n *sessionRequirements) { n.level = levelCluster }
 
 // ReadsNetworkWithoutLock is the option for a step that reads the network before the run holds the lock.
-func Looking(n *needs) { n.level = levelNetworkRead }
+func ReadsNetworkWithoutLock(n *sessionRequirements) { n.level = levelNetworkRead }
 
 // RequiresLock is the option for a step that requires the run's lock. A dry run skips the step and reports
 // dryRunMessage, such as "nothing is staked".
-func UnderLock(dryRunMessage string) Option {
-	return func(n *needs) { n.level, n.dryRunMessage = levelLocked, dryRunMessage }
+func RequiresLock(dryRunMessage string) Option {
+	return func(n *sessionRequirements) { n.level, n.dryRunMessage = levelLocked, dryRunMessage }
 }
 
 // SkipInDryRun is the option for a step that needs only the network's name. A dry run skips the step and reports
 // dryRunMessage.
-func IdleInDryRun(dryRunMessage string) Option {
-	return func(n *needs) { n.dryRunMessage = dryRunMessage }
+func SkipInDryRun(dryRunMessage string) Option {
+	return func(n *sessionRequirements) { n.dryRunMessage = dryRunMessage }
 }
 
 // RequiresLockExceptInDryRun is the option for a step that requires the run's lock, except in a dry run, where it only
 // reads.
-func UnderLockOrDry(n *needs) { n.level, n.readsInDryRun = levelLocked, true }
+func RequiresLockExceptInDryRun(n *sessionRequirements) { n.level, n.readsInDryRun = levelLocked, true }
 
 // AllowStandalone is the option for a step that changes nothing, so that a user can also start it outside a run,
 // without the lock.
-func ByHand(n *needs) { n.standalone = true }
+func AllowStandalone(n *sessionRequirements) { n.runsStandalone = true }
 
 // IgnoreUnknownInputs is the option for a cleanup step, which must work after a failure. The step ignores unknown
 // parameters and variables, which may have caused that failure.
-func Cleanup(n *needs) { n.cleanup = true }
+func IgnoreUnknownInputs(n *sessionRequirements) { n.cleanup = true }
 
 // WithoutDryRun is the option for a step that has no dry run, and therefore fails if a dry run is requested.
-func WithoutDryRun(n *needs) { n.noDryRun = true }
+func WithoutDryRun(n *sessionRequirements) { n.noDryRun = true }
 
 // levelFor returns the level that a step needs with the given parameters. A step that only reads needs no lock.
-func (n needs) levelFor(common Common) sessionLevel {
-	readOnly := (n.readsInDryRun && common.DryRun) || (n.standalone && common.RunUID == "")
+func (n sessionRequirements) levelFor(common Common) sessionLevel {
+	readOnly := (n.readsInDryRun && common.DryRun) || (n.runsStandalone && common.RunUID == "")
 	if n.level == levelLocked && readOnly {
 		return levelNetworkRead
 	}
@@ -117,68 +117,68 @@ func (d Definition[C]) Name() string { return d.name }
 // Summary implements Step.
 func (d Definition[C]) Summary() string { return d.summary }
 
-// With returns a copy of the step whose method RunInSession uses the given configuration instead of the environment.
+// With returns a copy of the step whose method In uses the given configuration instead of the environment.
 func (d Definition[C]) With(c C) Definition[C] {
-	d.given = &c
+	d.fixedConfig = &c
 	return d
 }
 
 // Run implements Step.
 func (d Definition[C]) Run(ctx context.Context, log *slog.Logger) (Result, error) {
 	var config C
-	if err := Load(&config); err != nil {
+	if err := LoadFromEnvironment(&config); err != nil {
 		return Result{}, err
 	}
-	session, err := openFromEnvironment(d.name, *d.shared(&config), log)
+	session, err := openFromEnvironment(d.name, *d.commonOf(&config), log)
 	if err != nil {
 		return Result{}, err
 	}
-	if err := session.checkInputs(ctx, d.needs); err != nil {
+	if err := session.checkInputs(ctx, d.requirements); err != nil {
 		return Result{}, err
 	}
-	return d.do(ctx, session, config)
+	return d.execute(ctx, session, config)
 }
 
 // In implements Step.
 func (d Definition[C]) In(ctx context.Context, run *Session) (Result, error) {
 	var config C
-	if d.given != nil {
-		config = *d.given
-	} else if err := run.load(&config); err != nil {
+	if d.fixedConfig != nil {
+		config = *d.fixedConfig
+	} else if err := run.loadConfig(&config); err != nil {
 		return Result{}, err
 	}
-	*d.shared(&config) = run.Common
-	session, err := run.next(d.name)
+	*d.commonOf(&config) = run.Common
+	session, err := run.sessionForStep(d.name)
 	if err != nil {
 		return Result{}, err
 	}
-	return d.do(ctx, session, config)
+	return d.execute(ctx, session, config)
 }
 
 // stepWithOtherRules wraps a step so that it follows the rules of an operation other than the run's.
-type asOperation struct {
+type stepWithOtherRules struct {
 	Step
 	operation Operation
 }
 
 // WithRulesOf returns a step that follows the rules of op, although the run belongs to another operation. For example,
 // the operation replace runs steps with the rules of a scale-up, and then steps with the rules of a scale-down.
-func As(op Operation, s Step) Step { return asOperation{s, op} }
+func WithRulesOf(op Operation, s Step) Step { return stepWithOtherRules{s, op} }
 
 // In implements Step.
-func (a asOperation) In(ctx context.Context, run *Session) (Result, error) {
+func (a stepWithOtherRules) In(ctx context.Context, run *Session) (Result, error) {
 	withRules := *run
-	withRules.part = a.operation
+	withRules.rulesOverride = a.operation
 	return a.Step.In(ctx, &withRules)
 }
 
 // execute runs the step in a session, and records a failure in the ValidatorNetwork's status.
-func (d Definition[C]) do(ctx context.Context, session *Session, config C) (Result, error) {
-	result, err := session.openAndRun(ctx, d.needs, func(ctx context.Context) (Result, error) { return d.work(ctx, session, config) })
-	err = session.CompleteHints(err)
+func (d Definition[C]) execute(ctx context.Context, session *Session, config C) (Result, error) {
+	result, err := session.openAndRun(ctx, d.requirements, func(ctx context.Context) (Result, error) { return d.work(ctx, session, config) })
+	err = session.CompleteAdvice(err)
 	switch {
 	case err == nil:
-	case d.needs.level == levelNetworkRead:
+	case d.requirements.level == levelNetworkRead:
 		session.recordFailureBeforeLock(ctx, err)
 	default:
 		session.recordFailure(ctx, err)
@@ -187,4 +187,4 @@ func (d Definition[C]) do(ctx context.Context, session *Session, config C) (Resu
 }
 
 // commonConfig gives a Definition access to the Common that a step's configuration embeds.
-func (c *Common) shared() *Common { return c }
+func (c *Common) commonConfig() *Common { return c }

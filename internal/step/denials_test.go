@@ -58,9 +58,9 @@ func TestAWaitOutlastsTheDenialsOfAStartingAPIServer(t *testing.T) {
 			s, err := step.Connect("test", step.Common{}, &rest.Config{Host: fakeAPIServer.URL}, "ns", slog.New(slog.DiscardHandler))
 			require.NoError(t, err)
 			s.Now = func() time.Time { return time.Unix(10*requests.Load(), 0) }
-			err = s.Wait(t.Context(), "a pod", time.Hour, time.Millisecond, func(ctx context.Context) (step.Outcome, error) {
+			err = s.Wait(t.Context(), "a pod", time.Hour, time.Millisecond, func(ctx context.Context) (step.PollResult, error) {
 				_, err := s.Clients.Kube.CoreV1().Pods("ns").Get(ctx, "a", metav1.GetOptions{})
-				return step.DoneIf(requests.Load() > 1, "the second answer"), kube.Explain(err, "get", "pods", "ns", "a")
+				return step.DoneIf(requests.Load() > 1, "the second answer"), kube.WrapAPIError(err, "get", "pods", "ns", "a")
 			})
 			require.Equal(t, c.code, fault.CodeOf(err), "%v", err)
 			require.EqualValues(t, c.requests, requests.Load())

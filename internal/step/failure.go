@@ -20,8 +20,8 @@ import (
 // the chain, so that the status shows the state that the failure has left behind.
 
 // RecordEvent records a Kubernetes Event about the network. A failure to record it is only logged.
-func (s *Session) Event(ctx context.Context, eventType network.EventType, reason, note string) {
-	if err := s.Store.Event(ctx, s.Network, eventType, reason, s.Step, note); err != nil {
+func (s *Session) RecordEvent(ctx context.Context, eventType network.EventType, reason, note string) {
+	if err := s.Store.RecordEvent(ctx, s.Network, eventType, reason, s.Step, note); err != nil {
 		s.Log.Warn("cannot record the event", "error", err)
 	}
 }
@@ -40,17 +40,17 @@ func (s *Session) censusAfterFailure(ctx context.Context, isFinal bool) *census.
 		return nil
 	}
 	// The lock is no longer renewed, and must last until the failure is recorded.
-	ctx, cancel := context.WithTimeout(ctx, min(censusTimeout, time.Until(s.Held.Deadline())/2))
+	ctx, cancel := context.WithTimeout(ctx, min(censusTimeout, time.Until(s.LockHold.Deadline())/2))
 	defer cancel()
-	restoreRequiredClusters := s.Focus(nil) // tolerate any cluster that cannot be read
+	restoreRequiredClusters := s.RequireOnlyClustersOf(nil) // tolerate any cluster that cannot be read
 	defer restoreRequiredClusters()
-	observed, err := s.Take(ctx, census.Options{})
+	observed, err := s.TakeCensus(ctx, census.Options{})
 	if err != nil {
-		s.Log.Debug("no census after the failure", "error", Line(err))
+		s.Log.Debug("no census after the failure", "error", ErrorLine(err))
 		return nil
 	}
 	if isFinal {
-		s.ReadSecretKeys(ctx, observed, s.suspectedSecrets(observed))
+		s.RefreshKeyMismatches(ctx, observed, s.suspectedSecrets(observed))
 	}
 	return observed
 }
@@ -62,28 +62,30 @@ func (s *Session) suspectedSecrets(observed *census.Census) roster.Ordinals {
 	if s.Step == "load-keys" {
 		return observed.Ordinals()
 	}
-	if !operation.Of(s.Common.Operation).ChangesKey {
+	if !operation.Get(s.Common.Operation).ChangesKey {
 		return nil
 	}
-	return slices.DeleteFunc(observed.Ordinals(), func(ordinal int) bool { return !slices.Contains(s.Common.Names, observed.Units.Order.Name(ordinal)) })
+	return slices.DeleteFunc(observed.Ordinals(), func(ordinal int) bool {
+		return !slices.Contains(s.Common.Names, observed.NodeStates.Layout.Name(ordinal))
+	})
 }
 
 // failureMessage returns what the status records about the error of a step.
 func (s *Session) failureMessage(ctx context.Context, err error) remedy.Advice {
-	message := Advice(err)
+	message := ErrorAdvice(err)
 	// The Stalled condition must name a next step, even if the error has none.
 	switch {
 	case fault.Describe(err).Next != "":
 	case errors.Is(ctx.Err(), context.Canceled):
-		message = remedy.New("stopped by a signal: %s; %s", message, remedy.Resume)
+		message = remedy.New("stopped by a signal: %s; %s", message, remedy.RunAgainToResume)
 	case ctx.Err() != nil || message.HasCommandLine():
-	case fault.Is(err, fault.Transient):
-		message = remedy.New("%s; %s, or find the cause with: %s", message, remedy.Resume, remedy.Doctor())
+	case fault.HasCode(err, fault.Transient):
+		message = remedy.New("%s; %s, or find the cause with: %s", message, remedy.RunAgainToResume, remedy.Doctor())
 	default:
 		message = remedy.New("%s; find the cause with: %s", message, remedy.Doctor())
 	}
-	if s.Common.Resume && errors.Is(err, workload.ErrUnknown) {
-		message = network.Postponed(message)
+	if s.Common.Resume && errors.Is(err, workload.ErrClusterUnreadable) {
+		message = network.MarkPostponed(message)
 	}
 	return message
 }
@@ -101,9 +103,9 @@ func (s *Session) recordFailureBeforeLock(ctx context.Context, err error) {
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()
 	_, err = s.Store.UpdateStatus(ctx, max(s.Network.Status.Token, s.Network.Spec.Token), func(n *v1alpha1.ValidatorNetwork) bool {
-		return network.FailBeforeLock(n, string(s.Common.Operation), code, message, s.Now())
+		return network.RecordFailureBeforeLock(n, string(s.Common.Operation), code, message, s.Now())
 	})
-	if err != nil && !fault.Is(err, fault.LockLost) {
+	if err != nil && !fault.HasCode(err, fault.LockLost) {
 		s.Log.Warn("cannot record the failure", "error", err)
 	}
 }
@@ -113,7 +115,7 @@ func (s *Session) recordFailureBeforeLock(ctx context.Context, err error) {
 // runs then need not wait for Argo's exit handler or for the lock's TTL.
 func (s *Session) recordFailure(ctx context.Context, err error) {
 	code := fault.CodeOf(err)
-	if s.Held == nil || code == fault.LockLost {
+	if s.LockHold == nil || code == fault.LockLost {
 		return
 	}
 	isFinal := ctx.Err() != nil || code != fault.Transient
@@ -121,17 +123,17 @@ func (s *Session) recordFailure(ctx context.Context, err error) {
 	observed := s.censusAfterFailure(ctx, isFinal)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
-	n, recordErr := s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
-		changed := network.Fail(n, s.Common.RunUID, s.Step, code.String(), message, s.Now())
+	n, recordErr := s.Store.UpdateStatus(ctx, s.LockHold.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+		changed := network.FailOperation(n, s.Common.RunUID, s.Step, code.String(), message, s.Now())
 		if changed {
-			network.Classify(n, fault.SubjectOf(err))
+			network.RecordFailureSubject(n, fault.SubjectOf(err))
 			network.CountFailure(n, code, s.Now())
 		}
 		if changed && !isFinal && !s.Common.Repair { // a repair is retried by reconcile, which reports repeated failures itself
 			network.ExpectRetry(n)
 		}
 		if changed && observed != nil {
-			network.Recheck(n, observed)
+			network.RecordSigningState(n, observed)
 		}
 		if isFinal && n.Status.LockHolder != "" {
 			n.Status.LockHolder, changed = "", true
@@ -139,13 +141,13 @@ func (s *Session) recordFailure(ctx context.Context, err error) {
 		return changed
 	})
 	if recordErr == nil {
-		recordErr = s.Store.Event(ctx, n, network.Warning, code.String(), s.Step, message.String())
+		recordErr = s.Store.RecordEvent(ctx, n, network.EventWarning, code.String(), s.Step, message.String())
 	}
 	if recordErr != nil {
 		s.Log.Warn("cannot record the failure", "error", recordErr)
 	}
 	if isFinal {
-		if releaseErr := s.Held.Release(ctx); releaseErr != nil {
+		if releaseErr := s.LockHold.Release(ctx); releaseErr != nil {
 			s.Log.Warn("cannot release the lock", "error", releaseErr)
 		}
 	}

@@ -15,7 +15,7 @@ func FuzzValidators(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
-		var v step.Validators
+		var v step.ValidatorCount
 		if v.UnmarshalText([]byte(s)) != nil {
 			require.Zero(t, v)
 			return

@@ -45,11 +45,11 @@ func WriteVariables(w io.Writer, config any) error {
 
 func typeName(t reflect.Type) string {
 	switch t {
-	case reflect.TypeFor[time.Duration](), reflect.TypeFor[Limit]():
+	case reflect.TypeFor[time.Duration](), reflect.TypeFor[WaitLimit]():
 		return "duration"
-	case reflect.TypeFor[Validators]():
+	case reflect.TypeFor[ValidatorCount]():
 		return "number"
-	case reflect.TypeFor[operation.AtOnce]():
+	case reflect.TypeFor[operation.RestartLimit]():
 		return "number|auto"
 	case reflect.TypeFor[Operation]():
 		return "word"

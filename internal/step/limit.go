@@ -10,18 +10,18 @@ import (
 
 // WaitLimit is the timeout of a wait that depends on blocks. It expires once the chain has produced Blocks blocks and
 // at least MinDuration has elapsed. If the chain has stopped, or Blocks is 0, it expires after MinDuration.
-type Limit struct {
-	Blocks int64
-	Floor  time.Duration
+type WaitLimit struct {
+	Blocks      int64
+	MinDuration time.Duration
 }
 
-var limitForm = regexp.MustCompile(`^([1-9][0-9]{0,5}) blocks, at least (\S+)$`)
+var waitLimitPattern = regexp.MustCompile(`^([1-9][0-9]{0,5}) blocks, at least (\S+)$`)
 
 // UnmarshalText parses a duration such as 5m, or "20 blocks, at least 2m".
-func (l *Limit) UnmarshalText(b []byte) (err error) {
+func (l *WaitLimit) UnmarshalText(b []byte) (err error) {
 	text := string(b)
 	var blocks int64
-	if match := limitForm.FindStringSubmatch(text); match != nil {
+	if match := waitLimitPattern.FindStringSubmatch(text); match != nil {
 		if blocks, err = strconv.ParseInt(match[1], 10, 64); err != nil {
 			return err
 		}
@@ -31,27 +31,27 @@ func (l *Limit) UnmarshalText(b []byte) (err error) {
 	if err != nil || duration < 0 {
 		return errors.New(`must be a duration such as 5m, or "20 blocks, at least 2m"`)
 	}
-	*l = Limit{blocks, duration}
+	*l = WaitLimit{blocks, duration}
 	return nil
 }
 
 // String returns the form that UnmarshalText parses.
-func (l Limit) String() string {
+func (l WaitLimit) String() string {
 	if l.Blocks == 0 {
-		return l.Floor.String()
+		return l.MinDuration.String()
 	}
-	return fmt.Sprintf("%d blocks, at least %s", l.Blocks, l.Floor)
+	return fmt.Sprintf("%d blocks, at least %s", l.Blocks, l.MinDuration)
 }
 
 // DurationFor converts the limit to a duration for a given block interval.
-func (l Limit) At(blockInterval time.Duration) time.Duration {
-	return max(l.Floor, time.Duration(l.Blocks)*blockInterval)
+func (l WaitLimit) DurationFor(blockInterval time.Duration) time.Duration {
+	return max(l.MinDuration, time.Duration(l.Blocks)*blockInterval)
 }
 
 // IsReached reports whether a wait has reached its limit.
-func (l Limit) Over(waited time.Duration, monitor *Pulse) bool {
-	if waited < l.Floor {
+func (l WaitLimit) IsReached(waited time.Duration, monitor *BlockMonitor) bool {
+	if waited < l.MinDuration {
 		return false
 	}
-	return l.Blocks == 0 || monitor.Blocks() >= l.Blocks || monitor.Ended()
+	return l.Blocks == 0 || monitor.BlockCount() >= l.Blocks || monitor.ExpectsNoMoreBlocks()
 }

@@ -18,20 +18,20 @@ import (
 
 func TestLimitIsADurationOrBlocks(t *testing.T) {
 	t.Parallel()
-	for text, want := range map[string]step.Limit{
-		"2m": {Floor: 2 * time.Minute}, "0s": {}, "20 blocks, at least 2m0s": {Blocks: 20, Floor: 2 * time.Minute},
+	for text, want := range map[string]step.WaitLimit{
+		"2m": {MinDuration: 2 * time.Minute}, "0s": {}, "20 blocks, at least 2m0s": {Blocks: 20, MinDuration: 2 * time.Minute},
 	} {
-		var l step.Limit
+		var l step.WaitLimit
 		require.NoError(t, l.UnmarshalText([]byte(text)), text)
 		require.Equal(t, want, l)
-		var again step.Limit
+		var again step.WaitLimit
 		require.NoError(t, again.UnmarshalText([]byte(l.String())))
 		require.Equal(t, l, again)
 	}
-	require.Equal(t, 2*time.Minute, step.Limit{Blocks: 20, Floor: 2 * time.Minute}.At(time.Second))
-	require.Equal(t, 20*time.Minute, step.Limit{Blocks: 20, Floor: 2 * time.Minute}.At(time.Minute))
+	require.Equal(t, 2*time.Minute, step.WaitLimit{Blocks: 20, MinDuration: 2 * time.Minute}.DurationFor(time.Second))
+	require.Equal(t, 20*time.Minute, step.WaitLimit{Blocks: 20, MinDuration: 2 * time.Minute}.DurationFor(time.Minute))
 	for _, bad := range []string{"", "soon", "-1s", "5", "20 blocks", "0 blocks, at least 2m", "-3 blocks, at least 2m", "20 blocks, at least soon"} {
-		var l step.Limit
+		var l step.WaitLimit
 		require.ErrorContains(t, l.UnmarshalText([]byte(bad)), "must be a duration such as 5m", bad)
 		require.Zero(t, l)
 	}
@@ -42,10 +42,10 @@ func TestLimitIsADurationOrBlocks(t *testing.T) {
 type beating struct {
 	chain.Adapter
 	begin time.Time
-	times []time.Duration // of block 101 and those after it
-	phase chain.Phase     // between two blocks
-	after chain.Phase     // the last one
-	usual time.Duration   // that blocks took before; a second when 0
+	times []time.Duration      // of block 101 and those after it
+	phase chain.ConsensusPhase // between two blocks
+	after chain.ConsensusPhase // the last one
+	usual time.Duration        // that blocks took before; a second when 0
 }
 
 func (b *beating) Endpoints() []chain.Endpoint { return []chain.Endpoint{"one", "other"} }
@@ -68,7 +68,7 @@ func (b *beating) Node(context.Context, chain.Endpoint) (chain.Node, error) {
 	return chain.Node{Height: int64(100 + n), BlockTime: at}, nil
 }
 
-func (b *beating) Phase(context.Context, chain.Endpoint) (chain.Phase, error) {
+func (b *beating) Phase(context.Context, chain.Endpoint) (chain.ConsensusPhase, error) {
 	if b.made() == len(b.times) {
 		return b.after, nil
 	}
@@ -93,7 +93,7 @@ func every(interval time.Duration, n int) (times []time.Duration) {
 
 func TestAWaitForBlocksFollowsTheChainsPace(t *testing.T) {
 	t.Parallel()
-	limit := step.Limit{Blocks: 20, Floor: 2 * time.Minute}
+	limit := step.WaitLimit{Blocks: 20, MinDuration: 2 * time.Minute}
 	for name, c := range map[string]struct {
 		chain beating
 		takes int64         // blocks until what is waited for
@@ -101,15 +101,15 @@ func TestAWaitForBlocksFollowsTheChainsPace(t *testing.T) {
 		text  string        // of the error; empty when it comes
 	}{
 		"a block a second":                     {beating{times: every(time.Second, 1000)}, 7, 7 * time.Second, ""},
-		"a block a minute":                     {beating{times: every(time.Minute, 1000), phase: chain.Pausing}, 7, 7 * time.Minute, ""},
-		"a block in five minutes":              {beating{times: every(5*time.Minute, 1000), phase: chain.Pausing}, 7, 35 * time.Minute, ""},
+		"a block a minute":                     {beating{times: every(time.Minute, 1000), phase: chain.PhaseCommitTimeout}, 7, 7 * time.Minute, ""},
+		"a block in five minutes":              {beating{times: every(5*time.Minute, 1000), phase: chain.PhaseCommitTimeout}, 7, 35 * time.Minute, ""},
 		"what doesn't come at a second":        {beating{times: every(time.Second, 1000)}, 999, 2 * time.Minute, "timed out after 2m0s"},
-		"what doesn't come at a minute":        {beating{times: every(time.Minute, 1000), phase: chain.Pausing}, 999, 20 * time.Minute, "timed out after 20m"},
+		"what doesn't come at a minute":        {beating{times: every(time.Minute, 1000), phase: chain.PhaseCommitTimeout}, 999, 20 * time.Minute, "timed out after 20m"},
 		"a chain that halted":                  {beating{times: every(time.Second, 3)}, 7, 2 * time.Minute, "the chain is halted"},
-		"a chain that waits for a transaction": {beating{times: every(time.Second, 3), after: chain.Idle}, 7, 2 * time.Minute, "only for transactions"},
-		"an empty block in a minute at least":  {beating{times: every(time.Minute, 1000), phase: chain.Idle, usual: time.Minute}, 7, 7 * time.Minute, ""},
+		"a chain that waits for a transaction": {beating{times: every(time.Second, 3), after: chain.PhaseIdle}, 7, 2 * time.Minute, "only for transactions"},
+		"an empty block in a minute at least":  {beating{times: every(time.Minute, 1000), phase: chain.PhaseIdle, usual: time.Minute}, 7, 7 * time.Minute, ""},
 		"a second, then a minute between blocks": {beating{
-			times: append(every(time.Second, 2), 62*time.Second, 122*time.Second, 182*time.Second, 242*time.Second, 302*time.Second, 362*time.Second), phase: chain.Pausing, after: chain.Pausing,
+			times: append(every(time.Second, 2), 62*time.Second, 122*time.Second, 182*time.Second, 242*time.Second, 302*time.Second, 362*time.Second), phase: chain.PhaseCommitTimeout, after: chain.PhaseCommitTimeout,
 		}, 7, 302 * time.Second, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -117,11 +117,11 @@ func TestAWaitForBlocksFollowsTheChainsPace(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				a := &c.chain
 				a.begin = time.Now()
-				s := &step.Session{Now: time.Now, Log: slog.New(slog.DiscardHandler), Taker: census.Taker{Adapter: a}}
+				s := &step.Session{Now: time.Now, Log: slog.New(slog.DiscardHandler), Collector: census.Collector{Adapter: a}}
 				asked := 0
-				err := s.WaitBlocks(t.Context(), "proof", limit, 2*time.Second, func(_ context.Context, p *step.Pulse) (step.Outcome, error) {
+				err := s.WaitOnBlocks(t.Context(), "proof", limit, 2*time.Second, func(_ context.Context, p *step.BlockMonitor) (step.PollResult, error) {
 					asked++
-					require.False(t, (p.HaltSuspected() || p.Idle()) && a.made() < len(a.times), "a chain that goes on doesn't stand still")
+					require.False(t, (p.IsHaltSuspected() || p.IsIdle()) && a.made() < len(a.times), "a chain that goes on doesn't stand still")
 					n := a.made()
 					return step.DoneIf(int64(n) >= c.takes, fmt.Sprintf("block %d of %d", n, c.takes)), nil
 				})
@@ -131,7 +131,7 @@ func TestAWaitForBlocksFollowsTheChainsPace(t *testing.T) {
 					require.NoError(t, err)
 					return
 				}
-				require.True(t, fault.Is(err, fault.TimedOut), "%v", err)
+				require.True(t, fault.HasCode(err, fault.TimedOut), "%v", err)
 				require.ErrorContains(t, err, c.text)
 			})
 		})
@@ -150,11 +150,11 @@ func TestBlocksCountOnceWhenTheNodesTakeTurns(t *testing.T) {
 			}
 			a.times = append(a.times, at)
 		}
-		s := &step.Session{Now: time.Now, Log: slog.New(slog.DiscardHandler), Taker: census.Taker{Adapter: a}}
-		err := s.WaitBlocks(t.Context(), "proof", step.Limit{Blocks: 100, Floor: time.Second}, time.Second, func(context.Context, *step.Pulse) (step.Outcome, error) {
+		s := &step.Session{Now: time.Now, Log: slog.New(slog.DiscardHandler), Collector: census.Collector{Adapter: a}}
+		err := s.WaitOnBlocks(t.Context(), "proof", step.WaitLimit{Blocks: 100, MinDuration: time.Second}, time.Second, func(context.Context, *step.BlockMonitor) (step.PollResult, error) {
 			return step.Waiting("ever"), nil
 		})
-		require.True(t, fault.Is(err, fault.TimedOut), "%v", err)
+		require.True(t, fault.HasCode(err, fault.TimedOut), "%v", err)
 		require.InDelta(t, 102, a.made(), 2)
 	})
 }

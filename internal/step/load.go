@@ -19,7 +19,7 @@ import (
 // LoadFromEnvironment fills config, a pointer to a step's configuration struct, from the environment. The error lists
 // every problem. Values may be secret, so the error quotes a value only if the UnmarshalText method of the field's type
 // does.
-func Load(config any) error {
+func LoadFromEnvironment(config any) error {
 	var errs []error
 	// envconfig.CheckDisallowed would refuse the variables of other steps in the same pod.
 	visitFields(reflect.ValueOf(config).Elem(), func(field reflect.StructField, value reflect.Value) {
@@ -35,11 +35,11 @@ func Load(config any) error {
 
 // loadField reads one field with envconfig. Given the whole struct, envconfig would report only the first problem.
 func loadField(field reflect.StructField, value reflect.Value) error {
-	prefix := Prefix
+	prefix := EnvPrefix
 	switch text, isSet := os.LookupEnv(envKey(field)); {
 	// An empty variable counts as unset, except for the number of validators: there an
 	// empty workflow parameter is a mistake.
-	case text != "" || isSet && field.Type == reflect.TypeFor[Validators]():
+	case text != "" || isSet && field.Type == reflect.TypeFor[ValidatorCount]():
 		if err := validateText(value, text); err != nil {
 			return err
 		}
@@ -52,7 +52,7 @@ func loadField(field reflect.StructField, value reflect.Value) error {
 	err := envconfig.Process(prefix, singleField.Interface())
 	value.Set(singleField.Elem().Field(0))
 	if value.Kind() == reflect.String {
-		value.SetString(operation.RestoreTags(value.String()))
+		value.SetString(operation.UnescapeArgoTags(value.String()))
 	}
 	return err
 }
@@ -101,7 +101,7 @@ func visitFields(config reflect.Value, visit func(reflect.StructField, reflect.V
 // envKey returns the environment variable of a field, by envconfig's naming rule.
 func envKey(field reflect.StructField) string {
 	if key := field.Tag.Get("envconfig"); key != "" {
-		return Prefix + "_" + key
+		return EnvPrefix + "_" + key
 	}
 	name := field.Name
 	if field.Tag.Get("split_words") == "true" {
@@ -115,5 +115,5 @@ func envKey(field reflect.StructField) string {
 		}
 		name = words.String()
 	}
-	return Prefix + "_" + strings.ToUpper(name)
+	return EnvPrefix + "_" + strings.ToUpper(name)
 }

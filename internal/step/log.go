@@ -14,19 +14,19 @@ import (
 // that the kubectl plugin can add the user's flags, such as --context, when it prints the log.
 
 // AlsoReturnedAttr marks a warning whose error the step also returns, so that the plugin prints that error only once.
-var Returned = slog.Bool("returned", true)
+var AlsoReturnedAttr = slog.Bool("returned", true)
 
 // Warn logs a warning with its commands. args are attributes, as for slog.
 func (s *Session) Warn(message remedy.Advice, args ...any) {
-	s.Log.With(Remedies(message.Commands())).Warn(message.String(), args...)
+	s.Log.With(RemediesAttr(message.Commands())).Warn(message.String(), args...)
 }
 
 // ToleratedErrorAdvice formats an error after which the run continues. It omits advice that only suggests running the
 // command again.
-func Tolerated(err error) remedy.Advice {
-	return Advice(fault.MapHints(err, func(advice remedy.Advice) remedy.Advice {
+func ToleratedErrorAdvice(err error) remedy.Advice {
+	return ErrorAdvice(fault.MapAdvice(err, func(advice remedy.Advice) remedy.Advice {
 		isRerun := func(c remedy.Command) bool {
-			return c.Is(remedy.Resume) || c.Type == remedy.TypeRepeat && advice == c.Advice()
+			return c.HasSameTypeAndName(remedy.RunAgainToResume) || c.Type == remedy.TypeRepeat && advice == c.Advice()
 		}
 		if !advice.HasCommandLine() && slices.ContainsFunc(advice.Commands(), isRerun) {
 			return remedy.None
@@ -41,7 +41,7 @@ func expandError(_ []string, attr slog.Attr) slog.Attr {
 	if !ok {
 		return attr
 	}
-	text := Tolerated(err)
+	text := ToleratedErrorAdvice(err)
 	if !text.HasCommandLine() {
 		return slog.String(attr.Key, text.String())
 	}
@@ -49,7 +49,7 @@ func expandError(_ []string, attr slog.Attr) slog.Attr {
 }
 
 // quotedCommands collects the suggested commands of the errors that QuoteError formats during one poll of a wait.
-type quoted struct {
+type quotedCommands struct {
 	mu       sync.Mutex
 	commands []remedy.Command
 }
@@ -58,9 +58,9 @@ type quotedKey struct{}
 
 // QuoteError formats an error as one line for a wait's progress message. The wait then also logs the commands that the
 // error suggests. ctx must be the context of the poll.
-func Quote(ctx context.Context, err error) string {
-	text := Advice(err)
-	if collected, ok := ctx.Value(quotedKey{}).(*quoted); ok {
+func QuoteError(ctx context.Context, err error) string {
+	text := ErrorAdvice(err)
+	if collected, ok := ctx.Value(quotedKey{}).(*quotedCommands); ok {
 		collected.mu.Lock()
 		defer collected.mu.Unlock()
 		collected.commands = append(collected.commands, text.Commands()...)

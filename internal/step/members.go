@@ -22,19 +22,19 @@ import (
 // TakeCensus takes a census: a snapshot of the validators' pods and of their state on the chain. As long as
 // status.members is empty, it is not known which validators belong to the network. The census then also includes every
 // other validator in the spec that has a stake.
-func (s *Session) Take(ctx context.Context, options census.Options) (*census.Census, error) {
-	observed, err := s.Taker.Take(ctx, options)
-	if err != nil || observed.Units.Order.HasMembers() {
+func (s *Session) TakeCensus(ctx context.Context, options census.Options) (*census.Census, error) {
+	observed, err := s.Collector.TakeCensus(ctx, options)
+	if err != nil || observed.NodeStates.Layout.HasMembers() {
 		return observed, err
 	}
 	var staked roster.Ordinals
-	for _, ordinal := range observed.Units.Order.Listed() {
+	for _, ordinal := range observed.NodeStates.Layout.ListedValidators() {
 		if observed.Get(ordinal) != nil {
 			continue
 		}
 		isStaked, err := s.hasStake(ctx, observed, ordinal)
 		if err != nil {
-			return nil, fmt.Errorf("compare %s with the chain: %w", observed.Title(ordinal), err)
+			return nil, fmt.Errorf("compare %s with the chain: %w", observed.DisplayName(ordinal), err)
 		}
 		if isStaked {
 			staked = append(staked, ordinal)
@@ -43,36 +43,36 @@ func (s *Session) Take(ctx context.Context, options census.Options) (*census.Cen
 	if len(staked) == 0 {
 		return observed, nil
 	}
-	options.Wanted = options.Wanted.And(staked)
-	return s.Taker.Take(ctx, options)
+	options.DesiredValidators = options.DesiredValidators.Union(staked)
+	return s.Collector.TakeCensus(ctx, options)
 }
 
 // hasStake reports whether a validator outside the census has a stake. A name may be listed long before its Secret
 // exists, so a validator with missing or unusable keys counts as not staked.
 func (s *Session) hasStake(ctx context.Context, observed *census.Census, ordinal int) (bool, error) {
 	var identity chain.Identity
-	keysByOrdinal, err := s.Keys(ctx, []int{ordinal})
+	keysByOrdinal, err := s.ReadKeys(ctx, []int{ordinal})
 	if err == nil {
 		identity, err = s.Adapter.Identity(keysByOrdinal[ordinal])
 	}
-	if fault.Is(err, fault.Config) {
+	if fault.HasCode(err, fault.Config) {
 		return false, nil
 	}
 	if err != nil {
 		return false, err
 	}
-	if slices.ContainsFunc(observed.Others, func(m chain.Member) bool { return m.Address == identity.Address }) {
+	if slices.ContainsFunc(observed.UnmanagedValidators, func(m chain.SetMember) bool { return m.Address == identity.Address }) {
 		return true, nil
 	}
 	onChain, err := s.Adapter.Record(ctx, identity)
-	return !onChain.Foreign && onChain.Status.Eligible(), err
+	return !onChain.Foreign && onChain.Status.IsEligible(), err
 }
 
 // followsPlan reports whether status.members was recorded by the plan of this run. It is false, for example, for a step
 // that a user has started without a planning step.
 func (s *Session) followsPlan(n *v1alpha1.ValidatorNetwork) bool {
 	op := n.Status.LastOperation
-	if operation.Of(s.Common.Operation).Restarts || op == nil || op.Run.UID != s.Common.RunUID || control.Disabled("members-by-name") {
+	if operation.Get(s.Common.Operation).Restarts || op == nil || op.Run.UID != s.Common.RunUID || control.Disabled("members-by-name") {
 		return false
 	}
 	count := int(op.Validators)
@@ -85,21 +85,21 @@ func (s *Session) followsPlan(n *v1alpha1.ValidatorNetwork) bool {
 
 // selectAcceptedMembers makes the session act on the validators that the run's plan accepted, even if the spec has been
 // edited since. A later run or reconciliation handles the edit.
-func (s *Session) chooseAccepted(ctx context.Context) (err error) {
+func (s *Session) selectAcceptedMembers(ctx context.Context) (err error) {
 	n := s.Network.DeepCopy()
 	n.Spec.Retired = n.Status.Retired
-	if err := s.Use(n); err != nil {
+	if err := s.UseNetwork(n); err != nil {
 		return err
 	}
-	if s.Order, err = s.Workload.Order(ctx); err != nil {
+	if s.Layout, err = s.Workload.Layout(ctx); err != nil {
 		return err
 	}
-	s.Wanted = s.Order.Members()
-	if len(s.Wanted) != len(n.Status.Members) {
-		known := s.Order.Names(s.Wanted)
+	s.DesiredValidators = s.Layout.Members()
+	if len(s.DesiredValidators) != len(n.Status.Members) {
+		known := s.Layout.Names(s.DesiredValidators)
 		unknownNames := slices.DeleteFunc(slices.Clone(n.Status.Members), func(name string) bool { return slices.Contains(known, name) })
-		return fault.New(fault.Refused, "the accepted plan includes %s, which spec.workload no longer describes", fault.Names(unknownNames)).
-			Hint("undo the edit of spec.workload, or %s", remedy.CommandAgain)
+		return fault.New(fault.Refused, "the accepted plan includes %s, which spec.workload no longer describes", fault.JoinNames(unknownNames)).
+			WithAdvice("undo the edit of spec.workload, or %s", remedy.RunCommandAgain)
 	}
 	return nil
 }

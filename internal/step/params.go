@@ -15,16 +15,16 @@ import (
 // Common is the part of the configuration that every step has. A run is the Workflow, Job or Pod that executes the
 // steps of one operation.
 type Common struct {
-	Network   string     `desc:"name of the ValidatorNetwork; optional if the namespace has exactly one"`
-	Namespace string     `desc:"namespace of the network; if empty, the namespace of the pod or of the kubeconfig"`
-	Operation Operation  `default:"scale-up" desc:"operation to run, such as scale-up or roll"`
-	Names     Names      `desc:"comma-separated names of the validators that the operation acts on"`
-	Side      Side       `desc:"for a handover between networks: in for the destination, out for the source"`
-	Wanted    Validators `envconfig:"VALIDATORS" desc:"desired number of validators; if unset, the network's desired count"`
-	DryRun    bool       `split_words:"true" desc:"print the plan and change nothing"`
-	Resume    bool       `desc:"only finish an interrupted restart, upgrade, key change or resync; set by reconcile"`
-	Repair    bool       `desc:"the run repairs drift, and another repair may follow it; set by reconcile and the template repair"`
-	SignedTx  SignedTx   `split_words:"true" desc:"prepared transaction with its signatures, as NAME:BASE64; set by kubectl rollcall tx submit"`
+	Network   string         `desc:"name of the ValidatorNetwork; optional if the namespace has exactly one"`
+	Namespace string         `desc:"namespace of the network; if empty, the namespace of the pod or of the kubeconfig"`
+	Operation Operation      `default:"scale-up" desc:"operation to run, such as scale-up or roll"`
+	Names     Names          `desc:"comma-separated names of the validators that the operation acts on"`
+	Side      Side           `desc:"for a handover between networks: in for the destination, out for the source"`
+	Wanted    ValidatorCount `envconfig:"VALIDATORS" desc:"desired number of validators; if unset, the network's desired count"`
+	DryRun    bool           `split_words:"true" desc:"print the plan and change nothing"`
+	Resume    bool           `desc:"only finish an interrupted restart, upgrade, key change or resync; set by reconcile"`
+	Repair    bool           `desc:"the run repairs drift, and another repair may follow it; set by reconcile and the template repair"`
+	SignedTx  SignedTx       `split_words:"true" desc:"prepared transaction with its signatures, as NAME:BASE64; set by kubectl rollcall tx submit"`
 
 	AllowPause bool `split_words:"true" desc:"for a roll, a resync or a halt height: accept that blocks pause while a validator with a third of the voting power or more restarts; a repair ignores it"`
 
@@ -56,15 +56,15 @@ type Side string
 
 // The sides.
 const (
-	In  Side = plan.In
-	Out Side = plan.Out
+	SideIn  Side = plan.SideIn
+	SideOut Side = plan.SideOut
 )
 
 // UnmarshalText accepts the two sides.
 func (s *Side) UnmarshalText(b []byte) error {
 	*s = Side(b)
-	if *s != In && *s != Out {
-		return fmt.Errorf("must be %s or %s, not %s", In, Out, quote(string(b)))
+	if *s != SideIn && *s != SideOut {
+		return fmt.Errorf("must be %s or %s, not %s", SideIn, SideOut, quote(string(b)))
 	}
 	return nil
 }
@@ -86,22 +86,22 @@ func (n *Names) UnmarshalText(b []byte) error {
 }
 
 // maxQuotedLength bounds a parameter that is quoted back in an error.
-const maxParameter = 40
+const maxQuotedLength = 40
 
 // quote formats a parameter's value for an error message.
 func quote(s string) string {
-	if len(s) > maxParameter {
-		s = s[:maxParameter] + "..."
+	if len(s) > maxQuotedLength {
+		s = s[:maxQuotedLength] + "..."
 	}
 	return strconv.QuoteToASCII(s)
 }
 
 // ValidatorCount is a desired number of validators, or 0 if none was given.
-type Validators int32
+type ValidatorCount int32
 
 // UnmarshalText accepts plain decimal digits only: no sign, space, point,
 // exponent or leading zero.
-func (v *Validators) UnmarshalText(b []byte) error {
+func (v *ValidatorCount) UnmarshalText(b []byte) error {
 	text := string(b)
 	errInvalid := fmt.Errorf("must be a whole number from 1 to 1000 in plain digits, such as 5, not %s", quote(text))
 	if text == "" || len(text) > 4 || text[0] == '0' {
@@ -116,7 +116,7 @@ func (v *Validators) UnmarshalText(b []byte) error {
 	if err != nil || count > 1000 {
 		return errInvalid
 	}
-	*v = Validators(count)
+	*v = ValidatorCount(count)
 	return nil
 }
 
@@ -127,5 +127,5 @@ func CheckImage(text string) error {
 	if imageName.MatchString(text) {
 		return nil
 	}
-	return fault.New(fault.Config, "%q is not a valid image name", text).Hint("use the form registry.example.com/chain:v1")
+	return fault.New(fault.Config, "%q is not a valid image name", text).WithAdvice("use the form registry.example.com/chain:v1")
 }

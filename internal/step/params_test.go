@@ -30,7 +30,7 @@ type sample struct {
 func unset(t *testing.T) {
 	t.Helper()
 	for _, kv := range os.Environ() {
-		if k, _, _ := strings.Cut(kv, "="); strings.HasPrefix(k, step.Prefix+"_") {
+		if k, _, _ := strings.Cut(kv, "="); strings.HasPrefix(k, step.EnvPrefix+"_") {
 			t.Setenv(k, "") // so that it comes back
 			require.NoError(t, os.Unsetenv(k))
 		}
@@ -44,7 +44,7 @@ func load(t *testing.T, env map[string]string) (sample, error) {
 		t.Setenv("ROLLCALL_"+k, v)
 	}
 	var s sample
-	err := step.Load(&s)
+	err := step.LoadFromEnvironment(&s)
 	return s, err
 }
 
@@ -92,7 +92,7 @@ func TestLoadListsEveryProblemAtOnce(t *testing.T) {
 	} {
 		require.ErrorContains(t, err, part)
 	}
-	line := step.Line(err)
+	line := step.ErrorLine(err)
 	require.NotContains(t, line, "\n", "one line for the log and the termination message")
 	require.Contains(t, line, "; ROLLCALL_")
 }
@@ -111,7 +111,7 @@ func TestValidatorsAcceptsPlainDigitsOnly(t *testing.T) {
 			}
 		})
 	}
-	for good, want := range map[string]step.Validators{"1": 1, "5": 5, "10": 10, "1000": 1000} {
+	for good, want := range map[string]step.ValidatorCount{"1": 1, "5": 5, "10": 10, "1000": 1000} {
 		s, err := load(t, map[string]string{"MUST": "x", "VALIDATORS": good})
 		require.NoError(t, err)
 		require.Equal(t, want, s.Wanted)
@@ -156,7 +156,7 @@ func TestVariablesAreTheOnesThatEnvconfigReads(t *testing.T) {
 	unset(t)
 	var ours, theirs strings.Builder
 	require.NoError(t, step.WriteVariables(&ours, &sample{}))
-	require.NoError(t, envconfig.Usagef(step.Prefix, &sample{}, &theirs, "{{range .}}{{usage_key .}}\n{{end}}"))
+	require.NoError(t, envconfig.Usagef(step.EnvPrefix, &sample{}, &theirs, "{{range .}}{{usage_key .}}\n{{end}}"))
 	keys := strings.Fields(theirs.String())
 	require.Greater(t, len(keys), 10)
 	lines := strings.Split(strings.TrimSpace(ours.String()), "\n")[1:]
@@ -186,11 +186,11 @@ func TestVariablesTableShowsTypeDefaultAndMeaning(t *testing.T) {
 func TestAssignFillsAConfigurationFromParametersAlone(t *testing.T) {
 	t.Setenv("ROLLCALL_COUNT", "9")
 	var s sample
-	require.NoError(t, step.Assign(&s, map[string]string{"must": "x", "stakeTimeout": "90s", "dryRun": "true", "names": "a,b", "other": "1"}))
+	require.NoError(t, step.LoadFromParameters(&s, map[string]string{"must": "x", "stakeTimeout": "90s", "dryRun": "true", "names": "a,b", "other": "1"}))
 	require.Equal(t, "x", s.Must)
 	require.Equal(t, 90*time.Second, s.StakeTimeout)
 	require.True(t, s.DryRun)
 	require.Equal(t, step.Names{"a", "b"}, s.Names)
 	require.EqualValues(t, 3, s.Count)
-	require.Equal(t, fault.Config, fault.CodeOf(step.Assign(&s, map[string]string{"count": "many"})))
+	require.Equal(t, fault.Config, fault.CodeOf(step.LoadFromParameters(&s, map[string]string{"count": "many"})))
 }

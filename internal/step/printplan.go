@@ -9,13 +9,13 @@ import (
 )
 
 // printedOutput remembers the plan that a step of this process has printed.
-type printed struct{ plan *plan.Plan }
+type printedOutput struct{ plan *plan.Plan }
 
 // PrintPlan prints a plan, unless an earlier step has printed it. An upgrade is planned both before
 // the wait for its height and under the lock.
 func (s *Session) PrintPlan(p *plan.Plan) error {
 	if s.printed != nil {
-		if p.Repeats(s.printed.plan) {
+		if p.IsSameUpgradeAs(s.printed.plan) {
 			return nil
 		}
 		s.printed.plan = p
@@ -31,7 +31,7 @@ func (s *Session) PrintPlan(p *plan.Plan) error {
 	if warnings.HasCommandLine() {
 		s.Log.Warn("the plan has warnings", "planRemedies", warnings.Commands())
 	}
-	if _, err := fmt.Fprint(s.Out, s.Caller.Render(remedy.Attach(text.String(), warnings.Commands()))); err != nil {
+	if _, err := fmt.Fprint(s.Out, s.Caller.Render(remedy.RestoreAdvice(text.String(), warnings.Commands()))); err != nil {
 		return fmt.Errorf("write plan: %w", err)
 	}
 	return nil

@@ -48,7 +48,7 @@ func (r *recentHeight) record(height int64, observedAt time.Time, interval time.
 }
 
 // heightIfFresh returns the observed height, or 0 if the observation has expired.
-func (r *recentHeight) freshAt(now time.Time) int64 {
+func (r *recentHeight) heightIfFresh(now time.Time) int64 {
 	if r == nil {
 		return 0
 	}
@@ -61,10 +61,10 @@ func (r *recentHeight) freshAt(now time.Time) int64 {
 }
 
 // RecordRecentHeight records the chain's latest height at a given time, for the next step of the run.
-func (s *Session) NoteHeight(height int64, observedAt time.Time) {
+func (s *Session) RecordRecentHeight(height int64, observedAt time.Time) {
 	s.recentHeight.record(height, observedAt, 0)
 }
 
 // RecentHeight returns a height that an earlier step of the run has seen a moment ago, or 0. Any block
 // above it shows that the chain runs.
-func (s *Session) PassedHeight(now time.Time) int64 { return s.recentHeight.freshAt(now) }
+func (s *Session) RecentHeight(now time.Time) int64 { return s.recentHeight.heightIfFresh(now) }

@@ -16,31 +16,31 @@ import (
 
 // checkRestartsAllowed returns an error if the operation would restart a pod or change a key that Rollcall does not
 // control. A resumed run is exempt, because its remaining work has already passed this check.
-func (s *Session) refuseRestarts() (err error) {
-	op := operation.Of(s.Common.Operation)
+func (s *Session) checkRestartsAllowed() (err error) {
+	op := operation.Get(s.Common.Operation)
 	if !op.Restarts || s.Common.Resume {
 		return nil
 	}
 	var nodes roster.Ordinals
 	for _, name := range s.Common.Names {
-		ordinal, _ := s.Order.Ordinal(name) // SelectValidators has checked the names
+		ordinal, _ := s.Layout.Ordinal(name) // SelectValidators has checked the names
 		nodes = append(nodes, ordinal)
 	}
 	if len(nodes) == 0 {
-		nodes = s.WantedNodes()
+		nodes = s.DesiredNodes()
 		// A rolling restart without names restarts only the pods with a new template. Those are not known yet, so its
 		// plan makes this check.
-		if op.SelectsPods && slices.ContainsFunc(nodes, func(ordinal int) bool { return !s.Order.WatchOnly(ordinal) }) {
+		if op.SelectsPods && slices.ContainsFunc(nodes, func(ordinal int) bool { return !s.Layout.IsWatchOnly(ordinal) }) {
 			return nil
 		}
 	}
 	for _, ordinal := range nodes {
-		err = cmp.Or(err, s.Order.RefuseRestart(ordinal))
+		err = cmp.Or(err, s.Layout.RequireRestartable(ordinal))
 		if op.Name != operation.Roll {
-			err = cmp.Or(err, s.Order.RefuseEdit(ordinal))
+			err = cmp.Or(err, s.Layout.RequirePodTemplate(ordinal))
 		}
 		if op.ChangesKey {
-			err = cmp.Or(err, s.Order.RefuseKeyChange(ordinal))
+			err = cmp.Or(err, s.Layout.RequireChangeableKey(ordinal))
 		}
 	}
 	return err
@@ -48,31 +48,31 @@ func (s *Session) refuseRestarts() (err error) {
 
 // MayPauseChain reports whether a user has accepted that this run's restarts pause the chain. An automatic repair is
 // unattended, so it never has that consent, regardless of its environment.
-func (s *Session) MayPause() bool { return s.Common.AllowPause && !s.Common.Repair }
+func (s *Session) MayPauseChain() bool { return s.Common.AllowPause && !s.Common.Repair }
 
 // RestartChecker returns the checker that tests whether the pods of these workloads can be restarted.
-func (s *Session) Checks(workloads *workload.Units) restartcheck.Checker {
+func (s *Session) RestartChecker(workloads *workload.NodeStates) restartcheck.Checker {
 	return restartcheck.Checker{
-		Clients: s.Clients, Network: s.Network, Units: workloads, Now: s.Now(), Cache: cmp.Or(s.checked, &restartcheck.Cache{}),
+		Clients: s.Clients, Network: s.Network, NodeStates: workloads, Now: s.Now(), Cache: cmp.Or(s.restartCheckCache, &restartcheck.Cache{}),
 	}
 }
 
 // HasRunPermissions reports whether this process has the permissions of a run's service account. A dry run outside a
 // Job or a Workflow, as in the kubectl plugin, has the permissions of its user, who may only be allowed to read.
-func (s *Session) HasRunAccount() bool {
+func (s *Session) HasRunPermissions() bool {
 	return !s.Common.DryRun || s.Common.RunKind == "Job" || s.Common.RunKind == "Workflow"
 }
 
 // DriftReasonPrefix begins the reason of every repair that reconcile starts.
-const DriftReason = "drift: "
+const DriftReasonPrefix = "drift: "
 
 // IsStartedByReconcile reports whether reconcile has chosen this run's parameters. That is not so for every repair,
 // because a user can also submit the WorkflowTemplate "repair".
-func (s *Session) ByReconcile() bool {
-	return s.Common.Repair && strings.HasPrefix(s.Common.Reason, DriftReason)
+func (s *Session) IsStartedByReconcile() bool {
+	return s.Common.Repair && strings.HasPrefix(s.Common.Reason, DriftReasonPrefix)
 }
 
 // IsRepairInWatcher reports whether this is a repair that runs in the process of the watcher, the Deployment that
 // reconciles continuously. All such repairs share the UID of the watcher's pod, so an equal run UID does not indicate a
 // retry.
-func (s *Session) InWatcher() bool { return s.Common.Repair && s.Common.RunKind == "Pod" }
+func (s *Session) IsRepairInWatcher() bool { return s.Common.Repair && s.Common.RunKind == "Pod" }

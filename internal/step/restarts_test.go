@@ -36,10 +36,10 @@ func TestRestartsOfWorkloadsThatOthersManageAreRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := &Session{Common: c.run, Wanted: c.wanted}
-			s.Order = roster.OrderOf(n)
-			err := s.refuseRestarts()
-			require.Equal(t, c.refused, fault.Is(err, fault.Refused), "%v", err)
+			s := &Session{Common: c.run, DesiredValidators: c.wanted}
+			s.Layout = roster.LayoutOf(n)
+			err := s.checkRestartsAllowed()
+			require.Equal(t, c.refused, fault.HasCode(err, fault.Refused), "%v", err)
 		})
 	}
 }

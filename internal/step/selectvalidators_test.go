@@ -17,7 +17,7 @@ func TestWantedKeepsToTheNetworksLimits(t *testing.T) {
 	n.Namespace, n.Name = "net", "demo"
 	n.Spec.Validators, n.Spec.Safety.MinValidators, n.Spec.Safety.MaxValidators = 7, 4, 16
 	for name, c := range map[string]struct {
-		asked Validators
+		asked ValidatorCount
 		want  int
 		err   string
 	}{
@@ -31,7 +31,7 @@ func TestWantedKeepsToTheNetworksLimits(t *testing.T) {
 			t.Parallel()
 			s := &Session{Common: Common{Wanted: c.asked}}
 			s.Network = n
-			got := s.count(network.Facts{}, roster.Order{})
+			got := s.desiredCount(network.CountInputs{}, roster.Layout{})
 			err := network.CheckCount(n, got)
 			if c.err != "" {
 				require.Equal(t, fault.Config, fault.CodeOf(err))

@@ -22,16 +22,16 @@ func TestNamesAreTypedAsPeopleTypeLists(t *testing.T) {
 func TestRunKnowsTheKindsOfRuns(t *testing.T) {
 	t.Parallel()
 	for kind, api := range map[string]string{"Workflow": "argoproj.io/v1alpha1", "Job": "batch/v1", "Pod": "v1", "": ""} {
-		got := (&step.Session{Common: step.Common{RunKind: kind, RunName: "r", RunUID: "u"}}).Run()
+		got := (&step.Session{Common: step.Common{RunKind: kind, RunName: "r", RunUID: "u"}}).RunReference()
 		require.Equal(t, v1alpha1.RunReference{APIVersion: api, Kind: kind, Name: "r", UID: "u"}, got)
 	}
-	got := (&step.Session{Common: step.Common{RunKind: "Job", RunAPIVersion: "batch/v2"}}).Run()
+	got := (&step.Session{Common: step.Common{RunKind: "Job", RunAPIVersion: "batch/v2"}}).RunReference()
 	require.Equal(t, "batch/v2", got.APIVersion)
 }
 
 func TestAStepUnderTheLockNeedsARun(t *testing.T) {
 	t.Parallel()
-	_, err := (&step.Session{}).Lock(&v1alpha1.ValidatorNetwork{})
+	_, err := (&step.Session{}).NewLock(&v1alpha1.ValidatorNetwork{})
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 	require.ErrorContains(t, err, "ROLLCALL_RUN_UID: is required to work under the lock")
 }

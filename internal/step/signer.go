@@ -12,19 +12,19 @@ import (
 // AddRemoteSignerAdvice adds advice to a timeout error: check the remote signers of the validators that the step was
 // waiting for, which are given by their indexes. A chain node whose signer is not connected exits or does not sign. Any
 // other error is returned unchanged.
-func (s *Session) AskForSigners(err error, awaitedOrdinals []int) error {
-	if !fault.Is(err, fault.TimedOut) {
+func (s *Session) AddRemoteSignerAdvice(err error, awaitedOrdinals []int) error {
+	if !fault.HasCode(err, fault.TimedOut) {
 		return err
 	}
 	var names []string
 	for _, ordinal := range slices.Sorted(slices.Values(awaitedOrdinals)) {
-		if entry := network.Entry(s.Network, ordinal); entry != nil && entry.RemoteSigner || s.Order.SharesSigner(ordinal) {
-			names = append(names, s.Order.Title(ordinal))
+		if entry := network.RosterEntryOf(s.Network, ordinal); entry != nil && entry.RemoteSigner || s.Layout.SharesSigner(ordinal) {
+			names = append(names, s.Layout.DisplayName(ordinal))
 		}
 	}
 	if len(names) == 0 {
 		return err
 	}
-	return fault.New(fault.TimedOut, "%w", err).Hint("%s",
-		remedy.StartSigner.As("check that the remote signer of %s is connected", strings.Join(names, ", ")))
+	return fault.New(fault.TimedOut, "%w", err).WithAdvice("%s",
+		remedy.StartSigner.WithText("check that the remote signer of %s is connected", strings.Join(names, ", ")))
 }

@@ -15,13 +15,13 @@ func TestSignersAreAskedForWhereTheyAreMissed(t *testing.T) {
 	t.Parallel()
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Status.Roster = []v1alpha1.RosterEntry{{Ordinal: 0}, {Ordinal: 1, RemoteSigner: true}, {Ordinal: 2, RemoteSigner: true}}
-	s := &step.Session{Taker: census.Taker{Network: n}}
+	s := &step.Session{Collector: census.Collector{Network: n}}
 	late := fault.New(fault.TimedOut, "not after 10m")
-	err := s.AskForSigners(late, []int{2, 1, 0, 7})
+	err := s.AddRemoteSignerAdvice(late, []int{2, 1, 0, 7})
 	require.EqualError(t, err, "not after 10m; check that the remote signer of validator-1, validator-2 is connected")
-	require.True(t, fault.Is(err, fault.TimedOut))
-	require.Equal(t, late, s.AskForSigners(late, []int{0}), "its node has the key")
+	require.True(t, fault.HasCode(err, fault.TimedOut))
+	require.Equal(t, late, s.AddRemoteSignerAdvice(late, []int{0}), "its node has the key")
 	refused := fault.New(fault.Refused, "no")
-	require.Equal(t, refused, s.AskForSigners(refused, []int{1}))
-	require.NoError(t, s.AskForSigners(nil, []int{1}))
+	require.Equal(t, refused, s.AddRemoteSignerAdvice(refused, []int{1}))
+	require.NoError(t, s.AddRemoteSignerAdvice(nil, []int{1}))
 }

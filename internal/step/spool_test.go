@@ -14,10 +14,10 @@ import (
 func TestTheReadableLogEndsWithTheResultOrTheCause(t *testing.T) {
 	for want, s := range map[string]fixed{
 		"  fixed            staked\n":                        {res: step.Result{Message: "staked"}},
-		"error: refused\ncause: too few\nnext:  request 4\n": {err: fault.New(fault.Refused, "refused").Because("too few").Hint("request 4")},
+		"error: refused\ncause: too few\nnext:  request 4\n": {err: fault.New(fault.Refused, "refused").Because("too few").WithAdvice("request 4")},
 	} {
 		unset(t)
-		t.Setenv(spool.Variable, t.TempDir())
+		t.Setenv(spool.DirVariable, t.TempDir())
 		t.Setenv("ROLLCALL_TERMINATION_LOG", t.TempDir())
 		require.EqualValues(t, fault.CodeOf(s.err), step.Main(s, nil))
 		var out strings.Builder

@@ -16,23 +16,23 @@ const stableAfter = 10 * time.Second
 
 // WaitForStableCount waits until no GitOps tool is in the middle of changing the validator count, and returns the network. If the
 // count keeps changing, it logs a warning and returns the latest state.
-func (s *Session) Steady(ctx context.Context) (*v1alpha1.ValidatorNetwork, error) {
-	n, unchangedSince, pendingChange := s.Network, time.Now(), network.Changing(s.Network)
+func (s *Session) WaitForStableCount(ctx context.Context) (*v1alpha1.ValidatorNetwork, error) {
+	n, unchangedSince, pendingChange := s.Network, time.Now(), network.PendingManifestChange(s.Network)
 	if pendingChange == "" {
 		return n, nil
 	}
-	err := s.Wait(ctx, "the changed manifest to stabilize", 6*stableAfter, time.Second, func(ctx context.Context) (_ Outcome, err error) {
+	err := s.Wait(ctx, "the changed manifest to stabilize", 6*stableAfter, time.Second, func(ctx context.Context) (_ PollResult, err error) {
 		if n, err = s.Store.Get(ctx); err != nil {
-			return Outcome{}, err
+			return PollResult{}, err
 		}
-		if latest := network.Changing(n); latest != pendingChange {
+		if latest := network.PendingManifestChange(n); latest != pendingChange {
 			unchangedSince, pendingChange = time.Now(), latest
 		}
 		return DoneIf(pendingChange == "" || time.Since(unchangedSince) >= stableAfter, pendingChange), nil
 	})
-	if fault.Is(err, fault.TimedOut) {
+	if fault.HasCode(err, fault.TimedOut) {
 		s.Log.Warn("the manifest keeps changing", "now", pendingChange)
 		err = nil
 	}
-	return s.Store.InKeptOrder(n), err
+	return s.Store.WithFrozenOrdinals(n), err
 }

@@ -35,7 +35,7 @@ import (
 )
 
 // EnvPrefix begins the name of every environment variable.
-const Prefix = "ROLLCALL"
+const EnvPrefix = "ROLLCALL"
 
 // Result is the outcome of a successful step. Each entry of Outputs becomes a file in ROLLCALL_OUT. Message and Outputs
 // also form the container's termination message, so they must not contain secrets.
@@ -49,13 +49,13 @@ type Result struct {
 }
 
 // ResultWithAdvice returns the result of a step that has succeeded, and whose message tells the user what to do next.
-func Advising(message remedy.Advice) Result {
+func ResultWithAdvice(message remedy.Advice) Result {
 	return Result{Message: message.String(), Commands: message.Commands()}
 }
 
 // RemediesAttr returns a log attribute with the commands that the entry suggests. The kubectl plugin uses it to add the
 // user's flags, such as --context, to those commands.
-func Remedies(commands []remedy.Command) slog.Attr {
+func RemediesAttr(commands []remedy.Command) slog.Attr {
 	if len(commands) == 0 {
 		return slog.Attr{}
 	}
@@ -86,34 +86,34 @@ func Main(s Step, args []string) int {
 		log.Warn("requests within the cluster may be sent to the HTTP proxy", "error", err)
 	}
 	spoolDir := spool.FromEnvironment()
-	unregister, err := spoolDir.Join(s.Name())
+	unregister, err := spoolDir.RegisterStep(s.Name())
 	if err != nil {
-		err = fault.New(fault.Config, "%w", err).Hint("set %s to a directory that the pod's containers share", spool.Variable)
-		return finish(s, Result{}, err, "")
+		err = fault.New(fault.Config, "%w", err).WithAdvice("set %s to a directory that the pod's containers share", spool.DirVariable)
+		return reportAndExitCode(s, Result{}, err, "")
 	}
 	defer unregister()
 	// The spool is a directory from which the pod's main container prints a readable log. logCopy is set only if the
 	// step runs, so that a skipped step adds nothing to that log.
 	var logCopy spool.Dir
-	result, err := inTurn(ctx, s.Name(), func() (Result, error) {
+	result, err := runAfterPreviousStep(ctx, s.Name(), func() (Result, error) {
 		logCopy = spoolDir
 		return runRecovering(ctx, s, NewLogger(io.MultiWriter(os.Stderr, logCopy)))
 	})
 	if stoppedBySignal(ctx, err) {
-		err = fault.New(fault.Transient, "stopped by a signal").Wrap(err).Hint("%s", remedy.Resume)
+		err = fault.New(fault.Transient, "stopped by a signal").Wrap(err).WithAdvice("%s", remedy.RunAgainToResume)
 	}
-	return finish(s, result, err, logCopy)
+	return reportAndExitCode(s, result, err, logCopy)
 }
 
 // reportAndExitCode reports how a step has ended, and returns its exit code.
-func finish(s Step, result Result, err error, logCopy spool.Dir) int {
+func reportAndExitCode(s Step, result Result, err error, logCopy spool.Dir) int {
 	log := NewLogger(io.MultiWriter(os.Stderr, logCopy)).With("step", s.Name())
 	message := termination.Message{Step: s.Name(), Text: result.Message, Commands: result.Commands}
 	if err != nil {
-		message = termination.Failure(s.Name(), err)
+		message = termination.FailureMessage(s.Name(), err)
 	}
 	message.Outputs = result.Outputs
-	messageComplete, reportErr := report(message)
+	messageComplete, reportErr := writeOutputs(message)
 	if reportErr != nil {
 		log.Warn("cannot write the step's outputs or termination message", "error", reportErr)
 	}
@@ -124,15 +124,15 @@ func finish(s Step, result Result, err error, logCopy spool.Dir) int {
 		if text := err.Error(); strings.Contains(text, "\n") && !messageComplete {
 			fmt.Fprintln(textStream(), text)
 		}
-		log.Error(Line(err), "exitCode", int(code), "reason", code.String(), Remedies(message.Commands))
+		log.Error(ErrorLine(err), "exitCode", int(code), "reason", code.String(), RemediesAttr(message.Commands))
 		fmt.Fprint(logCopy, fault.Describe(err))
 		return int(code)
 	}
 	for _, name := range slices.Sorted(maps.Keys(result.Outputs)) {
 		log = log.With(name, result.Outputs[name])
 	}
-	log.Info(result.Message, Remedies(result.Commands))
-	if err := logCopy.Succeed(s.Name(), termination.OneLine(cmp.Or(result.Proof, result.Message))); err != nil {
+	log.Info(result.Message, RemediesAttr(result.Commands))
+	if err := logCopy.RecordSuccess(s.Name(), termination.OneLine(cmp.Or(result.Proof, result.Message))); err != nil {
 		log.Warn("cannot write the step's proof", "error", err)
 	}
 	return int(fault.OK)
@@ -140,10 +140,10 @@ func finish(s Step, result Result, err error, logCopy spool.Dir) int {
 
 // runAfterPreviousStep calls work after the previous step of the pod has succeeded. If that step has failed, this step
 // is skipped, which does not count as a failure.
-func inTurn(ctx context.Context, name string, work func() (Result, error)) (result Result, err error) {
+func runAfterPreviousStep(ctx context.Context, name string, work func() (Result, error)) (result Result, err error) {
 	ownTurn, err := takeTurn(name)
 	if err != nil {
-		return Result{}, fault.New(fault.Config, "%w", err).Hint("set ROLLCALL_OUT to a directory that the steps share")
+		return Result{}, fault.New(fault.Config, "%w", err).WithAdvice("set ROLLCALL_OUT to a directory that the steps share")
 	}
 	skipReason, err := ownTurn.await(ctx)
 	if err != nil {
@@ -163,7 +163,7 @@ func runRecovering(ctx context.Context, s Step, log *slog.Logger) (result Result
 	defer func() {
 		if cause := recover(); cause != nil {
 			log.Error("the step has panicked", "stack", string(debug.Stack()))
-			err = fault.New(fault.Unexpected, "internal error: %v", cause).Hint("%s, and report the log as a bug", remedy.Resume)
+			err = fault.New(fault.Unexpected, "internal error: %v", cause).WithAdvice("%s, and report the log as a bug", remedy.RunAgainToResume)
 		}
 	}()
 	return s.Run(ctx, log)
@@ -183,14 +183,14 @@ func stoppedBySignal(ctx context.Context, err error) bool {
 // (debug, info, warn, error) sets its level; info when unset or unknown.
 func NewLogger(w io.Writer) *slog.Logger {
 	var level slog.Level
-	if err := level.UnmarshalText([]byte(os.Getenv(Prefix + "_LOG_LEVEL"))); err != nil {
+	if err := level.UnmarshalText([]byte(os.Getenv(EnvPrefix + "_LOG_LEVEL"))); err != nil {
 		level = slog.LevelInfo
 	}
 	return slog.New(slog.NewJSONHandler(w, &slog.HandlerOptions{Level: level, ReplaceAttr: expandError}))
 }
 
 // ErrorLine flattens an error into one line; empty for nil.
-func Line(err error) string {
+func ErrorLine(err error) string {
 	if err == nil {
 		return ""
 	}
@@ -204,7 +204,7 @@ func tableOutput() io.Writer { return io.MultiWriter(textStream(), spool.FromEnv
 // runtime reads the two streams independently, so with separate streams a log line could split a table. PrintPlan also
 // relies on the order of log and text.
 func textStream() io.Writer {
-	if os.Getenv("KUBERNETES_SERVICE_HOST") != "" && os.Getenv(Prefix+"_POD") != "" {
+	if os.Getenv("KUBERNETES_SERVICE_HOST") != "" && os.Getenv(EnvPrefix+"_POD") != "" {
 		return os.Stderr
 	}
 	return os.Stdout
@@ -212,7 +212,7 @@ func textStream() io.Writer {
 
 // writeOutputs writes the outputs, and the termination message if the process has a file for it. It
 // returns whether that file now holds the whole text.
-func report(message termination.Message) (complete bool, err error) {
+func writeOutputs(message termination.Message) (complete bool, err error) {
 	var errs []error
 	if path := terminationPath(); path != "" {
 		var encoded []byte
@@ -222,7 +222,7 @@ func report(message termination.Message) (complete bool, err error) {
 		}
 		complete, errs = complete && err == nil, append(errs, err)
 	}
-	if dir := os.Getenv(Prefix + "_OUT"); dir != "" {
+	if dir := os.Getenv(EnvPrefix + "_OUT"); dir != "" {
 		errs = append(errs, os.MkdirAll(dir, 0o755))
 		for name, value := range message.Outputs {
 			errs = append(errs, os.WriteFile(filepath.Join(dir, name), []byte(value), 0o644))
@@ -233,7 +233,7 @@ func report(message termination.Message) (complete bool, err error) {
 
 // terminationPath returns the path of the container's termination log, or "" if there is none.
 func terminationPath() string {
-	path := cmp.Or(os.Getenv(Prefix+"_TERMINATION_LOG"), "/dev/termination-log")
+	path := cmp.Or(os.Getenv(EnvPrefix+"_TERMINATION_LOG"), "/dev/termination-log")
 	if f, err := os.OpenFile(path, os.O_WRONLY, 0); err == nil {
 		_ = f.Close()
 		return path

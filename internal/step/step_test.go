@@ -129,8 +129,8 @@ func TestLongOutputsLeaveTheTerminationMessageButNotTheFiles(t *testing.T) {
 
 func TestLine(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, "a; b; c", step.Line(errors.New("a\n\n  b\r\nc\n")))
-	require.Equal(t, "a", step.Line(errors.New("a")))
+	require.Equal(t, "a; b; c", step.ErrorLine(errors.New("a\n\n  b\r\nc\n")))
+	require.Equal(t, "a", step.ErrorLine(errors.New("a")))
 }
 
 func TestLogsAreJSONAtTheWantedLevel(t *testing.T) {

@@ -30,33 +30,33 @@ type Substitutes struct {
 // Open returns a session that uses the substitutes. Steps use config to create clients that Clients does not include.
 func (subs *Substitutes) Open(step string, common Common, config *rest.Config, log *slog.Logger) *Session {
 	s := &Session{
-		checked: &restartcheck.Cache{}, Step: step, Common: common, Config: config, Now: time.Now,
-		Out: os.Stdout, Taker: census.Taker{Clients: subs.Clients}, substitutes: subs,
+		restartCheckCache: &restartcheck.Cache{}, Step: step, Common: common, Config: config, Now: time.Now,
+		Out: os.Stdout, Collector: census.Collector{Clients: subs.Clients}, substitutes: subs,
 	}
-	s.LogTo(log)
+	s.SetLogger(log)
 	return s
 }
 
 // connect opens the session of another step in the same cluster.
 func (s *Session) connect(step string) (*Session, error) {
 	if s.substitutes != nil {
-		return s.substitutes.Open(step, s.Common, s.Config, s.log), nil
+		return s.substitutes.Open(step, s.Common, s.Config, s.baseLog), nil
 	}
-	return Connect(step, s.Common, s.Config, s.Clients.Namespace, s.log)
+	return Connect(step, s.Common, s.Config, s.Clients.Namespace, s.baseLog)
 }
 
 // newAdapter returns the adapter of a network's chain.
-func (s *Session) adapter(n *v1alpha1.ValidatorNetwork, endpoints []chain.Endpoint, clientOptions ...comet.Option) (chain.Adapter, error) {
+func (s *Session) newAdapter(n *v1alpha1.ValidatorNetwork, endpoints []chain.Endpoint, clientOptions ...comet.Option) (chain.Adapter, error) {
 	if s.substitutes != nil {
 		return s.substitutes.Adapter(n, endpoints)
 	}
-	return adapters.Of(n.Spec, endpoints, clientOptions...)
+	return adapters.FromSpec(n.Spec, endpoints, clientOptions...)
 }
 
 // loadConfig fills the configuration of a step that runs in this session's process.
-func (s *Session) load(config any) error {
+func (s *Session) loadConfig(config any) error {
 	if s.substitutes != nil {
 		return s.substitutes.Load(config)
 	}
-	return Load(config)
+	return LoadFromEnvironment(config)
 }

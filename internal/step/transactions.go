@@ -21,13 +21,13 @@ import (
 // SendRecordedTransactions calls send with a chain.Origin that records each transaction in the status before its
 // broadcast. send may use that value concurrently. The session must hold the lock. After a failure the records stay, so
 // that AwaitTransactions can wait for their results.
-func (s *Session) Transact(ctx context.Context, kind v1alpha1.TxKind, send func(chain.Origin) error) error {
+func (s *Session) SendRecordedTransactions(ctx context.Context, kind v1alpha1.TxKind, send func(chain.Origin) error) error {
 	writeSlot := make(chan struct{}, 1) // concurrent writes of the status would conflict
-	origin := chain.Origin{Token: s.Held.Token(), Run: s.Common.RunUID, Check: s.Held.Check}
-	origin.Record = func(ctx context.Context, tx chain.InFlight) error {
+	origin := chain.Origin{Token: s.LockHold.Token(), Run: s.Common.RunUID, CheckLock: s.LockHold.Check}
+	origin.RecordTx = func(ctx context.Context, tx chain.InFlightTx) error {
 		writeSlot <- struct{}{}
 		defer func() { <-writeSlot }()
-		return s.recordTransaction(ctx, *network.StoredTx(kind, tx))
+		return s.recordTransaction(ctx, *network.ToStoredTx(kind, tx))
 	}
 	if err := send(origin); err != nil {
 		return err
@@ -39,7 +39,7 @@ func (s *Session) Transact(ctx context.Context, kind v1alpha1.TxKind, send func(
 // forgetTransactions removes the records of one kind. It only logs a failure: a leftover record costs one query later,
 // whereas a failed step could leave a proposal without its votes.
 func (s *Session) forgetTransactions(ctx context.Context, kind v1alpha1.TxKind) {
-	if _, err := s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+	if _, err := s.Store.UpdateStatus(ctx, s.LockHold.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		before := len(n.Status.Transactions)
 		n.Status.Transactions = slices.DeleteFunc(n.Status.Transactions, func(tx v1alpha1.InFlightTx) bool { return tx.Kind == kind })
 		return len(n.Status.Transactions) < before
@@ -51,7 +51,7 @@ func (s *Session) forgetTransactions(ctx context.Context, kind v1alpha1.TxKind) 
 // recordTransaction adds a transaction to the status. It drops the records that have expired, and those of the same
 // kind and account.
 func (s *Session) recordTransaction(ctx context.Context, tx v1alpha1.InFlightTx) error {
-	n, err := s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+	n, err := s.Store.UpdateStatus(ctx, s.LockHold.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		obsolete := func(old v1alpha1.InFlightTx) bool {
 			return old.Until < tx.Height || old.Kind == tx.Kind && old.Account == tx.Account
 		}
@@ -60,7 +60,7 @@ func (s *Session) recordTransaction(ctx context.Context, tx v1alpha1.InFlightTx)
 	})
 	if err == nil && !slices.Contains(n.Status.Transactions, tx) { // an older CRD makes the API server prune the field
 		return fault.New(fault.Config, "the ValidatorNetwork CRD has no field status.transactions").
-			Hint("update the CRDs: %s", remedy.UpdateCRDs())
+			WithAdvice("update the CRDs: %s", remedy.UpdateCRDs())
 	}
 	return err
 }
@@ -73,13 +73,13 @@ func (s *Session) AwaitTransactions(ctx context.Context, kind v1alpha1.TxKind) (
 		if stored.Kind != kind || control.Disabled("record-transactions") {
 			continue
 		}
-		tx, err := network.SentTx(&stored)
+		tx, err := network.FromStoredTx(&stored)
 		if err != nil {
 			return 0, err
 		}
-		limit := Limit{Blocks: tx.Until - tx.From + extraBlocks, Floor: time.Minute}
+		limit := WaitLimit{Blocks: tx.Until - tx.From + extraBlocks, MinDuration: time.Minute}
 		description := "the outcome of transaction " + tx.Hash
-		err = s.WaitBlocks(ctx, description, limit, time.Second, func(ctx context.Context, _ *Pulse) (Outcome, error) {
+		err = s.WaitOnBlocks(ctx, description, limit, time.Second, func(ctx context.Context, _ *BlockMonitor) (PollResult, error) {
 			result, err := s.Adapter.Outcome(ctx, tx)
 			height = max(height, result.Height)
 			return DoneIf(result.State != chain.TxPending, fmt.Sprintf("a block with it, or block %d", tx.Until)), err

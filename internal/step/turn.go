@@ -45,9 +45,9 @@ type turn struct {
 	previousStep string
 }
 
-func turnOrder() []string { return strings.Fields(os.Getenv(Prefix + "_ORDER")) }
+func turnOrder() []string { return strings.Fields(os.Getenv(EnvPrefix + "_ORDER")) }
 
-func turnsDir() string { return filepath.Join(os.Getenv(Prefix+"_OUT"), ".turns") }
+func turnsDir() string { return filepath.Join(os.Getenv(EnvPrefix+"_OUT"), ".turns") }
 
 // takeTurn creates and locks the step's state file. It returns nil if ROLLCALL_ORDER does not list the step.
 func takeTurn(name string) (*turn, error) {
@@ -96,7 +96,7 @@ func (t *turn) await(ctx context.Context) (skipReason string, err error) {
 		select {
 		case <-ctx.Done():
 			return "", fault.New(fault.Transient, "stopped by a signal while step %s was in progress", t.previousStep).
-				Hint("%s", remedy.Resume)
+				WithAdvice("%s", remedy.RunAgainToResume)
 		case state := <-ended:
 			if state != turnDone {
 				return t.skip(state), nil
@@ -141,7 +141,7 @@ func (t *turn) end(err error) {
 		return
 	}
 	state := turnDone
-	if fault.Is(err, fault.Transient) {
+	if fault.HasCode(err, fault.Transient) {
 		state = turnInterrupted
 	} else if err != nil {
 		state = turnFailed

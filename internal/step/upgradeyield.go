@@ -46,8 +46,8 @@ func (s *Session) yieldToUpgrade(ctx context.Context) (_ context.Context, stop f
 				if n, err := store.Get(ctx); err == nil && len(rollout.FutureUpgrades(n)) > 0 {
 					if upgrade, due := dueUpgrade(ctx, adapter, n); due && willHalt(ctx, clients, n, upgrade) {
 						cancel(fault.New(fault.Refused, "the run stops and releases the lock, because upgrade %q is due at height %d", upgrade.Name, upgrade.Height).
-							Hint("%s after the upgrade; otherwise %s then",
-								remedy.Wait.As("reconcile continues the accepted work"), remedy.CommandAgain))
+							WithAdvice("%s after the upgrade; otherwise %s then",
+								remedy.Wait.WithText("reconcile continues the accepted work"), remedy.RunCommandAgain))
 					}
 				}
 			}
@@ -66,7 +66,7 @@ func willHalt(ctx context.Context, clients *kube.Clients, n *v1alpha1.ValidatorN
 	if height == 0 {
 		return true
 	}
-	units, err := workload.NewPartial(clients, n).List(ctx)
+	units, err := workload.NewAllowingUnreadable(clients, n).List(ctx)
 	if err != nil {
 		return false
 	}
@@ -82,7 +82,7 @@ func willHalt(ctx context.Context, clients *kube.Clients, n *v1alpha1.ValidatorN
 // the chain is halted below the upgrade's height, the upgrade is not due, because the chain may need this run in order
 // to continue.
 func dueUpgrade(ctx context.Context, chainAdapter chain.Adapter, n *v1alpha1.ValidatorNetwork) (upgrade chain.Upgrade, due bool) {
-	upgrader, ok := chainAdapter.(chain.Upgrader)
+	upgrader, ok := chainAdapter.(chain.UpgradePlanReporter)
 	if !ok {
 		return upgrade, false
 	}
@@ -100,8 +100,8 @@ func dueUpgrade(ctx context.Context, chainAdapter chain.Adapter, n *v1alpha1.Val
 		if network.UpgradeEntry(n, upgrade.Name) == nil || network.UpgradeRecord(n, upgrade.Name) != nil {
 			return upgrade, false
 		}
-		interval := chain.Interval(ctx, chainAdapter, endpoint, node.Height)
-		running := interval > 0 && time.Since(node.BlockTime) < census.Window*interval
+		interval := chain.QueryBlockInterval(ctx, chainAdapter, endpoint, node.Height)
+		running := interval > 0 && time.Since(node.BlockTime) < census.CommitWindow*interval
 		return upgrade, node.Height >= upgrade.Height || running && time.Duration(upgrade.Height-node.Height)*interval <= upgradeLeadTime
 	}
 	return upgrade, false

@@ -15,7 +15,7 @@ import (
 // upgradingChain is at height 1000, and produces a block each second.
 type upgradingChain struct {
 	chain.Adapter
-	chain.Upgrader
+	chain.UpgradePlanReporter
 	plan chain.Upgrade
 }
 

@@ -15,7 +15,7 @@ func (s *Session) user() string {
 	case common.User != "":
 		return common.User
 	case common.RunKind == remedy.ViaWorkflow:
-		return cmp.Or(creator(common.RunLabels), "Argo")
+		return cmp.Or(workflowCreator(common.RunLabels), "Argo")
 	case common.Pod != "":
 		return "unknown" // a container's user is not a person
 	}
@@ -28,7 +28,7 @@ func (s *Session) user() string {
 // workflowCreator returns the user who submitted a Workflow, from the labels that Argo sets. It is empty if Argo has
 // recorded no user, as for a kubeconfig with a credential plugin. With single sign-on, the label "creator" is an opaque
 // ID, so the user name and the email address are preferred.
-func creator(encodedLabels string) string {
+func workflowCreator(encodedLabels string) string {
 	const label = "workflows.argoproj.io/creator"
 	var labels map[string]string
 	if json.Unmarshal([]byte(encodedLabels), &labels) != nil {

@@ -19,12 +19,12 @@ const progressLogInterval = 10 * time.Second
 
 // authErrorGracePeriod is how long a wait tolerates 401 and 403 for a request that has succeeded before.
 // An API server that is starting answers requests before it has loaded the RBAC rules.
-const denialGrace = time.Minute
+const authErrorGracePeriod = time.Minute
 
 // maxExtendedWait is the time after which progress no longer extends a wait. It is a duration and not a number of
 // blocks, because a paused chain produces no blocks. It leaves time for a rollback before the deadline of a run, which
 // is one day.
-const progressCeiling = 20 * time.Hour
+const maxExtendedWait = 20 * time.Hour
 
 // errWaiting makes the retry loop poll again.
 var errWaiting = errors.New("not yet")
@@ -35,12 +35,12 @@ var errWaiting = errors.New("not yet")
 // Transient errors and the timeouts of single requests are retried. An authorization error for an API request that has
 // succeeded before is retried for a minute. Any other error ends the wait.
 func (s *Session) Wait(ctx context.Context, description string, limit, interval time.Duration, poll Poll) error {
-	return s.WaitOn(ctx, nil, description, limit, interval, poll)
+	return s.WaitWithEvents(ctx, nil, description, limit, interval, poll)
 }
 
 // WaitWithEvents is like Wait, but also polls after each event on the channel that watchChanges returns. The context of
 // watchChanges ends with the wait.
-func (s *Session) WaitOn(
+func (s *Session) WaitWithEvents(
 	ctx context.Context, watchChanges func(context.Context) <-chan struct{}, description string, limit, interval time.Duration, poll Poll,
 ) error {
 	var changed <-chan struct{}
@@ -49,38 +49,38 @@ func (s *Session) WaitOn(
 		defer stop()
 		changed = watchChanges(watchCtx)
 	}
-	return s.wait(ctx, wait{what: description, limit: Limit{Floor: limit}, every: interval, changed: changed}, poll)
+	return s.wait(ctx, waitSpec{description: description, limit: WaitLimit{MinDuration: limit}, pollInterval: interval, changed: changed}, poll)
 }
 
 // WaitOnBlocks is like Wait, for a condition that depends on new blocks. It polls after each block, and also at the
 // given interval. On a slow chain, that interval is extended.
-func (s *Session) WaitBlocks(
-	ctx context.Context, description string, limit Limit, interval time.Duration, poll func(context.Context, *Pulse) (Outcome, error),
+func (s *Session) WaitOnBlocks(
+	ctx context.Context, description string, limit WaitLimit, interval time.Duration, poll func(context.Context, *BlockMonitor) (PollResult, error),
 ) error {
 	watchCtx, stop := context.WithCancel(ctx)
 	defer stop()
-	monitor := s.Pulse(watchCtx)
-	spec := wait{what: description, limit: limit, every: interval, changed: monitor.newBlock, pulse: monitor}
-	return s.wait(ctx, spec, func(ctx context.Context) (Outcome, error) { return poll(ctx, monitor) })
+	monitor := s.MonitorBlocks(watchCtx)
+	spec := waitSpec{description: description, limit: limit, pollInterval: interval, changed: monitor.newBlock, blocks: monitor}
+	return s.wait(ctx, spec, func(ctx context.Context) (PollResult, error) { return poll(ctx, monitor) })
 }
 
 // waitSpec has the parameters of one wait.
-type wait struct {
-	what    string
-	limit   Limit
-	every   time.Duration
-	changed <-chan struct{}
-	pulse   *Pulse // nil when the limit has no blocks
+type waitSpec struct {
+	description  string
+	limit        WaitLimit
+	pollInterval time.Duration
+	changed      <-chan struct{}
+	blocks       *BlockMonitor // nil when the limit has no blocks
 }
 
 // nextPollDelay is the time until the next poll, if nothing changes.
-func (w wait) pause(waited time.Duration) time.Duration {
-	delay := w.every
-	if w.pulse != nil {
-		delay = max(delay, w.pulse.Interval()/20)
+func (w waitSpec) nextPollDelay(waited time.Duration) time.Duration {
+	delay := w.pollInterval
+	if w.blocks != nil {
+		delay = max(delay, w.blocks.Interval()/20)
 	}
 	delay, _ = retry.WithJitterPercent(10, retry.NewConstant(max(delay, 1))).Next()
-	if remaining := w.limit.Floor - waited; remaining > 0 {
+	if remaining := w.limit.MinDuration - waited; remaining > 0 {
 		return min(delay, remaining)
 	}
 	return delay
@@ -88,30 +88,30 @@ func (w wait) pause(waited time.Duration) time.Duration {
 
 // isTimeUp reports whether the time is up. Progress restarts the timeout, so only the time since the last progress
 // counts, until the wait has lasted for maxExtendedWait.
-func (w wait) over(waited, sinceProgress time.Duration) bool {
-	if waited < progressCeiling {
+func (w waitSpec) isTimeUp(waited, sinceProgress time.Duration) bool {
+	if waited < maxExtendedWait {
 		waited = min(waited, sinceProgress)
 	}
-	return w.limit.Over(waited, w.pulse)
+	return w.limit.IsReached(waited, w.blocks)
 }
 
 // waitState is what the polls of a wait have found.
 type waitState struct {
-	outcome  Outcome   // of the last poll whose requests succeeded
-	err      error     // of the last poll
-	deniedAt time.Time // when the current series of tolerated authorization errors began, or zero
-	missing  string    // what the last poll was still waiting for
-	commands []remedy.Command
-	advanced time.Time // when a poll last reported progress
+	outcome        PollResult // of the last poll whose requests succeeded
+	err            error      // of the last poll
+	deniedAt       time.Time  // when the current series of tolerated authorization errors began, or zero
+	missing        string     // what the last poll was still waiting for
+	commands       []remedy.Command
+	lastProgressAt time.Time // when a poll last reported progress
 }
 
 // update polls once. It returns errWaiting if the wait continues, and otherwise the result of the wait.
 func (w *waitState) update(ctx context.Context, poll Poll, now func() time.Time) error {
-	var collected quoted
+	var collected quotedCommands
 	pollCtx, wasAllowed := kube.TraceDenials(context.WithValue(ctx, quotedKey{}, &collected))
 	result, err := poll(pollCtx)
-	if result.Progress {
-		w.advanced = time.Now()
+	if result.MadeProgress {
+		w.lastProgressAt = time.Now()
 	}
 	deniedAt := cmp.Or(w.deniedAt, now())
 	w.err, w.deniedAt = err, time.Time{}
@@ -122,20 +122,20 @@ func (w *waitState) update(ctx context.Context, poll Poll, now func() time.Time)
 		return result.Failure
 	case err == nil:
 		w.outcome = result
-	case wasAllowed(err) && now().Sub(deniedAt) < denialGrace:
+	case wasAllowed(err) && now().Sub(deniedAt) < authErrorGracePeriod:
 		w.deniedAt = deniedAt
-	case !fault.Is(err, fault.Transient) && !fault.Is(err, fault.TimedOut):
+	case !fault.HasCode(err, fault.Transient) && !fault.HasCode(err, fault.TimedOut):
 		return err
 	}
-	w.missing = result.Waiting
-	if obstacle := cmp.Or(err, result.Refusal); obstacle != nil {
-		w.missing = Quote(pollCtx, obstacle)
+	w.missing = result.WaitingFor
+	if obstacle := cmp.Or(err, result.Obstacle); obstacle != nil {
+		w.missing = QuoteError(pollCtx, obstacle)
 	}
 	w.commands = collected.commands
 	return errWaiting
 }
 
-func (s *Session) wait(ctx context.Context, spec wait, poll Poll) error {
+func (s *Session) wait(ctx context.Context, spec waitSpec, poll Poll) error {
 	start, isFirstPoll := s.Now(), true
 	var state waitState
 	var logged string
@@ -144,7 +144,7 @@ func (s *Session) wait(ctx context.Context, spec wait, poll Poll) error {
 	// The backoff only ends the loop, and has a negligible delay. The real pause is inside the loop, because an event
 	// could not shorten the delay of a backoff.
 	untilLimit := retry.BackoffFunc(func() (time.Duration, bool) {
-		return 1, spec.over(waited(), time.Since(state.advanced))
+		return 1, spec.isTimeUp(waited(), time.Since(state.lastProgressAt))
 	})
 	err := retry.Do(ctx, untilLimit, func(ctx context.Context) error {
 		if !isFirstPoll {
@@ -152,7 +152,7 @@ func (s *Session) wait(ctx context.Context, spec wait, poll Poll) error {
 			case <-ctx.Done():
 				return context.Cause(ctx)
 			case <-spec.changed:
-			case <-time.After(spec.pause(waited())):
+			case <-time.After(spec.nextPollDelay(waited())):
 			}
 		}
 		isFirstPoll = false
@@ -161,50 +161,50 @@ func (s *Session) wait(ctx context.Context, spec wait, poll Poll) error {
 		}
 		if state.missing != logged || time.Since(loggedAt) > progressLogInterval {
 			logged, loggedAt = state.missing, time.Now()
-			s.Log.Info("waiting: "+spec.what, "for", logged, "elapsed", waited().Round(100*time.Millisecond).String(), Remedies(state.commands))
+			s.Log.Info("waiting: "+spec.description, "for", logged, "elapsed", waited().Round(100*time.Millisecond).String(), RemediesAttr(state.commands))
 		}
 		return retry.RetryableError(errWaiting)
 	})
 	switch {
 	case errors.Is(err, errWaiting):
-		return spec.timeout(waited(), state)
+		return spec.timeoutError(waited(), state)
 	case err != nil && ctx.Err() != nil:
 		if cause := context.Cause(ctx); fault.CodeOf(cause) != fault.Unexpected {
 			return cause
 		}
-		return fault.New(fault.Transient, "stopped while waiting for %s", spec.what).Because("%s", state.missing).Hint("%s", remedy.Resume)
+		return fault.New(fault.Transient, "stopped while waiting for %s", spec.description).Because("%s", state.missing).WithAdvice("%s", remedy.RunAgainToResume)
 	}
 	return err
 }
 
 // timeoutError is the error of a wait whose time is up.
-func (w wait) timeout(waited time.Duration, last waitState) error {
+func (w waitSpec) timeoutError(waited time.Duration, last waitState) error {
 	// Callers treat a timeout as a failure, and may roll back. An authorization error or an unreadable cluster does not
 	// show that anything has failed, so that error is returned instead.
-	if !last.deniedAt.IsZero() || errors.Is(last.err, workload.ErrUnknown) {
+	if !last.deniedAt.IsZero() || errors.Is(last.err, workload.ErrClusterUnreadable) {
 		return last.err
 	}
-	if last.outcome.Refusal != nil {
-		return last.outcome.Refusal
+	if last.outcome.Obstacle != nil {
+		return last.outcome.Obstacle
 	}
-	elapsed, halted, note := w.limit.Floor, false, ""
-	if waited >= progressCeiling {
+	elapsed, halted, note := w.limit.MinDuration, false, ""
+	if waited >= maxExtendedWait {
 		elapsed = waited.Round(time.Second)
 	}
 	if w.limit.Blocks > 0 {
 		elapsed = waited.Round(time.Second)
-		halted = w.pulse.HaltSuspected()
+		halted = w.blocks.IsHaltSuspected()
 		switch {
 		case halted:
 			note = "; the chain is halted"
-		case w.pulse.Idle():
+		case w.blocks.IsIdle():
 			note = "; the chain produces blocks only for transactions, and has none"
 		}
 	}
-	err := fault.New(fault.TimedOut, "timed out after %s waiting for %s", elapsed, w.what).
-		Because("%s%s", cmp.Or(Advice(last.err), remedy.Text(last.missing)), note).DefaultHint()
+	err := fault.New(fault.TimedOut, "timed out after %s waiting for %s", elapsed, w.description).
+		Because("%s%s", cmp.Or(ErrorAdvice(last.err), remedy.Text(last.missing)), note).WithDefaultAdvice()
 	if halted {
-		err = err.Hint("find the cause with: %s", remedy.Doctor())
+		err = err.WithAdvice("find the cause with: %s", remedy.Doctor())
 	}
-	return fault.About(err, fault.Subject{Awaited: w.what})
+	return fault.WithSubject(err, fault.Subject{WaitGoal: w.description})
 }

@@ -31,7 +31,7 @@ func TestWaitEndsWhenDone(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T, s *step.Session, log *bytes.Buffer) {
 		start, asked := time.Now(), 0
-		err := s.Wait(t.Context(), "pods ready", time.Minute, time.Second, func(context.Context) (step.Outcome, error) {
+		err := s.Wait(t.Context(), "pods ready", time.Minute, time.Second, func(context.Context) (step.PollResult, error) {
 			asked++
 			return step.DoneIf(asked == 5, fmt.Sprintf("%d pods", 5-asked)), nil
 		})
@@ -47,7 +47,7 @@ func TestWaitIsBoundedAndKeepsTheLastWord(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T, s *step.Session, log *bytes.Buffer) {
 		start := time.Now()
-		err := s.Wait(t.Context(), "pods ready", time.Minute, time.Second, func(context.Context) (step.Outcome, error) {
+		err := s.Wait(t.Context(), "pods ready", time.Minute, time.Second, func(context.Context) (step.PollResult, error) {
 			return step.Waiting("pod validator-4"), nil
 		})
 		require.Equal(t, fault.TimedOut, fault.CodeOf(err))
@@ -70,10 +70,10 @@ func TestWaitOutlastsTransientErrors(t *testing.T) {
 			t.Parallel()
 			inFakeTime(t, func(t *testing.T, s *step.Session, log *bytes.Buffer) {
 				asked := 0
-				err := s.Wait(t.Context(), "x", time.Minute, time.Second, func(context.Context) (step.Outcome, error) {
+				err := s.Wait(t.Context(), "x", time.Minute, time.Second, func(context.Context) (step.PollResult, error) {
 					asked++
 					if asked < 3 {
-						return step.Outcome{}, passing
+						return step.PollResult{}, passing
 					}
 					return step.Done(), nil
 				})
@@ -83,8 +83,8 @@ func TestWaitOutlastsTransientErrors(t *testing.T) {
 		})
 	}
 	inFakeTime(t, func(t *testing.T, s *step.Session, _ *bytes.Buffer) {
-		err := s.Wait(t.Context(), "x", time.Minute, time.Second, func(context.Context) (step.Outcome, error) {
-			return step.Outcome{}, fault.New(fault.Transient, "connection refused")
+		err := s.Wait(t.Context(), "x", time.Minute, time.Second, func(context.Context) (step.PollResult, error) {
+			return step.PollResult{}, fault.New(fault.Transient, "connection refused")
 		})
 		require.Equal(t, fault.TimedOut, fault.CodeOf(err))
 		require.ErrorContains(t, err, "connection refused", "the last error is kept")
@@ -98,9 +98,9 @@ func TestWaitEndsAtOnceWithOtherErrors(t *testing.T) {
 	} {
 		inFakeTime(t, func(t *testing.T, s *step.Session, _ *bytes.Buffer) {
 			asked, start := 0, time.Now()
-			err := s.Wait(t.Context(), "x", time.Minute, time.Second, func(context.Context) (step.Outcome, error) {
+			err := s.Wait(t.Context(), "x", time.Minute, time.Second, func(context.Context) (step.PollResult, error) {
 				asked++
-				return step.Outcome{}, final
+				return step.PollResult{}, final
 			})
 			require.ErrorIs(t, err, final)
 			require.Equal(t, 1, asked)
@@ -125,7 +125,7 @@ func TestWaitSaysWhyItWasStopped(t *testing.T) {
 				ctx, cancel := context.WithCancelCause(t.Context())
 				time.AfterFunc(10*time.Second, func() { cancel(c.cause) })
 				start := time.Now()
-				err := s.Wait(ctx, "x", time.Hour, time.Minute, func(context.Context) (step.Outcome, error) {
+				err := s.Wait(ctx, "x", time.Hour, time.Minute, func(context.Context) (step.PollResult, error) {
 					return step.Waiting("pod validator-4"), nil
 				})
 				require.Equal(t, c.code, fault.CodeOf(err), "%v", err)
@@ -141,9 +141,9 @@ func TestWaitBlamesTheLostLockNotTheRequestItBroke(t *testing.T) {
 	inFakeTime(t, func(t *testing.T, s *step.Session, _ *bytes.Buffer) {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		lost := fault.New(fault.LockLost, "taken over")
-		err := s.Wait(ctx, "x", time.Hour, time.Second, func(ctx context.Context) (step.Outcome, error) {
+		err := s.Wait(ctx, "x", time.Hour, time.Second, func(ctx context.Context) (step.PollResult, error) {
 			cancel(lost)
-			return step.Outcome{}, errors.New("request cancelled")
+			return step.PollResult{}, errors.New("request cancelled")
 		})
 		require.ErrorIs(t, err, lost)
 	})
@@ -153,19 +153,19 @@ func TestWhatEndsAWait(t *testing.T) {
 	t.Parallel()
 	jailed, refusal := fault.New(fault.TimedOut, "jailed"), fault.New(fault.Refused, "no quorum")
 	for name, c := range map[string]struct {
-		outcome   step.Outcome
+		outcome   step.PollResult
 		err, want error
 		took      time.Duration
 	}{
 		"a failure, whatever its code":          {outcome: step.Failed(jailed), want: jailed},
-		"a refusal, when the time is up":        {outcome: step.DoneUnless(refusal), want: refusal, took: time.Minute},
+		"a refusal, when the time is up":        {outcome: step.DoneIfNil(refusal), want: refusal, took: time.Minute},
 		"not a result whose request has failed": {outcome: step.Done(), err: fault.New(fault.Transient, "no response"), took: time.Minute},
 	} {
 		inFakeTime(t, func(t *testing.T, s *step.Session, _ *bytes.Buffer) {
 			start := time.Now()
-			err := s.Wait(t.Context(), "a block", time.Minute, time.Second, func(context.Context) (step.Outcome, error) { return c.outcome, c.err })
+			err := s.Wait(t.Context(), "a block", time.Minute, time.Second, func(context.Context) (step.PollResult, error) { return c.outcome, c.err })
 			require.Equal(t, c.took, time.Since(start).Round(time.Second), name)
-			require.Equal(t, c.want == nil, step.Expired(err, "a block"), name)
+			require.Equal(t, c.want == nil, step.IsWaitTimeout(err, "a block"), name)
 			if c.want != nil {
 				require.ErrorIs(t, err, c.want, name)
 			}
@@ -185,10 +185,10 @@ func TestProgressExtendsAWaitUpToItsCeiling(t *testing.T) {
 	} {
 		inFakeTime(t, func(t *testing.T, s *step.Session, _ *bytes.Buffer) {
 			start := time.Now()
-			err := s.Wait(t.Context(), "a node", time.Hour, time.Minute, func(context.Context) (step.Outcome, error) {
+			err := s.Wait(t.Context(), "a node", time.Hour, time.Minute, func(context.Context) (step.PollResult, error) {
 				return step.Waiting("its start").WithProgress(time.Since(start) < c.advances), c.err
 			})
-			require.True(t, step.Expired(err, "a node"), name)
+			require.True(t, step.IsWaitTimeout(err, "a node"), name)
 			require.Equal(t, c.took, time.Since(start).Round(time.Hour), name)
 		})
 	}

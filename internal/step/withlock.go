@@ -13,7 +13,7 @@ const releaseTimeout = 20 * time.Second
 // maxWait for the lock. It does not replace status.lastOperation, so reconcile still continues an operation that was
 // interrupted earlier.
 func (s *Session) WithLock(ctx context.Context, maxWait time.Duration, work func(context.Context) error) error {
-	networkLock, err := s.Lock(s.Network)
+	networkLock, err := s.NewLock(s.Network)
 	if err != nil {
 		return err
 	}
@@ -21,9 +21,9 @@ func (s *Session) WithLock(ctx context.Context, maxWait time.Duration, work func
 	if err != nil {
 		return err
 	}
-	s.Held = hold
-	lockedCtx, stopRenewing := hold.Keep(ctx)
-	err = s.Read(lockedCtx)
+	s.LockHold = hold
+	lockedCtx, stopRenewing := hold.KeepRenewed(ctx)
+	err = s.ReadNetwork(lockedCtx)
 	if err == nil {
 		err = work(lockedCtx)
 	}
@@ -31,7 +31,7 @@ func (s *Session) WithLock(ctx context.Context, maxWait time.Duration, work func
 		err = cause // such as the loss of the lock
 	}
 	stopRenewing()
-	s.Held, err = nil, hold.Attribute(ctx, err)
+	s.LockHold, err = nil, hold.ExplainError(ctx, err)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
 	if err := hold.Release(ctx); err != nil { // the lock then expires after its TTL

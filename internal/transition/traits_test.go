@@ -15,11 +15,11 @@ func TestEveryKindOfTheAPIHasTraits(t *testing.T) {
 	source, err := os.ReadFile("../../api/v1alpha1/transition_types.go")
 	require.NoError(t, err)
 	declared := regexp.MustCompile(`TransitionKind = "(\w+)"`).FindAllSubmatch(source, -1)
-	require.Len(t, declared, len(kinds))
+	require.Len(t, declared, len(traitsByKind))
 	for _, match := range declared {
-		traits := kinds[v1alpha1.TransitionKind(match[1])]
+		traits := traitsByKind[v1alpha1.TransitionKind(match[1])]
 		require.NotEmpty(t, traits.Noun, "%s", match[1])
-		require.NotEmpty(t, traits.Finisher, "%s", match[1])
+		require.NotEmpty(t, traits.FinishingOperation, "%s", match[1])
 	}
 }
 
@@ -27,11 +27,11 @@ func TestAChangeOfKindAdaptsTheOtherFields(t *testing.T) {
 	t.Parallel()
 	trial := v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, FromRevision: "a", ToRevision: "b", JailHeight: 9}
 	for range 2 {
-		Become(&trial, v1alpha1.TransitionRollback)
+		ChangeKind(&trial, v1alpha1.TransitionRollback)
 		require.Equal(t, v1alpha1.Transition{Kind: v1alpha1.TransitionRollback, FromRevision: "b", ToRevision: "a", JailHeight: 9}, trial)
 	}
 	resync := v1alpha1.Transition{Kind: v1alpha1.TransitionResync, ToRevision: "b", Resync: &v1alpha1.ResyncRequest{}, MinSigningHeight: 5}
-	Become(&resync, v1alpha1.TransitionRestart)
+	ChangeKind(&resync, v1alpha1.TransitionRestart)
 	require.Equal(t, v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, FromRevision: "b", ToRevision: "b", NoRollback: true}, resync)
 }
 
@@ -41,8 +41,8 @@ func TestWhichTransitionsCanBeRolledBack(t *testing.T) {
 		v1alpha1.TransitionRestart: true, v1alpha1.TransitionRotate: true, v1alpha1.TransitionHandover: true,
 		v1alpha1.TransitionRollback: false, v1alpha1.TransitionRecover: false, v1alpha1.TransitionResync: false,
 	} {
-		require.Equal(t, want, Revertible(&v1alpha1.Transition{Kind: kind, FromRevision: "a", ToRevision: "b"}), kind)
-		require.False(t, Revertible(&v1alpha1.Transition{Kind: kind, FromRevision: "a", ToRevision: "a"}), kind)
-		require.False(t, Revertible(&v1alpha1.Transition{Kind: kind, FromRevision: "a", ToRevision: "b", NoRollback: true}), kind)
+		require.Equal(t, want, CanRollBack(&v1alpha1.Transition{Kind: kind, FromRevision: "a", ToRevision: "b"}), kind)
+		require.False(t, CanRollBack(&v1alpha1.Transition{Kind: kind, FromRevision: "a", ToRevision: "a"}), kind)
+		require.False(t, CanRollBack(&v1alpha1.Transition{Kind: kind, FromRevision: "a", ToRevision: "b", NoRollback: true}), kind)
 	}
 }

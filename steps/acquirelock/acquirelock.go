@@ -38,7 +38,7 @@ type Config struct {
 }
 
 // Step is the acquire-lock command.
-var Step = step.New("acquire-lock", "acquire the network's lock for this run", acquire, step.Looking)
+var Step = step.New("acquire-lock", "acquire the network's lock for this run", acquire, step.ReadsNetworkWithoutLock)
 
 // acquire takes the lock, and records the start of the operation in the ValidatorNetwork's status.
 //
@@ -49,7 +49,7 @@ func acquire(ctx context.Context, s *step.Session, cfg Config) (step.Result, err
 	// those restarts even while another Kubernetes cluster of the network is unreachable, so it does not require the
 	// other clusters.
 	if cfg.Resume {
-		defer s.Focus(nil)()
+		defer s.RequireOnlyClustersOf(nil)()
 	}
 	// Listing the workloads first rejects an unsupported workload before anything changes.
 	workloads, err := s.Workload.List(ctx)
@@ -62,7 +62,7 @@ func acquire(ctx context.Context, s *step.Session, cfg Config) (step.Result, err
 	if cfg.DryRun {
 		return step.Result{Message: "dry run: the lock is not acquired"}, nil
 	}
-	networkLock, err := s.Lock(s.Network)
+	networkLock, err := s.NewLock(s.Network)
 	if err != nil {
 		return step.Result{}, err
 	}
@@ -74,31 +74,31 @@ func acquire(ctx context.Context, s *step.Session, cfg Config) (step.Result, err
 	unexpectedToken := cfg.AfterToken > 0 && heldLock.Token() != cfg.AfterToken+1
 	if unexpectedToken && !isRetry(s.Network.Status.LastOperation, cfg.RunUID, heldLock.Token()) {
 		err := fault.New(fault.LockBusy, "another run has held the lock since this run was planned: expected token %d, got %d", cfg.AfterToken+1, heldLock.Token()).
-			Hint("check the current state with %s before you retry", remedy.Status())
+			WithAdvice("check the current state with %s before you retry", remedy.Status())
 		return step.Result{}, errors.Join(err, heldLock.Release(context.WithoutCancel(ctx)))
 	}
 	// A ValidatorNetwork that was deleted and recreated has lost its desired validator count, so it looks like a new
 	// network. The previous fencing token distinguishes the two cases: it is above 0 if earlier runs have taken place.
-	facts := network.Facts{Token: heldLock.Token() - 1}
-	facts.Runs, err = currentValidators(ctx, s, workloads, facts.Token)
+	facts := network.CountInputs{LockToken: heldLock.Token() - 1}
+	facts.RunningValidators, err = countCurrentValidators(ctx, s, workloads, facts.LockToken)
 	if err == nil {
-		err = s.Choose(ctx, facts)
+		err = s.SelectValidators(ctx, facts)
 	}
 	if err != nil {
 		return step.Result{}, errors.Join(err, heldLock.Release(context.WithoutCancel(ctx)))
 	}
-	desiredCount := len(s.Wanted)
-	op := s.Operation(int32(desiredCount), heldLock.Token())
+	desiredCount := len(s.DesiredValidators)
+	op := s.OperationRecord(int32(desiredCount), heldLock.Token())
 	// A resumed run records no request: it has no validator names, and a request without names would mean all
 	// validators.
 	if !cfg.Resume {
-		op.Plan = plan.Request{Names: cfg.Names, Image: cfg.Image, Height: cfg.Height, HaltHeight: cfg.HaltHeight, NoRollback: cfg.NoRollback}.Record(op.Type)
+		op.Plan = plan.Request{Names: cfg.Names, Image: cfg.Image, Height: cfg.Height, HaltHeight: cfg.HaltHeight, NoRollback: cfg.NoRollback}.Encode(op.Type)
 	}
 	n, err := s.Store.UpdateStatus(ctx, heldLock.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
-		if s.InWatcher() && !network.Died(n.Status.LastOperation) {
-			network.BeginAnew(n, op, s.Now())
+		if s.IsRepairInWatcher() && !network.HasRunDied(n.Status.LastOperation) {
+			network.BeginOperationWithoutRetry(n, op, s.Now())
 		} else {
-			network.Begin(n, op, s.Now())
+			network.BeginOperation(n, op, s.Now())
 		}
 		if !cfg.Repair {
 			network.ResetAttempts(n)
@@ -106,7 +106,7 @@ func acquire(ctx context.Context, s *step.Session, cfg Config) (step.Result, err
 		// The status may still hold an earlier run's plan. If this run dies before it records its own plan, the
 		// reconcile step continues with that earlier plan. Replace it if it specifies --no-rollback, which this run has
 		// not requested.
-		if !cfg.Resume && !cfg.NoRollback && givesUpRollback(n.Status.LastOperation) {
+		if !cfg.Resume && !cfg.NoRollback && disablesRollback(n.Status.LastOperation) {
 			n.Status.LastOperation.Plan = op.Plan
 		}
 		n.Status.LockHolder = fmt.Sprintf("%s: %s", op.User, op.Type)
@@ -116,8 +116,8 @@ func acquire(ctx context.Context, s *step.Session, cfg Config) (step.Result, err
 		return step.Result{}, errors.Join(err, heldLock.Release(context.WithoutCancel(ctx)))
 	}
 	s.Network = n
-	msg := fmt.Sprintf("%s started by %s (%s)", operation.Of(op.Type).Subject(desiredCount), op.User, plan.DescribeRun(&op))
-	s.Event(ctx, network.Normal, "Started", msg)
+	msg := fmt.Sprintf("%s started by %s (%s)", operation.Get(op.Type).HeadlineWithUnit(desiredCount), op.User, plan.DescribeRun(&op))
+	s.RecordEvent(ctx, network.EventNormal, "Started", msg)
 	return step.Result{
 		Message: msg,
 		Outputs: map[string]string{"token": strconv.FormatInt(heldLock.Token(), 10), "lock-id": heldLock.ID(), "validators": strconv.Itoa(desiredCount)},
@@ -130,18 +130,18 @@ func acquire(ctx context.Context, s *step.Session, cfg Config) (step.Result, err
 // If each validator has its own workload, only the chain has the number. The chain is queried only if the number is
 // needed, which is when the status has no desired count although earlier runs have taken place. Otherwise the result is
 // 0.
-func currentValidators(ctx context.Context, s *step.Session, workloads *workload.Units, previousToken int64) (int32, error) {
-	if workloads.Set != nil {
-		return int32(workloads.Order.Count(workload.Replicas(workloads.Set))), nil
+func countCurrentValidators(ctx context.Context, s *step.Session, workloads *workload.NodeStates, previousToken int64) (int32, error) {
+	if workloads.SharedStatefulSet != nil {
+		return int32(workloads.Layout.ValidatorCountForReplicas(workload.Replicas(workloads.SharedStatefulSet))), nil
 	}
 	if s.Network.Status.Wanted > 0 || previousToken == 0 {
 		return 0, nil
 	}
-	observed, err := s.Take(ctx, census.Options{Wanted: workloads.Asked()})
+	observed, err := s.TakeCensus(ctx, census.Options{DesiredValidators: workloads.ExpectedValidators()})
 	if err != nil {
 		return 0, err
 	}
-	return int32(observed.Running()), nil
+	return int32(observed.CurrentValidatorCount()), nil
 }
 
 // isRetry reports whether the lock's previous holder was this same run, in an attempt that failed transiently.
@@ -150,7 +150,7 @@ func isRetry(lastOperation *v1alpha1.Operation, runUID string, token int64) bool
 }
 
 // disablesRollback reports whether an operation's recorded request or plan specifies --no-rollback.
-func givesUpRollback(op *v1alpha1.Operation) bool {
-	recorded, _ := plan.Recorded(op) // the error is ignored here, because the plan step reports an unreadable plan
-	return (recorded.Asked != nil && recorded.Asked.NoRollback) || (recorded.Rolling != nil && recorded.Rolling.NoRollback)
+func disablesRollback(op *v1alpha1.Operation) bool {
+	recorded, _ := plan.FromStatus(op) // the error is ignored here, because the plan step reports an unreadable plan
+	return (recorded.Request != nil && recorded.Request.NoRollback) || (recorded.RollingRestart != nil && recorded.RollingRestart.NoRollback)
 }

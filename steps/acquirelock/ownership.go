@@ -17,20 +17,20 @@ import (
 // Each network has its own lock and validator count, so two networks that share a workload could unstake each other's
 // validators.
 func checkOwnership(ctx context.Context, s *step.Session) error {
-	otherNetworks, err := s.Store.Others(ctx)
+	otherNetworks, err := s.Store.OtherNetworks(ctx)
 	if err != nil || len(otherNetworks) == 0 {
 		return err
 	}
-	claims, err := workload.Claims(ctx, s.Clients, s.Order)
+	claims, err := workload.FencingRecords(ctx, s.Clients, s.Layout)
 	if err != nil {
 		return err
 	}
 	for _, workloadID := range slices.SortedFunc(maps.Keys(claims), roster.Workload.Compare) {
 		for _, otherNetwork := range otherNetworks {
-			if belongsTo(otherNetwork, s.Network, workloadID, claims[workloadID]) {
+			if belongsToOtherNetwork(otherNetwork, s.Network, workloadID, claims[workloadID]) {
 				return fault.New(fault.Refused, "%s %s/%s belongs to ValidatorNetwork %s, so %s must not manage it",
 					workloadID.Kind, otherNetwork.Namespace, workloadID.Name, otherNetwork.Name, s.Network.Name).
-					Hint("correct spec.workload of %s, or delete the obsolete network: %s", s.Network.Name, remedy.Kubectl("delete vnet NAME").In(otherNetwork.Namespace))
+					WithAdvice("correct spec.workload of %s, or delete the obsolete network: %s", s.Network.Name, remedy.Kubectl("delete vnet NAME").InNamespace(otherNetwork.Namespace))
 			}
 		}
 	}
@@ -42,16 +42,16 @@ func checkOwnership(ctx context.Context, s *step.Session) error {
 //
 // The claim decides first: it names the network whose runs have changed the workload. If the claim names neither
 // network, the workload belongs to otherNetwork if it runs a validator of otherNetwork and none of ownNetwork.
-func belongsTo(otherNetwork, ownNetwork *v1alpha1.ValidatorNetwork, workloadID roster.Workload, claim workload.Claim) bool {
-	_, listedByOther := roster.OrderOf(otherNetwork).Workloads()[workloadID]
+func belongsToOtherNetwork(otherNetwork, ownNetwork *v1alpha1.ValidatorNetwork, workloadID roster.Workload, claim workload.FencingRecord) bool {
+	_, listedByOther := roster.LayoutOf(otherNetwork).Workloads()[workloadID]
 	if claim.Network == ownNetwork.Name || !listedByOther {
 		return false
 	}
-	return claim.Network == otherNetwork.Name || (hasMemberIn(otherNetwork, workloadID) && !hasMemberIn(ownNetwork, workloadID))
+	return claim.Network == otherNetwork.Name || (hasValidatorIn(otherNetwork, workloadID) && !hasValidatorIn(ownNetwork, workloadID))
 }
 
 // hasValidatorIn reports whether the workload runs at least one validator that the network manages.
-func hasMemberIn(vnet *v1alpha1.ValidatorNetwork, workloadID roster.Workload) bool {
-	layout := roster.OrderOf(vnet)
+func hasValidatorIn(vnet *v1alpha1.ValidatorNetwork, workloadID roster.Workload) bool {
+	layout := roster.LayoutOf(vnet)
 	return slices.ContainsFunc(layout.Members(), func(ordinal int) bool { return layout.Workload(ordinal) == workloadID })
 }

@@ -32,7 +32,7 @@ type Config struct {
 }
 
 // Step is the await-height command.
-var Step = step.New("await-height", "add the upgrade to spec.upgrades, and wait until its height is near", run, step.Looking, step.IdleInDryRun("not waiting for the upgrade height"))
+var Step = step.New("await-height", "add the upgrade to spec.upgrades, and wait until its height is near", run, step.ReadsNetworkWithoutLock, step.SkipInDryRun("not waiting for the upgrade height"))
 
 func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 	if err := upgrade.Propose(ctx, s, cfg.Target, cfg.LockWait); err != nil {
@@ -45,7 +45,7 @@ func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) 
 type Target = upgrade.Target
 
 // Next identifies the chain's next upgrade, which is the upgrade that a run carries out.
-type Next = upgrade.Next
+type Next = upgrade.Upcoming
 
 // ErrHaltHeightUnset reports that the chain nodes are not yet configured with the upgrade's halt height. A rolling
 // restart configures them.
@@ -64,5 +64,5 @@ func Plan(ctx context.Context, s *step.Session, target Target) (*plan.Plan, erro
 // Planned is like Plan, but first waits until a chain node responds. It also checks for problems that would make the
 // upgrade fail at its height.
 func Planned(ctx context.Context, s *step.Session, target Target) (*plan.Plan, error) {
-	return upgrade.AdmittedDraft(ctx, s, target)
+	return upgrade.DraftAndCheck(ctx, s, target)
 }

@@ -18,26 +18,26 @@ import (
 // Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
-	To         backup.Place `envconfig:"BACKUP_TO" default:"-" desc:"destination of the backup: - for standard output, a file path, or configmap/NAME"`
-	Recipients string       `envconfig:"BACKUP_RECIPIENTS" desc:"comma-separated age public keys; if set, the backup includes the validators' keys, encrypted for these recipients"`
+	To         backup.Location `envconfig:"BACKUP_TO" default:"-" desc:"destination of the backup: - for standard output, a file path, or configmap/NAME"`
+	Recipients string          `envconfig:"BACKUP_RECIPIENTS" desc:"comma-separated age public keys; if set, the backup includes the validators' keys, encrypted for these recipients"`
 }
 
 // Step is the backup-state command.
-var Step = step.New("backup-state", "write the network's state to a backup document", write)
+var Step = step.New("backup-state", "write the network's state to a backup document", writeBackup)
 
-func write(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+func writeBackup(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 	vnet, err := s.Store.Get(ctx)
 	if err != nil {
 		return step.Result{}, err
 	}
-	networkLock, err := s.LockView(vnet)
+	networkLock, err := s.NewReadOnlyLock(vnet)
 	if err != nil {
 		return step.Result{}, err
 	}
-	options := backup.Options{By: cfg.User, Now: s.Now}
+	options := backup.Options{CreatedBy: cfg.User, Now: s.Now}
 	isSeparator := func(r rune) bool { return r == ',' || r == ' ' || r == '\n' }
 	options.Recipients = append(options.Recipients, strings.FieldsFunc(cfg.Recipients, isSeparator)...)
-	doc, err := backup.Take(ctx, s.Clients, s.Store, networkLock, options)
+	doc, err := backup.Create(ctx, s.Clients, s.Store, networkLock, options)
 	if err != nil {
 		return step.Result{}, err
 	}
@@ -45,20 +45,20 @@ func write(ctx context.Context, s *step.Session, cfg Config) (step.Result, error
 	if err != nil {
 		return step.Result{}, err
 	}
-	keySummary, warnings := describe(doc.Keys)
+	keySummary, warnings := describeKeys(doc.Keys)
 	if cfg.DryRun {
 		return step.Result{Message: fmt.Sprintf("dry run: a backup of %d bytes is not written: %s%s", len(encoded), keySummary, warnings)}, nil
 	}
 	if err := cfg.To.Write(ctx, s.Clients, encoded); err != nil {
 		return step.Result{}, err
 	}
-	validators := plan.Count(len(vnet.Status.Roster), "validator")
+	validators := plan.CountNoun(len(vnet.Status.Roster), "validator")
 	return step.Result{Message: fmt.Sprintf("backup of network %s: %s, %s, %d bytes%s", vnet.Name, validators, keySummary, len(encoded), warnings)}, nil
 }
 
 // describeKeys returns two parts of the step's message: a summary of the keys in the backup, and warnings about the
 // keys that are missing from it.
-func describe(backupKeys *backup.Keys) (summary, warnings string) {
+func describeKeys(backupKeys *backup.Keys) (summary, warnings string) {
 	if backupKeys == nil {
 		return "no keys", ""
 	}
@@ -66,5 +66,5 @@ func describe(backupKeys *backup.Keys) (summary, warnings string) {
 	if len(contents.Warnings) > 0 {
 		warnings = "; warning: " + strings.Join(contents.Warnings, "; ")
 	}
-	return plan.Count(contents.Consensus, "consensus key") + " and " + plan.Count(contents.Operator, "operator key") + ", encrypted", warnings
+	return plan.CountNoun(contents.ConsensusKeys, "consensus key") + " and " + plan.CountNoun(contents.OperatorKeys, "operator key") + ", encrypted", warnings
 }

@@ -27,14 +27,16 @@ func TestABackupCountsItsKeysAndNamesTheMissingOnes(t *testing.T) {
 		"complete":          {func(*steptest.Fake) {}, `5 consensus keys and 2 operator keys, encrypted[^;]*$`},
 		"offline operators": {func(f *steptest.Fake) { f.Network.Spec.Keys.Offline = true }, `5 consensus keys and 0 operator keys`},
 		"keys on volumes": {func(f *steptest.Fake) {
-			f.Spread()
+			f.SpanClusters()
 			spec := &f.Network.Spec
 			spec.Clusters = nil
 			for _, name := range spec.Workload.Names {
 				spec.Workload.Nodes = append(spec.Workload.Nodes, v1alpha1.NodeSpec{Name: name, PublicKey: base64.StdEncoding.EncodeToString(make([]byte, 32))})
 			}
 		}, `0 consensus keys and 2 operator keys.*warning: no consensus key of alice, bob, carol, dave, erin .the key is in no Secret`},
-		"a remote signer and another key": {func(f *steptest.Fake) { f.Validators[1].Remote, f.Validators[3].Key = true, steptest.SpareKey },
+		"a remote signer and another key": {func(f *steptest.Fake) {
+			f.Validators[1].HasRemoteSigner, f.Validators[3].SecretKeyNumber = true, steptest.SpareKey
+		},
 			`3 consensus keys.*no consensus key of validator-1 .*remote signer.*no consensus key of validator-3 .*different key`},
 		"a wrong entry": {func(f *steptest.Fake) { f.Network.Spec.Keys.ConsensusEntry = "other" }, `0 consensus keys.*no valid private key`},
 		"a handover": {func(f *steptest.Fake) {
@@ -48,9 +50,9 @@ func TestABackupCountsItsKeysAndNamesTheMissingOnes(t *testing.T) {
 				require.NoError(t, f.Kube.Tracker().Add(&corev1.Secret{ObjectMeta: meta, Data: map[string][]byte{"operator": []byte(key)}}))
 			}
 			c.change(f)
-			s, config := f.Session(t), Config{To: backup.Place(t.TempDir() + "/backup.yaml"), Recipients: identity.Recipient().String()}
+			s, config := f.Session(t), Config{To: backup.Location(t.TempDir() + "/backup.yaml"), Recipients: identity.Recipient().String()}
 			for _, config.DryRun = range []bool{true, false} {
-				result, err := write(t.Context(), s, config)
+				result, err := writeBackup(t.Context(), s, config)
 				require.NoError(t, err)
 				require.Regexp(t, c.want, result.Message)
 			}

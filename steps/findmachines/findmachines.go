@@ -38,34 +38,34 @@ type Config struct {
 }
 
 // Step is the find-machines command.
-var Step = step.New("find-machines", "list the Kubernetes nodes that must run an upgrade's image", find, step.Looking)
+var Step = step.New("find-machines", "list the Kubernetes nodes that must run an upgrade's image", findKubernetesNodes, step.ReadsNetworkWithoutLock)
 
-func find(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+func findKubernetesNodes(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 	upgradePlan, inVotingPeriod, err := upgrade.Preview(ctx, s, cfg.Target)
 	if err != nil {
 		return step.Result{}, err
 	}
-	planned, msg := trials{Machines: []trialNode{}}, "the chain has halted, so the image trial is skipped"
+	planned, msg := imageTrials{KubernetesNodes: []trialNode{}}, "the chain has halted, so the image trial is skipped"
 	switch {
 	case s.Common.DryRun:
 		msg = "dry run: the image trial is skipped"
 	case inVotingPeriod:
 		msg = "the proposal is in its voting period, so the image trial is skipped"
-	case upgradePlan.Takes != "": // the plan has a duration estimate only while blocks are left until the upgrade height
+	case upgradePlan.EstimatedDuration != "": // the plan has a duration estimate only while blocks are left until the upgrade height
 		pods, err := podSpecs(ctx, s)
 		if err != nil {
 			return step.Result{}, err
 		}
-		if planned, err = trialsOf(ctx, s.Workload, pods, cfg.Image, s.Common.Host); err != nil {
+		if planned, err = planImageTrials(ctx, s.Workload, pods, cfg.Image, s.Common.Host); err != nil {
 			return step.Result{}, err
 		}
-		msg = "the image must run on " + plan.Count(len(planned.Machines), "Kubernetes node")
+		msg = "the image must run on " + plan.CountNoun(len(planned.KubernetesNodes), "Kubernetes node")
 	}
-	nodesJSON, err := json.Marshal(planned.Machines)
+	nodesJSON, err := json.Marshal(planned.KubernetesNodes)
 	if err != nil {
 		return step.Result{}, fmt.Errorf("encode the Kubernetes nodes: %w", err)
 	}
-	podSettingsJSON, err := json.Marshal(planned.Pod)
+	podSettingsJSON, err := json.Marshal(planned.PodSettings)
 	if err != nil {
 		return step.Result{}, fmt.Errorf("encode the pod output: %w", err)
 	}
@@ -80,8 +80,8 @@ func podSpecs(ctx context.Context, s *step.Session) (map[int]corev1.PodSpec, err
 		return nil, err
 	}
 	specs := map[int]corev1.PodSpec{}
-	for _, ordinal := range s.Wanted {
-		listedPod := workloads.Each[ordinal].Pod
+	for _, ordinal := range s.DesiredValidators {
+		listedPod := workloads.ByOrdinal[ordinal].Pod
 		if listedPod == nil || s.ClientsOf(ordinal) != s.Clients { // a workflow starts pods only in its own cluster
 			continue
 		}
@@ -90,7 +90,7 @@ func podSpecs(ctx context.Context, s *step.Session) (map[int]corev1.PodSpec, err
 			continue // the pod is being recreated, possibly on another Kubernetes node
 		}
 		if err != nil {
-			return nil, kube.Explain(err, "get", "pods", s.Clients.Namespace, listedPod.Name)
+			return nil, kube.WrapAPIError(err, "get", "pods", s.Clients.Namespace, listedPod.Name)
 		}
 		specs[ordinal] = fullPod.Spec
 	}
@@ -98,9 +98,9 @@ func podSpecs(ctx context.Context, s *step.Session) (map[int]corev1.PodSpec, err
 }
 
 // imageTrials lists the Kubernetes nodes on which an image is tested, and the settings that the trial pods need.
-type trials struct {
-	Machines []trialNode
-	Pod      podSettings
+type imageTrials struct {
+	KubernetesNodes []trialNode
+	PodSettings     podSettings
 }
 
 // trialNode is one image to test on one Kubernetes node. Workflow templates depend on its JSON names.
@@ -119,30 +119,30 @@ type podSettings struct {
 
 // planImageTrials returns each pair of Kubernetes node and image once. newImage is empty if the validators' pod
 // templates already have the new image. stepNode is the Kubernetes node that runs this step.
-func trialsOf(
+func planImageTrials(
 	ctx context.Context, workloads workload.Workloads, pods map[int]corev1.PodSpec, newImage, stepNode string,
-) (planned trials, err error) {
-	planned = trials{Machines: []trialNode{}, Pod: podSettings{Tolerations: slices.Clone(alwaysTolerated)}}
+) (planned imageTrials, err error) {
+	planned = imageTrials{KubernetesNodes: []trialNode{}, PodSettings: podSettings{Tolerations: slices.Clone(alwaysTolerated)}}
 	for _, ordinal := range slices.Sorted(maps.Keys(pods)) {
 		spec := pods[ordinal]
 		if spec.NodeName == "" { // the pod is not scheduled yet
 			continue
 		}
-		node := trialNode{Name: spec.NodeName, Image: newImage, Fallback: fallback(spec.NodeName, stepNode, pods)}
+		node := trialNode{Name: spec.NodeName, Image: newImage, Fallback: fallbackNode(spec.NodeName, stepNode, pods)}
 		if newImage == "" {
-			if node.Image, err = workloads.Image(ctx, ordinal); err != nil {
-				return trials{}, err
+			if node.Image, err = workloads.TemplateImage(ctx, ordinal); err != nil {
+				return imageTrials{}, err
 			}
 		}
-		planned.Machines = appendUnique(planned.Machines, node)
+		planned.KubernetesNodes = appendUnique(planned.KubernetesNodes, node)
 		for _, toleration := range spec.Tolerations {
-			planned.Pod.Tolerations = appendUnique(planned.Pod.Tolerations, toleration)
+			planned.PodSettings.Tolerations = appendUnique(planned.PodSettings.Tolerations, toleration)
 		}
 		if err := step.CheckImage(node.Image); err != nil { // Argo would expand a {{...}} expression in the name
 			return planned, err
 		}
 		for _, secret := range spec.ImagePullSecrets {
-			planned.Pod.ImagePullSecrets = appendUnique(planned.Pod.ImagePullSecrets, secret)
+			planned.PodSettings.ImagePullSecrets = appendUnique(planned.PodSettings.ImagePullSecrets, secret)
 		}
 	}
 	return planned, nil
@@ -158,7 +158,7 @@ var alwaysTolerated = []corev1.Toleration{
 
 // fallbackNode returns a second Kubernetes node for a trial pod, or the intended node itself if no other is known. The
 // first choice is stepNode, the node that runs this step, because it has just accepted a pod of the same size.
-func fallback(intendedNode, stepNode string, pods map[int]corev1.PodSpec) string {
+func fallbackNode(intendedNode, stepNode string, pods map[int]corev1.PodSpec) string {
 	if stepNode != "" && stepNode != intendedNode {
 		return stepNode
 	}

@@ -17,7 +17,7 @@ type templates struct {
 	images map[int]string
 }
 
-func (t templates) Image(_ context.Context, o int) (string, error) { return t.images[o], nil }
+func (t templates) TemplateImage(_ context.Context, o int) (string, error) { return t.images[o], nil }
 
 func TestEachMachineTriesEachImageOnce(t *testing.T) {
 	t.Parallel()
@@ -42,10 +42,10 @@ func TestEachMachineTriesEachImageOnce(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			got, err := trialsOf(t.Context(), w, pods, c.image, "c")
+			got, err := planImageTrials(t.Context(), w, pods, c.image, "c")
 			require.NoError(t, err)
-			require.Equal(t, c.want, got.Machines)
-			require.Equal(t, podSettings{append(slices.Clone(alwaysTolerated), reserved, unreachable), []corev1.LocalObjectReference{registry}}, got.Pod)
+			require.Equal(t, c.want, got.KubernetesNodes)
+			require.Equal(t, podSettings{append(slices.Clone(alwaysTolerated), reserved, unreachable), []corev1.LocalObjectReference{registry}}, got.PodSettings)
 		})
 	}
 }
@@ -53,14 +53,14 @@ func TestEachMachineTriesEachImageOnce(t *testing.T) {
 func TestATrialHasASecondNode(t *testing.T) {
 	t.Parallel()
 	two := map[int]corev1.PodSpec{0: {NodeName: "a"}, 1: {}, 2: {NodeName: "b"}}
-	require.Equal(t, "c", fallback("a", "c", two), "the node of this step")
-	require.Equal(t, "b", fallback("a", "a", two), "the node of another validator")
-	require.Equal(t, "b", fallback("a", "", two), "the node of this step is unknown")
-	require.Equal(t, "a", fallback("a", "a", map[int]corev1.PodSpec{0: {NodeName: "a"}}), "no other node is known")
+	require.Equal(t, "c", fallbackNode("a", "c", two), "the node of this step")
+	require.Equal(t, "b", fallbackNode("a", "a", two), "the node of another validator")
+	require.Equal(t, "b", fallbackNode("a", "", two), "the node of this step is unknown")
+	require.Equal(t, "a", fallbackNode("a", "a", map[int]corev1.PodSpec{0: {NodeName: "a"}}), "no other node is known")
 }
 
 func TestATagInAnImageDoesNotReachArgo(t *testing.T) {
 	t.Parallel()
-	_, err := trialsOf(t.Context(), templates{}, map[int]corev1.PodSpec{0: {NodeName: "a"}}, "chain:{{workflow.uid}}", "a")
+	_, err := planImageTrials(t.Context(), templates{}, map[int]corev1.PodSpec{0: {NodeName: "a"}}, "chain:{{workflow.uid}}", "a")
 	require.ErrorContains(t, err, "not a valid image name")
 }

@@ -28,7 +28,7 @@ var Step = step.New("force-unlock", "forcibly release the lock of a stuck run", 
 
 func forceUnlock(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 	if cfg.Reason == "" {
-		return step.Result{}, fault.New(fault.Config, "bad configuration: %s_REASON: is required: specify the reason for the forced unlock", step.Prefix)
+		return step.Result{}, fault.New(fault.Config, "bad configuration: %s_REASON: is required: specify the reason for the forced unlock", step.EnvPrefix)
 	}
 	if cfg.DryRun {
 		return step.Result{Message: "dry run: the lock is not released"}, nil
@@ -40,7 +40,7 @@ func forceUnlock(ctx context.Context, s *step.Session, cfg Config) (step.Result,
 	if err != nil {
 		return step.Result{}, err
 	}
-	networkLock, err := s.Lock(vnet)
+	networkLock, err := s.NewLock(vnet)
 	if err != nil {
 		return step.Result{}, err
 	}

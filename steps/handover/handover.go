@@ -34,11 +34,11 @@ import (
 type Config struct {
 	step.Common
 	readiness.Patience
-	ReleaseTimeout step.Limit `split_words:"true" default:"40 blocks, at least 3m" desc:"timeout for the old pod to terminate and for its key to stay without a vote for 20 blocks"`
+	ReleaseTimeout step.WaitLimit `split_words:"true" default:"40 blocks, at least 3m" desc:"timeout for the old pod to terminate and for its key to stay without a vote for 20 blocks"`
 }
 
 // Step is the handover command.
-var Step = step.New("handover", "move a validator's consensus key to another signer, without two active signers at any time", run, step.UnderLock("no key is handed over"))
+var Step = step.New("handover", "move a validator's consensus key to another signer, without two active signers at any time", run, step.RequiresLock("no key is handed over"))
 
 func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 	return handover.Run(ctx, s, cfg.Patience, cfg.ReleaseTimeout)

@@ -17,13 +17,13 @@ import (
 
 // checkNoKeyCopies returns an error if a validator's private consensus key also exists in another of the network's
 // Kubernetes clusters. identities holds the public identities of the keys that this run has read, by ordinal.
-func refuseCopies(ctx context.Context, s *step.Session, identities map[int]chain.Identity) error {
-	if err := refuseRecordedKeys(s, identities); err != nil {
+func checkNoKeyCopies(ctx context.Context, s *step.Session, identities map[int]chain.Identity) error {
+	if err := checkAgainstRecordedAddresses(s, identities); err != nil {
 		return err
 	}
 	// A resumed run and an upgrade skip the search. Failing them would not remove a copy, but would leave a validator
 	// down or the chain halted.
-	if s.Common.Resume || operation.Of(s.Common.Operation).WaitsForHeight {
+	if s.Common.Resume || operation.Get(s.Common.Operation).WaitsForHeight {
 		return nil
 	}
 	addresses := map[int]string{}
@@ -34,37 +34,37 @@ func refuseCopies(ctx context.Context, s *step.Session, identities map[int]chain
 	// being moved to another cluster.
 	for _, entry := range s.Network.Status.Roster {
 		ordinal := int(entry.Ordinal)
-		if addresses[ordinal] == "" && chain.Status(entry.State).Eligible() && network.Move(s.Network, ordinal) == nil {
+		if addresses[ordinal] == "" && chain.Status(entry.State).IsEligible() && network.ClusterMoveOf(s.Network, ordinal) == nil {
 			addresses[ordinal] = entry.Address
 		}
 	}
-	return gate.RefuseKeyCopies(ctx, s, addresses)
+	return gate.CheckNoKeyCopies(ctx, s, addresses)
 }
 
 // checkAgainstRecordedAddresses returns an error if a Secret holds the key of another staked validator whose own Secret
 // this run has not read. The addresses of those validators come from status.roster.
-func refuseRecordedKeys(s *step.Session, identities map[int]chain.Identity) error {
+func checkAgainstRecordedAddresses(s *step.Session, identities map[int]chain.Identity) error {
 	for _, entry := range s.Network.Status.Roster {
-		if _, wasRead := identities[int(entry.Ordinal)]; wasRead || !chain.Status(entry.State).Eligible() {
+		if _, wasRead := identities[int(entry.Ordinal)]; wasRead || !chain.Status(entry.State).IsEligible() {
 			continue
 		}
 		for ordinal, id := range identities {
 			if id.Address == entry.Address {
-				return sameKey(s.Order, int(entry.Ordinal), ordinal, id.Address)
+				return duplicateKeyError(s.Layout, int(entry.Ordinal), ordinal, id.Address)
 			}
 		}
 	}
 	return nil
 }
 
-func sameKey(layout roster.Order, firstOrdinal, secondOrdinal int, address string) error {
+func duplicateKeyError(layout roster.Layout, firstOrdinal, secondOrdinal int, address string) error {
 	title := func(ordinal int) string {
-		if layout.Spread() {
-			return layout.Title(ordinal) + " in cluster " + layout.Cluster(ordinal)
+		if layout.IsMultiCluster() {
+			return layout.DisplayName(ordinal) + " in cluster " + layout.Cluster(ordinal)
 		}
-		return layout.Title(ordinal)
+		return layout.DisplayName(ordinal)
 	}
 	return fault.New(fault.Refused, "%s and %s have the same consensus key %s: they would double-sign and be slashed",
 		title(firstOrdinal), title(secondOrdinal), address).
-		Hint("give each validator its own consensus key")
+		WithAdvice("give each validator its own consensus key")
 }

@@ -23,7 +23,7 @@ func TestAKeyInTwoClusters(t *testing.T) {
 	secret := func(name string, v steptest.Validator) runtime.Object { return v.Secret(named(name)) }
 	set := &appsv1.StatefulSet{ObjectMeta: named("bob")}
 	set.Spec.Template.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "other"}}}}
-	bob := steptest.Validator{Key: 1}
+	bob := steptest.Validator{SecretKeyNumber: 1}
 	copied, refusal := []runtime.Object{secret("bob-keys", bob)}, "runs in cluster a, but its private consensus key is in cluster b"
 	for name, c := range map[string]struct {
 		inB    []runtime.Object
@@ -31,8 +31,8 @@ func TestAKeyInTwoClusters(t *testing.T) {
 		want   string
 	}{
 		"no copy":                     {},
-		"a temporary key":             {inB: []runtime.Object{secret("bob-keys", steptest.Validator{Key: steptest.SpareKey})}},
-		"the public key":              {inB: []runtime.Object{secret("bob-keys", steptest.Validator{Key: 1, Remote: true})}},
+		"a temporary key":             {inB: []runtime.Object{secret("bob-keys", steptest.Validator{SecretKeyNumber: steptest.SpareKey})}},
+		"the public key":              {inB: []runtime.Object{secret("bob-keys", steptest.Validator{SecretKeyNumber: 1, HasRemoteSigner: true})}},
 		"the Secret of its name":      {inB: copied, want: refusal},
 		"a mounted Secret":            {inB: []runtime.Object{set, secret("other", bob)}, want: refusal},
 		"interrupted work":            {inB: copied, change: func(s *step.Session, _ map[int]chain.Identity) { s.Common.Resume = true }},
@@ -43,16 +43,16 @@ func TestAKeyInTwoClusters(t *testing.T) {
 		}},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			f.Spread()
+			f.SpanClusters()
 			s := f.Session(t)
 			// Member c has no credentials, so it cannot be read.
 			members := map[string]*kube.Clients{"b": {Kube: fake.NewSimpleClientset(c.inB...)}}
-			s.Clients.Cluster, s.Clients.Members = "a", func() (map[string]*kube.Clients, error) { return members, nil }
+			s.Clients.Cluster, s.Clients.MemberClusters = "a", func() (map[string]*kube.Clients, error) { return members, nil }
 			ids := map[int]chain.Identity{0: {Address: steptest.Address(0)}, 1: {Address: steptest.Address(1)}}
 			if c.change != nil {
 				c.change(s, ids)
 			}
-			err := refuseCopies(t.Context(), s, ids)
+			err := checkNoKeyCopies(t.Context(), s, ids)
 			if c.want == "" {
 				require.NoError(t, err)
 				return

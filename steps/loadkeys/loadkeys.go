@@ -49,7 +49,7 @@ import (
 type Config struct{ step.Common }
 
 // Step is the load-keys command.
-var Step = step.New("load-keys", "check that every validator's keys exist and are valid", loadKeys, step.UnderLockOrDry)
+var Step = step.New("load-keys", "check that every validator's keys exist and are valid", loadKeys, step.RequiresLockExceptInDryRun)
 
 func loadKeys(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 	// A successor is a new validator that reuses the ordinal of a validator whose key has moved to another network.
@@ -61,19 +61,19 @@ func loadKeys(ctx context.Context, s *step.Session, _ Config) (step.Result, erro
 	if err != nil {
 		return step.Result{}, err
 	}
-	loaded, err := load(ctx, s, workloads, successors)
+	loaded, err := readKeys(ctx, s, workloads, successors)
 	if err == nil {
 		err = findOperators(ctx, s, loaded)
 	}
 	if err == nil {
-		err = staking.AcceptSigned(ctx, s, loaded)
+		err = staking.AcceptSignedTx(ctx, s, loaded)
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
-	identities, err := identify(s.Adapter, s.Order, loaded)
+	identities, err := deriveIdentities(s.Adapter, s.Layout, loaded)
 	if err == nil {
-		err = refuseCopies(ctx, s, identities)
+		err = checkNoKeyCopies(ctx, s, identities)
 	}
 	if err != nil {
 		return step.Result{}, err
@@ -83,44 +83,44 @@ func loadKeys(ctx context.Context, s *step.Session, _ Config) (step.Result, erro
 		startOtherPods(ctx, s, workloads, err)
 		return step.Result{}, err
 	}
-	err = check(ctx, s, identities)
+	err = checkChainOptions(ctx, s, identities)
 	if err == nil {
 		err = handover.UnfenceSuccessors(ctx, s, workloads, successors)
 	}
 	// Record the identities, unless this is a dry run, which holds no lock.
-	if err == nil && s.Held != nil {
+	if err == nil && s.LockHold != nil {
 		// While a key change is pending, status.roster keeps the old key until the chain has registered the new key.
 		maps.DeleteFunc(identities, func(ordinal int, id chain.Identity) bool {
-			keyIsChanging := changesKey(s, ordinal) || inTransition(network.Entry(s.Network, ordinal), id)
+			keyIsChanging := runChangesKey(s, ordinal) || isPendingNewKey(network.RosterEntryOf(s.Network, ordinal), id)
 			return keyIsChanging && !slices.Contains(rotated, ordinal)
 		})
-		signers := remoteSigners(ctx, s, workloads, loaded, successors)
-		_, err = s.Store.UpdateStatus(ctx, s.Held.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
-			rosterChanged := network.Enroll(vnet, identities)
+		signers := signerKindsToRecord(ctx, s, workloads, loaded, successors)
+		_, err = s.Store.UpdateStatus(ctx, s.LockHold.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
+			rosterChanged := network.RecordIdentities(vnet, identities)
 			for _, ordinal := range successors {
-				network.TakeIn(vnet, ordinal)
+				network.MarkKeyMovedIn(vnet, ordinal)
 				rosterChanged = true
 			}
-			return network.NoteSigners(vnet, signers) || rosterChanged
+			return network.RecordRemoteSigners(vnet, signers) || rosterChanged
 		})
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
 	for _, ordinal := range rotated {
-		note := fmt.Sprintf("%s now has consensus key %s, as registered on the chain", s.Order.Title(ordinal), identities[ordinal].Address)
+		note := fmt.Sprintf("%s now has consensus key %s, as registered on the chain", s.Layout.DisplayName(ordinal), identities[ordinal].Address)
 		s.Log.Info(note)
-		if s.Held != nil {
-			s.Event(ctx, network.Normal, "KeyRotated", note)
+		if s.LockHold != nil {
+			s.RecordEvent(ctx, network.EventNormal, "KeyRotated", note)
 		}
 	}
-	return result(loaded), nil
+	return summarize(loaded), nil
 }
 
 // startOtherPods starts the missing pods of the other validators when a scale-up is refused because of one
 // validator's key.
-func startOtherPods(ctx context.Context, s *step.Session, workloads *workload.Units, cause error) {
-	if s.Held == nil || !errors.Is(cause, errOtherKey) || !operation.Of(s.Common.Operation).OnlyStakes() {
+func startOtherPods(ctx context.Context, s *step.Session, workloads *workload.NodeStates, cause error) {
+	if s.LockHold == nil || !errors.Is(cause, errKeyDiffers) || !operation.Get(s.Common.Operation).OnlyStakes() {
 		return
 	}
 	if err := membership.RestoreUnchanged(ctx, s, workloads); err != nil {
@@ -128,32 +128,32 @@ func startOtherPods(ctx context.Context, s *step.Session, workloads *workload.Un
 	}
 }
 
-var errOtherKey = errors.New("differs from the staked key")
+var errKeyDiffers = errors.New("differs from the staked key")
 
 // hasPendingKeyChange reports whether a validator's entry in status.roster has an unfinished key rotation or handover.
-func movesKey(entry *v1alpha1.RosterEntry) bool {
-	return entry != nil && entry.Transition != nil && transition.Of(entry.Transition).ChangesKey
+func hasPendingKeyChange(entry *v1alpha1.RosterEntry) bool {
+	return entry != nil && entry.Transition != nil && transition.TraitsOf(entry.Transition).ChangesKey
 }
 
 // isPendingNewKey reports whether id is the new key of the entry's unfinished rotation or handover.
-func inTransition(entry *v1alpha1.RosterEntry, id chain.Identity) bool {
-	return movesKey(entry) && entry.Transition.ToKey == id.Address && entry.Operator == id.Operator
+func isPendingNewKey(entry *v1alpha1.RosterEntry, id chain.Identity) bool {
+	return hasPendingKeyChange(entry) && entry.Transition.ToKey == id.Address && entry.Operator == id.Operator
 }
 
 // chainQueryTimeout bounds the queries of this step, because the chain may be unreachable.
-const checkTimeout = 20 * time.Second
+const chainQueryTimeout = 20 * time.Second
 
 // checkChainOptions compares spec.chain.options with the chain. If the chain does not respond, it only logs a warning;
 // the later steps that need the chain report the error.
-func check(ctx context.Context, s *step.Session, identities map[int]chain.Identity) error {
-	queryCtx, cancel := context.WithTimeout(ctx, checkTimeout)
+func checkChainOptions(ctx context.Context, s *step.Session, identities map[int]chain.Identity) error {
+	queryCtx, cancel := context.WithTimeout(ctx, chainQueryTimeout)
 	defer cancel()
 	var sorted []chain.Identity
 	for _, ordinal := range slices.Sorted(maps.Keys(identities)) {
 		sorted = append(sorted, identities[ordinal])
 	}
 	err := s.Adapter.Check(queryCtx, sorted)
-	if fault.Is(err, fault.Config) || fault.Is(err, fault.Refused) || ctx.Err() != nil {
+	if fault.HasCode(err, fault.Config) || fault.HasCode(err, fault.Refused) || ctx.Err() != nil {
 		return err
 	}
 	if err != nil {
@@ -162,10 +162,10 @@ func check(ctx context.Context, s *step.Session, identities map[int]chain.Identi
 	return nil
 }
 
-func result(loaded map[int]keys.Validator) step.Result {
-	msg, remoteSignerCount := "keys of "+plan.Count(len(loaded), "validator")+" are valid", 0
+func summarize(loaded map[int]keys.Validator) step.Result {
+	msg, remoteSignerCount := "keys of "+plan.CountNoun(len(loaded), "validator")+" are valid", 0
 	for _, validatorKeys := range loaded {
-		if validatorKeys.Remote {
+		if validatorKeys.HasRemoteSigner {
 			remoteSignerCount++
 		}
 	}
@@ -179,28 +179,28 @@ func result(loaded map[int]keys.Validator) step.Result {
 // key except the moved key, or no key. It returns the successors: the ordinals whose Secret now belongs to another
 // operator account, and which are therefore new validators.
 func findSuccessors(ctx context.Context, s *step.Session) (successors roster.Ordinals, err error) {
-	for _, ordinal := range census.Elsewhere(s.Network) {
+	for _, ordinal := range census.ValidatorsWithMovedKey(s.Network) {
 		loaded, err := s.KeysOrRecorded(ctx, []int{ordinal})
-		if err != nil && !fault.Is(err, fault.Config) { // a Config error means that the Secret has no usable key; after any other error, it might hold the moved key
+		if err != nil && !fault.HasCode(err, fault.Config) { // a Config error means that the Secret has no usable key; after any other error, it might hold the moved key
 			return nil, err
 		}
-		if err != nil || arrives(s, ordinal) {
+		if err != nil || runBringsKeyHere(s, ordinal) {
 			continue
 		}
-		entry := network.Entry(s.Network, ordinal)
+		entry := network.RosterEntryOf(s.Network, ordinal)
 		id, err := s.Adapter.Identity(withSuccessorOperator(ctx, s, loaded[ordinal], entry))
 		if err != nil {
 			continue
 		}
 		switch {
-		case inTransition(entry, id) && entry.Transition.Side == string(step.In):
+		case isPendingNewKey(entry, id) && entry.Transition.Side == string(step.SideIn):
 			// The key is being moved back to this network, so the Secret may hold it.
-		case entry.RemoteSigner && !loaded[ordinal].Remote && id.Address == entry.Address:
+		case entry.RemoteSigner && !loaded[ordinal].HasRemoteSigner && id.Address == entry.Address:
 			return nil, fault.New(fault.Refused, "%s holds consensus key %s again, which was handed over to another network: the next pod of %s would double-sign",
-				loaded[ordinal].Source, id.Address, s.Order.Title(ordinal)).
-				Hint("%s; to move the validator back: %s",
-					remedy.RemovePrivateKey.As("remove the private key from the Secret"), remedy.Handover(s.Order.Name(ordinal)).With(operation.ParamSide, "in"))
-		case id.Operator != entry.Operator && s.Wanted.Has(ordinal):
+				loaded[ordinal].Source, id.Address, s.Layout.DisplayName(ordinal)).
+				WithAdvice("%s; to move the validator back: %s",
+					remedy.RemovePrivateKey.WithText("remove the private key from the Secret"), remedy.Handover(s.Layout.Name(ordinal)).WithParameter(operation.ParamSide, "in"))
+		case id.Operator != entry.Operator && s.DesiredValidators.Has(ordinal):
 			successors = append(successors, ordinal)
 		}
 	}
@@ -223,34 +223,34 @@ func withSuccessorOperator(ctx context.Context, s *step.Session, validatorKeys k
 }
 
 // runBringsKeyHere reports whether this run moves a validator's key into this network from another network.
-func arrives(s *step.Session, ordinal int) bool {
-	return s.Common.Arrives() && slices.Contains(s.Common.Names, s.Order.Name(ordinal))
+func runBringsKeyHere(s *step.Session, ordinal int) bool {
+	return s.Common.Arrives() && slices.Contains(s.Common.Names, s.Layout.Name(ordinal))
 }
 
 // readKeys reads the keys of every validator that runs, is desired or has a stake. A validator that has left the set,
 // or whose key has moved to another network, needs no Secret.
-func load(ctx context.Context, s *step.Session, workloads *workload.Units, successors roster.Ordinals) (map[int]keys.Validator, error) {
-	toRead := s.Wanted
-	if workloads.Set != nil { // a shared StatefulSet; workloads per validator may include spare chain nodes, which need no keys yet
-		toRead = toRead.And(workloads.Asked())
+func readKeys(ctx context.Context, s *step.Session, workloads *workload.NodeStates, successors roster.Ordinals) (map[int]keys.Validator, error) {
+	toRead := s.DesiredValidators
+	if workloads.SharedStatefulSet != nil { // a shared StatefulSet; workloads per validator may include spare chain nodes, which need no keys yet
+		toRead = toRead.Union(workloads.ExpectedValidators())
 	}
 	for _, entry := range s.Network.Status.Roster {
 		// A validator that is recorded as unstaked but has voting power was looked up with a wrong operator key, so its
 		// keys are read again.
 		state := chain.Status(entry.State)
 		if state != chain.Unstaking && (state != chain.Unstaked || entry.Power > 0) {
-			toRead = toRead.And(roster.Ordinals{int(entry.Ordinal)})
+			toRead = toRead.Union(roster.Ordinals{int(entry.Ordinal)})
 		}
 	}
-	for _, ordinal := range census.Elsewhere(s.Network) {
-		if !successors.Has(ordinal) && !arrives(s, ordinal) {
+	for _, ordinal := range census.ValidatorsWithMovedKey(s.Network) {
+		if !successors.Has(ordinal) && !runBringsKeyHere(s, ordinal) {
 			toRead = toRead.Without(roster.Ordinals{ordinal})
 		}
 	}
 	// Skip validators that are being moved to another cluster. The move checks the Secrets of both clusters itself, and
 	// one of those Secrets holds a temporary key.
-	toRead = slices.DeleteFunc(slices.Clone(toRead), func(ordinal int) bool { return network.Move(s.Network, ordinal) != nil })
-	required := slices.DeleteFunc(slices.Clone(toRead), func(ordinal int) bool { return hasLeft(s, workloads.Order, ordinal) })
+	toRead = slices.DeleteFunc(slices.Clone(toRead), func(ordinal int) bool { return network.ClusterMoveOf(s.Network, ordinal) != nil })
+	required := slices.DeleteFunc(slices.Clone(toRead), func(ordinal int) bool { return hasLeft(s, workloads.Layout, ordinal) })
 	loaded, err := s.KeysOrRecorded(ctx, required)
 	if err != nil {
 		return nil, err
@@ -259,24 +259,24 @@ func load(ctx context.Context, s *step.Session, workloads *workload.Units, succe
 	// validator's key.
 	for _, ordinal := range toRead.Without(required) {
 		optionalKeys, err := s.KeysOrRecorded(ctx, []int{ordinal})
-		if err != nil && !fault.Is(err, fault.Config) {
+		if err != nil && !fault.HasCode(err, fault.Config) {
 			return nil, err
 		}
 		maps.Copy(loaded, optionalKeys)
 	}
 	for _, ordinal := range successors {
-		loaded[ordinal] = withSuccessorOperator(ctx, s, loaded[ordinal], network.Entry(s.Network, ordinal))
+		loaded[ordinal] = withSuccessorOperator(ctx, s, loaded[ordinal], network.RosterEntryOf(s.Network, ordinal))
 	}
 	return loaded, nil
 }
 
 // hasLeft reports whether a validator is no longer in use, and needs no transaction from this run.
-func hasLeft(s *step.Session, layout roster.Order, ordinal int) bool {
-	entry := network.Entry(s.Network, ordinal)
-	if entry == nil || s.Wanted.Has(ordinal) || !layout.IsIdle(ordinal) {
+func hasLeft(s *step.Session, layout roster.Layout, ordinal int) bool {
+	entry := network.RosterEntryOf(s.Network, ordinal)
+	if entry == nil || s.DesiredValidators.Has(ordinal) || !layout.IsRetiredOrSkipped(ordinal) {
 		return false
 	}
-	op := operation.Of(s.Common.Operation)
+	op := operation.Get(s.Common.Operation)
 	// An operation that only restarts pods does not need the keys now: package gate reads each pod's Secret before the
 	// restart.
 	if op.Restarts && !op.ChangesKey {
@@ -290,21 +290,21 @@ func hasLeft(s *step.Session, layout roster.Order, ordinal int) bool {
 
 // runChangesKey reports whether this run gives a validator another consensus key. The validator's entry in
 // status.roster keeps the old key until the change is complete.
-func changesKey(s *step.Session, ordinal int) bool {
-	isNamed := slices.Contains(s.Common.Names, s.Order.Name(ordinal))
-	return arrives(s, ordinal) || (operation.Of(s.Common.Operation).RegistersKey && isNamed)
+func runChangesKey(s *step.Session, ordinal int) bool {
+	isNamed := slices.Contains(s.Common.Names, s.Layout.Name(ordinal))
+	return runBringsKeyHere(s, ordinal) || (operation.Get(s.Common.Operation).RegistersKey && isNamed)
 }
 
 // findRotated returns the validators whose consensus key was rotated on the chain, and whose Secret has the new key.
 // It refuses a validator whose Secret holds a key other than the staked one.
 func findRotated(ctx context.Context, s *step.Session, identities map[int]chain.Identity) (rotated []int, err error) {
 	for _, ordinal := range slices.Sorted(maps.Keys(identities)) {
-		entry := network.Entry(s.Network, ordinal)
+		entry := network.RosterEntryOf(s.Network, ordinal)
 		matchesRecord := entry == nil || entry.Address == "" || entry.Address == identities[ordinal].Address
-		if matchesRecord || arrives(s, ordinal) {
+		if matchesRecord || runBringsKeyHere(s, ordinal) {
 			continue
 		}
-		if inTransition(entry, identities[ordinal]) {
+		if isPendingNewKey(entry, identities[ordinal]) {
 			// If the query fails, the entry keeps its old address until the rotation or handover completes.
 			onChain, err := s.Adapter.Record(ctx, chain.Identity{Operator: entry.Operator, Address: entry.Address})
 			if err == nil && onChain.Address == identities[ordinal].Address {
@@ -312,7 +312,7 @@ func findRotated(ctx context.Context, s *step.Session, identities map[int]chain.
 			}
 			continue
 		}
-		if !chain.Status(entry.State).Eligible() {
+		if !chain.Status(entry.State).IsEligible() {
 			continue
 		}
 		wasRotated, err := isRotated(ctx, s, ordinal, entry, identities[ordinal])
@@ -328,7 +328,7 @@ func findRotated(ctx context.Context, s *step.Session, identities map[int]chain.
 
 // deriveIdentities returns the public identities of the loaded keys, by ordinal. It returns an error if two validators
 // share a consensus key or an operator key.
-func identify(adapter chain.Adapter, layout roster.Order, loaded map[int]keys.Validator) (map[int]chain.Identity, error) {
+func deriveIdentities(adapter chain.Adapter, layout roster.Layout, loaded map[int]keys.Validator) (map[int]chain.Identity, error) {
 	identities, ordinalByAddress, ordinalByOperator := map[int]chain.Identity{}, map[string]int{}, map[string]int{}
 	for _, ordinal := range slices.Sorted(maps.Keys(loaded)) {
 		id, err := adapter.Identity(loaded[ordinal])
@@ -336,12 +336,12 @@ func identify(adapter chain.Adapter, layout roster.Order, loaded map[int]keys.Va
 			return nil, err
 		}
 		if otherOrdinal, ok := ordinalByAddress[id.Address]; ok {
-			return nil, sameKey(layout, otherOrdinal, ordinal, id.Address)
+			return nil, duplicateKeyError(layout, otherOrdinal, ordinal, id.Address)
 		}
 		if otherOrdinal, ok := ordinalByOperator[id.Operator]; ok && id.Operator != "" {
 			return nil, fault.New(fault.Refused, "%s and %s have the same operator key, for %s: a chain allows one validator per operator",
-				layout.Title(otherOrdinal), layout.Title(ordinal), id.Operator).
-				Hint("give each validator its own operator key")
+				layout.DisplayName(otherOrdinal), layout.DisplayName(ordinal), id.Operator).
+				WithAdvice("give each validator its own operator key")
 		}
 		ordinalByAddress[id.Address] = ordinal
 		ordinalByOperator[id.Operator] = ordinal
@@ -357,16 +357,16 @@ func isRotated(ctx context.Context, s *step.Session, ordinal int, entry *v1alpha
 	onChain, err := s.Adapter.Record(ctx, recorded)
 	// A chain far below the recorded height may have been reset. But if the queried chain node still has the recorded
 	// key, that node may only be lagging, so a reset is not reported.
-	unchanged := onChain.Status.Eligible() && onChain.Address == entry.Address
-	farBehind := onChain.Height > 0 && s.Network.Status.Height > onChain.Height+census.RecordedLead
+	unchanged := onChain.Status.IsEligible() && onChain.Address == entry.Address
+	farBehind := onChain.Height > 0 && s.Network.Status.Height > onChain.Height+census.MaxRecordedHeightLead
 	switch {
 	case err == nil && !unchanged && farBehind:
 		return false, census.ResetError(s.Network, onChain.Height)
-	case err == nil && !onChain.Status.Eligible():
+	case err == nil && !onChain.Status.IsEligible():
 		return false, nil
 	case err == nil && entry.Operator == id.Operator && onChain.Address == id.Address:
 		return true, nil
-	case err == nil && entry.Operator == id.Operator && changesKey(s, ordinal):
+	case err == nil && entry.Operator == id.Operator && runChangesKey(s, ordinal):
 		return false, nil
 	}
 	stakedAddress := entry.Address
@@ -374,9 +374,9 @@ func isRotated(ctx context.Context, s *step.Session, ordinal int, entry *v1alpha
 		stakedAddress = onChain.Address
 	}
 	refusal := fault.New(fault.Refused, "the consensus key in the Secret of %s %w (%s): %s instead of %s",
-		s.Order.Title(ordinal), errOtherKey, entry.State, id.Address, stakedAddress).
-		Hint("%s, or register the new key with: %s; losing the staked key loses its stake",
-			remedy.RestoreKey.As("restore the staked key"), remedy.Rotate(s.Order.Name(ordinal)))
+		s.Layout.DisplayName(ordinal), errKeyDiffers, entry.State, id.Address, stakedAddress).
+		WithAdvice("%s, or register the new key with: %s; losing the staked key loses its stake",
+			remedy.RestoreKey.WithText("restore the staked key"), remedy.Rotate(s.Layout.Name(ordinal)))
 	if err != nil {
 		refusal.Err = fmt.Errorf("%w; failed to query the chain for a key rotation: %w", refusal.Err, err)
 	}

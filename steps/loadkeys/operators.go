@@ -26,7 +26,7 @@ func findOperators(ctx context.Context, s *step.Session, loaded map[int]keys.Val
 	}
 	errorsByOrdinal := map[int]error{}
 	for _, ordinal := range slices.Sorted(maps.Keys(loaded)) {
-		validatorKeys, entry := loaded[ordinal], network.Entry(s.Network, ordinal)
+		validatorKeys, entry := loaded[ordinal], network.RosterEntryOf(s.Network, ordinal)
 		// The chain need not be queried if the operator address is recorded and the validator sends no transaction. The
 		// recorded state may not show a recent jailing yet, so the state Jailed is considered too.
 		addressRecorded := validatorKeys.OperatorAddress != "" && entry != nil && entry.State != "Unknown"
@@ -34,54 +34,54 @@ func findOperators(ctx context.Context, s *step.Session, loaded map[int]keys.Val
 		// Also skip a validator whose identity came from status.roster because its Secret could not be read. Such a
 		// validator can then be replaced even if its operator key was lost with a Kubernetes cluster; only the unstake
 		// step needs that key.
-		if len(validatorKeys.Operator) > 0 || needsNoQuery || validatorKeys.Source == census.RosterSource {
+		if len(validatorKeys.Operator) > 0 || needsNoQuery || validatorKeys.Source == census.KeySourceRoster {
 			continue
 		}
-		onChain, err := record(ctx, s, validatorKeys)
+		onChain, err := queryStakingRecord(ctx, s, validatorKeys)
 		switch {
-		case fault.Is(err, fault.Transient), fault.Is(err, fault.TimedOut):
+		case fault.HasCode(err, fault.Transient), fault.HasCode(err, fault.TimedOut):
 			s.Log.Warn("failed to find the operator addresses on the chain", "error", err)
-			return fault.ByOrdinal(errorsByOrdinal)
-		case err != nil && (validatorKeys.OperatorAddress != "" || !fault.Is(err, fault.Config)):
-			return fmt.Errorf("%s: %w", s.Order.Title(ordinal), err)
+			return fault.JoinByOrdinal(errorsByOrdinal)
+		case err != nil && (validatorKeys.OperatorAddress != "" || !fault.HasCode(err, fault.Config)):
+			return fmt.Errorf("%s: %w", s.Layout.DisplayName(ordinal), err)
 		case validatorKeys.OperatorAddress == "":
 			validatorKeys.OperatorAddress = onChain.Operator
 		}
 		// At this point, an error means that the chain adapter cannot search by consensus key. The address must then be
 		// derived from the operator key, so that key is loaded too.
 		if err != nil || sendsTransaction(s, ordinal, onChain.Status) {
-			if validatorKeys, err = staking.Signer(ctx, s, validatorKeys); err != nil {
+			if validatorKeys, err = staking.SigningKeys(ctx, s, validatorKeys); err != nil {
 				errorsByOrdinal[ordinal] = err
 			}
 		}
 		loaded[ordinal] = validatorKeys
 	}
-	return fault.ByOrdinal(errorsByOrdinal)
+	return fault.JoinByOrdinal(errorsByOrdinal)
 }
 
 // queryStakingRecord returns the chain's staking record of the validator with the given keys.
-func record(ctx context.Context, s *step.Session, validatorKeys keys.Validator) (chain.Record, error) {
+func queryStakingRecord(ctx context.Context, s *step.Session, validatorKeys keys.Validator) (chain.StakingRecord, error) {
 	id, err := s.Adapter.Identity(validatorKeys)
 	if err != nil {
-		return chain.Record{}, err
+		return chain.StakingRecord{}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	ctx, cancel := context.WithTimeout(ctx, chainQueryTimeout)
 	defer cancel()
 	return s.Adapter.Record(ctx, id)
 }
 
 // sendsTransaction reports whether this run needs a transaction of a validator with the given status.
 func sendsTransaction(s *step.Session, ordinal int, status chain.Status) bool {
-	namedByUser := slices.Contains(s.Common.Names, s.Order.Name(ordinal))
+	namedByUser := slices.Contains(s.Common.Names, s.Layout.Name(ordinal))
 	needsUnjail := status == chain.Jailed && s.Network.Spec.Safety.Unjail
 	needsStake := status == chain.Unstaked || status == chain.Unstaking
-	joins := s.Wanted.Has(ordinal) && (needsStake || needsUnjail)
-	leaves := !s.Wanted.Has(ordinal) && status.Eligible()
-	switch op := operation.Of(s.Common.Operation); {
+	joins := s.DesiredValidators.Has(ordinal) && (needsStake || needsUnjail)
+	leaves := !s.DesiredValidators.Has(ordinal) && status.IsEligible()
+	switch op := operation.Get(s.Common.Operation); {
 	case op.Stakes || op.Unstakes:
 		return (op.Stakes && joins) || (op.Unstakes && leaves)
 	case op.RegistersKey:
-		return namedByUser && status.Eligible()
+		return namedByUser && status.IsEligible()
 	case op.Unjails && !op.Restarts: // an operation that also restarts the pod is useful without the unjail, so it does not require the key
 		return namedByUser && status == chain.Jailed
 	}

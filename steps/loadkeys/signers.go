@@ -27,27 +27,27 @@ import (
 //
 // For a staked validator, only the handover operation changes the recorded signer. The Secret is no proof in that case:
 // the user may already have removed the private key from it while the pod still signs with that key.
-func remoteSigners(
-	ctx context.Context, s *step.Session, workloads *workload.Units, loaded map[int]keys.Validator, successors roster.Ordinals,
+func signerKindsToRecord(
+	ctx context.Context, s *step.Session, workloads *workload.NodeStates, loaded map[int]keys.Validator, successors roster.Ordinals,
 ) map[int]bool {
-	usesRemoteSigner, noRunCompleted := map[int]bool{}, firstRun(s.Network)
+	usesRemoteSigner, noRunCompleted := map[int]bool{}, isFirstRun(s.Network)
 	for ordinal, validatorKeys := range loaded {
-		entry := network.Entry(s.Network, ordinal)
-		runChangesItsKey := operation.Of(s.Common.Operation).ChangesKey && slices.Contains(s.Common.Names, s.Order.Name(ordinal))
+		entry := network.RosterEntryOf(s.Network, ordinal)
+		runChangesItsKey := operation.Get(s.Common.Operation).ChangesKey && slices.Contains(s.Common.Names, s.Layout.Name(ordinal))
 		switch {
-		case arrives(s, ordinal) || movesKey(entry):
+		case runBringsKeyHere(s, ordinal) || hasPendingKeyChange(entry):
 		// Omitted: the pending handover or key rotation records the signer.
 		case entry == nil || entry.Address == "" || successors.Has(ordinal): // a new validator
-			usesRemoteSigner[ordinal] = validatorKeys.Remote
+			usesRemoteSigner[ordinal] = validatorKeys.HasRemoteSigner
 		case runChangesItsKey:
 		// Omitted: this run changes the validator's key, and records the signer when it does.
-		case validatorKeys.Remote && entry.LeftHeight > 0 && workload.Ready(workloads.Each[ordinal].Pod):
+		case validatorKeys.HasRemoteSigner && entry.LeftHeight > 0 && workload.IsReady(workloads.ByOrdinal[ordinal].Pod):
 		// Omitted: the validator has left the set, but its pod still has the private key. A rolling restart records the change.
-		case noRunCompleted && validatorKeys.Remote && !entry.RemoteSigner && entry.Power > 0 &&
-			podMayHoldKey(ctx, s, ordinal, workloads.Each[ordinal].Pod):
+		case noRunCompleted && validatorKeys.HasRemoteSigner && !entry.RemoteSigner && entry.Power > 0 &&
+			podMayHoldKey(ctx, s, ordinal, workloads.ByOrdinal[ordinal].Pod):
 			// Omitted: the pod may still sign with a private key that was removed from the Secret.
-		case noRunCompleted || !chain.Status(entry.State).Eligible() || control.Disabled("only-handover-changes-signer"):
-			usesRemoteSigner[ordinal] = validatorKeys.Remote
+		case noRunCompleted || !chain.Status(entry.State).IsEligible() || control.Disabled("only-handover-changes-signer"):
+			usesRemoteSigner[ordinal] = validatorKeys.HasRemoteSigner
 		}
 	}
 	return usesRemoteSigner
@@ -55,9 +55,9 @@ func remoteSigners(
 
 // isFirstRun reports whether no run has completed on the network. In that case status.roster was written by the
 // reconcile step, which does not record the signers.
-func firstRun(vnet *v1alpha1.ValidatorNetwork) bool {
+func isFirstRun(vnet *v1alpha1.ValidatorNetwork) bool {
 	return !roster.HasAcceptedPlan(vnet) &&
-		!slices.ContainsFunc(network.Operations(vnet), func(op v1alpha1.Operation) bool { return op.Phase == v1alpha1.OperationSucceeded })
+		!slices.ContainsFunc(network.OperationsNewestFirst(vnet), func(op v1alpha1.Operation) bool { return op.Phase == v1alpha1.OperationSucceeded })
 }
 
 // podMayHoldKey reports whether a pod may still use the private key that its Secret no longer has. It is meant for a
@@ -66,12 +66,12 @@ func firstRun(vnet *v1alpha1.ValidatorNetwork) bool {
 // The pod's own report of its key decides, if there is one. Without a report, the Secret is trusted the first time that
 // any run checks the keys. After that, the pod is assumed to hold the key unless it is configured for a remote signer.
 func podMayHoldKey(ctx context.Context, s *step.Session, ordinal int, pod *corev1.Pod) bool {
-	if pod == nil || s.Order.SharesSigner(ordinal) {
+	if pod == nil || s.Layout.SharesSigner(ordinal) {
 		return false
 	}
-	switch report := gate.KeyReport(ctx, s, pod); report {
-	case gate.HasKey, gate.NoKey:
-		return report == gate.HasKey
+	switch report := gate.ReadKeyState(ctx, s, pod); report {
+	case gate.KeyLoaded, gate.KeyNotLoaded:
+		return report == gate.KeyLoaded
 	case gate.KeyReportLost:
 		s.Log.Warn("the key that the pod has loaded is not checked, because its log was rotated", "pod", pod.Name)
 	}

@@ -26,7 +26,7 @@ type startRecorder struct {
 	started bool
 }
 
-func (r *startRecorder) SetRunning(_ context.Context, _ int, running bool, _ workload.Change) error {
+func (r *startRecorder) SetRunning(_ context.Context, _ int, running bool, _ workload.WriteAuth) error {
 	r.started = running
 	return nil
 }
@@ -37,10 +37,10 @@ func TestOnlyANewValidatorPassesTheFenceOfAReleasedKey(t *testing.T) {
 		"the public key": {}, "new keys": {newKeys: true, starts: true}, "a dry run": {newKeys: true, dry: true},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			f.Spread()
-			v, e := f.Validators[0], network.Entry(f.Network, 0)
+			f.SpanClusters()
+			v, e := f.Validators[0], network.RosterEntryOf(f.Network, 0)
 			f.Network.Spec.Clusters, e.State, e.RemoteSigner = nil, v1alpha1.BondElsewhere, true
-			v.Pod, v.Asked, v.Remote = nil, false, !c.newKeys
+			v.Pod, v.ExpectsPod, v.HasRemoteSigner = nil, false, !c.newKeys
 			if c.newKeys {
 				v.Status, e.Operator, e.Address = chain.Unstaked, "previous", steptest.Address(steptest.SpareKey)
 			}
@@ -48,13 +48,13 @@ func TestOnlyANewValidatorPassesTheFenceOfAReleasedKey(t *testing.T) {
 			recorder := &startRecorder{Workloads: s.Workload}
 			s.Workload, s.Adapter, s.Common.Operation = recorder, validOptions{s.Adapter}, operation.Roll
 			require.NoError(t, f.Kube.Tracker().Add(&appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: "alice", Namespace: "test"}}))
-			require.NoError(t, workload.Fence(t.Context(), s.Clients, "alice", s.Change()))
+			require.NoError(t, workload.Fence(t.Context(), s.Clients, "alice", s.WorkloadChange()))
 			if c.dry {
-				s.Held = nil
+				s.LockHold = nil
 			}
 			_, err := loadKeys(t.Context(), s, Config{})
 			require.NoError(t, err)
-			set, err := workload.StatefulSetOf(t.Context(), s.Clients, s.Order, 0)
+			set, err := workload.StatefulSetOf(t.Context(), s.Clients, s.Layout, 0)
 			require.NoError(t, err)
 			require.Equal(t, !c.starts, workload.HasFence(set))
 			require.Equal(t, c.starts, recorder.started)
@@ -72,19 +72,19 @@ func TestTheSecretOfAReleasedKeyCountsOnlyForANewValidator(t *testing.T) {
 		"new keys":       {steptest.SpareKey, "previous", "5"},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			v, e := f.Validators[0], network.Entry(f.Network, 0)
+			v, e := f.Validators[0], network.RosterEntryOf(f.Network, 0)
 			e.State, e.RemoteSigner, e.Operator = v1alpha1.BondElsewhere, true, c.operator
-			v.Key, v.Remote = c.key, c.key == 0
+			v.SecretKeyNumber, v.HasRemoteSigner = c.key, c.key == 0
 			s := f.Session(t)
 			successors, err := findSuccessors(t.Context(), s)
 			require.NoError(t, err)
 			units, err := s.Workload.List(t.Context())
 			require.NoError(t, err)
-			loaded, err := load(t.Context(), s, units, successors)
+			loaded, err := readKeys(t.Context(), s, units, successors)
 			require.NoError(t, err)
-			require.Equal(t, c.wantValidators, result(loaded).Outputs["validators"])
+			require.Equal(t, c.wantValidators, summarize(loaded).Outputs["validators"])
 			for o, k := range loaded {
-				require.Equal(t, steptest.Address(f.Validators[o].Key), keys.Address(k.Consensus))
+				require.Equal(t, steptest.Address(f.Validators[o].SecretKeyNumber), keys.Address(k.Consensus))
 			}
 		})
 	}

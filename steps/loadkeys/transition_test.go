@@ -22,7 +22,7 @@ func rollOf(a chain.Adapter, entries ...v1alpha1.RosterEntry) *step.Session {
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload.StatefulSet, n.Status.Roster = "validator", entries
 	n.Status.History = []v1alpha1.Operation{{Type: "scale-up", Phase: v1alpha1.OperationSucceeded}}
-	return &step.Session{Common: step.Common{Operation: operation.Roll}, Taker: census.Taker{Adapter: a, Network: n, Order: roster.OrderOf(n)}}
+	return &step.Session{Common: step.Common{Operation: operation.Roll}, Collector: census.Collector{Adapter: a, Network: n, Layout: roster.LayoutOf(n)}}
 }
 
 func TestOnlyAHandoverChangesTheSignerOfAStakedValidator(t *testing.T) {
@@ -35,18 +35,18 @@ func TestOnlyAHandoverChangesTheSignerOfAStakedValidator(t *testing.T) {
 	)
 	loaded := map[int]keys.Validator{}
 	for o := range 5 {
-		loaded[o] = keys.Validator{Remote: true}
+		loaded[o] = keys.Validator{HasRemoteSigner: true}
 	}
-	require.Equal(t, map[int]bool{2: true, 4: true}, remoteSigners(t.Context(), s, &workload.Units{}, loaded, nil))
+	require.Equal(t, map[int]bool{2: true, 4: true}, signerKindsToRecord(t.Context(), s, &workload.NodeStates{}, loaded, nil))
 
 	s.Network.Status.History = nil
-	require.Equal(t, map[int]bool{0: true, 1: true, 2: true, 4: true}, remoteSigners(t.Context(), s, &workload.Units{}, loaded, nil), "the first run completes a roster that reconcile has written")
+	require.Equal(t, map[int]bool{0: true, 1: true, 2: true, 4: true}, signerKindsToRecord(t.Context(), s, &workload.NodeStates{}, loaded, nil), "the first run completes a roster that reconcile has written")
 }
 
 func TestAnyRunAcceptsTheKeyOfAPendingTransition(t *testing.T) {
 	t.Parallel()
 	staked := func(address string) registry {
-		return registry{record: chain.Record{Status: chain.Bonded, Address: address}}
+		return registry{record: chain.StakingRecord{Status: chain.Bonded, Address: address}}
 	}
 	for name, c := range map[string]struct {
 		chain   registry

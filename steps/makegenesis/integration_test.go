@@ -57,7 +57,7 @@ func newPlace(t *testing.T, change ...func(*devnet.Options)) place {
 		c(&o)
 	}
 	require.NoError(t, o.Complete())
-	text, err := o.Network()
+	text, err := o.NetworkManifest()
 	require.NoError(t, err)
 	for _, u := range kubetest.Decode(t, text) {
 		if u.GetKind() != "Namespace" && u.GetKind() != "Job" {
@@ -216,7 +216,7 @@ func TestForAChainThatExistsOnlyKeysAreMade(t *testing.T) {
 
 func TestEachWithAStatefulSetIsStarted(t *testing.T) {
 	t.Parallel()
-	p := newPlace(t, func(o *devnet.Options) { o.Each = true })
+	p := newPlace(t, func(o *devnet.Options) { o.StatefulSetPerValidator = true })
 	said, err := p.run(t.Context(), nil)
 	require.NoError(t, err)
 	require.Equal(t, "chain pocket-devnet-1 has 5 accounts, and 4 validators in its genesis; started 4", said)
@@ -233,10 +233,10 @@ func TestEachWithAStatefulSetIsStarted(t *testing.T) {
 	// that is applied again leaves it so.
 	s, err := step.Connect("scale", step.Common{Namespace: p.NS}, p.Site.Config(), p.NS, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
-	require.NoError(t, s.Find(t.Context()))
+	require.NoError(t, s.FindNetwork(t.Context()))
 	n, err := s.Store.Get(t.Context())
 	require.NoError(t, err)
-	_, err = workload.New(s.Clients, n).Run(t.Context(), roster.Ordinals{0, 1, 2, 4}, workload.Change{Token: 1, Check: func(context.Context) error { return nil }})
+	_, err = workload.New(s.Clients, n).ScaleTo(t.Context(), roster.Ordinals{0, 1, 2, 4}, workload.WriteAuth{Token: 1, CheckLock: func(context.Context) error { return nil }})
 	require.NoError(t, err)
 	require.Equal(t, "validator-4-keys", p.StatefulSet(t, "validator-4-node").Spec.Template.Spec.Volumes[4].Secret.SecretName)
 	said, err = p.run(t.Context(), nil)

@@ -56,10 +56,10 @@ type Config struct {
 }
 
 // Step is the make-genesis command.
-var Step = step.New("make-genesis", "generate a new network's keys and genesis, and start its first validators", makeGenesis, step.OnCluster)
+var Step = step.New("make-genesis", "generate a new network's keys and genesis, and start its first validators", makeGenesis, step.NeedsOnlyCluster)
 
 // manifestTimeout is how long the Job waits for the other objects of its manifest to be created.
-const appearTimeout = time.Minute
+const manifestTimeout = time.Minute
 
 func makeGenesis(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 	if cfg.DryRun {
@@ -69,40 +69,40 @@ func makeGenesis(ctx context.Context, s *step.Session, cfg Config) (step.Result,
 		return step.Result{}, err
 	}
 	var statefulSet *appsv1.StatefulSet
-	var layout roster.Order
-	err := await(ctx, appearTimeout, func(ctx context.Context) (err error) {
-		err = s.Find(ctx)
+	var layout roster.Layout
+	err := retryFor(ctx, manifestTimeout, func(ctx context.Context) (err error) {
+		err = s.FindNetwork(ctx)
 		if err == nil {
 			s.Network, err = s.Store.Get(ctx)
 		}
 		if err == nil {
-			layout = roster.OrderOf(s.Network)
+			layout = roster.LayoutOf(s.Network)
 			statefulSet, err = workload.StatefulSetOf(ctx, s.Clients, layout, 0)
 		}
-		if fault.Is(err, fault.Config) { // the object or its CRD does not exist yet
-			s.Log.Info("waiting for the rest of the manifest", "for", step.Line(err))
+		if fault.HasCode(err, fault.Config) { // the object or its CRD does not exist yet
+			s.Log.Info("waiting for the rest of the manifest", "for", step.ErrorLine(err))
 			return retry.RetryableError(err)
 		}
 		return err
 	})
-	if fault.Is(err, fault.Config) { // the CRDs may be installed after the manifest
+	if fault.HasCode(err, fault.Config) { // the CRDs may be installed after the manifest
 		err = fault.New(fault.Transient, "%w", err)
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
-	settings, err := readFile(cfg.Settings, nodeapi.GenesisEntry)
+	settings, err := readOptionalFile(cfg.Settings, nodeapi.GenesisEntry)
 	if err != nil {
 		return step.Result{}, fmt.Errorf("read settings: %w", err)
 	}
-	generator := maker{s: s, c: cfg, service: statefulSet.Spec.ServiceName, settings: settings}
-	stored, err := generator.existing(ctx)
+	generator := genesisMaker{session: s, config: cfg, headlessService: statefulSet.Spec.ServiceName, settings: settings}
+	stored, err := generator.readStoredGenesis(ctx)
 	if err != nil {
 		return step.Result{}, err
 	}
-	generator.fresh = stored == nil
-	if generator.fresh {
-		stored, err = generator.create(ctx)
+	generator.isNewGenesis = stored == nil
+	if generator.isNewGenesis {
+		stored, err = generator.createGenesis(ctx)
 		if errors.Is(err, errDrafted) {
 			return step.Result{Message: err.Error()}, nil
 		}
@@ -111,44 +111,44 @@ func makeGenesis(ctx context.Context, s *step.Session, cfg Config) (step.Result,
 		}
 	}
 	if cfg.Stage == stageDraft {
-		return step.Result{Message: "nothing to do: the genesis exists" + stored.describeEdits()}, nil
+		return step.Result{Message: "nothing to do: the genesis exists" + stored.changedInputsWarning()}, nil
 	}
-	desiredCount := int(network.Target(s.Network, network.Facts{}))
-	started, err := generator.startAll(ctx, layout, &stored.Summary, desiredCount)
+	desiredCount := int(network.TargetCount(s.Network, network.CountInputs{}))
+	started, err := generator.startValidators(ctx, layout, &stored.Summary, desiredCount)
 	if err != nil {
 		return step.Result{}, err
 	}
 	msg := fmt.Sprintf("chain %s has %d accounts, and %d validators in its genesis", stored.ChainID, len(stored.Nodes), stored.Validators)
 	if cfg.KeysOnly {
 		msg = fmt.Sprintf("%d validators have keys for chain %s; ConfigMap %s lists their accounts, which must be funded before staking",
-			len(stored.Nodes), stored.ChainID, configMap)
+			len(stored.Nodes), stored.ChainID, configMapName)
 	}
 	if started > 0 {
 		msg += fmt.Sprintf("; started %d", started)
 	}
-	return step.Result{Message: msg + stored.describeEdits(), Outputs: map[string]string{"validators": strconv.Itoa(stored.Validators)}}, nil
+	return step.Result{Message: msg + stored.changedInputsWarning(), Outputs: map[string]string{"validators": strconv.Itoa(stored.Validators)}}, nil
 }
 
 // changedInputsWarning returns a warning about the inputs that have changed since the genesis was generated, or an
 // empty string if none has.
-func (g *storedGenesis) describeEdits() string {
-	if len(g.edits) == 0 {
+func (g *storedGenesis) changedInputsWarning() string {
+	if len(g.changedInputs) == 0 {
 		return ""
 	}
-	return "; warning: " + genesis.DescribeEdits(g.edits) + "; " + genesis.EditAdvice
+	return "; warning: " + genesis.DescribeEdits(g.changedInputs) + "; " + genesis.EditAdvice
 }
 
 // startValidators starts the desired validators, unless they were started before, and returns how many it has started.
 // If each validator has its own StatefulSet, it starts only the genesis validators; a scale-up creates the other
 // StatefulSets.
-func (m maker) startAll(ctx context.Context, layout roster.Order, stored *genesis.Summary, desiredCount int) (started int, err error) {
-	if !layout.Named() { // all validators share one StatefulSet
-		return m.start(ctx, layout, 0, desiredCount)
+func (m genesisMaker) startValidators(ctx context.Context, layout roster.Layout, stored *genesis.Summary, desiredCount int) (started int, err error) {
+	if !layout.HasNamedValidators() { // all validators share one StatefulSet
+		return m.startStatefulSet(ctx, layout, 0, desiredCount)
 	}
 	var group sync.WaitGroup
 	startedByOrdinal, errs := make([]int, stored.Validators), make([]error, stored.Validators)
 	for ordinal := range startedByOrdinal {
-		group.Go(func() { startedByOrdinal[ordinal], errs[ordinal] = m.start(ctx, layout, ordinal, 1) })
+		group.Go(func() { startedByOrdinal[ordinal], errs[ordinal] = m.startStatefulSet(ctx, layout, ordinal, 1) })
 	}
 	group.Wait()
 	for _, count := range startedByOrdinal {
@@ -161,61 +161,61 @@ func (m maker) startAll(ctx context.Context, layout roster.Order, stored *genesi
 //
 // It first scales to zero, to remove the pod that has been waiting for the genesis. Kubernetes discards a pod template
 // that never ran, such as a template with a wrong image, only when the StatefulSet has no pod.
-func (m maker) start(ctx context.Context, layout roster.Order, ordinal, replicas int) (started int, err error) {
+func (m genesisMaker) startStatefulSet(ctx context.Context, layout roster.Layout, ordinal, replicas int) (started int, err error) {
 	const scaleDownTimeout = time.Minute
-	clients := m.s.Clients
-	err = await(ctx, scaleDownTimeout, func(ctx context.Context) error {
+	clients := m.session.Clients
+	err = retryFor(ctx, scaleDownTimeout, func(ctx context.Context) error {
 		set, err := workload.StatefulSetOf(ctx, clients, layout, ordinal)
 		if err != nil {
 			return err
 		}
 		// Rollcall records the replica count that it has set in an annotation on the StatefulSet.
-		recordedReplicas, hasRecordedReplicas := workload.Ordered(set)
+		recordedReplicas, hasRecordedReplicas := workload.LastSetReplicas(set)
 		status := set.Status
 		switch {
 		case recordedReplicas > 0:
 			return nil // the StatefulSet was started before
 		case hasRecordedReplicas && set.Annotations[workload.TokenAnnotation] != "":
 			return nil // an operation has deliberately scaled it to zero
-		case status.ReadyReplicas > 0 && workload.Replicas(set) > 0, !m.fresh && workload.Replicas(set) > 1:
+		case status.ReadyReplicas > 0 && workload.Replicas(set) > 0, !m.isNewGenesis && workload.Replicas(set) > 1:
 			return nil // the StatefulSet runs, but a tool that replaces whole objects has removed the annotation
 		case !hasRecordedReplicas || workload.Replicas(set) > 0:
-			err = scale(ctx, clients, set, 0)
+			err = setReplicas(ctx, clients, set, 0)
 		case status.ObservedGeneration < set.Generation || status.Replicas > 0 || status.CurrentRevision != status.UpdateRevision:
 			// The controller has not finished the scale-down yet.
 		default:
-			err = scale(ctx, clients, set, replicas)
+			err = setReplicas(ctx, clients, set, replicas)
 			if err == nil {
 				started = replicas
 				return nil
 			}
 		}
 		if err != nil && !apierrors.IsConflict(err) {
-			return kube.Explain(err, "patch", "statefulsets.apps", set.Namespace, set.Name)
+			return kube.WrapAPIError(err, "patch", "statefulsets.apps", set.Namespace, set.Name)
 		}
 		return retry.RetryableError(fault.New(fault.TimedOut, "StatefulSet %s still has a pod that was created before the genesis", set.Name).
-			Hint("rerun after the pod has terminated"))
+			WithAdvice("rerun after the pod has terminated"))
 	})
 	return started, err
 }
 
 // setReplicas sets a StatefulSet's replicas, and fails with a conflict if the StatefulSet has changed since it was
 // read. It does not need the network's lock, because no operation runs on a network that has not started.
-func scale(ctx context.Context, clients *kube.Clients, set *appsv1.StatefulSet, replicas int) error {
+func setReplicas(ctx context.Context, clients *kube.Clients, set *appsv1.StatefulSet, replicas int) error {
 	patch, err := json.Marshal(map[string]any{
-		"metadata": map[string]any{"resourceVersion": set.ResourceVersion, "annotations": map[string]string{workload.OrderAnnotation: strconv.Itoa(replicas)}},
+		"metadata": map[string]any{"resourceVersion": set.ResourceVersion, "annotations": map[string]string{workload.LastReplicasAnnotation: strconv.Itoa(replicas)}},
 		"spec":     map[string]any{"replicas": replicas},
 	})
 	if err != nil {
 		return err
 	}
 	_, err = clients.Kube.AppsV1().StatefulSets(set.Namespace).Patch(ctx, set.Name, types.MergePatchType, patch,
-		metav1.PatchOptions{FieldManager: fieldmanager.Rollcall})
+		metav1.PatchOptions{FieldManager: fieldmanager.RollcallName})
 	return err
 }
 
 // retryFor repeats attempt while it returns a retryable error, for at most timeout.
-func await(ctx context.Context, timeout time.Duration, attempt func(context.Context) error) error {
+func retryFor(ctx context.Context, timeout time.Duration, attempt func(context.Context) error) error {
 	return retry.Do(ctx, retry.WithMaxDuration(timeout, retry.NewConstant(500*time.Millisecond)), attempt)
 }
 
@@ -225,13 +225,13 @@ func checkNetwork(vnet *v1alpha1.ValidatorNetwork) error {
 	case vnet.Spec.Chain.Adapter != "cosmos":
 		return fault.New(fault.Config, "generating a genesis requires the chain adapter cosmos, not %s", vnet.Spec.Chain.Adapter)
 	case vnet.Spec.Validators < 1:
-		return fault.New(fault.Config, "spec.validators of the network is missing").Hint("set spec.validators to the number of genesis validators")
+		return fault.New(fault.Config, "spec.validators of the network is missing").WithAdvice("set spec.validators to the number of genesis validators")
 	}
 	return nil
 }
 
 // readOptionalFile returns the content of a file, or nil if the file does not exist.
-func readFile(dir, name string) ([]byte, error) {
+func readOptionalFile(dir, name string) ([]byte, error) {
 	raw, err := os.ReadFile(filepath.Join(dir, name))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil

@@ -23,7 +23,7 @@ import (
 // A ConfigMap holds a megabyte.
 func TestALargeGenesisIsPacked(t *testing.T) {
 	t.Parallel()
-	noise := make([]byte, maxPlain/2)
+	noise := make([]byte, maxUncompressedSize/2)
 	_, err := rand.Read(noise)
 	require.NoError(t, err)
 	small, large := []byte(hex.EncodeToString(noise)), []byte(hex.EncodeToString(noise)+" ")
@@ -59,12 +59,12 @@ func TestWhoAValidatorIsByItsSecret(t *testing.T) {
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload.StatefulSet = "validator"
 	n.Spec.Keys = v1alpha1.KeysSpec{Secret: "{pod}-keys", ConsensusEntry: genesis.ConsensusEntry, OperatorEntry: genesis.OperatorEntry} // the API server's defaults
-	m := maker{s: &step.Session{Taker: census.Taker{Clients: &kube.Clients{Namespace: "mine"}, Network: n}}}
+	m := genesisMaker{session: &step.Session{Collector: census.Collector{Clients: &kube.Clients{Namespace: "mine"}, Network: n}}}
 	adapter, err := cosmos.New(map[string]string{"bech32Prefix": "pokt"}, "test-1", []chain.Endpoint{"http://x"})
 	require.NoError(t, err)
 	content, err := genesis.NewKeys(rand.Reader)
 	require.NoError(t, err)
-	v, err := m.read(t.Context(), adapter, "validator-3-keys", content, 3)
+	v, err := m.parseValidator(t.Context(), adapter, "validator-3-keys", content, 3)
 	require.NoError(t, err)
 	require.Equal(t, "validator-3", v.Name)
 	require.Equal(t, keys.Address(v.Keys.Consensus), v.ConsensusAddress)
@@ -72,6 +72,6 @@ func TestWhoAValidatorIsByItsSecret(t *testing.T) {
 	require.Regexp(t, "^[0-9a-f]{40}$", v.NodeID)
 
 	delete(content, genesis.OperatorEntry)
-	_, err = m.read(t.Context(), adapter, "validator-3-keys", content, 3)
+	_, err = m.parseValidator(t.Context(), adapter, "validator-3-keys", content, 3)
 	require.ErrorContains(t, err, "Secret mine/validator-3-keys")
 }

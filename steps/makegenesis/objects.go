@@ -19,10 +19,10 @@ import (
 // configMapName is the name of the ConfigMap with the network's public files: genesis.json (or genesis.json.gz),
 // persistent_peers (the genesis validators), later_peers (the validators that may join later), chain_id, network.json
 // and inputs.json.
-const configMap = genesis.ConfigMap
+const configMapName = genesis.ConfigMapName
 
 // maxUncompressedSize is the size in bytes above which the genesis is compressed, because a ConfigMap holds only 1 MiB.
-const maxPlain = 900_000
+const maxUncompressedSize = 900_000
 
 // Secret returns a Secret with a validator's keys. The Secret is mutable on purpose. A kubelet keeps its cached copy of
 // an immutable Secret, even of a deleted and recreated one, while any pod on its Kubernetes node references the name.
@@ -54,14 +54,14 @@ func ConfigMap(networkName string, hostOf func(genesis.Node) string, summary *ge
 	genesisPeers, laterPeers := summary.Peers(hostOf)
 	object := &corev1.ConfigMap{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
-		ObjectMeta: objectMeta(configMap, networkName, "genesis"),
+		ObjectMeta: objectMeta(configMapName, networkName, "genesis"),
 		Immutable:  ptr.To(true),
 		Data: map[string]string{
 			"persistent_peers": strings.Join(genesisPeers, ",") + "\n", "later_peers": strings.Join(laterPeers, ",") + "\n",
 			"chain_id": summary.ChainID + "\n", "network.json": string(summaryJSON) + "\n",
 		},
 	}
-	if len(genesisJSON) <= maxPlain {
+	if len(genesisJSON) <= maxUncompressedSize {
 		object.Data["genesis.json"] = string(genesisJSON)
 		return object, nil
 	}

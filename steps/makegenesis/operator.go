@@ -16,9 +16,9 @@ import (
 
 // newKeys generates the content of a validator's Secret. It leaves out the operator key if that key belongs in a
 // separate Secret (spec.keys.operatorSecret) or outside the cluster (spec.keys.offline).
-func (m maker) newKeys() (map[string][]byte, error) {
+func (m genesisMaker) newKeys() (map[string][]byte, error) {
 	content, err := genesis.NewKeys(rand.Reader)
-	if keysSpec := m.s.Network.Spec.Keys; keysSpec.Offline || keysSpec.OperatorSecret != "" {
+	if keysSpec := m.session.Network.Spec.Keys; keysSpec.Offline || keysSpec.OperatorSecret != "" {
 		delete(content, genesis.OperatorEntry)
 	}
 	return content, err
@@ -26,20 +26,20 @@ func (m maker) newKeys() (map[string][]byte, error) {
 
 // withOperatorKey adds the key from the validator's separate operator Secret, and creates that Secret if it does not
 // exist. It adds no key if the network's transactions are signed offline.
-func (m maker) withOperator(ctx context.Context, validatorKeys keys.Validator) (keys.Validator, error) {
-	vnet, ns := m.s.Network, m.s.Clients.Namespace
+func (m genesisMaker) withOperatorKey(ctx context.Context, validatorKeys keys.Validator) (keys.Validator, error) {
+	vnet, ns := m.session.Network, m.session.Clients.Namespace
 	secretName := census.OperatorSecretName(vnet, validatorKeys.Ordinal)
 	switch {
-	case len(validatorKeys.Operator) > 0, vnet.Spec.Keys.Offline && m.c.KeysOnly:
+	case len(validatorKeys.Operator) > 0, vnet.Spec.Keys.Offline && m.config.KeysOnly:
 		return validatorKeys, nil
 	case vnet.Spec.Keys.Offline:
 		return validatorKeys, fault.New(fault.Config, "a new genesis needs the operator keys, but spec.keys.offline is set").
-			Hint("set it after the chain has started")
+			WithAdvice("set it after the chain has started")
 	case secretName == "":
 		return validatorKeys, fault.New(fault.Config, "%s has no entry %s", validatorKeys.Source, vnet.Spec.Keys.OperatorEntry).
-			Hint("add the operator key, or set spec.keys.operatorSecret")
+			WithAdvice("add the operator key, or set spec.keys.operatorSecret")
 	}
-	secrets := m.s.Clients.Kube.CoreV1().Secrets(ns)
+	secrets := m.session.Clients.Kube.CoreV1().Secrets(ns)
 	secret, err := secrets.Get(ctx, secretName, metav1.GetOptions{})
 	verb := "get"
 	if apierrors.IsNotFound(err) {
@@ -54,7 +54,7 @@ func (m maker) withOperator(ctx context.Context, validatorKeys keys.Validator) (
 		secret, err = secrets.Get(ctx, secretName, metav1.GetOptions{})
 	}
 	if err != nil {
-		return validatorKeys, kube.Explain(err, verb, "secrets", ns, secretName)
+		return validatorKeys, kube.WrapAPIError(err, verb, "secrets", ns, secretName)
 	}
 	validatorKeys.Operator, err = keys.LoadOperator(secret.Data, "Secret "+ns+"/"+secretName, genesis.OperatorEntry)
 	return validatorKeys, err

@@ -41,13 +41,13 @@ func (c Config) checkValidated(genesisJSON []byte) error {
 		}
 		return errDrafted
 	case stageStore:
-		validated, err := readFile(c.Folder, genesis.ValidatedFile)
+		validated, err := readOptionalFile(c.Folder, genesis.ValidatedFile)
 		if err != nil {
 			return fmt.Errorf("read the validated genesis: %w", err)
 		}
 		if !bytes.Equal(validated, genesisJSON) {
 			return fault.New(fault.Transient, "the chain binary has not validated this genesis: the keys or ConfigMap chain-settings have changed since").
-				Hint("the Job's next pod validates it")
+				WithAdvice("the Job's next pod validates it")
 		}
 	}
 	return nil

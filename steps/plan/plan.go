@@ -33,22 +33,22 @@ type Config struct {
 	upgrade.Target
 	resync.Source
 	readiness.Patience
-	Yes          bool             `desc:"for a resync: confirms that the previous chain data is deleted"`
-	NoRollback   bool             `split_words:"true" desc:"for a roll: keep the new pod template on a validator that does not sign with it, for releases that migrate data"`
-	AtOnce       operation.AtOnce `split_words:"true" default:"1" desc:"for a roll: maximum number of concurrent restarts, or auto"`
-	OldIsStopped bool             `split_words:"true" desc:"for a handover: confirms that the remote signer that had the key is stopped and cannot sign again"`
-	To           string           `desc:"for a handover: the member cluster to which the validator moves"`
-	Floor        int              `desc:"for a handover to this network: the minimum signing height that the source network printed; if unset, the node runs without the key"`
+	Yes          bool                   `desc:"for a resync: confirms that the previous chain data is deleted"`
+	NoRollback   bool                   `split_words:"true" desc:"for a roll: keep the new pod template on a validator that does not sign with it, for releases that migrate data"`
+	AtOnce       operation.RestartLimit `split_words:"true" default:"1" desc:"for a roll: maximum number of concurrent restarts, or auto"`
+	OldIsStopped bool                   `split_words:"true" desc:"for a handover: confirms that the remote signer that had the key is stopped and cannot sign again"`
+	To           string                 `desc:"for a handover: the member cluster to which the validator moves"`
+	Floor        int                    `desc:"for a handover to this network: the minimum signing height that the source network printed; if unset, the node runs without the key"`
 
 	AbandonDelegations bool `split_words:"true" desc:"confirms a removal in a network with spec.safety.protectDelegations"`
 }
 
-func (c Config) options() planning.Options {
-	return planning.Options{Patience: c.Patience, Finishers: operations.Finishers}
+func (c Config) planningOptions() planning.Options {
+	return planning.Options{Timeouts: c.Patience, Finishers: operations.Finishers}
 }
 
 // Step is the plan command.
-var Step = step.New("plan", "print the operation's plan, and refuse the operation if it endangers the network", dispatch, step.UnderLockOrDry)
+var Step = step.New("plan", "print the operation's plan, and refuse the operation if it endangers the network", dispatch, step.RequiresLockExceptInDryRun)
 
 // planner plans one operation, and records the plan if the run holds the lock.
 type planner func(context.Context, *step.Session, Config) (step.Result, error)
@@ -56,15 +56,15 @@ type planner func(context.Context, *step.Session, Config) (step.Result, error)
 // planners has an entry for each operation of internal/operation. Every operation must first finish the work that
 // earlier runs have left. The planners that are not wrapped in finishPendingThen do that themselves.
 var planners = map[operation.Name]planner{
-	operation.ScaleUp:   afterPending(planScale),
-	operation.ScaleDown: afterPending(planScale),
-	operation.Remove:    afterPending(planScale),
-	operation.Replace:   afterPending(planScale),
+	operation.ScaleUp:   finishPendingThen(planScale),
+	operation.ScaleDown: finishPendingThen(planScale),
+	operation.Remove:    finishPendingThen(planScale),
+	operation.Replace:   finishPendingThen(planScale),
 	operation.Roll:      planRoll,
 	operation.Upgrade:   planUpgrade,
-	operation.Handover:  afterPending(planHandover),
-	operation.Rotate:    afterPending(planRotation),
-	operation.Unjail:    afterPending(planUnjail),
+	operation.Handover:  finishPendingThen(planHandover),
+	operation.Rotate:    finishPendingThen(planRotation),
+	operation.Unjail:    finishPendingThen(planUnjail),
 	operation.Resync:    planResync,
 	operation.Recover:   planRecovery,
 }
@@ -80,12 +80,12 @@ func dispatch(ctx context.Context, s *step.Session, cfg Config) (step.Result, er
 // finishPendingThen returns a planner that first finishes the restarts and key changes that earlier runs have left, and
 // then calls next. If the run was started only to resume such a restart, there is nothing to plan, and next is not
 // called.
-func afterPending(next planner) planner {
+func finishPendingThen(next planner) planner {
 	return func(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
-		if s.Common.Resume && operation.Of(s.Common.Operation).Restarts {
-			return planning.Resume(ctx, s, cfg.options())
+		if s.Common.Resume && operation.Get(s.Common.Operation).Restarts {
+			return planning.FinishPendingOnly(ctx, s, cfg.planningOptions())
 		}
-		if _, err := planning.FinishPending(ctx, s, cfg.options()); err != nil {
+		if _, err := planning.FinishPending(ctx, s, cfg.planningOptions()); err != nil {
 			return step.Result{}, err
 		}
 		return next(ctx, s, cfg)
@@ -93,15 +93,15 @@ func afterPending(next planner) planner {
 }
 
 func planScale(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
-	return membership.Plan(ctx, s, cfg.options(), cfg.AbandonDelegations)
+	return membership.Plan(ctx, s, cfg.planningOptions(), cfg.AbandonDelegations)
 }
 
 func planRoll(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
-	return roll.Plan(ctx, s, cfg.options(), roll.Request{AtOnce: cfg.AtOnce, NoRollback: cfg.NoRollback})
+	return roll.Plan(ctx, s, cfg.planningOptions(), roll.Request{AtOnce: cfg.AtOnce, NoRollback: cfg.NoRollback})
 }
 
 func planUpgrade(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
-	return upgrade.Plan(ctx, s, cfg.options(), cfg.Target)
+	return upgrade.Plan(ctx, s, cfg.planningOptions(), cfg.Target)
 }
 
 func planHandover(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
@@ -117,16 +117,16 @@ func planUnjail(ctx context.Context, s *step.Session, _ Config) (step.Result, er
 }
 
 func planResync(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
-	return resync.Plan(ctx, s, cfg.options(), cfg.Source, cfg.Yes)
+	return resync.Plan(ctx, s, cfg.planningOptions(), cfg.Source, cfg.Yes)
 }
 
 func planRecovery(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
-	return recovery.Plan(ctx, s, cfg.options(), cfg.Image)
+	return recovery.Plan(ctx, s, cfg.planningOptions(), cfg.Image)
 }
 
 // MayArrive checks a validator whose key is about to move here from another network. Its chain node in this network
 // still runs with a temporary consensus key, which id holds. MayArrive returns an error unless the chain's record shows
 // that the operator account is staked under a different consensus key.
-func MayArrive(s *step.Session, ordinal int, id chain.Identity, record chain.Record) error {
+func MayArrive(s *step.Session, ordinal int, id chain.Identity, record chain.StakingRecord) error {
 	return handover.MayArrive(s, ordinal, id, record)
 }

@@ -18,7 +18,7 @@ import (
 
 // extensionDelay is how long the step runs before it extends its Job's deadline. A reconciliation that finds nothing to
 // repair ends sooner, and so writes nothing to the API server.
-const extendAfter = 10 * time.Second
+const extensionDelay = 10 * time.Second
 
 // extendDeadline raises activeDeadlineSeconds of the step's own Job in the background, unless stop is called within
 // extensionDelay.
@@ -35,10 +35,10 @@ func extendDeadline(ctx context.Context, log *slog.Logger, jobs batchclient.JobI
 			select {
 			case <-ctx.Done():
 				return
-			case <-time.After(extendAfter):
+			case <-time.After(extensionDelay):
 			}
 			requestCtx, cancelRequest := context.WithTimeout(ctx, kube.RequestTimeout)
-			_, err := jobs.Patch(requestCtx, jobName, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall})
+			_, err := jobs.Patch(requestCtx, jobName, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldmanager.RollcallName})
 			cancelRequest()
 			if err == nil || ctx.Err() != nil {
 				return

@@ -38,7 +38,7 @@ type Config struct {
 }
 
 // Step is the reconcile command.
-var Step = step.New("reconcile", "detect drift and repair it according to the network's drift policy", reconcile, step.OnCluster, step.WithoutDryRun)
+var Step = step.New("reconcile", "detect drift and repair it according to the network's drift policy", reconcile, step.NeedsOnlyCluster, step.WithoutDryRun)
 
 func reconcile(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 	if cfg.JobDeadline > 0 && cfg.RunKind == "Job" {
@@ -46,8 +46,8 @@ func reconcile(ctx context.Context, s *step.Session, cfg Config) (step.Result, e
 		stop := extendDeadline(ctx, s.Log, jobs, cfg.RunName, cfg.JobDeadline)
 		defer stop()
 	}
-	if err := s.Find(ctx); errors.Is(err, network.ErrNone) {
-		return step.Result{Message: fmt.Sprintf("nothing to do yet: %s in namespace %s", network.ErrNone, s.Clients.Namespace)}, nil
+	if err := s.FindNetwork(ctx); errors.Is(err, network.ErrNoNetwork) {
+		return step.Result{Message: fmt.Sprintf("nothing to do yet: %s in namespace %s", network.ErrNoNetwork, s.Clients.Namespace)}, nil
 	} else if err != nil {
 		return step.Result{}, err
 	}
@@ -68,7 +68,7 @@ func reconcile(ctx context.Context, s *step.Session, cfg Config) (step.Result, e
 
 // Once runs one reconciliation: it compares the network with its desired state, and repairs it if necessary.
 func Once(ctx context.Context, s *step.Session, options Options) (Outcome, error) {
-	return reconciler.Once(ctx, s, options, run.Operate)
+	return reconciler.ReconcileOnce(ctx, s, options, run.Operate)
 }
 
 type (
@@ -84,9 +84,9 @@ type (
 
 // The possible values of Ending.
 const (
-	AsWanted = reconciler.AsWanted // the network has its desired state
-	Busy     = reconciler.Busy     // another run is in progress
-	Reported = reconciler.Reported // there is drift, but no repair is allowed or needed
+	AsWanted = reconciler.InDesiredState // the network has its desired state
+	Busy     = reconciler.RunInProgress  // another run is in progress
+	Reported = reconciler.DriftReported  // there is drift, but no repair is allowed or needed
 	Repaired = reconciler.Repaired
-	Failed   = reconciler.Failed
+	Failed   = reconciler.RepairFailed
 )

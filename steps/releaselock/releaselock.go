@@ -20,20 +20,20 @@ import (
 type Config struct{ step.Common }
 
 // Step is the release-lock command.
-var Step = step.New("release-lock", "release the lock if this run still holds it", release, step.Cleanup, step.IdleInDryRun("no lock was acquired"))
+var Step = step.New("release-lock", "release the lock if this run still holds it", release, step.IgnoreUnknownInputs, step.SkipInDryRun("no lock was acquired"))
 
 func release(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
-	vnet, err := s.Store.Recall(ctx)
+	vnet, err := s.Store.GetCached(ctx)
 	if err != nil {
 		return step.Result{}, err
 	}
-	networkLock, err := s.Lock(vnet)
+	networkLock, err := s.NewLock(vnet)
 	if err != nil {
 		return step.Result{}, err
 	}
 	heldLock, err := networkLock.Attach(ctx)
-	if fault.Is(err, fault.LockLost) {
-		return step.Result{Message: "this run does not hold the lock: " + step.Line(err)}, nil
+	if fault.HasCode(err, fault.LockLost) {
+		return step.Result{Message: "this run does not hold the lock: " + step.ErrorLine(err)}, nil
 	}
 	if err != nil {
 		return step.Result{}, err
@@ -41,7 +41,7 @@ func release(ctx context.Context, s *step.Session, _ Config) (step.Result, error
 	// Clear the lock holder in the status, and mark this run's operation as failed unless it already has a result.
 	if _, err := s.Store.UpdateStatus(ctx, heldLock.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
 		vnet.Status.LockHolder = ""
-		network.Abandon(vnet, s.Common.RunUID, s.Now())
+		network.MarkRunDied(vnet, s.Common.RunUID, s.Now())
 		return true
 	}); err != nil {
 		s.Log.Warn("failed to record the end of the run", "error", err)

@@ -33,13 +33,13 @@ import (
 // Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
-	From         backup.Place  `envconfig:"BACKUP_FROM" default:"-" desc:"source of the backup: - for standard input, a file path, or configmap/NAME"`
-	IdentityFile string        `split_words:"true" desc:"age identity file; if set, missing validator keys are also restored"`
-	LockWait     time.Duration `split_words:"true" default:"0s" desc:"how long to wait if another run holds the lock; 0s tries once"`
+	From         backup.Location `envconfig:"BACKUP_FROM" default:"-" desc:"source of the backup: - for standard input, a file path, or configmap/NAME"`
+	IdentityFile string          `split_words:"true" desc:"age identity file; if set, missing validator keys are also restored"`
+	LockWait     time.Duration   `split_words:"true" default:"0s" desc:"how long to wait if another run holds the lock; 0s tries once"`
 }
 
 // Step is the restore-state command.
-var Step = step.New("restore-state", "restore the network's state from a backup", restore, step.OnCluster)
+var Step = step.New("restore-state", "restore the network's state from a backup", restore, step.NeedsOnlyCluster)
 
 func restore(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 	alwaysConfirm := func() (bool, error) { return true, nil }
@@ -47,7 +47,7 @@ func restore(ctx context.Context, s *step.Session, cfg Config) (step.Result, err
 }
 
 // operationName is the name of a restore in the lock and in the status history.
-const operation = step.Operation("restore-state")
+const operationName = step.Operation("restore-state")
 
 // Restore runs the step. It writes the diff to out, and continues only if confirm returns true.
 func Restore(ctx context.Context, s *step.Session, cfg Config, out io.Writer, confirm func() (bool, error)) (step.Result, error) {
@@ -62,16 +62,16 @@ func Restore(ctx context.Context, s *step.Session, cfg Config, out io.Writer, co
 	name := doc.Network.Name
 	if cfg.Network != "" && cfg.Network != name {
 		return step.Result{}, fault.New(fault.Config, "restore network %s: the backup is of network %s", cfg.Network, name).
-			Hint("omit the network name, or specify another backup")
+			WithAdvice("omit the network name, or specify another backup")
 	}
-	s.WorkOn(network.Open(s.Clients, name))
-	s.Common.Operation = operation
-	s.MinToken = doc.Token() // the lock's fencing token must not fall below the token in the backup
+	s.UseStore(network.Open(s.Clients, name))
+	s.Common.Operation = operationName
+	s.MinToken = doc.HighestToken() // the lock's fencing token must not fall below the token in the backup
 	existing, err := readExisting(ctx, s, doc)
 	if err != nil {
 		return step.Result{}, err
 	}
-	target, err := doc.Target(existing)
+	target, err := doc.RestoredNetwork(existing)
 	if err != nil {
 		return step.Result{}, err
 	}
@@ -79,14 +79,14 @@ func Restore(ctx context.Context, s *step.Session, cfg Config, out io.Writer, co
 	if err != nil {
 		return step.Result{}, err
 	}
-	currentState := backup.Present{Live: existing}
+	currentState := backup.LiveState{Network: existing}
 	if chainReachable && cfg.IdentityFile != "" {
-		currentState.Replaced = replacedKeys(ctx, s, target)
+		currentState.ReplacedAddresses = replacedKeys(ctx, s, target)
 	}
 	if cfg.IdentityFile == "" && doc.Keys != nil {
 		s.Log.Info("the backup's keys are not restored, because no identity file was specified")
 	}
-	keys, err := openKeys(ctx, cfg, s, doc, currentState)
+	keys, err := decryptKeys(ctx, cfg, s, doc, currentState)
 	if err != nil {
 		return step.Result{}, err
 	}
@@ -94,7 +94,7 @@ func Restore(ctx context.Context, s *step.Session, cfg Config, out io.Writer, co
 	if err != nil {
 		return step.Result{}, err
 	}
-	for _, line := range []string{diff, leaving(ctx, s, target), keys.String()} {
+	for _, line := range []string{diff, describeLeavingValidators(ctx, s, target), keys.String()} {
 		if line != "" {
 			fmt.Fprintln(out, strings.TrimSpace(line))
 		}
@@ -108,15 +108,15 @@ func Restore(ctx context.Context, s *step.Session, cfg Config, out io.Writer, co
 	if confirmed, err := confirm(); err != nil || !confirmed {
 		return step.Result{Message: "nothing was restored"}, err
 	}
-	return write(ctx, cfg, s, doc, target, currentState)
+	return applyRestore(ctx, cfg, s, doc, target, currentState)
 }
 
 // readExisting returns the live ValidatorNetwork, or nil if there is none. A network that spans several Kubernetes
 // clusters has a copy in each. If this cluster has no copy, the other clusters that the backup lists are tried.
 func readExisting(ctx context.Context, s *step.Session, doc *backup.Document) (*v1alpha1.ValidatorNetwork, error) {
-	vnet, err := s.Discover(ctx)
-	saved, savedErr := doc.Target(nil)
-	if savedErr == nil && errors.Is(err, network.ErrNotFound) && s.Join(ctx, saved) {
+	vnet, err := s.ReadAcrossClusters(ctx)
+	saved, savedErr := doc.RestoredNetwork(nil)
+	if savedErr == nil && errors.Is(err, network.ErrNotFound) && s.ConnectMemberClusters(ctx, saved) {
 		vnet, err = s.Store.Get(ctx)
 	}
 	if errors.Is(err, network.ErrNotFound) {
@@ -128,7 +128,7 @@ func readExisting(ctx context.Context, s *step.Session, doc *backup.Document) (*
 // checkSameChain returns an error if the reachable chain nodes belong to another chain than the backup. It reports
 // whether any chain node responded.
 func checkSameChain(ctx context.Context, s *step.Session, target *v1alpha1.ValidatorNetwork) (reachable bool, err error) {
-	if err := s.Use(target); err != nil {
+	if err := s.UseNetwork(target); err != nil {
 		return false, err
 	}
 	const maxNodesToQuery = 4
@@ -136,9 +136,9 @@ func checkSameChain(ctx context.Context, s *step.Session, target *v1alpha1.Valid
 	for ordinal := range min(int(target.Spec.Validators), maxNodesToQuery) {
 		ordinals = append(ordinals, ordinal)
 	}
-	nodes, errs := s.Nodes(ctx, ordinals)
+	nodes, errs := s.QueryNodeStatus(ctx, ordinals)
 	for _, err := range errs {
-		if fault.Is(err, fault.Config) {
+		if fault.HasCode(err, fault.Config) {
 			return false, err
 		}
 	}
@@ -165,12 +165,12 @@ func replacedKeys(ctx context.Context, s *step.Session, target *v1alpha1.Validat
 
 // describeLeavingValidators returns a message that lists the validators that the restored spec would unstake, or an
 // empty string if there are none.
-func leaving(ctx context.Context, s *step.Session, target *v1alpha1.ValidatorNetwork) string {
-	layout, err := s.Workload.Order(ctx)
+func describeLeavingValidators(ctx context.Context, s *step.Session, target *v1alpha1.ValidatorNetwork) string {
+	layout, err := s.Workload.Layout(ctx)
 	if err != nil { // the StatefulSet may not exist yet
-		layout = roster.OrderOf(target)
+		layout = roster.LayoutOf(target)
 	}
-	names := backup.Leaving(target, layout)
+	names := backup.ValidatorsToUnstake(target, layout)
 	if len(names) == 0 {
 		return ""
 	}
@@ -178,29 +178,29 @@ func leaving(ctx context.Context, s *step.Session, target *v1alpha1.ValidatorNet
 }
 
 // decryptKeys returns the keys to restore from the backup, or nil if the user has specified no age identity file.
-func openKeys(ctx context.Context, cfg Config, s *step.Session, doc *backup.Document, currentState backup.Present) (*backup.Restorable, error) {
+func decryptKeys(ctx context.Context, cfg Config, s *step.Session, doc *backup.Document, currentState backup.LiveState) (*backup.RestorableSecrets, error) {
 	if cfg.IdentityFile == "" {
 		return nil, nil
 	}
 	if doc.Keys == nil {
-		return nil, fault.New(fault.Config, "restore keys: the backup contains no keys").Hint("omit the identity file")
+		return nil, fault.New(fault.Config, "restore keys: the backup contains no keys").WithAdvice("omit the identity file")
 	}
 	ageIdentity, err := os.ReadFile(cfg.IdentityFile)
 	if err != nil {
 		return nil, fault.New(fault.Config, "read the identity file").Wrap(err)
 	}
-	return doc.OpenKeys(ctx, s.Clients, string(ageIdentity), currentState)
+	return doc.DecryptKeys(ctx, s.Clients, string(ageIdentity), currentState)
 }
 
 // applyRestore takes the lock, and writes the Secrets and the ValidatorNetwork from the backup.
-func write(
-	ctx context.Context, cfg Config, s *step.Session, doc *backup.Document, target *v1alpha1.ValidatorNetwork, currentState backup.Present,
+func applyRestore(
+	ctx context.Context, cfg Config, s *step.Session, doc *backup.Document, target *v1alpha1.ValidatorNetwork, currentState backup.LiveState,
 ) (res step.Result, err error) {
-	networkLock, err := s.Lock(target)
+	networkLock, err := s.NewLock(target)
 	if err != nil {
 		return res, err
 	}
-	if err := networkLock.Seed(ctx, doc.Token(), doc.Previous()); err != nil {
+	if err := networkLock.RestoreFromBackup(ctx, doc.HighestToken(), doc.PreviousHolders()); err != nil {
 		return res, err
 	}
 	heldLock, err := networkLock.Acquire(ctx, cfg.LockWait)
@@ -210,45 +210,45 @@ func write(
 	defer func() {
 		err = errors.Join(err, heldLock.Release(context.WithoutCancel(ctx)))
 	}()
-	ctx, stop := heldLock.Keep(ctx)
+	ctx, stop := heldLock.KeepRenewed(ctx)
 	defer stop()
 	if err := s.Store.Create(ctx, target); err != nil {
 		return res, err
 	}
 	// Read the live state again: a key may have moved away while this run waited for the confirmation or the lock.
-	if currentState.Live, err = s.Store.Get(ctx); err != nil {
+	if currentState.Network, err = s.Store.Get(ctx); err != nil {
 		return res, err
 	}
-	keys, err := openKeys(ctx, cfg, s, doc, currentState)
+	keys, err := decryptKeys(ctx, cfg, s, doc, currentState)
 	if err != nil {
 		return res, err
 	}
 	if err := keys.Create(ctx); err != nil {
 		return res, err
 	}
-	desiredCount := network.Target(target, network.Facts{})
+	desiredCount := network.TargetCount(target, network.CountInputs{})
 	res.Message = fmt.Sprintf("network %s restored from the backup of %s: %d validators desired, %d in the roster, %d Secrets created",
 		target.Name, doc.CreatedAt.Format(time.RFC3339), desiredCount, len(target.Status.Roster), keys.Len())
-	op := s.Operation(desiredCount, heldLock.Token())
+	op := s.OperationRecord(desiredCount, heldLock.Token())
 	var targetErr error
 	vnet, err := s.Store.Replace(ctx, heldLock.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
 		// Record the validator count that an applied manifest has set, before the spec is overwritten.
-		network.Note(vnet)
-		restored, err := doc.Target(vnet)
+		network.RecordManifestCounts(vnet)
+		restored, err := doc.RestoredNetwork(vnet)
 		targetErr = err
 		if err != nil {
 			return false
 		}
 		vnet.Spec, vnet.Status = restored.Spec, restored.Status
-		network.Begin(vnet, op, s.Now())
-		network.Succeed(vnet, op.Run.UID, op.Step, res.Message, s.Now())
+		network.BeginOperation(vnet, op, s.Now())
+		network.CompleteOperation(vnet, op.Run.UID, op.Step, res.Message, s.Now())
 		vnet.Status.LockHolder = ""
 		return true
 	})
 	if err := errors.Join(err, targetErr); err != nil {
 		return step.Result{}, err
 	}
-	if err := s.Store.Event(ctx, vnet, network.Normal, "Restored", s.Step, res.Message); err != nil {
+	if err := s.Store.RecordEvent(ctx, vnet, network.EventNormal, "Restored", s.Step, res.Message); err != nil {
 		s.Log.Warn("event not recorded", "error", err)
 	}
 	return res, nil

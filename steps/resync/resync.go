@@ -31,7 +31,7 @@ type Config struct {
 }
 
 // Step is the resync command.
-var Step = step.New("resync", "replace a validator's chain data, and verify that it signs again", run, step.UnderLock("no data is replaced"))
+var Step = step.New("resync", "replace a validator's chain data, and verify that it signs again", run, step.RequiresLock("no data is replaced"))
 
 func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 	return resync.Run(ctx, s, cfg.Source, cfg.Patience, cfg.Limits)

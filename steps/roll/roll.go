@@ -32,17 +32,17 @@ import (
 type Config struct {
 	step.Common
 	readiness.Patience
-	AtOnce        operation.AtOnce `split_words:"true" default:"1" desc:"maximum number of validators to restart concurrently, within the quorum rules, or auto for the largest such batches, by failure domain; the first signing validator is always restarted alone"`
-	SettleTimeout step.Limit       `split_words:"true" default:"10 blocks, at least 1m" desc:"how long to wait for an unavailable validator before a restart is refused; in an upgrade, how long to wait for a node that is behind"`
+	AtOnce        operation.RestartLimit `split_words:"true" default:"1" desc:"maximum number of validators to restart concurrently, within the quorum rules, or auto for the largest such batches, by failure domain; the first signing validator is always restarted alone"`
+	SettleTimeout step.WaitLimit         `split_words:"true" default:"10 blocks, at least 1m" desc:"how long to wait for an unavailable validator before a restart is refused; in an upgrade, how long to wait for a node that is behind"`
 }
 
 const summary = "restart validators one after another, and verify that each signs before the next restart"
 
 // requiresLock makes the step run only under the network's lock. The text is what a dry run prints.
-var underLock = step.UnderLock("no validator is restarted")
+var requiresLock = step.RequiresLock("no validator is restarted")
 
 // Step is the roll command.
-var Step = step.New("roll", summary, run, underLock)
+var Step = step.New("roll", summary, run, requiresLock)
 
 // restarter replaces the pods of a plan.
 type restarter func(context.Context, *step.Session, Config, *restart.Runner, plan.Plan) (step.Result, error)
@@ -50,10 +50,10 @@ type restarter func(context.Context, *step.Session, Config, *restart.Runner, pla
 // restarters has an entry for each operation that includes this step.
 var restarters = map[string]restarter{
 	operation.Roll: func(ctx context.Context, s *step.Session, cfg Config, runner *restart.Runner, recorded plan.Plan) (step.Result, error) {
-		return roll.Run(ctx, s, runner, *recorded.Rolling.In(s.Order), roll.Limits{AtOnce: cfg.AtOnce, Settle: cfg.SettleTimeout})
+		return roll.Run(ctx, s, runner, *recorded.RollingRestart.WithCurrentOrdinals(s.Layout), roll.Limits{AtOnce: cfg.AtOnce, UnavailableWait: cfg.SettleTimeout})
 	},
 	operation.Upgrade: func(ctx context.Context, s *step.Session, cfg Config, runner *restart.Runner, recorded plan.Plan) (step.Result, error) {
-		return upgrade.Run(ctx, s, runner, handover.New(s, runner), recorded.Rolling.Upgrade.Upgrade, cfg.SettleTimeout)
+		return upgrade.Run(ctx, s, runner, handover.New(s, runner), recorded.RollingRestart.Upgrade.Upgrade, cfg.SettleTimeout)
 	},
 	operation.Rotate: func(ctx context.Context, s *step.Session, _ Config, runner *restart.Runner, recorded plan.Plan) (step.Result, error) {
 		return rotate.Restart(ctx, s, runner, recorded)
@@ -61,12 +61,12 @@ var restarters = map[string]restarter{
 }
 
 func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
-	recorded, err := plan.Recorded(s.Network.Status.LastOperation)
+	recorded, err := plan.FromStatus(s.Network.Status.LastOperation)
 	if err != nil {
 		return step.Result{}, err
 	}
 	restartPods, ok := restarters[recorded.Operation]
-	if !ok || recorded.Rolling == nil {
+	if !ok || recorded.RollingRestart == nil {
 		return step.Result{Message: "the plan has no validator to restart"}, nil
 	}
 	return restartPods(ctx, s, cfg, restart.New(s, cfg.Patience), recorded)

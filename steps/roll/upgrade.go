@@ -10,7 +10,7 @@ import (
 
 // MigrationLimit is the default time that a pod may take to become ready after an upgrade. It is long, because the new
 // binary may have to migrate the chain's data first.
-const MigrationLimit = upgrade.MigrationLimit
+const MigrationLimit = upgrade.DefaultMigrationTimeout
 
 // WithReadyTimeout returns a variant of the roll step that waits for the given time until a pod is ready, regardless of
 // the ReadyTimeout in the environment.
@@ -18,5 +18,5 @@ func WithReadyTimeout(timeout time.Duration) step.Step {
 	return step.New(Step.Name(), summary, func(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 		cfg.ReadyTimeout = timeout
 		return run(ctx, s, cfg)
-	}, underLock)
+	}, requiresLock)
 }

@@ -22,11 +22,11 @@ import (
 type Config struct {
 	step.Common
 	readiness.Patience
-	RotateTimeout step.Limit `split_words:"true" default:"10 blocks, at least 1m" desc:"timeout for the last block of the old key"`
+	RotateTimeout step.WaitLimit `split_words:"true" default:"10 blocks, at least 1m" desc:"timeout for the last block of the old key"`
 }
 
 // Step is the rotate command.
-var Step = step.New("rotate", "change a validator's consensus key on the chain", run, step.UnderLock("no key is rotated"))
+var Step = step.New("rotate", "change a validator's consensus key on the chain", run, step.RequiresLock("no key is rotated"))
 
 func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 	return rotate.Run(ctx, s, cfg.Patience, cfg.RotateTimeout)

@@ -34,11 +34,11 @@ var Steps = []step.Step{
 
 // Chains maps each operation to its sequence of steps, as defined in internal/operation. "Chain" means a chain of steps
 // here, not a blockchain.
-var Chains = resolve(operation.All)
+var Chains = resolveSteps(operation.All)
 
 // resolveSteps looks up the steps of each operation by name. It panics on an unknown step, so that no binary runs an
 // incomplete operation.
-func resolve(operations []operation.Operation) map[step.Operation][]step.Step {
+func resolveSteps(operations []operation.Operation) map[step.Operation][]step.Step {
 	stepsByOperation := map[step.Operation][]step.Step{}
 	for _, op := range operations {
 		for _, declared := range op.Steps {
@@ -47,8 +47,8 @@ func resolve(operations []operation.Operation) map[step.Operation][]step.Step {
 				panic(fmt.Sprintf("step %s of operation %s is missing from run.Steps", declared.Name, op.Name))
 			}
 			implementation := Steps[i]
-			if declared.As != "" { // the step follows the rules of another operation; for example, a replacement first acts as a scale-up
-				implementation = step.As(declared.As, implementation)
+			if declared.ActsAs != "" { // the step follows the rules of another operation; for example, a replacement first acts as a scale-up
+				implementation = step.WithRulesOf(declared.ActsAs, implementation)
 			}
 			stepsByOperation[op.Name] = append(stepsByOperation[op.Name], implementation)
 		}

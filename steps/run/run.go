@@ -39,11 +39,11 @@ func run(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 	case err != nil:
 		return step.Result{}, err
 	case succeeded != nil:
-		res, err := inOrder(ctx, s, []step.Step{releaselock.Step})
+		res, err := runSteps(ctx, s, []step.Step{releaselock.Step})
 		res.Message = "an earlier attempt has succeeded: " + succeeded.Message
 		return res, err
 	}
-	return operate(ctx, s.Together(), Chains[s.Common.Operation])
+	return runOperation(ctx, s.ShareStateAcrossSteps(), Chains[s.Common.Operation])
 }
 
 // earlierSuccess returns the record of an earlier attempt of this Workflow or Job that has succeeded, or nil.
@@ -59,7 +59,7 @@ func earlierSuccess(ctx context.Context, s *step.Session) (*v1alpha1.Operation, 
 	if err != nil {
 		return nil, err
 	}
-	return runs.Succeeded(vnet, s.Common.RunUID, string(s.Common.Operation)), nil
+	return runs.FindSucceededOperation(vnet, s.Common.RunUID, string(s.Common.Operation)), nil
 }
 
 // Decision describes an operation that the caller has chosen, and that runs without a Workflow or Job.
@@ -72,20 +72,20 @@ func Operate(ctx context.Context, s *step.Session, decision Decision) (step.Resu
 		if steps[i].Name() == acquirelock.Step.Name() {
 			steps[i] = acquirelock.Step.With(acquirelock.Config{AfterToken: decision.AfterToken})
 		}
-		if steps[i].Name() == roll.Step.Name() && operation.Of(decision.Operation).WaitsForHeight && decision.ReadyTimeout > 0 {
+		if steps[i].Name() == roll.Step.Name() && operation.Get(decision.Operation).WaitsForHeight && decision.ReadyTimeout > 0 {
 			steps[i] = roll.WithReadyTimeout(decision.ReadyTimeout)
 		}
 	}
-	return operate(ctx, s.For(decision.Operation, decision.Wanted, decision.Reason, decision.Resume), steps)
+	return runOperation(ctx, s.ForOperation(decision.Operation, decision.Wanted, decision.Reason, decision.Resume), steps)
 }
 
 // maxHaltHeightRestarts limits how many rolling restarts one upgrade makes to set its halt height, in case another tool
 // keeps removing the setting.
-const haltHeightRolls = 3
+const maxHaltHeightRestarts = 3
 
 // runOperation runs the steps in order. It starts over whenever the chain postpones an upgrade, and after the rolling
 // restart that sets an upgrade's halt height.
-func operate(ctx context.Context, session *step.Session, steps []step.Step) (step.Result, error) {
+func runOperation(ctx context.Context, session *step.Session, steps []step.Step) (step.Result, error) {
 	if session.Common.Resume {
 		// A resumed run, which only finishes the work of an interrupted run, skips load-keys. Otherwise a problem with
 		// an unrelated Secret could keep a rollback from finishing. The key of each validator is still checked before
@@ -93,14 +93,14 @@ func operate(ctx context.Context, session *step.Session, steps []step.Step) (ste
 		steps = slices.DeleteFunc(slices.Clone(steps), func(s step.Step) bool { return s.Name() == loadkeys.Step.Name() })
 	}
 	for haltHeightRestarts := 0; ; {
-		res, err := inOrder(ctx, session, steps)
-		if errors.Is(err, upgrade.ErrHaltHeightUnset) && haltHeightRestarts < haltHeightRolls {
+		res, err := runSteps(ctx, session, steps)
+		if errors.Is(err, upgrade.ErrHaltHeightUnset) && haltHeightRestarts < maxHaltHeightRestarts {
 			haltHeightRestarts++
 			// The rolling restart runs in resume mode, in which it restarts only the validators that lack the halt
 			// height. It requests no change of the validator count.
 			const keepValidatorCount, resume = 0, true
-			rollSession := session.For(operation.Roll, keepValidatorCount, session.Common.Reason, resume)
-			if res, err = operate(ctx, rollSession, Chains[operation.Roll]); err != nil {
+			rollSession := session.ForOperation(operation.Roll, keepValidatorCount, session.Common.Reason, resume)
+			if res, err = runOperation(ctx, rollSession, Chains[operation.Roll]); err != nil {
 				return res, err
 			}
 			continue
@@ -108,25 +108,25 @@ func operate(ctx context.Context, session *step.Session, steps []step.Step) (ste
 		if !errors.Is(err, upgrade.ErrPostponed) || session.Common.Resume {
 			return res, err
 		}
-		session.Log.Info("waiting without the lock", "reason", step.Line(err))
+		session.Log.Info("waiting without the lock", "reason", step.ErrorLine(err))
 	}
 }
 
 // runSteps runs each step once, and combines their results. If a step after the first fails, it releases the lock.
-func inOrder(ctx context.Context, session *step.Session, steps []step.Step) (combined step.Result, err error) {
+func runSteps(ctx context.Context, session *step.Session, steps []step.Step) (combined step.Result, err error) {
 	combined.Outputs = map[string]string{}
 	for i, current := range steps {
 		res, err := current.In(ctx, session)
 		if err != nil {
 			err = fault.New(fault.CodeOf(err), "%s: %w", current.Name(), err)
-			if i > 0 && !fault.Is(err, fault.LockLost) {
-				err = errors.Join(err, release(ctx, session))
+			if i > 0 && !fault.HasCode(err, fault.LockLost) {
+				err = errors.Join(err, releaseAfterFailure(ctx, session))
 			}
 			return combined, err
 		}
-		session.LogOf(current.Name()).Info(res.Message, "done", i+1, "of", len(steps), step.Remedies(res.Commands))
+		session.LoggerForStep(current.Name()).Info(res.Message, "done", i+1, "of", len(steps), step.RemediesAttr(res.Commands))
 		maps.Copy(combined.Outputs, res.Outputs)
-		if current.Name() == spool.ProvingStep {
+		if current.Name() == spool.VerificationStep {
 			combined.Proof = res.Message
 		}
 		if current.Name() != releaselock.Step.Name() {
@@ -140,7 +140,7 @@ func inOrder(ctx context.Context, session *step.Session, steps []step.Step) (com
 const releaseTimeout = 20 * time.Second
 
 // releaseAfterFailure releases the lock after a step has failed, even if ctx is canceled.
-func release(ctx context.Context, session *step.Session) error {
+func releaseAfterFailure(ctx context.Context, session *step.Session) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
 	_, err := releaselock.Step.In(ctx, session)

@@ -30,24 +30,24 @@ import (
 type Config struct{ step.Common }
 
 // Step is the save-state command.
-var Step = step.New("save-state", "record the observed state and mark the operation as succeeded", save, step.UnderLock("nothing to save"))
+var Step = step.New("save-state", "record the observed state and mark the operation as succeeded", save, step.RequiresLock("nothing to save"))
 
 func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
-	observed, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
+	observed, err := s.TakeCensus(ctx, census.Options{DesiredValidators: s.DesiredValidators})
 	if err != nil {
 		return step.Result{}, err
 	}
-	if err := cmp.Or(refuseSurplus(s, observed), refuseShortfall(s, observed)); err != nil {
+	if err := cmp.Or(checkNoSurplus(s, observed), checkNoShortfall(s, observed)); err != nil {
 		return step.Result{}, err
 	}
 	var msg string
-	vnet, err := s.Store.UpdateStatus(ctx, s.Held.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
-		network.Record(vnet, observed)
-		subject := operation.Of(s.Common.Operation).Subject(len(s.Wanted))
+	vnet, err := s.Store.UpdateStatus(ctx, s.LockHold.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
+		network.RecordCensus(vnet, observed)
+		subject := operation.Get(s.Common.Operation).HeadlineWithUnit(len(s.DesiredValidators))
 		msg = fmt.Sprintf("%s done at height %d: %d bonded, %d signing", subject, observed.Height, vnet.Status.Bonded, vnet.Status.Signing)
-		network.Succeed(vnet, s.Common.RunUID, s.Step, msg, s.Now())
+		network.CompleteOperation(vnet, s.Common.RunUID, s.Step, msg, s.Now())
 		if s.Common.Repair || s.Common.Resume {
-			network.KeepStall(vnet)
+			network.RestoreStalledCondition(vnet)
 		}
 		if s.Common.Repair {
 			network.CountSuccess(vnet, s.Now())
@@ -58,45 +58,45 @@ func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 		return step.Result{}, err
 	}
 	s.Network = vnet
-	s.Event(ctx, network.Normal, "Succeeded", msg)
+	s.RecordEvent(ctx, network.EventNormal, "Succeeded", msg)
 	return step.Result{Message: msg}, nil
 }
 
 // checkNoSurplus returns an error if a user's scale-up leaves more validators staked than requested. A scale-up that
 // the reconcile step has started as a repair is exempt, because reconcile follows it with a scale-down.
-func refuseSurplus(s *step.Session, observed *census.Census) error {
-	if !operation.Of(s.Common.Operation).OnlyStakes() || s.Common.Repair || control.Disabled("surplus-stake") {
+func checkNoSurplus(s *step.Session, observed *census.Census) error {
+	if !operation.Get(s.Common.Operation).OnlyStakes() || s.Common.Repair || control.Disabled("surplus-stake") {
 		return nil
 	}
 	var surplus []string
-	for _, validator := range plan.Leaving(observed, s.Wanted) {
-		if validator.Record.Status != chain.Tombstoned { // a tombstoned validator is no surplus, because it can never rejoin the set
-			surplus = append(surplus, s.Order.Name(validator.Ordinal))
+	for _, validator := range plan.LeavingValidators(observed, s.DesiredValidators) {
+		if validator.StakingRecord.Status != chain.Tombstoned { // a tombstoned validator is no surplus, because it can never rejoin the set
+			surplus = append(surplus, s.Layout.Name(validator.Ordinal))
 		}
 	}
 	if len(surplus) == 0 {
 		return nil
 	}
 	return fault.New(fault.Refused, "the %d desired validators are in consensus, but a scale-up does not unstake the surplus: %s",
-		len(s.Wanted), fault.Names(surplus)).
-		Hint("%s to unstake the surplus, or run: %s", remedy.Wait.As("wait for reconcile"), remedy.Remove(surplus...))
+		len(s.DesiredValidators), fault.JoinNames(surplus)).
+		WithAdvice("%s to unstake the surplus, or run: %s", remedy.Wait.WithText("wait for reconcile"), remedy.Remove(surplus...))
 }
 
 // checkNoShortfall returns an error if a user's scale-down leaves fewer validators staked than requested. A removal of
 // named validators and a repair by the reconcile step are exempt.
-func refuseShortfall(s *step.Session, observed *census.Census) error {
-	if op := operation.Of(s.Common.Operation); !op.ScalesDown() || op.Retires || s.Common.Repair {
+func checkNoShortfall(s *step.Session, observed *census.Census) error {
+	if op := operation.Get(s.Common.Operation); !op.ScalesDown() || op.Retires || s.Common.Repair {
 		return nil
 	}
 	var unstaked []string
-	for _, validator := range plan.Joining(observed, s.Wanted) {
-		if !validator.Staked() && !validator.Record.Stakeless {
-			unstaked = append(unstaked, s.Order.Name(validator.Ordinal))
+	for _, validator := range plan.JoiningValidators(observed, s.DesiredValidators) {
+		if !validator.IsStaked() && !validator.StakingRecord.Stakeless {
+			unstaked = append(unstaked, s.Layout.Name(validator.Ordinal))
 		}
 	}
 	if len(unstaked) == 0 {
 		return nil
 	}
-	return fault.New(fault.Refused, "the surplus validators are removed, but a scale-down does not stake the desired ones: %s", fault.Names(unstaked)).
-		Hint("%s to stake them, or run: %s", remedy.Wait.As("wait for reconcile"), remedy.Scale(len(s.Wanted)))
+	return fault.New(fault.Refused, "the surplus validators are removed, but a scale-down does not stake the desired ones: %s", fault.JoinNames(unstaked)).
+		WithAdvice("%s to stake them, or run: %s", remedy.Wait.WithText("wait for reconcile"), remedy.Scale(len(s.DesiredValidators)))
 }

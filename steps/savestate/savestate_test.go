@@ -15,11 +15,11 @@ import (
 
 func TestOnlyARepairMayLeaveASurplus(t *testing.T) {
 	t.Parallel()
-	bonded := chain.Record{Status: chain.Bonded}
-	c := &census.Census{Validators: []census.Validator{{Ordinal: 0, Record: bonded}, {Ordinal: 1, Record: bonded}}}
-	s := &step.Session{Wanted: roster.Ordinals{0}, Common: step.Common{Operation: operation.ScaleUp, Reason: "drift: NotStaked"}}
-	require.Equal(t, fault.Refused, fault.CodeOf(refuseSurplus(s, c)), "the reason is only a text")
+	bonded := chain.StakingRecord{Status: chain.Bonded}
+	c := &census.Census{Validators: []census.Validator{{Ordinal: 0, StakingRecord: bonded}, {Ordinal: 1, StakingRecord: bonded}}}
+	s := &step.Session{DesiredValidators: roster.Ordinals{0}, Common: step.Common{Operation: operation.ScaleUp, Reason: "drift: NotStaked"}}
+	require.Equal(t, fault.Refused, fault.CodeOf(checkNoSurplus(s, c)), "the reason is only a text")
 
 	s.Common.Repair, s.Common.Reason = true, ""
-	require.NoError(t, refuseSurplus(s, c))
+	require.NoError(t, checkNoSurplus(s, c))
 }

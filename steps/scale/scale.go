@@ -22,11 +22,11 @@ import (
 type Config struct {
 	step.Common
 	readiness.Patience
-	SilenceTimeout step.Limit `split_words:"true" default:"30 blocks, at least 2m" desc:"how long to wait, before restarting a recently removed validator, for its old pod to terminate and its key to stop signing"`
+	SilenceTimeout step.WaitLimit `split_words:"true" default:"30 blocks, at least 2m" desc:"how long to wait, before restarting a recently removed validator, for its old pod to terminate and its key to stop signing"`
 }
 
 // Step is the scale command.
-var Step = step.New("scale", "set the number of validator pods, if that is safe", run, step.UnderLock("nothing is scaled"))
+var Step = step.New("scale", "set the number of validator pods, if that is safe", run, step.RequiresLock("nothing is scaled"))
 
 func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 	return membership.Scale(ctx, s, operations.Finishers, cfg.Patience, cfg.SilenceTimeout)
@@ -34,6 +34,6 @@ func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) 
 
 // Start starts the missing pods of the desired validators, with the same protection against double signing as the step.
 // It stops no pod. timeout limits the wait for a key to stop signing.
-func Start(ctx context.Context, s *step.Session, timeout step.Limit) error {
+func Start(ctx context.Context, s *step.Session, timeout step.WaitLimit) error {
 	return membership.StartPods(ctx, s, timeout)
 }

@@ -36,33 +36,33 @@ import (
 type Config struct {
 	step.Common
 	readiness.Patience
-	JoinTimeout   step.Limit `split_words:"true" default:"20 blocks, at least 2m" desc:"how long to wait for a staked batch to join the consensus set and sign before the next batch"`
-	SettleTimeout step.Limit `split_words:"true" default:"5 blocks, at least 30s" desc:"how long to wait for enough signing voting power before refusing to stake"`
+	JoinTimeout   step.WaitLimit `split_words:"true" default:"20 blocks, at least 2m" desc:"how long to wait for a staked batch to join the consensus set and sign before the next batch"`
+	SettleTimeout step.WaitLimit `split_words:"true" default:"5 blocks, at least 30s" desc:"how long to wait for enough signing voting power before refusing to stake"`
 }
 
 // Step is the stake command.
-var Step = step.New("stake", "stake running full nodes as validators", stake, step.UnderLock("nothing is staked"))
+var Step = step.New("stake", "stake running full nodes as validators", stake, step.RequiresLock("nothing is staked"))
 
 func stake(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 	power, err := s.Adapter.Power(s.Network.Spec.Stake.Amount)
 	if err != nil {
 		return step.Result{}, err
 	}
-	q := queue{
-		network: s.Network, wanted: s.Wanted, power: power, failed: map[int]error{},
+	q := stakingQueue{
+		network: s.Network, desired: s.DesiredValidators, powerPerStake: power, skipped: map[int]error{},
 		survivalCheck: survivalCheck{operation: string(s.Common.Operation)},
 	}
-	pickBatch := func(observed *census.Census) (staking.Pick, error) {
+	pickBatch := func(observed *census.Census) (staking.BatchChoice, error) {
 		if !q.survivalCheck.checked && plan.NeedsZones(s.Network, 1) {
 			s.ReadZones(ctx, observed)
 		}
-		return q.pick(observed)
+		return q.pickBatch(observed)
 	}
 	stakedCount, txCount := 0, 0
-	join := staking.Move{
-		Reason: "Staked", Done: "staked", Note: staking.NoteJoined,
+	join := staking.BatchAction{
+		EventReason: "Staked", EventVerb: "staked", RecordReceipt: staking.RecordJoin,
 		Send: func(ctx context.Context, sender *staking.Sender, validator census.Validator, validatorKeys keys.Validator) (chain.Receipt, error) {
-			return send(ctx, s, sender, validator, validatorKeys, q.displace)
+			return sendStakeOrUnjail(ctx, s, sender, validator, validatorKeys, q.displaceable)
 		},
 	}
 	for {
@@ -72,21 +72,21 @@ func stake(ctx context.Context, s *step.Session, cfg Config) (step.Result, error
 			// The error is returned below.
 		case len(batch) > 0:
 			var batchTxCount int
-			batchTxCount, err = q.send(ctx, s, batch, join)
+			batchTxCount, err = q.sendBatch(ctx, s, batch, join)
 			stakedCount, txCount = stakedCount+len(batch), txCount+batchTxCount
 		case len(q.starting) > 0:
-			err = q.await(ctx, s, cfg.Patience)
+			err = q.waitForSync(ctx, s, cfg.Patience)
 		default:
-			return result(stakedCount, txCount), q.failures()
+			return summarize(stakedCount, txCount), q.skipErrors()
 		}
 		if err != nil {
-			return step.Result{}, errors.Join(q.failures(), err)
+			return step.Result{}, errors.Join(q.skipErrors(), err)
 		}
 	}
 }
 
-func result(stakedCount, txCount int) step.Result {
-	msg := fmt.Sprintf("%s staked with %s", plan.Count(stakedCount, "validator"), plan.Count(txCount, "transaction"))
+func summarize(stakedCount, txCount int) step.Result {
+	msg := fmt.Sprintf("%s staked with %s", plan.CountNoun(stakedCount, "validator"), plan.CountNoun(txCount, "transaction"))
 	if stakedCount == 0 {
 		msg = "every validator is already staked; no transaction sent"
 	}
@@ -98,62 +98,62 @@ func result(stakedCount, txCount int) step.Result {
 const joinBlocks = 4
 
 // stakingQueue holds the validators to be staked, and forms batches as their nodes become synced.
-type queue struct {
+type stakingQueue struct {
 	network       *v1alpha1.ValidatorNetwork
-	wanted        roster.Ordinals
-	power         int64 // the voting power that spec.stake.amount gives a validator
+	desired       roster.Ordinals
+	powerPerStake int64 // the voting power that spec.stake.amount gives a validator
 	survivalCheck survivalCheck
 
-	failed   map[int]error  // why validators were skipped, by ordinal
-	synced   []int          // ordinals whose nodes have been synced at some point; a batch waits if such a node falls behind again
-	starting []int          // ordinals whose nodes had not synced yet at the last call of pickBatch
-	displace chain.Displace // which validators the last picked batch may push out of a full active set
-	since    int64          // the height since which some validators, but too few for a full batch, have been ready; otherwise 0
+	skipped            map[int]error           // why validators were skipped, by ordinal
+	syncedOnce         []int                   // ordinals whose nodes have been synced at some point; a batch waits if such a node falls behind again
+	starting           []int                   // ordinals whose nodes had not synced yet at the last call of pickBatch
+	displaceable       chain.DisplacementCheck // which validators the last picked batch may push out of a full active set
+	partialBatchHeight int64                   // the height since which some validators, but too few for a full batch, have been ready; otherwise 0
 }
 
 // skipErrors returns the reasons why validators were skipped, or nil if none was.
-func (q *queue) failures() error {
-	if q.survivalCheck.refusal == nil {
-		return fault.ByOrdinal(q.failed)
+func (q *stakingQueue) skipErrors() error {
+	if q.survivalCheck.violation == nil {
+		return fault.JoinByOrdinal(q.skipped)
 	}
-	return errors.Join(q.survivalCheck.refusal, fault.ByOrdinal(q.failed))
+	return errors.Join(q.survivalCheck.violation, fault.JoinByOrdinal(q.skipped))
 }
 
 // waitForSync waits until at least one more node has synced.
-func (q *queue) await(ctx context.Context, s *step.Session, timeouts readiness.Patience) error {
+func (q *stakingQueue) waitForSync(ctx context.Context, s *step.Session, timeouts readiness.Patience) error {
 	stillSyncing, err := membership.Await(ctx, s, timeouts, q.starting)
 	q.markSynced(stillSyncing)
 	return err
 }
 
 // markSynced adds the starting validators to syncedOnce, except those in stillSyncing.
-func (q *queue) markSynced(stillSyncing []int) {
+func (q *stakingQueue) markSynced(stillSyncing []int) {
 	for _, ordinal := range q.starting {
 		if !slices.Contains(stillSyncing, ordinal) {
-			q.synced = append(q.synced, ordinal)
+			q.syncedOnce = append(q.syncedOnce, ordinal)
 		}
 	}
 }
 
 // skipIfUnsent records a validator as skipped if err shows that no transaction was sent, and reports whether it did.
-func (q *queue) skip(ordinal int, err error) bool {
+func (q *stakingQueue) skipIfUnsent(ordinal int, err error) bool {
 	if !errors.As(err, new(unsentError)) {
 		return false
 	}
-	q.failed[ordinal] = err
+	q.skipped[ordinal] = err
 	return true
 }
 
 // sendBatch sends a batch's transactions. A validator that cannot be staked is skipped, and the others continue.
-func (q *queue) send(ctx context.Context, s *step.Session, batch []census.Validator, change staking.Move) (txCount int, err error) {
+func (q *stakingQueue) sendBatch(ctx context.Context, s *step.Session, batch []census.Validator, change staking.BatchAction) (txCount int, err error) {
 	txCount, failed, err := staking.SendBatch(ctx, s, batch, change)
 	for ordinal, cause := range failed {
-		if q.skip(ordinal, cause) {
-			s.Log.Warn("skipping a validator that cannot be staked", "validator", s.ID(ordinal), "error", cause, step.Returned)
+		if q.skipIfUnsent(ordinal, cause) {
+			s.Log.Warn("skipping a validator that cannot be staked", "validator", s.LogID(ordinal), "error", cause, step.AlsoReturnedAttr)
 			delete(failed, ordinal)
 		}
 	}
-	return txCount, errors.Join(fault.ByOrdinal(failed), err)
+	return txCount, errors.Join(fault.JoinByOrdinal(failed), err)
 }
 
 // unsentError is a reason why a validator cannot be staked that was found before any transaction was sent.
@@ -163,78 +163,78 @@ func (u unsentError) Unwrap() error { return u.error }
 
 // pickBatch returns the validators to stake next, and how many of them fit in one batch. observed is the current state
 // of the pods and the chain.
-func (q *queue) pick(observed *census.Census) (staking.Pick, error) {
+func (q *stakingQueue) pickBatch(observed *census.Census) (staking.BatchChoice, error) {
 	q.starting = nil
 	var ready, lagging, starting []census.Validator
 	var waitsForFullBatch []string
 	// waits describes, for the user, everything that must happen before the next batch is sent.
-	waits := slices.Concat(unproven(observed), q.checkSurvival(observed))
-	joining, err := q.admitted(observed)
+	waits := slices.Concat(unsettledChanges(observed), q.checkSurvival(observed))
+	joining, err := q.eligibleJoiners(observed)
 	if err != nil {
-		return staking.Pick{}, err
+		return staking.BatchChoice{}, err
 	}
-	for _, validator := range staking.OneIfOffline(q.network, joining) {
-		switch isSynced, reason := observed.Synced(&validator); {
+	for _, validator := range staking.LimitToOneIfOffline(q.network, joining) {
+		switch isSynced, reason := observed.IsSynced(&validator); {
 		case isSynced:
 			ready = append(ready, validator)
-		case slices.Contains(q.synced, validator.Ordinal):
+		case slices.Contains(q.syncedOnce, validator.Ordinal):
 			lagging = append(lagging, validator)
-			waits = append(waits, fmt.Sprintf("%s to catch up: the node %s", observed.Title(validator.Ordinal), reason))
+			waits = append(waits, fmt.Sprintf("%s to catch up: the node %s", observed.DisplayName(validator.Ordinal), reason))
 		default:
 			starting = append(starting, validator)
 			q.starting = append(q.starting, validator.Ordinal)
-			waitsForFullBatch = append(waitsForFullBatch, fmt.Sprintf("%s to be staked with the others: the node %s", observed.Title(validator.Ordinal), reason))
+			waitsForFullBatch = append(waitsForFullBatch, fmt.Sprintf("%s to be staked with the others: the node %s", observed.DisplayName(validator.Ordinal), reason))
 		}
 	}
-	for _, validator := range plan.Settling(observed) {
+	for _, validator := range plan.SettlingValidators(observed) {
 		// An unbonding validator still signs, but leaves the set within two blocks and must then be staked again.
-		if q.wanted.Has(validator.Ordinal) && validator.Record.Status == chain.Unstaking && !control.Disabled("stake-after-leaving") {
-			return staking.Pick{Left: []census.Validator{validator}, WaitFor: fault.Several(waits)}, nil
+		if q.desired.Has(validator.Ordinal) && validator.StakingRecord.Status == chain.Unstaking && !control.Disabled("stake-after-leaving") {
+			return staking.BatchChoice{Remaining: []census.Validator{validator}, WaitReason: fault.JoinClauses(waits)}, nil
 		}
 	}
 	remaining := slices.Concat(ready, lagging)
 	if len(remaining) == 0 {
-		return staking.Pick{}, nil
+		return staking.BatchChoice{}, nil
 	}
 	var powers []int64
 	for _, validator := range slices.Concat(remaining, starting) {
-		powers = append(powers, plan.JoinPower(validator, q.power))
+		powers = append(powers, plan.JoinPower(validator, q.powerPerStake))
 	}
-	maxBatchSize := observed.Power.StakeBatch(powers)
+	maxBatchSize := observed.Power.StakeBatchSize(powers)
 	// If too few validators are ready for a full batch, wait up to joinBlocks for the nodes that are still starting.
 	switch {
 	case len(waits) > 0:
-		q.since = 0
+		q.partialBatchHeight = 0
 	case len(ready) < maxBatchSize:
-		if q.since == 0 {
-			q.since = observed.Height
+		if q.partialBatchHeight == 0 {
+			q.partialBatchHeight = observed.Height
 		}
-		if observed.Height < q.since+joinBlocks {
+		if observed.Height < q.partialBatchHeight+joinBlocks {
 			waits = waitsForFullBatch
 		}
 	}
-	next := staking.Pick{Left: remaining, May: min(maxBatchSize, len(ready)), WaitFor: fault.Several(waits)}
+	next := staking.BatchChoice{Remaining: remaining, BatchSize: min(maxBatchSize, len(ready)), WaitReason: fault.JoinClauses(waits)}
 	var batchPower int64
-	for _, power := range powers[:next.May] {
+	for _, power := range powers[:next.BatchSize] {
 		batchPower += power
 	}
-	q.displace = plan.Displacing(observed, batchPower)
+	q.displaceable = plan.DisplacementCheck(observed, batchPower)
 	if maxBatchSize == 0 {
-		next.Refusal = plan.RefuseStake(observed.Power, powers[0], remaining[0].Ordinal, observed)
+		next.Refusal = plan.UnsafeStakeError(observed.Power, powers[0], remaining[0].Ordinal, observed)
 	}
 	return next, nil
 }
 
 // eligibleJoiners returns the validators that have yet to join the set, and are allowed to.
-func (q *queue) admitted(observed *census.Census) (joining []census.Validator, _ error) {
-	for _, validator := range plan.Joining(observed, q.wanted) {
-		if _, err := plan.Admit(q.network, validator); err != nil {
+func (q *stakingQueue) eligibleJoiners(observed *census.Census) (joining []census.Validator, _ error) {
+	for _, validator := range plan.JoiningValidators(observed, q.desired) {
+		if _, err := plan.JoinTransaction(q.network, validator); err != nil {
 			return nil, err
 		}
-		if err := plan.RefuseFailedPod(q.network, observed, validator); err != nil {
-			q.failed[validator.Ordinal] = err
+		if err := plan.CheckPodTemplateBeforeStake(q.network, observed, validator); err != nil {
+			q.skipped[validator.Ordinal] = err
 		}
-		if q.failed[validator.Ordinal] == nil && !q.survivalCheck.barred.Has(validator.Ordinal) {
+		if q.skipped[validator.Ordinal] == nil && !q.survivalCheck.blockedOrdinals.Has(validator.Ordinal) {
 			joining = append(joining, validator)
 		}
 	}
@@ -243,28 +243,28 @@ func (q *queue) admitted(observed *census.Census) (joining []census.Validator, _
 
 // unsettledChanges describes what the next batch must wait for: validators whose change of stake has not taken effect,
 // and validators that have joined but not signed yet.
-func unproven(observed *census.Census) []string {
-	waits := staking.Moving(observed)
-	if observed.Next {
+func unsettledChanges(observed *census.Census) []string {
+	waits := staking.DescribePendingChanges(observed)
+	if observed.UsesNextBlockSet {
 		return waits // the chain produces blocks only for transactions, so there is no block yet that new validators could sign
 	}
 	for _, validator := range observed.Validators {
-		runsInSet := validator.Member != nil && validator.Pod != nil
-		if runsInSet && observed.Joined(validator.Identity.Address) && !observed.Alive(validator.Identity.Address) {
-			waits = append(waits, observed.Title(validator.Ordinal)+" to sign")
+		runsInSet := validator.SetEntry != nil && validator.Pod != nil
+		if runsInSet && observed.JoinedRecently(validator.Identity.Address) && !observed.CountsAsLive(validator.Identity.Address) {
+			waits = append(waits, observed.DisplayName(validator.Ordinal)+" to sign")
 		}
 	}
 	return waits
 }
 
 // sendStakeOrUnjail stakes one validator, or unjails it if it is jailed.
-func send(
-	ctx context.Context, s *step.Session, sender *staking.Sender, validator census.Validator, validatorKeys keys.Validator, displace chain.Displace,
+func sendStakeOrUnjail(
+	ctx context.Context, s *step.Session, sender *staking.Sender, validator census.Validator, validatorKeys keys.Validator, displace chain.DisplacementCheck,
 ) (chain.Receipt, error) {
-	if validator.Record.Status == chain.Jailed {
+	if validator.StakingRecord.Status == chain.Jailed {
 		return sender.Unjail(ctx, validatorKeys, displace)
 	}
-	request := staking.Request(s, validator.Ordinal, validatorKeys, displace)
+	request := staking.NewStakeRequest(s, validator.Ordinal, validatorKeys, displace)
 	return sender.Transact(ctx, validatorKeys, v1alpha1.TxStake, func(origin chain.Origin) (chain.Receipt, error) {
 		request.Origin = origin
 		if err := s.Adapter.Preflight(ctx, request); err != nil {

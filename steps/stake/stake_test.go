@@ -23,13 +23,13 @@ import (
 // look is a census of four validators that sign, and of new ones of which those
 // that synced says have caught up.
 func look(height int64, synced ...bool) *census.Census {
-	c := &census.Census{Height: height, Power: quorum.Power{Total: 400, Live: 400}, Units: &workload.Units{}}
+	c := &census.Census{Height: height, Power: quorum.Power{Total: 400, Live: 400}, NodeStates: &workload.NodeStates{}}
 	for o := range 4 + len(synced) {
 		v := census.Validator{Ordinal: o, Identity: chain.Identity{Address: fmt.Sprint(o)}, Pod: &corev1.Pod{}}
 		v.Node = &chain.Node{Address: v.Identity.Address, Height: height, Peers: 3}
-		v.Record.Status = chain.Unstaked
+		v.StakingRecord.Status = chain.Unstaked
 		if o < 4 {
-			v.Record.Status, v.Member = chain.Bonded, &chain.Member{Address: v.Identity.Address, Power: 100}
+			v.StakingRecord.Status, v.SetEntry = chain.Bonded, &chain.SetMember{Address: v.Identity.Address, Power: 100}
 		} else if !synced[o-4] {
 			v.Node.CatchingUp = true
 		}
@@ -39,15 +39,15 @@ func look(height int64, synced ...bool) *census.Census {
 }
 
 // picked is who goes, or what is waited for.
-func picked(t *testing.T, q *queue, c *census.Census) (now []int, waitFor string) {
+func picked(t *testing.T, q *stakingQueue, c *census.Census) (now []int, waitFor string) {
 	t.Helper()
-	p, err := q.pick(c)
+	p, err := q.pickBatch(c)
 	require.NoError(t, err)
 	require.NoError(t, p.Refusal)
-	if p.WaitFor != "" {
-		return nil, p.WaitFor
+	if p.WaitReason != "" {
+		return nil, p.WaitReason
 	}
-	for _, v := range p.Left[:p.May] {
+	for _, v := range p.Remaining[:p.BatchSize] {
 		now = append(now, v.Ordinal)
 	}
 	return now, ""
@@ -55,7 +55,7 @@ func picked(t *testing.T, q *queue, c *census.Census) (now []int, waitFor string
 
 func TestNodesThatStartDontKeepTheOthersWaiting(t *testing.T) {
 	t.Parallel()
-	q := &queue{network: &v1alpha1.ValidatorNetwork{}, wanted: roster.Ordinals{0, 1, 2, 3, 4, 5, 6}, power: 100}
+	q := &stakingQueue{network: &v1alpha1.ValidatorNetwork{}, desired: roster.Ordinals{0, 1, 2, 3, 4, 5, 6}, powerPerStake: 100}
 	now, _ := picked(t, q, look(50, false, true, false))
 	require.Equal(t, []int{5}, now, "the one that may go goes, whatever its ordinal")
 	require.Equal(t, []int{4, 6}, q.starting)
@@ -73,7 +73,7 @@ func TestNodesThatStartDontKeepTheOthersWaiting(t *testing.T) {
 
 func TestABatchWaitsForNodesNoLongerThanAnotherBatchTakes(t *testing.T) {
 	t.Parallel()
-	q := &queue{network: &v1alpha1.ValidatorNetwork{}, wanted: roster.Ordinals{0, 1, 2, 3, 4, 5, 6}, power: 10}
+	q := &stakingQueue{network: &v1alpha1.ValidatorNetwork{}, desired: roster.Ordinals{0, 1, 2, 3, 4, 5, 6}, powerPerStake: 10}
 	for _, height := range []int64{50, 51, 53} {
 		now, waits := picked(t, q, look(height, true, true, false))
 		require.Empty(t, now)
@@ -82,14 +82,14 @@ func TestABatchWaitsForNodesNoLongerThanAnotherBatchTakes(t *testing.T) {
 	now, _ := picked(t, q, look(54, true, true, false))
 	require.Equal(t, []int{4, 5}, now)
 
-	q = &queue{network: &v1alpha1.ValidatorNetwork{}, wanted: roster.Ordinals{0, 1, 2, 3, 4, 5, 6}, power: 10}
+	q = &stakingQueue{network: &v1alpha1.ValidatorNetwork{}, desired: roster.Ordinals{0, 1, 2, 3, 4, 5, 6}, powerPerStake: 10}
 	_, waits := picked(t, q, look(50, true, true, false))
 	require.NotEmpty(t, waits)
 	now, _ = picked(t, q, look(51, true, true, true))
 	require.Equal(t, []int{4, 5, 6}, now, "all are there")
 
 	joining := look(60, true, true, false)
-	joining.Validators[4].Record.Status = chain.Bonded
+	joining.Validators[4].StakingRecord.Status = chain.Bonded
 	_, waits = picked(t, q, joining)
 	require.Equal(t, "validator-4 (Bonded) to enter or leave the consensus set", waits)
 	_, waits = picked(t, q, look(61, true, true, false))
@@ -98,15 +98,15 @@ func TestABatchWaitsForNodesNoLongerThanAnotherBatchTakes(t *testing.T) {
 
 func TestWhoCantBeStakedDoesntKeepTheOthers(t *testing.T) {
 	t.Parallel()
-	q := &queue{network: &v1alpha1.ValidatorNetwork{}, wanted: roster.Ordinals{0, 1, 2, 3, 4, 5, 6}, power: 100, failed: map[int]error{}}
+	q := &stakingQueue{network: &v1alpha1.ValidatorNetwork{}, desired: roster.Ordinals{0, 1, 2, 3, 4, 5, 6}, powerPerStake: 100, skipped: map[int]error{}}
 	now, _ := picked(t, q, look(50, true, true, true))
 	require.Equal(t, []int{4}, now)
 	poor := fmt.Errorf("validator-4: %w", unsentError{fault.New(fault.Chain, "insufficient funds")})
-	require.True(t, q.skip(4, poor))
-	require.Equal(t, fault.Chain, fault.CodeOf(q.failed[4]))
+	require.True(t, q.skipIfUnsent(4, poor))
+	require.Equal(t, fault.Chain, fault.CodeOf(q.skipped[4]))
 	now, _ = picked(t, q, look(51, true, true, true))
 	require.Equal(t, []int{5}, now)
-	require.False(t, q.skip(5, fault.New(fault.TimedOut, "transaction AB is in no block")), "it may still get into one")
+	require.False(t, q.skipIfUnsent(5, fault.New(fault.TimedOut, "transaction AB is in no block")), "it may still get into one")
 }
 
 func TestAFailureEndsTheStepOnlyIfItsTransactionMayBeInFlight(t *testing.T) {
@@ -126,15 +126,15 @@ func TestAFailureEndsTheStepOnlyIfItsTransactionMayBeInFlight(t *testing.T) {
 			for _, o := range []int{2, 3, 4} {
 				batch = append(batch, census.Validator{Ordinal: o, Identity: chain.Identity{Address: steptest.Address(o)}})
 			}
-			join := staking.Move{Note: staking.NoteJoined, Send: func(_ context.Context, _ *staking.Sender, v census.Validator, _ keys.Validator) (chain.Receipt, error) {
+			join := staking.BatchAction{RecordReceipt: staking.RecordJoin, Send: func(_ context.Context, _ *staking.Sender, v census.Validator, _ keys.Validator) (chain.Receipt, error) {
 				err := c.failures[v.Ordinal]
 				return chain.Receipt{Sent: err == nil}, err
 			}}
-			q := &queue{failed: map[int]error{}}
-			sent, err := q.send(t.Context(), f.Session(t), batch, join)
+			q := &stakingQueue{skipped: map[int]error{}}
+			sent, err := q.sendBatch(t.Context(), f.Session(t), batch, join)
 			require.ErrorIs(t, err, c.ends)
 			require.NotErrorIs(t, err, poor)
-			require.ErrorIs(t, q.failures(), c.skipped)
+			require.ErrorIs(t, q.skipErrors(), c.skipped)
 			require.Equal(t, len(batch)-len(c.failures), sent)
 		})
 	}

@@ -18,13 +18,13 @@ func TestAStakeThatBreaksTheRuleIsLeftOutAndARepairIsNot(t *testing.T) {
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload.StatefulSet, n.Spec.Safety = "validator", v1alpha1.SafetySpec{Survive: v1alpha1.DomainNode, Unjail: true}
 	c := look(50, true, true)
-	c.Units = &workload.Units{Order: roster.OrderOf(n)}
-	c.Commits = []chain.Commit{{Votes: map[string]chain.Vote{"0": chain.ForBlock, "1": chain.ForBlock, "2": chain.ForBlock, "3": chain.ForBlock}}}
+	c.NodeStates = &workload.NodeStates{Layout: roster.LayoutOf(n)}
+	c.Commits = []chain.Commit{{Votes: map[string]chain.Vote{"0": chain.VoteForBlock, "1": chain.VoteForBlock, "2": chain.VoteForBlock, "3": chain.VoteForBlock}}}
 	for o := range 5 {
 		c.Get(o).Pod.Spec.NodeName = fmt.Sprint("node-", o)
 	}
-	c.Get(4).Record.Status = chain.Jailed
-	q := &queue{network: n, wanted: roster.Ordinals{0, 1, 2, 3, 4, 5}, power: 100}
+	c.Get(4).StakingRecord.Status = chain.Jailed
+	q := &stakingQueue{network: n, desired: roster.Ordinals{0, 1, 2, 3, 4, 5}, powerPerStake: 100}
 
 	_, waits := picked(t, q, c)
 	require.Equal(t, "the pod of validator-5 to be scheduled, for spec.safety.survive", waits)
@@ -32,6 +32,6 @@ func TestAStakeThatBreaksTheRuleIsLeftOutAndARepairIsNot(t *testing.T) {
 	c.Get(5).Pod.Spec.NodeName = "node-0"
 	now, _ := picked(t, q, c)
 	require.Equal(t, []int{4}, now)
-	require.Equal(t, fault.Refused, fault.CodeOf(q.failures()))
-	require.ErrorContains(t, q.failures(), "losing Kubernetes node node-0 would halt the chain: 400 of 600")
+	require.Equal(t, fault.Refused, fault.CodeOf(q.skipErrors()))
+	require.ErrorContains(t, q.skipErrors(), "losing Kubernetes node node-0 would halt the chain: 400 of 600")
 }

@@ -24,7 +24,7 @@ type Config struct {
 }
 
 // Step is the unjail command.
-var Step = step.New("unjail", "unjail a validator whose node is synced, and verify that it signs again", run, step.UnderLock("nothing is unjailed"))
+var Step = step.New("unjail", "unjail a validator whose node is synced, and verify that it signs again", run, step.RequiresLock("nothing is unjailed"))
 
 func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 	return unjail.Run(ctx, s, cfg.Limits)

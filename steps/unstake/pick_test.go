@@ -22,21 +22,21 @@ func TestHowManyValidatorsLeaveAtOnce(t *testing.T) {
 		"none if all are still required": {bonded: 2, wanted: roster.Ordinals{0, 1}},
 	} {
 		found, votes := bonded(c.bonded), map[string]chain.Vote{}
-		for _, m := range found.Set.Members[c.silent:] {
-			votes[m.Address] = chain.ForBlock
+		for _, m := range found.ConsensusSet.Members[c.silent:] {
+			votes[m.Address] = chain.VoteForBlock
 		}
 		found.Commits, found.Power.Live = []chain.Commit{{Height: 47, Votes: votes}, {Height: 48, Votes: votes}, {Height: 49, Votes: votes}}, int64(100*len(votes))
 		n := &v1alpha1.ValidatorNetwork{}
 		n.Spec.Safety.FaultBudget = new(int32(1))
-		p, err := pick(n, found, c.wanted, nil)
+		p, err := pickBatch(n, found, c.wanted, nil)
 		require.NoError(t, err, name)
-		require.Equal(t, c.batch, p.May, name)
+		require.Equal(t, c.batch, p.BatchSize, name)
 		require.Equal(t, c.refused, p.Refusal != nil, name)
 	}
 }
 
 func TestTheLastValidatorIsNeverUnstaked(t *testing.T) {
 	t.Parallel()
-	_, err := pick(&v1alpha1.ValidatorNetwork{}, bonded(1), nil, nil)
+	_, err := pickBatch(&v1alpha1.ValidatorNetwork{}, bonded(1), nil, nil)
 	require.ErrorContains(t, err, "cannot unstake the last validator")
 }

@@ -34,38 +34,38 @@ import (
 // Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
-	AbandonDelegations bool       `split_words:"true" desc:"confirms a removal in a network with spec.safety.protectDelegations"`
-	LeaveTimeout       step.Limit `split_words:"true" default:"20 blocks, at least 2m" desc:"how long to wait for an unstaked batch to leave the consensus set"`
-	SettleTimeout      step.Limit `split_words:"true" default:"5 blocks, at least 30s" desc:"how long to wait for enough signing voting power before refusing to unstake"`
+	AbandonDelegations bool           `split_words:"true" desc:"confirms a removal in a network with spec.safety.protectDelegations"`
+	LeaveTimeout       step.WaitLimit `split_words:"true" default:"20 blocks, at least 2m" desc:"how long to wait for an unstaked batch to leave the consensus set"`
+	SettleTimeout      step.WaitLimit `split_words:"true" default:"5 blocks, at least 30s" desc:"how long to wait for enough signing voting power before refusing to unstake"`
 }
 
 // Step is the unstake command.
-var Step = step.New("unstake", "remove validators from the consensus set while their pods are still running", unstake, step.UnderLock("nothing is unstaked"))
+var Step = step.New("unstake", "remove validators from the consensus set while their pods are still running", unstake, step.RequiresLock("nothing is unstaked"))
 
 func unstake(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 	withdrawalHeights := map[int]int64{}
 	var observedHeight int64
-	pickNext := func(observed *census.Census) (staking.Pick, error) {
-		if err := plan.ProtectDelegations(s.Network, observed, s.Wanted, cfg.AbandonDelegations); err != nil {
-			return staking.Pick{}, err
+	pickNext := func(observed *census.Census) (staking.BatchChoice, error) {
+		if err := plan.CheckDelegationsProtected(s.Network, observed, s.DesiredValidators, cfg.AbandonDelegations); err != nil {
+			return staking.BatchChoice{}, err
 		}
 		// Find out which waiting validators would take the free places in a full active set.
-		if err := s.ReadSuccessors(ctx, observed, plan.Leaving(observed, s.Wanted)); err != nil {
-			return staking.Pick{}, err
+		if err := s.ReadWaitingValidators(ctx, observed, plan.LeavingValidators(observed, s.DesiredValidators)); err != nil {
+			return staking.BatchChoice{}, err
 		}
 		observedHeight = observed.Height
-		return pick(s.Network, observed, s.Wanted, withdrawalHeights)
+		return pickBatch(s.Network, observed, s.DesiredValidators, withdrawalHeights)
 	}
-	leave := staking.Move{
-		Reason: "Unstaked", Done: "unstaked",
+	leave := staking.BatchAction{
+		EventReason: "Unstaked", EventVerb: "unstaked",
 		Send: func(ctx context.Context, sender *staking.Sender, _ census.Validator, validatorKeys keys.Validator) (chain.Receipt, error) {
 			return sender.Transact(ctx, validatorKeys, v1alpha1.TxUnstake, func(origin chain.Origin) (chain.Receipt, error) {
 				return s.Adapter.Unstake(ctx, chain.UnstakeRequest{Keys: validatorKeys, Origin: origin})
 			})
 		},
-		Note: func(entry *v1alpha1.RosterEntry, receipt chain.Receipt) {
+		RecordReceipt: func(entry *v1alpha1.RosterEntry, receipt chain.Receipt) {
 			withdrawalHeights[int(entry.Ordinal)] = max(observedHeight, receipt.Height)
-			noteLeft(entry, receipt)
+			recordUnstaking(entry, receipt)
 		},
 	}
 	unstakedCount, txCount := 0, 0
@@ -78,12 +78,12 @@ func unstake(ctx context.Context, s *step.Session, cfg Config) (step.Result, err
 			break
 		}
 		batchTxCount, failed, err := staking.SendBatch(ctx, s, batch, leave)
-		if err := errors.Join(fault.ByOrdinal(failed), err); err != nil {
+		if err := errors.Join(fault.JoinByOrdinal(failed), err); err != nil {
 			return step.Result{}, err
 		}
 		unstakedCount, txCount = unstakedCount+len(batch), txCount+batchTxCount
 	}
-	msg := fmt.Sprintf("%s unstaked with %s", plan.Count(unstakedCount, "validator"), plan.Count(txCount, "transaction"))
+	msg := fmt.Sprintf("%s unstaked with %s", plan.CountNoun(unstakedCount, "validator"), plan.CountNoun(txCount, "transaction"))
 	if unstakedCount == 0 {
 		msg = "no departing validator has a stake; no transaction sent"
 	}
@@ -99,42 +99,42 @@ const withdrawalDelay = 3
 // withdrawalHeights holds, by ordinal, the height at which this step has withdrawn each stake. Without it, the step
 // would withdraw endlessly in two cases: for a tombstoned validator, whose status never changes, and for a validator
 // that other delegations keep in the set.
-func pick(
+func pickBatch(
 	vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desired roster.Ordinals, withdrawalHeights map[int]int64,
-) (staking.Pick, error) {
-	leaving := slices.DeleteFunc(plan.Leaving(observed, desired), func(validator census.Validator) bool {
-		return validator.Record.Status == chain.Tombstoned && withdrawalHeights[validator.Ordinal] > 0
+) (staking.BatchChoice, error) {
+	leaving := slices.DeleteFunc(plan.LeavingValidators(observed, desired), func(validator census.Validator) bool {
+		return validator.StakingRecord.Status == chain.Tombstoned && withdrawalHeights[validator.Ordinal] > 0
 	})
 	for _, validator := range leaving {
 		switch withdrawnAt := withdrawalHeights[validator.Ordinal]; {
 		case withdrawnAt == 0:
 			// The stake has not been withdrawn yet.
 		case observed.Height < withdrawnAt+withdrawalDelay:
-			return staking.Pick{Left: leaving, WaitFor: fmt.Sprintf("the chain to show that %s has left", observed.Title(validator.Ordinal))}, nil
+			return staking.BatchChoice{Remaining: leaving, WaitReason: fmt.Sprintf("the chain to show that %s has left", observed.DisplayName(validator.Ordinal))}, nil
 		default:
-			return staking.Pick{}, fault.New(fault.Refused, "%s is still %s, with voting power %d, %d blocks after its self-delegation was withdrawn",
-				observed.Title(validator.Ordinal), validator.Record.Status, validator.Power(), observed.Height-withdrawnAt).
-				Hint("if other delegations keep the validator in the set, ask the delegators to undelegate; if the chain updates its set later, run scale-down again then; keep the pod running until the validator has left")
+			return staking.BatchChoice{}, fault.New(fault.Refused, "%s is still %s, with voting power %d, %d blocks after its self-delegation was withdrawn",
+				observed.DisplayName(validator.Ordinal), validator.StakingRecord.Status, validator.Power(), observed.Height-withdrawnAt).
+				WithAdvice("if other delegations keep the validator in the set, ask the delegators to undelegate; if the chain updates its set later, run scale-down again then; keep the pod running until the validator has left")
 		}
 	}
-	leaving = staking.OneIfOffline(vnet, leaving)
+	leaving = staking.LimitToOneIfOffline(vnet, leaving)
 	if len(leaving) == 0 {
-		return staking.Pick{}, nil
+		return staking.BatchChoice{}, nil
 	}
-	if len(plan.Remaining(observed, leaving)) == 0 {
-		return staking.Pick{}, fault.New(fault.Refused, "cannot unstake the last validator: the chain would halt permanently").
-			Hint("add another validator first: %s", remedy.ScaleN())
+	if len(plan.RemainingPowers(observed, leaving)) == 0 {
+		return staking.BatchChoice{}, fault.New(fault.Refused, "cannot unstake the last validator: the chain would halt permanently").
+			WithAdvice("add another validator first: %s", remedy.ScaleN())
 	}
-	departure := plan.Depart(vnet, observed, leaving)
-	next := staking.Pick{Left: leaving, May: departure.Batch(), WaitFor: fault.Several(staking.Moving(observed))}
-	if next.May == 0 {
-		next.Refusal = departure.Refusal()
+	departure := plan.NewDeparture(vnet, observed, leaving)
+	next := staking.BatchChoice{Remaining: leaving, BatchSize: departure.NextBatchSize(), WaitReason: fault.JoinClauses(staking.DescribePendingChanges(observed))}
+	if next.BatchSize == 0 {
+		next.Refusal = departure.RefusalError()
 	}
 	return next, nil
 }
 
 // recordUnstaking updates a validator's entry in status.roster after its stake was withdrawn.
-func noteLeft(entry *v1alpha1.RosterEntry, receipt chain.Receipt) {
+func recordUnstaking(entry *v1alpha1.RosterEntry, receipt chain.Receipt) {
 	entry.State = v1alpha1.BondState(chain.Unstaking)
 	if receipt.Sent {
 		entry.Tx, entry.LeftHeight = receipt.Hash, receipt.Effective

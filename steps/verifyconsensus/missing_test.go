@@ -27,9 +27,9 @@ func TestAProofRestsOnTheLatestCommits(t *testing.T) {
 		{commits: "ssm--", lacks: "to stay out of the consensus set for 3 blocks (2 so far)", blocks: 1},
 		{member: true, commits: "-----", lacks: "to leave the consensus set", blocks: 5},
 	} {
-		found, v := &census.Census{}, &census.Validator{Identity: chain.Identity{Address: "A"}, Record: chain.Record{Status: chain.Bonded}}
+		found, v := &census.Census{}, &census.Validator{Identity: chain.Identity{Address: "A"}, StakingRecord: chain.StakingRecord{Status: chain.Bonded}}
 		for _, vote := range c.commits {
-			votes := map[rune]map[string]chain.Vote{'s': {"A": chain.ForBlock}, 'm': {"A": chain.Absent}}[vote]
+			votes := map[rune]map[string]chain.Vote{'s': {"A": chain.VoteForBlock}, 'm': {"A": chain.VoteAbsent}}[vote]
 			found.Commits = append(found.Commits, chain.Commit{Votes: votes})
 		}
 		var desired roster.Ordinals
@@ -37,9 +37,9 @@ func TestAProofRestsOnTheLatestCommits(t *testing.T) {
 			desired = roster.Ordinals{0}
 		}
 		if c.member {
-			v.Member = &chain.Member{Address: "A", Power: 1}
+			v.SetEntry = &chain.SetMember{Address: "A", Power: 1}
 		}
-		lacks, blocks := missing(found, v, desired, required)
+		lacks, blocks := remainingRequirement(found, v, desired, required)
 		require.Equal(t, c.lacks, lacks, "%+v", c)
 		require.Equal(t, c.blocks, blocks, "%+v", c)
 	}

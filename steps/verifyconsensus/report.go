@@ -30,8 +30,8 @@ func reportOf(observed *census.Census) Report {
 	report := Report{Height: observed.Height, Blocks: len(observed.Commits)}
 	for _, validator := range observed.Validators {
 		report.Validators = append(report.Validators, ValidatorReport{
-			Name: observed.Units.Order.Name(validator.Ordinal), State: string(validator.Record.Status), InSet: validator.Member != nil,
-			Power: validator.Power(), SignedBlocks: validator.Signed, Address: validator.Identity.Address,
+			Name: observed.NodeStates.Layout.Name(validator.Ordinal), State: string(validator.StakingRecord.Status), InSet: validator.SetEntry != nil,
+			Power: validator.Power(), SignedBlocks: validator.SignedCommits, Address: validator.Identity.Address,
 		})
 	}
 	return report

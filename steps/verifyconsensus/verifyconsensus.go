@@ -33,59 +33,59 @@ import (
 // Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
-	VerifyTimeout step.Limit    `split_words:"true" default:"20 blocks, at least 3m" desc:"how long to wait for proof that validators have joined or left"`
-	VerifyPoll    time.Duration `split_words:"true" default:"2s" desc:"how often to read the latest commits when no new block is observed"`
+	VerifyTimeout step.WaitLimit `split_words:"true" default:"20 blocks, at least 3m" desc:"how long to wait for proof that validators have joined or left"`
+	VerifyPoll    time.Duration  `split_words:"true" default:"2s" desc:"how often to read the latest commits when no new block is observed"`
 }
 
 // maxHeightSources is how many chain nodes are asked whether the chain has produced another block.
-const heightSources = 4
+const maxHeightSources = 4
 
 // Step is the verify-consensus command.
 var Step = step.New("verify-consensus", "verify the consensus set from block signatures", verify,
-	step.UnderLock("nothing to verify"), step.ByHand)
+	step.RequiresLock("nothing to verify"), step.AllowStandalone)
 
 func verify(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
-	desired, requiredStreak := s.Wanted, census.ProofBlocks(s.Network)
-	progress := proof{
-		s: s, blocks: requiredStreak, subjects: newcomers(s, desired),
-		proven: map[int]bool{}, trials: map[int]*census.Trial{}, stakeless: map[int]int64{},
+	desired, requiredStreak := s.DesiredValidators, census.RequiredSignedBlocks(s.Network)
+	progress := verification{
+		session: s, requiredStreak: requiredStreak, newOrdinals: newcomers(s, desired),
+		verified: map[int]bool{}, signingSamples: map[int]*census.Trial{}, stakelessSince: map[int]int64{},
 	}
-	if err := s.WaitBlocks(ctx, "consensus to be verified", cfg.VerifyTimeout, cfg.VerifyPoll, progress.poll); err != nil {
+	if err := s.WaitOnBlocks(ctx, "consensus to be verified", cfg.VerifyTimeout, cfg.VerifyPoll, progress.poll); err != nil {
 		// After a timeout, advise the user to check the remote signers of the unverified validators.
-		return step.Result{}, fault.About(s.AskForSigners(err, progress.late), fault.Subject{Validators: s.Order.Names(progress.late)})
+		return step.Result{}, fault.WithSubject(s.AddRemoteSignerAdvice(err, progress.unverified), fault.Subject{Validators: s.Layout.Names(progress.unverified)})
 	}
-	observed, notSigning := progress.last, progress.silent
+	observed, notSigning := progress.lastObserved, progress.toleratedNonSigners
 	if err := Write(s.Out, observed); err != nil {
 		return step.Result{}, err
 	}
-	if s.Held == nil { // a user runs the step without the lock; kubectl rollcall verify -o json reads this log entry
+	if s.LockHold == nil { // a user runs the step without the lock; kubectl rollcall verify -o json reads this log entry
 		s.Log.Info("verification report", "verification", reportOf(observed))
 	}
-	managedCount := len(desired.Without(census.Elsewhere(s.Network))) // without the validators whose key has moved to another network
+	managedCount := len(desired.Without(census.ValidatorsWithMovedKey(s.Network))) // without the validators whose key has moved to another network
 	msg := fmt.Sprintf("verified at height %d: %s signed %s; %s",
-		observed.Height, plan.Count(managedCount-len(notSigning), "validator"), observed.DescribeStreak(requiredStreak), observed.Power)
-	if progress.unsigned {
+		observed.Height, plan.CountNoun(managedCount-len(notSigning), "validator"), observed.DescribeStreak(requiredStreak), observed.Power)
+	if progress.acceptedOnIdleChain {
 		msg = fmt.Sprintf("the chain produces blocks only for transactions: the set for the block after height %d contains the %d validators, and their signatures will appear in that block",
 			observed.Height, managedCount)
 	}
 	if len(notSigning) > 0 {
 		msg += "; not signing: " + strings.Join(notSigning, ", ")
 	}
-	if s.Held != nil {
-		s.Event(ctx, network.Normal, "Verified", msg)
+	if s.LockHold != nil {
+		s.RecordEvent(ctx, network.EventNormal, "Verified", msg)
 	}
 	return step.Result{Message: msg}, nil
 }
 
 // isReadyForNextBlock reports whether the consensus set has exactly the desired validators, and their nodes can sign
 // the next block.
-func ready(observed *census.Census, desired roster.Ordinals) bool {
+func isReadyForNextBlock(observed *census.Census, desired roster.Ordinals) bool {
 	for _, validator := range observed.Validators {
-		if validator.Elsewhere() {
+		if validator.HasMovedKey() {
 			continue
 		}
-		synced, _ := observed.Synced(&validator)
-		inSet := validator.Member != nil
+		synced, _ := observed.IsSynced(&validator)
+		inSet := validator.SetEntry != nil
 		if inSet != desired.Has(validator.Ordinal) || (inSet && !synced) {
 			return false
 		}
@@ -97,7 +97,7 @@ func ready(observed *census.Census, desired roster.Ordinals) bool {
 // from other nodes.
 func newcomers(s *step.Session, desired roster.Ordinals) (ordinals []int) {
 	for _, ordinal := range desired {
-		if entry := network.Entry(s.Network, ordinal); entry == nil || !entry.Signing {
+		if entry := network.RosterEntryOf(s.Network, ordinal); entry == nil || !entry.Signing {
 			ordinals = append(ordinals, ordinal)
 		}
 	}
@@ -107,55 +107,55 @@ func newcomers(s *step.Session, desired roster.Ordinals) (ordinals []int) {
 // A change of the validator set takes effect setUpdateDelay blocks after its transaction, and is visible after
 // setUpdateVisibleAfter blocks.
 const (
-	setUpdateDelay = 2
-	effectiveAfter = setUpdateDelay + 1
+	setUpdateDelay        = 2
+	setUpdateVisibleAfter = setUpdateDelay + 1
 )
 
 // checkCanJoin returns an error if a desired validator has been unstaked or jailed for longer than a transaction of
 // this run needs to take effect. It records in stakelessSince the height at which it first saw that state.
 func checkCanJoin(stakelessSince map[int]int64, observed *census.Census, validator *census.Validator, desired roster.Ordinals) error {
 	stakelessStates := []chain.Status{chain.Unstaked, chain.Unstaking, chain.Jailed, chain.Tombstoned}
-	if !desired.Has(validator.Ordinal) || validator.Member != nil || !slices.Contains(stakelessStates, validator.Record.Status) {
+	if !desired.Has(validator.Ordinal) || validator.SetEntry != nil || !slices.Contains(stakelessStates, validator.StakingRecord.Status) {
 		delete(stakelessSince, validator.Ordinal)
 		return nil
 	}
 	if stakelessSince[validator.Ordinal] == 0 {
 		stakelessSince[validator.Ordinal] = observed.Height
 	}
-	if observed.Height-stakelessSince[validator.Ordinal] < effectiveAfter {
+	if observed.Height-stakelessSince[validator.Ordinal] < setUpdateVisibleAfter {
 		return nil
 	}
 	err := fault.New(fault.TimedOut, "%s has been %s for %d blocks and cannot join the consensus set",
-		observed.Title(validator.Ordinal), validator.Record.Status, observed.Height-stakelessSince[validator.Ordinal])
-	if validator.Record.Status == chain.Tombstoned {
-		return err.Hint("its key double-signed and can never be used again: stop the other signer, then run %s",
-			remedy.Replace(observed.Units.Order.Name(validator.Ordinal)))
+		observed.DisplayName(validator.Ordinal), validator.StakingRecord.Status, observed.Height-stakelessSince[validator.Ordinal])
+	if validator.StakingRecord.Status == chain.Tombstoned {
+		return err.WithAdvice("its key double-signed and can never be used again: stop the other signer, then run %s",
+			remedy.Replace(observed.NodeStates.Layout.Name(validator.Ordinal)))
 	}
-	return err.Hint("%s, then run scale-up again to stake the validator, or to unjail it if spec.safety.unjail is set", remedy.FixNode.As("find the cause"))
+	return err.WithAdvice("%s, then run scale-up again to stake the validator, or to unjail it if spec.safety.unjail is set", remedy.FixNode.WithText("find the cause"))
 }
 
 // remainingRequirement describes what a validator still has to do, and returns the minimum number of blocks that this
 // takes. The description is empty once the validator is verified. requiredStreak is the required number of consecutive
 // blocks.
-func missing(
+func remainingRequirement(
 	observed *census.Census, validator *census.Validator, desired roster.Ordinals, requiredStreak int,
 ) (description string, minBlocks int) {
 	address, isDesired := validator.Identity.Address, desired.Has(validator.Ordinal)
 	switch {
-	case isDesired && validator.Member == nil:
-		return fmt.Sprintf("to join the consensus set (%s)", validator.Record.Status), requiredStreak + setUpdateDelay
-	case isDesired && observed.Streak(address) < requiredStreak:
+	case isDesired && validator.SetEntry == nil:
+		return fmt.Sprintf("to join the consensus set (%s)", validator.StakingRecord.Status), requiredStreak + setUpdateDelay
+	case isDesired && observed.SigningStreak(address) < requiredStreak:
 		return fmt.Sprintf("to sign %s (%d so far)",
-			observed.DescribeStreak(requiredStreak), observed.Streak(address)), requiredStreak - observed.Streak(address)
+			observed.DescribeStreak(requiredStreak), observed.SigningStreak(address)), requiredStreak - observed.SigningStreak(address)
 	// A validator whose votes are often late may have gaps in its streak. If it missed the last block, it may instead
 	// have stopped a few blocks ago.
-	case isDesired && observed.MayBeLate(address) && !observed.SignedLast(address):
+	case isDesired && observed.MayVoteLate(address) && !observed.SignedLastCommit(address):
 		return "to sign another block", 1
-	case !isDesired && validator.Member != nil:
+	case !isDesired && validator.SetEntry != nil:
 		return "to leave the consensus set", requiredStreak + setUpdateDelay
-	case !isDesired && observed.Out(address) < requiredStreak:
+	case !isDesired && observed.CommitsOutsideSet(address) < requiredStreak:
 		return fmt.Sprintf("to stay out of the consensus set for %d blocks (%d so far)",
-			requiredStreak, observed.Out(address)), requiredStreak - observed.Out(address)
+			requiredStreak, observed.CommitsOutsideSet(address)), requiredStreak - observed.CommitsOutsideSet(address)
 	}
 	return "", 0
 }

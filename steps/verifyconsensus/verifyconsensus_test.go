@@ -17,13 +17,13 @@ import (
 func TestAValidatorWithoutAStakeIsNotWaitedForLong(t *testing.T) {
 	t.Parallel()
 	look := func(since map[int]int64, height int64, status chain.Status, ordinal int) error {
-		return checkCanJoin(since, &census.Census{Height: height}, &census.Validator{Ordinal: ordinal, Record: chain.Record{Status: status}}, roster.Ordinals{0, 1, 2, 3, 4})
+		return checkCanJoin(since, &census.Census{Height: height}, &census.Validator{Ordinal: ordinal, StakingRecord: chain.StakingRecord{Status: status}}, roster.Ordinals{0, 1, 2, 3, 4})
 	}
 	since := map[int]int64{}
 	require.NoError(t, look(since, 10, chain.Unstaked, 4), "its transaction may be effective soon")
 	require.NoError(t, look(since, 12, chain.Unstaked, 4))
 	err := look(since, 13, chain.Unstaked, 4)
-	require.True(t, fault.Is(err, fault.TimedOut))
+	require.True(t, fault.HasCode(err, fault.TimedOut))
 	require.ErrorContains(t, err, "validator-4 has been Unstaked for 3 blocks")
 
 	require.NoError(t, look(since, 14, chain.Bonded, 4), "staked again")
@@ -35,8 +35,8 @@ func TestATombstonedValidatorIsToBeReplaced(t *testing.T) {
 	t.Parallel()
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload.StatefulSet = "validator"
-	c := &census.Census{Height: 20, Units: &workload.Units{Order: roster.OrderOf(n)}}
-	err := checkCanJoin(map[int]int64{1: 10}, c, &census.Validator{Ordinal: 1, Record: chain.Record{Status: chain.Tombstoned}}, roster.Ordinals{0, 1})
+	c := &census.Census{Height: 20, NodeStates: &workload.NodeStates{Layout: roster.LayoutOf(n)}}
+	err := checkCanJoin(map[int]int64{1: 10}, c, &census.Validator{Ordinal: 1, StakingRecord: chain.StakingRecord{Status: chain.Tombstoned}}, roster.Ordinals{0, 1})
 	require.ErrorContains(t, err, "kubectl rollcall replace validator-1")
 	require.NotContains(t, err.Error(), "scale-up")
 }
@@ -59,11 +59,11 @@ func TestTheNextSetOfAnIdleChain(t *testing.T) {
 			for o := range 4 {
 				v := census.Validator{Ordinal: o, Pod: &corev1.Pod{}, Node: &chain.Node{Height: 100, Peers: 3, CatchingUp: c.behind && o == 2}}
 				if o < c.next {
-					v.Member = &chain.Member{Power: 1}
+					v.SetEntry = &chain.SetMember{Power: 1}
 				}
 				found.Validators = append(found.Validators, v)
 			}
-			require.Equal(t, c.want, ready(found, roster.Ordinals{0, 1, 2}))
+			require.Equal(t, c.want, isReadyForNextBlock(found, roster.Ordinals{0, 1, 2}))
 		})
 	}
 }

@@ -32,7 +32,7 @@ type Config struct {
 type Patience = readiness.Patience
 
 // Step is the wait-ready command.
-var Step = step.New("wait-ready", "wait until new validators are synced and removed pods are gone", run, step.UnderLock("nothing to wait for"))
+var Step = step.New("wait-ready", "wait until new validators are synced and removed pods are gone", run, step.RequiresLock("nothing to wait for"))
 
 func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 	return membership.AwaitScale(ctx, s, cfg.Patience)

@@ -19,9 +19,9 @@ func NewWatcher(s *step.Session, timeouts Patience) *Watcher {
 
 // Look checks the pods of the validators with the given ordinals. It returns an error for a pod that cannot start
 // without intervention.
-func (w *Watcher) Look(ctx context.Context, workloads *workload.Units, ordinals roster.Ordinals) error {
+func (w *Watcher) Look(ctx context.Context, workloads *workload.NodeStates, ordinals roster.Ordinals) error {
 	return w.pods.Check(ctx, workloads, ordinals)
 }
 
 // Text returns why a validator's pod does not start, or an empty string if no cause is known.
-func (w *Watcher) Text(ordinal int) string { return w.pods.Text(ordinal) }
+func (w *Watcher) Text(ordinal int) string { return w.pods.StartErrorText(ordinal) }

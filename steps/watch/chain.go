@@ -11,15 +11,15 @@ import (
 // the network's health. A witness is a node other than the validators that shows whether the chain continues.
 
 var (
-	verdictState    = describe("verdict", "1 for the network's state, and 0 for the others: Healthy, Degraded, Halted or Unknown.", "state")
-	chainHalted     = describe("chain_halted", "1 while the chain is halted or no node reports its state, 0 otherwise.")
-	chainHeight     = describe("chain_height", "Height of the chain.")
-	consensusPower  = describe("consensus_power", "Voting power: total for the consensus set, live for the validators that sign.", "kind")
-	faultsTolerated = describe("consensus_faults_tolerated", "Number of signing validators, highest voting power first, that can fail without halting the chain.")
-	lastBlockAge    = describe("chain_last_block_age_seconds", "Age of the chain's last block, by its header time.")
-	blockInterval   = describe("chain_block_interval_seconds", "Average time between the last blocks.")
-	chainIdle       = describe("chain_idle", "1 while the chain produces blocks only for transactions and has none, 0 otherwise.")
-	witnessUp       = describe("witness_up", "1 while the witness at this position of spec.chain.witnesses follows the chain, 0 otherwise.", "witness")
+	verdictState    = newMetricDesc("verdict", "1 for the network's state, and 0 for the others: Healthy, Degraded, Halted or Unknown.", "state")
+	chainHalted     = newMetricDesc("chain_halted", "1 while the chain is halted or no node reports its state, 0 otherwise.")
+	chainHeight     = newMetricDesc("chain_height", "Height of the chain.")
+	consensusPower  = newMetricDesc("consensus_power", "Voting power: total for the consensus set, live for the validators that sign.", "kind")
+	faultsTolerated = newMetricDesc("consensus_faults_tolerated", "Number of signing validators, highest voting power first, that can fail without halting the chain.")
+	lastBlockAge    = newMetricDesc("chain_last_block_age_seconds", "Age of the chain's last block, by its header time.")
+	blockInterval   = newMetricDesc("chain_block_interval_seconds", "Average time between the last blocks.")
+	chainIdle       = newMetricDesc("chain_idle", "1 while the chain produces blocks only for transactions and has none, 0 otherwise.")
+	witnessUp       = newMetricDesc("witness_up", "1 while the witness at this position of spec.chain.witnesses follows the chain, 0 otherwise.", "witness")
 )
 
 func collectState(emit emitGauge, current verdict.State) {
@@ -31,12 +31,12 @@ func collectState(emit emitGauge, current verdict.State) {
 func (s *sample) collectBlocks(emit emitGauge) {
 	emit(chainHeight, float64(s.verdict.Height))
 	if !s.BlockTime.IsZero() {
-		emit(lastBlockAge, max(0, s.Taken.Sub(s.BlockTime).Seconds()))
-		emit(blockInterval, s.Interval.Seconds())
+		emit(lastBlockAge, max(0, s.TakenAt.Sub(s.BlockTime).Seconds()))
+		emit(blockInterval, s.BlockInterval.Seconds())
 	}
-	emit(chainIdle, boolValue(s.Progress == census.AwaitingTx))
+	emit(chainIdle, boolValue(s.Progress == census.ChainAwaitingTx))
 	for _, witness := range s.Witnesses {
-		emit(witnessUp, boolValue(s.Follows(witness)), strconv.Itoa(witness.Number))
+		emit(witnessUp, boolValue(s.IsWitnessUsable(witness)), strconv.Itoa(witness.Number))
 	}
 }
 
@@ -45,5 +45,5 @@ func (s *sample) collectConsensus(emit emitGauge) {
 	emit(chainHalted, boolValue(health.State == verdict.Halted))
 	emit(consensusPower, float64(health.Power.Total), "total")
 	emit(consensusPower, float64(health.Power.Live), "live")
-	emit(faultsTolerated, float64(health.Faults))
+	emit(faultsTolerated, float64(health.TolerableFailures))
 }

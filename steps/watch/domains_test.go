@@ -19,16 +19,16 @@ import (
 func TestAnUnknownOutcomeIsNoMetric(t *testing.T) {
 	t.Parallel()
 	c := &census.Census{
-		Units: &workload.Units{Each: map[int]workload.Unit{}}, Power: quorum.Power{Total: 5, Live: 5},
+		NodeStates: &workload.NodeStates{ByOrdinal: map[int]workload.NodeState{}}, Power: quorum.Power{Total: 5, Live: 5},
 		Commits: []chain.Commit{{Votes: map[string]chain.Vote{}}},
 	}
 	for o, zone := range []string{"a", "a", "b", "c", ""} {
 		address, pod := fmt.Sprint(o), &corev1.Pod{Spec: corev1.PodSpec{NodeName: fmt.Sprint("n", o)}}
 		pod.Labels = map[string]string{corev1.LabelTopologyZone: zone}
-		c.Commits[0].Votes[address], c.Units.Each[o] = chain.ForBlock, workload.Unit{Pod: pod}
-		c.Validators = append(c.Validators, census.Validator{Ordinal: o, Identity: chain.Identity{Address: address}, Member: &chain.Member{Power: 1}, Pod: pod})
+		c.Commits[0].Votes[address], c.NodeStates.ByOrdinal[o] = chain.VoteForBlock, workload.NodeState{Pod: pod}
+		c.Validators = append(c.Validators, census.Validator{Ordinal: o, Identity: chain.Identity{Address: address}, SetEntry: &chain.SetMember{Power: 1}, Pod: pod})
 	}
-	names := map[*prometheus.Desc]string{domainPower: "power", domainHalts: "halts", domainUnlocated: "unknown", surviveMet: "met"}
+	names := map[*prometheus.Desc]string{domainPower: "power", domainLossHalts: "halts", domainUnknownPower: "unknown", survivalRequirementMet: "met"}
 	values := map[string]float64{}
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Safety.Survive = v1alpha1.DomainZone

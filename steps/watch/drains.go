@@ -12,10 +12,10 @@ import (
 )
 
 // onPodStopped signals blockDrains that a pod is no longer ready, if the pod may belong to a validator.
-func (w *watcher) podStopped(pod *corev1.Pod) {
+func (w *watcher) onPodStopped(pod *corev1.Pod) {
 	owner := workload.OwnerOf(pod)
-	if _, inNetwork := roster.OrderOf(w.network.Load()).Workloads()[owner]; inNetwork || owner.Kind == roster.StatefulSet {
-		signal(w.stopped)
+	if _, inNetwork := roster.LayoutOf(w.network.Load()).Workloads()[owner]; inNetwork || owner.Kind == roster.StatefulSet {
+		notify(w.podStops)
 	}
 }
 
@@ -27,7 +27,7 @@ func (w *watcher) blockDrains(ctx context.Context, drainGuard pdb.Guard) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-w.stopped:
+		case <-w.podStops:
 			drainGuard.Clusters = reconciler.GuardedClusters(w.network.Load())
 			_, _ = drainGuard.Close(ctx, "a pod has just stopped") // the reconciliation reports any error
 			w.requestReconcile()

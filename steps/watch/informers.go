@@ -25,18 +25,18 @@ import (
 // startInformers starts the informers for the ValidatorNetwork, the StatefulSets and the pods, and waits until their
 // caches have synced. Each relevant change then triggers a reconciliation.
 func (w *watcher) startInformers(ctx context.Context) error {
-	n, err := w.firstRead(ctx)
+	n, err := w.readInitialNetwork(ctx)
 	if err != nil {
 		return err
 	}
 	w.network.Store(n)
-	workloads := &workload.Units{}
-	if !roster.OrderOf(n).Spread() { // skipped if the validators run in several clusters, because one of those may be down
-		if workloads, err = workload.New(w.s.Clients, n).List(ctx); err != nil {
+	workloads := &workload.NodeStates{}
+	if !roster.LayoutOf(n).IsMultiCluster() { // skipped if the validators run in several clusters, because one of those may be down
+		if workloads, err = workload.New(w.session.Clients, n).List(ctx); err != nil {
 			return err
 		}
 	}
-	config := rest.CopyConfig(w.s.Config) // a watch must not have the request timeout
+	config := rest.CopyConfig(w.session.Config) // a watch must not have the request timeout
 	config.Timeout = 0
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
@@ -46,7 +46,7 @@ func (w *watcher) startInformers(ctx context.Context) error {
 	if err != nil {
 		return fault.New(fault.Config, "create the Kubernetes client").Wrap(err)
 	}
-	namespace := w.s.Clients.Namespace
+	namespace := w.session.Clients.Namespace
 	filterByName := func(name string) func(*metav1.ListOptions) {
 		return func(o *metav1.ListOptions) {
 			o.FieldSelector = fields.OneTermEqualSelector("metadata.name", name).String()
@@ -56,7 +56,7 @@ func (w *watcher) startInformers(ctx context.Context) error {
 	// namespace is watched for them. An extra event only costs one reconciliation. A Deployment needs no informer,
 	// because each change of its template or its replicas changes a pod.
 	setFilter, podFilter := func(*metav1.ListOptions) {}, func(*metav1.ListOptions) {}
-	if set := workloads.Set; set != nil && len(workloads.Order.Further()) == 0 {
+	if set := workloads.SharedStatefulSet; set != nil && len(workloads.Layout.AuxiliaryNodes()) == 0 {
 		setFilter = filterByName(set.Name)
 		podFilter = func(o *metav1.ListOptions) { o.LabelSelector = metav1.FormatLabelSelector(set.Spec.Selector) }
 	}
@@ -69,20 +69,20 @@ func (w *watcher) startInformers(ctx context.Context) error {
 		sets.Apps().V1().StatefulSets().Informer(), pods.Core().V1().Pods().Informer(), networks.ForResource(v1alpha1.NetworkResource).Informer(),
 	} {
 		registration, err := informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
-			AddFunc: func(any) { w.event() },
+			AddFunc: func(any) { w.onChange() },
 			DeleteFunc: func(o any) {
 				if pod, ok := o.(*corev1.Pod); ok {
-					w.podStopped(pod)
+					w.onPodStopped(pod)
 				}
-				w.event()
+				w.onChange()
 			},
 			UpdateFunc: func(before, after any) {
 				current, _ := after.(*corev1.Pod)
-				if previous, _ := before.(*corev1.Pod); workload.Ready(previous) && !workload.Ready(current) {
-					w.podStopped(current)
+				if previous, _ := before.(*corev1.Pod); workload.IsReady(previous) && !workload.IsReady(current) {
+					w.onPodStopped(current)
 				}
 				if !reflect.DeepEqual(relevantFields(before), relevantFields(after)) {
-					w.event()
+					w.onChange()
 				}
 			},
 		})
@@ -101,7 +101,7 @@ func (w *watcher) startInformers(ctx context.Context) error {
 }
 
 // onChange counts a relevant change of an object, and triggers a reconciliation.
-func (w *watcher) event() {
+func (w *watcher) onChange() {
 	w.metrics.events.Inc()
 	w.requestReconcile()
 }
@@ -112,7 +112,7 @@ func relevantFields(object any) any {
 	case *appsv1.StatefulSet:
 		return []any{workload.Replicas(object), object.Status.UpdateRevision}
 	case *corev1.Pod:
-		return []any{object.UID, object.DeletionTimestamp != nil, workload.Ready(object), workload.Trouble(object)}
+		return []any{object.UID, object.DeletionTimestamp != nil, workload.IsReady(object), workload.StartupProblem(object)}
 	case *unstructured.Unstructured:
 		holder, _, _ := unstructured.NestedString(object.Object, "status", "lockHolder")
 		roster, _, _ := unstructured.NestedSlice(object.Object, "status", "roster")

@@ -47,7 +47,7 @@ func TestInformersSelectAStatefulSetOnlyIfItRunsEveryNode(t *testing.T) {
 		sets, pods string
 	}{
 		"one StatefulSet":                  {func(*steptest.Fake) {}, "metadata.name=validator", "app=validator"},
-		"a StatefulSet for each validator": {edit: (*steptest.Fake).Spread},
+		"a StatefulSet for each validator": {edit: (*steptest.Fake).SpanClusters},
 		"a follower": {edit: func(f *steptest.Fake) {
 			f.Network.Spec.Workload.Followers = []v1alpha1.FollowerSpec{{Name: "sentry", StatefulSet: "sentry"}}
 		}},

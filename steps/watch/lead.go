@@ -12,10 +12,10 @@ import (
 // the leader election nor the metrics server. The test simulator runs the watcher through this function.
 func Lead(ctx context.Context, s *step.Session, c Config) error {
 	w := newWatcher(s, c, func(ctx context.Context, o reconciler.Options) (reconciler.Outcome, error) {
-		return reconciler.Once(ctx, s, o, run.Operate)
+		return reconciler.ReconcileOnce(ctx, s, o, run.Operate)
 	})
-	if err := w.await(ctx); err != nil || ctx.Err() != nil {
+	if err := w.awaitNetwork(ctx); err != nil || ctx.Err() != nil {
 		return err
 	}
-	return w.work(ctx)
+	return w.runAsLeader(ctx)
 }

@@ -12,7 +12,7 @@ import (
 // This file exports the metrics about the network's current state. They come from a sample, a snapshot of the
 // ValidatorNetwork, the pods and the chain that is taken when Prometheus scrapes.
 
-func describe(name, help string, labels ...string) *prometheus.Desc {
+func newMetricDesc(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc("rollcall_"+name, help, labels, nil)
 }
 
@@ -22,7 +22,7 @@ type emitGauge func(d *prometheus.Desc, value float64, labels ...string)
 // liveMetrics exports the state of the network as of the scrape, also while an operation is in progress. It omits the
 // series whose values are unknown, so that their alerts keep their state.
 type liveMetrics struct {
-	current  func() *reading                   // returns nil without a recent sample
+	current  func() *metricSnapshot            // returns nil without a recent sample
 	lastRead func() *v1alpha1.ValidatorNetwork // the network as last read by a reconciliation; nil before the first
 }
 
@@ -30,8 +30,8 @@ type liveMetrics struct {
 func (*liveMetrics) Describe(out chan<- *prometheus.Desc) {
 	for _, desc := range []*prometheus.Desc{
 		verdictState, chainHalted, chainHeight, consensusPower, faultsTolerated, lastBlockAge, blockInterval, chainIdle, witnessUp,
-		validatorsWanted, validatorCount, validatorSigning, validatorJailed, validatorMissed, validatorUntilJail, validatorLag, validatorStuck,
-		domainPower, domainHalts, domainUnlocated, surviveMet, followerUp, followerLag,
+		validatorsDesired, validatorCount, validatorSigning, validatorJailed, validatorMissed, validatorUntilJail, validatorLag, validatorStuck,
+		domainPower, domainLossHalts, domainUnknownPower, survivalRequirementMet, followerUp, followerLag,
 		conditionTrue, runStart, lastRunDuration,
 	} {
 		out <- desc
@@ -42,7 +42,7 @@ func (*liveMetrics) Describe(out chan<- *prometheus.Desc) {
 func (m *liveMetrics) Collect(out chan<- prometheus.Metric) {
 	snapshot := m.current()
 	if snapshot == nil {
-		snapshot = &reading{}
+		snapshot = &metricSnapshot{}
 		collectState(snapshot.add, verdict.Unknown)
 		if n := m.lastRead(); n != nil {
 			collectStatus(snapshot.add, n)
@@ -55,31 +55,31 @@ func (m *liveMetrics) Collect(out chan<- prometheus.Metric) {
 
 // metricSnapshot holds the metric series of a sample. It is cached instead of the sample, whose pods and commits are much
 // larger.
-type reading struct {
-	taken  time.Time
-	series []prometheus.Metric
+type metricSnapshot struct {
+	takenAt time.Time
+	series  []prometheus.Metric
 }
 
-func (r *reading) add(desc *prometheus.Desc, value float64, labels ...string) {
+func (r *metricSnapshot) add(desc *prometheus.Desc, value float64, labels ...string) {
 	r.series = append(r.series, prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...))
 }
 
-func (s *sample) reading() *reading {
-	snapshot := &reading{taken: time.Now()}
+func (s *sample) toMetrics() *metricSnapshot {
+	snapshot := &metricSnapshot{takenAt: time.Now()}
 	collectState(snapshot.add, s.verdict.State)
 	collectStatus(snapshot.add, s.network)
-	snapshot.add(validatorsWanted, float64(s.verdict.Desired))
+	snapshot.add(validatorsDesired, float64(s.verdict.DesiredCount))
 	if s.Census == nil {
 		// No chain node reports the chain's state, which this metric treats like a halt.
 		snapshot.add(chainHalted, 1)
 		return snapshot
 	}
 
-	snapshot.taken = s.Taken
+	snapshot.takenAt = s.TakenAt
 	s.collectBlocks(snapshot.add)
 	s.collectNodes(snapshot.add)
 	s.collectFollowers(snapshot.add)
-	if s.verdict.Observed {
+	if s.verdict.SignersKnown {
 		s.collectConsensus(snapshot.add)
 		s.collectValidators(snapshot.add)
 		s.collectDomains(snapshot.add)

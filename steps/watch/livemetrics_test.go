@@ -19,18 +19,18 @@ import (
 func leaderWith(s *sample) *metrics {
 	m := newMetrics()
 	if s != nil {
-		m.live.current = s.reading
+		m.live.current = s.toMetrics
 	}
 	m.setLeader(true)
 	return m
 }
 
-func sampleOf(scene fake.Scene) *sample { return newSample(scene.Build(time.Now())) }
+func sampleOf(scene fake.Scenario) *sample { return newSample(scene.Build(time.Now())) }
 
 func TestAHaltDuringARunIsInTheMetrics(t *testing.T) {
 	t.Parallel()
-	m := leaderWith(sampleOf(fake.Scene{Roles: []fake.Role{fake.Signs, fake.Signs, fake.Stopped, fake.Stopped}, Halted: true}))
-	m.observe(result{Outcome: reconciler.Outcome{Ending: reconciler.Busy}}, time.Second)
+	m := leaderWith(sampleOf(fake.Scenario{Roles: []fake.Role{fake.Signing, fake.Signing, fake.Stopped, fake.Stopped}, Halted: true}))
+	m.observe(reconcileResult{Outcome: reconciler.Outcome{Ending: reconciler.RunInProgress}}, time.Second)
 	require.Subset(t, scrape(t, m), map[string]float64{
 		"rollcall_chain_halted": 1, "rollcall_consensus_faults_tolerated": 0, "rollcall_consensus_power live": 0, "rollcall_consensus_power total": 400,
 	})
@@ -39,17 +39,17 @@ func TestAHaltDuringARunIsInTheMetrics(t *testing.T) {
 func TestTheMetricsPresentTheVerdict(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(200) {
-		n, c := fake.Random(seed).Build(time.Now())
-		v := network.Verdict(n, c, verdict.Options{})
+		n, c := fake.RandomScenario(seed).Build(time.Now())
+		v := network.EvaluateHealth(n, c, verdict.Options{})
 		values := scrape(t, leaderWith(newSample(n, c)))
 
 		want := map[string]float64{
 			"rollcall_chain_halted":               boolValue(v.State == verdict.Halted),
 			"rollcall_chain_height":               float64(v.Height),
-			"rollcall_consensus_faults_tolerated": float64(v.Faults),
+			"rollcall_consensus_faults_tolerated": float64(v.TolerableFailures),
 			"rollcall_consensus_power live":       float64(v.Power.Live),
-			"rollcall_validators_wanted":          float64(v.Desired),
-			"rollcall_validators expected":        float64(v.Expected()),
+			"rollcall_validators_wanted":          float64(v.DesiredCount),
+			"rollcall_validators expected":        float64(v.ExpectedSignerCount()),
 			"rollcall_validators signing":         float64(v.Count(verdict.Signing)),
 			"rollcall_validators jailed":          0,
 		}
@@ -58,12 +58,12 @@ func TestTheMetricsPresentTheVerdict(t *testing.T) {
 		}
 		for _, validator := range v.Validators {
 			signing := "rollcall_validator_signing " + validator.Name
-			if validator.Standing == verdict.Released || !validator.Stake.Staked() {
+			if validator.SigningState == verdict.NotRequired || !validator.Stake.IsStaked() {
 				require.NotContains(t, values, signing, "seed %d", seed)
 			} else {
-				want[signing] = boolValue(validator.Signs())
+				want[signing] = boolValue(validator.IsSigning())
 			}
-			if validator.Jailed() {
+			if validator.IsJailed() {
 				want["rollcall_validators jailed"]++
 				want["rollcall_validator_jailed "+validator.Name] = 1
 			}
@@ -74,7 +74,7 @@ func TestTheMetricsPresentTheVerdict(t *testing.T) {
 
 func TestAnUnknownStateIsNoAllClear(t *testing.T) {
 	t.Parallel()
-	n, c := fake.Scene{Roles: []fake.Role{fake.Signs, fake.Signs}}.Build(time.Now())
+	n, c := fake.Scenario{Roles: []fake.Role{fake.Signing, fake.Signing}}.Build(time.Now())
 	c.SetHistory(nil)
 	for name, s := range map[string]*sample{"no sample": nil, "no commits": newSample(n, c)} {
 		values := scrape(t, leaderWith(s))
@@ -119,15 +119,15 @@ func TestARunIsASignOfLife(t *testing.T) {
 	t.Parallel()
 	const lastLook = "rollcall_watch_last_look_timestamp_seconds"
 	m := newMetrics()
-	m.observe(result{Outcome: reconciler.Outcome{Ending: reconciler.Busy}}, time.Second)
+	m.observe(reconcileResult{Outcome: reconciler.Outcome{Ending: reconciler.RunInProgress}}, time.Second)
 	require.Positive(t, scrape(t, m)[lastLook], "the run of another process")
 
 	m = newMetrics()
-	s := sampleOf(fake.Scene{Roles: []fake.Role{fake.Signs}})
+	s := sampleOf(fake.Scenario{Roles: []fake.Role{fake.Signing}})
 	s.network.Status.LockHolder = ""
-	m.sampled(s)
+	m.onSample(s)
 	require.Zero(t, scrape(t, m)[lastLook], "without a run, a sample does not replace a reconciliation")
 	s.network.Status.LockHolder = "watch: roll"
-	m.sampled(s)
+	m.onSample(s)
 	require.Positive(t, scrape(t, m)[lastLook], "a reconciliation waits for its own repair")
 }

@@ -36,9 +36,9 @@ func TestOnlyALeaderThatHasComparedExportsTheDrift(t *testing.T) {
 	require.Contains(t, scrape(t, m), "rollcall_watch_leader")
 	m.setLeader(true)
 	require.NotContains(t, scrape(t, m), differences, "before the first reconciliation")
-	m.observe(result{Outcome: reconciler.Outcome{Ending: reconciler.Busy}}, time.Second)
+	m.observe(reconcileResult{Outcome: reconciler.Outcome{Ending: reconciler.RunInProgress}}, time.Second)
 	require.NotContains(t, scrape(t, m), differences, "a run was in progress")
-	m.observe(result{Outcome: reconciler.Outcome{Ending: reconciler.AsWanted}}, time.Second)
+	m.observe(reconcileResult{Outcome: reconciler.Outcome{Ending: reconciler.InDesiredState}}, time.Second)
 	require.Contains(t, scrape(t, m), differences)
 	m.setLeader(false)
 	require.NotContains(t, scrape(t, m), differences, "another replica leads")
@@ -55,16 +55,16 @@ func TestADrainThatWaitsIsInTheMetrics(t *testing.T) {
 	t.Parallel()
 	m := newMetrics()
 	since := func(r reconciler.Outcome) int {
-		return gaugeAfter(t, m, result{Outcome: r}, "rollcall_drains_wait_timestamp_seconds")
+		return gaugeAfter(t, m, reconcileResult{Outcome: r}, "rollcall_drains_wait_timestamp_seconds")
 	}
 	start := time.Unix(1000, 0)
-	require.Zero(t, since(reconciler.Outcome{Ending: reconciler.AsWanted}))
-	require.Equal(t, 1000, since(reconciler.Outcome{Ending: reconciler.Busy, Waits: start}), "also while a run is in progress")
-	require.Zero(t, since(reconciler.Outcome{Ending: reconciler.AsWanted}))
+	require.Zero(t, since(reconciler.Outcome{Ending: reconciler.InDesiredState}))
+	require.Equal(t, 1000, since(reconciler.Outcome{Ending: reconciler.RunInProgress, Waits: start}), "also while a run is in progress")
+	require.Zero(t, since(reconciler.Outcome{Ending: reconciler.InDesiredState}))
 }
 
 // gaugeAfter returns the value of a gauge after a reconciliation.
-func gaugeAfter(t *testing.T, m *metrics, r result, name string) int {
+func gaugeAfter(t *testing.T, m *metrics, r reconcileResult, name string) int {
 	t.Helper()
 	m.observe(r, time.Second)
 	values := scrape(t, m)
@@ -76,9 +76,9 @@ func TestAnUnpreparedUpgradeAndAReturnedKeyAreInTheMetrics(t *testing.T) {
 	t.Parallel()
 	const unprepared, returned = "rollcall_upgrade_unprepared", "rollcall_key_returned"
 	m := newMetrics()
-	busy := reconciler.Outcome{Ending: reconciler.Busy}
-	require.Equal(t, 1, gaugeAfter(t, m, result{Outcome: busy, unprepared: true}, unprepared))
-	require.Zero(t, gaugeAfter(t, m, result{Outcome: busy}, unprepared))
-	require.Equal(t, 1, gaugeAfter(t, m, result{err: census.ErrNoWitness, returned: true}, returned))
-	require.Zero(t, gaugeAfter(t, m, result{Outcome: busy}, returned))
+	busy := reconciler.Outcome{Ending: reconciler.RunInProgress}
+	require.Equal(t, 1, gaugeAfter(t, m, reconcileResult{Outcome: busy, upgradeUnprepared: true}, unprepared))
+	require.Zero(t, gaugeAfter(t, m, reconcileResult{Outcome: busy}, unprepared))
+	require.Equal(t, 1, gaugeAfter(t, m, reconcileResult{err: census.ErrNoConsensusData, keyReturned: true}, returned))
+	require.Zero(t, gaugeAfter(t, m, reconcileResult{Outcome: busy}, returned))
 }

@@ -17,13 +17,13 @@ import (
 
 const (
 	// minSampleInterval is the shortest time between two samples, however often /metrics is read.
-	sampleEvery = 10 * time.Second
+	minSampleInterval = 10 * time.Second
 	// sampleTimeout bounds one sample, and scrapeWait the time for which a scrape waits for it.
 	// Prometheus gives up after ten seconds by default.
 	sampleTimeout = 30 * time.Second
 	scrapeWait    = 5 * time.Second
 	// maxConcurrentDowntimeQueries bounds the queries for missed blocks that are in flight.
-	downtimeQueries = 8
+	maxConcurrentDowntimeQueries = 8
 )
 
 // sample is the state of a network at one moment.
@@ -35,27 +35,27 @@ type sample struct {
 }
 
 func newSample(n *v1alpha1.ValidatorNetwork, c *census.Census) *sample {
-	return &sample{Census: c, network: n, verdict: network.Verdict(n, c, verdict.Options{})}
+	return &sample{Census: c, network: n, verdict: network.EvaluateHealth(n, c, verdict.Options{})}
 }
 
 // sampler reads the network's state on demand, for /metrics. It cannot use the results of reconciliation, which does
 // not read the chain while an operation holds the lock. That is exactly when a validator is most likely to miss blocks.
 type sampler struct {
-	take func() (*reading, error)
-	log  *slog.Logger
+	takeSnapshot func() (*metricSnapshot, error)
+	log          *slog.Logger
 
-	mu      sync.Mutex
-	last    *reading
-	started time.Time     // of the last attempt
-	running chan struct{} // closed when that attempt has ended
+	mu          sync.Mutex
+	last        *metricSnapshot
+	started     time.Time     // of the last attempt
+	attemptDone chan struct{} // closed when that attempt has ended
 }
 
 // newSampler returns a sampler with a separate session, which it opens for the first sample. It passes each new sample
 // to onSample.
 func newSampler(ctx context.Context, s *step.Session, onSample func(*sample)) *sampler {
-	common, config, namespace, log := s.Common, s.Config, s.Clients.Namespace, s.LogOf(s.Step)
+	common, config, namespace, log := s.Common, s.Config, s.Clients.Namespace, s.LoggerForStep(s.Step)
 	var session *step.Session
-	return &sampler{log: log, take: func() (_ *reading, err error) {
+	return &sampler{log: log, takeSnapshot: func() (_ *metricSnapshot, err error) {
 		ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
 		defer cancel()
 		if session == nil {
@@ -64,7 +64,7 @@ func newSampler(ctx context.Context, s *step.Session, onSample func(*sample)) *s
 			}
 		}
 		if session.Store == nil {
-			if err := session.Find(ctx); err != nil {
+			if err := session.FindNetwork(ctx); err != nil {
 				return nil, err
 			}
 		}
@@ -73,17 +73,17 @@ func newSampler(ctx context.Context, s *step.Session, onSample func(*sample)) *s
 			return nil, err
 		}
 		onSample(taken)
-		return taken.reading(), nil
+		return taken.toMetrics(), nil
 	}}
 }
 
 func takeSample(ctx context.Context, s *step.Session) (*sample, error) {
-	s.Partial = true
-	if err := s.Read(ctx); err != nil {
+	s.TolerateUnreadableClusters = true
+	if err := s.ReadNetwork(ctx); err != nil {
 		return nil, err
 	}
-	observed, err := s.Taker.Take(ctx, census.Options{})
-	if errors.Is(err, census.ErrNoWitness) {
+	observed, err := s.Collector.TakeCensus(ctx, census.Options{})
+	if errors.Is(err, census.ErrNoConsensusData) {
 		return newSample(s.Network, nil), nil
 	}
 	if err != nil {
@@ -98,9 +98,9 @@ func takeSample(ctx context.Context, s *step.Session) (*sample, error) {
 	}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	slots := make(chan struct{}, downtimeQueries)
+	slots := make(chan struct{}, maxConcurrentDowntimeQueries)
 	for _, validator := range observed.Validators {
-		if validator.Member == nil {
+		if validator.SetEntry == nil {
 			continue
 		}
 		slots <- struct{}{}
@@ -118,14 +118,14 @@ func takeSample(ctx context.Context, s *step.Session) (*sample, error) {
 }
 
 // current returns the metrics of a recent sample; nil if there is none.
-func (s *sampler) current() *reading {
+func (s *sampler) current() *metricSnapshot {
 	select {
 	case <-s.refresh():
 	case <-time.After(scrapeWait):
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.last == nil || time.Since(s.last.taken) > verdict.MaxAge {
+	if s.last == nil || time.Since(s.last.takenAt) > verdict.MaxAge {
 		return nil
 	}
 	return s.last
@@ -135,23 +135,23 @@ func (s *sampler) current() *reading {
 func (s *sampler) refresh() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.running != nil {
+	if s.attemptDone != nil {
 		select {
-		case <-s.running:
+		case <-s.attemptDone:
 		default:
-			return s.running
+			return s.attemptDone
 		}
-		if time.Since(s.started) < sampleEvery {
-			return s.running
+		if time.Since(s.started) < minSampleInterval {
+			return s.attemptDone
 		}
 	}
 	done := make(chan struct{})
-	s.started, s.running = time.Now(), done
+	s.started, s.attemptDone = time.Now(), done
 	go func() {
 		defer close(done)
-		snapshot, err := s.take()
+		snapshot, err := s.takeSnapshot()
 		if err != nil {
-			s.log.Debug("the validators' metrics are not updated", "error", step.Line(err))
+			s.log.Debug("the validators' metrics are not updated", "error", step.ErrorLine(err))
 			return
 		}
 		s.mu.Lock()

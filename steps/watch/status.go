@@ -11,10 +11,10 @@ import (
 // The metrics about the ValidatorNetwork's status. kube-state-metrics can export the same facts. These metrics have
 // other names, because queries would otherwise return each value twice.
 var (
-	conditionTrue = describe("condition", "Conditions of the network: 1 for True, 0 otherwise.", "type", "reason")
-	runStart      = describe("run_start_timestamp_seconds", "Unix time at which the run that holds the lock started; 0 while the lock is free.",
+	conditionTrue = newMetricDesc("condition", "Conditions of the network: 1 for True, 0 otherwise.", "type", "reason")
+	runStart      = newMetricDesc("run_start_timestamp_seconds", "Unix time at which the run that holds the lock started; 0 while the lock is free.",
 		"lock")
-	lastRunDuration = describe("last_run_duration_seconds", "Duration of the last run; absent until it has ended.", "operation", "phase")
+	lastRunDuration = newMetricDesc("last_run_duration_seconds", "Duration of the last run; absent until it has ended.", "operation", "phase")
 )
 
 // collectStatus exports the ValidatorNetwork's status. The status names the lock's holder, so the lock itself is not

@@ -7,15 +7,15 @@ import (
 // This file defines the Prometheus metrics about the individual validators.
 
 var (
-	validatorsWanted = describe("validators_wanted", "Desired validator count.")
-	validatorCount   = describe("validators", "Number of validators that are expected to sign, bonded in the consensus set, signing, or jailed or tombstoned.",
+	validatorsDesired = newMetricDesc("validators_wanted", "Desired validator count.")
+	validatorCount    = newMetricDesc("validators", "Number of validators that are expected to sign, bonded in the consensus set, signing, or jailed or tombstoned.",
 		"state")
-	validatorSigning   = describe("validator_signing", "1 while a staked validator signs blocks, 0 otherwise.", "validator")
-	validatorJailed    = describe("validator_jailed", "1 while the validator is jailed or tombstoned; absent otherwise.", "validator")
-	validatorMissed    = describe("validator_missed_blocks", "Blocks that the validator has missed within the chain's signing window.", "validator")
-	validatorUntilJail = describe("validator_blocks_until_jail", "Further blocks that the validator may miss before the chain jails it.", "validator")
-	validatorLag       = describe("validator_lag_blocks", "Blocks by which the validator's node is behind the chain.", "validator")
-	validatorStuck     = describe("validator_node_stuck", "1 while the validator's node is stuck and witnesses show that the chain continues, 0 otherwise.",
+	validatorSigning   = newMetricDesc("validator_signing", "1 while a staked validator signs blocks, 0 otherwise.", "validator")
+	validatorJailed    = newMetricDesc("validator_jailed", "1 while the validator is jailed or tombstoned; absent otherwise.", "validator")
+	validatorMissed    = newMetricDesc("validator_missed_blocks", "Blocks that the validator has missed within the chain's signing window.", "validator")
+	validatorUntilJail = newMetricDesc("validator_blocks_until_jail", "Further blocks that the validator may miss before the chain jails it.", "validator")
+	validatorLag       = newMetricDesc("validator_lag_blocks", "Blocks by which the validator's node is behind the chain.", "validator")
+	validatorStuck     = newMetricDesc("validator_node_stuck", "1 while the validator's node is stuck and witnesses show that the chain continues, 0 otherwise.",
 		"validator")
 )
 
@@ -24,22 +24,22 @@ func (s *sample) collectValidators(emit emitGauge) {
 	var bonded, jailed float64
 	for _, validator := range s.verdict.Validators {
 		// Skip a validator that need not sign, because it was removed or another network has its key.
-		if validator.Standing == verdict.Released {
+		if validator.SigningState == verdict.NotRequired {
 			continue
 		}
 		inSet := validator.Power > 0
 		if inSet {
 			bonded++
 		}
-		if inSet || validator.Stake.Staked() {
-			emit(validatorSigning, boolValue(validator.Signs()), validator.Name)
+		if inSet || validator.Stake.IsStaked() {
+			emit(validatorSigning, boolValue(validator.IsSigning()), validator.Name)
 		}
-		if validator.Jailed() {
+		if validator.IsJailed() {
 			jailed++
 			emit(validatorJailed, 1, validator.Name)
 		}
 	}
-	emit(validatorCount, float64(s.verdict.Expected()), "expected")
+	emit(validatorCount, float64(s.verdict.ExpectedSignerCount()), "expected")
 	emit(validatorCount, bonded, "bonded")
 	emit(validatorCount, float64(s.verdict.Count(verdict.Signing)), "signing")
 	emit(validatorCount, jailed, "jailed")
@@ -48,17 +48,17 @@ func (s *sample) collectValidators(emit emitGauge) {
 // collectNodes exports the missed blocks and the lag of each validator.
 func (s *sample) collectNodes(emit emitGauge) {
 	for _, validator := range s.Validators {
-		if validator.Elsewhere() || s.Units.Order.IsRetired(validator.Ordinal) {
+		if validator.HasMovedKey() || s.NodeStates.Layout.IsRetired(validator.Ordinal) {
 			continue
 		}
-		name := s.Units.Order.Name(validator.Ordinal)
+		name := s.NodeStates.Layout.Name(validator.Ordinal)
 		if downtime, ok := s.downtime[validator.Ordinal]; ok {
 			emit(validatorMissed, float64(downtime.Missed), name)
-			emit(validatorUntilJail, float64(downtime.Left()), name)
+			emit(validatorUntilJail, float64(downtime.RemainingMisses()), name)
 		}
 		if validator.Node != nil {
 			emit(validatorLag, float64(max(0, s.Height-validator.Node.Height)), name)
-			emit(validatorStuck, boolValue(s.Stuck(validator)), name)
+			emit(validatorStuck, boolValue(s.IsNodeStuck(validator)), name)
 		}
 	}
 }

@@ -26,21 +26,21 @@ func TestAFrozenValidatorIsInTheMetricsWhileARunHoldsTheLock(t *testing.T) {
 	n.Spec.Workload.Followers = []v1alpha1.FollowerSpec{{Name: "sentry"}, {Name: "rpc"}}
 	now := time.Now()
 	c := &census.Census{
-		Units: &workload.Units{Order: roster.OrderOf(n)}, Height: 200, Taken: now, BlockTime: now.Add(-2 * time.Second), Interval: time.Second,
-		Commits:   []chain.Commit{{Height: 199, Votes: map[string]chain.Vote{"A": chain.Absent}}},
+		NodeStates: &workload.NodeStates{Layout: roster.LayoutOf(n)}, Height: 200, TakenAt: now, BlockTime: now.Add(-2 * time.Second), BlockInterval: time.Second,
+		Commits:   []chain.Commit{{Height: 199, Votes: map[string]chain.Vote{"A": chain.VoteAbsent}}},
 		Witnesses: []census.Witness{{Number: 1, Node: &chain.Node{Height: 200}}, {Number: 2, Err: errors.New("down")}},
 		Validators: []census.Validator{
-			{Identity: chain.Identity{Address: "A"}, Member: &chain.Member{Power: 1}, Node: &chain.Node{Height: 160, BlockTime: now.Add(-42 * time.Second)}},
+			{Identity: chain.Identity{Address: "A"}, SetEntry: &chain.SetMember{Power: 1}, Node: &chain.Node{Height: 160, BlockTime: now.Add(-42 * time.Second)}},
 			{Ordinal: 1}, // neither staked nor running
 		},
 	}
 	for i, height := range []int64{200, 160} {
-		c.Further = append(c.Further, census.Validator{Ordinal: roster.FollowersOf(n)[i], Pod: &corev1.Pod{}, Node: &chain.Node{Height: height, Peers: 1}})
+		c.AuxiliaryNodes = append(c.AuxiliaryNodes, census.Validator{Ordinal: roster.FollowersOf(n)[i], Pod: &corev1.Pod{}, Node: &chain.Node{Height: height, Peers: 1}})
 	}
 	m := newMetrics()
 	s := newSample(n, c)
 	s.downtime = map[int]chain.Downtime{0: {Missed: 40, Allowed: 50}}
-	m.live.current = s.reading
+	m.live.current = s.toMetrics
 	require.NotContains(t, scrape(t, m), "rollcall_validator_signing validator-0", "a standby")
 	m.setLeader(true)
 	values := scrape(t, m)
@@ -58,17 +58,17 @@ func TestScrapesShareASampleAndNeverGetAnOldOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var taken atomic.Int64
 		var failing atomic.Bool
-		s := &sampler{log: slog.New(slog.DiscardHandler), take: func() (*reading, error) {
+		s := &sampler{log: slog.New(slog.DiscardHandler), takeSnapshot: func() (*metricSnapshot, error) {
 			if taken.Add(1); failing.Load() {
 				return nil, errors.New("the API server does not respond")
 			}
-			return &reading{taken: time.Now()}, nil
+			return &metricSnapshot{takenAt: time.Now()}, nil
 		}}
 		first := s.current()
 		require.Same(t, first, s.current())
 		require.EqualValues(t, 1, taken.Load())
 		failing.Store(true)
-		time.Sleep(sampleEvery)
+		time.Sleep(minSampleInterval)
 		require.Same(t, first, s.current(), "one failure leaves no gap")
 		require.EqualValues(t, 2, taken.Load())
 		time.Sleep(verdict.MaxAge)

@@ -53,55 +53,55 @@ type Config struct {
 }
 
 // Step is the step "watch".
-var Step = step.New("watch", "watch Kubernetes events and repair drift within seconds; runs until stopped", watch, step.OnCluster, step.WithoutDryRun)
+var Step = step.New("watch", "watch Kubernetes events and repair drift within seconds; runs until stopped", watch, step.NeedsOnlyCluster, step.WithoutDryRun)
 
 func watch(ctx context.Context, session *step.Session, config Config) (step.Result, error) {
 	if config.Debounce <= 0 || config.Resync <= 0 {
 		return step.Result{}, fault.New(fault.Config, "bad configuration: ROLLCALL_DEBOUNCE and ROLLCALL_RESYNC must be greater than 0s")
 	}
 	w := newWatcher(session, config, func(ctx context.Context, o reconciler.Options) (reconciler.Outcome, error) {
-		return reconciler.Once(ctx, session, o, run.Operate)
+		return reconciler.ReconcileOnce(ctx, session, o, run.Operate)
 	})
-	w.metrics.live.current = newSampler(ctx, session, w.metrics.sampled).current
+	w.metrics.live.current = newSampler(ctx, session, w.metrics.onSample).current
 	w.metrics.live.lastRead = w.network.Load
-	stop, err := w.serve(ctx)
+	stop, err := w.serveHTTP(ctx)
 	if err != nil {
 		return step.Result{}, err
 	}
 	defer stop()
-	if err := w.await(ctx); err != nil || ctx.Err() != nil {
+	if err := w.awaitNetwork(ctx); err != nil || ctx.Err() != nil {
 		return step.Result{Message: "stopped"}, err
 	}
-	w.metrics.found(session.Store.Name())
+	w.metrics.setNetwork(session.Store.Name())
 	if config.Board != "" {
 		if err := board.ServeInBackground(ctx, session, config.Board); err != nil {
 			return step.Result{}, err
 		}
 	}
-	if err := w.lead(ctx); err != nil {
+	if err := w.runLeaderElection(ctx); err != nil {
 		return step.Result{}, err
 	}
 	return step.Result{Message: "stopped"}, nil
 }
 
 // networkPollInterval is how often to check for a ValidatorNetwork while none exists.
-const awaitEvery = 5 * time.Second
+const networkPollInterval = 5 * time.Second
 
 // awaitNetwork returns when there is a network to watch, or ctx ends. The watcher reports ready in the meantime, so that an
 // installation with --wait does not hang.
-func (w *watcher) await(ctx context.Context) error {
+func (w *watcher) awaitNetwork(ctx context.Context) error {
 	for logged := false; ; logged = true {
-		err := w.s.Find(ctx)
-		if !errors.Is(err, network.ErrNone) {
+		err := w.session.FindNetwork(ctx)
+		if !errors.Is(err, network.ErrNoNetwork) {
 			w.ready.Store(false)
 			return err
 		}
 		if !logged {
 			w.ready.Store(true)
-			w.metrics.waiting.Set(1)
-			w.s.Log.Info("waiting: for a network", "for", "a ValidatorNetwork in namespace "+w.s.Clients.Namespace)
+			w.metrics.waitingForNetwork.Set(1)
+			w.session.Log.Info("waiting: for a network", "for", "a ValidatorNetwork in namespace "+w.session.Clients.Namespace)
 		}
-		if !pause(ctx, awaitEvery) {
+		if !sleep(ctx, networkPollInterval) {
 			return nil
 		}
 	}
@@ -109,40 +109,40 @@ func (w *watcher) await(ctx context.Context) error {
 
 // watcher reconciles one network continuously.
 type watcher struct {
-	c              Config
-	s              *step.Session
-	reconcile      func(context.Context, reconciler.Options) (reconciler.Outcome, error) // runs one reconciliation
-	metrics        *metrics
-	trigger        chan struct{} // signals that a reconciliation is due; capacity 1
-	stopped        chan struct{} // signals that a pod has stopped; capacity 1
-	ready          atomic.Bool
-	network        atomic.Pointer[v1alpha1.ValidatorNetwork] // as last read, for other goroutines
-	recorded       reconciler.Recorded
-	errorPause     time.Duration // the delay after the last reconciliation if that has failed, and otherwise 0
-	shown          string        // the last differences that were logged
-	lastGuardError string        // the last logged error of the drain guard
+	config          Config
+	session         *step.Session
+	reconcile       func(context.Context, reconciler.Options) (reconciler.Outcome, error) // runs one reconciliation
+	metrics         *metrics
+	trigger         chan struct{} // signals that a reconciliation is due; capacity 1
+	podStops        chan struct{} // signals that a pod has stopped; capacity 1
+	ready           atomic.Bool
+	network         atomic.Pointer[v1alpha1.ValidatorNetwork] // as last read, for other goroutines
+	lastStatusWrite reconciler.LastStatusWrite
+	errorBackoff    time.Duration // the delay after the last reconciliation if that has failed, and otherwise 0
+	lastLoggedDrift string        // the last differences that were logged
+	lastGuardError  string        // the last logged error of the drain guard
 }
 
 func newWatcher(session *step.Session, config Config, reconcileOnce func(context.Context, reconciler.Options) (reconciler.Outcome, error)) *watcher {
-	return &watcher{c: config, s: session, reconcile: reconcileOnce, metrics: newMetrics(), trigger: make(chan struct{}, 1), stopped: make(chan struct{}, 1)}
+	return &watcher{config: config, session: session, reconcile: reconcileOnce, metrics: newMetrics(), trigger: make(chan struct{}, 1), podStops: make(chan struct{}, 1)}
 }
 
 // logDrift logs the differences, unless they are the same as last time.
-func (w *watcher) show(report drift.Report) error {
-	if summary := report.Summary(); summary != w.shown {
-		w.shown = summary
+func (w *watcher) logDrift(report drift.Report) error {
+	if summary := report.Summary(); summary != w.lastLoggedDrift {
+		w.lastLoggedDrift = summary
 		for _, difference := range report.Differences {
-			w.s.Log.Warn("drift", "kind", string(difference.Kind), "subject", difference.Subject, "found", difference.Found, "answer", difference.Answer)
+			w.session.Log.Warn("drift", "kind", string(difference.Kind), "subject", difference.Subject, "found", difference.Observation, "answer", difference.Action)
 		}
 	}
 	return nil
 }
 
 // requestReconcile triggers a reconciliation. Requests that arrive before it starts are coalesced.
-func (w *watcher) requestReconcile() { signal(w.trigger) }
+func (w *watcher) requestReconcile() { notify(w.trigger) }
 
 // notify sends a notification without blocking. It does nothing if one is already pending.
-func signal(c chan<- struct{}) {
+func notify(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
@@ -158,17 +158,17 @@ const (
 )
 
 // runLeaderElection takes part in the leader election, and reconciles while this process is the leader, until ctx ends.
-func (w *watcher) lead(ctx context.Context) error {
-	config := rest.CopyConfig(w.s.Config)
+func (w *watcher) runLeaderElection(ctx context.Context) error {
+	config := rest.CopyConfig(w.session.Config)
 	config.Timeout = renewDeadline / 2
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return fault.New(fault.Config, "create the Kubernetes client").Wrap(err)
 	}
-	leaseName := cmp.Or(w.c.Lease, "rollcall-watch-"+w.s.Store.Name())
-	identity := cmp.Or(w.c.Pod, fmt.Sprintf("%s-%s", w.c.Host, w.c.RunUID))
+	leaseName := cmp.Or(w.config.Lease, "rollcall-watch-"+w.session.Store.Name())
+	identity := cmp.Or(w.config.Pod, fmt.Sprintf("%s-%s", w.config.Host, w.config.RunUID))
 	for ctx.Err() == nil {
-		if err := w.term(ctx, client.CoordinationV1(), leaseName, identity); err != nil {
+		if err := w.runLeaderTerm(ctx, client.CoordinationV1(), leaseName, identity); err != nil {
 			return err
 		}
 	}
@@ -176,13 +176,13 @@ func (w *watcher) lead(ctx context.Context) error {
 }
 
 // runLeaderTerm waits until this process is the leader, and reconciles until it loses the Lease.
-func (w *watcher) term(ctx context.Context, client coordinationv1.LeasesGetter, leaseName, identity string) error {
+func (w *watcher) runLeaderTerm(ctx context.Context, client coordinationv1.LeasesGetter, leaseName, identity string) error {
 	termCtx, resign := context.WithCancel(ctx)
 	defer resign()
 	ended := make(chan error, 1)
 	elector, err := leaderelection.NewLeaderElector(leaderelection.LeaderElectionConfig{
 		Lock: &resourcelock.LeaseLock{
-			LeaseMeta: metav1.ObjectMeta{Name: leaseName, Namespace: w.s.Clients.Namespace}, Client: client,
+			LeaseMeta: metav1.ObjectMeta{Name: leaseName, Namespace: w.session.Clients.Namespace}, Client: client,
 			LockConfig: resourcelock.ResourceLockConfig{Identity: identity},
 		},
 		LeaseDuration: leaseDuration, RenewDeadline: renewDeadline, RetryPeriod: retryPeriod,
@@ -191,10 +191,10 @@ func (w *watcher) term(ctx context.Context, client coordinationv1.LeasesGetter, 
 		ReleaseOnCancel: true, Name: leaseName,
 		Callbacks: leaderelection.LeaderCallbacks{
 			OnStartedLeading: func(ctx context.Context) {
-				w.s.Log.Info("leading", "lease", leaseName, "identity", identity)
+				w.session.Log.Info("leading", "lease", leaseName, "identity", identity)
 				w.metrics.setLeader(true)
 				w.ready.Store(false)
-				err := w.work(ctx)
+				err := w.runAsLeader(ctx)
 				resign() // release the Lease, so that another process can take over
 				ended <- err
 			},
@@ -202,7 +202,7 @@ func (w *watcher) term(ctx context.Context, client coordinationv1.LeasesGetter, 
 			OnNewLeader: func(leader string) {
 				if leader != identity {
 					w.ready.Store(true)
-					w.s.Log.Info("waiting: to be the leader", "for", "the lease "+leaseName+" held by "+leader)
+					w.session.Log.Info("waiting: to be the leader", "for", "the lease "+leaseName+" held by "+leader)
 				}
 			},
 		},
@@ -218,15 +218,15 @@ func (w *watcher) term(ctx context.Context, client coordinationv1.LeasesGetter, 
 }
 
 // runAsLeader does the leader's work until ctx ends: it watches for changes, and reconciles.
-func (w *watcher) work(ctx context.Context) error {
+func (w *watcher) runAsLeader(ctx context.Context) error {
 	if err := w.startInformers(ctx); err != nil {
 		return err
 	}
-	if len(w.c.Guard) > 0 {
-		go w.blockDrains(ctx, pdb.Guard{Clients: w.s.Clients, Budgets: w.c.Guard, Log: w.s.Log, Now: w.s.Now})
+	if len(w.config.Guard) > 0 {
+		go w.blockDrains(ctx, pdb.Guard{Clients: w.session.Clients, Budgets: w.config.Guard, Log: w.session.Log, Now: w.session.Now})
 	}
-	store, clients := w.s.Store, w.s.Clients
-	go w.pollMembers(ctx, func(ctx context.Context) memberState { return pollOnce(ctx, store, clients) })
+	store, clients := w.session.Store, w.session.Clients
+	go w.pollMemberClusters(ctx, func(ctx context.Context) clusterPollResult { return pollClustersOnce(ctx, store, clients) })
 	w.reconcileLoop(ctx)
 	return nil
 }
@@ -234,14 +234,14 @@ func (w *watcher) work(ctx context.Context) error {
 // reconcileLoop reconciles immediately, after each event, and periodically without an event, until ctx ends.
 func (w *watcher) reconcileLoop(ctx context.Context) {
 	w.requestReconcile()
-	timer := time.NewTimer(w.c.Resync)
+	timer := time.NewTimer(w.config.Resync)
 	defer timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-w.trigger:
-			if !pause(ctx, w.c.Debounce) {
+			if !sleep(ctx, w.config.Debounce) {
 				return
 			}
 		case <-timer.C:
@@ -250,18 +250,18 @@ func (w *watcher) reconcileLoop(ctx context.Context) {
 		case <-w.trigger:
 		default:
 		}
-		r := w.once(ctx)
-		timer.Reset(w.done(ctx, r))
+		r := w.reconcileAndObserve(ctx)
+		timer.Reset(w.logAndSchedule(ctx, r))
 		// A repair has failed because of an outage. The same outage may have kept its backoff from being stored in the
 		// status, so wait here before the next attempt.
-		if fault.Is(r.Failure, fault.Transient) && !pause(ctx, firstPause) {
+		if fault.HasCode(r.Failure, fault.Transient) && !sleep(ctx, minErrorBackoff) {
 			return
 		}
 	}
 }
 
 // sleep waits for d. It returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
+func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
 		return false
@@ -271,21 +271,21 @@ func pause(ctx context.Context, d time.Duration) bool {
 }
 
 // reconcileResult is the result of one reconciliation.
-type result struct {
+type reconcileResult struct {
 	reconciler.Outcome
-	err        error
-	unprepared bool // the condition UpgradeUnprepared
-	returned   bool // the condition KeyReturned
+	err               error
+	upgradeUnprepared bool // the condition UpgradeUnprepared
+	keyReturned       bool // the condition KeyReturned
 }
 
 // reconcileAndObserve runs one reconciliation.
-func (w *watcher) once(ctx context.Context) (r result) {
+func (w *watcher) reconcileAndObserve(ctx context.Context) (r reconcileResult) {
 	start := time.Now()
-	r.Outcome, r.err = w.reconcile(ctx, reconciler.Options{Settings: w.c.Settings, Show: w.show, Recorded: &w.recorded, Watching: true})
-	if n := w.s.Network; n != nil {
+	r.Outcome, r.err = w.reconcile(ctx, reconciler.Options{Settings: w.config.Settings, Show: w.logDrift, Recorded: &w.lastStatusWrite, IsWatcher: true})
+	if n := w.session.Network; n != nil {
 		w.network.Store(n.DeepCopy())
-		r.returned = network.KeyReturned(n) != ""
-		r.unprepared = meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
+		r.keyReturned = network.KeyReturned(n) != ""
+		r.upgradeUnprepared = meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
 	}
 	w.metrics.observe(r, time.Since(start))
 	return r
@@ -293,56 +293,56 @@ func (w *watcher) once(ctx context.Context) (r result) {
 
 // delayDuringRun is the delay of the next reconciliation while a run is in progress. The end of the run also causes an
 // event.
-const busyPause = 5 * time.Second
+const delayDuringRun = 5 * time.Second
 
 // delayAfterReportedDrift is the delay of the next reconciliation after drift that is only reported. No Kubernetes event shows
 // that a validator signs again, or may be unjailed.
-const reportedPause = 10 * time.Second
+const delayAfterReportedDrift = 10 * time.Second
 
 // The delay after a failed reconciliation doubles within these bounds. They are short because of upgrades: when the
 // chain has halted for an upgrade, every reconciliation may fail until the upgrade starts. A failed repair has its own
 // backoff, which is stored in the status.
 const (
-	firstPause = 2 * time.Second
-	maxPause   = 10 * time.Second
+	minErrorBackoff = 2 * time.Second
+	maxErrorBackoff = 10 * time.Second
 )
 
 // logAndSchedule logs a result, and returns the delay after which to reconcile again if no event arrives.
-func (w *watcher) done(ctx context.Context, r result) time.Duration {
-	log, delay := w.s.Log.With("drift", len(r.Report.Differences)), w.c.Resync
-	previousBackoff := w.errorPause
-	w.errorPause = 0
+func (w *watcher) logAndSchedule(ctx context.Context, r reconcileResult) time.Duration {
+	log, delay := w.session.Log.With("drift", len(r.Report.Differences)), w.config.Resync
+	previousBackoff := w.errorBackoff
+	w.errorBackoff = 0
 	switch {
 	case ctx.Err() != nil:
 		return delay
 	case r.err != nil:
-		delay = min(max(2*previousBackoff, firstPause), maxPause)
-		w.errorPause = delay
+		delay = min(max(2*previousBackoff, minErrorBackoff), maxErrorBackoff)
+		w.errorBackoff = delay
 		log.Warn("reconciliation failed", "error", r.err, "again", delay.String())
-	case r.Ending == reconciler.Failed:
-		delay = firstPause
+	case r.Ending == reconciler.RepairFailed:
+		delay = minErrorBackoff
 		log.Warn(r.Message)
 	case r.Report.Backoff > 0:
 		// Only the repair is postponed. Reconciliation continues, because no event announces that the chain has reached
 		// an upgrade's height.
-		delay = min(r.Report.Backoff, reportedPause)
+		delay = min(r.Report.Backoff, delayAfterReportedDrift)
 		log.Debug(r.Message, "again", r.Report.Backoff.String())
-	case r.Ending == reconciler.Busy:
-		delay = min(delay, busyPause)
+	case r.Ending == reconciler.RunInProgress:
+		delay = min(delay, delayDuringRun)
 		log.Debug(r.Message)
-	case r.Ending == reconciler.AsWanted:
-		w.shown = ""
+	case r.Ending == reconciler.InDesiredState:
+		w.lastLoggedDrift = ""
 		log.Debug(r.Message)
 	case r.Ending == reconciler.Repaired:
 		w.requestReconcile() // verify the result of the repair
 		log.Info(r.Message)
 	default:
-		delay = min(delay, reportedPause)
+		delay = min(delay, delayAfterReportedDrift)
 		log.Debug(r.Message)
 	}
 	w.logGuardError(r.Unguarded)
 	if !r.Waits.IsZero() {
-		delay = min(delay, reportedPause)
+		delay = min(delay, delayAfterReportedDrift)
 	}
 	return delay
 }
@@ -351,16 +351,16 @@ func (w *watcher) done(ctx context.Context, r result) time.Duration {
 func (w *watcher) logGuardError(err error) {
 	message := ""
 	if err != nil {
-		message = step.Line(err)
+		message = step.ErrorLine(err)
 	}
 	if message != "" && message != w.lastGuardError {
-		w.s.Log.Warn("node drains are not guarded", "error", message)
+		w.session.Log.Warn("node drains are not guarded", "error", message)
 	}
 	w.lastGuardError = message
 }
 
 // serveHTTP serves /metrics, /healthz and /readyz until stop is called.
-func (w *watcher) serve(ctx context.Context) (stop func(), err error) {
+func (w *watcher) serveHTTP(ctx context.Context) (stop func(), err error) {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(w.metrics.registry, promhttp.HandlerOpts{}))
 	mux.HandleFunc("GET /healthz", func(rw http.ResponseWriter, _ *http.Request) { fmt.Fprintln(rw, "ok") })
@@ -371,14 +371,14 @@ func (w *watcher) serve(ctx context.Context) (stop func(), err error) {
 		}
 		fmt.Fprintln(rw, "ok")
 	})
-	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", w.c.Listen)
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", w.config.Listen)
 	if err != nil {
 		return nil, fault.New(fault.Config, "listen on ROLLCALL_LISTEN: %w", err)
 	}
 	server := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 10 * time.Second}
 	go func() {
 		if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
-			w.s.Log.Error("metrics server failed", "error", err)
+			w.session.Log.Error("metrics server failed", "error", err)
 		}
 	}()
 	return func() {

@@ -52,30 +52,30 @@ func TestWhenTheWatcherLooks(t *testing.T) {
 		want   []time.Duration
 	}{
 		"all is as wanted: every so often": {
-			lasts: 50 * time.Second, answer: always(reconciler.AsWanted),
+			lasts: 50 * time.Second, answer: always(reconciler.InDesiredState),
 			want: []time.Duration{200 * ms, 20_200 * ms, 40_200 * ms},
 		},
 		"events that come together are one look, and put off the next": {
-			lasts: 25 * time.Second, answer: always(reconciler.AsWanted), events: []time.Duration{5000 * ms, 5050 * ms, 5100 * ms, 5190 * ms},
+			lasts: 25 * time.Second, answer: always(reconciler.InDesiredState), events: []time.Duration{5000 * ms, 5050 * ms, 5100 * ms, 5190 * ms},
 			want: []time.Duration{200 * ms, 5200 * ms},
 		},
 		"a run is at work: its end may be missed": {
-			lasts: 12 * time.Second, answer: always(reconciler.Busy),
+			lasts: 12 * time.Second, answer: always(reconciler.RunInProgress),
 			want: []time.Duration{200 * ms, 5200 * ms, 10_200 * ms},
 		},
 		"what is only told may mend itself without an event": {
-			lasts: 25 * time.Second, answer: always(reconciler.Reported),
+			lasts: 25 * time.Second, answer: always(reconciler.DriftReported),
 			want: []time.Duration{200 * ms, 10_200 * ms, 20_200 * ms},
 		},
 		"a repair is looked at again at once": {
 			lasts: 10 * time.Second, answer: func(n int) (reconciler.Outcome, error) {
-				return reconciler.Outcome{Ending: map[bool]reconciler.Ending{true: reconciler.Repaired, false: reconciler.AsWanted}[n == 1]}, nil
+				return reconciler.Outcome{Ending: map[bool]reconciler.Ending{true: reconciler.Repaired, false: reconciler.InDesiredState}[n == 1]}, nil
 			},
 			want: []time.Duration{200 * ms, 400 * ms},
 		},
 		"drains that wait are looked at more often": {
 			lasts: 15 * time.Second, answer: func(int) (reconciler.Outcome, error) {
-				return reconciler.Outcome{Ending: reconciler.AsWanted, Waits: time.Unix(1, 0)}, nil
+				return reconciler.Outcome{Ending: reconciler.InDesiredState, Waits: time.Unix(1, 0)}, nil
 			},
 			want: []time.Duration{200 * ms, 10_200 * ms},
 		},
@@ -94,10 +94,10 @@ func TestWhenTheWatcherLooks(t *testing.T) {
 func TestTheWatcherReconcilesWhenABackoffEnds(t *testing.T) {
 	t.Parallel()
 	outcomes := []reconciler.Outcome{
-		{Ending: reconciler.Failed},
-		{Ending: reconciler.Reported, Report: drift.Report{Backoff: 13 * time.Second}},
-		{Ending: reconciler.Reported, Report: drift.Report{Backoff: 3 * time.Second}},
-		{Ending: reconciler.AsWanted},
+		{Ending: reconciler.RepairFailed},
+		{Ending: reconciler.DriftReported, Report: drift.Report{Backoff: 13 * time.Second}},
+		{Ending: reconciler.DriftReported, Report: drift.Report{Backoff: 3 * time.Second}},
+		{Ending: reconciler.InDesiredState},
 	}
 	got := reconciliations(t, 30*time.Second, func(n int) (reconciler.Outcome, error) { return outcomes[n-1], nil })
 	require.Equal(t, []time.Duration{200 * ms, 2200 * ms, 12_200 * ms, 15_200 * ms}, got)

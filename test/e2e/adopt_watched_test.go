@@ -154,9 +154,9 @@ func (s *adoptSite) requireSigningOnBoard(t *testing.T, name string) {
 		answer, err := http.DefaultClient.Do(request)
 		require.NoError(t, err)
 		defer answer.Body.Close()
-		var picture struct{ Validators []board.Validator }
+		var picture struct{ Validators []board.ValidatorRow }
 		require.NoError(t, json.NewDecoder(answer.Body).Decode(&picture))
-		return slices.ContainsFunc(picture.Validators, func(v board.Validator) bool { return v.Name == name && v.Votes != "" && !v.Wrong })
+		return slices.ContainsFunc(picture.Validators, func(v board.ValidatorRow) bool { return v.Name == name && v.Votes != "" && !v.HasProblem })
 	})
 }
 

@@ -35,7 +35,7 @@ func argoLogs(t *testing.T, d *demo) {
 
 	values := map[string]string{"validators": "5", "names": "validator-4", "operation": "scale-up"}
 	refused := map[string][]string{"backup-state": {"network=absent"}, "restore-state": {"from=configmap/absent"}}
-	for _, o := range operation.Templates() {
+	for _, o := range operation.AllWithTemplates() {
 		parameters := []string{"network=absent"}
 		for _, p := range o.Parameters() {
 			if p.Required {

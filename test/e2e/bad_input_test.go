@@ -138,7 +138,7 @@ func (d *demo) requireRefused(t *testing.T, o outcome, a asked) string {
 	return fmt.Sprintf("exit %d in %s: %s", f.ExitCode, f.Step, clip(f.Message))
 }
 
-func clip(s string) string { return fault.Clip(s, 300) }
+func clip(s string) string { return fault.Truncate(s, 300) }
 
 // otherNetworks describes networks that can't be worked on, over the same pods,
 // and submits runs for them: none of them gets to the demo's lock.

@@ -125,7 +125,7 @@ func (d *demo) signsAgain(t *testing.T, ordinal, n int, before types.UID, proof 
 	signed := 0
 	eventuallyEvery(t, 100*time.Millisecond, runLimit, "signatures of "+roster.PodName(statefulSet, ordinal), func(ctx context.Context) (bool, string) {
 		p, err := d.kube.CoreV1().Pods(namespace).Get(ctx, roster.PodName(statefulSet, ordinal), metav1.GetOptions{})
-		if err != nil || p.UID == before || !workload.Ready(p) {
+		if err != nil || p.UID == before || !workload.IsReady(p) {
 			return false, fmt.Sprint("no new pod that is ready: ", err)
 		}
 		head, err := witness.Height(ctx)

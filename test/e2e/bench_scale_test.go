@@ -114,7 +114,7 @@ func (d *demo) bySubmit(t *testing.T, to int) time.Duration {
 // reportSteps divides a run's duration among its steps, by the times in its log.
 func (d *demo) reportSteps(t *testing.T, run runs.Run, to int, start, end time.Time) {
 	t.Helper()
-	pods := d.pods(t, run.Pods())
+	pods := d.pods(t, run.PodSelector())
 	require.Len(t, pods, 1, "attempts")
 	var parts []string
 	previous := start

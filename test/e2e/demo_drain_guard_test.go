@@ -44,7 +44,7 @@ func drainGuard(t *testing.T, d *demo) {
 
 		d.settledChain(t, 5)
 		eventually(t, runLimit, "the budget's own setting", func(context.Context) (bool, string) {
-			why := d.budget(t).Annotations[pdb.HeldAnnotation]
+			why := d.budget(t).Annotations[pdb.ClosureAnnotation]
 			return why == "", why
 		})
 		require.Equal(t, budget, d.budget(t).Spec)

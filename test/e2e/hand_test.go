@@ -52,7 +52,7 @@ func (d *demo) tx(t *testing.T, ordinal int, what string) {
 	require.NoError(t, err)
 	k, err := keys.Load(s.Data, "the Secret", ordinal, keys.Entries{Consensus: n.Spec.Keys.ConsensusEntry, Operator: n.Spec.Keys.OperatorEntry})
 	require.NoError(t, err)
-	o := chainapi.Origin{Run: "hand", Check: func(context.Context) error { return nil }}
+	o := chainapi.Origin{Run: "hand", CheckLock: func(context.Context) error { return nil }}
 	a := d.hand(t)
 	if what == "stake" {
 		_, err = a.Stake(request(t), chainapi.StakeRequest{Keys: k, Moniker: "hand", Amount: n.Spec.Stake.Amount, Origin: o})

@@ -91,7 +91,7 @@ func killedResync(t *testing.T, n *network) {
 			return false
 		}
 		report := recoveryReports(t, n, broken).Sync
-		return report != nil && slices.Contains([]nodeapi.Phase{nodeapi.StateSyncing, nodeapi.Verifying, nodeapi.Replaced}, report.Phase)
+		return report != nil && slices.Contains([]nodeapi.ResyncPhase{nodeapi.StateSyncing, nodeapi.Verifying, nodeapi.Replaced}, report.Phase)
 	})
 	signalAll(processesOf(t, syncing), syscall.SIGKILL)
 	n.killRun(t)

@@ -39,10 +39,10 @@ func recoveryLogNodes(t *testing.T, n *network) {
 }
 
 // recoveryReports returns what a validator's current container has reported.
-func recoveryReports(t *testing.T, n *network, ordinal int) nodeapi.Log {
+func recoveryReports(t *testing.T, n *network, ordinal int) nodeapi.Reports {
 	t.Helper()
 	log, _ := tryExecute(t, "", "kubectl", "-n", n.namespace, "logs", n.podName(ordinal), "-c", "node") // empty until it starts
-	return nodeapi.ReadLog(log)
+	return nodeapi.ParseReports(log)
 }
 
 // recoveryEarliest returns the lowest block that a validator's node has.

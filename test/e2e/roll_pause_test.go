@@ -46,7 +46,7 @@ func rollWithPauses(t *testing.T, s *adoptSite, failingFlags string) {
 
 	pods = s.podUIDs(t)
 	s.kubectl(t, "set", "env", "statefulset/validator", "FLAGS="+failingFlags)
-	require.Contains(t, roll(fault.TimedOut, roster.OrderOf(s.resource(t)).Name(0)), "rolled back")
+	require.Contains(t, roll(fault.TimedOut, roster.LayoutOf(s.resource(t)).Name(0)), "rolled back")
 	s.requireOnlyRestarted(t, pods, 0)
 	for i := range s.validators {
 		require.Equal(t, good, revisionOf(s.pod(t, i)), validator(i))

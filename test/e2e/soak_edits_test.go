@@ -178,7 +178,7 @@ func (s *soak) scaleStatefulSet(t *testing.T, replicas int) {
 	if s.each {
 		return
 	}
-	s.RequestCount(roster.OrderOf(s.resource(t)).Count(replicas))
+	s.RequestCount(roster.LayoutOf(s.resource(t)).ValidatorCountForReplicas(replicas))
 	for ordinal := replicas; ordinal < soakCandidates; ordinal++ {
 		if pod := s.findPod(t, ordinal); pod != nil {
 			s.hit(ordinal, pod)

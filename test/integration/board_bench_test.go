@@ -111,13 +111,13 @@ func boardMemory(t *testing.T, n int) float64 {
 	require.NoError(t, err)
 	s, err := step.Connect("board", step.Common{Namespace: w.NS}, config, w.NS, step.NewLogger(io.Discard))
 	require.NoError(t, err)
-	require.NoError(t, s.Find(t.Context()))
+	require.NoError(t, s.FindNetwork(t.Context()))
 	var before, after runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
-	b := board.New(board.Outside(s), w.network(t), board.Options{})
+	b := board.New(board.PluginSource(s), w.network(t), board.Options{})
 	var p board.View
-	for p.Last-p.First < 59 { // all the blocks that the page shows
+	for p.LastHeight-p.FirstHeight < 59 { // all the blocks that the page shows
 		p = b.PollOnce(t.Context())
 	}
 	require.Equal(t, fmt.Sprintf("All %d validators are signing", n), p.Headline)

@@ -46,7 +46,7 @@ type outcome struct {
 // scales each up and down by the steps. It ends with a table of what came of it.
 func TestDaemons(t *testing.T) {
 	cases := filepath.Join(t.TempDir(), "cases")
-	t.Setenv(conformance.TableEnv, cases)
+	t.Setenv(conformance.ResultsFileEnv, cases)
 	var table outcomes
 	t.Cleanup(func() { table.print(t) }) // after the parallel ones
 	// One network at a time has the processors. One at a live network's pace needs
@@ -95,11 +95,11 @@ func daemonNetwork(t *testing.T, d daemons.Daemon, row *outcome) localnet.Option
 		Daemon:       &localnet.Daemon{Path: program, Prefix: d.Prefix, Denom: d.Denom, Options: d.Options, KeyType: d.KeyType},
 		MinGasPrices: "0.001" + d.Denom, // so that transactions have to pay
 	}
-	if known := profile.OfProgram(d.Name); known != "" {
+	if known := profile.ChainWithBinary(d.Name); known != "" {
 		p, err := profile.Find(known)
 		require.NoError(t, err)
 		o.Daemon.GenesisFee = p.GenesisFee
-		for _, arg := range p.Start {
+		for _, arg := range p.StartArgs {
 			o.Daemon.Start = append(o.Daemon.Start, strings.ReplaceAll(arg, "{blockTime}", "300ms")) // localnet's own
 		}
 	}
@@ -114,7 +114,7 @@ func daemonOptions(d daemons.Daemon) map[string]string {
 
 func conformDaemon(t *testing.T, d daemons.Daemon, o localnet.Options) {
 	_, c := localnet.Conformance(t, o)
-	c.Name, c.Amount, c.Leaving = d.Name, daemonStake(d), chain.Unstaking
+	c.Name, c.StakeAmount, c.StatusAfterUnstake = d.Name, daemonStake(d), chain.Unstaking
 	c.New = func(chainID string, endpoints []chain.Endpoint) (chain.Adapter, error) {
 		return cosmos.New(daemonOptions(d), chainID, endpoints)
 	}

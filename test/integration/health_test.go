@@ -102,7 +102,7 @@ func TestEveryViewOfANetworkHasTheSameVerdict(t *testing.T) {
 		w.must(t, "run", "first", map[string]string{"VALIDATORS": "4"})
 		// On a busy host, votes come late. Only a vote that the chain really lacks excuses a network that is not ready.
 		observe.Until(t, 3*time.Minute, time.Second, "a refused run on a healthy network", func(context.Context) error {
-			since := n.Height(0) - census.Window
+			since := n.Height(0) - census.CommitWindow
 			e := w.run(t, "run", "refused", map[string]string{"OPERATION": "scale-down", "VALIDATORS": "5"})
 			e.is(t, 2, "use scale-up")
 			ready := w.condition(t, v1alpha1.ConditionReady)

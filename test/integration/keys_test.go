@@ -232,7 +232,7 @@ func TestRemoteSigners(t *testing.T) {
 		first := w.start(t, "run", "moves", handover)
 		first.await(t, "restarting validator-2")
 		first.kill(t)
-		n.WaitSigned(census.Window, 0, 1, 3, 4)
+		n.WaitSigned(census.CommitWindow, 0, 1, 3, 4)
 		second := w.start(t, "run", "moves", handover)
 		second.floor(t)
 		second.kill(t)
@@ -252,7 +252,7 @@ func TestRemoteSigners(t *testing.T) {
 	})
 
 	t.Run("from one signer to another, killed after each step", func(t *testing.T) {
-		n.WaitSigned(census.Window, 0, 1, 2, 3, 4)
+		n.WaitSigned(census.CommitWindow, 0, 1, 2, 3, 4)
 		e := w.run(t, "run", "unvouched", handover)
 		e.is(t, 5, "a remote signer has the key of validator-2")
 		handover["OLD_IS_STOPPED"] = "true"
@@ -272,7 +272,7 @@ func TestRemoteSigners(t *testing.T) {
 	require.EqualValues(t, 1, g.sent.Load(), "one stake, and nothing else")
 
 	t.Run("the public half is enough to unstake, killed after each step", func(t *testing.T) {
-		n.WaitSigned(census.Window, 0, 1, 2, 3, 4)
+		n.WaitSigned(census.CommitWindow, 0, 1, 2, 3, 4)
 		down := map[string]string{"OPERATION": "scale-down", "VALIDATORS": "4"}
 		w.killAfter(t, "down", down, opening...)
 		w.killAfter(t, "down", down, "unstake", "verify-consensus", "scale", "wait-ready", "save-state")

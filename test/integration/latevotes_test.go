@@ -48,6 +48,6 @@ func TestTheFirstLineOfStatusOnAChainWithLateVotes(t *testing.T) {
 	require.Positive(t, incomplete, "no vote was late, so the readings show nothing")
 
 	w.loseNode(t, n, 3, "validator-3")
-	n.WaitHeight(0, n.Height(0)+2+census.MaxSilence)
+	n.WaitHeight(0, n.Height(0)+2+census.MaxMissedCommits)
 	requireFirstLine("3 of 4 validators are signing, and no other may fail. validator-3 is not signing. If one more validator fails, the chain halts.")
 }

@@ -176,7 +176,7 @@ func TestMembersOfASharedStatefulSet(t *testing.T) {
 		require.ErrorContains(t, err, "stopped following job", out)
 		net := w.network(t)
 		require.Equal(t, before+1, net.Generation)
-		require.Empty(t, roster.Retired(net))
+		require.Empty(t, roster.RetiredNames(net))
 		require.EqualValues(t, 4, net.Spec.Wanted)
 		jobs, err := w.Admin().BatchV1().Jobs(w.NS).List(t.Context(), metav1.ListOptions{})
 		require.NoError(t, err)
@@ -272,13 +272,13 @@ func TestACopyMountsTheSecretOfItsOwnOrdinal(t *testing.T) {
 		spec["workload"] = map[string]any{"statefulSet": "{name}-node", "template": "1-node", "names": []any{"0", "1", "2", "3", "4"}}
 		spec["keys"] = map[string]any{"secret": "{ordinal}-keys"}
 	}})
-	change := workload.Change{Token: 1, Check: func(context.Context) error { return nil }}
-	_, err := workload.New(w.Clients(t, "copy"), w.network(t)).Run(t.Context(), roster.Ordinals{0, 1, 2, 3, 4}, change)
+	change := workload.WriteAuth{Token: 1, CheckLock: func(context.Context) error { return nil }}
+	_, err := workload.New(w.Clients(t, "copy"), w.network(t)).ScaleTo(t.Context(), roster.Ordinals{0, 1, 2, 3, 4}, change)
 	require.NoError(t, err)
 	require.Equal(t, "4-keys", w.StatefulSet(t, "4-node").Spec.Template.Spec.Volumes[0].Secret.SecretName)
 
 	w.patchNetwork(t, `{"spec":{"keys":{"secret":"1-keys"},"workload":{"names":["0","1","2","3","4","5"]}}}`)
-	err = workload.New(w.Clients(t, "copy"), w.network(t)).MayRun(t.Context(), roster.Ordinals{0, 1, 2, 3, 4, 5})
+	err = workload.New(w.Clients(t, "copy"), w.network(t)).DryRunScale(t.Context(), roster.Ordinals{0, 1, 2, 3, 4, 5})
 	require.Equal(t, fault.Config, fault.CodeOf(err), "one Secret for all: %v", err)
 }
 

@@ -23,7 +23,7 @@ func TestAKeyMovesToAnotherNetwork(t *testing.T) {
 	for i := range 4 {
 		runPod(t, west, n, i, west.pod(t, i).UID)
 	}
-	n.WaitSigned(census.Window, 0, 1, 2, 3)
+	n.WaitSigned(census.CommitWindow, 0, 1, 2, 3)
 	west.must(t, "run", "enrolled", map[string]string{"VALIDATORS": "4"})
 
 	// Its only node is the chain's fifth one.
@@ -71,11 +71,11 @@ func TestAKeyMovesToAnotherNetwork(t *testing.T) {
 		e := west.run(t, "run", "still there", out)
 		e.is(t, 2)
 		west.leavePublicHalf(t, 2)
-		n.WaitSigned(census.Window, 0, 1, 2, 3)
+		n.WaitSigned(census.CommitWindow, 0, 1, 2, 3)
 		first := west.start(t, "run", "lets go", out)
 		first.await(t, "restarting validator-2")
 		first.kill(t)
-		n.WaitSigned(census.Window, 0, 1, 3)
+		n.WaitSigned(census.CommitWindow, 0, 1, 3)
 		second := west.start(t, "run", "lets go", out)
 		second.await(t, "released its key at height")
 		second.kill(t)

@@ -28,11 +28,11 @@ func signOffline(t *testing.T, d daemons.Daemon, o localnet.Options) {
 		id, err := a.Identity(k)
 		require.NoError(t, err)
 		send := func(want chain.Status, effect func(chain.Origin) (chain.Receipt, error)) {
-			_, err := effect(chain.Origin{Offline: &chain.Offline{}})
-			required, prepared := errors.AsType[*chain.SignatureRequired](err)
+			_, err := effect(chain.Origin{Offline: &chain.OfflineSigning{}})
+			required, prepared := errors.AsType[*chain.SignatureRequiredError](err)
 			require.True(t, prepared, "%v", err)
-			signed := w.Sign(t, wallet.Request{Account: account, Unsigned: required.JSON, Commands: cosmos.SigningCommands(n.ChainID, required.Unsigned)})
-			receipt, err := effect(chain.Origin{Offline: &chain.Offline{Prepared: &required.Unsigned, Signed: []byte(signed)}})
+			signed := w.Sign(t, wallet.Request{Account: account, Unsigned: required.JSON, Commands: cosmos.SigningCommands(n.ChainID, required.UnsignedTx)})
+			receipt, err := effect(chain.Origin{Offline: &chain.OfflineSigning{Prepared: &required.UnsignedTx, Signed: []byte(signed)}})
 			require.NoError(t, err)
 			n.WaitHeight(0, receipt.Effective)
 

@@ -53,7 +53,7 @@ func (w *world) startAs(t *testing.T, kubeconfig, name, uid string, env map[stri
 	}
 	termination := filepath.Join(p.dir, "termination-log")
 	require.NoError(t, os.WriteFile(termination, nil, 0o600))
-	p.cmd.Env = slices.DeleteFunc(os.Environ(), func(kv string) bool { return strings.HasPrefix(kv, step.Prefix+"_") })
+	p.cmd.Env = slices.DeleteFunc(os.Environ(), func(kv string) bool { return strings.HasPrefix(kv, step.EnvPrefix+"_") })
 	for k, v := range map[string]string{
 		stepVariable: name, "KUBECONFIG": kubeconfig, "ROLLCALL_TERMINATION_LOG": termination, "ROLLCALL_OUT": filepath.Join(p.dir, "out"),
 		"ROLLCALL_RUN_UID": uid, "ROLLCALL_USER": "tester",

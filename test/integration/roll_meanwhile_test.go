@@ -27,7 +27,7 @@ func TestADisturbedRoll(t *testing.T) {
 	// Each scene begins while the first validator's new pod is being proven.
 	meanwhile := func(t *testing.T, uid string, disturb func()) ending {
 		t.Helper()
-		n.WaitSigned(census.Window, 0, 1, 2, 3)
+		n.WaitSigned(census.CommitWindow, 0, 1, 2, 3)
 		before := w.pods(t, 4)
 		p := w.start(t, "run", uid, map[string]string{"OPERATION": "roll", "SETTLE_TIMEOUT": "3s"})
 		p.await(t, "restarted validators to sign again")
@@ -58,7 +58,7 @@ func TestADisturbedRoll(t *testing.T) {
 	t.Run("another validator that goes meanwhile is waited for, and then named", func(t *testing.T) {
 		w.must(t, "run", "ahead", map[string]string{"OPERATION": "roll", "NAMES": "validator-3"}) // so it is none of this roll's
 		e := meanwhile(t, "deserted", func() {
-			require.Eventually(t, func() bool { return workload.Ready(w.pod(t, 0)) }, stepLimit, timeStep, "or blocks would stop")
+			require.Eventually(t, func() bool { return workload.IsReady(w.pod(t, 0)) }, stepLimit, timeStep, "or blocks would stop")
 			n.StopNode(3, syscall.SIGTERM)
 			n.WaitHeight(1, n.Height(1)+5)
 		})

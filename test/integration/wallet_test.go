@@ -41,7 +41,7 @@ func TestTheChainsOwnToolMakesTheSameAddresses(t *testing.T) {
 		require.Equal(t, known, hex.EncodeToString(raw))
 
 		options := daemonOptions(d)
-		options["operatorIndex"] = cosmos.Ordinal
+		options["operatorIndex"] = cosmos.OrdinalPlaceholder
 		a, err := cosmos.New(options, "test-1", []chain.Endpoint{"http://127.0.0.1:1"})
 		require.NoError(t, err)
 		id, err := a.Identity(keys.Validator{Ordinal: i, Consensus: make([]byte, 32), Operator: keys.Secret(words)})

@@ -54,7 +54,7 @@ func TestMain(m *testing.M) {
 			fmt.Fprintln(os.Stderr, "no such step:", name)
 			os.Exit(1)
 		}
-		if after := os.Getenv(step.Prefix + "_" + killVariable); after != "" {
+		if after := os.Getenv(step.EnvPrefix + "_" + killVariable); after != "" {
 			os.Exit(runUntilKilled(s, after))
 		}
 		os.Exit(step.Main(s, os.Args[1:]))

@@ -30,7 +30,7 @@ func Conformance(t *testing.T, o Options) (*Network, *conformance.Network) {
 		IsBroadcast: func(body []byte) bool { return bytes.Contains(body, []byte("broadcast_tx")) },
 	}
 	if o.App == kvstore {
-		c.NoJail = "this chain jails nobody"
+		c.NoJailReason = "this chain jails nobody"
 	}
 	c.Jail = func(t *testing.T, v keys.Validator) {
 		t.Helper()
@@ -52,10 +52,10 @@ func Conformance(t *testing.T, o Options) (*Network, *conformance.Network) {
 	for i := range o.Genesis {
 		c.Endpoints = append(c.Endpoints, chain.Endpoint(n.RPC(i)))
 	}
-	for i := range c.Newcomers {
+	for i := range c.UnstakedValidators {
 		n.StartNode(o.Genesis + i)
 		n.WaitSynced(o.Genesis + i)
-		c.Newcomers[i] = n.Validator(o.Genesis + i)
+		c.UnstakedValidators[i] = n.Validator(o.Genesis + i)
 	}
 	return n, c
 }

@@ -91,7 +91,7 @@ func TestANodeOnAnOldChainTakesTheFasterWay(t *testing.T) {
 
 	n.WaitSynced(outdated)
 	require.Greater(t, earliest(t, n, outdated), int64(400))
-	require.Equal(t, stoppedAt[outdated].Height, nodeapi.ReadLog(logOf(t, n, outdated)).Prepared.SetAsideHeight)
+	require.Equal(t, stoppedAt[outdated].Height, nodeapi.ParseReports(logOf(t, n, outdated)).Prepared.SetAsideHeight)
 	n.Eventually("the deletion of the outdated data", func(context.Context) error {
 		if _, err := os.Stat(filepath.Join(n.Node(outdated).Home, "old-data")); !os.IsNotExist(err) {
 			return errors.New("old-data exists")

@@ -93,7 +93,7 @@ func TestProductionValidatorBehindADelayedLink(t *testing.T) {
 		require.NoError(t, err)
 		set, err := client.Set(t.Context(), e, height)
 		require.NoError(t, err)
-		c := &census.Census{Set: set}
+		c := &census.Census{ConsensusSet: set}
 		c.SetHistory(commits)
 		return c
 	}
@@ -103,12 +103,12 @@ func TestProductionValidatorBehindADelayedLink(t *testing.T) {
 	for height := first; height < first+readings; height++ {
 		c := censusAt(height)
 		for i := range far {
-			require.True(t, c.Alive(n.Node(i).ConsensusAddress), "node %d at height %d", i, height)
+			require.True(t, c.CountsAsLive(n.Node(i).ConsensusAddress), "node %d at height %d", i, height)
 		}
-		if c.SignedLast(address) {
+		if c.SignedLastCommit(address) {
 			signed++
 		}
-		if c.Alive(address) {
+		if c.CountsAsLive(address) {
 			alive++
 		}
 	}
@@ -121,7 +121,7 @@ func TestProductionValidatorBehindADelayedLink(t *testing.T) {
 	// Without a near node, the quorum needs the delayed votes.
 	const stopped = 1
 	n.StopNode(stopped, syscall.SIGKILL)
-	c := censusAt(n.Height(0) + 2 + census.MaxSilence)
-	require.False(t, c.Alive(n.Node(stopped).ConsensusAddress))
-	require.True(t, c.Alive(address))
+	c := censusAt(n.Height(0) + 2 + census.MaxMissedCommits)
+	require.False(t, c.CountsAsLive(n.Node(stopped).ConsensusAddress))
+	require.True(t, c.CountsAsLive(address))
 }

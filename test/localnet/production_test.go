@@ -121,7 +121,7 @@ p2p.libp2p.bootstrap_peers = [{host = "%s:26656", id = %q, persistent = true}]`,
 	}
 	restart(n, 0, 1)
 
-	var links [2]chain.Links
+	var links [2]chain.PeerConnections
 	for i := range links {
 		n.Eventually("a peer", func(ctx context.Context) (err error) {
 			if links[i], err = comet.New().Links(ctx, chain.Endpoint(n.RPC(i))); len(links[i].Peers) == 0 {

@@ -46,14 +46,14 @@ func archiveOf(t *testing.T, n *localnet.Network, i int) (url string) {
 }
 
 // awaitResync restarts a node with a request, and returns how that has ended.
-func awaitResync(t *testing.T, n *localnet.Network, i int, r nodeapi.Resync) (end nodeapi.Sync) {
+func awaitResync(t *testing.T, n *localnet.Network, i int, r nodeapi.ResyncRequest) (end nodeapi.ResyncStatus) {
 	t.Helper()
 	n.StopNode(i, syscall.SIGTERM)
 	require.NoError(t, os.WriteFile(filepath.Join(n.Node(i).Home, "settings", nodeapi.ResyncEntry(fmt.Sprint("validator-", i))), []byte(r.Encode()), 0o600))
 	n.StartNode(i)
 	n.Eventually("the end of request "+r.ID, func(context.Context) error {
 		log, err := os.ReadFile(n.LogPath(i))
-		if s := nodeapi.ReadLog(string(log)).Sync; s != nil && s.ID == r.ID && (s.Phase == nodeapi.Replaced || s.Phase == nodeapi.Refused) {
+		if s := nodeapi.ParseReports(string(log)).Sync; s != nil && s.ID == r.ID && (s.Phase == nodeapi.Replaced || s.Phase == nodeapi.ResyncFailed) {
 			end = *s
 			return nil
 		}
@@ -91,8 +91,8 @@ func TestNodesStateSyncAfterAnUpgrade(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, aside, 1, "nobody has asked for a deletion")
 
-	end := awaitResync(t, n, fresh, nodeapi.Resync{ID: "old", Snapshot: old})
-	require.Equal(t, nodeapi.Refused, end.Phase)
+	end := awaitResync(t, n, fresh, nodeapi.ResyncRequest{ID: "old", SnapshotURL: old})
+	require.Equal(t, nodeapi.ResyncFailed, end.Phase)
 	require.Contains(t, end.Detail, fmt.Sprint("before the chain's upgrade at height ", height))
 
 	n.StopNode(stale, syscall.SIGTERM)
@@ -101,7 +101,7 @@ func TestNodesStateSyncAfterAnUpgrade(t *testing.T) {
 	hash, at, err := comet.New().BlockHash(t.Context(), chain.Endpoint(n.RPC(0)), head.Height)
 	require.NoError(t, err)
 	require.Equal(t, resync.Head{ChainID: n.ChainID, Height: head.Height, Hash: hash, Time: at.Local()}, head)
-	require.Equal(t, nodeapi.Replaced, awaitResync(t, n, fresh, nodeapi.Resync{ID: "archive", Snapshot: archiveOf(t, n, stale)}).Phase)
+	require.Equal(t, nodeapi.Replaced, awaitResync(t, n, fresh, nodeapi.ResyncRequest{ID: "archive", SnapshotURL: archiveOf(t, n, stale)}).Phase)
 }
 
 func TestTheChainBinaryValidatesAGenesis(t *testing.T) {
@@ -109,7 +109,7 @@ func TestTheChainBinaryValidatesAGenesis(t *testing.T) {
 	binary, err := localnet.Binary(t.Context())
 	require.NoError(t, err)
 	dir, log := t.TempDir(), slog.New(slog.DiscardHandler)
-	c := node.Config{Program: binary, Init: []string{"init"}, Memory: dir, Settings: dir}
+	c := node.Config{BinaryName: binary, InitArgs: []string{"init"}, MemoryDir: dir, SettingsDir: dir}
 	require.NoError(t, node.DefaultGenesis(t.Context(), c, "test-1", dir))
 	valid, err := os.ReadFile(filepath.Join(dir, "genesis.json"))
 	require.NoError(t, err)

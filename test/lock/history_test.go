@@ -317,17 +317,17 @@ func (c *client) rule(r *http.Request) *locktest.Fault {
 	}
 	switch n := c.faults.IntN(200); {
 	case n < 3:
-		return &locktest.Fault{Lose: true}
+		return &locktest.Fault{DropResponse: true}
 	case n < 5:
 		return &locktest.Fault{Status: http.StatusInternalServerError}
 	case n < 6:
 		return &locktest.Fault{Status: http.StatusTooManyRequests}
 	case n < 8:
-		return &locktest.Fault{Refuse: true}
+		return &locktest.Fault{RefuseConnection: true}
 	case n < 9:
 		return &locktest.Fault{Hang: true}
 	case n < 20:
-		return &locktest.Fault{Before: time.Duration(c.faults.IntN(50)) * time.Millisecond, After: time.Duration(c.faults.IntN(50)) * time.Millisecond}
+		return &locktest.Fault{RequestDelay: time.Duration(c.faults.IntN(50)) * time.Millisecond, ResponseDelay: time.Duration(c.faults.IntN(50)) * time.Millisecond}
 	}
 	return nil
 }
@@ -350,7 +350,7 @@ func (c *client) run(uid string, ref v1alpha1.RunReference) (locker, *lock.Lock)
 	for _, cl := range c.w.clusters {
 		k, n := locktest.Client(c.w.t, cl.Site)
 		if !c.w.wall {
-			n.Set(c.rule)
+			n.SetRule(c.rule)
 		}
 		members[cl.name] = k
 	}
@@ -363,7 +363,7 @@ func (c *client) run(uid string, ref v1alpha1.RunReference) (locker, *lock.Lock)
 	if ref.UID == "" {
 		ref.UID = uid
 	}
-	o := lock.Options{Members: members, Name: c.lock, TTL: ttl, Wall: wall, Holder: v1alpha1.Holder{Run: ref, User: uid, Operation: "test"}, Logger: slog.New(slog.DiscardHandler)}
+	o := lock.Options{Members: members, Name: c.lock, TTL: ttl, WallClock: wall, Holder: v1alpha1.Holder{Run: ref, User: uid, Operation: "test"}, Logger: slog.New(slog.DiscardHandler)}
 	if k, ok := members[""]; ok {
 		o.Clients, o.Members = k, nil
 	}
@@ -421,7 +421,7 @@ func (c *client) hold(ctx context.Context, l locker, h holding) {
 	work := ctx
 	if c.chance(2) {
 		var stop func()
-		work, stop = h.Keep(ctx)
+		work, stop = h.KeepRenewed(ctx)
 		defer stop()
 	}
 	target := network{Site: c.w.clusters[0].Site, name: c.lock, unfenced: c.w.unfenced}
@@ -479,7 +479,7 @@ func (c *client) settle(k kind, h holding, call time.Time, err error) {
 	switch {
 	case err == nil:
 		c.w.record(c.id, in, output{Renewed: h.Renewed().Sub(c.w.start)}, call)
-	case fault.Is(err, fault.LockLost):
+	case fault.HasCode(err, fault.LockLost):
 		c.w.count(string(k) + ": lost")
 		if k == release {
 			c.w.record(c.id, in, output{Lost: true}, call)
@@ -549,12 +549,12 @@ func (c *client) disturb() {
 		}
 		ctx, cancel := context.WithTimeout(c.w.t.Context(), 10*time.Second)
 		info, err := l.Inspect(ctx)
-		if err == nil && info.Held {
+		if err == nil && info.IsHeld {
 			in, call := input{Lock: c.lock, Kind: force, Token: info.Token}, time.Now()
 			switch err := l.ForceUnlock(ctx, info.ID, "test"); {
 			case err == nil:
 				c.w.record(c.id, in, output{}, call)
-			case !fault.Is(err, fault.Config): // Config means that it was another holding's turn
+			case !fault.HasCode(err, fault.Config): // Config means that it was another holding's turn
 				c.w.record(c.id, in, output{Unknown: true}, call)
 			}
 		}

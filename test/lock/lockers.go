@@ -25,7 +25,7 @@ type locker interface {
 type holding interface {
 	Token() int64
 	Check(context.Context) error
-	Keep(context.Context) (context.Context, func())
+	KeepRenewed(context.Context) (context.Context, func())
 	Release(context.Context) error
 	// Renewed is when the holding's TTL began.
 	Renewed() time.Time
@@ -43,11 +43,11 @@ func (r genuine) Acquire(ctx context.Context, wait time.Duration) (holding, erro
 	if err != nil {
 		return nil, err
 	}
-	return realHolding{Held: h, ttl: r.ttl}, nil
+	return realHolding{Hold: h, ttl: r.ttl}, nil
 }
 
 type realHolding struct {
-	*lock.Held
+	*lock.Hold
 	ttl time.Duration
 }
 
@@ -151,8 +151,8 @@ func (h *wallClockHolding) Check(ctx context.Context) error {
 	return h.write(ctx, o)
 }
 
-// Keep renews at every Check instead.
-func (h *wallClockHolding) Keep(ctx context.Context) (context.Context, func()) {
+// KeepRenewed renews at every Check instead.
+func (h *wallClockHolding) KeepRenewed(ctx context.Context) (context.Context, func()) {
 	return ctx, func() {}
 }
 

@@ -68,7 +68,7 @@ func TestTheNumberOfPodsStaysWhateverIsApplied(t *testing.T) {
 
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload.StatefulSet = "validator"
-	w := workload.NewSingle(s.Clients(t, "rollcall"), roster.OrderOf(n))
+	w := workload.NewSingle(s.Clients(t, "rollcall"), roster.LayoutOf(n))
 	order := func(replicas int, token int64) {
 		t.Helper()
 		_, err := w.Scale(t.Context(), replicas, token, func(context.Context) error { return nil })
@@ -77,7 +77,7 @@ func TestTheNumberOfPodsStaysWhateverIsApplied(t *testing.T) {
 		set, err := w.Get(t.Context())
 		require.NoError(t, err)
 		for _, o := range fieldmanager.Writers(set.ManagedFields, "spec", "replicas") {
-			require.NotEqual(t, fieldmanager.Run, o.Kind, "Rollcall leaves the field to manifests")
+			require.NotEqual(t, fieldmanager.KindRollcall, o.Kind, "Rollcall leaves the field to manifests")
 		}
 	}
 	order(5, 1)
@@ -106,7 +106,7 @@ func TestTheNumberOfPodsStaysWhateverIsApplied(t *testing.T) {
 	require.NoError(t, scale(t, admin, ns, "validator", 5))
 	set, err := w.Get(t.Context())
 	require.NoError(t, err)
-	by, means := network.Scaler(set)
+	by, means := network.ReplicasWriter(set)
 	require.True(t, means, "a hand, though Kubernetes has no trace of it: %s", by)
 	order(4, 4)
 	require.NoError(t, apply("kustomize-controller", 6, false))

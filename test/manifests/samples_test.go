@@ -46,7 +46,7 @@ func TestEverySampleNetworkIsAccepted(t *testing.T) {
 				require.NotContains(t, string(endpoint), "{", "the URL has an unknown placeholder")
 				endpoints = append(endpoints, endpoint)
 			}
-			_, err = adapters.Of(n.Spec, endpoints)
+			_, err = adapters.FromSpec(n.Spec, endpoints)
 			require.NoError(t, err)
 		})
 	}

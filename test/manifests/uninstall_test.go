@@ -45,10 +45,10 @@ components:
 	p, err := profile.Find("demo-chain")
 	require.NoError(t, err)
 	o := devnet.Options{Profile: p, Name: "net", ChainID: "net-1", Image: "chain", RollcallImage: "rollcall", Validators: 4, Accounts: 4}
-	own, err := o.Rollcall(true)
+	own, err := o.RollcallManifest(true)
 	require.NoError(t, err)
 	requireSelected(t, true, own)
-	chain, err := o.Objects("ConfigMap", "ServiceAccount", "Role", "RoleBinding")
+	chain, err := o.ObjectsOfKinds("ConfigMap", "ServiceAccount", "Role", "RoleBinding")
 	require.NoError(t, err)
 	requireSelected(t, false, chain)
 }

@@ -91,7 +91,7 @@ type Outcome struct {
 	// Exit is the container's exit code; fault.OK if the chain binary runs.
 	Exit fault.Code
 	// Result is the phase of the last report on a request, if that is final.
-	Result nodeapi.Phase
+	Result nodeapi.ResyncPhase
 	// NewData is true if the chain data is not what the volume had before the first start.
 	NewData bool
 	// Raised is the height in the signing state, if it differs from that before the first start.

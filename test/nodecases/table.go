@@ -14,7 +14,7 @@ var (
 	badSettings = Outcome{Exit: 78}
 	replaced    = Outcome{Request: "a", Result: nodeapi.Replaced, NewData: true}
 	unproven    = Outcome{Request: "a", NewData: true}
-	declined    = Outcome{Request: "a", Result: nodeapi.Refused}
+	declined    = Outcome{Request: "a", Result: nodeapi.ResyncFailed}
 
 	good = Request{ID: "a", Source: GoodArchive}
 )
@@ -63,13 +63,13 @@ var Table = map[string]Case{
 		Start{Request: Request{"a", DamagedArchive, 90}, Want: declined}, Start{Request: good, Want: declined},
 	),
 	"a broken archive": starts(
-		Start{Request: Request{ID: "a", Source: BrokenArchive}, Want: Outcome{Exit: fault.Transient, Result: nodeapi.Refused}},
+		Start{Request: Request{ID: "a", Source: BrokenArchive}, Want: Outcome{Exit: fault.Transient, Result: nodeapi.ResyncFailed}},
 		Start{Request: Request{ID: "a", Source: BrokenArchive}, Want: declined},
 	),
 	"an interrupted proof": starts(Start{Request: good, Interrupted: true, Want: unproven}, Start{Request: good, Want: replaced}),
 	"a withdrawn request keeps its minimum signing height": starts(
 		Start{Request: Request{"a", GoodArchive, 90}, Interrupted: true, Want: Outcome{Request: "a", NewData: true, Raised: 90}},
-		Start{Want: Outcome{Result: nodeapi.Refused, Raised: 90}},
+		Start{Want: Outcome{Result: nodeapi.ResyncFailed, Raised: 90}},
 	),
 	"a minimum signing height lowers nothing": starts(Start{Request: Request{"a", GoodArchive, Signed - 1}, Want: replaced}),
 	"a new volume signs above the chain's height": {NewVolume: true, Starts: []Start{

@@ -22,12 +22,12 @@ import (
 func TestNoOperationStopsAPodThatACheckRefuses(t *testing.T) {
 	checks := admission.Checks
 	t.Cleanup(func() { admission.Checks = checks })
-	freeze := fault.New(fault.Refused, "a maintenance freeze is in effect").Hint("%s", remedy.Status())
+	freeze := fault.New(fault.Refused, "a maintenance freeze is in effect").WithAdvice("%s", remedy.Status())
 	var refused, late atomic.Bool
-	admission.Checks = append(slices.Clone(checks), admission.Check{Of: admission.Stop, Refuse: func(_ context.Context, x admission.Subject) error {
+	admission.Checks = append(slices.Clone(checks), admission.Check{Action: admission.Stop, Verify: func(_ context.Context, x admission.Subject) error {
 		if first := !refused.Swap(true); first {
 			planning := x.Session.Step == "plan" || x.Session.Step == "await-height"
-			late.Store(!planning || network.Transition(x.Session.Network, x.Ordinal) != nil)
+			late.Store(!planning || network.TransitionOf(x.Session.Network, x.Ordinal) != nil)
 		}
 		return freeze
 	}})

@@ -57,7 +57,7 @@ func (a attempts) first(what ...any) bool {
 // checkRefusal checks that a refusal advises something.
 func (w *world) checkRefusal(j *job) {
 	// The text of a stalled transition includes its advice.
-	if fault.Is(j.err, fault.Refused) && fault.Describe(j.err).Next == "" && len(fault.Message(j.err).Commands()) == 0 {
+	if fault.HasCode(j.err, fault.Refused) && fault.Describe(j.err).Next == "" && len(fault.Message(j.err).Commands()) == 0 {
 		w.violate(NoDeadEnd, "%s is refused without advice: %v", j.name, j.err)
 	}
 }
@@ -76,7 +76,7 @@ func (w *world) followAdvice() {
 		received = slices.Insert(received, 0, stalled)
 		// Stalled lacks the error of a command that has had no lock, or after which reconcile has failed again.
 		if j := w.lastTyped; j != nil && j.err != nil {
-			received = slices.Insert(received, 0, message{step.Advice(j.err), j.request})
+			received = slices.Insert(received, 0, message{step.ErrorAdvice(j.err), j.request})
 		}
 		tried.reconsider(w.lastTyped)
 		w.lastTyped = nil
@@ -105,7 +105,7 @@ func (a attempts) reconsider(j *job) {
 	} else if j.err != nil {
 		a[j.request.String()] = hadNoEffect
 	}
-	if j.err == nil || fault.Is(j.err, fault.SignatureRequired) {
+	if j.err == nil || fault.HasCode(j.err, fault.SignatureRequired) {
 		delete(a, request{Action: history.Action{Kind: history.SubmitSigned}}.String())
 	}
 }
@@ -116,7 +116,7 @@ func (a attempts) forgetFailures() {
 
 func (w *world) stalledMessage() message {
 	n := w.network()
-	return message{network.Advice(n, meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionStalled).Message), w.lastRequest()}
+	return message{network.AdviceFromMessage(n, meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionStalled).Message), w.lastRequest()}
 }
 
 // followAny tries one further remedy, and reports false if none is left. The user makes a concession
@@ -141,7 +141,9 @@ func (w *world) followAny(received []message, tried attempts, round int) bool {
 	return false
 }
 
-func (m message) names(c remedy.Command) bool { return slices.ContainsFunc(m.Commands(), c.Is) }
+func (m message) names(c remedy.Command) bool {
+	return slices.ContainsFunc(m.Commands(), c.HasSameTypeAndName)
+}
 
 func (m message) asksFor(t remedy.Task) bool {
 	return slices.ContainsFunc(m.Commands(), func(c remedy.Command) bool { return c.Task() == t })
@@ -177,7 +179,7 @@ func (w *world) continueWith(m message, tried attempts, changed bool) bool {
 // investigate follows a message that leaves the cause to the user, who reads the nodes' logs and the
 // troubleshooting guide, and then repeats the command.
 func (w *world) investigate(m message, tried attempts) bool {
-	inspections := []remedy.Command{remedy.Doctor(), remedy.Status(), remedy.History(), remedy.Resume, remedy.Kubectl("logs")}
+	inspections := []remedy.Command{remedy.Doctor(), remedy.Status(), remedy.History(), remedy.RunAgainToResume, remedy.Kubectl("logs")}
 	withdrawn := m.failed != nil && !w.applies(*m.failed) // only the drift keeps its refusal in the status
 	if !m.asksFor(remedy.FixNode) && !withdrawn && !slices.ContainsFunc(inspections, m.names) {
 		return false
@@ -189,11 +191,11 @@ func (w *world) investigate(m message, tried attempts) bool {
 	if w.hasMistake() && w.follow(guide, tried) {
 		return true
 	}
-	deletion := message{Advice: remedy.FixNode.As("delete the pods that have an outdated Secret or template").Advice()}
+	deletion := message{Advice: remedy.FixNode.WithText("delete the pods that have an outdated Secret or template").Advice()}
 	if w.carryOut(deletion, func(remedy.Command) bool { return w.forEach(w.replaceOutdatedPod) }) {
 		return w.continueWith(m, tried, true)
 	}
-	return w.follow(guide, tried) || w.follow(message{remedy.Again.Advice(), m.failed}, tried) || withdrawn && w.removeDrift(tried)
+	return w.follow(guide, tried) || w.follow(message{remedy.RunAgain.Advice(), m.failed}, tried) || withdrawn && w.removeDrift(tried)
 }
 
 // removeDrift deploys a pending template, and confirms the count, as the condition Drifted asks.
@@ -221,7 +223,7 @@ func (w *world) concede(m message, tried attempts) bool {
 	}
 	// The user may have carried out a task before reading the message.
 	done := slices.ContainsFunc(m.Commands(), func(c remedy.Command) bool { return c.Task() != "" })
-	return done && w.follow(message{remedy.Again.Advice(), m.failed}, tried)
+	return done && w.follow(message{remedy.RunAgain.Advice(), m.failed}, tried)
 }
 
 // carryOut offers each remedy of a message to do, and reports whether that has changed anything.
@@ -245,12 +247,12 @@ func (w *world) carryOut(m message, do func(remedy.Command) bool) (changed bool)
 // diagnose returns doctor's advice for a halt.
 func (w *world) diagnose() (advice remedy.Advice) {
 	j := &job{work: func(ctx context.Context, s *step.Session) error {
-		if err := cmp.Or(s.Find(ctx), s.Read(ctx)); err != nil {
+		if err := cmp.Or(s.FindNetwork(ctx), s.ReadNetwork(ctx)); err != nil {
 			return err
 		}
-		d, err := s.Diagnose(ctx)
+		d, err := s.DiagnoseHalt(ctx)
 		if err == nil {
-			advice = remedy.New("%s; %s", d.Message, d.Next())
+			advice = remedy.New("%s; %s", d.Message, d.FullAdvice())
 		}
 		return err
 	}}

@@ -184,12 +184,12 @@ func (w *world) lastRequest() *request {
 		return nil
 	}
 	for _, j := range slices.Backward(w.jobs) {
-		rejected = rejected || j.file != nil && fault.Is(j.err, fault.Refused) // its operation must prepare the transaction again
+		rejected = rejected || j.file != nil && fault.HasCode(j.err, fault.Refused) // its operation must prepare the transaction again
 		if a := j.action; string(j.common.Operation) == op.Type && a.Kind != "" && (!rejected || j.file == nil) {
 			return cmp.Or(j.request, &request{Action: history.Action{Kind: a.Kind, Validator: a.Validator, N: a.N, Other: a.Other, AllowPause: a.AllowPause, AndNext: a.AndNext}})
 		}
 	}
-	if c := plan.Retry(op, roster.OrderOf(n)); verbs[c.Name] != "" {
+	if c := plan.RetryCommand(op, roster.LayoutOf(n)); verbs[c.Name] != "" {
 		return new(w.requestOf(c))
 	}
 	return nil

@@ -73,7 +73,7 @@ func (w *world) forEach(change func(*validator) bool) (changed bool) {
 
 // troubleshoot returns what the documentation advises for the nodes' symptoms.
 func (w *world) troubleshoot() remedy.Advice {
-	all := []remedy.Advice{remedy.FixTemplate.As("fix the template").Advice(), remedy.RestoreKey.As("restore the keys").Advice(), remedy.StartSigner.As("start the signers").Advice()}
+	all := []remedy.Advice{remedy.FixTemplate.WithText("fix the template").Advice(), remedy.RestoreKey.WithText("restore the keys").Advice(), remedy.StartSigner.WithText("start the signers").Advice()}
 	for _, v := range w.validators {
 		switch p, r := v.cluster.Pod(v.pod), w.chain.Validator(v.operator); {
 		case p == nil && w.mustSign(v):
@@ -82,7 +82,7 @@ func (w *world) troubleshoot() remedy.Advice {
 		case w.needsData(v):
 			all = append(all, remedy.Resync(v.name).Advice())
 		case w.Topology != "" && w.Topology != history.PodNames && w.isCutOff(v) && !v.container.waiting && !w.halted():
-			all = append(all, remedy.AddPeers.As("list more peers").Advice())
+			all = append(all, remedy.AddPeers.WithText("list more peers").Advice())
 		case broken(&p.Spec) || !w.follows(v) && !w.halted():
 			all = append(all, remedy.Roll(v.name).Advice())
 		case r.Status == chain.Jailed && r.Power > 0 && v.elsewhere == nil:
@@ -222,7 +222,7 @@ func (w *world) withdrawUnacceptedKey(v *validator) bool {
 // removePrivateKey leaves the public half of a key that has moved, or is about to.
 func (w *world) removePrivateKey(v *validator, m message) bool {
 	t := w.entry(v).Transition
-	leaves := t != nil && t.Kind == v1alpha1.TransitionHandover && t.Side != string(step.In) ||
+	leaves := t != nil && t.Kind == v1alpha1.TransitionHandover && t.Side != string(step.SideIn) ||
 		m.failed != nil && m.failed.Validator == v.index && slices.Contains([]history.Kind{history.Handover, history.HandoverOut, history.Move}, m.failed.Kind)
 	key, private := keyIn(v.cluster.Secret(secretName(v.index)))
 	if !private || v.arriving || v.container == nil || !leaves && v.signerKey == "" && v.elsewhere == nil {

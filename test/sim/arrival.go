@@ -65,7 +65,7 @@ func (w *world) releaseKey(a history.Action, v *validator) (continues bool) {
 
 // arrivalCommand makes a job run handover --in.
 func (w *world) arrivalCommand(j *job, a history.Action, v *validator) {
-	j.common.Operation, j.common.Side = operation.Handover, step.In
+	j.common.Operation, j.common.Side = operation.Handover, step.SideIn
 	w.RequestReturn(v.name)
 	if a.Kind == history.TakeKey {
 		j.variables["Floor"] = int(w.chain.Height())
@@ -75,7 +75,7 @@ func (w *world) arrivalCommand(j *job, a history.Action, v *validator) {
 // noteArrival ends the user's responsibility for a released key once Rollcall has restarted its pod.
 func (w *world) noteArrival(v *validator) {
 	t := w.entry(v).Transition
-	accepted := t != nil && t.Side == string(step.In)
+	accepted := t != nil && t.Side == string(step.SideIn)
 	if accepted && v.elsewhere != nil {
 		w.violate(OneSigner, "Rollcall accepts the key of %s, which signs at its source", v.name)
 	}

@@ -23,7 +23,7 @@ type backups struct {
 // backupCommand makes a job write or restore the backup.
 func (w *world) backupCommand(j *job, a history.Action) {
 	if a.Kind == history.Restore {
-		j.work, j.variables["From"] = runStep(restorestate.Step), backup.Place(w.backups.file)
+		j.work, j.variables["From"] = runStep(restorestate.Step), backup.Location(w.backups.file)
 		w.requestRestore()
 		return
 	}
@@ -35,7 +35,7 @@ func (w *world) backupCommand(j *job, a history.Action) {
 		w.backups.file = file.Name()
 		w.must(file.Close())
 	}
-	j.work, j.variables["To"] = runStep(backupstate.Step), backup.Place(w.backups.file)
+	j.work, j.variables["To"] = runStep(backupstate.Step), backup.Location(w.backups.file)
 }
 
 // requestRestore records that the user asks for the count and the members of the backup (I4).
@@ -46,11 +46,11 @@ func (w *world) requestRestore() {
 	if w.must(err); err != nil {
 		return
 	}
-	saved, err := doc.Target(nil)
+	saved, err := doc.RestoredNetwork(nil)
 	if w.must(err); err != nil {
 		return
 	}
-	w.RequestCount(int(network.Target(saved, network.Facts{})))
+	w.RequestCount(int(network.TargetCount(saved, network.CountInputs{})))
 	for _, v := range w.validators {
 		if slices.Contains(saved.Status.Members, v.name) {
 			w.RequestMember(v.name)

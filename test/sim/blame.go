@@ -220,7 +220,7 @@ func (w *world) account(produced bool) {
 		case commit.Signed(r.Key):
 			v.signatures++
 			w.creditSignature(v, r.Key)
-		case commit.Votes[r.Key] == chain.Absent:
+		case commit.Votes[r.Key] == chain.VoteAbsent:
 			w.Missed[v.name]++
 			if r.Status == chain.Bonded {
 				w.noteMiss(v, r.Key)

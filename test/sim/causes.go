@@ -287,7 +287,7 @@ func (w *world) lacksData(v *validator) bool {
 // unless the drift policy forbids repairs, or takes that for a request and the chain continues.
 func (w *world) scaledAway(replicas int) {
 	n := w.network()
-	requested := !w.Restores && !n.Spec.Safety.ProtectDelegations && roster.OrderOf(n).Count(replicas) >= int(n.Spec.Safety.MinValidators)
+	requested := !w.Restores && !n.Spec.Safety.ProtectDelegations && roster.LayoutOf(n).ValidatorCountForReplicas(replicas) >= int(n.Spec.Safety.MinValidators)
 	for _, v := range w.validators[replicas:] {
 		if v.container == nil {
 			continue

@@ -18,9 +18,9 @@ const (
 func (w *world) crowdPower() int64 { return int64(w.Crowd) * crowdMemberPower }
 
 func (w *world) startCrowd() {
-	var members []chain.Member
+	var members []chain.SetMember
 	for i := range w.Crowd {
-		members = append(members, chain.Member{Address: fmt.Sprintf("%040X", i+1), Power: crowdMemberPower})
+		members = append(members, chain.SetMember{Address: fmt.Sprintf("%040X", i+1), Power: crowdMemberPower})
 		if i < crowdPeers {
 			w.chain.Start(&chainmodel.Node{Version: 1, Disk: &chainmodel.Disk{Stored: initialHeight, Executed: initialHeight}})
 		}

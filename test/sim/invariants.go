@@ -138,7 +138,7 @@ func (w *world) checkSuccess(j *job, a history.Action, began time.Time, undistur
 		w.checkUpgraded(j, a)
 	}
 	w.checkNewSigner(j, a)
-	if j.common.Side == step.In {
+	if j.common.Side == step.SideIn {
 		w.checkArrival(j, a)
 	}
 	if undisturbed {
@@ -172,7 +172,7 @@ func (w *world) unmet(j *job, a history.Action, began time.Time) string {
 	switch staked, exact := w.staked(); {
 	case a.Kind == history.Scale && exact && staked != a.N:
 		return fmt.Sprintf("%d validators are staked", staked)
-	case operation.Of(j.common.Operation).Retires && j.file == nil:
+	case operation.Get(j.common.Operation).Retires && j.file == nil:
 		return w.unremoved(a)
 	case a.Kind == history.Reinstate && record.Power == 0:
 		return v.name + " is not staked"
@@ -180,7 +180,7 @@ func (w *world) unmet(j *job, a history.Action, began time.Time) string {
 		return v.name + " does not run with the key of its Secret"
 	case a.Kind == history.Move:
 		return w.unmoved(a)
-	case j.common.Operation == operation.Handover && j.common.Side != step.In && v.runsWithKey(record.Key):
+	case j.common.Operation == operation.Handover && j.common.Side != step.SideIn && v.runsWithKey(record.Key):
 		return "the pod of " + v.name + " still holds the key"
 	case a.Kind == history.RecoverImage:
 		return w.unfixed(j)

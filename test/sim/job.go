@@ -162,10 +162,10 @@ func (p *process) end(err error) {
 	if err == nil {
 		w.tracef("%s exits 0", j.name)
 	} else {
-		w.tracef("%s exits %d: %s", j.name, int(fault.CodeOf(err)), step.Line(err))
+		w.tracef("%s exits %d: %s", j.name, int(fault.CodeOf(err)), step.ErrorLine(err))
 	}
 	w.abandoned = w.abandoned || p.killed || p.terminated
-	retryable := fault.Is(err, fault.Transient) || w.JobPolicy && fault.Is(err, fault.TimedOut) && !operation.Of(j.common.Operation).RollsBack
+	retryable := fault.HasCode(err, fault.Transient) || w.JobPolicy && fault.HasCode(err, fault.TimedOut) && !operation.Get(j.common.Operation).RollsBack
 	j.retryRefused = retryable && (j.noRetry || j.interruption == history.Terminated)
 	if err != nil && (p.retry || retryable && !j.retryRefused) && j.pods <= retries && j.common.Operation != "" {
 		w.retryJob(j)
@@ -374,7 +374,7 @@ func (p *process) interrupt() error {
 }
 
 func (p *process) adapter(n *v1alpha1.ValidatorNetwork, endpoints []chain.Endpoint) (chain.Adapter, error) {
-	order := roster.OrderOf(n)
+	order := roster.LayoutOf(n)
 	transport := func(ctx context.Context, e chain.Endpoint, q chainmodel.Query) (chainmodel.Answer, error) {
 		e, err := p.route(ctx, order, e)
 		if err != nil {
@@ -456,7 +456,7 @@ func (j *job) load(config any) error {
 	defer j.process.w.clock.Unlock()
 	if _, ok := defaults[v.Type()]; !ok {
 		fresh := reflect.New(v.Type())
-		if err := step.Load(fresh.Interface()); err != nil {
+		if err := step.LoadFromEnvironment(fresh.Interface()); err != nil {
 			return err
 		}
 		defaults[v.Type()] = fresh.Elem()

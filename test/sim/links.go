@@ -38,7 +38,7 @@ func (p *process) connect() (own *kube.Clients, config *rest.Config) {
 		}
 	}
 	if p.w.Clusters > 0 {
-		own.Cluster, own.Members = p.job.cluster.name, func() (map[string]*kube.Clients, error) { return members, nil }
+		own.Cluster, own.MemberClusters = p.job.cluster.name, func() (map[string]*kube.Clients, error) { return members, nil }
 		p.job.common.Cluster, p.job.common.ClustersKubeconfig = own.Cluster, "substituted"
 	}
 	return own, config
@@ -70,16 +70,16 @@ func (l link) Write(ctx context.Context, w cluster.Write, serve func() error) er
 	return l.cross(ctx, "/apis")
 }
 
-// hosts makes the address of each link unique, because kube.FailFast keeps its state for the whole test process.
+// hosts makes the address of each link unique, because kube.EnableFailFast keeps its state for the whole test process.
 var hosts atomic.Int64
 
-// failingFast returns the link behind the transport that kube.Contexts gives another member.
+// failingFast returns the link behind the transport that kube.ClientsByContext gives another member.
 func (l link) failingFast() http.RoundTripper {
 	if l.to == l.job.cluster || !l.w.SilentCuts {
 		return l
 	}
 	config := &rest.Config{Host: strconv.FormatInt(hosts.Add(1), 10)}
-	kube.FailFast(config)
+	kube.EnableFailFast(config)
 	return config.WrapTransport(l)
 }
 
@@ -114,8 +114,8 @@ func (l link) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // route returns the endpoint of a node in the cluster that an order gives it. A node in another cluster than
 // the process is behind that cluster's pod proxy.
-func (p *process) route(ctx context.Context, order roster.Order, e chain.Endpoint) (chain.Endpoint, error) {
-	if !order.Spread() {
+func (p *process) route(ctx context.Context, order roster.Layout, e chain.Endpoint) (chain.Endpoint, error) {
+	if !order.IsMultiCluster() {
 		return e, nil
 	}
 	ordinal, known := order.Ordinal(strings.TrimSuffix(strings.TrimPrefix(string(e), "http://"), "-node-0"))

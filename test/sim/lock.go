@@ -24,10 +24,10 @@ func (w *world) forceUnlock() {
 	w.must(err)
 	n := w.network().DeepCopy()
 	w.start("force-unlock", &job{work: func(ctx context.Context, s *step.Session) error {
-		if err := s.Find(ctx); err != nil {
+		if err := s.FindNetwork(ctx); err != nil {
 			return err
 		}
-		l, err := s.Lock(n)
+		l, err := s.NewLock(n)
 		if err != nil {
 			return err
 		}

@@ -45,7 +45,7 @@ func (w *world) checkMargin(tx chainmodel.Tx, v *validator, after []chainmodel.V
 	case tx.Message == chainmodel.Stake && 3*live <= 2*total:
 		w.violate(NoHalt, "Rollcall stakes %s, after which the quorum depends on validators that have not signed yet", v.name)
 	case tx.Message != chainmodel.Unstake:
-	case 3*leaving > set.Power():
+	case 3*leaving > set.TotalPower():
 		w.violate(NoHalt, "Rollcall unstakes %s, with which more than a third of the power leaves at once", v.name)
 	case w.available(v, tx.Key) && w.signsSteadily(tx.Key) && 3*(live-strongest) <= 2*total:
 		w.violate(NoHalt, "Rollcall unstakes %s, after which the chain tolerates no failure", v.name)

@@ -104,13 +104,13 @@ func (c *container) runLivenessProbe() {
 
 // mountVolumes corrects a wrong start script, copies the data to the claims, and consents to the restarts.
 func (w *world) mountVolumes() bool {
-	if w.Storage == history.WrongMount || w.network().Annotations[restartcheck.ConsentAnnotation] != "" {
+	if w.Storage == history.WrongMount || w.network().Annotations[restartcheck.AcceptDataLossAnnotation] != "" {
 		return false
 	}
 	if w.erased != nil {
 		w.Storage = history.HiddenHome
 		w.restoreBackup(w.erased)
 	}
-	w.patch(cluster.Networks, networkName, cluster.Options{Manager: "kubectl-annotate"}, `{"metadata":{"annotations":{%q:%q}}}`, restartcheck.ConsentAnnotation, strings.Join(w.names, ","))
+	w.patch(cluster.Networks, networkName, cluster.Options{Manager: "kubectl-annotate"}, `{"metadata":{"annotations":{%q:%q}}}`, restartcheck.AcceptDataLossAnnotation, strings.Join(w.names, ","))
 	return true
 }

@@ -58,7 +58,7 @@ func TestOrdinaryMistakes(t *testing.T) {
 				trace, err := strings.Join(r.Trace, "\n"), r.Commands[len(r.Commands)-1].Err
 				require.Nil(t, r.Violation, trace)
 				require.Equal(t, c.code, fault.CodeOf(err), trace)
-				require.Contains(t, step.Line(err), c.text)
+				require.Contains(t, step.ErrorLine(err), c.text)
 			})
 		}
 	}

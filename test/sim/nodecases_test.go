@@ -104,7 +104,7 @@ func (p *casePod) arrangePod(s nodecases.Start) (*corev1.Pod, map[string]*corev1
 	settings := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: settingsName}}
 	if r := s.Request; r.ID != "" {
 		urls := map[nodecases.Source]string{nodecases.GoodArchive: goodArchive, nodecases.DamagedArchive: damagedArchive, nodecases.BrokenArchive: brokenArchive}
-		request := nodeapi.Resync{ID: r.ID, Snapshot: urls[r.Source], MinSigningHeight: r.MinSigningHeight}
+		request := nodeapi.ResyncRequest{ID: r.ID, SnapshotURL: urls[r.Source], MinSigningHeight: r.MinSigningHeight}
 		settings.Data = map[string]string{nodeapi.ResyncEntry(v.name): request.Encode()}
 	}
 	w.cluster.Remove(cluster.ConfigMaps, settingsName)

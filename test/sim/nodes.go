@@ -94,7 +94,7 @@ func (p *process) reach(ctx context.Context) error {
 func (w *world) blameUnscheduled(p *corev1.Pod) {
 	v := w.owner(p.Name)
 	foreseeable := w.NodeReader && v.restart != nil && w.cordonedAt.Before(w.editedAt) && w.chain.Upgraded().Height == 0
-	if workload.Unscheduled(p) && !foreseeable {
+	if workload.IsUnschedulable(p) && !foreseeable {
 		v.recordUntil(cordon, w.cordonedUntil)
 	}
 }

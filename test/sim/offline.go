@@ -57,8 +57,8 @@ func (w *world) addOperatorSpec(spec map[string]any) {
 func (w *world) sign() bool {
 	n := w.network()
 	for _, e := range n.Status.Roster {
-		if network.RefuseSubmission(n, int(e.Ordinal)) == nil {
-			w.signed = &signedFile{*e.Prepared, w.named(roster.OrderOf(n).Name(int(e.Ordinal)))}
+		if network.CheckTxSubmittable(n, int(e.Ordinal)) == nil {
+			w.signed = &signedFile{*e.Prepared, w.named(roster.LayoutOf(n).Name(int(e.Ordinal)))}
 			w.tracef("the user signs %s for %s", w.signed.Kind, w.signed.validator.name)
 			return true
 		}
@@ -98,8 +98,8 @@ func (w *world) prepareSubmission(kind history.Kind) bool {
 
 func (w *world) isPending(f *signedFile) bool {
 	n := w.network()
-	ordinal, _ := roster.OrderOf(n).Ordinal(f.validator.name)
-	return network.RefuseSubmission(n, ordinal) == nil && network.Prepared(n, ordinal).JSON == f.JSON
+	ordinal, _ := roster.LayoutOf(n).Ordinal(f.validator.name)
+	return network.CheckTxSubmittable(n, ordinal) == nil && network.PreparedTxOf(n, ordinal).JSON == f.JSON
 }
 
 // putKey replaces a private consensus key in a validator's Secret.
@@ -119,16 +119,16 @@ func (w *world) putPrivateKey(v *validator, address string) {
 func (w *world) submit(j *job) {
 	f, c := w.signed, &j.common
 	c.Operation, c.Names, j.file = step.Operation(f.Operation), f.Names, f
-	if operation.Of(f.Operation).Scales() {
-		c.Wanted = step.Validators(f.Validators)
+	if operation.Get(f.Operation).TargetsCount() {
+		c.Wanted = step.ValidatorCount(f.Validators)
 	}
-	c.SignedTx = step.SignedTx{Validator: f.validator.name, JSON: chainmodel.Sign(network.Unsigned(&f.PreparedTx))}
-	_, j.variables["AbandonDelegations"] = operation.Of(f.Operation).Parameter(operation.ParamAbandonDelegations)
+	c.SignedTx = step.SignedTx{Validator: f.validator.name, JSON: chainmodel.Sign(network.ToUnsignedTx(&f.PreparedTx))}
+	_, j.variables["AbandonDelegations"] = operation.Get(f.Operation).Parameter(operation.ParamAbandonDelegations)
 }
 
 // followHint restores the old consensus key after a run has prepared a rotation, as its hint asks.
 func (w *world) followHint(j *job) {
-	if j.common.Operation == operation.Rotate && fault.Is(j.err, fault.SignatureRequired) {
+	if j.common.Operation == operation.Rotate && fault.HasCode(j.err, fault.SignatureRequired) {
 		v := w.named(j.common.Names[0])
 		w.putKey(v, w.chain.Validator(v.operator).Key)
 	}

@@ -69,13 +69,13 @@ func (w *world) mustSucceed(a history.Action, situation string) {
 	height := w.chain.Height()
 	j := w.typeCommand(request{Action: a})
 	w.await("a command does not end", func() bool { return j.ended })
-	if m := (message{Advice: step.Advice(j.err)}); a.Kind == history.ResyncArchive && fault.Is(j.err, fault.Refused) && m.asksFor(remedy.FixTemplate) && w.follow(m, attempts{}) {
+	if m := (message{Advice: step.ErrorAdvice(j.err)}); a.Kind == history.ResyncArchive && fault.HasCode(j.err, fault.Refused) && m.asksFor(remedy.FixTemplate) && w.follow(m, attempts{}) {
 		w.settle()
 		j = w.typeCommand(request{Action: a})
 		w.await("a command does not end", func() bool { return j.ended })
 	}
 	signed := false
-	if fault.Is(j.err, fault.SignatureRequired) && a.Kind != history.SubmitSigned {
+	if fault.HasCode(j.err, fault.SignatureRequired) && a.Kind != history.SubmitSigned {
 		w.do(func() { signed = w.sign() })
 	}
 	if signed {
@@ -83,7 +83,7 @@ func (w *world) mustSucceed(a history.Action, situation string) {
 		return
 	}
 	if j.err != nil && !w.excused(w.chain.Height() > height && w.haltIsPlanned(), "result: the chain has resumed, and halted for an upgrade before the proof") {
-		w.violate(NoDeadEnd, "%s, but %s fails: %s", situation, j.name, step.Line(j.err))
+		w.violate(NoDeadEnd, "%s, but %s fails: %s", situation, j.name, step.ErrorLine(j.err))
 	}
 	w.settle()
 }

@@ -38,7 +38,7 @@ func (w *world) checkRepeat(repair string) {
 func (w *world) repairInputs() string {
 	state := fmt.Sprint(w.halted(), w.network().Spec.Wanted)
 	for _, p := range w.allPods() {
-		state += fmt.Sprintln(p.UID, workload.Ready(p))
+		state += fmt.Sprintln(p.UID, workload.IsReady(p))
 	}
 	for _, v := range w.validators {
 		state += fmt.Sprintln(w.chain.Validator(v.operator).Status)

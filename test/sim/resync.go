@@ -49,7 +49,7 @@ func archiveOf(a history.Action) string {
 // volume is what a resync knows about a validator's volume.
 type volume struct {
 	// result is the final report on the last request.
-	result nodeapi.Sync
+	result nodeapi.ResyncStatus
 	// lostState is the height of the signing state that was lost with the previous volume.
 	lostState int64
 	// resyncRequested is true once the user has asked for new data.
@@ -59,14 +59,14 @@ type volume struct {
 	// restoredHeight is the height of the data that a Job has put in place.
 	restoredHeight int64
 	// current is the request that has set previous aside, and verifying is true once its data is complete.
-	current   nodeapi.Resync
+	current   nodeapi.ResyncRequest
 	previous  chainmodel.Disk
 	verifying bool
 }
 
 // replacement is a request that a container is working on.
 type replacement struct {
-	nodeapi.Resync
+	nodeapi.ResyncRequest
 	v     *validator
 	began time.Time
 	// archived is the height of the archive, which cannot have blocks from after the start of its download.
@@ -90,10 +90,10 @@ func (w *world) createSettings(m *member) {
 }
 
 // request returns a validator's request; its ID is empty if there is none.
-func (w *world) request(v *validator) nodeapi.Resync {
+func (w *world) request(v *validator) nodeapi.ResyncRequest {
 	settings, _ := v.cluster.Get(cluster.ConfigMaps, settingsName).(*corev1.ConfigMap)
 	if settings == nil || w.Unguarded || settings.Data[nodeapi.ResyncEntry(v.name)] == "" {
-		return nodeapi.Resync{}
+		return nodeapi.ResyncRequest{}
 	}
 	r, err := nodeapi.ParseResync(settings.Data[nodeapi.ResyncEntry(v.name)])
 	w.must(err)
@@ -101,7 +101,7 @@ func (w *world) request(v *validator) nodeapi.Resync {
 }
 
 // preparedFields are the fields that a rollcall-node with support for requests adds to its first report.
-func (w *world) preparedFields(r nodeapi.Resync) string {
+func (w *world) preparedFields(r nodeapi.ResyncRequest) string {
 	if !w.Resyncs {
 		return ""
 	}
@@ -109,7 +109,7 @@ func (w *world) preparedFields(r nodeapi.Resync) string {
 }
 
 // prepareData launches the chain binary, after the request if the volume has not carried that out yet.
-func (c *container) prepareData(v *validator, r nodeapi.Resync, launch func()) {
+func (c *container) prepareData(v *validator, r nodeapi.ResyncRequest, launch func()) {
 	if c.w.Unguarded {
 		c.launchOnJobData(v, launch)
 		return
@@ -131,14 +131,14 @@ func (c *container) prepareData(v *validator, r nodeapi.Resync, launch func()) {
 
 // launchOnNewData starts the node on data that is not proven yet.
 func (c *container) launchOnNewData(v *validator, launch func()) {
-	c.sync = nodeapi.Sync{ID: v.current.ID, Phase: nodeapi.Verifying, Revertible: true}
+	c.sync = nodeapi.ResyncStatus{ID: v.current.ID, Phase: nodeapi.Verifying, CanRollBack: true}
 	launch()
 	switch {
 	case v.disk.Damage != "" || behavior(&c.pod.Spec) == crashes:
 		c.w.revertData(v, "the node failed on the new data: "+c.node.Failure)
 		c.sync = v.result
 		c.exit(int32(fault.Transient), "the node starts again on its previous chain data")
-	case v.current.Snapshot == oldArchive:
+	case v.current.SnapshotURL == oldArchive:
 		c.fallBehind()
 	}
 }
@@ -153,17 +153,17 @@ func (c *container) fallBehind() {
 func (c *container) verifyData() {
 	if v := c.v; v.verifying && c.node.Synced {
 		c.w.tracef("%s stays with its new data", v.name)
-		v.result = nodeapi.Sync{ID: v.current.ID, Phase: nodeapi.Replaced}
-		c.sync, v.replacedAt, v.current, v.verifying = v.result, time.Now(), nodeapi.Resync{}, false
+		v.result = nodeapi.ResyncStatus{ID: v.current.ID, Phase: nodeapi.Replaced}
+		c.sync, v.replacedAt, v.current, v.verifying = v.result, time.Now(), nodeapi.ResyncRequest{}, false
 	}
 }
 
 // revertData returns a volume to its previous data, but not to its previous signing state.
 func (w *world) revertData(v *validator, cause string) {
 	w.tracef("%s returns to its previous data: %s", v.name, cause)
-	v.result = nodeapi.Sync{ID: v.current.ID, Phase: nodeapi.Refused, Detail: cause}
+	v.result = nodeapi.ResyncStatus{ID: v.current.ID, Phase: nodeapi.ResyncFailed, Detail: cause}
 	v.previous.Signed = v.disk.Signed
-	v.disk, v.current, v.verifying = v.previous, nodeapi.Resync{}, false
+	v.disk, v.current, v.verifying = v.previous, nodeapi.ResyncRequest{}, false
 }
 
 // replaceData advances the container's request.
@@ -174,24 +174,24 @@ func (c *container) replaceData() {
 		return
 	}
 	v, elapsed := r.v, time.Since(r.began)
-	c.sync = nodeapi.Sync{ID: r.ID, Phase: nodeapi.Downloading, Detail: "restoring", Bytes: elapsed.Milliseconds()}
+	c.sync = nodeapi.ResyncStatus{ID: r.ID, Phase: nodeapi.Downloading, Detail: "restoring", DownloadedBytes: elapsed.Milliseconds()}
 	switch hasPeer := len(c.w.chain.Nodes()) > 0 && !time.Now().Before(v.isolatedUntil); {
-	case !c.w.checkSigningHeight(v, r.Resync):
-	case archiveFlaw(r.Resync) != "" && elapsed >= snapshotWait:
-		c.conclude(nodeapi.Refused, archiveFlaw(r.Resync))
-	case r.Snapshot == "" && (elapsed < snapshotWait || !hasPeer):
-		c.sync.Phase, c.sync.Bytes = nodeapi.WaitingForSnapshot, 0
-	case r.Snapshot == "" && elapsed < restoreTime:
-		c.sync.Phase, c.sync.Revertible = nodeapi.StateSyncing, true
-		c.w.setData(v, r.Resync, 0)
-	case isRestored(r.Resync, elapsed):
+	case !c.w.checkSigningHeight(v, r.ResyncRequest):
+	case archiveFlaw(r.ResyncRequest) != "" && elapsed >= snapshotWait:
+		c.conclude(nodeapi.ResyncFailed, archiveFlaw(r.ResyncRequest))
+	case r.SnapshotURL == "" && (elapsed < snapshotWait || !hasPeer):
+		c.sync.Phase, c.sync.DownloadedBytes = nodeapi.WaitingForSnapshot, 0
+	case r.SnapshotURL == "" && elapsed < restoreTime:
+		c.sync.Phase, c.sync.CanRollBack = nodeapi.StateSyncing, true
+		c.w.setData(v, r.ResyncRequest, 0)
+	case isRestored(r.ResyncRequest, elapsed):
 		height := r.archived
-		if r.Snapshot == "" {
+		if r.SnapshotURL == "" {
 			height = c.w.newestData()
 		}
-		c.w.setData(v, r.Resync, height)
-		if r.Snapshot == largeArchive {
-			v.replacedAt, v.current = time.Now(), nodeapi.Resync{}
+		c.w.setData(v, r.ResyncRequest, height)
+		if r.SnapshotURL == largeArchive {
+			v.replacedAt, v.current = time.Now(), nodeapi.ResyncRequest{}
 			c.conclude(nodeapi.Replaced, "")
 			return
 		}
@@ -201,7 +201,7 @@ func (c *container) replaceData() {
 }
 
 // checkSigningHeight reports false for a request that lets a validator repeat a height of its lost volume.
-func (w *world) checkSigningHeight(v *validator, r nodeapi.Resync) bool {
+func (w *world) checkSigningHeight(v *validator, r nodeapi.ResyncRequest) bool {
 	tooLow := v.lostState > v.disk.Signed && r.MinSigningHeight > 0 && r.MinSigningHeight < v.lostState
 	if tooLow {
 		w.violate(OneSigner, "%s may sign above height %d, but its lost volume has signed height %d", v.name, r.MinSigningHeight, v.lostState)
@@ -210,18 +210,18 @@ func (w *world) checkSigningHeight(v *validator, r nodeapi.Resync) bool {
 }
 
 // archiveFlaw returns why the archive of a request is refused; empty if it is not.
-func archiveFlaw(r nodeapi.Resync) string {
+func archiveFlaw(r nodeapi.ResyncRequest) string {
 	switch {
-	case r.Snapshot == damagedArchive:
+	case r.SnapshotURL == damagedArchive:
 		return "the archive is damaged"
-	case r.Snapshot == largeArchive && !r.DeleteFirst:
+	case r.SnapshotURL == largeArchive && !r.DeleteFirst:
 		return "the archive does not fit beside the previous data"
 	}
 	return ""
 }
 
-func isRestored(r nodeapi.Resync, elapsed time.Duration) bool {
-	return elapsed >= slowestSource || elapsed >= restoreTime && r.Snapshot != slowArchive
+func isRestored(r nodeapi.ResyncRequest, elapsed time.Duration) bool {
+	return elapsed >= slowestSource || elapsed >= restoreTime && r.SnapshotURL != slowArchive
 }
 
 // newestData returns the height of the validator that is furthest ahead, which every source offers.
@@ -230,22 +230,22 @@ func (w *world) newestData() int64 {
 }
 
 // setData replaces a volume's data by that of a height. State sync restores no earlier blocks.
-func (w *world) setData(v *validator, r nodeapi.Resync, height int64) {
+func (w *world) setData(v *validator, r nodeapi.ResyncRequest, height int64) {
 	if !v.resyncRequested {
 		w.violate(OnRequest, "Rollcall replaces the data of %s, which the user has not asked for", v.name)
 	}
 	// No user of the simulator passes --delete-first.
-	if r.Snapshot == largeArchive && w.signedAtRequest(v) {
+	if r.SnapshotURL == largeArchive && w.signedAtRequest(v) {
 		w.violate(DataKept, "the working data of %s is deleted before its replacement works, without the user's consent", v.name)
 	}
 	if v.current.ID != r.ID {
 		v.current, v.previous = r, v.disk
 	}
 	v.disk = chainmodel.Disk{Stored: height, Executed: height, Signed: w.raisedHeight(v, r.MinSigningHeight)}
-	if r.Snapshot == "" {
+	if r.SnapshotURL == "" {
 		v.disk.Earliest = height
 	}
-	if r.Snapshot == brokenArchive {
+	if r.SnapshotURL == brokenArchive {
 		v.disk.Damage = "failed to initialize database"
 	}
 }
@@ -256,10 +256,10 @@ func (w *world) signedAtRequest(v *validator) bool {
 	return t != nil && t.JailHeight > 0
 }
 
-func (c *container) conclude(phase nodeapi.Phase, detail string) {
+func (c *container) conclude(phase nodeapi.ResyncPhase, detail string) {
 	r := c.replacing
 	c.w.tracef("the request of %s ends: %s %s", r.v.name, phase, detail)
-	c.sync, c.replacing = nodeapi.Sync{ID: r.ID, Phase: phase, Detail: detail}, nil
+	c.sync, c.replacing = nodeapi.ResyncStatus{ID: r.ID, Phase: phase, Detail: detail}, nil
 	r.v.result = c.sync
 	r.launch()
 }
@@ -271,5 +271,5 @@ func (c *container) syncLine() string {
 	}
 	report, err := json.Marshal(c.sync)
 	c.w.must(err)
-	return fmt.Sprintf(`{"level":"INFO","msg":%q,"sync":%s}`+"\n", nodeapi.SyncMessage, report)
+	return fmt.Sprintf(`{"level":"INFO","msg":%q,"sync":%s}`+"\n", nodeapi.ResyncStatusMessage, report)
 }

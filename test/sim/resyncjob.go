@@ -16,12 +16,12 @@ const dataMount = "/data"
 
 // restoreJob is a model of the Job that replaces the data of a node without rollcall-node.
 type restoreJob struct {
-	nodeapi.Resync
+	nodeapi.ResyncRequest
 	w               *world
 	v               *validator
 	began           time.Time
 	archived        int64 // as in a replacement
-	sync            nodeapi.Sync
+	sync            nodeapi.ResyncStatus
 	exited, stopped bool
 }
 
@@ -35,7 +35,7 @@ func (w *world) runJob(m *member, job *batchv1.Job) cluster.Container {
 	request, err := nodeapi.ParseResync(variable(pod, nodeapi.ResyncVariable))
 	w.must(err)
 	v := w.nodeIn(m, strings.TrimPrefix(pod.Volumes[0].PersistentVolumeClaim.ClaimName, "data-"))
-	j := &restoreJob{Resync: request, w: w, v: v, began: time.Now(), archived: w.newestData()}
+	j := &restoreJob{ResyncRequest: request, w: w, v: v, began: time.Now(), archived: w.newestData()}
 	j.advance()
 	return j
 }
@@ -50,9 +50,9 @@ func (j *restoreJob) advance() {
 		return
 	}
 	switch {
-	case j.Conclude == nodeapi.Revert:
+	case j.FinalAction == nodeapi.RestorePreviousData:
 		j.revert()
-	case j.Conclude == nodeapi.Discard:
+	case j.FinalAction == nodeapi.DeletePreviousData:
 		j.discard()
 	case v.result.ID == j.ID:
 		j.end(v.result.Phase, v.result.Detail)
@@ -66,18 +66,18 @@ func (j *restoreJob) advance() {
 
 func (j *restoreJob) download(elapsed time.Duration) {
 	v := j.v
-	j.sync = nodeapi.Sync{ID: j.ID, Phase: nodeapi.Downloading, Detail: "restoring", Bytes: elapsed.Milliseconds()}
+	j.sync = nodeapi.ResyncStatus{ID: j.ID, Phase: nodeapi.Downloading, Detail: "restoring", DownloadedBytes: elapsed.Milliseconds()}
 	switch {
 	case v.lostState > v.disk.Signed && j.MinSigningHeight == 0:
-		j.end(nodeapi.Refused, "the signing state is lost")
-	case !j.w.checkSigningHeight(v, j.Resync), elapsed < snapshotWait:
-	case archiveFlaw(j.Resync) != "":
-		j.end(nodeapi.Refused, archiveFlaw(j.Resync))
-	case isRestored(j.Resync, elapsed):
-		j.w.setData(v, j.Resync, j.archived)
+		j.end(nodeapi.ResyncFailed, "the signing state is lost")
+	case !j.w.checkSigningHeight(v, j.ResyncRequest), elapsed < snapshotWait:
+	case archiveFlaw(j.ResyncRequest) != "":
+		j.end(nodeapi.ResyncFailed, archiveFlaw(j.ResyncRequest))
+	case isRestored(j.ResyncRequest, elapsed):
+		j.w.setData(v, j.ResyncRequest, j.archived)
 		v.replacedAt, v.restoredHeight = time.Now(), v.disk.Executed
-		if j.Snapshot == largeArchive {
-			v.current = nodeapi.Resync{}
+		if j.SnapshotURL == largeArchive {
+			v.current = nodeapi.ResyncRequest{}
 		}
 		j.end(nodeapi.Replaced, "")
 	}
@@ -89,7 +89,7 @@ func (j *restoreJob) revert() {
 		j.w.revertData(j.v, cause)
 	}
 	if j.v.result.ID != j.ID {
-		j.v.result = nodeapi.Sync{ID: j.ID, Phase: nodeapi.Refused, Detail: cause}
+		j.v.result = nodeapi.ResyncStatus{ID: j.ID, Phase: nodeapi.ResyncFailed, Detail: cause}
 	}
 	j.end(j.v.result.Phase, j.v.result.Detail)
 }
@@ -99,13 +99,13 @@ func (j *restoreJob) discard() {
 	if v.current.ID == j.ID && v.disk.Executed <= v.restoredHeight {
 		j.w.violate(DataKept, "the previous data of %s is deleted before its node has executed a block on the new data", v.name)
 	}
-	v.current = nodeapi.Resync{}
+	v.current = nodeapi.ResyncRequest{}
 	j.end(nodeapi.Replaced, "")
 }
 
-func (j *restoreJob) end(phase nodeapi.Phase, detail string) {
-	j.w.tracef("the Job for the volume of %s ends: %s %s %s", j.v.name, j.Conclude, phase, detail)
-	j.sync = nodeapi.Sync{ID: j.ID, Phase: phase, Detail: detail, DataLost: phase == nodeapi.Replaced && j.Snapshot == largeArchive}
+func (j *restoreJob) end(phase nodeapi.ResyncPhase, detail string) {
+	j.w.tracef("the Job for the volume of %s ends: %s %s %s", j.v.name, j.FinalAction, phase, detail)
+	j.sync = nodeapi.ResyncStatus{ID: j.ID, Phase: phase, Detail: detail, DataLost: phase == nodeapi.Replaced && j.SnapshotURL == largeArchive}
 	j.v.result, j.exited = j.sync, true
 }
 
@@ -114,7 +114,7 @@ func (j *restoreJob) Ready() bool { return false }
 
 // Exited implements cluster.Container.
 func (j *restoreJob) Exited() (int32, bool) {
-	if j.sync.Phase == nodeapi.Refused {
+	if j.sync.Phase == nodeapi.ResyncFailed {
 		return int32(fault.Refused), j.exited
 	}
 	return 0, j.exited
@@ -128,7 +128,7 @@ func (j *restoreJob) Stop() { j.stopped = true }
 
 // launchOnJobData starts a node without rollcall-node on whatever its volume holds.
 func (c *container) launchOnJobData(v *validator, launch func()) {
-	if launch(); v.current.Snapshot == oldArchive {
+	if launch(); v.current.SnapshotURL == oldArchive {
 		c.fallBehind()
 	}
 }

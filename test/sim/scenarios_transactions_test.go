@@ -34,8 +34,8 @@ var _ = addScenarios(map[string]history.History{
 func TestTransactionsInFlight(t *testing.T) {
 	topicActions[forgetTx] = func(w *world, _ history.Action, _ *validator) {
 		n := w.network()
-		for _, o := range network.WithTxInFlight(n) {
-			w.patch(cluster.Networks, networkName, cluster.Options{Manager: "kubectl-annotate"}, `{"metadata":{"annotations":{%q:%q}}}`, network.ForgetTxAnnotation, network.InFlight(n, o).Hash)
+		for _, o := range network.ValidatorsWithTxInFlight(n) {
+			w.patch(cluster.Networks, networkName, cluster.Options{Manager: "kubectl-annotate"}, `{"metadata":{"annotations":{%q:%q}}}`, network.ForgetTxAnnotation, network.InFlightTxOf(n, o).Hash)
 		}
 	}
 	const ok, killed, sign, refused = fault.OK, fault.Unexpected, fault.SignatureRequired, fault.Refused

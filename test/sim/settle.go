@@ -69,11 +69,11 @@ func (w *world) settle() {
 // countTimeouts counts the repairs in a row that have waited until a timeout. They keep the lock from
 // the user's remedy, so reconcile must not repeat them without a pause.
 func (w *world) countTimeouts(before int, j *job) int {
-	if !j.locked || !fault.Is(j.err, fault.TimedOut) || time.Since(j.began) < longWait || time.Now().Before(w.faultsUntil) {
+	if !j.locked || !fault.HasCode(j.err, fault.TimedOut) || time.Since(j.began) < longWait || time.Now().Before(w.faultsUntil) {
 		return 0
 	}
 	if before+1 >= maxTimeouts {
-		w.violate(NoDeadEnd, "reconcile has held the lock until a timeout %d times in a row: %s", maxTimeouts, step.Line(j.err))
+		w.violate(NoDeadEnd, "reconcile has held the lock until a timeout %d times in a row: %s", maxTimeouts, step.ErrorLine(j.err))
 	}
 	return before + 1
 }

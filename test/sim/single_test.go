@@ -114,7 +114,7 @@ func enumerate(t *testing.T, j *single.Journal) {
 	}
 	var plan single.Plan
 	if alone.LastErr != nil && !c.History().Actions[0].Kind.MustFail() {
-		plan.Failure = step.Line(alone.LastErr)
+		plan.Failure = step.ErrorLine(alone.LastErr)
 	}
 	for _, c := range j.Part.Cases(alone.LastEffects, baseEffects[base]) {
 		plan.Cases = append(plan.Cases, c.String())

@@ -141,7 +141,7 @@ func (w *world) upgradeCommand(j *job, a history.Action) {
 
 // checkProposal checks the broadcast of a proposal or a vote.
 func (w *world) checkProposal(j *job, tx chainmodel.Tx) {
-	stands := func(p chain.ProposalRecord) bool { return p.Open() || p.Status == chain.ProposalPassed }
+	stands := func(p chain.ProposalRecord) bool { return p.IsOpen() || p.Status == chain.ProposalPassed }
 	switch {
 	case j.action.Kind != history.UpgradeProposed:
 		w.violate(OnRequest, "%s sends %s, which the user has not asked for", j.name, tx.Message)

@@ -172,7 +172,7 @@ func (w *world) edit(a history.Action, v *validator) {
 	case history.ScaleSet:
 		if !w.Each {
 			if !w.Restores {
-				w.RequestCount(roster.OrderOf(w.network()).Count(a.N))
+				w.RequestCount(roster.LayoutOf(w.network()).ValidatorCountForReplicas(a.N))
 			}
 			w.scaledAway(a.N)
 			w.patch(cluster.StatefulSets, sharedSet, scaling, `{"spec":{"replicas":%d}}`, a.N)
@@ -309,7 +309,7 @@ func (w *world) command(a history.Action, v *validator) *job {
 	}
 	switch a.Kind {
 	case history.Scale:
-		c.Operation, c.Wanted = operation.ScaleUp, step.Validators(a.N)
+		c.Operation, c.Wanted = operation.ScaleUp, step.ValidatorCount(a.N)
 		if w.scalesDown(a.N) {
 			c.Operation = operation.ScaleDown
 		}
@@ -349,7 +349,7 @@ func (w *world) command(a history.Action, v *validator) *job {
 	case history.Handover, history.HandoverOut:
 		c.Operation, v.handover = operation.Handover, true
 		if a.Kind == history.HandoverOut {
-			c.Side = step.Out
+			c.Side = step.SideOut
 		}
 	default:
 		w.rollCommand(j, a)
@@ -381,9 +381,9 @@ func (w *world) rollCommand(j *job, a history.Action) {
 		j.variables["NoRollback"], w.noRollback = true, append(w.noRollback, w.template.edits)
 	}
 	if w.AtOnce > 0 {
-		j.variables["AtOnce"] = operation.AtOnce(w.AtOnce)
+		j.variables["AtOnce"] = operation.RestartLimit(w.AtOnce)
 	} else if w.Large {
-		j.variables["AtOnce"] = operation.Auto
+		j.variables["AtOnce"] = operation.AutoRestartLimit
 	}
 }
 
@@ -397,7 +397,7 @@ func (w *world) startCommand(j *job) *job {
 		}
 		return w.start("dry-run", j)
 	}
-	if operation.Of(c.Operation).Retires {
+	if operation.Get(c.Operation).Retires {
 		w.supplyOperatorKey(w.validators[a.Validator])
 	}
 	index, edits, began := len(w.Commands), w.edits, time.Now()
@@ -427,22 +427,22 @@ func (w *world) startCommand(j *job) *job {
 func (w *world) scalesDown(wanted int) bool {
 	n := w.network()
 	if w.Each {
-		return network.ScalesDown(n, roster.OrderOf(n), nil, wanted)
+		return network.NeedsScaleDown(n, roster.LayoutOf(n), nil, wanted)
 	}
-	return network.ScalesDown(n, roster.OrderOf(n), w.clusters[0].StatefulSet(sharedSet), wanted)
+	return network.NeedsScaleDown(n, roster.LayoutOf(n), w.clusters[0].StatefulSet(sharedSet), wanted)
 }
 
 // reinstate makes the plugin's edit, and runs its scale-up.
 func reinstate(ctx context.Context, s *step.Session) error {
-	if err := s.Find(ctx); err != nil {
+	if err := s.FindNetwork(ctx); err != nil {
 		return err
 	}
-	err := s.Store.Request(ctx, func(n *v1alpha1.ValidatorNetwork) (request network.Request, err error) {
-		order, err := workload.New(s.Clients, n).Order(ctx)
+	err := s.Store.EditMembership(ctx, func(n *v1alpha1.ValidatorNetwork) (request network.MembershipEdit, err error) {
+		order, err := workload.New(s.Clients, n).Layout(ctx)
 		if err == nil {
-			request, err = network.Reinstate(n, order, s.Common.Names)
+			request, err = network.ReinstateEdit(n, order, s.Common.Names)
 		}
-		s.Common.Wanted = step.Validators(request.Wanted)
+		s.Common.Wanted = step.ValidatorCount(request.Wanted)
 		return request, err
 	})
 	if err != nil {

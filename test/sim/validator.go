@@ -131,7 +131,7 @@ type container struct {
 	fellBack bool
 	// replacing is the request that precedes the start of the node, and sync the last report on one.
 	replacing *replacement
-	sync      nodeapi.Sync
+	sync      nodeapi.ResyncStatus
 }
 
 // variable returns the value of a variable of the node's container.

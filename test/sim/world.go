@@ -281,8 +281,8 @@ func (w *world) install() {
 	}
 	w.applyManifests()
 	if !w.Each {
-		w.patch(cluster.StatefulSets, sharedSet, cluster.Options{Manager: fieldmanager.Rollcall},
-			`{"metadata":{"annotations":{%q:"%d"}},"spec":{"replicas":%[2]d}}`, workload.OrderAnnotation, w.managed())
+		w.patch(cluster.StatefulSets, sharedSet, cluster.Options{Manager: fieldmanager.RollcallName},
+			`{"metadata":{"annotations":{%q:"%d"}},"spec":{"replicas":%[2]d}}`, workload.LastReplicasAnnotation, w.managed())
 	}
 	w.clock.Every(time.Second, w.tick)
 	w.sleep(4*w.blockTime() + time.Second/2)

@@ -171,7 +171,7 @@ func TestAnUninstallKeepsTheCRDsAndTheNetwork(t *testing.T) {
 	})
 }
 
-// requireHazardsMatchHelm checks that hazard.Claim predicts which claims helm uninstall deletes.
+// requireHazardsMatchHelm checks that hazard.FindVolumeDeletionRisk predicts which claims helm uninstall deletes.
 func requireHazardsMatchHelm(t *testing.T, h helm, site kubetest.Site) {
 	t.Helper()
 	dir := t.TempDir()
@@ -190,7 +190,7 @@ func requireHazardsMatchHelm(t *testing.T, h helm, site kubetest.Site) {
 	for _, name := range names {
 		claim, err := claims.Get(t.Context(), name, metav1.GetOptions{})
 		require.NoError(t, err)
-		_, predicted[name] = hazard.Claim(claim, nil)
+		_, predicted[name] = hazard.FindVolumeDeletionRisk(claim, nil)
 	}
 	h.run(t, "uninstall", "claims", "-n", site.NS)
 	for _, name := range names {

@@ -22,9 +22,9 @@ func newDevnet(t *testing.T, name string) (network, rollcall []byte) {
 	p, err := profile.Find("demo-chain")
 	require.NoError(t, err)
 	o := devnet.Options{Profile: p, Name: name, ChainID: "net-1", Image: "chain", RollcallImage: "rollcall", Validators: 1, Accounts: 1}
-	network, err = o.Network()
+	network, err = o.NetworkManifest()
 	require.NoError(t, err)
-	rollcall, err = o.Rollcall(false)
+	rollcall, err = o.RollcallManifest(false)
 	require.NoError(t, err)
 	return network, rollcall
 }
@@ -34,7 +34,7 @@ func TestAFileWhoseDeletionLosesDataWarnsInItsFirstLineAndIsNeverPruned(t *testi
 	released, err := rendered()
 	require.NoError(t, err)
 	all := maps.Clone(released)
-	all["new definitions"], err = devnet.Definitions()
+	all["new definitions"], err = devnet.ClusterObjects()
 	require.NoError(t, err)
 	all["new devnet --part network"], all["new devnet --part rollcall"] = newDevnet(t, "net")
 

@@ -53,9 +53,9 @@ func TestTheReferenceHasExactlyTheEventsThatAreRecorded(t *testing.T) {
 	t.Parallel()
 	recorded := slices.Concat(
 		inProduct(t, `network\.(?:Normal|Warning), (?:"|v1alpha1\.(?:Event|Condition))(\w+)`),
-		inProduct(t, `Reason: "(\w+)", (?:Done|Action):`), // a staking.Move, or a kube.Event
+		inProduct(t, `Reason: "(\w+)", (?:Done|Action):`), // a staking.BatchAction, or a kube.Event
 	)
-	// The reason of a staking.Move and that of an exit code are covered above and by the page itself.
+	// The reason of a staking.BatchAction and that of an exit code are covered above and by the page itself.
 	require.Subset(t, []string{"m.Reason", "code.String()"}, slices.DeleteFunc(inProduct(t, `\.Event\(.*?network\.(?:Normal|Warning), ([^,]+),`), func(reason string) bool {
 		return strings.HasPrefix(reason, `"`) || strings.HasPrefix(reason, "v1alpha1.")
 	}))

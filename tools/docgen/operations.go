@@ -26,7 +26,7 @@ func writeOperations(p *page, _ fs.FS) error {
 
 	first := operation.All[0]
 	shared := slices.DeleteFunc(first.Parameters(), func(candidate operation.Parameter) bool {
-		return slices.ContainsFunc(first.Own, func(own operation.Parameter) bool { return own.Name == candidate.Name })
+		return slices.ContainsFunc(first.OwnParameters, func(own operation.Parameter) bool { return own.Name == candidate.Name })
 	})
 	p.paragraph("## Shared parameters")
 	p.paragraph("Every operation has these, unless its own table redefines one.")
@@ -65,7 +65,7 @@ func writeParameters(p *page, o operation.Operation, parameters []operation.Para
 		for _, c := range parameter.Choices {
 			meaning = append(meaning, code(c.Value)+": "+plain(c.Description))
 		}
-		rows = append(rows, []string{flags, code(parameter.Name), code(parameter.Variable()), value, strings.Join(meaning, " ")})
+		rows = append(rows, []string{flags, code(parameter.Name), code(parameter.EnvVar()), value, strings.Join(meaning, " ")})
 	}
 	p.table(rows, "flag", "parameter", "variable", "default", "meaning")
 }

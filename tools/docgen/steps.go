@@ -25,7 +25,7 @@ var processVariables = [][]string{
 }
 
 // variableRow matches a row of the table in a step's help: variable, type, default and meaning.
-var variableRow = regexp.MustCompile(`(?m)^(` + step.Prefix + `_\w+) {2,}(\S+) {2,}(.+?) {2,}(.*)$`)
+var variableRow = regexp.MustCompile(`(?m)^(` + step.EnvPrefix + `_\w+) {2,}(\S+) {2,}(.+?) {2,}(.*)$`)
 
 func writeSteps(p *page, repo fs.FS) error {
 	p.paragraph("# Steps")

@@ -19,7 +19,7 @@ type mutant struct {
 	id    string
 	fixed bool   // false for the mutant of an operator
 	file  string // relative to the repository root
-	// line and lastLine are those of the original, and function contains it, as in "Power.OK".
+	// line and lastLine are those of the original, and function contains it, as in "Power.HasQuorum".
 	line, lastLine int
 	function       string
 	// change names the operator, and original is the source text that it applies to.

@@ -35,10 +35,10 @@ func render() (map[string]string, error) {
 		jobs = append(jobs, jobOf(o))
 		add("workflows/"+string(o.Name)+".yaml", "submit.yaml", workflow{o})
 	}
-	for _, o := range operation.Templates() {
+	for _, o := range operation.AllWithTemplates() {
 		add("workflows/templates/"+string(o.Name)+".yaml", "workflow.yaml", workflow{o})
 	}
-	add("workflows/templates/kustomization.yaml", "kustomization.yaml", operation.Templates())
+	add("workflows/templates/kustomization.yaml", "kustomization.yaml", operation.AllWithTemplates())
 	add("workflows/backup/backup-state.yaml", "backup-state.yaml", nil)
 	add("workflows/backup/restore-state.yaml", "restore-state.yaml", nil)
 	add("manifests/base/jobs.yaml", "jobs.yaml", jobs)
@@ -61,7 +61,7 @@ func demo(files map[string]string) error {
 		"demo/services": {"Service"}, "demo/poddisruptionbudget": {"PodDisruptionBudget"}, "demo/statefulset": {"StatefulSet"},
 		"demo-genesis/job": {"ServiceAccount", "Role", "RoleBinding", "Job"},
 	} {
-		text, err := o.Objects(kinds...)
+		text, err := o.ObjectsOfKinds(kinds...)
 		if err != nil {
 			return err
 		}

@@ -62,7 +62,7 @@ func TestEveryOperationHasAnInstalledWorkflowTemplateWithItsParameters(t *testin
 	t.Parallel()
 	var kustomization struct{ Resources []string }
 	require.NoError(t, yaml.Unmarshal(committed(t, "workflows/templates/kustomization.yaml"), &kustomization))
-	for _, o := range operation.Templates() {
+	for _, o := range operation.AllWithTemplates() {
 		file := string(o.Name) + ".yaml"
 		require.Contains(t, kustomization.Resources, file)
 		var template wfv1.WorkflowTemplate
@@ -75,7 +75,7 @@ func TestEveryOperationHasAnInstalledWorkflowTemplateWithItsParameters(t *testin
 			require.Equal(t, p.Default, declared.GetValue(), "%s: %s", o.Name, p.Name)
 			containers := template.Spec.Templates[0].ContainerSet.Containers
 			for _, c := range containers[:len(containers)-1] { // the last one prints the log
-				require.Contains(t, c.Env, corev1.EnvVar{Name: p.Variable(), Value: "{{workflow.parameters." + p.Name + "}}"}, o.Name)
+				require.Contains(t, c.Env, corev1.EnvVar{Name: p.EnvVar(), Value: "{{workflow.parameters." + p.Name + "}}"}, o.Name)
 			}
 		}
 	}

@@ -41,10 +41,10 @@ type job struct {
 }
 
 func jobOf(o operation.Operation) job {
-	env := []variable{{operation.Variable(operation.ParamOperation), string(o.Name)}}
+	env := []variable{{operation.EnvVar(operation.ParamOperation), string(o.Name)}}
 	for _, p := range o.Parameters() {
 		if p.InCronJob {
-			env = append(env, variable{p.Variable(), yamlDefault(p)})
+			env = append(env, variable{p.EnvVar(), yamlDefault(p)})
 		}
 	}
 	return job{o, runner{ServiceAccount: "rollcall", Container: runStep, Image: image, Command: runStep, Kind: "Job", Env: env}}
@@ -52,7 +52,7 @@ func jobOf(o operation.Operation) job {
 
 // helmHook removes a release's validator from consensus before Helm uninstalls the release.
 func helmHook() job {
-	j := jobOf(operation.Of(operation.Remove))
+	j := jobOf(operation.Get(operation.Remove))
 	j.Pod.Image = `"{{ .Values.rollcallImage }}"`
 	j.Pod.Env = append(j.Pod.Env,
 		variable{"ROLLCALL_NAMES", `"{{ .Release.Name }}"`}, variable{"ROLLCALL_USER", "helm"}, variable{"ROLLCALL_REASON", "helm uninstall"})

@@ -34,7 +34,7 @@ func (w workflow) Main() string {
 }
 
 // OneContainer is the name of the alternative to a main template with a container for each step.
-func (workflow) OneContainer() string { return runs.OneContainer }
+func (workflow) OneContainer() string { return runs.OneContainerTemplate }
 
 // Containers are the steps that have a container in the main template.
 func (w workflow) Containers() []string {
@@ -52,7 +52,7 @@ func (w workflow) RequiredArguments() (arguments string) {
 		}
 		placeholder := strings.ToUpper(p.Name)
 		if p.Name == w.Command.Argument {
-			placeholder = strings.Replace(w.Command.Args, "...", ",...", 1)
+			placeholder = strings.Replace(w.Command.ArgsUsage, "...", ",...", 1)
 		}
 		arguments += " -p " + p.Name + "=" + placeholder
 	}

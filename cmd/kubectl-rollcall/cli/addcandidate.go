@@ -25,10 +25,10 @@ type candidateFlags struct {
 	runner                  runnerFlags
 	yes, dryRun, allowPause bool
 	lockWait                time.Duration
-	output                  *output
+	output                  *outputFlag
 }
 
-func (o *options) addCandidate() *cobra.Command {
+func (o *globalOptions) addCandidateCommand() *cobra.Command {
 	flags := candidateFlags{runner: runnerFlags{wait: true}}
 	cmd := &cobra.Command{
 		Use:   "add-candidate NAME... --from ACCOUNT",
@@ -71,15 +71,15 @@ If an apply has reverted its edits, repeat it too: it restores them, also for a 
 	return cmd
 }
 
-func (o *options) runAddCandidate(cmd *cobra.Command, flags candidateFlags) error {
-	ctx, out, candidateNames := cmd.Context(), cmd.OutOrStdout(), fault.Names(flags.request.Names)
-	cmd.SetOut(flags.output.progress(cmd))
-	session, validatorNetwork, err := o.find(cmd, "keys for "+candidateNames)
+func (o *globalOptions) runAddCandidate(cmd *cobra.Command, flags candidateFlags) error {
+	ctx, out, candidateNames := cmd.Context(), cmd.OutOrStdout(), fault.JoinNames(flags.request.Names)
+	cmd.SetOut(flags.output.progressWriter(cmd))
+	session, validatorNetwork, err := o.loadNetworkWithReason(cmd, "keys for "+candidateNames)
 	if err != nil {
 		return err
 	}
-	session.Common.Operation, session.Way = step.Operation(cmd.Name()), census.NewPodProxy(session.Clients, validatorNetwork)
-	if err := session.Use(validatorNetwork); err != nil {
+	session.Common.Operation, session.RPCTransport = step.Operation(cmd.Name()), census.NewPodProxy(session.Clients, validatorNetwork)
+	if err := session.UseNetwork(validatorNetwork); err != nil {
 		return err
 	}
 	plan, err := candidate.Make(ctx, session, flags.request)
@@ -93,14 +93,14 @@ func (o *options) runAddCandidate(cmd *cobra.Command, flags candidateFlags) erro
 			return err
 		}
 	}
-	return flags.output.print(out, newCandidateResult(callerOf(cmd), plan, flags.dryRun))
+	return flags.output.print(out, newCandidateResult(callerFromFlags(cmd), plan, flags.dryRun))
 }
 
 // applyCandidatePlan asks for confirmation unless --yes is set, and applies the plan. If the plan requires a roll (a rolling restart of the
 // validators), it also runs the roll. It returns the plan that was applied.
-func (o *options) applyCandidatePlan(cmd *cobra.Command, flags candidateFlags, plan *candidate.Plan) (*candidate.Plan, error) {
+func (o *globalOptions) applyCandidatePlan(cmd *cobra.Command, flags candidateFlags, plan *candidate.Plan) (*candidate.Plan, error) {
 	if !flags.yes {
-		newCandidateResult(callerOf(cmd), plan, true).writeRemaining(cmd.OutOrStdout())
+		newCandidateResult(callerFromFlags(cmd), plan, true).writeManualTasks(cmd.OutOrStdout())
 		confirmed, err := confirm(cmd, "Make these changes?")
 		if err != nil {
 			return nil, err
@@ -113,7 +113,7 @@ func (o *options) applyCandidatePlan(cmd *cobra.Command, flags candidateFlags, p
 	if err != nil || !plan.Roll {
 		return plan, err
 	}
-	return plan, o.rollForCandidates(cmd, flags, plan.Token)
+	return plan, o.rollForCandidates(cmd, flags, plan.LockToken)
 }
 
 func writeCandidatePlan(out io.Writer, candidateNames string, plan *candidate.Plan) {
@@ -170,7 +170,7 @@ func newCandidateResult(caller remedy.Caller, plan *candidate.Plan, dryRun bool)
 	return result
 }
 
-func (r candidateResult) writeRemaining(w io.Writer) {
+func (r candidateResult) writeManualTasks(w io.Writer) {
 	heading := "You must also"
 	if r.needsScaleUp {
 		heading = "Before the scale-up, you must"
@@ -188,7 +188,7 @@ func (r candidateResult) writeText(w io.Writer) error {
 		}
 		fmt.Fprintln(w)
 	}
-	r.writeRemaining(w)
+	r.writeManualTasks(w)
 	if r.Note != "" {
 		fmt.Fprintln(w, r.Note)
 	}

@@ -20,52 +20,52 @@ import (
 // watcherRollTimeout is how long add-candidate waits for the watcher to start a roll (a rolling restart). The watcher is Rollcall's optional
 // Deployment that repairs drift, such as pods that do not run the current pod template. The timeout is longer than the default interval at
 // which the watcher checks the network.
-const repairDelay = 30 * time.Second
+const watcherRollTimeout = 30 * time.Second
 
 // rollForCandidates restarts the validators, so that they get the pod template that add-candidate has edited. lockToken is the fencing token
 // of the lock that was held during the edit. Each acquisition of the lock gets a higher token, so a roll with a higher token has started after
 // the edit.
-func (o *options) rollForCandidates(cmd *cobra.Command, flags candidateFlags, lockToken int64) error {
-	t, err := o.namedTarget(cmd, operation.Roll, nil)
+func (o *globalOptions) rollForCandidates(cmd *cobra.Command, flags candidateFlags, lockToken int64) error {
+	t, err := o.targetForNames(cmd, operation.Roll, nil)
 	if err != nil {
 		return err
 	}
 	// The drift policy may let the watcher start this roll itself. In that case, follow the watcher's roll. A second roll would either make
 	// the watcher's roll fail on the lock, or restart every validator twice.
 	if t.network.Spec.Drift.Rolls() {
-		if followed, err := o.followRepair(cmd, t, lockToken, flags.lockWait); followed {
+		if followed, err := o.followWatcherRoll(cmd, t, lockToken, flags.lockWait); followed {
 			return err
 		}
 	}
 	return t.submit(cmd, flags.runner, operation.Values{
 		operation.ParamAllowPause: strconv.FormatBool(flags.allowPause), operation.ParamLockWait: flags.lockWait.String(),
-		operation.ParamReason: "mount the keys of " + fault.Names(flags.request.Names),
+		operation.ParamReason: "mount the keys of " + fault.JoinNames(flags.request.Names),
 	})
 }
 
 // followWatcherRoll follows the roll that the watcher starts after the edit, and returns its result. followed is false if there is no such
 // roll: the watcher is optional, and it never starts a roll that would pause the chain.
-func (ordinal *options) followRepair(cmd *cobra.Command, t *target, lockToken int64, lockWait time.Duration) (followed bool, _ error) {
+func (ordinal *globalOptions) followWatcherRoll(cmd *cobra.Command, t *target, lockToken int64, lockWait time.Duration) (followed bool, _ error) {
 	ctx, out := cmd.Context(), cmd.OutOrStdout()
-	fmt.Fprintf(out, "spec.drift lets reconcile deploy the pod template; waiting up to %s for its roll\n", repairDelay)
-	findWorkflow := func(name string) (runs.Found, error) { return ordinal.findRun(cmd, "workflow/"+name) }
-	var workflow *runs.Found
+	fmt.Fprintf(out, "spec.drift lets reconcile deploy the pod template; waiting up to %s for its roll\n", watcherRollTimeout)
+	findWorkflow := func(name string) (runs.FoundRun, error) { return ordinal.findRun(cmd, "workflow/"+name) }
+	var workflow *runs.FoundRun
 	var recordedRoll *v1alpha1.Operation
 	readStatus := func() {
 		if n, err := t.session.Store.Get(ctx); err == nil { // the next poll repeats a failed request
-			recordedRoll = rollAfter(n, lockToken)
+			recordedRoll = findRecordedRollAfter(n, lockToken)
 		}
 	}
-	pollFor(ctx, repairDelay, func() bool {
+	pollFor(ctx, watcherRollTimeout, func() bool {
 		readStatus()
-		workflow = rollWorkflow(t.network.Name, lockToken, findWorkflow)
+		workflow = findWatcherRollWorkflow(t.network.Name, lockToken, findWorkflow)
 		return workflow != nil || recordedRoll != nil
 	})
 	switch {
 	case workflow != nil:
 		t.run = workflow.Run
-		fmt.Fprintf(out, "%s: %s\n", t.run, t.what)
-		return true, t.followRun(cmd, workflow.Runner, runs.Watch{StartTimeout: startTimeout}, false)
+		fmt.Fprintf(out, "%s: %s\n", t.run, t.description)
+		return true, t.followRun(cmd, workflow.Runner, runs.FollowOptions{StartTimeout: workflowStartTimeout}, false)
 	case recordedRoll == nil:
 		return false, nil
 	}
@@ -80,17 +80,17 @@ func (ordinal *options) followRepair(cmd *cobra.Command, t *target, lockToken in
 		return true, err
 	}
 	// A user may have started this roll for only some validators, so check that no pod is outdated.
-	hasOutdatedPod := slices.ContainsFunc(workloads.Asked(), func(ordinal int) bool { return workloads.Each[ordinal].Old })
+	hasOutdatedPod := slices.ContainsFunc(workloads.ExpectedValidators(), func(ordinal int) bool { return workloads.ByOrdinal[ordinal].IsOutdated })
 	return recordedRoll != nil && recordedRoll.Phase == v1alpha1.OperationSucceeded && !hasOutdatedPod, nil
 }
 
 // findWatcherRollWorkflow returns the Argo Workflow of a roll that the watcher has submitted after the lock was held with lockToken. It
 // returns nil if there is no such Workflow.
-func rollWorkflow(networkName string, lockToken int64, findWorkflow func(string) (runs.Found, error)) *runs.Found {
+func findWatcherRollWorkflow(networkName string, lockToken int64, findWorkflow func(string) (runs.FoundRun, error)) *runs.FoundRun {
 	// The watcher names its Workflow after the lock's latest token. That token is usually lockToken, but can be lockToken+1: the watcher
 	// cannot check whether a plugin process still holds the lock, so it may have used up a token by trying to acquire the lock.
 	for _, tokenInName := range []int64{lockToken, lockToken + 1} {
-		if run, err := findWorkflow(runs.RepairName(networkName, tokenInName)); err == nil && run.Operation == operation.Roll {
+		if run, err := findWorkflow(runs.RepairWorkflowName(networkName, tokenInName)); err == nil && run.Operation == operation.Roll {
 			return &run
 		}
 	}
@@ -98,8 +98,8 @@ func rollWorkflow(networkName string, lockToken int64, findWorkflow func(string)
 }
 
 // findRecordedRollAfter returns the latest roll in the ValidatorNetwork's status whose fencing token is greater than token, or nil.
-func rollAfter(n *v1alpha1.ValidatorNetwork, token int64) *v1alpha1.Operation {
-	for _, op := range network.Operations(n) {
+func findRecordedRollAfter(n *v1alpha1.ValidatorNetwork, token int64) *v1alpha1.Operation {
+	for _, op := range network.OperationsNewestFirst(n) {
 		if op.Token > token && op.Type == operation.Roll {
 			return &op
 		}

@@ -25,16 +25,16 @@ func TestAddCandidateFollowsOnlyARollAfterItsEdits(t *testing.T) {
 		"an earlier roll":          {"repair-demo-1", operation.Roll, 1, false},
 		"another repair":           {"repair-demo-3", operation.ScaleUp, 3, false},
 	} {
-		found := rollWorkflow("demo", token, func(workflow string) (runs.Found, error) {
+		found := findWatcherRollWorkflow("demo", token, func(workflow string) (runs.FoundRun, error) {
 			if workflow != c.workflow {
-				return runs.Found{}, errors.New("the fake has no such run")
+				return runs.FoundRun{}, errors.New("the fake has no such run")
 			}
-			return runs.Found{Operation: c.operation}, nil
+			return runs.FoundRun{Operation: c.operation}, nil
 		})
 		require.Equal(t, c.follows, found != nil, name)
 
 		n := &v1alpha1.ValidatorNetwork{}
 		n.Status.LastOperation = &v1alpha1.Operation{Type: string(c.operation), Token: c.token}
-		require.Equal(t, c.follows, rollAfter(n, token) != nil, name)
+		require.Equal(t, c.follows, findRecordedRollAfter(n, token) != nil, name)
 	}
 }

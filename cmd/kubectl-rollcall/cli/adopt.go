@@ -33,10 +33,10 @@ type adoptFlags struct {
 	operatorKeys []string
 	chainOptions []string
 	yes, dryRun  bool
-	output       *output
+	output       *outputFlag
 }
 
-func (o *options) adopt() *cobra.Command {
+func (o *globalOptions) adoptCommand() *cobra.Command {
 	var f adoptFlags
 	cmd := &cobra.Command{
 		Use:   "adopt",
@@ -100,12 +100,12 @@ it has only watched.`,
 }
 
 // adoptionClients connects to the selected cluster and, for a network in several clusters, to each member cluster.
-func (o *options) adoptionClients(cmd *cobra.Command, clusters []string) (*kube.Clients, error) {
+func (o *globalOptions) adoptionClients(cmd *cobra.Command, clusters []string) (*kube.Clients, error) {
 	for i, name := range clusters {
 		clusters[i] = strings.TrimSpace(name)
 		if clusters[i] == "" || slices.Contains(clusters[:i], clusters[i]) {
 			return nil, fault.New(fault.Config, "--clusters has an empty or repeated name").
-				Hint("name each member's context once, as in --clusters east,west,north")
+				WithAdvice("name each member's context once, as in --clusters east,west,north")
 		}
 	}
 	session, err := o.connect(cmd, "")
@@ -130,14 +130,14 @@ func (f *adoptFlags) inspectCRDs(ctx context.Context, clients *kube.Clients) {
 		clusters = []string{""}
 	}
 	for _, cluster := range clusters {
-		missingCRDs, _ := crds.Missing(clients.In(cluster))
+		missingCRDs, _ := crds.Missing(clients.ForCluster(cluster))
 		if f.dryRun && slices.Contains(missingCRDs, v1alpha1.NetworkResource.Resource) {
-			f.WithoutCRDs = append(f.WithoutCRDs, cluster)
+			f.ClustersWithoutCRDs = append(f.ClustersWithoutCRDs, cluster)
 			continue
 		}
-		unknownFields, _ := crds.UnknownFields(ctx, clients.In(cluster))
+		unknownFields, _ := crds.UnknownFields(ctx, clients.ForCluster(cluster))
 		if slices.Contains(unknownFields, "ValidatorNetwork.spec.workload.followers") {
-			f.OlderCRDs = true
+			f.HasOutdatedCRDs = true
 		}
 	}
 }
@@ -146,7 +146,7 @@ func (f *adoptFlags) inspectCRDs(ctx context.Context, clients *kube.Clients) {
 func (f *adoptFlags) parse() (err error) {
 	if f.Selector, err = labels.Parse(f.selector); err != nil {
 		return fault.New(fault.Config, "--selector is not a label selector").Because("%w", err).
-			Hint("use the form app.kubernetes.io/name=pocketd")
+			WithAdvice("use the form app.kubernetes.io/name=pocketd")
 	}
 	f.RPCPort = int32(f.rpcPort)
 	f.Stake = strings.TrimSpace(f.Stake)
@@ -160,8 +160,8 @@ func (f *adoptFlags) parse() (err error) {
 	for _, text := range f.chainOptions {
 		name, value, ok := strings.Cut(text, "=")
 		if !ok {
-			return fault.New(fault.Config, "--chain-option %+q is not NAME=VALUE", fault.Clip(text, 80)).
-				Hint("docs/reference/chains.md lists the options")
+			return fault.New(fault.Config, "--chain-option %+q is not NAME=VALUE", fault.Truncate(text, 80)).
+				WithAdvice("docs/reference/chains.md lists the options")
 		}
 		f.ChainOptions[strings.TrimSpace(name)] = strings.TrimSpace(value)
 	}
@@ -171,14 +171,14 @@ func (f *adoptFlags) parse() (err error) {
 		name = strings.ToLower(strings.TrimSpace(name))
 		if !ok || name == "" {
 			return fault.New(fault.Config, "--operator-key is not NAME=FILE").
-				Hint("save the key in a file, and add for example --operator-key erin=erin.mnemonic")
+				WithAdvice("save the key in a file, and add for example --operator-key erin=erin.mnemonic")
 		}
 		if f.OperatorKeys[name] != nil {
-			return fault.New(fault.Config, "--operator-key names %s twice", name).Hint("give each validator one key")
+			return fault.New(fault.Config, "--operator-key names %s twice", name).WithAdvice("give each validator one key")
 		}
 		if f.OperatorKeys[name], err = readOperatorKey(path); err != nil {
 			return fault.New(fault.Config, "cannot use the file of --operator-key %s", name).Because("%w", err).
-				Hint("save only the mnemonic, or the private key in hex, in that file")
+				WithAdvice("save only the mnemonic, or the private key in hex, in that file")
 		}
 	}
 	return nil
@@ -206,19 +206,19 @@ func readOperatorKey(path string) (keys.Secret, error) {
 // printAndApply prints a proposal, and applies it if the user agrees.
 func (f *adoptFlags) printAndApply(cmd *cobra.Command, proposal *adopt.Proposal) error {
 	out := cmd.OutOrStdout()
-	if f.output.structured() {
+	if f.output.isStructured() {
 		out = cmd.ErrOrStderr()
 	}
 	changes := proposal.Changes()
-	if f.PauseRollouts && proposal.Pauses() != "" {
-		changes = append(changes, proposal.Pauses())
+	if f.PauseRollouts && proposal.DescribeRolloutPause() != "" {
+		changes = append(changes, proposal.DescribeRolloutPause())
 	}
-	if err := writeAdoption(out, callerOf(cmd), proposal, changes); err != nil {
+	if err := writeAdoption(out, callerFromFlags(cmd), proposal, changes); err != nil {
 		return err
 	}
 	switch {
 	case len(changes) == 0:
-	case f.dryRun && len(f.operatorKeys) > 0 && f.output.structured():
+	case f.dryRun && len(f.operatorKeys) > 0 && f.output.isStructured():
 		fmt.Fprintln(out,
 			"Dry run: nothing was applied. The manifests omit operator keys; store them by running the command without --dry-run.")
 	case f.dryRun:
@@ -227,9 +227,9 @@ func (f *adoptFlags) printAndApply(cmd *cobra.Command, proposal *adopt.Proposal)
 		if err := f.apply(cmd, proposal); err != nil {
 			return err
 		}
-		fmt.Fprintln(out, "Applied. Next:", callerOf(cmd).Line(remedy.Verify().Of(proposal.Network.Namespace, proposal.Network.Name)))
+		fmt.Fprintln(out, "Applied. Next:", callerFromFlags(cmd).Line(remedy.Verify().ForNetwork(proposal.Network.Namespace, proposal.Network.Name)))
 	}
-	if !f.output.structured() {
+	if !f.output.isStructured() {
 		return nil
 	}
 	items, err := proposal.Manifests()
@@ -240,7 +240,7 @@ func (f *adoptFlags) printAndApply(cmd *cobra.Command, proposal *adopt.Proposal)
 }
 
 func (f *adoptFlags) apply(cmd *cobra.Command, proposal *adopt.Proposal) (err error) {
-	if err := proposal.Check(cmd.Context()); err != nil {
+	if err := proposal.DryRun(cmd.Context()); err != nil {
 		return err
 	}
 	if !f.yes {
@@ -254,16 +254,16 @@ func (f *adoptFlags) apply(cmd *cobra.Command, proposal *adopt.Proposal) (err er
 	}
 	pauseRollouts := f.PauseRollouts
 	// Offer to pause the rollouts only on a terminal. A script that answers the first question does not expect a second question.
-	canAsk := !f.yes && interactive(cmd)
-	if !pauseRollouts && canAsk && proposal.Pauses() != "" {
-		if pauseRollouts, err = confirm(cmd, "Also "+proposal.Pauses()+"?"); err != nil {
+	canAsk := !f.yes && isInteractive(cmd)
+	if !pauseRollouts && canAsk && proposal.DescribeRolloutPause() != "" {
+		if pauseRollouts, err = confirm(cmd, "Also "+proposal.DescribeRolloutPause()+"?"); err != nil {
 			return err
 		}
 	}
 	if err := proposal.Apply(cmd.Context()); err != nil || !pauseRollouts {
 		return err
 	}
-	return proposal.Pause(cmd.Context())
+	return proposal.PauseRollouts(cmd.Context())
 }
 
 // manifestList is the output of adopt in JSON and YAML. kubectl apply and kustomize accept it.

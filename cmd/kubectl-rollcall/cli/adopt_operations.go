@@ -22,7 +22,7 @@ type footnotes []footnote
 
 // addReason adds a reason to the footnote with the given fix, and creates that footnote if needed. It returns the footnote's reference, such
 // as " [1]", or an empty string if reason is empty.
-func (notes *footnotes) mark(reason string, fix remedy.Advice) string {
+func (notes *footnotes) addReason(reason string, fix remedy.Advice) string {
 	if reason == "" {
 		return ""
 	}
@@ -37,7 +37,7 @@ func (notes *footnotes) mark(reason string, fix remedy.Advice) string {
 
 // writeSupportedOperations prints for each chain node whether the operations roll, upgrade and resync will work. Footnotes explain what the
 // user must change first.
-func writeOperations(w io.Writer, caller remedy.Caller, nodes []adopt.Node) error {
+func writeSupportedOperations(w io.Writer, caller remedy.Caller, nodes []adopt.Node) error {
 	var notes footnotes
 	fmt.Fprintln(w)
 	table := newTable(w)
@@ -48,11 +48,11 @@ func writeOperations(w io.Writer, caller remedy.Caller, nodes []adopt.Node) erro
 			continue
 		}
 		fmt.Fprint(table, node.Name)
-		for _, verdict := range []capability.Verdict{supported.Roll, supported.Upgrade, supported.Resync} {
-			fmt.Fprintf(table, "\t%s%s", verdict.Answer, notes.mark(verdict.Reason, verdict.Fix))
+		for _, verdict := range []capability.Prediction{supported.Roll, supported.Upgrade, supported.Resync} {
+			fmt.Fprintf(table, "\t%s%s", verdict.Support, notes.addReason(verdict.Reason, verdict.Advice))
 		}
 		if supported.ResyncByJob {
-			fmt.Fprint(table, notes.mark("without rollcall-node, a Job restores the data from an archive",
+			fmt.Fprint(table, notes.addReason("without rollcall-node, a Job restores the data from an archive",
 				remedy.Text("set resyncJob.enabled=true in Rollcall's chart, and add --snapshot URL to the operation")))
 		}
 		fmt.Fprintln(table)
@@ -67,7 +67,7 @@ func writeOperations(w io.Writer, caller remedy.Caller, nodes []adopt.Node) erro
 			reasons = append(reasons, merged.text())
 		}
 		fmt.Fprintf(w, "[%d] %s\n", i+1, strings.Join(reasons, "\n    "))
-		if !note.fix.Empty() {
+		if !note.fix.IsEmpty() {
 			fmt.Fprintf(w, "    fix: %s\n", caller.Render(note.fix))
 		}
 	}

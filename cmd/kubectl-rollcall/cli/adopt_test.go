@@ -24,11 +24,11 @@ func TestOnlyADryRunOfAdoptNeedsNoCRDs(t *testing.T) {
 
 func TestAdoptPrintsEachNeededChangeOnce(t *testing.T) {
 	t.Parallel()
-	yes := capability.Verdict{Answer: capability.Yes}
-	no := capability.Verdict{Answer: capability.No, Reason: "no controller recreates pod seed under its name", Fix: remedy.Text("run the node in a StatefulSet")}
+	yes := capability.Prediction{Support: capability.Supported}
+	no := capability.Prediction{Support: capability.Unsupported, Reason: "no controller recreates pod seed under its name", Advice: remedy.Text("run the node in a StatefulSet")}
 	works := &adopt.Operations{Roll: yes, Upgrade: yes, Resync: yes, ResyncByJob: true}
 	var out strings.Builder
-	require.NoError(t, writeOperations(&out, remedy.Caller{}, []adopt.Node{
+	require.NoError(t, writeSupportedOperations(&out, remedy.Caller{}, []adopt.Node{
 		{Name: "alice", Operations: works}, {Name: "ignored"}, {Name: "seed", Operations: &adopt.Operations{Roll: no, Upgrade: no, Resync: no}}, {Name: "sentry", Operations: works},
 	}))
 	want, err := os.ReadFile("testdata/adopt-operations.golden")

@@ -22,19 +22,19 @@ func writeAdoption(w io.Writer, caller remedy.Caller, proposal *adopt.Proposal, 
 		options = append(options, name+"="+spec.Chain.Options[name])
 	}
 	stake := spec.Stake.Amount + " for each later validator"
-	if adapters.Stakeless(spec.Chain) {
+	if adapters.IsStakeless(spec.Chain) {
 		stake = "none; the validator set does not come from x/staking, so Rollcall sends no transaction"
 	}
 	fmt.Fprintf(w, "Chain:    %q at height %d\nOptions:  %s\nStake:    %s\n\n",
 		spec.Chain.ChainID, proposal.Height, strings.Join(options, " "), stake)
 
 	table := newTable(w)
-	heading := "NAME" + column(spec.Clusters != nil, "CLUSTER")
+	heading := "NAME" + optionalColumn(spec.Clusters != nil, "CLUSTER")
 	fmt.Fprintln(table, heading+"\tROLE\tWORKLOAD\tADDRESS\tCONSENSUS KEY\tSTATE\tPOWER\tOPERATOR\tROLLCALL CAN")
 	for _, node := range proposal.Nodes {
-		name := node.Name + column(spec.Clusters != nil, node.Cluster)
+		name := node.Name + optionalColumn(spec.Clusters != nil, node.Cluster)
 		fmt.Fprintf(table, "%s\t%s\t%s\t%.8s\t%s\t%s\t%d\t%s\t%s\n",
-			name, node.Role, node.Workload, node.Address, cmp.Or(node.Key, "-"), node.State, node.Power, cmp.Or(node.Operator, "-"), abilities(node))
+			name, node.Role, node.Workload, node.Address, cmp.Or(node.KeyLocation, "-"), node.State, node.Power, cmp.Or(node.Operator, "-"), describeAbilities(node))
 	}
 	if err := table.Flush(); err != nil {
 		return err
@@ -42,7 +42,7 @@ func writeAdoption(w io.Writer, caller remedy.Caller, proposal *adopt.Proposal, 
 	if notes := adoptionNotes(proposal); notes != nil {
 		fmt.Fprintf(w, "\n%s\n", strings.Join(notes, "\n"))
 	}
-	if err := writeOperations(w, caller, proposal.Nodes); err != nil {
+	if err := writeSupportedOperations(w, caller, proposal.Nodes); err != nil {
 		return err
 	}
 	writeHazards(w, caller, proposal.Hazards)
@@ -57,11 +57,11 @@ func writeAdoption(w io.Writer, caller remedy.Caller, proposal *adopt.Proposal, 
 // writeHazards prints the settings that could hinder a later upgrade or recovery, each with the advice that fixes it.
 func writeHazards(w io.Writer, caller remedy.Caller, hazards []adopt.Hazard) {
 	if len(hazards) > 0 {
-		fmt.Fprintf(w, "\n%s\n", paint(w, yellow, "Hazards:"))
+		fmt.Fprintf(w, "\n%s\n", colourize(w, yellow, "Hazards:"))
 	}
 	var findings []finding
 	for _, hazard := range hazards {
-		findings = append(findings, finding{hazard.Message, caller.Render(hazard.Fix)})
+		findings = append(findings, finding{hazard.Message, caller.Render(hazard.Advice)})
 	}
 	for _, group := range groupFindings(findings) {
 		fmt.Fprintf(w, "- %s\n", strings.Join(group.messages, "\n  "))
@@ -79,7 +79,7 @@ func adoptionNotes(proposal *adopt.Proposal) (notes []string) {
 	note := func(format string, args ...any) {
 		perNode = append(perNode, finding{message: fmt.Sprintf(format, args...)})
 	}
-	needsOperatorKeys := !spec.Keys.Offline && !adapters.Stakeless(spec.Chain)
+	needsOperatorKeys := !spec.Keys.Offline && !adapters.IsStakeless(spec.Chain)
 	for _, node := range proposal.Nodes {
 		switch {
 		case strings.Contains(node.Name, "@"): // named NAME@CLUSTER because a managed chain node has the same name; it cannot become a candidate
@@ -104,12 +104,12 @@ func adoptionNotes(proposal *adopt.Proposal) (notes []string) {
 }
 
 // describeAbilities lists what Rollcall can do with a chain node after the adoption, for example "watch,restart".
-func abilities(node adopt.Node) string {
+func describeAbilities(node adopt.Node) string {
 	if node.Role == adopt.Ignored {
 		return "-"
 	}
 	actions := []string{"watch"}
-	if node.Operations != nil && node.Operations.Roll.Answer != capability.No {
+	if node.Operations != nil && node.Operations.Roll.Support != capability.Unsupported {
 		actions = append(actions, "restart")
 	}
 	if node.Account != "" {

@@ -22,7 +22,7 @@ func TestAdoptOffersOnlyNodesThatCanBeSpares(t *testing.T) {
 
 func TestAdoptListsWhatRollcallCanDoWithANode(t *testing.T) {
 	t.Parallel()
-	rolls, stays := &adopt.Operations{Roll: capability.Verdict{Answer: capability.Yes}}, &adopt.Operations{Roll: capability.Verdict{Answer: capability.No}}
+	rolls, stays := &adopt.Operations{Roll: capability.Prediction{Support: capability.Supported}}, &adopt.Operations{Roll: capability.Prediction{Support: capability.Unsupported}}
 	for want, v := range map[string]adopt.Node{
 		"-":                   {Role: adopt.Ignored},
 		"watch":               {Role: adopt.Validator, Operations: stays},
@@ -30,6 +30,6 @@ func TestAdoptListsWhatRollcallCanDoWithANode(t *testing.T) {
 		"watch,restart,stake": {Role: adopt.Validator, Operations: rolls, Account: "cosmos1a"},
 		"watch,stake":         {Role: adopt.Spare, Account: "cosmos1a"}, // it has no pod yet
 	} {
-		require.Equal(t, want, abilities(v))
+		require.Equal(t, want, describeAbilities(v))
 	}
 }

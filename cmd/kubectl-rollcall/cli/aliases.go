@@ -11,7 +11,7 @@ import (
 )
 
 // addFlagAlias lets the user write --aliasName for the flag --name. Related commands use different names for the same setting.
-func alias(set *pflag.FlagSet, name, aliasName string) {
+func addFlagAlias(set *pflag.FlagSet, name, aliasName string) {
 	set.Lookup(name).Usage += " (or --" + aliasName + ")"
 	normalize := set.GetNormalizeFunc()
 	set.SetNormalizeFunc(func(set *pflag.FlagSet, given string) pflag.NormalizedName {
@@ -27,12 +27,12 @@ func alias(set *pflag.FlagSet, name, aliasName string) {
 func addAliases(cmd *cobra.Command, op operation.Operation) {
 	set := cmd.Flags()
 	if set.Lookup("sha256") != nil {
-		alias(set, "sha256", "snapshot-sha256")
+		addFlagAlias(set, "sha256", "snapshot-sha256")
 	}
 	switch {
 	case op.Command.Argument == operation.ParamImage:
 		set.String(operation.ParamImage, "", "the same as the argument IMAGE")
-	case op.Command.Argument == "" && op.Accepts(operation.ParamImage):
+	case op.Command.Argument == "" && op.HasParameter(operation.ParamImage):
 		cmd.Use += " [IMAGE]"
 		cmd.Args = cobra.MaximumNArgs(1)
 	}
@@ -45,7 +45,7 @@ func normalizeImageArg(cmd *cobra.Command, op operation.Operation, args []string
 	switch positional := op.Command.Argument == operation.ParamImage; {
 	case flag == nil:
 	case flag.Changed && len(args) > 0:
-		return nil, fault.New(fault.Config, "the image is specified twice").Hint("omit --image or the argument")
+		return nil, fault.New(fault.Config, "the image is specified twice").WithAdvice("omit --image or the argument")
 	case flag.Changed && positional:
 		return []string{flag.Value.String()}, nil
 	case len(args) > 0 && !positional:
@@ -53,7 +53,7 @@ func normalizeImageArg(cmd *cobra.Command, op operation.Operation, args []string
 		// registry or a tag.
 		if !strings.ContainsAny(args[0], ":/") {
 			return nil, fault.New(fault.Config, "%s takes no validator, and %q has neither a registry nor a tag", op.Name, args[0]).
-				Hint("omit the argument, or specify an image with --image")
+				WithAdvice("omit the argument, or specify an image with --image")
 		}
 		return nil, cmd.Flags().Set(operation.ParamImage, args[0])
 	}

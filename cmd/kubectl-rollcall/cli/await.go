@@ -11,10 +11,10 @@ import (
 const (
 	// workflowStartTimeout is how long a Workflow may wait for an Argo controller to start it. After that, the plugin deletes a Workflow that
 	// it has submitted.
-	startTimeout = time.Minute
+	workflowStartTimeout = time.Minute
 	// statusPollInterval is how often the ValidatorNetwork's status is checked. The last line of the run's log also triggers a check, so this
 	// interval matters only if the log is unavailable.
-	statusPoll = 2 * time.Second
+	statusPollInterval = 2 * time.Second
 )
 
 // awaitRun waits until a run (the Workflow or Job of an operation) has ended.
@@ -22,8 +22,8 @@ const (
 // The ValidatorNetwork's status shows a success several seconds before the Workflow or Job does, so awaitRun watches both. succeededEarly is
 // true if the status showed the success first. A failure in the status does not end the wait, because the Argo or Job controller may still
 // retry the run.
-func (t *target) await(
-	ctx context.Context, runner runs.Runner, watch runs.Watch, logs *logFollower, dryRun bool,
+func (t *target) awaitRun(
+	ctx context.Context, runner runs.Runner, watch runs.FollowOptions, logs *logStreamer, dryRun bool,
 ) (outcome runs.Outcome, succeededEarly bool, err error) {
 	run := t.run
 	followCtx, stop := context.WithCancel(ctx)
@@ -31,7 +31,7 @@ func (t *target) await(
 	var statusPoller sync.WaitGroup
 	if !dryRun { // a dry run is not recorded in the ValidatorNetwork's status
 		statusPoller.Go(func() {
-			succeededEarly = t.awaitSuccess(followCtx, run, logs.Released())
+			succeededEarly = t.awaitSuccess(followCtx, run, logs.LockReleased())
 			stop()
 		})
 	}
@@ -52,9 +52,9 @@ func (t *target) awaitSuccess(ctx context.Context, run runs.Run, checkNow <-chan
 		case <-ctx.Done():
 			return false
 		case <-checkNow:
-		case <-time.After(statusPoll):
+		case <-time.After(statusPollInterval):
 		}
-		if t.succeeded(ctx, run) {
+		if t.hasSucceeded(ctx, run) {
 			return true
 		}
 	}
@@ -63,25 +63,25 @@ func (t *target) awaitSuccess(ctx context.Context, run runs.Run, checkNow <-chan
 // hasSucceeded reports whether the ValidatorNetwork's status records the success of the run's operation, and the run no longer holds the
 // network's lock. Another run may hold the lock already. hasSucceeded returns false after any error, such as a missing permission to read the
 // lock. The caller then gets the result from the Workflow or Job.
-func (t *target) succeeded(ctx context.Context, run runs.Run) bool {
+func (t *target) hasSucceeded(ctx context.Context, run runs.Run) bool {
 	s, operation := t.session, string(t.session.Common.Operation)
 	n, err := s.Store.Get(ctx)
-	if err != nil || runs.Succeeded(n, run.UID, operation) == nil {
+	if err != nil || runs.FindSucceededOperation(n, run.UID, operation) == nil {
 		return false
 	}
-	networkLock, err := s.LockView(n)
+	networkLock, err := s.NewReadOnlyLock(n)
 	if err != nil {
 		return false
 	}
-	lockState, err := networkLock.Look(ctx)
+	lockState, err := networkLock.InspectHolder(ctx)
 	if err != nil {
 		return false
 	}
-	if lockState.Info.Held && lockState.Info.Holder.Run.UID == run.UID {
+	if lockState.Info.IsHeld && lockState.Info.Holder.Run.UID == run.UID {
 		return false
 	}
 	// Read the status again. Since the first read, a retry of the run may have overwritten the operation's entry and released the lock. This
 	// can happen if the cluster runs an older Rollcall image.
 	n, err = s.Store.Get(ctx)
-	return err == nil && runs.Succeeded(n, run.UID, operation) != nil
+	return err == nil && runs.FindSucceededOperation(n, run.UID, operation) != nil
 }

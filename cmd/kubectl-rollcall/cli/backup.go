@@ -15,14 +15,14 @@ import (
 )
 
 // parseBackupLocation parses the location of a backup: "-" for standard input or output, a file name, or configmap/NAME.
-func parsePlace(text string) (location backup.Place, err error) {
+func parseBackupLocation(text string) (location backup.Location, err error) {
 	if err = location.UnmarshalText([]byte(text)); err != nil {
 		err = fault.New(fault.Config, "%q %w", text, err)
 	}
 	return location, err
 }
 
-func (o *options) backup() *cobra.Command {
+func (o *globalOptions) backupCommand() *cobra.Command {
 	var destination string
 	var recipients []string
 	cmd := &cobra.Command{
@@ -33,11 +33,11 @@ func (o *options) backup() *cobra.Command {
   kubectl rollcall backup --to demo.yaml --recipient age1...   # with the keys, encrypted`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			location, err := parsePlace(destination)
+			location, err := parseBackupLocation(destination)
 			if err != nil {
 				return err
 			}
-			session, _, err := o.find(cmd, "")
+			session, _, err := o.loadNetworkWithReason(cmd, "")
 			if err != nil {
 				return err
 			}
@@ -54,11 +54,11 @@ func (o *options) backup() *cobra.Command {
 	return cmd
 }
 
-func (o *options) restore() *cobra.Command {
+func (o *globalOptions) restoreCommand() *cobra.Command {
 	var yes, dryRun bool
 	var identityFile string
 	var lockWait time.Duration
-	var output *output
+	var output *outputFlag
 	cmd := &cobra.Command{
 		Use:   "restore FROM",
 		Short: "Restore the network's state from a backup, after showing the differences",
@@ -67,13 +67,13 @@ func (o *options) restore() *cobra.Command {
   kubectl rollcall restore demo.yaml --identity key.txt   # also restore missing keys`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			location, err := parsePlace(args[0])
+			location, err := parseBackupLocation(args[0])
 			if err != nil {
 				return err
 			}
 			if location == "-" && !yes && !dryRun {
 				return fault.New(fault.Config, "cannot ask for confirmation when the backup is read from standard input").
-					Hint("add --yes or --dry-run")
+					WithAdvice("add --yes or --dry-run")
 			}
 			session, err := o.connect(cmd, "")
 			if err != nil {
@@ -82,7 +82,7 @@ func (o *options) restore() *cobra.Command {
 			session.Common.DryRun = dryRun
 			config := restorestate.Config{Common: session.Common, From: location, IdentityFile: identityFile, LockWait: lockWait}
 			var differences strings.Builder
-			stepResult, err := restorestate.Restore(cmd.Context(), session, config, io.MultiWriter(&differences, output.progress(cmd)), func() (bool, error) {
+			stepResult, err := restorestate.Restore(cmd.Context(), session, config, io.MultiWriter(&differences, output.progressWriter(cmd)), func() (bool, error) {
 				if yes {
 					return true, nil
 				}

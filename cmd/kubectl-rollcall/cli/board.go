@@ -21,10 +21,10 @@ import (
 
 // defaultBoardPort is the default port of the board, Rollcall's web dashboard. The port is fixed, so that an open browser tab reconnects when
 // the command is restarted.
-const boardPort = 7655
+const defaultBoardPort = 7655
 
-func (o *options) board() *cobra.Command {
-	port, open := boardPort, true
+func (o *globalOptions) boardCommand() *cobra.Command {
+	port, open := defaultBoardPort, true
 	cmd := &cobra.Command{
 		Use:   "board",
 		Short: "Serve a dashboard of signatures, fault tolerance and operations",
@@ -35,7 +35,7 @@ The dashboard has no authentication: every user of this host can open it. It sho
 names of validators and users, and the reasons given for operations.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			session, validatorNetwork, err := o.read(cmd)
+			session, validatorNetwork, err := o.loadNetwork(cmd)
 			if err != nil {
 				return err
 			}
@@ -48,7 +48,7 @@ names of validators and users, and the reasons given for operations.`,
 			if open {
 				openBrowser(address)
 			}
-			return boardOf(cmd, session, validatorNetwork).Serve(cmd.Context(), listener)
+			return newBoard(cmd, session, validatorNetwork).Serve(cmd.Context(), listener)
 		},
 	}
 	cmd.Flags().IntVar(&port, "port", port, "port on 127.0.0.1; without this flag, a free port is used if the default is in use")
@@ -57,10 +57,10 @@ names of validators and users, and the reasons given for operations.`,
 }
 
 // newBoard returns a dashboard that reads a network from outside the cluster, with the user's credentials.
-func boardOf(cmd *cobra.Command, s *step.Session, n *v1alpha1.ValidatorNetwork) *board.Board {
+func newBoard(cmd *cobra.Command, s *step.Session, n *v1alpha1.ValidatorNetwork) *board.Board {
 	quietSession := *s
-	quietSession.LogTo(slog.New(slog.DiscardHandler)) // the page shows the errors that matter
-	return board.New(board.Outside(&quietSession), n, board.Options{Caller: callerOf(cmd)})
+	quietSession.SetLogger(slog.New(slog.DiscardHandler)) // the page shows the errors that matter
+	return board.New(board.PluginSource(&quietSession), n, board.Options{Caller: callerFromFlags(cmd)})
 }
 
 // listenForBoard listens on a loopback port. If that fails and the user has not set --port, it uses any free port.
@@ -74,7 +74,7 @@ func listenForBoard(ctx context.Context, port int, portIsExplicit bool, log io.W
 		listener, err = listen(0)
 	}
 	if err != nil {
-		return nil, fault.New(fault.Config, "cannot serve the board").Wrap(err).Hint("choose another --port, or omit the flag")
+		return nil, fault.New(fault.Config, "cannot serve the board").Wrap(err).WithAdvice("choose another --port, or omit the flag")
 	}
 	return listener, nil
 }

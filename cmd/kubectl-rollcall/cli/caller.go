@@ -12,7 +12,7 @@ import (
 // callerFromFlags returns the flags with which the user has selected the cluster and the network, such as --context and --namespace. When
 // Rollcall suggests a command to the user, it adds these flags, because the command could otherwise act on another network. The result never
 // includes a credential.
-func callerOf(cmd *cobra.Command) remedy.Caller {
+func callerFromFlags(cmd *cobra.Command) remedy.Caller {
 	flags := cmd.Root().PersistentFlags()
 	value := func(name string) string { return flags.Lookup(name).Value.String() }
 	caller := remedy.Caller{
@@ -27,7 +27,7 @@ func callerOf(cmd *cobra.Command) remedy.Caller {
 			caller.Flags = append(caller.Flags, "--"+name, value)
 		}
 	}
-	caller.Server = withoutUser(value("server"))
+	caller.Server = withoutCredentials(value("server"))
 	for _, name := range []string{"cluster", "user", "as"} {
 		add(name, value(name))
 	}
@@ -41,14 +41,14 @@ func callerOf(cmd *cobra.Command) remedy.Caller {
 
 // callerWithoutNetwork is like callerFromFlags, but omits the namespace and the network. Commands that print a manifest use it, because the
 // manifest itself specifies both.
-func applierOf(cmd *cobra.Command) remedy.Caller {
-	caller := callerOf(cmd)
+func callerWithoutNetwork(cmd *cobra.Command) remedy.Caller {
+	caller := callerFromFlags(cmd)
 	caller.Namespace, caller.Network = "", ""
 	return caller
 }
 
 // withoutCredentials removes "user:password@" from a server's address. The address may lack its scheme.
-func withoutUser(server string) string {
+func withoutCredentials(server string) string {
 	at := strings.LastIndex(server, "@")
 	if scheme, _, found := strings.Cut(server[:at+1], "://"); found {
 		return scheme + "://" + server[at+1:]

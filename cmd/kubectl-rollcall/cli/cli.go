@@ -23,14 +23,14 @@ import (
 )
 
 // globalOptions holds the flags that all commands accept.
-type options struct {
+type globalOptions struct {
 	flags   *genericclioptions.ConfigFlags
 	network string // the name of the ValidatorNetwork, from --network
 }
 
 // Command returns the root command. Building it needs no cluster.
 func Command() *cobra.Command {
-	o := &options{flags: genericclioptions.NewConfigFlags(true)}
+	o := &globalOptions{flags: genericclioptions.NewConfigFlags(true)}
 	root := &cobra.Command{
 		Use:           "kubectl-rollcall",
 		Short:         "Operate a proof-of-stake validator set on Kubernetes",
@@ -42,17 +42,17 @@ func Command() *cobra.Command {
 	o.addGlobalFlags(root)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return usageError(cmd, fault.Config, err) })
 
-	operations := append(o.operationCommands(), o.reinstate())
+	operations := append(o.operationCommands(), o.reinstateCommand())
 	o.completeValidatorArgs(operations)
-	addGroup(root, "inspect", "Inspect a network:", o.status(), o.history(), o.followCommand(), o.plan(), o.verify(), o.board())
-	addGroup(root, "operate", "Change a network:", append(operations, o.addCandidate(), o.tx())...)
+	addGroup(root, "inspect", "Inspect a network:", o.statusCommand(), o.historyCommand(), o.followCommand(), o.planCommand(), o.verifyCommand(), o.boardCommand())
+	addGroup(root, "operate", "Change a network:", append(operations, o.addCandidateCommand(), o.txCommand())...)
 	for _, cmd := range operations {
 		if slices.Contains([]string{operation.Recover, operation.Resync, operation.Unjail}, cmd.Name()) {
 			cmd.GroupID = "recover"
 		}
 	}
-	addGroup(root, "recover", "Troubleshoot and recover:", o.doctor(), o.lock(), o.forceUnlock(), o.backup(), o.restore(), o.forgetChain())
-	addGroup(root, "create", "Create or adopt a network:", o.adopt(), o.create(), o.clusters(), o.rbac(), o.profile())
+	addGroup(root, "recover", "Troubleshoot and recover:", o.doctorCommand(), o.lockCommand(), o.forceUnlockCommand(), o.backupCommand(), o.restoreCommand(), o.forgetChainCommand())
+	addGroup(root, "create", "Create or adopt a network:", o.adoptCommand(), o.newCommand(), o.clustersCommand(), o.rbacCommand(), o.profileCommand())
 	addGroup(root, "other", "Other commands:", versionCommand())
 	root.SetHelpCommandGroupID("other")
 	root.SetCompletionCommandGroupID("other")
@@ -71,7 +71,7 @@ func addGroup(root *cobra.Command, id, title string, commands ...*cobra.Command)
 
 // addGlobalFlags adds --network and kubectl's connection flags. As in kubectl, most of the connection flags are hidden from the help of the
 // individual commands.
-func (o *options) addGlobalFlags(root *cobra.Command) {
+func (o *globalOptions) addGlobalFlags(root *cobra.Command) {
 	flags := root.PersistentFlags()
 	o.flags.AddFlags(flags)
 	flags.VisitAll(func(f *pflag.Flag) {
@@ -79,33 +79,33 @@ func (o *options) addGlobalFlags(root *cobra.Command) {
 	})
 	root.SetUsageTemplate(root.UsageTemplate() + "\nThe other connection flags of kubectl, such as --as and --token, are also accepted.\n")
 	flags.StringVar(&o.network, "network", "", "name of the ValidatorNetwork; optional if the namespace has only one")
-	completeFlag(root, "network", completeValue(o.networks))
+	completeFlag(root, "network", completeValue(o.networkNames))
 }
 
 // loadNetworkWithReason connects to the cluster, and reads the ValidatorNetwork. If the command later acquires the network's lock, reason is
 // recorded in the lock.
-func (o *options) find(cmd *cobra.Command, reason string) (*step.Session, *v1alpha1.ValidatorNetwork, error) {
+func (o *globalOptions) loadNetworkWithReason(cmd *cobra.Command, reason string) (*step.Session, *v1alpha1.ValidatorNetwork, error) {
 	session, err := o.connect(cmd, reason)
 	if err == nil {
-		err = session.Find(cmd.Context())
+		err = session.FindNetwork(cmd.Context())
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	n, err := session.Discover(cmd.Context())
+	n, err := session.ReadAcrossClusters(cmd.Context())
 	return session, n, err
 }
 
 // connect returns a session, which holds the Kubernetes clients, for the cluster and the namespace that the flags select.
-func (o *options) connect(cmd *cobra.Command, reason string) (*step.Session, error) {
+func (o *globalOptions) connect(cmd *cobra.Command, reason string) (*step.Session, error) {
 	loader := o.flags.ToRawKubeConfigLoader()
 	config, err := loader.ClientConfig()
 	if err != nil {
-		return nil, fault.New(fault.Config, "cannot load the kubeconfig").Wrap(err).Hint("set KUBECONFIG, or add --kubeconfig FILE")
+		return nil, fault.New(fault.Config, "cannot load the kubeconfig").Wrap(err).WithAdvice("set KUBECONFIG, or add --kubeconfig FILE")
 	}
 	namespace, _, err := loader.Namespace()
 	if err != nil {
-		return nil, fault.New(fault.Config, "cannot determine the namespace").Wrap(err).Hint("add -n NAMESPACE")
+		return nil, fault.New(fault.Config, "cannot determine the namespace").Wrap(err).WithAdvice("add -n NAMESPACE")
 	}
 	if err := kube.Login(config, kube.LoginTimeout); err != nil {
 		return nil, err
@@ -113,16 +113,16 @@ func (o *options) connect(cmd *cobra.Command, reason string) (*step.Session, err
 	common := &step.Common{
 		Network: o.network, Namespace: namespace, Reason: reason, RunUID: string(uuid.NewUUID()),
 		// Steps that run in the cluster read the same variables. Only a network that spans several clusters needs them.
-		Cluster: os.Getenv(step.Prefix + "_CLUSTER"), ClustersKubeconfig: os.Getenv(step.Prefix + "_CLUSTERS_KUBECONFIG"),
+		Cluster: os.Getenv(step.EnvPrefix + "_CLUSTER"), ClustersKubeconfig: os.Getenv(step.EnvPrefix + "_CLUSTERS_KUBECONFIG"),
 	}
-	s, err := step.Connect(cmd.Name(), *common, config, namespace, slog.New(&noticeHandler{out: cmd.ErrOrStderr(), caller: callerOf(cmd)}))
+	s, err := step.Connect(cmd.Name(), *common, config, namespace, slog.New(&noticeHandler{out: cmd.ErrOrStderr(), caller: callerFromFlags(cmd)}))
 	if err == nil && common.ClustersKubeconfig == "" {
-		s.Reach = o.contexts(s).Reach
+		s.ResolveMemberClusters = o.kubeconfigContexts(s).Reach
 	}
 	return s, err
 }
 
 // loadNetwork connects to the cluster and reads the ValidatorNetwork, for a command that does not acquire the lock itself.
-func (o *options) read(cmd *cobra.Command) (*step.Session, *v1alpha1.ValidatorNetwork, error) {
-	return o.find(cmd, "")
+func (o *globalOptions) loadNetwork(cmd *cobra.Command) (*step.Session, *v1alpha1.ValidatorNetwork, error) {
+	return o.loadNetworkWithReason(cmd, "")
 }

@@ -15,16 +15,16 @@ import (
 )
 
 // clustersCommand returns the command "clusters". It sets up the member clusters, which are the Kubernetes clusters that one network spans.
-func (o *options) clusters() *cobra.Command {
+func (o *globalOptions) clustersCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "clusters", Short: "Set up the member clusters of a network", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(o.addCluster())
+	cmd.AddCommand(o.addClusterCommand())
 	return cmd
 }
 
-func (o *options) addCluster() *cobra.Command {
+func (o *globalOptions) addClusterCommand() *cobra.Command {
 	var addition members.Addition
 	cmd := &cobra.Command{
 		Use:   "add CONTEXT",
@@ -45,7 +45,7 @@ is no longer valid. To revoke a token, delete the ServiceAccount first.`,
 				return err
 			}
 			addition.Name = args[0]
-			server, updatedClusters, err := o.contexts(session).Add(cmd.Context(), addition)
+			server, updatedClusters, err := o.kubeconfigContexts(session).Add(cmd.Context(), addition)
 			if err != nil {
 				return err
 			}
@@ -68,7 +68,7 @@ is no longer valid. To revoke a token, delete the ServiceAccount first.`,
 }
 
 // kubeconfigContexts returns the user's kubeconfig contexts, through which the plugin reaches the other member clusters.
-func (o *options) contexts(s *step.Session) members.Contexts {
+func (o *globalOptions) kubeconfigContexts(s *step.Session) members.Contexts {
 	raw, _ := o.flags.ToRawKubeConfigLoader().RawConfig() // cannot fail, because connecting the session has already loaded the kubeconfig
 	return members.Contexts{
 		Kubeconfig: raw, Own: s.Clients, Selected: cmp.Or(*o.flags.Context, raw.CurrentContext),
@@ -77,13 +77,13 @@ func (o *options) contexts(s *step.Session) members.Contexts {
 }
 
 // memberContexts is like kubeconfigContexts, but uses the kubeconfig in ROLLCALL_CLUSTERS_KUBECONFIG if that variable is set.
-func (o *options) memberContexts(s *step.Session) (members.Contexts, error) {
-	c := o.contexts(s)
+func (o *globalOptions) memberContexts(s *step.Session) (members.Contexts, error) {
+	c := o.kubeconfigContexts(s)
 	if file := s.Common.ClustersKubeconfig; file != "" {
 		raw, err := (&clientcmd.ClientConfigLoadingRules{ExplicitPath: file}).Load()
 		if err != nil {
 			return c, fault.New(fault.Config, "read the member clusters' kubeconfig").Wrap(err).
-				Hint("correct or unset ROLLCALL_CLUSTERS_KUBECONFIG")
+				WithAdvice("correct or unset ROLLCALL_CLUSTERS_KUBECONFIG")
 		}
 		c.Kubeconfig = *raw
 	}

@@ -124,7 +124,7 @@ func (f *fleet) asPod(t *testing.T, cluster string) map[string]*kube.Clients {
 	require.NoError(t, err)
 	file := filepath.Join(t.TempDir(), "kubeconfig")
 	require.NoError(t, os.WriteFile(file, s.Data["kubeconfig"], 0o600))
-	all, err := kube.Contexts(file, f.ns)
+	all, err := kube.ClientsByContext(file, f.ns)
 	require.NoError(t, err)
 	return all
 }
@@ -257,7 +257,7 @@ func (f *fleet) renewal(t *testing.T) {
 	t.Helper()
 	stored, err := f.secrets("c").Get(t.Context(), "rollcall-clusters", metav1.GetOptions{})
 	require.NoError(t, err)
-	token, err := f.secrets("b").Get(t.Context(), rbac.MemberAccount, metav1.GetOptions{})
+	token, err := f.secrets("b").Get(t.Context(), rbac.CrossClusterAccount, metav1.GetOptions{})
 	require.NoError(t, err)
 	stored.Data["kubeconfig"] = bytes.ReplaceAll(stored.Data["kubeconfig"], token.Data["token"], []byte("expired"))
 	_, err = f.secrets("c").Update(t.Context(), stored, metav1.UpdateOptions{})
@@ -266,7 +266,7 @@ func (f *fleet) renewal(t *testing.T) {
 	f.fails(t, "adopt --clusters a,b,c", "have expired or were revoked")
 
 	template := f.watcherTemplate(t)
-	require.NoError(t, f.sites["b"].Admin().CoreV1().ServiceAccounts(f.ns).Delete(t.Context(), rbac.MemberAccount, metav1.DeleteOptions{}))
+	require.NoError(t, f.sites["b"].Admin().CoreV1().ServiceAccounts(f.ns).Delete(t.Context(), rbac.CrossClusterAccount, metav1.DeleteOptions{}))
 	f.ok(t, "clusters add b")
 	require.NotEqual(t, template, f.watcherTemplate(t), "the watcher restarts for the new token")
 	_, err = f.asPod(t, "c")["b"].Kube.CoreV1().Secrets(f.ns).Get(t.Context(), "bob-keys", metav1.GetOptions{})

@@ -37,11 +37,11 @@ func Args(argv []string) []string {
 const completionTimeout = 3 * time.Second
 
 // suggestionLister returns the values that shell completion can suggest.
-type lister func(cmd *cobra.Command) ([]string, error)
+type suggestionLister func(cmd *cobra.Command) ([]string, error)
 
 // completeValue suggests the values that begin with the typed prefix. It suggests nothing after an error, because a shell has no place to show
 // the error.
-func completeValue(list lister) cobra.CompletionFunc {
+func completeValue(list suggestionLister) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(cmd.Root().Context(), completionTimeout)
 		defer cancel()
@@ -57,7 +57,7 @@ func completeValue(list lister) cobra.CompletionFunc {
 
 // completeArgs completes positional arguments. It omits the values that the user has already typed, and suggests nothing once the command
 // accepts no further argument.
-func completeArgs(list lister) cobra.CompletionFunc {
+func completeArgs(list suggestionLister) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		if cmd.ValidateArgs(append(slices.Clone(args), prefix)) != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
@@ -74,23 +74,23 @@ func completeFlag(cmd *cobra.Command, flag string, complete cobra.CompletionFunc
 }
 
 // completeValidatorArgs completes the arguments of the commands that take validator names.
-func (o *options) completeValidatorArgs(commands []*cobra.Command) {
+func (o *globalOptions) completeValidatorArgs(commands []*cobra.Command) {
 	for _, cmd := range commands {
 		if cmd.Flags().Lookup(operation.ParamTo) != nil {
-			completeFlag(cmd, operation.ParamTo, completeValue(o.memberNames))
+			completeFlag(cmd, operation.ParamTo, completeValue(o.memberClusterNames))
 		}
 		switch operations := operation.ByCommand(cmd.Name()); {
 		case cmd.Name() == "reinstate":
 			cmd.ValidArgsFunction = completeArgs(o.retiredValidators)
 		case len(operations) > 0 && operations[0].Command.Argument == operation.ParamNames:
-			cmd.ValidArgsFunction = completeArgs(o.nodeNames(operations[0].Command.Followers))
+			cmd.ValidArgsFunction = completeArgs(o.nodeNames(operations[0].Command.AcceptsFollowers))
 		default:
 			cmd.ValidArgsFunction = cobra.NoFileCompletions
 		}
 	}
 }
 
-func (o *options) networks(cmd *cobra.Command) ([]string, error) {
+func (o *globalOptions) networkNames(cmd *cobra.Command) ([]string, error) {
 	session, err := o.connect(cmd, "")
 	if err != nil {
 		return nil, err
@@ -108,18 +108,18 @@ func (o *options) networks(cmd *cobra.Command) ([]string, error) {
 }
 
 // nodeNames lists the desired validators, and optionally the followers (sentries, RPC nodes and seeds).
-func (o *options) nodeNames(includeFollowers bool) lister {
+func (o *globalOptions) nodeNames(includeFollowers bool) suggestionLister {
 	return func(cmd *cobra.Command) ([]string, error) {
-		session, validatorNetwork, err := o.readOwnCopy(cmd)
+		session, validatorNetwork, err := o.loadNetworkFromSelectedCluster(cmd)
 		if err != nil {
 			return nil, err
 		}
-		order, err := workload.New(session.Clients, validatorNetwork).Order(cmd.Context())
+		order, err := workload.New(session.Clients, validatorNetwork).Layout(cmd.Context())
 		if err != nil {
-			order = roster.OrderOf(validatorNetwork) // this order is wrong only if the StatefulSet's ordinals start above 0, which is acceptable here
+			order = roster.LayoutOf(validatorNetwork) // this order is wrong only if the StatefulSet's ordinals start above 0, which is acceptable here
 		}
-		desired := network.Target(validatorNetwork, network.Facts{Runs: validatorNetwork.Status.Validators})
-		ordinals, _ := order.First(int(desired)) // if the spec has too few names, complete those that it has
+		desired := network.TargetCount(validatorNetwork, network.CountInputs{RunningValidators: validatorNetwork.Status.Validators})
+		ordinals, _ := order.ValidatorsForCount(int(desired)) // if the spec has too few names, complete those that it has
 		if includeFollowers {
 			ordinals = slices.Concat(ordinals, order.Followers())
 		}
@@ -127,16 +127,16 @@ func (o *options) nodeNames(includeFollowers bool) lister {
 	}
 }
 
-func (o *options) retiredValidators(cmd *cobra.Command) ([]string, error) {
-	_, validatorNetwork, err := o.readOwnCopy(cmd)
+func (o *globalOptions) retiredValidators(cmd *cobra.Command) ([]string, error) {
+	_, validatorNetwork, err := o.loadNetworkFromSelectedCluster(cmd)
 	if err != nil {
 		return nil, err
 	}
-	return roster.Retired(validatorNetwork), nil
+	return roster.RetiredNames(validatorNetwork), nil
 }
 
-func (o *options) memberNames(cmd *cobra.Command) ([]string, error) {
-	_, validatorNetwork, err := o.readOwnCopy(cmd)
+func (o *globalOptions) memberClusterNames(cmd *cobra.Command) ([]string, error) {
+	_, validatorNetwork, err := o.loadNetworkFromSelectedCluster(cmd)
 	if err != nil || validatorNetwork.Spec.Clusters == nil {
 		return nil, err
 	}
@@ -145,10 +145,10 @@ func (o *options) memberNames(cmd *cobra.Command) ([]string, error) {
 
 // loadNetworkFromSelectedCluster reads the ValidatorNetwork from the selected cluster only, even if the network spans several clusters. The
 // kubeconfig contexts of the other clusters may be slow, or prompt for a login.
-func (o *options) readOwnCopy(cmd *cobra.Command) (*step.Session, *v1alpha1.ValidatorNetwork, error) {
+func (o *globalOptions) loadNetworkFromSelectedCluster(cmd *cobra.Command) (*step.Session, *v1alpha1.ValidatorNetwork, error) {
 	session, err := o.connect(cmd, "")
 	if err == nil {
-		err = session.Find(cmd.Context())
+		err = session.FindNetwork(cmd.Context())
 	}
 	if err != nil {
 		return nil, nil, err
@@ -167,7 +167,7 @@ func profileNames(*cobra.Command) ([]string, error) {
 }
 
 // contextNames returns the contexts of the user's kubeconfig.
-func (o *options) contextNames(*cobra.Command) ([]string, error) {
+func (o *globalOptions) contextNames(*cobra.Command) ([]string, error) {
 	raw, err := o.flags.ToRawKubeConfigLoader().RawConfig()
 	return slices.Sorted(maps.Keys(raw.Contexts)), err
 }

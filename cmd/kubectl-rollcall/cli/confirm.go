@@ -23,25 +23,25 @@ func addYesFlag(cmd *cobra.Command, op operation.Operation) {
 }
 
 // confirmationHelp returns the sentence of a command's help that explains when the command asks for confirmation.
-func confirmNote(c *operation.Confirmation) string {
+func confirmationHelp(c *operation.Confirmation) string {
 	subject, flags := "On a terminal, the command", "--yes"
-	if c.Always {
+	if c.RequiredInScripts {
 		subject = "The command"
 	}
-	if c.Unless != "" {
-		flags += " or --" + operation.Parameter{Name: c.Unless}.Flag()
+	if c.SkipIfParameter != "" {
+		flags += " or --" + operation.Parameter{Name: c.SkipIfParameter}.Flag()
 	}
 	return subject + " asks for confirmation, unless " + flags + " is set."
 }
 
 // confirmOperation asks for confirmation if the operation's entry in operation.All requires it, and returns an error if the user declines. If
 // the user confirms and the operation has the parameter "yes", confirmOperation sets that parameter in values.
-func (t *target) confirm(cmd *cobra.Command, op operation.Operation, values operation.Values) error {
+func (t *target) confirmOperation(cmd *cobra.Command, op operation.Operation, values operation.Values) error {
 	confirmation := op.Command.Confirm
-	if confirmation == nil || isDryRun(values) || values[confirmation.Unless] == "true" {
+	if confirmation == nil || isDryRun(values) || values[confirmation.SkipIfParameter] == "true" {
 		return nil
 	}
-	if !confirmation.Always && !interactive(cmd) {
+	if !confirmation.RequiredInScripts && !isInteractive(cmd) {
 		return nil
 	}
 	if yes, err := cmd.Flags().GetBool(operation.ParamYes); yes || err != nil {
@@ -53,9 +53,9 @@ func (t *target) confirm(cmd *cobra.Command, op operation.Operation, values oper
 		return err
 	}
 	if !confirmed {
-		return fault.New(fault.Refused, "%s was not confirmed; nothing was changed", op.Name).Hint("to see the plan, add --dry-run")
+		return fault.New(fault.Refused, "%s was not confirmed; nothing was changed", op.Name).WithAdvice("to see the plan, add --dry-run")
 	}
-	if op.Accepts(operation.ParamYes) {
+	if op.HasParameter(operation.ParamYes) {
 		values[operation.ParamYes] = "true"
 	}
 	return nil
@@ -86,7 +86,7 @@ func confirm(cmd *cobra.Command, question string) (bool, error) {
 	case err != nil && answer == "":
 		fmt.Fprintln(out)
 		return false, fault.New(fault.Config, "no confirmation on standard input; nothing was changed").
-			Hint("add --yes, or --dry-run to show only the changes")
+			WithAdvice("add --yes, or --dry-run to show only the changes")
 	}
 	return strings.EqualFold(answer, "yes"), nil
 }

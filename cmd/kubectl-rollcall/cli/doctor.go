@@ -16,9 +16,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-func (o *options) doctor() *cobra.Command {
-	account, reportPath := rbac.Accounts[0], ""
-	var output *output
+func (o *globalOptions) doctorCommand() *cobra.Command {
+	account, reportPath := rbac.ServiceAccounts[0], ""
+	var output *outputFlag
 	cmd := &cobra.Command{
 		Use:   "doctor",
 		Short: "Check the installation and the network, and suggest fixes",
@@ -58,7 +58,7 @@ URLs and text that resembles a key are redacted. Names and addresses remain.`,
 			}
 			var result doctorResult
 			for _, check := range doctor.Run(ctx, session, contexts, o.network, account) {
-				result.Checks = append(result.Checks, check.For(callerOf(cmd)))
+				result.Checks = append(result.Checks, check.For(callerFromFlags(cmd)))
 			}
 			if ctx.Err() != nil { // after an interruption, the remaining checks fail too, so their results mean nothing
 				return fault.New(fault.Transient, "the checks were interrupted")
@@ -68,12 +68,12 @@ URLs and text that resembles a key are redacted. Names and addresses remain.`,
 			}
 			if archive != nil {
 				fmt.Fprintln(cmd.ErrOrStderr(), "collecting the report")
-				if err := archive.Write(ctx, session.Clients, otherMembers(session), result.Checks); err != nil {
+				if err := archive.Write(ctx, session.Clients, otherMemberClusters(session), result.Checks); err != nil {
 					return err
 				}
 				fmt.Fprintf(cmd.ErrOrStderr(), "wrote %s; review it before you share it\n", reportPath)
 			}
-			return result.err()
+			return result.failureError()
 		},
 	}
 	output = addOutputFlag(cmd)
@@ -83,8 +83,8 @@ URLs and text that resembles a key are redacted. Names and addresses remain.`,
 }
 
 // otherMemberClusters returns the names of the clusters that the network spans, except the cluster to which the session is connected.
-func otherMembers(s *step.Session) []string {
-	clusters, _ := s.Clients.Members() // the error only means that there are no other clusters
+func otherMemberClusters(s *step.Session) []string {
+	clusters, _ := s.Clients.MemberClusters() // the error only means that there are no other clusters
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(clusters)), func(name string) bool {
 		unrelated := s.Network != nil && (s.Network.Spec.Clusters == nil || !slices.Contains(s.Network.Spec.Clusters.Names, name))
 		return unrelated || name == s.Clients.Cluster
@@ -97,17 +97,17 @@ type doctorResult struct {
 }
 
 // failureError returns an error that names the failed checks, or nil if no check failed.
-func (r doctorResult) err() error {
+func (r doctorResult) failureError() error {
 	var all, failed []string
 	for _, check := range r.Checks {
-		all = appendNew(all, check.Name)
+		all = appendUnique(all, check.Name)
 		if check.Result == doctor.Failed {
-			failed = appendNew(failed, check.Name)
+			failed = appendUnique(failed, check.Name)
 		}
 	}
 	if len(failed) == 0 {
 		return nil
 	}
 	return fault.New(fault.Config, "%d of %d checks failed: %s", len(failed), len(all), strings.Join(failed, ", ")).
-		Hint("fix the problems listed above, then run %s again", remedy.Doctor())
+		WithAdvice("fix the problems listed above, then run %s again", remedy.Doctor())
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // severityStyles lists the word and the colour with which doctor prints each result of a check, the most serious first.
-var severities = []struct {
+var severityStyles = []struct {
 	word, colour string
 	results      []doctor.Result
 }{
@@ -32,12 +32,12 @@ func (r doctorResult) writeText(w io.Writer) error {
 	padded := func(result string) string { return fmt.Sprintf("%-7s", result) }
 	row := func(check, result, text string) { fmt.Fprintf(&table, "%-*s  %s  %s\n", width, check, result, text) }
 	row("CHECK", padded("RESULT"), "MESSAGE")
-	for _, severity := range severities {
+	for _, severity := range severityStyles {
 		names, findings := r.findingsWith(severity.results)
 		for _, name := range names {
 			for _, group := range groupFindings(findings[name]) {
 				for _, message := range group.messages {
-					row(name, paint(w, severity.colour, padded(severity.word)), message)
+					row(name, colourize(w, severity.colour, padded(severity.word)), message)
 				}
 				for _, fix := range group.fixes {
 					row("", padded(""), "  fix: "+fix)
@@ -54,7 +54,7 @@ func (r doctorResult) findingsWith(results []doctor.Result) (names []string, fin
 	findings = map[string][]finding{}
 	for _, c := range r.Checks {
 		if slices.Contains(results, c.Result) {
-			names = appendNew(names, c.Name)
+			names = appendUnique(names, c.Name)
 			findings[c.Name] = append(findings[c.Name], finding{c.Message, c.Fix})
 		}
 	}

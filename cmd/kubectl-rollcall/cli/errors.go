@@ -45,7 +45,7 @@ func attachCallerToErrors(cmd *cobra.Command) {
 			if printErr := printFailure(cmd, out, err); printErr != nil {
 				err = errors.Join(err, printErr)
 			}
-			return &callerError{err, callerOf(cmd)}
+			return &callerError{err, callerFromFlags(cmd)}
 		}
 	}
 	for _, sub := range cmd.Commands() {
@@ -58,7 +58,7 @@ func usageError(cmd *cobra.Command, code fault.Code, err error) error {
 	if cause := errors.Unwrap(err); cause != nil && errors.As(err, new(*pflag.InvalidValueError)) {
 		err = fault.Wrap(cause, "%s", strings.TrimSuffix(err.Error(), ": "+cause.Error()))
 	}
-	return fault.New(code, "%w", err).Hint("%s --help", cmd.CommandPath())
+	return fault.New(code, "%w", err).WithAdvice("%s --help", cmd.CommandPath())
 }
 
 // explainArgErrors makes cmd and its subcommands report invalid positional arguments as usage errors.
@@ -78,7 +78,7 @@ func explainArgErrors(cmd *cobra.Command) {
 
 // missingResultError returns the error for a successful run (a Workflow or Job) whose result is needed for -o json or -o yaml, but was not
 // found in the run's log.
-func missingResult(resultName string) error {
+func missingResultError(resultName string) error {
 	return fault.New(fault.Unexpected, "the run succeeded, but no %s was found in its log", resultName).
-		Hint("check that you have permission to get pods/log, and that the cluster runs this version of Rollcall with ROLLCALL_LOG_LEVEL info")
+		WithAdvice("check that you have permission to get pods/log, and that the cluster runs this version of Rollcall with ROLLCALL_LOG_LEVEL info")
 }

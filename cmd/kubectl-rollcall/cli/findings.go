@@ -31,33 +31,33 @@ func groupFindings(findings []finding) (groups []findingGroup) {
 
 // mergedMessage represents messages that differ only in one name, such as that of a validator.
 type mergedMessage struct {
-	message string   // the first of the messages
-	name    string   // the word of message that varies
-	others  []string // the names in the other messages
-	fixes   []string
+	message     string   // the first of the messages
+	varyingName string   // the word of message that varies
+	otherNames  []string // the names in the other messages
+	fixes       []string
 }
 
 func (m *mergedMessage) text() string {
-	if len(m.others) == 0 {
+	if len(m.otherNames) == 0 {
 		return m.message
 	}
-	return m.message + " (likewise " + strings.Join(m.others, ", ") + ")"
+	return m.message + " (likewise " + strings.Join(m.otherNames, ", ") + ")"
 }
 
 func mergeSimilar(findings []finding) (merged []*mergedMessage) {
 	for _, f := range findings {
-		i := slices.IndexFunc(merged, func(m *mergedMessage) bool { return m.absorb(f.message) })
+		i := slices.IndexFunc(merged, func(m *mergedMessage) bool { return m.tryMerge(f.message) })
 		if i < 0 {
 			i = len(merged)
 			merged = append(merged, &mergedMessage{message: f.message})
 		}
-		merged[i].fixes = appendNew(merged[i].fixes, f.fix)
+		merged[i].fixes = appendUnique(merged[i].fixes, f.fix)
 	}
 	return merged
 }
 
 // tryMerge merges a message into m if the two are equal or differ only in one name. It reports whether it merged the message.
-func (m *mergedMessage) absorb(message string) bool {
+func (m *mergedMessage) tryMerge(message string) bool {
 	words := func(text string) []string {
 		return strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(` ,:;()"'`, r) })
 	}
@@ -67,9 +67,9 @@ func (m *mergedMessage) absorb(message string) bool {
 	}
 	for i, name := range firstWords {
 		isNumber := name[0] >= '0' && name[0] <= '9'
-		mayVary := !isNumber && (m.name == "" || m.name == name)
+		mayVary := !isNumber && (m.varyingName == "" || m.varyingName == name)
 		if name != newWords[i] && mayVary && replaceName(m.message, name, newWords[i]) == message {
-			m.name, m.others = name, appendNew(m.others, newWords[i])
+			m.varyingName, m.otherNames = name, appendUnique(m.otherNames, newWords[i])
 			return true
 		}
 	}
@@ -86,7 +86,7 @@ func replaceName(text, name, replacement string) string {
 }
 
 // appendUnique appends text to list, unless text is empty or already in the list.
-func appendNew(list []string, text string) []string {
+func appendUnique(list []string, text string) []string {
 	if text == "" || slices.Contains(list, text) {
 		return list
 	}

@@ -23,21 +23,21 @@ func TestANewReasonHasTheSameAdviceInEveryView(t *testing.T) {
 	rules := census.Rules
 	t.Cleanup(func() { census.Rules = rules })
 	census.Rules = append([]census.Rule{{
-		Reason: "ClockSkew",
-		InNode: func(*census.Census, census.Validator) string { return "its " + message },
-		Fix: func(s census.Subject) census.Fix {
-			return census.Fix{Remedy: remedy.Text("start " + advice), Command: remedy.Roll(s.Order.Name(s.Ordinal))}
+		Reason:            "ClockSkew",
+		DetectInChainNode: func(*census.Census, census.Validator) string { return "its " + message },
+		Recommend: func(s census.FindingSubject) census.Recommendation {
+			return census.Recommendation{Advice: remedy.Text("start " + advice), Command: remedy.Roll(s.Order.Name(s.Ordinal))}
 		},
 	}}, rules...)
 
 	n := recorded()
 	c := inZones(n, "a", "b")
-	c.Taken, c.Height, c.Commits[0].Votes["1"] = time.Now(), 42, chain.Absent
+	c.TakenAt, c.Height, c.Commits[0].Votes["1"] = time.Now(), 42, chain.VoteAbsent
 	for o := range c.Validators {
 		v := &c.Validators[o]
-		v.Record.Status, v.Member.Address, n.Status.Roster[o].Address = chain.Bonded, v.Identity.Address, v.Identity.Address
+		v.StakingRecord.Status, v.SetEntry.Address, n.Status.Roster[o].Address = chain.Bonded, v.Identity.Address, v.Identity.Address
 		v.Pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
-		c.Set.Members, c.Units.Each[o] = append(c.Set.Members, *v.Member), workload.Unit{Asked: true, Pod: v.Pod}
+		c.ConsensusSet.Members, c.NodeStates.ByOrdinal[o] = append(c.ConsensusSet.Members, *v.SetEntry), workload.NodeState{ExpectsPod: true, Pod: v.Pod}
 	}
 	check := doctor.Consensus(n, c, []int{0, 1})
 	for view, text := range map[string]string{
@@ -54,6 +54,6 @@ func TestStatusShowsAKeyMismatch(t *testing.T) {
 	t.Parallel()
 	n := recorded()
 	c := inZones(n, "a", "b")
-	c.Validators[1].Record.Status, c.Validators[1].KeyMismatch = chain.Bonded, "OTHER"
+	c.Validators[1].StakingRecord.Status, c.Validators[1].KeyMismatch = chain.Bonded, "OTHER"
 	require.Regexp(t, "Key +validator-1: its Secret holds consensus key OTHER.*\\n +restore the staked key", statusText(t, statusView{Network: n, census: c}))
 }

@@ -31,40 +31,40 @@ import (
 const drainTimeout = 5 * time.Second
 
 // startPollInterval is how often a pod or container that is about to start is checked.
-const startPoll = 200 * time.Millisecond
+const startPollInterval = 200 * time.Millisecond
 
 // logStreamer prints the logs of a run's pods in the background.
-type logFollower struct {
+type logStreamer struct {
 	*steplog.Printer
-	cancel context.CancelFunc
-	end    func()        // closes runEnded; may be called more than once
-	ended  chan struct{} // closed when the run has ended
-	done   chan struct{} // closed when all logs are printed
+	cancel       context.CancelFunc
+	markRunEnded func()        // closes runEnded; may be called more than once
+	runEnded     chan struct{} // closed when the run has ended
+	done         chan struct{} // closed when all logs are printed
 }
 
 // followLogs starts to print the logs of the pods that match a label selector. The caller must call stop.
-func follow(ctx context.Context, s *step.Session, caller remedy.Caller, selector string, out, errOut io.Writer) *logFollower {
+func followLogs(ctx context.Context, s *step.Session, caller remedy.Caller, selector string, out, errOut io.Writer) *logStreamer {
 	ctx, cancel := context.WithCancel(ctx)
-	f := &logFollower{
+	f := &logStreamer{
 		Printer: steplog.NewPrinter(newProgress(out, errOut), caller),
-		cancel:  cancel, ended: make(chan struct{}), done: make(chan struct{}),
+		cancel:  cancel, runEnded: make(chan struct{}), done: make(chan struct{}),
 	}
-	f.end = sync.OnceFunc(func() { close(f.ended) })
+	f.markRunEnded = sync.OnceFunc(func() { close(f.runEnded) })
 	go func() {
 		defer close(f.done)
-		f.followPods(ctx, s, selector, f.ended)
+		f.followPods(ctx, s, selector, f.runEnded)
 	}()
 	return f
 }
 
 // awaitLockRelease waits until the log of a successful run is printed up to its last step, which releases the network's lock. That line
 // arrives about a second before the log stream ends.
-func (f *logFollower) awaitRelease() {
-	f.end()
+func (f *logStreamer) awaitLockRelease() {
+	f.markRunEnded()
 	timeout := time.After(drainTimeout)
-	for !f.AfterRelease() {
+	for !f.IsLockReleased() {
 		select {
-		case <-f.Released():
+		case <-f.LockReleased():
 		case <-f.done:
 			return
 		case <-timeout:
@@ -74,9 +74,9 @@ func (f *logFollower) awaitRelease() {
 }
 
 // stop ends the output, and returns the results that were found in the logs. If drain is true, stop first prints the rest of the logs.
-func (f *logFollower) stop(drain bool) steplog.Results {
+func (f *logStreamer) stop(drain bool) steplog.Results {
 	defer f.cancel()
-	f.end()
+	f.markRunEnded()
 	if drain {
 		select {
 		case <-f.done:
@@ -88,10 +88,10 @@ func (f *logFollower) stop(drain bool) steplog.Results {
 }
 
 // printWaitReason prints why a pod of the run does not start.
-func (f *logFollower) waiting(reason string) { f.Notice("waiting: " + reason) }
+func (f *logStreamer) printWaitReason(reason string) { f.Notice("waiting: " + reason) }
 
 // followPods prints the logs of the selected pods, oldest pod first, until the run has ended.
-func (f *logFollower) followPods(ctx context.Context, s *step.Session, selector string, ended <-chan struct{}) {
+func (f *logStreamer) followPods(ctx context.Context, s *step.Session, selector string, ended <-chan struct{}) {
 	config := rest.CopyConfig(s.Config)
 	config.Timeout = 0 // a request timeout would cut off a log stream
 	client, err := kubernetes.NewForConfig(config)
@@ -110,15 +110,15 @@ func (f *logFollower) followPods(ctx context.Context, s *step.Session, selector 
 		if err != nil {
 			if ctx.Err() == nil {
 				f.Notice(fmt.Sprint("warning: cannot show the run's progress: ",
-					kube.Explain(err, "list", "pods", s.Clients.Namespace, "")))
+					kube.WrapAPIError(err, "list", "pods", s.Clients.Namespace, "")))
 			}
 			return
 		}
 		slices.SortStableFunc(list.Items, func(a, b corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
 		for _, pod := range list.Items {
-			if problem := workload.Trouble(&pod); problem != "" && problem != lastProblem {
+			if problem := workload.StartupProblem(&pod); problem != "" && problem != lastProblem {
 				lastProblem = problem
-				f.waiting(problem)
+				f.printWaitReason(problem)
 			}
 			if !printed[pod.Name] && pod.Status.Phase != corev1.PodPending {
 				printed[pod.Name] = true
@@ -131,7 +131,7 @@ func (f *logFollower) followPods(ctx context.Context, s *step.Session, selector 
 		}
 		pause, wake := time.Second, ended
 		if runEnded {
-			pause, wake = startPoll, nil
+			pause, wake = startPollInterval, nil
 		}
 		select {
 		case <-ctx.Done():
@@ -145,7 +145,7 @@ func (f *logFollower) followPods(ctx context.Context, s *step.Session, selector 
 const argoNodeName = "workflows.argoproj.io/node-name"
 
 // followPod prints the logs of a pod's containers one after another. Each container runs one step of the operation, in that order.
-func (f *logFollower) followPod(ctx context.Context, pods typedcorev1.PodInterface, pod *corev1.Pod) {
+func (f *logStreamer) followPod(ctx context.Context, pods typedcorev1.PodInterface, pod *corev1.Pod) {
 	if !strings.Contains(pod.Annotations[argoNodeName], ".onExit") {
 		f.BeginAttempt()
 	}
@@ -159,9 +159,9 @@ func (f *logFollower) followPod(ctx context.Context, pods typedcorev1.PodInterfa
 		if err != nil {
 			continue
 		}
-		if container.Name == runs.TryImage {
+		if container.Name == runs.TryImageTemplate {
 			_ = log.Close()
-			printTrial(f.Progress, container.Image, pod.Spec)
+			printImageTest(f.Progress, container.Image, pod.Spec)
 			return
 		}
 		failed := f.Print(log, container.Name)
@@ -174,15 +174,15 @@ func (f *logFollower) followPod(ctx context.Context, pods typedcorev1.PodInterfa
 
 // printImageTest prints the Kubernetes node on which a test pod has started the image of an upgrade. The test pod prefers a Kubernetes node
 // that hosts validators, so that this node pulls the image in advance. printImageTest warns if the scheduler has chosen another node.
-func printTrial(progress *steplog.Progress, image string, pod corev1.PodSpec) {
-	progress.Println(steplog.Line(runs.TryImage, image+" runs on Kubernetes node "+pod.NodeName))
+func printImageTest(progress *steplog.Progress, image string, pod corev1.PodSpec) {
+	progress.Println(steplog.FormatLine(runs.TryImageTemplate, image+" runs on Kubernetes node "+pod.NodeName))
 	if pod.Affinity == nil || pod.Affinity.NodeAffinity == nil {
 		return
 	}
 	for _, term := range pod.Affinity.NodeAffinity.PreferredDuringSchedulingIgnoredDuringExecution {
 		for _, preferredNodes := range term.Preference.MatchFields {
 			if !slices.Contains(preferredNodes.Values, pod.NodeName) {
-				progress.Warn(runs.TryImage, fmt.Sprintf(
+				progress.Warn(runs.TryImageTemplate, fmt.Sprintf(
 					"node %s did not accept the trial pod: its validators will pull %s only at the upgrade height", strings.Join(preferredNodes.Values, ", "), image))
 			}
 		}
@@ -192,9 +192,9 @@ func printTrial(progress *steplog.Progress, image string, pod corev1.PodSpec) {
 // openLog opens a container's log as soon as the container has started. Until then, the kubelet responds with 400 Bad Request, and openLog
 // retries. For an evicted or rejected pod that response is permanent, so openLog gives up once the pod has finished.
 func openLog(ctx context.Context, pods typedcorev1.PodInterface, pod *corev1.Pod, container string) (r io.ReadCloser, err error) {
-	err = retry.Do(ctx, retry.NewConstant(startPoll), func(ctx context.Context) error {
+	err = retry.Do(ctx, retry.NewConstant(startPollInterval), func(ctx context.Context) error {
 		r, err = pods.GetLogs(pod.Name, &corev1.PodLogOptions{Container: container, Follow: true}).Stream(ctx)
-		if !apierrors.IsBadRequest(err) || workload.Finished(pod) {
+		if !apierrors.IsBadRequest(err) || workload.IsFinished(pod) {
 			return err
 		}
 		// Refresh the pod, and retry even if it has finished by now: its container may have run since the failed request.

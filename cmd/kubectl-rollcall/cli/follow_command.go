@@ -12,7 +12,7 @@ import (
 
 // followCommand returns the command "follow", which prints the progress of a run. A run is the Argo Workflow or the Job that carries out an
 // operation.
-func (o *options) followCommand() *cobra.Command {
+func (o *globalOptions) followCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "follow RUN",
 		Short: "Show the progress of a run, and exit with its result",
@@ -29,35 +29,35 @@ command changes nothing, and also works for a run that has ended and is not dele
 				return err
 			}
 			o.network = cmp.Or(found.Network, o.network)
-			session, validatorNetwork, err := o.read(cmd)
+			session, validatorNetwork, err := o.loadNetwork(cmd)
 			if err != nil {
 				return err
 			}
 			session.Common.Operation = found.Operation
 			fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", found.Run, found.Operation)
 			t := &target{session: session, network: validatorNetwork, run: found.Run}
-			return t.followRun(cmd, found.Runner, runs.Watch{StartTimeout: startTimeout}, found.DryRun)
+			return t.followRun(cmd, found.Runner, runs.FollowOptions{StartTimeout: workflowStartTimeout}, found.DryRun)
 		},
 	}
 }
 
 // findRun looks up a run by a reference of the form job/NAME, workflow/NAME or NAME.
-func (o *options) findRun(cmd *cobra.Command, ref string) (runs.Found, error) {
+func (o *globalOptions) findRun(cmd *cobra.Command, ref string) (runs.FoundRun, error) {
 	session, err := o.connect(cmd, "")
 	if err != nil {
-		return runs.Found{}, err
+		return runs.FoundRun{}, err
 	}
-	workflows, err := runs.Connect(session.Config, session.Clients.Namespace)
+	workflows, err := runs.NewWorkflows(session.Config, session.Clients.Namespace)
 	if err != nil {
-		return runs.Found{}, err
+		return runs.FoundRun{}, err
 	}
 	return runs.Find(cmd.Context(), workflows, runs.Jobs{Kube: session.Clients.Kube, Namespace: session.Clients.Namespace}, ref)
 }
 
 // followCommandLine returns the command line that follows a run. It always includes the namespace, because the user may run it much later,
 // with another default namespace.
-func followLine(cmd *cobra.Command, run runs.Run) string {
-	caller := callerOf(cmd)
+func followCommandLine(cmd *cobra.Command, run runs.Run) string {
+	caller := callerFromFlags(cmd)
 	caller.Namespace, caller.Network = run.Namespace, "" // --network is not needed, because the run records its network
 	return caller.Line(remedy.Follow(run.Ref()))
 }

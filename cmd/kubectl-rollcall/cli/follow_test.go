@@ -25,7 +25,7 @@ func TestATrialOnTheFallbackNodeIsAWarning(t *testing.T) {
 	for node, warns := range map[string]bool{"a": false, "b": true} {
 		var out bytes.Buffer
 		pod.NodeName = node
-		printTrial(newProgress(&out, &out), "chain:v2", pod)
+		printImageTest(newProgress(&out, &out), "chain:v2", pod)
 		require.Contains(t, out.String(), "chain:v2 runs on Kubernetes node "+node)
 		require.Equal(t, warns, strings.Contains(out.String(), "node a did not accept the trial pod"), out.String())
 	}

@@ -17,12 +17,12 @@ import (
 type forgetFlags struct {
 	yes, dryRun bool
 	lockWait    time.Duration
-	output      *output
+	output      *outputFlag
 }
 
 // forgetChainCommand returns the command "forget-chain". After a chain was reset or relaunched, the command removes what Rollcall has recorded
 // about the previous chain.
-func (o *options) forgetChain() *cobra.Command {
+func (o *globalOptions) forgetChainCommand() *cobra.Command {
 	var f forgetFlags
 	cmd := &cobra.Command{
 		Use:   forget.Operation,
@@ -38,7 +38,7 @@ It starts and stops no pod, and changes no key, volume or signing state.`,
   kubectl rollcall forget-chain --yes`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			session, _, err := o.read(cmd)
+			session, _, err := o.loadNetwork(cmd)
 			if err != nil {
 				return err
 			}
@@ -65,7 +65,7 @@ func (f *forgetFlags) run(cmd *cobra.Command, s *step.Session) (forgetResult, er
 	if err != nil {
 		return forgetResult{}, err
 	}
-	out := f.output.progress(cmd)
+	out := f.output.progressWriter(cmd)
 	fmt.Fprintf(out, "Network %s/%s has left its recorded chain: %s.\nChanges:\n", s.Network.Namespace, s.Network.Name, forgetPlan.Evidence)
 	for _, change := range forgetPlan.Changes {
 		fmt.Fprintln(out, " ", change)
@@ -85,7 +85,7 @@ func (f *forgetFlags) run(cmd *cobra.Command, s *step.Session) (forgetResult, er
 			return forgetResult{}, fault.New(fault.Refused, "%s was not confirmed; nothing was changed", forget.Operation)
 		}
 	}
-	result := forgetResult{forgetPlan.Changes, forgetPlan.Warnings, "The previous chain is forgotten. Next: " + callerOf(cmd).Render(forgetPlan.Next)}
+	result := forgetResult{forgetPlan.Changes, forgetPlan.Warnings, "The previous chain is forgotten. Next: " + callerFromFlags(cmd).Render(forgetPlan.Next)}
 	return result, forgetPlan.Apply(cmd.Context(), s, f.lockWait)
 }
 

@@ -34,10 +34,10 @@ func TestStatusOfAJailedValidator(t *testing.T) {
 	n.Spec.Validators, n.Status.LastOperation, n.Status.Conditions = 5, nil, nil
 	c := inZones(n, "a", "a", "b", "c", "d")
 	for i := range c.Validators {
-		c.Validators[i].Record.Status = chain.Bonded
+		c.Validators[i].StakingRecord.Status = chain.Bonded
 		c.Validators[i].Pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 	}
-	c.Validators[2].Member, c.Validators[2].Record.Status = nil, chain.Jailed
+	c.Validators[2].SetEntry, c.Validators[2].StakingRecord.Status = nil, chain.Jailed
 	c.Height, c.Power = 42, quorum.Power{Total: 400, Live: 400}
 	n.Status.Roster = nil
 	for _, v := range c.Validators {
@@ -58,6 +58,6 @@ func TestStatusOfAZoneThatTheChainCannotLose(t *testing.T) {
 func TestTheCommandsThatSignATransaction(t *testing.T) {
 	t.Parallel()
 	var transaction, commands strings.Builder
-	require.NoError(t, showPrepared(&transaction, &commands, remedy.Caller{}, networkWithUnjail(t), nil))
+	require.NoError(t, showPreparedTx(&transaction, &commands, remedy.Caller{}, networkWithUnjail(t), nil))
 	golden.Require(t, "tx-show", commands.String())
 }

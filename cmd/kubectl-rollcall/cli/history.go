@@ -13,7 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-func (o *options) history() *cobra.Command {
+func (o *globalOptions) historyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "history",
 		Short: "List recent operations, newest first",
@@ -23,14 +23,14 @@ func (o *options) history() *cobra.Command {
 	}
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		_, validatorNetwork, err := o.read(cmd)
+		_, validatorNetwork, err := o.loadNetwork(cmd)
 		if err != nil {
 			return err
 		}
 		result := historyOf(validatorNetwork)
-		if !output.structured() {
+		if !output.isStructured() {
 			for i, op := range result.Operations {
-				result.Operations[i].Message = callerOf(cmd).Render(network.Advice(validatorNetwork, op.Message))
+				result.Operations[i].Message = callerFromFlags(cmd).Render(network.AdviceFromMessage(validatorNetwork, op.Message))
 			}
 		}
 		return output.print(cmd.OutOrStdout(), result)
@@ -42,7 +42,7 @@ func (o *options) history() *cobra.Command {
 type historyResult struct {
 	Operations []v1alpha1.Operation `json:"operations"` // newest first
 
-	newest string // the phase to display for the newest operation; see lastPhase
+	newestPhase string // the phase to display for the newest operation; see lastPhase
 }
 
 func historyOf(n *v1alpha1.ValidatorNetwork) historyResult {
@@ -50,7 +50,7 @@ func historyOf(n *v1alpha1.ValidatorNetwork) historyResult {
 	if last := n.Status.LastOperation; last != nil {
 		operations = append([]v1alpha1.Operation{*last}, operations...)
 	}
-	return historyResult{Operations: orEmpty(operations), newest: lastPhase(n)}
+	return historyResult{Operations: orEmpty(operations), newestPhase: lastPhase(n)}
 }
 
 // lastPhase returns the phase of the last operation for display, which is "Retrying" while a failed operation is being retried. It returns an
@@ -59,7 +59,7 @@ func lastPhase(n *v1alpha1.ValidatorNetwork) string {
 	switch {
 	case n.Status.LastOperation == nil:
 		return ""
-	case network.Retrying(n):
+	case network.IsRetryPending(n):
 		return network.ReasonRetrying
 	}
 	return string(n.Status.LastOperation.Phase)
@@ -74,8 +74,8 @@ func (r historyResult) writeText(w io.Writer) error {
 	fmt.Fprintln(table, "TOKEN\tOPERATION\tTO\tPHASE\tSTEP\tUSER\tRUN\tSTARTED\tTOOK\tMESSAGE")
 	for i, op := range r.Operations {
 		phase := string(op.Phase)
-		if i == 0 && r.newest != "" {
-			phase = r.newest
+		if i == 0 && r.newestPhase != "" {
+			phase = r.newestPhase
 		}
 		started, elapsed := "-", "-"
 		if op.StartedAt != nil {

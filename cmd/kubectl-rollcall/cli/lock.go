@@ -22,9 +22,9 @@ import (
 
 // lockCommand returns the command "lock". Each network has one lock, which lets only one run (the Workflow or Job of an operation) change the
 // network at a time.
-func (o *options) lock() *cobra.Command {
+func (o *globalOptions) lockCommand() *cobra.Command {
 	var wait time.Duration
-	var output *output
+	var output *outputFlag
 	cmd := &cobra.Command{
 		Use:   "lock",
 		Short: "Show the current and previous holders of the lock, or wait until it is free",
@@ -32,11 +32,11 @@ func (o *options) lock() *cobra.Command {
   kubectl rollcall lock --wait 10m`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			session, validatorNetwork, err := o.read(cmd)
+			session, validatorNetwork, err := o.loadNetwork(cmd)
 			if err != nil {
 				return err
 			}
-			networkLock, err := session.Lock(validatorNetwork)
+			networkLock, err := session.NewLock(validatorNetwork)
 			if err != nil {
 				return err
 			}
@@ -44,27 +44,27 @@ func (o *options) lock() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return output.print(cmd.OutOrStdout(), lockResult{info, callerOf(cmd)})
+			return output.print(cmd.OutOrStdout(), lockResult{info, callerFromFlags(cmd)})
 		},
 	}
 	cmd.Flags().DurationVar(&wait, "wait", 0, "how long to wait for the lock to become free; the exit code is 3 if it is still held")
-	alias(cmd.Flags(), "wait", "lock-wait")
+	addFlagAlias(cmd.Flags(), "wait", "lock-wait")
 	output = addOutputFlag(cmd)
 	return cmd
 }
 
 // awaitLock polls the lock until no running Workflow or Job holds it, for at most limit. If limit is 0, it reads the lock once.
 func awaitLock(ctx context.Context, networkLock *lock.Lock, limit time.Duration, errOut io.Writer) (lock.Info, error) {
-	var state lock.Standing
+	var state lock.HolderState
 	progress := newProgress(errOut, errOut)
 	defer progress.Close()
 	poll := func(ctx context.Context) (err error) {
-		state, err = networkLock.Look(ctx)
-		if err != nil || limit == 0 || !state.Busy() {
+		state, err = networkLock.InspectHolder(ctx)
+		if err != nil || limit == 0 || !state.IsBusy() {
 			return err
 		}
-		progress.Wait("lock", steplog.WaitState{Text: state.Line()}, "waiting: "+state.Line())
-		return retry.RetryableError(lockHeld(fmt.Sprint("the lock is still held after ", limit), state))
+		progress.ShowWait("lock", steplog.WaitState{Text: state.Summary()}, "waiting: "+state.Summary())
+		return retry.RetryableError(lockHeldError(fmt.Sprint("the lock is still held after ", limit), state))
 	}
 	err := retry.Do(ctx, retry.WithMaxDuration(limit, retry.NewConstant(time.Second)), poll)
 	return state.Info, err
@@ -72,23 +72,23 @@ func awaitLock(ctx context.Context, networkLock *lock.Lock, limit time.Duration,
 
 // lockHeldError returns the error for a lock that another run holds. The error describes the holder in one line; "kubectl rollcall lock"
 // prints the details.
-func lockHeld(summary string, state lock.Standing) error {
-	cause := state.Line()
+func lockHeldError(summary string, state lock.HolderState) error {
+	cause := state.Summary()
 	if reason := state.Info.Holder.Reason; reason != "" {
 		cause += fmt.Sprintf(", reason %q", reason)
 	}
-	return fault.New(fault.LockBusy, "%s", summary).Because("%s", cause).Hint("to wait: %s\nonly if that run is stuck: %s",
-		remedy.AwaitLock().Of(state.Info.Namespace, state.Info.Name), remedy.ForceUnlock(state.Info.ID).Of(state.Info.Namespace, state.Info.Name))
+	return fault.New(fault.LockBusy, "%s", summary).Because("%s", cause).WithAdvice("to wait: %s\nonly if that run is stuck: %s",
+		remedy.AwaitLock().ForNetwork(state.Info.Namespace, state.Info.Name), remedy.ForceUnlock(state.Info.ID).ForNetwork(state.Info.Namespace, state.Info.Name))
 }
 
 // errorIfLockHeld returns a lockHeldError if a run holds the network's lock. It returns nil if the lock is free or cannot be read.
-func currentHolder(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork, summary string) error {
-	networkLock, err := s.LockView(n)
+func errorIfLockHeld(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork, summary string) error {
+	networkLock, err := s.NewReadOnlyLock(n)
 	if err != nil {
 		return nil //nolint:nilerr // the caller has the run's own error
 	}
-	if state, err := networkLock.Look(ctx); err == nil && state.Busy() {
-		return lockHeld(summary, state)
+	if state, err := networkLock.InspectHolder(ctx); err == nil && state.IsBusy() {
+		return lockHeldError(summary, state)
 	}
 	return nil
 }
@@ -100,7 +100,7 @@ type lockResult struct {
 }
 
 func (r lockResult) writeText(w io.Writer) error {
-	fmt.Fprintln(w, r.caller.Render(remedy.Attach(r.String(), r.Commands())))
+	fmt.Fprintln(w, r.caller.Render(remedy.RestoreAdvice(r.String(), r.Commands())))
 	if len(r.Previous) == 0 {
 		return nil
 	}
@@ -117,7 +117,7 @@ func (r lockResult) writeText(w io.Writer) error {
 	return table.Flush()
 }
 
-func (o *options) forceUnlock() *cobra.Command {
+func (o *globalOptions) forceUnlockCommand() *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
 		Use:   "force-unlock ID --reason TEXT",
@@ -127,7 +127,7 @@ lock is still alive, its next change is refused.`,
 		Example: `  kubectl rollcall force-unlock demo-7 --reason "node lost, pod stuck in Terminating"`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			session, _, err := o.find(cmd, reason)
+			session, _, err := o.loadNetworkWithReason(cmd, reason)
 			if err != nil {
 				return err
 			}

@@ -24,19 +24,19 @@ import (
 )
 
 // newCommand returns the command "new", which prints manifests.
-func (o *options) create() *cobra.Command {
+func (o *globalOptions) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "new",
 		Short: "Print manifests for a new devnet, for nodes that join a chain, or for the CRDs",
 		Args:  cobra.NoArgs,
 	}
-	cmd.AddCommand(o.newDevnet(), o.newNode(), &cobra.Command{
+	cmd.AddCommand(o.newDevnetCommand(), o.newNodeCommand(), &cobra.Command{
 		Use:     "definitions",
 		Short:   "Print Rollcall's CRDs, which are installed once for each cluster",
 		Example: "  kubectl rollcall new definitions | kubectl apply --server-side -f -",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			text, err := devnet.Definitions()
+			text, err := devnet.ClusterObjects()
 			if err != nil {
 				return err
 			}
@@ -57,13 +57,13 @@ const (
 )
 
 // manifestFlags holds the flags that "new devnet" and "new node" share.
-type manifest struct {
+type manifestFlags struct {
 	devnet.Options
 	chain, profileFile, part string
 	withoutArgo              bool
 }
 
-func (m *manifest) addFlags(cmd *cobra.Command, defaultValidators, defaultAccounts int) {
+func (m *manifestFlags) addFlags(cmd *cobra.Command, defaultValidators, defaultAccounts int) {
 	flags := cmd.Flags()
 	flags.StringVar(&m.chain, "chain", "", "name of a built-in profile; see kubectl rollcall profile list")
 	completeFlag(cmd, "chain", completeValue(profileNames))
@@ -83,23 +83,23 @@ func (m *manifest) addFlags(cmd *cobra.Command, defaultValidators, defaultAccoun
 }
 
 // applyDefaults fills in the values that the user has omitted, and validates the flags.
-func (m *manifest) complete() (err error) {
+func (m *manifestFlags) applyDefaults() (err error) {
 	if m.Profile, err = loadProfile(m.chain, m.profileFile); err != nil {
 		return err
 	}
-	if err := defaultImages(&m.Options); err != nil {
+	if err := setDefaultImages(&m.Options); err != nil {
 		return err
 	}
 	return m.Complete()
 }
 
 // write prints the manifest to standard output, and notes for the user to standard error.
-func (m *manifest) write(cmd *cobra.Command, o *options) error {
-	notes, err := o.checkCluster(cmd.Context(), callerOf(cmd), m)
+func (m *manifestFlags) write(cmd *cobra.Command, o *globalOptions) error {
+	notes, err := o.checkCluster(cmd.Context(), callerFromFlags(cmd), m)
 	if err != nil {
 		return err
 	}
-	if err := writeParts(cmd.OutOrStdout(), &m.Options, m.part, !m.withoutArgo); err != nil {
+	if err := writeManifestParts(cmd.OutOrStdout(), &m.Options, m.part, !m.withoutArgo); err != nil {
 		return err
 	}
 	for _, note := range append(m.Advice(), notes...) {
@@ -108,8 +108,8 @@ func (m *manifest) write(cmd *cobra.Command, o *options) error {
 	return nil
 }
 
-func (o *options) newDevnet() *cobra.Command {
-	var flags manifest
+func (o *globalOptions) newDevnetCommand() *cobra.Command {
+	var flags manifestFlags
 	cmd := &cobra.Command{
 		Use:   "devnet --chain CHAIN --image IMAGE",
 		Short: "Print the manifest of a new devnet that runs a chain's published image",
@@ -121,25 +121,25 @@ nothing. "kubectl rollcall profile list" lists the supported chains.`,
   kubectl apply -f devnet.yaml`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := flags.complete(); err != nil {
+			if err := flags.applyDefaults(); err != nil {
 				return err
 			}
 			if err := flags.write(cmd, o); err != nil {
 				return err
 			}
-			caller := applierOf(cmd)
+			caller := callerWithoutNetwork(cmd)
 			fmt.Fprintf(cmd.ErrOrStderr(), "The manifest creates chain %s with %s. Next:\n  %s\n  %s\n",
-				flags.ChainID, plan.Count(flags.Validators, "validator"),
-				caller.Line(remedy.Kubectl("apply -f FILE")), caller.Line(remedy.WatchStatus().In(flags.Name)))
+				flags.ChainID, plan.CountNoun(flags.Validators, "validator"),
+				caller.Line(remedy.Kubectl("apply -f FILE")), caller.Line(remedy.WatchStatus().InNamespace(flags.Name)))
 			return nil
 		},
 	}
 	const defaultValidators, defaultAccounts = 4, 16
 	flags.addFlags(cmd, defaultValidators, defaultAccounts)
 	cmd.Flags().StringVar(&flags.ChainID, "chain-id", "", "ID of the new chain; defaults to CHAIN-devnet-1")
-	cmd.Flags().BoolVar(&flags.Each, "each", false, "create one StatefulSet for each validator instead of one for all")
+	cmd.Flags().BoolVar(&flags.StatefulSetPerValidator, "each", false, "create one StatefulSet for each validator instead of one for all")
 	cmd.Flags().DurationVar(&flags.BlockTime, "block-time", time.Second, "time between blocks")
-	cmd.Flags().StringArrayVar(&flags.Fund, "fund", nil,
+	cmd.Flags().StringArrayVar(&flags.FundedAccounts, "fund", nil,
 		"fund an account in the genesis, as `ADDRESS=COINS` such as cosmos1...=1000000stake; can be repeated")
 	return cmd
 }
@@ -149,7 +149,7 @@ func loadProfile(chain, file string) (profile.Profile, error) {
 	switch {
 	case chain != "" && file != "":
 		return profile.Profile{}, fault.New(fault.Config, "a chain name and --profile cannot be used together").
-			Hint("specify only one of them")
+			WithAdvice("specify only one of them")
 	case file != "":
 		text, err := os.ReadFile(file)
 		if err != nil {
@@ -158,18 +158,18 @@ func loadProfile(chain, file string) (profile.Profile, error) {
 		return profile.Parse(text, file)
 	case chain == "":
 		return profile.Profile{}, fault.New(fault.Config, "--chain is required").
-			Hint("choose a chain from %s, or add --profile FILE", remedy.ListProfiles())
+			WithAdvice("choose a chain from %s, or add --profile FILE", remedy.ListProfiles())
 	}
 	return profile.Find(chain)
 }
 
 // setDefaultImages sets the images of Rollcall and of rollcall-node (the wrapper that starts the chain's binary), unless the flags have set
 // them.
-func defaultImages(opts *devnet.Options) error {
+func setDefaultImages(opts *devnet.Options) error {
 	if opts.RollcallImage == "" {
 		if !version.HasImage(version.Version) {
 			return fault.New(fault.Config, "--rollcall-image is required").Because("version %s has no published image", version.Version).
-				Hint("build the images with make dist and use the plugin from dist/, or add --rollcall-image NAME:TAG")
+				WithAdvice("build the images with make dist and use the plugin from dist/, or add --rollcall-image NAME:TAG")
 		}
 		opts.RollcallImage = imageRepository + ":" + version.Version
 	}
@@ -188,20 +188,20 @@ func defaultImages(opts *devnet.Options) error {
 }
 
 // writeManifestParts prints the objects of the network, the objects of Rollcall, or both if part is empty.
-func writeParts(out io.Writer, opts *devnet.Options, part string, withArgo bool) error {
+func writeManifestParts(out io.Writer, opts *devnet.Options, part string, withArgo bool) error {
 	var documents []string
 	if part != partNetwork && part != partRollcall && part != "" {
 		return fault.New(fault.Config, "invalid --part %q: must be %s or %s", part, partNetwork, partRollcall)
 	}
 	if part != partRollcall {
-		text, err := opts.Network()
+		text, err := opts.NetworkManifest()
 		if err != nil {
 			return err
 		}
 		documents = append(documents, string(text))
 	}
 	if part != partNetwork {
-		text, err := opts.Rollcall(withArgo)
+		text, err := opts.RollcallManifest(withArgo)
 		if err != nil {
 			return err
 		}
@@ -216,7 +216,7 @@ const clusterCheckTimeout = 2 * time.Second
 
 // checkCluster checks whether the cluster, if it is reachable, is ready for the manifest. It fails if the namespace
 // has another network, and returns notes on missing prerequisites.
-func (o *options) checkCluster(ctx context.Context, caller remedy.Caller, m *manifest) (notes []string, err error) {
+func (o *globalOptions) checkCluster(ctx context.Context, caller remedy.Caller, m *manifestFlags) (notes []string, err error) {
 	opts, withArgo := &m.Options, !m.withoutArgo
 	config, err := o.flags.ToRawKubeConfigLoader().ClientConfig()
 	if err != nil {
@@ -239,7 +239,7 @@ func (o *options) checkCluster(ctx context.Context, caller remedy.Caller, m *man
 			chainID, _, _ := unstructured.NestedString(n.Object, "spec", "chain", "chainID")
 			if n.GetName() != opts.Name || chainID != opts.ChainID {
 				return nil, fault.New(fault.Config, "namespace %s already has network %s of chain %s", opts.Name, n.GetName(), chainID).
-					Hint("choose another --name")
+					WithAdvice("choose another --name")
 			}
 			notes = append(notes,
 				fmt.Sprintf("Namespace %s already has this network. Applying the manifest updates it and generates no new keys.", opts.Name))
@@ -247,7 +247,7 @@ func (o *options) checkCluster(ctx context.Context, caller remedy.Caller, m *man
 			if err != nil {
 				return nil, err
 			}
-			if !note.Empty() {
+			if !note.IsEmpty() {
 				notes = append(notes, caller.Render(note))
 			}
 		}

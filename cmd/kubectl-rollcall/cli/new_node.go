@@ -21,8 +21,8 @@ import (
 )
 
 // newNodeCommand returns the command "new node". It prints the manifest of chain nodes that join an existing chain as validators.
-func (o *options) newNode() *cobra.Command {
-	flags := manifest{Options: devnet.Options{Join: &devnet.Join{}}}
+func (o *globalOptions) newNodeCommand() *cobra.Command {
+	flags := manifestFlags{Options: devnet.Options{Join: &devnet.Join{}}}
 	var rpcURLs string
 	cmd := &cobra.Command{
 		Use:   "node --chain CHAIN --image IMAGE --join CHAIN-ID --genesis URL --rpc URL,URL",
@@ -40,18 +40,18 @@ belong to the chain, and that the nodes agree.`,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if flags.ChainID == "" {
 				return fault.New(fault.Config, "--join is required").
-					Hint("add --join CHAIN-ID, or create a new chain with %s", remedy.NewDevnet())
+					WithAdvice("add --join CHAIN-ID, or create a new chain with %s", remedy.NewDevnet())
 			}
 			if flags.Join.SnapshotSHA256, err = nodeapi.ParseDigest(flags.Join.SnapshotSHA256); err != nil {
 				return fmt.Errorf("--snapshot-sha256: %w", err)
 			}
-			if flags.Join.SnapshotSHA256 != "" && flags.Join.Snapshot == "" {
+			if flags.Join.SnapshotSHA256 != "" && flags.Join.SnapshotURL == "" {
 				return fault.New(fault.Config, "--snapshot-sha256 requires --snapshot")
 			}
-			if flags.Join.RPC, err = join.Endpoints(rpcURLs); err != nil {
+			if flags.Join.RPC, err = join.ParseEndpoints(rpcURLs); err != nil {
 				return fmt.Errorf("--rpc: %w", err)
 			}
-			if err := flags.complete(); err != nil {
+			if err := flags.applyDefaults(); err != nil {
 				return err
 			}
 			if err := verifyChain(cmd.Context(), &flags.Options); err != nil {
@@ -60,33 +60,33 @@ belong to the chain, and that the nodes agree.`,
 			if err := flags.write(cmd, o); err != nil {
 				return err
 			}
-			caller := applierOf(cmd)
-			printAccounts := remedy.Kubectl("get configmap chain-genesis -o jsonpath='{.data.accounts}'").In(flags.Name)
+			caller := callerWithoutNetwork(cmd)
+			printAccounts := remedy.Kubectl("get configmap chain-genesis -o jsonpath='{.data.accounts}'").InNamespace(flags.Name)
 			fmt.Fprint(cmd.ErrOrStderr(), caller.Render(remedy.New(`The manifest has %s to join %s. Next:
   %s
   %s   # fund each account with its stake and fees
   %s   # stakes the validators when their nodes are synced
-`, plan.Count(flags.Validators, "validator"), flags.ChainID, remedy.Kubectl("apply -f FILE"), printAccounts, remedy.Scale(flags.Validators).In(flags.Name))))
-			if len(flags.Operators.Addresses) > 0 {
+`, plan.CountNoun(flags.Validators, "validator"), flags.ChainID, remedy.Kubectl("apply -f FILE"), printAccounts, remedy.Scale(flags.Validators).InNamespace(flags.Name))))
+			if len(flags.ValidatorDetails.OperatorAddresses) > 0 {
 				fmt.Fprintf(cmd.ErrOrStderr(), "  %s   # prints each transaction that scale prepares, and how to sign and submit it\n",
-					caller.Line(remedy.ShowOnlyTx().In(flags.Name)))
+					caller.Line(remedy.ShowOnlyTx().InNamespace(flags.Name)))
 			}
 			return nil
 		},
 	}
 	const defaultValidators, defaultAccounts = 1, 4
 	flags.addFlags(cmd, defaultValidators, defaultAccounts)
-	addOperatorFlags(cmd, &flags.Operators)
+	addOperatorFlags(cmd, &flags.ValidatorDetails)
 	flagSet := cmd.Flags()
 	flagSet.StringVar(&flags.ChainID, "join", "", "ID of the chain to join (required)")
-	flagSet.StringVar(&flags.Join.Genesis, "genesis", "", "URL of the chain's genesis.json, which may be compressed or in a tar archive (required)")
+	flagSet.StringVar(&flags.Join.GenesisURL, "genesis", "", "URL of the chain's genesis.json, which may be compressed or in a tar archive (required)")
 	flagSet.StringVar(&rpcURLs, "rpc", "", "comma-separated RPC URLs of two nodes with different operators (required)")
-	flagSet.StringVar(&flags.Join.Snapshot, "snapshot", "",
+	flagSet.StringVar(&flags.Join.SnapshotURL, "snapshot", "",
 		"URL of a tar archive of a node's data directory (plain, lz4, zstd or gzip), for chains without state sync")
 	flagSet.StringVar(&flags.Join.SnapshotSHA256, "snapshot-sha256", "", "expected SHA-256 of that archive, in hex")
 	flagSet.StringVar(&flags.Join.Stake, "stake", "", "amount that each validator stakes, with its denomination; defaults to one unit of voting power")
-	alias(flagSet, "snapshot-sha256", "sha256")
-	alias(flagSet, "join", "chain-id")
+	addFlagAlias(flagSet, "snapshot-sha256", "sha256")
+	addFlagAlias(flagSet, "join", "chain-id")
 	return cmd
 }
 
@@ -94,8 +94,8 @@ belong to the chain, and that the nodes agree.`,
 // unreachable URL or node is a configuration error, because a manifest with that address would not work.
 func verifyChain(ctx context.Context, opts *devnet.Options) error {
 	err := func() error {
-		nodes := join.Nodes{ChainID: opts.ChainID, Endpoints: opts.Join.RPC, Client: comet.New()}
-		if _, err := nodes.Trust(ctx); err != nil {
+		nodes := join.RPCNodes{ChainID: opts.ChainID, Endpoints: opts.Join.RPC, Client: comet.New()}
+		if _, err := nodes.FindTrustedBlock(ctx); err != nil {
 			return err
 		}
 		adapter, err := cosmos.New(opts.Profile.Options, opts.ChainID, opts.Join.RPC)
@@ -118,16 +118,16 @@ func verifyChain(ctx context.Context, opts *devnet.Options) error {
 				return err
 			}
 		}
-		if opts.Join.Snapshot != "" {
-			if err := join.IsSnapshot(ctx, opts.Join.Snapshot); err != nil {
+		if opts.Join.SnapshotURL != "" {
+			if err := join.CheckSnapshotURL(ctx, opts.Join.SnapshotURL); err != nil {
 				return err
 			}
 		}
-		genesisFile, err := join.Genesis(ctx, opts.Join.Genesis, opts.ChainID) // the last check, because the download may be large
-		opts.Join.SHA256 = join.Digest(genesisFile)
+		genesisFile, err := join.DownloadGenesis(ctx, opts.Join.GenesisURL, opts.ChainID) // the last check, because the download may be large
+		opts.Join.GenesisSHA256 = join.Digest(genesisFile)
 		return err
 	}()
-	if fault.Is(err, fault.Transient) || fault.Is(err, fault.Chain) {
+	if fault.HasCode(err, fault.Transient) || fault.HasCode(err, fault.Chain) {
 		return fault.New(fault.Config, "%w", err)
 	}
 	return err

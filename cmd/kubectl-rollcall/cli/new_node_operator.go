@@ -16,9 +16,9 @@ import (
 )
 
 // addOperatorFlags adds the flags of the command "new node" that set each validator's operator address, moniker and commission.
-func addOperatorFlags(cmd *cobra.Command, operators *devnet.Operators) {
+func addOperatorFlags(cmd *cobra.Command, operators *devnet.ValidatorDetails) {
 	flags := cmd.Flags()
-	flags.StringSliceVar(&operators.Addresses, "operator", nil,
+	flags.StringSliceVar(&operators.OperatorAddresses, "operator", nil,
 		"comma-separated account address of each validator's operator; the cluster then gets no operator key, and transactions are signed offline")
 	flags.StringArrayVar(&operators.Monikers, "moniker", nil, "public name of a validator; repeat the flag for each validator")
 	flags.StringVar(&operators.Rate, "commission-rate", "", "commission rate, from 0 to 1; defaults to the profile's rate, or 0.1")
@@ -31,7 +31,7 @@ func addOperatorFlags(cmd *cobra.Command, operators *devnet.Operators) {
 // opts with the account address in the chain's canonical form.
 func checkOperators(ctx context.Context, adapter *cosmos.Adapter, opts *devnet.Options) error {
 	seen := map[string]bool{}
-	for i, address := range opts.Operators.Addresses {
+	for i, address := range opts.ValidatorDetails.OperatorAddresses {
 		// Only the address is checked here, so an all-zero consensus key is enough.
 		identity, err := adapter.Identity(keys.Validator{Consensus: make([]byte, ed25519.PublicKeySize), OperatorAddress: address})
 		switch {
@@ -39,21 +39,21 @@ func checkOperators(ctx context.Context, adapter *cosmos.Adapter, opts *devnet.O
 			return fmt.Errorf("--operator: %w", err)
 		case identity.Operator == "" || seen[identity.Operator]:
 			return fault.New(fault.Config, "--operator: address %d is empty or repeated", i+1).
-				Hint("give each validator its own operator account")
+				WithAdvice("give each validator its own operator account")
 		}
 		seen[identity.Operator] = true
-		opts.Operators.Addresses[i] = identity.Account
+		opts.ValidatorDetails.OperatorAddresses[i] = identity.Account
 	}
-	for _, validator := range opts.Operators.Profiles(opts.Validators) {
-		profile := chain.Profile{
+	for _, validator := range opts.ValidatorDetails.Profiles(opts.Validators) {
+		profile := chain.ValidatorProfile{
 			CommissionRate:          validator.CommissionRate,
 			CommissionMaxRate:       validator.CommissionMaxRate,
 			CommissionMaxChangeRate: validator.CommissionMaxChangeRate,
 		}
 		err := adapter.CheckProfile(ctx, validator.Moniker, profile)
-		if fault.Is(err, fault.Config) {
-			return fault.MapHints(err, func(hint remedy.Advice) remedy.Advice {
-				if hint != cosmos.CorrectProfile {
+		if fault.HasCode(err, fault.Config) {
+			return fault.MapAdvice(err, func(hint remedy.Advice) remedy.Advice {
+				if hint != cosmos.CorrectProfileAdvice {
 					return hint
 				}
 				return remedy.Text("set --moniker, --commission-rate, --commission-max-rate and --commission-max-change-rate accordingly")

@@ -24,40 +24,40 @@ import (
 // Without drift repair, a mismatch between the desired, running and staked counts has no effect. With it, the first repair would move stake
 // unexpectedly, so checkFirstReconcile returns an error for such a mismatch. If the counts agree, it returns advice to check the validators,
 // because stake that was changed outside Rollcall is visible only on the chain.
-func (m *manifest) checkFirstReconcile(ctx context.Context, clients *kube.Clients, existing *unstructured.Unstructured) (remedy.Advice, error) {
+func (m *manifestFlags) checkFirstReconcile(ctx context.Context, clients *kube.Clients, existing *unstructured.Unstructured) (remedy.Advice, error) {
 	n := &v1alpha1.ValidatorNetwork{}
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(existing.Object, n); err != nil {
 		return remedy.None, fault.Wrap(err, "cannot decode network %s", existing.GetName())
 	}
 	enablesRepair := !m.WithoutReconcile && m.part != partNetwork && n.Spec.Drift.Policy != v1alpha1.DriftReport
-	if !enablesRepair || !lacksReconcile(ctx, clients) {
+	if !enablesRepair || !lacksDriftRepair(ctx, clients) {
 		return remedy.None, nil
 	}
-	staked := stakedCount(n)
+	staked := stakedValidatorCount(n)
 	running := staked
 	if set, err := clients.Kube.AppsV1().StatefulSets(clients.Namespace).Get(ctx, n.Spec.Workload.StatefulSet, metav1.GetOptions{}); err == nil {
-		running = int32(roster.OrderOf(n).Count(workload.Replicas(set)))
+		running = int32(roster.LayoutOf(n).ValidatorCountForReplicas(workload.Replicas(set)))
 	}
 	refusal := fault.New(fault.Refused, "the manifest adds drift repair to network %s, and its first repair would move stake", m.Name)
 	const adviceFormat = "add --without-reconcile, or first confirm the count: %s"
-	confirmCount := remedy.Scale(staked).In(m.Name)
-	desired, manifestCount := network.Target(n, network.Facts{Runs: running}), int32(m.Validators)
+	confirmCount := remedy.Scale(staked).InNamespace(m.Name)
+	desired, manifestCount := network.TargetCount(n, network.CountInputs{RunningValidators: running}), int32(m.Validators)
 	switch {
 	case desired != staked:
-		return remedy.None, refusal.Because("the desired count is %d, but %d validators are staked", desired, staked).Hint(adviceFormat, confirmCount)
+		return remedy.None, refusal.Because("the desired count is %d, but %d validators are staked", desired, staked).WithAdvice(adviceFormat, confirmCount)
 	case running != staked && running >= n.Spec.Safety.MinValidators: // below the minimum, a repair only starts the pods again
-		return remedy.None, refusal.Because("the StatefulSet runs %d validators, but %d are staked", running, staked).Hint(adviceFormat, confirmCount)
-	case m.part != partRollcall && manifestCount != staked && !network.Says(n, manifestCount):
+		return remedy.None, refusal.Because("the StatefulSet runs %d validators, but %d are staked", running, staked).WithAdvice(adviceFormat, confirmCount)
+	case m.part != partRollcall && manifestCount != staked && !network.LatestManifestSpecifies(n, manifestCount):
 		return remedy.None, refusal.Because("the manifest changes the count to %d, but %d validators are staked", manifestCount, staked).
-			Hint("add --validators %d, or --without-reconcile", staked)
+			WithAdvice("add --validators %d, or --without-reconcile", staked)
 	}
 	return remedy.New("The manifest adds drift repair, which reverts staking and unstaking that bypassed Rollcall. Check the validators first: %s",
-		remedy.Status().In(m.Name)), nil
+		remedy.Status().InNamespace(m.Name)), nil
 }
 
 // stakedValidatorCount estimates from the ValidatorNetwork's status how many validators are staked. That is normally the count that the last
 // scaling operation aimed for. If the status shows that the operation did not reach that count, the result is the number of bonded validators.
-func stakedCount(n *v1alpha1.ValidatorNetwork) int32 {
+func stakedValidatorCount(n *v1alpha1.ValidatorNetwork) int32 {
 	accepted := cmp.Or(n.Status.Wanted, n.Spec.Validators)
 	if status := n.Status; status.Bonded > 0 && (status.Bonded > accepted || status.Bonded+status.Jailed < accepted) {
 		return status.Bonded
@@ -66,7 +66,7 @@ func stakedCount(n *v1alpha1.ValidatorNetwork) int32 {
 }
 
 // lacksDriftRepair reports whether the namespace is known to have neither the reconcile CronJob nor the watcher Deployment.
-func lacksReconcile(ctx context.Context, c *kube.Clients) bool {
+func lacksDriftRepair(ctx context.Context, c *kube.Clients) bool {
 	_, cronJobErr := c.Kube.BatchV1().CronJobs(c.Namespace).Get(ctx, "reconcile", metav1.GetOptions{})
 	_, watcherErr := c.Kube.AppsV1().Deployments(c.Namespace).Get(ctx, "rollcall-watch", metav1.GetOptions{})
 	return apierrors.IsNotFound(cronJobErr) && apierrors.IsNotFound(watcherErr)

@@ -39,7 +39,7 @@ func (n *noticeHandler) Handle(_ context.Context, record slog.Record) error {
 		switch err, isError := attr.Value.Any().(error); {
 		case attr.Key == "", attr.Key == "remedies":
 		case attr.Key == "error" && isError:
-			cause = ": " + n.caller.Render(step.Tolerated(err))
+			cause = ": " + n.caller.Render(step.ToleratedErrorAdvice(err))
 		case attr.Key == "error":
 			cause = ": " + attr.Value.String()
 		default:

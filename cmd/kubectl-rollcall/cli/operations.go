@@ -16,7 +16,7 @@ After Ctrl-C or with --wait=false the run continues; kubectl rollcall follow ret
 
 // operationCommands returns the commands for operation.All. Several operations can share a command, as scale-up and
 // scale-down do.
-func (o *options) operationCommands() (commands []*cobra.Command) {
+func (o *globalOptions) operationCommands() (commands []*cobra.Command) {
 	for _, op := range operation.All {
 		if sameCommand := operation.ByCommand(op.Command.Name); sameCommand[0].Name == op.Name {
 			commands = append(commands, o.operationCommand(sameCommand))
@@ -27,10 +27,10 @@ func (o *options) operationCommands() (commands []*cobra.Command) {
 
 // operationCommand returns the command that a group of operations shares. Its flags come from the last operation,
 // which has the parameters of all the others.
-func (o *options) operationCommand(operations []operation.Operation) *cobra.Command {
+func (o *globalOptions) operationCommand(operations []operation.Operation) *cobra.Command {
 	op := operations[len(operations)-1]
 	cmd := &cobra.Command{
-		Use:     strings.TrimSpace(op.Command.Name + " " + op.Command.Args),
+		Use:     strings.TrimSpace(op.Command.Name + " " + op.Command.ArgsUsage),
 		Short:   cmp.Or(op.Command.Short, op.Title),
 		Long:    longHelp(operations),
 		Example: op.Command.Example,
@@ -44,38 +44,38 @@ func (o *options) operationCommand(operations []operation.Operation) *cobra.Comm
 		if err != nil {
 			return err
 		}
-		t, err := o.targetOf(cmd, op, args)
+		t, err := o.targetFromArgs(cmd, op, args)
 		if err != nil {
 			return err
 		}
 		values := flags.values()
-		return flags.report(cmd, t, func() error { return t.operate(cmd, op, flags.runner, values) })
+		return flags.runAndPrintResult(cmd, t, func() error { return t.runOperation(cmd, op, flags.runner, values) })
 	}
 	return cmd
 }
 
 // runOperation validates the parameter values and asks for confirmation. It then submits the operation, or prints its plan for a dry run.
-func (t *target) operate(cmd *cobra.Command, op operation.Operation, flags runnerFlags, values operation.Values) error {
-	if t.parameter != "" {
-		values[t.parameter] = t.value
+func (t *target) runOperation(cmd *cobra.Command, op operation.Operation, flags runnerFlags, values operation.Values) error {
+	if t.argumentName != "" {
+		values[t.argumentName] = t.argumentValue
 	}
-	if err := step.Assign(&t.planned, values); err != nil {
+	if err := step.LoadFromParameters(&t.planConfig, values); err != nil {
 		return err
 	}
 	snapshotURL, err := t.checkSources(cmd, values)
 	if err != nil {
 		return err
 	}
-	if err := t.confirm(cmd, op, values); err != nil {
+	if err := t.confirmOperation(cmd, op, values); err != nil {
 		return err
 	}
 	if snapshotURL != nil {
-		return t.submitPrivate(cmd, flags, values, snapshotURL)
+		return t.submitWithSecretURL(cmd, flags, values, snapshotURL)
 	}
 	if !isDryRun(values) || op.Command.PlanInCluster {
 		return t.submit(cmd, flags, values)
 	}
-	return t.plan(cmd, flags, values)
+	return t.printPlan(cmd, flags, values)
 }
 
 func longHelp(operations []operation.Operation) string {
@@ -91,14 +91,14 @@ func longHelp(operations []operation.Operation) string {
 		paragraphs = append(paragraphs, notes)
 	}
 	if c := operations[0].Command.Confirm; c != nil {
-		paragraphs = append(paragraphs, confirmNote(c))
+		paragraphs = append(paragraphs, confirmationHelp(c))
 	}
 	return strings.Join(append(paragraphs, followHelp), "\n\n")
 }
 
 func positionalArgs(op operation.Operation) cobra.PositionalArgs {
 	argument, _ := op.Parameter(op.Command.Argument)
-	switch acceptsSeveral := strings.Contains(op.Command.Args, "..."); {
+	switch acceptsSeveral := strings.Contains(op.Command.ArgsUsage, "..."); {
 	case op.Command.Argument == "":
 		return cobra.NoArgs
 	case acceptsSeveral && argument.Required:

@@ -39,11 +39,11 @@ func TestFlagsBecomeParameters(t *testing.T) {
 		"handover --out=false --dry-run":          {operation.Values{"lockWait": "10m0s", "oldIsStopped": "false", "dryRun": "true"}, []string{"dryRun"}},
 	} {
 		words := strings.Fields(line)
-		cmd, op := &cobra.Command{}, operation.Of(words[0])
+		cmd, op := &cobra.Command{}, operation.Get(words[0])
 		flags := addRunFlags(cmd, op)
 		require.NoError(t, cmd.ParseFlags(words[1:]), line)
 		require.Equal(t, c.values, flags.values(), line)
-		require.Equal(t, c.requested, requested(cmd, op, flags.values()), line)
+		require.Equal(t, c.requested, explicitParameters(cmd, op, flags.values()), line)
 	}
 }
 

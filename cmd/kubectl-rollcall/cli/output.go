@@ -27,37 +27,37 @@ const (
 )
 
 // outputFlag is the value of the flag --output. It prints results in the selected format.
-type output struct {
+type outputFlag struct {
 	format  string
 	allowed []string
 	// submittedRun is the Workflow or Job that the command has submitted; it is printed with an error. It points to the zero value before the
 	// submission, and is nil for a command that never submits anything.
-	run *runs.Run
+	submittedRun *runs.Run
 }
 
 // addOutputFlag adds --output, which accepts json, yaml and the extra formats.
-func addOutputFlag(cmd *cobra.Command, extra ...string) *output {
-	o := &output{allowed: append([]string{formatJSON, formatYAML}, extra...)}
+func addOutputFlag(cmd *cobra.Command, extra ...string) *outputFlag {
+	o := &outputFlag{allowed: append([]string{formatJSON, formatYAML}, extra...)}
 	cmd.Flags().VarP(o, "output", "o", "output format, one of: "+strings.Join(o.allowed, ", "))
 	completeFlag(cmd, "output", cobra.FixedCompletions(o.allowed, cobra.ShellCompDirectiveNoFileComp))
 	return o
 }
 
 // addRunOutputFlag is like addOutputFlag, for a command that plans an operation or submits it as a Workflow or Job.
-func addRunOutputFlag(cmd *cobra.Command) *output {
+func addRunOutputFlag(cmd *cobra.Command) *outputFlag {
 	o := addOutputFlag(cmd)
-	o.run = &runs.Run{}
+	o.submittedRun = &runs.Run{}
 	return o
 }
 
 // String implements pflag.Value.
-func (o *output) String() string { return o.format }
+func (o *outputFlag) String() string { return o.format }
 
 // Type implements pflag.Value.
-func (o *output) Type() string { return "string" }
+func (o *outputFlag) Type() string { return "string" }
 
 // Set implements pflag.Value.
-func (o *output) Set(format string) error {
+func (o *outputFlag) Set(format string) error {
 	if format != "" && !slices.Contains(o.allowed, format) {
 		return fmt.Errorf("allowed formats are %s", strings.Join(o.allowed, ", "))
 	}
@@ -66,26 +66,26 @@ func (o *output) Set(format string) error {
 }
 
 // isStructured reports whether the format is JSON or YAML. Standard output is then reserved for that one document.
-func (o *output) structured() bool { return o.format == formatJSON || o.format == formatYAML }
+func (o *outputFlag) isStructured() bool { return o.format == formatJSON || o.format == formatYAML }
 
 // progressWriter returns where a command writes text other than its result.
-func (o *output) progress(cmd *cobra.Command) io.Writer {
-	if o.structured() {
+func (o *outputFlag) progressWriter(cmd *cobra.Command) io.Writer {
+	if o.isStructured() {
 		return cmd.ErrOrStderr()
 	}
 	return cmd.OutOrStdout()
 }
 
 // print writes a result in the selected format.
-func (o *output) print(w io.Writer, r result) error {
-	if o.structured() {
+func (o *outputFlag) print(w io.Writer, r result) error {
+	if o.isStructured() {
 		return o.encode(w, r)
 	}
 	return r.writeText(w)
 }
 
 // encode writes a value as JSON or YAML.
-func (o *output) encode(w io.Writer, value any) error {
+func (o *outputFlag) encode(w io.Writer, value any) error {
 	if o.format == formatJSON {
 		e := json.NewEncoder(w)
 		e.SetIndent("", "  ")
@@ -103,7 +103,7 @@ func (o *output) encode(w io.Writer, value any) error {
 func newTable(w io.Writer) *tabwriter.Writer { return tabwriter.NewWriter(w, 2, 4, 2, ' ', 0) }
 
 // optionalColumn returns a table cell with its leading tab, or an empty string if the column is not shown.
-func column(shown bool, text string) string {
+func optionalColumn(shown bool, text string) string {
 	if !shown {
 		return ""
 	}

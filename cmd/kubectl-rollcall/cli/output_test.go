@@ -33,7 +33,7 @@ func TestLockOutput(t *testing.T) {
 
 	got := decoded[lockResult](t, kubeconfig, "lock")
 	require.Equal(t, "demo-2", got.ID)
-	require.False(t, got.Held)
+	require.False(t, got.IsHeld)
 	require.Equal(t, "ann", got.Previous[0].User)
 }
 

@@ -25,7 +25,7 @@ import (
 	planstep "github.com/rollcall-dev/rollcall/steps/plan"
 )
 
-func (o *options) plan() *cobra.Command {
+func (o *globalOptions) planCommand() *cobra.Command {
 	var flags runnerFlags
 	cmd := &cobra.Command{
 		Use:   "plan N",
@@ -40,12 +40,12 @@ for that, a dry run in the cluster computes the same plan, which takes a few sec
 	flags.addTo(cmd)
 	output := addRunOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		t, err := o.countTarget(cmd, args[0])
+		t, err := o.targetForCount(cmd, args[0])
 		if err != nil {
 			return err
 		}
 		const dryRun = true
-		return output.report(cmd, t, dryRun, func() error { return t.plan(cmd, flags, operation.Values{}) })
+		return output.runAndPrintResult(cmd, t, dryRun, func() error { return t.printPlan(cmd, flags, operation.Values{}) })
 	}
 	return cmd
 }
@@ -56,47 +56,47 @@ type planResult struct{ plan.Plan }
 func (r planResult) writeText(w io.Writer) error { return r.Write(w) }
 
 // printPlan prints the operation's plan. If this process cannot compute the plan, it submits a dry run to the cluster.
-func (t *target) plan(cmd *cobra.Command, flags runnerFlags, values operation.Values) error {
-	if reason := t.whyNotLocal(cmd.Context()); reason != "" {
+func (t *target) printPlan(cmd *cobra.Command, flags runnerFlags, values operation.Values) error {
+	if reason := t.reasonCannotPlanLocally(cmd.Context()); reason != "" {
 		fmt.Fprintf(cmd.ErrOrStderr(), "planning with a dry run in the cluster: %s\n", reason)
 		values[operation.ParamDryRun] = "true"
 		return t.submit(cmd, flags, values)
 	}
-	return t.planLocally(cmd.Context(), callerOf(cmd), cmd.OutOrStdout())
+	return t.planLocally(cmd.Context(), callerFromFlags(cmd), cmd.OutOrStdout())
 }
 
 // planLocally computes and prints the plan in this process, with the same two steps that a dry run in the cluster would run: the first loads
 // the validators' keys, and the second makes the plan.
 func (t *target) planLocally(ctx context.Context, caller remedy.Caller, out io.Writer) error {
 	session := t.session
-	session.Common.DryRun, session.Common.AllowPause = true, t.planned.AllowPause
-	session.Way = census.NewPodProxy(session.Clients, t.network)
+	session.Common.DryRun, session.Common.AllowPause = true, t.planConfig.AllowPause
+	session.RPCTransport = census.NewPodProxy(session.Clients, t.network)
 	session.Out, session.Caller = out, caller
-	session.LogTo(slog.New(slog.DiscardHandler)) // discard the log, because each step's result is printed below
-	for _, nextStep := range []step.Step{loadkeys.Step.With(loadkeys.Config{}), planstep.Step.With(t.planned)} {
+	session.SetLogger(slog.New(slog.DiscardHandler)) // discard the log, because each step's result is printed below
+	for _, nextStep := range []step.Step{loadkeys.Step.With(loadkeys.Config{}), planstep.Step.With(t.planConfig)} {
 		stepResult, err := nextStep.In(ctx, session)
 		if err != nil {
 			return err
 		}
-		fmt.Fprintln(out, steplog.Line(nextStep.Name(), caller.Render(remedy.Attach(stepResult.Message, stepResult.Commands))))
+		fmt.Fprintln(out, steplog.FormatLine(nextStep.Name(), caller.Render(remedy.RestoreAdvice(stepResult.Message, stepResult.Commands))))
 		t.results.Plan = stepResult.Outputs["plan"]
 	}
 	return nil
 }
 
 // reasonCannotPlanLocally returns why this process cannot compute the plan, or "" if it can.
-func (t *target) whyNotLocal(ctx context.Context) string {
-	if kind := t.network.Spec.Chain.Adapter; !adapters.OnCometBFT(kind) {
+func (t *target) reasonCannotPlanLocally(ctx context.Context) string {
+	if kind := t.network.Spec.Chain.Adapter; !adapters.UsesCometBFT(kind) {
 		return "the " + kind + " adapter can query nodes only from inside the cluster"
 	}
 	const ignoreUnreachable, mustBeReachable = true, false
 	if missing := missingPermission(ctx, t.session.Clients, mustBeReachable); missing != "" {
 		return missing
 	}
-	for _, cluster := range rbac.Clusters(t.network) {
-		if clients := t.session.Clients.In(cluster); clients != t.session.Clients {
+	for _, cluster := range rbac.ClustersNeedingRole(t.network) {
+		if clients := t.session.Clients.ForCluster(cluster); clients != t.session.Clients {
 			if missing := missingPermission(ctx, clients, ignoreUnreachable); missing != "" {
-				return missing + kube.InCluster(cluster)
+				return missing + kube.ClusterSuffix(cluster)
 			}
 		}
 	}
@@ -113,7 +113,7 @@ func missingPermission(ctx context.Context, clients *kube.Clients, ignoreUnreach
 		access.Namespace = ns
 		review := &authorizationv1.SelfSubjectAccessReview{Spec: authorizationv1.SelfSubjectAccessReviewSpec{ResourceAttributes: &access}}
 		response, err := clients.Kube.AuthorizationV1().SelfSubjectAccessReviews().Create(ctx, review, metav1.CreateOptions{})
-		unreachable := err != nil && !fault.Is(err, fault.Config) && !apierrors.IsUnauthorized(err)
+		unreachable := err != nil && !fault.HasCode(err, fault.Config) && !apierrors.IsUnauthorized(err)
 		if ignoreUnreachable && unreachable {
 			return ""
 		}

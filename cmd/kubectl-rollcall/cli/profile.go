@@ -13,14 +13,14 @@ import (
 )
 
 // profileCommand returns the command for chain profiles, which hold the settings of known chains.
-func (o *options) profile() *cobra.Command {
+func (o *globalOptions) profileCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "profile",
 		Short: "List, show and check chain profiles",
 		Args:  cobra.NoArgs,
 	}
 	cmd.AddCommand(
-		listProfiles(),
+		listProfilesCommand(),
 		&cobra.Command{
 			Use:               "show CHAIN",
 			Short:             "Print a chain's profile with its sources",
@@ -41,12 +41,12 @@ func (o *options) profile() *cobra.Command {
 				return err
 			},
 		},
-		o.checkProfile(),
+		o.checkProfileCommand(),
 	)
 	return cmd
 }
 
-func listProfiles() *cobra.Command {
+func listProfilesCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List the built-in profiles and the unsupported chains",
@@ -65,15 +65,15 @@ func listProfiles() *cobra.Command {
 
 // profileListResult is the output of profile list.
 type profileListResult struct {
-	Profiles    []profile.Profile `json:"profiles"`
-	Unsupported []profile.Refused `json:"unsupported"`
+	Profiles    []profile.Profile          `json:"profiles"`
+	Unsupported []profile.UnsupportedChain `json:"unsupported"`
 }
 
 func (r profileListResult) writeText(w io.Writer) error {
 	table := newTable(w)
 	fmt.Fprintln(table, "CHAIN\tBINARY\tDENOM\tDEVNET\tIMAGE")
 	for _, p := range r.Profiles {
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", p.Name, p.Binary, p.Options["denom"], p.Devnet, cmp.Or(p.Image, "-"))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", p.Name, p.Binary, p.Options["denom"], p.DevnetStatus, cmp.Or(p.Image, "-"))
 	}
 	if err := table.Flush(); err != nil {
 		return err
@@ -85,7 +85,7 @@ chain's own scripts configure more than Rollcall does.
 Not supported:
 `)
 	for _, chain := range r.Unsupported {
-		fmt.Fprintf(table, "  %s\t%s\n", chain.Name, chain.Why)
+		fmt.Fprintf(table, "  %s\t%s\n", chain.Name, chain.Reason)
 	}
 	return table.Flush()
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // checkProfileCommand returns the command "profile check". A profile holds the settings of a known chain, such as its denomination.
-func (o *options) checkProfile() *cobra.Command {
+func (o *globalOptions) checkProfileCommand() *cobra.Command {
 	var profileFile, node string
 	cmd := &cobra.Command{
 		Use:   "check [CHAIN]",
@@ -32,7 +32,7 @@ with these options would fail.`,
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: completeArgs(profileNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c := comparison{node: chain.Endpoint(node)}
+			c := profileComparison{node: chain.Endpoint(node)}
 			if profileFile != "" || len(args) > 0 {
 				p, err := loadProfile(append(args, "")[0], profileFile)
 				if err != nil {
@@ -40,7 +40,7 @@ with these options would fail.`,
 				}
 				c.useProfile(p)
 			}
-			if c.title == "" || node == "" {
+			if c.columnTitle == "" || node == "" {
 				if err := o.fillFromNetwork(cmd, &c); err != nil {
 					return err
 				}
@@ -55,33 +55,33 @@ with these options would fail.`,
 
 // profileComparison compares the configured options of a chain with what a chain node reports. The configured options come from a profile or
 // from the ValidatorNetwork.
-type comparison struct {
-	title         string // the heading of the column with the configured values
-	options       map[string]string
-	described     cosmos.Described // the binary, key algorithms and commit timeout from the profile
-	node          chain.Endpoint
-	clientOptions []comet.Option // the options that the RPC client needs to reach the chain node
+type profileComparison struct {
+	columnTitle        string // the heading of the column with the configured values
+	options            map[string]string
+	profileDescription cosmos.ExpectedProperties // the binary, key algorithms and commit timeout from the profile
+	node               chain.Endpoint
+	clientOptions      []comet.Option // the options that the RPC client needs to reach the chain node
 }
 
 // useProfile sets the configured values from a profile.
-func (c *comparison) useProfile(p profile.Profile) {
-	c.title, c.options = "PROFILE", p.Options
-	c.described = cosmos.Described{Program: p.Binary, Keys: []string{p.KeyAlgorithm}}
-	if p.AlsoAccepts != "" {
-		c.described.Keys = append(c.described.Keys, p.AlsoAccepts)
+func (c *profileComparison) useProfile(p profile.Profile) {
+	c.columnTitle, c.options = "PROFILE", p.Options
+	c.profileDescription = cosmos.ExpectedProperties{BinaryName: p.Binary, KeyTypes: []string{p.KeyAlgorithm}}
+	if p.OtherKeyAlgorithm != "" {
+		c.profileDescription.KeyTypes = append(c.profileDescription.KeyTypes, p.OtherKeyAlgorithm)
 	}
-	c.described.Pause, _ = time.ParseDuration(p.TimeoutCommit) // a custom profile may omit it
+	c.profileDescription.BlockInterval, _ = time.ParseDuration(p.TimeoutCommit) // a custom profile may omit it
 }
 
 // fillFromNetwork completes the comparison from the ValidatorNetwork. It sets the chain options if the user has named no profile, and picks a
 // reachable chain node if the user has not set --node.
-func (o *options) fillFromNetwork(cmd *cobra.Command, c *comparison) error {
-	session, validatorNetwork, err := o.read(cmd)
+func (o *globalOptions) fillFromNetwork(cmd *cobra.Command, c *profileComparison) error {
+	session, validatorNetwork, err := o.loadNetwork(cmd)
 	if err != nil {
 		return err
 	}
-	session.Way = census.NewPodProxy(session.Clients, validatorNetwork)
-	if err := session.Use(validatorNetwork); err != nil {
+	session.RPCTransport = census.NewPodProxy(session.Clients, validatorNetwork)
+	if err := session.UseNetwork(validatorNetwork); err != nil {
 		return err
 	}
 	adapter, ok := session.Adapter.(*cosmos.Adapter)
@@ -89,21 +89,21 @@ func (o *options) fillFromNetwork(cmd *cobra.Command, c *comparison) error {
 		return fault.New(fault.Config, "profile check supports only the cosmos adapter, but network %s uses %s",
 			validatorNetwork.Name, validatorNetwork.Spec.Chain.Adapter)
 	}
-	if c.title == "" {
-		c.title, c.options = "NETWORK", validatorNetwork.Spec.Chain.Options
+	if c.columnTitle == "" {
+		c.columnTitle, c.options = "NETWORK", validatorNetwork.Spec.Chain.Options
 	}
 	if c.node != "" {
 		return nil
 	}
-	c.clientOptions = []comet.Option{comet.Through(session.Way)}
-	return adapter.Ask(cmd.Context(), func(e chain.Endpoint, _ chain.Node) error {
+	c.clientOptions = []comet.Option{comet.WithTransport(session.RPCTransport)}
+	return adapter.TryNodes(cmd.Context(), func(e chain.Endpoint, _ chain.Node) error {
 		c.node = e
 		return nil
 	})
 }
 
 // run queries the chain node and prints the comparison as a table. It returns an error if the options do not match the chain.
-func (c *comparison) run(ctx context.Context, out io.Writer) error {
+func (c *profileComparison) run(ctx context.Context, out io.Writer) error {
 	status, err := comet.New(c.clientOptions...).Status(ctx, c.node)
 	if err != nil {
 		return err
@@ -112,13 +112,13 @@ func (c *comparison) run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	facts, err := adapter.Compare(ctx, c.described)
+	facts, err := adapter.Compare(ctx, c.profileDescription)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "%s, a node of chain %s at height %d\n\n", c.node, status.ChainID, status.Height)
 	table := newTable(out)
-	fmt.Fprintf(table, "FACT\t%s\tNODE\t\n", c.title)
+	fmt.Fprintf(table, "FACT\t%s\tNODE\t\n", c.columnTitle)
 	for _, fact := range facts {
 		note := ""
 		if fact.Differs {
@@ -130,7 +130,7 @@ func (c *comparison) run(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	fmt.Fprintln(out, "\nNodes do not report coinType or their start command. Each network sets its own block interval.")
-	if mismatches := cosmos.Mismatches(facts); mismatches != "" {
+	if mismatches := cosmos.DescribeMismatches(facts); mismatches != "" {
 		return fault.New(fault.Config, "the options do not match the node at %s", c.node).Because("%s", mismatches)
 	}
 	return nil

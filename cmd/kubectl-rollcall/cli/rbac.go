@@ -19,7 +19,7 @@ import (
 
 // rbacCommand returns the command "rbac". It generates the Role and the RoleBinding (together called a grant) that give Rollcall's
 // ServiceAccounts access to the objects of one network.
-func (o *options) rbac() *cobra.Command {
+func (o *globalOptions) rbacCommand() *cobra.Command {
 	var apply bool
 	cmd := &cobra.Command{
 		Use:   "rbac",
@@ -34,17 +34,17 @@ needs the same objects, and --apply covers all of them.`,
   kubectl rollcall rbac > role.yaml   # for Git`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			session, validatorNetwork, err := o.read(cmd)
+			session, validatorNetwork, err := o.loadNetwork(cmd)
 			if err != nil {
 				return err
 			}
-			order, err := workload.NewPartial(session.Clients, validatorNetwork).Order(cmd.Context())
+			order, err := workload.NewAllowingUnreadable(session.Clients, validatorNetwork).Layout(cmd.Context())
 			// Continue if the StatefulSet does not exist yet (a fault.Config error other than Forbidden). Its ordinals are then assumed to
 			// start at 0.
-			if err != nil && (!fault.Is(err, fault.Config) || apierrors.IsForbidden(err)) {
+			if err != nil && (!fault.HasCode(err, fault.Config) || apierrors.IsForbidden(err)) {
 				return err
 			}
-			grant, out := rbac.ForNetwork(validatorNetwork, order), cmd.OutOrStdout()
+			grant, out := rbac.NetworkGrant(validatorNetwork, order), cmd.OutOrStdout()
 			if !apply {
 				text, err := grant.YAML()
 				if err == nil {
@@ -52,7 +52,7 @@ needs the same objects, and --apply covers all of them.`,
 				}
 				return err
 			}
-			return applyGrant(cmd.Context(), out, session.Clients, grant, rbac.Clusters(validatorNetwork))
+			return applyGrant(cmd.Context(), out, session.Clients, grant, rbac.ClustersNeedingRole(validatorNetwork))
 		},
 	}
 	cmd.Flags().BoolVar(&apply, "apply", false, "apply the objects instead of printing them")
@@ -66,19 +66,19 @@ func applyGrant(ctx context.Context, out io.Writer, clients *kube.Clients, grant
 	var errs []error
 	const dryRun = false
 	for _, cluster := range clusters {
-		switch err := grant.Apply(ctx, clients.In(cluster), dryRun); {
+		switch err := grant.Apply(ctx, clients.ForCluster(cluster), dryRun); {
 		case err == nil:
-			fmt.Fprintf(out, "applied Role and RoleBinding %s/%s%s\n", clients.Namespace, grant.Role.Name, kube.InCluster(cluster))
+			fmt.Fprintf(out, "applied Role and RoleBinding %s/%s%s\n", clients.Namespace, grant.Role.Name, kube.ClusterSuffix(cluster))
 		case cluster == "":
 			return err
 		default:
-			errs = append(errs, kube.FailedIn(cluster, err))
+			errs = append(errs, kube.WrapWithCluster(cluster, err))
 		}
 	}
 	if len(errs) > 0 {
 		return fault.New(fault.CodeOf(errs[0]), "the Role was applied in only %d of %d member clusters",
 			len(clusters)-len(errs), len(clusters)).
-			Because("%w", errors.Join(errs...)).Hint("run the command again when the other members accept it; a lost member needs no Role")
+			Because("%w", errors.Join(errs...)).WithAdvice("run the command again when the other members accept it; a lost member needs no Role")
 	}
 	for _, rule := range grant.Role.Rules {
 		fmt.Fprintf(out, "  %s %s: %s\n", strings.Join(rule.Verbs, ", "),

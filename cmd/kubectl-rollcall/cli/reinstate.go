@@ -20,7 +20,7 @@ import (
 
 // reinstateCommand returns the command "reinstate". A retired validator was removed by name, and spec.retired keeps it out of the network at
 // any validator count. The command takes the validator off that list, and stakes it again.
-func (o *options) reinstate() *cobra.Command {
+func (o *globalOptions) reinstateCommand() *cobra.Command {
 	var flags *runFlags
 	cmd := &cobra.Command{
 		Use:   "reinstate NAME...",
@@ -39,23 +39,23 @@ that they sign. The command can be repeated.
 				return fault.New(fault.Config, "names: %w", err)
 			}
 			if len(names) == 0 {
-				return fault.New(fault.Config, "no validator is named").Hint("list the retired validators with %s", remedy.Status())
+				return fault.New(fault.Config, "no validator is named").WithAdvice("list the retired validators with %s", remedy.Status())
 			}
-			session, validatorNetwork, err := o.read(cmd)
+			session, validatorNetwork, err := o.loadNetwork(cmd)
 			if err != nil {
 				return err
 			}
 			session.Common.Operation = operation.ScaleUp
-			r := reinstatement{target: target{session: session, network: validatorNetwork, parameter: operation.ParamValidators}, names: names}
-			return flags.report(cmd, &r.target, func() error {
+			r := reinstatement{target: target{session: session, network: validatorNetwork, argumentName: operation.ParamValidators}, names: names}
+			return flags.runAndPrintResult(cmd, &r.target, func() error {
 				if isDryRun(flags.values()) {
-					return r.preview(cmd, flags.output.structured())
+					return r.preview(cmd, flags.output.isStructured())
 				}
 				return r.run(cmd, flags)
 			})
 		},
 	}
-	flags = addRunFlags(cmd, operation.Of(operation.ScaleUp))
+	flags = addRunFlags(cmd, operation.Get(operation.ScaleUp))
 	return cmd
 }
 
@@ -67,19 +67,19 @@ type reinstatement struct {
 
 // computeEdit computes the new spec.retired and the new desired validator count, without storing them. It also makes that count the target of
 // the scale-up.
-func (r *reinstatement) computeEdit(ctx context.Context, n *v1alpha1.ValidatorNetwork) (network.Request, error) {
-	order, err := workload.New(r.session.Clients, n).Order(ctx)
+func (r *reinstatement) computeEdit(ctx context.Context, n *v1alpha1.ValidatorNetwork) (network.MembershipEdit, error) {
+	order, err := workload.New(r.session.Clients, n).Layout(ctx)
 	if err != nil {
-		return network.Request{}, err
+		return network.MembershipEdit{}, err
 	}
-	request, err := network.Reinstate(n, order, r.names)
+	request, err := network.ReinstateEdit(n, order, r.names)
 	if err != nil {
-		return network.Request{}, err
+		return network.MembershipEdit{}, err
 	}
 	r.network = n
-	r.session.Common.Wanted = step.Validators(request.Wanted)
-	r.value = strconv.Itoa(int(request.Wanted))
-	r.what = fmt.Sprintf("reinstate %s: %s to %d", strings.Join(r.names, ", "), operation.ScaleUp, request.Wanted)
+	r.session.Common.Wanted = step.ValidatorCount(request.Wanted)
+	r.argumentValue = strconv.Itoa(int(request.Wanted))
+	r.description = fmt.Sprintf("reinstate %s: %s to %d", strings.Join(r.names, ", "), operation.ScaleUp, request.Wanted)
 	return request, nil
 }
 
@@ -96,19 +96,19 @@ func (r *reinstatement) preview(cmd *cobra.Command, planRequired bool) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "%s; spec.retired becomes [%s]\n", r.what, strings.Join(request.Retired, ", "))
-	if reason := r.whyNotLocal(ctx); reason != "" {
+	fmt.Fprintf(cmd.OutOrStdout(), "%s; spec.retired becomes [%s]\n", r.description, strings.Join(request.Retired, ", "))
+	if reason := r.reasonCannotPlanLocally(ctx); reason != "" {
 		if planRequired {
 			return fault.New(fault.Config, "cannot compute the plan").Because("%s", reason).
-				Hint("omit --output to see only the change of the spec")
+				WithAdvice("omit --output to see only the change of the spec")
 		}
 		fmt.Fprintf(cmd.ErrOrStderr(), "the plan is not checked against the chain in advance: %s\n", reason)
 		return nil
 	}
 	dryRunSession := *r.session // a copy, because planLocally switches the session to dry-run mode
-	dryRunSession.Preview = request.Apply
+	dryRunSession.DryRunEdit = request.Apply
 	local := target{session: &dryRunSession, network: n}
-	err = local.planLocally(ctx, callerOf(cmd), cmd.OutOrStdout())
+	err = local.planLocally(ctx, callerFromFlags(cmd), cmd.OutOrStdout())
 	r.results = local.results
 	return err
 }
@@ -127,7 +127,7 @@ func (r *reinstatement) run(cmd *cobra.Command, f *runFlags) error {
 	if err := r.preview(cmd, planRequired); err != nil {
 		return err
 	}
-	err = r.session.Store.Request(ctx, func(n *v1alpha1.ValidatorNetwork) (network.Request, error) { return r.computeEdit(ctx, n) })
+	err = r.session.Store.EditMembership(ctx, func(n *v1alpha1.ValidatorNetwork) (network.MembershipEdit, error) { return r.computeEdit(ctx, n) })
 	if err != nil {
 		return err
 	}
@@ -136,25 +136,25 @@ func (r *reinstatement) run(cmd *cobra.Command, f *runFlags) error {
 
 // awaitFreeLock waits until no other operation holds the network's lock. An operation in progress could overwrite the edit of the spec.
 func (r *reinstatement) awaitFreeLock(ctx context.Context, limit time.Duration) error {
-	networkLock, err := r.session.LockView(r.network)
+	networkLock, err := r.session.NewReadOnlyLock(r.network)
 	if err != nil {
 		return err
 	}
-	lockState, err := networkLock.Look(ctx)
-	if err == nil && lockState.Busy() && limit > 0 {
-		err = r.session.Wait(ctx, "the run in progress", limit, time.Second, func(ctx context.Context) (step.Outcome, error) {
-			current, err := networkLock.Look(ctx)
+	lockState, err := networkLock.InspectHolder(ctx)
+	if err == nil && lockState.IsBusy() && limit > 0 {
+		err = r.session.Wait(ctx, "the run in progress", limit, time.Second, func(ctx context.Context) (step.PollResult, error) {
+			current, err := networkLock.InspectHolder(ctx)
 			if err != nil {
-				return step.Outcome{}, err
+				return step.PollResult{}, err
 			}
 			lockState = current
-			return step.DoneIf(!lockState.Busy(), lockState.Line()), nil
+			return step.DoneIf(!lockState.IsBusy(), lockState.Summary()), nil
 		})
 	}
-	if lockState.Busy() && (err == nil || fault.Is(err, fault.TimedOut)) {
+	if lockState.IsBusy() && (err == nil || fault.HasCode(err, fault.TimedOut)) {
 		return fault.New(fault.LockBusy, "cannot reinstate %s while another run is in progress: %s",
-			strings.Join(r.names, ", "), lockState.Line()).
-			Hint("nothing was changed; run the command again later, or raise --lock-wait")
+			strings.Join(r.names, ", "), lockState.Summary()).
+			WithAdvice("nothing was changed; run the command again later, or raise --lock-wait")
 	}
 	return err
 }

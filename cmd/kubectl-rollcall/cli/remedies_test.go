@@ -49,7 +49,7 @@ func everyCommand(t *testing.T) (all []remedy.Command) {
 		for _, other := range operation.All {
 			for _, p := range other.Parameters() {
 				for _, value := range samples(p) {
-					if c := remedy.Run(op.Name, nil).With(p.Name, value); !slices.ContainsFunc(all, c.Equal) {
+					if c := remedy.Run(op.Name, nil).WithParameter(p.Name, value); !slices.ContainsFunc(all, c.Equal) {
 						all = append(all, c)
 					}
 				}
@@ -98,9 +98,9 @@ func TestThePluginAcceptsEveryRemedy(t *testing.T) {
 		if c.External || c.Pipe != "" {
 			continue
 		}
-		for _, line := range []string{full.Line(c), first.Line(c), full.Line(c.Of("testnet", "demo"))} {
+		for _, line := range []string{full.Line(c), first.Line(c), full.Line(c.ForNetwork("testnet", "demo"))} {
 			cmd := parsed(t, line)
-			require.Equal(t, full, callerOf(cmd), line)
+			require.Equal(t, full, callerFromFlags(cmd), line)
 			for name, value := range c.Values {
 				if flag := cmd.Flag(operation.Parameter{Name: name}.Flag()); flag != nil && !slices.Contains(strings.Split(value, ","), cmd.Flags().Arg(0)) {
 					require.Equal(t, value, flag.Value.String(), line)
@@ -113,6 +113,6 @@ func TestThePluginAcceptsEveryRemedy(t *testing.T) {
 func TestAdviceRepeatsNoCredential(t *testing.T) {
 	t.Parallel()
 	cmd := parsed(t, "kubectl rollcall status --token hunter2 --server https://ann:hunter2@api.example.com --as ann --as-group ops")
-	require.Equal(t, "kubectl rollcall roll --server https://api.example.com --as ann --as-group ops", callerOf(cmd).Line(remedy.Roll()))
-	require.NotContains(t, callerOf(cmd).Line(remedy.AddCluster("west")), "--server")
+	require.Equal(t, "kubectl rollcall roll --server https://api.example.com --as ann --as-group ops", callerFromFlags(cmd).Line(remedy.Roll()))
+	require.NotContains(t, callerFromFlags(cmd).Line(remedy.AddCluster("west")), "--server")
 }

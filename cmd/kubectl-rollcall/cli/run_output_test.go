@@ -72,7 +72,7 @@ func (j *finishedJob) step(name string) *slog.Logger {
 // fail ends the Job as the step "run" does when one of its steps has failed.
 func (j *finishedJob) fail(name string, err error) {
 	j.err = fault.New(fault.CodeOf(err), "%s: %w", name, err)
-	j.step("run").Error(step.Line(j.err), "exitCode", int(fault.CodeOf(err)))
+	j.step("run").Error(step.ErrorLine(j.err), "exitCode", int(fault.CodeOf(err)))
 }
 
 // cluster selects an API server without Argo, on which every Job ends like j. The user may not
@@ -83,7 +83,7 @@ func (j *finishedJob) cluster(t *testing.T) string {
 	n.Spec.Chain.Adapter, n.Spec.Chain.RPC, n.Spec.Safety.MaxValidators = "cosmos", hangUp(t)+"/{ordinal}", 16
 	condition, ended := "Complete", &corev1.ContainerStateTerminated{}
 	if j.err != nil {
-		message, _, err := termination.Failure("run", j.err).Encode()
+		message, _, err := termination.FailureMessage("run", j.err).Encode()
 		require.NoError(t, err)
 		condition, ended = "Failed", &corev1.ContainerStateTerminated{Reason: "Error", ExitCode: int32(fault.CodeOf(j.err)), Message: string(message)}
 	}
@@ -125,7 +125,7 @@ func TestARefusedRun(t *testing.T) {
 	t.Parallel()
 	var j finishedJob
 	j.step("load-keys").Info("the keys of 3 validators are valid")
-	j.fail("plan", fault.New(fault.Refused, "validator-2 is jailed").Hint("fix the cause, then unjail the validator manually or set spec.safety.unjail: true"))
+	j.fail("plan", fault.New(fault.Refused, "validator-2 is jailed").WithAdvice("fix the cause, then unjail the validator manually or set spec.safety.unjail: true"))
 	requireTranscripts(t, "failure-refused", j.cluster(t), "scale 3")
 }
 
@@ -138,7 +138,7 @@ panic: BINARY UPDATED BEFORE TRIGGER! UPGRADE "v2"
 goroutine 1 [running]:
 main.main()
 	/src/main.go:12`
-	problem := workload.Trouble(&corev1.Pod{
+	problem := workload.StartupProblem(&corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: "validator-2"},
 		Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{
 			Name:                 "node",
@@ -152,7 +152,7 @@ main.main()
 		j.step("wait-ready").Info("waiting: validators to be ready", "for", "pod validator-2")
 	}
 	j.fail("wait-ready", fault.New(fault.TimedOut, "validator-2 failed to start").Because("%s", problem).
-		Hint("fix the pod and run the command again; for details: kubectl -n chain logs validator-2 -c node --previous"))
+		WithAdvice("fix the pod and run the command again; for details: kubectl -n chain logs validator-2 -c node --previous"))
 	requireTranscripts(t, "failure-crashed-node", j.cluster(t), "scale 3")
 }
 
@@ -164,7 +164,7 @@ func TestAVerificationThatTimesOut(t *testing.T) {
 		j.step("verify-consensus").Info("waiting: consensus", "for", fmt.Sprintf("at height %d: %s", height, missing))
 	}
 	j.fail("verify-consensus", fault.New(fault.TimedOut, "timed out after 3m0s waiting for consensus").Because("at height 62: %s", missing).
-		Hint("fix the cause, then run again to resume"))
+		WithAdvice("fix the cause, then run again to resume"))
 	requireTranscripts(t, "failure-timeout", j.cluster(t), "verify")
 }
 
@@ -203,7 +203,7 @@ func TestVerifyOutput(t *testing.T) {
 
 func TestPlanOutputOfADryRunInTheCluster(t *testing.T) {
 	t.Parallel()
-	want := plan.Plan{Operation: "scale-up", Wanted: 3, Replicas: 2, Height: 42, Added: []string{"validator-2"}, Interval: "1s"}
+	want := plan.Plan{Operation: "scale-up", DesiredCount: 3, Replicas: 2, Height: 42, PodsToStart: []string{"validator-2"}, Interval: "1s"}
 	var j finishedJob
 	require.NoError(t, want.Write(&j.log))
 	j.step("run").Info("scale-up from 2 to 3", "plan", encode(t, want))
@@ -220,8 +220,8 @@ func TestPlanOutputOfADryRunInTheCluster(t *testing.T) {
 func TestTheAdviceOfARunKeepsTheCallersTarget(t *testing.T) {
 	t.Parallel()
 	var j finishedJob
-	j.step("load-keys").Info("then run: "+remedy.Unjail("a").String(), step.Remedies([]remedy.Command{remedy.Unjail("a")}))
+	j.step("load-keys").Info("then run: "+remedy.Unjail("a").String(), step.RemediesAttr([]remedy.Command{remedy.Unjail("a")}))
 	j.fail("plan", fault.New(fault.Refused, "the chain is not halted").Because("it has produced block 7").
-		Hint("read %s; to restart the validators of a running chain, run: %s", remedy.Kubectl("logs validator-0"), remedy.Roll()))
+		WithAdvice("read %s; to restart the validators of a running chain, run: %s", remedy.Kubectl("logs validator-0"), remedy.Roll()))
 	requireTranscripts(t, "failure-remedies", j.cluster(t), "-n chain recover --yes", "--context x -n chain --network demo roll --allow-pause -o json", "scale 99 -o yaml")
 }

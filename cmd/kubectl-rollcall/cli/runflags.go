@@ -16,14 +16,14 @@ import (
 // runnerFlags select how an operation runs: as an Argo Workflow or as a Job.
 type runnerFlags struct {
 	instance string
-	job      bool
+	asJob    bool
 	wait     bool // whether to follow the Workflow or Job until it ends; a dry run is always followed
 }
 
 const instanceFlag = "instanceid" // the same flag name as in Argo's CLI
 
 func (r *runnerFlags) addTo(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&r.job, "without-argo", false, "run the operation as a Job, even if Argo is installed")
+	cmd.Flags().BoolVar(&r.asJob, "without-argo", false, "run the operation as a Job, even if Argo is installed")
 	cmd.Flags().StringVar(&r.instance, instanceFlag, os.Getenv("ARGO_INSTANCEID"),
 		"instance ID of the Argo controller for the namespace; detected if omitted")
 }
@@ -40,32 +40,32 @@ func (r *runnerFlags) instanceID(cmd *cobra.Command) *string {
 type runFlags struct {
 	runner    runnerFlags
 	operation operation.Operation
-	set       *pflag.FlagSet
-	output    *output
+	flagSet   *pflag.FlagSet
+	output    *outputFlag
 }
 
 // addRunFlags adds the flags of an operation's parameters.
 func addRunFlags(cmd *cobra.Command, op operation.Operation) *runFlags {
-	f := &runFlags{operation: op, set: cmd.Flags(), output: addRunOutputFlag(cmd)}
+	f := &runFlags{operation: op, flagSet: cmd.Flags(), output: addRunOutputFlag(cmd)}
 	f.runner.addTo(cmd)
-	f.set.BoolVar(&f.runner.wait, "wait", true, "follow the run until it ends; with --wait=false, exit code 0 means only that the run was submitted")
-	f.set.Lookup("output").Usage += "; prints the plan of a dry run, and otherwise the run's kind and name"
+	f.flagSet.BoolVar(&f.runner.wait, "wait", true, "follow the run until it ends; with --wait=false, exit code 0 means only that the run was submitted")
+	f.flagSet.Lookup("output").Usage += "; prints the plan of a dry run, and otherwise the run's kind and name"
 	for _, param := range op.Parameters() {
 		switch {
 		case op.Flags(param) == nil: // the parameter has no flag
 		case len(param.Choices) == 0:
-			addFlag(f.set, param)
+			addFlag(f.flagSet, param)
 		default:
 			var names []string
 			for _, choice := range param.Choices {
-				f.set.Bool(choice.Value, false, flagUsage(choice.Description))
+				f.flagSet.Bool(choice.Value, false, flagUsage(choice.Description))
 				names = append(names, choice.Value)
 			}
 			cmd.MarkFlagsMutuallyExclusive(names...)
 		}
 	}
-	if len(op.Command.Exclusive) > 0 {
-		cmd.MarkFlagsMutuallyExclusive(op.Command.Exclusive...)
+	if len(op.Command.ExclusiveFlags) > 0 {
+		cmd.MarkFlagsMutuallyExclusive(op.Command.ExclusiveFlags...)
 	}
 	return f
 }
@@ -79,7 +79,7 @@ func addFlag(set *pflag.FlagSet, p operation.Parameter) {
 	case operation.Integer:
 		set.Int(name, 0, usage)
 	case operation.Concurrency:
-		set.Var(new(operation.AtOnce), name, usage)
+		set.Var(new(operation.RestartLimit), name, usage)
 	case operation.Boolean:
 		set.Bool(name, false, usage)
 	case operation.Duration:
@@ -105,12 +105,12 @@ func (f *runFlags) values() operation.Values {
 		case f.operation.Flags(param) == nil: // the parameter has no flag
 		case len(param.Choices) > 0:
 			for _, choice := range param.Choices {
-				if f.set.Lookup(choice.Value).Value.String() == "true" {
+				if f.flagSet.Lookup(choice.Value).Value.String() == "true" {
 					values[param.Name] = choice.Value
 				}
 			}
-		case param.AlwaysSent || f.set.Changed(param.Flag()):
-			values[param.Name] = f.set.Lookup(param.Flag()).Value.String()
+		case param.AlwaysSent || f.flagSet.Changed(param.Flag()):
+			values[param.Name] = f.flagSet.Lookup(param.Flag()).Value.String()
 		}
 	}
 	return values
@@ -119,7 +119,7 @@ func (f *runFlags) values() operation.Values {
 func isDryRun(values operation.Values) bool { return values[operation.ParamDryRun] == "true" }
 
 // explicitParameters returns the names of the parameters that the user has set to a value other than the default.
-func requested(cmd *cobra.Command, op operation.Operation, values operation.Values) (names []string) {
+func explicitParameters(cmd *cobra.Command, op operation.Operation, values operation.Values) (names []string) {
 	isFlagSet := func(flag string) bool { return cmd.Flags().Changed(strings.TrimPrefix(flag, "--")) }
 	for _, param := range op.Parameters() {
 		value, sent := values[param.Name]

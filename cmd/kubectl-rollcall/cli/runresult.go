@@ -21,29 +21,29 @@ type runResult struct {
 }
 
 // runAndPrintResult calls action, which plans or submits the target's operation, and prints the result in the format of --output.
-func (f *runFlags) report(cmd *cobra.Command, t *target, action func() error) error {
-	err := f.output.report(cmd, t, isDryRun(f.values()), action)
+func (f *runFlags) runAndPrintResult(cmd *cobra.Command, t *target, action func() error) error {
+	err := f.output.runAndPrintResult(cmd, t, isDryRun(f.values()), action)
 	// If the error advises the user to repeat the command, the suggested command must keep the flags that the user has typed, such as
 	// --allow-pause. A run in the cluster adds those flags to its advice itself. A plan that is computed in this process does not know all of
 	// them, so they are added here.
-	typedCommand := remedy.Run(f.operation.Name, f.values()).With(t.parameter, t.value)
-	return fault.MapHints(err, func(advice remedy.Advice) remedy.Advice { return advice.Continuing(typedCommand) })
+	typedCommand := remedy.Run(f.operation.Name, f.values()).WithParameter(t.argumentName, t.argumentValue)
+	return fault.MapAdvice(err, func(advice remedy.Advice) remedy.Advice { return advice.WithConsentFlagsFrom(typedCommand) })
 }
 
 // runAndPrintResult calls action. With JSON or YAML output, the text that action prints goes to standard error. If action succeeds, the JSON
 // or YAML document is the plan for a dry run, and otherwise identifies the submitted Workflow or Job.
-func (o *output) report(cmd *cobra.Command, t *target, dryRun bool, action func() error) error {
+func (o *outputFlag) runAndPrintResult(cmd *cobra.Command, t *target, dryRun bool, action func() error) error {
 	out := cmd.OutOrStdout()
-	cmd.SetOut(o.progress(cmd))
+	cmd.SetOut(o.progressWriter(cmd))
 	err := action()
-	o.run = &t.run
+	o.submittedRun = &t.run
 	switch {
-	case err != nil || !o.structured():
+	case err != nil || !o.isStructured():
 		return err
 	case !dryRun:
 		return o.encode(out, runResult{t.run.Kind, t.run.Namespace, t.run.Name, t.run.UID})
 	case t.results.Plan == "":
-		return missingResult("plan")
+		return missingResultError("plan")
 	}
 	var result planResult
 	if err := json.Unmarshal([]byte(t.results.Plan), &result); err != nil {
@@ -55,10 +55,10 @@ func (o *output) report(cmd *cobra.Command, t *target, dryRun bool, action func(
 // failedResult is the JSON or YAML output of an operation or a plan that has failed. It shares no field with the output of a success, so that
 // a script cannot mistake a failure for a success.
 type failedResult struct {
-	Error failure `json:"error"`
+	Error failureDetails `json:"error"`
 }
 
-type failure struct {
+type failureDetails struct {
 	ExitCode fault.Code      `json:"exitCode"`
 	Reason   string          `json:"reason"`
 	Message  string          `json:"message"`
@@ -70,16 +70,16 @@ type failure struct {
 
 // printFailure prints the error of a command that plans or submits a run, if the output format is JSON or YAML.
 func printFailure(cmd *cobra.Command, w io.Writer, err error) error {
-	var format *output
+	var format *outputFlag
 	if flag := cmd.Flag("output"); flag != nil {
-		format, _ = flag.Value.(*output)
+		format, _ = flag.Value.(*outputFlag)
 	}
-	if format == nil || format.run == nil || !format.structured() {
+	if format == nil || format.submittedRun == nil || !format.isStructured() {
 		return nil
 	}
-	code, caller := fault.CodeOf(err), callerOf(cmd)
-	details := failure{ExitCode: code, Reason: code.String(), Run: runResult{format.run.Kind, format.run.Namespace, format.run.Name, format.run.UID}}
-	details.Message, details.Cause, details.Next = fault.Describe(err).For(caller)
+	code, caller := fault.CodeOf(err), callerFromFlags(cmd)
+	details := failureDetails{ExitCode: code, Reason: code.String(), Run: runResult{format.submittedRun.Kind, format.submittedRun.Namespace, format.submittedRun.Name, format.submittedRun.UID}}
+	details.Message, details.Cause, details.Next = fault.Describe(err).RenderParts(caller)
 	details.Remedies = orEmpty(caller.Remedies(details.Reason, fault.Message(err)))
 	return format.encode(w, failedResult{details})
 }

@@ -26,7 +26,7 @@ func TestWithoutWaitingTheResultComesFromFollow(t *testing.T) {
 	t.Parallel()
 	var j finishedJob
 	j.step("load-keys").Info("the keys of 3 validators are valid")
-	j.fail("plan", fault.New(fault.Refused, "validator-2 is jailed").Hint("unjail it"))
+	j.fail("plan", fault.New(fault.Refused, "validator-2 is jailed").WithAdvice("unjail it"))
 	kubeconfig := j.cluster(t)
 
 	out, _, err := typed(t, "scale", "3", "--wait=false", kubeconfig)
@@ -159,7 +159,7 @@ func answered(t *testing.T, j *finishedJob, line string, in io.Reader, errOut io
 func TestAnOperationThatRequiresYesAlwaysAsks(t *testing.T) {
 	t.Parallel()
 	for _, op := range operation.All {
-		require.Equal(t, op.Accepts(operation.ParamYes), op.Command.Confirm != nil && op.Command.Confirm.Always, op.Name)
+		require.Equal(t, op.HasParameter(operation.ParamYes), op.Command.Confirm != nil && op.Command.Confirm.RequiredInScripts, op.Name)
 	}
 }
 
@@ -167,9 +167,9 @@ func TestStatusAsADocumentHasLiveValues(t *testing.T) {
 	t.Parallel()
 	n := recorded()
 	c := inZones(n, "a", "b")
-	c.Height, c.Validators[1].Member, c.Validators[1].Record.Status = 77, nil, chain.Jailed
+	c.Height, c.Validators[1].SetEntry, c.Validators[1].StakingRecord.Status = 77, nil, chain.Jailed
 	var out bytes.Buffer
-	require.NoError(t, (&output{format: formatJSON}).print(&out, statusView{Network: n, census: c}.withLiveValues()))
+	require.NoError(t, (&outputFlag{format: formatJSON}).print(&out, statusView{Network: n, census: c}.withLiveValues()))
 	var got statusView
 	require.NoError(t, json.Unmarshal(out.Bytes(), &got))
 	require.EqualValues(t, 42, got.Network.Status.Height, "the stored object is unchanged")
@@ -186,7 +186,7 @@ func TestStatusAsADocumentHasLiveValues(t *testing.T) {
 
 func TestALongReasonKeepsItsAdvice(t *testing.T) {
 	t.Parallel()
-	censusErr := fault.New(fault.Config, "%w", errors.New(strings.Repeat("no answer; ", 40))).Hint("check spec.chain.rpc")
+	censusErr := fault.New(fault.Config, "%w", errors.New(strings.Repeat("no answer; ", 40))).WithAdvice("check spec.chain.rpc")
 	require.Contains(t, statusText(t, statusView{Network: recorded(), censusErr: censusErr}), "check spec.chain.rpc")
 }
 

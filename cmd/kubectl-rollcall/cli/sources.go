@@ -18,10 +18,10 @@ import (
 // checkSources validates the image and the snapshot URL of an operation, before any object stores them. It returns a
 // secretURL if the snapshot URL may contain credentials and can be passed in a Secret.
 func (t *target) checkSources(cmd *cobra.Command, values operation.Values) (*secretURL, error) {
-	if err := step.CheckImage(t.planned.Image); t.planned.Image != "" && err != nil {
+	if err := step.CheckImage(t.planConfig.Image); t.planConfig.Image != "" && err != nil {
 		return nil, err
 	}
-	request, err := t.planned.Request()
+	request, err := t.planConfig.Request()
 	if err != nil || !chain.MayHoldCredentials(request.Snapshot) {
 		return nil, err
 	}
@@ -29,8 +29,8 @@ func (t *target) checkSources(cmd *cobra.Command, values operation.Values) (*sec
 		values[operation.ParamSnapshot] = chain.WithoutCredentials(request.Snapshot)
 		return nil, nil
 	}
-	urlInSecret, err := t.secretURL(cmd.Context(), request.Snapshot)
-	if fault.Is(err, fault.Config) { // a Secret cannot be used, for example with the pods and Roles of Rollcall 0.3.0
+	urlInSecret, err := t.prepareSecretURL(cmd.Context(), request.Snapshot)
+	if fault.HasCode(err, fault.Config) { // a Secret cannot be used, for example with the pods and Roles of Rollcall 0.3.0
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: every viewer of the namespace can read the URL in the run\n"+
 			"cause: %v\nnext:  if the URL has credentials, pass it in a Secret; see docs/reference/snapshots.md#private-archives\n", err)
 		return nil, nil
@@ -41,11 +41,11 @@ func (t *target) checkSources(cmd *cobra.Command, values operation.Values) (*sec
 // submitWithSecretURL stores the snapshot URL in the Secret, and submits the operation with only a reference to that entry. The URL stays in
 // the Secret unless the operation is known to have succeeded, because Rollcall's drift repair may need the URL to finish an interrupted
 // resync.
-func (t *target) submitPrivate(cmd *cobra.Command, flags runnerFlags, values operation.Values, snapshotURL *secretURL) error {
+func (t *target) submitWithSecretURL(cmd *cobra.Command, flags runnerFlags, values operation.Values, snapshotURL *secretURL) error {
 	if err := snapshotURL.store(cmd.Context()); err != nil {
 		return err
 	}
-	values[operation.ParamSnapshot] = "{" + snapshotURL.entry + "}"
+	values[operation.ParamSnapshot] = "{" + snapshotURL.dataKey + "}"
 	err := t.submit(cmd, flags, values)
 	if err == nil && flags.wait {
 		snapshotURL.remove(cmd.Context(), cmd.ErrOrStderr())

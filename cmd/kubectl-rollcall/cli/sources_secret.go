@@ -26,28 +26,28 @@ import (
 // secretURL is the URL of a snapshot from which a resync restores a chain node's data. The URL may contain credentials, so it is stored in the
 // Secret named nodepod.SnapshotSecret, and not in the parameters of the Workflow or Job.
 type secretURL struct {
-	clients        *kube.Clients
-	entry, address string
+	clients          *kube.Clients
+	dataKey, address string
 }
 
 // prepareSecretURL chooses the Secret's data key for the URL, and writes nothing. A fault.Config error means that the user cannot store the
 // URL, or that the validator's pod could not read it.
-func (t *target) secretURL(ctx context.Context, address string) (*secretURL, error) {
-	clients, order := t.session.Clients, t.session.Order
-	ordinal, known := order.Ordinal(t.value)
+func (t *target) prepareSecretURL(ctx context.Context, address string) (*secretURL, error) {
+	clients, order := t.session.Clients, t.session.Layout
+	ordinal, known := order.Ordinal(t.argumentValue)
 	if !known {
-		return nil, fault.New(fault.Config, "%s is not a validator's name", t.value)
+		return nil, fault.New(fault.Config, "%s is not a validator's name", t.argumentValue)
 	}
-	if err := t.acceptsReference(ctx, ordinal, address); err != nil {
+	if err := t.checkURLCanBeInSecret(ctx, ordinal, address); err != nil {
 		return nil, err
 	}
-	clients = clients.In(order.Cluster(ordinal))
+	clients = clients.ForCluster(order.Cluster(ordinal))
 	statefulSet, err := workload.StatefulSetOf(ctx, clients, order, ordinal)
 	if err != nil {
 		return nil, err
 	}
-	running, err := nodepod.Container(ctx, clients, order.Pod(ordinal))
-	if err != nil && !fault.Is(err, fault.Config) { // the pod may be missing
+	running, err := nodepod.ReadNodeContainer(ctx, clients, order.PodName(ordinal))
+	if err != nil && !fault.HasCode(err, fault.Config) { // the pod may be missing
 		return nil, err
 	}
 	// The data key ends in a random suffix. A hash of the URL would let anyone who sees the key test guesses of the password.
@@ -56,26 +56,26 @@ func (t *target) secretURL(ctx context.Context, address string) (*secretURL, err
 		prefix = fmt.Sprintf("%sFOLLOWER%d_", nodepod.SnapshotPrefix, i)
 	}
 	snapshotURL := &secretURL{clients, prefix + strings.ToUpper(rand.String(8)), address}
-	for _, container := range []corev1.Container{running, workload.TemplateNode(statefulSet)} {
-		if nodepod.Runs(container) && !nodepod.MayHave(container, snapshotURL.entry) {
-			return nil, fault.New(fault.Config, "container %s of %s does not load Secret %s", container.Name, t.value, nodepod.SnapshotSecret)
+	for _, container := range []corev1.Container{running, workload.TemplateNodeContainer(statefulSet)} {
+		if nodepod.UsesWrapper(container) && !nodepod.MayHaveEnvVar(container, snapshotURL.dataKey) {
+			return nil, fault.New(fault.Config, "container %s of %s does not load Secret %s", container.Name, t.argumentValue, nodepod.SnapshotSecret)
 		}
 	}
 	secret, err := clients.Kube.CoreV1().Secrets(clients.Namespace).Get(ctx, nodepod.SnapshotSecret, metav1.GetOptions{})
 	if err != nil && !apierrors.IsNotFound(err) {
-		return nil, kube.Explain(err, "get", "secrets", clients.Namespace, nodepod.SnapshotSecret)
+		return nil, kube.WrapAPIError(err, "get", "secrets", clients.Namespace, nodepod.SnapshotSecret)
 	}
 	for entry, value := range secret.Data { // reuse the key of the same URL, so that a repeated command continues its resync
 		if strings.HasPrefix(entry, prefix) && string(value) == address {
-			snapshotURL.entry = entry
+			snapshotURL.dataKey = entry
 		}
 	}
 	return snapshotURL, snapshotURL.store(ctx, metav1.DryRunAll)
 }
 
 // checkURLCanBeInSecret returns a fault.Config error if the operation needs the literal URL, and cannot use a reference to the Secret.
-func (t *target) acceptsReference(ctx context.Context, ordinal int, address string) error {
-	transition := network.Transition(t.network, ordinal)
+func (t *target) checkURLCanBeInSecret(ctx context.Context, ordinal int, address string) error {
+	transition := network.TransitionOf(t.network, ordinal)
 	resyncing := transition != nil && transition.Resync != nil && transition.Stalled == ""
 	if resyncing && transition.Resync.Snapshot == address {
 		return fault.New(fault.Config, "the command continues a resync that was started with this URL")
@@ -83,7 +83,7 @@ func (t *target) acceptsReference(ctx context.Context, ordinal int, address stri
 	clients := t.session.Clients
 	cronJob, err := clients.Kube.BatchV1().CronJobs(clients.Namespace).Get(ctx, operation.Resync, metav1.GetOptions{})
 	if err != nil {
-		return kube.Explain(err, "get", "cronjobs.batch", clients.Namespace, operation.Resync)
+		return kube.WrapAPIError(err, "get", "cronjobs.batch", clients.Namespace, operation.Resync)
 	}
 	// Detect Rollcall 0.3.0 by the absence of this label, because an image's name may not contain its version.
 	if cronJob.Spec.JobTemplate.Spec.Template.Labels["app.kubernetes.io/name"] != "rollcall" {
@@ -94,14 +94,14 @@ func (t *target) acceptsReference(ctx context.Context, ordinal int, address stri
 
 // store adds the URL to the Secret, and creates the Secret if needed. It keeps the URLs of other resyncs.
 func (u *secretURL) store(ctx context.Context, dryRun ...string) error {
-	secret := &corev1.Secret{Data: map[string][]byte{u.entry: []byte(u.address)}}
+	secret := &corev1.Secret{Data: map[string][]byte{u.dataKey: []byte(u.address)}}
 	secret.Name, secret.Labels = nodepod.SnapshotSecret, map[string]string{"app.kubernetes.io/part-of": "rollcall"}
 	_, err := u.clients.Kube.CoreV1().Secrets(u.clients.Namespace).
-		Create(ctx, secret, metav1.CreateOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
+		Create(ctx, secret, metav1.CreateOptions{FieldManager: fieldmanager.RollcallName, DryRun: dryRun})
 	if apierrors.IsAlreadyExists(err) {
 		return u.patch(ctx, []byte(u.address), dryRun)
 	}
-	return kube.Explain(err, "create", "secrets", u.clients.Namespace, secret.Name)
+	return kube.WrapAPIError(err, "create", "secrets", u.clients.Namespace, secret.Name)
 }
 
 // remove deletes the URL from the Secret. It is called after the resync has succeeded, so a failure is only a warning.
@@ -112,11 +112,11 @@ func (u *secretURL) remove(ctx context.Context, warnings io.Writer) {
 }
 
 func (u *secretURL) patch(ctx context.Context, value []byte, dryRun []string) error {
-	patch, err := json.Marshal(map[string]map[string][]byte{"data": {u.entry: value}})
+	patch, err := json.Marshal(map[string]map[string][]byte{"data": {u.dataKey: value}})
 	if err != nil {
 		return err
 	}
-	options := metav1.PatchOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun}
+	options := metav1.PatchOptions{FieldManager: fieldmanager.RollcallName, DryRun: dryRun}
 	_, err = u.clients.Kube.CoreV1().Secrets(u.clients.Namespace).Patch(ctx, nodepod.SnapshotSecret, types.MergePatchType, patch, options)
-	return kube.Explain(err, "patch", "secrets", u.clients.Namespace, nodepod.SnapshotSecret)
+	return kube.WrapAPIError(err, "patch", "secrets", u.clients.Namespace, nodepod.SnapshotSecret)
 }

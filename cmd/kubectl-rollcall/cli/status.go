@@ -48,15 +48,15 @@ type statusView struct {
 	census    *census.Census
 	censusErr error
 	// fallbackView is used if there is no census. It is the view of Rollcall's web dashboard, which is based on recent blocks.
-	withoutCensus board.View
+	fallbackView board.View
 	// diagnosis is the source of Diagnosis.
 	diagnosis *census.Diagnosis
 	caller    remedy.Caller
 	wide      bool // adds columns to the text
 }
 
-func (o *options) status() *cobra.Command {
-	var output *output
+func (o *globalOptions) statusCommand() *cobra.Command {
+	var output *outputFlag
 	var watch bool
 	cmd := &cobra.Command{
 		Use:   "status",
@@ -74,7 +74,7 @@ and the diagnosis advise.`,
   kubectl rollcall status -o json | jq -r '.live.validators[] | select(.signing | not) | .name'`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			session, preloaded, err := o.read(cmd)
+			session, preloaded, err := o.loadNetwork(cmd)
 			if err != nil {
 				return err
 			}
@@ -84,12 +84,12 @@ and the diagnosis advise.`,
 				n := preloaded
 				preloaded = nil
 				if n == nil {
-					if n, err = session.Discover(ctx); err != nil {
+					if n, err = session.ReadAcrossClusters(ctx); err != nil {
 						return err
 					}
 				}
-				view := statusView{Network: n, caller: callerOf(cmd), wide: output.format == formatWide}
-				if networkLock, err := session.LockView(n); err == nil {
+				view := statusView{Network: n, caller: callerFromFlags(cmd), wide: output.format == formatWide}
+				if networkLock, err := session.NewReadOnlyLock(n); err == nil {
 					if info, err := networkLock.Inspect(ctx); err == nil {
 						view.Lock = &info
 					}
@@ -98,26 +98,26 @@ and the diagnosis advise.`,
 				view.diagnosis = cmp.Or(live.Diagnose(ctx, session, n, view.census, view.censusErr), live.DiagnoseCutOff(ctx, session, n, view.census))
 				view.Failures = view.readFailures(ctx, explainer)
 				if view.census != nil {
-					view.StaleSettings = session.Checks(view.census.Units).StaleSettings(ctx)
+					view.StaleSettings = session.RestartChecker(view.census.NodeStates).StaleSettings(ctx)
 				}
 				if view.census == nil { // the dashboard needs fewer permissions than a census, and only one reachable chain node
 					if fallback == nil {
-						fallback = boardOf(cmd, session, n)
+						fallback = newBoard(cmd, session, n)
 					}
 					ctx, cancel := context.WithTimeout(ctx, fallbackTimeout)
 					defer cancel()
-					view.withoutCensus = fallback.PollOnce(ctx)
+					view.fallbackView = fallback.PollOnce(ctx)
 				}
-				if output.structured() {
+				if output.isStructured() {
 					return output.print(cmd.OutOrStdout(), view.withLiveValues())
 				}
-				writeHeadline(cmd.OutOrStdout(), view.headline())
+				writeHeadline(cmd.OutOrStdout(), view.dashboardView())
 				return output.print(cmd.OutOrStdout(), view)
 			}
 			if !watch {
 				return show(cmd.Context())
 			}
-			return repeat(cmd.Context(), cmd.OutOrStdout(), show)
+			return refreshUntilCanceled(cmd.Context(), cmd.OutOrStdout(), show)
 		},
 	}
 	output = addOutputFlag(cmd, formatWide)
@@ -130,15 +130,15 @@ const fallbackTimeout = 3 * time.Second
 
 // writeHeadline prints the same headline as the dashboard.
 func writeHeadline(w io.Writer, view board.View) {
-	colour := cmp.Or(map[board.Severity]string{board.Fine: green, board.Bad: red}[view.Severity], yellow)
-	fmt.Fprintf(w, "%s. %s\n", paint(w, colour, view.Headline), view.Detail)
+	colour := cmp.Or(map[board.Severity]string{board.SeverityHealthy: green, board.SeverityCritical: red}[view.Severity], yellow)
+	fmt.Fprintf(w, "%s. %s\n", colourize(w, colour, view.Headline), view.Detail)
 }
 
-const watchEvery = 2 * time.Second
+const watchInterval = 2 * time.Second
 
 // refreshUntilCanceled calls show once per watchInterval until ctx ends. On a terminal, it clears the screen before each call.
-func repeat(ctx context.Context, w io.Writer, show func(context.Context) error) error {
-	tick := time.NewTicker(watchEvery)
+func refreshUntilCanceled(ctx context.Context, w io.Writer, show func(context.Context) error) error {
+	tick := time.NewTicker(watchInterval)
 	defer tick.Stop()
 	for {
 		if terminalWidth(w) > 0 {
@@ -168,20 +168,20 @@ func (view statusView) conditionText(w io.Writer, c *metav1.Condition, trueColou
 	if c.Status == metav1.ConditionTrue {
 		colour = trueColour
 	}
-	return paint(w, colour, string(c.Status)) + ": " + view.storedMessage(c.Message)
+	return colourize(w, colour, string(c.Status)) + ": " + view.renderStoredMessage(c.Message)
 }
 
 // renderStoredMessage formats a message from the ValidatorNetwork's status. It adds the user's connection flags to the commands that the
 // message suggests.
-func (view statusView) storedMessage(message string) string {
-	return view.caller.Render(network.Advice(view.Network, message))
+func (view statusView) renderStoredMessage(message string) string {
+	return view.caller.Render(network.AdviceFromMessage(view.Network, message))
 }
 
-func (view statusView) lock() string {
+func (view statusView) lockText() string {
 	switch {
 	case view.Lock == nil:
 		return "never acquired, or not readable"
-	case !view.Lock.Held:
+	case !view.Lock.IsHeld:
 		return fmt.Sprintf("free (last token %d)", view.Lock.Token)
 	}
 	holder := view.Lock.Holder

@@ -4,16 +4,16 @@ import "io"
 
 // writeDiagnosisRows prints the likely cause of a chain halt, and the chain nodes grouped by their state. row prints one labeled line of the
 // output of the command status.
-func (view statusView) diagnosisRows(w io.Writer, row func(label, text string)) {
+func (view statusView) writeDiagnosisRows(w io.Writer, row func(label, text string)) {
 	diagnosis := view.diagnosis
 	if diagnosis == nil {
 		return
 	}
-	row("Likely cause", paint(w, red, diagnosis.Message))
-	row("Next", view.caller.Render(diagnosis.Next()))
+	row("Likely cause", colourize(w, red, diagnosis.Message))
+	row("Next", view.caller.Render(diagnosis.FullAdvice()))
 	label := "Nodes"
 	for _, group := range diagnosis.Groups {
-		row(label, diagnosis.Describe(group))
+		row(label, diagnosis.DescribeGroup(group))
 		label = ""
 	}
 }

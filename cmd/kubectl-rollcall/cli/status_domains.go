@@ -18,39 +18,39 @@ import (
 // maxDomainsShown is the number of failure domains of each kind that status lists without -o wide.
 const maxDomainsShown = 8
 
-var outcomeColours = map[domains.Outcome]string{domains.Continues: green, domains.Halts: yellow, domains.Unknown: yellow}
+var outcomeColours = map[domains.LossOutcome]string{domains.ChainContinues: green, domains.ChainHalts: yellow, domains.OutcomeUnknown: yellow}
 
 // powerDistributions returns, for each kind of failure domain, how the voting power is distributed. It returns nil if the pods and the chain
 // could not be observed. A kind for which no domain is known, such as zones in a cluster without zone labels, is included only with -o wide,
 // or if spec.safety.survive requires the chain to survive the loss of such a domain.
-func (view statusView) spreads() []domains.Spread {
+func (view statusView) powerDistributions() []domains.Distribution {
 	if view.census == nil {
 		return nil
 	}
 	// The distribution is based on the signatures of the last commits. Omit it if those signatures are outdated, which is the case if the
 	// current signers are unknown, or if the chain has only just halted.
-	if health := view.verdict(); !health.Observed || health.State == verdict.Halted && !view.census.Halted() {
+	if health := view.verdict(); !health.SignersKnown || health.State == verdict.Halted && !view.census.IsHalted() {
 		return nil
 	}
-	return slices.DeleteFunc(view.census.Placement().Spreads(view.Network.Spec.Safety.Survive), func(distribution domains.Spread) bool {
-		return !distribution.Located() && !view.wide && distribution.Kind != view.Network.Spec.Safety.Survive
+	return slices.DeleteFunc(view.census.Placement().Distributions(view.Network.Spec.Safety.Survive), func(distribution domains.Distribution) bool {
+		return !distribution.HasKnownDomains() && !view.wide && distribution.Kind != view.Network.Spec.Safety.Survive
 	})
 }
 
 // writeDomainRows prints for each kind of failure domain whether the loss of one domain would halt the chain.
-func (view statusView) domainRows(w io.Writer, row func(label, text string)) {
-	for _, distribution := range view.spreads() {
-		text, colour := distribution.Verdict(), outcomeColours[distribution.IfLost]
-		if distribution.Kind == view.Network.Spec.Safety.Survive && distribution.IfLost != domains.Continues {
+func (view statusView) writeDomainRows(w io.Writer, row func(label, text string)) {
+	for _, distribution := range view.powerDistributions() {
+		text, colour := distribution.DescribeRisk(), outcomeColours[distribution.IfLost]
+		if distribution.Kind == view.Network.Spec.Safety.Survive && distribution.IfLost != domains.ChainContinues {
 			text, colour = text+" (spec.safety.survive is not met)", red
 		}
-		row("Loss of a "+string(distribution.Kind), paint(w, colour, text))
+		row("Loss of a "+string(distribution.Kind), colourize(w, colour, text))
 	}
 }
 
 // writeDomains lists the voting power by failure domain.
 func (view statusView) writeDomains(w io.Writer) error {
-	distributions := view.spreads()
+	distributions := view.powerDistributions()
 	if len(distributions) == 0 {
 		return nil
 	}
@@ -61,13 +61,13 @@ func (view statusView) writeDomains(w io.Writer) error {
 		writeDomain := func(domain domains.Domain) {
 			names := strings.Join(domain.Validators, ", ")
 			if !view.wide {
-				names = fault.Names(domain.Validators)
+				names = fault.JoinNames(domain.Validators)
 			}
 			fmt.Fprintf(table, "%s %s\t%d\t%.1f%%\t%d\t%s\t%s\n", distribution.Kind, cmp.Or(domain.Name, "(unknown)"),
 				domain.Power, 100*float64(domain.Power)/float64(distribution.Total), domain.Live, cmp.Or(domain.IfLost, "-"), names)
 		}
 		if !view.wide {
-			distribution = distribution.Largest(maxDomainsShown)
+			distribution = distribution.LimitedTo(maxDomainsShown)
 		}
 		for _, domain := range distribution.Domains {
 			writeDomain(domain)

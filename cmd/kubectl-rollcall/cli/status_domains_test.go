@@ -20,14 +20,14 @@ import (
 func inZones(n *v1alpha1.ValidatorNetwork, zones ...string) *census.Census {
 	power := 100 * int64(len(zones))
 	c := &census.Census{
-		Units: &workload.Units{Order: roster.OrderOf(n), Each: map[int]workload.Unit{}}, Power: quorum.Power{Total: power, Live: power},
+		NodeStates: &workload.NodeStates{Layout: roster.LayoutOf(n), ByOrdinal: map[int]workload.NodeState{}}, Power: quorum.Power{Total: power, Live: power},
 		Commits: []chain.Commit{{Votes: map[string]chain.Vote{}}},
 	}
 	for o, zone := range zones {
 		address, pod := fmt.Sprint(o), &corev1.Pod{Spec: corev1.PodSpec{NodeName: fmt.Sprint("n", o)}}
 		pod.Labels = map[string]string{corev1.LabelTopologyZone: zone}
-		c.Commits[0].Votes[address], c.Units.Each[o] = chain.ForBlock, workload.Unit{Pod: pod}
-		c.Validators = append(c.Validators, census.Validator{Ordinal: o, Identity: chain.Identity{Address: address}, Member: &chain.Member{Power: 100}, Pod: pod})
+		c.Commits[0].Votes[address], c.NodeStates.ByOrdinal[o] = chain.VoteForBlock, workload.NodeState{Pod: pod}
+		c.Validators = append(c.Validators, census.Validator{Ordinal: o, Identity: chain.Identity{Address: address}, SetEntry: &chain.SetMember{Power: 100}, Pod: pod})
 	}
 	return c
 }

@@ -29,16 +29,16 @@ func (view statusView) readFailures(ctx context.Context, explainer *workload.Exp
 	ctx, cancel := context.WithTimeout(ctx, live.Timeout)
 	defer cancel()
 	var failingPods []*corev1.Pod
-	var workloads *workload.Units
+	var workloads *workload.NodeStates
 	if view.census != nil {
-		failingPods, workloads = live.Suspects(view.census), view.census.Units
+		failingPods, workloads = live.Suspects(view.census), view.census.NodeStates
 	} else {
 		var err error
-		if workloads, err = workload.NewPartial(explainer.Clients, view.Network).List(ctx); err != nil {
+		if workloads, err = workload.NewAllowingUnreadable(explainer.Clients, view.Network).List(ctx); err != nil {
 			return nil // the output already reports this error, as the reason why there is no live data
 		}
-		for _, ordinal := range slices.Sorted(maps.Keys(workloads.Each)) {
-			if pod := workloads.Each[ordinal].Pod; pod != nil && !workload.Ready(pod) {
+		for _, ordinal := range slices.Sorted(maps.Keys(workloads.ByOrdinal)) {
+			if pod := workloads.ByOrdinal[ordinal].Pod; pod != nil && !workload.IsReady(pod) {
 				failingPods = append(failingPods, pod)
 			}
 		}
@@ -49,7 +49,7 @@ func (view statusView) readFailures(ctx context.Context, explainer *workload.Exp
 			failures = append(failures, podFailure{explanation.Pod, explanation.Kind, explanation.Text})
 		}
 	}
-	creationFailures := workload.Refusals(ctx, explainer.Clients, workloads, workloads.AskedNodes())
+	creationFailures := workload.CreateFailures(ctx, explainer.Clients, workloads, workloads.ExpectedNodes())
 	for _, ordinal := range slices.Sorted(maps.Keys(creationFailures)) {
 		failures = append(failures, podFailure{creationFailures[ordinal].Pod, creationFailures[ordinal].Kind, creationFailures[ordinal].Text})
 	}
@@ -58,18 +58,18 @@ func (view statusView) readFailures(ctx context.Context, explainer *workload.Exp
 
 // describeJailRisk is for a chain node with a transition, which is an unfinished change such as a restart. It returns the text that says
 // whether the validator is jailed, or at which height it will be jailed for missing blocks. The text is empty if neither applies.
-func jailClause(n *v1alpha1.ValidatorNetwork, ordinal int) remedy.Advice {
-	entry, jailHeight := network.Entry(n, ordinal), network.Transition(n, ordinal).JailHeight
+func describeJailRisk(n *v1alpha1.ValidatorNetwork, ordinal int) remedy.Advice {
+	entry, jailHeight := network.RosterEntryOf(n, ordinal), network.TransitionOf(n, ordinal).JailHeight
 	switch {
 	case entry == nil && jailHeight > n.Status.Height: // the chain node is not a validator, but validators depend on it, as on a sentry
 		return remedy.New("; %s is jailed at height %d unless it signs",
-			strings.Join(network.Transition(n, ordinal).Dependents, " or "), jailHeight)
+			strings.Join(network.TransitionOf(n, ordinal).Dependents, " or "), jailHeight)
 	case entry == nil:
 	case entry.State == v1alpha1.BondTombstoned:
 		return remedy.Text("; the validator is tombstoned")
 	case entry.State == v1alpha1.BondJailed:
 		return remedy.New("; the validator is jailed; when its node is synced, run: %s",
-			remedy.Unjail(roster.OrderOf(n).Name(int(entry.Ordinal))))
+			remedy.Unjail(roster.LayoutOf(n).Name(int(entry.Ordinal))))
 	case jailHeight > n.Status.Height:
 		return remedy.New("; jailed at height %d unless it signs", jailHeight)
 	case jailHeight > 0 && !entry.Signing:

@@ -28,7 +28,7 @@ func (view statusView) liveFollowers() (followers []liveFollower) {
 		return nil
 	}
 	for _, node := range observed.Followers() {
-		follower := liveFollower{Name: observed.Units.Order.Name(node.Ordinal), Cluster: observed.Units.Order.Cluster(node.Ordinal), Health: observed.Health(node)}
+		follower := liveFollower{Name: observed.NodeStates.Layout.Name(node.Ordinal), Cluster: observed.NodeStates.Layout.Cluster(node.Ordinal), Health: observed.Health(node)}
 		if follower.Health.State != census.Down && view.diagnosis != nil && slices.Contains(view.diagnosis.FailedFollowers, follower.Name) {
 			follower.Health = census.Verdict{
 				State:   census.Down,
@@ -46,30 +46,32 @@ func (view statusView) liveFollowers() (followers []liveFollower) {
 }
 
 // writeFollowerRows prints the followers that are not healthy, with advice for each.
-func (view statusView) followerRows(w io.Writer, row func(label, text string)) {
+func (view statusView) writeFollowerRows(w io.Writer, row func(label, text string)) {
 	for i, follower := range view.liveFollowers() {
 		if follower.Health.State != census.Healthy {
 			node := view.census.Followers()[i]
-			row("Follower", paint(w, yellow, follower.Name+": "+follower.Health.Message))
-			view.fixRow(node.Ordinal, view.census.Subject(view.Network, node).Finding(follower.Health), row)
+			row("Follower", colourize(w, yellow, follower.Name+": "+follower.Health.Message))
+			view.writeAdviceRow(node.Ordinal, view.census.FindingSubject(view.Network, node).Finding(follower.Health), row)
 		}
 	}
 }
 
 // writeFollowers prints the table of all followers. If the chain nodes could not be queried, it prints their last recorded state.
 func (view statusView) writeFollowers(w io.Writer) error {
-	order := roster.OrderOf(view.Network)
+	order := roster.LayoutOf(view.Network)
 	if len(order.Followers()) == 0 {
 		return nil
 	}
 	fmt.Fprintln(w)
 	table, yesNo := newTable(w), map[bool]string{true: "yes", false: "no"}
-	row := func(name, cluster, rest string) { fmt.Fprintln(table, name+column(order.Spread(), cluster)+"\t"+rest) }
+	row := func(name, cluster, rest string) {
+		fmt.Fprintln(table, name+optionalColumn(order.IsMultiCluster(), cluster)+"\t"+rest)
+	}
 	if view.census == nil {
 		row("FOLLOWER", "CLUSTER", "FOLLOWED")
 		for _, ordinal := range order.Followers() {
 			followed := "-"
-			if follower := network.Follower(view.Network, ordinal); follower != nil {
+			if follower := network.FollowerStatusOf(view.Network, ordinal); follower != nil {
 				followed = yesNo[follower.Following]
 			}
 			row(order.Name(ordinal), order.Cluster(ordinal), followed)

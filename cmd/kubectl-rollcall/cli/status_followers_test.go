@@ -26,7 +26,7 @@ func withFollowers() statusView {
 	c.Height = 42
 	ready := &corev1.Pod{Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}}}
 	for i, node := range []chain.Node{{Height: 42, Peers: 4}, {Height: 42, Peers: 4}, {Height: 17, Peers: 2}} {
-		c.Further = append(c.Further, census.Validator{Ordinal: roster.FollowersOf(n)[i], Pod: ready, Node: &node})
+		c.AuxiliaryNodes = append(c.AuxiliaryNodes, census.Validator{Ordinal: roster.FollowersOf(n)[i], Pod: ready, Node: &node})
 	}
 	return statusView{Network: n, census: c}
 }
@@ -38,7 +38,7 @@ func TestStatusShowsFollowers(t *testing.T) {
 	require.NoError(t, p.writeFollowers(&table))
 	golden.Require(t, "status-followers", table.String())
 	require.Regexp(t, `(?s)Follower +rpc: the pod is ready, but the node is not synced.*FOLLOWS`, statusText(t, p))
-	require.Contains(t, p.headline().Detail, "Follower rpc does not follow the chain.")
+	require.Contains(t, p.dashboardView().Detail, "Follower rpc does not follow the chain.")
 
 	p.diagnosis = &census.Diagnosis{FailedFollowers: []string{"sentry-1"}}
 	followers := p.withLiveValues().Live.Followers

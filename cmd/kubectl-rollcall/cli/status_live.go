@@ -34,16 +34,16 @@ type liveStatus struct {
 }
 
 type liveValidator struct {
-	Name     string             `json:"name"`
-	Cluster  string             `json:"cluster,omitempty"`
-	Unknown  bool               `json:"unknown,omitempty"` // true if the validator's Kubernetes cluster cannot be read
-	Address  string             `json:"address"`
-	State    v1alpha1.BondState `json:"state"`
-	Power    int64              `json:"power"` // 0 outside the consensus set
-	Signing  bool               `json:"signing"`
-	Standing verdict.Standing   `json:"standing"`
-	Health   census.Verdict     `json:"health"`
-	Nodes    []liveNode         `json:"nodes,omitempty"` // set if several nodes share the validator's remote signer
+	Name     string               `json:"name"`
+	Cluster  string               `json:"cluster,omitempty"`
+	Unknown  bool                 `json:"unknown,omitempty"` // true if the validator's Kubernetes cluster cannot be read
+	Address  string               `json:"address"`
+	State    v1alpha1.BondState   `json:"state"`
+	Power    int64                `json:"power"` // 0 outside the consensus set
+	Signing  bool                 `json:"signing"`
+	Standing verdict.SigningState `json:"standing"`
+	Health   census.Verdict       `json:"health"`
+	Nodes    []liveNode           `json:"nodes,omitempty"` // set if several nodes share the validator's remote signer
 }
 
 // liveNode is one of several chain nodes that share a validator's remote signer.
@@ -56,7 +56,7 @@ type liveNode struct {
 func liveNodes(c *census.Census, v census.Validator) (nodes []liveNode) {
 	for _, node := range c.NodesOf(v) {
 		if node.SharesSigner {
-			nodes = append(nodes, liveNode{c.Units.Order.Name(node.Ordinal), c.Serves(node), c.NodeProblem(node)})
+			nodes = append(nodes, liveNode{c.NodeStates.Layout.Name(node.Ordinal), c.IsReadyAndSynced(node), c.NodeProblem(node)})
 		}
 	}
 	return nodes
@@ -82,21 +82,21 @@ func (view statusView) withLiveValues() statusView {
 	for _, follower := range view.Network.Status.Followers {
 		omitCredentials(follower.Transition)
 	}
-	for _, suggested := range network.Remedies(view.Network) {
+	for _, suggested := range network.CurrentRemedies(view.Network) {
 		view.Remedies = append(view.Remedies, view.caller.Remedies(suggested.Reason, remedy.Command(suggested.RemedyAction).Advice())...)
 	}
 	if diagnosis := view.diagnosis; diagnosis != nil {
-		view.Diagnosis = &haltCause{diagnosis.Cause, diagnosis.Message, view.caller.Render(diagnosis.Next())}
-		view.Remedies = append(view.Remedies, view.caller.Remedies(string(diagnosis.Cause), diagnosis.Next())...)
+		view.Diagnosis = &haltCause{diagnosis.Cause, diagnosis.Message, view.caller.Render(diagnosis.FullAdvice())}
+		view.Remedies = append(view.Remedies, view.caller.Remedies(string(diagnosis.Cause), diagnosis.FullAdvice())...)
 	}
-	headline := view.headline()
+	headline := view.dashboardView()
 	observed, evaluation := view.census, headline.Verdict
 	view.Verdict = &verdictSummary{
 		State: evaluation.State, Reason: evaluation.Reason, Message: headline.Headline + ". " + headline.Detail,
-		Expected: evaluation.Expected(), Signing: evaluation.Count(verdict.Signing), FaultsTolerated: evaluation.Faults,
+		Expected: evaluation.ExpectedSignerCount(), Signing: evaluation.Count(verdict.Signing), FaultsTolerated: evaluation.TolerableFailures,
 	}
 	if observed == nil {
-		view.NotLive = view.whyNotLive()
+		view.NotLive = view.censusErrorText()
 		return view
 	}
 	view.Live = &liveStatus{
@@ -106,14 +106,14 @@ func (view statusView) withLiveValues() statusView {
 		Validators: []liveValidator{},
 		Followers:  view.liveFollowers(),
 	}
-	order := roster.OrderOf(view.liveNetwork())
+	order := roster.LayoutOf(view.liveNetwork())
 	for _, v := range observed.Validators {
 		evaluated := evaluation.Get(v.Ordinal)
 		view.Live.Validators = append(view.Live.Validators, liveValidator{
-			Name: order.Name(v.Ordinal), Address: v.Identity.Address, State: v1alpha1.BondState(v.Record.Status),
-			Power: v.Power(), Signing: evaluated.Signs(), Standing: evaluated.Standing,
+			Name: order.Name(v.Ordinal), Address: v.Identity.Address, State: v1alpha1.BondState(v.StakingRecord.Status),
+			Power: v.Power(), Signing: evaluated.IsSigning(), Standing: evaluated.SigningState,
 			Health: evaluated.Finding.Verdict, Nodes: liveNodes(observed, v),
-			Cluster: order.Cluster(v.Ordinal), Unknown: observed.Unknown(v),
+			Cluster: order.Cluster(v.Ordinal), Unknown: observed.IsPodUnknown(v),
 		})
 	}
 	return view
@@ -126,4 +126,6 @@ func omitCredentials(t *v1alpha1.Transition) {
 	}
 }
 
-func (view statusView) whyNotLive() string { return view.caller.Render(step.Advice(view.censusErr)) }
+func (view statusView) censusErrorText() string {
+	return view.caller.Render(step.ErrorAdvice(view.censusErr))
+}

@@ -81,7 +81,7 @@ func TestStatusForPrograms(t *testing.T) {
 		"yaml": func(b []byte, into any) error { return yaml.UnmarshalStrict(b, into) },
 	} {
 		var out bytes.Buffer
-		require.NoError(t, (&output{format: format}).print(&out, want))
+		require.NoError(t, (&outputFlag{format: format}).print(&out, want))
 		var got statusView
 		require.NoError(t, parse(out.Bytes(), &got), format)
 		require.Equal(t, want.Network.Status.Roster, got.Network.Status.Roster, format)
@@ -105,7 +105,7 @@ func TestHistoryBeginsWithTheNewest(t *testing.T) {
 func TestStoredAdviceGetsTheCallersFlags(t *testing.T) {
 	t.Parallel()
 	n := recorded()
-	network.Fail(n, "", "plan", v1alpha1.ReasonRefused, remedy.New("run: %s", remedy.Roll()), time.Now())
+	network.FailOperation(n, "", "plan", v1alpha1.ReasonRefused, remedy.New("run: %s", remedy.Roll()), time.Now())
 	p := statusView{Network: n, caller: remedy.Caller{Context: "test", Namespace: "chain"}}
 	const line = "kubectl rollcall roll --context test -n chain"
 	require.Regexp(t, "Stalled.*True: run: "+line, statusText(t, p))

@@ -36,65 +36,67 @@ func (view statusView) liveNetwork() *v1alpha1.ValidatorNetwork {
 		return view.Network
 	}
 	n := view.Network.DeepCopy()
-	network.Record(n, view.census)
+	network.RecordCensus(n, view.census)
 	return n
 }
 
 // dashboardView returns the network as Rollcall's web dashboard would show it. All parts of the output take the evaluation of the network's
 // health (the verdict) from this view, so that they cannot contradict each other.
-func (view statusView) headline() board.View {
+func (view statusView) dashboardView() board.View {
 	if view.census == nil {
-		return view.withoutCensus.Incomplete()
+		return view.fallbackView.WithUnknownHealth()
 	}
-	var lockState *lock.Standing
+	var lockState *lock.HolderState
 	if view.Lock != nil {
-		lockState = &lock.Standing{Info: *view.Lock, Alive: view.Lock.Held}
+		lockState = &lock.HolderState{Info: *view.Lock, IsRunAlive: view.Lock.IsHeld}
 	}
 	return board.RenderCensus(view.Network, view.census, lockState)
 }
 
-func (view statusView) verdict() verdict.Verdict { return view.headline().Verdict }
+func (view statusView) verdict() verdict.Verdict { return view.dashboardView().Verdict }
 
 // signersUnknown reports whether a census was taken, but does not show which validators are signing now.
-func (view statusView) signersUnknown() bool { return view.census != nil && !view.verdict().Observed }
+func (view statusView) signersUnknown() bool {
+	return view.census != nil && !view.verdict().SignersKnown
+}
 
 // writeText prints the status for a terminal. Every value that is not live is marked as recorded.
 func (view statusView) writeText(w io.Writer) error {
 	n := view.liveNetwork()
 	heightText := fmt.Sprintf("at height %d", n.Status.Height)
 	if view.census == nil {
-		heightText = view.recordAge()
+		heightText = view.describeStatusAge()
 	}
 	fmt.Fprintf(w, "Network %s/%s on chain %s, %s\n", n.Namespace, n.Name, n.Spec.Chain.ChainID, heightText)
 	table := newTable(w)
 	row := func(label, text string) { fmt.Fprintf(table, "  %s\t%s\n", label, text) }
 	if view.censusErr != nil {
-		row("Not live", paint(w, yellow, view.whyNotLive()))
+		row("Not live", colourize(w, yellow, view.censusErrorText()))
 	}
-	view.validatorRows(w, n, row)
-	view.followerRows(w, row)
+	view.writeValidatorRows(w, n, row)
+	view.writeFollowerRows(w, row)
 	for _, failed := range view.Failures {
-		row("Failure", paint(w, red, "pod "+failed.Pod+", "+failed.Message))
+		row("Failure", colourize(w, red, "pod "+failed.Pod+", "+failed.Message))
 	}
 	for _, stale := range view.StaleSettings {
-		row("Settings", paint(w, yellow, view.caller.Render(remedy.New("%s; run: %s", stale, remedy.Roll(stale.Nodes...)))))
+		row("Settings", colourize(w, yellow, view.caller.Render(remedy.New("%s; run: %s", stale, remedy.Roll(stale.Nodes...)))))
 	}
-	view.diagnosisRows(w, row)
-	view.domainRows(w, row)
-	view.conditionRows(w, n, row)
-	view.pendingRows(w, n, row)
-	row("Lock", view.lock())
+	view.writeDiagnosisRows(w, row)
+	view.writeDomainRows(w, row)
+	view.writeConditionRows(w, n, row)
+	view.writePendingWorkRows(w, n, row)
+	row("Lock", view.lockText())
 	if op := n.Status.LastOperation; op != nil {
 		row("Last operation", fmt.Sprintf("%s by %s (%s): %s in step %s%s", plan.Title(op),
 			op.User, plan.DescribeRun(op), lastPhase(n), op.Step, finishedAgo(op)))
 		if op.Message != "" && op.Phase == v1alpha1.OperationFailed {
-			row("", paint(w, red, view.storedMessage(op.Message)))
+			row("", colourize(w, red, view.renderStoredMessage(op.Message)))
 		}
 	}
 	if err := table.Flush(); err != nil {
 		return err
 	}
-	if err := view.writeRoster(w, n); err != nil {
+	if err := view.writeValidatorTable(w, n); err != nil {
 		return err
 	}
 	if err := view.writeFollowers(w); err != nil {
@@ -105,7 +107,7 @@ func (view statusView) writeText(w io.Writer) error {
 
 // describeStatusAge says how old the stored status is. The time of the last write to the status, taken from managedFields, gives a lower bound
 // for that age.
-func (view statusView) recordAge() string {
+func (view statusView) describeStatusAge() string {
 	if view.Network.Status.Height == 0 {
 		return "with no recorded status yet"
 	}
@@ -122,13 +124,13 @@ func (view statusView) recordAge() string {
 	return text + ", at least " + duration.HumanDuration(time.Since(lastWrite)) + " ago"
 }
 
-func (view statusView) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
-	status, f := n.Status, network.Facts{Runs: n.Status.Validators}
+func (view statusView) writeValidatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
+	status, f := n.Status, network.CountInputs{RunningValidators: n.Status.Validators}
 	if view.Lock != nil {
-		f.Token = view.Lock.Token
+		f.LockToken = view.Lock.Token
 	}
-	desired := network.DesiredFor(n, f)
-	counts := fmt.Sprintf("%d desired", desired.Wanted)
+	desired := network.ResolveDesiredCount(n, f)
+	counts := fmt.Sprintf("%d desired", desired.Count)
 	if status.Height > 0 {
 		signing := fmt.Sprint(status.Signing)
 		if view.signersUnknown() {
@@ -137,78 +139,78 @@ func (view statusView) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, 
 		counts += fmt.Sprintf(", %d running, %d in consensus, %s signing, %d jailed", status.Validators, status.Bonded, signing, status.Jailed)
 	}
 	row("Validators", counts)
-	retired := roster.Retired(n)
+	retired := roster.RetiredNames(n)
 	if len(retired) > 0 {
 		row("Retired", strings.Join(retired, ", "))
 	}
-	if desired.Overridden != nil {
-		row("Overridden", paint(w, yellow, view.caller.Render(desired.Advice(n))))
+	if desired.OverriddenManifest != nil {
+		row("Overridden", colourize(w, yellow, view.caller.Render(desired.Advice(n))))
 	}
 	if view.census == nil {
 		return
 	}
-	unknownRows(w, view.census.Units, row)
+	writeUnreachableClusterRows(w, view.census.NodeStates, row)
 	for _, v := range view.census.Validators {
 		if v.SharesSigner {
-			signerRows(w, view.census, v, row)
+			writeSharedSignerRows(w, view.census, v, row)
 		}
 	}
-	for _, v := range view.verdict().Problems() {
+	for _, v := range view.verdict().ValidatorsWithProblems() {
 		label := "Not signing"
-		if v.Signs() {
+		if v.IsSigning() {
 			label = "Warning"
 		}
-		if v.Signs() && v.Finding.Reason == census.ReasonClusterUnknown { // writeUnreachableClusterRows has reported this problem
+		if v.IsSigning() && v.Finding.Reason == census.ReasonClusterUnknown { // writeUnreachableClusterRows has reported this problem
 			continue
 		}
 		if v.Finding.Reason == census.ReasonKeyMismatch { // the loop over KeyFindings below reports this problem
 			continue
 		}
-		row(label, paint(w, yellow, v.Name+": "+v.Finding.Message))
-		view.fixRow(v.Ordinal, v.Finding, row)
+		row(label, colourize(w, yellow, v.Name+": "+v.Finding.Message))
+		view.writeAdviceRow(v.Ordinal, v.Finding, row)
 	}
 	for _, f := range view.census.KeyFindings(n) {
-		row("Key", paint(w, yellow, f.Node+": "+f.Message))
-		row("", view.caller.Render(f.Next()))
+		row("Key", colourize(w, yellow, f.Node+": "+f.Message))
+		row("", view.caller.Render(f.FullAdvice()))
 	}
 }
 
 // writeAdviceRow prints the advice for a chain node's problem. It prints nothing for a chain node with a transition (an unfinished change,
 // such as a restart), because the transition's own row has the advice. The exception is a lost Kubernetes node or an overdue pod.
-func (view statusView) fixRow(ordinal int, problem census.Finding, row func(label, text string)) {
+func (view statusView) writeAdviceRow(ordinal int, problem census.Finding, row func(label, text string)) {
 	isPodLost := problem.Reason == census.ReasonNodeLost || problem.Reason == census.ReasonPodOverdue
-	if !problem.Next().Empty() && (isPodLost || network.Transition(view.Network, ordinal) == nil) {
-		row("", view.caller.Render(problem.Next()))
+	if !problem.FullAdvice().IsEmpty() && (isPodLost || network.TransitionOf(view.Network, ordinal) == nil) {
+		row("", view.caller.Render(problem.FullAdvice()))
 	}
 }
 
 // writeUnreachableClusterRows lists the network's Kubernetes clusters that cannot be read.
-func unknownRows(w io.Writer, workloads *workload.Units, row func(label, text string)) {
-	ordinalsByCluster := workloads.Order.ByCluster(workloads.Unknown())
+func writeUnreachableClusterRows(w io.Writer, workloads *workload.NodeStates, row func(label, text string)) {
+	ordinalsByCluster := workloads.Layout.GroupByCluster(workloads.UnreadableNodes())
 	for _, cluster := range slices.Sorted(maps.Keys(ordinalsByCluster)) {
 		ordinals := ordinalsByCluster[cluster]
-		row("Unknown", paint(w, yellow, fmt.Sprintf("cluster %s cannot be read, so the pods of %s are unknown and may still run",
-			cluster, strings.Join(workloads.Order.Names(ordinals), ", "))))
-		if cause := fault.Describe(workloads.Each[ordinals[0]].Unknown).Cause; cause != "" {
+		row("Unknown", colourize(w, yellow, fmt.Sprintf("cluster %s cannot be read, so the pods of %s are unknown and may still run",
+			cluster, strings.Join(workloads.Layout.Names(ordinals), ", "))))
+		if cause := fault.Describe(workloads.ByOrdinal[ordinals[0]].ClusterErr).Cause; cause != "" {
 			row("", cause)
 		}
 	}
 }
 
 // writeSharedSignerRows lists the chain nodes of a validator whose remote signer serves several chain nodes.
-func signerRows(w io.Writer, c *census.Census, v census.Validator, row func(label, text string)) {
+func writeSharedSignerRows(w io.Writer, c *census.Census, v census.Validator, row func(label, text string)) {
 	nodes := c.NodesOf(v)
-	row("Shared signer", fmt.Sprintf("%s has %d nodes", c.Title(v.Ordinal), len(nodes)))
+	row("Shared signer", fmt.Sprintf("%s has %d nodes", c.DisplayName(v.Ordinal), len(nodes)))
 	for _, node := range nodes {
 		state := "ready and synced"
 		if problem := c.NodeProblem(node); problem != "" {
-			state = paint(w, yellow, problem)
+			state = colourize(w, yellow, problem)
 		}
-		row("", c.Units.Order.Name(node.Ordinal)+": "+state)
+		row("", c.NodeStates.Layout.Name(node.Ordinal)+": "+state)
 	}
 }
 
-func (view statusView) conditionRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
+func (view statusView) writeConditionRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
 	if condition := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady); condition != nil {
 		text := view.conditionText(w, condition, green, yellow)
 		if view.census == nil {
@@ -217,7 +219,7 @@ func (view statusView) conditionRows(w io.Writer, n *v1alpha1.ValidatorNetwork, 
 		row("Ready", text)
 		stored := meta.FindStatusCondition(view.Network.Status.Conditions, v1alpha1.ConditionReady)
 		if stored != nil && stored.Status != condition.Status {
-			row("", fmt.Sprintf("the ValidatorNetwork still has Ready=%s (%s), %s", stored.Status, stored.Reason, view.recordAge()))
+			row("", fmt.Sprintf("the ValidatorNetwork still has Ready=%s (%s), %s", stored.Status, stored.Reason, view.describeStatusAge()))
 		}
 	}
 	for _, kind := range []struct{ name, colour string }{
@@ -225,7 +227,7 @@ func (view statusView) conditionRows(w io.Writer, n *v1alpha1.ValidatorNetwork, 
 	} {
 		condition := meta.FindStatusCondition(n.Status.Conditions, kind.name)
 		if condition != nil && condition.Reason == v1alpha1.ReasonCosmovisor {
-			row("Upgrade", view.storedMessage(condition.Message))
+			row("Upgrade", view.renderStoredMessage(condition.Message))
 		}
 		if condition == nil || condition.Status != metav1.ConditionTrue {
 			continue
@@ -239,16 +241,16 @@ func (view statusView) conditionRows(w io.Writer, n *v1alpha1.ValidatorNetwork, 
 }
 
 // writePendingWorkRows lists the work that a user has requested and that is not finished: transitions, and the entries of spec.upgrades.
-func (view statusView) pendingRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
-	for _, ordinal := range network.InTransition(n) {
-		transition := network.Transition(n, ordinal)
-		text := fmt.Sprintf("%s of %s since height %d", strings.ToLower(string(transition.Kind)), roster.OrderOf(n).Name(ordinal), transition.Height)
+func (view statusView) writePendingWorkRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
+	for _, ordinal := range network.NodesInTransition(n) {
+		transition := network.TransitionOf(n, ordinal)
+		text := fmt.Sprintf("%s of %s since height %d", strings.ToLower(string(transition.Kind)), roster.LayoutOf(n).Name(ordinal), transition.Height)
 		if transition.ToCluster != "" {
 			text += fmt.Sprintf(", from cluster %s to %s", transition.FromCluster, transition.ToCluster)
 		}
-		row("Transition", text+view.caller.Render(jailClause(n, ordinal)))
+		row("Transition", text+view.caller.Render(describeJailRisk(n, ordinal)))
 		if transition.Stalled != "" {
-			row("", paint(w, red, "stalled: "+view.storedMessage(transition.Stalled)))
+			row("", colourize(w, red, "stalled: "+view.renderStoredMessage(transition.Stalled)))
 		}
 	}
 	for _, upgrade := range n.Spec.Upgrades {
@@ -265,7 +267,7 @@ func (view statusView) pendingRows(w io.Writer, n *v1alpha1.ValidatorNetwork, ro
 	}
 }
 
-func (view statusView) writeRoster(w io.Writer, n *v1alpha1.ValidatorNetwork) error {
+func (view statusView) writeValidatorTable(w io.Writer, n *v1alpha1.ValidatorNetwork) error {
 	if len(n.Status.Roster) == 0 {
 		return nil
 	}
@@ -275,8 +277,8 @@ func (view statusView) writeRoster(w io.Writer, n *v1alpha1.ValidatorNetwork) er
 	if view.census == nil {
 		signingHeading = "SIGNED"
 	}
-	order, signersUnknown := roster.OrderOf(n), view.signersUnknown()
-	heading := "VALIDATOR" + column(order.Spread(), "CLUSTER") + "\tSTATE\t" + signingHeading + "\tPOWER\tJOINED\tLEFT\tADDRESS"
+	order, signersUnknown := roster.LayoutOf(n), view.signersUnknown()
+	heading := "VALIDATOR" + optionalColumn(order.IsMultiCluster(), "CLUSTER") + "\tSTATE\t" + signingHeading + "\tPOWER\tJOINED\tLEFT\tADDRESS"
 	if view.wide {
 		heading += "\tOPERATOR\tTX"
 	}
@@ -288,7 +290,7 @@ func (view statusView) writeRoster(w io.Writer, n *v1alpha1.ValidatorNetwork) er
 		} else if signersUnknown && entry.Power > 0 {
 			signing = "?"
 		}
-		name := order.Name(int(entry.Ordinal)) + column(order.Spread(), order.Cluster(int(entry.Ordinal)))
+		name := order.Name(int(entry.Ordinal)) + optionalColumn(order.IsMultiCluster(), order.Cluster(int(entry.Ordinal)))
 		row := fmt.Sprintf("%s\t%s\t%s\t%d\t%s\t%s\t%s", name, entry.State, signing, entry.Power,
 			heightOrDash(entry.JoinedHeight), heightOrDash(entry.LeftHeight), entry.Address)
 		if view.wide {

@@ -71,7 +71,7 @@ func TestStatusNamesAnUnreadableCluster(t *testing.T) {
 	n.Spec.Clusters = &v1alpha1.ClustersSpec{Names: []string{"a", "b"}, Default: "b"}
 	unknown := fault.New(fault.Transient, "cannot read cluster b").Because("no route to host")
 	var rows []string
-	unknownRows(io.Discard, &workload.Units{Order: roster.OrderOf(n), Each: map[int]workload.Unit{1: {Asked: true, Unknown: unknown}}},
+	writeUnreachableClusterRows(io.Discard, &workload.NodeStates{Layout: roster.LayoutOf(n), ByOrdinal: map[int]workload.NodeState{1: {ExpectsPod: true, ClusterErr: unknown}}},
 		func(_, text string) { rows = append(rows, text) })
 	require.Equal(t, []string{"cluster b cannot be read, so the pods of validator-1 are unknown and may still run", "no route to host"}, rows)
 }
@@ -102,8 +102,8 @@ func TestStatusListsTheNodesOfASharedSigner(t *testing.T) {
 	first.SharesSigner, first.Node = true, &chain.Node{Address: first.Identity.Address, Height: 42, Peers: 2}
 	first.Pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 	standby := *first
-	standby.Ordinal, standby.Pod, standby.Node = c.Units.Order.Further()[0], nil, nil
-	c.Further = append(c.Further, standby)
+	standby.Ordinal, standby.Pod, standby.Node = c.NodeStates.Layout.AuxiliaryNodes()[0], nil, nil
+	c.AuxiliaryNodes = append(c.AuxiliaryNodes, standby)
 
 	text := statusText(t, statusView{Network: n, census: c})
 	require.Regexp(t, `Shared signer +validator-0 has 2 nodes\s+validator-0: ready and synced\s+standby: .*no pod`, text)

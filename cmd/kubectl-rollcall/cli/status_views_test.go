@@ -27,7 +27,7 @@ type truth struct {
 	unready  bool
 }
 
-func truthOf(s fake.Scene) truth {
+func truthOf(s fake.Scenario) truth {
 	failures := map[fake.Role]string{
 		fake.Stopped: "not signing", fake.Jailed: "jailed", fake.Tombstoned: "tombstoned", fake.Displaced: "outside the active set", fake.Unstaked: "not staked",
 	}
@@ -72,11 +72,11 @@ func (want truth) state() string {
 }
 
 // pageOf is the board of a process that reads the blocks and the pods itself, and has taken no census.
-func pageOf(s fake.Scene, p statusView) board.View {
+func pageOf(s fake.Scenario, p statusView) board.View {
 	c := p.census
 	return board.Render(&board.Facts{
-		Now: c.Taken, Since: c.Taken, Network: p.Network, NetworkAt: c.Taken, Pods: c.Units.Pods(), Lock: &lock.Standing{Info: lock.Info{Held: s.ScalingUp}},
-		Chain: board.Chain{RespondedAt: c.Taken, Height: c.Height, LastBlockAt: c.BlockTime, Stopped: c.Halted(), Set: c.Set, Commits: s.Commits(c.BlockTime)},
+		Now: c.TakenAt, PollingSince: c.TakenAt, Network: p.Network, NetworkReadAt: c.TakenAt, Pods: c.NodeStates.Pods(), Lock: &lock.HolderState{Info: lock.Info{IsHeld: s.ScalingUp}},
+		Chain: board.ChainObservation{RespondedAt: c.TakenAt, Height: c.Height, LastBlockAt: c.BlockTime, Stopped: c.IsHalted(), Set: c.ConsensusSet, Commits: s.Commits(c.BlockTime)},
 	})
 }
 
@@ -91,11 +91,11 @@ func TestAllViewsPresentTheSameVerdict(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
 	for seed := range uint64(400) {
-		scene := fake.Random(seed)
+		scene := fake.RandomScenario(seed)
 		n, c := scene.Build(time.Now())
 		p, want := statusView{Network: n, census: c}, truthOf(scene)
 		var out strings.Builder
-		writeHeadline(&out, p.headline())
+		writeHeadline(&out, p.dashboardView())
 		first := out.String()
 		text, page := first+statusText(t, p), pageOf(scene, p)
 		about := fmt.Sprintf("seed %d: %+v\n%s\nboard: %+v", seed, scene, text, page)
@@ -107,7 +107,7 @@ func TestAllViewsPresentTheSameVerdict(t *testing.T) {
 		requirePageAgrees(t, want, page, about)
 		requireJSONAgrees(t, want, p, first, about)
 		if page.Power != nil {
-			require.Equal(t, c.Faults(census.ProofBlocks(n)), page.Power.Faults, about)
+			require.Equal(t, c.TolerableFailures(census.RequiredSignedBlocks(n)), page.Power.TolerableFailures, about)
 		}
 	}
 	require.Len(t, seen, 3, "the seeds reach each state")
@@ -135,7 +135,7 @@ func requireTextAgrees(t *testing.T, want truth, text, about string) {
 
 func requirePageAgrees(t *testing.T, want truth, page board.View, about string) {
 	t.Helper()
-	rows := map[string]board.Validator{}
+	rows := map[string]board.ValidatorRow{}
 	for _, row := range page.Validators {
 		rows[row.Name] = row
 		if row.Note == "" { // the page prints "signing"
@@ -143,18 +143,18 @@ func requirePageAgrees(t *testing.T, want truth, page board.View, about string) 
 		}
 	}
 	for name := range want.failures {
-		require.True(t, rows[name].Wrong, "%s in %s", name, about)
+		require.True(t, rows[name].HasProblem, "%s in %s", name, about)
 	}
 	for _, name := range want.signing {
-		require.False(t, rows[name].Wrong, "%s in %s", name, about)
+		require.False(t, rows[name].HasProblem, "%s in %s", name, about)
 	}
 	if len(want.failures) > 0 || len(want.signing) == 0 {
-		require.NotEqual(t, board.Fine, page.Severity, about)
+		require.NotEqual(t, board.SeverityHealthy, page.Severity, about)
 		require.NotEmpty(t, page.Advice, about)
 		require.Equal(t, "Not ready", page.Conditions[0].Label, about)
 	}
 	if strings.Contains(page.Headline, "may fail") {
-		require.NotContains(t, page.Power.Spare, "%", about)
+		require.NotContains(t, page.Power.MarginLabel, "%", about)
 	}
 }
 
@@ -194,14 +194,14 @@ func requireJSONAgrees(t *testing.T, want truth, p statusView, firstLine, about 
 
 func TestAFindingForASigningValidatorIsInEveryView(t *testing.T) {
 	t.Parallel()
-	scene := fake.Scene{Roles: []fake.Role{fake.Signs, fake.Signs, fake.Signs, fake.Late}}
+	scene := fake.Scenario{Roles: []fake.Role{fake.Signing, fake.Signing, fake.Signing, fake.VotesLate}}
 	n, c := scene.Build(time.Now())
 	c.Slashing = chain.Downtime{Allowed: 6, Window: 120}
 	p := statusView{Network: n, census: c}
-	page, text := p.headline(), statusText(t, p)
+	page, text := p.dashboardView(), statusText(t, p)
 	require.Equal(t, "All 4 validators are signing, but 1 needs attention", page.Headline)
-	require.Equal(t, board.Thin, page.Severity)
-	require.Contains(t, page.Advice[0].Why, "signs too few blocks")
+	require.Equal(t, board.SeverityWarning, page.Severity)
+	require.Contains(t, page.Advice[0].Reason, "signs too few blocks")
 	require.Regexp(t, `Warning +validator-3: the validator signs too few blocks`, text)
 	require.Regexp(t, `Ready +False: .*validator-3: the validator signs too few blocks`, text)
 	require.EqualValues(t, "Degraded", p.withLiveValues().Verdict.State)
@@ -209,11 +209,11 @@ func TestAFindingForASigningValidatorIsInEveryView(t *testing.T) {
 
 func TestAnOverdueBlockIsUnknownInEveryView(t *testing.T) {
 	t.Parallel()
-	n, c := fake.Scene{Roles: []fake.Role{fake.Signs, fake.Signs, fake.Unready, fake.Unready}}.Build(time.Now())
-	c.BlockTime = c.Taken.Add(-15 * time.Second)
+	n, c := fake.Scenario{Roles: []fake.Role{fake.Signing, fake.Signing, fake.Unready, fake.Unready}}.Build(time.Now())
+	c.BlockTime = c.TakenAt.Add(-15 * time.Second)
 	p := statusView{Network: n, census: c}
 	text := statusText(t, p)
-	require.Equal(t, "Signing status unknown", p.headline().Headline)
+	require.Equal(t, "Signing status unknown", p.dashboardView().Headline)
 	require.Regexp(t, `Validators .* 4 in consensus, \? signing`, text)
 	require.Regexp(t, `Ready +False: the block after height 200 is overdue`, text)
 	require.Regexp(t, `validator-0 +Bonded +\? `, text)
@@ -222,10 +222,10 @@ func TestAnOverdueBlockIsUnknownInEveryView(t *testing.T) {
 
 func TestSignaturesWithoutACensusAreNoAllClear(t *testing.T) {
 	t.Parallel()
-	scene := fake.Scene{Roles: []fake.Role{fake.Signs, fake.Signs, fake.Signs, fake.Signs}}
+	scene := fake.Scenario{Roles: []fake.Role{fake.Signing, fake.Signing, fake.Signing, fake.Signing}}
 	n, c := scene.Build(time.Now())
-	p := statusView{Network: n, censusErr: errors.New("chain nodes disagree"), withoutCensus: pageOf(scene, statusView{Network: n, census: c})}
-	require.Equal(t, board.Unsure, p.headline().Severity)
+	p := statusView{Network: n, censusErr: errors.New("chain nodes disagree"), fallbackView: pageOf(scene, statusView{Network: n, census: c})}
+	require.Equal(t, board.SeverityUnknown, p.dashboardView().Severity)
 	require.EqualValues(t, "Unknown", p.withLiveValues().Verdict.State)
 	require.Regexp(t, `Ready +True: .* \(recorded\)`, statusText(t, p))
 }

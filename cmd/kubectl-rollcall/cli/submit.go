@@ -18,40 +18,40 @@ import (
 // submit submits the operation as a run, which is an Argo Workflow or a Job. Unless --wait=false is set, it follows
 // the run and returns its error.
 func (t *target) submit(cmd *cobra.Command, flags runnerFlags, values operation.Values) error {
-	runner, run, err := t.start(cmd.Context(), flags.job, t.request(cmd, flags, values))
+	runner, run, err := t.startRun(cmd.Context(), flags.asJob, t.buildRequest(cmd, flags, values))
 	if err != nil {
 		return err
 	}
 	t.run = run
-	fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", run, t.what)
-	watch := runs.Watch{StartTimeout: startTimeout, Withdraw: true}
+	fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", run, t.description)
+	watch := runs.FollowOptions{StartTimeout: workflowStartTimeout, DeleteIfNotStarted: true}
 	if flags.wait || isDryRun(values) {
 		return t.followRun(cmd, runner, watch, isDryRun(values))
 	}
 	// Wait for a controller even with --wait=false. Otherwise the Workflow could start much later, when a controller
 	// appears.
 	if workflows, ok := runner.(*runs.Workflows); ok {
-		watch.Waiting = func(reason string) { fmt.Fprintln(cmd.ErrOrStderr(), "waiting:", reason) }
+		watch.OnWaiting = func(reason string) { fmt.Fprintln(cmd.ErrOrStderr(), "waiting:", reason) }
 		if err := workflows.AwaitStart(cmd.Context(), run, watch); err != nil {
 			return err
 		}
 	}
-	fmt.Fprintln(cmd.OutOrStdout(), "submitted; for its progress and result, run:", followLine(cmd, run))
+	fmt.Fprintln(cmd.OutOrStdout(), "submitted; for its progress and result, run:", followCommandLine(cmd, run))
 	return nil
 }
 
 // followRun prints the progress of the target's run until it ends, and returns its error.
-func (t *target) followRun(cmd *cobra.Command, runner runs.Runner, watch runs.Watch, dryRun bool) error {
+func (t *target) followRun(cmd *cobra.Command, runner runs.Runner, watch runs.FollowOptions, dryRun bool) error {
 	ctx, out, run := cmd.Context(), cmd.OutOrStdout(), t.run
-	logs := follow(ctx, t.session, callerOf(cmd), run.Pods(), out, cmd.ErrOrStderr())
-	watch.Waiting = logs.waiting
-	outcome, succeededEarly, err := t.await(ctx, runner, watch, logs, dryRun)
+	logs := followLogs(ctx, t.session, callerFromFlags(cmd), run.PodSelector(), out, cmd.ErrOrStderr())
+	watch.OnWaiting = logs.printWaitReason
+	outcome, succeededEarly, err := t.awaitRun(ctx, runner, watch, logs, dryRun)
 	if succeededEarly {
-		logs.awaitRelease()
+		logs.awaitLockRelease()
 	}
 	t.results = logs.stop(err == nil && !succeededEarly)
 	if ctx.Err() != nil && !succeededEarly {
-		return fault.New(fault.Transient, "stopped following %s, which continues", run).Hint("%s", followLine(cmd, run))
+		return fault.New(fault.Transient, "stopped following %s, which continues", run).WithAdvice("%s", followCommandLine(cmd, run))
 	}
 	if err != nil {
 		return err
@@ -61,44 +61,44 @@ func (t *target) followRun(cmd *cobra.Command, runner runs.Runner, watch runs.Wa
 		if err != nil {
 			return fault.Wrap(err, "cannot read the result of %s", run)
 		}
-		outcome = outcome.Recorded(n, string(t.session.Common.Operation))
+		outcome = outcome.CorrectedByStatus(n, string(t.session.Common.Operation))
 	}
-	if !outcome.Succeeded && outcome.Busy() { // replace the step's message, which lists every field of the lock in one line
-		if err := currentHolder(ctx, t.session, t.network, run.String()+" could not acquire the lock; nothing was changed"); err != nil {
+	if !outcome.Succeeded && outcome.IsLockBusy() { // replace the step's message, which lists every field of the lock in one line
+		if err := errorIfLockHeld(ctx, t.session, t.network, run.String()+" could not acquire the lock; nothing was changed"); err != nil {
 			return err
 		}
 	}
 	if outcome.Succeeded {
-		fmt.Fprintln(out, paint(out, green, "done"))
+		fmt.Fprintln(out, colourize(out, green, "done"))
 	}
 	return outcome.Err(run)
 }
 
-func (t *target) request(cmd *cobra.Command, flags runnerFlags, values operation.Values) runs.Request {
-	op := operation.Of(t.session.Common.Operation)
+func (t *target) buildRequest(cmd *cobra.Command, flags runnerFlags, values operation.Values) runs.Request {
+	op := operation.Get(t.session.Common.Operation)
 	parameters := map[string]string{}
 	// Each value becomes an environment variable of a container. Kubernetes expands $(NAME) and $$ there, so escape every $.
 	set := func(name, value string) { parameters[name] = strings.ReplaceAll(value, "$", "$$") }
 	for name, value := range values {
 		set(name, value)
 	}
-	if t.parameter != "" {
-		set(t.parameter, t.value)
+	if t.argumentName != "" {
+		set(t.argumentName, t.argumentValue)
 	}
 	if currentUser, err := user.Current(); err == nil {
 		set(operation.ParamUser, currentUser.Username)
 	}
 	return runs.Request{
 		Name: string(op.Name) + "-" + rand.String(5), Template: string(op.Name), Network: t.network.Name,
-		Parameters: parameters, Required: requested(cmd, op, values), Instance: flags.instanceID(cmd),
+		Parameters: parameters, RequiredParameters: explicitParameters(cmd, op, values), InstanceID: flags.instanceID(cmd),
 	}
 }
 
 // startRun submits a request as an Argo Workflow. It creates a Job instead if asJob is true or Argo is not installed.
-func (t *target) start(ctx context.Context, asJob bool, request runs.Request) (runs.Runner, runs.Run, error) {
+func (t *target) startRun(ctx context.Context, asJob bool, request runs.Request) (runs.Runner, runs.Run, error) {
 	clients := t.session.Clients
 	if !asJob {
-		workflows, err := runs.Connect(t.session.Config, clients.Namespace)
+		workflows, err := runs.NewWorkflows(t.session.Config, clients.Namespace)
 		if err != nil {
 			return nil, runs.Run{}, err
 		}

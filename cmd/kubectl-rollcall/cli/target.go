@@ -24,39 +24,39 @@ type target struct {
 	network *v1alpha1.ValidatorNetwork
 	// argumentName is the operation's parameter that the positional argument sets, such as "validators" for "scale 5". argumentValue is the
 	// value of that parameter.
-	parameter, value string
-	planned          plan.Config     // the configuration of a plan that is made in this process
-	what             string          // a description for messages, such as "scale-up to 5"
-	run              runs.Run        // the Workflow or Job, once it is submitted
-	results          steplog.Results // the results of the run, or of the plan that was computed in this process
+	argumentName, argumentValue string
+	planConfig                  plan.Config     // the configuration of a plan that is made in this process
+	description                 string          // a description for messages, such as "scale-up to 5"
+	run                         runs.Run        // the Workflow or Job, once it is submitted
+	results                     steplog.Results // the results of the run, or of the plan that was computed in this process
 }
 
 // targetFromArgs returns the target that a command's positional arguments specify.
-func (o *options) targetOf(cmd *cobra.Command, op operation.Operation, args []string) (*target, error) {
+func (o *globalOptions) targetFromArgs(cmd *cobra.Command, op operation.Operation, args []string) (*target, error) {
 	switch op.Command.Argument {
 	case operation.ParamValidators:
-		return o.countTarget(cmd, args[0])
+		return o.targetForCount(cmd, args[0])
 	case operation.ParamNames:
-		return o.namedTarget(cmd, op.Name, args)
+		return o.targetForNames(cmd, op.Name, args)
 	}
-	t, err := o.namedTarget(cmd, op.Name, nil)
+	t, err := o.targetForNames(cmd, op.Name, nil)
 	if err != nil {
 		return nil, err
 	}
-	t.parameter, t.value = op.Command.Argument, strings.Join(args, ",")
-	if t.value != "" {
-		t.what += " to " + t.value
+	t.argumentName, t.argumentValue = op.Command.Argument, strings.Join(args, ",")
+	if t.argumentValue != "" {
+		t.description += " to " + t.argumentValue
 	}
 	return t, nil
 }
 
 // targetForCount returns the target for scaling to the given number of validators. It chooses between scale-up and scale-down.
-func (o *options) countTarget(cmd *cobra.Command, number string) (*target, error) {
-	var desired step.Validators
+func (o *globalOptions) targetForCount(cmd *cobra.Command, number string) (*target, error) {
+	var desired step.ValidatorCount
 	if err := desired.UnmarshalText([]byte(number)); err != nil {
 		return nil, fault.New(fault.Config, "number of validators: %w", err)
 	}
-	session, validatorNetwork, err := o.read(cmd)
+	session, validatorNetwork, err := o.loadNetwork(cmd)
 	if err != nil {
 		return nil, err
 	}
@@ -69,18 +69,18 @@ func (o *options) countTarget(cmd *cobra.Command, number string) (*target, error
 		return nil, err
 	}
 	session.Common.Operation = operation.ScaleUp
-	if network.ScalesDown(validatorNetwork, workloads.Order, workloads.Set, int(desired)) {
+	if network.NeedsScaleDown(validatorNetwork, workloads.Layout, workloads.SharedStatefulSet, int(desired)) {
 		session.Common.Operation = operation.ScaleDown
 	}
 	return &target{
-		session: session, network: validatorNetwork, parameter: operation.ParamValidators, value: strconv.Itoa(int(desired)),
-		what: operation.Of(session.Common.Operation).Headline(int(desired)),
+		session: session, network: validatorNetwork, argumentName: operation.ParamValidators, argumentValue: strconv.Itoa(int(desired)),
+		description: operation.Get(session.Common.Operation).Headline(int(desired)),
 	}, nil
 }
 
 // targetForNames returns the target for an operation on the named validators.
-func (o *options) namedTarget(cmd *cobra.Command, op step.Operation, names []string) (*target, error) {
-	session, validatorNetwork, err := o.read(cmd)
+func (o *globalOptions) targetForNames(cmd *cobra.Command, op step.Operation, names []string) (*target, error) {
+	session, validatorNetwork, err := o.loadNetwork(cmd)
 	if err != nil {
 		return nil, err
 	}
@@ -88,13 +88,13 @@ func (o *options) namedTarget(cmd *cobra.Command, op step.Operation, names []str
 	if err := session.Common.Names.UnmarshalText([]byte(strings.Join(names, ","))); err != nil {
 		return nil, fault.New(fault.Config, "names: %w", err)
 	}
-	if err := session.Use(validatorNetwork); err != nil {
+	if err := session.UseNetwork(validatorNetwork); err != nil {
 		return nil, err
 	}
-	if err := session.Choose(cmd.Context(), network.Facts{}); err != nil {
+	if err := session.SelectValidators(cmd.Context(), network.CountInputs{}); err != nil {
 		return nil, err
 	}
 	nameList := strings.Join(session.Common.Names, ",")
-	return &target{session: session, network: validatorNetwork, parameter: operation.ParamNames, value: nameList,
-		what: strings.TrimSpace(fmt.Sprintf("%s %s", op, strings.ReplaceAll(nameList, ",", ", ")))}, nil
+	return &target{session: session, network: validatorNetwork, argumentName: operation.ParamNames, argumentValue: nameList,
+		description: strings.TrimSpace(fmt.Sprintf("%s %s", op, strings.ReplaceAll(nameList, ",", ", ")))}, nil
 }

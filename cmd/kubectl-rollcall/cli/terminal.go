@@ -25,7 +25,7 @@ func terminalWidth(w io.Writer) int {
 }
 
 // isInteractive reports whether a user can see a command's question and answer it.
-func interactive(cmd *cobra.Command) bool {
+func isInteractive(cmd *cobra.Command) bool {
 	in, _ := cmd.InOrStdin().(*os.File)
 	out, _ := cmd.ErrOrStderr().(*os.File)
 	isTerminal := func(f *os.File) bool { return f != nil && term.IsTerminal(int(f.Fd())) }
@@ -41,7 +41,7 @@ const (
 )
 
 // colourize wraps text in an ANSI colour code if w is a terminal and NO_COLOR is not set.
-func paint(w io.Writer, colour, text string) string {
+func colourize(w io.Writer, colour, text string) string {
 	if terminalWidth(w) == 0 || os.Getenv("NO_COLOR") != "" {
 		return text
 	}
@@ -49,19 +49,19 @@ func paint(w io.Writer, colour, text string) string {
 }
 
 // writerTerminal adapts a writer to the interface steplog.Terminal, through which progress output is sized and coloured.
-type screen struct{ w io.Writer }
+type writerTerminal struct{ w io.Writer }
 
 // Width implements steplog.Terminal.
-func (s screen) Width() int { return terminalWidth(s.w) }
+func (s writerTerminal) Width() int { return terminalWidth(s.w) }
 
 // Highlight implements steplog.Terminal.
-func (s screen) Highlight(level slog.Level, text string) string {
+func (s writerTerminal) Highlight(level slog.Level, text string) string {
 	if level >= slog.LevelError {
-		return paint(s.w, red, text)
+		return colourize(s.w, red, text)
 	}
-	return paint(s.w, yellow, text)
+	return colourize(s.w, yellow, text)
 }
 
 func newProgress(out, errOut io.Writer) *steplog.Progress {
-	return steplog.NewProgress(out, errOut, screen{out})
+	return steplog.NewProgress(out, errOut, writerTerminal{out})
 }

@@ -20,7 +20,7 @@ import (
 
 // txCommand returns the command "tx", for networks whose operator keys are kept outside the cluster. There, an operation that needs a
 // transaction stores it unsigned in the ValidatorNetwork's status (a prepared transaction), and stops until the user submits it signed.
-func (o *options) tx() *cobra.Command {
+func (o *globalOptions) txCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "tx",
 		Short: "Show and submit transactions that are signed outside the cluster",
@@ -31,11 +31,11 @@ the operation.`,
   kubectl rollcall tx submit signed.json`,
 		Args: cobra.NoArgs,
 	}
-	cmd.AddCommand(o.txShow(), o.txSubmit())
+	cmd.AddCommand(o.txShowCommand(), o.txSubmitCommand())
 	return cmd
 }
 
-func (o *options) txShow() *cobra.Command {
+func (o *globalOptions) txShowCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "show [NAME]",
 		Short: "Print a validator's unsigned transaction, and the commands that sign it",
@@ -43,58 +43,58 @@ func (o *options) txShow() *cobra.Command {
 optional if only one transaction waits for a signature. The command changes nothing.`,
 		Example:           "  kubectl rollcall tx show validator-0 > unsigned.json",
 		Args:              cobra.MaximumNArgs(1),
-		ValidArgsFunction: completeArgs(o.unsignedValidators),
+		ValidArgsFunction: completeArgs(o.completeValidatorsAwaitingSignature),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			_, validatorNetwork, err := o.read(cmd)
+			_, validatorNetwork, err := o.loadNetwork(cmd)
 			if err != nil {
 				return err
 			}
-			return showPrepared(cmd.OutOrStdout(), cmd.ErrOrStderr(), callerOf(cmd), validatorNetwork, args)
+			return showPreparedTx(cmd.OutOrStdout(), cmd.ErrOrStderr(), callerFromFlags(cmd), validatorNetwork, args)
 		},
 	}
 }
 
-func (o *options) unsignedValidators(cmd *cobra.Command) ([]string, error) {
-	_, validatorNetwork, err := o.read(cmd)
+func (o *globalOptions) completeValidatorsAwaitingSignature(cmd *cobra.Command) ([]string, error) {
+	_, validatorNetwork, err := o.loadNetwork(cmd)
 	if err != nil {
 		return nil, err
 	}
-	return awaitingSignature(validatorNetwork), nil
+	return validatorsAwaitingSignature(validatorNetwork), nil
 }
 
 // validatorsAwaitingSignature names the validators whose prepared transaction can be submitted.
-func awaitingSignature(n *v1alpha1.ValidatorNetwork) (names []string) {
+func validatorsAwaitingSignature(n *v1alpha1.ValidatorNetwork) (names []string) {
 	for _, entry := range n.Status.Roster {
-		if network.RefuseSubmission(n, int(entry.Ordinal)) == nil {
-			names = append(names, roster.OrderOf(n).Name(int(entry.Ordinal)))
+		if network.CheckTxSubmittable(n, int(entry.Ordinal)) == nil {
+			names = append(names, roster.LayoutOf(n).Name(int(entry.Ordinal)))
 		}
 	}
 	return names
 }
 
 // showPreparedTx prints the prepared transaction of the named validator. Without a name, it prints the only pending transaction.
-func showPrepared(out, errOut io.Writer, caller remedy.Caller, n *v1alpha1.ValidatorNetwork, names []string) error {
+func showPreparedTx(out, errOut io.Writer, caller remedy.Caller, n *v1alpha1.ValidatorNetwork, names []string) error {
 	if len(names) == 0 {
-		names = awaitingSignature(n)
+		names = validatorsAwaitingSignature(n)
 	}
 	switch {
 	case len(names) == 0:
 		return fault.New(fault.Config, "no transaction waits for a signature").
-			Hint("set spec.keys.offline, and run the operation; it prepares the transaction and exits with code %d",
+			WithAdvice("set spec.keys.offline, and run the operation; it prepares the transaction and exits with code %d",
 				fault.SignatureRequired)
 	case len(names) > 1:
 		return fault.New(fault.Config, "%d transactions wait for a signature", len(names)).
-			Hint("name one validator: %s", strings.Join(names, ", "))
+			WithAdvice("name one validator: %s", strings.Join(names, ", "))
 	}
 	name := strings.ToLower(strings.TrimSpace(names[0]))
-	ordinal, known := roster.OrderOf(n).Ordinal(name)
+	ordinal, known := roster.LayoutOf(n).Ordinal(name)
 	if !known {
-		return fault.New(fault.Config, "the network has no validator %.63q", name).Hint("list the validators: %s", remedy.Status())
+		return fault.New(fault.Config, "the network has no validator %.63q", name).WithAdvice("list the validators: %s", remedy.Status())
 	}
-	if err := network.RefuseSubmission(n, ordinal); err != nil {
+	if err := network.CheckTxSubmittable(n, ordinal); err != nil {
 		return err
 	}
-	prepared := network.Prepared(n, ordinal)
+	prepared := network.PreparedTxOf(n, ordinal)
 	var text bytes.Buffer
 	if err := json.Indent(&text, []byte(prepared.JSON), "", "  "); err != nil {
 		return fault.Wrap(err, "read the prepared transaction")
@@ -107,8 +107,8 @@ func showPrepared(out, errOut io.Writer, caller remedy.Caller, n *v1alpha1.Valid
 }
 
 func printSigningCommands(w io.Writer, caller remedy.Caller, n *v1alpha1.ValidatorNetwork, name string, prepared *v1alpha1.PreparedTx) {
-	show, submit := caller.Line(remedy.ShowTx(name).Of(n.Namespace, n.Name)), caller.Line(remedy.SubmitTx("signed.json").Of(n.Namespace, n.Name))
-	commands := cosmos.SigningCommands(n.Spec.Chain.ChainID, network.Unsigned(prepared))
+	show, submit := caller.Line(remedy.ShowTx(name).ForNetwork(n.Namespace, n.Name)), caller.Line(remedy.SubmitTx("signed.json").ForNetwork(n.Namespace, n.Name))
+	commands := cosmos.SigningCommands(n.Spec.Chain.ChainID, network.ToUnsignedTx(prepared))
 	fmt.Fprintf(w, `
 This is the %[1]s transaction of %[2]s. Account %[3]s must sign it.
 Any other transaction of that account makes it stale. Save it, and check its contents:
@@ -123,14 +123,14 @@ Or, for a multisig account, have each member sign, and combine the signatures:
 
 Do not broadcast it yourself. This command repeats the safety checks, and finishes the operation:
   %[9]s
-`, prepared.Kind, name, prepared.Account, show, binaryOf(n.Spec.Chain.ChainID), commands[0], commands[1], commands[2], submit)
+`, prepared.Kind, name, prepared.Account, show, chainBinaryName(n.Spec.Chain.ChainID), commands[0], commands[1], commands[2], submit)
 	if prepared.Kind == v1alpha1.TxRotate {
 		fmt.Fprintf(w, "\nKeep the old consensus key in the Secret meanwhile. Put the key %s there just before you submit.\n", prepared.Key)
 	}
 }
 
 // chainBinaryName returns the name of a known chain's CLI, or the placeholder BINARY.
-func binaryOf(chainID string) string {
+func chainBinaryName(chainID string) string {
 	profiles, _, _ := profile.All() // the placeholder is good enough after an error
 	for _, p := range profiles {
 		if p.ChainID == chainID || p.DevnetChainID == chainID || p.Name+"-devnet-1" == chainID {

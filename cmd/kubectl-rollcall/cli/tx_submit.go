@@ -21,7 +21,7 @@ import (
 // txSubmitCommand returns the command "tx submit". If operator keys are kept outside the cluster, an operation stores its transaction unsigned
 // in the ValidatorNetwork's status (a prepared transaction) and stops. This command runs the operation again, with the transaction that the
 // user has signed.
-func (o *options) txSubmit() *cobra.Command {
+func (o *globalOptions) txSubmitCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "submit FILE",
 		Short: "Broadcast a signed transaction, and finish its operation",
@@ -35,32 +35,32 @@ command reads standard input.
   kubectl rollcall tx submit signed.json`,
 		Args: cobra.ExactArgs(1),
 	}
-	flags := addRunFlags(cmd, operation.Of(operation.Unjail)) // borrow the flags of unjail, which are just those that all operations share
+	flags := addRunFlags(cmd, operation.Get(operation.Unjail)) // borrow the flags of unjail, which are just those that all operations share
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		file, err := readSignedFile(cmd.InOrStdin(), args[0])
 		if err != nil {
 			return err
 		}
-		session, validatorNetwork, err := o.read(cmd)
+		session, validatorNetwork, err := o.loadNetwork(cmd)
 		if err != nil {
 			return err
 		}
-		entry, err := matchPrepared(validatorNetwork, file)
+		entry, err := findMatchingPreparedTx(validatorNetwork, file)
 		if err != nil {
 			return err
 		}
-		prepared, name := entry.Prepared, roster.OrderOf(validatorNetwork).Name(int(entry.Ordinal))
-		op := operation.Of(prepared.Operation)
+		prepared, name := entry.Prepared, roster.LayoutOf(validatorNetwork).Name(int(entry.Ordinal))
+		op := operation.Get(prepared.Operation)
 		session.Common.Operation = op.Name
-		t := &target{session: session, network: validatorNetwork, parameter: op.Command.Argument, value: network.SenderValues(prepared)[op.Command.Argument]}
-		t.what = op.Headline(int(prepared.Validators)) + " with the signed " + string(prepared.Kind) + " transaction of " + name
+		t := &target{session: session, network: validatorNetwork, argumentName: op.Command.Argument, argumentValue: network.SubmitParameters(prepared)[op.Command.Argument]}
+		t.description = op.Headline(int(prepared.Validators)) + " with the signed " + string(prepared.Kind) + " transaction of " + name
 		values := flags.values()
 		values[operation.ParamSignedTx] = step.SignedTx{Validator: name, JSON: string(file.JSON())}.String()
 		if _, removesStake := op.Parameter(operation.ParamAbandonDelegations); removesStake {
 			// Skip the check for delegations from third parties. The operation passed that check when it prepared the transaction.
 			values[operation.ParamAbandonDelegations] = strconv.FormatBool(true)
 		}
-		return flags.report(cmd, t, func() error { return t.submit(cmd, flags.runner, values) })
+		return flags.runAndPrintResult(cmd, t, func() error { return t.submit(cmd, flags.runner, values) })
 	}
 	return cmd
 }
@@ -74,17 +74,17 @@ func readSignedFile(stdin io.Reader, path string) (*cosmos.SignedFile, error) {
 		defer f.Close() //nolint:errcheck // it is only read
 		stdin = f
 	}
-	content, err := io.ReadAll(io.LimitReader(stdin, cosmos.MaxSignedSize+1))
+	content, err := io.ReadAll(io.LimitReader(stdin, cosmos.MaxSignedFileSize+1))
 	if err != nil {
 		return nil, fault.New(fault.Config, "cannot read the signed transaction").Wrap(err)
 	}
-	return cosmos.ReadSigned(content)
+	return cosmos.ParseSignedFile(content)
 }
 
 // findMatchingPreparedTx verifies that the signed file holds a prepared transaction, and returns the status entry of that transaction's
 // validator. The operation repeats this check in the cluster; checking here only reports a mistake sooner.
-func matchPrepared(n *v1alpha1.ValidatorNetwork, file *cosmos.SignedFile) (*v1alpha1.RosterEntry, error) {
-	if err := file.RefuseOtherChain(n.Spec.Chain.ChainID); err != nil {
+func findMatchingPreparedTx(n *v1alpha1.ValidatorNetwork, file *cosmos.SignedFile) (*v1alpha1.RosterEntry, error) {
+	if err := file.CheckChainID(n.Spec.Chain.ChainID); err != nil {
 		return nil, err
 	}
 	i := slices.IndexFunc(n.Status.Roster, func(entry v1alpha1.RosterEntry) bool {
@@ -93,13 +93,13 @@ func matchPrepared(n *v1alpha1.ValidatorNetwork, file *cosmos.SignedFile) (*v1al
 	if i < 0 {
 		return nil, fault.New(fault.Refused, "the transaction was altered, or was not prepared by network %s/%s", n.Namespace, n.Name).
 			Because("none of its validators has the operator address %.100q", file.Operator()).
-			Hint("select the network with --context, -n or --network, and sign the transaction that %s prints", remedy.ShowOnlyTx())
+			WithAdvice("select the network with --context, -n or --network, and sign the transaction that %s prints", remedy.ShowOnlyTx())
 	}
 	entry := &n.Status.Roster[i]
 	if entry.Prepared != nil {
-		if err := file.Match(network.Unsigned(entry.Prepared)); err != nil {
+		if err := file.CheckMatches(network.ToUnsignedTx(entry.Prepared)); err != nil {
 			return nil, err
 		}
 	}
-	return entry, network.RefuseSubmission(n, int(entry.Ordinal))
+	return entry, network.CheckTxSubmittable(n, int(entry.Ordinal))
 }

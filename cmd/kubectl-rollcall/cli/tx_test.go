@@ -36,21 +36,21 @@ func TestTxShowPrintsOnlyTheTransactionToStandardOutput(t *testing.T) {
 	n := networkWithUnjail(t)
 	for _, names := range [][]string{nil, {" Validator-0 "}} {
 		var out, commands strings.Builder
-		require.NoError(t, showPrepared(&out, &commands, remedy.Caller{}, n, names))
+		require.NoError(t, showPreparedTx(&out, &commands, remedy.Caller{}, n, names))
 		require.JSONEq(t, n.Status.Roster[0].Prepared.JSON, out.String())
 		require.Contains(t, commands.String(), "--chain-id test-1 --account-number 7 --sequence 3")
 		require.Contains(t, commands.String(), "kubectl rollcall -n live --network main tx submit signed.json")
 	}
-	require.ErrorContains(t, showPrepared(nil, nil, remedy.Caller{}, n, []string{"validator-1"}), "no transaction is prepared for validator-1")
-	require.ErrorContains(t, showPrepared(nil, nil, remedy.Caller{}, n, []string{"other"}), `no validator "other"`)
+	require.ErrorContains(t, showPreparedTx(nil, nil, remedy.Caller{}, n, []string{"validator-1"}), "no transaction is prepared for validator-1")
+	require.ErrorContains(t, showPreparedTx(nil, nil, remedy.Caller{}, n, []string{"other"}), `no validator "other"`)
 	n.Status.Roster[0].Prepared.Hash = "AB"
-	require.ErrorContains(t, showPrepared(nil, nil, remedy.Caller{}, n, nil), "no transaction waits")
+	require.ErrorContains(t, showPreparedTx(nil, nil, remedy.Caller{}, n, nil), "no transaction waits")
 }
 
 func TestTxSubmitRefusesBeforeItStartsARun(t *testing.T) {
 	file, err := readSignedFile(nil, offlineFiles+"multi-signed.json")
 	require.NoError(t, err)
-	_, err = matchPrepared(networkWithUnjail(t), file)
+	_, err = findMatchingPreparedTx(networkWithUnjail(t), file)
 	require.NoError(t, err)
 	for cause, change := range map[string]func(*v1alpha1.ValidatorNetwork){
 		"for another chain":           func(n *v1alpha1.ValidatorNetwork) { n.Spec.Chain.ChainID = "test-2" },
@@ -61,7 +61,7 @@ func TestTxSubmitRefusesBeforeItStartsARun(t *testing.T) {
 	} {
 		n := networkWithUnjail(t)
 		change(n)
-		_, err := matchPrepared(n, file)
+		_, err := findMatchingPreparedTx(n, file)
 		require.ErrorContains(t, err, cause)
 		require.Equal(t, fault.Refused, fault.CodeOf(err), cause)
 	}

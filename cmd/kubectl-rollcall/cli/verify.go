@@ -16,7 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/verifyconsensus"
 )
 
-func (o *options) verify() *cobra.Command {
+func (o *globalOptions) verifyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify",
 		Short: "Verify from block signatures which validators are in consensus",
@@ -30,12 +30,12 @@ need no permission to reach the nodes. The exit code is that of the step.`,
 		if err != nil {
 			return err
 		}
-		report, err := verify(cmd.Context(), session, callerOf(cmd), o.network, output.progress(cmd), cmd.ErrOrStderr())
+		report, err := runVerifyJob(cmd.Context(), session, callerFromFlags(cmd), o.network, output.progressWriter(cmd), cmd.ErrOrStderr())
 		switch {
-		case err != nil || !output.structured(): // with text output, the Job's log has already shown the result
+		case err != nil || !output.isStructured(): // with text output, the Job's log has already shown the result
 			return err
 		case report == nil:
-			return missingResult("verification report")
+			return missingResultError("verification report")
 		}
 		return output.print(cmd.OutOrStdout(), verifyResult{*report})
 	}
@@ -51,7 +51,7 @@ func (r verifyResult) writeText(w io.Writer) error { return r.Write(w) }
 const verifyTimeout = 3 * time.Hour
 
 // runVerifyJob runs the verification Job and prints its log. The returned report is nil if the log does not contain a report.
-func verify(
+func runVerifyJob(
 	ctx context.Context, s *step.Session, caller remedy.Caller, networkName string, out, errOut io.Writer,
 ) (*verifyconsensus.Report, error) {
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
@@ -62,8 +62,8 @@ func verify(
 		return nil, err
 	}
 	defer jobs.Delete(ctx, run)
-	logs := follow(ctx, s, caller, run.Pods(), out, errOut)
-	outcome, err := jobs.Follow(ctx, run, runs.Watch{Withdraw: true, Waiting: logs.waiting})
+	logs := followLogs(ctx, s, caller, run.PodSelector(), out, errOut)
+	outcome, err := jobs.Follow(ctx, run, runs.FollowOptions{DeleteIfNotStarted: true, OnWaiting: logs.printWaitReason})
 	results := logs.stop(err == nil)
 	switch {
 	case ctx.Err() != nil:
@@ -71,7 +71,7 @@ func verify(
 	case err != nil:
 		return nil, err
 	case !outcome.Succeeded:
-		return nil, outcome.Explain("verification failed")
+		return nil, outcome.AsError("verification failed")
 	case results.Verification == nil:
 		return nil, nil
 	}

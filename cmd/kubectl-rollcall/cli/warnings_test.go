@@ -34,9 +34,9 @@ func TestTheWarningsOfAPlanHaveTheUsersFlags(t *testing.T) {
 	t.Parallel()
 	warnings := []remedy.Advice{remedy.New("run: %s", remedy.Roll()), remedy.New("see: %s", remedy.Kubectl("logs a").InCluster("b"))}
 	for _, p := range []*plan.Plan{
-		{Operation: operation.Roll, Rolling: &plan.Rolling{}, Warnings: warnings},
-		{Operation: operation.Upgrade, Rolling: &plan.Rolling{Upgrade: &plan.Upgrading{Warnings: warnings}}},
-		{Operation: operation.Recover, Recovering: &plan.Recovering{Warnings: warnings}},
+		{Operation: operation.Roll, RollingRestart: &plan.RollingRestart{}, Warnings: warnings},
+		{Operation: operation.Upgrade, RollingRestart: &plan.RollingRestart{Upgrade: &plan.Upgrade{Warnings: warnings}}},
+		{Operation: operation.Recover, Recovery: &plan.Recovery{Warnings: warnings}},
 	} {
 		p.Changes = []plan.Change{{Pod: "a"}}
 		out := followed(func(s *step.Session) { require.NoError(t, s.PrintPlan(p)) })
@@ -51,26 +51,26 @@ func TestTheWarningsOfAPlanHaveTheUsersFlags(t *testing.T) {
 
 func TestALoggedWarningHasItsCauseAndTheUsersFlags(t *testing.T) {
 	t.Parallel()
-	refusal := fault.New(fault.Refused, "outdated").Hint("run: %s", remedy.Roll())
-	timeout := fault.New(fault.TimedOut, "timed out").DefaultHint()
+	refusal := fault.New(fault.Refused, "outdated").WithAdvice("run: %s", remedy.Roll())
+	timeout := fault.New(fault.TimedOut, "timed out").WithDefaultAdvice()
 	advice := remedy.New("slow; run: %s", remedy.Roll())
 	for want, run := range map[string]func(*step.Session){
 		"slow; run: " + rollWithFlags:              func(s *step.Session) { s.Warn(advice) },
 		"timed out; slow; run: " + rollWithFlags:   func(s *step.Session) { s.Warn(advice, "error", timeout) },
 		"skipped: outdated; run: " + rollWithFlags: func(s *step.Session) { s.Log.Warn("skipped", "error", refusal) },
 		"not pulled: timed out":                    func(s *step.Session) { s.Log.Warn("not pulled", "error", timeout) },
-		"rolling back":                             func(s *step.Session) { s.Log.Warn("rolling back", "error", refusal, step.Returned) },
+		"rolling back":                             func(s *step.Session) { s.Log.Warn("rolling back", "error", refusal, step.AlsoReturnedAttr) },
 	} {
-		require.Equal(t, steplog.Line("main", want)+"\n", followed(run))
+		require.Equal(t, steplog.FormatLine("main", want)+"\n", followed(run))
 	}
 }
 
 func TestARefusalInAWaitHasTheUsersFlags(t *testing.T) {
 	t.Parallel()
 	polls := 0
-	poll := func(ctx context.Context) (step.Outcome, error) {
+	poll := func(ctx context.Context) (step.PollResult, error) {
 		polls++
-		return step.DoneIf(polls > 1, step.Quote(ctx, fault.New(fault.Refused, "outdated").Hint("run: %s", remedy.Roll()))), nil
+		return step.DoneIf(polls > 1, step.QuoteError(ctx, fault.New(fault.Refused, "outdated").WithAdvice("run: %s", remedy.Roll()))), nil
 	}
 	out := followed(func(s *step.Session) {
 		require.NoError(t, s.Wait(t.Context(), "a quorum", time.Minute, time.Millisecond, poll))

@@ -51,15 +51,15 @@ func (j *Join) credentials() (all []credential) {
 		}
 	}
 	downloads := []credential{
-		{chain.CredentialPrefix + "GENESIS", chain.Endpoint(j.Genesis)},
-		{chain.CredentialPrefix + "SNAPSHOT", chain.Endpoint(j.Snapshot)},
+		{chain.CredentialPrefix + "GENESIS", chain.Endpoint(j.GenesisURL)},
+		{chain.CredentialPrefix + "SNAPSHOT", chain.Endpoint(j.SnapshotURL)},
 	}
 	for _, download := range downloads {
 		u, err := url.Parse(string(download.address))
 		if err != nil {
 			continue
 		}
-		privateSnapshot := u.RawQuery+u.Fragment != "" && string(download.address) == j.Snapshot
+		privateSnapshot := u.RawQuery+u.Fragment != "" && string(download.address) == j.SnapshotURL
 		if u.User != nil || slices.Contains(privateHosts, u.Hostname()) || privateSnapshot {
 			all = append(all, download)
 		}
@@ -87,11 +87,11 @@ func (j *Join) manifestRPC() (all []string) {
 
 // addCredentials gives the node container of a StatefulSet the variables that its arguments refer to.
 func (j *Join) addCredentials(statefulSet *yaml.Node) error {
-	podSpec := field(field(field(statefulSet.Content[0], "spec"), "template"), "spec")
-	env := field(field(podSpec, "containers").Content[0], "env")
+	podSpec := yamlField(yamlField(yamlField(statefulSet.Content[0], "spec"), "template"), "spec")
+	env := yamlField(yamlField(podSpec, "containers").Content[0], "env")
 	for _, c := range j.credentials() {
 		const format = "{name: %s, valueFrom: {secretKeyRef: {name: %s, key: %[1]s}}}"
-		entry, err := documents(fmt.Appendf(nil, format, c.variable, chain.CredentialSecret))
+		entry, err := parseDocuments(fmt.Appendf(nil, format, c.variable, chain.CredentialSecret))
 		if err != nil {
 			return err
 		}
@@ -118,7 +118,7 @@ func (o *Options) credentialAdvice() []string {
 // not omitted by default, because nodes with a public snapshot would then not start until the user had created a
 // Secret.
 func (j *Join) snapshotAdvice() []string {
-	if !chain.MayHoldCredentials(j.manifestURL(j.Snapshot)) {
+	if !chain.MayHoldCredentials(j.manifestURL(j.SnapshotURL)) {
 		return nil
 	}
 	return []string{"The manifest contains the snapshot's URL. If its path has a token, append #private to the URL, and the nodes read it from a Secret."}

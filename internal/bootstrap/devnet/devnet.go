@@ -40,17 +40,17 @@ type Options struct {
 	Join *Join
 	// ValidatorDetails has the operator addresses, monikers and commission of the validators. It applies to an existing
 	// chain.
-	Operators Operators
+	ValidatorDetails ValidatorDetails
 	// Validators is the initial number of validators.
 	Validators int
 	// Accounts is the number of validators that get keys and funds, which limits a later scale-up.
 	Accounts  int
 	BlockTime time.Duration
 	// FundedAccounts lists accounts that a new chain's genesis funds, as ADDRESS=COINS.
-	Fund []string
+	FundedAccounts []string
 	// StatefulSetPerValidator gives each validator a StatefulSet of its own. Otherwise one StatefulSet runs all
 	// validators.
-	Each bool
+	StatefulSetPerValidator bool
 	// WithoutReconcile omits the Deployment and the CronJob that repair the network automatically.
 	WithoutReconcile bool
 	// RollcallImage is the image that runs Rollcall's operations. NodeImage is the image with rollcall-node, the
@@ -61,18 +61,18 @@ type Options struct {
 }
 
 const (
-	maxAccounts = 200
-	maxFunded   = 500 // Linux limits an environment variable to 128 KiB
-	maxChainID  = 50  // CometBFT's limit
+	maxAccounts       = 200
+	maxFundedAccounts = 500 // Linux limits an environment variable to 128 KiB
+	maxChainIDLength  = 50  // CometBFT's limit
 	// maxSmallSetSize is the largest validator set that cannot take a new validator with an equal stake. Rollcall
 	// refuses to add a validator that would get such a large share of the voting power.
-	smallSet = 2
+	maxSmallSetSize = 2
 	// minFaultTolerantSize is the smallest validator set that keeps producing blocks while one validator is down.
-	minFaultTolerant = 4
+	minFaultTolerantSize = 4
 	// A devnet's governance vote is short, but leaves time to retry a run that was interrupted after it submitted
 	// its proposal.
 	minVotingPeriod = 30 * time.Second
-	votingBlocks    = 20
+	minVotingBlocks = 20
 )
 
 var (
@@ -96,32 +96,32 @@ func (o *Options) Complete() error {
 	}
 	switch {
 	case !dnsLabelPattern.MatchString(o.Name):
-		return badName(o.Name)
+		return invalidNameError(o.Name)
 	case !dnsLabelPattern.MatchString(p.Name): // a custom profile's name, which becomes a label value
-		return badName(p.Name)
-	case o.Join == nil && (profile.LiveID(o.ChainID) != "" || o.ChainID == p.ChainID):
+		return invalidNameError(p.Name)
+	case o.Join == nil && (profile.ChainWithLiveID(o.ChainID) != "" || o.ChainID == p.ChainID):
 		return fault.New(fault.Config, "chain ID %s belongs to a live network; a devnet needs its own ID", o.ChainID).
-			Hint("omit --chain-id, or use --chain-id %s-devnet-1", p.Name)
-	case !chainIDPattern.MatchString(o.ChainID) || len(o.ChainID) > maxChainID:
+			WithAdvice("omit --chain-id, or use --chain-id %s-devnet-1", p.Name)
+	case !chainIDPattern.MatchString(o.ChainID) || len(o.ChainID) > maxChainIDLength:
 		return fault.New(fault.Config, "invalid chain ID %q: must consist of letters, digits, "+
-			"\"-\", \"_\" and \".\", with at most %d characters", o.ChainID, maxChainID).
-			Hint("use --chain-id %s-devnet-1", p.Name)
+			"\"-\", \"_\" and \".\", with at most %d characters", o.ChainID, maxChainIDLength).
+			WithAdvice("use --chain-id %s-devnet-1", p.Name)
 	case o.Accounts < 1 || o.Accounts > maxAccounts:
 		return fault.New(fault.Config, "invalid number of accounts %d: must be from 1 to %d", o.Accounts, maxAccounts)
 	case o.Validators < 1 || o.Validators > o.Accounts:
 		return fault.New(fault.Config, "invalid number of validators %d: must be from 1 to %d, the number of accounts",
 			o.Validators, o.Accounts).
-			Hint("use --accounts to raise the limit")
+			WithAdvice("use --accounts to raise the limit")
 	case o.Join == nil && (o.BlockTime < 100*time.Millisecond || o.BlockTime > time.Hour):
 		return fault.New(fault.Config, "invalid block time %s: must be from 100ms to 1h", o.BlockTime)
 	case o.Image == "":
-		return noImage(p)
+		return missingImageError(p)
 	}
 	images := []struct{ flag, name string }{{"--image", o.Image}, {"--rollcall-image", o.RollcallImage}, {"--node-image", o.NodeImage}}
 	for _, image := range images {
 		if !imagePattern.MatchString(image.name) {
 			return fault.New(fault.Config, "%s %q is not a valid image name", image.flag, image.name).
-				Hint("use the form registry.example.com/chain:v1")
+				WithAdvice("use the form registry.example.com/chain:v1")
 		}
 	}
 	if o.Join == nil && o.Validators == 1 {
@@ -129,7 +129,7 @@ func (o *Options) Complete() error {
 		// Rollcall could therefore never verify that a new validator signs.
 		o.Accounts = 1
 	}
-	if err := o.Operators.check(o.Validators, o.Accounts); err != nil {
+	if err := o.ValidatorDetails.validate(o.Validators, o.Accounts); err != nil {
 		return err
 	}
 	// Creating the adapter validates the chain options of a custom profile.
@@ -137,40 +137,40 @@ func (o *Options) Complete() error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(o.normalizeFund(adapter.AccountPrefix()), o.checkPullSecrets())
+	return cmp.Or(o.normalizeFundedAccounts(adapter.AccountPrefix()), o.checkPullSecrets())
 }
 
 // normalizeFundedAccounts validates FundedAccounts, and removes the spaces from its entries.
-func (o *Options) normalizeFund(prefix string) error {
-	if len(o.Fund) > maxFunded {
-		return fault.New(fault.Config, "--fund lists %d accounts, but the limit is %d", len(o.Fund), maxFunded).
-			Hint("fund one account, and send tokens from it to the others")
+func (o *Options) normalizeFundedAccounts(prefix string) error {
+	if len(o.FundedAccounts) > maxFundedAccounts {
+		return fault.New(fault.Config, "--fund lists %d accounts, but the limit is %d", len(o.FundedAccounts), maxFundedAccounts).
+			WithAdvice("fund one account, and send tokens from it to the others")
 	}
-	fundings, err := genesis.ParseFundings(o.Fund, prefix)
+	fundings, err := genesis.ParseFundings(o.FundedAccounts, prefix)
 	if err != nil {
 		return fault.New(fault.Config, "invalid --fund").Wrap(err)
 	}
-	o.Fund = nil
+	o.FundedAccounts = nil
 	for _, f := range fundings {
-		o.Fund = append(o.Fund, f.String())
+		o.FundedAccounts = append(o.FundedAccounts, f.String())
 	}
 	return nil
 }
 
-func badName(name string) error {
+func invalidNameError(name string) error {
 	err := fault.New(fault.Config, "invalid name %q: must consist of lowercase letters, digits and \"-\", with at most 63 characters", name)
 	suggestion := strings.Trim(notInDNSLabel.ReplaceAllString(strings.ToLower(name), "-"), "-")
 	suggestion = strings.TrimRight(suggestion[:min(len(suggestion), 63)], "-")
 	if suggestion != "" {
-		return err.Hint("try %s", suggestion)
+		return err.WithAdvice("try %s", suggestion)
 	}
 	return err
 }
 
-func noImage(p profile.Profile) error {
+func missingImageError(p profile.Profile) error {
 	err := fault.New(fault.Config, "--image is required: specify an image that contains %s", p.Binary)
 	if p.Image != "" {
-		return err.Hint("the chain publishes %s, with a tag for each version", p.Image)
+		return err.WithAdvice("the chain publishes %s, with a tag for each version", p.Image)
 	}
 	return err
 }
@@ -180,15 +180,15 @@ func (o *Options) Advice() (advice []string) {
 	if o.Join != nil {
 		return append(o.credentialAdvice(), o.Join.snapshotAdvice()...)
 	}
-	if o.Validators < minFaultTolerant {
+	if o.Validators < minFaultTolerantSize {
 		risk := "validators: the chain halts if one validator is down"
 		if o.Validators == 1 {
 			risk = "validator: the chain halts if the validator is down, and no validator can be added later, " +
 				"because a single validator commits blocks without waiting for other signatures"
 		}
-		advice = append(advice, fmt.Sprintf("%d %s; tolerating a failure requires at least %d validators.", o.Validators, risk, minFaultTolerant))
+		advice = append(advice, fmt.Sprintf("%d %s; tolerating a failure requires at least %d validators.", o.Validators, risk, minFaultTolerantSize))
 	}
-	if p := o.Profile; p.Devnet == "open" { // the profile is known to lack settings that a devnet may need
+	if p := o.Profile; p.DevnetStatus == "open" { // the profile is known to lack settings that a devnet may need
 		advice = append(advice, fmt.Sprintf("%s: the devnet may not start, because the chain's own scripts configure more than this profile does; %s.",
 			p.Name, strings.Join(p.Notes, "; ")))
 	}
@@ -196,54 +196,54 @@ func (o *Options) Advice() (advice []string) {
 }
 
 //go:embed network.yaml
-var networkPart []byte
+var networkTemplate []byte
 
 // NetworkManifest returns the part of the manifest that describes the network and its nodes. RollcallManifest returns the part
 // that installs Rollcall.
-func (o *Options) Network() ([]byte, error) {
-	docs, err := o.network()
+func (o *Options) NetworkManifest() ([]byte, error) {
+	docs, err := o.networkDocuments()
 	if err != nil {
 		return nil, err
 	}
-	return encode(docs)
+	return encodeDocuments(docs)
 }
 
-func (o *Options) network() ([]*yamlnode.Node, error) {
-	docs, err := documents(networkPart)
+func (o *Options) networkDocuments() ([]*yamlnode.Node, error) {
+	docs, err := parseDocuments(networkTemplate)
 	if err != nil {
 		return nil, err
 	}
-	values, err := o.values()
+	values, err := o.templateValues()
 	if err != nil {
 		return nil, err
 	}
-	t := template{enabled: []string{newChain, sharedSet}, values: values, count: o.Accounts}
+	t := template{trueConditions: []string{tagNewChain, tagSharedStatefulSet}, values: values, repeatCount: o.Accounts}
 	if o.Join != nil {
-		t.enabled[0] = existingChain
+		t.trueConditions[0] = tagExistingChain
 	}
-	if o.Each {
-		t.enabled[1] = ownSets
-		docs = o.repeatWorkload(docs)
+	if o.StatefulSetPerValidator {
+		t.trueConditions[1] = tagStatefulSetPerValidator
+		docs = o.repeatStatefulSet(docs)
 	}
 	if o.NodeImage != "" {
-		t.enabled = append(t.enabled, installsNode)
+		t.trueConditions = append(t.trueConditions, tagInstallsWrapper)
 	}
-	if len(o.Fund) > 0 {
-		t.enabled = append(t.enabled, funded)
+	if len(o.FundedAccounts) > 0 {
+		t.trueConditions = append(t.trueConditions, tagFundedAccounts)
 	}
-	docs = t.documents(docs)
+	docs = t.filterDocuments(docs)
 	statefulSetIndex := 0
 	for _, doc := range docs {
 		o.addPullSecrets(doc)
-		switch kind(doc) {
+		switch kindOf(doc) {
 		case "StatefulSet":
-			maps.Copy(t.values, o.workload(statefulSetIndex))
+			maps.Copy(t.values, o.validatorWorkloadValues(statefulSetIndex))
 			statefulSetIndex++
 			if err := o.Join.addCredentials(doc); err != nil {
 				return nil, err
 			}
 		case "Job":
-			if t.values["digest"], err = t.digest(doc); err != nil { // a Job is immutable, so its name includes a hash
+			if t.values["digest"], err = t.jobDigest(doc); err != nil { // a Job is immutable, so its name includes a hash
 				return nil, err
 			}
 		}
@@ -256,16 +256,16 @@ func (o *Options) network() ([]*yamlnode.Node, error) {
 
 // roundTimeoutSettings are CometBFT's defaults. A binary's own defaults suit the block time of its live network. With those
 // defaults, a devnet could wait a minute for each proposer that is down.
-const roundTimeouts = `consensus.timeout_propose = "3s"
+const roundTimeoutSettings = `consensus.timeout_propose = "3s"
 consensus.timeout_prevote = "1s"
 consensus.timeout_precommit = "1s"
 `
 
 // publicAPISettings makes a devnet's REST and gRPC APIs reachable from other pods.
-const openAPIs = "api.enable = true\napi.address = \"tcp://0.0.0.0:1317\"\ngrpc.address = \"0.0.0.0:9090\"\n"
+const publicAPISettings = "api.enable = true\napi.address = \"tcp://0.0.0.0:1317\"\ngrpc.address = \"0.0.0.0:9090\"\n"
 
 // templateValues returns the values for the placeholders in network.yaml.
-func (o *Options) values() (map[string]any, error) {
+func (o *Options) templateValues() (map[string]any, error) {
 	p := o.Profile
 	powerReduction, ok := new(big.Int).SetString(p.Options["powerReduction"], 10)
 	if !ok {
@@ -276,15 +276,15 @@ func (o *Options) values() (map[string]any, error) {
 	// These amounts are in units of voting power: the stake of a genesis validator, and the balance of each account.
 	const genesisPower, fundsPower = 100, 100_000
 	addedValidatorPower := int64(genesisPower)
-	if o.Validators <= smallSet {
+	if o.Validators <= maxSmallSetSize {
 		addedValidatorPower = 40 // a validator with an equal stake could never join
 	}
 	faultBudget := 1 // how many validators may fail without halting the chain
-	if o.Validators < minFaultTolerant {
+	if o.Validators < minFaultTolerantSize {
 		faultBudget = 0
 	}
 	var balances []string
-	for _, fundedDenom := range append([]string{denom}, p.Fund...) {
+	for _, fundedDenom := range append([]string{denom}, p.ExtraFundDenoms...) {
 		balances = append(balances, tokens(fundsPower)+fundedDenom)
 	}
 	settings, err := o.genesisYAML()
@@ -298,7 +298,7 @@ func (o *Options) values() (map[string]any, error) {
 		"options":        p.Options,
 		"validators":     o.Validators,
 		"accounts":       o.Accounts,
-		"minValidators":  min(o.Validators, minFaultTolerant),
+		"minValidators":  min(o.Validators, minFaultTolerantSize),
 		"faultBudget":    faultBudget,
 		"stake":          tokens(addedValidatorPower) + denom,
 		"genesisStake":   tokens(genesisPower) + denom,
@@ -308,19 +308,19 @@ func (o *Options) values() (map[string]any, error) {
 		"rollcallImage":  o.RollcallImage,
 		"nodeImage":      o.NodeImage,
 		"run":            o.nodeCommand(),
-		"init":           append([]string{o.rollcallNodePath(), "init", "--chain-id=" + o.ChainID, "--", p.Binary}, p.Init...),
-		"fundedAccounts": strings.Join(o.Fund, " "),
+		"init":           append([]string{o.rollcallNodePath(), "init", "--chain-id=" + o.ChainID, "--", p.Binary}, p.InitArgs...),
+		"fundedAccounts": strings.Join(o.FundedAccounts, " "),
 		"validate":       []string{o.rollcallNodePath(), "validate", "--", p.Binary},
-		"configTOML":     fmt.Sprintf("consensus.timeout_commit = %q\n", o.BlockTime) + roundTimeouts,
-		"appTOML":        gasPriceSetting("0"+denom) + openAPIs,
+		"configTOML":     fmt.Sprintf("consensus.timeout_commit = %q\n", o.BlockTime) + roundTimeoutSettings,
+		"appTOML":        gasPriceSetting("0"+denom) + publicAPISettings,
 		"genesisYAML":    settings,
 		"storage":        "2Gi",
-		"votingPeriod":   seconds(max(minVotingPeriod, votingBlocks*o.BlockTime)),
+		"votingPeriod":   formatSeconds(max(minVotingPeriod, minVotingBlocks*o.BlockTime)),
 	}
 	if o.Join != nil {
-		maps.Copy(values, o.Join.values(p))
+		maps.Copy(values, o.Join.templateValues(p))
 	}
-	maps.Copy(values, o.workloads())
+	maps.Copy(values, o.workloadNameValues())
 	maps.Copy(values, o.operatorValues())
 	return values, nil
 }
@@ -337,12 +337,12 @@ func (o *Options) rollcallNodePath() string {
 func (o *Options) nodeCommand() []string {
 	p := o.Profile
 	command := []string{o.rollcallNodePath(), "run"}
-	if initArgs := strings.Join(p.Init, " "); initArgs != "init" {
+	if initArgs := strings.Join(p.InitArgs, " "); initArgs != "init" {
 		command = append(command, "--init="+initArgs)
 	}
 	command = append(command, o.Join.flags(o.ChainID)...)
 	command = append(command, "--", p.Binary, "start")
-	for _, arg := range p.Start {
+	for _, arg := range p.StartArgs {
 		if o.Join == nil || !strings.Contains(arg, "{blockTime}") { // an existing chain has its own block time
 			command = append(command, strings.ReplaceAll(arg, "{blockTime}", o.BlockTime.String()))
 		}
@@ -355,10 +355,10 @@ func (o *Options) nodeCommand() []string {
 func (o *Options) genesisYAML() (string, error) {
 	const minUnbondingBlocks = 20 // unbonding must last at least this many blocks
 	overrides := map[string]any{
-		"staking":  map[string]any{"params": map[string]any{"unbonding_time": seconds(max(time.Minute, minUnbondingBlocks*o.BlockTime))}},
+		"staking":  map[string]any{"params": map[string]any{"unbonding_time": formatSeconds(max(time.Minute, minUnbondingBlocks*o.BlockTime))}},
 		"slashing": map[string]any{"params": map[string]any{"downtime_jail_duration": "60s"}},
 	}
-	overlay(overrides, o.Profile.Genesis)
+	mergeMaps(overrides, o.Profile.Genesis)
 	encoded, err := yaml.Marshal(overrides)
 	if err != nil {
 		return "", fmt.Errorf("write genesis settings: %w", err)
@@ -367,12 +367,12 @@ func (o *Options) genesisYAML() (string, error) {
 }
 
 // mergeMaps merges the second map into the first recursively, and overwrites existing values.
-func overlay(into, from map[string]any) {
+func mergeMaps(into, from map[string]any) {
 	for k, v := range from {
 		existing, isObject := into[k].(map[string]any)
 		override, overrideIsObject := v.(map[string]any)
 		if isObject && overrideIsObject {
-			overlay(existing, override)
+			mergeMaps(existing, override)
 			continue
 		}
 		into[k] = v
@@ -380,4 +380,4 @@ func overlay(into, from map[string]any) {
 }
 
 // formatSeconds formats a duration in whole seconds, as in a genesis file.
-func seconds(d time.Duration) string { return fmt.Sprintf("%ds", int64(d.Seconds())) }
+func formatSeconds(d time.Duration) string { return fmt.Sprintf("%ds", int64(d.Seconds())) }

@@ -56,9 +56,9 @@ func as[T any](t *testing.T, u *unstructured.Unstructured) (typed T) {
 
 func file(t *testing.T, o *Options) (string, map[string]*unstructured.Unstructured) {
 	t.Helper()
-	network, err := o.Network()
+	network, err := o.NetworkManifest()
 	require.NoError(t, err)
-	own, err := o.Rollcall(true)
+	own, err := o.RollcallManifest(true)
 	require.NoError(t, err)
 	text := string(network) + "---\n" + string(own)
 	return text, objects(t, []byte(text))
@@ -109,7 +109,7 @@ func TestTheFile(t *testing.T) {
 	job := as[batchv1.CronJob](t, all["CronJob scale-up"])
 	require.Equal(t, "local.test/rollcall:dev", job.Spec.JobTemplate.Spec.Template.Spec.Containers[0].Image)
 	require.Contains(t, all, "WorkflowTemplate scale-up")
-	without, err := o.Rollcall(false)
+	without, err := o.RollcallManifest(false)
 	require.NoError(t, err)
 	require.NotContains(t, string(without), "argoproj.io/v1alpha1")
 }
@@ -161,8 +161,8 @@ func TestTextStaysText(t *testing.T) {
 	_, all := file(t, options(t, func(o *Options) {
 		o.Name, o.Image = "1e3", "0x10"
 		o.Profile.Binary = "a: b #c\n- d"
-		o.Profile.Init = []string{"genesis", "init"}
-		o.Profile.Start = []string{"--wait={blockTime}", "{x: y}", "null"}
+		o.Profile.InitArgs = []string{"genesis", "init"}
+		o.Profile.StartArgs = []string{"--wait={blockTime}", "{x: y}", "null"}
 		o.Profile.Genesis = map[string]any{"staking": map[string]any{"params": map[string]any{"x": "a: b\n---\nkind: Secret"}}}
 	}))
 	require.Contains(t, all, "Namespace 1e3")
@@ -186,7 +186,7 @@ func TestEveryKnownChainHasAFile(t *testing.T) {
 
 func TestDefinitions(t *testing.T) {
 	t.Parallel()
-	text, err := Definitions()
+	text, err := ClusterObjects()
 	require.NoError(t, err)
 	all := objects(t, text)
 	require.Contains(t, all, "CustomResourceDefinition validatornetworks.rollcall.dev")
@@ -197,7 +197,7 @@ func TestDefinitions(t *testing.T) {
 
 func TestAStatefulSetForEach(t *testing.T) {
 	t.Parallel()
-	text, all := file(t, options(t, func(o *Options) { o.Each, o.Accounts = true, 6 }))
+	text, all := file(t, options(t, func(o *Options) { o.StatefulSetPerValidator, o.Accounts = true, 6 }))
 	require.NotRegexp(t, `<[a-zA-Z]+>|!(each|new|existing|shared|own)`, text)
 	network := as[v1alpha1.ValidatorNetwork](t, all["ValidatorNetwork pocket"])
 	require.Equal(t, v1alpha1.WorkloadSpec{
@@ -226,7 +226,7 @@ func TestAStatefulSetForEach(t *testing.T) {
 func TestAPodGetsAllThatItsNodeReadsOfItsSecret(t *testing.T) {
 	t.Parallel()
 	_, shared := file(t, options(t))
-	_, own := file(t, options(t, func(o *Options) { o.Each = true }))
+	_, own := file(t, options(t, func(o *Options) { o.StatefulSetPerValidator = true }))
 	for _, items := range [][]corev1.KeyToPath{
 		as[appsv1.StatefulSet](t, shared["StatefulSet validator"]).Spec.Template.Spec.Volumes[4].Projected.Sources[1].Secret.Items,
 		as[appsv1.StatefulSet](t, own["StatefulSet validator-0-node"]).Spec.Template.Spec.Volumes[4].Secret.Items,

@@ -19,7 +19,7 @@ func joining(j Join) func(*Options) {
 
 func TestAJoinedValidatorExposesOnlyItsPeerPort(t *testing.T) {
 	t.Parallel()
-	text, all := file(t, options(t, joining(Join{Genesis: "https://example.com/genesis.json", SHA256: "abc", RPC: []chain.Endpoint{"https://a:443", "https://b:443"}})))
+	text, all := file(t, options(t, joining(Join{GenesisURL: "https://example.com/genesis.json", GenesisSHA256: "abc", RPC: []chain.Endpoint{"https://a:443", "https://b:443"}})))
 	require.NotContains(t, all, "Service validator-rpc")
 	require.NotContains(t, text, "1317")
 	require.NotContains(t, text, "ort: 9090")
@@ -47,7 +47,7 @@ func TestAJoinedValidatorExposesOnlyItsPeerPort(t *testing.T) {
 func TestTheManifestHasNoCredentialsOfAnRPCProvider(t *testing.T) {
 	t.Parallel()
 	o := options(t, joining(Join{
-		Genesis: "https://path.example.com/s3cret/genesis", Snapshot: "https://files.example.com/data.tar", SHA256: "abc",
+		GenesisURL: "https://path.example.com/s3cret/genesis", SnapshotURL: "https://files.example.com/data.tar", GenesisSHA256: "abc",
 		RPC: []chain.Endpoint{"https://path.example.com:443/s3cret", "https://open.example.com:443", "https://me:s3cret@user.example.com:443", "https://query.example.com:443?key=s3cret"},
 	}))
 	text, all := file(t, o)

@@ -12,9 +12,9 @@ import (
 // Join specifies how the nodes join an existing chain.
 type Join struct {
 	// GenesisURL is the URL of the chain's genesis.json, and GenesisSHA256 is the file's expected digest in hex.
-	Genesis, SHA256 string
+	GenesisURL, GenesisSHA256 string
 	// SnapshotURL is the URL of an archive of another node's data. If it is empty, the nodes use state sync.
-	Snapshot string
+	SnapshotURL string
 	// SnapshotSHA256 is that archive's digest in hex; optional.
 	SnapshotSHA256 string
 	// RPC lists public RPC nodes of the chain.
@@ -31,12 +31,12 @@ func (j *Join) flags(chainID string) []string {
 	}
 	args := []string{
 		"--join=" + chainID,
-		"--genesis-url=" + j.manifestURL(j.Genesis),
-		"--genesis-sha256=" + j.SHA256,
+		"--genesis-url=" + j.manifestURL(j.GenesisURL),
+		"--genesis-sha256=" + j.GenesisSHA256,
 		"--rpc=" + strings.Join(j.manifestRPC(), ","),
 	}
-	if j.Snapshot != "" {
-		args = append(args, "--snapshot="+j.manifestURL(j.Snapshot))
+	if j.SnapshotURL != "" {
+		args = append(args, "--snapshot="+j.manifestURL(j.SnapshotURL))
 	}
 	if j.SnapshotSHA256 != "" {
 		args = append(args, "--snapshot-sha256="+j.SnapshotSHA256)
@@ -46,14 +46,14 @@ func (j *Join) flags(chainID string) []string {
 
 // templateValues returns the template values that differ from those of a new chain. The nodes keep the binary's default
 // consensus timeouts. A single validator is enough, because other validators keep the chain running.
-func (j *Join) values(p profile.Profile) map[string]any {
+func (j *Join) templateValues(p profile.Profile) map[string]any {
 	denom := p.Options["denom"]
 	return map[string]any{
 		"stake":         cmp.Or(j.Stake, p.Options["powerReduction"]+denom),
 		"minValidators": 1,
 		"faultBudget":   1,
-		"configTOML":    joinedConfig,
-		"appTOML":       gasPriceSetting(cmp.Or(p.Options["gasPrice"], "0"+denom)) + closedAPIs,
+		"configTOML":    existingChainConfigTOML,
+		"appTOML":       gasPriceSetting(cmp.Or(p.Options["gasPrice"], "0"+denom)) + privateAPISettings,
 		"witnesses":     j.manifestRPC()[:min(len(j.RPC), maxWitnesses)],
 		"storage":       "200Gi",
 	}
@@ -63,7 +63,7 @@ func (j *Join) values(p profile.Profile) map[string]any {
 // the chain continues.
 const maxWitnesses = 8
 
-const joinedConfig = `# p2p.seeds = "ID@HOST:26656"
+const existingChainConfigTOML = `# p2p.seeds = "ID@HOST:26656"
 # Behind sentries, the node dials only these peers:
 # p2p.persistent_peers = "ID@SENTRY-0:26656,ID@SENTRY-1:26656"
 # p2p.pex = false
@@ -71,7 +71,7 @@ const joinedConfig = `# p2p.seeds = "ID@HOST:26656"
 
 // privateAPISettings disables the REST API. gRPC stays enabled on the loopback interface, because some chain binaries query
 // their own gRPC server.
-const closedAPIs = "api.enable = false\ngrpc.address = \"127.0.0.1:9090\"\ngrpc-web.enable = false\n"
+const privateAPISettings = "api.enable = false\ngrpc.address = \"127.0.0.1:9090\"\ngrpc-web.enable = false\n"
 
 // gasPriceSetting is the line of app.toml with the lowest gas price that a node accepts.
 func gasPriceSetting(price string) string { return fmt.Sprintf("minimum-gas-prices = %q\n", price) }

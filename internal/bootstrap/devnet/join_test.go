@@ -33,7 +33,7 @@ func TestNodesThatJoin(t *testing.T) {
 		o.Profile, err = profile.Find("osmosis")
 		require.NoError(t, err)
 		o.ChainID, o.Validators, o.Accounts = "osmosis-1", 1, 3
-		o.Join = &Join{Genesis: "https://example.com/genesis.json", SHA256: "abc", RPC: []chain.Endpoint{"https://a:443", "https://b:443"}}
+		o.Join = &Join{GenesisURL: "https://example.com/genesis.json", GenesisSHA256: "abc", RPC: []chain.Endpoint{"https://a:443", "https://b:443"}}
 	})
 	text, all := file(t, o)
 	require.NotRegexp(t, `<[a-zA-Z]+>|!(each|new|existing)`, text)

@@ -16,14 +16,14 @@ import (
 func TestTheMountsOfTheKeysAreRecognized(t *testing.T) {
 	t.Parallel()
 	for _, each := range []bool{false, true} {
-		o := options(t, func(o *Options) { o.Each, o.Accounts = each, 5 })
+		o := options(t, func(o *Options) { o.StatefulSetPerValidator, o.Accounts = each, 5 })
 		_, all := file(t, o)
 		n := as[v1alpha1.ValidatorNetwork](t, all["ValidatorNetwork "+o.Name])
-		order := roster.OrderOf(&n)
-		pod := as[appsv1.StatefulSet](t, all["StatefulSet "+order.StatefulSet(0)]).Spec.Template.Spec
+		order := roster.LayoutOf(&n)
+		pod := as[appsv1.StatefulSet](t, all["StatefulSet "+order.StatefulSetName(0)]).Spec.Template.Spec
 		for ordinal := range o.Accounts + 1 {
 			mounted := ordinal == 0 || !each && ordinal < o.Accounts
-			require.Equal(t, mounted, workload.GetsEntry(&pod, order.Secret(ordinal), genesis.ConsensusEntry), ordinal)
+			require.Equal(t, mounted, workload.ReadsSecretEntry(&pod, order.SecretName(ordinal), genesis.ConsensusEntry), ordinal)
 		}
 	}
 }

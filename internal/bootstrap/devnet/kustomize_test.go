@@ -29,7 +29,7 @@ images: [{name: rollcall, newName: local.test/rollcall, newTag: dev}]
 	require.NoError(t, err)
 	text, err := want.AsYaml()
 	require.NoError(t, err)
-	own, err := options(t).Rollcall(true)
+	own, err := options(t).RollcallManifest(true)
 	require.NoError(t, err)
 	got := objects(t, own)
 	delete(got, "Role rollcall-network-pocket")

@@ -9,10 +9,10 @@ import (
 )
 
 // ValidatorDetails describes the validators that a network creates on an existing chain.
-type Operators struct {
+type ValidatorDetails struct {
 	// OperatorAddresses lists the operator accounts, in the order of the validators. If it is not empty, the cluster gets no
 	// operator keys, and the user signs the transactions offline.
-	Addresses []string
+	OperatorAddresses []string
 	// Monikers lists the monikers in the same order. A validator without an entry uses its name.
 	Monikers []string
 	// Rate, MaxRate and MaxChangeRate set every validator's commission. For an empty value, the default in the
@@ -20,8 +20,8 @@ type Operators struct {
 	Rate, MaxRate, MaxChangeRate string
 }
 
-func (d Operators) check(validators, accounts int) error {
-	switch addressCount := len(d.Addresses); {
+func (d ValidatorDetails) validate(validators, accounts int) error {
+	switch addressCount := len(d.OperatorAddresses); {
 	case addressCount > 0 && (addressCount < validators || addressCount > accounts):
 		return fault.New(fault.Config, "--operator has %d addresses, but must have from %d (--validators) to %d (--accounts)",
 			addressCount, validators, accounts)
@@ -34,8 +34,8 @@ func (d Operators) check(validators, accounts int) error {
 
 // Profiles returns the entries of the ValidatorNetwork's spec.stake.validators. There is one entry for each initial
 // validator, and further entries if more addresses or monikers are specified.
-func (d Operators) Profiles(validators int) []v1alpha1.ValidatorProfile {
-	profiles := make([]v1alpha1.ValidatorProfile, max(validators, len(d.Addresses), len(d.Monikers)))
+func (d ValidatorDetails) Profiles(validators int) []v1alpha1.ValidatorProfile {
+	profiles := make([]v1alpha1.ValidatorProfile, max(validators, len(d.OperatorAddresses), len(d.Monikers)))
 	for i := range profiles {
 		profiles[i] = v1alpha1.ValidatorProfile{
 			Name:                    validatorName(i),
@@ -44,8 +44,8 @@ func (d Operators) Profiles(validators int) []v1alpha1.ValidatorProfile {
 			CommissionMaxRate:       strings.TrimSpace(d.MaxRate),
 			CommissionMaxChangeRate: strings.TrimSpace(d.MaxChangeRate),
 		}
-		if i < len(d.Addresses) {
-			profiles[i].Operator = d.Addresses[i]
+		if i < len(d.OperatorAddresses) {
+			profiles[i].Operator = d.OperatorAddresses[i]
 		}
 		if i < len(d.Monikers) {
 			profiles[i].Moniker = strings.TrimSpace(d.Monikers[i])
@@ -68,7 +68,7 @@ type profileYAML struct {
 // validators' profiles.
 func (o *Options) operatorValues() map[string]any {
 	var profiles []profileYAML
-	for _, p := range o.Operators.Profiles(o.Validators) {
+	for _, p := range o.ValidatorDetails.Profiles(o.Validators) {
 		profiles = append(profiles, profileYAML{
 			Name:          p.Name,
 			Operator:      p.Operator,
@@ -80,7 +80,7 @@ func (o *Options) operatorValues() map[string]any {
 	}
 	return map[string]any{
 		"operatorSecret": roster.NamePlaceholder + "-operator",
-		"offline":        len(o.Operators.Addresses) > 0,
+		"offline":        len(o.ValidatorDetails.OperatorAddresses) > 0,
 		"profiles":       profiles,
 	}
 }

@@ -11,7 +11,7 @@ func (o *Options) checkPullSecrets() error {
 	for _, name := range o.PullSecrets {
 		if len(validation.IsDNS1123Subdomain(name)) > 0 {
 			return fault.New(fault.Config, "a value of --image-pull-secret is not a valid name for a Secret").
-				Hint("specify the name of a Secret of type kubernetes.io/dockerconfigjson, such as registry")
+				WithAdvice("specify the name of a Secret of type kubernetes.io/dockerconfigjson, such as registry")
 		}
 	}
 	return nil
@@ -25,16 +25,16 @@ func (o *Options) addPullSecrets(document *yaml.Node) {
 		return
 	}
 	target := document.Content[0]
-	switch kind(document) {
+	switch kindOf(document) {
 	case "ServiceAccount":
 	case "StatefulSet", "Deployment", "Job":
-		target = field(field(field(target, "spec"), "template"), "spec")
+		target = yamlField(yamlField(yamlField(target, "spec"), "template"), "spec")
 	default:
 		return
 	}
 	secrets := &yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle}
 	for _, name := range o.PullSecrets {
-		secrets.Content = append(secrets.Content, &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{text("name"), text(name)}})
+		secrets.Content = append(secrets.Content, &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{stringNode("name"), stringNode(name)}})
 	}
-	target.Content = append(target.Content, text("imagePullSecrets"), secrets)
+	target.Content = append(target.Content, stringNode("imagePullSecrets"), secrets)
 }

@@ -13,10 +13,10 @@ func TestEveryPodGetsThePullSecrets(t *testing.T) {
 	inTemplate := []string{"spec", "template", "spec", "imagePullSecrets"}
 	paths := map[string][]string{"ServiceAccount": {"imagePullSecrets"}, "StatefulSet": inTemplate, "Job": inTemplate, "Deployment": inTemplate}
 	for _, each := range []bool{false, true} {
-		o := options(t, func(o *Options) { o.PullSecrets, o.Each = []string{"registry", "123"}, each })
-		network, err := o.Network()
+		o := options(t, func(o *Options) { o.PullSecrets, o.StatefulSetPerValidator = []string{"registry", "123"}, each })
+		network, err := o.NetworkManifest()
 		require.NoError(t, err)
-		own, err := o.Rollcall(true)
+		own, err := o.RollcallManifest(true)
 		require.NoError(t, err)
 		kinds := map[string]bool{}
 		for name, object := range objects(t, slices.Concat(network, []byte("---\n"), own)) {

@@ -10,8 +10,8 @@ import (
 )
 
 // roleDocuments returns the Role and the RoleBinding that give Rollcall access to this network's workloads and Secrets.
-func (o *Options) role() ([]*yamlnode.Node, error) {
-	manifest, err := o.Objects(v1alpha1.NetworkKind.Kind)
+func (o *Options) roleDocuments() ([]*yamlnode.Node, error) {
+	manifest, err := o.ObjectsOfKinds(v1alpha1.NetworkKind.Kind)
 	if err != nil {
 		return nil, err
 	}
@@ -20,11 +20,11 @@ func (o *Options) role() ([]*yamlnode.Node, error) {
 		return nil, err
 	}
 	vnet.Namespace = o.Name
-	objects, err := rbac.ForNetwork(vnet, roster.OrderOf(vnet)).YAML()
+	objects, err := rbac.NetworkGrant(vnet, roster.LayoutOf(vnet)).YAML()
 	if err != nil {
 		return nil, err
 	}
-	return documents(objects)
+	return parseDocuments(objects)
 }
 
 // keepSharedRules reduces the Role "rollcall" to the rules that all networks share. The rules that name a network's
@@ -38,9 +38,9 @@ func keepSharedRules(role *yamlnode.Node) error {
 	if err != nil {
 		return err
 	}
-	parsed, err := documents(encoded)
+	parsed, err := parseDocuments(encoded)
 	if err == nil {
-		*field(role, "rules") = *parsed[0].Content[0]
+		*yamlField(role, "rules") = *parsed[0].Content[0]
 	}
 	return err
 }

@@ -17,12 +17,12 @@ import (
 // This file generates the manifests that install Rollcall itself, from the YAML files that are embedded in the binary.
 // It also has the helpers that edit a parsed YAML document.
 
-const definitionsHead = `# Never "kubectl delete -f" this file: that deletes every ValidatorNetwork with its status.
+const clusterObjectsHeader = `# Never "kubectl delete -f" this file: that deletes every ValidatorNetwork with its status.
 `
 
 // ClusterObjects returns the cluster-scoped objects, which are installed once per cluster: the CRDs, the admission
 // policy that protects them, and the ClusterRole.
-func Definitions() ([]byte, error) {
+func ClusterObjects() ([]byte, error) {
 	crds, err := readManifests("manifests/crds")
 	if err != nil {
 		return nil, err
@@ -31,8 +31,8 @@ func Definitions() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	encoded, err := encode(append(crds, others...))
-	return append([]byte(definitionsHead), encoded...), err
+	encoded, err := encodeDocuments(append(crds, others...))
+	return append([]byte(clusterObjectsHeader), encoded...), err
 }
 
 // readManifests returns the objects in a directory of the embedded manifests.
@@ -49,7 +49,7 @@ func readManifests(dir string) (objects []*yaml.Node, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("read manifests: %w", err)
 		}
-		docs, err := documents(content)
+		docs, err := parseDocuments(content)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", f.Name(), err)
 		}
@@ -61,12 +61,12 @@ func readManifests(dir string) (objects []*yaml.Node, err error) {
 // RollcallManifest returns the part of the manifest that installs Rollcall in the network's namespace: the objects in
 // manifests/base, the CronJob and the Deployment that repair the network automatically, and the network's Role. Argo's
 // WorkflowTemplates are included only if withArgo is true.
-func (o *Options) Rollcall(withArgo bool) ([]byte, error) {
+func (o *Options) RollcallManifest(withArgo bool) ([]byte, error) {
 	dirs := []string{"manifests/base"}
 	if withArgo {
 		dirs = append(dirs, "workflows/templates")
 	}
-	if o.Each {
+	if o.StatefulSetPerValidator {
 		dirs = append(dirs, "manifests/components/own-workloads")
 	}
 	if !o.WithoutReconcile {
@@ -82,14 +82,14 @@ func (o *Options) Rollcall(withArgo bool) ([]byte, error) {
 	}
 	for _, doc := range docs {
 		object := doc.Content[0]
-		meta := field(object, "metadata")
+		meta := yamlField(object, "metadata")
 		setField(meta, "namespace", o.Name)
-		if field(meta, "labels") == nil {
-			meta.Content = append(meta.Content, text("labels"), &yaml.Node{Kind: yaml.MappingNode})
+		if yamlField(meta, "labels") == nil {
+			meta.Content = append(meta.Content, stringNode("labels"), &yaml.Node{Kind: yaml.MappingNode})
 		}
-		setField(field(meta, "labels"), "app.kubernetes.io/name", "rollcall")
-		setField(field(meta, "labels"), "app.kubernetes.io/part-of", "rollcall")
-		if kind(doc) == "Role" && field(meta, "name").Value == "rollcall" {
+		setField(yamlField(meta, "labels"), "app.kubernetes.io/name", "rollcall")
+		setField(yamlField(meta, "labels"), "app.kubernetes.io/part-of", "rollcall")
+		if kindOf(doc) == "Role" && yamlField(meta, "name").Value == "rollcall" {
 			if err := keepSharedRules(object); err != nil {
 				return nil, err
 			}
@@ -97,11 +97,11 @@ func (o *Options) Rollcall(withArgo bool) ([]byte, error) {
 		o.setImageAndNamespace(object)
 		o.addPullSecrets(doc)
 	}
-	role, err := o.role()
+	role, err := o.roleDocuments()
 	if err != nil {
 		return nil, err
 	}
-	return encode(append(docs, role...))
+	return encodeDocuments(append(docs, role...))
 }
 
 // setImageAndNamespace recursively sets Rollcall's image, and the namespace of RBAC subjects.
@@ -122,14 +122,14 @@ func (o *Options) setImageAndNamespace(n *yaml.Node) {
 	}
 }
 
-func text(s string) *yaml.Node {
+func stringNode(s string) *yaml.Node {
 	n := &yaml.Node{}
 	n.SetString(s)
 	return n
 }
 
 // yamlField returns the value of a key in a YAML mapping, or nil if the key is absent.
-func field(n *yaml.Node, key string) *yaml.Node {
+func yamlField(n *yaml.Node, key string) *yaml.Node {
 	for i := 0; n != nil && i+1 < len(n.Content); i += 2 {
 		if n.Content[i].Value == key {
 			return n.Content[i+1]
@@ -150,16 +150,16 @@ func deleteField(n *yaml.Node, key string) {
 
 // setField sets a key of a YAML mapping to a string.
 func setField(n *yaml.Node, key, value string) {
-	if existing := field(n, key); existing != nil {
+	if existing := yamlField(n, key); existing != nil {
 		existing.SetString(value)
 		return
 	}
-	n.Content = append(n.Content, text(key), text(value))
+	n.Content = append(n.Content, stringNode(key), stringNode(value))
 }
 
 // kindOf returns the Kubernetes kind of a YAML document, or an empty string.
-func kind(d *yaml.Node) string {
-	if value := field(d.Content[0], "kind"); value != nil {
+func kindOf(d *yaml.Node) string {
+	if value := yamlField(d.Content[0], "kind"); value != nil {
 		return value.Value
 	}
 	return ""
@@ -167,14 +167,14 @@ func kind(d *yaml.Node) string {
 
 // jobDigest returns a short hash of a Job's YAML and of all template values. The hash is part of the Job's name. A Job is
 // immutable, so a changed Job needs a new name.
-func (t template) digest(job *yaml.Node) (string, error) {
-	encoded, err := encode([]*yaml.Node{job})
+func (t template) jobDigest(job *yaml.Node) (string, error) {
+	encoded, err := encodeDocuments([]*yaml.Node{job})
 	if err != nil {
 		return "", err
 	}
 	sum := sha256.New()
 	sum.Write(encoded)
-	fmt.Fprintln(sum, t.count)
+	fmt.Fprintln(sum, t.repeatCount)
 	for _, name := range slices.Sorted(maps.Keys(t.values)) {
 		fmt.Fprintln(sum, name, t.values[name])
 	}

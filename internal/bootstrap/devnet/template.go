@@ -17,7 +17,7 @@ import (
 // conditional or repeated.
 
 // parseDocuments parses a multi-document YAML file into nodes, which preserve comments, order and style.
-func documents(text []byte) (all []*yaml.Node, err error) {
+func parseDocuments(text []byte) (all []*yaml.Node, err error) {
 	d := yaml.NewDecoder(bytes.NewReader(text))
 	for {
 		var n yaml.Node
@@ -33,7 +33,7 @@ func documents(text []byte) (all []*yaml.Node, err error) {
 }
 
 // encodeDocuments serializes nodes as a multi-document YAML file.
-func encode(all []*yaml.Node) ([]byte, error) {
+func encodeDocuments(all []*yaml.Node) ([]byte, error) {
 	var b bytes.Buffer
 	e := yaml.NewEncoder(&b)
 	e.SetIndent(2)
@@ -51,30 +51,30 @@ func encode(all []*yaml.Node) ([]byte, error) {
 // A list item with tagEach is repeated for each validator. In each copy, the validator's index replaces
 // ordinalPlaceholder.
 const (
-	eachTag            = "!each"
+	tagEach            = "!each"
 	ordinalPlaceholder = "<ordinal>"
 )
 
 // These YAML tags are conditions. A tagged node is included only if its condition is true for the network.
 const (
-	newChain      = "!new"
-	existingChain = "!existing"
-	sharedSet     = "!shared"  // one StatefulSet runs all validators
-	ownSets       = "!own"     // each validator has its own StatefulSet
-	installsNode  = "!install" // the chain's image lacks rollcall-node, so an init container installs it
-	funded        = "!funded"  // the genesis has accounts for users
+	tagNewChain                = "!new"
+	tagExistingChain           = "!existing"
+	tagSharedStatefulSet       = "!shared"  // one StatefulSet runs all validators
+	tagStatefulSetPerValidator = "!own"     // each validator has its own StatefulSet
+	tagInstallsWrapper         = "!install" // the chain's image lacks rollcall-node, so an init container installs it
+	tagFundedAccounts          = "!funded"  // the genesis has accounts for users
 )
 
-var conditions = []string{newChain, existingChain, sharedSet, ownSets, installsNode, funded}
+var conditionTags = []string{tagNewChain, tagExistingChain, tagSharedStatefulSet, tagStatefulSetPerValidator, tagInstallsWrapper, tagFundedAccounts}
 
 // template fills the placeholders of a manifest.
 type template struct {
 	// trueConditions lists the conditions that are true for the network.
-	enabled []string
+	trueConditions []string
 	// values holds a string, number, list or map for each placeholder name.
 	values map[string]any
 	// repeatCount is how many times an item with the tag !each is repeated.
-	count int
+	repeatCount int
 }
 
 // fill recursively applies the tags, and replaces each <name> with its value. A scalar that consists of a single
@@ -83,11 +83,11 @@ type template struct {
 func (t template) fill(n *yaml.Node) error {
 	switch n.Kind {
 	case yaml.ScalarNode:
-		return t.scalar(n)
+		return t.fillScalar(n)
 	case yaml.SequenceNode:
 		const nodesPerItem = 1
 		t.applyConditions(n, nodesPerItem)
-		t.repeat(n)
+		t.repeatItems(n)
 	case yaml.MappingNode:
 		const nodesPerKeyAndValue = 2
 		t.applyConditions(n, nodesPerKeyAndValue)
@@ -100,8 +100,8 @@ func (t template) fill(n *yaml.Node) error {
 	return nil
 }
 
-func (t template) scalar(n *yaml.Node) error {
-	if name, isPlaceholder := placeholder(n.Value); isPlaceholder {
+func (t template) fillScalar(n *yaml.Node) error {
+	if name, isPlaceholder := parsePlaceholder(n.Value); isPlaceholder {
 		value, ok := t.values[name]
 		if !ok {
 			return fmt.Errorf("fill manifest: no value for %s", n.Value)
@@ -129,7 +129,7 @@ func (t template) scalar(n *yaml.Node) error {
 }
 
 // parsePlaceholder reports whether value consists of exactly one <name>, and returns that name.
-func placeholder(value string) (name string, isPlaceholder bool) {
+func parsePlaceholder(value string) (name string, isPlaceholder bool) {
 	inner, opens := strings.CutPrefix(value, "<")
 	inner, closes := strings.CutSuffix(inner, ">")
 	isName := inner != "" && !strings.ContainsAny(inner, "<> ")
@@ -142,11 +142,11 @@ func (t template) applyConditions(n *yaml.Node, entrySize int) {
 	var kept []*yaml.Node
 	for i := 0; i < len(n.Content); i += entrySize {
 		item := n.Content[i+entrySize-1]
-		if slices.Contains(conditions, item.Tag) {
-			if !slices.Contains(t.enabled, item.Tag) {
+		if slices.Contains(conditionTags, item.Tag) {
+			if !slices.Contains(t.trueConditions, item.Tag) {
 				continue
 			}
-			untag(item)
+			removeTag(item)
 		}
 		kept = append(kept, n.Content[i:i+entrySize]...)
 	}
@@ -154,25 +154,25 @@ func (t template) applyConditions(n *yaml.Node, entrySize int) {
 }
 
 // filterDocuments removes the documents whose condition is false.
-func (t template) documents(all []*yaml.Node) []*yaml.Node {
+func (t template) filterDocuments(all []*yaml.Node) []*yaml.Node {
 	return slices.DeleteFunc(all, func(d *yaml.Node) bool {
 		t.applyConditions(d, 1)
 		return len(d.Content) == 0
 	})
 }
 
-func untag(n *yaml.Node) { n.Tag, n.Style = "", n.Style&^yaml.TaggedStyle }
+func removeTag(n *yaml.Node) { n.Tag, n.Style = "", n.Style&^yaml.TaggedStyle }
 
 // repeatItems replaces each list item that has the tag !each with one copy per validator.
-func (t template) repeat(n *yaml.Node) {
+func (t template) repeatItems(n *yaml.Node) {
 	var items []*yaml.Node
 	for _, item := range n.Content {
-		if item.Tag != eachTag {
+		if item.Tag != tagEach {
 			items = append(items, item)
 			continue
 		}
-		untag(item)
-		for index := range t.count {
+		removeTag(item)
+		for index := range t.repeatCount {
 			items = append(items, copyForValidator(item, strconv.Itoa(index), index == 0))
 		}
 	}

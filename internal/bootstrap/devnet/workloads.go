@@ -22,8 +22,8 @@ func statefulSetOf(ordinal int) string {
 // workloadNameValues returns the template values that name the validators' StatefulSets and Secrets. With one StatefulSet
 // per validator, the manifest contains only those of the initial validators. Rollcall copies the first StatefulSet
 // when it adds a validator.
-func (o *Options) workloads() map[string]any {
-	if !o.Each {
+func (o *Options) workloadNameValues() map[string]any {
+	if !o.StatefulSetPerValidator {
 		const set = "validator"
 		return map[string]any{"statefulSet": set, "secret": "{pod}-keys", "workload": set, "workloads": []string{set}}
 	}
@@ -45,8 +45,8 @@ func (o *Options) workloads() map[string]any {
 
 // validatorWorkloadValues returns the template values for one validator's own StatefulSet. It returns nil if all validators share
 // one StatefulSet.
-func (o *Options) workload(ordinal int) map[string]any {
-	if !o.Each {
+func (o *Options) validatorWorkloadValues(ordinal int) map[string]any {
+	if !o.StatefulSetPerValidator {
 		return nil
 	}
 	name := validatorName(ordinal)
@@ -55,31 +55,31 @@ func (o *Options) workload(ordinal int) map[string]any {
 
 // ObjectsOfKinds returns the network's objects of the given kinds. They have no namespace, so that a kustomization can set
 // one.
-func (o *Options) Objects(kinds ...string) ([]byte, error) {
-	docs, err := o.network()
+func (o *Options) ObjectsOfKinds(kinds ...string) ([]byte, error) {
+	docs, err := o.networkDocuments()
 	if err != nil {
 		return nil, err
 	}
 	var selected []*yaml.Node
 	for _, doc := range docs {
-		if !slices.Contains(kinds, kind(doc)) {
+		if !slices.Contains(kinds, kindOf(doc)) {
 			continue
 		}
-		deleteField(field(doc.Content[0], "metadata"), "namespace")
-		if subjects := field(doc.Content[0], "subjects"); subjects != nil {
+		deleteField(yamlField(doc.Content[0], "metadata"), "namespace")
+		if subjects := yamlField(doc.Content[0], "subjects"); subjects != nil {
 			for _, subject := range subjects.Content {
 				deleteField(subject, "namespace")
 			}
 		}
 		selected = append(selected, doc)
 	}
-	return encode(selected)
+	return encodeDocuments(selected)
 }
 
 // repeatStatefulSet replaces the StatefulSet with one copy for each initial validator.
-func (o *Options) repeatWorkload(docs []*yaml.Node) (repeated []*yaml.Node) {
+func (o *Options) repeatStatefulSet(docs []*yaml.Node) (repeated []*yaml.Node) {
 	for _, doc := range docs {
-		if kind(doc) != "StatefulSet" {
+		if kindOf(doc) != "StatefulSet" {
 			repeated = append(repeated, doc)
 			continue
 		}

@@ -13,13 +13,13 @@ import (
 // maxAmountBits is the limit of the Cosmos SDK's integers.
 const maxAmountBits = 256
 
-var coinForm = regexp.MustCompile(`^([0-9]+)([a-zA-Z][a-zA-Z0-9/:._-]{2,127})$`)
+var coinPattern = regexp.MustCompile(`^([0-9]+)([a-zA-Z][a-zA-Z0-9/:._-]{2,127})$`)
 
 // ParseCoins reads comma-separated amounts, such as "100stake,5uatom".
 func ParseCoins(text string) (all []Coin, err error) {
 	for part := range strings.SplitSeq(text, ",") {
 		part = strings.TrimSpace(part)
-		match := coinForm.FindStringSubmatch(part)
+		match := coinPattern.FindStringSubmatch(part)
 		if match == nil {
 			return nil, fmt.Errorf("%q is not an amount such as 1000000000stake", part)
 		}

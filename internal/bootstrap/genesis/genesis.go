@@ -17,10 +17,10 @@ const defaultDenom = "stake"
 
 // Genesis is a genesis document that is being edited.
 type Genesis struct {
-	doc   map[string]any // the whole document
-	state map[string]any // app_state, by module name
+	doc      map[string]any // the whole document
+	appState map[string]any // app_state, by module name
 	// accountCount is the number of accounts that AddAccount has added.
-	accounts int
+	accountCount int
 }
 
 // Coin is an amount of a denomination.
@@ -30,7 +30,7 @@ type Coin struct {
 }
 
 // Parse parses the genesis that the chain binary's `init` command has written.
-func Read(text []byte) (*Genesis, error) {
+func Parse(text []byte) (*Genesis, error) {
 	g := &Genesis{}
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber() // a float would lose digits of an amount
@@ -39,13 +39,13 @@ func Read(text []byte) (*Genesis, error) {
 	}
 	state, ok := g.doc["app_state"].(map[string]any)
 	if !ok {
-		return nil, fault.New(fault.Config, "the chain's default genesis has no app_state").Hint("a devnet requires a Cosmos SDK chain")
+		return nil, fault.New(fault.Config, "the chain's default genesis has no app_state").WithAdvice("a devnet requires a Cosmos SDK chain")
 	}
-	g.state = state
+	g.appState = state
 	for _, module := range []string{"auth", "bank", "staking", "genutil"} {
 		if _, ok := state[module].(map[string]any); !ok {
 			return nil, fault.New(fault.Config, "the chain's default genesis has no module %s", module).
-				Hint("a devnet requires a chain that uses the Cosmos SDK's x/staking module")
+				WithAdvice("a devnet requires a chain that uses the Cosmos SDK's x/staking module")
 		}
 	}
 	return g, nil
@@ -58,9 +58,9 @@ func (g *Genesis) ChainID() string {
 }
 
 // SetBondDenom makes denom the bond denomination, and replaces the default denomination in all modules.
-func (g *Genesis) Denominate(denom string) error {
-	renamed, _ := replaceStrings(g.state, defaultDenom, denom).(map[string]any)
-	g.state, g.doc["app_state"] = renamed, renamed
+func (g *Genesis) SetBondDenom(denom string) error {
+	renamed, _ := replaceStrings(g.appState, defaultDenom, denom).(map[string]any)
+	g.appState, g.doc["app_state"] = renamed, renamed
 	_, err := g.Merge(map[string]any{"staking": map[string]any{"params": map[string]any{"bond_denom": denom}}})
 	return err
 }
@@ -90,13 +90,13 @@ func replaceStrings(v any, old, replacement string) any {
 func (g *Genesis) Merge(settings map[string]any) (unknownModules []string, err error) {
 	known := map[string]any{}
 	for _, module := range slices.Sorted(maps.Keys(settings)) {
-		if _, ok := g.state[module]; !ok {
+		if _, ok := g.appState[module]; !ok {
 			unknownModules = append(unknownModules, module)
 			continue
 		}
 		known[module] = settings[module]
 	}
-	return unknownModules, merge(g.state, known, "")
+	return unknownModules, merge(g.appState, known, "")
 }
 
 // merge copies values recursively into a decoded JSON object. It rejects a field that the object does not have, unless
@@ -107,7 +107,7 @@ func merge(into, from map[string]any, path string) error {
 		current, known := into[key]
 		if !known && len(into) > 0 {
 			return fault.New(fault.Config, "the chain's genesis has no %s", fieldPath).
-				Hint("available fields: %s", strings.Join(slices.Sorted(maps.Keys(into)), ", "))
+				WithAdvice("available fields: %s", strings.Join(slices.Sorted(maps.Keys(into)), ", "))
 		}
 		object, isObject := current.(map[string]any)
 		override, overrideIsObject := from[key].(map[string]any)
@@ -118,7 +118,7 @@ func merge(into, from map[string]any, path string) error {
 			}
 		case isObject:
 			return fault.New(fault.Config, "%s in the chain's genesis is an object, not a single value", fieldPath).
-				Hint("available fields: %s", strings.Join(slices.Sorted(maps.Keys(object)), ", "))
+				WithAdvice("available fields: %s", strings.Join(slices.Sorted(maps.Keys(object)), ", "))
 		default:
 			into[key] = matchType(current, from[key])
 		}
@@ -140,38 +140,38 @@ func matchType(current, value any) any {
 
 // MinCommission returns x/staking's min_commission_rate, or an empty string if the chain has no such parameter.
 func (g *Genesis) MinCommission() string {
-	staking, _ := g.state["staking"].(map[string]any)
+	staking, _ := g.appState["staking"].(map[string]any)
 	params, _ := staking["params"].(map[string]any)
 	rate, _ := params["min_commission_rate"].(string)
 	return rate
 }
 
 // AddAccount adds an account with a balance. It clears the total supply, which the chain then computes from the balances.
-func (g *Genesis) Fund(address string, coins []Coin) error {
+func (g *Genesis) AddAccount(address string, coins []Coin) error {
 	coins = slices.SortedFunc(slices.Values(coins), func(a, b Coin) int { return strings.Compare(a.Denom, b.Denom) })
 	account := map[string]any{
 		"@type":          "/cosmos.auth.v1beta1.BaseAccount",
 		"address":        address,
 		"pub_key":        nil,
-		"account_number": strconv.Itoa(g.accounts),
+		"account_number": strconv.Itoa(g.accountCount),
 		"sequence":       "0",
 	}
-	g.accounts++
-	if err := g.add("auth", "accounts", account); err != nil {
+	g.accountCount++
+	if err := g.appendToList("auth", "accounts", account); err != nil {
 		return err
 	}
-	if bank, ok := g.state["bank"].(map[string]any); ok {
+	if bank, ok := g.appState["bank"].(map[string]any); ok {
 		bank["supply"] = []any{}
 	}
-	return g.add("bank", "balances", map[string]any{"address": address, "coins": coins})
+	return g.appendToList("bank", "balances", map[string]any{"address": address, "coins": coins})
 }
 
 // AddGenTx adds a validator's signed genesis transaction (gentx).
-func (g *Genesis) Stake(tx json.RawMessage) error { return g.add("genutil", "gen_txs", tx) }
+func (g *Genesis) AddGenTx(tx json.RawMessage) error { return g.appendToList("genutil", "gen_txs", tx) }
 
 // appendToList appends to a list of a module.
-func (g *Genesis) add(module, list string, item any) error {
-	m, ok := g.state[module].(map[string]any)
+func (g *Genesis) appendToList(module, list string, item any) error {
+	m, ok := g.appState[module].(map[string]any)
 	if !ok {
 		return fmt.Errorf("add to genesis: no module %s", module)
 	}

@@ -24,7 +24,7 @@ const defaults = `{
 
 func read(t *testing.T) *Genesis {
 	t.Helper()
-	g, err := Read([]byte(defaults))
+	g, err := Parse([]byte(defaults))
 	require.NoError(t, err)
 	return g
 }
@@ -34,7 +34,7 @@ func TestAGenesisOfTheChainsOwn(t *testing.T) {
 	g := read(t)
 	require.Equal(t, "x-1", g.ChainID())
 	require.Equal(t, "0.050000000000000000", g.MinCommission())
-	require.NoError(t, g.Denominate("umine"))
+	require.NoError(t, g.SetBondDenom("umine"))
 	without, err := g.Merge(map[string]any{
 		"staking": map[string]any{"params": map[string]any{"unbonding_time": "60s", "max_validators": json.Number("20"), "historical": json.Number("7")}},
 		"bank":    map[string]any{"denom_metadata": []any{map[string]any{"base": "umine"}}},
@@ -42,9 +42,9 @@ func TestAGenesisOfTheChainsOwn(t *testing.T) {
 	})
 	require.NoError(t, err)
 	require.Equal(t, []string{"photon"}, without)
-	require.NoError(t, g.Fund("mine1b", []Coin{{"umine", "5"}, {"uextra", "6"}}))
-	require.NoError(t, g.Fund("mine1a", []Coin{{"umine", "5"}}))
-	require.NoError(t, g.Stake(json.RawMessage(`{"body": 1}`)))
+	require.NoError(t, g.AddAccount("mine1b", []Coin{{"umine", "5"}, {"uextra", "6"}}))
+	require.NoError(t, g.AddAccount("mine1a", []Coin{{"umine", "5"}}))
+	require.NoError(t, g.AddGenTx(json.RawMessage(`{"body": 1}`)))
 	text, err := g.Encode()
 	require.NoError(t, err)
 	require.JSONEq(t, `{
@@ -81,7 +81,7 @@ func TestWhatAChainDoesNotHave(t *testing.T) {
 		"{}":                                  "has no app_state; a devnet requires a Cosmos SDK chain",
 		`{"app_state":{"auth":{},"bank":{}}}`: "has no module staking; a devnet requires a chain that uses the Cosmos SDK's x/staking module",
 	} {
-		_, err := Read([]byte(text))
+		_, err := Parse([]byte(text))
 		require.ErrorContains(t, err, want)
 	}
 }

@@ -21,7 +21,7 @@ import (
 
 const (
 	// ConfigMapName is the name of the ConfigMapName that stores the genesis.
-	ConfigMap = "chain-genesis"
+	ConfigMapName = "chain-genesis"
 	// InputsEntry is the key in that ConfigMapName with the Inputs that the genesis was made from.
 	InputsEntry = "inputs.json"
 	// EditAdvice tells the user what to do about the warning from DescribeEdits.
@@ -29,7 +29,7 @@ const (
 
 	variablePrefix = "ROLLCALL_GENESIS_"
 	// maxValueLength limits the length of a recorded value, because the ConfigMapName has a size limit.
-	maxValue = 80
+	maxValueLength = 80
 )
 
 // nonInputVariables have variablePrefix, but do not affect the content of the genesis.
@@ -89,7 +89,7 @@ func (in Inputs) Encode() string {
 
 // EditsSince describes each input that has changed since the genesis was stored. stored is the data of the genesis
 // ConfigMapName.
-func (in Inputs) Edits(stored map[string]string) []string {
+func (in Inputs) EditsSince(stored map[string]string) []string {
 	var before Inputs
 	if json.Unmarshal([]byte(stored[InputsEntry]), &before) != nil {
 		before = in.inferFromGenesis(stored["genesis.json"])
@@ -110,7 +110,7 @@ func (in Inputs) Edits(stored map[string]string) []string {
 
 // DescribeEdits formats the result of EditsSince as a warning.
 func DescribeEdits(edits []string) string {
-	return "edits after the genesis was stored have no effect, not even after a reset: " + fault.Several(edits)
+	return "edits after the genesis was stored have no effect, not even after a reset: " + fault.JoinClauses(edits)
 }
 
 // inferFromGenesis reconstructs the inputs of a genesis that an earlier version of Rollcall stored without
@@ -132,7 +132,7 @@ func (in Inputs) inferFromGenesis(text string) Inputs {
 		// Only a value that Build copies unchanged can be compared with the genesis. Any other value is assumed not to
 		// have been edited.
 		rewritten := slices.Contains(generatedLists, path) || strings.Contains(value, "{account}")
-		verbatim := moduleExists && !rewritten && len(value) <= maxValue
+		verbatim := moduleExists && !rewritten && len(value) <= maxValueLength
 		settings[path] = value
 		if verbatim {
 			settings[path] = state[path]
@@ -177,8 +177,8 @@ func flatten(object map[string]any) map[string]string {
 // shorten truncates a value that exceeds maxValueLength, and appends a digest of the whole value. A result is longer than
 // maxValueLength only if it was truncated.
 func shorten(value string) string {
-	if len(value) <= maxValue {
+	if len(value) <= maxValueLength {
 		return value
 	}
-	return fmt.Sprintf("%s... (sha256 %.6x)", strings.ToValidUTF8(value[:maxValue], ""), sha256.Sum256([]byte(value)))
+	return fmt.Sprintf("%s... (sha256 %.6x)", strings.ToValidUTF8(value[:maxValueLength], ""), sha256.Sum256([]byte(value)))
 }

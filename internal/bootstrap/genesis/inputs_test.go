@@ -27,7 +27,7 @@ func TestEditsOfRecordedInputs(t *testing.T) {
 		"other variables": {settings, []string{"ROLLCALL_GENESIS_FEE=2stake"},
 			[]string{"ROLLCALL_GENESIS_FEE is 2stake, but was unset", "ROLLCALL_GENESIS_STAKE is unset, but was 1stake"}},
 	} {
-		require.Equal(t, scene.want, genesis.InputsOf([]byte(scene.settings), scene.environment).Edits(stored), name)
+		require.Equal(t, scene.want, genesis.InputsOf([]byte(scene.settings), scene.environment).EditsSince(stored), name)
 	}
 }
 
@@ -36,7 +36,7 @@ func TestAnEditAtTheEndOfALongValue(t *testing.T) {
 	long := "bank: {note: " + strings.Repeat("x", 5000)
 	record := genesis.InputsOf([]byte(long+"a}"), nil).Encode()
 	require.Less(t, len(record), 500)
-	require.Len(t, genesis.InputsOf([]byte(long+"b}"), nil).Edits(map[string]string{genesis.InputsEntry: record}), 1)
+	require.Len(t, genesis.InputsOf([]byte(long+"b}"), nil).EditsSince(map[string]string{genesis.InputsEntry: record}), 1)
 }
 
 func TestEditsOfAGenesisWithoutRecordedInputs(t *testing.T) {
@@ -45,9 +45,9 @@ func TestEditsOfAGenesisWithoutRecordedInputs(t *testing.T) {
 		"poa": {"admin": "cosmos1a"}, "slashing": {"params": {"window": "120"}}, "staking": {"params": {"max_validators": 5}}}}`}
 	const unedited = "bank: {balances: [{address: a}]}\npoa: {admin: '{account}'}\nslashing: {params: {window: 120}}\nabsent: {a: 1}\n"
 	environment := []string{"ROLLCALL_GENESIS_STAKE=1stake"}
-	require.Empty(t, genesis.InputsOf([]byte(unedited), environment).Edits(stored))
+	require.Empty(t, genesis.InputsOf([]byte(unedited), environment).EditsSince(stored))
 
 	edited := genesis.InputsOf([]byte(unedited+"staking: {params: {max_validators: 10}}"), environment)
-	require.Equal(t, []string{"staking.params.max_validators in genesis.yaml is 10, but was 5"}, edited.Edits(stored))
-	require.Empty(t, edited.Edits(map[string]string{"chain_id": "joined-1"}), "a network that has joined a chain stores no genesis")
+	require.Equal(t, []string{"staking.params.max_validators in genesis.yaml is 10, but was 5"}, edited.EditsSince(stored))
+	require.Empty(t, edited.EditsSince(map[string]string{"chain_id": "joined-1"}), "a network that has joined a chain stores no genesis")
 }

@@ -16,7 +16,7 @@ type Validator struct {
 }
 
 // NewValidator derives a validator's node ID and addresses from its keys. Its errors never quote a key.
-func Describe(chain *cosmos.Adapter, name string, validatorKeys keys.Validator, nodeKey []byte) (Validator, error) {
+func NewValidator(chain *cosmos.Adapter, name string, validatorKeys keys.Validator, nodeKey []byte) (Validator, error) {
 	nodeID, err := NodeID(nodeKey)
 	if err != nil {
 		return Validator{}, fault.New(fault.Config, "%s, entry %s: %w", validatorKeys.Source, NodeEntry, err)
@@ -39,13 +39,13 @@ type Network struct {
 	// Validators lists all validators, including those that may be added later.
 	Validators []Validator
 	// StakedCount is the number of validators, at the start of Validators, that get a genesis transaction.
-	Staked int
+	StakedCount int
 	// Stake is the self-delegation in each genesis transaction, with its denomination.
 	Stake string
 	// ValidatorBalance is the initial balance of every validator's account.
-	Funds []Coin
+	ValidatorBalance []Coin
 	// UserAccounts are further accounts, for the chain's users.
-	Fundings []Funding
+	UserAccounts []Funding
 	// Fee is the fee of each genesis transaction. It is empty on most chains.
 	Fee string
 	// KeyType sets the field of the same name in cosmos.GenesisStake, for the genesis transactions.
@@ -59,15 +59,15 @@ type Network struct {
 
 // Build creates a network's genesis.json from defaults, which is the genesis that the chain binary's `init` command has
 // written. It also returns the modules in n.Settings that the chain does not have.
-func Make(defaults []byte, n Network) (text []byte, unknownModules []string, err error) {
-	g, err := Read(defaults)
+func Build(defaults []byte, n Network) (text []byte, unknownModules []string, err error) {
+	g, err := Parse(defaults)
 	if err != nil {
 		return nil, nil, err
 	}
 	if got, want := g.ChainID(), n.Chain.ChainID(); got != want {
 		return nil, nil, fault.New(fault.Config, "the chain binary generated a genesis for %q, expected %q", got, want)
 	}
-	if err := g.Denominate(n.Denom); err != nil {
+	if err := g.SetBondDenom(n.Denom); err != nil {
 		return nil, nil, err
 	}
 	g.SetVotingPeriod(n.VotingPeriod)
@@ -78,10 +78,10 @@ func Make(defaults []byte, n Network) (text []byte, unknownModules []string, err
 				return nil, nil, err
 			}
 		}
-		if err := g.Fund(v.Account, n.Funds); err != nil {
+		if err := g.AddAccount(v.Account, n.ValidatorBalance); err != nil {
 			return nil, nil, err
 		}
-		if i >= n.Staked {
+		if i >= n.StakedCount {
 			continue
 		}
 		tx, err := n.Chain.GenesisTx(v.Keys, cosmos.GenesisStake{
@@ -94,12 +94,12 @@ func Make(defaults []byte, n Network) (text []byte, unknownModules []string, err
 		if err != nil {
 			return nil, nil, fmt.Errorf("stake %s in the genesis: %w", v.Name, err)
 		}
-		if err := g.Stake(tx); err != nil {
+		if err := g.AddGenTx(tx); err != nil {
 			return nil, nil, err
 		}
 	}
-	for _, f := range n.Fundings {
-		if err := g.Fund(f.Address, f.Coins); err != nil {
+	for _, f := range n.UserAccounts {
+		if err := g.AddAccount(f.Address, f.Coins); err != nil {
 			return nil, nil, err
 		}
 	}

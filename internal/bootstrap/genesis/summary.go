@@ -14,7 +14,7 @@ type Node struct {
 	Name    string `json:"name"`
 	Ordinal int    `json:"ordinal"`
 	// InGenesis is true if the validator is staked in the genesis.
-	Genesis          bool   `json:"genesis"`
+	InGenesis        bool   `json:"genesis"`
 	NodeID           string `json:"nodeID"`
 	ConsensusAddress string `json:"consensusAddress"`
 	Operator         string `json:"operator"`
@@ -22,16 +22,16 @@ type Node struct {
 }
 
 // PeerAddress returns the node's P2P address, as ID@HOST:PORT.
-func (v Node) Peer(host string) string {
+func (v Node) PeerAddress(host string) string {
 	const port = 26656
 	return fmt.Sprintf("%s@%s:%d", v.NodeID, host, port)
 }
 
 // Summary returns the network's public description.
 func (n Network) Summary() *Summary {
-	s := &Summary{ChainID: n.Chain.ChainID(), Validators: n.Staked}
+	s := &Summary{ChainID: n.Chain.ChainID(), Validators: n.StakedCount}
 	for i, v := range n.Validators {
-		v.Genesis = i < n.Staked
+		v.InGenesis = i < n.StakedCount
 		s.Nodes = append(s.Nodes, v.Node)
 	}
 	return s
@@ -41,8 +41,8 @@ func (n Network) Summary() *Summary {
 // host returns a node's DNS name.
 func (s *Summary) Peers(host func(Node) string) (initial, later []string) {
 	for _, v := range s.Nodes {
-		address := v.Peer(host(v))
-		if v.Genesis {
+		address := v.PeerAddress(host(v))
+		if v.InGenesis {
 			initial = append(initial, address)
 		} else {
 			later = append(later, address)

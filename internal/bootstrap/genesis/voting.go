@@ -17,7 +17,7 @@ var govParams = []string{
 // govParams lacks. Such a module is a fork with its own limits: AtomOne, for example, refuses a genesis with a period
 // below three weeks.
 func (g *Genesis) SetVotingPeriod(period time.Duration) {
-	gov, _ := g.state["gov"].(map[string]any)
+	gov, _ := g.appState["gov"].(map[string]any)
 	params, _ := gov["params"].(map[string]any)
 	for field := range params {
 		if !slices.Contains(govParams, field) {

@@ -16,10 +16,10 @@ func TestOnlyTheStandardModuleGetsAShortVote(t *testing.T) {
 		`{"params": {"voting_period": "172800s"}}`:                                      `{"params": {"voting_period": "30s"}}`,
 		fork: fork, legacy: legacy, "null": "null",
 	} {
-		g, err := Read([]byte(`{"app_state": {"auth": {}, "bank": {}, "staking": {}, "genutil": {}, "gov": ` + before + `}}`))
+		g, err := Parse([]byte(`{"app_state": {"auth": {}, "bank": {}, "staking": {}, "genutil": {}, "gov": ` + before + `}}`))
 		require.NoError(t, err)
 		g.SetVotingPeriod(30 * time.Second)
-		got, err := json.Marshal(g.state["gov"])
+		got, err := json.Marshal(g.appState["gov"])
 		require.NoError(t, err)
 		require.JSONEq(t, after, string(got))
 	}

@@ -24,16 +24,16 @@ const (
 // backendsByPrecedence orders the backends for detection. A database may also contain files that are typical of a
 // backend earlier in this list: a PebbleDB has a file named CURRENT, as a goleveldb does. So the match that is latest
 // in the list wins.
-var bySpecificity = []Backend{"", GoLevelDB, PebbleDB, RocksDB, BadgerDB, BoltDB}
+var backendsByPrecedence = []Backend{"", GoLevelDB, PebbleDB, RocksDB, BadgerDB, BoltDB}
 
 // Backends holds the backend of CometBFT's databases and the backend of the application's database.
 type Backends struct{ Comet, App Backend }
 
 // DetectFromFile updates b if a file's name indicates a backend. file is relative to a node's home directory.
-func (b *Backends) Note(file string) {
+func (b *Backends) DetectFromFile(file string) {
 	for database, detected := range map[string]*Backend{StateDB: &b.Comet, AppDB: &b.App} {
 		indicated := backendOf(database, file)
-		if slices.Index(bySpecificity, indicated) > slices.Index(bySpecificity, *detected) {
+		if slices.Index(backendsByPrecedence, indicated) > slices.Index(backendsByPrecedence, *detected) {
 			*detected = indicated
 		}
 	}

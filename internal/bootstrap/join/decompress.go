@@ -15,15 +15,15 @@ import (
 
 const (
 	// bufferSize is the size of reads from the network and of writes to the volume.
-	readBuffer = 1 << 20
+	bufferSize = 1 << 20
 	// maxDecoders bounds the blocks that are decoded concurrently, and with them the memory.
 	maxDecoders = 3
 	// maxZstdWindow is the largest zstd window that is accepted. It equals the default limit of the zstd command.
-	maxWindow = 128 << 20
+	maxZstdWindow = 128 << 20
 )
 
 // errUnsupportedFormat is the error for a compression format that is recognized but not supported.
-var errFormat = errors.New("unsupported format")
+var errUnsupportedFormat = errors.New("unsupported format")
 
 // decompress returns a reader for the decompressed content of raw. It detects the compression by the first bytes,
 // because URLs often have no extension. The caller must call stop, after which the decoder no longer reads from raw.
@@ -39,7 +39,7 @@ func decompress(raw *bufio.Reader) (plain io.Reader, stop func(), err error) {
 		decoder := lz4.NewReader(raw)
 		return decoder, func() { decoder.Reset(nil) }, decoder.Apply(lz4.ConcurrencyOption(decoders))
 	case startsWith("\x28\xb5\x2f\xfd"), startsWith("\x50\x2a\x4d\x18"): // zstd, and the skippable frame that pzstd writes first
-		decoder, err := zstd.NewReader(raw, zstd.WithDecoderConcurrency(decoders), zstd.WithDecoderMaxWindow(maxWindow))
+		decoder, err := zstd.NewReader(raw, zstd.WithDecoderConcurrency(decoders), zstd.WithDecoderMaxWindow(maxZstdWindow))
 		if err != nil {
 			return nil, func() {}, err
 		}
@@ -47,7 +47,7 @@ func decompress(raw *bufio.Reader) (plain io.Reader, stop func(), err error) {
 	}
 	for name, magic := range map[string]string{"xz": "\xfd7zXZ", "bzip2": "BZh", "zip": "PK\x03\x04", "7z": "7z\xbc\xaf"} {
 		if startsWith(magic) {
-			return nil, func() {}, fmt.Errorf("%w %s", errFormat, name)
+			return nil, func() {}, fmt.Errorf("%w %s", errUnsupportedFormat, name)
 		}
 	}
 	return raw, func() {}, nil

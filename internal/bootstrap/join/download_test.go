@@ -58,7 +58,7 @@ func TestADownloadResumes(t *testing.T) {
 				scene.responses[min(int(requests.Add(1)), len(scene.responses))-1](w, r)
 			}))
 			t.Cleanup(s.Close)
-			a := Archive{URL: s.URL, SHA256: Digest(body), timeouts: &timeouts{response: time.Minute, stall: scene.stall, pause: time.Millisecond}}
+			a := Archive{URL: s.URL, SHA256: Digest(body), timeouts: &timeouts{response: time.Minute, stall: scene.stall, retryDelay: time.Millisecond}}
 			files, _, err := extract(t, a, plenty)
 			require.Equal(t, scene.code, fault.CodeOf(err), fmt.Sprint(err))
 			if scene.want != "" {

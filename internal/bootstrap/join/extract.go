@@ -30,10 +30,10 @@ const (
 
 // pendingDir temporarily holds the files that precede the first database in an archive. Their destination is unknown
 // until that database shows where the archive has its data directory.
-const earlyDir = ".early"
+const pendingDir = ".early"
 
 // maxSkippedNames limits the length of Extracted.Skipped.
-const maxSkipped = 20
+const maxSkippedNames = 20
 
 // blockSize is the allocation unit of most file systems.
 const blockSize = 4 << 10
@@ -42,10 +42,10 @@ const blockSize = 4 << 10
 var ErrTooLarge = errors.New("does not fit on the volume")
 
 // DiskSpace is the space for an archive's files, in bytes.
-type Room struct {
+type DiskSpace struct {
 	// FreeNow is the space that is available now. FreeAfterDeletion is the space that would be available if the
 	// volume's previous chain data were deleted.
-	Free, Most int64
+	FreeNow, FreeAfterDeletion int64
 }
 
 // Extracted is the result of extracting an archive whose checksums are correct.
@@ -55,12 +55,12 @@ type Extracted struct {
 	// Complete is false if the files exceeded DiskSpace.FreeNow. The directory then holds at most StateDB.
 	Complete bool
 	// HasStateDB is false if even StateDB did not fit.
-	HasState bool
+	HasStateDB bool
 	// Backends are the database backends of the archive.
 	Backends Backends
 	// ExtraDir names a directory with chain data that the archive has next to the data directory, such as wasm. It is
 	// empty if there is none.
-	Beside string
+	ExtraDir string
 	// Skipped names the first files and directories that are not chain data.
 	Skipped []string
 }
@@ -68,7 +68,7 @@ type Extracted struct {
 // Extract reads the whole archive, verifies its checksums, and writes its chain data into dir. An archive that exceeds
 // space.FreeNow is not written completely, but is still read to its end. The caller thus knows that the archive is
 // intact before it deletes the previous data to make room. After an error, dir holds partial data.
-func (a Archive) Extract(ctx context.Context, dir string, space Room) (Extracted, error) {
+func (a Archive) Extract(ctx context.Context, dir string, space DiskSpace) (Extracted, error) {
 	reader, err := a.open(ctx)
 	if err != nil {
 		return Extracted{}, err
@@ -76,22 +76,22 @@ func (a Archive) Extract(ctx context.Context, dir string, space Room) (Extracted
 	defer reader.close()
 	tooLarge := func(size int64) error {
 		return fault.New(fault.Config, "the snapshot from %s %w: it needs at least %s, and %s is available",
-			reader.source.safeURL, ErrTooLarge, Size(size), Size(space.Most))
+			reader.source.safeURL, ErrTooLarge, FormatSize(size), FormatSize(space.FreeAfterDeletion))
 	}
-	if reader.source.size > space.Most {
+	if reader.source.size > space.FreeAfterDeletion {
 		return Extracted{}, tooLarge(reader.source.size)
 	}
 	x := extraction{
-		Extracted: Extracted{Complete: true, HasState: true},
-		dir:       dir,
-		free:      space.Free,
-		buffer:    make([]byte, readBuffer),
-		early:     map[string]int64{},
+		Extracted:    Extracted{Complete: true, HasStateDB: true},
+		dir:          dir,
+		freeBytes:    space.FreeNow,
+		buffer:       make([]byte, bufferSize),
+		pendingSizes: map[string]int64{},
 	}
 	for {
 		header, err := reader.next()
 		if err != nil {
-			return Extracted{}, reader.fail(err)
+			return Extracted{}, reader.closeWithError(err)
 		}
 		if header == nil {
 			break
@@ -103,24 +103,24 @@ func (a Archive) Extract(ctx context.Context, dir string, space Room) (Extracted
 		if dest == "" {
 			continue
 		}
-		if header.Size > space.Most-x.Size {
+		if header.Size > space.FreeAfterDeletion-x.Size {
 			return Extracted{}, tooLarge(max(header.Size, x.Size+header.Size))
 		}
-		err = x.add(header, dest, reader.files)
+		err = x.addEntry(header, dest, reader.tarReader)
 		var pathErr *fs.PathError
 		var linkErr *os.LinkError
 		if errors.As(err, &pathErr) || errors.As(err, &linkErr) { // the volume has failed, not the archive
 			return Extracted{}, fmt.Errorf("extract the snapshot from %s: %w", reader.source.safeURL, err)
 		}
 		if err != nil {
-			return Extracted{}, reader.fail(err)
+			return Extracted{}, reader.closeWithError(err)
 		}
 	}
 	if err := reader.verify(); err != nil {
 		return Extracted{}, err
 	}
 	if x.layout == nil {
-		return Extracted{}, reader.noData()
+		return Extracted{}, reader.noDatabaseError()
 	}
 	return x.Extracted, nil
 }
@@ -128,13 +128,13 @@ func (a Archive) Extract(ctx context.Context, dir string, space Room) (Extracted
 // extraction is the state of one call of Extract.
 type extraction struct {
 	Extracted
-	dir         string
-	free        int64
-	stateSize   int64
-	buffer      []byte
-	lastCreated string           // the directory that write has created last
-	layout      *layout          // nil until the first database has been read
-	early       map[string]int64 // sizes of the files in pendingDir, by name
+	dir            string
+	freeBytes      int64
+	stateDBSize    int64
+	buffer         []byte
+	lastCreatedDir string           // the directory that write has created last
+	layout         *layout          // nil until the first database has been read
+	pendingSizes   map[string]int64 // sizes of the files in pendingDir, by name
 }
 
 // sizeOnDisk rounds a file's size up to whole blocks.
@@ -147,112 +147,112 @@ func (x *extraction) destination(header *tar.Header) (dest string, err error) {
 		return "", nil
 	}
 	if header.Typeflag != tar.TypeReg && header.Typeflag != tar.TypeGNUSparse && header.Typeflag != tar.TypeLink {
-		x.skip(name)
+		x.recordSkipped(name)
 		return "", nil
 	}
 	if x.layout == nil {
 		x.layout = layoutOf(name)
 		if x.layout != nil {
-			err = x.placeEarly()
+			err = x.movePendingFiles()
 		}
 	}
-	dest = x.place(name)
+	dest = x.targetPath(name)
 	switch {
 	case dest == "":
-		x.skip(name)
+		x.recordSkipped(name)
 	case x.layout == nil:
-		x.early[name] = sizeOnDisk(header.Size)
+		x.pendingSizes[name] = sizeOnDisk(header.Size)
 	}
-	x.Backends.Note(dest)
-	x.noteBeside(dest)
+	x.Backends.DetectFromFile(dest)
+	x.recordExtraDir(dest)
 	return dest, err
 }
 
 // recordExtraDir sets ExtraDir if a file is in a directory with chain data next to the data directory.
-func (x *extraction) noteBeside(dest string) {
-	if topDir, _, _ := strings.Cut(dest, "/"); IsChainDirectory(topDir) {
-		x.Beside = topDir
+func (x *extraction) recordExtraDir(dest string) {
+	if topDir, _, _ := strings.Cut(dest, "/"); IsExtraChainDir(topDir) {
+		x.ExtraDir = topDir
 	}
 }
 
 // targetPath returns the path, relative to x.dir, to which a file of the archive is written. It is empty if the file is
 // not extracted.
-func (x *extraction) place(name string) string {
+func (x *extraction) targetPath(name string) string {
 	switch {
 	case x.layout != nil:
-		return x.layout.place(name)
+		return x.layout.targetPath(name)
 	case mayBeChainData(name):
-		return path.Join(earlyDir, name)
+		return path.Join(pendingDir, name)
 	}
 	return ""
 }
 
 // recordSkipped adds a path to Skipped, in shortened form.
-func (x *extraction) skip(name string) {
+func (x *extraction) recordSkipped(name string) {
 	if x.layout != nil {
 		name = x.layout.topLevelEntry(name)
 	}
-	name = fault.Clip(name, 100)
-	if len(x.Skipped) < maxSkipped && !slices.Contains(x.Skipped, name) {
+	name = fault.Truncate(name, 100)
+	if len(x.Skipped) < maxSkippedNames && !slices.Contains(x.Skipped, name) {
 		x.Skipped = append(x.Skipped, name)
 	}
 }
 
 // movePendingFiles moves the files in pendingDir to their destinations, once the layout is known.
-func (x *extraction) placeEarly() error {
+func (x *extraction) movePendingFiles() error {
 	previouslySkipped := x.Skipped
-	x.Skipped, x.lastCreated = nil, ""
+	x.Skipped, x.lastCreatedDir = nil, ""
 	for _, name := range previouslySkipped {
-		x.skip(name)
+		x.recordSkipped(name)
 	}
-	for name, size := range x.early {
-		dest := x.layout.place(name)
-		x.noteBeside(dest)
+	for name, size := range x.pendingSizes {
+		dest := x.layout.targetPath(name)
+		x.recordExtraDir(dest)
 		if dest == "" {
 			x.Size -= size
-			x.skip(name)
+			x.recordSkipped(name)
 		}
 		if dest == "" || !x.Complete {
 			continue
 		}
 		dest = filepath.Join(x.dir, dest)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(dest), 0o700), os.Rename(filepath.Join(x.dir, earlyDir, name), dest)); err != nil {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(dest), 0o700), os.Rename(filepath.Join(x.dir, pendingDir, name), dest)); err != nil {
 			return err
 		}
 	}
-	return os.RemoveAll(filepath.Join(x.dir, earlyDir))
+	return os.RemoveAll(filepath.Join(x.dir, pendingDir))
 }
 
 // addEntry adds an entry's size to the total, and writes the entry if there is room for it. Once the archive has
 // exceeded the free space, only the files of StateDB are written.
-func (x *extraction) add(header *tar.Header, dest string, content io.Reader) error {
+func (x *extraction) addEntry(header *tar.Header, dest string, content io.Reader) error {
 	size, isStateDB := sizeOnDisk(header.Size), strings.HasPrefix(dest, StateDB+"/")
 	x.Size += size
 	if isStateDB {
-		x.stateSize += size
+		x.stateDBSize += size
 	}
-	if x.Complete && x.Size > x.free {
-		if err := x.keepOnlyState(); err != nil {
+	if x.Complete && x.Size > x.freeBytes {
+		if err := x.keepOnlyStateDB(); err != nil {
 			return err
 		}
 	}
-	x.HasState = x.HasState && x.stateSize <= x.free
-	shouldWrite := x.Complete || isStateDB && x.HasState
+	x.HasStateDB = x.HasStateDB && x.stateDBSize <= x.freeBytes
+	shouldWrite := x.Complete || isStateDB && x.HasStateDB
 	if !shouldWrite {
 		return nil
 	}
 	err := x.write(header, filepath.Join(x.dir, dest), content)
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) { // the volume had less room than it reported
-		x.HasState = x.HasState && !isStateDB
-		return x.keepOnlyState()
+		x.HasStateDB = x.HasStateDB && !isStateDB
+		return x.keepOnlyStateDB()
 	}
 	return err
 }
 
 // keepOnlyStateDB deletes all extracted files except StateDB, which is needed to check which chain the archive belongs
 // to.
-func (x *extraction) keepOnlyState() error {
-	x.Complete, x.lastCreated = false, ""
+func (x *extraction) keepOnlyStateDB() error {
+	x.Complete, x.lastCreatedDir = false, ""
 	for _, parent := range []string{".", "data"} {
 		entries, err := os.ReadDir(filepath.Join(x.dir, parent))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -270,14 +270,14 @@ func (x *extraction) keepOnlyState() error {
 }
 
 func (x *extraction) write(header *tar.Header, file string, content io.Reader) error {
-	if parent := filepath.Dir(file); parent != x.lastCreated {
+	if parent := filepath.Dir(file); parent != x.lastCreatedDir {
 		if err := os.MkdirAll(parent, 0o700); err != nil {
 			return err
 		}
-		x.lastCreated = parent
+		x.lastCreatedDir = parent
 	}
 	if header.Typeflag == tar.TypeLink {
-		target := x.place(path.Clean(header.Linkname))
+		target := x.targetPath(path.Clean(header.Linkname))
 		if target == "" {
 			return fmt.Errorf("%q is a hard link to %q, which is not chain data", header.Name, header.Linkname)
 		}

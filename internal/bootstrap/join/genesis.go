@@ -20,21 +20,21 @@ import (
 
 const (
 	// maxGenesisBytes is the size limit in bytes. The genesis of a public chain has up to a few hundred megabytes.
-	maxGenesis  = 512 << 20
-	loadTimeout = 10 * time.Minute
+	maxGenesisBytes        = 512 << 20
+	genesisDownloadTimeout = 10 * time.Minute
 )
 
 // DownloadGenesis downloads a chain's genesis.json, and unpacks it if it is compressed or in a tar archive.
 // Errors are a fault.Config, or a fault.Transient if a retry may help.
-func Genesis(ctx context.Context, address, chainID string) (text []byte, err error) {
-	return load(ctx, address, chainID, maxGenesis)
+func DownloadGenesis(ctx context.Context, address, chainID string) (text []byte, err error) {
+	return downloadGenesis(ctx, address, chainID, maxGenesisBytes)
 }
 
 // downloadGenesis is DownloadGenesis with a size limit in bytes, which tests lower.
-func load(ctx context.Context, address, chainID string, limit int64) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
+func downloadGenesis(ctx context.Context, address, chainID string, limit int64) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, genesisDownloadTimeout)
 	defer cancel()
-	d, err := open(ctx, "genesis", address, defaultTimeouts)
+	d, err := openDownload(ctx, "genesis", address, defaultTimeouts)
 	if err != nil {
 		return nil, err
 	}
@@ -43,12 +43,12 @@ func load(ctx context.Context, address, chainID string, limit int64) ([]byte, er
 	switch {
 	case int64(len(text)) > limit:
 		return nil, fault.New(fault.Config, "the file at %s is larger than %d MiB, the limit for a genesis", d.safeURL, limit>>20).
-			Hint("check the URL")
+			WithAdvice("check the URL")
 	case d.err != nil && errors.Is(err, d.err):
 		return nil, d.err
 	case err != nil:
 		return nil, fault.New(fault.Config, "unpack the genesis from %s: %w", d.safeURL, err).
-			Hint("use an intact JSON file or a tar archive with one, plain or compressed with gzip, zstd or lz4")
+			WithAdvice("use an intact JSON file or a tar archive with one, plain or compressed with gzip, zstd or lz4")
 	}
 	if err := validateGenesis(text, chainID); err != nil {
 		return nil, fault.New(fault.Config, "the file at %s is not the genesis of %s: %w", d.safeURL, chainID, err)
@@ -113,7 +113,7 @@ var commonMistakes = []struct{ prefix, problem, advice string }{
 func validateGenesis(text []byte, chainID string) error {
 	for _, mistake := range commonMistakes {
 		if bytes.HasPrefix(bytes.TrimLeft(text, " \t\r\n"), []byte(mistake.prefix)) {
-			return fault.New(fault.Config, "the file is %s", mistake.problem).Hint("%s", mistake.advice)
+			return fault.New(fault.Config, "the file is %s", mistake.problem).WithAdvice("%s", mistake.advice)
 		}
 	}
 	var doc struct {
@@ -122,14 +122,14 @@ func validateGenesis(text []byte, chainID string) error {
 	}
 	switch err := json.Unmarshal(text, &doc); {
 	case err != nil:
-		return fault.New(fault.Config, "the file is not valid JSON (%w)", err).Hint("check the URL")
+		return fault.New(fault.Config, "the file is not valid JSON (%w)", err).WithAdvice("check the URL")
 	case doc.RPC != "":
 		return fault.New(fault.Config, "the file is an RPC response that wraps the genesis").
-			Hint("specify the URL of the published genesis file, or extract and host the file yourself: curl URL | jq .result.genesis > genesis.json")
+			WithAdvice("specify the URL of the published genesis file, or extract and host the file yourself: curl URL | jq .result.genesis > genesis.json")
 	case doc.ChainID == "":
-		return fault.New(fault.Config, "the file has no chain_id").Hint("check the URL")
+		return fault.New(fault.Config, "the file has no chain_id").WithAdvice("check the URL")
 	case doc.ChainID != chainID:
-		return fault.New(fault.Config, "the file has chain ID %s", doc.ChainID).Hint("check the URL and the chain ID")
+		return fault.New(fault.Config, "the file has chain ID %s", doc.ChainID).WithAdvice("check the URL and the chain ID")
 	}
 	return nil
 }
@@ -145,7 +145,7 @@ func CheckDigest(text []byte, digest string) error {
 	if actual := Digest(text); actual != digest {
 		return fault.New(fault.Config, "the genesis has SHA-256 %.12s..., expected %.12s...: "+
 			"the genesis has changed since this network's manifest was generated", actual, digest).
-			Hint("verify which genesis is correct, then regenerate the manifest with %s", remedy.NewNode())
+			WithAdvice("verify which genesis is correct, then regenerate the manifest with %s", remedy.NewNode())
 	}
 	return nil
 }

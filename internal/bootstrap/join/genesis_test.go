@@ -52,7 +52,7 @@ func TestGenesis(t *testing.T) {
 				_, _ = w.Write([]byte(scene.body))
 			}))
 			t.Cleanup(s.Close)
-			text, err := load(t.Context(), s.URL+"/genesis.json?token=hidden", "test-1", 1<<20)
+			text, err := downloadGenesis(t.Context(), s.URL+"/genesis.json?token=hidden", "test-1", 1<<20)
 			require.Equal(t, scene.code, fault.CodeOf(err))
 			if scene.want == "" {
 				require.NoError(t, err)
@@ -65,7 +65,7 @@ func TestGenesis(t *testing.T) {
 	}
 	const notHTTP = "is not an HTTP or HTTPS URL"
 	for address, want := range map[string]string{"http://a b": notHTTP, "": notHTTP, "genesis.json": notHTTP, "file:///genesis.json": notHTTP, "http://127.0.0.1:1/x": "connection refused"} {
-		_, err := Genesis(t.Context(), address, "test-1")
+		_, err := DownloadGenesis(t.Context(), address, "test-1")
 		require.ErrorContains(t, err, want)
 	}
 }

@@ -30,7 +30,7 @@ func IsChainData(name string) bool {
 
 // IsExtraChainDir reports whether a directory next to the data directory is known to hold chain
 // data: the code of CosmWasm and of IBC light clients, or BandChain's oracle scripts.
-func IsChainDirectory(name string) bool {
+func IsExtraChainDir(name string) bool {
 	return strings.Contains(name, "wasm") && !strings.HasPrefix(name, ".") || name == "files"
 }
 
@@ -71,7 +71,7 @@ func layoutOf(name string) *layout {
 
 // targetPath returns the destination of a cleaned path in an archive, relative to the node's home. It returns an empty
 // string for a file that must not be extracted, such as another node's keys or signing state.
-func (l layout) place(name string) string {
+func (l layout) targetPath(name string) string {
 	if !mayBeChainData(name) {
 		return ""
 	}

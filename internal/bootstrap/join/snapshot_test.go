@@ -88,10 +88,10 @@ func publish(t *testing.T, body []byte) string {
 	return s.URL + "/snapshot?token=hidden"
 }
 
-var plenty = Room{Free: 1 << 40, Most: 1 << 40}
+var plenty = DiskSpace{FreeNow: 1 << 40, FreeAfterDeletion: 1 << 40}
 
 // extract returns the files that an archive leaves in and beside its directory.
-func extract(t *testing.T, a Archive, room Room) (map[string]string, Extracted, error) {
+func extract(t *testing.T, a Archive, room DiskSpace) (map[string]string, Extracted, error) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "home")
 	x, failure := a.Extract(t.Context(), dir, room)
@@ -126,7 +126,7 @@ func TestASnapshotBringsChainDataAndNoKeys(t *testing.T) {
 				"data/state.db/1.ldb": "a", "data/state.db/2.ldb": "a", "wasm/code": "b", "ibc_08-wasm/code": "c", "data/upgrade-info.json": "d", "data/blockstore.db/1.ldb": "e",
 			}, files)
 			require.EqualValues(t, len(body), read)
-			require.NoError(t, IsSnapshot(t.Context(), a.URL))
+			require.NoError(t, CheckSnapshotURL(t.Context(), a.URL))
 		})
 	}
 }
@@ -165,7 +165,7 @@ func TestTheLayoutIsDecidedOnceForAnArchive(t *testing.T) {
 		require.ElementsMatch(t, scene.want, slices.Collect(maps.Keys(files)), name)
 		require.ElementsMatch(t, scene.skipped, x.Skipped, name)
 		require.EqualValues(t, len(files)*blockSize, x.Size, name)
-		require.NoError(t, IsSnapshot(t.Context(), a.URL), name)
+		require.NoError(t, CheckSnapshotURL(t.Context(), a.URL), name)
 	}
 }
 
@@ -182,7 +182,7 @@ func TestBadArchivesAreRefused(t *testing.T) {
 		"cut within a file":     {body: whole[:size], want: "is truncated"},
 		"another digest":        {body: flip(whole, size), sha256: Digest(whole), want: "expected " + Digest(whole)},
 		"no data":               {body: pack(t, "osmosisd/data/x", "x"), want: "has no application.db or state.db in any directory"},
-		"a web page":            {body: bytes.Repeat([]byte("<html>"), 1000), want: "is not a snapshot: archive/tar: invalid tar header; " + formatHint},
+		"a web page":            {body: bytes.Repeat([]byte("<html>"), 1000), want: "is not a snapshot: archive/tar: invalid tar header; " + formatAdvice},
 		"an empty file":         {want: "is not a snapshot"},
 		"xz":                    {body: []byte("\xfd7zXZ\x00rest"), want: "unsupported format xz"},
 	}
@@ -196,7 +196,7 @@ func TestBadArchivesAreRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			// An archive that does not fit yet is verified like any other.
-			for _, room := range []Room{plenty, {Most: plenty.Most}} {
+			for _, room := range []DiskSpace{plenty, {FreeAfterDeletion: plenty.FreeAfterDeletion}} {
 				_, _, err := extract(t, Archive{URL: publish(t, scene.body), SHA256: scene.sha256}, room)
 				require.ErrorContains(t, err, scene.want)
 				require.Equal(t, fault.Config, fault.CodeOf(err))
@@ -211,17 +211,17 @@ func TestAnArchiveIsWrittenOnlyAsFarAsThereIsRoom(t *testing.T) {
 	large := strings.Repeat("x", 1<<20)
 	a := Archive{URL: publish(t, compress(t, "lz4", pack(t, "data/application.db/1", "a", "wasm/1", "b", "data/application.db/2", large, "data/state.db/1", "c")))}
 
-	files, x, err := extract(t, a, Room{Free: 64 << 10, Most: 2 << 20})
+	files, x, err := extract(t, a, DiskSpace{FreeNow: 64 << 10, FreeAfterDeletion: 2 << 20})
 	require.NoError(t, err)
-	require.Equal(t, Extracted{Size: 1<<20 + 3*blockSize, HasState: true, Beside: "wasm"}, x)
+	require.Equal(t, Extracted{Size: 1<<20 + 3*blockSize, HasStateDB: true, ExtraDir: "wasm"}, x)
 	require.Equal(t, map[string]string{"data/state.db/1": "c"}, files, "the state database identifies the chain")
 
-	files, x, err = extract(t, a, Room{Most: 2 << 20})
+	files, x, err = extract(t, a, DiskSpace{FreeAfterDeletion: 2 << 20})
 	require.NoError(t, err)
-	require.False(t, x.HasState)
+	require.False(t, x.HasStateDB)
 	require.Empty(t, files)
 
-	_, _, err = extract(t, a, Room{Free: 64 << 10, Most: 512 << 10})
+	_, _, err = extract(t, a, DiskSpace{FreeNow: 64 << 10, FreeAfterDeletion: 512 << 10})
 	require.ErrorIs(t, err, ErrTooLarge)
 	require.ErrorContains(t, err, "it needs at least 1.0 MiB, and 512.0 KiB is available")
 }
@@ -229,7 +229,7 @@ func TestAnArchiveIsWrittenOnlyAsFarAsThereIsRoom(t *testing.T) {
 func TestWhatIsNoSnapshotIsReportedBeforeItIsDownloaded(t *testing.T) {
 	t.Parallel()
 	for want, body := range map[string][]byte{"is not a snapshot: ": []byte("{}"), "has no application.db or state.db": pack(t, "osmosisd/data/x", "x")} {
-		err := IsSnapshot(t.Context(), publish(t, body))
+		err := CheckSnapshotURL(t.Context(), publish(t, body))
 		require.ErrorContains(t, err, want)
 		require.Equal(t, fault.Config, fault.CodeOf(err))
 	}

@@ -16,7 +16,7 @@ import (
 
 const (
 	// minTrustedDepth is how many blocks below the chain's head the search for a trusted block starts, at least.
-	minDepth = 2000
+	minTrustedDepth = 2000
 	// maxTrustedAge is the maximum age of the trusted block. CometBFT's default trust period is a week.
 	maxTrustedAge = 3 * 24 * time.Hour
 	// maxPeers is how many initial peers a node gets. It finds more by peer exchange.
@@ -24,13 +24,13 @@ const (
 )
 
 // TrustedBlock is the trusted block from which a state sync's light client starts.
-type Block struct {
+type TrustedBlock struct {
 	Height int64
 	Hash   string // uppercase hex
 }
 
 // RPCNodes are public RPC nodes of a chain.
-type Nodes struct {
+type RPCNodes struct {
 	ChainID   string
 	Endpoints []chain.Endpoint
 	Client    *comet.Client
@@ -38,17 +38,17 @@ type Nodes struct {
 
 // FindTrustedBlock returns a block for which all nodes report the same hash. It fails if any node does not respond, or reports a
 // different hash.
-func (n Nodes) Trust(ctx context.Context) (block Block, err error) {
+func (n RPCNodes) FindTrustedBlock(ctx context.Context) (block TrustedBlock, err error) {
 	first, last := int64(1), int64(0) // the range of blocks that all nodes have
 	endpointByNodeID := map[string]chain.Endpoint{}
 	for _, endpoint := range n.Endpoints {
-		status, err := n.status(ctx, endpoint)
+		status, err := n.syncedStatus(ctx, endpoint)
 		if err != nil {
 			return block, err
 		}
 		if other, isDuplicate := endpointByNodeID[status.NodeID]; isDuplicate {
 			return block, fault.New(fault.Config, "%s and %s are the same node, so they cannot confirm each other", other, endpoint).
-				Hint("specify two nodes run by different operators")
+				WithAdvice("specify two nodes run by different operators")
 		}
 		endpointByNodeID[status.NodeID] = endpoint
 		first = max(first, status.Earliest)
@@ -59,13 +59,13 @@ func (n Nodes) Trust(ctx context.Context) (block Block, err error) {
 	if last < first {
 		return block, fault.New(fault.Transient, "the RPC nodes have no block in common: "+
 			"one node's blocks start at %d, and another node's end at %d", first, last).
-			Hint("specify other RPC nodes")
+			WithAdvice("specify other RPC nodes")
 	}
 	// The light client can skip forward, but it verifies a snapshot below the trusted block one header at a time, and
 	// gives up after 30 seconds. The trusted block is therefore as old as possible. The oldest tenth of the blocks is
 	// avoided, because the nodes may prune it soon. If the block is older than maxTrustedAge, a block at half the depth
 	// is tried.
-	for depth := max(minDepth, (last-first)/10*9); ; depth /= 2 {
+	for depth := max(minTrustedDepth, (last-first)/10*9); ; depth /= 2 {
 		block.Height = max(first, last-depth)
 		var blockTime time.Time
 		if block.Hash, blockTime, err = n.Client.BlockHash(ctx, n.Endpoints[0], block.Height); err != nil {
@@ -83,31 +83,31 @@ func (n Nodes) Trust(ctx context.Context) (block Block, err error) {
 		if hash != block.Hash {
 			return block, fault.New(fault.Config, "%s and %s disagree about block %d: the first reports hash %.12s... and the second %.12s...",
 				n.Endpoints[0], endpoint, block.Height, block.Hash, hash).
-				Hint("one of the nodes is on a fork or is dishonest; identify that node and replace it with another RPC node")
+				WithAdvice("one of the nodes is on a fork or is dishonest; identify that node and replace it with another RPC node")
 		}
 	}
 	return block, nil
 }
 
 // syncedStatus returns a node's status. It fails if the node is on another chain, or is catching up.
-func (n Nodes) status(ctx context.Context, endpoint chain.Endpoint) (chain.Node, error) {
+func (n RPCNodes) syncedStatus(ctx context.Context, endpoint chain.Endpoint) (chain.Node, error) {
 	status, err := n.Client.Status(ctx, endpoint)
 	switch {
 	case err != nil:
 		return status, err
 	case status.ChainID != n.ChainID:
 		return status, fault.New(fault.Config, "%s is a node of chain %s, not of %s", endpoint, status.ChainID, n.ChainID).
-			Hint("check the node's address and the chain ID")
+			WithAdvice("check the node's address and the chain ID")
 	case status.CatchingUp:
 		return status, fault.New(fault.Transient, "%s is still catching up, at height %d", endpoint, status.Height).
-			Hint("specify another RPC node, or wait until the node is synced")
+			WithAdvice("specify another RPC node, or wait until the node is synced")
 	}
 	return status, nil
 }
 
 // Peers returns initial peers as id@host:port: the RPC nodes themselves, and nodes that they are connected to. It
 // skips an RPC node that does not report its peers.
-func (n Nodes) Peers(ctx context.Context) (result []string) {
+func (n RPCNodes) Peers(ctx context.Context) (result []string) {
 	seenBefore := map[string]bool{}
 	for _, endpoint := range n.Endpoints {
 		peers, _ := n.Client.Peers(ctx, endpoint, maxPeers/len(n.Endpoints))
@@ -123,14 +123,14 @@ func (n Nodes) Peers(ctx context.Context) (result []string) {
 
 // ParseEndpoints parses a comma-separated list of RPC URLs. It requires two distinct URLs, because state sync does not
 // trust a single node.
-func Endpoints(list string) (result []chain.Endpoint, err error) {
+func ParseEndpoints(list string) (result []chain.Endpoint, err error) {
 	seenBefore := map[string]bool{}
 	for text := range strings.SplitSeq(list, ",") {
 		text = strings.TrimRight(strings.TrimSpace(text), "/")
 		if text == "" {
 			continue
 		}
-		u, err := comet.URL(chain.Endpoint(text))
+		u, err := comet.ParseEndpoint(chain.Endpoint(text))
 		if err != nil {
 			return nil, err
 		}
@@ -144,7 +144,7 @@ func Endpoints(list string) (result []chain.Endpoint, err error) {
 	}
 	if len(result) < 2 {
 		return nil, fault.New(fault.Config, "got %d distinct RPC nodes, but joining a chain requires two that agree", len(result)).
-			Hint("specify two comma-separated RPC nodes run by different operators")
+			WithAdvice("specify two comma-separated RPC nodes run by different operators")
 	}
 	return result, nil
 }

@@ -70,14 +70,14 @@ func TestABlockIsTrustedIfBothNodesHaveIt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b, err := Nodes{ChainID: "recorded-1", Endpoints: []chain.Endpoint{node(t), scene.second}, Client: comet.New()}.Trust(t.Context())
+			b, err := RPCNodes{ChainID: "recorded-1", Endpoints: []chain.Endpoint{node(t), scene.second}, Client: comet.New()}.FindTrustedBlock(t.Context())
 			require.Equal(t, scene.code, fault.CodeOf(err))
 			if scene.want != "" {
 				require.ErrorContains(t, err, scene.want)
 				return
 			}
 			require.NoError(t, err)
-			require.Equal(t, Block{Height: 8, Hash: hash}, b)
+			require.Equal(t, TrustedBlock{Height: 8, Hash: hash}, b)
 		})
 	}
 }
@@ -89,14 +89,14 @@ func TestTheTrustedBlockIsOlderThanTheSnapshotsOfAFastChain(t *testing.T) {
 		`"time":"`, `"time":"` + time.Now().UTC().Format(time.RFC3339) + `","recorded":"`,
 	}
 	endpoints := []chain.Endpoint{node(t, fast...), node(t, append(fast, own, other)...)}
-	b, err := Nodes{ChainID: "recorded-1", Endpoints: endpoints, Client: comet.New()}.Trust(t.Context())
+	b, err := RPCNodes{ChainID: "recorded-1", Endpoints: endpoints, Client: comet.New()}.FindTrustedBlock(t.Context())
 	require.NoError(t, err)
 	require.EqualValues(t, 10008, b.Height)
 }
 
 func TestPeersOfBothNodesAreThereOnce(t *testing.T) {
 	t.Parallel()
-	all := Nodes{Endpoints: []chain.Endpoint{node(t), "http://127.0.0.1:1", node(t, own, other)}, Client: comet.New()}.Peers(t.Context())
+	all := RPCNodes{Endpoints: []chain.Endpoint{node(t), "http://127.0.0.1:1", node(t, own, other)}, Client: comet.New()}.Peers(t.Context())
 	require.Len(t, all, 4, "%s", all) // each tells three: itself and two of the same
 	require.Contains(t, all, own+"@127.58.216.1:26656")
 	require.Contains(t, all, other+"@127.58.216.1:26656")
@@ -104,7 +104,7 @@ func TestPeersOfBothNodesAreThereOnce(t *testing.T) {
 
 func TestEndpoints(t *testing.T) {
 	t.Parallel()
-	all, err := Endpoints("https://rpc.example.com/key/, http://10.0.0.7:26657,tcp://node")
+	all, err := ParseEndpoints("https://rpc.example.com/key/, http://10.0.0.7:26657,tcp://node")
 	require.NoError(t, err)
 	require.Equal(t, []chain.Endpoint{"https://rpc.example.com:443/key", "http://10.0.0.7:26657", "http://node:80"}, all)
 	for list, want := range map[string]string{
@@ -112,7 +112,7 @@ func TestEndpoints(t *testing.T) {
 		"http://a,http://a/":    "got 1 distinct RPC nodes",
 		"http://a,node.example": "is not an HTTP URL",
 	} {
-		_, err := Endpoints(list)
+		_, err := ParseEndpoints(list)
 		require.ErrorContains(t, err, want)
 		require.Equal(t, fault.Config, fault.CodeOf(err))
 	}

@@ -60,7 +60,7 @@ func newCasePod(t *testing.T, c nodecases.Case, host int) *casePod {
 	t.Helper()
 	p, peer := &casePod{Config: site(t)}, fmt.Sprint("127.77.20.", host)
 	const daemon = "testdata/fake-daemon.sh"
-	p.Program, p.Init, p.Start, p.Listen = "/bin/sh", []string{daemon, "init"}, []string{daemon, "start"}, fmt.Sprint("127.77.21.", host)
+	p.BinaryName, p.InitArgs, p.StartArgs, p.ListenAddress = "/bin/sh", []string{daemon, "init"}, []string{daemon, "start"}, fmt.Sprint("127.77.21.", host)
 	for i := range p.keys {
 		made, err := genesis.NewKeys(rand.Reader)
 		require.NoError(t, err)
@@ -70,14 +70,14 @@ func newCasePod(t *testing.T, c nodecases.Case, host int) *casePod {
 	}
 	peers := strings.Repeat("0", 40) + "@" + peer + ":26656"
 	if !c.Joiner {
-		peers += "," + string(read(t, p.Genesis, "persistent_peers"))
+		peers += "," + string(read(t, p.GenesisDir, "persistent_peers"))
 	}
-	write(t, p.Genesis+"/persistent_peers", peers)
+	write(t, p.GenesisDir+"/persistent_peers", peers)
 	p.current.Store(&nodecases.Start{})
 	recorded(t, peer, p.answerAsPeer)
 	serveMockOffer(t, peer, nodecases.Height-10)
 	var blocks atomic.Int64
-	recorded(t, p.Listen, func(_, _, _ string) string { return p.answerAsNode(nodecases.Height + blocks.Add(confirmBlocks)) })
+	recorded(t, p.ListenAddress, func(_, _, _ string) string { return p.answerAsNode(nodecases.Height + blocks.Add(blocksToConfirmData)) })
 	if !c.NewVolume {
 		p.useVolume(t)
 	}
@@ -89,14 +89,14 @@ func (p *casePod) useVolume(t *testing.T) {
 	t.Helper()
 	p.mark, p.signed = "previous", nodecases.Signed
 	writeFakeData(t, p.Home, p.mark)
-	network, err := readChain(p.Genesis, "")
+	network, err := readChainInfo(p.GenesisDir, "")
 	require.NoError(t, err)
-	require.NoError(t, claimVolume(p.Home, identity{ConsensusAddress: p.addresses[0], GenesisSHA256: network.digest}))
-	require.NoError(t, raiseState(p.Home, signingState{Height: p.signed, Step: stepPrecommit}))
+	require.NoError(t, claimVolume(p.Home, volumeIdentity{ConsensusAddress: p.addresses[0], GenesisSHA256: network.genesisSHA256}))
+	require.NoError(t, raiseSigningState(p.Home, signingState{Height: p.signed, Step: stepPrecommit}))
 	p.arrange(t, nodecases.Start{})
-	settings, err := p.chooseSettings(quiet)
+	settings, err := p.chooseSettings(discardLogger)
 	require.NoError(t, err)
-	require.NoError(t, settings.succeed(time.Second))
+	require.NoError(t, settings.recordSuccess(time.Second))
 }
 
 func (p *casePod) answerAsPeer(method, height, _ string) string {
@@ -136,8 +136,8 @@ func (p *casePod) daemonID() int {
 func (p *casePod) arrange(t *testing.T, s nodecases.Start) {
 	t.Helper()
 	p.current.Store(&s)
-	private, public := filepath.Join(p.Secrets, genesis.ConsensusEntry), filepath.Join(p.Secrets, publicEntry)
-	for _, path := range []string{private, public, filepath.Join(p.Settings, nodeapi.ResyncEntry(p.Name)), filepath.Join(p.Home, "pid")} {
+	private, public := filepath.Join(p.SecretsDir, genesis.ConsensusEntry), filepath.Join(p.SecretsDir, publicKeyEntry)
+	for _, path := range []string{private, public, filepath.Join(p.SettingsDir, nodeapi.ResyncEntry(p.Name)), filepath.Join(p.Home, "pid")} {
 		require.NoError(t, os.RemoveAll(path))
 	}
 	switch s.Secret {
@@ -148,16 +148,16 @@ func (p *casePod) arrange(t *testing.T, s nodecases.Start) {
 	case nodecases.NoSecret:
 	}
 	if r := s.Request; r.ID != "" {
-		request(t, p.Config, nodeapi.Resync{ID: r.ID, Snapshot: serveArchive(t, r.Source), MinSigningHeight: r.MinSigningHeight})
+		request(t, p.Config, nodeapi.ResyncRequest{ID: r.ID, SnapshotURL: serveArchive(t, r.Source), MinSigningHeight: r.MinSigningHeight})
 	}
 	level := "info"
 	if s.BadSettings {
 		level = fatalText
 	}
-	write(t, p.Settings+"/config.toml", fmt.Sprintf("log_level = %q\n", level))
+	write(t, p.SettingsDir+"/config.toml", fmt.Sprintf("log_level = %q\n", level))
 	p.HaltHeight = s.HaltHeight
 	if s.NewPod {
-		p.Memory = t.TempDir()
+		p.MemoryDir = t.TempDir()
 	}
 }
 
@@ -191,7 +191,7 @@ func (p *casePod) start(t *testing.T, s nodecases.Start) (nodecases.Outcome, str
 	o := nodecases.Observe(fault.CodeOf(cause), log)
 	mark, _ := os.ReadFile(filepath.Join(p.Home, markFile)) // the fake binary restores nothing in a state sync
 	o.NewData = string(mark) != p.mark
-	signed, _, err := lastSigned(p.Home)
+	signed, _, err := readLastSignedHeight(p.Home)
 	require.NoError(t, err)
 	if signed != p.signed {
 		o.Raised = signed

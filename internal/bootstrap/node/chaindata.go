@@ -32,68 +32,68 @@ type dataSupplier struct {
 // is too old to catch up. outdated is not nil if the previous start has failed on such old data.
 //
 // The result is the state sync that the chain binary must perform, or nil if none is needed.
-func (d dataSupplier) supply(ctx context.Context, request nodeapi.Resync, outdated *outdatedError) (*stateSync, error) {
-	if err := d.volume.Withdraw(request.ID); err != nil {
+func (d dataSupplier) ensureData(ctx context.Context, request nodeapi.ResyncRequest, outdated *outdatedDataError) (*stateSync, error) {
+	if err := d.volume.CancelOtherRequests(request.ID); err != nil {
 		return nil, err
 	}
 	result, finished := d.volume.Result(request.ID)
 	switch {
 	case finished:
-		d.volume.Report(result)
+		d.volume.LogStatus(result)
 	case request.ID == "": // Rollcall may have removed its request, and still be waiting for the result
-		d.volume.ReportLast()
-	case d.volume.Verifying(): // the new data is in place, and the node must now show that it works
+		d.volume.LogLastResult()
+	case d.volume.HasUnverifiedData(): // the new data is in place, and the node must now show that it works
 		return nil, nil
 	default:
-		sync, err := d.replace(ctx, request, "")
+		sync, err := d.replaceData(ctx, request, "")
 		if err == nil || ctx.Err() != nil {
 			return sync, err
 		}
-		if err := d.volume.Refuse(request.ID, err); err != nil {
+		if err := d.volume.FailRequest(request.ID, err); err != nil {
 			return nil, err
 		}
 	}
-	sync, err := d.supplyWithoutRequest(ctx, request.ID != "", outdated)
-	if sync != nil || err != nil || d.volume.Verifying() {
+	sync, err := d.ensureDataWithoutRequest(ctx, request.ID != "", outdated)
+	if sync != nil || err != nil || d.volume.HasUnverifiedData() {
 		return sync, err
 	}
-	return nil, d.volume.KeepData()
+	return nil, d.volume.KeepCurrentData()
 }
 
 // ensureDataWithoutRequest fills an empty volume or replaces outdated data. hasRequest is true if the ConfigMap still
 // has a finished resync request. Rollcall may then be waiting for that request's result, so no state sync is started
 // merely to save time.
-func (d dataSupplier) supplyWithoutRequest(ctx context.Context, hasRequest bool, outdated *outdatedError) (*stateSync, error) {
+func (d dataSupplier) ensureDataWithoutRequest(ctx context.Context, hasRequest bool, outdated *outdatedDataError) (*stateSync, error) {
 	switch {
 	case outdated != nil: // without a request nothing may be deleted, so the data is moved aside
-		sync, err := d.replace(ctx, nodeapi.Resync{}, fmt.Sprint("height-", outdated.height))
+		sync, err := d.replaceData(ctx, nodeapi.ResyncRequest{}, fmt.Sprint("height-", outdated.height))
 		if err != nil {
 			err = fmt.Errorf("%w, and state sync is impossible: %w", outdated, err)
 		}
 		return sync, err
-	case d.volume.Verifying():
+	case d.volume.HasUnverifiedData():
 		return nil, nil
-	case d.volume.Empty():
-		return d.fill(ctx)
+	case d.volume.IsEmpty():
+		return d.fillEmptyVolume(ctx)
 	case hasRequest:
 		return nil, nil
 	}
-	if sync := d.skipOutdatedBlocks(ctx); sync != nil {
+	if sync := d.stateSyncInsteadOfReplay(ctx); sync != nil {
 		return sync, nil
 	}
 	// A failed attempt to prepare a state sync may have moved the data aside. This call moves the data back.
-	return nil, d.volume.Withdraw("")
+	return nil, d.volume.CancelOtherRequests("")
 }
 
 // fillEmptyVolume gets chain data for an empty volume. Without an archive or a state sync, the node replays the chain from its
 // genesis.
-func (d dataSupplier) fill(ctx context.Context) (*stateSync, error) {
+func (d dataSupplier) fillEmptyVolume(ctx context.Context) (*stateSync, error) {
 	if d.config.Join.ChainID != "" {
-		return d.replace(ctx, nodeapi.Resync{Snapshot: d.config.Join.Snapshot, SHA256: d.config.Join.SnapshotSHA256}, "")
+		return d.replaceData(ctx, nodeapi.ResyncRequest{SnapshotURL: d.config.Join.SnapshotURL, SHA256: d.config.Join.SnapshotSHA256}, "")
 	}
 	siblings := d.local.querySiblings(ctx)
 	if siblings.checkCatchUp(0) != nil { // an upgrade or pruning prevents a replay from the genesis
-		sync, err := d.replace(ctx, nodeapi.Resync{}, "")
+		sync, err := d.replaceData(ctx, nodeapi.ResyncRequest{}, "")
 		if err == nil || ctx.Err() != nil {
 			return sync, err
 		}
@@ -109,20 +109,20 @@ func (d dataSupplier) fill(ctx context.Context) (*stateSync, error) {
 
 // replaceData installs the request's archive, or prepares a state sync. If request is empty, the previous data is moved to
 // a directory named backupName, or is deleted if backupName is empty.
-func (d dataSupplier) replace(ctx context.Context, request nodeapi.Resync, backupName string) (*stateSync, error) {
-	if request.Snapshot != "" {
+func (d dataSupplier) replaceData(ctx context.Context, request nodeapi.ResyncRequest, backupName string) (*stateSync, error) {
+	if request.SnapshotURL != "" {
 		d.log.Info("downloading the snapshot")
-		backends, err := d.backends(ctx)
+		backends, err := d.configuredBackends(ctx)
 		if err != nil {
 			return nil, err
 		}
-		expected := resync.Chain{ID: d.local.chainID, OnlyPeers: d.config.Join.ChainID == "", Backends: backends}
+		expected := resync.ExpectedChain{ID: d.local.chainID, NodesAreOnlyPeers: d.config.Join.ChainID == "", Backends: backends}
 		for _, host := range d.local.peerHosts {
-			expected.Nodes = append(expected.Nodes, rpcOf(host))
+			expected.RPCNodes = append(expected.RPCNodes, rpcEndpointOf(host))
 		}
-		return nil, d.volume.FromArchive(ctx, request, expected)
+		return nil, d.volume.ReplaceFromArchive(ctx, request, expected)
 	}
-	source, err := d.findSource(ctx, request)
+	source, err := d.findTrustSource(ctx, request)
 	if err != nil {
 		return nil, err
 	}
@@ -130,17 +130,17 @@ func (d dataSupplier) replace(ctx context.Context, request nodeapi.Resync, backu
 	if err != nil {
 		return nil, err
 	}
-	return d.stateSyncFrom(source, chunkDir, request.ID), nil
+	return d.newStateSync(source, chunkDir, request.ID), nil
 }
 
 // newStateSync returns a state sync that stores snapshot chunks in chunkDir. requestID is empty without a request.
-func (d dataSupplier) stateSyncFrom(source trustSource, chunkDir, requestID string) *stateSync {
-	d.log.Info("joining by state sync", "trustedHeight", source.trusted.Height, "trustedHash", source.trusted.Hash)
+func (d dataSupplier) newStateSync(source trustSource, chunkDir, requestID string) *stateSync {
+	d.log.Info("joining by state sync", "trustedHeight", source.trustedBlock.Height, "trustedHash", source.trustedBlock.Hash)
 	settings := map[string]any{
 		"enable":       true,
-		"rpc_servers":  strings.Join(source.rpc, ","),
-		"trust_height": source.trusted.Height,
-		"trust_hash":   source.trusted.Hash,
+		"rpc_servers":  strings.Join(source.rpcServers, ","),
+		"trust_height": source.trustedBlock.Height,
+		"trust_hash":   source.trustedBlock.Hash,
 		"temp_dir":     chunkDir,
 	}
 	config := map[string]any{"statesync": settings}
@@ -150,37 +150,37 @@ func (d dataSupplier) stateSyncFrom(source trustSource, chunkDir, requestID stri
 		// round trips for each block. A short flush timeout makes those round trips faster.
 		config["p2p"] = map[string]any{"flush_throttle_timeout": "10ms"}
 	}
-	return &stateSync{volume: d.volume, id: requestID, settings: config, searchTimeout: 2 * d.config.Wait}
+	return &stateSync{volume: d.volume, requestID: requestID, settings: config, searchTimeout: 2 * d.config.PeerTimeout}
 }
 
 // configuredBackends returns the database backends that the node's settings specify. It returns none if a flag or an
 // environment variable may override the settings.
-func (d dataSupplier) backends(ctx context.Context) (join.Backends, error) {
-	overrides := strings.ToLower(strings.Join(slices.Concat(d.config.Start, os.Environ()), " "))
+func (d dataSupplier) configuredBackends(ctx context.Context) (join.Backends, error) {
+	overrides := strings.ToLower(strings.Join(slices.Concat(d.config.StartArgs, os.Environ()), " "))
 	if strings.Contains(overrides, "db_backend") || strings.Contains(overrides, "db-backend") {
 		return join.Backends{}, nil
 	}
-	if err := d.config.makeDefaults(ctx, d.binary, d.local.chainID, nil); err != nil {
+	if err := d.config.writeDefaultConfig(ctx, d.binary, d.local.chainID, nil); err != nil {
 		return join.Backends{}, err
 	}
-	return resync.ConfiguredBackends(filepath.Join(d.config.defaultsDir(), "config"), d.config.Settings), nil
+	return resync.ConfiguredBackends(filepath.Join(d.config.defaultsDir(), "config"), d.config.SettingsDir), nil
 }
 
 // trustSource holds the trusted block and the RPC servers with which CometBFT's light client verifies a snapshot.
 type trustSource struct {
-	trusted join.Block
-	rpc     []string
+	trustedBlock join.TrustedBlock
+	rpcServers   []string
 }
 
 // findTrustSource returns the trusted block and the RPC servers for a state sync. On a chain that Rollcall has created,
 // they come from the network's other nodes. On a chain that the node joins, they come from public RPC nodes.
-func (d dataSupplier) findSource(ctx context.Context, request nodeapi.Resync) (trustSource, error) {
+func (d dataSupplier) findTrustSource(ctx context.Context, request nodeapi.ResyncRequest) (trustSource, error) {
 	if d.config.Join.ChainID == "" {
 		return d.awaitSnapshot(ctx, request)
 	}
-	trusted, err := join.Nodes{ChainID: d.config.Join.ChainID, Endpoints: d.config.Join.RPC, Client: comet.New()}.Trust(ctx)
+	trusted, err := join.RPCNodes{ChainID: d.config.Join.ChainID, Endpoints: d.config.Join.RPC, Client: comet.New()}.FindTrustedBlock(ctx)
 	if err != nil {
 		return trustSource{}, fmt.Errorf("find a trusted block: %w", err)
 	}
-	return trustSource{trusted: trusted, rpc: d.local.peerHosts}, nil
+	return trustSource{trustedBlock: trusted, rpcServers: d.local.peerHosts}, nil
 }

@@ -15,16 +15,16 @@ import (
 func TestAStateSyncSearchesForTwiceTheWait(t *testing.T) {
 	t.Parallel()
 	provider := chains.Endpoint(fakeProvider(t, func(string, string) int { return 0 }, `"earliest_block_height":"1"`, `"earliest_block_height":"8"`))
-	v, err := resync.Open(t.TempDir(), quiet)
+	v, err := resync.Open(t.TempDir(), discardLogger)
 	require.NoError(t, err)
-	d := dataSupplier{config: Config{Wait: time.Minute, Join: Join{ChainID: "recorded-1", RPC: []chains.Endpoint{provider}}}, volume: v, log: quiet}
-	y, err := d.replace(t.Context(), nodeapi.Resync{}, "")
+	d := dataSupplier{config: Config{PeerTimeout: time.Minute, Join: Join{ChainID: "recorded-1", RPC: []chains.Endpoint{provider}}}, volume: v, log: discardLogger}
+	y, err := d.replaceData(t.Context(), nodeapi.ResyncRequest{}, "")
 	require.NoError(t, err)
 
 	var seen symptoms
-	seen.sync.Searching = true
+	seen.stateSync.Searching = true
 	searchAt := func(second int64) error {
-		_, err := y.observe(sample{at: time.Unix(second, 0)}, seen, "validator-0")
+		_, err := y.checkProgress(sample{takenAt: time.Unix(second, 0)}, seen, "validator-0")
 		return err
 	}
 	require.NoError(t, searchAt(0))

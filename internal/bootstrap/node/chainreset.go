@@ -16,13 +16,13 @@ import (
 
 const (
 	// maxConcurrentComparisons limits how many peers are asked for a block at the same time.
-	comparedPeers = 8
+	maxConcurrentComparisons = 8
 	// compareTimeout limits each round of requests. Retries against a public RPC node could otherwise take much
 	// longer.
 	compareTimeout = 3 * time.Second
 	// maxOrdinaryRestartAge separates an ordinary restart from a long downtime. If the volume's last block is younger,
 	// the node does not wait for its peers to come up.
-	restartAge = time.Minute
+	maxOrdinaryRestartAge = time.Minute
 )
 
 // checkChainNotReset returns an error if the volume has chain data from before a chain reset. A chain that restarts
@@ -30,7 +30,7 @@ const (
 // valid on it, and halt every validator that receives them.
 //
 // Only a peer's block can prove a reset, so the node starts if its peers are down or have no block to compare.
-func (c Config) refusePreviousHistory(ctx context.Context, local localNode) error {
+func (c Config) checkChainNotReset(ctx context.Context, local localNode) error {
 	head, err := resync.ReadHead(c.Home)
 	if err != nil {
 		return nil //nolint:nilerr // the volume is empty or has another backend, or the chain binary reports the damage
@@ -41,8 +41,8 @@ func (c Config) refusePreviousHistory(ctx context.Context, local localNode) erro
 	var maxWait time.Duration
 	// When all nodes start together, no peer responds yet. A validator of the genesis must start anyway, because the
 	// chain needs it for its first blocks. Every other node waits until a peer has a block to compare.
-	if !local.inGenesis && !local.usesPublicRPC() && time.Since(head.Time) > restartAge {
-		maxWait = min(c.Settle, c.Wait)
+	if !local.inGenesis && !local.usesPublicRPC() && time.Since(head.Time) > maxOrdinaryRestartAge {
+		maxWait = min(c.DNSSettleTime, c.PeerTimeout)
 	}
 	peersOnNewerHistory, sameHistoryCount := local.compareHistories(ctx, head, local.awaitBlocks(ctx, maxWait))
 	if len(peersOnNewerHistory) > 0 { // ask again with a longer timeout, so that a refusal does not rest on the fastest peers alone
@@ -56,8 +56,8 @@ func (c Config) refusePreviousHistory(ctx context.Context, local localNode) erro
 	}
 	return fault.New(fault.Refused, "the volume of %s belongs to a previous history of chain %s: "+
 		"it ends with block %d of %s, and the chain on %s has replaced that block",
-		c.Name, local.chainID, head.Height, head.Time.UTC().Format(time.RFC3339), fault.Names(peersOnNewerHistory)).
-		Hint("if the chain was reset on purpose, delete the PersistentVolumeClaim and the pod of %s; "+
+		c.Name, local.chainID, head.Height, head.Time.UTC().Format(time.RFC3339), fault.JoinNames(peersOnNewerHistory)).
+		WithAdvice("if the chain was reset on purpose, delete the PersistentVolumeClaim and the pod of %s; "+
 			"otherwise keep this volume, stop the nodes of the newer history, and delete their claims", c.Name)
 }
 
@@ -67,7 +67,7 @@ func (n localNode) awaitBlocks(ctx context.Context, maxWait time.Duration) []pee
 	if n.usesPublicRPC() {
 		gracePeriod = publicSlowPeerGrace
 	}
-	for range ticks(ctx, pollEvery) {
+	for range ticks(ctx, pollInterval) {
 		if peers := n.peersWithBlocks(ctx, gracePeriod); len(peers) > 0 || !time.Now().Before(deadline) {
 			return peers
 		}
@@ -80,7 +80,7 @@ func (n localNode) awaitBlocks(ctx context.Context, maxWait time.Duration) []pee
 func (n localNode) peersWithBlocks(ctx context.Context, gracePeriod time.Duration) []peer {
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
-	peers, _ := n.queryPeersWithin(ctx, n.client(), gracePeriod) // a peer that does not respond is no evidence
+	peers, _ := n.queryPeersWithin(ctx, n.rpcClient(), gracePeriod) // a peer that does not respond is no evidence
 	return slices.DeleteFunc(peers, func(p peer) bool { return p.Height <= max(1, n.initialHeight) })
 }
 
@@ -89,8 +89,8 @@ func (n localNode) peersWithBlocks(ctx context.Context, gracePeriod time.Duratio
 func (n localNode) compareHistories(ctx context.Context, head resync.Head, peers []peer) (peersOnNewerHistory []string, sameHistoryCount int) {
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
-	client, ownHead := n.client(), chains.Node{Height: head.Height, BlockTime: head.Time}
-	histories := concurrent.Map(peers, comparedPeers, func(p peer) chains.History {
+	client, ownHead := n.rpcClient(), chains.Node{Height: head.Height, BlockTime: head.Time}
+	histories := concurrent.Map(peers, maxConcurrentComparisons, func(p peer) chains.HistoryComparison {
 		return chains.CompareHistory(ownHead, p.Node, func(height int64) (time.Time, error) {
 			_, blockTime, err := client.BlockHash(ctx, p.rpc, height)
 			return blockTime, err

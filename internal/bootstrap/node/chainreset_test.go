@@ -75,7 +75,7 @@ var historyHosts atomic.Int32
 func addSibling(t *testing.T, c Config) string {
 	t.Helper()
 	host := fmt.Sprint("127.77.31.", historyHosts.Add(1)%250+1)
-	write(t, c.Genesis+"/persistent_peers", string(read(t, c.Genesis, "persistent_peers"))+","+strings.Repeat("0", 40)+"@"+host+":26656")
+	write(t, c.GenesisDir+"/persistent_peers", string(read(t, c.GenesisDir, "persistent_peers"))+","+strings.Repeat("0", 40)+"@"+host+":26656")
 	return host
 }
 
@@ -104,7 +104,7 @@ func TestAVolumeOfAPreviousHistoryIsRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := site(t)
-			c.Unguarded = true
+			c.SkipDoubleSignGuard = true
 			addSibling(t, c) // it is down
 			for _, s := range scene.siblings {
 				recorded(t, addSibling(t, c), s.answer)
@@ -129,16 +129,16 @@ func TestOnePublicNodeDoesNotRefuseAVolume(t *testing.T) {
 	for _, want := range []fault.Code{fault.OK, fault.Refused} {
 		host := addSibling(t, c)
 		recorded(t, host, fakeBlocks{afterReset, 1, 30}.answer)
-		s.peerHosts = append(s.peerHosts, string(rpcOf(host)))
-		require.Equal(t, want, fault.CodeOf(c.refusePreviousHistory(t.Context(), s)), "%d public nodes", len(s.peerHosts))
+		s.peerHosts = append(s.peerHosts, string(rpcEndpointOf(host)))
+		require.Equal(t, want, fault.CodeOf(c.checkChainNotReset(t.Context(), s)), "%d public nodes", len(s.peerHosts))
 	}
 }
 
 func TestALeftoverVolumeWaitsForTheGenesisNodesOfAColdStart(t *testing.T) {
 	t.Parallel()
 	c := site(t)
-	c.Unguarded, c.Wait, c.Settle = true, time.Minute, time.Minute
-	write(t, c.Genesis+"/persistent_peers", "") // the node is not in the genesis
+	c.SkipDoubleSignGuard, c.PeerTimeout, c.DNSSettleTime = true, time.Minute, time.Minute
+	write(t, c.GenesisDir+"/persistent_peers", "") // the node is not in the genesis
 	var requests atomic.Int32
 	recorded(t, addSibling(t, c), func(method, height, _ string) string {
 		if requests.Add(1) < 4 {
@@ -154,8 +154,8 @@ func TestALeftoverVolumeWaitsForTheGenesisNodesOfAColdStart(t *testing.T) {
 func TestAnOldVolumeOutsideTheGenesisStartsWhenNoSiblingDoes(t *testing.T) {
 	t.Parallel()
 	c := site(t)
-	c.Unguarded = true
-	write(t, c.Genesis+"/persistent_peers", "")
+	c.SkipDoubleSignGuard = true
+	write(t, c.GenesisDir+"/persistent_peers", "")
 	addSibling(t, c)
 	fakeBlocks{beforeReset, 1, 748}.store(t, c.Home)
 	_, err := run(t, c)
@@ -168,8 +168,8 @@ func TestAStateSyncDoesNotReplaceAVolumeOfAPreviousHistory(t *testing.T) {
 	const offered = 5000
 	for history, refused := range map[fakeHistory]bool{beforeReset: true, afterReset: false} {
 		c := site(t)
-		c.Unguarded = true
-		write(t, filepath.Join(c.Settings, nodeapi.SyncModeEntry), nodeapi.SyncFastest)
+		c.SkipDoubleSignGuard = true
+		write(t, filepath.Join(c.SettingsDir, nodeapi.SyncModeEntry), nodeapi.SyncFastest)
 		host := addSibling(t, c)
 		recorded(t, host, fakeBlocks{afterReset, 1, offered + 10}.answer)
 		serveMockOffer(t, host, offered)

@@ -25,9 +25,9 @@ import (
 
 const (
 	// commitsToSearch is how many of the newest commits the guard searches for a vote.
-	guardCommits   = 20
-	requestTimeout = 2 * time.Second
-	retryEvery     = time.Second
+	commitsToSearch = 20
+	requestTimeout  = 2 * time.Second
+	retryInterval   = time.Second
 	// slowPeerGrace is how long the other peers may take once a synced peer has responded.
 	slowPeerGrace = 300 * time.Millisecond
 	// publicSlowPeerGrace replaces slowPeerGrace for public RPC nodes.
@@ -36,8 +36,8 @@ const (
 
 // These errors mean that the search of a peer has found no vote by the key, but could not cover all recent blocks.
 var (
-	errPartial = errors.New("its answer is incomplete")
-	errPruned  = errors.New("it has only some of the latest blocks")
+	errIncompleteAnswer = errors.New("its answer is incomplete")
+	errPruned           = errors.New("it has only some of the latest blocks")
 )
 
 // localNode describes the node in this pod: its consensus key, its chain, and the peers that it can query.
@@ -45,10 +45,10 @@ type localNode struct {
 	// name is the pod's name, and address is the consensus address of its key.
 	name, address, chainID string
 	// lastSignedHeight is the height in the volume's signing state for this key; 0 if it has none.
-	lastSigned int64
+	lastSignedHeight int64
 	// wasOnRemoteSigner is true if a remote signer has used the key since this volume last did. The volume's signing
 	// state then does not show the key's last vote.
-	returning bool
+	wasOnRemoteSigner bool
 	// inGenesis is true for a validator of the genesis. At the chain's first start it has no peer to ask, and must
 	// start anyway.
 	inGenesis bool
@@ -58,7 +58,7 @@ type localNode struct {
 	initialHeight int64
 	// resyncRequest is the request to replace the node's chain data whose minimum signing height must be applied. It is
 	// the zero value if there is no such request.
-	request nodeapi.Resync
+	resyncRequest nodeapi.ResyncRequest
 }
 
 // peer is a node of the same chain that has reported its status.
@@ -76,34 +76,34 @@ type peer struct {
 // restarting together), or it is a validator of the genesis. Any other node retries until the timeout. If a synced peer
 // responds but its answer is incomplete, every node retries.
 func (n localNode) checkDoubleSign(ctx context.Context, timeout time.Duration, log *slog.Logger) error {
-	client := n.client() // it caches commits, so each attempt continues the previous one
+	client := n.rpcClient() // it caches commits, so each attempt continues the previous one
 	var incompleteErr error
 	deadline := time.Now().Add(timeout)
-	return retry.Do(ctx, retry.WithMaxDuration(timeout, retry.NewConstant(retryEvery)), func(ctx context.Context) error {
-		err := n.search(ctx, client)
+	return retry.Do(ctx, retry.WithMaxDuration(timeout, retry.NewConstant(retryInterval)), func(ctx context.Context) error {
+		err := n.searchForOtherSigner(ctx, client)
 		// An incomplete answer keeps the node from starting. For public RPC nodes, that also holds if a later attempt
 		// gets no answer, because they are presumably still running. The network's own nodes may have been stopped
 		// since, so only the latest attempt counts for them.
-		if errors.Is(err, errPartial) {
+		if errors.Is(err, errIncompleteAnswer) {
 			incompleteErr = err
 		} else if !n.usesPublicRPC() {
 			incompleteErr = nil
 		}
 		switch {
-		case err == nil || fault.Is(err, fault.Refused):
+		case err == nil || fault.HasCode(err, fault.Refused):
 			return err
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case incompleteErr != nil:
-			return retry.RetryableError(n.unverifiedError(incompleteErr))
-		case errors.Is(err, comet.ErrRateLimited) && time.Until(deadline) > 2*retryEvery: // retry
-		case n.lastSigned > 0 && !n.returning:
+			return retry.RetryableError(n.inconclusiveSearchError(incompleteErr))
+		case errors.Is(err, comet.ErrRateLimited) && time.Until(deadline) > 2*retryInterval: // retry
+		case n.lastSignedHeight > 0 && !n.wasOnRemoteSigner:
 			log.Warn("no peer can report whether the key signs elsewhere: starting from the volume's signing state",
-				"validator", n.name, "lastSigned", n.lastSigned, "error", err)
+				"validator", n.name, "lastSigned", n.lastSignedHeight, "error", err)
 			return nil
-		case fault.Is(err, fault.Config):
+		case fault.HasCode(err, fault.Config):
 			return err
-		case n.inGenesis && !n.returning:
+		case n.inGenesis && !n.wasOnRemoteSigner:
 			log.Info("no peer can report whether the key signs elsewhere: assuming that this is the network's first start",
 				"validator", n.name)
 			return nil
@@ -113,14 +113,14 @@ func (n localNode) checkDoubleSign(ctx context.Context, timeout time.Duration, l
 	})
 }
 
-func (n localNode) unverifiedError(cause error) error {
+func (n localNode) inconclusiveSearchError(cause error) error {
 	advice := "start or resync another validator's node"
 	if n.usesPublicRPC() {
 		advice = "add an RPC node without such a limit to --rpc"
 	}
 	return fault.New(fault.Transient, "cannot rule out that the key of %s signs elsewhere: %s",
-		n.name, fault.Clip(cause.Error(), maxCause)).
-		Hint("the container tries again; if this persists, %s, or, "+
+		n.name, fault.Truncate(cause.Error(), maxCauseBytes)).
+		WithAdvice("the container tries again; if this persists, %s, or, "+
 			"only if no other process has the key, add --double-sign-guard=false to rollcall-node run", advice)
 }
 
@@ -130,39 +130,39 @@ func (n localNode) usesPublicRPC() bool { return slices.ContainsFunc(n.peerHosts
 func isURL(host string) bool { return strings.Contains(host, "://") }
 
 // rpcClient returns an RPC client for the peers. Public RPC nodes get the client's settings for third-party endpoints
-// (see comet.Witnesses).
-func (n localNode) client() *comet.Client {
+// (see comet.WithWitnesses).
+func (n localNode) rpcClient() *comet.Client {
 	if !n.usesPublicRPC() {
 		return comet.New(comet.WithTimeout(requestTimeout))
 	}
 	var endpoints []chains.Endpoint
 	for _, host := range n.peerHosts {
-		endpoints = append(endpoints, rpcOf(host))
+		endpoints = append(endpoints, rpcEndpointOf(host))
 	}
-	return comet.New(comet.Witnesses(endpoints...))
+	return comet.New(comet.WithWitnesses(endpoints...))
 }
 
 // searchForOtherSigner returns nil if a synced peer shows that no other process uses the key. It returns a fault.Refused error if
 // another process uses the key, and any other error if no peer can answer the question.
-func (n localNode) search(ctx context.Context, client *comet.Client) error {
+func (n localNode) searchForOtherSigner(ctx context.Context, client *comet.Client) error {
 	peers, queryErr := n.queryPeers(ctx, client)
-	err := n.searchAmong(ctx, client, peers)
-	inconclusive := errors.Is(err, errPartial) || errors.Is(err, errPruned)
+	err := n.searchPeers(ctx, client, peers)
+	inconclusive := errors.Is(err, errIncompleteAnswer) || errors.Is(err, errPruned)
 	if inconclusive && len(peers) < len(n.peerHosts) { // a slower peer may give a complete response
 		allPeers, _ := n.queryPeersWithin(ctx, client, time.Minute) // longer than the timeout of any request
 		slowerPeers := slices.DeleteFunc(allPeers, func(p peer) bool {
 			return slices.ContainsFunc(peers, func(searched peer) bool { return searched.rpc == p.rpc })
 		})
-		slowerErr := n.searchAmong(ctx, client, slowerPeers)
-		if slowerErr == nil || fault.Is(slowerErr, fault.Refused) {
+		slowerErr := n.searchPeers(ctx, client, slowerPeers)
+		if slowerErr == nil || fault.HasCode(slowerErr, fault.Refused) {
 			return slowerErr
 		}
 		err = errors.Join(err, slowerErr)
 	}
 	switch {
-	case err == nil || fault.Is(err, fault.Refused):
+	case err == nil || fault.HasCode(err, fault.Refused):
 		return err
-	case errors.Is(err, errPruned) && !errors.Is(err, errPartial):
+	case errors.Is(err, errPruned) && !errors.Is(err, errIncompleteAnswer):
 		// Pruned blocks are tolerated, because an active signer would also appear in the newest blocks.
 		return nil
 	}
@@ -170,16 +170,16 @@ func (n localNode) search(ctx context.Context, client *comet.Client) error {
 }
 
 // searchPeers queries the peers in order, until a synced peer gives a complete response or any peer shows a vote.
-func (n localNode) searchAmong(ctx context.Context, client *comet.Client, peers []peer) (err error) {
+func (n localNode) searchPeers(ctx context.Context, client *comet.Client, peers []peer) (err error) {
 	for _, p := range peers {
 		if p.Address == n.address {
 			return fault.New(fault.Refused, "refusing to start %s: consensus key %s is loaded by the node at %s", n.name, n.address, p.name).
-				Hint("stop one of the two nodes permanently, or give that node another key")
+				WithAdvice("stop one of the two nodes permanently, or give that node another key")
 		}
 	}
 	for _, p := range peers {
 		peerErr := n.searchPeer(ctx, client, p)
-		if peerErr == nil || fault.Is(peerErr, fault.Refused) {
+		if peerErr == nil || fault.HasCode(peerErr, fault.Refused) {
 			return peerErr
 		}
 		err = errors.Join(peerErr, err)
@@ -189,36 +189,36 @@ func (n localNode) searchAmong(ctx context.Context, client *comet.Client, peers 
 
 // searchPeer returns nil if the peer shows that no other process uses the key.
 func (n localNode) searchPeer(ctx context.Context, client *comet.Client, p peer) error {
-	voteHeight, err := n.lastVote(ctx, client, p)
+	voteHeight, err := n.lastVoteHeight(ctx, client, p)
 	switch {
-	case voteHeight > n.lastSigned:
+	case voteHeight > n.lastSignedHeight:
 		return n.signsElsewhereError(voteHeight, p)
 	case p.CatchingUp:
 		return fmt.Errorf("%s is still catching up, at height %d", p.name, p.Height)
-	case n.returning && (err == nil || errors.Is(err, errPruned)):
+	case n.wasOnRemoteSigner && (err == nil || errors.Is(err, errPruned)):
 		err = cmp.Or(n.requireInValidatorSet(ctx, client, p), err)
 	}
 	switch {
-	case err == nil || fault.Is(err, fault.Refused):
+	case err == nil || fault.HasCode(err, fault.Refused):
 		return err
 	case errors.Is(err, errPruned):
 		return fmt.Errorf("%s: %w", p.name, err)
 	}
-	return fmt.Errorf("%s responds, but %w: %s", p.name, errPartial, err.Error())
+	return fmt.Errorf("%s responds, but %w: %s", p.name, errIncompleteAnswer, err.Error())
 }
 
 func (n localNode) signsElsewhereError(voteHeight int64, p peer) error {
 	const ifHalted = "for a halted chain, see images/rollcall-node/README.md#double-sign-guard"
-	if n.lastSigned == 0 {
+	if n.lastSignedHeight == 0 {
 		return fault.New(fault.Refused, "refusing to start %s: consensus key %s signed block %d (current height %d), "+
 			"but this volume has never signed", n.name, n.address, voteHeight, p.Height).
-			Hint("if another process uses the key, stop that process; if the volume was lost, "+
-				"the node starts after %d blocks without a signature from the key; %s", guardCommits, ifHalted)
+			WithAdvice("if another process uses the key, stop that process; if the volume was lost, "+
+				"the node starts after %d blocks without a signature from the key; %s", commitsToSearch, ifHalted)
 	}
 	return fault.New(fault.Refused, "refusing to start %s: consensus key %s signed block %d (current height %d), "+
-		"but this volume last signed at height %d", n.name, n.address, voteHeight, p.Height, n.lastSigned).
-		Hint("another process uses the key, or this volume is an older copy; stop the other signer permanently; "+
-			"this node starts after %d blocks without a signature from the key; %s", guardCommits, ifHalted)
+		"but this volume last signed at height %d", n.name, n.address, voteHeight, p.Height, n.lastSignedHeight).
+		WithAdvice("another process uses the key, or this volume is an older copy; stop the other signer permanently; "+
+			"this node starts after %d blocks without a signature from the key; %s", commitsToSearch, ifHalted)
 }
 
 // requireInValidatorSet returns an error if the key is not in the validator set. It applies to a key that is moved back
@@ -232,7 +232,7 @@ func (n localNode) requireInValidatorSet(ctx context.Context, client *comet.Clie
 	if _, inSet := set.Find(n.address); inSet {
 		return nil
 	}
-	return handedOver(n.name, n.address, n.lastSigned)
+	return keyHandedOverError(n.name, n.address, n.lastSignedHeight)
 }
 
 // queryPeers requests the status of all hosts concurrently. It returns the peers that are on this chain, highest
@@ -269,7 +269,7 @@ collect:
 			break collect
 		case a := <-answers:
 			switch {
-			case fault.Is(a.err, fault.Config):
+			case fault.HasCode(a.err, fault.Config):
 				otherChainErr = a.err
 			case a.err != nil:
 				hostErrs = errors.Join(hostErrs, a.err)
@@ -287,7 +287,7 @@ collect:
 
 // statusOf requests one host's status. The error is a fault.Config if the host is on another chain.
 func statusOf(ctx context.Context, client *comet.Client, host, chainID string) (p peer, err error) {
-	p = peer{name: host, rpc: rpcOf(host)}
+	p = peer{name: host, rpc: rpcEndpointOf(host)}
 	if isURL(host) {
 		p.name = p.rpc.String() // without the API key that the URL may have
 	}
@@ -299,7 +299,7 @@ func statusOf(ctx context.Context, client *comet.Client, host, chainID string) (
 }
 
 // rpcEndpointOf returns a host's RPC endpoint. A URL is used as it is, and a DNS name gets the default port.
-func rpcOf(host string) chains.Endpoint {
+func rpcEndpointOf(host string) chains.Endpoint {
 	if isURL(host) {
 		return chains.Endpoint(host)
 	}
@@ -308,19 +308,19 @@ func rpcOf(host string) chains.Endpoint {
 
 // lastVoteHeight searches a peer for the key's newest vote above the volume's signing state, and returns the vote's
 // height. It returns 0 if it finds no vote, with an error if it could not search all recent heights.
-func (n localNode) lastVote(ctx context.Context, client *comet.Client, p peer) (int64, error) {
+func (n localNode) lastVoteHeight(ctx context.Context, client *comet.Client, p peer) (int64, error) {
 	// First search the votes of the current consensus round. A signer that stopped moments ago, or that halted the
 	// chain by stopping, has votes that are not in any commit yet. Most errors of this query are ignored, because many
 	// public RPC nodes disable it, and a node that executes a long block does not answer it. Only a rate limit makes
 	// the search count as incomplete.
-	pendingVoteHeight, rateLimitErr := client.PendingVote(ctx, p.rpc, p.Height, n.address)
-	if pendingVoteHeight > n.lastSigned {
+	pendingVoteHeight, rateLimitErr := client.PendingVoteHeight(ctx, p.rpc, p.Height, n.address)
+	if pendingVoteHeight > n.lastSignedHeight {
 		return pendingVoteHeight, nil
 	}
 	if !errors.Is(rateLimitErr, comet.ErrRateLimited) {
 		rateLimitErr = nil
 	}
-	first, last := searchRange(max(n.initialHeight, n.lastSigned+1), p.Height)
+	first, last := searchRange(max(n.initialHeight, n.lastSignedHeight+1), p.Height)
 	for height := last; height >= first; height-- {
 		if height < p.Earliest {
 			return 0, cmp.Or(rateLimitErr, errPruned)
@@ -342,14 +342,14 @@ func (n localNode) lastVote(ctx context.Context, client *comet.Client, p peer) (
 // latest block is excluded, because its commit is not final until the next block includes it.
 func searchRange(earliest, height int64) (first, last int64) {
 	last = height - 1
-	return max(1, earliest, last-guardCommits+1), last
+	return max(1, earliest, last-commitsToSearch+1), last
 }
 
 // isRotatedFrom reports whether the chain has replaced the consensus key oldAddress with this node's key, as in a key
 // rotation. The old key's signing state then applies to the new key. A jailed validator is not in the validator set, so
 // the validators of x/staking are checked too.
-func (n localNode) replacesKey(ctx context.Context, oldAddress string) bool {
-	client := n.client()
+func (n localNode) isRotatedFrom(ctx context.Context, oldAddress string) bool {
+	client := n.rpcClient()
 	peers, _ := n.queryPeers(ctx, client) // without an answer the key is refused
 	for _, p := range peers {
 		set, err := client.Set(ctx, p.rpc, p.Height)

@@ -81,13 +81,13 @@ func TestAPartialAnswerIsNeitherSilenceNorNoPeer(t *testing.T) {
 		code  fault.Code
 		want  string
 	}{
-		"a found vote outlasts a rate limit": {localNode{address: signer, lastSigned: 3}, []string{fakeProvider(t, onlyBlock8)}, fault.Refused, "signed block 8"},
-		"unread commits are not silence":     {localNode{address: silent, lastSigned: 3}, []string{fakeProvider(t, onlyBlock8)}, fault.Transient, "HTTP status 429"},
+		"a found vote outlasts a rate limit": {localNode{address: signer, lastSignedHeight: 3}, []string{fakeProvider(t, onlyBlock8)}, fault.Refused, "signed block 8"},
+		"unread commits are not silence":     {localNode{address: silent, lastSignedHeight: 3}, []string{fakeProvider(t, onlyBlock8)}, fault.Transient, "HTTP status 429"},
 		"nor are they a first start":         {localNode{address: signer, inGenesis: true}, []string{fakeProvider(t, noCommits)}, fault.Transient, "--double-sign-guard=false"},
-		"a limited status is repeated":       {localNode{address: signer, lastSigned: 7}, []string{fakeProvider(t, limitsOnce("status"))}, fault.Refused, "signed block 8"},
-		"a limit that passes lets it start":  {localNode{address: silent, lastSigned: 7}, []string{fakeProvider(t, limitsOnce("validators"))}, fault.OK, ""},
+		"a limited status is repeated":       {localNode{address: signer, lastSignedHeight: 7}, []string{fakeProvider(t, limitsOnce("status"))}, fault.Refused, "signed block 8"},
+		"a limit that passes lets it start":  {localNode{address: silent, lastSignedHeight: 7}, []string{fakeProvider(t, limitsOnce("validators"))}, fault.OK, ""},
 		"nodes that all start together do not wait for each other": {
-			localNode{address: signer, lastSigned: 7}, []string{fakeProvider(t, noCommits, `"catching_up":false`, `"catching_up":true`)}, fault.OK, "",
+			localNode{address: signer, lastSignedHeight: 7}, []string{fakeProvider(t, noCommits, `"catching_up":false`, `"catching_up":true`)}, fault.OK, "",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -130,10 +130,10 @@ func TestASlowNodeCompletesTheAnswer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := localNode{address: signer, lastSigned: 7, chainID: "recorded-1", peerHosts: []string{"http://fast", "http://slow"}}
-				client := s.client()
-				comet.Through(fakeInternet{fast: fast, slow: fakeProviderHandler(complete)})(client)
-				err := s.search(t.Context(), client)
+				s := localNode{address: signer, lastSignedHeight: 7, chainID: "recorded-1", peerHosts: []string{"http://fast", "http://slow"}}
+				client := s.rpcClient()
+				comet.WithTransport(fakeInternet{fast: fast, slow: fakeProviderHandler(complete)})(client)
+				err := s.searchForOtherSigner(t.Context(), client)
 				require.Equal(t, fault.Refused, fault.CodeOf(err), "%v", err)
 				require.ErrorContains(t, err, "signed block 8")
 			})

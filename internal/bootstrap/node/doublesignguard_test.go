@@ -125,7 +125,7 @@ func TestAKeyThatTheChainHasPutInThePlaceOfAnother(t *testing.T) {
 		"nobody can say whether it is new": {silent, retired, "127.77.9.9", false},
 	} {
 		s := localNode{address: scene.key, chainID: "recorded-1", peerHosts: []string{scene.host}}
-		require.Equal(t, scene.want, s.replacesKey(t.Context(), scene.old), name)
+		require.Equal(t, scene.want, s.isRotatedFrom(t.Context(), scene.old), name)
 	}
 }
 
@@ -133,14 +133,14 @@ func TestAKeyThatTheChainHasPutInThePlaceOfAnother(t *testing.T) {
 func TestOnlyAVolumeThatHasNeverSignedNeedsAPeersWord(t *testing.T) {
 	t.Parallel()
 	c := site(t)
-	require.NoError(t, os.WriteFile(c.Genesis+"/persistent_peers", []byte(strings.Repeat("0", 40)+"@127.77.9.9:26656\n"), 0o600))
+	require.NoError(t, os.WriteFile(c.GenesisDir+"/persistent_peers", []byte(strings.Repeat("0", 40)+"@127.77.9.9:26656\n"), 0o600))
 	_, err := run(t, c)
 	require.ErrorContains(t, err, "no peer can report whether the key of validator-0 signs elsewhere")
-	c.Unguarded = true
+	c.SkipDoubleSignGuard = true
 	_, err = run(t, c)
 	require.NoError(t, err, "a person vouches for it")
-	c.Unguarded = false
-	require.NoError(t, os.WriteFile(stateFile(c.Home), []byte(`{"height":"7","round":0,"step":3}`), 0o600))
+	c.SkipDoubleSignGuard = false
+	require.NoError(t, os.WriteFile(signingStateFile(c.Home), []byte(`{"height":"7","round":0,"step":3}`), 0o600))
 	_, err = run(t, c)
 	require.NoError(t, err)
 }
@@ -158,7 +158,7 @@ func TestReady(t *testing.T) {
 		"127.77.9.9": {http.StatusServiceUnavailable, "127.77.9.9"}, // nobody is there
 	} {
 		w := httptest.NewRecorder()
-		ready(&monitor{rpc: rpcOf(host)}).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/readyz", http.NoBody))
+		readinessHandler(&monitor{rpc: rpcEndpointOf(host)}).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/readyz", http.NoBody))
 		require.Equal(t, want.code, w.Code, host)
 		require.Contains(t, w.Body.String(), want.says)
 	}
@@ -182,16 +182,16 @@ func TestAVoteAboveTheSigningStateProvesAnotherSigner(t *testing.T) {
 		code fault.Code
 		want string
 	}{
-		"an ordinary restart finds only its own votes": {localNode{address: signer, lastSigned: 8, peerHosts: []string{synced}}, fault.OK, ""},
-		"an older copy is refused":                     {localNode{address: signer, lastSigned: 7, peerHosts: []string{nobody, synced}}, fault.Refused, "signed block 8 (current height 9), but this volume last signed at height 7"},
-		"a vote for the latest block counts":           {localNode{address: signer, lastSigned: 7, peerHosts: []string{latest}}, fault.Refused, "signed block 8 (current height 8)"},
-		"a vote for the undecided height counts":       {localNode{address: signer, lastSigned: 9, peerHosts: []string{halted}}, fault.Refused, "signed block 10"},
-		"its own vote for that height does not":        {localNode{address: signer, lastSigned: 10, peerHosts: []string{halted}}, fault.OK, ""},
-		"a peer that runs with the key is refused":     {localNode{address: silent, lastSigned: 9, peerHosts: []string{twin}}, fault.Refused, "is loaded by the node at " + twin},
-		"it starts when no peer answers":               {localNode{address: signer, lastSigned: 7, peerHosts: []string{nobody}}, fault.OK, ""},
-		"a returning key needs a peer":                 {localNode{address: silent, lastSigned: 7, returning: true, inGenesis: true, peerHosts: []string{nobody}}, fault.Transient, "no peer can report"},
-		"a returning key starts once it is silent":     {localNode{address: silent, lastSigned: 7, returning: true, peerHosts: []string{latest}}, fault.OK, ""},
-		"silence outside the set proves nothing":       {localNode{address: strings.Repeat("B", 40), lastSigned: 7, returning: true, peerHosts: []string{latest}}, fault.Refused, "was handed over after height 7"},
+		"an ordinary restart finds only its own votes": {localNode{address: signer, lastSignedHeight: 8, peerHosts: []string{synced}}, fault.OK, ""},
+		"an older copy is refused":                     {localNode{address: signer, lastSignedHeight: 7, peerHosts: []string{nobody, synced}}, fault.Refused, "signed block 8 (current height 9), but this volume last signed at height 7"},
+		"a vote for the latest block counts":           {localNode{address: signer, lastSignedHeight: 7, peerHosts: []string{latest}}, fault.Refused, "signed block 8 (current height 8)"},
+		"a vote for the undecided height counts":       {localNode{address: signer, lastSignedHeight: 9, peerHosts: []string{halted}}, fault.Refused, "signed block 10"},
+		"its own vote for that height does not":        {localNode{address: signer, lastSignedHeight: 10, peerHosts: []string{halted}}, fault.OK, ""},
+		"a peer that runs with the key is refused":     {localNode{address: silent, lastSignedHeight: 9, peerHosts: []string{twin}}, fault.Refused, "is loaded by the node at " + twin},
+		"it starts when no peer answers":               {localNode{address: signer, lastSignedHeight: 7, peerHosts: []string{nobody}}, fault.OK, ""},
+		"a returning key needs a peer":                 {localNode{address: silent, lastSignedHeight: 7, wasOnRemoteSigner: true, inGenesis: true, peerHosts: []string{nobody}}, fault.Transient, "no peer can report"},
+		"a returning key starts once it is silent":     {localNode{address: silent, lastSignedHeight: 7, wasOnRemoteSigner: true, peerHosts: []string{latest}}, fault.OK, ""},
+		"silence outside the set proves nothing":       {localNode{address: strings.Repeat("B", 40), lastSignedHeight: 7, wasOnRemoteSigner: true, peerHosts: []string{latest}}, fault.Refused, "was handed over after height 7"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			scene.s.chainID = "recorded-1"
@@ -222,7 +222,7 @@ func TestARotatedKeyIsAcceptedWhileItsValidatorIsJailed(t *testing.T) {
 	})
 	staked, other := keys.Address(public), strings.Repeat("A", 40)
 	s := localNode{address: staked, chainID: "recorded-1", peerHosts: []string{"127.77.9.14"}}
-	require.True(t, s.replacesKey(t.Context(), other))
+	require.True(t, s.isRotatedFrom(t.Context(), other))
 	s.address = other
-	require.False(t, s.replacesKey(t.Context(), staked), "the old key does not return")
+	require.False(t, s.isRotatedFrom(t.Context(), staked), "the old key does not return")
 }

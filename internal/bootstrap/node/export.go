@@ -13,7 +13,7 @@ import (
 const (
 	// minHaltAgeForExport is how old the node's last block must be before the chain counts as halted and the node
 	// serves its data.
-	idleAge = 10 * time.Second
+	minHaltAgeForExport = 10 * time.Second
 	// exportWriteTimeout limits the wait for a client that has stopped reading.
 	exportWriteTimeout = time.Minute
 )
@@ -27,8 +27,8 @@ func serveData(m *monitor) http.HandlerFunc {
 		m.mu.Lock()
 		latest := m.progress.latest
 		m.mu.Unlock()
-		synced := latest.own != nil && latest.own.Height != 0 && !latest.own.CatchingUp
-		if !synced || latest.at.Sub(latest.own.BlockTime) < idleAge {
+		synced := latest.status != nil && latest.status.Height != 0 && !latest.status.CatchingUp
+		if !synced || latest.takenAt.Sub(latest.status.BlockTime) < minHaltAgeForExport {
 			http.Error(w, "the node serves its data only while the chain is halted", http.StatusConflict)
 			return
 		}
@@ -38,8 +38,8 @@ func serveData(m *monitor) http.HandlerFunc {
 		}
 		defer exporting.Unlock()
 		w.Header().Set("ETag", strconv.Quote(rand.Text())) // a random ETag prevents resuming, because each archive differs
-		m.log.Info("serving the chain data to a sibling", "height", latest.own.Height)
-		if err := resync.Export(deadlineWriter{w}, m.trial.config.Home); err != nil {
+		m.log.Info("serving the chain data to a sibling", "height", latest.status.Height)
+		if err := resync.Export(deadlineWriter{w}, m.settings.config.Home); err != nil {
 			m.log.Warn("failed to serve the chain data", "error", err)
 		}
 	}

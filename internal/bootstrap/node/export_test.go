@@ -25,7 +25,7 @@ func TestOnlyAHaltedNodeServesItsData(t *testing.T) {
 		{Height: 9, BlockTime: now.Add(-time.Minute), CatchingUp: true}: http.StatusConflict,
 		{Height: 9, BlockTime: now.Add(-time.Minute)}:                   http.StatusOK,
 	} {
-		s := httptest.NewServer(serveData(&monitor{trial: settingsTrial{config: Config{Home: home}}, log: quiet, progress: progress{latest: sample{at: now, own: own}}}))
+		s := httptest.NewServer(serveData(&monitor{settings: settingsTrial{config: Config{Home: home}}, log: discardLogger, progress: progress{latest: sample{takenAt: now, status: own}}}))
 		t.Cleanup(s.Close)
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.URL, http.NoBody)
 		require.NoError(t, err)

@@ -18,19 +18,19 @@ import (
 // DefaultGenesis runs the chain binary to generate a new chain's default genesis, and writes it to outputDir. It first
 // checks the node settings, so that invalid TOML is reported before the chain is created.
 func DefaultGenesis(ctx context.Context, c Config, chainID, outputDir string) error {
-	if err := CheckSettings(c.Settings); err != nil {
+	if err := CheckSettings(c.SettingsDir); err != nil {
 		return err
 	}
-	binary, err := findBinary(c.Program)
+	binary, err := findBinary(c.BinaryName)
 	if err != nil {
 		return err
 	}
-	if err := runInit(ctx, binary, c.Init, "genesis", chainID, c.defaultsDir()); err != nil {
+	if err := runInit(ctx, binary, c.InitArgs, "genesis", chainID, c.defaultsDir()); err != nil {
 		return err
 	}
 	text, err := os.ReadFile(filepath.Join(c.defaultsDir(), "config", "genesis.json"))
 	if err != nil {
-		return fmt.Errorf("read the genesis that %s generated: %w", c.Program, err)
+		return fmt.Errorf("read the genesis that %s generated: %w", c.BinaryName, err)
 	}
 	return atomicfile.Write(filepath.Join(outputDir, "genesis.json"), text)
 }

@@ -26,9 +26,9 @@ import (
 type Join struct {
 	ChainID string
 	// GenesisURL is the URL of genesis.json, and GenesisSHA256 is the file's expected digest in hex.
-	Genesis, SHA256 string
+	GenesisURL, GenesisSHA256 string
 	// SnapshotURL is the URL of an archive of another node's data. If it is empty, the node uses state sync.
-	Snapshot string
+	SnapshotURL string
 	// SnapshotSHA256 is that archive's digest in lowercase hex; optional.
 	SnapshotSHA256 string
 	// RPC lists nodes of the chain. They provide a trusted block for state sync, the addresses of peers, and the recent
@@ -37,12 +37,12 @@ type Join struct {
 }
 
 // RegisterFlags registers the command-line flags that set the fields of j.
-func (j *Join) Flags(flags *flag.FlagSet) {
+func (j *Join) RegisterFlags(flags *flag.FlagSet) {
 	flags.StringVar(&j.ChainID, "join", "", "run: ID of an existing chain to join; the ConfigMap then has no genesis")
-	flags.Func("genesis-url", "run: URL of that chain's genesis.json, which is downloaded once", withCredentials(&j.Genesis))
-	flags.StringVar(&j.SHA256, "genesis-sha256", "", "run: expected SHA-256 of the genesis file, in hex")
+	flags.Func("genesis-url", "run: URL of that chain's genesis.json, which is downloaded once", credentialURLParser(&j.GenesisURL))
+	flags.StringVar(&j.GenesisSHA256, "genesis-sha256", "", "run: expected SHA-256 of the genesis file, in hex")
 	flags.Func("snapshot", "run: URL of an archive of another node's data directory, "+
-		"to fill an empty volume; without it, the node uses state sync", withCredentials(&j.Snapshot))
+		"to fill an empty volume; without it, the node uses state sync", credentialURLParser(&j.SnapshotURL))
 	flags.Func("snapshot-sha256", "run: expected SHA-256 of that archive, in hex", func(text string) (err error) {
 		j.SnapshotSHA256, err = nodeapi.ParseDigest(text)
 		return err
@@ -50,7 +50,7 @@ func (j *Join) Flags(flags *flag.FlagSet) {
 	flags.Func("rpc", "run: comma-separated RPC addresses of at least two nodes of that chain", func(list string) (err error) {
 		list, err = chains.FillCredentials(list)
 		if err == nil {
-			j.RPC, err = join.Endpoints(list)
+			j.RPC, err = join.ParseEndpoints(list)
 		}
 		return err
 	})
@@ -58,7 +58,7 @@ func (j *Join) Flags(flags *flag.FlagSet) {
 
 // credentialURLParser returns a flag parser for a URL that may refer to environment variables. Such references keep
 // credentials out of the pod's arguments.
-func withCredentials(target *string) func(string) error {
+func credentialURLParser(target *string) func(string) error {
 	return func(address string) (err error) {
 		*target, err = chains.FillCredentials(address)
 		return err
@@ -67,51 +67,51 @@ func withCredentials(target *string) func(string) error {
 
 // loadChainInfo returns the chain's genesis and peers. For a new chain it reads them from ConfigMap chain-genesis. For
 // an existing chain it downloads the genesis, and asks the RPC nodes for peers.
-func (c Config) findChain(ctx context.Context, ownNodeID string) (info chainInfo, err error) {
+func (c Config) loadChainInfo(ctx context.Context, ownNodeID string) (info chainInfo, err error) {
 	if c.Join.ChainID == "" {
-		return readChain(c.Genesis, ownNodeID)
+		return readChainInfo(c.GenesisDir, ownNodeID)
 	}
-	if c.Join.Genesis == "" || c.Join.SHA256 == "" || c.Join.RPC == nil {
+	if c.Join.GenesisURL == "" || c.Join.GenesisSHA256 == "" || c.Join.RPC == nil {
 		return chainInfo{}, fault.New(fault.Config, "--join also requires --genesis-url, --genesis-sha256 and --rpc").
-			Hint("generate a manifest with all of these flags: %s", remedy.NewNode())
+			WithAdvice("generate a manifest with all of these flags: %s", remedy.NewNode())
 	}
-	if err := info.readNodes(c.Genesis, ownNodeID); err != nil {
+	if err := info.readPeerLists(c.GenesisDir, ownNodeID); err != nil {
 		return chainInfo{}, err
 	}
-	if info.genesis, err = c.Join.genesis(ctx, c.Home); err != nil {
+	if info.genesis, err = c.Join.loadGenesis(ctx, c.Home); err != nil {
 		return chainInfo{}, err
 	}
-	info.id, info.digest = c.Join.ChainID, c.Join.SHA256
+	info.id, info.genesisSHA256 = c.Join.ChainID, c.Join.GenesisSHA256
 	for _, endpoint := range c.Join.RPC {
 		info.publicRPC = append(info.publicRPC, string(endpoint))
 	}
-	nodes := join.Nodes{ChainID: info.id, Endpoints: c.Join.RPC, Client: comet.New()}
+	nodes := join.RPCNodes{ChainID: info.id, Endpoints: c.Join.RPC, Client: comet.New()}
 	for _, p := range nodes.Peers(ctx) { // after a restart, the list may include this node
 		if !strings.HasPrefix(p, ownNodeID+"@") {
-			info.peers = append(info.peers, p)
+			info.initialPeers = append(info.initialPeers, p)
 		}
 	}
 	return info, nil
 }
 
 // loadGenesis returns the chain's genesis. It downloads the file unless the volume has a copy with the right digest.
-func (j Join) genesis(ctx context.Context, home string) ([]byte, error) {
+func (j Join) loadGenesis(ctx context.Context, home string) ([]byte, error) {
 	text, err := os.ReadFile(filepath.Join(home, "config", "genesis.json"))
-	if err == nil && join.Digest(text) == j.SHA256 {
+	if err == nil && join.Digest(text) == j.GenesisSHA256 {
 		return text, nil
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read the volume's genesis: %w", err)
 	}
-	if text, err = join.Genesis(ctx, j.Genesis, j.ChainID); err != nil {
+	if text, err = join.DownloadGenesis(ctx, j.GenesisURL, j.ChainID); err != nil {
 		return nil, err
 	}
-	return text, join.CheckDigest(text, j.SHA256)
+	return text, join.CheckDigest(text, j.GenesisSHA256)
 }
 
 // writeDefaultConfig runs the chain binary to generate its default configuration files. It adds the settings for a state
 // sync, if sync is not nil.
-func (c Config) makeDefaults(ctx context.Context, binary, chainID string, sync *stateSync) error {
+func (c Config) writeDefaultConfig(ctx context.Context, binary, chainID string, sync *stateSync) error {
 	initID := chainID
 	overrides := map[string]map[string]any{} // by file name
 	if c.Join.ChainID != "" {
@@ -130,7 +130,7 @@ func (c Config) makeDefaults(ctx context.Context, binary, chainID string, sync *
 		// the index for a large state takes too long.
 		overrides["app.toml"] = map[string]any{"iavl-disable-fastnode": true}
 	}
-	if err := runInit(ctx, binary, c.Init, c.Name, initID, c.defaultsDir()); err != nil {
+	if err := runInit(ctx, binary, c.InitArgs, c.Name, initID, c.defaultsDir()); err != nil {
 		return err
 	}
 	for name, settings := range overrides {

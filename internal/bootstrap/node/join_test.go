@@ -23,9 +23,9 @@ func TestJoiningAChainThatExists(t *testing.T) {
 	defer published.Close()
 
 	c := site(t)
-	require.NoError(t, os.Remove(c.Genesis+"/genesis.json"))
+	require.NoError(t, os.Remove(c.GenesisDir+"/genesis.json"))
 	c.Join = Join{
-		ChainID: "recorded-1", Genesis: published.URL, SHA256: join.Digest([]byte("another")),
+		ChainID: "recorded-1", GenesisURL: published.URL, GenesisSHA256: join.Digest([]byte("another")),
 		RPC: []chains.Endpoint{"http://127.77.9.15:26657", "http://127.77.9.16:26657"},
 	}
 	_, err := run(t, c)
@@ -33,11 +33,11 @@ func TestJoiningAChainThatExists(t *testing.T) {
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 	require.NoFileExists(t, c.Home+"/config/genesis.json")
 
-	c.Join.SHA256 = join.Digest([]byte(text))
+	c.Join.GenesisSHA256 = join.Digest([]byte(text))
 	code, err := run(t, c)
 	require.NoError(t, err)
 	require.Equal(t, 42, code)
-	require.NoError(t, join.CheckDigest(read(t, c.Home, "config", "genesis.json"), c.Join.SHA256))
+	require.NoError(t, join.CheckDigest(read(t, c.Home, "config", "genesis.json"), c.Join.GenesisSHA256))
 	saw := settings(t, c.Home, "saw-config.toml")
 	require.Equal(t, map[string]any{
 		"enable": true, "rpc_servers": "http://127.77.9.15:26657,http://127.77.9.16:26657", "temp_dir": c.Home + "/statesync",
@@ -47,7 +47,7 @@ func TestJoiningAChainThatExists(t *testing.T) {
 
 	// Once it has followed the chain and signed, it needs nobody's help to go on.
 	require.NoError(t, os.Mkdir(c.Home+"/data/cs.wal", 0o700))
-	require.NoError(t, os.WriteFile(stateFile(c.Home), []byte(`{"height":"7","round":0,"step":3}`), 0o600))
+	require.NoError(t, os.WriteFile(signingStateFile(c.Home), []byte(`{"height":"7","round":0,"step":3}`), 0o600))
 	published.Close()
 	c.Join.RPC = []chains.Endpoint{"http://127.77.9.17:26657", "http://127.77.9.18:26657"}
 	_, err = run(t, c)

@@ -65,7 +65,7 @@ func markHandover(home string) error {
 
 // recordSignerConnected records that a remote signer has connected to this node with the key that was handed over. address is
 // the consensus address that the node reports.
-func noteSigner(home, address string) error {
+func recordSignerConnected(home, address string) error {
 	marker, err := readHandover(home)
 	sameKey := marker.Address != "" && marker.Address == address
 	if err != nil || marker.SignerConnected || !sameKey {
@@ -84,9 +84,9 @@ func clearHandover(home string) error {
 }
 
 // keyHandedOverError returns the error for a Secret that holds a private key again after its handover.
-func handedOver(name, address string, lastSigned int64) error {
+func keyHandedOverError(name, address string, lastSigned int64) error {
 	return fault.New(fault.Refused, "refusing to start %s: consensus key %s was handed over after height %d, "+
 		"but the Secret holds the private key again", name, address, lastSigned).
-		Hint(`remove priv_validator_key.json from the Secret; to move the key back, stop its other signer permanently `+
-			`and add the entry %s with the chain's current height, like {"height":"48231","round":0,"step":3}`, stateEntry)
+		WithAdvice(`remove priv_validator_key.json from the Secret; to move the key back, stop its other signer permanently `+
+			`and add the entry %s with the chain's current height, like {"height":"48231","round":0,"step":3}`, signingStateEntry)
 }

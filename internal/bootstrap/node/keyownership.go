@@ -19,35 +19,35 @@ func (c Config) checkKeyOwnership(ctx context.Context, local *localNode, volume 
 	if err != nil {
 		return err
 	}
-	if volume.owner != local.address {
+	if volume.consensusAddress != local.address {
 		// A state that was only copied from the Secret does not mean that the volume has signed.
-		copiedFromSecret := volume.lastSigned == minState.Height && !volume.hasSignature
-		neverSigned := volume.owner == "" || volume.lastSigned == 0 || copiedFromSecret
-		if neverSigned || local.replacesKey(ctx, volume.owner) {
+		copiedFromSecret := volume.lastSignedHeight == minState.Height && !volume.hasSignature
+		neverSigned := volume.consensusAddress == "" || volume.lastSignedHeight == 0 || copiedFromSecret
+		if neverSigned || local.isRotatedFrom(ctx, volume.consensusAddress) {
 			return nil
 		}
 		return fault.New(fault.Refused,
-			"the volume of %s belongs to consensus key %s, but Secret %s-keys has key %s", c.Name, volume.owner, c.Name, local.address).
-			Hint("restore the Secret, or delete the PersistentVolumeClaim if the old key is retired; " +
+			"the volume of %s belongs to consensus key %s, but Secret %s-keys has key %s", c.Name, volume.consensusAddress, c.Name, local.address).
+			WithAdvice("restore the Secret, or delete the PersistentVolumeClaim if the old key is retired; " +
 				"after a rotation on the chain, the node starts once a peer reports the new key")
 	}
-	local.lastSigned = volume.lastSigned
+	local.lastSignedHeight = volume.lastSignedHeight
 	// The key may run if it was never handed over. It may also run if the user has explicitly taken it back, by putting
 	// a signing state into the Secret that is higher than the volume's state.
-	if handover.Address != local.address || minState.Height > volume.lastSigned {
+	if handover.Address != local.address || minState.Height > volume.lastSignedHeight {
 		return nil
 	}
 	if !handover.SignerConnected {
-		return handedOver(c.Name, local.address, volume.lastSigned)
+		return keyHandedOverError(c.Name, local.address, volume.lastSignedHeight)
 	}
-	local.returning = true
+	local.wasOnRemoteSigner = true
 	return nil
 }
 
 // checkAndClaimVolume makes the last checks before the chain binary starts: the data must not predate a chain reset,
 // and no other process may sign with the key. It then records on the volume which key the volume is used with.
-func (c Config) takeVolume(ctx context.Context, local localNode, id identity, minState signingState, log *slog.Logger) error {
-	if err := c.refusePreviousHistory(ctx, local); err != nil {
+func (c Config) checkAndClaimVolume(ctx context.Context, local localNode, id volumeIdentity, minState signingState, log *slog.Logger) error {
+	if err := c.checkChainNotReset(ctx, local); err != nil {
 		return err
 	}
 	// An empty consensus address means that a remote signer holds the key. That signer has its own double-sign
@@ -55,8 +55,8 @@ func (c Config) takeVolume(ctx context.Context, local localNode, id identity, mi
 	updateMarker := markHandover
 	if id.ConsensusAddress != "" {
 		updateMarker = clearHandover
-		if !c.Unguarded {
-			if err := local.checkDoubleSign(ctx, c.Wait, log); err != nil {
+		if !c.SkipDoubleSignGuard {
+			if err := local.checkDoubleSign(ctx, c.PeerTimeout, log); err != nil {
 				return err
 			}
 		}
@@ -70,8 +70,8 @@ func (c Config) takeVolume(ctx context.Context, local localNode, id identity, mi
 	if err := updateMarker(c.Home); err != nil {
 		return err
 	}
-	if err := c.raiseForRequest(ctx, local); err != nil {
+	if err := c.applyMinSigningHeight(ctx, local); err != nil {
 		return err
 	}
-	return raiseState(c.Home, minState)
+	return raiseSigningState(c.Home, minState)
 }

@@ -9,26 +9,26 @@ import (
 // a rotated log, and Rollcall reads only the first 256 KiB of that file. The log line with this information is
 // therefore repeated after keyReportBytes of output on stdout or on stderr, or after keyReportInterval.
 const (
-	keyReportBytes = 96 << 10
-	keyReportEvery = 30 * time.Second
+	keyReportBytes    = 96 << 10
+	keyReportInterval = 30 * time.Second
 )
 
 // keyReport periodically logs whether the node uses a remote signer or a local key. It inserts that report between
 // the lines of one output stream of the chain binary.
 type keyReport struct {
-	log    *slog.Logger
-	remote bool
-	at     time.Time
-	bytes  int
+	log              *slog.Logger
+	usesRemoteSigner bool
+	loggedAt         time.Time
+	bytesSinceReport int
 }
 
 // beforeWrite logs the report if it is due. It runs before the chain binary's output is forwarded, so that the last
 // line of the log always comes from the chain binary.
 func (k *keyReport) beforeWrite(size int, startsLine bool) {
-	k.bytes += size
-	due := k.bytes >= keyReportBytes || time.Since(k.at) >= keyReportEvery
+	k.bytesSinceReport += size
+	due := k.bytesSinceReport >= keyReportBytes || time.Since(k.loggedAt) >= keyReportInterval
 	if k.log != nil && startsLine && due {
-		k.log.Info("consensus key", "remoteSigner", k.remote)
-		k.at, k.bytes = time.Now(), 0
+		k.log.Info("consensus key", "remoteSigner", k.usesRemoteSigner)
+		k.loggedAt, k.bytesSinceReport = time.Now(), 0
 	}
 }

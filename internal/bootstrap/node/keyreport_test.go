@@ -13,7 +13,7 @@ import (
 func TestEveryPartOfALongLogReportsTheKey(t *testing.T) {
 	t.Parallel()
 	var log strings.Builder
-	s := &stream{to: &log, out: &logScanner{}, report: keyReport{log: slog.New(slog.NewJSONHandler(&log, nil)), at: time.Now()}}
+	s := &outputStream{destination: &log, scanner: &logScanner{}, report: keyReport{log: slog.New(slog.NewJSONHandler(&log, nil)), loggedAt: time.Now()}}
 	for range 400 {
 		fmt.Fprint(s, "INF ")
 		fmt.Fprintln(s, strings.Repeat("x", 1000))

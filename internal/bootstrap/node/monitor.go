@@ -20,13 +20,13 @@ import (
 // node must be restarted with its previous settings or with other chain data.
 
 const (
-	monitorEvery = 500 * time.Millisecond
+	monitorInterval = 500 * time.Millisecond
 	// peerPollInterval is the time between two requests to peers. A healthy node on a public chain waits publicPeerPollInterval
 	// instead, because public RPC nodes have quotas. That interval makes 2,700 requests a day.
-	peerEvery   = 2 * time.Second
-	publicEvery = 32 * time.Second
+	peerPollInterval       = 2 * time.Second
+	publicPeerPollInterval = 32 * time.Second
 	// outdatedCheckInterval limits how often a stalled node checks whether its data is too old to catch up.
-	outdatedEvery = 10 * time.Second
+	outdatedCheckInterval = 10 * time.Second
 )
 
 // monitor polls a running node. It answers the readiness probe, and decides whether the node's settings and chain
@@ -35,27 +35,27 @@ type monitor struct {
 	rpc   chains.Endpoint
 	local localNode
 	// usesRemoteSigner is true if a remote signer holds the consensus key.
-	remote bool
-	trial  settingsTrial
-	output logScanner
-	log    *slog.Logger
+	usesRemoteSigner bool
+	settings         settingsTrial
+	output           logScanner
+	log              *slog.Logger
 
 	// These fields need no lock: until the method run has returned, only its goroutine uses them.
-	restoring *stateSync // the state sync in progress; nil once the node has a block
+	stateSync *stateSync // the state sync in progress; nil once the node has a block
 	// verification tracks whether the new chain data works, after a resync has replaced the data.
-	verifying     *verification
-	failure       error // why run has stopped the chain binary; nil if the cause is stallReason
-	haltNoted     bool
-	askedSiblings time.Time
+	verification      *verification
+	failure           error // why run has stopped the chain binary; nil if the cause is stallReason
+	haltRecorded      bool
+	siblingsQueriedAt time.Time
 
 	// dataUnverified is true while the node may still roll back to the data that it had before a resync.
-	unverified atomic.Bool
+	dataUnverified atomic.Bool
 
-	mu       sync.Mutex
-	progress progress
-	head     int64  // highest block of any peer
-	proven   bool   // the node has kept up with the chain, so its settings work
-	stall    string // how the node has stopped keeping up after a change of settings; otherwise empty
+	mu             sync.Mutex
+	progress       progress
+	peerHeight     int64  // highest block of any peer
+	settingsProven bool   // the node has kept up with the chain, so its settings work
+	stallReason    string // how the node has stopped keeping up after a change of settings; otherwise empty
 }
 
 // run polls until ctx ends. It calls stop if the node stalls with changed settings that are not proven to work yet,
@@ -65,18 +65,18 @@ func (m *monitor) run(ctx context.Context, stop func()) {
 	var peerTracker sync.WaitGroup
 	defer peerTracker.Wait()
 	peerTracker.Go(func() {
-		m.followPeers(ctx, func(host string) (peer, error) { return statusOf(ctx, client, host, m.local.chainID) })
+		m.trackPeerHeight(ctx, func(host string) (peer, error) { return statusOf(ctx, client, host, m.local.chainID) })
 	})
 	// symptomsHeight is the node's height when it logged a sign of failure. If the node commits two more blocks, it has
 	// recovered, and the symptoms are cleared.
 	var symptomsHeight int64
-	for range ticks(ctx, monitorEvery) {
+	for range ticks(ctx, monitorInterval) {
 		logged := m.output.symptoms()
-		current := sample{at: time.Now()}
+		current := sample{takenAt: time.Now()}
 		if status, err := client.Status(ctx, m.rpc); err == nil {
-			current.own = &status
+			current.status = &status
 			switch {
-			case logged.kind == nodelog.None && !logged.migrating: // nothing to clear
+			case logged.kind == nodelog.Unrecognized && !logged.migrating: // nothing to clear
 			case symptomsHeight == 0:
 				symptomsHeight = status.Height
 			case status.Height > symptomsHeight+1:
@@ -84,9 +84,9 @@ func (m *monitor) run(ctx context.Context, stop func()) {
 				symptomsHeight = 0
 			}
 		}
-		m.noteHalt(logged)
+		m.recordPlannedHalt(logged)
 		m.failure = m.checkData(ctx, current, logged)
-		if m.failure != nil || m.record(current, logged) || m.missedSigner(logged) {
+		if m.failure != nil || m.addSample(current, logged) || m.detectSignerTimeout(logged) {
 			stop()
 		}
 	}
@@ -95,46 +95,46 @@ func (m *monitor) run(ctx context.Context, stop func()) {
 // detectSignerTimeout reports whether the chain binary has failed to start because its remote signer did not connect in time.
 // It then logs the error on the binary's behalf. Before Cosmos SDK 0.50, a binary whose start fails after 5 seconds
 // neither logs the error nor exits, and does not recover if the signer connects later.
-func (m *monitor) missedSigner(logged symptoms) bool {
-	timedOut := m.remote && logged.signer == nodelog.SignerMissed
+func (m *monitor) detectSignerTimeout(logged symptoms) bool {
+	timedOut := m.usesRemoteSigner && logged.signerWait == nodelog.SignerTimedOut
 	alreadyReported := logged.kind == nodelog.SignerMissing
-	if !timedOut || alreadyReported || m.progress.startup > 0 {
+	if !timedOut || alreadyReported || m.progress.startupTime > 0 {
 		return false
 	}
-	m.log.Error(nodelog.SignerMissedMessage)
-	m.output.scan(nodelog.SignerMissedMessage)
+	m.log.Error(nodelog.SignerTimeoutMessage)
+	m.output.scan(nodelog.SignerTimeoutMessage)
 	return true
 }
 
 // checkData returns an error if the chain binary cannot continue with its chain data.
 func (m *monitor) checkData(ctx context.Context, current sample, logged symptoms) error {
-	config := m.trial.config
-	if current.own != nil && current.own.ChainID != m.local.chainID { // CometBFT prefers the genesis in its database
-		return fault.New(fault.Refused, "the chain data of %s belongs to chain %q, not to %q", config.Name, current.own.ChainID, m.local.chainID).
-			Hint("replace the data: %s", remedy.Resync(config.Name))
+	config := m.settings.config
+	if current.status != nil && current.status.ChainID != m.local.chainID { // CometBFT prefers the genesis in its database
+		return fault.New(fault.Refused, "the chain data of %s belongs to chain %q, not to %q", config.Name, current.status.ChainID, m.local.chainID).
+			WithAdvice("replace the data: %s", remedy.Resync(config.Name))
 	}
-	if m.restoring != nil {
-		done, err := m.restoring.observe(current, logged, config.Name)
-		if done && m.restoring.optional != nil {
-			m.verifying.afterOptionalSync(current.own.Earliest)
+	if m.stateSync != nil {
+		done, err := m.stateSync.checkProgress(current, logged, config.Name)
+		if done && m.stateSync.optional != nil {
+			m.verification.startAtSnapshot(current.status.Earliest)
 		}
 		if done {
-			m.restoring = nil
+			m.stateSync = nil
 		}
 		return err
 	}
 	m.mu.Lock()
-	stalled := !m.proven && m.progress.startup > 0 && m.progress.stalled() != ""
-	current.head = m.head
+	stalled := !m.settingsProven && m.progress.startupTime > 0 && m.progress.describeStall() != ""
+	current.peerHeight = m.peerHeight
 	m.mu.Unlock()
 	if err := m.verifyData(current, logged); err != nil {
 		return err
 	}
-	if !stalled || current.own == nil || current.at.Sub(m.askedSiblings) < outdatedEvery {
+	if !stalled || current.status == nil || current.takenAt.Sub(m.siblingsQueriedAt) < outdatedCheckInterval {
 		return nil
 	}
-	m.askedSiblings = current.at
-	if outdated := m.outdated(ctx, current.own.Height, logged); outdated != nil {
+	m.siblingsQueriedAt = current.takenAt
+	if outdated := m.checkDataOutdated(ctx, current.status.Height, logged); outdated != nil {
 		return outdated
 	}
 	return nil
@@ -143,49 +143,49 @@ func (m *monitor) checkData(ctx context.Context, current sample, logged symptoms
 // checkDataOutdated returns an error if a node that has failed or stalled at a height needs a state sync to catch up.
 // It always returns nil if the node has joined an existing chain, because its data is then replaced only on a user's
 // request.
-func (m *monitor) outdated(ctx context.Context, height int64, logged symptoms) *outdatedError {
+func (m *monitor) checkDataOutdated(ctx context.Context, height int64, logged symptoms) *outdatedDataError {
 	hasOtherCause := logged.migrating || logged.kind == nodelog.HaltReached || logged.kind == nodelog.SignerMissing
-	if m.trial.config.Join.ChainID != "" || hasOtherCause {
+	if m.settings.config.Join.ChainID != "" || hasOtherCause {
 		return nil
 	}
 	return m.local.querySiblings(ctx).checkCatchUp(height)
 }
 
 // checkDataOutdatedAfterExit is like outdated, for a chain binary that has exited.
-func (m *monitor) outdatedAfter(ctx context.Context, exit exitStatus) *outdatedError {
+func (m *monitor) checkDataOutdatedAfterExit(ctx context.Context, exit exitStatus) *outdatedDataError {
 	logged := m.output.symptoms()
 	if exit.code == 0 || exit.signaled || ctx.Err() != nil {
 		return nil //nolint:nilerr // a node that was stopped has not failed on outdated data
 	}
-	if m.proven || m.restoring != nil {
+	if m.settingsProven || m.stateSync != nil {
 		return nil
 	}
 	// Changed settings are the likelier cause of an unexplained failure, so they are rolled back first.
-	if m.trial.changed && !m.trial.fallback && m.settingsFailure(exit) != "" {
+	if m.settings.hasChanged && !m.settings.usesLastGood && m.settingsFailure(exit) != "" {
 		return nil
 	}
 	height := m.progress.height
-	if head, err := resync.ReadHead(m.trial.config.Home); err == nil {
+	if head, err := resync.ReadHead(m.settings.config.Home); err == nil {
 		height = head.Height
 	} else if height == 0 {
 		return nil
 	}
-	return m.outdated(ctx, height, logged)
+	return m.checkDataOutdated(ctx, height, logged)
 }
 
 // isPlannedHalt reports whether the chain binary has stopped at the halt height that the pod specifies.
 func (m *monitor) isPlannedHalt(logged symptoms) bool {
-	return logged.kind == nodelog.HaltReached && m.trial.config.HaltHeight > 0
+	return logged.kind == nodelog.HaltReached && m.settings.config.HaltHeight > 0
 }
 
 // recordPlannedHalt records a planned halt on the volume. The chain does not record an upgrade by halt-height, so nodes that
 // start later learn the upgrade's height from this record.
-func (m *monitor) noteHalt(logged symptoms) {
-	if m.haltNoted || !m.isPlannedHalt(logged) {
+func (m *monitor) recordPlannedHalt(logged symptoms) {
+	if m.haltRecorded || !m.isPlannedHalt(logged) {
 		return
 	}
-	m.haltNoted = true
-	if err := recordHalt(m.trial.config.Home, m.trial.config.HaltHeight); err != nil {
+	m.haltRecorded = true
+	if err := recordHalt(m.settings.config.Home, m.settings.config.HaltHeight); err != nil {
 		m.log.Warn("failed to record the halt on the volume", "error", err)
 	}
 }
@@ -193,43 +193,43 @@ func (m *monitor) noteHalt(logged symptoms) {
 // addSample adds the result of a poll to the node's progress. Once the node has kept up with the chain for long enough,
 // it saves the settings as the last settings that worked. It returns true if the node has stalled with changed
 // settings, and must be stopped.
-func (m *monitor) record(current sample, logged symptoms) bool {
+func (m *monitor) addSample(current sample, logged symptoms) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	current.head = m.head
-	if m.remote && current.own != nil && m.progress.startup == 0 {
-		if err := noteSigner(m.trial.config.Home, current.own.Address); err != nil {
+	current.peerHeight = m.peerHeight
+	if m.usesRemoteSigner && current.status != nil && m.progress.startupTime == 0 {
+		if err := recordSignerConnected(m.settings.config.Home, current.status.Address); err != nil {
 			m.log.Warn("failed to record the remote signer on the volume", "error", err)
 		}
 	}
 	m.progress.add(current)
-	if m.proven || m.stall != "" {
+	if m.settingsProven || m.stallReason != "" {
 		return false
 	}
-	m.proven = m.progress.stayedInSync(m.trial.requiredBlocks())
-	if m.proven {
-		if err := m.trial.succeed(m.progress.startup); err != nil {
+	m.settingsProven = m.progress.stayedInSync(m.settings.requiredBlocks())
+	if m.settingsProven {
+		if err := m.settings.recordSuccess(m.progress.startupTime); err != nil {
 			m.log.Warn("failed to save the working settings", "error", err)
 		}
 		return false
 	}
-	busy := m.restoring != nil || logged.migrating
-	if m.trial.changed && !busy && !m.unrelatedToSettings(logged) {
-		m.stall = m.progress.stalled()
+	busy := m.stateSync != nil || logged.migrating
+	if m.settings.hasChanged && !busy && !m.isUnrelatedToSettings(logged) {
+		m.stallReason = m.progress.describeStall()
 	}
-	return m.stall != ""
+	return m.stallReason != ""
 }
 
 // trackPeerHeight keeps m.peerHeight up to date. It queries one peer in each interval, round-robin.
-func (m *monitor) followPeers(ctx context.Context, queryStatus func(host string) (peer, error)) {
+func (m *monitor) trackPeerHeight(ctx context.Context, queryStatus func(host string) (peer, error)) {
 	if len(m.local.peerHosts) == 0 {
 		return
 	}
 	heights, nextHost := map[string]int64{}, 0
 	var queriedAt time.Time
-	for range ticks(ctx, peerEvery) {
-		peersArePublic := m.trial.config.Join.ChainID != ""
-		if peersArePublic && m.healthy() && time.Since(queriedAt) < publicEvery {
+	for range ticks(ctx, peerPollInterval) {
+		peersArePublic := m.settings.config.Join.ChainID != ""
+		if peersArePublic && m.isInSync() && time.Since(queriedAt) < publicPeerPollInterval {
 			continue
 		}
 		queriedAt = time.Now()
@@ -252,32 +252,32 @@ func (m *monitor) followPeers(ctx context.Context, queryStatus func(host string)
 			highest = max(highest, height)
 		}
 		m.mu.Lock()
-		m.head = highest
+		m.peerHeight = highest
 		m.mu.Unlock()
 	}
 }
 
 // isInSync reports whether the node is in sync with the height that its peers have last reported.
-func (m *monitor) healthy() bool {
+func (m *monitor) isInSync() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	status := m.progress.latest.own
-	inSync := status != nil && !status.CatchingUp && m.head-status.Height <= syncedLag
-	return m.proven && inSync
+	status := m.progress.latest.status
+	inSync := status != nil && !status.CatchingUp && m.peerHeight-status.Height <= maxInSyncLag
+	return m.settingsProven && inSync
 }
 
 // isUnrelatedToSettings reports whether a failure has a known cause other than the settings. The caller
 // holds mu.
-func (m *monitor) unrelatedToSettings(logged symptoms) bool {
+func (m *monitor) isUnrelatedToSettings(logged symptoms) bool {
 	if m.isPlannedHalt(logged) {
 		return true
 	}
 	if logged.kind == nodelog.HaltReached { // a halt height in the settings is a mistake only if the other nodes have continued
 		heightUnknown := logged.height == 0 && m.progress.height == 0
-		return m.head <= max(logged.height, m.progress.height)+syncedLag || heightUnknown
+		return m.peerHeight <= max(logged.height, m.progress.height)+maxInSyncLag || heightUnknown
 	}
 	wrongBinary := logged.kind == nodelog.BinaryTooOld || logged.kind == nodelog.BinaryTooNew
-	signerMissing := logged.kind == nodelog.SignerMissing && m.remote
+	signerMissing := logged.kind == nodelog.SignerMissing && m.usesRemoteSigner
 	return logged.kind == nodelog.UpgradeNeeded || wrongBinary || signerMissing
 }
 
@@ -287,9 +287,9 @@ func (m *monitor) settingsFailure(exit exitStatus) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch {
-	case m.stall != "":
-		return m.stall
-	case m.proven || exit.signaled || m.unrelatedToSettings(m.output.symptoms()):
+	case m.stallReason != "":
+		return m.stallReason
+	case m.settingsProven || exit.signaled || m.isUnrelatedToSettings(m.output.symptoms()):
 		return ""
 	}
 	return exit.String()
@@ -302,12 +302,12 @@ func (m *monitor) unreadyReason() string {
 	if logged.consensusFailed && logged.kind != nodelog.UpgradeNeeded && !m.isPlannedHalt(logged) {
 		return "consensus has failed: " + logged.cause
 	}
-	if m.unverified.Load() {
+	if m.dataUnverified.Load() {
 		return "the new chain data is not proven to work yet"
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.progress.behind()
+	return m.progress.describeLag()
 }
 
 // ticks yields immediately and then after each interval, until ctx ends.

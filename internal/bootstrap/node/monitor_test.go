@@ -51,21 +51,21 @@ func TestTheMonitorsVerdicts(t *testing.T) {
 			t.Parallel()
 			start := time.Unix(0, 0)
 			m := &monitor{
-				trial: settingsTrial{config: Config{Home: t.TempDir()}, changed: true}, log: slog.New(slog.DiscardHandler),
-				progress: progress{started: start, usualStartup: scene.usualStartup},
+				settings: settingsTrial{config: Config{Home: t.TempDir()}, hasChanged: true}, log: slog.New(slog.DiscardHandler),
+				progress: progress{startedAt: start, previousStartupTime: scene.usualStartup},
 			}
 			m.output.scan(scene.log)
 			var stoppedAt int64
 			for second := int64(0); second < 120 && stoppedAt == 0; second++ {
-				m.head = scene.head(second)
-				if m.record(sample{at: start.Add(time.Duration(second) * time.Second), own: scene.own(second)}, m.output.symptoms()) {
+				m.peerHeight = scene.head(second)
+				if m.addSample(sample{takenAt: start.Add(time.Duration(second) * time.Second), status: scene.own(second)}, m.output.symptoms()) {
 					stoppedAt = second
 				}
 			}
 			require.Equal(t, scene.stoppedAt, stoppedAt)
 			require.Equal(t, stoppedAt > 0, m.settingsFailure(exitStatus{signaled: true}) != "")
 			require.Equal(t, scene.unready, m.unreadyReason() != "")
-			_, saved := loadSettings(m.trial.config.workingFile(), m.log)
+			_, saved := loadSettings(m.settings.config.lastGoodSettingsFile(), m.log)
 			require.Equal(t, scene.proven, saved)
 		})
 	}
@@ -90,10 +90,10 @@ func TestTheCauseIsFoundAmongStackTraces(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var passedOn strings.Builder
-			s := &stream{to: &passedOn, out: &logScanner{}}
+			s := &outputStream{destination: &passedOn, scanner: &logScanner{}}
 			_, err := io.CopyBuffer(s, struct{ io.Reader }{strings.NewReader(scene.log)}, make([]byte, 7))
 			require.NoError(t, err)
-			require.Equal(t, scene.want, s.out.symptoms().explain())
+			require.Equal(t, scene.want, s.scanner.symptoms().likelyCause())
 			require.Equal(t, scene.log, passedOn.String())
 		})
 	}

@@ -43,33 +43,33 @@ type Config struct {
 	// Name is the pod's name. IP is the address at which other nodes reach the pod.
 	Name, IP string
 	// ListenAddress is the address that the chain node listens on.
-	Listen string
+	ListenAddress string
 	// Home is the node's home directory, on its volume. MemoryDir is an in-memory directory for keys and temporary
 	// files.
-	Home, Memory string
+	Home, MemoryDir string
 	// SecretsDir is the directory with the node key and the consensus key. With a remote signer, it has only the
 	// public part of the consensus key.
-	Secrets string
+	SecretsDir string
 	// GenesisDir is the directory where ConfigMap chain-genesis is mounted.
-	Genesis string
+	GenesisDir string
 	// SettingsDir is the directory where ConfigMap chain-settings is mounted, with the user's config.toml and app.toml.
-	Settings string
+	SettingsDir string
 	// Join specifies how to join an existing chain. It is empty for a new chain.
 	Join Join
 	// BinaryName is the name or path of the chain binary, such as gaiad.
-	Program string
+	BinaryName string
 	// InitArgs are the arguments that make the binary write its default files. StartArgs are the arguments that run the
 	// node.
-	Init, Start []string
+	InitArgs, StartArgs []string
 	// ReadyAddress is the address that /readyz is served at.
-	Ready string
+	ReadyAddress string
 	// PeerTimeout limits the wait for the first peer's DNS name to resolve. It also limits the wait for a peer that can
 	// confirm that no other process signs with this node's key.
-	Wait time.Duration
+	PeerTimeout time.Duration
 	// DNSSettleTime limits the wait for the other peers' DNS names after the first name has resolved.
-	Settle time.Duration
+	DNSSettleTime time.Duration
 	// SkipDoubleSignGuard starts the node without asking peers whether its key signs elsewhere.
-	Unguarded bool
+	SkipDoubleSignGuard bool
 	// HaltHeight is the halt-height for an upgrade without a governance proposal, or 0.
 	HaltHeight int64
 }
@@ -77,38 +77,38 @@ type Config struct {
 // Run prepares the volume, runs the chain binary until it exits, and returns the binary's exit code. It returns an
 // error if the binary was not started, or has failed with changed settings (exit code ExitBadSettings).
 func Run(ctx context.Context, c Config, log *slog.Logger) (code int, err error) {
-	code, err = c.start(ctx, nil, log)
-	var abandoned *replayError
+	code, err = c.runOnce(ctx, nil, log)
+	var abandoned *abandonedSyncError
 	if errors.As(err, &abandoned) {
 		log.Warn("the state sync has failed: replaying the blocks instead", "reason", abandoned.Error())
-		code, err = c.start(ctx, nil, log)
+		code, err = c.runOnce(ctx, nil, log)
 	}
 	// Old data is replaced only after the binary has failed on it, because a binary from before an upgrade can
 	// still catch up to the upgrade height.
-	var outdated *outdatedError
+	var outdated *outdatedDataError
 	if errors.As(err, &outdated) {
 		log.Warn("setting the chain data aside for a state sync", "reason", outdated.Error())
-		return c.start(ctx, outdated, log)
+		return c.runOnce(ctx, outdated, log)
 	}
 	return code, err
 }
 
 // runOnce makes one attempt to run the node. outdated is not nil if the previous attempt has failed on outdated chain
 // data.
-func (c Config) start(ctx context.Context, outdated *outdatedError, log *slog.Logger) (code int, err error) {
-	binary, err := findBinary(c.Program)
+func (c Config) runOnce(ctx context.Context, outdated *outdatedDataError, log *slog.Logger) (code int, err error) {
+	binary, err := findBinary(c.BinaryName)
 	if err != nil {
 		return 0, err
 	}
-	nodeKeys, err := loadKeys(c.Secrets, c.Name)
+	nodeKeys, err := loadKeys(c.SecretsDir, c.Name)
 	if err != nil {
 		return 0, err
 	}
-	minState, err := readMinState(c.Secrets)
+	minState, err := readMinSigningState(c.SecretsDir)
 	if err != nil {
 		return 0, err
 	}
-	info, err := c.findChain(ctx, nodeKeys.nodeID)
+	info, err := c.loadChainInfo(ctx, nodeKeys.nodeID)
 	if err != nil {
 		return 0, err
 	}
@@ -116,13 +116,13 @@ func (c Config) start(ctx context.Context, outdated *outdatedError, log *slog.Lo
 	if err != nil {
 		return 0, err
 	}
-	request := c.readRequest(log)
-	keyState, err := c.checkVolumeFor(request, volume, info.digest)
+	request := c.readResyncRequest(log)
+	keyState, err := c.checkVolumeForResync(request, volume, info.genesisSHA256)
 	if err != nil {
 		return 0, err
 	}
-	laterPeers := append(addedPeers(c.Settings, nodeKeys.nodeID, log), info.laterPeers...)
-	peers := slices.Concat(info.peers, resolvablePeers(ctx, laterPeers))
+	laterPeers := append(addedPeers(c.SettingsDir, nodeKeys.nodeID, log), info.laterPeers...)
+	peers := slices.Concat(info.initialPeers, resolvablePeers(ctx, laterPeers))
 	local := localNode{
 		name:          c.Name,
 		address:       nodeKeys.address,
@@ -134,122 +134,122 @@ func (c Config) start(ctx context.Context, outdated *outdatedError, log *slog.Lo
 	if info.publicRPC != nil {
 		local.peerHosts = info.publicRPC
 	}
-	if !nodeKeys.remote() {
+	if !nodeKeys.usesRemoteSigner() {
 		if err := c.checkKeyOwnership(ctx, &local, keyState, minState); err != nil {
 			return 0, err
 		}
 	}
 	if keyState.stateLost { // treat the volume as new, so that any recent vote by the key prevents the start
-		local.lastSigned, local.inGenesis = 0, false
+		local.lastSignedHeight, local.inGenesis = 0, false
 	}
 	supplier := dataSupplier{config: c, binary: binary, volume: volume, local: local, log: log}
-	pendingSync, err := supplier.supply(ctx, request, outdated)
+	pendingSync, err := supplier.ensureData(ctx, request, outdated)
 	if err != nil {
 		return 0, err
 	}
 	// A resync request sets a minimum signing height. A request that has failed does so only if the volume has no
 	// signing state to rely on.
-	if result, _ := volume.Result(request.ID); result.Phase != nodeapi.Refused || local.lastSigned == 0 {
-		local.request = request
+	if result, _ := volume.Result(request.ID); result.Phase != nodeapi.ResyncFailed || local.lastSignedHeight == 0 {
+		local.resyncRequest = request
 	}
-	if err := c.makeDefaults(ctx, binary, info.id, pendingSync); err != nil {
+	if err := c.writeDefaultConfig(ctx, binary, info.id, pendingSync); err != nil {
 		return 0, err
 	}
 	settings, err := c.chooseSettings(log)
 	if err != nil {
 		return 0, err
 	}
-	if err := c.configure(settings.files(), peers, nodeKeys.remote()); err != nil {
-		if fault.Is(err, fault.Config) {
-			err = cmp.Or(settings.fail(err.Error()), err)
+	if err := c.writeConfigFiles(settings.activeFiles(), peers, nodeKeys.usesRemoteSigner()); err != nil {
+		if fault.HasCode(err, fault.Config) {
+			err = cmp.Or(settings.recordFailure(err.Error()), err)
 		}
 		return 0, err
 	}
-	unknownWarnings := c.warnOfUnknown(settings.files(), log)
+	unknownWarnings := c.warnOfUnknownSettings(settings.activeFiles(), log)
 	if err := atomicfile.Write(filepath.Join(c.Home, "config", "genesis.json"), info.genesis); err != nil {
 		return 0, err
 	}
 	if err := nodeKeys.copyTo(c.keysDir()); err != nil {
 		return 0, err
 	}
-	info.peers = c.choosePeers(settings.files(), info.peers)
+	info.initialPeers = c.choosePeers(settings.activeFiles(), info.initialPeers)
 	if err := c.awaitPeers(ctx, info, log); err != nil {
 		return 0, err
 	}
-	claim := identity{ConsensusAddress: nodeKeys.address, GenesisSHA256: info.digest}
-	if err := c.takeVolume(ctx, local, claim, minState, log); err != nil {
+	claim := volumeIdentity{ConsensusAddress: nodeKeys.address, GenesisSHA256: info.genesisSHA256}
+	if err := c.checkAndClaimVolume(ctx, local, claim, minState, log); err != nil {
 		return 0, err
 	}
 	log.Info(nodeapi.PreparedMessage, // Rollcall parses this line: see nodeapi.Prepared
 		"validator", c.Name,
 		"chain", info.id,
 		"address", nodeKeys.address,
-		"remoteSigner", nodeKeys.remote(),
+		"remoteSigner", nodeKeys.usesRemoteSigner(),
 		"inGenesis", info.inGenesis,
-		"hasSigned", keyState.lastSigned > 0 && (nodeKeys.remote() || local.lastSigned > 0),
+		"hasSigned", keyState.lastSignedHeight > 0 && (nodeKeys.usesRemoteSigner() || local.lastSignedHeight > 0),
 		"peers", len(peers),
-		"previousSettings", settings.fallback,
+		"previousSettings", settings.usesLastGood,
 		"resync", request.ID,
-		"snapshotInterval", c.configuredInterval(),
+		"snapshotInterval", c.configuredSnapshotInterval(),
 		"haltHeight", c.HaltHeight,
 		"joined", c.Join.ChainID != "",
 		"reverts", true,
 		"unknownSettings", unknownWarnings,
 		"setAsideHeight", pendingSync.setAsideHeight())
 	if ctx.Err() != nil { // a termination signal has arrived during the preparation
-		return 0, fmt.Errorf("start %s: %w", c.Program, context.Cause(ctx))
+		return 0, fmt.Errorf("start %s: %w", c.BinaryName, context.Cause(ctx))
 	}
 	m := &monitor{
-		rpc:       chains.Endpoint(fmt.Sprintf("http://%s:%d", c.Listen, RPCPort)),
-		local:     local,
-		remote:    nodeKeys.remote(),
-		trial:     settings,
-		restoring: pendingSync,
-		log:       log,
-		progress:  progress{started: time.Now(), usualStartup: settings.working.Startup},
-		verifying: &verification{volume: volume, id: request.ID, stallTimeout: 2 * c.Wait},
+		rpc:              chains.Endpoint(fmt.Sprintf("http://%s:%d", c.ListenAddress, RPCPort)),
+		local:            local,
+		usesRemoteSigner: nodeKeys.usesRemoteSigner(),
+		settings:         settings,
+		stateSync:        pendingSync,
+		log:              log,
+		progress:         progress{startedAt: time.Now(), previousStartupTime: settings.lastGood.StartupTime},
+		verification:     &verification{volume: volume, requestID: request.ID, stallTimeout: 2 * c.PeerTimeout},
 	}
-	m.unverified.Store(volume.Revertible())
-	return c.runDaemon(ctx, binary, m)
+	m.dataUnverified.Store(volume.CanRollBack())
+	return c.runChainBinary(ctx, binary, m)
 }
 
 // runChainBinary runs the chain binary together with the monitor. It returns the binary's exit code, or an error that
 // explains its failure.
-func (c Config) runDaemon(ctx context.Context, binary string, m *monitor) (int, error) {
-	if m.restoring != nil && m.restoring.optional != nil {
-		if err := m.restoring.optional.begin(); err != nil {
+func (c Config) runChainBinary(ctx context.Context, binary string, m *monitor) (int, error) {
+	if m.stateSync != nil && m.stateSync.optional != nil {
+		if err := m.stateSync.optional.begin(); err != nil {
 			return 0, err
 		}
 	}
 	runCtx, stop := context.WithCancel(context.WithoutCancel(ctx)) // supervise forwards signals to the chain binary
 	defer stop()
 	var background sync.WaitGroup
-	background.Go(func() { serveReady(runCtx, c.Ready, m) })
-	background.Go(func() { m.watchStart(runCtx) })
-	background.Go(func() { m.reportWork(runCtx) })
+	background.Go(func() { serveHTTP(runCtx, c.ReadyAddress, m) })
+	background.Go(func() { m.watchStartup(runCtx) })
+	background.Go(func() { m.reportStartupActivity(runCtx) })
 	background.Go(func() { m.run(runCtx, stop) })
-	report := keyReport{log: m.log, remote: m.remote, at: time.Now()}
-	exit, err := supervise(runCtx, binary, append(c.Start, "--home", c.Home), &m.output, report)
+	report := keyReport{log: m.log, usesRemoteSigner: m.usesRemoteSigner, loggedAt: time.Now()}
+	exit, err := supervise(runCtx, binary, append(c.StartArgs, "--home", c.Home), &m.output, report)
 	stop()
 	background.Wait()
 	if err != nil {
 		return 0, err
 	}
-	m.noteHalt(m.output.symptoms())
-	if abandoned := m.abandonedSync(ctx, exit); abandoned != nil {
+	m.recordPlannedHalt(m.output.symptoms())
+	if abandoned := m.optionalSyncFailure(ctx, exit); abandoned != nil {
 		return 0, abandoned
 	}
-	if err := m.revert(ctx, exit); err != nil {
+	if err := m.rollBackFailedResync(ctx, exit); err != nil {
 		return 0, err
 	}
 	if m.failure != nil && ctx.Err() == nil {
 		return 0, m.failure
 	}
-	if outdated := m.outdatedAfter(ctx, exit); outdated != nil {
+	if outdated := m.checkDataOutdatedAfterExit(ctx, exit); outdated != nil {
 		return 0, outdated
 	}
 	if cause := m.settingsFailure(exit); cause != "" && ctx.Err() == nil {
-		if err := m.trial.fail(cause); err != nil {
+		if err := m.settings.recordFailure(cause); err != nil {
 			return 0, err
 		}
 	}
@@ -261,11 +261,11 @@ func (c Config) runDaemon(ctx context.Context, binary string, m *monitor) (int, 
 	return exit.code, nil
 }
 
-func (c Config) keysDir() string { return filepath.Join(c.Memory, "keys") }
+func (c Config) keysDir() string { return filepath.Join(c.MemoryDir, "keys") }
 
 // publicKeyEntry is the Secret's entry with the public consensus key. It replaces the private key if a remote signer
 // holds that key.
-const publicEntry = "pub_validator_key.json"
+const publicKeyEntry = "pub_validator_key.json"
 
 // keyFiles holds a node's validated key files, and the identifiers that derive from them.
 type keyFiles struct {
@@ -274,7 +274,7 @@ type keyFiles struct {
 	files   map[string][]byte
 }
 
-func (k keyFiles) remote() bool { return k.address == "" }
+func (k keyFiles) usesRemoteSigner() bool { return k.address == "" }
 
 // loadKeys reads the node's keys out of its Secret. Its errors never quote a key.
 func loadKeys(dir, name string) (keyFiles, error) {
@@ -282,12 +282,12 @@ func loadKeys(dir, name string) (keyFiles, error) {
 	for _, file := range []string{genesis.ConsensusEntry, genesis.NodeEntry} {
 		raw, err := os.ReadFile(filepath.Join(dir, file))
 		if errors.Is(err, os.ErrNotExist) {
-			if _, err := os.Stat(filepath.Join(dir, publicEntry)); err == nil && file == genesis.ConsensusEntry {
+			if _, err := os.Stat(filepath.Join(dir, publicKeyEntry)); err == nil && file == genesis.ConsensusEntry {
 				continue
 			}
 			return keyFiles{}, fault.New(fault.Config, "no key for %s: %s has no %s", name, dir, file).
 				Because("either the pod does not mount the validator's Secret, or that Secret or its entry is missing").
-				Hint("replace no key before you know which; find out with: %s", remedy.Doctor())
+				WithAdvice("replace no key before you know which; find out with: %s", remedy.Doctor())
 		}
 		if err != nil {
 			return keyFiles{}, fmt.Errorf("read key of %s: %w", name, err)
@@ -325,7 +325,7 @@ func (k keyFiles) copyTo(dir string) error {
 }
 
 // parseGenesisHeader reads the chain's ID and first height out of a genesis.
-func readHeader(text []byte) (id string, initialHeight int64, err error) {
+func parseGenesisHeader(text []byte) (id string, initialHeight int64, err error) {
 	var doc struct {
 		ChainID       string          `json:"chain_id"`
 		InitialHeight json.RawMessage `json:"initial_height"` // a number or a string

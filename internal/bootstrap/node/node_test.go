@@ -65,23 +65,23 @@ func site(t *testing.T) Config {
 	t.Helper()
 	dir := t.TempDir()
 	c := Config{
-		Name: "validator-0", IP: "192.0.2.7", Listen: "0.0.0.0", Home: dir + "/home", Memory: dir + "/memory", Secrets: dir + "/secrets", Genesis: dir + "/genesis", Settings: dir + "/settings",
-		Program: dir + "/bin/testd", Init: []string{"init"}, Start: []string{"start"}, Ready: "127.0.0.1:0", Wait: time.Second, Settle: time.Second,
+		Name: "validator-0", IP: "192.0.2.7", ListenAddress: "0.0.0.0", Home: dir + "/home", MemoryDir: dir + "/memory", SecretsDir: dir + "/secrets", GenesisDir: dir + "/genesis", SettingsDir: dir + "/settings",
+		BinaryName: dir + "/bin/testd", InitArgs: []string{"init"}, StartArgs: []string{"start"}, ReadyAddress: "127.0.0.1:0", PeerTimeout: time.Second, DNSSettleTime: time.Second,
 	}
 	for _, d := range []string{"home", "memory", "secrets", "genesis", "settings", "bin"} {
 		require.NoError(t, os.Mkdir(filepath.Join(dir, d), 0o700))
 	}
 	self, err := os.Executable()
 	require.NoError(t, err)
-	require.NoError(t, os.Symlink(self, c.Program))
+	require.NoError(t, os.Symlink(self, c.BinaryName))
 	giveKeys(t, c)
-	id, err := genesis.NodeID(read(t, c.Secrets, genesis.NodeEntry))
+	id, err := genesis.NodeID(read(t, c.SecretsDir, genesis.NodeEntry))
 	require.NoError(t, err)
-	write(t, c.Genesis+"/genesis.json", `{"chain_id":"test-1"}`)
-	write(t, c.Genesis+"/persistent_peers", id+"@validator-0.invalid:26656\n")
-	write(t, c.Genesis+"/later_peers", "\n")
-	write(t, c.Settings+"/config.toml", "consensus.timeout_commit = \"1s\"\nmoniker = \"mine\"\n")
-	write(t, c.Settings+"/app.toml", "minimum_gas_prices = \"0x\"\n")
+	write(t, c.GenesisDir+"/genesis.json", `{"chain_id":"test-1"}`)
+	write(t, c.GenesisDir+"/persistent_peers", id+"@validator-0.invalid:26656\n")
+	write(t, c.GenesisDir+"/later_peers", "\n")
+	write(t, c.SettingsDir+"/config.toml", "consensus.timeout_commit = \"1s\"\nmoniker = \"mine\"\n")
+	write(t, c.SettingsDir+"/app.toml", "minimum_gas_prices = \"0x\"\n")
 	return c
 }
 
@@ -90,7 +90,7 @@ func giveKeys(t *testing.T, c Config) {
 	made, err := genesis.NewKeys(rand.Reader)
 	require.NoError(t, err)
 	for name, content := range made {
-		require.NoError(t, os.WriteFile(filepath.Join(c.Secrets, name), content, 0o600))
+		require.NoError(t, os.WriteFile(filepath.Join(c.SecretsDir, name), content, 0o600))
 	}
 }
 
@@ -124,20 +124,20 @@ func TestTheProgramFindsDefaultsThenSettingsThenThePodsOwn(t *testing.T) {
 	code, err := run(t, c)
 	require.NoError(t, err)
 	require.Equal(t, 42, code, "the program's own exit code")
-	keys := c.Memory + "/keys/"
+	keys := c.MemoryDir + "/keys/"
 	require.Equal(t, map[string]any{
 		"moniker": "validator-0", "db_backend": "goleveldb", "priv_validator_key_file": keys + "priv_validator_key.json", "node_key_file": keys + "node_key.json",
 		"consensus": map[string]any{"timeout_commit": "1s"},
 		"p2p": map[string]any{
 			"laddr": "tcp://0.0.0.0:26656", "external_address": "192.0.2.7:26656", "persistent_peers": "", "addr-book-strict": false, "allow_duplicate_ip": true,
-			"addr_book_file": filepath.Join(c.Memory, "addrbook.json"),
+			"addr_book_file": filepath.Join(c.MemoryDir, "addrbook.json"),
 		},
 		"rpc": map[string]any{"laddr": "tcp://0.0.0.0:26657"}, "tx_index": map[string]any{"indexer": "kv"}, "storage": map[string]any{"discard_abci_responses": false},
 		"instrumentation": map[string]any{"prometheus": true, "prometheus_listen_addr": "0.0.0.0:26660"},
 	}, settings(t, c.Home, "saw-config.toml"))
 	require.Equal(t, map[string]any{"minimum-gas-prices": "0x", "rate": 1.0}, settings(t, c.Home, "saw-app.toml"))
 
-	require.Equal(t, read(t, c.Secrets, "priv_validator_key.json"), read(t, keys, "priv_validator_key.json"))
+	require.Equal(t, read(t, c.SecretsDir, "priv_validator_key.json"), read(t, keys, "priv_validator_key.json"))
 	require.NoFileExists(t, c.Home+"/config/priv_validator_key.json", "keys aren't on the volume")
 	code, err = run(t, c)
 	require.NoError(t, err, "again, on the same volume")
@@ -149,7 +149,7 @@ func TestARestartedContainerStartsWithoutAnAddressBook(t *testing.T) {
 	c := site(t)
 	_, err := run(t, c)
 	require.NoError(t, err)
-	book := filepath.Join(c.Memory, "addrbook.json")
+	book := filepath.Join(c.MemoryDir, "addrbook.json")
 	write(t, book, `{"addrs": [{"addr": {"ip": "192.0.2.8", "port": 26656}}]}`)
 	_, err = run(t, c)
 	require.NoError(t, err)
@@ -159,16 +159,16 @@ func TestARestartedContainerStartsWithoutAnAddressBook(t *testing.T) {
 func TestAVolumeOfAnotherKeyOrNetwork(t *testing.T) {
 	t.Parallel()
 	sign := func(t *testing.T, c Config) {
-		write(t, stateFile(c.Home), `{"height":"7","round":0,"step":3}`)
+		write(t, signingStateFile(c.Home), `{"height":"7","round":0,"step":3}`)
 	}
 	for name, scene := range map[string]struct {
 		change func(t *testing.T, c Config)
 		want   string
 	}{
 		"another key":           {func(t *testing.T, c Config) { sign(t, c); giveKeys(t, c) }, "but Secret validator-0-keys has key "},
-		"another network":       {func(t *testing.T, c Config) { write(t, c.Genesis+"/genesis.json", `{"chain_id":"test-2"}`) }, "belongs to another network"},
-		"signing state is lost": {func(t *testing.T, c Config) { require.NoError(t, os.Remove(stateFile(c.Home))) }, "the signing state of validator-0 is lost"},
-		"signing state is cut":  {func(t *testing.T, c Config) { write(t, stateFile(c.Home), `{"hei`) }, "the key must not sign without its signing state"},
+		"another network":       {func(t *testing.T, c Config) { write(t, c.GenesisDir+"/genesis.json", `{"chain_id":"test-2"}`) }, "belongs to another network"},
+		"signing state is lost": {func(t *testing.T, c Config) { require.NoError(t, os.Remove(signingStateFile(c.Home))) }, "the signing state of validator-0 is lost"},
+		"signing state is cut":  {func(t *testing.T, c Config) { write(t, signingStateFile(c.Home), `{"hei`) }, "the key must not sign without its signing state"},
 		"signed by who knows": {func(t *testing.T, c Config) {
 			sign(t, c)
 			require.NoError(t, os.Remove(identityFile(c.Home)))
@@ -192,13 +192,13 @@ func TestAVolumeOfAnotherKeyOrNetwork(t *testing.T) {
 func TestTheDefaultGenesis(t *testing.T) {
 	t.Parallel()
 	c, out := site(t), t.TempDir()
-	write(t, c.Settings+"/app.toml", "a = 1\n\nb 2\n")
+	write(t, c.SettingsDir+"/app.toml", "a = 1\n\nb 2\n")
 	err := DefaultGenesis(t.Context(), c, "new-1", out)
 	require.ErrorContains(t, err, "ConfigMap chain-settings, entry app.toml, line 3: invalid TOML: ")
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 	require.NoFileExists(t, out+"/genesis.json", "no network begins with settings that its nodes can't read")
 
-	write(t, c.Settings+"/app.toml", "a = 1\n")
+	write(t, c.SettingsDir+"/app.toml", "a = 1\n")
 	require.NoError(t, DefaultGenesis(t.Context(), c, "new-1", out))
 	require.JSONEq(t, `{"chain_id":"new-1"}`, string(read(t, out, "genesis.json")))
 }
@@ -210,31 +210,33 @@ func TestWhatIsWrongWithAPod(t *testing.T) {
 		want   string
 	}{
 		"no Secret": {
-			func(t *testing.T, c *Config) { require.NoError(t, os.Remove(c.Secrets+"/priv_validator_key.json")) },
+			func(t *testing.T, c *Config) { require.NoError(t, os.Remove(c.SecretsDir+"/priv_validator_key.json")) },
 			"has no priv_validator_key.json: either the pod does not mount the validator's Secret, or that Secret or its entry is missing",
 		},
 		"a malformed node key": {
-			func(t *testing.T, c *Config) { write(t, c.Secrets+"/node_key.json", `{"priv_key":"sesame"}`) },
+			func(t *testing.T, c *Config) { write(t, c.SecretsDir+"/node_key.json", `{"priv_key":"sesame"}`) },
 			"invalid key for validator-0 in Secret validator-0-keys: not a CometBFT node key",
 		},
 		"a malformed consensus key": {
-			func(t *testing.T, c *Config) { write(t, c.Secrets+"/priv_validator_key.json", `{"priv_key":"sesame"}`) },
+			func(t *testing.T, c *Config) {
+				write(t, c.SecretsDir+"/priv_validator_key.json", `{"priv_key":"sesame"}`)
+			},
 			"invalid key for validator-0 in Secret validator-0-keys: not a CometBFT key file",
 		},
 		"no genesis": {
-			func(t *testing.T, c *Config) { require.NoError(t, os.Remove(c.Genesis+"/genesis.json")) },
+			func(t *testing.T, c *Config) { require.NoError(t, os.Remove(c.GenesisDir+"/genesis.json")) },
 			"check that ConfigMap chain-genesis is mounted",
 		},
 		"a malformed list of peers": {
-			func(t *testing.T, c *Config) { write(t, c.Genesis+"/persistent_peers", "validator-0.validator") },
+			func(t *testing.T, c *Config) { write(t, c.GenesisDir+"/persistent_peers", "validator-0.validator") },
 			`"validator-0.validator" is not id@host:port`,
 		},
 		"settings that aren't TOML": {
-			func(t *testing.T, c *Config) { write(t, c.Settings+"/app.toml", "a = 1\n\nb 2\n") },
+			func(t *testing.T, c *Config) { write(t, c.SettingsDir+"/app.toml", "a = 1\n\nb 2\n") },
 			"ConfigMap chain-settings, entry app.toml, line 3: invalid TOML: ",
 		},
 		"a program that can't init": {
-			func(_ *testing.T, c *Config) { c.Init = []string{"start", "--home", "/nowhere"} },
+			func(_ *testing.T, c *Config) { c.InitArgs = []string{"start", "--home", "/nowhere"} },
 			": exit status 1: ",
 		},
 	} {
@@ -253,7 +255,7 @@ func TestWhatIsWrongWithAPod(t *testing.T) {
 // The error names any other chain binary on the PATH, and the demo's environment has one.
 func TestAPodWithoutItsChainBinary(t *testing.T) {
 	c := site(t)
-	c.Program = "nosuchd"
+	c.BinaryName = "nosuchd"
 	t.Setenv("PATH", t.TempDir())
 	_, err := run(t, c)
 	require.ErrorContains(t, err, "nosuchd is not in this image (searched ")
@@ -266,11 +268,11 @@ func TestAPodWithoutItsChainBinary(t *testing.T) {
 func TestAVolumeOfAnEarlierRelease(t *testing.T) {
 	t.Parallel()
 	c := site(t)
-	require.NoError(t, os.Remove(c.Genesis+"/later_peers"))
-	key, err := keys.ParseConsensus(read(t, c.Secrets, genesis.ConsensusEntry))
+	require.NoError(t, os.Remove(c.GenesisDir+"/later_peers"))
+	key, err := keys.ParseConsensus(read(t, c.SecretsDir, genesis.ConsensusEntry))
 	require.NoError(t, err)
 	left := map[string]string{
-		"data/identity.json": fmt.Sprintf(`{"consensus_address":%q,"genesis_sha256":"%x"}`, keys.Address(key), sha256.Sum256(read(t, c.Genesis, "genesis.json"))),
+		"data/identity.json": fmt.Sprintf(`{"consensus_address":%q,"genesis_sha256":"%x"}`, keys.Address(key), sha256.Sum256(read(t, c.GenesisDir, "genesis.json"))),
 		"data/priv_validator_state.json": `{
   "height": "1042",
   "round": 0,
@@ -291,14 +293,14 @@ func TestAVolumeOfAnEarlierRelease(t *testing.T) {
 	for _, name := range []string{"data/identity.json", "data/priv_validator_state.json"} {
 		require.Equal(t, left[name], string(read(t, c.Home, name)), "the key goes on from what it has signed")
 	}
-	require.Equal(t, c.Memory+"/keys/priv_validator_key.json", settings(t, c.Home, "saw-config.toml")["priv_validator_key_file"])
+	require.Equal(t, c.MemoryDir+"/keys/priv_validator_key.json", settings(t, c.Home, "saw-config.toml")["priv_validator_key_file"])
 }
 
 // takeKey leaves only the public half of the consensus key in the Secret.
 func takeKey(t *testing.T, c Config) {
 	t.Helper()
-	require.NoError(t, os.Remove(filepath.Join(c.Secrets, genesis.ConsensusEntry)))
-	write(t, filepath.Join(c.Secrets, publicEntry), `{}`)
+	require.NoError(t, os.Remove(filepath.Join(c.SecretsDir, genesis.ConsensusEntry)))
+	write(t, filepath.Join(c.SecretsDir, publicKeyEntry), `{}`)
 }
 
 func TestARemoteSignerHasTheKey(t *testing.T) {
@@ -307,32 +309,32 @@ func TestARemoteSignerHasTheKey(t *testing.T) {
 	_, err := run(t, c)
 	require.NoError(t, err)
 	signed := `{"height":"7","round":0,"step":3}`
-	write(t, stateFile(c.Home), signed)
+	write(t, signingStateFile(c.Home), signed)
 	claimed := read(t, identityFile(c.Home))
 	takeKey(t, c)
 	_, err = run(t, c)
 	require.NoError(t, err, "a signer takes over the key of a volume")
 	saw := settings(t, c.Home, "saw-config.toml")
 	require.Equal(t, "tcp://0.0.0.0:26659", saw["priv_validator_laddr"])
-	require.Equal(t, c.Memory+"/keys/unused_state.json", saw["priv_validator_state_file"])
-	require.NoFileExists(t, c.Memory+"/keys/priv_validator_key.json", "the node doesn't have the key any more")
-	require.Equal(t, signed, string(read(t, stateFile(c.Home))), "what the volume's own key has signed isn't forgotten")
+	require.Equal(t, c.MemoryDir+"/keys/unused_state.json", saw["priv_validator_state_file"])
+	require.NoFileExists(t, c.MemoryDir+"/keys/priv_validator_key.json", "the node doesn't have the key any more")
+	require.Equal(t, signed, string(read(t, signingStateFile(c.Home))), "what the volume's own key has signed isn't forgotten")
 	require.Equal(t, claimed, read(t, identityFile(c.Home)))
 }
 
 func TestAVolumeOfASignersNodeGetsAKeyOfItsOwn(t *testing.T) {
 	t.Parallel()
 	c := site(t)
-	key := read(t, c.Secrets, genesis.ConsensusEntry)
+	key := read(t, c.SecretsDir, genesis.ConsensusEntry)
 	takeKey(t, c)
 	_, err := run(t, c)
 	require.NoError(t, err)
-	require.NoError(t, os.WriteFile(filepath.Join(c.Secrets, genesis.ConsensusEntry), key, 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(c.SecretsDir, genesis.ConsensusEntry), key, 0o600))
 	for range 2 {
 		_, err = run(t, c)
 		require.NoError(t, err)
 	}
-	write(t, stateFile(c.Home), `{"height":"7","round":0,"step":3}`)
+	write(t, signingStateFile(c.Home), `{"height":"7","round":0,"step":3}`)
 	giveKeys(t, c)
 	_, err = run(t, c)
 	require.ErrorContains(t, err, "the volume of validator-0 belongs to consensus key")
@@ -342,7 +344,7 @@ func TestThoseThatJoinedLaterArePeersToo(t *testing.T) {
 	t.Parallel()
 	c := site(t)
 	there, away := strings.Repeat("1", 40)+"@127.0.0.1:26656", strings.Repeat("2", 40)+"@validator-5.invalid:26656"
-	write(t, c.Genesis+"/later_peers", there+","+away+"\n")
+	write(t, c.GenesisDir+"/later_peers", there+","+away+"\n")
 	_, err := run(t, c)
 	require.NoError(t, err)
 	p2p, ok := settings(t, c.Home, "saw-config.toml")["p2p"].(map[string]any)
@@ -355,11 +357,11 @@ func TestAPackedGenesis(t *testing.T) {
 	c := site(t)
 	var packed bytes.Buffer
 	z := gzip.NewWriter(&packed)
-	_, err := z.Write(read(t, c.Genesis, "genesis.json"))
+	_, err := z.Write(read(t, c.GenesisDir, "genesis.json"))
 	require.NoError(t, err)
 	require.NoError(t, z.Close())
-	require.NoError(t, os.Remove(c.Genesis+"/genesis.json"))
-	require.NoError(t, os.WriteFile(c.Genesis+"/genesis.json.gz", packed.Bytes(), 0o600))
+	require.NoError(t, os.Remove(c.GenesisDir+"/genesis.json"))
+	require.NoError(t, os.WriteFile(c.GenesisDir+"/genesis.json.gz", packed.Bytes(), 0o600))
 	_, err = run(t, c)
 	require.NoError(t, err)
 	require.JSONEq(t, `{"chain_id":"test-1"}`, string(read(t, c.Home, "config", "genesis.json")))
@@ -368,7 +370,7 @@ func TestAPackedGenesis(t *testing.T) {
 func TestOnlyTheFirstNodesStartWithoutPeers(t *testing.T) {
 	t.Parallel()
 	c := site(t)
-	write(t, c.Genesis+"/persistent_peers", strings.Repeat("0", 40)+"@validator-1.invalid:26656\n")
+	write(t, c.GenesisDir+"/persistent_peers", strings.Repeat("0", 40)+"@validator-1.invalid:26656\n")
 	_, err := run(t, c)
 	require.ErrorContains(t, err, "cannot resolve any of the peers validator-1.invalid")
 	require.Equal(t, fault.Transient, fault.CodeOf(err))
@@ -376,7 +378,7 @@ func TestOnlyTheFirstNodesStartWithoutPeers(t *testing.T) {
 
 func TestANodeThatHasJoinedFindsItsChainAgainByItsAddressBook(t *testing.T) {
 	t.Parallel()
-	c := Config{Memory: "/memory"}
+	c := Config{MemoryDir: "/memory"}
 	require.Contains(t, c.podSettings(nil, false)["p2p"], "addr_book_file", "pods get other addresses")
 	c.Join.ChainID = "their-1"
 	require.NotContains(t, c.podSettings(nil, false)["p2p"], "addr_book_file", "the default is on the volume")

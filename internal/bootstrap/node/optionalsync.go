@@ -34,13 +34,13 @@ const (
 	minStateSyncTime = 30 * time.Second
 	// minBlockAgeForStateSync is how old the last block must be before the node considers a state sync. An ordinary restart
 	// therefore sends no requests to the siblings.
-	minOutdatedAge = 10 * time.Second
+	minBlockAgeForStateSync = 10 * time.Second
 )
 
 // prefersFastestSync reports whether the settings ConfigMap selects the sync mode "fastest". An invalid value is only
 // logged, because it must not keep a validator from starting.
 func (c Config) prefersFastestSync(log *slog.Logger) bool {
-	raw, err := os.ReadFile(filepath.Join(c.Settings, nodeapi.SyncModeEntry))
+	raw, err := os.ReadFile(filepath.Join(c.SettingsDir, nodeapi.SyncModeEntry))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false
 	}
@@ -56,12 +56,14 @@ func (c Config) prefersFastestSync(log *slog.Logger) bool {
 
 // stateSyncAttemptFile returns the path of a file that records that this pod has begun an optional state sync. The file
 // outlives the container but not the pod. A pod therefore tries only once, even if the import kills its container.
-func (c Config) attemptFile() string { return filepath.Join(c.Memory, "state_sync_attempted") }
+func (c Config) stateSyncAttemptFile() string {
+	return filepath.Join(c.MemoryDir, "state_sync_attempted")
+}
 
 // syncEstimate compares the two ways to reach the height of a snapshot.
 type syncEstimate struct {
-	replay  time.Duration // time to execute the blocks that the snapshot skips
-	restore time.Duration // time to import the snapshot, without stateSyncOverhead
+	replayTime  time.Duration // time to execute the blocks that the snapshot skips
+	restoreTime time.Duration // time to import the snapshot, without stateSyncOverhead
 	// fromGenesis is true if the replay must build the whole state. That takes longer than importing the state, so
 	// the comparison ignores restore.
 	fromGenesis bool
@@ -71,22 +73,22 @@ type syncEstimate struct {
 func estimateSync(height, initialHeight int64, offered snapshot) syncEstimate {
 	skipped := offered.height - max(height, initialHeight)
 	return syncEstimate{
-		replay:      time.Duration(skipped) * replayPerBlock,
-		restore:     time.Duration(offered.bytes>>20) * restorePerMiB,
+		replayTime:  time.Duration(skipped) * replayPerBlock,
+		restoreTime: time.Duration(offered.bytes>>20) * restorePerMiB,
 		fromGenesis: height == 0,
 	}
 }
 
 func (e syncEstimate) stateSyncIsFaster() bool {
 	if e.fromGenesis {
-		return stateSyncOverhead < e.replay
+		return stateSyncOverhead < e.replayTime
 	}
-	return stateSyncOverhead+e.restore < e.replay
+	return stateSyncOverhead+e.restoreTime < e.replayTime
 }
 
 // stateSyncTimeout returns how long the state sync may take. After that time, a replay would have been faster.
-func (e syncEstimate) limit() time.Duration {
-	return max(minStateSyncTime, e.replay) + 2*e.restore
+func (e syncEstimate) stateSyncTimeout() time.Duration {
+	return max(minStateSyncTime, e.replayTime) + 2*e.restoreTime
 }
 
 // mayChooseStateSync reports whether this start may use an optional state sync.
@@ -94,18 +96,18 @@ func (d dataSupplier) mayChooseStateSync() bool {
 	if d.config.Join.ChainID != "" || !d.config.prefersFastestSync(d.log) {
 		return false
 	}
-	_, err := os.Stat(d.config.attemptFile())
+	_, err := os.Stat(d.config.stateSyncAttemptFile())
 	return errors.Is(err, fs.ErrNotExist)
 }
 
 // stateSyncInsteadOfReplay prepares an optional state sync for a volume that has chain data. It returns nil if the node
 // should replay the missing blocks.
-func (d dataSupplier) skipOutdatedBlocks(ctx context.Context) *stateSync {
+func (d dataSupplier) stateSyncInsteadOfReplay(ctx context.Context) *stateSync {
 	if !d.mayChooseStateSync() {
 		return nil
 	}
 	head, err := resync.ReadHead(d.config.Home)
-	if err != nil || time.Since(head.Time) < minOutdatedAge {
+	if err != nil || time.Since(head.Time) < minBlockAgeForStateSync {
 		return nil
 	}
 	return d.stateSyncIfFaster(ctx, d.local.querySiblings(ctx), head.Height)
@@ -113,22 +115,22 @@ func (d dataSupplier) skipOutdatedBlocks(ctx context.Context) *stateSync {
 
 // skipsUpgradeOrHalt reports whether a state sync would take a node past an upgrade or a halt height. The pod may
 // still have the binary from before that height, which cannot use a later snapshot.
-func (c Config) skipsPlannedStop(siblings siblingReport, height int64) bool {
-	passesHaltHeight := height < c.HaltHeight && c.HaltHeight <= siblings.head
-	return height < siblings.upgrade || passesHaltHeight
+func (c Config) skipsUpgradeOrHalt(siblings siblingReport, height int64) bool {
+	passesHaltHeight := height < c.HaltHeight && c.HaltHeight <= siblings.chainHeight
+	return height < siblings.lastUpgradeHeight || passesHaltHeight
 }
 
 // stateSyncIfFaster prepares a state sync if the siblings have a snapshot that saves time. It returns nil if the
 // node should replay the blocks after the given height.
 func (d dataSupplier) stateSyncIfFaster(ctx context.Context, siblings siblingReport, height int64) *stateSync {
-	newest := siblings.snapshot()
+	newest := siblings.newestUsableSnapshot()
 	estimate := estimateSync(height, d.local.initialHeight, newest)
-	if !estimate.stateSyncIsFaster() || d.config.skipsPlannedStop(siblings, height) {
+	if !estimate.stateSyncIsFaster() || d.config.skipsUpgradeOrHalt(siblings, height) {
 		return nil
 	}
 	// Data from before a chain reset must not be replaced automatically. A later check refuses to start the node on
 	// that data, so that a user decides which chain is the right one.
-	if d.config.refusePreviousHistory(ctx, d.local) != nil {
+	if d.config.checkChainNotReset(ctx, d.local) != nil {
 		return nil
 	}
 	source, found := trustNewestSnapshot(ctx, siblings)
@@ -141,57 +143,57 @@ func (d dataSupplier) stateSyncIfFaster(ctx context.Context, siblings siblingRep
 		return nil
 	}
 	d.log.Info("a state sync is faster than a replay", "height", height, "snapshotHeight", newest.height,
-		"estimatedReplay", estimate.replay.Round(time.Second).String())
-	sync := d.stateSyncFrom(source, chunkDir, "")
-	sync.optional = &optionalSync{previousHeight: height, limit: estimate.limit(), attemptFile: d.config.attemptFile()}
+		"estimatedReplay", estimate.replayTime.Round(time.Second).String())
+	sync := d.newStateSync(source, chunkDir, "")
+	sync.optional = &optionalSync{previousHeight: height, timeout: estimate.stateSyncTimeout(), attemptFile: d.config.stateSyncAttemptFile()}
 	return sync
 }
 
 // optionalSync holds the additional state of a stateSync that the node may abandon in favor of a replay.
 type optionalSync struct {
 	previousHeight int64 // last block of the data that was moved aside; 0 if the volume was empty
-	limit          time.Duration
+	timeout        time.Duration
 	attemptFile    string
-	started        time.Time
+	startedAt      time.Time
 }
 
 // begin records the pod's only attempt. Call it right before the chain binary starts, so that an earlier failure,
 // such as a refusal by the double-sign guard, does not use up the attempt.
 func (o *optionalSync) begin() error {
-	o.started = time.Now()
+	o.startedAt = time.Now()
 	return atomicfile.Write(o.attemptFile, nil)
 }
 
-// checkTimeout returns an error once the state sync has used up its time.
-func (o *optionalSync) overdue(now time.Time) error {
-	if now.Sub(o.started) <= o.limit {
+// chainQueryTimeout returns an error once the state sync has used up its time.
+func (o *optionalSync) checkTimeout(now time.Time) error {
+	if now.Sub(o.startedAt) <= o.timeout {
 		return nil
 	}
-	return fmt.Errorf("the state sync has not finished within %s", o.limit.Round(time.Second))
+	return fmt.Errorf("the state sync has not finished within %s", o.timeout.Round(time.Second))
 }
 
 // abandonedSyncError reports that the node has abandoned an optional state sync, and must replay the blocks instead.
-type replayError struct{ cause string }
+type abandonedSyncError struct{ cause string }
 
-func (e *replayError) Error() string { return e.cause }
+func (e *abandonedSyncError) Error() string { return e.cause }
 
 // optionalSyncFailure returns why the chain binary has exited during an optional state sync. It returns nil if no
 // optional state sync was in progress, or if the pod is stopping.
-func (m *monitor) abandonedSync(ctx context.Context, exit exitStatus) *replayError {
-	if m.restoring == nil || m.restoring.optional == nil || ctx.Err() != nil {
+func (m *monitor) optionalSyncFailure(ctx context.Context, exit exitStatus) *abandonedSyncError {
+	if m.stateSync == nil || m.stateSync.optional == nil || ctx.Err() != nil {
 		return nil //nolint:nilerr // a node that was stopped has not failed
 	}
 	// Without its remote signer, the chain binary exits before it has tried to sync.
 	if m.output.symptoms().kind == nodelog.SignerMissing {
-		_ = os.Remove(m.restoring.optional.attemptFile) // this start does not count as the pod's attempt
+		_ = os.Remove(m.stateSync.optional.attemptFile) // this start does not count as the pod's attempt
 		return nil
 	}
 	var classified *fault.Error
 	switch {
 	case errors.As(m.failure, &classified): // omit the error's advice, which assumes that a replay is impossible
-		return &replayError{classified.Err.Error()}
+		return &abandonedSyncError{classified.Err.Error()}
 	case m.failure != nil:
-		return &replayError{m.failure.Error()}
+		return &abandonedSyncError{m.failure.Error()}
 	}
-	return &replayError{exit.String()}
+	return &abandonedSyncError{exit.String()}
 }

@@ -53,7 +53,7 @@ func TestANodeReplaysUpToAnUpgradeOrAHaltHeight(t *testing.T) {
 		"a halt height ahead of the chain": {haltHeight: head + 1},
 	} {
 		pod := Config{HaltHeight: c.haltHeight}
-		require.Equal(t, c.replays, pod.skipsPlannedStop(siblingReport{head: head, upgrade: c.upgrade}, height), name)
+		require.Equal(t, c.replays, pod.skipsUpgradeOrHalt(siblingReport{chainHeight: head, lastUpgradeHeight: c.upgrade}, height), name)
 	}
 }
 
@@ -75,25 +75,25 @@ func TestOnlyTwoBlocksProveAnOptionalStateSync(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			volume, err := resync.Open(t.TempDir(), quiet)
+			volume, err := resync.Open(t.TempDir(), discardLogger)
 			require.NoError(t, err)
 			_, err = volume.BeginOptionalStateSync(0)
 			require.NoError(t, err)
-			require.NoError(t, volume.Synced())
+			require.NoError(t, volume.MarkSynced())
 			proof := verification{volume: volume, stallTimeout: time.Minute}
-			proof.afterOptionalSync(first)
+			proof.startAtSnapshot(first)
 
 			start := time.Unix(0, 0)
 			own := &chains.Node{Height: c.height, CatchingUp: true}
-			require.NoError(t, proof.observe(sample{at: start, own: &chains.Node{Height: first + 1}, head: head}, symptoms{}))
-			err = proof.observe(sample{at: start.Add(c.elapsed), own: own, head: head + int64(c.elapsed.Seconds())}, c.seen)
+			require.NoError(t, proof.checkProgress(sample{takenAt: start, status: &chains.Node{Height: first + 1}, peerHeight: head}, symptoms{}))
+			err = proof.checkProgress(sample{takenAt: start.Add(c.elapsed), status: own, peerHeight: head + int64(c.elapsed.Seconds())}, c.seen)
 			if c.failure == "" {
 				require.NoError(t, err)
 			} else {
 				require.ErrorContains(t, err, c.failure)
 			}
 			require.Equal(t, c.proven, proof.confirmed)
-			require.Equal(t, !c.proven, volume.Verifying())
+			require.Equal(t, !c.proven, volume.HasUnverifiedData())
 		})
 	}
 }
@@ -108,11 +108,11 @@ func TestTheSyncModeIsReadAsPeopleSaveIt(t *testing.T) {
 		"fast":     {warns: true},
 		"":         {warns: true},
 	} {
-		c := Config{Settings: t.TempDir()}
+		c := Config{SettingsDir: t.TempDir()}
 		var log bytes.Buffer
 		logger := slog.New(slog.NewTextHandler(&log, nil))
 		require.False(t, c.prefersFastestSync(logger), "without the entry")
-		write(t, filepath.Join(c.Settings, nodeapi.SyncModeEntry), value)
+		write(t, filepath.Join(c.SettingsDir, nodeapi.SyncModeEntry), value)
 		require.Equal(t, want.fastest, c.prefersFastestSync(logger), "%q", value)
 		require.Equal(t, want.warns, log.Len() > 0, "%q", value)
 	}
@@ -131,7 +131,7 @@ func TestAStateSyncFromSiblingsPostponesTheFastNodeIndex(t *testing.T) {
 	} {
 		pod := site(t)
 		pod.Join.ChainID = c.joined
-		require.NoError(t, pod.makeDefaults(t.Context(), pod.Program, "test-1", c.restoring), name)
+		require.NoError(t, pod.writeDefaultConfig(t.Context(), pod.BinaryName, "test-1", c.restoring), name)
 		_, disabled := settings(t, pod.defaultsDir(), "config", "app.toml")["iavl-disable-fastnode"]
 		require.Equal(t, c.disabled, disabled, name)
 	}
@@ -139,20 +139,20 @@ func TestAStateSyncFromSiblingsPostponesTheFastNodeIndex(t *testing.T) {
 
 func TestAPodTriesAnOptionalStateSyncOnceAndForALimitedTime(t *testing.T) {
 	t.Parallel()
-	c := Config{Settings: t.TempDir(), Memory: t.TempDir()}
-	write(t, filepath.Join(c.Settings, nodeapi.SyncModeEntry), nodeapi.SyncFastest)
-	d := dataSupplier{config: c, log: quiet}
+	c := Config{SettingsDir: t.TempDir(), MemoryDir: t.TempDir()}
+	write(t, filepath.Join(c.SettingsDir, nodeapi.SyncModeEntry), nodeapi.SyncFastest)
+	d := dataSupplier{config: c, log: discardLogger}
 	require.True(t, d.mayChooseStateSync())
 
-	volume, err := resync.Open(t.TempDir(), quiet)
+	volume, err := resync.Open(t.TempDir(), discardLogger)
 	require.NoError(t, err)
-	optional := &optionalSync{limit: estimateSync(0, 1, snapshot{height: 10_001}).limit(), attemptFile: c.attemptFile()}
+	optional := &optionalSync{timeout: estimateSync(0, 1, snapshot{height: 10_001}).stateSyncTimeout(), attemptFile: c.stateSyncAttemptFile()}
 	require.NoError(t, optional.begin())
 	require.False(t, d.mayChooseStateSync(), "the next container of this pod replays")
 
 	sync := stateSync{volume: volume, optional: optional}
-	_, err = sync.observe(sample{at: optional.started.Add(time.Minute)}, symptoms{}, c.Name)
+	_, err = sync.checkProgress(sample{takenAt: optional.startedAt.Add(time.Minute)}, symptoms{}, c.Name)
 	require.NoError(t, err)
-	_, err = sync.observe(sample{at: optional.started.Add(3 * time.Minute)}, symptoms{}, c.Name)
+	_, err = sync.checkProgress(sample{takenAt: optional.startedAt.Add(3 * time.Minute)}, symptoms{}, c.Name)
 	require.EqualError(t, err, "the state sync has not finished within 2m0s")
 }

@@ -15,54 +15,54 @@ import (
 
 const (
 	// maxLineBytes bounds the part of a log line that is searched.
-	maxLine = 4096
+	maxLineBytes = 4096
 	// maxCauseBytes keeps the cause well within the 2048 bytes of a termination message.
-	maxCause = 800
+	maxCauseBytes = 800
 )
 
 // symptoms are the signs of failure or slow progress that the chain binary has logged since it last committed a
 // block.
 type symptoms struct {
 	// kind is the most significant kind of failure in the log. A higher value of nodelog.Kind is more significant.
-	kind   nodelog.Kind
-	cause  string // the log line that showed kind
-	height int64  // the height in that line; 0 if it has none
-	last   string // the latest unusual line, or the latest line if all are routine
+	kind     nodelog.Kind
+	cause    string // the log line that showed kind
+	height   int64  // the height in that line; 0 if it has none
+	lastLine string // the latest unusual line, or the latest line if all are routine
 	// consensusFailed is true after CometBFT has stopped its consensus routine.
 	consensusFailed bool
 	// migrating is true while x/upgrade runs an upgrade handler.
 	migrating bool
 	// stateSync is the progress of a state sync.
-	sync nodelog.StateSync
+	stateSync nodelog.StateSync
 	// signerWait is the progress of the wait for a remote signer.
-	signer nodelog.SignerWait
+	signerWait nodelog.SignerWait
 }
 
 // likelyCause returns the line that best explains why the chain binary has failed.
-func (s symptoms) explain() string {
-	if s.kind == nodelog.None {
-		return tidy(s.last)
+func (s symptoms) likelyCause() string {
+	if s.kind == nodelog.Unrecognized {
+		return tidyLogLine(s.lastLine)
 	}
 	return s.cause
 }
 
 // logScanner finds symptoms in the chain binary's log. It is safe for concurrent use.
 type logScanner struct {
-	mu   sync.Mutex
-	seen symptoms
+	mu    sync.Mutex
+	found symptoms
 }
 
 func (o *logScanner) symptoms() symptoms {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.seen
+	return o.found
 }
 
 // reset clears the symptoms. The monitor calls it when the node has committed blocks despite them.
 func (o *logScanner) reset() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.seen = symptoms{}
+	o.found = symptoms{}
 }
 
 func (o *logScanner) scan(line string) {
@@ -72,45 +72,45 @@ func (o *logScanner) scan(line string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	// The two streams are read concurrently, so the routine lines of a shutdown may arrive after the error.
-	if o.seen.last == "" || !nodelog.Routine(line) || nodelog.Routine(o.seen.last) {
-		o.seen.last = line
+	if o.found.lastLine == "" || !nodelog.IsInfoOrDebug(line) || nodelog.IsInfoOrDebug(o.found.lastLine) {
+		o.found.lastLine = line
 	}
-	o.seen.sync.Scan(line)
-	o.seen.signer.Scan(line)
-	o.seen.consensusFailed = o.seen.consensusFailed || nodelog.ConsensusFailed(line)
-	o.seen.migrating = o.seen.migrating || nodelog.Migrating(line)
-	if match := nodelog.Parse(line); match.Kind > o.seen.kind {
-		if match.Offset > maxCause/2 { // drop the start of a long line, so that clipping keeps the message
+	o.found.stateSync.Scan(line)
+	o.found.signerWait.Scan(line)
+	o.found.consensusFailed = o.found.consensusFailed || nodelog.ConsensusFailed(line)
+	o.found.migrating = o.found.migrating || nodelog.MigrationStarted(line)
+	if match := nodelog.Parse(line); match.Kind > o.found.kind {
+		if match.Offset > maxCauseBytes/2 { // drop the start of a long line, so that clipping keeps the message
 			line = line[match.Offset:]
 		}
-		o.seen.kind, o.seen.cause, o.seen.height = match.Kind, tidy(line), match.Height
+		o.found.kind, o.found.cause, o.found.height = match.Kind, tidyLogLine(line), match.Height
 	}
 }
 
-func tidy(line string) string { return fault.Clip(nodelog.Tidy(line), maxCause) }
+func tidyLogLine(line string) string { return fault.Truncate(nodelog.CleanLine(line), maxCauseBytes) }
 
 // outputStream forwards the chain binary's stdout or stderr unchanged, and scans its lines.
-type stream struct {
-	to     io.Writer
-	out    *logScanner
-	line   []byte
-	report keyReport
+type outputStream struct {
+	destination io.Writer
+	scanner     *logScanner
+	partialLine []byte
+	report      keyReport
 }
 
-func (s *stream) Write(p []byte) (int, error) {
-	s.report.beforeWrite(len(p), len(s.line) == 0)
+func (s *outputStream) Write(p []byte) (int, error) {
+	s.report.beforeWrite(len(p), len(s.partialLine) == 0)
 	for part := range bytes.Lines(p) {
-		s.line = append(s.line, part[:min(len(part), maxLine-len(s.line))]...)
+		s.partialLine = append(s.partialLine, part[:min(len(part), maxLineBytes-len(s.partialLine))]...)
 		if part[len(part)-1] == '\n' {
 			s.flush()
 		}
 	}
-	_, _ = s.to.Write(p) // returning an error would close the pipe, and SIGPIPE would kill the chain binary
+	_, _ = s.destination.Write(p) // returning an error would close the pipe, and SIGPIPE would kill the chain binary
 	return len(p), nil
 }
 
 // flush scans the line that has been collected so far, and starts a new line.
-func (s *stream) flush() {
-	s.out.scan(string(s.line))
-	s.line = s.line[:0]
+func (s *outputStream) flush() {
+	s.scanner.scan(string(s.partialLine))
+	s.partialLine = s.partialLine[:0]
 }

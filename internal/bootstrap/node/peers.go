@@ -30,9 +30,9 @@ import (
 // names resolve.
 
 const (
-	pollEvery     = 250 * time.Millisecond
-	lookupTimeout = 2 * time.Second
-	maxGenesis    = 256 << 20 // bytes after decompression
+	pollInterval    = 250 * time.Millisecond
+	lookupTimeout   = 2 * time.Second
+	maxGenesisBytes = 256 << 20 // bytes after decompression
 )
 
 // chainInfo holds the genesis and the peers of the chain that the node runs on.
@@ -40,9 +40,9 @@ type chainInfo struct {
 	id            string
 	initialHeight int64
 	genesis       []byte
-	digest        string
+	genesisSHA256 string
 	// initialPeers are the nodes that the network started with, as id@host:port, without this node.
-	peers []string
+	initialPeers []string
 	// laterPeers are the nodes that a later scale-up may have started, in the same format. They need not exist.
 	laterPeers []string
 	inGenesis  bool // this node is one of those that the network started with
@@ -52,30 +52,30 @@ type chainInfo struct {
 }
 
 // readChainInfo reads the genesis and the peers from ConfigMap chain-genesis, which is mounted at dir.
-func readChain(dir, ownNodeID string) (info chainInfo, err error) {
+func readChainInfo(dir, ownNodeID string) (info chainInfo, err error) {
 	if info.genesis, err = readGenesis(dir); err != nil {
-		return chainInfo{}, fault.New(fault.Config, "read genesis: %w", err).Hint("check that ConfigMap chain-genesis is mounted")
+		return chainInfo{}, fault.New(fault.Config, "read genesis: %w", err).WithAdvice("check that ConfigMap chain-genesis is mounted")
 	}
-	if info.id, info.initialHeight, err = readHeader(info.genesis); err != nil {
+	if info.id, info.initialHeight, err = parseGenesisHeader(info.genesis); err != nil {
 		return chainInfo{}, err
 	}
 	sum := sha256.Sum256(info.genesis)
-	info.digest = hex.EncodeToString(sum[:])
-	err = info.readNodes(dir, ownNodeID)
+	info.genesisSHA256 = hex.EncodeToString(sum[:])
+	err = info.readPeerLists(dir, ownNodeID)
 	return info, err
 }
 
 // readPeerLists reads the addresses of the network's other nodes from ConfigMap chain-genesis.
-func (c *chainInfo) readNodes(dir, ownNodeID string) (err error) {
-	c.peers, c.inGenesis, err = readPeers(filepath.Join(dir, "persistent_peers"), ownNodeID)
+func (c *chainInfo) readPeerLists(dir, ownNodeID string) (err error) {
+	c.initialPeers, c.inGenesis, err = readPeers(filepath.Join(dir, "persistent_peers"), ownNodeID)
 	if err == nil {
 		c.laterPeers, _, err = readPeers(filepath.Join(dir, "later_peers"), ownNodeID)
 		if errors.Is(err, fs.ErrNotExist) { // an earlier version of Rollcall has created the ConfigMap
-			c.laterPeers, err = laterPeersFromSummary(dir, c.peers, ownNodeID), nil
+			c.laterPeers, err = laterPeersFromSummary(dir, c.initialPeers, ownNodeID), nil
 		}
 	}
 	if err != nil {
-		return fault.New(fault.Config, "read peers: %w", err).Hint("check that ConfigMap chain-genesis is mounted")
+		return fault.New(fault.Config, "read peers: %w", err).WithAdvice("check that ConfigMap chain-genesis is mounted")
 	}
 	return nil
 }
@@ -124,7 +124,7 @@ func readGenesis(dir string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return io.ReadAll(io.LimitReader(unzipped, maxGenesis))
+	return io.ReadAll(io.LimitReader(unzipped, maxGenesisBytes))
 }
 
 // readPeers reads a comma-separated list of peers. It omits this node from the result, and sets listsSelf if the list
@@ -171,13 +171,13 @@ func (c Config) awaitPeers(ctx context.Context, info chainInfo, log *slog.Logger
 	var lastErr error
 	var firstResolved time.Time
 	resolved := 0
-	hosts := hostsOf(info.peers)
-	err := retry.Do(ctx, retry.WithMaxDuration(c.Wait, retry.NewConstant(pollEvery)), func(ctx context.Context) error {
-		resolved, lastErr = resolve(ctx, hosts)
+	hosts := hostsOf(info.initialPeers)
+	err := retry.Do(ctx, retry.WithMaxDuration(c.PeerTimeout, retry.NewConstant(pollInterval)), func(ctx context.Context) error {
+		resolved, lastErr = resolveHosts(ctx, hosts)
 		if resolved > 0 && firstResolved.IsZero() {
 			firstResolved = time.Now()
 		}
-		settled := resolved > 0 && time.Since(firstResolved) >= c.Settle
+		settled := resolved > 0 && time.Since(firstResolved) >= c.DNSSettleTime
 		if lastErr == nil || settled {
 			return nil
 		}
@@ -193,11 +193,11 @@ func (c Config) awaitPeers(ctx context.Context, info chainInfo, log *slog.Logger
 		return nil
 	}
 	return fault.New(fault.Transient, "cannot resolve any of the peers %s: %w", strings.Join(hosts, ", "), lastErr).
-		Hint("check that the peers' pods exist: %s", remedy.Kubectl("get pods"))
+		WithAdvice("check that the peers' pods exist: %s", remedy.Kubectl("get pods"))
 }
 
 // resolveHosts counts the hosts whose names resolve, and returns the last error of the others.
-func resolve(ctx context.Context, hosts []string) (resolved int, lastErr error) {
+func resolveHosts(ctx context.Context, hosts []string) (resolved int, lastErr error) {
 	for _, host := range hosts {
 		lookupCtx, cancel := context.WithTimeout(ctx, lookupTimeout)
 		_, err := net.DefaultResolver.LookupHost(lookupCtx, host)
@@ -218,7 +218,7 @@ func resolvablePeers(ctx context.Context, candidates []string) (peers []string) 
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout) // one timeout for all lookups, because there may be many
 	defer cancel()
 	for _, peer := range candidates {
-		if resolved, _ := resolve(ctx, hostsOf([]string{peer})); resolved > 0 {
+		if resolved, _ := resolveHosts(ctx, hostsOf([]string{peer})); resolved > 0 {
 			peers = append(peers, peer)
 		}
 	}

@@ -20,7 +20,7 @@ func TestANetworkOfAnEarlierReleaseHasLaterPeersToo(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
 	var c chainInfo
-	require.NoError(t, c.readNodes(dir, "b"))
+	require.NoError(t, c.readPeerLists(dir, "b"))
 	require.Equal(t, []string{"c@validator-2.validator:26656"}, c.laterPeers)
 }
 

@@ -43,24 +43,24 @@ func binaryNotFound(name string) error {
 	for _, dir := range filepath.SplitList(os.Getenv("PATH")) {
 		if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
 			return fault.New(fault.Config, "%s is not executable by user %d", filepath.Join(dir, name), os.Getuid()).
-				Hint("make the binary readable and executable for all users in the image: chmod 755")
+				WithAdvice("make the binary readable and executable for all users in the image: chmod 755")
 		}
 		files, err := os.ReadDir(dir)
 		if err != nil {
 			continue
 		}
 		for _, f := range files {
-			if otherBinary == "" && profile.OfProgram(f.Name()) != "" {
+			if otherBinary == "" && profile.ChainWithBinary(f.Name()) != "" {
 				otherBinary = f.Name()
 			}
 		}
 	}
 	if otherBinary != "" {
 		return fault.New(fault.Config, "%s is not in this image, but %s is", name, otherBinary).
-			Hint("use another image, or --chain %s", profile.OfProgram(otherBinary))
+			WithAdvice("use another image, or --chain %s", profile.ChainWithBinary(otherBinary))
 	}
 	return fault.New(fault.Config, "%s is not in this image (searched %s)", name, os.Getenv("PATH")).
-		Hint("use an image that contains the binary")
+		WithAdvice("use an image that contains the binary")
 }
 
 // architectures maps ELF machine types to GOARCH names.
@@ -84,7 +84,7 @@ func checkArchitecture(path string) error {
 	defer func() { _ = f.Close() }()
 	if arch := architectures[f.Machine]; arch != "" && arch != runtime.GOARCH {
 		return fault.New(fault.Config, "%s is built for %s, but this host's architecture is %s", filepath.Base(path), arch, runtime.GOARCH).
-			Hint("use an image for %s", runtime.GOARCH)
+			WithAdvice("use an image for %s", runtime.GOARCH)
 	}
 	return nil
 }
@@ -142,8 +142,8 @@ func supervise(ctx context.Context, binary string, args []string, scanner *logSc
 	defer signal.Stop(received)
 	exit := exitStatus{binary: filepath.Base(binary)}
 	cmd := exec.CommandContext(ctx, binary, args...)
-	stdout := &stream{to: os.Stdout, out: scanner, report: report}
-	stderr := &stream{to: os.Stderr, out: scanner, report: report}
+	stdout := &outputStream{destination: os.Stdout, scanner: scanner, report: report}
+	stderr := &outputStream{destination: os.Stderr, scanner: scanner, report: report}
 	cmd.Stdout, cmd.Stderr = stdout, stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = stopTimeout
@@ -175,11 +175,11 @@ func supervise(ctx context.Context, binary string, args []string, scanner *logSc
 	stderr.flush()
 	exit.code = cmd.ProcessState.ExitCode()
 	exit.signaled = forwarded.Load()
-	exit.cause = scanner.symptoms().explain()
+	exit.cause = scanner.symptoms().likelyCause()
 	if status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); ok && status.Signaled() {
 		exit.code = 128 + int(status.Signal())
 		exit.signaled = exit.signaled || status.Signal() == syscall.SIGKILL
-		if scanner.symptoms().kind == nodelog.None {
+		if scanner.symptoms().kind == nodelog.Unrecognized {
 			exit.cause = "signal: " + status.Signal().String()
 		}
 	}

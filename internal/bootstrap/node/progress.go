@@ -12,16 +12,16 @@ import (
 
 const (
 	// maxInSyncLag is how many blocks a node may be behind its peers and still count as in sync.
-	syncedLag = 2
+	maxInSyncLag = 2
 	// blocksToProveSettings is for how many blocks a node must stay in sync to prove that its settings work.
-	provenBlocks = 3
+	blocksToProveSettings = 3
 	// blocksToProveChangedSettings applies instead of blocksToProveSettings if the settings have changed. Changed
 	// settings need a longer test, because they then overwrite the last settings that worked, and because even a node
 	// that is far too slow stays in sync for its first few blocks.
-	trialBlocks = 10
+	blocksToProveChangedSettings = 10
 	// A node is not ready once it has been more than maxReadyLag blocks behind for lagGrace.
-	maxLag   = 5
-	lagGrace = 3 * time.Second
+	maxReadyLag = 5
+	lagGrace    = 3 * time.Second
 	// A node has stalled when it has made no progress for stallTime, and its peers have committed stallBlocks. With a
 	// block time of one second, a validator then misses at most 60 blocks until it has been restarted.
 	stallTime   = 20 * time.Second
@@ -33,96 +33,96 @@ const (
 
 // sample is one poll of the node and its peers.
 type sample struct {
-	at time.Time
+	takenAt time.Time
 	// status is the status of the local node. It is nil if the node's RPC did not answer.
-	own *chains.Node
+	status *chains.Node
 	// peerHeight is the highest block of any peer; 0 when no peer has answered.
-	head int64
+	peerHeight int64
 }
 
 // progress tracks, from a series of samples, whether a node keeps up with its peers.
 type progress struct {
-	started time.Time
+	startedAt time.Time
 	// previousStartupTime is how long the node took to answer RPC at its previous start. startupTime is the same
 	// duration for this start, or 0 while the node has not answered.
-	usualStartup, startup time.Duration
-	latest                sample
+	previousStartupTime, startupTime time.Duration
+	latest                           sample
 	// height is the node's highest block.
 	height int64
 	// lastProgress is the last sample in which the node was in sync or was catching up with its peers.
 	// lagAtLastProgress is how many blocks the node was behind in that sample.
-	advanced sample
-	lag      int64
+	lastProgress      sample
+	lagAtLastProgress int64
 	// inSyncSinceHeight is the height since which the node has been in sync. It is 0 while the node is not in sync.
-	syncedAt int64
+	inSyncSinceHeight int64
 	// behindSince is when the node fell more than maxReadyLag blocks behind. It is zero while the node is closer.
-	behindSince time.Time
-	start       startActivity
+	behindSince   time.Time
+	startActivity startActivity
 }
 
 // add updates the progress with a new sample.
 func (p *progress) add(s sample) {
 	p.latest = s
-	noPeerHeightYet := p.advanced.head == 0
+	noPeerHeightYet := p.lastProgress.peerHeight == 0
 	if noPeerHeightYet { // a stall is measured from the first sample that has a peer's height
-		p.advanced = s
+		p.lastProgress = s
 	}
-	if s.own == nil {
+	if s.status == nil {
 		return
 	}
-	lag := s.head - s.own.Height
-	isFirstAnswer := p.startup == 0
+	lag := s.peerHeight - s.status.Height
+	isFirstAnswer := p.startupTime == 0
 	if isFirstAnswer {
-		p.startup = max(s.at.Sub(p.started), time.Millisecond)
+		p.startupTime = max(s.takenAt.Sub(p.startedAt), time.Millisecond)
 	}
-	gainedOnPeers := lag <= syncedLag || lag < p.lag
-	blockSyncing := s.own.CatchingUp && s.own.Height > p.height
+	gainedOnPeers := lag <= maxInSyncLag || lag < p.lagAtLastProgress
+	blockSyncing := s.status.CatchingUp && s.status.Height > p.height
 	madeProgress := gainedOnPeers || blockSyncing
 	if isFirstAnswer || noPeerHeightYet || madeProgress {
-		p.advanced, p.lag = s, lag
+		p.lastProgress, p.lagAtLastProgress = s, lag
 	}
-	p.height = max(p.height, s.own.Height)
+	p.height = max(p.height, s.status.Height)
 	switch {
-	case s.own.CatchingUp || lag > syncedLag:
-		p.syncedAt = 0
-	case p.syncedAt == 0:
-		p.syncedAt = s.own.Height
+	case s.status.CatchingUp || lag > maxInSyncLag:
+		p.inSyncSinceHeight = 0
+	case p.inSyncSinceHeight == 0:
+		p.inSyncSinceHeight = s.status.Height
 	}
 	switch {
-	case lag <= maxLag:
+	case lag <= maxReadyLag:
 		p.behindSince = time.Time{}
 	case p.behindSince.IsZero():
-		p.behindSince = s.at
+		p.behindSince = s.takenAt
 	}
 }
 
 // stayedInSync reports whether the node has been in sync with its peers for a number of blocks.
 func (p *progress) stayedInSync(blocks int64) bool {
-	return p.syncedAt > 0 && p.height >= p.syncedAt+blocks
+	return p.inSyncSinceHeight > 0 && p.height >= p.inSyncSinceHeight+blocks
 }
 
 // describeLag returns why the node is too far behind its peers to be ready; empty if it is not.
-func (p *progress) behind() string {
-	if p.behindSince.IsZero() || p.latest.at.Sub(p.behindSince) < lagGrace {
+func (p *progress) describeLag() string {
+	if p.behindSince.IsZero() || p.latest.takenAt.Sub(p.behindSince) < lagGrace {
 		return ""
 	}
-	return fmt.Sprintf("at height %d, behind its peers at height %d", p.height, p.latest.head)
+	return fmt.Sprintf("at height %d, behind its peers at height %d", p.height, p.latest.peerHeight)
 }
 
 // describeStall describes how the node has failed to keep up while its peers advanced. It is empty if the node has not
 // stalled.
-func (p *progress) stalled() string {
+func (p *progress) describeStall() string {
 	timeout := stallTime
 	problem := fmt.Sprintf("the node did not catch up from height %d", p.height)
-	if p.startup == 0 {
-		timeout += startupFactor * p.usualStartup
+	if p.startupTime == 0 {
+		timeout += startupFactor * p.previousStartupTime
 		problem = "the node's RPC did not answer"
 	}
-	if p.advanced.head == 0 || p.latest.head-p.advanced.head < stallBlocks || p.latest.at.Sub(p.advanced.at) < timeout {
+	if p.lastProgress.peerHeight == 0 || p.latest.peerHeight-p.lastProgress.peerHeight < stallBlocks || p.latest.takenAt.Sub(p.lastProgress.takenAt) < timeout {
 		return ""
 	}
-	if p.startup == 0 && p.stillStarting(timeout) {
+	if p.startupTime == 0 && p.mayKeepStarting(timeout) {
 		return ""
 	}
-	return fmt.Sprintf("%s while its peers advanced from height %d to %d", problem, p.advanced.head, p.latest.head)
+	return fmt.Sprintf("%s while its peers advanced from height %d to %d", problem, p.lastProgress.peerHeight, p.latest.peerHeight)
 }

@@ -17,19 +17,19 @@ const readyTimeout = 1500 * time.Millisecond
 // The kubelet probes at most once a second. While the node is catching up, the response to a probe is delayed by up to
 // maxProbeDelay, and the node is polled in the meantime. The pod then becomes ready as soon as the node has caught up,
 // and not a second later. The delay is below a probe's default timeout.
-const syncHold, syncPoll = 900 * time.Millisecond, 100 * time.Millisecond
+const maxProbeDelay, probePollInterval = 900 * time.Millisecond, 100 * time.Millisecond
 
 // serveHTTP runs rollcall-node's HTTP server. /readyz returns 200 while the node has blocks, is not catching up,
 // is not behind its peers, and has no consensus failure. If the chain halts for lack of a quorum, all nodes stay
 // ready, so that Services still reach the validators that the chain needs to resume. The server also serves the
 // node's list of snapshots, its chain data, and the digest of its settings.
-func serveReady(ctx context.Context, address string, m *monitor) {
+func serveHTTP(ctx context.Context, address string, m *monitor) {
 	mux := http.NewServeMux()
-	mux.Handle("GET /readyz", ready(m))
-	mux.Handle("GET "+offerPath, serveOffer(m.trial.config.Home, m.trial.config.configuredInterval()))
+	mux.Handle("GET /readyz", readinessHandler(m))
+	mux.Handle("GET "+snapshotOfferPath, serveSnapshotOffer(m.settings.config.Home, m.settings.config.configuredSnapshotInterval()))
 	mux.Handle("GET "+nodeapi.DataPath, serveData(m))
 	mux.HandleFunc("GET "+nodeapi.SettingsPath, func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprint(w, nodeapi.SettingsDigest(m.trial.files()))
+		fmt.Fprint(w, nodeapi.SettingsDigest(m.settings.activeFiles()))
 	})
 	server := &http.Server{Addr: address, Handler: mux, ReadHeaderTimeout: time.Second}
 	stop := context.AfterFunc(ctx, func() { _ = server.Close() })
@@ -39,7 +39,7 @@ func serveReady(ctx context.Context, address string, m *monitor) {
 	}
 }
 
-func ready(m *monitor) http.Handler {
+func readinessHandler(m *monitor) http.Handler {
 	client := comet.New(comet.WithTimeout(readyTimeout))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		status, err := client.Status(r.Context(), m.rpc)
@@ -65,9 +65,9 @@ func ready(m *monitor) http.Handler {
 
 // awaitSynced returns a node's status once the node has caught up, or initialStatus after maxProbeDelay.
 func awaitSynced(ctx context.Context, client *comet.Client, rpc chains.Endpoint, initialStatus chains.Node) chains.Node {
-	ctx, cancel := context.WithTimeout(ctx, syncHold)
+	ctx, cancel := context.WithTimeout(ctx, maxProbeDelay)
 	defer cancel()
-	for range ticks(ctx, syncPoll) {
+	for range ticks(ctx, probePollInterval) {
 		if status, err := client.Status(ctx, rpc); err == nil && !status.CatchingUp {
 			return status
 		}

@@ -26,6 +26,6 @@ func TestAProbeSucceedsIfTheNodeCatchesUpMeanwhile(t *testing.T) {
 	}))
 	defer node.Close()
 	w := httptest.NewRecorder()
-	ready(&monitor{rpc: rpcOf(node.URL)}).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/readyz", http.NoBody))
+	readinessHandler(&monitor{rpc: rpcEndpointOf(node.URL)}).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/readyz", http.NoBody))
 	require.Equal(t, http.StatusOK, w.Code, w.Body)
 }

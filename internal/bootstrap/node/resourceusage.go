@@ -20,25 +20,25 @@ const (
 
 // resourceUsage is the CPU time and I/O that processes have used since they started.
 type resourceUsage struct {
-	ticks int64 // CPU time, in clock ticks
-	bytes int64 // bytes read and written, including network traffic
-	disk  int64 // bytes read from and written to storage
+	cpuTicks  int64 // CPU time, in clock ticks
+	ioBytes   int64 // bytes read and written, including network traffic
+	diskBytes int64 // bytes read from and written to storage
 }
 
 // isBusySince reports whether the usage has grown enough since an earlier measurement to count as busy.
-func (u resourceUsage) exceeds(earlier resourceUsage) bool {
-	return u.ticks-earlier.ticks >= minBusyTicks || u.bytes-earlier.bytes >= minBusyBytes
+func (u resourceUsage) isBusySince(earlier resourceUsage) bool {
+	return u.cpuTicks-earlier.cpuTicks >= minBusyTicks || u.ioBytes-earlier.ioBytes >= minBusyBytes
 }
 
 // isBusyWhileServingSince is like exceeds, for a chain binary that already serves peers and clients. Their requests use some CPU
 // and network I/O all the time. The CPU threshold is therefore higher, and only disk I/O counts.
-func (u resourceUsage) exceedsServing(earlier resourceUsage) bool {
-	return u.ticks-earlier.ticks >= 5*minBusyTicks || u.disk-earlier.disk >= minBusyBytes
+func (u resourceUsage) isBusyWhileServingSince(earlier resourceUsage) bool {
+	return u.cpuTicks-earlier.cpuTicks >= 5*minBusyTicks || u.diskBytes-earlier.diskBytes >= minBusyBytes
 }
 
 // descendantsUsage sums the usage of all descendants of a process. The direct child is not enough, because a script or
 // cosmovisor may run the chain binary. It is zero if /proc is unreadable.
-func usageOf(ancestorPID int) (sum resourceUsage) {
+func descendantsUsage(ancestorPID int) (sum resourceUsage) {
 	children, usageByPID := map[int][]int{}, map[int]resourceUsage{}
 	files, _ := filepath.Glob("/proc/[0-9]*/stat") // the pattern is valid
 	for _, file := range files {
@@ -49,19 +49,19 @@ func usageOf(ancestorPID int) (sum resourceUsage) {
 		if len(fields) < 15 {
 			continue
 		}
-		pid := int(sumOf(filepath.Base(filepath.Dir(file))))
-		parent := int(sumOf(fields[1]))
+		pid := int(sumNumbers(filepath.Base(filepath.Dir(file))))
+		parent := int(sumNumbers(fields[1]))
 		children[parent] = append(children[parent], pid)
-		usageByPID[pid] = resourceUsage{ticks: sumOf(fields[11:15]...)} // utime, stime, cutime and cstime
+		usageByPID[pid] = resourceUsage{cpuTicks: sumNumbers(fields[11:15]...)} // utime, stime, cutime and cstime
 	}
 	for queue := children[ancestorPID]; len(queue) > 0; queue = queue[1:] {
 		pid := queue[0]
 		raw, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid)) // a kernel may lack this file
-		sum.ticks += usageByPID[pid].ticks
-		sum.bytes += sumOf(strings.Fields(string(raw))...)
+		sum.cpuTicks += usageByPID[pid].cpuTicks
+		sum.ioBytes += sumNumbers(strings.Fields(string(raw))...)
 		for line := range strings.Lines(string(raw)) {
 			if strings.HasPrefix(line, "read_bytes") || strings.HasPrefix(line, "write_bytes") {
-				sum.disk += sumOf(strings.Fields(line)...)
+				sum.diskBytes += sumNumbers(strings.Fields(line)...)
 			}
 		}
 		queue = append(queue, children[pid]...)
@@ -72,7 +72,7 @@ func usageOf(ancestorPID int) (sum resourceUsage) {
 
 // sumNumbers returns the sum of those words that are integers, and ignores the other words. For a single word it is the
 // parsed value.
-func sumOf(words ...string) (sum int64) {
+func sumNumbers(words ...string) (sum int64) {
 	for _, word := range words {
 		if n, err := strconv.ParseInt(word, 10, 64); err == nil {
 			sum += n

@@ -15,16 +15,16 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
-func runAndRead(t *testing.T, c Config) (nodeapi.Log, error) {
+func runAndRead(t *testing.T, c Config) (nodeapi.Reports, error) {
 	t.Helper()
 	var log strings.Builder
 	_, err := Run(t.Context(), c, slog.New(slog.NewJSONHandler(&log, nil)))
-	return nodeapi.ReadLog(log.String()), err
+	return nodeapi.ParseReports(log.String()), err
 }
 
-func request(t *testing.T, c Config, r nodeapi.Resync) {
+func request(t *testing.T, c Config, r nodeapi.ResyncRequest) {
 	t.Helper()
-	write(t, c.Settings+"/"+nodeapi.ResyncEntry(c.Name), r.Encode())
+	write(t, c.SettingsDir+"/"+nodeapi.ResyncEntry(c.Name), r.Encode())
 }
 
 func TestAfterARefusedRequestTheNodeStartsOnItsData(t *testing.T) {
@@ -33,20 +33,20 @@ func TestAfterARefusedRequestTheNodeStartsOnItsData(t *testing.T) {
 	_, err := run(t, c)
 	require.NoError(t, err)
 	const signed = `{"height":"7","round":0,"step":3}`
-	write(t, stateFile(c.Home), signed)
+	write(t, signingStateFile(c.Home), signed)
 	require.NoError(t, os.Mkdir(c.Home+"/data/application.db", 0o700))
 
-	request(t, c, nodeapi.Resync{ID: "x", MinSigningHeight: 50})
+	request(t, c, nodeapi.ResyncRequest{ID: "x", MinSigningHeight: 50})
 	for range 2 {
 		log, err := runAndRead(t, c)
 		require.NoError(t, err)
-		require.Equal(t, "x", log.Prepared.Resync)
-		require.Equal(t, nodeapi.Refused, log.Sync.Phase)
+		require.Equal(t, "x", log.Prepared.ResyncID)
+		require.Equal(t, nodeapi.ResyncFailed, log.Sync.Phase)
 		require.Contains(t, log.Sync.Detail, "no synced peer reports its state sync snapshots")
 		require.False(t, log.Sync.DataLost)
 	}
 	require.DirExists(t, c.Home+"/data/application.db")
-	require.JSONEq(t, signed, string(read(t, stateFile(c.Home))))
+	require.JSONEq(t, signed, string(read(t, signingStateFile(c.Home))))
 }
 
 func TestALostSigningStateNeedsAMinimumHeightAndASilentKey(t *testing.T) {
@@ -54,29 +54,29 @@ func TestALostSigningStateNeedsAMinimumHeightAndASilentKey(t *testing.T) {
 	c := site(t)
 	_, err := run(t, c)
 	require.NoError(t, err)
-	write(t, stateFile(c.Home), `{"hei`)
+	write(t, signingStateFile(c.Home), `{"hei`)
 
-	request(t, c, nodeapi.Resync{ID: "without"})
+	request(t, c, nodeapi.ResyncRequest{ID: "without"})
 	log, err := runAndRead(t, c)
 	require.Equal(t, fault.Refused, fault.CodeOf(err))
 	require.Contains(t, log.Sync.Detail, "the request has no minimum signing height")
 
-	request(t, c, nodeapi.Resync{ID: "with", MinSigningHeight: 50})
+	request(t, c, nodeapi.ResyncRequest{ID: "with", MinSigningHeight: 50})
 	_, err = run(t, c)
 	require.ErrorContains(t, err, "no peer can report whether the key of validator-0 signs elsewhere")
-	require.Equal(t, `{"hei`, string(read(t, stateFile(c.Home))))
+	require.Equal(t, `{"hei`, string(read(t, signingStateFile(c.Home))))
 
-	c.Unguarded = true
+	c.SkipDoubleSignGuard = true
 	_, err = run(t, c)
 	require.NoError(t, err)
-	require.JSONEq(t, `{"height":"50","round":0,"step":3}`, string(read(t, stateFile(c.Home))))
+	require.JSONEq(t, `{"height":"50","round":0,"step":3}`, string(read(t, signingStateFile(c.Home))))
 }
 
 func TestAPlannedHalt(t *testing.T) {
 	t.Parallel()
 	c := site(t)
 	c.HaltHeight = 120
-	write(t, c.Settings+"/app.toml", "halt-height = 0\n")
+	write(t, c.SettingsDir+"/app.toml", "halt-height = 0\n")
 	write(t, c.Home+"/last-words", "Error: halt per configuration height 120 time 0")
 	log, err := runAndRead(t, c)
 	require.NoError(t, err)
@@ -84,7 +84,7 @@ func TestAPlannedHalt(t *testing.T) {
 	require.EqualValues(t, 120, settings(t, c.Home, "saw-app.toml")["halt-height"])
 	require.Equal(t, "120", string(read(t, haltFile(c.Home))))
 
-	m := &monitor{trial: settingsTrial{config: c}}
+	m := &monitor{settings: settingsTrial{config: c}}
 	m.output.scan(`ERR CONSENSUS FAILURE!!! err="halt per configuration height 120 time 0"`)
 	require.Empty(t, m.unreadyReason(), "Services must still reach the node")
 }
@@ -94,17 +94,17 @@ func TestNodesOfferSnapshotsUnlessTheyCannot(t *testing.T) {
 	defaults := map[string]any{"pruning": "default", "state-sync": map[string]any{"snapshot-interval": 0}}
 	require.NotNil(t, Config{}.snapshotDefaults(defaults, nil))
 	require.Nil(t, Config{}.snapshotDefaults(defaults, map[string]any{"pruning": "everything"}))
-	require.Nil(t, Config{Start: []string{"start", "--pruning", "everything"}}.snapshotDefaults(defaults, nil))
+	require.Nil(t, Config{StartArgs: []string{"start", "--pruning", "everything"}}.snapshotDefaults(defaults, nil))
 	require.Nil(t, Config{Join: Join{ChainID: "live-1"}}.snapshotDefaults(defaults, nil))
 }
 
 func TestWhichDataAndSnapshotsAreUsable(t *testing.T) {
 	t.Parallel()
-	upgraded := siblingReport{head: 310, upgrade: 150}
+	upgraded := siblingReport{chainHeight: 310, lastUpgradeHeight: 150}
 	require.NotNil(t, upgraded.checkCatchUp(148))
 	require.Nil(t, upgraded.checkCatchUp(149), "it has halted for the upgrade")
-	require.NotNil(t, siblingReport{earliest: 101}.checkCatchUp(99))
-	require.Nil(t, siblingReport{earliest: 101}.checkCatchUp(100))
+	require.NotNil(t, siblingReport{earliestHeight: 101}.checkCatchUp(99))
+	require.Nil(t, siblingReport{earliestHeight: 101}.checkCatchUp(100))
 
 	node := func(earliest, height int64, offers ...int64) sibling {
 		return sibling{peer{Node: chains.Node{Earliest: earliest, Height: height}}, &snapshotOffer{Heights: offers}}
@@ -121,7 +121,7 @@ func TestWhichDataAndSnapshotsAreUsable(t *testing.T) {
 		"not that of a node that stalls": {[]sibling{node(1, 310), node(1, 250, 200)}, 0, 0},
 	} {
 		upgraded.siblings = scene.siblings
-		newest := upgraded.snapshot()
+		newest := upgraded.newestUsableSnapshot()
 		require.Equal(t, scene.height, newest.height, name)
 		require.Len(t, newest.servers, scene.servers, name)
 	}
@@ -144,7 +144,7 @@ func TestAStateSyncThatGetsNowhereIsReported(t *testing.T) {
 		}
 		y := stateSync{volume: v, searchTimeout: 2 * time.Minute}
 		for minute := range int64(4) {
-			_, err = y.observe(sample{at: time.Unix(60*minute, 0)}, out.symptoms(), "validator-0")
+			_, err = y.checkProgress(sample{takenAt: time.Unix(60*minute, 0)}, out.symptoms(), "validator-0")
 		}
 		if want == "" {
 			require.NoError(t, err)

@@ -6,14 +6,14 @@ import (
 )
 
 // sentrySettings holds the p2p settings with which a user puts a node behind sentries.
-type topology struct {
+type sentrySettings struct {
 	peers           []string // p2p.persistent_peers
 	externalAddress string   // p2p.external_address
 }
 
 // sentrySettings reads the p2p settings from the user's config.toml. It ignores invalid TOML, because
 // Config.writeConfigFiles reports that error.
-func (f settingsFiles) topology() (result topology) {
+func (f settingsFiles) sentrySettings() (result sentrySettings) {
 	userConfig, _ := f.parse("config.toml")
 	p2p := map[string]any{"persistent_peers": "", "external_address": ""}
 	mergeSettings(map[string]any{"p2p": p2p}, userConfig)
@@ -32,7 +32,7 @@ func (f settingsFiles) topology() (result topology) {
 // config.toml, if any, replace the discovered peers. On a chain that Rollcall has created, the node uses both lists,
 // because the discovered peers are the only other nodes of that chain.
 func (c Config) choosePeers(userFiles settingsFiles, discovered []string) []string {
-	peers := userFiles.topology().peers
+	peers := userFiles.sentrySettings().peers
 	if len(peers) > 0 && c.Join.ChainID != "" {
 		return peers
 	}
@@ -47,7 +47,7 @@ func (c Config) choosePeers(userFiles settingsFiles, discovered []string) []stri
 // externalAddressSetting returns the user's p2p.external_address, which overrides the pod's IP address. It returns
 // nil if the user has not set it.
 func (f settingsFiles) externalAddressSetting() map[string]any {
-	if address := f.topology().externalAddress; address != "" {
+	if address := f.sentrySettings().externalAddress; address != "" {
 		return map[string]any{"p2p": map[string]any{"external_address": address}}
 	}
 	return nil

@@ -24,11 +24,11 @@ func TestTheUsersTopologyIsKept(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			config := Config{Name: "validator-0", IP: "10.0.0.1", Home: t.TempDir(), Memory: t.TempDir(), Join: Join{ChainID: c.join}}
+			config := Config{Name: "validator-0", IP: "10.0.0.1", Home: t.TempDir(), MemoryDir: t.TempDir(), Join: Join{ChainID: c.join}}
 			defaults := filepath.Join(config.defaultsDir(), "config")
 			require.NoError(t, os.MkdirAll(defaults, 0o700))
 			require.NoError(t, os.WriteFile(filepath.Join(defaults, "config.toml"), []byte("[p2p]\npex = true\npersistent_peers = \"\"\nexternal_address = \"\"\n"), 0o600))
-			require.NoError(t, config.configure(settingsFiles{"config.toml": c.settings}, []string{"f@found:26656"}, false))
+			require.NoError(t, config.writeConfigFiles(settingsFiles{"config.toml": c.settings}, []string{"f@found:26656"}, false))
 			written, err := readSettings(filepath.Join(config.Home, "config", "config.toml"), "config.toml")
 			require.NoError(t, err)
 			p2p := written["p2p"].(map[string]any)
@@ -44,14 +44,14 @@ func TestAddressesWithCredentialsComeFromTheEnvironment(t *testing.T) {
 	parse := func(args ...string) (j Join, err error) {
 		f := flag.NewFlagSet("", flag.ContinueOnError)
 		f.SetOutput(io.Discard)
-		j.Flags(f)
+		j.RegisterFlags(f)
 		err = f.Parse(args)
 		return j, err
 	}
 	j, err := parse("--rpc={ROLLCALL_RPC_1},https://b.example.com", "--genesis-url={ROLLCALL_RPC_1}/genesis")
 	require.NoError(t, err)
 	require.EqualValues(t, "https://a.example.com:443/s3cret", j.RPC[0])
-	require.Equal(t, "https://a.example.com/s3cret/genesis", j.Genesis)
+	require.Equal(t, "https://a.example.com/s3cret/genesis", j.GenesisURL)
 	_, err = parse("--rpc={ROLLCALL_RPC_1},{ROLLCALL_RPC_2}")
 	require.ErrorContains(t, err, "ROLLCALL_RPC_2, which is not set")
 	require.NotContains(t, err.Error(), "s3cret")

@@ -18,17 +18,17 @@ import (
 // user's settings from ConfigMap chain-settings, and the settings that depend on the pod.
 
 // defaultsDir is where the chain binary writes its default files.
-func (c Config) defaultsDir() string { return filepath.Join(c.Memory, "defaults") }
+func (c Config) defaultsDir() string { return filepath.Join(c.MemoryDir, "defaults") }
 
 // addressBookFile returns the path of the in-memory address book, for a node whose peers are all in persistent_peers.
-func (c Config) addressBook() string { return filepath.Join(c.Memory, "addrbook.json") }
+func (c Config) addressBookFile() string { return filepath.Join(c.MemoryDir, "addrbook.json") }
 
 // removeAddressBook removes the address book of a previous container. With an address book, a validator may follow the
 // chain but miss every block: CometBFT starts its reactors in random order, and peer exchange (PEX) dials the book's
 // entries immediately. A peer that connects before the consensus reactor has started never gets this node's votes.
 // Persistent peers do not have that problem, because they are dialed only after all reactors have started.
-func (c Config) forgetAddresses() error {
-	if err := os.Remove(c.addressBook()); err != nil && !errors.Is(err, os.ErrNotExist) {
+func (c Config) removeAddressBook() error {
+	if err := os.Remove(c.addressBookFile()); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("remove the address book: %w", err)
 	}
 	return nil
@@ -44,13 +44,13 @@ func indexingDefaults() map[string]any {
 // writeConfigFiles writes the node's TOML files. The user's settings override the chain binary's defaults, and the
 // settings that depend on the pod override both. The files are generated at each start, so that a new version of
 // the binary gets its new defaults.
-func (c Config) configure(userFiles settingsFiles, peers []string, remoteSigner bool) error {
+func (c Config) writeConfigFiles(userFiles settingsFiles, peers []string, remoteSigner bool) error {
 	files, err := filepath.Glob(filepath.Join(c.defaultsDir(), "config", "*.toml"))
 	if err != nil {
 		return fmt.Errorf("find default files: %w", err)
 	}
 	if err := os.MkdirAll(filepath.Join(c.Home, "config"), 0o700); err != nil {
-		return fault.New(fault.Config, "create the config directory: %w", err).Hint("the volume must be writable by user %d", os.Getuid())
+		return fault.New(fault.Config, "create the config directory: %w", err).WithAdvice("the volume must be writable by user %d", os.Getuid())
 	}
 	for _, file := range files {
 		name := filepath.Base(file)
@@ -68,7 +68,7 @@ func (c Config) configure(userFiles settingsFiles, peers []string, remoteSigner 
 			layers = []map[string]any{indexingDefaults(), userSettings, podSettings, userFiles.externalAddressSetting()}
 		}
 		if name == "app.toml" {
-			layers = []map[string]any{c.snapshotDefaults(merged, userSettings), userSettings, c.plannedHalt()}
+			layers = []map[string]any{c.snapshotDefaults(merged, userSettings), userSettings, c.haltHeightSetting()}
 		}
 		for _, settings := range layers {
 			mergeSettings(merged, settings)
@@ -81,12 +81,12 @@ func (c Config) configure(userFiles settingsFiles, peers []string, remoteSigner 
 			return err
 		}
 	}
-	return c.forgetAddresses()
+	return c.removeAddressBook()
 }
 
 // podSettings returns the CometBFT settings that depend on the pod. They override the user's settings.
 func (c Config) podSettings(peers []string, remoteSigner bool) map[string]any {
-	listenAddress := func(port int) string { return fmt.Sprintf("%s:%d", c.Listen, port) }
+	listenAddress := func(port int) string { return fmt.Sprintf("%s:%d", c.ListenAddress, port) }
 	settings := map[string]any{
 		"moniker":                 c.Name,
 		"priv_validator_key_file": filepath.Join(c.keysDir(), genesis.ConsensusEntry),
@@ -105,7 +105,7 @@ func (c Config) podSettings(peers []string, remoteSigner bool) map[string]any {
 	if c.Join.ChainID == "" {
 		// The address book is kept in memory, because the addresses of former pods would keep CometBFT from dialing
 		// the current pods. A node on an existing chain keeps the book on its volume, and needs it to find peers.
-		mergeSettings(settings, map[string]any{"p2p": map[string]any{"addr_book_file": c.addressBook()}})
+		mergeSettings(settings, map[string]any{"p2p": map[string]any{"addr_book_file": c.addressBookFile()}})
 	}
 	if remoteSigner {
 		settings["priv_validator_laddr"] = "tcp://" + listenAddress(SignerPort)
@@ -116,7 +116,7 @@ func (c Config) podSettings(peers []string, remoteSigner bool) map[string]any {
 }
 
 // haltHeightSetting returns the halt-height setting of app.toml, for an upgrade without a governance proposal.
-func (c Config) plannedHalt() map[string]any {
+func (c Config) haltHeightSetting() map[string]any {
 	if c.HaltHeight == 0 {
 		return nil
 	}

@@ -23,7 +23,7 @@ import (
 
 // ExitBadSettings is the exit code for a node that has failed with changed settings. The next start
 // in the same pod uses the last settings that worked. It is EX_CONFIG of sysexits.h.
-const BadSettings fault.Code = 78
+const ExitBadSettings fault.Code = 78
 
 // settingsFiles are the TOML entries of the ConfigMap chain-settings, by name.
 type settingsFiles map[string]string
@@ -32,43 +32,45 @@ type settingsFiles map[string]string
 type savedSettings struct {
 	Files settingsFiles `json:"files"`
 	// StartupTime is how long the node took to answer RPC with these settings.
-	Startup time.Duration `json:"startup_nanoseconds,omitempty"`
+	StartupTime time.Duration `json:"startup_nanoseconds,omitempty"`
 }
 
 // lastGoodSettingsFile returns the path of the last settings with which the node kept up with its chain. The file is outside of
 // the data directory, which users replace with snapshots.
-func (c Config) workingFile() string { return filepath.Join(c.Home, "working_settings.json") }
+func (c Config) lastGoodSettingsFile() string { return filepath.Join(c.Home, "working_settings.json") }
 
 // rejectedSettingsFile returns the path of the settings that have failed in this pod. The in-memory directory outlives the
 // container but not the pod, so a new pod tries those settings again.
-func (c Config) rejectedFile() string { return filepath.Join(c.Memory, "rejected_settings.json") }
+func (c Config) rejectedSettingsFile() string {
+	return filepath.Join(c.MemoryDir, "rejected_settings.json")
+}
 
 // settingsTrial holds the settings for one start of the node, and records whether they work. Changed settings count as
 // working once the node has kept up with its chain.
 type settingsTrial struct {
 	config Config
 	// configMapFiles are the settings in the ConfigMap. lastGood are the last settings that worked.
-	mounted settingsFiles
-	working savedSettings
+	configMapFiles settingsFiles
+	lastGood       savedSettings
 	// hasChanged is true if the volume has settings that worked, and the ConfigMap's settings differ from them.
-	changed bool
+	hasChanged bool
 	// usesLastGood is true if the node runs with lastGood, because the ConfigMap's settings have failed in this pod.
-	fallback bool
+	usesLastGood bool
 }
 
 // chooseSettings decides whether the node starts with the ConfigMap's settings or with the last settings that worked.
 // It keeps a copy of the ConfigMap's files, because the kubelet may update them at any time.
 func (c Config) chooseSettings(log *slog.Logger) (trial settingsTrial, err error) {
 	trial = settingsTrial{config: c}
-	if trial.mounted, err = readSettingsFiles(c.Settings); err != nil {
+	if trial.configMapFiles, err = readSettingsFiles(c.SettingsDir); err != nil {
 		return trial, err
 	}
-	lastGood, hasLastGood := loadSettings(c.workingFile(), log)
-	rejected, hasRejected := loadSettings(c.rejectedFile(), log)
-	trial.working = lastGood
-	trial.changed = hasLastGood && !maps.Equal(lastGood.Files, trial.mounted)
-	trial.fallback = trial.changed && hasRejected && maps.Equal(rejected.Files, trial.mounted)
-	if trial.fallback {
+	lastGood, hasLastGood := loadSettings(c.lastGoodSettingsFile(), log)
+	rejected, hasRejected := loadSettings(c.rejectedSettingsFile(), log)
+	trial.lastGood = lastGood
+	trial.hasChanged = hasLastGood && !maps.Equal(lastGood.Files, trial.configMapFiles)
+	trial.usesLastGood = trial.hasChanged && hasRejected && maps.Equal(rejected.Files, trial.configMapFiles)
+	if trial.usesLastGood {
 		log.Warn("the settings in ConfigMap chain-settings have failed in this pod: using the last settings that worked; "+
 			"fix the ConfigMap and run "+remedy.Roll().String(), "validator", c.Name)
 	}
@@ -76,40 +78,40 @@ func (c Config) chooseSettings(log *slog.Logger) (trial settingsTrial, err error
 }
 
 // activeFiles returns the settings that the node runs with.
-func (t settingsTrial) files() settingsFiles {
-	if t.fallback {
-		return t.working.Files
+func (t settingsTrial) activeFiles() settingsFiles {
+	if t.usesLastGood {
+		return t.lastGood.Files
 	}
-	return t.mounted
+	return t.configMapFiles
 }
 
 // requiredBlocks returns for how many blocks the node must stay in sync to prove that its settings work.
 func (t settingsTrial) requiredBlocks() int64 {
-	if t.changed && !t.fallback {
-		return trialBlocks
+	if t.hasChanged && !t.usesLastGood {
+		return blocksToProveChangedSettings
 	}
-	return provenBlocks
+	return blocksToProveSettings
 }
 
 // recordSuccess saves the current settings as the last settings that worked.
-func (t settingsTrial) succeed(startup time.Duration) error {
-	return saveSettings(t.config.workingFile(), savedSettings{Files: t.files(), Startup: startup})
+func (t settingsTrial) recordSuccess(startup time.Duration) error {
+	return saveSettings(t.config.lastGoodSettingsFile(), savedSettings{Files: t.activeFiles(), StartupTime: startup})
 }
 
 // recordFailure records a failure that changed settings may have caused, and returns the error that the
 // process exits with. It returns nil if the node did not run with changed settings.
-func (t settingsTrial) fail(cause string) error {
+func (t settingsTrial) recordFailure(cause string) error {
 	switch {
-	case t.fallback: // the previous settings have failed too, so the next start tries the ConfigMap again
-		if err := os.Remove(t.config.rejectedFile()); err != nil {
+	case t.usesLastGood: // the previous settings have failed too, so the next start tries the ConfigMap again
+		if err := os.Remove(t.config.rejectedSettingsFile()); err != nil {
 			return fmt.Errorf("retry the ConfigMap's settings: %w", err)
 		}
-	case t.changed:
-		if err := saveSettings(t.config.rejectedFile(), savedSettings{Files: t.mounted}); err != nil {
+	case t.hasChanged:
+		if err := saveSettings(t.config.rejectedSettingsFile(), savedSettings{Files: t.configMapFiles}); err != nil {
 			return err
 		}
-		return fault.New(BadSettings, "%s failed with changed settings: %s", t.config.Name, cause).
-			Hint("the container restarts with the last settings that worked; fix ConfigMap chain-settings and run %s", remedy.Roll())
+		return fault.New(ExitBadSettings, "%s failed with changed settings: %s", t.config.Name, cause).
+			WithAdvice("the container restarts with the last settings that worked; fix ConfigMap chain-settings and run %s", remedy.Roll())
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ func provenSite(t *testing.T) Config {
 	c := site(t)
 	first, err := c.chooseSettings(slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
-	require.NoError(t, first.succeed(time.Second))
+	require.NoError(t, first.recordSuccess(time.Second))
 	return c
 }
 
@@ -32,7 +32,7 @@ func TestTheNextStartInAPodUsesTheSettingsThatWorked(t *testing.T) {
 			c := provenSite(t)
 			write(t, c.Home+"/last-words", "Error: bad rate\nUsage: testd start")
 			mustRun(t, c) // a failure with unchanged settings keeps the daemon's exit code
-			write(t, c.Settings+"/app.toml", scene.settings)
+			write(t, c.SettingsDir+"/app.toml", scene.settings)
 			requireBlamed := func(c Config) {
 				_, err := run(t, c)
 				require.EqualValues(t, 78, fault.CodeOf(err))
@@ -41,16 +41,16 @@ func TestTheNextStartInAPodUsesTheSettingsThatWorked(t *testing.T) {
 			requireBlamed(c)
 
 			newPod := c
-			newPod.Memory = t.TempDir()
+			newPod.MemoryDir = t.TempDir()
 			requireBlamed(newPod)
 
 			mustRun(t, c)
 			require.InDelta(t, 1.0, settings(t, c.Home, "saw-app.toml")["rate"], 0)
 			requireBlamed(c) // the working settings failed too, so the new ones get another try
 
-			write(t, c.Settings+"/app.toml", "rate = 3.0\n")
+			write(t, c.SettingsDir+"/app.toml", "rate = 3.0\n")
 			_, err := run(t, c)
-			require.Equal(t, BadSettings, fault.CodeOf(err))
+			require.Equal(t, ExitBadSettings, fault.CodeOf(err))
 			require.InDelta(t, 3.0, settings(t, c.Home, "saw-app.toml")["rate"], 0, "a corrected ConfigMap is tried in the same pod")
 		})
 	}
@@ -69,10 +69,10 @@ func TestSettingsAreNotBlamedForOtherFailures(t *testing.T) {
 			t.Parallel()
 			c := provenSite(t)
 			takeKey(t, c)
-			write(t, c.Settings+"/app.toml", "rate = 2.0\n")
+			write(t, c.SettingsDir+"/app.toml", "rate = 2.0\n")
 			write(t, c.Home+"/last-words", line)
 			mustRun(t, c)
-			require.NoFileExists(t, c.rejectedFile())
+			require.NoFileExists(t, c.rejectedSettingsFile())
 		})
 	}
 }
@@ -80,7 +80,7 @@ func TestSettingsAreNotBlamedForOtherFailures(t *testing.T) {
 func TestDamagedSavedSettingsDoNotStopAValidator(t *testing.T) {
 	t.Parallel()
 	c := provenSite(t)
-	require.NoError(t, os.Truncate(c.workingFile(), 5))
-	write(t, c.Settings+"/app.toml", "rate = 2.0\n")
+	require.NoError(t, os.Truncate(c.lastGoodSettingsFile(), 5))
+	write(t, c.SettingsDir+"/app.toml", "rate = 2.0\n")
 	mustRun(t, c)
 }

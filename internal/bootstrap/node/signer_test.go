@@ -30,11 +30,11 @@ func TestADaemonThatHasMissedItsSignerIsStopped(t *testing.T) {
 		"the log hides connections":       {log: []string{ping}},
 		"a node that has started":         {log: []string{waits, ping}, startup: time.Second},
 	} {
-		m := &monitor{remote: true, log: quiet, progress: progress{startup: c.startup}}
+		m := &monitor{usesRemoteSigner: true, log: discardLogger, progress: progress{startupTime: c.startup}}
 		for _, line := range c.log {
 			m.output.scan(line)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), monitorEvery)
+		ctx, cancel := context.WithTimeout(t.Context(), monitorInterval)
 		stopped := false
 		m.run(ctx, func() { stopped = true })
 		cancel()

@@ -21,7 +21,7 @@ import (
 
 // signingStateEntry is an optional entry of a validator's Secret, for a key that has signed elsewhere before. It sets the
 // minimum signing state: the key must not sign again at or below that state.
-const stateEntry = "priv_validator_state.json"
+const signingStateEntry = "priv_validator_state.json"
 
 // stepPrecommit is CometBFT's number for the last step of a consensus round.
 const stepPrecommit = 3
@@ -35,13 +35,13 @@ type signingState struct {
 	SignBytes string `json:"signbytes,omitempty"`
 }
 
-func (s signingState) after(other signingState) bool {
+func (s signingState) isAfter(other signingState) bool {
 	return cmp.Or(cmp.Compare(s.Height, other.Height), cmp.Compare(s.Round, other.Round), cmp.Compare(s.Step, other.Step)) > 0
 }
 
 // parseSigningState reads a signing state in the format of CometBFT or of the remote signer TMKMS. The result is always
 // in CometBFT's format. fromTMKMS is true if the input had to be converted.
-func parseState(raw []byte) (state signingState, fromTMKMS bool, err error) {
+func parseSigningState(raw []byte) (state signingState, fromTMKMS bool, err error) {
 	var file struct {
 		signingState
 		Round json.RawMessage `json:"round"`
@@ -68,41 +68,41 @@ func parseState(raw []byte) (state signingState, fromTMKMS bool, err error) {
 }
 
 // readMinSigningState returns the signing state in the validator's Secret, or the zero value if the Secret has none.
-func readMinState(secretsDir string) (minState signingState, err error) {
-	raw, err := os.ReadFile(filepath.Join(secretsDir, stateEntry))
+func readMinSigningState(secretsDir string) (minState signingState, err error) {
+	raw, err := os.ReadFile(filepath.Join(secretsDir, signingStateEntry))
 	if errors.Is(err, fs.ErrNotExist) {
 		return minState, nil
 	}
 	if err == nil {
-		minState, _, err = parseState(raw)
+		minState, _, err = parseSigningState(raw)
 	}
 	if err != nil || minState.Height == 0 { // err is not wrapped, because it may quote the Secret
-		return minState, fault.New(fault.Config, "entry %s of the validator's Secret is not a valid signing state", stateEntry).
-			Hint(`use the form {"height":"48231","round":0,"step":3}`)
+		return minState, fault.New(fault.Config, "entry %s of the validator's Secret is not a valid signing state", signingStateEntry).
+			WithAdvice(`use the form {"height":"48231","round":0,"step":3}`)
 	}
 	return minState, nil
 }
 
 // raiseSigningState replaces the volume's signing state with minState if that is higher. It also repairs a
 // state that an earlier release copied from the Secret in a format that CometBFT cannot load.
-func raiseState(home string, minState signingState) error {
-	raw, err := os.ReadFile(stateFile(home))
+func raiseSigningState(home string, minState signingState) error {
+	raw, err := os.ReadFile(signingStateFile(home))
 	if err != nil {
 		return fmt.Errorf("read signing state: %w", err)
 	}
-	state, fromTMKMS, parseErr := parseState(raw)
+	state, fromTMKMS, parseErr := parseSigningState(raw)
 	if parseErr != nil {
-		lastHeight, _, err := lastSigned(home)
+		lastHeight, _, err := readLastSignedHeight(home)
 		if err != nil {
 			return err
 		}
 		if minState.Height == 0 || minState.Height < lastHeight {
-			return fault.New(fault.Refused, "read signing state %s: %w", stateFile(home), parseErr).
-				Hint(`add the entry %s to the validator's Secret: {"height":"%d","round":0,"step":3}`, stateEntry, lastHeight+1)
+			return fault.New(fault.Refused, "read signing state %s: %w", signingStateFile(home), parseErr).
+				WithAdvice(`add the entry %s to the validator's Secret: {"height":"%d","round":0,"step":3}`, signingStateEntry, lastHeight+1)
 		}
 	}
 	switch {
-	case parseErr != nil || minState.after(state):
+	case parseErr != nil || minState.isAfter(state):
 		state = minState
 	case !fromTMKMS:
 		return nil
@@ -110,5 +110,5 @@ func raiseState(home string, minState signingState) error {
 	if raw, err = json.Marshal(state); err != nil {
 		return fmt.Errorf("encode signing state: %w", err)
 	}
-	return atomicfile.Write(stateFile(home), raw)
+	return atomicfile.Write(signingStateFile(home), raw)
 }

@@ -14,21 +14,21 @@ func TestTheHigherSigningStateCounts(t *testing.T) {
 	t.Parallel()
 	c := site(t)
 	entry := func(text string) {
-		require.NoError(t, os.WriteFile(filepath.Join(c.Secrets, stateEntry), []byte(text), 0o600))
+		require.NoError(t, os.WriteFile(filepath.Join(c.SecretsDir, signingStateEntry), []byte(text), 0o600))
 	}
 	const own, floor = `{"height":"7","round":0,"step":3}`, `{"height":"48231","round":0,"step":3}`
 	entry(floor)
 	_, err := run(t, c)
 	require.NoError(t, err)
-	require.JSONEq(t, floor, string(read(t, stateFile(c.Home))), "the key has signed elsewhere before")
+	require.JSONEq(t, floor, string(read(t, signingStateFile(c.Home))), "the key has signed elsewhere before")
 	entry(own)
 	_, err = run(t, c)
 	require.NoError(t, err)
-	require.JSONEq(t, floor, string(read(t, stateFile(c.Home))), "what the volume has isn't forgotten")
+	require.JSONEq(t, floor, string(read(t, signingStateFile(c.Home))), "what the volume has isn't forgotten")
 	for _, bad := range []string{"48231", `{"height":48231}`, `{}`, `{"height":"-1"}`} {
 		entry(bad)
 		_, err = run(t, c)
-		require.True(t, fault.Is(err, fault.Config), "%s: %v", bad, err)
+		require.True(t, fault.HasCode(err, fault.Config), "%s: %v", bad, err)
 		require.ErrorContains(t, err, `use the form {"height":"48231","round":0,"step":3}`)
 	}
 }
@@ -53,20 +53,20 @@ func TestASigningStateIsStoredOnlyAsCometBFTCanLoadIt(t *testing.T) {
 			c := site(t)
 			mustRun(t, c)
 			if scene.volume != "" {
-				write(t, stateFile(c.Home), scene.volume)
+				write(t, signingStateFile(c.Home), scene.volume)
 			}
 			if scene.secret != "" {
-				write(t, filepath.Join(c.Secrets, stateEntry), scene.secret)
+				write(t, filepath.Join(c.SecretsDir, signingStateEntry), scene.secret)
 			}
-			before := read(t, stateFile(c.Home))
+			before := read(t, signingStateFile(c.Home))
 			_, err := run(t, c)
 			if scene.want == "" {
 				require.Equal(t, fault.Config, fault.CodeOf(err))
-				require.Equal(t, before, read(t, stateFile(c.Home)))
+				require.Equal(t, before, read(t, signingStateFile(c.Home)))
 				return
 			}
 			require.NoError(t, err)
-			require.JSONEq(t, scene.want, string(read(t, stateFile(c.Home))))
+			require.JSONEq(t, scene.want, string(read(t, signingStateFile(c.Home))))
 		})
 	}
 }

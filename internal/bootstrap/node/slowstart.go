@@ -16,24 +16,24 @@ import (
 
 const (
 	// usageSampleInterval is the interval at which the CPU and disk usage of a starting chain binary is measured.
-	workEvery = 2 * time.Second
+	usageSampleInterval = 2 * time.Second
 	// jailDeadlineQueryInterval is the time between two requests for the height at which the validator would be jailed.
 	// The requests end once a peer has answered.
-	deadlineEvery = 30 * time.Second
+	jailDeadlineQueryInterval = 30 * time.Second
 	// idleTimeout is how long a starting chain binary may be idle while the validator is in no danger of being jailed.
 	// The pod cannot read the user's own limit (spec.safety.restartSeconds of the ValidatorNetwork), so it uses the
 	// timeout that Rollcall has for an upgrade.
 	idleTimeout = time.Hour
 	// settingsRollbackTime is how long it takes to restart with the previous settings: the stop of the chain binary, and
 	// the kubelet's first back-off.
-	fallbackTime = stopTimeout + 10*time.Second
+	settingsRollbackTime = stopTimeout + 10*time.Second
 )
 
 // startActivity describes a chain binary whose RPC has not answered yet. A binary that loads or migrates a large
 // database commits no block, and often logs nothing.
 type startActivity struct {
 	// lastBusyAt is when the chain binary last used the CPU or the disk.
-	worked time.Time
+	lastBusyAt time.Time
 	// jailDeadline is the last height that the validator may miss before it is jailed, or 0 if that is unknown.
 	jailDeadline int64
 }
@@ -41,45 +41,45 @@ type startActivity struct {
 // mayKeepStarting reports whether a chain binary whose RPC has not answered may continue after the normal timeout has
 // passed. The binary may continue while it uses the CPU or the disk. It must stop early enough that a restart with the
 // previous settings finishes before the validator is jailed.
-func (p *progress) stillStarting(timeout time.Duration) bool {
-	if p.start.jailDeadline > 0 {
+func (p *progress) mayKeepStarting(timeout time.Duration) bool {
+	if p.startActivity.jailDeadline > 0 {
 		// Reserve as many blocks as the chain commits during a restart with the previous settings.
-		blockTime := p.latest.at.Sub(p.advanced.at) / time.Duration(p.latest.head-p.advanced.head)
-		reservedBlocks := max(stallBlocks, int64((fallbackTime+2*p.usualStartup)/max(blockTime, time.Millisecond)))
-		if p.latest.head+reservedBlocks >= p.start.jailDeadline {
+		blockTime := p.latest.takenAt.Sub(p.lastProgress.takenAt) / time.Duration(p.latest.peerHeight-p.lastProgress.peerHeight)
+		reservedBlocks := max(stallBlocks, int64((settingsRollbackTime+2*p.previousStartupTime)/max(blockTime, time.Millisecond)))
+		if p.latest.peerHeight+reservedBlocks >= p.startActivity.jailDeadline {
 			return false
 		}
 		timeout += idleTimeout
 	}
-	idleSince := p.started
-	if p.start.worked.After(idleSince) {
-		idleSince = p.start.worked
+	idleSince := p.startedAt
+	if p.startActivity.lastBusyAt.After(idleSince) {
+		idleSince = p.startActivity.lastBusyAt
 	}
-	return p.latest.at.Sub(idleSince) < timeout
+	return p.latest.takenAt.Sub(idleSince) < timeout
 }
 
 // watchStartup updates progress.startActivity until the chain binary's RPC answers. It does nothing unless the settings
 // have changed, because a slow start is stopped only to roll back changed settings.
-func (m *monitor) watchStart(ctx context.Context) {
-	if !m.trial.changed {
+func (m *monitor) watchStartup(ctx context.Context) {
+	if !m.settings.hasChanged {
 		return
 	}
 	var activity startActivity
 	var queriedAt time.Time
-	previousUsage := usageOf(os.Getpid())
-	for range ticks(ctx, workEvery) {
-		usage := usageOf(os.Getpid())
-		if usage.exceeds(previousUsage) {
-			activity.worked = time.Now()
+	previousUsage := descendantsUsage(os.Getpid())
+	for range ticks(ctx, usageSampleInterval) {
+		usage := descendantsUsage(os.Getpid())
+		if usage.isBusySince(previousUsage) {
+			activity.lastBusyAt = time.Now()
 		}
 		previousUsage = usage
-		if activity.jailDeadline == 0 && time.Since(queriedAt) >= deadlineEvery {
+		if activity.jailDeadline == 0 && time.Since(queriedAt) >= jailDeadlineQueryInterval {
 			queriedAt = time.Now()
 			activity.jailDeadline = m.local.jailDeadline(ctx, m.signingAddress())
 		}
 		m.mu.Lock()
-		m.progress.start = activity
-		answered := m.progress.startup > 0
+		m.progress.startActivity = activity
+		answered := m.progress.startupTime > 0
 		m.mu.Unlock()
 		if answered {
 			return
@@ -89,10 +89,10 @@ func (m *monitor) watchStart(ctx context.Context) {
 
 // signingAddress returns the node's consensus address; empty if it is unknown.
 func (m *monitor) signingAddress() string {
-	if !m.remote {
+	if !m.usesRemoteSigner {
 		return m.local.address
 	}
-	raw, _ := os.ReadFile(filepath.Join(m.trial.config.Secrets, publicEntry)) // the parser rejects an empty file
+	raw, _ := os.ReadFile(filepath.Join(m.settings.config.SecretsDir, publicKeyEntry)) // the parser rejects an empty file
 	public, err := keys.ParsePublic(raw)
 	if err != nil {
 		return ""
@@ -103,14 +103,14 @@ func (m *monitor) signingAddress() string {
 // jailDeadline returns the last height that a validator may miss before it is jailed, if it signs no further block.
 // It returns 0 if no synced peer reports the validator's missed blocks.
 func (n localNode) jailDeadline(ctx context.Context, address string) int64 {
-	client := n.client()
+	client := n.rpcClient()
 	peers, _ := n.queryPeers(ctx, client) // without an answer the deadline is unknown
 	for _, p := range peers {
 		if p.CatchingUp {
 			continue
 		}
 		if downtime, err := cosmos.DowntimeAt(ctx, client, p.rpc, address); err == nil {
-			return p.Height + downtime.Left()
+			return p.Height + downtime.RemainingMisses()
 		}
 	}
 	return 0

@@ -35,16 +35,16 @@ func TestATrialWaitsForAStartUntilJailingIsNear(t *testing.T) {
 	} {
 		began := time.Unix(0, 0)
 		m := &monitor{
-			trial: settingsTrial{config: Config{Home: t.TempDir()}, changed: true}, log: slog.New(slog.DiscardHandler),
-			progress: progress{started: began, usualStartup: 2 * time.Second},
+			settings: settingsTrial{config: Config{Home: t.TempDir()}, hasChanged: true}, log: slog.New(slog.DiscardHandler),
+			progress: progress{startedAt: began, previousStartupTime: 2 * time.Second},
 		}
 		if c.mayMiss > 0 {
-			m.progress.start.jailDeadline = head + c.mayMiss
+			m.progress.startActivity.jailDeadline = head + c.mayMiss
 		}
 		var stoppedAt int64
 		for second := int64(0); second < end && stoppedAt == 0; second++ {
-			m.head, m.progress.start.worked = head+second, time.Unix(min(second, c.worksUntil), 0)
-			if m.record(sample{at: time.Unix(second, 0)}, symptoms{}) {
+			m.peerHeight, m.progress.startActivity.lastBusyAt = head+second, time.Unix(min(second, c.worksUntil), 0)
+			if m.addSample(sample{takenAt: time.Unix(second, 0)}, symptoms{}) {
 				stoppedAt = second
 			}
 		}
@@ -93,11 +93,11 @@ func TestAStartIsMeasuredFromProcessesAndPeers(t *testing.T) {
 	require.NoError(t, err)
 	script.Stdin, script.Cancel = input, closer.Close
 	require.NoError(t, script.Start())
-	m := &monitor{trial: settingsTrial{changed: true}, local: localNode{address: signer, chainID: "recorded-1", peerHosts: []string{fakeSlashing(t)}}}
+	m := &monitor{settings: settingsTrial{hasChanged: true}, local: localNode{address: signer, chainID: "recorded-1", peerHosts: []string{fakeSlashing(t)}}}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		m.watchStart(t.Context())
+		m.watchStartup(t.Context())
 	}()
 	t.Cleanup(func() {
 		<-done
@@ -107,6 +107,6 @@ func TestAStartIsMeasuredFromProcessesAndPeers(t *testing.T) {
 	require.Eventually(t, func() bool {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		return m.progress.start.jailDeadline == 9+50-7 && !m.progress.start.worked.IsZero()
+		return m.progress.startActivity.jailDeadline == 9+50-7 && !m.progress.startActivity.lastBusyAt.IsZero()
 	}, 2*time.Minute, 100*time.Millisecond)
 }

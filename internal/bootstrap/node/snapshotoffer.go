@@ -22,9 +22,9 @@ import (
 
 // defaultSnapshotInterval is the default number of blocks between two state sync snapshots. A new node cannot use a snapshot
 // from before an upgrade, so it may have to wait this many blocks after an upgrade.
-const snapshotInterval = 100
+const defaultSnapshotInterval = 100
 
-const offerPath = "/snapshots"
+const snapshotOfferPath = "/snapshots"
 
 // snapshotOffer lists a node's state sync snapshots. rollcall-node serves it to the siblings, which are the other
 // nodes of the same ValidatorNetwork, because CometBFT's RPC does not report snapshots.
@@ -48,17 +48,17 @@ func (c Config) snapshotDefaults(defaults, userSettings map[string]any) map[stri
 	}
 	// The Cosmos SDK refuses to start with snapshots and pruning "everything". A flag or an environment variable
 	// can select that pruning too.
-	overrides := strings.ToLower(strings.Join(slices.Concat(c.Start, os.Environ()), "="))
+	overrides := strings.ToLower(strings.Join(slices.Concat(c.StartArgs, os.Environ()), "="))
 	prunesEverything := pruning == "everything" || strings.Contains(overrides, "pruning=everything")
 	_, supported := defaults["state-sync"]
 	if !supported || c.Join.ChainID != "" || prunesEverything {
 		return nil
 	}
-	return map[string]any{"state-sync": map[string]any{"snapshot-interval": int64(snapshotInterval)}}
+	return map[string]any{"state-sync": map[string]any{"snapshot-interval": int64(defaultSnapshotInterval)}}
 }
 
 // configuredSnapshotInterval returns the snapshot interval in the app.toml that the chain binary gets.
-func (c Config) configuredInterval() int64 {
+func (c Config) configuredSnapshotInterval() int64 {
 	settings, _ := readSettings(filepath.Join(c.Home, "config", "app.toml"), "app.toml") // a node without app.toml takes no snapshots
 	section, _ := settings["state-sync"].(map[string]any)
 	interval, _ := strconv.ParseInt(fmt.Sprint(section["snapshot-interval"]), 10, 64)
@@ -72,7 +72,7 @@ func recordHalt(home string, height int64) error {
 	return atomicfile.Write(haltFile(home), strconv.AppendInt(nil, height, 10))
 }
 
-func serveOffer(home string, interval int64) http.HandlerFunc {
+func serveSnapshotOffer(home string, interval int64) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		offer := snapshotOffer{Interval: interval}
 		raw, _ := os.ReadFile(haltFile(home))
@@ -110,8 +110,8 @@ var siblingClient = &http.Client{Timeout: requestTimeout, Transport: &http.Trans
 
 // fetchSnapshotOffer requests a sibling's snapshots. It returns nil if the sibling does not respond, and an empty offer if
 // the sibling's rollcall-node is too old to list snapshots.
-func fetchOffer(ctx context.Context, host string) *snapshotOffer {
-	url := "http://" + net.JoinHostPort(host, strconv.Itoa(ReadyPort)) + offerPath
+func fetchSnapshotOffer(ctx context.Context, host string) *snapshotOffer {
+	url := "http://" + net.JoinHostPort(host, strconv.Itoa(ReadyPort)) + snapshotOfferPath
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 	if err != nil {
 		return nil

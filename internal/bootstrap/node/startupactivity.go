@@ -17,26 +17,26 @@ import (
 const minBusyStreak = 3
 
 // busyTimeMeter adds up the time for which a starting chain binary has been busy.
-type workMeter struct {
-	before resourceUsage
-	streak int
-	busy   time.Duration
+type busyTimeMeter struct {
+	previousUsage resourceUsage
+	busyStreak    int
+	busyTime      time.Duration
 }
 
 // add takes the measurement of one interval. isServing is true once the chain binary serves requests and peers.
-func (w *workMeter) add(usage resourceUsage, isServing bool) {
-	busy := usage.exceeds(w.before)
+func (w *busyTimeMeter) add(usage resourceUsage, isServing bool) {
+	busy := usage.isBusySince(w.previousUsage)
 	if isServing {
-		busy = usage.exceedsServing(w.before)
+		busy = usage.isBusyWhileServingSince(w.previousUsage)
 	}
 	if busy {
-		w.streak++
+		w.busyStreak++
 	} else {
-		w.streak = 0
+		w.busyStreak = 0
 	}
-	w.before = usage
-	if w.streak >= minBusyStreak {
-		w.busy += workEvery
+	w.previousUsage = usage
+	if w.busyStreak >= minBusyStreak {
+		w.busyTime += usageSampleInterval
 	}
 }
 
@@ -44,8 +44,8 @@ func (w *workMeter) add(usage resourceUsage, isServing bool) {
 // peers.
 func startPhase(logged symptoms, isServing bool) string {
 	switch {
-	case logged.sync.Restoring():
-		return logged.sync.Phase()
+	case logged.stateSync.IsRestoring():
+		return logged.stateSync.DescribeProgress()
 	case isServing:
 		return ""
 	case logged.migrating:
@@ -56,12 +56,12 @@ func startPhase(logged symptoms, isServing bool) string {
 
 // reportStartupActivity logs the progress of a slow start until the node has a block. A Rollcall operation that waits for the node
 // extends its timeout while the reported busy time grows.
-func (m *monitor) reportWork(ctx context.Context) {
-	var meter workMeter
+func (m *monitor) reportStartupActivity(ctx context.Context) {
+	var meter busyTimeMeter
 	reportedAt := time.Now()
-	for range ticks(ctx, workEvery) {
+	for range ticks(ctx, usageSampleInterval) {
 		m.mu.Lock()
-		isServing, hasBlock := m.progress.startup > 0, m.progress.height > 0
+		isServing, hasBlock := m.progress.startupTime > 0, m.progress.height > 0
 		m.mu.Unlock()
 		if hasBlock {
 			return
@@ -70,10 +70,10 @@ func (m *monitor) reportWork(ctx context.Context) {
 		if phase == "" {
 			continue
 		}
-		meter.add(usageOf(os.Getpid()), isServing)
-		if time.Since(reportedAt) >= resync.ReportEvery {
+		meter.add(descendantsUsage(os.Getpid()), isServing)
+		if time.Since(reportedAt) >= resync.ReportInterval {
 			reportedAt = time.Now()
-			m.log.Info(nodeapi.WorkMessage, "work", nodeapi.Work{Phase: phase, BusySeconds: int64(meter.busy / time.Second)})
+			m.log.Info(nodeapi.StartupActivityMessage, "work", nodeapi.StartupActivity{Phase: phase, BusySeconds: int64(meter.busyTime / time.Second)})
 		}
 	}
 }

@@ -12,18 +12,18 @@ func TestOnlySustainedWorkCounts(t *testing.T) {
 		intervals      []resourceUsage // they repeat
 		responds, busy bool
 	}{
-		"a migration":              {[]resourceUsage{{ticks: 10}}, false, true},
-		"an import on a slow disk": {[]resourceUsage{{disk: 1 << 20}}, true, true},
-		"peers and probes":         {[]resourceUsage{{ticks: 10, bytes: 1 << 20}}, true, false},
-		"garbage collections":      {[]resourceUsage{{ticks: 100}, {ticks: 100}, {}}, true, false},
+		"a migration":              {[]resourceUsage{{cpuTicks: 10}}, false, true},
+		"an import on a slow disk": {[]resourceUsage{{diskBytes: 1 << 20}}, true, true},
+		"peers and probes":         {[]resourceUsage{{cpuTicks: 10, ioBytes: 1 << 20}}, true, false},
+		"garbage collections":      {[]resourceUsage{{cpuTicks: 100}, {cpuTicks: 100}, {}}, true, false},
 	} {
-		var meter workMeter
+		var meter busyTimeMeter
 		var sum resourceUsage
 		for i := range 30 {
 			w := c.intervals[i%len(c.intervals)]
-			sum = resourceUsage{sum.ticks + w.ticks, sum.bytes + w.bytes, sum.disk + w.disk}
+			sum = resourceUsage{sum.cpuTicks + w.cpuTicks, sum.ioBytes + w.ioBytes, sum.diskBytes + w.diskBytes}
 			meter.add(sum, c.responds)
 		}
-		require.Equal(t, c.busy, meter.busy > 0, name)
+		require.Equal(t, c.busy, meter.busyTime > 0, name)
 	}
 }

@@ -14,56 +14,56 @@ import (
 // stateSync tracks a chain binary while it restores a peer's state sync snapshot.
 type stateSync struct {
 	volume        *resync.Volume
-	id            string         // ID of the user's request to replace the data; empty without a request
+	requestID     string         // ID of the user's request to replace the data; empty without a request
 	settings      map[string]any // for config.toml
 	searchTimeout time.Duration  // limits the search for a snapshot
 	optional      *optionalSync  // nil unless the node could replay the blocks instead
 
 	// searchingSince is when the binary began its current search for a snapshot. reportedAt is when the progress was
 	// last logged.
-	searchingSince, reported time.Time
+	searchingSince, reportedAt time.Time
 }
 
 // checkProgress logs the progress of the state sync, and returns true once the node has a block. If it returns an
 // error, the caller must stop the chain binary, because CometBFT keeps running after a failed state sync.
-func (s *stateSync) observe(current sample, logged symptoms, nodeName string) (done bool, err error) {
-	if current.own != nil && current.own.Height > 0 {
-		return true, s.volume.Synced()
+func (s *stateSync) checkProgress(current sample, logged symptoms, nodeName string) (done bool, err error) {
+	if current.status != nil && current.status.Height > 0 {
+		return true, s.volume.MarkSynced()
 	}
 	if s.optional != nil {
-		if err := s.optional.overdue(current.at); err != nil {
+		if err := s.optional.checkTimeout(current.takenAt); err != nil {
 			return false, err
 		}
 	}
 	if logged.kind == nodelog.StateSyncFailure {
 		advice := remedy.Text("the next start deletes the partial data and tries again")
-		if s.volume.Revertible() {
-			advice = remedy.New("use an archive: %s", remedy.Resync(nodeName).With(operation.ParamSnapshot, "URL"))
+		if s.volume.CanRollBack() {
+			advice = remedy.New("use an archive: %s", remedy.Resync(nodeName).WithParameter(operation.ParamSnapshot, "URL"))
 		}
-		return false, fault.New(fault.Transient, "%s", logged.cause).Hint("%s", advice)
+		return false, fault.New(fault.Transient, "%s", logged.cause).WithAdvice("%s", advice)
 	}
-	detail := logged.sync.Phase()
+	detail := logged.stateSync.DescribeProgress()
 	switch {
-	case !logged.sync.Searching:
+	case !logged.stateSync.Searching:
 		s.searchingSince = time.Time{}
 	case s.searchingSince.IsZero():
-		s.searchingSince = current.at
+		s.searchingSince = current.takenAt
 	}
-	if logged.sync.Searching || logged.sync == (nodelog.StateSync{}) {
+	if logged.stateSync.Searching || logged.stateSync == (nodelog.StateSync{}) {
 		detail = "waiting for a peer to offer a snapshot"
 	}
-	if logged.sync.Searching && current.at.Sub(s.searchingSince) > s.searchTimeout {
+	if logged.stateSync.Searching && current.takenAt.Sub(s.searchingSince) > s.searchTimeout {
 		expected := "a state sync snapshot"
-		if logged.sync.Offered {
+		if logged.stateSync.Offered {
 			expected += " that this node can verify and restore"
 		}
 		return false, fault.New(fault.Transient, "no peer has offered %s within %s", expected, s.searchTimeout).
-			Hint("connect the node to a peer or sentry whose state-sync.snapshot-interval is above 0, or use an archive: %s",
-				remedy.Resync(nodeName).With(operation.ParamSnapshot, "URL"))
+			WithAdvice("connect the node to a peer or sentry whose state-sync.snapshot-interval is above 0, or use an archive: %s",
+				remedy.Resync(nodeName).WithParameter(operation.ParamSnapshot, "URL"))
 	}
-	if current.at.Sub(s.reported) >= resync.ReportEvery {
-		s.reported = current.at
-		s.volume.Report(nodeapi.Sync{ID: s.id, Phase: nodeapi.StateSyncing, Detail: detail})
+	if current.takenAt.Sub(s.reportedAt) >= resync.ReportInterval {
+		s.reportedAt = current.takenAt
+		s.volume.LogStatus(nodeapi.ResyncStatus{ID: s.requestID, Phase: nodeapi.StateSyncing, Detail: detail})
 	}
 	return false, nil
 }

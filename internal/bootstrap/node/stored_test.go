@@ -18,7 +18,7 @@ func siteWithFixedKeys(t *testing.T) Config {
 	c := site(t)
 	made, err := genesis.NewKeys(rand.NewChaCha8([32]byte{}))
 	require.NoError(t, err)
-	write(t, filepath.Join(c.Secrets, genesis.ConsensusEntry), string(made[genesis.ConsensusEntry]))
+	write(t, filepath.Join(c.SecretsDir, genesis.ConsensusEntry), string(made[genesis.ConsensusEntry]))
 	return c
 }
 
@@ -33,13 +33,13 @@ func TestAVolumeOfRelease149a465(t *testing.T) {
 	require.ErrorContains(t, err, "was handed over after height 50")
 
 	takeKey(t, c)
-	request(t, c, nodeapi.Resync{ID: "first"})
+	request(t, c, nodeapi.ResyncRequest{ID: "first"})
 	log, err := runAndRead(t, c)
 	require.NoError(t, err)
 	require.FileExists(t, c.Home+"/saw-config.toml", "the chain binary has started")
 	require.Contains(t, log.Sync.Detail, "no synced peer reports", "the stored result of the request")
 	require.Equal(t, "previous\n", string(read(t, c.Home, "data/application.db/mark")))
-	for _, file := range []func(string) string{identityFile, stateFile, handoverFile} {
+	for _, file := range []func(string) string{identityFile, signingStateFile, handoverFile} {
 		require.Equal(t, read(t, file(stored)), read(t, file(c.Home)))
 	}
 }

@@ -16,8 +16,8 @@ import (
 
 // These limits keep the warnings within the first 256 KiB of the log, which is all that Rollcall reads.
 const (
-	maxUnknown    = 20
-	maxNameLength = 100
+	maxUnknownSettingWarnings = 20
+	maxNameLength             = 100
 )
 
 // setting is a key of a TOML file, with its sections joined by dots.
@@ -29,7 +29,7 @@ func (s setting) matches(candidateKey setting) bool {
 
 // warnOfUnknownSettings logs and returns a warning for each of the user's settings that the binary's default files lack. Such a
 // setting is not an error, because some binaries read keys that their default files do not list.
-func (c Config) warnOfUnknown(userFiles settingsFiles, log *slog.Logger) []string {
+func (c Config) warnOfUnknownSettings(userFiles settingsFiles, log *slog.Logger) []string {
 	defaults, err := readSettingsFiles(c.defaultsDir() + "/config")
 	if err != nil {
 		log.Warn("the settings are not checked for unknown keys", "error", err)
@@ -44,21 +44,21 @@ func (c Config) warnOfUnknown(userFiles settingsFiles, log *slog.Logger) []strin
 
 // unknownSettings returns the warnings. They quote no value, because a value may be a credential.
 func unknownSettings(userFiles, defaults settingsFiles) (warnings []string) {
-	known, omitted := defaults.settings(), 0
-	for _, s := range userFiles.settings() {
+	known, omitted := defaults.listKeys(), 0
+	for _, s := range userFiles.listKeys() {
 		if slices.ContainsFunc(known, s.matches) {
 			continue
 		}
 		switch {
-		case len(warnings) == maxUnknown:
+		case len(warnings) == maxUnknownSettingWarnings:
 			omitted++
 		default:
-			s.key = fault.Clip(s.key, maxNameLength)
+			s.key = fault.Truncate(s.key, maxNameLength)
 			effect := "may have no effect"
 			if _, exists := defaults[s.file]; !exists {
 				effect = "is ignored, because the binary has no such file"
 			}
-			warnings = append(warnings, fmt.Sprintf("unknown setting %q in %s %s%s", s.key, s.file, effect, s.suggest(known)))
+			warnings = append(warnings, fmt.Sprintf("unknown setting %q in %s %s%s", s.key, s.file, effect, s.suggestCorrection(known)))
 		}
 	}
 	if omitted > 0 {
@@ -69,7 +69,7 @@ func unknownSettings(userFiles, defaults settingsFiles) (warnings []string) {
 
 // listKeys lists the keys of all files in order. It skips a file with invalid TOML, because Config.writeConfigFiles
 // reports that error.
-func (f settingsFiles) settings() (all []setting) {
+func (f settingsFiles) listKeys() (all []setting) {
 	var walk func(file, prefix string, table map[string]any)
 	walk = func(file, prefix string, table map[string]any) {
 		for _, name := range slices.Sorted(maps.Keys(table)) {
@@ -90,7 +90,7 @@ func (f settingsFiles) settings() (all []setting) {
 // suggestCorrection returns the end of a warning that names the most similar known setting, or an empty string if none
 // is similar. The key's name counts more than its section and file, so that a key in the wrong section or file is
 // found.
-func (s setting) suggest(known []setting) (clause string) {
+func (s setting) suggestCorrection(known []setting) (clause string) {
 	baseName := func(key string) string { return key[strings.LastIndex(key, ".")+1:] }
 	key := normalizeKey(strings.ToLower(s.key))
 	var bestDistances []int

@@ -14,8 +14,8 @@ import (
 func TestANodeStartsWithUnknownSettingsAndReportsThem(t *testing.T) {
 	t.Parallel()
 	c := site(t)
-	write(t, c.Settings+"/app.toml", `minimum-gas-price = "0.025stake"`)
-	write(t, c.Settings+"/config.toml", "indexer = 'null'\np2p.addr_book_strict = false")
+	write(t, c.SettingsDir+"/app.toml", `minimum-gas-price = "0.025stake"`)
+	write(t, c.SettingsDir+"/config.toml", "indexer = 'null'\np2p.addr_book_strict = false")
 	var log strings.Builder
 	code, err := Run(t.Context(), c, slog.New(slog.NewJSONHandler(&log, nil)))
 	require.NoError(t, err)
@@ -23,7 +23,7 @@ func TestANodeStartsWithUnknownSettingsAndReportsThem(t *testing.T) {
 	require.Equal(t, []string{
 		`unknown setting "minimum-gas-price" in app.toml may have no effect; the nearest known key is "minimum-gas-prices" in app.toml`,
 		`unknown setting "indexer" in config.toml may have no effect; the nearest known key is "tx_index.indexer" in config.toml`,
-	}, nodeapi.ReadLog(log.String()).Prepared.UnknownSettings)
+	}, nodeapi.ParseReports(log.String()).Prepared.UnknownSettings)
 	require.Equal(t, 2, strings.Count(log.String(), `"WARN","msg":"unknown setting`))
 	require.NotContains(t, log.String(), "0.025stake")
 	require.Contains(t, settings(t, c.Home, "saw-app.toml"), "minimum-gas-price")
@@ -50,10 +50,10 @@ func TestTheNearestKnownSetting(t *testing.T) {
 func TestWarningsAboutSettingsAreBounded(t *testing.T) {
 	t.Parallel()
 	var text strings.Builder
-	for i := range maxUnknown + 5 {
+	for i := range maxUnknownSettingWarnings + 5 {
 		fmt.Fprintf(&text, "%s%d = 1\n", strings.Repeat("x", 5000), i)
 	}
 	warnings := unknownSettings(settingsFiles{"app.toml": text.String()}, settingsFiles{"app.toml": ""})
-	require.Equal(t, []string{"further unknown settings: 5"}, warnings[maxUnknown:])
+	require.Equal(t, []string{"further unknown settings: 5"}, warnings[maxUnknownSettingWarnings:])
 	require.Less(t, len(warnings[0]), 2*maxNameLength)
 }

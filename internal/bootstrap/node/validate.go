@@ -37,7 +37,7 @@ func ValidateGenesis(ctx context.Context, c Config, subcommand, dir string, log 
 		return fmt.Errorf("read the new genesis: %w", err)
 	}
 	if subcommand != SkipValidation {
-		if err := c.validate(ctx, strings.Fields(subcommand), draftPath, log); err != nil {
+		if err := c.runValidateCommand(ctx, strings.Fields(subcommand), draftPath, log); err != nil {
 			return err
 		}
 	}
@@ -46,8 +46,8 @@ func ValidateGenesis(ctx context.Context, c Config, subcommand, dir string, log 
 
 // runValidateCommand runs the chain binary's command that validates a genesis. userCommand is the subcommand that the
 // user has specified, if any.
-func (c Config) validate(ctx context.Context, userCommand []string, draftPath string, log *slog.Logger) error {
-	binary, err := findBinary(c.Program)
+func (c Config) runValidateCommand(ctx context.Context, userCommand []string, draftPath string, log *slog.Logger) error {
+	binary, err := findBinary(c.BinaryName)
 	if err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func (c Config) validate(ctx context.Context, userCommand []string, draftPath st
 	}
 	for _, words := range commands {
 		var scanner logScanner
-		output := &stream{to: os.Stderr, out: &scanner}
+		output := &outputStream{destination: os.Stderr, scanner: &scanner}
 		args := slices.Concat(words, []string{draftPath, "--home", c.defaultsDir()})
 		raw, err := exec.CommandContext(ctx, binary, args...).CombinedOutput()
 		command, printed := filepath.Base(binary)+" "+strings.Join(words, " "), string(raw)
@@ -68,7 +68,7 @@ func (c Config) validate(ctx context.Context, userCommand []string, draftPath st
 		case ctx.Err() != nil:
 			return fmt.Errorf("%s: %w", command, context.Cause(ctx))
 		case isUnknownCommand && len(userCommand) > 0:
-			return fault.New(fault.Config, "%s is not a command", command).Hint("correct --validate in the genesis Job")
+			return fault.New(fault.Config, "%s is not a command", command).WithAdvice("correct --validate in the genesis Job")
 		case isUnknownCommand:
 			continue
 		case err == nil:
@@ -77,11 +77,11 @@ func (c Config) validate(ctx context.Context, userCommand []string, draftPath st
 		}
 		_, _ = output.Write(raw)
 		output.flush()
-		return fault.New(fault.Config, "%s rejects the genesis, which was not stored: %s", command, scanner.symptoms().explain()).
-			Hint("correct genesis.yaml in ConfigMap chain-settings; "+
+		return fault.New(fault.Config, "%s rejects the genesis, which was not stored: %s", command, scanner.symptoms().likelyCause()).
+			WithAdvice("correct genesis.yaml in ConfigMap chain-settings; "+
 				"if the check itself is wrong, add --validate=%s to this container in the genesis Job", SkipValidation)
 	}
 	log.Warn("the genesis is not validated: the chain binary has none of the usual commands; name its command with --validate",
-		"binary", c.Program)
+		"binary", c.BinaryName)
 	return nil
 }

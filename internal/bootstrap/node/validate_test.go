@@ -37,7 +37,7 @@ read -r draft < "$2"
 	} {
 		dir := t.TempDir()
 		write(t, filepath.Join(dir, genesis.DraftFile), c.draft)
-		err := ValidateGenesis(t.Context(), Config{Program: "chaind", Home: dir, Memory: dir}, c.subcommand, dir, quiet)
+		err := ValidateGenesis(t.Context(), Config{BinaryName: "chaind", Home: dir, MemoryDir: dir}, c.subcommand, dir, discardLogger)
 		require.Equal(t, c.want, fault.CodeOf(err), "%s: %v", name, err)
 		if c.want == fault.OK {
 			require.Equal(t, c.draft, string(read(t, dir, genesis.ValidatedFile)), name)

@@ -19,25 +19,25 @@ import (
 const (
 	// blocksToConfirmData is how many blocks the node must commit on new data. The second block's header confirms the app
 	// hash that the node has computed for the first.
-	confirmBlocks = 2
+	blocksToConfirmData = 2
 	// On a halted chain no block can prove new data. The node accepts the data once it has been at its peers'
 	// height for minSyncedTime, and the last block is older than minHaltAge. The previous data is not deleted then.
 	minSyncedTime = 10 * time.Second
-	haltAge       = 90 * time.Second
+	minHaltAge    = 90 * time.Second
 )
 
 // verification tracks a node after a resync, until the new chain data is proven to work. The previous data, which
 // the resync has moved aside, can then be deleted.
 type verification struct {
-	volume *resync.Volume
-	id     string // ID of the resync request; empty without a request
+	volume    *resync.Volume
+	requestID string // ID of the resync request; empty without a request
 	// stallTimeout limits the time without a new block while the peers are ahead.
 	stallTimeout time.Duration
 
-	first, height int64     // the node's first and latest height on the new data
-	advanced      time.Time // when latestHeight last increased
-	reported      time.Time // when the progress was last logged
-	confirmed     bool      // new blocks have proven the data
+	firstHeight, latestHeight int64     // the node's first and latest height on the new data
+	advancedAt                time.Time // when latestHeight last increased
+	reportedAt                time.Time // when the progress was last logged
+	confirmed                 bool      // new blocks have proven the data
 	// hasNextBlocks is true if the peers are known to have every block after the new data.
 	hasNextBlocks bool
 }
@@ -45,37 +45,37 @@ type verification struct {
 // startAtSnapshot makes the blocks right after a snapshot count as proof, even while the node is still catching up. It
 // is used if the node has chosen a state sync only to save time. Waiting until the node is in sync would then delay a
 // scale-up.
-func (v *verification) afterOptionalSync(firstBlock int64) {
-	v.first, v.hasNextBlocks = firstBlock, true
+func (v *verification) startAtSnapshot(firstBlock int64) {
+	v.firstHeight, v.hasNextBlocks = firstBlock, true
 }
 
 // checkProgress evaluates one poll of the node. It accepts the new data once that data is proven to work, and returns
 // an error if the data does not work.
-func (v *verification) observe(current sample, logged symptoms) error {
-	if current.own != nil && current.own.Height > v.height {
-		if v.first == 0 {
-			v.first = current.own.Height
+func (v *verification) checkProgress(current sample, logged symptoms) error {
+	if current.status != nil && current.status.Height > v.latestHeight {
+		if v.firstHeight == 0 {
+			v.firstHeight = current.status.Height
 		}
-		v.height, v.advanced = current.own.Height, current.at
+		v.latestHeight, v.advancedAt = current.status.Height, current.takenAt
 	}
-	running := current.own != nil && v.height > 0
-	inSync := running && !current.own.CatchingUp && current.head-v.height <= syncedLag
-	noRecentBlock := inSync && current.at.Sub(v.advanced) > minSyncedTime && current.at.Sub(current.own.BlockTime) > haltAge
-	farBehind := v.height > 0 && current.head-v.height > maxLag
+	running := current.status != nil && v.latestHeight > 0
+	inSync := running && !current.status.CatchingUp && current.peerHeight-v.latestHeight <= maxInSyncLag
+	noRecentBlock := inSync && current.takenAt.Sub(v.advancedAt) > minSyncedTime && current.takenAt.Sub(current.status.BlockTime) > minHaltAge
+	farBehind := v.latestHeight > 0 && current.peerHeight-v.latestHeight > maxReadyLag
 	switch {
-	case v.volume.Verifying() && logged.consensusFailed && blamesData(logged):
-		return fault.New(fault.Refused, "consensus has failed on the new data: %s", logged.cause).Hint("use another snapshot")
-	case (inSync || v.hasNextBlocks) && v.height >= v.first+confirmBlocks:
+	case v.volume.HasUnverifiedData() && logged.consensusFailed && mayBeCausedByData(logged):
+		return fault.New(fault.Refused, "consensus has failed on the new data: %s", logged.cause).WithAdvice("use another snapshot")
+	case (inSync || v.hasNextBlocks) && v.latestHeight >= v.firstHeight+blocksToConfirmData:
 		v.confirmed = true
-		return v.volume.Accept()
-	case !v.volume.Verifying() || current.own == nil:
+		return v.volume.AcceptNewData()
+	case !v.volume.HasUnverifiedData() || current.status == nil:
 		return nil
-	case noRecentBlock && current.head <= v.height: // the chain is halted
-		return v.volume.Accept()
-	case farBehind && current.at.Sub(v.advanced) > v.stallTimeout && !logged.migrating:
+	case noRecentBlock && current.peerHeight <= v.latestHeight: // the chain is halted
+		return v.volume.AcceptNewData()
+	case farBehind && current.takenAt.Sub(v.advancedAt) > v.stallTimeout && !logged.migrating:
 		return fault.New(fault.Refused, "the node has not advanced from height %d of the new data for %s, and its peers are at height %d",
-			v.height, v.stallTimeout, current.head).
-			Hint("use a newer snapshot, or add a peer that has block %d", v.height+1)
+			v.latestHeight, v.stallTimeout, current.peerHeight).
+			WithAdvice("use a newer snapshot, or add a peer that has block %d", v.latestHeight+1)
 	}
 	return nil
 }
@@ -84,36 +84,36 @@ func (v *verification) observe(current sample, logged symptoms) error {
 // only the end of a long log. stillRequested reports whether the request is still in the ConfigMap, which means that
 // Rollcall may be waiting for the result.
 func (v *verification) report(now time.Time, stillRequested func() bool) {
-	if v.id == "" || now.Sub(v.reported) < resync.ReportEvery {
+	if v.requestID == "" || now.Sub(v.reportedAt) < resync.ReportInterval {
 		return
 	}
-	v.reported = now
-	if result, finished := v.volume.Result(v.id); finished && stillRequested() {
-		v.volume.Report(result)
-	} else if v.volume.Verifying() {
-		v.volume.Report(nodeapi.Sync{ID: v.id, Phase: nodeapi.Verifying, Detail: "waiting for the node to execute new blocks"})
+	v.reportedAt = now
+	if result, finished := v.volume.Result(v.requestID); finished && stillRequested() {
+		v.volume.LogStatus(result)
+	} else if v.volume.HasUnverifiedData() {
+		v.volume.LogStatus(nodeapi.ResyncStatus{ID: v.requestID, Phase: nodeapi.Verifying, Detail: "waiting for the node to execute new blocks"})
 	}
 }
 
 // mayBeCausedByData reports whether chain data can be the cause of a failure with these symptoms.
-func blamesData(logged symptoms) bool {
+func mayBeCausedByData(logged symptoms) bool {
 	return logged.kind != nodelog.SignerMissing && logged.kind != nodelog.HaltReached && logged.kind != nodelog.UpgradeNeeded
 }
 
 // verifyData passes a sample to the verification, and deletes the previous data after the proof.
 func (m *monitor) verifyData(current sample, logged symptoms) error {
-	v := m.verifying
+	v := m.verification
 	if v == nil {
 		return nil
 	}
 	wasConfirmed := v.confirmed
-	if err := v.observe(current, logged); err != nil {
+	if err := v.checkProgress(current, logged); err != nil {
 		return err
 	}
-	m.unverified.Store(v.volume.Revertible())
-	v.report(current.at, func() bool { return m.trial.config.readRequest(quiet).ID == v.id })
+	m.dataUnverified.Store(v.volume.CanRollBack())
+	v.report(current.takenAt, func() bool { return m.settings.config.readResyncRequest(discardLogger).ID == v.requestID })
 	if v.confirmed && !wasConfirmed {
-		if err := v.volume.Discard(); err != nil { // the next start tries again
+		if err := v.volume.DeletePreviousData(); err != nil { // the next start tries again
 			m.log.Warn("failed to delete the previous chain data", "error", err)
 		}
 	}
@@ -123,23 +123,23 @@ func (m *monitor) verifyData(current sample, logged symptoms) error {
 // rollBackFailedResync rolls back to the previous data if the chain binary has failed on the new data of a resync. It then returns an
 // error to end the container, so that the log of the next container begins with the result of the resync. It returns
 // nil if there is nothing to roll back.
-func (m *monitor) revert(ctx context.Context, exit exitStatus) error {
-	v, cause := m.verifying, m.failure
-	if v == nil || !v.volume.Revertible() || ctx.Err() != nil {
+func (m *monitor) rollBackFailedResync(ctx context.Context, exit exitStatus) error {
+	v, cause := m.verification, m.failure
+	if v == nil || !v.volume.CanRollBack() || ctx.Err() != nil {
 		return nil //nolint:nilerr // a node that was stopped has not failed
 	}
-	crashed := exit.code != 0 && !exit.signaled && m.stall == ""
-	if cause == nil && crashed && blamesData(m.output.symptoms()) {
-		cause = fault.New(fault.Refused, "the node failed on the new data: %s", exit).Hint("use another snapshot")
+	crashed := exit.code != 0 && !exit.signaled && m.stallReason == ""
+	if cause == nil && crashed && mayBeCausedByData(m.output.symptoms()) {
+		cause = fault.New(fault.Refused, "the node failed on the new data: %s", exit).WithAdvice("use another snapshot")
 	}
 	if cause == nil {
 		return nil
 	}
-	if deleted, err := v.volume.MakeRoom(cause); deleted || err != nil {
+	if deleted, err := v.volume.DeletePreviousDataIfFull(cause); deleted || err != nil {
 		return errors.Join(err, fault.New(fault.Transient,
 			"the volume is full, so the previous data is deleted and the node starts again: %s", cause.Error()))
 	}
-	if err := v.volume.Refuse(v.id, cause); err != nil {
+	if err := v.volume.FailRequest(v.requestID, cause); err != nil {
 		return fmt.Errorf("return to the previous chain data: %w", err)
 	}
 	// The cause is not wrapped: it describes data that the volume does not have any more.

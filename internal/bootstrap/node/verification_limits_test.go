@@ -29,10 +29,10 @@ func TestTheLimitsOfTheProofOfNewData(t *testing.T) {
 	start := time.Unix(0, 0)
 	// at returns a sample after some time. The node's last block is from the start.
 	at := func(after time.Duration, height, head int64) sample {
-		return sample{at: start.Add(after), own: &chains.Node{Height: height, BlockTime: start}, head: head}
+		return sample{takenAt: start.Add(after), status: &chains.Node{Height: height, BlockTime: start}, peerHeight: head}
 	}
 	catchingUp := func(s sample) sample {
-		s.own.CatchingUp = true
+		s.status.CatchingUp = true
 		return s
 	}
 	first := at(0, 100, 100)
@@ -43,23 +43,23 @@ func TestTheLimitsOfTheProofOfNewData(t *testing.T) {
 		want     string
 	}{
 		"one new block":                   {samples: []sample{first, at(1, 101, 101)}, want: unproven},
-		"two new blocks":                  {samples: []sample{first, at(1, 102, 102+syncedLag)}, want: deleted},
-		"two new blocks behind the peers": {samples: []sample{first, at(1, 102, 103+syncedLag)}, want: unproven},
+		"two new blocks":                  {samples: []sample{first, at(1, 102, 102+maxInSyncLag)}, want: deleted},
+		"two new blocks behind the peers": {samples: []sample{first, at(1, 102, 103+maxInSyncLag)}, want: unproven},
 		"two new blocks in a block sync":  {samples: []sample{first, catchingUp(at(1, 102, 102))}, want: unproven},
 		"two blocks after a sibling's":    {samples: []sample{catchingUp(at(1, 102, 500))}, optional: true, want: deleted},
-		"no response after two blocks":    {samples: []sample{first, at(1, 102, 500), {at: start.Add(later), head: 500}}, want: unproven},
+		"no response after two blocks":    {samples: []sample{first, at(1, 102, 500), {takenAt: start.Add(later), peerHeight: 500}}, want: unproven},
 		"no block at all":                 {samples: []sample{at(later, 0, 0), at(2*later, 0, 500)}, want: unproven},
 
-		"a halted chain":                 {samples: []sample{first, at(haltAge+1, 100, 100)}, want: accepted},
-		"a slow block":                   {samples: []sample{first, at(haltAge, 100, 100)}, want: unproven},
+		"a halted chain":                 {samples: []sample{first, at(minHaltAge+1, 100, 100)}, want: accepted},
+		"a slow block":                   {samples: []sample{first, at(minHaltAge, 100, 100)}, want: unproven},
 		"a halt that it has just joined": {samples: []sample{at(later, 100, 100), at(later+minSyncedTime, 100, 100)}, want: unproven},
 		"a halt one block ahead":         {samples: []sample{first, at(later, 100, 101)}, want: unproven},
 		"blocks after the halt":          {samples: []sample{first, at(later, 100, 100), at(later+1, 102, 102)}, want: deleted},
 		"it is stuck after the halt":     {samples: []sample{first, at(later, 100, 100), at(2*later, 100, 500)}, want: accepted},
 
-		"it is stuck":            {samples: []sample{first, at(patience+1, 100, 101+maxLag)}, want: refused},
+		"it is stuck":            {samples: []sample{first, at(patience+1, 100, 101+maxReadyLag)}, want: refused},
 		"it is stuck briefly":    {samples: []sample{first, at(patience, 100, 500)}, want: unproven},
-		"it is slightly behind":  {samples: []sample{first, at(later, 100, 100+maxLag)}, want: unproven},
+		"it is slightly behind":  {samples: []sample{first, at(later, 100, 100+maxReadyLag)}, want: unproven},
 		"it migrates its data":   {samples: []sample{first, at(later, 100, 500)}, last: symptoms{migrating: true}, want: unproven},
 		"consensus fails":        {samples: []sample{first}, last: symptoms{consensusFailed: true}, want: refused},
 		"it fails after a proof": {samples: []sample{first, at(1, 102, 102), at(2, 102, 102)}, last: symptoms{consensusFailed: true}, want: deleted},
@@ -68,9 +68,9 @@ func TestTheLimitsOfTheProofOfNewData(t *testing.T) {
 		"it has a halt height":   {samples: []sample{first}, last: symptoms{consensusFailed: true, kind: nodelog.HaltReached}, want: unproven},
 	} {
 		home := t.TempDir()
-		m := &monitor{log: quiet, verifying: &verification{volume: resynced(t, home), stallTimeout: patience}}
+		m := &monitor{log: discardLogger, verification: &verification{volume: resynced(t, home), stallTimeout: patience}}
 		if c.optional {
-			m.verifying.afterOptionalSync(100)
+			m.verification.startAtSnapshot(100)
 		}
 		for _, s := range c.samples[:len(c.samples)-1] {
 			require.NoError(t, m.verifyData(s, symptoms{}), name)
@@ -83,7 +83,7 @@ func TestTheLimitsOfTheProofOfNewData(t *testing.T) {
 			got = refused
 		case missing != nil:
 			got = deleted
-		case m.verifying.volume.Verifying():
+		case m.verification.volume.HasUnverifiedData():
 			got = unproven
 		}
 		require.Equal(t, c.want, got, name)
@@ -94,13 +94,13 @@ func TestAResultIsRepeatedOnlyWhileItsRequestExists(t *testing.T) {
 	t.Parallel()
 	for current, repeated := range map[string]bool{"x": true, "later": false} {
 		c := site(t)
-		request(t, c, nodeapi.Resync{ID: current})
-		require.NoError(t, resynced(t, c.Home).Accept())
+		request(t, c, nodeapi.ResyncRequest{ID: current})
+		require.NoError(t, resynced(t, c.Home).AcceptNewData())
 		var log strings.Builder
 		v, err := resync.Open(c.Home, slog.New(slog.NewJSONHandler(&log, nil)))
 		require.NoError(t, err)
-		m := &monitor{trial: settingsTrial{config: c}, log: quiet, verifying: &verification{volume: v, id: "x"}}
-		require.NoError(t, m.verifyData(sample{at: time.Now()}, symptoms{}))
+		m := &monitor{settings: settingsTrial{config: c}, log: discardLogger, verification: &verification{volume: v, requestID: "x"}}
+		require.NoError(t, m.verifyData(sample{takenAt: time.Now()}, symptoms{}))
 		require.Equal(t, repeated, strings.Contains(log.String(), string(nodeapi.Replaced)), "the current request is %s", current)
 	}
 }

@@ -19,17 +19,19 @@ import (
 
 // volumeIdentity names the consensus key and the chain that a volume belongs to. It is stored next to the signing state,
 // which is valid only for that key on that chain.
-type identity struct {
+type volumeIdentity struct {
 	ConsensusAddress string `json:"consensus_address"` // uppercase hex; empty if the node has only used a remote signer
 	GenesisSHA256    string `json:"genesis_sha256"`    // of genesis.json, in hex
 }
 
 func identityFile(home string) string { return filepath.Join(home, "data", "identity.json") }
 
-func stateFile(home string) string { return filepath.Join(home, "data", "priv_validator_state.json") }
+func signingStateFile(home string) string {
+	return filepath.Join(home, "data", "priv_validator_state.json")
+}
 
 // readIdentity returns the volume's identity. hasIdentity is false for a new volume, which has no identity yet.
-func readIdentity(home string) (id identity, hasIdentity bool, err error) {
+func readIdentity(home string) (id volumeIdentity, hasIdentity bool, err error) {
 	raw, err := os.ReadFile(identityFile(home))
 	if errors.Is(err, fs.ErrNotExist) {
 		return id, false, nil
@@ -45,8 +47,8 @@ func readIdentity(home string) (id identity, hasIdentity bool, err error) {
 
 // lastSignedHeight returns the height in the volume's signing state, or 0 if there is no state. It also reports whether
 // the state holds a signature. An unreadable state is an error, because a guess could lead to double signing.
-func lastSigned(home string) (height int64, hasSignature bool, err error) {
-	raw, err := os.ReadFile(stateFile(home))
+func readLastSignedHeight(home string) (height int64, hasSignature bool, err error) {
+	raw, err := os.ReadFile(signingStateFile(home))
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, false, nil
 	}
@@ -58,17 +60,17 @@ func lastSigned(home string) (height int64, hasSignature bool, err error) {
 		err = json.Unmarshal(raw, &state)
 	}
 	if err != nil {
-		return 0, false, fault.New(fault.Refused, "read signing state %s: %w", stateFile(home), err).
-			Hint("the key must not sign without its signing state: restore the file, or run %s", remedy.Resync("NAME"))
+		return 0, false, fault.New(fault.Refused, "read signing state %s: %w", signingStateFile(home), err).
+			WithAdvice("the key must not sign without its signing state: restore the file, or run %s", remedy.Resync("NAME"))
 	}
 	return state.Height, state.Signature != "", nil
 }
 
 // volumeKeyState is what a volume records about its consensus key.
 type volumeKeyState struct {
-	owner        string // the key's address; empty if the volume never had a private key
-	lastSigned   int64
-	hasSignature bool
+	consensusAddress string // the key's address; empty if the volume never had a private key
+	lastSignedHeight int64
+	hasSignature     bool
 	// stateLost is true if the signing state is missing, unreadable, or of an unknown key.
 	stateLost bool
 }
@@ -83,18 +85,18 @@ func checkVolume(home, name, genesisSHA256 string) (keyState volumeKeyState, err
 	if hasIdentity && stored.GenesisSHA256 != genesisSHA256 {
 		return keyState, fault.New(fault.Refused, "the volume of %s belongs to another network (genesis %.12s, not %.12s)",
 			name, stored.GenesisSHA256, genesisSHA256).
-			Hint("delete the PersistentVolumeClaim to join the new network")
+			WithAdvice("delete the PersistentVolumeClaim to join the new network")
 	}
-	keyState.owner = stored.ConsensusAddress
-	keyState.lastSigned, keyState.hasSignature, err = lastSigned(home)
-	_, statErr := os.Stat(stateFile(home))
+	keyState.consensusAddress = stored.ConsensusAddress
+	keyState.lastSignedHeight, keyState.hasSignature, err = readLastSignedHeight(home)
+	_, statErr := os.Stat(signingStateFile(home))
 	switch {
 	case err != nil: // the state is unreadable
-	case !hasIdentity && keyState.lastSigned > 0:
-		err = fault.New(fault.Refused, "the volume of %s has signed with an unknown key before", name).Hint("run: %s", remedy.Resync(name))
+	case !hasIdentity && keyState.lastSignedHeight > 0:
+		err = fault.New(fault.Refused, "the volume of %s has signed with an unknown key before", name).WithAdvice("run: %s", remedy.Resync(name))
 	case hasIdentity && statErr != nil:
 		err = fault.New(fault.Refused, "the signing state of %s is lost: %w", name, statErr).
-			Hint("restore the volume, or run: %s", remedy.Resync(name))
+			WithAdvice("restore the volume, or run: %s", remedy.Resync(name))
 	}
 	keyState.stateLost = err != nil
 	return keyState, err
@@ -103,7 +105,7 @@ func checkVolume(home, name, genesisSHA256 string) (keyState volumeKeyState, err
 // claimVolume writes the volume's identity, and creates an empty signing state if there is none. The state is
 // written first, because a volume with an identity but no state counts as damaged. A start with a remote signer
 // never overwrites an existing identity.
-func claimVolume(home string, id identity) error {
+func claimVolume(home string, id volumeIdentity) error {
 	stored, hasIdentity, err := readIdentity(home)
 	keepIdentity := hasIdentity && (stored == id || id.ConsensusAddress == "")
 	if err != nil || keepIdentity {
@@ -112,8 +114,8 @@ func claimVolume(home string, id identity) error {
 	if err := os.MkdirAll(filepath.Join(home, "data"), 0o700); err != nil {
 		return fmt.Errorf("create the data directory: %w", err)
 	}
-	if _, err := os.Stat(stateFile(home)); errors.Is(err, fs.ErrNotExist) {
-		if err := atomicfile.Write(stateFile(home), []byte("{\n  \"height\": \"0\",\n  \"round\": 0,\n  \"step\": 0\n}\n")); err != nil {
+	if _, err := os.Stat(signingStateFile(home)); errors.Is(err, fs.ErrNotExist) {
+		if err := atomicfile.Write(signingStateFile(home), []byte("{\n  \"height\": \"0\",\n  \"round\": 0,\n  \"step\": 0\n}\n")); err != nil {
 			return err
 		}
 	}

@@ -22,29 +22,29 @@ import (
 )
 
 //go:embed chains.yaml
-var builtIn []byte
+var builtInCatalog []byte
 
 // Profile holds the settings of one chain. chains.yaml documents each field.
 type Profile struct {
-	Name          string            `json:"name"`
-	ChainID       string            `json:"chainID,omitempty"`
-	DevnetChainID string            `json:"devnetChainID,omitempty"`
-	Binary        string            `json:"binary"`
-	Image         string            `json:"image,omitempty"`
-	Init          []string          `json:"init,omitempty"`
-	Start         []string          `json:"start,omitempty"`
-	KeyAlgorithm  string            `json:"keyAlgorithm,omitempty"`
-	AlsoAccepts   string            `json:"alsoAccepts,omitempty"`
-	TimeoutCommit string            `json:"timeoutCommit,omitempty"`
-	Options       map[string]string `json:"options"`
-	Genesis       map[string]any    `json:"genesis,omitempty"`
-	Fund          []string          `json:"fund,omitempty"`
-	GenesisFee    string            `json:"genesisFee,omitempty"`
-	Devnet        string            `json:"devnet,omitempty"`
-	Module        *Module           `json:"module,omitempty"`
-	Notes         []string          `json:"notes,omitempty"`
-	At            string            `json:"at,omitempty"`
-	Sources       []string          `json:"sources,omitempty"`
+	Name              string            `json:"name"`
+	ChainID           string            `json:"chainID,omitempty"`
+	DevnetChainID     string            `json:"devnetChainID,omitempty"`
+	Binary            string            `json:"binary"`
+	Image             string            `json:"image,omitempty"`
+	InitArgs          []string          `json:"init,omitempty"`
+	StartArgs         []string          `json:"start,omitempty"`
+	KeyAlgorithm      string            `json:"keyAlgorithm,omitempty"`
+	OtherKeyAlgorithm string            `json:"alsoAccepts,omitempty"`
+	TimeoutCommit     string            `json:"timeoutCommit,omitempty"`
+	Options           map[string]string `json:"options"`
+	Genesis           map[string]any    `json:"genesis,omitempty"`
+	ExtraFundDenoms   []string          `json:"fund,omitempty"`
+	GenesisFee        string            `json:"genesisFee,omitempty"`
+	DevnetStatus      string            `json:"devnet,omitempty"`
+	Module            *Module           `json:"module,omitempty"`
+	Notes             []string          `json:"notes,omitempty"`
+	SourceRevision    string            `json:"at,omitempty"`
+	Sources           []string          `json:"sources,omitempty"`
 }
 
 // Module specifies the Go module from which a chain binary can be built.
@@ -56,23 +56,23 @@ type Module struct {
 }
 
 // UnsupportedChain names a chain that Rollcall does not support yet, with the reason.
-type Refused struct {
+type UnsupportedChain struct {
 	Name   string `json:"name"`
-	Why    string `json:"why"`
+	Reason string `json:"why"`
 	Source string `json:"source"`
 }
 
 // catalog is the content of chains.yaml.
 type catalog struct {
-	Defaults Profile   `json:"defaults"`
-	Chains   []Profile `json:"chains"`
-	Refused  []Refused `json:"refused"`
+	Defaults    Profile            `json:"defaults"`
+	Chains      []Profile          `json:"chains"`
+	Unsupported []UnsupportedChain `json:"refused"`
 }
 
 // loadCatalog parses chains.yaml once. A test calls it, so that an invalid file is never released.
 var loadCatalog = sync.OnceValues(func() (catalog, error) {
 	var f catalog
-	if err := yaml.UnmarshalStrict(builtIn, &f); err != nil {
+	if err := yaml.UnmarshalStrict(builtInCatalog, &f); err != nil {
 		return catalog{}, fmt.Errorf("read the built-in profiles: %w", err)
 	}
 	for i := range f.Chains {
@@ -84,8 +84,8 @@ var loadCatalog = sync.OnceValues(func() (catalog, error) {
 
 // withDefaults returns the profile with its unset fields taken from defaults.
 func (p Profile) withDefaults(defaults Profile) Profile {
-	if len(p.Init) == 0 {
-		p.Init = defaults.Init
+	if len(p.InitArgs) == 0 {
+		p.InitArgs = defaults.InitArgs
 	}
 	if p.KeyAlgorithm == "" {
 		p.KeyAlgorithm = defaults.KeyAlgorithm
@@ -100,9 +100,9 @@ func (p Profile) withDefaults(defaults Profile) Profile {
 }
 
 // All returns the supported chains, sorted by name, and the unsupported chains.
-func All() ([]Profile, []Refused, error) {
+func All() ([]Profile, []UnsupportedChain, error) {
 	chains, err := loadCatalog()
-	return chains.Chains, chains.Refused, err
+	return chains.Chains, chains.Unsupported, err
 }
 
 // Find returns the profile of a chain.
@@ -116,21 +116,21 @@ func Find(name string) (Profile, error) {
 			return p, nil
 		}
 	}
-	for _, unsupported := range chains.Refused {
+	for _, unsupported := range chains.Unsupported {
 		if unsupported.Name == name {
-			return Profile{}, fault.New(fault.Config, "%s: %s", unsupported.Name, unsupported.Why).Hint("list the supported chains: %s", remedy.ListProfiles())
+			return Profile{}, fault.New(fault.Config, "%s: %s", unsupported.Name, unsupported.Reason).WithAdvice("list the supported chains: %s", remedy.ListProfiles())
 		}
 	}
 	advice := remedy.New("list the built-in chains with %s, or use --profile FILE for a custom chain", remedy.ListProfiles())
-	if suggestion := chains.nearest(name); suggestion != "" {
-		return Profile{}, fault.New(fault.Config, "unknown chain %q: did you mean %s?", name, suggestion).Hint("%s", advice)
+	if suggestion := chains.closestName(name); suggestion != "" {
+		return Profile{}, fault.New(fault.Config, "unknown chain %q: did you mean %s?", name, suggestion).WithAdvice("%s", advice)
 	}
-	return Profile{}, fault.New(fault.Config, "unknown chain %q", name).Hint("%s", advice)
+	return Profile{}, fault.New(fault.Config, "unknown chain %q", name).WithAdvice("%s", advice)
 }
 
 // closestName returns the chain that an unknown name probably means, or an empty string. It compares the name with each
 // chain's name, binary and chain ID, and tolerates typos.
-func (c catalog) nearest(name string) string {
+func (c catalog) closestName(name string) string {
 	name = strings.ToLower(strings.TrimSpace(name))
 	best, bestDistance := "", 1+len(name)/3
 	consider := func(chain, alias string) {
@@ -143,23 +143,23 @@ func (c catalog) nearest(name string) string {
 			consider(p.Name, alias)
 		}
 	}
-	for _, unsupported := range c.Refused {
+	for _, unsupported := range c.Unsupported {
 		consider(unsupported.Name, unsupported.Name)
 	}
 	return best
 }
 
 // ChainWithBinary returns the name of the built-in chain that has this binary, or an empty string.
-func OfProgram(binary string) string {
-	return nameOf(func(p Profile) bool { return p.Binary == binary })
+func ChainWithBinary(binary string) string {
+	return findChainName(func(p Profile) bool { return p.Binary == binary })
 }
 
 // ChainWithLiveID returns the name of the built-in chain whose public network has this chain ID, or an empty string.
-func LiveID(id string) string {
-	return nameOf(func(p Profile) bool { return p.ChainID == id })
+func ChainWithLiveID(id string) string {
+	return findChainName(func(p Profile) bool { return p.ChainID == id })
 }
 
-func nameOf(matches func(Profile) bool) string {
+func findChainName(matches func(Profile) bool) string {
 	chains, err := loadCatalog()
 	if err != nil {
 		return ""
@@ -174,7 +174,7 @@ func nameOf(matches func(Profile) bool) string {
 func Parse(text []byte, source string) (Profile, error) {
 	p, err := parse(text, source)
 	if err != nil {
-		return Profile{}, cmp.Or(explainPaste(text, source), err)
+		return Profile{}, cmp.Or(findPasteMistake(text, source), err)
 	}
 	return p, nil
 }
@@ -187,7 +187,7 @@ func parse(text []byte, source string) (Profile, error) {
 	var p Profile
 	if err := yaml.UnmarshalStrict(text, &p); err != nil {
 		return Profile{}, fault.New(fault.Config, "%s is not a valid profile: %w", source, err).
-			Hint("print an example: %s", remedy.ShowProfile("pocket"))
+			WithAdvice("print an example: %s", remedy.ShowProfile("pocket"))
 	}
 	p = p.withDefaults(chains.Defaults)
 	for _, required := range []struct{ field, value string }{
@@ -195,7 +195,7 @@ func parse(text []byte, source string) (Profile, error) {
 	} {
 		if required.value == "" {
 			return Profile{}, fault.New(fault.Config, "%s: %s is missing", source, required.field).
-				Hint("print an example: %s", remedy.ShowProfile("pocket"))
+				WithAdvice("print an example: %s", remedy.ShowProfile("pocket"))
 		}
 	}
 	return p, nil

@@ -21,8 +21,8 @@ func TestTheAdapterTakesEveryChainsOptions(t *testing.T) {
 		require.False(t, seen[p.Name], p.Name)
 		seen[p.Name] = true
 		require.NotEmpty(t, p.Binary, p.Name)
-		require.NotEmpty(t, p.Init, p.Name)
-		require.Contains(t, []string{"likely", "open"}, p.Devnet, p.Name)
+		require.NotEmpty(t, p.InitArgs, p.Name)
+		require.Contains(t, []string{"likely", "open"}, p.DevnetStatus, p.Name)
 		_, err := cosmos.New(p.Options, "devnet-1", []chain.Endpoint{"http://127.0.0.1:26657"})
 		require.NoError(t, err, p.Name)
 		text, err := yaml.Marshal(p)
@@ -39,10 +39,10 @@ func TestChainsAreFoundByTheirName(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "osmosisd", p.Binary)
 	require.Equal(t, map[string]string{"bech32Prefix": "osmo", "denom": "uosmo", "gasPrice": "0.1uosmo", "coinType": "118", "powerReduction": "1000000"}, p.Options)
-	require.Equal(t, "osmosis", OfProgram("osmosisd"))
-	require.Equal(t, "osmosis", LiveID("osmosis-1"))
-	require.Empty(t, OfProgram("bash"))
-	require.Empty(t, LiveID("osmosis-devnet-1"))
+	require.Equal(t, "osmosis", ChainWithBinary("osmosisd"))
+	require.Equal(t, "osmosis", ChainWithLiveID("osmosis-1"))
+	require.Empty(t, ChainWithBinary("bash"))
+	require.Empty(t, ChainWithLiveID("osmosis-devnet-1"))
 
 	const list = "; list the built-in chains with kubectl rollcall profile list, or use --profile FILE for a custom chain"
 	for name, want := range map[string]string{
@@ -66,7 +66,7 @@ func TestAProfileOfOnesOwn(t *testing.T) {
 	p, err := Parse([]byte("{name: mine, binary: mined, options: {bech32Prefix: mine, denom: umine, coinType: \"60\"}}"), "mine.yaml")
 	require.NoError(t, err)
 	require.Equal(t, Profile{
-		Name: "mine", Binary: "mined", Init: []string{"init"}, KeyAlgorithm: "secp256k1", TimeoutCommit: "5s",
+		Name: "mine", Binary: "mined", InitArgs: []string{"init"}, KeyAlgorithm: "secp256k1", TimeoutCommit: "5s",
 		Options: map[string]string{"bech32Prefix": "mine", "denom": "umine", "coinType": "60", "powerReduction": "1000000"},
 	}, p)
 	const example = "; print an example: kubectl rollcall profile show pocket"

@@ -34,7 +34,7 @@ func backendsIn(home string) (backends join.Backends) {
 	for _, database := range []string{join.StateDB, join.AppDB} {
 		_ = fs.WalkDir(os.DirFS(home), database, func(name string, entry fs.DirEntry, err error) error {
 			if err == nil && !entry.IsDir() {
-				backends.Note(name)
+				backends.DetectFromFile(name)
 			}
 			return err
 		}) // a missing database has no backend
@@ -45,13 +45,13 @@ func backendsIn(home string) (backends join.Backends) {
 // checkBackends returns an error if the node cannot open the archive's databases. It accepts the configured backend.
 // It also accepts the backend of the previous data, because a flag or the binary itself may override the configuration
 // files.
-func (c Chain) refuseBackends(archive join.Backends) error {
+func (c ExpectedChain) checkBackends(archive join.Backends) error {
 	for _, db := range []struct {
 		name, setting                 string
 		archive, configured, existing join.Backend
 	}{
-		{"state.db", "db_backend in config.toml", archive.Comet, c.Backends.Comet, c.existing.Comet},
-		{"application.db", "app-db-backend in app.toml", archive.App, c.Backends.App, c.existing.App},
+		{"state.db", "db_backend in config.toml", archive.Comet, c.Backends.Comet, c.previousBackends.Comet},
+		{"application.db", "app-db-backend in app.toml", archive.App, c.Backends.App, c.previousBackends.App},
 	} {
 		if db.configured == "cleveldb" { // uses the same file format as goleveldb
 			db.configured = join.GoLevelDB
@@ -60,7 +60,7 @@ func (c Chain) refuseBackends(archive join.Backends) error {
 		supported := db.archive == db.configured || db.archive == db.existing
 		if nodeBackend != "" && db.archive != "" && !supported {
 			return fault.New(fault.Config, "the snapshot's %s has the database backend %s, but the node uses %s", db.name, db.archive, nodeBackend).
-				Hint("use a snapshot for %s, or change %s", nodeBackend, db.setting)
+				WithAdvice("use a snapshot for %s, or change %s", nodeBackend, db.setting)
 		}
 	}
 	return nil

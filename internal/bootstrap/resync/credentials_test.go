@@ -18,7 +18,7 @@ func TestAnArchiveWhoseURLIsInAVariable(t *testing.T) {
 	home := fakeHome(t, "test-1", 50, "old")
 	var log bytes.Buffer
 	restore := func(id string) error {
-		request := nodeapi.Resync{ID: id, Snapshot: "{ROLLCALL_RPC_SNAPSHOT}", ChainID: "test-1"}
+		request := nodeapi.ResyncRequest{ID: id, SnapshotURL: "{ROLLCALL_RPC_SNAPSHOT}", ChainID: "test-1"}
 		return Restore(t.Context(), home, request, slog.New(slog.NewJSONHandler(&log, nil)))
 	}
 	t.Setenv("ROLLCALL_RPC_SNAPSHOT", "")

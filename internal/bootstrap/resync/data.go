@@ -19,25 +19,25 @@ import (
 // This file lists, moves and deletes the chain data in a node's home directory. It never touches the node's keys or its
 // signing state (priv_validator_state.json), even if they are inside the data directory.
 
-const defaultState = "data/priv_validator_state.json"
+const defaultSigningStatePath = "data/priv_validator_state.json"
 
 // signerPaths holds the paths that config.toml specifies for the node's keys and signing state.
-type nodeFiles struct {
-	State   string `toml:"priv_validator_state_file"`
-	Key     string `toml:"priv_validator_key_file"`
-	NodeKey string `toml:"node_key_file"`
+type signerPaths struct {
+	SigningState string `toml:"priv_validator_state_file"`
+	ConsensusKey string `toml:"priv_validator_key_file"`
+	NodeKey      string `toml:"node_key_file"`
 }
 
 // readSignerPaths reads the paths from config.toml, and makes them relative to home. It returns an empty string for a
 // path outside of home.
-func readNodeFiles(home string) (configured nodeFiles) {
+func readSignerPaths(home string) (configured signerPaths) {
 	// Without a readable file the defaults apply. A damaged file does no harm if rollcall-node runs the node, because
 	// it writes a new config.toml at each start.
 	if raw, err := os.ReadFile(filepath.Join(home, "config", "config.toml")); err == nil {
 		_ = toml.Unmarshal(raw, &configured)
 	}
-	configured.State = cmp.Or(configured.State, defaultState)
-	for _, path := range []*string{&configured.State, &configured.Key, &configured.NodeKey} {
+	configured.SigningState = cmp.Or(configured.SigningState, defaultSigningStatePath)
+	for _, path := range []*string{&configured.SigningState, &configured.ConsensusKey, &configured.NodeKey} {
 		if filepath.IsAbs(*path) {
 			*path, _ = filepath.Rel(home, *path)
 		}
@@ -51,9 +51,9 @@ func readNodeFiles(home string) (configured nodeFiles) {
 
 // protectedEntries returns the entries of the data directory that hold keys or a signing state. They must stay in place when
 // the chain data is replaced.
-func (v *Volume) protected() (names []string, err error) {
-	configured := readNodeFiles(v.home)
-	for _, path := range []string{configured.State, configured.Key, configured.NodeKey} {
+func (v *Volume) protectedEntries() (names []string, err error) {
+	configured := readSignerPaths(v.home)
+	for _, path := range []string{configured.SigningState, configured.ConsensusKey, configured.NodeKey} {
 		inData, found := strings.CutPrefix(filepath.ToSlash(path), "data/")
 		if !found {
 			continue
@@ -61,7 +61,7 @@ func (v *Volume) protected() (names []string, err error) {
 		name, _, _ := strings.Cut(inData, "/")
 		if strings.HasSuffix(name, ".db") {
 			return nil, fault.New(fault.Refused, "config.toml places %s inside a database", path).
-				Hint("move the file before you replace the data")
+				WithAdvice("move the file before you replace the data")
 		}
 		names = append(names, name)
 	}
@@ -69,8 +69,8 @@ func (v *Volume) protected() (names []string, err error) {
 }
 
 // listChainData lists the chain's entries in the data directory below root, relative to root.
-func (v *Volume) chainData(root string) (paths []string, err error) {
-	protected, err := v.protected()
+func (v *Volume) listChainData(root string) (paths []string, err error) {
+	protected, err := v.protectedEntries()
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +87,7 @@ func (v *Volume) chainData(root string) (paths []string, err error) {
 }
 
 // listStagedExtraDirs lists the directories that the extracted archive has next to its data directory, such as wasm.
-func (v *Volume) stagedBesideData() (names []string, err error) {
+func (v *Volume) listStagedExtraDirs() (names []string, err error) {
 	entries, err := os.ReadDir(v.path(stagingDir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("list the extracted snapshot: %w", err)
@@ -104,11 +104,11 @@ func (v *Volume) stagedBesideData() (names []string, err error) {
 // returns their names. A directory that is not known to hold chain data is deleted if the node's home has a directory
 // of that name, which may belong to the user. All of the directories are deleted if the node's data directory is a
 // separate mount, because they could not be moved out of that mount.
-func (v *Volume) skipUnknown() (skipped []string, err error) {
-	names, err := v.stagedBesideData()
+func (v *Volume) dropUnknownExtraDirs() (skipped []string, err error) {
+	names, err := v.listStagedExtraDirs()
 	for _, name := range names {
 		_, statErr := os.Lstat(v.path(name))
-		mayBelongToUser := statErr == nil && !join.IsChainDirectory(name)
+		mayBelongToUser := statErr == nil && !join.IsExtraChainDir(name)
 		if v.workDir != "" || mayBelongToUser {
 			skipped = append(skipped, name)
 			err = errors.Join(err, os.RemoveAll(v.path(stagingDir, name)))
@@ -119,23 +119,23 @@ func (v *Volume) skipUnknown() (skipped []string, err error) {
 
 // removePreviousData deletes the current chain data, or moves it to oldDataDir if r.BackupName is set. If it deletes
 // the data for a user's request, it also deletes the earlier copies in oldDataDir.
-func (v *Volume) removePrevious(r replacement) (err error) {
+func (v *Volume) removePreviousData(r replacement) (err error) {
 	var extraPaths []string
-	if r.Staged {
-		if extraPaths, err = v.stagedBesideData(); err != nil {
+	if r.HasArchive {
+		if extraPaths, err = v.listStagedExtraDirs(); err != nil {
 			return err
 		}
 	}
-	if r.KeepAs == "" && r.ID != "" {
+	if r.BackupName == "" && r.ID != "" {
 		extraPaths = append(extraPaths, oldDataDir, chunksDir)
 	}
-	return v.removeData(r.KeepAs, extraPaths...)
+	return v.removeData(r.BackupName, extraPaths...)
 }
 
 // removeData moves the chain data and the extra paths to oldDataDir/backupName. If backupName is empty, it deletes
 // them.
 func (v *Volume) removeData(backupName string, extra ...string) error {
-	paths, err := v.chainData(v.home)
+	paths, err := v.listChainData(v.home)
 	if err != nil {
 		return err
 	}
@@ -153,15 +153,15 @@ func (v *Volume) removeData(backupName string, extra ...string) error {
 }
 
 // installStagedData moves the extracted archive into place.
-func (v *Volume) install() error {
-	paths, err := v.chainData(v.path(stagingDir))
+func (v *Volume) installStagedData() error {
+	paths, err := v.listChainData(v.path(stagingDir))
 	if err != nil {
 		return err
 	}
 	// The archive may contain the keys or the signing state of the node that it was made from.
 	signerFiles := signerEntries(v.path(stagingDir, "data"))
 	paths = slices.DeleteFunc(paths, func(path string) bool { return slices.Contains(signerFiles, filepath.Base(path)) })
-	extraPaths, err := v.stagedBesideData()
+	extraPaths, err := v.listStagedExtraDirs()
 	if err != nil {
 		return err
 	}
@@ -185,13 +185,13 @@ func move(from, to string) error {
 }
 
 // reclaimableBytes returns how many bytes a deletion of the chain data and of its earlier copies would free.
-func (v *Volume) reclaimable() (int64, error) {
-	paths, err := v.chainData(v.home)
-	return v.size(append(paths, oldDataDir, chunksDir)...), err
+func (v *Volume) reclaimableBytes() (int64, error) {
+	paths, err := v.listChainData(v.home)
+	return v.diskUsage(append(paths, oldDataDir, chunksDir)...), err
 }
 
 // diskUsage returns the bytes that paths in the node's home occupy.
-func (v *Volume) size(paths ...string) (size int64) {
+func (v *Volume) diskUsage(paths ...string) (size int64) {
 	for _, path := range paths {
 		_ = filepath.WalkDir(v.path(path), func(_ string, entry fs.DirEntry, err error) error {
 			if err != nil {
@@ -199,7 +199,7 @@ func (v *Volume) size(paths ...string) (size int64) {
 			}
 			info, err := entry.Info()
 			if err == nil {
-				size += occupied(info)
+				size += sizeOnDisk(info)
 			}
 			return err
 		}) // unreadable files are not counted

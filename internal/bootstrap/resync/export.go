@@ -22,7 +22,7 @@ type fileVersion struct{ size, modified int64 }
 // no key and no signing state. If a database changes during the export, the end-of-archive marker is omitted, so
 // that the reader rejects the archive.
 func Export(w io.Writer, home string) error {
-	before, err := listExport(home)
+	before, err := listFilesToExport(home)
 	if err != nil {
 		return err
 	}
@@ -32,7 +32,7 @@ func Export(w io.Writer, home string) error {
 			return fmt.Errorf("export %s: %w", name, err)
 		}
 	}
-	after, err := listExport(home)
+	after, err := listFilesToExport(home)
 	if err != nil {
 		return err
 	}
@@ -51,13 +51,13 @@ func Export(w io.Writer, home string) error {
 }
 
 // listFilesToExport returns the size and modification time of each file to export, by its path relative to home.
-func listExport(home string) (map[string]fileVersion, error) {
+func listFilesToExport(home string) (map[string]fileVersion, error) {
 	v := &Volume{home: home}
-	roots, err := v.chainData(home)
+	roots, err := v.listChainData(home)
 	if err != nil {
 		return nil, err
 	}
-	extraDirs, err := v.chainDirectories()
+	extraDirs, err := v.listExtraDirs()
 	roots = append(roots, extraDirs...)
 	files := map[string]fileVersion{}
 	for _, root := range roots {

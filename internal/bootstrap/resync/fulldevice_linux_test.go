@@ -17,6 +17,6 @@ func TestAPartlyExtractedArchiveIsNotInstalled(t *testing.T) {
 	require.NoError(t, os.MkdirAll(v.path(stagingDir, join.AppDB), 0o700))
 	require.NoError(t, os.Symlink("/dev/full", v.path(stagingDir, previousMark)))
 	url, _ := publish(t, fakeHome(t, "a-1", 90, "new"), 0)
-	require.ErrorIs(t, v.download(t.Context(), nodeapi.Resync{Snapshot: url}, Chain{ID: "a-1"}), join.ErrTooLarge)
+	require.ErrorIs(t, v.downloadArchive(t.Context(), nodeapi.ResyncRequest{SnapshotURL: url}, ExpectedChain{ID: "a-1"}), join.ErrTooLarge)
 	require.True(t, hasPreviousData(t, v))
 }

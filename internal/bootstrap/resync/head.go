@@ -23,7 +23,7 @@ type Head struct {
 }
 
 // ErrUnsupportedBackend is the error for a state database that is not goleveldb.
-var ErrBackend = errors.New("the database backend is not goleveldb")
+var ErrUnsupportedBackend = errors.New("the database backend is not goleveldb")
 
 // ReadHead reads CometBFT's state database in a node's home. The node must be stopped.
 func ReadHead(home string) (head Head, err error) {
@@ -32,7 +32,7 @@ func ReadHead(home string) (head Head, err error) {
 		return head, err
 	}
 	if backend := backendsIn(home).Comet; backend != "" && backend != join.GoLevelDB {
-		return head, ErrBackend
+		return head, ErrUnsupportedBackend
 	}
 	db, err := leveldb.OpenFile(dir, &opt.Options{ReadOnly: true, ErrorIfMissing: true})
 	if err != nil {
@@ -49,10 +49,10 @@ func ReadHead(home string) (head Head, err error) {
 	const chainID, lastBlockHeight, lastBlockID, lastBlockTime = 2, 3, 4, 5 // fields of tendermint.state.State
 	const hash = 1                                                          // field of tendermint.types.BlockID
 	return Head{
-		ChainID: string(lastField(state, chainID)),
-		Height:  lastNumber(state, lastBlockHeight),
-		Hash:    fmt.Sprintf("%X", lastField(lastField(state, lastBlockID), hash)),
-		Time:    parseTimestamp(lastField(state, lastBlockTime)),
+		ChainID: string(lastProtoField(state, chainID)),
+		Height:  lastProtoVarint(state, lastBlockHeight),
+		Hash:    fmt.Sprintf("%X", lastProtoField(lastProtoField(state, lastBlockID), hash)),
+		Time:    parseTimestamp(lastProtoField(state, lastBlockTime)),
 	}, nil
 }
 
@@ -62,17 +62,17 @@ func parseTimestamp(message []byte) time.Time {
 		return time.Time{}
 	}
 	const seconds, nanos = 1, 2
-	return time.Unix(lastNumber(message, seconds), lastNumber(message, nanos))
+	return time.Unix(lastProtoVarint(message, seconds), lastProtoVarint(message, nanos))
 }
 
 // lastProtoVarint is like lastProtoField, for a varint. It returns 0 if the field is absent.
-func lastNumber(message []byte, number protowire.Number) int64 {
-	value, _ := protowire.ConsumeVarint(lastField(message, number))
+func lastProtoVarint(message []byte, number protowire.Number) int64 {
+	value, _ := protowire.ConsumeVarint(lastProtoField(message, number))
 	return int64(value)
 }
 
 // lastProtoField returns the last value of a field in a protobuf message, without the length prefix; nil if it is absent.
-func lastField(message []byte, number protowire.Number) (value []byte) {
+func lastProtoField(message []byte, number protowire.Number) (value []byte) {
 	for len(message) > 0 {
 		fieldNumber, wireType, length := protowire.ConsumeField(message)
 		if length < 0 {

@@ -24,42 +24,42 @@ func (v *Volume) isMount(dir string) bool {
 
 // checkExtraDirInstallable returns an error if the data directory is a separate mount, and the archive has chain data outside
 // that directory.
-func (v *Volume) refuseBeside(extracted join.Extracted) error {
-	if v.workDir == "" || extracted.Beside == "" {
+func (v *Volume) checkExtraDirInstallable(extracted join.Extracted) error {
+	if v.workDir == "" || extracted.ExtraDir == "" {
 		return nil
 	}
 	return fault.New(fault.Config, "the snapshot has the directory %q beside data, but %s is a mount of its own",
-		fault.Clip(extracted.Beside, 100), v.path("data")).
-		Hint("use an archive of only the data directory, or keep all of %s on one volume", v.home)
+		fault.Truncate(extracted.ExtraDir, 100), v.path("data")).
+		WithAdvice("use an archive of only the data directory, or keep all of %s on one volume", v.home)
 }
 
 // requireSameMount returns an error if dir is on a different mount than its parent.
-func (v *Volume) refuseMount(dir string) error {
+func (v *Volume) requireSameMount(dir string) error {
 	if !v.isMount(dir) {
 		return nil
 	}
 	return fault.New(fault.Config, "the chain data cannot be replaced, because %s and %s are on different mounts",
 		v.path(filepath.Dir(dir)), v.path(dir)).
-		Hint("stop the node, move that directory's content into the volume of the node's home, and remove the separate mount")
+		WithAdvice("stop the node, move that directory's content into the volume of the node's home, and remove the separate mount")
 }
 
 // checkMounts returns an error for a replacement of the chain data that would rename files between mounts, or remove a
 // mount point.
 func (v *Volume) checkMounts(r replacement) error {
-	if v.workDir == "" && (r.Staged || r.KeepAs != "") { // files would be renamed into or out of the data directory
-		if err := v.refuseMount("data"); err != nil {
+	if v.workDir == "" && (r.HasArchive || r.BackupName != "") { // files would be renamed into or out of the data directory
+		if err := v.requireSameMount("data"); err != nil {
 			return err
 		}
 	}
-	paths, err := v.chainData(v.home)
+	paths, err := v.listChainData(v.home)
 	if err != nil {
 		return err
 	}
-	for _, path := range append(paths, r.Beside...) {
+	for _, path := range append(paths, r.ExtraDirs...) {
 		if info, err := os.Lstat(v.path(path)); err != nil || !info.IsDir() { // a symbolic link can be moved
 			continue
 		}
-		if err := v.refuseMount(path); err != nil {
+		if err := v.requireSameMount(path); err != nil {
 			return err
 		}
 	}
@@ -67,10 +67,10 @@ func (v *Volume) checkMounts(r replacement) error {
 }
 
 // listExtraDirs lists the chain's directories beside the data directory, such as wasm.
-func (v *Volume) chainDirectories() (names []string, err error) {
+func (v *Volume) listExtraDirs() (names []string, err error) {
 	entries, err := os.ReadDir(v.home)
 	for _, entry := range entries {
-		if entry.IsDir() && join.IsChainDirectory(entry.Name()) {
+		if entry.IsDir() && join.IsExtraChainDir(entry.Name()) {
 			names = append(names, entry.Name())
 		}
 	}

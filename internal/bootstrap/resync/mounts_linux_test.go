@@ -32,21 +32,21 @@ func mountedData(t *testing.T) string {
 
 func TestDataOnItsOwnMountIsReplacedWithinThatMount(t *testing.T) {
 	t.Parallel()
-	for conclusion, want := range map[nodeapi.Conclusion]string{nodeapi.Revert: "old", nodeapi.Discard: "new"} {
+	for conclusion, want := range map[nodeapi.PreviousDataAction]string{nodeapi.RestorePreviousData: "old", nodeapi.DeletePreviousData: "new"} {
 		home, source := mountedData(t), fakeHome(t, "a-1", 90, "new")
 		require.NoError(t, os.Rename(source+"/wasm", source+"/logs"))
 		write(t, home, "data/signer/last", signed) // only settings that the Job cannot see name this file
 		write(t, source, "data/signer/last", "{}")
 		write(t, source, "data/theirs", signed)
-		write(t, source, innerDir+"/"+journalFile, "garbage")
-		r := nodeapi.Resync{ID: "x", ChainID: "a-1", DataOnly: true, CheckOwner: true}
-		r.Snapshot, _ = publish(t, source, 0)
+		write(t, source, workDirInData+"/"+journalFile, "garbage")
+		r := nodeapi.ResyncRequest{ID: "x", ChainID: "a-1", MountsDataDirOnly: true, CheckOwner: true}
+		r.SnapshotURL, _ = publish(t, source, 0)
 		require.NoError(t, Restore(t.Context(), home, r, quiet))
 		require.FileExists(t, home+"/data/rollcall-resync/old-data/x/data/application.db/mark")
 		require.NoFileExists(t, home+"/data/theirs")
 
-		r.Conclude = conclusion
-		require.Equal(t, conclusion == nodeapi.Discard, Restore(t.Context(), home, r, quiet) == nil)
+		r.FinalAction = conclusion
+		require.Equal(t, conclusion == nodeapi.DeletePreviousData, Restore(t.Context(), home, r, quiet) == nil)
 		require.Subset(t, files(t, home+"/data"), map[string]string{"application.db/mark": want, "priv_validator_state.json": signed, "signer/last": signed})
 		require.NoDirExists(t, home+"/data/rollcall-resync/old-data")
 		entries, err := os.ReadDir(home)
@@ -62,9 +62,9 @@ func TestAnArchiveThatLeavesTheMountIsRefusedBeforeAnyDeletion(t *testing.T) {
 	before := files(t, home+"/data")
 	v, err := Open(home, quiet)
 	require.NoError(t, err)
-	v.free = func(string) (int64, error) { return reservedBytes, nil }
+	v.freeBytes = func(string) (int64, error) { return reservedBytes, nil }
 	url, _ := publish(t, fakeHome(t, "a-1", 90, "new"), 0)
-	require.ErrorContains(t, v.FromArchive(t.Context(), nodeapi.Resync{ID: "x", Snapshot: url, DeleteFirst: true}, Chain{ID: "a-1"}), `"wasm" beside data`)
+	require.ErrorContains(t, v.ReplaceFromArchive(t.Context(), nodeapi.ResyncRequest{ID: "x", SnapshotURL: url, DeleteFirst: true}, ExpectedChain{ID: "a-1"}), `"wasm" beside data`)
 	require.Equal(t, before, files(t, home+"/data"))
 }
 
@@ -75,17 +75,17 @@ func TestAJournalInTheHomeIsFinishedBeforeOneInTheMount(t *testing.T) {
 	for _, id := range []string{"x", "y"} {
 		v, err := Open(home, quiet)
 		require.NoError(t, err)
-		require.Equal(t, id == "x", v.Empty())
-		_, err = v.BeginStateSync(nodeapi.Resync{ID: id}, "")
+		require.Equal(t, id == "x", v.IsEmpty())
+		_, err = v.BeginStateSync(nodeapi.ResyncRequest{ID: id}, "")
 		require.NoError(t, err)
 		write(t, home, "data/application.db/mark", id)
-		require.NoError(t, v.Synced())
+		require.NoError(t, v.MarkSynced())
 	}
 	v, err := Open(home, quiet)
 	require.NoError(t, err)
 	_, finished := v.Result("x")
 	require.True(t, finished)
-	require.NoError(t, v.Withdraw(""))
+	require.NoError(t, v.CancelOtherRequests(""))
 	require.Subset(t, files(t, home+"/data"), map[string]string{"application.db/mark": "x", "priv_validator_state.json": signed})
 }
 
@@ -101,10 +101,10 @@ func TestAnotherUserIsRefusedUnlessTheRequestHasBegun(t *testing.T) {
 
 func TestAFailureToSetTheDataAsideEndsTheRequest(t *testing.T) {
 	t.Parallel()
-	home, r := fakeHome(t, "a-1", 60, "old"), nodeapi.Resync{ID: "x", ChainID: "a-1"}
+	home, r := fakeHome(t, "a-1", 60, "old"), nodeapi.ResyncRequest{ID: "x", ChainID: "a-1"}
 	before := files(t, home+"/data")
 	linkToOtherMount(t, home+"/old-data")
-	r.Snapshot, _ = publish(t, fakeHome(t, "a-1", 90, "new"), 0)
+	r.SnapshotURL, _ = publish(t, fakeHome(t, "a-1", 90, "new"), 0)
 	require.ErrorContains(t, Restore(t.Context(), home, r, quiet), "cross-device")
 	require.NoDirExists(t, home+"/snapshot.part")
 	_, err := Open(home, quiet)
@@ -124,7 +124,7 @@ func TestAVolumeThatCannotFinishClearingReturnsToItsData(t *testing.T) {
 		v, err := Open(home, quiet)
 		require.NoError(t, err)
 		end, _ := v.Result("x")
-		require.Equal(t, nodeapi.Refused, end.Phase)
+		require.Equal(t, nodeapi.ResyncFailed, end.Phase)
 		require.False(t, end.DataLost)
 		require.Equal(t, map[string]string{"a.db/1": "old"}, files(t, home+"/data"))
 		require.Equal(t, map[string]string{"1": "old"}, files(t, home+"/wasm"))

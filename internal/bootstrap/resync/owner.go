@@ -16,17 +16,17 @@ import (
 // as another user, it could not read the files that this process writes. The check is skipped if the request with this
 // ID has already changed the volume, because that request must then be completed. checkOwner writes nothing.
 func checkOwner(home, requestID string, uid int) error {
-	for _, dir := range []string{"", innerDir} {
+	for _, dir := range []string{"", workDirInData} {
 		saved, _ := readJournal(filepath.Join(home, dir, journalFile)) // Open reports an unreadable journal later
 		inProgress := saved.Current != nil && saved.Current.ID == requestID
-		finished := slices.ContainsFunc(saved.Finished, func(s nodeapi.Sync) bool { return s.ID == requestID })
+		finished := slices.ContainsFunc(saved.Finished, func(s nodeapi.ResyncStatus) bool { return s.ID == requestID })
 		if inProgress || finished {
 			return nil
 		}
 	}
 	// The owner of a directory proves nothing, because an init container may have created it. The node itself rewrites
 	// these files, so they belong to its user. If a file is not accessible, its nearest accessible parent is checked.
-	for _, name := range []string{join.StateDB + "/CURRENT", join.AppDB + "/CURRENT", defaultState} {
+	for _, name := range []string{join.StateDB + "/CURRENT", join.AppDB + "/CURRENT", defaultSigningStatePath} {
 		path := filepath.Join(home, name)
 		info, err := os.Stat(path)
 		for errors.Is(err, fs.ErrPermission) && path != filepath.Dir(path) {
@@ -36,11 +36,11 @@ func checkOwner(home, requestID string, uid int) error {
 		if err != nil {
 			continue
 		}
-		if owner(info) == uid {
+		if ownerUID(info) == uid {
 			break
 		}
-		return fault.New(fault.Refused, "%s belongs to user %d, not to user %d", path, owner(info), uid).
-			Hint("specify the node's user with --run-as %d", owner(info))
+		return fault.New(fault.Refused, "%s belongs to user %d, not to user %d", path, ownerUID(info), uid).
+			WithAdvice("specify the node's user with --run-as %d", ownerUID(info))
 	}
 	return nil
 }

@@ -23,193 +23,193 @@ var (
 )
 
 // replacementKeepingData returns the replacement for a request that keeps the previous data in oldDataDir.
-func setAside(request nodeapi.Resync) replacement {
+func replacementKeepingData(request nodeapi.ResyncRequest) replacement {
 	return replacement{
-		ID:         request.ID,
-		KeepAs:     request.ID,
-		Temporary:  request.ID != "" && !request.KeepOld,
-		Expendable: request.DeleteFirst && !request.KeepOld,
+		ID:              request.ID,
+		BackupName:      request.ID,
+		DeleteOnSuccess: request.ID != "" && !request.KeepOldData,
+		DeleteIfFull:    request.DeleteFirst && !request.KeepOldData,
 	}
 }
 
 // markDataInstalled records that the new data is in place. If a rollback is possible, the data must still be verified.
 // Otherwise the replacement is finished.
-func (v *Volume) complete() error {
-	if current := v.journal.Current; !current.revertible() {
-		return v.finish(current.successReport(v.workDir))
+func (v *Volume) markDataInstalled() error {
+	if current := v.journal.Current; !current.canRollBack() {
+		return v.finishReplacement(current.successReport(v.workDir))
 	}
-	return v.advance(verifying)
+	return v.advanceStage(stageVerifying)
 }
 
 // successReport returns the final report of a successful replacement.
-func (r *replacement) successReport(workDir string) nodeapi.Sync {
-	result := nodeapi.Sync{ID: r.ID, Phase: nodeapi.Replaced, Detail: "restored by state sync", DataLost: r.lost()}
-	if r.Staged {
+func (r *replacement) successReport(workDir string) nodeapi.ResyncStatus {
+	result := nodeapi.ResyncStatus{ID: r.ID, Phase: nodeapi.Replaced, Detail: "restored by state sync", DataLost: r.deletedPreviousData()}
+	if r.HasArchive {
 		result.Detail = "restored from the archive"
 	}
-	if r.KeepAs != "" && !r.Temporary {
-		result.Detail += "; the previous data is in " + filepath.Join(workDir, oldDataDir, r.KeepAs) + " on the volume"
+	if r.BackupName != "" && !r.DeleteOnSuccess {
+		result.Detail += "; the previous data is in " + filepath.Join(workDir, oldDataDir, r.BackupName) + " on the volume"
 	}
 	return result
 }
 
 // HasUnverifiedData reports whether the volume has new data that is not proven to work yet. The caller must then call
 // AcceptNewData or FailRequest.
-func (v *Volume) Verifying() bool { return v.at(verifying) }
+func (v *Volume) HasUnverifiedData() bool { return v.isAtStage(stageVerifying) }
 
 // CanRollBack reports whether a replacement is in progress that FailRequest can roll back.
-func (v *Volume) Revertible() bool { return v.journal.Current.revertible() }
+func (v *Volume) CanRollBack() bool { return v.journal.Current.canRollBack() }
 
 // CancelOtherRequests cancels and rolls back the request in progress, unless its ID is currentID, which may be empty.
 // It also rolls back a state sync that the node has begun only to save time (see BeginOptionalStateSync), if that sync
 // is incomplete or if currentID is a new request.
-func (v *Volume) Withdraw(currentID string) error {
+func (v *Volume) CancelOtherRequests(currentID string) error {
 	switch current := v.journal.Current; {
-	case current.optional() && (currentID != "" || !v.at(verifying)):
-		return v.Refuse("", errAbandoned)
+	case current.isOptionalSync() && (currentID != "" || !v.isAtStage(stageVerifying)):
+		return v.FailRequest("", errAbandoned)
 	case current != nil && current.ID != "" && current.ID != currentID:
-		return v.Refuse(current.ID, errWithdrawn)
+		return v.FailRequest(current.ID, errWithdrawn)
 	}
 	return nil
 }
 
 // AcceptNewData finishes a replacement whose new data is in place. The previous data stays on the volume until
 // DeletePreviousData is called.
-func (v *Volume) Accept() error {
+func (v *Volume) AcceptNewData() error {
 	current := v.journal.Current
-	if !v.at(verifying) {
+	if !v.isAtStage(stageVerifying) {
 		return nil
 	}
-	v.journal.Accepted = current
+	v.journal.LastAccepted = current
 	switch {
-	case current.optional(): // only this backup becomes obsolete, because a user may have asked to keep the others
-		v.journal.Obsolete = append(v.journal.Obsolete, current.KeepAs)
-	case current.Temporary:
+	case current.isOptionalSync(): // only this backup becomes obsolete, because a user may have asked to keep the others
+		v.journal.ObsoleteBackups = append(v.journal.ObsoleteBackups, current.BackupName)
+	case current.DeleteOnSuccess:
 		entries, err := os.ReadDir(v.path(oldDataDir))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("list the previous chain data: %w", err)
 		}
-		v.journal.Obsolete = nil
+		v.journal.ObsoleteBackups = nil
 		for _, entry := range entries {
-			v.journal.Obsolete = append(v.journal.Obsolete, entry.Name())
+			v.journal.ObsoleteBackups = append(v.journal.ObsoleteBackups, entry.Name())
 		}
 	}
-	return v.finish(current.successReport(v.workDir))
+	return v.finishReplacement(current.successReport(v.workDir))
 }
 
 // DeletePreviousData deletes the previous data of the accepted requests. The caller must have seen the node
 // execute a block on the new data.
-func (v *Volume) Discard() error {
-	if v.journal.Current != nil || len(v.journal.Obsolete) == 0 {
+func (v *Volume) DeletePreviousData() error {
+	if v.journal.Current != nil || len(v.journal.ObsoleteBackups) == 0 {
 		return nil
 	}
-	v.journal.Accepted = nil // partly deleted data must never be restored
-	if err := v.save(); err != nil {
+	v.journal.LastAccepted = nil // partly deleted data must never be restored
+	if err := v.saveJournal(); err != nil {
 		return err
 	}
-	for _, name := range v.journal.Obsolete {
+	for _, name := range v.journal.ObsoleteBackups {
 		if err := os.RemoveAll(v.path(oldDataDir, name)); err != nil {
 			return fmt.Errorf("delete the previous chain data: %w", err)
 		}
 	}
 	_ = os.Remove(v.path(oldDataDir)) // unless it holds other data
-	v.journal.Obsolete = nil
+	v.journal.ObsoleteBackups = nil
 	v.log.Info("deleted the previous data of a resync")
-	return v.save()
+	return v.saveJournal()
 }
 
 // rollBackRequest rolls back to the previous data of a request, even if the request was accepted. A request that can no longer be
 // rolled back keeps its result.
-func (v *Volume) undo(requestID string) error {
-	if accepted := v.journal.Accepted; accepted != nil && accepted.ID == requestID {
+func (v *Volume) rollBackRequest(requestID string) error {
+	if accepted := v.journal.LastAccepted; accepted != nil && accepted.ID == requestID {
 		v.journal.Current = accepted
-		v.journal.Accepted = nil
-		v.journal.Obsolete = nil
-		v.journal.Finished = slices.DeleteFunc(v.journal.Finished, func(s nodeapi.Sync) bool { return s.ID == requestID })
+		v.journal.LastAccepted = nil
+		v.journal.ObsoleteBackups = nil
+		v.journal.Finished = slices.DeleteFunc(v.journal.Finished, func(s nodeapi.ResyncStatus) bool { return s.ID == requestID })
 	}
 	if _, finished := v.Result(requestID); finished {
 		return nil
 	}
-	return v.Refuse(requestID, errWithdrawn)
+	return v.FailRequest(requestID, errWithdrawn)
 }
 
 // ranOutOfSpace reports whether a failure is due to a full volume. It also checks the error's message, because a
 // failed state sync deletes its chunks, which frees space again.
 func (v *Volume) ranOutOfSpace(failure error) bool {
-	free, err := v.free(v.root())
+	free, err := v.freeBytes(v.dataFileSystemDir())
 	return err == nil && free < reservedBytes || strings.Contains(failure.Error(), syscall.ENOSPC.Error())
 }
 
 // DeletePreviousDataIfFull deletes the previous data if the new data has failed on a full volume, and the request
 // allows that. The next start continues with the new data.
-func (v *Volume) MakeRoom(failure error) (deleted bool, err error) {
+func (v *Volume) DeletePreviousDataIfFull(failure error) (deleted bool, err error) {
 	current := v.journal.Current
-	if !current.revertible() || !current.Expendable || !v.ranOutOfSpace(failure) {
+	if !current.canRollBack() || !current.DeleteIfFull || !v.ranOutOfSpace(failure) {
 		return false, nil
 	}
-	current.KeepAs = ""
-	if err := v.save(); err != nil && !isFull(err) {
+	current.BackupName = ""
+	if err := v.saveJournal(); err != nil && !isDiskFull(err) {
 		return false, err
 	}
-	if err := errors.Join(os.RemoveAll(v.path(oldDataDir)), v.save()); err != nil || !v.at(verifying) {
+	if err := errors.Join(os.RemoveAll(v.path(oldDataDir)), v.saveJournal()); err != nil || !v.isAtStage(stageVerifying) {
 		return true, err
 	}
-	return true, v.complete()
+	return true, v.markDataInstalled()
 }
 
 // rollBack deletes the new data, and moves the previous data back. It does not touch the signing state.
-func (v *Volume) revert(cause error) error {
+func (v *Volume) rollBack(cause error) error {
 	current := v.journal.Current
-	if !current.Expendable && v.ranOutOfSpace(cause) {
-		cause = noRoom(nodeapi.Resync{KeepOld: !current.Temporary}, fmt.Errorf("the volume is full, and the previous data occupies %s: %w",
-			join.Size(v.size(oldDataDir)), cause))
+	if !current.DeleteIfFull && v.ranOutOfSpace(cause) {
+		cause = noRoomError(nodeapi.ResyncRequest{KeepOldData: !current.DeleteOnSuccess}, fmt.Errorf("the volume is full, and the previous data occupies %s: %w",
+			join.FormatSize(v.diskUsage(oldDataDir)), cause))
 	}
-	current.Stage, current.Failure = discarding, cause.Error()
+	current.Stage, current.Failure = stageDiscarding, cause.Error()
 	// On a full volume, the journal can be written only after the new data is deleted. If the process is killed
 	// before then, the next start fails on the new data again, and repeats the rollback.
-	if err := v.save(); err != nil && !isFull(err) {
+	if err := v.saveJournal(); err != nil && !isDiskFull(err) {
 		return err
 	}
-	return v.moveBack()
+	return v.restorePreviousData()
 }
 
 // rollBackClearing rolls back a request that failed while it moved the previous data to oldDataDir. Unlike rollBack, it
 // deletes nothing in the data directory, which still holds a part of that data.
-func (v *Volume) undoClearing(cause error) error {
+func (v *Volume) rollBackClearing(cause error) error {
 	v.journal.Current.Failure = cause.Error()
-	if err := v.advance(reverting); err != nil {
+	if err := v.advanceStage(stageReverting); err != nil {
 		return errors.Join(cause, err)
 	}
-	return errors.Join(os.RemoveAll(v.path(stagingDir)), v.moveBack())
+	return errors.Join(os.RemoveAll(v.path(stagingDir)), v.restorePreviousData())
 }
 
 // restorePreviousData runs the two stages of a rollback: it deletes the new data, and then moves the previous data
 // back.
-func (v *Volume) moveBack() error {
+func (v *Volume) restorePreviousData() error {
 	current := v.journal.Current
-	if v.at(discarding) {
-		if err := v.removeData("", append(slices.Clone(current.Beside), chunksDir)...); err != nil {
+	if v.isAtStage(stageDiscarding) {
+		if err := v.removeData("", append(slices.Clone(current.ExtraDirs), chunksDir)...); err != nil {
 			return err
 		}
-		if err := v.advance(reverting); err != nil {
+		if err := v.advanceStage(stageReverting); err != nil {
 			return err
 		}
 	}
-	backupDir := v.path(oldDataDir, current.KeepAs)
-	paths, err := v.chainData(backupDir)
+	backupDir := v.path(oldDataDir, current.BackupName)
+	paths, err := v.listChainData(backupDir)
 	if err != nil {
 		return err
 	}
-	for _, path := range append(paths, current.Beside...) {
-		if err := move(v.path(oldDataDir, current.KeepAs, path), v.path(path)); err != nil {
+	for _, path := range append(paths, current.ExtraDirs...) {
+		if err := move(v.path(oldDataDir, current.BackupName, path), v.path(path)); err != nil {
 			return fmt.Errorf("restore the previous chain data: %w", err)
 		}
 	}
 	for _, dir := range []string{backupDir + "/data", backupDir, v.path(oldDataDir)} {
 		_ = os.Remove(dir) // only if it is empty
 	}
-	if err := flush(v.root()); err != nil {
+	if err := syncFileSystem(v.dataFileSystemDir()); err != nil {
 		return err
 	}
-	return v.finish(nodeapi.Sync{ID: current.ID, Phase: nodeapi.Refused, Detail: current.Failure})
+	return v.finishReplacement(nodeapi.ResyncStatus{ID: current.ID, Phase: nodeapi.ResyncFailed, Detail: current.Failure})
 }

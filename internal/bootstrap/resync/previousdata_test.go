@@ -33,16 +33,16 @@ func TestTheReturnRestoresEverythingButTheSigningState(t *testing.T) {
 	write(t, source, "oracle/script", "new")
 	write(t, source, "scripts/start", "new")
 	url, _ := publish(t, source, 0)
-	r := nodeapi.Resync{ID: "x", Snapshot: url, ChainID: "a-1"}
+	r := nodeapi.ResyncRequest{ID: "x", SnapshotURL: url, ChainID: "a-1"}
 	archive := func(home string) *Volume {
 		v := open(t, home)
-		require.NoError(t, v.FromArchive(t.Context(), r, Chain{ID: "a-1"}))
+		require.NoError(t, v.ReplaceFromArchive(t.Context(), r, ExpectedChain{ID: "a-1"}))
 		require.Subset(t, files(t, home), map[string]string{"wasm/mark": "new", "files/script": "new", "oracle/script": "new", "scripts/start": "the user's"})
 		return v
 	}
 	stateSync := func(home string) *Volume {
 		v := open(t, home)
-		_, err := v.BeginStateSync(nodeapi.Resync{ID: "x"}, "")
+		_, err := v.BeginStateSync(nodeapi.ResyncRequest{ID: "x"}, "")
 		require.NoError(t, err)
 		write(t, home, "data/application.db/mark", "partial")
 		return v
@@ -51,25 +51,33 @@ func TestTheReturnRestoresEverythingButTheSigningState(t *testing.T) {
 		"an archive fails": func(home string, sign func()) error {
 			v := archive(home)
 			sign()
-			return v.Refuse("x", errors.New("crash"))
+			return v.FailRequest("x", errors.New("crash"))
 		},
 		"a state sync fails": func(home string, sign func()) error {
 			v := stateSync(home)
 			sign()
-			return v.Refuse("x", errors.New("no offer"))
+			return v.FailRequest("x", errors.New("no offer"))
 		},
-		"it is withdrawn": func(home string, sign func()) error { stateSync(home); sign(); return open(t, home).Withdraw("") },
-		"another request": func(home string, sign func()) error { archive(home); sign(); return open(t, home).Withdraw("y") },
+		"it is withdrawn": func(home string, sign func()) error {
+			stateSync(home)
+			sign()
+			return open(t, home).CancelOtherRequests("")
+		},
+		"another request": func(home string, sign func()) error {
+			archive(home)
+			sign()
+			return open(t, home).CancelOtherRequests("y")
+		},
 		"the return is killed": func(home string, sign func()) error {
 			v := archive(home)
 			sign()
-			return v.advance(discarding)
+			return v.advanceStage(stageDiscarding)
 		},
 		"a second Job": func(home string, sign func()) error {
 			require.NoError(t, Restore(t.Context(), home, r, quiet))
 			sign()
 			revert := r
-			revert.Conclude = nodeapi.Revert
+			revert.FinalAction = nodeapi.RestorePreviousData
 			require.Equal(t, fault.Refused, fault.CodeOf(Restore(t.Context(), home, revert, quiet)))
 			return nil
 		},
@@ -81,10 +89,10 @@ func TestTheReturnRestoresEverythingButTheSigningState(t *testing.T) {
 		want[statePath] = signedLater
 		require.NoError(t, scene(home, func() { write(t, home, statePath, signedLater) }), name)
 		v := open(t, home)
-		require.NoError(t, v.Discard(), name)
+		require.NoError(t, v.DeletePreviousData(), name)
 		require.Equal(t, want, files(t, home), name)
 		end, _ := v.Result("x")
-		require.Equal(t, nodeapi.Refused, end.Phase, name)
+		require.Equal(t, nodeapi.ResyncFailed, end.Phase, name)
 		require.False(t, end.DataLost, name)
 	}
 }
@@ -94,12 +102,12 @@ func TestAFullVolumeLosesItsDataOnlyWithConsent(t *testing.T) {
 	for _, consent := range []bool{false, true} {
 		home := fakeHome(t, "a-1", 60, "old")
 		v := open(t, home)
-		_, err := v.BeginStateSync(nodeapi.Resync{ID: "x", DeleteFirst: consent}, "")
+		_, err := v.BeginStateSync(nodeapi.ResyncRequest{ID: "x", DeleteFirst: consent}, "")
 		require.NoError(t, err)
-		deleted, err := v.MakeRoom(syscall.ENOSPC)
+		deleted, err := v.DeletePreviousDataIfFull(syscall.ENOSPC)
 		require.NoError(t, err)
 		require.Equal(t, consent, deleted)
-		require.NoError(t, v.Refuse("x", syscall.ENOSPC))
+		require.NoError(t, v.FailRequest("x", syscall.ENOSPC))
 		end, _ := open(t, home).Result("x")
 		require.Equal(t, consent, end.DataLost)
 		require.Equal(t, !consent, files(t, home)["data/application.db/mark"] == "old")
@@ -120,11 +128,11 @@ func TestAnArchiveThatNoPeerCanContinue(t *testing.T) {
 			`"earliest_block_height":"101","catching_up":false},"validator_info":{"address":"`+strings.Repeat("A", 40)+`","voting_power":"1"}}}`)
 	}))
 	t.Cleanup(fakePrunedNode.Close)
-	of := Chain{ID: "a-1", Nodes: []chain.Endpoint{chain.Endpoint(fakePrunedNode.URL)}}
-	require.NoError(t, of.compare(t.Context(), Head{Height: 90}, quiet), "other peers of a live network may have the blocks")
-	of.OnlyPeers = true
-	require.ErrorContains(t, of.compare(t.Context(), Head{Height: 90}, quiet), "no peer has the blocks below height 101")
-	require.NoError(t, of.compare(t.Context(), Head{Height: 100}, quiet))
+	of := ExpectedChain{ID: "a-1", RPCNodes: []chain.Endpoint{chain.Endpoint(fakePrunedNode.URL)}}
+	require.NoError(t, of.compareWithNodes(t.Context(), Head{Height: 90}, quiet), "other peers of a live network may have the blocks")
+	of.NodesAreOnlyPeers = true
+	require.ErrorContains(t, of.compareWithNodes(t.Context(), Head{Height: 90}, quiet), "no peer has the blocks below height 101")
+	require.NoError(t, of.compareWithNodes(t.Context(), Head{Height: 100}, quiet))
 }
 
 // changing is a writer that calls change before each write.
@@ -152,7 +160,7 @@ func TestAnExportHasNoKeysAndNoMixOfVersions(t *testing.T) {
 		s := httptest.NewServer(http.HandlerFunc(func(answer http.ResponseWriter, _ *http.Request) { _, _ = answer.Write(w.Bytes()) }))
 		t.Cleanup(s.Close)
 		home := fakeHome(t, "a-1", 60, "old")
-		if err := Restore(t.Context(), home, nodeapi.Resync{ID: "x", Snapshot: s.URL, ChainID: "a-1"}, quiet); want != "" {
+		if err := Restore(t.Context(), home, nodeapi.ResyncRequest{ID: "x", SnapshotURL: s.URL, ChainID: "a-1"}, quiet); want != "" {
 			require.ErrorContains(t, err, want)
 		} else {
 			require.NoError(t, err)
@@ -181,13 +189,13 @@ func TestAnOptionalStateSyncKeepsThePreviousDataUntilTheNewDataWorks(t *testing.
 		require.NoError(t, err, name)
 		write(t, home, mark, "new")
 		if c.synced {
-			require.NoError(t, v.Synced(), name)
+			require.NoError(t, v.MarkSynced(), name)
 		}
 
 		v = open(t, home)
-		require.NoError(t, v.Withdraw(c.request), name)
-		require.NoError(t, v.Accept(), name)
-		require.NoError(t, v.Discard(), name)
+		require.NoError(t, v.CancelOtherRequests(c.request), name)
+		require.NoError(t, v.AcceptNewData(), name)
+		require.NoError(t, v.DeletePreviousData(), name)
 		after := files(t, home)
 		require.Equal(t, c.want, after[mark], name)
 		require.Equal(t, "kept", after[kept], name)
@@ -207,10 +215,10 @@ func TestAnEmptyVolumeIsEmptyAgainIfItsOptionalStateSyncDoesNotWork(t *testing.T
 	require.NoError(t, err)
 	write(t, home, "data/application.db/mark", "incomplete")
 	write(t, home, statePath, signedLater)
-	require.NoError(t, v.Synced())
+	require.NoError(t, v.MarkSynced())
 
-	require.NoError(t, v.Refuse("", errors.New("wrong app hash")))
-	require.True(t, open(t, home).Empty())
+	require.NoError(t, v.FailRequest("", errors.New("wrong app hash")))
+	require.True(t, open(t, home).IsEmpty())
 	require.Equal(t, map[string]string{statePath: signedLater}, files(t, home))
 }
 
@@ -219,7 +227,7 @@ func TestAnOptionalStateSyncNeedsRoomForBothCopies(t *testing.T) {
 	home := fakeHome(t, "a-1", 60, "old")
 	before := files(t, home)
 	v := open(t, home)
-	v.free = func(string) (int64, error) { return reservedBytes, nil }
+	v.freeBytes = func(string) (int64, error) { return reservedBytes, nil }
 	_, err := v.BeginOptionalStateSync(60)
 	require.ErrorContains(t, err, "is free beside the previous data")
 	require.Equal(t, before, files(t, home))

@@ -23,13 +23,13 @@ import (
 //
 // Restore returns nil if the volume has the new data, and a fault.Refused if the request has failed permanently.
 // After any other error it can be retried.
-func Restore(ctx context.Context, home string, request nodeapi.Resync, log *slog.Logger) error {
-	if request.Snapshot == "" || request.ChainID == "" {
+func Restore(ctx context.Context, home string, request nodeapi.ResyncRequest, log *slog.Logger) error {
+	if request.SnapshotURL == "" || request.ChainID == "" {
 		return fault.New(fault.Config, "the resync request needs a snapshot and a chain ID")
 	}
-	if request.CheckOwner && request.Conclude == "" {
+	if request.CheckOwner && request.FinalAction == "" {
 		if err := checkOwner(home, request.ID, os.Geteuid()); err != nil {
-			(&Volume{log: log}).Report(nodeapi.Sync{ID: request.ID, Phase: nodeapi.Refused, Detail: err.Error()})
+			(&Volume{log: log}).LogStatus(nodeapi.ResyncStatus{ID: request.ID, Phase: nodeapi.ResyncFailed, Detail: err.Error()})
 			return err
 		}
 	}
@@ -38,64 +38,64 @@ func Restore(ctx context.Context, home string, request nodeapi.Resync, log *slog
 		return err
 	}
 	var statePath string // path of the signing state; empty if it is on another volume
-	if paths := readNodeFiles(home); paths.State != "" && (!request.DataOnly || strings.HasPrefix(paths.State, "data/")) {
-		statePath = filepath.Join(home, paths.State)
+	if paths := readSignerPaths(home); paths.SigningState != "" && (!request.MountsDataDirOnly || strings.HasPrefix(paths.SigningState, "data/")) {
+		statePath = filepath.Join(home, paths.SigningState)
 	}
-	if err := v.carryOut(ctx, request, statePath); err != nil {
+	if err := v.runRequest(ctx, request, statePath); err != nil {
 		return fault.New(fault.Transient, "restore the snapshot: %w", err)
 	}
 	result, _ := v.Result(request.ID)
-	v.Report(result)
-	if result.Phase == nodeapi.Refused {
+	v.LogStatus(result)
+	if result.Phase == nodeapi.ResyncFailed {
 		return fault.New(fault.Refused, "%s", result.Detail)
 	}
 	if statePath == "" {
 		return nil
 	}
-	return RaiseState(statePath, request.MinSigningHeight)
+	return RaiseSigningState(statePath, request.MinSigningHeight)
 }
 
 // runRequest installs the request's archive, or performs the request's FinalAction. It records the result on the
 // volume. statePath is the path of the signing state, and may be empty.
-func (v *Volume) carryOut(ctx context.Context, request nodeapi.Resync, statePath string) error {
+func (v *Volume) runRequest(ctx context.Context, request nodeapi.ResyncRequest, statePath string) error {
 	// An earlier Job may have been killed after it installed new data. A Job cannot watch the node run, so it accepts
 	// that data without proof. A later Job can still roll it back.
-	if err := v.Accept(); err != nil {
+	if err := v.AcceptNewData(); err != nil {
 		return err
 	}
 	_, finished := v.Result(request.ID)
 	switch {
-	case request.Conclude == nodeapi.Revert:
-		return v.undo(request.ID)
-	case request.Conclude == nodeapi.Discard:
-		return v.Discard()
+	case request.FinalAction == nodeapi.RestorePreviousData:
+		return v.rollBackRequest(request.ID)
+	case request.FinalAction == nodeapi.DeletePreviousData:
+		return v.DeletePreviousData()
 	case finished:
 		return nil
 	}
-	switch err := v.restore(ctx, request, statePath); {
+	switch err := v.installArchive(ctx, request, statePath); {
 	case err == nil:
-		return v.Accept()
+		return v.AcceptNewData()
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	default:
-		return v.Refuse(request.ID, err)
+		return v.FailRequest(request.ID, err)
 	}
 }
 
-func (v *Volume) restore(ctx context.Context, request nodeapi.Resync, statePath string) error {
+func (v *Volume) installArchive(ctx context.Context, request nodeapi.ResyncRequest, statePath string) error {
 	if _, err := signedHeight(statePath); err != nil && statePath != "" && request.MinSigningHeight == 0 {
-		return NeedsMinimum(err)
+		return MissingMinHeightError(err)
 	}
-	expected := Chain{ID: request.ChainID, Backends: ConfiguredBackends(v.path("config"))}
+	expected := ExpectedChain{ID: request.ChainID, Backends: ConfiguredBackends(v.path("config"))}
 	for _, endpoint := range request.RPC {
-		expected.Nodes = append(expected.Nodes, chain.Endpoint(endpoint))
+		expected.RPCNodes = append(expected.RPCNodes, chain.Endpoint(endpoint))
 	}
-	return v.FromArchive(ctx, request, expected)
+	return v.ReplaceFromArchive(ctx, request, expected)
 }
 
 // MissingMinHeightError returns the error for a request that has no minimum signing height, on a volume whose signing state
 // is lost.
-func NeedsMinimum(cause error) error {
+func MissingMinHeightError(cause error) error {
 	return fault.New(fault.Refused, "the signing state is unknown, and the request has no minimum signing height: %w", cause)
 }
 
@@ -118,7 +118,7 @@ var errDamagedState = errors.New("damaged signing state")
 
 // RaiseSigningState raises the signing state at path, so that the key signs only above height. It leaves a state at or
 // above that height unchanged, and keeps a copy of a damaged state.
-func RaiseState(path string, height int64) error {
+func RaiseSigningState(path string, height int64) error {
 	if height == 0 {
 		return nil
 	}

@@ -11,8 +11,8 @@ import (
 
 // These limit the file size and the directory depth of the search for keys and signing states.
 const (
-	signerFileSize  = 16 << 10
-	signerFileDepth = 3
+	maxSignerFileSize  = 16 << 10
+	maxSignerFileDepth = 3
 )
 
 // signerEntries returns the entries of a data directory that are or contain a key or a signing state
@@ -22,7 +22,7 @@ func signerEntries(dataDir string) (names []string) {
 	dir := os.DirFS(dataDir)
 	_ = fs.WalkDir(dir, ".", func(name string, entry fs.DirEntry, err error) error {
 		topEntry, _, _ := strings.Cut(name, "/")
-		mayHoldKeys := !strings.HasSuffix(topEntry, ".db") && join.IsChainData(topEntry) && strings.Count(name, "/") < signerFileDepth
+		mayHoldKeys := !strings.HasSuffix(topEntry, ".db") && join.IsChainData(topEntry) && strings.Count(name, "/") < maxSignerFileDepth
 		switch {
 		case err != nil: // Volume.listChainData reports an unreadable data directory
 		case entry.IsDir() && !mayHoldKeys:
@@ -36,7 +36,7 @@ func signerEntries(dataDir string) (names []string) {
 }
 
 func isSignerFile(dir fs.FS, name string) bool {
-	if info, err := fs.Stat(dir, name); err != nil || !info.Mode().IsRegular() || info.Size() > signerFileSize {
+	if info, err := fs.Stat(dir, name); err != nil || !info.Mode().IsRegular() || info.Size() > maxSignerFileSize {
 		return false
 	}
 	var fields map[string]json.RawMessage

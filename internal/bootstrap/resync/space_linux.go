@@ -20,7 +20,7 @@ func freeSpace(dir string) (int64, error) {
 }
 
 // sizeOnDisk returns the bytes that a file takes up, which is less than its size if it is sparse.
-func occupied(info fs.FileInfo) int64 {
+func sizeOnDisk(info fs.FileInfo) int64 {
 	if s, ok := info.Sys().(*syscall.Stat_t); ok {
 		return s.Blocks * 512
 	}
@@ -28,7 +28,7 @@ func occupied(info fs.FileInfo) int64 {
 }
 
 // ownerUID returns the user ID of a file's owner.
-func owner(info fs.FileInfo) int {
+func ownerUID(info fs.FileInfo) int {
 	if s, ok := info.Sys().(*syscall.Stat_t); ok {
 		return int(s.Uid)
 	}
@@ -36,7 +36,7 @@ func owner(info fs.FileInfo) int {
 }
 
 // syncFileSystem writes the file system of dir to its disk.
-func flush(dir string) error {
+func syncFileSystem(dir string) error {
 	f, err := os.Open(dir)
 	if err == nil {
 		err = errors.Join(unix.Syncfs(int(f.Fd())), f.Close())

@@ -40,7 +40,7 @@ func readUpgradeInfo(path string) (info upgradeInfo) {
 func (v *Volume) stageUpgradeInfo(nodeInfo upgradeInfo) error {
 	path := v.path(stagingDir, upgradeInfoFile)
 	head, _ := ReadHead(v.path(stagingDir)) // the height is 0 for another database backend
-	if head.Height > 0 && Predates(head.Height, nodeInfo.Height) {
+	if head.Height > 0 && IsBeforeUpgrade(head.Height, nodeInfo.Height) {
 		// The archive ends before the node's last upgrade. With the node's file, Cosmovisor could switch binaries too
 		// early. The node writes the file again when it reaches the upgrade height.
 		nodeInfo = upgradeInfo{}
@@ -58,7 +58,7 @@ func (v *Volume) stageUpgradeInfo(nodeInfo upgradeInfo) error {
 // height. height is 0 if it is unknown.
 func (v *Volume) mustApply(upgrade upgradeInfo, height int64) bool {
 	if height > 0 && height < upgrade.Height {
-		return !Predates(height, upgrade.Height) // true if the data ends right at the halt for the upgrade
+		return !IsBeforeUpgrade(height, upgrade.Height) // true if the data ends right at the halt for the upgrade
 	}
 	if _, err := os.Lstat(v.path("cosmovisor")); err != nil {
 		// Without Cosmovisor, only the chain binary reads the file, and only at the upgrade height. Data of unknown

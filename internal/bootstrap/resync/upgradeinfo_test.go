@@ -47,12 +47,12 @@ func TestAnArchiveBringsOnlyAnUpgradeThatTheNodeMustApply(t *testing.T) {
 				write(t, home, "data/state.db/OPTIONS-000003", "")
 				write(t, source, "data/state.db/OPTIONS-000003", "")
 			}
-			before, r := files(t, home), nodeapi.Resync{ID: "x", ChainID: "a-1"}
-			r.Snapshot, _ = publish(t, source, 0)
+			before, r := files(t, home), nodeapi.ResyncRequest{ID: "x", ChainID: "a-1"}
+			r.SnapshotURL, _ = publish(t, source, 0)
 			require.NoError(t, Restore(t.Context(), home, r, quiet))
 			require.Equal(t, c.want, files(t, home)[file])
 
-			r.Conclude = nodeapi.Revert
+			r.FinalAction = nodeapi.RestorePreviousData
 			require.ErrorContains(t, Restore(t.Context(), home, r, quiet), "withdrawn")
 			require.Equal(t, before, files(t, home))
 		})

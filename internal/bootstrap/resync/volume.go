@@ -35,7 +35,7 @@ import (
 
 // workDirInData holds the working files of a resync if the data directory is a separate mount, because a file cannot be
 // renamed across mounts.
-const innerDir = "data/" + join.WorkDir
+const workDirInData = "data/" + join.WorkDir
 
 // The working files of a resync. They are in the node's home or in workDirInData.
 const (
@@ -46,19 +46,19 @@ const (
 )
 
 // maxFinishedRequests is how many finished requests the journal keeps.
-const maxFinished = 32
+const maxFinishedRequests = 32
 
 // stage is the step that a replacement has reached. The first stage begins with the first change to the previous data.
 type stage string
 
 const (
-	clearing   stage = "clearing"   // the previous data is being removed
-	installing stage = "installing" // the extracted archive is being moved into place
-	cleared    stage = "cleared"    // the volume has no chain data
-	syncing    stage = "syncing"    // the chain data is a partial state sync
-	verifying  stage = "verifying"  // the new data is complete, and not proven to work
-	discarding stage = "discarding" // the new data has failed, and is being deleted
-	reverting  stage = "reverting"  // the previous data is being moved back
+	stageClearing   stage = "clearing"   // the previous data is being removed
+	stageInstalling stage = "installing" // the extracted archive is being moved into place
+	stageCleared    stage = "cleared"    // the volume has no chain data
+	stageSyncing    stage = "syncing"    // the chain data is a partial state sync
+	stageVerifying  stage = "verifying"  // the new data is complete, and not proven to work
+	stageDiscarding stage = "discarding" // the new data has failed, and is being deleted
+	stageReverting  stage = "reverting"  // the previous data is being moved back
 )
 
 // replacement describes a resync in progress. It is saved before each stage, so that the next process can continue
@@ -68,44 +68,44 @@ type replacement struct {
 	Stage stage  `json:"stage"`
 	// BackupName is the directory in oldDataDir to which the previous data is moved. If it is empty, that data is
 	// deleted.
-	KeepAs string `json:"keepAs,omitempty"`
+	BackupName string `json:"keepAs,omitempty"`
 	// HasArchive is true when stagingDir holds a verified archive.
-	Staged bool `json:"staged,omitempty"`
+	HasArchive bool `json:"staged,omitempty"`
 	// DeleteOnSuccess is true if the previous data is deleted once the new data works. If the replacement has an ID, all
 	// other data in oldDataDir is deleted then too.
-	Temporary bool `json:"temporary,omitempty"`
+	DeleteOnSuccess bool `json:"temporary,omitempty"`
 	// DeleteIfFull is true if the previous data may be deleted earlier, when the volume is full.
-	Expendable bool `json:"expendable,omitempty"`
+	DeleteIfFull bool `json:"expendable,omitempty"`
 	// ExtraDirs are the archive's directories next to the data directory, such as wasm.
-	Beside []string `json:"beside,omitempty"`
+	ExtraDirs []string `json:"beside,omitempty"`
 	// Failure is why the replacement is being rolled back.
 	Failure string `json:"failure,omitempty"`
 }
 
 // canRollBack reports whether the previous data is kept, and is worth a rollback. That is true for a request and for an
 // optional state sync. In any other case the node has moved the data aside because it could not run on that data.
-func (r *replacement) revertible() bool {
-	if r == nil || r.KeepAs == "" {
+func (r *replacement) canRollBack() bool {
+	if r == nil || r.BackupName == "" {
 		return false
 	}
-	return r.ID != "" || r.optional()
+	return r.ID != "" || r.isOptionalSync()
 }
 
 // isOptionalSync reports whether the node has moved working data aside without a request, because a state sync is faster
 // than a replay of the missing blocks.
-func (r *replacement) optional() bool { return r != nil && r.ID == "" && r.Temporary }
+func (r *replacement) isOptionalSync() bool { return r != nil && r.ID == "" && r.DeleteOnSuccess }
 
 // deletedPreviousData reports whether a request has deleted the previous data.
-func (r *replacement) lost() bool { return r != nil && r.ID != "" && r.KeepAs == "" }
+func (r *replacement) deletedPreviousData() bool { return r != nil && r.ID != "" && r.BackupName == "" }
 
 // journal is the content of journalFile.
 type journal struct {
-	Current  *replacement   `json:"current,omitempty"`
-	Finished []nodeapi.Sync `json:"finished,omitempty"`
+	Current  *replacement           `json:"current,omitempty"`
+	Finished []nodeapi.ResyncStatus `json:"finished,omitempty"`
 	// LastAccepted is the last accepted replacement, for as long as rollBackRequest can roll it back.
-	Accepted *replacement `json:"accepted,omitempty"`
+	LastAccepted *replacement `json:"accepted,omitempty"`
 	// ObsoleteBackups are the directories in oldDataDir that DeletePreviousData deletes.
-	Obsolete []string `json:"obsolete,omitempty"`
+	ObsoleteBackups []string `json:"obsolete,omitempty"`
 }
 
 // Volume is a node's home while the chain binary is stopped or restores a snapshot.
@@ -116,13 +116,13 @@ type Volume struct {
 	// workDir is the directory with the working files, relative to home: empty or workDirInData.
 	workDir string
 	// freeBytes returns the available bytes.
-	free func(dir string) (int64, error)
+	freeBytes func(dir string) (int64, error)
 }
 
 // Open reads the volume's journal, and continues a replacement that was interrupted. It writes nothing to a volume
 // without such a replacement.
 func Open(home string, log *slog.Logger) (*Volume, error) {
-	v := &Volume{home: home, log: log, free: freeSpace}
+	v := &Volume{home: home, log: log, freeBytes: freeSpace}
 	if !v.isMount("data") {
 		return v, v.resume()
 	}
@@ -133,7 +133,7 @@ func Open(home string, log *slog.Logger) (*Volume, error) {
 			return v, err
 		}
 	}
-	v.workDir, v.journal = innerDir, journal{Finished: v.journal.Finished}
+	v.workDir, v.journal = workDirInData, journal{Finished: v.journal.Finished}
 	return v, v.resume()
 }
 
@@ -152,19 +152,19 @@ func (v *Volume) resume() error {
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("read %s: %w", v.path(journalFile), err)
 	}
-	if v.at(syncing) {
+	if v.isAtStage(stageSyncing) {
 		if v.hasConsensusWAL() {
-			return v.Synced()
+			return v.MarkSynced()
 		}
 		v.log.Warn("a state sync was interrupted: deleting its partial data")
 		if err := v.removeData(""); err != nil {
 			return err
 		}
-		return v.advance(cleared)
+		return v.advanceStage(stageCleared)
 	}
-	err := v.proceed()
-	if err != nil && v.at(clearing) {
-		err = v.Refuse(v.journal.Current.ID, err)
+	err := v.runFileStages()
+	if err != nil && v.isAtStage(stageClearing) {
+		err = v.FailRequest(v.journal.Current.ID, err)
 	}
 	if err != nil {
 		return err
@@ -181,11 +181,13 @@ func (v *Volume) path(name ...string) string {
 }
 
 // dataFileSystemDir returns a directory on the file system that has the chain data.
-func (v *Volume) root() string { return v.path(filepath.Dir(v.workDir)) }
+func (v *Volume) dataFileSystemDir() string { return v.path(filepath.Dir(v.workDir)) }
 
-func (v *Volume) at(s stage) bool { return v.journal.Current != nil && v.journal.Current.Stage == s }
+func (v *Volume) isAtStage(s stage) bool {
+	return v.journal.Current != nil && v.journal.Current.Stage == s
+}
 
-func (v *Volume) save() error {
+func (v *Volume) saveJournal() error {
 	raw, err := json.Marshal(v.journal)
 	if err == nil {
 		err = os.MkdirAll(v.path(v.workDir), 0o700)
@@ -196,119 +198,121 @@ func (v *Volume) save() error {
 	return atomicfile.Write(v.path(journalFile), raw)
 }
 
-func (v *Volume) advance(to stage) error {
-	if err := flush(v.root()); err != nil {
+func (v *Volume) advanceStage(to stage) error {
+	if err := syncFileSystem(v.dataFileSystemDir()); err != nil {
 		return err
 	}
 	v.journal.Current.Stage = to
-	return v.save()
+	return v.saveJournal()
 }
 
-func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
+func isDiskFull(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+}
 
 // beginReplacement records a replacement and removes the previous data.
-func (v *Volume) begin(r replacement) error {
-	if _, err := v.protected(); err != nil {
+func (v *Volume) beginReplacement(r replacement) error {
+	if _, err := v.protectedEntries(); err != nil {
 		return err
 	}
-	if r.Staged {
+	if r.HasArchive {
 		var err error
-		if r.Beside, err = v.stagedBesideData(); err != nil {
+		if r.ExtraDirs, err = v.listStagedExtraDirs(); err != nil {
 			return err
 		}
 	}
 	if err := v.checkMounts(r); err != nil {
 		return err
 	}
-	r.Stage = clearing
+	r.Stage = stageClearing
 	v.journal.Current = &r
-	v.journal.Accepted = nil
+	v.journal.LastAccepted = nil
 	// On a full volume, the journal can be written only after the deletion. If the process is killed before then,
 	// the request is still pending, so the next process continues it.
-	freesSpace := r.KeepAs == "" && !r.Staged
-	if err := v.save(); err != nil && !(isFull(err) && freesSpace) {
+	freesSpace := r.BackupName == "" && !r.HasArchive
+	if err := v.saveJournal(); err != nil && !(isDiskFull(err) && freesSpace) {
 		v.journal.Current = nil
 		return err
 	}
-	return v.proceed()
+	return v.runFileStages()
 }
 
 // runFileStages carries out the stages that only move or delete files, and need no download and no running node.
-func (v *Volume) proceed() error {
+func (v *Volume) runFileStages() error {
 	current := v.journal.Current
-	if v.at(discarding) || v.at(reverting) {
-		return v.moveBack()
+	if v.isAtStage(stageDiscarding) || v.isAtStage(stageReverting) {
+		return v.restorePreviousData()
 	}
-	if v.at(clearing) {
-		if err := v.removePrevious(*current); err != nil {
+	if v.isAtStage(stageClearing) {
+		if err := v.removePreviousData(*current); err != nil {
 			return err
 		}
-		next := cleared
-		if current.Staged {
-			next = installing
+		next := stageCleared
+		if current.HasArchive {
+			next = stageInstalling
 		}
-		if err := v.advance(next); err != nil {
+		if err := v.advanceStage(next); err != nil {
 			return err
 		}
 	}
-	if v.at(verifying) && !current.revertible() { // DeletePreviousDataIfFull was interrupted
-		return v.complete()
+	if v.isAtStage(stageVerifying) && !current.canRollBack() { // DeletePreviousDataIfFull was interrupted
+		return v.markDataInstalled()
 	}
-	if !v.at(installing) {
+	if !v.isAtStage(stageInstalling) {
 		return nil
 	}
-	if err := errors.Join(v.install(), flush(v.root())); err != nil {
+	if err := errors.Join(v.installStagedData(), syncFileSystem(v.dataFileSystemDir())); err != nil {
 		return err
 	}
-	return v.complete()
+	return v.markDataInstalled()
 }
 
 // finishReplacement records and reports the end of a replacement.
-func (v *Volume) finish(result nodeapi.Sync) error {
+func (v *Volume) finishReplacement(result nodeapi.ResyncStatus) error {
 	v.journal.Current = nil
 	if result.ID != "" {
 		all := v.journal.Finished
-		v.journal.Finished = slices.Concat(all[max(0, len(all)-maxFinished+1):], []nodeapi.Sync{result})
+		v.journal.Finished = slices.Concat(all[max(0, len(all)-maxFinishedRequests+1):], []nodeapi.ResyncStatus{result})
 	}
-	if err := v.save(); err != nil && !(result.Phase == nodeapi.Refused && isFull(err)) {
+	if err := v.saveJournal(); err != nil && !(result.Phase == nodeapi.ResyncFailed && isDiskFull(err)) {
 		return err
 	}
-	v.Report(result)
+	v.LogStatus(result)
 	return nil
 }
 
 // LogStatus writes a resync's status to the log, where the Rollcall operation that has made the request reads it.
-func (v *Volume) Report(status nodeapi.Sync) {
+func (v *Volume) LogStatus(status nodeapi.ResyncStatus) {
 	if current := v.journal.Current; current != nil && current.ID == status.ID {
-		status.DataLost, status.Revertible = current.lost(), current.revertible()
+		status.DataLost, status.CanRollBack = current.deletedPreviousData(), current.canRollBack()
 	}
-	v.log.Info(nodeapi.SyncMessage, "sync", status)
+	v.log.Info(nodeapi.ResyncStatusMessage, "sync", status)
 }
 
 // LogLastResult repeats the result of the last request, if there was one.
-func (v *Volume) ReportLast() {
+func (v *Volume) LogLastResult() {
 	if all := v.journal.Finished; len(all) > 0 {
-		v.Report(all[len(all)-1])
+		v.LogStatus(all[len(all)-1])
 	}
 }
 
 // Result returns the final status of a request. The second result is false if the request has not finished.
-func (v *Volume) Result(requestID string) (nodeapi.Sync, bool) {
-	i := slices.IndexFunc(v.journal.Finished, func(s nodeapi.Sync) bool { return s.ID == requestID })
+func (v *Volume) Result(requestID string) (nodeapi.ResyncStatus, bool) {
+	i := slices.IndexFunc(v.journal.Finished, func(s nodeapi.ResyncStatus) bool { return s.ID == requestID })
 	if i < 0 {
-		return nodeapi.Sync{}, false
+		return nodeapi.ResyncStatus{}, false
 	}
 	return v.journal.Finished[i], true
 }
 
 // FailRequest records that a request has failed, and rolls back to the previous data if that was kept. It returns cause if
 // the volume holds partly moved data, on which the node must not start.
-func (v *Volume) Refuse(requestID string, cause error) error {
-	if v.at(clearing) && v.Revertible() {
-		return v.undoClearing(cause)
+func (v *Volume) FailRequest(requestID string, cause error) error {
+	if v.isAtStage(stageClearing) && v.CanRollBack() {
+		return v.rollBackClearing(cause)
 	}
-	replacing := v.at(clearing) || v.at(installing)
-	rollingBack := v.at(discarding) || v.at(reverting)
+	replacing := v.isAtStage(stageClearing) || v.isAtStage(stageInstalling)
+	rollingBack := v.isAtStage(stageDiscarding) || v.isAtStage(stageReverting)
 	if replacing || rollingBack {
 		return cause
 	}
@@ -318,13 +322,13 @@ func (v *Volume) Refuse(requestID string, cause error) error {
 	current := v.journal.Current
 	// The replacement in progress is rolled back even if it belongs to another request. finishReplacement removes
 	// it from the journal, after which no rollback would be possible.
-	if current.revertible() {
-		if err := v.revert(cause); err != nil || current.ID == requestID {
+	if current.canRollBack() {
+		if err := v.rollBack(cause); err != nil || current.ID == requestID {
 			return err
 		}
 	}
-	dataLost := current.lost() && current.ID == requestID
-	return v.finish(nodeapi.Sync{ID: requestID, Phase: nodeapi.Refused, Detail: cause.Error(), DataLost: dataLost})
+	dataLost := current.deletedPreviousData() && current.ID == requestID
+	return v.finishReplacement(nodeapi.ResyncStatus{ID: requestID, Phase: nodeapi.ResyncFailed, Detail: cause.Error(), DataLost: dataLost})
 }
 
 // hasConsensusWAL reports whether consensus has ever run on the chain data. CometBFT creates its WAL only then.
@@ -334,7 +338,7 @@ func (v *Volume) hasConsensusWAL() bool {
 }
 
 // IsEmpty reports whether the volume has no committed block.
-func (v *Volume) Empty() bool {
+func (v *Volume) IsEmpty() bool {
 	if v.hasConsensusWAL() {
 		return false
 	}
@@ -348,8 +352,8 @@ func (v *Volume) Empty() bool {
 // BeginStateSync moves the previous data aside, and marks the new data as partial until MarkSynced is called. If
 // request is empty, backupName names the directory for the previous data, and an empty backupName deletes that data. It
 // returns a directory for the snapshot's chunks.
-func (v *Volume) BeginStateSync(request nodeapi.Resync, backupName string) (chunkDir string, err error) {
-	if err := v.clear(request, backupName); err != nil {
+func (v *Volume) BeginStateSync(request nodeapi.ResyncRequest, backupName string) (chunkDir string, err error) {
+	if err := v.clearForStateSync(request, backupName); err != nil {
 		return "", err
 	}
 	return v.startSyncing()
@@ -359,21 +363,21 @@ func (v *Volume) BeginStateSync(request nodeapi.Resync, backupName string) (chun
 // that data's last block, or 0 if there is no data. The data is deleted once the new data works. Until then,
 // FailRequest rolls back to it.
 func (v *Volume) BeginOptionalStateSync(height int64) (chunkDir string, err error) {
-	free, err := v.free(v.root())
+	free, err := v.freeBytes(v.dataFileSystemDir())
 	if err != nil {
 		return "", err
 	}
-	if estimatedSize := v.size(join.AppDB); free < estimatedSize+reservedBytes {
+	if estimatedSize := v.diskUsage(join.AppDB); free < estimatedSize+reservedBytes {
 		return "", spaceError(estimatedSize, free)
 	}
-	if err := v.begin(replacement{KeepAs: fmt.Sprint("outdated-", height), Temporary: true}); err != nil {
+	if err := v.beginReplacement(replacement{BackupName: fmt.Sprint("outdated-", height), DeleteOnSuccess: true}); err != nil {
 		return "", err
 	}
 	return v.startSyncing()
 }
 
 func spaceError(needed, free int64) error {
-	return fmt.Errorf("the new data needs up to %s, and %s is free beside the previous data", join.Size(needed), join.Size(free))
+	return fmt.Errorf("the new data needs up to %s, and %s is free beside the previous data", join.FormatSize(needed), join.FormatSize(free))
 }
 
 // startSyncing marks a cleared volume's data as partial, and returns an empty directory for the chunks.
@@ -382,47 +386,47 @@ func (v *Volume) startSyncing() (chunkDir string, err error) {
 	if err := errors.Join(os.RemoveAll(chunkDir), os.MkdirAll(chunkDir, 0o700)); err != nil {
 		return "", fmt.Errorf("create the state sync directory: %w", err)
 	}
-	return chunkDir, v.advance(syncing)
+	return chunkDir, v.advanceStage(stageSyncing)
 }
 
 // clearForStateSync removes the previous data, unless this request has done so already.
-func (v *Volume) clear(request nodeapi.Resync, backupName string) error {
-	if v.at(cleared) && v.journal.Current.ID == request.ID {
+func (v *Volume) clearForStateSync(request nodeapi.ResyncRequest, backupName string) error {
+	if v.isAtStage(stageCleared) && v.journal.Current.ID == request.ID {
 		return nil
 	}
 	if request.ID == "" {
-		return v.begin(replacement{KeepAs: backupName})
+		return v.beginReplacement(replacement{BackupName: backupName})
 	}
-	free, err := v.free(v.root())
+	free, err := v.freeBytes(v.dataFileSystemDir())
 	if err != nil {
 		return err
 	}
 	// A snapshot's size is unknown in advance. The application's database is an upper estimate.
-	switch estimatedSize := v.size(join.AppDB); {
-	case request.DeleteFirst && !request.KeepOld && free < estimatedSize+reservedBytes:
+	switch estimatedSize := v.diskUsage(join.AppDB); {
+	case request.DeleteFirst && !request.KeepOldData && free < estimatedSize+reservedBytes:
 		v.log.Warn("the new data may not fit beside the previous data: deleting the previous data",
-			"free", join.Size(free), "estimate", join.Size(estimatedSize))
-		return v.begin(replacement{ID: request.ID})
+			"free", join.FormatSize(free), "estimate", join.FormatSize(estimatedSize))
+		return v.beginReplacement(replacement{ID: request.ID})
 	case free < reservedBytes:
-		return noRoom(request, spaceError(estimatedSize, free))
+		return noRoomError(request, spaceError(estimatedSize, free))
 	}
-	return v.begin(setAside(request))
+	return v.beginReplacement(replacementKeepingData(request))
 }
 
 // KeepCurrentData records that the node starts without a state sync, so that the next start does not take its data for a
 // partial state sync and delete it.
-func (v *Volume) KeepData() error {
+func (v *Volume) KeepCurrentData() error {
 	if v.journal.Current == nil {
 		return nil
 	}
 	v.journal.Current = nil
-	return v.save()
+	return v.saveJournal()
 }
 
 // MarkSynced records that the state sync is complete, because the node has stored a block on top of the snapshot.
-func (v *Volume) Synced() error {
-	if !v.at(syncing) {
+func (v *Volume) MarkSynced() error {
+	if !v.isAtStage(stageSyncing) {
 		return nil
 	}
-	return v.complete()
+	return v.markDataInstalled()
 }

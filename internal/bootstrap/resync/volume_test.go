@@ -88,7 +88,7 @@ func TestARequestIsCarriedOutOnce(t *testing.T) {
 	write(t, home, "config/config.toml", `priv_validator_key_file = "data/keys/key"`)
 	write(t, home, "data/keys/key", "key")
 	url, downloads := publish(t, fakeHome(t, "a-1", 90, "new"), 0)
-	r := nodeapi.Resync{ID: "first", Snapshot: url, ChainID: "a-1", KeepOld: true, MinSigningHeight: 65}
+	r := nodeapi.ResyncRequest{ID: "first", SnapshotURL: url, ChainID: "a-1", KeepOldData: true, MinSigningHeight: 65}
 	require.NoError(t, Restore(t.Context(), home, r, quiet))
 	require.Subset(t, files(t, home), map[string]string{
 		statePath: signed, "data/keys/key": "key", "data/application.db/mark": "new", "wasm/mark": "new",
@@ -99,18 +99,18 @@ func TestARequestIsCarriedOutOnce(t *testing.T) {
 	require.Equal(t, "a-1", head.ChainID)
 	require.EqualValues(t, 90, head.Height)
 
-	second := nodeapi.Resync{ID: "second", Snapshot: url, ChainID: "a-1", MinSigningHeight: 95}
+	second := nodeapi.ResyncRequest{ID: "second", SnapshotURL: url, ChainID: "a-1", MinSigningHeight: 95}
 	require.NoError(t, Restore(t.Context(), home, second, quiet))
 	require.DirExists(t, home+"/old-data/second", "no block has proven the new data")
 	discard := second
-	discard.Conclude = nodeapi.Discard
+	discard.FinalAction = nodeapi.DeletePreviousData
 	require.NoError(t, Restore(t.Context(), home, discard, quiet))
 	require.NoDirExists(t, home+"/old-data")
 	require.JSONEq(t, `{"height":"95","round":0,"step":3}`, files(t, home)[statePath])
 
 	write(t, home, "data/application.db/mark", "newer")
 	before := files(t, home)
-	for _, repeated := range []nodeapi.Resync{second, r} {
+	for _, repeated := range []nodeapi.ResyncRequest{second, r} {
 		require.NoError(t, Restore(t.Context(), home, repeated, quiet))
 	}
 	require.Equal(t, before, files(t, home))
@@ -119,34 +119,38 @@ func TestARequestIsCarriedOutOnce(t *testing.T) {
 
 func TestARefusedRequestChangesNothing(t *testing.T) {
 	t.Parallel()
-	for want, change := range map[string]func(r *nodeapi.Resync, home string){
-		`belongs to chain "b-1", not to "a-1"`:     func(r *nodeapi.Resync, _ string) { r.Snapshot, _ = publish(t, fakeHome(t, "b-1", 90, "new"), 0) },
-		"is truncated":                             func(r *nodeapi.Resync, _ string) { r.Snapshot, _ = publish(t, fakeHome(t, "a-1", 90, "new"), 1024) },
-		"before the chain's upgrade at height 100": func(r *nodeapi.Resync, _ string) { r.UpgradeHeight = 100 },
-		"has SHA-256":                              func(r *nodeapi.Resync, _ string) { r.SHA256 = strings.Repeat("0", 64) },
-		"the snapshot is damaged": func(r *nodeapi.Resync, _ string) {
+	for want, change := range map[string]func(r *nodeapi.ResyncRequest, home string){
+		`belongs to chain "b-1", not to "a-1"`: func(r *nodeapi.ResyncRequest, _ string) {
+			r.SnapshotURL, _ = publish(t, fakeHome(t, "b-1", 90, "new"), 0)
+		},
+		"is truncated": func(r *nodeapi.ResyncRequest, _ string) {
+			r.SnapshotURL, _ = publish(t, fakeHome(t, "a-1", 90, "new"), 1024)
+		},
+		"before the chain's upgrade at height 100": func(r *nodeapi.ResyncRequest, _ string) { r.UpgradeHeight = 100 },
+		"has SHA-256": func(r *nodeapi.ResyncRequest, _ string) { r.SHA256 = strings.Repeat("0", 64) },
+		"the snapshot is damaged": func(r *nodeapi.ResyncRequest, _ string) {
 			other := fakeHome(t, "a-1", 90, "new")
 			write(t, other, "data/state.db/CURRENT", "garbage")
-			r.Snapshot, _ = publish(t, other, 0)
+			r.SnapshotURL, _ = publish(t, other, 0)
 		},
-		"state.db has the database backend pebbledb, but the node uses goleveldb": func(r *nodeapi.Resync, _ string) {
+		"state.db has the database backend pebbledb, but the node uses goleveldb": func(r *nodeapi.ResyncRequest, _ string) {
 			other := fakeHome(t, "a-1", 90, "new")
 			write(t, other, "data/state.db/OPTIONS-000003", "")
-			r.Snapshot, _ = publish(t, other, 0)
+			r.SnapshotURL, _ = publish(t, other, 0)
 		},
-		"application.db has the database backend goleveldb, but the node uses rocksdb": func(r *nodeapi.Resync, home string) {
+		"application.db has the database backend goleveldb, but the node uses rocksdb": func(r *nodeapi.ResyncRequest, home string) {
 			write(t, home, "config/app.toml", `app-db-backend = "rocksdb"`)
 			other := fakeHome(t, "a-1", 90, "new")
 			write(t, other, "data/application.db/CURRENT", "")
-			r.Snapshot, _ = publish(t, other, 0)
+			r.SnapshotURL, _ = publish(t, other, 0)
 		},
-		"the request has no minimum signing height": func(r *nodeapi.Resync, home string) {
+		"the request has no minimum signing height": func(r *nodeapi.ResyncRequest, home string) {
 			r.MinSigningHeight = 0
 			write(t, home, statePath, `{"hei`)
 		},
 	} {
-		home, r := fakeHome(t, "a-1", 60, "old"), nodeapi.Resync{ID: "x", ChainID: "a-1", MinSigningHeight: 99}
-		r.Snapshot, _ = publish(t, fakeHome(t, "a-1", 90, "new"), 0)
+		home, r := fakeHome(t, "a-1", 60, "old"), nodeapi.ResyncRequest{ID: "x", ChainID: "a-1", MinSigningHeight: 99}
+		r.SnapshotURL, _ = publish(t, fakeHome(t, "a-1", 90, "new"), 0)
 		change(&r, home)
 		before := files(t, home)
 		for range 2 {
@@ -161,19 +165,19 @@ func TestARefusedRequestChangesNothing(t *testing.T) {
 func TestAnArchiveThatFitsOnlyInPlaceOfTheOldData(t *testing.T) {
 	t.Parallel()
 	const capacity = reservedBytes + 3<<19
-	consent := nodeapi.Resync{DeleteFirst: true}
+	consent := nodeapi.ResyncRequest{DeleteFirst: true}
 	old, fresh := strings.Repeat("old ", 1<<18), strings.Repeat("new ", 1<<18)
 	for name, scene := range map[string]struct {
 		chainID, content string
-		request          nodeapi.Resync
+		request          nodeapi.ResyncRequest
 		downloads        int64
 		want             string
 	}{
 		"it is verified first":   {"a-1", fresh, consent, 2, ""},
 		"another chain":          {"b-1", fresh, consent, 1, "belongs to chain"},
 		"larger than the volume": {"a-1", fresh + fresh, consent, 1, "does not fit on the volume"},
-		"the old data must stay": {"a-1", fresh, nodeapi.Resync{KeepOld: true, DeleteFirst: true}, 1, "omit --keep-old"},
-		"without consent":        {"a-1", fresh, nodeapi.Resync{}, 1, "is free beside the previous data of 1.0 MiB; enlarge the volume, or add --delete-first"},
+		"the old data must stay": {"a-1", fresh, nodeapi.ResyncRequest{KeepOldData: true, DeleteFirst: true}, 1, "omit --keep-old"},
+		"without consent":        {"a-1", fresh, nodeapi.ResyncRequest{}, 1, "is free beside the previous data of 1.0 MiB; enlarge the volume, or add --delete-first"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -181,15 +185,15 @@ func TestAnArchiveThatFitsOnlyInPlaceOfTheOldData(t *testing.T) {
 			var log strings.Builder
 			v, err := Open(home, slog.New(slog.NewJSONHandler(&log, nil)))
 			require.NoError(t, err)
-			v.free = func(string) (int64, error) { // a model of a small volume
+			v.freeBytes = func(string) (int64, error) { // a model of a small volume
 				return capacity - int64(len(files(t, home)["data/application.db/mark"])), nil
 			}
 			url, downloads := publish(t, fakeHome(t, scene.chainID, 90, scene.content), 0)
-			scene.request.ID, scene.request.Snapshot = "x", url
-			err = v.FromArchive(t.Context(), scene.request, Chain{ID: "a-1"})
+			scene.request.ID, scene.request.SnapshotURL = "x", url
+			err = v.ReplaceFromArchive(t.Context(), scene.request, ExpectedChain{ID: "a-1"})
 			before, after, deleted := strings.Cut(log.String(), "deleting the data")
 			require.NotContains(t, before, "dataLost")
-			require.Equal(t, strings.Count(after, nodeapi.SyncMessage), strings.Count(after, `"dataLost":true`), "every report after the deletion states it")
+			require.Equal(t, strings.Count(after, nodeapi.ResyncStatusMessage), strings.Count(after, `"dataLost":true`), "every report after the deletion states it")
 			require.Equal(t, scene.want == "", deleted && strings.Contains(after, string(nodeapi.Downloading)))
 			want := "new "
 			if scene.want == "" {
@@ -209,8 +213,8 @@ func TestAnArchiveThatFitsOnlyInPlaceOfTheOldData(t *testing.T) {
 func TestAnInterruptedReplacementIsFinished(t *testing.T) {
 	t.Parallel()
 	for stage, left := range map[stage]map[string]string{
-		clearing:   {"data/b.db/1": "old", "old-data/x/data/a.db/1": "old", "snapshot.part/data/a.db/1": "new", "snapshot.part/data/b.db/1": "new"},
-		installing: {"data/a.db/1": "new", "old-data/x/data/a.db/1": "old", "old-data/x/data/b.db/1": "old", "snapshot.part/data/b.db/1": "new"},
+		stageClearing:   {"data/b.db/1": "old", "old-data/x/data/a.db/1": "old", "snapshot.part/data/a.db/1": "new", "snapshot.part/data/b.db/1": "new"},
+		stageInstalling: {"data/a.db/1": "new", "old-data/x/data/a.db/1": "old", "old-data/x/data/b.db/1": "old", "snapshot.part/data/b.db/1": "new"},
 	} {
 		home := t.TempDir()
 		left[statePath], left[journalFile] = signed, `{"current":{"id":"x","keepAs":"x","staged":true,"stage":"`+string(stage)+`"}}`
@@ -222,7 +226,7 @@ func TestAnInterruptedReplacementIsFinished(t *testing.T) {
 		require.Equal(t, map[string]string{
 			statePath: signed, "data/a.db/1": "new", "data/b.db/1": "new", "old-data/x/data/a.db/1": "old", "old-data/x/data/b.db/1": "old",
 		}, files(t, home), stage)
-		require.True(t, v.Verifying())
+		require.True(t, v.HasUnverifiedData())
 	}
 }
 
@@ -234,16 +238,16 @@ func TestAnInterruptedStateSyncStartsCleanly(t *testing.T) {
 		var err error
 		v, err = Open(home, quiet)
 		require.NoError(t, err)
-		require.Equal(t, attempt > 0, v.Empty())
-		_, err = v.BeginStateSync(nodeapi.Resync{ID: "x"}, "")
+		require.Equal(t, attempt > 0, v.IsEmpty())
+		_, err = v.BeginStateSync(nodeapi.ResyncRequest{ID: "x"}, "")
 		require.NoError(t, err)
 		require.NoDirExists(t, home+"/data/application.db")
 		write(t, home, "data/application.db/mark", "partial")
 	}
-	require.NoError(t, v.Synced())
+	require.NoError(t, v.MarkSynced())
 
 	v, err := Open(home, quiet)
 	require.NoError(t, err)
-	require.True(t, v.Verifying())
+	require.True(t, v.HasUnverifiedData())
 	require.Subset(t, files(t, home), map[string]string{statePath: signed, "data/application.db/mark": "partial", "old-data/x/data/application.db/mark": "old"})
 }

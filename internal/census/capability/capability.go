@@ -19,90 +19,90 @@ import (
 )
 
 // Support states whether an operation will work.
-type Answer string
+type Support string
 
 // The values of Support.
 const (
-	Yes     Answer = "yes" // possibly only with the flag or the setting in Prediction.Advice
-	No      Answer = "no"
-	Unknown Answer = "unknown"
+	Supported   Support = "yes" // possibly only with the flag or the setting in Prediction.Advice
+	Unsupported Support = "no"
+	Unknown     Support = "unknown"
 )
 
 // Prediction states whether one operation will work on one node. Reason is empty if the operation works without any
 // change.
-type Verdict struct {
-	Answer Answer
-	Reason string
-	Fix    remedy.Advice
+type Prediction struct {
+	Support Support
+	Reason  string
+	Advice  remedy.Advice
 }
 
 // PredictRoll predicts whether a node can be restarted with its current pod template.
-func Roll(ctx context.Context, checker restartcheck.Checker, ordinal int) Verdict {
-	if err := checker.Units.Order.RefuseRestart(ordinal); err != nil {
-		return verdictOf(No, err)
+func PredictRoll(ctx context.Context, checker restartcheck.Checker, ordinal int) Prediction {
+	if err := checker.NodeStates.Layout.RequireRestartable(ordinal); err != nil {
+		return predictionOf(Unsupported, err)
 	}
-	unit := checker.Units.Each[ordinal]
-	return restart(ctx, checker, restartcheck.Restart{Ordinal: ordinal, Revision: unit.Template, Fallback: unit.Revision})
+	unit := checker.NodeStates.ByOrdinal[ordinal]
+	return predictRestart(ctx, checker, restartcheck.Restart{Ordinal: ordinal, Revision: unit.TemplateRevision, RollbackRevision: unit.PodRevision})
 }
 
 // PredictUpgrade predicts whether a node can be given a new image.
-func Upgrade(ctx context.Context, checker restartcheck.Checker, ordinal int) Verdict {
+func PredictUpgrade(ctx context.Context, checker restartcheck.Checker, ordinal int) Prediction {
 	const editsTemplate = true
-	return edit(ctx, checker, ordinal, "upgrade", editsTemplate)
+	return predictWorkloadEdit(ctx, checker, ordinal, "upgrade", editsTemplate)
 }
 
 // PredictResync predicts whether the chain data of a node can be replaced. needsJob is true if a Job must restore the
 // data from an archive.
-func Resync(ctx context.Context, checker restartcheck.Checker, ordinal int) (_ Verdict, needsJob bool) {
+func PredictResync(ctx context.Context, checker restartcheck.Checker, ordinal int) (_ Prediction, needsJob bool) {
 	const editsTemplate = false
-	if prediction := edit(ctx, checker, ordinal, "resync", editsTemplate); prediction.Answer != Yes {
+	if prediction := predictWorkloadEdit(ctx, checker, ordinal, "resync", editsTemplate); prediction.Support != Supported {
 		return prediction, false
 	}
-	switch plan, err := restorejob.Check(ctx, checker.Clients, checker.Units, ordinal); {
+	switch plan, err := restorejob.PlanWithDefaults(ctx, checker.Clients, checker.NodeStates, ordinal); {
 	case errors.Is(err, restorejob.ErrNeedsFlag):
-		return verdictOf(Yes, err), true
-	case fault.Is(err, fault.Refused), fault.Is(err, fault.Config):
-		return verdictOf(No, err), false
+		return predictionOf(Supported, err), true
+	case fault.HasCode(err, fault.Refused), fault.HasCode(err, fault.Config):
+		return predictionOf(Unsupported, err), false
 	case err != nil:
-		return verdictOf(Unknown, err), false
+		return predictionOf(Unknown, err), false
 	default:
-		return verdictOf(Yes, plan.Risk), plan.Home != ""
+		return predictionOf(Supported, plan.VolumeWarning), plan.Home != ""
 	}
 }
 
-func edit(ctx context.Context, checker restartcheck.Checker, ordinal int, operation string, editsTemplate bool) Verdict {
-	if err := cmp.Or(adapters.RefuseUnknownApplication(checker.Network.Spec.Chain, operation),
-		checker.Units.Order.RefuseEdit(ordinal)); err != nil {
-		return verdictOf(No, err)
+func predictWorkloadEdit(ctx context.Context, checker restartcheck.Checker, ordinal int, operation string, editsTemplate bool) Prediction {
+	if err := cmp.Or(adapters.RequireKnownApplication(checker.Network.Spec.Chain, operation),
+		checker.NodeStates.Layout.RequirePodTemplate(ordinal)); err != nil {
+		return predictionOf(Unsupported, err)
 	}
-	return restart(ctx, checker, restartcheck.Restart{Ordinal: ordinal,
-		Revision: checker.Units.Each[ordinal].Template, Edits: editsTemplate})
+	return predictRestart(ctx, checker, restartcheck.Restart{Ordinal: ordinal,
+		Revision: checker.NodeStates.ByOrdinal[ordinal].TemplateRevision, EditsWorkload: editsTemplate})
 }
 
-func restart(ctx context.Context, checker restartcheck.Checker, request restartcheck.Restart) Verdict {
-	request.Skip = []restartcheck.Name{restartcheck.Scheduling}
-	switch err := checker.Refuse(ctx, request); {
+func predictRestart(ctx context.Context, checker restartcheck.Checker, request restartcheck.Restart) Prediction {
+	request.SkippedChecks = []restartcheck.CheckName{restartcheck.SchedulingCheck}
+	switch err := checker.RequireRestartable(ctx, request); {
 	case err == nil:
-		return Verdict{Answer: Yes}
-	case fault.Is(err, fault.Refused):
-		return verdictOf(No, err)
+		return Prediction{Support: Supported}
+	case fault.HasCode(err, fault.Refused):
+		return predictionOf(Unsupported, err)
 	default:
-		return verdictOf(Unknown, err)
+		return predictionOf(Unknown, err)
 	}
 }
 
-func verdictOf(support Answer, err error) Verdict {
+func predictionOf(support Support, err error) Prediction {
 	if err == nil {
-		return Verdict{Answer: support}
+		return Prediction{Support: support}
 	}
 	report := fault.Describe(err)
 	reason := report.Summary
 	switch {
 	case report.Cause == "":
-	case support == No: // the summary would only repeat that the operation is unsupported
+	case support == Unsupported: // the summary would only repeat that the operation is unsupported
 		reason = report.Cause
 	default:
 		reason += ": " + report.Cause
 	}
-	return Verdict{support, reason, report.Advice()}
+	return Prediction{support, reason, report.Advice()}
 }

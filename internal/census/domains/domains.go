@@ -20,28 +20,28 @@ import (
 var Kinds = []v1alpha1.DomainKind{v1alpha1.DomainNode, v1alpha1.DomainZone, v1alpha1.DomainCluster}
 
 // Validator is one of the network's validators that has voting power, with its location.
-type Holder struct {
+type Validator struct {
 	Name string
 	Location
-	Power int64
-	Signs bool
+	Power     int64
+	IsSigning bool
 }
 
 // Placement is the voting power of a consensus set, with the locations of this network's validators.
-type Set struct {
+type Placement struct {
 	// Power is the total of the whole consensus set, including external validators.
-	Power   quorum.Power
-	Holders []Holder
+	Power      quorum.Power
+	Validators []Validator
 }
 
 // LossOutcome is what the loss of a domain does to the chain.
-type Outcome string
+type LossOutcome string
 
 // The outcomes.
 const (
-	Continues Outcome = "continues"
-	Halts     Outcome = "halts"
-	Unknown   Outcome = "unknown"
+	ChainContinues LossOutcome = "continues"
+	ChainHalts     LossOutcome = "halts"
+	OutcomeUnknown LossOutcome = "unknown"
 )
 
 // Domain is the voting power in one Kubernetes node, zone or cluster.
@@ -50,17 +50,17 @@ type Domain struct {
 	Validators []string `json:"validators,omitempty"`
 	Power      int64    `json:"power"`
 	// Live is the part of Power that signs.
-	Live   int64   `json:"live"`
-	IfLost Outcome `json:"ifLost,omitempty"`
+	Live   int64       `json:"live"`
+	IfLost LossOutcome `json:"ifLost,omitempty"`
 }
 
 // Distribution is the distribution of the voting power over the domains of one kind.
-type Spread struct {
+type Distribution struct {
 	Kind  v1alpha1.DomainKind `json:"kind"`
 	Total int64               `json:"total"`
 	Live  int64               `json:"live"`
 	// IfLost is the worst outcome of losing any one domain.
-	IfLost Outcome `json:"ifLost"`
+	IfLost LossOutcome `json:"ifLost"`
 	// Domains are sorted by live power, the largest first. Omitted counts the domains that LimitedTo has left out.
 	Domains []Domain `json:"domains"`
 	Omitted int      `json:"omitted,omitempty"`
@@ -71,12 +71,12 @@ type Spread struct {
 
 // Distributions returns one Distribution for each kind of domain; none if no validator has a location. For a
 // single-cluster network it omits the distribution over clusters, unless the caller lists that kind as required.
-func (pl Set) Spreads(required ...v1alpha1.DomainKind) (all []Spread) {
-	if !slices.ContainsFunc(pl.Holders, func(validator Holder) bool { return validator.Node != "" || validator.Cluster != "" }) {
+func (pl Placement) Distributions(required ...v1alpha1.DomainKind) (all []Distribution) {
+	if !slices.ContainsFunc(pl.Validators, func(validator Validator) bool { return validator.Node != "" || validator.Cluster != "" }) {
 		return nil
 	}
 	for _, kind := range Kinds {
-		if distribution := pl.By(kind); kind != v1alpha1.DomainCluster || distribution.Located() || slices.Contains(required, kind) {
+		if distribution := pl.DistributionBy(kind); kind != v1alpha1.DomainCluster || distribution.HasKnownDomains() || slices.Contains(required, kind) {
 			all = append(all, distribution)
 		}
 	}
@@ -84,12 +84,12 @@ func (pl Set) Spreads(required ...v1alpha1.DomainKind) (all []Spread) {
 }
 
 // DistributionBy sums the voting power by the domains of a kind.
-func (pl Set) By(kind v1alpha1.DomainKind) Spread {
-	result := Spread{Kind: kind, Total: pl.Power.Total, Live: pl.Power.Live, External: pl.Power.Total}
+func (pl Placement) DistributionBy(kind v1alpha1.DomainKind) Distribution {
+	result := Distribution{Kind: kind, Total: pl.Power.Total, Live: pl.Power.Live, External: pl.Power.Total}
 	indexByName := map[string]int{}
-	for _, validator := range pl.Holders {
+	for _, validator := range pl.Validators {
 		domain := &result.Unlocated
-		if name := validator.In(kind); name != "" {
+		if name := validator.DomainName(kind); name != "" {
 			if _, seen := indexByName[name]; !seen {
 				indexByName[name], result.Domains = len(result.Domains), append(result.Domains, Domain{Name: name})
 			}
@@ -97,7 +97,7 @@ func (pl Set) By(kind v1alpha1.DomainKind) Spread {
 		}
 		domain.Validators, domain.Power = append(domain.Validators, validator.Name), domain.Power+validator.Power
 		result.External -= validator.Power
-		if validator.Signs {
+		if validator.IsSigning {
 			domain.Live += validator.Power
 		}
 	}
@@ -105,29 +105,29 @@ func (pl Set) By(kind v1alpha1.DomainKind) Spread {
 		return cmp.Or(cmp.Compare(b.Live, a.Live), cmp.Compare(b.Power, a.Power), cmp.Compare(a.Name, b.Name))
 	})
 	for i := range result.Domains {
-		result.Domains[i].IfLost = result.without(result.Domains[i].Live)
+		result.Domains[i].IfLost = result.outcomeOfLosing(result.Domains[i].Live)
 	}
-	result.IfLost = result.without(result.Heaviest().Live)
+	result.IfLost = result.outcomeOfLosing(result.LargestDomain().Live)
 	return result
 }
 
 // outcomeOfLosing returns the outcome of losing a domain with the given live power. Any validator with an unknown location
 // may be in that domain.
-func (dist Spread) without(live int64) Outcome {
+func (dist Distribution) outcomeOfLosing(live int64) LossOutcome {
 	switch power := (quorum.Power{Total: dist.Total, Live: dist.Live}); {
 	case !power.MayStop(live):
-		return Halts
+		return ChainHalts
 	case !power.MayStop(live + dist.Unlocated.Live):
-		return Unknown
+		return OutcomeUnknown
 	}
-	return Continues
+	return ChainContinues
 }
 
 // HasKnownDomains reports whether the domain of at least one validator is known. Many clusters have no zones.
-func (dist Spread) Located() bool { return len(dist.Domains) > 0 }
+func (dist Distribution) HasKnownDomains() bool { return len(dist.Domains) > 0 }
 
 // LargestDomain returns the domain with the most live power; the zero value if there is none.
-func (dist Spread) Heaviest() Domain {
+func (dist Distribution) LargestDomain() Domain {
 	if len(dist.Domains) == 0 {
 		return Domain{}
 	}
@@ -135,7 +135,7 @@ func (dist Spread) Heaviest() Domain {
 }
 
 // LimitedTo returns a copy of the distribution with only the maxDomains largest domains.
-func (dist Spread) Largest(maxDomains int) Spread {
+func (dist Distribution) LimitedTo(maxDomains int) Distribution {
 	if len(dist.Domains) > maxDomains {
 		dist.Domains, dist.Omitted = dist.Domains[:maxDomains], dist.Omitted+len(dist.Domains)-maxDomains
 	}
@@ -143,7 +143,7 @@ func (dist Spread) Largest(maxDomains int) Spread {
 }
 
 // KindName names a kind of domain in a sentence, where "node" alone would be a chain node.
-func Noun(kind v1alpha1.DomainKind) string {
+func KindName(kind v1alpha1.DomainKind) string {
 	if kind == v1alpha1.DomainNode {
 		return "Kubernetes node"
 	}
@@ -152,24 +152,24 @@ func Noun(kind v1alpha1.DomainKind) string {
 
 // DescribeRisk describes which domain's loss would halt the chain, with the voting power. Call it before LimitedTo,
 // which omits domains.
-func (dist Spread) Verdict() string {
+func (dist Distribution) DescribeRisk() string {
 	var fatalDomains []string
 	for _, domain := range dist.Domains {
-		if domain.IfLost == Halts {
+		if domain.IfLost == ChainHalts {
 			fatalDomains = append(fatalDomains, domain.Name)
 		}
 	}
-	noun, largest := Noun(dist.Kind), dist.Heaviest()
+	noun, largest := KindName(dist.Kind), dist.LargestDomain()
 	numbers := fmt.Sprintf("%d of %d voting power would sign, and more than %d is required", dist.Live-largest.Live, dist.Total, 2*dist.Total/3)
 	switch {
-	case !(quorum.Power{Total: dist.Total, Live: dist.Live}).OK():
+	case !(quorum.Power{Total: dist.Total, Live: dist.Live}).HasQuorum():
 		return "the chain has no quorum even without such a loss"
 	case len(fatalDomains) == 1:
 		return fmt.Sprintf("losing %s %s would halt the chain: %s", noun, largest.Name, numbers)
 	case len(fatalDomains) > 1:
-		return fmt.Sprintf("losing %s %s would halt the chain: without %s, %s", noun, fault.Alternatives(fatalDomains), largest.Name, numbers)
-	case dist.IfLost == Unknown:
-		return fmt.Sprintf("the %s of %s is unknown, and so is the effect of losing one", noun, fault.Names(dist.Unlocated.Validators))
+		return fmt.Sprintf("losing %s %s would halt the chain: without %s, %s", noun, fault.JoinAlternatives(fatalDomains), largest.Name, numbers)
+	case dist.IfLost == OutcomeUnknown:
+		return fmt.Sprintf("the %s of %s is unknown, and so is the effect of losing one", noun, fault.JoinNames(dist.Unlocated.Validators))
 	case dist.External > 0:
 		return fmt.Sprintf("the chain survives the loss of any one %s, if no external validator is in it", noun)
 	}

@@ -17,7 +17,7 @@ import (
 type Location struct{ Node, Zone, Cluster string }
 
 // DomainName returns the name of the location's Kubernetes node, zone or cluster, depending on the kind.
-func (l Location) In(kind v1alpha1.DomainKind) string {
+func (l Location) DomainName(kind v1alpha1.DomainKind) string {
 	switch kind {
 	case v1alpha1.DomainCluster:
 		return l.Cluster
@@ -30,7 +30,7 @@ func (l Location) In(kind v1alpha1.DomainKind) string {
 
 // kubernetesNodeOf returns the name of a pod's Kubernetes node. In a network that spans several clusters, the name is
 // prefixed with the cluster, because two clusters may use the same node name.
-func nodeOf(pod *corev1.Pod) string {
+func kubernetesNodeOf(pod *corev1.Pod) string {
 	if cluster := kube.ClusterOf(pod); cluster != "" && pod.Spec.NodeName != "" {
 		return cluster + "/" + pod.Spec.NodeName
 	}
@@ -45,7 +45,7 @@ type Zones map[string]string
 func ZonesOf(pods map[int]*corev1.Pod) Zones {
 	zones, contradicted := Zones{}, map[string]bool{}
 	for _, pod := range pods {
-		node, zone := nodeOf(pod), pod.Labels[corev1.LabelTopologyZone]
+		node, zone := kubernetesNodeOf(pod), pod.Labels[corev1.LabelTopologyZone]
 		switch {
 		case node == "" || zone == "" || contradicted[node]:
 		case zones[node] != "" && zones[node] != zone: // the Node was relabeled, or a pod template is wrong
@@ -63,7 +63,7 @@ func (z Zones) Locate(pod *corev1.Pod) Location {
 	if pod == nil {
 		return Location{}
 	}
-	return Location{Node: nodeOf(pod), Zone: z[nodeOf(pod)], Cluster: kube.ClusterOf(pod)}
+	return Location{Node: kubernetesNodeOf(pod), Zone: z[kubernetesNodeOf(pod)], Cluster: kube.ClusterOf(pod)}
 }
 
 // zoneCacheTTL is how long a NodeReader caches zones and Forbidden responses.
@@ -72,34 +72,34 @@ const zoneCacheTTL = 10 * time.Minute
 // NodeReader reads zones from Node objects, for pods without a zone label. The zero value is ready to use. It is
 // not safe for concurrent use.
 type NodeReader struct {
-	since  time.Time
-	read   Zones           // with an empty zone for a Node that has none
-	denied map[string]bool // by cluster
+	cacheCreated time.Time
+	cachedZones  Zones           // with an empty zone for a Node that has none
+	denied       map[string]bool // by cluster
 }
 
 // Zones returns the zones of the pods' Kubernetes nodes. A Node that cannot be read is left out,
 // because the permission is optional.
 func (r *NodeReader) Zones(ctx context.Context, clients *kube.Clients, pods map[int]*corev1.Pod) Zones {
-	if time.Since(r.since) > zoneCacheTTL {
-		*r = NodeReader{since: time.Now(), read: Zones{}, denied: map[string]bool{}}
+	if time.Since(r.cacheCreated) > zoneCacheTTL {
+		*r = NodeReader{cacheCreated: time.Now(), cachedZones: Zones{}, denied: map[string]bool{}}
 	}
 	zones, failed := ZonesOf(pods), map[string]bool{}
 	for _, pod := range pods {
-		name, cluster := nodeOf(pod), kube.ClusterOf(pod)
+		name, cluster := kubernetesNodeOf(pod), kube.ClusterOf(pod)
 		if name == "" || zones[name] != "" {
 			continue
 		}
-		if _, known := r.read[name]; !known && !r.denied[cluster] && !failed[cluster] {
-			switch node, err := clients.Of(pod).Kube.CoreV1().Nodes().Get(ctx, pod.Spec.NodeName, metav1.GetOptions{}); {
+		if _, known := r.cachedZones[name]; !known && !r.denied[cluster] && !failed[cluster] {
+			switch node, err := clients.ForPod(pod).Kube.CoreV1().Nodes().Get(ctx, pod.Spec.NodeName, metav1.GetOptions{}); {
 			case err == nil:
-				r.read[name] = node.Labels[corev1.LabelTopologyZone]
+				r.cachedZones[name] = node.Labels[corev1.LabelTopologyZone]
 			case apierrors.IsNotFound(err):
-				r.read[name] = ""
+				r.cachedZones[name] = ""
 			default: // further requests to this cluster would fail too
 				r.denied[cluster], failed[cluster] = apierrors.IsForbidden(err), true
 			}
 		}
-		if zone := r.read[name]; zone != "" {
+		if zone := r.cachedZones[name]; zone != "" {
 			zones[name] = zone
 		}
 	}

@@ -81,8 +81,8 @@ func TestNodesOfOneNameAreReadFromTheirOwnClusters(t *testing.T) {
 		clients, err := kube.New(&rest.Config{Host: fakeAPI.URL}, "test")
 		require.NoError(t, err)
 		members[cluster], pods[i] = clients, podOn("worker", "")
-		kube.Mark(pods[i], cluster)
+		kube.SetPodCluster(pods[i], cluster)
 	}
-	own := &kube.Clients{Members: func() (map[string]*kube.Clients, error) { return members, nil }}
+	own := &kube.Clients{MemberClusters: func() (map[string]*kube.Clients, error) { return members, nil }}
 	require.Equal(t, domains.Zones{"a/worker": "zone-a", "b/worker": "zone-b"}, new(domains.NodeReader).Zones(t.Context(), own, pods))
 }

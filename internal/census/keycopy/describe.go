@@ -14,16 +14,16 @@ import (
 // not hold it. A pod that mounts such a Secret could double-sign.
 
 // RemovalAdvice explains to the user how to remove a Copy.
-const Remedy = "remove the private key from that Secret and from its manifest, and delete any pod that has loaded it (docs/guides/move-a-key.md#if-the-key-returns)"
+const RemovalAdvice = "remove the private key from that Secret and from its manifest, and delete any pod that has loaded it (docs/guides/move-a-key.md#if-the-key-returns)"
 
 // Describe states where the copy is, and where the key belongs.
 func (c Copy) Describe(vnet *v1alpha1.ValidatorNetwork) string {
-	layout, holder := roster.OrderOf(vnet), "a remote signer"
+	layout, holder := roster.LayoutOf(vnet), "a remote signer"
 	if homeCluster := layout.Cluster(c.Ordinal); homeCluster != c.Cluster {
 		holder = "cluster " + homeCluster
-	} else if slices.Contains(census.Elsewhere(vnet), c.Ordinal) {
+	} else if slices.Contains(census.ValidatorsWithMovedKey(vnet), c.Ordinal) {
 		holder = "another network"
 	}
 	return fmt.Sprintf("the private consensus key of %s belongs to %s, but Secret %s%s holds it, so a pod could double-sign",
-		layout.Title(c.Ordinal), holder, c.Secret, kube.InCluster(c.Cluster))
+		layout.DisplayName(c.Ordinal), holder, c.Secret, kube.ClusterSuffix(c.Cluster))
 }

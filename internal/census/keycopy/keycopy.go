@@ -43,31 +43,31 @@ type Copy struct {
 type Result struct {
 	Copies []Copy
 	// ReadErrors has an error for each Secret or cluster that could not be read, and so may hold another copy.
-	Unread []error
+	ReadErrors []error
 	// PermissionErrors has an error for each Secret that a workload references, but that the network's Role does not allow
 	// reading.
-	Denied []error
+	PermissionErrors []error
 	// SecretsWithoutKey has, by ordinal, each validator's own Secret that was read and lacks the private key.
-	Keyless map[int]*corev1.Secret
+	SecretsWithoutKey map[int]*corev1.Secret
 }
 
 func merge(parts []Result) (merged Result) {
-	merged.Keyless = map[int]*corev1.Secret{}
+	merged.SecretsWithoutKey = map[int]*corev1.Secret{}
 	for _, part := range parts {
-		maps.Copy(merged.Keyless, part.Keyless)
+		maps.Copy(merged.SecretsWithoutKey, part.SecretsWithoutKey)
 		merged.Copies = append(merged.Copies, part.Copies...)
-		merged.Unread = append(merged.Unread, part.Unread...)
-		merged.Denied = append(merged.Denied, part.Denied...)
+		merged.ReadErrors = append(merged.ReadErrors, part.ReadErrors...)
+		merged.PermissionErrors = append(merged.PermissionErrors, part.PermissionErrors...)
 	}
 	return merged
 }
 
 // Locations lists where private keys must be absent. It maps a cluster and a validator's ordinal to the consensus
 // address of the key.
-type Places map[string]map[int]string
+type Locations map[string]map[int]string
 
 // Add records that a validator's private key must be absent from a cluster.
-func (p Places) Add(cluster string, ordinal int, address string) {
+func (p Locations) Add(cluster string, ordinal int, address string) {
 	if p[cluster] == nil {
 		p[cluster] = map[int]string{}
 	}
@@ -77,11 +77,11 @@ func (p Places) Add(cluster string, ordinal int, address string) {
 // ForbiddenLocations returns where private keys must be absent, according to the validators in status.roster. A key
 // must be absent from its validator's own Secret once a remote signer or another network has it. It must also be
 // absent from every cluster that does not run the validator.
-func Forbidden(vnet *v1alpha1.ValidatorNetwork) Places {
-	layout, locations := roster.OrderOf(vnet), Places{}
+func ForbiddenLocations(vnet *v1alpha1.ValidatorNetwork) Locations {
+	layout, locations := roster.LayoutOf(vnet), Locations{}
 	for _, entry := range vnet.Status.Roster {
 		ordinal, pending, state := int(entry.Ordinal), entry.Transition, chain.Status(entry.State)
-		if entry.Address == "" || !state.Eligible() && state != chain.Moved {
+		if entry.Address == "" || !state.IsEligible() && state != chain.Moved {
 			continue
 		}
 		keyIsMovingBack := pending != nil && pending.ToKey == entry.Address && !pending.RemoteSigner
@@ -89,7 +89,7 @@ func Forbidden(vnet *v1alpha1.ValidatorNetwork) Places {
 			locations.Add(layout.Cluster(ordinal), ordinal, entry.Address)
 		}
 		// A key that has moved to another network may legitimately be in one of these clusters.
-		if !layout.Spread() || vnet.Spec.Clusters == nil || state == chain.Moved {
+		if !layout.IsMultiCluster() || vnet.Spec.Clusters == nil || state == chain.Moved {
 			continue
 		}
 		for _, cluster := range vnet.Spec.Clusters.Names {
@@ -106,66 +106,66 @@ func Forbidden(vnet *v1alpha1.ValidatorNetwork) Places {
 // also reads the Secrets that a StatefulSet with the validator's name references.
 type Search struct {
 	Clients *kube.Clients
-	Order   roster.Order
+	Order   roster.Layout
 	// SkipWithoutStatefulSet skips a validator in the other clusters that have no StatefulSet for it. This saves most
 	// requests.
-	OnlyInstalled bool
+	SkipWithoutStatefulSet bool
 }
 
 // FindCopies searches the given locations, and returns the copies that it finds.
-func (s Search) In(ctx context.Context, locations Places) Result {
+func (s Search) FindCopies(ctx context.Context, locations Locations) Result {
 	if len(locations) == 0 {
 		return Result{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
 	return merge(concurrent.Map(slices.Sorted(maps.Keys(locations)), len(locations), func(cluster string) Result {
-		return s.inCluster(ctx, cluster, locations[cluster])
+		return s.findInCluster(ctx, cluster, locations[cluster])
 	}))
 }
 
-func (s Search) inCluster(ctx context.Context, cluster string, addresses map[int]string) Result {
-	clients, ordinals := s.Clients.In(cluster), slices.Sorted(maps.Keys(addresses))
-	isKeySecret, err := s.secrets(ctx, cluster, ordinals)
+func (s Search) findInCluster(ctx context.Context, cluster string, addresses map[int]string) Result {
+	clients, ordinals := s.Clients.ForCluster(cluster), slices.Sorted(maps.Keys(addresses))
+	isKeySecret, err := s.secretsToRead(ctx, cluster, ordinals)
 	found := merge(concurrent.Map(slices.Sorted(maps.Keys(isKeySecret)), concurrentReads, func(name string) (result Result) {
 		secret, err := clients.Kube.CoreV1().Secrets(clients.Namespace).Get(ctx, name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
 			return result
 		}
 		if err != nil {
-			failure := []error{fmt.Errorf("read Secret %s%s: %w", name, kube.InCluster(cluster), err)}
+			failure := []error{fmt.Errorf("read Secret %s%s: %w", name, kube.ClusterSuffix(cluster), err)}
 			if apierrors.IsForbidden(err) && !isKeySecret[name] {
-				return Result{Denied: failure}
+				return Result{PermissionErrors: failure}
 			}
-			return Result{Unread: failure}
+			return Result{ReadErrors: failure}
 		}
-		result.Keyless = map[int]*corev1.Secret{}
+		result.SecretsWithoutKey = map[int]*corev1.Secret{}
 		for _, ordinal := range ordinals {
-			if entry := keys.PrivateEntry(secret.Data, addresses[ordinal]); entry != "" {
+			if entry := keys.FindPrivateKeyEntry(secret.Data, addresses[ordinal]); entry != "" {
 				result.Copies = append(result.Copies, Copy{Ordinal: ordinal, Cluster: cluster, Secret: name, Entry: entry})
-			} else if s.Order.Cluster(ordinal) == cluster && s.Order.Secret(ordinal) == name {
-				result.Keyless[ordinal] = secret
+			} else if s.Order.Cluster(ordinal) == cluster && s.Order.SecretName(ordinal) == name {
+				result.SecretsWithoutKey[ordinal] = secret
 			}
 		}
 		return result
 	}))
 	if err != nil {
-		found.Unread = append(found.Unread, fmt.Errorf("cluster %s: %w", cluster, err))
+		found.ReadErrors = append(found.ReadErrors, fmt.Errorf("cluster %s: %w", cluster, err))
 	}
 	return found
 }
 
 // secretsToRead returns the names of the Secrets to read, and whether each is a key Secret of the network. After an
 // error, the result may be incomplete.
-func (s Search) secrets(ctx context.Context, cluster string, ordinals []int) (isKeySecret map[string]bool, err error) {
+func (s Search) secretsToRead(ctx context.Context, cluster string, ordinals []int) (isKeySecret map[string]bool, err error) {
 	runsInOtherCluster := func(ordinal int) bool { return s.Order.Cluster(ordinal) != cluster }
 	var referenced map[string][]string
 	if slices.ContainsFunc(ordinals, runsInOtherCluster) {
-		referenced, err = workload.SecretsBySet(ctx, s.Clients.In(cluster))
+		referenced, err = workload.SecretsByStatefulSet(ctx, s.Clients.ForCluster(cluster))
 	}
 	isKeySecret = map[string]bool{}
 	for _, ordinal := range ordinals {
-		names, hasStatefulSet := referenced[s.Order.StatefulSet(ordinal)]
+		names, hasStatefulSet := referenced[s.Order.StatefulSetName(ordinal)]
 		for _, name := range names {
 			// Pods that run the wrapper rollcall-node also reference a Secret with snapshot URLs. Skip that Secret,
 			// because Rollcall's workflows have no permission to read it.
@@ -173,9 +173,9 @@ func (s Search) secrets(ctx context.Context, cluster string, ordinals []int) (is
 				isKeySecret[name] = false
 			}
 		}
-		shouldSearch := hasStatefulSet || !runsInOtherCluster(ordinal) || !s.OnlyInstalled
+		shouldSearch := hasStatefulSet || !runsInOtherCluster(ordinal) || !s.SkipWithoutStatefulSet
 		if s.Order.PublicKey(ordinal) == nil && shouldSearch {
-			isKeySecret[s.Order.Secret(ordinal)] = true
+			isKeySecret[s.Order.SecretName(ordinal)] = true
 		}
 	}
 	return isKeySecret, err

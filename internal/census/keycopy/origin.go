@@ -22,22 +22,22 @@ const RemovedAnnotation = "rollcall.dev/key-removed-at-origin"
 
 // CheckKeyRemovedAtOrigin returns a fault.Refused if a validator's private key was removed from its Secret, but not by
 // the tool that deploys that Secret.
-func RefuseRestorable(vnet *v1alpha1.ValidatorNetwork, ordinal int, secret *corev1.Secret) error {
-	layout, tool := roster.OrderOf(vnet), fieldmanager.Deployer(secret)
-	privateEntry, publicEntry := layout.ConsensusEntry(ordinal), layout.Expand(vnet.Spec.Keys.PublicEntry, ordinal)
+func CheckKeyRemovedAtOrigin(vnet *v1alpha1.ValidatorNetwork, ordinal int, secret *corev1.Secret) error {
+	layout, tool := roster.LayoutOf(vnet), fieldmanager.SecretDeployer(secret)
+	privateEntry, publicEntry := layout.ConsensusKeyEntry(ordinal), layout.ExpandPlaceholders(vnet.Spec.Keys.PublicEntry, ordinal)
 	// A removed entry has no field manager. The public key entry that replaces it therefore shows who made the
 	// change.
-	removedAtOrigin := fieldmanager.Deployed(secret, publicEntry) && !fieldmanager.Deployed(secret, privateEntry)
+	removedAtOrigin := fieldmanager.SourceHasEntry(secret, publicEntry) && !fieldmanager.SourceHasEntry(secret, privateEntry)
 	if _, holdsOtherKey := secret.Data[privateEntry]; holdsOtherKey {
-		removedAtOrigin = fieldmanager.Wrote(secret, privateEntry)
+		removedAtOrigin = fieldmanager.DeployerWroteEntry(secret, privateEntry)
 	}
 	if tool == "" || removedAtOrigin || secret.Annotations[RemovedAnnotation] == layout.Name(ordinal) {
 		return nil
 	}
 	confirmCommand := remedy.Kubectl("annotate --overwrite secret %s %s=%s",
-		secret.Name, RemovedAnnotation, layout.Name(ordinal)).In(secret.Namespace).InCluster(layout.Cluster(ordinal))
-	return fault.New(fault.Refused, "%s would restore the private key of %s, which could then double-sign", tool, layout.Title(ordinal)).
-		Because("Secret %s%s was changed manually, and not by the tool that deploys it", secret.Name, kube.InCluster(layout.Cluster(ordinal))).
-		Hint("replace %s with %s in the Secret's origin (Git, Helm values or a secret store), deploy that, and %s; if the origin no longer has the key, confirm that: %s",
-			privateEntry, publicEntry, remedy.CommandAgain, confirmCommand)
+		secret.Name, RemovedAnnotation, layout.Name(ordinal)).InNamespace(secret.Namespace).InCluster(layout.Cluster(ordinal))
+	return fault.New(fault.Refused, "%s would restore the private key of %s, which could then double-sign", tool, layout.DisplayName(ordinal)).
+		Because("Secret %s%s was changed manually, and not by the tool that deploys it", secret.Name, kube.ClusterSuffix(layout.Cluster(ordinal))).
+		WithAdvice("replace %s with %s in the Secret's origin (Git, Helm values or a secret store), deploy that, and %s; if the origin no longer has the key, confirm that: %s",
+			privateEntry, publicEntry, remedy.RunCommandAgain, confirmCommand)
 }

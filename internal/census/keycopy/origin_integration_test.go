@@ -93,7 +93,7 @@ func TestWhichEditAToolWouldUndo(t *testing.T) {
 			for i, w := range c.writes {
 				secret = w.send(t, site, i == 0)
 			}
-			err := keycopy.RefuseRestorable(n, 0, secret)
+			err := keycopy.CheckKeyRemovedAtOrigin(n, 0, secret)
 			if c.tool == "" {
 				require.NoError(t, err)
 				return

@@ -22,16 +22,16 @@ const (
 )
 
 // isLagging reports whether a node is far behind a node to which it is connected.
-func (m Mesh) lags(ordinal int, neighbors []int) bool {
+func (m Mesh) isLagging(ordinal int, neighbors []int) bool {
 	head := m[ordinal].Head
-	return head != chain.Head{} && !m[ordinal].willSync &&
+	return head != chain.LatestBlock{} && !m[ordinal].willSync &&
 		!control.Disabled("lagging-relay") && slices.ContainsFunc(neighbors, func(o int) bool {
 		return m[o].Head.Height > head.Height+lagBlocks && m[o].Head.Time.Sub(head.Time) > lagTime
 	})
 }
 
 // AssumingAllSynced returns the mesh as it will be when the syncing nodes have caught up.
-func (m Mesh) OnceSynced() Mesh {
+func (m Mesh) AssumingAllSynced() Mesh {
 	synced := maps.Clone(m)
 	for ordinal, n := range m {
 		if n.Head.CatchingUp {

@@ -13,9 +13,9 @@ import (
 
 // Node is a chain node of the network that has reported its connections.
 type Node struct {
-	chain.Links
+	chain.PeerConnections
 	// HasUnidentifiedPeers is true if the node reports a number of peers, but not who they are.
-	Unlisted bool
+	HasUnidentifiedPeers bool
 	// willSync is true if the node is assumed to catch up, so that it counts as relaying votes although it lags.
 	willSync bool
 }
@@ -28,7 +28,7 @@ type Mesh map[int]Node
 type Group struct {
 	Ordinals []int // ascending
 	// HasOutsidePeer is true if the group has a peer that is not in the mesh.
-	Outside bool
+	HasOutsidePeer bool
 }
 
 // Assumption selects how nodes outside the network are assumed to be connected.
@@ -38,18 +38,18 @@ type Assumption bool
 const (
 	// ReportedConnectionsOnly assumes no connection between outside nodes. An outside node links only the nodes that
 	// list it as a peer.
-	Reported Assumption = false
+	ReportedConnectionsOnly Assumption = false
 	// OutsideConnected assumes that all outside nodes reach each other.
 	OutsideConnected Assumption = true
 )
 
 // ConnectedGroups returns the connected components of the mesh, as if the given nodes were stopped. The groups are
 // sorted by their lowest ordinals. A node that lags far behind its peers relays no votes, and is in no group.
-func (m Mesh) Groups(assume Assumption, stopped ...int) (groups []Group) {
-	ordinals, ordinalByID := slices.Sorted(maps.Keys(m)), m.index()
+func (m Mesh) ConnectedGroups(assume Assumption, stopped ...int) (groups []Group) {
+	ordinals, ordinalByID := slices.Sorted(maps.Keys(m)), m.ordinalsByNodeID()
 	nodesByOutsidePeer := map[string][]int{} // for each outside node's ID, the nodes that list it as a peer
 	for _, o := range ordinals {
-		for _, id := range m.outside(o, ordinalByID, assume) {
+		for _, id := range m.outsidePeerIDs(o, ordinalByID, assume) {
 			nodesByOutsidePeer[id] = append(nodesByOutsidePeer[id], o)
 		}
 	}
@@ -66,12 +66,12 @@ func (m Mesh) Groups(assume Assumption, stopped ...int) (groups []Group) {
 			}
 			neighbors := m.neighbors(o, ordinalByID)
 			seen[o] = true
-			if m.lags(o, neighbors) {
+			if m.isLagging(o, neighbors) {
 				continue
 			}
 			group.Ordinals, queue = append(group.Ordinals, o), append(queue, neighbors...)
-			for _, id := range m.outside(o, ordinalByID, assume) {
-				group.Outside, queue = true, append(queue, nodesByOutsidePeer[id]...)
+			for _, id := range m.outsidePeerIDs(o, ordinalByID, assume) {
+				group.HasOutsidePeer, queue = true, append(queue, nodesByOutsidePeer[id]...)
 				delete(nodesByOutsidePeer, id)
 			}
 		}
@@ -84,8 +84,8 @@ func (m Mesh) Groups(assume Assumption, stopped ...int) (groups []Group) {
 }
 
 // WithoutOutsidePeers returns a copy of the mesh in which each node lists only the peers that are in the mesh too.
-func (m Mesh) Identified() Mesh {
-	index, result := m.index(), make(Mesh, len(m))
+func (m Mesh) WithoutOutsidePeers() Mesh {
+	index, result := m.ordinalsByNodeID(), make(Mesh, len(m))
 	for ordinal, node := range m {
 		node.Peers = slices.DeleteFunc(slices.Clone(node.Peers), func(p chain.Peer) bool {
 			_, inMesh := index[p.ID]
@@ -97,7 +97,7 @@ func (m Mesh) Identified() Mesh {
 }
 
 // ordinalsByNodeID returns the ordinals by node ID.
-func (m Mesh) index() map[string]int {
+func (m Mesh) ordinalsByNodeID() map[string]int {
 	index := make(map[string]int, len(m))
 	for _, ordinal := range slices.Sorted(maps.Keys(m)) {
 		if id := m[ordinal].ID; id != "" {
@@ -111,7 +111,7 @@ func (m Mesh) index() map[string]int {
 // keeps listing a peer for a while after that peer's pod was lost.
 func (m Mesh) neighbors(ordinal int, ordinalByID map[string]int) (neighbors []int) {
 	for _, p := range m[ordinal].Peers {
-		if other, inMesh := ordinalByID[p.ID]; inMesh && m[other].lists(m[ordinal].ID) {
+		if other, inMesh := ordinalByID[p.ID]; inMesh && m[other].hasPeer(m[ordinal].ID) {
 			neighbors = append(neighbors, other)
 		}
 	}
@@ -120,36 +120,36 @@ func (m Mesh) neighbors(ordinal int, ordinalByID map[string]int) (neighbors []in
 
 // outsidePeerIDs returns the IDs of a node's peers outside the mesh. Peers that are assumed to be connected to each other
 // share the empty ID.
-func (m Mesh) outside(ordinal int, ordinalByID map[string]int, assume Assumption) (ids []string) {
+func (m Mesh) outsidePeerIDs(ordinal int, ordinalByID map[string]int, assume Assumption) (ids []string) {
 	for _, p := range m[ordinal].Peers {
 		if _, inMesh := ordinalByID[p.ID]; !inMesh {
 			ids = append(ids, p.ID)
 		}
 	}
-	if m[ordinal].Unlisted || len(ids) > 0 && assume == OutsideConnected {
+	if m[ordinal].HasUnidentifiedPeers || len(ids) > 0 && assume == OutsideConnected {
 		return []string{""}
 	}
 	return ids
 }
 
-func (n Node) lists(id string) bool {
+func (n Node) hasPeer(id string) bool {
 	return slices.ContainsFunc(n.Peers, func(p chain.Peer) bool { return p.ID == id })
 }
 
 // StaleConnection is a connection that only one of its two ends reports.
-type Stale struct {
-	Holder int    // the ordinal of the node that reports it
-	IP     string // the address of the other end
+type StaleConnection struct {
+	ReportedBy int    // the ordinal of the node that reports it
+	IP         string // the address of the other end
 }
 
 // StaleConnectionsTo returns the connections that other nodes still have to a previous process of a node. While such
 // a connection exists, CometBFT rejects the node's new connection as a duplicate.
-func (m Mesh) Stale(ordinal int) (all []Stale) {
+func (m Mesh) StaleConnectionsTo(ordinal int) (all []StaleConnection) {
 	node, known := m[ordinal]
 	for _, reporter := range slices.Sorted(maps.Keys(m)) {
 		for _, p := range m[reporter].Peers {
-			if known && p.ID == node.ID && !node.lists(m[reporter].ID) {
-				all = append(all, Stale{reporter, p.IP})
+			if known && p.ID == node.ID && !node.hasPeer(m[reporter].ID) {
+				all = append(all, StaleConnection{reporter, p.IP})
 			}
 		}
 	}

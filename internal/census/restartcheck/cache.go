@@ -33,7 +33,7 @@ const maxCached = 64
 type Cache struct {
 	mutex     sync.Mutex
 	revisions map[string]*corev1.Pod // a revision never changes
-	objects   map[string]object
+	objects   map[string]objectInfo
 	// storage has entries of the ValidatorNetwork's status.storage, which records whether chain data has survived
 	// restarts. They are kept here if the installed CRD is too old to store them.
 	storage map[string]v1alpha1.StorageStatus
@@ -41,12 +41,12 @@ type Cache struct {
 
 // objectInfo is what is known about an object that a pod references. For a ConfigMap or a Secret, only the names of
 // the data keys are kept, and not their values.
-type object struct {
-	read               time.Time
+type objectInfo struct {
+	readAt             time.Time
 	missing, forbidden bool
 	keys               []string
 	// generatedFor is the validator for which the command add-candidate has generated this Secret, if any.
-	candidate string
+	generatedFor string
 }
 
 func load[V any](c *Cache, from *map[string]V, key string) (V, bool) {
@@ -66,59 +66,61 @@ func store[V any](c *Cache, into *map[string]V, key string, value V) {
 }
 
 // RememberStorageStatus keeps an entry of status.storage in memory, for use when the installed CRD cannot store it.
-func (c *Cache) Remember(record v1alpha1.StorageStatus) { store(c, &c.storage, record.Layout, record) }
+func (c *Cache) RememberStorageStatus(record v1alpha1.StorageStatus) {
+	store(c, &c.storage, record.Layout, record)
+}
 
 // PodFromRevision returns the pod that a node's workload creates from a revision. An empty revision means the current
 // pod template. The caller must not modify the result.
-func (c Checker) Template(ctx context.Context, ordinal int, revision string) (*corev1.Pod, error) {
-	cluster := c.Units.Each[ordinal].Cluster
-	revision = cmp.Or(revision, c.Units.Each[ordinal].Template)
+func (c Checker) PodFromRevision(ctx context.Context, ordinal int, revision string) (*corev1.Pod, error) {
+	cluster := c.NodeStates.ByOrdinal[ordinal].Cluster
+	revision = cmp.Or(revision, c.NodeStates.ByOrdinal[ordinal].TemplateRevision)
 	if pod, found := load(c.Cache, &c.Cache.revisions, cluster+"/"+revision); found {
 		return pod, nil
 	}
-	template, err := workload.RevisionTemplate(ctx, c.Clients.In(cluster), revision)
+	template, err := workload.RevisionTemplate(ctx, c.Clients.ForCluster(cluster), revision)
 	if err != nil {
 		return nil, err
 	}
 	pod := &corev1.Pod{ObjectMeta: template.ObjectMeta, Spec: template.Spec}
-	if workload.FixedRevision(revision) {
+	if workload.IsImmutableRevision(revision) {
 		store(c.Cache, &c.Cache.revisions, cluster+"/"+revision, pod)
 	}
 	return pod, nil
 }
 
-func (in *subject) object(ctx context.Context, ref workload.Reference) (object, error) {
-	key := in.unit.Cluster + "/" + ref.String()
-	if info, found := load(in.Cache, &in.Cache.objects, key); found && time.Since(info.read) < objectTTL {
+func (in *checkInput) referencedObject(ctx context.Context, ref workload.Reference) (objectInfo, error) {
+	key := in.nodeState.Cluster + "/" + ref.String()
+	if info, found := load(in.Cache, &in.Cache.objects, key); found && time.Since(info.readAt) < objectTTL {
 		return info, nil
 	}
-	info, err := readObject(ctx, in.Clients.In(in.unit.Cluster), ref)
-	info.read, info.missing, info.forbidden = time.Now(), apierrors.IsNotFound(err), apierrors.IsForbidden(err)
+	info, err := readObject(ctx, in.Clients.ForCluster(in.nodeState.Cluster), ref)
+	info.readAt, info.missing, info.forbidden = time.Now(), apierrors.IsNotFound(err), apierrors.IsForbidden(err)
 	if err != nil && !info.missing && !info.forbidden {
-		return info, kube.Explain(err, "get", strings.ToLower(ref.Kind)+"s", in.Clients.Namespace, ref.Name)
+		return info, kube.WrapAPIError(err, "get", strings.ToLower(ref.Kind)+"s", in.Clients.Namespace, ref.Name)
 	}
 	store(in.Cache, &in.Cache.objects, key, info)
 	return info, nil
 }
 
-func readObject(ctx context.Context, clients *kube.Clients, ref workload.Reference) (_ object, err error) {
+func readObject(ctx context.Context, clients *kube.Clients, ref workload.Reference) (_ objectInfo, err error) {
 	switch api, options := clients.Kube.CoreV1(), (metav1.GetOptions{}); ref.Kind {
 	case workload.KindConfigMap:
 		configMap, err := api.ConfigMaps(clients.Namespace).Get(ctx, ref.Name, options)
 		if err != nil {
-			return object{}, err
+			return objectInfo{}, err
 		}
-		return object{keys: slices.AppendSeq(slices.Collect(maps.Keys(configMap.Data)), maps.Keys(configMap.BinaryData))}, nil
+		return objectInfo{keys: slices.AppendSeq(slices.Collect(maps.Keys(configMap.Data)), maps.Keys(configMap.BinaryData))}, nil
 	case workload.KindSecret:
 		secret, err := api.Secrets(clients.Namespace).Get(ctx, ref.Name, options)
 		if err != nil {
-			return object{}, err
+			return objectInfo{}, err
 		}
-		return object{keys: slices.Collect(maps.Keys(secret.Data)), candidate: secret.Annotations[roster.CandidateAnnotation]}, nil
+		return objectInfo{keys: slices.Collect(maps.Keys(secret.Data)), generatedFor: secret.Annotations[roster.CandidateAnnotation]}, nil
 	case workload.KindClaim:
 		_, err = api.PersistentVolumeClaims(clients.Namespace).Get(ctx, ref.Name, options)
 	case workload.KindServiceAccount:
 		_, err = api.ServiceAccounts(clients.Namespace).Get(ctx, ref.Name, options)
 	}
-	return object{}, err
+	return objectInfo{}, err
 }

@@ -18,22 +18,22 @@ import (
 
 // AcceptDataLossAnnotation is set by a user on a ValidatorNetwork. It lists the nodes whose chain data a restart may
 // lose.
-const ConsentAnnotation = "rollcall.dev/accept-data-loss"
+const AcceptDataLossAnnotation = "rollcall.dev/accept-data-loss"
 
 // IsDataLossAccepted reports whether a user has accepted that a node loses its data.
-func Consents(vnet *v1alpha1.ValidatorNetwork, name string) bool {
-	return slices.Contains(strings.Fields(strings.ReplaceAll(strings.ToLower(vnet.Annotations[ConsentAnnotation]), ",", " ")), name)
+func IsDataLossAccepted(vnet *v1alpha1.ValidatorNetwork, name string) bool {
+	return slices.Contains(strings.Fields(strings.ReplaceAll(strings.ToLower(vnet.Annotations[AcceptDataLossAnnotation]), ",", " ")), name)
 }
 
 // AcceptDataLossCommand returns the command that accepts the loss of a node's data.
-func ConsentCommand(vnet *v1alpha1.ValidatorNetwork, name string) remedy.Advice {
-	return remedy.Kubectl("annotate --overwrite vnet %s %s=%s", vnet.Name, ConsentAnnotation, name).In(vnet.Namespace).Advice()
+func AcceptDataLossCommand(vnet *v1alpha1.ValidatorNetwork, name string) remedy.Advice {
+	return remedy.Kubectl("annotate --overwrite vnet %s %s=%s", vnet.Name, AcceptDataLossAnnotation, name).InNamespace(vnet.Namespace).Advice()
 }
 
 // PersistDataAdvice returns the advice for a node whose data does not outlive its pod.
-func DataAdvice(vnet *v1alpha1.ValidatorNetwork, name string) remedy.Advice {
+func PersistDataAdvice(vnet *v1alpha1.ValidatorNetwork, name string) remedy.Advice {
 	return remedy.New("%s; then copy the data to it or let the node sync again, and allow the restart of one node at a time: %s",
-		remedy.MountVolume.As("mount the volume at the node's home directory"), ConsentCommand(vnet, name))
+		remedy.MountVolume.WithText("mount the volume at the node's home directory"), AcceptDataLossCommand(vnet, name))
 }
 
 // dataMove has the location of the data before a restart, and the location at which the new pod expects the data.
@@ -45,23 +45,23 @@ func (m dataMove) keepsDataBySpec() bool {
 }
 
 func (c Checker) dataMoveOf(ctx context.Context, ordinal int, fromRevision, toRevision string) (dataMove, error) {
-	before, err := c.Template(ctx, ordinal, cmp.Or(fromRevision, toRevision))
+	before, err := c.PodFromRevision(ctx, ordinal, cmp.Or(fromRevision, toRevision))
 	if err != nil {
 		return dataMove{}, err
 	}
-	after, err := c.Template(ctx, ordinal, toRevision)
+	after, err := c.PodFromRevision(ctx, ordinal, toRevision)
 	if err != nil {
 		return dataMove{}, err
 	}
-	claims := c.Units.Each[ordinal].Claims
+	claims := c.NodeStates.ByOrdinal[ordinal].VolumeClaimNames
 	return dataMove{storageOf(before, claims), storageOf(after, claims)}, nil
 }
 
 // storageStatusOf returns what earlier restarts have shown about the same pair of data locations. The entry's Layout
 // is a hash that identifies the pair. The result is empty if no evidence is needed, because the data is on a
 // persistent volume and no start script can delete it.
-func (c Checker) recordOf(move dataMove) v1alpha1.StorageStatus {
-	if move.keepsDataBySpec() && move.from.managed && move.to.managed {
+func (c Checker) storageStatusOf(move dataMove) v1alpha1.StorageStatus {
+	if move.keepsDataBySpec() && move.from.startedByRollcallNode && move.to.startedByRollcallNode {
 		return v1alpha1.StorageStatus{}
 	}
 	layout := fmt.Sprintf("%.8x", sha256.Sum256([]byte(move.from.layout+"\x00"+move.to.layout)))
@@ -78,64 +78,64 @@ func (c Checker) recordOf(move dataMove) v1alpha1.StorageStatus {
 // StorageStatus returns the entry of status.storage that shows whether data has survived restarts between two
 // revisions. The entry's Layout is empty if the result of this node's restart would show nothing about other nodes.
 // isSettled is true if another successful restart need not be recorded.
-func (c Checker) Record(
+func (c Checker) StorageStatus(
 	ctx context.Context, ordinal int, fromRevision, toRevision string,
 ) (record v1alpha1.StorageStatus, isSettled bool, err error) {
 	move, err := c.dataMoveOf(ctx, ordinal, fromRevision, toRevision)
 	if err != nil {
 		return record, true, err
 	}
-	record = c.recordOf(move)
+	record = c.storageStatusOf(move)
 	return record, record.KeptSince != nil || move.keepsDataBySpec() && record.LostBy == "", nil
 }
 
 // checkDataSurvives checks that the new pod finds the chain data and priv_validator_state.json. Evidence from an
 // earlier restart outweighs the pod spec, which shows neither symbolic links nor what a start script deletes.
-func (in *subject) data(ctx context.Context) (Result, error) {
-	if in.unit.Pod == nil {
+func (in *checkInput) checkDataSurvives(ctx context.Context) (Result, error) {
+	if in.nodeState.Pod == nil {
 		return Result{}, nil
 	}
-	move, err := in.dataMoveOf(ctx, in.Ordinal, in.unit.Revision, in.Revision)
+	move, err := in.dataMoveOf(ctx, in.Ordinal, in.nodeState.PodRevision, in.Revision)
 	if err != nil {
 		return Result{}, err
 	}
-	name, sameLocation := in.Units.Order.Name(in.Ordinal), dataMove{move.from, move.from}
+	name, sameLocation := in.NodeStates.Layout.Name(in.Ordinal), dataMove{move.from, move.from}
 	// If the current location is known to lose data, judge the restart by that location, even if the new template has
 	// corrected the mount. A user may have copied another node's data to the corrected mount, and that node's
 	// successful restart shows nothing about this node.
-	if !in.survives(sameLocation) && (move.from.persistence == ephemeral || in.recordOf(sameLocation).LostBy != "") {
+	if !in.isKnownToSurvive(sameLocation) && (move.from.persistence == ephemeral || in.storageStatusOf(sameLocation).LostBy != "") {
 		move = sameLocation
 	}
-	result := Result{Verdict: Refused, Fix: DataAdvice(in.Network, name)}
-	switch lostBy := in.recordOf(move).LostBy; {
-	case in.survives(move):
+	result := Result{Verdict: Refused, Advice: PersistDataAdvice(in.Network, name)}
+	switch lostBy := in.storageStatusOf(move).LostBy; {
+	case in.isKnownToSurvive(move):
 		return Result{}, nil
 	case move.from.persistence == ephemeral:
 		result.Message = move.from.problem + ", so a new pod loses the chain data and the signing state"
 	case move.to.persistence == ephemeral:
 		result.Message = "in the pending pod template, " + move.to.problem
-		result.Fix = remedy.New("correct the mount or --home in the pod template, or accept the loss of the data: %s",
-			ConsentCommand(in.Network, name))
+		result.Advice = remedy.New("correct the mount or --home in the pod template, or accept the loss of the data: %s",
+			AcceptDataLossCommand(in.Network, name))
 	case lostBy != "":
 		result.Message = lostBy + " has lost its chain data in a restart with the same mounts"
-		result.Fix = remedy.New("if that node was reset on purpose, only set the annotation; otherwise %s", result.Fix)
+		result.Advice = remedy.New("if that node was reset on purpose, only set the annotation; otherwise %s", result.Advice)
 	case move.keepsDataBySpec():
 		return Result{}, nil
 	default:
-		result = Result{Verdict: Unknown, Fix: remedy.New("restart one node, which shows whether the data survives: %s", remedy.Roll(name)),
+		result = Result{Verdict: Unknown, Advice: remedy.New("restart one node, which shows whether the data survives: %s", remedy.Roll(name)),
 			Message: "the pod's spec does not show that the node keeps its data directory, and Rollcall has not seen its data survive a restart"}
 	}
-	if Consents(in.Network, name) {
+	if IsDataLossAccepted(in.Network, name) {
 		result.Verdict = Warning
-		result.Message += "; the annotation " + ConsentAnnotation + " accepts a loss"
-		result.Fix = remedy.Text("remove the annotation after the restart")
+		result.Message += "; the annotation " + AcceptDataLossAnnotation + " accepts a loss"
+		result.Advice = remedy.Text("remove the annotation after the restart")
 	}
 	return result, nil
 }
 
 // isKnownToSurvive reports whether an earlier restart shows that this pod's data survives the move.
-func (in *subject) survives(move dataMove) bool {
-	record := in.recordOf(move)
+func (in *checkInput) isKnownToSurvive(move dataMove) bool {
+	record := in.storageStatusOf(move)
 	return record.KeptSince != nil &&
-		(record.LostBy == "" || move.keepsDataBySpec() || !in.unit.Pod.CreationTimestamp.Before(record.KeptSince))
+		(record.LostBy == "" || move.keepsDataBySpec() || !in.nodeState.Pod.CreationTimestamp.Before(record.KeptSince))
 }

@@ -20,30 +20,30 @@ import (
 // optional wrapper that starts the chain binary. A validator is identified by its ordinal, its number in the network.
 
 // CheckFirstPodKeyMount checks the key mount for a validator that a scale-up is about to start for the first time.
-func (c Checker) CheckFirstPod(ctx context.Context, ordinal int) (Result, error) {
-	c.Units = c.Units.Including(ordinal)
-	return c.Check(ctx, KeyMount, Restart{Ordinal: ordinal, Revision: c.Units.Each[ordinal].Next})
+func (c Checker) CheckFirstPodKeyMount(ctx context.Context, ordinal int) (Result, error) {
+	c.NodeStates = c.NodeStates.WithValidator(ordinal)
+	return c.Check(ctx, KeyMountCheck, Restart{Ordinal: ordinal, Revision: c.NodeStates.ByOrdinal[ordinal].NextPodRevision})
 }
 
 // RequireFirstPodHasKey is like CheckFirstPodKeyMount, but returns a fault.Refused error if the check fails.
-func (c Checker) RefuseFirstPod(ctx context.Context, ordinal int) error {
-	result, err := c.CheckFirstPod(ctx, ordinal)
+func (c Checker) RequireFirstPodHasKey(ctx context.Context, ordinal int) error {
+	result, err := c.CheckFirstPodKeyMount(ctx, ordinal)
 	if result.Verdict != Refused {
 		return err
 	}
 	return fault.New(fault.Refused, "%s is not started, because the check %q has failed", result.Nodes[0], result.Check).
-		Because("%s", result.Message).Hint("%s", result.Fix)
+		Because("%s", result.Message).WithAdvice("%s", result.Advice)
 }
 
 // checkKeyMount checks that the new pod gets its validator's key. A key can also come from a CSI driver, an injector
 // or the data volume. A missing mount is therefore a problem only if the node's previous pod had the mount, or if the
 // pod template mounts the keys of other validators.
-func (in *subject) keyMount(ctx context.Context) (Result, error) {
-	layout := in.Units.Order
-	if roster.IsFurther(in.Ordinal) || layout.PublicKey(in.Ordinal) != nil || layout.IsRetired(in.Ordinal) {
+func (in *checkInput) checkKeyMount(ctx context.Context) (Result, error) {
+	layout := in.NodeStates.Layout
+	if roster.IsAuxiliary(in.Ordinal) || layout.PublicKey(in.Ordinal) != nil || layout.IsRetired(in.Ordinal) {
 		return Result{}, nil
 	}
-	nextPod, err := in.Template(ctx, in.Ordinal, in.Revision)
+	nextPod, err := in.PodFromRevision(ctx, in.Ordinal, in.Revision)
 	if err != nil || in.mountsKey(nextPod, in.Ordinal) {
 		return Result{}, err
 	}
@@ -54,7 +54,7 @@ func (in *subject) keyMount(ctx context.Context) (Result, error) {
 	mountWasRemoved, mountsOnlyOtherKeys := previous != nil && in.mountsKey(previous, in.Ordinal), in.mountsOtherKey(nextPod)
 	// A node that has run without the mount may get its key in another way. That is impossible with rollcall-node,
 	// which reads all keys from one directory.
-	mayHaveOtherSource := previous != nil && (workload.Ready(in.unit.Pod) || !runsRollcallNode(nextPod))
+	mayHaveOtherSource := previous != nil && (workload.IsReady(in.nodeState.Pod) || !runsRollcallNode(nextPod))
 	if !mountWasRemoved && (!mountsOnlyOtherKeys || mayHaveOtherSource) {
 		return Result{}, nil
 	}
@@ -70,24 +70,24 @@ func (in *subject) keyMount(ctx context.Context) (Result, error) {
 		if source != "" {
 			return Result{
 				Verdict: Warning, Message: fmt.Sprintf("%s, so the key must come from %s", in.describeUnmounted(), source),
-				Fix: remedy.Text("check that before the restart"),
+				Advice: remedy.Text("check that before the restart"),
 			}, nil
 		}
 	}
 	advice, err := in.adviseMount(ctx, nextPod, secret)
-	return Result{Verdict: Refused, Message: in.describeUnmounted(), Fix: advice}, err
+	return Result{Verdict: Refused, Message: in.describeUnmounted(), Advice: advice}, err
 }
 
-func runsRollcallNode(pod *corev1.Pod) bool { return nodepod.Runs(workload.NodeContainer(pod)) }
+func runsRollcallNode(pod *corev1.Pod) bool { return nodepod.UsesWrapper(workload.NodeContainer(pod)) }
 
-func (in *subject) mountsKey(pod *corev1.Pod, ordinal int) bool {
-	return workload.GetsEntry(&pod.Spec, in.Units.Order.Secret(ordinal), in.Units.Order.ConsensusEntry(ordinal))
+func (in *checkInput) mountsKey(pod *corev1.Pod, ordinal int) bool {
+	return workload.ReadsSecretEntry(&pod.Spec, in.NodeStates.Layout.SecretName(ordinal), in.NodeStates.Layout.ConsensusKeyEntry(ordinal))
 }
 
 // mountsOtherKey reports whether a pod mounts the key of another validator.
-func (in *subject) mountsOtherKey(pod *corev1.Pod) bool {
-	for ordinal := range in.Units.Each {
-		if ordinal != in.Ordinal && !roster.IsFurther(ordinal) && in.mountsKey(pod, ordinal) {
+func (in *checkInput) mountsOtherKey(pod *corev1.Pod) bool {
+	for ordinal := range in.NodeStates.ByOrdinal {
+		if ordinal != in.Ordinal && !roster.IsAuxiliary(ordinal) && in.mountsKey(pod, ordinal) {
 			return true
 		}
 	}
@@ -96,13 +96,13 @@ func (in *subject) mountsOtherKey(pod *corev1.Pod) bool {
 
 // previousPod returns the pod template that the node runs or last worked with; nil if there is none, or if its
 // revision was deleted.
-func (in *subject) previousPod(ctx context.Context) (*corev1.Pod, error) {
-	revision := cmp.Or(in.unit.Revision, in.Network.Status.ProvenRevisions[in.Units.Order.Name(in.Ordinal)])
+func (in *checkInput) previousPod(ctx context.Context) (*corev1.Pod, error) {
+	revision := cmp.Or(in.nodeState.PodRevision, in.Network.Status.ProvenRevisions[in.NodeStates.Layout.Name(in.Ordinal)])
 	if revision == "" {
 		return nil, nil
 	}
-	pod, err := in.Template(ctx, in.Ordinal, revision)
-	if fault.Is(err, fault.Config) && in.unit.Revision == "" {
+	pod, err := in.PodFromRevision(ctx, in.Ordinal, revision)
+	if fault.HasCode(err, fault.Config) && in.nodeState.PodRevision == "" {
 		return nil, nil
 	}
 	return pod, err
@@ -110,57 +110,59 @@ func (in *subject) previousPod(ctx context.Context) (*corev1.Pod, error) {
 
 // neededSecret returns the validator's Secret. It also reports whether the Secret holds a key that the pod needs and
 // does not mount.
-func (in *subject) neededSecret(ctx context.Context, pod *corev1.Pod) (secret object, needed bool, _ error) {
-	layout := in.Units.Order
-	name := layout.Secret(in.Ordinal)
-	secret, err := in.object(ctx, workload.Reference{Kind: workload.KindSecret, Name: name})
+func (in *checkInput) neededSecret(ctx context.Context, pod *corev1.Pod) (secret objectInfo, needed bool, _ error) {
+	layout := in.NodeStates.Layout
+	name := layout.SecretName(in.Ordinal)
+	secret, err := in.referencedObject(ctx, workload.Reference{Kind: workload.KindSecret, Name: name})
 	if err != nil || secret.missing { // a different check reports a missing Secret
 		return secret, false, err
 	}
-	hasPrivateKey := slices.Contains(secret.keys, layout.ConsensusEntry(in.Ordinal))
+	hasPrivateKey := slices.Contains(secret.keys, layout.ConsensusKeyEntry(in.Ordinal))
 	if secret.forbidden {
 		hasPrivateKey = !slices.ContainsFunc(in.Network.Status.Roster, func(entry v1alpha1.RosterEntry) bool {
 			return int(entry.Ordinal) == in.Ordinal && entry.RemoteSigner
 		})
 	}
 	// With a remote signer, rollcall-node still reads the public key.
-	lacksPublic := runsRollcallNode(pod) && !workload.GetsEntry(&pod.Spec, name,
-		layout.Expand(in.Network.Spec.Keys.PublicEntry, in.Ordinal))
+	lacksPublic := runsRollcallNode(pod) && !workload.ReadsSecretEntry(&pod.Spec, name,
+		layout.ExpandPlaceholders(in.Network.Spec.Keys.PublicEntry, in.Ordinal))
 	return secret, hasPrivateKey || lacksPublic, nil
 }
 
-func (in *subject) pending() bool { return in.Revision == "" || in.Revision == in.unit.Template }
+func (in *checkInput) usesCurrentTemplate() bool {
+	return in.Revision == "" || in.Revision == in.nodeState.TemplateRevision
+}
 
-func (in *subject) describeUnmounted() string {
-	description := "the pod template of " + in.Units.Order.Workload(in.Ordinal).String()
-	if !in.pending() {
+func (in *checkInput) describeUnmounted() string {
+	description := "the pod template of " + in.NodeStates.Layout.Workload(in.Ordinal).String()
+	if !in.usesCurrentTemplate() {
 		description = "revision " + in.Revision + ", which its next pod gets,"
 	}
-	return description + " does not mount the key in Secret " + in.Units.Order.Secret(in.Ordinal)
+	return description + " does not mount the key in Secret " + in.NodeStates.Layout.SecretName(in.Ordinal)
 }
 
 // adviseMount returns the advice for a pod template that does not mount the validator's key.
-func (in *subject) adviseMount(ctx context.Context, nextPod *corev1.Pod, secret object) (remedy.Advice, error) {
-	layout := in.Units.Order
-	template, err := in.Template(ctx, in.Ordinal, "")
+func (in *checkInput) adviseMount(ctx context.Context, nextPod *corev1.Pod, secret objectInfo) (remedy.Advice, error) {
+	layout := in.NodeStates.Layout
+	template, err := in.PodFromRevision(ctx, in.Ordinal, "")
 	if err != nil {
 		return remedy.None, err
 	}
 	if in.mountsKey(template, in.Ordinal) {
 		return remedy.New("the pending pod template mounts it, so deploy it first: %s", remedy.Roll()), nil
 	}
-	name, inSharedStatefulSet := layout.Name(in.Ordinal), in.Units.Set != nil
-	advice := remedy.FixTemplate.As("mount Secret %s in the pod template", layout.Secret(in.Ordinal)).Advice()
+	name, inSharedStatefulSet := layout.Name(in.Ordinal), in.NodeStates.SharedStatefulSet != nil
+	advice := remedy.FixTemplate.WithText("mount Secret %s in the pod template", layout.SecretName(in.Ordinal)).Advice()
 	if inSharedStatefulSet && runsRollcallNode(nextPod) && name == fmt.Sprint("validator-", in.Ordinal) {
-		accounts := max(in.Ordinal+1, int(in.Network.Spec.Safety.MaxValidators), len(in.Units.Asked()))
+		accounts := max(in.Ordinal+1, int(in.Network.Spec.Safety.MaxValidators), len(in.NodeStates.ExpectedValidators()))
 		advice = remedy.New("%s (for a generated manifest, generate it again with --accounts %d, and apply it)", advice, accounts)
 	}
-	needsRoll := !in.pending() || in.unit.Revision == in.unit.Template || !in.unit.Asked
+	needsRoll := !in.usesCurrentTemplate() || in.nodeState.PodRevision == in.nodeState.TemplateRevision || !in.nodeState.ExpectsPod
 	if inSharedStatefulSet && needsRoll { // a new pod gets the revision of the running pods
 		advice = remedy.New("%s, and deploy that with %s", advice, remedy.Roll())
 	}
 	switch {
-	case inSharedStatefulSet && secret.candidate == name:
+	case inSharedStatefulSet && secret.generatedFor == name:
 		advice = remedy.New("restore the mount with %s, or %s", remedy.RestoreCandidate(name), advice)
 	case !runsRollcallNode(nextPod):
 		advice = remedy.New("%s; if the node gets its key in another way, set publicKey in its entry of spec.workload.nodes", advice)

@@ -59,11 +59,11 @@ func keyChecker(t *testing.T, running, pending, entry string) Checker {
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload.StatefulSet = "v"
 	n.Spec.Keys = v1alpha1.KeysSpec{Secret: "v-{ordinal}", ConsensusEntry: "private", PublicEntry: "public"}
-	u := &workload.Units{Order: roster.OrderOf(n), Set: &appsv1.StatefulSet{}, Each: map[int]workload.Unit{}}
+	u := &workload.NodeStates{Layout: roster.LayoutOf(n), SharedStatefulSet: &appsv1.StatefulSet{}, ByOrdinal: map[int]workload.NodeState{}}
 	for o := range 2 {
-		u.Each[o] = workload.Unit{Asked: true, Pod: &corev1.Pod{}, Revision: "old", Next: "old", Template: "new"}
+		u.ByOrdinal[o] = workload.NodeState{ExpectsPod: true, Pod: &corev1.Pod{}, PodRevision: "old", NextPodRevision: "old", TemplateRevision: "new"}
 	}
-	return Checker{Clients: &kube.Clients{Kube: client}, Network: n, Units: u, Cache: &Cache{}}
+	return Checker{Clients: &kube.Clients{Kube: client}, Network: n, NodeStates: u, Cache: &Cache{}}
 }
 
 func TestWhichTemplateLacksTheKey(t *testing.T) {
@@ -117,7 +117,7 @@ func TestWhichTemplateLacksTheKey(t *testing.T) {
 			entry = "public"
 		}
 		checker := keyChecker(t, c.running, c.pending, entry)
-		require.Equal(t, c.want, verdict(t, checker, KeyMount, Restart{Ordinal: 1, Revision: "new"}), name)
+		require.Equal(t, c.want, verdict(t, checker, KeyMountCheck, Restart{Ordinal: 1, Revision: "new"}), name)
 	}
 }
 
@@ -125,9 +125,9 @@ func TestAReportNamesTheValidatorAndItsMissingMount(t *testing.T) {
 	t.Parallel()
 	c := keyChecker(t, keyTemplate("rollcall-node", projection("v-0", "v-1")), keyTemplate("rollcall-node", projection("v-0")), "private")
 	var lines []string
-	for _, r := range c.Report(t.Context(), Possible(c.Units, roster.Ordinals{0, 1})) {
-		if r.Check == KeyMount {
-			lines = append(lines, r.Text(), r.Fix.String())
+	for _, r := range c.Report(t.Context(), PossibleRestarts(c.NodeStates, roster.Ordinals{0, 1})) {
+		if r.Check == KeyMountCheck {
+			lines = append(lines, r.Text(), r.Advice.String())
 		}
 	}
 	require.Equal(t, []string{

@@ -20,18 +20,18 @@ import (
 
 var (
 	// injectorPattern matches the labels and annotations with which a webhook adds secrets to a pod.
-	injectorSetting = regexp.MustCompile(`(?i)vault|secret.*inject|inject.*secret`)
+	injectorPattern = regexp.MustCompile(`(?i)vault|secret.*inject|inject.*secret`)
 	// keyLocationPattern matches the words of a command or a variable that may specify the location of a key.
-	keySetting = regexp.MustCompile(`(?i)key|secret|priv.?val`)
+	keyLocationPattern = regexp.MustCompile(`(?i)key|secret|priv.?val`)
 )
 
 // newKeySource describes a change of the pod that may supply the key in place of the removed mount; empty if there is
 // none. othersMountSecrets is true if the other validators still get their keys from their Secrets.
-func (in *subject) newKeySource(ctx context.Context, previous, next *corev1.Pod, othersMountSecrets bool) (string, error) {
+func (in *checkInput) newKeySource(ctx context.Context, previous, next *corev1.Pod, othersMountSecrets bool) (string, error) {
 	if secret, err := in.newKeySecret(ctx, previous, next); secret != "" || err != nil {
 		return secret, err
 	}
-	for _, volume := range in.mounted(next.Spec).Volumes {
+	for _, volume := range in.withMountedVolumesOnly(next.Spec).Volumes {
 		existed := slices.ContainsFunc(previous.Spec.Volumes, func(old corev1.Volume) bool { return equality.Semantic.DeepEqual(old, volume) })
 		writable, _ := classifyVolume(next, nil, volume.Name)
 		if !existed &&
@@ -50,20 +50,20 @@ func (in *subject) newKeySource(ctx context.Context, previous, next *corev1.Pod,
 }
 
 // newKeySecret describes a Secret that only the next pod mounts, that belongs to no validator, and that may hold the key.
-func (in *subject) newKeySecret(ctx context.Context, previous, next *corev1.Pod) (string, error) {
-	layout := in.Units.Order
+func (in *checkInput) newKeySecret(ctx context.Context, previous, next *corev1.Pod) (string, error) {
+	layout := in.NodeStates.Layout
 	knownSecrets := sets.New(workload.SecretsOf(previous.Spec)...)
 	// Fails only if fewer validators are listed.
-	validators, _ := layout.First(max(int(in.Network.Spec.Safety.MaxValidators), len(in.Units.Each)))
+	validators, _ := layout.ValidatorsForCount(max(int(in.Network.Spec.Safety.MaxValidators), len(in.NodeStates.ByOrdinal)))
 	for _, ordinal := range validators {
-		knownSecrets.Insert(layout.Secret(ordinal))
+		knownSecrets.Insert(layout.SecretName(ordinal))
 	}
-	entry := layout.ConsensusEntry(in.Ordinal)
+	entry := layout.ConsensusKeyEntry(in.Ordinal)
 	for _, name := range workload.SecretsOf(next.Spec) {
-		if knownSecrets.Has(name) || !workload.GetsEntry(&next.Spec, name, entry) {
+		if knownSecrets.Has(name) || !workload.ReadsSecretEntry(&next.Spec, name, entry) {
 			continue
 		}
-		secret, err := in.object(ctx, workload.Reference{Kind: workload.KindSecret, Name: name})
+		secret, err := in.referencedObject(ctx, workload.Reference{Kind: workload.KindSecret, Name: name})
 		if err != nil {
 			return "", err
 		}
@@ -76,7 +76,7 @@ func (in *subject) newKeySecret(ctx context.Context, previous, next *corev1.Pod)
 
 func injectorSettings(pod *corev1.Pod) sets.Set[string] {
 	names := sets.KeySet(pod.Annotations).Union(sets.KeySet(pod.Labels))
-	return matching(injectorSetting, names.UnsortedList())
+	return matching(injectorPattern, names.UnsortedList())
 }
 
 func keySettings(pod *corev1.Pod) sets.Set[string] {
@@ -89,7 +89,7 @@ func keySettings(pod *corev1.Pod) sets.Set[string] {
 			}
 		}
 	}
-	return matching(keySetting, words)
+	return matching(keyLocationPattern, words)
 }
 
 func matching(pattern *regexp.Regexp, words []string) sets.Set[string] {

@@ -10,8 +10,8 @@ import (
 
 // checkVolumeOwnership is one of the checks before a chain node's pod is restarted. It warns if fsGroup makes the
 // kubelet change the owner of every data file before the node starts.
-func (in *subject) volumeOwner(ctx context.Context) (Result, error) {
-	pod, err := in.Template(ctx, in.Ordinal, in.Revision)
+func (in *checkInput) checkVolumeOwnership(ctx context.Context) (Result, error) {
+	pod, err := in.PodFromRevision(ctx, in.Ordinal, in.Revision)
 	if err != nil {
 		return Result{}, err
 	}
@@ -25,6 +25,6 @@ func (in *subject) volumeOwner(ctx context.Context) (Result, error) {
 	return Result{
 		Verdict: Warning,
 		Message: "fsGroup makes the kubelet change the owner of every file at each restart, which takes minutes on a large volume",
-		Fix:     remedy.New("set securityContext.fsGroupChangePolicy: OnRootMismatch in the pod template, then run: %s", remedy.Roll()),
+		Advice:  remedy.New("set securityContext.fsGroupChangePolicy: OnRootMismatch in the pod template, then run: %s", remedy.Roll()),
 	}, nil
 }

@@ -24,40 +24,40 @@ import (
 const skipAdmissionAnnotation = "rollcall.dev/skip-admission-check"
 
 // checkPodAdmission checks by a dry run that the API server would create the new pod.
-func (in *subject) admission(ctx context.Context) (Result, error) {
-	if in.unit.Pod == nil || !in.Units.Order.Editable(in.Ordinal) {
+func (in *checkInput) checkPodAdmission(ctx context.Context) (Result, error) {
+	if in.nodeState.Pod == nil || !in.NodeStates.Layout.HasPodTemplate(in.Ordinal) {
 		return Result{}, nil
 	}
 	if in.Network.Annotations[skipAdmissionAnnotation] == "true" {
 		return Result{Verdict: Unknown, Message: "not checked because of the annotation " + skipAdmissionAnnotation}, nil
 	}
-	template, err := in.Template(ctx, in.Ordinal, in.Revision)
+	template, err := in.PodFromRevision(ctx, in.Ordinal, in.Revision)
 	if err != nil {
 		return Result{}, err
 	}
-	if dryRunErr := workload.TrySuccessor(ctx, in.Clients, in.Units, in.Ordinal, template, in.Image); dryRunErr != nil {
+	if dryRunErr := workload.DryRunReplacementPod(ctx, in.Clients, in.NodeStates, in.Ordinal, template, in.Image); dryRunErr != nil {
 		return in.classifyDryRunError(ctx, dryRunErr), nil
 	}
 	return Result{}, nil
 }
 
 // classifyDryRunError decides whether the workload's controller would get the same error as the dry run.
-func (in *subject) classifyDryRunError(ctx context.Context, dryRunErr error) Result {
+func (in *checkInput) classifyDryRunError(ctx context.Context, dryRunErr error) Result {
 	// Without the pod's name, equal causes can be merged.
-	text := strings.TrimPrefix(dryRunErr.Error(), `pods "`+in.unit.Pod.Name+`" is forbidden: `)
-	advice := remedy.New("%s, then %s", workload.RefusalRemedy(text), remedy.CommandAgain)
-	switch quota := exceededQuota.FindStringSubmatch(text); {
+	text := strings.TrimPrefix(dryRunErr.Error(), `pods "`+in.nodeState.Pod.Name+`" is forbidden: `)
+	advice := remedy.New("%s, then %s", workload.CreateFailureAdvice(text), remedy.RunCommandAgain)
+	switch quota := exceededQuotaPattern.FindStringSubmatch(text); {
 	case quota != nil:
-		clients := in.Clients.In(in.unit.Cluster)
+		clients := in.Clients.ForCluster(in.nodeState.Cluster)
 		// The cached pod has only a part of the spec.
-		oldPod, err := clients.Kube.CoreV1().Pods(clients.Namespace).Get(ctx, in.unit.Pod.Name, metav1.GetOptions{})
+		oldPod, err := clients.Kube.CoreV1().Pods(clients.Namespace).Get(ctx, in.nodeState.Pod.Name, metav1.GetOptions{})
 		if err != nil {
 			return notChecked(err)
 		}
-		if fitsAfterDeletion(oldPod, quantities(quota[1]), quantities(quota[2]), quantities(quota[3])) {
+		if fitsAfterDeletion(oldPod, parseQuantities(quota[1]), parseQuantities(quota[2]), parseQuantities(quota[3])) {
 			return Result{}
 		}
-	case rejected(dryRunErr):
+	case isAdmissionRejection(dryRunErr):
 		advice = remedy.New("%s; if the rule exempts the workload's controller, annotate the ValidatorNetwork with %s=true",
 			advice, skipAdmissionAnnotation)
 	case apierrors.IsForbidden(dryRunErr):
@@ -65,22 +65,22 @@ func (in *subject) classifyDryRunError(ctx context.Context, dryRunErr error) Res
 	default:
 		return notChecked(dryRunErr)
 	}
-	return Result{Verdict: Refused, Message: "the API server would refuse its new pod: " + text, Fix: advice}
+	return Result{Verdict: Refused, Message: "the API server would refuse its new pod: " + text, Advice: advice}
 }
 
 // isAdmissionRejection reports whether an error comes from validation or admission control. It also matches the text,
 // because a webhook chooses its own status code.
-func rejected(err error) bool {
+func isAdmissionRejection(err error) bool {
 	text := err.Error()
-	return apierrors.IsInvalid(err) || apierrors.IsForbidden(err) && !kube.Refusal(text).Empty() ||
+	return apierrors.IsInvalid(err) || apierrors.IsForbidden(err) && !kube.AdmissionAdvice(text).IsEmpty() ||
 		strings.Contains(text, "denied the request") || strings.Contains(text, "failed calling webhook")
 }
 
 // exceededQuotaPattern matches the message of the ResourceQuota admission plugin. The message is parsed because
 // Rollcall's workflows have no permission to read the quota itself.
-var exceededQuota = regexp.MustCompile(`exceeded quota: \S+, requested: (\S+), used: (\S+), limited: (\S+)`)
+var exceededQuotaPattern = regexp.MustCompile(`exceeded quota: \S+, requested: (\S+), used: (\S+), limited: (\S+)`)
 
-func quantities(list string) map[string]resource.Quantity {
+func parseQuantities(list string) map[string]resource.Quantity {
 	all := map[string]resource.Quantity{}
 	for item := range strings.SplitSeq(list, ",") {
 		name, value, _ := strings.Cut(item, "=")
@@ -97,7 +97,7 @@ func fitsAfterDeletion(old *corev1.Pod, requested, used, limited map[string]reso
 	for name, limit := range limited {
 		total := used[name].DeepCopy()
 		total.Add(requested[name])
-		total.Sub(usage(old, name))
+		total.Sub(quotaUsage(old, name))
 		if total.Cmp(limit) > 0 {
 			return false
 		}
@@ -106,7 +106,7 @@ func fitsAfterDeletion(old *corev1.Pod, requested, used, limited map[string]reso
 }
 
 // quotaUsage returns how much of one quota resource, such as limits.memory, a pod uses.
-func usage(pod *corev1.Pod, name string) resource.Quantity {
+func quotaUsage(pod *corev1.Pod, name string) resource.Quantity {
 	if name == "pods" || name == "count/pods" {
 		return resource.MustParse("1")
 	}

@@ -24,8 +24,8 @@ const migrationTime = 30 * time.Minute
 
 // checkLivenessProbe warns if the kubelet would kill the node before it can finish the store migrations of an
 // upgrade.
-func (in *subject) liveness(ctx context.Context) (Result, error) {
-	pod, err := in.Template(ctx, in.Ordinal, in.Revision)
+func (in *checkInput) checkLivenessProbe(ctx context.Context) (Result, error) {
+	pod, err := in.PodFromRevision(ctx, in.Ordinal, in.Revision)
 	if err != nil {
 		return Result{}, err
 	}
@@ -34,17 +34,17 @@ func (in *subject) liveness(ctx context.Context) (Result, error) {
 	if container.StartupProbe != nil { // the liveness probe does not run until the startup probe has passed
 		kind, probe = "startup", container.StartupProbe
 	}
-	if probe == nil || failsAfter(probe) >= migrationTime {
+	if probe == nil || timeUntilProbeFails(probe) >= migrationTime {
 		return Result{}, nil
 	}
 	return Result{Verdict: Warning, Message: fmt.Sprintf("the %s probe kills a node that needs more than %s to start, as in the migration of an upgrade",
-		kind, failsAfter(probe)),
-		Fix: remedy.New("set a startupProbe with periodSeconds: 10 and failureThreshold: 360, then run: %s", remedy.Roll())}, nil
+		kind, timeUntilProbeFails(probe)),
+		Advice: remedy.New("set a startupProbe with periodSeconds: 10 and failureThreshold: 360, then run: %s", remedy.Roll())}, nil
 }
 
 // timeUntilProbeFails returns the longest time after a container's start until the kubelet gives up on a probe that
 // never passes. Unset fields get the Kubernetes defaults: a period of 10 seconds, and 3 failures.
-func failsAfter(probe *corev1.Probe) time.Duration {
+func timeUntilProbeFails(probe *corev1.Probe) time.Duration {
 	period := int64(max(cmp.Or(probe.PeriodSeconds, 10), probe.TimeoutSeconds))
 	return time.Duration(min(int64(probe.InitialDelaySeconds)+period*int64(cmp.Or(probe.FailureThreshold, 3)), math.MaxInt32)) * time.Second
 }
@@ -52,7 +52,7 @@ func failsAfter(probe *corev1.Probe) time.Duration {
 // TimeToVerifyProbes returns how long a ready pod must be watched until every new or changed liveness probe has had
 // the time to fail; 0 if there is no such probe. Startup and readiness probes need no wait, because a ready pod has
 // passed them.
-func ProbeTime(previous, next *corev1.Pod) (longest time.Duration) {
+func TimeToVerifyProbes(previous, next *corev1.Pod) (longest time.Duration) {
 	oldContainers := map[string]corev1.Container{}
 	for _, c := range slices.Concat(previous.Spec.InitContainers, previous.Spec.Containers) {
 		oldContainers[c.Name] = c
@@ -62,7 +62,7 @@ func ProbeTime(previous, next *corev1.Pod) (longest time.Duration) {
 		// A probe may refer to a port by its name, so changed ports count as a changed probe.
 		if probe := c.LivenessProbe; probe != nil &&
 			!(apiequality.Semantic.DeepEqual(probe, oldContainer.LivenessProbe) && slices.Equal(c.Ports, oldContainer.Ports)) {
-			longest = max(longest, failsAfter(probe)+time.Duration(probe.TimeoutSeconds)*time.Second)
+			longest = max(longest, timeUntilProbeFails(probe)+time.Duration(probe.TimeoutSeconds)*time.Second)
 		}
 	}
 	return longest

@@ -12,16 +12,16 @@ import (
 
 // checkPullPolicy warns if a chain node's pod cannot start without its image registry, because of imagePullPolicy:
 // Always. Rollcall tests the pull before it stops a node, but nothing tests the pull before an eviction or a crash.
-func (in *subject) pullPolicy(ctx context.Context) (Result, error) {
-	pod := in.unit.Pod // prefer the real pod, because admission webhooks may have changed its pull policy
-	if pod == nil || in.Revision != in.unit.Revision {
-		template, err := in.Template(ctx, in.Ordinal, in.Revision)
+func (in *checkInput) checkPullPolicy(ctx context.Context) (Result, error) {
+	pod := in.nodeState.Pod // prefer the real pod, because admission webhooks may have changed its pull policy
+	if pod == nil || in.Revision != in.nodeState.PodRevision {
+		template, err := in.PodFromRevision(ctx, in.Ordinal, in.Revision)
 		if err != nil {
 			return Result{}, err
 		}
 		pod = template
 	}
-	images := workload.AlwaysPulled(&pod.Spec)
+	images := workload.AlwaysPulledImages(&pod.Spec)
 	if len(images) == 0 {
 		return Result{}, nil
 	}
@@ -34,7 +34,7 @@ func (in *subject) pullPolicy(ctx context.Context) (Result, error) {
 		Verdict: Warning,
 		Message: "the kubelet pulls " + strings.Join(images, " and ") + " at each start, so the node cannot return during an outage of " +
 			strings.Join(slices.Compact(registries), " or "),
-		Fix: remedy.New("set imagePullPolicy: IfNotPresent with a fixed tag or a digest in the pod template; to test the pulls now, run: %s",
-			remedy.Roll().With(operation.ParamDryRun, true)),
+		Advice: remedy.New("set imagePullPolicy: IfNotPresent with a fixed tag or a digest in the pod template; to test the pulls now, run: %s",
+			remedy.Roll().WithParameter(operation.ParamDryRun, true)),
 	}, nil
 }

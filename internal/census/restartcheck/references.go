@@ -16,43 +16,43 @@ import (
 // the replacement pod references. It checks the same for the revision that a rollback would restore.
 
 // checkReferences checks that all objects exist that the new pod needs in order to start.
-func (in *subject) references(ctx context.Context) (Result, error) {
-	missing, unreadable, err := in.resolve(ctx, in.Revision)
+func (in *checkInput) checkReferences(ctx context.Context) (Result, error) {
+	missing, unreadable, err := in.findMissingReference(ctx, in.Revision)
 	switch {
 	case err != nil:
 		return Result{}, err
-	case missing != "" && in.Revision != "" && in.Revision != in.unit.Template:
+	case missing != "" && in.Revision != "" && in.Revision != in.nodeState.TemplateRevision:
 		advice := remedy.New("restore it, or deploy the pending pod template first: %s", remedy.Roll())
-		if in.Edits { // for an upgrade: Rollcall refuses a rolling restart shortly before the upgrade height
+		if in.EditsWorkload { // for an upgrade: Rollcall refuses a rolling restart shortly before the upgrade height
 			advice = remedy.New("%s; if the height is too near for that, put the new image into the pod template, and %s",
-				advice, remedy.CommandAgain)
+				advice, remedy.RunCommandAgain)
 		}
 		return Result{Verdict: Refused, Message: fmt.Sprintf("a new pod of revision %s cannot start, because %s", in.Revision, missing),
-			Fix: advice}, nil
+			Advice: advice}, nil
 	case missing != "":
 		return Result{Verdict: Refused, Message: "a new pod with the current template cannot start, because " + missing,
-			Fix: remedy.New("restore it or %s, then %s", remedy.FixTemplate.As("correct the pod template"), remedy.CommandAgain)}, nil
+			Advice: remedy.New("restore it or %s, then %s", remedy.FixTemplate.WithText("correct the pod template"), remedy.RunCommandAgain)}, nil
 	case len(unreadable) > 0:
 		return Result{Verdict: Unknown, Message: "no permission to check that these objects exist: " + strings.Join(unreadable, ", "),
-			Fix: remedy.New("an administrator of the namespace can check them with: %s", remedy.Doctor())}, nil
+			Advice: remedy.New("an administrator of the namespace can check them with: %s", remedy.Doctor())}, nil
 	}
 	return Result{}, nil
 }
 
 // findMissingReference describes the first missing object or data key that a revision requires. It also lists the
 // objects that it has no permission to read.
-func (in *subject) resolve(ctx context.Context, revision string) (missing string, unreadable []string, _ error) {
-	pod, err := in.Template(ctx, in.Ordinal, revision)
+func (in *checkInput) findMissingReference(ctx context.Context, revision string) (missing string, unreadable []string, _ error) {
+	pod, err := in.PodFromRevision(ctx, in.Ordinal, revision)
 	if err != nil {
 		return "", nil, err
 	}
-	for _, ref := range workload.References(in.mounted(pod.Spec)) {
+	for _, ref := range workload.References(in.withMountedVolumesOnly(pod.Spec)) {
 		// A PersistentVolumeClaim of the running revision must exist, because Kubernetes keeps a claim while a pod
 		// uses it.
-		if ref.Optional || ref.Kind == workload.KindClaim && revision == in.unit.Revision {
+		if ref.Optional || ref.Kind == workload.KindClaim && revision == in.nodeState.PodRevision {
 			continue
 		}
-		info, err := in.object(ctx, ref)
+		info, err := in.referencedObject(ctx, ref)
 		missingKeyIndex := slices.IndexFunc(ref.Keys, func(key string) bool { return !slices.Contains(info.keys, key) })
 		switch {
 		case err != nil:
@@ -71,11 +71,11 @@ func (in *subject) resolve(ctx context.Context, revision string) (missing string
 
 // withMountedVolumesOnly returns the pod spec without the volumes that the kubelet does not set up: volumes that no
 // container mounts, and volumes that a StatefulSet's claim template replaces.
-func (in *subject) mounted(pod corev1.PodSpec) *corev1.PodSpec {
+func (in *checkInput) withMountedVolumesOnly(pod corev1.PodSpec) *corev1.PodSpec {
 	used := map[string]bool{}
 	for _, c := range slices.Concat(pod.InitContainers, pod.Containers) {
 		for _, m := range c.VolumeMounts {
-			used[m.Name] = !slices.Contains(in.unit.Claims, m.Name)
+			used[m.Name] = !slices.Contains(in.nodeState.VolumeClaimNames, m.Name)
 		}
 	}
 	pod.Volumes = slices.DeleteFunc(slices.Clone(pod.Volumes), func(v corev1.Volume) bool { return !used[v.Name] })
@@ -84,12 +84,12 @@ func (in *subject) mounted(pod corev1.PodSpec) *corev1.PodSpec {
 
 // checkRollback checks that the node could return to its previous revision if the new revision fails. If an object of
 // the previous revision is missing, it only warns, because deploying the new revision removes that dependency.
-func (in *subject) rollback(ctx context.Context) (Result, error) {
-	mayNeedRollback := in.Fallback != "" && in.Fallback != in.Revision
-	if in.unit.PrunesRevisions {
+func (in *checkInput) checkRollback(ctx context.Context) (Result, error) {
+	mayNeedRollback := in.RollbackRevision != "" && in.RollbackRevision != in.Revision
+	if in.nodeState.PrunesRevisions {
 		result := Result{Verdict: Warning, Message: "with revisionHistoryLimit: 0, Kubernetes deletes the revision that a rollback needs",
-			Fix: remedy.New("remove revisionHistoryLimit from the %s's manifest, or roll with --no-rollback",
-				in.Units.Order.Workload(in.Ordinal).Kind)}
+			Advice: remedy.New("remove revisionHistoryLimit from the %s's manifest, or roll with --no-rollback",
+				in.NodeStates.Layout.Workload(in.Ordinal).Kind)}
 		if mayNeedRollback {
 			result.Verdict = Refused
 		}
@@ -98,10 +98,10 @@ func (in *subject) rollback(ctx context.Context) (Result, error) {
 	if !mayNeedRollback {
 		return Result{}, nil
 	}
-	missing, _, err := in.resolve(ctx, in.Fallback)
+	missing, _, err := in.findMissingReference(ctx, in.RollbackRevision)
 	if missing == "" {
 		return Result{}, err
 	}
 	return Result{Verdict: Warning, Message: "the running revision cannot be restored, because " + missing,
-		Fix: remedy.Text("if the first node fails, revert the change with your deployment tool, and roll that node again")}, nil
+		Advice: remedy.Text("if the first node fails, revert the change with your deployment tool, and roll that node again")}, nil
 }

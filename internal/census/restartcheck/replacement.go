@@ -17,43 +17,43 @@ import (
 // run at the same time, the validator could double-sign.
 
 // checkPodReplacement checks that the workload starts exactly one new pod, after the old pod has stopped.
-func (in *subject) replacement(context.Context) (Result, error) {
-	if obstacle := in.unit.Obstacle; obstacle != nil {
-		return Result{Verdict: Refused, Message: obstacle.Err.Error(), Fix: obstacle.Advice}, nil //nolint:nilerr // an obstacle is the answer of the check
+func (in *checkInput) checkPodReplacement(context.Context) (Result, error) {
+	if obstacle := in.nodeState.RestartBlocker; obstacle != nil {
+		return Result{Verdict: Refused, Message: obstacle.Err.Error(), Advice: obstacle.Advice}, nil //nolint:nilerr // an obstacle is the answer of the check
 	}
 	return Result{}, nil
 }
 
 // checkUnguardedRestarts warns if a validator runs in a Deployment. Kubernetes restarts such a pod after any edit of
 // the pod template, without Rollcall's check that the chain keeps its quorum.
-func (in *subject) unguarded(ctx context.Context) (Result, error) {
-	if in.Units.Order.Workload(in.Ordinal).Kind != roster.Deployment || roster.IsFollower(in.Ordinal) {
+func (in *checkInput) checkUnguardedRestarts(ctx context.Context) (Result, error) {
+	if in.NodeStates.Layout.Workload(in.Ordinal).Kind != roster.Deployment || roster.IsFollower(in.Ordinal) {
 		return Result{}, nil
 	}
 	result := Result{
 		Verdict: Warning, Message: "an edit of a Deployment's pod template, as by helm upgrade, restarts its pod without a quorum check",
-		Fix: remedy.New("edit one validator at a time, and after each run: %s", remedy.Verify()),
+		Advice: remedy.New("edit one validator at a time, and after each run: %s", remedy.Verify()),
 	}
 	exclusive, err := in.hasExclusiveClaim(ctx)
 	if !exclusive {
 		result.Message += "; after an eviction, its next pod may start before the old pod has stopped"
-		result.Fix = remedy.New("give the claim the access mode ReadWriteOncePod; %s", result.Fix)
+		result.Advice = remedy.New("give the claim the access mode ReadWriteOncePod; %s", result.Advice)
 	}
 	return result, err
 }
 
 // hasExclusiveClaim reports whether the pod uses a ReadWriteOncePod claim. The scheduler then keeps a second pod of
 // the chain node pending until the first pod is gone.
-func (in *subject) hasExclusiveClaim(ctx context.Context) (bool, error) {
-	pod, err := in.Template(ctx, in.Ordinal, in.Revision)
+func (in *checkInput) hasExclusiveClaim(ctx context.Context) (bool, error) {
+	pod, err := in.PodFromRevision(ctx, in.Ordinal, in.Revision)
 	if err != nil {
 		return false, err
 	}
-	clients := in.Clients.In(in.unit.Cluster)
+	clients := in.Clients.ForCluster(in.nodeState.Cluster)
 	for _, name := range workload.ReferencedNames(&pod.Spec, workload.KindClaim) {
 		claim, err := clients.Kube.CoreV1().PersistentVolumeClaims(clients.Namespace).Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
-			return false, kube.Explain(err, "get", "persistentvolumeclaims", clients.Namespace, name)
+			return false, kube.WrapAPIError(err, "get", "persistentvolumeclaims", clients.Namespace, name)
 		}
 		if slices.Contains(claim.Spec.AccessModes, corev1.ReadWriteOncePod) {
 			return true, nil

@@ -23,46 +23,46 @@ import (
 )
 
 // CheckName identifies a check. The doctor command prints it.
-type Name string
+type CheckName string
 
 // The checks.
 const (
-	Data        Name = "data directory"
-	Owner       Name = "workload owner"
-	Replacement Name = "pod replacement"
-	Unguarded   Name = "unguarded restarts"
-	References  Name = "references"
-	KeyMount    Name = "key mount"
-	Scheduling  Name = "scheduling"
-	Admission   Name = "pod creation"
-	Rollback    Name = "rollback"
-	Liveness    Name = "liveness probe"
-	VolumeOwner Name = "volume ownership"
-	PullPolicy  Name = "pull policy"
-	Digests     Name = "image digests"
+	DataCheck              CheckName = "data directory"
+	OwnerCheck             CheckName = "workload owner"
+	ReplacementCheck       CheckName = "pod replacement"
+	UnguardedRestartsCheck CheckName = "unguarded restarts"
+	ReferencesCheck        CheckName = "references"
+	KeyMountCheck          CheckName = "key mount"
+	SchedulingCheck        CheckName = "scheduling"
+	AdmissionCheck         CheckName = "pod creation"
+	RollbackCheck          CheckName = "rollback"
+	LivenessCheck          CheckName = "liveness probe"
+	VolumeOwnerCheck       CheckName = "volume ownership"
+	PullPolicyCheck        CheckName = "pull policy"
+	DigestsCheck           CheckName = "image digests"
 )
 
 var checks = []struct {
-	name Name
-	run  func(*subject, context.Context) (Result, error)
+	name CheckName
+	run  func(*checkInput, context.Context) (Result, error)
 	// passed is the message for a check that finds no problem; empty to print nothing.
 	passed string
 	// refuses is true if a failure of the check prevents the restart, and false if the check only warns.
 	refuses bool
 }{
-	{Data, (*subject).data, "the chain data outlives the pods", true},
-	{Replacement, (*subject).replacement, "", true},
-	{Owner, (*subject).owner, "no operator controls the StatefulSets", true},
-	{References, (*subject).references, "the objects that new pods need exist", true},
-	{KeyMount, (*subject).keyMount, "", true},
-	{Scheduling, (*subject).scheduling, "a Kubernetes node would accept each new pod", true},
-	{Admission, (*subject).admission, "", true},
-	{Rollback, (*subject).rollback, "nothing prevents a rollback", true},
-	{Liveness, (*subject).liveness, "no probe would interrupt a migration", false},
-	{VolumeOwner, (*subject).volumeOwner, "", false},
-	{PullPolicy, (*subject).pullPolicy, "", false},
-	{Unguarded, (*subject).unguarded, "", false},
-	{Digests, (*subject).digests, "nodes with the same image have the same digest", false},
+	{DataCheck, (*checkInput).checkDataSurvives, "the chain data outlives the pods", true},
+	{ReplacementCheck, (*checkInput).checkPodReplacement, "", true},
+	{OwnerCheck, (*checkInput).checkWorkloadOwner, "no operator controls the StatefulSets", true},
+	{ReferencesCheck, (*checkInput).checkReferences, "the objects that new pods need exist", true},
+	{KeyMountCheck, (*checkInput).checkKeyMount, "", true},
+	{SchedulingCheck, (*checkInput).checkScheduling, "a Kubernetes node would accept each new pod", true},
+	{AdmissionCheck, (*checkInput).checkPodAdmission, "", true},
+	{RollbackCheck, (*checkInput).checkRollback, "nothing prevents a rollback", true},
+	{LivenessCheck, (*checkInput).checkLivenessProbe, "no probe would interrupt a migration", false},
+	{VolumeOwnerCheck, (*checkInput).checkVolumeOwnership, "", false},
+	{PullPolicyCheck, (*checkInput).checkPullPolicy, "", false},
+	{UnguardedRestartsCheck, (*checkInput).checkUnguardedRestarts, "", false},
+	{DigestsCheck, (*checkInput).checkImageDigests, "nodes with the same image have the same digest", false},
 }
 
 // Verdict is the outcome of a check.
@@ -78,10 +78,10 @@ const (
 
 // Result is the outcome of one check, with an explanation and advice for the user.
 type Result struct {
-	Check   Name
+	Check   CheckName
 	Verdict Verdict
 	Message string
-	Fix     remedy.Advice
+	Advice  remedy.Advice
 	// Nodes are the names of the nodes with this result.
 	Nodes []string
 }
@@ -102,7 +102,7 @@ func (r Result) Err() error {
 		return nil
 	}
 	return fault.New(fault.Refused, "%s is not restarted, because the check %q has failed", r.Nodes[0], r.Check).
-		Because("%s", r.Message).Hint("%s", r.Fix)
+		Because("%s", r.Message).WithAdvice("%s", r.Advice)
 }
 
 // Restart is the replacement of one node's pod.
@@ -111,23 +111,23 @@ type Restart struct {
 	// Revision is the revision of the new pod; empty for the current pod template.
 	Revision string
 	// RollbackRevision is the revision to roll back to if the new pod fails; empty if there is no rollback.
-	Fallback string
+	RollbackRevision string
 	// Image replaces the node's image in that revision; empty if it stays.
 	Image string
 	// EditsWorkload is true if the operation changes the pod template or the replicas.
-	Edits bool
+	EditsWorkload bool
 	// SkippedChecks lists the checks whose results do not matter to the operation.
-	Skip []Name
+	SkippedChecks []CheckName
 }
 
 // PossibleRestarts returns the restarts that can happen without another edit of the workloads. A node has up to two:
 // Kubernetes may recreate a lost pod, or Rollcall may deploy a pod template that the pod does not run yet.
-func Possible(nodeStates *workload.Units, ordinals roster.Ordinals) (all []Restart) {
+func PossibleRestarts(nodeStates *workload.NodeStates, ordinals roster.Ordinals) (all []Restart) {
 	for _, ordinal := range ordinals {
-		node := nodeStates.Each[ordinal]
-		all = append(all, Restart{Ordinal: ordinal, Revision: node.Next})
-		if node.Next != node.Template {
-			all = append(all, Restart{Ordinal: ordinal, Revision: node.Template})
+		node := nodeStates.ByOrdinal[ordinal]
+		all = append(all, Restart{Ordinal: ordinal, Revision: node.NextPodRevision})
+		if node.NextPodRevision != node.TemplateRevision {
+			all = append(all, Restart{Ordinal: ordinal, Revision: node.TemplateRevision})
 		}
 	}
 	return all
@@ -135,26 +135,26 @@ func Possible(nodeStates *workload.Units, ordinals roster.Ordinals) (all []Resta
 
 // Checker checks the nodes of a network.
 type Checker struct {
-	Clients *kube.Clients
-	Network *v1alpha1.ValidatorNetwork
-	Units   *workload.Units
-	Now     time.Time
-	Cache   *Cache
+	Clients    *kube.Clients
+	Network    *v1alpha1.ValidatorNetwork
+	NodeStates *workload.NodeStates
+	Now        time.Time
+	Cache      *Cache
 
 	// images caches the image IDs of all pods during Report.
 	images imageIDs
 }
 
 // checkInput is the input of the checks for one restart.
-type subject struct {
+type checkInput struct {
 	Checker
 	Restart
-	unit workload.Unit // the workload and pod of the node that restarts
+	nodeState workload.NodeState // the workload and pod of the node that restarts
 }
 
 // RequireRestartable runs the blocking checks for the restarts. It returns the first refusal, or the error of a
 // request that may succeed later.
-func (c Checker) Refuse(ctx context.Context, restarts ...Restart) error {
+func (c Checker) RequireRestartable(ctx context.Context, restarts ...Restart) error {
 	for _, restart := range restarts {
 		for _, check := range checks {
 			if !check.refuses {
@@ -171,21 +171,23 @@ func (c Checker) Refuse(ctx context.Context, restarts ...Restart) error {
 
 // Check runs one check. A node that Rollcall only monitors passes every check, because Rollcall never deletes its
 // pod.
-func (c Checker) Check(ctx context.Context, name Name, restart Restart) (result Result, err error) {
+func (c Checker) Check(ctx context.Context, name CheckName, restart Restart) (result Result, err error) {
 	for _, check := range checks {
-		if check.name == name && c.covers(restart) && !slices.Contains(restart.Skip, name) {
-			result, err = check.run(&subject{c, restart, c.Units.Each[restart.Ordinal]}, ctx)
+		if check.name == name && c.appliesTo(restart) && !slices.Contains(restart.SkippedChecks, name) {
+			result, err = check.run(&checkInput{c, restart, c.NodeStates.ByOrdinal[restart.Ordinal]}, ctx)
 		}
 	}
-	if fault.Is(err, fault.Config) { // a permission or a ControllerRevision is missing
+	if fault.HasCode(err, fault.Config) { // a permission or a ControllerRevision is missing
 		result, err = notChecked(err), nil
 	}
-	result.Check, result.Nodes = name, []string{c.Units.Order.Name(restart.Ordinal)}
+	result.Check, result.Nodes = name, []string{c.NodeStates.Layout.Name(restart.Ordinal)}
 	return result, err
 }
 
 // appliesTo reports whether the restarted node has a pod template that can be checked.
-func (c Checker) covers(restart Restart) bool { return c.Units.Each[restart.Ordinal].Template != "" }
+func (c Checker) appliesTo(restart Restart) bool {
+	return c.NodeStates.ByOrdinal[restart.Ordinal].TemplateRevision != ""
+}
 
 func notChecked(err error) Result {
 	return Result{Verdict: Unknown, Message: "not checked: " + fault.Message(err).String()}
@@ -194,7 +196,7 @@ func notChecked(err error) Result {
 // Report runs all checks, and merges the equal results of several nodes. A check that every node has
 // passed has at most one result, with the verdict OK.
 func (c Checker) Report(ctx context.Context, restarts []Restart) (all []Result) {
-	if !slices.ContainsFunc(restarts, c.covers) {
+	if !slices.ContainsFunc(restarts, c.appliesTo) {
 		return nil
 	}
 	c.images = c.runningImages()
@@ -223,15 +225,15 @@ func (c Checker) Report(ctx context.Context, restarts []Restart) (all []Result) 
 // Warnings returns the warnings to show to a user before the restarts. It omits SchedulingCheck and AdmissionCheck,
 // which never warn and need optional permissions. It also omits UnguardedRestartsCheck and PullPolicyCheck, which
 // concern restarts that Rollcall does not make.
-func (c Checker) Warnings(ctx context.Context, restarts []Restart, skip ...Name) (lines []remedy.Advice) {
+func (c Checker) Warnings(ctx context.Context, restarts []Restart, skip ...CheckName) (lines []remedy.Advice) {
 	restarts = slices.Clone(restarts)
 	for i := range restarts {
-		restarts[i].Skip = slices.Concat(restarts[i].Skip, skip,
-			[]Name{Scheduling, Admission, Unguarded, PullPolicy})
+		restarts[i].SkippedChecks = slices.Concat(restarts[i].SkippedChecks, skip,
+			[]CheckName{SchedulingCheck, AdmissionCheck, UnguardedRestartsCheck, PullPolicyCheck})
 	}
 	for _, r := range c.Report(ctx, restarts) {
 		if r.Verdict != OK {
-			lines = append(lines, remedy.Join("; ", remedy.Text(r.Text()), r.Fix))
+			lines = append(lines, remedy.Join("; ", remedy.Text(r.Text()), r.Advice))
 		}
 	}
 	return lines

@@ -49,31 +49,31 @@ func checkerOf(t *testing.T, running, pending string) (Checker, *fake.Clientset)
 		require.NoError(t, client.Tracker().Add(&appsv1.ControllerRevision{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: runtime.RawExtension{Raw: raw}}))
 	}
 	n := &v1alpha1.ValidatorNetwork{Spec: v1alpha1.ValidatorNetworkSpec{Workload: v1alpha1.WorkloadSpec{StatefulSet: "v"}}}
-	u := &workload.Units{Order: roster.OrderOf(n), Each: map[int]workload.Unit{}}
+	u := &workload.NodeStates{Layout: roster.LayoutOf(n), ByOrdinal: map[int]workload.NodeState{}}
 	for o := range 2 {
 		pod := podWith(t, running)
 		pod.CreationTimestamp = metav1.Unix(int64(100+o), 0)
-		u.Each[o] = workload.Unit{Asked: true, Pod: pod, Revision: "old", Next: "old", Template: "new", SetSettings: workload.SetSettings{Claims: []string{"data"}}}
+		u.ByOrdinal[o] = workload.NodeState{ExpectsPod: true, Pod: pod, PodRevision: "old", NextPodRevision: "old", TemplateRevision: "new", Settings: workload.Settings{VolumeClaimNames: []string{"data"}}}
 	}
-	return Checker{Clients: &kube.Clients{Kube: client}, Network: n, Units: u, Cache: &Cache{}}, client
+	return Checker{Clients: &kube.Clients{Kube: client}, Network: n, NodeStates: u, Cache: &Cache{}}, client
 }
 
-func verdict(t *testing.T, c Checker, name Name, r Restart) Verdict {
+func verdict(t *testing.T, c Checker, name CheckName, r Restart) Verdict {
 	t.Helper()
 	result, err := c.Check(t.Context(), name, r)
 	require.NoError(t, err)
-	require.Equal(t, result.Verdict == Refused, fault.Is(result.Err(), fault.Refused))
+	require.Equal(t, result.Verdict == Refused, fault.HasCode(result.Err(), fault.Refused))
 	return result.Verdict
 }
 
 func TestAPendingTemplateIsAPossibleRestart(t *testing.T) {
 	t.Parallel()
-	u := &workload.Units{Each: map[int]workload.Unit{
-		0: {Revision: "old", Next: "old", Template: "new"},
-		1: {Revision: "old", Next: "new", Template: "new"},
+	u := &workload.NodeStates{ByOrdinal: map[int]workload.NodeState{
+		0: {PodRevision: "old", NextPodRevision: "old", TemplateRevision: "new"},
+		1: {PodRevision: "old", NextPodRevision: "new", TemplateRevision: "new"},
 	}}
-	require.Equal(t, []Restart{{Revision: "old"}, {Revision: "new"}}, Possible(u, roster.Ordinals{0}))
-	require.Equal(t, []Restart{{Ordinal: 1, Revision: "new"}}, Possible(u, roster.Ordinals{1}), "a lost pod gets the template too")
+	require.Equal(t, []Restart{{Revision: "old"}, {Revision: "new"}}, PossibleRestarts(u, roster.Ordinals{0}))
+	require.Equal(t, []Restart{{Ordinal: 1, Revision: "new"}}, PossibleRestarts(u, roster.Ordinals{1}), "a lost pod gets the template too")
 }
 
 func TestWhereTheDataIs(t *testing.T) {
@@ -104,7 +104,7 @@ func TestWhereTheDataIs(t *testing.T) {
 		`command: [sh, -c, "H=/a; d start --home $H"], env: [{name: H, value: /chain}]`: Unknown,
 	} {
 		c, _ := checkerOf(t, fields, fields)
-		require.Equal(t, want, verdict(t, c, Data, Restart{Revision: "old"}), fields)
+		require.Equal(t, want, verdict(t, c, DataCheck, Restart{Revision: "old"}), fields)
 	}
 }
 
@@ -116,7 +116,7 @@ func TestATemplateThatMovesTheData(t *testing.T) {
 		visibleHome + ", volumeMounts: [{name: data, mountPath: /chain, subPath: a}]": Unknown,
 	} {
 		c, _ := checkerOf(t, visibleHome, pending)
-		require.Equal(t, want, verdict(t, c, Data, Restart{Revision: "new"}), pending)
+		require.Equal(t, want, verdict(t, c, DataCheck, Restart{Revision: "new"}), pending)
 	}
 }
 
@@ -134,14 +134,14 @@ func TestEvidenceAndConsent(t *testing.T) {
 		"consent is for the named nodes":              {v1alpha1.StorageStatus{LostBy: "v-1"}, " v-00, V-1\r\n", [2]Verdict{Refused, Warning}},
 	} {
 		c, _ := checkerOf(t, "command: [/start.sh]", "command: [/start.sh], image: v2")
-		known, _, err := c.Record(t.Context(), 0, "old", "old")
+		known, _, err := c.StorageStatus(t.Context(), 0, "old", "old")
 		require.NoError(t, err)
-		x.record.Layout, c.Network.Annotations = known.Layout, map[string]string{ConsentAnnotation: x.consent}
+		x.record.Layout, c.Network.Annotations = known.Layout, map[string]string{AcceptDataLossAnnotation: x.consent}
 		c.Network.Status.Storage = []v1alpha1.StorageStatus{x.record}
-		require.Equal(t, x.want[0], verdict(t, c, Data, Restart{Revision: "new"}), name)
+		require.Equal(t, x.want[0], verdict(t, c, DataCheck, Restart{Revision: "new"}), name)
 		c.Network.Status.Storage = nil // as an older CRD leaves it
-		c.Cache.Remember(x.record)
-		require.Equal(t, x.want[1], verdict(t, c, Data, Restart{Ordinal: 1, Revision: "new"}), name)
+		c.Cache.RememberStorageStatus(x.record)
+		require.Equal(t, x.want[1], verdict(t, c, DataCheck, Restart{Ordinal: 1, Revision: "new"}), name)
 	}
 }
 
@@ -149,13 +149,13 @@ func TestDataThatWasCopiedForOneNodeReleasesNoOtherNode(t *testing.T) {
 	t.Parallel()
 	for running, lostBy := range map[string]string{"args: [start, --home, /a]": "", "command: [/start.sh]": "v-1"} {
 		c, _ := checkerOf(t, running, running+", volumeMounts: [{name: data, mountPath: /a}]")
-		wrong, _, err := c.Record(t.Context(), 1, "old", "old")
+		wrong, _, err := c.StorageStatus(t.Context(), 1, "old", "old")
 		require.NoError(t, err)
-		corrected, _, err := c.Record(t.Context(), 1, "old", "new")
+		corrected, _, err := c.StorageStatus(t.Context(), 1, "old", "new")
 		require.NoError(t, err)
 		wrong.LostBy, corrected.KeptSince = lostBy, new(metav1.Now())
 		c.Network.Status.Storage = []v1alpha1.StorageStatus{wrong, corrected}
-		require.Equal(t, Refused, verdict(t, c, Data, Restart{Revision: "new"}), running)
+		require.Equal(t, Refused, verdict(t, c, DataCheck, Restart{Revision: "new"}), running)
 	}
 }
 
@@ -175,29 +175,29 @@ func TestReferences(t *testing.T) {
 		"env: [{name: A, valueFrom: {configMapKeyRef: {name: env, key: FEES}}}]": Refused,
 	} {
 		c, _ := checkerOf(t, visibleHome, fields)
-		require.Equal(t, want, verdict(t, c, References, Restart{Revision: "new"}), fields)
+		require.Equal(t, want, verdict(t, c, ReferencesCheck, Restart{Revision: "new"}), fields)
 	}
 }
 
 func TestARollIsTheRemedyForAPrunedConfigMap(t *testing.T) {
 	t.Parallel()
 	c, _ := checkerOf(t, visibleHome+", envFrom: [{configMapRef: {name: pruned}}]", visibleHome)
-	require.ErrorContains(t, c.Refuse(t.Context(), Restart{Revision: "old"}), "ConfigMap pruned does not exist")
-	roll := []Restart{{Revision: "new", Fallback: "old"}, {Ordinal: 1, Revision: "new", Fallback: "old"}}
-	require.NoError(t, c.Refuse(t.Context(), roll...))
-	warnings := c.Warnings(t.Context(), roll, Digests)
+	require.ErrorContains(t, c.RequireRestartable(t.Context(), Restart{Revision: "old"}), "ConfigMap pruned does not exist")
+	roll := []Restart{{Revision: "new", RollbackRevision: "old"}, {Ordinal: 1, Revision: "new", RollbackRevision: "old"}}
+	require.NoError(t, c.RequireRestartable(t.Context(), roll...))
+	warnings := c.Warnings(t.Context(), roll, DigestsCheck)
 	require.Len(t, warnings, 1)
 	require.Contains(t, warnings[0].String(), "v-0, v-1: the running revision cannot be restored")
 }
 
 func TestOnlyAMissingPermissionPermitsAnUncheckedRestart(t *testing.T) {
 	t.Parallel()
-	for resource, name := range map[string]Name{"nodes": Scheduling, "configmaps": References, "controllerrevisions": Data} {
+	for resource, name := range map[string]CheckName{"nodes": SchedulingCheck, "configmaps": ReferencesCheck, "controllerrevisions": DataCheck} {
 		c, client := checkerOf(t, visibleHome, visibleHome+", envFrom: [{configMapRef: {name: env}}]")
 		fail(client, resource, apierrors.NewServiceUnavailable("the API server is restarting"))
-		require.Equal(t, fault.Transient, fault.CodeOf(c.Refuse(t.Context(), Restart{Revision: "new"})), resource)
+		require.Equal(t, fault.Transient, fault.CodeOf(c.RequireRestartable(t.Context(), Restart{Revision: "new"})), resource)
 		fail(client, resource, apierrors.NewForbidden(corev1.Resource(resource), "", errors.New("denied")))
-		require.NoError(t, c.Refuse(t.Context(), Restart{Revision: "new"}), resource)
+		require.NoError(t, c.RequireRestartable(t.Context(), Restart{Revision: "new"}), resource)
 		require.Equal(t, Unknown, verdict(t, c, name, Restart{Revision: "new"}), resource)
 	}
 }
@@ -205,12 +205,12 @@ func TestOnlyAMissingPermissionPermitsAnUncheckedRestart(t *testing.T) {
 func TestSettingsOfTheStatefulSet(t *testing.T) {
 	t.Parallel()
 	c, _ := checkerOf(t, visibleHome, visibleHome)
-	unit := c.Units.Each[0]
+	unit := c.NodeStates.ByOrdinal[0]
 	unit.Controller, unit.PrunesRevisions = "ChainNode a", true
-	c.Units.Each[0] = unit
-	require.NoError(t, c.Refuse(t.Context(), Restart{Revision: "old"}, Restart{Revision: "new"}))
-	require.ErrorContains(t, c.Refuse(t.Context(), Restart{Revision: "new", Edits: true}), "ChainNode a controls")
-	require.ErrorContains(t, c.Refuse(t.Context(), Restart{Revision: "new", Fallback: "old"}), "revisionHistoryLimit")
+	c.NodeStates.ByOrdinal[0] = unit
+	require.NoError(t, c.RequireRestartable(t.Context(), Restart{Revision: "old"}, Restart{Revision: "new"}))
+	require.ErrorContains(t, c.RequireRestartable(t.Context(), Restart{Revision: "new", EditsWorkload: true}), "ChainNode a controls")
+	require.ErrorContains(t, c.RequireRestartable(t.Context(), Restart{Revision: "new", RollbackRevision: "old"}), "revisionHistoryLimit")
 }
 
 func TestProbes(t *testing.T) {
@@ -220,10 +220,10 @@ func TestProbes(t *testing.T) {
 		"readinessProbe: {}": OK, short: Warning, "startupProbe: {failureThreshold: 30}": Warning, short + ", startupProbe: {failureThreshold: 360}": OK,
 	} {
 		c, _ := checkerOf(t, fields, fields)
-		require.Equal(t, want, verdict(t, c, Liveness, Restart{Revision: "new"}), fields)
+		require.Equal(t, want, verdict(t, c, LivenessCheck, Restart{Revision: "new"}), fields)
 	}
-	require.Equal(t, 150*time.Second, ProbeTime(podWith(t, visibleHome), podWith(t, short)))
-	require.Zero(t, ProbeTime(podWith(t, short), podWith(t, short+", image: v2")))
+	require.Equal(t, 150*time.Second, TimeToVerifyProbes(podWith(t, visibleHome), podWith(t, short)))
+	require.Zero(t, TimeToVerifyProbes(podWith(t, short), podWith(t, short+", image: v2")))
 }
 
 func TestDigests(t *testing.T) {
@@ -231,18 +231,18 @@ func TestDigests(t *testing.T) {
 	for id, want := range map[string]Verdict{"mirror/chain@sha256:a": OK, "sha256:local": OK, "chain@sha256:b": Warning, "": Unknown} {
 		c, _ := checkerOf(t, visibleHome, visibleHome)
 		for o, imageID := range []string{id, "docker-pullable://chain@sha256:a"} {
-			c.Units.Each[o].Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "node", ImageID: imageID}}
+			c.NodeStates.ByOrdinal[o].Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "node", ImageID: imageID}}
 		}
-		require.Equal(t, want, verdict(t, c, Digests, Restart{}), id)
+		require.Equal(t, want, verdict(t, c, DigestsCheck, Restart{}), id)
 	}
 }
 
 func TestThePolicyAlwaysIsReportedWithItsImage(t *testing.T) {
 	t.Parallel()
 	c, _ := checkerOf(t, "image: 'r.example/chain:v1', imagePullPolicy: Always", "image: 'r.example/chain:v1', imagePullPolicy: IfNotPresent")
-	result, err := c.Check(t.Context(), PullPolicy, Restart{Revision: "old"})
+	result, err := c.Check(t.Context(), PullPolicyCheck, Restart{Revision: "old"})
 	require.NoError(t, err)
 	require.Equal(t, Warning, result.Verdict)
 	require.Regexp(t, "pulls r.example/chain:v1 .* outage of r.example$", result.Message)
-	require.Equal(t, OK, verdict(t, c, PullPolicy, Restart{Revision: "new"}))
+	require.Equal(t, OK, verdict(t, c, PullPolicyCheck, Restart{Revision: "new"}))
 }

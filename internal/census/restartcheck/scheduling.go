@@ -21,35 +21,35 @@ import (
 
 // CheckDeletionCanFinish returns an error if no kubelet would finish the deletion of a pod: its Kubernetes node is
 // unreachable, or the pod is already stuck terminating.
-func Unreachable(pod *corev1.Pod, now time.Time) error {
-	if workload.NodeLost(pod) {
+func CheckDeletionCanFinish(pod *corev1.Pod, now time.Time) error {
+	if workload.IsKubernetesNodeLost(pod) {
 		return fault.New(fault.TimedOut, "Kubernetes node %s of pod %s does not respond", pod.Spec.NodeName, pod.Name).
-			Hint("%s", workload.LostNodeAdvice(pod))
+			WithAdvice("%s", workload.LostNodeAdvice(pod))
 	}
 	if problem, _ := census.PodProblem(pod, now); problem == census.ReasonPodOverdue {
-		return workload.StuckTerminating(pod)
+		return workload.StuckTerminatingError(pod)
 	}
 	return nil
 }
 
 // checkScheduling checks that the pod's Kubernetes node responds, and that some Kubernetes node would accept the new
 // pod.
-func (in *subject) scheduling(ctx context.Context) (Result, error) {
-	pod := in.unit.Pod
+func (in *checkInput) checkScheduling(ctx context.Context) (Result, error) {
+	pod := in.nodeState.Pod
 	var deletionErr *fault.Error
-	if errors.As(Unreachable(pod, in.Now), &deletionErr) {
-		return Result{Verdict: Refused, Message: deletionErr.Err.Error(), Fix: deletionErr.Advice}, nil
+	if errors.As(CheckDeletionCanFinish(pod, in.Now), &deletionErr) {
+		return Result{Verdict: Refused, Message: deletionErr.Err.Error(), Advice: deletionErr.Advice}, nil
 	}
 	if pod == nil || pod.Spec.NodeName == "" || control.Disabled("restart-schedulable") {
 		return Result{}, nil
 	}
 	hasAutoscaler := in.Network.Annotations[schedule.AutoscalerAnnotation] == "true"
-	obstacle, err := schedule.Obstacle(ctx, in.Clients.In(in.unit.Cluster), pod.Name,
+	obstacle, err := schedule.WhyUnschedulable(ctx, in.Clients.ForCluster(in.nodeState.Cluster), pod.Name,
 		pod.Spec.NodeName, hasAutoscaler, func() (*corev1.PodSpec, error) {
-			if in.Revision == in.unit.Revision {
+			if in.Revision == in.nodeState.PodRevision {
 				return nil, nil
 			}
-			next, err := in.Template(ctx, in.Ordinal, in.Revision)
+			next, err := in.PodFromRevision(ctx, in.Ordinal, in.Revision)
 			if err != nil {
 				return nil, err
 			}
@@ -58,7 +58,7 @@ func (in *subject) scheduling(ctx context.Context) (Result, error) {
 	switch {
 	case apierrors.IsForbidden(err):
 		return Result{Verdict: Unknown, Message: "not checked without the optional permission to read Nodes and PersistentVolumes"}, nil
-	case apierrors.IsNotFound(err), fault.Is(err, fault.Config):
+	case apierrors.IsNotFound(err), fault.HasCode(err, fault.Config):
 		return notChecked(err), nil
 	case err != nil:
 		return Result{}, fault.New(fault.Transient, "whether pod %s could be scheduled again is unknown", pod.Name).Wrap(err)
@@ -66,10 +66,10 @@ func (in *subject) scheduling(ctx context.Context) (Result, error) {
 		return Result{}, nil
 	}
 	advice := remedy.New("make the node schedulable, for example with %s, then %s",
-		remedy.Kubectl("uncordon %s", pod.Spec.NodeName), remedy.CommandAgain)
+		remedy.Kubectl("uncordon %s", pod.Spec.NodeName), remedy.RunCommandAgain)
 	if !hasAutoscaler {
 		advice = remedy.New("%s; if an autoscaler creates the node, annotate the ValidatorNetwork with %s=true",
 			advice, schedule.AutoscalerAnnotation)
 	}
-	return Result{Verdict: Refused, Message: "its pod could not be scheduled again: " + obstacle, Fix: advice}, nil
+	return Result{Verdict: Refused, Message: "its pod could not be scheduled again: " + obstacle, Advice: advice}, nil
 }

@@ -32,7 +32,7 @@ type StaleSetting struct {
 }
 
 func (s StaleSetting) String() string {
-	return fmt.Sprintf("%s started before the last change of ConfigMap %s, and may run older settings", fault.Names(s.Nodes), s.ConfigMap)
+	return fmt.Sprintf("%s started before the last change of ConfigMap %s, and may run older settings", fault.JoinNames(s.Nodes), s.ConfigMap)
 }
 
 // maxRevisions limits how many pod template revisions StaleSettings reads. A network with a StatefulSet for each node
@@ -52,10 +52,10 @@ const (
 // of a label or of genesis.yaml, therefore counts too, unless the node reports that it runs the current settings.
 func (c Checker) StaleSettings(ctx context.Context) (all []StaleSetting) {
 	nodesByConfigMap, suspects := map[string][]string{}, c.startedBeforeEdits(ctx)
-	isCurrent := concurrent.Map(suspects, parallelNodes, func(candidate suspect) bool { return c.runsCurrent(ctx, candidate) })
+	isCurrent := concurrent.Map(suspects, parallelNodes, func(candidate possiblyStaleNode) bool { return c.runsCurrentSettings(ctx, candidate) })
 	for i, candidate := range suspects {
 		if !isCurrent[i] {
-			nodesByConfigMap[candidate.configMap.Name] = append(nodesByConfigMap[candidate.configMap.Name], c.Units.Order.Name(candidate.ordinal))
+			nodesByConfigMap[candidate.configMap.Name] = append(nodesByConfigMap[candidate.configMap.Name], c.NodeStates.Layout.Name(candidate.ordinal))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(nodesByConfigMap)) {
@@ -65,29 +65,29 @@ func (c Checker) StaleSettings(ctx context.Context) (all []StaleSetting) {
 }
 
 // possiblyStaleNode is a node that started before the last write to one of its ConfigMaps.
-type suspect struct {
+type possiblyStaleNode struct {
 	ordinal   int
 	configMap *corev1.ConfigMap
 }
 
-func (c Checker) startedBeforeEdits(ctx context.Context) (all []suspect) {
+func (c Checker) startedBeforeEdits(ctx context.Context) (all []possiblyStaleNode) {
 	namesByRevision, configMaps := map[string][]string{}, map[string]*corev1.ConfigMap{}
-	for _, ordinal := range c.Units.AskedNodes() {
-		node := c.Units.Each[ordinal]
-		if node.Pod == nil || node.Old ||
-			node.Revision == "" || firstStart(node.Pod).IsZero() {
+	for _, ordinal := range c.NodeStates.ExpectedNodes() {
+		node := c.NodeStates.ByOrdinal[ordinal]
+		if node.Pod == nil || node.IsOutdated ||
+			node.PodRevision == "" || firstStart(node.Pod).IsZero() {
 			continue
 		}
-		if _, known := namesByRevision[node.Revision]; !known && len(namesByRevision) < maxRevisions {
-			namesByRevision[node.Revision] = c.configMapsOf(ctx, ordinal)
+		if _, known := namesByRevision[node.PodRevision]; !known && len(namesByRevision) < maxRevisions {
+			namesByRevision[node.PodRevision] = c.configMapsOf(ctx, ordinal)
 		}
-		for _, name := range namesByRevision[node.Revision] {
+		for _, name := range namesByRevision[node.PodRevision] {
 			key := node.Cluster + "/" + name
 			if _, known := configMaps[key]; !known {
-				configMaps[key] = readConfigMap(ctx, c.Clients.In(node.Cluster), name)
+				configMaps[key] = readConfigMap(ctx, c.Clients.ForCluster(node.Cluster), name)
 			}
 			if configMap := configMaps[key]; configMap != nil && lastEdit(configMap).After(firstStart(node.Pod)) {
-				all = append(all, suspect{ordinal, configMap})
+				all = append(all, possiblyStaleNode{ordinal, configMap})
 			}
 		}
 	}
@@ -95,14 +95,14 @@ func (c Checker) startedBeforeEdits(ctx context.Context) (all []suspect) {
 }
 
 // runsCurrentSettings reports whether rollcall-node confirms that it runs with the ConfigMap's current settings.
-func (c Checker) runsCurrent(ctx context.Context, candidate suspect) bool {
-	node := c.Units.Each[candidate.ordinal]
-	if !nodepod.Runs(workload.NodeContainer(node.Pod)) || hasOtherFiles(candidate.configMap) {
+func (c Checker) runsCurrentSettings(ctx context.Context, candidate possiblyStaleNode) bool {
+	node := c.NodeStates.ByOrdinal[candidate.ordinal]
+	if !nodepod.UsesWrapper(workload.NodeContainer(node.Pod)) || hasOtherFiles(candidate.configMap) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
-	clients := c.Clients.In(node.Cluster)
+	clients := c.Clients.ForCluster(node.Cluster)
 	digest, err := clients.Kube.CoreV1().Pods(clients.Namespace).ProxyGet("http", node.Pod.Name,
 		strconv.Itoa(nodeapi.Port), nodeapi.SettingsPath, nil).DoRaw(ctx)
 	return err == nil && string(digest) == nodeapi.SettingsDigest(candidate.configMap.Data)
@@ -111,7 +111,7 @@ func (c Checker) runsCurrent(ctx context.Context, candidate suspect) bool {
 // hasOtherFiles reports whether a ConfigMap has entries that the chain binary may read without rollcall-node.
 func hasOtherFiles(configMap *corev1.ConfigMap) bool {
 	for entry := range configMap.Data {
-		needsNoRestart := nodeapi.IsRequest(entry) || entry == nodeapi.GenesisEntry || entry == nodeapi.SyncModeEntry
+		needsNoRestart := nodeapi.IsWrittenByRollcall(entry) || entry == nodeapi.GenesisEntry || entry == nodeapi.SyncModeEntry
 		if !nodeapi.IsSetting(entry) && !needsNoRestart {
 			return true
 		}
@@ -122,7 +122,7 @@ func hasOtherFiles(configMap *corev1.ConfigMap) bool {
 // configMapsOf returns the ConfigMaps that a node's container and the init containers use. It ignores sidecars, which
 // may reload their settings without a restart.
 func (c Checker) configMapsOf(ctx context.Context, ordinal int) []string {
-	pod, err := c.Template(ctx, ordinal, c.Units.Each[ordinal].Revision)
+	pod, err := c.PodFromRevision(ctx, ordinal, c.NodeStates.ByOrdinal[ordinal].PodRevision)
 	if err != nil {
 		return nil
 	}
@@ -150,7 +150,7 @@ func readConfigMap(ctx context.Context, clients *kube.Clients, name string) *cor
 // count: they pass requests to a running node, and need no restart.
 func lastEdit(configMap *corev1.ConfigMap) time.Time {
 	otherWriters := slices.DeleteFunc(slices.Clone(configMap.ManagedFields), func(e metav1.ManagedFieldsEntry) bool {
-		return strings.HasSuffix(e.Manager, fieldmanager.Rollcall)
+		return strings.HasSuffix(e.Manager, fieldmanager.RollcallName)
 	})
 	_, writtenAt := fieldmanager.LastWrite(otherWriters, "data")
 	return writtenAt
@@ -159,7 +159,7 @@ func lastEdit(configMap *corev1.ConfigMap) time.Time {
 // firstStart returns when a pod first read its settings. That is the start of the first init container, if there is
 // one, because an init container may copy the settings. The result is zero unless the chain node runs.
 func firstStart(pod *corev1.Pod) time.Time {
-	running := workload.NodeStatus(pod).State.Running
+	running := workload.NodeContainerStatus(pod).State.Running
 	if running == nil {
 		return time.Time{}
 	}

@@ -51,7 +51,7 @@ func TestOnlyAnEditOfTheNodeSettingsNeedsARoll(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c, client := checkerOf(t, container, container)
-			for _, unit := range c.Units.Each {
+			for _, unit := range c.NodeStates.ByOrdinal {
 				running := &corev1.ContainerStateRunning{StartedAt: metav1.Unix(100, 0)}
 				unit.Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "node", State: corev1.ContainerState{Running: running}}}
 			}

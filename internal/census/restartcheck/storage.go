@@ -21,7 +21,7 @@ import (
 type persistence int
 
 const (
-	hidden persistence = iota // a script or the image chooses the directory
+	undetermined persistence = iota // a script or the image chooses the directory
 	persistent
 	ephemeral
 )
@@ -35,27 +35,27 @@ type storage struct {
 	// same place.
 	layout string
 	// startedByRollcallNode is true if rollcall-node starts the node, so that no script can move or reset the data.
-	managed bool
+	startedByRollcallNode bool
 }
 
 var (
 	// startCommandPattern matches the whole command of a script that starts the node.
-	startCommand = regexp.MustCompile(`(?m)[^\n;&|]*[ \t]start(?:$|[ \t][^\n;&|]*)`)
+	startCommandPattern = regexp.MustCompile(`(?m)[^\n;&|]*[ \t]start(?:$|[ \t][^\n;&|]*)`)
 	// dataRelocationPattern matches the ways to keep the data outside the home directory.
-	movesData = regexp.MustCompile(`(?i)\bln\s+-\w*s|db[_-]dir`)
+	dataRelocationPattern = regexp.MustCompile(`(?i)\bln\s+-\w*s|db[_-]dir`)
 )
 
 // homeOf returns the home directory of a node; empty if its container does not show it.
 func homeOf(container corev1.Container) string {
 	line := nodepod.CommandLine(container)
-	if nodepod.Runs(container) {
+	if nodepod.UsesWrapper(container) {
 		if home, found := nodepod.HomeFlag(container, line); found {
 			return home
 		}
 		return nodeapi.DefaultHome
 	}
 	var homes []string
-	for _, command := range startCommand.FindAllString(" "+line, -1) {
+	for _, command := range startCommandPattern.FindAllString(" "+line, -1) {
 		home, _ := nodepod.HomeFlag(container, command)
 		homes = append(homes, home)
 	}
@@ -69,8 +69,8 @@ func homeOf(container corev1.Container) string {
 // mayMoveData reports whether a command or a variable of a pod may put the data outside the home directory.
 func mayMoveData(pod *corev1.Pod) bool {
 	return slices.ContainsFunc(slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers), func(c corev1.Container) bool {
-		return movesData.MatchString(nodepod.CommandLine(c)) || slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool {
-			return movesData.MatchString(e.Name)
+		return dataRelocationPattern.MatchString(nodepod.CommandLine(c)) || slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool {
+			return dataRelocationPattern.MatchString(e.Name)
 		})
 	})
 }
@@ -80,7 +80,7 @@ func storageOf(pod *corev1.Pod, claims []string) storage {
 	container := workload.NodeContainer(pod)
 	home := homeOf(container)
 	dataDir := path.Join(home, "data")
-	result := storage{managed: nodepod.Runs(container)}
+	result := storage{startedByRollcallNode: nodepod.UsesWrapper(container)}
 	var persistentMounts []string
 	layoutParts := []string{home, container.WorkingDir}
 	for _, mount := range container.VolumeMounts {
@@ -106,7 +106,7 @@ func storageOf(pod *corev1.Pod, claims []string) storage {
 	case slices.Contains(persistentMounts, mount.MountPath):
 		result.persistence, result.layout = persistent, path.Join(mount.Name, mount.SubPath,
 			mount.SubPathExpr, strings.TrimPrefix(dataDir, mount.MountPath))
-	case !slices.ContainsFunc(persistentMounts, func(dir string) bool { return nodepod.Within(dir, dataDir) }):
+	case !slices.ContainsFunc(persistentMounts, func(dir string) bool { return nodepod.IsWithinDir(dir, dataDir) }):
 		result.persistence, result.problem = ephemeral, fmt.Sprintf("the data directory %s is outside the persistent volume at %s",
 			dataDir, strings.Join(persistentMounts, " and "))
 	}

@@ -16,36 +16,36 @@ import (
 
 // checkWorkloadOwner checks that no Kubernetes operator controls the workload. Such an operator would revert
 // Rollcall's changes.
-func (in *subject) owner(context.Context) (Result, error) {
+func (in *checkInput) checkWorkloadOwner(context.Context) (Result, error) {
 	var editErr *fault.Error
-	if in.Edits && errors.As(in.Units.Order.RefuseEdit(in.Ordinal), &editErr) {
+	if in.EditsWorkload && errors.As(in.NodeStates.Layout.RequirePodTemplate(in.Ordinal), &editErr) {
 		return Result{Verdict: Refused, Message: "an operator controls its pod, which Rollcall can only restart",
-			Fix: editErr.Advice}, nil
+			Advice: editErr.Advice}, nil
 	}
-	if in.unit.Controller == "" || in.Units.Order.Workload(in.Ordinal).Kind != roster.StatefulSet {
+	if in.nodeState.Controller == "" || in.NodeStates.Layout.Workload(in.Ordinal).Kind != roster.StatefulSet {
 		return Result{}, nil
 	}
-	refusal := workload.RefuseEdit(in.Units.Order.StatefulSet(in.Ordinal), in.unit.Controller)
-	result := Result{Verdict: Warning, Message: refusal.Err.Error(), Fix: refusal.Advice}
-	if in.Edits {
+	refusal := workload.OperatorOwnedError(in.NodeStates.Layout.StatefulSetName(in.Ordinal), in.nodeState.Controller)
+	result := Result{Verdict: Warning, Message: refusal.Err.Error(), Advice: refusal.Advice}
+	if in.EditsWorkload {
 		result.Verdict = Refused
 	}
 	return result, nil
 }
 
 // checkImageDigests checks that an image tag resolves to the same digest on all nodes.
-func (in *subject) digests(context.Context) (Result, error) {
-	image, imageID := workload.NodeContainer(in.unit.Pod).Image, workload.ImageID(in.unit.Pod)
+func (in *checkInput) checkImageDigests(context.Context) (Result, error) {
+	image, imageID := workload.NodeContainer(in.nodeState.Pod).Image, workload.ImageID(in.nodeState.Pod)
 	if imageID == "" {
 		return Result{Verdict: Unknown, Message: "the pod has not reported the digest of its image"}, nil
 	}
 	for otherID := range in.runningImages()[image] {
-		if workload.OtherDigest(imageID, otherID) {
+		if workload.DigestsDiffer(imageID, otherID) {
 			// This is only a warning, because CRI-O may report the digest of one architecture's image instead of the
 			// digest of the multi-architecture index.
 			const movedTagMessage = "the tag of image %s has moved, unless the architectures or runtimes differ: it is %s here, and another digest on other nodes"
 			return Result{Verdict: Warning, Message: fmt.Sprintf(movedTagMessage, image, workload.Digest(imageID)),
-				Fix: remedy.New("put the intended digest into the pod template, then run: %s", remedy.Roll())}, nil
+				Advice: remedy.New("put the intended digest into the pod template, then run: %s", remedy.Roll())}, nil
 		}
 	}
 	return Result{}, nil
@@ -59,7 +59,7 @@ func (c Checker) runningImages() imageIDs {
 		return c.images
 	}
 	images := imageIDs{}
-	for _, unit := range c.Units.Each {
+	for _, unit := range c.NodeStates.ByOrdinal {
 		if id := workload.ImageID(unit.Pod); id != "" {
 			name := workload.NodeContainer(unit.Pod).Image
 			if images[name] == nil {

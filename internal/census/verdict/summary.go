@@ -17,15 +17,15 @@ func (v Verdict) Failure() string {
 	switch {
 	case v.State == Halted:
 		return v.Chain.Message
-	case !v.Observed:
+	case !v.SignersKnown:
 		return ""
 	}
 	var failures []string
-	if summary := v.Summary(); summary != "" {
+	if summary := v.FailureSummary(); summary != "" {
 		failures = append(failures, summary)
 	}
 	for _, validator := range v.Validators {
-		if validator.atRisk() {
+		if validator.isAtRisk() {
 			failures = append(failures, validator.Name+": "+validator.Finding.Message)
 		}
 	}
@@ -33,13 +33,13 @@ func (v Verdict) Failure() string {
 }
 
 // isAtRisk reports whether a validator signs now, but will stop or be jailed unless a user acts.
-func (v Validator) atRisk() bool {
-	return v.Signs() && (v.Finding.State == census.Down || v.Finding.Reason == census.ReasonMissesBlocks)
+func (v Validator) isAtRisk() bool {
+	return v.IsSigning() && (v.Finding.State == census.Down || v.Finding.Reason == census.ReasonMissesBlocks)
 }
 
 // FailureSummary names the failing validators, such as "validator-4 is jailed"; it is empty if there are none. It omits
 // why a validator is not signing. That cause changes often, and each change would rewrite the status condition.
-func (v Verdict) Summary() string {
+func (v Verdict) FailureSummary() string {
 	var failures []string
 	names := map[string][]string{}
 	for _, validator := range v.Validators {
@@ -58,7 +58,7 @@ func (v Verdict) Summary() string {
 		if len(names[failure]) > 1 {
 			verb = "are"
 		}
-		clauses[i] = fmt.Sprintf("%s %s %s", fault.Names(names[failure]), verb, failure)
+		clauses[i] = fmt.Sprintf("%s %s %s", fault.JoinNames(names[failure]), verb, failure)
 	}
 	return strings.Join(clauses, "; ")
 }
@@ -66,13 +66,13 @@ func (v Verdict) Summary() string {
 // Failure describes in a few words how a validator fails, such as "jailed"; it is empty if it does not.
 func (v Validator) Failure() string {
 	switch {
-	case v.Standing == Released:
+	case v.SigningState == NotRequired:
 		return ""
 	case v.Stake == chain.Tombstoned: // also true while it is still in the consensus set, for two more blocks
 		return "tombstoned"
-	case v.Standing == Silent:
+	case v.SigningState == NotSigning:
 		return "not signing"
-	case v.Standing != Missing:
+	case v.SigningState != MissingFromSet:
 		return ""
 	case v.Stake == chain.Jailed:
 		return "jailed"

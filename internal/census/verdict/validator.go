@@ -15,36 +15,36 @@ import (
 // of the pods and the chain at one moment. A validator is identified by its ordinal, its number in the network.
 
 // SigningState classifies a validator by comparing its actual state with its desired state.
-type Standing string
+type SigningState string
 
 // The signing states.
 const (
 	// Signing means that the validator is in the consensus set and signs.
-	Signing Standing = "Signing"
+	Signing SigningState = "Signing"
 	// Joining means that an operation is staking the validator, or that it has just entered the set and does not sign
 	// yet.
-	Joining Standing = "Joining"
+	Joining SigningState = "Joining"
 	// NotSigning means that the validator is in the set, but does not sign. On a halted chain, it applies only to a
 	// validator with a fault of its own.
-	Silent Standing = "Silent"
+	NotSigning SigningState = "Silent"
 	// MissingFromSet means that a desired validator is outside the set: it is jailed, tombstoned, not staked, or
 	// displaced by validators with more stake.
-	Missing Standing = "Missing"
+	MissingFromSet SigningState = "Missing"
 	// AwaitingBlocks means that the validator is in the set and has no known fault, while the chain is halted or its
 	// state is unknown.
-	Waiting Standing = "Waiting"
+	AwaitingBlocks SigningState = "Waiting"
 	// NotRequired means that the validator need not sign: it was removed, or another network has its key.
-	Released Standing = "Released"
+	NotRequired SigningState = "Released"
 )
 
 // Validator is the evaluated state of one validator.
 type Validator struct {
-	Ordinal  int
-	Name     string
-	Address  string // empty if the validator does not exist yet
-	Power    int64  // 0 outside the consensus set
-	Standing Standing
-	Stake    chain.Status
+	Ordinal      int
+	Name         string
+	Address      string // empty if the validator does not exist yet
+	Power        int64  // 0 outside the consensus set
+	SigningState SigningState
+	Stake        chain.Status
 	// PodReady is true if one of the validator's nodes has a ready pod.
 	PodReady bool
 	// Unverified is true for a validator that has just joined the set, and has yet to sign spec.safety.signedBlocks
@@ -54,61 +54,65 @@ type Validator struct {
 }
 
 // IsSigning reports whether the validator signs now.
-func (v Validator) Signs() bool { return v.Standing == Signing }
+func (v Validator) IsSigning() bool { return v.SigningState == Signing }
 
 // ShouldSign reports whether the validator should sign now.
-func (v Validator) Expected() bool { return v.Standing != Joining && v.Standing != Released }
+func (v Validator) ShouldSign() bool {
+	return v.SigningState != Joining && v.SigningState != NotRequired
+}
 
 // IsFailing reports whether the validator should sign, but does not because of a fault of its own. It stays true when
 // the chain jails the validator for downtime.
-func (v Validator) Failing() bool { return v.Standing == Silent || v.Standing == Missing }
+func (v Validator) IsFailing() bool {
+	return v.SigningState == NotSigning || v.SigningState == MissingFromSet
+}
 
 // IsJailed reports whether a validator that should sign is jailed or tombstoned.
-func (v Validator) Jailed() bool {
-	return v.Standing != Released && (v.Stake == chain.Jailed || v.Stake == chain.Tombstoned)
+func (v Validator) IsJailed() bool {
+	return v.SigningState != NotRequired && (v.Stake == chain.Jailed || v.Stake == chain.Tombstoned)
 }
 
 // HasProblem reports whether the validator's Finding (its health, with advice) should be shown to the user.
 func (v Validator) HasProblem() bool {
-	switch v.Standing {
+	switch v.SigningState {
 	case Signing:
 		return v.Finding.State != census.Healthy
 	case Joining:
 		return v.Finding.NeedsAttention()
 	default:
-		return v.Failing()
+		return v.IsFailing()
 	}
 }
 
 // classifier determines the SigningState of each validator.
 type classifier struct {
-	network *v1alpha1.ValidatorNetwork
-	census  *census.Census
-	options Options
-	chain   State // Healthy if it produces blocks
+	network    *v1alpha1.ValidatorNetwork
+	census     *census.Census
+	options    Options
+	chainState State // Healthy if it produces blocks
 }
 
-func (cl classifier) validators(desiredCount int) (all []Validator) {
+func (cl classifier) classifyValidators(desiredCount int) (all []Validator) {
 	c := cl.census
-	layout := roster.OrderOf(cl.network).StartingAt(c.Units.Order.Start())
-	desiredOrdinals := wantedValidators(c, layout, desiredCount)
+	layout := roster.LayoutOf(cl.network).WithFirstOrdinal(c.NodeStates.Layout.FirstOrdinal())
+	desiredOrdinals := desiredValidators(c, layout, desiredCount)
 	actualValidators := slices.Clone(c.Validators)
 	for _, ordinal := range desiredOrdinals {
 		if c.Get(ordinal) == nil {
-			actualValidators = append(actualValidators, census.Validator{Ordinal: ordinal, Record: chain.Record{Status: chain.Unstaked}})
+			actualValidators = append(actualValidators, census.Validator{Ordinal: ordinal, StakingRecord: chain.StakingRecord{Status: chain.Unstaked}})
 		}
 	}
 	slices.SortFunc(actualValidators, func(a, b census.Validator) int { return a.Ordinal - b.Ordinal })
 	for _, actual := range actualValidators {
 		validator := Validator{
 			Ordinal: actual.Ordinal, Name: layout.Name(actual.Ordinal), Address: actual.Identity.Address, Power: actual.Power(),
-			Stake: actual.Record.Status, PodReady: hasReadyPod(c, actual),
-			Standing:   cl.standing(actual, desiredOrdinals.Has(actual.Ordinal)),
-			Unverified: actual.Member != nil && c.Unproven(actual.Identity.Address, census.ProofBlocks(cl.network)),
+			Stake: actual.StakingRecord.Status, PodReady: hasReadyPod(c, actual),
+			SigningState: cl.signingState(actual, desiredOrdinals.Has(actual.Ordinal)),
+			Unverified:   actual.SetEntry != nil && c.IsUnverifiedNewcomer(actual.Identity.Address, census.RequiredSignedBlocks(cl.network)),
 		}
 		validator.Finding = cl.finding(validator, actual)
-		if cl.chain == Halted && validator.Standing == Waiting && validator.Finding.NeedsAttention() {
-			validator.Standing = Silent
+		if cl.chainState == Halted && validator.SigningState == AwaitingBlocks && validator.Finding.NeedsAttention() {
+			validator.SigningState = NotSigning
 		}
 		all = append(all, validator)
 	}
@@ -116,10 +120,10 @@ func (cl classifier) validators(desiredCount int) (all []Validator) {
 }
 
 func (cl classifier) finding(validator Validator, actual census.Validator) census.Finding {
-	if cl.options.Explain != nil {
-		return cl.options.Explain(validator)
+	if cl.options.FindingFor != nil {
+		return cl.options.FindingFor(validator)
 	}
-	healthFinding := cl.census.Finding(cl.network, cl.census.Serving(actual))
+	healthFinding := cl.census.Finding(cl.network, cl.census.WorkingNodeOf(actual))
 	if keyFinding, found := cl.census.KeyFinding(cl.network, actual); found && healthFinding.State == census.Healthy {
 		return keyFinding
 	}
@@ -128,39 +132,39 @@ func (cl classifier) finding(validator Validator, actual census.Validator) censu
 
 // desiredValidators returns the validators that belong in the consensus set. Until the first operation has recorded
 // status.members, it prefers the listed validators that have a stake.
-func wantedValidators(observed *census.Census, layout roster.Order, desiredCount int) roster.Ordinals {
-	planned, _ := layout.First(desiredCount) // an operation reports the error if too few validators are listed
+func desiredValidators(observed *census.Census, layout roster.Layout, desiredCount int) roster.Ordinals {
+	planned, _ := layout.ValidatorsForCount(desiredCount) // an operation reports the error if too few validators are listed
 	if layout.HasMembers() {
 		return planned
 	}
 	var staked roster.Ordinals
 	for _, validator := range observed.Validators {
-		hasPlace := validator.Member != nil || validator.Staked() || validator.Elsewhere()
+		hasPlace := validator.SetEntry != nil || validator.IsStaked() || validator.HasMovedKey()
 		if hasPlace && !layout.IsRetired(validator.Ordinal) {
 			staked = append(staked, validator.Ordinal)
 		}
 	}
 	candidates := planned.Without(staked)
 	missingCount := min(max(0, desiredCount-len(staked)), len(candidates))
-	return staked.And(candidates[:missingCount])
+	return staked.Union(candidates[:missingCount])
 }
 
-func (cl classifier) standing(validator census.Validator, isDesired bool) Standing {
+func (cl classifier) signingState(validator census.Validator, isDesired bool) SigningState {
 	switch {
-	case validator.Member == nil && (!isDesired || validator.Elsewhere()):
-		return Released
-	case validator.Member == nil && cl.isBeingStaked(validator):
+	case validator.SetEntry == nil && (!isDesired || validator.HasMovedKey()):
+		return NotRequired
+	case validator.SetEntry == nil && cl.isBeingStaked(validator):
 		return Joining
-	case validator.Member == nil:
-		return Missing
-	case cl.chain != Healthy:
-		return Waiting
-	case cl.census.Signs(validator):
+	case validator.SetEntry == nil:
+		return MissingFromSet
+	case cl.chainState != Healthy:
+		return AwaitingBlocks
+	case cl.census.IsSigning(validator):
 		return Signing
-	case cl.census.Joined(validator.Identity.Address):
+	case cl.census.JoinedRecently(validator.Identity.Address):
 		return Joining
 	}
-	return Silent
+	return NotSigning
 }
 
 // isBeingStaked reports whether a running operation is bringing a validator into the set.
@@ -169,8 +173,8 @@ func (cl classifier) isBeingStaked(validator census.Validator) bool {
 	if op == nil || op.Phase != v1alpha1.OperationRunning || cl.options.RunEnded {
 		return false
 	}
-	kind := operation.Of(op.Type)
-	switch validator.Record.Status {
+	kind := operation.Get(op.Type)
+	switch validator.StakingRecord.Status {
 	case chain.Jailed, chain.Tombstoned, chain.Waiting:
 		return false
 	case chain.Bonded: // a bonded validator enters the consensus set two blocks later
@@ -185,10 +189,10 @@ func (cl classifier) isBeingStaked(validator census.Validator) bool {
 func (cl classifier) hasDroppedOut(validator census.Validator) bool {
 	return slices.ContainsFunc(cl.network.Status.Roster, func(e v1alpha1.RosterEntry) bool {
 		return int(e.Ordinal) == validator.Ordinal && e.LeftHeight == 0 &&
-			e.JoinedHeight > 0 && e.JoinedHeight < cl.census.Set.Height
+			e.JoinedHeight > 0 && e.JoinedHeight < cl.census.ConsensusSet.Height
 	})
 }
 
 func hasReadyPod(observed *census.Census, validator census.Validator) bool {
-	return slices.ContainsFunc(observed.NodesOf(validator), func(node census.Validator) bool { return workload.Ready(node.Pod) })
+	return slices.ContainsFunc(observed.NodesOf(validator), func(node census.Validator) bool { return workload.IsReady(node.Pod) })
 }

@@ -56,10 +56,10 @@ type Verdict struct {
 	Reason census.Reason
 	// SignersKnown is false if it is unknown who signs. No validator then counts as Signing, and TolerableFailures is
 	// 0.
-	Observed bool
-	Height   int64
-	Desired  int
-	Chain    census.Finding
+	SignersKnown bool
+	Height       int64
+	DesiredCount int
+	Chain        census.Finding
 	// Validators are sorted by ordinal. They include desired validators that do not exist yet.
 	Validators []Validator
 
@@ -67,17 +67,17 @@ type Verdict struct {
 	Power quorum.Power
 	// ReadyValidators are this network's validators in the consensus set that have a ready pod, and the external
 	// validators that signed the last commits. ReadyPower is their voting power.
-	Ready      []chain.Member
-	ReadyPower quorum.Power
+	ReadyValidators []chain.SetMember
+	ReadyPower      quorum.Power
 	// VerifiedSigners are the signing validators, except newcomers that have not signed enough blocks yet. They are
 	// sorted by ascending power.
-	Reliable []chain.Member
+	VerifiedSigners []chain.SetMember
 	// TolerableFailures is how many VerifiedSigners may fail before the chain halts, if those with the most power
 	// fail first.
-	Faults int
+	TolerableFailures int
 	// ExternalCount counts the validators in the set that this network does not manage. ExternalSigningCount counts
 	// how many of them sign.
-	External, ExternalSigning int
+	ExternalCount, ExternalSigningCount int
 }
 
 // Options describe the circumstances of a census.
@@ -88,24 +88,24 @@ type Options struct {
 	// has ended.
 	RunEnded bool
 	// LacksPodData is true if the census has no information on pods.
-	PodsUnread bool
+	LacksPodData bool
 	// FindingFor, if set, provides the findings for a census that was taken without the nodes' status.
-	Explain func(Validator) census.Finding
+	FindingFor func(Validator) census.Finding
 }
 
 // Evaluate evaluates a network against a desired validator count. The census may be nil.
-func Of(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desiredCount int, o Options) Verdict {
+func Evaluate(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desiredCount int, o Options) Verdict {
 	if observed == nil {
-		return Verdict{State: Unknown, Reason: ReasonNoCensus, Desired: desiredCount}
+		return Verdict{State: Unknown, Reason: ReasonNoCensus, DesiredCount: desiredCount}
 	}
-	result := Verdict{Height: observed.Height, Desired: desiredCount, Chain: observed.ChainFinding(vnet), Ready: readyMembers(observed)}
-	result.Power.Total = observed.Set.Power()
-	result.ReadyPower = quorum.Power{Total: result.Power.Total, Live: chain.Set{Members: result.Ready}.Power()}
-	result.State, result.Reason = result.progress(observed, o)
-	result.Observed = result.State != Unknown
+	result := Verdict{Height: observed.Height, DesiredCount: desiredCount, Chain: observed.ChainFinding(vnet), ReadyValidators: readyValidators(observed)}
+	result.Power.Total = observed.ConsensusSet.TotalPower()
+	result.ReadyPower = quorum.Power{Total: result.Power.Total, Live: chain.Set{Members: result.ReadyValidators}.TotalPower()}
+	result.State, result.Reason = result.chainProgress(observed, o)
+	result.SignersKnown = result.State != Unknown
 	producing := result.State == Healthy
-	result.Validators = classifier{network: vnet, census: observed, options: o, chain: result.State}.validators(desiredCount)
-	result.addMembers(observed, producing)
+	result.Validators = classifier{network: vnet, census: observed, options: o, chainState: result.State}.classifyValidators(desiredCount)
+	result.countConsensusSet(observed, producing)
 	if producing {
 		result.State, result.Reason = result.health()
 	}
@@ -113,15 +113,15 @@ func Of(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desiredCount i
 }
 
 // chainProgress returns Healthy if the census shows a chain that produces blocks now.
-func (v Verdict) progress(observed *census.Census, options Options) (State, census.Reason) {
+func (v Verdict) chainProgress(observed *census.Census, options Options) (State, census.Reason) {
 	switch {
-	case !options.Now.IsZero() && options.Now.Sub(observed.Taken) > MaxAge:
+	case !options.Now.IsZero() && options.Now.Sub(observed.TakenAt) > MaxAge:
 		return Unknown, ReasonOutdated
 	case v.Chain.State == census.Down:
 		return Halted, v.Chain.Reason
 	case len(observed.Commits) == 0:
 		return Unknown, ReasonNoCommits
-	case BlockOverdue(observed) && !options.PodsUnread && !v.ReadyPower.OK():
+	case IsBlockOverdue(observed) && !options.LacksPodData && !v.ReadyPower.HasQuorum():
 		// The last commits predate the pod failures, so they do not show who signs now. An overdue block alone is not
 		// enough, because clock skew can make a block seem late.
 		return Unknown, ReasonBlockOverdue
@@ -130,26 +130,26 @@ func (v Verdict) progress(observed *census.Census, options Options) (State, cens
 }
 
 // IsBlockOverdue reports whether the next block is late enough to suspect a halt.
-func BlockOverdue(observed *census.Census) bool {
-	if observed.Progress != census.Producing || observed.BlockTime.IsZero() {
+func IsBlockOverdue(observed *census.Census) bool {
+	if observed.Progress != census.ChainProducing || observed.BlockTime.IsZero() {
 		return false
 	}
 	const reportsPhase = true // selects the threshold for chains that report their consensus phase
-	return observed.Taken.Sub(observed.BlockTime) > halt.Suspected.After(chain.MedianInterval(observed.Commits), reportsPhase)
+	return observed.TakenAt.Sub(observed.BlockTime) > halt.Suspected.Duration(chain.MedianInterval(observed.Commits), reportsPhase)
 }
 
 // health returns the state of a network whose chain produces blocks.
 func (v Verdict) health() (State, census.Reason) {
 	var knownFailures []census.Finding
-	problems := v.Problems()
+	problems := v.ValidatorsWithProblems()
 	for _, validator := range problems {
-		if validator.Failing() || validator.Finding.Reason != census.ReasonClusterUnknown {
+		if validator.IsFailing() || validator.Finding.Reason != census.ReasonClusterUnknown {
 			knownFailures = append(knownFailures, validator.Finding)
 		}
 	}
 	switch {
 	case len(knownFailures) > 0:
-		return Degraded, census.Foremost(knownFailures).Reason
+		return Degraded, census.MostImportantFinding(knownFailures).Reason
 	case len(problems) > 0:
 		return Unknown, census.ReasonClusterUnknown
 	case v.Count(Signing) == 0:
@@ -160,7 +160,7 @@ func (v Verdict) health() (State, census.Reason) {
 
 // countConsensusSet sums the signing power of the consensus set, including external validators, and derives
 // TolerableFailures.
-func (v *Verdict) addMembers(observed *census.Census, producing bool) {
+func (v *Verdict) countConsensusSet(observed *census.Census, producing bool) {
 	managed := map[string]Validator{}
 	for _, validator := range v.Validators {
 		if validator.Power > 0 {
@@ -168,37 +168,37 @@ func (v *Verdict) addMembers(observed *census.Census, producing bool) {
 		}
 	}
 	var powers []int64
-	for _, setEntry := range observed.Set.Members {
+	for _, setEntry := range observed.ConsensusSet.Members {
 		validator, isManaged := managed[setEntry.Address]
-		signs := producing && observed.Alive(setEntry.Address)
+		signs := producing && observed.CountsAsLive(setEntry.Address)
 		if !isManaged {
-			v.External++
+			v.ExternalCount++
 		}
 		if !signs {
 			continue
 		}
 		v.Power.Live += setEntry.Power
 		if !isManaged {
-			v.ExternalSigning++
+			v.ExternalSigningCount++
 		}
 		if !validator.Unverified {
-			v.Reliable, powers = append(v.Reliable, setEntry), append(powers, setEntry.Power)
+			v.VerifiedSigners, powers = append(v.VerifiedSigners, setEntry), append(powers, setEntry.Power)
 		}
 	}
-	slices.SortStableFunc(v.Reliable, func(a, b chain.Member) int { return cmp.Compare(a.Power, b.Power) })
-	v.Faults = v.ReliablePower().Faults(powers)
+	slices.SortStableFunc(v.VerifiedSigners, func(a, b chain.SetMember) int { return cmp.Compare(a.Power, b.Power) })
+	v.TolerableFailures = v.VerifiedPower().ToleratedFailures(powers)
 }
 
-func readyMembers(observed *census.Census) (result []chain.Member) {
+func readyValidators(observed *census.Census) (result []chain.SetMember) {
 	ready := map[string]bool{}
 	for _, validator := range observed.Validators {
-		if validator.Member != nil {
+		if validator.SetEntry != nil {
 			ready[validator.Identity.Address] = hasReadyPod(observed, validator)
 		}
 	}
-	for _, setEntry := range observed.Set.Members {
+	for _, setEntry := range observed.ConsensusSet.Members {
 		isReady, isManaged := ready[setEntry.Address]
-		if isReady || !isManaged && observed.Alive(setEntry.Address) {
+		if isReady || !isManaged && observed.CountsAsLive(setEntry.Address) {
 			result = append(result, setEntry)
 		}
 	}
@@ -206,14 +206,14 @@ func readyMembers(observed *census.Census) (result []chain.Member) {
 }
 
 // VerifiedPower is like Power, but does not count unverified newcomers as signing.
-func (v Verdict) ReliablePower() quorum.Power {
-	return quorum.Power{Total: v.Power.Total, Live: chain.Set{Members: v.Reliable}.Power()}
+func (v Verdict) VerifiedPower() quorum.Power {
+	return quorum.Power{Total: v.Power.Total, Live: chain.Set{Members: v.VerifiedSigners}.TotalPower()}
 }
 
 // Count returns the number of validators that are in one of the given states.
-func (v Verdict) Count(states ...Standing) (count int) {
+func (v Verdict) Count(states ...SigningState) (count int) {
 	for _, validator := range v.Validators {
-		if slices.Contains(states, validator.Standing) {
+		if slices.Contains(states, validator.SigningState) {
 			count++
 		}
 	}
@@ -221,7 +221,7 @@ func (v Verdict) Count(states ...Standing) (count int) {
 }
 
 // ExpectedSignerCount returns the number of validators that should sign now.
-func (v Verdict) Expected() int { return len(v.Validators) - v.Count(Joining, Released) }
+func (v Verdict) ExpectedSignerCount() int { return len(v.Validators) - v.Count(Joining, NotRequired) }
 
 // Get returns the validator with an ordinal; the zero value if there is none.
 func (v Verdict) Get(ordinal int) Validator {
@@ -233,7 +233,7 @@ func (v Verdict) Get(ordinal int) Validator {
 }
 
 // ValidatorsWithProblems returns the validators that fail or have a finding.
-func (v Verdict) Problems() []Validator {
+func (v Verdict) ValidatorsWithProblems() []Validator {
 	return slices.DeleteFunc(slices.Clone(v.Validators), func(validator Validator) bool { return !validator.HasProblem() })
 }
 

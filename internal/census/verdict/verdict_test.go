@@ -17,13 +17,13 @@ import (
 var noon = time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC)
 
 // fourAnd is a scene of four signing validators and a fifth.
-func fourAnd(fifth fake.Role) fake.Scene {
-	return fake.Scene{Roles: []fake.Role{fake.Signs, fake.Signs, fake.Signs, fake.Signs, fifth}, Recorded: true}
+func fourAnd(fifth fake.Role) fake.Scenario {
+	return fake.Scenario{Roles: []fake.Role{fake.Signing, fake.Signing, fake.Signing, fake.Signing, fifth}, StakesRecorded: true}
 }
 
-func judge(s fake.Scene, o verdict.Options) verdict.Verdict {
+func judge(s fake.Scenario, o verdict.Options) verdict.Verdict {
 	n, c := s.Build(noon)
-	return verdict.Of(n, c, int(n.Status.Wanted), o)
+	return verdict.Evaluate(n, c, int(n.Status.Wanted), o)
 }
 
 func TestTheVerdictCountsTheValidatorsThatShouldSign(t *testing.T) {
@@ -33,8 +33,8 @@ func TestTheVerdictCountsTheValidatorsThatShouldSign(t *testing.T) {
 		signing, expected, faults int
 		summary                   string
 	}{
-		fake.Signs:      {verdict.Healthy, 5, 5, 1, ""},
-		fake.Late:       {verdict.Healthy, 5, 5, 1, ""},
+		fake.Signing:    {verdict.Healthy, 5, 5, 1, ""},
+		fake.VotesLate:  {verdict.Healthy, 5, 5, 1, ""},
 		fake.Unready:    {verdict.Degraded, 5, 5, 1, ""},
 		fake.Stopped:    {verdict.Degraded, 4, 5, 0, "validator-4 is not signing"},
 		fake.Jailed:     {verdict.Degraded, 4, 5, 1, "validator-4 is jailed"},
@@ -46,42 +46,42 @@ func TestTheVerdictCountsTheValidatorsThatShouldSign(t *testing.T) {
 	} {
 		v := judge(fourAnd(role), verdict.Options{})
 		require.Equal(t, want.state, v.State, role)
-		require.Equal(t, []int{want.signing, want.expected, want.faults}, []int{v.Count(verdict.Signing), v.Expected(), v.Faults}, role)
-		require.Equal(t, want.summary, v.Summary(), role)
+		require.Equal(t, []int{want.signing, want.expected, want.faults}, []int{v.Count(verdict.Signing), v.ExpectedSignerCount(), v.TolerableFailures}, role)
+		require.Equal(t, want.summary, v.FailureSummary(), role)
 	}
 }
 
 func TestOnlyALiveRunExcusesAValidatorOutsideTheSet(t *testing.T) {
 	t.Parallel()
-	standing := func(role fake.Role, o verdict.Options) verdict.Standing {
+	standing := func(role fake.Role, o verdict.Options) verdict.SigningState {
 		s := fourAnd(role)
 		s.ScalingUp = true
-		return judge(s, o).Get(4).Standing
+		return judge(s, o).Get(4).SigningState
 	}
 	require.Equal(t, verdict.Joining, standing(fake.Unstaked, verdict.Options{}))
-	require.Equal(t, verdict.Missing, standing(fake.Unstaked, verdict.Options{RunEnded: true}))
-	require.Equal(t, verdict.Missing, standing(fake.Jailed, verdict.Options{}))
+	require.Equal(t, verdict.MissingFromSet, standing(fake.Unstaked, verdict.Options{RunEnded: true}))
+	require.Equal(t, verdict.MissingFromSet, standing(fake.Jailed, verdict.Options{}))
 }
 
 func TestADesiredValidatorThatDoesNotExistIsMissing(t *testing.T) {
 	t.Parallel()
-	n, c := fourAnd(fake.Signs).Build(noon)
-	require.Equal(t, "validator-5 and validator-6 are not staked", verdict.Of(n, c, 7, verdict.Options{}).Summary())
+	n, c := fourAnd(fake.Signing).Build(noon)
+	require.Equal(t, "validator-5 and validator-6 are not staked", verdict.Evaluate(n, c, 7, verdict.Options{}).FailureSummary())
 }
 
 func TestWithoutAcceptedMembersTheStakesShowWhoShouldSign(t *testing.T) {
 	t.Parallel()
-	n, c := fake.Scene{Roles: []fake.Role{fake.Unstaked, fake.Signs, fake.Jailed, fake.Signs}}.Build(noon)
+	n, c := fake.Scenario{Roles: []fake.Role{fake.Unstaked, fake.Signing, fake.Jailed, fake.Signing}}.Build(noon)
 	n.Spec.Wanted, n.Status = 0, v1alpha1.ValidatorNetworkStatus{}
-	require.Equal(t, "validator-2 is jailed", verdict.Of(n, c, 3, verdict.Options{}).Summary())
+	require.Equal(t, "validator-2 is jailed", verdict.Evaluate(n, c, 3, verdict.Options{}).FailureSummary())
 }
 
 func TestAHaltBlamesOnlyValidatorsWithAFault(t *testing.T) {
 	t.Parallel()
-	v := judge(fake.Scene{Roles: []fake.Role{fake.Signs, fake.Signs, fake.Stopped, fake.Stopped}, Halted: true}, verdict.Options{})
+	v := judge(fake.Scenario{Roles: []fake.Role{fake.Signing, fake.Signing, fake.Stopped, fake.Stopped}, Halted: true}, verdict.Options{})
 	require.Equal(t, verdict.Halted, v.State)
-	require.Equal(t, "validator-2 and validator-3 are not signing", v.Summary())
-	require.Equal(t, 2, v.Count(verdict.Waiting))
+	require.Equal(t, "validator-2 and validator-3 are not signing", v.FailureSummary())
+	require.Equal(t, 2, v.Count(verdict.AwaitingBlocks))
 	require.Zero(t, v.Power.Live)
 	require.EqualValues(t, 200, v.ReadyPower.Live)
 }
@@ -91,7 +91,7 @@ func TestAnOldOrIncompleteObservationIsUnknown(t *testing.T) {
 	for reason, spoil := range map[census.Reason]func(*census.Census) *census.Census{
 		verdict.ReasonNoCensus: func(*census.Census) *census.Census { return nil },
 		verdict.ReasonOutdated: func(c *census.Census) *census.Census {
-			c.Taken = noon.Add(-verdict.MaxAge - time.Second)
+			c.TakenAt = noon.Add(-verdict.MaxAge - time.Second)
 			return c
 		},
 		verdict.ReasonNoCommits: func(c *census.Census) *census.Census {
@@ -104,30 +104,30 @@ func TestAnOldOrIncompleteObservationIsUnknown(t *testing.T) {
 			return c
 		},
 	} {
-		n, c := fourAnd(fake.Signs).Build(noon)
-		v := verdict.Of(n, spoil(c), 5, verdict.Options{Now: noon})
+		n, c := fourAnd(fake.Signing).Build(noon)
+		v := verdict.Evaluate(n, spoil(c), 5, verdict.Options{Now: noon})
 		require.Equal(t, verdict.Unknown, v.State, reason)
 		require.Equal(t, reason, v.Reason)
-		require.False(t, v.Observed, reason)
-		require.Zero(t, v.Count(verdict.Signing, verdict.Silent)+v.Faults, reason)
+		require.False(t, v.SignersKnown, reason)
+		require.Zero(t, v.Count(verdict.Signing, verdict.NotSigning)+v.TolerableFailures, reason)
 	}
 }
 
 func TestALateBlockAloneIsNoFailure(t *testing.T) {
 	t.Parallel()
-	n, c := fourAnd(fake.Signs).Build(noon)
+	n, c := fourAnd(fake.Signing).Build(noon)
 	c.BlockTime = noon.Add(-15 * time.Second)
-	require.Equal(t, verdict.Healthy, verdict.Of(n, c, 5, verdict.Options{}).State)
+	require.Equal(t, verdict.Healthy, verdict.Evaluate(n, c, 5, verdict.Options{}).State)
 }
 
 func TestAnUnreadableClusterIsUnknownUnlessAValidatorFails(t *testing.T) {
 	t.Parallel()
-	for role, want := range map[fake.Role]verdict.State{fake.Signs: verdict.Unknown, fake.Stopped: verdict.Degraded} {
+	for role, want := range map[fake.Role]verdict.State{fake.Signing: verdict.Unknown, fake.Stopped: verdict.Degraded} {
 		n, c := fourAnd(role).Build(noon)
 		c.Validators[4].Pod = nil
-		c.Units.Each[4] = workload.Unit{Asked: true, Unknown: errors.New("no route to host")}
-		v := verdict.Of(n, c, 5, verdict.Options{})
+		c.NodeStates.ByOrdinal[4] = workload.NodeState{ExpectsPod: true, ClusterErr: errors.New("no route to host")}
+		v := verdict.Evaluate(n, c, 5, verdict.Options{})
 		require.Equal(t, want, v.State, role)
-		require.True(t, v.Observed, role)
+		require.True(t, v.SignersKnown, role)
 	}
 }

@@ -16,7 +16,7 @@ func TestOneAddressForSeveralValidatorsIsRefused(t *testing.T) {
 	spec := v1alpha1.ChainSpec{Adapter: "cosmos", ChainID: "c"}
 	const shared = chain.Endpoint("http://rpc.example:26657")
 	_, err := adapters.New(spec, []chain.Endpoint{shared, shared})
-	require.True(t, fault.Is(err, fault.Config), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 	require.ErrorContains(t, err, "{pod}")
 	_, err = adapters.New(spec, []chain.Endpoint{shared})
 	require.NoError(t, err, "a lone validator")
@@ -30,13 +30,13 @@ func TestAPlaceInAListChoosesNoKey(t *testing.T) {
 	t.Parallel()
 	spec := v1alpha1.ValidatorNetworkSpec{Chain: v1alpha1.ChainSpec{Adapter: "cosmos", ChainID: "c", Options: map[string]string{"operatorIndex": "{ordinal}"}}}
 	endpoints := []chain.Endpoint{"http://a:1"}
-	_, err := adapters.Of(spec, endpoints)
+	_, err := adapters.FromSpec(spec, endpoints)
 	require.NoError(t, err, "a pod keeps its ordinal")
 	spec.Workload.Names = []string{"ana", "bob"}
-	_, err = adapters.Of(spec, endpoints)
-	require.True(t, fault.Is(err, fault.Config), "%v", err)
+	_, err = adapters.FromSpec(spec, endpoints)
+	require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 	require.ErrorContains(t, err, "spec.workload.names")
 	spec.Chain.Options["operatorIndex"] = "2"
-	_, err = adapters.Of(spec, endpoints)
+	_, err = adapters.FromSpec(spec, endpoints)
 	require.NoError(t, err)
 }

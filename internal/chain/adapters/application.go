@@ -7,21 +7,21 @@ import (
 )
 
 // NoJailDeadlineWarning is shown before a restart on a chain for which IsConsensusOnly is true.
-const NoJailDeadline = "no jail deadline is known, because Rollcall reads only CometBFT on this chain; check how many blocks the application lets a validator miss"
+const NoJailDeadlineWarning = "no jail deadline is known, because Rollcall reads only CometBFT on this chain; check how many blocks the application lets a validator miss"
 
 // IsConsensusOnly reports whether Rollcall reads only CometBFT on a chain, and does not know its application.
-func ConsensusOnly(chainSpec v1alpha1.ChainSpec) bool {
-	return chainSpec.Adapter == "cometbft" && Stakeless(chainSpec)
+func IsConsensusOnly(chainSpec v1alpha1.ChainSpec) bool {
+	return chainSpec.Adapter == "cometbft" && IsStakeless(chainSpec)
 }
 
 // RequireKnownApplication returns an error if IsConsensusOnly is true. It guards the commands that replace a node's
 // image or data. Such a command acts on CometBFT's container, but an unknown application may keep its binary and data
 // in another container.
-func RefuseUnknownApplication(chainSpec v1alpha1.ChainSpec, command string) error {
-	if !ConsensusOnly(chainSpec) {
+func RequireKnownApplication(chainSpec v1alpha1.ChainSpec, command string) error {
+	if !IsConsensusOnly(chainSpec) {
 		return nil
 	}
 	return fault.New(fault.Refused, "%s does not support an application without the Cosmos SDK, whose binary and data may be outside CometBFT's container", command).
-		Hint("replace data with the application's own tools; to deploy an image, set it in the pod template and run %s, or on a halted chain: %s",
+		WithAdvice("replace data with the application's own tools; to deploy an image, set it in the pod template and run %s, or on a halted chain: %s",
 			remedy.Roll(), remedy.Recover())
 }

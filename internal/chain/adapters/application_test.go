@@ -67,17 +67,17 @@ func TestTheSDKIsDetectedWithoutTheWordingOfErrors(t *testing.T) {
 func TestAnUnknownApplicationIsNeitherQueriedNorChanged(t *testing.T) {
 	t.Parallel()
 	chainID, endpoints := recordedNode(t, `"error":{"code":-32603}`)
-	spec := v1alpha1.ChainSpec{Adapter: "cometbft", ChainID: chainID, Options: cometbft.ConsensusOptions()}
+	spec := v1alpha1.ChainSpec{Adapter: "cometbft", ChainID: chainID, Options: cometbft.ConsensusOnlyOptions()}
 	a, err := adapters.New(spec, endpoints)
 	require.NoError(t, err)
 	require.NoError(t, a.Check(t.Context(), nil))
-	require.NotImplements(t, (*chain.Jailer)(nil), a)
-	require.NotImplements(t, (*chain.Upgrader)(nil), a)
+	require.NotImplements(t, (*chain.DowntimeLimiter)(nil), a)
+	require.NotImplements(t, (*chain.UpgradePlanReporter)(nil), a)
 	_, err = a.Stake(t.Context(), chain.StakeRequest{})
 	require.Equal(t, fault.Refused, fault.CodeOf(err))
-	require.Equal(t, fault.Refused, fault.CodeOf(adapters.RefuseUnknownApplication(spec, "resync")))
+	require.Equal(t, fault.Refused, fault.CodeOf(adapters.RequireKnownApplication(spec, "resync")))
 	for _, known := range []v1alpha1.ChainSpec{{Adapter: "cometbft"}, {Adapter: "cosmos", Options: spec.Options}} {
-		require.NoError(t, adapters.RefuseUnknownApplication(known, "resync"))
+		require.NoError(t, adapters.RequireKnownApplication(known, "resync"))
 	}
 	spec.Options["validatorSet"] = "staking"
 	_, err = adapters.New(spec, endpoints)

@@ -47,7 +47,7 @@ func TestARealNode(t *testing.T) {
 				require.Equal(t, height, s.Height)
 			}
 			require.Len(t, s.Members, 4)
-			require.EqualValues(t, 400, s.Power())
+			require.EqualValues(t, 400, s.TotalPower())
 			m, ok := s.Find(n.Node(2).ConsensusAddress)
 			require.True(t, ok)
 			require.Len(t, m.PubKey, 32)
@@ -68,7 +68,7 @@ func TestARealNode(t *testing.T) {
 				require.Equal(t, n.Signed(t, address, got.Height), got.Signed(address), "height %d, validator %d: %v", got.Height, i, got.Votes)
 			}
 		}
-		require.Equal(t, chain.Absent, commits[6].Votes[n.Node(2).ConsensusAddress])
+		require.Equal(t, chain.VoteAbsent, commits[6].Votes[n.Node(2).ConsensusAddress])
 		n.StartNode(2)
 		n.WaitSynced(2)
 	})
@@ -78,7 +78,7 @@ func TestARealNode(t *testing.T) {
 		require.NoError(t, err)
 		_, err = c.Set(ctx, e, node.Height+1000)
 		require.ErrorIs(t, err, comet.ErrFutureHeight)
-		require.True(t, fault.Is(err, fault.Transient))
+		require.True(t, fault.HasCode(err, fault.Transient))
 		_, err = c.Commits(ctx, e, node.Height, node.Height+1000)
 		require.ErrorIs(t, err, comet.ErrFutureHeight)
 		require.Eventually(t, func() bool {
@@ -91,10 +91,10 @@ func TestARealNode(t *testing.T) {
 	})
 
 	t.Run("blocks and their results", func(t *testing.T) {
-		i, err := c.Index(ctx, e, 3, strings.Repeat("AB", 32))
+		i, err := c.TxIndexInBlock(ctx, e, 3, strings.Repeat("AB", 32))
 		require.NoError(t, err)
 		require.Equal(t, -1, i)
-		_, err = c.Outcome(ctx, e, 3, 0)
+		_, err = c.TxResultInBlock(ctx, e, 3, 0)
 		require.ErrorIs(t, err, comet.ErrNoTx, "an empty block")
 		_, err = c.Tx(ctx, e, strings.Repeat("AB", 32))
 		require.ErrorIs(t, err, comet.ErrNoTx)
@@ -110,7 +110,7 @@ func TestARealNode(t *testing.T) {
 	t.Run("a REST port isn't RPC", func(t *testing.T) {
 		_, err := c.Status(ctx, chain.Endpoint(n.REST(0)))
 		require.ErrorIs(t, err, comet.ErrInvalidResponse)
-		require.True(t, fault.Is(err, fault.Chain))
+		require.True(t, fault.HasCode(err, fault.Chain))
 		require.ErrorContains(t, err, n.REST(0))
 	})
 
@@ -126,7 +126,7 @@ func TestARealNode(t *testing.T) {
 	t.Run("a node that ended doesn't answer", func(t *testing.T) {
 		n.StopNode(4, syscall.SIGKILL)
 		_, err := c.Status(ctx, chain.Endpoint(n.RPC(4)))
-		require.True(t, fault.Is(err, fault.Transient), "%v", err)
+		require.True(t, fault.HasCode(err, fault.Transient), "%v", err)
 		require.ErrorContains(t, err, n.RPC(4))
 		// EOF when the kept connection is found broken first.
 		require.Regexp(t, "connection refused|EOF|connection reset", err.Error())

@@ -29,15 +29,15 @@ const (
 	DefaultTimeout = 5 * time.Second
 	// maxResponseBytes limits a response that is read into memory. Blocks and block results can be
 	// larger, and are streamed: see search.go.
-	maxResponse = 32 << 20
+	maxResponseBytes = 32 << 20
 	// maxQuotedLength is how much of an invalid response an error message quotes.
-	maxQuoted = 80
+	maxQuotedLength = 80
 
 	// Error codes of JSON-RPC 2.0.
-	parseError     = -32700
-	invalidRequest = -32600
-	methodNotFound = -32601
-	invalidParams  = -32602
+	codeParseError     = -32700
+	codeInvalidRequest = -32600
+	codeMethodNotFound = -32601
+	codeInvalidParams  = -32602
 )
 
 // Errors that callers test with errors.Is. They are always wrapped in a fault.Error.
@@ -64,13 +64,13 @@ var (
 
 // Client is a CometBFT RPC client. Each call takes the endpoint of the node to query.
 type Client struct {
-	http      *http.Client
-	timeout   time.Duration
-	witnesses []chain.Endpoint // nodes that third parties may operate; see WithWitnesses
-	followers []chain.Endpoint // the network's own full nodes without a validator; see WithFollowers
-	chainID   string           // if set, commits from a third-party node must belong to this chain
+	http              *http.Client
+	timeout           time.Duration
+	thirdPartyNodes   []chain.Endpoint // nodes that third parties may operate; see WithWitnesses
+	nonValidatorNodes []chain.Endpoint // the network's own full nodes without a validator; see WithFollowers
+	chainID           string           // if set, commits from a third-party node must belong to this chain
 
-	sets            *cache[string, []member]                // validator sets by validators_hash
+	sets            *cache[string, []typedMember]           // validator sets by validators_hash
 	commits         *cache[commitKey, chain.Commit]         // verified commits by node and height
 	commitsByDigest *cache[[sha256.Size]byte, chain.Commit] // verified commits by the hash of the RPC result
 }
@@ -82,7 +82,7 @@ type Option func(*Client)
 func WithTimeout(timeout time.Duration) Option { return func(c *Client) { c.timeout = timeout } }
 
 // WithTransport sends requests through a custom transport, such as a port-forward, instead of dialing the nodes.
-func Through(transport http.RoundTripper) Option {
+func WithTransport(transport http.RoundTripper) Option {
 	return func(c *Client) { c.http.Transport = transport }
 }
 
@@ -92,7 +92,7 @@ func New(options ...Option) *Client {
 	transport.MaxIdleConnsPerHost = parallelCommits
 	c := &Client{
 		timeout:         DefaultTimeout,
-		sets:            newCache[string, []member](maxSets),
+		sets:            newCache[string, []typedMember](maxSets),
 		commits:         newCache[commitKey, chain.Commit](maxCachedCommits),
 		commitsByDigest: newCache[[sha256.Size]byte, chain.Commit](maxCachedCommits),
 		http: &http.Client{
@@ -109,22 +109,22 @@ func New(options ...Option) *Client {
 
 // ParseEndpoint parses an endpoint. It accepts the schemes http, https and tcp. CometBFT's own tools
 // write tcp for http.
-func URL(endpoint chain.Endpoint) (*url.URL, error) {
-	if strings.Contains(string(endpoint), chain.Password) {
+func ParseEndpoint(endpoint chain.Endpoint) (*url.URL, error) {
+	if strings.Contains(string(endpoint), chain.PasswordPlaceholder) {
 		return nil, fault.New(fault.Config, "the RPC address requires a password, but none is set").
-			Hint("run in the network's namespace: %s", remedy.Kubectl("create secret generic rollcall-settings --from-literal=ROLLCALL_RPC_PASSWORD=..."))
+			WithAdvice("run in the network's namespace: %s", remedy.Kubectl("create secret generic rollcall-settings --from-literal=ROLLCALL_RPC_PASSWORD=..."))
 	}
 	nodeURL, err := url.Parse(string(endpoint))
 	if err != nil {
 		// The parser's error quotes the text, which may hold a password.
-		return nil, fault.New(fault.Config, "an RPC endpoint is not a valid URL").Hint("use the form http://validator-0.validator:26657")
+		return nil, fault.New(fault.Config, "an RPC endpoint is not a valid URL").WithAdvice("use the form http://validator-0.validator:26657")
 	}
 	if nodeURL.Scheme == "tcp" {
 		nodeURL.Scheme = "http"
 	}
 	if nodeURL.Scheme != "http" && nodeURL.Scheme != "https" || nodeURL.Host == "" {
 		return nil, fault.New(fault.Config, "RPC endpoint %q is not an HTTP URL", endpoint.String()).
-			Hint("use the form http://validator-0.validator:26657")
+			WithAdvice("use the form http://validator-0.validator:26657")
 	}
 	return nodeURL, nil
 }
@@ -137,9 +137,9 @@ type rpcError struct {
 
 func (e rpcError) text() string {
 	if e.Data == "" {
-		return fault.Clip(e.Message, 400)
+		return fault.Truncate(e.Message, 400)
 	}
-	return fault.Clip(e.Data, 400)
+	return fault.Truncate(e.Data, 400)
 }
 
 // call sends a request to one node, and passes a successful result to parse. An error from parse
@@ -148,13 +148,13 @@ func (c *Client) call(ctx context.Context, endpoint chain.Endpoint, method strin
 	if strings.HasPrefix(method, "broadcast") { // never retried here: the caller must check its lock before each broadcast
 		return c.callOnce(ctx, endpoint, method, params, parse)
 	}
-	return c.retryIfWitness(ctx, endpoint, ErrRateLimited, func() error {
+	return c.retryIfThirdParty(ctx, endpoint, ErrRateLimited, func() error {
 		return c.callOnce(ctx, endpoint, method, params, parse)
 	})
 }
 
 func (c *Client) callOnce(ctx context.Context, endpoint chain.Endpoint, method string, params map[string]any, parse func([]byte) error) error {
-	nodeURL, err := URL(endpoint)
+	nodeURL, err := ParseEndpoint(endpoint)
 	if err != nil {
 		return err
 	}
@@ -172,10 +172,10 @@ func (c *Client) callOnce(ctx context.Context, endpoint chain.Endpoint, method s
 	result, rpcErr, err := parseEnvelope(body)
 	switch {
 	case err != nil && status != http.StatusOK, status == http.StatusTooManyRequests:
-		return proxy.Explain(statusError(endpoint, method, status, err, body), nodeURL)
+		return proxy.AddBypassAdvice(statusError(endpoint, method, status, err, body), nodeURL)
 	case err != nil:
-		return proxy.Explain(invalidResponse(endpoint, method, err, body), nodeURL)
-	case rpcErr != nil && rpcErr.Code == methodNotFound && c.isWitness(endpoint): // a third-party node may block a method that another node serves
+		return proxy.AddBypassAdvice(invalidResponse(endpoint, method, err, body), nodeURL)
+	case rpcErr != nil && rpcErr.Code == codeMethodNotFound && c.isThirdParty(endpoint): // a third-party node may block a method that another node serves
 		return fault.New(fault.Transient, "%s does not serve the RPC method %s", endpoint, method)
 	case rpcErr != nil:
 		return classifyRPCError(endpoint, method, *rpcErr)
@@ -198,9 +198,9 @@ func statusError(endpoint fmt.Stringer, method string, status int, cause error, 
 	err := invalidResponse(endpoint, method, fmt.Errorf("HTTP status %d %s, %w", status, http.StatusText(status), cause), body)
 	switch status {
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusProxyAuthRequired:
-		return err.Hint("check the user name, password or API key in the RPC address")
+		return err.WithAdvice("check the user name, password or API key in the RPC address")
 	case http.StatusMovedPermanently, http.StatusFound, http.StatusSeeOther, http.StatusTemporaryRedirect, http.StatusPermanentRedirect:
-		return err.Hint("specify the redirect's target address; redirects are not followed")
+		return err.WithAdvice("specify the redirect's target address; redirects are not followed")
 	}
 	return err
 }
@@ -218,17 +218,17 @@ func isTransientStatus(status int) bool {
 func (c *Client) post(ctx context.Context, nodeURL *url.URL, method string, request []byte) (body []byte, status int, err error) {
 	err = c.exchange(ctx, nodeURL, method, request, c.timeout, func(response io.Reader, statusCode int) (err error) {
 		status = statusCode
-		body, err = io.ReadAll(io.LimitReader(response, maxResponse+1))
+		body, err = io.ReadAll(io.LimitReader(response, maxResponseBytes+1))
 		return err
 	})
-	if err == nil && len(body) > maxResponse {
-		err = invalidResponse(address(nodeURL), method, fmt.Errorf("more than %d MiB", maxResponse>>20), body)
+	if err == nil && len(body) > maxResponseBytes {
+		err = invalidResponse(endpointOf(nodeURL), method, fmt.Errorf("more than %d MiB", maxResponseBytes>>20), body)
 	}
 	return body, status, err
 }
 
 // endpointOf converts a URL to an Endpoint, which hides credentials when it is printed.
-func address(nodeURL *url.URL) chain.Endpoint { return chain.Endpoint(nodeURL.String()) }
+func endpointOf(nodeURL *url.URL) chain.Endpoint { return chain.Endpoint(nodeURL.String()) }
 
 // exchange sends a request, and passes the response body to read. An error from read is treated as a connection error.
 func (c *Client) exchange(
@@ -239,21 +239,21 @@ func (c *Client) exchange(
 	defer cancel()
 	connectionError := func(err error) error {
 		if ctx.Err() != nil {
-			return fmt.Errorf("query %s for %s: %w", address(nodeURL), method, context.Cause(ctx))
+			return fmt.Errorf("query %s for %s: %w", endpointOf(nodeURL), method, context.Cause(ctx))
 		}
 		if requestCtx.Err() != nil && !errors.As(err, new(*fault.Error)) { // a custom transport may report a more specific cause
-			return proxy.Explain(fault.New(fault.Transient, "query %s for %s: no response within %s", address(nodeURL), method, timeout), nodeURL)
+			return proxy.AddBypassAdvice(fault.New(fault.Transient, "query %s for %s: no response within %s", endpointOf(nodeURL), method, timeout), nodeURL)
 		}
 		// url.Error repeats method and URL.
 		var wrapped *url.Error
 		if errors.As(err, &wrapped) {
 			err = wrapped.Err
 		}
-		return proxy.Explain(fault.New(fault.Transient, "query %s for %s", address(nodeURL), method).Wrap(err), nodeURL)
+		return proxy.AddBypassAdvice(fault.New(fault.Transient, "query %s for %s", endpointOf(nodeURL), method).Wrap(err), nodeURL)
 	}
 	req, err := http.NewRequestWithContext(requestCtx, http.MethodPost, nodeURL.String(), bytes.NewReader(request))
 	if err != nil {
-		return fmt.Errorf("create %s request for %s", method, address(nodeURL)) // the error would quote the whole URL
+		return fmt.Errorf("create %s request for %s", method, endpointOf(nodeURL)) // the error would quote the whole URL
 	}
 	req.Header.Set("Content-Type", "application/json")
 	resp, err := c.http.Do(req)
@@ -269,8 +269,8 @@ func (c *Client) exchange(
 
 func invalidResponse(endpoint fmt.Stringer, method string, cause error, body []byte) *fault.Error {
 	return fault.New(fault.Chain, "%s %w (%s): %w; the response begins with %q",
-		endpoint, ErrInvalidResponse, method, cause, fault.Clip(string(body), maxQuoted)).
-		Hint("check that the endpoint is the RPC port (usually 26657) of a CometBFT node")
+		endpoint, ErrInvalidResponse, method, cause, fault.Truncate(string(body), maxQuotedLength)).
+		WithAdvice("check that the endpoint is the RPC port (usually 26657) of a CometBFT node")
 }
 
 var lowestHeightPattern = regexp.MustCompile(`is not available, lowest height is ([0-9]{1,18})`)
@@ -287,7 +287,7 @@ func classifyRPCError(endpoint fmt.Stringer, method string, rpcErr rpcError) err
 		return wrapSentinel(fault.Transient, ErrFutureHeight)
 	case lowestHeightPattern.MatchString(text):
 		lowest, _ := strconv.ParseInt(lowestHeightPattern.FindStringSubmatch(text)[1], 10, 64)
-		return wrapSentinel(fault.Chain, chain.Pruned{Lowest: lowest})
+		return wrapSentinel(fault.Chain, chain.PrunedError{Lowest: lowest})
 	case strings.Contains(text, "could not find validator set for height"),
 		strings.Contains(text, "could not find results for height"),
 		strings.Contains(text, "could not find block"):
@@ -307,9 +307,9 @@ func classifyRPCError(endpoint fmt.Stringer, method string, rpcErr rpcError) err
 		return fault.New(fault.Transient, "query %s for %s: %s", endpoint, method, text)
 	case strings.Contains(text, "Tx too large"):
 		return fault.New(fault.Chain, "query %s for %s: %s", endpoint, method, text)
-	case rpcErr.Code == methodNotFound, rpcErr.Code == invalidParams, rpcErr.Code == invalidRequest, rpcErr.Code == parseError:
+	case rpcErr.Code == codeMethodNotFound, rpcErr.Code == codeInvalidParams, rpcErr.Code == codeInvalidRequest, rpcErr.Code == codeParseError:
 		return fault.New(fault.Chain, "%s rejected the RPC method %s: %s (%d)", endpoint, method, text, rpcErr.Code).
-			Hint("check that the endpoint is a CometBFT node that serves this method")
+			WithAdvice("check that the endpoint is a CometBFT node that serves this method")
 	}
 	return fault.New(fault.Transient, "query %s for %s: %w: %s (%d)", endpoint, method, ErrInternal, text, rpcErr.Code)
 }

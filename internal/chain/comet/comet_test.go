@@ -172,7 +172,7 @@ func TestWhatIsNoCometBFTNode(t *testing.T) {
 		"an unknown method":           {200, `{"jsonrpc":"2.0","id":1,"error":{"code":-32601,"message":"Method not found"}}`, fault.Chain, "rejected the RPC method status"},
 		"an internal error":           {200, `{"jsonrpc":"2.0","id":1,"error":{"code":-32603,"message":"Internal error","data":"boom"}}`, fault.Transient, "boom"},
 		"half an answer":              {200, `{"jsonrpc":"2.0","id":1,"resu`, fault.Chain, "returned an invalid response to a CometBFT RPC request"},
-		"a long page is quoted short": {200, strings.Repeat("x", 5000), fault.Chain, `"` + strings.Repeat("x", maxQuoted) + `..."`},
+		"a long page is quoted short": {200, strings.Repeat("x", 5000), fault.Chain, `"` + strings.Repeat("x", maxQuotedLength) + `..."`},
 		"bytes":                       {200, "\xff\xfe\x00", fault.Chain, "returned an invalid response to a CometBFT RPC request"},
 		"a proxy without its server":  {502, "Bad Gateway", fault.Transient, "HTTP status 502"},
 		"too many requests":           {429, "slow down", fault.Transient, "HTTP status 429"},
@@ -190,7 +190,7 @@ func TestWhatIsNoCometBFTNode(t *testing.T) {
 			}))
 			defer fake.Close()
 			_, err := New().Status(t.Context(), chain.Endpoint(fake.URL))
-			require.True(t, fault.Is(err, c.code), "%v", err)
+			require.True(t, fault.HasCode(err, c.code), "%v", err)
 			require.ErrorContains(t, err, c.says)
 			require.ErrorContains(t, err, fake.URL)
 			require.Less(t, len(err.Error()), 500)
@@ -247,39 +247,39 @@ func TestDeadlines(t *testing.T) {
 	e := chain.Endpoint(silent.URL)
 
 	_, err := New(WithTimeout(50*time.Millisecond)).Status(t.Context(), e)
-	require.True(t, fault.Is(err, fault.Transient), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Transient), "%v", err)
 	require.ErrorContains(t, err, "no response within 50ms")
 
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	_, err = New().Status(ctx, e)
-	require.True(t, fault.Is(err, fault.TimedOut), "the caller's own deadline: %v", err)
+	require.True(t, fault.HasCode(err, fault.TimedOut), "the caller's own deadline: %v", err)
 
 	lost := fault.New(fault.LockLost, "taken over by bob")
 	caused, end := context.WithCancelCause(t.Context())
 	end(lost)
 	_, err = New().Status(caused, e)
-	require.True(t, fault.Is(err, fault.LockLost), "the cause of a cancellation stays: %v", err)
+	require.True(t, fault.HasCode(err, fault.LockLost), "the cause of a cancellation stays: %v", err)
 }
 
 func TestEndpointsThatAreNone(t *testing.T) {
 	t.Parallel()
 	for _, bad := range []string{"", "validator-0:26657", "ftp://validator-0", "http://", "://", "http://user:hunter2@%zz"} {
 		_, err := New().Status(t.Context(), chain.Endpoint(bad))
-		require.True(t, fault.Is(err, fault.Config), "%q: %v", bad, err)
+		require.True(t, fault.HasCode(err, fault.Config), "%q: %v", bad, err)
 		require.NotContains(t, err.Error(), "hunter2")
 	}
-	u, err := URL("tcp://127.0.0.1:26657")
+	u, err := ParseEndpoint("tcp://127.0.0.1:26657")
 	require.NoError(t, err)
 	require.Equal(t, "http", u.Scheme)
 	_, err = New().Status(t.Context(), "http://user:hunter2@127.0.0.1:1")
-	require.True(t, fault.Is(err, fault.Transient), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Transient), "%v", err)
 	require.NotContains(t, err.Error(), "hunter2")
 }
 
 func TestNodesRefusalsAreKnownByTheirText(t *testing.T) {
 	t.Parallel()
-	u, err := URL("http://127.0.0.1:26657")
+	u, err := ParseEndpoint("http://127.0.0.1:26657")
 	require.NoError(t, err)
 	for text, c := range map[string]struct {
 		method string
@@ -301,13 +301,13 @@ func TestNodesRefusalsAreKnownByTheirText(t *testing.T) {
 		"something that nobody has thought of " + strings.Repeat("and so on ", 100000): {"status", nil, fault.Transient},
 	} {
 		err := classifyRPCError(u, c.method, rpcError{Code: -32603, Message: "Internal error", Data: text})
-		require.Equal(t, c.code, fault.CodeOf(err), fault.Clip(text, 60))
+		require.Equal(t, c.code, fault.CodeOf(err), fault.Truncate(text, 60))
 		if c.is != nil {
 			require.ErrorIs(t, err, c.is)
 		}
 		require.Less(t, len(err.Error()), 600)
 	}
-	var pruned chain.Pruned
+	var pruned chain.PrunedError
 	require.ErrorAs(t, classifyRPCError(u, "commit", rpcError{Data: "height 1 is not available, lowest height is 51"}), &pruned)
 	require.EqualValues(t, 51, pruned.Lowest)
 	var refusal rpcError
@@ -336,7 +336,7 @@ func TestCommits(t *testing.T) {
 			require.Len(t, got[0].Votes, 4)
 			signed := 0
 			for _, v := range got[0].Votes {
-				if v == chain.ForBlock {
+				if v == chain.VoteForBlock {
 					signed++
 				}
 			}
@@ -359,7 +359,7 @@ func TestCommits(t *testing.T) {
 		t.Parallel()
 		var at []int
 		for i, s := range commit.signatures {
-			if s.vote != chain.Absent {
+			if s.vote != chain.VoteAbsent {
 				at = append(at, i)
 			}
 		}
@@ -393,7 +393,7 @@ func TestCommits(t *testing.T) {
 		f := newFakeNode(t, map[string]string{"commit": strings.Replace(recorded(t, "commit"), `"canonical":true`, `"canonical":false`, 1), "validators": recorded(t, "validators")})
 		_, err := New().Commits(t.Context(), f.Endpoint, height, height)
 		require.ErrorIs(t, err, ErrFutureHeight)
-		require.True(t, fault.Is(err, fault.Transient))
+		require.True(t, fault.HasCode(err, fault.Transient))
 	})
 
 	t.Run("an answer for another height is refused", func(t *testing.T) {
@@ -409,7 +409,7 @@ func TestCommits(t *testing.T) {
 		t.Parallel()
 		for _, h := range [][2]int64{{0, 5}, {5, 4}, {-3, 2}, {1, 1 << 40}} {
 			_, err := New().Commits(t.Context(), "http://127.0.0.1:1", h[0], h[1])
-			require.True(t, fault.Is(err, fault.Unexpected), "%v", err)
+			require.True(t, fault.HasCode(err, fault.Unexpected), "%v", err)
 		}
 	})
 }
@@ -428,7 +428,7 @@ func TestPagesThatDoNotAddUp(t *testing.T) {
 
 func TestSetCacheIsBounded(t *testing.T) {
 	t.Parallel()
-	c := newCache[string, []member](maxSets)
+	c := newCache[string, []typedMember](maxSets)
 	for i := range 3 * maxSets {
 		c.put(fmt.Sprint(i), nil)
 		c.put(fmt.Sprint(i), nil)
@@ -438,7 +438,7 @@ func TestSetCacheIsBounded(t *testing.T) {
 	require.False(t, ok)
 	_, ok = c.get(fmt.Sprint(3*maxSets - 1))
 	require.True(t, ok)
-	_, err := hashSet([]member{{keyType: "tendermint/PubKeyBls12381"}})
+	_, err := hashSet([]typedMember{{keyType: "tendermint/PubKeyBls12381"}})
 	require.ErrorIs(t, err, errUnhashable)
 }
 
@@ -452,7 +452,7 @@ func FuzzParsers(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		raw, refusal, err := parseEnvelope(body)
 		if refusal != nil {
-			u, _ := URL("http://127.0.0.1:1")
+			u, _ := ParseEndpoint("http://127.0.0.1:1")
 			if classifyRPCError(u, "tx", *refusal) == nil {
 				t.Fatal("a refusal without error")
 			}
@@ -481,8 +481,8 @@ func FuzzParsers(f *testing.F) {
 
 func TestPhaseOfANode(t *testing.T) {
 	t.Parallel()
-	for at, want := range map[string]chain.Phase{
-		"728/0/1": chain.Pausing, "728/0/2": chain.Idle, "728/1/2": chain.Deciding, "728/0/3": chain.Deciding, "728/12/6": chain.Deciding, "728/0/8": chain.Deciding,
+	for at, want := range map[string]chain.ConsensusPhase{
+		"728/0/1": chain.PhaseCommitTimeout, "728/0/2": chain.PhaseIdle, "728/1/2": chain.PhaseDeciding, "728/0/3": chain.PhaseDeciding, "728/12/6": chain.PhaseDeciding, "728/0/8": chain.PhaseDeciding,
 	} {
 		got, err := parsePhase([]byte(`{"round_state":{"height/round/step":"` + at + `","start_time":"2026-01-01T00:00:00Z"}}`))
 		require.NoError(t, err, at)

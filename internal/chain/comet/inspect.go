@@ -12,9 +12,9 @@ import (
 var _ chain.Inspector = (*Client)(nil)
 
 // Inspect implements chain.Inspector.
-func (c *Client) Inspect(ctx context.Context, endpoint chain.Endpoint) (inspection chain.Inspection, err error) {
+func (c *Client) Inspect(ctx context.Context, endpoint chain.Endpoint) (inspection chain.NodeInspection, err error) {
 	err = c.call(ctx, endpoint, "abci_info", nil, func(raw []byte) (err error) {
-		inspection, err = parseInfo(raw)
+		inspection, err = parseABCIInfo(raw)
 		return err
 	})
 	if err != nil {
@@ -51,16 +51,16 @@ func (c *Client) AppHashAfter(ctx context.Context, endpoint chain.Endpoint, heig
 	return hash, err
 }
 
-func parseInfo(raw []byte) (chain.Inspection, error) {
+func parseABCIInfo(raw []byte) (chain.NodeInspection, error) {
 	var result struct {
 		Response struct {
-			Version string  `json:"version"`
-			Height  natural `json:"last_block_height"`
-			AppHash []byte  `json:"last_block_app_hash"` // in base64, unlike a header's
+			Version string         `json:"version"`
+			Height  nonNegativeInt `json:"last_block_height"`
+			AppHash []byte         `json:"last_block_app_hash"` // in base64, unlike a header's
 		} `json:"response"`
 	}
 	err := decode(raw, &result)
-	return chain.Inspection{
+	return chain.NodeInspection{
 		Height: int64(result.Response.Height), AppHash: fmt.Sprintf("%X", result.Response.AppHash), Version: result.Response.Version,
 	}, err
 }
@@ -91,7 +91,7 @@ func parseRound(raw []byte) (round int, stuck bool, err error) {
 		var prevoted quorum.Power
 		_, tally, _ := strings.Cut(votes.Prevotes, "} ")
 		if _, err := fmt.Sscanf(tally, "%d/%d", &prevoted.Live, &prevoted.Total); err == nil && votes.Round == round {
-			stuck = step == stepPrevote && prevoted.OK()
+			stuck = step == stepPrevote && prevoted.HasQuorum()
 		}
 	}
 	return round, stuck, nil

@@ -12,9 +12,9 @@ import (
 
 func TestAnInspectionHasTheAppHashInTheFormOfAHeader(t *testing.T) {
 	t.Parallel()
-	in, err := parseInfo([]byte(`{"response":{"data":"demo","version":"v1.2.0","last_block_height":"49","last_block_app_hash":"q83v"}}`))
+	in, err := parseABCIInfo([]byte(`{"response":{"data":"demo","version":"v1.2.0","last_block_height":"49","last_block_app_hash":"q83v"}}`))
 	require.NoError(t, err)
-	require.Equal(t, chain.Inspection{Height: 49, AppHash: "ABCDEF", Version: "v1.2.0"}, in)
+	require.Equal(t, chain.NodeInspection{Height: 49, AppHash: "ABCDEF", Version: "v1.2.0"}, in)
 	round, _, err := parseRound([]byte(`{"round_state":{"height/round/step":"50/7/4"}}`))
 	require.NoError(t, err)
 	require.Equal(t, 7, round)

@@ -13,7 +13,7 @@ import (
 
 // BlockHash returns the hash of a height's block, uppercase hex, and the block's time.
 func (c *Client) BlockHash(ctx context.Context, endpoint chain.Endpoint, height int64) (hash string, blockTime time.Time, err error) {
-	header, err := c.commit(ctx, endpoint, height)
+	header, err := c.querySignedHeader(ctx, endpoint, height)
 	return fmt.Sprintf("%X", header.block.hash), header.time, err
 }
 
@@ -63,7 +63,7 @@ func (p nodeInfo) peerAddress(host string) string {
 // Peers returns at most limit addresses, as id@host:port: first the node's own, then those of its
 // outbound peers, and last those of its inbound peers, which may not accept connections.
 func (c *Client) Peers(ctx context.Context, endpoint chain.Endpoint, limit int) (addresses []string, err error) {
-	nodeURL, err := URL(endpoint)
+	nodeURL, err := ParseEndpoint(endpoint)
 	if err != nil {
 		return nil, err
 	}

@@ -18,9 +18,9 @@ import (
 const (
 	// verificationLifetime is how long a check of an endpoint's chain ID stays valid. The check expires because
 	// Kubernetes can assign an address to another pod.
-	verifiedFor = 30 * time.Second
+	verificationLifetime = 30 * time.Second
 	// TryEndpoints tries all endpoints maxRounds times, with roundPause in between, before it fails.
-	rounds     = 2
+	maxRounds  = 2
 	roundPause = 500 * time.Millisecond
 )
 
@@ -30,20 +30,20 @@ const (
 type Nodes struct {
 	*Client
 	// PollInterval is the poll interval of a wait for a block or a transaction.
-	Poll time.Duration
+	PollInterval time.Duration
 	// HaltAfter is the minimum time without a block after which a wait fails. A slow chain gets
 	// more time; see chain.HaltDetector.
 	HaltAfter time.Duration
 	// BlocksOnDemand is true if the chain produces blocks only for transactions (create_empty_blocks = false).
 	// Phase relies on it when a node does not report its consensus state.
-	OnDemand bool
+	BlocksOnDemand bool
 
-	endpoints []chain.Endpoint
-	preferred atomic.Int64 // index of the endpoint that responded last
-	mu        sync.Mutex
-	verified  map[chain.Endpoint]time.Time // when each endpoint's chain ID was verified
-	outdated  []chain.Endpoint             // nodes that a caller of PreferNode has reported as behind the chain
-	steeredAt time.Time                    // when PreferNode was last called
+	endpoints     []chain.Endpoint
+	preferred     atomic.Int64 // index of the endpoint that responded last
+	mu            sync.Mutex
+	verifiedAt    map[chain.Endpoint]time.Time // when each endpoint's chain ID was verified
+	outdated      []chain.Endpoint             // nodes that a caller of PreferNode has reported as behind the chain
+	outdatedSince time.Time                    // when PreferNode was last called
 }
 
 // NewNodes returns a client for the nodes of the chain chainID. It sends no request. Any error
@@ -56,15 +56,15 @@ func NewNodes(chainID string, endpoints []chain.Endpoint, haltAfter time.Duratio
 		return nil, fault.New(fault.Config, "no RPC endpoint for chain %s", chainID)
 	}
 	for _, endpoint := range endpoints {
-		if _, err := URL(endpoint); err != nil {
+		if _, err := ParseEndpoint(endpoint); err != nil {
 			return nil, err
 		}
 	}
 	client := New(options...)
 	client.chainID = chainID
 	return &Nodes{
-		Client: client, Poll: 200 * time.Millisecond, HaltAfter: haltAfter,
-		endpoints: slices.Clone(endpoints), verified: map[chain.Endpoint]time.Time{},
+		Client: client, PollInterval: 200 * time.Millisecond, HaltAfter: haltAfter,
+		endpoints: slices.Clone(endpoints), verifiedAt: map[chain.Endpoint]time.Time{},
 	}, nil
 }
 
@@ -86,7 +86,7 @@ func (n *Nodes) Node(ctx context.Context, endpoint chain.Endpoint) (chain.Node, 
 // Set implements chain.Observer.
 func (n *Nodes) Set(ctx context.Context, endpoint chain.Endpoint, height int64) (chain.Set, error) {
 	const requireSynced = false
-	if err := n.verify(ctx, endpoint, requireSynced); err != nil {
+	if err := n.verifyChainID(ctx, endpoint, requireSynced); err != nil {
 		return chain.Set{}, err
 	}
 	return n.Client.Set(ctx, endpoint, height)
@@ -95,7 +95,7 @@ func (n *Nodes) Set(ctx context.Context, endpoint chain.Endpoint, height int64) 
 // Commits implements chain.Observer.
 func (n *Nodes) Commits(ctx context.Context, endpoint chain.Endpoint, from, to int64) ([]chain.Commit, error) {
 	const requireSynced = false
-	if err := n.verify(ctx, endpoint, requireSynced); err != nil {
+	if err := n.verifyChainID(ctx, endpoint, requireSynced); err != nil {
 		return nil, err
 	}
 	return n.Client.Commits(ctx, endpoint, from, to)
@@ -103,18 +103,18 @@ func (n *Nodes) Commits(ctx context.Context, endpoint chain.Endpoint, from, to i
 
 func (n *Nodes) checkChainID(endpoint chain.Endpoint, node chain.Node) error {
 	if node.ChainID != n.chainID {
-		return chain.OtherID(endpoint, node.ChainID, n.chainID)
+		return chain.NewWrongChainError(endpoint, node.ChainID, n.chainID)
 	}
 	return nil
 }
 
 // verifyChainID checks an endpoint's chain ID, unless a recent check is still valid. With requireSynced,
 // a node that is catching up is an error.
-func (n *Nodes) verify(ctx context.Context, endpoint chain.Endpoint, requireSynced bool) error {
+func (n *Nodes) verifyChainID(ctx context.Context, endpoint chain.Endpoint, requireSynced bool) error {
 	n.mu.Lock()
-	verifiedAt, wasVerified := n.verified[endpoint]
+	verifiedAt, wasVerified := n.verifiedAt[endpoint]
 	n.mu.Unlock()
-	if wasVerified && time.Since(verifiedAt) < verifiedFor {
+	if wasVerified && time.Since(verifiedAt) < verificationLifetime {
 		return nil
 	}
 	node, err := n.Status(ctx, endpoint)
@@ -139,24 +139,24 @@ func (n *Nodes) checkStatus(endpoint chain.Endpoint, node chain.Node) error {
 		return err
 	}
 	n.mu.Lock()
-	n.verified[endpoint] = time.Now()
+	n.verifiedAt[endpoint] = time.Now()
 	n.mu.Unlock()
 	return nil
 }
 
 func (n *Nodes) clearVerified(endpoint chain.Endpoint) {
 	n.mu.Lock()
-	delete(n.verified, endpoint)
+	delete(n.verifiedAt, endpoint)
 	n.mu.Unlock()
 }
 
 // TryEndpoints calls query with the endpoint that responded last. After a retryable error it tries the other
 // endpoints. query must be safe to repeat.
-func (n *Nodes) Use(ctx context.Context, query func(ctx context.Context, endpoint chain.Endpoint) error) error {
-	backoff := retry.WithMaxRetries(rounds-1, retry.NewConstant(roundPause))
+func (n *Nodes) TryEndpoints(ctx context.Context, query func(ctx context.Context, endpoint chain.Endpoint) error) error {
+	backoff := retry.WithMaxRetries(maxRounds-1, retry.NewConstant(roundPause))
 	err := retry.Do(ctx, backoff, func(ctx context.Context) error {
 		err := n.tryEach(ctx, query)
-		if fault.Is(err, fault.Transient) && ctx.Err() == nil {
+		if fault.HasCode(err, fault.Transient) && ctx.Err() == nil {
 			return retry.RetryableError(err)
 		}
 		return err
@@ -169,7 +169,7 @@ func (n *Nodes) Use(ctx context.Context, query func(ctx context.Context, endpoin
 }
 
 // TryNodes implements chain.Nodes.
-func (n *Nodes) Ask(ctx context.Context, query func(endpoint chain.Endpoint, node chain.Node) error) error {
+func (n *Nodes) TryNodes(ctx context.Context, query func(endpoint chain.Endpoint, node chain.Node) error) error {
 	return n.tryEach(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
 		node, err := n.Status(ctx, endpoint)
 		if err != nil {
@@ -191,10 +191,10 @@ func (n *Nodes) tryEach(ctx context.Context, query func(ctx context.Context, end
 			continue
 		}
 		const requireSynced = true
-		err := n.verify(ctx, endpoint, requireSynced)
+		err := n.verifyChainID(ctx, endpoint, requireSynced)
 		if err == nil {
 			err = query(ctx, endpoint)
-		} else if slices.Contains(n.followers, endpoint) {
+		} else if slices.Contains(n.nonValidatorNodes, endpoint) {
 			// One of the network's non-validator nodes has failed the verification. Such a node is only skipped, even
 			// if it has another chain ID.
 			err = fault.New(fault.Transient, "%w", err)
@@ -203,26 +203,26 @@ func (n *Nodes) tryEach(ctx context.Context, query func(ctx context.Context, end
 		case err == nil:
 			n.preferred.Store(int64(index))
 			return nil
-		case ctx.Err() != nil || !chain.Retryable(err):
+		case ctx.Err() != nil || !chain.IsRetryable(err):
 			return err
 		}
-		if n.isWitness(endpoint) { // a third-party node's rejection must not end a wait for the network's own nodes
+		if n.isThirdParty(endpoint) { // a third-party node's rejection must not end a wait for the network's own nodes
 			err = fault.New(fault.Transient, "%w", err)
 		}
 		n.clearVerified(endpoint)
 		failures = append(failures, err)
 	}
-	return chain.NoAnswer(n.chainID, failures)
+	return chain.AllNodesFailedError(n.chainID, failures)
 }
 
 // WaitTimings implements chain.Nodes.
-func (n *Nodes) WaitTimings() (poll, haltAfter time.Duration) { return n.Poll, n.HaltAfter }
+func (n *Nodes) WaitTimings() (poll, haltAfter time.Duration) { return n.PollInterval, n.HaltAfter }
 
 // Phase implements chain.PhaseReporter. If the query fails and BlocksOnDemand is set, the chain counts as idle.
-func (n *Nodes) Phase(ctx context.Context, endpoint chain.Endpoint) (chain.Phase, error) {
+func (n *Nodes) Phase(ctx context.Context, endpoint chain.Endpoint) (chain.ConsensusPhase, error) {
 	phase, err := n.Client.Phase(ctx, endpoint)
-	if err != nil && n.OnDemand {
-		return chain.Idle, nil
+	if err != nil && n.BlocksOnDemand {
+		return chain.PhaseIdle, nil
 	}
 	return phase, err
 }
@@ -238,14 +238,14 @@ func (n *Nodes) AwaitBlock(ctx context.Context, blocks int64, isDone func(ctx co
 // toError converts a CheckTx result with a nonzero code to an error. toError returns nil if the code means that the
 // node already has the transaction.
 func (n *Nodes) Broadcast(
-	ctx context.Context, endpoint chain.Endpoint, tx []byte, toError func(CheckResult) error,
+	ctx context.Context, endpoint chain.Endpoint, tx []byte, toError func(CheckTxResult) error,
 ) (mayHaveSent bool, err error) {
 	result, err := n.BroadcastTxSync(ctx, endpoint, tx)
 	switch {
 	case errors.Is(err, ErrInCache):
 		return true, nil
 	case err != nil:
-		return !chain.Unsent(err), err
+		return !chain.IsDialError(err), err
 	case result.Code == 0:
 		return true, nil
 	}
@@ -268,7 +268,7 @@ func (n *Nodes) FindTx(ctx context.Context, endpoint chain.Endpoint, hash string
 		return nil, err
 	}
 	for blockHeight := *scannedHeight + 1; blockHeight <= height; blockHeight++ {
-		txIndex, err := n.Index(ctx, endpoint, blockHeight, hash)
+		txIndex, err := n.TxIndexInBlock(ctx, endpoint, blockHeight, hash)
 		if err != nil {
 			return nil, err
 		}
@@ -284,7 +284,7 @@ func (n *Nodes) FindTx(ctx context.Context, endpoint chain.Endpoint, hash string
 // other nodes if that node discards results. isLatestBlock is true for that node's latest block, whose results may not
 // be stored yet.
 func (n *Nodes) resultAt(ctx context.Context, endpoint chain.Endpoint, height int64, index int, hash string, isLatestBlock bool) (*TxResult, error) {
-	result, err := n.Outcome(ctx, endpoint, height, index)
+	result, err := n.TxResultInBlock(ctx, endpoint, height, index)
 	if errors.Is(err, ErrNoTx) || isLatestBlock && errors.Is(err, ErrPruned) {
 		return nil, fault.New(fault.Transient, "%s has no results for block %d yet", endpoint, height)
 	}
@@ -293,10 +293,10 @@ func (n *Nodes) resultAt(ctx context.Context, endpoint chain.Endpoint, height in
 			break
 		}
 		const requireSynced = true
-		if other == endpoint || n.verify(ctx, other, requireSynced) != nil {
+		if other == endpoint || n.verifyChainID(ctx, other, requireSynced) != nil {
 			continue
 		}
-		if otherResult, otherErr := n.Outcome(ctx, other, height, index); otherErr == nil {
+		if otherResult, otherErr := n.TxResultInBlock(ctx, other, height, index); otherErr == nil {
 			result, err = otherResult, nil
 		} else if otherResult, otherErr := n.Tx(ctx, other, hash); otherErr == nil {
 			result, err = otherResult, nil

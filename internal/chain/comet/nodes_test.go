@@ -34,7 +34,7 @@ func slowChain(t *testing.T, still time.Duration, height func() int64, step stri
 	t.Cleanup(server.Close)
 	n, err := NewNodes("slow-1", []chain.Endpoint{chain.Endpoint(server.URL)}, still)
 	require.NoError(t, err)
-	n.Poll = time.Millisecond
+	n.PollInterval = time.Millisecond
 	return n
 }
 
@@ -61,7 +61,7 @@ func TestAChainThatWaitsForATransactionIsNotWaitedFor(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := slowChain(t, time.Minute, func() int64 { return 45 }, c.step)
-			n.OnDemand = c.onDemand
+			n.BlocksOnDemand = c.onDemand
 			require.NoError(t, n.AwaitBlock(t.Context(), 3, func(context.Context, chain.Endpoint) (bool, error) { return false, nil }))
 		})
 	}

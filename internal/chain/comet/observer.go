@@ -22,12 +22,12 @@ const (
 	// concurrency for a large set. A commit takes about 1 KiB of memory for each signature until it is verified.
 	parallelSignatures = 2000
 	// maxCommitRange limits the range of one call of Commits, which is meant for recent blocks.
-	maxCommits = 10000
+	maxCommitRange = 10000
 )
 
 var (
-	_ chain.Observer = (*Client)(nil)
-	_ chain.Phased   = (*Client)(nil)
+	_ chain.Observer      = (*Client)(nil)
+	_ chain.PhaseReporter = (*Client)(nil)
 )
 
 // Status returns a node's status. Unlike Node, it omits the peers, and so needs only one request.
@@ -41,20 +41,20 @@ func (c *Client) Status(ctx context.Context, endpoint chain.Endpoint) (node chai
 
 // Node implements chain.Observer.
 func (c *Client) Node(ctx context.Context, endpoint chain.Endpoint) (chain.Node, error) {
-	if c.isWitness(endpoint) { // third-party RPC providers often block net_info
+	if c.isThirdParty(endpoint) { // third-party RPC providers often block net_info
 		return c.Status(ctx, endpoint)
 	}
 	var (
 		peerCount int
 		peersErr  error
-		links     *chain.Links
+		links     *chain.PeerConnections
 		done      = make(chan struct{})
 	)
 	go func() {
 		defer close(done)
 		peersErr = c.call(ctx, endpoint, "net_info", nil, func(raw []byte) (err error) {
 			if list, err := parsePeers(raw); err == nil {
-				peerCount, links = len(list), &chain.Links{Peers: list}
+				peerCount, links = len(list), &chain.PeerConnections{Peers: list}
 				return nil
 			}
 			peerCount, err = parseNetInfo(raw)
@@ -74,8 +74,8 @@ func (c *Client) Node(ctx context.Context, endpoint chain.Endpoint) (chain.Node,
 	return node, err
 }
 
-// Phase implements chain.Phased.
-func (c *Client) Phase(ctx context.Context, endpoint chain.Endpoint) (phase chain.Phase, err error) {
+// Phase implements chain.PhaseReporter.
+func (c *Client) Phase(ctx context.Context, endpoint chain.Endpoint) (phase chain.ConsensusPhase, err error) {
 	err = c.call(ctx, endpoint, "consensus_state", nil, func(raw []byte) error {
 		phase, err = parsePhase(raw)
 		return err
@@ -96,9 +96,9 @@ func (c *Client) Set(ctx context.Context, endpoint chain.Endpoint, height int64)
 			return chain.Set{}, fault.New(fault.Transient, "query %s for the validator set: the node has no block yet", endpoint)
 		}
 	}
-	var members []member
-	err := c.retryIfWitness(ctx, endpoint, ErrFutureHeight, func() (err error) {
-		members, err = c.members(ctx, endpoint, height)
+	var members []typedMember
+	err := c.retryIfThirdParty(ctx, endpoint, ErrFutureHeight, func() (err error) {
+		members, err = c.queryMembers(ctx, endpoint, height)
 		return err
 	})
 	if err != nil {
@@ -107,20 +107,20 @@ func (c *Client) Set(ctx context.Context, endpoint chain.Endpoint, height int64)
 	return toSet(height, members), nil
 }
 
-func toSet(height int64, members []member) chain.Set {
-	set := chain.Set{Height: height, Members: make([]chain.Member, len(members))}
+func toSet(height int64, members []typedMember) chain.Set {
+	set := chain.Set{Height: height, Members: make([]chain.SetMember, len(members))}
 	for i, m := range members {
-		set.Members[i] = m.Member
+		set.Members[i] = m.SetMember
 	}
 	return set
 }
 
 // queryMembers reads all pages of the validator set at a height.
-func (c *Client) members(ctx context.Context, endpoint chain.Endpoint, height int64) ([]member, error) {
-	var collected []member
+func (c *Client) queryMembers(ctx context.Context, endpoint chain.Endpoint, height int64) ([]typedMember, error) {
+	var collected []typedMember
 	seen := map[string]bool{}
 	for pageNumber := 1; ; pageNumber++ {
-		var validators page
+		var validators validatorPage
 		err := c.call(ctx, endpoint, "validators", map[string]any{
 			"height": fmt.Sprint(height), "page": fmt.Sprint(pageNumber), "per_page": fmt.Sprint(perPage),
 		}, func(raw []byte) (err error) {
@@ -160,7 +160,7 @@ func (c *Client) members(ctx context.Context, endpoint chain.Endpoint, height in
 	return collected, nil
 }
 
-func (c *Client) commit(ctx context.Context, endpoint chain.Endpoint, height int64) (header signedHeader, err error) {
+func (c *Client) querySignedHeader(ctx context.Context, endpoint chain.Endpoint, height int64) (header signedHeader, err error) {
 	err = c.call(ctx, endpoint, "commit", map[string]any{"height": fmt.Sprint(height)}, func(raw []byte) error {
 		if header, err = parseCommit(raw); err != nil {
 			return err
@@ -177,13 +177,13 @@ func (c *Client) commit(ctx context.Context, endpoint chain.Endpoint, height int
 // Commits implements chain.Observer. The node's latest height also gives ErrFutureHeight, because
 // its commit is not canonical yet.
 func (c *Client) Commits(ctx context.Context, endpoint chain.Endpoint, from, to int64) ([]chain.Commit, error) {
-	if from < 1 || to < from || to-from >= maxCommits {
+	if from < 1 || to < from || to-from >= maxCommitRange {
 		return nil, fmt.Errorf("query %s for commits: invalid height range %d to %d", endpoint, from, to)
 	}
 	commits := make([]chain.Commit, to-from+1)
 	// Read the last commit first. If it is missing, no other request is needed. Otherwise it caches
 	// its validator set, which the other commits usually share.
-	if err := c.commitInto(ctx, endpoint, to, &commits[to-from]); err != nil {
+	if err := c.readCommitWithRetry(ctx, endpoint, to, &commits[to-from]); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -191,13 +191,13 @@ func (c *Client) Commits(ctx context.Context, endpoint chain.Endpoint, from, to 
 	heights := make(chan int64)
 	var wg sync.WaitGroup
 	workers := int64(min(parallelCommits, max(1, parallelSignatures/len(commits[to-from].Votes))))
-	if c.isWitness(endpoint) {
+	if c.isThirdParty(endpoint) {
 		workers = 1
 	}
 	for range min(workers, to-from) {
 		wg.Go(func() {
 			for height := range heights {
-				if err := c.commitInto(ctx, endpoint, height, &commits[height-from]); err != nil {
+				if err := c.readCommitWithRetry(ctx, endpoint, height, &commits[height-from]); err != nil {
 					cancel(err)
 					return
 				}
@@ -226,8 +226,8 @@ type commitKey struct {
 	height int64
 }
 
-func (c *Client) commitInto(ctx context.Context, endpoint chain.Endpoint, height int64, into *chain.Commit) error {
-	return c.retryIfWitness(ctx, endpoint, ErrFutureHeight, func() error { return c.readCommit(ctx, endpoint, height, into) })
+func (c *Client) readCommitWithRetry(ctx context.Context, endpoint chain.Endpoint, height int64, into *chain.Commit) error {
+	return c.retryIfThirdParty(ctx, endpoint, ErrFutureHeight, func() error { return c.readCommit(ctx, endpoint, height, into) })
 }
 
 // readCommit reads a canonical commit, and verifies its signatures against the validator set.
@@ -236,13 +236,13 @@ func (c *Client) readCommit(ctx context.Context, endpoint chain.Endpoint, height
 		*into = cached
 		return nil
 	}
-	header, err := c.commit(ctx, endpoint, height)
+	header, err := c.querySignedHeader(ctx, endpoint, height)
 	if err != nil {
 		return err
 	}
 	// Behind a load balancer, the status may have come from another node.
-	if c.isWitness(endpoint) && c.chainID != "" && header.chainID != c.chainID {
-		return chain.OtherID(endpoint, header.chainID, c.chainID)
+	if c.isThirdParty(endpoint) && c.chainID != "" && header.chainID != c.chainID {
+		return chain.NewWrongChainError(endpoint, header.chainID, c.chainID)
 	}
 	// An identical response from another node is already verified.
 	if cached, ok := c.commitsByDigest.get(header.digest); ok {
@@ -254,7 +254,7 @@ func (c *Client) readCommit(ctx context.Context, endpoint chain.Endpoint, height
 		return fault.New(fault.Transient, "query %s for commit %d: %w: the commit of the latest block is not final",
 			endpoint, height, ErrFutureHeight)
 	}
-	members, err := c.membersFor(ctx, endpoint, header)
+	members, err := c.membersForHeader(ctx, endpoint, header)
 	if err != nil {
 		return err
 	}
@@ -264,13 +264,13 @@ func (c *Client) readCommit(ctx context.Context, endpoint chain.Endpoint, height
 	}
 	votes := make(map[string]chain.Vote, len(members))
 	for i, commitSig := range header.signatures {
-		if commitSig.vote != chain.Absent && commitSig.address != members[i].Address {
+		if commitSig.vote != chain.VoteAbsent && commitSig.address != members[i].Address {
 			return fault.New(fault.Chain, "%s %w (commit %d): signature %d is from %s, but the validator at that index is %s",
 				endpoint, ErrInvalidResponse, height, i, commitSig.address, members[i].Address)
 		}
 		votes[members[i].Address] = commitSig.vote
 	}
-	if address, found := header.invalidSignature(members); found {
+	if address, found := header.findInvalidSignature(members); found {
 		return fault.New(fault.Chain, "%s %w (commit %d): the signature of %s is invalid", endpoint, ErrInvalidResponse, height, address)
 	}
 	*into = chain.Commit{Height: height, Time: header.time, Votes: votes}
@@ -280,11 +280,11 @@ func (c *Client) readCommit(ctx context.Context, endpoint chain.Endpoint, height
 }
 
 // membersForHeader returns the set that signed the header's block.
-func (c *Client) membersFor(ctx context.Context, endpoint chain.Endpoint, header signedHeader) ([]member, error) {
+func (c *Client) membersForHeader(ctx context.Context, endpoint chain.Endpoint, header signedHeader) ([]typedMember, error) {
 	if members, ok := c.sets.get(header.validatorsHash); ok {
 		return members, nil
 	}
-	members, err := c.members(ctx, endpoint, header.height)
+	members, err := c.queryMembers(ctx, endpoint, header.height)
 	if err != nil {
 		return nil, err
 	}

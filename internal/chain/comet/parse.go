@@ -24,18 +24,18 @@ const (
 
 	// Limits of the protocol: types.MaxVotesCount, types.MaxTotalVotingPower
 	// and types.MaxChainIDLen of CometBFT.
-	maxValidators = 10000
-	maxPower      = math.MaxInt64 / 8
-	maxChainID    = 50
+	maxValidators    = 10000
+	maxPower         = math.MaxInt64 / 8
+	maxChainIDLength = 50
 
 	addressLen = 20
 )
 
 // nonNegativeInt is a non-negative integer. CometBFT encodes it as a JSON string, or in some responses as a number.
-type natural int64
+type nonNegativeInt int64
 
 // UnmarshalJSON accepts a string or a number.
-func (n *natural) UnmarshalJSON(raw []byte) error {
+func (n *nonNegativeInt) UnmarshalJSON(raw []byte) error {
 	text := string(raw)
 	if len(text) >= 2 && text[0] == '"' && text[len(text)-1] == '"' {
 		text = text[1 : len(text)-1]
@@ -45,20 +45,20 @@ func (n *natural) UnmarshalJSON(raw []byte) error {
 	if err != nil {
 		return errors.New("a number is not an integer from 0 to 2^63-1")
 	}
-	*n = natural(value)
+	*n = nonNegativeInt(value)
 	return nil
 }
 
 // gasAmount is like nonNegativeInt, but also allows -1, which means no limit.
-type gas int64
+type gasAmount int64
 
 // UnmarshalJSON accepts -1 or a non-negative integer.
-func (g *gas) UnmarshalJSON(b []byte) error {
+func (g *gasAmount) UnmarshalJSON(b []byte) error {
 	if s := strings.Trim(string(b), `"`); s == "-1" {
 		*g = -1
 		return nil
 	}
-	return (*natural)(g).UnmarshalJSON(b)
+	return (*nonNegativeInt)(g).UnmarshalJSON(b)
 }
 
 // hexBytes are bytes that CometBFT writes as uppercase hex.
@@ -140,15 +140,15 @@ func parseStatus(raw []byte) (chain.Node, error) {
 			Version string `json:"version"`
 		} `json:"node_info"`
 		SyncInfo struct {
-			AppHash    *string    `json:"latest_app_hash"`
-			Height     *natural   `json:"latest_block_height"`
-			Earliest   natural    `json:"earliest_block_height"`
-			Time       *time.Time `json:"latest_block_time"`
-			CatchingUp *bool      `json:"catching_up"`
+			AppHash    *string         `json:"latest_app_hash"`
+			Height     *nonNegativeInt `json:"latest_block_height"`
+			Earliest   nonNegativeInt  `json:"earliest_block_height"`
+			Time       *time.Time      `json:"latest_block_time"`
+			CatchingUp *bool           `json:"catching_up"`
 		} `json:"sync_info"`
 		Validator struct {
-			Address string   `json:"address"`
-			Power   *natural `json:"voting_power"`
+			Address string          `json:"address"`
+			Power   *nonNegativeInt `json:"voting_power"`
 		} `json:"validator_info"`
 	}
 	if err := decode(raw, &response); err != nil {
@@ -157,7 +157,7 @@ func parseStatus(raw []byte) (chain.Node, error) {
 	syncInfo := response.SyncInfo
 	if err := requireFields(
 		"node_info.id", response.NodeInfo.ID != "",
-		"node_info.network", response.NodeInfo.Network != "" && len(response.NodeInfo.Network) <= maxChainID,
+		"node_info.network", response.NodeInfo.Network != "" && len(response.NodeInfo.Network) <= maxChainIDLength,
 		"sync_info.latest_app_hash", syncInfo.AppHash != nil && isHex(*syncInfo.AppHash),
 		"sync_info.latest_block_height", syncInfo.Height != nil,
 		"sync_info.latest_block_time", syncInfo.Time != nil,
@@ -184,7 +184,7 @@ const (
 
 // parsePhase derives a node's phase from consensus_state. A node stays in stepNewRound only in round 0,
 // and only while it waits for transactions.
-func parsePhase(raw []byte) (chain.Phase, error) {
+func parsePhase(raw []byte) (chain.ConsensusPhase, error) {
 	var response struct {
 		State struct {
 			At string `json:"height/round/step"`
@@ -201,16 +201,16 @@ func parsePhase(raw []byte) (chain.Phase, error) {
 	}
 	switch {
 	case step == stepNewHeight:
-		return chain.Pausing, nil
+		return chain.PhaseCommitTimeout, nil
 	case step == stepNewRound && parts[1] == "0":
-		return chain.Idle, nil
+		return chain.PhaseIdle, nil
 	}
-	return chain.Deciding, nil
+	return chain.PhaseDeciding, nil
 }
 
 func parseNetInfo(raw []byte) (int, error) {
 	var response struct {
-		Peers *natural `json:"n_peers"`
+		Peers *nonNegativeInt `json:"n_peers"`
 	}
 	if err := decode(raw, &response); err != nil {
 		return 0, err
@@ -222,34 +222,34 @@ func parseNetInfo(raw []byte) (int, error) {
 }
 
 // typedMember is a validator of a consensus set, with the type of its public key.
-type member struct {
-	chain.Member
+type typedMember struct {
+	chain.SetMember
 	keyType string
 }
 
 // validatorPage is one page of the response to the method validators.
-type page struct {
+type validatorPage struct {
 	height  int64
-	members []member
+	members []typedMember
 	total   int
 }
 
-func parseValidators(raw []byte) (page, error) {
+func parseValidators(raw []byte) (validatorPage, error) {
 	var response struct {
-		Height     *natural `json:"block_height"`
-		Total      *natural `json:"total"`
-		Count      *natural `json:"count"`
+		Height     *nonNegativeInt `json:"block_height"`
+		Total      *nonNegativeInt `json:"total"`
+		Count      *nonNegativeInt `json:"count"`
 		Validators []struct {
 			Address string `json:"address"`
 			PubKey  struct {
 				Type  string `json:"type"`
 				Value []byte `json:"value"`
 			} `json:"pub_key"`
-			Power *natural `json:"voting_power"`
+			Power *nonNegativeInt `json:"voting_power"`
 		} `json:"validators"`
 	}
 	if err := decode(raw, &response); err != nil {
-		return page{}, err
+		return validatorPage{}, err
 	}
 	if err := requireFields(
 		"block_height", response.Height != nil,
@@ -257,20 +257,20 @@ func parseValidators(raw []byte) (page, error) {
 		"count", response.Count != nil && int(*response.Count) == len(response.Validators),
 		"validators", len(response.Validators) > 0,
 	); err != nil {
-		return page{}, err
+		return validatorPage{}, err
 	}
-	parsed := page{height: int64(*response.Height), total: int(*response.Total)}
+	parsed := validatorPage{height: int64(*response.Height), total: int(*response.Total)}
 	for i, validator := range response.Validators {
 		if err := requireFields(
 			"address", isAddress(validator.Address),
 			"pub_key", len(validator.PubKey.Value) > 0 && (validator.PubKey.Type != keyEd25519 || addressOf(validator.PubKey.Value) == validator.Address),
 			"voting_power", validator.Power != nil && *validator.Power > 0 && *validator.Power <= maxPower,
 		); err != nil {
-			return page{}, fmt.Errorf("validator %d: %w", i, err)
+			return validatorPage{}, fmt.Errorf("validator %d: %w", i, err)
 		}
-		parsed.members = append(parsed.members, member{
-			Member:  chain.Member{Address: validator.Address, PubKey: validator.PubKey.Value, Power: int64(*validator.Power)},
-			keyType: validator.PubKey.Type,
+		parsed.members = append(parsed.members, typedMember{
+			SetMember: chain.SetMember{Address: validator.Address, PubKey: validator.PubKey.Value, Power: int64(*validator.Power)},
+			keyType:   validator.PubKey.Type,
 		})
 	}
 	return parsed, nil
@@ -282,7 +282,7 @@ func addressOf(pub []byte) string {
 	return strings.ToUpper(hex.EncodeToString(sum[:addressLen]))
 }
 
-type signature struct {
+type commitSignature struct {
 	vote    chain.Vote
 	address string // empty when absent
 	time    time.Time
@@ -303,7 +303,7 @@ type signedHeader struct {
 	block          blockID
 	time           time.Time
 	validatorsHash string
-	signatures     []signature
+	signatures     []commitSignature
 	canonical      bool
 	digest         [sha256.Size]byte // hash of the whole RPC result
 }
@@ -312,14 +312,14 @@ func parseCommit(raw []byte) (signedHeader, error) {
 	var response struct {
 		SignedHeader struct {
 			Header struct {
-				ChainID        string     `json:"chain_id"`
-				Height         *natural   `json:"height"`
-				Time           *time.Time `json:"time"`
-				ValidatorsHash string     `json:"validators_hash"`
+				ChainID        string          `json:"chain_id"`
+				Height         *nonNegativeInt `json:"height"`
+				Time           *time.Time      `json:"time"`
+				ValidatorsHash string          `json:"validators_hash"`
 			} `json:"header"`
 			Commit struct {
-				Height *natural `json:"height"`
-				Round  *int32   `json:"round"`
+				Height *nonNegativeInt `json:"height"`
+				Round  *int32          `json:"round"`
 				Block  struct {
 					Hash  hexBytes `json:"hash"`
 					Parts struct {
@@ -342,7 +342,7 @@ func parseCommit(raw []byte) (signedHeader, error) {
 	}
 	header, commit := response.SignedHeader.Header, response.SignedHeader.Commit
 	if err := requireFields(
-		"header.chain_id", header.ChainID != "" && len(header.ChainID) <= maxChainID,
+		"header.chain_id", header.ChainID != "" && len(header.ChainID) <= maxChainIDLength,
 		"header.height", header.Height != nil && *header.Height > 0,
 		"header.time", header.Time != nil,
 		"header.validators_hash", len(header.ValidatorsHash) == 2*sha256.Size && isHex(header.ValidatorsHash),
@@ -360,17 +360,17 @@ func parseCommit(raw []byte) (signedHeader, error) {
 		chainID: header.ChainID, height: int64(*header.Height), time: *header.Time,
 		validatorsHash: strings.ToUpper(header.ValidatorsHash), canonical: *response.Canonical,
 		round: *commit.Round, block: blockID{hash: commit.Block.Hash, partsTotal: commit.Block.Parts.Total, partsHash: commit.Block.Parts.Hash},
-		signatures: make([]signature, 0, len(commit.Signatures)),
+		signatures: make([]commitSignature, 0, len(commit.Signatures)),
 	}
 	for i, commitSig := range commit.Signatures {
 		switch {
-		case commitSig.Flag == chain.Absent && commitSig.Address == "":
-		case (commitSig.Flag == chain.ForBlock || commitSig.Flag == chain.ForNil) && isAddress(commitSig.Address):
+		case commitSig.Flag == chain.VoteAbsent && commitSig.Address == "":
+		case (commitSig.Flag == chain.VoteForBlock || commitSig.Flag == chain.VoteForNil) && isAddress(commitSig.Address):
 		default:
 			return signedHeader{}, fmt.Errorf("signature %d has block_id_flag %d and address %q",
-				i, commitSig.Flag, fault.Clip(commitSig.Address, 2*addressLen))
+				i, commitSig.Flag, fault.Truncate(commitSig.Address, 2*addressLen))
 		}
-		parsed.signatures = append(parsed.signatures, signature{vote: commitSig.Flag, address: commitSig.Address,
+		parsed.signatures = append(parsed.signatures, commitSignature{vote: commitSig.Flag, address: commitSig.Address,
 			time: commitSig.Time, bytes: commitSig.Signature})
 	}
 	return parsed, nil
@@ -388,11 +388,11 @@ type QueryResult struct {
 func parseQuery(raw []byte) (QueryResult, error) {
 	var result struct {
 		Response *struct {
-			Code      *uint32  `json:"code"`
-			Codespace string   `json:"codespace"`
-			Log       string   `json:"log"`
-			Value     []byte   `json:"value"`
-			Height    *natural `json:"height"`
+			Code      *uint32         `json:"code"`
+			Codespace string          `json:"codespace"`
+			Log       string          `json:"log"`
+			Value     []byte          `json:"value"`
+			Height    *nonNegativeInt `json:"height"`
 		} `json:"response"`
 	}
 	if err := decode(raw, &result); err != nil {
@@ -412,8 +412,8 @@ func parseQuery(raw []byte) (QueryResult, error) {
 
 func parseUnconfirmed(raw []byte) ([][]byte, error) {
 	var response struct {
-		Total *natural `json:"total"`
-		Txs   [][]byte `json:"txs"`
+		Total *nonNegativeInt `json:"total"`
+		Txs   [][]byte        `json:"txs"`
 	}
 	if err := decode(raw, &response); err != nil {
 		return nil, err
@@ -422,14 +422,14 @@ func parseUnconfirmed(raw []byte) ([][]byte, error) {
 }
 
 // CheckTxResult is the result of CheckTx. Code 0 means only that the transaction is in the node's mempool.
-type CheckResult struct {
+type CheckTxResult struct {
 	Code      uint32
 	Codespace string
 	Log       string
 	Hash      string // uppercase hex
 }
 
-func parseBroadcast(raw []byte) (CheckResult, error) {
+func parseBroadcast(raw []byte) (CheckTxResult, error) {
 	var response struct {
 		Code      *uint32 `json:"code"`
 		Codespace string  `json:"codespace"`
@@ -437,12 +437,12 @@ func parseBroadcast(raw []byte) (CheckResult, error) {
 		Hash      string  `json:"hash"`
 	}
 	if err := decode(raw, &response); err != nil {
-		return CheckResult{}, err
+		return CheckTxResult{}, err
 	}
 	if err := requireFields("code", response.Code != nil, "hash", len(response.Hash) == 2*sha256.Size && isHex(response.Hash)); err != nil {
-		return CheckResult{}, err
+		return CheckTxResult{}, err
 	}
-	return CheckResult{Code: *response.Code, Codespace: response.Codespace, Log: response.Log, Hash: strings.ToUpper(response.Hash)}, nil
+	return CheckTxResult{Code: *response.Code, Codespace: response.Codespace, Log: response.Log, Hash: strings.ToUpper(response.Hash)}, nil
 }
 
 // TxResult is the result of a transaction that a block includes.
@@ -459,14 +459,14 @@ type TxResult struct {
 }
 
 type execResult struct {
-	Code      *uint32 `json:"code"`
-	Codespace string  `json:"codespace"`
-	Log       string  `json:"log"`
-	GasWanted *gas    `json:"gas_wanted"`
-	GasUsed   *gas    `json:"gas_used"`
+	Code      *uint32    `json:"code"`
+	Codespace string     `json:"codespace"`
+	Log       string     `json:"log"`
+	GasWanted *gasAmount `json:"gas_wanted"`
+	GasUsed   *gasAmount `json:"gas_used"`
 }
 
-func (r *execResult) result(hash string, height int64) (TxResult, error) {
+func (r *execResult) toTxResult(hash string, height int64) (TxResult, error) {
 	if r == nil {
 		return TxResult{}, requireFields("transaction result", false)
 	}
@@ -481,9 +481,9 @@ func (r *execResult) result(hash string, height int64) (TxResult, error) {
 
 func parseTx(raw []byte) (TxResult, error) {
 	var response struct {
-		Hash   string      `json:"hash"`
-		Height *natural    `json:"height"`
-		Result *execResult `json:"tx_result"`
+		Hash   string          `json:"hash"`
+		Height *nonNegativeInt `json:"height"`
+		Result *execResult     `json:"tx_result"`
 	}
 	if err := decode(raw, &response); err != nil {
 		return TxResult{}, err
@@ -492,17 +492,17 @@ func parseTx(raw []byte) (TxResult, error) {
 		response.Height != nil && *response.Height > 0); err != nil {
 		return TxResult{}, err
 	}
-	return response.Result.result(strings.ToUpper(response.Hash), int64(*response.Height))
+	return response.Result.toTxResult(strings.ToUpper(response.Hash), int64(*response.Height))
 }
 
 func parseTxSearch(raw []byte) (found []FoundTx, err error) {
 	var response struct {
-		Total *natural `json:"total_count"`
+		Total *nonNegativeInt `json:"total_count"`
 		Txs   []struct {
-			Hash   string      `json:"hash"`
-			Height *natural    `json:"height"`
-			Result *execResult `json:"tx_result"`
-			Tx     []byte      `json:"tx"`
+			Hash   string          `json:"hash"`
+			Height *nonNegativeInt `json:"height"`
+			Result *execResult     `json:"tx_result"`
+			Tx     []byte          `json:"tx"`
 		} `json:"txs"`
 	}
 	if err := decode(raw, &response); err != nil {
@@ -512,10 +512,10 @@ func parseTxSearch(raw []byte) (found []FoundTx, err error) {
 		return nil, err
 	}
 	for i, tx := range response.Txs {
-		if err := requireFields("height", tx.Height != nil && *tx.Height > 0, "hash", strings.EqualFold(Hash(tx.Tx), tx.Hash)); err != nil {
+		if err := requireFields("height", tx.Height != nil && *tx.Height > 0, "hash", strings.EqualFold(TxHash(tx.Tx), tx.Hash)); err != nil {
 			return nil, fmt.Errorf("transaction %d: %w", i, err)
 		}
-		result, err := tx.Result.result(strings.ToUpper(tx.Hash), int64(*tx.Height))
+		result, err := tx.Result.toTxResult(strings.ToUpper(tx.Hash), int64(*tx.Height))
 		if err != nil {
 			return nil, fmt.Errorf("transaction %d: %w", i, err)
 		}

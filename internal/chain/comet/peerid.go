@@ -37,7 +37,7 @@ func nodeID(peerID string) string {
 
 // requireComparable returns an error if a peer's ID has another format than the node's own ID. Callers could not match
 // that peer to a pod. They would take it for an external peer that stays up, even if they are about to stop its pod.
-func requireComparable(links chain.Links) error {
+func requireComparable(links chain.PeerConnections) error {
 	isHex := func(id string) bool { return strings.Trim(id, "0123456789abcdefABCDEF") == "" }
 	for _, p := range links.Peers {
 		if isHex(links.ID) != isHex(p.ID) {

@@ -7,15 +7,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-var _ chain.Linked = (*Client)(nil)
+var _ chain.PeerReporter = (*Client)(nil)
 
-// Links implements chain.Linked.
-func (c *Client) Links(ctx context.Context, endpoint chain.Endpoint) (chain.Links, error) {
+// Links implements chain.PeerReporter.
+func (c *Client) Links(ctx context.Context, endpoint chain.Endpoint) (chain.PeerConnections, error) {
 	node, err := c.Status(ctx, endpoint)
 	if err != nil {
-		return chain.Links{}, err
+		return chain.PeerConnections{}, err
 	}
-	links := chain.Links{ID: node.NodeID, Head: node.Head()}
+	links := chain.PeerConnections{ID: node.NodeID, Head: node.Head()}
 	err = c.call(ctx, endpoint, "net_info", nil, func(raw []byte) (err error) {
 		links.Peers, err = parsePeers(raw)
 		return cmp.Or(err, requireComparable(links))
@@ -31,8 +31,8 @@ type connection struct {
 
 func parsePeers(raw []byte) (peers []chain.Peer, err error) {
 	var response struct {
-		Count *natural     `json:"n_peers"`
-		Peers []connection `json:"peers"`
+		Count *nonNegativeInt `json:"n_peers"`
+		Peers []connection    `json:"peers"`
 	}
 	if err := decode(raw, &response); err != nil {
 		return nil, err

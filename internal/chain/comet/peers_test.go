@@ -38,10 +38,10 @@ func TestPeersAreJoinedWithTheirHeights(t *testing.T) {
 
 func TestALibp2pIDIsConvertedOrUnknown(t *testing.T) {
 	t.Parallel()
-	linksTo := func(id string) chain.Links {
+	linksTo := func(id string) chain.PeerConnections {
 		peers, err := parsePeers([]byte(`{"n_peers": "1", "peers": [{"node_info": {"id": "` + id + `"}}]}`))
 		require.NoError(t, err)
-		return chain.Links{ID: "aa", Peers: peers}
+		return chain.PeerConnections{ID: "aa", Peers: peers}
 	}
 	converted := linksTo("12D3KooW9pP4Seg3kZYhySpuVjn1RPdQBsUFZKiFxGMGQN5MeL6A") // the key has the bytes 0 to 31
 	require.Equal(t, "630dcd2966c4336691125448bbb25b4ff412a49c", converted.Peers[0].ID)

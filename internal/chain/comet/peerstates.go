@@ -35,7 +35,7 @@ func parsePeerHeights(raw []byte) (map[string]int64, error) {
 			Address string `json:"node_address"` // ID@IP:PORT; empty for a peer that has no state yet
 			State   struct {
 				Round struct {
-					Height natural `json:"height"`
+					Height nonNegativeInt `json:"height"`
 				} `json:"round_state"`
 			} `json:"peer_state"`
 		} `json:"peers"`

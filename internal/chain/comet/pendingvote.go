@@ -16,7 +16,7 @@ var votePattern = regexp.MustCompile(`Vote\{\d+:([0-9A-F]{12}) (\d{1,18})/`)
 // PendingVoteHeight returns the height of a vote by the address that is not in a canonical commit yet, or
 // 0 if the node has none. It searches the height that is being decided and the commit of the
 // node's latest block. Unlike Commits, it verifies no signature.
-func (c *Client) PendingVote(ctx context.Context, endpoint chain.Endpoint, latestHeight int64, address string) (height int64, err error) {
+func (c *Client) PendingVoteHeight(ctx context.Context, endpoint chain.Endpoint, latestHeight int64, address string) (height int64, err error) {
 	stateErr := c.call(ctx, endpoint, "consensus_state", nil, func(raw []byte) error {
 		for _, vote := range votePattern.FindAllStringSubmatch(string(raw), -1) {
 			if voteHeight, err := strconv.ParseInt(vote[2], 10, 64); err == nil && strings.HasPrefix(address, vote[1]) {
@@ -28,12 +28,12 @@ func (c *Client) PendingVote(ctx context.Context, endpoint chain.Endpoint, lates
 	if height > 0 || latestHeight < 1 {
 		return height, stateErr
 	}
-	header, err := c.commit(ctx, endpoint, latestHeight)
+	header, err := c.querySignedHeader(ctx, endpoint, latestHeight)
 	if err != nil {
 		return 0, err
 	}
 	for _, commitSig := range header.signatures {
-		if commitSig.vote != chain.Absent && commitSig.address == address {
+		if commitSig.vote != chain.VoteAbsent && commitSig.address == address {
 			return latestHeight, nil
 		}
 	}

@@ -22,7 +22,7 @@ import (
 func TestRecordAnswers(t *testing.T) {
 	n := localnet.Start(t, localnet.Options{Genesis: 4, Accounts: 5, ChainID: "recorded-1"})
 	n.WaitHeight(0, 5)
-	u, err := URL(chain.Endpoint(n.RPC(0)))
+	u, err := ParseEndpoint(chain.Endpoint(n.RPC(0)))
 	require.NoError(t, err)
 	record := func(name, method, params string) {
 		request := fmt.Sprintf(`{"jsonrpc":"2.0","id":1,"method":%q,"params":{%s}}`, method, params)

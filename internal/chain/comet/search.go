@@ -20,17 +20,17 @@ const (
 	searchTimeout = time.Minute
 	// maxStreamedBytes limits the size of a streamed response. A block has up to 100 MiB (CometBFT's
 	// types.MaxBlockSizeBytes), and a third more in base64. The events in its results have no limit.
-	maxSearched = 1 << 30
+	maxStreamedBytes = 1 << 30
 	// maxDepth limits the nesting of JSON values in a response.
 	maxDepth = 32
 )
 
 // TxIndexInBlock returns the index of a transaction in the block at a height, or -1 if the block does not
 // include it. The block is streamed, so only one transaction is in memory at a time.
-func (c *Client) Index(ctx context.Context, endpoint chain.Endpoint, height int64, hash string) (int, error) {
+func (c *Client) TxIndexInBlock(ctx context.Context, endpoint chain.Endpoint, height int64, hash string) (int, error) {
 	foundIndex, nextIndex := -1, 0
-	gotHeight := natural(0)
-	err := c.search(ctx, endpoint, "block", height, func(decoder *json.Decoder, path string) (bool, error) {
+	gotHeight := nonNegativeInt(0)
+	err := c.streamResponse(ctx, endpoint, "block", height, func(decoder *json.Decoder, path string) (bool, error) {
 		switch path {
 		case ".result.block.header.height":
 			return true, decoder.Decode(&gotHeight)
@@ -39,7 +39,7 @@ func (c *Client) Index(ctx context.Context, endpoint chain.Endpoint, height int6
 			if err := decoder.Decode(&tx); err != nil {
 				return true, err
 			}
-			if Hash(tx) == hash {
+			if TxHash(tx) == hash {
 				foundIndex = nextIndex
 			}
 			nextIndex++
@@ -55,9 +55,9 @@ func (c *Client) Index(ctx context.Context, endpoint chain.Endpoint, height int6
 
 // TxResultInBlock returns the result of the transaction at an index of a block, without its Hash. ErrNoTx means
 // that the node has not stored the result yet. Only one result is in memory at a time.
-func (c *Client) Outcome(ctx context.Context, endpoint chain.Endpoint, height int64, index int) (result TxResult, err error) {
+func (c *Client) TxResultInBlock(ctx context.Context, endpoint chain.Endpoint, height int64, index int) (result TxResult, err error) {
 	seenResults, found := 0, false
-	err = c.search(ctx, endpoint, "block_results", height, func(decoder *json.Decoder, path string) (bool, error) {
+	err = c.streamResponse(ctx, endpoint, "block_results", height, func(decoder *json.Decoder, path string) (bool, error) {
 		if path != ".result.txs_results[]" {
 			return false, nil
 		}
@@ -69,7 +69,7 @@ func (c *Client) Outcome(ctx context.Context, endpoint chain.Endpoint, height in
 		if err := decoder.Decode(&raw); err != nil {
 			return true, err
 		}
-		result, err = raw.result("", height)
+		result, err = raw.toTxResult("", height)
 		found = err == nil
 		return true, err
 	})
@@ -82,11 +82,11 @@ func (c *Client) Outcome(ctx context.Context, endpoint chain.Endpoint, height in
 // streamResponse calls an RPC method for a height, and streams the response. It calls visit before each JSON value,
 // with a path such as ".result.block.data.txs[]". visit returns true if it has decoded the value. Otherwise
 // streamResponse descends into the value.
-func (c *Client) search(
+func (c *Client) streamResponse(
 	ctx context.Context, endpoint chain.Endpoint, method string, height int64,
 	visit func(decoder *json.Decoder, path string) (decoded bool, err error),
 ) error {
-	nodeURL, err := URL(endpoint)
+	nodeURL, err := ParseEndpoint(endpoint)
 	if err != nil {
 		return err
 	}
@@ -103,9 +103,9 @@ func (c *Client) search(
 	)
 	err = c.exchange(ctx, nodeURL, method, request, max(c.timeout, searchTimeout), func(response io.Reader, statusCode int) error {
 		status = statusCode
-		source := &errorRecorder{Reader: io.LimitReader(response, maxSearched)}
+		source := &errorRecorder{Reader: io.LimitReader(response, maxStreamedBytes)}
 		decoder := json.NewDecoder(source)
-		parseErr = walk(decoder, "", 0, func(path string) (bool, error) {
+		parseErr = walkJSON(decoder, "", 0, func(path string) (bool, error) {
 			switch path {
 			case ".error":
 				return true, decoder.Decode(&rpcErr)
@@ -148,7 +148,7 @@ func (r *errorRecorder) Read(p []byte) (int, error) {
 }
 
 // walkJSON consumes the next JSON value token by token, unless visit decodes the value.
-func walk(decoder *json.Decoder, path string, depth int, visit func(path string) (decoded bool, err error)) error {
+func walkJSON(decoder *json.Decoder, path string, depth int, visit func(path string) (decoded bool, err error)) error {
 	if depth > maxDepth {
 		return errors.New("values are nested too deeply")
 	}
@@ -166,13 +166,13 @@ func walk(decoder *json.Decoder, path string, depth int, visit func(path string)
 			if err != nil {
 				return fmt.Errorf("not JSON: %w", err)
 			}
-			if err := walk(decoder, fmt.Sprint(path, ".", name), depth+1, visit); err != nil {
+			if err := walkJSON(decoder, fmt.Sprint(path, ".", name), depth+1, visit); err != nil {
 				return err
 			}
 		}
 	case json.Delim('['):
 		for decoder.More() {
-			if err := walk(decoder, path+"[]", depth+1, visit); err != nil {
+			if err := walkJSON(decoder, path+"[]", depth+1, visit); err != nil {
 				return err
 			}
 		}

@@ -53,19 +53,19 @@ func TestLargeBlocksAreSearchedInLittleMemory(t *testing.T) {
 	c := New()
 	c.http.Transport = watched{c.http.Transport, &peak}
 
-	i, err := c.Index(t.Context(), e, 9, Hash(tx))
+	i, err := c.TxIndexInBlock(t.Context(), e, 9, TxHash(tx))
 	require.NoError(t, err)
 	require.Equal(t, others, i)
-	r, err := c.Outcome(t.Context(), e, 9, i)
+	r, err := c.TxResultInBlock(t.Context(), e, 9, i)
 	require.NoError(t, err)
 	require.Equal(t, TxResult{Height: 9, Code: 5, Codespace: "sdk", Log: "insufficient funds", GasWanted: 7, GasUsed: 6}, r)
 	require.Less(t, peak.Load(), uint64(24<<20))
 
 	e = aLargeBlock(t, 1, tx)
-	i, err = c.Index(t.Context(), e, 9, Hash([]byte("another")))
+	i, err = c.TxIndexInBlock(t.Context(), e, 9, TxHash([]byte("another")))
 	require.NoError(t, err)
 	require.Equal(t, -1, i)
-	_, err = c.Index(t.Context(), e, 8, Hash(tx))
+	_, err = c.TxIndexInBlock(t.Context(), e, 8, TxHash(tx))
 	require.ErrorIs(t, err, ErrInvalidResponse)
 	require.ErrorContains(t, err, "requested height 8, got 9")
 }
@@ -129,24 +129,24 @@ func TestSearchesTellWhatIsNoBlock(t *testing.T) {
 				_, _ = io.WriteString(w, c.body)
 			}))
 			defer fake.Close()
-			_, err := New().Index(t.Context(), chain.Endpoint(fake.URL), 9, Hash(nil))
-			require.True(t, fault.Is(err, c.code), "%v", err)
+			_, err := New().TxIndexInBlock(t.Context(), chain.Endpoint(fake.URL), 9, TxHash(nil))
+			require.True(t, fault.HasCode(err, c.code), "%v", err)
 			require.ErrorContains(t, err, fake.URL)
 			if c.is != nil {
 				require.ErrorIs(t, err, c.is)
 			}
 		})
 	}
-	_, err := New().Index(t.Context(), "http://127.0.0.1:1", 9, Hash(nil))
-	require.True(t, fault.Is(err, fault.Transient), "%v", err)
+	_, err := New().TxIndexInBlock(t.Context(), "http://127.0.0.1:1", 9, TxHash(nil))
+	require.True(t, fault.HasCode(err, fault.Transient), "%v", err)
 }
 
 func TestTheRecordedBlockIsSearched(t *testing.T) {
 	t.Parallel()
 	f := newFakeNode(t, map[string]string{"block": recorded(t, "block"), "block_results": recorded(t, "block_results")})
-	i, err := New().Index(t.Context(), f.Endpoint, 1, Hash(nil))
+	i, err := New().TxIndexInBlock(t.Context(), f.Endpoint, 1, TxHash(nil))
 	require.NoError(t, err)
 	require.Equal(t, -1, i)
-	_, err = New().Outcome(t.Context(), f.Endpoint, 1, 0)
+	_, err = New().TxResultInBlock(t.Context(), f.Endpoint, 1, 0)
 	require.ErrorIs(t, err, ErrNoTx, "an empty block")
 }

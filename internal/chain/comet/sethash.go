@@ -22,7 +22,7 @@ var errUnhashable = errors.New("unknown key type")
 
 // hashSet computes a header's validators_hash: the RFC 6962 Merkle root over the SimpleValidator of each
 // member, in the set's order. It returns errUnhashable for key types other than ed25519 and secp256k1.
-func hashSet(members []member) (string, error) {
+func hashSet(members []typedMember) (string, error) {
 	leaves := make([][]byte, len(members))
 	for i, m := range members {
 		var field protowire.Number

@@ -8,8 +8,8 @@ import (
 
 // RecordFromSet returns the staking record of a validator on a chain without staking, such as a proof-of-authority
 // chain. The validator is Bonded if it is in the consensus set of the next block, and Unstaked otherwise.
-func (n *Nodes) RecordFromSet(ctx context.Context, id chain.Identity) (record chain.Record, err error) {
-	err = n.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+func (n *Nodes) RecordFromSet(ctx context.Context, id chain.Identity) (record chain.StakingRecord, err error) {
+	err = n.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
 		node, err := n.Status(ctx, endpoint)
 		if err != nil {
 			return err
@@ -18,7 +18,7 @@ func (n *Nodes) RecordFromSet(ctx context.Context, id chain.Identity) (record ch
 		if err != nil {
 			return err
 		}
-		record = chain.Record{Status: chain.Unstaked, Tokens: "0", Height: node.Height, Stakeless: true}
+		record = chain.StakingRecord{Status: chain.Unstaked, Tokens: "0", Height: node.Height, Stakeless: true}
 		if validator, found := set.Find(id.Address); found {
 			record.Status, record.Power, record.Address = chain.Bonded, validator.Power, validator.Address
 		}

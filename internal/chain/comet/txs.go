@@ -13,7 +13,7 @@ import (
 )
 
 // TxHash returns the CometBFT hash of a transaction, in uppercase hex.
-func Hash(tx []byte) string {
+func TxHash(tx []byte) string {
 	sum := sha256.Sum256(tx)
 	return strings.ToUpper(hex.EncodeToString(sum[:]))
 }
@@ -21,12 +21,12 @@ func Hash(tx []byte) string {
 // ABCIQuery queries the application; height 0 selects its latest state. If the application rejects
 // the query, the result has a nonzero Code, and the error is nil.
 func (c *Client) ABCIQuery(ctx context.Context, endpoint chain.Endpoint, path string, data []byte, height int64) (result QueryResult, err error) {
-	err = c.retryIfWitness(ctx, endpoint, ErrFutureHeight, func() (err error) {
+	err = c.retryIfThirdParty(ctx, endpoint, ErrFutureHeight, func() (err error) {
 		result, err = c.abciQuery(ctx, endpoint, path, data, height)
 		// A third-party node may be behind a load balancer. That may have chosen a backend which has not reached the
 		// height yet.
 		inFuture := result.Code != 0 && strings.Contains(result.Log, "height in the future")
-		if err == nil && inFuture && c.isWitness(endpoint) {
+		if err == nil && inFuture && c.isThirdParty(endpoint) {
 			return fault.New(fault.Transient, "query %s for %s at height %d", endpoint, path, height).Wrap(ErrFutureHeight)
 		}
 		return err
@@ -46,12 +46,12 @@ func (c *Client) abciQuery(ctx context.Context, endpoint chain.Endpoint, path st
 
 // BroadcastTxSync submits a transaction to a node's mempool, and returns the result of CheckTx.
 // ErrInCache means that the node has already seen the transaction.
-func (c *Client) BroadcastTxSync(ctx context.Context, endpoint chain.Endpoint, tx []byte) (result CheckResult, err error) {
+func (c *Client) BroadcastTxSync(ctx context.Context, endpoint chain.Endpoint, tx []byte) (result CheckTxResult, err error) {
 	err = c.call(ctx, endpoint, "broadcast_tx_sync", map[string]any{"tx": tx}, func(raw []byte) error {
 		if result, err = parseBroadcast(raw); err != nil {
 			return err
 		}
-		if want := Hash(tx); result.Hash != want {
+		if want := TxHash(tx); result.Hash != want {
 			return fmt.Errorf("sent transaction %s, got %s", want, result.Hash)
 		}
 		return nil
@@ -74,7 +74,7 @@ func (c *Client) UnconfirmedTxs(ctx context.Context, endpoint chain.Endpoint) (t
 func (c *Client) Tx(ctx context.Context, endpoint chain.Endpoint, hash string) (result TxResult, err error) {
 	raw, err := hex.DecodeString(hash)
 	if err != nil || len(raw) != sha256.Size {
-		return TxResult{}, fmt.Errorf("look up transaction: %q is not a hash", fault.Clip(hash, maxQuoted))
+		return TxResult{}, fmt.Errorf("look up transaction: %q is not a hash", fault.Truncate(hash, maxQuotedLength))
 	}
 	err = c.call(ctx, endpoint, "tx", map[string]any{"hash": raw, "prove": false}, func(response []byte) error {
 		if result, err = parseTx(response); err != nil {
@@ -107,7 +107,7 @@ func (c *Client) LatestTxs(ctx context.Context, endpoint chain.Endpoint, query s
 }
 
 // BlockTime returns the time of a height's block.
-func (c *Client) Time(ctx context.Context, endpoint chain.Endpoint, height int64) (time.Time, error) {
-	header, err := c.commit(ctx, endpoint, height)
+func (c *Client) BlockTime(ctx context.Context, endpoint chain.Endpoint, height int64) (time.Time, error) {
+	header, err := c.querySignedHeader(ctx, endpoint, height)
 	return header.time, err
 }

@@ -14,7 +14,7 @@ import (
 // encodes them.
 
 // precommitVoteType is the type of the votes that make a commit.
-const precommit = 2
+const precommitVoteType = 2
 
 // maxVoteSize is enough for a vote with the longest chain ID.
 const maxVoteSize = 176
@@ -44,7 +44,7 @@ const (
 
 // signBytes returns the bytes that a validator signed for a commit: a length-prefixed CanonicalVote.
 // A vote for nil has no block ID.
-func (h signedHeader) signBytes(commitSig signature) []byte {
+func (h signedHeader) signBytes(commitSig commitSignature) []byte {
 	appendFixed64 := func(buf []byte, field protowire.Number, value int64) []byte {
 		if value == 0 {
 			return buf
@@ -60,10 +60,10 @@ func (h signedHeader) signBytes(commitSig signature) []byte {
 	appendEmbedded := func(buf []byte, field protowire.Number, value []byte) []byte {
 		return protowire.AppendBytes(protowire.AppendTag(buf, field, protowire.BytesType), value)
 	}
-	vote := appendVarint(make([]byte, 0, maxVoteSize), fieldVoteType, precommit)
+	vote := appendVarint(make([]byte, 0, maxVoteSize), fieldVoteType, precommitVoteType)
 	vote = appendFixed64(vote, fieldVoteHeight, h.height)
 	vote = appendFixed64(vote, fieldVoteRound, int64(h.round))
-	if commitSig.vote == chain.ForBlock {
+	if commitSig.vote == chain.VoteForBlock {
 		parts := appendVarint(nil, fieldPartsTotal, uint64(h.block.partsTotal))
 		parts = appendEmbedded(parts, fieldPartsHash, h.block.partsHash)
 		block := appendEmbedded(nil, fieldBlockIDHash, h.block.hash)
@@ -79,20 +79,20 @@ func (h signedHeader) signBytes(commitSig signature) []byte {
 
 // verifyBatchSize is how many signatures are verified together, which halves the CPU time. A larger batch
 // only takes more memory.
-const batchSize = 32
+const verifyBatchSize = 32
 
 // findInvalidSignature returns the address of the first validator whose Ed25519 signature is invalid.
 //
 // It applies the rules of ZIP-215, as CometBFT does. crypto/ed25519 is stricter: any validator could craft a signature
 // that the chain accepts, but that crypto/ed25519 rejects.
-func (h signedHeader) invalidSignature(members []member) (address string, found bool) {
+func (h signedHeader) findInvalidSignature(members []typedMember) (address string, found bool) {
 	var signers []int
 	for i, commitSig := range h.signatures {
-		if commitSig.vote != chain.Absent && members[i].keyType == keyEd25519 {
+		if commitSig.vote != chain.VoteAbsent && members[i].keyType == keyEd25519 {
 			signers = append(signers, i)
 		}
 	}
-	for batch := range slices.Chunk(signers, batchSize) {
+	for batch := range slices.Chunk(signers, verifyBatchSize) {
 		verifier := ed25519consensus.NewPreallocatedBatchVerifier(len(batch))
 		for _, i := range batch {
 			verifier.Add(members[i].PubKey, h.signBytes(h.signatures[i]), h.signatures[i].bytes)

@@ -24,34 +24,34 @@ func TestVotesAreTheBytesThatCometBFTSigns(t *testing.T) {
 	inRound := h
 	inRound.round = 2
 	require.Equal(t, "74080211393000000000000019020000000000000022480a20abababababababababababababababababababababababababababababababab122408031220cdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcd2a0a08e5c3bbd80610b292043208766563746f722d31",
-		hex.EncodeToString(inRound.signBytes(signature{vote: chain.ForBlock, time: at})))
+		hex.EncodeToString(inRound.signBytes(commitSignature{vote: chain.VoteForBlock, time: at})))
 	require.Equal(t, "2108021139300000000000002a0a08e5c3bbd80610b292043208766563746f722d31",
-		hex.EncodeToString(h.signBytes(signature{vote: chain.ForNil, time: at})), "a vote for nil, in round 0")
+		hex.EncodeToString(h.signBytes(commitSignature{vote: chain.VoteForNil, time: at})), "a vote for nil, in round 0")
 }
 
 // signedBy returns a commit that n members have signed, and the members.
-func signedBy(n int) (h signedHeader, members []member) {
+func signedBy(n int) (h signedHeader, members []typedMember) {
 	h = signedHeader{chainID: "batch-1", height: 7}
 	for i := range n {
 		key := ed25519.NewKeyFromSeed(bytes.Repeat([]byte{byte(i)}, ed25519.SeedSize))
-		s := signature{vote: chain.ForBlock, address: strconv.Itoa(i), time: time.Unix(int64(i), 0)}
+		s := commitSignature{vote: chain.VoteForBlock, address: strconv.Itoa(i), time: time.Unix(int64(i), 0)}
 		s.bytes = ed25519.Sign(key, h.signBytes(s))
 		h.signatures = append(h.signatures, s)
-		members = append(members, member{chain.Member{PubKey: key[ed25519.SeedSize:]}, keyEd25519})
+		members = append(members, typedMember{chain.SetMember{PubKey: key[ed25519.SeedSize:]}, keyEd25519})
 	}
 	return h, members
 }
 
 func TestAnInvalidSignatureIsFoundInAnyBatch(t *testing.T) {
 	t.Parallel()
-	const n = 2*batchSize + 1
-	for _, i := range []int{0, batchSize - 1, batchSize, n - 1} {
+	const n = 2*verifyBatchSize + 1
+	for _, i := range []int{0, verifyBatchSize - 1, verifyBatchSize, n - 1} {
 		h, members := signedBy(n)
-		_, found := h.invalidSignature(members)
+		_, found := h.findInvalidSignature(members)
 		require.False(t, found)
 		for _, forged := range [][]byte{h.signatures[(i+1)%n].bytes, h.signatures[i].bytes[1:], nil} {
 			h.signatures[i].bytes = forged
-			address, found := h.invalidSignature(members)
+			address, found := h.findInvalidSignature(members)
 			require.True(t, found)
 			require.Equal(t, strconv.Itoa(i), address)
 		}
@@ -66,6 +66,6 @@ func TestASignatureThatOnlyZIP215AllowsIsValid(t *testing.T) {
 	key[0], crafted[0], crafted[31] = 1, 1, 0x80
 	members[1].PubKey, h.signatures[1].bytes = key, crafted
 	require.False(t, ed25519.Verify(key, h.signBytes(h.signatures[1]), crafted))
-	_, found := h.invalidSignature(members)
+	_, found := h.findInvalidSignature(members)
 	require.False(t, found)
 }

@@ -17,40 +17,40 @@ import (
 
 const (
 	// The pause between retries starts at thirdPartyRetryPause and doubles, so a request is delayed by at most 1.75 s.
-	witnessRetries = 3
-	witnessPause   = 250 * time.Millisecond
+	thirdPartyRetries    = 3
+	thirdPartyRetryPause = 250 * time.Millisecond
 )
 
 // ErrRateLimited means that a node, or a proxy in front of it, has answered with HTTP status 429.
 var ErrRateLimited = errors.New("HTTP status 429")
 
-var _ chain.Steerable = (*Nodes)(nil)
+var _ chain.NodeSelector = (*Nodes)(nil)
 
 // WithWitnesses marks endpoints as nodes that a third party may operate. The client requests their commits one at a
 // time, and does not query their peers. It retries a request after a rate limit, and when a load balancer has chosen a
 // backend that is behind.
-func Witnesses(endpoints ...chain.Endpoint) Option {
-	return func(c *Client) { c.witnesses = slices.Clone(endpoints) }
+func WithWitnesses(endpoints ...chain.Endpoint) Option {
+	return func(c *Client) { c.thirdPartyNodes = slices.Clone(endpoints) }
 }
 
 // WithFollowers marks endpoints as the network's own full nodes without a validator. Nodes.TryEndpoints skips such a
 // node if it is on another chain, instead of failing.
-func Followers(endpoints ...chain.Endpoint) Option {
-	return func(c *Client) { c.followers = slices.Clone(endpoints) }
+func WithFollowers(endpoints ...chain.Endpoint) Option {
+	return func(c *Client) { c.nonValidatorNodes = slices.Clone(endpoints) }
 }
 
-func (c *Client) isWitness(endpoint chain.Endpoint) bool {
-	return slices.Contains(c.witnesses, endpoint)
+func (c *Client) isThirdParty(endpoint chain.Endpoint) bool {
+	return slices.Contains(c.thirdPartyNodes, endpoint)
 }
 
 // retryIfThirdParty runs a request. If the endpoint is a third-party node and the error matches retryOn, it repeats
 // the request.
-func (c *Client) retryIfWitness(ctx context.Context, endpoint chain.Endpoint, retryOn error, request func() error) error {
-	if !c.isWitness(endpoint) {
+func (c *Client) retryIfThirdParty(ctx context.Context, endpoint chain.Endpoint, retryOn error, request func() error) error {
+	if !c.isThirdParty(endpoint) {
 		return request()
 	}
 	var lastErr error
-	err := retry.Do(ctx, retry.WithMaxRetries(witnessRetries, retry.NewExponential(witnessPause)), func(context.Context) error {
+	err := retry.Do(ctx, retry.WithMaxRetries(thirdPartyRetries, retry.NewExponential(thirdPartyRetryPause)), func(context.Context) error {
 		lastErr = request()
 		if errors.Is(lastErr, retryOn) {
 			return retry.RetryableError(lastErr)
@@ -66,18 +66,18 @@ func (c *Client) retryIfWitness(ctx context.Context, endpoint chain.Endpoint, re
 	return nil
 }
 
-// PreferNode implements chain.Steerable.
-func (n *Nodes) Steer(preferred chain.Endpoint, outdated []chain.Endpoint) {
+// PreferNode implements chain.NodeSelector.
+func (n *Nodes) PreferNode(preferred chain.Endpoint, outdated []chain.Endpoint) {
 	if i := slices.Index(n.endpoints, preferred); i >= 0 {
 		n.preferred.Store(int64(i))
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.outdated, n.steeredAt = slices.Clone(outdated), time.Now()
+	n.outdated, n.outdatedSince = slices.Clone(outdated), time.Now()
 }
 
 func (n *Nodes) isOutdated(endpoint chain.Endpoint) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return slices.Contains(n.outdated, endpoint) && time.Since(n.steeredAt) < verifiedFor
+	return slices.Contains(n.outdated, endpoint) && time.Since(n.outdatedSince) < verificationLifetime
 }

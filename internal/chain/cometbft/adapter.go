@@ -23,8 +23,8 @@ type Adapter struct {
 }
 
 var (
-	_ chain.Adapter   = (*Adapter)(nil)
-	_ chain.Historian = (*Adapter)(nil)
+	_ chain.Adapter           = (*Adapter)(nil)
+	_ chain.BlockHashReporter = (*Adapter)(nil)
 )
 
 // New returns an adapter for the chain chainID, whose nodes serve RPC at endpoints. It sends no request,
@@ -32,7 +32,7 @@ var (
 //   - haltAfter (1m): a wait fails after this long without a block.
 //   - createEmptyBlocks (true): false if the nodes produce blocks only for transactions.
 func New(options map[string]string, chainID string, endpoints []chain.Endpoint, clientOptions ...comet.Option) (*Adapter, error) {
-	nodes, err := newNodes(options, fromApplication, chainID, endpoints, clientOptions)
+	nodes, err := newNodes(options, setFromApplication, chainID, endpoints, clientOptions)
 	if err != nil {
 		return nil, err
 	}
@@ -42,17 +42,17 @@ func New(options map[string]string, chainID string, endpoints []chain.Endpoint, 
 // Check implements chain.Adapter. The application must report power for at least one validator of the consensus set,
 // as kvstore does.
 func (a *Adapter) Check(ctx context.Context, _ []chain.Identity) error {
-	return a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+	return a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
 		set, err := a.Client.Set(ctx, endpoint, 0)
 		if err != nil {
 			return err
 		}
 		for _, m := range set.Members {
-			if power, err := a.power(ctx, endpoint, m.PubKey); err != nil || power > 0 {
+			if power, err := a.queryPower(ctx, endpoint, m.PubKey); err != nil || power > 0 {
 				return err
 			}
 		}
-		return notKVStore(endpoint, "the application has no record of any validator in the set")
+		return notKVStoreError(endpoint, "the application has no record of any validator in the set")
 	})
 }
 
@@ -77,8 +77,8 @@ func (a *Adapter) Power(amount string) (int64, error) { return parsePower(amount
 
 // Record implements chain.Adapter with the application's validator list. If the identity has no public key,
 // Record looks the key up by address in the next block's set.
-func (a *Adapter) Record(ctx context.Context, id chain.Identity) (record chain.Record, err error) {
-	err = a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+func (a *Adapter) Record(ctx context.Context, id chain.Identity) (record chain.StakingRecord, err error) {
+	err = a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
 		node, err := a.Status(ctx, endpoint)
 		if err != nil {
 			return err
@@ -94,11 +94,11 @@ func (a *Adapter) Record(ctx context.Context, id chain.Identity) (record chain.R
 		}
 		var power int64
 		if len(key) > 0 {
-			if power, err = a.power(ctx, endpoint, key); err != nil {
+			if power, err = a.queryPower(ctx, endpoint, key); err != nil {
 				return err
 			}
 		}
-		record = chain.Record{Status: chain.Unstaked, Tokens: strconv.FormatInt(power, 10), Power: power, Height: node.Height}
+		record = chain.StakingRecord{Status: chain.Unstaked, Tokens: strconv.FormatInt(power, 10), Power: power, Height: node.Height}
 		if power > 0 {
 			record.Status, record.Address = chain.Bonded, id.Address
 		}
@@ -108,25 +108,25 @@ func (a *Adapter) Record(ctx context.Context, id chain.Identity) (record chain.R
 }
 
 // queryPower returns the power that the application has stored for a key; 0 for an unknown key.
-func (a *Adapter) power(ctx context.Context, endpoint chain.Endpoint, key ed25519.PublicKey) (int64, error) {
+func (a *Adapter) queryPower(ctx context.Context, endpoint chain.Endpoint, key ed25519.PublicKey) (int64, error) {
 	result, err := a.ABCIQuery(ctx, endpoint, pathValidator, key, 0)
 	if err != nil {
 		return 0, err
 	}
 	if result.Code != 0 {
-		return 0, notKVStore(endpoint, fmt.Sprintf("query %s returned code %d", pathValidator, result.Code))
+		return 0, notKVStoreError(endpoint, fmt.Sprintf("query %s returned code %d", pathValidator, result.Code))
 	}
 	storedKey, power, err := parseUpdate(result.Value)
 	if err != nil || power > 0 && !storedKey.Equal(key) {
-		return 0, notKVStore(endpoint, fmt.Sprintf("query %s returned an unexpected value", pathValidator))
+		return 0, notKVStoreError(endpoint, fmt.Sprintf("query %s returned an unexpected value", pathValidator))
 	}
 	return power, nil
 }
 
-func notKVStore(endpoint chain.Endpoint, reason string) error {
+func notKVStoreError(endpoint chain.Endpoint, reason string) error {
 	return fault.New(fault.Config, "the application at %s does not store validators as kvstore does: %s", endpoint, reason).
-		Hint("set spec.chain.adapter to the adapter for this chain; to operate the validators without transactions, set the chain option %s to %s",
-			setOption, fromConsensus)
+		WithAdvice("set spec.chain.adapter to the adapter for this chain; to operate the validators without transactions, set the chain option %s to %s",
+			validatorSetOption, setFromConsensus)
 }
 
 // Preflight implements chain.Adapter.
@@ -135,7 +135,7 @@ func (a *Adapter) Preflight(ctx context.Context, request chain.StakeRequest) err
 	if err != nil {
 		return err
 	}
-	return a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+	return a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
 		_, err := a.checkChange(ctx, endpoint, key, power)
 		return err
 	})
@@ -147,7 +147,7 @@ func (a *Adapter) Stake(ctx context.Context, request chain.StakeRequest) (chain.
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	return a.change(ctx, key, power, request.Origin)
+	return a.changePower(ctx, key, power, request.Origin)
 }
 
 func (a *Adapter) keyAndPower(validatorKeys keys.Validator, amount string) (ed25519.PublicKey, int64, error) {
@@ -165,7 +165,7 @@ func (a *Adapter) Unstake(ctx context.Context, request chain.UnstakeRequest) (ch
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	return a.change(ctx, id.PubKey, 0, request.Origin)
+	return a.changePower(ctx, id.PubKey, 0, request.Origin)
 }
 
 // Unjail implements chain.Adapter, and always refuses, because kvstore jails no validator.
@@ -175,10 +175,10 @@ func (a *Adapter) Unjail(context.Context, chain.UnstakeRequest) (chain.Receipt, 
 
 // changeState is the chain's state as far as it matters for a change of one validator's power.
 type changeState struct {
-	height     int64    // height at which the state was read
-	done       bool     // no transaction is needed
-	pending    string   // why the change must wait for an earlier change; empty if it need not
-	mempoolTxs [][]byte // transactions for the key that are not in a block yet
+	height         int64    // height at which the state was read
+	alreadyApplied bool     // no transaction is needed
+	waitReason     string   // why the change must wait for an earlier change; empty if it need not
+	mempoolTxs     [][]byte // transactions for the key that are not in a block yet
 }
 
 // checkChange reads the state for a change of a key's power. It returns an error for a change that would halt the
@@ -186,7 +186,7 @@ type changeState struct {
 func (a *Adapter) checkChange(ctx context.Context, endpoint chain.Endpoint, key ed25519.PublicKey, power int64) (state changeState, err error) {
 	// Read the mempools first. If a transaction moves from a mempool into a block meanwhile, the queries below show
 	// its effect, so it cannot be missed.
-	if state.mempoolTxs, err = a.inMempools(ctx, key); err != nil {
+	if state.mempoolTxs, err = a.findInMempools(ctx, key); err != nil {
 		return state, err
 	}
 	node, err := a.Status(ctx, endpoint)
@@ -198,17 +198,17 @@ func (a *Adapter) checkChange(ctx context.Context, endpoint chain.Endpoint, key 
 	if err != nil {
 		return state, err
 	}
-	storedPower, err := a.power(ctx, endpoint, key)
+	storedPower, err := a.queryPower(ctx, endpoint, key)
 	if err != nil {
 		return state, err
 	}
 	address := keys.Address(key)
 	if member, _ := nextSet.Find(address); member.Power != storedPower {
-		state.pending = fmt.Sprintf("power %d instead of %d is not effective yet", storedPower, member.Power)
+		state.waitReason = fmt.Sprintf("power %d instead of %d is not effective yet", storedPower, member.Power)
 		return state, nil
 	}
 	if (storedPower > 0) == (power > 0) { // the validator is already in the set, or already out of it, as requested
-		state.done = len(state.mempoolTxs) == 0
+		state.alreadyApplied = len(state.mempoolTxs) == 0
 		return state, nil
 	}
 	var othersPower int64
@@ -216,7 +216,7 @@ func (a *Adapter) checkChange(ctx context.Context, endpoint chain.Endpoint, key 
 		if m.Address == address {
 			continue
 		}
-		memberPower, err := a.power(ctx, endpoint, m.PubKey)
+		memberPower, err := a.queryPower(ctx, endpoint, m.PubKey)
 		if err != nil {
 			return state, err
 		}
@@ -224,21 +224,21 @@ func (a *Adapter) checkChange(ctx context.Context, endpoint chain.Endpoint, key 
 	}
 	switch {
 	case othersPower == 0 && power > 0:
-		return state, notKVStore(endpoint, "the application has no record of any validator in the set")
+		return state, notKVStoreError(endpoint, "the application has no record of any validator in the set")
 	case othersPower == 0:
 		return state, fault.New(fault.Refused, "validator %s is the last validator in the set: removing it would halt chain %s permanently",
 			address, a.ChainID()).
-			Hint("stake another validator first")
+			WithAdvice("stake another validator first")
 	case power > maxPower-othersPower:
 		return state, fault.New(fault.Refused, "power %d plus the other validators' %d exceeds CometBFT's limit of %d: chain %s would halt permanently",
-			power, othersPower, maxPower, a.ChainID()).Hint("use a smaller stake")
+			power, othersPower, maxPower, a.ChainID()).WithAdvice("use a smaller stake")
 	}
 	return state, nil
 }
 
 // findInMempools returns the transactions for the key in all nodes' mempools. It skips nodes that do not
 // respond, and fails only if none responds.
-func (a *Adapter) inMempools(ctx context.Context, key ed25519.PublicKey) (found [][]byte, err error) {
+func (a *Adapter) findInMempools(ctx context.Context, key ed25519.PublicKey) (found [][]byte, err error) {
 	anyResponded := false
 	for _, endpoint := range a.Endpoints() {
 		txs, nodeErr := a.UnconfirmedTxs(ctx, endpoint)

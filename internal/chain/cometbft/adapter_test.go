@@ -46,7 +46,7 @@ func TestPendingChangesOfAKeyAreFoundInEveryMempool(t *testing.T) {
 	} {
 		a, err := New(nil, "c", c.nodes, comet.WithTimeout(time.Minute))
 		require.NoError(t, err)
-		found, err := a.inMempools(t.Context(), key(t))
+		found, err := a.findInMempools(t.Context(), key(t))
 		require.Equal(t, c.code, fault.CodeOf(err), "%s: %v", name, err)
 		require.ElementsMatch(t, c.want, found, name)
 	}

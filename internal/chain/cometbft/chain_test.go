@@ -22,7 +22,7 @@ import (
 func TestConformance(t *testing.T) {
 	t.Parallel()
 	_, c := localnet.Conformance(t, localnet.Options{App: "kvstore"})
-	c.Name, c.Amount, c.Leaving = "cometbft", "100power", chain.Unstaked
+	c.Name, c.StakeAmount, c.StatusAfterUnstake = "cometbft", "100power", chain.Unstaked
 	c.New = func(chainID string, endpoints []chain.Endpoint) (chain.Adapter, error) {
 		return New(nil, chainID, endpoints)
 	}
@@ -44,7 +44,7 @@ func TestAChainThatMakesBlocksOnlyForTransactions(t *testing.T) {
 	require.NoError(t, err)
 	n.Eventually("the chain waits for a transaction", func(ctx context.Context) error {
 		p, err := a.Phase(ctx, a.Endpoints()[0])
-		if err == nil && p != chain.Idle {
+		if err == nil && p != chain.PhaseIdle {
 			err = fmt.Errorf("phase %d", p)
 		}
 		return err
@@ -70,7 +70,7 @@ func TestChangesThatWouldStopTheChainAreNotSent(t *testing.T) {
 	only, other := n.Validator(0), n.Validator(1)
 	ctx := t.Context()
 	stake := func(v keys.Validator, amount string) chain.StakeRequest {
-		return chain.StakeRequest{Keys: v, Amount: amount, Origin: chain.Origin{Sending: func(string) { t.Errorf("stake %s was sent", amount) }}}
+		return chain.StakeRequest{Keys: v, Amount: amount, Origin: chain.Origin{OnSending: func(string) { t.Errorf("stake %s was sent", amount) }}}
 	}
 	alive := func() { n.WaitHeight(0, n.Height(0)+3) }
 
@@ -78,7 +78,7 @@ func TestChangesThatWouldStopTheChainAreNotSent(t *testing.T) {
 		short := other
 		short.Consensus = short.Consensus[:10]
 		_, err := a.Stake(ctx, stake(short, "1"))
-		require.True(t, fault.Is(err, fault.Config), "%v", err)
+		require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 		require.ErrorContains(t, err, "10 bytes instead of 32")
 		alive()
 	})
@@ -90,7 +90,7 @@ func TestChangesThatWouldStopTheChainAreNotSent(t *testing.T) {
 	})
 	t.Run("the removal of the last one", func(t *testing.T) {
 		_, err := a.Unstake(ctx, chain.UnstakeRequest{Keys: only, Origin: stake(only, "0").Origin})
-		require.True(t, fault.Is(err, fault.Refused), "%v", err)
+		require.True(t, fault.HasCode(err, fault.Refused), "%v", err)
 		require.ErrorContains(t, err, "the last validator in the set")
 		alive()
 	})
@@ -99,7 +99,7 @@ func TestChangesThatWouldStopTheChainAreNotSent(t *testing.T) {
 			strconv.FormatInt(maxPower, 10): fault.Refused, strconv.FormatInt(maxPower+1, 10): fault.Config, "99999999999999999999": fault.Config, "0": fault.Config, "-1": fault.Config,
 		} {
 			_, err := a.Stake(ctx, stake(other, amount))
-			require.True(t, fault.Is(err, code), "%s: %v", amount, err)
+			require.True(t, fault.HasCode(err, code), "%s: %v", amount, err)
 		}
 		alive()
 	})
@@ -131,7 +131,7 @@ func TestChangesThatWouldStopTheChainAreNotSent(t *testing.T) {
 		a, err := New(nil, cosmos.ChainID, []chain.Endpoint{chain.Endpoint(cosmos.RPC(0))})
 		require.NoError(t, err)
 		_, err = a.Stake(context.WithoutCancel(ctx), stake(other, "1"))
-		require.True(t, fault.Is(err, fault.Config), "%v", err)
+		require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 		require.ErrorContains(t, err, "does not store validators as kvstore does")
 	})
 }

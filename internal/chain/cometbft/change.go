@@ -16,17 +16,17 @@ import (
 
 const (
 	// maxInclusionBlocks is how many blocks the adapter waits for a transaction to be included.
-	maxBlocks = 21
+	maxInclusionBlocks = 21
 	// maxLeadingZeros limits the leading zeros that updateTx puts before a power. Nodes reject a duplicate
 	// transaction, so each repetition of a change adds a zero. The constant therefore limits how often a validator can
 	// get the same power.
-	maxZeros = 10000
+	maxLeadingZeros = 10000
 	// maxEarlierChangeBlocks is how many blocks the adapter waits for an earlier change of the validator.
-	maxPending = 30
+	maxEarlierChangeBlocks = 30
 )
 
 // changePower sets a validator's power, and waits until a block includes the transaction. Power 0 removes the validator.
-func (a *Adapter) change(ctx context.Context, key ed25519.PublicKey, power int64, origin chain.Origin) (chain.Receipt, error) {
+func (a *Adapter) changePower(ctx context.Context, key ed25519.PublicKey, power int64, origin chain.Origin) (chain.Receipt, error) {
 	address := keys.Address(key)
 	lock, _ := a.validatorLocks.LoadOrStore(address, new(sync.Mutex))
 	mu := lock.(*sync.Mutex) //nolint:forcetypeassert // nothing else is stored
@@ -36,8 +36,8 @@ func (a *Adapter) change(ctx context.Context, key ed25519.PublicKey, power int64
 	var tx []byte // nil until the change may be sent
 	tryPrepare := func(ctx context.Context, endpoint chain.Endpoint) (_ bool, err error) {
 		state, err = a.checkChange(ctx, endpoint, key, power)
-		if err != nil || state.done || state.pending != "" {
-			return state.done, err
+		if err != nil || state.alreadyApplied || state.waitReason != "" {
+			return state.alreadyApplied, err
 		}
 		candidate, err := a.unusedTx(ctx, endpoint, key, power)
 		if err != nil {
@@ -46,26 +46,26 @@ func (a *Adapter) change(ctx context.Context, key ed25519.PublicKey, power int64
 		for _, other := range state.mempoolTxs {
 			// An identical transaction is from an interrupted earlier attempt, and is no reason to wait.
 			if !bytes.Equal(other, candidate) {
-				state.pending = fmt.Sprintf("transaction %s for this validator is in a mempool", comet.Hash(other))
+				state.waitReason = fmt.Sprintf("transaction %s for this validator is in a mempool", comet.TxHash(other))
 				return false, nil
 			}
 		}
 		tx = candidate
 		return true, nil
 	}
-	err := a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+	err := a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
 		_, err := tryPrepare(ctx, endpoint)
 		return err
 	})
-	if err == nil && state.pending != "" {
-		err = a.AwaitBlock(ctx, maxPending, tryPrepare)
+	if err == nil && state.waitReason != "" {
+		err = a.AwaitBlock(ctx, maxEarlierChangeBlocks, tryPrepare)
 	}
 	switch {
-	case err != nil && state.pending != "":
-		return chain.Receipt{}, fmt.Errorf("wait for an earlier change of validator %s (%s): %w", address, state.pending, err)
+	case err != nil && state.waitReason != "":
+		return chain.Receipt{}, fmt.Errorf("wait for an earlier change of validator %s (%s): %w", address, state.waitReason, err)
 	case err != nil:
 		return chain.Receipt{}, err
-	case state.done:
+	case state.alreadyApplied:
 		detail := fmt.Sprintf("validator %s already has voting power", address)
 		if power == 0 {
 			detail = fmt.Sprintf("validator %s has no voting power", address)
@@ -73,8 +73,8 @@ func (a *Adapter) change(ctx context.Context, key ed25519.PublicKey, power int64
 		return chain.Receipt{Detail: detail}, nil
 	case tx == nil:
 		return chain.Receipt{}, fault.New(fault.TimedOut, "an earlier change of validator %s did not complete within %d blocks: %s",
-			address, maxPending, state.pending).
-			Hint("rerun the operation")
+			address, maxEarlierChangeBlocks, state.waitReason).
+			WithAdvice("rerun the operation")
 	}
 	receipt, err := a.deliver(ctx, tx, state.height, origin)
 	if err != nil {
@@ -86,18 +86,18 @@ func (a *Adapter) change(ctx context.Context, key ed25519.PublicKey, power int64
 
 // deliver broadcasts a transaction, and waits for its result. No block below height includes the transaction.
 func (a *Adapter) deliver(ctx context.Context, tx []byte, height int64, origin chain.Origin) (chain.Receipt, error) {
-	sent := chain.InFlight{Hash: comet.Hash(tx), From: height - 1, Until: height + maxBlocks}
-	toError := func(check comet.CheckResult) error {
+	sent := chain.InFlightTx{Hash: comet.TxHash(tx), From: height - 1, Until: height + maxInclusionBlocks}
+	toError := func(check comet.CheckTxResult) error {
 		return fault.New(fault.Chain, "the application rejected the transaction: code %d %s", check.Code, check.Log)
 	}
 	return chain.Deliver(ctx, a, chain.Delivery{
-		InFlight: sent, Find: a.finder(ctx, sent),
+		InFlightTx: sent, Find: a.txFinder(ctx, sent),
 		Broadcast: func(endpoint chain.Endpoint) (bool, error) { return a.Broadcast(ctx, endpoint, tx, toError) },
 	}, origin)
 }
 
 // txFinder returns the function with which chain.Deliver searches a node for the transaction.
-func (a *Adapter) finder(ctx context.Context, tx chain.InFlight) func(chain.Endpoint, int64) (*chain.TxResult, error) {
+func (a *Adapter) txFinder(ctx context.Context, tx chain.InFlightTx) func(chain.Endpoint, int64) (*chain.TxResult, error) {
 	scannedHeight := tx.From
 	return func(endpoint chain.Endpoint, height int64) (*chain.TxResult, error) {
 		result, err := a.FindTx(ctx, endpoint, tx.Hash, &scannedHeight, height)
@@ -112,26 +112,26 @@ func (a *Adapter) finder(ctx context.Context, tx chain.InFlight) func(chain.Endp
 }
 
 // Outcome implements chain.Adapter. The transactions have neither a sequence nor a timeout height.
-func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlight) (chain.Outcome, error) {
-	return chain.OutcomeByHash(ctx, a, tx, a.finder(ctx, tx))
+func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlightTx) (chain.TxOutcome, error) {
+	return chain.OutcomeByHash(ctx, a, tx, a.txFinder(ctx, tx))
 }
 
 // unusedTx returns the variant of the update transaction with the fewest leading zeros that no block includes yet.
 func (a *Adapter) unusedTx(ctx context.Context, endpoint chain.Endpoint, key ed25519.PublicKey, power int64) ([]byte, error) {
-	for zeros := range maxZeros {
+	for zeros := range maxLeadingZeros {
 		tx := updateTx(key, power, zeros)
-		_, err := a.Tx(ctx, endpoint, comet.Hash(tx))
+		_, err := a.Tx(ctx, endpoint, comet.TxHash(tx))
 		switch {
 		case errors.Is(err, comet.ErrNoTx):
 			return tx, nil
 		case errors.Is(err, comet.ErrNoIndex):
 			return nil, fault.New(fault.Config, "%w", err).
-				Hint(`set tx_index.indexer = "kv" in the node's config.toml: Rollcall needs the index to find earlier transactions`)
+				WithAdvice(`set tx_index.indexer = "kv" in the node's config.toml: Rollcall needs the index to find earlier transactions`)
 		case err != nil:
 			return nil, err
 		}
 	}
 	return nil, fault.New(fault.Chain, "validator %s has already been given power %d the maximum of %d times",
-		keys.Address(key), power, maxZeros).
-		Hint("stake a different power")
+		keys.Address(key), power, maxLeadingZeros).
+		WithAdvice("stake a different power")
 }

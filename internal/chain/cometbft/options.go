@@ -8,27 +8,29 @@ import (
 // validatorSetOption is the chain option that selects Adapter or ConsensusOnlyAdapter, by one of the two values below.
 // The cosmos adapter has the same option.
 const (
-	setOption       = "validatorSet"
-	fromApplication = "application"
-	fromConsensus   = "consensus"
+	validatorSetOption = "validatorSet"
+	setFromApplication = "application"
+	setFromConsensus   = "consensus"
 )
 
 // ConsensusOnlyOptions returns the chain options that select ConsensusOnlyAdapter.
-func ConsensusOptions() map[string]string { return map[string]string{setOption: fromConsensus} }
+func ConsensusOnlyOptions() map[string]string {
+	return map[string]string{validatorSetOption: setFromConsensus}
+}
 
 // newNodes parses the options, and returns a client for the nodes. source is the required value of validatorSetOption.
 func newNodes(options map[string]string, source, chainID string, endpoints []chain.Endpoint, clientOptions []comet.Option) (*comet.Nodes, error) {
-	parser := chain.ReadOptions(options, map[string]string{"haltAfter": "1m", "createEmptyBlocks": "true", setOption: source})
+	parser := chain.NewOptionParser(options, map[string]string{"haltAfter": "1m", "createEmptyBlocks": "true", validatorSetOption: source})
 	haltAfter, emptyBlocks := parser.Duration("haltAfter"), parser.Bool("createEmptyBlocks")
-	if parser.Text(setOption) != source {
-		parser.Bad(setOption, fromApplication+" or "+fromConsensus)
+	if parser.Text(validatorSetOption) != source {
+		parser.MarkInvalid(validatorSetOption, setFromApplication+" or "+setFromConsensus)
 	}
 	if err := parser.Err(); err != nil {
 		return nil, err
 	}
 	nodes, err := comet.NewNodes(chainID, endpoints, haltAfter, clientOptions...)
 	if err == nil {
-		nodes.OnDemand = !emptyBlocks
+		nodes.BlocksOnDemand = !emptyBlocks
 	}
 	return nodes, err
 }

@@ -16,8 +16,8 @@ import (
 
 const (
 	// updateTxPrefix starts a transaction that changes the set.
-	prefix  = "val="
-	keyType = "ed25519"
+	updateTxPrefix = "val="
+	keyType        = "ed25519"
 	// maxPower is the maximum total voting power (CometBFT's types.MaxTotalVotingPower).
 	maxPower = int64(1<<63-1) / 8
 )
@@ -34,12 +34,12 @@ var amountPattern = regexp.MustCompile(`^([0-9]{1,19})(?:power)?$`)
 // updateTx returns the transaction that sets a key's power. Nodes reject a duplicate transaction, so a
 // repeated change needs other bytes: zeros is the number of leading zeros before the power.
 func updateTx(key ed25519.PublicKey, power int64, zeros int) []byte {
-	return fmt.Appendf(nil, "%s%s!%s!%s%d", prefix, keyType, base64.StdEncoding.EncodeToString(key), strings.Repeat("0", zeros), power)
+	return fmt.Appendf(nil, "%s%s!%s!%s%d", updateTxPrefix, keyType, base64.StdEncoding.EncodeToString(key), strings.Repeat("0", zeros), power)
 }
 
 // isUpdateOf reports whether the application would treat a transaction as an update of the key's power.
 func isUpdateOf(tx []byte, key ed25519.PublicKey) bool {
-	rest, ok := strings.CutPrefix(string(tx), prefix)
+	rest, ok := strings.CutPrefix(string(tx), updateTxPrefix)
 	if !ok {
 		return false
 	}
@@ -55,7 +55,7 @@ func isUpdateOf(tx []byte, key ed25519.PublicKey) bool {
 func parsePower(amount string) (int64, error) {
 	match := amountPattern.FindStringSubmatch(strings.TrimSpace(amount))
 	if match == nil {
-		return 0, fault.New(fault.Config, "stake amount %q is not a voting power", amount).Hint("use the form 100 or 100power")
+		return 0, fault.New(fault.Config, "stake amount %q is not a voting power", amount).WithAdvice("use the form 100 or 100power")
 	}
 	power, err := strconv.ParseInt(match[1], 10, 64)
 	if err != nil || power == 0 || power > maxPower {
@@ -64,7 +64,7 @@ func parsePower(amount string) (int64, error) {
 	return power, nil
 }
 
-var errUpdate = errors.New("not a validator update")
+var errNotAnUpdate = errors.New("not a validator update")
 
 // parseUpdate decodes a validator as kvstore stores it: a length-prefixed tendermint.abci.ValidatorUpdate.
 // An empty value means that there is no such validator, and gives power 0.
@@ -74,12 +74,12 @@ func parseUpdate(value []byte) (key ed25519.PublicKey, power int64, err error) {
 	}
 	body, length := protowire.ConsumeBytes(value)
 	if length != len(value) {
-		return nil, 0, errUpdate
+		return nil, 0, errNotAnUpdate
 	}
 	for len(body) > 0 {
 		number, wireType, length := protowire.ConsumeTag(body)
 		if length < 0 {
-			return nil, 0, errUpdate
+			return nil, 0, errNotAnUpdate
 		}
 		body = body[length:]
 		switch {
@@ -87,7 +87,7 @@ func parseUpdate(value []byte) (key ed25519.PublicKey, power int64, err error) {
 			var pub []byte
 			pub, length = protowire.ConsumeBytes(body)
 			if length > 0 {
-				key = publicKey(pub)
+				key = parsePublicKey(pub)
 			}
 		case number == fieldUpdatePower && wireType == protowire.VarintType:
 			var rawPower uint64
@@ -97,18 +97,18 @@ func parseUpdate(value []byte) (key ed25519.PublicKey, power int64, err error) {
 			length = protowire.ConsumeFieldValue(number, wireType, body)
 		}
 		if length < 0 {
-			return nil, 0, errUpdate
+			return nil, 0, errNotAnUpdate
 		}
 		body = body[length:]
 	}
 	if len(key) != ed25519.PublicKeySize || power < 1 || power > maxPower {
-		return nil, 0, errUpdate
+		return nil, 0, errNotAnUpdate
 	}
 	return key, power, nil
 }
 
 // parsePublicKey reads a tendermint.crypto.PublicKey, nil if it isn't ed25519.
-func publicKey(raw []byte) ed25519.PublicKey {
+func parsePublicKey(raw []byte) ed25519.PublicKey {
 	number, wireType, tagLength := protowire.ConsumeTag(raw)
 	if tagLength < 0 || number != fieldKeyEd25519 || wireType != protowire.BytesType {
 		return nil

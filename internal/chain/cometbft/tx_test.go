@@ -42,7 +42,7 @@ func TestPowersAreReadWithAndWithoutTheUnit(t *testing.T) {
 	}
 	for _, text := range []string{"", "0", "-1", "1.5", "100stake", "9999999999999999999"} {
 		_, err := parsePower(text)
-		require.True(t, fault.Is(err, fault.Config), "%q: %v", text, err)
+		require.True(t, fault.HasCode(err, fault.Config), "%q: %v", text, err)
 	}
 }
 
@@ -50,7 +50,7 @@ func TestOptionsThatCantBeRightAreNamed(t *testing.T) {
 	t.Parallel()
 	for option, value := range map[string]string{"haltAfter": "soon", "denom": "stake"} {
 		_, err := New(map[string]string{option: value}, "c", []chain.Endpoint{"http://a:1"})
-		require.True(t, fault.Is(err, fault.Config), "%v", err)
+		require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 		require.ErrorContains(t, err, option)
 	}
 }

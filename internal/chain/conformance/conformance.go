@@ -25,11 +25,11 @@ import (
 
 // ResultsFileEnv is the environment variable that names a file for the results. The file gets a line for every case,
 // with the adapter, the case and the result, separated by tabs.
-const TableEnv = "ROLLCALL_CONFORMANCE"
+const ResultsFileEnv = "ROLLCALL_CONFORMANCE"
 
 const (
-	waitTimeout = 2 * time.Minute
-	poll        = 100 * time.Millisecond
+	waitTimeout  = 2 * time.Minute
+	pollInterval = 100 * time.Millisecond
 )
 
 // Network is a running network, for one adapter.
@@ -43,15 +43,15 @@ type Network struct {
 	New func(chainID string, endpoints []chain.Endpoint) (chain.Adapter, error)
 	// UnstakedValidators are two validators with keys and, where the chain has them, funds.
 	// Their nodes run and are in sync, and they aren't staked.
-	Newcomers [2]keys.Validator
-	Amount    string
+	UnstakedValidators [2]keys.Validator
+	StakeAmount        string
 	// IsBroadcast reports whether an HTTP request's body broadcasts a transaction.
 	IsBroadcast func(body []byte) bool
 	// StatusAfterUnstake is the status that the chain reports after an unstake has taken effect.
-	Leaving chain.Status
+	StatusAfterUnstake chain.Status
 	// Jail gets a validator jailed. If the chain cannot do that, NoJailReason gives the reason instead.
-	Jail   func(t *testing.T, v keys.Validator)
-	NoJail string
+	Jail         func(t *testing.T, v keys.Validator)
+	NoJailReason string
 }
 
 // suite holds the state of one call of Run.
@@ -67,7 +67,7 @@ func Run(t *testing.T, network Network) {
 	adapter, err := network.New(network.ChainID, network.Endpoints)
 	require.NoError(t, err)
 	s := &suite{Network: network, adapter: adapter}
-	first, second := network.Newcomers[0], network.Newcomers[1]
+	first, second := network.UnstakedValidators[0], network.UnstakedValidators[1]
 
 	s.run(t, "options that match the chain pass the check", func(t *testing.T) {
 		require.NoError(t, s.adapter.Check(t.Context(), []chain.Identity{s.identity(t, first), s.identity(t, second)}))
@@ -76,8 +76,8 @@ func Run(t *testing.T, network Network) {
 	s.run(t, "preflight accepts a valid stake", func(t *testing.T) {
 		require.NoError(t, s.adapter.Preflight(t.Context(), s.stakeRequest(first)))
 	})
-	s.run(t, "a lost lock stops a stake before it is sent", s.lostLock)
-	s.run(t, "a stake is included, joins at the reported height, and signs", func(t *testing.T) { s.joins(t, first) })
+	s.run(t, "a lost lock stops a stake before it is sent", s.testLostLock)
+	s.run(t, "a stake is included, joins at the reported height, and signs", func(t *testing.T) { s.testStakeJoinsSet(t, first) })
 	s.run(t, "a repeated stake sends nothing", func(t *testing.T) {
 		result := s.mustStake(t, s.adapter.Stake, s.stakeRequest(first))
 		require.False(t, result.Sent)
@@ -85,35 +85,35 @@ func Run(t *testing.T, network Network) {
 	})
 	s.run(t, "a staked validator is Bonded, with the power of its stake", func(t *testing.T) {
 		result := s.record(t, first)
-		want, err := s.adapter.Power(s.Amount)
+		want, err := s.adapter.Power(s.StakeAmount)
 		require.NoError(t, err)
 		require.Equal(t, chain.Bonded, result.Status)
 		require.Equal(t, want, result.Power)
 		require.False(t, result.Foreign)
 	})
-	s.run(t, "a stake whose response is lost is sent once", s.lostResponse)
-	s.run(t, "an unstake is included and leaves at the reported height", func(t *testing.T) { s.leaves(t, second) })
+	s.run(t, "a stake whose response is lost is sent once", s.testLostResponse)
+	s.run(t, "an unstake is included and leaves at the reported height", func(t *testing.T) { s.testUnstakeLeavesSet(t, second) })
 	s.run(t, "an unstaked validator has the chain's leaving status", func(t *testing.T) {
-		require.Equal(t, s.Leaving, s.record(t, second).Status)
+		require.Equal(t, s.StatusAfterUnstake, s.record(t, second).Status)
 	})
 	s.run(t, "a repeated unstake sends nothing", func(t *testing.T) {
 		require.False(t, s.mustUnstake(t, s.adapter.Unstake, s.unstakeRequest(second)).Sent)
 	})
-	s.run(t, "an unstaked validator can be staked again", func(t *testing.T) { s.joins(t, second) })
-	s.run(t, "two concurrent unstakes of one validator send one transaction", s.concurrentUnstakes)
-	s.run(t, "every query and transaction refuses a node of another chain", s.wrongChain)
-	s.run(t, "an invalid response is an error that names the node", s.invalidResponses)
-	s.run(t, "a request to an unresponsive node times out", s.unresponsiveNode)
-	s.run(t, "another node is queried when a node is down", s.nodeDown)
-	if network.NoJail != "" {
-		s.notApplicable(t, "a jailed validator is Jailed, and unjail releases it", network.NoJail)
+	s.run(t, "an unstaked validator can be staked again", func(t *testing.T) { s.testStakeJoinsSet(t, second) })
+	s.run(t, "two concurrent unstakes of one validator send one transaction", s.testConcurrentUnstakes)
+	s.run(t, "every query and transaction refuses a node of another chain", s.testWrongChain)
+	s.run(t, "an invalid response is an error that names the node", s.testInvalidResponses)
+	s.run(t, "a request to an unresponsive node times out", s.testUnresponsiveNode)
+	s.run(t, "another node is queried when a node is down", s.testNodeDown)
+	if network.NoJailReason != "" {
+		s.notApplicable(t, "a jailed validator is Jailed, and unjail releases it", network.NoJailReason)
 	} else {
-		s.run(t, "a jailed validator is Jailed, and unjail releases it", s.jailed)
+		s.run(t, "a jailed validator is Jailed, and unjail releases it", s.testJailAndUnjail)
 	}
 	s.run(t, "no error quotes a key", func(t *testing.T) {
 		require.NotEmpty(t, s.errors)
 		for _, err := range s.errors {
-			for _, validator := range network.Newcomers {
+			for _, validator := range network.UnstakedValidators {
 				if len(validator.Operator) > 0 {
 					require.NotContains(t, err.Error(), string(validator.Operator))
 				}
@@ -128,19 +128,19 @@ func (s *suite) run(t *testing.T, name string, test func(t *testing.T)) {
 	if t.Run(name, test) {
 		result = "passed"
 	}
-	s.note(t, name, result)
+	s.writeResult(t, name, result)
 }
 
 // notApplicable records a case that does not apply to the chain.
 func (s *suite) notApplicable(t *testing.T, name, reason string) {
 	t.Helper()
 	t.Logf("%s: not applicable to this chain: %s", name, reason)
-	s.note(t, name, "n/a: "+reason)
+	s.writeResult(t, name, "n/a: "+reason)
 }
 
-func (s *suite) note(t *testing.T, name, result string) {
+func (s *suite) writeResult(t *testing.T, name, result string) {
 	t.Helper()
-	path := os.Getenv(TableEnv)
+	path := os.Getenv(ResultsFileEnv)
 	if path == "" {
 		return
 	}
@@ -152,7 +152,7 @@ func (s *suite) note(t *testing.T, name, result string) {
 
 func (s *suite) stakeRequest(validator keys.Validator) chain.StakeRequest {
 	return chain.StakeRequest{
-		Keys: validator, Moniker: fmt.Sprintf("validator-%d", validator.Ordinal), Amount: s.Amount,
+		Keys: validator, Moniker: fmt.Sprintf("validator-%d", validator.Ordinal), Amount: s.StakeAmount,
 		Origin: chain.Origin{Token: 7, Run: "conformance"},
 	}
 }
@@ -170,7 +170,7 @@ func (s *suite) identity(t *testing.T, validator keys.Validator) chain.Identity 
 	return id
 }
 
-func (s *suite) record(t *testing.T, validator keys.Validator) chain.Record {
+func (s *suite) record(t *testing.T, validator keys.Validator) chain.StakingRecord {
 	t.Helper()
 	stakingRecord, err := s.adapter.Record(t.Context(), s.identity(t, validator))
 	require.NoError(t, err)
@@ -230,12 +230,12 @@ func (s *suite) eventually(t *testing.T, description string, attempt func() erro
 		select {
 		case <-ctx.Done():
 			require.NoError(t, err, "no %s within %s", description, waitTimeout)
-		case <-time.After(poll):
+		case <-time.After(pollInterval):
 		}
 	}
 }
 
-func (s *suite) joins(t *testing.T, validator keys.Validator) {
+func (s *suite) testStakeJoinsSet(t *testing.T, validator keys.Validator) {
 	id := s.identity(t, validator)
 	receipt := s.mustStake(t, s.adapter.Stake, s.stakeRequest(validator))
 	s.requireSent(t, receipt)
@@ -273,7 +273,7 @@ func (s *suite) requireSent(t *testing.T, receipt chain.Receipt) {
 	require.Greater(t, receipt.Effective, receipt.Height)
 }
 
-func (s *suite) leaves(t *testing.T, validator keys.Validator) {
+func (s *suite) testUnstakeLeavesSet(t *testing.T, validator keys.Validator) {
 	id := s.identity(t, validator)
 	receipt := s.mustUnstake(t, s.adapter.Unstake, s.unstakeRequest(validator))
 	s.requireSent(t, receipt)
@@ -283,19 +283,19 @@ func (s *suite) leaves(t *testing.T, validator keys.Validator) {
 	require.False(t, inSetAfter, "in the set at height %d", receipt.Effective)
 }
 
-var errLock = fault.New(fault.LockLost, "another run holds the lock")
+var errLockLost = fault.New(fault.LockLost, "another run holds the lock")
 
-func (s *suite) lostLock(t *testing.T) {
+func (s *suite) testLostLock(t *testing.T) {
 	proxy := s.startProxy(t)
-	request := s.stakeRequest(s.Newcomers[0])
-	var recorded chain.InFlight
-	request.Origin.Record = func(_ context.Context, tx chain.InFlight) error {
+	request := s.stakeRequest(s.UnstakedValidators[0])
+	var recorded chain.InFlightTx
+	request.Origin.RecordTx = func(_ context.Context, tx chain.InFlightTx) error {
 		recorded = tx
 		return nil
 	}
-	request.Origin.Check = func(context.Context) error { return errLock }
+	request.Origin.CheckLock = func(context.Context) error { return errLockLost }
 	_, err := proxy.adapter.Stake(t.Context(), request)
-	require.ErrorIs(t, err, errLock)
+	require.ErrorIs(t, err, errLockLost)
 	outcome, outcomeErr := s.adapter.Outcome(t.Context(), recorded)
 	require.NoError(t, outcomeErr)
 	require.Positive(t, outcome.Height)
@@ -304,17 +304,17 @@ func (s *suite) lostLock(t *testing.T) {
 	}
 	s.requireFault(t, err, fault.LockLost)
 	require.Empty(t, proxy.broadcasts())
-	require.Equal(t, chain.Unstaked, s.record(t, s.Newcomers[0]).Status)
+	require.Equal(t, chain.Unstaked, s.record(t, s.UnstakedValidators[0]).Status)
 }
 
-func (s *suite) lostResponse(t *testing.T) {
+func (s *suite) testLostResponse(t *testing.T) {
 	proxy := s.startProxy(t)
-	proxy.loseAnswers(1)
+	proxy.dropResponses(1)
 	var announced []string
-	request := s.stakeRequest(s.Newcomers[1])
-	request.Origin.Sending = func(hash string) { announced = append(announced, hash) }
-	var recorded chain.InFlight
-	request.Origin.Record = func(_ context.Context, tx chain.InFlight) error {
+	request := s.stakeRequest(s.UnstakedValidators[1])
+	request.Origin.OnSending = func(hash string) { announced = append(announced, hash) }
+	var recorded chain.InFlightTx
+	request.Origin.RecordTx = func(_ context.Context, tx chain.InFlightTx) error {
 		recorded = tx
 		return nil
 	}
@@ -330,13 +330,13 @@ func (s *suite) lostResponse(t *testing.T) {
 	})
 	require.Contains(t, announced, receipt.Hash, "the hash is reported before the transaction is sent")
 	require.Len(t, proxy.broadcasts(), 1, "different transactions")
-	id := s.identity(t, s.Newcomers[1])
+	id := s.identity(t, s.UnstakedValidators[1])
 	_, inSet := s.setAt(t, receipt.Effective).Find(id.Address)
 	require.True(t, inSet)
 }
 
-func (s *suite) concurrentUnstakes(t *testing.T) {
-	validator := s.Newcomers[1]
+func (s *suite) testConcurrentUnstakes(t *testing.T) {
+	validator := s.UnstakedValidators[1]
 	hashes := map[string]bool{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -361,20 +361,20 @@ func (s *suite) concurrentUnstakes(t *testing.T) {
 // callEach calls the adapter's main queries and transactions, and returns their errors by method name.
 func (s *suite) callEach(t *testing.T, adapter chain.Adapter) map[string]error {
 	t.Helper()
-	ctx, endpoint, validator := t.Context(), adapter.Endpoints()[0], s.Newcomers[0]
+	ctx, endpoint, validator := t.Context(), adapter.Endpoints()[0], s.UnstakedValidators[0]
 	id := s.identity(t, validator)
 	errs := map[string]error{}
 	_, errs["Node"] = adapter.Node(ctx, endpoint)
 	_, errs["Set"] = adapter.Set(ctx, endpoint, 1)
 	_, errs["Commits"] = adapter.Commits(ctx, endpoint, 1, 1)
 	_, errs["Record"] = adapter.Record(ctx, id)
-	errs["Preflight"] = adapter.Preflight(ctx, s.stakeRequest(s.Newcomers[1]))
-	_, errs["Stake"] = adapter.Stake(ctx, s.stakeRequest(s.Newcomers[1]))
+	errs["Preflight"] = adapter.Preflight(ctx, s.stakeRequest(s.UnstakedValidators[1]))
+	_, errs["Stake"] = adapter.Stake(ctx, s.stakeRequest(s.UnstakedValidators[1]))
 	_, errs["Unstake"] = adapter.Unstake(ctx, s.unstakeRequest(validator))
 	return errs
 }
 
-func (s *suite) wrongChain(t *testing.T) {
+func (s *suite) testWrongChain(t *testing.T) {
 	adapter, err := s.New(s.ChainID+"-other", s.Endpoints)
 	require.NoError(t, err)
 	for method, err := range s.callEach(t, adapter) {
@@ -384,7 +384,7 @@ func (s *suite) wrongChain(t *testing.T) {
 	}
 }
 
-func (s *suite) invalidResponses(t *testing.T) {
+func (s *suite) testInvalidResponses(t *testing.T) {
 	for name, body := range map[string]string{
 		"a page": "<html>login</html>", "nothing": "",
 		"a truncated response": `{"jsonrpc":"2.0","id":1,"result":{"no`, "null": "null",
@@ -392,7 +392,7 @@ func (s *suite) invalidResponses(t *testing.T) {
 		"an empty object": "{}",
 	} {
 		proxy := s.startProxy(t)
-		proxy.answer(body)
+		proxy.respondWith(body)
 		for method, err := range s.callEach(t, proxy.adapter) {
 			require.Error(t, err, "%s for %s", name, method)
 			s.requireFault(t, err, fault.Chain, fault.Transient)
@@ -402,29 +402,29 @@ func (s *suite) invalidResponses(t *testing.T) {
 	}
 }
 
-func (s *suite) unresponsiveNode(t *testing.T) {
+func (s *suite) testUnresponsiveNode(t *testing.T) {
 	proxy := s.startProxy(t)
 	proxy.hang()
-	_, err := proxy.adapter.Record(t.Context(), s.identity(t, s.Newcomers[0]))
+	_, err := proxy.adapter.Record(t.Context(), s.identity(t, s.UnstakedValidators[0]))
 	s.requireFault(t, err, fault.Transient)
 
-	ctx, cancel := context.WithTimeoutCause(t.Context(), time.Second, errLock)
+	ctx, cancel := context.WithTimeoutCause(t.Context(), time.Second, errLockLost)
 	defer cancel()
-	_, err = proxy.adapter.Stake(ctx, s.stakeRequest(s.Newcomers[1]))
-	require.ErrorIs(t, err, errLock, "the error reports the cause of the cancellation")
+	_, err = proxy.adapter.Stake(ctx, s.stakeRequest(s.UnstakedValidators[1]))
+	require.ErrorIs(t, err, errLockLost, "the error reports the cause of the cancellation")
 	s.requireFault(t, err, fault.LockLost)
 }
 
-func (s *suite) nodeDown(t *testing.T) {
+func (s *suite) testNodeDown(t *testing.T) {
 	adapter, err := s.New(s.ChainID, append([]chain.Endpoint{"http://127.0.0.1:1"}, s.Endpoints...))
 	require.NoError(t, err)
-	stakingRecord, err := adapter.Record(t.Context(), s.identity(t, s.Newcomers[0]))
+	stakingRecord, err := adapter.Record(t.Context(), s.identity(t, s.UnstakedValidators[0]))
 	require.NoError(t, err)
 	require.Equal(t, chain.Bonded, stakingRecord.Status)
 }
 
-func (s *suite) jailed(t *testing.T) {
-	validator := s.Newcomers[0]
+func (s *suite) testJailAndUnjail(t *testing.T) {
+	validator := s.UnstakedValidators[0]
 	s.Jail(t, validator)
 	require.Equal(t, chain.Jailed, s.record(t, validator).Status)
 	var receipt chain.Receipt

@@ -21,19 +21,19 @@ type faultProxy struct {
 	adapter chain.Adapter // has the proxy as its only endpoint
 	url     string
 
-	mu            sync.Mutex
-	sent          map[string]bool // bodies of broadcasts
-	lose          int             // number of broadcasts whose response is still to be dropped
-	fixedResponse *string         // if set, the response to every request
-	hung          bool            // requests get no response
-	isBroadcast   func([]byte) bool
+	mu              sync.Mutex
+	broadcastBodies map[string]bool // bodies of broadcasts
+	responsesToDrop int             // number of broadcasts whose response is still to be dropped
+	fixedResponse   *string         // if set, the response to every request
+	unresponsive    bool            // requests get no response
+	isBroadcast     func([]byte) bool
 }
 
 func (s *suite) startProxy(t *testing.T) *faultProxy {
 	t.Helper()
 	target, err := url.Parse(string(s.Endpoints[0]))
 	require.NoError(t, err)
-	proxy := &faultProxy{sent: map[string]bool{}, isBroadcast: s.IsBroadcast}
+	proxy := &faultProxy{broadcastBodies: map[string]bool{}, isBroadcast: s.IsBroadcast}
 	upstream := httputil.NewSingleHostReverseProxy(target)
 	testEnded := make(chan struct{})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -43,12 +43,12 @@ func (s *suite) startProxy(t *testing.T) *faultProxy {
 		}
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		proxy.mu.Lock()
-		fixedResponse, hung, dropResponse := proxy.fixedResponse, proxy.hung, false
+		fixedResponse, hung, dropResponse := proxy.fixedResponse, proxy.unresponsive, false
 		if fixedResponse == nil && !hung && proxy.isBroadcast(body) {
-			proxy.sent[string(body)] = true
-			dropResponse = proxy.lose > 0
+			proxy.broadcastBodies[string(body)] = true
+			dropResponse = proxy.responsesToDrop > 0
 			if dropResponse {
-				proxy.lose--
+				proxy.responsesToDrop--
 			}
 		}
 		proxy.mu.Unlock()
@@ -76,13 +76,13 @@ func (s *suite) startProxy(t *testing.T) *faultProxy {
 
 func (p *faultProxy) host() string { return strings.TrimPrefix(p.url, "http://") }
 
-func (p *faultProxy) loseAnswers(n int) { p.locked(func() { p.lose = n }) }
+func (p *faultProxy) dropResponses(n int) { p.withLock(func() { p.responsesToDrop = n }) }
 
-func (p *faultProxy) answer(body string) { p.locked(func() { p.fixedResponse = &body }) }
+func (p *faultProxy) respondWith(body string) { p.withLock(func() { p.fixedResponse = &body }) }
 
-func (p *faultProxy) hang() { p.locked(func() { p.hung = true }) }
+func (p *faultProxy) hang() { p.withLock(func() { p.unresponsive = true }) }
 
-func (p *faultProxy) locked(f func()) {
+func (p *faultProxy) withLock(f func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	f()
@@ -90,8 +90,8 @@ func (p *faultProxy) locked(f func()) {
 
 // broadcasts returns the distinct broadcast requests that the proxy has received.
 func (p *faultProxy) broadcasts() (all []string) {
-	p.locked(func() {
-		for body := range p.sent {
+	p.withLock(func() {
+		for body := range p.broadcastBodies {
 			all = append(all, body)
 		}
 	})

@@ -26,12 +26,12 @@ const (
 	codeMempoolFull       = 20
 	codeKeyNotFound       = 22 // ErrKeyNotFound, which BaseApp returns for gRPC's NotFound
 	codeInvalidHeight     = 26
-	codeSequence          = 32
+	codeWrongSequence     = 32
 	codeNotFound          = 38 // ErrNotFound
 
-	spaceSDK      = "sdk"
-	spaceStaking  = "staking"
-	spaceSlashing = "slashing"
+	codespaceSDK      = "sdk"
+	codespaceStaking  = "staking"
+	codespaceSlashing = "slashing"
 )
 
 // The stages at which a chain can reject a request.
@@ -44,9 +44,9 @@ const (
 
 // ABCIError is a nonzero ABCI result code for a query or a transaction. It is always wrapped in a fault.Error,
 // usually with the code fault.Chain.
-type Refusal struct {
+type ABCIError struct {
 	Stage     string
-	What      string // a query's path or a message's name
+	Subject   string // a query's path or a message's name
 	Codespace string
 	Code      uint32
 	Log       string
@@ -56,8 +56,8 @@ type Refusal struct {
 }
 
 // Error includes the stage, the codespace, the code and the log.
-func (r *Refusal) Error() string {
-	text := fmt.Sprintf("the chain refused %s at stage %s: %s code %d: %s", r.What, r.Stage, r.Codespace, r.Code, r.Log)
+func (r *ABCIError) Error() string {
+	text := fmt.Sprintf("the chain refused %s at stage %s: %s code %d: %s", r.Subject, r.Stage, r.Codespace, r.Code, r.Log)
 	if r.Hash != "" {
 		text += " (transaction " + r.Hash
 		if r.Height > 0 {
@@ -69,58 +69,58 @@ func (r *Refusal) Error() string {
 }
 
 // hasSDKCode reports whether the error is from the codespace of the SDK itself, and has the given code.
-func (r *Refusal) isSDK(code uint32) bool {
-	return r.Codespace == spaceSDK && r.Code == code
+func (r *ABCIError) hasSDKCode(code uint32) bool {
+	return r.Codespace == codespaceSDK && r.Code == code
 }
 
 // isStatePruned reports whether the node has pruned the state at the requested height. The code can be the
 // same as for an object that does not exist.
-func (r *Refusal) statePruned() bool {
+func (r *ABCIError) isStatePruned() bool {
 	return r.Stage == StageQuery && strings.Contains(r.Log, "failed to load state at height")
 }
 
 // isObjectNotFound reports whether the queried object does not exist.
-func (r *Refusal) notFound() bool {
-	if r.statePruned() {
+func (r *ABCIError) isObjectNotFound() bool {
+	if r.isStatePruned() {
 		return false
 	}
 	grpcNotFound := r.Stage == StageQuery && strings.Contains(r.Log, "code = NotFound")
-	return r.isSDK(codeKeyNotFound) || r.isSDK(codeNotFound) || grpcNotFound
+	return r.hasSDKCode(codeKeyNotFound) || r.hasSDKCode(codeNotFound) || grpcNotFound
 }
 
 // isNodeUnavailable reports whether a node cannot serve a query at the moment. There are three causes: its application
 // is starting, the application is one block behind the block store, or the node has pruned the requested height in the
 // meantime.
-func (r *Refusal) unavailable() bool {
+func (r *ABCIError) isNodeUnavailable() bool {
 	if r.Stage != StageQuery {
 		return false
 	}
-	return r.isSDK(codeInvalidHeight) ||
-		r.statePruned() ||
+	return r.hasSDKCode(codeInvalidHeight) ||
+		r.isStatePruned() ||
 		strings.Contains(r.Log, "context did not contain latest block height") ||
 		strings.Contains(r.Log, "is not ready; please wait for first block")
 }
 
 // needsNextBlock reports whether a node cannot accept a transaction before its next block. Its mempool is full,
 // or it has just started and still verifies signatures as at genesis, with account number 0.
-func (r *Refusal) needsNextBlock() bool {
-	return r.isSDK(codeMempoolFull) || r.isSDK(codeUnauthorized) && strings.Contains(r.Log, "account number (0)")
+func (r *ABCIError) needsNextBlock() bool {
+	return r.hasSDKCode(codeMempoolFull) || r.hasSDKCode(codeUnauthorized) && strings.Contains(r.Log, "account number (0)")
 }
 
-func (r *Refusal) wrongSequence() bool { return r.isSDK(codeSequence) }
+func (r *ABCIError) isWrongSequence() bool { return r.hasSDKCode(codeWrongSequence) }
 
 // stateMayHaveChanged reports whether the rejection may be caused by a state change between the adapter's queries and
 // its transaction.
-func (r *Refusal) stateMayHaveChanged() bool {
-	return r.Codespace == spaceStaking || r.Codespace == spaceSlashing
+func (r *ABCIError) stateMayHaveChanged() bool {
+	return r.Codespace == codespaceStaking || r.Codespace == codespaceSlashing
 }
 
 // feeCodespaces are the codespaces of modules that refuse fees by rules of their own.
-var feeSpaces = []string{"feemarket", "dynamicfee", "txfees", "photon"}
+var feeCodespaces = []string{"feemarket", "dynamicfee", "txfees", "photon"}
 
 // rejectsFee reports whether the chain refused the transaction's fee.
-func (r *Refusal) rejectsFee() bool {
-	return r.isSDK(codeInsufficientFee) || slices.Contains(feeSpaces, r.Codespace)
+func (r *ABCIError) rejectsFee() bool {
+	return r.hasSDKCode(codeInsufficientFee) || slices.Contains(feeCodespaces, r.Codespace)
 }
 
 // wrongPrefixPattern matches the SDK's two messages for an address with another chain's prefix.
@@ -129,7 +129,7 @@ var wrongPrefixPattern = regexp.MustCompile(`(?:invalid Bech32 prefix; expected 
 var sequencePattern = regexp.MustCompile(`expected ([0-9]+), got ([0-9]+)`)
 
 // expectedSequence returns the sequence number that the chain expects.
-func (r *Refusal) expectedSequence() (uint64, bool) {
+func (r *ABCIError) expectedSequence() (uint64, bool) {
 	match := sequencePattern.FindStringSubmatch(r.Log)
 	if match == nil {
 		return 0, false
@@ -139,44 +139,44 @@ func (r *Refusal) expectedSequence() (uint64, bool) {
 }
 
 // toFault wraps the error in a fault.Error, with advice if the cause is known.
-func (r *Refusal) fault() error {
+func (r *ABCIError) toFault() error {
 	chainErr := fault.New(fault.Chain, "%w", r)
 	if match := wrongPrefixPattern.FindStringSubmatch(r.Log); match != nil {
 		return fault.New(fault.Config, "%w", r).
-			Hint("set the chain options bech32Prefix, validatorPrefix and consensusPrefix to match the chain: "+
+			WithAdvice("set the chain options bech32Prefix, validatorPrefix and consensusPrefix to match the chain: "+
 				"its addresses begin with %s1, not %s1", match[1], match[2])
 	}
 	switch {
-	case r.unavailable(), r.needsNextBlock():
+	case r.isNodeUnavailable(), r.needsNextBlock():
 		return fault.New(fault.Transient, "%w", r)
-	case r.isSDK(codeInsufficientFunds):
-		return chainErr.Hint("send more funds to the operator account")
+	case r.hasSDKCode(codeInsufficientFunds):
+		return chainErr.WithAdvice("send more funds to the operator account")
 	case r.rejectsFee():
-		return chainErr.Hint("set the chain option gasPrice to at least the required price, in a denomination that the chain accepts for fees")
-	case r.isSDK(codeInvalidPubKey):
-		return chainErr.Hint("the chain does not accept this key type: set the chain option operatorKey to the other type (secp256k1 or ethsecp256k1)")
-	case r.isSDK(codeOutOfGas):
-		return chainErr.Hint("raise the chain option gasAdjustment")
-	case isUnknownPath(r) && strings.HasPrefix(r.What, "/cosmos.staking."):
-		return chainErr.Hint("the chain has no x/staking module; " + stakelessHint)
+		return chainErr.WithAdvice("set the chain option gasPrice to at least the required price, in a denomination that the chain accepts for fees")
+	case r.hasSDKCode(codeInvalidPubKey):
+		return chainErr.WithAdvice("the chain does not accept this key type: set the chain option operatorKey to the other type (secp256k1 or ethsecp256k1)")
+	case r.hasSDKCode(codeOutOfGas):
+		return chainErr.WithAdvice("raise the chain option gasAdjustment")
+	case isUnknownPath(r) && strings.HasPrefix(r.Subject, "/cosmos.staking."):
+		return chainErr.WithAdvice("the chain has no x/staking module; " + stakelessAdvice)
 	case r.Codespace == "" && r.Stage == StageQuery:
-		return chainErr.Hint(otherApplicationHint)
-	case r.isSDK(codeUnknownRequest) && r.Stage == StageQuery:
-		return chainErr.Hint("check that the endpoint is a node of a Cosmos SDK chain")
+		return chainErr.WithAdvice(otherApplicationAdvice)
+	case r.hasSDKCode(codeUnknownRequest) && r.Stage == StageQuery:
+		return chainErr.WithAdvice("check that the endpoint is a node of a Cosmos SDK chain")
 	}
 	return chainErr
 }
 
 // isUnknownPath reports whether a chain does not implement a query, usually because it lacks the module.
 func isUnknownPath(err error) bool {
-	var rejection *Refusal
+	var rejection *ABCIError
 	if !errors.As(err, &rejection) || rejection.Stage != StageQuery {
 		return false
 	}
-	return rejection.isSDK(codeUnknownRequest) && strings.Contains(rejection.Log, "unknown query path")
+	return rejection.hasSDKCode(codeUnknownRequest) && strings.Contains(rejection.Log, "unknown query path")
 }
 
 func isNotFound(err error) bool {
-	var rejection *Refusal
-	return errors.As(err, &rejection) && rejection.notFound()
+	var rejection *ABCIError
+	return errors.As(err, &rejection) && rejection.isObjectNotFound()
 }

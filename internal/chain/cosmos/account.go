@@ -17,19 +17,19 @@ import (
 // cause is a wrong key type or derivation path in the chain options.
 
 const (
-	pathAccount     = "/cosmos.auth.v1beta1.Query/Account"
-	pathAccountInfo = "/cosmos.auth.v1beta1.Query/AccountInfo"
-	pathImplemented = "/cosmos.base.reflection.v1beta1.ReflectionService/ListImplementations"
+	pathAccount             = "/cosmos.auth.v1beta1.Query/Account"
+	pathAccountInfo         = "/cosmos.auth.v1beta1.Query/AccountInfo"
+	pathListImplementations = "/cosmos.base.reflection.v1beta1.ReflectionService/ListImplementations"
 
 	// ethereumKeySuffix is the suffix of the type URL of Ethereum-style keys. The prefix depends on the chain's EVM module.
-	ethereumKey = ".ethsecp256k1.PubKey"
+	ethereumKeySuffix = ".ethsecp256k1.PubKey"
 )
 
 // account holds the fields of an x/auth account that are needed to sign a transaction.
 type account struct {
 	number, sequence uint64
-	key              string // type URL of the public key; empty if the account has never signed
-	members          uint64 // number of keys in a multisig key
+	keyTypeURL       string // type URL of the public key; empty if the account has never signed
+	multisigKeys     uint64 // number of keys in a multisig key
 	height           int64  // height of the state that was read
 }
 
@@ -46,13 +46,13 @@ func parseBaseAccount(raw []byte) (parsed account, err error) {
 	hasAddress := false
 	err = forEachField(raw, func(f field) (err error) {
 		switch {
-		case f.is(fieldAccountAddress, protowire.BytesType):
+		case f.matches(fieldAccountAddress, protowire.BytesType):
 			hasAddress = true
-		case f.is(fieldAccountPubKey, protowire.BytesType):
-			parsed.key, parsed.members, err = parseAccountKey(f.bytes)
-		case f.is(fieldAccountNumber, protowire.VarintType):
+		case f.matches(fieldAccountPubKey, protowire.BytesType):
+			parsed.keyTypeURL, parsed.multisigKeys, err = parseAccountKey(f.bytes)
+		case f.matches(fieldAccountNumber, protowire.VarintType):
 			parsed.number = f.varint
-		case f.is(fieldAccountSequence, protowire.VarintType):
+		case f.matches(fieldAccountSequence, protowire.VarintType):
 			parsed.sequence = f.varint
 		}
 		return err
@@ -70,7 +70,7 @@ func parseAccountKey(packed []byte) (url string, members uint64, err error) {
 		return url, 0, err
 	}
 	err = forEachField(key, func(f field) error {
-		if f.is(fieldMultisigPublicKeys, protowire.BytesType) {
+		if f.matches(fieldMultisigPublicKeys, protowire.BytesType) {
 			members++
 		}
 		return nil
@@ -111,7 +111,7 @@ func parseAccount(raw []byte) (account, error) {
 // queryAccount reads an account of any type. Before SDK 0.47 there is no AccountInfo query, so it
 // falls back to the Account query.
 func (a *Adapter) queryAccount(ctx context.Context, endpoint chain.Endpoint, address string) (account, error) {
-	request := message(nil).str(fieldAccountRequestAddress, address)
+	request := message(nil).addString(fieldAccountRequestAddress, address)
 	acc, height, err := queryAs(ctx, a, endpoint, pathAccountInfo, request, atLatestHeight, parseAccountInfo)
 	if isUnknownPath(err) {
 		acc, height, err = queryAs(ctx, a, endpoint, pathAccount, request, atLatestHeight, parseAccount)
@@ -123,15 +123,15 @@ func (a *Adapter) queryAccount(ctx context.Context, endpoint chain.Endpoint, add
 // operatorAccount reads an operator's account. The account must exist, and its key type must match the option operatorKey.
 func (a *Adapter) operatorAccount(ctx context.Context, endpoint chain.Endpoint, address string) (account, error) {
 	acc, err := a.queryAccount(ctx, endpoint, address)
-	signsAsEthereum := isEthereumKey(acc.key)
-	hasSingleKey := acc.key != "" && acc.key != urlMultisig
+	signsAsEthereum := isEthereumKey(acc.keyTypeURL)
+	hasSingleKey := acc.keyTypeURL != "" && acc.keyTypeURL != urlMultisig
 	switch {
 	case isNotFound(err):
 		return account{}, fault.New(fault.Chain, "the operator account does not exist on chain %s, so it has no funds",
 			a.ChainID()).Wrap(err)
-	case err == nil && hasSingleKey && signsAsEthereum != a.ethereum:
+	case err == nil && hasSingleKey && signsAsEthereum != a.usesEthereumKeys:
 		return account{}, fault.New(fault.Config, "the operator account signs with a different key type: "+
-			"the chain option operatorKey must be %s, not %s", keyNames[signsAsEthereum], keyNames[a.ethereum])
+			"the chain option operatorKey must be %s, not %s", operatorKeyOptionValues[signsAsEthereum], operatorKeyOptionValues[a.usesEthereumKeys])
 	}
 	return acc, err
 }
@@ -139,12 +139,12 @@ func (a *Adapter) operatorAccount(ctx context.Context, endpoint chain.Endpoint, 
 // insufficientFundsError returns the error for an account whose balance is too low. reason completes the message, for
 // example "the fee is 5stake". The user will send tokens to the address in that error, so the error names the address
 // only if the chain's wallets derive the same address.
-func (a *Adapter) insufficientFunds(
+func (a *Adapter) insufficientFundsError(
 	ctx context.Context, endpoint chain.Endpoint, op operator, denom string, balance, required *big.Int, reason string,
 ) error {
 	missing := new(big.Int).Sub(required, balance)
 	advice := fmt.Sprintf("send at least %s%s to the account", missing, denom)
-	if a.keyIsSet { // only the user's wallet can confirm that the option is right
+	if a.keyTypeConfigured { // only the user's wallet can confirm that the option is right
 		advice = "verify that your wallet shows the same address, then " + advice
 	}
 	if _, err := a.queryAccount(ctx, endpoint, op.account); isNotFound(err) { // the account was never funded
@@ -156,7 +156,7 @@ func (a *Adapter) insufficientFunds(
 	if err := a.checkWalletAddress(ctx, endpoint, op.account); err != nil {
 		return err
 	}
-	fundsErr := fault.New(fault.Chain, "insufficient funds: account %s has %s%s, but %s", op.wallet(), balance, denom, reason).Hint("%s", advice)
+	fundsErr := fault.New(fault.Chain, "insufficient funds: account %s has %s%s, but %s", op.walletAddress(), balance, denom, reason).WithAdvice("%s", advice)
 	if denom != a.denom {
 		return fundsErr
 	}
@@ -166,11 +166,11 @@ func (a *Adapter) insufficientFunds(
 // checkWalletAddress returns an error if the chain's wallets may derive another address from the operator's key than
 // Rollcall does. That can happen on a chain with Ethereum-style keys, unless the option operatorKey is set.
 func (a *Adapter) checkWalletAddress(ctx context.Context, endpoint chain.Endpoint, address string) error {
-	if a.keyIsSet {
+	if a.keyTypeConfigured {
 		return nil
 	}
 	switch acc, err := a.queryAccount(ctx, endpoint, address); {
-	case err == nil && acc.key == urlSecp256k1: // the account has already signed with this key type
+	case err == nil && acc.keyTypeURL == urlSecp256k1: // the account has already signed with this key type
 		return nil
 	case err != nil && !isNotFound(err):
 		return err
@@ -181,16 +181,16 @@ func (a *Adapter) checkWalletAddress(ctx context.Context, endpoint chain.Endpoin
 	}
 	return fault.New(fault.Config, "chain %s has Ethereum accounts, so the chain option operatorKey is required: "+
 		"the operator's address depends on it, and funds sent to the wrong address are lost", a.ChainID()).
-		Hint("set operatorKey to ethsecp256k1 if your wallet shows a 0x address for the operator's mnemonic; " +
+		WithAdvice("set operatorKey to ethsecp256k1 if your wallet shows a 0x address for the operator's mnemonic; " +
 			"use secp256k1 only if the account has a Cosmos key")
 }
 
 // keyTypes returns the type URLs of all public key types that a chain has registered.
 func (a *Adapter) keyTypes(ctx context.Context, endpoint chain.Endpoint) ([]string, error) {
-	request := message(nil).str(fieldImplementationsInterface, "cosmos.crypto.PubKey")
-	names, _, err := queryAs(ctx, a, endpoint, pathImplemented, request, atLatestHeight, func(raw []byte) (names []string, err error) {
+	request := message(nil).addString(fieldImplementationsInterface, "cosmos.crypto.PubKey")
+	names, _, err := queryAs(ctx, a, endpoint, pathListImplementations, request, atLatestHeight, func(raw []byte) (names []string, err error) {
 		err = forEachField(raw, func(f field) error {
-			if f.is(fieldQueryResult, protowire.BytesType) {
+			if f.matches(fieldQueryResult, protowire.BytesType) {
 				names = append(names, string(f.bytes))
 			}
 			return nil
@@ -200,12 +200,12 @@ func (a *Adapter) keyTypes(ctx context.Context, endpoint chain.Endpoint) ([]stri
 	return names, err
 }
 
-func isEthereumKey(name string) bool { return strings.HasSuffix(name, ethereumKey) }
+func isEthereumKey(name string) bool { return strings.HasSuffix(name, ethereumKeySuffix) }
 
 // hasEthereumKeys reports whether a chain supports Ethereum-style keys.
 func (a *Adapter) hasEthereumKeys(ctx context.Context, endpoint chain.Endpoint) (bool, error) {
 	names, err := a.keyTypes(ctx, endpoint)
-	if fault.Is(err, fault.Chain) { // without the reflection service, guess from the coin type
+	if fault.HasCode(err, fault.Chain) { // without the reflection service, guess from the coin type
 		return a.coinType == ethereumCoinType, nil
 	}
 	return slices.ContainsFunc(names, isEthereumKey), err
@@ -214,7 +214,7 @@ func (a *Adapter) hasEthereumKeys(ctx context.Context, endpoint chain.Endpoint) 
 // keyType returns the type URL of the operators' public keys. For Ethereum-style keys it depends on
 // the chain's EVM module, so it is queried.
 func (a *Adapter) keyType(ctx context.Context, endpoint chain.Endpoint) (string, error) {
-	if !a.ethereum {
+	if !a.usesEthereumKeys {
 		return urlSecp256k1, nil
 	}
 	names, err := a.keyTypes(ctx, endpoint)
@@ -232,21 +232,21 @@ func (a *Adapter) keyType(ctx context.Context, endpoint chain.Endpoint) (string,
 // operatorKey. On a chain with Ethereum accounts it tries only Ethereum-style derivations, because that chain's
 // wallets cannot spend from other accounts.
 func (a *Adapter) checkOtherDerivations(ctx context.Context, endpoint chain.Endpoint, op operator, denom string, required *big.Int) error {
-	ethereum := a.ethereum
-	if !a.keyIsSet {
+	ethereum := a.usesEthereumKeys
+	if !a.keyTypeConfigured {
 		var err error
 		if ethereum, err = a.hasEthereumKeys(ctx, endpoint); err != nil {
 			return err
 		}
 	}
-	for _, candidate := range a.variants(op, ethereum) {
-		balance, err := a.balance(ctx, endpoint, candidate.account, denom, atLatestHeight)
+	for _, candidate := range a.derivationVariants(op, ethereum) {
+		balance, err := a.queryBalance(ctx, endpoint, candidate.account, denom, atLatestHeight)
 		if err != nil {
 			return err
 		}
 		if balance.Cmp(required) >= 0 {
 			return fault.New(fault.Config, "the chain option %s: with that setting, the operator key derives account %s, which has the funds",
-				candidate.options, candidate.wallet())
+				candidate.options, candidate.walletAddress())
 		}
 	}
 	return nil

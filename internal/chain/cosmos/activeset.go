@@ -20,17 +20,17 @@ import (
 // and that it pushes out no validator that must stay.
 
 // joiningValidator is a validator that is about to enter the active set.
-type entrant struct {
+type joiningValidator struct {
 	operator
-	tokens   *big.Int
-	displace chain.Displace
+	tokens            *big.Int
+	checkDisplacement chain.DisplacementCheck
 	// mayStayInactive is true if the transaction should be sent even if the validator stays outside the set. An unjail
 	// is such a transaction.
-	mayWait bool
+	mayStayInactive bool
 }
 
 // slotCandidate is a validator that has a slot in the active set, or competes for a slot.
-type seat struct {
+type slotCandidate struct {
 	operator string
 	power    int64
 	record   *validator // nil for a validator that is being staked
@@ -38,7 +38,7 @@ type seat struct {
 
 // compareRank orders validators as the power index of x/staking does: by power, and then by the bytes of the operator
 // address.
-func byRank(x, y seat) int {
+func compareRank(x, y slotCandidate) int {
 	_, rawX, _ := bech32.DecodeToBase256(x.operator)
 	_, rawY, _ := bech32.DecodeToBase256(y.operator)
 	return cmp.Or(cmp.Compare(y.power, x.power), bytes.Compare(rawX, rawY), cmp.Compare(x.operator, y.operator))
@@ -47,12 +47,12 @@ func byRank(x, y seat) int {
 // reserveSlot checks that a validator gets a slot in the active set, and that no other validator uses its consensus
 // key. It then reserves the slot in the adapter's memory. Validators are staked concurrently, and must not count on
 // the same free slot.
-func (a *Adapter) reservePlace(ctx context.Context, endpoint chain.Endpoint, state validatorState, joining entrant) error {
-	self := seat{operator: joining.valoper, power: a.power(joining.tokens)}
+func (a *Adapter) reserveSlot(ctx context.Context, endpoint chain.Endpoint, state validatorState, joining joiningValidator) error {
+	self := slotCandidate{operator: joining.valoper, power: a.tokensToPower(joining.tokens)}
 	if self.power == 0 {
 		return fault.New(fault.Config, "%s%s gives no voting power: one unit is %s%s", joining.tokens, a.denom, a.powerReduction, a.denom)
 	}
-	validators, err := a.validators(ctx, endpoint, state.height)
+	validators, err := a.queryValidators(ctx, endpoint, state.height)
 	if err != nil {
 		return err
 	}
@@ -65,43 +65,43 @@ func (a *Adapter) reservePlace(ctx context.Context, endpoint chain.Endpoint, sta
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	candidates, reserved := []seat{}, maps.Clone(a.places)
+	candidates, reserved := []slotCandidate{}, maps.Clone(a.reservedSlots)
 	delete(reserved, joining.valoper)
 	for i, other := range validators {
 		switch {
 		case other.operator == joining.valoper:
-		case bytes.Equal(other.pubKey, joining.consensus):
+		case bytes.Equal(other.pubKey, joining.consensusKey):
 			return fault.New(fault.Refused, "consensus key %s is used by another validator, %s (%s)",
-				joining.address, other.operator, other.moniker).
-				Hint("give this validator its own consensus key; two validators must never share a key")
-		case other.bonded():
-			candidates = append(candidates, seat{other.operator, a.power(other.tokens), &validators[i]})
+				joining.consensusAddress, other.operator, other.moniker).
+				WithAdvice("give this validator its own consensus key; two validators must never share a key")
+		case other.isBonded():
+			candidates = append(candidates, slotCandidate{other.operator, a.tokensToPower(other.tokens), &validators[i]})
 			delete(reserved, other.operator)
 		}
 	}
 	// A bonded validator that ranks beyond the limit is not in the consensus set, so it has no slot to lose.
-	slices.SortFunc(candidates, byRank)
+	slices.SortFunc(candidates, compareRank)
 	candidates = append(candidates[:min(len(candidates), limit.size)], self)
 	for operator, power := range reserved {
-		candidates = append(candidates, seat{operator: operator, power: power})
+		candidates = append(candidates, slotCandidate{operator: operator, power: power})
 	}
 	if len(candidates) > limit.size {
-		slices.SortFunc(candidates, byRank)
-		if joining.mayWait && slices.Contains(candidates[limit.size:], self) {
+		slices.SortFunc(candidates, compareRank)
+		if joining.mayStayInactive && slices.Contains(candidates[limit.size:], self) {
 			return nil
 		}
-		if err := refuseFullSet(self, candidates, limit, joining.displace); err != nil {
+		if err := checkFullSet(self, candidates, limit, joining.checkDisplacement); err != nil {
 			return err
 		}
 	}
-	a.places[joining.valoper] = self.power
+	a.reservedSlots[joining.valoper] = self.power
 	return nil
 }
 
 // checkFullSet handles the case that there are more candidates than slots. It returns nil only if every candidate
 // beyond the limit is a bonded validator, and checkDisplacement allows those validators to drop out. self is the
 // joining validator, and ranked is sorted by compareRank.
-func refuseFullSet(self seat, ranked []seat, limit setLimit, checkDisplacement chain.Displace) error {
+func checkFullSet(self slotCandidate, ranked []slotCandidate, limit setLimit, checkDisplacement chain.DisplacementCheck) error {
 	lastActive, excluded := ranked[limit.size-1], ranked[limit.size:]
 	fullSetError := func(format string, args ...any) *fault.Error {
 		return fault.New(fault.Refused, "the set is full (%s %d): "+format, append([]any{limit.name, limit.size}, args...)...)
@@ -112,10 +112,10 @@ func refuseFullSet(self seat, ranked []seat, limit setLimit, checkDisplacement c
 		case candidate == self && lastActive.record != nil:
 			return fullSetError("a validator with power %d would stay inactive; the lowest active validator is %s (%s) with power %d",
 				self.power, lastActive.operator, lastActive.record.moniker, lastActive.power).
-				Hint("%s, or the chain's %s", remedy.Field("raise", "spec.stake.amount"), limit.name)
+				WithAdvice("%s, or the chain's %s", remedy.SetFieldTask("raise", "spec.stake.amount"), limit.name)
 		case candidate.record == nil:
 			return fullSetError("it has no place for all validators that are currently being staked").
-				Hint("%s, or raise the chain's %s", remedy.ChooseCount.As("request fewer validators"), limit.name)
+				WithAdvice("%s, or raise the chain's %s", remedy.ChooseCount.WithText("request fewer validators"), limit.name)
 		}
 		addresses = append(addresses, keys.Address(candidate.record.pubKey))
 	}
@@ -123,7 +123,7 @@ func refuseFullSet(self seat, ranked []seat, limit setLimit, checkDisplacement c
 	refusal := fullSetError("power %d would displace validator %s (%s) with power %d",
 		self.power, lowest.operator, lowest.record.moniker, lowest.power)
 	if checkDisplacement == nil {
-		return refusal.Hint("unstake a validator first, or raise the chain's %s", limit.name)
+		return refusal.WithAdvice("unstake a validator first, or raise the chain's %s", limit.name)
 	}
 	if err := checkDisplacement(addresses); err != nil {
 		return refusal.Because("%w", err)
@@ -132,8 +132,8 @@ func refuseFullSet(self seat, ranked []seat, limit setLimit, checkDisplacement c
 }
 
 // releaseSlot cancels the reservation of reserveSlot.
-func (a *Adapter) releasePlace(op operator) {
+func (a *Adapter) releaseSlot(op operator) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	delete(a.places, op.valoper)
+	delete(a.reservedSlots, op.valoper)
 }

@@ -19,14 +19,14 @@ type Adapter struct {
 	// end.
 	previewing bool
 
-	mu        sync.Mutex
-	places    map[string]int64    // voting power by operator address, for validators with a reserved slot in the active set
-	operators map[string]operator // cache of derived keys, by consensus address
+	mu            sync.Mutex
+	reservedSlots map[string]int64    // voting power by operator address, for validators with a reserved slot in the active set
+	operators     map[string]operator // cache of derived keys, by consensus address
 }
 
 var (
-	_ chain.Adapter   = (*Adapter)(nil)
-	_ chain.Historian = (*Adapter)(nil)
+	_ chain.Adapter           = (*Adapter)(nil)
+	_ chain.BlockHashReporter = (*Adapter)(nil)
 )
 
 // New returns an adapter for the chain chainID, whose nodes serve RPC at endpoints. The package
@@ -41,16 +41,16 @@ func New(options map[string]string, chainID string, endpoints []chain.Endpoint, 
 	if err != nil {
 		return nil, err
 	}
-	nodes.OnDemand = parsed.onDemand
+	nodes.BlocksOnDemand = parsed.blocksOnDemand
 	return &Adapter{
 		Nodes: nodes, settings: parsed, maxJailWait: 2 * time.Minute,
-		places: map[string]int64{}, operators: map[string]operator{},
+		reservedSlots: map[string]int64{}, operators: map[string]operator{},
 	}, nil
 }
 
 // Identity implements chain.Adapter.
 func (a *Adapter) Identity(validatorKeys keys.Validator) (chain.Identity, error) {
-	op, err := a.operator(validatorKeys)
+	op, err := a.operatorFor(validatorKeys)
 	if err != nil {
 		return chain.Identity{}, err
 	}
@@ -58,14 +58,14 @@ func (a *Adapter) Identity(validatorKeys keys.Validator) (chain.Identity, error)
 }
 
 // operatorFor returns the account that signs for a validator. It caches the derived key.
-func (a *Adapter) operator(validatorKeys keys.Validator) (operator, error) {
+func (a *Adapter) operatorFor(validatorKeys keys.Validator) (operator, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	address := keys.Address(validatorKeys.Consensus)
-	if op, ok := a.operators[address]; ok && reflect.DeepEqual(op.from, validatorKeys) {
+	if op, ok := a.operators[address]; ok && reflect.DeepEqual(op.sourceKeys, validatorKeys) {
 		return op, nil
 	}
-	op, err := a.settings.operator(validatorKeys)
+	op, err := a.settings.deriveOperator(validatorKeys)
 	if err == nil {
 		a.operators[address] = op
 	}
@@ -73,5 +73,5 @@ func (a *Adapter) operator(validatorKeys keys.Validator) (operator, error) {
 }
 
 func (o operator) identity() chain.Identity {
-	return chain.Identity{Operator: o.valoper, Account: o.account, Address: o.address, PubKey: o.consensus}
+	return chain.Identity{Operator: o.valoper, Account: o.account, Address: o.consensusAddress, PubKey: o.consensusKey}
 }

@@ -91,10 +91,10 @@ func (l live) unstakeRequest(i int) chain.UnstakeRequest {
 }
 
 func origin(i int) chain.Origin {
-	return chain.Origin{Token: int64(i), Run: "run-uid", Check: func(context.Context) error { return nil }}
+	return chain.Origin{Token: int64(i), Run: "run-uid", CheckLock: func(context.Context) error { return nil }}
 }
 
-func (l live) record(i int) chain.Record {
+func (l live) record(i int) chain.StakingRecord {
 	l.t.Helper()
 	r, err := l.Record(l.t.Context(), l.identity(i))
 	require.NoError(l.t, err)
@@ -181,7 +181,7 @@ func TestLifeOfAValidator(t *testing.T) {
 	require.NoError(t, l.Preflight(ctx, l.stakeRequest(joiner)))
 	var noted []string
 	request := l.stakeRequest(joiner)
-	request.Origin.Sending = func(hash string) { noted = append(noted, hash) }
+	request.Origin.OnSending = func(hash string) { noted = append(noted, hash) }
 	begun := time.Now()
 	staked, err := l.Stake(ctx, request)
 	require.NoError(t, err)
@@ -211,15 +211,15 @@ func TestLifeOfAValidator(t *testing.T) {
 
 	public := l.stakeRequest(joiner)
 	public.Keys.Operator, public.Keys.OperatorAddress = nil, l.identity(joiner).Operator
-	require.NoError(t, l.Preview(ctx, chain.PlannedTx{Effect: chain.Unstake, StakeRequest: public}), "a preview needs no operator key")
+	require.NoError(t, l.Preview(ctx, chain.PlannedTx{Kind: chain.TxUnstake, StakeRequest: public}), "a preview needs no operator key")
 	unstaked, err := l.Unstake(ctx, l.unstakeRequest(joiner))
 	require.NoError(t, err)
-	funds, err := l.balance(ctx, l.Endpoints()[0], l.identity(joiner).Account, "stake", 0)
+	funds, err := l.queryBalance(ctx, l.Endpoints()[0], l.identity(joiner).Account, "stake", 0)
 	require.NoError(t, err)
 	public.Amount = funds.Add(funds, big.NewInt(25000000)).String()
-	err = l.Preview(ctx, chain.PlannedTx{Effect: chain.Stake, StakeRequest: public})
+	err = l.Preview(ctx, chain.PlannedTx{Kind: chain.TxStake, StakeRequest: public})
 	require.ErrorContains(t, err, "50000000stake is still unbonding, and returns to the account by itself at 20")
-	require.ErrorAs(t, err, new(*chain.Temporary))
+	require.ErrorAs(t, err, new(*chain.TemporaryError))
 	t.Log(fault.Describe(err).Text(remedy.Caller{}))
 	l.requireLeaves(joiner, unstaked)
 	require.Equal(t, chain.Unstaking, l.record(joiner).Status, "the chain says jailed, but it left by its own wish")
@@ -227,7 +227,7 @@ func TestLifeOfAValidator(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, again.Sent, "unstaking twice sends one transaction")
 	_, err = l.Unjail(ctx, l.unstakeRequest(joiner))
-	require.True(t, fault.Is(err, fault.Refused), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Refused), "%v", err)
 
 	require.NoError(t, l.Preflight(ctx, l.stakeRequest(joiner)))
 	restaked, err := l.Stake(ctx, l.stakeRequest(joiner))
@@ -364,15 +364,15 @@ func TestAccountThatManyUseAtOnce(t *testing.T) {
 	})
 
 	t.Run("a stake gets through while the account pays others", func(t *testing.T) {
-		op, err := l.operator(l.Validator(3))
+		op, err := l.operatorFor(l.Validator(3))
 		require.NoError(t, err)
-		pay := message(nil).str(1, op.account).str(2, l.Network.Node(4).Account).embed(3, coin("stake", big.NewInt(1)))
-		send := plan{action: "MsgSend", msgs: []message{packAny("/cosmos.bank.v1beta1.MsgSend", pay)}}
+		pay := message(nil).addString(1, op.account).addString(2, l.Network.Node(4).Account).addMessage(3, coin("stake", big.NewInt(1)))
+		send := plannedTx{messageNames: "MsgSend", msgs: []message{packAny("/cosmos.bank.v1beta1.MsgSend", pay)}}
 		var wg sync.WaitGroup
 		errs := make([]error, 2)
 		for i := range errs {
 			wg.Go(func() {
-				_, errs[i] = l.transact(ctx, op, func(context.Context, chain.Endpoint) (plan, error) { return send, nil },
+				_, errs[i] = l.transact(ctx, op, func(context.Context, chain.Endpoint) (plannedTx, error) { return send, nil },
 					l.sender(op, chain.Origin{Run: fmt.Sprint("payer ", i)}))
 			})
 		}
@@ -397,41 +397,41 @@ func TestRefusalsBeforeSending(t *testing.T) {
 		receipt, err := l.Stake(ctx, r)
 		require.False(t, receipt.Sent)
 		require.Equal(t, fault.CodeOf(preflight), fault.CodeOf(err), "preflight says the same: %v", preflight)
-		require.EqualError(t, l.Preview(ctx, chain.PlannedTx{Effect: chain.Stake, StakeRequest: r}), err.Error())
+		require.EqualError(t, l.Preview(ctx, chain.PlannedTx{Kind: chain.TxStake, StakeRequest: r}), err.Error())
 		return err
 	}
 
 	err := stake(func(r *chain.StakeRequest) { r.Amount = "99999999999stake" })
-	require.True(t, fault.Is(err, fault.Chain))
+	require.True(t, fault.HasCode(err, fault.Chain))
 	require.ErrorContains(t, err, "insufficient funds")
 	require.ErrorContains(t, err, "send at least 89999999999stake")
 
 	err = stake(func(r *chain.StakeRequest) { r.Amount = "100000000uatom" })
-	require.True(t, fault.Is(err, fault.Config), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 
 	err = stake(func(r *chain.StakeRequest) { r.Amount = "999999" })
-	require.True(t, fault.Is(err, fault.Config), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 	require.ErrorContains(t, err, "no voting power")
 
 	err = stake(func(r *chain.StakeRequest) { r.Amount = "99000000" })
-	require.True(t, fault.Is(err, fault.Refused), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Refused), "%v", err)
 	require.ErrorContains(t, err, "would stay inactive")
 
 	err = stake(func(r *chain.StakeRequest) { r.Amount = "101000000" })
-	require.True(t, fault.Is(err, fault.Refused), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Refused), "%v", err)
 	require.ErrorContains(t, err, "would displace validator")
 	require.ErrorContains(t, err, "(validator-")
 
 	// The set is full, so this one would be refused too, but worse comes first.
 	err = stake(func(r *chain.StakeRequest) { r.Keys.Consensus = l.Validator(0).Consensus })
-	require.True(t, fault.Is(err, fault.Refused), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Refused), "%v", err)
 	require.ErrorContains(t, err, "used by another validator")
 
 	err = stake(func(r *chain.StakeRequest) {
 		*r = l.stakeRequest(0)
 		r.Keys.Consensus = l.Validator(2).Consensus
 	})
-	require.True(t, fault.Is(err, fault.Refused), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Refused), "%v", err)
 	require.ErrorContains(t, err, "whose consensus key is not")
 	swapped := l.Validator(0)
 	swapped.Consensus = l.Validator(2).Consensus
@@ -441,35 +441,35 @@ func TestRefusalsBeforeSending(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, record.Foreign)
 	_, err = l.Unstake(ctx, chain.UnstakeRequest{Keys: swapped})
-	require.True(t, fault.Is(err, fault.Refused), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Refused), "%v", err)
 
 	other := l.with(map[string]string{"denom": "ucoin"})
 	err = other.Preflight(ctx, chain.StakeRequest{Keys: l.Validator(2), Moniker: "m", Amount: "100000000"})
-	require.True(t, fault.Is(err, fault.Config), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 	require.ErrorContains(t, err, `is "stake", but the chain option denom is`)
 
 	wrong, err := New(nil, "another-chain", l.Endpoints())
 	require.NoError(t, err)
 	_, err = wrong.Stake(ctx, l.stakeRequest(2))
-	require.True(t, fault.Is(err, fault.Config), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 	require.ErrorContains(t, err, "another-chain")
 	_, err = wrong.Set(ctx, l.Endpoints()[0], 0)
-	require.True(t, fault.Is(err, fault.Config), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 	_, err = wrong.Node(ctx, l.Endpoints()[0])
-	require.True(t, fault.Is(err, fault.Config), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 
 	lost := fault.New(fault.LockLost, "taken over")
 	request := l.unstakeRequest(1)
-	request.Origin.Check = func(context.Context) error { return lost }
+	request.Origin.CheckLock = func(context.Context) error { return lost }
 	before := l.record(1)
 	_, err = l.Unstake(ctx, request)
-	require.True(t, fault.Is(err, fault.LockLost), "%v", err)
+	require.True(t, fault.HasCode(err, fault.LockLost), "%v", err)
 	require.Equal(t, before.Tokens, l.record(1).Tokens, "who lost the lock sends nothing")
 
 	_, err = l.Unstake(ctx, l.unstakeRequest(1))
 	require.NoError(t, err)
 	_, err = l.Unstake(ctx, l.unstakeRequest(0))
-	require.True(t, fault.Is(err, fault.Refused), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Refused), "%v", err)
 	require.ErrorContains(t, err, "last validator")
 	l.WaitHeight(0, l.Height(0)+3)
 }
@@ -499,7 +499,7 @@ func TestSettingsAreComparedWithARealChain(t *testing.T) {
 		"denom must be stake, not ucoin; powerReduction must be 1000000, not 10": {"denom": "ucoin", "powerReduction": "10"},
 	} {
 		err := check(options)
-		require.True(t, fault.Is(err, fault.Config), "%v", err)
+		require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 		require.ErrorContains(t, err, says)
 	}
 }
@@ -508,9 +508,9 @@ func TestSettingsAreComparedWithARealChain(t *testing.T) {
 func TestTwoForTheLastPlace(t *testing.T) {
 	t.Parallel()
 	l := start(t, localnet.Options{Genesis: 2, Accounts: 4, MaxValidators: 3}, nil)
-	tx := chain.PlannedTx{Effect: chain.Stake, StakeRequest: l.stakeRequest(3)}
+	tx := chain.PlannedTx{Kind: chain.TxStake, StakeRequest: l.stakeRequest(3)}
 	require.NoError(t, l.Preview(t.Context(), tx))
-	tx.After = map[string]int64{l.identity(2).Operator: 50}
+	tx.EarlierJoins = map[string]int64{l.identity(2).Operator: 50}
 	require.ErrorContains(t, l.Preview(t.Context(), tx), "the set is full (max_validators 3)")
 
 	var wg sync.WaitGroup
@@ -529,7 +529,7 @@ func TestTwoForTheLastPlace(t *testing.T) {
 		errs[0], errs[1] = errs[1], errs[0]
 	}
 	require.NoError(t, errs[0])
-	require.True(t, fault.Is(errs[1], fault.Refused), "%v", errs[1])
+	require.True(t, fault.HasCode(errs[1], fault.Refused), "%v", errs[1])
 	require.ErrorContains(t, errs[1], "the set is full (max_validators 3)")
 	for i := range 2 {
 		require.Equal(t, chain.Bonded, l.record(i).Status, "nobody was pushed out")
@@ -550,7 +550,7 @@ func TestAWaitingCandidateTakesTheFreePlace(t *testing.T) {
 	candidates, err := l.Candidates(t.Context())
 	require.NoError(t, err)
 	require.Len(t, candidates, 4)
-	require.Contains(t, candidates, chain.Member{Address: l.identity(2).Address, PubKey: l.identity(2).PubKey, Power: 50})
+	require.Contains(t, candidates, chain.SetMember{Address: l.identity(2).Address, PubKey: l.identity(2).PubKey, Power: 50})
 
 	receipt, err = l.Unstake(t.Context(), l.unstakeRequest(3))
 	require.NoError(t, err)
@@ -565,7 +565,7 @@ func TestGasAndFees(t *testing.T) {
 	l := start(t, localnet.Options{Genesis: 2, Accounts: 5, MinGasPrices: "0.01stake"}, nil)
 	ctx := t.Context()
 	funds := func(i int) *big.Int {
-		b, err := l.balance(ctx, l.Endpoints()[0], l.identity(i).Account, "stake", 0)
+		b, err := l.queryBalance(ctx, l.Endpoints()[0], l.identity(i).Account, "stake", 0)
 		require.NoError(t, err)
 		return b
 	}
@@ -582,7 +582,7 @@ func TestGasAndFees(t *testing.T) {
 
 	t.Run("a fee that is too small is the chain's refusal, with the sum it wants", func(t *testing.T) {
 		_, err := l.with(map[string]string{"gasPrice": "0stake"}).Stake(ctx, l.stakeRequest(3))
-		require.True(t, fault.Is(err, fault.Chain), "%v", err)
+		require.True(t, fault.HasCode(err, fault.Chain), "%v", err)
 		require.ErrorContains(t, err, "code 13")
 		require.ErrorContains(t, err, "required")
 		require.ErrorContains(t, err, "gasPrice")
@@ -592,17 +592,17 @@ func TestGasAndFees(t *testing.T) {
 		r := l.stakeRequest(3)
 		r.Amount = funds(3).String()
 		err := l.Preflight(ctx, r)
-		require.True(t, fault.Is(err, fault.Chain), "%v", err)
+		require.True(t, fault.HasCode(err, fault.Chain), "%v", err)
 		require.ErrorContains(t, err, "insufficient funds")
 		_, err = l.Stake(ctx, r)
-		require.True(t, fault.Is(err, fault.Chain), "%v", err)
+		require.True(t, fault.HasCode(err, fault.Chain), "%v", err)
 		require.Equal(t, chain.Unstaked, l.record(3).Status)
 	})
 
 	t.Run("out of gas in a block is tried once more with twice the gas", func(t *testing.T) {
 		var hashes []string
 		r := l.stakeRequest(3)
-		r.Origin.Sending = func(hash string) { hashes = append(hashes, hash) }
+		r.Origin.OnSending = func(hash string) { hashes = append(hashes, hash) }
 		receipt, err := l.shortOfGas().Stake(ctx, r)
 		require.NoError(t, err)
 		require.Len(t, hashes, 2)
@@ -615,7 +615,7 @@ func TestGasAndFees(t *testing.T) {
 		v := l.Validator(4)
 		v.Operator = keys.Secret(strings.Repeat("42", 32))
 		err := l.Preflight(ctx, chain.StakeRequest{Keys: v, Moniker: "poor", Amount: stakeAmount})
-		require.True(t, fault.Is(err, fault.Chain), "%v", err)
+		require.True(t, fault.HasCode(err, fault.Chain), "%v", err)
 		require.ErrorContains(t, err, "insufficient funds")
 	})
 }
@@ -654,9 +654,9 @@ func TestNodesThatFail(t *testing.T) {
 		l.WaitSynced(5)
 		var hashes []string
 		request := l.stakeRequest(4)
-		request.Origin.Sending = func(hash string) { hashes = append(hashes, hash) }
+		request.Origin.OnSending = func(hash string) { hashes = append(hashes, hash) }
 		_, err := l.shortOfGas(chain.Endpoint(l.RPC(5))).Stake(ctx, request)
-		require.True(t, fault.Is(err, fault.Chain), "%v", err)
+		require.True(t, fault.HasCode(err, fault.Chain), "%v", err)
 		require.ErrorContains(t, err, "the transaction had no effect, so it failed")
 		require.Len(t, hashes, 1)
 		result := l.indexed(0, hashes[0])
@@ -675,7 +675,7 @@ func TestNodesThatFail(t *testing.T) {
 	t.Run("the node that has the transaction ends, and another one takes over", func(t *testing.T) {
 		a := l.with(nil, chain.Endpoint(l.RPC(3)), chain.Endpoint(l.RPC(0)))
 		request := l.stakeRequest(5)
-		request.Origin.Sending = func(string) { l.StopNode(3, syscall.SIGKILL) }
+		request.Origin.OnSending = func(string) { l.StopNode(3, syscall.SIGKILL) }
 		r, err := a.Stake(ctx, request)
 		require.NoError(t, err)
 		require.True(t, r.Sent)
@@ -687,13 +687,13 @@ func TestNodesThatFail(t *testing.T) {
 		halted := l.with(nil)
 		halted.HaltAfter = 5 * time.Second
 		request := l.unstakeRequest(5)
-		request.Origin.Sending = func(string) {
+		request.Origin.OnSending = func(string) {
 			for i := 1; i < 4; i++ {
 				l.StopNode(i, syscall.SIGKILL)
 			}
 		}
 		_, err := halted.Unstake(ctx, request)
-		require.True(t, fault.Is(err, fault.TimedOut), "%v", err)
+		require.True(t, fault.HasCode(err, fault.TimedOut), "%v", err)
 		require.ErrorContains(t, err, "may still be included")
 		t.Log(err)
 		for i := 1; i < 4; i++ {
@@ -726,11 +726,11 @@ func TestOthersHaveDelegatedAndTheStakeWasSlashed(t *testing.T) {
 	request.Amount = "7654321"
 	_, err := l.Stake(ctx, request)
 	require.NoError(t, err)
-	friend, err := l.operator(l.Validator(3))
+	friend, err := l.operatorFor(l.Validator(3))
 	require.NoError(t, err)
-	delegate := message(nil).str(1, friend.account).str(2, l.identity(2).Operator).embed(3, coin("stake", big.NewInt(odd)))
-	_, err = l.transact(ctx, friend, func(context.Context, chain.Endpoint) (plan, error) {
-		return plan{action: "MsgDelegate", msgs: []message{packAny(urlDelegate, delegate)}}, nil
+	delegate := message(nil).addString(1, friend.account).addString(2, l.identity(2).Operator).addMessage(3, coin("stake", big.NewInt(odd)))
+	_, err = l.transact(ctx, friend, func(context.Context, chain.Endpoint) (plannedTx, error) {
+		return plannedTx{messageNames: "MsgDelegate", msgs: []message{packAny(urlDelegate, delegate)}}, nil
 	}, l.sender(friend, origin(3)))
 	require.NoError(t, err)
 
@@ -790,7 +790,7 @@ func TestJailAndTombstone(t *testing.T) {
 		"stake":     second(l.Stake(ctx, l.stakeRequest(2))),
 		"unjail":    second(l.Unjail(ctx, chain.UnstakeRequest{Keys: twin})),
 	} {
-		require.True(t, fault.Is(err, fault.Refused), "%s: %v", name, err)
+		require.True(t, fault.HasCode(err, fault.Refused), "%s: %v", name, err)
 		require.ErrorContains(t, err, "tombstoned")
 	}
 	r, err := l.Unstake(ctx, l.unstakeRequest(2))
@@ -806,13 +806,13 @@ func TestJailAndTombstone(t *testing.T) {
 	status(3, chain.Jailed)
 	require.True(t, l.record(3).JailedUntil.After(time.Now().Add(30*time.Second)))
 	_, err = l.Stake(ctx, l.stakeRequest(3))
-	require.True(t, fault.Is(err, fault.Refused), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Refused), "%v", err)
 	require.ErrorContains(t, err, "unjail")
 
 	impatient := l.with(nil)
 	impatient.maxJailWait = time.Second
 	_, err = impatient.Unjail(ctx, l.unstakeRequest(3))
-	require.True(t, fault.Is(err, fault.Chain), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Chain), "%v", err)
 	require.ErrorContains(t, err, "jailed until")
 
 	l.StartNode(3)

@@ -26,9 +26,9 @@ const (
 // Check implements chain.Adapter. One error lists all wrong options.
 func (a *Adapter) Check(ctx context.Context, validators []chain.Identity) error {
 	if a.stakeless {
-		return a.Use(ctx, a.checkStakeless)
+		return a.TryEndpoints(ctx, a.checkStakeless)
 	}
-	return a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+	return a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
 		staking, err := a.readStaking(ctx, endpoint)
 		if err != nil {
 			return err
@@ -44,7 +44,7 @@ func (a *Adapter) Check(ctx context.Context, validators []chain.Identity) error 
 			problems = append(problems, fmt.Sprintf("denom must be %s, not %s", staking.denom, a.denom))
 		}
 		if a.gasPrice != nil {
-			feeMarket, err := a.queryFeeMarket(ctx, endpoint, markets)
+			feeMarket, err := a.queryFeeMarket(ctx, endpoint, dynamicFeeModules)
 			if err != nil {
 				return err
 			}
@@ -52,7 +52,7 @@ func (a *Adapter) Check(ctx context.Context, validators []chain.Identity) error 
 				problems = append(problems, problem)
 			}
 		}
-		problems = append(problems, a.checkReduction(staking.records, staking.set)...)
+		problems = append(problems, a.checkPowerReduction(staking.records, staking.set)...)
 		advice := "correct spec.chain.options of the ValidatorNetwork"
 		if operatorProblems := a.checkOperators(staking.records, validators); operatorProblems != nil {
 			problems = append(problems, operatorProblems...)
@@ -60,7 +60,7 @@ func (a *Adapter) Check(ctx context.Context, validators []chain.Identity) error 
 		}
 		if problems != nil {
 			return fault.New(fault.Config, "the chain options do not match chain %s: %s", a.ChainID(), strings.Join(problems, "; ")).
-				Hint("%s", advice)
+				WithAdvice("%s", advice)
 		}
 		if err := a.checkSetFromStaking(ctx, endpoint, staking.records, staking.height); err != nil {
 			return err
@@ -71,17 +71,17 @@ func (a *Adapter) Check(ctx context.Context, validators []chain.Identity) error 
 
 // stakingState is the state of x/staking at one height, with the consensus set of the next height.
 type stakingState struct {
-	params
+	stakingModuleParams
 	height  int64
 	records []validator
 	set     chain.Set
 }
 
 func (a *Adapter) readStaking(ctx context.Context, endpoint chain.Endpoint) (staking stakingState, err error) {
-	if staking.params, staking.height, err = queryAs(ctx, a, endpoint, pathParams, nil, atLatestHeight, parseParams); err != nil {
+	if staking.stakingModuleParams, staking.height, err = queryAs(ctx, a, endpoint, pathStakingParams, nil, atLatestHeight, parseStakingParams); err != nil {
 		return staking, err
 	}
-	if staking.records, err = a.validators(ctx, endpoint, staking.height); err != nil {
+	if staking.records, err = a.queryValidators(ctx, endpoint, staking.height); err != nil {
 		return staking, err
 	}
 	staking.set, err = a.Client.Set(ctx, endpoint, staking.height+1)
@@ -92,13 +92,13 @@ func (a *Adapter) readStaking(ctx context.Context, endpoint chain.Endpoint) (sta
 type addressPrefixes struct{ account, operator, consensus string }
 
 func (a *Adapter) queryPrefixes(ctx context.Context, endpoint chain.Endpoint, records []validator) (prefixes addressPrefixes, err error) {
-	prefixes.account, _, err = queryAs(ctx, a, endpoint, pathAccountPrefix, nil, atLatestHeight, stringAt(fieldQueryResult))
-	if err != nil && !fault.Is(err, fault.Chain) {
+	prefixes.account, _, err = queryAs(ctx, a, endpoint, pathAccountPrefix, nil, atLatestHeight, nestedStringParser(fieldQueryResult))
+	if err != nil && !fault.HasCode(err, fault.Chain) {
 		return prefixes, err
 	}
-	firstInfo := message(nil).embed(fieldSigningInfosPagination, message(nil).uint(fieldPageLimit, 1))
-	info, _, err := queryAs(ctx, a, endpoint, pathSigningInfos, firstInfo, atLatestHeight, stringAt(fieldQueryResult, fieldSigningAddress))
-	if err != nil && !fault.Is(err, fault.Chain) {
+	firstInfo := message(nil).addMessage(fieldSigningInfosPagination, message(nil).addUint(fieldPageLimit, 1))
+	info, _, err := queryAs(ctx, a, endpoint, pathSigningInfos, firstInfo, atLatestHeight, nestedStringParser(fieldQueryResult, fieldSigningAddress))
+	if err != nil && !fault.HasCode(err, fault.Chain) {
 		return prefixes, err
 	}
 	prefixes.consensus = prefixOf(info)
@@ -115,15 +115,15 @@ func (a *Adapter) checkPrefixes(ctx context.Context, endpoint chain.Endpoint, re
 		return nil, err
 	}
 	for _, comparison := range []struct{ option, configured, actual, derived string }{
-		{"bech32Prefix", a.prefix, prefixes.account, a.prefix},
-		{"validatorPrefix", a.valPrefix, prefixes.operator, prefixes.account + "valoper"},
-		{"consensusPrefix", a.consPrefix, prefixes.consensus, prefixes.account + "valcons"},
+		{"bech32Prefix", a.accountPrefix, prefixes.account, a.accountPrefix},
+		{"validatorPrefix", a.validatorPrefix, prefixes.operator, prefixes.account + "valoper"},
+		{"consensusPrefix", a.consensusPrefix, prefixes.consensus, prefixes.account + "valcons"},
 	} {
 		if comparison.actual == "" || comparison.actual == comparison.configured {
 			continue
 		}
 		// Correcting bech32Prefix also corrects the prefixes that are derived from it.
-		accountPrefixWrong := prefixes.account != "" && prefixes.account != a.prefix
+		accountPrefixWrong := prefixes.account != "" && prefixes.account != a.accountPrefix
 		if !accountPrefixWrong || comparison.actual != comparison.derived {
 			problems = append(problems, fmt.Sprintf("%s must be %s, not %s", comparison.option, comparison.actual, comparison.configured))
 		}
@@ -141,8 +141,8 @@ func prefixOf(address string) string {
 }
 
 // bondedMembers maps each bonded validator that is in the consensus set to its entry in that set.
-func bondedMembers(records []validator, set chain.Set) map[*validator]chain.Member {
-	members := map[*validator]chain.Member{}
+func bondedMembers(records []validator, set chain.Set) map[*validator]chain.SetMember {
+	members := map[*validator]chain.SetMember{}
 	for i := range records {
 		record := &records[i]
 		if record.status != bondBonded || record.jailed || len(record.pubKey) == 0 {
@@ -158,7 +158,7 @@ func bondedMembers(records []validator, set chain.Set) map[*validator]chain.Memb
 // detectPowerReduction returns the power reduction that converts the validators' tokens to their power in the set. It
 // tries the option powerReduction, and then the powers of ten. It returns nil if no value fits. A value needs to fit
 // only a majority of the validators, because some stakes may have changed since the set was computed.
-func (a *Adapter) reduction(records []validator, set chain.Set) *big.Int {
+func (a *Adapter) detectPowerReduction(records []validator, set chain.Set) *big.Int {
 	members := bondedMembers(records, set)
 	fits := func(reduction *big.Int) bool {
 		matching := 0
@@ -182,8 +182,8 @@ func (a *Adapter) reduction(records []validator, set chain.Set) *big.Int {
 }
 
 // checkPowerReduction compares the option powerReduction with the reduction that the set shows.
-func (a *Adapter) checkReduction(records []validator, set chain.Set) []string {
-	if actual := a.reduction(records, set); actual != nil && actual.Cmp(a.powerReduction) != 0 {
+func (a *Adapter) checkPowerReduction(records []validator, set chain.Set) []string {
+	if actual := a.detectPowerReduction(records, set); actual != nil && actual.Cmp(a.powerReduction) != 0 {
 		return []string{fmt.Sprintf("powerReduction must be %s, not %s", actual, a.powerReduction)}
 	}
 	return nil
@@ -198,7 +198,7 @@ func (a *Adapter) checkOperators(records []validator, validators []chain.Identit
 			continue
 		}
 		chainOperator := records[i].operator
-		if problem := a.optionsForStaker(id.Address, chainOperator); problem != "" {
+		if problem := a.optionsForOperator(id.Address, chainOperator); problem != "" {
 			if !slices.Contains(problems, problem) {
 				problems = append(problems, problem)
 			}
@@ -214,7 +214,7 @@ func (a *Adapter) checkOperators(records []validator, validators []chain.Identit
 			id.Address, records[i].moniker, chainOperator, id.Operator, a.coinType))
 	}
 	if unexplained != nil {
-		problems = append(problems, fault.Several(unexplained))
+		problems = append(problems, fault.JoinClauses(unexplained))
 	}
 	return problems
 }
@@ -230,12 +230,12 @@ func (a *Adapter) cachedOperator(address string) (operator, bool) {
 // optionsForOperator describes the option values with which a validator's operator key would derive the address
 // chainOperator, for example "coinType must be 60, not 118". The result is empty if there are no such values, or if
 // Identity was not called with that key.
-func (a *Adapter) optionsForStaker(consensusAddress, chainOperator string) string {
+func (a *Adapter) optionsForOperator(consensusAddress, chainOperator string) string {
 	op, ok := a.cachedOperator(consensusAddress)
 	if !ok {
 		return ""
 	}
-	for _, candidate := range append(a.variants(op, a.ethereum), a.variants(op, !a.ethereum)...) {
+	for _, candidate := range append(a.derivationVariants(op, a.usesEthereumKeys), a.derivationVariants(op, !a.usesEthereumKeys)...) {
 		if candidate.valoper == chainOperator {
 			return candidate.options
 		}
@@ -249,7 +249,7 @@ func (a *Adapter) checkAccounts(ctx context.Context, endpoint chain.Endpoint, re
 	for _, record := range records {
 		staked[record.operator] = true
 	}
-	if a.keyIsSet || !slices.ContainsFunc(validators, func(id chain.Identity) bool { return !staked[id.Operator] }) {
+	if a.keyTypeConfigured || !slices.ContainsFunc(validators, func(id chain.Identity) bool { return !staked[id.Operator] }) {
 		return nil
 	}
 	if ethereum, err := a.hasEthereumKeys(ctx, endpoint); err != nil || !ethereum {
@@ -263,7 +263,7 @@ func (a *Adapter) checkAccounts(ctx context.Context, endpoint chain.Endpoint, re
 		if err != nil {
 			return err
 		}
-		balance, err := a.balance(ctx, endpoint, account, a.denom, atLatestHeight)
+		balance, err := a.queryBalance(ctx, endpoint, account, a.denom, atLatestHeight)
 		if err != nil {
 			return err
 		}
@@ -301,7 +301,7 @@ func (a *Adapter) checkSetFromStaking(ctx context.Context, endpoint chain.Endpoi
 			return fault.New(fault.Refused, "the consensus set of chain %s %w: of %d members, "+
 				"only %d are bonded there; a stake would be locked and never join the set",
 				a.ChainID(), errSetNotFromStaking, len(set.Members), bonded).
-				Hint(stakelessHint)
+				WithAdvice(stakelessAdvice)
 		}
 		// A change in x/staking reaches the set two blocks later, so wait and compare once more.
 		targetHeight := height + comet.ChangeDelay

@@ -28,13 +28,13 @@ func request(t *testing.T, operator string) chain.StakeRequest {
 func newcomer(t *testing.T) *fakeNode {
 	t.Helper()
 	f := newFake(t)
-	f.record, f.selfDelegation = &validator{status: bondUnbonded, tokens: new(big.Int), minSelf: new(big.Int)}, 0
+	f.record, f.selfDelegation = &validator{status: bondUnbonded, tokens: new(big.Int), minSelfDelegation: new(big.Int)}, 0
 	return f
 }
 
 func listed(names ...string) (m message) {
 	for _, name := range names {
-		m = m.embed(1, message(name))
+		m = m.addMessage(1, message(name))
 	}
 	return m
 }
@@ -51,10 +51,10 @@ func TestNoMoneyIsAskedForAtAnAddressThatNoWalletShows(t *testing.T) {
 	}{
 		"a chain with Ethereum-style keys": {"", func(*fakeNode) {}, fault.Config, false},
 		"one that doesn't say which keys it takes, and coin type 60": {"", func(f *fakeNode) {
-			delete(f.answers, pathImplemented)
+			delete(f.answers, pathListImplementations)
 		}, fault.Config, false},
 		"a chain with Cosmos keys only": {"", func(f *fakeNode) {
-			f.answers[pathImplemented] = listed("/cosmos.crypto.secp256k1.PubKey", "/cosmos.crypto.ed25519.PubKey")
+			f.answers[pathListImplementations] = listed("/cosmos.crypto.secp256k1.PubKey", "/cosmos.crypto.ed25519.PubKey")
 		}, fault.Chain, true},
 		"the account has signed with its Cosmos key before": {"", func(f *fakeNode) { f.strange, f.key = false, urlSecp256k1 }, fault.Chain, true},
 		"the user says that it is a Cosmos key":             {"secp256k1", func(*fakeNode) {}, fault.Chain, true},
@@ -64,11 +64,11 @@ func TestNoMoneyIsAskedForAtAnAddressThatNoWalletShows(t *testing.T) {
 			f := newcomer(t)
 			f.strange = true
 			f.others = nil // their addresses have another prefix
-			f.answers[pathImplemented] = listed("/cosmos.crypto.secp256k1.PubKey", "/ethermint.crypto.v1.ethsecp256k1.PubKey")
+			f.answers[pathListImplementations] = listed("/cosmos.crypto.secp256k1.PubKey", "/ethermint.crypto.v1.ethsecp256k1.PubKey")
 			c.change(f)
 			a := adapterWith(t, map[string]string{"bech32Prefix": "evmos", "coinType": "60", "gasPrice": "0stake", "operatorKey": c.option}, f)
 			for what, err := range map[string]error{"preflight": a.Preflight(t.Context(), request(t, hardhat)), "stake": second(a.Stake(t.Context(), request(t, hardhat)))} {
-				require.True(t, fault.Is(err, c.code), "%s: %v", what, err)
+				require.True(t, fault.HasCode(err, c.code), "%s: %v", what, err)
 				if c.named {
 					require.ErrorContains(t, err, "insufficient funds: account "+wrong)
 					require.ErrorContains(t, err, "send at least 60000000stake")
@@ -89,7 +89,7 @@ func TestFundsInAnAccountOfAnotherCoinTypeNameTheRightOne(t *testing.T) {
 	right := mustOperator(t, map[string]string{"coinType": "330"}, words12).account
 	f.balances[right] = 60000000
 	err := adapterFor(t, f).Preflight(t.Context(), request(t, words12))
-	require.True(t, fault.Is(err, fault.Config), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 	require.ErrorContains(t, err, "coinType must be 330, not 118")
 	require.ErrorContains(t, err, right)
 
@@ -97,7 +97,7 @@ func TestFundsInAnAccountOfAnotherCoinTypeNameTheRightOne(t *testing.T) {
 	f.strange = false // the operator's own account has been used: it is the right one
 	f.mu.Unlock()
 	err = adapterFor(t, f).Preflight(t.Context(), request(t, words12))
-	require.True(t, fault.Is(err, fault.Chain), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Chain), "%v", err)
 	require.ErrorContains(t, err, "send at least 60000000stake")
 }
 
@@ -115,14 +115,14 @@ func TestAWithdrawalThatPutsNobodyOutIsNotSent(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newFake(t)
-			f.record.status, f.record.minSelf, f.record.tokens, f.selfDelegation = bondBonded, big.NewInt(c.minSelf), big.NewInt(c.tokens), c.selfDelegation
+			f.record.status, f.record.minSelfDelegation, f.record.tokens, f.selfDelegation = bondBonded, big.NewInt(c.minSelf), big.NewInt(c.tokens), c.selfDelegation
 			r, err := unstake(t, adapterFor(t, f))
 			if c.says == "" {
 				require.NoError(t, err)
 				require.True(t, r.Sent)
 				return
 			}
-			require.True(t, fault.Is(err, fault.Refused), "%v", err)
+			require.True(t, fault.HasCode(err, fault.Refused), "%v", err)
 			require.ErrorContains(t, err, c.says)
 			require.Empty(t, f.sent())
 		})
@@ -138,13 +138,13 @@ func TestAStakeIsNotLockedWhereOthersChooseTheSet(t *testing.T) {
 
 	f.mu.Lock()
 	for seed := range byte(3) { // validators of a provider chain
-		f.set = append(f.set, chain.Member{PubKey: bytes.Repeat([]byte{100 + seed}, 32), Power: 100})
+		f.set = append(f.set, chain.SetMember{PubKey: bytes.Repeat([]byte{100 + seed}, 32), Power: 100})
 	}
 	f.mu.Unlock()
 	for what, err := range map[string]error{
 		"check": a.Check(t.Context(), nil), "preflight": a.Preflight(t.Context(), request(t, words12)), "stake": second(a.Stake(t.Context(), request(t, words12))),
 	} {
-		require.True(t, fault.Is(err, fault.Refused), "%s: %v", what, err)
+		require.True(t, fault.HasCode(err, fault.Refused), "%s: %v", what, err)
 		require.ErrorContains(t, err, "does not come from its x/staking", what)
 	}
 	require.Empty(t, f.sent())
@@ -155,7 +155,7 @@ func TestAStakeThatWaitsForItsEpochIsNotSentTwice(t *testing.T) {
 	op := mustOperator(t, nil, words12)
 	s := mustSettings(t, nil)
 	tx := func(height int64, code uint32, msg message) comet.FoundTx {
-		raw := unsigned{chainID: "fake-1", msgs: []message{msg}}.sign(op).raw
+		raw := unsignedTx{chainID: "fake-1", msgs: []message{msg}}.sign(op).raw
 		return comet.FoundTx{TxResult: comet.TxResult{Height: height, Code: code}, Raw: raw}
 	}
 	stake, leave := s.msgCreateValidator(op, "validator-4", big.NewInt(1)), s.msgUndelegate(op, big.NewInt(1))
@@ -181,7 +181,7 @@ func TestAStakeThatWaitsForItsEpochIsNotSentTwice(t *testing.T) {
 				require.NoError(t, err)
 				return
 			}
-			require.True(t, fault.Is(err, fault.TimedOut), "%v", err)
+			require.True(t, fault.HasCode(err, fault.TimedOut), "%v", err)
 			require.ErrorContains(t, err, "accepted in block 5")
 			_, err = a.Stake(t.Context(), request(t, words12))
 			require.ErrorContains(t, err, "end of an epoch")
@@ -207,9 +207,9 @@ func TestNodesWithoutIndexAndResults(t *testing.T) {
 		t.Parallel()
 		f := newFake(t)
 		f.noIndex, f.noResult = true, true
-		f.outcomes = []outcome{{codespace: spaceSDK, code: codeOutOfGas, log: "out of gas"}}
+		f.outcomes = []outcome{{codespace: codespaceSDK, code: codeOutOfGas, log: "out of gas"}}
 		_, err := unstake(t, adapterFor(t, f))
-		require.True(t, fault.Is(err, fault.Chain), "%v", err)
+		require.True(t, fault.HasCode(err, fault.Chain), "%v", err)
 		require.ErrorContains(t, err, "the transaction had no effect, so it failed")
 		require.Len(t, f.sent(), 1)
 	})
@@ -217,9 +217,9 @@ func TestNodesWithoutIndexAndResults(t *testing.T) {
 		t.Parallel()
 		f := newFake(t)
 		f.noIndex, f.noResult, f.stateHeight = true, true, f.height
-		f.outcomes = []outcome{{codespace: spaceSDK, code: codeOutOfGas, log: "out of gas"}}
+		f.outcomes = []outcome{{codespace: codespaceSDK, code: codeOutOfGas, log: "out of gas"}}
 		_, err := unstake(t, adapterFor(t, f))
-		require.True(t, fault.Is(err, fault.TimedOut), "%v", err)
+		require.True(t, fault.HasCode(err, fault.TimedOut), "%v", err)
 		require.ErrorContains(t, err, "no node's state has reached that block")
 		require.Len(t, f.sent(), 1)
 	})
@@ -227,7 +227,7 @@ func TestNodesWithoutIndexAndResults(t *testing.T) {
 		t.Parallel()
 		f := newFake(t)
 		f.noIndex = true
-		f.outcomes = []outcome{{codespace: spaceSDK, code: codeOutOfGas, log: "out of gas"}}
+		f.outcomes = []outcome{{codespace: codespaceSDK, code: codeOutOfGas, log: "out of gas"}}
 		r, err := unstake(t, adapterFor(t, f))
 		require.NoError(t, err, "more gas, since out of gas was seen")
 		require.True(t, r.Sent)
@@ -251,7 +251,7 @@ func TestAChainThatMakesBlocksOnDemand(t *testing.T) {
 func TestOptionsAreComparedWithTheChain(t *testing.T) {
 	t.Parallel()
 	dec := func(denom, scaled string) message {
-		return message(nil).embed(1, message(nil).str(1, denom).str(2, scaled))
+		return message(nil).addMessage(1, message(nil).addString(1, denom).addString(2, scaled))
 	}
 	const hub, dynamic, osmosis, evm = "/feemarket.feemarket.v1.Query/GasPrices", "/atomone.dynamicfee.v1.Query/GasPrices", "/osmosis.txfees.v1beta1.Query/GetEipBaseFee", "/cosmos.evm.feemarket.v1.Query/BaseFee"
 	for name, c := range map[string]struct {
@@ -265,16 +265,16 @@ func TestOptionsAreComparedWithTheChain(t *testing.T) {
 		"power, too high": {map[string]string{"powerReduction": "1000000000000000000"}, func(*fakeNode) {}, "powerReduction must be 1000000, not 1000000000000000000"},
 		"stakes that change at this moment say nothing of it": {nil, func(f *fakeNode) {
 			f.others[0].tokens = big.NewInt(123456789)
-			f.set = []chain.Member{{PubKey: f.others[0].pubKey, Power: 100}, {PubKey: f.others[1].pubKey, Power: 99}}
+			f.set = []chain.SetMember{{PubKey: f.others[0].pubKey, Power: 100}, {PubKey: f.others[1].pubKey, Power: 99}}
 		}, ""},
 		"prefix": {map[string]string{"bech32Prefix": "osmo"}, func(f *fakeNode) {
-			f.answers[pathAccountPrefix] = message(nil).str(1, "cosmos")
+			f.answers[pathAccountPrefix] = message(nil).addString(1, "cosmos")
 		}, "bech32Prefix must be cosmos, not osmo"},
 		"prefix of operators": {map[string]string{"validatorPrefix": "crocncl"}, func(*fakeNode) {}, "validatorPrefix must be cosmosvaloper, not crocncl"},
 		"prefix of consensus keys": {nil, func(f *fakeNode) {
 			address, err := bech32.EncodeFromBase256("crocnclcons", make([]byte, 20))
 			require.NoError(t, err)
-			f.answers[pathSigningInfos] = message(nil).embed(1, message(nil).str(1, address))
+			f.answers[pathSigningInfos] = message(nil).addMessage(1, message(nil).addString(1, address))
 		}, "consensusPrefix must be crocnclcons, not cosmosvalcons"},
 		"a price below that of the fee market": {map[string]string{"gasPrice": "0.0025stake"}, func(f *fakeNode) {
 			f.answers[hub] = dec("stake", "5000000000000000")
@@ -286,17 +286,17 @@ func TestOptionsAreComparedWithTheChain(t *testing.T) {
 			f.answers[dynamic] = dec("uphoton", "225000000000000000")
 		}, "gasPrice must be at least 0.225uphoton, not 0.3stake"},
 		"Osmosis": {map[string]string{"gasPrice": "0.0025uosmo"}, func(f *fakeNode) {
-			f.answers[osmosis], f.answers["/osmosis.txfees.v1beta1.Query/BaseDenom"] = message(nil).str(1, "30000000000000000"), message(nil).str(1, "uosmo")
+			f.answers[osmosis], f.answers["/osmosis.txfees.v1beta1.Query/BaseDenom"] = message(nil).addString(1, "30000000000000000"), message(nil).addString(1, "uosmo")
 		}, "gasPrice must be at least 0.03uosmo, not 0.0025uosmo"},
 		"Osmosis takes other tokens for fees, too": {map[string]string{"gasPrice": "0.0025uatom"}, func(f *fakeNode) {
-			f.answers[osmosis], f.answers["/osmosis.txfees.v1beta1.Query/BaseDenom"] = message(nil).str(1, "30000000000000000"), message(nil).str(1, "uosmo")
+			f.answers[osmosis], f.answers["/osmosis.txfees.v1beta1.Query/BaseDenom"] = message(nil).addString(1, "30000000000000000"), message(nil).addString(1, "uosmo")
 		}, ""},
 		"an EVM's base fee": {map[string]string{"gasPrice": "1aevm"}, func(f *fakeNode) {
-			f.answers[evm], f.answers["/cosmos.evm.vm.v1.Query/Params"] = message(nil).str(1, "1000000000000000000000000000"), message(nil).embed(1, message(nil).str(1, "aevm"))
+			f.answers[evm], f.answers["/cosmos.evm.vm.v1.Query/Params"] = message(nil).addString(1, "1000000000000000000000000000"), message(nil).addMessage(1, message(nil).addString(1, "aevm"))
 		}, "gasPrice must be at least 1000000000aevm, not 1aevm"},
 		"an EVM's minimum without a base fee": {map[string]string{"gasPrice": "1aevm"}, func(f *fakeNode) {
-			f.answers[evm], f.answers["/cosmos.evm.vm.v1.Query/Params"] = nil, message(nil).embed(1, message(nil).str(1, "aevm"))
-			f.answers["/cosmos.evm.feemarket.v1.Query/Params"] = message(nil).embed(1, message(nil).str(7, "5000000000000000000"))
+			f.answers[evm], f.answers["/cosmos.evm.vm.v1.Query/Params"] = nil, message(nil).addMessage(1, message(nil).addString(1, "aevm"))
+			f.answers["/cosmos.evm.feemarket.v1.Query/Params"] = message(nil).addMessage(1, message(nil).addString(7, "5000000000000000000"))
 		}, "gasPrice must be at least 5aevm, not 1aevm"},
 		"an EVM without a base fee": {map[string]string{"gasPrice": "1aevm"}, func(f *fakeNode) { f.answers[evm] = nil }, ""},
 	} {
@@ -311,7 +311,7 @@ func TestOptionsAreComparedWithTheChain(t *testing.T) {
 				require.NoError(t, err)
 				return
 			}
-			require.True(t, fault.Is(err, fault.Config), "%v", err)
+			require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 			require.ErrorContains(t, err, c.says)
 		})
 	}
@@ -329,9 +329,9 @@ func TestOnlyAMajorityOfStakesContradictsThePowerReduction(t *testing.T) {
 		records := []validator{somebody(t, 1, 100), somebody(t, 2, 100), somebody(t, 3, 100), somebody(t, 4, 100)}
 		var set chain.Set
 		for i, power := range powers {
-			set.Members = append(set.Members, chain.Member{Address: keys.Address(records[i].pubKey), Power: power})
+			set.Members = append(set.Members, chain.SetMember{Address: keys.Address(records[i].pubKey), Power: power})
 		}
-		require.Equal(t, want, a.checkReduction(records, set), "powers %v", powers)
+		require.Equal(t, want, a.checkPowerReduction(records, set), "powers %v", powers)
 	}
 }
 
@@ -342,14 +342,14 @@ func TestTheWrongCoinTypeIsTold(t *testing.T) {
 	a := adapterWith(t, map[string]string{"coinType": "330"}, f)
 	id := mustOperator(t, map[string]string{"coinType": "330"}, words12).identity()
 	err := a.Check(t.Context(), []chain.Identity{id})
-	require.True(t, fault.Is(err, fault.Config), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 	require.ErrorContains(t, err, "is staked by "+f.record.operator)
 	require.ErrorContains(t, err, id.Operator+" with coinType 330")
 
 	id, err = a.Identity(mustValidator(t, words12))
 	require.NoError(t, err)
 	err = a.Check(t.Context(), []chain.Identity{id})
-	require.True(t, fault.Is(err, fault.Config), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 	require.ErrorContains(t, err, "coinType must be 118, not 330", "the words were seen")
 }
 
@@ -357,10 +357,10 @@ func TestANewcomerWithoutFundsOnAnEthereumStyleChainIsRefusedBeforeItsPodStarts(
 	t.Parallel()
 	f := newcomer(t)
 	f.strange = true
-	f.answers[pathImplemented] = listed("/cosmos.evm.crypto.v1.ethsecp256k1.PubKey")
+	f.answers[pathListImplementations] = listed("/cosmos.evm.crypto.v1.ethsecp256k1.PubKey")
 	id := mustOperator(t, nil, words12).identity()
 	err := adapterFor(t, f).Check(t.Context(), []chain.Identity{id})
-	require.True(t, fault.Is(err, fault.Config), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 	require.NotContains(t, err.Error(), id.Account)
 
 	f.balances[id.Account] = 1
@@ -378,7 +378,7 @@ func TestAddressesWithPrefixesOfTheirOwn(t *testing.T) {
 	account, err := s.accountOf(op.valoper)
 	require.NoError(t, err)
 	require.Equal(t, op.account, account)
-	valcons, err := s.valcons(keys.Address(op.consensus))
+	valcons, err := s.valconsAddress(keys.Address(op.consensusKey))
 	require.NoError(t, err)
 	require.Equal(t, op.valcons, valcons)
 }
@@ -403,42 +403,42 @@ func TestThePriceThatTheChainItselfAsksFor(t *testing.T) {
 		return p.String()
 	}
 	require.Equal(t, "0stake", price())
-	f.answers[pathNodeConfig] = message(nil).str(1, "0.0025stake")
+	f.answers[pathNodeConfig] = message(nil).addString(1, "0.0025stake")
 	require.Equal(t, "0.0025stake", price())
-	f.answers["/feemarket.feemarket.v1.Query/GasPrices"] = message(nil).embed(1, message(nil).str(1, "stake").str(2, "20000000000000000"))
+	f.answers["/feemarket.feemarket.v1.Query/GasPrices"] = message(nil).addMessage(1, message(nil).addString(1, "stake").addString(2, "20000000000000000"))
 	require.Equal(t, "0.025stake", price(), "a quarter more than 0.02, since it may rise")
-	f.answers[pathNodeConfig] = message(nil).str(1, "0.1stake")
+	f.answers[pathNodeConfig] = message(nil).addString(1, "0.1stake")
 	require.Equal(t, "0.1stake", price(), "the node wants more")
-	f.answers["/feemarket.feemarket.v1.Query/GasPrices"] = message(nil).embed(1, message(nil).str(1, "uphoton").str(2, "100000000000000000"))
+	f.answers["/feemarket.feemarket.v1.Query/GasPrices"] = message(nil).addMessage(1, message(nil).addString(1, "uphoton").addString(2, "100000000000000000"))
 	require.Equal(t, "0.125uphoton", price(), "the staking denomination can't pay")
 }
 
 func TestRefusalsSayWhichOptionIsWrong(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		refusal Refusal
+		refusal ABCIError
 		code    fault.Code
 		says    string
 	}{
-		"a fee market":                  {Refusal{Stage: StageCheck, Codespace: "feemarket", Code: 1, Log: "no fee coin provided"}, fault.Chain, "gasPrice"},
-		"another chain's prefix":        {Refusal{Stage: StageQuery, Codespace: "undefined", Code: 1, Log: "hrp does not match bech32 prefix: expected 'pokt' got 'cosmos'"}, fault.Config, "begin with pokt1, not cosmos1"},
-		"the same before SDK 0.50":      {Refusal{Stage: StageQuery, Codespace: "undefined", Code: 1, Log: "invalid Bech32 prefix; expected pokt, got cosmos"}, fault.Config, "begin with pokt1, not cosmos1"},
-		"a chain that wants other keys": {Refusal{Stage: StageCheck, Codespace: spaceSDK, Code: codeInvalidPubKey, Log: "invalid pubkey"}, fault.Chain, "does not accept this key type"},
+		"a fee market":                  {ABCIError{Stage: StageCheck, Codespace: "feemarket", Code: 1, Log: "no fee coin provided"}, fault.Chain, "gasPrice"},
+		"another chain's prefix":        {ABCIError{Stage: StageQuery, Codespace: "undefined", Code: 1, Log: "hrp does not match bech32 prefix: expected 'pokt' got 'cosmos'"}, fault.Config, "begin with pokt1, not cosmos1"},
+		"the same before SDK 0.50":      {ABCIError{Stage: StageQuery, Codespace: "undefined", Code: 1, Log: "invalid Bech32 prefix; expected pokt, got cosmos"}, fault.Config, "begin with pokt1, not cosmos1"},
+		"a chain that wants other keys": {ABCIError{Stage: StageCheck, Codespace: codespaceSDK, Code: codeInvalidPubKey, Log: "invalid pubkey"}, fault.Chain, "does not accept this key type"},
 	} {
-		err := c.refusal.fault()
-		require.True(t, fault.Is(err, c.code), "%s: %v", name, err)
+		err := c.refusal.toFault()
+		require.True(t, fault.HasCode(err, c.code), "%s: %v", name, err)
 		require.ErrorContains(t, err, c.says, name)
 	}
 }
 
 func TestOnlyAQueryRefusedWithoutACodespaceSuggestsAnotherApplication(t *testing.T) {
 	t.Parallel()
-	for refusal, want := range map[*Refusal]bool{
-		{Stage: StageQuery, Code: 1}:                                       true,
-		{Stage: StageCheck, Code: 1}:                                       false,
-		{Stage: StageQuery, Codespace: spaceSDK, Code: codeUnknownRequest}: false,
+	for refusal, want := range map[*ABCIError]bool{
+		{Stage: StageQuery, Code: 1}: true,
+		{Stage: StageCheck, Code: 1}: false,
+		{Stage: StageQuery, Codespace: codespaceSDK, Code: codeUnknownRequest}: false,
 	} {
-		err := refusal.fault()
+		err := refusal.toFault()
 		require.Equal(t, fault.Chain, fault.CodeOf(err))
 		require.Equal(t, want, strings.Contains(err.Error(), "another CometBFT application"), "%v", err)
 	}
@@ -447,7 +447,7 @@ func TestOnlyAQueryRefusedWithoutACodespaceSuggestsAnotherApplication(t *testing
 func TestATokenWith18DecimalsIsNotWithoutPower(t *testing.T) {
 	t.Parallel()
 	_, err := mustSettings(t, nil).Power("100000000000000000000000000")
-	require.True(t, fault.Is(err, fault.Config), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 	require.ErrorContains(t, err, "powerReduction")
 	p, err := mustSettings(t, map[string]string{"powerReduction": "1000000000000000000"}).Power("100000000000000000000000000")
 	require.NoError(t, err)

@@ -22,12 +22,12 @@ func (c coins) plus(denom string, amount *big.Int) coins {
 	sum := coins{}
 	maps.Copy(sum, c)
 	if amount.Sign() > 0 {
-		sum[denom] = new(big.Int).Add(c.of(denom), amount)
+		sum[denom] = new(big.Int).Add(c.amountOf(denom), amount)
 	}
 	return sum
 }
 
-func (c coins) of(denom string) *big.Int {
+func (c coins) amountOf(denom string) *big.Int {
 	if amount := c[denom]; amount != nil {
 		return amount
 	}
@@ -46,9 +46,9 @@ func (c coins) String() string {
 }
 
 // addCoins adds a repeated field of cosmos.base.v1beta1.Coin.
-func (m message) coins(fieldNumber protowire.Number, amounts coins) message {
+func (m message) addCoins(fieldNumber protowire.Number, amounts coins) message {
 	for _, denom := range amounts.denoms() {
-		m = m.embed(fieldNumber, coin(denom, amounts[denom]))
+		m = m.addMessage(fieldNumber, coin(denom, amounts[denom]))
 	}
 	return m
 }
@@ -59,7 +59,7 @@ func (s settings) parseCoins(text string) (parsed coins, _ error) {
 		match := amountPattern.FindStringSubmatch(strings.TrimSpace(part))
 		if len(match) == 0 || match[2] == "" {
 			return nil, fault.New(fault.Config, "amount %.40q is not an integer with a denomination", part).
-				Hint("use the form 100000000%s", s.denom)
+				WithAdvice("use the form 100000000%s", s.denom)
 		}
 		amount, _ := parseInt(match[1]) // amountPattern admits only digits
 		parsed = parsed.plus(match[2], amount)
@@ -70,12 +70,12 @@ func (s settings) parseCoins(text string) (parsed coins, _ error) {
 // requireFunds checks that an account has the needed coins. purpose, such as "the deposit", is for the error.
 func (a *Adapter) requireFunds(ctx context.Context, endpoint chain.Endpoint, op operator, required coins, purpose string) error {
 	for _, denom := range required.denoms() {
-		balance, err := a.balance(ctx, endpoint, op.account, denom, atLatestHeight)
+		balance, err := a.queryBalance(ctx, endpoint, op.account, denom, atLatestHeight)
 		if err != nil {
 			return err
 		}
 		if balance.Cmp(required[denom]) < 0 {
-			return a.insufficientFunds(ctx, endpoint, op, denom, balance, required[denom], fmt.Sprintf("%s needs %s%s", purpose, required[denom], denom))
+			return a.insufficientFundsError(ctx, endpoint, op, denom, balance, required[denom], fmt.Sprintf("%s needs %s%s", purpose, required[denom], denom))
 		}
 	}
 	return nil
@@ -83,7 +83,7 @@ func (a *Adapter) requireFunds(ctx context.Context, endpoint chain.Endpoint, op 
 
 // requireMinHeight returns an error if a node's state is older than minHeight. Such a state may not show an included
 // transaction yet, and the transaction would then be sent twice.
-func refuseOlder(endpoint chain.Endpoint, height, minHeight int64) error {
+func requireMinHeight(endpoint chain.Endpoint, height, minHeight int64) error {
 	if height < minHeight {
 		return fault.New(fault.Transient, "the state of %s is from height %d, below height %d", endpoint, height, minHeight)
 	}
@@ -92,13 +92,13 @@ func refuseOlder(endpoint chain.Endpoint, height, minHeight int64) error {
 
 // simulateCosts simulates a planned transaction on a node, and returns its fee. The account must afford the
 // transaction's transfers, that fee, and the fee for laterGas, which is the gas of later transactions.
-func (a *Adapter) simulateCosts(ctx context.Context, op operator, txPlan plan, laterGas uint64, purpose string) (fee coins, _ error) {
-	tx, err := a.draft(ctx, op, txPlan, chain.Origin{})
+func (a *Adapter) simulateCosts(ctx context.Context, op operator, txPlan plannedTx, laterGas uint64, purpose string) (fee coins, _ error) {
+	tx, err := a.buildUnsignedTx(ctx, op, txPlan, chain.Origin{})
 	if err != nil {
 		return nil, err
 	}
 	required := txPlan.transfers.plus(tx.feeDenom, feeFor(tx.gas+laterGas, tx.gasPrice()))
-	return fee.plus(tx.feeDenom, tx.fee), a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+	return fee.plus(tx.feeDenom, tx.fee), a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
 		return a.requireFunds(ctx, endpoint, op, required, purpose)
 	})
 }

@@ -18,7 +18,7 @@ import (
 // a user.
 
 // PropertyComparison compares one configured property of a chain with the value that a node reports.
-type Fact struct {
+type PropertyComparison struct {
 	Name string
 	// Configured is empty if the options leave the value to the chain. Reported is empty if the node
 	// does not report the value.
@@ -28,27 +28,27 @@ type Fact struct {
 }
 
 // ExpectedProperties holds the expected properties of a chain that are not adapter options. Empty fields are not compared.
-type Described struct {
+type ExpectedProperties struct {
 	// BinaryName is the name of the chain's binary.
-	Program string
+	BinaryName string
 	// KeyTypes are the types that operators' keys may have.
-	Keys []string
+	KeyTypes []string
 	// BlockInterval is the time between blocks. Each network may choose its own interval, so it is shown but never
 	// counts as a mismatch.
-	Pause time.Duration
+	BlockInterval time.Duration
 }
 
 // Compare returns each option next to the value that one node reports. Unlike Check, it also lists
 // the options that match.
-func (a *Adapter) Compare(ctx context.Context, expected Described) (comparisons []Fact, err error) {
-	err = a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+func (a *Adapter) Compare(ctx context.Context, expected ExpectedProperties) (comparisons []PropertyComparison, err error) {
+	err = a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
 		comparisons, err = a.compare(ctx, endpoint, expected)
 		return err
 	})
 	return comparisons, err
 }
 
-func (a *Adapter) compare(ctx context.Context, endpoint chain.Endpoint, expected Described) (comparisons []Fact, err error) {
+func (a *Adapter) compare(ctx context.Context, endpoint chain.Endpoint, expected ExpectedProperties) (comparisons []PropertyComparison, err error) {
 	staking, err := a.readStaking(ctx, endpoint)
 	if err != nil {
 		return nil, err
@@ -59,32 +59,32 @@ func (a *Adapter) compare(ctx context.Context, endpoint chain.Endpoint, expected
 	}
 	addComparison := func(name, configured, reported string) {
 		differs := configured != "" && reported != "" && configured != reported
-		comparisons = append(comparisons, Fact{Name: name, Configured: configured, Reported: reported, Differs: differs})
+		comparisons = append(comparisons, PropertyComparison{Name: name, Configured: configured, Reported: reported, Differs: differs})
 	}
-	addComparison("bech32Prefix", a.prefix, prefixes.account)
-	addComparison("validatorPrefix", a.valPrefix, prefixes.operator)
-	addComparison("consensusPrefix", a.consPrefix, prefixes.consensus)
+	addComparison("bech32Prefix", a.accountPrefix, prefixes.account)
+	addComparison("validatorPrefix", a.validatorPrefix, prefixes.operator)
+	addComparison("consensusPrefix", a.consensusPrefix, prefixes.consensus)
 	addComparison("denom", a.denom, staking.denom)
 	reduction := ""
-	if actual := a.reduction(staking.records, staking.set); actual != nil {
+	if actual := a.detectPowerReduction(staking.records, staking.set); actual != nil {
 		reduction = actual.String()
 	}
 	addComparison("powerReduction", a.powerReduction.String(), reduction)
-	comparisons = append(comparisons, Fact{
+	comparisons = append(comparisons, PropertyComparison{
 		Name: "commissionRate", Configured: formatDec(a.commission.rate), Reported: "at least " + formatDec(staking.minCommission),
 		Differs: a.commission.rate.Cmp(staking.minCommission) < 0,
 	})
 
-	keyType, err := a.usedKey(ctx, endpoint, staking.records, prefixes)
+	keyType, err := a.detectKeyType(ctx, endpoint, staking.records, prefixes)
 	if err != nil {
 		return nil, err
 	}
-	if expected.Keys == nil && a.keyIsSet {
-		expected.Keys = []string{keyNames[a.ethereum]}
+	if expected.KeyTypes == nil && a.keyTypeConfigured {
+		expected.KeyTypes = []string{operatorKeyOptionValues[a.usesEthereumKeys]}
 	}
-	comparisons = append(comparisons, Fact{
-		Name: "operatorKey", Configured: strings.Join(expected.Keys, " or "), Reported: keyType,
-		Differs: expected.Keys != nil && keyType != "" && !slices.Contains(expected.Keys, keyType),
+	comparisons = append(comparisons, PropertyComparison{
+		Name: "operatorKey", Configured: strings.Join(expected.KeyTypes, " or "), Reported: keyType,
+		Differs: expected.KeyTypes != nil && keyType != "" && !slices.Contains(expected.KeyTypes, keyType),
 	})
 	price, err := a.comparePrice(ctx, endpoint)
 	if err != nil {
@@ -96,7 +96,7 @@ func (a *Adapter) compare(ctx context.Context, endpoint chain.Endpoint, expected
 
 // detectKeyType returns the key type with which the chain's operators sign, as a value of the option operatorKey.
 // It samples the first few validators, and returns "" if none of their accounts has a known key type.
-func (a *Adapter) usedKey(ctx context.Context, endpoint chain.Endpoint, records []validator, prefixes addressPrefixes) (string, error) {
+func (a *Adapter) detectKeyType(ctx context.Context, endpoint chain.Endpoint, records []validator, prefixes addressPrefixes) (string, error) {
 	const sampleSize = 5
 	for _, record := range records[:min(len(records), sampleSize)] {
 		_, raw, err := bech32.DecodeToBase256(record.operator)
@@ -109,9 +109,9 @@ func (a *Adapter) usedKey(ctx context.Context, endpoint chain.Endpoint, records 
 		}
 		acc, err := a.queryAccount(ctx, endpoint, address)
 		switch {
-		case isEthereumKey(acc.key), acc.key == urlSecp256k1:
-			return keyNames[isEthereumKey(acc.key)], nil
-		case err != nil && !fault.Is(err, fault.Chain):
+		case isEthereumKey(acc.keyTypeURL), acc.keyTypeURL == urlSecp256k1:
+			return operatorKeyOptionValues[isEthereumKey(acc.keyTypeURL)], nil
+		case err != nil && !fault.HasCode(err, fault.Chain):
 			return "", err
 		}
 	}
@@ -119,12 +119,12 @@ func (a *Adapter) usedKey(ctx context.Context, endpoint chain.Endpoint, records 
 }
 
 // comparePrice compares the option gasPrice with the chain's fee market, or else with the node's minimum-gas-prices.
-func (a *Adapter) comparePrice(ctx context.Context, endpoint chain.Endpoint) (Fact, error) {
-	comparison := Fact{Name: "gasPrice"}
+func (a *Adapter) comparePrice(ctx context.Context, endpoint chain.Endpoint) (PropertyComparison, error) {
+	comparison := PropertyComparison{Name: "gasPrice"}
 	if a.gasPrice != nil {
 		comparison.Configured = a.gasPrice.String()
 	}
-	feeMarket, err := a.queryFeeMarket(ctx, endpoint, markets)
+	feeMarket, err := a.queryFeeMarket(ctx, endpoint, dynamicFeeModules)
 	if err != nil {
 		return comparison, err
 	}
@@ -133,30 +133,30 @@ func (a *Adapter) comparePrice(ctx context.Context, endpoint chain.Endpoint) (Fa
 		comparison.Differs = a.gasPrice != nil && feeMarket.priceProblem(*a.gasPrice) != ""
 		return comparison, nil
 	}
-	comparison.Reported, _, err = queryAs(ctx, a, endpoint, pathNodeConfig, nil, atLatestHeight, stringAt(fieldConfigMinGasPrice))
-	if err != nil && !fault.Is(err, fault.Chain) {
+	comparison.Reported, _, err = queryAs(ctx, a, endpoint, pathNodeConfig, nil, atLatestHeight, nestedStringParser(fieldConfigMinGasPrice))
+	if err != nil && !fault.HasCode(err, fault.Chain) {
 		return comparison, err
 	}
 	if a.gasPrice != nil {
-		nodePrice := choosePrice(comparison.Reported, price{amount: new(big.Rat), denom: a.gasPrice.denom})
+		nodePrice := choosePrice(comparison.Reported, coinPrice{amount: new(big.Rat), denom: a.gasPrice.denom})
 		comparison.Differs = nodePrice.amount.Sign() > 0 && (nodePrice.denom != a.gasPrice.denom || a.gasPrice.amount.Cmp(nodePrice.amount) < 0)
 	}
 	return comparison, nil
 }
 
 // compareNode appends the block interval, the transaction index setting, and the node's binary and version.
-func (a *Adapter) compareNode(ctx context.Context, endpoint chain.Endpoint, expected Described, height int64, comparisons []Fact) ([]Fact, error) {
-	interval := Fact{Name: "time between blocks"}
-	if expected.Pause > 0 {
-		interval.Configured = expected.Pause.String()
+func (a *Adapter) compareNode(ctx context.Context, endpoint chain.Endpoint, expected ExpectedProperties, height int64, comparisons []PropertyComparison) ([]PropertyComparison, error) {
+	interval := PropertyComparison{Name: "time between blocks"}
+	if expected.BlockInterval > 0 {
+		interval.Configured = expected.BlockInterval.String()
 	}
 	const blocks = 10
 	if first := max(2, height-blocks); first < height-1 { // block 1 has the time of the genesis
-		from, err := a.Time(ctx, endpoint, first)
-		if err != nil && !fault.Is(err, fault.Chain) { // the node may have pruned that block
+		from, err := a.BlockTime(ctx, endpoint, first)
+		if err != nil && !fault.HasCode(err, fault.Chain) { // the node may have pruned that block
 			return nil, err
 		}
-		to, toErr := a.Time(ctx, endpoint, height-1)
+		to, toErr := a.BlockTime(ctx, endpoint, height-1)
 		if toErr != nil {
 			return nil, toErr
 		}
@@ -172,12 +172,12 @@ func (a *Adapter) compareNode(ctx context.Context, endpoint chain.Endpoint, expe
 	if err != nil {
 		return nil, err
 	}
-	otherBinary := expected.Program != "" && binary.name != "" && expected.Program != binary.name
+	otherBinary := expected.BinaryName != "" && binary.name != "" && expected.BinaryName != binary.name
 	return append(comparisons,
 		interval,
-		Fact{Name: "transaction index", Reported: index},
-		Fact{Name: "binary", Configured: expected.Program, Reported: binary.name, Differs: otherBinary},
-		Fact{Name: "version", Reported: binary.version},
+		PropertyComparison{Name: "transaction index", Reported: index},
+		PropertyComparison{Name: "binary", Configured: expected.BinaryName, Reported: binary.name, Differs: otherBinary},
+		PropertyComparison{Name: "version", Reported: binary.version},
 	), nil
 }
 
@@ -190,16 +190,16 @@ type binaryInfo struct{ name, version string }
 // server enabled, or if the binary was built without the SDK's version flags.
 func (a *Adapter) queryBinary(ctx context.Context, endpoint chain.Endpoint) (binaryInfo, error) {
 	info, _, err := queryAs(ctx, a, endpoint, pathNodeInfo, nil, atLatestHeight, func(raw []byte) (info binaryInfo, err error) {
-		info.name, err = stringAt(fieldNodeInfoApplication, fieldVersionAppName)(raw)
+		info.name, err = nestedStringParser(fieldNodeInfoApplication, fieldVersionAppName)(raw)
 		if err == nil {
-			info.version, err = stringAt(fieldNodeInfoApplication, fieldVersionVersion)(raw)
+			info.version, err = nestedStringParser(fieldNodeInfoApplication, fieldVersionVersion)(raw)
 		}
 		if info.name == "<appd>" { // the SDK's default
 			info.name = ""
 		}
 		return info, err
 	})
-	if fault.Is(err, fault.Chain) {
+	if fault.HasCode(err, fault.Chain) {
 		return binaryInfo{}, nil
 	}
 	return info, err
@@ -213,7 +213,7 @@ func formatDec(r *big.Rat) string {
 }
 
 // DescribeMismatches describes the facts that differ, in one line; empty if there are none.
-func Mismatches(comparisons []Fact) string {
+func DescribeMismatches(comparisons []PropertyComparison) string {
 	var parts []string
 	for _, comparison := range comparisons {
 		if comparison.Differs {

@@ -13,7 +13,7 @@ import (
 func TestConformance(t *testing.T) {
 	t.Parallel()
 	_, c := localnet.Conformance(t, localnet.Options{})
-	c.Name, c.Amount, c.Leaving = "cosmos", stakeAmount, chain.Unstaking
+	c.Name, c.StakeAmount, c.StatusAfterUnstake = "cosmos", stakeAmount, chain.Unstaking
 	c.New = func(chainID string, endpoints []chain.Endpoint) (chain.Adapter, error) {
 		return New(nil, chainID, endpoints)
 	}

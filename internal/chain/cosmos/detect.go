@@ -11,21 +11,21 @@ import (
 // pathVersion is served by the SDK's BaseApp, whatever its modules and servers.
 const pathVersion = "/app/version"
 
-const otherApplicationHint = "check that the endpoint is a node of a Cosmos SDK chain; for another CometBFT application, " +
-	"set spec.chain.adapter to cometbft, with only the chain option " + SetOption + ": " + fromConsensus
+const otherApplicationAdvice = "check that the endpoint is a node of a Cosmos SDK chain; for another CometBFT application, " +
+	"set spec.chain.adapter to cometbft, with only the chain option " + ValidatorSetOption + ": " + setFromConsensus
 
 // UsesSDK reports whether the chain's application is built with the Cosmos SDK. Other applications may accept an
 // unknown query, or reject it with any error. Only two responses therefore count as proof: an error in the SDK's
 // codespace, and valid staking parameters.
 func (a *Adapter) UsesSDK(ctx context.Context) (usesSDK bool, err error) {
-	err = a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
-		for _, path := range []string{pathParams, pathVersion} {
+	err = a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		for _, path := range []string{pathStakingParams, pathVersion} {
 			result, err := a.ABCIQuery(ctx, endpoint, path, nil, atLatestHeight)
 			if err != nil && !errors.Is(err, comet.ErrInternal) { // the SDK returns every failure as a code
 				return err
 			}
-			_, parseErr := parseParams(result.Value)
-			usesSDK = result.Codespace == spaceSDK || parseErr == nil
+			_, parseErr := parseStakingParams(result.Value)
+			usesSDK = result.Codespace == codespaceSDK || parseErr == nil
 			if usesSDK {
 				break
 			}

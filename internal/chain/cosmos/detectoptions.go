@@ -14,9 +14,9 @@ import (
 // DetectOptions detects the chain options from a running chain: the address prefixes, the denomination, the power
 // reduction and the type of the operators' keys. Except for bech32Prefix and denom, it omits default values.
 // ValidatorSetOption is the only configured option that affects the result.
-func (a *Adapter) Survey(ctx context.Context) (options map[string]string, err error) {
-	err = a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
-		staking, determinesSet, err := a.surveyStaking(ctx, endpoint)
+func (a *Adapter) DetectOptions(ctx context.Context) (options map[string]string, err error) {
+	err = a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		staking, determinesSet, err := a.detectStaking(ctx, endpoint)
 		if err != nil {
 			return err
 		}
@@ -30,7 +30,7 @@ func (a *Adapter) Survey(ctx context.Context) (options map[string]string, err er
 		}
 		// Before version 0.46 the SDK does not report the prefix of accounts.
 		prefixes.account = cmp.Or(prefixes.account, strings.TrimSuffix(prefixes.operator, "valoper"))
-		keyType, err := a.usedKey(ctx, endpoint, staking.records, prefixes)
+		keyType, err := a.detectKeyType(ctx, endpoint, staking.records, prefixes)
 		if err != nil {
 			return err
 		}
@@ -43,8 +43,8 @@ func (a *Adapter) Survey(ctx context.Context) (options map[string]string, err er
 		add("validatorPrefix", prefixes.operator, prefixes.account+"valoper")
 		add("consensusPrefix", prefixes.consensus, prefixes.account+"valcons")
 		add("operatorKey", keyType, secp256k1Key)
-		if reduction := a.reduction(staking.records, staking.set); reduction != nil {
-			add("powerReduction", reduction.String(), defaults["powerReduction"])
+		if reduction := a.detectPowerReduction(staking.records, staking.set); reduction != nil {
+			add("powerReduction", reduction.String(), optionDefaults["powerReduction"])
 		}
 		return nil
 	})
@@ -52,7 +52,7 @@ func (a *Adapter) Survey(ctx context.Context) (options map[string]string, err er
 }
 
 // ValidatorTerms are a validator's self-delegation and commission.
-type Terms struct {
+type ValidatorTerms struct {
 	// SelfDelegation is in the smallest unit of the staked denomination.
 	SelfDelegation *big.Int
 	// Commission holds the commission options that differ from their defaults.
@@ -60,12 +60,12 @@ type Terms struct {
 }
 
 // QueryValidatorTerms returns the terms of the validator with an operator address.
-func (a *Adapter) TermsOf(ctx context.Context, operator string) (terms Terms, err error) {
+func (a *Adapter) QueryValidatorTerms(ctx context.Context, operator string) (terms ValidatorTerms, err error) {
 	account, err := a.accountOf(operator)
 	if err != nil {
 		return terms, err
 	}
-	err = a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) (err error) {
+	err = a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) (err error) {
 		terms.Commission, _, err = queryAs(ctx, a, endpoint, pathValidator, validatorRequest(operator), atLatestHeight, parseCommissionOptions)
 		if err != nil {
 			return err
@@ -74,7 +74,7 @@ func (a *Adapter) TermsOf(ctx context.Context, operator string) (terms Terms, er
 		if err != nil {
 			terms.SelfDelegation = new(big.Int)
 		}
-		return unlessNotFound(err)
+		return ignoreNotFound(err)
 	})
 	return terms, err
 }
@@ -88,7 +88,7 @@ func parseCommissionOptions(raw []byte) (map[string]string, error) {
 		"commissionMaxRate":       fieldRatesMaxRate,
 		"commissionMaxChangeRate": fieldRatesMaxChangeRate,
 	} {
-		digits, err := stringAt(fieldQueryResult, fieldValidatorCommission, fieldCommissionRates, rateField)(raw)
+		digits, err := nestedStringParser(fieldQueryResult, fieldValidatorCommission, fieldCommissionRates, rateField)(raw)
 		if err != nil {
 			return nil, err
 		}
@@ -96,7 +96,7 @@ func parseCommissionOptions(raw []byte) (map[string]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		if rate := formatDec(new(big.Rat).SetFrac(scaled, decimalOne)); rate != defaults[name] {
+		if rate := formatDec(new(big.Rat).SetFrac(scaled, decimalOne)); rate != optionDefaults[name] {
 			options[name] = rate
 		}
 	}

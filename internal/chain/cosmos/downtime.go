@@ -11,7 +11,7 @@ import (
 // queries one node and needs none of the chain's options.
 func DowntimeAt(ctx context.Context, client *comet.Client, endpoint chain.Endpoint, address string) (chain.Downtime, error) {
 	adapter := &Adapter{Nodes: &comet.Nodes{Client: client}}
-	slashing, _, err := queryAs(ctx, adapter, endpoint, pathSlashing, nil, atLatestHeight, parseSlashingParams)
+	slashing, _, err := queryAs(ctx, adapter, endpoint, pathSlashingParams, nil, atLatestHeight, parseSlashingParams)
 	if err != nil {
 		return chain.Downtime{}, err
 	}
@@ -19,10 +19,10 @@ func DowntimeAt(ctx context.Context, client *comet.Client, endpoint chain.Endpoi
 	if err != nil {
 		return chain.Downtime{}, err
 	}
-	valcons, err := settings{consPrefix: prefixes.consensus}.valcons(address)
+	valcons, err := settings{consensusPrefix: prefixes.consensus}.valconsAddress(address)
 	if err != nil {
 		return chain.Downtime{}, err
 	}
-	missed, _, err := queryAs(ctx, adapter, endpoint, pathSigning, signingRequest(valcons), atLatestHeight, parseMissed)
-	return chain.Downtime{Missed: missed, Allowed: slashing.maxMissed(), Window: slashing.window}, unlessNotFound(err)
+	missed, _, err := queryAs(ctx, adapter, endpoint, pathSigningInfo, signingInfoRequest(valcons), atLatestHeight, parseMissed)
+	return chain.Downtime{Missed: missed, Allowed: slashing.maxMissed(), Window: slashing.window}, ignoreNotFound(err)
 }

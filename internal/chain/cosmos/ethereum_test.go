@@ -39,12 +39,12 @@ func TestEthereumAccountsAreThoseOfTheWallets(t *testing.T) {
 	} {
 		op := mustOperator(t, ethereumOptions("operatorIndex", fmt.Sprint(i)), hardhat)
 		require.Equal(t, want.evmos, op.account)
-		require.Equal(t, want.evmos+" ("+want.hex+")", op.wallet())
+		require.Equal(t, want.evmos+" ("+want.hex+")", op.walletAddress())
 		require.Equal(t, want.inj, mustOperator(t, ethereumOptions("operatorIndex", fmt.Sprint(i), "bech32Prefix", "inj"), hardhat).account)
 
 		v := mustValidator(t, hardhat)
 		v.Ordinal = i
-		op, err := mustSettings(t, ethereumOptions("operatorIndex", "{ordinal}")).operator(v)
+		op, err := mustSettings(t, ethereumOptions("operatorIndex", "{ordinal}")).deriveOperator(v)
 		require.NoError(t, err)
 		require.Equal(t, want.evmos, op.account, "one mnemonic for all")
 		require.Equal(t, want.evmos, mustOperator(t, ethereumOptions(), "0x"+hex.EncodeToString(op.key.Serialize())).account, "the same key in hex")
@@ -68,7 +68,7 @@ func TestAStakeIsSignedAsTheChainsEthereumKeysAre(t *testing.T) {
 			options := ethereumOptions("bech32Prefix", "cosmos") // as the fake's validators have it
 			op := mustOperator(t, options, hardhat)
 			f.balances[op.account] = 100000000
-			f.answers[pathImplemented] = listed("/cosmos.crypto.secp256k1.PubKey", name)
+			f.answers[pathListImplementations] = listed("/cosmos.crypto.secp256k1.PubKey", name)
 			r, err := adapterWith(t, options, f).Stake(t.Context(), request(t, hardhat))
 			require.NoError(t, err)
 			require.True(t, r.Sent)
@@ -84,10 +84,10 @@ func TestAStakeIsSignedAsTheChainsEthereumKeysAre(t *testing.T) {
 			url, key, err := unpackAny(part(raw, 2, 1, 1))
 			require.NoError(t, err)
 			require.Equal(t, name, url)
-			require.Equal(t, op.pub, part(key, 1))
+			require.Equal(t, op.publicKey, part(key, 1))
 			signature := part(raw, 3)
 			require.Len(t, signature, 65)
-			doc := message(nil).bytes(1, part(raw, 1)).bytes(2, part(raw, 2)).str(3, "fake-1").uint(4, 5)
+			doc := message(nil).addBytes(1, part(raw, 1)).addBytes(2, part(raw, 2)).addString(3, "fake-1").addUint(4, 5)
 			signer, _, err := ecdsa.RecoverCompact(append([]byte{signature[64] + 27}, signature[:64]...), keccak(doc))
 			require.NoError(t, err)
 			require.True(t, signer.IsEqual(op.key.PubKey()))
@@ -116,16 +116,16 @@ func TestWhichAccountGetsMoneyOnAChainWithEthereumAccounts(t *testing.T) {
 		"money was lost before":                    {ethereumOptions(), func(f *fakeNode) { f.balances[wrong] = 60000000 }, fault.Chain, []string{"account " + right}},
 		"it was lost, and nobody says which it is": {map[string]string{"coinType": "118"}, func(f *fakeNode) { f.balances[wrong] = 60000000 }, fault.Config, []string{"the chain option operatorKey is required"}},
 		"the chain has no such keys": {ethereumOptions(), func(f *fakeNode) {
-			f.answers[pathImplemented] = listed("/cosmos.crypto.secp256k1.PubKey")
+			f.answers[pathListImplementations] = listed("/cosmos.crypto.secp256k1.PubKey")
 			f.balances[right] = 60000000
 		}, fault.Config, []string{"operatorKey must be secp256k1, not ethsecp256k1"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newcomer(t)
-			f.strange, f.set = true, []chain.Member{{PubKey: make([]byte, 32), Power: 1}}
-			f.others = []validator{{operator: mustOperator(t, ethereumOptions(), words12).valoper, pubKey: make([]byte, 32), status: bondBonded, tokens: big.NewInt(1000000), minSelf: big.NewInt(1)}}
-			f.answers[pathImplemented] = listed("/cosmos.crypto.secp256k1.PubKey", ethermintKey)
+			f.strange, f.set = true, []chain.SetMember{{PubKey: make([]byte, 32), Power: 1}}
+			f.others = []validator{{operator: mustOperator(t, ethereumOptions(), words12).valoper, pubKey: make([]byte, 32), status: bondBonded, tokens: big.NewInt(1000000), minSelfDelegation: big.NewInt(1)}}
+			f.answers[pathListImplementations] = listed("/cosmos.crypto.secp256k1.PubKey", ethermintKey)
 			c.change(f)
 			options := map[string]string{"bech32Prefix": "evmos", "gasPrice": "0stake"}
 			for k, v := range c.options {
@@ -158,7 +158,7 @@ func TestAnAccountThatHasSignedTellsTheTypeOfItsKey(t *testing.T) {
 	f := newFake(t)
 	f.key = ethermintKey
 	_, err := unstake(t, adapterFor(t, f))
-	require.True(t, fault.Is(err, fault.Config), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 	require.ErrorContains(t, err, "operatorKey must be ethsecp256k1, not secp256k1")
 	require.Empty(t, f.sent())
 }
@@ -169,7 +169,7 @@ func TestOperatorOptions(t *testing.T) {
 	require.EqualValues(t, 118, mustSettings(t, ethereumOptions("coinType", "118")).coinType)
 	require.EqualValues(t, 118, mustSettings(t, map[string]string{"operatorKey": "secp256k1"}).coinType)
 	_, err := parseSettings(map[string]string{"operatorKey": "ed25519", "operatorIndex": "{pod}"})
-	require.True(t, fault.Is(err, fault.Config), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 	for _, part := range []string{`operatorKey "ed25519" is not secp256k1, or ethsecp256k1`, `operatorIndex "{pod}" is not`} {
 		require.ErrorContains(t, err, part)
 	}

@@ -55,7 +55,7 @@ type fakeNode struct {
 
 	others []validator // more records of x/staking
 	// set is the consensus set; nil: who is bonded.
-	set []chain.Member
+	set []chain.SetMember
 	// answers to queries by their path, instead of the fake's own.
 	answers  map[string]message
 	refusals map[string]outcome // of queries, by their path
@@ -97,7 +97,7 @@ func newFake(t *testing.T) *fakeNode {
 	f := &fakeNode{t: t, chainID: "fake-1", height: 10, sequence: 7, included: map[string]comet.TxResult{}, selfDelegation: 50000000, denom: "stake",
 		requests: map[string][]byte{}, answers: map[string]message{}, balances: map[string]int64{}, raw: map[string][]byte{}, blocks: map[int64][]string{}}
 	op := mustOperator(t, nil, words12)
-	f.record = &validator{operator: op.valoper, pubKey: op.consensus, status: bondUnbonded, tokens: big.NewInt(50000000), minSelf: big.NewInt(1)}
+	f.record = &validator{operator: op.valoper, pubKey: op.consensusKey, status: bondUnbonded, tokens: big.NewInt(50000000), minSelfDelegation: big.NewInt(1)}
 	f.others = []validator{somebody(t, 1, 100), somebody(t, 2, 100)}
 	server := httptest.NewServer(http.HandlerFunc(f.serve))
 	t.Cleanup(server.Close)
@@ -111,7 +111,7 @@ func somebody(t *testing.T, seed byte, power int64) validator {
 	key := bytes.Repeat([]byte{seed}, 32)
 	address, err := bech32.EncodeFromBase256("cosmosvaloper", key[:20])
 	require.NoError(t, err)
-	return validator{operator: address, pubKey: key, status: bondBonded, tokens: big.NewInt(power * 1000000), minSelf: big.NewInt(1), moniker: fmt.Sprint("somebody ", seed)}
+	return validator{operator: address, pubKey: key, status: bondBonded, tokens: big.NewInt(power * 1000000), minSelfDelegation: big.NewInt(1), moniker: fmt.Sprint("somebody ", seed)}
 }
 
 // adapter is one that asks the fakes in their order, quickly.
@@ -138,7 +138,7 @@ func (a *Adapter) askOnly(t *testing.T, endpoints ...chain.Endpoint) {
 	t.Helper()
 	nodes, err := comet.NewNodes("fake-1", endpoints, time.Minute, comet.WithTimeout(2*time.Second))
 	require.NoError(t, err)
-	nodes.Poll, nodes.OnDemand = time.Millisecond, a.onDemand
+	nodes.PollInterval, nodes.BlocksOnDemand = time.Millisecond, a.blocksOnDemand
 	a.Nodes = nodes
 }
 
@@ -217,7 +217,7 @@ func (f *fakeNode) serve(w http.ResponseWriter, r *http.Request) {
 		}
 		found := []any{}
 		for _, tx := range f.history {
-			found = append(found, map[string]any{"hash": comet.Hash(tx.Raw), "height": fmt.Sprint(tx.Height), "tx_result": txResult(tx.TxResult), "tx": tx.Raw})
+			found = append(found, map[string]any{"hash": comet.TxHash(tx.Raw), "height": fmt.Sprint(tx.Height), "tx_result": txResult(tx.TxResult), "tx": tx.Raw})
 		}
 		answer(map[string]any{"txs": found, "total_count": fmt.Sprint(len(found))})
 	case "status":
@@ -274,7 +274,7 @@ func (f *fakeNode) members(height int64) map[string]any {
 	if set == nil {
 		for _, v := range append([]validator{*f.record}, f.others...) {
 			if v.status == bondBonded && !v.jailed {
-				set = append(set, chain.Member{PubKey: v.pubKey, Power: new(big.Int).Quo(v.tokens, big.NewInt(1000000)).Int64()})
+				set = append(set, chain.SetMember{PubKey: v.pubKey, Power: new(big.Int).Quo(v.tokens, big.NewInt(1000000)).Int64()})
 			}
 		}
 	}
@@ -295,7 +295,7 @@ func (f *fakeNode) block() {
 		if o.drop {
 			continue
 		}
-		if o.code != codeSequence {
+		if o.code != codeWrongSequence {
 			f.sequence++
 		}
 		if o.code == 0 {
@@ -308,7 +308,7 @@ func (f *fakeNode) block() {
 }
 
 func (f *fakeNode) broadcast(w http.ResponseWriter, tx []byte, answer func(any)) {
-	hash := comet.Hash(tx)
+	hash := comet.TxHash(tx)
 	f.received = append(f.received, hash)
 	f.raw[hash] = tx
 	r := reply{keep: true}
@@ -349,62 +349,62 @@ func (f *fakeNode) query(path string, request []byte, height int64) map[string]a
 		return ok(m)
 	}
 	op := mustOperator(f.t, nil, words12)
-	one := func(m message) message { return message(nil).embed(1, m) }
+	one := func(m message) message { return message(nil).addMessage(1, m) }
 	record := func(v validator) message {
-		m := message(nil).str(1, v.operator).embed(2, packAny(urlEd25519, message(nil).bytes(1, v.pubKey)))
+		m := message(nil).addString(1, v.operator).addMessage(2, packAny(urlEd25519, message(nil).addBytes(1, v.pubKey)))
 		if v.jailed {
-			m = m.uint(3, 1)
+			m = m.addUint(3, 1)
 		}
-		return m.uint(4, v.status).str(5, v.tokens.String()).embed(7, message(nil).str(1, v.moniker)).uint(8, uint64(v.unbondingHeight)).str(11, v.minSelf.String())
+		return m.addUint(4, v.status).addString(5, v.tokens.String()).addMessage(7, message(nil).addString(1, v.moniker)).addUint(8, uint64(v.unbondingHeight)).addString(11, v.minSelfDelegation.String())
 	}
 	switch path {
-	case pathParams:
-		return ok(one(message(nil).embed(1, message(nil).uint(1, 20)).uint(2, 20).uint(3, 7).str(5, f.denom).str(6, "0")))
+	case pathStakingParams:
+		return ok(one(message(nil).addMessage(1, message(nil).addUint(1, 20)).addUint(2, 20).addUint(3, 7).addString(5, f.denom).addString(6, "0")))
 	case pathValidator:
 		if asked, err := bytesField(request, 1); err != nil || f.record.operator != string(asked) {
-			return no(spaceSDK, codeKeyNotFound, "rpc error: code = NotFound desc = validator not found")
+			return no(codespaceSDK, codeKeyNotFound, "rpc error: code = NotFound desc = validator not found")
 		}
 		return ok(one(record(*f.record)))
 	case pathValidators:
 		var all message
 		for _, v := range append([]validator{*f.record}, f.others...) {
 			if v.operator != "" {
-				all = all.embed(1, record(v))
+				all = all.addMessage(1, record(v))
 			}
 		}
 		return ok(all)
 	case pathDelegation:
 		if f.pruned > 0 {
 			f.pruned--
-			return no(spaceSDK, codeNotFound, "failed to load state at height 9; version does not exist (latest height: 20)")
+			return no(codespaceSDK, codeNotFound, "failed to load state at height 9; version does not exist (latest height: 20)")
 		}
 		if f.selfDelegation == 0 {
-			return no(spaceSDK, codeKeyNotFound, "not found")
+			return no(codespaceSDK, codeKeyNotFound, "not found")
 		}
-		return ok(one(message(nil).embed(1, message(nil).str(1, op.account)).embed(2, coin("stake", big.NewInt(f.selfDelegation)))))
+		return ok(one(message(nil).addMessage(1, message(nil).addString(1, op.account)).addMessage(2, coin("stake", big.NewInt(f.selfDelegation)))))
 	case pathUnbonding:
 		if f.unbonding == 0 {
-			return no(spaceSDK, codeKeyNotFound, "not found")
+			return no(codespaceSDK, codeKeyNotFound, "not found")
 		}
 		var u message
 		for range f.unbonding {
-			u = u.embed(3, message(nil).uint(1, 5).embed(2, message(nil).uint(1, 1700000100)).str(4, "1"))
+			u = u.addMessage(3, message(nil).addUint(1, 5).addMessage(2, message(nil).addUint(1, 1700000100)).addString(4, "1"))
 		}
 		return ok(one(u))
-	case pathSigning:
-		return no(spaceSDK, codeKeyNotFound, "not found")
+	case pathSigningInfo:
+		return no(codespaceSDK, codeKeyNotFound, "not found")
 	case pathBalance:
 		address, _ := bytesField(request, 1)
 		return ok(one(coin(f.denom, big.NewInt(f.balances[string(address)]))))
 	case pathAccountInfo, pathAccount:
-		base := message(nil).str(1, op.account)
+		base := message(nil).addString(1, op.account)
 		if f.key != "" {
-			base = base.embed(2, packAny(f.key, nil))
+			base = base.addMessage(2, packAny(f.key, nil))
 		}
-		base = base.uint(3, 5).uint(4, f.sequence)
+		base = base.addUint(3, 5).addUint(4, f.sequence)
 		switch {
 		case f.strange:
-			return no(spaceSDK, codeKeyNotFound, "rpc error: code = NotFound desc = account not found: key not found")
+			return no(codespaceSDK, codeKeyNotFound, "rpc error: code = NotFound desc = account not found: key not found")
 		case path == pathAccount:
 			return ok(one(packAny("/cosmos.auth.v1beta1.BaseAccount", base)))
 		case !f.old:
@@ -420,5 +420,5 @@ func (f *fakeNode) query(path string, request []byte, height int64) map[string]a
 		}
 		return ok(message(`{"gas_info":{"gas_wanted":"0","gas_used":"100000"}}`))
 	}
-	return no(spaceSDK, codeUnknownRequest, "unknown query path: unknown request")
+	return no(codespaceSDK, codeUnknownRequest, "unknown query path: unknown request")
 }

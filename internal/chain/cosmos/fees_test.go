@@ -17,11 +17,11 @@ func TestTheGasPriceOfCelestia(t *testing.T) {
 		"a higher network minimum": {"8000000000000000", "", "0.01utia"},
 	} {
 		f := newFake(t)
-		f.answers["/celestia.minfee.v1.Query/NetworkMinGasPrice"] = message(nil).str(1, c.network)
-		f.answers[pathNodeConfig] = message(nil).str(1, c.node)
+		f.answers["/celestia.minfee.v1.Query/NetworkMinGasPrice"] = message(nil).addString(1, c.network)
+		f.answers[pathNodeConfig] = message(nil).addString(1, c.node)
 		a := adapterWith(t, map[string]string{"denom": "utia"}, f)
-		var got price
-		require.NoError(t, a.Use(t.Context(), func(ctx context.Context, e chain.Endpoint) (err error) {
+		var got coinPrice
+		require.NoError(t, a.TryEndpoints(t.Context(), func(ctx context.Context, e chain.Endpoint) (err error) {
 			got, err = a.currentGasPrice(ctx, e)
 			return err
 		}))

@@ -24,7 +24,7 @@ const (
 )
 
 // FundRequest is a payment to the operators of new validators, in one transaction.
-type Funding struct {
+type FundRequest struct {
 	// From has the operator key of the account that pays, and needs no consensus key. Without a key, QuoteFunding
 	// checks only the recipients.
 	From keys.Validator
@@ -39,7 +39,7 @@ type Funding struct {
 }
 
 // FundingQuote is what a FundRequest would pay.
-type Quote struct {
+type FundingQuote struct {
 	// Unfunded lists the recipients that get Amount, by their validators' StatefulSet ordinals.
 	Unfunded []int
 	Amount   string
@@ -48,16 +48,16 @@ type Quote struct {
 }
 
 // QuoteFunding returns what Fund would pay, or the error with which Fund would fail. It sends nothing.
-func (a *Adapter) Quote(ctx context.Context, request Funding) (quote Quote, err error) {
-	err = a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+func (a *Adapter) QuoteFunding(ctx context.Context, request FundRequest) (quote FundingQuote, err error) {
+	err = a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
 		amount, err := a.fundingAmount(ctx, endpoint, request)
 		if err != nil {
 			return err
 		}
-		recipients, err := a.unfunded(ctx, endpoint, request, atLatestHeight)
-		quote = Quote{Amount: amount.String()}
+		recipients, err := a.unfundedRecipients(ctx, endpoint, request, atLatestHeight)
+		quote = FundingQuote{Amount: amount.String()}
 		for _, op := range recipients {
-			quote.Unfunded = append(quote.Unfunded, op.from.Ordinal)
+			quote.Unfunded = append(quote.Unfunded, op.sourceKeys.Ordinal)
 			err = cmp.Or(err, a.checkWalletAddress(ctx, endpoint, op.account))
 		}
 		return err
@@ -65,12 +65,12 @@ func (a *Adapter) Quote(ctx context.Context, request Funding) (quote Quote, err 
 	if err != nil || len(quote.Unfunded) == 0 || len(request.From.Operator) == 0 {
 		return quote, err
 	}
-	funder, err := a.signer(request.From)
+	funder, err := a.deriveSigner(request.From)
 	if err != nil {
 		return quote, err
 	}
-	request.Amount, quote.Funder = quote.Amount, funder.wallet()
-	_, err = a.transact(ctx, funder, a.fundPlanner(funder, request), func(ctx context.Context, txPlan plan, _ bool) (chain.Receipt, error) {
+	request.Amount, quote.Funder = quote.Amount, funder.walletAddress()
+	_, err = a.transact(ctx, funder, a.fundPlanner(funder, request), func(ctx context.Context, txPlan plannedTx, _ bool) (chain.Receipt, error) {
 		fee, err := a.simulateCosts(ctx, funder, txPlan, 0, "the payment with its fee")
 		quote.Fee = fee.String()
 		return chain.Receipt{}, err
@@ -79,34 +79,34 @@ func (a *Adapter) Quote(ctx context.Context, request Funding) (quote Quote, err 
 }
 
 // Fund pays the recipients that are unfunded. It sends nothing if there are none.
-func (a *Adapter) Fund(ctx context.Context, request Funding) (chain.Receipt, error) {
-	funder, err := a.signer(request.From)
+func (a *Adapter) Fund(ctx context.Context, request FundRequest) (chain.Receipt, error) {
+	funder, err := a.deriveSigner(request.From)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
 	return a.transact(ctx, funder, a.fundPlanner(funder, request), a.sender(funder, request.Origin))
 }
 
-func (a *Adapter) fundPlanner(funder operator, request Funding) planner {
-	return func(ctx context.Context, endpoint chain.Endpoint) (plan, error) {
+func (a *Adapter) fundPlanner(funder operator, request FundRequest) txPlanner {
+	return func(ctx context.Context, endpoint chain.Endpoint) (plannedTx, error) {
 		amount, err := a.fundingAmount(ctx, endpoint, request)
 		if err != nil {
-			return plan{}, err
+			return plannedTx{}, err
 		}
 		acc, err := a.queryAccount(ctx, endpoint, funder.account)
 		if err == nil {
-			err = refuseOlder(endpoint, acc.height, request.MinHeight)
+			err = requireMinHeight(endpoint, acc.height, request.MinHeight)
 		}
-		if unlessNotFound(err) != nil { // requireFunds explains an account that does not exist
-			return plan{}, err
+		if ignoreNotFound(err) != nil { // requireFunds explains an account that does not exist
+			return plannedTx{}, err
 		}
-		recipients, err := a.unfunded(ctx, endpoint, request, acc.height)
+		recipients, err := a.unfundedRecipients(ctx, endpoint, request, acc.height)
 		if err != nil || len(recipients) == 0 {
-			return nothingToDo("the operators are already funded"), err
+			return noTxNeeded("the operators are already funded"), err
 		}
-		txPlan := plan{action: "MsgSend", sequence: &acc.sequence}
+		txPlan := plannedTx{messageNames: "MsgSend", sequence: &acc.sequence}
 		for _, to := range recipients {
-			send := message(nil).str(fieldSendFrom, funder.account).str(fieldSendTo, to.account).coins(fieldSendAmount, amount)
+			send := message(nil).addString(fieldSendFrom, funder.account).addString(fieldSendTo, to.account).addCoins(fieldSendAmount, amount)
 			txPlan.msgs = append(txPlan.msgs, packAny(urlSend, send))
 			for denom, part := range amount {
 				txPlan.transfers = txPlan.transfers.plus(denom, part)
@@ -117,17 +117,17 @@ func (a *Adapter) fundPlanner(funder operator, request Funding) planner {
 }
 
 // unfundedRecipients returns the recipients that cannot afford their stake at a height.
-func (a *Adapter) unfunded(ctx context.Context, endpoint chain.Endpoint, request Funding, height int64) (recipients []operator, _ error) {
-	stake, err := a.amount(request.Stake)
+func (a *Adapter) unfundedRecipients(ctx context.Context, endpoint chain.Endpoint, request FundRequest, height int64) (recipients []operator, _ error) {
+	stake, err := a.parseStakeAmount(request.Stake)
 	if err != nil {
 		return nil, err
 	}
 	for _, validatorKeys := range request.To {
-		op, err := a.operator(validatorKeys)
+		op, err := a.operatorFor(validatorKeys)
 		if err != nil {
 			return nil, err
 		}
-		balance, err := a.balance(ctx, endpoint, op.account, a.denom, height)
+		balance, err := a.queryBalance(ctx, endpoint, op.account, a.denom, height)
 		if err != nil {
 			return nil, err
 		}
@@ -140,15 +140,15 @@ func (a *Adapter) unfunded(ctx context.Context, endpoint chain.Endpoint, request
 
 // fundingAmount returns what each recipient gets. The amount always covers the stake, so a recipient that was paid
 // once is not paid again.
-func (a *Adapter) fundingAmount(ctx context.Context, endpoint chain.Endpoint, request Funding) (coins, error) {
-	params, _, err := queryAs(ctx, a, endpoint, pathParams, nil, atLatestHeight, parseParams)
+func (a *Adapter) fundingAmount(ctx context.Context, endpoint chain.Endpoint, request FundRequest) (coins, error) {
+	params, _, err := queryAs(ctx, a, endpoint, pathStakingParams, nil, atLatestHeight, parseStakingParams)
 	if err == nil {
 		err = a.checkBondDenom(params)
 	}
 	if err != nil {
 		return nil, err
 	}
-	stake, err := a.amount(request.Stake)
+	stake, err := a.parseStakeAmount(request.Stake)
 	if err != nil {
 		return nil, err
 	}
@@ -161,7 +161,7 @@ func (a *Adapter) fundingAmount(ctx context.Context, endpoint chain.Endpoint, re
 		return coins{a.denom: stake}.plus(a.denom, reserve).plus(gasPrice.denom, feeFor(reserveGas, gasPrice)), nil
 	}
 	amount, err := a.parseCoins(request.Amount)
-	if err != nil || amount.of(a.denom).Cmp(stake) >= 0 {
+	if err != nil || amount.amountOf(a.denom).Cmp(stake) >= 0 {
 		return amount, err
 	}
 	cause := fmt.Sprintf("spec.stake.amount is %s%s", stake, a.denom)
@@ -169,5 +169,5 @@ func (a *Adapter) fundingAmount(ctx context.Context, endpoint chain.Endpoint, re
 		cause = fmt.Sprintf("the bond denomination of chain %s is %s", a.ChainID(), a.denom)
 	}
 	return nil, fault.New(fault.Config, "amount %s does not cover the stake", request.Amount).Because("%s", cause).
-		Hint("omit --amount, or specify at least %s%s and the fees", stake, a.denom)
+		WithAdvice("omit --amount, or specify at least %s%s and the fees", stake, a.denom)
 }

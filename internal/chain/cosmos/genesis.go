@@ -33,18 +33,18 @@ type GenesisStake struct {
 // match the chain's own encoding: fields in numerical order, and only empty fields omitted.
 func (a *Adapter) GenesisTx(validatorKeys keys.Validator, stake GenesisStake) (json.RawMessage, error) {
 	keyType := urlSecp256k1
-	if a.ethereum {
+	if a.usesEthereumKeys {
 		keyType = stake.KeyType
 	}
 	if keyType == "" {
 		return nil, fault.New(fault.Config, "cannot generate a genesis for operators with Ethereum keys").
-			Hint("set the chain option operatorKey to secp256k1 if the chain also accepts that key type")
+			WithAdvice("set the chain option operatorKey to secp256k1 if the chain also accepts that key type")
 	}
-	op, err := a.operator(validatorKeys)
+	op, err := a.operatorFor(validatorKeys)
 	if err != nil {
 		return nil, err
 	}
-	amount, err := a.amount(stake.Amount)
+	amount, err := a.parseStakeAmount(stake.Amount)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func (a *Adapter) GenesisTx(validatorKeys keys.Validator, stake GenesisStake) (j
 	if minimum, ok := parseDec(stake.MinCommission); ok {
 		genesisSettings.commission = genesisSettings.commission.atLeast(minimum)
 	}
-	tx := unsigned{chainID: a.ChainID(), msgs: []message{genesisSettings.msgCreateValidator(op, stake.Moniker, amount)}, gas: genesisGas, keyType: keyType}
+	tx := unsignedTx{chainID: a.ChainID(), msgs: []message{genesisSettings.msgCreateValidator(op, stake.Moniker, amount)}, gas: genesisGas, keyType: keyType}
 	fee := []map[string]string{}
 	if stake.Fee != "" {
 		parsedFee, err := parsePrice(stake.Fee) // a fee has the syntax of a price, but must be an integer
@@ -75,16 +75,16 @@ func (a *Adapter) GenesisTx(validatorKeys keys.Validator, stake GenesisStake) (j
 					"max_rate":        genesisSettings.commission.maxRate.FloatString(18),
 					"max_change_rate": genesisSettings.commission.maxChange.FloatString(18),
 				},
-				"min_self_delegation": genesisSettings.minSelf.String(),
+				"min_self_delegation": genesisSettings.minSelfDelegation.String(),
 				"delegator_address":   op.account,
 				"validator_address":   op.valoper,
-				"pubkey":              keyJSON(urlEd25519, op.consensus),
+				"pubkey":              keyJSON(urlEd25519, op.consensusKey),
 				"value":               map[string]string{"denom": genesisSettings.denom, "amount": amount.String()},
 			}},
 		},
 		"auth_info": map[string]any{
 			"signer_infos": []any{map[string]any{
-				"public_key": keyJSON(keyType, op.pub),
+				"public_key": keyJSON(keyType, op.publicKey),
 				"mode_info":  map[string]any{"single": map[string]string{"mode": "SIGN_MODE_DIRECT"}},
 				"sequence":   "0",
 			}},
@@ -113,4 +113,4 @@ func (c commission) atLeast(minimum *big.Rat) commission {
 func (a *Adapter) Denom() string { return a.denom }
 
 // AccountPrefix is the Bech32 prefix of account addresses.
-func (a *Adapter) AccountPrefix() string { return a.prefix }
+func (a *Adapter) AccountPrefix() string { return a.accountPrefix }

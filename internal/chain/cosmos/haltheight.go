@@ -11,23 +11,23 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-var _ chain.Halter = (*Adapter)(nil)
+var _ chain.HaltHeightReporter = (*Adapter)(nil)
 
 var variablePattern = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,127}$`)
 
 // isValidVariableName reports whether a name may be a chain binary's environment variable.
-func validVariable(name string) bool {
+func isValidVariableName(name string) bool {
 	return variablePattern.MatchString(name) && !strings.HasPrefix(name, "ROLLCALL_")
 }
 
-// HaltHeight implements chain.Halter. It uses the SDK's node service, which needs the gRPC or REST server.
+// HaltHeight implements chain.HaltHeightReporter. It uses the SDK's node service, which needs the gRPC or REST server.
 func (a *Adapter) HaltHeight(ctx context.Context, endpoint chain.Endpoint) (int64, error) {
 	config, _, err := queryAs(ctx, a, endpoint, pathNodeConfig, nil, atLatestHeight, parseNodeConfig)
 	switch {
 	case isUnknownPath(err):
-		return 0, fault.New(fault.Chain, "%w, which requires grpc.enable or api.enable in app.toml", chain.ErrHaltUnreported)
-	case err == nil && !config.complete:
-		return 0, fault.New(fault.Chain, "%w, because its Cosmos SDK is too old", chain.ErrHaltUnreported)
+		return 0, fault.New(fault.Chain, "%w, which requires grpc.enable or api.enable in app.toml", chain.ErrHaltHeightUnreported)
+	case err == nil && !config.reportsHaltHeight:
+		return 0, fault.New(fault.Chain, "%w, because its Cosmos SDK is too old", chain.ErrHaltHeightUnreported)
 	}
 	return config.haltHeight, err
 }
@@ -38,25 +38,25 @@ type nodeConfig struct {
 	// reportsHaltHeight is false if the SDK is so old that it reports only the gas price. The halt height's own field
 	// cannot show this, because a value of 0 is omitted from the response. The pruning settings show it instead: they
 	// are strings, and are sent even if they are "0".
-	complete bool
+	reportsHaltHeight bool
 }
 
 func parseNodeConfig(raw []byte) (config nodeConfig, err error) {
 	err = forEachField(raw, func(f field) error {
-		if f.is(fieldConfigHaltHeight, protowire.VarintType) {
+		if f.matches(fieldConfigHaltHeight, protowire.VarintType) {
 			config.haltHeight = int64(f.varint)
 		}
-		config.complete = config.complete || f.num > fieldConfigMinGasPrice
+		config.reportsHaltHeight = config.reportsHaltHeight || f.number > fieldConfigMinGasPrice
 		return nil
 	})
 	return config, err
 }
 
-// HaltVariable implements chain.Halter. The SDK prefixes its variables with the executable's file name.
+// HaltVariable implements chain.HaltHeightReporter. The SDK prefixes its variables with the executable's file name.
 func (a *Adapter) HaltVariable(ctx context.Context, endpoint chain.Endpoint) (string, error) {
 	binary, err := a.queryBinary(ctx, endpoint)
 	name := strings.ToUpper(strings.NewReplacer(".", "_", "-", "_").Replace(binary.name)) + "_HALT_HEIGHT"
-	if err != nil || binary.name == "" || !validVariable(name) {
+	if err != nil || binary.name == "" || !isValidVariableName(name) {
 		return "", err
 	}
 	return name, nil

@@ -15,7 +15,7 @@ import (
 
 // This file reads from x/slashing how many blocks a validator may still miss before it is jailed for downtime.
 
-const pathSlashing = "/cosmos.slashing.v1beta1.Query/Params"
+const pathSlashingParams = "/cosmos.slashing.v1beta1.Query/Params"
 
 var errNoSlashing = errors.New("no x/slashing module")
 
@@ -36,9 +36,9 @@ func parseSlashingParams(raw []byte) (slashingParams, error) {
 	}
 	err = forEachField(inner, func(f field) (err error) {
 		switch {
-		case f.is(fieldSlashingWindow, protowire.VarintType):
+		case f.matches(fieldSlashingWindow, protowire.VarintType):
 			slashing.window = int64(f.varint)
-		case f.is(fieldSlashingMinSigned, protowire.BytesType):
+		case f.matches(fieldSlashingMinSigned, protowire.BytesType):
 			slashing.minSigned, err = decodeInt(f.bytes)
 		}
 		return err
@@ -65,7 +65,7 @@ func parseMissed(raw []byte) (missed int64, err error) {
 		return 0, err
 	}
 	err = forEachField(inner, func(f field) error {
-		if f.is(fieldSigningMissedBlocks, protowire.VarintType) {
+		if f.matches(fieldSigningMissedBlocks, protowire.VarintType) {
 			missed = int64(f.varint)
 		}
 		return nil
@@ -75,31 +75,31 @@ func parseMissed(raw []byte) (missed int64, err error) {
 
 // MissableBlocks implements chain.DowntimeLimiter. The result is a lower bound, because earlier misses may leave the
 // window in the meantime.
-func (a *Adapter) MayMiss(ctx context.Context, id chain.Identity) (blocks int64, err error) {
+func (a *Adapter) MissableBlocks(ctx context.Context, id chain.Identity) (blocks int64, err error) {
 	downtime, err := a.Downtime(ctx, id)
 	if errors.Is(err, errNoSlashing) {
 		return -1, nil
 	}
-	return downtime.Left(), transientIfImplemented(err)
+	return downtime.RemainingMisses(), transientIfImplemented(err)
 }
 
 // Downtime implements chain.DowntimeReporter.
 func (a *Adapter) Downtime(ctx context.Context, id chain.Identity) (downtime chain.Downtime, err error) {
-	valcons, err := a.valcons(id.Address)
+	valcons, err := a.valconsAddress(id.Address)
 	if err != nil {
 		return downtime, err
 	}
-	err = a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
-		slashing, height, err := queryAs(ctx, a, endpoint, pathSlashing, nil, atLatestHeight, parseSlashingParams)
+	err = a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		slashing, height, err := queryAs(ctx, a, endpoint, pathSlashingParams, nil, atLatestHeight, parseSlashingParams)
 		if isUnknownPath(err) {
 			return fault.New(fault.Chain, "chain %s has %w", a.ChainID(), errNoSlashing)
 		}
 		if err != nil {
 			return err
 		}
-		missed, _, err := queryAs(ctx, a, endpoint, pathSigning, signingRequest(valcons), height, parseMissed)
+		missed, _, err := queryAs(ctx, a, endpoint, pathSigningInfo, signingInfoRequest(valcons), height, parseMissed)
 		downtime = chain.Downtime{Missed: missed, Allowed: slashing.maxMissed(), Window: slashing.window}
-		return unlessNotFound(err)
+		return ignoreNotFound(err)
 	})
 	return downtime, err
 }
@@ -108,8 +108,8 @@ func (a *Adapter) Downtime(ctx context.Context, id chain.Identity) (downtime cha
 // query. Callers take any other failure to mean that the chain jails no validator, and would restart the validator
 // without a deadline.
 func transientIfImplemented(err error) error {
-	rejection, refused := errors.AsType[*Refusal](err)
-	if !refused || !fault.Is(err, fault.Chain) {
+	rejection, refused := errors.AsType[*ABCIError](err)
+	if !refused || !fault.HasCode(err, fault.Chain) {
 		return err
 	}
 	if !isUnknownPath(err) && !strings.Contains(rejection.Log, "code = Unimplemented") {

@@ -22,9 +22,9 @@ func TestHowManyBlocksMayBeMissed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newFake(t)
-			f.answers[pathSlashing] = message(nil).embed(1, message(nil).uint(1, c.window).str(2, c.signed))
-			f.answers[pathSigning] = message(nil).embed(1, message(nil).uint(6, c.missed))
-			got, err := adapterWith(t, nil, f).MayMiss(t.Context(), mustOperator(t, nil, words12).identity())
+			f.answers[pathSlashingParams] = message(nil).addMessage(1, message(nil).addUint(1, c.window).addString(2, c.signed))
+			f.answers[pathSigningInfo] = message(nil).addMessage(1, message(nil).addUint(6, c.missed))
+			got, err := adapterWith(t, nil, f).MissableBlocks(t.Context(), mustOperator(t, nil, words12).identity())
 			require.NoError(t, err)
 			require.Equal(t, c.want, got)
 		})

@@ -22,37 +22,37 @@ var _ chain.OfflineSigner = (*Adapter)(nil)
 
 // signatureGasAllowance is added to the gas of a simulation without signatures. It covers the size, verification and
 // storage of seven keys and signatures, which is the default tx_sig_limit of x/auth.
-const signersGas = 40_000
+const signatureGasAllowance = 40_000
 
 // prepareAgainAdvice is the advice for a prepared transaction that can no longer be sent.
-var prepareAgain = remedy.New("%s; it prepares a new transaction if one is still needed", remedy.OperationAgain)
+var prepareAgainAdvice = remedy.New("%s; it prepares a new transaction if one is still needed", remedy.RunOperationAgain)
 
 // encodeForSimulation encodes a transaction for a simulation, which verifies no signature. The
 // sign mode must fit the account's key. An account that has never signed gets a placeholder key.
-func (u unsigned) withoutSignature(acc account) []byte {
+func (u unsignedTx) encodeForSimulation(acc account) []byte {
 	var key message
 	mode := singleMode(signModeDirect)
-	switch acc.key {
+	switch acc.keyTypeURL {
 	case "":
 		placeholder := secp256k1.PrivKeyFromBytes([]byte{1}).PubKey().SerializeCompressed()
-		key = packAny(u.keyType, message(nil).bytes(fieldPubKeyKey, placeholder))
+		key = packAny(u.keyType, message(nil).addBytes(fieldPubKeyKey, placeholder))
 	case urlMultisig:
 		// From SDK 0.55 on, the bit array must have one bit for each key of the multisig, even if no key has signed.
-		bits := message(nil).uint(fieldBitArrayExtraBits, acc.members%8).bytes(fieldBitArrayElems, make([]byte, (acc.members+7)/8))
-		mode = message(nil).embed(fieldModeInfoMulti, message(nil).embed(fieldMultiBitArray, bits))
+		bits := message(nil).addUint(fieldBitArrayExtraBits, acc.multisigKeys%8).addBytes(fieldBitArrayElems, make([]byte, (acc.multisigKeys+7)/8))
+		mode = message(nil).addMessage(fieldModeInfoMulti, message(nil).addMessage(fieldMultiBitArray, bits))
 	}
 	return txRaw(u.body(), u.authInfo(signerInfo(key, mode, u.sequence)), nil)
 }
 
 // prepareOffline builds a planned transaction for offline signing, and returns it in a chain.SignatureRequiredError.
-func (a *Adapter) prepare(ctx context.Context, op operator, txPlan plan, origin chain.Origin) error {
-	tx, err := a.draft(ctx, op, txPlan, origin)
+func (a *Adapter) prepareOffline(ctx context.Context, op operator, txPlan plannedTx, origin chain.Origin) error {
+	tx, err := a.buildUnsignedTx(ctx, op, txPlan, origin)
 	if err != nil {
 		return err
 	}
 	// Collecting signatures can take days, so only the sequence limits the transaction's validity.
-	tx.memo, tx.timeout = offlineMemo(a.ChainID(), origin), 0
-	file, err := tx.json()
+	tx.memo, tx.timeoutHeight = offlineMemo(a.ChainID(), origin), 0
+	file, err := tx.toJSON()
 	if err != nil {
 		return err
 	}
@@ -60,21 +60,21 @@ func (a *Adapter) prepare(ctx context.Context, op operator, txPlan plan, origin 
 	if err != nil {
 		return fmt.Errorf("encode the transaction: %w", err)
 	}
-	fresh := chain.Unsigned{
+	fresh := chain.UnsignedTx{
 		JSON: string(text), Account: op.account,
-		AccountNumber: strconv.FormatUint(tx.account, 10), Sequence: strconv.FormatUint(tx.sequence, 10),
+		AccountNumber: strconv.FormatUint(tx.accountNumber, 10), Sequence: strconv.FormatUint(tx.sequence, 10),
 	}
-	if earlier := origin.Offline.Prepared; earlier != nil && a.stillValid(*earlier, fresh, tx) {
+	if earlier := origin.Offline.Prepared; earlier != nil && a.isStillValid(*earlier, fresh, tx) {
 		fresh = *earlier
 	}
-	return &chain.SignatureRequired{Unsigned: fresh}
+	return &chain.SignatureRequiredError{UnsignedTx: fresh}
 }
 
 // isStillValid reports whether the transaction earlier can still be used. It must have the same messages, account and
 // sequence as the transaction fresh, and its fee must still meet the current gas price. freshTx is fresh before its
 // conversion to JSON.
-func (a *Adapter) stillValid(earlier, fresh chain.Unsigned, freshTx unsigned) bool {
-	tx, changes, err := restore(earlier, freshTx.msgs)
+func (a *Adapter) isStillValid(earlier, fresh chain.UnsignedTx, freshTx unsignedTx) bool {
+	tx, changes, err := rebuildPrepared(earlier, freshTx.msgs)
 	earlier.JSON = fresh.JSON // compare all fields but the JSON
 	if err != nil || changes != "" || earlier != fresh {
 		return false
@@ -85,20 +85,20 @@ func (a *Adapter) stillValid(earlier, fresh chain.Unsigned, freshTx unsigned) bo
 	// The fee was rounded up. Subtract one token, so that the computed minimum price is not too high.
 	minPrice := new(big.Rat).SetFrac(new(big.Int).Sub(freshTx.fee, big.NewInt(1)), new(big.Int).SetUint64(freshTx.gas))
 	if a.gasPrice == nil {
-		minPrice.Quo(minPrice, headroom)
+		minPrice.Quo(minPrice, priceHeadroom)
 	}
-	return tx.feeDenom == freshTx.feeDenom && tx.fee.Cmp(feeFor(tx.gas, price{amount: minPrice})) >= 0
+	return tx.feeDenom == freshTx.feeDenom && tx.fee.Cmp(feeFor(tx.gas, coinPrice{amount: minPrice})) >= 0
 }
 
 // rebuildPrepared builds a transaction from msgs and from the memo and fee of a prepared transaction.
 // changes describes how the prepared messages differ from msgs; it is empty if they are the same.
-func restore(prepared chain.Unsigned, msgs []message) (tx unsigned, changes string, err error) {
+func rebuildPrepared(prepared chain.UnsignedTx, msgs []message) (tx unsignedTx, changes string, err error) {
 	var file txJSON
 	if err := json.Unmarshal([]byte(prepared.JSON), &file); err != nil {
 		return tx, "", fmt.Errorf("read the prepared transaction: %w", err)
 	}
 	tx = file.withMessages(msgs)
-	if file, err = tx.json(); err != nil {
+	if file, err = tx.toJSON(); err != nil {
 		return tx, "", err
 	}
 	text, err := json.Marshal(file)
@@ -107,27 +107,27 @@ func restore(prepared chain.Unsigned, msgs []message) (tx unsigned, changes stri
 	}
 	preparedFields, preparedErr := signedFields([]byte(prepared.JSON))
 	rebuiltFields, rebuiltErr := signedFields(text)
-	return tx, differences(preparedFields, rebuiltFields), errors.Join(preparedErr, rebuiltErr)
+	return tx, describeDifferences(preparedFields, rebuiltFields), errors.Join(preparedErr, rebuiltErr)
 }
 
 // CheckSigned implements chain.OfflineSigner.
-func (a *Adapter) CheckSigned(ctx context.Context, prepared chain.Unsigned, content []byte) error {
+func (a *Adapter) CheckSigned(ctx context.Context, prepared chain.UnsignedTx, content []byte) error {
 	_, err := a.checkSigned(ctx, prepared, content)
 	return err
 }
 
-func (a *Adapter) checkSigned(ctx context.Context, prepared chain.Unsigned, content []byte) (*SignedFile, error) {
-	file, err := ReadSigned(content)
+func (a *Adapter) checkSigned(ctx context.Context, prepared chain.UnsignedTx, content []byte) (*SignedFile, error) {
+	file, err := ParseSignedFile(content)
 	if err == nil {
-		err = file.RefuseOtherChain(a.ChainID())
+		err = file.CheckChainID(a.ChainID())
 	}
 	if err == nil {
-		err = file.Match(prepared)
+		err = file.CheckMatches(prepared)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return file, a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+	return file, a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
 		switch acc, err := a.queryAccount(ctx, endpoint, prepared.Account); {
 		case err != nil:
 			return err
@@ -137,7 +137,7 @@ func (a *Adapter) checkSigned(ctx context.Context, prepared chain.Unsigned, cont
 			return fault.New(fault.Refused, "the transaction is stale, or was already used").
 				Because("it is signed for sequence %s, but account %s is now at sequence %d",
 					prepared.Sequence, prepared.Account, acc.sequence).
-				Hint("%s", prepareAgain)
+				WithAdvice("%s", prepareAgainAdvice)
 		}
 		return nil
 	})
@@ -145,47 +145,47 @@ func (a *Adapter) checkSigned(ctx context.Context, prepared chain.Unsigned, cont
 
 // sendSigned sends a planned transaction with the signatures from the signed file. The bytes are built from the plan,
 // so nothing else in the file can reach the chain.
-func (a *Adapter) sendSigned(ctx context.Context, op operator, txPlan plan, origin chain.Origin) (chain.Receipt, error) {
+func (a *Adapter) sendSigned(ctx context.Context, op operator, txPlan plannedTx, origin chain.Origin) (chain.Receipt, error) {
 	prepared := *origin.Offline.Prepared
 	file, err := a.checkSigned(ctx, prepared, origin.Offline.Signed)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	tx, changes, err := restore(prepared, txPlan.msgs)
+	tx, changes, err := rebuildPrepared(prepared, txPlan.msgs)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
 	if changes != "" {
 		return chain.Receipt{}, fault.New(fault.Refused, "the transaction is stale").
-			Because("the chain or the spec has changed since it was prepared: %s", changes).Hint("%s", prepareAgain)
+			Because("the chain or the spec has changed since it was prepared: %s", changes).WithAdvice("%s", prepareAgainAdvice)
 	}
 	var node chain.Node
-	if err := a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) (err error) {
+	if err := a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) (err error) {
 		node, err = a.Status(ctx, endpoint)
 		return err
 	}); err != nil {
 		return chain.Receipt{}, err
 	}
-	finalTx := encoded(txRaw(tx.body(), tx.authInfo(file.signer), file.tx.Signatures[0]))
+	finalTx := signedTxFromBytes(txRaw(tx.body(), tx.authInfo(file.signer), file.tx.Signatures[0]))
 	finalTx.signer, finalTx.sequence = op.account, file.tx.AuthInfo.Signers[0].Sequence
-	finalTx.timeout, finalTx.noTimeoutHeight = node.Height+a.timeoutBlocks, true
-	receipt, err := a.include(ctx, finalTx, txPlan, origin)
-	return receipt, a.explainSigned(err, prepared)
+	finalTx.timeoutHeight, finalTx.noTimeoutHeight = node.Height+a.timeoutBlocks, true
+	receipt, err := a.deliverAndCheck(ctx, finalTx, txPlan, origin)
+	return receipt, a.explainSignedRejection(err, prepared)
 }
 
 // explainSignedRejection rewrites the chain's rejection of an offline-signed transaction. The result does not wrap an
 // *ABCIError, so that transact does not retry. A retry would need a new signature.
-func (a *Adapter) explainSigned(err error, prepared chain.Unsigned) error {
-	var rejection *Refusal
+func (a *Adapter) explainSignedRejection(err error, prepared chain.UnsignedTx) error {
+	var rejection *ABCIError
 	switch {
 	case !errors.As(err, &rejection):
 		return err
-	case rejection.Stage == StageCheck && (rejection.isSDK(codeUnauthorized) || rejection.isSDK(codeInvalidPubKey)):
+	case rejection.Stage == StageCheck && (rejection.hasSDKCode(codeUnauthorized) || rejection.hasSDKCode(codeInvalidPubKey)):
 		return fault.New(fault.Refused, "the signature is for another chain, account or transaction").
 			Because("the node did not admit it to its mempool: %s", rejection.Log).
-			Hint("sign again with the key of %s and --chain-id %s --account-number %s --sequence %s",
+			WithAdvice("sign again with the key of %s and --chain-id %s --account-number %s --sequence %s",
 				prepared.Account, a.ChainID(), prepared.AccountNumber, prepared.Sequence)
 	}
 	report := fault.Describe(err)
-	return report.Err(fault.CodeOf(err)).Hint("%s", remedy.Join("; then ", report.Advice(), prepareAgain))
+	return report.ToError(fault.CodeOf(err)).WithAdvice("%s", remedy.Join("; then ", report.Advice(), prepareAgainAdvice))
 }

@@ -29,94 +29,94 @@ import (
 // operator is the account that owns a validator. key is nil if only the address is known.
 // account and valoper are empty if the address is unknown too.
 type operator struct {
-	key       *secp256k1.PrivateKey
-	raw       []byte // address bytes, before Bech32 encoding
-	pub       []byte // compressed public key
-	ethereum  bool   // addresses and signatures follow Ethereum's scheme
-	account   string // Bech32 account address
-	valoper   string // Bech32 operator address
-	valcons   string // Bech32 consensus address
-	consensus ed25519.PublicKey
-	address   string         // consensus address, uppercase hex
-	from      keys.Validator // the keys from which this value was derived
+	key              *secp256k1.PrivateKey
+	addressBytes     []byte // address bytes, before Bech32 encoding
+	publicKey        []byte // compressed public key
+	isEthereum       bool   // addresses and signatures follow Ethereum's scheme
+	account          string // Bech32 account address
+	valoper          string // Bech32 operator address
+	valcons          string // Bech32 consensus address
+	consensusKey     ed25519.PublicKey
+	consensusAddress string         // consensus address, uppercase hex
+	sourceKeys       keys.Validator // the keys from which this value was derived
 }
 
 // Format keeps the private key out of anything that is printed.
 func (operator) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, "[operator]") }
 
 // deriveOperator derives a validator's operator account, and adds its consensus addresses.
-func (s settings) operator(validatorKeys keys.Validator) (operator, error) {
+func (s settings) deriveOperator(validatorKeys keys.Validator) (operator, error) {
 	if len(validatorKeys.Consensus) != ed25519.PublicKeySize {
 		return operator{}, fault.New(fault.Config, "%s: no consensus key", validatorKeys.Source)
 	}
-	op, err := s.signer(validatorKeys)
+	op, err := s.deriveSigner(validatorKeys)
 	if err != nil {
 		return operator{}, err
 	}
-	op.consensus, op.address = validatorKeys.Consensus, keys.Address(validatorKeys.Consensus)
-	op.valcons, err = s.valcons(op.address)
+	op.consensusKey, op.consensusAddress = validatorKeys.Consensus, keys.Address(validatorKeys.Consensus)
+	op.valcons, err = s.valconsAddress(op.consensusAddress)
 	return op, err
 }
 
 // deriveSigner derives the key and the addresses of an account. Unlike deriveOperator, it needs no consensus key.
-func (s settings) signer(validatorKeys keys.Validator) (operator, error) {
-	op := operator{ethereum: s.ethereum, from: validatorKeys}
+func (s settings) deriveSigner(validatorKeys keys.Validator) (operator, error) {
+	op := operator{isEthereum: s.usesEthereumKeys, sourceKeys: validatorKeys}
 	var err error
-	if op.raw, err = s.operatorBytes(validatorKeys.OperatorAddress); err != nil {
+	if op.addressBytes, err = s.decodeOperatorAddress(validatorKeys.OperatorAddress); err != nil {
 		return operator{}, err
 	}
 	if len(validatorKeys.Operator) > 0 {
-		index := s.index
+		index := s.addressIndex
 		if s.indexIsOrdinal {
 			index = uint32(validatorKeys.Ordinal)
 		}
-		if op.key, err = privateKey(validatorKeys.Operator, s.coinType, index); err != nil {
+		if op.key, err = privateKeyFromSecret(validatorKeys.Operator, s.coinType, index); err != nil {
 			return operator{}, fault.New(fault.Config, "%s: operator key: %w", validatorKeys.Source, err)
 		}
-		op.pub = op.key.PubKey().SerializeCompressed()
-		expected := op.raw
-		op.raw = op.accountBytes()
-		if expected != nil && !bytes.Equal(expected, op.raw) {
+		op.publicKey = op.key.PubKey().SerializeCompressed()
+		expected := op.addressBytes
+		op.addressBytes = op.deriveAddressBytes()
+		if expected != nil && !bytes.Equal(expected, op.addressBytes) {
 			return operator{}, fault.New(fault.Config, "%s holds the key of another operator than %s", validatorKeys.Source, validatorKeys.OperatorAddress).
-				Hint("store that operator's key, or correct the chain options coinType, operatorKey and operatorIndex")
+				WithAdvice("store that operator's key, or correct the chain options coinType, operatorKey and operatorIndex")
 		}
 	}
-	if op.raw == nil {
+	if op.addressBytes == nil {
 		return op, nil
 	}
-	if op.valoper, err = bech32.EncodeFromBase256(s.valPrefix, op.raw); err != nil {
-		return operator{}, fault.New(fault.Config, "encode address with prefix %q", s.valPrefix).Wrap(err)
+	if op.valoper, err = bech32.EncodeFromBase256(s.validatorPrefix, op.addressBytes); err != nil {
+		return operator{}, fault.New(fault.Config, "encode address with prefix %q", s.validatorPrefix).Wrap(err)
 	}
-	if op.account, err = bech32.EncodeFromBase256(s.prefix, op.raw); err != nil {
-		return operator{}, fault.New(fault.Config, "encode address with prefix %q", s.prefix).Wrap(err)
+	if op.account, err = bech32.EncodeFromBase256(s.accountPrefix, op.addressBytes); err != nil {
+		return operator{}, fault.New(fault.Config, "encode address with prefix %q", s.accountPrefix).Wrap(err)
 	}
 	return op, nil
 }
 
 // decodeOperatorAddress decodes an account address or a validator address; nil for an empty text.
-func (s settings) operatorBytes(address string) ([]byte, error) {
+func (s settings) decodeOperatorAddress(address string) ([]byte, error) {
 	address = strings.TrimSpace(address)
 	if address == "" {
 		return nil, nil
 	}
 	prefix, raw, err := bech32.DecodeToBase256(address)
-	knownPrefix := prefix == s.prefix || prefix == s.valPrefix
+	knownPrefix := prefix == s.accountPrefix || prefix == s.validatorPrefix
 	validLength := len(raw) == 20 || len(raw) == 32
 	if err != nil || !knownPrefix || !validLength {
 		// The text is not quoted: it could be a mnemonic in the wrong place.
-		return nil, fault.New(fault.Config, "the operator address is not a valid %s1 or %s1 address", s.prefix, s.valPrefix).
-			Hint("use the address that the chain's keys show command prints")
+		return nil, fault.New(fault.Config, "the operator address is not a valid %s1 or %s1 address", s.accountPrefix, s.validatorPrefix).
+			WithAdvice("use the address that the chain's keys show command prints")
 	}
 	return raw, nil
 }
 
 // deriveAddressBytes returns the key's address: RIPEMD-160 of SHA-256 of the compressed public key. For an
 // Ethereum-style key it is the last 20 bytes of Keccak-256 of the uncompressed coordinates.
-func (o operator) accountBytes() []byte {
-	if o.ethereum {
+func (o operator) deriveAddressBytes() []byte {
+	if o.isEthereum {
 		return keccak(o.key.PubKey().SerializeUncompressed()[1:])[12:]
 	}
-	sum := sha256.Sum256(o.pub)
+	sum := sha256.Sum256(o.publicKey)
 	h := ripemd160.New()
 	_, _ = h.Write(sum[:]) // a hash's Write doesn't fail
 	return h.Sum(nil)
@@ -130,15 +130,15 @@ func keccak(data []byte) []byte {
 }
 
 // walletAddress formats the account address as wallets show it, including the 0x form of an Ethereum-style account.
-func (o operator) wallet() string {
-	if o.ethereum {
-		return fmt.Sprintf("%s (0x%x)", o.account, o.raw)
+func (o operator) walletAddress() string {
+	if o.isEthereum {
+		return fmt.Sprintf("%s (0x%x)", o.account, o.addressBytes)
 	}
 	return o.account
 }
 
 // privateKeyFromSecret parses a key in 64 hex digits, or derives it from a BIP39 mnemonic.
-func privateKey(secret keys.Secret, coinType, index uint32) (*secp256k1.PrivateKey, error) {
+func privateKeyFromSecret(secret keys.Secret, coinType, index uint32) (*secp256k1.PrivateKey, error) {
 	normalized, err := keys.ParseOperator(secret)
 	if err != nil {
 		return nil, err
@@ -155,7 +155,7 @@ func privateKey(secret keys.Secret, coinType, index uint32) (*secp256k1.PrivateK
 		return nil, err
 	}
 	const hardened = 1 << 31
-	return derive(seed, []uint32{44 | hardened, coinType | hardened, hardened, 0, index}) // m/44'/coinType'/0'/0/index
+	return deriveBIP32(seed, []uint32{44 | hardened, coinType | hardened, hardened, 0, index}) // m/44'/coinType'/0'/0/index
 }
 
 // ethereumCoinType is Ethereum's SLIP-44 coin type.
@@ -165,37 +165,37 @@ const ethereumCoinType = 60
 var coinTypes = []uint32{118, 60, 330, 394, 459, 494, 529, 564, 639, 852, 880, 990, 234, 371, 505, 931}
 
 // derivationVariant is the operator that the same secret derives with other chain options.
-type variant struct {
+type derivationVariant struct {
 	operator
 	options string // the options to change, such as "coinType must be 60, not 118"
 }
 
 // derivationVariants derives the operator again with each known coin type, and with an Ethereum-style key if ethereum
 // is true. It omits the current address.
-func (s settings) variants(current operator, ethereum bool) (found []variant) {
+func (s settings) derivationVariants(current operator, ethereum bool) (found []derivationVariant) {
 	seen := map[string]bool{current.valoper: true}
 	for _, coinType := range append([]uint32{s.coinType}, coinTypes...) {
 		other := s
-		other.ethereum, other.coinType = ethereum, coinType
-		op, err := other.signer(current.from)
+		other.usesEthereumKeys, other.coinType = ethereum, coinType
+		op, err := other.deriveSigner(current.sourceKeys)
 		if err != nil || seen[op.valoper] { // a hex key has the same address for every coin type
 			continue
 		}
 		seen[op.valoper] = true
 		var optionChanges []string
-		if ethereum != s.ethereum {
-			optionChanges = append(optionChanges, fmt.Sprintf("operatorKey must be %s, not %s", keyNames[ethereum], keyNames[s.ethereum]))
+		if ethereum != s.usesEthereumKeys {
+			optionChanges = append(optionChanges, fmt.Sprintf("operatorKey must be %s, not %s", operatorKeyOptionValues[ethereum], operatorKeyOptionValues[s.usesEthereumKeys]))
 		}
 		if coinType != s.coinType {
 			optionChanges = append(optionChanges, fmt.Sprintf("coinType must be %d, not %d", coinType, s.coinType))
 		}
-		found = append(found, variant{op, strings.Join(optionChanges, ", ")})
+		found = append(found, derivationVariant{op, strings.Join(optionChanges, ", ")})
 	}
 	return found
 }
 
 // operatorKeyOptionValues maps whether a key is Ethereum-style to the value of the option operatorKey.
-var keyNames = map[bool]string{true: ethsecp256k1, false: secp256k1Key}
+var operatorKeyOptionValues = map[bool]string{true: ethsecp256k1, false: secp256k1Key}
 
 // parsePrivateKey parses 32 bytes as a secp256k1 private key, which must be positive and below the curve's order.
 func parsePrivateKey(raw []byte) (*secp256k1.PrivateKey, error) {
@@ -220,7 +220,7 @@ func seedOf(mnemonic keys.Secret) ([]byte, error) {
 }
 
 // deriveBIP32 derives the BIP32 private key at a path.
-func derive(seed []byte, path []uint32) (*secp256k1.PrivateKey, error) {
+func deriveBIP32(seed []byte, path []uint32) (*secp256k1.PrivateKey, error) {
 	mac := func(key, data []byte) []byte {
 		h := hmac.New(sha512.New, key)
 		_, _ = h.Write(data) // a hash's Write doesn't fail
@@ -256,7 +256,7 @@ func derive(seed []byte, path []uint32) (*secp256k1.PrivateKey, error) {
 // Keccak-256, and appends the recovery ID. The nonce follows RFC 6979, and S is in the lower half of the
 // order, as the SDK requires.
 func (o operator) sign(doc []byte) []byte {
-	if o.ethereum {
+	if o.isEthereum {
 		const compressed = 27 + 4 // offset that SignCompact adds to the recovery ID
 		signature := ecdsa.SignCompact(o.key, keccak(doc), true)
 		return append(signature[1:], signature[0]-compressed)

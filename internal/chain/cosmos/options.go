@@ -14,7 +14,7 @@ import (
 )
 
 // optionDefaults lists every option with its default value. The package documentation describes the options.
-var defaults = map[string]string{
+var optionDefaults = map[string]string{
 	"bech32Prefix":            "cosmos",
 	"validatorPrefix":         "",
 	"consensusPrefix":         "",
@@ -32,12 +32,12 @@ var defaults = map[string]string{
 	"txTimeoutBlocks":         "20",
 	"haltAfter":               "1m",
 	"createEmptyBlocks":       "true",
-	SetOption:                 fromStaking,
+	ValidatorSetOption:        setFromStaking,
 	chain.HaltVariableOption:  "",
 }
 
 // OrdinalPlaceholder is the value of the option operatorIndex that uses each validator's StatefulSet ordinal as its address index.
-const Ordinal = "{ordinal}"
+const OrdinalPlaceholder = "{ordinal}"
 
 // The values of the option operatorKey.
 const (
@@ -54,32 +54,32 @@ var (
 )
 
 // coinPrice is what one unit of gas costs; it may be a fraction.
-type price struct {
+type coinPrice struct {
 	amount *big.Rat
 	denom  string
 }
 
 // settings are the parsed chain options.
 type settings struct {
-	prefix         string // Bech32 prefix of account addresses
-	valPrefix      string // Bech32 prefix of operator addresses
-	consPrefix     string // Bech32 prefix of consensus addresses
-	denom          string
-	ethereum       bool // operators have Ethereum-style keys
-	keyIsSet       bool // the option operatorKey is set
-	coinType       uint32
-	index          uint32 // address index in the derivation path
-	indexIsOrdinal bool   // use the validator's StatefulSet ordinal instead of addressIndex
-	gasPrice       *price // nil: follow the chain's fee market and the node's minimum
-	gasAdjustment  *big.Rat
-	powerReduction *big.Int
-	commission     commission
-	profile        chain.Profile // description of the validator being created; see withProfile
-	minSelf        *big.Int      // minimum self-delegation
-	timeoutBlocks  int64
-	haltAfter      time.Duration
-	onDemand       bool // blocks are made only for transactions
-	stakeless      bool // the consensus set does not come from x/staking
+	accountPrefix     string // Bech32 prefix of account addresses
+	validatorPrefix   string // Bech32 prefix of operator addresses
+	consensusPrefix   string // Bech32 prefix of consensus addresses
+	denom             string
+	usesEthereumKeys  bool // operators have Ethereum-style keys
+	keyTypeConfigured bool // the option operatorKey is set
+	coinType          uint32
+	addressIndex      uint32     // address index in the derivation path
+	indexIsOrdinal    bool       // use the validator's StatefulSet ordinal instead of addressIndex
+	gasPrice          *coinPrice // nil: follow the chain's fee market and the node's minimum
+	gasAdjustment     *big.Rat
+	powerReduction    *big.Int
+	commission        commission
+	profile           chain.ValidatorProfile // description of the validator being created; see withProfile
+	minSelfDelegation *big.Int               // minimum self-delegation
+	timeoutBlocks     int64
+	haltAfter         time.Duration
+	blocksOnDemand    bool // blocks are made only for transactions
+	stakeless         bool // the consensus set does not come from x/staking
 }
 
 // commission holds a validator's commission rates, each from 0 to 1.
@@ -87,89 +87,89 @@ type commission struct{ rate, maxRate, maxChange *big.Rat }
 
 // parseSettings parses the chain options. Its error lists every problem.
 func parseSettings(options map[string]string) (settings, error) {
-	defaultValues := defaults
+	defaultValues := optionDefaults
 	if strings.TrimSpace(options["operatorKey"]) == ethsecp256k1 {
-		defaultValues = maps.Clone(defaults)
+		defaultValues = maps.Clone(optionDefaults)
 		defaultValues["coinType"] = "60"
 	}
-	parser := chain.ReadOptions(options, defaultValues)
+	parser := chain.NewOptionParser(options, defaultValues)
 	parsed := settings{
-		denom: parser.Text("denom"), gasAdjustment: decimal(parser, "gasAdjustment", 1, 10),
-		powerReduction: positiveInt(parser, "powerReduction"), minSelf: positiveInt(parser, "minSelfDelegation"),
+		denom: parser.Text("denom"), gasAdjustment: decimalOption(parser, "gasAdjustment", 1, 10),
+		powerReduction: positiveIntOption(parser, "powerReduction"), minSelfDelegation: positiveIntOption(parser, "minSelfDelegation"),
 		timeoutBlocks: parser.Number("txTimeoutBlocks", 2, 10000), haltAfter: parser.Duration("haltAfter"),
-		onDemand: !parser.Bool("createEmptyBlocks"),
+		blocksOnDemand: !parser.Bool("createEmptyBlocks"),
 		commission: commission{
-			rate:      decimal(parser, "commissionRate", 0, 1),
-			maxRate:   decimal(parser, "commissionMaxRate", 0, 1),
-			maxChange: decimal(parser, "commissionMaxChangeRate", 0, 1),
+			rate:      decimalOption(parser, "commissionRate", 0, 1),
+			maxRate:   decimalOption(parser, "commissionMaxRate", 0, 1),
+			maxChange: decimalOption(parser, "commissionMaxChangeRate", 0, 1),
 		},
 	}
 	parsed.readAddresses(parser)
-	parsed.stakeless = Stakeless(options)
-	if !parsed.stakeless && parser.Text(SetOption) != fromStaking {
-		parser.Bad(SetOption, fromStaking+" or "+fromConsensus)
+	parsed.stakeless = IsStakeless(options)
+	if !parsed.stakeless && parser.Text(ValidatorSetOption) != setFromStaking {
+		parser.MarkInvalid(ValidatorSetOption, setFromStaking+" or "+setFromConsensus)
 	}
-	if name := parser.Text(chain.HaltVariableOption); name != "" && !validVariable(name) {
-		parser.Bad(chain.HaltVariableOption, "an environment variable such as GAIAD_HALT_HEIGHT")
+	if name := parser.Text(chain.HaltVariableOption); name != "" && !isValidVariableName(name) {
+		parser.MarkInvalid(chain.HaltVariableOption, "an environment variable such as GAIAD_HALT_HEIGHT")
 	}
 	if !denomPattern.MatchString(parsed.denom) {
-		parser.Bad("denom", "a denomination such as stake")
+		parser.MarkInvalid("denom", "a denomination such as stake")
 	}
 	if text := parser.Text("gasPrice"); text != "" {
 		gasPrice, err := parsePrice(text)
 		if err != nil {
-			parser.Bad("gasPrice", "a price such as 0.025stake")
+			parser.MarkInvalid("gasPrice", "a price such as 0.025stake")
 		}
 		parsed.gasPrice = &gasPrice
 	}
 	if parsed.commission.rate.Cmp(parsed.commission.maxRate) > 0 {
-		parser.Bad("commissionRate", "at most commissionMaxRate")
+		parser.MarkInvalid("commissionRate", "at most commissionMaxRate")
 	}
 	if parsed.commission.maxChange.Cmp(parsed.commission.maxRate) > 0 {
-		parser.Bad("commissionMaxChangeRate", "at most commissionMaxRate")
+		parser.MarkInvalid("commissionMaxChangeRate", "at most commissionMaxRate")
 	}
 	return parsed, parser.Err()
 }
 
 // readAddresses reads the options that determine a key's addresses.
-func (s *settings) readAddresses(parser *chain.Options) {
-	s.prefix = parser.Text("bech32Prefix")
-	s.valPrefix = cmp.Or(parser.Text("validatorPrefix"), s.prefix+"valoper")
-	s.consPrefix = cmp.Or(parser.Text("consensusPrefix"), s.prefix+"valcons")
-	for name, prefix := range map[string]string{"bech32Prefix": s.prefix, "validatorPrefix": s.valPrefix, "consensusPrefix": s.consPrefix} {
+func (s *settings) readAddresses(parser *chain.OptionParser) {
+	s.accountPrefix = parser.Text("bech32Prefix")
+	s.validatorPrefix = cmp.Or(parser.Text("validatorPrefix"), s.accountPrefix+"valoper")
+	s.consensusPrefix = cmp.Or(parser.Text("consensusPrefix"), s.accountPrefix+"valcons")
+	for name, prefix := range map[string]string{"bech32Prefix": s.accountPrefix, "validatorPrefix": s.validatorPrefix, "consensusPrefix": s.consensusPrefix} {
 		if !prefixPattern.MatchString(prefix) && (name == "bech32Prefix" || parser.Text(name) != "") {
-			parser.Bad(name, "a prefix such as cosmos")
+			parser.MarkInvalid(name, "a prefix such as cosmos")
 		}
 	}
 	switch text := parser.Text("operatorKey"); text {
 	case "":
 	case secp256k1Key, ethsecp256k1:
-		s.ethereum, s.keyIsSet = text == ethsecp256k1, true
+		s.usesEthereumKeys, s.keyTypeConfigured = text == ethsecp256k1, true
 	default:
-		parser.Bad("operatorKey", "secp256k1, or ethsecp256k1 for accounts that wallets show with 0x")
+		parser.MarkInvalid("operatorKey", "secp256k1, or ethsecp256k1 for accounts that wallets show with 0x")
 	}
 	s.coinType = uint32(parser.Number("coinType", 0, 1<<31-1))
-	s.indexIsOrdinal = parser.Text("operatorIndex") == Ordinal
+	s.indexIsOrdinal = parser.Text("operatorIndex") == OrdinalPlaceholder
 	if !s.indexIsOrdinal {
-		s.index = uint32(parser.Number("operatorIndex", 0, 1<<31-1))
+		s.addressIndex = uint32(parser.Number("operatorIndex", 0, 1<<31-1))
 	}
 }
 
 // decimalOption reads an option with at most 18 digits after the point.
-func decimal(parser *chain.Options, name string, low, high int64) *big.Rat {
+func decimalOption(parser *chain.OptionParser, name string, low, high int64) *big.Rat {
 	value, ok := parseDec(parser.Text(name))
 	if !ok || value.Cmp(big.NewRat(low, 1)) < 0 || value.Cmp(big.NewRat(high, 1)) > 0 {
-		parser.Bad(name, fmt.Sprintf("a number from %d to %d", low, high))
+		parser.MarkInvalid(name, fmt.Sprintf("a number from %d to %d", low, high))
 		return new(big.Rat)
 	}
 	return value
 }
 
 // positiveIntOption reads an option that is a positive integer, which may exceed 64 bits.
-func positiveInt(parser *chain.Options, name string) *big.Int {
+func positiveIntOption(parser *chain.OptionParser, name string) *big.Int {
 	value, ok := parseInt(parser.Text(name))
 	if !ok || value.Sign() == 0 {
-		parser.Bad(name, "a positive integer")
+		parser.MarkInvalid(name, "a positive integer")
 		return big.NewInt(1)
 	}
 	return value
@@ -190,24 +190,24 @@ func parseInt(text string) (*big.Int, bool) {
 	return new(big.Int).SetString(text, 10)
 }
 
-func parsePrice(text string) (price, error) {
+func parsePrice(text string) (coinPrice, error) {
 	match := pricePattern.FindStringSubmatch(text)
 	if match == nil {
-		return price{}, fmt.Errorf("%q is not a price", text)
+		return coinPrice{}, fmt.Errorf("%q is not a price", text)
 	}
 	amount, ok := parseDec(match[1])
 	if !ok {
-		return price{}, fmt.Errorf("%q is not a price", text)
+		return coinPrice{}, fmt.Errorf("%q is not a price", text)
 	}
-	return price{amount: amount, denom: match[2]}, nil
+	return coinPrice{amount: amount, denom: match[2]}, nil
 }
 
 // parseStakeAmount reads a stake, with or without the denomination.
-func (s settings) amount(text string) (*big.Int, error) {
+func (s settings) parseStakeAmount(text string) (*big.Int, error) {
 	match := amountPattern.FindStringSubmatch(strings.TrimSpace(text))
 	if match == nil {
 		return nil, fault.New(fault.Config, "stake amount %q is not an integer with an optional denomination", text).
-			Hint("use the form 100000000%s", s.denom)
+			WithAdvice("use the form 100000000%s", s.denom)
 	}
 	if match[2] != "" && match[2] != s.denom {
 		return nil, fault.New(fault.Config, "stake amount %q has the denomination %s, but the chain option denom is %s",
@@ -225,7 +225,7 @@ func (s settings) amount(text string) (*big.Int, error) {
 const maxPower = int64(1<<63-1) / 8
 
 // tokensToPower converts tokens to voting power, capped at maxPower.
-func (s settings) power(tokens *big.Int) int64 {
+func (s settings) tokensToPower(tokens *big.Int) int64 {
 	votingPower := new(big.Int).Quo(tokens, s.powerReduction)
 	if !votingPower.IsInt64() || votingPower.Int64() > maxPower {
 		return maxPower
@@ -238,15 +238,15 @@ func (s settings) Power(amount string) (int64, error) {
 	if s.stakeless {
 		return 0, nil
 	}
-	tokens, err := s.amount(amount)
+	tokens, err := s.parseStakeAmount(amount)
 	if err != nil {
 		return 0, err
 	}
-	votingPower := s.power(tokens)
+	votingPower := s.tokensToPower(tokens)
 	if votingPower == maxPower {
 		return 0, fault.New(fault.Config, "%s%s exceeds the maximum voting power, at one unit per %s%s",
 			tokens, s.denom, s.powerReduction, s.denom).
-			Hint("set the chain option powerReduction: it is 1000000000000000000 on most chains whose token has 18 decimals")
+			WithAdvice("set the chain option powerReduction: it is 1000000000000000000 on most chains whose token has 18 decimals")
 	}
 	return votingPower, nil
 }

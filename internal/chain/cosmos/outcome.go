@@ -8,10 +8,10 @@ import (
 
 // Outcome implements chain.Adapter. It decides from the account's sequence at one committed height, so it
 // works without a transaction index.
-func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlight) (outcome chain.Outcome, err error) {
-	err = a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlightTx) (outcome chain.TxOutcome, err error) {
+	err = a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
 		acc, err := a.queryAccount(ctx, endpoint, tx.Account)
-		outcome = chain.Outcome{State: chain.TxPending, Height: acc.height}
+		outcome = chain.TxOutcome{State: chain.TxPending, Height: acc.height}
 		switch {
 		case err != nil:
 		case acc.sequence > tx.Sequence:

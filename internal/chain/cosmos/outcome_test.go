@@ -12,9 +12,9 @@ import (
 func TestAnotherProcessLearnsTheOutcome(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
-	var sent chain.InFlight
+	var sent chain.InFlightTx
 	r, err := unstake(t, adapterFor(t, f), func(o *chain.Origin) {
-		o.Record = func(_ context.Context, tx chain.InFlight) error {
+		o.RecordTx = func(_ context.Context, tx chain.InFlightTx) error {
 			sent = tx
 			return nil
 		}
@@ -26,7 +26,7 @@ func TestAnotherProcessLearnsTheOutcome(t *testing.T) {
 	require.Less(t, sent.From, r.Height)
 
 	other := r.Hash[1:] + "0"
-	for want, all := range map[chain.TxState][]chain.InFlight{
+	for want, all := range map[chain.TxState][]chain.InFlightTx{
 		chain.TxIncluded:     {sent},
 		chain.TxSequenceUsed: {{Hash: other, Account: sent.Account, Sequence: 7, Until: 1000}},
 		chain.TxExpired:      {{Hash: other, Account: sent.Account, Sequence: 8, Until: 5, Expires: true}},

@@ -14,16 +14,16 @@ import (
 // that it is not sent a second time.
 
 // searchedTxCount is how many of an account's latest transactions are searched.
-const latestTxs = 10
+const searchedTxCount = 10
 
 // These maps list the messages that add stake to a validator or remove it. Each maps the type URL of a message to the
 // number of the field that has the validator's address.
 var (
-	addingMessages = map[string]protowire.Number{
+	stakeAddingMessages = map[string]protowire.Number{
 		urlCreateValidator: fieldCreateValidator,
 		urlDelegate:        fieldDelegateValidator,
 	}
-	removingMessages = map[string]protowire.Number{
+	stakeRemovingMessages = map[string]protowire.Number{
 		urlUndelegate: fieldDelegateValidator,
 		"/cosmos.staking.v1beta1.MsgBeginRedelegate": fieldRedelegateSource,
 	}
@@ -32,8 +32,8 @@ var (
 // requireNoPendingStake returns an error if the operator's last stake succeeded, but x/staking does not show it yet. A
 // second stake would lock the tokens twice. The check is skipped if a query fails, as it does on a node without a
 // transaction index.
-func (a *Adapter) refusePendingStake(ctx context.Context, endpoint chain.Endpoint, state validatorState, op operator) error {
-	txs, err := a.LatestTxs(ctx, endpoint, fmt.Sprintf("message.sender='%s'", op.account), latestTxs)
+func (a *Adapter) requireNoPendingStake(ctx context.Context, endpoint chain.Endpoint, state validatorState, op operator) error {
+	txs, err := a.LatestTxs(ctx, endpoint, fmt.Sprintf("message.sender='%s'", op.account), searchedTxCount)
 	if err != nil {
 		return ctx.Err()
 	}
@@ -45,15 +45,15 @@ func (a *Adapter) refusePendingStake(ctx context.Context, endpoint chain.Endpoin
 		case removes, tx.Height >= state.height: // the state that was read may be older than the transaction
 			return nil
 		}
-		stakedAt, err := a.Time(ctx, endpoint, tx.Height)
+		stakedAt, err := a.BlockTime(ctx, endpoint, tx.Height)
 		// A stake that is older than the unbonding time may have been withdrawn in a way that this search misses.
-		if err != nil || state.now.Sub(stakedAt) >= state.params.unbondingTime {
+		if err != nil || state.blockTime.Sub(stakedAt) >= state.params.unbondingTime {
 			return ctx.Err()
 		}
 		return fault.New(fault.TimedOut, "the stake of validator %s was accepted in block %d (transaction %s) but is not "+
 			"applied as of block %d: this chain changes its validators at the end of an epoch",
 			op.valoper, tx.Height, tx.Hash, state.height).
-			Hint("rerun after the epoch ends; no second stake is sent in the meantime")
+			WithAdvice("rerun after the epoch ends; no second stake is sent in the meantime")
 	}
 	return nil
 }
@@ -66,7 +66,7 @@ func stakeChange(raw []byte, valoper string) (adds, removes bool) {
 		return false, false
 	}
 	_ = forEachField(body, func(f field) error {
-		if !f.is(fieldBodyMessages, protowire.BytesType) {
+		if !f.matches(fieldBodyMessages, protowire.BytesType) {
 			return nil
 		}
 		url, value, err := unpackAny(f.bytes)
@@ -82,9 +82,9 @@ func stakeChange(raw []byte, valoper string) (adds, removes bool) {
 			return err == nil && string(address) == valoper
 		}
 		switch {
-		case targetsValidator(addingMessages):
+		case targetsValidator(stakeAddingMessages):
 			adds, removes = true, false
-		case targetsValidator(removingMessages):
+		case targetsValidator(stakeRemovingMessages):
 			adds, removes = false, true
 		}
 		return nil

@@ -16,11 +16,11 @@ import (
 // rejects the changes that would fail or do harm.
 
 // plannedTx is the transaction that a method such as Stake decided to send, after it read the chain's state.
-type plan struct {
-	action string // names of the messages; empty if no transaction is needed
-	detail string // one line for the receipt
-	msgs   []message
-	spends *big.Int // tokens of the bond denomination that the messages take from the account, without the fee
+type plannedTx struct {
+	messageNames  string // names of the messages; empty if no transaction is needed
+	detail        string // one line for the receipt
+	msgs          []message
+	bondDenomCost *big.Int // tokens of the bond denomination that the messages take from the account, without the fee
 	// transfers replaces bondDenomCost for messages that may move any denomination.
 	transfers coins
 	// sequence, if set, is the account sequence in the state that was read. The transaction may be signed only with
@@ -29,102 +29,102 @@ type plan struct {
 }
 
 // noTxNeeded returns a plan without a transaction. The text explains why none is needed.
-func nothingToDo(format string, args ...any) plan {
-	return plan{detail: fmt.Sprintf(format, args...), spends: new(big.Int)}
+func noTxNeeded(format string, args ...any) plannedTx {
+	return plannedTx{detail: fmt.Sprintf(format, args...), bondDenomCost: new(big.Int)}
 }
 
 // planStake plans MsgCreateValidator for a new validator, or MsgDelegate for a validator that has withdrawn
 // its stake.
-func (a *Adapter) planStake(ctx context.Context, endpoint chain.Endpoint, op operator, request chain.StakeRequest, amount *big.Int) (plan, error) {
-	state, err := a.readState(ctx, endpoint, op.identity())
+func (a *Adapter) planStake(ctx context.Context, endpoint chain.Endpoint, op operator, request chain.StakeRequest, amount *big.Int) (plannedTx, error) {
+	state, err := a.readValidatorState(ctx, endpoint, op.identity())
 	if err != nil {
-		return plan{}, err
+		return plannedTx{}, err
 	}
 	if err := a.checkBondDenom(state.params); err != nil {
-		return plan{}, err
+		return plannedTx{}, err
 	}
 	switch {
 	case state.signing.tombstoned:
-		return plan{}, refuseTombstoned(op)
+		return plannedTx{}, tombstonedError(op)
 	case state.hasOtherKey(op.identity()):
-		return plan{}, refuseOtherKey(op)
+		return plannedTx{}, otherKeyError(op)
 	case state.record == nil:
 		return a.planCreate(ctx, endpoint, state, op, request, amount)
 	case state.record.jailed && !state.leftVoluntarily():
-		return plan{}, fault.New(fault.Refused, "validator %s is jailed for misbehavior or downtime, not unstaked, and still has %s%s staked",
+		return plannedTx{}, fault.New(fault.Refused, "validator %s is jailed for misbehavior or downtime, not unstaked, and still has %s%s staked",
 			op.valoper, state.selfDelegation, a.denom).
-			Hint("%s, then unjail the validator", remedy.FixNode.As("fix the cause"))
-	case !state.record.jailed && a.power(state.record.tokens) > 0:
-		return nothingToDo("validator %s already has %s%s staked", op.valoper, state.record.tokens, a.denom), nil
+			WithAdvice("%s, then unjail the validator", remedy.FixNode.WithText("fix the cause"))
+	case !state.record.jailed && a.tokensToPower(state.record.tokens) > 0:
+		return noTxNeeded("validator %s already has %s%s staked", op.valoper, state.record.tokens, a.denom), nil
 	}
 
-	if err := a.refusePendingStake(ctx, endpoint, state, op); err != nil {
-		return plan{}, err
+	if err := a.requireNoPendingStake(ctx, endpoint, state, op); err != nil {
+		return plannedTx{}, err
 	}
 	total := new(big.Int).Add(state.selfDelegation, amount)
-	if total.Cmp(state.record.minSelf) < 0 {
-		return plan{}, fault.New(fault.Config, "%s%s is less than the validator's minimum self-delegation of %s%s",
-			amount, a.denom, state.record.minSelf, a.denom)
+	if total.Cmp(state.record.minSelfDelegation) < 0 {
+		return plannedTx{}, fault.New(fault.Config, "%s%s is less than the validator's minimum self-delegation of %s%s",
+			amount, a.denom, state.record.minSelfDelegation, a.denom)
 	}
 	if err := a.checkBalance(ctx, endpoint, state, op, amount); err != nil {
-		return plan{}, err
+		return plannedTx{}, err
 	}
 	tokens := new(big.Int).Add(state.record.tokens, amount)
-	if err := a.reservePlace(ctx, endpoint, state, entrant{operator: op, tokens: tokens, displace: request.Displace}); err != nil {
-		return plan{}, err
+	if err := a.reserveSlot(ctx, endpoint, state, joiningValidator{operator: op, tokens: tokens, checkDisplacement: request.Displace}); err != nil {
+		return plannedTx{}, err
 	}
-	txPlan := plan{
-		action: "MsgDelegate", msgs: []message{a.msgDelegate(op, amount)}, spends: amount,
+	txPlan := plannedTx{
+		messageNames: "MsgDelegate", msgs: []message{a.msgDelegate(op, amount)}, bondDenomCost: amount,
 		detail: fmt.Sprintf("staked %s%s again for validator %s", amount, a.denom, op.valoper),
 	}
 	if state.record.jailed {
 		// x/staking jailed the validator when it withdrew its self-delegation. Only MsgUnjail reverses that.
-		if err := a.awaitRelease(ctx, state, op); err != nil {
-			return plan{}, err
+		if err := a.awaitJailEnd(ctx, state, op); err != nil {
+			return plannedTx{}, err
 		}
-		txPlan.action, txPlan.msgs = "MsgDelegate+MsgUnjail", append(txPlan.msgs, msgUnjail(op))
+		txPlan.messageNames, txPlan.msgs = "MsgDelegate+MsgUnjail", append(txPlan.msgs, msgUnjail(op))
 	}
 	return txPlan, nil
 }
 
 func (a *Adapter) planCreate(
 	ctx context.Context, endpoint chain.Endpoint, state validatorState, op operator, request chain.StakeRequest, amount *big.Int,
-) (plan, error) {
-	if amount.Cmp(a.minSelf) < 0 {
-		return plan{}, fault.New(fault.Config, "stake of %s%s is less than the chain option minSelfDelegation %s",
-			amount, a.denom, a.minSelf)
+) (plannedTx, error) {
+	if amount.Cmp(a.minSelfDelegation) < 0 {
+		return plannedTx{}, fault.New(fault.Config, "stake of %s%s is less than the chain option minSelfDelegation %s",
+			amount, a.denom, a.minSelfDelegation)
 	}
 	withDescription, err := a.withProfile(request.Moniker, request.Profile, state.params)
 	if err != nil {
-		return plan{}, err
+		return plannedTx{}, err
 	}
-	if err := a.refusePendingStake(ctx, endpoint, state, op); err != nil {
-		return plan{}, err
+	if err := a.requireNoPendingStake(ctx, endpoint, state, op); err != nil {
+		return plannedTx{}, err
 	}
 	if err := a.checkBalance(ctx, endpoint, state, op, amount); err != nil {
-		return plan{}, err
+		return plannedTx{}, err
 	}
-	if err := a.reservePlace(ctx, endpoint, state, entrant{operator: op, tokens: amount, displace: request.Displace}); err != nil {
-		return plan{}, err
+	if err := a.reserveSlot(ctx, endpoint, state, joiningValidator{operator: op, tokens: amount, checkDisplacement: request.Displace}); err != nil {
+		return plannedTx{}, err
 	}
-	return plan{
-		action: "MsgCreateValidator", msgs: []message{withDescription.msgCreateValidator(op, request.Moniker, amount)}, spends: amount,
+	return plannedTx{
+		messageNames: "MsgCreateValidator", msgs: []message{withDescription.msgCreateValidator(op, request.Moniker, amount)}, bondDenomCost: amount,
 		detail: fmt.Sprintf("created validator %s with %s%s", op.valoper, amount, a.denom),
 	}, nil
 }
 
-func refuseTombstoned(op operator) error {
+func tombstonedError(op operator) error {
 	return fault.New(fault.Refused, "consensus key %s is tombstoned: the key signed two blocks at the same height and can never rejoin the set",
-		op.address).
-		Hint("give the validator a new consensus key and a new operator key")
+		op.consensusAddress).
+		WithAdvice("give the validator a new consensus key and a new operator key")
 }
 
-func refuseOtherKey(op operator) error {
-	return fault.New(fault.Refused, "operator %s runs a validator whose consensus key is not %s", op.valoper, op.address).
-		Hint("check that the consensus key and the operator key in the Secret belong to the same validator")
+func otherKeyError(op operator) error {
+	return fault.New(fault.Refused, "operator %s runs a validator whose consensus key is not %s", op.valoper, op.consensusAddress).
+		WithAdvice("check that the consensus key and the operator key in the Secret belong to the same validator")
 }
 
-func (a *Adapter) checkBondDenom(stakingParams params) error {
+func (a *Adapter) checkBondDenom(stakingParams stakingModuleParams) error {
 	if stakingParams.denom != a.denom {
 		return fault.New(fault.Config, "the bond denomination of chain %s is %q, but the chain option denom is %q",
 			a.ChainID(), stakingParams.denom, a.denom)
@@ -134,7 +134,7 @@ func (a *Adapter) checkBondDenom(stakingParams params) error {
 
 // checkBalance checks that the account can pay the stake. The fee is not known yet.
 func (a *Adapter) checkBalance(ctx context.Context, endpoint chain.Endpoint, state validatorState, op operator, amount *big.Int) error {
-	balance, err := a.balance(ctx, endpoint, op.account, a.denom, state.height)
+	balance, err := a.queryBalance(ctx, endpoint, op.account, a.denom, state.height)
 	if err != nil {
 		return err
 	}
@@ -143,66 +143,66 @@ func (a *Adapter) checkBalance(ctx context.Context, endpoint chain.Endpoint, sta
 
 func (a *Adapter) checkStakeAndFee(ctx context.Context, endpoint chain.Endpoint, op operator, balance, amount, fee *big.Int) error {
 	if total := new(big.Int).Add(amount, fee); balance.Cmp(total) < 0 {
-		return a.insufficientFunds(ctx, endpoint, op, a.denom, balance, total,
+		return a.insufficientFundsError(ctx, endpoint, op, a.denom, balance, total,
 			fmt.Sprintf("the stake is %s%s and the fee is %s%s", amount, a.denom, fee, a.denom))
 	}
 	return nil
 }
 
 // planUnstake plans the MsgUndelegate that withdraws a validator's whole self-delegation.
-func (a *Adapter) planUnstake(ctx context.Context, endpoint chain.Endpoint, op operator) (plan, error) {
-	state, err := a.readState(ctx, endpoint, op.identity())
+func (a *Adapter) planUnstake(ctx context.Context, endpoint chain.Endpoint, op operator) (plannedTx, error) {
+	state, err := a.readValidatorState(ctx, endpoint, op.identity())
 	if err != nil {
-		return plan{}, err
+		return plannedTx{}, err
 	}
 	switch {
 	case state.record == nil:
-		return nothingToDo("validator %s has no stake", op.valoper), nil
-	case state.selfDelegation.Sign() == 0 && !state.record.jailed && a.power(state.record.tokens) > 0:
-		return plan{}, fault.New(fault.Refused, "validator %s has no self-delegation left but stays active with %s%s from other delegators, "+
+		return noTxNeeded("validator %s has no stake", op.valoper), nil
+	case state.selfDelegation.Sign() == 0 && !state.record.jailed && a.tokensToPower(state.record.tokens) > 0:
+		return plannedTx{}, fault.New(fault.Refused, "validator %s has no self-delegation left but stays active with %s%s from other delegators, "+
 			"so undelegating cannot remove it from the set", op.valoper, state.record.tokens, a.denom).
-			Hint("delegate %s%s to the validator from %s, "+
+			WithAdvice("delegate %s%s to the validator from %s, "+
 				"raise its minimum self-delegation to that amount (tx staking edit-validator --min-self-delegation), and rerun",
 				a.powerReduction, a.denom, op.account)
 	case state.selfDelegation.Sign() == 0:
-		return nothingToDo("validator %s has no self-delegation left", op.valoper), nil
+		return noTxNeeded("validator %s has no self-delegation left", op.valoper), nil
 	case state.hasOtherKey(op.identity()):
-		return plan{}, refuseOtherKey(op)
-	case !state.record.jailed && state.record.minSelf.Sign() == 0 &&
-		a.power(new(big.Int).Sub(state.record.tokens, state.selfDelegation)) > 0:
+		return plannedTx{}, otherKeyError(op)
+	case !state.record.jailed && state.record.minSelfDelegation.Sign() == 0 &&
+		a.tokensToPower(new(big.Int).Sub(state.record.tokens, state.selfDelegation)) > 0:
 		// x/staking jails a validator whose self-delegation is below its minimum, which never happens with a minimum of 0.
-		return plan{}, fault.New(fault.Refused, "undelegating %s%s from validator %s would lock the tokens without removing the "+
+		return plannedTx{}, fault.New(fault.Refused, "undelegating %s%s from validator %s would lock the tokens without removing the "+
 			"validator from the set: its minimum self-delegation is 0, and it has other delegators",
 			state.selfDelegation, a.denom, op.valoper).
-			Hint("raise the minimum first (tx staking edit-validator --min-self-delegation 1), and rerun")
+			WithAdvice("raise the minimum first (tx staking edit-validator --min-self-delegation 1), and rerun")
 	case state.params.maxEntries > 0 && len(state.unbonding) >= state.params.maxEntries:
-		return plan{}, refuseAnotherEntry(state, op)
+		return plannedTx{}, maxEntriesError(state, op)
 	}
 	if err := a.checkBondDenom(state.params); err != nil {
-		return plan{}, err
+		return plannedTx{}, err
 	}
-	if state.record.bonded() {
-		if err := a.refuseLast(ctx, endpoint, state, op); err != nil {
-			return plan{}, err
+	if state.record.isBonded() {
+		if err := a.requireAnotherValidator(ctx, endpoint, state, op); err != nil {
+			return plannedTx{}, err
 		}
 		if err := a.checkUnbondingTime(ctx, endpoint, state, op); err != nil {
-			return plan{}, err
+			return plannedTx{}, err
 		}
 	}
-	return plan{
-		action: "MsgUndelegate", msgs: []message{a.msgUndelegate(op, state.selfDelegation)}, spends: new(big.Int),
+	return plannedTx{
+		messageNames: "MsgUndelegate", msgs: []message{a.msgUndelegate(op, state.selfDelegation)}, bondDenomCost: new(big.Int),
 		detail: fmt.Sprintf("undelegated %s%s from validator %s; unbonding takes %s",
 			state.selfDelegation, a.denom, op.valoper, state.params.unbondingTime),
 	}, nil
 }
 
 // requireAnotherValidator returns an error if the operator's validator is the only validator in the set.
-func (a *Adapter) refuseLast(ctx context.Context, endpoint chain.Endpoint, state validatorState, op operator) error {
-	if a.previewing && len(a.places) > 0 { // in a preview, a reserved slot means that another validator is staked first
+func (a *Adapter) requireAnotherValidator(ctx context.Context, endpoint chain.Endpoint, state validatorState, op operator) error {
+	if a.previewing && len(a.reservedSlots) > 0 { // in a preview, a reserved slot means that another validator is staked first
 		return nil
 	}
-	validators, err := a.validators(ctx, endpoint, state.height)
-	isOtherBonded := func(v validator) bool { return v.operator != op.valoper && v.bonded() }
+	validators, err := a.queryValidators(ctx, endpoint, state.height)
+	isOtherBonded := func(v validator) bool { return v.operator != op.valoper && v.isBonded() }
 	if err != nil || slices.ContainsFunc(validators, isOtherBonded) {
 		return err
 	}
@@ -214,59 +214,59 @@ func (a *Adapter) refuseLast(ctx context.Context, endpoint chain.Endpoint, state
 const clockSkew = 2 * time.Second
 
 // planUnjail plans the MsgUnjail of a jailed validator.
-func (a *Adapter) planUnjail(ctx context.Context, endpoint chain.Endpoint, op operator, displace chain.Displace) (plan, error) {
-	state, err := a.readState(ctx, endpoint, op.identity())
+func (a *Adapter) planUnjail(ctx context.Context, endpoint chain.Endpoint, op operator, displace chain.DisplacementCheck) (plannedTx, error) {
+	state, err := a.readValidatorState(ctx, endpoint, op.identity())
 	if err != nil {
-		return plan{}, err
+		return plannedTx{}, err
 	}
 	switch {
 	case state.signing.tombstoned:
-		return plan{}, refuseTombstoned(op)
+		return plannedTx{}, tombstonedError(op)
 	case state.record == nil || state.leftVoluntarily():
-		return plan{}, fault.New(fault.Refused, "validator %s is unstaked, not jailed", op.valoper).Hint("stake the validator instead")
+		return plannedTx{}, fault.New(fault.Refused, "validator %s is unstaked, not jailed", op.valoper).WithAdvice("stake the validator instead")
 	case state.hasOtherKey(op.identity()):
-		return plan{}, refuseOtherKey(op)
+		return plannedTx{}, otherKeyError(op)
 	case !state.record.jailed:
-		return nothingToDo("validator %s is not jailed", op.valoper), nil
-	case state.selfDelegation.Cmp(state.record.minSelf) < 0:
-		return plan{}, fault.New(fault.Refused, "validator %s has a self-delegation of %s%s, less than its minimum self-delegation of %s%s",
-			op.valoper, state.selfDelegation, a.denom, state.record.minSelf, a.denom).
-			Hint("delegate the difference from the operator account first")
+		return noTxNeeded("validator %s is not jailed", op.valoper), nil
+	case state.selfDelegation.Cmp(state.record.minSelfDelegation) < 0:
+		return plannedTx{}, fault.New(fault.Refused, "validator %s has a self-delegation of %s%s, less than its minimum self-delegation of %s%s",
+			op.valoper, state.selfDelegation, a.denom, state.record.minSelfDelegation, a.denom).
+			WithAdvice("delegate the difference from the operator account first")
 	}
-	joining := entrant{operator: op, tokens: state.record.tokens, displace: displace, mayWait: true}
-	if err := a.reservePlace(ctx, endpoint, state, joining); err != nil {
-		return plan{}, err
+	joining := joiningValidator{operator: op, tokens: state.record.tokens, checkDisplacement: displace, mayStayInactive: true}
+	if err := a.reserveSlot(ctx, endpoint, state, joining); err != nil {
+		return plannedTx{}, err
 	}
-	if err := a.awaitRelease(ctx, state, op); err != nil {
-		return plan{}, err
+	if err := a.awaitJailEnd(ctx, state, op); err != nil {
+		return plannedTx{}, err
 	}
-	return plan{
-		action: "MsgUnjail", msgs: []message{msgUnjail(op)}, spends: new(big.Int),
+	return plannedTx{
+		messageNames: "MsgUnjail", msgs: []message{msgUnjail(op)}, bondDenomCost: new(big.Int),
 		detail: fmt.Sprintf("unjailed validator %s", op.valoper),
 	}, nil
 }
 
 // awaitJailEnd waits until a validator's jail period has ended, by the chain's clock. It returns a
 // chain.TemporaryError instead if the wait would exceed maxJailWait or the context's deadline.
-func (a *Adapter) awaitRelease(ctx context.Context, state validatorState, op operator) error {
+func (a *Adapter) awaitJailEnd(ctx context.Context, state validatorState, op operator) error {
 	jailedUntil := state.signing.jailedUntil
-	remaining := jailedUntil.Sub(state.now)
+	remaining := jailedUntil.Sub(state.blockTime)
 	if remaining <= 0 {
 		return nil
 	}
 	if a.previewing && remaining <= a.maxJailWait {
-		return errWouldWait
+		return errWouldAwaitJailEnd
 	}
 	deadline, hasDeadline := ctx.Deadline()
 	if remaining > a.maxJailWait || hasDeadline && time.Until(deadline) < remaining {
 		jailedErr := fault.New(fault.Chain, "validator %s is jailed until %s, for another %s",
 			op.valoper, jailedUntil.Format(time.RFC3339), remaining.Round(time.Second)).
-			Hint("rerun after that time")
-		return &chain.Temporary{Err: jailedErr, Left: remaining - a.maxJailWait}
+			WithAdvice("rerun after that time")
+		return &chain.TemporaryError{Err: jailedErr, Remaining: remaining - a.maxJailWait}
 	}
-	return a.AwaitBlock(ctx, chain.NoLimit, func(ctx context.Context, endpoint chain.Endpoint) (bool, error) {
+	return a.AwaitBlock(ctx, chain.NoBlockLimit, func(ctx context.Context, endpoint chain.Endpoint) (bool, error) {
 		node, err := a.Status(ctx, endpoint)
 		// An idle chain's last block time does not advance. Its next block gets the current time, so use the local clock.
-		return node.BlockTime.After(jailedUntil) || a.OnDemand && time.Now().After(jailedUntil.Add(clockSkew)), err
+		return node.BlockTime.After(jailedUntil) || a.BlocksOnDemand && time.Now().After(jailedUntil.Add(clockSkew)), err
 	})
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-func planned(t *testing.T, effect chain.Effect) chain.PlannedTx {
+func planned(t *testing.T, effect chain.TxKind) chain.PlannedTx {
 	t.Helper()
-	return chain.PlannedTx{Effect: effect, StakeRequest: request(t, words12)}
+	return chain.PlannedTx{Kind: effect, StakeRequest: request(t, words12)}
 }
 
 func TestARefusalForFundsNamesTheUnbondingTokens(t *testing.T) {
@@ -33,9 +33,9 @@ func TestARefusalForFundsNamesTheUnbondingTokens(t *testing.T) {
 			require.Equal(t, fault.Chain, fault.CodeOf(err))
 			require.ErrorContains(t, err, c.says)
 			if c.temporary {
-				require.ErrorAs(t, err, new(*chain.Temporary))
+				require.ErrorAs(t, err, new(*chain.TemporaryError))
 			} else {
-				require.NotErrorAs(t, err, new(*chain.Temporary))
+				require.NotErrorAs(t, err, new(*chain.TemporaryError))
 			}
 		})
 	}
@@ -45,19 +45,19 @@ func TestAPreviewReportsWhenMaxEntriesEnds(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	f.unbonding = 7
-	var temporary *chain.Temporary
-	require.ErrorAs(t, adapterFor(t, f).Preview(t.Context(), planned(t, chain.Unstake)), &temporary)
+	var temporary *chain.TemporaryError
+	require.ErrorAs(t, adapterFor(t, f).Preview(t.Context(), planned(t, chain.TxUnstake)), &temporary)
 	require.Equal(t, fault.Chain, fault.CodeOf(temporary))
-	require.Equal(t, 100*time.Second, temporary.Left.Round(time.Second))
+	require.Equal(t, 100*time.Second, temporary.Remaining.Round(time.Second))
 }
 
 func TestTheLastValidatorMayLeaveAfterItsSuccessor(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	f.record.status, f.others = bondBonded, nil
-	a, tx := adapterFor(t, f), planned(t, chain.Unstake)
+	a, tx := adapterFor(t, f), planned(t, chain.TxUnstake)
 	require.ErrorContains(t, a.Preview(t.Context(), tx), "is the last validator")
-	tx.After = map[string]int64{"successor": 50}
+	tx.EarlierJoins = map[string]int64{"successor": 50}
 	require.NoError(t, a.Preview(t.Context(), tx))
 	_, err := unstake(t, a)
 	require.ErrorContains(t, err, "is the last validator")
@@ -71,22 +71,22 @@ func TestAPreviewCountsEarlierStakesAndReservesNoPlace(t *testing.T) {
 	for seed := byte(3); len(f.others) < 19; seed++ { // of 20 places
 		f.others = append(f.others, somebody(t, seed, 100))
 	}
-	a, tx := adapterFor(t, f), planned(t, chain.Stake)
+	a, tx := adapterFor(t, f), planned(t, chain.TxStake)
 	require.NoError(t, a.Preview(t.Context(), tx))
-	require.NoError(t, a.PreviewPlace(t.Context(), tx))
-	require.Empty(t, a.places)
-	tx.After = map[string]int64{"earlier": 60}
+	require.NoError(t, a.PreviewSlot(t.Context(), tx))
+	require.Empty(t, a.reservedSlots)
+	tx.EarlierJoins = map[string]int64{"earlier": 60}
 	require.ErrorContains(t, a.Preview(t.Context(), tx), "the set is full (max_validators 20)")
-	require.ErrorContains(t, a.PreviewPlace(t.Context(), tx), "the set is full (max_validators 20)")
+	require.ErrorContains(t, a.PreviewSlot(t.Context(), tx), "the set is full (max_validators 20)")
 }
 
 func TestAPreviewDoesNotWaitForAJailPeriod(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	f.record.jailed, f.still = true, true
-	f.answers[pathSigning] = message(nil).embed(1, message(nil).embed(4, message(nil).uint(1, 1700000100)))
-	a, tx := adapterFor(t, f), planned(t, chain.Unjail)
-	require.ErrorAs(t, a.Preview(t.Context(), tx), new(*chain.Temporary))
+	f.answers[pathSigningInfo] = message(nil).addMessage(1, message(nil).addMessage(4, message(nil).addUint(1, 1700000100)))
+	a, tx := adapterFor(t, f), planned(t, chain.TxUnjail)
+	require.ErrorAs(t, a.Preview(t.Context(), tx), new(*chain.TemporaryError))
 	a.maxJailWait = time.Hour
 	require.NoError(t, a.Preview(t.Context(), tx), "the transaction itself would wait")
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// CheckProfile implements chain.Profiler.
-func (a *Adapter) CheckProfile(ctx context.Context, moniker string, profile chain.Profile) error {
-	return a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
-		stakingParams, _, err := queryAs(ctx, a, endpoint, pathParams, nil, atLatestHeight, parseParams)
+// CheckProfile implements chain.ProfileChecker.
+func (a *Adapter) CheckProfile(ctx context.Context, moniker string, profile chain.ValidatorProfile) error {
+	return a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		stakingParams, _, err := queryAs(ctx, a, endpoint, pathStakingParams, nil, atLatestHeight, parseStakingParams)
 		if err == nil {
 			_, err = a.withProfile(moniker, profile, stakingParams)
 		}
@@ -24,7 +24,7 @@ func (a *Adapter) CheckProfile(ctx context.Context, moniker string, profile chai
 
 // withProfile returns a copy of the settings with a new validator's description and commission. It validates
 // them by the rules of x/staking, and reports every problem.
-func (s settings) withProfile(moniker string, profile chain.Profile, stakingParams params) (settings, error) {
+func (s settings) withProfile(moniker string, profile chain.ValidatorProfile, stakingParams stakingModuleParams) (settings, error) {
 	var problems []string
 	if moniker == "" {
 		problems = append(problems, "the moniker is empty")
@@ -68,20 +68,20 @@ func (s settings) withProfile(moniker string, profile chain.Profile, stakingPara
 			rateText(rates.maxChange), rateText(rates.maxRate)))
 	}
 	if problems != nil {
-		return s, fault.New(fault.Config, "the chain would reject validator %q", fault.Clip(moniker, 70)).
+		return s, fault.New(fault.Config, "the chain would reject validator %q", fault.Truncate(moniker, 70)).
 			Because("%s", strings.Join(problems, "; ")).
-			Hint("%s", CorrectProfile)
+			WithAdvice("%s", CorrectProfileAdvice)
 	}
 	s.profile, s.commission = profile, rates
 	return s, nil
 }
 
-func rateText(r *big.Rat) string { return price{amount: r}.String() }
+func rateText(r *big.Rat) string { return coinPrice{amount: r}.String() }
 
-// Delegated implements chain.Delegator.
+// Delegated implements chain.DelegationReporter.
 func (a *Adapter) Delegated(ctx context.Context, id chain.Identity) (amount string, err error) {
-	err = a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
-		state, err := a.readState(ctx, endpoint, id)
+	err = a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		state, err := a.readValidatorState(ctx, endpoint, id)
 		if err != nil || state.record == nil {
 			return err
 		}
@@ -95,4 +95,4 @@ func (a *Adapter) Delegated(ctx context.Context, id chain.Identity) (amount stri
 }
 
 // CorrectProfileAdvice is the advice for a moniker or a commission that the chain would reject.
-var CorrectProfile = remedy.Text("correct the validator's entry in spec.stake.validators, or the defaults in spec.chain.options")
+var CorrectProfileAdvice = remedy.Text("correct the validator's entry in spec.stake.validators, or the defaults in spec.chain.options")

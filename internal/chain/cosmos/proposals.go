@@ -25,18 +25,18 @@ const (
 
 	// runMetadataPrefix starts the metadata of Rollcall's proposals. It is followed by the UID of the run, that is, of
 	// the execution of the operation that has submitted the proposal.
-	runMetadata = "rollcall run="
+	runMetadataPrefix = "rollcall run="
 	// maxRecentProposals limits the search. x/gov decodes every proposal to filter by status, and the
 	// query blocks the node's consensus meanwhile.
-	recentProposals = 100
+	maxRecentProposals = 100
 )
 
-var _ chain.Governed = (*Adapter)(nil)
+var _ chain.ProposalReporter = (*Adapter)(nil)
 
-// ProposedUpgradesAt implements chain.Governed for the newest proposals of x/gov.
+// ProposedUpgradesAt implements chain.ProposalReporter for the newest proposals of x/gov.
 func (a *Adapter) ProposedUpgradesAt(ctx context.Context, endpoint chain.Endpoint) ([]chain.Proposal, error) {
 	for _, path := range proposalPaths {
-		page, height, err := queryAs(ctx, a, endpoint, path, newestProposals(1), atLatestHeight, parseProposals)
+		page, height, err := queryAs(ctx, a, endpoint, path, newestProposalsRequest(1), atLatestHeight, parseProposals)
 		if isUnknownPath(err) {
 			continue
 		}
@@ -44,9 +44,9 @@ func (a *Adapter) ProposedUpgradesAt(ctx context.Context, endpoint chain.Endpoin
 			return nil, err
 		}
 		// x/gov stores proposals by big-endian ID, so this page key skips all but the recent proposals.
-		startKey := binary.BigEndian.AppendUint64(nil, page.next-min(page.next, recentProposals))
-		pagination := message(nil).bytes(fieldPageKey, startKey).uint(fieldPageLimit, recentProposals)
-		request := message(nil).uint(fieldProposalsStatus, uint64(chain.InVotingPeriod)).embed(fieldProposalsPagination, pagination)
+		startKey := binary.BigEndian.AppendUint64(nil, page.nextID-min(page.nextID, maxRecentProposals))
+		pagination := message(nil).addBytes(fieldPageKey, startKey).addUint(fieldPageLimit, maxRecentProposals)
+		request := message(nil).addUint(fieldProposalsStatus, uint64(chain.InVotingPeriod)).addMessage(fieldProposalsPagination, pagination)
 		page, _, err = queryAs(ctx, a, endpoint, path, request, height, parseProposals)
 		var proposals []chain.Proposal
 		for _, proposal := range page.upgrades {
@@ -58,22 +58,22 @@ func (a *Adapter) ProposedUpgradesAt(ctx context.Context, endpoint chain.Endpoin
 }
 
 // newestProposalsRequest builds a request for the newest proposals, at most limit.
-func newestProposals(limit uint64) message {
-	return message(nil).embed(fieldProposalsPagination, message(nil).uint(fieldPageLimit, limit).uint(fieldPageReverse, 1))
+func newestProposalsRequest(limit uint64) message {
+	return message(nil).addMessage(fieldProposalsPagination, message(nil).addUint(fieldPageLimit, limit).addUint(fieldPageReverse, 1))
 }
 
 type proposalPage struct {
-	next     uint64 // the page's highest proposal ID plus one
+	nextID   uint64 // the page's highest proposal ID plus one
 	upgrades []chain.ProposalRecord
 }
 
 func parseProposals(raw []byte) (page proposalPage, err error) {
 	err = forEachField(raw, func(f field) error {
-		if !f.is(fieldQueryResult, protowire.BytesType) {
+		if !f.matches(fieldQueryResult, protowire.BytesType) {
 			return nil
 		}
 		proposal, plans, err := parseProposal(f.bytes)
-		page.next = max(page.next, proposal.ID+1)
+		page.nextID = max(page.nextID, proposal.ID+1)
 		for _, upgrade := range plans {
 			proposal.Upgrade = upgrade
 			page.upgrades = append(page.upgrades, proposal)
@@ -87,27 +87,27 @@ func parseProposals(raw []byte) (page proposalPage, err error) {
 func parseProposal(raw []byte) (proposal chain.ProposalRecord, plans []chain.Upgrade, err error) {
 	err = forEachField(raw, func(f field) (err error) {
 		switch {
-		case f.is(fieldProposalID, protowire.VarintType):
+		case f.matches(fieldProposalID, protowire.VarintType):
 			proposal.ID = f.varint
-		case f.is(fieldProposalMessages, protowire.BytesType):
+		case f.matches(fieldProposalMessages, protowire.BytesType):
 			var upgrade chain.Upgrade
-			upgrade, err = proposedPlan(f.bytes)
+			upgrade, err = parseProposedPlan(f.bytes)
 			if upgrade.Height > 0 {
 				plans = append(plans, upgrade)
 			}
 			proposal.Messages++
-		case f.is(fieldProposalStatus, protowire.VarintType):
+		case f.matches(fieldProposalStatus, protowire.VarintType):
 			proposal.Status = chain.ProposalStatus(f.varint)
-		case f.is(fieldProposalVotingEnd, protowire.BytesType):
+		case f.matches(fieldProposalVotingEnd, protowire.BytesType):
 			proposal.VotingEnd, err = decodeTimestamp(f.bytes)
-		case f.is(fieldProposalMetadata, protowire.BytesType):
-			if run, marked := strings.CutPrefix(string(f.bytes), runMetadata); marked {
+		case f.matches(fieldProposalMetadata, protowire.BytesType):
+			if run, marked := strings.CutPrefix(string(f.bytes), runMetadataPrefix); marked {
 				proposal.Run = run
 			}
-		case f.is(fieldProposalProposer, protowire.BytesType):
+		case f.matches(fieldProposalProposer, protowire.BytesType):
 			proposal.Proposer = string(f.bytes)
-		case f.is(fieldProposalFailedReason, protowire.BytesType):
-			proposal.Reason = fault.Clip(string(f.bytes), 500)
+		case f.matches(fieldProposalFailedReason, protowire.BytesType):
+			proposal.Reason = fault.Truncate(string(f.bytes), 500)
 		}
 		return err
 	})
@@ -115,7 +115,7 @@ func parseProposal(raw []byte) (proposal chain.ProposalRecord, plans []chain.Upg
 }
 
 // parseProposedPlan returns the plan in a proposal's message or legacy content; zero if there is none.
-func proposedPlan(packed []byte) (chain.Upgrade, error) {
+func parseProposedPlan(packed []byte) (chain.Upgrade, error) {
 	url, value, err := unpackAny(packed)
 	if err == nil && strings.HasSuffix(url, ".gov.v1.MsgExecLegacyContent") {
 		packed, err = bytesField(value, fieldLegacyContent)

@@ -10,19 +10,19 @@ import (
 
 func TestUpgradesInTheirVotingPeriod(t *testing.T) {
 	t.Parallel()
-	plan := message(nil).str(1, "v2").uint(3, 500)
-	legacy := packAny(urlUpgradeProposal, message(nil).str(1, "title").embed(3, plan))
+	plan := message(nil).addString(1, "v2").addUint(3, 500)
+	legacy := packAny(urlUpgradeProposal, message(nil).addString(1, "title").addMessage(3, plan))
 	for i, content := range []message{
-		packAny(urlSoftwareUpgrade, message(nil).embed(2, plan)), packAny("/atomone.gov.v1.MsgExecLegacyContent", message(nil).embed(1, legacy)), legacy,
+		packAny(urlSoftwareUpgrade, message(nil).addMessage(2, plan)), packAny("/atomone.gov.v1.MsgExecLegacyContent", message(nil).addMessage(1, legacy)), legacy,
 	} {
 		f, path := newFake(t), proposalPaths[i]
 		// x/gov accepts an invalid plan, which must not hide the other proposals.
-		others := message(nil).uint(1, 106).embed(2, packAny("/cosmos.bank.v1beta1.MsgSend", nil)).embed(2, packAny(urlSoftwareUpgrade, nil))
-		f.answers[path] = message(nil).embed(1, others).embed(1, message(nil).uint(1, 107).embed(2, content))
+		others := message(nil).addUint(1, 106).addMessage(2, packAny("/cosmos.bank.v1beta1.MsgSend", nil)).addMessage(2, packAny(urlSoftwareUpgrade, nil))
+		f.answers[path] = message(nil).addMessage(1, others).addMessage(1, message(nil).addUint(1, 107).addMessage(2, content))
 		found, err := adapterFor(t, f).ProposedUpgradesAt(t.Context(), f.Endpoint)
 		require.NoError(t, err)
 		require.Equal(t, []chain.Proposal{{ID: 107, Upgrade: chain.Upgrade{Name: "v2", Height: 500}}}, found)
-		from, err := stringAt(4, 1)(f.requests[path])
+		from, err := nestedStringParser(4, 1)(f.requests[path])
 		require.NoError(t, err)
 		require.Equal(t, []byte{7: 8}, []byte(from), "the first of 100 proposals")
 	}

@@ -34,22 +34,22 @@ const (
 	voteGas = 300_000
 )
 
-var _ chain.Proposer = (*Adapter)(nil)
+var _ chain.UpgradeProposer = (*Adapter)(nil)
 
 // governanceParams holds the parameters of x/gov and x/upgrade that a proposal needs.
-type governance struct {
+type governanceParams struct {
 	chain.VoteRules
 	deposit   coins
 	authority string
 }
 
-func (a *Adapter) governance(ctx context.Context, endpoint chain.Endpoint) (governance, error) {
+func (a *Adapter) queryGovernance(ctx context.Context, endpoint chain.Endpoint) (governanceParams, error) {
 	// SDK 0.47 requires params_type in the request, although it returns all parameters.
-	gov, _, err := queryAs(ctx, a, endpoint, pathGovParams, message(nil).str(fieldGovParamsType, "voting"), atLatestHeight, parseGovParams)
+	gov, _, err := queryAs(ctx, a, endpoint, pathGovParams, message(nil).addString(fieldGovParamsType, "voting"), atLatestHeight, parseGovParams)
 	hasTally := gov.Quorum != nil && gov.Threshold != nil && gov.Veto != nil
 	incomplete := err == nil && (gov.Period <= 0 || !hasTally)
 	if isUnknownPath(err) || incomplete || a.stakeless {
-		return gov, a.refuseProposal("that needs x/staking and the standard x/gov of Cosmos SDK 0.47 or later")
+		return gov, a.cannotProposeError("that needs x/staking and the standard x/gov of Cosmos SDK 0.47 or later")
 	}
 	if err != nil {
 		return gov, err
@@ -58,13 +58,13 @@ func (a *Adapter) governance(ctx context.Context, endpoint chain.Endpoint) (gove
 	return gov, err
 }
 
-func (a *Adapter) refuseProposal(cause string) *fault.Error {
+func (a *Adapter) cannotProposeError(cause string) *fault.Error {
 	return fault.New(fault.Refused, "Rollcall cannot propose an upgrade on chain %s", a.ChainID()).Because("%s", cause).
-		Hint("schedule the upgrade with the chain's own CLI, then run: %s", remedy.UpgradeTo("IMAGE"))
+		WithAdvice("schedule the upgrade with the chain's own CLI, then run: %s", remedy.UpgradeTo("IMAGE"))
 }
 
 // parseGovParams reads the cosmos.gov.v1.Params of a response, which has none before SDK 0.47.
-func parseGovParams(raw []byte) (gov governance, err error) {
+func parseGovParams(raw []byte) (gov governanceParams, err error) {
 	params, err := bytesField(raw, fieldGovParams)
 	if err != nil {
 		return gov, err
@@ -72,20 +72,20 @@ func parseGovParams(raw []byte) (gov governance, err error) {
 	shares := map[protowire.Number]**big.Rat{fieldGovQuorum: &gov.Quorum, fieldGovThreshold: &gov.Threshold, fieldGovVetoThreshold: &gov.Veto}
 	err = forEachField(params, func(f field) error {
 		switch {
-		case f.typ != protowire.BytesType:
-		case f.num == fieldGovMinDeposit:
+		case f.wireType != protowire.BytesType:
+		case f.number == fieldGovMinDeposit:
 			denom, _ := bytesField(f.bytes, fieldCoinDenom) // readAmount reports a malformed coin
 			amount, err := readAmount(f.bytes)
 			if err != nil {
 				return err
 			}
 			gov.deposit = gov.deposit.plus(string(denom), amount)
-		case f.num == fieldGovVotingPeriod:
+		case f.number == fieldGovVotingPeriod:
 			sinceEpoch, err := decodeTimestamp(f.bytes) // a Duration has the same fields
 			gov.Period = sinceEpoch.Sub(time.Unix(0, 0))
 			return err
-		case shares[f.num] != nil:
-			*shares[f.num], _ = parseDec(string(f.bytes)) // the caller refuses a missing share
+		case shares[f.number] != nil:
+			*shares[f.number], _ = parseDec(string(f.bytes)) // the caller refuses a missing share
 		}
 		return nil
 	})
@@ -93,67 +93,67 @@ func parseGovParams(raw []byte) (gov governance, err error) {
 	return gov, err
 }
 
-// VoteRules implements chain.Proposer.
+// VoteRules implements chain.UpgradeProposer.
 func (a *Adapter) VoteRules(ctx context.Context) (rules chain.VoteRules, err error) {
-	err = a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
-		gov, err := a.governance(ctx, endpoint)
+	err = a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		gov, err := a.queryGovernance(ctx, endpoint)
 		rules = gov.VoteRules
 		return err
 	})
 	return rules, err
 }
 
-// UpgradeProposals implements chain.Proposer.
+// UpgradeProposals implements chain.UpgradeProposer.
 func (a *Adapter) UpgradeProposals(ctx context.Context, minHeight int64) (proposals []chain.ProposalRecord, err error) {
-	err = a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
-		page, height, err := queryAs(ctx, a, endpoint, pathProposals, newestProposals(recentProposals), atLatestHeight, parseProposals)
+	err = a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		page, height, err := queryAs(ctx, a, endpoint, pathProposals, newestProposalsRequest(maxRecentProposals), atLatestHeight, parseProposals)
 		if err != nil {
 			return err
 		}
 		proposals = page.upgrades
-		return refuseOlder(endpoint, height, minHeight)
+		return requireMinHeight(endpoint, height, minHeight)
 	})
 	return proposals, err
 }
 
-// PreflightProposal implements chain.Proposer.
+// PreflightProposal implements chain.UpgradeProposer.
 func (a *Adapter) PreflightProposal(ctx context.Context, request chain.ProposeRequest) error {
-	op, err := a.operator(request.Keys)
+	op, err := a.operatorFor(request.Keys)
 	if err != nil {
 		return err
 	}
-	_, err = a.transact(ctx, op, a.proposalPlanner(op, request), func(ctx context.Context, txPlan plan, _ bool) (chain.Receipt, error) {
+	_, err = a.transact(ctx, op, a.proposalPlanner(op, request), func(ctx context.Context, txPlan plannedTx, _ bool) (chain.Receipt, error) {
 		_, err := a.simulateCosts(ctx, op, txPlan, voteGas, "the deposit with the fees")
 		return chain.Receipt{}, err
 	})
 	return err
 }
 
-// Propose implements chain.Proposer.
+// Propose implements chain.UpgradeProposer.
 func (a *Adapter) Propose(ctx context.Context, request chain.ProposeRequest) (chain.Receipt, error) {
-	op, err := a.operator(request.Keys)
+	op, err := a.operatorFor(request.Keys)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
 	return a.transact(ctx, op, a.proposalPlanner(op, request), a.sender(op, request.Origin))
 }
 
-func (a *Adapter) proposalPlanner(op operator, request chain.ProposeRequest) planner {
-	return func(ctx context.Context, endpoint chain.Endpoint) (plan, error) {
+func (a *Adapter) proposalPlanner(op operator, request chain.ProposeRequest) txPlanner {
+	return func(ctx context.Context, endpoint chain.Endpoint) (plannedTx, error) {
 		acc, err := a.operatorAccount(ctx, endpoint, op.account)
 		if err != nil {
-			return plan{}, err
+			return plannedTx{}, err
 		}
 		var (
-			gov     governance
+			gov     governanceParams
 			page    proposalPage
 			planned chain.Upgrade
 		)
-		err = concurrent.All(
-			func() error { return refuseOlder(endpoint, acc.height, request.MinHeight) },
-			func() (err error) { gov, err = a.governance(ctx, endpoint); return err },
+		err = concurrent.RunAll(
+			func() error { return requireMinHeight(endpoint, acc.height, request.MinHeight) },
+			func() (err error) { gov, err = a.queryGovernance(ctx, endpoint); return err },
 			func() (err error) {
-				page, _, err = queryAs(ctx, a, endpoint, pathProposals, newestProposals(recentProposals), acc.height, parseProposals)
+				page, _, err = queryAs(ctx, a, endpoint, pathProposals, newestProposalsRequest(maxRecentProposals), acc.height, parseProposals)
 				return err
 			},
 			func() (err error) {
@@ -162,44 +162,44 @@ func (a *Adapter) proposalPlanner(op operator, request chain.ProposeRequest) pla
 			},
 		)
 		if err != nil {
-			return plan{}, err
+			return plannedTx{}, err
 		}
 		name := request.Upgrade.Name
 		// Any account can submit a proposal without the full deposit, and such a proposal may never reach a vote. A
 		// proposal in its deposit period therefore counts only if this operator has submitted it.
 		isSameUpgrade := func(proposal chain.ProposalRecord) bool {
-			isOwnAndOpen := proposal.Open() && proposal.Proposer == op.account
+			isOwnAndOpen := proposal.IsOpen() && proposal.Proposer == op.account
 			return proposal.Name == name && (proposal.Status == chain.InVotingPeriod || isOwnAndOpen)
 		}
 		if planned.Name == name || slices.ContainsFunc(page.upgrades, isSameUpgrade) {
-			return nothingToDo("upgrade %q is already proposed", name), nil
+			return noTxNeeded("upgrade %q is already proposed", name), nil
 		}
-		txPlan := plan{action: "MsgSubmitProposal", msgs: []message{msgProposeUpgrade(op, gov, request)}, transfers: gov.deposit, sequence: &acc.sequence}
+		txPlan := plannedTx{messageNames: "MsgSubmitProposal", msgs: []message{msgProposeUpgrade(op, gov, request)}, transfers: gov.deposit, sequence: &acc.sequence}
 		return txPlan, a.requireFunds(ctx, endpoint, op, gov.deposit, "the deposit")
 	}
 }
 
 // msgProposeUpgrade encodes the proposal. It omits the container image, because a proposal is public and the registry may be private.
-func msgProposeUpgrade(op operator, gov governance, request chain.ProposeRequest) message {
+func msgProposeUpgrade(op operator, gov governanceParams, request chain.ProposeRequest) message {
 	requested := request.Upgrade
-	upgradePlan := message(nil).str(fieldPlanName, requested.Name).uint(fieldPlanHeight, uint64(requested.Height))
-	upgrade := message(nil).str(fieldUpgradeAuthority, gov.authority).embed(fieldUpgradePlan, upgradePlan)
+	upgradePlan := message(nil).addString(fieldPlanName, requested.Name).addUint(fieldPlanHeight, uint64(requested.Height))
+	upgrade := message(nil).addString(fieldUpgradeAuthority, gov.authority).addMessage(fieldUpgradePlan, upgradePlan)
 	return packAny(urlSubmitProposal, message(nil).
-		embed(fieldSubmitMessages, packAny(urlSoftwareUpgrade, upgrade)).
-		coins(fieldSubmitDeposit, gov.deposit).
-		str(fieldSubmitProposer, op.account).
-		str(fieldSubmitMetadata, runMetadata+request.Origin.Run).
-		str(fieldSubmitTitle, "Upgrade "+requested.Name).
-		str(fieldSubmitSummary, fmt.Sprintf("Software upgrade %s at height %d.", requested.Name, requested.Height)))
+		addMessage(fieldSubmitMessages, packAny(urlSoftwareUpgrade, upgrade)).
+		addCoins(fieldSubmitDeposit, gov.deposit).
+		addString(fieldSubmitProposer, op.account).
+		addString(fieldSubmitMetadata, runMetadataPrefix+request.Origin.Run).
+		addString(fieldSubmitTitle, "Upgrade "+requested.Name).
+		addString(fieldSubmitSummary, fmt.Sprintf("Software upgrade %s at height %d.", requested.Name, requested.Height)))
 }
 
-// PreflightVote implements chain.Proposer.
+// PreflightVote implements chain.UpgradeProposer.
 func (a *Adapter) PreflightVote(ctx context.Context, validatorKeys keys.Validator) error {
-	op, err := a.operator(validatorKeys)
+	op, err := a.operatorFor(validatorKeys)
 	if err != nil {
 		return err
 	}
-	return a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+	return a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
 		gasPrice, err := a.currentGasPrice(ctx, endpoint)
 		if err != nil {
 			return err
@@ -208,40 +208,40 @@ func (a *Adapter) PreflightVote(ctx context.Context, validatorKeys keys.Validato
 	})
 }
 
-// Vote implements chain.Proposer.
+// Vote implements chain.UpgradeProposer.
 func (a *Adapter) Vote(ctx context.Context, request chain.VoteRequest) (chain.Receipt, error) {
-	op, err := a.operator(request.Keys)
+	op, err := a.operatorFor(request.Keys)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	return a.transact(ctx, op, func(ctx context.Context, endpoint chain.Endpoint) (plan, error) {
+	return a.transact(ctx, op, func(ctx context.Context, endpoint chain.Endpoint) (plannedTx, error) {
 		return a.planVote(ctx, endpoint, op, request.Proposal)
 	}, a.sender(op, request.Origin))
 }
 
-func (a *Adapter) planVote(ctx context.Context, endpoint chain.Endpoint, op operator, proposalID uint64) (plan, error) {
+func (a *Adapter) planVote(ctx context.Context, endpoint chain.Endpoint, op operator, proposalID uint64) (plannedTx, error) {
 	// A QueryProposalResponse is encoded like a list with one proposal.
-	page, height, err := queryAs(ctx, a, endpoint, pathProposal, message(nil).uint(fieldProposalRequestID, proposalID), atLatestHeight, parseProposals)
+	page, height, err := queryAs(ctx, a, endpoint, pathProposal, message(nil).addUint(fieldProposalRequestID, proposalID), atLatestHeight, parseProposals)
 	switch {
 	case isNotFound(err):
-		return plan{}, fault.New(fault.Transient, "%s does not have proposal %d", endpoint, proposalID)
+		return plannedTx{}, fault.New(fault.Transient, "%s does not have proposal %d", endpoint, proposalID)
 	case err != nil:
-		return plan{}, err
+		return plannedTx{}, err
 	case len(page.upgrades) == 0 || page.upgrades[0].Status != chain.InVotingPeriod:
-		return nothingToDo("proposal %d is not in its voting period", proposalID), nil
+		return noTxNeeded("proposal %d is not in its voting period", proposalID), nil
 	}
-	voteFields := message(nil).uint(fieldVoteProposalID, proposalID).str(fieldVoteVoter, op.account)
+	voteFields := message(nil).addUint(fieldVoteProposalID, proposalID).addString(fieldVoteVoter, op.account)
 	switch _, _, err := a.query(ctx, endpoint, pathVote, voteFields, height); {
 	case err == nil:
-		return nothingToDo("%s has already voted", op.account), nil
+		return noTxNeeded("%s has already voted", op.account), nil
 	case !isMissingVote(err):
-		return plan{}, err
+		return plannedTx{}, err
 	}
-	return plan{action: "MsgVote", msgs: []message{packAny(urlVote, voteFields.uint(fieldVoteOption, voteYes))}}, nil
+	return plannedTx{messageNames: "MsgVote", msgs: []message{packAny(urlVote, voteFields.addUint(fieldVoteOption, voteYes))}}, nil
 }
 
 // isMissingVote matches the error text, because x/gov reports a missing vote as an invalid argument.
 func isMissingVote(err error) bool {
-	var rejection *Refusal
+	var rejection *ABCIError
 	return isNotFound(err) || errors.As(err, &rejection) && strings.Contains(rejection.Log, "not found for proposal")
 }

@@ -18,13 +18,13 @@ import (
 // This file sends ABCI queries, and parses the protobuf responses of x/staking, x/slashing and x/bank.
 
 const (
-	pathParams     = "/cosmos.staking.v1beta1.Query/Params"
-	pathValidator  = "/cosmos.staking.v1beta1.Query/Validator"
-	pathValidators = "/cosmos.staking.v1beta1.Query/Validators"
-	pathDelegation = "/cosmos.staking.v1beta1.Query/Delegation"
-	pathUnbonding  = "/cosmos.staking.v1beta1.Query/UnbondingDelegation"
-	pathSigning    = "/cosmos.slashing.v1beta1.Query/SigningInfo"
-	pathBalance    = "/cosmos.bank.v1beta1.Query/Balance"
+	pathStakingParams = "/cosmos.staking.v1beta1.Query/Params"
+	pathValidator     = "/cosmos.staking.v1beta1.Query/Validator"
+	pathValidators    = "/cosmos.staking.v1beta1.Query/Validators"
+	pathDelegation    = "/cosmos.staking.v1beta1.Query/Delegation"
+	pathUnbonding     = "/cosmos.staking.v1beta1.Query/UnbondingDelegation"
+	pathSigningInfo   = "/cosmos.slashing.v1beta1.Query/SigningInfo"
+	pathBalance       = "/cosmos.bank.v1beta1.Query/Balance"
 	// Every SDK application serves this path. The gRPC Simulate service is no alternative: it needs the node's gRPC or
 	// REST server, and it drops the error code of a rejection.
 	pathSimulate = "/app/simulate"
@@ -48,7 +48,7 @@ func (a *Adapter) query(ctx context.Context, endpoint chain.Endpoint, path strin
 		if path == pathSimulate {
 			stage = StageSimulate
 		}
-		return nil, result.Height, (&Refusal{Stage: stage, What: path, Codespace: result.Codespace, Code: result.Code, Log: result.Log}).fault()
+		return nil, result.Height, (&ABCIError{Stage: stage, Subject: path, Codespace: result.Codespace, Code: result.Code, Log: result.Log}).toFault()
 	}
 	return result.Value, result.Height, nil
 }
@@ -65,24 +65,24 @@ func queryAs[T any](
 	parsed, err := parse(raw)
 	if err != nil {
 		return parsed, stateHeight, fault.New(fault.Chain, "%s %w (%s): %w", endpoint, comet.ErrInvalidResponse, path, err).
-			Hint(otherApplicationHint)
+			WithAdvice(otherApplicationAdvice)
 	}
 	return parsed, stateHeight, nil
 }
 
 // validatorRequest encodes a QueryValidatorRequest.
 func validatorRequest(valoper string) message {
-	return message(nil).str(fieldValidatorRequestAddress, valoper)
+	return message(nil).addString(fieldValidatorRequestAddress, valoper)
 }
 
 // delegationRequest encodes a QueryDelegationRequest or a QueryUnbondingDelegationRequest.
 func delegationRequest(account, valoper string) message {
-	return message(nil).str(fieldDelegationRequestDelegator, account).str(fieldDelegationRequestValidator, valoper)
+	return message(nil).addString(fieldDelegationRequestDelegator, account).addString(fieldDelegationRequestValidator, valoper)
 }
 
 // signingInfoRequest encodes a QuerySigningInfoRequest.
-func signingRequest(valcons string) message {
-	return message(nil).str(fieldSigningRequestAddress, valcons)
+func signingInfoRequest(valcons string) message {
+	return message(nil).addString(fieldSigningRequestAddress, valcons)
 }
 
 // Bond statuses (cosmos.staking.v1beta1.BondStatus).
@@ -94,39 +94,39 @@ const (
 
 // validator is a cosmos.staking.v1beta1.Validator.
 type validator struct {
-	operator string
-	pubKey   []byte // ed25519 consensus key; nil for another key type
-	jailed   bool
-	status   uint64
-	tokens   *big.Int
-	minSelf  *big.Int // minimum self-delegation
-	moniker  string
+	operator          string
+	pubKey            []byte // ed25519 consensus key; nil for another key type
+	jailed            bool
+	status            uint64
+	tokens            *big.Int
+	minSelfDelegation *big.Int // minimum self-delegation
+	moniker           string
 	// unbondingHeight is the height at which the validator last left the active set; 0 if it never did.
 	unbondingHeight int64
 }
 
 func parseValidator(raw []byte) (validator, error) {
-	parsed := validator{tokens: new(big.Int), minSelf: new(big.Int)}
+	parsed := validator{tokens: new(big.Int), minSelfDelegation: new(big.Int)}
 	err := forEachField(raw, func(f field) (err error) {
 		switch {
-		case f.is(fieldValidatorOperator, protowire.BytesType):
+		case f.matches(fieldValidatorOperator, protowire.BytesType):
 			parsed.operator = string(f.bytes)
-		case f.is(fieldValidatorConsensusPubKey, protowire.BytesType):
-			parsed.pubKey, err = ed25519Any(f.bytes)
-		case f.is(fieldValidatorJailed, protowire.VarintType):
+		case f.matches(fieldValidatorConsensusPubKey, protowire.BytesType):
+			parsed.pubKey, err = unpackEd25519Key(f.bytes)
+		case f.matches(fieldValidatorJailed, protowire.VarintType):
 			parsed.jailed = f.varint != 0
-		case f.is(fieldValidatorStatus, protowire.VarintType):
+		case f.matches(fieldValidatorStatus, protowire.VarintType):
 			parsed.status = f.varint
-		case f.is(fieldValidatorTokens, protowire.BytesType):
+		case f.matches(fieldValidatorTokens, protowire.BytesType):
 			parsed.tokens, err = decodeInt(f.bytes)
-		case f.is(fieldValidatorDescription, protowire.BytesType):
+		case f.matches(fieldValidatorDescription, protowire.BytesType):
 			var moniker []byte
 			moniker, err = bytesField(f.bytes, fieldDescriptionMoniker)
 			parsed.moniker = string(moniker)
-		case f.is(fieldValidatorUnbondingHeight, protowire.VarintType):
+		case f.matches(fieldValidatorUnbondingHeight, protowire.VarintType):
 			parsed.unbondingHeight = int64(f.varint)
-		case f.is(fieldValidatorMinSelfDelegation, protowire.BytesType):
-			parsed.minSelf, err = decodeInt(f.bytes)
+		case f.matches(fieldValidatorMinSelfDelegation, protowire.BytesType):
+			parsed.minSelfDelegation, err = decodeInt(f.bytes)
 		}
 		return err
 	})
@@ -138,7 +138,7 @@ func parseValidator(raw []byte) (validator, error) {
 }
 
 // unpackEd25519Key unpacks an Any with an ed25519 key.
-func ed25519Any(raw []byte) ([]byte, error) {
+func unpackEd25519Key(raw []byte) ([]byte, error) {
 	url, value, err := unpackAny(raw)
 	if err != nil || url != urlEd25519 {
 		return nil, err
@@ -149,9 +149,9 @@ func ed25519Any(raw []byte) ([]byte, error) {
 func unpackAny(raw []byte) (url string, value []byte, err error) {
 	err = forEachField(raw, func(f field) error {
 		switch {
-		case f.is(fieldAnyTypeURL, protowire.BytesType):
+		case f.matches(fieldAnyTypeURL, protowire.BytesType):
 			url = string(f.bytes)
-		case f.is(fieldAnyValue, protowire.BytesType):
+		case f.matches(fieldAnyValue, protowire.BytesType):
 			value = f.bytes
 		}
 		return nil
@@ -169,18 +169,18 @@ func parseValidatorResponse(raw []byte) (validator, error) {
 
 type validatorPage struct {
 	validators []validator
-	next       []byte
+	nextKey    []byte
 }
 
 func parseValidatorsResponse(raw []byte) (page validatorPage, err error) {
 	err = forEachField(raw, func(f field) (err error) {
 		switch {
-		case f.is(fieldQueryResult, protowire.BytesType):
+		case f.matches(fieldQueryResult, protowire.BytesType):
 			var parsed validator
 			parsed, err = parseValidator(f.bytes)
 			page.validators = append(page.validators, parsed)
-		case f.is(fieldValidatorsPagination, protowire.BytesType):
-			page.next, err = bytesField(f.bytes, fieldPageNextKey)
+		case f.matches(fieldValidatorsPagination, protowire.BytesType):
+			page.nextKey, err = bytesField(f.bytes, fieldPageNextKey)
 		}
 		return err
 	})
@@ -188,18 +188,18 @@ func parseValidatorsResponse(raw []byte) (page validatorPage, err error) {
 }
 
 // queryValidators returns all of x/staking's validators at a height, whatever their status.
-func (a *Adapter) validators(ctx context.Context, endpoint chain.Endpoint, height int64) ([]validator, error) {
+func (a *Adapter) queryValidators(ctx context.Context, endpoint chain.Endpoint, height int64) ([]validator, error) {
 	var all []validator
 	var nextKey []byte
 	for range maxValidatorPages {
-		pagination := message(nil).bytes(fieldPageKey, nextKey).uint(fieldPageLimit, validatorsPerPage)
-		request := message(nil).embed(fieldValidatorsPagination, pagination)
+		pagination := message(nil).addBytes(fieldPageKey, nextKey).addUint(fieldPageLimit, validatorsPerPage)
+		request := message(nil).addMessage(fieldValidatorsPagination, pagination)
 		page, _, err := queryAs(ctx, a, endpoint, pathValidators, request, height, parseValidatorsResponse)
 		if err != nil {
 			return nil, err
 		}
 		all = append(all, page.validators...)
-		nextKey = page.next
+		nextKey = page.nextKey
 		if len(nextKey) == 0 {
 			return all, nil
 		}
@@ -208,7 +208,7 @@ func (a *Adapter) validators(ctx context.Context, endpoint chain.Endpoint, heigh
 }
 
 // stakingModuleParams are the parameters of x/staking.
-type params struct {
+type stakingModuleParams struct {
 	unbondingTime time.Duration
 	maxValidators int
 	maxEntries    int
@@ -216,7 +216,7 @@ type params struct {
 	minCommission *big.Rat
 }
 
-func parseParams(raw []byte) (parsed params, err error) {
+func parseStakingParams(raw []byte) (parsed stakingModuleParams, err error) {
 	parsed.minCommission = new(big.Rat)
 	inner, err := bytesField(raw, fieldQueryResult)
 	if err != nil {
@@ -224,18 +224,18 @@ func parseParams(raw []byte) (parsed params, err error) {
 	}
 	err = forEachField(inner, func(f field) (err error) {
 		switch {
-		case f.is(fieldStakingUnbondingTime, protowire.BytesType):
+		case f.matches(fieldStakingUnbondingTime, protowire.BytesType):
 			var sinceEpoch time.Time
 			// A Duration has the fields of a Timestamp.
 			sinceEpoch, err = decodeTimestamp(f.bytes)
 			parsed.unbondingTime = time.Duration(sinceEpoch.Unix())*time.Second + time.Duration(sinceEpoch.Nanosecond())
-		case f.is(fieldStakingMaxValidators, protowire.VarintType):
+		case f.matches(fieldStakingMaxValidators, protowire.VarintType):
 			parsed.maxValidators = int(min(f.varint, 1<<31))
-		case f.is(fieldStakingMaxEntries, protowire.VarintType):
+		case f.matches(fieldStakingMaxEntries, protowire.VarintType):
 			parsed.maxEntries = int(min(f.varint, 1<<31))
-		case f.is(fieldStakingBondDenom, protowire.BytesType):
+		case f.matches(fieldStakingBondDenom, protowire.BytesType):
 			parsed.denom = string(f.bytes)
-		case f.is(fieldStakingMinCommissionRate, protowire.BytesType):
+		case f.matches(fieldStakingMinCommissionRate, protowire.BytesType):
 			var scaled *big.Int
 			scaled, err = decodeInt(f.bytes)
 			if err == nil {
@@ -274,17 +274,17 @@ func parseUnbonding(raw []byte) (entries []unbondingEntry, err error) {
 		return nil, err
 	}
 	err = forEachField(inner, func(f field) error {
-		if !f.is(fieldUnbondingEntries, protowire.BytesType) {
+		if !f.matches(fieldUnbondingEntries, protowire.BytesType) {
 			return nil
 		}
 		entry := unbondingEntry{tokens: new(big.Int)}
 		err := forEachField(f.bytes, func(f field) (err error) {
 			switch {
-			case f.is(fieldEntryCreationHeight, protowire.VarintType):
+			case f.matches(fieldEntryCreationHeight, protowire.VarintType):
 				entry.height = int64(f.varint)
-			case f.is(fieldEntryCompletionTime, protowire.BytesType):
-				entry.end, err = decodeTimestamp(f.bytes)
-			case f.is(fieldEntryBalance, protowire.BytesType):
+			case f.matches(fieldEntryCompletionTime, protowire.BytesType):
+				entry.completionTime, err = decodeTimestamp(f.bytes)
+			case f.matches(fieldEntryBalance, protowire.BytesType):
 				entry.tokens, err = decodeInt(f.bytes)
 			}
 			return err
@@ -296,21 +296,21 @@ func parseUnbonding(raw []byte) (entries []unbondingEntry, err error) {
 }
 
 // signingInfo holds the fields of x/slashing's ValidatorSigningInfo that decide whether a validator can be unjailed.
-type signing struct {
+type signingInfo struct {
 	jailedUntil time.Time
 	tombstoned  bool
 }
 
-func parseSigning(raw []byte) (info signing, err error) {
+func parseSigningInfo(raw []byte) (info signingInfo, err error) {
 	inner, err := bytesField(raw, fieldQueryResult)
 	if err != nil {
 		return info, err
 	}
 	err = forEachField(inner, func(f field) (err error) {
 		switch {
-		case f.is(fieldSigningJailedUntil, protowire.BytesType):
+		case f.matches(fieldSigningJailedUntil, protowire.BytesType):
 			info.jailedUntil, err = decodeTimestamp(f.bytes)
-		case f.is(fieldSigningTombstoned, protowire.VarintType):
+		case f.matches(fieldSigningTombstoned, protowire.VarintType):
 			info.tombstoned = f.varint != 0
 		}
 		return err
@@ -318,8 +318,8 @@ func parseSigning(raw []byte) (info signing, err error) {
 	return info, err
 }
 
-func (a *Adapter) balance(ctx context.Context, endpoint chain.Endpoint, address, denom string, height int64) (*big.Int, error) {
-	request := message(nil).str(fieldBalanceRequestAddress, address).str(fieldBalanceRequestDenom, denom)
+func (a *Adapter) queryBalance(ctx context.Context, endpoint chain.Endpoint, address, denom string, height int64) (*big.Int, error) {
+	request := message(nil).addString(fieldBalanceRequestAddress, address).addString(fieldBalanceRequestDenom, denom)
 	amount, _, err := queryAs(ctx, a, endpoint, pathBalance, request, height, func(raw []byte) (*big.Int, error) {
 		balance, err := bytesField(raw, fieldQueryResult)
 		if err != nil {

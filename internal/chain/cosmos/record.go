@@ -20,25 +20,25 @@ import (
 // validatorState is a validator's state in x/staking and x/slashing at one height.
 type validatorState struct {
 	height         int64
-	now            time.Time // time of the node's latest block, which may be above height
-	params         params
+	blockTime      time.Time // time of the node's latest block, which may be above height
+	params         stakingModuleParams
 	record         *validator // nil if the validator does not exist
 	selfDelegation *big.Int   // in tokens
 	unbonding      []unbondingEntry
-	signing        signing
+	signing        signingInfo
 }
 
 // unbondingEntry is a part of the operator's self-delegation that is still unbonding.
 type unbondingEntry struct {
-	height int64 // height of the undelegation
-	end    time.Time
-	tokens *big.Int
+	height         int64 // height of the undelegation
+	completionTime time.Time
+	tokens         *big.Int
 }
 
 // readValidatorState reads a validator's state from one node.
-func (a *Adapter) readState(ctx context.Context, endpoint chain.Endpoint, id chain.Identity) (validatorState, error) {
+func (a *Adapter) readValidatorState(ctx context.Context, endpoint chain.Endpoint, id chain.Identity) (validatorState, error) {
 	state := validatorState{selfDelegation: new(big.Int)}
-	valcons, err := a.valcons(id.Address)
+	valcons, err := a.valconsAddress(id.Address)
 	if err != nil {
 		return state, err
 	}
@@ -47,14 +47,14 @@ func (a *Adapter) readState(ctx context.Context, endpoint chain.Endpoint, id cha
 		return state, err
 	}
 	// Read the parameters first. Their response fixes the height for the other queries.
-	if state.params, state.height, err = queryAs(ctx, a, endpoint, pathParams, nil, atLatestHeight, parseParams); err != nil {
+	if state.params, state.height, err = queryAs(ctx, a, endpoint, pathStakingParams, nil, atLatestHeight, parseStakingParams); err != nil {
 		return state, err
 	}
 	selfDelegationRequest := delegationRequest(account, id.Operator)
-	err = concurrent.All(
+	err = concurrent.RunAll(
 		func() error {
 			node, err := a.Status(ctx, endpoint)
-			state.now = node.BlockTime
+			state.blockTime = node.BlockTime
 			return err
 		},
 		func() error {
@@ -62,31 +62,31 @@ func (a *Adapter) readState(ctx context.Context, endpoint chain.Endpoint, id cha
 			if err == nil {
 				state.record = &record
 			}
-			return unlessNotFound(err)
+			return ignoreNotFound(err)
 		},
 		func() error {
 			amount, _, err := queryAs(ctx, a, endpoint, pathDelegation, selfDelegationRequest, state.height, parseDelegation)
 			if err == nil {
 				state.selfDelegation = amount
 			}
-			return unlessNotFound(err)
+			return ignoreNotFound(err)
 		},
 		func() (err error) {
 			state.unbonding, _, err = queryAs(ctx, a, endpoint, pathUnbonding, selfDelegationRequest, state.height, parseUnbonding)
-			return unlessNotFound(err)
+			return ignoreNotFound(err)
 		},
 		func() (err error) {
-			state.signing, _, err = queryAs(ctx, a, endpoint, pathSigning, signingRequest(valcons), state.height, parseSigning)
+			state.signing, _, err = queryAs(ctx, a, endpoint, pathSigningInfo, signingInfoRequest(valcons), state.height, parseSigningInfo)
 			if isUnknownPath(err) { // without x/slashing there is neither a jail time nor a tombstone
 				return nil
 			}
-			return unlessNotFound(err)
+			return ignoreNotFound(err)
 		},
 	)
 	return state, err
 }
 
-func unlessNotFound(err error) error {
+func ignoreNotFound(err error) error {
 	if isNotFound(err) {
 		return nil
 	}
@@ -94,14 +94,14 @@ func unlessNotFound(err error) error {
 }
 
 // valconsAddress converts a consensus address from hex to Bech32.
-func (s settings) valcons(address string) (string, error) {
+func (s settings) valconsAddress(address string) (string, error) {
 	raw, err := hex.DecodeString(address)
 	if err != nil || len(raw) != 20 {
 		return "", fault.New(fault.Config, "%q is not a consensus address", address)
 	}
-	text, err := bech32.EncodeFromBase256(s.consPrefix, raw)
+	text, err := bech32.EncodeFromBase256(s.consensusPrefix, raw)
 	if err != nil {
-		return "", fault.New(fault.Config, "encode address with prefix %q", s.consPrefix).Wrap(err)
+		return "", fault.New(fault.Config, "encode address with prefix %q", s.consensusPrefix).Wrap(err)
 	}
 	return text, nil
 }
@@ -109,12 +109,12 @@ func (s settings) valcons(address string) (string, error) {
 // accountOf converts an operator address to its account address, which has the same bytes and another prefix.
 func (s settings) accountOf(operator string) (string, error) {
 	prefix, raw, err := bech32.DecodeToBase256(operator)
-	if err != nil || prefix != s.valPrefix {
-		return "", fault.New(fault.Config, "%q is not an operator address with prefix %s", operator, s.valPrefix)
+	if err != nil || prefix != s.validatorPrefix {
+		return "", fault.New(fault.Config, "%q is not an operator address with prefix %s", operator, s.validatorPrefix)
 	}
-	text, err := bech32.EncodeFromBase256(s.prefix, raw)
+	text, err := bech32.EncodeFromBase256(s.accountPrefix, raw)
 	if err != nil {
-		return "", fault.New(fault.Config, "encode address with prefix %q", s.prefix).Wrap(err)
+		return "", fault.New(fault.Config, "encode address with prefix %q", s.accountPrefix).Wrap(err)
 	}
 	return text, nil
 }
@@ -133,7 +133,7 @@ func (s validatorState) hasOtherKey(id chain.Identity) bool {
 // Slashing can also push a self-delegation below the minimum. A slashed validator has a jail time in
 // x/slashing, and it left the active set at another height than that of any of its undelegations.
 func (s validatorState) leftVoluntarily() bool {
-	if s.record == nil || s.selfDelegation.Cmp(s.record.minSelf) >= 0 {
+	if s.record == nil || s.selfDelegation.Cmp(s.record.minSelfDelegation) >= 0 {
 		return false
 	}
 	if s.selfDelegation.Sign() == 0 {
@@ -169,41 +169,41 @@ func (s validatorState) status() chain.Status {
 //
 // One query is enough for a validator that is not jailed. Such a validator has not withdrawn its self-delegation and
 // is not tombstoned, because the chain keeps a validator jailed in both cases.
-func (a *Adapter) Record(ctx context.Context, id chain.Identity) (chain.Record, error) {
-	if _, err := a.valcons(id.Address); err != nil {
-		return chain.Record{}, err
+func (a *Adapter) Record(ctx context.Context, id chain.Identity) (chain.StakingRecord, error) {
+	if _, err := a.valconsAddress(id.Address); err != nil {
+		return chain.StakingRecord{}, err
 	}
 	if a.stakeless {
 		return a.RecordFromSet(ctx, id)
 	}
 	if id.Operator == "" {
-		return a.recordOfKey(ctx, id)
+		return a.recordByConsensusKey(ctx, id)
 	}
 	if _, err := a.accountOf(id.Operator); err != nil {
-		return chain.Record{}, err
+		return chain.StakingRecord{}, err
 	}
 	var state validatorState
-	err := a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+	err := a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
 		queried, height, err := queryAs(ctx, a, endpoint, pathValidator, validatorRequest(id.Operator), atLatestHeight, parseValidatorResponse)
 		if err == nil && !queried.jailed {
 			state = validatorState{height: height, record: &queried, selfDelegation: queried.tokens}
 			return nil
 		}
-		if unlessNotFound(err) != nil {
+		if ignoreNotFound(err) != nil {
 			return err
 		}
-		state, err = a.readState(ctx, endpoint, id)
+		state, err = a.readValidatorState(ctx, endpoint, id)
 		return err
 	})
 	if err != nil {
-		return chain.Record{}, err
+		return chain.StakingRecord{}, err
 	}
-	record := chain.Record{Status: state.status(), Tokens: "0", Height: state.height, Foreign: state.hasOtherKey(id)}
+	record := chain.StakingRecord{Status: state.status(), Tokens: "0", Height: state.height, Foreign: state.hasOtherKey(id)}
 	if state.record != nil && len(state.record.pubKey) > 0 {
 		record.Address = keys.Address(state.record.pubKey)
 	}
 	if state.record != nil {
-		record.Operator, record.Tokens, record.Power = state.record.operator, state.record.tokens.String(), a.power(state.record.tokens)
+		record.Operator, record.Tokens, record.Power = state.record.operator, state.record.tokens.String(), a.tokensToPower(state.record.tokens)
 	}
 	if state.signing.jailedUntil.Unix() > 0 {
 		record.JailedUntil = state.signing.jailedUntil
@@ -213,13 +213,13 @@ func (a *Adapter) Record(ctx context.Context, id chain.Identity) (chain.Record, 
 
 // recordByConsensusKey is Record for an identity without an operator. x/staking has no query by consensus key, so all
 // validators are listed.
-func (a *Adapter) recordOfKey(ctx context.Context, id chain.Identity) (chain.Record, error) {
+func (a *Adapter) recordByConsensusKey(ctx context.Context, id chain.Identity) (chain.StakingRecord, error) {
 	var height int64
-	err := a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) (err error) {
-		if _, height, err = queryAs(ctx, a, endpoint, pathParams, nil, atLatestHeight, parseParams); err != nil {
+	err := a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) (err error) {
+		if _, height, err = queryAs(ctx, a, endpoint, pathStakingParams, nil, atLatestHeight, parseStakingParams); err != nil {
 			return err
 		}
-		all, err := a.validators(ctx, endpoint, height)
+		all, err := a.queryValidators(ctx, endpoint, height)
 		if i := indexOfKey(all, id.Address); i >= 0 {
 			id.Operator = all[i].operator
 		}
@@ -227,9 +227,9 @@ func (a *Adapter) recordOfKey(ctx context.Context, id chain.Identity) (chain.Rec
 	})
 	switch {
 	case err != nil:
-		return chain.Record{}, err
+		return chain.StakingRecord{}, err
 	case id.Operator == "":
-		return chain.Record{Status: chain.Unstaked, Tokens: "0", Height: height}, nil
+		return chain.StakingRecord{Status: chain.Unstaked, Tokens: "0", Height: height}, nil
 	}
 	return a.Record(ctx, id)
 }

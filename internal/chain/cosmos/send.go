@@ -21,16 +21,16 @@ const indexLagBlocks = 2
 
 // buildUnsignedTx builds a plan's unsigned transaction. It queries the account number and the sequence, and derives
 // the gas limit and the fee from a simulation.
-func (a *Adapter) draft(ctx context.Context, op operator, txPlan plan, origin chain.Origin) (unsigned, error) {
-	tx := unsigned{chainID: a.ChainID(), msgs: txPlan.msgs, memo: origin.Memo(), fee: new(big.Int)}
-	err := a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+func (a *Adapter) buildUnsignedTx(ctx context.Context, op operator, txPlan plannedTx, origin chain.Origin) (unsignedTx, error) {
+	tx := unsignedTx{chainID: a.ChainID(), msgs: txPlan.msgs, memo: origin.Memo(), fee: new(big.Int)}
+	err := a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
 		var (
 			acc      account
-			gasPrice price
+			gasPrice coinPrice
 			gasUsed  uint64
 			node     chain.Node
 		)
-		err := concurrent.All(
+		err := concurrent.RunAll(
 			func() (err error) { tx.keyType, err = a.keyType(ctx, endpoint); return err },
 			func() (err error) { acc, err = a.operatorAccount(ctx, endpoint, op.account); return err },
 			func() (err error) { gasPrice, err = a.currentGasPrice(ctx, endpoint); return err },
@@ -42,17 +42,17 @@ func (a *Adapter) draft(ctx context.Context, op operator, txPlan plan, origin ch
 		if txPlan.sequence != nil { // if the sequence is outdated, the simulation fails and transact plans again
 			acc.sequence = *txPlan.sequence
 		}
-		tx.account, tx.sequence, tx.timeout = acc.number, acc.sequence, node.Height+a.timeoutBlocks
+		tx.accountNumber, tx.sequence, tx.timeoutHeight = acc.number, acc.sequence, node.Height+a.timeoutBlocks
 		tx.gas, tx.fee, tx.feeDenom = 0, new(big.Int), gasPrice.denom
 		// A simulation checks the sequence but not the signature.
-		raw, extraGas := tx.withoutSignature(acc), uint64(signersGas)
+		raw, extraGas := tx.encodeForSimulation(acc), uint64(signatureGasAllowance)
 		if op.key != nil {
 			raw, extraGas = tx.sign(op).raw, 0
 		}
 		if gasUsed, _, err = queryAs(ctx, a, endpoint, pathSimulate, raw, atLatestHeight, parseSimulation); err != nil {
 			return err
 		}
-		tx.gas = scale(gasUsed+extraGas, a.gasAdjustment)
+		tx.gas = scaleGas(gasUsed+extraGas, a.gasAdjustment)
 		tx.fee = feeFor(tx.gas, gasPrice)
 		return nil
 	})
@@ -60,17 +60,17 @@ func (a *Adapter) draft(ctx context.Context, op operator, txPlan plan, origin ch
 }
 
 // gasPrice returns the price that the transaction pays for one unit of gas.
-func (u unsigned) gasPrice() price {
-	return price{amount: new(big.Rat).SetFrac(u.fee, new(big.Int).SetUint64(u.gas)), denom: u.feeDenom}
+func (u unsignedTx) gasPrice() coinPrice {
+	return coinPrice{amount: new(big.Rat).SetFrac(u.fee, new(big.Int).SetUint64(u.gas)), denom: u.feeDenom}
 }
 
-func scale(gas uint64, factor *big.Rat) uint64 {
+func scaleGas(gas uint64, factor *big.Rat) uint64 {
 	scaled := new(big.Rat).Mul(new(big.Rat).SetInt(new(big.Int).SetUint64(gas)), factor)
 	return ceil(scaled).Uint64()
 }
 
 // feeFor returns the fee for an amount of gas. It rounds up, because the chain rejects a fee below gas times price.
-func feeFor(gas uint64, gasPrice price) *big.Int {
+func feeFor(gas uint64, gasPrice coinPrice) *big.Int {
 	return ceil(new(big.Rat).Mul(new(big.Rat).SetInt(new(big.Int).SetUint64(gas)), gasPrice.amount))
 }
 
@@ -80,29 +80,29 @@ func ceil(fraction *big.Rat) *big.Int {
 }
 
 // send signs a planned transaction, and waits until a block includes it. doubleGas doubles the gas limit and the fee.
-func (a *Adapter) send(ctx context.Context, op operator, txPlan plan, origin chain.Origin, doubleGas bool) (chain.Receipt, error) {
+func (a *Adapter) send(ctx context.Context, op operator, txPlan plannedTx, origin chain.Origin, doubleGas bool) (chain.Receipt, error) {
 	switch {
 	case origin.Offline != nil && origin.Offline.Signed != nil:
 		return a.sendSigned(ctx, op, txPlan, origin)
 	case origin.Offline != nil:
-		return chain.Receipt{}, a.prepare(ctx, op, txPlan, origin)
+		return chain.Receipt{}, a.prepareOffline(ctx, op, txPlan, origin)
 	case op.key == nil:
 		return chain.Receipt{}, fault.New(fault.Config, "%s needs the operator key of %s, which is not in the cluster",
-			txPlan.action, op.valoper).
-			Hint("store the key in a Secret, or set spec.keys.offline to sign outside the cluster")
+			txPlan.messageNames, op.valoper).
+			WithAdvice("store the key in a Secret, or set spec.keys.offline to sign outside the cluster")
 	}
-	tx, err := a.draft(ctx, op, txPlan, origin)
+	tx, err := a.buildUnsignedTx(ctx, op, txPlan, origin)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
 	if doubleGas {
 		tx.gas, tx.fee = 2*tx.gas, feeFor(2*tx.gas, tx.gasPrice())
 	}
-	return a.include(ctx, tx.sign(op), txPlan, origin)
+	return a.deliverAndCheck(ctx, tx.sign(op), txPlan, origin)
 }
 
 // deliverAndCheck delivers the signed transaction of a plan, and checks its result.
-func (a *Adapter) include(ctx context.Context, tx signed, txPlan plan, origin chain.Origin) (chain.Receipt, error) {
+func (a *Adapter) deliverAndCheck(ctx context.Context, tx signedTx, txPlan plannedTx, origin chain.Origin) (chain.Receipt, error) {
 	receipt, result, err := a.deliver(ctx, tx, origin)
 	if err != nil {
 		return chain.Receipt{}, err
@@ -110,35 +110,35 @@ func (a *Adapter) include(ctx context.Context, tx signed, txPlan plan, origin ch
 	receipt.Effective, receipt.Detail = receipt.Height+comet.ChangeDelay, txPlan.detail
 	switch {
 	case result.Unknown:
-		return chain.Receipt{}, &unknownResult{receipt}
+		return chain.Receipt{}, &unknownResultError{receipt}
 	case result.Code != 0:
-		return chain.Receipt{}, (&Refusal{
-			Stage: StageBlock, What: txPlan.action, Codespace: result.Codespace, Code: result.Code, Log: result.Log,
+		return chain.Receipt{}, (&ABCIError{
+			Stage: StageBlock, Subject: txPlan.messageNames, Codespace: result.Codespace, Code: result.Code, Log: result.Log,
 			Hash: receipt.Hash, Height: result.Height, GasUsed: result.GasUsed,
-		}).fault()
+		}).toFault()
 	}
 	return receipt, nil
 }
 
 // deliver broadcasts a signed transaction, and waits for its result. The sequence number ensures that it is
 // executed at most once. It also reveals that another transaction of the account has replaced this one.
-func (a *Adapter) deliver(ctx context.Context, tx signed, origin chain.Origin) (chain.Receipt, *comet.TxResult, error) {
+func (a *Adapter) deliver(ctx context.Context, tx signedTx, origin chain.Origin) (chain.Receipt, *comet.TxResult, error) {
 	var (
 		result         *comet.TxResult
-		scannedHeight  = tx.timeout - a.timeoutBlocks - 1 // blocks up to this height do not include the transaction
-		sequenceUsedAt int64                              // height at which the sequence number was first seen as used
+		scannedHeight  = tx.timeoutHeight - a.timeoutBlocks - 1 // blocks up to this height do not include the transaction
+		sequenceUsedAt int64                                    // height at which the sequence number was first seen as used
 	)
-	toError := func(check comet.CheckResult) error {
-		rejection := &Refusal{Stage: StageCheck, What: "the transaction", Codespace: check.Codespace, Code: check.Code, Log: check.Log, Hash: tx.hash}
-		if rejection.isSDK(codeInCache) {
+	toError := func(check comet.CheckTxResult) error {
+		rejection := &ABCIError{Stage: StageCheck, Subject: "the transaction", Codespace: check.Codespace, Code: check.Code, Log: check.Log, Hash: tx.hash}
+		if rejection.hasSDKCode(codeInCache) {
 			return nil
 		}
-		return rejection.fault()
+		return rejection.toFault()
 	}
 	receipt, err := chain.Deliver(ctx, a, chain.Delivery{
-		InFlight: chain.InFlight{
+		InFlightTx: chain.InFlightTx{
 			Hash: tx.hash, Account: tx.signer, Sequence: tx.sequence,
-			From: max(scannedHeight, 0), Until: tx.timeout, Expires: !tx.noTimeoutHeight,
+			From: max(scannedHeight, 0), Until: tx.timeoutHeight, Expires: !tx.noTimeoutHeight,
 		},
 		Broadcast: func(endpoint chain.Endpoint) (bool, error) { return a.Broadcast(ctx, endpoint, tx.raw, toError) },
 		Find: func(endpoint chain.Endpoint, height int64) (*chain.TxResult, error) {
@@ -155,8 +155,8 @@ func (a *Adapter) deliver(ctx context.Context, tx signed, origin chain.Origin) (
 			case sequenceUsedAt == 0:
 				sequenceUsedAt = height
 			case height >= sequenceUsedAt+indexLagBlocks:
-				return &chain.TxResult{Err: toError(comet.CheckResult{
-					Codespace: spaceSDK, Code: codeSequence,
+				return &chain.TxResult{Err: toError(comet.CheckTxResult{
+					Codespace: codespaceSDK, Code: codeWrongSequence,
 					Log: fmt.Sprintf("account sequence was used by another transaction: expected %d, got %d", acc.sequence, tx.sequence),
 				})}, nil
 			}

@@ -60,40 +60,40 @@ func TestSending(t *testing.T) {
 		}, fault.OK, "", 2, 1},
 		"a state that the node pruned meanwhile is no missing stake": {func(f *fakeNode) { f.pruned = 1 }, fault.OK, "", 1, 1},
 		"the next sequence number is signed when another transaction was first": {func(f *fakeNode) {
-			f.broadcasts = []reply{{code: codeSequence, log: sequenceLog(8, 7), takeOther: true}}
+			f.broadcasts = []reply{{code: codeWrongSequence, log: sequenceLog(8, 7), takeOther: true}}
 		}, fault.OK, "", 2, 2},
 		"the same in a rehearsal": {func(f *fakeNode) {
-			f.simulated = []outcome{{codespace: spaceSDK, code: codeSequence, log: sequenceLog(8, 7)}}
+			f.simulated = []outcome{{codespace: codespaceSDK, code: codeWrongSequence, log: sequenceLog(8, 7)}}
 		}, fault.OK, "", 1, 1},
 		"the same in a block": {func(f *fakeNode) {
-			f.outcomes = []outcome{{codespace: spaceSDK, code: codeSequence, log: sequenceLog(8, 7)}}
+			f.outcomes = []outcome{{codespace: codespaceSDK, code: codeWrongSequence, log: sequenceLog(8, 7)}}
 		}, fault.OK, "", 2, 2},
 		"the same without a word from the node": {func(f *fakeNode) {
 			f.broadcasts = []reply{{takeOther: true}}
 		}, fault.OK, "", 2, 2},
 		"five times the wrong sequence number is enough": {func(f *fakeNode) {
 			for range many {
-				f.broadcasts = append(f.broadcasts, reply{code: codeSequence, log: sequenceLog(8, 7)})
+				f.broadcasts = append(f.broadcasts, reply{code: codeWrongSequence, log: sequenceLog(8, 7)})
 			}
-		}, fault.Chain, "sdk code 32", maxSequences, maxSequences},
+		}, fault.Chain, "sdk code 32", maxSequenceAttempts, maxSequenceAttempts},
 		"out of gas once is tried with more": {func(f *fakeNode) {
-			f.outcomes = []outcome{{codespace: spaceSDK, code: codeOutOfGas, log: "out of gas"}}
+			f.outcomes = []outcome{{codespace: codespaceSDK, code: codeOutOfGas, log: "out of gas"}}
 		}, fault.OK, "", 2, 2},
 		"out of gas twice is the chain's refusal": {func(f *fakeNode) {
-			f.outcomes = []outcome{{codespace: spaceSDK, code: codeOutOfGas, log: "out of gas"}, {codespace: spaceSDK, code: codeOutOfGas, log: "out of gas"}}
+			f.outcomes = []outcome{{codespace: codespaceSDK, code: codeOutOfGas, log: "out of gas"}, {codespace: codespaceSDK, code: codeOutOfGas, log: "out of gas"}}
 		}, fault.Chain, "gasAdjustment", 2, 2},
 		"a refusal in a block is the chain's, although the mempool took it": {func(f *fakeNode) {
-			f.outcomes = []outcome{{codespace: spaceSDK, code: 5, log: "insufficient funds"}}
+			f.outcomes = []outcome{{codespace: codespaceSDK, code: 5, log: "insufficient funds"}}
 		}, fault.Chain, "at stage block: sdk code 5: insufficient funds", 1, 1},
 		"a refusal by the mempool is the chain's": {func(f *fakeNode) {
 			f.broadcasts = []reply{{code: codeInsufficientFee, log: "insufficient fees; got: required: 5000stake"}}
 		}, fault.Chain, "required: 5000stake", 1, 1},
 		"a refusal in a rehearsal sends nothing": {func(f *fakeNode) {
-			f.simulated = []outcome{{codespace: spaceSDK, code: 4, log: "unauthorized"}}
+			f.simulated = []outcome{{codespace: codespaceSDK, code: 4, log: "unauthorized"}}
 		}, fault.Chain, "at stage simulate: sdk code 4: unauthorized", 0, 0},
 		"a refusal for the state's sake is checked again, then stands": {func(f *fakeNode) {
 			for range many {
-				f.simulated = append(f.simulated, outcome{codespace: spaceStaking, code: 19, log: "no delegation"})
+				f.simulated = append(f.simulated, outcome{codespace: codespaceStaking, code: 19, log: "no delegation"})
 			}
 		}, fault.Chain, "staking code 19", 0, 0},
 		"what never gets into a block ends at its timeout height": {func(f *fakeNode) {
@@ -116,7 +116,7 @@ func TestSending(t *testing.T) {
 				a.HaltAfter = 300 * time.Millisecond
 			}
 			r, err := unstake(t, a, func(o *chain.Origin) {
-				o.Sending = func(hash string) { announced = append(announced, hash) }
+				o.OnSending = func(hash string) { announced = append(announced, hash) }
 			})
 			require.Equal(t, c.code, fault.CodeOf(err), "%v", err)
 			different := map[string]bool{}
@@ -148,8 +148,8 @@ func TestLockIsCheckedBeforeEveryBroadcast(t *testing.T) {
 	t.Run("before the first: nothing is sent", func(t *testing.T) {
 		t.Parallel()
 		f := newFake(t)
-		_, err := unstake(t, adapterFor(t, f), func(o *chain.Origin) { o.Check = func(context.Context) error { return lost } })
-		require.True(t, fault.Is(err, fault.LockLost), "%v", err)
+		_, err := unstake(t, adapterFor(t, f), func(o *chain.Origin) { o.CheckLock = func(context.Context) error { return lost } })
+		require.True(t, fault.HasCode(err, fault.LockLost), "%v", err)
 		require.Empty(t, f.sent())
 	})
 
@@ -159,7 +159,7 @@ func TestLockIsCheckedBeforeEveryBroadcast(t *testing.T) {
 		f.outcomes = []outcome{{drop: true}}
 		checks := 0
 		_, err := unstake(t, adapterFor(t, f), func(o *chain.Origin) {
-			o.Check = func(context.Context) error {
+			o.CheckLock = func(context.Context) error {
 				checks++
 				if checks > 1 {
 					return lost
@@ -167,7 +167,7 @@ func TestLockIsCheckedBeforeEveryBroadcast(t *testing.T) {
 				return nil
 			}
 		})
-		require.True(t, fault.Is(err, fault.LockLost), "%v", err)
+		require.True(t, fault.HasCode(err, fault.LockLost), "%v", err)
 		require.ErrorContains(t, err, "may still be included")
 		require.Len(t, f.sent(), 1)
 		require.Equal(t, 2, checks)
@@ -181,9 +181,9 @@ func TestLockIsCheckedBeforeEveryBroadcast(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancelCause(t.Context())
 		_, err := adapterFor(t, f).Unstake(ctx, chain.UnstakeRequest{Keys: mustValidator(t, words12), Origin: chain.Origin{
-			Sending: func(string) { cancel(lost) },
+			OnSending: func(string) { cancel(lost) },
 		}})
-		require.True(t, fault.Is(err, fault.LockLost), "%v", err)
+		require.True(t, fault.HasCode(err, fault.LockLost), "%v", err)
 	})
 }
 
@@ -194,7 +194,7 @@ func TestEndpoints(t *testing.T) {
 		good, bad := newFake(t), newFake(t)
 		bad.chainID = "other-1"
 		_, err := unstake(t, adapterFor(t, bad, good))
-		require.True(t, fault.Is(err, fault.Config), "%v", err)
+		require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 		require.ErrorContains(t, err, `is a node of chain "other-1", but the network's chain is "fake-1"`)
 		require.Empty(t, good.sent())
 		a := adapterFor(t, bad)
@@ -218,12 +218,12 @@ func TestEndpoints(t *testing.T) {
 
 		a.askOnly(t, "http://127.0.0.1:1", chain.Endpoint(page.URL))
 		_, err = unstake(t, a)
-		require.True(t, fault.Is(err, fault.Chain), "one of them did answer: %v", err)
+		require.True(t, fault.HasCode(err, fault.Chain), "one of them did answer: %v", err)
 		require.ErrorContains(t, err, "127.0.0.1:1")
 		require.ErrorContains(t, err, comet.ErrInvalidResponse.Error())
 		a.askOnly(t, "http://127.0.0.1:1")
 		_, err = unstake(t, a)
-		require.True(t, fault.Is(err, fault.Transient), "%v", err)
+		require.True(t, fault.HasCode(err, fault.Transient), "%v", err)
 	})
 
 	t.Run("an adapter needs endpoints, a chain id and options that make sense", func(t *testing.T) {
@@ -232,7 +232,7 @@ func TestEndpoints(t *testing.T) {
 			second(New(nil, "", []chain.Endpoint{"http://a:1"})), second(New(nil, "c", nil)), second(New(nil, "c", []chain.Endpoint{"a:1"})),
 			second(New(map[string]string{"x": "y"}, "c", []chain.Endpoint{"http://a:1"})),
 		} {
-			require.True(t, fault.Is(err, fault.Config), "%v", err)
+			require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 		}
 	})
 }

@@ -13,18 +13,18 @@ import (
 // The consensus set can be smaller than the set of bonded validators, as on the Cosmos Hub. This file finds the real
 // size limit, and the validators that compete for the set.
 
-const pathProvider = "/interchain_security.ccv.provider.v1.Query/QueryParams"
+const pathProviderParams = "/interchain_security.ccv.provider.v1.Query/QueryParams"
 
 var (
-	_ chain.Capped = (*Adapter)(nil)
-	_ chain.Ranked = (*Adapter)(nil)
+	_ chain.ExclusionReporter = (*Adapter)(nil)
+	_ chain.CandidateLister   = (*Adapter)(nil)
 )
 
-func (v validator) bonded() bool { return v.status == bondBonded && !v.jailed }
+func (v validator) isBonded() bool { return v.status == bondBonded && !v.jailed }
 
-// Excluded implements chain.Capped. It compares the next block's set with the x/staking state that determined that set.
+// Excluded implements chain.ExclusionReporter. It compares the next block's set with the x/staking state that determined that set.
 func (a *Adapter) Excluded(ctx context.Context, id chain.Identity) (excluded bool, err error) {
-	err = a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+	err = a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
 		node, err := a.Status(ctx, endpoint)
 		if err != nil || node.Height < comet.ChangeDelay {
 			return err
@@ -34,32 +34,32 @@ func (a *Adapter) Excluded(ctx context.Context, id chain.Identity) (excluded boo
 			return err
 		}
 		record, _, err := queryAs(ctx, a, endpoint, pathValidator, validatorRequest(id.Operator), set.Height-comet.ChangeDelay, parseValidatorResponse)
-		excluded = err == nil && record.bonded() && keys.Address(record.pubKey) == id.Address
-		return unlessNotFound(err)
+		excluded = err == nil && record.isBonded() && keys.Address(record.pubKey) == id.Address
+		return ignoreNotFound(err)
 	})
 	return excluded, err
 }
 
-// Candidates implements chain.Ranked. x/staking ranks every validator that has power and is not jailed.
-func (a *Adapter) Candidates(ctx context.Context) (candidates []chain.Member, err error) {
+// Candidates implements chain.CandidateLister. x/staking ranks every validator that has power and is not jailed.
+func (a *Adapter) Candidates(ctx context.Context) (candidates []chain.SetMember, err error) {
 	if a.stakeless {
 		return nil, nil
 	}
 	var validators []validator
-	err = a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
-		_, height, err := queryAs(ctx, a, endpoint, pathParams, nil, atLatestHeight, parseParams)
+	err = a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		_, height, err := queryAs(ctx, a, endpoint, pathStakingParams, nil, atLatestHeight, parseStakingParams)
 		if err == nil {
-			validators, err = a.validators(ctx, endpoint, height)
+			validators, err = a.queryValidators(ctx, endpoint, height)
 		}
 		return err
 	})
 	for _, record := range validators {
-		switch power := a.power(record.tokens); {
+		switch power := a.tokensToPower(record.tokens); {
 		case record.jailed || power == 0:
 		case len(record.pubKey) > 0:
-			candidates = append(candidates, chain.Member{Address: keys.Address(record.pubKey), PubKey: record.pubKey, Power: power})
-		case !record.bonded():
-			candidates = append(candidates, chain.Member{Power: power})
+			candidates = append(candidates, chain.SetMember{Address: keys.Address(record.pubKey), PubKey: record.pubKey, Power: power})
+		case !record.isBonded():
+			candidates = append(candidates, chain.SetMember{Power: power})
 		}
 	}
 	return candidates, err
@@ -76,7 +76,7 @@ type setLimit struct {
 // size is the limit. records are the validators at state.height.
 func (a *Adapter) activeSetLimit(ctx context.Context, endpoint chain.Endpoint, state validatorState, records []validator) (setLimit, error) {
 	limit := setLimit{state.params.maxValidators, "max_validators"}
-	providerLimit, _, err := queryAs(ctx, a, endpoint, pathProvider, nil, state.height, parseProviderLimit)
+	providerLimit, _, err := queryAs(ctx, a, endpoint, pathProviderParams, nil, state.height, parseProviderLimit)
 	if err != nil && !isUnknownPath(err) {
 		return limit, err
 	}
@@ -89,7 +89,7 @@ func (a *Adapter) activeSetLimit(ctx context.Context, endpoint chain.Endpoint, s
 	}
 	// There are more bonded validators than the set has. A validator that was bonded in the last block may simply not
 	// be in the set yet, so count the bonded validators in the earlier state that determined the set.
-	earlierRecords, err := a.validators(ctx, endpoint, set.Height-comet.ChangeDelay)
+	earlierRecords, err := a.queryValidators(ctx, endpoint, set.Height-comet.ChangeDelay)
 	if size := len(set.Members); size > 0 && countBonded(earlierRecords) > size {
 		limit = setLimit{size, "consensus set size"}
 	}
@@ -98,7 +98,7 @@ func (a *Adapter) activeSetLimit(ctx context.Context, endpoint chain.Endpoint, s
 
 func countBonded(records []validator) (count int) {
 	for _, record := range records {
-		if record.bonded() {
+		if record.isBonded() {
 			count++
 		}
 	}
@@ -112,7 +112,7 @@ func parseProviderLimit(raw []byte) (limit int, err error) {
 		return 0, err
 	}
 	err = forEachField(inner, func(f field) error {
-		if f.is(fieldProviderMaxValidators, protowire.VarintType) {
+		if f.matches(fieldProviderMaxValidators, protowire.VarintType) {
 			limit = int(min(f.varint, 1<<30))
 		}
 		return nil

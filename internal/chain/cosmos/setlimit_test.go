@@ -11,7 +11,7 @@ import (
 
 // capAtTwo leaves every further bonded validator out of the consensus set.
 func capAtTwo(f *fakeNode) {
-	f.set = []chain.Member{{PubKey: f.others[0].pubKey, Power: 100}, {PubKey: f.others[1].pubKey, Power: 100}}
+	f.set = []chain.SetMember{{PubKey: f.others[0].pubKey, Power: 100}, {PubKey: f.others[1].pubKey, Power: 100}}
 }
 
 func TestNoStakeIsSentForAPlaceOutsideTheConsensusSet(t *testing.T) {
@@ -25,9 +25,11 @@ func TestNoStakeIsSentForAPlaceOutsideTheConsensusSet(t *testing.T) {
 		return f
 	}
 	for cause, change := range map[string]func(*fakeNode){
-		"consensus set size 2":                outsider,
-		"max_provider_consensus_validators 2": func(f *fakeNode) { f.answers[pathProvider] = message(nil).embed(1, message(nil).uint(12, 2)) },
-		"read error":                          func(f *fakeNode) { f.refusals = map[string]outcome{pathProvider: failedQuery} },
+		"consensus set size 2": outsider,
+		"max_provider_consensus_validators 2": func(f *fakeNode) {
+			f.answers[pathProviderParams] = message(nil).addMessage(1, message(nil).addUint(12, 2))
+		},
+		"read error": func(f *fakeNode) { f.refusals = map[string]outcome{pathProviderParams: failedQuery} },
 	} {
 		f := capped(change)
 		require.ErrorContains(t, second(adapterFor(t, f).Stake(t.Context(), request(t, words12))), cause)
@@ -53,7 +55,7 @@ func TestAValidatorThatWasJustBondedIsNotExcluded(t *testing.T) {
 	id := mustOperator(t, nil, words12).identity()
 	for want, earlier := range map[bool]map[string]message{
 		true:  nil,
-		false: {pathValidator: message(nil).embed(1, message(nil).str(1, id.Operator).uint(4, bondUnbonded))},
+		false: {pathValidator: message(nil).addMessage(1, message(nil).addString(1, id.Operator).addUint(4, bondUnbonded))},
 	} {
 		f := newFake(t)
 		f.record.status, f.earlier = bondBonded, earlier
@@ -72,7 +74,7 @@ func TestCandidatesAreTheValidatorsThatTheChainRanks(t *testing.T) {
 	f.others = []validator{somebody(t, 2, 100), waiting, jailed, somebody(t, 5, 0)}
 	got, err := adapterFor(t, f).Candidates(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, []chain.Member{
+	require.Equal(t, []chain.SetMember{
 		{Address: keys.Address(f.others[0].pubKey), PubKey: f.others[0].pubKey, Power: 100},
 		{Address: keys.Address(waiting.pubKey), PubKey: waiting.pubKey, Power: 10},
 	}, got)

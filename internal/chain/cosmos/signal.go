@@ -10,22 +10,22 @@ import (
 
 const pathSignal = "/celestia.signal.v1.Query/GetUpgrade"
 
-// SignalledUpgrade implements chain.Signaller with Celestia's x/signal.
-func (a *Adapter) SignalledUpgrade(ctx context.Context, endpoint chain.Endpoint) (chain.Signal, error) {
+// SignalledUpgrade implements chain.UpgradeSignalReporter with Celestia's x/signal.
+func (a *Adapter) SignalledUpgrade(ctx context.Context, endpoint chain.Endpoint) (chain.SignalledUpgrade, error) {
 	signal, _, err := queryAs(ctx, a, endpoint, pathSignal, nil, atLatestHeight, parseSignal)
 	return signal, err
 }
 
-func parseSignal(raw []byte) (signal chain.Signal, err error) {
+func parseSignal(raw []byte) (signal chain.SignalledUpgrade, err error) {
 	upgrade, err := bytesField(raw, fieldQueryResult)
 	if err != nil {
 		return signal, err
 	}
 	err = forEachField(upgrade, func(f field) error {
 		switch {
-		case f.is(fieldSignalAppVersion, protowire.VarintType):
+		case f.matches(fieldSignalAppVersion, protowire.VarintType):
 			signal.Version = f.varint
-		case f.is(fieldSignalHeight, protowire.VarintType):
+		case f.matches(fieldSignalHeight, protowire.VarintType):
 			signal.Height = int64(f.varint)
 		}
 		return nil

@@ -10,9 +10,9 @@ import (
 
 func TestASignalledUpgradeIsDecoded(t *testing.T) {
 	t.Parallel()
-	s, err := parseSignal(message{}.embed(1, message{}.uint(1, 4).uint(2, 6680339)))
+	s, err := parseSignal(message{}.addMessage(1, message{}.addUint(1, 4).addUint(2, 6680339)))
 	require.NoError(t, err)
-	require.Equal(t, chain.Signal{Version: 4, Height: 6680339}, s)
+	require.Equal(t, chain.SignalledUpgrade{Version: 4, Height: 6680339}, s)
 	s, err = parseSignal(nil)
 	require.NoError(t, err, "no upgrade is scheduled")
 	require.Zero(t, s)

@@ -23,7 +23,7 @@ import (
 
 // MaxSignedFileSize is the size limit of a signed transaction's file, in bytes. A transaction with seven
 // signatures has about 4000 bytes.
-const MaxSignedSize = 64 << 10
+const MaxSignedFileSize = 64 << 10
 
 // SignedFile is a transaction that the command tx sign or tx multisign of a chain's CLI has written.
 type SignedFile struct {
@@ -34,18 +34,18 @@ type SignedFile struct {
 
 // ParseSignedFile parses a file in UTF-8 or UTF-16, with or without a byte order mark. Its error is a fault.Config.
 // The error quotes at most a field's name, because a user may have passed a file with a private key by mistake.
-func ReadSigned(content []byte) (*SignedFile, error) {
-	file, err := readSigned(content)
+func ParseSignedFile(content []byte) (*SignedFile, error) {
+	file, err := parseSignedFile(content)
 	if err != nil {
 		return nil, fault.New(fault.Config, "the file is not a signed transaction").Because("%w", err).
-			Hint("follow the commands that %s prints, and submit the output of tx sign or tx multisign", remedy.ShowOnlyTx())
+			WithAdvice("follow the commands that %s prints, and submit the output of tx sign or tx multisign", remedy.ShowOnlyTx())
 	}
 	return file, nil
 }
 
-func readSigned(content []byte) (*SignedFile, error) {
-	if len(content) > MaxSignedSize {
-		return nil, fmt.Errorf("it is larger than %d bytes", MaxSignedSize)
+func parseSignedFile(content []byte) (*SignedFile, error) {
+	if len(content) > MaxSignedFileSize {
+		return nil, fmt.Errorf("it is larger than %d bytes", MaxSignedFileSize)
 	}
 	text := bytes.TrimSpace(keys.PlainText(content))
 	var parts struct{ Body, Signatures json.RawMessage }
@@ -104,18 +104,18 @@ func offlineMemo(chainID string, origin chain.Origin) string {
 var offlineMemoPattern = regexp.MustCompile(`^rollcall(?: token=\d+ run=\S+)? chain=(.+)$`)
 
 // CheckChainID returns an error if the transaction was prepared for another chain.
-func (f *SignedFile) RefuseOtherChain(chainID string) error {
+func (f *SignedFile) CheckChainID(chainID string) error {
 	if match := offlineMemoPattern.FindStringSubmatch(f.tx.Body.Memo); len(match) > 1 && match[1] != chainID {
 		return fault.New(fault.Refused, "the transaction is for another chain").
 			Because("it was prepared for %.64q, but the network's chain is %q", match[1], chainID).
-			Hint("select the network that prepared the transaction with --context, -n or --network")
+			WithAdvice("select the network that prepared the transaction with --context, -n or --network")
 	}
 	return nil
 }
 
 // CheckMatches returns a fault.Refused error unless the file is the prepared transaction, signed for its
 // sequence.
-func (f *SignedFile) Match(prepared chain.Unsigned) error {
+func (f *SignedFile) CheckMatches(prepared chain.UnsignedTx) error {
 	signAgainAdvice := remedy.New("sign the transaction that %s prints", remedy.ShowOnlyTx())
 	preparedFields, err := signedFields([]byte(prepared.JSON))
 	if err != nil {
@@ -128,15 +128,15 @@ func (f *SignedFile) Match(prepared chain.Unsigned) error {
 	if f.tx.Body.Memo != preparedFields["body.memo"] && offlineMemoPattern.MatchString(f.tx.Body.Memo) {
 		return fault.New(fault.Refused, "the transaction is stale").
 			Because("another run has since prepared a new transaction for the validator").
-			Hint("%s", signAgainAdvice)
+			WithAdvice("%s", signAgainAdvice)
 	}
-	if changes := differences(fileFields, preparedFields); changes != "" {
-		return fault.New(fault.Refused, "the transaction was altered after it was prepared").Because("%s", changes).Hint("%s", signAgainAdvice)
+	if changes := describeDifferences(fileFields, preparedFields); changes != "" {
+		return fault.New(fault.Refused, "the transaction was altered after it was prepared").Because("%s", changes).WithAdvice("%s", signAgainAdvice)
 	}
 	if sequence := strconv.FormatUint(f.tx.AuthInfo.Signers[0].Sequence, 10); sequence != prepared.Sequence {
 		return fault.New(fault.Refused, "the transaction is signed for sequence %s, but was prepared for sequence %s",
 			sequence, prepared.Sequence).
-			Hint("sign it again with --sequence %s", prepared.Sequence)
+			WithAdvice("sign it again with --sequence %s", prepared.Sequence)
 	}
 	return nil
 }
@@ -176,7 +176,7 @@ func flatten(into map[string]string, path string, value any) {
 }
 
 // describeDifferences describes the values that differ; empty if none does.
-func differences(got, want map[string]string) string {
+func describeDifferences(got, want map[string]string) string {
 	paths := maps.Clone(got)
 	maps.Copy(paths, want)
 	var all []string
@@ -185,5 +185,5 @@ func differences(got, want map[string]string) string {
 			all = append(all, fmt.Sprintf("%.80q is %.80q instead of %.80q", path, got[path], want[path]))
 		}
 	}
-	return fault.Several(all)
+	return fault.JoinClauses(all)
 }

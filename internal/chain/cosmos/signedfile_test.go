@@ -23,16 +23,16 @@ func offlineFile(t *testing.T, name string) string {
 	return string(content)
 }
 
-func preparedFile(t *testing.T, account string) chain.Unsigned {
+func preparedFile(t *testing.T, account string) chain.UnsignedTx {
 	t.Helper()
-	return chain.Unsigned{JSON: offlineFile(t, account+"-unsigned.json"), AccountNumber: "7", Sequence: "3"}
+	return chain.UnsignedTx{JSON: offlineFile(t, account+"-unsigned.json"), AccountNumber: "7", Sequence: "3"}
 }
 
 func TestASignedFileGivesTheBytesOfTheChainsCLI(t *testing.T) {
 	for _, account := range []string{"one", "multi"} {
-		file, err := ReadSigned([]byte(offlineFile(t, account+"-signed.json")))
+		file, err := ParseSignedFile([]byte(offlineFile(t, account+"-signed.json")))
 		require.NoError(t, err)
-		tx, changes, err := restore(preparedFile(t, account), []message{msgUnjail(operator{valoper: file.Operator()})})
+		tx, changes, err := rebuildPrepared(preparedFile(t, account), []message{msgUnjail(operator{valoper: file.Operator()})})
 		require.NoError(t, err)
 		require.Empty(t, changes)
 		raw := txRaw(tx.body(), tx.authInfo(file.signer), file.tx.Signatures[0])
@@ -60,7 +60,7 @@ func TestSignedFiles(t *testing.T) {
 		"empty":            {" \n", fault.Config, "it is empty"},
 		"truncated":        {good[:200], fault.Config, "not JSON"},
 		"a mnemonic":       {"abandon ability about", fault.Config, "not JSON"},
-		"too large":        {good + strings.Repeat(" ", MaxSignedSize), fault.Config, "larger than"},
+		"too large":        {good + strings.Repeat(" ", MaxSignedFileSize), fault.Config, "larger than"},
 		"unsigned":         {offlineFile(t, "multi-unsigned.json"), fault.Config, "no signature"},
 		"one member":       {offlineFile(t, "multi-member.json"), fault.Config, "tx multisign"},
 		"too few members":  {offlineFile(t, "multi-incomplete.json"), fault.Config, "1 of the 2 signatures"},
@@ -74,12 +74,12 @@ func TestSignedFiles(t *testing.T) {
 		"another chain":    {edit("chain=test-1", "chain=test-2"), fault.Refused, "for another chain"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			file, err := ReadSigned([]byte(c.content))
+			file, err := ParseSignedFile([]byte(c.content))
 			if err == nil {
-				err = file.RefuseOtherChain("test-1")
+				err = file.CheckChainID("test-1")
 			}
 			if err == nil {
-				err = file.Match(preparedFile(t, "multi"))
+				err = file.CheckMatches(preparedFile(t, "multi"))
 			}
 			require.Equal(t, c.code, fault.CodeOf(err), "%v", err)
 			if err != nil {
@@ -91,7 +91,7 @@ func TestSignedFiles(t *testing.T) {
 }
 
 func TestSigningCommandsQuoteTheirValues(t *testing.T) {
-	for _, command := range SigningCommands("a'; rm $HOME", chain.Unsigned{AccountNumber: "7", Sequence: "`id`"}) {
+	for _, command := range SigningCommands("a'; rm $HOME", chain.UnsignedTx{AccountNumber: "7", Sequence: "`id`"}) {
 		require.Contains(t, command, ` --chain-id 'a'\''; rm $HOME' --account-number 7 --sequence '`+"`id`' ")
 	}
 }

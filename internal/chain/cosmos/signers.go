@@ -54,11 +54,11 @@ func (s signerJSON) encode() (message, error) {
 
 func (k keyJSON) encode() message {
 	if k.Type != urlMultisig {
-		return packAny(k.Type, message(nil).bytes(fieldPubKeyKey, k.Key))
+		return packAny(k.Type, message(nil).addBytes(fieldPubKeyKey, k.Key))
 	}
-	m := message(nil).uint(fieldMultisigThreshold, k.Threshold)
+	m := message(nil).addUint(fieldMultisigThreshold, k.Threshold)
 	for _, member := range k.Members {
-		m = m.embed(fieldMultisigPublicKeys, member.encode())
+		m = m.addMessage(fieldMultisigPublicKeys, member.encode())
 	}
 	return packAny(k.Type, m)
 }
@@ -74,22 +74,22 @@ func (m modeJSON) encode() (message, error) {
 	case m.Multi == nil:
 		return nil, errors.New("its signer has no mode_info")
 	}
-	bits := message(nil).uint(fieldBitArrayExtraBits, m.Multi.Bits.Extra).bytes(fieldBitArrayElems, m.Multi.Bits.Elems)
-	multi := message(nil).embed(fieldMultiBitArray, bits)
+	bits := message(nil).addUint(fieldBitArrayExtraBits, m.Multi.Bits.Extra).addBytes(fieldBitArrayElems, m.Multi.Bits.Elems)
+	multi := message(nil).addMessage(fieldMultiBitArray, bits)
 	for _, member := range m.Multi.Modes {
 		mode, err := member.encode()
 		if err != nil {
 			return nil, err
 		}
-		multi = multi.embed(fieldMultiModeInfos, mode)
+		multi = multi.addMessage(fieldMultiModeInfos, mode)
 	}
-	return message(nil).embed(fieldModeInfoMulti, multi), nil
+	return message(nil).addMessage(fieldModeInfoMulti, multi), nil
 }
 
 func singleMode(mode uint64) message {
-	return message(nil).embed(fieldModeInfoSingle, message(nil).uint(fieldSingleMode, mode))
+	return message(nil).addMessage(fieldModeInfoSingle, message(nil).addUint(fieldSingleMode, mode))
 }
 
 func signerInfo(key, mode message, sequence uint64) message {
-	return message(nil).bytes(fieldSignerPublicKey, key).embed(fieldSignerModeInfo, mode).uint(fieldSignerSequence, sequence)
+	return message(nil).addBytes(fieldSignerPublicKey, key).addMessage(fieldSignerModeInfo, mode).addUint(fieldSignerSequence, sequence)
 }

@@ -15,21 +15,21 @@ import (
 
 // ValidatorSetOption is the chain option that specifies whether x/staking determines the consensus set. The user
 // configures it. If it were detected each time, one wrong response from a node could make Rollcall ignore every stake.
-const SetOption = "validatorSet"
+const ValidatorSetOption = "validatorSet"
 
 // The values of ValidatorSetOption.
 const (
-	fromStaking   = "staking"
-	fromConsensus = "consensus"
+	setFromStaking   = "staking"
+	setFromConsensus = "consensus"
 )
 
-const stakelessHint = "to operate the validators without transactions, set the chain option " + SetOption + " to " + fromConsensus
+const stakelessAdvice = "to operate the validators without transactions, set the chain option " + ValidatorSetOption + " to " + setFromConsensus
 
 var errSetNotFromStaking = errors.New("does not come from its x/staking module")
 
 // IsStakeless reports whether the options describe a chain whose set does not come from x/staking.
-func Stakeless(options map[string]string) bool {
-	return strings.TrimSpace(options[SetOption]) == fromConsensus
+func IsStakeless(options map[string]string) bool {
+	return strings.TrimSpace(options[ValidatorSetOption]) == setFromConsensus
 }
 
 // checkStakeless is Check for a chain without staking. It compares only the address prefixes, which the queries of
@@ -38,7 +38,7 @@ func (a *Adapter) checkStakeless(ctx context.Context, endpoint chain.Endpoint) e
 	problems, err := a.checkPrefixes(ctx, endpoint, nil)
 	if problems != nil {
 		return fault.New(fault.Config, "the chain options do not match chain %s: %s", a.ChainID(), strings.Join(problems, "; ")).
-			Hint("correct spec.chain.options of the ValidatorNetwork")
+			WithAdvice("correct spec.chain.options of the ValidatorNetwork")
 	}
 	return err
 }
@@ -46,7 +46,7 @@ func (a *Adapter) checkStakeless(ctx context.Context, endpoint chain.Endpoint) e
 // detectStaking reads x/staking, and reports whether that module determines the consensus set. determinesSet is false
 // in three cases: the options specify so, the chain has no x/staking, or the module's validators are not those of the
 // set.
-func (a *Adapter) surveyStaking(ctx context.Context, endpoint chain.Endpoint) (staking stakingState, determinesSet bool, err error) {
+func (a *Adapter) detectStaking(ctx context.Context, endpoint chain.Endpoint) (staking stakingState, determinesSet bool, err error) {
 	if a.stakeless {
 		return staking, false, nil
 	}
@@ -62,8 +62,8 @@ func (a *Adapter) surveyStaking(ctx context.Context, endpoint chain.Endpoint) (s
 
 // stakelessOptions returns the chain options for a chain without staking that has the given prefixes.
 func stakelessOptions(prefixes addressPrefixes) map[string]string {
-	account := cmp.Or(prefixes.account, strings.TrimSuffix(prefixes.consensus, "valcons"), defaults["bech32Prefix"])
-	options := map[string]string{SetOption: fromConsensus, "bech32Prefix": account}
+	account := cmp.Or(prefixes.account, strings.TrimSuffix(prefixes.consensus, "valcons"), optionDefaults["bech32Prefix"])
+	options := map[string]string{ValidatorSetOption: setFromConsensus, "bech32Prefix": account}
 	if prefixes.consensus != "" && prefixes.consensus != account+"valcons" {
 		options["consensusPrefix"] = prefixes.consensus
 	}

@@ -15,19 +15,19 @@ import (
 
 const (
 	// maxSequenceAttempts limits the attempts when other transactions of the account use the sequence number first.
-	maxSequences = 5
+	maxSequenceAttempts = 5
 	// maxStateChangeRetries limits the retries after a rejection that a concurrent state change may explain.
-	maxRefusals = 2
+	maxStateChangeRetries = 2
 	// maxWaitBlocks is how many blocks the adapter waits for another transaction of the account, or for a
 	// node whose state is behind.
-	pendingBlocks = 5
+	maxWaitBlocks = 5
 )
 
 // txPlanner reads the chain's state from one node, and returns the transaction to send.
-type planner func(context.Context, chain.Endpoint) (plan, error)
+type txPlanner func(context.Context, chain.Endpoint) (plannedTx, error)
 
 // txExecutor sends or simulates a planned transaction. doubleGas doubles the gas limit.
-type executor func(ctx context.Context, txPlan plan, doubleGas bool) (chain.Receipt, error)
+type txExecutor func(ctx context.Context, txPlan plannedTx, doubleGas bool) (chain.Receipt, error)
 
 // Preflight implements chain.Adapter. After the adapter's own checks, a node simulates the transaction.
 func (a *Adapter) Preflight(ctx context.Context, request chain.StakeRequest) error {
@@ -37,28 +37,28 @@ func (a *Adapter) Preflight(ctx context.Context, request chain.StakeRequest) err
 	}
 	_, err = a.transact(ctx, op, a.stakePlanner(op, request, amount), a.simulator(op, request.Origin))
 	if err != nil {
-		a.releasePlace(op)
+		a.releaseSlot(op)
 	}
 	return err
 }
 
 // simulator returns an executor that simulates the transaction, and checks that the account can pay for it.
-func (a *Adapter) simulator(op operator, origin chain.Origin) executor {
-	return func(ctx context.Context, txPlan plan, _ bool) (chain.Receipt, error) {
-		draft, err := a.draft(ctx, op, txPlan, origin)
+func (a *Adapter) simulator(op operator, origin chain.Origin) txExecutor {
+	return func(ctx context.Context, txPlan plannedTx, _ bool) (chain.Receipt, error) {
+		draft, err := a.buildUnsignedTx(ctx, op, txPlan, origin)
 		if err != nil {
 			return chain.Receipt{}, err
 		}
-		return chain.Receipt{}, a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
-			spends, denom := txPlan.spends, draft.feeDenom
-			balance, err := a.balance(ctx, endpoint, op.account, denom, atLatestHeight)
+		return chain.Receipt{}, a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+			spends, denom := txPlan.bondDenomCost, draft.feeDenom
+			balance, err := a.queryBalance(ctx, endpoint, op.account, denom, atLatestHeight)
 			switch {
 			case err != nil:
 				return err
 			case denom == a.denom && spends.Sign() > 0:
 				return a.checkStakeAndFee(ctx, endpoint, op, balance, spends, draft.fee)
 			case balance.Cmp(draft.fee) < 0:
-				return a.insufficientFunds(ctx, endpoint, op, denom, balance, draft.fee, fmt.Sprintf("the fee is %s%s", draft.fee, denom))
+				return a.insufficientFundsError(ctx, endpoint, op, denom, balance, draft.fee, fmt.Sprintf("the fee is %s%s", draft.fee, denom))
 			}
 			return nil
 		})
@@ -66,11 +66,11 @@ func (a *Adapter) simulator(op operator, origin chain.Origin) executor {
 }
 
 func (a *Adapter) parseStakeRequest(request chain.StakeRequest) (operator, *big.Int, error) {
-	op, err := a.operator(request.Keys)
+	op, err := a.operatorFor(request.Keys)
 	if err != nil {
 		return operator{}, nil, err
 	}
-	amount, err := a.amount(request.Amount)
+	amount, err := a.parseStakeAmount(request.Amount)
 	return op, amount, err
 }
 
@@ -87,86 +87,86 @@ func (a *Adapter) Stake(ctx context.Context, request chain.StakeRequest) (chain.
 // Unstake implements chain.Adapter. It undelegates the operator's whole self-delegation. That removes the
 // validator from the set even if it has other delegators, because the self-delegation falls below its minimum.
 func (a *Adapter) Unstake(ctx context.Context, request chain.UnstakeRequest) (chain.Receipt, error) {
-	op, err := a.operator(request.Keys)
+	op, err := a.operatorFor(request.Keys)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	a.releasePlace(op)
+	a.releaseSlot(op)
 	return a.transact(ctx, op, a.unstakePlanner(op), a.sender(op, request.Origin))
 }
 
 // Unjail implements chain.Adapter. It waits up to two minutes, by the chain's clock, for the jail period
 // to end, if the context's deadline allows that.
 func (a *Adapter) Unjail(ctx context.Context, request chain.UnstakeRequest) (chain.Receipt, error) {
-	op, err := a.operator(request.Keys)
+	op, err := a.operatorFor(request.Keys)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
 	return a.transact(ctx, op, a.unjailPlanner(op, request.Displace), a.sender(op, request.Origin))
 }
 
-func (a *Adapter) stakePlanner(op operator, request chain.StakeRequest, amount *big.Int) planner {
-	return func(ctx context.Context, endpoint chain.Endpoint) (plan, error) {
+func (a *Adapter) stakePlanner(op operator, request chain.StakeRequest, amount *big.Int) txPlanner {
+	return func(ctx context.Context, endpoint chain.Endpoint) (plannedTx, error) {
 		return a.planStake(ctx, endpoint, op, request, amount)
 	}
 }
 
-func (a *Adapter) unstakePlanner(op operator) planner {
-	return func(ctx context.Context, endpoint chain.Endpoint) (plan, error) {
+func (a *Adapter) unstakePlanner(op operator) txPlanner {
+	return func(ctx context.Context, endpoint chain.Endpoint) (plannedTx, error) {
 		return a.planUnstake(ctx, endpoint, op)
 	}
 }
 
-func (a *Adapter) unjailPlanner(op operator, displace chain.Displace) planner {
-	return func(ctx context.Context, endpoint chain.Endpoint) (plan, error) {
+func (a *Adapter) unjailPlanner(op operator, displace chain.DisplacementCheck) txPlanner {
+	return func(ctx context.Context, endpoint chain.Endpoint) (plannedTx, error) {
 		return a.planUnjail(ctx, endpoint, op, displace)
 	}
 }
 
-func (a *Adapter) sender(op operator, origin chain.Origin) executor {
-	return func(ctx context.Context, txPlan plan, doubleGas bool) (chain.Receipt, error) {
+func (a *Adapter) sender(op operator, origin chain.Origin) txExecutor {
+	return func(ctx context.Context, txPlan plannedTx, doubleGas bool) (chain.Receipt, error) {
 		return a.send(ctx, op, txPlan, origin, doubleGas)
 	}
 }
 
 // transact plans a transaction from the chain's state, and executes the plan. It starts over with fresh
 // state if the chain refuses the transaction for a stale sequence, a state change, or too little gas.
-func (a *Adapter) transact(ctx context.Context, op operator, planTx planner, execute executor) (chain.Receipt, error) {
+func (a *Adapter) transact(ctx context.Context, op operator, planTx txPlanner, execute txExecutor) (chain.Receipt, error) {
 	if a.stakeless {
-		return chain.Receipt{}, chain.RefuseStakeless("send a transaction for consensus key " + op.address)
+		return chain.Receipt{}, chain.StakelessChainError("send a transaction for consensus key " + op.consensusAddress)
 	}
 	var (
 		sequenceRetries, stateChangeRetries int
 		doubleGas                           bool
 	)
 	for {
-		var txPlan plan
-		err := a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) (err error) {
+		var txPlan plannedTx
+		err := a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) (err error) {
 			txPlan, err = planTx(ctx, endpoint)
 			return err
 		})
 		if err != nil {
 			return chain.Receipt{}, err
 		}
-		if txPlan.action == "" {
+		if txPlan.messageNames == "" {
 			return chain.Receipt{Detail: txPlan.detail}, nil
 		}
 		receipt, err := execute(ctx, txPlan, doubleGas)
-		var unknown *unknownResult
+		var unknown *unknownResultError
 		if errors.As(err, &unknown) {
 			return a.resolveUnknownResult(ctx, planTx, unknown.Receipt)
 		}
-		var rejection *Refusal
+		var rejection *ABCIError
 		if err == nil || !errors.As(err, &rejection) {
 			return receipt, err
 		}
 		switch {
-		case rejection.wrongSequence() && sequenceRetries < maxSequences-1:
+		case rejection.isWrongSequence() && sequenceRetries < maxSequenceAttempts-1:
 			sequenceRetries++
 			err = a.awaitSequence(ctx, op, rejection)
-		case rejection.isSDK(codeOutOfGas) && rejection.Stage == StageBlock && !doubleGas:
+		case rejection.hasSDKCode(codeOutOfGas) && rejection.Stage == StageBlock && !doubleGas:
 			doubleGas, err = true, nil
-		case rejection.stateMayHaveChanged() && stateChangeRetries < maxRefusals:
+		case rejection.stateMayHaveChanged() && stateChangeRetries < maxStateChangeRetries:
 			stateChangeRetries++
 			err = a.AwaitBlock(ctx, 1, nil)
 		}
@@ -177,20 +177,20 @@ func (a *Adapter) transact(ctx context.Context, op operator, planTx planner, exe
 }
 
 // unknownResultError is the error for a transaction that a block includes, but whose result no node has stored.
-type unknownResult struct{ chain.Receipt }
+type unknownResultError struct{ chain.Receipt }
 
-func (u *unknownResult) Error() string {
+func (u *unknownResultError) Error() string {
 	return fmt.Sprintf("transaction %s is in block %d, but no node stored its result", u.Hash, u.Height)
 }
 
 // resolveUnknownResult finds out whether a transaction without a stored result has succeeded. It plans again, from a
 // state that includes the transaction's block. If no transaction is needed any more, the transaction succeeded.
 // Otherwise it failed, and is not sent again, because it would fail again and cost another fee.
-func (a *Adapter) resolveUnknownResult(ctx context.Context, planTx planner, receipt chain.Receipt) (chain.Receipt, error) {
-	var txPlan plan
+func (a *Adapter) resolveUnknownResult(ctx context.Context, planTx txPlanner, receipt chain.Receipt) (chain.Receipt, error) {
+	var txPlan plannedTx
 	stateRead := false
-	err := a.AwaitBlock(ctx, pendingBlocks, func(ctx context.Context, endpoint chain.Endpoint) (bool, error) {
-		_, stateHeight, err := queryAs(ctx, a, endpoint, pathParams, nil, atLatestHeight, parseParams)
+	err := a.AwaitBlock(ctx, maxWaitBlocks, func(ctx context.Context, endpoint chain.Endpoint) (bool, error) {
+		_, stateHeight, err := queryAs(ctx, a, endpoint, pathStakingParams, nil, atLatestHeight, parseStakingParams)
 		if err != nil || stateHeight < receipt.Height {
 			return false, err
 		}
@@ -198,29 +198,29 @@ func (a *Adapter) resolveUnknownResult(ctx context.Context, planTx planner, rece
 		stateRead = err == nil
 		return true, err
 	})
-	unknownText := (&unknownResult{receipt}).Error()
+	unknownText := (&unknownResultError{receipt}).Error()
 	switch {
 	case err != nil:
 		return chain.Receipt{}, fmt.Errorf("%s: %w", unknownText, err)
 	case !stateRead:
 		return chain.Receipt{}, fault.New(fault.TimedOut, "%s, and no node's state has reached that block", unknownText).
-			Hint("rerun the operation when the nodes have caught up")
-	case txPlan.action == "":
+			WithAdvice("rerun the operation when the nodes have caught up")
+	case txPlan.messageNames == "":
 		return receipt, nil
 	}
 	return chain.Receipt{}, fault.New(fault.Chain, "%s; the transaction had no effect, so it failed, and its fee was charged", unknownText).
-		Hint(`find the cause before you rerun: on one node, ` +
+		WithAdvice(`find the cause before you rerun: on one node, ` +
 			`enable the transaction index (tx_index.indexer = "kv") or store results (storage.discard_abci_responses = false)`)
 }
 
 // awaitSequence waits until the transaction that used the sequence number is in a block, so that the next
 // plan sees its changes. It gives up without an error, because a mempool can drop that transaction.
-func (a *Adapter) awaitSequence(ctx context.Context, op operator, rejection *Refusal) error {
+func (a *Adapter) awaitSequence(ctx context.Context, op operator, rejection *ABCIError) error {
 	expected, ok := rejection.expectedSequence()
 	if !ok {
 		return a.AwaitBlock(ctx, 1, nil)
 	}
-	return a.AwaitBlock(ctx, pendingBlocks, func(ctx context.Context, endpoint chain.Endpoint) (bool, error) {
+	return a.AwaitBlock(ctx, maxWaitBlocks, func(ctx context.Context, endpoint chain.Endpoint) (bool, error) {
 		acc, err := a.operatorAccount(ctx, endpoint, op.account)
 		return acc.sequence >= expected, err
 	})

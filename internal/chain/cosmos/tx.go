@@ -22,24 +22,24 @@ const (
 
 func (s settings) msgCreateValidator(op operator, moniker string, amount *big.Int) message {
 	description := message(nil).
-		str(fieldDescriptionMoniker, moniker).
-		str(fieldDescriptionIdentity, s.profile.Identity).
-		str(fieldDescriptionWebsite, s.profile.Website).
-		str(fieldDescriptionSecurityContact, s.profile.SecurityContact).
-		str(fieldDescriptionDetails, s.profile.Details)
+		addString(fieldDescriptionMoniker, moniker).
+		addString(fieldDescriptionIdentity, s.profile.Identity).
+		addString(fieldDescriptionWebsite, s.profile.Website).
+		addString(fieldDescriptionSecurityContact, s.profile.SecurityContact).
+		addString(fieldDescriptionDetails, s.profile.Details)
 	rates := message(nil).
-		str(fieldRatesRate, encodeDec(s.commission.rate)).
-		str(fieldRatesMaxRate, encodeDec(s.commission.maxRate)).
-		str(fieldRatesMaxChangeRate, encodeDec(s.commission.maxChange))
+		addString(fieldRatesRate, encodeDec(s.commission.rate)).
+		addString(fieldRatesMaxRate, encodeDec(s.commission.maxRate)).
+		addString(fieldRatesMaxChangeRate, encodeDec(s.commission.maxChange))
 	m := message(nil).
-		embed(fieldCreateDescription, description).
-		embed(fieldCreateCommission, rates).
-		str(fieldCreateMinSelfDelegation, s.minSelf.String()).
+		addMessage(fieldCreateDescription, description).
+		addMessage(fieldCreateCommission, rates).
+		addString(fieldCreateMinSelfDelegation, s.minSelfDelegation.String()).
 		// Deprecated since SDK 0.50, but required by earlier versions.
-		str(fieldCreateDelegator, op.account).
-		str(fieldCreateValidator, op.valoper).
-		embed(fieldCreatePubKey, packAny(urlEd25519, message(nil).bytes(fieldPubKeyKey, op.consensus))).
-		embed(fieldCreateValue, coin(s.denom, amount))
+		addString(fieldCreateDelegator, op.account).
+		addString(fieldCreateValidator, op.valoper).
+		addMessage(fieldCreatePubKey, packAny(urlEd25519, message(nil).addBytes(fieldPubKeyKey, op.consensusKey))).
+		addMessage(fieldCreateValue, coin(s.denom, amount))
 	return packAny(urlCreateValidator, m)
 }
 
@@ -54,77 +54,77 @@ func (s settings) msgUndelegate(op operator, amount *big.Int) message {
 // selfDelegationFields encodes a MsgDelegate or a MsgUndelegate, which have the same fields.
 func (s settings) selfDelegationFields(op operator, amount *big.Int) message {
 	return message(nil).
-		str(fieldDelegateDelegator, op.account).
-		str(fieldDelegateValidator, op.valoper).
-		embed(fieldDelegateAmount, coin(s.denom, amount))
+		addString(fieldDelegateDelegator, op.account).
+		addString(fieldDelegateValidator, op.valoper).
+		addMessage(fieldDelegateAmount, coin(s.denom, amount))
 }
 
 func msgUnjail(op operator) message {
-	return packAny(urlUnjail, message(nil).str(fieldUnjailValidator, op.valoper))
+	return packAny(urlUnjail, message(nil).addString(fieldUnjailValidator, op.valoper))
 }
 
 // unsignedTx is a transaction before it is signed.
-type unsigned struct {
-	chainID  string
-	msgs     []message
-	memo     string
-	timeout  int64  // last height that may include the transaction
-	account  uint64 // account number
-	sequence uint64
-	keyType  string // type URL of the signer's key; empty for secp256k1
-	gas      uint64
-	fee      *big.Int // nil or zero: none
-	feeDenom string
+type unsignedTx struct {
+	chainID       string
+	msgs          []message
+	memo          string
+	timeoutHeight int64  // last height that may include the transaction
+	accountNumber uint64 // account number
+	sequence      uint64
+	keyType       string // type URL of the signer's key; empty for secp256k1
+	gas           uint64
+	fee           *big.Int // nil or zero: none
+	feeDenom      string
 }
 
 // signedTx is a transaction that is ready to be sent.
-type signed struct {
-	raw       []byte
-	signature []byte // a part of raw
-	hash      string
-	signer    string // account address
-	sequence  uint64
-	timeout   int64
+type signedTx struct {
+	raw           []byte
+	signature     []byte // a part of raw
+	hash          string
+	signer        string // account address
+	sequence      uint64
+	timeoutHeight int64
 	// noTimeoutHeight is true if the transaction never expires. timeoutHeight is then not in the transaction, and only
 	// ends the adapter's wait.
 	noTimeoutHeight bool
 }
 
 // sign encodes and signs in SIGN_MODE_DIRECT (cosmos.tx.v1beta1.SignDoc).
-func (u unsigned) sign(op operator) signed {
-	key := packAny(cmp.Or(u.keyType, urlSecp256k1), message(nil).bytes(fieldPubKeyKey, op.pub))
+func (u unsignedTx) sign(op operator) signedTx {
+	key := packAny(cmp.Or(u.keyType, urlSecp256k1), message(nil).addBytes(fieldPubKeyKey, op.publicKey))
 	body, auth := u.body(), u.authInfo(signerInfo(key, singleMode(signModeDirect), u.sequence))
 	signDoc := message(nil).
-		bytes(fieldSignDocBody, body).
-		bytes(fieldSignDocAuthInfo, auth).
-		str(fieldSignDocChainID, u.chainID).
-		uint(fieldSignDocAccountNumber, u.account)
+		addBytes(fieldSignDocBody, body).
+		addBytes(fieldSignDocAuthInfo, auth).
+		addString(fieldSignDocChainID, u.chainID).
+		addUint(fieldSignDocAccountNumber, u.accountNumber)
 	signature := op.sign(signDoc)
-	tx := encoded(txRaw(body, auth, signature))
-	tx.signature, tx.signer, tx.sequence, tx.timeout = signature, op.account, u.sequence, u.timeout
+	tx := signedTxFromBytes(txRaw(body, auth, signature))
+	tx.signature, tx.signer, tx.sequence, tx.timeoutHeight = signature, op.account, u.sequence, u.timeoutHeight
 	return tx
 }
 
-func encoded(raw []byte) signed { return signed{raw: raw, hash: comet.Hash(raw)} }
+func signedTxFromBytes(raw []byte) signedTx { return signedTx{raw: raw, hash: comet.TxHash(raw)} }
 
 // body encodes a cosmos.tx.v1beta1.TxBody.
-func (u unsigned) body() (body message) {
+func (u unsignedTx) body() (body message) {
 	for _, m := range u.msgs {
-		body = body.embed(fieldBodyMessages, m)
+		body = body.addMessage(fieldBodyMessages, m)
 	}
-	return body.str(fieldBodyMemo, u.memo).uint(fieldBodyTimeoutHeight, uint64(u.timeout))
+	return body.addString(fieldBodyMemo, u.memo).addUint(fieldBodyTimeoutHeight, uint64(u.timeoutHeight))
 }
 
 // authInfo encodes a cosmos.tx.v1beta1.AuthInfo.
-func (u unsigned) authInfo(signer message) message {
+func (u unsignedTx) authInfo(signer message) message {
 	var fee message
 	if u.fee != nil && u.fee.Sign() > 0 {
-		fee = fee.embed(fieldFeeAmount, coin(u.feeDenom, u.fee))
+		fee = fee.addMessage(fieldFeeAmount, coin(u.feeDenom, u.fee))
 	}
-	return message(nil).embed(fieldAuthInfoSignerInfos, signer).embed(fieldAuthInfoFee, fee.uint(fieldFeeGasLimit, u.gas))
+	return message(nil).addMessage(fieldAuthInfoSignerInfos, signer).addMessage(fieldAuthInfoFee, fee.addUint(fieldFeeGasLimit, u.gas))
 }
 
 // txRaw encodes a cosmos.tx.v1beta1.TxRaw. It keeps an empty signature, because a simulation needs one entry per signer.
 func txRaw(body, auth message, signature []byte) []byte {
-	return message(nil).bytes(fieldTxRawBody, body).bytes(fieldTxRawAuthInfo, auth).embed(fieldTxRawSignatures, signature)
+	return message(nil).addBytes(fieldTxRawBody, body).addBytes(fieldTxRawAuthInfo, auth).addMessage(fieldTxRawSignatures, signature)
 }

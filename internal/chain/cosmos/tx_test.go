@@ -38,7 +38,7 @@ func mustValidator(t testing.TB, operator string) keys.Validator {
 
 func mustOperator(t testing.TB, options map[string]string, operator string) operator {
 	t.Helper()
-	op, err := mustSettings(t, options).operator(mustValidator(t, operator))
+	op, err := mustSettings(t, options).deriveOperator(mustValidator(t, operator))
 	require.NoError(t, err)
 	return op
 }
@@ -58,8 +58,8 @@ func TestOperatorKeysAndAddresses(t *testing.T) {
 	require.Equal(t, "28FF5C6D57D8CFD492B6FB42614536ED648E01FD", address(op.valoper))
 	require.True(t, strings.HasPrefix(op.valoper, "cosmosvaloper1"))
 	require.True(t, strings.HasPrefix(op.valcons, "cosmosvalcons1"))
-	require.Equal(t, "8A5875C75081AEFB603A23178350AE4542803C24", op.address)
-	require.Equal(t, op.address, address(op.valcons))
+	require.Equal(t, "8A5875C75081AEFB603A23178350AE4542803C24", op.consensusAddress)
+	require.Equal(t, op.consensusAddress, address(op.valcons))
 
 	require.Equal(t, op.account, mustOperator(t, nil, "c4a48e2fce1481cd3294b4490f6678090ea98d3d0e5cd984558ab0968741b104").account)
 	require.Equal(t, "4418D0B4D9C1EF0E53DFB99143677E1E52354622", address(mustOperator(t, map[string]string{"coinType": "60"}, words12).account))
@@ -73,15 +73,15 @@ func TestKeysOutOfTheCurveAreRefused(t *testing.T) {
 	t.Parallel()
 	order := fmt.Sprintf("%064x", secp256k1.Params().N)
 	for _, bad := range []string{strings.Repeat("00", 32), order, strings.Repeat("ff", 32)} {
-		_, err := mustSettings(t, nil).operator(mustValidator(t, bad))
-		require.True(t, fault.Is(err, fault.Config), "%v", err)
+		_, err := mustSettings(t, nil).deriveOperator(mustValidator(t, bad))
+		require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 		require.ErrorContains(t, err, "out of range")
 		require.NotContains(t, err.Error(), bad)
 	}
-	_, err := mustSettings(t, nil).operator(mustValidator(t, strings.Repeat("42", 64)))
+	_, err := mustSettings(t, nil).deriveOperator(mustValidator(t, strings.Repeat("42", 64)))
 	require.ErrorContains(t, err, "64 bytes instead of 32")
-	_, err = mustSettings(t, nil).operator(keys.Validator{Source: "Secret ns/x"})
-	require.True(t, fault.Is(err, fault.Config), "%v", err)
+	_, err = mustSettings(t, nil).deriveOperator(keys.Validator{Source: "Secret ns/x"})
+	require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 	require.ErrorContains(t, err, "Secret ns/x")
 }
 
@@ -100,20 +100,20 @@ func TestTransactionsAreTheBytesThatTheSDKMakes(t *testing.T) {
 	op := mustOperator(t, nil, words12)
 	s := mustSettings(t, nil)
 	amount := big.NewInt(50000000)
-	base := unsigned{
-		chainID: "vector-1", memo: "rollcall token=7 run=9a1c", timeout: 77,
-		account: 5, sequence: 3, gas: 240000, fee: big.NewInt(6000), feeDenom: "stake",
+	base := unsignedTx{
+		chainID: "vector-1", memo: "rollcall token=7 run=9a1c", timeoutHeight: 77,
+		accountNumber: 5, sequence: 3, gas: 240000, fee: big.NewInt(6000), feeDenom: "stake",
 	}
-	for name, build := range map[string]func(u unsigned) unsigned{
-		"create": func(u unsigned) unsigned {
+	for name, build := range map[string]func(u unsignedTx) unsignedTx{
+		"create": func(u unsignedTx) unsignedTx {
 			u.msgs = []message{s.msgCreateValidator(op, "validator-4", amount)}
 			return u
 		},
-		"restake": func(u unsigned) unsigned {
+		"restake": func(u unsignedTx) unsignedTx {
 			u.msgs = []message{s.msgDelegate(op, amount), msgUnjail(op)}
 			return u
 		},
-		"undelegate": func(u unsigned) unsigned {
+		"undelegate": func(u unsignedTx) unsignedTx {
 			u.msgs, u.fee, u.sequence = []message{s.msgUndelegate(op, big.NewInt(49500000))}, new(big.Int), 0
 			return u
 		},
@@ -125,7 +125,7 @@ func TestTransactionsAreTheBytesThatTheSDKMakes(t *testing.T) {
 			got := build(base).sign(op)
 			require.Equal(t, strings.TrimSpace(string(want)), hex.EncodeToString(got.raw))
 			require.Len(t, got.hash, 64)
-			require.EqualValues(t, 77, got.timeout)
+			require.EqualValues(t, 77, got.timeoutHeight)
 		})
 	}
 }
@@ -134,16 +134,16 @@ func TestGasAndFeeAreRoundedUp(t *testing.T) {
 	t.Parallel()
 	p, err := parsePrice("0.0025stake")
 	require.NoError(t, err)
-	require.EqualValues(t, 1502, scale(1001, big.NewRat(3, 2)))
-	require.EqualValues(t, 1500, scale(1000, big.NewRat(3, 2)))
+	require.EqualValues(t, 1502, scaleGas(1001, big.NewRat(3, 2)))
+	require.EqualValues(t, 1500, scaleGas(1000, big.NewRat(3, 2)))
 	require.Equal(t, "4", feeFor(1501, p).String())
 	require.Equal(t, "1", feeFor(400, p).String())
-	require.Equal(t, "0", feeFor(1501, price{amount: new(big.Rat)}).String())
+	require.Equal(t, "0", feeFor(1501, coinPrice{amount: new(big.Rat)}).String())
 }
 
 func TestNodePrices(t *testing.T) {
 	t.Parallel()
-	free := price{amount: new(big.Rat), denom: "stake"}
+	free := coinPrice{amount: new(big.Rat), denom: "stake"}
 	for list, want := range map[string]string{
 		"":                                 "0 stake",
 		"0stake":                           "0 stake",
@@ -170,7 +170,7 @@ func TestOptions(t *testing.T) {
 		"gasprice": "1stake", "denom": "1x", "bech32Prefix": "Cosmos", "coinType": "-1", "gasPrice": "cheap", "gasAdjustment": "0.5",
 		"powerReduction": "0", "minSelfDelegation": "1.5", "commissionRate": "2", "commissionMaxRate": "0.1", "txTimeoutBlocks": "0", "haltAfter": "1h30",
 	})
-	require.True(t, fault.Is(err, fault.Config), "%v", err)
+	require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 	for _, part := range []string{
 		`unknown option "gasprice"`, "validatorSet)", "denom", "bech32Prefix", "coinType", "gasPrice", "gasAdjustment",
 		"haltAfter \"1h30\"", "powerReduction", "minSelfDelegation", "commissionRate", "txTimeoutBlocks \"0\"",
@@ -197,7 +197,7 @@ func TestEveryOptionIsDocumentedWithItsDefault(t *testing.T) {
 	t.Parallel()
 	doc, err := os.ReadFile("doc.go")
 	require.NoError(t, err)
-	for name, value := range defaults {
+	for name, value := range optionDefaults {
 		require.Regexp(t, `(?m)^//\t`+name+` +`+value, string(doc))
 	}
 }
@@ -212,6 +212,6 @@ func TestAmounts(t *testing.T) {
 	}
 	for _, bad := range []string{"", "stake", "-1stake", "1.5stake", "0stake", "100uatom", "100stake,5stake", "1e9", strings.Repeat("9", 78)} {
 		_, err := s.Power(bad)
-		require.True(t, fault.Is(err, fault.Config), "%q: %v", bad, err)
+		require.True(t, fault.HasCode(err, fault.Config), "%q: %v", bad, err)
 	}
 }

@@ -32,7 +32,7 @@ type coinJSON struct {
 }
 
 // toJSON returns the transaction in the CLI's form, without signers.
-func (u unsigned) json() (tx txJSON, err error) {
+func (u unsignedTx) toJSON() (tx txJSON, err error) {
 	for _, m := range u.msgs {
 		text, err := anyJSON(m)
 		if err != nil {
@@ -49,8 +49,8 @@ func (u unsigned) json() (tx txJSON, err error) {
 }
 
 // withMessages returns a transaction with the given messages, and with the memo and the fee of tx.
-func (tx txJSON) withMessages(msgs []message) unsigned {
-	u := unsigned{msgs: msgs, memo: tx.Body.Memo, gas: tx.AuthInfo.Fee.Gas, fee: new(big.Int)}
+func (tx txJSON) withMessages(msgs []message) unsignedTx {
+	u := unsignedTx{msgs: msgs, memo: tx.Body.Memo, gas: tx.AuthInfo.Fee.Gas, fee: new(big.Int)}
 	for _, c := range tx.AuthInfo.Fee.Amount {
 		if amount, ok := parseInt(c.Amount); ok {
 			u.fee, u.feeDenom = amount, c.Denom
@@ -61,7 +61,7 @@ func (tx txJSON) withMessages(msgs []message) unsigned {
 
 // jsonLayout maps the field numbers of a protobuf message to their JSON form. The JSON is derived from
 // the encoded message, so that a signer sees the values that are broadcast.
-type layout map[protowire.Number]fieldLayout
+type jsonLayout map[protowire.Number]fieldLayout
 
 type fieldLayout struct {
 	name   string
@@ -80,16 +80,16 @@ func decJSON(raw []byte) (json.RawMessage, error) {
 	return json.Marshal(r.FloatString(decimals))
 }
 
-func (l layout) json(raw []byte) (json.RawMessage, error) {
+func (l jsonLayout) json(raw []byte) (json.RawMessage, error) {
 	return l.jsonWith(map[string]json.RawMessage{}, raw)
 }
 
 // jsonWith converts an encoded message to JSON. object holds additional fields, such as "@type".
-func (l layout) jsonWith(object map[string]json.RawMessage, raw []byte) (json.RawMessage, error) {
+func (l jsonLayout) jsonWith(object map[string]json.RawMessage, raw []byte) (json.RawMessage, error) {
 	err := forEachField(raw, func(f field) (err error) {
-		fieldForm, ok := l[f.num]
+		fieldForm, ok := l[f.number]
 		if !ok {
-			return fmt.Errorf("field %d has no JSON form", f.num)
+			return fmt.Errorf("field %d has no JSON form", f.number)
 		}
 		object[fieldForm.name], err = fieldForm.encode(f.bytes)
 		return err
@@ -117,24 +117,24 @@ func anyJSON(raw []byte) (json.RawMessage, error) {
 	return text, nil
 }
 
-func layoutOf(url string) layout {
+func layoutOf(url string) jsonLayout {
 	text := func(name string) fieldLayout { return fieldLayout{name, stringJSON} }
-	coin := layout{fieldCoinDenom: text("denom"), fieldCoinAmount: text("amount")}.json
+	coin := jsonLayout{fieldCoinDenom: text("denom"), fieldCoinAmount: text("amount")}.json
 	switch url {
 	case urlCreateValidator:
-		description := layout{
+		description := jsonLayout{
 			fieldDescriptionMoniker:         text("moniker"),
 			fieldDescriptionIdentity:        text("identity"),
 			fieldDescriptionWebsite:         text("website"),
 			fieldDescriptionSecurityContact: text("security_contact"),
 			fieldDescriptionDetails:         text("details"),
 		}
-		rates := layout{
+		rates := jsonLayout{
 			fieldRatesRate:          {"rate", decJSON},
 			fieldRatesMaxRate:       {"max_rate", decJSON},
 			fieldRatesMaxChangeRate: {"max_change_rate", decJSON},
 		}
-		return layout{
+		return jsonLayout{
 			fieldCreateDescription:       {"description", description.json},
 			fieldCreateCommission:        {"commission", rates.json},
 			fieldCreateMinSelfDelegation: text("min_self_delegation"),
@@ -144,17 +144,17 @@ func layoutOf(url string) layout {
 			fieldCreateValue:             {"value", coin},
 		}
 	case urlDelegate, urlUndelegate:
-		return layout{
+		return jsonLayout{
 			fieldDelegateDelegator: text("delegator_address"),
 			fieldDelegateValidator: text("validator_address"),
 			fieldDelegateAmount:    {"amount", coin},
 		}
 	case urlUnjail:
-		return layout{fieldUnjailValidator: text("validator_addr")}
-	case urlRotate:
-		return layout{fieldRotateValidator: text("validator_address"), fieldRotateNewPubKey: {"new_pubkey", anyJSON}}
+		return jsonLayout{fieldUnjailValidator: text("validator_addr")}
+	case urlRotateConsPubKey:
+		return jsonLayout{fieldRotateValidator: text("validator_address"), fieldRotateNewPubKey: {"new_pubkey", anyJSON}}
 	case urlEd25519:
-		return layout{fieldPubKeyKey: {"key", bytesJSON}}
+		return jsonLayout{fieldPubKeyKey: {"key", bytesJSON}}
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func (a *Adapter) checkUnbondingTime(ctx context.Context, endpoint chain.Endpoin
 	return fault.New(fault.Refused, "undelegating the stake of validator %s would halt chain %s permanently: "+
 		"unbonding takes %s and a block takes %s, so the chain would delete the validator before processing its last vote",
 		op.valoper, a.ChainID(), state.params.unbondingTime, interval.Round(time.Millisecond)).
-		Hint("first raise the staking parameter unbonding_time to more than two block times, with a governance proposal")
+		WithAdvice("first raise the staking parameter unbonding_time to more than two block times, with a governance proposal")
 }
 
 // explainUnbonding adds the operator's unbonding tokens to an error about insufficient funds. That detail is
@@ -45,33 +45,35 @@ func (a *Adapter) explainUnbonding(ctx context.Context, endpoint chain.Endpoint,
 		return fundsErr
 	}
 	// A change of unbonding_time can make a later entry end first.
-	slices.SortFunc(entries, byEnd)
+	slices.SortFunc(entries, compareCompletionTime)
 	returning := new(big.Int)
 	for _, entry := range entries {
 		returning.Add(returning, entry.tokens)
 		if returning.Cmp(missing) >= 0 {
-			endText := formatEnd(entry.end)
+			endText := formatCompletionTime(entry.completionTime)
 			fundsErr = fundsErr.Because("%s%s is still unbonding, and returns to the account by itself at %s", returning, a.denom, endText)
-			return &chain.Temporary{Err: fundsErr.Hint("rerun after %s, or %s", endText, fundsErr.Advice), Left: entry.end.Sub(node.BlockTime)}
+			return &chain.TemporaryError{Err: fundsErr.WithAdvice("rerun after %s, or %s", endText, fundsErr.Advice), Remaining: entry.completionTime.Sub(node.BlockTime)}
 		}
 	}
 	return fundsErr.Because("%s%s is still unbonding, and returns to the account by itself at %s, but that is not enough",
-		returning, a.denom, formatEnd(entries[len(entries)-1].end))
+		returning, a.denom, formatCompletionTime(entries[len(entries)-1].completionTime))
 }
 
 // maxEntriesError is the error for an operator that has as many unbonding entries as the parameter max_entries allows.
-func refuseAnotherEntry(state validatorState, op operator) error {
-	first := slices.MinFunc(state.unbonding, byEnd)
+func maxEntriesError(state validatorState, op operator) error {
+	first := slices.MinFunc(state.unbonding, compareCompletionTime)
 	limitErr := fault.New(fault.Chain, "validator %s has %d unbonding entries, the maximum that the chain allows (max_entries)",
 		op.valoper, len(state.unbonding)).
-		Hint("wait until %s, when the first entry completes", formatEnd(first.end))
-	return &chain.Temporary{Err: limitErr, Left: first.end.Sub(state.now)}
+		WithAdvice("wait until %s, when the first entry completes", formatCompletionTime(first.completionTime))
+	return &chain.TemporaryError{Err: limitErr, Remaining: first.completionTime.Sub(state.blockTime)}
 }
 
-func byEnd(x, y unbondingEntry) int { return x.end.Compare(y.end) }
+func compareCompletionTime(x, y unbondingEntry) int {
+	return x.completionTime.Compare(y.completionTime)
+}
 
 // formatCompletionTime rounds up, so that an entry has ended at the printed time.
-func formatEnd(end time.Time) string { return end.Add(time.Second - 1).Format(time.RFC3339) }
+func formatCompletionTime(end time.Time) string { return end.Add(time.Second - 1).Format(time.RFC3339) }
 
 // shortestBlockInterval returns the shortest of the last few block intervals, because a longer interval may have been
 // a halt. It ignores the chain's first block, which has the genesis time. It returns 0 if the chain has fewer than two
@@ -80,8 +82,8 @@ func (a *Adapter) shortestBlockInterval(ctx context.Context, endpoint chain.Endp
 	const blocks = 4
 	var previousTime time.Time
 	for blockHeight := max(2, height-blocks); blockHeight <= height; blockHeight++ {
-		blockTime, err := a.Time(ctx, endpoint, blockHeight)
-		var pruned chain.Pruned
+		blockTime, err := a.BlockTime(ctx, endpoint, blockHeight)
+		var pruned chain.PrunedError
 		if errors.As(err, &pruned) && pruned.Lowest > blockHeight {
 			blockHeight = pruned.Lowest // the loop skips that block too, because it may be the chain's first
 			continue

@@ -16,16 +16,16 @@ const (
 	pathApplied = "/cosmos.upgrade.v1beta1.Query/AppliedPlan"
 )
 
-// PlannedUpgrade implements chain.Upgrader. x/upgrade has at most one plan.
+// PlannedUpgrade implements chain.UpgradePlanReporter. x/upgrade has at most one plan.
 func (a *Adapter) PlannedUpgrade(ctx context.Context) (upgrade chain.Upgrade, err error) {
-	err = a.Ask(ctx, func(endpoint chain.Endpoint, _ chain.Node) (err error) {
+	err = a.TryNodes(ctx, func(endpoint chain.Endpoint, _ chain.Node) (err error) {
 		upgrade, _, err = queryAs(ctx, a, endpoint, pathUpgrade, nil, atLatestHeight, parseUpgrade)
 		return err
 	})
 	return upgrade, a.explainUpgrade(err)
 }
 
-// PlannedUpgradeAt implements chain.Upgrader.
+// PlannedUpgradeAt implements chain.UpgradePlanReporter.
 func (a *Adapter) PlannedUpgradeAt(ctx context.Context, endpoint chain.Endpoint) (chain.Upgrade, error) {
 	upgrade, _, err := queryAs(ctx, a, endpoint, pathUpgrade, nil, atLatestHeight, parseUpgrade)
 	return upgrade, a.explainUpgrade(err)
@@ -33,10 +33,10 @@ func (a *Adapter) PlannedUpgradeAt(ctx context.Context, endpoint chain.Endpoint)
 
 // AppliedUpgrade implements chain.UpgradeHistory.
 func (a *Adapter) AppliedUpgrade(ctx context.Context, endpoint chain.Endpoint, name string) (int64, error) {
-	request := message(nil).str(fieldAppliedRequestName, name)
+	request := message(nil).addString(fieldAppliedRequestName, name)
 	height, _, err := queryAs(ctx, a, endpoint, pathApplied, request, atLatestHeight, func(raw []byte) (height int64, err error) {
 		err = forEachField(raw, func(f field) error {
-			if f.is(fieldQueryResult, protowire.VarintType) {
+			if f.matches(fieldQueryResult, protowire.VarintType) {
 				height = int64(f.varint)
 			}
 			return nil
@@ -49,7 +49,7 @@ func (a *Adapter) AppliedUpgrade(ctx context.Context, endpoint chain.Endpoint, n
 func (a *Adapter) explainUpgrade(err error) error {
 	if isUnknownPath(err) {
 		return fault.New(fault.Config, "chain %s has %w, so there is no upgrade to wait for", a.ChainID(), chain.ErrNoUpgrades).
-			Hint("if both versions can run side by side, update the pod template and run: %s", remedy.Roll())
+			WithAdvice("if both versions can run side by side, update the pod template and run: %s", remedy.Roll())
 	}
 	return err
 }
@@ -69,9 +69,9 @@ func parseUpgrade(raw []byte) (upgrade chain.Upgrade, err error) {
 func parsePlan(plan []byte) (upgrade chain.Upgrade, err error) {
 	err = forEachField(plan, func(f field) error {
 		switch {
-		case f.is(fieldPlanName, protowire.BytesType):
+		case f.matches(fieldPlanName, protowire.BytesType):
 			upgrade.Name = string(f.bytes)
-		case f.is(fieldPlanHeight, protowire.VarintType):
+		case f.matches(fieldPlanHeight, protowire.VarintType):
 			upgrade.Height = int64(f.varint)
 		}
 		return nil

@@ -15,7 +15,7 @@ func TestThePlannedUpgrade(t *testing.T) {
 	a := adapterFor(t, f)
 
 	_, err := a.PlannedUpgrade(t.Context())
-	require.True(t, fault.Is(err, fault.Config), "a chain without x/upgrade: %v", err)
+	require.True(t, fault.HasCode(err, fault.Config), "a chain without x/upgrade: %v", err)
 	require.ErrorContains(t, err, "chain fake-1 has no x/upgrade")
 
 	f.answers[pathUpgrade] = nil
@@ -23,12 +23,12 @@ func TestThePlannedUpgrade(t *testing.T) {
 	require.NoError(t, err)
 	require.Zero(t, u)
 
-	f.answers[pathUpgrade] = message(nil).embed(1, message(nil).str(1, "v2").embed(2, nil).uint(3, 5000).str(4, "about it"))
+	f.answers[pathUpgrade] = message(nil).addMessage(1, message(nil).addString(1, "v2").addMessage(2, nil).addUint(3, 5000).addString(4, "about it"))
 	u, err = a.PlannedUpgrade(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, chain.Upgrade{Name: "v2", Height: 5000}, u)
 
-	f.answers[pathUpgrade] = message(nil).embed(1, message(nil).str(1, "v2"))
+	f.answers[pathUpgrade] = message(nil).addMessage(1, message(nil).addString(1, "v2"))
 	_, err = a.PlannedUpgrade(t.Context())
 	require.ErrorContains(t, err, "an upgrade without name or height")
 }

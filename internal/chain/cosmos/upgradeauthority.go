@@ -27,49 +27,49 @@ const (
 // upgradeAuthority returns the account of x/gov. It returns an error if that account cannot schedule an upgrade on
 // this chain.
 func (a *Adapter) upgradeAuthority(ctx context.Context, endpoint chain.Endpoint) (string, error) {
-	if err := a.refuseSignalling(ctx, endpoint); err != nil {
+	if err := a.requireNoSignalling(ctx, endpoint); err != nil {
 		return "", err
 	}
-	authority, _, err := queryAs(ctx, a, endpoint, pathAuthority, nil, atLatestHeight, stringAt(fieldQueryResult))
+	authority, _, err := queryAs(ctx, a, endpoint, pathAuthority, nil, atLatestHeight, nestedStringParser(fieldQueryResult))
 	if err != nil {
 		return "", a.explainUpgrade(err)
 	}
 	override, _, err := queryAs(ctx, a, endpoint, pathConsensusParams, nil, atLatestHeight, parseAuthorityOverride)
-	if err != nil && !isUnavailable(err) {
+	if err != nil && !isQueryRejected(err) {
 		return "", err
 	}
 	if override != "" {
 		authority = override
 	}
 	govAddressHash := sha256.Sum256([]byte("gov"))
-	if raw, err := a.operatorBytes(authority); err != nil || !bytes.Equal(raw, govAddressHash[:20]) {
-		return "", a.refuseProposal(fmt.Sprintf("account %.100q schedules its upgrades, and not x/gov", authority))
+	if raw, err := a.decodeOperatorAddress(authority); err != nil || !bytes.Equal(raw, govAddressHash[:20]) {
+		return "", a.cannotProposeError(fmt.Sprintf("account %.100q schedules its upgrades, and not x/gov", authority))
 	}
-	return authority, a.refuseDisabledMessages(ctx, endpoint)
+	return authority, a.requireMessagesEnabled(ctx, endpoint)
 }
 
 // isQueryRejected reports whether a chain has rejected a query, as it does for a module that it lacks.
-func isUnavailable(err error) bool { return fault.Is(err, fault.Chain) }
+func isQueryRejected(err error) bool { return fault.HasCode(err, fault.Chain) }
 
 // requireNoSignalling returns an error on a chain that upgrades through validators' signals instead of a vote, as
 // Celestia does.
-func (a *Adapter) refuseSignalling(ctx context.Context, endpoint chain.Endpoint) error {
+func (a *Adapter) requireNoSignalling(ctx context.Context, endpoint chain.Endpoint) error {
 	_, err := a.SignalledUpgrade(ctx, endpoint)
-	if isUnavailable(err) {
+	if isQueryRejected(err) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	return a.refuseProposal("the chain upgrades by signalling, without a vote or a halt").
-		Hint("put the new image into the pod template, and deploy it with %s; then signal its version with the chain's own CLI",
+	return a.cannotProposeError("the chain upgrades by signalling, without a vote or a halt").
+		WithAdvice("put the new image into the pod template, and deploy it with %s; then signal its version with the chain's own CLI",
 			remedy.Roll())
 }
 
 // requireMessagesEnabled returns an error if x/circuit has disabled a message that the upgrade needs.
-func (a *Adapter) refuseDisabledMessages(ctx context.Context, endpoint chain.Endpoint) error {
+func (a *Adapter) requireMessagesEnabled(ctx context.Context, endpoint chain.Endpoint) error {
 	disabled, _, err := queryAs(ctx, a, endpoint, pathDisabledList, nil, atLatestHeight, parseDisabledList)
-	if isUnavailable(err) {
+	if isQueryRejected(err) {
 		return nil
 	}
 	if err != nil {
@@ -77,8 +77,8 @@ func (a *Adapter) refuseDisabledMessages(ctx context.Context, endpoint chain.End
 	}
 	for _, url := range []string{urlSoftwareUpgrade, urlSubmitProposal, urlVote} {
 		if slices.Contains(disabled, url) {
-			return a.refuseProposal("x/circuit disables "+url).
-				Hint("enable that message with the chain's own CLI (tx circuit reset), and %s", remedy.CommandAgain)
+			return a.cannotProposeError("x/circuit disables "+url).
+				WithAdvice("enable that message with the chain's own CLI (tx circuit reset), and %s", remedy.RunCommandAgain)
 		}
 	}
 	return nil
@@ -87,7 +87,7 @@ func (a *Adapter) refuseDisabledMessages(ctx context.Context, endpoint chain.End
 // parseAuthorityOverride returns the consensus parameter that replaces every module's authority from
 // Cosmos SDK 0.54 on; empty if it is not set.
 func parseAuthorityOverride(raw []byte) (string, error) {
-	text, err := stringAt(fieldQueryResult, fieldConsensusAuthorityParams, fieldAuthorityParamsAuthority)(raw)
+	text, err := nestedStringParser(fieldQueryResult, fieldConsensusAuthorityParams, fieldAuthorityParamsAuthority)(raw)
 	// CometBFT 1.0 has an encoded duration under the same field numbers, so a value that is not printable is no
 	// authority.
 	if strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' }) {
@@ -98,7 +98,7 @@ func parseAuthorityOverride(raw []byte) (string, error) {
 
 func parseDisabledList(raw []byte) (urls []string, err error) {
 	err = forEachField(raw, func(f field) error {
-		if f.is(fieldQueryResult, protowire.BytesType) {
+		if f.matches(fieldQueryResult, protowire.BytesType) {
 			urls = append(urls, string(f.bytes))
 		}
 		return nil

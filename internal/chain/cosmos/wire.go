@@ -15,23 +15,23 @@ import (
 // methods omit empty scalars, and callers must add fields in numerical order.
 type message []byte
 
-func (m message) bytes(fieldNumber protowire.Number, value []byte) message {
+func (m message) addBytes(fieldNumber protowire.Number, value []byte) message {
 	if len(value) == 0 {
 		return m
 	}
-	return m.embed(fieldNumber, value)
+	return m.addMessage(fieldNumber, value)
 }
 
-func (m message) str(fieldNumber protowire.Number, value string) message {
-	return m.bytes(fieldNumber, []byte(value))
+func (m message) addString(fieldNumber protowire.Number, value string) message {
+	return m.addBytes(fieldNumber, []byte(value))
 }
 
 // addMessage adds an embedded message, even an empty one.
-func (m message) embed(fieldNumber protowire.Number, value message) message {
+func (m message) addMessage(fieldNumber protowire.Number, value message) message {
 	return protowire.AppendBytes(protowire.AppendTag(m, fieldNumber, protowire.BytesType), value)
 }
 
-func (m message) uint(fieldNumber protowire.Number, value uint64) message {
+func (m message) addUint(fieldNumber protowire.Number, value uint64) message {
 	if value == 0 {
 		return m
 	}
@@ -39,21 +39,21 @@ func (m message) uint(fieldNumber protowire.Number, value uint64) message {
 }
 
 func packAny(typeURL string, value message) message {
-	return message(nil).str(fieldAnyTypeURL, typeURL).bytes(fieldAnyValue, value)
+	return message(nil).addString(fieldAnyTypeURL, typeURL).addBytes(fieldAnyValue, value)
 }
 
 func coin(denom string, amount *big.Int) message {
-	return message(nil).str(fieldCoinDenom, denom).str(fieldCoinAmount, amount.String())
+	return message(nil).addString(fieldCoinDenom, denom).addString(fieldCoinAmount, amount.String())
 }
 
 var errMalformed = errors.New("malformed protobuf")
 
 // field is one field of a message that was read.
 type field struct {
-	num    protowire.Number
-	typ    protowire.Type
-	varint uint64 // for VarintType
-	bytes  []byte // for BytesType
+	number   protowire.Number
+	wireType protowire.Type
+	varint   uint64 // for VarintType
+	bytes    []byte // for BytesType
 }
 
 // forEachField calls visit for each field of a message, in order. It skips wire types other than
@@ -65,7 +65,7 @@ func forEachField(raw []byte, visit func(f field) error) error {
 			return errMalformed
 		}
 		raw = raw[length:]
-		f := field{num: num, typ: wireType}
+		f := field{number: num, wireType: wireType}
 		switch wireType {
 		case protowire.VarintType:
 			f.varint, length = protowire.ConsumeVarint(raw)
@@ -89,12 +89,14 @@ func forEachField(raw []byte, visit func(f field) error) error {
 }
 
 // matches reports whether the field has the number and the type.
-func (f field) is(num protowire.Number, typ protowire.Type) bool { return f.num == num && f.typ == typ }
+func (f field) matches(num protowire.Number, typ protowire.Type) bool {
+	return f.number == num && f.wireType == typ
+}
 
 // bytesField returns a string, bytes or message field. It returns the last of several values, and nil if there is none.
 func bytesField(raw []byte, num protowire.Number) (found []byte, err error) {
 	err = forEachField(raw, func(f field) error {
-		if f.is(num, protowire.BytesType) {
+		if f.matches(num, protowire.BytesType) {
 			found = f.bytes
 			if found == nil {
 				found = []byte{}
@@ -106,7 +108,7 @@ func bytesField(raw []byte, num protowire.Number) (found []byte, err error) {
 }
 
 // nestedStringParser returns a parser for a nested string. path has the field number at each level.
-func stringAt(path ...protowire.Number) func([]byte) (string, error) {
+func nestedStringParser(path ...protowire.Number) func([]byte) (string, error) {
 	return func(raw []byte) (string, error) {
 		for _, fieldNumber := range path {
 			var err error
@@ -129,9 +131,9 @@ func decodeTimestamp(raw []byte) (time.Time, error) {
 	var seconds, nanos int64
 	err := forEachField(raw, func(f field) error {
 		switch {
-		case f.is(fieldSeconds, protowire.VarintType):
+		case f.matches(fieldSeconds, protowire.VarintType):
 			seconds = int64(f.varint)
-		case f.is(fieldNanos, protowire.VarintType):
+		case f.matches(fieldNanos, protowire.VarintType):
 			nanos = int64(f.varint)
 		}
 		return nil
@@ -156,7 +158,7 @@ func decodeInt(digits []byte) (*big.Int, error) {
 func readAmount(raw []byte) (amount *big.Int, err error) {
 	amount = new(big.Int)
 	err = forEachField(raw, func(f field) (err error) {
-		if f.is(fieldCoinAmount, protowire.BytesType) {
+		if f.matches(fieldCoinAmount, protowire.BytesType) {
 			amount, err = decodeInt(f.bytes)
 		}
 		return err

@@ -23,17 +23,17 @@ import (
 )
 
 // maxParallelCommands is how many commands run at the same time.
-const parallel = 4
+const maxParallelCommands = 4
 
 // Adapter implements chain.Adapter by running a chain's command-line tool. It is safe for concurrent use.
 type Adapter struct {
 	*Config
-	chainID      string
-	endpoints    []chain.Endpoint
-	voteForBlock *regexp.Regexp
-	voteForNil   *regexp.Regexp
-	sequence     *regexp.Regexp
-	alreadySent  *regexp.Regexp
+	chainID          string
+	endpoints        []chain.Endpoint
+	voteForBlock     *regexp.Regexp
+	voteForNil       *regexp.Regexp
+	sequenceMismatch *regexp.Regexp
+	alreadySent      *regexp.Regexp
 
 	mu         sync.Mutex
 	identities map[[sha256.Size]byte]chain.Identity // cache, by the hash of the consensus address and the operator key
@@ -44,7 +44,7 @@ var _ chain.Adapter = (*Adapter)(nil)
 // New returns an adapter for the chain chainID, whose nodes are at endpoints. Its only option is
 // "commands", a Config in YAML. New runs no command, and any error is a fault.Config.
 func New(options map[string]string, chainID string, endpoints []chain.Endpoint) (*Adapter, error) {
-	config, err := parse(options)
+	config, err := parseConfig(options)
 	if err != nil {
 		return nil, err
 	}
@@ -53,13 +53,13 @@ func New(options map[string]string, chainID string, endpoints []chain.Endpoint) 
 	}
 	return &Adapter{
 		Config: config, chainID: chainID, endpoints: slices.Clone(endpoints), identities: map[[sha256.Size]byte]chain.Identity{},
-		voteForBlock: pattern(config.VoteForBlock), voteForNil: pattern(config.VoteForNil),
-		sequence: pattern(config.SequenceTrouble), alreadySent: pattern(config.AlreadySent),
+		voteForBlock: mustCompileOrNone(config.VoteForBlock), voteForNil: mustCompileOrNone(config.VoteForNil),
+		sequenceMismatch: mustCompileOrNone(config.SequenceMismatch), alreadySent: mustCompileOrNone(config.AlreadySent),
 	}, nil
 }
 
 // mustCompileOrNone compiles an expression that parseConfig has already checked. The empty expression matches nothing.
-func pattern(expression string) *regexp.Regexp {
+func mustCompileOrNone(expression string) *regexp.Regexp {
 	if expression == "" {
 		return regexp.MustCompile(`[^\s\S]`)
 	}
@@ -71,7 +71,7 @@ func (a *Adapter) ChainID() string { return a.chainID }
 
 // WaitTimings implements chain.Nodes.
 func (a *Adapter) WaitTimings() (poll, haltAfter time.Duration) {
-	return pollEvery, a.HaltAfter.Duration
+	return pollInterval, a.HaltAfter.Duration
 }
 
 // Endpoints implements chain.Adapter.
@@ -82,7 +82,7 @@ func (a *Adapter) Check(context.Context, []chain.Identity) error { return nil }
 
 // Power implements chain.Adapter.
 func (a *Adapter) Power(amount string) (int64, error) {
-	digits, err := a.digits(amount)
+	digits, err := a.amountDigits(amount)
 	if err != nil {
 		return 0, err
 	}
@@ -90,7 +90,7 @@ func (a *Adapter) Power(amount string) (int64, error) {
 }
 
 // amountDigits returns an amount without its denomination.
-func (a *Adapter) digits(amount string) (string, error) {
+func (a *Adapter) amountDigits(amount string) (string, error) {
 	digits := strings.TrimSuffix(strings.TrimSpace(amount), a.Denom)
 	value, ok := new(big.Int).SetString(digits, 10)
 	if !ok || value.Sign() <= 0 {
@@ -113,7 +113,7 @@ func (a *Adapter) power(tokens string) int64 {
 
 // Node implements chain.Observer. If the tool does not report the number of peers, Peers is 1.
 func (a *Adapter) Node(ctx context.Context, endpoint chain.Endpoint) (node chain.Node, err error) {
-	result, err := a.call(ctx, &a.Config.Node, Data{ChainID: a.chainID, Node: string(endpoint)}, nil)
+	result, err := a.runCommand(ctx, &a.Config.Node, PlaceholderValues{ChainID: a.chainID, Node: string(endpoint)}, nil)
 	if err != nil {
 		return node, err
 	}
@@ -123,7 +123,7 @@ func (a *Adapter) Node(ctx context.Context, endpoint chain.Endpoint) (node chain
 		"chainID": &node.ChainID, "version": &node.Version, "nodeID": &node.NodeID, "time": &blockTime, "appHash": &node.AppHash,
 		"catchingUp": &catchingUp, "address": &node.Address, "peers": &peers,
 	} {
-		if *target, err = result.one(name); err != nil {
+		if *target, err = result.resultValue(name); err != nil {
 			return node, err
 		}
 	}
@@ -131,17 +131,17 @@ func (a *Adapter) Node(ctx context.Context, endpoint chain.Endpoint) (node chain
 		return node, result.invalidResult("chainID", errors.New("the value is empty"))
 	}
 	if node.ChainID != a.chainID {
-		return node, chain.OtherID(endpoint, node.ChainID, a.chainID)
+		return node, chain.NewWrongChainError(endpoint, node.ChainID, a.chainID)
 	}
 	const required, optional = true, false
-	if node.Height, err = result.number("height", required); err != nil {
+	if node.Height, err = result.resultNumber("height", required); err != nil {
 		return node, err
 	}
-	if node.VotingPower, err = result.number("power", optional); err != nil {
+	if node.VotingPower, err = result.resultNumber("power", optional); err != nil {
 		return node, err
 	}
 	if peers != "" {
-		peerCount, err := result.number("peers", required)
+		peerCount, err := result.resultNumber("peers", required)
 		if err != nil {
 			return node, err
 		}
@@ -166,19 +166,19 @@ func (a *Adapter) Set(ctx context.Context, endpoint chain.Endpoint, height int64
 	if height == 0 {
 		height = node.Height
 	}
-	return a.set(ctx, endpoint, height)
+	return a.querySet(ctx, endpoint, height)
 }
 
-func (a *Adapter) set(ctx context.Context, endpoint chain.Endpoint, height int64) (chain.Set, error) {
-	result, err := a.call(ctx, &a.Config.Set, Data{ChainID: a.chainID, Node: string(endpoint), Height: height}, nil)
+func (a *Adapter) querySet(ctx context.Context, endpoint chain.Endpoint, height int64) (chain.Set, error) {
+	result, err := a.runCommand(ctx, &a.Config.Set, PlaceholderValues{ChainID: a.chainID, Node: string(endpoint), Height: height}, nil)
 	if err != nil {
 		return chain.Set{}, err
 	}
-	pubKeys, err := result.all("pubKeys")
+	pubKeys, err := result.resultValues("pubKeys")
 	if err != nil {
 		return chain.Set{}, err
 	}
-	powers, err := result.all("powers")
+	powers, err := result.resultValues("powers")
 	if err != nil {
 		return chain.Set{}, err
 	}
@@ -195,7 +195,7 @@ func (a *Adapter) set(ctx context.Context, endpoint chain.Endpoint, height int64
 		if !ok || !power.IsInt64() || power.Sign() < 0 {
 			return chain.Set{}, result.invalidResult("powers", fmt.Errorf("%q is not a voting power", clip(powers[i])))
 		}
-		set.Members = append(set.Members, chain.Member{Address: keys.Address(key), PubKey: key, Power: power.Int64()})
+		set.Members = append(set.Members, chain.SetMember{Address: keys.Address(key), PubKey: key, Power: power.Int64()})
 	}
 	return set, nil
 }
@@ -212,7 +212,7 @@ func (a *Adapter) Commits(ctx context.Context, endpoint chain.Endpoint, from, to
 	}
 	firstSet := lastSet
 	if from < to {
-		if firstSet, err = a.set(ctx, endpoint, from); err != nil {
+		if firstSet, err = a.querySet(ctx, endpoint, from); err != nil {
 			return nil, err
 		}
 	}
@@ -220,19 +220,19 @@ func (a *Adapter) Commits(ctx context.Context, endpoint chain.Endpoint, from, to
 	commits := make([]chain.Commit, to-from+1)
 	errs := make([]error, len(commits))
 	var wg sync.WaitGroup
-	slots := make(chan struct{}, parallel)
+	slots := make(chan struct{}, maxParallelCommands)
 	for i := range commits {
 		wg.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
 			height, set := from+int64(i), lastSet
 			if !setUnchanged {
-				set, errs[i] = a.set(ctx, endpoint, height)
+				set, errs[i] = a.querySet(ctx, endpoint, height)
 				if errs[i] != nil {
 					return
 				}
 			}
-			commits[i], errs[i] = a.commit(ctx, endpoint, height, set)
+			commits[i], errs[i] = a.queryCommit(ctx, endpoint, height, set)
 		})
 	}
 	wg.Wait()
@@ -240,16 +240,16 @@ func (a *Adapter) Commits(ctx context.Context, endpoint chain.Endpoint, from, to
 }
 
 // queryCommit reads one commit. A validator of the set that the commit does not list is absent.
-func (a *Adapter) commit(ctx context.Context, endpoint chain.Endpoint, height int64, set chain.Set) (parsed chain.Commit, err error) {
-	result, err := a.call(ctx, &a.Commit, Data{ChainID: a.chainID, Node: string(endpoint), Height: height}, nil)
+func (a *Adapter) queryCommit(ctx context.Context, endpoint chain.Endpoint, height int64, set chain.Set) (parsed chain.Commit, err error) {
+	result, err := a.runCommand(ctx, &a.Commit, PlaceholderValues{ChainID: a.chainID, Node: string(endpoint), Height: height}, nil)
 	if err != nil {
 		return parsed, err
 	}
-	addresses, err := result.all("addresses")
+	addresses, err := result.resultValues("addresses")
 	if err != nil {
 		return parsed, err
 	}
-	votes, err := result.all("votes")
+	votes, err := result.resultValues("votes")
 	if err != nil {
 		return parsed, err
 	}
@@ -258,7 +258,7 @@ func (a *Adapter) commit(ctx context.Context, endpoint chain.Endpoint, height in
 	}
 	parsed = chain.Commit{Height: height, Votes: map[string]chain.Vote{}}
 	for _, m := range set.Members {
-		parsed.Votes[m.Address] = chain.Absent
+		parsed.Votes[m.Address] = chain.VoteAbsent
 	}
 	for i, text := range addresses {
 		address, err := consensusAddress(text)
@@ -267,12 +267,12 @@ func (a *Adapter) commit(ctx context.Context, endpoint chain.Endpoint, height in
 			return parsed, result.invalidResult("addresses", err)
 		case address == "":
 		case a.voteForBlock.MatchString(votes[i]):
-			parsed.Votes[address] = chain.ForBlock
+			parsed.Votes[address] = chain.VoteForBlock
 		case a.voteForNil.MatchString(votes[i]):
-			parsed.Votes[address] = chain.ForNil
+			parsed.Votes[address] = chain.VoteForNil
 		}
 	}
-	timeText, err := result.one("time")
+	timeText, err := result.resultValue("time")
 	if err != nil || timeText == "" {
 		return parsed, err
 	}
@@ -306,7 +306,7 @@ func (a *Adapter) Identity(validatorKeys keys.Validator) (chain.Identity, error)
 	ctx, cancel := context.WithTimeout(context.Background(), 3*a.Timeout.Duration)
 	defer cancel()
 	var id chain.Identity
-	err := a.withKey(ctx, validatorKeys, func(_ Data, derived chain.Identity) error {
+	err := a.withLoadedKey(ctx, validatorKeys, func(_ PlaceholderValues, derived chain.Identity) error {
 		id = derived
 		return nil
 	})
@@ -314,23 +314,23 @@ func (a *Adapter) Identity(validatorKeys keys.Validator) (chain.Identity, error)
 }
 
 // withLoadedKey loads the operator key into a temporary in-memory home directory for the tool, and calls use.
-func (a *Adapter) withKey(ctx context.Context, validatorKeys keys.Validator, use func(Data, chain.Identity) error) error {
+func (a *Adapter) withLoadedKey(ctx context.Context, validatorKeys keys.Validator, use func(PlaceholderValues, chain.Identity) error) error {
 	if len(validatorKeys.Operator) == 0 {
 		return fault.New(fault.Config, "%s has no operator key, and the exec adapter cannot find an operator by its consensus key", validatorKeys.Source).
-			Hint("store the operator key, or set the validator's operator address in spec.stake.validators")
+			WithAdvice("store the operator key, or set the validator's operator address in spec.stake.validators")
 	}
 	address := keys.Address(validatorKeys.Consensus)
-	data := Data{ChainID: a.chainID, Address: address, PubKey: base64.StdEncoding.EncodeToString(validatorKeys.Consensus), Denom: a.Denom}
+	data := PlaceholderValues{ChainID: a.chainID, Address: address, PubKey: base64.StdEncoding.EncodeToString(validatorKeys.Consensus), Denom: a.Denom}
 	dir, cleanup, err := makeHome()
 	if err != nil {
 		return err
 	}
 	defer cleanup()
-	data.Home, data.KeyFile = dir, filepath.Join(dir, fileKey)
+	data.Home, data.KeyFile = dir, filepath.Join(dir, keyFileName)
 	if err := os.WriteFile(data.KeyFile, validatorKeys.Operator, 0o600); err != nil {
 		return fmt.Errorf("write the operator key to memory: %w", err)
 	}
-	if _, err := a.call(ctx, &a.Key, data, validatorKeys.Operator); err != nil {
+	if _, err := a.runCommand(ctx, &a.Key, data, validatorKeys.Operator); err != nil {
 		return fmt.Errorf("load the key in %s: %w", validatorKeys.Source, err)
 	}
 	cacheKey := sha256.Sum256(append([]byte(address), validatorKeys.Operator...))
@@ -343,13 +343,13 @@ func (a *Adapter) withKey(ctx context.Context, validatorKeys keys.Validator, use
 			command *Command
 			to      *string
 		}{{&a.Account, &id.Account}, {&a.Operator, &id.Operator}} {
-			result, err := a.call(ctx, part.command, data, validatorKeys.Operator)
+			result, err := a.runCommand(ctx, part.command, data, validatorKeys.Operator)
 			if err != nil {
 				return fmt.Errorf("derive an address from the key in %s: %w", validatorKeys.Source, err)
 			}
 			address := strings.TrimSpace(string(result.text))
 			if address == "" || len(address) > 200 || strings.ContainsAny(address, " \n") {
-				return fault.New(fault.Chain, "%s %w: %q is not an address", result.what, chain.ErrInvalidResponse,
+				return fault.New(fault.Chain, "%s %w: %q is not an address", result.description, chain.ErrInvalidResponse,
 					clip(redact(address, validatorKeys.Operator, "")))
 			}
 			*part.to = address
@@ -363,26 +363,26 @@ func (a *Adapter) withKey(ctx context.Context, validatorKeys keys.Validator, use
 }
 
 // TryNodes implements chain.Nodes.
-func (a *Adapter) Ask(ctx context.Context, query func(endpoint chain.Endpoint, node chain.Node) error) error {
-	return chain.Ask(ctx, a, query)
+func (a *Adapter) TryNodes(ctx context.Context, query func(endpoint chain.Endpoint, node chain.Node) error) error {
+	return chain.TryNodes(ctx, a, query)
 }
 
 // Record implements chain.Adapter.
-func (a *Adapter) Record(ctx context.Context, id chain.Identity) (record chain.Record, err error) {
-	err = a.Ask(ctx, func(endpoint chain.Endpoint, node chain.Node) (err error) {
-		record, _, err = a.record(ctx, endpoint, node, id)
+func (a *Adapter) Record(ctx context.Context, id chain.Identity) (record chain.StakingRecord, err error) {
+	err = a.TryNodes(ctx, func(endpoint chain.Endpoint, node chain.Node) (err error) {
+		record, _, err = a.queryRecord(ctx, endpoint, node, id)
 		return err
 	})
 	return record, err
 }
 
 // queryRecord queries a validator's staking record on one node. exists is false if the chain has no such validator.
-func (a *Adapter) record(
+func (a *Adapter) queryRecord(
 	ctx context.Context, endpoint chain.Endpoint, node chain.Node, id chain.Identity,
-) (stakingRecord chain.Record, exists bool, err error) {
-	stakingRecord = chain.Record{Status: chain.Unstaked, Tokens: "0", Height: node.Height}
-	data := Data{ChainID: a.chainID, Node: string(endpoint), Operator: id.Operator, Account: id.Account, Address: id.Address}
-	response, err := a.call(ctx, &a.Config.Record, data, nil)
+) (stakingRecord chain.StakingRecord, exists bool, err error) {
+	stakingRecord = chain.StakingRecord{Status: chain.Unstaked, Tokens: "0", Height: node.Height}
+	data := PlaceholderValues{ChainID: a.chainID, Node: string(endpoint), Operator: id.Operator, Account: id.Account, Address: id.Address}
+	response, err := a.runCommand(ctx, &a.Config.Record, data, nil)
 	if errors.Is(err, errNotFound) {
 		return stakingRecord, false, nil
 	}
@@ -393,7 +393,7 @@ func (a *Adapter) record(
 	for name, target := range map[string]*string{
 		"status": &status, "tokens": &stakingRecord.Tokens, "jailed": &jailed, "jailedUntil": &jailedUntil, "pubKey": &key,
 	} {
-		if *target, err = response.one(name); err != nil {
+		if *target, err = response.resultValue(name); err != nil {
 			return stakingRecord, false, err
 		}
 	}

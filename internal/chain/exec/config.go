@@ -46,7 +46,7 @@ type Config struct {
 	StatusesWithoutStake map[string]chain.Status `json:"statusesWithoutStake"`
 	// SequenceMismatch matches the rejection of a transaction whose account sequence was already used.
 	// The adapter then signs the transaction again.
-	SequenceTrouble string `json:"sequenceTrouble,omitempty"`
+	SequenceMismatch string `json:"sequenceTrouble,omitempty"`
 	// AlreadySent matches the result of broadcasting a transaction that the node already has: the
 	// tool's error, or "code CODE: LOG".
 	AlreadySent string `json:"alreadySent,omitempty"`
@@ -75,13 +75,13 @@ type Config struct {
 
 	// Stake creates a validator. StakeAgain stakes a validator that already exists on the chain; if it
 	// is empty, Stake is used.
-	Stake      Effect `json:"stake"`
-	StakeAgain Effect `json:"stakeAgain,omitempty"`
+	Stake      TxCommands `json:"stake"`
+	StakeAgain TxCommands `json:"stakeAgain,omitempty"`
 	// UnjailAfterStake runs Unjail after StakeAgain, for chains that jail a validator when it
 	// withdraws its self-delegation.
-	UnjailAfterStake bool   `json:"unjailAfterStake,omitempty"`
-	Unstake          Effect `json:"unstake"`
-	Unjail           Effect `json:"unjail,omitempty"`
+	UnjailAfterStake bool       `json:"unjailAfterStake,omitempty"`
+	Unstake          TxCommands `json:"unstake"`
+	Unjail           TxCommands `json:"unjail,omitempty"`
 	// Encode prints the signed transaction in {{.Home}}/signed as base64. The SHA-256 of the decoded bytes
 	// is the transaction's hash. Broadcast sends the transaction. Its results: code, log.
 	Encode    Command `json:"encode"`
@@ -108,10 +108,10 @@ type Command struct {
 }
 
 // TxCommands is a sequence of commands that writes a signed transaction to {{.Home}}/signed.
-type Effect []Command
+type TxCommands []Command
 
 // PlaceholderValues holds the values of the placeholders.
-type Data struct {
+type PlaceholderValues struct {
 	ChainID, Node, Home, KeyFile string
 	Height, TimeoutHeight        int64
 	Hash                         string
@@ -123,7 +123,7 @@ type Data struct {
 
 // byName maps each placeholder's name to its value. text/template is avoided, because its use of reflection
 // disables the linker's removal of unused methods, which makes the binary much larger.
-func (d Data) values() map[string]string {
+func (d PlaceholderValues) byName() map[string]string {
 	number := func(n int64) string { return strconv.FormatInt(n, 10) }
 	return map[string]string{
 		"ChainID": d.ChainID, "Node": d.Node, "Home": d.Home, "KeyFile": d.KeyFile,
@@ -133,19 +133,19 @@ func (d Data) values() map[string]string {
 	}
 }
 
-var placeholder = regexp.MustCompile(`\{\{\s*\.?([^{}]*?)\s*\}\}`)
+var placeholderPattern = regexp.MustCompile(`\{\{\s*\.?([^{}]*?)\s*\}\}`)
 
 // fillPlaceholders replaces the placeholders of a text; compile has checked their names.
-func fill(text string, values map[string]string) string {
-	return placeholder.ReplaceAllStringFunc(text, func(match string) string {
-		return values[placeholder.FindStringSubmatch(match)[1]]
+func fillPlaceholders(text string, values map[string]string) string {
+	return placeholderPattern.ReplaceAllStringFunc(text, func(match string) string {
+		return values[placeholderPattern.FindStringSubmatch(match)[1]]
 	})
 }
 
 // parseConfig reads the options; an error is a fault.Config.
-func parse(options map[string]string) (*Config, error) {
+func parseConfig(options map[string]string) (*Config, error) {
 	configError := func(format string, args ...any) error {
-		return fault.New(fault.Config, "chain options: "+format, args...).Hint("see docs/reference/chains.md")
+		return fault.New(fault.Config, "chain options: "+format, args...).WithAdvice("see docs/reference/chains.md")
 	}
 	for name := range options {
 		if name != optionCommands {
@@ -186,7 +186,7 @@ func parse(options map[string]string) (*Config, error) {
 		_, err := regexp.Compile(expression)
 		check(err == nil, "%s: %v", what, err)
 	}
-	checkPattern("sequenceTrouble", config.SequenceTrouble)
+	checkPattern("sequenceTrouble", config.SequenceMismatch)
 	checkPattern("alreadySent", config.AlreadySent)
 	checkPattern("voteForBlock", config.VoteForBlock)
 	checkPattern("voteForNil", config.VoteForNil)
@@ -206,15 +206,15 @@ func parse(options map[string]string) (*Config, error) {
 		}
 		problems = append(problems, command.compile(name))
 	}
-	for name, commands := range map[string]Effect{"stake": config.Stake, "stakeAgain": config.StakeAgain,
+	for name, commands := range map[string]TxCommands{"stake": config.Stake, "stakeAgain": config.StakeAgain,
 		"unstake": config.Unstake, "unjail": config.Unjail} {
 		writesSigned := false
 		for i := range commands {
 			problems = append(problems, commands[i].compile(fmt.Sprintf("%s[%d]", name, i)))
-			writesSigned = writesSigned || commands[i].SaveAs == fileSigned
+			writesSigned = writesSigned || commands[i].SaveAs == signedFileName
 		}
 		check(writesSigned || len(commands) == 0, "%s does not write the file %s: add saveAs: %s to the command that signs",
-			name, fileSigned, fileSigned)
+			name, signedFileName, signedFileName)
 	}
 	check(len(config.Stake) > 0 && len(config.Unstake) > 0, "stake and unstake are required")
 	if err := errors.Join(problems...); err != nil {
@@ -227,9 +227,9 @@ func parse(options map[string]string) (*Config, error) {
 func (c *Command) compile(name string) error {
 	c.name = name
 	var problems []error
-	knownPlaceholders := Data{}.values()
+	knownPlaceholders := PlaceholderValues{}.byName()
 	check := func(what, text string) {
-		for _, match := range placeholder.FindAllStringSubmatch(text, -1) {
+		for _, match := range placeholderPattern.FindAllStringSubmatch(text, -1) {
 			if _, ok := knownPlaceholders[match[1]]; !ok {
 				problems = append(problems, fmt.Errorf("%s: %s: unknown placeholder %s", name, what, match[0]))
 			}

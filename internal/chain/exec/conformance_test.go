@@ -23,7 +23,7 @@ func TestConformance(t *testing.T) {
 	program, err := localnet.Binary(t.Context())
 	require.NoError(t, err)
 	options := demoOptions(t, program)
-	c.Name, c.Amount, c.Leaving = "exec (demo-chain)", "50000000stake", chain.Unstaking
+	c.Name, c.StakeAmount, c.StatusAfterUnstake = "exec (demo-chain)", "50000000stake", chain.Unstaking
 	c.New = func(chainID string, endpoints []chain.Endpoint) (chain.Adapter, error) {
 		return New(options, chainID, endpoints)
 	}

@@ -87,7 +87,7 @@ func TestAConfigurationThatCantBeRightIsRefusedWithEveryProblem(t *testing.T) {
 			}
 		}
 		_, err := New(map[string]string{optionCommands: strings.Join(lines, "") + more}, "c", []chain.Endpoint{"http://a:1"})
-		require.True(t, fault.Is(err, fault.Config), "%s: %v", more, err)
+		require.True(t, fault.HasCode(err, fault.Config), "%s: %v", more, err)
 		require.ErrorContains(t, err, says)
 	}
 	_, err := New(map[string]string{"x": "y"}, "c", []chain.Endpoint{"http://a:1"})
@@ -118,14 +118,14 @@ func TestAToolThatMisbehaves(t *testing.T) {
 				a.Timeout.Duration = time.Second
 			}
 			_, err := a.Node(t.Context(), "http://a:1")
-			require.True(t, fault.Is(err, c.code), "%v", err)
+			require.True(t, fault.HasCode(err, c.code), "%v", err)
 			require.ErrorContains(t, err, c.says)
 		})
 	}
 	t.Run("it isn't there", func(t *testing.T) {
 		t.Parallel()
 		_, err := made(t, with("/nowhere/tool", "")).Node(t.Context(), "http://a:1")
-		require.True(t, fault.Is(err, fault.Config), "%v", err)
+		require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 	})
 	t.Run("the run is cancelled", func(t *testing.T) {
 		t.Parallel()
@@ -159,7 +159,7 @@ esac`), ""))
 	require.NoError(t, err)
 	lines := strings.Fields(string(said))
 	require.Equal(t, []string{"600", "700"}, lines[1:])
-	require.NoError(t, inMemory(filepath.Dir(filepath.Dir(lines[0]))))
+	require.NoError(t, requireTmpfs(filepath.Dir(filepath.Dir(lines[0]))))
 	require.NoFileExists(t, lines[0])
 }
 
@@ -223,7 +223,7 @@ tx) echo "transaction indexing is disabled" >&2; exit 1 ;;
 esac`), "timeoutBlocks: 2"))
 	v := keys.Validator{Consensus: make([]byte, 32), Operator: keys.Secret(secretWords)}
 	_, err := a.Stake(t.Context(), chain.StakeRequest{Keys: v, Amount: "5"})
-	require.True(t, fault.Is(err, fault.TimedOut), "%v", err)
+	require.True(t, fault.HasCode(err, fault.TimedOut), "%v", err)
 	require.ErrorContains(t, err, "is in no block up to")
 	require.ErrorContains(t, err, "transaction indexing is disabled")
 }
@@ -251,27 +251,27 @@ esac`), "")
 
 func TestPlaceholdersAreFilledOnce(t *testing.T) {
 	t.Parallel()
-	d := Data{Height: 7, Moniker: "{{.KeyFile}}", KeyFile: "/secret"}
-	require.Equal(t, "7 8 {{.KeyFile}}", fill("{{.Height}} {{.Next}} {{ .Moniker }}", d.values()), "what stands in a value is no placeholder")
+	d := PlaceholderValues{Height: 7, Moniker: "{{.KeyFile}}", KeyFile: "/secret"}
+	require.Equal(t, "7 8 {{.KeyFile}}", fillPlaceholders("{{.Height}} {{.Next}} {{ .Moniker }}", d.byName()), "what stands in a value is no placeholder")
 }
 
 func FuzzAnswers(f *testing.F) {
 	f.Add(`{"id":"c","height":"1","v":[{"k":"","p":"1","a":null,"f":2}],"s":"A","t":""}`)
 	f.Add(`{"v":[[]]}`)
 	f.Add(`null`)
-	c, err := parse(with("tool", ""))
+	c, err := parseConfig(with("tool", ""))
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		for _, command := range []*Command{&c.Node, &c.Set, &c.Commit, &c.Record, &c.Tx} {
-			a := output{command: command, text: []byte(text)}
-			if err := decode(&a); err != nil {
+			a := commandOutput{command: command, text: []byte(text)}
+			if err := decodeJSON(&a); err != nil {
 				continue
 			}
 			for name := range command.results {
-				_, _ = a.all(name)
-				_, _ = a.number(name, true)
+				_, _ = a.resultValues(name)
+				_, _ = a.resultNumber(name, true)
 			}
 		}
 		_, _ = consensusAddress(text)

@@ -9,7 +9,7 @@ import (
 const tmpfsMagic = 0x01021994
 
 // requireTmpfs returns an error unless a directory is on tmpfs.
-func inMemory(dir string) error {
+func requireTmpfs(dir string) error {
 	var fs syscall.Statfs_t
 	if err := syscall.Statfs(dir, &fs); err != nil {
 		return fmt.Errorf("check the file system of %s: %w", dir, err)

@@ -24,30 +24,30 @@ import (
 
 const (
 	// maxOutputBytes bounds what a command may print.
-	maxOutput = 16 << 20
+	maxOutputBytes = 16 << 20
 	// maxQuotedLength is how much of the output an error message quotes.
-	maxQuoted = 300
+	maxQuotedLength = 300
 	// killDelay is how long to wait for a killed command's pipes to close.
 	killDelay = 2 * time.Second
 
 	// minAPIKeyLength is the length from which a part of a node's URL is redacted as a possible API key.
 	minAPIKeyLength = 8
 
-	fileKey    = "operator.key"
-	fileSigned = "signed"
+	keyFileName    = "operator.key"
+	signedFileName = "signed"
 )
 
 // errNotFound means that the tool's error output matches Command.NotFound.
 var errNotFound = errors.New("not found")
 
-var errTooMuchOutput = fmt.Errorf("the tool printed more than %d MiB", maxOutput>>20)
+var errTooMuchOutput = fmt.Errorf("the tool printed more than %d MiB", maxOutputBytes>>20)
 
 // commandOutput is what a command printed on stdout.
-type output struct {
-	command *Command
-	what    string // describes the command in errors
-	text    []byte
-	object  any // text as decoded JSON, if the command has results
+type commandOutput struct {
+	command     *Command
+	description string // describes the command in errors
+	text        []byte
+	object      any // text as decoded JSON, if the command has results
 }
 
 // makeHome creates an in-memory home directory for one transaction or query. cleanup removes the directory.
@@ -57,7 +57,7 @@ func makeHome() (dir string, cleanup func(), err error) {
 		if parent == "" {
 			continue
 		}
-		lastErr = inMemory(parent)
+		lastErr = requireTmpfs(parent)
 		if lastErr != nil {
 			continue
 		}
@@ -67,7 +67,7 @@ func makeHome() (dir string, cleanup func(), err error) {
 		}
 	}
 	return "", nil, fault.New(fault.Config, "no in-memory directory for keys").Wrap(lastErr).
-		Hint("mount an emptyDir with medium Memory and set ROLLCALL_MEMORY_DIR to its path")
+		WithAdvice("mount an emptyDir with medium Memory and set ROLLCALL_MEMORY_DIR to its path")
 }
 
 // limitedBuffer is a buffer whose Write fails beyond maxOutputBytes. It must not embed bytes.Buffer, because
@@ -78,7 +78,7 @@ type limitedBuffer struct {
 }
 
 func (l *limitedBuffer) Write(p []byte) (int, error) {
-	if l.buffer.Len()+len(p) > maxOutput {
+	if l.buffer.Len()+len(p) > maxOutputBytes {
 		l.onExceeded(errTooMuchOutput)
 		return 0, errTooMuchOutput
 	}
@@ -86,7 +86,7 @@ func (l *limitedBuffer) Write(p []byte) (int, error) {
 }
 
 // runCommand runs a command. Its errors contain neither the given secret nor the credentials in the node's URL.
-func (a *Adapter) call(ctx context.Context, command *Command, data Data, secret keys.Secret) (output, error) {
+func (a *Adapter) runCommand(ctx context.Context, command *Command, data PlaceholderValues, secret keys.Secret) (commandOutput, error) {
 	description := a.Program + " " + command.name
 	if data.Node != "" {
 		description += " at " + chain.Endpoint(data.Node).String()
@@ -94,19 +94,19 @@ func (a *Adapter) call(ctx context.Context, command *Command, data Data, secret 
 	if data.Home == "" { // a query loads no key, but tools still write settings to their home directory
 		dir, cleanup, err := makeHome()
 		if err != nil {
-			return output{}, err
+			return commandOutput{}, err
 		}
 		defer cleanup()
 		data.Home = dir
 	}
-	values := data.values()
+	values := data.byName()
 	args := make([]string, len(command.Args))
 	for i, text := range command.Args {
-		args[i] = fill(text, values)
+		args[i] = fillPlaceholders(text, values)
 	}
 	for name, text := range command.Files {
-		if err := os.WriteFile(filepath.Join(data.Home, name), []byte(fill(text, values)), 0o600); err != nil {
-			return output{}, fmt.Errorf("%s: %w", description, err)
+		if err := os.WriteFile(filepath.Join(data.Home, name), []byte(fillPlaceholders(text, values)), 0o600); err != nil {
+			return commandOutput{}, fmt.Errorf("%s: %w", description, err)
 		}
 	}
 	timeoutCtx, cancel := context.WithTimeout(ctx, a.Timeout.Duration)
@@ -135,46 +135,46 @@ func (a *Adapter) call(ctx context.Context, command *Command, data Data, secret 
 	switch {
 	case err == nil:
 	case ctx.Err() != nil:
-		return output{}, fmt.Errorf("%s: %w", description, context.Cause(ctx))
+		return commandOutput{}, fmt.Errorf("%s: %w", description, context.Cause(ctx))
 	case errors.Is(context.Cause(commandCtx), errTooMuchOutput):
-		return output{}, fault.New(fault.Transient, "%s: %w", description, errTooMuchOutput)
+		return commandOutput{}, fault.New(fault.Transient, "%s: %w", description, errTooMuchOutput)
 	case timeoutCtx.Err() != nil:
-		return output{}, fault.New(fault.Transient, "%s: timed out after %s", description, a.Timeout.Duration)
+		return commandOutput{}, fault.New(fault.Transient, "%s: timed out after %s", description, a.Timeout.Duration)
 	case errors.As(err, &exit) && command.notFound != nil && command.notFound.MatchString(errorText):
-		return output{}, fmt.Errorf("%s: %w", description, errNotFound)
+		return commandOutput{}, fmt.Errorf("%s: %w", description, errNotFound)
 	case errors.As(err, &exit):
-		return output{}, fault.New(fault.Transient, "%s: exit code %d: %s", description, exit.ExitCode(), clip(errorText))
+		return commandOutput{}, fault.New(fault.Transient, "%s: exit code %d: %s", description, exit.ExitCode(), clip(errorText))
 	case errors.Is(err, osexec.ErrNotFound), errors.Is(err, os.ErrNotExist), errors.Is(err, os.ErrPermission):
-		return output{}, fault.New(fault.Config, "%s: %w", description, err).
-			Hint("add the chain's command-line tool to the image that runs the steps")
+		return commandOutput{}, fault.New(fault.Config, "%s: %w", description, err).
+			WithAdvice("add the chain's command-line tool to the image that runs the steps")
 	default:
-		return output{}, fault.New(fault.Transient, "%s: %w", description, err)
+		return commandOutput{}, fault.New(fault.Transient, "%s: %w", description, err)
 	}
-	out := output{command: command, what: description, text: stdout.buffer.Bytes()}
+	out := commandOutput{command: command, description: description, text: stdout.buffer.Bytes()}
 	if command.SaveAs != "" {
 		if err := os.WriteFile(filepath.Join(data.Home, command.SaveAs), out.text, 0o600); err != nil {
-			return output{}, fmt.Errorf("%s: %w", description, err)
+			return commandOutput{}, fmt.Errorf("%s: %w", description, err)
 		}
 	}
 	if len(command.results) == 0 {
 		return out, nil
 	}
-	if err := decode(&out); err != nil {
-		return output{}, fault.New(fault.Chain, "%s %w: the output is not JSON and begins with %q",
+	if err := decodeJSON(&out); err != nil {
+		return commandOutput{}, fault.New(fault.Chain, "%s %w: the output is not JSON and begins with %q",
 			description, chain.ErrInvalidResponse, clip(redacted(&stdout)))
 	}
 	return out, nil
 }
 
 // decodeJSON reads what a command printed as JSON.
-func decode(printed *output) error {
+func decodeJSON(printed *commandOutput) error {
 	decoder := json.NewDecoder(bytes.NewReader(printed.text))
 	decoder.UseNumber() // a float64 would round large amounts
 	return decoder.Decode(&printed.object)
 }
 
 // resultValues returns the values of a result as text.
-func (o output) all(name string) ([]string, error) {
+func (o commandOutput) resultValues(name string) ([]string, error) {
 	path := o.command.results[name]
 	if path == nil {
 		return nil, nil
@@ -208,8 +208,8 @@ func (o output) all(name string) ([]string, error) {
 }
 
 // resultValue returns a result that has a single value, or "" if the result is missing.
-func (o output) one(name string) (string, error) {
-	values, err := o.all(name)
+func (o commandOutput) resultValue(name string) (string, error) {
+	values, err := o.resultValues(name)
 	switch {
 	case err != nil || len(values) == 0:
 		return "", err
@@ -221,8 +221,8 @@ func (o output) one(name string) (string, error) {
 
 // resultNumber returns a result that is a non-negative integer. A missing result is an error if required is true, and
 // otherwise 0.
-func (o output) number(name string, required bool) (int64, error) {
-	text, err := o.one(name)
+func (o commandOutput) resultNumber(name string, required bool) (int64, error) {
+	text, err := o.resultValue(name)
 	if err != nil || text == "" && !required {
 		return 0, err
 	}
@@ -233,8 +233,8 @@ func (o output) number(name string, required bool) (int64, error) {
 	return value, nil
 }
 
-func (o output) invalidResult(result string, cause error) error {
-	return fault.New(fault.Chain, "%s %w (%s): %w", o.what, chain.ErrInvalidResponse, result, cause)
+func (o commandOutput) invalidResult(result string, cause error) error {
+	return fault.New(fault.Chain, "%s %w (%s): %w", o.description, chain.ErrInvalidResponse, result, cause)
 }
 
 // redact removes a secret from a text. It removes each word separately, in any case and with or without 0x,
@@ -265,6 +265,8 @@ func redact(text string, secret keys.Secret, nodeURL string) string {
 	return text
 }
 
-func tailOf(s string) string { return strings.ToValidUTF8(s[max(0, len(s)-maxQuoted):], "") }
+func tailOf(s string) string { return strings.ToValidUTF8(s[max(0, len(s)-maxQuotedLength):], "") }
 
-func clip(s string) string { return fault.Clip(strings.Join(strings.Fields(s), " "), maxQuoted) }
+func clip(s string) string {
+	return fault.Truncate(strings.Join(strings.Fields(s), " "), maxQuotedLength)
+}

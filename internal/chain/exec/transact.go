@@ -18,8 +18,8 @@ import (
 
 const (
 	// maxSequenceAttempts limits the attempts when other transactions of the account use the sequence number first.
-	maxSequences = 5
-	pollEvery    = 300 * time.Millisecond
+	maxSequenceAttempts = 5
+	pollInterval        = 300 * time.Millisecond
 
 	// The values of the parameter send of transact.
 	signOnly    = false
@@ -27,7 +27,7 @@ const (
 )
 
 // errSequenceUsed means that another transaction of the account came first.
-var errSequence = errors.New("another transaction used the account sequence first")
+var errSequenceUsed = errors.New("another transaction used the account sequence first")
 
 // Preflight implements chain.Adapter. It signs the stake transaction without sending it. Most tools
 // simulate a transaction when they sign it.
@@ -54,11 +54,11 @@ func (a *Adapter) Stake(ctx context.Context, request chain.StakeRequest) (chain.
 
 // txPlanner selects the commands for a validator's current staking record, and completes their placeholders in data.
 // It returns no commands if no transaction is needed. exists is false if the chain has no such validator.
-type planner func(data *Data, record chain.Record, exists bool) (commands Effect, detail string, err error)
+type txPlanner func(data *PlaceholderValues, record chain.StakingRecord, exists bool) (commands TxCommands, detail string, err error)
 
-func (a *Adapter) stakePlanner(request chain.StakeRequest) planner {
-	return func(data *Data, record chain.Record, exists bool) (Effect, string, error) {
-		digits, err := a.digits(request.Amount)
+func (a *Adapter) stakePlanner(request chain.StakeRequest) txPlanner {
+	return func(data *PlaceholderValues, record chain.StakingRecord, exists bool) (TxCommands, string, error) {
+		digits, err := a.amountDigits(request.Amount)
 		if err != nil {
 			return nil, "", err
 		}
@@ -71,10 +71,10 @@ func (a *Adapter) stakePlanner(request chain.StakeRequest) planner {
 			return nil, fmt.Sprintf("validator %s already has a stake of %s", data.Operator, record.Tokens), nil
 		case record.Status == chain.Jailed:
 			return nil, "", fault.New(fault.Refused, "validator %s is jailed, and more stake does not unjail it", data.Operator).
-				Hint("unjail the validator")
+				WithAdvice("unjail the validator")
 		case record.Status == chain.Tombstoned:
 			return nil, "", fault.New(fault.Refused, "validator %s is tombstoned: its key cannot be used again", data.Operator).
-				Hint("give the validator a new key")
+				WithAdvice("give the validator a new key")
 		case exists && len(a.StakeAgain) > 0:
 			return a.StakeAgain, fmt.Sprintf("staked %s again", data.Operator), nil
 		}
@@ -84,7 +84,7 @@ func (a *Adapter) stakePlanner(request chain.StakeRequest) planner {
 
 // Unstake implements chain.Adapter.
 func (a *Adapter) Unstake(ctx context.Context, request chain.UnstakeRequest) (chain.Receipt, error) {
-	return a.transact(ctx, request.Keys, request.Origin, func(data *Data, record chain.Record, _ bool) (Effect, string, error) {
+	return a.transact(ctx, request.Keys, request.Origin, func(data *PlaceholderValues, record chain.StakingRecord, _ bool) (TxCommands, string, error) {
 		data.Amount = record.Tokens + a.Denom
 		if record.Tokens == "0" || record.Status == chain.Unstaked || record.Status == chain.Unstaking {
 			return nil, fmt.Sprintf("validator %s has no stake", data.Operator), nil
@@ -95,7 +95,7 @@ func (a *Adapter) Unstake(ctx context.Context, request chain.UnstakeRequest) (ch
 
 // Unjail implements chain.Adapter.
 func (a *Adapter) Unjail(ctx context.Context, request chain.UnstakeRequest) (chain.Receipt, error) {
-	return a.transact(ctx, request.Keys, request.Origin, func(data *Data, record chain.Record, _ bool) (Effect, string, error) {
+	return a.transact(ctx, request.Keys, request.Origin, func(data *PlaceholderValues, record chain.StakingRecord, _ bool) (TxCommands, string, error) {
 		switch {
 		case len(a.Config.Unjail) == 0:
 			return nil, "", fault.New(fault.Refused, "no unjail command is configured for chain %s", a.chainID)
@@ -111,17 +111,17 @@ func (a *Adapter) Unjail(ctx context.Context, request chain.UnstakeRequest) (cha
 // transact signs the transaction that planTx selects, and waits until a block includes it. If send is false, it stops
 // before the broadcast.
 func (a *Adapter) transact(
-	ctx context.Context, validatorKeys keys.Validator, origin chain.Origin, planTx planner, send bool,
+	ctx context.Context, validatorKeys keys.Validator, origin chain.Origin, planTx txPlanner, send bool,
 ) (receipt chain.Receipt, err error) {
 	// Report a wrong chain ID or unreachable nodes before the key is loaded.
-	if err := a.Ask(ctx, func(chain.Endpoint, chain.Node) error { return nil }); err != nil {
+	if err := a.TryNodes(ctx, func(chain.Endpoint, chain.Node) error { return nil }); err != nil {
 		return receipt, err
 	}
-	err = a.withKey(ctx, validatorKeys, func(data Data, id chain.Identity) error {
+	err = a.withLoadedKey(ctx, validatorKeys, func(data PlaceholderValues, id chain.Identity) error {
 		data.Memo = origin.Memo()
 		for try := 1; ; try++ {
 			receipt, err = a.attempt(ctx, data, id, validatorKeys.Operator, origin, planTx, send)
-			if !errors.Is(err, errSequence) || try == maxSequences {
+			if !errors.Is(err, errSequenceUsed) || try == maxSequenceAttempts {
 				return err
 			}
 			// The account's next sequence is known only after a block includes the other transaction.
@@ -135,7 +135,7 @@ func (a *Adapter) transact(
 
 // attempt signs the transaction for the account's current sequence, and sends it if send is true.
 func (a *Adapter) attempt(
-	ctx context.Context, data Data, id chain.Identity, secret keys.Secret, origin chain.Origin, planTx planner, send bool,
+	ctx context.Context, data PlaceholderValues, id chain.Identity, secret keys.Secret, origin chain.Origin, planTx txPlanner, send bool,
 ) (chain.Receipt, error) {
 	tx, err := a.sign(ctx, data, id, secret, planTx, a.TimeoutBlocks)
 	// On a fast chain, a slow tool can use up most of the blocks before the timeout height. Nothing has been
@@ -156,7 +156,7 @@ func (a *Adapter) attempt(
 
 // signedTx is a transaction in the tool's home directory. It has no hash if there is nothing to do.
 type signedTx struct {
-	data    Data
+	data    PlaceholderValues
 	detail  string
 	expires bool
 	// blocksSpent is how many blocks the chain made while the tool signed.
@@ -165,10 +165,10 @@ type signedTx struct {
 
 // sign reads the validator's staking record, and signs the transaction that planTx selects.
 func (a *Adapter) sign(
-	ctx context.Context, data Data, id chain.Identity, secret keys.Secret, planTx planner, validBlocks int64,
+	ctx context.Context, data PlaceholderValues, id chain.Identity, secret keys.Secret, planTx txPlanner, validBlocks int64,
 ) (tx signedTx, err error) {
-	err = a.Ask(ctx, func(endpoint chain.Endpoint, node chain.Node) error {
-		record, exists, err := a.record(ctx, endpoint, node, id)
+	err = a.TryNodes(ctx, func(endpoint chain.Endpoint, node chain.Node) error {
+		record, exists, err := a.queryRecord(ctx, endpoint, node, id)
 		if err != nil {
 			return err
 		}
@@ -180,17 +180,17 @@ func (a *Adapter) sign(
 		}
 		tx.expires = slices.ContainsFunc(commands, setsTimeout)
 		for i := range commands {
-			if _, err := a.call(ctx, &commands[i], data, secret); err != nil {
+			if _, err := a.runCommand(ctx, &commands[i], data, secret); err != nil {
 				return a.markSequenceError(err)
 			}
 		}
-		encoded, err := a.call(ctx, &a.Encode, data, secret)
+		encoded, err := a.runCommand(ctx, &a.Encode, data, secret)
 		if err != nil {
 			return err
 		}
 		raw, err := base64.StdEncoding.DecodeString(strings.TrimSpace(string(encoded.text)))
 		if err != nil || len(raw) == 0 {
-			return fault.New(fault.Chain, "%s %w: the output is not base64", encoded.what, chain.ErrInvalidResponse)
+			return fault.New(fault.Chain, "%s %w: the output is not base64", encoded.description, chain.ErrInvalidResponse)
 		}
 		data.Hash = fmt.Sprintf("%X", sha256.Sum256(raw))
 		tx.data = data
@@ -205,20 +205,20 @@ func (a *Adapter) sign(
 // markSequenceError wraps errSequenceUsed around an error that matches the configured pattern for a used account
 // sequence.
 func (a *Adapter) markSequenceError(err error) error {
-	if a.sequence.MatchString(err.Error()) {
-		return fault.New(fault.Chain, "%w: %w", errSequence, err)
+	if a.sequenceMismatch.MatchString(err.Error()) {
+		return fault.New(fault.Chain, "%w: %w", errSequenceUsed, err)
 	}
 	return err
 }
 
 // deliver broadcasts the signed transaction, and waits for its result.
-func (a *Adapter) deliver(ctx context.Context, data Data, secret keys.Secret, expires bool, origin chain.Origin) (chain.Receipt, error) {
+func (a *Adapter) deliver(ctx context.Context, data PlaceholderValues, secret keys.Secret, expires bool, origin chain.Origin) (chain.Receipt, error) {
 	return chain.Deliver(ctx, a, chain.Delivery{
-		InFlight: chain.InFlight{Hash: data.Hash, From: data.Height, Until: data.TimeoutHeight, Expires: expires},
-		Find:     a.finder(ctx, data, secret),
+		InFlightTx: chain.InFlightTx{Hash: data.Hash, From: data.Height, Until: data.TimeoutHeight, Expires: expires},
+		Find:       a.txFinder(ctx, data, secret),
 		Broadcast: func(endpoint chain.Endpoint) (bool, error) {
 			data.Node = string(endpoint)
-			result, err := a.call(ctx, &a.Broadcast, data, secret)
+			result, err := a.runCommand(ctx, &a.Broadcast, data, secret)
 			if err != nil { // the tool may have sent the transaction before it failed
 				if a.alreadySent.MatchString(err.Error()) {
 					err = nil
@@ -235,10 +235,10 @@ func (a *Adapter) deliver(ctx context.Context, data Data, secret keys.Secret, ex
 }
 
 // txFinder returns the function with which chain.Deliver searches a node for the transaction.
-func (a *Adapter) finder(ctx context.Context, data Data, secret keys.Secret) func(chain.Endpoint, int64) (*chain.TxResult, error) {
+func (a *Adapter) txFinder(ctx context.Context, data PlaceholderValues, secret keys.Secret) func(chain.Endpoint, int64) (*chain.TxResult, error) {
 	return func(endpoint chain.Endpoint, _ int64) (*chain.TxResult, error) {
 		data.Node = string(endpoint)
-		result, err := a.call(ctx, &a.Tx, data, secret)
+		result, err := a.runCommand(ctx, &a.Tx, data, secret)
 		if errors.Is(err, errNotFound) {
 			return nil, nil
 		}
@@ -246,7 +246,7 @@ func (a *Adapter) finder(ctx context.Context, data Data, secret keys.Secret) fun
 			return nil, err
 		}
 		const required = true
-		height, err := result.number("height", required)
+		height, err := result.resultNumber("height", required)
 		if err != nil {
 			return nil, err
 		}
@@ -263,28 +263,28 @@ func (a *Adapter) finder(ctx context.Context, data Data, secret keys.Secret) fun
 
 // Outcome implements chain.Adapter. It searches by hash, because the tool does not report the sequence that it has
 // signed.
-func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlight) (chain.Outcome, error) {
-	data := Data{ChainID: a.ChainID(), Denom: a.Denom, Hash: tx.Hash, Height: tx.From, TimeoutHeight: tx.Until}
-	return chain.OutcomeByHash(ctx, a, tx, a.finder(ctx, data, nil))
+func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlightTx) (chain.TxOutcome, error) {
+	data := PlaceholderValues{ChainID: a.ChainID(), Denom: a.Denom, Hash: tx.Hash, Height: tx.From, TimeoutHeight: tx.Until}
+	return chain.OutcomeByHash(ctx, a, tx, a.txFinder(ctx, data, nil))
 }
 
 // setsTimeout reports whether a command gives its transaction the timeout height.
 func setsTimeout(command Command) bool {
 	texts := slices.AppendSeq(slices.Clone(command.Args), maps.Values(command.Files))
 	return slices.ContainsFunc(texts, func(text string) bool {
-		return slices.ContainsFunc(placeholder.FindAllStringSubmatch(text, -1), func(match []string) bool {
+		return slices.ContainsFunc(placeholderPattern.FindAllStringSubmatch(text, -1), func(match []string) bool {
 			return match[1] == "TimeoutHeight"
 		})
 	})
 }
 
 // rejectionText returns the code and the log of a transaction's result; empty for code 0.
-func rejectionText(result output) (string, error) {
+func rejectionText(result commandOutput) (string, error) {
 	const required = false
-	code, err := result.number("code", required)
+	code, err := result.resultNumber("code", required)
 	if err != nil || code == 0 {
 		return "", err
 	}
-	log, _ := result.one("log")
+	log, _ := result.resultValue("log")
 	return fmt.Sprintf("code %d: %s", code, clip(log)), nil
 }

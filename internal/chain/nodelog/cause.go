@@ -26,7 +26,7 @@ var (
 var fatalKinds = [][]Kind{{BinaryTooNew, UpgradeNeeded}, {Panic}, {ConsensusFailure}}
 
 // CleanLine removes colors, the stack trace and the logger's quoting from a line.
-func Tidy(line string) string {
+func CleanLine(line string) string {
 	line = stackField.ReplaceAllString(colorCodes.ReplaceAllString(line, ""), "")
 	return strings.TrimSpace(strings.ReplaceAll(line, `\"`, `"`))
 }
@@ -37,15 +37,15 @@ func CrashCause(output string) string { return redact.Line(causeLine(output)) }
 
 // HasOnlyStackTraces reports whether the tail of a log holds only a goroutine dump. The cause of the crash
 // is then earlier in the log.
-func OnlyStackTraces(log string) bool {
-	hasMessage := slices.ContainsFunc(splitLines(log), func(line string) bool { return !ignorable(line) })
+func HasOnlyStackTraces(log string) bool {
+	hasMessage := slices.ContainsFunc(splitLines(log), func(line string) bool { return !isIgnorable(line) })
 	return !hasMessage && strings.Contains(log, "goroutine ")
 }
 
 // LinesAfterMigration returns the lines that follow the start of the last x/upgrade handler, or the whole log if no
 // handler has started. Cosmovisor starts the new binary in the same container, so the earlier lines only show the old
 // binary's expected halt.
-func AfterMigration(log string) string {
+func LinesAfterMigration(log string) string {
 	rest, found := SinceMigration(log)
 	if _, after, _ := strings.Cut(rest, "\n"); found && after != "" {
 		return after
@@ -53,7 +53,7 @@ func AfterMigration(log string) string {
 	return rest
 }
 
-func ignorable(line string) bool { return stackLine.MatchString(line) || noise.MatchString(line) }
+func isIgnorable(line string) bool { return stackLine.MatchString(line) || noise.MatchString(line) }
 
 func splitLines(output string) []string {
 	output = strings.ReplaceAll(colorCodes.ReplaceAllString(output, ""), "\r\n", "\n")
@@ -64,20 +64,20 @@ func splitLines(output string) []string {
 // line that is not ignorable.
 func causeLine(output string) string {
 	lines := splitLines(output)
-	if len(lines) == 1 && len(lines[0]) <= redact.MaxLine {
+	if len(lines) == 1 && len(lines[0]) <= redact.MaxLineLength {
 		return lines[0]
 	}
 	for _, kinds := range fatalKinds {
 		for _, line := range lines {
 			for _, kind := range kinds {
-				if m := match(kind, line); m.Kind != None {
+				if m := matchKind(kind, line); m.Kind != Unrecognized {
 					return unquoteRest(line[m.Offset:])
 				}
 			}
 		}
 	}
 	for _, line := range slices.Backward(lines) {
-		if !ignorable(line) {
+		if !isIgnorable(line) {
 			return line
 		}
 	}

@@ -16,12 +16,12 @@ var (
 
 // FindFullDiskError returns the last line of a log that reports a full disk, redacted; empty if there is none.
 // path is the file that could not be written; empty if the line has no absolute path.
-func FullDisk(log string) (line, path string) {
+func FindFullDiskError(log string) (line, path string) {
 	for _, line := range slices.Backward(strings.Split(log, "\n")) {
 		if !noSpace.MatchString(line) {
 			continue
 		}
-		line = Tidy(line)
+		line = CleanLine(line)
 		if paths := absolutePath.FindAllStringSubmatch(noSpace.Split(line, 2)[0], -1); paths != nil {
 			path = paths[len(paths)-1][1]
 		}

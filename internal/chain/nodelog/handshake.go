@@ -12,7 +12,7 @@ var storeHeight = regexp.MustCompile(`storeHeight(?:\x1b\[[0-9;]*m|[":= ])+(\d+)
 
 // HeightAtStartup returns the last block that a node had in its block store when it started. It reads the height from
 // the log of the ABCI handshake.
-func StartHeight(log string) (height int64, found bool) {
+func HeightAtStartup(log string) (height int64, found bool) {
 	for line := range strings.Lines(log) {
 		if !strings.Contains(line, "ABCI Replay Blocks") {
 			continue

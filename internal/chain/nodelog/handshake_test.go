@@ -15,7 +15,7 @@ func TestStartHeight(t *testing.T) {
 		"INF other storeHeight=3\nINF ABCI Replay Blocks\n":                                           -1,
 		"ABCI Replay Blocks storeHeight=99999999999999999999":                                         -1,
 	} {
-		got, found := StartHeight(log)
+		got, found := HeightAtStartup(log)
 		if !found {
 			got = -1
 		}

@@ -15,7 +15,7 @@ type Kind int
 
 // The kinds of log lines.
 const (
-	None Kind = iota
+	Unrecognized Kind = iota
 	Error
 	Panic
 	ConsensusFailure // consensus has stopped, but the process continues
@@ -62,8 +62,8 @@ func Parse(line string) Message {
 	if !containsAny(line, keywords) {
 		return Message{}
 	}
-	for kind := UpgradeNeeded; kind > None; kind-- {
-		if m := match(kind, line); m.Kind != None {
+	for kind := UpgradeNeeded; kind > Unrecognized; kind-- {
+		if m := matchKind(kind, line); m.Kind != Unrecognized {
 			return m
 		}
 	}
@@ -71,7 +71,7 @@ func Parse(line string) Message {
 }
 
 // LastMessage returns the last message of one of the kinds in a log; the zero value if there is none.
-func Last(log string, kinds ...Kind) (last Message) {
+func LastMessage(log string, kinds ...Kind) (last Message) {
 	for line := range strings.Lines(log) {
 		if m := Parse(line); slices.Contains(kinds, m.Kind) {
 			last = m
@@ -80,7 +80,7 @@ func Last(log string, kinds ...Kind) (last Message) {
 	return last
 }
 
-func match(kind Kind, line string) Message {
+func matchKind(kind Kind, line string) Message {
 	pattern := patterns[kind]
 	indexes := pattern.FindStringSubmatchIndex(line)
 	if indexes == nil {
@@ -109,7 +109,7 @@ var unreadableData = regexp.MustCompile(`failed to (?:initialize database|load l
 func DataUnreadable(log string) bool { return unreadableData.MatchString(log) }
 
 // MigrationStarted reports whether x/upgrade has started an upgrade handler.
-func Migrating(log string) bool { return strings.Contains(log, migrationStart) }
+func MigrationStarted(log string) bool { return strings.Contains(log, migrationStart) }
 
 // SinceMigration returns a log from the start of its last upgrade handler on, or the whole log if it
 // shows none.
@@ -119,17 +119,17 @@ func SinceMigration(log string) (rest string, found bool) {
 }
 
 // HasAppHashMismatch reports whether CometBFT has logged an app hash mismatch, in block validation or in the replay at startup.
-func WrongAppHash(log string) bool {
+func HasAppHashMismatch(log string) bool {
 	return strings.Contains(log, "wrong Block.Header.AppHash") || strings.Contains(log, "AppHash does not match AppHash after replay")
 }
 
 // HasDoubleSignPanic reports whether a node's log shows that double_sign_check_height has stopped it.
-func DoubleSignPanic(log string) bool {
+func HasDoubleSignPanic(log string) bool {
 	return strings.Contains(log, "found signature from the same key")
 }
 
 // IsInfoOrDebug reports whether a line is a debug or info message, in the JSON or the plain format.
-func Routine(line string) bool {
+func IsInfoOrDebug(line string) bool {
 	return containsAny(line[:min(len(line), 40)], []string{`"level":"info"`, `"level":"debug"`, "INF ", "DBG ", "INF\x1b", "DBG\x1b"})
 }
 

@@ -33,6 +33,6 @@ func TestTheMessagesOfChainNodes(t *testing.T) {
 func TestTheLastMessageOfAKindCounts(t *testing.T) {
 	t.Parallel()
 	const log = "UPGRADE \"v1\" NEEDED at height: 9\nUPGRADE \"v2\" NEEDED at height: 500\npanic: later\n"
-	require.Equal(t, Message{Kind: UpgradeNeeded, Upgrade: "v2", Height: 500}, Last(log, UpgradeNeeded, BinaryTooOld))
-	require.Zero(t, Last(log, HaltReached))
+	require.Equal(t, Message{Kind: UpgradeNeeded, Upgrade: "v2", Height: 500}, LastMessage(log, UpgradeNeeded, BinaryTooOld))
+	require.Zero(t, LastMessage(log, HaltReached))
 }

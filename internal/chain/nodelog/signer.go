@@ -10,12 +10,12 @@ type SignerWait int
 const (
 	SignerAwaited SignerWait = iota + 1
 	SignerConnected
-	SignerMissed
+	SignerTimedOut
 )
 
 // SignerTimeoutMessage is a substitute log line, which Parse classifies as SignerMissing. Use it if the wait has timed
 // out, but the node has not logged that as an error.
-const SignerMissedMessage = "can't get pubkey: the remote signer did not connect in time"
+const SignerTimeoutMessage = "can't get pubkey: the remote signer did not connect in time"
 
 // Scan updates the state from the next line of the log.
 func (w *SignerWait) Scan(line string) {
@@ -26,6 +26,6 @@ func (w *SignerWait) Scan(line string) {
 	case strings.Contains(line, "Blocking for connection"):
 		*w = SignerAwaited
 	case *w == SignerAwaited && strings.Contains(line, "timeout"):
-		*w = SignerMissed
+		*w = SignerTimedOut
 	}
 }

@@ -42,7 +42,7 @@ func (s *StateSync) Scan(line string) {
 
 // numberIn returns the number that field captures in a line, or fallback if the line has no such field.
 func numberIn(line string, field *regexp.Regexp, fallback int) int {
-	match := field.FindStringSubmatch(Tidy(line))
+	match := field.FindStringSubmatch(CleanLine(line))
 	if match == nil {
 		return fallback
 	}
@@ -51,11 +51,11 @@ func numberIn(line string, field *regexp.Regexp, fallback int) int {
 }
 
 // IsRestoring reports whether the node fetches or applies the chunks of a snapshot.
-func (s *StateSync) Restoring() bool { return !s.Searching && s.Total+s.Chunks > 0 }
+func (s *StateSync) IsRestoring() bool { return !s.Searching && s.Total+s.Chunks > 0 }
 
 // DescribeProgress describes the progress of an accepted snapshot. The Cosmos SDK acknowledges a chunk once it is on the disk,
 // but the last chunk only after the whole import.
-func (s *StateSync) Phase() string {
+func (s *StateSync) DescribeProgress() string {
 	switch {
 	case s.Total == 0:
 		return fmt.Sprintf("restoring a snapshot: %d chunks applied", s.Chunks)

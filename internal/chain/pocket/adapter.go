@@ -19,7 +19,7 @@ import (
 )
 
 // optionDefaults lists every option with its default value.
-var defaults = map[string]string{
+var optionDefaults = map[string]string{
 	// Comma-separated relay chain IDs. A stake message must list some, although validators do not use them.
 	"relayChains": "0001",
 	// The validator's host:port. For the first pod, {id} is 001 and {ordinal} is 0.
@@ -48,8 +48,8 @@ type Adapter struct {
 	relayChains       []string
 	serviceURL        string
 	genesisValidators int
-	unstakedLeave     bool
-	restake           bool
+	unstakedLeaveSet  bool
+	supportsRestake   bool
 	signatureWindow   int64
 	haltAfter         time.Duration
 	txTimeoutBlocks   int64
@@ -61,7 +61,7 @@ var _ chain.Adapter = (*Adapter)(nil)
 // endpoints. defaults lists the options, which are all optional. An error is a fault.Config that lists every
 // problem. New sends no request.
 func New(options map[string]string, chainID string, endpoints []chain.Endpoint) (*Adapter, error) {
-	parser := chain.ReadOptions(options, defaults)
+	parser := chain.NewOptionParser(options, optionDefaults)
 	adapter := &Adapter{
 		chainID:   chainID,
 		endpoints: slices.Clone(endpoints),
@@ -72,14 +72,14 @@ func New(options map[string]string, chainID string, endpoints []chain.Endpoint) 
 		relayChains:       strings.Split(parser.Text("relayChains"), ","),
 		serviceURL:        parser.Text("serviceURL"),
 		genesisValidators: int(parser.Number("genesisValidators", 0, 1000)),
-		unstakedLeave:     parser.Bool("unstakedLeave"),
-		restake:           parser.Bool("restake"),
+		unstakedLeaveSet:  parser.Bool("unstakedLeave"),
+		supportsRestake:   parser.Bool("restake"),
 		signatureWindow:   parser.Number("signatureWindow", 1, 100),
 		txTimeoutBlocks:   parser.Number("txTimeoutBlocks", 2, 10000),
 		haltAfter:         parser.Duration("haltAfter"),
 	}
 	if adapter.serviceURL == "" || strings.Contains(adapter.serviceURL, "://") {
-		parser.Bad("serviceURL", "host:port, without a scheme")
+		parser.MarkInvalid("serviceURL", "host:port, without a scheme")
 	}
 	if err := parser.Err(); err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ func New(options map[string]string, chainID string, endpoints []chain.Endpoint) 
 		return nil, fault.New(fault.Config, "the pocket adapter requires a chain ID and an RPC endpoint")
 	}
 	for _, endpoint := range endpoints {
-		if _, err := comet.URL(endpoint); err != nil {
+		if _, err := comet.ParseEndpoint(endpoint); err != nil {
 			return nil, err
 		}
 	}
@@ -99,7 +99,7 @@ func New(options map[string]string, chainID string, endpoints []chain.Endpoint) 
 func (a *Adapter) ChainID() string { return a.chainID }
 
 // WaitTimings implements chain.Nodes.
-func (a *Adapter) WaitTimings() (poll, haltAfter time.Duration) { return pollEvery, a.haltAfter }
+func (a *Adapter) WaitTimings() (poll, haltAfter time.Duration) { return pollInterval, a.haltAfter }
 
 // Endpoints implements chain.Adapter.
 func (a *Adapter) Endpoints() []chain.Endpoint { return slices.Clone(a.endpoints) }
@@ -117,17 +117,17 @@ func (a *Adapter) Identity(validatorKeys keys.Validator) (chain.Identity, error)
 }
 
 // parseAmount reads an amount in uPOKT, with or without the unit.
-func amount(text string) (uint64, error) {
+func parseAmount(text string) (uint64, error) {
 	value, err := strconv.ParseUint(strings.TrimSuffix(strings.TrimSpace(text), "upokt"), 10, 63)
 	if err != nil || value == 0 {
-		return 0, fault.New(fault.Config, "stake amount %q is not a positive integer of uPOKT", text).Hint("use the form 150000000001upokt")
+		return 0, fault.New(fault.Config, "stake amount %q is not a positive integer of uPOKT", text).WithAdvice("use the form 150000000001upokt")
 	}
 	return value, nil
 }
 
 // Power implements chain.Adapter: every validator has one vote, whatever its stake.
 func (a *Adapter) Power(text string) (int64, error) {
-	if _, err := amount(text); err != nil {
+	if _, err := parseAmount(text); err != nil {
 		return 0, err
 	}
 	return 1, nil
@@ -136,7 +136,7 @@ func (a *Adapter) Power(text string) (int64, error) {
 // Node implements chain.Observer. A node reports neither its key nor its peers, so Address is empty and
 // Peers is 1. A node counts as catching up until it has a block.
 func (a *Adapter) Node(ctx context.Context, endpoint chain.Endpoint) (node chain.Node, err error) {
-	if node.Height, err = a.height(ctx, endpoint); err != nil {
+	if node.Height, err = a.queryHeight(ctx, endpoint); err != nil {
 		return node, err
 	}
 	if err := a.call(ctx, endpoint, http.MethodGet, "/v1/version", nil, &node.Version); err != nil {
@@ -147,21 +147,21 @@ func (a *Adapter) Node(ctx context.Context, endpoint chain.Endpoint) (node chain
 		node.CatchingUp = true
 		return node, nil
 	}
-	latest, err := a.block(ctx, endpoint, node.Height)
+	latest, err := a.queryBlock(ctx, endpoint, node.Height)
 	if err != nil {
 		return node, err
 	}
 	node.ChainID = latest.Header.NetworkID
 	if node.ChainID != a.chainID {
-		return node, chain.OtherID(endpoint, node.ChainID, a.chainID)
+		return node, chain.NewWrongChainError(endpoint, node.ChainID, a.chainID)
 	}
-	node.BlockTime, node.AppHash = latest.at, strings.ToUpper(latest.Header.StateHash)
+	node.BlockTime, node.AppHash = latest.timestamp, strings.ToUpper(latest.Header.StateHash)
 	return node, nil
 }
 
 // inConsensusSet reports whether a validator is in the consensus set after the block at height.
-func (a *Adapter) inConsensusSet(row record, height int64) bool {
-	return !a.unstakedLeave || *row.UnstakingAt == notUnstaking || *row.UnstakingAt > height
+func (a *Adapter) inConsensusSet(row validatorRow, height int64) bool {
+	return !a.unstakedLeaveSet || *row.UnstakingHeight == notUnstaking || *row.UnstakingHeight > height
 }
 
 // Set implements chain.Observer. The set at a height comes from the validator table after the previous block.
@@ -177,14 +177,14 @@ func (a *Adapter) Set(ctx context.Context, endpoint chain.Endpoint, height int64
 		return chain.Set{}, fault.New(fault.Transient, "query %s for the set at height %d: the node is at height %d", endpoint, height, node.Height)
 	}
 	previousHeight := max(height-1, 1)
-	rows, err := a.validators(ctx, endpoint, previousHeight)
+	rows, err := a.queryValidators(ctx, endpoint, previousHeight)
 	if err != nil {
 		return chain.Set{}, err
 	}
 	set := chain.Set{Height: height}
 	for _, row := range rows {
 		if a.inConsensusSet(row, previousHeight) {
-			set.Members = append(set.Members, chain.Member{Address: row.upperAddress, PubKey: row.decodedKey, Power: 1})
+			set.Members = append(set.Members, chain.SetMember{Address: row.upperAddress, PubKey: row.decodedKey, Power: 1})
 		}
 	}
 	if len(set.Members) == 0 {
@@ -211,11 +211,11 @@ func (a *Adapter) Commits(ctx context.Context, endpoint chain.Endpoint, from, to
 	signers := make([]map[string]bool, to-firstHeight+1)
 	times := make([]time.Time, len(signers))
 	for h := firstHeight; h <= to; h++ {
-		fetched, err := a.block(ctx, endpoint, h)
+		fetched, err := a.queryBlock(ctx, endpoint, h)
 		if err != nil {
 			return nil, err
 		}
-		signers[h-firstHeight], times[h-firstHeight] = map[string]bool{}, fetched.at
+		signers[h-firstHeight], times[h-firstHeight] = map[string]bool{}, fetched.timestamp
 		for _, s := range fetched.Header.Cert.Threshold.Signatures {
 			signers[h-firstHeight][strings.ToUpper(s.Address)] = true
 		}
@@ -228,10 +228,10 @@ func (a *Adapter) Commits(ctx context.Context, endpoint chain.Endpoint, from, to
 		}
 		commit := chain.Commit{Height: h, Time: times[h-firstHeight], Votes: map[string]chain.Vote{}}
 		for _, m := range set.Members {
-			commit.Votes[m.Address] = chain.Absent
+			commit.Votes[m.Address] = chain.VoteAbsent
 			for blocksBack := range min(a.signatureWindow, h-firstHeight+1) {
 				if signers[h-blocksBack-firstHeight][m.Address] {
-					commit.Votes[m.Address] = chain.ForBlock
+					commit.Votes[m.Address] = chain.VoteForBlock
 				}
 			}
 		}
@@ -241,13 +241,13 @@ func (a *Adapter) Commits(ctx context.Context, endpoint chain.Endpoint, from, to
 }
 
 // TryNodes implements chain.Nodes.
-func (a *Adapter) Ask(ctx context.Context, query func(endpoint chain.Endpoint, node chain.Node) error) error {
-	return chain.Ask(ctx, a, query)
+func (a *Adapter) TryNodes(ctx context.Context, query func(endpoint chain.Endpoint, node chain.Node) error) error {
+	return chain.TryNodes(ctx, a, query)
 }
 
 // Record implements chain.Adapter.
-func (a *Adapter) Record(ctx context.Context, id chain.Identity) (result chain.Record, err error) {
-	err = a.Ask(ctx, func(endpoint chain.Endpoint, node chain.Node) (err error) {
+func (a *Adapter) Record(ctx context.Context, id chain.Identity) (result chain.StakingRecord, err error) {
+	err = a.TryNodes(ctx, func(endpoint chain.Endpoint, node chain.Node) (err error) {
 		result, _, err = a.readRecord(ctx, endpoint, node, id.Address, hex.EncodeToString(id.PubKey))
 		return err
 	})
@@ -258,9 +258,9 @@ func (a *Adapter) Record(ctx context.Context, id chain.Identity) (result chain.R
 // left. It is notUnstaking if the validator has not unstaked, and 0 if the validator does not exist.
 func (a *Adapter) readRecord(
 	ctx context.Context, endpoint chain.Endpoint, node chain.Node, address, publicKey string,
-) (result chain.Record, unstakingHeight int64, err error) {
-	result = chain.Record{Status: chain.Unstaked, Tokens: "0", Height: node.Height}
-	row, err := a.validator(ctx, endpoint, address)
+) (result chain.StakingRecord, unstakingHeight int64, err error) {
+	result = chain.StakingRecord{Status: chain.Unstaked, Tokens: "0", Height: node.Height}
+	row, err := a.queryValidator(ctx, endpoint, address)
 	if errors.Is(err, errNoRecord) {
 		return result, 0, nil
 	}
@@ -269,8 +269,8 @@ func (a *Adapter) readRecord(
 	}
 	result.Address = row.upperAddress
 	result.Foreign = publicKey != "" && !strings.EqualFold(row.PublicKey, publicKey)
-	switch leavesAt := *row.UnstakingAt; {
-	case leavesAt == notUnstaking && *row.PausedAt >= 0:
+	switch leavesAt := *row.UnstakingHeight; {
+	case leavesAt == notUnstaking && *row.PausedHeight >= 0:
 		result.Status = chain.Jailed // Pocket calls this paused
 	case leavesAt == notUnstaking:
 		result.Status = chain.Bonded
@@ -278,7 +278,7 @@ func (a *Adapter) readRecord(
 		result.Status = chain.Unstaking
 	}
 	if result.Status != chain.Unstaked {
-		result.Tokens, result.Power = row.Staked, 1
+		result.Tokens, result.Power = row.StakedAmount, 1
 	}
-	return result, *row.UnstakingAt, nil
+	return result, *row.UnstakingHeight, nil
 }

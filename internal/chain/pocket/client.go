@@ -21,11 +21,11 @@ import (
 )
 
 const (
-	requestTimeout = 5 * time.Second
-	maxResponse    = 32 << 20
-	perPage        = 1000
-	maxPages       = 100
-	maxQuoted      = 120
+	requestTimeout   = 5 * time.Second
+	maxResponseBytes = 32 << 20
+	perPage          = 1000
+	maxPages         = 100
+	maxQuotedLength  = 120
 )
 
 // Errors that callers test with errors.Is. They are always wrapped in a fault.Error.
@@ -39,38 +39,38 @@ var (
 var codePattern = regexp.MustCompile(`^CODE: (\d+), ERROR: (.*)$`)
 
 const (
-	codeSignature = 10
-	codeProtobuf  = 26
-	codeCommitted = 95
+	codeInvalidSignature = 10
+	codeInvalidProtobuf  = 26
+	codeAlreadyCommitted = 95
 )
 
 // notUnstaking is the unstaking_height of a validator that has not unstaked.
 const notUnstaking = -1
 
 // validatorRow is a row of a node's validator table.
-type record struct {
-	Address      string `json:"address"`
-	PublicKey    string `json:"public_key"`
-	Staked       string `json:"staked_amount"`
-	PausedAt     *int64 `json:"paused_height"`
-	UnstakingAt  *int64 `json:"unstaking_height"`
-	decodedKey   []byte
-	upperAddress string
+type validatorRow struct {
+	Address         string `json:"address"`
+	PublicKey       string `json:"public_key"`
+	StakedAmount    string `json:"staked_amount"`
+	PausedHeight    *int64 `json:"paused_height"`
+	UnstakingHeight *int64 `json:"unstaking_height"`
+	decodedKey      []byte
+	upperAddress    string
 }
 
 // validate validates a row, and fills decodedKey and upperAddress.
-func (r *record) check() error {
+func (r *validatorRow) validate() error {
 	key, err := hex.DecodeString(r.PublicKey)
 	if err != nil || len(key) != 32 {
 		return errors.New("public_key is not 64 hex digits")
 	}
-	if hex.EncodeToString(address(key)) != strings.ToLower(r.Address) {
+	if hex.EncodeToString(addressOf(key)) != strings.ToLower(r.Address) {
 		return errors.New("address does not match public_key")
 	}
-	if _, err := strconv.ParseUint(r.Staked, 10, 63); err != nil {
+	if _, err := strconv.ParseUint(r.StakedAmount, 10, 63); err != nil {
 		return errors.New("staked_amount is not a number")
 	}
-	if r.PausedAt == nil || r.UnstakingAt == nil {
+	if r.PausedHeight == nil || r.UnstakingHeight == nil {
 		return errors.New("paused_height or unstaking_height is missing")
 	}
 	r.decodedKey, r.upperAddress = key, strings.ToUpper(r.Address)
@@ -98,13 +98,13 @@ type block struct {
 			Hash string `json:"hash"`
 		} `json:"tx"`
 	} `json:"transactions"`
-	at time.Time // parsed Header.Timestamp
+	timestamp time.Time // parsed Header.Timestamp
 }
 
 // call sends a request to a node, and decodes the response into the argument into. That is nil if the response must be
 // empty, a *string for the plain text of the version, and otherwise the target of JSON decoding.
 func (a *Adapter) call(ctx context.Context, endpoint chain.Endpoint, method, path string, request, into any) error {
-	base, err := comet.URL(endpoint)
+	base, err := comet.ParseEndpoint(endpoint)
 	if err != nil {
 		return err
 	}
@@ -142,16 +142,16 @@ func (a *Adapter) call(ctx context.Context, endpoint chain.Endpoint, method, pat
 		return connectionError(err)
 	}
 	defer response.Body.Close()
-	raw, err := io.ReadAll(io.LimitReader(response.Body, maxResponse+1))
+	raw, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes+1))
 	if err != nil {
 		return connectionError(err)
 	}
 	invalid := func(cause any) error {
 		return fault.New(fault.Chain, "%s: the node %w: %v; the response begins with %q",
-			description, errInvalidResponse, cause, fault.Clip(string(raw), maxQuoted)).
-			Hint("check that the endpoint is the RPC port (usually 50832) of a Pocket node")
+			description, errInvalidResponse, cause, fault.Truncate(string(raw), maxQuotedLength)).
+			WithAdvice("check that the endpoint is the RPC port (usually 50832) of a Pocket node")
 	}
-	if len(raw) > maxResponse {
+	if len(raw) > maxResponseBytes {
 		return invalid("response too large")
 	}
 	if response.StatusCode != http.StatusOK {
@@ -164,7 +164,7 @@ func (a *Adapter) call(ctx context.Context, endpoint chain.Endpoint, method, pat
 		}
 	case *string:
 		*version = strings.TrimSpace(string(raw))
-		if *version == "" || len(*version) > maxQuoted || strings.ContainsAny(*version, "<>{}") {
+		if *version == "" || len(*version) > maxQuotedLength || strings.ContainsAny(*version, "<>{}") {
 			return invalid("expected a version")
 		}
 	default:
@@ -182,25 +182,25 @@ func classifyError(description string, status int, text string) error {
 	}
 	if match := codePattern.FindStringSubmatch(text); match != nil {
 		switch code, _ := strconv.Atoi(match[1]); code {
-		case codeCommitted:
+		case codeAlreadyCommitted:
 			return fault.New(fault.Chain, "%s: %w", description, errCommitted)
-		case codeSignature:
+		case codeInvalidSignature:
 			return fault.New(fault.Chain, "%s: %s (code %d)", description, match[2], code).
-				Hint("check that the key belongs to this network's validator")
-		case codeProtobuf:
+				WithAdvice("check that the key belongs to this network's validator")
+		case codeInvalidProtobuf:
 			return fault.New(fault.Chain, "%s: %s (code %d)", description, match[2], code).
-				Hint("this version of Rollcall may be incompatible with this version of Pocket")
+				WithAdvice("this version of Rollcall may be incompatible with this version of Pocket")
 		default:
-			return fault.New(fault.Chain, "%s: %s (code %d)", description, fault.Clip(match[2], maxQuoted), code)
+			return fault.New(fault.Chain, "%s: %s (code %d)", description, fault.Truncate(match[2], maxQuotedLength), code)
 		}
 	}
 	if status == http.StatusBadRequest {
-		return fault.New(fault.Chain, "%s: HTTP status %d: %s", description, status, fault.Clip(text, maxQuoted))
+		return fault.New(fault.Chain, "%s: HTTP status %d: %s", description, status, fault.Truncate(text, maxQuotedLength))
 	}
-	return fault.New(fault.Transient, "%s: HTTP status %d: %s", description, status, fault.Clip(text, maxQuoted))
+	return fault.New(fault.Transient, "%s: HTTP status %d: %s", description, status, fault.Truncate(text, maxQuotedLength))
 }
 
-func (a *Adapter) height(ctx context.Context, endpoint chain.Endpoint) (int64, error) {
+func (a *Adapter) queryHeight(ctx context.Context, endpoint chain.Endpoint) (int64, error) {
 	var response struct {
 		Height *int64 `json:"height"`
 	}
@@ -217,7 +217,7 @@ func (a *Adapter) invalidResponse(endpoint chain.Endpoint, path string, cause an
 	return fault.New(fault.Chain, "query %s for %s: the node %w: %v", endpoint, path, errInvalidResponse, cause)
 }
 
-func (a *Adapter) block(ctx context.Context, endpoint chain.Endpoint, height int64) (result block, err error) {
+func (a *Adapter) queryBlock(ctx context.Context, endpoint chain.Endpoint, height int64) (result block, err error) {
 	const path = "/v1/query/block"
 	if err := a.call(ctx, endpoint, http.MethodPost, path, map[string]int64{"height": height}, &result); err != nil {
 		return result, err
@@ -227,20 +227,20 @@ func (a *Adapter) block(ctx context.Context, endpoint chain.Endpoint, height int
 	}
 	// The node formats the timestamp with time.Time.String, which may append a monotonic clock reading.
 	text, _, _ := strings.Cut(result.Header.Timestamp, " m=")
-	if result.at, err = time.Parse("2006-01-02 15:04:05.999999999 -0700 MST", text); err != nil {
+	if result.timestamp, err = time.Parse("2006-01-02 15:04:05.999999999 -0700 MST", text); err != nil {
 		return result, a.invalidResponse(endpoint, path, "no timestamp")
 	}
 	return result, nil
 }
 
 // queryValidator returns the row of an address; errNoRecord if there is none.
-func (a *Adapter) validator(ctx context.Context, endpoint chain.Endpoint, address string) (row record, err error) {
+func (a *Adapter) queryValidator(ctx context.Context, endpoint chain.Endpoint, address string) (row validatorRow, err error) {
 	const path = "/v1/query/validator"
 	request := map[string]any{"height": 0, "address": strings.ToLower(address)}
 	if err := a.call(ctx, endpoint, http.MethodPost, path, request, &row); err != nil {
 		return row, err
 	}
-	if err := row.check(); err != nil {
+	if err := row.validate(); err != nil {
 		return row, a.invalidResponse(endpoint, path, err)
 	}
 	if !strings.EqualFold(row.Address, address) {
@@ -250,13 +250,13 @@ func (a *Adapter) validator(ctx context.Context, endpoint chain.Endpoint, addres
 }
 
 // queryValidators returns all rows as they were after the block of height.
-func (a *Adapter) validators(ctx context.Context, endpoint chain.Endpoint, height int64) (rows []record, err error) {
+func (a *Adapter) queryValidators(ctx context.Context, endpoint chain.Endpoint, height int64) (rows []validatorRow, err error) {
 	const path = "/v1/query/validators"
 	for page := 1; page <= maxPages; page++ {
 		var response struct {
-			Pages *int64   `json:"total_pages"`
-			Total *int64   `json:"total_validators"`
-			Rows  []record `json:"validators"`
+			Pages *int64         `json:"total_pages"`
+			Total *int64         `json:"total_validators"`
+			Rows  []validatorRow `json:"validators"`
 		}
 		request := map[string]int64{"height": height, "page": int64(page), "per_page": perPage}
 		if err := a.call(ctx, endpoint, http.MethodPost, path, request, &response); err != nil {
@@ -266,7 +266,7 @@ func (a *Adapter) validators(ctx context.Context, endpoint chain.Endpoint, heigh
 			return nil, a.invalidResponse(endpoint, path, "no totals")
 		}
 		for i := range response.Rows {
-			if err := response.Rows[i].check(); err != nil {
+			if err := response.Rows[i].validate(); err != nil {
 				return nil, a.invalidResponse(endpoint, path, err)
 			}
 		}
@@ -281,7 +281,7 @@ func (a *Adapter) validators(ctx context.Context, endpoint chain.Endpoint, heigh
 	return nil, a.invalidResponse(endpoint, path, "too many pages")
 }
 
-func (a *Adapter) balance(ctx context.Context, endpoint chain.Endpoint, address string) (uint64, error) {
+func (a *Adapter) queryBalance(ctx context.Context, endpoint chain.Endpoint, address string) (uint64, error) {
 	const path = "/v1/query/balance"
 	var response struct {
 		Balance *uint64 `json:"balance"`
@@ -295,7 +295,7 @@ func (a *Adapter) balance(ctx context.Context, endpoint chain.Endpoint, address 
 	return *response.Balance, nil
 }
 
-func (a *Adapter) param(ctx context.Context, endpoint chain.Endpoint, name string) (uint64, error) {
+func (a *Adapter) queryParam(ctx context.Context, endpoint chain.Endpoint, name string) (uint64, error) {
 	const path = "/v1/query/param"
 	var response struct {
 		Name  string `json:"parameter_name"`

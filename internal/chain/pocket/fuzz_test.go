@@ -41,11 +41,11 @@ func FuzzAnswers(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, s int, text string) {
 		status, body = 200+(s%400+400)%400, text
-		_, _ = a.height(t.Context(), e)
-		_, _ = a.block(t.Context(), e, 2)
-		_, _ = a.validator(t.Context(), e, "00504987d4b181c1e97b1da9af42f3db733b1ff4")
-		_, _ = a.validators(t.Context(), e, 0)
-		_, _ = a.balance(t.Context(), e, "00")
-		_, _ = a.param(t.Context(), e, "validator_minimum_stake")
+		_, _ = a.queryHeight(t.Context(), e)
+		_, _ = a.queryBlock(t.Context(), e, 2)
+		_, _ = a.queryValidator(t.Context(), e, "00504987d4b181c1e97b1da9af42f3db733b1ff4")
+		_, _ = a.queryValidators(t.Context(), e, 0)
+		_, _ = a.queryBalance(t.Context(), e, "00")
+		_, _ = a.queryParam(t.Context(), e, "validator_minimum_stake")
 	})
 }

@@ -87,7 +87,7 @@ func TestTheSameTransactionBytesAsPocketsOwnClient(t *testing.T) {
 	tx, nonce := raw(t, all[13])
 	require.Equal(t, hex.EncodeToString(tx), hex.EncodeToString(s.sign(typeUnstake, s.unstakeMessage(), nonce)))
 	stake, _ := raw(t, all[0])
-	require.Equal(t, "32bf8348d1894c57cb8a094acb2f0761e44c7266dfa8f69dfcc076b011dd8b6a", hash(stake), "as block 2 has it")
+	require.Equal(t, "32bf8348d1894c57cb8a094acb2f0761e44c7266dfa8f69dfcc076b011dd8b6a", txHash(stake), "as block 2 has it")
 }
 
 // Every recorded answer is understood; the server answers each path and request
@@ -134,18 +134,18 @@ func TestEveryRecordedAnswerIsUnderstood(t *testing.T) {
 		require.EqualValues(t, 2, n.Height)
 		require.Equal(t, "v0.0.1-pre-alpha.1", n.Version)
 		require.Equal(t, time.Date(2026, 12, 1, 14, 8, 2, 289802330, time.UTC), n.BlockTime.UTC())
-		rows, err := a.validators(ctx, e, 0)
+		rows, err := a.queryValidators(ctx, e, 0)
 		require.NoError(t, err)
 		require.Len(t, rows, 5)
-		b, err := a.block(ctx, e, 2)
+		b, err := a.queryBlock(ctx, e, 2)
 		require.NoError(t, err)
 		require.Len(t, b.Header.Cert.Threshold.Signatures, 3, "of four that sign")
 		require.Equal(t, "32bf8348d1894c57cb8a094acb2f0761e44c7266dfa8f69dfcc076b011dd8b6a", b.Transactions[0].Tx.Hash)
 		require.Zero(t, b.Transactions[0].ResultCode)
-		balance, err := a.balance(ctx, e, "00504987d4b181c1e97b1da9af42f3db733b1ff4")
+		balance, err := a.queryBalance(ctx, e, "00504987d4b181c1e97b1da9af42f3db733b1ff4")
 		require.NoError(t, err)
 		require.EqualValues(t, 99849999999999, balance)
-		blocks, err := a.param(ctx, e, "validator_unstaking_blocks")
+		blocks, err := a.queryParam(ctx, e, "validator_unstaking_blocks")
 		require.NoError(t, err)
 		require.EqualValues(t, 3, blocks)
 	})
@@ -156,7 +156,7 @@ func TestEveryRecordedAnswerIsUnderstood(t *testing.T) {
 		require.NoError(t, err)
 		r, err := a.Record(ctx, id)
 		require.NoError(t, err)
-		require.Equal(t, chain.Record{Status: chain.Bonded, Tokens: "150000000001", Power: 1, Height: 2, Address: id.Address}, r)
+		require.Equal(t, chain.StakingRecord{Status: chain.Bonded, Tokens: "150000000001", Power: 1, Height: 2, Address: id.Address}, r)
 		a, _ = say(t, func(e exchange) bool {
 			return e.Path != "/v1/query/validator" || e.Status == http.StatusInternalServerError
 		})
@@ -186,7 +186,7 @@ func TestEveryRecordedAnswerIsUnderstood(t *testing.T) {
 				}
 			}
 			err := classifyError("ask http://a", status, body)
-			require.True(t, fault.Is(err, want.code), "%v", err)
+			require.True(t, fault.HasCode(err, want.code), "%v", err)
 			require.ErrorContains(t, err, want.quote)
 			if want.is != nil {
 				require.ErrorIs(t, err, want.is)

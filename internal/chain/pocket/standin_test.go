@@ -57,14 +57,14 @@ func TestConformance(t *testing.T) {
 	t.Parallel()
 	n := start(t, standin.Quirks{})
 	conformance.Run(t, conformance.Network{
-		Name: "pocket (stand-in)", ChainID: "standin-1", Amount: stakeAmount, Leaving: chain.Unstaked,
+		Name: "pocket (stand-in)", ChainID: "standin-1", StakeAmount: stakeAmount, StatusAfterUnstake: chain.Unstaked,
 		Endpoints: adapter(t, n, better).Endpoints(),
 		New: func(chainID string, endpoints []chain.Endpoint) (chain.Adapter, error) {
 			return New(better, chainID, endpoints)
 		},
-		NoJail:      "a paused validator is left to a person",
-		Newcomers:   [2]keys.Validator{validator(t, n, 4), validator(t, n, 5)},
-		IsBroadcast: func(body []byte) bool { return strings.Contains(string(body), "raw_hex_bytes") },
+		NoJailReason:       "a paused validator is left to a person",
+		UnstakedValidators: [2]keys.Validator{validator(t, n, 4), validator(t, n, 5)},
+		IsBroadcast:        func(body []byte) bool { return strings.Contains(string(body), "raw_hex_bytes") },
 	})
 }
 
@@ -73,12 +73,12 @@ func TestQuirksOfTheRealRelease(t *testing.T) {
 	ctx := t.Context()
 	t.Run("unstaked validators are counted for ever: none is unstaked, unless an option says otherwise", func(t *testing.T) {
 		t.Parallel()
-		n := start(t, standin.Quirks{KeepsCounting: true})
+		n := start(t, standin.Quirks{KeepsUnstakedInSet: true})
 		a := adapter(t, n, nil)
 		_, err := a.Stake(ctx, chain.StakeRequest{Keys: validator(t, n, 4), Amount: stakeAmount})
 		require.NoError(t, err)
-		_, err = a.Unstake(ctx, chain.UnstakeRequest{Keys: validator(t, n, 4), Origin: chain.Origin{Sending: func(string) { t.Error("sent") }}})
-		require.True(t, fault.Is(err, fault.Refused), "%v", err)
+		_, err = a.Unstake(ctx, chain.UnstakeRequest{Keys: validator(t, n, 4), Origin: chain.Origin{OnSending: func(string) { t.Error("sent") }}})
+		require.True(t, fault.HasCode(err, fault.Refused), "%v", err)
 		require.ErrorContains(t, err, "unstakedLeave")
 	})
 	t.Run("a second stake of a validator is refused before it is sent", func(t *testing.T) {
@@ -91,8 +91,8 @@ func TestQuirksOfTheRealRelease(t *testing.T) {
 		r, err := a.Unstake(ctx, chain.UnstakeRequest{Keys: v})
 		require.NoError(t, err)
 		require.Eventually(t, func() bool { return n.Height() > r.Effective }, time.Minute, 10*time.Millisecond)
-		_, err = a.Stake(ctx, chain.StakeRequest{Keys: v, Amount: stakeAmount, Origin: chain.Origin{Sending: func(string) { t.Error("sent") }}})
-		require.True(t, fault.Is(err, fault.Refused), "%v", err)
+		_, err = a.Stake(ctx, chain.StakeRequest{Keys: v, Amount: stakeAmount, Origin: chain.Origin{OnSending: func(string) { t.Error("sent") }}})
+		require.True(t, fault.HasCode(err, fault.Refused), "%v", err)
 		require.ErrorContains(t, err, "restake")
 	})
 	t.Run("a stake that no block can hold is taken with 200, and told after its blocks", func(t *testing.T) {
@@ -106,15 +106,15 @@ func TestQuirksOfTheRealRelease(t *testing.T) {
 		require.NoError(t, err)
 		require.Eventually(t, func() bool { return n.Height() > r.Effective }, time.Minute, 10*time.Millisecond)
 		_, err = a.Stake(ctx, chain.StakeRequest{Keys: v, Amount: stakeAmount})
-		require.True(t, fault.Is(err, fault.TimedOut), "%v", err)
+		require.True(t, fault.HasCode(err, fault.TimedOut), "%v", err)
 		require.ErrorContains(t, err, "is in no block up to")
 	})
 	t.Run("certificates hold only two thirds: everybody who runs counts as signing, and who doesn't is silent", func(t *testing.T) {
 		t.Parallel()
-		n := start(t, standin.Quirks{FewSignatures: true})
+		n := start(t, standin.Quirks{OnlyQuorumSigns: true})
 		a := adapter(t, n, nil)
 		silent := 3
-		n.Run(silent, false)
+		n.SetRunning(silent, false)
 		from := n.Height() + 5
 		require.Eventually(t, func() bool { return n.Height() > from+5 }, time.Minute, 10*time.Millisecond)
 		commits, err := a.Commits(ctx, chain.Endpoint(n.RPC(0)), from, from+5)
@@ -128,13 +128,13 @@ func TestQuirksOfTheRealRelease(t *testing.T) {
 	t.Run("a stake without a live node halts the chain, and the wait says so", func(t *testing.T) {
 		t.Parallel()
 		n := start(t, standin.Quirks{})
-		n.Run(3, false)
-		n.Run(4, false)
+		n.SetRunning(3, false)
+		n.SetRunning(4, false)
 		a := adapter(t, n, map[string]string{"haltAfter": "1s"})
 		_, err := a.Stake(ctx, chain.StakeRequest{Keys: validator(t, n, 4), Amount: stakeAmount})
 		require.NoError(t, err, "3 of 4 decide the block of the stake; what Rollcall's quorum rule would have refused")
 		_, err = a.Stake(ctx, chain.StakeRequest{Keys: validator(t, n, 5), Amount: stakeAmount})
-		require.True(t, fault.Is(err, fault.TimedOut), "%v", err)
+		require.True(t, fault.HasCode(err, fault.TimedOut), "%v", err)
 		require.ErrorContains(t, err, "produced no block")
 	})
 	t.Run("nodes that are gone after they took a stake end the wait", func(t *testing.T) {
@@ -155,7 +155,7 @@ func TestQuirksOfTheRealRelease(t *testing.T) {
 		a, err := New(map[string]string{"haltAfter": "1s"}, "standin-1", []chain.Endpoint{chain.Endpoint(node.URL)})
 		require.NoError(t, err)
 		_, err = a.Stake(ctx, chain.StakeRequest{Keys: validator(t, n, 4), Amount: stakeAmount})
-		require.True(t, fault.Is(err, fault.TimedOut), "%v", err)
+		require.True(t, fault.HasCode(err, fault.TimedOut), "%v", err)
 		require.ErrorContains(t, err, "which may still be included in a block: no node of chain standin-1 responded for 1s")
 	})
 	t.Run("a paused validator is Jailed and left to a person", func(t *testing.T) {
@@ -182,7 +182,7 @@ func TestQuirksOfTheRealRelease(t *testing.T) {
 		require.NoError(t, err)
 		require.False(t, r.Sent)
 		_, err = a.Unstake(ctx, chain.UnstakeRequest{Keys: validator(t, n, 0)})
-		require.True(t, fault.Is(err, fault.Refused), "%v", err)
+		require.True(t, fault.HasCode(err, fault.Refused), "%v", err)
 	})
 	t.Run("a stake that costs too much, or is too little, is refused with the numbers", func(t *testing.T) {
 		t.Parallel()
@@ -199,7 +199,7 @@ func TestOptionsThatCantBeRightAreNamed(t *testing.T) {
 	t.Parallel()
 	for option, v := range map[string]string{"serviceURL": "http://a:1", "restake": "maybe", "signatureWindow": "0", "haltAfter": "soon", "nothing": "1"} {
 		_, err := New(map[string]string{option: v}, "c", []chain.Endpoint{"http://a:1"})
-		require.True(t, fault.Is(err, fault.Config), "%v", err)
+		require.True(t, fault.HasCode(err, fault.Config), "%v", err)
 		require.ErrorContains(t, err, option)
 	}
 }
@@ -213,7 +213,7 @@ func TestARunThatGoesOnSendsTheSameBytes(t *testing.T) {
 	lost := fmt.Errorf("killed")
 	for range 2 {
 		_, err := a.Stake(t.Context(), chain.StakeRequest{Keys: validator(t, n, 4), Amount: stakeAmount, Origin: chain.Origin{
-			Sending: func(h string) { hashes = append(hashes, h) }, Check: func(context.Context) error { return lost },
+			OnSending: func(h string) { hashes = append(hashes, h) }, CheckLock: func(context.Context) error { return lost },
 		}})
 		require.ErrorIs(t, err, lost)
 	}

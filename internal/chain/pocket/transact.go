@@ -15,10 +15,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 )
 
-const pollEvery = 200 * time.Millisecond
+const pollInterval = 200 * time.Millisecond
 
 // plannedChange is a planned stake or unstake. tx is nil if no transaction is needed.
-type change struct {
+type plannedChange struct {
 	tx     []byte
 	height int64 // latest height when the change was planned
 	detail string
@@ -30,32 +30,32 @@ func localNetID(ordinal int) string { return fmt.Sprintf("%03d", ordinal+1) }
 // planStake checks a stake against one node's state, and signs its transaction.
 func (a *Adapter) planStake(
 	ctx context.Context, endpoint chain.Endpoint, node chain.Node, operator signer, request chain.StakeRequest,
-) (planned change, err error) {
-	stake, err := amount(request.Amount)
+) (planned plannedChange, err error) {
+	stake, err := parseAmount(request.Amount)
 	if err != nil {
 		return planned, err
 	}
 	addr := hex.EncodeToString(operator.address)
 	if request.Keys.Ordinal < a.genesisValidators {
-		return change{detail: fmt.Sprintf("validator %s is a genesis validator, which Rollcall does not change", addr)}, nil
+		return plannedChange{detail: fmt.Sprintf("validator %s is a genesis validator, which Rollcall does not change", addr)}, nil
 	}
 	record, unstakingHeight, err := a.readRecord(ctx, endpoint, node, addr, hex.EncodeToString(operator.public()))
 	switch {
 	case err != nil:
 		return planned, err
 	case record.Status == chain.Bonded:
-		return change{detail: fmt.Sprintf("validator %s already has %s uPOKT staked", addr, record.Tokens)}, nil
+		return plannedChange{detail: fmt.Sprintf("validator %s already has %s uPOKT staked", addr, record.Tokens)}, nil
 	case record.Status == chain.Jailed:
 		return planned, fault.New(fault.Refused, "validator %s is paused, not unstaked", addr).
-			Hint("fix the cause, then unpause the validator with the Pocket client")
+			WithAdvice("fix the cause, then unpause the validator with the Pocket client")
 	case record.Status == chain.Unstaking:
-		return planned, fault.New(fault.Refused, "validator %s is unstaking until block %d", addr, unstakingHeight).Hint("rerun after that block")
-	case unstakingHeight > 0 && !a.restake:
+		return planned, fault.New(fault.Refused, "validator %s is unstaking until block %d", addr, unstakingHeight).WithAdvice("rerun after that block")
+	case unstakingHeight > 0 && !a.supportsRestake:
 		return planned, fault.New(fault.Refused, "validator %s has unstaked, and nodes of this Pocket "+
 			"release report success for a second stake but never apply it", addr).
-			Hint(`give the validator a new key, or set the chain option restake to "true" if your nodes support restaking`)
+			WithAdvice(`give the validator a new key, or set the chain option restake to "true" if your nodes support restaking`)
 	}
-	minimum, err := a.param(ctx, endpoint, "validator_minimum_stake")
+	minimum, err := a.queryParam(ctx, endpoint, "validator_minimum_stake")
 	if err != nil {
 		return planned, err
 	}
@@ -67,14 +67,14 @@ func (a *Adapter) planStake(
 	}
 	url := strings.NewReplacer("{id}", localNetID(request.Keys.Ordinal), "{ordinal}", strconv.Itoa(request.Keys.Ordinal)).Replace(a.serviceURL)
 	stakeText := strconv.FormatUint(stake, 10)
-	tx := operator.sign(typeStake, operator.stakeMessage(a.relayChains, stakeText, url), nonce("stake", a.chainID, addr, stakeText, unstakingHeight))
-	return change{tx: tx, height: node.Height, detail: "staked validator " + addr}, nil
+	tx := operator.sign(typeStake, operator.stakeMessage(a.relayChains, stakeText, url), deriveNonce("stake", a.chainID, addr, stakeText, unstakingHeight))
+	return plannedChange{tx: tx, height: node.Height, detail: "staked validator " + addr}, nil
 }
 
 // planUnstake checks an unstake against one node's state, and signs its transaction.
 func (a *Adapter) planUnstake(
 	ctx context.Context, endpoint chain.Endpoint, node chain.Node, operator signer, ordinal int,
-) (planned change, err error) {
+) (planned plannedChange, err error) {
 	addr := hex.EncodeToString(operator.address)
 	if ordinal < a.genesisValidators {
 		return planned, fault.New(fault.Refused, "validator %s is a genesis validator, which Rollcall does not change", addr)
@@ -84,11 +84,11 @@ func (a *Adapter) planUnstake(
 	case err != nil:
 		return planned, err
 	case record.Status == chain.Unstaked || record.Status == chain.Unstaking:
-		return change{detail: fmt.Sprintf("validator %s has already unstaked", addr)}, nil
-	case !a.unstakedLeave:
+		return plannedChange{detail: fmt.Sprintf("validator %s has already unstaked", addr)}, nil
+	case !a.unstakedLeaveSet:
 		return planned, fault.New(fault.Refused, "nodes of this Pocket release keep an unstaked validator in the consensus set, "+
 			"so stopping its pod would halt the chain").
-			Hint(`set the chain option unstakedLeave to "true" if your nodes remove unstaked validators from the set`)
+			WithAdvice(`set the chain option unstakedLeave to "true" if your nodes remove unstaked validators from the set`)
 	}
 	set, err := a.Set(ctx, endpoint, node.Height+1)
 	if err != nil {
@@ -101,22 +101,22 @@ func (a *Adapter) planUnstake(
 	if err := a.checkBalance(ctx, endpoint, addr, 0, "message_unstake_validator_fee"); err != nil {
 		return planned, err
 	}
-	balance, err := a.balance(ctx, endpoint, addr)
+	balance, err := a.queryBalance(ctx, endpoint, addr)
 	if err != nil {
 		return planned, err
 	}
 	// The balance is part of the nonce, so that an unstake after a later stake has other bytes.
-	tx := operator.sign(typeUnstake, operator.unstakeMessage(), nonce("unstake", a.chainID, addr, record.Tokens, balance))
-	return change{tx: tx, height: node.Height, detail: "unstaked validator " + addr}, nil
+	tx := operator.sign(typeUnstake, operator.unstakeMessage(), deriveNonce("unstake", a.chainID, addr, record.Tokens, balance))
+	return plannedChange{tx: tx, height: node.Height, detail: "unstaked validator " + addr}, nil
 }
 
 // checkBalance checks that an account can pay stake, and the fee that the chain parameter feeParam specifies.
 func (a *Adapter) checkBalance(ctx context.Context, endpoint chain.Endpoint, addr string, stake uint64, feeParam string) error {
-	balance, err := a.balance(ctx, endpoint, addr)
+	balance, err := a.queryBalance(ctx, endpoint, addr)
 	if err != nil {
 		return err
 	}
-	fee, err := a.param(ctx, endpoint, feeParam)
+	fee, err := a.queryParam(ctx, endpoint, feeParam)
 	if err != nil {
 		return err
 	}
@@ -132,7 +132,7 @@ func (a *Adapter) Preflight(ctx context.Context, request chain.StakeRequest) err
 	if err != nil {
 		return err
 	}
-	return a.Ask(ctx, func(endpoint chain.Endpoint, node chain.Node) error {
+	return a.TryNodes(ctx, func(endpoint chain.Endpoint, node chain.Node) error {
 		_, err := a.planStake(ctx, endpoint, node, operator, request)
 		return err
 	})
@@ -140,20 +140,20 @@ func (a *Adapter) Preflight(ctx context.Context, request chain.StakeRequest) err
 
 // Stake implements chain.Adapter. The stake is effective from the block after the transaction's block.
 func (a *Adapter) Stake(ctx context.Context, request chain.StakeRequest) (chain.Receipt, error) {
-	return a.transact(ctx, request.Keys, request.Origin, func(endpoint chain.Endpoint, node chain.Node, operator signer) (change, error) {
+	return a.transact(ctx, request.Keys, request.Origin, func(endpoint chain.Endpoint, node chain.Node, operator signer) (plannedChange, error) {
 		return a.planStake(ctx, endpoint, node, operator, request)
 	})
 }
 
 // Unstake implements chain.Adapter. The unstake is effective from the block after the validator's unstaking_height.
 func (a *Adapter) Unstake(ctx context.Context, request chain.UnstakeRequest) (chain.Receipt, error) {
-	receipt, err := a.transact(ctx, request.Keys, request.Origin, func(endpoint chain.Endpoint, node chain.Node, operator signer) (change, error) {
+	receipt, err := a.transact(ctx, request.Keys, request.Origin, func(endpoint chain.Endpoint, node chain.Node, operator signer) (plannedChange, error) {
 		return a.planUnstake(ctx, endpoint, node, operator, request.Keys.Ordinal)
 	})
 	if err != nil || !receipt.Sent {
 		return receipt, err
 	}
-	return receipt, a.Ask(ctx, func(endpoint chain.Endpoint, node chain.Node) error {
+	return receipt, a.TryNodes(ctx, func(endpoint chain.Endpoint, node chain.Node) error {
 		_, unstakingHeight, err := a.readRecord(ctx, endpoint, node, keys.Address(request.Keys.Consensus), "")
 		receipt.Effective = unstakingHeight + 1
 		return err
@@ -163,19 +163,19 @@ func (a *Adapter) Unstake(ctx context.Context, request chain.UnstakeRequest) (ch
 // Unjail implements chain.Adapter, and always refuses. The user must unpause a validator with the Pocket client.
 func (a *Adapter) Unjail(context.Context, chain.UnstakeRequest) (chain.Receipt, error) {
 	return chain.Receipt{}, fault.New(fault.Refused, "Rollcall does not unpause validators").
-		Hint("use the Pocket client: p1 Validator Unpause")
+		WithAdvice("use the Pocket client: p1 Validator Unpause")
 }
 
 // transact plans a change, and waits until a block includes its transaction.
 func (a *Adapter) transact(
-	ctx context.Context, validatorKeys keys.Validator, origin chain.Origin, plan func(chain.Endpoint, chain.Node, signer) (change, error),
+	ctx context.Context, validatorKeys keys.Validator, origin chain.Origin, plan func(chain.Endpoint, chain.Node, signer) (plannedChange, error),
 ) (chain.Receipt, error) {
 	operator, err := newSigner(validatorKeys)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	var planned change
-	err = a.Ask(ctx, func(endpoint chain.Endpoint, node chain.Node) (err error) {
+	var planned plannedChange
+	err = a.TryNodes(ctx, func(endpoint chain.Endpoint, node chain.Node) (err error) {
 		planned, err = plan(endpoint, node, operator)
 		return err
 	})
@@ -191,32 +191,32 @@ func (a *Adapter) transact(
 }
 
 // deliver broadcasts a transaction, and waits for its result. Nodes drop an invalid transaction without an error.
-func (a *Adapter) deliver(ctx context.Context, operator signer, planned change, origin chain.Origin) (chain.Receipt, error) {
+func (a *Adapter) deliver(ctx context.Context, operator signer, planned plannedChange, origin chain.Origin) (chain.Receipt, error) {
 	request := map[string]string{"address": hex.EncodeToString(operator.address), "raw_hex_bytes": hex.EncodeToString(planned.tx)}
 	// An interrupted earlier attempt may have sent the same bytes, so the search also covers earlier blocks.
-	sent := chain.InFlight{
-		Hash:  strings.ToUpper(hash(planned.tx)),
+	sent := chain.InFlightTx{
+		Hash:  strings.ToUpper(txHash(planned.tx)),
 		From:  max(planned.height-a.txTimeoutBlocks, 0),
 		Until: planned.height + a.txTimeoutBlocks,
 	}
 	return chain.Deliver(ctx, a, chain.Delivery{
-		InFlight: sent, Find: a.finder(ctx, sent),
+		InFlightTx: sent, Find: a.txFinder(ctx, sent),
 		Broadcast: func(endpoint chain.Endpoint) (bool, error) {
 			err := a.call(ctx, endpoint, http.MethodPost, "/v1/client/broadcast_tx_sync", request, nil)
 			if errors.Is(err, errCommitted) {
 				return true, nil
 			}
-			return fault.Is(err, fault.Transient) && !chain.Unsent(err), err
+			return fault.HasCode(err, fault.Transient) && !chain.IsDialError(err), err
 		},
 	}, origin)
 }
 
 // txFinder returns the function with which chain.Deliver searches a node's blocks for the transaction.
-func (a *Adapter) finder(ctx context.Context, sent chain.InFlight) func(chain.Endpoint, int64) (*chain.TxResult, error) {
+func (a *Adapter) txFinder(ctx context.Context, sent chain.InFlightTx) func(chain.Endpoint, int64) (*chain.TxResult, error) {
 	wantHash, scannedHeight := strings.ToLower(sent.Hash), sent.From
 	return func(endpoint chain.Endpoint, height int64) (*chain.TxResult, error) {
 		for ; scannedHeight < height; scannedHeight++ {
-			fetched, err := a.block(ctx, endpoint, scannedHeight+1)
+			fetched, err := a.queryBlock(ctx, endpoint, scannedHeight+1)
 			if err != nil {
 				return nil, err
 			}
@@ -238,8 +238,8 @@ func (a *Adapter) finder(ctx context.Context, sent chain.InFlight) func(chain.En
 // Outcome implements chain.Adapter. The transactions have neither a sequence nor a timeout height.
 // Each searched block costs a request, so the search ends txTimeoutBlocks after tx.Until. A transaction
 // that is included later stays pending, but the validator's record shows its result.
-func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlight) (chain.Outcome, error) {
-	find := a.finder(ctx, tx)
+func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlightTx) (chain.TxOutcome, error) {
+	find := a.txFinder(ctx, tx)
 	return chain.OutcomeByHash(ctx, a, tx, func(endpoint chain.Endpoint, height int64) (*chain.TxResult, error) {
 		return find(endpoint, min(height, tx.Until+a.txTimeoutBlocks))
 	})

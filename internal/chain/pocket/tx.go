@@ -61,28 +61,28 @@ type signer struct {
 // newSigner parses a private key of 128 hex digits: the seed followed by the public key. That public key
 // must be the validator's consensus key.
 func newSigner(validatorKeys keys.Validator) (signer, error) {
-	if validatorKeys.Remote {
+	if validatorKeys.HasRemoteSigner {
 		return signer{}, fault.New(fault.Config, "%s holds only the validator's public key, "+
 			"but Pocket V1 transactions are signed with the private key", validatorKeys.Source).
-			Hint("put the private key in the Secret: this chain does not support remote signers")
+			WithAdvice("put the private key in the Secret: this chain does not support remote signers")
 	}
 	raw := make([]byte, hex.DecodedLen(len(validatorKeys.Operator)))
 	defer clear(raw)
 	n, err := hex.Decode(raw, validatorKeys.Operator)
 	if err != nil || n != ed25519.PrivateKeySize {
 		return signer{}, fault.New(fault.Config, "the key in %s is not a Pocket private key", validatorKeys.Source).
-			Hint("store 128 hex digits in the Secret: the seed followed by the public key")
+			WithAdvice("store 128 hex digits in the Secret: the seed followed by the public key")
 	}
 	private := ed25519.NewKeyFromSeed(raw[:ed25519.SeedSize])
 	public, _ := private.Public().(ed25519.PublicKey)
 	if string(private) != string(raw) || !public.Equal(validatorKeys.Consensus) {
 		return signer{}, fault.New(fault.Config, "the seed and the public key in %s do not match", validatorKeys.Source)
 	}
-	return signer{private: private, address: address(public)}, nil
+	return signer{private: private, address: addressOf(public)}, nil
 }
 
 // addressOf is the first 20 bytes of the key's SHA-256.
-func address(key ed25519.PublicKey) []byte {
+func addressOf(key ed25519.PublicKey) []byte {
 	sum := sha256.Sum256(key)
 	return sum[:20]
 }
@@ -129,13 +129,13 @@ func (s signer) sign(messageType string, message []byte, nonce uint64) []byte {
 }
 
 // txHash returns a transaction's hash: SHA3-256, in lowercase hex.
-func hash(tx []byte) string {
+func txHash(tx []byte) string {
 	sum := sha3.Sum256(tx)
 	return hex.EncodeToString(sum[:])
 }
 
 // deriveNonce derives a nonce deterministically, so that a repeated attempt signs the same bytes.
-func nonce(parts ...any) uint64 {
+func deriveNonce(parts ...any) uint64 {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q", parts))
 	return binary.BigEndian.Uint64(sum[:])
 }

@@ -21,7 +21,7 @@ type Power struct {
 }
 
 // HasQuorum reports whether the live power is enough to commit blocks: 3L > 2T.
-func (p Power) OK() bool { return 3*p.Live > 2*p.Total }
+func (p Power) HasQuorum() bool { return 3*p.Live > 2*p.Total }
 
 // Margin returns how much live power may fail before the chain halts; negative if it has no quorum.
 func (p Power) Margin() int64 {
@@ -43,7 +43,7 @@ func (p Power) String() string {
 func (p Power) MayStake(joining int64) bool { return 3*p.Live > 2*(p.Total+joining) }
 
 // Without returns the set without a part of it.
-func (p Power) Less(part Power) Power { return Power{p.Total - part.Total, p.Live - part.Live} }
+func (p Power) Without(part Power) Power { return Power{p.Total - part.Total, p.Live - part.Live} }
 
 // Replace returns the set after the power leaving has left, and the power admitted has joined. The admitted power
 // counts as not signing.
@@ -58,11 +58,11 @@ func (p Power) Replace(leaving Power, admitted int64) Power {
 // set needs a quorum too. The exception is a change that cannot make things worse: the leaving validators do not sign,
 // and are not replaced by more power.
 func (p Power) MayUnstake(leaving Power, admitted, failing int64) bool {
-	if !p.OK() || 3*leaving.Total > p.Total {
+	if !p.HasQuorum() || 3*leaving.Total > p.Total {
 		return false
 	}
 	harmless := leaving.Live == 0 && admitted <= leaving.Total
-	return harmless || p.Replace(leaving, admitted).Less(Power{Live: failing}).OK()
+	return harmless || p.Replace(leaving, admitted).Without(Power{Live: failing}).HasQuorum()
 }
 
 // MayStop reports whether the node of a validator with the given power may be stopped while its key stays in the set.
@@ -73,7 +73,7 @@ func (p Power) MayStop(power int64) bool { return 3*(p.Live-power) > 2*p.Total }
 //
 // A single node may stop if the chain keeps its quorum. Several nodes may stop only if the quorum also survives
 // further failures: failureBudget is how many of the strongest nodes that stay up are assumed to fail.
-func (p Power) StopBatch(powers, otherPowers []int64, failureBudget int) int {
+func (p Power) StopBatchSize(powers, otherPowers []int64, failureBudget int) int {
 	if len(powers) == 0 || !p.MayStop(powers[0]) {
 		return 0
 	}
@@ -81,7 +81,7 @@ func (p Power) StopBatch(powers, otherPowers []int64, failureBudget int) int {
 	for i, power := range powers[1:] {
 		stayingPowers := slices.Concat(powers[i+2:], otherPowers)
 		stoppedPower += power
-		if !p.MayStop(stoppedPower + strongest(stayingPowers, failureBudget)) {
+		if !p.MayStop(stoppedPower + sumOfLargest(stayingPowers, failureBudget)) {
 			return i + 1
 		}
 	}
@@ -89,7 +89,7 @@ func (p Power) StopBatch(powers, otherPowers []int64, failureBudget int) int {
 }
 
 // StakeBatchSize returns how many of the validators with these powers, in order, may join at the same time.
-func (p Power) StakeBatch(powers []int64) int {
+func (p Power) StakeBatchSize(powers []int64) int {
 	var joiningPower int64
 	for i, power := range powers {
 		joiningPower += power
@@ -103,15 +103,15 @@ func (p Power) StakeBatch(powers []int64) int {
 // UnstakeBatchSize returns how many of the leaving validators, in order, may leave at the same time. remaining are the
 // powers of the validators that stay in the set. waiting are the powers of the inactive validators that would take a
 // free slot. failureBudget is how many of the strongest remaining validators are assumed to fail.
-func (p Power) UnstakeBatch(leaving []Power, remaining, waiting []int64, failureBudget int) int {
+func (p Power) UnstakeBatchSize(leaving []Power, remaining, waiting []int64, failureBudget int) int {
 	for i := range leaving {
 		stayingPowers := slices.Clone(remaining)
 		for _, later := range leaving[i+1:] {
 			stayingPowers = append(stayingPowers, later.Live)
 		}
 		batch := leaving[:i+1]
-		admitted := strongest(waiting, Places(batch))
-		if !p.MayUnstake(Sum(batch), admitted, strongest(stayingPowers, failureBudget)) {
+		admitted := sumOfLargest(waiting, OccupiedSlots(batch))
+		if !p.MayUnstake(Sum(batch), admitted, sumOfLargest(stayingPowers, failureBudget)) {
 			return i
 		}
 	}
@@ -119,7 +119,7 @@ func (p Power) UnstakeBatch(leaving []Power, remaining, waiting []int64, failure
 }
 
 // OccupiedSlots counts the validators that have voting power. Each of them occupies a slot in the active set.
-func Places(validators []Power) (count int) {
+func OccupiedSlots(validators []Power) (count int) {
 	for _, p := range validators {
 		if p.Total > 0 {
 			count++
@@ -138,7 +138,7 @@ func Sum(parts []Power) (sum Power) {
 
 // ToleratedFailures returns how many of the validators with these live powers may fail, strongest first,
 // before the chain halts.
-func (p Power) Faults(livePowers []int64) (count int) {
+func (p Power) ToleratedFailures(livePowers []int64) (count int) {
 	descending := slices.Clone(livePowers)
 	slices.Sort(descending)
 	slices.Reverse(descending)
@@ -153,7 +153,7 @@ func (p Power) Faults(livePowers []int64) (count int) {
 }
 
 // sumOfLargest sums the n largest powers.
-func strongest(powers []int64, n int) (sum int64) {
+func sumOfLargest(powers []int64, n int) (sum int64) {
 	descending := slices.Clone(powers)
 	slices.Sort(descending)
 	slices.Reverse(descending)

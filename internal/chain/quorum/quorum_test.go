@@ -70,7 +70,7 @@ func TestAnUnstakeCountsTheValidatorsThatTakeTheFreePlaces(t *testing.T) {
 		"a silent validator is replaced by no more":      {Power{400, 300}, []Power{{100, 0}}, []int64{100}, 1, 1},
 		"a silent validator is replaced by a larger one": {Power{400, 300}, []Power{{100, 0}}, []int64{150}, 0, 0},
 	} {
-		require.Equal(t, tc.want, tc.p.UnstakeBatch(tc.leaving, []int64{100, 100, 100, 100}, tc.waiting, tc.budget), name)
+		require.Equal(t, tc.want, tc.p.UnstakeBatchSize(tc.leaving, []int64{100, 100, 100, 100}, tc.waiting, tc.budget), name)
 	}
 }
 
@@ -90,19 +90,19 @@ func TestBatches(t *testing.T) {
 		}
 		return s
 	}
-	require.Equal(t, 1, Power{4, 4}.StakeBatch(ones(3)))
-	require.Equal(t, 2, Power{5, 5}.StakeBatch(ones(3)))
-	require.Equal(t, 3, Power{7, 7}.StakeBatch(ones(5)))
-	require.Equal(t, 2, Power{7, 7}.UnstakeBatch(live(3), ones(4), nil, 1))
-	require.Equal(t, 1, Power{5, 5}.UnstakeBatch(live(1), ones(4), nil, 1))
-	require.Equal(t, 0, Power{4, 4}.UnstakeBatch(live(1), ones(3), nil, 1))
-	require.Equal(t, 2, Power{7, 5}.UnstakeBatch([]Power{{1, 0}, {1, 0}}, ones(5), nil, 1), "two that are dead")
-	require.Equal(t, 1, Power{7, 5}.UnstakeBatch([]Power{{1, 0}, {1, 1}}, ones(4), nil, 1), "a dead one, but no live one after it")
-	require.Zero(t, Power{}.UnstakeBatch(nil, nil, nil, 1))
-	require.Equal(t, 1, Power{4, 4}.Faults(ones(4)))
-	require.Equal(t, 2, Power{7, 7}.Faults(ones(7)))
-	require.Equal(t, 0, Power{7, 5}.Faults(ones(5)))
-	require.Equal(t, 0, Power{10, 10}.Faults([]int64{4, 3, 3}))
+	require.Equal(t, 1, Power{4, 4}.StakeBatchSize(ones(3)))
+	require.Equal(t, 2, Power{5, 5}.StakeBatchSize(ones(3)))
+	require.Equal(t, 3, Power{7, 7}.StakeBatchSize(ones(5)))
+	require.Equal(t, 2, Power{7, 7}.UnstakeBatchSize(live(3), ones(4), nil, 1))
+	require.Equal(t, 1, Power{5, 5}.UnstakeBatchSize(live(1), ones(4), nil, 1))
+	require.Equal(t, 0, Power{4, 4}.UnstakeBatchSize(live(1), ones(3), nil, 1))
+	require.Equal(t, 2, Power{7, 5}.UnstakeBatchSize([]Power{{1, 0}, {1, 0}}, ones(5), nil, 1), "two that are dead")
+	require.Equal(t, 1, Power{7, 5}.UnstakeBatchSize([]Power{{1, 0}, {1, 1}}, ones(4), nil, 1), "a dead one, but no live one after it")
+	require.Zero(t, Power{}.UnstakeBatchSize(nil, nil, nil, 1))
+	require.Equal(t, 1, Power{4, 4}.ToleratedFailures(ones(4)))
+	require.Equal(t, 2, Power{7, 7}.ToleratedFailures(ones(7)))
+	require.Equal(t, 0, Power{7, 5}.ToleratedFailures(ones(5)))
+	require.Equal(t, 0, Power{10, 10}.ToleratedFailures([]int64{4, 3, 3}))
 }
 
 // Every change that the rules allow is tried against the rule itself: whatever
@@ -114,22 +114,22 @@ func TestAllowedChangesKeepAQuorum(t *testing.T) {
 			p := Power{total, live}
 			for n := range int64(41) {
 				if p.MayStake(n) {
-					require.True(t, Power{total + n, live}.OK(), "stake %d at %v", n, p)
+					require.True(t, Power{total + n, live}.HasQuorum(), "stake %d at %v", n, p)
 				}
 				if p.MayStop(n) {
-					require.True(t, Power{total, live - n}.OK(), "stop %d at %v", n, p)
+					require.True(t, Power{total, live - n}.HasQuorum(), "stop %d at %v", n, p)
 				}
 				for fault := range int64(4) {
 					for _, signs := range []int64{0, n / 2, n} {
 						if p.MayUnstake(Power{n, signs}, 0, fault) {
-							require.True(t, p.OK())
-							left := p.Less(Power{n, signs})
-							require.True(t, left.Less(Power{Live: fault}).OK() || signs == 0 && left.OK() && left.Margin() >= p.Margin(), "unstake %d at %v", n, p)
+							require.True(t, p.HasQuorum())
+							left := p.Without(Power{n, signs})
+							require.True(t, left.Without(Power{Live: fault}).HasQuorum() || signs == 0 && left.HasQuorum() && left.Margin() >= p.Margin(), "unstake %d at %v", n, p)
 						}
 					}
 				}
 			}
-			if p.OK() {
+			if p.HasQuorum() {
 				require.True(t, p.MayStop(p.Margin()), "margin of %v", p)
 				require.False(t, p.MayStop(p.Margin()+1), "margin of %v", p)
 			}
@@ -156,7 +156,7 @@ func TestMayStop(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, tc.want, tc.p.StopBatch(tc.powers, tc.others, tc.budget))
+			require.Equal(t, tc.want, tc.p.StopBatchSize(tc.powers, tc.others, tc.budget))
 		})
 	}
 }

@@ -28,18 +28,18 @@ var peerAddress = regexp.MustCompile(`@([A-Za-z0-9$(){}_.-]+):([0-9]+)`)
 
 // checkPeerAddresses reports chain nodes whose peers' host names resolve to pod IP addresses. CometBFT resolves a
 // persistent peer once, at its start, and keeps dialing that address after the peer's pod was replaced.
-func (s *search) peers(ctx context.Context) {
+func (s *search) checkPeerAddresses(ctx context.Context) {
 	var affectedPods, statefulSetPods []string
 	var host, port string
 	for _, node := range s.nodes {
-		if node.Set != nil && workload.Of(node.Set).Kind == roster.StatefulSet {
-			statefulSetPods = append(statefulSetPods, node.Pod.Name)
+		if node.StatefulSet != nil && workload.SourceWorkload(node.StatefulSet).Kind == roster.StatefulSet {
+			statefulSetPods = append(statefulSetPods, node.NextPod.Name)
 		}
-		if nodepod.Runs(workload.NodeContainer(node.Pod)) { // rollcall-node waits for current addresses before each start
+		if nodepod.UsesWrapper(workload.NodeContainer(node.NextPod)) { // rollcall-node waits for current addresses before each start
 			continue
 		}
-		if peerHost, peerPort := s.podPeer(s.sources(ctx, node.Pod)); peerHost != "" {
-			affectedPods, host, port = append(affectedPods, node.Pod.Name), peerHost, peerPort
+		if peerHost, peerPort := s.findPeerWithPodAddress(s.settingSources(ctx, node.NextPod)); peerHost != "" {
+			affectedPods, host, port = append(affectedPods, node.NextPod.Name), peerHost, peerPort
 		}
 	}
 	if len(affectedPods) == 0 {
@@ -48,7 +48,7 @@ func (s *search) peers(ctx context.Context) {
 	advice := remedy.Text("give each pod a ClusterIP Service with publishNotReadyAddresses: true, and list these Services as the peers")
 	if len(statefulSetPods) == len(s.nodes) {
 		expose := remedy.Kubectl(`expose pod $pod --name $pod-p2p --port %s --selector %s=$pod --labels app.kubernetes.io/component=p2p `+
-			`--overrides '{"spec":{"publishNotReadyAddresses":true}}'`, port, appsv1.StatefulSetPodNameLabel).In(s.clients.Namespace)
+			`--overrides '{"spec":{"publishNotReadyAddresses":true}}'`, port, appsv1.StatefulSetPodNameLabel).InNamespace(s.clients.Namespace)
 		advice = remedy.New("list the peers as ID@POD-p2p:%s and run %s, after you have given each pod a ClusterIP Service: for pod in %s; do %s; done",
 			port, remedy.Roll(), strings.Join(statefulSetPods, " "), expose)
 	}
@@ -56,16 +56,16 @@ func (s *search) peers(ctx context.Context) {
 	if !slices.ContainsFunc(s.serviceNames(host), func(name string) bool { return s.service(name) != nil }) {
 		verb, advice = "may be", remedy.New("its Service could not be read, so check that with: %s", remedy.Doctor())
 	}
-	s.add(Finding{Kind: PeersByPodName, Fix: advice, Message: fmt.Sprintf(
+	s.add(Finding{Kind: PeersByPodName, Advice: advice, Message: fmt.Sprintf(
 		"the peers of %s %s pod DNS names, such as %s: CometBFT resolves them only at its start, so restarted nodes can lose each other",
-		fault.Names(affectedPods), verb, host)})
+		fault.JoinNames(affectedPods), verb, host)})
 }
 
 // findPeerWithPodAddress returns the first peer in the sources whose name resolves to a pod's IP address.
-func (s *search) podPeer(sources []source) (host, port string) {
+func (s *search) findPeerWithPodAddress(sources []settingSource) (host, port string) {
 	for _, candidate := range sources {
 		for _, match := range peerAddress.FindAllStringSubmatch(candidate.text, -1) {
-			if slices.ContainsFunc(s.serviceNames(match[1]), s.headless) {
+			if slices.ContainsFunc(s.serviceNames(match[1]), s.isHeadless) {
 				return match[1], match[2]
 			}
 		}
@@ -92,17 +92,17 @@ func (s *search) service(name string) *corev1.Service {
 	return nil
 }
 
-func (s *search) headless(name string) bool {
+func (s *search) isHeadless(name string) bool {
 	if service := s.service(name); service != nil {
 		return service.Spec.ClusterIP == corev1.ClusterIPNone
 	}
 	// The Services may be unreadable. The Service that governs a StatefulSet is normally headless.
-	return slices.ContainsFunc(s.nodes, func(node Node) bool { return node.Set != nil && node.Set.Spec.ServiceName == name })
+	return slices.ContainsFunc(s.nodes, func(node Node) bool { return node.StatefulSet != nil && node.StatefulSet.Spec.ServiceName == name })
 }
 
 // checkRPCServices reports each Service through which Rollcall reaches a node's RPC server, if that Service omits pods
 // that are not ready.
-func (s *search) unreadyAddresses() {
+func (s *search) checkRPCServices() {
 	for _, node := range s.nodes {
 		rpcURL, err := url.Parse(node.RPC)
 		if err != nil {
@@ -111,7 +111,7 @@ func (s *search) unreadyAddresses() {
 		for _, name := range s.serviceNames(rpcURL.Hostname()) {
 			if service := s.service(name); service != nil {
 				if len(service.Spec.Selector) > 0 && !service.Spec.PublishNotReadyAddresses {
-					s.add(Unready(service))
+					s.add(UnreadyServiceFinding(service))
 				}
 				break
 			}
@@ -120,10 +120,10 @@ func (s *search) unreadyAddresses() {
 }
 
 // UnreadyServiceFinding returns the hazard of a Service that lacks publishNotReadyAddresses.
-func Unready(service *corev1.Service) Finding {
+func UnreadyServiceFinding(service *corev1.Service) Finding {
 	return Finding{
 		Kind:    UnreadyAddress,
 		Message: fmt.Sprintf("Service %s omits pods that are not ready, so an upgrade or a recovery may reach no node of a halted chain", service.Name),
-		Fix:     edit.Patch("Service", service, `{"spec":{"publishNotReadyAddresses":true}}`).Advice(),
+		Advice:  edit.Patch("Service", service, `{"spec":{"publishNotReadyAddresses":true}}`).Advice(),
 	}
 }

@@ -19,7 +19,7 @@ import (
 // This file checks the settings of an Argo CD Application that applies the chain nodes' StatefulSets. It reports
 // settings with which Argo CD would revert Rollcall's changes, or show a commit as healthy before it is deployed.
 
-var application = managerKind{
+var argoApplication = managerKind{
 	tool: "Argo CD", kind: "Application", missingSettings: missingInApplication,
 	resource: schema.GroupVersionResource{Group: "argoproj.io", Version: "v1alpha1", Resource: "applications"},
 }
@@ -57,31 +57,31 @@ func applicationOf(object metav1.Object) (manager, bool) {
 		name = cmp.Or(name, object.GetLabels()["argocd.argoproj.io/instance"], object.GetLabels()["app.kubernetes.io/instance"]) // tracking by label
 	}
 	if namespace, shortName, hasNamespace := strings.Cut(name, "_"); hasNamespace {
-		return manager{&application, namespace, shortName}, true
+		return manager{&argoApplication, namespace, shortName}, true
 	}
-	return manager{&application, "", name}, name != ""
+	return manager{&argoApplication, "", name}, name != ""
 }
 
 // missingInApplication returns the settings that an Argo CD Application lacks. paths are the fields of the StatefulSet
 // that Rollcall sets. The settings are needed even without self-healing, because the sync of any commit applies all
 // fields.
-func missingInApplication(spec managerSpec, set *appsv1.StatefulSet, paths []string) (all []setting) {
+func missingInApplication(spec managerSpec, set *appsv1.StatefulSet, paths []string) (all []missingSetting) {
 	paths = slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
 		return slices.ContainsFunc(spec.IgnoreDifferences, func(r argoRule) bool { return r.ignores(set, path) })
 	})
 	if len(paths) > 0 {
 		rule := fmt.Sprintf("ignoreDifferences: [{group: apps, kind: StatefulSet, name: %s, jsonPointers: [%s]}]", set.Name, strings.Join(paths, ", "))
-		all = append(all, setting{yaml: rule, consequence: reverts(set, paths)})
+		all = append(all, missingSetting{yaml: rule, consequence: describeRevert(set, paths)})
 	}
 	policy := spec.SyncPolicy
 	if !slices.Contains(policy.SyncOptions, "RespectIgnoreDifferences=true") {
-		all = append(all, setting{
+		all = append(all, missingSetting{
 			yaml: "syncPolicy: {syncOptions: [RespectIgnoreDifferences=true]}", consequence: "applies ignored fields at each sync",
 		})
 	}
 	automated := policy.Automated != nil && ptr.Deref(policy.Automated.Enabled, true)
 	if automated && (policy.Retry.Limit >= 0 || !policy.Retry.Refresh) {
-		all = append(all, setting{
+		all = append(all, missingSetting{
 			"syncPolicy: {retry: {limit: -1, refresh: true}}", "may never apply a commit that arrives during a restart", refreshField,
 		})
 	}
@@ -100,13 +100,13 @@ var destructiveOptions = []struct{ option, consequence string }{
 
 // checkSyncOptions reports the destructiveOptions of a node's StatefulSet and of its Application. object is that
 // Application, or nil if it is unreadable.
-func (s *search) syncOptions(app manager, object *managerObject, node Node) {
-	setOptions := strings.Split(strings.ReplaceAll(node.Set.Annotations[syncOptionsAnnotation], " ", ""), ",")
+func (s *search) checkSyncOptions(app manager, object *managerObject, node Node) {
+	setOptions := strings.Split(strings.ReplaceAll(node.StatefulSet.Annotations[syncOptionsAnnotation], " ", ""), ",")
 	for _, destructive := range destructiveOptions {
 		report := func(place string) {
-			message := app.String() + " " + fmt.Sprintf(destructive.consequence, node.Set.Name)
-			s.add(Finding{Kind: SelfHeal, StopsMembers: !node.Follower, Message: message,
-				Fix: remedy.New("remove %s from %s", destructive.option, place)})
+			message := app.String() + " " + fmt.Sprintf(destructive.consequence, node.StatefulSet.Name)
+			s.add(Finding{Kind: GitOpsSelfHeal, CanStopValidators: !node.IsFollower, Message: message,
+				Advice: remedy.New("remove %s from %s", destructive.option, place)})
 		}
 		if slices.Contains(setOptions, destructive.option) {
 			report("the annotation " + syncOptionsAnnotation + " in the StatefulSet's manifest")
@@ -119,7 +119,7 @@ func (s *search) syncOptions(app manager, object *managerObject, node Node) {
 
 // checkArgoHealthChecks reports the custom health checks that are missing from the Argo CD installation of an
 // Application.
-func (s *search) argoHealth(ctx context.Context, app manager) {
+func (s *search) checkArgoHealthChecks(ctx context.Context, app manager) {
 	object := s.readManager(ctx, app)
 	if object == nil {
 		return
@@ -127,14 +127,14 @@ func (s *search) argoHealth(ctx context.Context, app manager) {
 	namespace := cmp.Or(object.Status.ControllerNamespace, object.Metadata.Namespace)
 	settings, err := s.clients.Kube.CoreV1().ConfigMaps(namespace).Get(ctx, "argocd-cm", metav1.GetOptions{})
 	if err != nil {
-		s.unchecked(HealthChecks, "cannot read Argo CD's health checks: %v", err)
+		s.addUnchecked(GitOpsHealthChecks, "cannot read Argo CD's health checks: %v", err)
 		return
 	}
 	for _, kind := range []string{"rollcall.dev_ValidatorNetwork", "apps_StatefulSet"} {
 		if key := "resource.customizations.health." + kind; settings.Data[key] == "" {
 			s.add(Finding{
-				Kind: HealthChecks, Message: "Argo CD can report a commit as healthy that is not deployed",
-				Fix: remedy.New("add %s from examples/gitops/argocd/health.yaml to ConfigMap %s/argocd-cm", key, namespace),
+				Kind: GitOpsHealthChecks, Message: "Argo CD can report a commit as healthy that is not deployed",
+				Advice: remedy.New("add %s from examples/gitops/argocd/health.yaml to ConfigMap %s/argocd-cm", key, namespace),
 			})
 		}
 	}

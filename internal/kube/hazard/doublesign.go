@@ -17,47 +17,47 @@ var doubleSignSetting = regexp.MustCompile(`(?i)double[_-]sign[_-]check[_-]heigh
 
 const doubleSignEffect = "a validator that restarts while the chain is halted then finds its own signature and cannot start"
 
-// DoubleSignAdvice is the advice for a chain node whose log shows nodelog.DoubleSignPanic.
+// DoubleSignAdvice is the advice for a chain node whose log shows nodelog.HasDoubleSignPanic.
 const DoubleSignAdvice = "remove consensus.double_sign_check_height from the nodes' settings"
 
 // checkDoubleSignSetting reports validators that set CometBFT's consensus.double_sign_check_height. At its start,
 // CometBFT searches that many of the latest commits for the node's own signature, and exits if it finds the signature.
 // A halted chain gets no newer commits, so the node can never start.
-func (s *search) doubleSignCheck(ctx context.Context) {
+func (s *search) checkDoubleSignSetting(ctx context.Context) {
 	for _, node := range s.nodes {
-		if node.Follower {
+		if node.IsFollower {
 			continue
 		}
-		if from, value := s.doubleSignHeight(ctx, node.Pod); value != "" {
+		if from, value := s.doubleSignHeight(ctx, node.NextPod); value != "" {
 			s.add(s.doubleSignFinding(node, from, value))
-		} else if node.Running != nil {
-			if _, value := s.doubleSignHeight(ctx, node.Running); value != "" {
+		} else if node.OutdatedPod != nil {
+			if _, value := s.doubleSignHeight(ctx, node.OutdatedPod); value != "" {
 				s.add(Finding{
-					Kind: DoubleSignCheck, Staged: true, Fix: remedy.New("deploy the pod template: %s", remedy.Roll()),
+					Kind: DoubleSignCheck, FixedInTemplate: true, Advice: remedy.New("deploy the pod template: %s", remedy.Roll()),
 					Message: fmt.Sprintf("pods of %s have an older revision that sets double_sign_check_height to %s: %s",
-						node.workload(), value, doubleSignEffect),
+						node.workloadName(), value, doubleSignEffect),
 				})
 			}
 		}
 	}
 }
 
-func (s *search) doubleSignFinding(node Node, from source, value string) Finding {
-	where := fmt.Sprintf("container %s of %s", from.container, node.workload())
+func (s *search) doubleSignFinding(node Node, from settingSource, value string) Finding {
+	where := fmt.Sprintf("container %s of %s", from.container, node.workloadName())
 	fix := remedy.New("set it to 0 in the pod template, then run: %s", remedy.Roll())
 	if from.configMap != "" {
 		where = fmt.Sprintf("entry %s of ConfigMap %s", from.entry, from.configMap)
 		fix = remedy.New("set it to 0: %s", edit.Object("ConfigMap", s.configMaps[from.configMap]))
 	}
 	return Finding{
-		Kind: DoubleSignCheck, Message: fmt.Sprintf("%s sets double_sign_check_height to %s: %s", where, value, doubleSignEffect), Fix: fix,
+		Kind: DoubleSignCheck, Message: fmt.Sprintf("%s sets double_sign_check_height to %s: %s", where, value, doubleSignEffect), Advice: fix,
 	}
 }
 
 // doubleSignHeight returns the double_sign_check_height that a pod's chain node would use, and where it is set. value
 // is empty if the setting is absent or 0.
-func (s *search) doubleSignHeight(ctx context.Context, pod *corev1.Pod) (from source, value string) {
-	for i, from := range s.sources(ctx, pod) {
+func (s *search) doubleSignHeight(ctx context.Context, pod *corev1.Pod) (from settingSource, value string) {
+	for i, from := range s.settingSources(ctx, pod) {
 		matches := doubleSignSetting.FindAllStringSubmatch(from.text, -1)
 		if len(matches) == 0 {
 			continue
@@ -68,5 +68,5 @@ func (s *search) doubleSignHeight(ctx context.Context, pod *corev1.Pod) (from so
 			return from, value
 		}
 	}
-	return source{}, ""
+	return settingSource{}, ""
 }

@@ -30,27 +30,27 @@ const (
 	// UnreadyAddress means that an RPC Service omits pods that are not ready.
 	UnreadyAddress Kind = "RPC Services"
 	// GitOpsSelfHeal means that Flux or Argo CD would revert Rollcall's changes.
-	SelfHeal Kind = "GitOps self-heal"
+	GitOpsSelfHeal Kind = "GitOps self-heal"
 	// GitOpsHealthChecks means that Flux or Argo CD can report success for a commit that is not deployed. Only
 	// FindHealthCheckGaps reports it.
-	HealthChecks Kind = "GitOps results"
+	GitOpsHealthChecks Kind = "GitOps results"
 )
 
 // Node describes a chain node and the workload that runs it.
 type Node struct {
 	// NextPod is the pod that the workload creates next. It needs a name, annotations and a complete spec.
-	Pod *corev1.Pod
+	NextPod *corev1.Pod
 	// OutdatedPod is the existing pod if it has an older revision than the pod template; otherwise nil.
-	Running *corev1.Pod
+	OutdatedPod *corev1.Pod
 	// StatefulSet is the node's StatefulSet, or its Deployment converted to a StatefulSet. It is nil for a workload of
 	// another kind.
-	Set *appsv1.StatefulSet
+	StatefulSet *appsv1.StatefulSet
 	// RPC is the URL at which Rollcall reaches the node; empty if it needs no check.
 	RPC string
 	// Cluster is the Kubernetes cluster that runs the node; empty for the cluster of the clients.
 	Cluster string
 	// IsFollower is true for a non-validator node, such as a sentry.
-	Follower bool
+	IsFollower bool
 }
 
 // Report is the result of Find.
@@ -62,9 +62,9 @@ type Report struct {
 
 // FirstRestartBlocker returns the first hazard that would keep a halted chain from resuming after a restart of its pods.
 // withTemplate is true if the new pods get the latest pod template instead of their current revision.
-func (r Report) Blocking(withTemplate bool) (Finding, bool) {
+func (r Report) FirstRestartBlocker(withTemplate bool) (Finding, bool) {
 	for _, f := range r.Findings {
-		if f.Kind == DoubleSignCheck && !(f.Staged && withTemplate) {
+		if f.Kind == DoubleSignCheck && !(f.FixedInTemplate && withTemplate) {
 			return f, true
 		}
 	}
@@ -78,7 +78,7 @@ func Find(ctx context.Context, clients *kube.Clients, nodes []Node) (all Report)
 		groups[n.Cluster] = append(groups[n.Cluster], n)
 	}
 	for _, cluster := range slices.Sorted(maps.Keys(groups)) {
-		r := findIn(ctx, clients.In(cluster), groups[cluster])
+		r := findIn(ctx, clients.ForCluster(cluster), groups[cluster])
 		all.Findings = append(all.Findings, prefixCluster(cluster, r.Findings)...)
 		all.Unchecked = append(all.Unchecked, prefixCluster(cluster, r.Unchecked)...)
 	}
@@ -99,36 +99,36 @@ func prefixCluster(cluster string, findings []Finding) []Finding {
 func findIn(ctx context.Context, clients *kube.Clients, nodes []Node) Report {
 	scan := newSearch(clients, nodes)
 	if services, err := clients.Kube.CoreV1().Services(clients.Namespace).List(ctx, metav1.ListOptions{}); err != nil {
-		scan.unchecked(UnreadyAddress, "cannot list Services: %v", err)
+		scan.addUnchecked(UnreadyAddress, "cannot list Services: %v", err)
 	} else {
 		scan.services = services.Items
 	}
-	scan.doubleSignCheck(ctx)
-	scan.peers(ctx)
-	scan.unreadyAddresses()
+	scan.checkDoubleSignSetting(ctx)
+	scan.checkPeerAddresses(ctx)
+	scan.checkRPCServices()
 	var checkedWorkloads []string
 	for _, node := range nodes {
-		if node.Set != nil && !slices.Contains(checkedWorkloads, node.workload()) {
-			checkedWorkloads = append(checkedWorkloads, node.workload())
-			scan.podManagement(node.Set)
-			scan.gitOps(ctx, node)
+		if node.StatefulSet != nil && !slices.Contains(checkedWorkloads, node.workloadName()) {
+			checkedWorkloads = append(checkedWorkloads, node.workloadName())
+			scan.checkPodManagement(node.StatefulSet)
+			scan.checkGitOpsSettings(ctx, node)
 		}
 	}
-	scan.guard(ctx)
+	scan.checkGitOpsGuard(ctx)
 	return scan.Report
 }
 
 // search is the state of one call of Find.
 type search struct {
 	Report
-	clients     *kube.Clients
-	nodes       []Node
-	services    []corev1.Service
-	configMaps  map[string]*corev1.ConfigMap    // a cache, by name
-	managers    map[manager]*managerObject      // a cache
-	schemas     map[*managerKind]*openAPISchema // a cache
-	needsGuard  bool                            // a GitOps tool applies a StatefulSet, so Rollcall's admission policy gitops-guard is needed
-	resetsCount bool                            // that tool may restore an earlier replica count
+	clients          *kube.Clients
+	nodes            []Node
+	services         []corev1.Service
+	configMaps       map[string]*corev1.ConfigMap    // a cache, by name
+	managers         map[manager]*managerObject      // a cache
+	schemas          map[*managerKind]*openAPISchema // a cache
+	needsGuard       bool                            // a GitOps tool applies a StatefulSet, so Rollcall's admission policy gitops-guard is needed
+	mayResetReplicas bool                            // that tool may restore an earlier replica count
 }
 
 func newSearch(c *kube.Clients, nodes []Node) *search {
@@ -144,14 +144,14 @@ func (s *search) add(f Finding) {
 	}
 }
 
-func (s *search) unchecked(kind Kind, format string, args ...any) {
+func (s *search) addUnchecked(kind Kind, format string, args ...any) {
 	s.Unchecked = append(s.Unchecked, Finding{Kind: kind, Message: fmt.Sprintf(format, args...)})
 }
 
 // workloadName returns the name of the node's workload, for a message.
-func (n Node) workload() string {
-	if n.Set != nil {
-		return workload.Of(n.Set).String()
+func (n Node) workloadName() string {
+	if n.StatefulSet != nil {
+		return workload.SourceWorkload(n.StatefulSet).String()
 	}
-	return "the workload of pod " + n.Pod.Name
+	return "the workload of pod " + n.NextPod.Name
 }

@@ -72,7 +72,7 @@ func TestDoubleSignCheckHeightIsFoundWhereverItIsVisible(t *testing.T) {
 		"unused ConfigMap":      {"containers: [{name: node}]", "config.toml", "double_sign_check_height = 10", ""},
 	} {
 		r := Find(t.Context(), fakeCluster([]runtime.Object{configMap("cfg", c.entry, c.text)}), nodesOf(parallelSet(t, "{"+c.pod+"}")))
-		f, blocks := r.Blocking(true)
+		f, blocks := r.FirstRestartBlocker(true)
 		require.Equal(t, c.where != "", blocks, name)
 		require.Contains(t, f.Message, c.where, name)
 		require.LessOrEqual(t, len(r.Findings), 1, name)
@@ -84,9 +84,9 @@ func TestARunNeedsNoNewPermissionForChainSettings(t *testing.T) {
 	t.Parallel()
 	settings := []runtime.Object{configMap("chain-settings", "config.toml", "consensus.double_sign_check_height = 10")}
 	nodes := nodesOf(parallelSet(t, rollcallNodePod))
-	f, blocks := Find(t.Context(), fakeCluster(settings, "get configmaps", "list services"), nodes).Blocking(false)
+	f, blocks := Find(t.Context(), fakeCluster(settings, "get configmaps", "list services"), nodes).FirstRestartBlocker(false)
 	require.True(t, blocks)
-	require.Contains(t, f.Fix.String(), "kubectl -n ns edit configmap chain-settings")
+	require.Contains(t, f.Advice.String(), "kubectl -n ns edit configmap chain-settings")
 
 	r := Find(t.Context(), fakeCluster(settings, "get configmaps", "patch configmaps"), nodes)
 	require.Empty(t, r.Findings)
@@ -100,14 +100,14 @@ func TestASettingOfAnOlderRevisionBlocksOnlyThatRevision(t *testing.T) {
 	pod := parse[corev1.Pod](t, "{metadata: {name: val-0, namespace: ns, labels: {controller-revision-hash: old}}, "+
 		"spec: {containers: [{name: node, args: [--consensus.double_sign_check_height=10]}]}}")
 	n := &v1alpha1.ValidatorNetwork{Spec: v1alpha1.ValidatorNetworkSpec{Workload: v1alpha1.WorkloadSpec{StatefulSet: "val"}}}
-	units := &workload.Units{Order: roster.OrderOf(n), Set: set, Each: map[int]workload.Unit{
-		0: {Asked: true, Old: true, Pod: &corev1.Pod{ObjectMeta: pod.ObjectMeta}}, 1: {Asked: true},
+	units := &workload.NodeStates{Layout: roster.LayoutOf(n), SharedStatefulSet: set, ByOrdinal: map[int]workload.NodeState{
+		0: {ExpectsPod: true, IsOutdated: true, Pod: &corev1.Pod{ObjectMeta: pod.ObjectMeta}}, 1: {ExpectsPod: true},
 	}}
-	r, err := OfNetwork(t.Context(), fakeCluster([]runtime.Object{pod}), n, units)
+	r, err := FindInNetwork(t.Context(), fakeCluster([]runtime.Object{pod}), n, units)
 	require.NoError(t, err)
-	_, blocks := r.Blocking(false)
+	_, blocks := r.FirstRestartBlocker(false)
 	require.True(t, blocks)
-	_, blocks = r.Blocking(true)
+	_, blocks = r.FirstRestartBlocker(true)
 	require.False(t, blocks)
 }
 
@@ -129,7 +129,7 @@ func TestPeersByPodName(t *testing.T) {
 			} {
 				r := Find(t.Context(), c, nodes)
 				if require.Equal(t, want && !handled, len(r.Findings) == 1, "%s with %s", host, command); len(r.Findings) == 1 {
-					require.Regexp(t, text, r.Findings[0].Message+r.Findings[0].Fix.String())
+					require.Regexp(t, text, r.Findings[0].Message+r.Findings[0].Advice.String())
 				}
 			}
 		}
@@ -155,9 +155,9 @@ func TestOrderedReadyIsAHazardForSeveralPods(t *testing.T) {
 	found := Find(t.Context(), fakeCluster(nil), nodesOf(set)).Findings
 	require.Len(t, found, 1)
 	require.Equal(t, OrderedReady, found[0].Kind)
-	require.NotContains(t, found[0].Fix.String(), "roll")
+	require.NotContains(t, found[0].Advice.String(), "roll")
 	set.Status.Replicas = 2
-	require.Contains(t, MakeParallel(set).String(), "deploy the staged pod template")
+	require.Contains(t, ParallelPolicyAdvice(set).String(), "deploy the staged pod template")
 	set.Spec.Replicas = new(int32(1))
 	require.Empty(t, Find(t.Context(), fakeCluster(nil), nodesOf(set)).Findings)
 }

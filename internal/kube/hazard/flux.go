@@ -80,7 +80,7 @@ func (t fluxTarget) selects(set *appsv1.StatefulSet) bool {
 
 // missingRule returns the Flux ignore rule that must be added for the paths that no existing rule covers. format is the
 // YAML around that rule, with %s in the rule's place.
-func missingRule(format string, requiredField newField, rules []fluxRule, set *appsv1.StatefulSet, paths []string) []setting {
+func missingRule(format string, requiredField versionedField, rules []fluxRule, set *appsv1.StatefulSet, paths []string) []missingSetting {
 	paths = slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
 		return slices.ContainsFunc(rules, func(r fluxRule) bool { return r.Target.selects(set) && slices.Contains(r.Paths, path) })
 	})
@@ -88,40 +88,40 @@ func missingRule(format string, requiredField newField, rules []fluxRule, set *a
 		return nil
 	}
 	rule := fmt.Sprintf("ignore: [{paths: [%s], target: {kind: StatefulSet, name: %s}}]", strings.Join(paths, ", "), set.Name)
-	return []setting{{fmt.Sprintf(format, rule), reverts(set, paths), requiredField}}
+	return []missingSetting{{fmt.Sprintf(format, rule), describeRevert(set, paths), requiredField}}
 }
 
-func missingInKustomization(spec managerSpec, set *appsv1.StatefulSet, paths []string) []setting {
+func missingInKustomization(spec managerSpec, set *appsv1.StatefulSet, paths []string) []missingSetting {
 	return missingRule("%s", ignoreField, spec.Ignore, set, paths)
 }
 
 // missingInHelmRelease returns the settings that a HelmRelease lacks. A Helm upgrade disregards ignore rules, so a
 // post-renderer must remove the update strategy from the manifest.
-func missingInHelmRelease(spec managerSpec, set *appsv1.StatefulSet, paths []string) (all []setting) {
+func missingInHelmRelease(spec managerSpec, set *appsv1.StatefulSet, paths []string) (all []missingSetting) {
 	strategyRemoved := false
 	for _, r := range spec.PostRenderers {
 		strategyRemoved = strategyRemoved || slices.ContainsFunc(r.Kustomize.Patches, func(p fluxPatch) bool {
 			return p.Target.selects(set) && p.removesStrategy()
 		})
 	}
-	ownerChoseOnDelete := set.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType && set.Annotations[workload.OverrideAnnotation] == ""
+	ownerChoseOnDelete := set.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType && set.Annotations[workload.OnDeleteAnnotation] == ""
 	if !strategyRemoved && !ownerChoseOnDelete {
-		all = append(all, setting{
+		all = append(all, missingSetting{
 			yaml: `postRenderers: [{kustomize: {patches: [{target: {kind: StatefulSet}, ` +
 				`patch: "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: all}, spec: {updateStrategy: null}}"}]}}]`,
 			consequence: "resets the update strategy at each Helm upgrade, if its chart has that field",
 		})
 	}
 	if !spec.Upgrade.DisableWait {
-		all = append(all, setting{yaml: "upgrade: {disableWait: true}", consequence: "fails every commit while one node crashes"})
+		all = append(all, missingSetting{yaml: "upgrade: {disableWait: true}", consequence: "fails every commit while one node crashes"})
 	}
 	if spec.Upgrade.Strategy.Name != "RetryOnFailure" {
-		all = append(all, setting{
+		all = append(all, missingSetting{
 			"upgrade: {strategy: {name: RetryOnFailure}}", "abandons or rolls back a commit that arrives during a restart", strategyField,
 		})
 	}
 	if spec.DriftDetection.Mode == "enabled" && slices.Contains(paths, replicasPath) {
-		all = append(all, missingRule("driftDetection: {%s}", newField{}, spec.DriftDetection.Ignore, set, []string{replicasPath})...)
+		all = append(all, missingRule("driftDetection: {%s}", versionedField{}, spec.DriftDetection.Ignore, set, []string{replicasPath})...)
 	}
 	return all
 }
@@ -140,40 +140,40 @@ func (p fluxPatch) removesStrategy() bool {
 
 // checkFluxHealthChecks reports what is missing from the Kustomization that checks the health of the named
 // ValidatorNetwork. owner is the object that applies that ValidatorNetwork.
-func (s *search) fluxHealth(ctx context.Context, owner manager, name string, statefulSets []*appsv1.StatefulSet) {
+func (s *search) checkFluxHealthChecks(ctx context.Context, owner manager, name string, statefulSets []*appsv1.StatefulSet) {
 	kustomizations, err := s.listManagers(ctx, owner, "")
 	if err != nil {
-		s.unchecked(HealthChecks, "cannot read Flux's health checks: %v", err)
+		s.addUnchecked(GitOpsHealthChecks, "cannot read Flux's health checks: %v", err)
 		return
 	}
 	const example = "examples/gitops/flux/cluster/health.yaml"
-	i := slices.IndexFunc(kustomizations, func(k managerObject) bool { return k.awaits(fluxReference{"ValidatorNetwork", name}, owner) })
+	i := slices.IndexFunc(kustomizations, func(k managerObject) bool { return k.checksHealthOf(fluxReference{"ValidatorNetwork", name}, owner) })
 	if i < 0 {
 		s.add(Finding{
-			Kind: HealthChecks, Message: "no Flux Kustomization waits for the network, so Flux reports success after a rollback",
-			Fix: remedy.New("add a Kustomization with healthChecks for ValidatorNetwork %s, like %s", name, example),
+			Kind: GitOpsHealthChecks, Message: "no Flux Kustomization waits for the network, so Flux reports success after a rollback",
+			Advice: remedy.New("add a Kustomization with healthChecks for ValidatorNetwork %s, like %s", name, example),
 		})
 		return
 	}
 	healthChecker := kustomizations[i]
 	message := "Flux Kustomization " + healthChecker.Metadata.Name + " can report success for a commit that is not deployed"
 	report := func(format string, args ...any) {
-		s.add(Finding{Kind: HealthChecks, Message: message, Fix: remedy.New(format, args...)})
+		s.add(Finding{Kind: GitOpsHealthChecks, Message: message, Advice: remedy.New(format, args...)})
 	}
 	for _, kind := range []string{"ValidatorNetwork", "StatefulSet"} {
 		if !slices.Contains(healthChecker.Spec.HealthCheckExprs, fluxReference{Kind: kind}) {
 			advice := remedy.New("add the healthCheckExprs for %s from %s", kind, example)
-			s.add(Finding{Kind: HealthChecks, Message: message, Fix: s.ifServed(ctx, &kustomization, expressionsField, advice)})
+			s.add(Finding{Kind: GitOpsHealthChecks, Message: message, Advice: s.adviceForField(ctx, &kustomization, expressionsField, advice)})
 		}
 	}
 	for _, set := range statefulSets {
 		setOwner, _ := managerOf(set)
-		if !healthChecker.awaits(fluxReference{"StatefulSet", set.Name}, setOwner) {
+		if !healthChecker.checksHealthOf(fluxReference{"StatefulSet", set.Name}, setOwner) {
 			report("omit wait, and add to its healthChecks: {apiVersion: apps/v1, kind: StatefulSet, name: %s, namespace: %s}", set.Name, set.Namespace)
 		}
 		if setOwner.managerKind == &helmRelease {
 			release := setOwner
-			setOwner = s.awaiterOf(ctx, kustomizations, release)
+			setOwner = s.kustomizationWaitingFor(ctx, kustomizations, release)
 			if setOwner.name == "" {
 				report("in the Kustomization that applies the release, add to healthChecks: "+
 					"{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, name: %s, namespace: %s}", release.name, release.namespace)
@@ -190,7 +190,7 @@ func (s *search) fluxHealth(ctx context.Context, owner manager, name string, sta
 
 // checksHealthOf reports whether a Kustomization checks the health of an object that owner applies. With spec.wait, a
 // Kustomization checks only the objects that it applies itself.
-func (k managerObject) awaits(object fluxReference, owner manager) bool {
+func (k managerObject) checksHealthOf(object fluxReference, owner manager) bool {
 	if k.Spec.Wait {
 		return owner.managerKind == &kustomization && owner.name == k.Metadata.Name
 	}
@@ -198,13 +198,13 @@ func (k managerObject) awaits(object fluxReference, owner manager) bool {
 }
 
 // kustomizationWaitingFor returns the Kustomization that waits for a HelmRelease; the zero value if there is none.
-func (s *search) awaiterOf(ctx context.Context, all []managerObject, release manager) manager {
+func (s *search) kustomizationWaitingFor(ctx context.Context, all []managerObject, release manager) manager {
 	var owner manager
 	if object := s.readManager(ctx, release); object != nil {
 		owner, _ = managerOf(&object.Metadata)
 	}
 	for _, k := range all {
-		if k.awaits(fluxReference{release.kind, release.name}, owner) {
+		if k.checksHealthOf(fluxReference{release.kind, release.name}, owner) {
 			return manager{&kustomization, k.Metadata.Namespace, k.Metadata.Name}
 		}
 	}

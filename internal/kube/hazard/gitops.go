@@ -27,12 +27,12 @@ const (
 	strategyPath = "/spec/updateStrategy"
 	replicasPath = "/spec/replicas"
 
-	guardName = "gitops-guard.rollcall.dev"
-	guide     = "docs/guides/gitops.md"
+	guardName   = "gitops-guard.rollcall.dev"
+	gitOpsGuide = "docs/guides/gitops.md"
 )
 
 // SelfHealAdvice is the advice for a StatefulSet in which a GitOps tool reverts Rollcall's changes.
-const SelfHealAdvice = "give the tool the settings of " + guide + ", and install the GitOps guard"
+const SelfHealAdvice = "give the tool the settings of " + gitOpsGuide + ", and install the GitOps guard"
 
 // manager identifies the Argo CD Application, Flux Kustomization or Flux HelmRelease that applies an object.
 type manager struct {
@@ -48,13 +48,13 @@ type managerKind struct {
 	resource   schema.GroupVersionResource
 	// missingSettings returns the settings that a spec needs for a StatefulSet. paths are the fields that Rollcall sets
 	// there.
-	missingSettings func(spec managerSpec, set *appsv1.StatefulSet, paths []string) []setting
+	missingSettings func(spec managerSpec, set *appsv1.StatefulSet, paths []string) []missingSetting
 }
 
 // missingSetting is a missing part of a spec, in YAML, and the consequence of its absence.
-type setting struct {
+type missingSetting struct {
 	yaml, consequence string
-	needs             newField // zero if every release of the tool has the field
+	requiredField     versionedField // zero if every release of the tool has the field
 }
 
 // managerSpec has the relevant fields of an Application, a Kustomization and a HelmRelease.
@@ -85,46 +85,46 @@ func managerOf(object metav1.Object) (manager, bool) {
 }
 
 // checkGitOpsSettings reports the settings without which a tool reverts Rollcall's changes of a node's workload.
-func (s *search) gitOps(ctx context.Context, node Node) {
-	owner, managed := managerOf(node.Set)
+func (s *search) checkGitOpsSettings(ctx context.Context, node Node) {
+	owner, managed := managerOf(node.StatefulSet)
 	if !managed {
 		return
 	}
 	object := s.readManager(ctx, owner)
-	if workload.Of(node.Set).Kind == roster.Deployment { // committing the new image in advance is no solution, because that would restart the pod
+	if workload.SourceWorkload(node.StatefulSet).Kind == roster.Deployment { // committing the new image in advance is no solution, because that would restart the pod
 		s.add(Finding{
-			Kind: SelfHeal,
+			Kind: GitOpsSelfHeal,
 			Message: fmt.Sprintf("%s may revert the image of Deployment %s during an upgrade, and so restart the previous binary",
-				owner, node.Set.Name),
-			Fix: remedy.New("suspend %s %s before an upgrade, a recovery or a resync, and commit the new image before you resume it",
+				owner, node.StatefulSet.Name),
+			Advice: remedy.New("suspend %s %s before an upgrade, a recovery or a resync, and commit the new image before you resume it",
 				owner.kind, owner.name),
 		})
 		return
 	}
 	s.needsGuard = true
-	if owner.managerKind == &application {
-		s.syncOptions(owner, object, node)
+	if owner.managerKind == &argoApplication {
+		s.checkSyncOptions(owner, object, node)
 	}
 	if object == nil {
 		return
 	}
 	paths := []string{replicasPath, strategyPath}
-	if node.Follower && workload.Replicas(node.Set) > 1 { // Rollcall never changes the replicas of a StatefulSet with several non-validator nodes
+	if node.IsFollower && workload.Replicas(node.StatefulSet) > 1 { // Rollcall never changes the replicas of a StatefulSet with several non-validator nodes
 		paths = paths[1:]
 	}
-	scaledByRollcall := !node.Follower && workload.Replicas(node.Set) > 1
-	if scaledByRollcall && (owner.managerKind == &helmRelease || len(owner.missingSettings(object.Spec, node.Set, paths[:1])) > 0) {
-		s.resetsCount = true
+	scaledByRollcall := !node.IsFollower && workload.Replicas(node.StatefulSet) > 1
+	if scaledByRollcall && (owner.managerKind == &helmRelease || len(owner.missingSettings(object.Spec, node.StatefulSet, paths[:1])) > 0) {
+		s.mayResetReplicas = true
 	}
-	for _, missing := range owner.missingSettings(object.Spec, node.Set, paths) {
-		advice := s.ifServed(ctx, owner.managerKind, missing.needs, remedy.New("add to its spec: %s", missing.yaml))
-		s.add(Finding{Kind: SelfHeal, Message: owner.String() + " " + missing.consequence, Fix: advice})
+	for _, missing := range owner.missingSettings(object.Spec, node.StatefulSet, paths) {
+		advice := s.adviceForField(ctx, owner.managerKind, missing.requiredField, remedy.New("add to its spec: %s", missing.yaml))
+		s.add(Finding{Kind: GitOpsSelfHeal, Message: owner.String() + " " + missing.consequence, Advice: advice})
 	}
 }
 
 // checkGitOpsGuard reports a missing GitOps guard: Rollcall's ValidatingAdmissionPolicy. It is needed because no
 // setting of Flux or Argo CD protects a pod template.
-func (s *search) guard(ctx context.Context) {
+func (s *search) checkGitOpsGuard(ctx context.Context) {
 	if !s.needsGuard {
 		return
 	}
@@ -132,12 +132,12 @@ func (s *search) guard(ctx context.Context) {
 	switch {
 	case apierrors.IsNotFound(err):
 		s.add(Finding{
-			Kind: SelfHeal, StopsMembers: s.resetsCount,
+			Kind: GitOpsSelfHeal, CanStopValidators: s.mayResetReplicas,
 			Message: "the GitOps guard is not installed, so a commit or a drift correction can stop a validator, or defeat a rollback or an upgrade",
-			Fix:     remedy.Text("add to the values of Rollcall's chart: gitopsGuard: {enabled: true}"),
+			Advice:  remedy.Text("add to the values of Rollcall's chart: gitopsGuard: {enabled: true}"),
 		})
 	case err != nil:
-		s.unchecked(SelfHeal, "cannot check that the GitOps guard is installed: %v", err)
+		s.addUnchecked(GitOpsSelfHeal, "cannot check that the GitOps guard is installed: %v", err)
 	}
 }
 
@@ -153,7 +153,7 @@ func (s *search) readManager(ctx context.Context, m manager) *managerObject {
 	if err == nil && len(all) == 1 {
 		s.managers[m] = &all[0]
 	} else {
-		s.unchecked(SelfHeal, "%s is unreadable, so its settings were not compared with %s", m, guide)
+		s.addUnchecked(GitOpsSelfHeal, "%s is unreadable, so its settings were not compared with %s", m, gitOpsGuide)
 	}
 	return s.managers[m]
 }
@@ -172,7 +172,7 @@ func (s *search) listManagers(ctx context.Context, m manager, selector string) (
 
 // FindHealthCheckGaps reports the settings that keep the network's GitOps tool from deploying a commit, or from showing
 // whether the deployment has succeeded.
-func Results(ctx context.Context, clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork, statefulSets []*appsv1.StatefulSet) Report {
+func FindHealthCheckGaps(ctx context.Context, clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork, statefulSets []*appsv1.StatefulSet) Report {
 	scan := newSearch(clients, nil)
 	owner, managed := managerOf(vnet)
 	if !managed {
@@ -180,23 +180,23 @@ func Results(ctx context.Context, clients *kube.Clients, vnet *v1alpha1.Validato
 	}
 	if vnet.Spec.Drift.Templates == "" && !vnet.Spec.Drift.Rolls() {
 		scan.add(Finding{
-			Kind: HealthChecks, Message: "a commit only stages a pod template, and " + owner.tool + " reports that as success",
-			Fix: templatesAdvice,
+			Kind: GitOpsHealthChecks, Message: "a commit only stages a pod template, and " + owner.tool + " reports that as success",
+			Advice: templatesAdvice,
 		})
 	}
 	switch owner.managerKind {
-	case &application:
-		scan.argoHealth(ctx, owner)
+	case &argoApplication:
+		scan.checkArgoHealthChecks(ctx, owner)
 	case &kustomization:
-		scan.fluxHealth(ctx, owner, vnet.Name, statefulSets)
+		scan.checkFluxHealthChecks(ctx, owner, vnet.Name, statefulSets)
 	default: // the Kustomization of a HelmRelease may be in any namespace
-		scan.fluxHealth(ctx, manager{managerKind: &kustomization}, vnet.Name, statefulSets)
+		scan.checkFluxHealthChecks(ctx, manager{managerKind: &kustomization}, vnet.Name, statefulSets)
 	}
 	return scan.Report
 }
 
 var templatesAdvice = remedy.Text("add to the ValidatorNetwork's spec: drift: {templates: roll}, or {templates: pause} to deploy by command")
 
-func reverts(set *appsv1.StatefulSet, paths []string) string {
+func describeRevert(set *appsv1.StatefulSet, paths []string) string {
 	return "reverts " + strings.Join(paths, " and ") + " of StatefulSet " + set.Name + ", which Rollcall sets"
 }

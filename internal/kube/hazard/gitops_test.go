@@ -49,18 +49,18 @@ func adviceForExample(t *testing.T, tool, removed string) string {
 		set := parallelSet(t, "{containers: [{name: node}]}")
 		set.ObjectMeta, set.Spec.Replicas = *parse[metav1.ObjectMeta](t, "{name: "+name+", "+metadata+"}"), &replicas
 		n := NodeOf(name+"-0", set, nil)
-		n.Follower = name != "validator"
+		n.IsFollower = name != "validator"
 		return n
 	}
 	n := parse[v1alpha1.ValidatorNetwork](t, read("network/network.yaml"))
 	n.ObjectMeta = *parse[metav1.ObjectMeta](t, "{name: my-chain, "+ofManifest+"}")
 	nodes := []Node{node("validator", ofChart, 4), node("sentry", ofChart, 2), node("rpc", ofManifest, 1)}
 	conflicts := Find(t.Context(), clients, nodes)
-	results := Results(t.Context(), clients, n, []*appsv1.StatefulSet{nodes[0].Set, nodes[1].Set, nodes[2].Set})
+	results := FindHealthCheckGaps(t.Context(), clients, n, []*appsv1.StatefulSet{nodes[0].StatefulSet, nodes[1].StatefulSet, nodes[2].StatefulSet})
 	require.Empty(t, slices.Concat(conflicts.Unchecked, results.Unchecked))
 	var fixes []string
 	for _, f := range slices.Concat(conflicts.Findings, results.Findings) {
-		fixes = append(fixes, f.Fix.String())
+		fixes = append(fixes, f.Advice.String())
 	}
 	return strings.Join(fixes, "\n")
 }
@@ -124,8 +124,8 @@ func TestSyncOptionsThatBypassAnApplyAreNamed(t *testing.T) {
 		"{apiVersion: argoproj.io/v1alpha1, kind: Application, metadata: {name: chain}, spec: {syncPolicy: {syncOptions: [Replace=true]}}}"))
 	var fixes []string
 	for _, f := range Find(t.Context(), clients, nodesOf(set)).Findings {
-		if f.StopsMembers {
-			fixes = append(fixes, f.Fix.String())
+		if f.CanStopValidators {
+			fixes = append(fixes, f.Advice.String())
 		}
 	}
 	require.Subset(t, fixes, []string{

@@ -24,19 +24,19 @@ import (
 // Finding is a hazardous setting, with the command or the edit that corrects it.
 type Finding struct {
 	Message string
-	Fix     remedy.Advice
+	Advice  remedy.Advice
 	// Kind is set in the findings of Find.
 	Kind Kind
 	// FixedInTemplate is true if only a running pod has the hazard, and its pod template does not.
-	Staged bool
+	FixedInTemplate bool
 	// CanStopValidators is true if a routine commit can stop validators that are in consensus.
-	StopsMembers bool
+	CanStopValidators bool
 }
 
 // FindUnpausedRollout returns a finding if the controller of a StatefulSet would restart validators when the pod
 // template changes. That is unsafe: the controller waits only for a pod's readiness, not for its signatures, and it
 // ignores other StatefulSets. A rollout is paused by a partition above all ordinals, or by OnDelete.
-func Strategy(set *appsv1.StatefulSet) (Finding, bool) {
+func FindUnpausedRollout(set *appsv1.StatefulSet) (Finding, bool) {
 	strategy := set.Spec.UpdateStrategy
 	if strategy.Type == appsv1.OnDeleteStatefulSetStrategyType {
 		return Finding{}, false
@@ -44,17 +44,17 @@ func Strategy(set *appsv1.StatefulSet) (Finding, bool) {
 	if r := strategy.RollingUpdate; r != nil && ptr.Deref(r.Partition, 0) >= max(ptr.Deref(set.Spec.Replicas, 1), 1) {
 		return Finding{}, false
 	}
-	if fieldmanager.GitOps(set) != "" && metav1.GetControllerOf(set) == nil { // the manifest may come from a chart that has no value for the partition
-		return Finding{Message: Unpaused([]string{set.Name}), Fix: remedy.New("%s; reconcile then pauses the rollout", templatesAdvice)}, true
+	if fieldmanager.GitOpsTool(set) != "" && metav1.GetControllerOf(set) == nil { // the manifest may come from a chart that has no value for the partition
+		return Finding{Message: DescribeUnpausedRollout([]string{set.Name}), Advice: remedy.New("%s; reconcile then pauses the rollout", templatesAdvice)}, true
 	}
 	return Finding{
-		Message: Unpaused([]string{set.Name}),
-		Fix:     edit.Patch("StatefulSet", set, `{"spec":{"updateStrategy":{"type":"RollingUpdate","rollingUpdate":{"partition":1000}}}}`).Advice(),
+		Message: DescribeUnpausedRollout([]string{set.Name}),
+		Advice:  edit.Patch("StatefulSet", set, `{"spec":{"updateStrategy":{"type":"RollingUpdate","rollingUpdate":{"partition":1000}}}}`).Advice(),
 	}, true
 }
 
 // DescribeUnpausedRollout returns the message of FindUnpausedRollout for one or more StatefulSets.
-func Unpaused(sets []string) string {
+func DescribeUnpausedRollout(sets []string) string {
 	if len(sets) == 1 {
 		return fmt.Sprintf("a change of the pod template of StatefulSet %s restarts its pods without a quorum check", sets[0])
 	}
@@ -63,24 +63,24 @@ func Unpaused(sets []string) string {
 
 // CanPauseRollout reports whether Rollcall can pause a StatefulSet's rollout permanently. It cannot if a Kubernetes
 // operator or a GitOps tool may revert the partition.
-func Pausable(set *appsv1.StatefulSet) bool {
-	return metav1.GetControllerOf(set) == nil && fieldmanager.GitOps(set) == ""
+func CanPauseRollout(set *appsv1.StatefulSet) bool {
+	return metav1.GetControllerOf(set) == nil && fieldmanager.GitOpsTool(set) == ""
 }
 
 // FindVolumeDeletionRisk returns a finding if a PersistentVolumeClaim would be deleted together with the validator's
 // workload. set is nil for a workload that is not a StatefulSet. The data survives if the volume's reclaim policy is
 // Retain.
-func Claim(claim *corev1.PersistentVolumeClaim, set *appsv1.StatefulSet) (Finding, bool) {
+func FindVolumeDeletionRisk(claim *corev1.PersistentVolumeClaim, set *appsv1.StatefulSet) (Finding, bool) {
 	deletedBy := func(cause string, command remedy.Command) (Finding, bool) {
 		return Finding{
-			Message: fmt.Sprintf("%s deletes PersistentVolumeClaim %s with the signing state", cause, claim.Name), Fix: command.Advice(),
+			Message: fmt.Sprintf("%s deletes PersistentVolumeClaim %s with the signing state", cause, claim.Name), Advice: command.Advice(),
 		}, true
 	}
 	retain := remedy.Kubectl(`patch persistentvolume %s -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'`, claim.Spec.VolumeName)
 	annotate := func(annotation string) remedy.Command {
-		return edit.With("PersistentVolumeClaim", claim, "annotate --overwrite persistentvolumeclaim %s %s", claim.Name, annotation)
+		return edit.Kubectl("PersistentVolumeClaim", claim, "annotate --overwrite persistentvolumeclaim %s %s", claim.Name, annotation)
 	}
-	if deletesWithPod(set, claim) {
+	if retentionPolicyDeletes(set, claim) {
 		return deletedBy("deleting or scaling down StatefulSet "+set.Name,
 			edit.Patch("StatefulSet", set, `{"spec":{"persistentVolumeClaimRetentionPolicy":{"whenDeleted":"Retain","whenScaled":"Retain"}}}`))
 	}
@@ -103,7 +103,7 @@ func Claim(claim *corev1.PersistentVolumeClaim, set *appsv1.StatefulSet) (Findin
 	return Finding{}, false
 }
 
-func deletesWithPod(set *appsv1.StatefulSet, claim *corev1.PersistentVolumeClaim) bool {
+func retentionPolicyDeletes(set *appsv1.StatefulSet, claim *corev1.PersistentVolumeClaim) bool {
 	if set == nil || set.Spec.PersistentVolumeClaimRetentionPolicy == nil {
 		return false
 	}
@@ -122,7 +122,7 @@ const helmPolicy = "helm.sh/resource-policy"
 func keptByHelm(claim *corev1.PersistentVolumeClaim) bool {
 	writers := fieldmanager.Writers(claim.ManagedFields, "metadata", "annotations", helmPolicy)
 	byChart := func(w fieldmanager.Writer) bool {
-		return w.Kind == fieldmanager.Manifest && !strings.HasPrefix(w.Name, "kubectl")
+		return w.Kind == fieldmanager.KindManifest && !strings.HasPrefix(w.Name, "kubectl")
 	}
 	return claim.Annotations[helmPolicy] == "keep" && (len(writers) == 0 || slices.ContainsFunc(writers, byChart))
 }

@@ -25,7 +25,7 @@ func TestAStrategyIsAHazardIfItRestartsAnyPod(t *testing.T) {
 		"{replicas: 4, updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 1000}}}": false,
 		"{replicas: 4, updateStrategy: {type: OnDelete}}":                                        false,
 	} {
-		_, found := Strategy(parse[appsv1.StatefulSet](t, "spec: "+spec))
+		_, found := FindUnpausedRollout(parse[appsv1.StatefulSet](t, "spec: "+spec))
 		require.Equal(t, want, found, spec)
 	}
 }
@@ -47,8 +47,8 @@ func TestClaimsThatAnUninstallDeletes(t *testing.T) {
 	} {
 		set := parse[appsv1.StatefulSet](t, "{metadata: {name: bob}, spec: {volumeClaimTemplates: [{metadata: {name: data}}], "+
 			"persistentVolumeClaimRetentionPolicy: {whenDeleted: "+c.whenDeleted+"}}}")
-		f, found := Claim(parse[corev1.PersistentVolumeClaim](t, "{spec: {volumeName: pv-1}, metadata: {name: data-bob-0, "+c.metadata+"}}"), set)
+		f, found := FindVolumeDeletionRisk(parse[corev1.PersistentVolumeClaim](t, "{spec: {volumeName: pv-1}, metadata: {name: data-bob-0, "+c.metadata+"}}"), set)
 		require.Equal(t, c.fix != "", found, name)
-		require.Contains(t, f.Fix.String(), c.fix, name)
+		require.Contains(t, f.Advice.String(), c.fix, name)
 	}
 }

@@ -49,7 +49,7 @@ func TestTheFixesRemoveTheHazardsAndKeepThePods(t *testing.T) {
 		nodes := []hazard.Node{hazard.NodeOf("val-0", set, nil), hazard.NodeOf("val-1", set, nil)}
 		nodes[0].RPC = "http://val-0.val:26657"
 		for _, f := range hazard.Find(ctx, s.Clients(t, "doctor"), nodes).Findings {
-			fixes[f.Kind] = f.Fix.String()
+			fixes[f.Kind] = f.Advice.String()
 		}
 		return fixes
 	}

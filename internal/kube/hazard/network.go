@@ -19,7 +19,7 @@ import (
 
 // FindInNetwork calls Find for the chain nodes of a network that have a pod or should have a pod. It fails only if it
 // cannot read their StatefulSets or pods.
-func OfNetwork(ctx context.Context, clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork, states *workload.Units) (Report, error) {
+func FindInNetwork(ctx context.Context, clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates) (Report, error) {
 	nodes, err := readNodes(ctx, clients, vnet, states)
 	if err != nil {
 		return Report{}, err
@@ -28,30 +28,30 @@ func OfNetwork(ctx context.Context, clients *kube.Clients, vnet *v1alpha1.Valida
 }
 
 // readNodes reads the workloads of the chain nodes that have a pod or should have a pod.
-func readNodes(ctx context.Context, clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork, states *workload.Units) (nodes []Node, _ error) {
-	order := states.Order
-	for _, ordinal := range slices.Sorted(maps.Keys(states.Each)) {
-		state := states.Each[ordinal]
-		if !state.Asked && state.Pod == nil || state.Unknown != nil {
+func readNodes(ctx context.Context, clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates) (nodes []Node, _ error) {
+	order := states.Layout
+	for _, ordinal := range slices.Sorted(maps.Keys(states.ByOrdinal)) {
+		state := states.ByOrdinal[ordinal]
+		if !state.ExpectsPod && state.Pod == nil || state.ClusterErr != nil {
 			continue
 		}
-		set, err := readSet(ctx, clients, states, ordinal)
+		set, err := readStatefulSet(ctx, clients, states, ordinal)
 		if err != nil && !apierrors.IsNotFound(err) {
 			return nil, err
 		}
 		var pod *corev1.Pod
-		if state.Pod != nil && (set == nil || state.Old) { // the listed pod has only a part of its spec, so read the whole pod
-			found, err := clients.In(state.Cluster).Kube.CoreV1().Pods(clients.Namespace).Get(ctx, state.Pod.Name, metav1.GetOptions{})
+		if state.Pod != nil && (set == nil || state.IsOutdated) { // the listed pod has only a part of its spec, so read the whole pod
+			found, err := clients.ForCluster(state.Cluster).Kube.CoreV1().Pods(clients.Namespace).Get(ctx, state.Pod.Name, metav1.GetOptions{})
 			if err == nil {
 				pod = found
 			} else if !apierrors.IsNotFound(err) {
-				return nil, kube.Explain(err, "get", "pods", clients.Namespace, state.Pod.Name)
+				return nil, kube.WrapAPIError(err, "get", "pods", clients.Namespace, state.Pod.Name)
 			}
 		}
 		if set != nil || pod != nil {
-			node := NodeOf(order.Pod(ordinal), set, pod)
-			node.RPC = order.Expand(cmp.Or(order.Node(ordinal).RPC, vnet.Spec.Chain.RPC), ordinal)
-			node.Cluster, node.Follower = state.Cluster, roster.IsFollower(ordinal)
+			node := NodeOf(order.PodName(ordinal), set, pod)
+			node.RPC = order.ExpandPlaceholders(cmp.Or(order.NodeSpec(ordinal).RPC, vnet.Spec.Chain.RPC), ordinal)
+			node.Cluster, node.IsFollower = state.Cluster, roster.IsFollower(ordinal)
 			nodes = append(nodes, node)
 		}
 	}
@@ -60,12 +60,12 @@ func readNodes(ctx context.Context, clients *kube.Clients, vnet *v1alpha1.Valida
 
 // readStatefulSet returns a node's StatefulSet, or its Deployment converted to a StatefulSet. It returns nil for any
 // other workload.
-func readSet(ctx context.Context, clients *kube.Clients, states *workload.Units, ordinal int) (set *appsv1.StatefulSet, err error) {
+func readStatefulSet(ctx context.Context, clients *kube.Clients, states *workload.NodeStates, ordinal int) (set *appsv1.StatefulSet, err error) {
 	switch {
-	case states.Set != nil && !roster.IsFurther(ordinal):
-		set = states.Set
-	case states.Order.Editable(ordinal):
-		set, err = workload.StatefulSetOf(ctx, clients, states.Order, ordinal)
+	case states.SharedStatefulSet != nil && !roster.IsAuxiliary(ordinal):
+		set = states.SharedStatefulSet
+	case states.Layout.HasPodTemplate(ordinal):
+		set, err = workload.StatefulSetOf(ctx, clients, states.Layout, ordinal)
 	}
 	return set, err
 }
@@ -73,12 +73,12 @@ func readSet(ctx context.Context, clients *kube.Clients, states *workload.Units,
 // NodeOf builds the Node for the pod with the given name. Either set or pod may be nil.
 func NodeOf(name string, set *appsv1.StatefulSet, pod *corev1.Pod) Node {
 	if set == nil {
-		return Node{Pod: pod}
+		return Node{NextPod: pod}
 	}
-	n := Node{Set: set, Pod: &corev1.Pod{ObjectMeta: set.Spec.Template.ObjectMeta, Spec: set.Spec.Template.Spec}}
-	n.Pod.Name = name
+	n := Node{StatefulSet: set, NextPod: &corev1.Pod{ObjectMeta: set.Spec.Template.ObjectMeta, Spec: set.Spec.Template.Spec}}
+	n.NextPod.Name = name
 	if pod != nil && workload.Revision(pod) != set.Status.UpdateRevision {
-		n.Running = pod
+		n.OutdatedPod = pod
 	}
 	return n
 }

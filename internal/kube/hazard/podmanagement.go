@@ -10,22 +10,22 @@ import (
 )
 
 // checkPodManagement reports a StatefulSet whose controller starts a pod only while all earlier pods are ready.
-func (s *search) podManagement(set *appsv1.StatefulSet) {
+func (s *search) checkPodManagement(set *appsv1.StatefulSet) {
 	if workload.Replicas(set) < 2 || set.Spec.PodManagementPolicy == appsv1.ParallelPodManagement {
 		return
 	}
-	s.add(Finding{Kind: OrderedReady, Fix: MakeParallel(set), Message: fmt.Sprintf(
+	s.add(Finding{Kind: OrderedReady, Advice: ParallelPolicyAdvice(set), Message: fmt.Sprintf(
 		"StatefulSet %s has podManagementPolicy: OrderedReady, so Kubernetes does not recreate a lost pod while a lower pod is not ready", set.Name)})
 }
 
 // ParallelPolicyAdvice returns the advice that changes a StatefulSet's podManagementPolicy and keeps its
 // pods. The field is immutable, so the StatefulSet is recreated.
-func MakeParallel(set *appsv1.StatefulSet) remedy.Advice {
+func ParallelPolicyAdvice(set *appsv1.StatefulSet) remedy.Advice {
 	precondition := remedy.None
 	if set.Status.UpdatedReplicas < set.Status.Replicas { // the recreated StatefulSet would treat its undeployed template as the current revision
 		precondition = remedy.New("deploy the staged pod template with %s; then ", remedy.Roll())
 	}
 	return remedy.New("%sset podManagementPolicy: Parallel in its manifest, and recreate it, which keeps the pods: %s", precondition,
-		remedy.Kubectl("get statefulset %s -o yaml", set.Name).In(set.Namespace).
-			Into("sed 's/^  podManagementPolicy: .*/  podManagementPolicy: Parallel/' | kubectl replace --force --cascade=orphan -f -"))
+		remedy.Kubectl("get statefulset %s -o yaml", set.Name).InNamespace(set.Namespace).
+			PipedTo("sed 's/^  podManagementPolicy: .*/  podManagementPolicy: Parallel/' | kubectl replace --force --cascade=orphan -f -"))
 }

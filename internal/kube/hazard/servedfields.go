@@ -15,16 +15,16 @@ import (
 // field, the API server either drops the field, or rejects the apply of every later commit.
 
 // versionedField is a field of a tool's spec that its older releases lack.
-type newField struct {
-	path  string // below spec
-	since string // the first release of the tool that has it
+type versionedField struct {
+	path       string // below spec
+	minVersion string // the first release of the tool that has it
 }
 
 var (
-	ignoreField      = newField{"ignore", "2.9"}
-	strategyField    = newField{"upgrade.strategy", "2.7"}
-	expressionsField = newField{"healthCheckExprs", "2.5"}
-	refreshField     = newField{"syncPolicy.retry.refresh", "3.2"}
+	ignoreField      = versionedField{"ignore", "2.9"}
+	strategyField    = versionedField{"upgrade.strategy", "2.7"}
+	expressionsField = versionedField{"healthCheckExprs", "2.5"}
+	refreshField     = versionedField{"syncPolicy.retry.refresh", "3.2"}
 )
 
 // openAPISchema is the part of a schema that lists fields.
@@ -47,8 +47,8 @@ func (s openAPISchema) has(path string) bool {
 
 // adviceForField returns advice, which tells the user to set a field, if the installed tool supports that field.
 // Otherwise it returns the advice to upgrade the tool.
-func (s *search) ifServed(ctx context.Context, kind *managerKind, field newField, advice remedy.Advice) remedy.Advice {
-	if field == (newField{}) {
+func (s *search) adviceForField(ctx context.Context, kind *managerKind, field versionedField, advice remedy.Advice) remedy.Advice {
+	if field == (versionedField{}) {
 		return advice
 	}
 	installedSchema, cached := s.schemas[kind]
@@ -58,11 +58,11 @@ func (s *search) ifServed(ctx context.Context, kind *managerKind, field newField
 	}
 	switch {
 	case installedSchema == nil:
-		return remedy.New("with %s %s or later, %s", kind.tool, field.since, advice)
+		return remedy.New("with %s %s or later, %s", kind.tool, field.minVersion, advice)
 	case installedSchema.has("spec." + field.path):
 		return advice
 	}
-	return remedy.New("upgrade %s to %s or later, because its %s has no field spec.%s", kind.tool, field.since, kind.kind, field.path)
+	return remedy.New("upgrade %s to %s or later, because its %s has no field spec.%s", kind.tool, field.minVersion, kind.kind, field.path)
 }
 
 // readSchema returns the schema of a kind from the API server's OpenAPI document; nil if it is unavailable. Every user

@@ -51,9 +51,9 @@ func TestOnlyAServedFieldIsAdvised(t *testing.T) {
 		t.Helper()
 		require.EventuallyWithT(t, func(c *assert.CollectT) { // the OpenAPI document follows a CRD with a delay
 			found := hazard.Find(t.Context(), clients, []hazard.Node{hazard.NodeOf("val-0", set, nil)}).Findings
-			i := slices.IndexFunc(found, func(f hazard.Finding) bool { return f.Kind == hazard.SelfHeal })
+			i := slices.IndexFunc(found, func(f hazard.Finding) bool { return f.Kind == hazard.GitOpsSelfHeal })
 			require.GreaterOrEqual(c, i, 0)
-			require.Regexp(c, want, found[i].Fix.String())
+			require.Regexp(c, want, found[i].Advice.String())
 		}, time.Minute, 200*time.Millisecond)
 	}
 	requireAdvice("^upgrade Flux to 2.9 or later, because its Kustomization has no field spec.ignore$")

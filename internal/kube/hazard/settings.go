@@ -21,18 +21,18 @@ import (
 // setting such as double_sign_check_height.
 
 // settingSource is a text that may configure a chain node: a file, a command line or an environment.
-type source struct {
+type settingSource struct {
 	text string
 	// The origin of the text: either container is set, or configMap and entry are.
 	container, configMap, entry string
 }
 
-const chainSettings = "chain-settings"
+const chainSettingsConfigMap = "chain-settings"
 
 // configMapsOf returns the names of the ConfigMaps that may hold settings of a pod's chain node.
 func configMapsOf(pod *corev1.Pod) []string {
 	node, spec := workload.NodeContainer(pod), pod.Spec
-	if name, err := nodepod.SettingsConfigMap(spec, node); err == nil && nodepod.Runs(node) { // the wrapper rollcall-node takes settings from no other volume
+	if name, err := nodepod.SettingsConfigMap(spec, node); err == nil && nodepod.UsesWrapper(node) { // the wrapper rollcall-node takes settings from no other volume
 		spec.Volumes = slices.DeleteFunc(slices.Clone(spec.Volumes), func(v corev1.Volume) bool {
 			return v.ConfigMap == nil || v.ConfigMap.Name != name
 		})
@@ -42,19 +42,19 @@ func configMapsOf(pod *corev1.Pod) []string {
 
 // settingSources returns the settings of a pod that can be read through the Kubernetes API, without comments. The
 // source for the chain node's container comes first, because flags and variables override files.
-func (s *search) sources(ctx context.Context, pod *corev1.Pod) (all []source) {
+func (s *search) settingSources(ctx context.Context, pod *corev1.Pod) (all []settingSource) {
 	node := workload.NodeContainer(pod)
 	others := slices.DeleteFunc(slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers), func(c corev1.Container) bool {
 		return c.Name == node.Name
 	})
 	for _, c := range append([]corev1.Container{node}, others...) {
-		all = append(all, source{container: c.Name, text: s.containerText(ctx, c)})
+		all = append(all, settingSource{container: c.Name, text: s.containerText(ctx, c)})
 	}
 	for _, name := range configMapsOf(pod) {
 		data := s.configMap(ctx, name)
 		for _, entry := range slices.Sorted(maps.Keys(data)) {
 			// An entry may be a file, or a variable whose name is the setting.
-			all = append(all, source{configMap: name, entry: entry, text: entry + "=" + withoutComments(data[entry])})
+			all = append(all, settingSource{configMap: name, entry: entry, text: entry + "=" + withoutComments(data[entry])})
 		}
 	}
 	return all
@@ -97,18 +97,18 @@ func (s *search) configMap(ctx context.Context, name string) map[string]string {
 	}
 	api := s.clients.Kube.CoreV1().ConfigMaps(s.clients.Namespace)
 	object, err := api.Get(ctx, name, metav1.GetOptions{})
-	if apierrors.IsForbidden(err) && name == chainSettings {
+	if apierrors.IsForbidden(err) && name == chainSettingsConfigMap {
 		// Rollcall may lack the permission to get this ConfigMap, but it may always patch it. The dry run of an empty
 		// patch changes nothing and returns the object.
 		object, err = api.Patch(ctx, name, types.MergePatchType, []byte("{}"), metav1.PatchOptions{
-			FieldManager: fieldmanager.Rollcall, DryRun: []string{metav1.DryRunAll},
+			FieldManager: fieldmanager.RollcallName, DryRun: []string{metav1.DryRunAll},
 		})
 	}
 	s.configMaps[name] = &corev1.ConfigMap{}
 	if err == nil {
 		s.configMaps[name] = object
 	} else if !apierrors.IsNotFound(err) {
-		s.unchecked(DoubleSignCheck, "cannot read ConfigMap %s, which may set double_sign_check_height: %v", name, err)
+		s.addUnchecked(DoubleSignCheck, "cannot read ConfigMap %s, which may set double_sign_check_height: %v", name, err)
 	}
 	return s.configMaps[name].Data
 }

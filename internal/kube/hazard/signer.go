@@ -17,7 +17,7 @@ var signerSetting = regexp.MustCompile(`(?i)priv[_-]validator[_-]laddr["']?[ \t]
 // through a remote signer instead of a key file. The result is false if the settings cannot be read.
 func UsesRemoteSigner(ctx context.Context, c *kube.Clients, pod *corev1.Pod) bool {
 	scan := &search{clients: c, configMaps: map[string]*corev1.ConfigMap{}}
-	for _, from := range scan.sources(ctx, pod) {
+	for _, from := range scan.settingSources(ctx, pod) {
 		if matches := signerSetting.FindAllStringSubmatch(from.text, -1); len(matches) > 0 {
 			return matches[len(matches)-1][1] != "" && len(scan.Unchecked) == 0
 		}

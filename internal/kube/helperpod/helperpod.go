@@ -16,7 +16,7 @@ import (
 )
 
 // SettingsEnvVar is the environment variable that has the Settings as JSON.
-const Variable = "ROLLCALL_HELPER_PODS"
+const SettingsEnvVar = "ROLLCALL_HELPER_PODS"
 
 // Settings are what a cluster's policies may require of the pods.
 type Settings struct {
@@ -34,17 +34,19 @@ func Parse(value string) (settings Settings, err error) {
 	decoder := json.NewDecoder(strings.NewReader(value))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&settings); err != nil {
-		return settings, fault.New(fault.Config, "%s is invalid: %w", Variable, err).
-			Hint("correct it: %s", remedy.Kubectl("edit configmap rollcall-settings"))
+		return settings, fault.New(fault.Config, "%s is invalid: %w", SettingsEnvVar, err).
+			WithAdvice("correct it: %s", remedy.Kubectl("edit configmap rollcall-settings"))
 	}
 	return settings, nil
 }
 
 // ApplyToPullPod applies the settings to a pod that pulls images.
-func (s Settings) Pull(pod *corev1.Pod) { s.apply(&pod.ObjectMeta, &pod.Spec, s.PullResources) }
+func (s Settings) ApplyToPullPod(pod *corev1.Pod) {
+	s.apply(&pod.ObjectMeta, &pod.Spec, s.PullResources)
+}
 
 // ApplyToResyncPod applies the settings to the pod template of a resync Job.
-func (s Settings) Resync(t *corev1.PodTemplateSpec) {
+func (s Settings) ApplyToResyncPod(t *corev1.PodTemplateSpec) {
 	s.apply(&t.ObjectMeta, &t.Spec, s.ResyncResources)
 }
 

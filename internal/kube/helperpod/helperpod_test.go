@@ -17,11 +17,11 @@ func TestSettingsAddToAPodAndKeepItsLabels(t *testing.T) {
 		Spec:       corev1.PodSpec{Containers: []corev1.Container{{}}},
 	}
 	pull := &corev1.Pod{Spec: *template.Spec.DeepCopy()}
-	s.Resync(&template)
+	s.ApplyToResyncPod(&template)
 	require.Equal(t, map[string]string{"team": "a", "own": "yes"}, template.Labels)
 	require.Equal(t, map[string]string{"mesh": "on"}, template.Annotations)
 	require.Equal(t, "2Gi", template.Spec.Containers[0].Resources.Limits.Memory().String())
-	s.Pull(pull)
+	s.ApplyToPullPod(pull)
 	require.Equal(t, "a", pull.Labels["team"])
 	require.Empty(t, pull.Spec.Containers[0].Resources)
 

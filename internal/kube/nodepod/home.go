@@ -14,8 +14,8 @@ import (
 // The command line may be a shell script.
 
 var (
-	homeFlag = regexp.MustCompile(`(?:^|\s)--?home[=\s]+([^\s;]+)`)
-	variable = regexp.MustCompile(`\$(?:\(\w+\)|\{\w+\}|\w+)`)
+	homeFlag          = regexp.MustCompile(`(?:^|\s)--?home[=\s]+([^\s;]+)`)
+	variableReference = regexp.MustCompile(`\$(?:\(\w+\)|\{\w+\}|\w+)`)
 )
 
 // CommandLine returns a container's command and arguments, without a script's comments and line continuations.
@@ -30,16 +30,16 @@ func HomeFlag(container corev1.Container, commandLine string) (home string, foun
 	if len(matches) == 0 {
 		return "", false
 	}
-	return Directory(container, matches[len(matches)-1][1]), true
+	return ExpandPath(container, matches[len(matches)-1][1]), true
 }
 
 // ExpandPath expands the variables in a path, using the container's literal environment values and the assignments in
 // its script. It returns "" unless the result is an absolute path without variables.
-func Directory(container corev1.Container, text string) string {
+func ExpandPath(container corev1.Container, text string) string {
 	const maxNesting = 4
 	for range maxNesting {
-		text = variable.ReplaceAllStringFunc(text, func(reference string) string {
-			return cmp.Or(valueOf(container, strings.Trim(reference, "$(){}")), reference)
+		text = variableReference.ReplaceAllStringFunc(text, func(reference string) string {
+			return cmp.Or(variableValue(container, strings.Trim(reference, "$(){}")), reference)
 		})
 	}
 	text = strings.NewReplacer(`"`, "", "'", "").Replace(text)
@@ -51,7 +51,7 @@ func Directory(container corev1.Container, text string) string {
 
 // variableValue returns the value of a variable in a container, from its environment or its script. It returns "" if the
 // variable is set more than once, or may be set conditionally.
-func valueOf(container corev1.Container, name string) string {
+func variableValue(container corev1.Container, name string) string {
 	line := CommandLine(container)
 	assignments := len(regexp.MustCompile(`(?:^|[^\w-])`+name+`\+?=`).FindAllString(line, -1))
 	for _, e := range slices.Backward(container.Env) {
@@ -71,14 +71,14 @@ func valueOf(container corev1.Container, name string) string {
 }
 
 // IsWithinDir reports whether file is dir itself or lies below dir.
-func Within(file, dir string) bool {
+func IsWithinDir(file, dir string) bool {
 	return strings.HasPrefix(file+"/", strings.TrimSuffix(dir, "/")+"/")
 }
 
 // MountOf returns the innermost mount of a container that holds a directory; the zero value for none.
 func MountOf(container corev1.Container, dir string) (mount corev1.VolumeMount) {
 	for _, m := range container.VolumeMounts {
-		if Within(dir, m.MountPath) && len(m.MountPath) > len(mount.MountPath) {
+		if IsWithinDir(dir, m.MountPath) && len(m.MountPath) > len(mount.MountPath) {
 			mount = m
 		}
 	}

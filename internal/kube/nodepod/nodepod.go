@@ -24,7 +24,7 @@ var (
 )
 
 // UsesWrapper reports whether a container starts its chain binary through the wrapper rollcall-node.
-func Runs(container corev1.Container) bool {
+func UsesWrapper(container corev1.Container) bool {
 	return slices.ContainsFunc(container.Command, func(arg string) bool { return binaryName.MatchString(shellComment.ReplaceAllString(arg, "")) })
 }
 
@@ -60,12 +60,12 @@ func SettingsConfigMap(pod corev1.PodSpec, container corev1.Container) (string, 
 func RequireSnapshots(ctx context.Context, clients *kube.Clients, pods []*corev1.Pod) error {
 	var snapshotsDisabled, outdatedWrapper []string
 	for _, pod := range pods {
-		if !Runs(workload.NodeContainer(pod)) {
+		if !UsesWrapper(workload.NodeContainer(pod)) {
 			return nil
 		}
 		log, _ := workload.LogHead(ctx, clients, pod)
-		switch prepared := nodeapi.ReadLog(log).Prepared; {
-		case prepared == nil || prepared.Joined:
+		switch prepared := nodeapi.ParseReports(log).Prepared; {
+		case prepared == nil || prepared.JoinedExistingChain:
 			return nil
 		case prepared.SnapshotInterval == nil:
 			outdatedWrapper = append(outdatedWrapper, pod.Name)
@@ -79,11 +79,11 @@ func RequireSnapshots(ctx context.Context, clients *kube.Clients, pods []*corev1
 	case len(outdatedWrapper) > 0:
 		return fault.New(fault.Refused, "no node offers state sync snapshots: the rollcall-node in %s is too old",
 			strings.Join(outdatedWrapper, ", ")).
-			Hint("%s, then run: %s", remedy.UpdateRollcallNode.As("update the rollcall-node image in the pod template"), remedy.Roll())
+			WithAdvice("%s, then run: %s", remedy.UpdateRollcallNode.WithText("update the rollcall-node image in the pod template"), remedy.Roll())
 	case len(snapshotsDisabled) > 0:
 		return fault.New(fault.Refused, "no node offers state sync snapshots: the settings of %s disable them",
 			strings.Join(snapshotsDisabled, ", ")).
-			Hint(`in app.toml of ConfigMap chain-settings, set state-sync.snapshot-interval above 0 and a pruning other than "everything", then run: %s`, remedy.Roll())
+			WithAdvice(`in app.toml of ConfigMap chain-settings, set state-sync.snapshot-interval above 0 and a pruning other than "everything", then run: %s`, remedy.Roll())
 	}
 	return nil
 }

@@ -72,6 +72,6 @@ func TestAScriptThatOnlyMentionsRollcallNodeDoesNotRunIt(t *testing.T) {
 		"gaiad start --moniker rollcall-node-1":             false,
 		"gaiad start --home /rollcall-node/home":            false,
 	} {
-		require.Equal(t, want, Runs(corev1.Container{Command: []string{"sh", "-c", script}}), script)
+		require.Equal(t, want, UsesWrapper(corev1.Container{Command: []string{"sh", "-c", script}}), script)
 	}
 }

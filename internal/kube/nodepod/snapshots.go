@@ -25,7 +25,7 @@ const (
 )
 
 // SecretForEnvVar returns the name of the Secret that holds the given environment variable of a snapshot URL.
-func SecretOf(variable string) string {
+func SecretForEnvVar(variable string) string {
 	if strings.HasPrefix(variable, SnapshotPrefix) {
 		return SnapshotSecret
 	}
@@ -35,17 +35,17 @@ func SecretOf(variable string) string {
 // MayHaveEnvVar reports whether a container may have an environment variable. The contents of an envFrom source are not
 // read, so any source may supply the variable. The exception is that variables with SnapshotPrefix come only from
 // SnapshotSecret, and that Secret supplies no others.
-func MayHave(container corev1.Container, variable string) bool {
+func MayHaveEnvVar(container corev1.Container, variable string) bool {
 	return slices.ContainsFunc(container.Env, func(e corev1.EnvVar) bool { return e.Name == variable }) ||
 		slices.ContainsFunc(container.EnvFrom, func(from corev1.EnvFromSource) bool {
 			isSnapshotSecret := from.SecretRef != nil && from.SecretRef.Name == SnapshotSecret && from.Prefix == ""
-			return isSnapshotSecret == (SecretOf(variable) == SnapshotSecret)
+			return isSnapshotSecret == (SecretForEnvVar(variable) == SnapshotSecret)
 		})
 }
 
 // ReadNodeContainer reads a pod, and returns its chain node's container. Unlike the pods that package workload lists,
 // the result includes all environment variables.
-func Container(ctx context.Context, clients *kube.Clients, pod string) (corev1.Container, error) {
+func ReadNodeContainer(ctx context.Context, clients *kube.Clients, pod string) (corev1.Container, error) {
 	p, err := clients.Kube.CoreV1().Pods(clients.Namespace).Get(ctx, pod, metav1.GetOptions{})
-	return workload.NodeContainer(p), kube.Explain(err, "get", "pods", clients.Namespace, pod)
+	return workload.NodeContainer(p), kube.WrapAPIError(err, "get", "pods", clients.Namespace, pod)
 }

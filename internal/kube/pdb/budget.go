@@ -9,10 +9,10 @@ import (
 // maxUnavailable to block evictions; this type has the original values.
 type Budget struct {
 	Name                         string
-	Covers                       labels.Selector
+	Selector                     labels.Selector
 	MinAvailable, MaxUnavailable *intstr.IntOrString
 	// Cluster is the Kubernetes cluster of the budget; empty if the network runs in a single cluster.
 	Cluster string
 	// ExpectedPods is the budget's status.expectedPods. It may include pods that are not validators.
-	Pods int
+	ExpectedPods int
 }

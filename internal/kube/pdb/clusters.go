@@ -16,50 +16,50 @@ type Cluster struct {
 	Name string
 	// HasNoValidators is true if no validator depends on the cluster. Its budgets are still closed and opened, but a
 	// failure to read them does not keep the budgets of other clusters closed.
-	Idle bool
+	HasNoValidators bool
 }
 
 // forCluster returns a copy of the guard that acts on one member cluster.
-func (g Guard) in(cluster string) Guard {
+func (g Guard) forCluster(cluster string) Guard {
 	if cluster != "" {
-		g.home, g.cluster, g.Clients, g.Log = g.Clients.Cluster, cluster, g.Clients.In(cluster), g.Log.With("cluster", cluster)
+		g.homeCluster, g.cluster, g.Clients, g.Log = g.Clients.Cluster, cluster, g.Clients.ForCluster(cluster), g.Log.With("cluster", cluster)
 	}
 	return g
 }
 
 // visitor reads or writes the named budget, in the cluster on which g acts.
-type visitor func(g Guard, name string) (*budget, error)
+type visitor func(g Guard, name string) (*budgetState, error)
 
 // visitAllClusters calls do for each budget of each cluster, and returns the results. Clusters are visited
 // concurrently, so an unresponsive cluster does not delay the others.
-func (g Guard) visit(visitBudget visitor) (all []*budget, errs []error) {
+func (g Guard) visitAllClusters(visitBudget visitor) (all []*budgetState, errs []error) {
 	if len(g.Clusters) == 0 {
-		return g.visitHere(visitBudget)
+		return g.visitOwnCluster(visitBudget)
 	}
-	found, failed := make([][]*budget, len(g.Clusters)), make([][]error, len(g.Clusters))
+	found, failed := make([][]*budgetState, len(g.Clusters)), make([][]error, len(g.Clusters))
 	var visits sync.WaitGroup
 	for i, c := range g.Clusters {
-		visits.Go(func() { found[i], failed[i] = g.in(c.Name).visitHere(visitBudget) })
+		visits.Go(func() { found[i], failed[i] = g.forCluster(c.Name).visitOwnCluster(visitBudget) })
 	}
 	visits.Wait()
 	for i, c := range g.Clusters {
 		for _, err := range failed[i] {
 			// A budget need not exist in every cluster, as long as this cluster has at least one of the budgets.
-			if !c.Idle && (len(found[i]) == 0 || !errors.Is(err, errMissing)) {
+			if !c.HasNoValidators && (len(found[i]) == 0 || !errors.Is(err, errMissing)) {
 				errs = append(errs, fmt.Errorf("cluster %s: %w", c.Name, err))
 			}
 		}
 	}
 	all = slices.Concat(found...)
 	for _, name := range g.Budgets {
-		if len(errs) == 0 && !slices.ContainsFunc(all, func(b *budget) bool { return b.Name == name }) {
-			errs = append(errs, g.explain(apierrors.NewNotFound(policyv1.Resource("poddisruptionbudgets"), name), "get", name))
+		if len(errs) == 0 && !slices.ContainsFunc(all, func(b *budgetState) bool { return b.Name == name }) {
+			errs = append(errs, g.wrapAPIError(apierrors.NewNotFound(policyv1.Resource("poddisruptionbudgets"), name), "get", name))
 		}
 	}
 	return all, errs
 }
 
-func (g Guard) visitHere(visitBudget visitor) (all []*budget, errs []error) {
+func (g Guard) visitOwnCluster(visitBudget visitor) (all []*budgetState, errs []error) {
 	for _, name := range g.Budgets {
 		if b, err := visitBudget(g, name); err != nil {
 			errs = append(errs, err)

@@ -55,7 +55,7 @@ func (m members) process(t *testing.T, own, lost string, patched func()) pdb.Gua
 		})
 	}
 	g.Clients = clients[own]
-	g.Clients.Cluster, g.Clients.Members = own, func() (map[string]*kube.Clients, error) { return clients, nil }
+	g.Clients.Cluster, g.Clients.MemberClusters = own, func() (map[string]*kube.Clients, error) { return clients, nil }
 	return g
 }
 
@@ -100,7 +100,7 @@ func TestTheBudgetOfALostClusterCountsAsOpenUntilItsValidatorsAreReplaced(t *tes
 	require.ErrorContains(t, err, "cluster a: ")
 	require.Equal(t, []string{"a"}, m.open(t))
 
-	g.Clusters[0].Idle = true
+	g.Clusters[0].HasNoValidators = true
 	reconcile(t, g, tolerating(1))
 	require.ElementsMatch(t, []string{"a", "b"}, m.open(t))
 }

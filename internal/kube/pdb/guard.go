@@ -35,10 +35,10 @@ import (
 // Annotations of a PodDisruptionBudget.
 const (
 	// GuardSwitchAnnotation lets a user disable the guard for a budget, with the value "off".
-	SwitchAnnotation = "rollcall.dev/guard"
+	GuardSwitchAnnotation = "rollcall.dev/guard"
 	// ClosureAnnotation exists while the guard keeps a budget closed. It stores the original setting, the reason and the
 	// time.
-	HeldAnnotation = "rollcall.dev/held"
+	ClosureAnnotation = "rollcall.dev/held"
 )
 
 // setting is the disruption limit of a budget. Kubernetes accepts at most one of the two fields.
@@ -63,18 +63,18 @@ func (s setting) closed() setting {
 func (s setting) equals(other setting) bool { return reflect.DeepEqual(s, other) }
 
 // closure is the content of ClosureAnnotation: the record that a budget is closed.
-type hold struct {
-	setting           // the original setting
-	Why     string    `json:"why"`
-	Since   time.Time `json:"since"`
+type closure struct {
+	setting            // the original setting
+	Reason   string    `json:"why"`
+	ClosedAt time.Time `json:"since"`
 	// QueuedAt is set while the budget is safe to open by itself, but must wait until other budgets have had their turn.
 	// It is the start of that wait.
-	Queued time.Time `json:"queued,omitzero"`
+	QueuedAt time.Time `json:"queued,omitzero"`
 	// OpenerID is the random ID of the call of Open that is about to open the budget. Any other write removes it.
-	Claim string `json:"claim,omitempty"`
+	OpenerID string `json:"claim,omitempty"`
 }
 
-func (h *hold) encode() string {
+func (h *closure) encode() string {
 	b, _ := json.Marshal(h) // this type has no value that JSON cannot encode
 	return string(b)
 }
@@ -88,73 +88,75 @@ type Guard struct {
 	// Clusters are the clusters to search for the budgets. If it is empty, all budgets are in the cluster of Clients.
 	Clusters []Cluster
 
-	cluster, home string // the cluster that Clients reach, and the cluster of this process; see forCluster
+	cluster, homeCluster string // the cluster that Clients reach, and the cluster of this process; see forCluster
 }
 
 // Close closes every budget, and records the reason. It returns the earliest time at which any of the budgets was
 // closed, and all errors joined.
 func (g Guard) Close(ctx context.Context, reason string) (earliestClosedAt time.Time, err error) {
-	all, errs := g.visit(func(g Guard, name string) (*budget, error) { return g.write(ctx, name, nil, g.closing(reason)) })
-	results := outcome{errs: errs}
+	all, errs := g.visitAllClusters(func(g Guard, name string) (*budgetState, error) {
+		return g.write(ctx, name, nil, g.decideToClose(reason))
+	})
+	results := writeResults{errs: errs}
 	for _, b := range all {
 		results.add(b, nil)
 	}
-	return results.since, errors.Join(results.errs...)
+	return results.earliestClosedAt, errors.Join(results.errs...)
 }
 
 // budgetState is a PodDisruptionBudget as it was read.
-type budget struct {
+type budgetState struct {
 	*policyv1.PodDisruptionBudget
-	hold     *hold // nil while the budget is open
+	closure  *closure // nil while the budget is open
 	original Budget
 }
 
-func (b *budget) switchedOff() bool { return b.Annotations[SwitchAnnotation] == "off" }
+func (b *budgetState) isGuardOff() bool { return b.Annotations[GuardSwitchAnnotation] == "off" }
 
 // writeResults collects the results of writes.
-type outcome struct {
-	since    time.Time // when the budget that has been closed longest was closed
-	evicting bool      // the API server has granted an eviction whose pod may still look healthy
-	errs     []error
+type writeResults struct {
+	earliestClosedAt   time.Time // when the budget that has been closed longest was closed
+	evictionInProgress bool      // the API server has granted an eviction whose pod may still look healthy
+	errs               []error
 }
 
-func (o *outcome) add(b *budget, err error) {
+func (o *writeResults) add(b *budgetState, err error) {
 	if err != nil {
 		o.errs = append(o.errs, err)
 		return
 	}
-	o.evicting = o.evicting || len(b.Status.DisruptedPods) > 0
-	if b.hold != nil && (o.since.IsZero() || b.hold.Since.Before(o.since)) {
-		o.since = b.hold.Since
+	o.evictionInProgress = o.evictionInProgress || len(b.Status.DisruptedPods) > 0
+	if b.closure != nil && (o.earliestClosedAt.IsZero() || b.closure.ClosedAt.Before(o.earliestClosedAt)) {
+		o.earliestClosedAt = b.closure.ClosedAt
 	}
 }
 
-func (g Guard) read(ctx context.Context, name string) (*budget, error) {
+func (g Guard) read(ctx context.Context, name string) (*budgetState, error) {
 	object, err := g.Clients.Kube.PolicyV1().PodDisruptionBudgets(g.Clients.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
-		return nil, g.explain(err, "get", name)
+		return nil, g.wrapAPIError(err, "get", name)
 	}
 	selector, err := metav1.LabelSelectorAsSelector(object.Spec.Selector)
 	if err != nil {
 		return nil, fault.New(fault.Config, "read the selector of PodDisruptionBudget %s", name).Wrap(err)
 	}
-	record, err := readHold(object)
+	record, err := readClosure(object)
 	if err != nil {
 		return nil, err
 	}
 	original := originalSetting(object, record)
-	return &budget{
+	return &budgetState{
 		object, record,
 		Budget{
-			Name: name, Cluster: g.cluster, Covers: selector, MinAvailable: original.MinAvailable,
-			MaxUnavailable: original.MaxUnavailable, Pods: int(object.Status.ExpectedPods),
+			Name: name, Cluster: g.cluster, Selector: selector, MinAvailable: original.MinAvailable,
+			MaxUnavailable: original.MaxUnavailable, ExpectedPods: int(object.Status.ExpectedPods),
 		},
 	}, nil
 }
 
 // decideToClose returns a decide function for write that closes a budget with a reason.
-func (g Guard) closing(reason string) func(*budget) *hold {
-	return func(b *budget) *hold { return nextHold(b.PodDisruptionBudget, b.hold, reason, g.Now()) }
+func (g Guard) decideToClose(reason string) func(*budgetState) *closure {
+	return func(b *budgetState) *closure { return nextClosure(b.PodDisruptionBudget, b.closure, reason, g.Now()) }
 }
 
 // maxWriteAttempts bounds the retries after conflicts with the disruption controller, which also writes the budget.
@@ -162,7 +164,7 @@ const maxWriteAttempts = 10
 
 // write updates a budget by compare-and-swap, and returns its new state. decide returns the closure that the budget
 // should have, or nil to open the budget. current is the state to start from; if it is nil, write reads the budget.
-func (g Guard) write(ctx context.Context, name string, current *budget, decide func(*budget) *hold) (_ *budget, err error) {
+func (g Guard) write(ctx context.Context, name string, current *budgetState, decide func(*budgetState) *closure) (_ *budgetState, err error) {
 	for range maxWriteAttempts {
 		if current == nil {
 			if current, err = g.read(ctx, name); err != nil {
@@ -170,7 +172,7 @@ func (g Guard) write(ctx context.Context, name string, current *budget, decide f
 			}
 		}
 		desired := decide(current)
-		patch := patchFor(current.PodDisruptionBudget, current.hold, desired)
+		patch := patchFor(current.PodDisruptionBudget, current.closure, desired)
 		if patch == nil {
 			return current, nil
 		}
@@ -180,40 +182,40 @@ func (g Guard) write(ctx context.Context, name string, current *budget, decide f
 			return nil, err
 		}
 		_, err = g.Clients.Kube.PolicyV1().PodDisruptionBudgets(g.Clients.Namespace).
-			Patch(ctx, name, types.MergePatchType, raw, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall})
+			Patch(ctx, name, types.MergePatchType, raw, metav1.PatchOptions{FieldManager: fieldmanager.RollcallName})
 		if err != nil && !apierrors.IsConflict(err) {
-			return nil, g.explain(err, "patch", name)
+			return nil, g.wrapAPIError(err, "patch", name)
 		}
 		if err == nil {
-			g.logChange(name, current.hold, desired)
+			g.logChange(name, current.closure, desired)
 		}
 		current = nil
 	}
 	return nil, fault.New(fault.Transient, "patch PodDisruptionBudget %s: too many conflicting updates", name)
 }
 
-func (g Guard) logChange(name string, before, after *hold) {
+func (g Guard) logChange(name string, before, after *closure) {
 	switch {
-	case after != nil && after.Claim != "": // the budget is about to open, which is logged then
-	case cmp.Or(after, before) != nil && !cmp.Or(after, before).Queued.IsZero():
+	case after != nil && after.OpenerID != "": // the budget is about to open, which is logged then
+	case cmp.Or(after, before) != nil && !cmp.Or(after, before).QueuedAt.IsZero():
 		g.Log.Debug("alternating between disruption budgets", "budget", name, "open", after == nil) // several times a minute
 	case after != nil:
-		g.Log.Info("node drains are blocked", "budget", name, "why", after.Why)
+		g.Log.Info("node drains are blocked", "budget", name, "why", after.Reason)
 	case before != nil:
-		g.Log.Info("node drains are allowed again", "budget", name, "waited", g.Now().Sub(before.Since).Round(time.Second).String())
+		g.Log.Info("node drains are allowed again", "budget", name, "waited", g.Now().Sub(before.ClosedAt).Round(time.Second).String())
 	}
 }
 
 // readClosure parses a budget's ClosureAnnotation. It returns nil if there is none.
-func readHold(object *policyv1.PodDisruptionBudget) (*hold, error) {
-	text, ok := object.Annotations[HeldAnnotation]
+func readClosure(object *policyv1.PodDisruptionBudget) (*closure, error) {
+	text, ok := object.Annotations[ClosureAnnotation]
 	if !ok {
 		return nil, nil
 	}
-	h := &hold{}
+	h := &closure{}
 	if err := json.Unmarshal([]byte(text), h); err != nil {
-		return nil, fault.New(fault.Config, "read annotation %s of PodDisruptionBudget %s", HeldAnnotation, object.Name).Wrap(err).
-			Hint("set minAvailable or maxUnavailable to the intended value, then remove the annotation")
+		return nil, fault.New(fault.Config, "read annotation %s of PodDisruptionBudget %s", ClosureAnnotation, object.Name).Wrap(err).
+			WithAdvice("set minAvailable or maxUnavailable to the intended value, then remove the annotation")
 	}
 	return h, nil
 }
@@ -221,7 +223,7 @@ func readHold(object *policyv1.PodDisruptionBudget) (*hold, error) {
 // originalSetting returns the setting that a budget's owner has chosen. That is normally the setting in the recorded
 // closure. But if a closed budget allows evictions again, the owner has edited it since, and the edited setting is
 // returned.
-func originalSetting(object *policyv1.PodDisruptionBudget, recorded *hold) setting {
+func originalSetting(object *policyv1.PodDisruptionBudget, recorded *closure) setting {
 	current := settingOf(object)
 	if recorded != nil && current.equals(recorded.closed()) {
 		return recorded.setting
@@ -231,19 +233,19 @@ func originalSetting(object *policyv1.PodDisruptionBudget, recorded *hold) setti
 
 // nextClosure returns the closure that a budget should have for the given reason, or nil if the budget should have its
 // original setting. A budget whose original setting allows no eviction needs no closure.
-func nextHold(object *policyv1.PodDisruptionBudget, before *hold, reason string, now time.Time) *hold {
+func nextClosure(object *policyv1.PodDisruptionBudget, before *closure, reason string, now time.Time) *closure {
 	original := originalSetting(object, before)
-	if reason == "" || object.Annotations[SwitchAnnotation] == "off" || original.equals(original.closed()) {
+	if reason == "" || object.Annotations[GuardSwitchAnnotation] == "off" || original.equals(original.closed()) {
 		return nil
 	}
-	next := &hold{setting: original, Why: reason, Since: now.UTC().Truncate(time.Second)}
+	next := &closure{setting: original, Reason: reason, ClosedAt: now.UTC().Truncate(time.Second)}
 	if before != nil {
-		next.Since = before.Since
+		next.ClosedAt = before.ClosedAt
 	}
-	if reason == whyTurn {
-		next.Queued = now.UTC().Truncate(time.Second)
-		if before != nil && !before.Queued.IsZero() {
-			next.Queued = before.Queued
+	if reason == reasonAwaitingTurn {
+		next.QueuedAt = now.UTC().Truncate(time.Second)
+		if before != nil && !before.QueuedAt.IsZero() {
+			next.QueuedAt = before.QueuedAt
 		}
 	}
 	return next
@@ -251,7 +253,7 @@ func nextHold(object *policyv1.PodDisruptionBudget, before *hold, reason string,
 
 // patchFor returns the merge patch that changes a budget's closure from before to after, or nil if nothing changes. A
 // nil closure means an open budget.
-func patchFor(object *policyv1.PodDisruptionBudget, before, after *hold) map[string]map[string]any {
+func patchFor(object *policyv1.PodDisruptionBudget, before, after *closure) map[string]map[string]any {
 	current, desired := settingOf(object), originalSetting(object, before)
 	if after != nil {
 		desired = after.closed()
@@ -262,24 +264,24 @@ func patchFor(object *policyv1.PodDisruptionBudget, before, after *hold) map[str
 			annotation = after.encode()
 		}
 		return map[string]map[string]any{
-			"metadata": {"annotations": map[string]any{HeldAnnotation: annotation}},
+			"metadata": {"annotations": map[string]any{ClosureAnnotation: annotation}},
 			"spec":     {"minAvailable": desired.MinAvailable, "maxUnavailable": desired.MaxUnavailable},
 		}
 	}
 	if after != nil {
 		return nil
 	}
-	return disown(object)
+	return releaseOwnershipPatch(object)
 }
 
 // releaseOwnershipPatch returns a patch that removes Rollcall as a field manager of the setting. Otherwise a
 // server-side apply of another value would fail with a conflict.
-func disown(object *policyv1.PodDisruptionBudget) map[string]map[string]any {
+func releaseOwnershipPatch(object *policyv1.PodDisruptionBudget) map[string]map[string]any {
 	fields := object.ManagedFields
 	for _, name := range []string{"minAvailable", "maxUnavailable"} {
 		writers := fieldmanager.Writers(fields, "spec", name)
-		if slices.ContainsFunc(writers, func(w fieldmanager.Writer) bool { return w.Kind == fieldmanager.Run }) {
-			fields, _ = fieldmanager.Without(fields, "spec", name)
+		if slices.ContainsFunc(writers, func(w fieldmanager.Writer) bool { return w.Kind == fieldmanager.KindRollcall }) {
+			fields, _ = fieldmanager.ReleaseField(fields, "spec", name)
 		}
 	}
 	if reflect.DeepEqual(fields, object.ManagedFields) {
@@ -292,17 +294,17 @@ func disown(object *policyv1.PodDisruptionBudget) map[string]map[string]any {
 var errMissing = errors.New("does not exist")
 
 // wrapAPIError adds advice to an error of the API server.
-func (g Guard) explain(err error, verb, name string) error {
+func (g Guard) wrapAPIError(err error, verb, name string) error {
 	switch {
-	case g.cluster != "" && g.cluster != g.home && (apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err)):
+	case g.cluster != "" && g.cluster != g.homeCluster && (apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err)):
 		return fault.New(fault.Config, "%s PodDisruptionBudget %s/%s: %w", verb, g.Clients.Namespace, name, err).
-			Hint("renew the member's credentials and permissions: %s, then %s", remedy.AddCluster(g.cluster), remedy.ApplyRBAC())
+			WithAdvice("renew the member's credentials and permissions: %s, then %s", remedy.AddCluster(g.cluster), remedy.ApplyRBAC())
 	case apierrors.IsNotFound(err):
 		return fault.New(fault.Config, "PodDisruptionBudget %s/%s %w", g.Clients.Namespace, name, errMissing).
-			Hint("set ROLLCALL_GUARD to the validators' PodDisruptionBudgets (%s), or create one", remedy.Kubectl("get pdb"))
-	case apierrors.IsForbidden(err) && kube.Refusal(err.Error()).Empty():
+			WithAdvice("set ROLLCALL_GUARD to the validators' PodDisruptionBudgets (%s), or create one", remedy.Kubectl("get pdb"))
+	case apierrors.IsForbidden(err) && kube.AdmissionAdvice(err.Error()).IsEmpty():
 		return fault.New(fault.Config, "%s PodDisruptionBudget %s/%s: %w", verb, g.Clients.Namespace, name, err).
-			Hint("add the budget to the Role rollcall-guard (manifests/components/drain-guard)")
+			WithAdvice("add the budget to the Role rollcall-guard (manifests/components/drain-guard)")
 	}
-	return kube.Explain(err, verb, "poddisruptionbudgets.policy", g.Clients.Namespace, name)
+	return kube.WrapAPIError(err, verb, "poddisruptionbudgets.policy", g.Clients.Namespace, name)
 }

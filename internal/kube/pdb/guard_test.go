@@ -19,9 +19,9 @@ import (
 // there was one.
 func step(t *testing.T, b *policyv1.PodDisruptionBudget, why string, minute int) (changed bool) {
 	t.Helper()
-	before, err := readHold(b)
+	before, err := readClosure(b)
 	require.NoError(t, err)
-	patch := patchFor(b, before, nextHold(b, before, why, time.Date(2026, 1, 1, 0, minute, 0, 0, time.UTC)))
+	patch := patchFor(b, before, nextClosure(b, before, why, time.Date(2026, 1, 1, 0, minute, 0, 0, time.UTC)))
 	if patch == nil {
 		return false
 	}
@@ -58,10 +58,10 @@ func TestABudgetGetsItsOwnSettingBack(t *testing.T) {
 			require.Equal(t, c.closed, settingOf(b))
 			require.False(t, step(t, b, "a run is at work", 2), "written once")
 			require.Equal(t, guarded, step(t, b, "validator-2 is silent", 3), "another reason")
-			h, err := readHold(b)
+			h, err := readClosure(b)
 			require.NoError(t, err)
 			if guarded {
-				require.Equal(t, hold{setting: c.own, Why: "validator-2 is silent", Since: time.Date(2026, 1, 1, 0, 1, 0, 0, time.UTC)}, *h)
+				require.Equal(t, closure{setting: c.own, Reason: "validator-2 is silent", ClosedAt: time.Date(2026, 1, 1, 0, 1, 0, 0, time.UTC)}, *h)
 			}
 			require.Equal(t, guarded, step(t, b, "", 4))
 			require.Equal(t, c.own, settingOf(b))
@@ -77,16 +77,16 @@ func TestWhatTheOwnerSaysMeanwhileCounts(t *testing.T) {
 	b.Spec.MaxUnavailable = ptr.To(intstr.FromInt32(2))
 	require.True(t, step(t, b, "a run is at work", 2))
 	require.EqualValues(t, 0, b.Spec.MaxUnavailable.IntVal)
-	b.Annotations[SwitchAnnotation] = "off"
+	b.Annotations[GuardSwitchAnnotation] = "off"
 	require.True(t, step(t, b, "a run is at work", 3))
 	require.EqualValues(t, 2, b.Spec.MaxUnavailable.IntVal)
-	require.Equal(t, map[string]string{SwitchAnnotation: "off"}, b.Annotations)
+	require.Equal(t, map[string]string{GuardSwitchAnnotation: "off"}, b.Annotations)
 	require.False(t, step(t, b, "a run is at work", 4))
 }
 
 func TestANoteThatCantBeReadIsTold(t *testing.T) {
 	t.Parallel()
-	_, err := readHold(&policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: "validator", Annotations: map[string]string{HeldAnnotation: "1"}}})
-	require.True(t, fault.Is(err, fault.Config))
+	_, err := readClosure(&policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: "validator", Annotations: map[string]string{ClosureAnnotation: "1"}}})
+	require.True(t, fault.HasCode(err, fault.Config))
 	require.ErrorContains(t, err, "set minAvailable or maxUnavailable to the intended value, then remove the annotation")
 }

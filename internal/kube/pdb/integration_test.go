@@ -75,11 +75,11 @@ func (s site) set(t *testing.T, why string, names ...string) (since time.Time, e
 	if why != "" {
 		return s.guard(t, names...).Close(t.Context(), why)
 	}
-	return s.guard(t, names...).Open(t.Context(), func(context.Context) pdb.Judge {
+	return s.guard(t, names...).Open(t.Context(), func(context.Context) pdb.SafetyCheck {
 		return func(open ...pdb.Budget) string {
 			for _, b := range open {
-				require.True(t, b.Covers.Matches(labels.Set{"app": "validator"}))
-				require.False(t, b.Covers.Matches(labels.Set{"app": "other"}))
+				require.True(t, b.Selector.Matches(labels.Set{"app": "validator"}))
+				require.False(t, b.Selector.Matches(labels.Set{"app": "other"}))
 			}
 			return ""
 		}
@@ -100,7 +100,7 @@ func TestABudgetIsClosedAndGetsItsSettingBack(t *testing.T) {
 			require.WithinRange(t, since, asked, time.Now())
 			closed := s.get(t, "validator")
 			require.NotEqual(t, before.Spec, closed.Spec)
-			require.Contains(t, closed.Annotations[pdb.HeldAnnotation], "a run is at work")
+			require.Contains(t, closed.Annotations[pdb.ClosureAnnotation], "a run is at work")
 			err = s.apply(t, "validator", own)
 			require.True(t, apierrors.IsConflict(err), "a manifest can't open it unawares: %v", err)
 
@@ -124,7 +124,7 @@ func TestABudgetThatCantBeGuardedIsNamed(t *testing.T) {
 	require.NoError(t, s.apply(t, "other", "maxUnavailable: 1"))
 	since, err := s.set(t, "a run is at work", "other", "validator")
 	require.NotZero(t, since, "the others are guarded all the same")
-	require.True(t, fault.Is(err, fault.Config))
+	require.True(t, fault.HasCode(err, fault.Config))
 	require.ErrorContains(t, err, "add the budget to the Role rollcall-guard")
 
 	require.NoError(t, s.Admin().PolicyV1().PodDisruptionBudgets(s.NS).Delete(t.Context(), "validator", metav1.DeleteOptions{}))

@@ -12,16 +12,16 @@ import (
 // tolerate an eviction under each budget, but not under all of them at once, the budgets take turns.
 
 // SafetyCheck returns why it is unsafe to allow evictions under the given budgets at the same time, or "" if it is safe.
-type Judge func(open ...Budget) string
+type SafetyCheck func(open ...Budget) string
 
 // turnDuration is how long budgets stay open while others wait. kubectl drain retries every 5 seconds.
 const turnDuration = 20 * time.Second
 
 // Reasons for which the guard itself keeps a budget closed.
 const (
-	whyTurn     = "other budgets are open, and the chain cannot tolerate concurrent evictions under all of them"
-	whyUnknown  = "another PodDisruptionBudget of the guard cannot be read or closed"
-	whyEvicting = "an eviction is in progress"
+	reasonAwaitingTurn       = "other budgets are open, and the chain cannot tolerate concurrent evictions under all of them"
+	reasonUnknownBudget      = "another PodDisruptionBudget of the guard cannot be read or closed"
+	reasonEvictionInProgress = "an eviction is in progress"
 )
 
 // Open opens as many budgets as are safe together, and closes the others. observe reads the current state of the pods.
@@ -32,21 +32,21 @@ const (
 // closed budget by writing a random ID into it. It then closes all other budgets, which removes their claims. Finally
 // it opens the budget only if its own claim is still there. Of two concurrent calls, at least one therefore notices the
 // other. This needs no common API server, so it also works across clusters.
-func (g Guard) Open(ctx context.Context, observe func(context.Context) Judge) (earliestClosedAt time.Time, err error) {
-	all, errs := g.visit(func(g Guard, name string) (*budget, error) { return g.read(ctx, name) })
-	results := outcome{errs: errs}
-	toOpen, reasonsToClose := choose(all, observe(ctx), g.Now())
+func (g Guard) Open(ctx context.Context, observe func(context.Context) SafetyCheck) (earliestClosedAt time.Time, err error) {
+	all, errs := g.visitAllClusters(func(g Guard, name string) (*budgetState, error) { return g.read(ctx, name) })
+	results := writeResults{errs: errs}
+	toOpen, reasonsToClose := chooseOpenBudgets(all, observe(ctx), g.Now())
 	claim, claimed := rand.Text(), false
 	for _, b := range toOpen {
-		if b.hold != nil && !b.switchedOff() {
+		if b.closure != nil && !b.isGuardOff() {
 			claimed = true
-			if _, err := g.in(b.original.Cluster).write(ctx, b.Name, nil, g.claiming(claim)); err != nil {
+			if _, err := g.forCluster(b.original.Cluster).write(ctx, b.Name, nil, g.decideToClaim(claim)); err != nil {
 				results.errs = append(results.errs, err)
 			}
 		}
 	}
 	// After a claim, earlier reads are stale: nil makes write read the budget again.
-	stateIfCurrent := func(b *budget) *budget {
+	stateIfCurrent := func(b *budgetState) *budgetState {
 		if claimed {
 			return nil
 		}
@@ -54,23 +54,23 @@ func (g Guard) Open(ctx context.Context, observe func(context.Context) Judge) (e
 	}
 	for _, b := range all {
 		if reason, ok := reasonsToClose[b]; ok {
-			results.add(g.in(b.original.Cluster).write(ctx, b.Name, stateIfCurrent(b), g.closing(reason)))
+			results.add(g.forCluster(b.original.Cluster).write(ctx, b.Name, stateIfCurrent(b), g.decideToClose(reason)))
 		}
 	}
-	decide := g.opening(claim)
-	if claimed || results.unknown() {
+	decide := g.decideToOpen(claim)
+	if claimed || results.hasUnknownBudget() {
 		if reason := results.recheck(ctx, observe, toOpen); reason != "" {
-			decide = g.closing(reason)
+			decide = g.decideToClose(reason)
 		}
 	}
 	for _, b := range toOpen {
-		results.add(g.in(b.original.Cluster).write(ctx, b.Name, stateIfCurrent(b), decide))
+		results.add(g.forCluster(b.original.Cluster).write(ctx, b.Name, stateIfCurrent(b), decide))
 	}
-	return results.since, errors.Join(results.errs...)
+	return results.earliestClosedAt, errors.Join(results.errs...)
 }
 
 // hasUnknownBudget reports whether a budget that exists could not be read or closed, and so may be open.
-func (o *outcome) unknown() bool {
+func (o *writeResults) hasUnknownBudget() bool {
 	return slices.ContainsFunc(o.errs, func(err error) bool { return !errors.Is(err, errMissing) })
 }
 
@@ -80,25 +80,25 @@ func (o *outcome) unknown() bool {
 // It cannot miss an eviction that was granted earlier. That eviction is either still in its budget's
 // status.disruptedPods, or its pod is terminating: the disruption controller removes the entry only after it has seen
 // the deletion.
-func (o *outcome) recheck(ctx context.Context, observe func(context.Context) Judge, toOpen []*budget) string {
+func (o *writeResults) recheck(ctx context.Context, observe func(context.Context) SafetyCheck, toOpen []*budgetState) string {
 	switch {
-	case o.unknown():
-		return whyUnknown
-	case o.evicting || slices.ContainsFunc(toOpen, func(b *budget) bool { return len(b.Status.DisruptedPods) > 0 }):
-		return whyEvicting
+	case o.hasUnknownBudget():
+		return reasonUnknownBudget
+	case o.evictionInProgress || slices.ContainsFunc(toOpen, func(b *budgetState) bool { return len(b.Status.DisruptedPods) > 0 }):
+		return reasonEvictionInProgress
 	}
-	return observe(ctx)(settings(toOpen)...)
+	return observe(ctx)(originalBudgets(toOpen)...)
 }
 
 // decideToClaim returns a decide function for write that marks a closed budget with a claim.
-func (g Guard) claiming(claim string) func(*budget) *hold {
-	return func(b *budget) *hold {
-		if b.hold == nil {
+func (g Guard) decideToClaim(claim string) func(*budgetState) *closure {
+	return func(b *budgetState) *closure {
+		if b.closure == nil {
 			return nil
 		}
-		h := g.closing(b.hold.Why)(b)
+		h := g.decideToClose(b.closure.Reason)(b)
 		if h != nil {
-			h.Claim = claim
+			h.OpenerID = claim
 		}
 		return h
 	}
@@ -106,27 +106,27 @@ func (g Guard) claiming(claim string) func(*budget) *hold {
 
 // decideToOpen returns a decide function for write that opens a budget, unless another writer has closed it or removed
 // the claim.
-func (g Guard) opening(claim string) func(*budget) *hold {
-	return func(b *budget) *hold {
-		if b.hold == nil || b.hold.Claim == claim || b.switchedOff() {
+func (g Guard) decideToOpen(claim string) func(*budgetState) *closure {
+	return func(b *budgetState) *closure {
+		if b.closure == nil || b.closure.OpenerID == claim || b.isGuardOff() {
 			return nil
 		}
-		return b.hold
+		return b.closure
 	}
 }
 
 // chooseOpenBudgets returns the budgets to open, and the reason for closing each of the others. A budget whose guard is
 // switched off is always open, so the other budgets open only if they are safe together with it.
-func choose(all []*budget, checkSafety Judge, now time.Time) (open []*budget, closed map[*budget]string) {
-	closed = map[*budget]string{}
-	for _, b := range queue(all, now) {
+func chooseOpenBudgets(all []*budgetState, checkSafety SafetyCheck, now time.Time) (open []*budgetState, closed map[*budgetState]string) {
+	closed = map[*budgetState]string{}
+	for _, b := range sortByPriority(all, now) {
 		switch reason := checkSafety(b.original); {
-		case b.switchedOff():
+		case b.isGuardOff():
 			open = append(open, b)
 		case reason != "":
 			closed[b] = reason
-		case len(open) > 0 && checkSafety(append(settings(open), b.original)...) != "":
-			closed[b] = whyTurn
+		case len(open) > 0 && checkSafety(append(originalBudgets(open), b.original)...) != "":
+			closed[b] = reasonAwaitingTurn
 		default:
 			open = append(open, b)
 		}
@@ -136,30 +136,30 @@ func choose(all []*budget, checkSafety Judge, now time.Time) (open []*budget, cl
 
 // sortByPriority orders budgets by their priority for being open. Open budgets come first during their turn, and last
 // after it. Among closed budgets, the longest wait comes first.
-func queue(all []*budget, now time.Time) []*budget {
-	var unguarded, open, waiting []*budget
+func sortByPriority(all []*budgetState, now time.Time) []*budgetState {
+	var unguarded, open, waiting []*budgetState
 	var turnStartedAt time.Time // the start of the current turn
 	for _, b := range all {
 		switch {
-		case b.switchedOff():
+		case b.isGuardOff():
 			unguarded = append(unguarded, b)
-		case b.hold == nil:
+		case b.closure == nil:
 			open = append(open, b)
 		default:
 			waiting = append(waiting, b)
-			if b.hold.Queued.After(turnStartedAt) {
-				turnStartedAt = b.hold.Queued
+			if b.closure.QueuedAt.After(turnStartedAt) {
+				turnStartedAt = b.closure.QueuedAt
 			}
 		}
 	}
-	slices.SortStableFunc(waiting, func(a, b *budget) int { return a.hold.Since.Compare(b.hold.Since) })
+	slices.SortStableFunc(waiting, func(a, b *budgetState) int { return a.closure.ClosedAt.Compare(b.closure.ClosedAt) })
 	if turnStartedAt.IsZero() || now.Sub(turnStartedAt) < turnDuration {
 		return slices.Concat(unguarded, open, waiting)
 	}
 	return slices.Concat(unguarded, waiting, open)
 }
 
-func settings(all []*budget) []Budget {
+func originalBudgets(all []*budgetState) []Budget {
 	out := make([]Budget, len(all))
 	for i, b := range all {
 		out[i] = b.original

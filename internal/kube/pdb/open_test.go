@@ -44,7 +44,7 @@ func TestTheNextTurnWaitsForAnEvictionThatWasGranted(t *testing.T) {
 		_, err = budgets.UpdateStatus(t.Context(), alice, metav1.UpdateOptions{})
 		require.NoError(t, err)
 		now = now.Add(turnDuration)
-		_, err = g.Open(t.Context(), func(context.Context) Judge { return oneAtATime })
+		_, err = g.Open(t.Context(), func(context.Context) SafetyCheck { return oneAtATime })
 		require.NoError(t, err)
 		for _, name := range g.Budgets {
 			b, err := g.read(t.Context(), name)
@@ -66,19 +66,19 @@ func TestABudgetDoesNotStayOpenBesideOneThatCannotBeRead(t *testing.T) {
 		ObjectMeta: metav1.ObjectMeta{Name: "alice", Namespace: "ns"}, Spec: policyv1.PodDisruptionBudgetSpec{MaxUnavailable: new(intstr.FromInt32(1))},
 	})
 	g := Guard{Clients: &kube.Clients{Kube: client, Namespace: "ns"}, Budgets: []string{"alice", "bob"}, Log: slog.New(slog.DiscardHandler), Now: time.Now}
-	aliceAfterOpen := func() *budget {
-		_, err := g.Open(t.Context(), func(context.Context) Judge { return func(...Budget) string { return "" } })
+	aliceAfterOpen := func() *budgetState {
+		_, err := g.Open(t.Context(), func(context.Context) SafetyCheck { return func(...Budget) string { return "" } })
 		require.Error(t, err)
 		alice, err := g.read(t.Context(), "alice")
 		require.NoError(t, err)
 		return alice
 	}
-	require.Nil(t, aliceAfterOpen().hold, "a budget that does not exist allows no eviction of its own")
+	require.Nil(t, aliceAfterOpen().closure, "a budget that does not exist allows no eviction of its own")
 
 	client.PrependReactor("get", "poddisruptionbudgets", func(a k8stesting.Action) (bool, runtime.Object, error) {
 		return a.(k8stesting.GetAction).GetName() == "bob", nil, apierrors.NewServiceUnavailable("etcd has no leader")
 	})
 	alice := aliceAfterOpen()
-	require.NotNil(t, alice.hold)
-	require.Equal(t, whyUnknown, alice.hold.Why)
+	require.NotNil(t, alice.closure)
+	require.Equal(t, reasonUnknownBudget, alice.closure.Reason)
 }

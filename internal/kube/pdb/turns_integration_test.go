@@ -70,8 +70,8 @@ func (f *fleet) open(t *testing.T) (names []string) {
 }
 
 // tolerating judges for a chain that can lose n validators, and never one of vital.
-func tolerating(n int, vital ...string) func(context.Context) pdb.Judge {
-	return func(context.Context) pdb.Judge {
+func tolerating(n int, vital ...string) func(context.Context) pdb.SafetyCheck {
+	return func(context.Context) pdb.SafetyCheck {
 		return func(open ...pdb.Budget) string {
 			if len(open) > n || slices.ContainsFunc(open, func(b pdb.Budget) bool { return slices.Contains(vital, b.Name) }) {
 				return "the chain would halt"
@@ -81,7 +81,7 @@ func tolerating(n int, vital ...string) func(context.Context) pdb.Judge {
 	}
 }
 
-func reconcile(t *testing.T, g pdb.Guard, judge func(context.Context) pdb.Judge) {
+func reconcile(t *testing.T, g pdb.Guard, judge func(context.Context) pdb.SafetyCheck) {
 	t.Helper()
 	_, err := g.Open(t.Context(), judge)
 	require.NoError(t, err)
@@ -140,7 +140,7 @@ func TestTheNextTurnWaitsForAPodThatWentJustBeforeItsBudgetClosed(t *testing.T) 
 	g := f.process(t, func() {})
 	reconcile(t, g, tolerating(1))
 	f.now = f.now.Add(time.Minute)
-	reconcile(t, g, func(ctx context.Context) pdb.Judge { return tolerating(len(f.open(t)))(ctx) })
+	reconcile(t, g, func(ctx context.Context) pdb.SafetyCheck { return tolerating(len(f.open(t)))(ctx) })
 	require.Empty(t, f.open(t))
 }
 
@@ -149,7 +149,7 @@ func TestABudgetWithoutItsGuardUsesUpTheMargin(t *testing.T) {
 	f := newFleet(t)
 	g := f.process(t, func() {})
 	reconcile(t, g, tolerating(1))
-	off := `{"metadata":{"annotations":{"` + pdb.SwitchAnnotation + `":"off"}}}`
+	off := `{"metadata":{"annotations":{"` + pdb.GuardSwitchAnnotation + `":"off"}}}`
 	_, err := f.Admin().PolicyV1().PodDisruptionBudgets(f.NS).Patch(t.Context(), "erin", types.MergePatchType, []byte(off), metav1.PatchOptions{})
 	require.NoError(t, err)
 	reconcile(t, g, tolerating(1))

@@ -18,7 +18,7 @@ import (
 )
 
 // maxMessageBytes bounds the memory of a connection. A container runtime sends 32 KiB at a time.
-const maxMessage = 4 << 20
+const maxMessageBytes = 4 << 20
 
 // In the kubelet's protocol, the first byte of each message is the number of its channel. The first two bytes of each
 // channel's content are the port number, which a client skips.
@@ -42,8 +42,8 @@ func Dial(ctx context.Context, transport http.RoundTripper, subresource *url.URL
 	socket, response, err := websocket.Dial(ctx, subresource.String(), &websocket.DialOptions{HTTPClient: client, Subprotocols: []string{protocol}}) //nolint:bodyclose // Dial closes it
 	switch {
 	case err == nil:
-		socket.SetReadLimit(maxMessage)
-		return &conn{socket: socket, skip: [2]int{portBytes, portBytes}}, nil
+		socket.SetReadLimit(maxMessageBytes)
+		return &conn{socket: socket, headerBytesLeft: [2]int{portBytes, portBytes}}, nil
 	case response == nil || response.StatusCode == http.StatusSwitchingProtocols:
 		return nil, err
 	case response.StatusCode == http.StatusForbidden:
@@ -54,9 +54,9 @@ func Dial(ctx context.Context, transport http.RoundTripper, subresource *url.URL
 
 // conn is a net.Conn over the data channel.
 type conn struct {
-	socket *websocket.Conn
-	unread []byte
-	skip   [2]int // by channel: how many bytes of the port number have yet to be skipped
+	socket          *websocket.Conn
+	unread          []byte
+	headerBytesLeft [2]int // by channel: how many bytes of the port number have yet to be skipped
 }
 
 // Read implements net.Conn.
@@ -73,8 +73,8 @@ func (c *conn) Read(p []byte) (int, error) {
 			continue
 		}
 		channel, content := message[0], message[1:]
-		skipped := min(c.skip[channel], len(content))
-		c.skip[channel], content = c.skip[channel]-skipped, content[skipped:]
+		skipped := min(c.headerBytesLeft[channel], len(content))
+		c.headerBytesLeft[channel], content = c.headerBytesLeft[channel]-skipped, content[skipped:]
 		if channel == errorChannel && len(content) > 0 {
 			return 0, errors.New(string(content))
 		}

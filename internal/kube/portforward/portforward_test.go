@@ -38,7 +38,7 @@ func TestWhatAConnectionReads(t *testing.T) {
 	require.Equal(t, "ab", got)
 	_, err = readFrom(t, "\x01refused")
 	require.EqualError(t, err, "refused")
-	_, err = readFrom(t, "\x00"+strings.Repeat("x", 2*maxMessage))
+	_, err = readFrom(t, "\x00"+strings.Repeat("x", 2*maxMessageBytes))
 	require.ErrorContains(t, err, "too big")
 }
 

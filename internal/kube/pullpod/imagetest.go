@@ -12,7 +12,7 @@ import (
 
 // NewImageTest returns a pod that pulls one image and tests it. If the chain node's command must come from the image,
 // the pod runs that command with --help. The pod mounts neither the validator's keys nor its data.
-func NewTrial(validator *corev1.Pod, template *corev1.PodSpec, nodeContainer corev1.Container, image string) *corev1.Pod {
+func NewImageTest(validator *corev1.Pod, template *corev1.PodSpec, nodeContainer corev1.Container, image string) *corev1.Pod {
 	pod := New(validator, template, []string{image})
 	if c := &pod.Spec.Containers[0]; commandIsInImage(nodeContainer) {
 		c.Command, c.Args, c.TerminationMessagePolicy = nodeContainer.Command[:1], []string{"--help"}, corev1.TerminationMessageFallbackToLogsOnError
@@ -39,7 +39,7 @@ func commandIsInImage(container corev1.Container) bool {
 
 // ImageTestResult reports whether the pod of NewImageTest has shown that the image works. cause is empty unless there is
 // evidence against the image.
-func TrialResult(pod *corev1.Pod) (passed bool, cause string) {
+func ImageTestResult(pod *corev1.Pod) (passed bool, cause string) {
 	pulled, problem := Progress(pod)
 	if !pulled {
 		return false, problem.Text

@@ -19,11 +19,11 @@ func TestATrialFailsOnlyOnEvidenceAgainstTheImage(t *testing.T) {
 		"another CPU":          {"/bin/gaiad", "Error", "exec /bin/gaiad: exec format error", "it was built for another CPU architecture"},
 	} {
 		node := corev1.Container{Command: []string{c.command, "start"}, VolumeMounts: []corev1.VolumeMount{{MountPath: "/rollcall"}}}
-		pod := NewTrial(&corev1.Pod{}, &corev1.PodSpec{}, node, "chain:v2")
+		pod := NewImageTest(&corev1.Pod{}, &corev1.PodSpec{}, node, "chain:v2")
 		require.NotContains(t, pod.Spec.Containers[0].Command, "start", name)
 		exit := &corev1.ContainerStateTerminated{Reason: c.reason, Message: c.message}
 		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: pod.Spec.Containers[0].Name, State: corev1.ContainerState{Terminated: exit}}}
-		passed, cause := TrialResult(pod)
+		passed, cause := ImageTestResult(pod)
 		require.Equal(t, c.cause, cause, name)
 		require.Equal(t, c.cause == "", passed, name)
 	}

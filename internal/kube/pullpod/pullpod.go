@@ -22,7 +22,7 @@ func Name(validatorPod string) string { return validatorPod + "-pull" }
 
 // NameForPod returns the name of the pull pod for a validator's pod. An RBAC Role must list that name in advance, and
 // the pods of a Deployment have random names. For such a pod, the Deployment's name is used instead.
-func NameFor(validator *corev1.Pod) string {
+func NameForPod(validator *corev1.Pod) string {
 	return Name(cmp.Or(workload.DeploymentOf(validator), validator.Name))
 }
 
@@ -44,7 +44,7 @@ func New(validator *corev1.Pod, template *corev1.PodSpec, images []string) *core
 	}
 	for n, image := range images {
 		container := corev1.Container{
-			Name: fmt.Sprint("pull-", n), Image: image, ImagePullPolicy: policyOf(template, image), Command: []string{"/rollcall-pull-only"},
+			Name: fmt.Sprint("pull-", n), Image: image, ImagePullPolicy: pullPolicyOf(template, image), Command: []string{"/rollcall-pull-only"},
 			Resources: corev1.ResourceRequirements{Requests: minimalResources, Limits: minimalResources},
 			SecurityContext: &corev1.SecurityContext{
 				AllowPrivilegeEscalation: new(false), ReadOnlyRootFilesystem: new(true),
@@ -54,7 +54,7 @@ func New(validator *corev1.Pod, template *corev1.PodSpec, images []string) *core
 		spec.Containers = append(spec.Containers, container)
 	}
 	return &corev1.Pod{Spec: spec, ObjectMeta: metav1.ObjectMeta{
-		Name: NameFor(validator),
+		Name: NameForPod(validator),
 		Labels: map[string]string{
 			"app.kubernetes.io/name": "rollcall", "app.kubernetes.io/part-of": "rollcall", "app.kubernetes.io/component": "pull",
 		},
@@ -65,7 +65,7 @@ func New(validator *corev1.Pod, template *corev1.PodSpec, images []string) *core
 
 // pullPolicyOf returns the pull policy of an image in a template. If several containers use the image, and any of them
 // has the policy Always, the result is Always.
-func policyOf(template *corev1.PodSpec, image string) (policy corev1.PullPolicy) {
+func pullPolicyOf(template *corev1.PodSpec, image string) (policy corev1.PullPolicy) {
 	for _, c := range slices.Concat(template.InitContainers, template.Containers) {
 		if c.Image == image && (policy == "" || c.ImagePullPolicy == corev1.PullAlways) {
 			policy = c.ImagePullPolicy
@@ -75,14 +75,14 @@ func policyOf(template *corev1.PodSpec, image string) (policy corev1.PullPolicy)
 }
 
 // reasonsAfterPull are the kubelet's reasons for a container that failed after its image was pulled.
-var afterPull = []string{"CreateContainerConfigError", "CreateContainerError", "RunContainerError"}
+var reasonsAfterPull = []string{"CreateContainerConfigError", "CreateContainerError", "RunContainerError"}
 
 // Progress reports whether a pull pod's Kubernetes node has all images. If not, problem describes a failed pull, if
 // any.
 func Progress(pod *corev1.Pod) (pulled bool, problem workload.Diagnosis) {
 	pending := &corev1.Pod{ObjectMeta: pod.ObjectMeta}
 	for _, c := range pod.Status.ContainerStatuses {
-		if waiting := c.State.Waiting; waiting != nil && !slices.Contains(afterPull, waiting.Reason) {
+		if waiting := c.State.Waiting; waiting != nil && !slices.Contains(reasonsAfterPull, waiting.Reason) {
 			pending.Status.ContainerStatuses = append(pending.Status.ContainerStatuses, c)
 		}
 	}

@@ -18,7 +18,7 @@ const (
 )
 
 // HasFailed reports whether a Job has failed permanently. An evicted or deleted pod does not count as a failure.
-func Failed(job *batchv1.Job, pods []corev1.Pod) bool {
+func HasFailed(job *batchv1.Job, pods []corev1.Pod) bool {
 	crashes := 0
 	for _, p := range pods {
 		disrupted := slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
@@ -34,7 +34,7 @@ func Failed(job *batchv1.Job, pods []corev1.Pod) bool {
 }
 
 // HasEarlierAttempt reports whether an earlier pod of a Job has ended, and may have changed the volume.
-func Retried(job *batchv1.Job) bool {
+func HasEarlierAttempt(job *batchv1.Job) bool {
 	uncounted := job.Status.UncountedTerminatedPods
 	return job.Status.Failed > 0 || uncounted != nil && len(uncounted.Failed)+len(uncounted.Succeeded) > 0
 }

@@ -24,7 +24,7 @@ var (
 	// need no change. The text is part of a longer message.
 	ErrNeedsFlag = errors.New("is unknown")
 	// ErrSharedStatefulSet is wrapped by the error for a node whose StatefulSet also runs other nodes.
-	ErrShared = errors.New("cannot be stopped alone")
+	ErrSharedStatefulSet = errors.New("cannot be stopped alone")
 )
 
 // Plan is a resync request, completed with the home directory, the user and the Kubernetes node of its Job. Home is
@@ -32,68 +32,68 @@ var (
 type Plan struct {
 	v1alpha1.ResyncRequest
 	// VolumeWarning is set if Rollcall could not verify that the node's next pod gets the same hostPath volume.
-	Risk error
+	VolumeWarning error
 }
 
 // PlanWithDefaults returns the plan for a resync without flags, or an error if the node's workload does not allow a
 // resync. The error's advice describes the change that is needed. Nothing is written.
-func Check(ctx context.Context, clients *kube.Clients, states *workload.Units, ordinal int) (Plan, error) {
-	if err := states.Order.RefuseEdit(ordinal); err != nil {
+func PlanWithDefaults(ctx context.Context, clients *kube.Clients, states *workload.NodeStates, ordinal int) (Plan, error) {
+	if err := states.Layout.RequirePodTemplate(ordinal); err != nil {
 		return Plan{}, err
 	}
-	set, err := workload.StatefulSetOf(ctx, clients, states.Order, ordinal)
-	if err != nil || nodepod.Runs(workload.TemplateNode(set)) {
+	set, err := workload.StatefulSetOf(ctx, clients, states.Layout, ordinal)
+	if err != nil || nodepod.UsesWrapper(workload.TemplateNodeContainer(set)) {
 		return Plan{}, err
 	}
-	if err := RefuseStop(states, ordinal, set); err != nil {
+	if err := CheckScaleToZero(states, ordinal, set); err != nil {
 		return Plan{}, err
 	}
-	return Complete(ctx, clients, set, states.Each[ordinal].Pod, v1alpha1.ResyncRequest{})
+	return CompleteRequest(ctx, clients, set, states.ByOrdinal[ordinal].Pod, v1alpha1.ResyncRequest{})
 }
 
 // CheckScaleToZero returns an error if the workload of a chain node cannot be scaled to zero while the Job runs.
-func RefuseStop(states *workload.Units, ordinal int, set *appsv1.StatefulSet) error {
+func CheckScaleToZero(states *workload.NodeStates, ordinal int, set *appsv1.StatefulSet) error {
 	switch retention := set.Spec.PersistentVolumeClaimRetentionPolicy; {
-	case states.Each[ordinal].Obstacle != nil:
-		return states.Each[ordinal].Obstacle
-	case states.Shared(ordinal):
-		return fault.New(fault.Refused, "%s does not run rollcall-node, and its pod %w in %s", states.Order.Title(ordinal), ErrShared, title(set)).
-			Hint("give each node a StatefulSet of its own")
-	case states.Each[ordinal].Controller != "":
-		return workload.RefuseEdit(set.Name, states.Each[ordinal].Controller)
+	case states.ByOrdinal[ordinal].RestartBlocker != nil:
+		return states.ByOrdinal[ordinal].RestartBlocker
+	case states.SharesStatefulSet(ordinal):
+		return fault.New(fault.Refused, "%s does not run rollcall-node, and its pod %w in %s", states.Layout.DisplayName(ordinal), ErrSharedStatefulSet, workloadTitle(set)).
+			WithAdvice("give each node a StatefulSet of its own")
+	case states.ByOrdinal[ordinal].Controller != "":
+		return workload.OperatorOwnedError(set.Name, states.ByOrdinal[ordinal].Controller)
 	case retention != nil && retention.WhenScaled == appsv1.DeletePersistentVolumeClaimRetentionPolicyType &&
 		len(set.Spec.VolumeClaimTemplates) > 0:
-		return fault.New(fault.Refused, "%s would delete its claims, and with them the signing state, when a resync stops its pod", title(set)).
-			Hint("retain the claims: %s", edit.Patch("StatefulSet", set, `{"spec":{"persistentVolumeClaimRetentionPolicy":{"whenScaled":"Retain"}}}`))
+		return fault.New(fault.Refused, "%s would delete its claims, and with them the signing state, when a resync stops its pod", workloadTitle(set)).
+			WithAdvice("retain the claims: %s", edit.Patch("StatefulSet", set, `{"spec":{"persistentVolumeClaimRetentionPolicy":{"whenScaled":"Retain"}}}`))
 	}
 	return nil
 }
 
 // CompleteRequest adds the home directory, the user ID and the Kubernetes node to a user's request. pod is the chain
 // node's current pod, or nil.
-func Complete(
+func CompleteRequest(
 	ctx context.Context, clients *kube.Clients, set *appsv1.StatefulSet, pod *corev1.Pod, request v1alpha1.ResyncRequest,
 ) (plan Plan, err error) {
 	plan.ResyncRequest = request
 	if plan.RunAsUser == nil && pod != nil && templateUser(set) == nil {
-		if plan.RunAsUser, err = runningUser(ctx, clients.Of(pod), pod); err != nil {
+		if plan.RunAsUser, err = runningUser(ctx, clients.ForPod(pod), pod); err != nil {
 			return plan, err
 		}
 	}
 	_, userErr := securityContext(set, plan.RunAsUser)
 	if plan.Home, err = homeOf(set, request.Home); err != nil {
 		if errors.Is(userErr, ErrNeedsFlag) {
-			err = fault.New(fault.Config, "the home directory of the node in %s %w, and so is its user", title(set), ErrNeedsFlag).
-				Hint("specify the directory that contains data/ with --home DIR, and the user ID of the node's process with --run-as UID")
+			err = fault.New(fault.Config, "the home directory of the node in %s %w, and so is its user", workloadTitle(set), ErrNeedsFlag).
+				WithAdvice("specify the directory that contains data/ with --home DIR, and the user ID of the node's process with --run-as UID")
 		}
 		return plan, err
 	}
 	volumes, err := storageOf(set, plan.Home)
-	if err == nil && volumes.onHost() {
-		err = plan.pinToHost(ctx, clients.Of(pod), set, pod)
+	if err == nil && volumes.usesHostPath() {
+		err = plan.pinToHost(ctx, clients.ForPod(pod), set, pod)
 	}
 	return plan, cmp.Or(err, userErr)
 }
 
 // workloadTitle names a workload in a message.
-func title(set *appsv1.StatefulSet) string { return workload.Of(set).String() }
+func workloadTitle(set *appsv1.StatefulSet) string { return workload.SourceWorkload(set).String() }

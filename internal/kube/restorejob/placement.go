@@ -18,7 +18,7 @@ import (
 //
 // Pod affinity and topology spread constraints are omitted, because they depend on the pod's labels. The Job must not
 // copy those labels, because a Service may select them.
-func placement(template corev1.PodSpec, host string) corev1.PodSpec {
+func schedulingSpec(template corev1.PodSpec, host string) corev1.PodSpec {
 	spec := corev1.PodSpec{
 		NodeName: template.NodeName, NodeSelector: template.NodeSelector, Tolerations: template.Tolerations, SchedulerName: template.SchedulerName,
 		PriorityClassName: template.PriorityClassName, RuntimeClassName: template.RuntimeClassName, HostUsers: template.HostUsers,
@@ -43,27 +43,27 @@ func placement(template corev1.PodSpec, host string) corev1.PodSpec {
 // priv_validator_state.json, and could double-sign.
 func (p *Plan) pinToHost(ctx context.Context, clients *kube.Clients, set *appsv1.StatefulSet, pod *corev1.Pod) error {
 	template := set.Spec.Template.Spec
-	if namesHost(template) {
+	if selectsSingleHost(template) {
 		return nil
 	}
 	const adviceFormat = "add a nodeSelector for the label " + corev1.LabelHostname + " of %s to the pod template"
 	errMayMove := fault.New(fault.Refused, "%s uses a hostPath, and its next pod may start on another Kubernetes node, without its signing state",
-		title(set))
+		workloadTitle(set))
 	if pod == nil || pod.Spec.NodeName == "" {
-		return errMayMove.Hint(adviceFormat, "the Kubernetes node that has the data")
+		return errMayMove.WithAdvice(adviceFormat, "the Kubernetes node that has the data")
 	}
 	p.KubernetesNode = pod.Spec.NodeName
 	switch fitsElsewhere, err := schedule.FitsElsewhere(ctx, clients, template, p.KubernetesNode); {
 	case err != nil:
-		p.Risk = errMayMove.Because("the Kubernetes nodes cannot be listed: %w", err).Hint(adviceFormat, p.KubernetesNode)
+		p.VolumeWarning = errMayMove.Because("the Kubernetes nodes cannot be listed: %w", err).WithAdvice(adviceFormat, p.KubernetesNode)
 	case fitsElsewhere:
-		return errMayMove.Hint(adviceFormat, p.KubernetesNode)
+		return errMayMove.WithAdvice(adviceFormat, p.KubernetesNode)
 	}
 	return nil
 }
 
 // selectsSingleHost reports whether a spec allows only one Kubernetes node, by its name.
-func namesHost(spec corev1.PodSpec) bool {
+func selectsSingleHost(spec corev1.PodSpec) bool {
 	if spec.NodeName != "" || spec.NodeSelector[corev1.LabelHostname] != "" {
 		return true
 	}

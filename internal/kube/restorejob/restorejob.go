@@ -29,19 +29,19 @@ const Command = "restore-volume"
 // The optional ConfigMaps with Rollcall's settings and with additional CA certificates. The image's SSL_CERT_DIR
 // includes caDir.
 const (
-	settings       = "rollcall-settings"
-	authorities    = "rollcall-ca"
-	authoritiesDir = "/etc/rollcall/ca"
+	settingsConfigMap = "rollcall-settings"
+	caConfigMap       = "rollcall-ca"
+	caDir             = "/etc/rollcall/ca"
 )
 
 // Name returns the name of the Job for a request.
-func Name(r nodeapi.Resync) string {
-	return "resync-" + strings.ToLower(cmp.Or(string(r.Conclude), "data")) + "-" + r.ID
+func Name(r nodeapi.ResyncRequest) string {
+	return "resync-" + strings.ToLower(cmp.Or(string(r.FinalAction), "data")) + "-" + r.ID
 }
 
 // New returns the Job for a request. rollcallPod is a pod of Rollcall, whose image the Job runs. planned is a result of
 // CompleteRequest.
-func New(set *appsv1.StatefulSet, rollcallPod *corev1.Pod, planned v1alpha1.ResyncRequest, request nodeapi.Resync) (*batchv1.Job, error) {
+func New(set *appsv1.StatefulSet, rollcallPod *corev1.Pod, planned v1alpha1.ResyncRequest, request nodeapi.ResyncRequest) (*batchv1.Job, error) {
 	volumes, err := storageOf(set, planned.Home)
 	if err != nil {
 		return nil, err
@@ -56,11 +56,11 @@ func New(set *appsv1.StatefulSet, rollcallPod *corev1.Pod, planned v1alpha1.Resy
 	if i < 0 {
 		return nil, fault.New(fault.Config, "pod %s has no container of Rollcall", rollcallPod.Name)
 	}
-	request.DataOnly, request.CheckOwner = volumes.dataOnly, planned.RunAsUser != nil
-	volumes.add(corev1.VolumeMount{Name: authorities, MountPath: authoritiesDir, ReadOnly: true}, corev1.VolumeSource{
-		ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: authorities}, Optional: new(true)},
+	request.MountsDataDirOnly, request.CheckOwner = volumes.dataOnly, planned.RunAsUser != nil
+	volumes.add(corev1.VolumeMount{Name: caConfigMap, MountPath: caDir, ReadOnly: true}, corev1.VolumeSource{
+		ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: caConfigMap}, Optional: new(true)},
 	})
-	pod := placement(set.Spec.Template.Spec, planned.KubernetesNode)
+	pod := schedulingSpec(set.Spec.Template.Spec, planned.KubernetesNode)
 	pod.RestartPolicy, pod.AutomountServiceAccountToken, pod.EnableServiceLinks = corev1.RestartPolicyNever, new(false), new(false)
 	pod.SecurityContext, pod.ImagePullSecrets, pod.Volumes = set.Spec.Template.Spec.SecurityContext, rollcallPod.Spec.ImagePullSecrets, volumes.volumes
 	pod.Containers = []corev1.Container{{
@@ -69,7 +69,7 @@ func New(set *appsv1.StatefulSet, rollcallPod *corev1.Pod, planned v1alpha1.Resy
 		EnvFrom: []corev1.EnvFromSource{
 			{
 				ConfigMapRef: &corev1.ConfigMapEnvSource{
-					LocalObjectReference: corev1.LocalObjectReference{Name: settings}, Optional: new(true),
+					LocalObjectReference: corev1.LocalObjectReference{Name: settingsConfigMap}, Optional: new(true),
 				},
 			},
 		},
@@ -102,7 +102,7 @@ func New(set *appsv1.StatefulSet, rollcallPod *corev1.Pod, planned v1alpha1.Resy
 
 // environment returns the Job's environment variables: the request and the proxy settings. sourceIsPod is true if the
 // data is downloaded from another pod, which needs no proxy.
-func environment(request nodeapi.Resync, sourceIsPod bool) []corev1.EnvVar {
+func environment(request nodeapi.ResyncRequest, sourceIsPod bool) []corev1.EnvVar {
 	env := []corev1.EnvVar{
 		{Name: nodeapi.ResyncVariable, Value: strings.ReplaceAll(request.Encode(), "$", "$$")}, // Kubernetes expands $(NAME) in a value
 		{Name: "ROLLCALL_NAMESPACE", ValueFrom: &corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{FieldPath: "metadata.namespace"}}},

@@ -62,7 +62,7 @@ var inChain = v1alpha1.ResyncRequest{Home: "/chain"}
 
 func podOf(t *testing.T, set *appsv1.StatefulSet, planned v1alpha1.ResyncRequest) corev1.PodSpec {
 	t.Helper()
-	job, err := restorejob.New(set, own, planned, nodeapi.Resync{ID: "1", Snapshot: "https://example.com/$(NAME)"})
+	job, err := restorejob.New(set, own, planned, nodeapi.ResyncRequest{ID: "1", SnapshotURL: "https://example.com/$(NAME)"})
 	require.NoError(t, err)
 	return job.Spec.Template.Spec
 }
@@ -84,11 +84,11 @@ func TestTheHomeDirectoryIsNeverGuessed(t *testing.T) {
 	} {
 		set := statefulSet("sh", "-c", script)
 		set.Spec.Template.Spec.Containers[0].Env = []corev1.EnvVar{{Name: "HOME", Value: "/chain"}, {Name: "NESTED", Value: "$(HOME)/.simd"}, {Name: "DAEMON_HOME", Value: "$(HOME)/visor"}}
-		p, err := restorejob.Complete(t.Context(), nil, set, nil, v1alpha1.ResyncRequest{})
+		p, err := restorejob.CompleteRequest(t.Context(), nil, set, nil, v1alpha1.ResyncRequest{})
 		require.Equal(t, want, p.Home, script)
 		require.Equal(t, want == "", errors.Is(err, restorejob.ErrNeedsFlag), script)
 	}
-	_, err := restorejob.Complete(t.Context(), nil, statefulSet("simd", "start"), nil, v1alpha1.ResyncRequest{})
+	_, err := restorejob.CompleteRequest(t.Context(), nil, statefulSet("simd", "start"), nil, v1alpha1.ResyncRequest{})
 	require.ErrorIs(t, err, restorejob.ErrNeedsFlag)
 }
 
@@ -96,7 +96,7 @@ func TestAllMissingFlagsAreNamedAtOnce(t *testing.T) {
 	t.Parallel()
 	set := statefulSet("simd", "start")
 	set.Spec.Template.Spec.SecurityContext = nil
-	_, err := restorejob.Complete(t.Context(), nil, set, nil, v1alpha1.ResyncRequest{})
+	_, err := restorejob.CompleteRequest(t.Context(), nil, set, nil, v1alpha1.ResyncRequest{})
 	require.ErrorIs(t, err, restorejob.ErrNeedsFlag)
 	require.Regexp(t, "--home DIR.*--run-as UID", fault.Describe(err).Advice().String())
 }
@@ -142,7 +142,7 @@ func TestTheMountsOfTheJob(t *testing.T) {
 		"subPathExpr":        with(corev1.VolumeMount{Name: "home", MountPath: "/chain", SubPathExpr: "$(POD)"}),
 		"a mount of its own": with(home, corev1.VolumeMount{Name: "home", MountPath: "/chain/data/application.db"}),
 	} {
-		_, err := restorejob.Complete(t.Context(), nil, set, nil, inChain)
+		_, err := restorejob.CompleteRequest(t.Context(), nil, set, nil, inChain)
 		require.ErrorContains(t, err, want)
 		require.Equal(t, fault.Config, fault.CodeOf(err))
 	}
@@ -153,7 +153,7 @@ func TestTheUserOfAPodWithoutRunAsUser(t *testing.T) {
 	set, pod := statefulSet(), listedPod()
 	set.Spec.Template.Spec.SecurityContext = &corev1.PodSecurityContext{RunAsNonRoot: new(true)}
 	user := func(stored string, given *int64) (int64, error) {
-		p, err := restorejob.Complete(t.Context(), fakeAPI(t, map[string]string{pod.Name: stored}), set, pod, v1alpha1.ResyncRequest{Home: "/chain", RunAsUser: given})
+		p, err := restorejob.CompleteRequest(t.Context(), fakeAPI(t, map[string]string{pod.Name: stored}), set, pod, v1alpha1.ResyncRequest{Home: "/chain", RunAsUser: given})
 		if err != nil {
 			return -1, err
 		}
@@ -180,28 +180,28 @@ func TestAHostPathStaysOnItsKubernetesNode(t *testing.T) {
 	one := fakeAPI(t, map[string]string{"nodes": `{"items":[{"metadata":{"name":"a"}}]}`})
 	two := fakeAPI(t, map[string]string{"nodes": `{"items":[{"metadata":{"name":"a"}},{"metadata":{"name":"b"}}]}`})
 
-	p, err := restorejob.Complete(t.Context(), one, set, listedPod(), inChain)
-	require.NoError(t, errors.Join(err, p.Risk))
+	p, err := restorejob.CompleteRequest(t.Context(), one, set, listedPod(), inChain)
+	require.NoError(t, errors.Join(err, p.VolumeWarning))
 	terms := podOf(t, set, p.ResyncRequest).Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms
 	require.Equal(t, []string{"a"}, terms[0].MatchFields[0].Values)
-	p, err = restorejob.Complete(t.Context(), fakeAPI(t, nil), set, listedPod(), inChain)
+	p, err = restorejob.CompleteRequest(t.Context(), fakeAPI(t, nil), set, listedPod(), inChain)
 	require.NoError(t, err)
-	require.ErrorContains(t, p.Risk, "cannot be listed")
-	_, err = restorejob.Complete(t.Context(), two, set, listedPod(), inChain)
+	require.ErrorContains(t, p.VolumeWarning, "cannot be listed")
+	_, err = restorejob.CompleteRequest(t.Context(), two, set, listedPod(), inChain)
 	require.ErrorContains(t, err, "nodeSelector")
-	_, err = restorejob.Complete(t.Context(), one, set, nil, inChain)
+	_, err = restorejob.CompleteRequest(t.Context(), one, set, nil, inChain)
 	require.ErrorContains(t, err, "nodeSelector")
 
 	set.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "a"}
-	p, err = restorejob.Complete(t.Context(), two, set, nil, inChain)
-	require.NoError(t, errors.Join(err, p.Risk))
+	p, err = restorejob.CompleteRequest(t.Context(), two, set, nil, inChain)
+	require.NoError(t, errors.Join(err, p.VolumeWarning))
 	require.Equal(t, set.Spec.Template.Spec.NodeSelector, podOf(t, set, p.ResyncRequest).NodeSelector)
 }
 
 func TestAStatefulSetThatDeletesItsClaimsIsNotStopped(t *testing.T) {
 	t.Parallel()
 	set := statefulSet()
-	require.NoError(t, restorejob.RefuseStop(&workload.Units{}, 0, set))
+	require.NoError(t, restorejob.CheckScaleToZero(&workload.NodeStates{}, 0, set))
 	set.Spec.PersistentVolumeClaimRetentionPolicy = &appsv1.StatefulSetPersistentVolumeClaimRetentionPolicy{WhenScaled: "Delete"}
-	require.ErrorContains(t, restorejob.RefuseStop(&workload.Units{}, 0, set), "would delete its claims")
+	require.ErrorContains(t, restorejob.CheckScaleToZero(&workload.NodeStates{}, 0, set), "would delete its claims")
 }

@@ -18,14 +18,14 @@ import (
 // --home flag or DAEMON_HOME. It never guesses: with a wrong directory, the Job would succeed and leave the real data
 // unchanged.
 func homeOf(set *appsv1.StatefulSet, homeOverride string) (string, error) {
-	node := workload.TemplateNode(set)
+	node := workload.TemplateNodeContainer(set)
 	home, found := nodepod.HomeFlag(node, nodepod.CommandLine(node))
 	if homeOverride != "" || !found {
-		home = nodepod.Directory(node, cmp.Or(homeOverride, "$DAEMON_HOME")) // Cosmovisor's variable
+		home = nodepod.ExpandPath(node, cmp.Or(homeOverride, "$DAEMON_HOME")) // Cosmovisor's variable
 	}
 	if home == "" {
-		return "", fault.New(fault.Config, "the home directory of the node in %s %w", title(set), ErrNeedsFlag).
-			Hint("specify the absolute path of the directory that contains data/ with --home DIR")
+		return "", fault.New(fault.Config, "the home directory of the node in %s %w", workloadTitle(set), ErrNeedsFlag).
+			WithAdvice("specify the absolute path of the directory that contains data/ with --home DIR")
 	}
 	return home, nil
 }
@@ -47,32 +47,32 @@ func (s *storage) add(m corev1.VolumeMount, source corev1.VolumeSource) {
 	}
 }
 
-func (s *storage) onHost() bool {
+func (s *storage) usesHostPath() bool {
 	return slices.ContainsFunc(s.volumes, func(v corev1.Volume) bool { return v.HostPath != nil })
 }
 
 // storageOf returns the mounts of the node container that hold its data, its home and its settings.
 func storageOf(set *appsv1.StatefulSet, home string) (result storage, err error) {
-	node, dataDir := workload.TemplateNode(set), path.Join(home, "data")
+	node, dataDir := workload.TemplateNodeContainer(set), path.Join(home, "data")
 	mount, source := volumeAt(set, dataDir)
 	switch {
 	case mount.SubPathExpr != "":
 		return result, fault.New(fault.Config, "%s mounts %s with a subPathExpr, which may name another directory in a Job",
-			title(set), mount.MountPath).
-			Hint("replace it with the equivalent subPath")
-	case !persistent(source):
-		return result, fault.New(fault.Config, "no PersistentVolumeClaim or hostPath of %s holds %s", title(set), dataDir).
-			Hint("mount a claim there, or specify the node's real home directory with --home DIR")
+			workloadTitle(set), mount.MountPath).
+			WithAdvice("replace it with the equivalent subPath")
+	case !isPersistent(source):
+		return result, fault.New(fault.Config, "no PersistentVolumeClaim or hostPath of %s holds %s", workloadTitle(set), dataDir).
+			WithAdvice("mount a claim there, or specify the node's real home directory with --home DIR")
 	}
 	for _, inner := range node.VolumeMounts {
 		if mountPath := path.Clean(inner.MountPath); path.Dir(mountPath) == dataDir && path.Ext(mountPath) == ".db" {
-			return result, fault.New(fault.Config, "%s has the database %s on a mount of its own", title(set), mountPath).
-				Hint("keep all databases on the volume at %s", mount.MountPath)
+			return result, fault.New(fault.Config, "%s has the database %s on a mount of its own", workloadTitle(set), mountPath).
+				WithAdvice("keep all databases on the volume at %s", mount.MountPath)
 		}
 	}
 	result.add(mount, source)
 	mount, source = volumeAt(set, home)
-	if persistent(source) {
+	if isPersistent(source) {
 		result.add(mount, source)
 	} else {
 		result.dataOnly = true
@@ -80,21 +80,21 @@ func storageOf(set *appsv1.StatefulSet, home string) (result storage, err error)
 	// The Job reads these files to find priv_validator_state.json and the database backends.
 	for _, file := range []string{"config.toml", "app.toml"} {
 		mount, source = volumeAt(set, path.Join(home, "config", file))
-		if persistent(source) || source.ConfigMap != nil {
+		if isPersistent(source) || source.ConfigMap != nil {
 			result.add(mount, source)
 		}
 	}
 	return result, nil
 }
 
-func persistent(v corev1.VolumeSource) bool {
+func isPersistent(v corev1.VolumeSource) bool {
 	return v.PersistentVolumeClaim != nil || v.HostPath != nil
 }
 
 // volumeAt returns the innermost mount of the chain node's container that holds a path. source is empty if another pod
 // cannot mount the same directory.
 func volumeAt(set *appsv1.StatefulSet, file string) (mount corev1.VolumeMount, source corev1.VolumeSource) {
-	mount = nodepod.MountOf(workload.TemplateNode(set), file)
+	mount = nodepod.MountOf(workload.TemplateNodeContainer(set), file)
 	if mount.SubPathExpr != "" {
 		return mount, source
 	}

@@ -17,47 +17,47 @@ import (
 // This file determines the user ID of the Job. The Job must run as the same user as the chain node, so that the node
 // can open the restored files.
 
-var specifyUser = remedy.Parameter("runAs", "specify the user ID of the node's process with --run-as UID")
+var specifyUserAdvice = remedy.SetParameterTask("runAs", "specify the user ID of the node's process with --run-as UID")
 
 // configuredUser returns a container's effective runAsUser, which may be nil, and its effective runAsNonRoot.
-func runAs(spec corev1.PodSpec, container corev1.Container) (user *int64, nonRoot bool) {
+func configuredUser(spec corev1.PodSpec, container corev1.Container) (user *int64, nonRoot bool) {
 	podContext, containerContext := cmp.Or(spec.SecurityContext,
 		&corev1.PodSecurityContext{}), cmp.Or(container.SecurityContext, &corev1.SecurityContext{})
 	return cmp.Or(containerContext.RunAsUser, podContext.RunAsUser), *cmp.Or(containerContext.RunAsNonRoot, podContext.RunAsNonRoot, new(false))
 }
 
 func templateUser(set *appsv1.StatefulSet) *int64 {
-	user, _ := runAs(set.Spec.Template.Spec, workload.TemplateNode(set))
+	user, _ := configuredUser(set.Spec.Template.Spec, workload.TemplateNodeContainer(set))
 	return user
 }
 
 // runningUser returns the user ID of a running chain node. It is taken from the container's status, or else from the
 // pod's spec, where admission may have assigned it, as on OpenShift. It is nil if neither has a user ID.
 func runningUser(ctx context.Context, clients *kube.Clients, listed *corev1.Pod) (*int64, error) {
-	if user := workload.NodeStatus(listed).User; user != nil && user.Linux != nil {
+	if user := workload.NodeContainerStatus(listed).User; user != nil && user.Linux != nil {
 		return new(user.Linux.UID), nil
 	}
 	pod, err := clients.Kube.CoreV1().Pods(clients.Namespace).Get(ctx, listed.Name, metav1.GetOptions{}) // a listed pod's spec is abridged
 	if err != nil {
-		return nil, kube.Explain(err, "get", "pods", clients.Namespace, listed.Name)
+		return nil, kube.WrapAPIError(err, "get", "pods", clients.Namespace, listed.Name)
 	}
-	user, _ := runAs(pod.Spec, workload.NodeContainer(pod))
+	user, _ := configuredUser(pod.Spec, workload.NodeContainer(pod))
 	return user, nil
 }
 
 // securityContext returns the Job's security context, which is a copy of the chain node container's. A non-nil user
 // replaces runAsUser.
 func securityContext(set *appsv1.StatefulSet, user *int64) (*corev1.SecurityContext, error) {
-	node := workload.TemplateNode(set)
-	switch specified, nonRoot := runAs(set.Spec.Template.Spec, node); {
+	node := workload.TemplateNodeContainer(set)
+	switch specified, nonRoot := configuredUser(set.Spec.Template.Spec, node); {
 	case user == nil && specified == nil:
-		return nil, fault.New(fault.Config, "the user of the node in %s %w", title(set), ErrNeedsFlag).
-			Hint("%s", specifyUser)
+		return nil, fault.New(fault.Config, "the user of the node in %s %w", workloadTitle(set), ErrNeedsFlag).
+			WithAdvice("%s", specifyUserAdvice)
 	case user == nil:
 		return node.SecurityContext, nil
 	case *user == 0 && nonRoot:
-		return nil, fault.New(fault.Config, "the node in %s does not run as user 0, because it has runAsNonRoot", title(set)).
-			Hint("%s", specifyUser)
+		return nil, fault.New(fault.Config, "the node in %s does not run as user 0, because it has runAsNonRoot", workloadTitle(set)).
+			WithAdvice("%s", specifyUserAdvice)
 	}
 	security := cmp.Or(node.SecurityContext.DeepCopy(), &corev1.SecurityContext{})
 	security.RunAsUser = user

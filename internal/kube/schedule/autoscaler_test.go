@@ -36,7 +36,7 @@ func TestAnAutoscalerProvidesANodeIfTheVolumeCanMove(t *testing.T) {
 				MatchExpressions: []corev1.NodeSelectorRequirement{{Key: c.volumeIn, Operator: corev1.NodeSelectorOpIn, Values: []string{node.Labels[c.volumeIn]}}},
 			}}}}
 			clients := &kube.Clients{Kube: fake.NewClientset(node, pod, volume), Namespace: "net"}
-			why, err := Obstacle(t.Context(), clients, pod.Name, node.Name, c.autoscaler, func() (*corev1.PodSpec, error) {
+			why, err := WhyUnschedulable(t.Context(), clients, pod.Name, node.Name, c.autoscaler, func() (*corev1.PodSpec, error) {
 				return &corev1.PodSpec{NodeSelector: map[string]string{c.selects: "b"}}, nil
 			})
 			require.NoError(t, err)

@@ -27,7 +27,7 @@ const perPage = 100
 //
 // nextSpec returns the replacement's spec, or nil if the spec stays the same. If hasAutoscaler is true, a Kubernetes
 // node that has yet to be created counts too.
-func Obstacle(
+func WhyUnschedulable(
 	ctx context.Context, clients *kube.Clients, podName, nodeName string, hasAutoscaler bool, nextSpec func() (*corev1.PodSpec, error),
 ) (string, error) {
 	node, err := clients.Kube.CoreV1().Nodes().Get(ctx, nodeName, metav1.GetOptions{})
@@ -46,7 +46,7 @@ func Obstacle(
 		pod.Spec.NodeSelector, pod.Spec.Affinity = next.NodeSelector, next.Affinity
 		pod.Spec.Tolerations = append(pod.Spec.Tolerations, next.Tolerations...)
 	}
-	reason := rejection(pod, node)
+	reason := rejectionReason(pod, node)
 	if reason == "" {
 		return "", nil
 	}
@@ -57,10 +57,10 @@ func Obstacle(
 	canMount := func(n *corev1.Node) bool {
 		return !slices.ContainsFunc(volumes, func(v *nodeaffinity.NodeSelector) bool { return !v.Match(n) })
 	}
-	if hasAutoscaler && pod.Spec.NodeSelector[corev1.LabelHostname] == "" && canMount(provisioned(pod, node)) {
+	if hasAutoscaler && pod.Spec.NodeSelector[corev1.LabelHostname] == "" && canMount(predictAutoscaledNode(pod, node)) {
 		return "", nil
 	}
-	if found, err := anyNode(ctx, clients, func(n *corev1.Node) bool { return rejection(pod, n) == "" && canMount(n) }); found || err != nil {
+	if found, err := anyNodeMatches(ctx, clients, func(n *corev1.Node) bool { return rejectionReason(pod, n) == "" && canMount(n) }); found || err != nil {
 		return "", err
 	}
 	if len(volumes) > 0 {
@@ -72,11 +72,11 @@ func Obstacle(
 // FitsElsewhere reports whether the scheduler could put a pod on another Kubernetes node than the named one.
 func FitsElsewhere(ctx context.Context, clients *kube.Clients, spec corev1.PodSpec, nodeName string) (bool, error) {
 	pod := &corev1.Pod{Spec: spec}
-	return anyNode(ctx, clients, func(n *corev1.Node) bool { return n.Name != nodeName && rejection(pod, n) == "" })
+	return anyNodeMatches(ctx, clients, func(n *corev1.Node) bool { return n.Name != nodeName && rejectionReason(pod, n) == "" })
 }
 
 // rejectionReason returns why the scheduler would not put a pod on a Kubernetes node; "" if it would.
-func rejection(pod *corev1.Pod, node *corev1.Node) string {
+func rejectionReason(pod *corev1.Pod, node *corev1.Node) string {
 	tolerated := func(taint corev1.Taint) bool {
 		return slices.ContainsFunc(pod.Spec.Tolerations, func(t corev1.Toleration) bool {
 			const enableComparisonOperators = true
@@ -105,7 +105,7 @@ func volumeAffinities(ctx context.Context, clients *kube.Clients, pod *corev1.Po
 			return nil, err
 		}
 		for _, volume := range list.Items {
-			usedByPod := volume.Status.Phase == corev1.VolumeBound && mounts(pod, volume.Spec.ClaimRef)
+			usedByPod := volume.Status.Phase == corev1.VolumeBound && mountsClaim(pod, volume.Spec.ClaimRef)
 			if affinity := volume.Spec.NodeAffinity; affinity != nil && affinity.Required != nil && usedByPod {
 				selector, err := nodeaffinity.NewNodeSelector(affinity.Required)
 				if err != nil {
@@ -121,13 +121,13 @@ func volumeAffinities(ctx context.Context, clients *kube.Clients, pod *corev1.Po
 	}
 }
 
-func mounts(pod *corev1.Pod, claim *corev1.ObjectReference) bool {
+func mountsClaim(pod *corev1.Pod, claim *corev1.ObjectReference) bool {
 	return claim != nil && claim.Namespace == pod.Namespace && slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
 		return v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == claim.Name
 	})
 }
 
-func anyNode(ctx context.Context, clients *kube.Clients, fits func(*corev1.Node) bool) (bool, error) {
+func anyNodeMatches(ctx context.Context, clients *kube.Clients, fits func(*corev1.Node) bool) (bool, error) {
 	for options := (metav1.ListOptions{Limit: perPage}); ; {
 		list, err := clients.Kube.CoreV1().Nodes().List(ctx, options)
 		if err != nil {
@@ -144,7 +144,7 @@ func anyNode(ctx context.Context, clients *kube.Clients, fits func(*corev1.Node)
 }
 
 // HaveSameConstraints reports whether the scheduler treats two pod specs the same.
-func Alike(a, b corev1.PodSpec) bool {
+func HaveSameConstraints(a, b corev1.PodSpec) bool {
 	return apiequality.Semantic.DeepEqual(constraints(a), constraints(b))
 }
 

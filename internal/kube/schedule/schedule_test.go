@@ -29,7 +29,7 @@ func TestWhyANodeRejectsAPod(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, c.want, rejection(&corev1.Pod{Spec: c.pod}, &corev1.Node{Spec: c.node}))
+			require.Equal(t, c.want, rejectionReason(&corev1.Pod{Spec: c.pod}, &corev1.Node{Spec: c.node}))
 		})
 	}
 }
@@ -38,7 +38,7 @@ func TestWhichChangesConcernTheScheduler(t *testing.T) {
 	t.Parallel()
 	spec := func(c corev1.Container) corev1.PodSpec { return corev1.PodSpec{Containers: []corev1.Container{c}} }
 	before := spec(corev1.Container{Image: "v1"})
-	require.True(t, Alike(before, spec(corev1.Container{Image: "v2", Args: []string{"-v"}, Ports: []corev1.ContainerPort{{ContainerPort: 1}}})))
-	require.False(t, Alike(before, spec(corev1.Container{Ports: []corev1.ContainerPort{{HostPort: 1}}})))
-	require.False(t, Alike(before, spec(corev1.Container{Resources: corev1.ResourceRequirements{Requests: corev1.ResourceList{"cpu": resource.MustParse("64")}}})))
+	require.True(t, HaveSameConstraints(before, spec(corev1.Container{Image: "v2", Args: []string{"-v"}, Ports: []corev1.ContainerPort{{ContainerPort: 1}}})))
+	require.False(t, HaveSameConstraints(before, spec(corev1.Container{Ports: []corev1.ContainerPort{{HostPort: 1}}})))
+	require.False(t, HaveSameConstraints(before, spec(corev1.Container{Resources: corev1.ResourceRequirements{Requests: corev1.ResourceList{"cpu": resource.MustParse("64")}}})))
 }

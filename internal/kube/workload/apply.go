@@ -21,12 +21,12 @@ import (
 // paused, so a new template restarts no pod. It reaches a pod only when that pod is deleted.
 
 // Update is a change of one StatefulSet or Deployment. Applying it restarts no pod.
-type SetPlan struct {
+type Update struct {
 	// Ordinal identifies the workload, by the ordinal of any chain node that it runs.
-	Node int
+	Ordinal int
 	// BaseRevision is an earlier revision, or empty. Its pod template replaces the current template before the other
 	// changes are applied.
-	Base string
+	BaseRevision string
 	// Image replaces the node's image in every container that has it.
 	Image string
 	// HaltHeight is the height at which the node must stop. A value of 0 removes the setting, and nil leaves it
@@ -46,72 +46,72 @@ type Strategy int
 
 const (
 	// KeepStrategy leaves the update strategy unchanged, unless the change of the template would restart pods.
-	Keep Strategy = iota
+	KeepStrategy Strategy = iota
 	// PauseRollout sets a partition above all ordinals, so that a recreated pod gets status.currentRevision. An earlier
 	// PinTemplate stays in effect until every pod has the pinned template.
-	Pause
+	PauseRollout
 	// PinTemplate sets the OnDelete strategy, so that a recreated pod gets the latest template. This is called a pin.
 	// In a Deployment, it affects only a pod that is already gone.
-	Pin
+	PinTemplate
 )
 
 // Apply implements Workloads.
-func (w sets) Apply(ctx context.Context, plans []SetPlan, auth Change) (map[int]string, error) {
-	planByWorkload := map[roster.Workload]SetPlan{}
+func (w commonWorkloads) Apply(ctx context.Context, plans []Update, auth WriteAuth) (map[int]string, error) {
+	planByWorkload := map[roster.Workload]Update{}
 	for _, plan := range slices.Backward(plans) {
-		if w.order.Editable(plan.Node) {
-			planByWorkload[w.order.Workload(plan.Node)] = plan
+		if w.order.HasPodTemplate(plan.Ordinal) {
+			planByWorkload[w.order.Workload(plan.Ordinal)] = plan
 		}
 	}
 	var mutex sync.Mutex
 	revisions := map[int]string{}
 	owners := slices.SortedFunc(maps.Keys(planByWorkload), roster.Workload.Compare)
-	errs := concurrent.Map(owners, concurrentSets, func(owner roster.Workload) error {
+	errs := concurrent.Map(owners, maxConcurrentWorkloads, func(owner roster.Workload) error {
 		plan := planByWorkload[owner]
 		revision, err := w.applyTo(ctx, owner.Kind, plan, auth)
 		if err == nil {
 			mutex.Lock()
 			defer mutex.Unlock()
-			revisions[plan.Node] = revision
+			revisions[plan.Ordinal] = revision
 		}
 		return err
 	})
 	return revisions, errors.Join(errs...)
 }
 
-func (w sets) applyTo(ctx context.Context, kind roster.Kind, plan SetPlan, auth Change) (revision string, _ error) {
+func (w commonWorkloads) applyTo(ctx context.Context, kind roster.Kind, plan Update, auth WriteAuth) (revision string, _ error) {
 	if kind == roster.Deployment {
-		return w.deployment(plan.Node).apply(ctx, plan, auth)
+		return w.deployment(plan.Ordinal).apply(ctx, plan, auth)
 	}
-	s, err := w.of(plan.Node).apply(ctx, plan, auth)
+	s, err := w.statefulSetFor(plan.Ordinal).apply(ctx, plan, auth)
 	if err != nil {
 		return "", err
 	}
 	return s.Status.UpdateRevision, nil
 }
 
-func (w *statefulSet) apply(ctx context.Context, plan SetPlan, auth Change) (*appsv1.StatefulSet, error) {
+func (w *statefulSet) apply(ctx context.Context, plan Update, auth WriteAuth) (*appsv1.StatefulSet, error) {
 	base, err := w.baseTemplate(ctx, plan)
-	if err == nil && plan.Strategy == Pause { // only an up-to-date status shows whether a pin may end
+	if err == nil && plan.Strategy == PauseRollout { // only an up-to-date status shows whether a pin may end
 		_, err = w.awaitObserved(ctx)
 	}
 	if err != nil {
 		return nil, err
 	}
-	onlyRestores := plan.Base != "" && plan.Image == "" && plan.HaltHeight == nil
+	onlyRestores := plan.BaseRevision != "" && plan.Image == "" && plan.HaltHeight == nil
 	var expectedGeneration int64 // the StatefulSet's generation after this write
 	var endsPin bool
-	set, err := w.write(ctx, auth, func(set *appsv1.StatefulSet) (edit setWrite) {
+	set, err := w.write(ctx, auth, func(set *appsv1.StatefulSet) (edit statefulSetWrite) {
 		edit.template = base
-		if base == nil || observed(set) && set.Status.UpdateRevision == plan.Base {
+		if base == nil || isStatusCurrent(set) && set.Status.UpdateRevision == plan.BaseRevision {
 			edit.template = templatePatch(set, plan)
 		}
 		expectedGeneration = set.Generation
 		if edit.template != nil {
 			expectedGeneration++
 		}
-		edit.strategy, endsPin = overrideFor(set, plan.Strategy)
-		edit.restores = onlyRestores
+		edit.strategy, endsPin = onDeleteReasonFor(set, plan.Strategy)
+		edit.restoresRevision = onlyRestores
 		return edit
 	})
 	switch {
@@ -119,44 +119,44 @@ func (w *statefulSet) apply(ctx context.Context, plan SetPlan, auth Change) (*ap
 		return nil, err
 	// A restored template may get a new revision name, so a different name alone is no error. A generation above that
 	// of this write shows that another writer has edited the StatefulSet since.
-	case onlyRestores && set.Status.UpdateRevision != plan.Base && set.Generation > expectedGeneration:
+	case onlyRestores && set.Status.UpdateRevision != plan.BaseRevision && set.Generation > expectedGeneration:
 		return nil, fault.New(fault.Transient, "another writer has replaced the restored pod template of StatefulSet %s", w.name).
-			Hint("suspend the tool that manages that StatefulSet, or %s in its manifest; then %s", remedy.FixTemplate.As("revert the template"), remedy.CommandAgain)
+			WithAdvice("suspend the tool that manages that StatefulSet, or %s in its manifest; then %s", remedy.FixTemplate.WithText("revert the template"), remedy.RunCommandAgain)
 	case endsPin && set.Status.CurrentRevision != set.Status.UpdateRevision: // a pod has stopped while the pin was being removed, so pin again
-		return w.apply(ctx, SetPlan{Strategy: Pin}, auth)
+		return w.apply(ctx, Update{Strategy: PinTemplate}, auth)
 	}
 	return set, nil
 }
 
 // onDeleteReasonFor converts a Strategy to the value of statefulSetWrite.strategy. unpins is true if that value ends a
 // pin.
-func overrideFor(set *appsv1.StatefulSet, strategy Strategy) (_ *Override, unpins bool) {
-	switch pinned := override(set) == OverridePinned && !rolledOutSincePin(set); {
-	case strategy == Pin && !control.Disabled("pin-revision"):
-		return new(OverridePinned), false
-	case strategy == Keep, pinned && !rolledOut(set):
+func onDeleteReasonFor(set *appsv1.StatefulSet, strategy Strategy) (_ *OnDeleteReason, unpins bool) {
+	switch pinned := onDeleteReasonOf(set) == OnDeleteForPin && !rolledOutSincePin(set); {
+	case strategy == PinTemplate && !control.Disabled("pin-revision"):
+		return new(OnDeleteForPin), false
+	case strategy == KeepStrategy, pinned && !isRolledOut(set):
 		return nil, false
 	default:
-		return new(Override("")), pinned
+		return new(OnDeleteReason("")), pinned
 	}
 }
 
 // statefulSetWrite is one write of a StatefulSet. The zero value writes nothing.
-type setWrite struct {
-	template map[string]any // a strategic merge patch
-	strategy *Override      // nil keeps the strategy, "" sets the partition, and any other value sets OnDelete
-	restores bool           // the template is that of an earlier revision
+type statefulSetWrite struct {
+	template         map[string]any  // a strategic merge patch
+	strategy         *OnDeleteReason // nil keeps the strategy, "" sets the partition, and any other value sets OnDelete
+	restoresRevision bool            // the template is that of an earlier revision
 }
 
 // withGitOpsHold adds HoldAnnotation to a write that pins a template, so that a GitOpsState tool does not replace that
 // template.
-func (e setWrite) withGitOpsHold(set *appsv1.StatefulSet, annotations map[string]string) map[string]string {
+func (e statefulSetWrite) withGitOpsHold(set *appsv1.StatefulSet, annotations map[string]string) map[string]string {
 	switch {
-	case e.strategy == nil || *e.strategy != OverridePinned:
+	case e.strategy == nil || *e.strategy != OnDeleteForPin:
 		return annotations
 	case e.template == nil:
-		return withHold(annotations, set, gitOpsOf(set).SetAside())
-	case e.restores:
+		return withHold(annotations, set, gitOpsOf(set).RolledBackRevision())
+	case e.restoresRevision:
 		return withHold(annotations, set, set.Status.UpdateRevision)
 	}
 	return withHold(annotations, set, "")
@@ -168,15 +168,15 @@ func (e setWrite) withGitOpsHold(set *appsv1.StatefulSet, annotations map[string
 //
 // write waits until the controller has observed the change, and then removes Rollcall as the field manager of the
 // written fields.
-func (w *statefulSet) write(ctx context.Context, auth Change, decide func(*appsv1.StatefulSet) setWrite) (*appsv1.StatefulSet, error) {
-	var edit setWrite
+func (w *statefulSet) write(ctx context.Context, auth WriteAuth, decide func(*appsv1.StatefulSet) statefulSetWrite) (*appsv1.StatefulSet, error) {
+	var edit statefulSetWrite
 	_, err := w.change(ctx, "update", auth, func(set *appsv1.StatefulSet) (spec map[string]any, annotations map[string]string) {
 		edit = decide(set)
-		if edit.strategy == nil && edit.template != nil && !paused(set) { // an applied manifest has removed the partition, so set it again
-			edit.strategy = new(Override(""))
+		if edit.strategy == nil && edit.template != nil && !isRolloutPaused(set) { // an applied manifest has removed the partition, so set it again
+			edit.strategy = new(OnDeleteReason(""))
 		}
 		if edit.strategy != nil {
-			spec, annotations = strategyFor(set, *edit.strategy, edit.template != nil)
+			spec, annotations = strategyPatch(set, *edit.strategy, edit.template != nil)
 		}
 		if edit.template != nil {
 			merged := map[string]any{"template": edit.template}
@@ -192,5 +192,5 @@ func (w *statefulSet) write(ctx context.Context, auth Change, decide func(*appsv
 	if err != nil {
 		return nil, err
 	}
-	return set, w.disown(ctx, set, edit.restores, auth)
+	return set, w.releaseOwnership(ctx, set, edit.restoresRevision, auth)
 }

@@ -28,6 +28,6 @@ func TestALaterEditDoesNotPassForATemplateThatNeededNoRestoring(t *testing.T) {
 		return true, s, nil
 	})
 	w := workload.NewSingle(&kube.Clients{Kube: fakeAPI, Namespace: "net"}, order("validator"))
-	_, err := w.Apply(t.Context(), []workload.SetPlan{{Base: "proven"}}, workload.Change{Check: func(context.Context) error { return nil }})
+	_, err := w.Apply(t.Context(), []workload.Update{{BaseRevision: "proven"}}, workload.WriteAuth{CheckLock: func(context.Context) error { return nil }})
 	require.ErrorContains(t, err, "another writer has replaced the restored pod template")
 }

@@ -22,7 +22,7 @@ import (
 
 // ErrClusterUnreadable is wrapped by the error of Workloads.List if a cluster could not be read. Its text is part of a
 // longer message.
-var ErrUnknown = errors.New("may still be signing")
+var ErrClusterUnreadable = errors.New("may still be signing")
 
 // unreadableError marks a failed API request, as opposed to a problem with the objects that a request returned.
 type unreadableError struct{ error }
@@ -45,48 +45,48 @@ func inEachCluster[T any](clusters []string, read func(cluster string) (T, error
 	return results, errs
 }
 
-// addFromClusters reads the given nodes, which are not in the validators' shared StatefulSet, and adds a NodeState for
+// addFromClusters reads the given nodes, which are not in the validators' shared StatefulSet, and adds a HaltState for
 // each. copySource is the name of the StatefulSet in spec.workload.template, or empty.
-func (w sets) addFromClusters(ctx context.Context, states *Units, nodes roster.Ordinals, copySource string) error {
-	nodesByCluster := states.Order.ByCluster(nodes)
+func (w commonWorkloads) addFromClusters(ctx context.Context, states *NodeStates, nodes roster.Ordinals, copySource string) error {
+	nodesByCluster := states.Layout.GroupByCluster(nodes)
 	clusters := slices.Sorted(maps.Keys(nodesByCluster))
-	perCluster, errs := inEachCluster(clusters, func(cluster string) (*Units, error) {
-		clusterStates := &Units{Order: states.Order, Each: map[int]Unit{}}
-		for ordinal, state := range states.Each { // include the nodes that are already known, to detect a selector that matches their pods
+	perCluster, errs := inEachCluster(clusters, func(cluster string) (*NodeStates, error) {
+		clusterStates := &NodeStates{Layout: states.Layout, ByOrdinal: map[int]NodeState{}}
+		for ordinal, state := range states.ByOrdinal { // include the nodes that are already known, to detect a selector that matches their pods
 			if state.Cluster == cluster {
-				clusterStates.Each[ordinal] = state
+				clusterStates.ByOrdinal[ordinal] = state
 			}
 		}
-		return clusterStates, w.listIn(ctx, cluster, clusterStates, nodesByCluster[cluster], copySource)
+		return clusterStates, w.listInCluster(ctx, cluster, clusterStates, nodesByCluster[cluster], copySource)
 	})
 	podNames := map[int]string{}
 	for i, cluster := range clusters {
 		if errs[i] != nil {
-			if err := w.addUnknown(ctx, states, cluster, nodesByCluster[cluster], errs[i]); err != nil {
+			if err := w.addUnreadableNodes(ctx, states, cluster, nodesByCluster[cluster], errs[i]); err != nil {
 				return err
 			}
 			continue
 		}
-		states.CopyImage = perCluster[i].CopyImage
+		states.CopySourceImage = perCluster[i].CopySourceImage
 		for _, ordinal := range nodesByCluster[cluster] {
-			states.Each[ordinal] = perCluster[i].Each[ordinal]
-			if states.Order.PodNameVaries(ordinal) {
-				podNames[ordinal] = perCluster[i].Order.Pod(ordinal)
+			states.ByOrdinal[ordinal] = perCluster[i].ByOrdinal[ordinal]
+			if states.Layout.PodNameVaries(ordinal) {
+				podNames[ordinal] = perCluster[i].Layout.PodName(ordinal)
 			}
 		}
 	}
 	if len(podNames) > 0 {
-		states.Order = states.Order.WithPods(podNames)
+		states.Layout = states.Layout.WithPods(podNames)
 	}
 	return nil
 }
 
 // listInCluster adds the states of the given nodes, which all run in one cluster.
-func (w sets) listIn(ctx context.Context, cluster string, states *Units, nodes roster.Ordinals, copySource string) error {
-	if err := w.client.Knows(cluster); err != nil {
+func (w commonWorkloads) listInCluster(ctx context.Context, cluster string, states *NodeStates, nodes roster.Ordinals, copySource string) error {
+	if err := w.client.CheckCredentials(cluster); err != nil {
 		return unreadableError{err}
 	}
-	clients := w.client.In(cluster)
+	clients := w.client.ForCluster(cluster)
 	// List all pods, because the pods of separate Helm releases have no label in common.
 	pods := podList(func(visit func(*corev1.Pod)) error { return eachPod(ctx, clients, "", visit) })
 	if clients != w.client {
@@ -97,14 +97,14 @@ func (w sets) listIn(ctx context.Context, cluster string, states *Units, nodes r
 		return unreadableError{err}
 	}
 	if source := sets[copySource]; source != nil {
-		states.CopyImage = templateNode(source).Image
+		states.CopySourceImage = templateNodeContainer(source).Image
 	}
-	deployments, err := listDeployments(ctx, clients, states.Order, nodes)
+	deployments, err := listDeployments(ctx, clients, states.Layout, nodes)
 	if err != nil {
 		return unreadableError{err}
 	}
-	selected, err := newSelection(states.Order,
-		slices.DeleteFunc(slices.Clone(nodes), func(ordinal int) bool { return states.Order.StatefulSet(ordinal) != "" }))
+	selected, err := newSelection(states.Layout,
+		slices.DeleteFunc(slices.Clone(nodes), func(ordinal int) bool { return states.Layout.StatefulSetName(ordinal) != "" }))
 	if err != nil {
 		return err
 	}
@@ -117,60 +117,60 @@ func (w sets) listIn(ctx context.Context, cluster string, states *Units, nodes r
 }
 
 // setCluster records the cluster in all node states and their pods.
-func (u *Units) setCluster(cluster string) {
+func (u *NodeStates) setCluster(cluster string) {
 	if cluster == "" {
 		return
 	}
-	for ordinal, state := range u.Each {
+	for ordinal, state := range u.ByOrdinal {
 		state.Cluster = cluster
-		if state.Lacks != "" {
-			state.Lacks += " in cluster " + cluster
+		if state.NoPodReason != "" {
+			state.NoPodReason += " in cluster " + cluster
 		}
-		kube.Mark(state.Pod, cluster)
-		u.Each[ordinal] = state
+		kube.SetPodCluster(state.Pod, cluster)
+		u.ByOrdinal[ordinal] = state
 	}
 }
 
 // addUnreadableNodes records that the given nodes are unknown, because reading their cluster failed with cause. It
 // returns an error instead if the caller of List does not accept that, or if cause is not a failed request.
-func (w sets) addUnknown(ctx context.Context, states *Units, cluster string, nodes roster.Ordinals, cause error) error {
+func (w commonWorkloads) addUnreadableNodes(ctx context.Context, states *NodeStates, cluster string, nodes roster.Ordinals, cause error) error {
 	if !errors.As(cause, &unreadableError{}) || cluster == "" || ctx.Err() != nil {
 		return cause
 	}
 	if control.Disabled("unknown-cluster") {
 		return nil
 	}
-	needed := slices.DeleteFunc(slices.Clone(nodes), states.Order.Dispensable)
-	if slices.ContainsFunc(needed, func(ordinal int) bool { return w.tolerates == nil || !w.tolerates(ordinal) }) {
-		return unknownError(states.Order, cluster, needed, cause)
+	needed := slices.DeleteFunc(slices.Clone(nodes), states.Layout.MayBeUnreachable)
+	if slices.ContainsFunc(needed, func(ordinal int) bool { return w.mayBeUnreadable == nil || !w.mayBeUnreadable(ordinal) }) {
+		return unreadableClusterError(states.Layout, cluster, needed, cause)
 	}
 	for _, ordinal := range nodes {
-		states.Each[ordinal] = Unit{
-			Asked: needed.Has(ordinal), Cluster: cluster, Unknown: unknownError(states.Order, cluster, roster.Ordinals{ordinal}, cause),
-			Lacks: "cluster " + cluster + " cannot be read",
+		states.ByOrdinal[ordinal] = NodeState{
+			ExpectsPod: needed.Has(ordinal), Cluster: cluster, ClusterErr: unreadableClusterError(states.Layout, cluster, roster.Ordinals{ordinal}, cause),
+			NoPodReason: "cluster " + cluster + " cannot be read",
 		}
 	}
 	return nil
 }
 
-func unknownError(order roster.Order, cluster string, nodes roster.Ordinals, cause error) error {
+func unreadableClusterError(order roster.Layout, cluster string, nodes roster.Ordinals, cause error) error {
 	names := order.Names(nodes)
-	err := fault.New(fault.CodeOf(cause), "cannot read cluster %s, where %s %w", cluster, fault.Names(names), ErrUnknown).Because("%w", cause)
-	if !fault.Is(cause, fault.Transient) {
-		return err.Hint("to renew the member's credentials and permissions, run: %s", remedy.AddCluster(cluster))
+	err := fault.New(fault.CodeOf(cause), "cannot read cluster %s, where %s %w", cluster, fault.JoinNames(names), ErrClusterUnreadable).Because("%w", cause)
+	if !fault.HasCode(cause, fault.Transient) {
+		return err.WithAdvice("to renew the member's credentials and permissions, run: %s", remedy.AddCluster(cluster))
 	}
-	return err.Hint("%s when the cluster responds, and do not start its keys elsewhere; if the cluster is lost, see docs/guides/multi-cluster.md#a-lost-cluster", remedy.CommandAgain)
+	return err.WithAdvice("%s when the cluster responds, and do not start its keys elsewhere; if the cluster is lost, see docs/guides/multi-cluster.md#a-lost-cluster", remedy.RunCommandAgain)
 }
 
 // UnreadableNodes returns the nodes whose cluster could not be read, except those that the network can do without.
-func (u *Units) Unknown() (nodes roster.Ordinals) {
-	if u == nil || !u.Order.Spread() {
+func (u *NodeStates) UnreadableNodes() (nodes roster.Ordinals) {
+	if u == nil || !u.Layout.IsMultiCluster() {
 		return nil
 	}
-	for ordinal, state := range u.Each {
-		if state.Unknown != nil && state.Asked {
+	for ordinal, state := range u.ByOrdinal {
+		if state.ClusterErr != nil && state.ExpectsPod {
 			nodes = append(nodes, ordinal)
 		}
 	}
-	return nodes.And(nil)
+	return nodes.Union(nil)
 }

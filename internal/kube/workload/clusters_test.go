@@ -33,7 +33,7 @@ func twoFakeClusters() (*kube.Clients, *fake.Clientset, *v1alpha1.ValidatorNetwo
 	n.Spec.Workload = v1alpha1.WorkloadSpec{StatefulSet: "{name}", Names: []string{"alice", "bob"}, Nodes: []v1alpha1.NodeSpec{{Name: "bob", Cluster: "west"}}}
 	n.Status.Roster = []v1alpha1.RosterEntry{{Name: "alice", Cluster: "east", State: v1alpha1.BondBonded}, {Ordinal: 1, Name: "bob", Cluster: "west", State: v1alpha1.BondBonded}}
 	members := func() (map[string]*kube.Clients, error) { return map[string]*kube.Clients{"west": {Kube: west}}, nil }
-	return &kube.Clients{Kube: fakeClusterWith("alice"), Namespace: "net", Cluster: "east", Members: members}, west, n
+	return &kube.Clients{Kube: fakeClusterWith("alice"), Namespace: "net", Cluster: "east", MemberClusters: members}, west, n
 }
 
 func TestTheRosterDecidesWhereAValidatorRuns(t *testing.T) {
@@ -43,10 +43,10 @@ func TestTheRosterDecidesWhereAValidatorRuns(t *testing.T) {
 	w := workload.New(clients, n)
 	u, err := w.List(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, []string{"east", "west"}, []string{kube.ClusterOf(u.Each[0].Pod), kube.ClusterOf(u.Each[1].Pod)})
+	require.Equal(t, []string{"east", "west"}, []string{kube.ClusterOf(u.ByOrdinal[0].Pod), kube.ClusterOf(u.ByOrdinal[1].Pod)})
 
 	west.ClearActions()
-	require.NoError(t, w.MayRestart(t.Context(), u.Each[1].Pod))
+	require.NoError(t, w.DryRunRestart(t.Context(), u.ByOrdinal[1].Pod))
 	require.Len(t, west.Actions(), 1)
 }
 
@@ -66,23 +66,23 @@ func TestAClusterThatCannotBeReadIsNotEmpty(t *testing.T) {
 			clients, west, n := twoFakeClusters()
 			west.PrependReactor("list", c.resource, func(clienttesting.Action) (bool, runtime.Object, error) { return true, nil, c.failure })
 			_, err := workload.New(clients, n).List(t.Context())
-			require.ErrorIs(t, err, workload.ErrUnknown)
+			require.ErrorIs(t, err, workload.ErrClusterUnreadable)
 			require.ErrorContains(t, err, "cannot read cluster west, where bob may still be signing")
 			require.Equal(t, c.code, fault.CodeOf(err))
 
-			u, err := workload.NewPartial(clients, n).List(t.Context())
+			u, err := workload.NewAllowingUnreadable(clients, n).List(t.Context())
 			require.NoError(t, err)
-			require.Equal(t, roster.Ordinals{1}, u.Unknown())
-			require.Equal(t, roster.Ordinals{0}, u.AskedNodes())
+			require.Equal(t, roster.Ordinals{1}, u.UnreadableNodes())
+			require.Equal(t, roster.Ordinals{0}, u.ExpectedNodes())
 
 			n.Spec.Retired = []string{"bob"}
 			_, err = workload.New(clients, n).List(t.Context())
-			require.ErrorIs(t, err, workload.ErrUnknown, "bob still has a stake")
+			require.ErrorIs(t, err, workload.ErrClusterUnreadable, "bob still has a stake")
 
 			n.Status.Roster[1].State = v1alpha1.BondUnstaking
 			u, err = workload.New(clients, n).List(t.Context())
 			require.NoError(t, err)
-			require.Empty(t, u.Unknown())
+			require.Empty(t, u.UnreadableNodes())
 		})
 	}
 }

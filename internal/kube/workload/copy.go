@@ -23,36 +23,36 @@ const ValidatorLabel = "rollcall.dev/validator"
 
 // maxStatefulSetNameLength is the longest StatefulSet name that can create pods. Their revision label adds a dash and
 // ten characters, and a label value has at most 63.
-const maxSetName = 52
+const maxStatefulSetNameLength = 52
 
 // copyFor builds the StatefulSet of a new validator, as a copy of the StatefulSet that spec.workload.template names.
 func (w *namedWorkloads) copyFor(ctx context.Context, ordinal int) (*appsv1.StatefulSet, error) {
-	source, err := w.set(w.template).Get(ctx)
+	source, err := w.set(w.copySource).Get(ctx)
 	if err != nil {
 		return nil, err
 	}
-	sourceValidator, ok := w.order.NameOf(source.Name)
+	sourceValidator, ok := w.order.ValidatorNameOfStatefulSet(source.Name)
 	if !ok {
-		return nil, fault.New(fault.Config, "spec.workload.template %s does not match the name pattern %s of spec.workload.statefulSet", source.Name, w.order.Pattern())
+		return nil, fault.New(fault.Config, "spec.workload.template %s does not match the name pattern %s of spec.workload.statefulSet", source.Name, w.order.StatefulSetPattern())
 	}
-	sourceSecret, err := w.order.ExpandFor(w.secret, sourceValidator)
+	sourceSecret, err := w.order.ExpandPlaceholdersForName(w.secret, sourceValidator)
 	if err != nil {
 		return nil, err
 	}
-	secret := w.order.Expand(w.secret, ordinal)
+	secret := w.order.ExpandPlaceholders(w.secret, ordinal)
 	if secret == sourceSecret {
-		if err := selectsOwnKey(w.order, source, sourceValidator, secret); err != nil {
+		if err := requireDistinctKeys(w.order, source, sourceValidator, secret); err != nil {
 			return nil, err
 		}
 	}
-	return copyStatefulSet(source, w.order.StatefulSet(ordinal), w.order.Name(ordinal), sourceSecret, secret)
+	return copyStatefulSet(source, w.order.StatefulSetName(ordinal), w.order.Name(ordinal), sourceSecret, secret)
 }
 
 // requireDistinctKeys returns an error if all copies of source would load the same consensus key from a Secret that the
 // validators share. A copy differs from source only in its name and its ValidatorLabel, so the pod must use either of
 // them to select its entry of the Secret.
-func selectsOwnKey(order roster.Order, source *appsv1.StatefulSet, name, secret string) error {
-	entry, err := order.ExpandFor(order.ConsensusEntryPattern(), name)
+func requireDistinctKeys(order roster.Layout, source *appsv1.StatefulSet, name, secret string) error {
+	entry, err := order.ExpandPlaceholdersForName(order.ConsensusEntryPattern(), name)
 	if err != nil {
 		return err
 	}
@@ -66,15 +66,15 @@ func selectsOwnKey(order roster.Order, source *appsv1.StatefulSet, name, secret 
 		return nil
 	}
 	return fault.New(fault.Config, "StatefulSet %s cannot be copied: all validators share Secret %s, and a copy would sign with the template's key (entry %s)", source.Name, secret, entry).
-		Hint("give each validator its own Secret with {name} in spec.keys.secret, or select the entry by the label %s through the downward API", ValidatorLabel)
+		WithAdvice("give each validator its own Secret with {name} in spec.keys.secret, or select the entry by the label %s through the downward API", ValidatorLabel)
 }
 
 // copyStatefulSet returns a validator's StatefulSet with the spec of source, but with secret in place of sourceSecret.
 // It does not copy the labels and annotations of source, because Helm or a GitOpsState tool would prune an object that
 // has its labels but is not in its manifests.
 func copyStatefulSet(source *appsv1.StatefulSet, name, validator, sourceSecret, secret string) (*appsv1.StatefulSet, error) {
-	if len(name) > maxSetName {
-		return nil, fault.New(fault.Config, "StatefulSet %s could not create pods: its name is longer than %d characters", name, maxSetName)
+	if len(name) > maxStatefulSetNameLength {
+		return nil, fault.New(fault.Config, "StatefulSet %s could not create pods: its name is longer than %d characters", name, maxStatefulSetNameLength)
 	}
 	result := &appsv1.StatefulSet{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: source.Namespace, Labels: map[string]string{ValidatorLabel: validator}},
@@ -99,7 +99,7 @@ func copyStatefulSet(source *appsv1.StatefulSet, name, validator, sourceSecret, 
 	}
 	if !hasOwnKeyAndData || len(result.Spec.VolumeClaimTemplates) == 0 {
 		return nil, fault.New(fault.Config, "StatefulSet %s cannot be copied: each copy needs its own volume and keys", source.Name).
-			Hint("add a volumeClaimTemplate to the StatefulSet, and mount its Secret %s", sourceSecret)
+			WithAdvice("add a volumeClaimTemplate to the StatefulSet, and mount its Secret %s", sourceSecret)
 	}
 	return result, nil
 }

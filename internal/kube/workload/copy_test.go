@@ -101,7 +101,7 @@ func TestACopyMustSelectItsOwnKeyFromASharedSecret(t *testing.T) {
 			n.Spec.Keys.ConsensusEntry = c.entry
 			s := source()
 			s.Spec.Template.Spec.Containers[0].Args, s.Spec.Template.Spec.Containers[0].Env = []string{c.argument}, c.env
-			err := workload.SelectsOwnKey(roster.OrderOf(n), s, "alice", "keys")
+			err := workload.SelectsOwnKey(roster.LayoutOf(n), s, "alice", "keys")
 			if c.safe {
 				require.NoError(t, err)
 				return

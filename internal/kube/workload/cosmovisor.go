@@ -27,7 +27,7 @@ const (
 var cosmovisorCommand = regexp.MustCompile(`(?m)^([^#\n]*[\s/])?cosmovisor[ \t]+(run|start)\b`)
 
 // runsCosmovisor reports whether Cosmovisor starts the chain node of a container.
-func runsCosmovisor(order roster.Order, container corev1.Container) bool {
+func runsCosmovisor(order roster.Layout, container corev1.Container) bool {
 	if specified := order.Cosmovisor(); specified != nil {
 		return *specified
 	}
@@ -36,7 +36,7 @@ func runsCosmovisor(order roster.Order, container corev1.Container) bool {
 
 // cosmovisorEvidence returns the variable that preserves the evidence of Cosmovisor in a listed pod, whose arguments are
 // dropped to save memory.
-func cosmovisorMark(container corev1.Container) []corev1.EnvVar {
+func cosmovisorEvidence(container corev1.Container) []corev1.EnvVar {
 	switch {
 	case showsCosmovisor(container):
 		return []corev1.EnvVar{{Name: detectedVariable}}
@@ -60,28 +60,28 @@ func showsCosmovisor(container corev1.Container) bool {
 
 // MayHideCosmovisor reports whether a pod of these validators sets DAEMON_NAME, while neither its
 // command nor spec.workload.cosmovisor shows whether Cosmovisor runs.
-func (u *Units) MayHideCosmovisor(ordinals roster.Ordinals) bool {
-	return slices.ContainsFunc(u.NodesOf(ordinals), func(ordinal int) bool { return suggestsCosmovisor(u.Order, NodeContainer(u.Each[ordinal].Pod)) })
+func (u *NodeStates) MayHideCosmovisor(ordinals roster.Ordinals) bool {
+	return slices.ContainsFunc(u.NodesOf(ordinals), func(ordinal int) bool { return suggestsCosmovisor(u.Layout, NodeContainer(u.ByOrdinal[ordinal].Pod)) })
 }
 
-func suggestsCosmovisor(order roster.Order, container corev1.Container) bool {
+func suggestsCosmovisor(order roster.Layout, container corev1.Container) bool {
 	return order.Cosmovisor() == nil && setsVariable(container, daemonVariable) && !showsCosmovisor(container)
 }
 
 // MayRunCosmovisor reports whether the node runs Cosmovisor or seems to. The doubtful case is enough to permit an
 // upgrade without a new image, because a script can hide Cosmovisor. To suppress an alert, use the stricter
 // RunsCosmovisor.
-func (u Unit) MaySwitch() bool { return u.Switches || u.SuggestsCosmovisor }
+func (u NodeState) MayRunCosmovisor() bool { return u.RunsCosmovisor || u.SuggestsCosmovisor }
 
 // AllRunCosmovisor reports whether Cosmovisor runs in the pods of all these validators, and in the pods
 // that would replace them.
-func (u *Units) RunCosmovisor(ordinals roster.Ordinals) bool {
+func (u *NodeStates) AllRunCosmovisor(ordinals roster.Ordinals) bool {
 	return len(ordinals) > 0 && !slices.ContainsFunc(u.NodesOf(ordinals), func(ordinal int) bool {
-		state := u.Each[ordinal]
-		podRunsCosmovisor := runsCosmovisor(u.Order, NodeContainer(state.Pod))
-		if u.Order.WatchOnly(ordinal) {
+		state := u.ByOrdinal[ordinal]
+		podRunsCosmovisor := runsCosmovisor(u.Layout, NodeContainer(state.Pod))
+		if u.Layout.IsWatchOnly(ordinal) {
 			return !podRunsCosmovisor
 		}
-		return !state.Switches || state.Pod != nil && !podRunsCosmovisor
+		return !state.RunsCosmovisor || state.Pod != nil && !podRunsCosmovisor
 	})
 }

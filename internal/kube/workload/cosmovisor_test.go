@@ -34,10 +34,10 @@ func TestCosmovisorIsDetectedOrSpecified(t *testing.T) {
 	} {
 		n, set := &v1alpha1.ValidatorNetwork{}, &appsv1.StatefulSet{}
 		n.Spec.Workload.Cosmovisor, set.Spec.Replicas, set.Spec.Template.Spec.Containers = c.field, new(int32(1)), []corev1.Container{c.node}
-		u := UnitsOf(roster.OrderOf(n), set)
-		u.setPod(0, &corev1.Pod{Spec: abridged(&corev1.Pod{Spec: set.Spec.Template.Spec})})
-		require.Equal(t, c.want, u.RunCosmovisor(roster.Ordinals{0}), name)
-		require.Equal(t, c.want || c.hidden, u.Each[0].MaySwitch(), name)
+		u := NodeStatesOf(roster.LayoutOf(n), set)
+		u.setPod(0, &corev1.Pod{Spec: trimPodSpec(&corev1.Pod{Spec: set.Spec.Template.Spec})})
+		require.Equal(t, c.want, u.AllRunCosmovisor(roster.Ordinals{0}), name)
+		require.Equal(t, c.want || c.hidden, u.ByOrdinal[0].MayRunCosmovisor(), name)
 		require.Equal(t, c.hidden, u.MayHideCosmovisor(roster.Ordinals{0}), name)
 	}
 }

@@ -24,18 +24,18 @@ type declaredImages struct {
 
 // restore sets the image of each pod's chain node container to the image in the pod's revision. It sends no request
 // unless a pod differs from its template in both revision and image.
-func (d *declaredImages) restore(ctx context.Context, clients *kube.Clients, states *Units) (err error) {
-	for _, ordinal := range slices.Sorted(maps.Keys(states.Each)) {
-		state := states.Each[ordinal]
-		if state.Revision == "" || state.Image == "" {
+func (d *declaredImages) restore(ctx context.Context, clients *kube.Clients, states *NodeStates) (err error) {
+	for _, ordinal := range slices.Sorted(maps.Keys(states.ByOrdinal)) {
+		state := states.ByOrdinal[ordinal]
+		if state.PodRevision == "" || state.TemplateImage == "" {
 			continue
 		}
-		if NodeContainer(state.Pod).Image == state.Image || len(imageEdits(state.Pod)) > 0 {
+		if NodeContainer(state.Pod).Image == state.TemplateImage || len(imageEdits(state.Pod)) > 0 {
 			continue
 		}
-		image := state.Image
-		if state.Revision != state.Template || state.Unobserved {
-			if image, err = d.of(ctx, clients.In(state.Cluster), state.Revision); err != nil {
+		image := state.TemplateImage
+		if state.PodRevision != state.TemplateRevision || state.HasUnobservedChange {
+			if image, err = d.imageOfRevision(ctx, clients.ForCluster(state.Cluster), state.PodRevision); err != nil {
 				return err
 			}
 		}
@@ -49,7 +49,7 @@ func (d *declaredImages) restore(ctx context.Context, clients *kube.Clients, sta
 
 // imageOfRevision returns the chain node's image in a revision. It is empty if the revision is gone, or if the client
 // lacks the permission to read revisions, as a read-only user does.
-func (d *declaredImages) of(ctx context.Context, clients *kube.Clients, revision string) (string, error) {
+func (d *declaredImages) imageOfRevision(ctx context.Context, clients *kube.Clients, revision string) (string, error) {
 	d.mutex.Lock()
 	image, known := d.byRevision[revision]
 	d.mutex.Unlock()
@@ -57,7 +57,7 @@ func (d *declaredImages) of(ctx context.Context, clients *kube.Clients, revision
 		return image, nil
 	}
 	t, err := RevisionTemplate(ctx, clients, revision)
-	if fault.Is(err, fault.Config) {
+	if fault.HasCode(err, fault.Config) {
 		return "", nil
 	} else if err != nil {
 		return "", err

@@ -57,7 +57,7 @@ func TestAListedPodHasTheImageOfItsRevision(t *testing.T) {
 				for range 2 {
 					u, err := w.List(t.Context())
 					require.NoError(t, err)
-					require.Equal(t, c.want, workload.NodeContainer(u.Each[0].Pod).Image)
+					require.Equal(t, c.want, workload.NodeContainer(u.ByOrdinal[0].Pod).Image)
 				}
 				require.Len(t, client.Actions(), 4+c.reads, "each list reads the StatefulSets and the pods")
 			})

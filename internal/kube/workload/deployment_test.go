@@ -24,7 +24,7 @@ type fakeSite struct {
 	clients *kube.Clients
 }
 
-var underLock = workload.Change{Token: 7, Check: func(context.Context) error { return nil }}
+var underLock = workload.WriteAuth{Token: 7, CheckLock: func(context.Context) error { return nil }}
 
 func siteWith(alice v1alpha1.NodeSpec, objects ...runtime.Object) fakeSite {
 	alice.Name = "alice"
@@ -51,11 +51,11 @@ func deployedSite(edit func(*appsv1.Deployment, *corev1.Pod)) fakeSite {
 	return siteWith(v1alpha1.NodeSpec{Deployment: d.Name}, d, set, p)
 }
 
-func (s fakeSite) unit(t *testing.T) workload.Unit {
+func (s fakeSite) unit(t *testing.T) workload.NodeState {
 	t.Helper()
 	u, err := s.List(t.Context())
 	require.NoError(t, err)
-	return u.Each[0]
+	return u.ByOrdinal[0]
 }
 
 func (s fakeSite) deployment(t *testing.T) *appsv1.Deployment {
@@ -65,11 +65,11 @@ func (s fakeSite) deployment(t *testing.T) *appsv1.Deployment {
 	return d
 }
 
-func (s fakeSite) apply(t *testing.T, p workload.SetPlan) workload.Unit {
+func (s fakeSite) apply(t *testing.T, p workload.Update) workload.NodeState {
 	t.Helper()
-	revisions, err := s.Apply(t.Context(), []workload.SetPlan{p}, underLock)
+	revisions, err := s.Apply(t.Context(), []workload.Update{p}, underLock)
 	require.NoError(t, err)
-	require.Equal(t, s.unit(t).Template, revisions[0])
+	require.Equal(t, s.unit(t).TemplateRevision, revisions[0])
 	return s.unit(t)
 }
 
@@ -77,24 +77,24 @@ func TestApplyOnlyStagesTheChangeOfARunningDeployment(t *testing.T) {
 	t.Parallel()
 	s := deployedSite(func(*appsv1.Deployment, *corev1.Pod) {})
 	before := s.deployment(t).Spec
-	s.apply(t, workload.SetPlan{HaltHeight: new(int64(90)), HaltVariable: "D_HALT_HEIGHT"})
-	u := s.apply(t, workload.SetPlan{Image: "v2", Strategy: workload.Pin})
+	s.apply(t, workload.Update{HaltHeight: new(int64(90)), HaltVariable: "D_HALT_HEIGHT"})
+	u := s.apply(t, workload.Update{Image: "v2", Strategy: workload.PinTemplate})
 	require.Equal(t, before, s.deployment(t).Spec)
-	require.Equal(t, []any{true, "v2", int64(90), u.Revision}, []any{u.Old, u.Image, u.HaltHeight, u.Next})
-	template, err := workload.RevisionTemplate(t.Context(), s.clients, u.Template)
+	require.Equal(t, []any{true, "v2", int64(90), u.PodRevision}, []any{u.IsOutdated, u.TemplateImage, u.HaltHeight, u.NextPodRevision})
+	template, err := workload.RevisionTemplate(t.Context(), s.clients, u.TemplateRevision)
 	require.NoError(t, err)
 	require.Equal(t, "v2", template.Spec.Containers[0].Image)
 
-	require.False(t, s.apply(t, workload.SetPlan{Base: u.Revision}).Old)
+	require.False(t, s.apply(t, workload.Update{BaseRevision: u.PodRevision}).IsOutdated)
 	require.NotContains(t, s.deployment(t).Annotations, workload.StagedAnnotation)
 
-	s.apply(t, workload.SetPlan{Image: "v2"})
+	s.apply(t, workload.Update{Image: "v2"})
 	edited := s.deployment(t)
 	edited.Spec.Template.Spec.Containers[0].Image = "v3"
 	_, err = s.clients.Kube.AppsV1().Deployments("net").Update(t.Context(), edited, metav1.UpdateOptions{})
 	require.NoError(t, err)
-	require.Equal(t, "v3", s.unit(t).Image, "another writer's edit discards the staged change")
-	require.True(t, s.unit(t).Unobserved, "the pod is about to stop")
+	require.Equal(t, "v3", s.unit(t).TemplateImage, "another writer's edit discards the staged change")
+	require.True(t, s.unit(t).HasUnobservedChange, "the pod is about to stop")
 }
 
 // The old ReplicaSet would start a pod beside the terminating one.
@@ -107,10 +107,10 @@ func TestNoWriteReturnsToTheReplicaSetOfATerminatingPod(t *testing.T) {
 	reverted := deployedSite(func(d *appsv1.Deployment, p *corev1.Pod) {
 		d.Spec.Template.Spec.Containers[0].Image, d.Spec.Template.Annotations, p.DeletionTimestamp = "v2", map[string]string{"a": "b"}, new(metav1.Now())
 	})
-	reverted.apply(t, workload.SetPlan{Base: reverted.unit(t).Revision, Strategy: workload.Pin})
+	reverted.apply(t, workload.Update{BaseRevision: reverted.unit(t).PodRevision, Strategy: workload.PinTemplate})
 	for _, s := range []fakeSite{stopped, reverted} {
-		require.True(t, s.unit(t).Asked)
-		require.Equal(t, s.unit(t).Revision, s.unit(t).Next)
+		require.True(t, s.unit(t).ExpectsPod)
+		require.Equal(t, s.unit(t).PodRevision, s.unit(t).NextPodRevision)
 		require.NotEmpty(t, s.deployment(t).Spec.Template.Annotations[workload.RestartAnnotation])
 	}
 }
@@ -118,15 +118,15 @@ func TestNoWriteReturnsToTheReplicaSetOfATerminatingPod(t *testing.T) {
 func TestARefusedRestartLeavesADeploymentUnchanged(t *testing.T) {
 	t.Parallel()
 	for message, edit := range map[string]func(*appsv1.Deployment){
-		"strategy RollingUpdate": func(d *appsv1.Deployment) { d.Spec.Strategy.Type = appsv1.RollingUpdateDeploymentStrategyType },
-		"is paused":              func(d *appsv1.Deployment) { d.Spec.Paused = true },
-		"Chainlet one controls":  func(d *appsv1.Deployment) { d.OwnerReferences = controlledBy("Chainlet", "one") },
-		"a newer run":            func(d *appsv1.Deployment) { d.Annotations = map[string]string{workload.TokenAnnotation: "8"} },
-		workload.ErrLate.Error(): func(*appsv1.Deployment) {},
+		"strategy RollingUpdate":          func(d *appsv1.Deployment) { d.Spec.Strategy.Type = appsv1.RollingUpdateDeploymentStrategyType },
+		"is paused":                       func(d *appsv1.Deployment) { d.Spec.Paused = true },
+		"Chainlet one controls":           func(d *appsv1.Deployment) { d.OwnerReferences = controlledBy("Chainlet", "one") },
+		"a newer run":                     func(d *appsv1.Deployment) { d.Annotations = map[string]string{workload.TokenAnnotation: "8"} },
+		workload.ErrChecksExpired.Error(): func(*appsv1.Deployment) {},
 	} {
 		s := deployedSite(func(d *appsv1.Deployment, _ *corev1.Pod) { edit(d) })
 		before, u := s.deployment(t), s.unit(t)
-		require.ErrorContains(t, s.Recreate(t.Context(), []workload.Replacement{{Pod: u.Pod, Revision: u.Revision, Deadline: time.Unix(1, 0)}}, underLock), message)
+		require.ErrorContains(t, s.Recreate(t.Context(), []workload.Replacement{{Pod: u.Pod, Revision: u.PodRevision, Deadline: time.Unix(1, 0)}}, underLock), message)
 		require.Equal(t, before, s.deployment(t))
 		require.NotNil(t, s.unit(t).Pod)
 	}
@@ -145,10 +145,10 @@ func TestOnlyAPodThatReturnsUnderItsNameIsDeleted(t *testing.T) {
 		c.meta.Name, c.meta.Namespace = "node", "net"
 		s := siteWith(v1alpha1.NodeSpec{Pod: "node"}, &corev1.Pod{ObjectMeta: c.meta})
 		u := s.unit(t)
-		require.Equal(t, c.want == fault.OK, u.Obstacle == nil, name)
-		require.Equal(t, c.want, fault.CodeOf(s.Recreate(t.Context(), []workload.Replacement{{Pod: u.Pod, Revision: u.Revision}}, underLock)), name)
+		require.Equal(t, c.want == fault.OK, u.RestartBlocker == nil, name)
+		require.Equal(t, c.want, fault.CodeOf(s.Recreate(t.Context(), []workload.Replacement{{Pod: u.Pod, Revision: u.PodRevision}}, underLock)), name)
 		require.Equal(t, c.want == fault.OK, s.unit(t).Pod == nil, name)
-		require.True(t, s.unit(t).Asked, "a proof must wait for the next pod")
+		require.True(t, s.unit(t).ExpectsPod, "a proof must wait for the next pod")
 	}
 }
 

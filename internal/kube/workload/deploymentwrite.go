@@ -30,42 +30,42 @@ import (
 type deploymentWrite struct {
 	// stagedChange is a template change to store in StagedAnnotation, where it waits for the next restart. If restart is
 	// true, it is written to the pod template instead.
-	change   *staged
-	restart  bool
-	replicas *int
+	stagedChange *stagedChange
+	restart      bool
+	replicas     *int
 }
 
 // hasLastingPod reports whether a node has a pod that is neither terminating nor about to be replaced.
-func podStays(state Unit) bool {
-	return state.Pod != nil && state.Pod.DeletionTimestamp == nil && !state.Unobserved
+func hasLastingPod(state NodeState) bool {
+	return state.Pod != nil && state.Pod.DeletionTimestamp == nil && !state.HasUnobservedChange
 }
 
 // apply stores an update in StagedAnnotation, and returns the resulting revision. It writes the pod template directly
 // if that restarts no pod. That is the case if the Deployment is scaled to zero, or if the strategy is PinTemplate and
 // the pod is already gone or being replaced.
-func (w deployment) apply(ctx context.Context, plan SetPlan, auth Change) (revision string, err error) {
-	err = w.write(ctx, "update", auth, time.Time{}, func(object *appsv1.Deployment, state Unit) (deploymentWrite, error) {
-		template, err := w.planned(ctx, object, plan)
+func (w deployment) apply(ctx context.Context, plan Update, auth WriteAuth) (revision string, err error) {
+	err = w.write(ctx, "update", auth, time.Time{}, func(object *appsv1.Deployment, state NodeState) (deploymentWrite, error) {
+		template, err := w.updatedTemplate(ctx, object, plan)
 		if err != nil {
 			return deploymentWrite{}, err
 		}
 		revision = revisionOf(object.Name, template)
-		restartsNothing := !state.Asked || (plan.Strategy == Pin && !podStays(state))
-		writeTemplate := revision != state.Current && restartsNothing && obstacleOf(object) == nil
-		if revision == state.Template && !writeTemplate {
+		restartsNothing := !state.ExpectsPod || (plan.Strategy == PinTemplate && !hasLastingPod(state))
+		writeTemplate := revision != state.CurrentRevision && restartsNothing && restartBlockerOf(object) == nil
+		if revision == state.TemplateRevision && !writeTemplate {
 			return deploymentWrite{}, nil
 		}
-		change, err := stage(object, template)
-		return deploymentWrite{change: &change, restart: writeTemplate}, err
+		change, err := newStagedChange(object, template)
+		return deploymentWrite{stagedChange: &change, restart: writeTemplate}, err
 	})
 	return revision, err
 }
 
 // updatedTemplate returns the Deployment's pod template with an update applied.
-func (w deployment) planned(ctx context.Context, object *appsv1.Deployment, plan SetPlan) (_ corev1.PodTemplateSpec, err error) {
-	view := viewOf(object)
-	if plan.Base != "" {
-		if view.Spec.Template, err = RevisionTemplate(ctx, w.clients, plan.Base); err != nil {
+func (w deployment) updatedTemplate(ctx context.Context, object *appsv1.Deployment, plan Update) (_ corev1.PodTemplateSpec, err error) {
+	view := deploymentAsStatefulSet(object)
+	if plan.BaseRevision != "" {
+		if view.Spec.Template, err = RevisionTemplate(ctx, w.clients, plan.BaseRevision); err != nil {
 			return view.Spec.Template, err
 		}
 	}
@@ -78,61 +78,61 @@ func (w deployment) planned(ctx context.Context, object *appsv1.Deployment, plan
 // recreate replaces a pod, and returns once that pod is terminating. If the pod was already replaced, the new pod is
 // restarted only if it lacks the requested revision. That can happen because Kubernetes does not know about the change
 // in StagedAnnotation.
-func (w deployment) recreate(ctx context.Context, replacement Replacement, auth Change) error {
+func (w deployment) recreate(ctx context.Context, replacement Replacement, auth WriteAuth) error {
 	if err := replacement.recheck(ctx); err != nil {
 		return err
 	}
-	err := w.write(ctx, "restart", auth, replacement.Deadline, func(d *appsv1.Deployment, u Unit) (deploymentWrite, error) {
-		switch change, _ := stagedOn(d); {
-		case replacement.Revision == u.Current && (!podStays(u) || u.Pod.UID != replacement.Pod.UID):
+	err := w.write(ctx, "restart", auth, replacement.Deadline, func(d *appsv1.Deployment, u NodeState) (deploymentWrite, error) {
+		switch change, _ := stagedChangeOf(d); {
+		case replacement.Revision == u.CurrentRevision && (!hasLastingPod(u) || u.Pod.UID != replacement.Pod.UID):
 			return deploymentWrite{}, nil
-		case replacement.Revision == u.Current:
+		case replacement.Revision == u.CurrentRevision:
 			return deploymentWrite{restart: true}, nil
-		case replacement.Revision == u.Template:
-			return deploymentWrite{change: &change, restart: true}, nil
-		case !podStays(u) || u.Pod.UID != replacement.Pod.UID: // another writer's template has replaced the pod
+		case replacement.Revision == u.TemplateRevision:
+			return deploymentWrite{stagedChange: &change, restart: true}, nil
+		case !hasLastingPod(u) || u.Pod.UID != replacement.Pod.UID: // another writer's template has replaced the pod
 			return deploymentWrite{}, nil
 		}
 		return deploymentWrite{}, fault.New(fault.Refused,
-			"Deployment %s cannot create a pod with revision %s: its pod template has revision %s", w.name, replacement.Revision, u.Template).
-			Hint("%s", remedy.CommandAgain)
+			"Deployment %s cannot create a pod with revision %s: its pod template has revision %s", w.name, replacement.Revision, u.TemplateRevision).
+			WithAdvice("%s", remedy.RunCommandAgain)
 	})
 	if err != nil {
 		return err
 	}
-	return retry.Do(ctx, retry.WithMaxDuration(controllerLimit, retry.NewConstant(100*time.Millisecond)), func(ctx context.Context) error {
+	return retry.Do(ctx, retry.WithMaxDuration(controllerTimeout, retry.NewConstant(100*time.Millisecond)), func(ctx context.Context) error {
 		d, err := w.get(ctx)
 		if err != nil {
 			return err
 		}
-		if u, err := w.read(ctx, d); err != nil || !u.Unobserved {
+		if u, err := w.readNodeState(ctx, d); err != nil || !u.HasUnobservedChange {
 			return err
 		}
 		return retry.RetryableError(fault.New(fault.TimedOut, "the controller of Deployment %s has not stopped pod %s", w.name, replacement.Pod.Name).
-			Hint("check that kube-controller-manager is running"))
+			WithAdvice("check that kube-controller-manager is running"))
 	})
 }
 
 // scale sets the replicas. It also writes a staged change to the pod template, so that the next pod gets the latest
 // template, as it does in a StatefulSet that was scaled to zero.
-func (w deployment) scale(ctx context.Context, replicas int, auth Change) error {
-	return w.write(ctx, "scale", auth, time.Time{}, func(object *appsv1.Deployment, state Unit) (deploymentWrite, error) {
+func (w deployment) scale(ctx context.Context, replicas int, auth WriteAuth) error {
+	return w.write(ctx, "scale", auth, time.Time{}, func(object *appsv1.Deployment, state NodeState) (deploymentWrite, error) {
 		if state.Replicas == replicas {
 			return deploymentWrite{}, nil
 		}
-		change, _ := stagedOn(object)
-		return deploymentWrite{change: &change, restart: true, replicas: &replicas}, nil
+		change, _ := stagedChangeOf(object)
+		return deploymentWrite{stagedChange: &change, restart: true, replicas: &replicas}, nil
 	})
 }
 
 // write sends the patch that decide returns, with the run's fencing token. It fails if a nonzero deadline has passed.
 // Afterwards it removes Rollcall as the field manager of the template.
 func (w deployment) write(
-	ctx context.Context, verb string, auth Change, deadline time.Time, decide func(*appsv1.Deployment, Unit) (deploymentWrite, error),
+	ctx context.Context, verb string, auth WriteAuth, deadline time.Time, decide func(*appsv1.Deployment, NodeState) (deploymentWrite, error),
 ) error {
-	authWithDeadline := auth.before(deadline, "Deployment "+w.name+" was not restarted")
+	authWithDeadline := auth.withDeadline(deadline, "Deployment "+w.name+" was not restarted")
 	object, err := w.object().change(ctx, verb, authWithDeadline, func(object *appsv1.Deployment) (map[string]any, map[string]string, error) {
-		state, err := w.read(ctx, object)
+		state, err := w.readNodeState(ctx, object)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -141,7 +141,7 @@ func (w deployment) write(
 			return nil, nil, err
 		}
 		// The patch applies only to this resource version, so the strategy cannot change in between.
-		if blocker := obstacleOf(object); blocker != nil && edit.restart && (state.Asked || state.Pod != nil) {
+		if blocker := restartBlockerOf(object); blocker != nil && edit.restart && (state.ExpectsPod || state.Pod != nil) {
 			return nil, nil, blocker
 		}
 		return edit.patch(fmt.Sprintf("%d-%d", auth.Token, object.Generation))
@@ -150,7 +150,7 @@ func (w deployment) write(
 		return err
 	}
 	return w.object().setManagers(ctx, object, auth, func(object *appsv1.Deployment) ([]metav1.ManagedFieldsEntry, bool) {
-		return fieldmanager.Release(object.ManagedFields, []string{"spec", "template"})
+		return fieldmanager.ReleaseSubtrees(object.ManagedFields, []string{"spec", "template"})
 	})
 }
 
@@ -160,14 +160,14 @@ func (e deploymentWrite) patch(restartID string) (spec map[string]any, annotatio
 	if e.replicas != nil {
 		spec["replicas"] = *e.replicas
 	}
-	if e.change != nil {
+	if e.stagedChange != nil {
 		var value []byte
 		switch {
-		case e.change.From == "": // there is no change, so the empty value removes the annotation
+		case e.stagedChange.FromRevision == "": // there is no change, so the empty value removes the annotation
 		case e.restart:
-			err = utiljson.Unmarshal(e.change.Patch, &template)
+			err = utiljson.Unmarshal(e.stagedChange.Patch, &template)
 		default:
-			value, err = json.Marshal(e.change)
+			value, err = json.Marshal(e.stagedChange)
 		}
 		annotations[StagedAnnotation] = string(value)
 	}
@@ -177,13 +177,13 @@ func (e deploymentWrite) patch(restartID string) (spec map[string]any, annotatio
 	return spec, annotations, err
 }
 
-func (w deployment) mayRestart(ctx context.Context) error {
-	return w.object().mayPatch(ctx, fmt.Appendf(nil, `{"spec":{"template":{"metadata":{"annotations":{%q:"check"}}}}}`, RestartAnnotation))
+func (w deployment) dryRunRestart(ctx context.Context) error {
+	return w.object().dryRunPatch(ctx, fmt.Appendf(nil, `{"spec":{"template":{"metadata":{"annotations":{%q:"check"}}}}}`, RestartAnnotation))
 }
 
-func (w deployment) object() object[*appsv1.Deployment] {
+func (w deployment) object() fencedObject[*appsv1.Deployment] {
 	ns := w.clients.Namespace
-	return object[*appsv1.Deployment]{
+	return fencedObject[*appsv1.Deployment]{
 		roster.Workload{Kind: roster.Deployment, Name: w.name}, ns, w.get, w.clients.Kube.AppsV1().Deployments(ns).Patch,
 	}
 }

@@ -18,31 +18,31 @@ import (
 )
 
 // Persistence classifies whether a pod's startup problem can resolve without intervention.
-type Outlook int
+type Persistence int
 
 // The values of Persistence.
 const (
 	// ProblemUnknown means that Kubernetes reports no cause at the moment. An earlier diagnosis of the pod still
 	// applies.
-	Unclear Outlook = iota
+	ProblemUnknown Persistence = iota
 	// ProblemTemporary is a problem that resolves by itself on a healthy cluster. Examples are a Kubernetes node or a
 	// volume that is still being provisioned, a crash while a dependency starts, and a registry outage.
-	Passing
+	ProblemTemporary
 	// ProblemPermanent is a problem that needs a user's action. Examples are a missing image, command or Secret.
-	Lasting
+	ProblemPermanent
 )
 
 // Diagnosis describes why a pod does not run.
 type Diagnosis struct {
-	Text    string // one line with Kubernetes' own reason; empty if there is no sign of a problem
-	Outlook Outlook
+	Text        string // one line with Kubernetes' own reason; empty if there is no sign of a problem
+	Persistence Persistence
 	// CrashingContainer is the container that keeps exiting, whose previous log has the details.
-	Crashing string
+	CrashingContainer string
 }
 
 // StartupProblem returns in one line why a pod does not run, such as a failed image pull. It is empty if the status
 // shows no problem.
-func Trouble(pod *corev1.Pod) string { return Diagnose(pod).Text }
+func StartupProblem(pod *corev1.Pod) string { return Diagnose(pod).Text }
 
 // Diagnose finds why a pod does not run, from its status. Volume mount failures appear only in events; see
 // DiagnoseFromEvents.
@@ -53,14 +53,14 @@ func Diagnose(pod *corev1.Pod) Diagnosis {
 	for _, c := range pod.Status.Conditions {
 		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse {
 			// A user or an autoscaler may add nodes and volumes at any time.
-			return Diagnosis{Text: fmt.Sprintf("pod %s cannot be scheduled: %s", pod.Name, c.Message), Outlook: Passing}
+			return Diagnosis{Text: fmt.Sprintf("pod %s cannot be scheduled: %s", pod.Name, c.Message), Persistence: ProblemTemporary}
 		}
 	}
 	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		if reason, message, persistence := diagnoseContainer(c); reason != "" {
-			d := Diagnosis{Text: fmt.Sprintf("pod %s, container %s: %s: %s", pod.Name, c.Name, reason, message), Outlook: persistence}
-			if reason == "CrashLoopBackOff" && persistence == Passing { // a command that cannot start writes no log
-				d.Crashing = c.Name
+			d := Diagnosis{Text: fmt.Sprintf("pod %s, container %s: %s: %s", pod.Name, c.Name, reason, message), Persistence: persistence}
+			if reason == "CrashLoopBackOff" && persistence == ProblemTemporary { // a command that cannot start writes no log
+				d.CrashingContainer = c.Name
 			}
 			return d
 		}
@@ -69,7 +69,7 @@ func Diagnose(pod *corev1.Pod) Diagnosis {
 }
 
 // IsCrashLooping reports whether a container of the pod is in CrashLoopBackOff.
-func CrashLooping(pod *corev1.Pod) bool {
+func IsCrashLooping(pod *corev1.Pod) bool {
 	all := slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
 	return slices.ContainsFunc(all, func(c corev1.ContainerStatus) bool {
 		return c.State.Waiting != nil && c.State.Waiting.Reason == "CrashLoopBackOff"
@@ -77,18 +77,18 @@ func CrashLooping(pod *corev1.Pod) bool {
 }
 
 // startErrorReasons are the termination reasons of containerd and Docker for a command that cannot be started.
-var unstartable = []string{"StartError", "ContainerCannotRun"}
+var startErrorReasons = []string{"StartError", "ContainerCannotRun"}
 
 // diagnoseContainer returns why a container does not run. reason is empty if there is no problem. The reasons come from
 // the kubelet (pkg/kubelet/images/types.go, pkg/kubelet/container and pkg/kubelet/kuberuntime) and from the CRI
 // (k8s.io/cri-api/pkg/errors).
-func diagnoseContainer(status corev1.ContainerStatus) (reason, message string, persistence Outlook) {
-	if terminated := status.State.Terminated; terminated != nil && slices.Contains(unstartable, terminated.Reason) {
-		return terminated.Reason, strings.TrimSpace(terminated.Message), Lasting
+func diagnoseContainer(status corev1.ContainerStatus) (reason, message string, persistence Persistence) {
+	if terminated := status.State.Terminated; terminated != nil && slices.Contains(startErrorReasons, terminated.Reason) {
+		return terminated.Reason, strings.TrimSpace(terminated.Message), ProblemPermanent
 	}
 	waiting := status.State.Waiting
 	if waiting == nil {
-		return "", "", Unclear
+		return "", "", ProblemUnknown
 	}
 	message = waiting.Message
 	if terminated := status.LastTerminationState.Terminated; terminated != nil && terminated.Message != "" {
@@ -96,16 +96,16 @@ func diagnoseContainer(status corev1.ContainerStatus) (reason, message string, p
 	}
 	switch waiting.Reason {
 	case "", "ContainerCreating", "PodInitializing":
-		return "", "", Unclear
+		return "", "", ProblemUnknown
 	case "CrashLoopBackOff":
-		message, persistence = crashLoop(status.LastTerminationState.Terminated, message)
+		message, persistence = diagnoseCrashLoop(status.LastTerminationState.Terminated, message)
 		return waiting.Reason, message, persistence
 	case "RegistryUnavailable", "ImageInspectError":
-		return waiting.Reason, message, Passing
+		return waiting.Reason, message, ProblemTemporary
 	case "ImagePullBackOff":
 		// Before Kubernetes 1.32, only ErrImagePull has the cause. The two reasons alternate.
 		if bareBackOff.MatchString(waiting.Message) {
-			return waiting.Reason, message, Unclear
+			return waiting.Reason, message, ProblemUnknown
 		}
 	}
 	isFailure := strings.HasPrefix(waiting.Reason, "Err") ||
@@ -114,24 +114,24 @@ func diagnoseContainer(status corev1.ContainerStatus) (reason, message string, p
 		strings.HasSuffix(waiting.Reason, "Error") ||
 		strings.HasSuffix(waiting.Reason, "Failed")
 	if !isFailure {
-		return "", "", Unclear
+		return "", "", ProblemUnknown
 	}
 	if transientMessage.MatchString(message) {
-		return waiting.Reason, message, Passing
+		return waiting.Reason, message, ProblemTemporary
 	}
-	return waiting.Reason, message, Lasting
+	return waiting.Reason, message, ProblemPermanent
 }
 
 // diagnoseCrashLoop returns the cause of a container's CrashLoopBackOff, and whether it can resolve by itself.
-func crashLoop(last *corev1.ContainerStateTerminated, message string) (string, Outlook) {
+func diagnoseCrashLoop(last *corev1.ContainerStateTerminated, message string) (string, Persistence) {
 	switch {
 	case last == nil:
-	case slices.Contains(unstartable, last.Reason):
-		return message, Lasting
+	case slices.Contains(startErrorReasons, last.Reason):
+		return message, ProblemPermanent
 	case last.Reason == oomKilled:
-		return oomKilled, Passing
+		return oomKilled, ProblemTemporary
 	}
-	return message, Passing
+	return message, ProblemTemporary
 }
 
 // bareBackOff matches an ImagePullBackOff message that does not include the cause.
@@ -144,7 +144,7 @@ var transientMessage = regexp.MustCompile(`(?i)time-?out|timed out|deadline exce
 
 // IsBeingCreated reports whether a pod is pending and none of its containers has started, as while the kubelet mounts
 // its volumes and creates its sandbox.
-func Creating(pod *corev1.Pod) bool {
+func IsBeingCreated(pod *corev1.Pod) bool {
 	all := slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
 	return pod.Status.Phase == corev1.PodPending && !slices.ContainsFunc(all, func(c corev1.ContainerStatus) bool {
 		return c.State.Waiting == nil || c.State.Waiting.Reason != "ContainerCreating" && c.State.Waiting.Reason != "PodInitializing"
@@ -153,27 +153,27 @@ func Creating(pod *corev1.Pod) bool {
 
 // DiagnoseFromEvents returns why a pod is stuck while IsBeingCreated is true. The kubelet and the attach-detach
 // controller report the cause only in events, so the result is empty without permission to list events.
-func Preparing(ctx context.Context, clients *kube.Clients, pod *corev1.Pod) Diagnosis {
+func DiagnoseFromEvents(ctx context.Context, clients *kube.Clients, pod *corev1.Pod) Diagnosis {
 	warnings := fields.AndSelectors(
 		fields.Set{"regarding.uid": string(pod.UID), "type": corev1.EventTypeWarning}.AsSelector(),
 		fields.OneTermNotEqualSelector("reason", "FailedScheduling"), // obsolete once the pod has a node
 		fields.OneTermNotEqualSelector("reason", ownershipReason),    // reports progress, not a failure
 	)
-	events, err := clients.Of(pod).Kube.EventsV1().Events(clients.Namespace).List(ctx,
-		metav1.ListOptions{FieldSelector: warnings.String(), Limit: maxWarnings})
+	events, err := clients.ForPod(pod).Kube.EventsV1().Events(clients.Namespace).List(ctx,
+		metav1.ListOptions{FieldSelector: warnings.String(), Limit: maxEvents})
 	if err != nil || len(events.Items) == 0 {
 		return Diagnosis{}
 	}
 	last := slices.MaxFunc(events.Items, func(a, b eventsv1.Event) int { return lastObserved(a).Compare(lastObserved(b)) })
-	persistence := Passing
+	persistence := ProblemTemporary
 	if missingVolumeSource.MatchString(last.Note) {
-		persistence = Lasting
+		persistence = ProblemPermanent
 	}
-	return Diagnosis{Text: fmt.Sprintf("pod %s has not started: %s: %s", pod.Name, last.Reason, last.Note), Outlook: persistence}
+	return Diagnosis{Text: fmt.Sprintf("pod %s has not started: %s: %s", pod.Name, last.Reason, last.Note), Persistence: persistence}
 }
 
 // maxEvents bounds how many events of one pod are read.
-const maxWarnings = 100
+const maxEvents = 100
 
 // lastObserved returns when an event last occurred. Older components set only the deprecated fields.
 func lastObserved(e eventsv1.Event) time.Time {

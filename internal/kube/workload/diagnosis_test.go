@@ -37,7 +37,7 @@ func TestACrashIsReportedWithTheLineThatNamesItsCause(t *testing.T) {
 				State:                corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}},
 				LastTerminationState: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Message: c.log}},
 			}}
-			require.Equal(t, "pod v-0, container node: CrashLoopBackOff: "+c.want, workload.Trouble(p))
+			require.Equal(t, "pod v-0, container node: CrashLoopBackOff: "+c.want, workload.StartupProblem(p))
 		})
 	}
 }

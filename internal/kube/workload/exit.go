@@ -8,22 +8,22 @@ import (
 )
 
 // containerExit is the last termination of a container.
-type exit struct {
+type containerExit struct {
 	*corev1.ContainerStateTerminated
-	container string
-	previous  bool // it is in the container's lastState
-	down      bool // the container has not started again
+	container     string
+	fromLastState bool // it is in the container's lastState
+	stillDown     bool // the container has not started again
 }
 
 // exitOf returns the last termination of a container; nil if there is none. The successful completion of an init
 // container does not count, and neither does a stop because the pod is being deleted.
-func exitOf(pod *corev1.Pod, status corev1.ContainerStatus, isInitContainer bool) *exit {
+func exitOf(pod *corev1.Pod, status corev1.ContainerStatus, isInitContainer bool) *containerExit {
 	if terminated := status.State.Terminated; terminated != nil && pod.DeletionTimestamp == nil && (!isInitContainer || terminated.ExitCode != 0) {
-		return &exit{ContainerStateTerminated: terminated, container: status.Name, down: true}
+		return &containerExit{ContainerStateTerminated: terminated, container: status.Name, stillDown: true}
 	}
 	if terminated := status.LastTerminationState.Terminated; terminated != nil {
-		return &exit{
-			ContainerStateTerminated: terminated, container: status.Name, previous: true, down: status.State.Running == nil &&
+		return &containerExit{
+			ContainerStateTerminated: terminated, container: status.Name, fromLastState: true, stillDown: status.State.Running == nil &&
 				status.State.Terminated == nil,
 		}
 	}
@@ -33,11 +33,11 @@ func exitOf(pod *corev1.Pod, status corev1.ContainerStatus, isInitContainer bool
 // relevantExit returns the container exit that best explains a pod's failure; nil if there is none. It prefers a
 // container that is still down, searching the init containers, then the chain node's container, then the others. If all
 // have started again, it returns the latest exit.
-func relevantExit(pod *corev1.Pod) *exit {
+func relevantExit(pod *corev1.Pod) *containerExit {
 	if pod == nil {
 		return nil
 	}
-	var initExits, nodeExits, otherExits []*exit
+	var initExits, nodeExits, otherExits []*containerExit
 	for _, c := range pod.Status.InitContainerStatuses {
 		initExits = append(initExits, exitOf(pod, c, true /* isInitContainer */))
 	}
@@ -48,11 +48,11 @@ func relevantExit(pod *corev1.Pod) *exit {
 			otherExits = append(otherExits, exitOf(pod, c, false /* isInitContainer */))
 		}
 	}
-	var latest *exit
+	var latest *containerExit
 	for _, e := range slices.Concat(initExits, nodeExits, otherExits) {
 		switch {
 		case e == nil:
-		case e.down:
+		case e.stillDown:
 			return e
 		case latest == nil || e.FinishedAt.After(latest.FinishedAt.Time):
 			latest = e
@@ -65,7 +65,7 @@ func relevantExit(pod *corev1.Pod) *exit {
 // earlier exit. The successful completion of an init container does not count.
 func ExitedSince(pod *corev1.Pod, since time.Time) bool {
 	e := relevantExit(pod)
-	return e != nil && (e.down || e.FinishedAt.After(since))
+	return e != nil && (e.stillDown || e.FinishedAt.After(since))
 }
 
 // RestartCount is the sum of the restarts of a pod's containers.

@@ -14,15 +14,15 @@ import (
 
 // MaxExplainedPods limits how many failing pods are examined for one report. The pods of a large network usually fail
 // for the same reason.
-const MaxExplained = 4
+const MaxExplainedPods = 4
 
 const (
 	// exitRelevance is how long after an exit that exit is still reported, if the container is running again.
 	exitRelevance = 2 * time.Minute
 	// minLogReadInterval is the least time between two reads of a log.
-	rereadAfter = 10 * time.Second
+	minLogReadInterval = 10 * time.Second
 	// maxLogReadInterval is the longest time between two reads of a running node's log.
-	rereadWithin = 5 * time.Minute
+	maxLogReadInterval = 5 * time.Minute
 )
 
 // Explainer finds out why pods fail, for a caller that polls them. It reads the cause of each exit once, and the log of
@@ -30,16 +30,16 @@ const (
 type Explainer struct {
 	Clients *kube.Clients
 	// FirstReadDelay is how long a running node is polled before its log is read for the first time.
-	Grace time.Duration
-	known map[string]*explanation // by pod name
+	FirstReadDelay time.Duration
+	explanations   map[string]*explanation // by pod name
 }
 
 // explanation is the cached result for one pod.
 type explanation struct {
 	Failure
-	subject    string // identifies the pod and its exit; the result is discarded when it changes
-	since, due time.Time
-	final      bool // reading the log again would add nothing
+	subject                 string // identifies the pod and its exit; the result is discarded when it changes
+	firstSeenAt, nextReadAt time.Time
+	isFinal                 bool // reading the log again would add nothing
 }
 
 // Explain returns the failures of pods whose chain nodes do not work, by pod name. It examines at most MaxExplainedPods
@@ -48,34 +48,36 @@ func (x *Explainer) Explain(ctx context.Context, pods []*corev1.Pod, now time.Ti
 	var exited, running []*corev1.Pod
 	for _, p := range pods {
 		switch diagnosis := Diagnose(p); {
-		case p == nil || p.DeletionTimestamp != nil || NodeLost(p):
-		case diagnosis.Text != "" && diagnosis.Crashing == "": // Kubernetes has a reason that is newer than any exit
+		case p == nil || p.DeletionTimestamp != nil || IsKubernetesNodeLost(p):
+		case diagnosis.Text != "" && diagnosis.CrashingContainer == "": // Kubernetes has a reason that is newer than any exit
 		case ExitedSince(p, now.Add(-exitRelevance)):
 			exited = append(exited, p)
-		case nodeRuns(p):
+		case isNodeContainerRunning(p):
 			running = append(running, p)
 		}
 	}
 	failures := map[string]Failure{}
 	pods = slices.Concat(exited, running)
-	pods = pods[:min(len(pods), MaxExplained)]
+	pods = pods[:min(len(pods), MaxExplainedPods)]
 	for _, p := range pods {
 		x.track(p, slices.Contains(exited, p), now)
 	}
-	toRead := slices.DeleteFunc(slices.Clone(pods), func(p *corev1.Pod) bool { return x.known[p.Name].final || now.Before(x.known[p.Name].due) })
-	results := concurrent.Map(toRead, MaxExplained, func(p *corev1.Pod) Failure {
+	toRead := slices.DeleteFunc(slices.Clone(pods), func(p *corev1.Pod) bool {
+		return x.explanations[p.Name].isFinal || now.Before(x.explanations[p.Name].nextReadAt)
+	})
+	results := concurrent.Map(toRead, MaxExplainedPods, func(p *corev1.Pod) Failure {
 		if slices.Contains(exited, p) {
 			return ExitFailure(ctx, x.Clients, p)
 		}
 		return RunningFailure(ctx, x.Clients, p)
 	})
 	for i, p := range toRead {
-		cached := x.known[p.Name]
-		cached.Failure, cached.final = results[i], slices.Contains(exited, p) && !results[i].incomplete
-		cached.due = now.Add(min(max(now.Sub(cached.since), rereadAfter), rereadWithin))
+		cached := x.explanations[p.Name]
+		cached.Failure, cached.isFinal = results[i], slices.Contains(exited, p) && !results[i].incomplete
+		cached.nextReadAt = now.Add(min(max(now.Sub(cached.firstSeenAt), minLogReadInterval), maxLogReadInterval))
 	}
 	for _, p := range pods {
-		if cached := x.known[p.Name]; cached.Text != "" {
+		if cached := x.explanations[p.Name]; cached.Text != "" {
 			failures[p.Name] = cached.Failure
 		}
 	}
@@ -84,14 +86,14 @@ func (x *Explainer) Explain(ctx context.Context, pods []*corev1.Pod, now time.Ti
 
 // track starts a new explanation for a pod that is seen for the first time, was replaced, or has exited again.
 func (x *Explainer) track(pod *corev1.Pod, exited bool, now time.Time) {
-	subject, due := string(pod.UID), now.Add(x.Grace)
+	subject, due := string(pod.UID), now.Add(x.FirstReadDelay)
 	if e := relevantExit(pod); exited {
 		subject, due = fmt.Sprintf("%s/%s/%s/%d", pod.UID, e.container, e.ContainerID, e.FinishedAt.Unix()), now
 	}
-	if x.known == nil {
-		x.known = map[string]*explanation{}
+	if x.explanations == nil {
+		x.explanations = map[string]*explanation{}
 	}
-	if cached := x.known[pod.Name]; cached == nil || cached.subject != subject {
-		x.known[pod.Name] = &explanation{subject: subject, since: now, due: due}
+	if cached := x.explanations[pod.Name]; cached == nil || cached.subject != subject {
+		x.explanations[pod.Name] = &explanation{subject: subject, firstSeenAt: now, nextReadAt: due}
 	}
 }

@@ -4,4 +4,4 @@ package workload
 var Copied = copyStatefulSet
 
 // SelectsOwnKey is for tests.
-var SelectsOwnKey = selectsOwnKey
+var SelectsOwnKey = requireDistinctKeys

@@ -57,11 +57,11 @@ func (f Failure) String() string {
 
 // containerOutputPattern matches the messages of Failure and StartupProblem that quote a container's output. The
 // submatch is the text before that output.
-var quotation = regexp.MustCompile(`(container \S+ (?:exited -?\d+|has a full disk|was killed after|CrashLoopBackOff)[^:\n]*: ).*`)
+var containerOutputPattern = regexp.MustCompile(`(container \S+ (?:exited -?\d+|has a full disk|was killed after|CrashLoopBackOff)[^:\n]*: ).*`)
 
 // RedactContainerOutput removes the output of containers from messages, up to the end of each line.
-func WithoutQuotations(text string) string {
-	return quotation.ReplaceAllString(text, "${1}"+redact.Mark)
+func RedactContainerOutput(text string) string {
+	return containerOutputPattern.ReplaceAllString(text, "${1}"+redact.Placeholder)
 }
 
 // explainTimeout bounds the requests for one pod, so that an unreachable kubelet does not delay a rollback.
@@ -94,17 +94,17 @@ func ExitFailure(ctx context.Context, clients *kube.Clients, pod *corev1.Pod) Fa
 	defer cancel()
 	failure := Failure{Kind: FailureExit, Pod: pod.Name, Container: lastExit.container, Text: "container " + lastExit.container}
 	if lastExit.Reason == oomKilled {
-		failure.Kind, failure.Text = FailureMemory, failure.Text+" was OOMKilled"+memoryLimit(ctx, clients, pod, lastExit.container)
+		failure.Kind, failure.Text = FailureMemory, failure.Text+" was OOMKilled"+describeMemoryLimit(ctx, clients, pod, lastExit.container)
 		return failure
 	}
-	probeText := probeKill(ctx, clients, pod, lastExit)
+	probeText := describeProbeKill(ctx, clients, pod, lastExit)
 	output, err := exitOutput(ctx, clients, pod, lastExit)
 	cause := nodelog.CrashCause(output)
 	exitText := fmt.Sprintf("%s exited %d", failure.Text, lastExit.ExitCode)
-	switch line, path := nodelog.FullDisk(output); {
+	switch line, path := nodelog.FindFullDiskError(output); {
 	// A full disk takes precedence over a failed probe, which it also causes.
 	case line != "" && nodelog.Parse(cause).Kind <= nodelog.StateSyncFailure:
-		failure.Kind, failure.Text = FailureDisk, exitText+" with a full disk"+volumeAt(ctx, clients, pod, lastExit.container, path)+": "+line
+		failure.Kind, failure.Text = FailureDisk, exitText+" with a full disk"+describeVolumeAt(ctx, clients, pod, lastExit.container, path)+": "+line
 	case probeText != "":
 		failure.Kind, failure.Text = FailureProbe, failure.Text+" "+probeText
 	case cause != "":
@@ -120,25 +120,25 @@ func ExitFailure(ctx context.Context, clients *kube.Clients, pod *corev1.Pod) Fa
 // RunningFailure searches the log of a running chain node for a full disk. With a full disk, CometBFT stops its
 // consensus routine but does not exit. The log line may be old, so call this only for a node that is known not to work.
 func RunningFailure(ctx context.Context, clients *kube.Clients, pod *corev1.Pod) Failure {
-	if !nodeRuns(pod) {
+	if !isNodeContainerRunning(pod) {
 		return Failure{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, explainTimeout)
 	defer cancel()
 	name := NodeContainer(pod).Name
 	log, _ := containerLog(ctx, clients, pod, corev1.PodLogOptions{Container: name, TailLines: new(longTailLines), LimitBytes: new(longLogBytes)})
-	line, path := nodelog.FullDisk(log)
+	line, path := nodelog.FindFullDiskError(log)
 	if line == "" {
 		return Failure{}
 	}
 	return Failure{
 		Kind: FailureDisk, Pod: pod.Name, Container: name,
-		Text: "container " + name + " has a full disk" + volumeAt(ctx, clients, pod, name, path) + ": " + line,
+		Text: "container " + name + " has a full disk" + describeVolumeAt(ctx, clients, pod, name, path) + ": " + line,
 	}
 }
 
-func nodeRuns(pod *corev1.Pod) bool {
-	return pod != nil && !NodeLost(pod) && slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool {
+func isNodeContainerRunning(pod *corev1.Pod) bool {
+	return pod != nil && !IsKubernetesNodeLost(pod) && slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool {
 		return s.Name == NodeContainer(pod).Name && s.State.Running != nil
 	})
 }
@@ -152,24 +152,24 @@ const (
 
 // exitOutput returns a container's termination message, or the end of its log if the message is empty or truncated. If
 // the log cannot be read, it returns the message together with that error.
-func exitOutput(ctx context.Context, clients *kube.Clients, pod *corev1.Pod, lastExit *exit) (string, error) {
+func exitOutput(ctx context.Context, clients *kube.Clients, pod *corev1.Pod, lastExit *containerExit) (string, error) {
 	if lastExit.Message != "" && len(lastExit.Message) < fallbackBytes && strings.Count(lastExit.Message, "\n") < fallbackLines {
 		return lastExit.Message, nil
 	}
-	options := corev1.PodLogOptions{Container: lastExit.container, Previous: lastExit.previous,
+	options := corev1.PodLogOptions{Container: lastExit.container, Previous: lastExit.fromLastState,
 		TailLines: new(tailLines), LimitBytes: new(longLogBytes)}
 	log, err := containerLog(ctx, clients, pod, options)
 	// The kubelet reports a removed container in the body of a successful response.
 	if err != nil || log == "" || strings.HasPrefix(log, "unable to retrieve container logs") {
 		return lastExit.Message, err
 	}
-	if nodelog.OnlyStackTraces(log) {
+	if nodelog.HasOnlyStackTraces(log) {
 		options.TailLines = new(longTailLines)
 		if longer, err := containerLog(ctx, clients, pod, options); err == nil {
 			log = longer
 		}
 	}
-	return nodelog.AfterMigration(log), nil
+	return nodelog.LinesAfterMigration(log), nil
 }
 
 // killedByProbe matches the kubelet's event Killing (pkg/kubelet/kuberuntime).
@@ -179,9 +179,9 @@ var killedByProbe = regexp.MustCompile(`failed (liveness|startup) probe`)
 var stopCodes = []int32{0, 137, 143}
 
 // describeProbeKill describes the probe that has ended a container; empty if the pod's events show none.
-func probeKill(ctx context.Context, clients *kube.Clients, pod *corev1.Pod, lastExit *exit) string {
+func describeProbeKill(ctx context.Context, clients *kube.Clients, pod *corev1.Pod, lastExit *containerExit) string {
 	selector := fields.OneTermEqualSelector("regarding.uid", string(pod.UID)).String()
-	list, err := clients.Of(pod).Kube.EventsV1().Events(clients.Namespace).List(ctx, metav1.ListOptions{FieldSelector: selector, Limit: maxWarnings})
+	list, err := clients.ForPod(pod).Kube.EventsV1().Events(clients.Namespace).List(ctx, metav1.ListOptions{FieldSelector: selector, Limit: maxEvents})
 	if err != nil {
 		return ""
 	}
@@ -214,8 +214,8 @@ func probeKill(ctx context.Context, clients *kube.Clients, pod *corev1.Pod, last
 }
 
 // readContainerSpec reads a container's specification and the pod's volumes; nil if the pod cannot be read.
-func unabridged(ctx context.Context, clients *kube.Clients, pod *corev1.Pod, name string) (*corev1.Container, []corev1.Volume) {
-	full, err := clients.Of(pod).Kube.CoreV1().Pods(clients.Namespace).Get(ctx, pod.Name, metav1.GetOptions{})
+func readContainerSpec(ctx context.Context, clients *kube.Clients, pod *corev1.Pod, name string) (*corev1.Container, []corev1.Volume) {
+	full, err := clients.ForPod(pod).Kube.CoreV1().Pods(clients.Namespace).Get(ctx, pod.Name, metav1.GetOptions{})
 	if err != nil || full.UID != pod.UID {
 		return nil, nil
 	}
@@ -228,8 +228,8 @@ func unabridged(ctx context.Context, clients *kube.Clients, pod *corev1.Pod, nam
 }
 
 // describeMemoryLimit returns a container's memory limit in parentheses; empty if it is unknown.
-func memoryLimit(ctx context.Context, clients *kube.Clients, pod *corev1.Pod, name string) string {
-	spec, _ := unabridged(ctx, clients, pod, name)
+func describeMemoryLimit(ctx context.Context, clients *kube.Clients, pod *corev1.Pod, name string) string {
+	spec, _ := readContainerSpec(ctx, clients, pod, name)
 	switch {
 	case spec == nil:
 		return ""
@@ -240,8 +240,8 @@ func memoryLimit(ctx context.Context, clients *kube.Clients, pod *corev1.Pod, na
 }
 
 // describeVolumeAt returns the volume that holds a container's file in parentheses; empty if it is unknown.
-func volumeAt(ctx context.Context, clients *kube.Clients, pod *corev1.Pod, name, path string) string {
-	spec, volumes := unabridged(ctx, clients, pod, name)
+func describeVolumeAt(ctx context.Context, clients *kube.Clients, pod *corev1.Pod, name, path string) string {
+	spec, volumes := readContainerSpec(ctx, clients, pod, name)
 	if spec == nil || path == "" {
 		return ""
 	}

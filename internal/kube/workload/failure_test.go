@@ -123,7 +123,7 @@ func TestAnExitIsExplained(t *testing.T) {
 			got := workload.ExplainExit(t.Context(), clients, c.pod)
 			require.Equal(t, c.want, got)
 			if before, _, quotes := strings.Cut(got, ": "); quotes {
-				require.Equal(t, before+": [redacted]", workload.WithoutQuotations(got))
+				require.Equal(t, before+": [redacted]", workload.RedactContainerOutput(got))
 			}
 		})
 	}
@@ -138,18 +138,18 @@ func TestALargeNetworkCostsFewLogsForEachCrash(t *testing.T) {
 		pods[i].Name = fmt.Sprint("v-", i)
 	}
 	for i := range 60 {
-		require.Len(t, x.Explain(t.Context(), pods, exitTime.Add(time.Duration(i)*time.Second)), workload.MaxExplained)
+		require.Len(t, x.Explain(t.Context(), pods, exitTime.Add(time.Duration(i)*time.Second)), workload.MaxExplainedPods)
 	}
-	require.EqualValues(t, workload.MaxExplained, reads.Load())
+	require.EqualValues(t, workload.MaxExplainedPods, reads.Load())
 	workload.LastExit(pods[0]).ContainerID = "next"
 	x.Explain(t.Context(), pods, exitTime.Add(time.Minute))
-	require.EqualValues(t, workload.MaxExplained+1, reads.Load())
+	require.EqualValues(t, workload.MaxExplainedPods+1, reads.Load())
 }
 
 func TestTheFullDiskOfARunningNodeIsFound(t *testing.T) {
 	t.Parallel()
 	clients, reads := evidence{current: walError + strings.Repeat("\nERR dial failed", 500)}.serve(t)
-	x := workload.Explainer{Clients: clients, Grace: 30 * time.Second}
+	x := workload.Explainer{Clients: clients, FirstReadDelay: 30 * time.Second}
 	for i := range 300 {
 		found := x.Explain(t.Context(), []*corev1.Pod{nil, runsAfterExit(1, "Error")}, exitTime.Add(time.Hour+time.Duration(i)*time.Second))
 		if i < 30 {

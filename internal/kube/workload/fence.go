@@ -31,14 +31,14 @@ func HasFence(set *appsv1.StatefulSet) bool {
 }
 
 // Stop scales a StatefulSet to zero.
-func Stop(ctx context.Context, clients *kube.Clients, name string, auth Change) error {
+func Stop(ctx context.Context, clients *kube.Clients, name string, auth WriteAuth) error {
 	_, err := (&statefulSet{clients, name}).scale(ctx, auth, func(*appsv1.StatefulSet) int { return 0 })
 	return err
 }
 
 // Fence scales a StatefulSet to zero, and adds KeyMovedGate. If admission rejects the pod template, Fence
 // returns that error, but the StatefulSet is stopped.
-func Fence(ctx context.Context, clients *kube.Clients, name string, auth Change) error {
+func Fence(ctx context.Context, clients *kube.Clients, name string, auth WriteAuth) error {
 	if err := Stop(ctx, clients, name, auth); err != nil {
 		return err
 	}
@@ -46,20 +46,20 @@ func Fence(ctx context.Context, clients *kube.Clients, name string, auth Change)
 		if HasFence(set) {
 			return nil, nil
 		}
-		return stoppedWithGate(map[string]string{"name": KeyMovedGate})
+		return scaleToZeroPatch(map[string]string{"name": KeyMovedGate})
 	})
 	return err
 }
 
 // Unfence removes KeyMovedGate, and reports whether the StatefulSet had it. In that case it also scales the StatefulSet
 // to zero and waits until no pod is left, so that the next pod gets the revision without the gate.
-func Unfence(ctx context.Context, clients *kube.Clients, name string, auth Change) (removed bool, err error) {
+func Unfence(ctx context.Context, clients *kube.Clients, name string, auth WriteAuth) (removed bool, err error) {
 	w := &statefulSet{clients, name}
 	set, err := w.change(ctx, "unfence", auth, func(set *appsv1.StatefulSet) (map[string]any, map[string]string) {
 		if !HasFence(set) {
 			return nil, nil
 		}
-		return stoppedWithGate(map[string]string{"name": KeyMovedGate, "$patch": "delete"})
+		return scaleToZeroPatch(map[string]string{"name": KeyMovedGate, "$patch": "delete"})
 	})
 	if err != nil || set == nil {
 		return false, err
@@ -67,15 +67,15 @@ func Unfence(ctx context.Context, clients *kube.Clients, name string, auth Chang
 	backoff := retry.WithMaxDuration(terminationSlack, retry.NewConstant(200*time.Millisecond))
 	return true, retry.Do(ctx, backoff, func(ctx context.Context) error {
 		set, err := w.Get(ctx)
-		if err != nil || observed(set) && set.Status.Replicas == 0 {
+		if err != nil || isStatusCurrent(set) && set.Status.Replicas == 0 {
 			return err
 		}
 		return retry.RetryableError(fault.New(fault.TimedOut, "StatefulSet %s still has a pod after the removal of its scheduling gate", name).
-			Hint("keep it at zero replicas until the pod is gone, and %s", remedy.CommandAgain))
+			WithAdvice("keep it at zero replicas until the pod is gone, and %s", remedy.RunCommandAgain))
 	})
 }
 
-func stoppedWithGate(gate map[string]string) (spec map[string]any, annotations map[string]string) {
+func scaleToZeroPatch(gate map[string]string) (spec map[string]any, annotations map[string]string) {
 	template := map[string]any{"spec": map[string]any{"schedulingGates": []any{gate}}}
-	return map[string]any{"replicas": 0, "template": template}, map[string]string{OrderAnnotation: "0"}
+	return map[string]any{"replicas": 0, "template": template}, map[string]string{LastReplicasAnnotation: "0"}
 }

@@ -35,8 +35,8 @@ func TestAFenceHoldsBelowAPartitionAfterAnApply(t *testing.T) {
 		require.NoError(t, err)
 		return pod.Spec.SchedulingGates
 	}
-	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pause}))
-	revision := r.unit(t, 0).Revision
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.Update{Strategy: workload.PauseRollout}))
+	revision := r.unit(t, 0).PodRevision
 	require.NoError(t, workload.Fence(t.Context(), clients, "validator", r.c))
 	require.Eventually(t, func() bool { return r.StatefulSet(t, "validator").Status.CurrentRevision != revision }, time.Minute, 50*time.Millisecond)
 	require.Equal(t, []corev1.PodSchedulingGate{{Name: workload.KeyMovedGate}}, gatesAfterApply())
@@ -45,5 +45,5 @@ func TestAFenceHoldsBelowAPartitionAfterAnApply(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, removed)
 	require.Empty(t, gatesAfterApply())
-	require.Equal(t, revision, r.unit(t, 0).Revision)
+	require.Equal(t, revision, r.unit(t, 0).PodRevision)
 }

@@ -18,25 +18,25 @@ import (
 
 // FencingRecord is the fencing token and the network of the last run that changed a workload. The zero value means that
 // no run has changed the workload.
-type Claim struct {
+type FencingRecord struct {
 	Token   int64
 	Network string
 }
 
-func claimOf(object metav1.Object) Claim {
+func fencingRecordOf(object metav1.Object) FencingRecord {
 	token, _ := strconv.ParseInt(object.GetAnnotations()[TokenAnnotation], 10, 64) // a missing annotation yields 0
-	return Claim{Token: token, Network: object.GetAnnotations()[NetworkAnnotation]}
+	return FencingRecord{Token: token, Network: object.GetAnnotations()[NetworkAnnotation]}
 }
 
 // FencingRecords returns the record of each existing workload. It omits the workloads of a remote cluster that cannot
 // be read. That is safe, because every write checks the workload's token again.
-func Claims(ctx context.Context, clients *kube.Clients, order roster.Order) (map[roster.Workload]Claim, error) {
+func FencingRecords(ctx context.Context, clients *kube.Clients, order roster.Layout) (map[roster.Workload]FencingRecord, error) {
 	clusters := order.Clusters()
-	found, errs := inEachCluster(clusters, func(cluster string) (map[roster.Workload]Claim,
+	found, errs := inEachCluster(clusters, func(cluster string) (map[roster.Workload]FencingRecord,
 		error) {
-		return claimsIn(ctx, clients.In(cluster), order)
+		return fencingRecordsIn(ctx, clients.ForCluster(cluster), order)
 	})
-	records := map[roster.Workload]Claim{}
+	records := map[roster.Workload]FencingRecord{}
 	for owner, node := range order.Workloads() {
 		i := slices.Index(clusters, order.Cluster(node))
 		if errs[i] != nil && (clusters[i] == "" || clusters[i] == clients.Cluster) {
@@ -51,29 +51,29 @@ func Claims(ctx context.Context, clients *kube.Clients, order roster.Order) (map
 
 // fencingRecordsIn returns the records of a network's workloads in one cluster. It may include other workloads of the
 // namespace.
-func claimsIn(ctx context.Context, clients *kube.Clients, order roster.Order) (map[roster.Workload]Claim, error) {
+func fencingRecordsIn(ctx context.Context, clients *kube.Clients, order roster.Layout) (map[roster.Workload]FencingRecord, error) {
 	sets, err := existingSets(ctx, clients, order)
 	if err != nil {
 		return nil, err
 	}
-	deployments, err := listDeployments(ctx, clients, order, order.Separate())
-	records := map[roster.Workload]Claim{}
+	deployments, err := listDeployments(ctx, clients, order, order.NamedNodes())
+	records := map[roster.Workload]FencingRecord{}
 	for name, s := range sets {
-		records[roster.Workload{Kind: roster.StatefulSet, Name: name}] = claimOf(s)
+		records[roster.Workload{Kind: roster.StatefulSet, Name: name}] = fencingRecordOf(s)
 	}
 	for name, d := range deployments {
-		records[roster.Workload{Kind: roster.Deployment, Name: name}] = claimOf(d)
+		records[roster.Workload{Kind: roster.Deployment, Name: name}] = fencingRecordOf(d)
 	}
 	return records, err
 }
 
-func existingSets(ctx context.Context, clients *kube.Clients, order roster.Order) (map[string]*appsv1.StatefulSet, error) {
-	if order.Named() || len(order.Further()) > 0 {
+func existingSets(ctx context.Context, clients *kube.Clients, order roster.Layout) (map[string]*appsv1.StatefulSet, error) {
+	if order.HasNamedValidators() || len(order.AuxiliaryNodes()) > 0 {
 		return listSets(ctx, clients)
 	}
-	s, err := clients.Kube.AppsV1().StatefulSets(clients.Namespace).Get(ctx, order.Pattern(), metav1.GetOptions{})
+	s, err := clients.Kube.AppsV1().StatefulSets(clients.Namespace).Get(ctx, order.StatefulSetPattern(), metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return map[string]*appsv1.StatefulSet{}, nil
 	}
-	return map[string]*appsv1.StatefulSet{order.Pattern(): s}, kube.Explain(err, "get", "statefulsets.apps", clients.Namespace, order.Pattern())
+	return map[string]*appsv1.StatefulSet{order.StatefulSetPattern(): s}, kube.WrapAPIError(err, "get", "statefulsets.apps", clients.Namespace, order.StatefulSetPattern())
 }

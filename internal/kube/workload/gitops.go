@@ -32,7 +32,7 @@ const (
 )
 
 // GitOpsAnnotations are the values of Rollcall's GitOpsState annotations on a StatefulSet.
-type Marks struct {
+type GitOpsAnnotations struct {
 	// Hold is the value of HoldAnnotation; empty if the GitOpsState tool may change the spec.
 	Hold string
 	// ScaledBy is the name of the ValidatorNetwork whose validator count determines the replicas.
@@ -42,12 +42,12 @@ type Marks struct {
 	OutdatedImages string
 	// ReportedRevision is a pending revision that Rollcall will not deploy automatically. The network's conditions have
 	// the reason.
-	Reported string
+	ReportedRevision string
 }
 
 // RolledBackRevision returns the revision that the GitOpsState tool had applied before Rollcall rolled it back; empty
 // if there was no rollback.
-func (m Marks) SetAside() string {
+func (m GitOpsAnnotations) RolledBackRevision() string {
 	if m.Hold == plainHold {
 		return ""
 	}
@@ -55,34 +55,36 @@ func (m Marks) SetAside() string {
 }
 
 // GitOpsState describes a StatefulSet that Flux or Argo CD applies; it is zero for any other workload.
-type GitOps struct {
+type GitOpsState struct {
 	Tool      string
 	AppliedAt time.Time
 	// HasToken is true once the StatefulSet has TokenAnnotation, by which the admission policy and the health checks
 	// recognize it.
-	Known bool
-	Token int64
-	Marks
+	HasToken bool
+	Token    int64
+	GitOpsAnnotations
 }
 
 // HasAnnotations reports whether the StatefulSet already has these annotations, so that SetGitOpsAnnotations would
 // change nothing.
-func (g GitOps) Has(m Marks) bool { return g.Known && g.Marks == m }
+func (g GitOpsState) HasAnnotations(m GitOpsAnnotations) bool {
+	return g.HasToken && g.GitOpsAnnotations == m
+}
 
-func gitOpsOf(set *appsv1.StatefulSet) GitOps {
-	tool, annotations := fieldmanager.GitOps(set), set.Annotations
+func gitOpsOf(set *appsv1.StatefulSet) GitOpsState {
+	tool, annotations := fieldmanager.GitOpsTool(set), set.Annotations
 	// A managedFields entry remains after a tool has stopped managing an object, so Flux must also have its tracking
 	// label. That cannot be required of Argo CD, which can be configured to track objects by any label.
-	tracked := tool == "Argo CD" || fieldmanager.GitOps(&metav1.ObjectMeta{Labels: set.Labels}) != ""
-	if !tracked || controllerOf(set) != "" || Of(set).Kind != roster.StatefulSet {
-		return GitOps{}
+	tracked := tool == "Argo CD" || fieldmanager.GitOpsTool(&metav1.ObjectMeta{Labels: set.Labels}) != ""
+	if !tracked || controllerOf(set) != "" || SourceWorkload(set).Kind != roster.StatefulSet {
+		return GitOpsState{}
 	}
-	current := Marks{
+	current := GitOpsAnnotations{
 		Hold: annotations[HoldAnnotation], ScaledBy: annotations[scaledByAnnotation],
-		OutdatedImages: annotations[outdatedAnnotation], Reported: annotations[reportedAnnotation],
+		OutdatedImages: annotations[outdatedAnnotation], ReportedRevision: annotations[reportedAnnotation],
 	}
-	return GitOps{Tool: tool, AppliedAt: fieldmanager.AppliedAt(set), Known: annotations[TokenAnnotation] != "",
-		Token: claimOf(set).Token, Marks: current}
+	return GitOpsState{Tool: tool, AppliedAt: fieldmanager.GitOpsAppliedAt(set), HasToken: annotations[TokenAnnotation] != "",
+		Token: fencingRecordOf(set).Token, GitOpsAnnotations: current}
 }
 
 // withHold adds HoldAnnotation to the annotations of a write, if a GitOpsState tool applies the StatefulSet.
@@ -97,17 +99,17 @@ func withHold(annotations map[string]string, set *appsv1.StatefulSet, rolledBack
 }
 
 // SetGitOpsAnnotations replaces Rollcall's GitOpsState annotations on a StatefulSet.
-func Mark(ctx context.Context, clients *kube.Clients, name string, values Marks, auth Change) error {
+func SetGitOpsAnnotations(ctx context.Context, clients *kube.Clients, name string, values GitOpsAnnotations, auth WriteAuth) error {
 	_, err := (&statefulSet{clients, name}).change(ctx, "annotate", auth, func(*appsv1.StatefulSet) (map[string]any, map[string]string) {
 		return map[string]any{}, map[string]string{
-			HoldAnnotation: values.Hold, scaledByAnnotation: values.ScaledBy, outdatedAnnotation: values.OutdatedImages, reportedAnnotation: values.Reported,
+			HoldAnnotation: values.Hold, scaledByAnnotation: values.ScaledBy, outdatedAnnotation: values.OutdatedImages, reportedAnnotation: values.ReportedRevision,
 		}
 	})
 	return err
 }
 
 // DescribeOtherWriter names, for a message, the client that has probably reverted a change of the workload.
-func (s SetSettings) OtherWriter() string {
+func (s Settings) DescribeOtherWriter() string {
 	if s.GitOps.Tool == "" {
 		return "another writer"
 	}

@@ -20,9 +20,9 @@ import (
 // haltMarkerVariable is set for a node without rollcall-node. Its value is the name of the chain binary's variable that
 // Rollcall has set. The marker distinguishes that variable from a user's variable, and lets Rollcall remove the
 // variable without querying a node for its name.
-const haltMarker = "ROLLCALL_HALT_VARIABLE"
+const haltMarkerVariable = "ROLLCALL_HALT_VARIABLE"
 
-func valueOf(container corev1.Container, name string) string {
+func envValue(container corev1.Container, name string) string {
 	if i := slices.IndexFunc(container.Env, func(e corev1.EnvVar) bool { return e.Name == name }); i >= 0 {
 		return container.Env[i].Value
 	}
@@ -31,24 +31,24 @@ func valueOf(container corev1.Container, name string) string {
 
 // HaltVariable returns the chain binary's own variable through which Rollcall has set a container's halt
 // height. It is empty without a halt height, and for rollcall-node.
-func HaltVariable(container corev1.Container) string { return valueOf(container, haltMarker) }
+func HaltVariable(container corev1.Container) string { return envValue(container, haltMarkerVariable) }
 
 // HaltHeight returns the halt height that Rollcall has set in a container; 0 if there is none.
 func HaltHeight(container corev1.Container) int64 {
-	height, _ := strconv.ParseInt(valueOf(container,
+	height, _ := strconv.ParseInt(envValue(container,
 		cmp.Or(HaltVariable(container), nodeapi.HaltHeightVariable)), 10, 64) // Rollcall writes only numbers
 	return height
 }
 
 // isHaltVariable reports whether name is one of the variables that Rollcall adds to a container for a halt height.
-func setsHaltHeight(container corev1.Container, name string) bool {
-	return name == nodeapi.HaltHeightVariable || name == haltMarker || name == HaltVariable(container)
+func isHaltVariable(container corev1.Container, name string) bool {
+	return name == nodeapi.HaltHeightVariable || name == haltMarkerVariable || name == HaltVariable(container)
 }
 
 // haltVariables returns the variables that Rollcall has added to a container for a halt height.
 func haltVariables(container corev1.Container) (all []corev1.EnvVar) {
 	for _, e := range container.Env {
-		if setsHaltHeight(container, e.Name) {
+		if isHaltVariable(container, e.Name) {
 			all = append(all, e)
 		}
 	}
@@ -56,7 +56,7 @@ func haltVariables(container corev1.Container) (all []corev1.EnvVar) {
 }
 
 // haltVariables returns the variables that set the update's halt height.
-func (p SetPlan) haltVariables() []corev1.EnvVar {
+func (p Update) haltVariables() []corev1.EnvVar {
 	height := strconv.FormatInt(*p.HaltHeight, 10)
 	switch {
 	case *p.HaltHeight == 0:
@@ -64,15 +64,15 @@ func (p SetPlan) haltVariables() []corev1.EnvVar {
 	case p.HaltVariable == "":
 		return []corev1.EnvVar{{Name: nodeapi.HaltHeightVariable, Value: height}}
 	}
-	return []corev1.EnvVar{{Name: haltMarker, Value: p.HaltVariable}, {Name: p.HaltVariable, Value: height}}
+	return []corev1.EnvVar{{Name: haltMarkerVariable, Value: p.HaltVariable}, {Name: p.HaltVariable, Value: height}}
 }
 
-func (p SetPlan) changesHaltHeight(node corev1.Container) bool {
+func (p Update) changesHaltHeight(node corev1.Container) bool {
 	return p.HaltHeight != nil && (*p.HaltHeight != HaltHeight(node) || p.HaltVariable != HaltVariable(node))
 }
 
 // haltPatch returns the strategic merge patch of a container's environment for a plan's halt height.
-func haltPatch(node corev1.Container, plan SetPlan) []any {
+func haltPatch(node corev1.Container, plan Update) []any {
 	env := withHaltHeight(nil, node, plan)
 	for _, old := range haltVariables(node) {
 		if !slices.ContainsFunc(plan.haltVariables(), func(e corev1.EnvVar) bool { return e.Name == old.Name }) {
@@ -84,11 +84,11 @@ func haltPatch(node corev1.Container, plan SetPlan) []any {
 
 // withHaltHeight replaces the halt height variables in env, a container's environment as decoded JSON, with those of
 // the update.
-func withHaltHeight(env []any, node corev1.Container, plan SetPlan) []any {
+func withHaltHeight(env []any, node corev1.Container, plan Update) []any {
 	env = slices.DeleteFunc(env, func(item any) bool {
 		variable, _ := item.(map[string]any)
 		name, _ := variable["name"].(string)
-		return setsHaltHeight(node, name)
+		return isHaltVariable(node, name)
 	})
 	for _, e := range plan.haltVariables() {
 		env = append(env, map[string]any{"name": e.Name, "value": e.Value})
@@ -98,11 +98,11 @@ func withHaltHeight(env []any, node corev1.Container, plan SetPlan) []any {
 
 // HasPendingChange reports whether the workload's pod template differs from the pod's revision in more than the halt
 // height.
-func PendingChange(ctx context.Context, clients *kube.Clients, state Unit) (bool, error) {
-	if !state.Old {
+func HasPendingChange(ctx context.Context, clients *kube.Clients, state NodeState) (bool, error) {
+	if !state.IsOutdated {
 		return false, nil
 	}
-	return DifferBesidesHaltHeight(ctx, clients.In(state.Cluster), state.Revision, state.Template)
+	return DifferBesidesHaltHeight(ctx, clients.ForCluster(state.Cluster), state.PodRevision, state.TemplateRevision)
 }
 
 // DifferBesidesHaltHeight reports whether the pod templates of two revisions differ in more than the halt height.
@@ -115,7 +115,7 @@ func DifferBesidesHaltHeight(ctx context.Context, clients *kube.Clients, a, b st
 		}
 		for i, container := range template.Spec.Containers {
 			template.Spec.Containers[i].Env = slices.DeleteFunc(slices.Clone(container.Env), func(e corev1.EnvVar) bool {
-				return setsHaltHeight(container, e.Name)
+				return isHaltVariable(container, e.Name)
 			})
 		}
 		templates = append(templates, template)

@@ -13,7 +13,7 @@ func TestAHaltHeightLeavesNoVariableBehind(t *testing.T) {
 	t.Parallel()
 	own := corev1.EnvVar{Name: "ORACLE_HALT_HEIGHT", Value: "7"}
 	node := corev1.Container{Env: []corev1.EnvVar{own}}
-	for _, p := range []SetPlan{
+	for _, p := range []Update{
 		{HaltHeight: new(int64(90))},
 		{HaltHeight: new(int64(90)), HaltVariable: "GAIA_HALT_HEIGHT"},
 		{HaltHeight: new(int64(90)), HaltVariable: "GAIAD_HALT_HEIGHT"},
@@ -30,7 +30,7 @@ func TestAHaltHeightLeavesNoVariableBehind(t *testing.T) {
 		node = corev1.Container{}
 		require.NoError(t, json.Unmarshal(after, &node))
 		require.ElementsMatch(t, append(p.haltVariables(), own), node.Env)
-		listed := abridged(&corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{node}}})
+		listed := trimPodSpec(&corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{node}}})
 		require.False(t, p.changesHaltHeight(listed.Containers[0]))
 	}
 }

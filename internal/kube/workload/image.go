@@ -70,7 +70,7 @@ func defaultIsInjected(pod *corev1.Pod) bool {
 }
 
 // NodeContainerStatus returns the status of the container that runs the chain node; the zero value if it has none.
-func NodeStatus(pod *corev1.Pod) corev1.ContainerStatus {
+func NodeContainerStatus(pod *corev1.Pod) corev1.ContainerStatus {
 	if pod != nil {
 		name := NodeContainer(pod).Name
 		for _, c := range pod.Status.ContainerStatuses {
@@ -85,7 +85,7 @@ func NodeStatus(pod *corev1.Pod) corev1.ContainerStatus {
 // ImageID returns the image that a pod's node runs: NAME@DIGEST, or a local ID for an imported image.
 // It is empty until the container has started.
 func ImageID(pod *corev1.Pod) string {
-	return strings.TrimPrefix(NodeStatus(pod).ImageID, "docker-pullable://")
+	return strings.TrimPrefix(NodeContainerStatus(pod).ImageID, "docker-pullable://")
 }
 
 // WithImage returns a copy of a pod in which an image replaces that of the chain node, in every container.
@@ -107,19 +107,19 @@ func Digest(imageID string) string { return imageID[strings.LastIndexByte(imageI
 
 // DigestsDiffer reports whether two image IDs are known to identify different images. It is false if one is a local ID
 // and the other a registry's digest, because those hash different documents and cannot be compared.
-func OtherDigest(a, b string) bool {
+func DigestsDiffer(a, b string) bool {
 	return a != "" && b != "" && strings.Contains(a, "@") == strings.Contains(b, "@") && Digest(a) != Digest(b)
 }
 
-func templateNode(set *appsv1.StatefulSet) corev1.Container {
+func templateNodeContainer(set *appsv1.StatefulSet) corev1.Container {
 	return nodeContainer(set.Spec.Template.Annotations, set.Spec.Template.Spec.Containers)
 }
 
 // TemplateImage implements Workloads.
-func (w sets) Image(ctx context.Context, ordinal int) (string, error) {
+func (w commonWorkloads) TemplateImage(ctx context.Context, ordinal int) (string, error) {
 	s, err := StatefulSetOf(ctx, w.client, w.order, ordinal)
 	if err != nil {
 		return "", err
 	}
-	return templateNode(s).Image, nil
+	return templateNodeContainer(s).Image, nil
 }

@@ -45,11 +45,11 @@ func (s site) createStatefulSet(t *testing.T, name string, policy appsv1.PodMana
 	s.CreateStatefulSet(t, name, 2, map[string]string{"app": "validator"}, func(set *appsv1.StatefulSetSpec) { set.PodManagementPolicy = policy })
 }
 
-func (s site) workload(t *testing.T, agent string, edit ...func(*rest.Config)) *workload.Single {
+func (s site) workload(t *testing.T, agent string, edit ...func(*rest.Config)) *workload.SingleStatefulSet {
 	t.Helper()
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload.StatefulSet = "validator"
-	return workload.NewSingle(s.Clients(t, agent, edit...), roster.OrderOf(n))
+	return workload.NewSingle(s.Clients(t, agent, edit...), roster.LayoutOf(n))
 }
 
 // settled waits until the StatefulSet's controller has seen to n replicas, and writes
@@ -180,7 +180,7 @@ func TestAMissingStatefulSetIsNamed(t *testing.T) {
 	s := newSite(t)
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload.StatefulSet = "elsewhere"
-	_, err := workload.NewSingle(s.Clients(t, "finder"), roster.OrderOf(n)).Get(t.Context())
+	_, err := workload.NewSingle(s.Clients(t, "finder"), roster.LayoutOf(n)).Get(t.Context())
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 	require.ErrorContains(t, err, "StatefulSet "+s.NS+"/elsewhere does not exist; set spec.workload.statefulSet")
 }
@@ -198,23 +198,23 @@ func TestWhatKeepsAPodsVolumesIsInItsEvents(t *testing.T) {
 		require.NoError(t, err)
 	}
 	c, now := s.Clients(t, "preparing"), time.Now()
-	require.Empty(t, workload.Preparing(t.Context(), c, p))
+	require.Empty(t, workload.DiagnoseFromEvents(t.Context(), c, p))
 	note("past", "4", corev1.EventTypeWarning, "FailedScheduling", `persistentvolumeclaim "data-validator-4" not found`, now.Add(-time.Hour))
-	require.Empty(t, workload.Preparing(t.Context(), c, p), "it has a node now")
+	require.Empty(t, workload.DiagnoseFromEvents(t.Context(), c, p), "it has a node now")
 	note("a", "4", corev1.EventTypeWarning, "FailedAttachVolume", "Multi-Attach error for volume", now.Add(-time.Minute))
 	note("b", "4", corev1.EventTypeNormal, "Scheduled", "assigned", now)
 	note("c", "another", corev1.EventTypeWarning, "FailedMount", "of the pod before it", now)
-	require.Equal(t, workload.Diagnosis{Text: "pod validator-4 has not started: FailedAttachVolume: Multi-Attach error for volume", Outlook: workload.Passing}, workload.Preparing(t.Context(), c, p))
+	require.Equal(t, workload.Diagnosis{Text: "pod validator-4 has not started: FailedAttachVolume: Multi-Attach error for volume", Persistence: workload.ProblemTemporary}, workload.DiagnoseFromEvents(t.Context(), c, p))
 	note("d", "4", corev1.EventTypeWarning, "FailedMount", `MountVolume.SetUp failed for volume "keys" : secret "k" not found`, now)
-	require.Equal(t, workload.Lasting, workload.Preparing(t.Context(), c, p).Outlook)
+	require.Equal(t, workload.ProblemPermanent, workload.DiagnoseFromEvents(t.Context(), c, p).Persistence)
 }
 
 func TestANewImageComesToNoPodByItself(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	w := s.workload(t, "imager")
-	c := workload.Change{Token: 7, Check: allowed}
-	require.NoError(t, write(t.Context(), w, c, workload.SetPlan{Strategy: workload.Pause}))
+	c := workload.WriteAuth{Token: 7, CheckLock: allowed}
+	require.NoError(t, write(t.Context(), w, c, workload.Update{Strategy: workload.PauseRollout}))
 	_, err := s.Admin().AppsV1().StatefulSets(s.NS).Patch(t.Context(), "validator", types.StrategicMergePatchType, []byte(`{"spec":{"template":{"spec":{
 		"initContainers":[{"name":"first","image":"none"}],
 		"containers":[{"name":"node","env":[{"name":"A","value":"1"}]},{"name":"beside","image":"other"}]}}}}`), metav1.PatchOptions{})
@@ -227,8 +227,8 @@ func TestANewImageComesToNoPodByItself(t *testing.T) {
 	}
 	before := pods()
 
-	require.NoError(t, write(t.Context(), w, c, workload.SetPlan{Image: "chain:2"}))
-	image, err := w.Image(t.Context(), 0)
+	require.NoError(t, write(t.Context(), w, c, workload.Update{Image: "chain:2"}))
+	image, err := w.TemplateImage(t.Context(), 0)
 	require.NoError(t, err)
 	require.Equal(t, "chain:2", image)
 	pod := s.StatefulSet(t, "validator").Spec.Template.Spec
@@ -237,7 +237,7 @@ func TestANewImageComesToNoPodByItself(t *testing.T) {
 	require.Equal(t, []corev1.EnvVar{{Name: "A", Value: "1"}}, pod.Containers[0].Env)
 	require.Equal(t, before, pods())
 
-	err = write(t.Context(), w, workload.Change{Token: 6, Check: allowed}, workload.SetPlan{Image: "chain:3"})
+	err = write(t.Context(), w, workload.WriteAuth{Token: 6, CheckLock: allowed}, workload.Update{Image: "chain:3"})
 	require.Equal(t, fault.LockLost, fault.CodeOf(err), "%v", err)
 }
 
@@ -252,7 +252,7 @@ func (s site) kubelet(t *testing.T) {
 		for ctx.Err() == nil {
 			if all, err := pods.List(ctx, metav1.ListOptions{}); err == nil {
 				for _, p := range all.Items {
-					if !workload.Ready(&p) { // a pod that is gone by now needs no word
+					if !workload.IsReady(&p) { // a pod that is gone by now needs no word
 						_, _ = pods.Patch(ctx, p.Name, types.StrategicMergePatchType, []byte(`{"status":{"phase":"Running","conditions":[{"type":"Ready","status":"True"}]}}`), metav1.PatchOptions{}, "status")
 					}
 				}
@@ -280,7 +280,7 @@ func (s site) versions(t *testing.T) (all [2]string) {
 	require.Eventually(t, func() bool {
 		for i := range all {
 			p, err := s.Admin().CoreV1().Pods(s.NS).Get(t.Context(), roster.PodName("validator", i), metav1.GetOptions{})
-			if err != nil || p.DeletionTimestamp != nil || !workload.Ready(p) {
+			if err != nil || p.DeletionTimestamp != nil || !workload.IsReady(p) {
 				return false
 			}
 			all[i] = p.Annotations["version"]
@@ -300,8 +300,8 @@ func TestWhichTemplateARestartedPodGets(t *testing.T) {
 			s.kubelet(t)
 			s.createStatefulSet(t, "validator", policy)
 			s.settled(t, 2)
-			w, c := s.workload(t, "roller"), workload.Change{Token: 7, Check: allowed}
-			restart := func(w *workload.Single, ordinal int, fresh bool, c workload.Change) error {
+			w, c := s.workload(t, "roller"), workload.WriteAuth{Token: 7, CheckLock: allowed}
+			restart := func(w *workload.SingleStatefulSet, ordinal int, fresh bool, c workload.WriteAuth) error {
 				p, err := s.Admin().CoreV1().Pods(s.NS).Get(t.Context(), roster.PodName("validator", ordinal), metav1.GetOptions{})
 				require.NoError(t, err)
 				set := s.StatefulSet(t, "validator")
@@ -311,18 +311,18 @@ func TestWhichTemplateARestartedPodGets(t *testing.T) {
 				}
 				return w.Recreate(t.Context(), []workload.Replacement{{Pod: p, Revision: revision}}, c)
 			}
-			require.NoError(t, write(t.Context(), w, c, workload.SetPlan{Strategy: workload.Pause}))
+			require.NoError(t, write(t.Context(), w, c, workload.Update{Strategy: workload.PauseRollout}))
 			s.template(t, "2")
 			require.Equal(t, [2]string{"", ""}, s.versions(t), "parked, nobody moves")
 
 			require.NoError(t, restart(w, 1, false, c))
 			require.Equal(t, [2]string{"", ""}, s.versions(t), "a pod that ends comes back old")
 
-			require.Equal(t, fault.LockLost, fault.CodeOf(restart(w, 0, true, workload.Change{Token: 6, Check: allowed})))
+			require.Equal(t, fault.LockLost, fault.CodeOf(restart(w, 0, true, workload.WriteAuth{Token: 6, CheckLock: allowed})))
 			require.Equal(t, [2]string{"", ""}, s.versions(t), "an older run restarts nobody")
 
 			meddler := kubetest.Before(http.MethodDelete, func() {
-				require.NoError(t, write(context.Background(), w, c, workload.SetPlan{Strategy: workload.Pause}))
+				require.NoError(t, write(context.Background(), w, c, workload.Update{Strategy: workload.PauseRollout}))
 			})
 			require.NoError(t, restart(s.workload(t, "meddled", meddler), 0, true, c))
 			require.Equal(t, [2]string{"", ""}, s.versions(t), "somebody parked it again too early")

@@ -17,7 +17,7 @@ import (
 const perPage = 40
 
 // forEachPage reads a paginated list. list reads one page, and returns its continue token.
-func pages(list func(metav1.ListOptions) (next string, err error)) error {
+func forEachPage(list func(metav1.ListOptions) (next string, err error)) error {
 	o := metav1.ListOptions{Limit: perPage}
 	for {
 		next, err := list(o)
@@ -32,14 +32,14 @@ func pages(list func(metav1.ListOptions) (next string, err error)) error {
 // reduced by trimPodSpec, and pods with equal containers share one slice.
 func eachPod(ctx context.Context, clients *kube.Clients, selector string, visit func(*corev1.Pod)) error {
 	var previous []corev1.Container
-	return pages(func(options metav1.ListOptions) (string, error) {
+	return forEachPage(func(options metav1.ListOptions) (string, error) {
 		options.LabelSelector = selector
 		page, err := clients.Kube.CoreV1().Pods(clients.Namespace).List(ctx, options)
 		if err != nil {
-			return "", kube.Explain(err, "list", "pods", clients.Namespace, "")
+			return "", kube.WrapAPIError(err, "list", "pods", clients.Namespace, "")
 		}
 		for _, p := range page.Items { // p is a copy, so a caller that keeps the pod does not keep the whole page in memory
-			p.Spec, p.ManagedFields = abridged(&p), imageEdits(&p)
+			p.Spec, p.ManagedFields = trimPodSpec(&p), imageEdits(&p)
 			if defaultContainer := p.Annotations[defaultContainerAnnotation]; defaultContainer != "" &&
 				defaultContainer != p.Spec.Containers[0].Name {
 				p.Annotations = maps.Clone(p.Annotations)
@@ -78,11 +78,11 @@ func (list podList) prefetch() podList {
 // trimPodSpec returns the parts of a pod's spec that Rollcall needs: its Kubernetes node, grace period, pull secrets and
 // containers. The chain node's container comes first. Another container is kept only if its image or pull policy
 // differs from the chain node's, and only with its name, image and pull policy.
-func abridged(pod *corev1.Pod) corev1.PodSpec {
+func trimPodSpec(pod *corev1.Pod) corev1.PodSpec {
 	node := NodeContainer(pod)
 	containers := []corev1.Container{{
 		Name: node.Name, Image: node.Image, ImagePullPolicy: node.ImagePullPolicy,
-		Command: node.Command, Env: slices.Concat(haltVariables(node), cosmovisorMark(node)), Lifecycle: node.Lifecycle,
+		Command: node.Command, Env: slices.Concat(haltVariables(node), cosmovisorEvidence(node)), Lifecycle: node.Lifecycle,
 	}}
 	for _, c := range slices.Concat(pod.Spec.Containers, pod.Spec.InitContainers) {
 		if c.Image != node.Image || c.ImagePullPolicy != node.ImagePullPolicy {

@@ -13,7 +13,7 @@ import (
 
 // LastExit returns how a pod's node container ended last; nil if it has never ended.
 func LastExit(pod *corev1.Pod) *corev1.ContainerStateTerminated {
-	status := NodeStatus(pod)
+	status := NodeContainerStatus(pod)
 	return cmp.Or(status.State.Terminated, status.LastTerminationState.Terminated)
 }
 
@@ -46,9 +46,9 @@ func readLog(ctx context.Context, clients *kube.Clients, pod *corev1.Pod, tail *
 }
 
 func containerLog(ctx context.Context, clients *kube.Clients, pod *corev1.Pod, o corev1.PodLogOptions) (string, error) {
-	raw, err := clients.Of(pod).Kube.CoreV1().Pods(clients.Namespace).GetLogs(pod.Name, &o).DoRaw(ctx)
+	raw, err := clients.ForPod(pod).Kube.CoreV1().Pods(clients.Namespace).GetLogs(pod.Name, &o).DoRaw(ctx)
 	if apierrors.IsForbidden(err) {
 		return "", ErrNoLogs
 	}
-	return string(raw), kube.Explain(err, "get", "pods/log", clients.Namespace, pod.Name)
+	return string(raw), kube.WrapAPIError(err, "get", "pods/log", clients.Namespace, pod.Name)
 }

@@ -11,13 +11,13 @@ import (
 // It infers that from the pod's conditions, and so needs no permission to read Nodes. For a lost node, the node
 // lifecycle controller sets only Ready to false, without a reason. A working kubelet also sets ContainersReady to
 // false, or states a reason.
-func NodeLost(pod *corev1.Pod) bool {
-	ready := Readiness(pod)
+func IsKubernetesNodeLost(pod *corev1.Pod) bool {
+	ready := ReadyCondition(pod)
 	return ready.Status == corev1.ConditionFalse && ready.Reason == "" && condition(pod, corev1.ContainersReady).Status == corev1.ConditionTrue
 }
 
 // IsUnschedulable reports whether the scheduler has found no Kubernetes node for a pod.
-func Unscheduled(pod *corev1.Pod) bool {
+func IsUnschedulable(pod *corev1.Pod) bool {
 	return condition(pod, corev1.PodScheduled).Status == corev1.ConditionFalse
 }
 

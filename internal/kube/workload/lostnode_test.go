@@ -23,10 +23,10 @@ func TestALostNodeShowsInThePodsConditions(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, c.lost, workload.NodeLost(&corev1.Pod{Status: corev1.PodStatus{Conditions: []corev1.PodCondition{
+			require.Equal(t, c.lost, workload.IsKubernetesNodeLost(&corev1.Pod{Status: corev1.PodStatus{Conditions: []corev1.PodCondition{
 				{Type: corev1.PodReady, Status: c.ready, Reason: c.reason}, {Type: corev1.ContainersReady, Status: c.containers},
 			}}}))
 		})
 	}
-	require.False(t, workload.NodeLost(nil))
+	require.False(t, workload.IsKubernetesNodeLost(nil))
 }

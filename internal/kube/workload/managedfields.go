@@ -19,27 +19,27 @@ import (
 // releaseOwnership removes Rollcall as a field manager of the update strategy and the pod template. A server-side apply
 // that changes them, such as Helm 4's, would otherwise fail with a conflict. If rolledBack is true, Rollcall has
 // restored an earlier template, and the GitOpsState tool becomes the manager of that template.
-func (w *statefulSet) disown(ctx context.Context, set *appsv1.StatefulSet, rolledBack bool, auth Change) error {
+func (w *statefulSet) releaseOwnership(ctx context.Context, set *appsv1.StatefulSet, rolledBack bool, auth WriteAuth) error {
 	return w.object().setManagers(ctx, set, auth, func(set *appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool) {
-		if onDelete(set) && set.Annotations[OverrideAnnotation] == "" && override(set) != "" {
+		if usesOnDelete(set) && set.Annotations[OnDeleteAnnotation] == "" && onDeleteReasonOf(set) != "" {
 			return nil, false // without the annotation, only the ownership shows that Rollcall has set this OnDelete
 		}
 		fields := set.ManagedFields
 		if rolledBack {
 			fields = fieldmanager.ShareWithGitOps(fields, "spec", "template")
 		}
-		return fieldmanager.Release(fields, []string{"spec", "updateStrategy"}, []string{"spec", "template"})
+		return fieldmanager.ReleaseSubtrees(fields, []string{"spec", "updateStrategy"}, []string{"spec", "template"})
 	})
 }
 
 // setManagers replaces metadata.managedFields with what edit returns, if edit reports a change.
-func (w object[T]) setManagers(ctx context.Context, current T, auth Change, edit func(T) ([]metav1.ManagedFieldsEntry, bool)) error {
+func (w fencedObject[T]) setManagers(ctx context.Context, current T, auth WriteAuth, edit func(T) ([]metav1.ManagedFieldsEntry, bool)) error {
 	for attempt := range conflictRetries {
 		fields, changed := edit(current)
 		if !changed {
 			return nil
 		}
-		if err := auth.Check(ctx); err != nil {
+		if err := auth.CheckLock(ctx); err != nil {
 			return err
 		}
 		patch, err := json.Marshal(map[string]any{
@@ -50,9 +50,9 @@ func (w object[T]) setManagers(ctx context.Context, current T, auth Change, edit
 		}
 		// A conflict is likely, because the controller writes the status concurrently.
 		_, err = w.patch(ctx, types.MergePatchType, patch)
-		retryable := apierrors.IsConflict(err) || (kube.BriefFailure(err) && attempt+1 < conflictRetries)
+		retryable := apierrors.IsConflict(err) || (kube.IsBriefFailure(err) && attempt+1 < conflictRetries)
 		if !retryable {
-			return w.explain(err)
+			return w.wrapAPIError(err)
 		}
 		if current, err = w.get(ctx); err != nil {
 			return err

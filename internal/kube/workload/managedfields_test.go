@@ -17,27 +17,27 @@ func TestTheStrategyStaysOwnedWhileNothingElseMarksTheOverride(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		strategy     appsv1.StatefulSetUpdateStrategyType
-		marked, want workload.Override
+		marked, want workload.OnDeleteReason
 		owned        bool
 	}{
 		"RollingUpdate":                   {strategy: "RollingUpdate"},
-		"OnDelete with the annotation":    {strategy: "OnDelete", marked: workload.OverridePinned, want: workload.OverridePinned},
-		"OnDelete without the annotation": {strategy: "OnDelete", want: workload.OverrideRestart, owned: true},
+		"OnDelete with the annotation":    {strategy: "OnDelete", marked: workload.OnDeleteForPin, want: workload.OnDeleteForPin},
+		"OnDelete without the annotation": {strategy: "OnDelete", want: workload.OnDeleteForRestart, owned: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: "validator", Namespace: "net"}}
-			s.Spec.UpdateStrategy.Type, s.Annotations = c.strategy, map[string]string{workload.OverrideAnnotation: string(c.marked)}
+			s.Spec.UpdateStrategy.Type, s.Annotations = c.strategy, map[string]string{workload.OnDeleteAnnotation: string(c.marked)}
 			s.ManagedFields = []metav1.ManagedFieldsEntry{{
-				Manager: fieldmanager.Rollcall, Operation: metav1.ManagedFieldsOperationUpdate, FieldsV1: metav1.NewFieldsV1(`{"f:spec":{"f:updateStrategy":{"f:type":{}}}}`),
+				Manager: fieldmanager.RollcallName, Operation: metav1.ManagedFieldsOperationUpdate, FieldsV1: metav1.NewFieldsV1(`{"f:spec":{"f:updateStrategy":{"f:type":{}}}}`),
 			}}
 			w := workload.NewSingle(&kube.Clients{Kube: fake.NewSimpleClientset(s), Namespace: "net"}, order("validator"))
-			_, err := w.Apply(t.Context(), []workload.SetPlan{{Strategy: workload.Keep}}, underLock)
+			_, err := w.Apply(t.Context(), []workload.Update{{Strategy: workload.KeepStrategy}}, underLock)
 			require.NoError(t, err)
 			after, err := w.Get(t.Context())
 			require.NoError(t, err)
-			require.Equal(t, c.owned, fieldmanager.Has(after.ManagedFields[0], "spec", "updateStrategy", "type"))
-			require.Equal(t, c.want, workload.UnitsOf(order("validator"), after).Each[0].Override)
+			require.Equal(t, c.owned, fieldmanager.OwnsField(after.ManagedFields[0], "spec", "updateStrategy", "type"))
+			require.Equal(t, c.want, workload.NodeStatesOf(order("validator"), after).ByOrdinal[0].OnDeleteReason)
 		})
 	}
 }

@@ -20,26 +20,26 @@ import (
 // namedWorkloads implements Workloads for a network whose validators have names and separate workloads. Another tool
 // creates and stops those workloads, unless spec.workload.template is set.
 type namedWorkloads struct {
-	sets
-	clients  *kube.Clients
-	template string // the StatefulSet to copy; empty if another tool creates the workloads
-	secret   string // spec.keys.secret
-	images   declaredImages
+	commonWorkloads
+	clients    *kube.Clients
+	copySource string // the StatefulSet to copy; empty if another tool creates the workloads
+	secret     string // spec.keys.secret
+	images     declaredImages
 	// hasRunInMultiCluster is true if the ValidatorNetwork has spec.clusters, and at least one of its validators has
 	// joined the chain.
-	replicated bool
+	hasRunInMultiCluster bool
 }
 
 // Layout implements Workloads.
-func (w *namedWorkloads) Order(context.Context) (roster.Order, error) { return w.order, nil }
+func (w *namedWorkloads) Layout(context.Context) (roster.Layout, error) { return w.order, nil }
 
 // List implements Workloads.
-func (w *namedWorkloads) List(ctx context.Context) (*Units, error) {
+func (w *namedWorkloads) List(ctx context.Context) (*NodeStates, error) {
 	if err := w.order.CheckClusters(); err != nil {
 		return nil, err
 	}
-	u := &Units{Order: w.order, Each: map[int]Unit{}, foreign: w.template == ""}
-	if err := w.addFromClusters(ctx, u, w.order.Separate(), w.template); err != nil {
+	u := &NodeStates{Layout: w.order, ByOrdinal: map[int]NodeState{}, scaledExternally: w.copySource == ""}
+	if err := w.addFromClusters(ctx, u, w.order.NamedNodes(), w.copySource); err != nil {
 		return nil, err
 	}
 	if err := w.images.restore(ctx, w.clients, u); err != nil {
@@ -47,10 +47,12 @@ func (w *namedWorkloads) List(ctx context.Context) (*Units, error) {
 	}
 	// If the network spans several clusters and none of its workloads is here, they probably run in another cluster.
 	// Reporting them as absent would corrupt the network's status, which all clusters share.
-	exists := func(ordinal int) bool { return u.Each[ordinal].Pod != nil || len(u.Each[ordinal].Images) > 0 }
-	if w.replicated && !w.order.Spread() && !slices.ContainsFunc(w.order.Separate(), exists) {
+	exists := func(ordinal int) bool {
+		return u.ByOrdinal[ordinal].Pod != nil || len(u.ByOrdinal[ordinal].TemplateImages) > 0
+	}
+	if w.hasRunInMultiCluster && !w.order.IsMultiCluster() && !slices.ContainsFunc(w.order.NamedNodes(), exists) {
 		return nil, fault.New(fault.Config, "namespace %s of this member cluster has no workload of the network's validators", w.clients.Namespace).
-			Hint("run Rollcall in the member of spec.clusters that runs the validators, or name it in spec.clusters.default; if that is this cluster, install their workloads again")
+			WithAdvice("run Rollcall in the member of spec.clusters that runs the validators, or name it in spec.clusters.default; if that is this cluster, install their workloads again")
 	}
 	return u, nil
 }
@@ -58,17 +60,17 @@ func (w *namedWorkloads) List(ctx context.Context) (*Units, error) {
 // listSets returns the namespace's StatefulSets by name, with only the node container of each template.
 func listSets(ctx context.Context, clients *kube.Clients) (map[string]*appsv1.StatefulSet, error) {
 	sets := map[string]*appsv1.StatefulSet{}
-	return sets, pages(func(o metav1.ListOptions) (string, error) {
+	return sets, forEachPage(func(o metav1.ListOptions) (string, error) {
 		l, err := clients.Kube.AppsV1().StatefulSets(clients.Namespace).List(ctx, o)
 		if err != nil {
-			return "", kube.Explain(err, "list", "statefulsets.apps", clients.Namespace, "")
+			return "", kube.WrapAPIError(err, "list", "statefulsets.apps", clients.Namespace, "")
 		}
 		for i := range l.Items {
 			s := &l.Items[i]
-			s.Spec.Template = corev1.PodTemplateSpec{Spec: corev1.PodSpec{Containers: []corev1.Container{templateNode(s)}}}
+			s.Spec.Template = corev1.PodTemplateSpec{Spec: corev1.PodSpec{Containers: []corev1.Container{templateNodeContainer(s)}}}
 			// Drop managedFields to save memory, unless they are needed to find who chose OnDelete, or when a
 			// GitOpsState tool last wrote.
-			if !onDelete(s) && fieldmanager.GitOps(s) == "" {
+			if !usesOnDelete(s) && fieldmanager.GitOpsTool(s) == "" {
 				s.ManagedFields = nil
 			}
 			sets[s.Name] = s
@@ -78,17 +80,17 @@ func listSets(ctx context.Context, clients *kube.Clients) (map[string]*appsv1.St
 }
 
 // WatchPods implements Workloads.
-func (w *namedWorkloads) Changes(ctx context.Context) <-chan struct{} {
+func (w *namedWorkloads) WatchPods(ctx context.Context) <-chan struct{} {
 	changed := make(chan struct{}, 1)
 	for _, cluster := range w.order.Clusters() {
-		watchPods(ctx, w.clients.In(cluster), changed, func(context.Context) (string, error) { return "", nil })
+		watchPods(ctx, w.clients.ForCluster(cluster), changed, func(context.Context) (string, error) { return "", nil })
 	}
 	return changed
 }
 
 // ScaleTo implements Workloads.
-func (w *namedWorkloads) Run(ctx context.Context, desired roster.Ordinals, auth Change) (changed bool, err error) {
-	if w.template == "" {
+func (w *namedWorkloads) ScaleTo(ctx context.Context, desired roster.Ordinals, auth WriteAuth) (changed bool, err error) {
+	if w.copySource == "" {
 		return false, nil
 	}
 	err = w.forEachChange(ctx, desired, func(name string, replicas int, toCreate *appsv1.StatefulSet) error {
@@ -106,17 +108,17 @@ func (w *namedWorkloads) Run(ctx context.Context, desired roster.Ordinals, auth 
 }
 
 // DryRunScale implements Workloads.
-func (w *namedWorkloads) MayRun(ctx context.Context, desired roster.Ordinals) error {
-	if w.template == "" {
+func (w *namedWorkloads) DryRunScale(ctx context.Context, desired roster.Ordinals) error {
+	if w.copySource == "" {
 		return nil
 	}
 	return w.forEachChange(ctx, desired, func(name string, replicas int, toCreate *appsv1.StatefulSet) error {
 		if toCreate == nil {
-			return w.set(name).mayScale(ctx, replicas)
+			return w.set(name).dryRunScale(ctx, replicas)
 		}
-		return kube.Repeat(ctx, func() error {
+		return kube.RetryIdempotentWrite(ctx, func() error {
 			_, err := w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).
-				Create(ctx, toCreate, metav1.CreateOptions{FieldManager: fieldmanager.Rollcall, DryRun: []string{metav1.DryRunAll}})
+				Create(ctx, toCreate, metav1.CreateOptions{FieldManager: fieldmanager.RollcallName, DryRun: []string{metav1.DryRunAll}})
 			return w.explainCreate(err, name)
 		})
 	})
@@ -137,7 +139,7 @@ func (w *namedWorkloads) forEachChange(
 	}
 	var errs []error
 	for ordinal := range w.order.NameCount() {
-		name, replicas := w.order.StatefulSet(ordinal), 0
+		name, replicas := w.order.StatefulSetName(ordinal), 0
 		if desired.Has(ordinal) {
 			replicas = 1
 		}
@@ -152,10 +154,10 @@ func (w *namedWorkloads) forEachChange(
 				continue
 			}
 		default:
-			if owner := fieldmanager.Owner(set); owner != "" {
+			if owner := fieldmanager.ManagingTool(set); owner != "" {
 				errs = append(errs, fault.New(fault.Config, "StatefulSet %s/%s is managed by %s, which would revert Rollcall's changes",
 					w.clients.Namespace, name, owner).
-					Hint("remove spec.workload.template, so that the StatefulSet's owner starts and stops it"))
+					WithAdvice("remove spec.workload.template, so that the StatefulSet's owner starts and stops it"))
 				continue
 			}
 		}
@@ -164,21 +166,21 @@ func (w *namedWorkloads) forEachChange(
 	return errors.Join(errs...)
 }
 
-func (w *namedWorkloads) create(ctx context.Context, set *appsv1.StatefulSet, auth Change) error {
-	if image := templateNode(set).Image; auth.CopyImage != "" && image != auth.CopyImage {
+func (w *namedWorkloads) create(ctx context.Context, set *appsv1.StatefulSet, auth WriteAuth) error {
+	if image := templateNodeContainer(set).Image; auth.CopySourceImage != "" && image != auth.CopySourceImage {
 		return fault.New(fault.Transient, "StatefulSet %s is not created, because the image of its template %s has just changed to %s",
-			set.Name, w.template, image).
-			Hint("%s", remedy.CommandAgain)
+			set.Name, w.copySource, image).
+			WithAdvice("%s", remedy.RunCommandAgain)
 	}
-	set.Annotations = map[string]string{TokenAnnotation: strconv.FormatInt(auth.Token, 10), OrderAnnotation: "1", NetworkAnnotation: auth.Network}
-	if err := auth.Check(ctx); err != nil {
+	set.Annotations = map[string]string{TokenAnnotation: strconv.FormatInt(auth.Token, 10), LastReplicasAnnotation: "1", NetworkAnnotation: auth.Network}
+	if err := auth.CheckLock(ctx); err != nil {
 		return err
 	}
 	_, err := w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).
-		Create(ctx, set, metav1.CreateOptions{FieldManager: fieldmanager.Rollcall})
+		Create(ctx, set, metav1.CreateOptions{FieldManager: fieldmanager.RollcallName})
 	return w.explainCreate(err, set.Name)
 }
 
 func (w *namedWorkloads) explainCreate(err error, name string) error {
-	return kube.Explain(err, "create", "statefulsets.apps", w.clients.Namespace, name)
+	return kube.WrapAPIError(err, "create", "statefulsets.apps", w.clients.Namespace, name)
 }

@@ -25,11 +25,11 @@ func withNodes(nodes ...v1alpha1.NodeSpec) *v1alpha1.ValidatorNetwork {
 
 func TestEntriesReplaceTheTemplates(t *testing.T) {
 	t.Parallel()
-	o := roster.OrderOf(withNodes(v1alpha1.NodeSpec{Name: "alice", StatefulSet: "legacy", Secret: "imported"}, v1alpha1.NodeSpec{Name: "bob", Selector: "app=bob"}))
+	o := roster.LayoutOf(withNodes(v1alpha1.NodeSpec{Name: "alice", StatefulSet: "legacy", Secret: "imported"}, v1alpha1.NodeSpec{Name: "bob", Selector: "app=bob"}))
 	require.Equal(t, []string{"legacy", "carol"}, o.StatefulSets())
-	require.Equal(t, []string{"imported", "bob-keys", "carol-0-keys"}, []string{o.Secret(0), o.Secret(1), o.Secret(2)})
-	require.NoError(t, o.RefuseRestart(0))
-	require.Equal(t, fault.Refused, fault.CodeOf(o.RefuseRestart(1)))
+	require.Equal(t, []string{"imported", "bob-keys", "carol-0-keys"}, []string{o.SecretName(0), o.SecretName(1), o.SecretName(2)})
+	require.NoError(t, o.RequireRestartable(0))
+	require.Equal(t, fault.Refused, fault.CodeOf(o.RequireRestartable(1)))
 }
 
 // The fake clientset stands for the API server's lists.
@@ -69,11 +69,11 @@ func TestASelectorFindsTheValidatorsPod(t *testing.T) {
 			case err != nil:
 				require.ErrorContains(t, err, c.message)
 			case c.want == "":
-				require.Equal(t, workload.Unit{Lacks: "no pod matches the selector app=bob"}, u.Each[1])
+				require.Equal(t, workload.NodeState{NoPodReason: "no pod matches the selector app=bob"}, u.ByOrdinal[1])
 			default:
-				require.Equal(t, c.want, u.Each[1].Pod.Name)
-				require.Equal(t, c.want, u.Order.Pod(1))
-				require.Equal(t, "bob-keys", u.Order.Secret(1), "names do not follow the pod")
+				require.Equal(t, c.want, u.ByOrdinal[1].Pod.Name)
+				require.Equal(t, c.want, u.Layout.PodName(1))
+				require.Equal(t, "bob-keys", u.Layout.SecretName(1), "names do not follow the pod")
 			}
 		})
 	}

@@ -22,7 +22,7 @@ const conflictRetries = 8
 // fencedObject writes one StatefulSet or Deployment. Each write checks and records the run's fencing token: a number
 // that rises with every acquisition of the network's lock. A run that has lost the lock therefore cannot overwrite the
 // changes of a newer run.
-type object[T metav1.Object] struct {
+type fencedObject[T metav1.Object] struct {
 	name      roster.Workload
 	namespace string
 	get       func(context.Context) (T, error)
@@ -31,8 +31,8 @@ type object[T metav1.Object] struct {
 
 // change patches the spec fields and annotations that mutate returns, and returns the updated object. It returns nil if
 // mutate has nothing to write. After a conflict or a brief failure, it reads the object and calls mutate again.
-func (w object[T]) change(
-	ctx context.Context, verb string, auth Change, mutate func(T) (spec map[string]any, annotations map[string]string, _ error),
+func (w fencedObject[T]) change(
+	ctx context.Context, verb string, auth WriteAuth, mutate func(T) (spec map[string]any, annotations map[string]string, _ error),
 ) (result T, err error) {
 	var zero T
 	backoff := retry.WithMaxRetries(conflictRetries, retry.WithJitter(20*time.Millisecond, retry.NewConstant(50*time.Millisecond)))
@@ -56,7 +56,7 @@ func (w object[T]) change(
 			}
 			return nil
 		}
-		if err := auth.Check(ctx); err != nil {
+		if err := auth.CheckLock(ctx); err != nil {
 			return err
 		}
 		allAnnotations := map[string]any{TokenAnnotation: strconv.FormatInt(auth.Token, 10)}
@@ -82,8 +82,8 @@ func (w object[T]) change(
 		if apierrors.IsConflict(err) {
 			return retry.RetryableError(fault.New(fault.Transient, "%s %s: %w", verb, w.name, err))
 		}
-		err = w.explain(err)
-		if kube.BriefFailure(err) {
+		err = w.wrapAPIError(err)
+		if kube.IsBriefFailure(err) {
 			mayHaveApplied = true
 			return retry.RetryableError(err)
 		}
@@ -96,25 +96,25 @@ func (w object[T]) change(
 }
 
 // checkToken returns an error if a run with a higher fencing token has changed the object.
-func (w object[T]) checkToken(s T, verb string, auth Change) error {
-	if last := claimOf(s).Token; last > auth.Token {
+func (w fencedObject[T]) checkToken(s T, verb string, auth WriteAuth) error {
+	if last := fencingRecordOf(s).Token; last > auth.Token {
 		return fault.New(fault.LockLost, "%s %s: a newer run with token %d has changed it; this run has token %d", verb, w.name, last, auth.Token)
 	}
 	return nil
 }
 
-func (w object[T]) patch(ctx context.Context, kind types.PatchType, patch []byte, dryRun ...string) (T, error) {
-	return w.send(ctx, w.name.Name, kind, patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
+func (w fencedObject[T]) patch(ctx context.Context, kind types.PatchType, patch []byte, dryRun ...string) (T, error) {
+	return w.send(ctx, w.name.Name, kind, patch, metav1.PatchOptions{FieldManager: fieldmanager.RollcallName, DryRun: dryRun})
 }
 
 // dryRunPatch checks by a dry run that the API server would accept a merge patch.
-func (w object[T]) mayPatch(ctx context.Context, patch []byte) error {
-	return kube.Repeat(ctx, func() error {
+func (w fencedObject[T]) dryRunPatch(ctx context.Context, patch []byte) error {
+	return kube.RetryIdempotentWrite(ctx, func() error {
 		_, err := w.patch(ctx, types.MergePatchType, patch, metav1.DryRunAll)
-		return w.explain(err)
+		return w.wrapAPIError(err)
 	})
 }
 
-func (w object[T]) explain(err error) error {
-	return kube.Explain(err, "patch", w.name.Resource()+"s.apps", w.namespace, w.name.Name)
+func (w fencedObject[T]) wrapAPIError(err error) error {
+	return kube.WrapAPIError(err, "patch", w.name.Resource()+"s.apps", w.namespace, w.name.Name)
 }

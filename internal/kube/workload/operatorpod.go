@@ -19,29 +19,31 @@ import (
 // node's only revision.
 
 // podRevisionPrefix starts the revision name of an operator's pod. The pod's name follows.
-const podPrefix = "pod/"
+const podRevisionPrefix = "pod/"
 
 // IsImmutableRevision reports whether the pod template of a revision never changes, so that it may be cached.
-func FixedRevision(revision string) bool { return !strings.HasPrefix(revision, podPrefix) }
+func IsImmutableRevision(revision string) bool {
+	return !strings.HasPrefix(revision, podRevisionPrefix)
+}
 
 // operatorPodState returns the state of a node that runs in an operator's pod. pod is nil while the pod does not exist.
-func operatorUnit(order roster.Order, ordinal int, pod *corev1.Pod) Unit {
-	name := order.Pod(ordinal)
+func operatorPodState(order roster.Layout, ordinal int, pod *corev1.Pod) NodeState {
+	name := order.PodName(ordinal)
 	// Rollcall cannot see whether the operator will recreate a missing pod. It expects that only for non-validator
 	// nodes, and for the validators in status.members.
 	expected := roster.IsFollower(ordinal) || !order.HasMembers() || order.Members().Has(order.ValidatorOf(ordinal))
 	if pod == nil && !expected {
-		return Unit{Lacks: "pod " + name + " does not exist"}
+		return NodeState{NoPodReason: "pod " + name + " does not exist"}
 	}
-	revision := podPrefix + name
-	state := Unit{Asked: true, Pod: pod, Template: revision, Next: revision, Paused: true}
+	revision := podRevisionPrefix + name
+	state := NodeState{ExpectsPod: true, Pod: pod, TemplateRevision: revision, NextPodRevision: revision, IsRolloutPaused: true}
 	if pod == nil {
 		return state
 	}
-	state.Revision, state.Controller = revision, controllerOf(pod)
+	state.PodRevision, state.Controller = revision, controllerOf(pod)
 	if OwnerOf(pod).Kind != roster.OperatorPod {
-		state.Obstacle = fault.New(fault.Refused, "no operator would recreate pod %s under its name", name).
-			Hint("in the node's entry of the ValidatorNetwork, replace pod with statefulSet, deployment or selector")
+		state.RestartBlocker = fault.New(fault.Refused, "no operator would recreate pod %s under its name", name).
+			WithAdvice("in the node's entry of the ValidatorNetwork, replace pod with statefulSet, deployment or selector")
 	}
 	return state
 }
@@ -49,7 +51,7 @@ func operatorUnit(order roster.Order, ordinal int, pod *corev1.Pod) Unit {
 func podAsTemplate(ctx context.Context, clients *kube.Clients, name string) (corev1.PodTemplateSpec, error) {
 	p, err := clients.Kube.CoreV1().Pods(clients.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
-		return corev1.PodTemplateSpec{}, kube.Explain(err, "get", "pods", clients.Namespace, name)
+		return corev1.PodTemplateSpec{}, kube.WrapAPIError(err, "get", "pods", clients.Namespace, name)
 	}
 	return corev1.PodTemplateSpec{ObjectMeta: p.ObjectMeta, Spec: p.Spec}, nil
 }

@@ -26,61 +26,61 @@ import (
 // name and owner, and the API server keeps the name unique.
 
 // startsPodsSequentially reports whether a StatefulSet's controller starts one pod at a time.
-func sequential(set *appsv1.StatefulSet) bool {
+func startsPodsSequentially(set *appsv1.StatefulSet) bool {
 	return set != nil && Replicas(set) > 1 && set.Spec.PodManagementPolicy != appsv1.ParallelPodManagement
 }
 
 // BlockedByOrderedReady returns the validators whose missing pods the controller does not create yet, because it waits
 // for a lower pod.
-func (u *Units) HeldBack() (blocked roster.Ordinals) {
-	if !sequential(u.Set) || u.Set.DeletionTimestamp != nil || u.Unobserved() {
+func (u *NodeStates) BlockedByOrderedReady() (blocked roster.Ordinals) {
+	if !startsPodsSequentially(u.SharedStatefulSet) || u.SharedStatefulSet.DeletionTimestamp != nil || u.HasUnobservedChange() {
 		return nil
 	}
 	controllerWaits := false
-	for _, ordinal := range u.Asked() {
-		pod := u.Each[ordinal].Pod
+	for _, ordinal := range u.ExpectedValidators() {
+		pod := u.ByOrdinal[ordinal].Pod
 		if pod == nil && controllerWaits {
 			blocked = append(blocked, ordinal)
 		}
-		controllerWaits = controllerWaits || !Ready(pod) || u.Set.Spec.MinReadySeconds > 0
+		controllerWaits = controllerWaits || !IsReady(pod) || u.SharedStatefulSet.Spec.MinReadySeconds > 0
 	}
 	return blocked
 }
 
 // IsScaleDownBlocked reports whether the controller has not deleted a pod above the replica count, because a lower pod
 // is not ready.
-func (u *Units) Lingers(ordinal int) bool {
-	state := u.Each[ordinal]
-	orderedReady := u.Set != nil && u.Set.Spec.PodManagementPolicy != appsv1.ParallelPodManagement
-	if !orderedReady || state.Asked || state.Pod == nil {
+func (u *NodeStates) IsScaleDownBlocked(ordinal int) bool {
+	state := u.ByOrdinal[ordinal]
+	orderedReady := u.SharedStatefulSet != nil && u.SharedStatefulSet.Spec.PodManagementPolicy != appsv1.ParallelPodManagement
+	if !orderedReady || state.ExpectsPod || state.Pod == nil {
 		return false
 	}
-	return state.Pod.DeletionTimestamp == nil && slices.ContainsFunc(u.Asked(), func(o int) bool { return !Ready(u.Each[o].Pod) })
+	return state.Pod.DeletionTimestamp == nil && slices.ContainsFunc(u.ExpectedValidators(), func(o int) bool { return !IsReady(u.ByOrdinal[o].Pod) })
 }
 
 // CreateBlockedPods creates the pods of NodeStates.BlockedByOrderedReady, with the revisions that the controller would
 // use.
-func StartHeldBack(ctx context.Context, clients *kube.Clients, states *Units, auth Change) error {
-	for _, ordinal := range states.Order.Separate() { // nodes outside the main StatefulSet may share another StatefulSet
-		if state := states.Each[ordinal]; state.Asked && state.Pod == nil && states.Shared(ordinal) {
-			if err := (&statefulSet{clients.In(state.Cluster), states.Order.StatefulSet(ordinal)}).startHeldBack(ctx, auth); err != nil {
+func CreateBlockedPods(ctx context.Context, clients *kube.Clients, states *NodeStates, auth WriteAuth) error {
+	for _, ordinal := range states.Layout.NamedNodes() { // nodes outside the main StatefulSet may share another StatefulSet
+		if state := states.ByOrdinal[ordinal]; state.ExpectsPod && state.Pod == nil && states.SharesStatefulSet(ordinal) {
+			if err := (&statefulSet{clients.ForCluster(state.Cluster), states.Layout.StatefulSetName(ordinal)}).createBlockedPods(ctx, auth); err != nil {
 				return err
 			}
 		}
 	}
-	for _, ordinal := range states.HeldBack() {
-		template, revision := states.Set.Spec.Template, states.Each[ordinal].Next
-		if revision != states.Each[ordinal].Template {
+	for _, ordinal := range states.BlockedByOrderedReady() {
+		template, revision := states.SharedStatefulSet.Spec.Template, states.ByOrdinal[ordinal].NextPodRevision
+		if revision != states.ByOrdinal[ordinal].TemplateRevision {
 			var err error
-			if template, err = RevisionTemplate(ctx, clients.In(states.Each[ordinal].Cluster), revision); err != nil {
+			if template, err = RevisionTemplate(ctx, clients.ForCluster(states.ByOrdinal[ordinal].Cluster), revision); err != nil {
 				return err
 			}
 		}
-		if err := auth.Check(ctx); err != nil {
+		if err := auth.CheckLock(ctx); err != nil {
 			return err
 		}
-		if err := createPod(ctx, clients.In(states.Each[ordinal].Cluster), states.Set,
-			podOf(states.Set, &template, revision, ordinal), nil); err != nil {
+		if err := createPod(ctx, clients.ForCluster(states.ByOrdinal[ordinal].Cluster), states.SharedStatefulSet,
+			buildStatefulSetPod(states.SharedStatefulSet, &template, revision, ordinal), nil); err != nil {
 			return err
 		}
 	}
@@ -88,31 +88,31 @@ func StartHeldBack(ctx context.Context, clients *kube.Clients, states *Units, au
 }
 
 // createBlockedPods reads the StatefulSet and its pods, and calls CreateBlockedPods for them.
-func (w *statefulSet) startHeldBack(ctx context.Context, auth Change) error {
+func (w *statefulSet) createBlockedPods(ctx context.Context, auth WriteAuth) error {
 	set, err := w.Get(ctx)
-	if err != nil || !sequential(set) {
+	if err != nil || !startsPodsSequentially(set) {
 		return err
 	}
-	u, err := (&Single{statefulSet: *w}).List(ctx)
+	u, err := (&SingleStatefulSet{statefulSet: *w}).List(ctx)
 	if err != nil {
 		return err
 	}
-	return StartHeldBack(ctx, w.clients, u, auth)
+	return CreateBlockedPods(ctx, w.clients, u, auth)
 }
 
 // DryRunCreateBlockedPods returns an error if CreateBlockedPods could become necessary, and Rollcall may not create the
 // pods.
-func MayStartHeldBack(ctx context.Context, clients *kube.Clients, states *Units) error {
-	if !sequential(states.Set) {
+func DryRunCreateBlockedPods(ctx context.Context, clients *kube.Clients, states *NodeStates) error {
+	if !startsPodsSequentially(states.SharedStatefulSet) {
 		return nil
 	}
-	pod := podOf(states.Set, &states.Set.Spec.Template, states.Set.Status.UpdateRevision, firstOrdinal(states.Set))
-	return createPod(ctx, clients.In(states.Order.Cluster(0)), states.Set, pod, []string{metav1.DryRunAll})
+	pod := buildStatefulSetPod(states.SharedStatefulSet, &states.SharedStatefulSet.Spec.Template, states.SharedStatefulSet.Status.UpdateRevision, firstOrdinal(states.SharedStatefulSet))
+	return createPod(ctx, clients.ForCluster(states.Layout.Cluster(0)), states.SharedStatefulSet, pod, []string{metav1.DryRunAll})
 }
 
 func createPod(ctx context.Context, clients *kube.Clients, set *appsv1.StatefulSet, pod *corev1.Pod, dryRun []string) error {
 	_, err := clients.Kube.CoreV1().Pods(clients.Namespace).Create(ctx, pod, metav1.CreateOptions{
-		FieldManager: fieldmanager.Rollcall, DryRun: dryRun,
+		FieldManager: fieldmanager.RollcallName, DryRun: dryRun,
 	})
 	switch {
 	// In a dry run, an exceeded quota is no error: the quota counts the new pod in addition to the pod that it would
@@ -123,13 +123,13 @@ func createPod(ctx context.Context, clients *kube.Clients, set *appsv1.StatefulS
 	case apierrors.IsForbidden(err):
 		return fault.New(fault.Config, "StatefulSet %s starts its pods sequentially, and Rollcall may not create them to start them together", set.Name).
 			Because("%w", err).
-			Hint("run: %s; if an admission policy rejects the pod, recreate the StatefulSet with podManagementPolicy: Parallel after kubectl delete --cascade=orphan", remedy.ApplyRBAC())
+			WithAdvice("run: %s; if an admission policy rejects the pod, recreate the StatefulSet with podManagementPolicy: Parallel after kubectl delete --cascade=orphan", remedy.ApplyRBAC())
 	}
-	return kube.Explain(err, "create", "pods", clients.Namespace, pod.Name)
+	return kube.WrapAPIError(err, "create", "pods", clients.Namespace, pod.Name)
 }
 
 // buildStatefulSetPod returns a StatefulSet's pod with the identity and the claims that the controller gives it.
-func podOf(set *appsv1.StatefulSet, template *corev1.PodTemplateSpec, revision string, ordinal int) *corev1.Pod {
+func buildStatefulSetPod(set *appsv1.StatefulSet, template *corev1.PodTemplateSpec, revision string, ordinal int) *corev1.Pod {
 	t, name := template.DeepCopy(), roster.PodName(set.Name, ordinal)
 	pod := &corev1.Pod{Spec: t.Spec, ObjectMeta: metav1.ObjectMeta{
 		Name: name, GenerateName: set.Name + "-", Labels: t.Labels, Annotations: t.Annotations, Finalizers: t.Finalizers,

@@ -19,40 +19,40 @@ import (
 // Kubernetes operator, or in any pod that matches a label selector.
 
 // IsFinished reports whether a pod's containers have ended and will not start again.
-func Finished(pod *corev1.Pod) bool {
+func IsFinished(pod *corev1.Pod) bool {
 	return pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
 }
 
 // podSelection collects the pods of those nodes. Its maps are keyed by the node's ordinal.
-type selection struct {
-	order   roster.Order
+type podSelection struct {
+	order   roster.Layout
 	nodes   roster.Ordinals
 	matches map[int]func(*corev1.Pod) bool
 	pods    map[int][]*corev1.Pod
 }
 
-func newSelection(o roster.Order, nodes roster.Ordinals) (*selection, error) {
-	s := &selection{order: o, nodes: nodes, matches: map[int]func(*corev1.Pod) bool{}, pods: map[int][]*corev1.Pod{}}
+func newSelection(o roster.Layout, nodes roster.Ordinals) (*podSelection, error) {
+	s := &podSelection{order: o, nodes: nodes, matches: map[int]func(*corev1.Pod) bool{}, pods: map[int][]*corev1.Pod{}}
 	for _, ordinal := range nodes {
 		switch w := o.Workload(ordinal); w.Kind {
 		case roster.Deployment:
-			s.matches[ordinal] = func(pod *corev1.Pod) bool { return !Finished(pod) && DeploymentOf(pod) == w.Name }
+			s.matches[ordinal] = func(pod *corev1.Pod) bool { return !IsFinished(pod) && DeploymentOf(pod) == w.Name }
 		case roster.OperatorPod:
 			s.matches[ordinal] = func(pod *corev1.Pod) bool { return pod.Name == w.Name }
 		default:
-			text := o.Node(ordinal).Selector
+			text := o.NodeSpec(ordinal).Selector
 			selector, err := labels.Parse(text)
 			if err != nil || selector.Empty() {
-				return nil, fault.New(fault.Config, "the selector of %s is not a label selector: %q", o.Title(ordinal), text).
-					Hint("correct its entry of spec.workload.nodes, for example to app.kubernetes.io/instance=%s", o.Name(ordinal))
+				return nil, fault.New(fault.Config, "the selector of %s is not a label selector: %q", o.DisplayName(ordinal), text).
+					WithAdvice("correct its entry of spec.workload.nodes, for example to app.kubernetes.io/instance=%s", o.Name(ordinal))
 			}
-			s.matches[ordinal] = func(pod *corev1.Pod) bool { return !Finished(pod) && selector.Matches(labels.Set(pod.Labels)) }
+			s.matches[ordinal] = func(pod *corev1.Pod) bool { return !IsFinished(pod) && selector.Matches(labels.Set(pod.Labels)) }
 		}
 	}
 	return s, nil
 }
 
-func (s *selection) observe(pod *corev1.Pod) {
+func (s *podSelection) collect(pod *corev1.Pod) {
 	for ordinal, matches := range s.matches {
 		if matches(pod) {
 			s.pods[ordinal] = append(s.pods[ordinal], pod)
@@ -70,7 +70,7 @@ func currentPod(all []*corev1.Pod) *corev1.Pod {
 }
 
 // pod returns a node's current pod. It returns an error if a validator has two pods that are not terminating.
-func (s *selection) pod(ordinal int) (*corev1.Pod, error) {
+func (s *podSelection) pod(ordinal int) (*corev1.Pod, error) {
 	const risk = "two processes with the same consensus key would double-sign"
 	activePods := slices.DeleteFunc(slices.Clone(s.pods[ordinal]), func(pod *corev1.Pod) bool { return pod.DeletionTimestamp != nil })
 	switch owner := s.order.Workload(ordinal); {
@@ -78,22 +78,22 @@ func (s *selection) pod(ordinal int) (*corev1.Pod, error) {
 		return currentPod(s.pods[ordinal]), nil
 	case owner.Kind == roster.Deployment:
 		return nil, fault.New(fault.Refused, "%s has pods %s and %s: "+risk, owner, activePods[0].Name, activePods[1].Name).
-			Hint("give it one replica and the strategy Recreate: %s", remedy.Kubectl("edit %s", owner.Path()).In(s.order.Namespace()))
+			WithAdvice("give it one replica and the strategy Recreate: %s", remedy.Kubectl("edit %s", owner.Path()).InNamespace(s.order.Namespace()))
 	}
 	return nil, fault.New(fault.Refused, "the selector of %s matches pods %s and %s: "+risk,
-		s.order.Title(ordinal), activePods[0].Name, activePods[1].Name).
-		Hint("stop one of them, or narrow the selector in spec.workload.nodes: %s",
-			remedy.Kubectl("get pods -l '%s'", s.order.Node(ordinal).Selector).In(s.order.Namespace()))
+		s.order.DisplayName(ordinal), activePods[0].Name, activePods[1].Name).
+		WithAdvice("stop one of them, or narrow the selector in spec.workload.nodes: %s",
+			remedy.Kubectl("get pods -l '%s'", s.order.NodeSpec(ordinal).Selector).InNamespace(s.order.Namespace()))
 }
 
-// addTo adds a NodeState for each node of the selection. For a Deployment, it sets only the pod, and addDeployments
+// addTo adds a HaltState for each node of the selection. For a Deployment, it sets only the pod, and addDeployments
 // fills in the rest.
-func (s *selection) addTo(states *Units) error {
+func (s *podSelection) addTo(states *NodeStates) error {
 	if len(s.nodes) == 0 {
 		return nil
 	}
 	ordinalByPod, podNames := map[string]int{}, map[int]string{}
-	states.Order = states.Order.WithPods(podNames) // the loop below fills in this map
+	states.Layout = states.Layout.WithPods(podNames) // the loop below fills in this map
 	for ordinal, pod := range states.Pods() {
 		ordinalByPod[pod.Name] = ordinal
 	}
@@ -102,49 +102,49 @@ func (s *selection) addTo(states *Units) error {
 		if err != nil {
 			return err
 		}
-		states.Each[ordinal] = s.unit(ordinal, pod)
+		states.ByOrdinal[ordinal] = s.nodeState(ordinal, pod)
 		if pod == nil {
 			continue
 		}
 		if other, taken := ordinalByPod[pod.Name]; taken {
-			return fault.New(fault.Config, "pod %s is described as both %s and %s", pod.Name, s.order.Title(other), s.order.Title(ordinal)).
-				Hint("in spec.workload, give each node its own workload, or a selector that matches only its own pod")
+			return fault.New(fault.Config, "pod %s is described as both %s and %s", pod.Name, s.order.DisplayName(other), s.order.DisplayName(ordinal)).
+				WithAdvice("in spec.workload, give each node its own workload, or a selector that matches only its own pod")
 		}
 		ordinalByPod[pod.Name], podNames[ordinal] = ordinal, pod.Name
 	}
 	return nil
 }
 
-func (s *selection) unit(ordinal int, pod *corev1.Pod) Unit {
+func (s *podSelection) nodeState(ordinal int, pod *corev1.Pod) NodeState {
 	switch {
 	case s.order.Workload(ordinal).Kind == roster.OperatorPod:
-		return operatorUnit(s.order, ordinal, pod)
+		return operatorPodState(s.order, ordinal, pod)
 	case pod == nil:
-		return Unit{Lacks: s.noPod(ordinal)}
+		return NodeState{NoPodReason: s.noPodReason(ordinal)}
 	}
-	return Unit{Asked: true, Pod: pod}
+	return NodeState{ExpectsPod: true, Pod: pod}
 }
 
-func (s *selection) noPod(ordinal int) string {
-	if s.order.WatchOnly(ordinal) {
-		return "no pod matches the selector " + s.order.Node(ordinal).Selector
+func (s *podSelection) noPodReason(ordinal int) string {
+	if s.order.IsWatchOnly(ordinal) {
+		return "no pod matches the selector " + s.order.NodeSpec(ordinal).Selector
 	}
 	return s.order.Workload(ordinal).String() + " has no pod"
 }
 
 // selectPod returns the pod of a node whose pod name varies.
-func selectPod(ctx context.Context, clients *kube.Clients, order roster.Order, ordinal int) (*corev1.Pod, error) {
+func selectPod(ctx context.Context, clients *kube.Clients, order roster.Layout, ordinal int) (*corev1.Pod, error) {
 	s, err := newSelection(order, []int{ordinal})
 	if err != nil {
 		return nil, err
 	}
-	selector := cmp.Or(order.Node(ordinal).Selector, appsv1.DefaultDeploymentUniqueLabelKey)
-	if err := eachPod(ctx, clients.In(order.Cluster(ordinal)), selector, s.observe); err != nil {
+	selector := cmp.Or(order.NodeSpec(ordinal).Selector, appsv1.DefaultDeploymentUniqueLabelKey)
+	if err := eachPod(ctx, clients.ForCluster(order.Cluster(ordinal)), selector, s.collect); err != nil {
 		return nil, err
 	}
 	p, err := s.pod(ordinal)
 	if p == nil && err == nil {
-		err = fault.New(fault.Transient, "%s", s.noPod(ordinal))
+		err = fault.New(fault.Transient, "%s", s.noPodReason(ordinal))
 	}
 	return p, err
 }

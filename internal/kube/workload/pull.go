@@ -18,7 +18,7 @@ func WaitsForImage(c corev1.ContainerStatus) bool {
 }
 
 // UnpullableImage returns the first image that the kubelet cannot get for a pod; empty if there is none, or no pod.
-func FailedPull(pod *corev1.Pod) string {
+func UnpullableImage(pod *corev1.Pod) string {
 	if pod == nil {
 		return ""
 	}
@@ -31,7 +31,7 @@ func FailedPull(pod *corev1.Pod) string {
 }
 
 // AlwaysPulledImages returns the distinct images for which the kubelet asks the registry at each start of a pod, sorted.
-func AlwaysPulled(p *corev1.PodSpec) (images []string) {
+func AlwaysPulledImages(p *corev1.PodSpec) (images []string) {
 	for _, c := range slices.Concat(p.InitContainers, p.Containers) {
 		if c.ImagePullPolicy == corev1.PullAlways {
 			images = append(images, c.Image)
@@ -51,8 +51,8 @@ func Registry(image string) string {
 }
 
 // PullFailureAdvice is the advice for an image that a Kubernetes node cannot pull.
-func PullRemedy(image string) remedy.Advice {
+func PullFailureAdvice(image string) remedy.Advice {
 	return remedy.New("%s, or %s",
-		remedy.FixNode.As("make sure that registry %s responds, has the image and accepts the pull secret", Registry(image)),
-		remedy.FixTemplate.As("fix the image or its pull secret in the pod template"))
+		remedy.FixNode.WithText("make sure that registry %s responds, has the image and accepts the pull secret", Registry(image)),
+		remedy.FixTemplate.WithText("fix the image or its pull secret in the pod template"))
 }

@@ -34,9 +34,9 @@ type Replacement struct {
 	GraceSeconds int64
 	// KeepPinned applies if the StatefulSet must be switched to OnDelete to create Revision. OnDelete then stays in
 	// place, so that pods that are recreated later get that revision too.
-	Pin bool
+	KeepPinned bool
 	// IsSurplus is true if a scale-down follows, so that no successor is intended.
-	Surplus bool
+	IsSurplus bool
 	// Deadline is when the checks that permit the deletion expire. Zero means never.
 	Deadline time.Time
 	// Recheck is called immediately before the deletion. If it returns an error, the pod is not deleted. It may be nil.
@@ -52,7 +52,7 @@ func (r Replacement) recheck(ctx context.Context) error {
 }
 
 // ErrChecksExpired is the error for a pod that was not deleted, because its Deadline had passed.
-var ErrLate = errors.New("the checks for the restart are outdated")
+var ErrChecksExpired = errors.New("the checks for the restart are outdated")
 
 // Revision returns the StatefulSet revision of a pod; empty for nil.
 func Revision(pod *corev1.Pod) string {
@@ -64,21 +64,21 @@ func Revision(pod *corev1.Pod) string {
 
 // commonWorkloads has the methods of Workloads that are the same whether the validators share a StatefulSet or have
 // separate workloads.
-type sets struct {
+type commonWorkloads struct {
 	client *kube.Clients
-	order  roster.Order
+	order  roster.Layout
 	// mayBeUnreadable reports whether List may succeed although the node's cluster cannot be read. If it is nil, no
 	// node may be unreadable.
-	tolerates func(ordinal int) bool
-	templates *sync.Map // the cache for deployment.templates
+	mayBeUnreadable     func(ordinal int) bool
+	replicaSetTemplates *sync.Map // the cache for deployment.templates
 }
 
 // maxConcurrentWorkloads bounds the workloads that are changed concurrently. Sequential changes would be slow: each
 // waits for the controller, and a pod may take its whole grace period to stop.
-const concurrentSets = 32
+const maxConcurrentWorkloads = 32
 
-func (w sets) of(ordinal int) *statefulSet {
-	return &statefulSet{w.client.In(w.order.Cluster(ordinal)), w.order.StatefulSet(ordinal)}
+func (w commonWorkloads) statefulSetFor(ordinal int) *statefulSet {
+	return &statefulSet{w.client.ForCluster(w.order.Cluster(ordinal)), w.order.StatefulSetName(ordinal)}
 }
 
 // OwnerOf returns the workload that would replace a pod; the zero value for none.
@@ -96,26 +96,26 @@ func OwnerOf(pod *corev1.Pod) roster.Workload {
 }
 
 // Recreate implements Workloads.
-func (w sets) Recreate(ctx context.Context, replacements []Replacement, auth Change) error {
+func (w commonWorkloads) Recreate(ctx context.Context, replacements []Replacement, auth WriteAuth) error {
 	ordinalByWorkload, podsByWorkload := w.order.Workloads(), map[roster.Workload][]Replacement{}
 	for _, r := range replacements {
 		owner := OwnerOf(r.Pod)
 		if _, known := ordinalByWorkload[owner]; !known {
 			return fault.New(fault.Refused, "pod %s belongs to none of the network's workloads, so Rollcall does not restart it", r.Pod.Name).
-				Hint("restart it with the tool that manages its workload")
+				WithAdvice("restart it with the tool that manages its workload")
 		}
 		podsByWorkload[owner] = append(podsByWorkload[owner], r)
 	}
 	owners := slices.SortedFunc(maps.Keys(podsByWorkload), roster.Workload.Compare)
-	errs := concurrent.Map(owners, concurrentSets, func(owner roster.Workload) error {
+	errs := concurrent.Map(owners, maxConcurrentWorkloads, func(owner roster.Workload) error {
 		owned := podsByWorkload[owner]
 		switch node := ordinalByWorkload[owner]; owner.Kind {
 		case roster.Deployment:
 			return w.deployment(node).recreate(ctx, owned[0], auth)
 		case roster.OperatorPod:
-			return deleteInTime(ctx, w.client.In(w.order.Cluster(node)), owned[0], auth)
+			return deleteIfStillAllowed(ctx, w.client.ForCluster(w.order.Cluster(node)), owned[0], auth)
 		default:
-			return w.of(node).recreateByRevision(ctx, owned, auth)
+			return w.statefulSetFor(node).recreateByRevision(ctx, owned, auth)
 		}
 	})
 	return errors.Join(errs...)
@@ -123,9 +123,9 @@ func (w sets) Recreate(ctx context.Context, replacements []Replacement, auth Cha
 
 // recreateByRevision restarts the pods in groups, one for each requested revision, because each revision may need
 // another update strategy.
-func (w *statefulSet) recreateByRevision(ctx context.Context, replacements []Replacement, auth Change) error {
-	if replacements[0].Surplus {
-		return w.replace(ctx, replacements, false /* wait */, auth)
+func (w *statefulSet) recreateByRevision(ctx context.Context, replacements []Replacement, auth WriteAuth) error {
+	if replacements[0].IsSurplus {
+		return w.deletePods(ctx, replacements, false /* wait */, auth)
 	}
 	podsByRevision := map[string][]Replacement{}
 	for _, r := range replacements {
@@ -140,11 +140,11 @@ func (w *statefulSet) recreateByRevision(ctx context.Context, replacements []Rep
 }
 
 // restoreStrategyTimeout bounds the restoration of the update strategy after the run was interrupted.
-const restoreLimit = 10 * time.Second
+const restoreStrategyTimeout = 10 * time.Second
 
 // recreate deletes pods under the update strategy that gives their successors the revision. With strategyChangesNext,
 // it waits until the successors exist.
-func (w *statefulSet) recreate(ctx context.Context, pods []Replacement, revision string, strategyChangesNext bool, auth Change) (err error) {
+func (w *statefulSet) recreate(ctx context.Context, pods []Replacement, revision string, strategyChangesNext bool, auth WriteAuth) (err error) {
 	set, err := w.awaitObserved(ctx)
 	if err != nil {
 		return err
@@ -152,43 +152,43 @@ func (w *statefulSet) recreate(ctx context.Context, pods []Replacement, revision
 	if err := w.object().checkToken(set, "restart pods of", auth); err != nil {
 		return err
 	}
-	var duringRestart Override
+	var duringRestart OnDeleteReason
 	switch {
-	case paused(set) && revision == nextRevision(set, 0):
-		return w.replace(ctx, pods, strategyChangesNext || override(set) == OverrideRestart, auth)
+	case isRolloutPaused(set) && revision == nextRevision(set, 0):
+		return w.deletePods(ctx, pods, strategyChangesNext || onDeleteReasonOf(set) == OnDeleteForRestart, auth)
 	case revision == set.Status.CurrentRevision &&
-		(!onDelete(set) || override(set) != ""): // the partition, which the empty reason sets, gives this revision
-	case revision == set.Status.UpdateRevision && pods[0].Pin && !control.Disabled("pin-revision"):
-		duringRestart = OverridePinned
+		(!usesOnDelete(set) || onDeleteReasonOf(set) != ""): // the partition, which the empty reason sets, gives this revision
+	case revision == set.Status.UpdateRevision && pods[0].KeepPinned && !control.Disabled("pin-revision"):
+		duringRestart = OnDeleteForPin
 	case revision == set.Status.UpdateRevision:
-		duringRestart = OverrideRestart
+		duringRestart = OnDeleteForRestart
 	default:
 		return fault.New(fault.Refused, "StatefulSet %s cannot create a pod with revision %s: its pod template has revision %s",
 			w.name, revision, set.Status.UpdateRevision).
-			Hint("deploy the pod template first: %s", remedy.Roll())
+			WithAdvice("deploy the pod template first: %s", remedy.Roll())
 	}
-	var afterRestart Override
-	if override(set) == OverridePinned && Replicas(set) > 1 { // a single pod that has returned to its revision no longer needs OnDelete
-		afterRestart = OverridePinned
+	var afterRestart OnDeleteReason
+	if onDeleteReasonOf(set) == OnDeleteForPin && Replicas(set) > 1 { // a single pod that has returned to its revision no longer needs OnDelete
+		afterRestart = OnDeleteForPin
 	}
 	defer func() { err = errors.Join(err, w.restoreStrategy(ctx, afterRestart, auth)) }()
 	if err := w.setStrategyUnlessEdited(ctx, set, duringRestart, auth); err != nil {
 		return err
 	}
-	if duringRestart == OverridePinned {
+	if duringRestart == OnDeleteForPin {
 		afterRestart = duringRestart
 	}
-	return w.replace(ctx, pods, true /* wait */, auth)
+	return w.deletePods(ctx, pods, true /* wait */, auth)
 }
 
 // restoreStrategy sets the update strategy even if ctx is canceled. It retries failed requests, because a leftover
 // OnDelete would give the latest template to every recreated pod.
-func (w *statefulSet) restoreStrategy(ctx context.Context, reason Override, auth Change) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreLimit)
+func (w *statefulSet) restoreStrategy(ctx context.Context, reason OnDeleteReason, auth WriteAuth) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreStrategyTimeout)
 	defer cancel()
-	return retry.Do(ctx, retry.WithMaxDuration(restoreLimit/2, retry.NewConstant(time.Second)), func(ctx context.Context) error {
-		_, err := w.write(ctx, auth, func(*appsv1.StatefulSet) setWrite { return setWrite{strategy: &reason} })
-		if fault.Is(err, fault.Transient) && ctx.Err() == nil {
+	return retry.Do(ctx, retry.WithMaxDuration(restoreStrategyTimeout/2, retry.NewConstant(time.Second)), func(ctx context.Context) error {
+		_, err := w.write(ctx, auth, func(*appsv1.StatefulSet) statefulSetWrite { return statefulSetWrite{strategy: &reason} })
+		if fault.HasCode(err, fault.Transient) && ctx.Err() == nil {
 			return retry.RetryableError(err)
 		}
 		return err
@@ -197,28 +197,28 @@ func (w *statefulSet) restoreStrategy(ctx context.Context, reason Override, auth
 
 // setStrategyUnlessEdited sets the update strategy, unless the pod template was edited after the StatefulSet checked
 // was read. Under OnDelete, the edited template would reach every recreated pod without having been checked.
-func (w *statefulSet) setStrategyUnlessEdited(ctx context.Context, checked *appsv1.StatefulSet, reason Override, auth Change) error {
+func (w *statefulSet) setStrategyUnlessEdited(ctx context.Context, checked *appsv1.StatefulSet, reason OnDeleteReason, auth WriteAuth) error {
 	wasEdited := func(current *appsv1.StatefulSet) bool {
 		return reason != "" && !apiequality.Semantic.DeepEqual(current.Spec.Template, checked.Spec.Template) &&
 			!control.Disabled("recheck-template")
 	}
-	current, err := w.write(ctx, auth, func(current *appsv1.StatefulSet) setWrite {
+	current, err := w.write(ctx, auth, func(current *appsv1.StatefulSet) statefulSetWrite {
 		if wasEdited(current) {
-			return setWrite{}
+			return statefulSetWrite{}
 		}
-		return setWrite{strategy: &reason}
+		return statefulSetWrite{strategy: &reason}
 	})
 	if err != nil || !wasEdited(current) {
 		return err
 	}
 	return fault.New(fault.Refused, "the pod template of StatefulSet %s was changed during the restart, so no pod was deleted", w.name).
-		Hint("to deploy the changed template, run: %s", remedy.Roll())
+		WithAdvice("to deploy the changed template, run: %s", remedy.Roll())
 }
 
 // deletePods deletes pods. If wait is true, it returns only when their successors exist.
-func (w *statefulSet) replace(ctx context.Context, pods []Replacement, wait bool, auth Change) error {
+func (w *statefulSet) deletePods(ctx context.Context, pods []Replacement, wait bool, auth WriteAuth) error {
 	for _, p := range pods {
-		if err := deleteInTime(ctx, w.clients, p, auth); err != nil {
+		if err := deleteIfStillAllowed(ctx, w.clients, p, auth); err != nil {
 			return err
 		}
 	}
@@ -235,12 +235,12 @@ func (w *statefulSet) replace(ctx context.Context, pods []Replacement, wait bool
 
 // deleteIfStillAllowed deletes a pod, provided that the run still holds the network's lock, Recheck passes, and
 // Deadline has not passed.
-func deleteInTime(ctx context.Context, clients *kube.Clients, replacement Replacement, auth Change) error {
-	return kube.Repeat(ctx, func() error {
+func deleteIfStillAllowed(ctx context.Context, clients *kube.Clients, replacement Replacement, auth WriteAuth) error {
+	return kube.RetryIdempotentWrite(ctx, func() error {
 		if err := replacement.recheck(ctx); err != nil {
 			return err
 		}
-		if err := auth.before(replacement.Deadline, "pod "+replacement.Pod.Name+" was not deleted").Check(ctx); err != nil {
+		if err := auth.withDeadline(replacement.Deadline, "pod "+replacement.Pod.Name+" was not deleted").CheckLock(ctx); err != nil {
 			return err
 		}
 		return deletePod(ctx, clients, replacement, nil)
@@ -258,16 +258,16 @@ func deletePod(ctx context.Context, clients *kube.Clients, replacement Replaceme
 	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
 		return nil
 	}
-	return kube.Explain(err, "delete", "pods", clients.Namespace, p.Name)
+	return kube.WrapAPIError(err, "delete", "pods", clients.Namespace, p.Name)
 }
 
 // DryRunRestart implements Workloads.
-func (w sets) MayRestart(ctx context.Context, pod *corev1.Pod) error {
+func (w commonWorkloads) DryRunRestart(ctx context.Context, pod *corev1.Pod) error {
 	if name := DeploymentOf(pod); name != "" {
-		return deployment{clients: w.client.Of(pod), name: name}.mayRestart(ctx)
+		return deployment{clients: w.client.ForPod(pod), name: name}.dryRunRestart(ctx)
 	}
-	return kube.Repeat(ctx, func() error {
-		return deletePod(ctx, w.client.Of(pod), Replacement{Pod: pod}, []string{metav1.DryRunAll})
+	return kube.RetryIdempotentWrite(ctx, func() error {
+		return deletePod(ctx, w.client.ForPod(pod), Replacement{Pod: pod}, []string{metav1.DryRunAll})
 	})
 }
 
@@ -276,28 +276,28 @@ const terminationSlack = 2 * time.Minute
 
 // StuckTerminatingError returns the error for a pod that outlives its grace period, as happens on an unreachable
 // Kubernetes node.
-func StuckTerminating(pod *corev1.Pod) error {
+func StuckTerminatingError(pod *corev1.Pod) error {
 	return fault.New(fault.TimedOut, "pod %s on node %s is still terminating after its grace period", pod.Name, pod.Spec.NodeName).
-		Hint("%s", LostNodeAdvice(pod))
+		WithAdvice("%s", LostNodeAdvice(pod))
 }
 
 // awaitSuccessor waits until a deleted pod's successor exists.
-func (w *statefulSet) awaitSuccessor(ctx context.Context, pod *corev1.Pod, auth Change) error {
+func (w *statefulSet) awaitSuccessor(ctx context.Context, pod *corev1.Pod, auth WriteAuth) error {
 	startedAt, limit := time.Now(), terminationSlack
 	return retry.Do(ctx, retry.NewConstant(200*time.Millisecond), func(ctx context.Context) error {
 		current, err := w.clients.Kube.CoreV1().Pods(w.clients.Namespace).Get(ctx, pod.Name, metav1.GetOptions{})
 		switch {
 		case apierrors.IsNotFound(err):
-			createErr := w.startHeldBack(ctx, auth)
-			if fault.Is(createErr, fault.LockLost) {
+			createErr := w.createBlockedPods(ctx, auth)
+			if fault.HasCode(createErr, fault.LockLost) {
 				return createErr
 			}
 			missing := fault.New(fault.TimedOut, "StatefulSet %s has not recreated pod %s", w.name, pod.Name).
-				Hint("%s", remedy.Kubectl("describe statefulset %s", w.name))
+				WithAdvice("%s", remedy.Kubectl("describe statefulset %s", w.name))
 			err = errors.Join(missing, createErr)
 		case err != nil:
-			err = kube.Explain(err, "get", "pods", w.clients.Namespace, pod.Name)
-			if !fault.Is(err, fault.Transient) {
+			err = kube.WrapAPIError(err, "get", "pods", w.clients.Namespace, pod.Name)
+			if !fault.HasCode(err, fault.Transient) {
 				return err
 			}
 		case current.UID != pod.UID:
@@ -307,7 +307,7 @@ func (w *statefulSet) awaitSuccessor(ctx context.Context, pod *corev1.Pod, auth 
 			if graceSeconds := current.DeletionGracePeriodSeconds; graceSeconds != nil {
 				limit = terminationSlack + time.Duration(*graceSeconds)*time.Second
 			}
-			err = StuckTerminating(current)
+			err = StuckTerminatingError(current)
 		}
 		if time.Since(startedAt) > limit {
 			return err

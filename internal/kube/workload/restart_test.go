@@ -20,12 +20,12 @@ import (
 func TestARestartAwaitsTheSuccessorOnlyIfTheStrategyChangesNext(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		override        workload.Override
+		override        workload.OnDeleteReason
 		revisions, want []string
 	}{
 		"a partition":                            {"", []string{"current"}, []string{"delete"}},
-		"a pin":                                  {workload.OverridePinned, []string{"update"}, []string{"delete"}},
-		"the OnDelete of an interrupted restart": {workload.OverrideRestart, []string{"update"}, []string{"delete", "await"}},
+		"a pin":                                  {workload.OnDeleteForPin, []string{"update"}, []string{"delete"}},
+		"the OnDelete of an interrupted restart": {workload.OnDeleteForRestart, []string{"update"}, []string{"delete", "await"}},
 		"another revision follows":               {"", []string{"current", "update"}, []string{"delete", "await", "strategy", "delete", "await", "strategy"}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -35,7 +35,7 @@ func TestARestartAwaitsTheSuccessorOnlyIfTheStrategyChangesNext(t *testing.T) {
 			if c.override == "" {
 				s.Spec.UpdateStrategy.RollingUpdate = &appsv1.RollingUpdateStatefulSetStrategy{Partition: new(int32(1000))}
 			} else {
-				s.Spec.UpdateStrategy.Type, s.Annotations = appsv1.OnDeleteStatefulSetStrategyType, map[string]string{workload.OverrideAnnotation: string(c.override)}
+				s.Spec.UpdateStrategy.Type, s.Annotations = appsv1.OnDeleteStatefulSetStrategyType, map[string]string{workload.OnDeleteAnnotation: string(c.override)}
 			}
 			var got []string
 			fakeAPI := fake.NewSimpleClientset(s)

@@ -18,7 +18,7 @@ import (
 func revisionPatch(ctx context.Context, clients *kube.Clients, revision string) (json.RawMessage, error) {
 	r, err := clients.Kube.AppsV1().ControllerRevisions(clients.Namespace).Get(ctx, revision, metav1.GetOptions{})
 	if err != nil {
-		return nil, kube.Explain(err, "get", "controllerrevisions.apps", clients.Namespace, revision)
+		return nil, kube.WrapAPIError(err, "get", "controllerrevisions.apps", clients.Namespace, revision)
 	}
 	var patch struct {
 		Spec struct {
@@ -34,11 +34,11 @@ func revisionPatch(ctx context.Context, clients *kube.Clients, revision string) 
 // RevisionTemplate returns the pod template of a revision. revision is the name of a ControllerRevision, or the name
 // that Rollcall gives to the template of a Deployment or to a Kubernetes operator's pod.
 func RevisionTemplate(ctx context.Context, clients *kube.Clients, revision string) (template corev1.PodTemplateSpec, err error) {
-	if strings.HasPrefix(revision, deploymentPrefix) {
+	if strings.HasPrefix(revision, deploymentRevisionPrefix) {
 		template, _, err = deploymentRevision(ctx, clients, revision)
 		return template, err
 	}
-	if name, ok := strings.CutPrefix(revision, podPrefix); ok {
+	if name, ok := strings.CutPrefix(revision, podRevisionPrefix); ok {
 		return podAsTemplate(ctx, clients, name)
 	}
 	raw, err := revisionPatch(ctx, clients, revision)
@@ -50,13 +50,13 @@ func RevisionTemplate(ctx context.Context, clients *kube.Clients, revision strin
 
 // RevisionCreated returns when a StatefulSet or a Deployment first had the pod template of a revision.
 func RevisionCreated(ctx context.Context, clients *kube.Clients, revision string) (time.Time, error) {
-	if strings.HasPrefix(revision, deploymentPrefix) {
+	if strings.HasPrefix(revision, deploymentRevisionPrefix) {
 		_, written, err := deploymentRevision(ctx, clients, revision)
 		return written, err
 	}
 	r, err := clients.Kube.AppsV1().ControllerRevisions(clients.Namespace).Get(ctx, revision, metav1.GetOptions{})
 	if err != nil {
-		return time.Time{}, kube.Explain(err, "get", "controllerrevisions.apps", clients.Namespace, revision)
+		return time.Time{}, kube.WrapAPIError(err, "get", "controllerrevisions.apps", clients.Namespace, revision)
 	}
 	return r.CreationTimestamp.Time, nil
 }

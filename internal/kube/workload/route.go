@@ -15,16 +15,16 @@ import (
 // request's host must be the pod name that package roster derives for the node. For a Deployment or a selector, whose
 // real pod names vary, the transport looks up the current pod. If the node's entry in the spec sets podPort, that port
 // replaces the request's port.
-func ToNodes(c *kube.Clients, vnet *v1alpha1.ValidatorNetwork) http.RoundTripper {
-	transport := &router{clients: c, order: roster.OrderOf(vnet), ordinals: map[string]int{}, pods: map[int]string{}}
+func NewNodeTransport(c *kube.Clients, vnet *v1alpha1.ValidatorNetwork) http.RoundTripper {
+	transport := &router{clients: c, order: roster.LayoutOf(vnet), ordinals: map[string]int{}, pods: map[int]string{}}
 	for _, node := range vnet.Spec.Workload.Nodes {
 		if ordinal, ok := transport.order.Ordinal(node.Name); ok {
-			transport.ordinals[transport.order.Pod(ordinal)] = ordinal
+			transport.ordinals[transport.order.PodName(ordinal)] = ordinal
 		}
 	}
-	if transport.order.Spread() || len(vnet.Spec.Workload.Followers) > 0 {
-		for _, ordinal := range transport.order.Separate() {
-			transport.ordinals[transport.order.Pod(ordinal)] = ordinal
+	if transport.order.IsMultiCluster() || len(vnet.Spec.Workload.Followers) > 0 {
+		for _, ordinal := range transport.order.NamedNodes() {
+			transport.ordinals[transport.order.PodName(ordinal)] = ordinal
 		}
 	}
 	return transport
@@ -32,7 +32,7 @@ func ToNodes(c *kube.Clients, vnet *v1alpha1.ValidatorNetwork) http.RoundTripper
 
 type router struct {
 	clients  *kube.Clients
-	order    roster.Order
+	order    roster.Layout
 	ordinals map[string]int // by host
 
 	mu   sync.Mutex
@@ -43,40 +43,40 @@ type router struct {
 func (r *router) RoundTrip(request *http.Request) (*http.Response, error) {
 	pod, port := request.URL.Hostname(), request.URL.Port()
 	ordinal, isListed := r.ordinals[pod] // an unlisted host is a pod of the shared StatefulSet, whose cluster is that of ordinal 0
-	proxy := kube.ToPods{Clients: r.clients.In(r.order.Cluster(ordinal))}
+	proxy := kube.PodProxyTransport{Clients: r.clients.ForCluster(r.order.Cluster(ordinal))}
 	if !isListed {
 		return proxy.RoundTrip(request)
 	}
-	if podPort := r.order.Node(ordinal).PodPort; podPort != 0 {
+	if podPort := r.order.NodeSpec(ordinal).PodPort; podPort != 0 {
 		port = strconv.Itoa(int(podPort))
 	}
 	if r.order.PodNameVaries(ordinal) {
-		pod = r.known(ordinal)
+		pod = r.cachedPod(ordinal)
 		if pod == "" {
 			p, err := selectPod(request.Context(), r.clients, r.order, ordinal)
 			if err != nil {
 				return nil, err
 			}
 			pod = p.Name
-			r.remember(ordinal, pod)
+			r.cachePod(ordinal, pod)
 		}
 	}
 	forwarded := request.Clone(request.Context())
 	forwarded.URL.Host = net.JoinHostPort(pod, port)
 	response, err := proxy.RoundTrip(forwarded)
 	if err != nil {
-		r.remember(ordinal, "")
+		r.cachePod(ordinal, "")
 	}
 	return response, err
 }
 
-func (r *router) known(ordinal int) string {
+func (r *router) cachedPod(ordinal int) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.pods[ordinal]
 }
 
-func (r *router) remember(ordinal int, pod string) {
+func (r *router) cachePod(ordinal int, pod string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.pods[ordinal] = pod

@@ -9,7 +9,7 @@ import (
 )
 
 // ReadsSecretEntry reports whether a container of a pod gets an entry of a Secret, as a file or as a variable.
-func GetsEntry(pod *corev1.PodSpec, secret, entry string) bool {
+func ReadsSecretEntry(pod *corev1.PodSpec, secret, entry string) bool {
 	files := map[string][]string{} // the entry's paths in each volume, by the volume's name
 	for _, v := range pod.Volumes {
 		volumeReferences(v, func(kind, name string, _ *bool, items ...corev1.KeyToPath) {
@@ -24,7 +24,7 @@ func GetsEntry(pod *corev1.PodSpec, secret, entry string) bool {
 			found = found || kind == KindSecret && name == secret && len(pathsOf(entry, items)) > 0
 		})
 		for _, m := range c.VolumeMounts {
-			found = found || slices.ContainsFunc(files[m.Name], func(file string) bool { return includes(m, file) })
+			found = found || slices.ContainsFunc(files[m.Name], func(file string) bool { return mountIncludesFile(m, file) })
 		}
 	}
 	return found
@@ -47,7 +47,7 @@ var variableInPath = regexp.MustCompile(`\$\([^)]*\)`)
 
 // mountIncludesFile reports whether a mount may expose a file of its volume. A variable in subPathExpr is assumed to
 // match any name.
-func includes(m corev1.VolumeMount, file string) bool {
+func mountIncludesFile(m corev1.VolumeMount, file string) bool {
 	pattern := path.Join("/", m.SubPath, variableInPath.ReplaceAllString(m.SubPathExpr, "*"))
 	for dir := path.Join("/", file); dir != "/"; dir = path.Dir(dir) {
 		if matches, _ := path.Match(pattern, dir); matches { // a malformed pattern matches nothing

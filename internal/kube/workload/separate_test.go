@@ -28,33 +28,33 @@ func TestEachReplicaMustBeOneDescribedNode(t *testing.T) {
 	node := func(name string, replica int32, validator string) v1alpha1.NodeSpec {
 		return v1alpha1.NodeSpec{Name: name, StatefulSet: "alice", Replica: replica, SignsFor: validator}
 	}
-	list := func(nodes ...v1alpha1.NodeSpec) (*workload.Units, error) {
+	list := func(nodes ...v1alpha1.NodeSpec) (*workload.NodeStates, error) {
 		return workload.New(&kube.Clients{Kube: fake.NewClientset(objects...), Namespace: "net"}, withNodes(nodes...)).List(t.Context())
 	}
 	second, third := node("second", 1, "alice"), node("third", 2, "alice")
 
 	u, err := list(third, second, node("fourth", 3, "alice"))
 	require.NoError(t, err)
-	require.Equal(t, roster.Ordinals{0}, u.Asked())
+	require.Equal(t, roster.Ordinals{0}, u.ExpectedValidators())
 	pods := map[string]string{}
-	for _, o := range u.AskedNodes() {
-		pods[u.Order.Name(o)] = u.Each[o].Pod.Name
-		require.True(t, u.Shared(o))
+	for _, o := range u.ExpectedNodes() {
+		pods[u.Layout.Name(o)] = u.ByOrdinal[o].Pod.Name
+		require.True(t, u.SharesStatefulSet(o))
 	}
 	require.Equal(t, map[string]string{"alice": "alice-0", "second": "alice-1", "third": "alice-2"}, pods)
 
 	u, err = list(node("bob", 1, ""), node("carol", 2, ""))
 	require.NoError(t, err)
-	require.Equal(t, "alice-2", u.Each[2].Pod.Name)
-	require.True(t, u.SameSet(0, 2) && u.AmongValidators(0))
-	require.ErrorContains(t, u.Order.RefuseKeyChange(0), "not in a StatefulSet of its own")
+	require.Equal(t, "alice-2", u.ByOrdinal[2].Pod.Name)
+	require.True(t, u.InSameStatefulSet(0, 2) && u.SharesSetWithValidators(0))
+	require.ErrorContains(t, u.Layout.RequireChangeableKey(0), "not in a StatefulSet of its own")
 
 	n := withNodes(v1alpha1.NodeSpec{Name: "alice", StatefulSet: "other"})
 	n.Spec.Workload.Followers = []v1alpha1.FollowerSpec{{Name: "sentry", StatefulSet: "alice"}, {Name: "rpc", StatefulSet: "missing"}}
 	u, err = workload.New(&kube.Clients{Kube: fake.NewClientset(objects...), Namespace: "net"}, n).List(t.Context())
 	require.NoError(t, err, "the pods of followers need no entries")
-	require.Equal(t, "alice-0", u.Each[u.Order.Followers()[0]].Pod.Name)
-	require.True(t, u.Shared(u.Order.Followers()[0]))
+	require.Equal(t, "alice-0", u.ByOrdinal[u.Layout.Followers()[0]].Pod.Name)
+	require.True(t, u.SharesStatefulSet(u.Layout.Followers()[0]))
 
 	for message, nodes := range map[string][]v1alpha1.NodeSpec{
 		"would double-sign":                  {{Name: "alice"}},

@@ -9,12 +9,12 @@ import (
 )
 
 // SecretsByStatefulSet returns the Secrets that each StatefulSet of the namespace references, by its name.
-func SecretsBySet(ctx context.Context, clients *kube.Clients) (map[string][]string, error) {
+func SecretsByStatefulSet(ctx context.Context, clients *kube.Clients) (map[string][]string, error) {
 	all := map[string][]string{}
-	return all, pages(func(o metav1.ListOptions) (string, error) {
+	return all, forEachPage(func(o metav1.ListOptions) (string, error) {
 		l, err := clients.Kube.AppsV1().StatefulSets(clients.Namespace).List(ctx, o)
 		if err != nil {
-			return "", kube.Explain(err, "list", "statefulsets.apps", clients.Namespace, "")
+			return "", kube.WrapAPIError(err, "list", "statefulsets.apps", clients.Namespace, "")
 		}
 		for i := range l.Items {
 			all[l.Items[i].Name] = SecretsOf(l.Items[i].Spec.Template.Spec)

@@ -8,27 +8,27 @@ import (
 )
 
 // Settings are the fields of a workload, outside its pod template, that matter for a restart.
-type SetSettings struct {
+type Settings struct {
 	// Controller is the kind and the name of the object that owns the workload, such as a Kubernetes operator's custom
 	// resource. It is empty if there is no owner.
 	Controller string
 	Replicas   int
 	// VolumeClaimNames are the names of the volume claim templates.
-	Claims          []string
-	MinReadySeconds int32
+	VolumeClaimNames []string
+	MinReadySeconds  int32
 	// PrunesRevisions is true if Kubernetes deletes a revision as soon as no pod uses it.
 	PrunesRevisions bool
-	GitOps          GitOps
+	GitOps          GitOpsState
 }
 
-func settingsOf(set *appsv1.StatefulSet) SetSettings {
+func settingsOf(set *appsv1.StatefulSet) Settings {
 	limit := set.Spec.RevisionHistoryLimit
-	settings := SetSettings{
+	settings := Settings{
 		Controller: controllerOf(set), Replicas: Replicas(set), MinReadySeconds: set.Spec.MinReadySeconds,
 		PrunesRevisions: limit != nil && *limit == 0, GitOps: gitOpsOf(set),
 	}
 	for i := range set.Spec.VolumeClaimTemplates {
-		settings.Claims = append(settings.Claims, set.Spec.VolumeClaimTemplates[i].Name)
+		settings.VolumeClaimNames = append(settings.VolumeClaimNames, set.Spec.VolumeClaimTemplates[i].Name)
 	}
 	return settings
 }
@@ -42,15 +42,15 @@ func controllerOf(s metav1.Object) string {
 
 // OperatorOwnedError returns the error for an attempt to change the pod template or the replicas of a StatefulSet that a
 // Kubernetes operator owns.
-func RefuseEdit(set, controller string) *fault.Error {
+func OperatorOwnedError(set, controller string) *fault.Error {
 	return fault.New(fault.Refused, "%s controls StatefulSet %s, and would revert a change of its pod template or its replicas", controller, set).
-		Hint("make the change in %s; Rollcall can still restart the pods", controller)
+		WithAdvice("make the change in %s; Rollcall can still restart the pods", controller)
 }
 
 // CheckNotOperatorOwned returns OperatorOwnedError if a Kubernetes operator owns the StatefulSet, which may be nil.
-func RefuseOwned(set *appsv1.StatefulSet) error {
+func CheckNotOperatorOwned(set *appsv1.StatefulSet) error {
 	if set == nil || controllerOf(set) == "" {
 		return nil
 	}
-	return RefuseEdit(set.Name, controllerOf(set))
+	return OperatorOwnedError(set.Name, controllerOf(set))
 }

@@ -28,17 +28,17 @@ const TokenAnnotation = "rollcall.dev/token"
 const NetworkAnnotation = "rollcall.dev/network"
 
 // LastReplicasAnnotation of a StatefulSet holds the replicas that Rollcall has set last.
-const OrderAnnotation = "rollcall.dev/replicas"
+const LastReplicasAnnotation = "rollcall.dev/replicas"
 
 // KeepReplicasAnnotation of a StatefulSet holds the token of the last run that scaled it. The admission policy
 // keep-replicas writes it, and then lets only Rollcall change spec.replicas. Manifests may therefore include that
 // field.
-const KeptAnnotation = "rollcall.dev/kept"
+const KeepReplicasAnnotation = "rollcall.dev/kept"
 
 // SingleStatefulSet implements Workloads for a network whose validators all run in one StatefulSet.
-type Single struct {
+type SingleStatefulSet struct {
 	statefulSet
-	sets
+	commonWorkloads
 	images declaredImages
 }
 
@@ -53,10 +53,10 @@ func (w *statefulSet) Get(ctx context.Context) (*appsv1.StatefulSet, error) {
 	s, err := w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).Get(ctx, w.name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil, fault.New(fault.Config, "get validators: StatefulSet %s/%s does not exist", w.clients.Namespace, w.name).
-			Hint("set spec.workload.statefulSet of the ValidatorNetwork")
+			WithAdvice("set spec.workload.statefulSet of the ValidatorNetwork")
 	}
 	if err != nil {
-		return nil, kube.Explain(err, "get", "statefulsets.apps", w.clients.Namespace, w.name)
+		return nil, kube.WrapAPIError(err, "get", "statefulsets.apps", w.clients.Namespace, w.name)
 	}
 	return s, nil
 }
@@ -70,16 +70,16 @@ func firstOrdinal(set *appsv1.StatefulSet) int {
 }
 
 // Layout implements Workloads.
-func (w *Single) Order(ctx context.Context) (roster.Order, error) {
+func (w *SingleStatefulSet) Layout(ctx context.Context) (roster.Layout, error) {
 	set, err := w.Get(ctx)
 	if err != nil {
 		return w.order, err
 	}
-	return w.order.StartingAt(firstOrdinal(set)), nil
+	return w.order.WithFirstOrdinal(firstOrdinal(set)), nil
 }
 
 // List implements Workloads.
-func (w *Single) List(ctx context.Context) (*Units, error) {
+func (w *SingleStatefulSet) List(ctx context.Context) (*NodeStates, error) {
 	if err := w.order.CheckClusters(); err != nil {
 		return nil, err
 	}
@@ -91,12 +91,12 @@ func (w *Single) List(ctx context.Context) (*Units, error) {
 	if err != nil {
 		return nil, err
 	}
-	u := UnitsOf(w.order, set)
+	u := NodeStatesOf(w.order, set)
 	for ordinal, p := range pods {
 		u.setPod(ordinal, p)
 	}
 	u.setCluster(w.order.Cluster(0))
-	if err := w.addFromClusters(ctx, u, w.order.Further(), ""); err != nil {
+	if err := w.addFromClusters(ctx, u, w.order.AuxiliaryNodes(), ""); err != nil {
 		return nil, err
 	}
 	if err := w.images.restore(ctx, w.clients, u); err != nil {
@@ -107,29 +107,29 @@ func (w *Single) List(ctx context.Context) (*Units, error) {
 
 // WithValidator returns node states that include a validator whose ordinal is above the replicas of the shared
 // StatefulSet. It does not modify u.
-func (u *Units) Including(ordinal int) *Units {
-	if u.Set == nil || u.Each[ordinal].Template != "" {
+func (u *NodeStates) WithValidator(ordinal int) *NodeStates {
+	if u.SharedStatefulSet == nil || u.ByOrdinal[ordinal].TemplateRevision != "" {
 		return u
 	}
-	state := unitOf(u.Order, u.Set, ordinal-firstOrdinal(u.Set))
-	state.Cluster = u.Order.Cluster(ordinal)
+	state := nodeStateOf(u.Layout, u.SharedStatefulSet, ordinal-firstOrdinal(u.SharedStatefulSet))
+	state.Cluster = u.Layout.Cluster(ordinal)
 	extended := *u
-	extended.Each = maps.Clone(u.Each)
-	extended.Each[ordinal] = state
+	extended.ByOrdinal = maps.Clone(u.ByOrdinal)
+	extended.ByOrdinal[ordinal] = state
 	return &extended
 }
 
-// NodeStatesOf returns a NodeState, without its pod, for each replica of a StatefulSet.
-func UnitsOf(order roster.Order, set *appsv1.StatefulSet) *Units {
-	u := &Units{Order: order.StartingAt(firstOrdinal(set)), Set: set, Each: map[int]Unit{}}
+// NodeStatesOf returns a HaltState, without its pod, for each replica of a StatefulSet.
+func NodeStatesOf(order roster.Layout, set *appsv1.StatefulSet) *NodeStates {
+	u := &NodeStates{Layout: order.WithFirstOrdinal(firstOrdinal(set)), SharedStatefulSet: set, ByOrdinal: map[int]NodeState{}}
 	for ordinal := firstOrdinal(set); ordinal < firstOrdinal(set)+Replicas(set); ordinal++ {
-		u.Each[ordinal] = unitOf(order, set, ordinal-firstOrdinal(set))
+		u.ByOrdinal[ordinal] = nodeStateOf(order, set, ordinal-firstOrdinal(set))
 	}
 	return u
 }
 
 // ScaleTo implements Workloads.
-func (w *Single) Run(ctx context.Context, desired roster.Ordinals, auth Change) (changed bool, err error) {
+func (w *SingleStatefulSet) ScaleTo(ctx context.Context, desired roster.Ordinals, auth WriteAuth) (changed bool, err error) {
 	return w.scale(ctx, auth, func(set *appsv1.StatefulSet) int { return replicasFor(set, desired) })
 }
 
@@ -142,17 +142,17 @@ func replicasFor(set *appsv1.StatefulSet, desired roster.Ordinals) int {
 }
 
 // DryRunScale implements Workloads.
-func (w *Single) MayRun(ctx context.Context, desired roster.Ordinals) error {
+func (w *SingleStatefulSet) DryRunScale(ctx context.Context, desired roster.Ordinals) error {
 	set, err := w.Get(ctx)
 	if err != nil {
 		return err
 	}
-	return w.mayScale(ctx, replicasFor(set, desired))
+	return w.dryRunScale(ctx, replicasFor(set, desired))
 }
 
 // LastSetReplicas returns the replica count that Rollcall has set last. ok is false if it has never set one.
-func Ordered(set *appsv1.StatefulSet) (replicas int, ok bool) {
-	replicas, err := strconv.Atoi(set.Annotations[OrderAnnotation])
+func LastSetReplicas(set *appsv1.StatefulSet) (replicas int, ok bool) {
+	replicas, err := strconv.Atoi(set.Annotations[LastReplicasAnnotation])
 	return replicas, err == nil
 }
 
@@ -166,10 +166,10 @@ func Replicas(set *appsv1.StatefulSet) int {
 
 // Pods returns the StatefulSet's pods by ordinal, including terminating pods. To save memory, their specs have only the
 // fields that trimPodSpec keeps.
-func (w *Single) Pods(ctx context.Context, set *appsv1.StatefulSet) (map[int]*corev1.Pod, error) {
+func (w *SingleStatefulSet) Pods(ctx context.Context, set *appsv1.StatefulSet) (map[int]*corev1.Pod, error) {
 	pods := map[int]*corev1.Pod{}
 	err := eachPod(ctx, w.clients, metav1.FormatLabelSelector(set.Spec.Selector), func(pod *corev1.Pod) {
-		if ordinal, ok := roster.Ordinal(w.name, pod.Name); ok && metav1.IsControlledBy(pod, set) {
+		if ordinal, ok := roster.PodOrdinal(w.name, pod.Name); ok && metav1.IsControlledBy(pod, set) {
 			pods[ordinal] = pod
 		}
 	})
@@ -180,10 +180,10 @@ func (w *Single) Pods(ctx context.Context, set *appsv1.StatefulSet) (map[int]*co
 }
 
 // watchRestartDelay is the delay before a watch is restarted. Each watch ends at the client's request timeout.
-const watchPause = time.Second
+const watchRestartDelay = time.Second
 
 // WatchPods implements Workloads.
-func (w *Single) Changes(ctx context.Context) <-chan struct{} {
+func (w *SingleStatefulSet) WatchPods(ctx context.Context) <-chan struct{} {
 	changed := make(chan struct{}, 1)
 	watchPods(ctx, w.clients, changed, func(ctx context.Context) (string, error) {
 		set, err := w.Get(ctx)
@@ -215,22 +215,22 @@ func watchPods(ctx context.Context, clients *kube.Clients, changed chan<- struct
 			}
 			select {
 			case <-ctx.Done():
-			case <-time.After(watchPause):
+			case <-time.After(watchRestartDelay):
 			}
 		}
 	}()
 }
 
 // IsReady reports whether a pod is ready and not terminating.
-func Ready(pod *corev1.Pod) bool {
-	return pod != nil && pod.DeletionTimestamp == nil && Readiness(pod).Status == corev1.ConditionTrue
+func IsReady(pod *corev1.Pod) bool {
+	return pod != nil && pod.DeletionTimestamp == nil && ReadyCondition(pod).Status == corev1.ConditionTrue
 }
 
 // ReadyCondition returns a pod's condition Ready; the zero value if it has none.
-func Readiness(pod *corev1.Pod) corev1.PodCondition { return condition(pod, corev1.PodReady) }
+func ReadyCondition(pod *corev1.Pod) corev1.PodCondition { return condition(pod, corev1.PodReady) }
 
 // StartedAt returns the latest start time of a pod's running containers, or zero if none is running.
-func Started(pod *corev1.Pod) (at time.Time) {
+func StartedAt(pod *corev1.Pod) (at time.Time) {
 	for _, c := range pod.Status.ContainerStatuses {
 		if r := c.State.Running; r != nil && r.StartedAt.After(at) {
 			at = r.StartedAt.Time
@@ -242,18 +242,18 @@ func Started(pod *corev1.Pod) (at time.Time) {
 // Scale sets spec.replicas with a fencing token, and reports whether the value has changed. It records the count in
 // LastReplicasAnnotation, so that a later change by another writer can be detected.
 func (w *statefulSet) Scale(ctx context.Context, replicas int, token int64, check func(context.Context) error) (changed bool, err error) {
-	return w.scale(ctx, Change{Token: token, Check: check}, func(*appsv1.StatefulSet) int { return replicas })
+	return w.scale(ctx, WriteAuth{Token: token, CheckLock: check}, func(*appsv1.StatefulSet) int { return replicas })
 }
 
 // scale is Scale with a count that is computed from the current StatefulSet.
-func (w *statefulSet) scale(ctx context.Context, auth Change, desired func(*appsv1.StatefulSet) (replicas int)) (changed bool, err error) {
+func (w *statefulSet) scale(ctx context.Context, auth WriteAuth, desired func(*appsv1.StatefulSet) (replicas int)) (changed bool, err error) {
 	set, err := w.change(ctx, "scale", auth, func(set *appsv1.StatefulSet) (map[string]any, map[string]string) {
 		replicas := desired(set)
-		if lastSet, ok := Ordered(set); Replicas(set) == replicas && (!ok || lastSet == replicas) {
+		if lastSet, ok := LastSetReplicas(set); Replicas(set) == replicas && (!ok || lastSet == replicas) {
 			return nil, nil
 		}
 		changed = Replicas(set) != replicas
-		annotations := map[string]string{OrderAnnotation: strconv.Itoa(replicas)}
+		annotations := map[string]string{LastReplicasAnnotation: strconv.Itoa(replicas)}
 		if auth.holdGitOps {
 			annotations = withHold(annotations, set, "")
 		}
@@ -262,28 +262,28 @@ func (w *statefulSet) scale(ctx context.Context, auth Change, desired func(*apps
 	if err != nil || set == nil {
 		return false, err
 	}
-	w.disownReplicas(ctx, set, auth)
+	w.releaseReplicasOwnership(ctx, set, auth)
 	return changed, nil
 }
 
 // change patches the fields and annotations that desired returns, like fencedObject.change. It returns an error for a
 // change that the StatefulSet's Kubernetes operator would revert.
 func (w *statefulSet) change(
-	ctx context.Context, verb string, auth Change, desired func(*appsv1.StatefulSet) (spec map[string]any, annotations map[string]string),
+	ctx context.Context, verb string, auth WriteAuth, desired func(*appsv1.StatefulSet) (spec map[string]any, annotations map[string]string),
 ) (*appsv1.StatefulSet, error) {
 	return w.object().change(ctx, verb, auth, func(set *appsv1.StatefulSet) (map[string]any, map[string]string, error) {
 		spec, annotations := desired(set)
 		scales := spec["replicas"] != nil && spec["replicas"] != Replicas(set)
 		if owner := controllerOf(set); owner != "" && (spec["template"] != nil || scales) {
-			return nil, nil, RefuseEdit(w.name, owner)
+			return nil, nil, OperatorOwnedError(w.name, owner)
 		}
 		return spec, annotations, nil
 	})
 }
 
-func (w *statefulSet) object() object[*appsv1.StatefulSet] {
+func (w *statefulSet) object() fencedObject[*appsv1.StatefulSet] {
 	ns := w.clients.Namespace
-	return object[*appsv1.StatefulSet]{
+	return fencedObject[*appsv1.StatefulSet]{
 		roster.Workload{Kind: roster.StatefulSet, Name: w.name}, ns, w.Get, w.clients.Kube.AppsV1().StatefulSets(ns).Patch,
 	}
 }
@@ -294,19 +294,19 @@ func (w *statefulSet) object() object[*appsv1.StatefulSet] {
 // It does so only if the admission policy keep-replicas protects the field. Without that policy, only the conflict
 // keeps a manifest with an outdated count from stopping validators. An error is ignored, because it merely leaves the
 // conflict in place.
-func (w *statefulSet) disownReplicas(ctx context.Context, set *appsv1.StatefulSet, auth Change) {
+func (w *statefulSet) releaseReplicasOwnership(ctx context.Context, set *appsv1.StatefulSet, auth WriteAuth) {
 	_ = w.object().setManagers(ctx, set, auth, func(set *appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool) {
-		if set.Annotations[KeptAnnotation] != strconv.FormatInt(auth.Token, 10) {
+		if set.Annotations[KeepReplicasAnnotation] != strconv.FormatInt(auth.Token, 10) {
 			return nil, false
 		}
-		return fieldmanager.Without(set.ManagedFields, "spec", "replicas")
+		return fieldmanager.ReleaseField(set.ManagedFields, "spec", "replicas")
 	})
 }
 
-func (w *statefulSet) mayScale(ctx context.Context, replicas int) error {
+func (w *statefulSet) dryRunScale(ctx context.Context, replicas int) error {
 	patch, err := json.Marshal(map[string]any{"spec": map[string]any{"replicas": replicas}})
 	if err != nil {
 		return err
 	}
-	return w.object().mayPatch(ctx, patch)
+	return w.object().dryRunPatch(ctx, patch)
 }

@@ -34,16 +34,16 @@ const StagedAnnotation = "rollcall.dev/staged"
 const RestartAnnotation = "rollcall.dev/restart"
 
 // deploymentRevisionPrefix starts the name of a Deployment's revision. No ControllerRevision has such a name.
-const deploymentPrefix = "deployment/"
+const deploymentRevisionPrefix = "deployment/"
 
 // stagedChange is the value of StagedAnnotation.
-type staged struct {
+type stagedChange struct {
 	// FromRevision is the revision that Patch changes. Another writer's edit of the template discards the change.
-	From string `json:"from"`
+	FromRevision string `json:"from"`
 	// Patch is a strategic merge patch. Storing a whole template would lose the fields that a newer API server has and
 	// this client does not know.
-	Patch json.RawMessage `json:"patch"`
-	At    metav1.Time     `json:"at"`
+	Patch    json.RawMessage `json:"patch"`
+	StagedAt metav1.Time     `json:"at"`
 }
 
 // normalized returns a pod template without the label and the annotation that differ between the ReplicaSets of one
@@ -58,30 +58,30 @@ func normalized(t corev1.PodTemplateSpec) corev1.PodTemplateSpec {
 // revisionOf names a Deployment's pod template by its content.
 func revisionOf(deployment string, t corev1.PodTemplateSpec) string {
 	content, _ := json.Marshal(normalized(t)) // a pod template has no value that JSON cannot encode
-	return fmt.Sprintf("%s%s-%.5x", deploymentPrefix, deployment, sha256.Sum256(content))
+	return fmt.Sprintf("%s%s-%.5x", deploymentRevisionPrefix, deployment, sha256.Sum256(content))
 }
 
 // stagedChangeOf returns a Deployment's staged change, and its pod template with that change. A change
 // that is outdated or invalid counts as absent.
-func stagedOn(object *appsv1.Deployment) (staged, corev1.PodTemplateSpec) {
-	var change staged
+func stagedChangeOf(object *appsv1.Deployment) (stagedChange, corev1.PodTemplateSpec) {
+	var change stagedChange
 	current := normalized(object.Spec.Template)
-	if json.Unmarshal([]byte(object.Annotations[StagedAnnotation]), &change) == nil && change.From == revisionOf(object.Name, current) {
-		if template, err := patched(current, change.Patch); err == nil && revisionOf(object.Name, template) != change.From {
+	if json.Unmarshal([]byte(object.Annotations[StagedAnnotation]), &change) == nil && change.FromRevision == revisionOf(object.Name, current) {
+		if template, err := patched(current, change.Patch); err == nil && revisionOf(object.Name, template) != change.FromRevision {
 			return change, template
 		}
 	}
-	return staged{}, current
+	return stagedChange{}, current
 }
 
 // newStagedChange returns the change that gives a Deployment a pod template; the zero value if it has that template.
-func stage(object *appsv1.Deployment, template corev1.PodTemplateSpec) (staged, error) {
-	change := staged{From: revisionOf(object.Name, object.Spec.Template), At: metav1.Now()}
-	if change.From == revisionOf(object.Name, template) {
-		return staged{}, nil
+func newStagedChange(object *appsv1.Deployment, template corev1.PodTemplateSpec) (stagedChange, error) {
+	change := stagedChange{FromRevision: revisionOf(object.Name, object.Spec.Template), StagedAt: metav1.Now()}
+	if change.FromRevision == revisionOf(object.Name, template) {
+		return stagedChange{}, nil
 	}
-	before, errBefore := json.Marshal(withRestart(normalized(object.Spec.Template)))
-	after, errAfter := json.Marshal(withRestart(normalized(template)))
+	before, errBefore := json.Marshal(withEmptyRestartAnnotation(normalized(object.Spec.Template)))
+	after, errAfter := json.Marshal(withEmptyRestartAnnotation(normalized(template)))
 	patch, err := strategicpatch.CreateTwoWayMergePatch(before, after, template)
 	change.Patch = patch
 	return change, errors.Join(errBefore, errAfter, err)
@@ -89,7 +89,7 @@ func stage(object *appsv1.Deployment, template corev1.PodTemplateSpec) (staged, 
 
 // withEmptyRestartAnnotation adds an empty RestartAnnotation, so that a patch between two templates never deletes the
 // whole annotations map.
-func withRestart(t corev1.PodTemplateSpec) corev1.PodTemplateSpec {
+func withEmptyRestartAnnotation(t corev1.PodTemplateSpec) corev1.PodTemplateSpec {
 	metav1.SetMetaDataAnnotation(&t.ObjectMeta, RestartAnnotation, "")
 	return t
 }
@@ -108,7 +108,7 @@ func patched(t corev1.PodTemplateSpec, patch any) (result corev1.PodTemplateSpec
 
 // deploymentRevision returns the pod template of a Deployment's revision, and when it was first written.
 func deploymentRevision(ctx context.Context, c *kube.Clients, revision string) (template corev1.PodTemplateSpec, firstWrittenAt time.Time, _ error) {
-	name := strings.TrimPrefix(revision[:max(0, strings.LastIndexByte(revision, '-'))], deploymentPrefix)
+	name := strings.TrimPrefix(revision[:max(0, strings.LastIndexByte(revision, '-'))], deploymentRevisionPrefix)
 	d, err := deployment{clients: c, name: name}.get(ctx)
 	if err != nil {
 		return template, firstWrittenAt, err
@@ -117,7 +117,7 @@ func deploymentRevision(ctx context.Context, c *kube.Clients, revision string) (
 		LabelSelector: metav1.FormatLabelSelector(d.Spec.Selector),
 	})
 	if err != nil {
-		return template, firstWrittenAt, kube.Explain(err, "list", "replicasets.apps", c.Namespace, "")
+		return template, firstWrittenAt, kube.WrapAPIError(err, "list", "replicasets.apps", c.Namespace, "")
 	}
 	found := false
 	consider := func(t corev1.PodTemplateSpec, at time.Time) {
@@ -126,8 +126,8 @@ func deploymentRevision(ctx context.Context, c *kube.Clients, revision string) (
 		}
 	}
 	consider(d.Spec.Template, time.Now()) // the current template gets its ReplicaSet only after the previous pod is gone
-	if s, t := stagedOn(d); s.From != "" {
-		consider(t, s.At.Time)
+	if s, t := stagedChangeOf(d); s.FromRevision != "" {
+		consider(t, s.StagedAt.Time)
 	}
 	for i := range replicaSets.Items {
 		consider(replicaSets.Items[i].Spec.Template, replicaSets.Items[i].CreationTimestamp.Time)
@@ -135,5 +135,5 @@ func deploymentRevision(ctx context.Context, c *kube.Clients, revision string) (
 	if !found {
 		err = apierrors.NewNotFound(appsv1.Resource("replicasets"), revision)
 	}
-	return template, firstWrittenAt, kube.Explain(err, "find", "revision", c.Namespace, revision)
+	return template, firstWrittenAt, kube.WrapAPIError(err, "find", "revision", c.Namespace, revision)
 }

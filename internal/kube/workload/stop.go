@@ -11,7 +11,7 @@ import (
 )
 
 // SetRunning implements Workloads.
-func (w sets) SetRunning(ctx context.Context, ordinal int, running bool, auth Change) error {
+func (w commonWorkloads) SetRunning(ctx context.Context, ordinal int, running bool, auth WriteAuth) error {
 	replicas := 0
 	if running {
 		replicas = 1
@@ -19,16 +19,18 @@ func (w sets) SetRunning(ctx context.Context, ordinal int, running bool, auth Ch
 	switch owner := w.order.Workload(ordinal); {
 	case owner.Kind == roster.Deployment:
 		return w.deployment(ordinal).scale(ctx, replicas, auth)
-	case w.order.Uneditable(ordinal):
-		return w.order.RefuseEdit(ordinal)
-	case w.order.SharesSet(ordinal):
-		return fault.New(fault.Refused, "%s cannot be started or stopped alone in %s", w.order.Title(ordinal), owner).
-			Hint("move it to a StatefulSet of its own")
+	case w.order.LacksPodTemplate(ordinal):
+		return w.order.RequirePodTemplate(ordinal)
+	case w.order.SharesStatefulSet(ordinal):
+		return fault.New(fault.Refused, "%s cannot be started or stopped alone in %s", w.order.DisplayName(ordinal), owner).
+			WithAdvice("move it to a StatefulSet of its own")
 	}
 	auth.holdGitOps = !running
-	_, err := w.of(ordinal).scale(ctx, auth, func(*appsv1.StatefulSet) int { return replicas })
+	_, err := w.statefulSetFor(ordinal).scale(ctx, auth, func(*appsv1.StatefulSet) int { return replicas })
 	return err
 }
 
 // TemplateNodeContainer returns the container of a StatefulSet's pod template that runs the chain node.
-func TemplateNode(set *appsv1.StatefulSet) corev1.Container { return templateNode(set) }
+func TemplateNodeContainer(set *appsv1.StatefulSet) corev1.Container {
+	return templateNodeContainer(set)
+}

@@ -25,36 +25,38 @@ import (
 const pausePartition = 1000
 
 // OnDeleteAnnotation marks a StatefulSet whose OnDelete strategy Rollcall has set. Its value is an OnDeleteReason.
-const OverrideAnnotation = "rollcall.dev/on-delete"
+const OnDeleteAnnotation = "rollcall.dev/on-delete"
 
 // pinnedFromAnnotation holds the status.currentRevision at the time when the StatefulSet was pinned. That revision must
 // not run again.
 const pinnedFromAnnotation = "rollcall.dev/pinned-from"
 
 // OnDeleteReason is the reason why Rollcall has set OnDelete.
-type Override string
+type OnDeleteReason string
 
 const (
 	// OnDeleteForRestart lasts until the replacement of a deleted pod exists.
-	OverrideRestart Override = "restart"
+	OnDeleteForRestart OnDeleteReason = "restart"
 	// OnDeleteForPin lasts until every replica is updated and ready, because status.currentRevision must not run again.
-	OverridePinned Override = "pinned"
+	OnDeleteForPin OnDeleteReason = "pinned"
 )
 
-func onDelete(set *appsv1.StatefulSet) bool {
+func usesOnDelete(set *appsv1.StatefulSet) bool {
 	return set.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType
 }
 
 // partition is the number of pods that are created from status.currentRevision.
 func partition(set *appsv1.StatefulSet) int {
-	if r := set.Spec.UpdateStrategy.RollingUpdate; !onDelete(set) && r != nil && r.Partition != nil {
+	if r := set.Spec.UpdateStrategy.RollingUpdate; !usesOnDelete(set) && r != nil && r.Partition != nil {
 		return int(*r.Partition)
 	}
 	return 0
 }
 
 // isRolloutPaused reports whether a template change restarts no pod.
-func paused(set *appsv1.StatefulSet) bool { return onDelete(set) || partition(set) >= pausePartition }
+func isRolloutPaused(set *appsv1.StatefulSet) bool {
+	return usesOnDelete(set) || partition(set) >= pausePartition
+}
 
 // nextRevision is the revision that the pod at an index, counted from the first ordinal, gets
 // when it is recreated.
@@ -66,16 +68,16 @@ func nextRevision(set *appsv1.StatefulSet, index int) string {
 }
 
 // onDeleteReasonOf returns why Rollcall has set OnDelete; empty if it has not.
-func override(set *appsv1.StatefulSet) Override {
-	if !onDelete(set) {
+func onDeleteReasonOf(set *appsv1.StatefulSet) OnDeleteReason {
+	if !usesOnDelete(set) {
 		return ""
 	}
 	writers := fieldmanager.Writers(set.ManagedFields, "spec", "updateStrategy", "type")
-	annotated := Override(set.Annotations[OverrideAnnotation])
+	annotated := OnDeleteReason(set.Annotations[OnDeleteAnnotation])
 	choseOnDelete := func(w fieldmanager.Writer) bool {
 		// These tools copy the live value of an ignored field into their apply, and so become its manager.
 		copiedLiveValue := annotated != "" && (w.Name == fieldmanager.Flux || w.Name == fieldmanager.ArgoCD)
-		return w.Kind != fieldmanager.Run && !copiedLiveValue
+		return w.Kind != fieldmanager.KindRollcall && !copiedLiveValue
 	}
 	if slices.ContainsFunc(writers, choseOnDelete) {
 		return "" // the owner has applied OnDelete since
@@ -84,22 +86,22 @@ func override(set *appsv1.StatefulSet) Override {
 		return annotated
 	}
 	if len(writers) > 0 {
-		return OverrideRestart // set by an earlier Rollcall release, which wrote no annotation
+		return OnDeleteForRestart // set by an earlier Rollcall release, which wrote no annotation
 	}
 	return ""
 }
 
 // isRolledOut reports whether every replica is updated and ready. It counts replicas instead of comparing revisions,
 // because older controllers do not advance status.currentRevision under OnDelete.
-func rolledOut(set *appsv1.StatefulSet) bool {
+func isRolledOut(set *appsv1.StatefulSet) bool {
 	n := int32(Replicas(set))
-	return observed(set) && set.Status.Replicas == n && set.Status.UpdatedReplicas == n && set.Status.ReadyReplicas == n
+	return isStatusCurrent(set) && set.Status.Replicas == n && set.Status.UpdatedReplicas == n && set.Status.ReadyReplicas == n
 }
 
 // rolledOutSincePin reports whether a pinned StatefulSet has been rolled out, although its template may have been
 // edited since. Keeping OnDelete would then only give that untested template to every recreated pod.
 func rolledOutSincePin(set *appsv1.StatefulSet) bool {
-	return pinIsStale(set) && observed(set) && set.Status.CurrentReplicas == set.Status.Replicas
+	return pinIsStale(set) && isStatusCurrent(set) && set.Status.CurrentReplicas == set.Status.Replicas
 }
 
 // pinIsStale reports whether status.currentRevision has advanced since the StatefulSet was pinned.
@@ -109,24 +111,26 @@ func pinIsStale(set *appsv1.StatefulSet) bool {
 }
 
 // isStatusCurrent reports whether the controller has observed the latest spec.
-func observed(set *appsv1.StatefulSet) bool { return set.Status.ObservedGeneration >= set.Generation }
+func isStatusCurrent(set *appsv1.StatefulSet) bool {
+	return set.Status.ObservedGeneration >= set.Generation
+}
 
 // strategyPatch returns the spec fields and annotations that set OnDelete with a reason, or the partition if reason is
 // empty. It returns nil if there is nothing to write. newTemplate is true if the same write changes the template.
-func strategyFor(set *appsv1.StatefulSet, reason Override, newTemplate bool) (map[string]any, map[string]string) {
-	clearedAnnotations := map[string]string{OverrideAnnotation: "", pinnedFromAnnotation: ""}
-	newAnnotations := map[string]string{OverrideAnnotation: string(reason), pinnedFromAnnotation: ""}
-	if reason == OverridePinned {
+func strategyPatch(set *appsv1.StatefulSet, reason OnDeleteReason, newTemplate bool) (map[string]any, map[string]string) {
+	clearedAnnotations := map[string]string{OnDeleteAnnotation: "", pinnedFromAnnotation: ""}
+	newAnnotations := map[string]string{OnDeleteAnnotation: string(reason), pinnedFromAnnotation: ""}
+	if reason == OnDeleteForPin {
 		newAnnotations[pinnedFromAnnotation] = set.Status.CurrentRevision
 	}
-	current := override(set)
-	staysPinned := current == OverridePinned && reason == current
+	current := onDeleteReasonOf(set)
+	staysPinned := current == OnDeleteForPin && reason == current
 	hasPendingTemplate := newTemplate || set.Status.CurrentRevision != set.Status.UpdateRevision
 	switch {
 	case staysPinned && pinIsStale(set) && hasPendingTemplate:
 		return map[string]any{}, newAnnotations
-	case onDelete(set) && current == "" && !control.Disabled("respect-on-delete"), current == reason && paused(set):
-		if current == "" && set.Annotations[OverrideAnnotation] != "" {
+	case usesOnDelete(set) && current == "" && !control.Disabled("respect-on-delete"), current == reason && isRolloutPaused(set):
+		if current == "" && set.Annotations[OnDeleteAnnotation] != "" {
 			return map[string]any{}, clearedAnnotations
 		}
 		return nil, nil
@@ -139,18 +143,18 @@ func strategyFor(set *appsv1.StatefulSet, reason Override, newTemplate bool) (ma
 }
 
 // controllerTimeout is how long the StatefulSet controller may take to observe a change.
-const controllerLimit = time.Minute
+const controllerTimeout = time.Minute
 
 // awaitObserved returns the StatefulSet once its status describes its spec.
 func (w *statefulSet) awaitObserved(ctx context.Context) (*appsv1.StatefulSet, error) {
-	backoff := retry.WithMaxDuration(controllerLimit, retry.NewConstant(50*time.Millisecond))
+	backoff := retry.WithMaxDuration(controllerTimeout, retry.NewConstant(50*time.Millisecond))
 	return retry.DoValue(ctx, backoff, func(ctx context.Context) (*appsv1.StatefulSet, error) {
 		set, err := w.Get(ctx)
-		if err != nil || observed(set) {
+		if err != nil || isStatusCurrent(set) {
 			return set, err
 		}
 		return nil, retry.RetryableError(fault.New(fault.TimedOut,
 			"the controller of StatefulSet %s has not observed generation %d", w.name, set.Generation).
-			Hint("check that kube-controller-manager is running"))
+			WithAdvice("check that kube-controller-manager is running"))
 	})
 }

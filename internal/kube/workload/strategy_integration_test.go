@@ -21,8 +21,8 @@ import (
 // rollout is a StatefulSet of two ready pods under the real controller.
 type rollout struct {
 	site
-	w *workload.Single
-	c workload.Change
+	w *workload.SingleStatefulSet
+	c workload.WriteAuth
 }
 
 func newRollout(t *testing.T) rollout {
@@ -32,14 +32,14 @@ func newRollout(t *testing.T) rollout {
 	s.createStatefulSet(t, "validator", appsv1.ParallelPodManagement)
 	s.settled(t, 2)
 	s.versions(t)
-	return rollout{s, s.workload(t, "roller"), workload.Change{Token: 7, Check: allowed}}
+	return rollout{s, s.workload(t, "roller"), workload.WriteAuth{Token: 7, CheckLock: allowed}}
 }
 
-func (r rollout) unit(t *testing.T, ordinal int) workload.Unit {
+func (r rollout) unit(t *testing.T, ordinal int) workload.NodeState {
 	t.Helper()
 	u, err := r.w.List(t.Context())
 	require.NoError(t, err)
-	return u.Each[ordinal]
+	return u.ByOrdinal[ordinal]
 }
 
 func (r rollout) recreate(t *testing.T, ordinal int, revision string) error {
@@ -47,8 +47,8 @@ func (r rollout) recreate(t *testing.T, ordinal int, revision string) error {
 	return r.w.Recreate(t.Context(), []workload.Replacement{{Pod: r.unit(t, ordinal).Pod, Revision: revision}}, r.c)
 }
 
-func write(ctx context.Context, w workload.Workloads, c workload.Change, p workload.SetPlan) error {
-	_, err := w.Apply(ctx, []workload.SetPlan{p}, c)
+func write(ctx context.Context, w workload.Workloads, c workload.WriteAuth, p workload.Update) error {
+	_, err := w.Apply(ctx, []workload.Update{p}, c)
 	return err
 }
 
@@ -66,38 +66,38 @@ func TestTheOwnersOnDeleteIsLeftAlone(t *testing.T) {
 	_, err := r.Admin().AppsV1().StatefulSets(r.NS).Patch(t.Context(), "validator", types.MergePatchType,
 		[]byte(`{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null}}}`), metav1.PatchOptions{FieldManager: "helm"})
 	require.NoError(t, err)
-	old := r.unit(t, 0).Revision
+	old := r.unit(t, 0).PodRevision
 	r.template(t, "2")
-	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pause}))
-	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pin}))
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.Update{Strategy: workload.PauseRollout}))
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.Update{Strategy: workload.PinTemplate}))
 	require.Equal(t, fault.Refused, fault.CodeOf(r.recreate(t, 0, old)), "the pod would get the template")
-	require.NoError(t, r.recreate(t, 0, r.unit(t, 0).Template))
+	require.NoError(t, r.recreate(t, 0, r.unit(t, 0).TemplateRevision))
 	require.Equal(t, [2]string{"2", ""}, r.versions(t))
 
-	restored, err := r.w.Apply(t.Context(), []workload.SetPlan{{Base: old, Strategy: workload.Pin}}, r.c)
+	restored, err := r.w.Apply(t.Context(), []workload.Update{{BaseRevision: old, Strategy: workload.PinTemplate}}, r.c)
 	require.NoError(t, err)
 	require.Equal(t, old, restored[0])
 	require.NoError(t, r.recreate(t, 0, old))
 	require.Equal(t, [2]string{"", ""}, r.versions(t))
 	set := r.StatefulSet(t, "validator")
 	require.Equal(t, appsv1.StatefulSetUpdateStrategy{Type: appsv1.OnDeleteStatefulSetStrategyType}, set.Spec.UpdateStrategy)
-	require.NotContains(t, set.Annotations, workload.OverrideAnnotation)
+	require.NotContains(t, set.Annotations, workload.OnDeleteAnnotation)
 }
 
 func TestAnImageIsAddedToARestoredRevisionInOneWrite(t *testing.T) {
 	t.Parallel()
 	r := newRollout(t)
-	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pause}))
-	old, want := r.unit(t, 0).Revision, r.StatefulSet(t, "validator").Spec.Template
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.Update{Strategy: workload.PauseRollout}))
+	old, want := r.unit(t, 0).PodRevision, r.StatefulSet(t, "validator").Spec.Template
 	r.template(t, "2")
 	before := r.StatefulSet(t, "validator").Generation
 
-	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Base: old, Image: "chain:next"}))
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.Update{BaseRevision: old, Image: "chain:next"}))
 	set := r.StatefulSet(t, "validator")
 	want.Spec.Containers[0].Image = "chain:next"
 	require.Equal(t, want, set.Spec.Template)
 	require.Equal(t, before+1, set.Generation)
-	require.Equal(t, old, r.unit(t, 0).Next, "a recreated pod keeps its revision")
+	require.Equal(t, old, r.unit(t, 0).NextPodRevision, "a recreated pod keeps its revision")
 }
 
 func TestAWholePlanIsOneWrite(t *testing.T) {
@@ -107,12 +107,12 @@ func TestAWholePlanIsOneWrite(t *testing.T) {
 			t.Parallel()
 			r := newRollout(t)
 			want := r.StatefulSet(t, "validator").Spec.Template
-			require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{HaltHeight: new(int64(90))}))
+			require.NoError(t, write(t.Context(), r.w, r.c, workload.Update{HaltHeight: new(int64(90))}))
 			require.EqualValues(t, 90, r.unit(t, 0).HaltHeight)
-			require.True(t, r.unit(t, 0).Paused, "a new template restarts no pod")
-			p := workload.SetPlan{Image: "chain:next", HaltHeight: new(int64(0)), Strategy: workload.Pin}
+			require.True(t, r.unit(t, 0).IsRolloutPaused, "a new template restarts no pod")
+			p := workload.Update{Image: "chain:next", HaltHeight: new(int64(0)), Strategy: workload.PinTemplate}
 			if restore {
-				p.Base = r.unit(t, 0).Template
+				p.BaseRevision = r.unit(t, 0).TemplateRevision
 				r.template(t, "2")
 			}
 			before := r.StatefulSet(t, "validator").Generation
@@ -122,7 +122,7 @@ func TestAWholePlanIsOneWrite(t *testing.T) {
 			want.Spec.Containers[0].Image = "chain:next"
 			require.Equal(t, want, set.Spec.Template)
 			require.Equal(t, before+1, set.Generation)
-			require.Equal(t, workload.OverridePinned, r.unit(t, 0).Override)
+			require.Equal(t, workload.OnDeleteForPin, r.unit(t, 0).OnDeleteReason)
 		})
 	}
 }
@@ -130,23 +130,23 @@ func TestAWholePlanIsOneWrite(t *testing.T) {
 func TestAPinLastsUntilEveryPodHasTheTemplate(t *testing.T) {
 	t.Parallel()
 	r := newRollout(t)
-	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pause}))
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.Update{Strategy: workload.PauseRollout}))
 	r.template(t, "2")
-	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pin}))
-	require.NoError(t, r.recreate(t, 0, r.unit(t, 0).Template))
-	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pause}))
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.Update{Strategy: workload.PinTemplate}))
+	require.NoError(t, r.recreate(t, 0, r.unit(t, 0).TemplateRevision))
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.Update{Strategy: workload.PauseRollout}))
 	require.Equal(t, [2]string{"2", ""}, r.versions(t))
 
 	require.NoError(t, r.Admin().CoreV1().Pods(r.NS).Delete(t.Context(), "validator-0", metav1.DeleteOptions{}))
 	require.Equal(t, [2]string{"2", ""}, r.versions(t), "an evicted pod keeps the new revision")
 
-	require.NoError(t, r.recreate(t, 1, r.unit(t, 1).Template))
-	require.Eventually(t, func() bool { return r.unit(t, 0).Unpinnable }, time.Minute, 50*time.Millisecond)
-	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pause}))
+	require.NoError(t, r.recreate(t, 1, r.unit(t, 1).TemplateRevision))
+	require.Eventually(t, func() bool { return r.unit(t, 0).CanUnpin }, time.Minute, 50*time.Millisecond)
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.Update{Strategy: workload.PauseRollout}))
 	u := r.unit(t, 0)
-	require.Empty(t, u.Override)
-	require.True(t, u.Paused)
-	require.Equal(t, u.Template, u.Next)
+	require.Empty(t, u.OnDeleteReason)
+	require.True(t, u.IsRolloutPaused)
+	require.Equal(t, u.TemplateRevision, u.NextPodRevision)
 }
 
 func TestAPinEndsAlthoughTheTemplateWasEditedAfterItsRollout(t *testing.T) {
@@ -155,26 +155,26 @@ func TestAPinEndsAlthoughTheTemplateWasEditedAfterItsRollout(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newRollout(t)
-			require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pause}))
+			require.NoError(t, write(t.Context(), r.w, r.c, workload.Update{Strategy: workload.PauseRollout}))
 			r.template(t, "2")
-			require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pin}))
-			deployed := r.unit(t, 0).Template
+			require.NoError(t, write(t.Context(), r.w, r.c, workload.Update{Strategy: workload.PinTemplate}))
+			deployed := r.unit(t, 0).TemplateRevision
 			require.NoError(t, r.recreate(t, 0, deployed))
 			require.NoError(t, r.recreate(t, 1, deployed))
-			require.Eventually(t, func() bool { return r.unit(t, 0).Unpinnable }, time.Minute, 50*time.Millisecond)
-			advanced := r.unit(t, 0).Current == deployed // older controllers leave it under OnDelete
+			require.Eventually(t, func() bool { return r.unit(t, 0).CanUnpin }, time.Minute, 50*time.Millisecond)
+			advanced := r.unit(t, 0).CurrentRevision == deployed // older controllers leave it under OnDelete
 
 			r.template(t, "3")
 			if pinAgain {
-				require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pin}))
+				require.NoError(t, write(t.Context(), r.w, r.c, workload.Update{Strategy: workload.PinTemplate}))
 			}
-			require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pause}))
-			want := r.unit(t, 0).Template
+			require.NoError(t, write(t.Context(), r.w, r.c, workload.Update{Strategy: workload.PauseRollout}))
+			want := r.unit(t, 0).TemplateRevision
 			if advanced && !pinAgain {
 				want = deployed
 			}
 			t.Logf("the controller has advanced the current revision: %t", advanced)
-			require.Equal(t, want, r.unit(t, 0).Next)
+			require.Equal(t, want, r.unit(t, 0).NextPodRevision)
 		})
 	}
 }
@@ -182,8 +182,8 @@ func TestAPinEndsAlthoughTheTemplateWasEditedAfterItsRollout(t *testing.T) {
 func TestAManifestAppliesWithoutConflictAfterwards(t *testing.T) {
 	t.Parallel()
 	r := newRollout(t)
-	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Image: "chain:2"}))
-	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pin}))
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.Update{Image: "chain:2"}))
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.Update{Strategy: workload.PinTemplate}))
 	require.NoError(t, r.apply(t, `{"updateStrategy":{"type":"RollingUpdate","rollingUpdate":{"partition":2000}},"template":{"spec":{"containers":[{"name":"node","image":"chain:3"}]}}}`))
 	require.Equal(t, [2]string{"", ""}, r.versions(t))
 }
@@ -191,11 +191,11 @@ func TestAManifestAppliesWithoutConflictAfterwards(t *testing.T) {
 func TestTheImageGoesToTheNodeAndNotToASidecar(t *testing.T) {
 	t.Parallel()
 	r := newRollout(t)
-	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pause}))
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.Update{Strategy: workload.PauseRollout}))
 	_, err := r.Admin().AppsV1().StatefulSets(r.NS).Patch(t.Context(), "validator", types.StrategicMergePatchType, []byte(`{"spec":{"template":{
 		"metadata":{"annotations":{"kubectl.kubernetes.io/default-container":"node"}},"spec":{"containers":[{"name":"exporter","image":"other"}]}}}}`), metav1.PatchOptions{})
 	require.NoError(t, err)
-	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Image: "chain:2"}))
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.Update{Image: "chain:2"}))
 	images := []string{}
 	for _, c := range r.StatefulSet(t, "validator").Spec.Template.Spec.Containers {
 		images = append(images, c.Name+"="+c.Image)
@@ -213,10 +213,10 @@ func TestOnDeleteEndsAlthoughAGitOpsToolHasCopiedIt(t *testing.T) {
 		t.Run(manager, func(t *testing.T) {
 			t.Parallel()
 			r := newRollout(t)
-			require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pin}))
+			require.NoError(t, write(t.Context(), r.w, r.c, workload.Update{Strategy: workload.PinTemplate}))
 			r.sync(t, manager, `{"updateStrategy":{"type":"OnDelete"}}`)
 			require.Eventually(t, func() bool { return r.StatefulSet(t, "validator").Status.ReadyReplicas == 2 }, time.Minute, 50*time.Millisecond)
-			require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pause}))
+			require.NoError(t, write(t.Context(), r.w, r.c, workload.Update{Strategy: workload.PauseRollout}))
 			require.Equal(t, want, r.StatefulSet(t, "validator").Spec.UpdateStrategy.Type)
 		})
 	}

@@ -17,8 +17,8 @@ import (
 
 // templatePatch returns the patch that applies an update's image, halt height and volume to the current template; nil
 // if that changes nothing.
-func templatePatch(set *appsv1.StatefulSet, plan SetPlan) map[string]any {
-	node, pod := templateNode(set), map[string]any{}
+func templatePatch(set *appsv1.StatefulSet, plan Update) map[string]any {
+	node, pod := templateNodeContainer(set), map[string]any{}
 	spec := &set.Spec.Template.Spec
 	for field, all := range map[string][]corev1.Container{"initContainers": spec.InitContainers, "containers": spec.Containers} {
 		var changed []map[string]any
@@ -48,17 +48,17 @@ func templatePatch(set *appsv1.StatefulSet, plan SetPlan) map[string]any {
 
 // baseTemplate returns the patch that replaces the whole template with that of the update's BaseRevision, changed to
 // the update's image and halt height. It returns nil if the update has no BaseRevision.
-func (w *statefulSet) baseTemplate(ctx context.Context, plan SetPlan) (template map[string]any, _ error) {
-	if plan.Base == "" {
+func (w *statefulSet) baseTemplate(ctx context.Context, plan Update) (template map[string]any, _ error) {
+	if plan.BaseRevision == "" {
 		return template, nil
 	}
-	raw, err := revisionPatch(ctx, w.clients, plan.Base)
+	raw, err := revisionPatch(ctx, w.clients, plan.BaseRevision)
 	if err != nil {
 		return nil, err
 	}
 	var typed corev1.PodTemplateSpec
 	if err := errors.Join(json.Unmarshal(raw, &typed), utiljson.Unmarshal(raw, &template)); err != nil {
-		return nil, fault.New(fault.Config, "ControllerRevision %s contains an invalid pod template", plan.Base).Wrap(err)
+		return nil, fault.New(fault.Config, "ControllerRevision %s contains an invalid pod template", plan.BaseRevision).Wrap(err)
 	}
 	node := nodeContainer(typed.Annotations, typed.Spec.Containers)
 	pod, _ := template["spec"].(map[string]any)

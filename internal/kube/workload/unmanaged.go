@@ -22,14 +22,14 @@ func Repository(image string) string {
 
 // UnmanagedPods returns the names of the namespace's running pods that use the same image repository as a chain node,
 // but that the ValidatorNetwork does not describe.
-func UnmanagedPods(ctx context.Context, clients *kube.Clients, states *Units) (names []string, _ error) {
+func UnmanagedPods(ctx context.Context, clients *kube.Clients, states *NodeStates) (names []string, _ error) {
 	repositories, managed := map[string]bool{}, map[string]bool{}
 	for _, p := range states.Pods() {
 		repositories[Repository(NodeContainer(p).Image)], managed[p.Name] = true, true
 	}
-	for _, cluster := range states.Order.Clusters() {
-		err := eachPod(ctx, clients.In(cluster), "", func(p *corev1.Pod) {
-			if repositories[Repository(NodeContainer(p).Image)] && !managed[p.Name] && keepsRunning(p) {
+	for _, cluster := range states.Layout.Clusters() {
+		err := eachPod(ctx, clients.ForCluster(cluster), "", func(p *corev1.Pod) {
+			if repositories[Repository(NodeContainer(p).Image)] && !managed[p.Name] && isLongRunning(p) {
 				names = append(names, p.Name)
 			}
 		})
@@ -43,7 +43,7 @@ func UnmanagedPods(ctx context.Context, clients *kube.Clients, states *Units) (n
 
 // isLongRunning reports whether a pod is running, and is not a short task. Such tasks are the pods of Jobs and
 // Workflows, and the pods that pull or test an image before an upgrade.
-func keepsRunning(pod *corev1.Pod) bool {
+func isLongRunning(pod *corev1.Pod) bool {
 	isTaskOwner := func(o metav1.OwnerReference) bool { return o.Kind == "Job" || o.Kind == "Workflow" || o.Kind == "Pod" }
 	return pod.Status.Phase == corev1.PodRunning && pod.DeletionTimestamp == nil && !slices.ContainsFunc(pod.OwnerReferences, isTaskOwner)
 }

@@ -15,15 +15,15 @@ import (
 // StatefulSetOf returns the StatefulSet that runs a node. For a Deployment or a Kubernetes operator's pod, it returns a
 // view: an in-memory StatefulSet with that object's metadata, replicas and pod template. A view must not be written to
 // the API server.
-func StatefulSetOf(ctx context.Context, c *kube.Clients, order roster.Order, ordinal int) (*appsv1.StatefulSet, error) {
-	c = c.In(order.Cluster(ordinal))
+func StatefulSetOf(ctx context.Context, c *kube.Clients, order roster.Layout, ordinal int) (*appsv1.StatefulSet, error) {
+	c = c.ForCluster(order.Cluster(ordinal))
 	switch w := order.Workload(ordinal); w.Kind {
 	case roster.Deployment:
 		d, err := deployment{clients: c, name: w.Name}.get(ctx)
 		if err != nil {
 			return nil, err
 		}
-		return viewOf(d), nil
+		return deploymentAsStatefulSet(d), nil
 	case roster.OperatorPod:
 		t, err := podAsTemplate(ctx, c, w.Name)
 		if err != nil {
@@ -36,7 +36,7 @@ func StatefulSetOf(ctx context.Context, c *kube.Clients, order roster.Order, ord
 }
 
 // SourceWorkload returns the kind and the name of the real object from which StatefulSetOf has built its result.
-func Of(set *appsv1.StatefulSet) roster.Workload {
+func SourceWorkload(set *appsv1.StatefulSet) roster.Workload {
 	return roster.Workload{Kind: cmp.Or(roster.Kind(set.Kind), roster.StatefulSet), Name: set.Name}
 }
 
@@ -48,8 +48,8 @@ func newView(kind roster.Kind, meta metav1.ObjectMeta, template corev1.PodTempla
 
 // deploymentAsStatefulSet presents a Deployment as a StatefulSet with a paused rollout. The update revision includes
 // the change in StagedAnnotation, and the current revision is the Deployment's actual template.
-func viewOf(object *appsv1.Deployment) *appsv1.StatefulSet {
-	change, template := stagedOn(object)
+func deploymentAsStatefulSet(object *appsv1.Deployment) *appsv1.StatefulSet {
+	change, template := stagedChangeOf(object)
 	s := newView(roster.Deployment, object.ObjectMeta, template)
 	s.Spec.Replicas, s.Spec.Selector = object.Spec.Replicas, object.Spec.Selector
 	s.Spec.MinReadySeconds, s.Spec.RevisionHistoryLimit = object.Spec.MinReadySeconds, object.Spec.RevisionHistoryLimit
@@ -57,7 +57,7 @@ func viewOf(object *appsv1.Deployment) *appsv1.StatefulSet {
 	s.Spec.UpdateStrategy.RollingUpdate = &appsv1.RollingUpdateStatefulSetStrategy{Partition: new(int32(pausePartition))}
 	revision := revisionOf(object.Name, template)
 	s.Status = appsv1.StatefulSetStatus{
-		ObservedGeneration: object.Generation, CurrentRevision: cmp.Or(change.From, revision), UpdateRevision: revision,
+		ObservedGeneration: object.Generation, CurrentRevision: cmp.Or(change.FromRevision, revision), UpdateRevision: revision,
 	}
 	return s
 }

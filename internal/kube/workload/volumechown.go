@@ -21,13 +21,13 @@ var processedFiles = regexp.MustCompile(`processed (\d+) files`)
 
 // VolumeChownProgress describes how far the kubelet has applied a pod's fsGroup to its volumes. The text changes only
 // with the progress. It is empty if the kubelet reports no such work, or if its events cannot be read.
-func OwnershipChange(ctx context.Context, clients *kube.Clients, pod *corev1.Pod) string {
-	if pod.Spec.NodeName == "" || !Creating(pod) {
+func VolumeChownProgress(ctx context.Context, clients *kube.Clients, pod *corev1.Pod) string {
+	if pod.Spec.NodeName == "" || !IsBeingCreated(pod) {
 		return ""
 	}
 	selector := fields.Set{"regarding.uid": string(pod.UID), "reason": ownershipReason}
-	events, err := clients.Of(pod).Kube.EventsV1().Events(clients.Namespace).List(ctx,
-		metav1.ListOptions{FieldSelector: selector.String(), Limit: maxWarnings})
+	events, err := clients.ForPod(pod).Kube.EventsV1().Events(clients.Namespace).List(ctx,
+		metav1.ListOptions{FieldSelector: selector.String(), Limit: maxEvents})
 	if err != nil || len(events.Items) == 0 {
 		return ""
 	}

@@ -16,7 +16,7 @@ import (
 func TestOrdinalIsTheInverseOfPodName(t *testing.T) {
 	t.Parallel()
 	for _, o := range []int{0, 1, 9, 10, 999} {
-		got, ok := roster.Ordinal("validator", roster.PodName("validator", o))
+		got, ok := roster.PodOrdinal("validator", roster.PodName("validator", o))
 		require.True(t, ok)
 		require.Equal(t, o, got)
 	}
@@ -33,17 +33,17 @@ func TestOrdinalIsTheInverseOfPodName(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			_, ok := roster.Ordinal("validator", pod)
+			_, ok := roster.PodOrdinal("validator", pod)
 			require.False(t, ok, pod)
 		})
 	}
 }
 
 // order is that of a network in the namespace net.
-func order(set string, names ...string) roster.Order {
+func order(set string, names ...string) roster.Layout {
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Namespace, n.Spec.Workload.StatefulSet, n.Spec.Workload.Names = "net", set, names
-	return roster.OrderOf(n)
+	return roster.LayoutOf(n)
 }
 
 func TestReplicas(t *testing.T) {
@@ -75,7 +75,7 @@ func TestReady(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, c.want, workload.Ready(c.pod))
+			require.Equal(t, c.want, workload.IsReady(c.pod))
 		})
 	}
 }
@@ -123,7 +123,7 @@ func TestTrouble(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, c.want, workload.Trouble(c.pod))
+			require.Equal(t, c.want, workload.StartupProblem(c.pod))
 		})
 	}
 }
@@ -140,32 +140,32 @@ func TestOutlook(t *testing.T) {
 	const noCommand = `failed to create containerd task: OCI runtime create failed: exec: "nodee": executable file not found in $PATH`
 	for name, c := range map[string]struct {
 		container corev1.ContainerStatus
-		want      workload.Outlook
+		want      workload.Persistence
 	}{
-		"an image that isn't there":                        {waiting("ErrImagePull", "x: not found"), workload.Lasting},
-		"an image that one may not see":                    {waiting("ErrImagePull", "pull access denied, repository does not exist or may require authorization"), workload.Lasting},
-		"a back-off that says why":                         {waiting("ImagePullBackOff", `Back-off pulling image "x": ErrImagePull: x: not found`), workload.Lasting},
-		"a back-off that says nothing":                     {waiting("ImagePullBackOff", `Back-off pulling image "x"`), workload.Unclear},
-		"a registry that is away":                          {waiting("RegistryUnavailable", "image pull failed"), workload.Passing},
-		"a registry that doesn't answer":                   {waiting("ErrImagePull", "dial tcp 10.0.0.1:443: i/o timeout"), workload.Passing},
-		"a registry that limits":                           {waiting("ImagePullBackOff", `Back-off pulling image "x": ErrImagePull: toomanyrequests: You have reached your pull rate limit`), workload.Passing},
-		"a registry that is overloaded":                    {waiting("ErrImagePull", "unexpected status from HEAD request to x: 503 Service Unavailable"), workload.Passing},
-		"an image name that can't be":                      {waiting("InvalidImageName", "bad"), workload.Lasting},
-		"a signature that is wrong":                        {waiting("SignatureValidationFailed", "bad"), workload.Lasting},
-		"a Secret that is missing":                         {waiting("CreateContainerConfigError", `secret "x" not found`), workload.Lasting},
-		"a container that is made slowly":                  {waiting("CreateContainerError", "context deadline exceeded"), workload.Passing},
-		"a name that a slow attempt still has":             {waiting("CreateContainerError", `failed to reserve container name "x": name "x" is reserved for "y"`), workload.Passing},
-		"a command that isn't there":                       {waiting("RunContainerError", noCommand), workload.Lasting},
-		"a command that still isn't there":                 {ended(waiting("CrashLoopBackOff", "back-off"), "StartError", noCommand), workload.Lasting},
-		"a command that isn't there, between two tries":    {corev1.ContainerStatus{Name: "node", State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Reason: "StartError", Message: noCommand}}}, workload.Lasting},
-		"a program that fails":                             {ended(waiting("CrashLoopBackOff", "back-off"), "Error", "no genesis yet"), workload.Passing},
-		"a program that needs more memory than it may use": {ended(waiting("CrashLoopBackOff", "back-off"), "OOMKilled", ""), workload.Passing},
+		"an image that isn't there":                        {waiting("ErrImagePull", "x: not found"), workload.ProblemPermanent},
+		"an image that one may not see":                    {waiting("ErrImagePull", "pull access denied, repository does not exist or may require authorization"), workload.ProblemPermanent},
+		"a back-off that says why":                         {waiting("ImagePullBackOff", `Back-off pulling image "x": ErrImagePull: x: not found`), workload.ProblemPermanent},
+		"a back-off that says nothing":                     {waiting("ImagePullBackOff", `Back-off pulling image "x"`), workload.ProblemUnknown},
+		"a registry that is away":                          {waiting("RegistryUnavailable", "image pull failed"), workload.ProblemTemporary},
+		"a registry that doesn't answer":                   {waiting("ErrImagePull", "dial tcp 10.0.0.1:443: i/o timeout"), workload.ProblemTemporary},
+		"a registry that limits":                           {waiting("ImagePullBackOff", `Back-off pulling image "x": ErrImagePull: toomanyrequests: You have reached your pull rate limit`), workload.ProblemTemporary},
+		"a registry that is overloaded":                    {waiting("ErrImagePull", "unexpected status from HEAD request to x: 503 Service Unavailable"), workload.ProblemTemporary},
+		"an image name that can't be":                      {waiting("InvalidImageName", "bad"), workload.ProblemPermanent},
+		"a signature that is wrong":                        {waiting("SignatureValidationFailed", "bad"), workload.ProblemPermanent},
+		"a Secret that is missing":                         {waiting("CreateContainerConfigError", `secret "x" not found`), workload.ProblemPermanent},
+		"a container that is made slowly":                  {waiting("CreateContainerError", "context deadline exceeded"), workload.ProblemTemporary},
+		"a name that a slow attempt still has":             {waiting("CreateContainerError", `failed to reserve container name "x": name "x" is reserved for "y"`), workload.ProblemTemporary},
+		"a command that isn't there":                       {waiting("RunContainerError", noCommand), workload.ProblemPermanent},
+		"a command that still isn't there":                 {ended(waiting("CrashLoopBackOff", "back-off"), "StartError", noCommand), workload.ProblemPermanent},
+		"a command that isn't there, between two tries":    {corev1.ContainerStatus{Name: "node", State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Reason: "StartError", Message: noCommand}}}, workload.ProblemPermanent},
+		"a program that fails":                             {ended(waiting("CrashLoopBackOff", "back-off"), "Error", "no genesis yet"), workload.ProblemTemporary},
+		"a program that needs more memory than it may use": {ended(waiting("CrashLoopBackOff", "back-off"), "OOMKilled", ""), workload.ProblemTemporary},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			d := workload.Diagnose(&corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{c.container}}})
 			require.NotEmpty(t, d.Text)
-			require.Equal(t, c.want, d.Outlook, d.Text)
+			require.Equal(t, c.want, d.Persistence, d.Text)
 		})
 	}
 }
@@ -173,12 +173,12 @@ func TestOutlook(t *testing.T) {
 func TestAStatefulSetMayBeginAboveZero(t *testing.T) {
 	t.Parallel()
 	three := int32(3)
-	u := workload.UnitsOf(order("validator"), &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: &three, Ordinals: &appsv1.StatefulSetOrdinals{Start: 1}}})
-	require.Equal(t, roster.Ordinals{1, 2, 3}, u.Asked())
-	w, err := u.Order.First(4)
+	u := workload.NodeStatesOf(order("validator"), &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: &three, Ordinals: &appsv1.StatefulSetOrdinals{Start: 1}}})
+	require.Equal(t, roster.Ordinals{1, 2, 3}, u.ExpectedValidators())
+	w, err := u.Layout.ValidatorsForCount(4)
 	require.NoError(t, err)
 	require.Equal(t, roster.Ordinals{1, 2, 3, 4}, w)
-	require.Equal(t, w, u.After(w))
-	require.Equal(t, 3, u.Order.Count(3))
-	require.Equal(t, roster.Ordinals{1, 2, 3, 4}, u.After(roster.Ordinals{1, 4}), "one StatefulSet can't leave out an ordinal")
+	require.Equal(t, w, u.ValidatorsAfterScaling(w))
+	require.Equal(t, 3, u.Layout.ValidatorCountForReplicas(3))
+	require.Equal(t, roster.Ordinals{1, 2, 3, 4}, u.ValidatorsAfterScaling(roster.Ordinals{1, 4}), "one StatefulSet can't leave out an ordinal")
 }

@@ -30,127 +30,127 @@ import (
 // is its index in the network.
 type Workloads interface {
 	// Layout returns the mapping between ordinals, validator names and workloads.
-	Order(ctx context.Context) (roster.Order, error)
+	Layout(ctx context.Context) (roster.Layout, error)
 	// List returns the current state of all nodes. In the returned pods, the chain node's container has the image of
 	// the pod's revision, even if admission has rewritten that image. List fails with ErrClusterUnreadable if a
 	// validator's cluster cannot be read.
-	List(ctx context.Context) (*Units, error)
+	List(ctx context.Context) (*NodeStates, error)
 	// ScaleTo scales the workloads so that exactly the pods of NodeStates.ValidatorsAfterScaling(desired) run. It
 	// reports whether it changed anything.
-	Run(ctx context.Context, desired roster.Ordinals, c Change) (changed bool, err error)
+	ScaleTo(ctx context.Context, desired roster.Ordinals, c WriteAuth) (changed bool, err error)
 	// DryRunScale checks by a server-side dry run that RBAC and admission control would allow ScaleTo.
-	MayRun(ctx context.Context, desired roster.Ordinals) error
+	DryRunScale(ctx context.Context, desired roster.Ordinals) error
 	// Apply changes pod templates and update strategies, with one write for each StatefulSet. If several updates are
 	// for the same StatefulSet, only the first is applied. It returns each template's new revision, by the Ordinal of
 	// its update.
-	Apply(ctx context.Context, updates []SetPlan, c Change) (revisions map[int]string, err error)
-	// Recreate replaces pods so that the new pods get the given revisions. NodeState.CanCreateRevision must be true for
+	Apply(ctx context.Context, updates []Update, c WriteAuth) (revisions map[int]string, err error)
+	// Recreate replaces pods so that the new pods get the given revisions. HaltState.CanCreateRevision must be true for
 	// each revision. The caller verifies the result, because another writer may interfere.
-	Recreate(ctx context.Context, pods []Replacement, c Change) error
+	Recreate(ctx context.Context, pods []Replacement, c WriteAuth) error
 	// TemplateImage returns the image of the node container in a validator's pod template.
-	Image(ctx context.Context, ordinal int) (string, error)
+	TemplateImage(ctx context.Context, ordinal int) (string, error)
 	// SetRunning starts or stops the pod of a node that has a StatefulSet or a Deployment of its own,
 	// whichever tool manages that workload.
-	SetRunning(ctx context.Context, ordinal int, running bool, c Change) error
+	SetRunning(ctx context.Context, ordinal int, running bool, c WriteAuth) error
 	// DryRunRestart asks the API server whether it would let this run restart a pod.
-	MayRestart(ctx context.Context, p *corev1.Pod) error
+	DryRunRestart(ctx context.Context, p *corev1.Pod) error
 	// WatchPods returns a channel that signals pod changes until ctx ends. Use it only to poll earlier: a watch may end
 	// or hang, and changes between two watches are missed.
-	Changes(ctx context.Context) <-chan struct{}
+	WatchPods(ctx context.Context) <-chan struct{}
 }
 
 // WriteAuth authorizes a write to a workload on behalf of the run that holds the network's lock.
-type Change struct {
+type WriteAuth struct {
 	// Token is the lock's fencing token.
 	Token int64
 	// CheckLock is called right before each write, and fails if the run has lost the lock.
-	Check func(context.Context) error
+	CheckLock func(context.Context) error
 	// Network is the name of the run's ValidatorNetwork; see NetworkAnnotation.
 	Network string
 	// CopySourceImage is the NodeStates.CopySourceImage that the caller of ScaleTo has checked. ScaleTo creates no
 	// StatefulSet if that image has changed since. An empty value accepts any image.
-	CopyImage string
+	CopySourceImage string
 
 	holdGitOps bool // while the workload is stopped, a GitOpsState tool must not restore its replicas
 }
 
 // withDeadline returns a copy whose CheckLock also fails with ErrChecksExpired after a deadline. consequence is the
 // text of that error. A zero deadline never expires.
-func (c Change) before(deadline time.Time, consequence string) Change {
-	check := c.Check
-	c.Check = func(ctx context.Context) error {
+func (c WriteAuth) withDeadline(deadline time.Time, consequence string) WriteAuth {
+	check := c.CheckLock
+	c.CheckLock = func(ctx context.Context) error {
 		if err := check(ctx); err != nil || deadline.IsZero() || !time.Now().After(deadline) {
 			return err
 		}
-		return fault.New(fault.Transient, "%s", consequence).Wrap(ErrLate)
+		return fault.New(fault.Transient, "%s", consequence).Wrap(ErrChecksExpired)
 	}
 	return c
 }
 
 // New returns the workloads of a network.
 func New(clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork) Workloads {
-	return NewTolerating(clients, vnet, nil)
+	return NewAllowingUnreadableFor(clients, vnet, nil)
 }
 
 // NewAllowingUnreadable is like New, but List does not fail for a cluster that cannot be read. It sets
-// NodeState.ClusterErr instead, which the caller must handle.
-func NewPartial(clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork) Workloads {
-	return NewTolerating(clients, vnet, func(int) bool { return true })
+// HaltState.ClusterErr instead, which the caller must handle.
+func NewAllowingUnreadable(clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork) Workloads {
+	return NewAllowingUnreadableFor(clients, vnet, func(int) bool { return true })
 }
 
 // NewAllowingUnreadableFor is like NewAllowingUnreadable, but only for the nodes for which mayBeUnreadable returns true.
-func NewTolerating(c *kube.Clients, vnet *v1alpha1.ValidatorNetwork, mayBeUnreadable func(ordinal int) bool) Workloads {
-	order := roster.OrderOf(vnet)
-	if order.Named() {
+func NewAllowingUnreadableFor(c *kube.Clients, vnet *v1alpha1.ValidatorNetwork, mayBeUnreadable func(ordinal int) bool) Workloads {
+	order := roster.LayoutOf(vnet)
+	if order.HasNamedValidators() {
 		anyJoined := slices.ContainsFunc(vnet.Status.Roster, func(e v1alpha1.RosterEntry) bool { return e.JoinedHeight > 0 })
 		return &namedWorkloads{
-			clients: c, sets: sets{c, order, mayBeUnreadable, &sync.Map{}}, template: vnet.Spec.Workload.Template,
-			secret: vnet.Spec.Keys.Secret, replicated: vnet.Spec.Clusters != nil && anyJoined,
+			clients: c, commonWorkloads: commonWorkloads{c, order, mayBeUnreadable, &sync.Map{}}, copySource: vnet.Spec.Workload.Template,
+			secret: vnet.Spec.Keys.Secret, hasRunInMultiCluster: vnet.Spec.Clusters != nil && anyJoined,
 		}
 	}
 	single := NewSingle(c, order)
-	single.tolerates = mayBeUnreadable
+	single.mayBeUnreadable = mayBeUnreadable
 	return single
 }
 
 // NewSingle returns the workloads of a network with one StatefulSet.
-func NewSingle(clients *kube.Clients, o roster.Order) *Single {
-	return &Single{statefulSet: statefulSet{clients.In(o.Cluster(0)), o.Pattern()}, sets: sets{client: clients, order: o, templates: &sync.Map{}}}
+func NewSingle(clients *kube.Clients, o roster.Layout) *SingleStatefulSet {
+	return &SingleStatefulSet{statefulSet: statefulSet{clients.ForCluster(o.Cluster(0)), o.StatefulSetPattern()}, commonWorkloads: commonWorkloads{client: clients, order: o, replicaSetTemplates: &sync.Map{}}}
 }
 
-// NodeState is the state of one chain node's pod and workload.
-type Unit struct {
+// HaltState is the state of one chain node's pod and workload.
+type NodeState struct {
 	// Cluster is the Kubernetes cluster that runs the node; empty if the network runs in a single cluster.
 	Cluster string
 	// ClusterErr is the error if that cluster could not be read. A pod may then run although Pod is nil.
-	Unknown error
+	ClusterErr error
 
-	Asked bool        // the workload's spec calls for this pod
-	Pod   *corev1.Pod // nil if there is none; may be terminating
-	Old   bool        // the pod's revision is not the latest template
-	Lacks string      // why no pod can exist until a user acts; empty otherwise
+	ExpectsPod  bool        // the workload's spec calls for this pod
+	Pod         *corev1.Pod // nil if there is none; may be terminating
+	IsOutdated  bool        // the pod's revision is not the latest template
+	NoPodReason string      // why no pod can exist until a user acts; empty otherwise
 	// PodRevision is the pod's revision, and TemplateRevision is the revision of the workload's pod template.
 	// NextPodRevision is the revision that the pod would get if it were recreated now.
-	Revision, Template, Next string
+	PodRevision, TemplateRevision, NextPodRevision string
 	// CurrentRevision is the StatefulSet's status.currentRevision. It is empty if the StatefulSet's owner has chosen
 	// OnDelete.
-	Current string
+	CurrentRevision string
 	// TemplateImage is the image of the chain node's container in the pod template. It is empty if the node has no
 	// workload that Rollcall can edit.
-	Image string
+	TemplateImage string
 	// TemplateImages are the images of all containers in the pod template.
-	Images []string
+	TemplateImages []string
 	// HasUnobservedChange is true while the revisions describe an earlier spec of the StatefulSet, or while
 	// a Deployment's controller has yet to stop a replaced pod.
-	Unobserved bool
+	HasUnobservedChange bool
 	// IsRolloutPaused is true if a change of the pod template restarts no pod.
-	Paused bool
+	IsRolloutPaused bool
 	// OnDeleteReason is why Rollcall has set the OnDelete strategy; empty if it has not. CanUnpin is true if that
 	// reason is OnDeleteForPin, and all pods have been updated since.
-	Override   Override
-	Unpinnable bool
+	OnDeleteReason OnDeleteReason
+	CanUnpin       bool
 	// RunsCosmovisor is true if Cosmovisor changes the binary at an upgrade.
-	Switches bool
+	RunsCosmovisor bool
 	// SuggestsCosmovisor is true when only DAEMON_NAME indicates Cosmovisor.
 	SuggestsCosmovisor bool
 	// HaltHeight is the halt height that Rollcall has set in the pod template, or 0.
@@ -159,51 +159,55 @@ type Unit struct {
 	HaltVariable string
 	// RestartBlocker is why a restart is unsafe: the workload would not replace its pod with exactly one new pod. It is
 	// nil if the workload would.
-	Obstacle *fault.Error
+	RestartBlocker *fault.Error
 
-	SetSettings
+	Settings
 }
 
 // CanCreateRevision reports whether Workloads.Recreate can give the node's next pod a revision.
-func (u Unit) CanCreate(revision string) bool { return revision == u.Template || revision == u.Current }
+func (u NodeState) CanCreateRevision(revision string) bool {
+	return revision == u.TemplateRevision || revision == u.CurrentRevision
+}
 
 // IsOnDeleteObsolete reports whether the OnDelete that Rollcall has set is no longer needed.
-func (u Unit) OverrideEnded() bool { return u.Override == OverrideRestart || u.Unpinnable }
+func (u NodeState) IsOnDeleteObsolete() bool {
+	return u.OnDeleteReason == OnDeleteForRestart || u.CanUnpin
+}
 
 // nodeStateOf returns the state, without the pod, of the replica at an index of a StatefulSet. The index counts from the
 // first ordinal.
-func unitOf(order roster.Order, set *appsv1.StatefulSet, index int) Unit {
-	node := templateNode(set)
-	state := Unit{
-		Asked: index < Replicas(set), Template: set.Status.UpdateRevision, Next: nextRevision(set, index), Image: node.Image,
-		Unobserved: !observed(set), Paused: paused(set), Override: override(set), Switches: runsCosmovisor(order, node),
+func nodeStateOf(order roster.Layout, set *appsv1.StatefulSet, index int) NodeState {
+	node := templateNodeContainer(set)
+	state := NodeState{
+		ExpectsPod: index < Replicas(set), TemplateRevision: set.Status.UpdateRevision, NextPodRevision: nextRevision(set, index), TemplateImage: node.Image,
+		HasUnobservedChange: !isStatusCurrent(set), IsRolloutPaused: isRolloutPaused(set), OnDeleteReason: onDeleteReasonOf(set), RunsCosmovisor: runsCosmovisor(order, node),
 		HaltHeight: HaltHeight(node), HaltVariable: HaltVariable(node),
-		Images: Images(&set.Spec.Template.Spec), SetSettings: settingsOf(set), SuggestsCosmovisor: suggestsCosmovisor(order, node),
+		TemplateImages: Images(&set.Spec.Template.Spec), Settings: settingsOf(set), SuggestsCosmovisor: suggestsCosmovisor(order, node),
 	}
-	state.Unpinnable = state.Override == OverridePinned && (rolledOut(set) || rolledOutSincePin(set))
-	if !onDelete(set) || state.Override != "" {
-		state.Current = set.Status.CurrentRevision
+	state.CanUnpin = state.OnDeleteReason == OnDeleteForPin && (isRolledOut(set) || rolledOutSincePin(set))
+	if !usesOnDelete(set) || state.OnDeleteReason != "" {
+		state.CurrentRevision = set.Status.CurrentRevision
 	}
 	return state
 }
 
 // NodeStates is a snapshot of the pods and workloads of a network's nodes.
-type Units struct {
+type NodeStates struct {
 	// Layout maps the nodes' ordinals to their names and workloads.
-	Order roster.Order
+	Layout roster.Layout
 	// SharedStatefulSet is the StatefulSet that runs all validators. It is nil if they have separate workloads.
-	Set  *appsv1.StatefulSet
-	Each map[int]Unit // includes non-validator nodes, and the additional nodes that share a validator's remote signer
+	SharedStatefulSet *appsv1.StatefulSet
+	ByOrdinal         map[int]NodeState // includes non-validator nodes, and the additional nodes that share a validator's remote signer
 	// CopySourceImage is the node image in the StatefulSet that spec.workload.template names; empty without one.
-	CopyImage string
+	CopySourceImage string
 	// scaledExternally is true if another tool starts and stops the pods.
-	foreign bool
+	scaledExternally bool
 }
 
 // ExpectedValidators returns the validators whose workloads call for a pod.
-func (u *Units) Asked() (validators roster.Ordinals) {
-	for _, ordinal := range slices.Sorted(maps.Keys(u.Each)) {
-		if u.Each[ordinal].Asked && !roster.IsFurther(ordinal) {
+func (u *NodeStates) ExpectedValidators() (validators roster.Ordinals) {
+	for _, ordinal := range slices.Sorted(maps.Keys(u.ByOrdinal)) {
+		if u.ByOrdinal[ordinal].ExpectsPod && !roster.IsAuxiliary(ordinal) {
 			validators = append(validators, ordinal)
 		}
 	}
@@ -213,32 +217,32 @@ func (u *Units) Asked() (validators roster.Ordinals) {
 // ValidatorsAfterScaling returns the validators that have a pod after scaling to the desired validators. A shared
 // StatefulSet cannot skip an ordinal, so the result may be larger: for the desired validators 0 and 2, validator 1
 // keeps running without a stake.
-func (u *Units) After(desired roster.Ordinals) (running roster.Ordinals) {
+func (u *NodeStates) ValidatorsAfterScaling(desired roster.Ordinals) (running roster.Ordinals) {
 	switch {
-	case u.foreign:
-		return u.Asked()
-	case u.Set == nil:
+	case u.scaledExternally:
+		return u.ExpectedValidators()
+	case u.SharedStatefulSet == nil:
 		return desired
 	}
-	for ordinal := u.Order.Start(); len(desired) > 0 && ordinal <= desired[len(desired)-1]; ordinal++ {
+	for ordinal := u.Layout.FirstOrdinal(); len(desired) > 0 && ordinal <= desired[len(desired)-1]; ordinal++ {
 		running = append(running, ordinal)
 	}
 	return running
 }
 
 // setPod records a node's pod.
-func (u *Units) setPod(ordinal int, pod *corev1.Pod) {
-	state := u.Each[ordinal]
-	state.Pod, state.Revision = pod, Revision(pod)
-	state.Old = state.Template != "" && state.Revision != state.Template
-	u.Each[ordinal] = state
+func (u *NodeStates) setPod(ordinal int, pod *corev1.Pod) {
+	state := u.ByOrdinal[ordinal]
+	state.Pod, state.PodRevision = pod, Revision(pod)
+	state.IsOutdated = state.TemplateRevision != "" && state.PodRevision != state.TemplateRevision
+	u.ByOrdinal[ordinal] = state
 }
 
 // HasUnobservedChange reports whether the controller has yet to observe the spec of any StatefulSet. The revisions of
 // its nodes are unknown until then.
-func (u *Units) Unobserved() bool {
-	for _, state := range u.Each {
-		if state.Unobserved {
+func (u *NodeStates) HasUnobservedChange() bool {
+	for _, state := range u.ByOrdinal {
+		if state.HasUnobservedChange {
 			return true
 		}
 	}
@@ -246,21 +250,21 @@ func (u *Units) Unobserved() bool {
 }
 
 // TemplatesHash returns a hash of the validators' template revisions, to detect a change of any of them.
-func (u *Units) Templates(validators roster.Ordinals) string {
+func (u *NodeStates) TemplatesHash(validators roster.Ordinals) string {
 	hash := fnv.New64a()
 	for _, ordinal := range validators {
-		fmt.Fprintln(hash, u.Each[ordinal].Template)
+		fmt.Fprintln(hash, u.ByOrdinal[ordinal].TemplateRevision)
 	}
 	return strconv.FormatUint(hash.Sum64(), 36)
 }
 
 // IsScaledExternally reports whether another tool starts and stops the pods.
-func (u *Units) Foreign() bool { return u.foreign }
+func (u *NodeStates) IsScaledExternally() bool { return u.scaledExternally }
 
 // Pods returns the pods by ordinal, including terminating pods.
-func (u *Units) Pods() map[int]*corev1.Pod {
+func (u *NodeStates) Pods() map[int]*corev1.Pod {
 	pods := map[int]*corev1.Pod{}
-	for ordinal, state := range u.Each {
+	for ordinal, state := range u.ByOrdinal {
 		if state.Pod != nil {
 			pods[ordinal] = state.Pod
 		}

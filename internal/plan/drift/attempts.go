@@ -16,22 +16,22 @@ import (
 
 const (
 	// stallAfterRuns is the number of runs with equal inputs after which a user must act.
-	stallAfter = 2
+	stallAfterRuns = 2
 	// deferralPeriod is how long a stalled repair is postponed if its runs hold the network's lock while they wait. The
 	// pause lets a user take the lock.
-	deferral = 10 * time.Minute
+	deferralPeriod = 10 * time.Minute
 
 	firstBackoff = 2 * time.Second
 	maxBackoff   = 5 * time.Minute
 	// maxUrgentBackoff is the maximum backoff for resumed or urgent work, whose delay can keep the chain halted.
-	acceptedBackoff = 10 * time.Second
+	maxUrgentBackoff = 10 * time.Second
 )
 
 // deferredAction is the action that is reported while a repair is deferred.
-var deferralNote = remedy.New("deferred for up to 10 minutes, because two runs have not helped: find the cause with %s", remedy.Doctor())
+var deferredAction = remedy.New("deferred for up to 10 minutes, because two runs have not helped: find the cause with %s", remedy.Doctor())
 
 // retryDecision says whether and when a repair runs again, given its earlier runs.
-type decision struct {
+type retryDecision struct {
 	// stalled means that a user must act. The repair is still retried, because the cause may go away without any change
 	// in the inputs that Rollcall compares.
 	stalled bool
@@ -43,48 +43,48 @@ type decision struct {
 
 // decideRetry decides from the earlier attempts when a repair may run again. No other code stalls a repair. An
 // urgent repair is never deferred.
-func decideRetry(attempt v1alpha1.Attempt, repair *Repair, urgent bool, now time.Time) decision {
+func decideRetry(attempt v1alpha1.Attempt, repair *Repair, urgent bool, now time.Time) retryDecision {
 	if attempt.Count == 0 || attempt.FinishedAt == nil {
-		return decision{}
+		return retryDecision{}
 	}
-	result := decision{stalled: attempt.Count >= stallAfter}
+	result := retryDecision{stalled: attempt.Count >= stallAfterRuns}
 	sinceLastRun := max(0, now.Sub(attempt.FinishedAt.Time))
 	if result.stalled && attempt.Waited &&
-		!urgent && sinceLastRun < deferral &&
+		!urgent && sinceLastRun < deferralPeriod &&
 		!control.Disabled("defer-failing-repairs") {
 		result.deferred = true
 		return result
 	}
 	limit := maxBackoff
-	if repair.Resume || urgent {
-		limit = acceptedBackoff
+	if repair.IsResumption || urgent {
+		limit = maxUrgentBackoff
 	}
 	const maxDoublings = 10 // enough for any limit
 	result.backoff = max(0, min(firstBackoff<<min(attempt.Count-1, maxDoublings), limit)-sinceLastRun)
 	return result
 }
 
-func (f *finder) retryOf(repair *Repair) (v1alpha1.Attempt, decision) {
-	attempt := network.AttemptOf(f.n, f.work(repair))
-	return attempt, decideRetry(attempt, repair, f.urgent(repair), f.o.Now)
+func (f *finder) retryOf(repair *Repair) (v1alpha1.Attempt, retryDecision) {
+	attempt := network.AttemptOf(f.vnet, f.identifyWork(repair))
+	return attempt, decideRetry(attempt, repair, f.isUrgent(repair), f.options.Now)
 }
 
 // registerAndCheckDeferred records in the report that a repair is needed, and whether it has stalled. It returns true
 // if the repair is deferred.
-func (f *finder) defers(repair *Repair) bool {
+func (f *finder) registerAndCheckDeferred(repair *Repair) bool {
 	attempt, retry := f.retryOf(repair)
-	if !slices.Contains(f.Needed, repair.Operation) {
-		f.Needed = append(f.Needed, repair.Operation)
+	if !slices.Contains(f.NeededOperations, repair.Operation) {
+		f.NeededOperations = append(f.NeededOperations, repair.Operation)
 	}
-	if retry.stalled && f.Stalled.Empty() {
-		f.Stalled = f.stallMessage(attempt, repair)
+	if retry.stalled && f.StallAdvice.IsEmpty() {
+		f.StallAdvice = f.stallMessage(attempt, repair)
 	}
 	return retry.deferred
 }
 
 // backoff returns how long this reconciliation must wait before it starts a repair.
 func (f *finder) backoff(repair *Repair) time.Duration {
-	if !f.o.Watching {
+	if !f.options.IsContinuous {
 		return 0
 	}
 	_, retry := f.retryOf(repair)
@@ -92,9 +92,9 @@ func (f *finder) backoff(repair *Repair) time.Duration {
 }
 
 // setRetrySchedule completes the report for the chosen repair.
-func (f *finder) schedule() {
+func (f *finder) setRetrySchedule() {
 	if f.Repair != nil {
-		f.Work, f.Backoff = f.work(f.Repair), f.backoff(f.Repair)
+		f.Work, f.Backoff = f.identifyWork(f.Repair), f.backoff(f.Repair)
 	}
 }
 
@@ -102,7 +102,7 @@ func (f *finder) stallMessage(attempt v1alpha1.Attempt, repair *Repair) remedy.A
 	if attempt.Reason == v1alpha1.ReasonSucceeded {
 		return remedy.New("the %s has run repeatedly, and is still needed; find the cause with: %s", repair.String(), remedy.Doctor())
 	}
-	message := network.Advice(f.n, attempt.Message)
+	message := network.AdviceFromMessage(f.vnet, attempt.Message)
 	if len(message.Commands()) == 0 { // the status no longer has the message's commands, so suggest the doctor command
 		return remedy.New("the %s keeps failing (check the network with: %s): %s", repair.String(), remedy.Doctor(), message)
 	}

@@ -25,15 +25,15 @@ func (s *scene) reconciles(t *testing.T, code fault.Code, took time.Duration) *s
 	r := drift.Find(s.n, s.c, s.o)
 	require.NotNil(t, r.Repair)
 	network.BeginAttempt(s.n, r.Work)
-	op := v1alpha1.Operation{Type: r.Repair.Operation, Validators: int32(r.Repair.Wanted), Token: s.n.Status.LastOperation.Token + 1}
-	network.BeginAnew(s.n, op, s.o.Now)
+	op := v1alpha1.Operation{Type: r.Repair.Operation, Validators: int32(r.Repair.DesiredCount), Token: s.n.Status.LastOperation.Token + 1}
+	network.BeginOperationWithoutRetry(s.n, op, s.o.Now)
 	s.o.Now = s.o.Now.Add(took)
 	if code == fault.OK {
-		network.Succeed(s.n, "", "save-state", "done", s.o.Now)
+		network.CompleteOperation(s.n, "", "save-state", "done", s.o.Now)
 		network.CountSuccess(s.n, s.o.Now)
 		return s
 	}
-	network.Fail(s.n, "", "stake", code.String(), remedy.New("no funds; run: %s", remedy.Scale(5)), s.o.Now)
+	network.FailOperation(s.n, "", "stake", code.String(), remedy.New("no funds; run: %s", remedy.Scale(5)), s.o.Now)
 	network.CountFailure(s.n, code, s.o.Now)
 	return s
 }
@@ -53,9 +53,9 @@ func unstaked() *scene {
 }
 
 func (s *scene) withPod(o int, pod *corev1.Pod) {
-	unit := s.c.Units.Each[o]
+	unit := s.c.NodeStates.ByOrdinal[o]
 	unit.Pod = pod
-	s.c.Units.Each[o] = unit
+	s.c.NodeStates.ByOrdinal[o] = unit
 }
 
 func TestTwoRunsWithEqualInputsStallARepair(t *testing.T) {
@@ -73,13 +73,13 @@ func TestTwoRunsWithEqualInputsStallARepair(t *testing.T) {
 		"successes without help": {fault.OK, time.Minute, true, "has run repeatedly, and is still needed"},
 	} {
 		s := unstaked().reconciles(t, c.code, c.took)
-		require.Empty(t, drift.Find(s.n, s.c, s.o).Stalled.String(), name)
+		require.Empty(t, drift.Find(s.n, s.c, s.o).StallAdvice.String(), name)
 		s.reconciles(t, c.code, c.took)
 		r := drift.Find(s.n, s.c, s.o)
 		require.Equal(t, c.deferred, r.Repair == nil, name)
-		require.Contains(t, r.Stalled.String(), c.message, name)
-		require.NotEmpty(t, r.Stalled.Commands(), name)
-		network.ReviewAttempts(s.n, r.Needed, r.Stalled)
+		require.Contains(t, r.StallAdvice.String(), c.message, name)
+		require.NotEmpty(t, r.StallAdvice.Commands(), name)
+		network.PruneAttempts(s.n, r.NeededOperations, r.StallAdvice)
 		require.True(t, meta.IsStatusConditionTrue(s.n.Status.Conditions, v1alpha1.ConditionStalled), name)
 	}
 }
@@ -99,7 +99,7 @@ func TestWhatEndsTheDeferralOfARepair(t *testing.T) {
 		s := unstaked().reconciles(t, fault.TimedOut, time.Minute).reconciles(t, fault.TimedOut, time.Minute)
 		s.c.Height++
 		s.n.Spec.Token++
-		require.Contains(t, drift.Find(s.n, s.c, s.o).Blocked.String(), "deferred for up to 10 minutes", name)
+		require.Contains(t, drift.Find(s.n, s.c, s.o).BlockedReason.String(), "deferred for up to 10 minutes", name)
 		change(s)
 		require.NotNil(t, drift.Find(s.n, s.c, s.o).Repair, name)
 	}
@@ -119,12 +119,12 @@ func TestAlternatingInputsDoNotResetTheCount(t *testing.T) {
 func TestOnlyTheWatcherBacksOff(t *testing.T) {
 	t.Parallel()
 	s := unstaked()
-	s.o.Watching = true
+	s.o.IsContinuous = true
 	for _, seconds := range []int{2, 4, 8, 16, 32, 64, 128, 256, 300, 300} {
 		s.reconciles(t, fault.Refused, time.Second)
 		require.Equal(t, time.Duration(seconds)*time.Second, drift.Find(s.n, s.c, s.o).Backoff)
 	}
-	s.o.Watching = false
+	s.o.IsContinuous = false
 	require.Zero(t, drift.Find(s.n, s.c, s.o).Backoff)
 }
 
@@ -132,7 +132,7 @@ func TestAValidatorThatMissesBlocksIsAlwaysRetried(t *testing.T) {
 	t.Parallel()
 	for _, signs := range []bool{true, false} {
 		s := settled(5)
-		s.o.Now, s.o.Watching = s.c.BlockTime, true
+		s.o.Now, s.o.IsContinuous = s.c.BlockTime, true
 		network.SetTransition(s.n, 2, &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, JailHeight: 150})
 		for _, commit := range s.c.Commits {
 			if !signs {
@@ -142,7 +142,7 @@ func TestAValidatorThatMissesBlocksIsAlwaysRetried(t *testing.T) {
 		r := drift.Find(s.reconciles(t, fault.TimedOut, time.Minute).reconciles(t, fault.TimedOut, time.Minute).n, s.c, s.o)
 		require.Equal(t, signs, r.Repair == nil)
 		require.LessOrEqual(t, r.Backoff, 10*time.Second)
-		require.NotEmpty(t, r.Stalled.String())
+		require.NotEmpty(t, r.StallAdvice.String())
 	}
 }
 
@@ -151,7 +151,7 @@ func TestARefusalBeforeTheLockStallsUntilTheWorkIsGone(t *testing.T) {
 	s := unstaked()
 	stalled := func() bool { return meta.IsStatusConditionTrue(s.n.Status.Conditions, v1alpha1.ConditionStalled) }
 	fail := func() bool {
-		return network.FailBeforeLock(s.n, operation.Upgrade, fault.Refused, remedy.Text("another key"), s.o.Now)
+		return network.RecordFailureBeforeLock(s.n, operation.Upgrade, fault.Refused, remedy.Text("another key"), s.o.Now)
 	}
 	s.n.Status.LockHolder = "ada: roll"
 	require.False(t, fail(), "the run in progress reports its own result")
@@ -160,7 +160,7 @@ func TestARefusalBeforeTheLockStallsUntilTheWorkIsGone(t *testing.T) {
 	require.True(t, stalled())
 
 	r := drift.Find(s.n, s.c, s.o)
-	require.True(t, network.ReviewAttempts(s.n, r.Needed, r.Stalled))
+	require.True(t, network.PruneAttempts(s.n, r.NeededOperations, r.StallAdvice))
 	require.False(t, stalled())
 	require.Empty(t, s.n.Status.Attempts)
 }
@@ -171,9 +171,9 @@ func TestARollbackPausesOnceItsPodHasThePreviousRevision(t *testing.T) {
 		s := settled(5)
 		network.SetTransition(s.n, 2, &v1alpha1.Transition{Kind: v1alpha1.TransitionRollback, FromRevision: "failed", ToRevision: "previous"})
 		s.failedTwice(operation.Roll, fault.TimedOut)
-		s.o.Units = s.c.Units
-		s.o.Units.Each[2] = workload.Unit{Asked: true, Pod: s.c.Get(2).Pod, Revision: revision}
-		_, got := drift.Resume(s.n, s.o)
+		s.o.NodeStates = s.c.NodeStates
+		s.o.NodeStates.ByOrdinal[2] = workload.NodeState{ExpectsPod: true, Pod: s.c.Get(2).Pod, PodRevision: revision}
+		_, got := drift.FindWithoutChain(s.n, s.o)
 		require.Equal(t, resumes, got, revision)
 	}
 }
@@ -194,7 +194,7 @@ func TestNoTransitionPausesThatMayEndAHalt(t *testing.T) {
 		s := settled(5)
 		network.SetTransition(s.n, 2, &c.transition)
 		s.failedTwice(c.op, fault.TimedOut)
-		_, resumes := drift.Resume(s.n, s.o)
+		_, resumes := drift.FindWithoutChain(s.n, s.o)
 		require.Equal(t, c.resumes, resumes, name)
 	}
 }

@@ -20,44 +20,44 @@ const (
 )
 
 // reportClusters reports the nodes whose cluster cannot be read, or differs from the spec.
-func (f *finder) clusters() {
-	if !f.order.Spread() {
+func (f *finder) reportClusters() {
+	if !f.order.IsMultiCluster() {
 		return
 	}
-	for _, ordinal := range f.c.Units.Unknown() {
-		state := f.c.Units.Each[ordinal]
+	for _, ordinal := range f.observed.NodeStates.UnreadableNodes() {
+		state := f.observed.NodeStates.ByOrdinal[ordinal]
 		action := remedy.New("not repaired: do not start its key elsewhere; restore the cluster, or if it is lost, run %s",
 			remedy.Replace(f.order.Name(f.order.ValidatorOf(ordinal))))
-		if !fault.Is(state.Unknown, fault.Transient) {
+		if !fault.HasCode(state.ClusterErr, fault.Transient) {
 			action = remedy.New("not repaired: renew the credentials and permissions with %s", remedy.AddCluster(state.Cluster))
 		}
 		f.add(ClusterUnknown, f.order.Name(ordinal), "may still be signing in cluster "+state.Cluster+", which cannot be read", action)
 	}
-	for _, ordinal := range f.wanted {
+	for _, ordinal := range f.desired {
 		actual, specified, name := f.order.Cluster(ordinal), f.order.SpecifiedCluster(ordinal), f.order.Name(ordinal)
-		if actual != specified && specified != "" && network.Transition(f.n, ordinal) == nil {
+		if actual != specified && specified != "" && network.TransitionOf(f.vnet, ordinal) == nil {
 			f.add(ClusterChanged, name, fmt.Sprintf("runs in cluster %s, but the spec specifies %s", actual, specified),
-				remedy.New("not repaired: revert the edit, or run %s", remedy.Handover(name).With(operation.ParamTo, specified)))
+				remedy.New("not repaired: revert the edit, or run %s", remedy.Handover(name).WithParameter(operation.ParamTo, specified)))
 		}
 	}
 }
 
 // isUnreadable reports whether a node is needed, and its cluster cannot be read.
-func (f *finder) unknown(ordinal int) bool {
-	return f.c != nil && f.c.Units.Each[ordinal].Unknown != nil && f.c.Units.Each[ordinal].Asked
+func (f *finder) isUnreadable(ordinal int) bool {
+	return f.observed != nil && f.observed.NodeStates.ByOrdinal[ordinal].ClusterErr != nil && f.observed.NodeStates.ByOrdinal[ordinal].ExpectsPod
 }
 
 // clusterWaitReason returns why no operation can start until a cluster responds; empty if all needed clusters respond.
-func (f *finder) awaitedCluster() string {
-	if f.c == nil {
+func (f *finder) clusterWaitReason() string {
+	if f.observed == nil {
 		return ""
 	}
-	needed := f.c.Units.Unknown().And(f.wanted)
+	needed := f.observed.NodeStates.UnreadableNodes().Union(f.desired)
 	i := slices.IndexFunc(needed, func(ordinal int) bool {
-		return f.c.Units.Each[ordinal].Unknown != nil && !f.order.IsRetired(f.order.ValidatorOf(ordinal))
+		return f.observed.NodeStates.ByOrdinal[ordinal].ClusterErr != nil && !f.order.IsRetired(f.order.ValidatorOf(ordinal))
 	})
 	if i < 0 {
 		return ""
 	}
-	return f.c.Units.Each[needed[i]].Lacks
+	return f.observed.NodeStates.ByOrdinal[needed[i]].NoPodReason
 }

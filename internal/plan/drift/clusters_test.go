@@ -26,7 +26,7 @@ func spread() *scene {
 
 func (s *scene) withoutWest() *scene {
 	s.c.Validators[0].Pod = nil
-	s.c.Units.Each[0] = workload.Unit{Asked: true, Cluster: "west", Unknown: fault.New(fault.Transient, "no response"), Lacks: "cluster west cannot be read"}
+	s.c.NodeStates.ByOrdinal[0] = workload.NodeState{ExpectsPod: true, Cluster: "west", ClusterErr: fault.New(fault.Transient, "no response"), NoPodReason: "cluster west cannot be read"}
 	return s
 }
 
@@ -34,7 +34,7 @@ func TestOnlyStartedWorkContinuesWithoutACluster(t *testing.T) {
 	t.Parallel()
 	restart := &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart}
 	postpone := func(s *scene) {
-		s.ended("roll", 5, v1alpha1.OperationFailed).n.Status.LastOperation.Message = network.Postponed(remedy.Text("no response")).String()
+		s.ended("roll", 5, v1alpha1.OperationFailed).n.Status.LastOperation.Message = network.MarkPostponed(remedy.Text("no response")).String()
 	}
 	for name, c := range map[string]struct {
 		edit          func(*scene)
@@ -44,7 +44,7 @@ func TestOnlyStartedWorkContinuesWithoutACluster(t *testing.T) {
 		"a validator lacks its stake":    {func(s *scene) { s.withoutWest().out(1, chain.Unstaked) }, "ClusterUnknown NotStaked", ""},
 		"a restart is pending there":     {func(s *scene) { network.SetTransition(s.withoutWest().n, 0, restart) }, "ClusterUnknown TransitionPending", ""},
 		"a restart is pending elsewhere": {func(s *scene) { network.SetTransition(s.withoutWest().n, 1, restart) }, "ClusterUnknown TransitionPending", "roll"},
-		"an upgrade is due":              {func(s *scene) { s.withoutWest().o.Upgrades.Due = true }, "ClusterUnknown UpgradePending", "upgrade"},
+		"an upgrade is due":              {func(s *scene) { s.withoutWest().o.Upgrades.IsDue = true }, "ClusterUnknown UpgradePending", "upgrade"},
 		"a roll is postponed":            {func(s *scene) { postpone(s.withoutWest()) }, "ClusterUnknown RunDied", ""},
 		"the cluster has returned":       {postpone, "RunDied", "roll"},
 	} {
@@ -52,7 +52,7 @@ func TestOnlyStartedWorkContinuesWithoutACluster(t *testing.T) {
 			t.Parallel()
 			s := spread()
 			c.edit(s)
-			s.c.Units.Order = roster.OrderOf(s.n)
+			s.c.NodeStates.Layout = roster.LayoutOf(s.n)
 			r := drift.Find(s.n, s.c, s.o)
 			var found []string
 			for _, d := range r.Differences {

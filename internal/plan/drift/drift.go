@@ -31,21 +31,21 @@ type Kind string
 
 // The kinds of differences.
 const (
-	Wish          Kind = "WishChanged"     // the desired count differs from that of the last operation
-	Replicas      Kind = "ReplicasChanged" // the StatefulSet was scaled by another client
-	OutOfBounds   Kind = "OutOfBounds"     // the StatefulSet has fewer or more pods than safety allows
-	Unstaked      Kind = "NotStaked"       // runs, but has no stake
-	Staked        Kind = "StakedButGone"   // has a stake, but is no longer desired
-	Jailed        Kind = "Jailed"
-	Tombstoned    Kind = "Tombstoned"
-	Waiting       Kind = "OutsideActiveSet" // staked, but the chain's maximum of validators is reached
-	Silent        Kind = "Silent"           // in the consensus set and running, but doesn't sign
-	PodMissing    Kind = "PodMissing"
-	PodStuck      Kind = "PodStuck"         // can't start by itself
-	Foreign       Kind = "ForeignValidator" // in the consensus set, but not managed by this network
-	StateLost     Kind = "StateLost"        // the status lacks validators that are in consensus
-	RunDied       Kind = "RunDied"          // an operation's run ended without reporting a result
-	TemplateWaits Kind = "TemplateWaits"    // pods lack their StatefulSet's current template, and its rollout is paused
+	DesiredCountChanged Kind = "WishChanged"     // the desired count differs from that of the last operation
+	ReplicasChanged     Kind = "ReplicasChanged" // the StatefulSet was scaled by another client
+	OutOfBounds         Kind = "OutOfBounds"     // the StatefulSet has fewer or more pods than safety allows
+	NotStaked           Kind = "NotStaked"       // runs, but has no stake
+	StakedButNotDesired Kind = "StakedButGone"   // has a stake, but is no longer desired
+	Jailed              Kind = "Jailed"
+	Tombstoned          Kind = "Tombstoned"
+	OutsideActiveSet    Kind = "OutsideActiveSet" // staked, but the chain's maximum of validators is reached
+	NotSigning          Kind = "Silent"           // in the consensus set and running, but doesn't sign
+	PodMissing          Kind = "PodMissing"
+	PodStuck            Kind = "PodStuck"         // can't start by itself
+	ExternalValidator   Kind = "ForeignValidator" // in the consensus set, but not managed by this network
+	StateLost           Kind = "StateLost"        // the status lacks validators that are in consensus
+	RunDied             Kind = "RunDied"          // an operation's run ended without reporting a result
+	TemplatePending     Kind = "TemplateWaits"    // pods lack their StatefulSet's current template, and its rollout is paused
 
 	TransitionPending  Kind = "TransitionPending"  // a restart or key change is not verified, and no run continues it
 	MixedRevisions     Kind = "MixedRevisions"     // a lost pod would be recreated from an earlier revision
@@ -58,7 +58,7 @@ const (
 
 // Kinds lists every kind.
 var Kinds = []Kind{
-	Wish, Replicas, OutOfBounds, Unstaked, Staked, Jailed, Tombstoned, Waiting, Silent, PodMissing, PodStuck, Foreign, StateLost, RunDied, TemplateWaits,
+	DesiredCountChanged, ReplicasChanged, OutOfBounds, NotStaked, StakedButNotDesired, Jailed, Tombstoned, OutsideActiveSet, NotSigning, PodMissing, PodStuck, ExternalValidator, StateLost, RunDied, TemplatePending,
 	OrderChanged, OrderContradicted, Halted, TransitionPending, MixedRevisions, StrategyOverridden, UpgradePending, UpgradeIncomplete,
 	Diverged, HaltHeightPending, NodeLost, TransactionPending, ClusterUnknown, ClusterChanged, RestartRefused, FollowerDown, RolloutUnpaused,
 	KeyMismatch,
@@ -68,104 +68,104 @@ var Kinds = []Kind{
 type Options struct {
 	// MaxChanges is the maximum number of validators that one repair may change. It does not apply to a roll (a
 	// rolling restart), which restarts one validator at a time.
-	Budget int
+	MaxChanges int
 	// DeadRunCause describes how a run ended that has died and still holds the network's lock; empty if the lock is
 	// free.
-	Dead string
+	DeadRunCause string
 	// Token is the highest fencing token that the network's lock has issued. It is 0 if no operation has ever run.
-	Token    int64
-	Upgrades Upgrades
-	Restarts Restarts
-	Now      time.Time
+	Token           int64
+	Upgrades        Upgrades
+	RestartFailures RestartFailures
+	Now             time.Time
 	// NodeStates are the pods and workloads, for use when the chain cannot be queried; nil if they are unknown.
-	Units *workload.Units
+	NodeStates *workload.NodeStates
 	// IsContinuous is true if reconcile runs continuously instead of from a CronJob. It must then back off between the
 	// runs of a repair.
-	Watching bool
+	IsContinuous bool
 }
 
 // finder builds one Report.
 type finder struct {
-	n *v1alpha1.ValidatorNetwork
-	c *census.Census // nil if the chain cannot be queried
-	o Options
+	vnet     *v1alpha1.ValidatorNetwork
+	observed *census.Census // nil if the chain cannot be queried
+	options  Options
 	Report
-	order  roster.Order
-	wanted roster.Ordinals // the validators that the network should have
+	order   roster.Layout
+	desired roster.Ordinals // the validators that the network should have
 	// blockedPods are the validators whose lost pods an OrderedReady StatefulSet does not recreate, because a lower pod
 	// is not ready.
-	heldBack roster.Ordinals
+	blockedPods roster.Ordinals
 	// toAdd and toRemove are the ordinals that a scale-up or a scale-down would change.
-	up, down map[int]bool
+	toAdd, toRemove map[int]bool
 	// repairNeeded is true when an operation is to run even if no validator changes.
-	needed bool
+	repairNeeded bool
 	// scaleUpBlockers are reasons why a scale-up can't succeed.
 	scaleUpBlockers []remedy.Advice
 	// hasStalledTransition is true if a node's unfinished restart or key change needs a user.
-	stalled bool
+	hasStalledTransition bool
 	// inputsDigest caches the result of digestFacts.
-	inputs []byte
+	inputsDigest []byte
 }
 
 // Find compares the network's desired state with the census. The caller must ensure that no operation is running.
 func Find(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, options Options) Report {
-	f := &finder{n: vnet, c: observed, o: options, order: observed.Units.Order, up: map[int]bool{}, down: map[int]bool{}}
-	f.Height, f.Interval, f.Power = observed.Height, observed.Interval, observed.Power
-	f.Faults = observed.Faults(census.ProofBlocks(vnet))
-	f.heldBack = plan.HeldBack(vnet, observed.Units)
-	f.target()
-	f.chain()
-	f.clusters()
+	f := &finder{vnet: vnet, observed: observed, options: options, order: observed.NodeStates.Layout, toAdd: map[int]bool{}, toRemove: map[int]bool{}}
+	f.Height, f.Interval, f.Power = observed.Height, observed.BlockInterval, observed.Power
+	f.FaultTolerance = observed.TolerableFailures(census.RequiredSignedBlocks(vnet))
+	f.blockedPods = plan.BlockedByStalledPod(vnet, observed.NodeStates)
+	f.determineTarget()
+	f.reportChain()
+	f.reportClusters()
 	for i := range observed.Validators {
-		f.validator(&observed.Validators[i])
+		f.reportValidator(&observed.Validators[i])
 	}
 	if externalReported(vnet) {
-		f.Others = len(observed.Others)
+		f.ExternalValidators = len(observed.UnmanagedValidators)
 	}
-	for _, member := range observed.Others[f.Others:] {
-		f.add(Foreign, member.Address, fmt.Sprintf("has voting power %d of %d and is not managed by this network",
+	for _, member := range observed.UnmanagedValidators[f.ExternalValidators:] {
+		f.add(ExternalValidator, member.Address, fmt.Sprintf("has voting power %d of %d and is not managed by this network",
 			member.Power, observed.Power.Total), remedy.Text("none: external validator"))
 	}
 	f.compareStatus()
-	f.transactions()
-	requested := f.accepted()
-	f.decide()
-	if requested != nil && f.precedes(requested) {
-		f.Repair, f.Blocked = requested, remedy.None
+	f.reportTransactions()
+	requested := f.reportRequestedWork()
+	f.selectRepair()
+	if requested != nil && f.runsBeforeSetRepair(requested) {
+		f.Repair, f.BlockedReason = requested, remedy.None
 	}
-	if f.Repair != nil && !f.Repair.Resume && f.stopping() {
-		f.Repair, f.Blocked = nil, remedy.New("StatefulSet %s has no replica; to start it again, run %s",
-			vnet.Spec.Workload.StatefulSet, remedy.Scale(f.Target))
+	if f.Repair != nil && !f.Repair.IsResumption && f.isScaledToZero() {
+		f.Repair, f.BlockedReason = nil, remedy.New("StatefulSet %s has no replica; to start it again, run %s",
+			vnet.Spec.Workload.StatefulSet, remedy.Scale(f.TargetCount))
 	}
 	// These checks come last, because the first difference becomes the condition's reason. A network with only
 	// these differences still works.
-	f.keys()
-	f.followers()
-	f.restarts()
-	f.template()
-	f.upgradeDue()
-	f.schedule()
+	f.reportKeyMismatches()
+	f.reportFollowers()
+	f.reportRestartFailures()
+	f.reportPendingTemplates()
+	f.reportDueUpgrade()
+	f.setRetrySchedule()
 	if f.Repair != nil {
-		f.Rollout.Other = "reconcile is starting the " + f.Repair.String()
-	} else if options.Upgrades.Trying != "" {
-		f.Rollout.Other = "image " + options.Upgrades.Trying + " is being tried"
+		f.Rollout.OtherWork = "reconcile is starting the " + f.Repair.String()
+	} else if options.Upgrades.ImageUnderTest != "" {
+		f.Rollout.OtherWork = "image " + options.Upgrades.ImageUnderTest + " is being tried"
 	}
 	return f.Report
 }
 
-func (f *finder) upgradeDue() {
-	if upgrades := f.o.Upgrades; upgrades.Due {
+func (f *finder) reportDueUpgrade() {
+	if upgrades := f.options.Upgrades; upgrades.IsDue {
 		action := remedy.Text("repair: deploy the upgrade when the nodes halt")
-		if f.defers(f.resume(operation.Upgrade)) {
-			action = deferralNote
+		if f.registerAndCheckDeferred(f.resumeRepair(operation.Upgrade)) {
+			action = deferredAction
 		}
-		f.add(UpgradePending, upgrades.Planned, "is due soon", action)
+		f.add(UpgradePending, upgrades.PlannedName, "is due soon", action)
 	}
 }
 
 // externalNote stays in the message of the Drifted condition after external validators were reported once. Its prefix
 // shows every Rollcall release, including older releases, that they need not be reported again.
-const externalNote = string(Foreign) + ": the consensus set also has external validators, which are ignored"
+const externalNote = string(ExternalValidator) + ": the consensus set also has external validators, which are ignored"
 
 // legacyExternalNote is the note that earlier releases stored instead of externalNote.
 const legacyExternalNote = "others have validators in consensus, too"
@@ -173,22 +173,22 @@ const legacyExternalNote = "others have validators in consensus, too"
 // externalReported reports whether the Drifted condition has already reported external validators.
 func externalReported(vnet *v1alpha1.ValidatorNetwork) bool {
 	condition := meta.FindStatusCondition(vnet.Status.Conditions, v1alpha1.ConditionDrifted)
-	return condition != nil && (strings.Contains(condition.Message, string(Foreign)+": ") || strings.Contains(condition.Message, legacyExternalNote))
+	return condition != nil && (strings.Contains(condition.Message, string(ExternalValidator)+": ") || strings.Contains(condition.Message, legacyExternalNote))
 }
 
 func (f *finder) add(kind Kind, subject, observation string, action remedy.Advice) {
-	f.Differences = append(f.Differences, Difference{Kind: kind, Subject: subject, Found: observation, Answer: action})
+	f.Differences = append(f.Differences, Difference{Kind: kind, Subject: subject, Observation: observation, Action: action})
 }
 
 // addForUser adds a difference that only a user can fix, with the advice from a health finding.
-func (f *finder) report(kind Kind, subject, observation string, finding census.Finding) {
-	f.Differences = append(f.Differences, Difference{kind, subject, observation, remedy.New("not repaired: %s", finding.Next()), finding.Next()})
+func (f *finder) addForUser(kind Kind, subject, observation string, finding census.Finding) {
+	f.Differences = append(f.Differences, Difference{kind, subject, observation, remedy.New("not repaired: %s", finding.FullAdvice()), finding.FullAdvice()})
 }
 
 // actionByPolicy returns the action to report for a difference. That is action, unless the drift policy only reports
 // differences.
 func (f *finder) actionByPolicy(action string) remedy.Advice {
-	if f.n.Spec.Drift.Policy == v1alpha1.DriftReport {
+	if f.vnet.Spec.Drift.Policy == v1alpha1.DriftReport {
 		return remedy.Text("reported only (drift policy is report)")
 	}
 	return remedy.Text(action)
@@ -197,22 +197,22 @@ func (f *finder) actionByPolicy(action string) remedy.Advice {
 // compareStatus reports validators that are missing from the status, and an operation that ended without a result.
 func (f *finder) compareStatus() {
 	var unrecorded []string
-	for _, validator := range f.c.Validators {
-		entry := network.Entry(f.n, validator.Ordinal)
-		if validator.Member != nil &&
-			f.wanted.Has(validator.Ordinal) && (entry == nil || entry.JoinedHeight == 0) {
+	for _, validator := range f.observed.Validators {
+		entry := network.RosterEntryOf(f.vnet, validator.Ordinal)
+		if validator.SetEntry != nil &&
+			f.desired.Has(validator.Ordinal) && (entry == nil || entry.JoinedHeight == 0) {
 			unrecorded = append(unrecorded, f.order.Name(validator.Ordinal))
 		}
 	}
 	// A network that was just adopted from existing workloads has no status yet, which is not drift. This
 	// reconciliation records its validators.
-	justAdopted := f.n.Spec.Drift.Policy == v1alpha1.DriftReport && f.o.Token == 0 && len(f.n.Status.Roster) == 0
+	justAdopted := f.vnet.Spec.Drift.Policy == v1alpha1.DriftReport && f.options.Token == 0 && len(f.vnet.Status.Roster) == 0
 	if len(unrecorded) > 0 && !justAdopted {
-		f.needed = true
-		f.add(StateLost, f.n.Kind+" "+f.n.Name, "has no status for these members of the consensus set: "+strings.Join(unrecorded, ", "),
+		f.repairNeeded = true
+		f.add(StateLost, f.vnet.Kind+" "+f.vnet.Name, "has no status for these members of the consensus set: "+strings.Join(unrecorded, ", "),
 			f.actionByPolicy("repair: rebuild the status from the chain"))
 	}
-	if op := f.n.Status.LastOperation; resumes(op) || op != nil && op.Phase == v1alpha1.OperationRunning {
+	if op := f.vnet.Status.LastOperation; needsResumption(op) || op != nil && op.Phase == v1alpha1.OperationRunning {
 		f.reportDeadRun(op)
 	}
 }
@@ -221,10 +221,10 @@ func (f *finder) compareStatus() {
 func (f *finder) reportDeadRun(op *v1alpha1.Operation) {
 	title := plan.Title(op)
 	observation := fmt.Sprintf("%s by %s ended unexpectedly in step %s", title, op.User, op.Step)
-	if f.o.Dead != "" {
-		observation += ": " + f.o.Dead + ", and still holds the lock"
+	if f.options.DeadRunCause != "" {
+		observation += ": " + f.options.DeadRunCause + ", and still holds the lock"
 	}
-	f.needed = true
+	f.repairNeeded = true
 	action := remedy.Text("repair: take over the lock and finish the operation")
 	if !f.mayFinish(op) {
 		action = f.actionByPolicy("")
@@ -234,76 +234,78 @@ func (f *finder) reportDeadRun(op *v1alpha1.Operation) {
 
 // mayFinish reports whether the policy lets reconcile continue an operation whose run has died.
 func (f *finder) mayFinish(op *v1alpha1.Operation) bool {
-	return f.n.Spec.Drift.Policy != v1alpha1.DriftReport || op.Type == operation.Roll && f.n.Spec.Drift.Rolls()
+	return f.vnet.Spec.Drift.Policy != v1alpha1.DriftReport || op.Type == operation.Roll && f.vnet.Spec.Drift.Rolls()
 }
 
 // needsResumption reports whether an operation's run has died, and an operation of the same type must finish it.
-func resumes(op *v1alpha1.Operation) bool { return network.Died(op) && operation.Of(op.Type).Resumes }
+func needsResumption(op *v1alpha1.Operation) bool {
+	return network.HasRunDied(op) && operation.Get(op.Type).IsResumable
+}
 
 // FindWithoutChain is the counterpart of Find for a chain that cannot be queried. It reports only the work that must
 // continue nevertheless; ok is false if there is no such work. For example, at an upgrade height the previous binary
 // may not start, and a restarting validator may be the only node.
-func Resume(vnet *v1alpha1.ValidatorNetwork, options Options) (report Report, ok bool) {
-	f := &finder{n: vnet, o: options, Report: Report{Target: int(network.Target(vnet, network.Facts{}))}}
-	if op := vnet.Status.LastOperation; resumes(op) && operation.Of(op.Type).WaitsForHeight && vnet.Spec.Drift.Policy != v1alpha1.DriftReport {
+func FindWithoutChain(vnet *v1alpha1.ValidatorNetwork, options Options) (report Report, ok bool) {
+	f := &finder{vnet: vnet, options: options, Report: Report{TargetCount: int(network.TargetCount(vnet, network.CountInputs{}))}}
+	if op := vnet.Status.LastOperation; needsResumption(op) && operation.Get(op.Type).WaitsForHeight && vnet.Spec.Drift.Policy != v1alpha1.DriftReport {
 		f.reportDeadRun(op)
-		f.Repair = finishRepair(op)
+		f.Repair = repairToFinish(op)
 	}
-	f.Repair = cmp.Or(f.accepted(), f.Repair)
+	f.Repair = cmp.Or(f.reportRequestedWork(), f.Repair)
 	// Restore missing pods first, unless an upgrade is due at a height that the nodes have reached.
-	if f.Repair == nil || !operation.Of(f.Repair.Operation).WaitsForHeight || options.Upgrades.Below {
-		f.Repair = cmp.Or(f.scaledAway(), f.Repair)
+	if f.Repair == nil || !operation.Get(f.Repair.Operation).WaitsForHeight || options.Upgrades.NodesBelowHeight {
+		f.Repair = cmp.Or(f.repairExcessiveScaleDown(), f.Repair)
 	}
-	f.upgradeDue()
-	f.schedule()
+	f.reportDueUpgrade()
+	f.setRetrySchedule()
 	return f.Report, f.Repair != nil
 }
 
 // repairToFinish is the repair that finishes an operation whose run died.
-func finishRepair(op *v1alpha1.Operation) *Repair {
-	return &Repair{Operation: op.Type, Wanted: int(op.Validators), Resume: true}
+func repairToFinish(op *v1alpha1.Operation) *Repair {
+	return &Repair{Operation: op.Type, DesiredCount: int(op.Validators), IsResumption: true}
 }
 
 // selectRepair selects the repair. Staking comes before unstaking, because more voting power makes the later changes
 // safer.
-func (f *finder) decide() {
-	if !f.needed && len(f.up) == 0 && len(f.down) == 0 {
+func (f *finder) selectRepair() {
+	if !f.repairNeeded && len(f.toAdd) == 0 && len(f.toRemove) == 0 {
 		return
 	}
-	if reason := f.awaitedCluster(); reason != "" {
-		f.Blocked = remedy.Text(reason)
+	if reason := f.clusterWaitReason(); reason != "" {
+		f.BlockedReason = remedy.Text(reason)
 		return
 	}
-	if op := f.n.Status.LastOperation; resumes(op) && f.mayFinish(op) {
+	if op := f.vnet.Status.LastOperation; needsResumption(op) && f.mayFinish(op) {
 		// Finish this operation first, because the next operation would overwrite its plan.
-		f.Repair = finishRepair(op)
-		f.defers(f.Repair) // called only to record the repair as needed; a dead run is always taken over
+		f.Repair = repairToFinish(op)
+		f.registerAndCheckDeferred(f.Repair) // called only to record the repair as needed; a dead run is always taken over
 		return
 	}
-	repair := &Repair{Operation: operation.ScaleUp, Wanted: f.Target, Changes: len(f.up)}
-	running := f.c.Running()
-	onlyRemovals := len(f.down) > 0 && len(f.up) == 0
-	surplus := running > f.Target || running == f.Target && onlyRemovals
-	if surplus && !plan.Replacing(f.c, f.wanted) {
-		repair = &Repair{Operation: operation.ScaleDown, Wanted: f.Target, Changes: len(f.down)}
+	repair := &Repair{Operation: operation.ScaleUp, DesiredCount: f.TargetCount, Changes: len(f.toAdd)}
+	running := f.observed.CurrentValidatorCount()
+	onlyRemovals := len(f.toRemove) > 0 && len(f.toAdd) == 0
+	surplus := running > f.TargetCount || running == f.TargetCount && onlyRemovals
+	if surplus && !plan.HasUnstakedReplacement(f.observed, f.desired) {
+		repair = &Repair{Operation: operation.ScaleDown, DesiredCount: f.TargetCount, Changes: len(f.toRemove)}
 	}
 	switch {
-	case f.n.Spec.Drift.Policy == v1alpha1.DriftReport:
-		f.Blocked = remedy.Text("the drift policy is report")
+	case f.vnet.Spec.Drift.Policy == v1alpha1.DriftReport:
+		f.BlockedReason = remedy.Text("the drift policy is report")
 	case f.scaleUpBlocked(repair):
-		f.Blocked = remedy.Join("; ", f.scaleUpBlockers...)
-	case running > f.Target && network.PodsRestored(f.n, f.Target):
-		f.Blocked = remedy.New("the chain halted when the surplus pods were last stopped: find the cause, then run %s",
-			remedy.Scale(f.Target))
-	case !f.needsUser(repair).Empty():
-		f.Blocked = f.needsUser(repair)
+		f.BlockedReason = remedy.Join("; ", f.scaleUpBlockers...)
+	case running > f.TargetCount && network.WerePodsRestored(f.vnet, f.TargetCount):
+		f.BlockedReason = remedy.New("the chain halted when the surplus pods were last stopped: find the cause, then run %s",
+			remedy.Scale(f.TargetCount))
+	case !f.userActionNeeded(repair).IsEmpty():
+		f.BlockedReason = f.userActionNeeded(repair)
 	case f.blockedByHalt(repair):
-		f.Blocked = remedy.New("no transaction is sent to a halted chain: find the cause with %s", remedy.Doctor())
-	case repair.Changes > f.o.Budget:
-		f.Blocked = remedy.New("%d validators would change, which exceeds the budget of %d: run %s to %d manually",
-			repair.Changes, f.o.Budget, repair.Operation, repair.Wanted)
-	case f.defers(repair):
-		f.Blocked = deferralNote
+		f.BlockedReason = remedy.New("no transaction is sent to a halted chain: find the cause with %s", remedy.Doctor())
+	case repair.Changes > f.options.MaxChanges:
+		f.BlockedReason = remedy.New("%d validators would change, which exceeds the budget of %d: run %s to %d manually",
+			repair.Changes, f.options.MaxChanges, repair.Operation, repair.DesiredCount)
+	case f.registerAndCheckDeferred(repair):
+		f.BlockedReason = deferredAction
 	default:
 		f.Repair = repair
 	}
@@ -312,5 +314,5 @@ func (f *finder) decide() {
 // scaleUpBlocked reports whether r is a scale-up that cannot succeed. It is false if the scale-up would start pods
 // that a halted chain needs.
 func (f *finder) scaleUpBlocked(repair *Repair) bool {
-	return operation.Of(repair.Operation).OnlyStakes() && len(f.scaleUpBlockers) > 0 && !plan.LacksPods(f.n, f.c, f.wanted)
+	return operation.Get(repair.Operation).OnlyStakes() && len(f.scaleUpBlockers) > 0 && !plan.IsHaltedWithMissingPods(f.vnet, f.observed, f.desired)
 }

@@ -45,17 +45,17 @@ func settled(n int) *scene {
 		c: &census.Census{
 			Height: 100, BlockTime: time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC),
 		},
-		o: drift.Options{Budget: 4},
+		o: drift.Options{MaxChanges: 4},
 	}
-	s.c.Units = workload.UnitsOf(roster.OrderOf(s.n), &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: &replicas, PodManagementPolicy: appsv1.ParallelPodManagement}})
-	for h := range int64(census.Window) {
+	s.c.NodeStates = workload.NodeStatesOf(roster.LayoutOf(s.n), &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: &replicas, PodManagementPolicy: appsv1.ParallelPodManagement}})
+	for h := range int64(census.CommitWindow) {
 		s.c.Commits = append(s.c.Commits, chain.Commit{Height: 90 + h, Votes: map[string]chain.Vote{}})
 	}
 	for o := range n {
 		s.pod(o).bonded(o)
 	}
 	s.ended("scale-up", n, v1alpha1.OperationSucceeded)
-	s.c.Units.Order = roster.OrderOf(s.n)
+	s.c.NodeStates.Layout = roster.LayoutOf(s.n)
 	return s
 }
 
@@ -72,7 +72,7 @@ func (s *scene) ended(op string, n int, p v1alpha1.OperationPhase) *scene {
 // scaledBy lets the last operation have scaled the StatefulSet, with a token.
 func (s *scene) scaledBy(token int64) *scene {
 	s.n.Status.LastOperation.Token = token
-	s.c.Units.Set.Annotations = map[string]string{"rollcall.dev/token": fmt.Sprint(token)}
+	s.c.NodeStates.SharedStatefulSet.Annotations = map[string]string{"rollcall.dev/token": fmt.Sprint(token)}
 	return s
 }
 
@@ -81,7 +81,7 @@ func address(o int) string { return fmt.Sprintf("ADDR%d", o) }
 // pod is a running full node.
 func (s *scene) pod(o int) *scene {
 	s.c.Validators = append(s.c.Validators, census.Validator{
-		Ordinal: o, Identity: chain.Identity{Address: address(o)}, Record: chain.Record{Status: chain.Unstaked},
+		Ordinal: o, Identity: chain.Identity{Address: address(o)}, StakingRecord: chain.StakingRecord{Status: chain.Unstaked},
 		Pod: &corev1.Pod{Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}}},
 	})
 	return s
@@ -89,15 +89,15 @@ func (s *scene) pod(o int) *scene {
 
 func (s *scene) bonded(o int) *scene {
 	v := s.c.Get(o)
-	v.Record.Status, v.Member = chain.Bonded, &chain.Member{Address: address(o), Power: power}
-	*network.Ensure(s.n, o) = v1alpha1.RosterEntry{Ordinal: int32(o), Address: address(o), JoinedHeight: 1, State: "Bonded"}
+	v.StakingRecord.Status, v.SetEntry = chain.Bonded, &chain.SetMember{Address: address(o), Power: power}
+	*network.EnsureRosterEntry(s.n, o) = v1alpha1.RosterEntry{Ordinal: int32(o), Address: address(o), JoinedHeight: 1, State: "Bonded"}
 	return s.member(address(o))
 }
 
 func (s *scene) member(a string) *scene {
-	s.c.Set.Members = append(s.c.Set.Members, chain.Member{Address: a, Power: power})
+	s.c.ConsensusSet.Members = append(s.c.ConsensusSet.Members, chain.SetMember{Address: a, Power: power})
 	for _, k := range s.c.Commits {
-		k.Votes[a] = chain.ForBlock
+		k.Votes[a] = chain.VoteForBlock
 	}
 	s.c.Power.Total += power
 	s.c.Power.Live += power
@@ -107,7 +107,7 @@ func (s *scene) member(a string) *scene {
 // out takes a validator out of the consensus set.
 func (s *scene) out(o int, status chain.Status) *scene {
 	v := s.c.Get(o)
-	v.Member, v.Record.Status = nil, status
+	v.SetEntry, v.StakingRecord.Status = nil, status
 	for _, k := range s.c.Commits {
 		delete(k.Votes, address(o))
 	}
@@ -115,8 +115,8 @@ func (s *scene) out(o int, status chain.Status) *scene {
 }
 
 func (s *scene) replicas(n int) *scene {
-	*s.c.Units.Set.Spec.Replicas = int32(n)
-	s.c.Units = workload.UnitsOf(roster.OrderOf(s.n), s.c.Units.Set)
+	*s.c.NodeStates.SharedStatefulSet.Spec.Replicas = int32(n)
+	s.c.NodeStates = workload.NodeStatesOf(roster.LayoutOf(s.n), s.c.NodeStates.SharedStatefulSet)
 	for i := range s.c.Validators {
 		if s.c.Validators[i].Ordinal >= n {
 			s.c.Validators[i].Pod = nil
@@ -130,13 +130,13 @@ func (s *scene) retired(o int) *scene {
 	left := int32(len(s.c.Validators) - 1)
 	s.n.Spec.Retired, s.n.Spec.Wanted, s.n.Spec.Validators, s.n.Status.Wanted = []string{fmt.Sprintf("validator-%d", o)}, left, left, left
 	s.ended("remove", int(left), v1alpha1.OperationSucceeded)
-	s.c.Units = workload.UnitsOf(roster.OrderOf(s.n), s.c.Units.Set)
+	s.c.NodeStates = workload.NodeStatesOf(roster.LayoutOf(s.n), s.c.NodeStates.SharedStatefulSet)
 	return s
 }
 
 // old lets a validator's pod lack the template of a parked StatefulSet.
 func (s *scene) old(o int) *scene {
-	s.c.Units.Each[o] = workload.Unit{Asked: true, Old: true, Paused: true, Template: "new"}
+	s.c.NodeStates.ByOrdinal[o] = workload.NodeState{ExpectsPod: true, IsOutdated: true, IsRolloutPaused: true, TemplateRevision: "new"}
 	return s
 }
 
@@ -156,15 +156,15 @@ func (s *scene) rolls() *scene {
 // failed lets the last run be a roll to the present templates that failed.
 func (s *scene) failed(reason string) *scene {
 	s.ended("roll", len(s.c.Validators), v1alpha1.OperationFailed)
-	r := plan.StartRoll(s.n, s.c, roster.Ordinals{0, 1, 2, 3, 4}, nil, nil)
-	s.n.Status.LastOperation.Plan = fmt.Sprintf(`{"rolling":{"ordinals":[0,1,2,3,4],"fresh":true,"template":%q}}`, r.Template)
+	r := plan.NewRollingRestart(s.n, s.c, roster.Ordinals{0, 1, 2, 3, 4}, nil, nil)
+	s.n.Status.LastOperation.Plan = fmt.Sprintf(`{"rolling":{"ordinals":[0,1,2,3,4],"fresh":true,"template":%q}}`, r.TemplatesHash)
 	s.n.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionStalled, Status: metav1.ConditionTrue, Reason: reason}}
 	return s
 }
 
 // applied lets Flux set the replicas.
 func (s *scene) applied(n int) *scene {
-	s.c.Units.Set.ManagedFields = []metav1.ManagedFieldsEntry{{
+	s.c.NodeStates.SharedStatefulSet.ManagedFields = []metav1.ManagedFieldsEntry{{
 		Manager: "kustomize-controller", Operation: metav1.ManagedFieldsOperationApply, FieldsV1: metav1.NewFieldsV1(`{"f:spec":{"f:replicas":{}}}`),
 	}}
 	return s.replicas(n)
@@ -185,8 +185,8 @@ func TestWhatIsFoundAndWhatIsDone(t *testing.T) {
 		"a hand scales up":       {change: func(s *scene) { s.replicas(6).pod(5) }, found: "ReplicasChanged StatefulSet validator; NotStaked validator-5", repair: "scale-up to 6 (1)"},
 		"a hand scales down":     {change: func(s *scene) { s.replicas(4) }, found: "ReplicasChanged StatefulSet validator; StakedButGone validator-4", repair: "scale-down to 4 (1)"},
 		"below the minimum":      {change: func(s *scene) { s.replicas(2) }, found: "OutOfBounds StatefulSet validator", repair: "scale-up to 5 (3)"},
-		"stopped on purpose":     {change: func(s *scene) { s.o.Budget = 99; s.replicas(0) }, found: "OutOfBounds StatefulSet validator", held: "StatefulSet validator has no replica; to start it again, run kubectl rollcall scale 5"},
-		"above the limit":        {change: func(s *scene) { s.o.Budget = 99; s.replicas(17) }, found: "OutOfBounds StatefulSet validator", repair: "scale-down to 5 (12)"},
+		"stopped on purpose":     {change: func(s *scene) { s.o.MaxChanges = 99; s.replicas(0) }, found: "OutOfBounds StatefulSet validator", held: "StatefulSet validator has no replica; to start it again, run kubectl rollcall scale 5"},
+		"above the limit":        {change: func(s *scene) { s.o.MaxChanges = 99; s.replicas(17) }, found: "OutOfBounds StatefulSet validator", repair: "scale-down to 5 (12)"},
 		"more than the budget":   {change: func(s *scene) { s.replicas(10) }, found: "ReplicasChanged StatefulSet validator", held: "5 validators would change, which exceeds the budget of 4: run scale-up to 10 manually"},
 		"the recorded number":    {change: func(s *scene) { s.n.Spec.Drift.Policy = "restore"; s.replicas(4) }, found: "ReplicasChanged StatefulSet validator", repair: "scale-up to 5 (1)"},
 		"a hand after the run":   {change: func(s *scene) { s.ended("scale-up", 6, v1alpha1.OperationFailed).scaledBy(9); s.n.Spec.Validators = 6 }, found: "ReplicasChanged StatefulSet validator", repair: "scale-down to 5 (1)"},
@@ -194,16 +194,16 @@ func TestWhatIsFoundAndWhatIsDone(t *testing.T) {
 		"an old manifest, more":  {change: func(s *scene) { s.n.Status.Wanted = 5; s.applied(6).pod(5) }, found: "ReplicasChanged StatefulSet validator", repair: "scale-down to 5 (1)"},
 		"a manifest without it": {change: func(s *scene) {
 			s.n.Status.Wanted = 5
-			s.applied(4).c.Units.Set.ManagedFields[0].FieldsV1.SetRawString(`{}`)
+			s.applied(4).c.NodeStates.SharedStatefulSet.ManagedFields[0].FieldsV1.SetRawString(`{}`)
 		}, found: "ReplicasChanged StatefulSet validator", repair: "scale-up to 5 (1)"},
 		"a hand where the number is kept": {change: func(s *scene) {
 			s.n.Status.Wanted = 5
-			s.applied(6).pod(5).c.Units.Set.ManagedFields[0].FieldsV1.SetRawString(`{}`)
-			s.c.Units.Set.Annotations = map[string]string{workload.KeptAnnotation: "3"}
+			s.applied(6).pod(5).c.NodeStates.SharedStatefulSet.ManagedFields[0].FieldsV1.SetRawString(`{}`)
+			s.c.NodeStates.SharedStatefulSet.Annotations = map[string]string{workload.KeepReplicasAnnotation: "3"}
 		}, found: "ReplicasChanged StatefulSet validator; NotStaked validator-5", repair: "scale-up to 6 (1)"},
 		"the first manifest": {change: func(s *scene) { s.n.Status.LastOperation = nil; s.applied(6).pod(5).bonded(5) }, found: "ReplicasChanged StatefulSet validator", repair: "scale-up to 6 (1)"},
 		"the rest has no quorum once a staked validator has entered the set": {change: func(s *scene) {
-			s.pod(5).c.Get(5).Record = chain.Record{Status: chain.Bonded, Power: power}
+			s.pod(5).c.Get(5).StakingRecord = chain.StakingRecord{Status: chain.Bonded, Power: power}
 			s.replicas(4)
 		}, found: "OutOfBounds StatefulSet validator; StakedButGone validator-5", repair: "scale-up to 5 (1)"},
 		"the rest has no quorum": {change: func(s *scene) { s.n.Spec.Safety.MinValidators = 3; s.replicas(3) }, found: "OutOfBounds StatefulSet validator", repair: "scale-up to 5 (2)"},
@@ -218,27 +218,29 @@ func TestWhatIsFoundAndWhatIsDone(t *testing.T) {
 		"jailed, to be unjailed": {change: func(s *scene) { s.n.Spec.Safety.Unjail = true; s.out(4, chain.Jailed) }, found: "Jailed validator-4", repair: "scale-up to 5 (1)"},
 		"jailed for a while yet": {change: func(s *scene) {
 			s.n.Spec.Safety.Unjail = true
-			s.out(4, chain.Jailed).c.Get(4).Record.JailedUntil = s.c.BlockTime.Add(time.Minute)
+			s.out(4, chain.Jailed).c.Get(4).StakingRecord.JailedUntil = s.c.BlockTime.Add(time.Minute)
 		}, found: "Jailed validator-4"},
 		"one jailed blocks another's stake": {change: func(s *scene) { s.out(4, chain.Jailed).out(3, chain.Unstaked) }, found: "NotStaked validator-3; Jailed validator-4", held: "validator-4 is jailed"},
 		"tombstoned":                        {change: func(s *scene) { s.out(4, chain.Tombstoned) }, found: "Tombstoned validator-4"},
 		"outside of the active set":         {change: func(s *scene) { s.out(4, chain.Waiting) }, found: "OutsideActiveSet validator-4"},
-		"a stranger":                        {change: func(s *scene) { s.member("X").c.Others = []chain.Member{{Address: "X", Power: power}} }, found: "ForeignValidator X"},
+		"a stranger":                        {change: func(s *scene) { s.member("X").c.UnmanagedValidators = []chain.SetMember{{Address: "X", Power: power}} }, found: "ForeignValidator X"},
 		"a pod is gone":                     {change: func(s *scene) { s.c.Get(4).Pod = nil }, found: "PodMissing validator-4"},
 		"a pod is stuck":                    {change: func(s *scene) { s.c.Get(4).Pod = stuck }, found: "PodStuck validator-4"},
 		"a new pod is stuck":                {change: func(s *scene) { s.replicas(6).pod(5).c.Get(5).Pod = stuck }, found: "ReplicasChanged StatefulSet validator; PodStuck validator-5; NotStaked validator-5", held: "validator-5 failed to start"},
 		"silent": {change: func(s *scene) {
 			for _, k := range s.c.Commits {
-				k.Votes[address(4)] = chain.Absent
+				k.Votes[address(4)] = chain.VoteAbsent
 			}
 		}, found: "Silent validator-4"},
 		"the state is lost": {change: func(s *scene) { s.n.Status = v1alpha1.ValidatorNetworkStatus{}; s.replicas(5) }, found: "StateLost ValidatorNetwork demo", repair: "scale-up to 5 (0)"},
-		"a run died":        {change: func(s *scene) { s.ended("scale-down", 5, v1alpha1.OperationRunning).o.Dead = "Workflow x is gone" }, found: "RunDied Workflow scale-down-x", repair: "scale-up to 5 (0)"},
-		"a roll died":       {change: func(s *scene) { s.ended("roll", 5, v1alpha1.OperationRunning).o.Dead = "Workflow x is gone" }, found: "RunDied Workflow roll-x", repair: "resumption of an unfinished roll to 5 (0)"},
-		"an upgrade died":   {change: func(s *scene) { s.ended("upgrade", 5, v1alpha1.OperationRunning) }, found: "RunDied Workflow upgrade-x", repair: "resumption of an unfinished upgrade to 5 (0)"},
+		"a run died": {change: func(s *scene) {
+			s.ended("scale-down", 5, v1alpha1.OperationRunning).o.DeadRunCause = "Workflow x is gone"
+		}, found: "RunDied Workflow scale-down-x", repair: "scale-up to 5 (0)"},
+		"a roll died":     {change: func(s *scene) { s.ended("roll", 5, v1alpha1.OperationRunning).o.DeadRunCause = "Workflow x is gone" }, found: "RunDied Workflow roll-x", repair: "resumption of an unfinished roll to 5 (0)"},
+		"an upgrade died": {change: func(s *scene) { s.ended("upgrade", 5, v1alpha1.OperationRunning) }, found: "RunDied Workflow upgrade-x", repair: "resumption of an unfinished upgrade to 5 (0)"},
 		"a roll died, and its exit handler told": {change: func(s *scene) {
 			s.ended("roll", 5, v1alpha1.OperationRunning).n.Status.LastOperation.Run.UID = "x"
-			require.True(t, network.Abandon(s.n, "x", s.c.BlockTime))
+			require.True(t, network.MarkRunDied(s.n, "x", s.c.BlockTime))
 		}, found: "RunDied Workflow roll-x", repair: "resumption of an unfinished roll to 5 (0)"},
 		"a roll that died goes before the number": {change: func(s *scene) { s.ended("roll", 5, v1alpha1.OperationRunning).n.Spec.Validators = 6 },
 			found: "WishChanged ValidatorNetwork demo; RunDied Workflow roll-x", repair: "resumption of an unfinished roll to 5 (0)"},
@@ -258,11 +260,11 @@ func TestWhatIsFoundAndWhatIsDone(t *testing.T) {
 		"a template to be rolled":               {change: func(s *scene) { s.waits(2).rolls() }, found: "TemplateWaits StatefulSet validator", repair: "roll to 5 (2)"},
 		"more of them than the budget":          {change: func(s *scene) { s.waits(5).rolls() }, found: "TemplateWaits StatefulSet validator", repair: "roll to 5 (5)"},
 		"a template that Kubernetes brings": {change: func(s *scene) {
-			s.waits(2).rolls().c.Units.Each[0] = workload.Unit{Asked: true}
-			s.c.Units.Each[1] = workload.Unit{Asked: true, Old: true}
+			s.waits(2).rolls().c.NodeStates.ByOrdinal[0] = workload.NodeState{ExpectsPod: true}
+			s.c.NodeStates.ByOrdinal[1] = workload.NodeState{ExpectsPod: true, IsOutdated: true}
 		}},
 		"a template of one that is retired": {change: func(s *scene) { s.retired(2).out(2, chain.Unstaked).old(2) }, found: "TemplateWaits StatefulSet validator"},
-		"a template before an upgrade": {change: func(s *scene) { s.waits(5).rolls().o.Upgrades.Planned = `upgrade "v2" at height 500` },
+		"a template before an upgrade": {change: func(s *scene) { s.waits(5).rolls().o.Upgrades.PlannedName = `upgrade "v2" at height 500` },
 			found: "TemplateWaits StatefulSet validator", held: `deferred until after upgrade "v2" at height 500`},
 		"a template that is only told": {change: func(s *scene) { s.waits(5).rolls().n.Spec.Drift.Policy = "report" },
 			found: "TemplateWaits StatefulSet validator", held: "reported only: spec.drift.roll has no effect under the policy report; set spec.drift.templates to roll"},
@@ -271,9 +273,9 @@ func TestWhatIsFoundAndWhatIsDone(t *testing.T) {
 		"a template after a roll that was refused": {change: func(s *scene) { s.waits(5).rolls().failed("Refused") }, found: "TemplateWaits StatefulSet validator", repair: "roll to 5 (5)"},
 		"a template that was mended since": {change: func(s *scene) {
 			s.waits(5).rolls().failed("TimedOut")
-			u := s.c.Units.Each[0]
-			u.Template = "mended"
-			s.c.Units.Each[0] = u
+			u := s.c.NodeStates.ByOrdinal[0]
+			u.TemplateRevision = "mended"
+			s.c.NodeStates.ByOrdinal[0] = u
 		}, found: "TemplateWaits StatefulSet validator", repair: "roll to 5 (5)"},
 		"a template may mend a pod that is stuck": {change: func(s *scene) { s.waits(5).rolls().out(4, chain.Unstaked).c.Get(4).Pod = stuck },
 			found: "PodStuck validator-4; NotStaked validator-4; TemplateWaits StatefulSet validator", repair: "roll to 5 (5)"},
@@ -292,20 +294,20 @@ func TestWhatIsFoundAndWhatIsDone(t *testing.T) {
 			var found []string
 			for _, d := range r.Differences {
 				found = append(found, string(d.Kind)+" "+d.Subject)
-				require.NotEmpty(t, d.Found)
-				require.NotEmpty(t, d.Answer.String())
+				require.NotEmpty(t, d.Observation)
+				require.NotEmpty(t, d.Action.String())
 				require.Contains(t, drift.Kinds, d.Kind)
 			}
 			require.Equal(t, tc.found, strings.Join(found, "; "))
 			repair := ""
 			if r.Repair != nil {
-				repair = fmt.Sprintf("%s to %d (%d)", r.Repair.Operation, r.Repair.Wanted, r.Repair.Changes)
-				if r.Repair.Resume {
-					repair = fmt.Sprintf("%s to %d (%d)", r.Repair, r.Repair.Wanted, r.Repair.Changes)
+				repair = fmt.Sprintf("%s to %d (%d)", r.Repair.Operation, r.Repair.DesiredCount, r.Repair.Changes)
+				if r.Repair.IsResumption {
+					repair = fmt.Sprintf("%s to %d (%d)", r.Repair, r.Repair.DesiredCount, r.Repair.Changes)
 				}
 			}
-			require.Equal(t, tc.repair, repair, "held: %s", r.Blocked.String())
-			require.Equal(t, tc.held, r.Blocked.String())
+			require.Equal(t, tc.repair, repair, "held: %s", r.BlockedReason.String())
+			require.Equal(t, tc.held, r.BlockedReason.String())
 			var table strings.Builder
 			require.NoError(t, r.Write(&table))
 			require.Len(t, strings.Split(strings.TrimSpace(table.String()), "\n"), 1+len(r.Differences))
@@ -330,25 +332,25 @@ func TestNoDifferenceNoRepair(t *testing.T) {
 func TestAnUpgradeThatDiedIsFinishedWithoutAskingTheChain(t *testing.T) {
 	t.Parallel()
 	s := settled(5)
-	_, ok := drift.Resume(s.n, s.o)
+	_, ok := drift.FindWithoutChain(s.n, s.o)
 	require.False(t, ok, "nobody died")
 	s.ended("roll", 5, v1alpha1.OperationRunning)
-	_, ok = drift.Resume(s.n, s.o)
+	_, ok = drift.FindWithoutChain(s.n, s.o)
 	require.False(t, ok, "a roll has to wait for the chain")
 	s.ended("upgrade", 5, v1alpha1.OperationRunning)
-	r, ok := drift.Resume(s.n, s.o)
+	r, ok := drift.FindWithoutChain(s.n, s.o)
 	require.True(t, ok)
-	require.Equal(t, &drift.Repair{Operation: "upgrade", Wanted: 5, Resume: true}, r.Repair)
+	require.Equal(t, &drift.Repair{Operation: "upgrade", DesiredCount: 5, IsResumption: true}, r.Repair)
 	require.Len(t, r.Differences, 1)
 	s.n.Spec.Drift.Policy = v1alpha1.DriftReport
-	_, ok = drift.Resume(s.n, s.o)
+	_, ok = drift.FindWithoutChain(s.n, s.o)
 	require.False(t, ok)
 }
 
 func TestValidatorsOfOthersAreToldOnce(t *testing.T) {
 	t.Parallel()
 	s := settled(5)
-	s.c.Others = []chain.Member{{Address: "X", Power: power}}
+	s.c.UnmanagedValidators = []chain.SetMember{{Address: "X", Power: power}}
 	look := func() (drifted, news bool) {
 		r := drift.Find(s.n, s.c, s.o)
 		require.Nil(t, r.Repair)
@@ -361,7 +363,7 @@ func TestValidatorsOfOthersAreToldOnce(t *testing.T) {
 	require.True(t, !drifted && news, "the second ends that")
 	for range 3 {
 		s.c.Power.Total += power
-		s.c.Others = append(s.c.Others, chain.Member{Address: "Y", Power: power})
+		s.c.UnmanagedValidators = append(s.c.UnmanagedValidators, chain.SetMember{Address: "Y", Power: power})
 		drifted, news = look()
 		require.False(t, drifted || news, "and then there is nothing to say")
 	}
@@ -376,11 +378,11 @@ func TestExternalValidatorsAreReportedOnceAcrossReleases(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := settled(5)
-			s.c.Others = []chain.Member{{Address: "X", Power: power}}
+			s.c.UnmanagedValidators = []chain.SetMember{{Address: "X", Power: power}}
 			network.SetDrifted(s.n, true, "AsWanted", remedy.Text(stored))
 			r := drift.Find(s.n, s.c, s.o)
 			require.Empty(t, r.Differences)
-			require.Equal(t, 1, r.Others)
+			require.Equal(t, 1, r.ExternalValidators)
 			require.Contains(t, r.Summary(), "ForeignValidator: ", "1922415 recognizes this code")
 		})
 	}
@@ -391,7 +393,7 @@ func TestTheMaximumItselfIsAdopted(t *testing.T) {
 	s := settled(5)
 	s.n.Spec.Safety.MaxValidators = 6
 	s.replicas(6).pod(5)
-	require.Equal(t, 6, drift.Find(s.n, s.c, s.o).Target)
+	require.Equal(t, 6, drift.Find(s.n, s.c, s.o).TargetCount)
 }
 
 func TestARepairWaitsForAnOfflineSignatureOnceThePodsRun(t *testing.T) {
@@ -407,9 +409,9 @@ func TestARepairWaitsForAnOfflineSignatureOnceThePodsRun(t *testing.T) {
 	} {
 		s := settled(5).out(4, chain.Unstaked).replicas(c.replicas)
 		s.n.Spec.Keys.Offline, s.n.Spec.Drift.Policy = c.offline, v1alpha1.DriftRestore
-		*network.Ensure(s.n, 4) = v1alpha1.RosterEntry{Ordinal: 4, Address: address(4), Prepared: &v1alpha1.PreparedTx{}}
+		*network.EnsureRosterEntry(s.n, 4) = v1alpha1.RosterEntry{Ordinal: 4, Address: address(4), Prepared: &v1alpha1.PreparedTx{}}
 		r := drift.Find(s.n, s.c, s.o)
-		require.Equal(t, c.waits, strings.Contains(r.Blocked.String(), "kubectl rollcall tx show validator-4"), name)
+		require.Equal(t, c.waits, strings.Contains(r.BlockedReason.String(), "kubectl rollcall tx show validator-4"), name)
 		require.Equal(t, c.waits, r.Repair == nil, name)
 	}
 }
@@ -419,7 +421,7 @@ func TestAnAdoptedNetworkHasLostNoState(t *testing.T) {
 	s := settled(5)
 	s.n.Spec.Drift.Policy, s.n.Status, s.o.Token = v1alpha1.DriftReport, v1alpha1.ValidatorNetworkStatus{}, 0
 	require.Empty(t, drift.Find(s.n, s.c, s.o).Differences)
-	require.True(t, network.Changes(s.n, s.c), "the reconciliation still records the roster")
+	require.True(t, network.CensusChangesStatus(s.n, s.c), "the reconciliation still records the roster")
 	s.o.Token = 3
 	require.Equal(t, string(drift.StateLost), drift.Find(s.n, s.c, s.o).Reason(), "the lock shows earlier runs")
 }

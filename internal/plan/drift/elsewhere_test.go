@@ -14,7 +14,7 @@ func TestAValidatorThatAnotherNetworkHasIsNoDrift(t *testing.T) {
 	s := settled(5)
 	for _, pod := range []bool{true, false} {
 		v := s.c.Get(4)
-		v.Record.Status, v.Member = chain.Moved, nil
+		v.StakingRecord.Status, v.SetEntry = chain.Moved, nil
 		if !pod {
 			v.Pod = nil
 		}

@@ -17,29 +17,29 @@ import (
 const FollowerDown Kind = v1alpha1.ReasonFollowerDown
 
 // reportFollowers reports the followers that need a user. They block no repair.
-func (f *finder) followers() {
-	for _, follower := range f.c.Followers() {
-		finding := f.c.Finding(f.n, follower)
+func (f *finder) reportFollowers() {
+	for _, follower := range f.observed.Followers() {
+		finding := f.observed.Finding(f.vnet, follower)
 		observation := "does not follow the chain: " + finding.Message
-		switch misfit, _ := f.c.Misfit(follower); {
+		switch misfit, _ := f.observed.FollowerMisconfiguration(follower); {
 		case misfit != "":
-			f.report(FollowerDown, finding.Node, "is no follower of this chain: "+finding.Message, finding)
+			f.addForUser(FollowerDown, finding.Node, "is no follower of this chain: "+finding.Message, finding)
 		case finding.State != census.Down:
-		case f.followerWaits(follower) != "":
-			f.add(FollowerDown, finding.Node, observation, remedy.Text(f.followerWaits(follower)))
+		case f.followerWaitReason(follower) != "":
+			f.add(FollowerDown, finding.Node, observation, remedy.Text(f.followerWaitReason(follower)))
 		default:
-			f.report(FollowerDown, finding.Node, observation, finding)
+			f.addForUser(FollowerDown, finding.Node, observation, finding)
 		}
 	}
 }
 
 // followerWaitReason returns why a follower that is down needs no user yet; otherwise it is empty.
-func (f *finder) followerWaits(follower census.Validator) string {
-	switch pending := network.Transition(f.n, follower.Ordinal); {
+func (f *finder) followerWaitReason(follower census.Validator) string {
+	switch pending := network.TransitionOf(f.vnet, follower.Ordinal); {
 	case pending != nil:
-		return "none: its " + transition.Of(pending).Noun + " is unfinished"
-	case f.unknown(follower.Ordinal):
-		return "deferred while " + f.c.Units.Each[follower.Ordinal].Lacks
+		return "none: its " + transition.TraitsOf(pending).Noun + " is unfinished"
+	case f.isUnreadable(follower.Ordinal):
+		return "deferred while " + f.observed.NodeStates.ByOrdinal[follower.Ordinal].NoPodReason
 	case follower.Node != nil && follower.Node.CatchingUp &&
 		follower.Node.Peers > 0 && follower.Divergence == "":
 		return "none: its node is catching up"
@@ -50,10 +50,10 @@ func (f *finder) followerWaits(follower census.Validator) string {
 // nextToRoll returns the nodes whose pending pod templates are deployed next: the validators if any of them is
 // outdated, and otherwise the healthy followers.
 func (f *finder) nextToRoll() roster.Ordinals {
-	if validators := plan.Covered(f.n, f.c, f.wanted); slices.ContainsFunc(validators,
-		func(ordinal int) bool { return f.c.Units.Each[ordinal].Old }) {
+	if validators := plan.NodesToUpdate(f.vnet, f.observed, f.desired); slices.ContainsFunc(validators,
+		func(ordinal int) bool { return f.observed.NodeStates.ByOrdinal[ordinal].IsOutdated }) {
 		return validators
 	}
-	return slices.DeleteFunc(plan.RunningFollowers(f.c.Units),
-		func(ordinal int) bool { return f.c.Health(*f.c.Get(ordinal)).State != census.Healthy })
+	return slices.DeleteFunc(plan.RunningFollowers(f.observed.NodeStates),
+		func(ordinal int) bool { return f.observed.Health(*f.observed.Get(ordinal)).State != census.Healthy })
 }

@@ -17,12 +17,12 @@ import (
 
 // identifyWork identifies a repair by a digest of the inputs that could change its result, so that repeated attempts can
 // be counted. It omits what changes with every run or block, such as pod UIDs and the height of a running chain.
-func (f *finder) work(repair *Repair) network.Work {
-	if f.inputs == nil {
-		f.inputs = f.digestFacts()
+func (f *finder) identifyWork(repair *Repair) network.RepairID {
+	if f.inputsDigest == nil {
+		f.inputsDigest = f.digestFacts()
 	}
-	sum := sha256.Sum256(fmt.Appendf(nil, "%x %d %t", f.inputs, repair.Wanted, repair.Resume))
-	return network.Work{Operation: repair.Operation, Validators: repair.Wanted, Inputs: fmt.Sprintf("%x", sum[:8])}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%x %d %t", f.inputsDigest, repair.DesiredCount, repair.IsResumption))
+	return network.RepairID{Operation: repair.Operation, Validators: repair.DesiredCount, InputsDigest: fmt.Sprintf("%x", sum[:8])}
 }
 
 // digestFacts hashes the spec, and the state of the chain and of each node.
@@ -30,35 +30,35 @@ func (f *finder) digestFacts() []byte {
 	digest := sha256.New()
 	// Hash the spec instead of using metadata.generation, which differs between the copies of a network in several
 	// clusters. Omit spec.token, which every scaling run changes.
-	spec := f.n.Spec
+	spec := f.vnet.Spec
 	spec.Token = 0
 	encoded, _ := json.Marshal(spec) // cannot fail: the spec was decoded from JSON
-	fmt.Fprintln(digest, string(encoded), f.o.Upgrades.Height, f.o.Upgrades.Due, f.c == nil)
-	if f.halted() {
-		fmt.Fprintln(digest, "halted", f.c.Height)
+	fmt.Fprintln(digest, string(encoded), f.options.Upgrades.Height, f.options.Upgrades.IsDue, f.observed == nil)
+	if f.isHalted() {
+		fmt.Fprintln(digest, "halted", f.observed.Height)
 	}
-	if states := f.units(); states != nil {
-		for _, ordinal := range slices.Sorted(maps.Keys(states.Each)) {
-			f.describeNode(digest, ordinal, states.Each[ordinal])
+	if states := f.nodeStates(); states != nil {
+		for _, ordinal := range slices.Sorted(maps.Keys(states.ByOrdinal)) {
+			f.describeNode(digest, ordinal, states.ByOrdinal[ordinal])
 		}
 	}
 	return digest.Sum(nil)
 }
 
 // describeNode writes the state of one node into the digest.
-func (f *finder) describeNode(w io.Writer, ordinal int, state workload.Unit) {
-	fmt.Fprintln(w, ordinal, state.Asked, state.Unknown == nil, state.Pod != nil, workload.Ready(state.Pod), state.Revision, state.Template)
-	if entry := network.Entry(f.n, ordinal); entry != nil {
+func (f *finder) describeNode(w io.Writer, ordinal int, state workload.NodeState) {
+	fmt.Fprintln(w, ordinal, state.ExpectsPod, state.ClusterErr == nil, state.Pod != nil, workload.IsReady(state.Pod), state.PodRevision, state.TemplateRevision)
+	if entry := network.RosterEntryOf(f.vnet, ordinal); entry != nil {
 		fmt.Fprintln(w, entry.KeyMismatch)
 	}
-	if pending := network.Transition(f.n, ordinal); pending != nil {
+	if pending := network.TransitionOf(f.vnet, ordinal); pending != nil {
 		fmt.Fprintln(w, pending.Kind, pending.ToRevision, pending.Stalled == "")
 	}
-	if f.c == nil {
+	if f.observed == nil {
 		return
 	}
-	if validator := f.c.Get(ordinal); validator != nil {
-		fmt.Fprintln(w, validator.Identity.Address, validator.Identity.Operator, validator.Record.Status, validator.Member != nil,
-			f.c.Alive(validator.Identity.Address), validator.KeySupplied)
+	if validator := f.observed.Get(ordinal); validator != nil {
+		fmt.Fprintln(w, validator.Identity.Address, validator.Identity.Operator, validator.StakingRecord.Status, validator.SetEntry != nil,
+			f.observed.CountsAsLive(validator.Identity.Address), validator.KeySupplied)
 	}
 }

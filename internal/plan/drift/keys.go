@@ -8,8 +8,8 @@ const KeyMismatch = Kind(census.ReasonKeyMismatch)
 
 // reportKeyMismatches reports those validators. Their nodes still sign with the loaded key, but would lose it at a
 // restart.
-func (f *finder) keys() {
-	for _, finding := range f.c.KeyFindings(f.n) {
-		f.report(KeyMismatch, finding.Node, "cannot be restarted: "+finding.Message, finding)
+func (f *finder) reportKeyMismatches() {
+	for _, finding := range f.observed.KeyFindings(f.vnet) {
+		f.addForUser(KeyMismatch, finding.Node, "cannot be restarted: "+finding.Message, finding)
 	}
 }

@@ -23,7 +23,7 @@ func replaced() *scene {
 }
 
 func (s *scene) left(o int) *scene {
-	network.Entry(s.n, o).State = v1alpha1.BondState(chain.Unstaking)
+	network.RosterEntryOf(s.n, o).State = v1alpha1.BondState(chain.Unstaking)
 	return s.out(o, chain.Unstaking)
 }
 
@@ -33,7 +33,7 @@ func (s *scene) listed(names string) *scene {
 	for i := range s.n.Status.Roster {
 		s.n.Status.Roster[i].Name = s.n.Spec.Workload.Names[i]
 	}
-	s.c.Units.Set = nil
+	s.c.NodeStates.SharedStatefulSet = nil
 	return s
 }
 
@@ -93,7 +93,7 @@ func TestOnlyANameOrACountMovesStake(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := c.scene()
-			s.c.Units.Order = roster.OrderOf(s.n)
+			s.c.NodeStates.Layout = roster.LayoutOf(s.n)
 			r := drift.Find(s.n, s.c, s.o)
 			var found []string
 			for _, d := range r.Differences {
@@ -102,7 +102,7 @@ func TestOnlyANameOrACountMovesStake(t *testing.T) {
 			require.Equal(t, c.found, strings.Join(found, "; "))
 			repair := ""
 			if r.Repair != nil {
-				repair = fmt.Sprintf("%s to %d", r.Repair.Operation, r.Repair.Wanted)
+				repair = fmt.Sprintf("%s to %d", r.Repair.Operation, r.Repair.DesiredCount)
 			}
 			require.Equal(t, c.repair, repair)
 		})
@@ -120,5 +120,5 @@ func TestRestoredPodsAreNeitherStakedNorStopped(t *testing.T) {
 	s.ended("roll", 4, v1alpha1.OperationSucceeded)
 	r := drift.Find(s.n, s.c, s.o)
 	require.Nil(t, r.Repair, "stopping the pods may halt the chain again")
-	require.Contains(t, r.Blocked.String(), "kubectl rollcall scale 4")
+	require.Contains(t, r.BlockedReason.String(), "kubectl rollcall scale 4")
 }

@@ -25,52 +25,52 @@ import (
 type Upgrades struct {
 	// PlannedName names the chain's next upgrade, at Height; empty if there is none. IsDue is true if a run must start
 	// for that upgrade now.
-	Planned string
-	Height  int64
-	Due     bool
+	PlannedName string
+	Height      int64
+	IsDue       bool
 	// NodesBelowHeight is true if the chain's state could not be read, and the nodes that respond are still below
 	// Height.
-	Below bool
+	NodesBelowHeight bool
 	// StartedName names an incomplete upgrade, and RemainingWork describes what is left to do. CanProgress is true if a
 	// run can make progress on that upgrade.
-	Started, Remaining string
-	Actionable         bool
+	StartedName, RemainingWork string
+	CanProgress                bool
 	// HaltRefusal is why the next halt height of spec.upgrades must not be set; empty if it may.
 	HaltRefusal remedy.Advice
 	// TemplateDeferReason explains why a pending pod template is not deployed: it may be meant for an upgrade that the
 	// chain has not planned yet. It is empty otherwise.
-	Hold string
+	TemplateDeferReason string
 	// ImageUnderTest is the image of an entry of spec.upgrades that is being tested in advance, and has no result yet.
-	Trying string
+	ImageUnderTest string
 }
 
 // reportRequestedWork reports the unfinished work that a user has requested, and returns the repair that continues it,
 // or nil.
-func (f *finder) accepted() (next *Repair) {
-	upgrades, next := f.o.Upgrades, f.transitions()
-	roll, upgrade := f.resume(operation.Roll), f.resume(operation.Upgrade)
-	mayRoll := next == nil && f.awaitedCluster() == ""
-	if upgrades.Remaining != "" {
+func (f *finder) reportRequestedWork() (next *Repair) {
+	upgrades, next := f.options.Upgrades, f.reportTransitions()
+	roll, upgrade := f.resumeRepair(operation.Roll), f.resumeRepair(operation.Upgrade)
+	mayRoll := next == nil && f.clusterWaitReason() == ""
+	if upgrades.RemainingWork != "" {
 		action := remedy.Text("not repaired: check that node and its pod template")
-		if upgrades.Actionable && f.defers(upgrade) {
-			action, upgrades.Actionable = deferralNote, false
-		} else if upgrades.Actionable {
+		if upgrades.CanProgress && f.registerAndCheckDeferred(upgrade) {
+			action, upgrades.CanProgress = deferredAction, false
+		} else if upgrades.CanProgress {
 			action = remedy.Text("repair: complete the upgrade")
 		}
-		f.add(UpgradeIncomplete, upgrades.Started, "is incomplete: "+upgrades.Remaining, action)
+		f.add(UpgradeIncomplete, upgrades.StartedName, "is incomplete: "+upgrades.RemainingWork, action)
 	}
-	haltHeightFirst, repairable := f.haltHeight()
-	if repairable && mayRoll && !f.defers(roll) {
+	haltHeightFirst, repairable := f.reportHaltHeight()
+	if repairable && mayRoll && !f.registerAndCheckDeferred(roll) {
 		next = roll
 	}
 	// If a halt height must be changed first, do not start the upgrade. The upgrade would hold the lock that the
 	// rolling restart needs.
-	if upgrades.Due && !haltHeightFirst && !f.defers(upgrade) ||
-		upgrades.Actionable {
+	if upgrades.IsDue && !haltHeightFirst && !f.registerAndCheckDeferred(upgrade) ||
+		upgrades.CanProgress {
 		return upgrade
 	}
-	if f.c != nil && (f.strategies() || len(f.heldBack) > 0) &&
-		mayRoll && !f.defers(roll) {
+	if f.observed != nil && (f.reportStrategies() || len(f.blockedPods) > 0) &&
+		mayRoll && !f.registerAndCheckDeferred(roll) {
 		next = roll
 	}
 	return next
@@ -80,46 +80,46 @@ func (f *finder) accepted() (next *Repair) {
 //
 // On a halted chain the repair goes first, because nothing can be verified until the pods are back. If the requested
 // work was refused last time, the repair goes first too, because it may restore the voting power that the work needs.
-func (f *finder) precedes(requested *Repair) bool {
-	if f.Repair == nil || operation.Of(requested.Operation).WaitsForHeight {
+func (f *finder) runsBeforeSetRepair(requested *Repair) bool {
+	if f.Repair == nil || operation.Get(requested.Operation).WaitsForHeight {
 		return true
 	}
 	repairGoesFirst := f.lastFailed(requested.Operation, fault.Refused) && f.backoff(f.Repair) == 0
-	return !f.halted() && !repairGoesFirst
+	return !f.isHalted() && !repairGoesFirst
 }
 
 // lastFailed reports whether the last operation has the given name, and has failed with the given code.
 func (f *finder) lastFailed(name string, code fault.Code) bool {
-	op, stalled := f.n.Status.LastOperation, meta.FindStatusCondition(f.n.Status.Conditions, v1alpha1.ConditionStalled)
+	op, stalled := f.vnet.Status.LastOperation, meta.FindStatusCondition(f.vnet.Status.Conditions, v1alpha1.ConditionStalled)
 	return op != nil && op.Type == name && op.Phase == v1alpha1.OperationFailed &&
 		stalled != nil && stalled.Reason == code.String()
 }
 
 // reportTransitions reports each node's transition: a restart, key change or data replacement that has started and is
 // not verified. It returns the repair for the first transition that can continue.
-func (f *finder) transitions() (next *Repair) {
-	order := roster.OrderOf(f.n)
-	for _, ordinal := range network.InTransition(f.n) {
-		pending := network.Transition(f.n, ordinal)
-		switch observation := "has an unfinished " + transition.Of(pending).Noun; {
+func (f *finder) reportTransitions() (next *Repair) {
+	order := roster.LayoutOf(f.vnet)
+	for _, ordinal := range network.NodesInTransition(f.vnet) {
+		pending := network.TransitionOf(f.vnet, ordinal)
+		switch observation := "has an unfinished " + transition.TraitsOf(pending).Noun; {
 		case pending.Kind == v1alpha1.TransitionUpgrade: // reported with its upgrade
-		case f.unknown(ordinal):
-			f.add(TransitionPending, order.Name(ordinal), observation, remedy.Text("deferred while "+f.c.Units.Each[ordinal].Lacks))
-		case pending.Stalled != "" && (f.c == nil || !plan.Unblocked(f.c, ordinal, pending)):
-			f.add(TransitionPending, order.Name(ordinal), observation, network.Advice(f.n, pending.Stalled))
-			if f.wanted.Has(order.ValidatorOf(ordinal)) && !f.halted() {
+		case f.isUnreadable(ordinal):
+			f.add(TransitionPending, order.Name(ordinal), observation, remedy.Text("deferred while "+f.observed.NodeStates.ByOrdinal[ordinal].NoPodReason))
+		case pending.Stalled != "" && (f.observed == nil || !plan.CanResumeTransition(f.observed, ordinal, pending)):
+			f.add(TransitionPending, order.Name(ordinal), observation, network.AdviceFromMessage(f.vnet, pending.Stalled))
+			if f.desired.Has(order.ValidatorOf(ordinal)) && !f.isHalted() {
 				f.scaleUpBlockers = append(f.scaleUpBlockers, remedy.Text(order.Name(ordinal)+" "+observation))
 			}
-			f.stalled = f.stalled || !roster.IsFollower(ordinal)
-		case f.defers(f.resume(transition.Of(pending).Finisher)):
-			f.add(TransitionPending, order.Name(ordinal), observation, deferralNote)
-			f.stalled = f.stalled || !roster.IsFollower(ordinal)
-		case transition.Of(pending).Trial && f.upgradeAwaitsUser():
-			f.add(TransitionPending, order.Name(ordinal), observation, remedy.Text("deferred until "+f.o.Upgrades.Started+" is applied"))
+			f.hasStalledTransition = f.hasStalledTransition || !roster.IsFollower(ordinal)
+		case f.registerAndCheckDeferred(f.resumeRepair(transition.TraitsOf(pending).FinishingOperation)):
+			f.add(TransitionPending, order.Name(ordinal), observation, deferredAction)
+			f.hasStalledTransition = f.hasStalledTransition || !roster.IsFollower(ordinal)
+		case transition.TraitsOf(pending).IsRollingRestart && f.upgradeAwaitsUser():
+			f.add(TransitionPending, order.Name(ordinal), observation, remedy.Text("deferred until "+f.options.Upgrades.StartedName+" is applied"))
 		default:
 			f.add(TransitionPending, order.Name(ordinal), observation, remedy.Text("repair: complete or roll back"))
 			if next == nil && !control.Disabled("finish-transitions") {
-				next = f.resume(transition.Of(pending).Finisher)
+				next = f.resumeRepair(transition.TraitsOf(pending).FinishingOperation)
 			}
 		}
 	}
@@ -127,45 +127,45 @@ func (f *finder) transitions() (next *Repair) {
 }
 
 // resumeRepair returns the repair that continues unfinished work with the named operation.
-func (f *finder) resume(name string) *Repair {
-	return &Repair{Operation: name, Wanted: int(network.Target(f.n, network.Facts{})), Resume: true}
+func (f *finder) resumeRepair(name string) *Repair {
+	return &Repair{Operation: name, DesiredCount: int(network.TargetCount(f.vnet, network.CountInputs{})), IsResumption: true}
 }
 
-func (f *finder) halted() bool { return f.c != nil && f.c.Halted() }
+func (f *finder) isHalted() bool { return f.observed != nil && f.observed.IsHalted() }
 
 // reportStrategies reports StatefulSets whose update strategy is unsafe or left over from a run, such as one that would
 // recreate a lost pod from an earlier revision. It returns whether a run can correct a strategy.
-func (f *finder) strategies() (correctable bool) {
-	states := f.c.Units
-	if states.Unobserved() || len(network.InBlockingTransition(f.n)) > 0 {
+func (f *finder) reportStrategies() (correctable bool) {
+	states := f.observed.NodeStates
+	if states.HasUnobservedChange() || len(network.NodesInBlockingTransition(f.vnet)) > 0 {
 		return false
 	}
-	planner := rollout.Of(f.n, states)
-	pins, pauses := planner.Pins(), planner.Pauses(f.wanted)
-	mayPin := f.n.Spec.Drift.Policy != v1alpha1.DriftReport || f.n.Spec.Drift.Rolls()
+	planner := rollout.NewPlanner(f.vnet, states)
+	pins, pauses := planner.UpdatesToPin(), planner.UpdatesToPause(f.desired)
+	mayPin := f.vnet.Spec.Drift.Policy != v1alpha1.DriftReport || f.vnet.Spec.Drift.Rolls()
 	var reported []string
-	for _, ordinal := range states.AskedNodes() {
-		state, workloadName := states.Each[ordinal], states.Order.Workload(ordinal).String()
+	for _, ordinal := range states.ExpectedNodes() {
+		state, workloadName := states.ByOrdinal[ordinal], states.Layout.Workload(ordinal).String()
 		switch {
 		case slices.Contains(reported, workloadName):
 			continue
-		case state.OverrideEnded():
+		case state.IsOnDeleteObsolete():
 			f.add(StrategyOverridden, workloadName, "still has the OnDelete strategy that a run set", remedy.Text("repair: restore the partition"))
 			correctable = true
-		case f.n.Spec.Drift.Templates != "" && states.Order.Editable(ordinal) &&
-			slices.Contains(pauses, workload.SetPlan{Node: ordinal, Strategy: workload.Pause}):
+		case f.vnet.Spec.Drift.Templates != "" && states.Layout.HasPodTemplate(ordinal) &&
+			slices.Contains(pauses, workload.Update{Ordinal: ordinal, Strategy: workload.PauseRollout}):
 			f.add(RolloutUnpaused, workloadName, "would restart its pods without a quorum check if its pod template changed",
 				remedy.Text("repair: pause the rollout"))
 			correctable = true
-		case !planner.Exposed(ordinal):
+		case !planner.WouldRevertIfLost(ordinal):
 			continue
-		case slices.Contains(pins, workload.SetPlan{Node: ordinal, Strategy: workload.Pin}) && mayPin:
+		case slices.Contains(pins, workload.Update{Ordinal: ordinal, Strategy: workload.PinTemplate}) && mayPin:
 			f.add(MixedRevisions, workloadName, "would recreate a lost pod from an earlier revision, because a pod is not ready or not updated",
 				remedy.Text("repair: set OnDelete until all pods are ready"))
 			correctable = true
 		default:
 			f.add(MixedRevisions, workloadName, "would recreate pod "+state.Pod.Name+" from an earlier revision if it were lost",
-				remedy.New("not repaired: run %s", f.roll(states.AskedNodes())))
+				remedy.New("not repaired: run %s", f.rollCommand(states.ExpectedNodes())))
 		}
 		reported = append(reported, workloadName)
 	}
@@ -175,7 +175,7 @@ func (f *finder) strategies() (correctable bool) {
 // upgradeAwaitsUser reports whether the chain is halted in an upgrade that has stalled. No restart can be verified
 // without blocks. Attempting one would hide the upgrade's error, and hold the lock that the user needs to fix it.
 func (f *finder) upgradeAwaitsUser() bool {
-	upgrades, started := f.o.Upgrades, f.n.Status.Upgrades
-	return upgrades.Remaining != "" && !upgrades.Actionable && len(started) > 0 &&
-		!started[0].Applied && (f.c == nil || f.halted())
+	upgrades, started := f.options.Upgrades, f.vnet.Status.Upgrades
+	return upgrades.RemainingWork != "" && !upgrades.CanProgress && len(started) > 0 &&
+		!started[0].Applied && (f.observed == nil || f.isHalted())
 }

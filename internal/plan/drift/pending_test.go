@@ -26,10 +26,14 @@ func TestAcceptedWorkIsFinishedUnderEveryPolicy(t *testing.T) {
 		"a rotation":                   {pending(v1alpha1.Transition{Kind: v1alpha1.TransitionRotate}), drift.TransitionPending, "rotate"},
 		"a handover":                   {pending(v1alpha1.Transition{Kind: v1alpha1.TransitionHandover}), drift.TransitionPending, "handover"},
 		"a handover that needs a user": {pending(v1alpha1.Transition{Kind: v1alpha1.TransitionHandover, Stalled: "stop the other signer"}), drift.TransitionPending, ""},
-		"an upgrade that is near":      {func(s *scene) { s.o.Upgrades = drift.Upgrades{Planned: "v2", Due: true} }, drift.UpgradePending, "upgrade"},
-		"a node that has halted late":  {func(s *scene) { s.o.Upgrades = drift.Upgrades{Started: "v2", Remaining: "halted", Actionable: true} }, drift.UpgradeIncomplete, "upgrade"},
-		"a node that is behind":        {func(s *scene) { s.o.Upgrades = drift.Upgrades{Started: "v2", Remaining: "behind"} }, drift.UpgradeIncomplete, ""},
-		"a strategy that a run left":   {func(s *scene) { s.c.Units.Each[0] = workload.Unit{Asked: true, Override: workload.OverrideRestart} }, drift.StrategyOverridden, "roll"},
+		"an upgrade that is near":      {func(s *scene) { s.o.Upgrades = drift.Upgrades{PlannedName: "v2", IsDue: true} }, drift.UpgradePending, "upgrade"},
+		"a node that has halted late": {func(s *scene) {
+			s.o.Upgrades = drift.Upgrades{StartedName: "v2", RemainingWork: "halted", CanProgress: true}
+		}, drift.UpgradeIncomplete, "upgrade"},
+		"a node that is behind": {func(s *scene) { s.o.Upgrades = drift.Upgrades{StartedName: "v2", RemainingWork: "behind"} }, drift.UpgradeIncomplete, ""},
+		"a strategy that a run left": {func(s *scene) {
+			s.c.NodeStates.ByOrdinal[0] = workload.NodeState{ExpectsPod: true, OnDeleteReason: workload.OnDeleteForRestart}
+		}, drift.StrategyOverridden, "roll"},
 	} {
 		for _, policy := range []v1alpha1.DriftPolicy{v1alpha1.DriftAdopt, v1alpha1.DriftReport} {
 			s := settled(5)
@@ -41,7 +45,7 @@ func TestAcceptedWorkIsFinishedUnderEveryPolicy(t *testing.T) {
 				require.Nil(t, r.Repair, name)
 				continue
 			}
-			require.Equal(t, &drift.Repair{Operation: c.repair, Wanted: 5, Resume: true}, r.Repair, name)
+			require.Equal(t, &drift.Repair{Operation: c.repair, DesiredCount: 5, IsResumption: true}, r.Repair, name)
 		}
 	}
 }
@@ -53,20 +57,20 @@ func TestAFailedRevisionOutlivesOtherOperations(t *testing.T) {
 	s.ended("scale-up", 5, v1alpha1.OperationSucceeded)
 	r := drift.Find(s.n, s.c, s.o)
 	require.Nil(t, r.Repair)
-	require.Contains(t, r.Blocked.String(), "a roll of this template failed")
+	require.Contains(t, r.BlockedReason.String(), "a roll of this template failed")
 }
 
 func TestAPodThatAStalledTransitionHoldsBackIsCreated(t *testing.T) {
 	s := settled(5)
-	s.c.Units.Set.Spec.PodManagementPolicy = appsv1.OrderedReadyPodManagement
+	s.c.NodeStates.SharedStatefulSet.Spec.PodManagementPolicy = appsv1.OrderedReadyPodManagement
 	s.c.Get(2).Pod.Status.Conditions, s.c.Get(4).Pod = nil, nil
 	for _, v := range s.c.Validators {
-		s.c.Units.Each[v.Ordinal] = workload.Unit{Asked: true, Pod: v.Pod}
+		s.c.NodeStates.ByOrdinal[v.Ordinal] = workload.NodeState{ExpectsPod: true, Pod: v.Pod}
 	}
 	require.Nil(t, drift.Find(s.n, s.c, s.o).Repair, "the lower pod may become ready by itself")
 
 	network.SetTransition(s.n, 2, &v1alpha1.Transition{Kind: v1alpha1.TransitionHandover, Stalled: "stop the other signer"})
-	require.Equal(t, &drift.Repair{Operation: "roll", Wanted: 5, Resume: true}, drift.Find(s.n, s.c, s.o).Repair)
+	require.Equal(t, &drift.Repair{Operation: "roll", DesiredCount: 5, IsResumption: true}, drift.Find(s.n, s.c, s.o).Repair)
 }
 
 func TestAStalledTransitionOfAMemberStopsAScaleUp(t *testing.T) {
@@ -76,5 +80,5 @@ func TestAStalledTransitionOfAMemberStopsAScaleUp(t *testing.T) {
 	network.SetTransition(s.n, 2, &v1alpha1.Transition{Kind: v1alpha1.TransitionHandover, Stalled: "stop the other signer"})
 	r := drift.Find(s.n, s.c, s.o)
 	require.Nil(t, r.Repair)
-	require.Contains(t, r.Blocked.String(), "validator-2 has an unfinished handover")
+	require.Contains(t, r.BlockedReason.String(), "validator-2 has an unfinished handover")
 }

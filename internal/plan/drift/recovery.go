@@ -20,58 +20,58 @@ const (
 
 // reportDivergence reports a node with a wrong app hash, and returns whether that explains the validator's state. It is
 // never repaired automatically, because only a user can decide which node's data is right.
-func (f *finder) diverged(validator *census.Validator, name string) bool {
+func (f *finder) reportDivergence(validator *census.Validator, name string) bool {
 	if validator.Divergence == "" {
 		return false
 	}
-	f.report(Diverged, name, "has diverged: "+validator.Divergence,
-		f.c.Subject(f.n, *validator).Finding(census.Verdict{Reason: census.ReasonDiverged}))
+	f.addForUser(Diverged, name, "has diverged: "+validator.Divergence,
+		f.observed.FindingSubject(f.vnet, *validator).Finding(census.Verdict{Reason: census.ReasonDiverged}))
 	f.scaleUpBlockers = append(f.scaleUpBlockers, remedy.Text(name+" has diverged"))
-	return validator.Member != nil
+	return validator.SetEntry != nil
 }
 
 // reportHaltHeight reports nodes that lack the halt height of spec.upgrades, or keep a canceled halt height.
 // beforeUpgrade is true if that height is not above the height of the next upgrade. repairable is true if a rolling
 // restart can correct it now.
-func (f *finder) haltHeight() (beforeUpgrade, repairable bool) {
-	if f.c == nil {
+func (f *finder) reportHaltHeight() (beforeUpgrade, repairable bool) {
+	if f.observed == nil {
 		return false, false
 	}
-	change := plan.PendingHaltHeight(f.n, f.c, f.wanted)
-	tooLateErr := change.RefuseLate(f.n, f.c)
+	change := plan.PendingHaltHeight(f.vnet, f.observed, f.desired)
+	tooLateErr := change.CheckNotTooLate(f.vnet, f.observed)
 	if change.Empty() && tooLateErr == nil {
 		return false, false
 	}
 	observation, action := fmt.Sprintf("lacks halt height %d in a pod or a pod template",
-		max(change.Height, change.Abandoned)), remedy.Text("repair: set it, and restart one validator at a time")
+		max(change.Height, change.AbandonedHeight)), remedy.Text("repair: set it, and restart one validator at a time")
 	switch {
 	case tooLateErr != nil:
 		action = remedy.Text("repair: remove it from the other validators, because too little time is left")
 	case change.Height == 0:
 		observation, action = "has a halt height without an entry in spec.upgrades", remedy.Text("repair: remove it, and restart one validator at a time")
 	}
-	failed := f.failed(change.Pods)
-	if change.Urgent() { // an urgent change is given up only if the template is known to fail
-		failed = rollout.Of(f.n, f.c.Units).FailedBefore(change.Pods...)
+	failed := f.templateHasFailed(change.PodsToRestart)
+	if change.IsUrgent() { // an urgent change is given up only if the template is known to fail
+		failed = rollout.NewPlanner(f.vnet, f.observed.NodeStates).HasFailedTemplate(change.PodsToRestart...)
 	}
-	switch refusal := f.o.Upgrades.HaltRefusal; {
+	switch refusal := f.options.Upgrades.HaltRefusal; {
 	case change.Empty():
 		action = remedy.New("not repaired: %s", fault.Message(tooLateErr))
-	case !refusal.Empty() && change.Height > 0:
+	case !refusal.IsEmpty() && change.Height > 0:
 		action = remedy.New("not repaired: %s", refusal)
-	case f.stalled && !change.Urgent() ||
-		len(change.Templates) == 0 && failed:
-		action = remedy.New("not repaired: a restart has failed; fix its cause, then run %s", f.roll(change.Pods))
+	case f.hasStalledTransition && !change.IsUrgent() ||
+		len(change.TemplatesToEdit) == 0 && failed:
+		action = remedy.New("not repaired: a restart has failed; fix its cause, then run %s", f.rollCommand(change.PodsToRestart))
 	default:
 		repairable = true
 	}
-	f.add(HaltHeightPending, f.n.Kind+" "+f.n.Name, observation, action)
-	return max(change.Height, change.Abandoned) <= f.o.Upgrades.Height, repairable
+	f.add(HaltHeightPending, f.vnet.Kind+" "+f.vnet.Name, observation, action)
+	return max(change.Height, change.AbandonedHeight) <= f.options.Upgrades.Height, repairable
 }
 
 // blockedByHalt reports whether a change of the validator set could only wait for blocks, while holding the lock
 // that a recovery needs. It is false if the change starts missing pods, or takes over from a run that has died.
 func (f *finder) blockedByHalt(repair *Repair) bool {
-	return f.halted() && repair.Changes > 0 && !network.Died(f.n.Status.LastOperation) &&
-		len(plan.MissingPods(f.n, f.c.Units, f.wanted)) == 0
+	return f.isHalted() && repair.Changes > 0 && !network.HasRunDied(f.vnet.Status.LastOperation) &&
+		len(plan.MissingPods(f.vnet, f.observed.NodeStates, f.desired)) == 0
 }

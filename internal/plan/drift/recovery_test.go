@@ -28,9 +28,9 @@ func TestADeclaredHaltHeightIsRolledOutUnlessItIsTooNear(t *testing.T) {
 	t.Parallel()
 	find := func(height int64) drift.Report {
 		s := settled(4)
-		s.c.Interval, s.n.Spec.Upgrades = time.Second, []v1alpha1.UpgradeSpec{plan.HaltUpgrade(height, "chain:v2")}
+		s.c.BlockInterval, s.n.Spec.Upgrades = time.Second, []v1alpha1.UpgradeSpec{plan.HaltHeightUpgradeSpec(height, "chain:v2")}
 		for o := range 4 {
-			s.c.Units.Each[o] = workload.Unit{Asked: true, Pod: s.c.Get(o).Pod, Image: "chain:v1"}
+			s.c.NodeStates.ByOrdinal[o] = workload.NodeState{ExpectsPod: true, Pod: s.c.Get(o).Pod, TemplateImage: "chain:v1"}
 		}
 		r := drift.Find(s.n, s.c, s.o)
 		require.Len(t, r.Differences, 1, r.Summary())
@@ -45,10 +45,10 @@ func TestOnlyItsOwnHaltHeightDelaysAnUpgrade(t *testing.T) {
 	t.Parallel()
 	for height, want := range map[int64]string{200: operation.Upgrade, 1000: operation.Roll} {
 		s := settled(4)
-		s.c.Interval, s.n.Spec.Upgrades = time.Second, []v1alpha1.UpgradeSpec{plan.HaltUpgrade(1000, "chain:v3")}
-		s.o.Upgrades = drift.Upgrades{Planned: "next", Height: height, Due: true}
+		s.c.BlockInterval, s.n.Spec.Upgrades = time.Second, []v1alpha1.UpgradeSpec{plan.HaltHeightUpgradeSpec(1000, "chain:v3")}
+		s.o.Upgrades = drift.Upgrades{PlannedName: "next", Height: height, IsDue: true}
 		for o := range 4 {
-			s.c.Units.Each[o] = workload.Unit{Asked: true, Pod: s.c.Get(o).Pod, Image: "chain:v1"}
+			s.c.NodeStates.ByOrdinal[o] = workload.NodeState{ExpectsPod: true, Pod: s.c.Get(o).Pod, TemplateImage: "chain:v1"}
 		}
 		require.Equal(t, want, drift.Find(s.n, s.c, s.o).Repair.Operation, "upgrade at %d", height)
 	}

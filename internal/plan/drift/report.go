@@ -20,31 +20,31 @@ type Difference struct {
 	// Subject is what differs: a validator's pod, an address, or an object.
 	Subject string
 	// Observation describes the observed state, with its cause if that is known.
-	Found string
+	Observation string
 	// Action is the action that the reconcile step takes.
-	Answer remedy.Advice
+	Action remedy.Advice
 	// Advice is the advice for the user, and may be empty.
-	Next remedy.Advice
+	Advice remedy.Advice
 }
 
 // Repair is the operation that brings the network to its desired state.
 type Repair struct {
-	Operation string // an operation whose definition in package operation sets Repairs
-	Wanted    int
+	Operation    string // an operation whose definition in package operation sets Repairs
+	DesiredCount int
 	// Changes is the number of validators that are started, stopped, staked, unstaked or restarted.
 	Changes int
 	// IsResumption is true if the repair only continues unfinished work that was accepted earlier.
-	Resume bool
+	IsResumption bool
 }
 
 func (r Repair) String() string {
-	if r.Resume {
+	if r.IsResumption {
 		return "resumption of an unfinished " + r.Operation
 	}
-	if operation.Of(r.Operation).SelectsPods {
-		return r.Operation + " of " + plan.Count(r.Changes, "validator")
+	if operation.Get(r.Operation).SelectsPods {
+		return r.Operation + " of " + plan.CountNoun(r.Changes, "validator")
 	}
-	return fmt.Sprintf("%s to %d", r.Operation, r.Wanted)
+	return fmt.Sprintf("%s to %d", r.Operation, r.DesiredCount)
 }
 
 // Report is the result of a comparison.
@@ -54,25 +54,25 @@ type Report struct {
 	Power    quorum.Power
 	// FaultTolerance is how many of the strongest live validators may fail before the
 	// chain stops.
-	Faults      int
-	Target      int // number of validators that the network should have
-	Differences []Difference
+	FaultTolerance int
+	TargetCount    int // number of validators that the network should have
+	Differences    []Difference
 	// Repair is nil if no repair is needed or allowed.
 	Repair *Repair
 	// Work identifies Repair in status.attempts, which counts repeated runs. Backoff is how long a continuously running
 	// reconciler must wait before it starts Repair.
-	Work    network.Work
+	Work    network.RepairID
 	Backoff time.Duration
 	// NeededOperations are the operations that the reconcile step starts now or later.
-	Needed []string
+	NeededOperations []string
 	// StallAdvice is the message for one of NeededOperations if two runs with the same inputs have not helped; empty
 	// otherwise.
-	Stalled remedy.Advice
+	StallAdvice remedy.Advice
 	// ExternalValidators is the number of validators in the consensus set that this network does not manage. It is set
 	// once they have been reported, after which they no longer count as drift.
-	Others int
+	ExternalValidators int
 	// BlockedReason is why there is no repair although a repair is needed; empty otherwise.
-	Blocked remedy.Advice
+	BlockedReason remedy.Advice
 	// Rollout is the state of the pending pod templates.
 	Rollout network.RolloutProgress
 }
@@ -84,16 +84,16 @@ func (r Report) Summary() string { return r.Message().String() }
 func (r Report) Message() remedy.Advice {
 	var parts []remedy.Advice
 	if len(r.Differences) == 0 {
-		parts = append(parts, remedy.New("no drift: %d validators are in the desired state at height %d", r.Target, r.Height))
+		parts = append(parts, remedy.New("no drift: %d validators are in the desired state at height %d", r.TargetCount, r.Height))
 	}
-	if r.Others > 0 {
+	if r.ExternalValidators > 0 {
 		parts = append(parts, remedy.Text(externalNote)) // omit their number, because each change of it would cause a write of the status
 	}
 	// Differences that differ only in their subject are merged into one part.
 	var distinct []Difference
 	subjects := map[Difference][]string{}
 	for _, difference := range r.Differences {
-		key := Difference{Kind: difference.Kind, Found: difference.Found, Next: difference.Next}
+		key := Difference{Kind: difference.Kind, Observation: difference.Observation, Advice: difference.Advice}
 		subjects[key] = append(subjects[key], difference.Subject)
 		if len(subjects[key]) == 1 {
 			distinct = append(distinct, key)
@@ -104,9 +104,9 @@ func (r Report) Message() remedy.Advice {
 		if len(subjects[difference]) > 1 {
 			subject = "each of " + subject
 		}
-		line := remedy.New("%s: %s %s", difference.Kind, subject, difference.Found)
-		if !difference.Next.Empty() {
-			line = remedy.New("%s (%s)", line, difference.Next)
+		line := remedy.New("%s: %s %s", difference.Kind, subject, difference.Observation)
+		if !difference.Advice.IsEmpty() {
+			line = remedy.New("%s (%s)", line, difference.Advice)
 		}
 		parts = append(parts, line)
 	}
@@ -118,7 +118,7 @@ func (r Report) Write(w io.Writer) error {
 	table := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
 	fmt.Fprintln(table, "DRIFT\tSUBJECT\tFOUND\tACTION")
 	for _, difference := range r.Differences {
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", difference.Kind, difference.Subject, difference.Found, difference.Answer)
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", difference.Kind, difference.Subject, difference.Observation, difference.Action)
 	}
 	return table.Flush()
 }

@@ -13,19 +13,19 @@ import (
 const RestartRefused Kind = v1alpha1.ReasonRestartRefused
 
 // RestartFailures has the failed checks of whether the nodes with a pending pod template would start again.
-type Restarts struct {
+type RestartFailures struct {
 	// IfPodLost has the failures for the revision that a lost pod would get. IfRolled has the failures for the pending
 	// template, which a rolling restart would deploy.
-	Lost, Roll []restartcheck.Result
+	IfPodLost, IfRolled []restartcheck.Result
 }
 
-func (f *finder) restarts() {
+func (f *finder) reportRestartFailures() {
 	reported := map[string]bool{}
-	for _, failure := range slices.Concat(f.o.Restarts.Lost, f.o.Restarts.Roll) {
+	for _, failure := range slices.Concat(f.options.RestartFailures.IfPodLost, f.options.RestartFailures.IfRolled) {
 		if !reported[failure.Message] {
 			reported[failure.Message] = true
 			f.add(RestartRefused, strings.Join(failure.Nodes, ", "), "cannot be restarted: "+failure.Message,
-				remedy.New("not repaired: %s", failure.Fix))
+				remedy.New("not repaired: %s", failure.Advice))
 		}
 	}
 }

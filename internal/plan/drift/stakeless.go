@@ -9,7 +9,7 @@ import (
 // normally repair. But Rollcall cannot change the set of a chain that does not choose validators by stake, such as a
 // proof-of-authority chain.
 func (f *finder) setChangeAction(validator *census.Validator, repair string) remedy.Advice {
-	if validator.Record.Stakeless {
+	if validator.StakingRecord.Stakeless {
 		return remedy.New("not repaired: change the set through the chain's authority or provider chain, or change the count with %s", remedy.ScaleN())
 	}
 	return f.actionByPolicy(repair)

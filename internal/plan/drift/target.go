@@ -23,40 +23,40 @@ import (
 
 // determineTarget decides which validators the network should have, from the desired count, the StatefulSet
 // and the policy.
-func (f *finder) target() {
-	running := f.c.Running()
-	facts := network.Facts{Runs: int32(running), Token: f.o.Token}
-	desired := int(network.Target(f.n, facts))
-	f.Target = desired
-	if f.reportUnverifiedOrder(network.DesiredFor(f.n, facts), desired, running) {
+func (f *finder) determineTarget() {
+	running := f.observed.CurrentValidatorCount()
+	facts := network.CountInputs{RunningValidators: int32(running), LockToken: f.options.Token}
+	desired := int(network.TargetCount(f.vnet, facts))
+	f.TargetCount = desired
+	if f.reportUnverifiedOrder(network.ResolveDesiredCount(f.vnet, facts), desired, running) {
 		return
 	}
 	if desired != running {
-		if f.c.Units.Set != nil {
-			f.reportScaled(network.DesiredFor(f.n, facts), desired, running)
-		} else if request := network.DesiredFor(f.n, facts); request.New != nil {
-			f.desiredChanged(request, desired, running)
+		if f.observed.NodeStates.SharedStatefulSet != nil {
+			f.reportScaled(network.ResolveDesiredCount(f.vnet, facts), desired, running)
+		} else if request := network.ResolveDesiredCount(f.vnet, facts); request.ChangedBy != nil {
+			f.reportDesiredCountChange(request, desired, running)
 		}
 	}
-	f.wanted = f.first(f.Target)
-	f.membership()
-	if !f.needed {
+	f.desired = f.firstValidators(f.TargetCount)
+	f.reportMembership()
+	if !f.repairNeeded {
 		return
 	}
-	runningNow, afterRepair := f.first(running), f.first(desired)
-	for _, ordinal := range runningNow.Without(afterRepair).And(afterRepair.Without(runningNow)) {
-		if f.wanted.Has(ordinal) {
-			f.up[ordinal] = true
+	runningNow, afterRepair := f.firstValidators(running), f.firstValidators(desired)
+	for _, ordinal := range runningNow.Without(afterRepair).Union(afterRepair.Without(runningNow)) {
+		if f.desired.Has(ordinal) {
+			f.toAdd[ordinal] = true
 		} else {
-			f.down[ordinal] = true
+			f.toRemove[ordinal] = true
 		}
 	}
 }
 
 // firstValidators returns the first count validators in the network's order. If the network has fewer validators, it
 // returns all of them, and blocks a scale-up.
-func (f *finder) first(count int) roster.Ordinals {
-	validators, err := f.order.First(count)
+func (f *finder) firstValidators(count int) roster.Ordinals {
+	validators, err := f.order.ValidatorsForCount(count)
 	if err != nil && !slices.Contains(f.scaleUpBlockers, fault.Message(err)) {
 		f.scaleUpBlockers = append(f.scaleUpBlockers, fault.Message(err))
 	}
@@ -64,26 +64,26 @@ func (f *finder) first(count int) roster.Ordinals {
 }
 
 // reportDesiredCountChange reports a desired count that was changed since the last operation.
-func (f *finder) desiredChanged(request network.Desired, desired, running int) {
+func (f *finder) reportDesiredCountChange(request network.DesiredCount, desired, running int) {
 	changedBy := "since the last operation"
-	if request.New != nil {
-		changedBy = "by " + request.New.Name
+	if request.ChangedBy != nil {
+		changedBy = "by " + request.ChangedBy.Name
 	}
-	f.add(Wish, f.n.Kind+" "+f.n.Name, fmt.Sprintf("has a desired count of %d, changed %s, but %d validators are running", desired, changedBy, running),
+	f.add(DesiredCountChanged, f.vnet.Kind+" "+f.vnet.Name, fmt.Sprintf("has a desired count of %d, changed %s, but %d validators are running", desired, changedBy, running),
 		f.actionByPolicy(fmt.Sprintf("repair: scale to %d", desired)))
-	f.needed = true
+	f.repairNeeded = true
 }
 
 // reportScaled reports a StatefulSet whose replica count differs from the desired count.
-func (f *finder) reportScaled(request network.Desired, desired, running int) {
-	f.needed = true
+func (f *finder) reportScaled(request network.DesiredCount, desired, running int) {
+	f.repairNeeded = true
 	if f.desiredIsNewer(request) {
-		f.desiredChanged(request, desired, running)
+		f.reportDesiredCountChange(request, desired, running)
 		return
 	}
-	scaledBy, deliberate := network.Scaler(f.c.Units.Set)
-	set := "StatefulSet " + f.n.Spec.Workload.StatefulSet
-	safety := f.n.Spec.Safety
+	scaledBy, deliberate := network.ReplicasWriter(f.observed.NodeStates.SharedStatefulSet)
+	set := "StatefulSet " + f.vnet.Spec.Workload.StatefulSet
+	safety := f.vnet.Spec.Safety
 	scaleBack := fmt.Sprintf("repair: scale to %d", desired)
 	switch {
 	case running < int(safety.MinValidators):
@@ -95,66 +95,66 @@ func (f *finder) reportScaled(request network.Desired, desired, running int) {
 	case running > int(safety.MaxValidators):
 		f.add(OutOfBounds, set, fmt.Sprintf("was scaled from %d to %d by %s, above the maximum of %d", desired, running, scaledBy, safety.MaxValidators),
 			f.actionByPolicy(scaleBack))
-	case !deliberate && (f.n.Status.Wanted > 0 || f.n.Status.LastOperation != nil): // before the first operation, the replicas are the initial count
-		f.add(Replicas, set, fmt.Sprintf("was set from %d to %d by %s, which may have reapplied an old count; to change the count, scale the ValidatorNetwork", desired, running, scaledBy), f.actionByPolicy(scaleBack))
-	case f.n.Spec.Drift.Policy == v1alpha1.DriftRestore, running < desired && safety.ProtectDelegations: // adopting a lower count would unstake
-		f.add(Replicas, set, fmt.Sprintf("was scaled from %d to %d by %s", desired, running, scaledBy), f.actionByPolicy(scaleBack))
+	case !deliberate && (f.vnet.Status.Wanted > 0 || f.vnet.Status.LastOperation != nil): // before the first operation, the replicas are the initial count
+		f.add(ReplicasChanged, set, fmt.Sprintf("was set from %d to %d by %s, which may have reapplied an old count; to change the count, scale the ValidatorNetwork", desired, running, scaledBy), f.actionByPolicy(scaleBack))
+	case f.vnet.Spec.Drift.Policy == v1alpha1.DriftRestore, running < desired && safety.ProtectDelegations: // adopting a lower count would unstake
+		f.add(ReplicasChanged, set, fmt.Sprintf("was scaled from %d to %d by %s", desired, running, scaledBy), f.actionByPolicy(scaleBack))
 	default:
-		f.Target = running
-		f.add(Replicas, set, fmt.Sprintf("was scaled from %d to %d by %s", desired, running, scaledBy),
+		f.TargetCount = running
+		f.add(ReplicasChanged, set, fmt.Sprintf("was scaled from %d to %d by %s", desired, running, scaledBy),
 			f.actionByPolicy(fmt.Sprintf("adopt: the desired count becomes %d", running)))
 	}
 }
 
 // desiredIsNewer reports whether the desired count was set after the StatefulSet was last scaled. The later change
 // is taken as the user's intent.
-func (f *finder) desiredIsNewer(request network.Desired) bool {
-	if request.New != nil {
+func (f *finder) desiredIsNewer(request network.DesiredCount) bool {
+	if request.ChangedBy != nil {
 		return true
 	}
-	desired := request.Wanted
+	desired := request.Count
 	if desired == 0 {
 		return false // no count was requested
 	}
-	if lastSetReplicas, ok := workload.Ordered(f.c.Units.Set); ok && f.n.Status.Wanted > 0 {
-		return f.order.Count(lastSetReplicas) != int(desired) // if Rollcall has applied this count, the scaling came later
+	if lastSetReplicas, ok := workload.LastSetReplicas(f.observed.NodeStates.SharedStatefulSet); ok && f.vnet.Status.Wanted > 0 {
+		return f.order.ValidatorCountForReplicas(lastSetReplicas) != int(desired) // if Rollcall has applied this count, the scaling came later
 	}
 	// If the last run that scaled the StatefulSet applied this count, the current replicas were set later.
-	scalerToken, err := strconv.ParseInt(f.c.Units.Set.Annotations[workload.TokenAnnotation], 10, 64)
-	for _, op := range network.Operations(f.n) {
+	scalerToken, err := strconv.ParseInt(f.observed.NodeStates.SharedStatefulSet.Annotations[workload.TokenAnnotation], 10, 64)
+	for _, op := range network.OperationsNewestFirst(f.vnet) {
 		if err == nil && op.Token == scalerToken && op.Validators == desired {
 			return false
 		}
 	}
-	if lastCount := Settled(f.n); lastCount > 0 {
+	if lastCount := LastSuccessfulCount(f.vnet); lastCount > 0 {
 		return int(desired) != lastCount
 	}
-	return f.n.Generation > 1 && f.n.Status.ObservedGeneration < f.n.Generation
+	return f.vnet.Generation > 1 && f.vnet.Status.ObservedGeneration < f.vnet.Generation
 }
 
 // keepsQuorum reports whether the chain continues without the pods that were scaled away, both with the
 // present consensus set and with the bonded validators that are about to enter it.
 func (f *finder) keepsQuorum() bool {
-	current, countOnlyReady := f.c.Power, f.c.Halted() && f.c.Running() < f.Target
+	current, countOnlyReady := f.observed.Power, f.observed.IsHalted() && f.observed.CurrentValidatorCount() < f.TargetCount
 	var entering quorum.Power
-	for _, validator := range f.c.Validators {
-		switch expectsPod := f.c.Units.Each[validator.Ordinal].Asked; {
-		case validator.Member == nil && validator.Record.Status == chain.Bonded && !control.Disabled("scaled-away-while-joining"):
-			entering.Total += validator.Record.Power
+	for _, validator := range f.observed.Validators {
+		switch expectsPod := f.observed.NodeStates.ByOrdinal[validator.Ordinal].ExpectsPod; {
+		case validator.SetEntry == nil && validator.StakingRecord.Status == chain.Bonded && !control.Disabled("scaled-away-while-joining"):
+			entering.Total += validator.StakingRecord.Power
 			if expectsPod {
-				entering.Live += validator.Record.Power
+				entering.Live += validator.StakingRecord.Power
 			}
-		case (!expectsPod || countOnlyReady && !workload.Ready(validator.Pod)) &&
-			validator.Member != nil && f.c.Alive(validator.Identity.Address):
-			current.Live -= validator.Member.Power // the recent commits still have its signatures
+		case (!expectsPod || countOnlyReady && !workload.IsReady(validator.Pod)) &&
+			validator.SetEntry != nil && f.observed.CountsAsLive(validator.Identity.Address):
+			current.Live -= validator.SetEntry.Power // the recent commits still have its signatures
 		}
 	}
-	return current.OK() && quorum.Power{Total: current.Total + entering.Total, Live: current.Live + entering.Live}.OK()
+	return current.HasQuorum() && quorum.Power{Total: current.Total + entering.Total, Live: current.Live + entering.Live}.HasQuorum()
 }
 
 // LastSuccessfulCount returns the validator count after the last successful operation; 0 if there is none.
-func Settled(vnet *v1alpha1.ValidatorNetwork) int {
-	for _, op := range network.Operations(vnet) {
+func LastSuccessfulCount(vnet *v1alpha1.ValidatorNetwork) int {
+	for _, op := range network.OperationsNewestFirst(vnet) {
 		if op.Phase == v1alpha1.OperationSucceeded && op.Type != "restore-state" {
 			return int(op.Validators)
 		}
@@ -164,28 +164,28 @@ func Settled(vnet *v1alpha1.ValidatorNetwork) int {
 
 // isScaledToZero reports whether a user has scaled the whole chain to zero, for example to suspend or reset it. Any
 // node that still responds is in a terminating pod.
-func (f *finder) stopping() bool {
-	states := f.c.Units
-	return states.Set != nil && workload.Replicas(states.Set) == 0 && len(f.c.Witnesses)+len(states.Order.Further()) == 0
+func (f *finder) isScaledToZero() bool {
+	states := f.observed.NodeStates
+	return states.SharedStatefulSet != nil && workload.Replicas(states.SharedStatefulSet) == 0 && len(f.observed.Witnesses)+len(states.Layout.AuxiliaryNodes()) == 0
 }
 
 // repairExcessiveScaleDown returns the repair for a StatefulSet that was scaled down so far that the chain cannot be
 // queried, or nil. A StatefulSet with no replicas is assumed to be stopped on purpose.
-func (f *finder) scaledAway() *Repair {
-	states := f.o.Units
-	if states == nil || states.Set == nil || len(states.Asked()) == 0 ||
-		f.n.Spec.Drift.Policy == v1alpha1.DriftReport || control.Disabled("restore-without-census") {
+func (f *finder) repairExcessiveScaleDown() *Repair {
+	states := f.options.NodeStates
+	if states == nil || states.SharedStatefulSet == nil || len(states.ExpectedValidators()) == 0 ||
+		f.vnet.Spec.Drift.Policy == v1alpha1.DriftReport || control.Disabled("restore-without-census") {
 		return nil
 	}
-	desired, err := states.Order.First(f.Target)
-	missing := plan.MissingPods(f.n, states, desired)
-	tooFew := len(states.Asked()) < int(f.n.Spec.Safety.MinValidators) || plan.HoldAThird(f.n, missing, desired)
+	desired, err := states.Layout.ValidatorsForCount(f.TargetCount)
+	missing := plan.MissingPods(f.vnet, states, desired)
+	tooFew := len(states.ExpectedValidators()) < int(f.vnet.Spec.Safety.MinValidators) || plan.HaveThirdOfPower(f.vnet, missing, desired)
 	if err != nil || !tooFew || len(missing) == 0 ||
-		len(missing) > f.o.Budget || len(missing.Without(states.After(desired))) > 0 {
+		len(missing) > f.options.MaxChanges || len(missing.Without(states.ValidatorsAfterScaling(desired))) > 0 {
 		return nil
 	}
-	scaledBy, _ := network.Scaler(states.Set)
-	f.add(OutOfBounds, "StatefulSet "+states.Set.Name, fmt.Sprintf("was scaled to %d by %s, and no remaining node follows the chain",
-		len(states.Asked()), scaledBy), remedy.New("repair: scale to %d", f.Target))
-	return &Repair{Operation: operation.ScaleUp, Wanted: f.Target, Changes: len(missing)}
+	scaledBy, _ := network.ReplicasWriter(states.SharedStatefulSet)
+	f.add(OutOfBounds, "StatefulSet "+states.SharedStatefulSet.Name, fmt.Sprintf("was scaled to %d by %s, and no remaining node follows the chain",
+		len(states.ExpectedValidators()), scaledBy), remedy.New("repair: scale to %d", f.TargetCount))
+	return &Repair{Operation: operation.ScaleUp, DesiredCount: f.TargetCount, Changes: len(missing)}
 }

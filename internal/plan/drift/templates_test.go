@@ -29,10 +29,10 @@ func TestOnlyAnExplicitChoiceRollsUnderThePolicyReport(t *testing.T) {
 
 func TestTheConditionsShowWhatBecomesOfATemplate(t *testing.T) {
 	t.Parallel()
-	each := func(s *scene, change func(*workload.Unit)) {
-		for o, unit := range s.c.Units.Each {
+	each := func(s *scene, change func(*workload.NodeState)) {
+		for o, unit := range s.c.NodeStates.ByOrdinal {
 			change(&unit)
-			s.c.Units.Each[o] = unit
+			s.c.NodeStates.ByOrdinal[o] = unit
 		}
 	}
 	for name, c := range map[string]struct {
@@ -42,14 +42,14 @@ func TestTheConditionsShowWhatBecomesOfATemplate(t *testing.T) {
 	}{
 		"ready":      {func(*scene) {}, true, v1alpha1.ConditionReconciling},
 		"by command": {func(s *scene) { s.n.Spec.Drift.Templates = v1alpha1.TemplatesPause }, false, ""},
-		"in a vote":  {func(s *scene) { s.o.Upgrades.Hold = "the chain is voting" }, false, v1alpha1.ConditionReconciling},
+		"in a vote":  {func(s *scene) { s.o.Upgrades.TemplateDeferReason = "the chain is voting" }, false, v1alpha1.ConditionReconciling},
 		"failed":     {func(s *scene) { network.FailRollout(s.n, "new") }, false, v1alpha1.ConditionStalled},
 		"just applied": {func(s *scene) {
-			each(s, func(u *workload.Unit) { u.GitOps = workload.GitOps{Tool: "Flux", AppliedAt: s.o.Now} })
+			each(s, func(u *workload.NodeState) { u.GitOps = workload.GitOpsState{Tool: "Flux", AppliedAt: s.o.Now} })
 		}, false, v1alpha1.ConditionReconciling},
 		"for an upgrade": {func(s *scene) {
 			s.n.Spec.Upgrades = []v1alpha1.UpgradeSpec{{Name: "v2", Image: "chain:v2"}}
-			each(s, func(u *workload.Unit) { u.Image = "chain:v2" })
+			each(s, func(u *workload.NodeState) { u.TemplateImage = "chain:v2" })
 		}, false, ""},
 	} {
 		s := settled(5).waits(5)
@@ -57,10 +57,10 @@ func TestTheConditionsShowWhatBecomesOfATemplate(t *testing.T) {
 		c.change(s)
 		r := drift.Find(s.n, s.c, s.o)
 		require.Equal(t, c.rolls, r.Repair != nil, name)
-		require.Equal(t, c.condition != "", network.SetRollout(s.n, r.Rollout), name)
+		require.Equal(t, c.condition != "", network.SetRolloutConditions(s.n, r.Rollout), name)
 		require.Equal(t, c.condition != "", meta.IsStatusConditionTrue(s.n.Status.Conditions, c.condition), name)
-		require.False(t, network.SetRollout(s.n, r.Rollout), "%s: a second write", name)
-		network.SetRollout(s.n, network.RolloutProgress{})
+		require.False(t, network.SetRolloutConditions(s.n, r.Rollout), "%s: a second write", name)
+		network.SetRolloutConditions(s.n, network.RolloutProgress{})
 		require.False(t, meta.IsStatusConditionTrue(s.n.Status.Conditions, c.condition), "%s: after a revert", name)
 	}
 }

@@ -12,13 +12,13 @@ const TransactionPending = Kind(network.ReasonTransactionPending)
 
 // reportTransactions reports the transactions in flight. They do not block a repair, because the operation itself waits
 // for them.
-func (f *finder) transactions() {
-	for _, ordinal := range network.WithTxInFlight(f.n) {
-		tx := network.InFlight(f.n, ordinal)
+func (f *finder) reportTransactions() {
+	for _, ordinal := range network.ValidatorsWithTxInFlight(f.vnet) {
+		tx := network.InFlightTxOf(f.vnet, ordinal)
 		observation, action := fmt.Sprintf("has %s transaction %s in flight",
 			tx.Kind, tx.Hash), remedy.New("none: runs wait for it up to block %d", tx.Until)
-		if !tx.Expires && f.c.Height >= tx.Until {
-			action = remedy.New("not repaired: %s", network.TxAdvice(f.n, ordinal))
+		if !tx.Expires && f.observed.Height >= tx.Until {
+			action = remedy.New("not repaired: %s", network.PendingTxAdvice(f.vnet, ordinal))
 		}
 		f.add(TransactionPending, f.order.Name(ordinal), observation, action)
 	}

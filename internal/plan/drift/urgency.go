@@ -14,31 +14,31 @@ import (
 // A repair that keeps failing is normally postponed for some minutes. This file decides which repairs are too urgent
 // for that. A transition is a node's unfinished restart, key change or data replacement.
 
-// isUrgent reports whether postponing a repair could get a validator jailed, or could cause or prolong a halt.
-func (f *finder) urgent(repair *Repair) bool {
-	if !repair.Resume {
-		return f.c == nil || operation.Of(repair.Operation).Scales() && len(plan.MissingPods(f.n, f.c.Units, f.wanted)) > 0
+// hasUrgentWork reports whether postponing a repair could get a validator jailed, or could cause or prolong a halt.
+func (f *finder) isUrgent(repair *Repair) bool {
+	if !repair.IsResumption {
+		return f.observed == nil || operation.Get(repair.Operation).TargetsCount() && len(plan.MissingPods(f.vnet, f.observed.NodeStates, f.desired)) > 0
 	}
 	if f.preparesUpgrade(repair) {
 		return true
 	}
-	return slices.ContainsFunc(network.InTransition(f.n), func(ordinal int) bool {
-		pending := network.Transition(f.n, ordinal)
-		return pending.Stalled == "" && transition.Of(pending).Finisher == repair.Operation &&
+	return slices.ContainsFunc(network.NodesInTransition(f.vnet), func(ordinal int) bool {
+		pending := network.TransitionOf(f.vnet, ordinal)
+		return pending.Stalled == "" && transition.TraitsOf(pending).FinishingOperation == repair.Operation &&
 			(f.mayEndHalt(ordinal, pending) || f.nearsJail(ordinal, pending))
 	})
 }
 
 // preparesUpgrade reports whether a repair prepares an upgrade whose height the chain has reached or can reach.
 func (f *finder) preparesUpgrade(repair *Repair) bool {
-	upgrades := f.o.Upgrades
+	upgrades := f.options.Upgrades
 	if repair.Operation == operation.Roll {
-		return f.c != nil && !f.halted() && !plan.PendingHaltHeight(f.n, f.c, f.wanted).Empty()
+		return f.observed != nil && !f.isHalted() && !plan.PendingHaltHeight(f.vnet, f.observed, f.desired).Empty()
 	}
-	started := len(f.n.Status.Upgrades) > 0 && !f.n.Status.Upgrades[0].Applied
-	outOfReach := upgrades.Below || f.halted() && f.c.Height < upgrades.Height
+	started := len(f.vnet.Status.Upgrades) > 0 && !f.vnet.Status.Upgrades[0].Applied
+	outOfReach := upgrades.NodesBelowHeight || f.isHalted() && f.observed.Height < upgrades.Height
 	return repair.Operation == operation.Upgrade &&
-		upgrades.Due && !started && !outOfReach
+		upgrades.IsDue && !started && !outOfReach
 }
 
 // mayEndHalt reports whether a halted chain may be waiting for a node's transition to finish.
@@ -46,9 +46,9 @@ func (f *finder) mayEndHalt(ordinal int, pending *v1alpha1.Transition) bool {
 	if pending.Pause || pending.Kind == v1alpha1.TransitionRecover {
 		return true
 	}
-	states := f.units()
-	rolledBack := states != nil && states.Each[ordinal].Pod != nil && states.Each[ordinal].Revision == pending.ToRevision
-	return transition.Of(pending).Returns && !rolledBack
+	states := f.nodeStates()
+	rolledBack := states != nil && states.ByOrdinal[ordinal].Pod != nil && states.ByOrdinal[ordinal].PodRevision == pending.ToRevision
+	return transition.TraitsOf(pending).IsRollback && !rolledBack
 }
 
 // nearsJail reports whether a validator may be missing blocks that finishing the transition would save. That is the
@@ -56,25 +56,25 @@ func (f *finder) mayEndHalt(ordinal int, pending *v1alpha1.Transition) bool {
 func (f *finder) nearsJail(ordinal int, pending *v1alpha1.Transition) bool {
 	// The chain cannot be queried. If this is the network's only validator, the chain may be continuing without it, and
 	// a run can still bring its node back.
-	if f.c == nil {
-		return len(f.n.Status.Roster) <= 1 && !transition.Of(pending).ChangesKey
+	if f.observed == nil {
+		return len(f.vnet.Status.Roster) <= 1 && !transition.TraitsOf(pending).ChangesKey
 	}
-	validator := f.c.Get(ordinal)
+	validator := f.observed.Get(ordinal)
 	switch {
-	case f.halted():
+	case f.isHalted():
 		return false
 	case validator == nil || validator.Pod == nil:
 		return true
 	case len(pending.Dependents) > 0:
-		return f.c.Height < pending.JailHeight
+		return f.observed.Height < pending.JailHeight
 	}
-	return validator.Member != nil && validator.Divergence == "" && !plan.Available(f.c, *validator)
+	return validator.SetEntry != nil && validator.Divergence == "" && !plan.IsAvailable(f.observed, *validator)
 }
 
 // nodeStates returns the state of the pods and workloads; nil if it is unknown.
-func (f *finder) units() *workload.Units {
-	if f.c != nil {
-		return f.c.Units
+func (f *finder) nodeStates() *workload.NodeStates {
+	if f.observed != nil {
+		return f.observed.NodeStates
 	}
-	return f.o.Units
+	return f.options.NodeStates
 }

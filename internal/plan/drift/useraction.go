@@ -10,22 +10,22 @@ import (
 
 // userActionNeeded returns why a repair cannot continue without a user; empty if it can. A user is needed on a chain
 // without staking, to confirm a removal that affects delegators, and to sign a transaction with an offline key.
-func (f *finder) needsUser(repair *Repair) remedy.Advice {
-	if err := plan.RefuseStakeless(repair.Operation, f.c, f.wanted); err != nil {
+func (f *finder) userActionNeeded(repair *Repair) remedy.Advice {
+	if err := plan.RequireStakingChain(repair.Operation, f.observed, f.desired); err != nil {
 		return fault.Message(err)
 	}
-	changing := plan.Leaving(f.c, f.wanted)
+	changing := plan.LeavingValidators(f.observed, f.desired)
 	switch {
-	case operation.Of(repair.Operation).ScalesDown() && plan.ProtectDelegations(f.n, f.c, f.wanted, false /* confirmed */) != nil:
+	case operation.Get(repair.Operation).ScalesDown() && plan.CheckDelegationsProtected(f.vnet, f.observed, f.desired, false /* confirmed */) != nil:
 		return remedy.New("spec.safety.protectDelegations is set: run %s",
-			remedy.Scale(repair.Wanted).With(operation.ParamAbandonDelegations, true))
-	case operation.Of(repair.Operation).OnlyStakes() && f.c.Running() < repair.Wanted:
+			remedy.Scale(repair.DesiredCount).WithParameter(operation.ParamAbandonDelegations, true))
+	case operation.Get(repair.Operation).OnlyStakes() && f.observed.CurrentValidatorCount() < repair.DesiredCount:
 		return remedy.None // starting pods needs no signature
-	case operation.Of(repair.Operation).OnlyStakes():
-		changing = plan.Joining(f.c, f.wanted)
+	case operation.Get(repair.Operation).OnlyStakes():
+		changing = plan.JoiningValidators(f.observed, f.desired)
 	}
 	for _, validator := range changing {
-		if f.n.Spec.Keys.Offline && network.Prepared(f.n, validator.Ordinal).Pending() {
+		if f.vnet.Spec.Keys.Offline && network.PreparedTxOf(f.vnet, validator.Ordinal).Pending() {
 			return remedy.New("a transaction waits for its signature: run %s", remedy.ShowTx(f.order.Name(validator.Ordinal)))
 		}
 	}

@@ -23,23 +23,23 @@ func TestAMemberThatDoesNotSignIsDriftWhateverItsPodShows(t *testing.T) {
 		kind    drift.Kind
 		found   string
 	}{
-		"its Kubernetes node is lost":   {nil, drift.Silent, "pod validator-2 on Kubernetes node worker-1 is not ready"},
-		"its pod is terminating":        {&metav1.Time{Time: now.Add(time.Minute)}, drift.Silent, "pod validator-2 on Kubernetes node worker-1 is terminating"},
+		"its Kubernetes node is lost":   {nil, drift.NotSigning, "pod validator-2 on Kubernetes node worker-1 is not ready"},
+		"its pod is terminating":        {&metav1.Time{Time: now.Add(time.Minute)}, drift.NotSigning, "pod validator-2 on Kubernetes node worker-1 is terminating"},
 		"its pod outlives its deletion": {&metav1.Time{Time: now.Add(-time.Minute)}, drift.PodStuck, "pod validator-2 on Kubernetes node worker-1 is past its deletion time"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := settled(7)
-			s.c.Taken = now
+			s.c.TakenAt = now
 			for _, k := range s.c.Commits {
-				k.Votes[address(2)] = chain.Absent
+				k.Votes[address(2)] = chain.VoteAbsent
 			}
 			p := s.c.Get(2).Pod
 			p.Name, p.Spec.NodeName, p.DeletionTimestamp, p.Status.Conditions = "validator-2", "worker-1", c.deleted, nil
 			r := drift.Find(s.n, s.c, s.o)
 			require.Len(t, r.Differences, 1, r.Summary())
 			require.Equal(t, c.kind, r.Differences[0].Kind)
-			require.Contains(t, r.Differences[0].Found, c.found)
+			require.Contains(t, r.Differences[0].Observation, c.found)
 		})
 	}
 }
@@ -47,11 +47,11 @@ func TestAMemberThatDoesNotSignIsDriftWhateverItsPodShows(t *testing.T) {
 func TestAHaltIsOneDifference(t *testing.T) {
 	t.Parallel()
 	s := settled(4)
-	s.c.Progress = census.Stopped
+	s.c.Progress = census.ChainHalted
 	r := drift.Find(s.n, s.c, s.o)
 	require.Len(t, r.Differences, 1, r.Summary())
 	require.Equal(t, drift.Halted, r.Differences[0].Kind)
-	require.Zero(t, r.Faults)
+	require.Zero(t, r.FaultTolerance)
 	require.Nil(t, r.Repair)
 }
 
@@ -62,9 +62,9 @@ func TestTheAdviceNamesThePodOfAValidatorWithItsOwnWorkload(t *testing.T) {
 	for i := range s.n.Status.Roster {
 		s.n.Status.Roster[i].Name = s.n.Spec.Workload.Names[i]
 	}
-	s.c.Units = &workload.Units{Order: roster.OrderOf(s.n)}
+	s.c.NodeStates = &workload.NodeStates{Layout: roster.LayoutOf(s.n)}
 	s.c.Get(1).Pod.Status = corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse}}}
 	r := drift.Find(s.n, s.c, s.o)
 	require.Len(t, r.Differences, 1, r.Summary())
-	require.Contains(t, r.Differences[0].Answer.String(), "kubectl describe pod bob-pocketd-0")
+	require.Contains(t, r.Differences[0].Action.String(), "kubectl describe pod bob-pocketd-0")
 }

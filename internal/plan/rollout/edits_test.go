@@ -10,10 +10,10 @@ import (
 )
 
 // edit adds to a world what its fields cannot express.
-type edit func(*Facts)
+type edit func(*Planner)
 
 // with returns the facts of a world after some edits.
-func (w world) with(edits ...edit) *Facts {
+func (w world) with(edits ...edit) *Planner {
 	f := w.facts()
 	for _, change := range edits {
 		change(f)
@@ -22,29 +22,33 @@ func (w world) with(edits ...edit) *Facts {
 }
 
 // units changes the units of some nodes, or of all three.
-func units(change func(*workload.Unit), nodes ...int) edit {
+func units(change func(*workload.NodeState), nodes ...int) edit {
 	if len(nodes) == 0 {
 		nodes = all
 	}
-	return func(f *Facts) {
+	return func(f *Planner) {
 		for _, o := range nodes {
-			unit := f.u.Each[o]
+			unit := f.states.ByOrdinal[o]
 			change(&unit)
-			f.u.Each[o] = unit
+			f.states.ByOrdinal[o] = unit
 		}
 	}
 }
 
-func stopped(node int) edit { return units(func(u *workload.Unit) { u.Asked = false }, node) }
+func stopped(node int) edit { return units(func(u *workload.NodeState) { u.ExpectsPod = false }, node) }
 
-func template(revision string) edit { return units(func(u *workload.Unit) { u.Template = revision }) }
+func template(revision string) edit {
+	return units(func(u *workload.NodeState) { u.TemplateRevision = revision })
+}
 
-func templateImage(image string) edit { return units(func(u *workload.Unit) { u.Image = image }) }
+func templateImage(image string) edit {
+	return units(func(u *workload.NodeState) { u.TemplateImage = image })
+}
 
 // exited ends the node container of some pods.
 func exited(code int32, message string, nodes ...int) edit {
 	pod := podIn(corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: code, Message: message}})
-	return units(func(u *workload.Unit) { u.Pod = pod }, nodes...)
+	return units(func(u *workload.NodeState) { u.Pod = pod }, nodes...)
 }
 
 // recovered makes some pods run and be ready after an exit.
@@ -52,40 +56,40 @@ func recovered(code int32, message string, nodes ...int) edit {
 	pod := runningPod.DeepCopy()
 	pod.Status.ContainerStatuses[0].LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: code, Message: message}
 	pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
-	return units(func(u *workload.Unit) { u.Pod = pod }, nodes...)
+	return units(func(u *workload.NodeState) { u.Pod = pod }, nodes...)
 }
 
 func inTransition(node int, t v1alpha1.Transition) edit {
-	return func(f *Facts) { network.Ensure(f.n, node).Transition = &t }
+	return func(f *Planner) { network.EnsureRosterEntry(f.vnet, node).Transition = &t }
 }
 
 // upgradedFrom records an upgrade that has replaced some revisions.
 func upgradedFrom(revisions ...string) edit {
-	return func(f *Facts) {
-		f.n.Status.Upgrades = append(f.n.Status.Upgrades, v1alpha1.UpgradeStatus{Name: "past", PreviousRevisions: revisions, PreviousImages: []string{"v0"}})
+	return func(f *Planner) {
+		f.vnet.Status.Upgrades = append(f.vnet.Status.Upgrades, v1alpha1.UpgradeStatus{Name: "past", PreviousRevisions: revisions, PreviousImages: []string{"v0"}})
 	}
 }
 
 func hasFailed(revisions ...string) edit {
-	return func(f *Facts) { f.n.Status.FailedRevisions = revisions }
+	return func(f *Planner) { f.vnet.Status.FailedRevisions = revisions }
 }
 
 // withoutLastEntry removes node 2 from the roster.
-func withoutLastEntry(f *Facts) { f.n.Status.Roster = f.n.Status.Roster[:2] }
+func withoutLastEntry(f *Planner) { f.vnet.Status.Roster = f.vnet.Status.Roster[:2] }
 
 // follower is the node that withFollower adds.
 var follower = func() int {
 	f := world{pods: "aaa"}.with(declareFollower)
-	return f.u.Order.Followers()[0]
+	return f.states.Layout.Followers()[0]
 }()
 
-func declareFollower(f *Facts) {
-	f.n.Spec.Workload.Followers = []v1alpha1.FollowerSpec{{Name: "sentry", StatefulSet: "sentry"}}
-	f.u.Order = roster.OrderOf(f.n)
+func declareFollower(f *Planner) {
+	f.vnet.Spec.Workload.Followers = []v1alpha1.FollowerSpec{{Name: "sentry", StatefulSet: "sentry"}}
+	f.states.Layout = roster.LayoutOf(f.vnet)
 }
 
 // withFollower adds a follower with revision af, whose own StatefulSet has the template tf and is not paused.
-func withFollower(f *Facts) {
+func withFollower(f *Planner) {
 	declareFollower(f)
-	f.u.Each[follower] = workload.Unit{Asked: true, Pod: runningPod, Old: true, Revision: "af", Current: "af", Template: "tf", Next: "tf"}
+	f.states.ByOrdinal[follower] = workload.NodeState{ExpectsPod: true, Pod: runningPod, IsOutdated: true, PodRevision: "af", CurrentRevision: "af", TemplateRevision: "tf", NextPodRevision: "tf"}
 }

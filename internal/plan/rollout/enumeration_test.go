@@ -67,75 +67,77 @@ func TestTheRulesHoldInEveryWorld(t *testing.T) {
 	}
 }
 
-func checkRestart(check holds, w world, f *Facts, o int) {
-	unit := f.u.Each[o]
-	check(f.Target(o, Request{}).Run == unit.Revision, "1: a restart without a request keeps the revision")
-	target := f.Target(o, Request{Fresh: true})
-	check(target.Run == unit.Template, "1: a request deploys the template")
+func checkRestart(check holds, w world, f *Planner, o int) {
+	unit := f.states.ByOrdinal[o]
+	check(f.RestartTarget(o, RestartRequest{}).ToRevision == unit.PodRevision, "1: a restart without a request keeps the revision")
+	target := f.RestartTarget(o, RestartRequest{DeploysTemplate: true})
+	check(target.ToRevision == unit.TemplateRevision, "1: a request deploys the template")
 	if w.change != "" && w.proven[o] != '-' {
-		check(f.Proven(o) == w.name(o, w.proven[o]), "2: a revision on trial does not pass for proven")
+		check(f.ProvenRevision(o) == w.name(o, w.proven[o]), "2: a revision on trial does not pass for proven")
 	}
-	if !unit.Old {
+	if !unit.IsOutdated {
 		return
 	}
 	check(target.NoRollback == w.irreversible, "3: an irreversible change stays so without the flag, and no other change does")
-	check(f.FailedBefore(o) == (w.change == v1alpha1.RolloutFailed), "3: a failure applies to every StatefulSet")
+	check(f.HasFailedTemplate(o) == (w.change == v1alpha1.RolloutFailed), "3: a failure applies to every StatefulSet")
 	if !target.NoRollback {
-		check(target.From == unit.Revision || w.crashes && o == 2, "2: a working node falls back to its revision")
-		check(applied(f, f.Return(o, target.From)).u.Each[o].CanCreate(target.From), "2: the StatefulSet can create the fallback")
+		check(target.FromRevision == unit.PodRevision || w.crashes && o == 2, "2: a working node falls back to its revision")
+		check(applied(f, f.UpdatesToRollBack(o, target.FromRevision)).states.ByOrdinal[o].CanCreateRevision(target.FromRevision), "2: the StatefulSet can create the fallback")
 	}
 }
 
-func checkBase(check holds, w world, f *Facts) {
+func checkBase(check holds, w world, f *Planner) {
 	if w.each {
 		return
 	}
 	power, migrated := map[string]int64{}, w.superseded
 	for _, o := range all {
-		power[f.Needs(o)] += w.powers[o]
+		power[f.RequiredRevision(o)] += w.powers[o]
 		migrated = migrated || w.irreversible && w.pods[o] == 't' && w.proven[o] == 'a' && (o != 2 || !w.crashes)
 	}
-	base := f.Base(0)
-	check(power[base] > 0 && base == f.Base(2), "4: a StatefulSet has one base, which a node needs")
+	base := f.BaseRevision(0)
+	check(power[base] > 0 && base == f.BaseRevision(2), "4: a StatefulSet has one base, which a node needs")
 	if migrated {
-		check(base != "a" && !f.MayReturn(0, "a"), "4: migrated data wins")
+		check(base != "a" && !f.MayRollBackTo(0, "a"), "4: migrated data wins")
 	}
 	if !w.irreversible && w.change != v1alpha1.RolloutFailed {
 		check(power[base] == max(power["a"], power["b"], power["t"]), "4: voting power wins")
 	}
 }
 
-func checkStrategies(check holds, w world, f *Facts) {
-	paused := applied(f, f.Pauses(all))
-	settled := applied(paused, paused.Pins())
-	check(len(settled.Pauses(all))+len(settled.Pins()) == 0, "a second pass writes nothing")
+func checkStrategies(check holds, w world, f *Planner) {
+	paused := applied(f, f.UpdatesToPause(all))
+	settled := applied(paused, paused.UpdatesToPin())
+	check(len(settled.UpdatesToPause(all))+len(settled.UpdatesToPin()) == 0, "a second pass writes nothing")
 	for _, o := range all {
-		unit := settled.u.Each[o]
-		check(unit.Paused && unit.Template == w.name(o, 't'), "1: an edit restarts no pod, and stays pending")
+		unit := settled.states.ByOrdinal[o]
+		check(unit.IsRolloutPaused && unit.TemplateRevision == w.name(o, 't'), "1: an edit restarts no pod, and stays pending")
 		if w.strategy != onDelete && w.strategy != pinned && !w.irreversible {
-			check(!unit.Old || unit.Next != unit.Template, "1: a lost pod gets no pending template")
+			check(!unit.IsOutdated || unit.NextPodRevision != unit.TemplateRevision, "1: a lost pod gets no pending template")
 		}
-		if !w.each && w.superseded && f.Base(o) == "t" {
-			check(unit.Next == "t", "4: a lost pod can open migrated data")
+		if !w.each && w.superseded && f.BaseRevision(o) == "t" {
+			check(unit.NextPodRevision == "t", "4: a lost pod can open migrated data")
 		}
 	}
 }
 
 // checkUpgrade halts all nodes but the first.
-func checkUpgrade(check holds, w world, f *Facts) {
-	d := Deployment{Image: "v2", Bases: map[string]string{}, Nodes: all, Halted: all[1:], Behind: all[:1]}
+func checkUpgrade(check holds, w world, f *Planner) {
+	d := ImageDeployment{Image: "v2", Bases: map[string]string{}, Nodes: all, HaltedNodes: all[1:], NodesBelowHeight: all[:1]}
 	for _, o := range all {
-		d.Bases[f.u.Each[o].Template] = f.Withheld(o, d.Image)
+		d.Bases[f.states.ByOrdinal[o].TemplateRevision] = f.BaseForImage(o, d.Image)
 	}
-	after := applied(f, f.Deploy(d))
-	for _, o := range d.Halted {
-		check(after.u.Each[o].Next == f.Base(o)+"+v2", "5: a halted node gets the base with the image")
+	after := applied(f, f.UpdatesToDeploy(d))
+	for _, o := range d.HaltedNodes {
+		check(after.states.ByOrdinal[o].NextPodRevision == f.BaseRevision(o)+"+v2", "5: a halted node gets the base with the image")
 	}
-	check(!w.each || !strings.Contains(after.u.Each[0].Next, "v2"), "5: a node below the height keeps its binary")
-	check(maps.EqualFunc(after.u.Each, applied(after, after.Deploy(d)).u.Each, func(a, b workload.Unit) bool { return a.Next == b.Next && a.Template == b.Template }), "a resumed upgrade changes nothing")
+	check(!w.each || !strings.Contains(after.states.ByOrdinal[0].NextPodRevision, "v2"), "5: a node below the height keeps its binary")
+	check(maps.EqualFunc(after.states.ByOrdinal, applied(after, after.UpdatesToDeploy(d)).states.ByOrdinal, func(a, b workload.NodeState) bool {
+		return a.NextPodRevision == b.NextPodRevision && a.TemplateRevision == b.TemplateRevision
+	}), "a resumed upgrade changes nothing")
 
-	f.n.Status.Upgrades = []v1alpha1.UpgradeStatus{{PreviousRevisions: []string{w.name(1, 'a'), w.name(1, 'b')}}}
+	f.vnet.Status.Upgrades = []v1alpha1.UpgradeStatus{{PreviousRevisions: []string{w.name(1, 'a'), w.name(1, 'b')}}}
 	if w.pods[1] == 't' {
-		check(!Of(f.n, f.u).MayReturn(1, w.name(1, 'a')), "3: no fallback crosses an upgrade")
+		check(!NewPlanner(f.vnet, f.states).MayRollBackTo(1, w.name(1, 'a')), "3: no fallback crosses an upgrade")
 	}
 }

@@ -13,9 +13,9 @@ import (
 // This file decides what Flux and Argo CD may change in a StatefulSet.
 
 // GitOpsManagedNodes returns the first node of each StatefulSet that Flux or Argo CD applies.
-func (f *Facts) FromGit() (nodes roster.Ordinals) {
-	for _, ordinal := range slices.Sorted(maps.Keys(f.u.Each)) {
-		if f.u.Each[ordinal].GitOps.Tool != "" && f.setOf(ordinal).nodes[0] == ordinal {
+func (f *Planner) GitOpsManagedNodes() (nodes roster.Ordinals) {
+	for _, ordinal := range slices.Sorted(maps.Keys(f.states.ByOrdinal)) {
+		if f.states.ByOrdinal[ordinal].GitOps.Tool != "" && f.decisionFor(ordinal).nodes[0] == ordinal {
 			nodes = append(nodes, ordinal)
 		}
 	}
@@ -27,35 +27,35 @@ func (f *Facts) FromGit() (nodes roster.Ordinals) {
 // The Hold annotation keeps the GitOps tool from changing the StatefulSet. It is removed once none of the StatefulSet's
 // nodes has a restart or key change in progress. A change that has stalled and waits for a user does not count, because
 // its fix may be a Git commit.
-func (f *Facts) Marks(node int) workload.Marks {
-	state := f.u.Each[node]
-	annotations := workload.Marks{Reported: state.GitOps.Reported}
-	if slices.ContainsFunc(f.setOf(node).nodes, f.inProgress) {
+func (f *Planner) GitOpsAnnotations(node int) workload.GitOpsAnnotations {
+	state := f.states.ByOrdinal[node]
+	annotations := workload.GitOpsAnnotations{ReportedRevision: state.GitOps.ReportedRevision}
+	if slices.ContainsFunc(f.decisionFor(node).nodes, f.hasActiveTransition) {
 		annotations.Hold = state.GitOps.Hold
 	}
-	if f.u.Set != nil && !roster.IsFurther(node) {
-		annotations.ScaledBy = f.n.Name
+	if f.states.SharedStatefulSet != nil && !roster.IsAuxiliary(node) {
+		annotations.ScaledBy = f.vnet.Name
 	}
-	if onDelete := state.Override == workload.OverridePinned || state.Current == ""; onDelete && len(f.n.Status.Upgrades) > 0 {
-		annotations.OutdatedImages = strings.Join(f.n.Status.Upgrades[0].PreviousImages, ",")
+	if onDelete := state.OnDeleteReason == workload.OnDeleteForPin || state.CurrentRevision == ""; onDelete && len(f.vnet.Status.Upgrades) > 0 {
+		annotations.OutdatedImages = strings.Join(f.vnet.Status.Upgrades[0].PreviousImages, ",")
 	}
 	return annotations
 }
 
-func (f *Facts) inProgress(node int) bool {
-	pending := network.Transition(f.n, node)
+func (f *Planner) hasActiveTransition(node int) bool {
+	pending := network.TransitionOf(f.vnet, node)
 	return pending != nil && pending.Stalled == ""
 }
 
 // UpdatesToRestoreGitTemplate returns the update that writes the GitOps tool's pod template back after Rollcall has
 // rolled it back. It does so only if a partition keeps that template from all pods. Without the update, the network
 // would show no drift, and the failed commit would seem deployed until the tool's next apply.
-func (f *Facts) Restage(node int) []workload.SetPlan {
-	state := f.u.Each[node]
-	partitioned := state.Asked && state.Paused &&
-		state.Override == "" && state.Current == state.Template
-	if revision := state.GitOps.SetAside(); revision != "" && partitioned {
-		return []workload.SetPlan{{Node: node, Base: revision}}
+func (f *Planner) UpdatesToRestoreGitTemplate(node int) []workload.Update {
+	state := f.states.ByOrdinal[node]
+	partitioned := state.ExpectsPod && state.IsRolloutPaused &&
+		state.OnDeleteReason == "" && state.CurrentRevision == state.TemplateRevision
+	if revision := state.GitOps.RolledBackRevision(); revision != "" && partitioned {
+		return []workload.Update{{Ordinal: node, BaseRevision: revision}}
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ func TestTheProvenRevisionOfANode(t *testing.T) {
 	replaced, recorded := world{pods: "aat"}, world{pods: "aat", proven: "aab"}
 	rollback := inTransition(2, v1alpha1.Transition{Kind: v1alpha1.TransitionRollback, FromRevision: "t", ToRevision: "a"})
 	for name, c := range map[string]struct {
-		facts *Facts
+		facts *Planner
 		want  string
 	}{
 		"that of its pod, despite a record":      {recorded.with(), "t"},
@@ -35,7 +35,7 @@ func TestTheProvenRevisionOfANode(t *testing.T) {
 		"not before the upgrade replaces it":     {replaced.with(fromA(v1alpha1.TransitionUpgrade, "", false)), "a"},
 		"not with the previous binary":           {replaced.with(fromA(v1alpha1.TransitionUpgrade, "earlier", false), upgradedFrom("t")), "a"},
 	} {
-		require.Equal(t, c.want, c.facts.Proven(2), name)
+		require.Equal(t, c.want, c.facts.ProvenRevision(2), name)
 	}
 }
 
@@ -46,7 +46,7 @@ func TestASharedStatefulSetFollowsOnlyAMigrationThatStarts(t *testing.T) {
 	twoMigrated := migration
 	twoMigrated.pods = "att"
 	for name, c := range map[string]struct {
-		facts *Facts
+		facts *Planner
 		want  string
 	}{
 		"it runs":                        {migration.with(), "t"},
@@ -60,21 +60,21 @@ func TestASharedStatefulSetFollowsOnlyAMigrationThatStarts(t *testing.T) {
 		"all crash, and it has failed":   {migration.with(exited(2, panics), hasFailed("t")), "a"},
 		"all exit with the same message": {migration.with(exited(1, panics)), "t"},
 	} {
-		require.Equal(t, c.want, c.facts.Needs(2), name)
+		require.Equal(t, c.want, c.facts.RequiredRevision(2), name)
 	}
 }
 
 func TestTheBaseOfASharedStatefulSet(t *testing.T) {
 	t.Parallel()
-	signs := func(f *Facts) { f.n.Status.Roster[0].Signing = true }
-	previousImage := func(u *workload.Unit) {
+	signs := func(f *Planner) { f.vnet.Status.Roster[0].Signing = true }
+	previousImage := func(u *workload.NodeState) {
 		u.Pod = u.Pod.DeepCopy()
 		u.Pod.Spec.Containers[0].Image = "v0"
 	}
 	// A failed revision wins against one that a migration has left, but only if it works.
 	migratedOnce := world{pods: "baa", superseded: true}
 	for name, c := range map[string]struct {
-		facts *Facts
+		facts *Planner
 		want  string
 	}{
 		"the most voting power":                {world{pods: "aab", powers: []int64{1, 1, 3}}.with(), "b"},
@@ -92,6 +92,6 @@ func TestTheBaseOfASharedStatefulSet(t *testing.T) {
 		"a failed revision that signs":         {migratedOnce.with(hasFailed("b"), signs), "b"},
 		"a failed revision that is proven":     {world{pods: "baa", proven: "baa", superseded: true}.with(hasFailed("b")), "b"},
 	} {
-		require.Equal(t, c.want, c.facts.Base(0), name)
+		require.Equal(t, c.want, c.facts.BaseRevision(0), name)
 	}
 }

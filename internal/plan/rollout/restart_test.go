@@ -10,25 +10,25 @@ import (
 
 func TestTheTargetOfARestart(t *testing.T) {
 	t.Parallel()
-	fresh := Request{Fresh: true}
+	fresh := RestartRequest{DeploysTemplate: true}
 	for name, c := range map[string]struct {
-		facts   *Facts
-		request Request
-		want    Target
+		facts   *Planner
+		request RestartRequest
+		want    RestartTarget
 	}{
-		"a missing pod gets the next revision": {world{pods: "aa-"}.facts(), fresh, Target{"a", "a", false}},
-		"no request keeps the revision":        {world{pods: "aab"}.facts(), Request{}, Target{"b", "b", false}},
-		"a pod with the template has no trial": {world{pods: "aat", proven: "aaa", change: v1alpha1.RolloutAccepted}.facts(), fresh, Target{"t", "t", false}},
-		"a request deploys the template":       {world{pods: "aab"}.facts(), fresh, Target{"t", "b", false}},
-		"a request gives up the rollback":      {world{pods: "aaa"}.facts(), Request{Fresh: true, NoRollback: true}, Target{"t", "a", true}},
-		"an earlier request has given it up":   {world{pods: "aaa", change: v1alpha1.RolloutAccepted, irreversible: true}.facts(), fresh, Target{"t", "a", true}},
-		"a crashing pod avoids a failed base":  {world{pods: "aab", crashes: true, proven: "aa-"}.with(hasFailed("a")), fresh, Target{"t", "b", false}},
-		"a working pod ignores its old record": {world{pods: "aab", proven: "aaa", each: true}.facts(), fresh, Target{"t2", "b2", false}},
+		"a missing pod gets the next revision": {world{pods: "aa-"}.facts(), fresh, RestartTarget{"a", "a", false}},
+		"no request keeps the revision":        {world{pods: "aab"}.facts(), RestartRequest{}, RestartTarget{"b", "b", false}},
+		"a pod with the template has no trial": {world{pods: "aat", proven: "aaa", change: v1alpha1.RolloutAccepted}.facts(), fresh, RestartTarget{"t", "t", false}},
+		"a request deploys the template":       {world{pods: "aab"}.facts(), fresh, RestartTarget{"t", "b", false}},
+		"a request gives up the rollback":      {world{pods: "aaa"}.facts(), RestartRequest{DeploysTemplate: true, NoRollback: true}, RestartTarget{"t", "a", true}},
+		"an earlier request has given it up":   {world{pods: "aaa", change: v1alpha1.RolloutAccepted, irreversible: true}.facts(), fresh, RestartTarget{"t", "a", true}},
+		"a crashing pod avoids a failed base":  {world{pods: "aab", crashes: true, proven: "aa-"}.with(hasFailed("a")), fresh, RestartTarget{"t", "b", false}},
+		"a working pod ignores its old record": {world{pods: "aab", proven: "aaa", each: true}.facts(), fresh, RestartTarget{"t2", "b2", false}},
 		"a stalled recovery yields to migration": {
-			world{pods: "baa", superseded: true}.with(inTransition(2, v1alpha1.Transition{NoRollback: true})), fresh, Target{"t", "b", false},
+			world{pods: "baa", superseded: true}.with(inTransition(2, v1alpha1.Transition{NoRollback: true})), fresh, RestartTarget{"t", "b", false},
 		},
 	} {
-		require.Equal(t, c.want, c.facts.Target(2, c.request), name)
+		require.Equal(t, c.want, c.facts.RestartTarget(2, c.request), name)
 	}
 }
 
@@ -43,7 +43,7 @@ func TestWhichPendingTemplateIsIrreversible(t *testing.T) {
 		"the pod has it already":              {world{pods: "aat", change: v1alpha1.RolloutAccepted, irreversible: true}, false},
 		"the migration used another revision": {world{pods: "baa", superseded: true}, false},
 	} {
-		require.Equal(t, c.want, c.facts().Irreversible(2), name)
+		require.Equal(t, c.want, c.facts().IsIrreversible(2), name)
 	}
 }
 
@@ -51,7 +51,7 @@ func TestWhichRollbackIsAllowed(t *testing.T) {
 	t.Parallel()
 	trial := world{pods: "aat"}
 	for name, c := range map[string]struct {
-		facts    *Facts
+		facts    *Planner
 		revision string
 		want     bool
 	}{
@@ -66,14 +66,14 @@ func TestWhichRollbackIsAllowed(t *testing.T) {
 		"below the height of an upgrade":             {world{pods: "aat", each: true}.with(upgradedFrom("a2", "t2")), "a2", true},
 		"below that height in a shared StatefulSet":  {trial.with(upgradedFrom("a", "t")), "a", false},
 	} {
-		require.Equal(t, c.want, c.facts.MayReturn(2, c.revision), name)
+		require.Equal(t, c.want, c.facts.MayRollBackTo(2, c.revision), name)
 	}
 }
 
 func TestWhichTemplatesFailTogether(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		facts    *Facts
+		facts    *Planner
 		node     int
 		revision string
 		want     []string
@@ -85,6 +85,6 @@ func TestWhichTemplatesFailTogether(t *testing.T) {
 		"a follower's with a validator's":  {world{pods: "ttt"}.with(withFollower), 0, "t", []string{"t", "tf"}},
 		"no validator's with a follower's": {world{pods: "aaa"}.with(withFollower), follower, "tf", []string{"tf"}},
 	} {
-		require.Equal(t, c.want, c.facts.Change(c.node, c.revision), name)
+		require.Equal(t, c.want, c.facts.RevisionsOfSameChange(c.node, c.revision), name)
 	}
 }

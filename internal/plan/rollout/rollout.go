@@ -29,15 +29,15 @@ import (
 )
 
 // Planner makes those decisions from a network's status and workloads at one moment. It is not safe for concurrent use.
-type Facts struct {
-	n    *v1alpha1.ValidatorNetwork
-	u    *workload.Units
-	sets map[int]*setDecision // a cache, by the ordinal of each node of the StatefulSet
+type Planner struct {
+	vnet      *v1alpha1.ValidatorNetwork
+	states    *workload.NodeStates
+	decisions map[int]*setDecision // a cache, by the ordinal of each node of the StatefulSet
 }
 
 // NewPlanner returns a Planner for the given status and workloads.
-func Of(vnet *v1alpha1.ValidatorNetwork, states *workload.Units) *Facts {
-	return &Facts{n: vnet, u: states, sets: map[int]*setDecision{}}
+func NewPlanner(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates) *Planner {
+	return &Planner{vnet: vnet, states: states, decisions: map[int]*setDecision{}}
 }
 
 // ProvenRevision returns the revision with which a node last worked; empty if it has neither a pod nor a record.
@@ -45,74 +45,74 @@ func Of(vnet *v1alpha1.ValidatorNetwork, states *workload.Units) *Facts {
 // The record in the status may be missing or outdated, because another tool may have replaced the pod since the
 // last reconciliation. So the pod's own revision is used, unless the node's transition (its unfinished change) or
 // status.rollouts shows that the revision is on trial. No other function infers a missing record.
-func (f *Facts) Proven(node int) string {
-	state, pending := f.u.Each[node], network.Transition(f.n, node)
+func (f *Planner) ProvenRevision(node int) string {
+	state, pending := f.states.ByOrdinal[node], network.TransitionOf(f.vnet, node)
 	switch {
 	case pending == nil, pending.FromRevision == "":
-	case transition.Of(pending).Returns:
+	case transition.TraitsOf(pending).IsRollback:
 		return pending.ToRevision
-	case deployed(pending, state) && PodPredates(f.n, state) == nil:
-		return state.Revision
-	case pending.FromRevision != state.Revision:
+	case replacedWithoutTrial(pending, state) && UpgradeThatOutdatesPod(f.vnet, state) == nil:
+		return state.PodRevision
+	case pending.FromRevision != state.PodRevision:
 		return pending.FromRevision
 	}
-	if state.Revision == "" || network.RolloutOf(f.n, state.Revision) != nil || network.Failed(f.n, state.Revision) {
-		return cmp.Or(f.recorded(node), state.Revision)
+	if state.PodRevision == "" || network.RolloutOf(f.vnet, state.PodRevision) != nil || network.IsRevisionFailed(f.vnet, state.PodRevision) {
+		return cmp.Or(f.recordedRevision(node), state.PodRevision)
 	}
-	return state.Revision
+	return state.PodRevision
 }
 
 // replacedWithoutTrial reports whether a node's pod was replaced by a transition that is never rolled back, such as an
 // upgrade or a recovery.
-func deployed(pending *v1alpha1.Transition, state workload.Unit) bool {
-	withoutTrial := transition.Of(pending).AtHalt || transition.Of(pending).ReplacesData && pending.NoRollback
+func replacedWithoutTrial(pending *v1alpha1.Transition, state workload.NodeState) bool {
+	withoutTrial := transition.TraitsOf(pending).RestartsAtHalt || transition.TraitsOf(pending).ReplacesData && pending.NoRollback
 	return withoutTrial && state.Pod != nil && string(state.Pod.UID) != pending.Pod
 }
 
 // recordedRevision returns a node's entry of status.provenRevisions, unless its pod has passed an upgrade since.
-func (f *Facts) recorded(node int) string {
-	revision := f.n.Status.ProvenRevisions[f.u.Order.Name(node)]
-	if upgrade := Predates(f.n, revision, ""); upgrade != nil && upgrade != PodPredates(f.n, f.u.Each[node]) {
+func (f *Planner) recordedRevision(node int) string {
+	revision := f.vnet.Status.ProvenRevisions[f.states.Layout.Name(node)]
+	if upgrade := UpgradeThatOutdates(f.vnet, revision, ""); upgrade != nil && upgrade != UpgradeThatOutdatesPod(f.vnet, f.states.ByOrdinal[node]) {
 		return ""
 	}
 	return revision
 }
 
 // mayHaveMigrated reports whether a node's pod has a revision that may have migrated its data.
-func (f *Facts) migrated(node int) bool {
-	revision, pending := f.u.Each[node].Revision, network.Transition(f.n, node)
-	return network.Irreversible(f.n, revision) || network.Migrates(pending) && pending.ToRevision == revision
+func (f *Planner) mayHaveMigrated(node int) bool {
+	revision, pending := f.states.ByOrdinal[node].PodRevision, network.TransitionOf(f.vnet, node)
+	return network.IsRevisionIrreversible(f.vnet, revision) || network.MayMigrateData(pending) && pending.ToRevision == revision
 }
 
 // RequiredRevision returns the revision that a node keeps if its trial ends now. That is the proven revision, unless
 // the node has started with a revision that may have migrated its data. In a shared StatefulSet, that newer revision
 // counts only if it can start, so that a broken revision is not imposed on the other nodes.
-func (f *Facts) Needs(node int) string {
-	if f.migrated(node) &&
-		(!f.u.Shared(node) || f.starts(node) && !control.Disabled("migration-before-a-halt")) {
-		return f.u.Each[node].Revision
+func (f *Planner) RequiredRevision(node int) string {
+	if f.mayHaveMigrated(node) &&
+		(!f.states.SharesStatefulSet(node) || f.revisionCanStart(node) && !control.Disabled("migration-before-a-halt")) {
+		return f.states.ByOrdinal[node].PodRevision
 	}
-	return f.Proven(node)
+	return f.ProvenRevision(node)
 }
 
 // revisionCanStart reports whether a node's revision can start. That is true if the node runs, or has exited for an
 // upgrade. It is also true if the node exits in the same way as nodes with another revision, because the revision is
 // then not the cause.
-func (f *Facts) starts(node int) bool {
-	state := f.u.Each[node]
+func (f *Planner) revisionCanStart(node int) bool {
+	state := f.states.ByOrdinal[node]
 	exit := workload.LastExit(state.Pod)
-	if exit == nil || workload.Ready(state.Pod) {
-		return workload.NodeStatus(state.Pod).State.Running != nil
+	if exit == nil || workload.IsReady(state.Pod) {
+		return workload.NodeContainerStatus(state.Pod).State.Running != nil
 	}
-	for _, other := range f.u.Each {
-		if other.Revision == state.Revision || workload.Ready(other.Pod) {
+	for _, other := range f.states.ByOrdinal {
+		if other.PodRevision == state.PodRevision || workload.IsReady(other.Pod) {
 			continue
 		}
-		if sameCause(exit, workload.LastExit(other.Pod)) && !network.Failed(f.n, state.Revision) {
+		if sameCause(exit, workload.LastExit(other.Pod)) && !network.IsRevisionFailed(f.vnet, state.PodRevision) {
 			return true
 		}
 	}
-	return nodelog.Last(exit.Message, nodelog.UpgradeNeeded, nodelog.HaltReached).Kind != nodelog.None
+	return nodelog.LastMessage(exit.Message, nodelog.UpgradeNeeded, nodelog.HaltReached).Kind != nodelog.Unrecognized
 }
 
 // sameCause reports whether two containers seem to have exited for the same cause. Exit code 1 without a message
@@ -131,46 +131,46 @@ type setDecision struct {
 }
 
 // BaseRevision returns the revision that suits all nodes of a node's StatefulSet best; empty if none has a revision.
-func (f *Facts) Base(node int) string { return f.setOf(node).base }
+func (f *Planner) BaseRevision(node int) string { return f.decisionFor(node).base }
 
 // isSuperseded reports whether a revision may be unable to open the migrated data of another node in the
 // StatefulSet.
-func (f *Facts) superseded(node int, revision string) bool {
-	decision := f.setOf(node)
-	return f.u.Shared(node) && revision != decision.base &&
+func (f *Planner) isSuperseded(node int, revision string) bool {
+	decision := f.decisionFor(node)
+	return f.states.SharesStatefulSet(node) && revision != decision.base &&
 		slices.Contains(decision.superseded, revision) && !control.Disabled("irreversible-change")
 }
 
-func (f *Facts) setOf(node int) *setDecision {
-	if decision := f.sets[node]; decision != nil {
+func (f *Planner) decisionFor(node int) *setDecision {
+	if decision := f.decisions[node]; decision != nil {
 		return decision
 	}
-	decision := &setDecision{nodes: roster.Ordinals{node}, superseded: slices.Clip(f.n.Status.SupersededRevisions)}
-	if f.u.Shared(node) {
-		decision.nodes = slices.DeleteFunc(slices.Sorted(maps.Keys(f.u.Each)), func(ordinal int) bool { return !f.u.SameSet(ordinal, node) })
+	decision := &setDecision{nodes: roster.Ordinals{node}, superseded: slices.Clip(f.vnet.Status.SupersededRevisions)}
+	if f.states.SharesStatefulSet(node) {
+		decision.nodes = slices.DeleteFunc(slices.Sorted(maps.Keys(f.states.ByOrdinal)), func(ordinal int) bool { return !f.states.InSameStatefulSet(ordinal, node) })
 	}
-	f.choose(decision)
+	f.chooseSetBase(decision)
 	for _, ordinal := range append(slices.Clip(decision.nodes), node) {
-		f.sets[ordinal] = decision
+		f.decisions[ordinal] = decision
 	}
 	return decision
 }
 
 // candidate describes a revision that some nodes of a StatefulSet need, for ranking it against the other revisions.
 type candidate struct {
-	upgraded, works, pending bool
-	power, nodes             int64 // the voting power and the number of the nodes that need the revision
+	isUpgraded, works, isTemplate bool
+	power, nodes                  int64 // the voting power and the number of the nodes that need the revision
 }
 
 // chooseSetBase sets the base revision of a StatefulSet by rule 4 of the package comment.
-func (f *Facts) choose(decision *setDecision) {
+func (f *Planner) chooseSetBase(decision *setDecision) {
 	candidates := map[string]candidate{}
 	for _, ordinal := range decision.nodes {
-		state, revision, entry := f.u.Each[ordinal], f.Needs(ordinal), network.Entry(f.n, ordinal)
-		if revision == "" || !state.Asked && state.Pod == nil {
+		state, revision, entry := f.states.ByOrdinal[ordinal], f.RequiredRevision(ordinal), network.RosterEntryOf(f.vnet, ordinal)
+		if revision == "" || !state.ExpectsPod && state.Pod == nil {
 			continue
 		}
-		option, proven := candidates[revision], f.Proven(ordinal)
+		option, proven := candidates[revision], f.ProvenRevision(ordinal)
 		if proven != revision {
 			decision.superseded = append(decision.superseded, proven)
 		}
@@ -180,9 +180,9 @@ func (f *Facts) choose(decision *setDecision) {
 		}
 		// A revision that is recorded as failed may still work, because the failure can have had another cause.
 		hasWorked := proven != revision ||
-			f.recorded(ordinal) == revision || entry != nil && entry.Signing
-		option.works = option.works || !network.Failed(f.n, revision) || hasWorked
-		option.upgraded, option.pending = Predates(f.n, revision, "") == nil && PodPredates(f.n, state) == nil, revision == state.Template
+			f.recordedRevision(ordinal) == revision || entry != nil && entry.Signing
+		option.works = option.works || !network.IsRevisionFailed(f.vnet, revision) || hasWorked
+		option.isUpgraded, option.isTemplate = UpgradeThatOutdates(f.vnet, revision, "") == nil && UpgradeThatOutdatesPod(f.vnet, state) == nil, revision == state.TemplateRevision
 		candidates[revision] = option
 	}
 	var bestRank []int64
@@ -190,13 +190,13 @@ func (f *Facts) choose(decision *setDecision) {
 		option, opensData := candidates[revision], !slices.Contains(decision.superseded, revision) || control.Disabled("migration-of-a-failed-roll")
 		// The criteria are compared in this order.
 		rank := []int64{
-			score(option.upgraded),
+			score(option.isUpgraded),
 			score(option.works),
 			score(opensData),
-			score(!network.Failed(f.n, revision)),
+			score(!network.IsRevisionFailed(f.vnet, revision)),
 			option.power,
 			option.nodes,
-			score(!option.pending),
+			score(!option.isTemplate),
 		}
 		if slices.Compare(rank, bestRank) > 0 {
 			decision.base, bestRank = revision, rank

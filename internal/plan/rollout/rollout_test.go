@@ -37,12 +37,12 @@ func TestTheRevisionThatGetsAnImage(t *testing.T) {
 	} {
 		f := c.facts()
 		if c.last != "" {
-			f.n.Status.Roster[2].Transition = &v1alpha1.Transition{Kind: c.last, FromRevision: "a"}
+			f.vnet.Status.Roster[2].Transition = &v1alpha1.Transition{Kind: c.last, FromRevision: "a"}
 		}
-		require.Equal(t, c.want, f.Withheld(0, "v2"), name)
-		require.Empty(t, f.Withheld(0, "v1"), "%s: the template has the image", name)
-		require.Empty(t, f.Withheld(0, ""), "%s: a run without an image", name)
-		require.Empty(t, f.Withheld(3, "v2"), "%s: a member above the replicas", name)
+		require.Equal(t, c.want, f.BaseForImage(0, "v2"), name)
+		require.Empty(t, f.BaseForImage(0, "v1"), "%s: the template has the image", name)
+		require.Empty(t, f.BaseForImage(0, ""), "%s: a run without an image", name)
+		require.Empty(t, f.BaseForImage(3, "v2"), "%s: a member above the replicas", name)
 	}
 }
 
@@ -50,14 +50,14 @@ func TestTheFallbackOfATrial(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		world
-		want Target
+		want RestartTarget
 	}{
-		"a crashing pod among working ones":   {world{pods: "aab", crashes: true}, Target{"t", "a", false}},
-		"a crashing pod with a record":        {world{pods: "aab", proven: "aaa", crashes: true, each: true}, Target{"t2", "a2", false}},
-		"another node has migrated":           {world{pods: "baa", superseded: true}, Target{"t", "b", false}},
-		"version 0.4.0 has begun a migration": {world{pods: "taa", superseded: true}, Target{"t", "a", true}},
+		"a crashing pod among working ones":   {world{pods: "aab", crashes: true}, RestartTarget{"t", "a", false}},
+		"a crashing pod with a record":        {world{pods: "aab", proven: "aaa", crashes: true, each: true}, RestartTarget{"t2", "a2", false}},
+		"another node has migrated":           {world{pods: "baa", superseded: true}, RestartTarget{"t", "b", false}},
+		"version 0.4.0 has begun a migration": {world{pods: "taa", superseded: true}, RestartTarget{"t", "a", true}},
 	} {
-		require.Equal(t, c.want, c.facts().Target(2, Request{Fresh: true}), name)
+		require.Equal(t, c.want, c.facts().RestartTarget(2, RestartRequest{DeploysTemplate: true}), name)
 	}
 }
 
@@ -75,16 +75,16 @@ func TestARestartWithoutRollbackBindsANodeOnceItsPodHasTheRevision(t *testing.T)
 		"a restart with a rollback":    {"aat", false, "a2"},
 	} {
 		f := world{pods: c.pods, each: true}.facts()
-		f.n.Status.Roster[2].Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, FromRevision: "a2", ToRevision: "t2", NoRollback: c.noRollback}
-		require.Equal(t, c.want, f.Needs(2), name)
+		f.vnet.Status.Roster[2].Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, FromRevision: "a2", ToRevision: "t2", NoRollback: c.noRollback}
+		require.Equal(t, c.want, f.RequiredRevision(2), name)
 	}
 }
 
 func TestNoFallbackCrossesAStalledRecovery(t *testing.T) {
 	t.Parallel()
 	f := world{pods: "bbb", proven: "bba", crashes: true, each: true}.facts()
-	f.n.Status.Roster[2].Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRecover, FromRevision: "a2", ToRevision: "b2", NoRollback: true}
-	require.Equal(t, "b2", f.Target(2, Request{Fresh: true}).From)
+	f.vnet.Status.Roster[2].Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRecover, FromRevision: "a2", ToRevision: "b2", NoRollback: true}
+	require.Equal(t, "b2", f.RestartTarget(2, RestartRequest{DeploysTemplate: true}).FromRevision)
 }
 
 func TestACrashedMigrationSpreadsOnlyIfTheOtherNodesCrashAlike(t *testing.T) {
@@ -100,11 +100,11 @@ func TestACrashedMigrationSpreadsOnlyIfTheOtherNodesCrashAlike(t *testing.T) {
 	} {
 		f := world{pods: "aat", proven: "aaa", change: v1alpha1.RolloutAccepted, irreversible: true}.facts()
 		for o, message := range []string{c.others, c.others, c.own} {
-			unit := f.u.Each[o]
+			unit := f.states.ByOrdinal[o]
 			unit.Pod = podIn(corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: c.code, Message: message}})
-			f.u.Each[o] = unit
+			f.states.ByOrdinal[o] = unit
 		}
-		require.Equal(t, c.want, f.Base(0), name)
+		require.Equal(t, c.want, f.BaseRevision(0), name)
 	}
 }
 
@@ -112,8 +112,8 @@ func TestOnlyARunWithoutAUserRevertsAFailedTemplateThatHasTheImage(t *testing.T)
 	t.Parallel()
 	for late, want := range map[bool]string{true: "a0", false: ""} {
 		f := world{pods: "aaa", each: true, change: v1alpha1.RolloutFailed}.facts()
-		plans := f.Deploy(Deployment{Image: "v1", Applied: true, Late: late, Nodes: roster.Ordinals{0}, Halted: roster.Ordinals{0}})
-		require.Equal(t, want, plans[0].Base)
+		plans := f.UpdatesToDeploy(ImageDeployment{Image: "v1", ChainResumed: true, IsLateCleanup: late, Nodes: roster.Ordinals{0}, HaltedNodes: roster.Ordinals{0}})
+		require.Equal(t, want, plans[0].BaseRevision)
 	}
 }
 
@@ -121,7 +121,7 @@ func TestALaterTemplateDoesNotFailWithItsNodesRevision(t *testing.T) {
 	t.Parallel()
 	for _, each := range []bool{false, true} {
 		f := world{pods: "ttb", each: each}.facts()
-		failed := f.u.Each[2].Revision
-		require.Equal(t, []string{failed}, f.Change(2, failed))
+		failed := f.states.ByOrdinal[2].PodRevision
+		require.Equal(t, []string{failed}, f.RevisionsOfSameChange(2, failed))
 	}
 }

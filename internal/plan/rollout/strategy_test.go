@@ -10,9 +10,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-func nodesOf(plans []workload.SetPlan) (nodes []int) {
+func nodesOf(plans []workload.Update) (nodes []int) {
 	for _, p := range plans {
-		nodes = append(nodes, p.Node)
+		nodes = append(nodes, p.Ordinal)
 	}
 	return nodes
 }
@@ -21,7 +21,7 @@ func TestWhichRolloutsArePaused(t *testing.T) {
 	t.Parallel()
 	own := func(s strategy) world { return world{pods: "aaa", each: true, strategy: s} }
 	for name, c := range map[string]struct {
-		facts   *Facts
+		facts   *Planner
 		desired roster.Ordinals
 		want    []int
 	}{
@@ -32,27 +32,27 @@ func TestWhichRolloutsArePaused(t *testing.T) {
 		"the OnDelete of a restart":   {facts: own(restarts).with(), want: []int{0, 1, 2}},
 		"no pin that is still in use": {facts: own(pinned).with()},
 	} {
-		require.Equal(t, c.want, nodesOf(c.facts.Pauses(c.desired)), name)
+		require.Equal(t, c.want, nodesOf(c.facts.UpdatesToPause(c.desired)), name)
 	}
 }
 
 func TestWhichPodWouldReturnWithAnEarlierRevision(t *testing.T) {
 	t.Parallel()
-	require.True(t, world{pods: "taa"}.facts().Exposed(0))
-	for name, f := range map[string]*Facts{
+	require.True(t, world{pods: "taa"}.facts().WouldRevertIfLost(0))
+	for name, f := range map[string]*Planner{
 		"it has the current revision": world{pods: "aaa"}.facts(),
 		"it does not exist":           world{pods: "-aa"}.facts(),
 		"it would get the template":   world{pods: "baa", strategy: pinned}.facts(),
-		"the rollout is not paused":   world{pods: "taa"}.with(units(func(u *workload.Unit) { u.Paused = false })),
+		"the rollout is not paused":   world{pods: "taa"}.with(units(func(u *workload.NodeState) { u.IsRolloutPaused = false })),
 	} {
-		require.False(t, f.Exposed(0), name)
+		require.False(t, f.WouldRevertIfLost(0), name)
 	}
 }
 
 func TestWhichTemplatesArePinned(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		facts *Facts
+		facts *Planner
 		want  []int
 	}{
 		"every pod has the template":      {world{pods: "ttt"}.facts(), []int{0}},
@@ -65,7 +65,7 @@ func TestWhichTemplatesArePinned(t *testing.T) {
 		"migrated data needs another one": {world{pods: "baa", superseded: true}.facts(), nil},
 		"it is pinned already":            {world{pods: "ttt", strategy: pinned}.facts(), nil},
 	} {
-		require.Equal(t, c.want, nodesOf(c.facts.Pins()), name)
+		require.Equal(t, c.want, nodesOf(c.facts.UpdatesToPin()), name)
 	}
 }
 
@@ -82,10 +82,10 @@ func TestAReturnRestoresOnlyARevisionThatTheStatefulSetCannotCreate(t *testing.T
 		"the current revision under a pin":       {pinned, "a", true},
 		"a forgotten revision":                   {partition, "b", true},
 	} {
-		var want []workload.SetPlan
+		var want []workload.Update
 		if c.restores {
-			want = []workload.SetPlan{{Node: 1, Base: c.revision, Strategy: workload.Pin}}
+			want = []workload.Update{{Ordinal: 1, BaseRevision: c.revision, Strategy: workload.PinTemplate}}
 		}
-		require.Equal(t, want, world{pods: "ttt", strategy: c.strategy}.facts().Return(1, c.revision), name)
+		require.Equal(t, want, world{pods: "ttt", strategy: c.strategy}.facts().UpdatesToRollBack(1, c.revision), name)
 	}
 }

@@ -16,7 +16,7 @@ func FutureUpgrades(vnet *v1alpha1.ValidatorNetwork) (future []v1alpha1.UpgradeS
 	for _, entry := range vnet.Spec.Upgrades {
 		if network.UpgradeRecord(vnet, entry.Name) == nil {
 			future = append(future, entry)
-		} else if len(vnet.Status.Upgrades) >= maxRecords {
+		} else if len(vnet.Status.Upgrades) >= maxUpgradeRecords {
 			future = nil
 		}
 	}
@@ -24,11 +24,11 @@ func FutureUpgrades(vnet *v1alpha1.ValidatorNetwork) (future []v1alpha1.UpgradeS
 }
 
 // maxUpgradeRecords is how many upgrades the status keeps.
-const maxRecords = 8
+const maxUpgradeRecords = 8
 
 // UpgradeThatOutdates returns the started upgrade that has made a revision or an image outdated, or nil. The revision
 // or image is from before that upgrade, and cannot run above its height. Either argument may be empty.
-func Predates(vnet *v1alpha1.ValidatorNetwork, revision, image string) *v1alpha1.UpgradeStatus {
+func UpgradeThatOutdates(vnet *v1alpha1.ValidatorNetwork, revision, image string) *v1alpha1.UpgradeStatus {
 	for i, upgrade := range vnet.Status.Upgrades {
 		if revision != "" && slices.Contains(upgrade.PreviousRevisions, revision) ||
 			image != "" && slices.Contains(upgrade.PreviousImages, image) {
@@ -39,28 +39,28 @@ func Predates(vnet *v1alpha1.ValidatorNetwork, revision, image string) *v1alpha1
 }
 
 // UpgradeThatOutdatesPod calls UpgradeThatOutdates for a node's current pod.
-func PodPredates(vnet *v1alpha1.ValidatorNetwork, state workload.Unit) *v1alpha1.UpgradeStatus {
-	return Predates(vnet, state.Revision, workload.NodeContainer(state.Pod).Image)
+func UpgradeThatOutdatesPod(vnet *v1alpha1.ValidatorNetwork, state workload.NodeState) *v1alpha1.UpgradeStatus {
+	return UpgradeThatOutdates(vnet, state.PodRevision, workload.NodeContainer(state.Pod).Image)
 }
 
 // UpgradeThatOutdatesNextPod calls UpgradeThatOutdates for the pod that would replace a node's pod if it were lost now.
-func NextPredates(vnet *v1alpha1.ValidatorNetwork, state workload.Unit) *v1alpha1.UpgradeStatus {
-	if state.Next == state.Template {
-		return Predates(vnet, state.Template, state.Image)
+func UpgradeThatOutdatesNextPod(vnet *v1alpha1.ValidatorNetwork, state workload.NodeState) *v1alpha1.UpgradeStatus {
+	if state.NextPodRevision == state.TemplateRevision {
+		return UpgradeThatOutdates(vnet, state.TemplateRevision, state.TemplateImage)
 	}
-	return Predates(vnet, state.Next, "")
+	return UpgradeThatOutdates(vnet, state.NextPodRevision, "")
 }
 
 // UpdatesBeforeStart returns the update that is needed before a stopped node starts again during an unfinished change,
 // such as a resync. If its pod template has meanwhile got the image of a future upgrade, the update restores the
 // intended revision. A partition would not hold that image back, because a StatefulSet with no replicas makes every new
 // template its current revision.
-func (f *Facts) BeforeStart(node int) []workload.SetPlan {
-	pending, state := network.Transition(f.n, node), f.u.Each[node]
-	hasFutureImage := slices.ContainsFunc(FutureUpgrades(f.n), func(e v1alpha1.UpgradeSpec) bool { return e.Image == state.Image })
-	if pending == nil || !hasFutureImage || state.Asked ||
-		state.Template == pending.ToRevision || Predates(f.n, pending.ToRevision, "") != nil {
+func (f *Planner) UpdatesBeforeStart(node int) []workload.Update {
+	pending, state := network.TransitionOf(f.vnet, node), f.states.ByOrdinal[node]
+	hasFutureImage := slices.ContainsFunc(FutureUpgrades(f.vnet), func(e v1alpha1.UpgradeSpec) bool { return e.Image == state.TemplateImage })
+	if pending == nil || !hasFutureImage || state.ExpectsPod ||
+		state.TemplateRevision == pending.ToRevision || UpgradeThatOutdates(f.vnet, pending.ToRevision, "") != nil {
 		return nil
 	}
-	return []workload.SetPlan{{Node: node, Base: pending.ToRevision}}
+	return []workload.Update{{Ordinal: node, BaseRevision: pending.ToRevision}}
 }

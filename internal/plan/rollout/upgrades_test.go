@@ -12,8 +12,8 @@ import (
 func TestAnEntryBeforeAStartedUpgradeIsPastOnceRecordsAreDropped(t *testing.T) {
 	t.Parallel()
 	for records, want := range map[int][]v1alpha1.UpgradeSpec{
-		maxRecords - 1: {{Name: "earlier"}, {Name: "later"}},
-		maxRecords:     {{Name: "later"}},
+		maxUpgradeRecords - 1: {{Name: "earlier"}, {Name: "later"}},
+		maxUpgradeRecords:     {{Name: "later"}},
 	} {
 		n := &v1alpha1.ValidatorNetwork{}
 		n.Spec.Upgrades = []v1alpha1.UpgradeSpec{{Name: "earlier"}, {Name: "started"}, {Name: "later"}}
@@ -25,7 +25,7 @@ func TestAnEntryBeforeAStartedUpgradeIsPastOnceRecordsAreDropped(t *testing.T) {
 
 func TestWhichNextPodPredatesAnUpgrade(t *testing.T) {
 	t.Parallel()
-	n := world{pods: "aaa"}.with(upgradedFrom("a")).n
+	n := world{pods: "aaa"}.with(upgradedFrom("a")).vnet
 	for name, c := range map[string]struct {
 		next, image string
 		want        bool
@@ -35,23 +35,23 @@ func TestWhichNextPodPredatesAnUpgrade(t *testing.T) {
 		"a template with another image":         {"t", "v1", false},
 		"a revision that precedes the template": {"b", "v0", false},
 	} {
-		require.Equal(t, c.want, NextPredates(n, workload.Unit{Next: c.next, Template: "t", Image: c.image}) != nil, name)
+		require.Equal(t, c.want, UpgradeThatOutdatesNextPod(n, workload.NodeState{NextPodRevision: c.next, TemplateRevision: "t", TemplateImage: c.image}) != nil, name)
 	}
 }
 
 func TestAStoppedNodeDoesNotStartWithTheImageOfAFutureUpgrade(t *testing.T) {
 	t.Parallel()
 	w := world{pods: "-aa", each: true}
-	declared := func(f *Facts) { f.n.Spec.Upgrades = []v1alpha1.UpgradeSpec{{Name: "next", Image: "v2"}} }
+	declared := func(f *Planner) { f.vnet.Spec.Upgrades = []v1alpha1.UpgradeSpec{{Name: "next", Image: "v2"}} }
 	staged, resync := templateImage("v2"), inTransition(0, v1alpha1.Transition{ToRevision: "a0"})
-	require.Equal(t, []workload.SetPlan{{Node: 0, Base: "a0"}}, w.with(declared, staged, stopped(0), resync).BeforeStart(0))
-	for name, f := range map[string]*Facts{
+	require.Equal(t, []workload.Update{{Ordinal: 0, BaseRevision: "a0"}}, w.with(declared, staged, stopped(0), resync).UpdatesBeforeStart(0))
+	for name, f := range map[string]*Planner{
 		"it has no transition":                 w.with(declared, staged, stopped(0)),
 		"the template has another image":       w.with(declared, stopped(0), resync),
 		"it is not stopped":                    w.with(declared, staged, resync),
 		"the transition deploys the template":  w.with(declared, staged, stopped(0), inTransition(0, v1alpha1.Transition{ToRevision: "t0"})),
 		"an upgrade has replaced its revision": w.with(declared, staged, stopped(0), resync, upgradedFrom("a0")),
 	} {
-		require.Empty(t, f.BeforeStart(0), name)
+		require.Empty(t, f.UpdatesBeforeStart(0), name)
 	}
 }

@@ -47,12 +47,12 @@ func (w world) name(node int, revision byte) string {
 	return string(revision)
 }
 
-func (w world) facts() *Facts {
+func (w world) facts() *Planner {
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload.StatefulSet, n.Status.ProvenRevisions = "validator", map[string]string{}
-	u := &workload.Units{Order: roster.OrderOf(n), Each: map[int]workload.Unit{}}
+	u := &workload.NodeStates{Layout: roster.LayoutOf(n), ByOrdinal: map[int]workload.NodeState{}}
 	if !w.each {
-		u.Set = &appsv1.StatefulSet{}
+		u.SharedStatefulSet = &appsv1.StatefulSet{}
 	}
 	change := v1alpha1.Rollout{State: w.change, Irreversible: w.irreversible}
 	for o := range 3 {
@@ -63,30 +63,30 @@ func (w world) facts() *Facts {
 		if w.superseded {
 			n.Status.SupersededRevisions = append(n.Status.SupersededRevisions, w.name(o, 'a'))
 		}
-		n.Status.ProvenRevisions[u.Order.Name(o)] = w.name(o, cmp.Or(w.proven, "---")[o])
-		u.Each[o], change.Revisions = w.unit(o), append(change.Revisions, w.name(o, 't'))
+		n.Status.ProvenRevisions[u.Layout.Name(o)] = w.name(o, cmp.Or(w.proven, "---")[o])
+		u.ByOrdinal[o], change.Revisions = w.unit(o), append(change.Revisions, w.name(o, 't'))
 	}
 	if w.change != "" {
 		n.Status.Rollouts = []v1alpha1.Rollout{change}
 	}
-	return Of(n, u)
+	return NewPlanner(n, u)
 }
 
-func (w world) unit(node int) workload.Unit {
-	u := workload.Unit{Asked: true, Image: "v1", Revision: w.name(node, w.pods[node]), Template: w.name(node, 't'), Current: w.name(node, 'a'), Paused: w.strategy != rolling}
-	u.Next = u.Template
+func (w world) unit(node int) workload.NodeState {
+	u := workload.NodeState{ExpectsPod: true, TemplateImage: "v1", PodRevision: w.name(node, w.pods[node]), TemplateRevision: w.name(node, 't'), CurrentRevision: w.name(node, 'a'), IsRolloutPaused: w.strategy != rolling}
+	u.NextPodRevision = u.TemplateRevision
 	switch cmp.Or(w.strategy, partition) {
 	case partition:
-		u.Next = u.Current
+		u.NextPodRevision = u.CurrentRevision
 	case onDelete:
-		u.Current = ""
+		u.CurrentRevision = ""
 	case restarts:
-		u.Override = workload.OverrideRestart
+		u.OnDeleteReason = workload.OnDeleteForRestart
 	case pinned:
-		u.Override = workload.OverridePinned
+		u.OnDeleteReason = workload.OnDeleteForPin
 	}
-	if u.Revision != "" {
-		u.Pod, u.Old = runningPod, u.Revision != u.Template
+	if u.PodRevision != "" {
+		u.Pod, u.IsOutdated = runningPod, u.PodRevision != u.TemplateRevision
 		if w.crashes && node == 2 {
 			u.Pod = crashingPod
 		}
@@ -107,28 +107,28 @@ func podIn(state corev1.ContainerState) *corev1.Pod {
 }
 
 // applied models workload.Apply and the StatefulSet controller. A revision with an image is named BASE+IMAGE.
-func applied(f *Facts, plans []workload.SetPlan) *Facts {
-	u := &workload.Units{Order: f.u.Order, Set: f.u.Set, Each: maps.Clone(f.u.Each)}
-	for o, unit := range f.u.Each {
-		i := slices.IndexFunc(plans, func(p workload.SetPlan) bool { return u.SameSet(o, p.Node) })
+func applied(f *Planner, plans []workload.Update) *Planner {
+	u := &workload.NodeStates{Layout: f.states.Layout, SharedStatefulSet: f.states.SharedStatefulSet, ByOrdinal: maps.Clone(f.states.ByOrdinal)}
+	for o, unit := range f.states.ByOrdinal {
+		i := slices.IndexFunc(plans, func(p workload.Update) bool { return u.InSameStatefulSet(o, p.Ordinal) })
 		if i < 0 {
 			continue
 		}
 		p := plans[i]
-		unit.Template = cmp.Or(p.Base, unit.Template)
+		unit.TemplateRevision = cmp.Or(p.BaseRevision, unit.TemplateRevision)
 		if p.Image != "" {
-			unit.Template, unit.Image = unit.Template+"+"+p.Image, p.Image
+			unit.TemplateRevision, unit.TemplateImage = unit.TemplateRevision+"+"+p.Image, p.Image
 		}
-		if p.Strategy == workload.Pin && unit.Current != "" {
-			unit.Override = workload.OverridePinned
-		} else if p.Strategy == workload.Pause && unit.OverrideEnded() {
-			unit.Override = ""
+		if p.Strategy == workload.PinTemplate && unit.CurrentRevision != "" {
+			unit.OnDeleteReason = workload.OnDeleteForPin
+		} else if p.Strategy == workload.PauseRollout && unit.IsOnDeleteObsolete() {
+			unit.OnDeleteReason = ""
 		}
-		unit.Paused, unit.Next, unit.Old = true, unit.Current, unit.Revision != unit.Template
-		if unit.Current == "" || unit.Override != "" {
-			unit.Next = unit.Template
+		unit.IsRolloutPaused, unit.NextPodRevision, unit.IsOutdated = true, unit.CurrentRevision, unit.PodRevision != unit.TemplateRevision
+		if unit.CurrentRevision == "" || unit.OnDeleteReason != "" {
+			unit.NextPodRevision = unit.TemplateRevision
 		}
-		u.Each[o] = unit
+		u.ByOrdinal[o] = unit
 	}
-	return Of(f.n, u)
+	return NewPlanner(f.vnet, u)
 }

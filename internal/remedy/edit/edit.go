@@ -17,23 +17,23 @@ import (
 
 // Kubectl returns a kubectl command that edits the object, with the formatted arguments. The command records which
 // GitOps tool, if any, manages the object.
-func With(kind string, object metav1.Object, format string, args ...any) remedy.Command {
-	command := remedy.Kubectl(format, args...).In(object.GetNamespace())
-	command.Type, command.Object, command.ManagedBy = remedy.TypeEdit, kind+" "+object.GetName(), fieldmanager.GitOps(object)
+func Kubectl(kind string, object metav1.Object, format string, args ...any) remedy.Command {
+	command := remedy.Kubectl(format, args...).InNamespace(object.GetNamespace())
+	command.Type, command.Object, command.ManagedBy = remedy.TypeEdit, kind+" "+object.GetName(), fieldmanager.GitOpsTool(object)
 	return command
 }
 
 // Object returns the kubectl edit command for an object.
 func Object(kind string, object metav1.Object) remedy.Command {
-	return With(kind, object, "edit %s %s", strings.ToLower(kind), object.GetName())
+	return Kubectl(kind, object, "edit %s %s", strings.ToLower(kind), object.GetName())
 }
 
 // Network returns the kubectl edit command for a ValidatorNetwork.
 func Network(vnet metav1.Object) remedy.Command {
-	return With("ValidatorNetwork", vnet, "edit vnet %s", vnet.GetName())
+	return Kubectl("ValidatorNetwork", vnet, "edit vnet %s", vnet.GetName())
 }
 
 // Patch returns the kubectl command that applies a strategic merge patch to an object.
 func Patch(kind string, object metav1.Object, patch string) remedy.Command {
-	return With(kind, object, "patch %s %s -p %s", strings.ToLower(kind), object.GetName(), operation.ShellJoin(patch))
+	return Kubectl(kind, object, "patch %s %s -p %s", strings.ToLower(kind), object.GetName(), operation.ShellJoin(patch))
 }

@@ -20,8 +20,8 @@ func document() Document {
 		Source: Source{Namespace: "net", UID: "u"},
 		Network: Object{
 			Name: "demo", Labels: map[string]string{"a": "b"},
-			Spec: fields{"validators": int64(5), "chain": map[string]any{"chainID": "test-1", "rpc": "http://x"}, "stake": map[string]any{"amount": "1stake"}, "token": int64(3)},
-			Status: fields{"token": int64(7), "height": int64(1<<53 + 1), "roster": []any{
+			Spec: jsonObject{"validators": int64(5), "chain": map[string]any{"chainID": "test-1", "rpc": "http://x"}, "stake": map[string]any{"amount": "1stake"}, "token": int64(3)},
+			Status: jsonObject{"token": int64(7), "height": int64(1<<53 + 1), "roster": []any{
 				map[string]any{"ordinal": int64(0), "address": "AA"}, map[string]any{"ordinal": int64(4), "address": "EE"},
 			}, "history": []any{operation("one", 3, "Succeeded")}, "lastOperation": operation("two", 7, "Running")},
 		},
@@ -46,7 +46,7 @@ func TestADocumentComesBackAsItWas(t *testing.T) {
 	again, err := d.Marshal()
 	require.NoError(t, err)
 	require.Equal(t, string(b), string(again))
-	require.EqualValues(t, 7, d.Token(), "the highest that is known")
+	require.EqualValues(t, 7, d.HighestToken(), "the highest that is known")
 }
 
 func TestADocumentThatIsNotWhatItSeemsIsRefused(t *testing.T) {
@@ -97,7 +97,7 @@ func TestAFieldOfANewerNetworkIsNotLostSilently(t *testing.T) {
 	t.Parallel()
 	d := document()
 	d.Network.Status["future"] = true
-	_, err := d.Target(nil)
+	_, err := d.RestoredNetwork(nil)
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 	require.ErrorContains(t, err, `unknown field "future"`)
 	require.ErrorContains(t, err, "use the Rollcall version that wrote the backup: v1")
@@ -106,7 +106,7 @@ func TestAFieldOfANewerNetworkIsNotLostSilently(t *testing.T) {
 func TestTargetInAnEmptyNamespace(t *testing.T) {
 	t.Parallel()
 	d := document()
-	n, err := d.Target(nil)
+	n, err := d.RestoredNetwork(nil)
 	require.NoError(t, err)
 	require.EqualValues(t, 5, n.Spec.Validators)
 	require.Equal(t, "b", n.Labels["a"])
@@ -129,7 +129,7 @@ func TestTargetOverWhatIsThere(t *testing.T) {
 		LastOperation: &v1alpha1.Operation{Token: 9, Run: v1alpha1.RunReference{UID: "four"}},
 		History:       []v1alpha1.Operation{{Token: 8, Run: v1alpha1.RunReference{UID: "three"}}, {Token: 3, Type: "scale-up", Run: v1alpha1.RunReference{UID: "one"}}},
 	}
-	n, err := d.Target(here)
+	n, err := d.RestoredNetwork(here)
 	require.NoError(t, err)
 	require.EqualValues(t, 5, n.Spec.Validators, "the decision is the backup's")
 	require.EqualValues(t, 9, n.Spec.Token, "and the token never goes down")
@@ -144,7 +144,7 @@ func TestTargetOverWhatIsThere(t *testing.T) {
 	require.Contains(t, n.Status.History[1].Message, "the operation was in progress when the backup was taken")
 	require.Equal(t, "four", n.Status.LastOperation.Run.UID)
 
-	again, err := d.Target(n)
+	again, err := d.RestoredNetwork(n)
 	require.NoError(t, err)
 	diff, err := Diff(n, again)
 	require.NoError(t, err)
@@ -156,12 +156,12 @@ func TestABackupOfAnotherNetworkIsRefused(t *testing.T) {
 	d := document()
 	here := &v1alpha1.ValidatorNetwork{}
 	here.Spec.Chain.ChainID = "main-1"
-	_, err := d.Target(here)
+	_, err := d.RestoredNetwork(here)
 	require.Equal(t, fault.Refused, fault.CodeOf(err))
 	require.ErrorContains(t, err, `the backup is of chain "test-1", but the existing network is of chain "main-1"`)
 	here.Spec.Chain.ChainID = "test-1"
 	here.Status.Roster = []v1alpha1.RosterEntry{{Ordinal: 0, Address: "FF"}}
-	_, err = d.Target(here)
+	_, err = d.RestoredNetwork(here)
 	require.Equal(t, fault.Refused, fault.CodeOf(err))
 	require.ErrorContains(t, err, "validator-0 has consensus address AA in the backup, but FF in the cluster")
 }
@@ -170,7 +170,7 @@ func TestKeysAreOnlyForWhoWasNamed(t *testing.T) {
 	t.Parallel()
 	id, err := age.GenerateX25519Identity()
 	require.NoError(t, err)
-	s := secrets{"validator-0-keys": {"operator.mnemonic": []byte("abandon ability able about")}}
+	s := secretData{"validator-0-keys": {"operator.mnemonic": []byte("abandon ability able about")}}
 	k, err := encrypt(s, []string{id.Recipient().String()})
 	require.NoError(t, err)
 	require.Equal(t, []string{"validator-0-keys"}, k.Secrets)
@@ -201,9 +201,9 @@ func TestKeysAreOnlyForWhoWasNamed(t *testing.T) {
 func TestAFileIsWholeOrAsBefore(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "backup.yaml")
-	require.NoError(t, Place(path).Write(t.Context(), nil, []byte("one")))
-	require.NoError(t, Place(path).Write(t.Context(), nil, []byte("two")))
-	b, err := Place(path).Read(t.Context(), nil)
+	require.NoError(t, Location(path).Write(t.Context(), nil, []byte("one")))
+	require.NoError(t, Location(path).Write(t.Context(), nil, []byte("two")))
+	b, err := Location(path).Read(t.Context(), nil)
 	require.NoError(t, err)
 	require.Equal(t, "two", string(b))
 	info, err := os.Stat(path)
@@ -212,16 +212,16 @@ func TestAFileIsWholeOrAsBefore(t *testing.T) {
 	entries, err := os.ReadDir(filepath.Dir(path))
 	require.NoError(t, err)
 	require.Len(t, entries, 1, "nothing half-written is left")
-	err = Place(filepath.Join(path, "no", "folder")).Write(t.Context(), nil, nil)
+	err = Location(filepath.Join(path, "no", "folder")).Write(t.Context(), nil, nil)
 	require.Equal(t, fault.Config, fault.CodeOf(err))
-	_, err = Place(path+".missing").Read(t.Context(), nil)
+	_, err = Location(path+".missing").Read(t.Context(), nil)
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 }
 
 func TestPlaces(t *testing.T) {
 	t.Parallel()
 	for text, ok := range map[string]bool{"-": true, "/backup/x.yaml": true, "configmap/demo": true, "configmap/": false, "": false} {
-		var p Place
+		var p Location
 		require.Equal(t, ok, p.UnmarshalText([]byte(text)) == nil, text)
 	}
 }
@@ -236,7 +236,7 @@ func TestKeysThatRemoteSignersHaveAreNamed(t *testing.T) {
 	require.Equal(t, Contents{Warnings: []string{
 		"no consensus key of validator-1 (back up the key at the remote signer)",
 		"no consensus key of validator-0, validator-2 (the Secret has no valid private key: correct it and repeat the backup)",
-	}}, contentsOf(n, secrets{
+	}}, contentsOf(n, secretData{
 		"validator-0-keys": {"priv_validator_key.json": []byte("{}")},
 		"validator-1-keys": {"pub_validator_key.json": public},
 		"validator-2-keys": {"priv_validator_key.json": []byte("{}"), "pub_validator_key.json": public},

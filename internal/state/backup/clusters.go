@@ -23,7 +23,7 @@ import (
 
 // secretID is a Secret's name in a backup: CLUSTER/NAME if the network assigns its validators to clusters.
 func secretID(n *v1alpha1.ValidatorNetwork, ordinal int, name string) string {
-	if cluster := roster.OrderOf(n).Cluster(ordinal); cluster != "" {
+	if cluster := roster.LayoutOf(n).Cluster(ordinal); cluster != "" {
 		return cluster + "/" + name
 	}
 	return name
@@ -41,33 +41,33 @@ func splitID(id string) (cluster, name string) {
 
 func readSecret(ctx context.Context, clients *kube.Clients, id string) (map[string][]byte, error) {
 	cluster, name := splitID(id)
-	secret, err := clients.In(cluster).Kube.CoreV1().Secrets(clients.Namespace).Get(ctx, name, metav1.GetOptions{})
+	secret, err := clients.ForCluster(cluster).Kube.CoreV1().Secrets(clients.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
-		return nil, kube.FailedIn(cluster, kube.Explain(err, "get", "secrets", clients.Namespace, name))
+		return nil, kube.WrapWithCluster(cluster, kube.WrapAPIError(err, "get", "secrets", clients.Namespace, name))
 	}
 	return secret.Data, nil
 }
 
 // keepClusterAssignments copies the existing network's member clusters, and the current cluster of each validator, to
 // the restored network. A restore must not move a validator.
-func keepClusters(restored, existing *v1alpha1.ValidatorNetwork) error {
-	liveOrder := roster.OrderOf(existing)
-	if liveOrder.Spread() != roster.OrderOf(restored).Spread() {
+func keepClusterAssignments(restored, existing *v1alpha1.ValidatorNetwork) error {
+	liveOrder := roster.LayoutOf(existing)
+	if liveOrder.IsMultiCluster() != roster.LayoutOf(restored).IsMultiCluster() {
 		return fault.New(fault.Refused, "restore network %s: of the backup and the existing network, only one assigns the validators to clusters",
 			restored.Name).
-			Hint("use a backup that was taken after spec.clusters.default was set or removed; age --decrypt reads the field keys.armored of an older one")
+			WithAdvice("use a backup that was taken after spec.clusters.default was set or removed; age --decrypt reads the field keys.armored of an older one")
 	}
-	if !liveOrder.Spread() || existing.Spec.Clusters == nil {
+	if !liveOrder.IsMultiCluster() || existing.Spec.Clusters == nil {
 		return nil
 	}
-	backupOrder := roster.OrderOf(restored.DeepCopy())
+	backupOrder := roster.LayoutOf(restored.DeepCopy())
 	restored.Spec.Clusters = existing.Spec.Clusters.DeepCopy()
-	for _, ordinal := range backupOrder.Separate() {
+	for _, ordinal := range backupOrder.NamedNodes() {
 		name, cluster := backupOrder.Name(ordinal), backupOrder.SpecifiedCluster(ordinal)
 		if liveOrdinal, known := liveOrder.Ordinal(name); known {
 			cluster = liveOrder.Cluster(liveOrdinal)
 		}
-		if cluster == roster.OrderOf(restored).SpecifiedCluster(ordinal) {
+		if cluster == roster.LayoutOf(restored).SpecifiedCluster(ordinal) {
 			continue
 		}
 		nodes := &restored.Spec.Workload.Nodes
@@ -84,11 +84,11 @@ func keepClusters(restored, existing *v1alpha1.ValidatorNetwork) error {
 
 // clusterChangeReason returns why a validator's key must not be restored to the cluster in the backup: the validator
 // runs in another cluster now. The result is empty if the key may be restored.
-func relocated(backupOrder roster.Order, ordinal int, live *v1alpha1.ValidatorNetwork) string {
-	if live == nil || !backupOrder.Spread() {
+func clusterChangeReason(backupOrder roster.Layout, ordinal int, live *v1alpha1.ValidatorNetwork) string {
+	if live == nil || !backupOrder.IsMultiCluster() {
 		return ""
 	}
-	liveOrder := roster.OrderOf(live)
+	liveOrder := roster.LayoutOf(live)
 	if liveOrdinal, known := liveOrder.Ordinal(backupOrder.Name(ordinal)); known && liveOrder.Cluster(liveOrdinal) != backupOrder.Cluster(ordinal) {
 		return "the validator has moved to cluster " + liveOrder.Cluster(liveOrdinal)
 	}
@@ -97,8 +97,8 @@ func relocated(backupOrder roster.Order, ordinal int, live *v1alpha1.ValidatorNe
 
 // memberClusterNames returns the names of the member clusters at the time of a restore; nil unless the network assigns
 // its validators to clusters.
-func membersOf(n *v1alpha1.ValidatorNetwork, live Present) []string {
-	if clusters := cmp.Or(live.Live, n).Spec.Clusters; clusters != nil && roster.OrderOf(n).Spread() {
+func memberClusterNames(n *v1alpha1.ValidatorNetwork, live LiveState) []string {
+	if clusters := cmp.Or(live.Network, n).Spec.Clusters; clusters != nil && roster.LayoutOf(n).IsMultiCluster() {
 		return clusters.Names
 	}
 	return nil
@@ -107,12 +107,12 @@ func membersOf(n *v1alpha1.ValidatorNetwork, live Present) []string {
 // checkNoKeyCopyElsewhere returns an error if a Secret in another member cluster holds a private consensus key that is
 // about to be restored. If the list of validators in status.roster was lost, that Secret is the only evidence that the
 // validator has moved since the backup.
-func (r *Restorable) refuseCopies(ctx context.Context, n *v1alpha1.ValidatorNetwork, clusters []string) error {
-	order := roster.OrderOf(n)
+func (r *RestorableSecrets) checkNoKeyCopyElsewhere(ctx context.Context, n *v1alpha1.ValidatorNetwork, clusters []string) error {
+	order := roster.LayoutOf(n)
 	for _, entry := range n.Status.Roster {
 		ordinal := int(entry.Ordinal)
 		id := keySecretID(n, ordinal)
-		publicKey, err := keys.ParseConsensus(r.secrets[id][order.ConsensusEntry(ordinal)])
+		publicKey, err := keys.ParseConsensus(r.secrets[id][order.ConsensusKeyEntry(ordinal)])
 		if err != nil || !slices.Contains(r.missing, id) {
 			continue
 		}
@@ -122,10 +122,10 @@ func (r *Restorable) refuseCopies(ctx context.Context, n *v1alpha1.ValidatorNetw
 			if err != nil && !apierrors.IsNotFound(err) {
 				return err
 			}
-			if cluster != backupCluster && keys.PrivateEntry(data, keys.Address(publicKey)) != "" {
+			if cluster != backupCluster && keys.FindPrivateKeyEntry(data, keys.Address(publicKey)) != "" {
 				return fault.New(fault.Refused, "restore keys: the backup has the consensus key of %s in cluster %s, but Secret %s of cluster %s holds it now",
 					order.Name(ordinal), backupCluster, name, cluster).
-					Hint("use a backup that was taken after the move; two copies of the key would double-sign")
+					WithAdvice("use a backup that was taken after the move; two copies of the key would double-sign")
 			}
 		}
 	}

@@ -24,13 +24,13 @@ func TestARestoreDoesNotUndoAMove(t *testing.T) {
 	id, live := keySecretID(n, 0), n.DeepCopy()
 	cluster, name := splitID(id)
 	require.Equal(t, []string{"cluster/a", "alice-keys"}, []string{cluster, name})
-	require.Empty(t, withhold(secrets{id: data}, n, Present{Live: live}))
+	require.Empty(t, removeUnsafeKeys(secretData{id: data}, n, LiveState{Network: live}))
 
 	live.Status.Roster[0].Cluster, live.Spec.Clusters.Generation = "b", 2
-	require.Contains(t, withhold(secrets{id: data}, n, Present{Live: live})[id][0], "has moved to cluster b")
+	require.Contains(t, removeUnsafeKeys(secretData{id: data}, n, LiveState{Network: live})[id][0], "has moved to cluster b")
 	require.NotContains(t, data, genesis.ConsensusEntry)
-	require.NoError(t, keepClusters(n, live))
-	require.Equal(t, "b", roster.OrderOf(n).SpecifiedCluster(0))
+	require.NoError(t, keepClusterAssignments(n, live))
+	require.Equal(t, "b", roster.LayoutOf(n).SpecifiedCluster(0))
 	require.Equal(t, live.Spec.Clusters, n.Spec.Clusters)
-	require.Equal(t, fault.Refused, fault.CodeOf(keepClusters(&v1alpha1.ValidatorNetwork{}, live)))
+	require.Equal(t, fault.Refused, fault.CodeOf(keepClusterAssignments(&v1alpha1.ValidatorNetwork{}, live)))
 }

@@ -15,28 +15,28 @@ import (
 // Contents describes the private keys in a backup.
 type Contents struct {
 	// ConsensusKeys and OperatorKeys count the validators whose key of that kind is included.
-	Consensus, Operator int
+	ConsensusKeys, OperatorKeys int
 	// Warnings name all validators whose consensus key is missing, with one line for each cause.
 	Warnings []string
 }
 
 // contentsOf counts the private keys of the validators in status.roster. It parses each entry of the Secrets, because a
 // Secret may hold the keys of several validators, or no private key.
-func contentsOf(n *v1alpha1.ValidatorNetwork, data secrets) (contents Contents) {
-	order, namesByCause := roster.OrderOf(n), map[string][]string{}
+func contentsOf(n *v1alpha1.ValidatorNetwork, data secretData) (contents Contents) {
+	order, namesByCause := roster.LayoutOf(n), map[string][]string{}
 	for _, entry := range n.Status.Roster {
 		ordinal := int(entry.Ordinal)
 		if cause := missingConsensusKey(n, order, entry, data[keySecretID(n, ordinal)]); cause != "" {
 			namesByCause[cause] = append(namesByCause[cause], order.Name(ordinal))
 		} else {
-			contents.Consensus++
+			contents.ConsensusKeys++
 		}
 		holdsOperatorKey := func(secret string) bool {
 			_, err := keys.ParseOperator(data[secretID(n, ordinal, secret)][census.OperatorEntry(n, ordinal)])
 			return err == nil
 		}
 		if holdsOperatorKey(census.SecretName(n, ordinal)) || holdsOperatorKey(census.OperatorSecretName(n, ordinal)) {
-			contents.Operator++
+			contents.OperatorKeys++
 		}
 	}
 	for _, cause := range slices.Sorted(maps.Keys(namesByCause)) {
@@ -46,25 +46,25 @@ func contentsOf(n *v1alpha1.ValidatorNetwork, data secrets) (contents Contents) 
 }
 
 // missingConsensusKey returns why a Secret's data lacks the key that a validator signs with; empty if it has that key.
-func missingConsensusKey(n *v1alpha1.ValidatorNetwork, order roster.Order, entry v1alpha1.RosterEntry, data map[string][]byte) string {
+func missingConsensusKey(n *v1alpha1.ValidatorNetwork, order roster.Layout, entry v1alpha1.RosterEntry, data map[string][]byte) string {
 	ordinal := int(entry.Ordinal)
-	privateKeyFile, hasPrivateKey := data[order.ConsensusEntry(ordinal)]
-	_, hasPublicKey := data[order.Expand(n.Spec.Keys.PublicEntry, ordinal)]
+	privateKeyFile, hasPrivateKey := data[order.ConsensusKeyEntry(ordinal)]
+	_, hasPublicKey := data[order.ExpandPlaceholders(n.Spec.Keys.PublicEntry, ordinal)]
 	key, err := keys.ParseConsensus(privateKeyFile)
 	switch {
-	case handedOver(entry):
+	case isHandedOver(entry):
 		return "the key was handed over: back up the network that has it now"
 	case order.PublicKey(ordinal) != nil:
 		return "the key is in no Secret: back it up from the node's volume or the remote signer"
 	case entry.RemoteSigner, hasPublicKey && !hasPrivateKey:
 		return "back up the key at the remote signer"
-	case data == nil && order.Dispensable(ordinal):
+	case data == nil && order.MayBeUnreachable(ordinal):
 		return "the validator has left, and its cluster cannot be read"
 	case err != nil:
 		return "the Secret has no valid private key: correct it and repeat the backup"
 	case entry.Address != "" && entry.Address != keys.Address(key):
 		return "the Secret has a different key than the roster: keep an earlier backup, and repeat this one after the key change"
-	case moved(n.Status.Roster, keys.Address(key)) != "", rotated(n.Status.Roster, keys.Address(key)):
+	case keyMovedReason(n.Status.Roster, keys.Address(key)) != "", isBeingRotated(n.Status.Roster, keys.Address(key)):
 		return "a restore omits a key that is being changed: repeat the backup after the key change"
 	}
 	return ""

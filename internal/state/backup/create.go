@@ -14,7 +14,7 @@ import (
 
 // Options of a backup.
 type Options struct {
-	By string // the user who takes the backup
+	CreatedBy string // the user who takes the backup
 	// Recipients are age public keys. If there are any, the backup includes the validators' Secrets, encrypted
 	// for them.
 	Recipients []string
@@ -23,13 +23,13 @@ type Options struct {
 
 // Create returns a backup of the network and its lock. It changes nothing, and does not acquire the lock. An
 // operation that is in progress is backed up as running, and restored as failed.
-func Take(ctx context.Context, clients *kube.Clients, store *network.Store, networkLock *lock.Lock, options Options) (*Document, error) {
-	object, n, err := store.Document(ctx)
+func Create(ctx context.Context, clients *kube.Clients, store *network.Store, networkLock *lock.Lock, options Options) (*Document, error) {
+	object, n, err := store.GetUnstructured(ctx)
 	if err != nil {
 		return nil, err
 	}
 	document := &Document{
-		APIVersion: v1alpha1.GroupVersion.String(), Kind: Kind, CreatedAt: options.Now().UTC().Truncate(time.Second), CreatedBy: options.By,
+		APIVersion: v1alpha1.GroupVersion.String(), Kind: Kind, CreatedAt: options.Now().UTC().Truncate(time.Second), CreatedBy: options.CreatedBy,
 		Version: version.String(), Source: Source{Namespace: n.Namespace, UID: string(n.UID)},
 		Network: Object{Name: n.Name, Labels: n.Labels, Annotations: maps.Clone(n.Annotations)},
 	}

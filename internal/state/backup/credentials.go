@@ -5,7 +5,7 @@ import "github.com/rollcall-dev/rollcall/internal/chain"
 // omitCredentials removes the credentials from the snapshot URLs in a ValidatorNetwork's status, because a backup is
 // stored outside the cluster. Such a URL is recorded while a resync replaces a chain node's data with a downloaded
 // snapshot. After a restore, an unfinished resync that still needs its snapshot fails, and must be run again.
-func omitCredentials(status fields) {
+func omitCredentials(status jsonObject) {
 	// The status of non-validator nodes may have such URLs too. A restore does not use it.
 	delete(status, "followers")
 	roster, _ := status["roster"].([]any)

@@ -61,15 +61,15 @@ type Object struct {
 	Name        string            `json:"name"`
 	Labels      map[string]string `json:"labels,omitempty"`
 	Annotations map[string]string `json:"annotations,omitempty"`
-	Spec        fields            `json:"spec"`
-	Status      fields            `json:"status,omitempty"`
+	Spec        jsonObject        `json:"spec"`
+	Status      jsonObject        `json:"status,omitempty"`
 }
 
 // jsonObject is a JSON object whose integers decode as int64, so that large values keep their precision.
-type fields map[string]any
+type jsonObject map[string]any
 
 // UnmarshalJSON implements json.Unmarshaler.
-func (f *fields) UnmarshalJSON(b []byte) error {
+func (f *jsonObject) UnmarshalJSON(b []byte) error {
 	m := map[string]any{}
 	if err := utiljson.Unmarshal(b, &m); err != nil {
 		return err
@@ -96,11 +96,11 @@ type Keys struct {
 }
 
 // HighestToken returns the highest fencing token in the document.
-func (d *Document) Token() (highest int64) {
+func (d *Document) HighestToken() (highest int64) {
 	if d.Lock != nil {
 		highest = d.Lock.Token
 	}
-	for _, part := range []fields{d.Network.Spec, d.Network.Status} {
+	for _, part := range []jsonObject{d.Network.Spec, d.Network.Status} {
 		if token, ok := part["token"].(int64); ok {
 			highest = max(highest, token)
 		}
@@ -109,7 +109,7 @@ func (d *Document) Token() (highest int64) {
 }
 
 // PreviousHolders returns the previous holders of the lock, newest first.
-func (d *Document) Previous() []v1alpha1.PreviousHolder {
+func (d *Document) PreviousHolders() []v1alpha1.PreviousHolder {
 	if d.Lock == nil {
 		return nil
 	}
@@ -170,15 +170,15 @@ func Parse(content []byte, source string) (*Document, error) {
 	switch {
 	case header.Kind != Kind:
 		return nil, invalid("the document's kind is %q, not %s", header.Kind, Kind).
-			Hint("specify a document created by %s or the backup-state step", remedy.Backup())
+			WithAdvice("specify a document created by %s or the backup-state step", remedy.Backup())
 	case header.APIVersion != v1alpha1.GroupVersion.String():
 		return nil, invalid("the document's API version is %q, but this version of Rollcall reads %s", header.APIVersion, v1alpha1.GroupVersion).
-			Hint("use the Rollcall version that wrote the backup: %s", header.Version)
+			WithAdvice("use the Rollcall version that wrote the backup: %s", header.Version)
 	}
 	document := &Document{}
 	if err := yaml.UnmarshalStrict(content, document); err != nil {
 		return nil, invalid("the document has unknown or invalid fields: %w", err).
-			Hint("use the Rollcall version that wrote the backup: %s", header.Version)
+			WithAdvice("use the Rollcall version that wrote the backup: %s", header.Version)
 	}
 	computedDigest, err := document.digest()
 	if err != nil {
@@ -187,19 +187,19 @@ func Parse(content []byte, source string) (*Document, error) {
 	if document.Digest != computedDigest {
 		return nil, invalid("the recorded digest %q does not match the content's digest %s: the document was modified or truncated",
 			document.Digest, computedDigest).
-			Hint("use another copy of the backup")
+			WithAdvice("use another copy of the backup")
 	}
 	return document, nil
 }
 
 // decodeNetwork decodes the document's network in this version's schema, and refuses
 // fields that would be lost.
-func (d *Document) network() (*v1alpha1.ValidatorNetwork, error) {
+func (d *Document) decodeNetwork() (*v1alpha1.ValidatorNetwork, error) {
 	object := map[string]any{
 		"apiVersion": d.APIVersion, "kind": v1alpha1.NetworkKind.Kind, "metadata": map[string]any{"name": d.Network.Name},
 		"spec": map[string]any(d.Network.Spec), "status": map[string]any(d.Network.Status),
 	}
-	for _, upgrade := range network.Upgrades {
+	for _, upgrade := range network.SchemaUpgrades {
 		upgrade(object)
 	}
 	encoded, err := json.Marshal(object)
@@ -211,7 +211,7 @@ func (d *Document) network() (*v1alpha1.ValidatorNetwork, error) {
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(n); err != nil {
 		return nil, fault.New(fault.Config, "read the backup's network: %s", strings.TrimPrefix(err.Error(), "json: ")).
-			Hint("use the Rollcall version that wrote the backup: %s", d.Version)
+			WithAdvice("use the Rollcall version that wrote the backup: %s", d.Version)
 	}
 	if n.Name == "" || n.Spec.Chain.ChainID == "" {
 		return nil, fault.New(fault.Config, "read the backup's network: the name or the chain ID is missing")

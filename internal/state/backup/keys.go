@@ -27,18 +27,18 @@ import (
 // network.
 
 // secretData holds the data of Secrets, by secretID.
-type secrets map[string]map[string][]byte
+type secretData map[string]map[string][]byte
 
 // readSecrets reads the Secrets of the validators in status.roster, each from its Kubernetes cluster.
-func readSecrets(ctx context.Context, clients *kube.Clients, n *v1alpha1.ValidatorNetwork) (secrets, error) {
-	all, order := secrets{}, roster.OrderOf(n)
+func readSecrets(ctx context.Context, clients *kube.Clients, n *v1alpha1.ValidatorNetwork) (secretData, error) {
+	all, order := secretData{}, roster.LayoutOf(n)
 	read := func(ordinal int, name string, optional bool) error {
 		id := secretID(n, ordinal, name)
 		switch data, err := readSecret(ctx, clients, id); {
 		case err == nil:
 			all[id] = data
 		case optional && apierrors.IsNotFound(err):
-		case order.Dispensable(ordinal) && apierrors.ReasonForError(err) == metav1.StatusReasonUnknown:
+		case order.MayBeUnreachable(ordinal) && apierrors.ReasonForError(err) == metav1.StatusReasonUnknown:
 		// The validator was replaced, and its cluster is unreachable.
 		default:
 			return fmt.Errorf("back up the keys: %w", err)
@@ -63,13 +63,13 @@ func readSecrets(ctx context.Context, clients *kube.Clients, n *v1alpha1.Validat
 }
 
 // encrypt encrypts the Secrets for age public keys (age1...). SSH keys are refused.
-func encrypt(data secrets, publicKeys []string) (*Keys, error) {
+func encrypt(data secretData, publicKeys []string) (*Keys, error) {
 	var recipients []age.Recipient
 	for i, publicKey := range publicKeys {
 		parsed, err := age.ParseRecipients(strings.NewReader(publicKey))
 		if err != nil { // omit the value, which may be a private key passed by mistake
 			return nil, fault.New(fault.Config, "encrypt the keys: recipient %d is not an age public key", i+1).
-				Hint("create a key pair with age-keygen, and specify the public key, which starts with age1")
+				WithAdvice("create a key pair with age-keygen, and specify the public key, which starts with age1")
 		}
 		recipients = append(recipients, parsed...)
 	}
@@ -97,22 +97,22 @@ func encrypt(data secrets, publicKeys []string) (*Keys, error) {
 }
 
 // decrypt decrypts the Secrets with the content of an age identity file. Errors never include that content.
-func (k *Keys) decrypt(identity string) (secrets, error) {
+func (k *Keys) decrypt(identity string) (secretData, error) {
 	identities, err := age.ParseIdentities(strings.NewReader(identity))
 	if err != nil {
 		return nil, fault.New(fault.Config, "decrypt the backup's keys: the identity is not an age key file").
-			Hint("specify the file that age-keygen created")
+			WithAdvice("specify the file that age-keygen created")
 	}
 	reader, err := age.Decrypt(armor.NewReader(strings.NewReader(k.Armored)), identities...)
 	if err != nil {
 		return nil, fault.New(fault.Config, "decrypt the backup's keys").Wrap(err).
-			Hint("use the identity of one of these recipients: %s", strings.Join(k.Recipients, ", "))
+			WithAdvice("use the identity of one of these recipients: %s", strings.Join(k.Recipients, ", "))
 	}
 	plaintext, err := io.ReadAll(io.LimitReader(reader, MaxSize))
 	if err != nil {
 		return nil, fault.New(fault.Config, "decrypt the backup's keys").Wrap(err)
 	}
-	var data secrets
+	var data secretData
 	if err := json.Unmarshal(plaintext, &data); err != nil {
 		return nil, fault.New(fault.Config, "decrypt the backup's keys: the decrypted data was not written by backup-state")
 	}
@@ -124,41 +124,41 @@ func (k *Keys) decrypt(identity string) (secrets, error) {
 
 // RestorableSecrets holds the decrypted Secrets of a backup, and creates those that the cluster lacks. A nil
 // Restorable has nothing to restore. No method prints a key.
-type Restorable struct {
+type RestorableSecrets struct {
 	clients *kube.Clients
-	secrets secrets
+	secrets secretData
 	missing []string
 	// removedKeys explains, by Secret, which consensus keys were removed from it.
-	withheld map[string][]string
+	removedKeys map[string][]string
 }
 
 // DecryptKeys decrypts the Secrets with the content of an age identity file, removes the consensus keys that have
 // moved or were replaced, and determines which Secrets are missing. It fails if a Secret exists with different
 // content, because that Secret may hold the current signing key.
-func (d *Document) OpenKeys(ctx context.Context, clients *kube.Clients, identity string, live Present) (*Restorable, error) {
+func (d *Document) DecryptKeys(ctx context.Context, clients *kube.Clients, identity string, live LiveState) (*RestorableSecrets, error) {
 	data, err := d.Keys.decrypt(identity)
 	if err != nil {
 		return nil, err
 	}
-	n, err := d.network()
+	n, err := d.decodeNetwork()
 	if err != nil {
 		return nil, err
 	}
 	n.Namespace = d.Source.Namespace // Secret names may contain it
-	restorable := &Restorable{clients: clients, secrets: data, withheld: withhold(data, n, live)}
-	clusters := membersOf(n, live)
+	restorable := &RestorableSecrets{clients: clients, secrets: data, removedKeys: removeUnsafeKeys(data, n, live)}
+	clusters := memberClusterNames(n, live)
 	maps.DeleteFunc(data, func(id string, _ map[string][]byte) bool { // restore no keys to a cluster that has left the network
 		cluster, _ := splitID(id)
 		return cluster != "" && !slices.Contains(clusters, cluster)
 	})
-	if err := restorable.compare(ctx); err != nil {
+	if err := restorable.compareWithCluster(ctx); err != nil {
 		return nil, err
 	}
-	return restorable, restorable.refuseCopies(ctx, n, clusters)
+	return restorable, restorable.checkNoKeyCopyElsewhere(ctx, n, clusters)
 }
 
 // compareWithCluster sets r.missing, and fails if an existing Secret differs from the backup.
-func (r *Restorable) compare(ctx context.Context) error {
+func (r *RestorableSecrets) compareWithCluster(ctx context.Context) error {
 	var differing []string
 	r.missing = nil
 	ns := r.clients.Namespace
@@ -169,7 +169,7 @@ func (r *Restorable) compare(ctx context.Context) error {
 			r.missing = append(r.missing, name)
 		case err != nil:
 			return err
-		case len(r.withheld[name]) > 0: // the backup is known to be older than this Secret
+		case len(r.removedKeys[name]) > 0: // the backup is known to be older than this Secret
 		case !maps.EqualFunc(existing, r.secrets[name], bytes.Equal):
 			differing = append(differing, name)
 		}
@@ -177,13 +177,13 @@ func (r *Restorable) compare(ctx context.Context) error {
 	if len(differing) > 0 {
 		return fault.New(fault.Refused, "restore keys: Secrets %s in namespace %s differ from the backup, and keys are never overwritten",
 			strings.Join(differing, ", "), ns).
-			Hint("restore without --identity to keep them; do not delete a Secret to get the backup's version, because its key may have moved or been replaced since")
+			WithAdvice("restore without --identity to keep them; do not delete a Secret to get the backup's version, because its key may have moved or been replaced since")
 	}
 	return nil
 }
 
 // Len is the number of Secrets to create.
-func (r *Restorable) Len() int {
+func (r *RestorableSecrets) Len() int {
 	if r == nil {
 		return 0
 	}
@@ -191,13 +191,13 @@ func (r *Restorable) Len() int {
 }
 
 // String lists the Secrets to create; empty when there are none.
-func (r *Restorable) String() string {
+func (r *RestorableSecrets) String() string {
 	if r.Len() == 0 {
 		return ""
 	}
 	lines := []string{"Secrets to create: " + strings.Join(r.missing, ", ")}
 	for _, name := range r.missing {
-		for _, reason := range r.withheld[name] {
+		for _, reason := range r.removedKeys[name] {
 			lines = append(lines, fmt.Sprintf("Secret %s is created without %s", name, reason))
 		}
 	}
@@ -205,25 +205,25 @@ func (r *Restorable) String() string {
 }
 
 // Create creates the missing Secrets. It accepts an identical Secret that was created since DecryptKeys.
-func (r *Restorable) Create(ctx context.Context) error {
+func (r *RestorableSecrets) Create(ctx context.Context) error {
 	if r.Len() == 0 {
 		return nil
 	}
 	ns := r.clients.Namespace
 	for _, id := range r.missing {
 		cluster, name := splitID(id)
-		_, err := r.clients.In(cluster).Kube.CoreV1().Secrets(ns).Create(ctx, &corev1.Secret{
+		_, err := r.clients.ForCluster(cluster).Kube.CoreV1().Secrets(ns).Create(ctx, &corev1.Secret{
 			ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: ns}, Data: r.secrets[id],
 		}, metav1.CreateOptions{FieldManager: "rollcall"})
 		if apierrors.IsAlreadyExists(err) {
 			recheck := *r
-			if err := recheck.compare(ctx); err != nil {
+			if err := recheck.compareWithCluster(ctx); err != nil {
 				return err
 			}
 			continue
 		}
 		if err != nil {
-			return kube.FailedIn(cluster, kube.Explain(err, "create", "secrets", ns, name))
+			return kube.WrapWithCluster(cluster, kube.WrapAPIError(err, "create", "secrets", ns, name))
 		}
 	}
 	return nil

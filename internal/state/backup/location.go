@@ -28,14 +28,14 @@ const (
 
 // Location is the location of a backup: "-" for standard output or input, a file path (which may be on a mounted
 // PersistentVolume), or configmap/NAME.
-type Place string
+type Location string
 
 // configMap returns the name in configmap/NAME.
-func (p Place) configMap() (string, bool) { return strings.CutPrefix(string(p), "configmap/") }
+func (p Location) configMap() (string, bool) { return strings.CutPrefix(string(p), "configmap/") }
 
 // UnmarshalText validates and sets the location.
-func (p *Place) UnmarshalText(text []byte) error {
-	location := Place(text)
+func (p *Location) UnmarshalText(text []byte) error {
+	location := Location(text)
 	if name, isConfigMap := location.configMap(); location == "" || isConfigMap && name == "" {
 		return errors.New("must be -, a file path, or configmap/NAME")
 	}
@@ -45,7 +45,7 @@ func (p *Place) UnmarshalText(text []byte) error {
 
 // Write stores a document. A file is replaced atomically, and only its owner can read it. A ConfigMap that is
 // not a backup is never overwritten.
-func (p Place) Write(ctx context.Context, clients *kube.Clients, content []byte) error {
+func (p Location) Write(ctx context.Context, clients *kube.Clients, content []byte) error {
 	if name, ok := p.configMap(); ok {
 		return writeConfigMap(ctx, clients, name, content)
 	}
@@ -55,7 +55,7 @@ func (p Place) Write(ctx context.Context, clients *kube.Clients, content []byte)
 	}
 	tempFile, err := os.CreateTemp(filepath.Dir(string(p)), ".rollcall-backup-*")
 	if err != nil {
-		return fault.New(fault.Config, "write backup: %w", err).Hint("specify a path in an existing, writable directory")
+		return fault.New(fault.Config, "write backup: %w", err).WithAdvice("specify a path in an existing, writable directory")
 	}
 	defer os.Remove(tempFile.Name()) //nolint:errcheck // gone after the rename
 	_, err = tempFile.Write(content)
@@ -75,7 +75,7 @@ func (p Place) Write(ctx context.Context, clients *kube.Clients, content []byte)
 func writeConfigMap(ctx context.Context, clients *kube.Clients, name string, content []byte) error {
 	if len(content) > maxConfigMap {
 		return fault.New(fault.Config, "write backup: the document has %d bytes, but a ConfigMap holds at most %d", len(content), maxConfigMap).
-			Hint("write the backup to a file or a PersistentVolume")
+			WithAdvice("write the backup to a file or a PersistentVolume")
 	}
 	configMaps := clients.Kube.CoreV1().ConfigMaps(clients.Namespace)
 	configMap, err := configMaps.Get(ctx, name, metav1.GetOptions{})
@@ -89,24 +89,24 @@ func writeConfigMap(ctx context.Context, clients *kube.Clients, name string, con
 		verb = "create"
 		_, err = configMaps.Create(ctx, configMap, metav1.CreateOptions{FieldManager: "rollcall"})
 	case err == nil && configMap.Labels[backupLabel] != "true":
-		return fault.New(fault.Config, "write backup: ConfigMap %s/%s exists and is not a backup", clients.Namespace, name).Hint("choose another name")
+		return fault.New(fault.Config, "write backup: ConfigMap %s/%s exists and is not a backup", clients.Namespace, name).WithAdvice("choose another name")
 	case err == nil:
 		configMap.Data = map[string]string{configMapKey: string(content)}
 		verb = "update"
 		_, err = configMaps.Update(ctx, configMap, metav1.UpdateOptions{FieldManager: "rollcall"})
 	}
 	if err != nil {
-		return fmt.Errorf("write backup: %w", kube.Explain(err, verb, "configmaps", clients.Namespace, name))
+		return fmt.Errorf("write backup: %w", kube.WrapAPIError(err, verb, "configmaps", clients.Namespace, name))
 	}
 	return nil
 }
 
 // Read gets the document's text.
-func (p Place) Read(ctx context.Context, clients *kube.Clients) ([]byte, error) {
+func (p Location) Read(ctx context.Context, clients *kube.Clients) ([]byte, error) {
 	if name, ok := p.configMap(); ok {
 		configMap, err := clients.Kube.CoreV1().ConfigMaps(clients.Namespace).Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
-			return nil, fmt.Errorf("read backup: %w", kube.Explain(err, "get", "configmaps", clients.Namespace, name))
+			return nil, fmt.Errorf("read backup: %w", kube.WrapAPIError(err, "get", "configmaps", clients.Namespace, name))
 		}
 		content, ok := configMap.Data[configMapKey]
 		if !ok {

@@ -15,7 +15,7 @@ import (
 func TestAConfigMapHoldsTheLatestBackup(t *testing.T) {
 	t.Parallel()
 	c := &kube.Clients{Namespace: "net", Kube: fake.NewSimpleClientset(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "genesis", Namespace: "net"}})}
-	const own, foreign Place = "configmap/demo", "configmap/genesis"
+	const own, foreign Location = "configmap/demo", "configmap/genesis"
 	_, err := own.Read(t.Context(), c)
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 	for _, text := range []string{"one", "two"} {

@@ -34,7 +34,7 @@ func openStored(t *testing.T, file string) *v1alpha1.ValidatorNetwork {
 	again, err := d.Marshal()
 	require.NoError(t, err)
 	require.YAMLEq(t, string(raw), string(again))
-	n, err := d.network()
+	n, err := d.decodeNetwork()
 	require.NoError(t, err)
 	return n
 }

@@ -30,13 +30,13 @@ const (
 // RestoredNetwork returns the ValidatorNetwork that results from restoring the document. existing is the network in the
 // cluster; nil if there is none. The desired state comes from the document. The observed state in existing is newer,
 // and is kept. A document of another chain, or with other keys for the same validators, is refused.
-func (d *Document) Target(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.ValidatorNetwork, error) {
-	restored, err := d.network()
+func (d *Document) RestoredNetwork(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.ValidatorNetwork, error) {
+	restored, err := d.decodeNetwork()
 	if err != nil {
 		return nil, err
 	}
 	restored.Labels, restored.Annotations = d.Network.Labels, d.Network.Annotations
-	desiredCount := network.Target(restored, network.Facts{})
+	desiredCount := network.TargetCount(restored, network.CountInputs{})
 	dropPodTransitions(restored.Status.Roster)
 	restored.Status.Followers = nil
 	restored.Status.ProvenRevisions = nil // these revisions refer to the pods at the time of the backup
@@ -47,20 +47,20 @@ func (d *Document) Target(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.Valida
 	if liveChainID, backupChainID := existing.Spec.Chain.ChainID, restored.Spec.Chain.ChainID; liveChainID != backupChainID {
 		return nil, fault.New(fault.Refused, "restore network %s: the backup is of chain %q, but the existing network is of chain %q",
 			restored.Name, backupChainID, liveChainID).
-			Hint("restore the backup with the name and namespace of its original network")
+			WithAdvice("restore the backup with the name and namespace of its original network")
 	}
 	for _, entry := range restored.Status.Roster {
-		i := indexOf(existing.Status.Roster, entry)
+		i := indexOfValidator(existing.Status.Roster, entry)
 		if i < 0 {
 			continue
 		}
 		if liveEntry := existing.Status.Roster[i]; liveEntry.Address != "" && entry.Address != "" && liveEntry.Address != entry.Address {
 			return nil, fault.New(fault.Refused, "restore network %s: %s has consensus address %s in the backup, but %s in the cluster",
-				restored.Name, roster.OrderOf(restored).Title(int(entry.Ordinal)), entry.Address, liveEntry.Address).
-				Hint("the backup is of another deployment, or the key has changed since; use a newer backup, and never restore the keys of a running network into a second namespace")
+				restored.Name, roster.LayoutOf(restored).DisplayName(int(entry.Ordinal)), entry.Address, liveEntry.Address).
+				WithAdvice("the backup is of another deployment, or the key has changed since; use a newer backup, and never restore the keys of a running network into a second namespace")
 		}
 	}
-	if err := keepClusters(restored, existing); err != nil {
+	if err := keepClusterAssignments(restored, existing); err != nil {
 		return nil, err
 	}
 	restored.ObjectMeta = *existing.ObjectMeta.DeepCopy()
@@ -68,11 +68,11 @@ func (d *Document) Target(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.Valida
 	// Keep the existing count fields, which a manifest may own, unless the backup has a different desired
 	// count.
 	restored.Spec.Wanted, restored.Spec.Validators = desiredCount, desiredCount
-	if network.Target(existing, network.Facts{}) == desiredCount {
+	if network.TargetCount(existing, network.CountInputs{}) == desiredCount {
 		restored.Spec.Wanted, restored.Spec.Validators = existing.Spec.Wanted, existing.Spec.Validators
 	}
 	status := *existing.Status.DeepCopy()
-	status.History = history(restored, existing)
+	status.History = mergeHistory(restored, existing)
 	status.Roster = mergeRoster(restored.Status.Roster, existing.Status.Roster, restored.Spec.Workload.Names)
 	if len(status.Members) == 0 && len(existing.Status.Roster) == 0 {
 		status.Members = restored.Status.Members
@@ -99,7 +99,7 @@ func (d *Document) Target(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.Valida
 func dropPodTransitions(roster []v1alpha1.RosterEntry) {
 	for i, e := range roster {
 		roster[i].FurtherNodes = nil
-		if t := e.Transition; t != nil && !transition.Of(t).ChangesKey {
+		if t := e.Transition; t != nil && !transition.TraitsOf(t).ChangesKey {
 			roster[i].Transition = nil
 		}
 	}
@@ -118,7 +118,7 @@ func union[T any](live, backup []T, limit int, key func(T) string) []T {
 
 // indexOfValidator returns the index of entry's validator in another roster, or -1. It compares names if both entries
 // have a name, because an edit of spec.workload.names changes ordinals.
-func indexOf(roster []v1alpha1.RosterEntry, entry v1alpha1.RosterEntry) int {
+func indexOfValidator(roster []v1alpha1.RosterEntry, entry v1alpha1.RosterEntry) int {
 	return slices.IndexFunc(roster, func(candidate v1alpha1.RosterEntry) bool {
 		if candidate.Name != "" && entry.Name != "" {
 			return candidate.Name == entry.Name
@@ -132,14 +132,14 @@ func indexOf(roster []v1alpha1.RosterEntry, entry v1alpha1.RosterEntry) int {
 func mergeRoster(backup, live []v1alpha1.RosterEntry, names []string) []v1alpha1.RosterEntry {
 	merged := slices.Clone(live)
 	for _, entry := range backup {
-		i := indexOf(merged, entry)
+		i := indexOfValidator(merged, entry)
 		switch {
 		case i < 0:
 			merged = append(merged, entry)
 		case merged[i].Address == "":
 			entry.Transition, entry.RemoteSigner = cmp.Or(merged[i].Transition, entry.Transition), merged[i].RemoteSigner || entry.RemoteSigner
 			entry.Cluster = cmp.Or(merged[i].Cluster, entry.Cluster)
-			if handedOver(merged[i]) {
+			if isHandedOver(merged[i]) {
 				entry.State = merged[i].State
 			}
 			merged[i] = entry
@@ -161,10 +161,10 @@ func mergeRoster(backup, live []v1alpha1.RosterEntry, names []string) []v1alpha1
 
 // ValidatorsToUnstake returns the staked validators that exceed the restored network's desired count. The next
 // reconciliation or scale-down unstakes them. order must be that of the restored network.
-func Leaving(restored *v1alpha1.ValidatorNetwork, order roster.Order) (names []string) {
-	desired, _ := order.First(int(network.Target(restored, network.Facts{}))) // if the network lists too few validators, the result has all of them
+func ValidatorsToUnstake(restored *v1alpha1.ValidatorNetwork, order roster.Layout) (names []string) {
+	desired, _ := order.ValidatorsForCount(int(network.TargetCount(restored, network.CountInputs{}))) // if the network lists too few validators, the result has all of them
 	for _, entry := range restored.Status.Roster {
-		staked := chain.Status(entry.State).Eligible()
+		staked := chain.Status(entry.State).IsEligible()
 		if staked && !desired.Has(int(entry.Ordinal)) {
 			names = append(names, order.Name(int(entry.Ordinal)))
 		}
@@ -173,7 +173,7 @@ func Leaving(restored *v1alpha1.ValidatorNetwork, order roster.Order) (names []s
 }
 
 // mergeHistory merges the operation histories of both networks, without duplicates, newest first.
-func history(backup, existing *v1alpha1.ValidatorNetwork) (all []v1alpha1.Operation) {
+func mergeHistory(backup, existing *v1alpha1.ValidatorNetwork) (all []v1alpha1.Operation) {
 	seen := map[string]bool{}
 	last := existing.Status.LastOperation
 	if last != nil {

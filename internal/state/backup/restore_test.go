@@ -49,7 +49,7 @@ func TestAKeyThatMovedOrWasReplacedIsNotRestored(t *testing.T) {
 			n.Spec.Keys = v1alpha1.KeysSpec{Secret: "{pod}-keys", ConsensusEntry: genesis.ConsensusEntry, PublicEntry: "pub_validator_key.json"}
 			n.Status.Roster, live.Status.Roster = []entry{scene.backup}, []entry{scene.live}
 			secret := maps.Clone(data)
-			withheld := withhold(secrets{"validator-0-keys": secret}, n, Present{Live: live, Replaced: scene.replaced})
+			withheld := removeUnsafeKeys(secretData{"validator-0-keys": secret}, n, LiveState{Network: live, ReplacedAddresses: scene.replaced})
 			if scene.reason == "" {
 				require.Empty(t, withheld)
 				require.Equal(t, data, secret)
@@ -59,7 +59,7 @@ func TestAKeyThatMovedOrWasReplacedIsNotRestored(t *testing.T) {
 			require.NotContains(t, secret, genesis.ConsensusEntry)
 			require.Equal(t, data[genesis.NodeEntry], secret[genesis.NodeEntry])
 			loaded, err := census.LoadKeys(n, secret, "", 0)
-			require.Equal(t, scene.remote, err == nil && loaded.Remote && public.Equal(loaded.Consensus), "only a moved key leaves its public half")
+			require.Equal(t, scene.remote, err == nil && loaded.HasRemoteSigner && public.Equal(loaded.Consensus), "only a moved key leaves its public half")
 		})
 	}
 }
@@ -77,7 +77,7 @@ func TestAnOldBackupErasesNothingThatHappenedSince(t *testing.T) {
 		{Ordinal: 0, Address: "AA", RemoteSigner: true, Transition: &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart}},
 		{Ordinal: 4, RemoteSigner: true, Transition: handover},
 	}
-	n, err := d.Target(live)
+	n, err := d.RestoredNetwork(live)
 	require.NoError(t, err)
 	require.Equal(t, []v1alpha1.UpgradeSpec{{Name: "v2", Image: "two"}, {Name: "v3", Image: "three"}, {Name: "v1", Image: "one"}}, n.Spec.Upgrades)
 	require.Equal(t, live.Status.Upgrades, n.Status.Upgrades)
@@ -88,7 +88,7 @@ func TestAnOldBackupErasesNothingThatHappenedSince(t *testing.T) {
 func TestALostNetworkGetsItsSafetyRecordsBack(t *testing.T) {
 	t.Parallel()
 	d := document()
-	maps.Copy(d.Network.Status, fields{
+	maps.Copy(d.Network.Status, jsonObject{
 		"members": []any{"validator-0", "validator-4"}, "failedRevisions": []any{"bad"}, "upgrades": []any{map[string]any{"name": "v2", "height": int64(9)}},
 		"roster": []any{
 			map[string]any{"ordinal": int64(0), "transition": map[string]any{"kind": "Rollback", "toRevision": "old"}},
@@ -97,7 +97,7 @@ func TestALostNetworkGetsItsSafetyRecordsBack(t *testing.T) {
 	})
 	created := &v1alpha1.ValidatorNetwork{} // a restore creates the spec first, and merges the status into it
 	created.Spec.Chain.ChainID = "test-1"
-	n, err := d.Target(created)
+	n, err := d.RestoredNetwork(created)
 	require.NoError(t, err)
 	require.Equal(t, []string{"validator-0", "validator-4"}, n.Status.Members)
 	require.Equal(t, []string{"bad"}, n.Status.FailedRevisions)
@@ -120,8 +120,8 @@ func TestARestoreMatchesValidatorsByNameAndNamesThoseThatLeave(t *testing.T) {
 	live.Status.Roster = []v1alpha1.RosterEntry{
 		{Ordinal: 0, Name: "bob", Address: "BB", State: "Bonded"}, {Ordinal: 1, Name: "alice", Address: "AA", State: "Bonded"}, {Ordinal: 2, Name: "carol", Address: "CC", State: "Bonded"},
 	}
-	n, err := d.Target(live)
+	n, err := d.RestoredNetwork(live)
 	require.NoError(t, err)
 	require.Equal(t, v1alpha1.RosterEntry{Ordinal: 0, Name: "alice", Address: "AA", State: "Bonded"}, n.Status.Roster[0])
-	require.Equal(t, []string{"carol"}, Leaving(n, roster.OrderOf(n)))
+	require.Equal(t, []string{"carol"}, ValidatorsToUnstake(n, roster.LayoutOf(n)))
 }

@@ -17,39 +17,39 @@ import (
 // their state. A handover is the move of a key to another signer or network.
 
 // LiveState is what is known about a network's keys at the time of a restore.
-type Present struct {
+type LiveState struct {
 	// Network is the ValidatorNetwork in the cluster; nil if there is none.
-	Live *v1alpha1.ValidatorNetwork
+	Network *v1alpha1.ValidatorNetwork
 	// ReplacedAddresses are consensus addresses that the chain has replaced with other keys.
-	Replaced []string
+	ReplacedAddresses []string
 }
 
 // removeUnsafeKeys removes from the backup's Secrets the private consensus keys that must no longer sign in this
 // network. A key that has moved is replaced with its public key. backedUp is the network in the backup. The result
 // describes the removed keys, by Secret.
-func withhold(data secrets, backedUp *v1alpha1.ValidatorNetwork, live Present) map[string][]string {
-	order, removed := roster.OrderOf(backedUp), map[string][]string{}
+func removeUnsafeKeys(data secretData, backedUp *v1alpha1.ValidatorNetwork, live LiveState) map[string][]string {
+	order, removed := roster.LayoutOf(backedUp), map[string][]string{}
 	knownEntries := backedUp.Status.Roster
-	if live.Live != nil {
-		knownEntries = slices.Concat(live.Live.Status.Roster, knownEntries)
+	if live.Network != nil {
+		knownEntries = slices.Concat(live.Network.Status.Roster, knownEntries)
 	}
 	for _, validator := range backedUp.Status.Roster {
 		ordinal := int(validator.Ordinal)
-		id, dataKey := keySecretID(backedUp, ordinal), order.ConsensusEntry(ordinal)
+		id, dataKey := keySecretID(backedUp, ordinal), order.ConsensusKeyEntry(ordinal)
 		publicKey, err := keys.ParseConsensus(data[id][dataKey])
 		if err != nil { // no private key that a node could load
 			continue
 		}
 		address := keys.Address(publicKey)
-		reason := cmp.Or(moved(knownEntries, address), relocated(order, ordinal, live.Live))
+		reason := cmp.Or(keyMovedReason(knownEntries, address), clusterChangeReason(order, ordinal, live.Network))
 		switch {
-		case rotated(knownEntries, address) || slices.Contains(live.Replaced, address):
+		case isBeingRotated(knownEntries, address) || slices.Contains(live.ReplacedAddresses, address):
 			reason = "the key was rotated or is being rotated; add the validator's current key"
 		case reason == "":
 			continue
 		case backedUp.Spec.Keys.PublicEntry != "":
 			publicJSON := fmt.Appendf(nil, `{"type":"tendermint/PubKeyEd25519","value":%q}`, base64.StdEncoding.EncodeToString(publicKey))
-			data[id][order.Expand(backedUp.Spec.Keys.PublicEntry, ordinal)] = publicJSON
+			data[id][order.ExpandPlaceholders(backedUp.Spec.Keys.PublicEntry, ordinal)] = publicJSON
 		}
 		delete(data[id], dataKey)
 		removed[id] = append(removed[id], fmt.Sprintf("the private consensus key of %s: %s", order.Name(ordinal), reason))
@@ -59,7 +59,7 @@ func withhold(data secrets, backedUp *v1alpha1.ValidatorNetwork, live Present) m
 
 // keyMovedReason returns why another signer may hold the key of a consensus address; empty if status.roster shows no
 // reason.
-func moved(roster []v1alpha1.RosterEntry, address string) string {
+func keyMovedReason(roster []v1alpha1.RosterEntry, address string) string {
 	for _, entry := range roster {
 		transition := entry.Transition
 		inHandover := transition != nil && transition.Kind == v1alpha1.TransitionHandover
@@ -67,7 +67,7 @@ func moved(roster []v1alpha1.RosterEntry, address string) string {
 		case inHandover && (entry.Address == address || transition.ToKey == address):
 			return "a handover is in progress"
 		case entry.Address != address:
-		case handedOver(entry):
+		case isHandedOver(entry):
 			return "the key was handed over to another network"
 		case entry.RemoteSigner:
 			return "a remote signer holds the key"
@@ -76,10 +76,10 @@ func moved(roster []v1alpha1.RosterEntry, address string) string {
 	return ""
 }
 
-func rotated(roster []v1alpha1.RosterEntry, address string) bool {
+func isBeingRotated(roster []v1alpha1.RosterEntry, address string) bool {
 	return slices.ContainsFunc(roster, func(entry v1alpha1.RosterEntry) bool {
 		return entry.Transition != nil && entry.Transition.Kind == v1alpha1.TransitionRotate && entry.Transition.FromKey == address
 	})
 }
 
-func handedOver(entry v1alpha1.RosterEntry) bool { return chain.Status(entry.State) == chain.Moved }
+func isHandedOver(entry v1alpha1.RosterEntry) bool { return chain.Status(entry.State) == chain.Moved }

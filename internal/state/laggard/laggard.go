@@ -14,15 +14,15 @@ import (
 )
 
 // Set contains the slow clusters, which are still queried, but not waited for. The zero value is empty.
-type Set struct{ late sync.Map }
+type Set struct{ slowClusters sync.Map }
 
 // Has reports whether a cluster was late, and has not responded in time since.
 func (s *Set) Has(cluster string) bool {
-	_, late := s.late.Load(cluster)
+	_, late := s.slowClusters.Load(cluster)
 	return late
 }
 
-// Gather calls query for all clusters concurrently, like kube.Gather, and returns the results. After each result it
+// Gather calls query for all clusters concurrently, like kube.QueryClusters, and returns the results. After each result it
 // calls gracePeriod, which returns nil while more results are needed, and otherwise a timer that limits the wait for
 // the rest. Gather does not wait for that timer if only clusters in slow are pending. It adds the clusters that miss
 // the timer to slow, and removes those that respond quickly.
@@ -37,11 +37,11 @@ func Gather[T any](
 	gatherCtx, stop := context.WithCancel(ctx)
 	defer stop()
 	pending := slices.Clone(clusters)
-	kube.Gather(gatherCtx, timeout, clusters, func(ctx context.Context, cluster string) answer {
+	kube.QueryClusters(gatherCtx, timeout, clusters, func(ctx context.Context, cluster string) answer {
 		start := time.Now()
 		value := query(ctx, cluster)
-		if time.Since(start) < kube.Straggle {
-			slow.late.Delete(cluster)
+		if time.Since(start) < kube.SlowClusterWait {
+			slow.slowClusters.Delete(cluster)
 		}
 		return answer{cluster, value}
 	}, func(answers []answer) <-chan time.Time {
@@ -56,7 +56,7 @@ func Gather[T any](
 	})
 	if gatherCtx.Err() == nil {
 		for _, cluster := range pending {
-			slow.late.Store(cluster, true)
+			slow.slowClusters.Store(cluster, true)
 		}
 	}
 	return results

@@ -25,11 +25,11 @@ func TestALostClusterDelaysOneRequestAndCountsAgainWhenItReturns(t *testing.T) {
 				if len(got) < need {
 					return nil
 				}
-				return time.After(kube.Straggle)
+				return time.After(kube.SlowClusterWait)
 			})
 			return time.Since(start)
 		}
-		require.Equal(t, kube.Straggle, wait(2, kube.RequestTimeout))
+		require.Equal(t, kube.SlowClusterWait, wait(2, kube.RequestTimeout))
 		require.Zero(t, wait(2, kube.RequestTimeout))
 		require.Equal(t, kube.RequestTimeout, wait(3, kube.RequestTimeout), "a response that is required is awaited")
 		require.Zero(t, wait(2, time.Millisecond))

@@ -32,7 +32,7 @@ const (
 )
 
 // waitLogInterval is how often a waiting run logs the lock's holder.
-const reportEvery = 15 * time.Second
+const waitLogInterval = 15 * time.Second
 
 // maxQuickRetries is how often Acquire retries a lost race or a transient API error, even if its wait is over.
 const maxQuickRetries = 5
@@ -47,7 +47,7 @@ var errContended = errors.New("another run acquired the lock first")
 // The error is fault.LockBusy with a *BusyError that describes the holder, fault.Transient if too few clusters
 // respond, or fault.Config if a retry cannot help: a permission is missing, the namespace is being deleted, or
 // this run's list of member clusters is outdated.
-func (l *Lock) Acquire(ctx context.Context, wait time.Duration) (*Held, error) {
+func (l *Lock) Acquire(ctx context.Context, wait time.Duration) (*Hold, error) {
 	if l.holder.Run.UID == "" {
 		return nil, fault.New(fault.Config, "acquire lock %s: this run has no UID", l.name)
 	}
@@ -58,7 +58,7 @@ func (l *Lock) Acquire(ctx context.Context, wait time.Duration) (*Held, error) {
 	quickRetries := retry.WithMaxRetries(maxQuickRetries, retry.WithJitterPercent(50, backoff))
 	var lastHolder *Info
 	for {
-		hold, info, err := l.try(ctx)
+		hold, info, err := l.tryAcquire(ctx)
 		if hold != nil {
 			return hold, nil
 		}
@@ -66,9 +66,9 @@ func (l *Lock) Acquire(ctx context.Context, wait time.Duration) (*Held, error) {
 			lastHolder = info
 		}
 		waited := l.clock.Since(start)
-		pause := l.poll()
+		pause := l.pollInterval()
 		switch {
-		case err != nil && !errors.Is(err, errContended) && !fault.Is(err, fault.Transient):
+		case err != nil && !errors.Is(err, errContended) && !fault.HasCode(err, fault.Transient):
 			return nil, err
 		case err != nil:
 			// A lost race or a transient error has its own retry budget, independent of wait.
@@ -77,12 +77,12 @@ func (l *Lock) Acquire(ctx context.Context, wait time.Duration) (*Held, error) {
 				break
 			}
 			if waited >= wait {
-				return nil, l.gaveUp(ctx, lastHolder, waited, err)
+				return nil, l.retriesExhaustedError(ctx, lastHolder, waited, err)
 			}
 		case waited >= wait:
-			return nil, l.refusal(lastHolder, waited)
+			return nil, l.busyError(lastHolder, waited)
 		default:
-			lockWaiter.report(*info, waited, wait)
+			lockWaiter.logHolder(*info, waited, wait)
 			pause = min(pause, max(wait-waited, 0))
 			if info.expiresIn > 0 {
 				pause = min(pause, info.expiresIn+rand.N(50*time.Millisecond))
@@ -90,58 +90,58 @@ func (l *Lock) Acquire(ctx context.Context, wait time.Duration) (*Held, error) {
 		}
 		wakeOnChange := info != nil
 		if err := lockWaiter.sleep(ctx, pause, wakeOnChange); err != nil {
-			return nil, l.interrupted(lastHolder, err)
+			return nil, l.interruptedError(lastHolder, err)
 		}
 	}
 }
 
 // retriesExhaustedError returns the error of an Acquire that has used up its retries. lastHolder is the last holder
 // seen, if any.
-func (l *Lock) gaveUp(ctx context.Context, lastHolder *Info, waited time.Duration, err error) error {
+func (l *Lock) retriesExhaustedError(ctx context.Context, lastHolder *Info, waited time.Duration, err error) error {
 	if errors.Is(err, errContended) {
-		if info, inspectErr := l.Inspect(ctx); inspectErr == nil && info.Held {
-			return l.refusal(&info, waited)
+		if info, inspectErr := l.Inspect(ctx); inspectErr == nil && info.IsHeld {
+			return l.busyError(&info, waited)
 		}
-		return fault.New(fault.LockBusy, "acquire lock %s: %w, %d times in a row", l.name, err, maxQuickRetries).Hint("%s", remedy.CommandAgain)
+		return fault.New(fault.LockBusy, "acquire lock %s: %w, %d times in a row", l.name, err, maxQuickRetries).WithAdvice("%s", remedy.RunCommandAgain)
 	}
 	if lastHolder != nil {
-		return fmt.Errorf("acquire lock %s: %w; last seen: %s", l.name, err, lastHolder.line())
+		return fmt.Errorf("acquire lock %s: %w; last seen: %s", l.name, err, lastHolder.summary())
 	}
 	return fmt.Errorf("acquire lock %s: %w", l.name, err)
 }
 
 // interruptedError returns the error of a wait whose context has ended. lastHolder is the last holder seen, if any.
-func (l *Lock) interrupted(lastHolder *Info, err error) error {
+func (l *Lock) interruptedError(lastHolder *Info, err error) error {
 	if lastHolder != nil {
-		return fmt.Errorf("wait for lock %s: %w; last seen: %s", l.name, err, lastHolder.line())
+		return fmt.Errorf("wait for lock %s: %w; last seen: %s", l.name, err, lastHolder.summary())
 	}
 	return fmt.Errorf("acquire lock %s: %w", l.name, err)
 }
 
 // claim is the decision whether this run may take the lock in one cluster.
 type claim struct {
-	view
-	take   bool   // the lock is free, belongs to this run, or its hold has ended
-	ours   bool   // this run holds the lock, with any token
-	ending string // how the previous hold ended, if taking the lock is a takeover
-	why    string // the reason for the takeover, for the log and the lock's history
+	lockReading
+	canTake        bool   // the lock is free, belongs to this run, or its hold has ended
+	heldByThisRun  bool   // this run holds the lock, with any token
+	previousEnding string // how the previous hold ended, if taking the lock is a takeover
+	takeoverReason string // the reason for the takeover, for the log and the lock's history
 }
 
 // evaluateClaim decides whether this run may take one cluster's lock. It checks last whether the holder's run still
 // exists, because that needs a request. runStates caches the results of those requests by run UID.
-func (l *Lock) claimOn(ctx context.Context, reading view, runStates map[string]runState) claim {
-	decision := claim{view: reading}
+func (l *Lock) evaluateClaim(ctx context.Context, reading lockReading, runStates map[string]runState) claim {
+	decision := claim{lockReading: reading}
 	switch {
 	case reading.err != nil:
 	case reading.lock == nil || reading.lock.Spec.Holder == nil:
-		decision.take = true
+		decision.canTake = true
 	case reading.lock.Spec.Holder.Run.UID == l.holder.Run.UID:
-		decision.take, decision.ours = true, true
-	case reading.leftover:
-		decision.take, decision.ending, decision.why = true, reading.endedAs, "other member clusters show that the holding has ended"
+		decision.canTake, decision.heldByThisRun = true, true
+	case reading.isLeftover:
+		decision.canTake, decision.previousEnding, decision.takeoverReason = true, reading.endedAs, "other member clusters show that the holding has ended"
 	case reading.unchangedFor >= ttlOf(reading.lock):
-		decision.take, decision.ending = true, endExpired
-		decision.why = fmt.Sprintf("the lock was not renewed for %s; its TTL is %s",
+		decision.canTake, decision.previousEnding = true, endExpired
+		decision.takeoverReason = fmt.Sprintf("the lock was not renewed for %s; its TTL is %s",
 			formatDuration(reading.unchangedFor), formatDuration(ttlOf(reading.lock)))
 	default:
 		uid := reading.lock.Spec.Holder.Run.UID
@@ -150,8 +150,8 @@ func (l *Lock) claimOn(ctx context.Context, reading view, runStates map[string]r
 			holderRun = l.lookUpRun(ctx, reading)
 			runStates[uid] = holderRun
 		}
-		if holderRun.how != "" {
-			decision.take, decision.ending, decision.why = true, endRunGone, holderRun.how
+		if holderRun.endReason != "" {
+			decision.canTake, decision.previousEnding, decision.takeoverReason = true, endRunGone, holderRun.endReason
 		}
 	}
 	return decision
@@ -163,7 +163,7 @@ func ttlOf(o *v1alpha1.DeploymentLock) time.Duration {
 
 // tryAcquire makes one attempt to acquire the lock. It returns the new hold, a description of the run that holds the
 // lock, or an error.
-func (l *Lock) try(ctx context.Context) (*Held, *Info, error) {
+func (l *Lock) tryAcquire(ctx context.Context) (*Hold, *Info, error) {
 	readings := l.readAll(ctx, l.members)
 	if err := l.requireQuorum(readings); err != nil {
 		return nil, nil, err
@@ -176,60 +176,60 @@ func (l *Lock) try(ctx context.Context) (*Held, *Info, error) {
 	var claims []claim
 	takeable := 0
 	for _, reading := range readings {
-		c := l.claimOn(ctx, reading, runStates)
-		if c.take {
+		c := l.evaluateClaim(ctx, reading, runStates)
+		if c.canTake {
 			takeable++
 		}
 		claims = append(claims, c)
 	}
-	if hold, err := l.reenter(ctx, claims, required); hold != nil || err != nil {
+	if hold, err := l.resumeOwnHold(ctx, claims, required); hold != nil || err != nil {
 		return hold, nil, err
 	}
 	var leavingClaims []claim
-	for _, reading := range required.retired {
-		leavingClaims = append(leavingClaims, l.claimOn(ctx, reading, runStates))
+	for _, reading := range required.leavingClusters {
+		leavingClaims = append(leavingClaims, l.evaluateClaim(ctx, reading, runStates))
 	}
-	previousListsFree := required.coversOlderLists(slices.Concat(claims, leavingClaims))
-	allLeavingResponded := len(answered(required.retired)) == len(required.retired)
+	previousListsFree := required.coversPreviousLists(slices.Concat(claims, leavingClaims))
+	allLeavingResponded := len(successfulReadings(required.leavingClusters)) == len(required.leavingClusters)
 	switch {
-	case takeable < required.need, !previousListsFree && allLeavingResponded:
-		info := l.info(slices.Concat(readings, required.retired))
+	case takeable < required.minClusters, !previousListsFree && allLeavingResponded:
+		info := l.summarize(slices.Concat(readings, required.leavingClusters))
 		return nil, &info, nil
 	case !previousListsFree:
-		return nil, nil, l.unanswered("clusters leaving the member list", required.retired, "a majority of the previous list must respond once")
+		return nil, nil, l.unreachableClustersError("clusters leaving the member list", required.leavingClusters, "a majority of the previous list must respond once")
 	}
-	token, err := l.nextToken(ctx, slices.Concat(readings, required.retired))
+	token, err := l.nextToken(ctx, slices.Concat(readings, required.leavingClusters))
 	if err != nil {
 		return nil, nil, err
 	}
-	hold, err := l.take(ctx, claims, leavingClaims, required, token)
+	hold, err := l.acquireWithToken(ctx, claims, leavingClaims, required, token)
 	return hold, nil, err
 }
 
 // requireQuorum returns an error unless a majority of distinct member clusters has responded.
-func (l *Lock) requireQuorum(readings []view) error {
-	if err := l.distinct(); err != nil {
+func (l *Lock) requireQuorum(readings []lockReading) error {
+	if err := l.checkDistinctClusters(); err != nil {
 		return err
 	}
-	unreachable := len(readings) - len(answered(readings))
+	unreachable := len(readings) - len(successfulReadings(readings))
 	if len(readings)-unreachable >= l.quorum() {
 		return nil
 	}
 	if len(l.members) == 1 {
 		return readings[0].err
 	}
-	return l.unanswered("member clusters", readings, fmt.Sprintf("%d are required", l.quorum()))
+	return l.unreachableClustersError("member clusters", readings, fmt.Sprintf("%d are required", l.quorum()))
 }
 
 // unreachableClustersError returns an error that lists each cluster that did not respond, with the cause.
-func (l *Lock) unanswered(clusterKind string, readings []view, requirement string) error {
+func (l *Lock) unreachableClustersError(clusterKind string, readings []lockReading, requirement string) error {
 	var errs []error
 	code := fault.Transient
 	for _, reading := range readings {
 		if reading.err != nil {
 			errs = append(errs, reading.err)
 		}
-		if reading.err != nil && !fault.Is(reading.err, fault.Transient) {
+		if reading.err != nil && !fault.HasCode(reading.err, fault.Transient) {
 			code = fault.CodeOf(reading.err) // a retry cannot help
 		}
 	}
@@ -237,15 +237,15 @@ func (l *Lock) unanswered(clusterKind string, readings []view, requirement strin
 }
 
 // nextToken returns a fencing token above those in the responding clusters and in the ValidatorNetwork.
-func (l *Lock) nextToken(ctx context.Context, readings []view) (int64, error) {
+func (l *Lock) nextToken(ctx context.Context, readings []lockReading) (int64, error) {
 	var highest int64
-	for _, reading := range answered(readings) {
+	for _, reading := range successfulReadings(readings) {
 		if reading.lock != nil {
 			highest = max(highest, reading.lock.Spec.Token)
 		}
 	}
-	if l.floor != nil {
-		recorded, err := l.floor(ctx)
+	if l.highestKnownToken != nil {
+		recorded, err := l.highestKnownToken(ctx)
 		if err != nil {
 			return 0, fmt.Errorf("read the network's highest fencing token: %w", err)
 		}
@@ -259,23 +259,23 @@ func (l *Lock) nextToken(ctx context.Context, readings []view) (int64, error) {
 //
 // It fails if the run might hold a majority together with the clusters that did not respond. A new acquisition would
 // overwrite that hold, and might then fail, leaving the run without the lock.
-func (l *Lock) reenter(ctx context.Context, claims []claim, required requirements) (*Held, error) {
-	if required.founding {
+func (l *Lock) resumeOwnHold(ctx context.Context, claims []claim, required requirements) (*Hold, error) {
+	if required.isNewList {
 		return nil, nil
 	}
-	var readings []view
+	var readings []lockReading
 	unreachable := 0
 	for _, c := range claims {
-		readings = append(readings, c.view)
+		readings = append(readings, c.lockReading)
 		if c.err != nil {
 			unreachable++
 		}
 	}
-	for _, token := range tokens(claims) {
-		hold, confirmed, unexpired := l.holding(token), 0, 0
+	for _, token := range ownTokens(claims) {
+		hold, confirmed, unexpired := l.newHold(token), 0, 0
 		for _, c := range claims {
-			if c.ours && c.lock.Spec.Token == token {
-				hold.clusters[c.m].lock = c.lock
+			if c.heldByThisRun && c.lock.Spec.Token == token {
+				hold.clusters[c.cluster].lock = c.lock
 				confirmed++
 				if c.unchangedFor < ttlOf(c.lock) {
 					unexpired++
@@ -284,13 +284,13 @@ func (l *Lock) reenter(ctx context.Context, claims []claim, required requirement
 		}
 		switch quorum := l.quorum(); {
 		case confirmed < quorum && unexpired+unreachable >= quorum:
-			return nil, l.unanswered("member clusters", readings, fmt.Sprintf("%d confirm that this run holds lock %s, %d are required to continue",
+			return nil, l.unreachableClustersError("member clusters", readings, fmt.Sprintf("%d confirm that this run holds lock %s, %d are required to continue",
 				confirmed, hold.ID(), quorum))
 		case confirmed < quorum:
 			continue
 		}
 		switch err := hold.renew(ctx); {
-		case fault.Is(err, fault.LockLost):
+		case fault.HasCode(err, fault.LockLost):
 			return nil, errContended
 		case err != nil:
 			return nil, err
@@ -302,10 +302,10 @@ func (l *Lock) reenter(ctx context.Context, claims []claim, required requirement
 }
 
 // ownTokens returns the distinct tokens with which this run holds the lock, highest first.
-func tokens(claims []claim) []int64 {
+func ownTokens(claims []claim) []int64 {
 	var all []int64
 	for _, c := range claims {
-		if c.ours {
+		if c.heldByThisRun {
 			all = append(all, c.lock.Spec.Token)
 		}
 	}
@@ -317,13 +317,13 @@ func tokens(claims []claim) []int64 {
 // acquireInMembers writes this run's hold to the member clusters. It uses their sorted order, so that competing runs
 // conflict in the first cluster, and it stops when it can no longer win enough clusters. After the first success it
 // writes to the remaining clusters concurrently, unless the list of member clusters is new.
-func (l *Lock) takeMembers(
-	ctx context.Context, hold *Held, claims []claim, required requirements,
-) (attempted []*member, taken []claim, writeErrs []error) {
-	remaining := slices.DeleteFunc(slices.Clone(claims), func(c claim) bool { return !c.take })
-	for len(remaining) > 0 && len(taken)+len(remaining) >= required.need {
+func (l *Lock) acquireInMembers(
+	ctx context.Context, hold *Hold, claims []claim, required requirements,
+) (attempted []*memberCluster, taken []claim, writeErrs []error) {
+	remaining := slices.DeleteFunc(slices.Clone(claims), func(c claim) bool { return !c.canTake })
+	for len(remaining) > 0 && len(taken)+len(remaining) >= required.minClusters {
 		batch := remaining[:1]
-		if len(taken) > 0 && !required.founding {
+		if len(taken) > 0 && !required.isNewList {
 			batch = remaining
 		}
 		remaining = remaining[len(batch):]
@@ -331,23 +331,23 @@ func (l *Lock) takeMembers(
 		var writes sync.WaitGroup
 		for i, c := range batch {
 			writes.Go(func() {
-				written, sentAt, err := c.m.swap(ctx, c.lock, l.acquisition(c, required, hold.token))
+				written, sentAt, err := c.cluster.compareAndSwap(ctx, c.lock, l.acquireChange(c, required, hold.token))
 				errs[i] = err
 				if err == nil {
-					hold.clusters[c.m].lock, hold.clusters[c.m].sent = written, sentAt
+					hold.clusters[c.cluster].lock, hold.clusters[c.cluster].renewalSentAt = written, sentAt
 				}
 			})
 		}
 		writes.Wait()
 		for i, c := range batch {
-			attempted = append(attempted, c.m)
+			attempted = append(attempted, c.cluster)
 			if errs[i] != nil {
 				writeErrs = append(writeErrs, errs[i])
 				continue
 			}
 			taken = append(taken, c)
-			if c.ending != "" && !c.leftover {
-				l.log.Info("took over the lock", "id", hold.ID(), "cluster", c.m.name, "from", describeHolder(*c.lock.Spec.Holder), "because", c.why)
+			if c.previousEnding != "" && !c.isLeftover {
+				l.log.Info("took over the lock", "id", hold.ID(), "cluster", c.cluster.name, "from", describeHolder(*c.lock.Spec.Holder), "because", c.takeoverReason)
 			}
 		}
 	}
@@ -356,29 +356,29 @@ func (l *Lock) takeMembers(
 
 // acquireWithToken acquires the lock with a fencing token. If it wins too few clusters, it releases the clusters that
 // it has won. leavingClaims are for the clusters that have been removed from the list of member clusters.
-func (l *Lock) take(ctx context.Context, claims, leavingClaims []claim, required requirements, token int64) (*Held, error) {
-	hold := l.holding(token)
-	attempted, taken, writeErrs := l.takeMembers(ctx, hold, claims, required)
+func (l *Lock) acquireWithToken(ctx context.Context, claims, leavingClaims []claim, required requirements, token int64) (*Hold, error) {
+	hold := l.newHold(token)
+	attempted, taken, writeErrs := l.acquireInMembers(ctx, hold, claims, required)
 	won := len(taken)
 	for _, c := range leavingClaims {
-		if won < required.need || !c.take {
+		if won < required.minClusters || !c.canTake {
 			continue
 		}
-		if _, _, err := c.m.swap(ctx, c.lock, l.retirement(c, token)); err != nil {
+		if _, _, err := c.cluster.compareAndSwap(ctx, c.lock, l.leaveListChange(c, token)); err != nil {
 			writeErrs = append(writeErrs, err)
 			continue
 		}
 		taken = append(taken, c)
 	}
-	if won >= required.need && required.coversOlderLists(taken) {
-		if !required.founding {
+	if won >= required.minClusters && required.coversPreviousLists(taken) {
+		if !required.isNewList {
 			return hold, nil
 		}
 		// The new member list is now in effect. The first renewal records that.
 		switch err := hold.renew(ctx); {
 		case err == nil:
 			return hold, nil
-		case fault.Is(err, fault.LockLost):
+		case fault.HasCode(err, fault.LockLost):
 			writeErrs = append(writeErrs, errContended)
 		default:
 			writeErrs = append(writeErrs, err)
@@ -402,21 +402,21 @@ func (l *Lock) take(ctx context.Context, claims, leavingClaims []claim, required
 //
 // An acquisition that introduces a new member list keeps the previous list in the object. That list stays in
 // effect until all required clusters are won.
-func (l *Lock) acquisition(c claim, required requirements, token int64) change {
+func (l *Lock) acquireChange(c claim, required requirements, token int64) lockChange {
 	return func(current *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
 		switch {
-		case heldBy(current, l.holder.Run.UID, token):
+		case isHeldBy(current, l.holder.Run.UID, token):
 			return nil, nil
-		case !same(current, c.lock):
+		case !sameVersion(current, c.lock):
 			return nil, errContended
 		}
-		updated := draft(current)
-		if c.ending != "" {
-			end(updated, c.ending, describeHolder(l.holder)+": "+c.why, l.wall())
+		updated := copyOrNew(current)
+		if c.previousEnding != "" {
+			endHold(updated, c.previousEnding, describeHolder(l.holder)+": "+c.takeoverReason, l.wallClock())
 		}
 		previousSpec := updated.Spec
-		l.write(updated, token)
-		if required.founding {
+		l.setNewHold(updated, token)
+		if required.isNewList {
 			updated.Spec.Generation, updated.Spec.Members, updated.Spec.FoundingGeneration = previousSpec.Generation, previousSpec.Members, l.generation
 		}
 		return updated, nil
@@ -424,7 +424,7 @@ func (l *Lock) acquisition(c claim, required requirements, token int64) change {
 }
 
 // sameVersion reports whether a and b are the same version of the same object. nil stands for a missing object.
-func same(a, b *v1alpha1.DeploymentLock) bool {
+func sameVersion(a, b *v1alpha1.DeploymentLock) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
@@ -432,44 +432,44 @@ func same(a, b *v1alpha1.DeploymentLock) bool {
 }
 
 // setNewHold sets the spec of o to a new hold of this run.
-func (l *Lock) write(o *v1alpha1.DeploymentLock, token int64) {
-	now := metav1.NewMicroTime(l.wall())
+func (l *Lock) setNewHold(o *v1alpha1.DeploymentLock, token int64) {
+	now := metav1.NewMicroTime(l.wallClock())
 	holder := l.holder
 	o.Spec = v1alpha1.DeploymentLockSpec{
 		Holder: &holder, Token: token, TTLSeconds: int32(l.ttl / time.Second),
-		AcquiredAt: &now, RenewedAt: &now, Generation: l.generation, Members: l.names,
+		AcquiredAt: &now, RenewedAt: &now, Generation: l.generation, Members: l.memberNames,
 	}
 }
 
 // leaveListChange returns the change that writes the new list of member clusters to a cluster that is no longer in that
 // list. Runs that still use the previous list are then refused.
-func (l *Lock) retirement(c claim, token int64) change {
+func (l *Lock) leaveListChange(c claim, token int64) lockChange {
 	return func(current *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
 		switch {
 		case current != nil && current.Spec.Holder == nil && current.Spec.Generation == l.generation:
 			return nil, nil
-		case !same(current, c.lock):
+		case !sameVersion(current, c.lock):
 			return nil, errContended
 		}
-		updated := draft(current)
-		end(updated, c.ending, describeHolder(l.holder)+": "+c.why, l.wall())
-		updated.Spec.Token, updated.Spec.Generation, updated.Spec.Members, updated.Spec.FoundingGeneration = token, l.generation, l.names, 0
+		updated := copyOrNew(current)
+		endHold(updated, c.previousEnding, describeHolder(l.holder)+": "+c.takeoverReason, l.wallClock())
+		updated.Spec.Token, updated.Spec.Generation, updated.Spec.Members, updated.Spec.FoundingGeneration = token, l.generation, l.memberNames, 0
 		return updated, nil
 	}
 }
 
 // releasePartial releases the clusters that a failed acquisition has taken. A cluster that does not respond
 // stays locked until this run ends or the TTL expires.
-func (l *Lock) releasePartial(ctx context.Context, members []*member, token int64) {
+func (l *Lock) releasePartial(ctx context.Context, members []*memberCluster, token int64) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*l.requestTimeout())
 	defer cancel()
-	each(ctx, members, func(ctx context.Context, m *member) error {
+	queryClusters(ctx, members, func(ctx context.Context, m *memberCluster) error {
 		o, err := m.get(ctx)
-		if err != nil || !heldBy(o, l.holder.Run.UID, token) {
+		if err != nil || !isHeldBy(o, l.holder.Run.UID, token) {
 			return err
 		}
-		_, _, err = m.swap(ctx, o, func(current *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
-			if !heldBy(current, l.holder.Run.UID, token) {
+		_, _, err = m.compareAndSwap(ctx, o, func(current *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
+			if !isHeldBy(current, l.holder.Run.UID, token) {
 				return nil, nil
 			}
 			o := current.DeepCopy()

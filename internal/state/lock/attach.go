@@ -19,19 +19,19 @@ import (
 // Attach finds the hold that an earlier step of the same run acquired. It only reads: the first renewal by KeepRenewed
 // or Check records this step as the holder. The error is fault.LockLost with the new holder or the way the hold ended,
 // or fault.Transient or fault.Config if the lock's state cannot be determined.
-func (l *Lock) Attach(ctx context.Context) (*Held, error) {
+func (l *Lock) Attach(ctx context.Context) (*Hold, error) {
 	if l.holder.Run.UID == "" {
 		return nil, fault.New(fault.Config, "attach to lock %s: this run has no UID", l.name)
 	}
-	var hold *Held
-	err := retry.Do(ctx, retry.WithMaxDuration(l.renewal(), l.retries()), func(ctx context.Context) error {
+	var hold *Hold
+	err := retry.Do(ctx, retry.WithMaxDuration(l.renewalInterval(), l.retryBackoff()), func(ctx context.Context) error {
 		readings := l.readAll(ctx, l.members)
 		if err := l.requireQuorum(readings); err != nil {
-			return onlyTransient(err)
+			return retryIfTransient(err)
 		}
 		var err error
-		hold, err = l.attach(readings)
-		return onlyTransient(err)
+		hold, err = l.findOwnHold(readings)
+		return retryIfTransient(err)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("attach to lock %s: %w", l.name, err)
@@ -40,41 +40,41 @@ func (l *Lock) Attach(ctx context.Context) (*Held, error) {
 }
 
 // findOwnHold returns this run's hold if a majority of the clusters' readings confirm it.
-func (l *Lock) attach(readings []view) (*Held, error) {
+func (l *Lock) findOwnHold(readings []lockReading) (*Hold, error) {
 	var claims []claim
-	for _, reading := range answered(readings) {
+	for _, reading := range successfulReadings(readings) {
 		hasHolder := reading.lock != nil && reading.lock.Spec.Holder != nil
 		ours := hasHolder && reading.lock.Spec.Holder.Run.UID == l.holder.Run.UID &&
 			reading.lock.Spec.FoundingGeneration == 0 // not zero while a new list of clusters is still being acquired
-		claims = append(claims, claim{view: reading, ours: ours})
+		claims = append(claims, claim{lockReading: reading, heldByThisRun: ours})
 	}
-	candidateTokens := tokens(claims)
+	candidateTokens := ownTokens(claims)
 	if len(candidateTokens) == 0 {
 		candidateTokens = []int64{l.lastToken(readings)}
 	}
-	hold := l.holding(candidateTokens[0])
-	var checks []answer
+	hold := l.newHold(candidateTokens[0])
+	var checks []holdCheck
 	for _, c := range claims {
-		check := answer{ours: c.ours && c.lock.Spec.Token == hold.token, lock: c.lock}
-		if check.ours {
-			hold.clusters[c.m].lock = c.lock
+		check := holdCheck{heldByThisRun: c.heldByThisRun && c.lock.Spec.Token == hold.token, lock: c.lock}
+		if check.heldByThisRun {
+			hold.clusters[c.cluster].lock = c.lock
 		}
 		checks = append(checks, check)
 	}
 	for _, reading := range readings {
 		if reading.err != nil {
-			checks = append(checks, answer{err: reading.err})
+			checks = append(checks, holdCheck{err: reading.err})
 		}
 	}
-	if err := hold.majority(checks); err != nil {
+	if err := hold.requireMajority(checks); err != nil {
 		return nil, err
 	}
 	return hold, nil
 }
 
 // lastToken returns this run's most recent token in the lock's history; 0 if there is none.
-func (l *Lock) lastToken(readings []view) int64 {
-	for _, reading := range answered(readings) {
+func (l *Lock) lastToken(readings []lockReading) int64 {
+	for _, reading := range successfulReadings(readings) {
 		if reading.lock == nil {
 			continue
 		}
@@ -89,33 +89,33 @@ func (l *Lock) lastToken(readings []view) int64 {
 
 // lockLostError returns the error that explains how the lock was lost. current is the lock object; nil if it was
 // deleted.
-func (h *Held) lostTo(current *v1alpha1.DeploymentLock) error {
-	retryAdvice := remedy.New("%s; completed work is not repeated", remedy.CommandAgain)
+func (h *Hold) lockLostError(current *v1alpha1.DeploymentLock) error {
+	retryAdvice := remedy.New("%s; completed work is not repeated", remedy.RunCommandAgain)
 	subject := "lock " + h.ID()
 	if h.token == 0 {
-		subject = "lock " + h.l.name
+		subject = "lock " + h.lock.name
 	}
 	ownEntry := h.historyEntry(current)
 	switch {
 	case current == nil:
 		return fault.New(fault.LockLost, "%s: the DeploymentLock was deleted while this run held it, possibly with its namespace", subject).
-			Hint("%s", retryAdvice)
+			WithAdvice("%s", retryAdvice)
 	case current.Spec.Holder == nil && ownEntry == nil:
-		return fault.New(fault.LockLost, "%s: this run does not hold the lock; it is free, last ID %s", subject, ID(h.l.name, current.Spec.Token)).
-			Hint("run acquire-lock first in the same run")
+		return fault.New(fault.LockLost, "%s: this run does not hold the lock; it is free, last ID %s", subject, ID(h.lock.name, current.Spec.Token)).
+			WithAdvice("run acquire-lock first in the same run")
 	case current.Spec.Holder == nil:
-		return fault.New(fault.LockLost, "%s %s", subject, ended(*ownEntry)).Hint("%s", retryAdvice)
+		return fault.New(fault.LockLost, "%s %s", subject, describeEnding(*ownEntry)).WithAdvice("%s", retryAdvice)
 	case ownEntry == nil:
 		return fault.New(fault.LockLost, "%s is held by %s for %s, ID %s", subject, describeHolder(*current.Spec.Holder),
-			cmp.Or(current.Spec.Holder.Operation, "an unknown operation"), ID(h.l.name, current.Spec.Token)).Hint("%s", retryAdvice)
+			cmp.Or(current.Spec.Holder.Operation, "an unknown operation"), ID(h.lock.name, current.Spec.Token)).WithAdvice("%s", retryAdvice)
 	default:
-		return fault.New(fault.LockLost, "%s %s; it is now held by %s for %s, ID %s", subject, ended(*ownEntry), describeHolder(*current.Spec.Holder),
-			cmp.Or(current.Spec.Holder.Operation, "an unknown operation"), ID(h.l.name, current.Spec.Token)).Hint("%s", retryAdvice)
+		return fault.New(fault.LockLost, "%s %s; it is now held by %s for %s, ID %s", subject, describeEnding(*ownEntry), describeHolder(*current.Spec.Holder),
+			cmp.Or(current.Spec.Holder.Operation, "an unknown operation"), ID(h.lock.name, current.Spec.Token)).WithAdvice("%s", retryAdvice)
 	}
 }
 
 // describeEnding describes how a previous hold ended.
-func ended(previous v1alpha1.PreviousHolder) string {
+func describeEnding(previous v1alpha1.PreviousHolder) string {
 	timeSuffix := ""
 	if previous.EndedAt != nil {
 		timeSuffix = " at " + previous.EndedAt.UTC().Format(time.RFC3339)

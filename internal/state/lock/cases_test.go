@@ -133,12 +133,12 @@ func TestAHolderPausedBeyondItsTTLIsFenced(t *testing.T) {
 	first := s.run(t, "first", short)
 	h := first.acquire(t)
 	kept := keep(t, h)
-	first.net.Set(locktest.Always(locktest.Any, locktest.Fault{Hang: true})) // as good as SIGSTOP for all others
+	first.net.SetRule(locktest.FailAll(locktest.AnyRequest, locktest.Fault{Hang: true})) // as good as SIGSTOP for all others
 	next, err := s.run(t, "next").Acquire(t.Context(), 5*ttl)
 	require.NoError(t, err)
 	require.Equal(t, "Expired", s.get(t).Status.Previous[0].Ending)
 
-	first.net.Set(nil) // wakes
+	first.net.SetRule(nil) // wakes
 	requireCode(t, fault.LockLost, h.Check(t.Context()))
 	requireCode(t, fault.LockLost, lostWithin(kept, t, time.Minute))
 	require.NoError(t, next.Check(t.Context()))
@@ -163,13 +163,13 @@ func TestATimeoutOfAFencedHolderIsTheLossOfItsLock(t *testing.T) {
 	t.Parallel()
 	s, timeout := newSite(t), fault.New(fault.Transient, "a request has timed out")
 	h := s.run(t, "first", short).acquire(t)
-	require.Same(t, timeout, h.Attribute(t.Context(), timeout))
+	require.Same(t, timeout, h.ExplainError(t.Context(), timeout))
 	_, err := s.run(t, "next").Acquire(t.Context(), 5*ttl)
 	require.NoError(t, err)
 	for _, code := range []fault.Code{fault.Transient, fault.TimedOut, fault.Unexpected} { // a Job retries each of these
-		requireCode(t, fault.LockLost, h.Attribute(t.Context(), fault.New(code, "too late")), "next@host-of-next")
+		requireCode(t, fault.LockLost, h.ExplainError(t.Context(), fault.New(code, "too late")), "next@host-of-next")
 	}
-	require.NoError(t, h.Attribute(t.Context(), nil))
+	require.NoError(t, h.ExplainError(t.Context(), nil))
 }
 
 func last(s []string) string { return s[len(s)-1] }
@@ -182,7 +182,7 @@ func TestRenewalsSurviveConflicts(t *testing.T) {
 	h := first.acquire(t)
 	kept := keep(t, h)
 	var conflicts atomic.Int64
-	first.net.Set(func(r *http.Request) *locktest.Fault {
+	first.net.SetRule(func(r *http.Request) *locktest.Fault {
 		if r.Method != http.MethodPut || conflicts.Load() >= 3 {
 			return nil
 		}
@@ -236,7 +236,7 @@ func TestATerminatingNamespaceIsReportedOnceAndEndsTheRun(t *testing.T) {
 	}()
 	first := s.run(t, "first", busy)
 	h := first.acquire(t)
-	kept, stop := h.Keep(t.Context())
+	kept, stop := h.KeepRenewed(t.Context())
 	defer stop()
 	require.NoError(t, s.Admin().CoreV1().Namespaces().Delete(t.Context(), s.NS, metav1.DeleteOptions{}))
 	requireCode(t, fault.LockLost, lostWithin(kept, t, 2*time.Minute), "deleted", "namespace")
@@ -316,7 +316,7 @@ func TestAWaiterNeedsNoWatch(t *testing.T) {
 	s := newSite(t)
 	h := s.run(t, "first").acquire(t)
 	next := s.run(t, "next")
-	next.net.Set(locktest.Always(locktest.IsWatch, locktest.Fault{Status: http.StatusForbidden}))
+	next.net.SetRule(locktest.FailAll(locktest.IsWatch, locktest.Fault{Status: http.StatusForbidden}))
 	got := next.wait(t.Context())
 	require.Eventually(t, func() bool { return slices.Contains(next.net.Requests(), "WATCH deploymentlocks") }, time.Minute, 10*time.Millisecond)
 	require.NoError(t, h.Release(t.Context()))
@@ -342,7 +342,7 @@ func TestWorkIsCancelledWithTheCauseWhenRenewalsFail(t *testing.T) {
 	t.Parallel()
 	for name, f := range map[string]locktest.Fault{
 		"500":     {Status: http.StatusInternalServerError},
-		"refused": {Refuse: true},
+		"refused": {RefuseConnection: true},
 		"hang":    {Hang: true}, // a hanging renew request made two leaders
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -352,12 +352,12 @@ func TestWorkIsCancelledWithTheCauseWhenRenewalsFail(t *testing.T) {
 			first := s.run(t, "first", short, virtual.use)
 			h := first.acquire(t)
 			acquired := virtual.Now()
-			first.net.Set(locktest.Always(locktest.Any, f))
+			first.net.SetRule(locktest.FailAll(locktest.AnyRequest, f))
 			cause := lostWithin(keep(t, h), t, 2*time.Minute)
 			requireCode(t, fault.LockLost, cause, "lock demo-1 could not be verified or renewed for 6s")
 			require.Less(t, virtual.Since(acquired), ttl, "before others may start")
 			require.LessOrEqual(t, first.log.lines("level=WARN"), 1, "said once: %s", first.log)
-			first.net.Set(nil)
+			first.net.SetRule(nil)
 			requireCode(t, fault.LockLost, h.Check(t.Context()), "could not be verified")
 		})
 	}
@@ -380,9 +380,9 @@ func TestRenewalsSurviveTroublesOfTheAPI(t *testing.T) {
 	for name, f := range map[string]locktest.Fault{
 		"429":          {Status: http.StatusTooManyRequests},
 		"500":          {Status: http.StatusInternalServerError},
-		"refused":      {Refuse: true},
+		"refused":      {RefuseConnection: true},
 		"hang":         {Hang: true},
-		"lost answers": {Lose: true},
+		"lost answers": {DropResponse: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -391,7 +391,7 @@ func TestRenewalsSurviveTroublesOfTheAPI(t *testing.T) {
 			h := first.acquire(t)
 			kept := keep(t, h)
 			before := s.get(t).Spec.Renewals
-			first.net.Set(locktest.Times(2, locktest.IsWrite, f))
+			first.net.SetRule(locktest.FailNext(2, locktest.IsWrite, f))
 			require.Eventually(t, func() bool { return s.get(t).Spec.Renewals > before+1 }, time.Minute, 100*time.Millisecond)
 			require.NoError(t, kept.Err())
 			require.NoError(t, h.Check(t.Context()))
@@ -452,8 +452,8 @@ func TestWallClocksThatAreHoursOffOrStandStillChangeNothing(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newSite(t)
-			h := s.run(t, "first", short, func(o *lock.Options) { o.Wall = wall }).acquire(t)
-			kept, stop := h.Keep(t.Context())
+			h := s.run(t, "first", short, func(o *lock.Options) { o.WallClock = wall }).acquire(t)
+			kept, stop := h.KeepRenewed(t.Context())
 			_, err := s.run(t, "next").Acquire(t.Context(), 2*ttl)
 			requireCode(t, fault.LockBusy, err)
 			require.NoError(t, kept.Err())
@@ -470,13 +470,13 @@ func TestWallClocksThatAreHoursOffOrStandStillChangeNothing(t *testing.T) {
 func TestDeletingTheLockStopsTheRunAndTheTokenStillGoesUp(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	floor := func(o *lock.Options) { o.Floor = func(context.Context) (int64, error) { return 41, nil } }
+	floor := func(o *lock.Options) { o.HighestKnownToken = func(context.Context) (int64, error) { return 41, nil } }
 	h := s.run(t, "first", floor, busy).acquire(t)
 	require.EqualValues(t, 42, h.Token())
 	kept := keep(t, h)
 	require.NoError(t, s.Objects(v1alpha1.LockResource).Delete(t.Context(), "demo", metav1.DeleteOptions{}))
 	requireCode(t, fault.LockLost, lostWithin(kept, t, time.Minute), "demo-42", "deleted")
-	next := s.run(t, "next", func(o *lock.Options) { o.Floor = func(context.Context) (int64, error) { return 42, nil } }).acquire(t)
+	next := s.run(t, "next", func(o *lock.Options) { o.HighestKnownToken = func(context.Context) (int64, error) { return 42, nil } }).acquire(t)
 	require.EqualValues(t, 43, next.Token())
 }
 
@@ -500,10 +500,10 @@ func TestLostAnswersNeitherLoseNorDoubleAHolding(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	first := s.run(t, "first")
-	first.net.Set(locktest.Times(1, locktest.IsWrite, locktest.Fault{Lose: true}))
+	first.net.SetRule(locktest.FailNext(1, locktest.IsWrite, locktest.Fault{DropResponse: true}))
 	h := first.acquire(t)
 	require.EqualValues(t, 1, h.Token())
-	first.net.Set(locktest.Times(1, locktest.IsWrite, locktest.Fault{Lose: true}))
+	first.net.SetRule(locktest.FailNext(1, locktest.IsWrite, locktest.Fault{DropResponse: true}))
 	require.NoError(t, h.Release(t.Context()))
 	o := s.get(t)
 	require.Nil(t, o.Spec.Holder)

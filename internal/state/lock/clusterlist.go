@@ -17,13 +17,13 @@ import (
 // requirements describe which clusters an acquisition must win.
 type requirements struct {
 	// minClusters is how many member clusters must be won: a majority, or all if the member list is new.
-	need int
+	minClusters int
 	// isNewList is true if this acquisition introduces a new member list.
-	founding bool
+	isNewList bool
 	// previousLists are the previous member lists. The acquisition must win a majority of each.
-	older [][]string
+	previousLists [][]string
 	// leavingClusters are the responses of the clusters that are only in the previous lists.
-	retired []view
+	leavingClusters []lockReading
 }
 
 // requirementsFor compares this run's list of member clusters with the lists that the lock objects record.
@@ -32,40 +32,40 @@ type requirements struct {
 // all clusters of that list and a majority of every previous list. Until then, the objects keep the previous list, and
 // store the generation of the new list in spec.foundingGeneration. In that intermediate state, runs with the previous
 // list are refused, but the new list is not in effect yet.
-func (l *Lock) requirementsFor(ctx context.Context, readings []view) (requirements, error) {
-	required := requirements{need: l.quorum()}
+func (l *Lock) requirementsFor(ctx context.Context, readings []lockReading) (requirements, error) {
+	required := requirements{minClusters: l.quorum()}
 	clustersWithThisList := 0
-	for _, reading := range answered(readings) {
+	for _, reading := range successfulReadings(readings) {
 		if reading.lock == nil {
 			continue
 		}
 		spec := reading.lock.Spec
 		switch {
-		case len(l.names) == 0 && len(spec.Members) > 0:
+		case len(l.memberNames) == 0 && len(spec.Members) > 0:
 			return required, fault.New(fault.Config, "acquire lock %s: the lock spans the member clusters %s (generation %d), but this run is configured for a single cluster",
-				l.name, strings.Join(spec.Members, ", "), spec.Generation).Hint("set spec.clusters to the same member list")
+				l.name, strings.Join(spec.Members, ", "), spec.Generation).WithAdvice("set spec.clusters to the same member list")
 		case spec.Generation > l.generation:
 			return required, fault.New(fault.Config, "acquire lock %s: this run's member list (%s) is generation %d, but cluster %s has generation %d (%s)",
-				l.name, strings.Join(l.names, ", "), l.generation, reading.m.name, spec.Generation, strings.Join(spec.Members, ", ")).
-				Hint("update spec.clusters to the newer member list")
+				l.name, strings.Join(l.memberNames, ", "), l.generation, reading.cluster.name, spec.Generation, strings.Join(spec.Members, ", ")).
+				WithAdvice("update spec.clusters to the newer member list")
 		case spec.FoundingGeneration > l.generation:
 			return required, fault.New(fault.Config, "acquire lock %s: generation %d of the member list is being introduced in cluster %s, but this run's list (%s) is generation %d",
-				l.name, spec.FoundingGeneration, reading.m.name, cmp.Or(strings.Join(l.names, ", "), "single cluster"), l.generation).
-				Hint("update spec.clusters to the newer member list")
-		case spec.Generation == l.generation && !slices.Equal(spec.Members, l.names):
+				l.name, spec.FoundingGeneration, reading.cluster.name, cmp.Or(strings.Join(l.memberNames, ", "), "single cluster"), l.generation).
+				WithAdvice("update spec.clusters to the newer member list")
+		case spec.Generation == l.generation && !slices.Equal(spec.Members, l.memberNames):
 			return required, fault.New(fault.Config, "acquire lock %s: this run's member list (%s) differs from the list in cluster %s for generation %d (%s)",
-				l.name, strings.Join(l.names, ", "), reading.m.name, l.generation, strings.Join(spec.Members, ", ")).
-				Hint("increase spec.clusters.generation when you change the list")
+				l.name, strings.Join(l.memberNames, ", "), reading.cluster.name, l.generation, strings.Join(spec.Members, ", ")).
+				WithAdvice("increase spec.clusters.generation when you change the list")
 		case spec.Generation == l.generation:
 			clustersWithThisList++
 		case len(spec.Members) > 0:
-			required.older = append(required.older, spec.Members)
+			required.previousLists = append(required.previousLists, spec.Members)
 		case spec.Token > 0: // the cluster had a single-cluster lock
-			required.older = append(required.older, []string{reading.m.name})
+			required.previousLists = append(required.previousLists, []string{reading.cluster.name})
 		}
 	}
-	if len(l.names) == 0 || clustersWithThisList >= l.quorum() {
-		required.older = nil
+	if len(l.memberNames) == 0 || clustersWithThisList >= l.quorum() {
+		required.previousLists = nil
 		return required, nil
 	}
 	err := l.requireNewList(ctx, readings, &required)
@@ -75,38 +75,38 @@ func (l *Lock) requirementsFor(ctx context.Context, readings []view) (requiremen
 // requireNewList adds the requirements for the first acquisition with a new member list. It needs every
 // cluster of the list, so that no previous list is overlooked. It also needs a majority of each previous list,
 // so that a run with such a list can never hold the lock again.
-func (l *Lock) requireNewList(ctx context.Context, readings []view, required *requirements) error {
-	required.founding, required.need = true, len(l.members)
+func (l *Lock) requireNewList(ctx context.Context, readings []lockReading, required *requirements) error {
+	required.isNewList, required.minClusters = true, len(l.members)
 	for _, reading := range readings {
 		if reading.err != nil {
 			return fault.New(fault.CodeOf(reading.err), "acquire lock %s: the member list %s (generation %d) is new, so all of its clusters must respond once: %w",
-				l.name, strings.Join(l.names, ", "), l.generation, reading.err)
+				l.name, strings.Join(l.memberNames, ", "), l.generation, reading.err)
 		}
 	}
-	var leaving []*member
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(required.older...)))) {
-		if slices.Contains(l.names, name) {
+	var leaving []*memberCluster
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(required.previousLists...)))) {
+		if slices.Contains(l.memberNames, name) {
 			continue
 		}
-		i := slices.IndexFunc(l.retired, func(m *member) bool { return m.name == name })
+		i := slices.IndexFunc(l.formerMembers, func(m *memberCluster) bool { return m.name == name })
 		if i < 0 {
 			return fault.New(fault.Config, "acquire lock %s: cluster %s is leaving the member list, but this run has no credentials for it", l.name, name).
-				Hint("keep the cluster in the member clusters' kubeconfig until the first run with the new list has acquired the lock")
+				WithAdvice("keep the cluster in the member clusters' kubeconfig until the first run with the new list has acquired the lock")
 		}
-		leaving = append(leaving, l.retired[i])
+		leaving = append(leaving, l.formerMembers[i])
 	}
 	if len(leaving) > 0 {
-		required.retired = l.readAll(ctx, leaving)
+		required.leavingClusters = l.readAll(ctx, leaving)
 	}
 	return nil
 }
 
 // coversPreviousLists reports whether the claims can take a majority of every previous member list.
-func (required requirements) coversOlderLists(claims []claim) bool {
-	for _, list := range required.older {
+func (required requirements) coversPreviousLists(claims []claim) bool {
+	for _, list := range required.previousLists {
 		takeable := 0
 		for _, c := range claims {
-			if c.take && c.err == nil && slices.Contains(list, c.m.name) {
+			if c.canTake && c.err == nil && slices.Contains(list, c.cluster.name) {
 				takeable++
 			}
 		}

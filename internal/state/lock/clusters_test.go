@@ -43,17 +43,17 @@ func founded(t *testing.T, n int, edit ...func(*lock.Options)) fleet {
 }
 
 // nets are the networks of one run to each cluster.
-type nets map[string]*locktest.Network
+type nets map[string]*locktest.FaultyTransport
 
 func (n nets) set(r locktest.Rule, clusters ...string) {
 	for _, c := range clusters {
-		n[c].Set(r)
+		n[c].SetRule(r)
 	}
 }
 
 var (
-	away = locktest.Always(locktest.Any, locktest.Fault{Refuse: true})
-	hung = locktest.Always(locktest.Any, locktest.Fault{Hang: true})
+	away = locktest.FailAll(locktest.AnyRequest, locktest.Fault{RefuseConnection: true})
+	hung = locktest.FailAll(locktest.AnyRequest, locktest.Fault{Hang: true})
 )
 
 func (f fleet) run(t *testing.T, uid string, edit ...func(*lock.Options)) (run, nets) {
@@ -188,12 +188,12 @@ func TestSlowClustersAreNamedAndNotWaitedFor(t *testing.T) {
 	t.Parallel()
 	f := founded(t, 3)
 	r, net := f.run(t, "first")
-	net.set(locktest.Always(locktest.Any, locktest.Fault{After: 20 * time.Second}), "b")
+	net.set(locktest.FailAll(locktest.AnyRequest, locktest.Fault{ResponseDelay: 20 * time.Second}), "b")
 	h := r.acquire(t)
 	require.Contains(t, r.log.String(), "cluster b: no response within 1s after the majority responded")
 	info, err := r.Inspect(t.Context())
 	require.NoError(t, err)
-	require.True(t, info.Held)
+	require.True(t, info.IsHeld)
 	require.Len(t, info.Clusters, 3)
 	require.Contains(t, info.Clusters[1].Error, "no response within")
 	require.NoError(t, h.Release(t.Context()))
@@ -221,7 +221,7 @@ func TestTwoMemberListsNeverBothHaveAMajority(t *testing.T) {
 	list := func(generation int64, names ...string) func(*lock.Options) {
 		return func(o *lock.Options) { o.Generation, o.Names = generation, names }
 	}
-	setup := func(t *testing.T) (fleet, *lock.Held) {
+	setup := func(t *testing.T) (fleet, *lock.Hold) {
 		f := newFleet(t, 5)
 		old, _ := f.run(t, "old", list(1, "a", "b", "c"))
 		return f, old.acquire(t)
@@ -275,7 +275,7 @@ func TestTwoMemberListsNeverBothHaveAMajority(t *testing.T) {
 		f := founded(t, 5, old)
 		next, net := f.run(t, "new", list(2, "a", "b", "c"))
 		rival, _ := f.run(t, "rival", old)
-		var h *lock.Held
+		var h *lock.Hold
 		var once sync.Once
 		net.set(func(r *http.Request) *locktest.Fault {
 			if locktest.IsWrite(r) {
@@ -302,7 +302,7 @@ func TestTwoMemberListsNeverBothHaveAMajority(t *testing.T) {
 			if locktest.IsWrite(r) {
 				die()
 				net.set(away, "a", "b", "c") // a and b are written, and stay so
-				return &locktest.Fault{Refuse: true}
+				return &locktest.Fault{RefuseConnection: true}
 			}
 			return nil
 		}, "c")
@@ -312,7 +312,7 @@ func TestTwoMemberListsNeverBothHaveAMajority(t *testing.T) {
 		rival, _ := f.run(t, "rival", old)
 		h := rival.acquire(t)
 		another, net := f.run(t, "another", list(2, "a", "b", "c"))
-		net.set(locktest.Always(locktest.IsWrite, locktest.Fault{Before: ttl / 30}), "b")
+		net.set(locktest.FailAll(locktest.IsWrite, locktest.Fault{RequestDelay: ttl / 30}), "b")
 		_, err = another.Acquire(t.Context(), 2*ttl)
 		requireCode(t, fault.LockBusy, err, "rival@")
 		require.NoError(t, h.Release(t.Context()))
@@ -328,7 +328,7 @@ func TestTwoMemberListsNeverBothHaveAMajority(t *testing.T) {
 		single := f["b"].run(t, "single")
 		require.NoError(t, single.acquire(t).Release(t.Context()))
 		next, net := f.run(t, "new")
-		net.set(locktest.Always(locktest.IsWrite, locktest.Fault{Status: http.StatusForbidden}), "c")
+		net.set(locktest.FailAll(locktest.IsWrite, locktest.Fault{Status: http.StatusForbidden}), "c")
 		_, err := next.Acquire(t.Context(), 0)
 		requireCode(t, fault.Config, err, "c")
 		_, err = single.Acquire(t.Context(), 0)
@@ -480,9 +480,9 @@ func TestTheLockOfARunInALostClusterIsTakenOverAndStaysFreeWhenTheClusterReturns
 
 	later, _ := f.run(t, "later")
 	require.NotNil(t, f["a"].get(t).Spec.Holder)
-	is, err := later.Look(t.Context())
+	is, err := later.InspectHolder(t.Context())
 	require.NoError(t, err)
-	require.False(t, is.Info.Held)
+	require.False(t, is.Info.IsHeld)
 	require.NoError(t, later.acquire(t).Release(t.Context()))
 	f.eventually(t, isFree, f.names()...)
 }

@@ -15,26 +15,26 @@ import (
 
 // decodeUnique decodes the lock object that one cluster returned. It fails if another cluster has returned an object
 // with the same UID.
-func (m *member) identify(object *unstructured.Unstructured) (*v1alpha1.DeploymentLock, error) {
+func (m *memberCluster) decodeUnique(object *unstructured.Unstructured) (*v1alpha1.DeploymentLock, error) {
 	l := m.lock
 	// A cluster that is leaving the list is not compared, because it may be in the list again under a new name.
-	if object.GetUID() == "" || !slices.Contains(l.names, m.name) {
+	if object.GetUID() == "" || !slices.Contains(l.memberNames, m.name) {
 		return decode(object)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if other := l.owners[object.GetUID()]; other != "" && other != m.name {
-		l.duplicate = fault.New(fault.Config, "the members %s and %s are the same cluster", min(other, m.name), max(other, m.name)).
-			Hint("give each member the context of its own cluster: %s", remedy.AddClusterAt("NAME", "URL"))
-		return nil, l.duplicate
+	if other := l.clusterByObjectUID[object.GetUID()]; other != "" && other != m.name {
+		l.duplicateClusterErr = fault.New(fault.Config, "the members %s and %s are the same cluster", min(other, m.name), max(other, m.name)).
+			WithAdvice("give each member the context of its own cluster: %s", remedy.AddClusterAt("NAME", "URL"))
+		return nil, l.duplicateClusterErr
 	}
-	l.owners[object.GetUID()] = m.name
+	l.clusterByObjectUID[object.GetUID()] = m.name
 	return decode(object)
 }
 
 // checkDistinctClusters returns an error if decodeUnique has found two names for the same cluster.
-func (l *Lock) distinct() error {
+func (l *Lock) checkDistinctClusters() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.duplicate
+	return l.duplicateClusterErr
 }

@@ -11,9 +11,9 @@ import (
 
 // IsRenewalOverdue reports whether the holder seems to have missed a renewal, which is due after a third of the TTL.
 // The result is only an indication, because it compares the clocks of two hosts. Call AwaitExpiry to be sure.
-func (s Standing) Overdue(now time.Time) bool {
+func (s HolderState) IsRenewalOverdue(now time.Time) bool {
 	renewedAt := s.Info.RenewedAt
-	return s.Busy() && (renewedAt == nil || now.Sub(renewedAt.Time).Abs() > s.Info.TTL*2/5)
+	return s.IsBusy() && (renewedAt == nil || now.Sub(renewedAt.Time).Abs() > s.Info.TTL*2/5)
 }
 
 // AwaitExpiry waits until the current holder has not renewed the lock for a full TTL. Acquire on the same Lock
@@ -21,29 +21,29 @@ func (s Standing) Overdue(now time.Time) bool {
 func (l *Lock) AwaitExpiry(ctx context.Context) (expired bool, err error) {
 	lockWaiter := l.newWaiter(ctx)
 	defer lockWaiter.stop()
-	initial, err := l.Look(ctx)
+	initial, err := l.InspectHolder(ctx)
 	if err != nil {
 		return false, err
 	}
 	lastResponseAt := l.clock.Now()
-	for latest := initial; ; latest, err = l.Look(ctx) {
+	for latest := initial; ; latest, err = l.InspectHolder(ctx) {
 		switch info := latest.Info; {
 		// Tolerate transient errors. If this call failed, the next call would have to wait for a full TTL again. No
 		// renewal is missed, because the next response shows it.
-		case fault.Is(err, fault.Transient) && l.clock.Since(lastResponseAt) < initial.Info.TTL:
+		case fault.HasCode(err, fault.Transient) && l.clock.Since(lastResponseAt) < initial.Info.TTL:
 		case err != nil:
 			return false, err
-		case !latest.Busy() || info.Token != initial.Info.Token || !info.RenewedAt.Equal(initial.Info.RenewedAt):
+		case !latest.IsBusy() || info.Token != initial.Info.Token || !info.RenewedAt.Equal(initial.Info.RenewedAt):
 			return false, nil
-		case info.Silent >= info.TTL:
+		case info.UnrenewedFor >= info.TTL:
 			return true, nil
 		default:
 			lastResponseAt = l.clock.Now()
-			lockWaiter.report(info, info.Silent, info.TTL)
+			lockWaiter.logHolder(info, info.UnrenewedFor, info.TTL)
 		}
 		const wakeOnChange = false
-		if err := lockWaiter.sleep(ctx, l.poll(), wakeOnChange); err != nil {
-			return false, l.interrupted(&initial.Info, err)
+		if err := lockWaiter.sleep(ctx, l.pollInterval(), wakeOnChange); err != nil {
+			return false, l.interruptedError(&initial.Info, err)
 		}
 	}
 }

@@ -35,43 +35,43 @@ func (l *Lock) ForceUnlock(ctx context.Context, id, reason string) error {
 	if err := l.requireQuorum(readings); err != nil {
 		return fmt.Errorf("force-unlock %s: %w", id, err)
 	}
-	info := l.info(readings)
+	info := l.summarize(readings)
 	alreadyForced := len(info.Previous) > 0 && info.Previous[0].Token == token && info.Previous[0].Ending == endForced
 	switch {
-	case info.Held && info.Token == token:
-	case !info.Held && alreadyForced:
+	case info.IsHeld && info.Token == token:
+	case !info.IsHeld && alreadyForced:
 		return nil
 	default:
-		return fault.New(fault.Config, "force-unlock %s: the ID does not match the current holder: %s", id, info.line())
+		return fault.New(fault.Config, "force-unlock %s: the ID does not match the current holder: %s", id, info.summary())
 	}
 	nextToken, err := l.nextToken(ctx, readings)
 	if err != nil {
 		return fmt.Errorf("force-unlock %s: %w", id, err)
 	}
 	userAndReason := describeHolder(l.holder) + ": " + reason
-	if err := l.force(ctx, token, nextToken, userAndReason); err != nil {
+	if err := l.raiseToken(ctx, token, nextToken, userAndReason); err != nil {
 		return fmt.Errorf("force-unlock %s: %w", id, err)
 	}
 	l.log.Warn("lock was force-unlocked", "id", id, "from", describeHolder(info.Holder), "by", userAndReason)
-	l.event(ctx, fmt.Sprintf("%s was force-unlocked while held by %s for %s; unlocked by %s",
+	l.recordEvent(ctx, fmt.Sprintf("%s was force-unlocked while held by %s for %s; unlocked by %s",
 		id, describeHolder(info.Holder), cmp.Or(info.Holder.Operation, "an unknown operation"), userAndReason))
 	return nil
 }
 
 // raiseToken raises the token in every cluster. It creates the object where it is missing, because the holder may
 // still be acquiring the lock and would otherwise create it there.
-func (l *Lock) force(ctx context.Context, token, nextToken int64, userAndReason string) error {
-	errs := each(ctx, l.members, func(ctx context.Context, cluster *member) error {
+func (l *Lock) raiseToken(ctx context.Context, token, nextToken int64, userAndReason string) error {
+	errs := queryClusters(ctx, l.members, func(ctx context.Context, cluster *memberCluster) error {
 		o, err := cluster.get(ctx)
 		if err != nil {
 			return err
 		}
-		_, _, err = cluster.swap(ctx, o, func(current *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
-			o := draft(current)
+		_, _, err = cluster.compareAndSwap(ctx, o, func(current *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
+			o := copyOrNew(current)
 			if o.Spec.Token > token {
 				return nil, nil // this cluster already has a newer token
 			}
-			end(o, endForced, userAndReason, l.wall())
+			endHold(o, endForced, userAndReason, l.wallClock())
 			o.Spec.Token = nextToken
 			return o, nil
 		})
@@ -92,15 +92,15 @@ func (l *Lock) force(ctx context.Context, token, nextToken int64, userAndReason 
 
 // recordEvent records an Event in the first cluster that accepts it. A failure is only logged, because the lock's
 // history already has the audit entry.
-func (l *Lock) event(ctx context.Context, message string) {
+func (l *Lock) recordEvent(ctx context.Context, message string) {
 	var errs []error
 	for _, cluster := range l.members {
-		err := cluster.clients.Record(ctx, kube.Event{
+		err := cluster.clients.RecordEvent(ctx, kube.Event{
 			Regarding: corev1.ObjectReference{
 				APIVersion: v1alpha1.GroupVersion.String(), Kind: v1alpha1.LockKind.Kind, Name: l.name, Namespace: cluster.clients.Namespace,
 			},
 			Type: corev1.EventTypeWarning, Reason: "ForceUnlocked", Action: "force-unlock", Note: message,
-		}, l.wall())
+		}, l.wallClock())
 		if err == nil {
 			return
 		}

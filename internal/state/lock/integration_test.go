@@ -68,7 +68,7 @@ func (s site) get(t *testing.T) *v1alpha1.DeploymentLock {
 // run is one run's view of the lock.
 type run struct {
 	*lock.Lock
-	net *locktest.Network
+	net *locktest.FaultyTransport
 	log *logBuffer
 }
 
@@ -92,7 +92,7 @@ func (s site) run(t *testing.T, uid string, edit ...func(*lock.Options)) run {
 	return run{Lock: l, net: n, log: log}
 }
 
-func (r run) acquire(t *testing.T) *lock.Held {
+func (r run) acquire(t *testing.T) *lock.Hold {
 	t.Helper()
 	h, err := r.Acquire(t.Context(), 0)
 	require.NoError(t, err)
@@ -110,8 +110,8 @@ func (r run) wait(ctx context.Context) <-chan error {
 }
 
 // keep renews a holding until the test ends.
-func keep(t *testing.T, h *lock.Held) context.Context {
-	kept, stop := h.Keep(t.Context())
+func keep(t *testing.T, h *lock.Hold) context.Context {
+	kept, stop := h.KeepRenewed(t.Context())
 	t.Cleanup(stop)
 	return kept
 }
@@ -185,7 +185,7 @@ func lostWithin(kept context.Context, t *testing.T, d time.Duration) error {
 func withFloor(s site) func(*lock.Options) {
 	return func(o *lock.Options) {
 		c := o.Clients
-		o.Floor = func(ctx context.Context) (int64, error) {
+		o.HighestKnownToken = func(ctx context.Context) (int64, error) {
 			_, err := c.Kube.CoreV1().ConfigMaps(s.NS).Get(ctx, "kube-root-ca.crt", metav1.GetOptions{})
 			if err != nil && !strings.Contains(err.Error(), "not found") {
 				return 0, err

@@ -16,12 +16,12 @@ import (
 // A hold has ended if a majority of the clusters have released it or have a newer token. Tokens never decrease, so the
 // hold cannot regain a majority. It has also ended if one cluster records that the holder released it, unless a
 // majority still shows the hold.
-func (l *Lock) leftover(reading view, allReadings []view) (ending string, isLeftover bool) {
-	hasCurrentList := func(reading view) bool {
+func (l *Lock) isLeftoverHold(reading lockReading, allReadings []lockReading) (ending string, isLeftover bool) {
+	hasCurrentList := func(reading lockReading) bool {
 		if reading.err != nil || reading.lock == nil {
 			return false
 		}
-		return reading.lock.Spec.Generation == l.generation && reading.lock.Spec.FoundingGeneration == 0 && slices.Contains(l.members, reading.m)
+		return reading.lock.Spec.Generation == l.generation && reading.lock.Spec.FoundingGeneration == 0 && slices.Contains(l.members, reading.cluster)
 	}
 	if !hasCurrentList(reading) || reading.lock.Spec.Holder == nil {
 		return "", false
@@ -32,7 +32,7 @@ func (l *Lock) leftover(reading view, allReadings []view) (ending string, isLeft
 		if !hasCurrentList(other) || other.lock.Spec.Token < token {
 			continue
 		}
-		if heldBy(other.lock, runUID, token) {
+		if isHeldBy(other.lock, runUID, token) {
 			clustersWithHold++
 			continue
 		}

@@ -95,8 +95,8 @@ func TestRequestsAreBoundedBelowTheRenewalDeadline(t *testing.T) {
 	for _, ttl := range []time.Duration{MinTTL, 5 * time.Second, 30 * time.Second, DefaultTTL, MaxTTL} {
 		l := &Lock{ttl: ttl}
 		require.LessOrEqual(t, l.requestTimeout(), kube.RequestTimeout)
-		require.LessOrEqual(t, 2*l.requestTimeout(), l.grace()-l.renewal(), "two that hang leave time for a third with TTL %s", ttl)
-		require.Less(t, l.grace(), ttl)
+		require.LessOrEqual(t, 2*l.requestTimeout(), l.trustPeriod()-l.renewalInterval(), "two that hang leave time for a third with TTL %s", ttl)
+		require.Less(t, l.trustPeriod(), ttl)
 	}
 }
 
@@ -115,22 +115,22 @@ func TestAnIDIsTheLocksNameAndItsToken(t *testing.T) {
 func TestPreviousHoldersAreBoundedAndNewestFirst(t *testing.T) {
 	t.Parallel()
 	o := &v1alpha1.DeploymentLock{}
-	for i := range maxPrevious + 5 {
+	for i := range maxPreviousHolders + 5 {
 		o.Spec.Token, o.Spec.Holder = int64(i), &v1alpha1.Holder{User: fmt.Sprint(i)}
-		end(o, endForced, strings.Repeat("ä", 5000), time.Now())
+		endHold(o, endForced, strings.Repeat("ä", 5000), time.Now())
 		require.Nil(t, o.Spec.Holder)
 	}
-	require.Len(t, o.Status.Previous, maxPrevious)
-	require.EqualValues(t, maxPrevious+4, o.Status.Previous[0].Token)
+	require.Len(t, o.Status.Previous, maxPreviousHolders)
+	require.EqualValues(t, maxPreviousHolders+4, o.Status.Previous[0].Token)
 	require.Len(t, []rune(o.Status.Previous[0].By), 1400, "the CRD allows no more")
-	end(o, endReleased, "", time.Now())
-	require.Len(t, o.Status.Previous, maxPrevious, "a free lock has no holding to end")
+	endHold(o, endReleased, "", time.Now())
+	require.Len(t, o.Status.Previous, maxPreviousHolders, "a free lock has no holding to end")
 }
 
 func TestStillnessIsMeasuredHereAndStartsAgainWithEveryWrite(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
-	m := &member{}
+	m := &memberCluster{}
 	see := func(uid types.UID, version string, after time.Duration) time.Duration {
 		o := &v1alpha1.DeploymentLock{ObjectMeta: metav1.ObjectMeta{UID: uid, ResourceVersion: version}}
 		return m.observe(o, now.Add(after))
@@ -146,42 +146,42 @@ func TestAHoldingCountsFromTheRenewalOfAMajority(t *testing.T) {
 	t.Parallel()
 	at := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	c := clocktesting.NewFakeClock(at)
-	l := &Lock{ttl: 180 * time.Second, clock: c, members: []*member{{name: "a"}, {name: "b"}, {name: "c"}}}
-	h := l.holding(1)
+	l := &Lock{ttl: 180 * time.Second, clock: c, members: []*memberCluster{{name: "a"}, {name: "b"}, {name: "c"}}}
+	h := l.newHold(1)
 	require.Equal(t, at.Add(120*time.Second), h.Deadline(), "from now while nothing is known")
-	h.clusters[l.members[0]].sent = at.Add(30 * time.Second)
-	require.Zero(t, h.renewed(), "one of three is none")
-	h.clusters[l.members[2]].sent = at.Add(10 * time.Second)
+	h.clusters[l.members[0]].renewalSentAt = at.Add(30 * time.Second)
+	require.Zero(t, h.lastRenewalTime(), "one of three is none")
+	h.clusters[l.members[2]].renewalSentAt = at.Add(10 * time.Second)
 	require.Equal(t, at.Add(130*time.Second), h.Deadline(), "the second best counts")
-	h.clusters[l.members[1]].sent = at.Add(20 * time.Second)
+	h.clusters[l.members[1]].renewalSentAt = at.Add(20 * time.Second)
 	require.Equal(t, at.Add(140*time.Second), h.Deadline())
 }
 
 func TestAnswersOfClustersAreWeighed(t *testing.T) {
 	t.Parallel()
-	ours, other, deleted := answer{ours: true}, answer{lock: &v1alpha1.DeploymentLock{Spec: v1alpha1.DeploymentLockSpec{
+	ours, other, deleted := holdCheck{heldByThisRun: true}, holdCheck{lock: &v1alpha1.DeploymentLock{Spec: v1alpha1.DeploymentLockSpec{
 		Token: 9, Holder: &v1alpha1.Holder{User: "bob", Run: v1alpha1.RunReference{UID: "x"}},
-	}}}, answer{}
-	none := answer{err: fault.New(fault.Transient, "no answer")}
+	}}}, holdCheck{}
+	none := holdCheck{err: fault.New(fault.Transient, "no answer")}
 	for name, c := range map[string]struct {
-		answers []answer
+		answers []holdCheck
 		code    fault.Code
 		says    string
 	}{
-		"all ours":                       {[]answer{ours, ours, ours}, fault.OK, ""},
-		"a majority ours":                {[]answer{ours, none, ours}, fault.OK, ""},
-		"a minority taken":               {[]answer{ours, other, ours}, fault.OK, ""},
-		"a majority taken":               {[]answer{other, ours, other}, fault.LockLost, "held by bob (run x) for an unknown operation, ID demo-9"},
-		"a majority deleted":             {[]answer{deleted, deleted, ours}, fault.LockLost, "deleted"},
-		"no majority can be ours":        {[]answer{other, deleted, none}, fault.LockLost, "bob"},
-		"too few answers for either":     {[]answer{ours, none, none}, fault.Transient, "1 of 3 clusters confirm the lock, 2 are required"},
-		"one taken, the others unknown":  {[]answer{other, none, none}, fault.Transient, "no answer"},
-		"one taken, one ours, one quiet": {[]answer{other, ours, none}, fault.Transient, "no answer"},
+		"all ours":                       {[]holdCheck{ours, ours, ours}, fault.OK, ""},
+		"a majority ours":                {[]holdCheck{ours, none, ours}, fault.OK, ""},
+		"a minority taken":               {[]holdCheck{ours, other, ours}, fault.OK, ""},
+		"a majority taken":               {[]holdCheck{other, ours, other}, fault.LockLost, "held by bob (run x) for an unknown operation, ID demo-9"},
+		"a majority deleted":             {[]holdCheck{deleted, deleted, ours}, fault.LockLost, "deleted"},
+		"no majority can be ours":        {[]holdCheck{other, deleted, none}, fault.LockLost, "bob"},
+		"too few answers for either":     {[]holdCheck{ours, none, none}, fault.Transient, "1 of 3 clusters confirm the lock, 2 are required"},
+		"one taken, the others unknown":  {[]holdCheck{other, none, none}, fault.Transient, "no answer"},
+		"one taken, one ours, one quiet": {[]holdCheck{other, ours, none}, fault.Transient, "no answer"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l := &Lock{name: "demo", ttl: DefaultTTL, clock: clocktesting.NewFakeClock(time.Now()), members: []*member{{name: "a"}, {name: "b"}, {name: "c"}}}
-			err := l.holding(7).majority(c.answers)
+			l := &Lock{name: "demo", ttl: DefaultTTL, clock: clocktesting.NewFakeClock(time.Now()), members: []*memberCluster{{name: "a"}, {name: "b"}, {name: "c"}}}
+			err := l.newHold(7).requireMajority(c.answers)
 			require.Equal(t, c.code, fault.CodeOf(err), "%v", err)
 			if err != nil {
 				require.ErrorContains(t, err, c.says)
@@ -221,7 +221,7 @@ func TestOnlyAFinishedRunIsFinished(t *testing.T) {
 			if c.status != nil {
 				o.Object["status"] = c.status
 			}
-			require.Equal(t, c.want, finished(o))
+			require.Equal(t, c.want, finalPhaseOf(o))
 		})
 	}
 }
@@ -245,32 +245,32 @@ func TestAHolderIsNamedInOneLine(t *testing.T) {
 
 func TestTheHoldingOfMostClustersIsShown(t *testing.T) {
 	t.Parallel()
-	l := &Lock{name: "demo", ttl: DefaultTTL, members: []*member{{name: "a", clients: clients()}, {name: "b"}, {name: "c"}}}
-	held := func(i int, token int64, user string) view {
+	l := &Lock{name: "demo", ttl: DefaultTTL, members: []*memberCluster{{name: "a", clients: clients()}, {name: "b"}, {name: "c"}}}
+	held := func(i int, token int64, user string) lockReading {
 		o := &v1alpha1.DeploymentLock{Spec: v1alpha1.DeploymentLockSpec{Token: token, TTLSeconds: 60}}
 		if user != "" {
 			o.Spec.Holder = &v1alpha1.Holder{User: user, Run: v1alpha1.RunReference{UID: user}}
 		}
-		return view{m: l.members[i], lock: o, unchangedFor: 10 * time.Second}
+		return lockReading{cluster: l.members[i], lock: o, unchangedFor: 10 * time.Second}
 	}
-	i := l.info([]view{held(0, 7, "alice"), held(1, 8, "bob"), held(2, 7, "alice")})
+	i := l.summarize([]lockReading{held(0, 7, "alice"), held(1, 8, "bob"), held(2, 7, "alice")})
 	require.Equal(t, "alice", i.Holder.User)
 	require.Equal(t, "demo-7", i.ID)
-	require.Equal(t, "50s unless renewed (TTL 1m0s, no renewal seen for 10s)", i.expiry())
-	i = l.info([]view{held(0, 7, ""), held(1, 8, ""), {m: l.members[2], err: context.DeadlineExceeded}})
-	require.False(t, i.Held)
+	require.Equal(t, "50s unless renewed (TTL 1m0s, no renewal seen for 10s)", i.describeExpiry())
+	i = l.summarize([]lockReading{held(0, 7, ""), held(1, 8, ""), {cluster: l.members[2], err: context.DeadlineExceeded}})
+	require.False(t, i.IsHeld)
 	require.Equal(t, "demo-8", i.ID)
 	require.Equal(t, "context deadline exceeded", i.Clusters[2].Error)
-	require.Equal(t, "lock demo is free, last ID demo-8", i.line())
+	require.Equal(t, "lock demo is free, last ID demo-8", i.summary())
 }
 
 func TestALockIsDescribedOneFactPerLine(t *testing.T) {
 	t.Parallel()
 	at := metav1.NewMicroTime(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))
 	i := Info{
-		Name: "demo", Namespace: "prod", ID: "demo-7", Token: 7, Held: true, TTL: DefaultTTL, AcquiredAt: &at, expiresIn: 161 * time.Second, Silent: 19 * time.Second,
+		Name: "demo", Namespace: "prod", ID: "demo-7", Token: 7, IsHeld: true, TTL: DefaultTTL, AcquiredAt: &at, expiresIn: 161 * time.Second, UnrenewedFor: 19 * time.Second,
 		Holder:   v1alpha1.Holder{User: "alice", Host: "node-1", Operation: "scale-up", Step: "stake", Run: v1alpha1.RunReference{Kind: "Workflow", Name: "up-x", UID: "u"}},
-		Clusters: []ClusterInfo{{Name: "a", Token: 7, Holder: "alice", Took: 2 * time.Second}, {Name: "b", Error: "timeout"}},
+		Clusters: []ClusterInfo{{Name: "a", Token: 7, Holder: "alice", ResponseTime: 2 * time.Second}, {Name: "b", Error: "timeout"}},
 	}
 	require.Equal(t, `lock demo in namespace prod is held
   ID:         demo-7
@@ -288,6 +288,6 @@ func TestALockIsDescribedOneFactPerLine(t *testing.T) {
   To wait:    run again with --lock-wait 10m (kubectl rollcall), -p lockWait=10m (argo submit) or ROLLCALL_LOCK_WAIT=10m
   To unlock:  kubectl rollcall -n prod force-unlock demo-7 --reason TEXT (only if the run is stuck; this fences the run)`, i.String())
 	require.Contains(t, (&BusyError{Info: i, Waited: 3 * time.Second}).Error(), "nothing was changed; waited 3s\n  ID:         demo-7")
-	i.Held = false
+	i.IsHeld = false
 	require.Equal(t, "lock demo in namespace prod is free (last token 7)", i.String())
 }

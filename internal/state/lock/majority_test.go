@@ -34,7 +34,7 @@ func lockOn(t *testing.T, clusters int) *Lock {
 // fakeClaims returns a claim on a member for each character: + is free, h is held by another run, and
 // x, m and r are free, but the cluster forbids the write, reports a conflict, or forbids the renewal. Another
 // run takes t over before the renewal.
-func fakeClaims(members []*member, states string) (claims []claim) {
+func fakeClaims(members []*memberCluster, states string) (claims []claim) {
 	forbidden := apierrors.NewForbidden(v1alpha1.LockResource.GroupResource(), "demo", errors.New("RBAC"))
 	for i, state := range states {
 		client := members[i].clients.Dynamic.(*fake.FakeDynamicClient)
@@ -63,7 +63,7 @@ func fakeClaims(members []*member, states string) (claims []claim) {
 				return true, nil, apierrors.NewConflict(v1alpha1.LockResource.GroupResource(), "demo", err)
 			})
 		}
-		claims = append(claims, claim{view: view{m: members[i]}, take: state != 'h'})
+		claims = append(claims, claim{lockReading: lockReading{cluster: members[i]}, canTake: state != 'h'})
 	}
 	return claims
 }
@@ -72,7 +72,7 @@ func TestTheLockIsTakenOnlyWithAMajority(t *testing.T) {
 	t.Parallel()
 	const won, contended, forbidden = "", "contended", "RBAC"
 	founding := func(older ...string) requirements {
-		return requirements{need: 3, founding: true, older: [][]string{older}}
+		return requirements{minClusters: 3, isNewList: true, previousLists: [][]string{older}}
 	}
 	for name, c := range map[string]struct {
 		members, retired string
@@ -80,12 +80,12 @@ func TestTheLockIsTakenOnlyWithAMajority(t *testing.T) {
 		want             string
 		retires          bool
 	}{
-		"every cluster":                      {members: "+++", requirements: requirements{need: 2}, want: won},
-		"two of three":                       {members: "+x+", requirements: requirements{need: 2}, want: won},
-		"a majority that refuses renewals":   {members: "rr+", requirements: requirements{need: 2}, want: won},
-		"another run has a majority":         {members: "+hh", requirements: requirements{need: 2}, want: contended},
-		"another run is faster":              {members: "+mm", requirements: requirements{need: 2}, want: contended},
-		"a majority refuses":                 {members: "+mx", requirements: requirements{need: 2}, want: forbidden},
+		"every cluster":                      {members: "+++", requirements: requirements{minClusters: 2}, want: won},
+		"two of three":                       {members: "+x+", requirements: requirements{minClusters: 2}, want: won},
+		"a majority that refuses renewals":   {members: "rr+", requirements: requirements{minClusters: 2}, want: won},
+		"another run has a majority":         {members: "+hh", requirements: requirements{minClusters: 2}, want: contended},
+		"another run is faster":              {members: "+mm", requirements: requirements{minClusters: 2}, want: contended},
+		"a majority refuses":                 {members: "+mx", requirements: requirements{minClusters: 2}, want: forbidden},
 		"a new list with most of the old":    {members: "+++", retired: "+h", requirements: founding("0", "old0", "old1"), want: won, retires: true},
 		"a new list without most of the old": {members: "+++", retired: "hh", requirements: founding("0", "old0", "old1"), want: contended},
 		"a new list without all its members": {members: "++x", retired: "++", requirements: founding("0", "old0", "old1"), want: forbidden},
@@ -95,8 +95,8 @@ func TestTheLockIsTakenOnlyWithAMajority(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			l := lockOn(t, 3)
 			defer time.Sleep(l.ttl) // in virtual time, for the requests that a majority has left behind
-			leaving := []*member{newMember("old0", clients(), l), newMember("old1", clients(), l)}
-			h, err := l.take(t.Context(), fakeClaims(l.members, c.members), fakeClaims(leaving, c.retired), c.requirements, 1)
+			leaving := []*memberCluster{newMemberCluster("old0", clients(), l), newMemberCluster("old1", clients(), l)}
+			h, err := l.acquireWithToken(t.Context(), fakeClaims(l.members, c.members), fakeClaims(leaving, c.retired), c.requirements, 1)
 			require.Equal(t, c.want == won, h != nil, name)
 			switch c.want {
 			case won:
@@ -116,29 +116,29 @@ func TestTheLockIsTakenOnlyWithAMajority(t *testing.T) {
 func TestAnOlderListIsOutvotedOnlyByItsOwnFreeClusters(t *testing.T) {
 	t.Parallel()
 	on := func(cluster string, free bool, err error) claim {
-		return claim{view: view{m: &member{name: cluster}, err: err}, take: free}
+		return claim{lockReading: lockReading{cluster: &memberCluster{name: cluster}, err: err}, canTake: free}
 	}
-	previous, a := requirements{older: [][]string{{"a", "b", "c"}}}, on("a", true, nil)
-	require.True(t, previous.coversOlderLists([]claim{a, on("b", true, nil)}))
-	require.False(t, previous.coversOlderLists([]claim{a, on("b", false, nil)}))
-	require.False(t, previous.coversOlderLists([]claim{a, on("b", true, errConflict)}))
-	require.False(t, previous.coversOlderLists([]claim{a, on("d", true, nil)}))
+	previous, a := requirements{previousLists: [][]string{{"a", "b", "c"}}}, on("a", true, nil)
+	require.True(t, previous.coversPreviousLists([]claim{a, on("b", true, nil)}))
+	require.False(t, previous.coversPreviousLists([]claim{a, on("b", false, nil)}))
+	require.False(t, previous.coversPreviousLists([]claim{a, on("b", true, errConflict)}))
+	require.False(t, previous.coversPreviousLists([]claim{a, on("d", true, nil)}))
 }
 
 func TestAnAttemptNeedsTheAnswersOfAMajority(t *testing.T) {
 	t.Parallel()
-	answers, silent := view{}, view{err: fault.New(fault.Transient, "no response")}
-	require.NoError(t, lockOn(t, 3).requireQuorum([]view{answers, silent, answers}))
-	require.ErrorContains(t, lockOn(t, 3).requireQuorum([]view{answers, silent, silent}), "2 of 3 member clusters did not respond")
-	require.ErrorContains(t, lockOn(t, 4).requireQuorum([]view{answers, answers, silent, silent}), "3 are required")
-	require.Same(t, silent.err, lockOn(t, 1).requireQuorum([]view{silent}))
+	answers, silent := lockReading{}, lockReading{err: fault.New(fault.Transient, "no response")}
+	require.NoError(t, lockOn(t, 3).requireQuorum([]lockReading{answers, silent, answers}))
+	require.ErrorContains(t, lockOn(t, 3).requireQuorum([]lockReading{answers, silent, silent}), "2 of 3 member clusters did not respond")
+	require.ErrorContains(t, lockOn(t, 4).requireQuorum([]lockReading{answers, answers, silent, silent}), "3 are required")
+	require.Same(t, silent.err, lockOn(t, 1).requireQuorum([]lockReading{silent}))
 }
 
 func TestALostLockNamesTheNewestHolder(t *testing.T) {
 	t.Parallel()
-	heldBy := func(user string, token int64) answer {
-		return answer{lock: &v1alpha1.DeploymentLock{Spec: v1alpha1.DeploymentLockSpec{Token: token, Holder: &v1alpha1.Holder{User: user}}}}
+	heldBy := func(user string, token int64) holdCheck {
+		return holdCheck{lock: &v1alpha1.DeploymentLock{Spec: v1alpha1.DeploymentLockSpec{Token: token, Holder: &v1alpha1.Holder{User: user}}}}
 	}
-	answers := []answer{heldBy("alice", 8), heldBy("bob", 9), heldBy("carol", 9), heldBy("dave", 8)}
-	require.ErrorContains(t, lockOn(t, 4).holding(7).majority(answers), "bob")
+	answers := []holdCheck{heldBy("alice", 8), heldBy("bob", 9), heldBy("carol", 9), heldBy("dave", 8)}
+	require.ErrorContains(t, lockOn(t, 4).newHold(7).requireMajority(answers), "bob")
 }

@@ -25,48 +25,48 @@ import (
 )
 
 // maxPreviousHolders is the CRD's limit on the number of previous holders.
-const maxPrevious = 20
+const maxPreviousHolders = 20
 
 // maxEndedByLength bounds the text that records who ended a previous holder's ownership, in characters.
 const maxEndedByLength = 1400
 
 // memberCluster reads and writes the DeploymentLock in one of the Kubernetes clusters that the lock spans.
-type member struct {
+type memberCluster struct {
 	name    string // empty if the lock has a single cluster
 	clients *kube.Clients
 	objects dynamic.ResourceInterface
 	lock    *Lock
 
-	mu   sync.Mutex
-	seen observation
+	mu           sync.Mutex
+	lastObserved observation
 }
 
 // observation is a resourceVersion of the lock object, and when this process first read it. An unchanged
 // version proves that the lock was not renewed, without comparing the clocks of two hosts.
 type observation struct {
-	uid     types.UID
-	version string
-	since   time.Time
+	uid         types.UID
+	version     string
+	firstSeenAt time.Time
 }
 
 // lockReading is the result of reading the lock in one cluster.
-type view struct {
-	m            *member
+type lockReading struct {
+	cluster      *memberCluster
 	lock         *v1alpha1.DeploymentLock // nil when the object doesn't exist
 	err          error                    // why the cluster did not respond
-	took         time.Duration            // the response time
+	responseTime time.Duration            // the response time
 	unchangedFor time.Duration            // how long this process has observed the same resourceVersion
 
-	leftover bool   // the other clusters show that the holder in this object has lost or released the lock
-	endedAs  string // how that holder's ownership ended, if isLeftover is set
+	isLeftover bool   // the other clusters show that the holder in this object has lost or released the lock
+	endedAs    string // how that holder's ownership ended, if isLeftover is set
 }
 
-func newMember(name string, c *kube.Clients, l *Lock) *member {
-	return &member{name: name, clients: c, lock: l, objects: c.Dynamic.Resource(v1alpha1.LockResource).Namespace(c.Namespace)}
+func newMemberCluster(name string, c *kube.Clients, l *Lock) *memberCluster {
+	return &memberCluster{name: name, clients: c, lock: l, objects: c.Dynamic.Resource(v1alpha1.LockResource).Namespace(c.Namespace)}
 }
 
 // clusterSuffix returns " in cluster NAME" for a message; empty if the lock has a single cluster.
-func (m *member) where() string {
+func (m *memberCluster) clusterSuffix() string {
 	if m.name == "" {
 		return ""
 	}
@@ -74,11 +74,11 @@ func (m *member) where() string {
 }
 
 // read gets the lock object, and measures how long it has been unchanged.
-func (m *member) read(ctx context.Context) view {
+func (m *memberCluster) read(ctx context.Context) lockReading {
 	start := m.lock.clock.Now()
 	object, err := m.get(ctx)
 	now := m.lock.clock.Now()
-	reading := view{m: m, lock: object, err: err, took: now.Sub(start)}
+	reading := lockReading{cluster: m, lock: object, err: err, responseTime: now.Sub(start)}
 	if err == nil && object != nil {
 		reading.unchangedFor = m.observe(object, now)
 	}
@@ -87,32 +87,32 @@ func (m *member) read(ctx context.Context) view {
 
 // observe returns how long this process has known the object's resourceVersion. now must be the time of the
 // response, not of the request, so that the duration never starts before the write.
-func (m *member) observe(object *v1alpha1.DeploymentLock, now time.Time) time.Duration {
+func (m *memberCluster) observe(object *v1alpha1.DeploymentLock, now time.Time) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.seen.uid != object.UID || m.seen.version != object.ResourceVersion {
-		m.seen = observation{uid: object.UID, version: object.ResourceVersion, since: now}
+	if m.lastObserved.uid != object.UID || m.lastObserved.version != object.ResourceVersion {
+		m.lastObserved = observation{uid: object.UID, version: object.ResourceVersion, firstSeenAt: now}
 	}
-	return now.Sub(m.seen.since)
+	return now.Sub(m.lastObserved.firstSeenAt)
 }
 
 // get returns nil without an error when the object doesn't exist.
-func (m *member) get(ctx context.Context) (*v1alpha1.DeploymentLock, error) {
+func (m *memberCluster) get(ctx context.Context) (*v1alpha1.DeploymentLock, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.lock.requestTimeout())
 	defer cancel()
 	object, err := m.objects.Get(ctx, m.lock.name, metav1.GetOptions{})
 	switch {
 	case err == nil:
-		return m.identify(object)
-	case noSuchObject(err):
+		return m.decodeUnique(object)
+	case isObjectMissing(err):
 		return nil, nil
 	default:
-		return nil, m.explain(err, "get")
+		return nil, m.explainAPIError(err, "get")
 	}
 }
 
 // put creates the object, or updates it if it has a resourceVersion. It returns API errors unwrapped.
-func (m *member) put(ctx context.Context, object *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
+func (m *memberCluster) put(ctx context.Context, object *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
 	encoded, err := encode(object, m)
 	if err != nil {
 		return nil, err
@@ -127,7 +127,7 @@ func (m *member) put(ctx context.Context, object *v1alpha1.DeploymentLock) (*v1a
 	if err != nil {
 		return nil, err
 	}
-	return m.identify(encoded)
+	return m.decodeUnique(encoded)
 }
 
 // errConflict means that a write failed because another client changed the object first.
@@ -135,12 +135,12 @@ var errConflict = errors.New("the lock was modified concurrently")
 
 // lockChange computes the object to write from the current object, which is nil if it does not exist. It returns
 // nil if there is nothing to write.
-type change func(current *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error)
+type lockChange func(current *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error)
 
 // compareAndSwap applies a change with optimistic concurrency. The first attempt uses current without a read. Each
 // retry reads the object again, because a conflict may come from this process's own write whose response was lost. The
 // results are the resulting object, and the earliest time at which the successful write may have been sent.
-func (m *member) swap(ctx context.Context, current *v1alpha1.DeploymentLock, applyChange change) (*v1alpha1.DeploymentLock, time.Time, error) {
+func (m *memberCluster) compareAndSwap(ctx context.Context, current *v1alpha1.DeploymentLock, applyChange lockChange) (*v1alpha1.DeploymentLock, time.Time, error) {
 	var sentAt time.Time
 	var firstUnconfirmedAt time.Time // when the first write with an unknown outcome was sent
 	var lastErr error                // the last API error, which is reported if ctx ends between two attempts
@@ -151,7 +151,7 @@ func (m *member) swap(ctx context.Context, current *v1alpha1.DeploymentLock, app
 			object, err := m.get(ctx)
 			if err != nil {
 				lastErr = err
-				return nil, onlyTransient(err)
+				return nil, retryIfTransient(err)
 			}
 			current = object
 		}
@@ -168,14 +168,14 @@ func (m *member) swap(ctx context.Context, current *v1alpha1.DeploymentLock, app
 		switch {
 		case err == nil:
 			return object, nil
-		case apierrors.IsConflict(err), apierrors.IsAlreadyExists(err), noSuchObject(err) && desired.ResourceVersion != "":
-			lastErr = fmt.Errorf("%w: %w", errConflict, m.explain(err, verb(desired)))
+		case apierrors.IsConflict(err), apierrors.IsAlreadyExists(err), isObjectMissing(err) && desired.ResourceVersion != "":
+			lastErr = fmt.Errorf("%w: %w", errConflict, m.explainAPIError(err, writeVerb(desired)))
 			return nil, retry.RetryableError(lastErr)
 		case !apierrors.IsTooManyRequests(err) && firstUnconfirmedAt.IsZero():
 			firstUnconfirmedAt = sentAt
 		}
-		lastErr = m.explain(err, verb(desired))
-		return nil, onlyTransient(lastErr)
+		lastErr = m.explainAPIError(err, writeVerb(desired))
+		return nil, retryIfTransient(lastErr)
 	})
 	switch {
 	case err == nil:
@@ -186,7 +186,7 @@ func (m *member) swap(ctx context.Context, current *v1alpha1.DeploymentLock, app
 	return current, sentAt, err
 }
 
-func verb(o *v1alpha1.DeploymentLock) string {
+func writeVerb(o *v1alpha1.DeploymentLock) string {
 	if o.ResourceVersion == "" {
 		return "create"
 	}
@@ -194,30 +194,30 @@ func verb(o *v1alpha1.DeploymentLock) string {
 }
 
 // retryIfTransient marks an error as retryable if it is fault.Transient.
-func onlyTransient(err error) error {
-	if fault.Is(err, fault.Transient) {
+func retryIfTransient(err error) error {
+	if fault.HasCode(err, fault.Transient) {
 		return retry.RetryableError(err)
 	}
 	return err
 }
 
 // explainAPIError gives an API error its exit code and advice.
-func (m *member) explain(err error, verb string) error {
-	if err == nil || errors.Is(err, m.lock.distinct()) {
+func (m *memberCluster) explainAPIError(err error, verb string) error {
+	if err == nil || errors.Is(err, m.lock.checkDistinctClusters()) {
 		return err
 	}
 	l, ns := m.lock, m.clients.Namespace
 	switch {
 	case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
-		return fault.New(fault.Config, "%s lock %s%s: namespace %s is being deleted", verb, l.name, m.where(), ns).Wrap(err).
-			Hint("stop the runs in that namespace")
-	case apierrors.IsNotFound(err) && !noSuchObject(err):
-		return fault.New(fault.Config, "%s lock %s%s: the DeploymentLock CRD is not installed", verb, l.name, m.where()).Wrap(err).
-			Hint("install the CRDs: %s", remedy.Kubectl("apply --server-side -k manifests/crds"))
+		return fault.New(fault.Config, "%s lock %s%s: namespace %s is being deleted", verb, l.name, m.clusterSuffix(), ns).Wrap(err).
+			WithAdvice("stop the runs in that namespace")
+	case apierrors.IsNotFound(err) && !isObjectMissing(err):
+		return fault.New(fault.Config, "%s lock %s%s: the DeploymentLock CRD is not installed", verb, l.name, m.clusterSuffix()).Wrap(err).
+			WithAdvice("install the CRDs: %s", remedy.Kubectl("apply --server-side -k manifests/crds"))
 	case apierrors.IsNotFound(err) && verb == "create":
-		return fault.New(fault.Config, "create lock %s%s: %w", l.name, m.where(), err).Hint("create namespace %s or set %s", ns, remedy.NamespaceSetting)
+		return fault.New(fault.Config, "create lock %s%s: %w", l.name, m.clusterSuffix(), err).WithAdvice("create namespace %s or set %s", ns, remedy.NamespaceSetting)
 	}
-	err = kube.Explain(err, verb, "deploymentlocks."+v1alpha1.GroupVersion.Group, ns, l.name)
+	err = kube.WrapAPIError(err, verb, "deploymentlocks."+v1alpha1.GroupVersion.Group, ns, l.name)
 	if m.name != "" {
 		return fmt.Errorf("cluster %s: %w", m.name, err)
 	}
@@ -226,7 +226,7 @@ func (m *member) explain(err error, verb string) error {
 
 // isObjectMissing distinguishes a missing object from a missing CRD. The 404 for a missing CRD has no Status
 // body, which client-go reports as an unexpected server response.
-func noSuchObject(err error) bool {
+func isObjectMissing(err error) bool {
 	return apierrors.IsNotFound(err) && !apierrors.HasStatusCause(err, metav1.CauseTypeUnexpectedServerResponse)
 }
 
@@ -238,7 +238,7 @@ func decode(u *unstructured.Unstructured) (*v1alpha1.DeploymentLock, error) {
 	return o, nil
 }
 
-func encode(object *v1alpha1.DeploymentLock, m *member) (*unstructured.Unstructured, error) {
+func encode(object *v1alpha1.DeploymentLock, m *memberCluster) (*unstructured.Unstructured, error) {
 	object.SetGroupVersionKind(v1alpha1.LockKind)
 	object.Name, object.Namespace = m.lock.name, m.clients.Namespace
 	content, err := runtime.DefaultUnstructuredConverter.ToUnstructured(object)
@@ -249,7 +249,7 @@ func encode(object *v1alpha1.DeploymentLock, m *member) (*unstructured.Unstructu
 }
 
 // copyOrNew returns a copy of the lock to modify, or a new object if now is nil.
-func draft(current *v1alpha1.DeploymentLock) *v1alpha1.DeploymentLock {
+func copyOrNew(current *v1alpha1.DeploymentLock) *v1alpha1.DeploymentLock {
 	if current == nil {
 		return new(v1alpha1.DeploymentLock)
 	}
@@ -257,23 +257,23 @@ func draft(current *v1alpha1.DeploymentLock) *v1alpha1.DeploymentLock {
 }
 
 // endHold moves the current holder to the lock's history, and leaves the lock free.
-func end(object *v1alpha1.DeploymentLock, ending, endedBy string, at time.Time) {
+func endHold(object *v1alpha1.DeploymentLock, ending, endedBy string, at time.Time) {
 	if object.Spec.Holder == nil {
 		return
 	}
 	now := metav1.NewMicroTime(at)
 	previous := v1alpha1.PreviousHolder{
 		Holder: *object.Spec.Holder, Token: object.Spec.Token, AcquiredAt: object.Spec.AcquiredAt,
-		EndedAt: &now, Ending: ending, By: clip(endedBy, maxEndedByLength),
+		EndedAt: &now, Ending: ending, By: truncate(endedBy, maxEndedByLength),
 	}
 	object.Status.Previous = slices.Insert(object.Status.Previous, 0, previous)
-	if len(object.Status.Previous) > maxPrevious {
-		object.Status.Previous = object.Status.Previous[:maxPrevious]
+	if len(object.Status.Previous) > maxPreviousHolders {
+		object.Status.Previous = object.Status.Previous[:maxPreviousHolders]
 	}
 	object.Spec.Holder, object.Spec.AcquiredAt, object.Spec.RenewedAt, object.Spec.Renewals = nil, nil, nil, 0
 }
 
-func clip(s string, maxRunes int) string {
+func truncate(s string, maxRunes int) string {
 	runes := []rune(s)
 	if len(runes) > maxRunes {
 		return string(runes[:maxRunes-1]) + "…"
@@ -282,7 +282,7 @@ func clip(s string, maxRunes int) string {
 }
 
 // isHeldBy reports whether the run with the UID holds the lock object with the token.
-func heldBy(o *v1alpha1.DeploymentLock, uid string, token int64) bool {
+func isHeldBy(o *v1alpha1.DeploymentLock, uid string, token int64) bool {
 	if o == nil || o.Spec.Holder == nil {
 		return false
 	}
@@ -290,25 +290,25 @@ func heldBy(o *v1alpha1.DeploymentLock, uid string, token int64) bool {
 }
 
 // queryClusters calls query for all clusters concurrently, and returns the results. After each result, stopAfter may
-// return a timer that ends the wait for the remaining clusters; see kube.Gather.
-func each[T any](ctx context.Context, members []*member, query func(context.Context, *member) T, stopAfter func([]T) <-chan time.Time) []T {
+// return a timer that ends the wait for the remaining clusters; see kube.QueryClusters.
+func queryClusters[T any](ctx context.Context, members []*memberCluster, query func(context.Context, *memberCluster) T, stopAfter func([]T) <-chan time.Time) []T {
 	if len(members) == 0 {
 		return nil
 	}
-	return kube.Gather(ctx, members[0].lock.ttl, members, query, stopAfter)
+	return kube.QueryClusters(ctx, members[0].lock.ttl, members, query, stopAfter)
 }
 
 // queryClustersSkippingSlow is like queryClusters. But once stopAfter has returned a timer, it does not wait for
 // clusters that have been too slow before.
-func eachPrompt[T any](
-	ctx context.Context, l *Lock, members []*member, query func(context.Context, *member) T, stopAfter func([]T) <-chan time.Time,
+func queryClustersSkippingSlow[T any](
+	ctx context.Context, l *Lock, members []*memberCluster, query func(context.Context, *memberCluster) T, stopAfter func([]T) <-chan time.Time,
 ) []T {
 	var names []string
 	for _, m := range members {
 		names = append(names, m.name)
 	}
 	queryByName := func(ctx context.Context, name string) T { return query(ctx, members[slices.Index(names, name)]) }
-	return laggard.Gather(ctx, l.laggards, l.ttl, names, queryByName, stopAfter)
+	return laggard.Gather(ctx, l.slowClusters, l.ttl, names, queryByName, stopAfter)
 }
 
 // waitForAllClusters is a stopAfter function for queryClusters that never ends the wait early.
@@ -323,45 +323,45 @@ func expiredTimer() <-chan time.Time {
 
 // readAll reads the lock in the given clusters. Once a majority has responded, the others get a short grace
 // period. The reading of a cluster that responds later has an error.
-func (l *Lock) readAll(ctx context.Context, members []*member) []view {
-	gracePeriod := min(kube.Straggle, l.requestTimeout())
-	read := func(ctx context.Context, m *member) view { return m.read(ctx) }
-	readings := eachPrompt(ctx, l, members, read, func(soFar []view) <-chan time.Time {
-		if len(answered(soFar)) < kube.Majority(len(members)) {
+func (l *Lock) readAll(ctx context.Context, members []*memberCluster) []lockReading {
+	gracePeriod := min(kube.SlowClusterWait, l.requestTimeout())
+	read := func(ctx context.Context, m *memberCluster) lockReading { return m.read(ctx) }
+	readings := queryClustersSkippingSlow(ctx, l, members, read, func(soFar []lockReading) <-chan time.Time {
+		if len(successfulReadings(soFar)) < kube.Majority(len(members)) {
 			return nil
 		}
 		return l.clock.After(gracePeriod)
 	})
 	for _, m := range members {
-		if !slices.ContainsFunc(readings, func(v view) bool { return v.m == m }) {
-			readings = append(readings, view{m: m, took: gracePeriod,
+		if !slices.ContainsFunc(readings, func(v lockReading) bool { return v.cluster == m }) {
+			readings = append(readings, lockReading{cluster: m, responseTime: gracePeriod,
 				err: fault.New(fault.Transient, "cluster %s: no response within %s after the majority responded", m.name, gracePeriod)})
 		}
 	}
-	slices.SortFunc(readings, func(a, b view) int { return slices.Index(members, a.m) - slices.Index(members, b.m) })
+	slices.SortFunc(readings, func(a, b lockReading) int { return slices.Index(members, a.cluster) - slices.Index(members, b.cluster) })
 	for i := range readings {
-		readings[i].endedAs, readings[i].leftover = l.leftover(readings[i], readings)
+		readings[i].endedAs, readings[i].isLeftover = l.isLeftoverHold(readings[i], readings)
 	}
 	l.logClusterHealth(readings)
 	return readings
 }
 
-func answered(readings []view) []view {
-	return slices.DeleteFunc(slices.Clone(readings), func(v view) bool { return v.err != nil })
+func successfulReadings(readings []lockReading) []lockReading {
+	return slices.DeleteFunc(slices.Clone(readings), func(v lockReading) bool { return v.err != nil })
 }
 
 // logClusterHealth logs once when a member cluster becomes slow or unreachable, and once when it recovers.
-func (l *Lock) logClusterHealth(readings []view) {
+func (l *Lock) logClusterHealth(readings []lockReading) {
 	for _, reading := range readings {
-		slow := reading.took > l.requestTimeout()/2
+		slow := reading.responseTime > l.requestTimeout()/2
 		switch {
-		case reading.m.name == "":
-		case reading.err != nil && l.once(l.unhealthy, reading.m.name):
-			l.log.Warn("member cluster is not responding", "cluster", reading.m.name, "error", reading.err)
-		case reading.err == nil && slow && l.once(l.unhealthy, reading.m.name):
-			l.log.Warn("member cluster is slow", "cluster", reading.m.name, "took", reading.took.Round(time.Millisecond).String())
-		case reading.err == nil && !slow && l.forget(l.unhealthy, reading.m.name):
-			l.log.Info("member cluster is responding again", "cluster", reading.m.name)
+		case reading.cluster.name == "":
+		case reading.err != nil && l.addIfAbsent(l.loggedUnhealthy, reading.cluster.name):
+			l.log.Warn("member cluster is not responding", "cluster", reading.cluster.name, "error", reading.err)
+		case reading.err == nil && slow && l.addIfAbsent(l.loggedUnhealthy, reading.cluster.name):
+			l.log.Warn("member cluster is slow", "cluster", reading.cluster.name, "took", reading.responseTime.Round(time.Millisecond).String())
+		case reading.err == nil && !slow && l.removeIfPresent(l.loggedUnhealthy, reading.cluster.name):
+			l.log.Info("member cluster is responding again", "cluster", reading.cluster.name)
 		}
 	}
 }

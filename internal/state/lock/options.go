@@ -44,7 +44,7 @@ type Options struct {
 	Generation int64
 	// SlowClusters are the clusters that have been slow, and are not waited for once a majority has responded. It may
 	// be nil.
-	Laggards *laggard.Set
+	SlowClusters *laggard.Set
 
 	// Name of the DeploymentLock, in the namespace of each cluster's clients.
 	Name string
@@ -54,44 +54,44 @@ type Options struct {
 	Holder v1alpha1.Holder
 	// HighestKnownToken returns the highest fencing token in the ValidatorNetwork, so that tokens do not restart at 1
 	// after the DeploymentLock was deleted. It is called once for each new acquisition. May be nil.
-	Floor func(context.Context) (int64, error)
+	HighestKnownToken func(context.Context) (int64, error)
 
 	// Logger receives waits, takeovers and cluster failures. Nil discards them.
 	Logger *slog.Logger
 	// Clock measures durations, and must be monotonic. It defaults to the real clock.
 	Clock clock.Clock
 	// WallClock returns the time for informational timestamps. It defaults to time.Now.
-	Wall func() time.Time
+	WallClock func() time.Time
 }
 
 // Lock is one run's client for a network's DeploymentLock. It is safe for concurrent use.
 type Lock struct {
-	name       string
-	members    []*member // the current member clusters, sorted by name
-	retired    []*member // clusters that have clients, but are not in the member list
-	names      []string  // of members; empty for a single cluster
-	generation int64
-	ttl        time.Duration
-	holder     v1alpha1.Holder
-	floor      func(context.Context) (int64, error)
-	log        *slog.Logger
-	clock      clock.Clock
-	wall       func() time.Time
-	laggards   *laggard.Set
+	name              string
+	members           []*memberCluster // the current member clusters, sorted by name
+	formerMembers     []*memberCluster // clusters that have clients, but are not in the member list
+	memberNames       []string         // of members; empty for a single cluster
+	generation        int64
+	ttl               time.Duration
+	holder            v1alpha1.Holder
+	highestKnownToken func(context.Context) (int64, error)
+	log               *slog.Logger
+	clock             clock.Clock
+	wallClock         func() time.Time
+	slowClusters      *laggard.Set
 
-	mu         sync.Mutex
-	unreadable map[string]bool      // kinds and namespaces of runs for which a failed lookup was already logged
-	unhealthy  map[string]bool      // clusters that were already logged as slow or unreachable
-	owners     map[types.UID]string // the name of the cluster that returned each lock object
-	duplicate  error                // set once two member names have turned out to be the same cluster
+	mu                   sync.Mutex
+	loggedLookupFailures map[string]bool      // kinds and namespaces of runs for which a failed lookup was already logged
+	loggedUnhealthy      map[string]bool      // clusters that were already logged as slow or unreachable
+	clusterByObjectUID   map[types.UID]string // the name of the cluster that returned each lock object
+	duplicateClusterErr  error                // set once two member names have turned out to be the same cluster
 }
 
 // New validates the options. It makes no request. Errors are fault.Config.
 func New(options Options) (*Lock, error) {
 	l := &Lock{
-		name: options.Name, ttl: options.TTL, holder: options.Holder, floor: options.Floor, log: options.Logger, clock: options.Clock, wall: options.Wall,
-		unreadable: map[string]bool{}, unhealthy: map[string]bool{}, owners: map[types.UID]string{},
-		laggards: cmp.Or(options.Laggards, &laggard.Set{}),
+		name: options.Name, ttl: options.TTL, holder: options.Holder, highestKnownToken: options.HighestKnownToken, log: options.Logger, clock: options.Clock, wallClock: options.WallClock,
+		loggedLookupFailures: map[string]bool{}, loggedUnhealthy: map[string]bool{}, clusterByObjectUID: map[types.UID]string{},
+		slowClusters: cmp.Or(options.SlowClusters, &laggard.Set{}),
 	}
 	if l.ttl == 0 {
 		l.ttl = DefaultTTL
@@ -103,8 +103,8 @@ func New(options Options) (*Lock, error) {
 	if l.clock == nil {
 		l.clock = clock.RealClock{}
 	}
-	if l.wall == nil {
-		l.wall = time.Now
+	if l.wallClock == nil {
+		l.wallClock = time.Now
 	}
 	switch {
 	case options.Name == "":
@@ -115,7 +115,7 @@ func New(options Options) (*Lock, error) {
 		return nil, fault.New(fault.Config, "configure lock %s: specify either a single cluster or member clusters", options.Name)
 	}
 	if options.Clients != nil {
-		l.members = []*member{newMember("", options.Clients, l)}
+		l.members = []*memberCluster{newMemberCluster("", options.Clients, l)}
 		return l, nil
 	}
 	return l, l.setMembers(options)
@@ -123,41 +123,41 @@ func New(options Options) (*Lock, error) {
 
 func (l *Lock) setMembers(options Options) error {
 	l.generation = max(options.Generation, 1)
-	l.names = slices.Sorted(slices.Values(options.Names))
-	if len(l.names) == 0 {
+	l.memberNames = slices.Sorted(slices.Values(options.Names))
+	if len(l.memberNames) == 0 {
 		for name := range options.Members {
-			l.names = append(l.names, name)
+			l.memberNames = append(l.memberNames, name)
 		}
-		slices.Sort(l.names)
+		slices.Sort(l.memberNames)
 	}
-	if len(slices.Compact(slices.Clone(l.names))) != len(l.names) {
-		return fault.New(fault.Config, "configure lock %s: a member cluster is listed twice in %s", l.name, strings.Join(l.names, ", "))
+	if len(slices.Compact(slices.Clone(l.memberNames))) != len(l.memberNames) {
+		return fault.New(fault.Config, "configure lock %s: a member cluster is listed twice in %s", l.name, strings.Join(l.memberNames, ", "))
 	}
-	for _, name := range l.names {
+	for _, name := range l.memberNames {
 		clients, ok := options.Members[name]
 		if !ok {
 			return fault.New(fault.Config, "configure lock %s: no credentials for member cluster %q", l.name, name).
-				Hint("add a context with that name to the member clusters' kubeconfig")
+				WithAdvice("add a context with that name to the member clusters' kubeconfig")
 		}
-		l.members = append(l.members, newMember(name, clients, l))
+		l.members = append(l.members, newMemberCluster(name, clients, l))
 	}
 	for name, clients := range options.Members {
-		if !slices.Contains(l.names, name) {
-			l.retired = append(l.retired, newMember(name, clients, l))
+		if !slices.Contains(l.memberNames, name) {
+			l.formerMembers = append(l.formerMembers, newMemberCluster(name, clients, l))
 		}
 	}
-	slices.SortFunc(l.retired, func(a, b *member) int { return strings.Compare(a.name, b.name) })
+	slices.SortFunc(l.formerMembers, func(a, b *memberCluster) int { return strings.Compare(a.name, b.name) })
 	return nil
 }
 
 func (l *Lock) quorum() int { return kube.Majority(len(l.members)) }
 
 // renewalInterval is how long a holder waits between renewals.
-func (l *Lock) renewal() time.Duration { return l.ttl / 3 }
+func (l *Lock) renewalInterval() time.Duration { return l.ttl / 3 }
 
 // trustPeriod is how long a holder relies on the lock without a renewal. It leaves a third of the TTL between the
 // time when the holder stops and the time when other runs may take over.
-func (l *Lock) grace() time.Duration { return l.ttl * 2 / 3 }
+func (l *Lock) trustPeriod() time.Duration { return l.ttl * 2 / 3 }
 
 // requestTimeout bounds one API request, so that two renewals can time out and a third can still start before
 // trustPeriod ends.
@@ -165,7 +165,7 @@ func (l *Lock) requestTimeout() time.Duration { return min(kube.RequestTimeout, 
 
 // pollInterval returns the interval at which a waiting run checks the lock. The watch on the lock is not enough,
 // because it does not report that the holder's run has ended.
-func (l *Lock) poll() time.Duration { return jitter(min(1500*time.Millisecond, l.ttl/4)) }
+func (l *Lock) pollInterval() time.Duration { return jitter(min(1500*time.Millisecond, l.ttl/4)) }
 
 // jitter returns d changed by up to a fifth, so that waiters spread out.
 func jitter(d time.Duration) time.Duration {
@@ -184,13 +184,13 @@ func (l *Lock) parseID(id string) (int64, error) {
 	token, err := strconv.ParseInt(digits, 10, 64)
 	if !ok || err != nil || token < 1 {
 		return 0, fault.New(fault.Config, "parse lock ID %q: not an ID of lock %s", id, l.name).
-			Hint("use the ID that %s prints, such as %s", remedy.Lock(), ID(l.name, 7))
+			WithAdvice("use the ID that %s prints, such as %s", remedy.Lock(), ID(l.name, 7))
 	}
 	return token, nil
 }
 
 // addIfAbsent adds key to set, and reports whether it was absent.
-func (l *Lock) once(set map[string]bool, key string) bool {
+func (l *Lock) addIfAbsent(set map[string]bool, key string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if set[key] {
@@ -201,7 +201,7 @@ func (l *Lock) once(set map[string]bool, key string) bool {
 }
 
 // removeIfPresent removes key from set, and reports whether it was present.
-func (l *Lock) forget(set map[string]bool, key string) bool {
+func (l *Lock) removeIfPresent(set map[string]bool, key string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	wasPresent := set[key]

@@ -17,21 +17,21 @@ import (
 // over the lock at once, without waiting for its TTL.
 
 // runResources maps each kind of object that can hold the lock (a run) to its API resource.
-var resources = map[string]string{"Workflow": "workflows", "Job": "jobs", "Pod": "pods"}
+var runResources = map[string]string{"Workflow": "workflows", "Job": "jobs", "Pod": "pods"}
 
 // runState is the state of the run that holds a lock. The zero value means that it is unknown.
 type runState struct {
-	how   string // how the run ended; empty unless it is known to have ended
-	alive bool
+	endReason string // how the run ended; empty unless it is known to have ended
+	alive     bool
 }
 
 // lookUpRun reads the Workflow, Job or Pod that the lock object in reading names as its holder.
-func (l *Lock) lookUpRun(ctx context.Context, reading view) runState {
+func (l *Lock) lookUpRun(ctx context.Context, reading lockReading) runState {
 	run := reading.lock.Spec.Holder.Run
-	runCluster := l.home(reading.m, run)
-	resource, known := resources[run.Kind]
+	runCluster := l.clusterOfRun(reading.cluster, run)
+	resource, known := runResources[run.Kind]
 	groupVersion, err := schema.ParseGroupVersion(run.APIVersion)
-	if runCluster == nil || l.laggards.Has(runCluster.name) {
+	if runCluster == nil || l.slowClusters.Has(runCluster.name) {
 		return runState{}
 	}
 	if !known || err != nil || run.Name == "" {
@@ -42,32 +42,32 @@ func (l *Lock) lookUpRun(ctx context.Context, reading view) runState {
 	defer cancel()
 	object, err := runCluster.clients.Dynamic.Resource(groupVersion.WithResource(resource)).Namespace(namespace).Get(ctx, run.Name, metav1.GetOptions{})
 	switch {
-	case noSuchObject(err):
-		return runState{how: fmt.Sprintf("%s %s no longer exists", run.Kind, run.Name)}
+	case isObjectMissing(err):
+		return runState{endReason: fmt.Sprintf("%s %s no longer exists", run.Kind, run.Name)}
 	case err != nil:
 		// A missing permission or CRD fails every poll in the same way, so log it once.
-		if (apierrors.IsForbidden(err) || apierrors.IsNotFound(err)) && l.once(l.unreadable, run.Kind+"/"+namespace) {
+		if (apierrors.IsForbidden(err) || apierrors.IsNotFound(err)) && l.addIfAbsent(l.loggedLookupFailures, run.Kind+"/"+namespace) {
 			l.log.Warn("cannot check the run that holds the lock, so a terminated run is detected only after the TTL expires",
 				"kind", run.Kind, "namespace", namespace, "run", run.Name, "error", err,
 				"do", fmt.Sprintf("grant this service account permission to get %s in namespace %s", resource, namespace))
 		}
 		return runState{}
 	case string(object.GetUID()) != run.UID:
-		return runState{how: fmt.Sprintf("%s %s no longer exists; a new object has the same name", run.Kind, run.Name)}
+		return runState{endReason: fmt.Sprintf("%s %s no longer exists; a new object has the same name", run.Kind, run.Name)}
 	}
-	if phase := finished(object); phase != "" {
-		return runState{how: fmt.Sprintf("%s %s has finished (%s)", run.Kind, run.Name, phase)}
+	if phase := finalPhaseOf(object); phase != "" {
+		return runState{endReason: fmt.Sprintf("%s %s has finished (%s)", run.Kind, run.Name, phase)}
 	}
 	return runState{alive: true}
 }
 
 // clusterOfRun returns the Kubernetes cluster that has a run's object; nil if it is unknown. If the lock spans several
 // clusters, a run that names no cluster must not be looked up: in the wrong cluster it would appear to be deleted.
-func (l *Lock) home(lockCluster *member, run v1alpha1.RunReference) *member {
+func (l *Lock) clusterOfRun(lockCluster *memberCluster, run v1alpha1.RunReference) *memberCluster {
 	if run.Cluster == lockCluster.name {
 		return lockCluster
 	}
-	for _, list := range [][]*member{l.members, l.retired} {
+	for _, list := range [][]*memberCluster{l.members, l.formerMembers} {
 		for _, candidate := range list {
 			if candidate.name == run.Cluster && run.Cluster != "" {
 				return candidate
@@ -79,7 +79,7 @@ func (l *Lock) home(lockCluster *member, run v1alpha1.RunReference) *member {
 
 // finalPhaseOf returns the final phase or condition of a Workflow, Job or Pod; empty while it may still make
 // changes.
-func finished(object *unstructured.Unstructured) string {
+func finalPhaseOf(object *unstructured.Unstructured) string {
 	phase, _, _ := unstructured.NestedString(object.Object, "status", "phase")
 	switch object.GetKind() {
 	case "Workflow":

@@ -14,31 +14,31 @@ import (
 // waiter watches the lock to wake a waiting Acquire early. Correctness depends only on the polling in Acquire,
 // so a watch may end or hang without harm.
 type waiter struct {
-	l        *Lock
-	cancel   context.CancelFunc
-	ctx      context.Context
-	watching bool
-	changed  chan struct{}
-	reported time.Time
+	lock         *Lock
+	cancel       context.CancelFunc
+	ctx          context.Context
+	watching     bool
+	changed      chan struct{}
+	lastLoggedAt time.Time
 }
 
 func (l *Lock) newWaiter(ctx context.Context) *waiter {
 	ctx, cancel := context.WithCancel(ctx)
-	return &waiter{l: l, ctx: ctx, cancel: cancel, changed: make(chan struct{}, 1)}
+	return &waiter{lock: l, ctx: ctx, cancel: cancel, changed: make(chan struct{}, 1)}
 }
 
 func (w *waiter) stop() { w.cancel() }
 
 // logHolder logs the holder at the first wait and then every waitLogInterval.
-func (w *waiter) report(info Info, waited, maxWait time.Duration) {
-	now := w.l.clock.Now()
-	if !w.reported.IsZero() && now.Sub(w.reported) < reportEvery {
+func (w *waiter) logHolder(info Info, waited, maxWait time.Duration) {
+	now := w.lock.clock.Now()
+	if !w.lastLoggedAt.IsZero() && now.Sub(w.lastLoggedAt) < waitLogInterval {
 		return
 	}
-	w.reported = now
-	w.l.log.Info("waiting for the lock", "id", info.ID, "holder", describeHolder(info.Holder),
+	w.lastLoggedAt = now
+	w.lock.log.Info("waiting for the lock", "id", info.ID, "holder", describeHolder(info.Holder),
 		"operation", info.Holder.Operation, "holderStep", info.Holder.Step,
-		"since", formatTime(info.AcquiredAt), "renewed", formatTime(info.RenewedAt), "expiresIn", info.expiry(),
+		"since", formatTime(info.AcquiredAt), "renewed", formatTime(info.RenewedAt), "expiresIn", info.describeExpiry(),
 		"waited", formatDuration(waited), "left", formatDuration(maxWait-waited))
 }
 
@@ -46,11 +46,11 @@ func (w *waiter) report(info Info, waited, maxWait time.Duration) {
 func (w *waiter) sleep(ctx context.Context, d time.Duration, wakeOnChange bool) error {
 	if wakeOnChange && !w.watching {
 		w.watching = true
-		for _, m := range w.l.members {
+		for _, m := range w.lock.members {
 			go w.watch(m)
 		}
 	}
-	timer := w.l.clock.NewTimer(d)
+	timer := w.lock.clock.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-ctx.Done():
@@ -59,7 +59,7 @@ func (w *waiter) sleep(ctx context.Context, d time.Duration, wakeOnChange bool) 
 		return nil
 	case <-w.changed:
 		// All waiting runs get this event together, so add jitter.
-		jitterTimer := w.l.clock.NewTimer(rand.N(min(50*time.Millisecond, w.l.ttl/50)))
+		jitterTimer := w.lock.clock.NewTimer(rand.N(min(50*time.Millisecond, w.lock.ttl/50)))
 		defer jitterTimer.Stop()
 		select {
 		case <-ctx.Done():
@@ -72,21 +72,21 @@ func (w *waiter) sleep(ctx context.Context, d time.Duration, wakeOnChange bool) 
 
 // watch signals w.changed when one cluster's lock is released, taken over or deleted. Like any request, a
 // watch ends after kube.RequestTimeout. The first event of the next watch reveals a change in between.
-func (w *waiter) watch(cluster *member) {
+func (w *waiter) watch(cluster *memberCluster) {
 	token := int64(-1)
 	for w.ctx.Err() == nil {
-		selector := fields.OneTermEqualSelector("metadata.name", w.l.name).String()
-		startedAt := w.l.clock.Now()
+		selector := fields.OneTermEqualSelector("metadata.name", w.lock.name).String()
+		startedAt := w.lock.clock.Now()
 		stream, err := cluster.objects.Watch(w.ctx, metav1.ListOptions{FieldSelector: selector})
 		if err == nil {
-			token = w.follow(stream, token)
+			token = w.readEvents(stream, token)
 		}
 		// Back off after a watch that failed or ended early, to spare an overloaded API server.
-		pause := w.l.poll()
-		if err == nil && w.l.clock.Since(startedAt) > time.Second {
+		pause := w.lock.pollInterval()
+		if err == nil && w.lock.clock.Since(startedAt) > time.Second {
 			pause = jitter(10 * time.Millisecond)
 		}
-		timer := w.l.clock.NewTimer(pause)
+		timer := w.lock.clock.NewTimer(pause)
 		select {
 		case <-w.ctx.Done():
 		case <-timer.C():
@@ -97,7 +97,7 @@ func (w *waiter) watch(cluster *member) {
 
 // readEvents reads events until the watch ends, and signals every change other than a renewal. It takes and returns the
 // last fencing token seen, which is negative before the first event.
-func (w *waiter) follow(stream watch.Interface, lastToken int64) int64 {
+func (w *waiter) readEvents(stream watch.Interface, lastToken int64) int64 {
 	defer stream.Stop()
 	for {
 		select {

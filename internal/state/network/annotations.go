@@ -21,7 +21,7 @@ func mergeAnnotations(target *metav1.ObjectMeta, copies []*replica) {
 		}
 	}
 	for name, annotated := range copiesByAnnotation {
-		latest := best(annotated, func(c *replica) []int64 { return []int64{c.writtenAt(name, excludeRunWrites)} })[0]
+		latest := highestScoring(annotated, func(c *replica) []int64 { return []int64{c.writtenAt(name, excludeRunWrites)} })[0]
 		metav1.SetMetaDataAnnotation(target, name, latest.network.Annotations[name])
 	}
 }

@@ -23,46 +23,46 @@ const (
 	maxAttempts = 8
 	// longRunDuration is the duration from which a run counts as slow. A slow run has held the network's lock, and so
 	// has kept users from running other operations.
-	longRun = 30 * time.Second
+	longRunDuration = 30 * time.Second
 )
 
 // RepairID identifies an automatic repair. InputsDigest is a hash of the observed state on which the repair's result
 // depends.
-type Work struct {
-	Operation  string
-	Validators int
-	Inputs     string
+type RepairID struct {
+	Operation    string
+	Validators   int
+	InputsDigest string
 }
 
 // AttemptOf returns the entry that counts the earlier runs of a repair. Its count is 0 if the inputs are new.
-func AttemptOf(n *v1alpha1.ValidatorNetwork, repair Work) v1alpha1.Attempt {
+func AttemptOf(n *v1alpha1.ValidatorNetwork, repair RepairID) v1alpha1.Attempt {
 	attempt := v1alpha1.Attempt{Operation: repair.Operation}
-	if i := indexOfWork(n, repair); i >= 0 {
+	if i := indexOfRepairAttempt(n, repair); i >= 0 {
 		attempt = n.Status.Attempts[i]
-	} else if newestAttempt(n, repair.Operation) < 0 {
-		attempt = prunedAttempt(n, repair)
+	} else if indexOfNewestAttempt(n, repair.Operation) < 0 {
+		attempt = attemptFromHistory(n, repair)
 	}
-	attempt.Inputs = repair.Inputs
+	attempt.Inputs = repair.InputsDigest
 	return attempt
 }
 
 // indexOfRepairAttempt returns the index of a repair's entry in status.attempts, or -1. An entry without inputs also
 // matches. A first failure is recorded without inputs, and is attributed to the state that the failed run left behind.
-func indexOfWork(n *v1alpha1.ValidatorNetwork, repair Work) int {
+func indexOfRepairAttempt(n *v1alpha1.ValidatorNetwork, repair RepairID) int {
 	return slices.IndexFunc(n.Status.Attempts, func(a v1alpha1.Attempt) bool {
-		return a.Operation == repair.Operation && (a.Inputs == repair.Inputs || a.Inputs == "")
+		return a.Operation == repair.Operation && (a.Inputs == repair.InputsDigest || a.Inputs == "")
 	})
 }
 
-func newestAttempt(n *v1alpha1.ValidatorNetwork, operation string) int {
+func indexOfNewestAttempt(n *v1alpha1.ValidatorNetwork, operation string) int {
 	return slices.IndexFunc(n.Status.Attempts, func(a v1alpha1.Attempt) bool { return a.Operation == operation })
 }
 
 // attemptFromHistory reconstructs an entry from the operation history. It is needed with the CRD of an earlier release,
 // which prunes status.attempts. Such an installation would otherwise repeat a failing repair without a backoff.
-func prunedAttempt(n *v1alpha1.ValidatorNetwork, repair Work) v1alpha1.Attempt {
+func attemptFromHistory(n *v1alpha1.ValidatorNetwork, repair RepairID) v1alpha1.Attempt {
 	attempt := v1alpha1.Attempt{Operation: repair.Operation}
-	for _, op := range Operations(n) {
+	for _, op := range OperationsNewestFirst(n) {
 		if op.Type != repair.Operation || op.Phase != v1alpha1.OperationFailed || int(op.Validators) != repair.Validators {
 			break
 		}
@@ -80,11 +80,11 @@ func prunedAttempt(n *v1alpha1.ValidatorNetwork, repair Work) v1alpha1.Attempt {
 
 // BeginAttempt moves a repair's entry to the front of status.attempts, where the result of the next run is counted. It
 // reports whether the status has changed. A first run needs no entry.
-func BeginAttempt(n *v1alpha1.ValidatorNetwork, repair Work) bool {
+func BeginAttempt(n *v1alpha1.ValidatorNetwork, repair RepairID) bool {
 	last := n.Status.LastOperation
-	isRepeat := newestAttempt(n, repair.Operation) >= 0 || last != nil && last.Type == repair.Operation
-	i := indexOfWork(n, repair)
-	alreadyAtFront := i == 0 && n.Status.Attempts[0].Inputs == repair.Inputs
+	isRepeat := indexOfNewestAttempt(n, repair.Operation) >= 0 || last != nil && last.Type == repair.Operation
+	i := indexOfRepairAttempt(n, repair)
+	alreadyAtFront := i == 0 && n.Status.Attempts[0].Inputs == repair.InputsDigest
 	if !isRepeat || alreadyAtFront {
 		return false
 	}
@@ -106,7 +106,7 @@ func putAttempt(n *v1alpha1.ValidatorNetwork, replacedIndex int, attempt v1alpha
 // countRun adds a finished run to the newest entry of its operation. A success after failures starts a new count.
 func countRun(n *v1alpha1.ValidatorNetwork, run v1alpha1.Attempt, now time.Time) {
 	run.Count, run.FinishedAt = 1, new(metav1.NewTime(now))
-	i := newestAttempt(n, run.Operation)
+	i := indexOfNewestAttempt(n, run.Operation)
 	if i >= 0 {
 		earlier := n.Status.Attempts[i]
 		run.Inputs = earlier.Inputs
@@ -119,7 +119,7 @@ func countRun(n *v1alpha1.ValidatorNetwork, run v1alpha1.Attempt, now time.Time)
 }
 
 func ranLong(op *v1alpha1.Operation, now time.Time) bool {
-	return op.StartedAt != nil && now.Sub(op.StartedAt.Time) >= longRun
+	return op.StartedAt != nil && now.Sub(op.StartedAt.Time) >= longRunDuration
 }
 
 // CountFailure is called after FailOperation, and counts the last operation as a failed attempt.
@@ -132,7 +132,7 @@ func CountFailure(n *v1alpha1.ValidatorNetwork, code fault.Code, now time.Time) 
 // CountSuccess is called after CompleteOperation for a repair. A success counts too, because only the next
 // reconciliation shows whether the repair has helped.
 func CountSuccess(n *v1alpha1.ValidatorNetwork, now time.Time) {
-	if op := n.Status.LastOperation; op != nil && newestAttempt(n, op.Type) >= 0 {
+	if op := n.Status.LastOperation; op != nil && indexOfNewestAttempt(n, op.Type) >= 0 {
 		countRun(n, v1alpha1.Attempt{Operation: op.Type, Reason: v1alpha1.ReasonSucceeded, Waited: ranLong(op, now)}, now)
 	}
 }
@@ -140,13 +140,13 @@ func CountSuccess(n *v1alpha1.ValidatorNetwork, now time.Time) {
 // RecordFailureBeforeLock counts a repair that failed before it acquired the lock. If a safety check refused the
 // repair, it also sets the Stalled condition. For other failures, reconcile sets Stalled once they repeat. While
 // another run holds the lock, nothing is recorded and the result is false.
-func FailBeforeLock(n *v1alpha1.ValidatorNetwork, operation string, code fault.Code, message remedy.Advice, now time.Time) bool {
+func RecordFailureBeforeLock(n *v1alpha1.ValidatorNetwork, operation string, code fault.Code, message remedy.Advice, now time.Time) bool {
 	if n.Status.LockHolder != "" {
 		return false
 	}
-	countRun(n, v1alpha1.Attempt{Operation: operation, Reason: code.String(), Message: clip(message.String())}, now)
+	countRun(n, v1alpha1.Attempt{Operation: operation, Reason: code.String(), Message: clipMessage(message.String())}, now)
 	if code == fault.Refused && !stallForTransitions(n) {
-		advise(n, v1alpha1.ConditionStalled, true, v1alpha1.ReasonRepairStalled, message)
+		setConditionWithAdvice(n, v1alpha1.ConditionStalled, true, v1alpha1.ReasonRepairStalled, message)
 	}
 	return true
 }
@@ -158,13 +158,13 @@ func ResetAttempts(n *v1alpha1.ValidatorNetwork) { n.Status.Attempts = nil }
 // PruneAttempts drops the entries of the operations that are no longer needed. It sets the Stalled condition with
 // stalledAdvice, for a repair that keeps failing, or clears it if stalledAdvice is empty. It reports whether the status
 // has changed.
-func ReviewAttempts(n *v1alpha1.ValidatorNetwork, neededOperations []string, stalledAdvice remedy.Advice) bool {
+func PruneAttempts(n *v1alpha1.ValidatorNetwork, neededOperations []string, stalledAdvice remedy.Advice) bool {
 	last, countBefore := n.Status.LastOperation, len(n.Status.Attempts)
 	n.Status.Attempts = slices.DeleteFunc(n.Status.Attempts, func(a v1alpha1.Attempt) bool {
 		// Keep the entry of the last failed operation, or attemptFromHistory would reconstruct it.
 		failedLast := last != nil && last.Type == a.Operation && last.Phase == v1alpha1.OperationFailed
 		return !failedLast && !slices.Contains(neededOperations, a.Operation)
 	})
-	changed := setUnlessTaken(n, v1alpha1.ConditionStalled, !stalledAdvice.Empty(), v1alpha1.ReasonRepairStalled, stalledAdvice)
+	changed := setConditionForReason(n, v1alpha1.ConditionStalled, !stalledAdvice.IsEmpty(), v1alpha1.ReasonRepairStalled, stalledAdvice)
 	return changed || len(n.Status.Attempts) != countBefore
 }

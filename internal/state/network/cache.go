@@ -15,60 +15,60 @@ import (
 
 // cacheTTL is how long the cache may replace the read before a write. It is short, because that read has a second
 // purpose: it fails if a majority of the clusters is unreachable, which keeps the process from writing to a minority.
-const recallFor = 2 * kube.Straggle
+const cacheTTL = 2 * kube.SlowClusterWait
 
 // cachedCopies are the member clusters' latest responses.
 type cachedCopies struct {
-	own, listSource replica
-	replicas        []replica
-	at              time.Time
+	localReplica, clusterListSource replica
+	replicas                        []replica
+	cachedAt                        time.Time
 }
 
 // ShareCacheWith makes this store use the cache of the store of an earlier step in the same process. If earlier is nil,
 // the cache stays disabled.
-func (s *Store) Continue(earlier *Store) {
+func (s *Store) ShareCacheWith(earlier *Store) {
 	if earlier != nil && earlier.name == s.name {
-		s.last, s.continues = earlier.last, true
+		s.cache, s.cacheEnabled = earlier.cache, true
 	}
 }
 
 // GetCached is like Get, but may use the cache, and so may miss a change that has not reached this process's
 // cluster. The caller must write the status next, and act only on the result of that write.
-func (s *Store) Recall(ctx context.Context) (*v1alpha1.ValidatorNetwork, error) {
-	if cached := s.recall(ctx); cached != nil {
+func (s *Store) GetCached(ctx context.Context) (*v1alpha1.ValidatorNetwork, error) {
+	if cached := s.readFromCache(ctx); cached != nil {
 		return cached.network, nil
 	}
 	return s.Get(ctx)
 }
 
 // cacheCopies caches the copies of a merged network if every member cluster has a copy, and all copies agree.
-func (s *Store) remember(result *record) {
-	agreeing := where(result.copies(), func(c *replica) bool { return result.lag(c) == "" })
+func (s *Store) cacheCopies(result *mergedNetwork) {
+	agreeing := filterCopies(result.existingCopies(), func(c *replica) bool { return result.outdatedReason(c) == "" })
 	clusters := result.network.Spec.Clusters
-	if clusters == nil || result.own.network == nil || result.unshared() {
+	if clusters == nil || result.localReplica.network == nil || result.hasUnreplicatedEdits() {
 		return
 	}
 	members := slices.Sorted(slices.Values(clusters.Names))
 	if !slices.EqualFunc(agreeing, members, func(c *replica, name string) bool { return c.cluster == name }) {
 		return
 	}
-	s.last.Store(&cachedCopies{own: result.own, listSource: result.listSource, replicas: slices.Clone(result.replicas), at: time.Now()})
+	s.cache.Store(&cachedCopies{localReplica: result.localReplica, clusterListSource: result.clusterListSource, replicas: slices.Clone(result.replicas), cachedAt: time.Now()})
 }
 
-func (s *Store) forget() { s.last.Store(nil) }
+func (s *Store) clearCache() { s.cache.Store(nil) }
 
 // readFromCache returns the network that results from the cached copies; nil if they have expired, or if this cluster's
 // copy has changed since.
-func (s *Store) recall(ctx context.Context) *record {
-	cached := s.last.Load()
-	if cached == nil || !s.continues || time.Since(cached.at) > recallFor {
+func (s *Store) readFromCache(ctx context.Context) *mergedNetwork {
+	cached := s.cache.Load()
+	if cached == nil || !s.cacheEnabled || time.Since(cached.cachedAt) > cacheTTL {
 		return nil
 	}
-	local := s.replica(ctx, s.cluster, s.clients)
-	if local.err != nil || local.uid() != cached.own.uid() || local.network.ResourceVersion != cached.own.network.ResourceVersion {
+	local := s.readReplica(ctx, s.cluster, s.clients)
+	if local.err != nil || local.uid() != cached.localReplica.uid() || local.network.ResourceVersion != cached.localReplica.network.ResourceVersion {
 		return nil
 	}
-	result := &record{own: local, listSource: cached.listSource, replicas: slices.Clone(cached.replicas)}
+	result := &mergedNetwork{localReplica: local, clusterListSource: cached.clusterListSource, replicas: slices.Clone(cached.replicas)}
 	if result.merge(s.upgrades) != nil {
 		return nil
 	}
@@ -77,8 +77,8 @@ func (s *Store) recall(ctx context.Context) *record {
 
 // updateFromCache writes a status change based on the cached copies. If it sends nothing, it returns nil and no error.
 // The caller must then read the network, because the cache cannot prove that there is nothing to write.
-func (s *Store) updateRecalled(ctx context.Context, token int64, mutate func(*v1alpha1.ValidatorNetwork) bool) (*v1alpha1.ValidatorNetwork, error) {
-	cached := s.recall(ctx)
+func (s *Store) updateFromCache(ctx context.Context, token int64, mutate func(*v1alpha1.ValidatorNetwork) bool) (*v1alpha1.ValidatorNetwork, error) {
+	cached := s.readFromCache(ctx)
 	if cached == nil || highestToken(cached.network) > token {
 		return nil, nil
 	}
@@ -87,7 +87,7 @@ func (s *Store) updateRecalled(ctx context.Context, token int64, mutate func(*v1
 		return nil, nil
 	}
 	written, err := s.write(ctx, cached, changed, statusOnly)
-	if err != nil || s.last.Load() != nil {
+	if err != nil || s.cache.Load() != nil {
 		return written, err
 	}
 	// The write succeeded in a majority, but left the cache empty, so some copy did not accept it. That copy may have a

@@ -23,88 +23,88 @@ import (
 // restart in progress.
 
 // RecordCensus writes a census to the status: status.roster, the counters and the Ready condition.
-func Record(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
-	status, health := &n.Status, Verdict(n, observed, verdict.Options{})
-	status.Height, status.Block, status.Validators = observed.Height, observed.Landmark(), 0
-	if observed.Units.Set != nil { // if each validator has its own workload, the pods have no common selector
-		status.Selector = metav1.FormatLabelSelector(observed.Units.Set.Spec.Selector)
+func RecordCensus(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
+	status, health := &n.Status, EvaluateHealth(n, observed, verdict.Options{})
+	status.Height, status.Block, status.Validators = observed.Height, observed.BlockToRecord(), 0
+	if observed.NodeStates.SharedStatefulSet != nil { // if each validator has its own workload, the pods have no common selector
+		status.Selector = metav1.FormatLabelSelector(observed.NodeStates.SharedStatefulSet.Spec.Selector)
 	}
-	skipped := observed.Units.Order.Skipped() // computed once, because it visits every validator
+	skipped := observed.NodeStates.Layout.SkippedValidators() // computed once, because it visits every validator
 	for _, validator := range observed.Validators {
-		entry := Ensure(n, validator.Ordinal)
+		entry := EnsureRosterEntry(n, validator.Ordinal)
 		entry.Address, entry.Operator = validator.Identity.Address, validator.Identity.Operator
-		entry.State, entry.Power = v1alpha1.BondState(validator.Record.Status), validator.Power()
-		entry.Signing = health.Get(validator.Ordinal).Signs()
+		entry.State, entry.Power = v1alpha1.BondState(validator.StakingRecord.Status), validator.Power()
+		entry.Signing = health.Get(validator.Ordinal).IsSigning()
 		entry.KeyMismatch = validator.KeyMismatch
 		recordPlacement(entry, observed, validator)
 		expirePrepared(n, validator)
 		switch {
-		case validator.Member != nil && (entry.JoinedHeight == 0 || entry.LeftHeight > 0):
+		case validator.SetEntry != nil && (entry.JoinedHeight == 0 || entry.LeftHeight > 0):
 			entry.JoinedHeight, entry.LeftHeight = firstHeightInSet(observed, entry.Address), 0
-		case validator.Member == nil && entry.JoinedHeight > 0 && entry.LeftHeight == 0:
-			entry.LeftHeight = observed.Set.Height - int64(observed.Out(entry.Address))
+		case validator.SetEntry == nil && entry.JoinedHeight > 0 && entry.LeftHeight == 0:
+			entry.LeftHeight = observed.ConsensusSet.Height - int64(observed.CommitsOutsideSet(entry.Address))
 		}
-		if entry.Signing || (validator.Member == nil && entry.LeftHeight > 0) {
+		if entry.Signing || (validator.SetEntry == nil && entry.LeftHeight > 0) {
 			entry.Tx = "" // the transaction has taken effect
 		}
-		if observed.MayRun(observed.Serving(validator)) && !observed.Units.Order.IsRetired(validator.Ordinal) && !skipped.Has(validator.Ordinal) {
+		if observed.MayHavePod(observed.WorkingNodeOf(validator)) && !observed.NodeStates.Layout.IsRetired(validator.Ordinal) && !skipped.Has(validator.Ordinal) {
 			status.Validators++
 		}
 	}
 	recordFollowers(n, observed)
 	observeRevisions(n, observed)
-	pruneRollouts(n, observed.Units)
-	count(n)
-	inputs := Facts{Runs: int32(observed.Running())}
-	observe(n, inputs)
+	pruneRollouts(n, observed.NodeStates)
+	recomputeCounters(n)
+	inputs := CountInputs{RunningValidators: int32(observed.CurrentValidatorCount())}
+	markGenerationObserved(n, inputs)
 	setReadiness(n, observed, health, inputs)
 }
 
 // RecordSigningState updates only the signing state, the keys observed in Secrets, and Ready. Unlike RecordCensus, it
 // accepts no new validator, key or stake into status.roster, so a run that has failed may call it.
-func Recheck(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
-	health := Verdict(n, observed, verdict.Options{})
+func RecordSigningState(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
+	health := EvaluateHealth(n, observed, verdict.Options{})
 	for i := range n.Status.Roster {
 		entry := &n.Status.Roster[i]
 		validatorHealth := health.Get(int(entry.Ordinal))
-		entry.Signing = validatorHealth.Address == entry.Address && validatorHealth.Signs()
+		entry.Signing = validatorHealth.Address == entry.Address && validatorHealth.IsSigning()
 		if validator := observed.Get(int(entry.Ordinal)); validator != nil && validatorHealth.Address == entry.Address {
 			entry.KeyMismatch = validator.KeyMismatch
 		}
 	}
 	recordFollowers(n, observed)
-	count(n)
-	setReadiness(n, observed, health, Facts{})
+	recomputeCounters(n)
+	setReadiness(n, observed, health, CountInputs{})
 }
 
 // setReadiness sets the Ready condition. status.roster and the counters must already reflect the census.
-func setReadiness(n *v1alpha1.ValidatorNetwork, observed *census.Census, health verdict.Verdict, inputs Facts) {
+func setReadiness(n *v1alpha1.ValidatorNetwork, observed *census.Census, health verdict.Verdict, inputs CountInputs) {
 	if health.State == verdict.Halted {
 		SetReady(n, false, string(health.Reason), health.Failure())
 		return
 	}
-	if !health.Observed {
+	if !health.SignersKnown {
 		SetReady(n, false, ReasonUnverified, health.WhyUnknown())
 		return
 	}
-	if unreadableNodes := observed.Units.Unknown(); len(unreadableNodes) > 0 {
-		cause := observed.Units.Each[unreadableNodes[0]].Lacks
+	if unreadableNodes := observed.NodeStates.UnreadableNodes(); len(unreadableNodes) > 0 {
+		cause := observed.NodeStates.ByOrdinal[unreadableNodes[0]].NoPodReason
 		SetReady(n, false, v1alpha1.ReasonClusterUnknown,
-			fmt.Sprintf("%s; %d of %d validators are signing", cause, health.Count(verdict.Signing), health.Expected()))
+			fmt.Sprintf("%s; %d of %d validators are signing", cause, health.Count(verdict.Signing), health.ExpectedSignerCount()))
 		return
 	}
-	ready, reason, message := readiness(n, inputs)
+	ready, reason, message := computeReadiness(n, inputs)
 	if failure := health.Failure(); failure != "" && (ready || reason == ReasonNotAllSigning) {
 		ready, reason, message = false, ReasonNotAllSigning, describeCounts(n, inputs)+"; "+failure
 	}
 	var stuck []string
 	for _, v := range health.Validators {
 		if v.Finding.Reason == census.ReasonStuck {
-			stuck = append(stuck, observed.Title(v.Ordinal))
+			stuck = append(stuck, observed.DisplayName(v.Ordinal))
 		}
 	}
 	if reason == ReasonNotAllSigning && len(stuck) > 0 {
-		reason, message = string(census.ReasonStuck), "the chain continues, but the node of "+fault.Names(stuck)+" is stuck; "+message
+		reason, message = string(census.ReasonStuck), "the chain continues, but the node of "+fault.JoinNames(stuck)+" is stuck; "+message
 	}
 	SetReady(n, ready, reason, message)
 }
@@ -124,9 +124,9 @@ const (
 
 // CensusChangesStatus reports whether recording a census would change Ready, a counter or a validator's
 // state. A new height or voting power alone is no change: a healthy network causes no writes.
-func Changes(n *v1alpha1.ValidatorNetwork, observed *census.Census) bool {
+func CensusChangesStatus(n *v1alpha1.ValidatorNetwork, observed *census.Census) bool {
 	after := n.DeepCopy()
-	Record(after, observed)
+	RecordCensus(after, observed)
 	oldStatus, newStatus := &n.Status, &after.Status
 	countersDiffer := oldStatus.Validators != newStatus.Validators || oldStatus.Bonded != newStatus.Bonded ||
 		oldStatus.Signing != newStatus.Signing || oldStatus.Jailed != newStatus.Jailed
@@ -138,7 +138,7 @@ func Changes(n *v1alpha1.ValidatorNetwork, observed *census.Census) bool {
 		return true
 	}
 	for _, oldEntry := range oldStatus.Roster {
-		newEntry := Entry(after, int(oldEntry.Ordinal))
+		newEntry := RosterEntryOf(after, int(oldEntry.Ordinal))
 		if newEntry.State != oldEntry.State || newEntry.Signing != oldEntry.Signing ||
 			newEntry.Cluster != oldEntry.Cluster || newEntry.KeyMismatch != oldEntry.KeyMismatch {
 			return true
@@ -165,8 +165,8 @@ func RecordUnreachable(n *v1alpha1.ValidatorNetwork, cause string) bool {
 	for i := range n.Status.Roster {
 		n.Status.Roster[i].Signing = false
 	}
-	count(n)
-	SetReady(n, false, ReasonUnreachable, clip(cause))
+	recomputeCounters(n)
+	SetReady(n, false, ReasonUnreachable, clipMessage(cause))
 	return true
 }
 
@@ -175,9 +175,9 @@ func RecordUnreachable(n *v1alpha1.ValidatorNetwork, cause string) bool {
 func DescribeTransitions(n *v1alpha1.ValidatorNetwork) string {
 	const maxListed = 5
 	var descriptions []string
-	order := roster.OrderOf(n)
-	for _, ordinal := range InBlockingTransition(n) {
-		descriptions = append(descriptions, strings.ToLower(string(Transition(n, ordinal).Kind))+" of "+order.Name(ordinal))
+	order := roster.LayoutOf(n)
+	for _, ordinal := range NodesInBlockingTransition(n) {
+		descriptions = append(descriptions, strings.ToLower(string(TransitionOf(n, ordinal).Kind))+" of "+order.Name(ordinal))
 	}
 	if len(descriptions) > maxListed {
 		descriptions = append(descriptions[:maxListed], fmt.Sprintf("and %d more", len(descriptions)-maxListed))
@@ -187,7 +187,7 @@ func DescribeTransitions(n *v1alpha1.ValidatorNetwork) string {
 
 // recomputeCounters recomputes the status counters from status.roster. Every status write of a run calls it, so Ready
 // becomes false in the same write that records a transition.
-func count(n *v1alpha1.ValidatorNetwork) {
+func recomputeCounters(n *v1alpha1.ValidatorNetwork) {
 	status := &n.Status
 	if len(status.Roster) == 0 {
 		return
@@ -216,12 +216,12 @@ func count(n *v1alpha1.ValidatorNetwork) {
 
 // markNotReadyAfterFailure updates observedGeneration and Ready after a failed run, without querying the chain. Stored
 // values can show that the network is not ready, but never that it is ready.
-func acknowledge(n *v1alpha1.ValidatorNetwork, inputs Facts) {
-	observe(n, inputs)
+func markNotReadyAfterFailure(n *v1alpha1.ValidatorNetwork, inputs CountInputs) {
+	markGenerationObserved(n, inputs)
 	if c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady); c != nil && chainIsDown(c.Reason) {
 		return
 	}
-	ready, reason, message := readiness(n, inputs)
+	ready, reason, message := computeReadiness(n, inputs)
 	if ready {
 		reason, message = ReasonUnverified, "a run has failed and the chain has not been checked since; the next reconciliation or run checks it"
 	}
@@ -230,7 +230,7 @@ func acknowledge(n *v1alpha1.ValidatorNetwork, inputs Facts) {
 
 // markGenerationObserved sets every observedGeneration to the current generation, which clients wait for after an edit.
 // It also updates the Overridden condition.
-func observe(n *v1alpha1.ValidatorNetwork, inputs Facts) {
+func markGenerationObserved(n *v1alpha1.ValidatorNetwork, inputs CountInputs) {
 	status := &n.Status
 	status.ObservedGeneration = n.Generation
 	for i := range status.Conditions {
@@ -240,16 +240,16 @@ func observe(n *v1alpha1.ValidatorNetwork, inputs Facts) {
 }
 
 // computeReadiness compares the roster and the counters with the desired validators.
-func readiness(n *v1alpha1.ValidatorNetwork, inputs Facts) (ready bool, reason, message string) {
+func computeReadiness(n *v1alpha1.ValidatorNetwork, inputs CountInputs) (ready bool, reason, message string) {
 	if pending := DescribeTransitions(n); pending != "" {
 		return false, ReasonTransitionPending, "in progress: " + pending
 	}
-	if withPendingTx := WithTxInFlight(n); len(withPendingTx) > 0 {
-		return false, ReasonTransactionPending, "a transaction may still be included for " + fault.Names(roster.OrderOf(n).Names(withPendingTx))
+	if withPendingTx := ValidatorsWithTxInFlight(n); len(withPendingTx) > 0 {
+		return false, ReasonTransactionPending, "a transaction may still be included for " + fault.JoinNames(roster.LayoutOf(n).Names(withPendingTx))
 	}
-	status, desiredCount := &n.Status, Target(n, inputs)
-	desired, _ := roster.OrderOf(n).First(int(desiredCount)) // if the network lists too few validators, the step that selects them reports that
-	localCount := desiredCount - int32(len(desired)-len(desired.Without(census.Elsewhere(n))))
+	status, desiredCount := &n.Status, TargetCount(n, inputs)
+	desired, _ := roster.LayoutOf(n).ValidatorsForCount(int(desiredCount)) // if the network lists too few validators, the step that selects them reports that
+	localCount := desiredCount - int32(len(desired)-len(desired.Without(census.ValidatorsWithMovedKey(n))))
 	// A validator whose key has moved to another network needs no pod.
 	podsMatch := localCount <= status.Validators && status.Validators <= desiredCount
 	if podsMatch && status.Bonded == localCount && status.Signing == localCount {
@@ -258,36 +258,36 @@ func readiness(n *v1alpha1.ValidatorNetwork, inputs Facts) (ready bool, reason, 
 	return false, ReasonNotAllSigning, describeCounts(n, inputs)
 }
 
-func describeCounts(n *v1alpha1.ValidatorNetwork, inputs Facts) string {
+func describeCounts(n *v1alpha1.ValidatorNetwork, inputs CountInputs) string {
 	status := &n.Status
 	return fmt.Sprintf("%d desired, %d running, %d in the consensus set, %d signing",
-		Target(n, inputs), status.Validators, status.Bonded, status.Signing)
+		TargetCount(n, inputs), status.Validators, status.Bonded, status.Signing)
 }
 
 // setOverridden sets the Overridden condition, which is true if a manifest specifies a count that is not in
 // effect.
-func setOverridden(n *v1alpha1.ValidatorNetwork, inputs Facts) {
-	desired := DesiredFor(n, inputs)
-	if desired.Overridden != nil {
-		advise(n, v1alpha1.ConditionOverridden, true, v1alpha1.ReasonManifestSaysAnother, desired.Advice(n))
+func setOverridden(n *v1alpha1.ValidatorNetwork, inputs CountInputs) {
+	desired := ResolveDesiredCount(n, inputs)
+	if desired.OverriddenManifest != nil {
+		setConditionWithAdvice(n, v1alpha1.ConditionOverridden, true, v1alpha1.ReasonManifestSaysAnother, desired.Advice(n))
 		return
 	}
 	if meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionOverridden) {
-		condition(n, v1alpha1.ConditionOverridden, false, v1alpha1.ReasonAsWanted, "no manifest specifies a different count")
+		setCondition(n, v1alpha1.ConditionOverridden, false, v1alpha1.ReasonAsWanted, "no manifest specifies a different count")
 	}
 }
 
 // DropUnstartedValidators removes from status.roster the validators whose identity was recorded, but that were never
 // started: their bond state was never recorded, they have no pod, and they have no stake. It reports whether it removed
 // any.
-func Forget(n *v1alpha1.ValidatorNetwork, observed *census.Census) (changed bool) {
+func DropUnstartedValidators(n *v1alpha1.ValidatorNetwork, observed *census.Census) (changed bool) {
 	for _, validator := range observed.Validators {
-		e := Entry(n, validator.Ordinal)
-		if e == nil || e.State != unknown {
+		e := RosterEntryOf(n, validator.Ordinal)
+		if e == nil || e.State != bondUnknown {
 			continue
 		}
 		nothingPending := e.Transition == nil && e.InFlight == nil
-		unstaked := validator.Member == nil && validator.Record.Status == chain.Unstaked
+		unstaked := validator.SetEntry == nil && validator.StakingRecord.Status == chain.Unstaked
 		if nothingPending && validator.Pod == nil && unstaked {
 			n.Status.Roster = slices.DeleteFunc(n.Status.Roster, func(e v1alpha1.RosterEntry) bool { return int(e.Ordinal) == validator.Ordinal })
 			changed = true
@@ -303,5 +303,5 @@ func firstHeightInSet(observed *census.Census, address string) int64 {
 			return commit.Height
 		}
 	}
-	return observed.Set.Height
+	return observed.ConsensusSet.Height
 }

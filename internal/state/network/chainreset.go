@@ -23,9 +23,9 @@ import (
 // ResetForNewChain resets a network's state for a new chain with the given number of validators; 0 selects the count of
 // the latest manifest. The function lists the status fields to keep, so a field that is added to the API later is reset
 // by default.
-func ForgetChain(n *v1alpha1.ValidatorNetwork, validators int32) {
-	desired := Target(n, Facts{})
-	Note(n)
+func ResetForNewChain(n *v1alpha1.ValidatorNetwork, validators int32) {
+	desired := TargetCount(n, CountInputs{})
+	RecordManifestCounts(n)
 	old := n.Status
 	n.Status = v1alpha1.ValidatorNetworkStatus{
 		Token: old.Token, Revision: old.Revision, Selector: old.Selector, Storage: old.Storage, Roster: keyLocations(old.Roster),
@@ -44,7 +44,7 @@ func ForgetChain(n *v1alpha1.ValidatorNetwork, validators int32) {
 	// Keep only the upgrades that a user has listed without a halt height. They have no effect until the new chain
 	// votes for them.
 	n.Spec.Upgrades = slices.DeleteFunc(n.Spec.Upgrades, func(u v1alpha1.UpgradeSpec) bool {
-		return u.HaltHeight > 0 || !fieldmanager.UserHasEntry(n.ManagedFields, u.Name, "spec", "upgrades")
+		return u.HaltHeight > 0 || !fieldmanager.UserOwnsListItem(n.ManagedFields, u.Name, "spec", "upgrades")
 	})
 	SetReady(n, false, ReasonUnverified, "the new chain has not been checked yet")
 }
@@ -54,11 +54,11 @@ func ForgetChain(n *v1alpha1.ValidatorNetwork, validators int32) {
 // places.
 func keyLocations(entries []v1alpha1.RosterEntry) (kept []v1alpha1.RosterEntry) {
 	for _, entry := range entries {
-		location := v1alpha1.RosterEntry{Ordinal: entry.Ordinal, Name: entry.Name, Cluster: entry.Cluster, RemoteSigner: entry.RemoteSigner, State: unknown}
+		location := v1alpha1.RosterEntry{Ordinal: entry.Ordinal, Name: entry.Name, Cluster: entry.Cluster, RemoteSigner: entry.RemoteSigner, State: bondUnknown}
 		if chain.Status(entry.State) == chain.Moved {
 			location.State, location.Operator = entry.State, entry.Operator
 		}
-		if location.State != unknown || location.RemoteSigner {
+		if location.State != bondUnknown || location.RemoteSigner {
 			location.Address = entry.Address
 		}
 		if location.Address != "" || location.Cluster != "" {
@@ -77,7 +77,7 @@ func (s *Store) Recreate(ctx context.Context, chainID string, dryRun bool) error
 		return err
 	}
 	n, objects := current.network, current.replicas[0].objects
-	spec := merged(part(current.document, "spec"), document{"chain": document{"chainID": chainID}})
+	spec := applyMergePatch(objectField(current.document, "spec"), document{"chain": document{"chainID": chainID}})
 	replacement := &unstructured.Unstructured{Object: document{"spec": spec}}
 	replacement.SetGroupVersionKind(v1alpha1.NetworkKind)
 	replacement.SetName(n.Name)
@@ -90,7 +90,7 @@ func (s *Store) Recreate(ctx context.Context, chainID string, dryRun bool) error
 		if apierrors.IsAlreadyExists(err) {
 			return nil
 		}
-		return explain(err, "create", n.Namespace, n.Name)
+		return explainAPIError(err, "create", n.Namespace, n.Name)
 	}
 	if err := create(ctx, metav1.DryRunAll); err != nil {
 		return err
@@ -98,16 +98,16 @@ func (s *Store) Recreate(ctx context.Context, chainID string, dryRun bool) error
 	options := metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(n.UID))}
 	if dryRun {
 		options.DryRun = []string{metav1.DryRunAll}
-		return explain(objects.Delete(ctx, n.Name, options), "delete", n.Namespace, n.Name)
+		return explainAPIError(objects.Delete(ctx, n.Name, options), "delete", n.Namespace, n.Name)
 	}
 	// Ignore cancellation, because an interruption between the delete and the create would lose the spec.
 	// Create even if the delete fails, because only its response may have been lost.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 4*kube.RequestTimeout)
 	defer cancel()
 	deleteErr := objects.Delete(ctx, n.Name, options)
-	if err := kube.Repeat(ctx, func() error { return create(ctx) }); err != nil {
+	if err := kube.RetryIdempotentWrite(ctx, func() error { return create(ctx) }); err != nil {
 		manifest, _ := json.Marshal(replacement) // cannot fail, because the object was decoded from JSON
-		return fault.ReplaceHints(fault.New(fault.CodeOf(err), "ValidatorNetwork %s was not created again", n.Name).Wrap(err).DefaultHint(),
+		return fault.ReplaceAdvice(fault.New(fault.CodeOf(err), "ValidatorNetwork %s was not created again", n.Name).Wrap(err).WithDefaultAdvice(),
 			"pass this manifest to %s: %s", remedy.Kubectl("create -f -"), manifest)
 	}
 	n, err = s.Get(ctx)
@@ -115,5 +115,5 @@ func (s *Store) Recreate(ctx context.Context, chainID string, dryRun bool) error
 		return err
 	}
 	return fault.New(fault.Transient, "ValidatorNetwork %s still has chain ID %s", n.Name, n.Spec.Chain.ChainID).Wrap(deleteErr).
-		Hint("if a tool applies its manifest, change the ID there; then %s", remedy.CommandAgain)
+		WithAdvice("if a tool applies its manifest, change the ID there; then %s", remedy.RunCommandAgain)
 }

@@ -24,7 +24,7 @@ func TestAForgottenChainLeavesOnlyTheLocationsOfKeys(t *testing.T) {
 		},
 	}
 	SetKeyReturned(n, "a key is back")
-	ForgetChain(n, 0)
+	ResetForNewChain(n, 0)
 	require.Equal(t, "a key is back", KeyReturned(n))
 	require.Empty(t, n.Spec.Retired)
 	require.Empty(t, roster.Members(n))
@@ -33,8 +33,8 @@ func TestAForgottenChainLeavesOnlyTheLocationsOfKeys(t *testing.T) {
 		Token: 7, Wanted: 4, Manifests: []v1alpha1.ManifestNumbers{{By: "helm", Validators: 4}},
 		Roster: []v1alpha1.RosterEntry{
 			{Ordinal: 1, Address: "B", State: "Elsewhere"},
-			{Ordinal: 2, Address: "C", State: unknown, RemoteSigner: true},
-			{Ordinal: 3, State: unknown, Cluster: "west"},
+			{Ordinal: 2, Address: "C", State: bondUnknown, RemoteSigner: true},
+			{Ordinal: 3, State: bondUnknown, Cluster: "west"},
 		},
 	}, n.Status)
 }

@@ -42,15 +42,15 @@ func newSites(t *testing.T, names ...string) sites {
 }
 
 // store of a run in the cluster own.
-func (ss sites) store(t *testing.T, own string) (*network.Store, map[string]*locktest.Network, *observe.Output) {
+func (ss sites) store(t *testing.T, own string) (*network.Store, map[string]*locktest.FaultyTransport, *observe.Output) {
 	t.Helper()
-	nets, clients := map[string]*locktest.Network{}, map[string]*kube.Clients{}
+	nets, clients := map[string]*locktest.FaultyTransport{}, map[string]*kube.Clients{}
 	for name, s := range ss {
 		clients[name], nets[name] = locktest.Client(t, s.Site)
 	}
 	st := network.Open(clients[own], "demo")
 	l := &observe.Output{}
-	st.Across(own, func() (map[string]*kube.Clients, error) { return clients, nil }, slog.New(slog.NewTextHandler(l, nil)))
+	st.EnableReplication(own, func() (map[string]*kube.Clients, error) { return clients, nil }, slog.New(slog.NewTextHandler(l, nil)))
 	return st, nets, l
 }
 
@@ -68,9 +68,9 @@ func height(h int64) func(*v1alpha1.ValidatorNetwork) bool {
 }
 
 var (
-	refuse = locktest.Always(locktest.Any, locktest.Fault{Refuse: true})
-	hang   = locktest.Always(locktest.Any, locktest.Fault{Hang: true})
-	lose   = locktest.Always(func(r *http.Request) bool { return r.Method == http.MethodPatch }, locktest.Fault{Lose: true})
+	refuse = locktest.FailAll(locktest.AnyRequest, locktest.Fault{RefuseConnection: true})
+	hang   = locktest.FailAll(locktest.AnyRequest, locktest.Fault{Hang: true})
+	lose   = locktest.FailAll(func(r *http.Request) bool { return r.Method == http.MethodPatch }, locktest.Fault{DropResponse: true})
 )
 
 func TestEveryClusterGetsTheStateAndAMajorityIsEnough(t *testing.T) {
@@ -81,14 +81,14 @@ func TestEveryClusterGetsTheStateAndAMajorityIsEnough(t *testing.T) {
 			names := []string{"a", "b", "c", "d", "e"}[:n]
 			ss := newSites(t, names...)
 			st, nets, _ := ss.store(t, "a")
-			_, err := st.SetWanted(t.Context(), 7, firstMembers(6))
+			_, err := st.SetMembership(t.Context(), 7, firstMembers(6))
 			require.NoError(t, err)
 			_, err = st.UpdateStatus(t.Context(), 7, height(10))
 			require.NoError(t, err)
 			ss.eventually(t, func(n *v1alpha1.ValidatorNetwork) bool { return n.Spec.Validators == 6 && n.Status.Height == 10 })
 			// The last ones go away; the first one is the run's own.
 			for _, name := range names[n-spare:] {
-				nets[name].Set(refuse)
+				nets[name].SetRule(refuse)
 			}
 			_, err = st.UpdateStatus(t.Context(), 7, height(11))
 			require.NoError(t, err)
@@ -96,7 +96,7 @@ func TestEveryClusterGetsTheStateAndAMajorityIsEnough(t *testing.T) {
 			require.NoError(t, err)
 			require.EqualValues(t, 11, got.Status.Height)
 
-			nets[names[n-spare-1]].Set(refuse)
+			nets[names[n-spare-1]].SetRule(refuse)
 			if n-spare-1 == 0 {
 				t.Fatal("the run's own cluster must stay")
 			}
@@ -117,8 +117,8 @@ func TestTheNewestOfTheCopiesCountsAndLaggardsAreRepairedAndNamed(t *testing.T) 
 	st, nets, _ := ss.store(t, "a")
 	_, err := st.UpdateStatus(t.Context(), 1, height(10))
 	require.NoError(t, err)
-	nets["c"].Set(refuse)
-	_, err = st.SetWanted(t.Context(), 2, firstMembers(9))
+	nets["c"].SetRule(refuse)
+	_, err = st.SetMembership(t.Context(), 2, firstMembers(9))
 	require.NoError(t, err)
 	_, err = st.UpdateStatus(t.Context(), 2, height(20))
 	require.NoError(t, err)
@@ -162,12 +162,12 @@ func TestAWriteWhoseAnswersAreLostIsNotLost(t *testing.T) {
 	st, nets, _ := ss.store(t, "a")
 	synced(t, st)
 	for _, n := range nets {
-		n.Set(lose)
+		n.SetRule(lose)
 	}
 	_, err := st.UpdateStatus(t.Context(), 1, height(10))
 	require.Equal(t, fault.Transient, fault.CodeOf(err), "%v", err)
 	for _, n := range nets {
-		n.Set(nil)
+		n.SetRule(nil)
 	}
 	got, err := st.Get(t.Context())
 	require.NoError(t, err)
@@ -190,7 +190,7 @@ func TestAKillBetweenAnyTwoWritesLeavesAStateThatTheNextWriteCompletes(t *testin
 			require.NoError(t, err)
 			for i, name := range names {
 				if reached&(1<<i) == 0 {
-					nets[name].Set(locktest.Always(func(r *http.Request) bool { return r.Method == http.MethodPatch }, locktest.Fault{Refuse: true}))
+					nets[name].SetRule(locktest.FailAll(func(r *http.Request) bool { return r.Method == http.MethodPatch }, locktest.Fault{RefuseConnection: true}))
 				}
 			}
 			_, err = st.UpdateStatus(t.Context(), 1, height(20)) // and here the writer dies
@@ -217,7 +217,7 @@ func TestAClusterThatHangsIsNotWaitedForLong(t *testing.T) {
 	t.Parallel()
 	ss := newSites(t, "a", "b", "c")
 	st, nets, log := ss.store(t, "a")
-	nets["b"].Set(hang)
+	nets["b"].SetRule(hang)
 	_, err := st.UpdateStatus(t.Context(), 1, height(10))
 	require.NoError(t, err)
 	require.Contains(t, log.String(), "failed to update the ValidatorNetwork in a member cluster")
@@ -253,7 +253,7 @@ func TestAStoreWithoutMembersKeepsToItsOwnCluster(t *testing.T) {
 	require.Zero(t, ss["b"].get(t).Status.Height)
 	require.NoError(t, ss["a"].objects().Delete(t.Context(), "demo", metav1.DeleteOptions{}))
 	_, err = ss["a"].store(t, "alone").Get(t.Context())
-	require.True(t, apierrors.IsNotFound(err) || fault.Is(err, fault.Config))
+	require.True(t, apierrors.IsNotFound(err) || fault.HasCode(err, fault.Config))
 }
 
 func TestAWriterThatIsStoppedSaysSo(t *testing.T) {
@@ -277,7 +277,7 @@ func TestAStepThatRecallsTheCopiesLosesNoOtherWrite(t *testing.T) {
 	ss := newSites(t, "a", "b", "c")
 	run, _, _ := ss.store(t, "a")
 	step, _, _ := ss.store(t, "a")
-	step.Continue(run)
+	step.ShareCacheWith(run)
 	_, err := run.UpdateStatus(t.Context(), 1, height(10))
 	require.NoError(t, err)
 	ss.eventually(t, func(n *v1alpha1.ValidatorNetwork) bool { return n.Status.Height == 10 })
@@ -289,12 +289,12 @@ func TestAStepThatRecallsTheCopiesLosesNoOtherWrite(t *testing.T) {
 	require.EqualValues(t, 7, ss["c"].get(t).Spec.Safety.SignedBlocks, "an edit in one other member")
 
 	newer, nets, _ := ss.store(t, "b")
-	nets["a"].Set(refuse)
+	nets["a"].SetRule(refuse)
 	_, err = newer.UpdateStatus(t.Context(), 2, height(20))
 	require.NoError(t, err)
 	_, err = step.UpdateStatus(t.Context(), 1, height(12))
 	require.Equal(t, fault.LockLost, fault.CodeOf(err), "a newer run that has not reached this cluster: %v", err)
-	n, err := step.Recall(t.Context())
+	n, err := step.GetCached(t.Context())
 	require.NoError(t, err)
 	require.EqualValues(t, 20, n.Status.Height)
 	require.EqualValues(t, 7, n.Spec.Safety.SignedBlocks)

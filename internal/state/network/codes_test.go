@@ -23,15 +23,15 @@ func TestDiedRecognizesTheCodeAndTheReleasedText(t *testing.T) {
 		"refused: RunDied: an earlier operation":    false,
 		"":                                          false,
 	} {
-		require.Equal(t, died, Died(&v1alpha1.Operation{Phase: v1alpha1.OperationFailed, Message: message}), message)
-		require.False(t, Died(&v1alpha1.Operation{Phase: v1alpha1.OperationSucceeded, Message: message}), message)
+		require.Equal(t, died, HasRunDied(&v1alpha1.Operation{Phase: v1alpha1.OperationFailed, Message: message}), message)
+		require.False(t, HasRunDied(&v1alpha1.Operation{Phase: v1alpha1.OperationSucceeded, Message: message}), message)
 	}
 
 	n := &v1alpha1.ValidatorNetwork{}
-	Begin(n, v1alpha1.Operation{Type: "roll", Run: v1alpha1.RunReference{UID: "a"}}, time.Now())
-	require.True(t, Abandon(n, "a", time.Now()))
+	BeginOperation(n, v1alpha1.Operation{Type: "roll", Run: v1alpha1.RunReference{UID: "a"}}, time.Now())
+	require.True(t, MarkRunDied(n, "a", time.Now()))
 	require.Equal(t, v1alpha1.OperationFailed, n.Status.LastOperation.Phase)
-	require.True(t, Died(n.Status.LastOperation))
+	require.True(t, HasRunDied(n.Status.LastOperation))
 }
 
 func TestFencingRulesOfEveryReleaseMeanALostLock(t *testing.T) {
@@ -48,7 +48,7 @@ func TestFencingRulesOfEveryReleaseMeanALostLock(t *testing.T) {
 	require.Len(t, messages, 4, "the rules for spec and status must keep the code that older binaries match")
 	for _, message := range messages {
 		refusal := apierrors.NewInvalid(v1alpha1.NetworkKind.GroupKind(), "demo", field.ErrorList{field.Invalid(field.NewPath("spec"), "object", message)})
-		require.Equal(t, fault.LockLost, fault.CodeOf(explain(refusal, "patch", "ns", "demo")), message)
+		require.Equal(t, fault.LockLost, fault.CodeOf(explainAPIError(refusal, "patch", "ns", "demo")), message)
 	}
 }
 
@@ -56,10 +56,10 @@ func TestAMissingCRDIsNotMistakenForAMissingNetwork(t *testing.T) {
 	t.Parallel()
 	const name = "server" // a word of the API server's message for an unknown resource
 	networks := v1alpha1.NetworkResource.GroupResource()
-	require.ErrorIs(t, explain(apierrors.NewNotFound(networks, name), "get", "ns", name), ErrNotFound)
+	require.ErrorIs(t, explainAPIError(apierrors.NewNotFound(networks, name), "get", "ns", name), ErrNotFound)
 
 	noCRD := apierrors.NewGenericServerResponse(http.StatusNotFound, http.MethodGet, networks, name, "404 page not found", 0, true)
-	err := explain(noCRD, "get", "ns", name)
+	err := explainAPIError(noCRD, "get", "ns", name)
 	require.NotErrorIs(t, err, ErrNotFound)
 	require.ErrorContains(t, err, "manifests/crds")
 }

@@ -13,7 +13,7 @@ import (
 // CountOfUnfinishedRun returns the validator count of an unfinished operation that the given run (a Workflow, Job or
 // Pod) has already recorded. A later pod of the same run must keep that count, because the desired count may have
 // changed since, or may have been withdrawn when the first pod failed.
-func BegunCount(n *v1alpha1.ValidatorNetwork, runUID string) (count int, found bool) {
+func CountOfUnfinishedRun(n *v1alpha1.ValidatorNetwork, runUID string) (count int, found bool) {
 	op := n.Status.LastOperation
 	if op == nil || op.Run.UID != runUID || op.Phase == v1alpha1.OperationSucceeded {
 		return 0, false
@@ -26,13 +26,13 @@ func CheckCount(n *v1alpha1.ValidatorNetwork, count int) error {
 	switch limits := n.Spec.Safety; {
 	case count == 0:
 		return fault.New(fault.Config, "ValidatorNetwork %s/%s has no desired validator count", n.Namespace, n.Name).
-			Hint("%s", remedy.Kubectl("scale vnet/%s --replicas=N", n.Name).In(n.Namespace))
+			WithAdvice("%s", remedy.Kubectl("scale vnet/%s --replicas=N", n.Name).InNamespace(n.Namespace))
 	case count > int(limits.MaxValidators):
-		return fault.New(fault.Config, "%d validators are above the limit of %d", count, limits.MaxValidators).Hint("%s", adviseLimit(n, count))
+		return fault.New(fault.Config, "%d validators are above the limit of %d", count, limits.MaxValidators).WithAdvice("%s", adviceForCountAboveLimit(n, count))
 	case count < int(limits.MinValidators):
 		return fault.New(fault.Config, "%d validators are below the safety minimum of %d", count, limits.MinValidators).
-			Hint("request at least %d, or %s of ValidatorNetwork %s/%s",
-				limits.MinValidators, remedy.Field("lower", "spec.safety.minValidators"), n.Namespace, n.Name)
+			WithAdvice("request at least %d, or %s of ValidatorNetwork %s/%s",
+				limits.MinValidators, remedy.SetFieldTask("lower", "spec.safety.minValidators"), n.Namespace, n.Name)
 	}
 	return nil
 }
@@ -40,28 +40,28 @@ func CheckCount(n *v1alpha1.ValidatorNetwork, count int) error {
 // adviceForCountAboveLimit returns the advice for a count above spec.safety.maxValidators. A validator in status.roster
 // already has keys, so raising the limit is enough for it. If the count needs a validator that is not listed there, the
 // advice also suggests the command add-candidate.
-func adviseLimit(n *v1alpha1.ValidatorNetwork, count int) remedy.Advice {
-	order := roster.OrderOf(n)
+func adviceForCountAboveLimit(n *v1alpha1.ValidatorNetwork, count int) remedy.Advice {
+	order := roster.LayoutOf(n)
 	for size := int(n.Spec.Safety.MaxValidators); size < count; size++ {
-		if next := order.Next(size); Entry(n, next) == nil {
+		if next := order.NextValidatorToJoin(size); RosterEntryOf(n, next) == nil {
 			raiseLimit := remedy.New("%s, or raise spec.safety.maxValidators of ValidatorNetwork %s/%s",
-				remedy.ChooseCount.As("request fewer"), n.Namespace, n.Name)
-			return order.OrAddCandidate(raiseLimit, next)
+				remedy.ChooseCount.WithText("request fewer"), n.Namespace, n.Name)
+			return order.AppendAddCandidateAdvice(raiseLimit, next)
 		}
 	}
-	patch := remedy.Kubectl(`patch vnet %s --type merge -p '{"spec":{"safety":{"maxValidators":%d}}}'`, n.Name, count).In(n.Namespace)
-	return remedy.New("%s, or raise spec.safety.maxValidators, in the network's manifest or with: %s", remedy.ChooseCount.As("request fewer"), patch)
+	patch := remedy.Kubectl(`patch vnet %s --type merge -p '{"spec":{"safety":{"maxValidators":%d}}}'`, n.Name, count).InNamespace(n.Namespace)
+	return remedy.New("%s, or raise spec.safety.maxValidators, in the network's manifest or with: %s", remedy.ChooseCount.WithText("request fewer"), patch)
 }
 
 // operationThatSetCount returns the scaling operation that has made count the desired count; nil if the history does
 // not show it. It skips later operations, such as a rolling restart or a repair, which only repeat that count.
-func countSetter(n *v1alpha1.ValidatorNetwork, count int32) (setter *v1alpha1.Operation) {
-	for _, op := range Operations(n) {
+func operationThatSetCount(n *v1alpha1.ValidatorNetwork, count int32) (setter *v1alpha1.Operation) {
+	for _, op := range OperationsNewestFirst(n) {
 		failed := op.Phase == v1alpha1.OperationFailed
 		if op.Validators != count && !failed {
 			return setter
 		}
-		kind := operation.Of(op.Type)
+		kind := operation.Get(op.Type)
 		changesCount := kind.OnlyStakes() || kind.OnlyUnstakes()
 		setsThisCount := op.Validators == count && changesCount
 		if setsThisCount && (!failed || setter == nil) {

@@ -16,7 +16,7 @@ func TestTheAdviceForALowLimitNamesNoMemberAsACandidate(t *testing.T) {
 	n.Spec.Workload.StatefulSet, n.Spec.Chain.Adapter, n.Spec.Stake.Amount = "validator", "cosmos", "100stake"
 	n.Spec.Safety.MaxValidators = 4
 	for o := range 5 {
-		network.Ensure(n, o).State = "Bonded"
+		network.EnsureRosterEntry(n, o).State = "Bonded"
 	}
 	err := network.CheckCount(n, 5)
 	require.ErrorContains(t, err, `patch vnet demo --type merge -p '{"spec":{"safety":{"maxValidators":5}}}'`)
@@ -51,7 +51,7 @@ func TestOverriddenCreditsTheOperationThatSetTheCount(t *testing.T) {
 	} {
 		n := &v1alpha1.ValidatorNetwork{}
 		n.Status.LastOperation, n.Status.History = &c.newestFirst[0], c.newestFirst[1:]
-		desired := network.Desired{Wanted: 5, Overridden: &v1alpha1.ManifestNumbers{By: "kubectl", Validators: 4}}
+		desired := network.DesiredCount{Count: 5, OverriddenManifest: &v1alpha1.ManifestNumbers{By: "kubectl", Validators: 4}}
 		require.Contains(t, desired.Advice(n).String(), "the desired count is 5"+c.since+";", name)
 	}
 }

@@ -24,7 +24,7 @@ import (
 func (ss sites) without(t *testing.T, own, lost string) *network.Store {
 	t.Helper()
 	st, nets, _ := ss.store(t, own)
-	nets[lost].Set(refuse)
+	nets[lost].SetRule(refuse)
 	return st
 }
 
@@ -40,7 +40,7 @@ func acceptedSites(t *testing.T) (sites, *network.Store) {
 	t.Helper()
 	ss := newSites(t, "a", "b", "c")
 	st, _, _ := ss.store(t, "a")
-	_, err := st.SetWanted(t.Context(), 1, firstMembers(6))
+	_, err := st.SetMembership(t.Context(), 1, firstMembers(6))
 	require.NoError(t, err)
 	ss.eventually(t, func(n *v1alpha1.ValidatorNetwork) bool { return n.Status.Wanted == 6 })
 	return ss, st
@@ -67,7 +67,7 @@ func TestAnEditSurvivesItsClusterAndAnOutdatedCopy(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, n.Spec, edit)
 		require.Equal(t, want, ss["a"].get(t).Spec, edit)
-		require.EqualValues(t, 5, network.Target(n, network.Facts{}))
+		require.EqualValues(t, 5, network.TargetCount(n, network.CountInputs{}))
 	}
 }
 
@@ -75,7 +75,7 @@ func TestAnEditOfAnOutdatedCopyUndoesNothing(t *testing.T) {
 	t.Parallel()
 	ss, _ := acceptedSites(t)
 	st := ss.without(t, "b", "a")
-	_, err := st.SetWanted(t.Context(), 2, firstMembers(7))
+	_, err := st.SetMembership(t.Context(), 2, firstMembers(7))
 	require.NoError(t, err)
 	_, err = st.SetUpgradeEntry(t.Context(), v1alpha1.UpgradeSpec{Name: "v2", Image: "chain:2"})
 	require.NoError(t, err)
@@ -95,7 +95,7 @@ func TestASecondEditDuringReplicationIsKept(t *testing.T) {
 	st, nets, _ := ss.store(t, "a")
 	ss["c"].editAs(t, "kubectl-patch", `{"wanted":7}`)
 	again := sync.OnceFunc(func() { ss["c"].editAs(t, "kubectl-patch", `{"wanted":8}`) })
-	nets["c"].Set(func(r *http.Request) *locktest.Fault {
+	nets["c"].SetRule(func(r *http.Request) *locktest.Fault {
 		if locktest.IsWrite(r) {
 			again()
 		}
@@ -119,7 +119,7 @@ func TestAReplacedCopyIsAnEditAndARecreatedCopyIsNot(t *testing.T) {
 	ss["a"].create(t, "demo")
 	ss["a"].mergePatch(t, `{"spec":{"clusters":{"names":["a","b","c"]}}}`)
 	synced(t, st)
-	require.EqualValues(t, 6, network.Target(synced(t, st), network.Facts{}))
+	require.EqualValues(t, 6, network.TargetCount(synced(t, st), network.CountInputs{}))
 	ss.eventually(t, func(n *v1alpha1.ValidatorNetwork) bool { return n.Spec.Lock.TTLSeconds == 33 && n.Status.Wanted == 6 })
 }
 
@@ -128,13 +128,13 @@ func TestReplicationDoesNotTurnAnOldManifestIntoARequest(t *testing.T) {
 	ss, st := acceptedSites(t)
 	ss["c"].editAs(t, "helm", `{"validators":4,"wanted":4}`)
 	require.NoError(t, ss["b"].objects().Delete(t.Context(), "demo", metav1.DeleteOptions{}))
-	require.NotNil(t, network.DesiredFor(synced(t, st), network.Facts{}).Overridden)
-	require.EqualValues(t, 6, network.Target(synced(t, ss.without(t, "b", "c")), network.Facts{}))
+	require.NotNil(t, network.ResolveDesiredCount(synced(t, st), network.CountInputs{}).OverriddenManifest)
+	require.EqualValues(t, 6, network.TargetCount(synced(t, ss.without(t, "b", "c")), network.CountInputs{}))
 
-	_, err := st.Settle(t.Context(), 1, network.Facts{Runs: 6}, height(1))
+	_, err := st.UpdateStatusAndCount(t.Context(), 1, network.CountInputs{RunningValidators: 6}, height(1))
 	require.NoError(t, err)
 	ss["c"].editAs(t, "helm", `{"validators":5,"safety":{"maxValidators":5}}`)
-	require.EqualValues(t, 5, network.Target(synced(t, st), network.Facts{}), "a changed manifest counts in every member")
+	require.EqualValues(t, 5, network.TargetCount(synced(t, st), network.CountInputs{}), "a changed manifest counts in every member")
 }
 
 func TestMembersAgreeOnWhetherTheSpecIsObserved(t *testing.T) {
@@ -165,7 +165,7 @@ func TestAWriteToAMinorityNeitherPrevailsNorCountsAsDone(t *testing.T) {
 	ss, st := acceptedSites(t)
 	cut, nets, _ := ss.store(t, "a")
 	for _, name := range []string{"b", "c"} {
-		nets[name].Set(locktest.Always(locktest.IsWrite, locktest.Fault{Refuse: true}))
+		nets[name].SetRule(locktest.FailAll(locktest.IsWrite, locktest.Fault{RefuseConnection: true}))
 	}
 	write := func(st *network.Store, image string) error {
 		_, err := st.SetUpgradeEntry(t.Context(), v1alpha1.UpgradeSpec{Name: "v2", Image: image})
@@ -189,7 +189,7 @@ func TestAStatusWriteIsOneReadAndOnePatchInAnotherMember(t *testing.T) {
 	t.Parallel()
 	ss, _ := acceptedSites(t)
 	st, nets, _ := ss.store(t, "a")
-	nets["c"].Set(refuse)
+	nets["c"].SetRule(refuse)
 	_, err := st.UpdateStatus(t.Context(), 2, height(1))
 	require.NoError(t, err)
 	synced(t, st)
@@ -213,12 +213,12 @@ func TestMisconfiguredMembersAreNamedAndNothingIsWritten(t *testing.T) {
 		clients[name] = s.Clients(t, name)
 	}
 	misnamed := network.Open(clients["a"], "demo")
-	misnamed.Across("b", func() (map[string]*kube.Clients, error) { return clients, nil }, slog.New(slog.DiscardHandler))
+	misnamed.EnableReplication("b", func() (map[string]*kube.Clients, error) { return clients, nil }, slog.New(slog.DiscardHandler))
 	refused(misnamed, "configured as member b, but the context b leads to another cluster")
 
 	st, nets, _ := ss.store(t, "a")
-	nets["b"].Set(locktest.Always(locktest.Any, locktest.Fault{Status: http.StatusUnauthorized}))
-	nets["c"].Set(locktest.Always(locktest.Any, locktest.Fault{Status: http.StatusNotFound}))
+	nets["b"].SetRule(locktest.FailAll(locktest.AnyRequest, locktest.Fault{Status: http.StatusUnauthorized}))
+	nets["c"].SetRule(locktest.FailAll(locktest.AnyRequest, locktest.Fault{Status: http.StatusNotFound}))
 	refused(st, `(?s)cluster b: .*rejected the credentials.*cluster c: .*CRD \S+ is not installed`)
 }
 
@@ -227,7 +227,7 @@ func TestTheRosterFollowsNamesThatWereReorderedInAnotherMember(t *testing.T) {
 	ss, st := acceptedSites(t)
 	ss["a"].mergePatch(t, `{"spec":{"workload":{"statefulSet":"{name}","names":["x","y"]}}}`)
 	_, err := st.UpdateStatus(t.Context(), 1, func(n *v1alpha1.ValidatorNetwork) bool {
-		network.Ensure(n, 0).Address = "X"
+		network.EnsureRosterEntry(n, 0).Address = "X"
 		return true
 	})
 	require.NoError(t, err)

@@ -1,13 +1,13 @@
 package network
 
 // WithUpgrades makes the store read objects through upgrades of a later version.
-func (s *Store) WithUpgrades(u ...Upgrade) { s.upgrades = u }
+func (s *Store) WithUpgrades(u ...SchemaUpgrade) { s.upgrades = u }
 
 // What a run does when its plan is accepted, and a look without one, on an object alone.
 var (
-	Accept  = accept
-	SettleN = settle
+	Accept  = applyMembership
+	SettleN = syncDesiredCount
 )
 
 // AdoptMembers is for tests.
-var AdoptMembers = adoptMembers
+var AdoptMembers = inferMembers

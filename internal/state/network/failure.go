@@ -17,9 +17,9 @@ const (
 
 // RecordFailureSubject is called after FailOperation. It records what the failed operation was waiting for, and which
 // validators it concerned.
-func Classify(n *v1alpha1.ValidatorNetwork, subject fault.Subject) {
+func RecordFailureSubject(n *v1alpha1.ValidatorNetwork, subject fault.Subject) {
 	failure := n.Status.LastOperation.Failure
-	failure.Awaited = fault.Shorten(subject.Awaited, maxAwaited)
+	failure.Awaited = fault.TruncateMiddle(subject.WaitGoal, maxAwaited)
 	failure.Validators = subject.Validators[:min(len(subject.Validators), maxFailedValidators)]
 }
 
@@ -34,7 +34,7 @@ func failureOf(op v1alpha1.Operation) *v1alpha1.Failure {
 
 // FailedBecauseOf reports whether an operation has failed because of a validator. Without failure details, it
 // searches the operation's message for title, the validator's name as messages print it.
-func FailedFor(op v1alpha1.Operation, name, title string) bool {
+func FailedBecauseOf(op v1alpha1.Operation, name, title string) bool {
 	if failure := failureOf(op); failure != nil {
 		return slices.Contains(failure.Validators, name)
 	}

@@ -13,7 +13,7 @@ import (
 // transition is the status record of a pod restart in progress. An ordinal is a chain node's index in the network.
 
 // FollowerStatusOf returns the status of a follower; nil if it has none.
-func Follower(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.FollowerStatus {
+func FollowerStatusOf(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.FollowerStatus {
 	name := roster.FollowerName(n, ordinal)
 	if i := slices.IndexFunc(n.Status.Followers, func(f v1alpha1.FollowerStatus) bool { return f.Name == name }); i >= 0 {
 		return &n.Status.Followers[i]
@@ -23,10 +23,10 @@ func Follower(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.FollowerStatu
 
 // syncFollowerEntries makes status.followers match the spec. A removed follower's transition is dropped with its
 // entry.
-func listFollowers(n *v1alpha1.ValidatorNetwork) {
+func syncFollowerEntries(n *v1alpha1.ValidatorNetwork) {
 	var entries []v1alpha1.FollowerStatus
 	for _, ordinal := range roster.FollowersOf(n) {
-		entries = append(entries, *cmp.Or(Follower(n, ordinal), &v1alpha1.FollowerStatus{Name: roster.FollowerName(n, ordinal)}))
+		entries = append(entries, *cmp.Or(FollowerStatusOf(n, ordinal), &v1alpha1.FollowerStatus{Name: roster.FollowerName(n, ordinal)}))
 	}
 	n.Status.Followers = entries
 }
@@ -34,9 +34,9 @@ func listFollowers(n *v1alpha1.ValidatorNetwork) {
 // recordFollowers records from a census (the observed state of the pods and the chain) whether each follower keeps up
 // with the chain.
 func recordFollowers(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
-	listFollowers(n)
+	syncFollowerEntries(n)
 	for _, follower := range observed.Followers() {
-		if status := Follower(n, follower.Ordinal); status != nil {
+		if status := FollowerStatusOf(n, follower.Ordinal); status != nil {
 			status.Following = observed.Health(follower).State != census.Down
 		}
 	}
@@ -44,6 +44,6 @@ func recordFollowers(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
 
 // NodesInBlockingTransition returns the chain nodes that have a transition. It omits a follower whose transition is
 // stalled (waits for a user), because that follower blocks no validator.
-func InBlockingTransition(n *v1alpha1.ValidatorNetwork) roster.Ordinals {
-	return slices.DeleteFunc(InTransition(n), func(ordinal int) bool { return roster.IsFollower(ordinal) && Transition(n, ordinal).Stalled != "" })
+func NodesInBlockingTransition(n *v1alpha1.ValidatorNetwork) roster.Ordinals {
+	return slices.DeleteFunc(NodesInTransition(n), func(ordinal int) bool { return roster.IsFollower(ordinal) && TransitionOf(n, ordinal).Stalled != "" })
 }

@@ -20,8 +20,8 @@ import (
 const ForgetTxAnnotation = "rollcall.dev/forget-transaction"
 
 // InFlightTxOf returns a copy of a validator's transaction in flight; nil if there is none.
-func InFlight(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.InFlightTx {
-	if entry := Entry(n, ordinal); entry != nil {
+func InFlightTxOf(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.InFlightTx {
+	if entry := RosterEntryOf(n, ordinal); entry != nil {
 		return entry.InFlight.DeepCopy()
 	}
 	return nil
@@ -30,13 +30,13 @@ func InFlight(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.InFlightTx {
 // SetInFlightTx records a validator's transaction. If the validator is not assigned to a Kubernetes cluster yet, it
 // also records cluster, where its chain node was checked. A later edit of the spec then cannot move the validator away
 // from the node that was staked.
-func SetInFlight(n *v1alpha1.ValidatorNetwork, ordinal int, cluster string, tx *v1alpha1.InFlightTx) {
-	entry := Ensure(n, ordinal)
+func SetInFlightTx(n *v1alpha1.ValidatorNetwork, ordinal int, cluster string, tx *v1alpha1.InFlightTx) {
+	entry := EnsureRosterEntry(n, ordinal)
 	entry.InFlight, entry.Cluster = tx.DeepCopy(), cmp.Or(entry.Cluster, cluster)
 }
 
 // ValidatorsWithTxInFlight returns the validators that have a transaction in flight.
-func WithTxInFlight(n *v1alpha1.ValidatorNetwork) (ordinals roster.Ordinals) {
+func ValidatorsWithTxInFlight(n *v1alpha1.ValidatorNetwork) (ordinals roster.Ordinals) {
 	for _, entry := range n.Status.Roster {
 		if entry.InFlight != nil {
 			ordinals = append(ordinals, int(entry.Ordinal))
@@ -46,7 +46,7 @@ func WithTxInFlight(n *v1alpha1.ValidatorNetwork) (ordinals roster.Ordinals) {
 }
 
 // ToStoredTx converts a chain adapter's transaction to its form in status.roster.
-func StoredTx(kind v1alpha1.TxKind, tx chain.InFlight) *v1alpha1.InFlightTx {
+func ToStoredTx(kind v1alpha1.TxKind, tx chain.InFlightTx) *v1alpha1.InFlightTx {
 	stored := &v1alpha1.InFlightTx{Kind: kind, Hash: tx.Hash, Account: tx.Account, Height: tx.From, Until: tx.Until, Expires: tx.Expires}
 	if tx.Account != "" {
 		stored.Sequence = strconv.FormatUint(tx.Sequence, 10)
@@ -55,8 +55,8 @@ func StoredTx(kind v1alpha1.TxKind, tx chain.InFlight) *v1alpha1.InFlightTx {
 }
 
 // FromStoredTx converts a transaction in status.roster back to the chain adapter's form.
-func SentTx(stored *v1alpha1.InFlightTx) (tx chain.InFlight, err error) {
-	tx = chain.InFlight{Hash: stored.Hash, Account: stored.Account, From: stored.Height, Until: stored.Until, Expires: stored.Expires}
+func FromStoredTx(stored *v1alpha1.InFlightTx) (tx chain.InFlightTx, err error) {
+	tx = chain.InFlightTx{Hash: stored.Hash, Account: stored.Account, From: stored.Height, Until: stored.Until, Expires: stored.Expires}
 	if tx.Account != "" {
 		if tx.Sequence, err = strconv.ParseUint(stored.Sequence, 10, 64); err != nil {
 			err = fault.New(fault.Config, "read the sequence of transaction %s in status.roster", tx.Hash).Wrap(err)
@@ -67,8 +67,8 @@ func SentTx(stored *v1alpha1.InFlightTx) (tx chain.InFlight, err error) {
 
 // ClearInFlightTx removes a validator's transaction in flight if the hash matches, and reports whether it did. A key
 // rotation that was stalled on that transaction can then continue.
-func SettleTx(n *v1alpha1.ValidatorNetwork, ordinal int, hash string) bool {
-	entry := Entry(n, ordinal)
+func ClearInFlightTx(n *v1alpha1.ValidatorNetwork, ordinal int, hash string) bool {
+	entry := RosterEntryOf(n, ordinal)
 	if entry == nil || entry.InFlight == nil || entry.InFlight.Hash != hash {
 		return false
 	}
@@ -80,26 +80,26 @@ func SettleTx(n *v1alpha1.ValidatorNetwork, ordinal int, hash string) bool {
 }
 
 // PendingTxAdvice lists the ways to end the wait for a validator's transaction that has no timeout height.
-func TxAdvice(n *v1alpha1.ValidatorNetwork, ordinal int) remedy.Advice {
-	tx, name := InFlight(n, ordinal), roster.OrderOf(n).Name(ordinal)
+func PendingTxAdvice(n *v1alpha1.ValidatorNetwork, ordinal int) remedy.Advice {
+	tx, name := InFlightTxOf(n, ordinal), roster.LayoutOf(n).Name(ordinal)
 	var advice remedy.Advice
 	switch {
-	case Prepared(n, ordinal).Pending():
+	case PreparedTxOf(n, ordinal).Pending():
 		advice = remedy.New("send it again with %s", remedy.SubmitTx("FILE"))
 	case tx.Kind == v1alpha1.TxUnjail || tx.Kind == v1alpha1.TxRotate:
 		advice = remedy.New("send it again with %s", remedy.On(string(tx.Kind), name))
 	default:
-		advice = remedy.New("send it again with %s", remedy.Scale(Target(n, Facts{})))
+		advice = remedy.New("send it again with %s", remedy.Scale(TargetCount(n, CountInputs{})))
 	}
 	if tx.Account != "" {
 		advice = remedy.New("%s, or invalidate it with any other transaction of account %s", advice, tx.Account)
 	}
-	return remedy.Join("; ", advice, ForgetAdvice(n, tx))
+	return remedy.Join("; ", advice, ForgetTxAdvice(n, tx))
 }
 
 // ForgetTxAdvice returns the command that ends the wait for a transaction. The risk of that command is that the
 // transaction still takes effect, and Rollcall does not notice.
-func ForgetAdvice(n *v1alpha1.ValidatorNetwork, tx *v1alpha1.InFlightTx) remedy.Advice {
+func ForgetTxAdvice(n *v1alpha1.ValidatorNetwork, tx *v1alpha1.InFlightTx) remedy.Advice {
 	return remedy.New("if no node has it any more, run: %s",
-		remedy.Kubectl("annotate --overwrite vnet %s %s=%s", n.Name, ForgetTxAnnotation, tx.Hash).In(n.Namespace))
+		remedy.Kubectl("annotate --overwrite vnet %s %s=%s", n.Name, ForgetTxAnnotation, tx.Hash).InNamespace(n.Namespace))
 }

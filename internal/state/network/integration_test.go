@@ -104,7 +104,7 @@ func TestTwoWritersUnderConflictBothLand(t *testing.T) {
 		wg.Go(func() {
 			for i := range writes {
 				_, err := st.UpdateStatus(t.Context(), 7, func(n *v1alpha1.ValidatorNetwork) bool {
-					e := network.Ensure(n, w*writes+i)
+					e := network.EnsureRosterEntry(n, w*writes+i)
 					e.Address = fmt.Sprintf("ADDR%d", e.Ordinal)
 					return true
 				})
@@ -131,7 +131,7 @@ func TestAConflictIsReadAgainAndRetried(t *testing.T) {
 	s := newSite(t)
 	other := s.store(t, "other")
 	late := s.store(t, "late", kubetest.Before(http.MethodPatch, sync.OnceFunc(func() {
-		_, err := other.SetWanted(context.WithoutCancel(t.Context()), 7, firstMembers(9))
+		_, err := other.SetMembership(context.WithoutCancel(t.Context()), 7, firstMembers(9))
 		require.NoError(t, err)
 	})))
 	calls := 0
@@ -155,14 +155,14 @@ func TestAFencedWriterIsToldThatItLostTheLock(t *testing.T) {
 	require.NoError(t, err)
 	for what, write := range map[string]func() error{
 		"status": func() error { _, err := older.UpdateStatus(t.Context(), 7, change); return err },
-		"wish":   func() error { _, err := older.SetWanted(t.Context(), 7, firstMembers(5)); return err },
+		"wish":   func() error { _, err := older.SetMembership(t.Context(), 7, firstMembers(5)); return err },
 	} {
 		err := write()
 		require.Equal(t, fault.LockLost, fault.CodeOf(err), "%s: %v", what, err)
 		require.ErrorContains(t, err, "a newer run with token 8 has written it; this run has token 7")
 	}
 	require.EqualValues(t, 1, s.get(t).Status.Height)
-	token, err := older.Token(t.Context())
+	token, err := older.HighestToken(t.Context())
 	require.NoError(t, err)
 	require.EqualValues(t, 8, token)
 }
@@ -270,15 +270,15 @@ func TestEventsAreValidAndAboutTheNetwork(t *testing.T) {
 	s := newSite(t)
 	st := s.store(t, "teller")
 	n, err := st.UpdateStatus(t.Context(), 1, func(n *v1alpha1.ValidatorNetwork) bool {
-		network.Begin(n, v1alpha1.Operation{Type: "scale-up", Run: v1alpha1.RunReference{UID: "u", Name: strings.Repeat("x", 253)}}, time.Now())
+		network.BeginOperation(n, v1alpha1.Operation{Type: "scale-up", Run: v1alpha1.RunReference{UID: "u", Name: strings.Repeat("x", 253)}}, time.Now())
 		return true
 	})
 	require.NoError(t, err)
-	require.NoError(t, st.Event(t.Context(), n, network.Normal, "Staked", "stake", "validator-4 staked"))
+	require.NoError(t, st.RecordEvent(t.Context(), n, network.EventNormal, "Staked", "stake", "validator-4 staked"))
 	long := strings.Repeat("€", 2000)
-	require.NoError(t, st.Event(t.Context(), n, network.Warning, "Refused", "plan", long))
+	require.NoError(t, st.RecordEvent(t.Context(), n, network.EventWarning, "Refused", "plan", long))
 	n.Status.LastOperation = nil
-	require.NoError(t, st.Event(t.Context(), n, network.Normal, "Verified", "verify-consensus", "no run"))
+	require.NoError(t, st.RecordEvent(t.Context(), n, network.EventNormal, "Verified", "verify-consensus", "no run"))
 
 	l, err := s.Clients(t, "onlooker").Kube.EventsV1().Events(s.NS).List(t.Context(), metav1.ListOptions{})
 	require.NoError(t, err)
@@ -381,11 +381,11 @@ func TestFieldsOfNewerVersionsSurvive(t *testing.T) {
 	s.seed(t, `{"spec":{"future":"s"},"status":{"future":"t","token":3,"roster":[{"ordinal":0,"address":"A","future":"r"}]}}`, "future")
 
 	st := s.store(t, "older version")
-	_, err := st.SetWanted(t.Context(), 4, firstMembers(5))
+	_, err := st.SetMembership(t.Context(), 4, firstMembers(5))
 	require.NoError(t, err)
 	_, err = st.UpdateStatus(t.Context(), 4, func(n *v1alpha1.ValidatorNetwork) bool {
-		network.Ensure(n, 0).Power = 7
-		network.Ensure(n, 1).Address = "B"
+		network.EnsureRosterEntry(n, 0).Power = 7
+		network.EnsureRosterEntry(n, 1).Address = "B"
 		return true
 	})
 	require.NoError(t, err)

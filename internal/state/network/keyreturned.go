@@ -19,14 +19,14 @@ func KeyReturned(n *v1alpha1.ValidatorNetwork) string {
 // SetKeyReturned sets the KeyReturned and Ready conditions, and reports whether they have changed. An empty message
 // clears KeyReturned. Ready then stays false until the chain is checked again.
 func SetKeyReturned(n *v1alpha1.ValidatorNetwork, message string) (changed bool) {
-	message = clip(message)
+	message = clipMessage(message)
 	if message == KeyReturned(n) {
 		return false
 	}
 	if message == "" {
-		condition(n, v1alpha1.ConditionKeyReturned, false, v1alpha1.ReasonAsWanted, "no Secret holds a key that has left")
+		setCondition(n, v1alpha1.ConditionKeyReturned, false, v1alpha1.ReasonAsWanted, "no Secret holds a key that has left")
 	} else {
-		condition(n, v1alpha1.ConditionKeyReturned, true, v1alpha1.ReasonKeyReturned, message)
+		setCondition(n, v1alpha1.ConditionKeyReturned, true, v1alpha1.ReasonKeyReturned, message)
 	}
 	if ready := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady); ready == nil || !chainIsDown(ready.Reason) {
 		SetReady(n, false, ReasonUnverified, "the chain has not been checked since the returned key was removed")
@@ -41,7 +41,7 @@ func SetReady(n *v1alpha1.ValidatorNetwork, ready bool, reason, message string) 
 	if keyMessage := KeyReturned(n); keyMessage != "" && !chainIsDown(reason) {
 		ready, reason, message = false, v1alpha1.ReasonKeyReturned, keyMessage
 	}
-	condition(n, v1alpha1.ConditionReady, ready, reason, message)
+	setCondition(n, v1alpha1.ConditionReady, ready, reason, message)
 }
 
 func chainIsDown(reason string) bool {

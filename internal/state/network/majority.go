@@ -23,24 +23,24 @@ import (
 
 // readMembers reads and merges the copies in the member clusters. local is the copy in this process's cluster, which
 // has been read already. If a copy has a newer list of member clusters, the clusters of that list are read too.
-func (s *Store) readMembers(ctx context.Context, local replica, members map[string]*kube.Clients) (*record, error) {
-	s.forget()
+func (s *Store) readMembers(ctx context.Context, local replica, members map[string]*kube.Clients) (*mergedNetwork, error) {
+	s.clearCache()
 	names := append(slices.Collect(maps.Keys(members)), s.cluster)
 	var generation int64
 	if local.network != nil {
 		names, generation = local.network.Spec.Clusters.Names, local.network.Spec.Clusters.Generation
 	}
-	result, replicas := &record{own: local}, map[string]replica{}
+	result, replicas := &mergedNetwork{localReplica: local}, map[string]replica{}
 	for {
 		names = slices.Compact(slices.Sorted(slices.Values(names)))
-		if err := s.ask(ctx, local, names, members, replicas); err != nil {
+		if err := s.fetchReplicas(ctx, local, names, members, replicas); err != nil {
 			return nil, err
 		}
-		result.listSource = newestList(local, replicas)
-		if result.listSource.listGeneration() <= generation {
+		result.clusterListSource = withNewestClusterList(local, replicas)
+		if result.clusterListSource.listGeneration() <= generation {
 			break
 		}
-		generation, names = result.listSource.listGeneration(), result.listSource.network.Spec.Clusters.Names
+		generation, names = result.clusterListSource.listGeneration(), result.clusterListSource.network.Spec.Clusters.Names
 	}
 	for _, name := range names {
 		result.replicas = append(result.replicas, replicas[name])
@@ -51,21 +51,21 @@ func (s *Store) readMembers(ctx context.Context, local replica, members map[stri
 	found := slices.ContainsFunc(result.replicas, func(c replica) bool { return c.sections != nil })
 	if !found && local.err == nil {
 		return nil, fault.New(fault.Config, "read network %s: none of the member clusters %s has it", s.name, strings.Join(names, ", ")).
-			Hint("add this cluster to spec.clusters.names, or create the ValidatorNetwork in a member")
+			WithAdvice("add this cluster to spec.clusters.names, or create the ValidatorNetwork in a member")
 	}
 	if !found {
-		return nil, explain(local.err, "get", s.clients.Namespace, s.name)
+		return nil, explainAPIError(local.err, "get", s.clients.Namespace, s.name)
 	}
 	if err := result.merge(s.upgrades); err != nil {
 		return nil, err
 	}
-	s.remember(result)
+	s.cacheCopies(result)
 	return result, nil
 }
 
 // fetchReplicas reads the network from those of the named clusters that are not in replicas yet, and adds their
 // responses.
-func (s *Store) ask(ctx context.Context, local replica, names []string, members map[string]*kube.Clients, replicas map[string]replica) error {
+func (s *Store) fetchReplicas(ctx context.Context, local replica, names []string, members map[string]*kube.Clients, replicas map[string]replica) error {
 	var pending []string
 	stillNeeded := kube.Majority(len(names))
 	for _, name := range names {
@@ -73,26 +73,26 @@ func (s *Store) ask(ctx context.Context, local replica, names []string, members 
 		case alreadyRead:
 		case name == s.cluster:
 			replicas[name] = local
-			if members[name] != nil && !s.named.Load() {
+			if members[name] != nil && !s.localNameVerified.Load() {
 				pending = append(pending, name)
 			}
 		case members[name] == nil:
 			return fault.New(fault.Config, "read network %s: no credentials for member cluster %q", s.name, name).
-				Hint("add a context with that name to the member clusters' kubeconfig: %s", remedy.AddCluster(name))
+				WithAdvice("add a context with that name to the member clusters' kubeconfig: %s", remedy.AddCluster(name))
 		default:
 			pending = append(pending, name)
-			replicas[name] = replica{cluster: name, err: fault.New(fault.Transient, "no response within %s after the majority responded", kube.Straggle)}
+			replicas[name] = replica{cluster: name, err: fault.New(fault.Transient, "no response within %s after the majority responded", kube.SlowClusterWait)}
 		}
 		if replicas[name].err == nil {
 			stillNeeded--
 		}
 	}
-	read := func(ctx context.Context, name string) replica { return s.replica(ctx, name, members[name]) }
-	gracePeriod := afterMajority(stillNeeded, func(r replica) bool { return r.err == nil && r.cluster != s.cluster })
-	for _, r := range laggard.Gather(ctx, &s.laggards, s.clients.Timeout(), pending, read, gracePeriod) {
+	read := func(ctx context.Context, name string) replica { return s.readReplica(ctx, name, members[name]) }
+	gracePeriod := graceAfterMajority(stillNeeded, func(r replica) bool { return r.err == nil && r.cluster != s.cluster })
+	for _, r := range laggard.Gather(ctx, &s.slowClusters, s.clients.Timeout(), pending, read, gracePeriod) {
 		if r.cluster != s.cluster {
-			replicas[r.cluster] = sameChain(local, r)
-		} else if err := s.checkOwnName(ctx, local, r); err != nil {
+			replicas[r.cluster] = requireSameChain(local, r)
+		} else if err := s.checkLocalClusterName(ctx, local, r); err != nil {
 			return err
 		}
 	}
@@ -101,7 +101,7 @@ func (s *Store) ask(ctx context.Context, local replica, names []string, members 
 
 // requireSameChain returns remote, or a failed response if remote is an unrelated network that has the same name but
 // another chain ID.
-func sameChain(local, remote replica) replica {
+func requireSameChain(local, remote replica) replica {
 	if local.network == nil || remote.network == nil || local.network.Spec.Chain.ChainID == remote.network.Spec.Chain.ChainID {
 		return remote
 	}
@@ -111,18 +111,18 @@ func sameChain(local, remote replica) replica {
 
 // checkLocalClusterName verifies that the kubeconfig context with this cluster's name leads to this cluster. local was
 // read with this process's client, and viaContext through that context. Their UIDs must match.
-func (s *Store) checkOwnName(ctx context.Context, local, viaContext replica) error {
-	if viaContext.answered() && local.uid() != viaContext.uid() {
-		local = s.replica(ctx, s.cluster, s.clients) // it may have been created or deleted between the reads
+func (s *Store) checkLocalClusterName(ctx context.Context, local, viaContext replica) error {
+	if viaContext.hasResponded() && local.uid() != viaContext.uid() {
+		local = s.readReplica(ctx, s.cluster, s.clients) // it may have been created or deleted between the reads
 	}
 	switch {
-	case !viaContext.answered() || !local.answered():
+	case !viaContext.hasResponded() || !local.hasResponded():
 	case local.uid() != viaContext.uid():
 		return fault.New(fault.Config, "read network %s: this cluster is configured as member %s, but the context %[2]s leads to another cluster",
 			s.name, s.cluster).
-			Hint("correct the name in ConfigMap rollcall-cluster or ROLLCALL_CLUSTER, or the context: %s", remedy.AddCluster(s.cluster))
+			WithAdvice("correct the name in ConfigMap rollcall-cluster or ROLLCALL_CLUSTER, or the context: %s", remedy.AddCluster(s.cluster))
 	default:
-		s.named.Store(local.network != nil)
+		s.localNameVerified.Store(local.network != nil)
 	}
 	return nil
 }
@@ -133,9 +133,9 @@ func (s *Store) checkMajority(replicas []replica) error {
 	code, withoutCopy, clusterByUID := fault.Transient, 0, map[types.UID]string{}
 	for _, c := range replicas {
 		switch {
-		case !c.answered():
-			err := explain(c.err, "get", s.clients.Namespace, s.name)
-			if !fault.Is(err, fault.Transient) {
+		case !c.hasResponded():
+			err := explainAPIError(c.err, "get", s.clients.Namespace, s.name)
+			if !fault.HasCode(err, fault.Transient) {
 				code = fault.CodeOf(err)
 			}
 			errs = append(errs, fmt.Errorf("cluster %s: %w", c.cluster, err))
@@ -143,7 +143,7 @@ func (s *Store) checkMajority(replicas []replica) error {
 			withoutCopy++
 		case clusterByUID[c.uid()] != "":
 			return fault.New(fault.Config, "read network %s: the members %s and %s are the same cluster", s.name, clusterByUID[c.uid()], c.cluster).
-				Hint("give each member the context of its own cluster: %s", remedy.AddClusterAt("NAME", "URL"))
+				WithAdvice("give each member the context of its own cluster: %s", remedy.AddClusterAt("NAME", "URL"))
 		case c.uid() != "":
 			clusterByUID[c.uid()] = c.cluster
 		}
@@ -158,13 +158,13 @@ func (s *Store) checkMajority(replicas []replica) error {
 		s.name, len(errs), total, min(total, majority+uncounted)).
 		Wrap(errors.Join(errs...))
 	if code == fault.Transient {
-		return err.Hint("%s when the clusters are reachable; their validators may still be signing", remedy.CommandAgain)
+		return err.WithAdvice("%s when the clusters are reachable; their validators may still be signing", remedy.RunCommandAgain)
 	}
 	return err
 }
 
 // withNewestClusterList returns a copy with the newest member list.
-func newestList(newest replica, replicas map[string]replica) replica {
+func withNewestClusterList(newest replica, replicas map[string]replica) replica {
 	for _, name := range slices.Sorted(maps.Keys(replicas)) {
 		if r := replicas[name]; r.listGeneration() > newest.listGeneration() {
 			newest = r
@@ -190,7 +190,7 @@ func (r *replica) uid() types.UID {
 
 // graceAfterMajority returns a function for laggard.Gather that starts the grace period for slower clusters once
 // need responses have succeeded.
-func afterMajority[T any](required int, succeeded func(T) bool) func([]T) <-chan time.Time {
+func graceAfterMajority[T any](required int, succeeded func(T) bool) func([]T) <-chan time.Time {
 	return func(responses []T) <-chan time.Time {
 		successes := 0
 		for _, response := range responses {
@@ -201,6 +201,6 @@ func afterMajority[T any](required int, succeeded func(T) bool) func([]T) <-chan
 		if successes < required {
 			return nil
 		}
-		return time.After(kube.Straggle)
+		return time.After(kube.SlowClusterWait)
 	}
 }

@@ -30,7 +30,7 @@ func fakeMembers(answers string) (all []replica) {
 	for i, answer := range answers {
 		r := replica{cluster: strconv.Itoa(i), err: memberAnswers[answer]}
 		if r.err == nil {
-			r.set(&unstructured.Unstructured{Object: document{
+			r.setObject(&unstructured.Unstructured{Object: document{
 				"apiVersion": v1alpha1.NetworkKind.GroupVersion().String(), "kind": v1alpha1.NetworkKind.Kind,
 				"metadata": document{"name": "demo", "uid": string(answer)},
 				"spec":     document{"clusters": document{"names": []any{"0", "1", "2"}}},
@@ -83,14 +83,14 @@ func TestAWriteNeedsTheAcknowledgmentOfAMajority(t *testing.T) {
 		"a rejection":                  {"abc", "a?X", fault.Config, "rejected"},
 		"one cluster fences the run":   {"abc", "abL", fault.LockLost, "fenced"},
 	} {
-		n, err := Open(&kube.Clients{}, "demo").conclude(t.Context(), &record{replicas: fakeMembers(c.read)}, fakeMembers(c.written))
+		n, err := Open(&kube.Clients{}, "demo").evaluateWriteResults(t.Context(), &mergedNetwork{replicas: fakeMembers(c.read)}, fakeMembers(c.written))
 		require.Equal(t, c.code, fault.CodeOf(err), "%s: %v", name, err)
 		require.Equal(t, err == nil, n != nil, name)
 		if err != nil {
 			require.ErrorContains(t, err, c.says, name)
 		}
 	}
-	_, err := Open(&kube.Clients{}, "demo").conclude(t.Context(), &record{replicas: fakeMembers("abc")}, fakeMembers("a?C"))
+	_, err := Open(&kube.Clients{}, "demo").evaluateWriteResults(t.Context(), &mergedNetwork{replicas: fakeMembers("abc")}, fakeMembers("a?C"))
 	require.Same(t, memberAnswers['C'], err, "the caller reads again after a conflict")
 }
 
@@ -106,8 +106,8 @@ func TestAWriteReturnsTheCopyOfTheOwnCluster(t *testing.T) {
 		s := Open(&kube.Clients{}, "demo")
 		s.cluster = c.cluster
 		written := fakeMembers("abc")
-		written[1].current["metadata"] = document{"name": "demo", "uid": "b", "resourceVersion": "written"}
-		n, err := s.conclude(t.Context(), &record{own: c.own, replicas: fakeMembers("abc")}, written)
+		written[1].upgradedObject["metadata"] = document{"name": "demo", "uid": "b", "resourceVersion": "written"}
+		n, err := s.evaluateWriteResults(t.Context(), &mergedNetwork{localReplica: c.own, replicas: fakeMembers("abc")}, written)
 		require.NoError(t, err, name)
 		require.Equal(t, "written", n.ResourceVersion, name)
 	}
@@ -115,25 +115,25 @@ func TestAWriteReturnsTheCopyOfTheOwnCluster(t *testing.T) {
 
 func TestARecordIsDurableOnceAMajorityHasIt(t *testing.T) {
 	t.Parallel()
-	require.True(t, (&record{replicas: fakeMembers("a")}).durable(), "a network in one cluster")
+	require.True(t, (&mergedNetwork{replicas: fakeMembers("a")}).isDurable(), "a network in one cluster")
 	for name, c := range map[string]struct {
 		answers string
-		edit    func(*record)
+		edit    func(*mergedNetwork)
 		want    bool
 	}{
-		"two of three":           {"ab?", func(*record) {}, true},
-		"one of three":           {"a-?", func(*record) {}, false},
-		"two have missed it":     {"abc", func(r *record) { r.current = r.current[:1] }, false},
-		"no write has shared it": {"abc", func(r *record) { r.since = 0 }, false},
-		"a user has edited it": {"abc", func(r *record) {
-			r.sources["clusters"].stamp.Sections = map[string]version{}
+		"two of three":           {"ab?", func(*mergedNetwork) {}, true},
+		"one of three":           {"a-?", func(*mergedNetwork) {}, false},
+		"two have missed it":     {"abc", func(r *mergedNetwork) { r.newestStatusCopies = r.newestStatusCopies[:1] }, false},
+		"no write has shared it": {"abc", func(r *mergedNetwork) { r.stampRevision = 0 }, false},
+		"a user has edited it": {"abc", func(r *mergedNetwork) {
+			r.sectionSources["clusters"].stamp.Sections = map[string]version{}
 		}, false},
 	} {
-		r := &record{replicas: fakeMembers(c.answers)}
-		r.listSource = r.replicas[0]
+		r := &mergedNetwork{replicas: fakeMembers(c.answers)}
+		r.clusterListSource = r.replicas[0]
 		require.NoError(t, r.merge(nil), name)
-		r.since = 1
+		r.stampRevision = 1
 		c.edit(r)
-		require.Equal(t, c.want, r.durable(), name)
+		require.Equal(t, c.want, r.isDurable(), name)
 	}
 }

@@ -25,28 +25,28 @@ import (
 
 // lastAppliedManager is the manager name under which the annotation of client-side apply is recorded. The annotation
 // has the manifest's count even if the field already had that value, and so was not written.
-const lastApplied = "last-applied-configuration"
+const lastAppliedManager = "last-applied-configuration"
 
 // manifestCount is the value of spec.validators in one field manager's manifest.
 type manifestCount struct {
-	by     string
-	number int32
-	owner  bool // the manager owns the field, so it applied the count after Rollcall's last write
-	quiet  bool // the manager uses Update, which leaves no trace in managedFields if the value is unchanged
+	manager    string
+	validators int32
+	ownsField  bool // the manager owns the field, so it applied the count after Rollcall's last write
+	usesUpdate bool // the manager uses Update, which leaves no trace in managedFields if the value is unchanged
 }
 
 // manifestCounts returns the counts that manifests specify for an object. current is its spec.validators.
 func manifestCounts(object metav1.Object, current int32) (counts []manifestCount) {
 	for _, entry := range object.GetManagedFields() {
-		writer, isUpdate := fieldmanager.Of(entry), entry.Operation == metav1.ManagedFieldsOperationUpdate
-		if writer.Kind != fieldmanager.Manifest || current == 0 || !fieldmanager.Has(entry, "spec", "validators") {
+		writer, isUpdate := fieldmanager.WriterOf(entry), entry.Operation == metav1.ManagedFieldsOperationUpdate
+		if writer.Kind != fieldmanager.KindManifest || current == 0 || !fieldmanager.OwnsField(entry, "spec", "validators") {
 			continue
 		}
 		// The count of a client-side apply is read from its annotation, below.
-		if isUpdate && fieldmanager.Has(entry, "metadata", "annotations", corev1.LastAppliedConfigAnnotation) {
+		if isUpdate && fieldmanager.OwnsField(entry, "metadata", "annotations", corev1.LastAppliedConfigAnnotation) {
 			continue
 		}
-		counts = append(counts, manifestCount{by: writer.Name, number: current, owner: true, quiet: isUpdate})
+		counts = append(counts, manifestCount{manager: writer.Name, validators: current, ownsField: true, usesUpdate: isUpdate})
 	}
 	var file map[string]map[string]json.RawMessage
 	var fileCount int32
@@ -54,7 +54,7 @@ func manifestCounts(object metav1.Object, current int32) (counts []manifestCount
 	// Top-level fields such as kind are not objects and cause an error, but spec is still decoded.
 	_ = json.Unmarshal([]byte(text), &file)
 	if json.Unmarshal(file["spec"]["validators"], &fileCount) == nil && fileCount > 0 {
-		counts = append(counts, manifestCount{by: lastApplied + fieldmanager.Cluster(object.GetManagedFields()), number: fileCount})
+		counts = append(counts, manifestCount{manager: lastAppliedManager + fieldmanager.ClusterSuffix(object.GetManagedFields()), validators: fileCount})
 	}
 	return counts
 }
@@ -66,19 +66,19 @@ func manifestCounts(object metav1.Object, current int32) (counts []manifestCount
 // A manager that uses Update leaves no trace when it writes an unchanged value. If there is such a manager, a count
 // that Rollcall itself has written since is not new either, because the manifest may have changed to that count at that
 // time without being noticed.
-func isNew(recorded []v1alpha1.ManifestNumbers, candidate manifestCount) bool {
-	anyUsesUpdate := candidate.quiet || slices.ContainsFunc(recorded, func(m v1alpha1.ManifestNumbers) bool { return m.Quiet })
+func isNewRequest(recorded []v1alpha1.ManifestNumbers, candidate manifestCount) bool {
+	anyUsesUpdate := candidate.usesUpdate || slices.ContainsFunc(recorded, func(m v1alpha1.ManifestNumbers) bool { return m.Quiet })
 	latestManifestCount, rollcallCounts := int32(0), 0
 	for i := range recorded {
 		recordedCount := recorded[i].Validators
 		switch {
 		case recorded[i].By == fieldManager:
 			rollcallCounts++
-			if anyUsesUpdate && (recordedCount == candidate.number || rollcallCounts >= maxOwn) {
+			if anyUsesUpdate && (recordedCount == candidate.validators || rollcallCounts >= maxRollcallCounts) {
 				return false
 			}
-		case recorded[i].By == candidate.by:
-			return recordedCount != candidate.number && (latestManifestCount == 0 || latestManifestCount != candidate.number)
+		case recorded[i].By == candidate.manager:
+			return recordedCount != candidate.validators && (latestManifestCount == 0 || latestManifestCount != candidate.validators)
 		case latestManifestCount == 0:
 			latestManifestCount = recordedCount
 		}
@@ -89,22 +89,22 @@ func isNew(recorded []v1alpha1.ManifestNumbers, candidate manifestCount) bool {
 // The CRD's limit on the entries of status.manifests, and how many of them may be Rollcall's own counts.
 const (
 	maxManifestCounts = 64
-	maxOwn            = 32
+	maxRollcallCounts = 32
 )
 
 // addManifestCounts adds counts to status.manifests, newest first, and reports whether that changed it.
-func note(recorded *[]v1alpha1.ManifestNumbers, counts []manifestCount) (changed bool) {
+func addManifestCounts(recorded *[]v1alpha1.ManifestNumbers, counts []manifestCount) (changed bool) {
 	for _, specified := range counts {
 		rollcallIndex := slices.IndexFunc(*recorded, func(m v1alpha1.ManifestNumbers) bool { return m.By == fieldManager })
-		i := slices.IndexFunc(*recorded, func(m v1alpha1.ManifestNumbers) bool { return m.By == specified.by })
-		reapplied := specified.owner && rollcallIndex >= 0 && rollcallIndex < i // reapplied after Rollcall wrote its own count
-		if i >= 0 && (*recorded)[i].Validators == specified.number && !reapplied {
+		i := slices.IndexFunc(*recorded, func(m v1alpha1.ManifestNumbers) bool { return m.By == specified.manager })
+		reapplied := specified.ownsField && rollcallIndex >= 0 && rollcallIndex < i // reapplied after Rollcall wrote its own count
+		if i >= 0 && (*recorded)[i].Validators == specified.validators && !reapplied {
 			continue
 		}
 		if i >= 0 {
 			*recorded = slices.Delete(*recorded, i, i+1)
 		}
-		*recorded = slices.Insert(*recorded, 0, v1alpha1.ManifestNumbers{By: specified.by, Quiet: specified.quiet, Validators: specified.number})
+		*recorded = slices.Insert(*recorded, 0, v1alpha1.ManifestNumbers{By: specified.manager, Quiet: specified.usesUpdate, Validators: specified.validators})
 		changed = true
 	}
 	*recorded = (*recorded)[:min(len(*recorded), maxManifestCounts)]
@@ -112,106 +112,106 @@ func note(recorded *[]v1alpha1.ManifestNumbers, counts []manifestCount) (changed
 }
 
 // addRollcallCount adds a count that Rollcall writes to spec.validators to status.manifests.
-func noteOwn(recorded *[]v1alpha1.ManifestNumbers, validators int32) {
+func addRollcallCount(recorded *[]v1alpha1.ManifestNumbers, validators int32) {
 	rollcallCounts := 0
 	others := slices.DeleteFunc(slices.Clone(*recorded), func(m v1alpha1.ManifestNumbers) bool {
 		if m.By != fieldManager {
 			return false
 		}
 		rollcallCounts++
-		return m.Validators == validators || rollcallCounts >= maxOwn
+		return m.Validators == validators || rollcallCounts >= maxRollcallCounts
 	})
 	*recorded = slices.Insert(others, 0, v1alpha1.ManifestNumbers{By: fieldManager, Validators: validators})
 	*recorded = (*recorded)[:min(len(*recorded), maxManifestCounts)]
 }
 
 // RecordManifestCounts records the manifests' current counts in status.manifests, and reports whether that changed it.
-func Note(n *v1alpha1.ValidatorNetwork) (changed bool) {
-	return note(&n.Status.Manifests, manifestCounts(n, n.Spec.Validators))
+func RecordManifestCounts(n *v1alpha1.ValidatorNetwork) (changed bool) {
+	return addManifestCounts(&n.Status.Manifests, manifestCounts(n, n.Spec.Validators))
 }
 
 // PendingManifestChange describes the tool, such as a GitOps controller, that has applied a count other than its
 // recorded count; empty if there is none. Such a tool may still be in the middle of its change. kubectl is ignored,
 // because it applies a whole change in one request.
-func Changing(n *v1alpha1.ValidatorNetwork) string {
+func PendingManifestChange(n *v1alpha1.ValidatorNetwork) string {
 	for _, specified := range manifestCounts(n, n.Spec.Validators) {
-		i := slices.IndexFunc(n.Status.Manifests, func(m v1alpha1.ManifestNumbers) bool { return m.By == specified.by })
-		byTool := specified.owner && !specified.quiet && !strings.HasPrefix(specified.by, "kubectl")
-		if byTool && i >= 0 && n.Status.Manifests[i].Validators != specified.number {
-			return fmt.Sprintf("%s specifies %d", specified.by, specified.number)
+		i := slices.IndexFunc(n.Status.Manifests, func(m v1alpha1.ManifestNumbers) bool { return m.By == specified.manager })
+		byTool := specified.ownsField && !specified.usesUpdate && !strings.HasPrefix(specified.manager, "kubectl")
+		if byTool && i >= 0 && n.Status.Manifests[i].Validators != specified.validators {
+			return fmt.Sprintf("%s specifies %d", specified.manager, specified.validators)
 		}
 	}
 	return ""
 }
 
 // manifestAppliers are field managers that write whole manifests, although managedFields records an Update for them.
-var appliers = []string{"kubectl-replace", "helm", "argocd-controller", "Terraform"}
+var manifestAppliers = []string{"kubectl-replace", "helm", "argocd-controller", "Terraform"}
 
 // ReplicasWriter returns the field manager that set a StatefulSet's replicas, and whether the value is a deliberate
 // request. It is deliberate if it comes from a manual change, or from a controller that does not apply
 // manifests. A manifest may only repeat an old value, or omit the field so that Kubernetes sets the default.
-func Scaler(set *appsv1.StatefulSet) (manager string, deliberate bool) {
+func ReplicasWriter(set *appsv1.StatefulSet) (manager string, deliberate bool) {
 	if len(set.ManagedFields) == 0 {
 		return "an unknown client", true
 	}
 	for _, entry := range set.ManagedFields {
-		if !fieldmanager.Has(entry, "spec", "replicas") {
+		if !fieldmanager.OwnsField(entry, "spec", "replicas") {
 			continue
 		}
-		writer := fieldmanager.Of(entry)
-		applied := entry.Operation == metav1.ManagedFieldsOperationApply || slices.Contains(appliers, writer.Name) ||
-			fieldmanager.Has(entry, "metadata", "annotations", corev1.LastAppliedConfigAnnotation)
-		return writer.Name, writer.Kind != fieldmanager.Manifest || !applied
+		writer := fieldmanager.WriterOf(entry)
+		applied := entry.Operation == metav1.ManagedFieldsOperationApply || slices.Contains(manifestAppliers, writer.Name) ||
+			fieldmanager.OwnsField(entry, "metadata", "annotations", corev1.LastAppliedConfigAnnotation)
+		return writer.Name, writer.Kind != fieldmanager.KindManifest || !applied
 	}
 	// The field has no manager. With this annotation, an admission policy keeps manifests from changing the replicas,
 	// so the change was manual. Kubernetes records kubectl scale as a manager only for a field that already has a
 	// manager.
-	if set.Annotations[workload.KeptAnnotation] != "" {
+	if set.Annotations[workload.KeepReplicasAnnotation] != "" {
 		return "kubectl scale", true
 	}
 	return "a manifest without replicas", false
 }
 
 // CountInputs are the inputs of the desired count that are not in the ValidatorNetwork. Zero means unknown.
-type Facts struct {
-	Runs  int32 // the number of validators that run, such as the StatefulSet's replicas
-	Token int64 // highest fencing token of the DeploymentLock
+type CountInputs struct {
+	RunningValidators int32 // the number of validators that run, such as the StatefulSet's replicas
+	LockToken         int64 // highest fencing token of the DeploymentLock
 }
 
 // TargetCount returns the desired count. If none was specified, it returns the running count, raised to the safety
 // minimum.
-func Target(n *v1alpha1.ValidatorNetwork, inputs Facts) int32 {
-	if desired := DesiredFor(n, inputs).Wanted; desired > 0 {
+func TargetCount(n *v1alpha1.ValidatorNetwork, inputs CountInputs) int32 {
+	if desired := ResolveDesiredCount(n, inputs).Count; desired > 0 {
 		return desired
 	}
-	return max(inputs.Runs, n.Spec.Safety.MinValidators)
+	return max(inputs.RunningValidators, n.Spec.Safety.MinValidators)
 }
 
 // DesiredCount is the desired validator count of a network, and its origin.
-type Desired struct {
+type DesiredCount struct {
 	// Count is the desired number of validators; 0 if none was specified.
-	Wanted int32
+	Count int32
 	// ChangedBy is the client that changed the count since the last accepted plan; nil if none did.
-	New *fieldmanager.Writer
+	ChangedBy *fieldmanager.Writer
 	// OverriddenManifest is a manifest's count that is not in effect; nil if there is none.
-	Overridden *v1alpha1.ManifestNumbers
+	OverriddenManifest *v1alpha1.ManifestNumbers
 	// IgnoredManager is the field manager of a manifest that sets spec.wanted; empty if there is none. That manifest's
 	// value is ignored, because manifests must use spec.validators.
-	Copied string
+	IgnoredManager string
 }
 
 // Advice explains how to resolve a manifest's count that is not in effect; empty if there is none.
-func (d Desired) Advice(n *v1alpha1.ValidatorNetwork) remedy.Advice {
-	manifest := d.Overridden
+func (d DesiredCount) Advice(n *v1alpha1.ValidatorNetwork) remedy.Advice {
+	manifest := d.OverriddenManifest
 	if manifest == nil {
 		return remedy.None
 	}
 	origin := ""
-	if op := countSetter(n, d.Wanted); op != nil && op.User != "" {
+	if op := operationThatSetCount(n, d.Count); op != nil && op.User != "" {
 		origin = fmt.Sprintf(" since %s's %s", op.User, op.Type)
 	}
 	return remedy.New("%s specifies %d validators, but the desired count is %d%s; to keep %d, set that count in the manifest or remove the field; to change to %d: %s",
-		manifest.By, manifest.Validators, d.Wanted, origin, d.Wanted, manifest.Validators, remedy.Scale(manifest.Validators))
+		manifest.By, manifest.Validators, d.Count, origin, d.Count, manifest.Validators, remedy.Scale(manifest.Validators))
 }
 
 // ResolveDesiredCount decides how many validators the network should have. It uses the first of these that applies:
@@ -220,71 +220,71 @@ func (d Desired) Advice(n *v1alpha1.ValidatorNetwork) remedy.Advice {
 //  2. spec.validators, if a user or a run of another Rollcall version has changed it, or a manifest
 //     that specified a different count before.
 //  3. The count of the last accepted plan.
-func DesiredFor(n *v1alpha1.ValidatorNetwork, inputs Facts) Desired {
-	desired := Desired{Wanted: accepted(n, inputs)}
-	acceptedCount := desired.Wanted
+func ResolveDesiredCount(n *v1alpha1.ValidatorNetwork, inputs CountInputs) DesiredCount {
+	desired := DesiredCount{Count: lastAcceptedCount(n, inputs)}
+	acceptedCount := desired.Count
 	if specified := n.Spec.Wanted; specified != 0 {
 		writers := fieldmanager.Writers(n.ManagedFields, "spec", "wanted")
-		i := slices.IndexFunc(writers, func(other fieldmanager.Writer) bool { return other.Kind != fieldmanager.Manifest })
+		i := slices.IndexFunc(writers, func(other fieldmanager.Writer) bool { return other.Kind != fieldmanager.KindManifest })
 		switch {
 		case i < 0 && len(writers) > 0:
-			desired.Copied = writers[0].Name
+			desired.IgnoredManager = writers[0].Name
 		case specified == acceptedCount:
 		case i >= 0:
-			desired.Wanted, desired.New = specified, &writers[i]
+			desired.Count, desired.ChangedBy = specified, &writers[i]
 		default: // managedFields were cleared, which only a manual change does
-			desired.Wanted, desired.New = specified, &fieldmanager.Writer{Name: "an unknown client", Kind: fieldmanager.Manual}
+			desired.Count, desired.ChangedBy = specified, &fieldmanager.Writer{Name: "an unknown client", Kind: fieldmanager.KindManual}
 		}
 	}
 	specified := n.Spec.Validators
-	if specified == 0 || specified == desired.Wanted {
+	if specified == 0 || specified == desired.Count {
 		return desired
 	}
 	writers := fieldmanager.Writers(n.ManagedFields, "spec", "validators")
-	if desired.New == nil && specified != acceptedCount {
-		desired.New = changedBy(n, writers)
+	if desired.ChangedBy == nil && specified != acceptedCount {
+		desired.ChangedBy = deliberateWriter(n, writers)
 	}
-	if desired.New != nil && desired.Wanted == acceptedCount {
-		desired.Wanted = specified
+	if desired.ChangedBy != nil && desired.Count == acceptedCount {
+		desired.Count = specified
 		return desired
 	}
 	for _, writer := range writers {
-		if writer.Kind == fieldmanager.Manifest {
-			desired.Overridden = &v1alpha1.ManifestNumbers{By: writer.Name, Validators: specified}
+		if writer.Kind == fieldmanager.KindManifest {
+			desired.OverriddenManifest = &v1alpha1.ManifestNumbers{By: writer.Name, Validators: specified}
 		}
 	}
 	return desired
 }
 
 // deliberateWriter returns the field manager that deliberately changed spec.validators; nil if there is none.
-func changedBy(n *v1alpha1.ValidatorNetwork, writers []fieldmanager.Writer) *fieldmanager.Writer {
+func deliberateWriter(n *v1alpha1.ValidatorNetwork, writers []fieldmanager.Writer) *fieldmanager.Writer {
 	for _, w := range writers {
-		if w.Kind != fieldmanager.Manifest {
+		if w.Kind != fieldmanager.KindManifest {
 			return &w
 		}
 	}
 	for _, specified := range manifestCounts(n, n.Spec.Validators) {
-		if specified.number == n.Spec.Validators && isNew(n.Status.Manifests, specified) {
-			return &fieldmanager.Writer{Name: specified.by, Kind: fieldmanager.Manifest}
+		if specified.validators == n.Spec.Validators && isNewRequest(n.Status.Manifests, specified) {
+			return &fieldmanager.Writer{Name: specified.manager, Kind: fieldmanager.KindManifest}
 		}
 	}
 	return nil
 }
 
 // lastAcceptedCount returns the count of the last accepted plan, or spec.validators if there was none.
-func accepted(n *v1alpha1.ValidatorNetwork, inputs Facts) int32 {
+func lastAcceptedCount(n *v1alpha1.ValidatorNetwork, inputs CountInputs) int32 {
 	if n.Status.Wanted > 0 {
 		return n.Status.Wanted
 	}
 	managedBefore := n.Status.LastOperation != nil || max(n.Status.Token, n.Spec.Token) > 0
 	switch {
-	case !managedBefore && inputs.Token > 0 && inputs.Runs > 0:
+	case !managedBefore && inputs.LockToken > 0 && inputs.RunningValidators > 0:
 		// The ValidatorNetwork was deleted and recreated. Its manifest may be old, so keep the running count.
-		return max(inputs.Runs, n.Spec.Safety.MinValidators)
-	case managedBefore && !setDeliberately(fieldmanager.Writers(n.ManagedFields, "spec", "validators")):
+		return max(inputs.RunningValidators, n.Spec.Safety.MinValidators)
+	case managedBefore && !isSetDeliberately(fieldmanager.Writers(n.ManagedFields, "spec", "validators")):
 		// An earlier Rollcall release, which did not write status.wanted, has managed the network. A manifest has
 		// overwritten the count since, so the accepted count is only in the history.
-		if previous := lastAccepted(n, inputs.Runs); previous > 0 {
+		if previous := acceptedCountFromHistory(n, inputs.RunningValidators); previous > 0 {
 			return previous
 		}
 	}
@@ -293,19 +293,19 @@ func accepted(n *v1alpha1.ValidatorNetwork, inputs Facts) int32 {
 
 // isSetDeliberately reports whether a user or a run is among the writers of a field, or whether the writers are
 // unknown.
-func setDeliberately(writers []fieldmanager.Writer) bool {
-	return len(writers) == 0 || slices.ContainsFunc(writers, func(w fieldmanager.Writer) bool { return w.Kind != fieldmanager.Manifest })
+func isSetDeliberately(writers []fieldmanager.Writer) bool {
+	return len(writers) == 0 || slices.ContainsFunc(writers, func(w fieldmanager.Writer) bool { return w.Kind != fieldmanager.KindManifest })
 }
 
 // acceptedCountFromHistory returns the count of the newest operation whose plan was accepted; 0 if there is none.
-func lastAccepted(n *v1alpha1.ValidatorNetwork, running int32) int32 {
+func acceptedCountFromHistory(n *v1alpha1.ValidatorNetwork, running int32) int32 {
 	if op := n.Status.LastOperation; op != nil && op.Phase != v1alpha1.OperationSucceeded && op.Plan != "" {
 		if running > 0 { // the unfinished operation may have been rolled back
 			return max(running, n.Spec.Safety.MinValidators)
 		}
 		return op.Validators
 	}
-	for _, op := range Operations(n) {
+	for _, op := range OperationsNewestFirst(n) {
 		if op.Phase == v1alpha1.OperationSucceeded && op.Validators > 0 {
 			return op.Validators
 		}
@@ -314,7 +314,7 @@ func lastAccepted(n *v1alpha1.ValidatorNetwork, running int32) int32 {
 }
 
 // OperationsNewestFirst returns the last operation followed by the history, newest first.
-func Operations(n *v1alpha1.ValidatorNetwork) (ops []v1alpha1.Operation) {
+func OperationsNewestFirst(n *v1alpha1.ValidatorNetwork) (ops []v1alpha1.Operation) {
 	if op := n.Status.LastOperation; op != nil {
 		ops = append(ops, *op)
 	}
@@ -323,7 +323,7 @@ func Operations(n *v1alpha1.ValidatorNetwork) (ops []v1alpha1.Operation) {
 
 // LatestManifestSpecifies reports whether the most recently applied manifest specifies the given number of validators.
 // If Rollcall withdrew that count, the manifest would make it the desired count again.
-func Says(n *v1alpha1.ValidatorNetwork, validators int32) bool {
+func LatestManifestSpecifies(n *v1alpha1.ValidatorNetwork, validators int32) bool {
 	i := slices.IndexFunc(n.Status.Manifests, func(m v1alpha1.ManifestNumbers) bool { return m.By != fieldManager })
 	return i >= 0 && n.Status.Manifests[i].Validators == validators
 }

@@ -27,7 +27,7 @@ type stage struct {
 	t     *testing.T
 	fm    *managedfields.FieldManager
 	o     *unstructured.Unstructured
-	facts network.Facts
+	facts network.CountInputs
 	helm  map[string]any // the last release's manifest
 }
 
@@ -198,13 +198,13 @@ func (s *stage) network() *v1alpha1.ValidatorNetwork {
 	return n
 }
 
-func (s *stage) wish() network.Desired { return network.DesiredFor(s.network(), s.facts) }
+func (s *stage) wish() network.DesiredCount { return network.ResolveDesiredCount(s.network(), s.facts) }
 
 // store writes a network as Rollcall does.
 func (s *stage) store(n *v1alpha1.ValidatorNetwork) {
 	s.t.Helper()
 	s.write(n)
-	fields, _ := fieldmanager.Without(s.o.GetManagedFields(), "spec", "validators")
+	fields, _ := fieldmanager.ReleaseField(s.o.GetManagedFields(), "spec", "validators")
 	s.o.SetManagedFields(fields)
 }
 
@@ -228,12 +228,12 @@ func (s *stage) run(number int) {
 	s.t.Helper()
 	n := s.network()
 	if number == 0 {
-		number = int(network.DesiredFor(n, s.facts).Wanted)
+		number = int(network.ResolveDesiredCount(n, s.facts).Count)
 	}
 	token := n.Status.Token + 1
 	n.Status.LastOperation = &v1alpha1.Operation{Type: "scale-up", User: "ana", Validators: int32(number), Phase: v1alpha1.OperationSucceeded, Token: token}
 	network.Accept(n, token, firstMembers(number))
-	s.facts = network.Facts{Runs: int32(number), Token: token}
+	s.facts = network.CountInputs{RunningValidators: int32(number), LockToken: token}
 	s.store(n)
 }
 
@@ -241,14 +241,14 @@ func (s *stage) run(number int) {
 func (s *stage) look() int {
 	s.t.Helper()
 	w := s.wish()
-	if w.New != nil || s.facts.Runs > 0 && s.facts.Runs != w.Wanted {
-		s.run(int(w.Wanted))
+	if w.ChangedBy != nil || s.facts.RunningValidators > 0 && s.facts.RunningValidators != w.Count {
+		s.run(int(w.Count))
 	}
 	n := s.network()
 	if network.SettleN(n, s.facts) {
 		s.store(n)
 	}
-	return int(s.wish().Wanted)
+	return int(s.wish().Count)
 }
 
 // Git says 4, and a run by hand has made it 5; then each tool does what teams do.
@@ -296,7 +296,7 @@ func TestWhatCounts(t *testing.T) {
 		copied     string
 	}{
 		"a new network wants what it says":  {story: func(s *stage) { s.o = nil; flux(s, manifest(6)) }, want: 6},
-		"nobody has said a number":          {story: func(s *stage) { s.o, s.facts = nil, network.Facts{}; flux(s, manifest(0)) }, want: 0},
+		"nobody has said a number":          {story: func(s *stage) { s.o, s.facts = nil, network.CountInputs{}; flux(s, manifest(0)) }, want: 0},
 		"an old manifest":                   {story: func(s *stage) { flux(s, manifest(4)) }, want: 5, overridden: "kustomize-controller says 4"},
 		"a scale to what the manifest says": {story: func(s *stage) { s.scale(4) }, want: 4},
 		"two tools say 4 and 6 in turn": {story: func(s *stage) {
@@ -354,17 +354,17 @@ func TestWhatCounts(t *testing.T) {
 			s.look()
 			s.run(5)
 			if strings.HasPrefix(name, "a new network") {
-				s.facts = network.Facts{}
+				s.facts = network.CountInputs{}
 			}
 			c.story(s)
 			w := s.wish()
-			require.EqualValues(t, c.want, w.Wanted)
+			require.EqualValues(t, c.want, w.Count)
 			told := ""
-			if w.Overridden != nil {
-				told = fmt.Sprintf("%s says %d", w.Overridden.By, w.Overridden.Validators)
+			if w.OverriddenManifest != nil {
+				told = fmt.Sprintf("%s says %d", w.OverriddenManifest.By, w.OverriddenManifest.Validators)
 			}
 			require.Equal(t, c.overridden, told)
-			require.Equal(t, c.copied, w.Copied)
+			require.Equal(t, c.copied, w.IgnoredManager)
 		})
 	}
 }
@@ -409,7 +409,7 @@ func TestUnchangedManifestsNeverCount(t *testing.T) {
 				before := s.look()
 				story = append(story, fmt.Sprintf("%s applies %d again", tool, git))
 				tools[tool](s, manifest(git))
-				require.EqualValues(t, s.wish().Wanted, before, "seed %d: %v", seed, story)
+				require.EqualValues(t, s.wish().Count, before, "seed %d: %v", seed, story)
 				require.Equal(t, before, s.look(), "seed %d: %v", seed, story)
 			}
 		}

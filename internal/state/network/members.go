@@ -21,19 +21,19 @@ type Membership struct {
 }
 
 // MembershipOf returns the membership in which the given validators are the members.
-func MembershipOf(order roster.Order, members roster.Ordinals) Membership {
-	return Membership{Members: order.Names(members), Retired: order.RetiredNames()}
+func MembershipOf(order roster.Layout, members roster.Ordinals) Membership {
+	return Membership{Members: order.Names(members), Retired: order.ListedRetiredNames()}
 }
 
 // inferMembers fills an empty status.members if the result is unambiguous. That is the case if an earlier release has
 // recorded the members in another form, or if the staked validators are exactly those with the lowest ordinals.
-func adoptMembers(n *v1alpha1.ValidatorNetwork) (changed bool) {
+func inferMembers(n *v1alpha1.ValidatorNetwork) (changed bool) {
 	if len(n.Status.Members) > 0 || n.Status.Wanted == 0 {
 		return false
 	}
 	members := roster.Members(n)
 	if len(members) == 0 {
-		members = stakedInOrder(n)
+		members = leadingStakedNames(n)
 	}
 	if len(members) != int(n.Status.Wanted) {
 		return false
@@ -44,8 +44,8 @@ func adoptMembers(n *v1alpha1.ValidatorNetwork) (changed bool) {
 
 // leadingStakedNames returns the names of the staked validators in status.roster. It returns nil if there is a gap: a
 // validator with a lower ordinal that has no stake and is not retired.
-func stakedInOrder(n *v1alpha1.ValidatorNetwork) (names []string) {
-	order := roster.OrderOf(n)
+func leadingStakedNames(n *v1alpha1.ValidatorNetwork) (names []string) {
+	order := roster.LayoutOf(n)
 	var staked, unstaked roster.Ordinals
 	for _, entry := range n.Status.Roster {
 		switch chain.Status(entry.State) {
@@ -56,21 +56,21 @@ func stakedInOrder(n *v1alpha1.ValidatorNetwork) (names []string) {
 		}
 	}
 	staked = slices.DeleteFunc(staked, order.IsRetired)
-	unstaked = slices.DeleteFunc(unstaked.And(order.Listed().Without(staked)), order.IsRetired)
-	if len(staked) == 0 || len(unstaked.Below(staked[len(staked)-1])) > 0 {
+	unstaked = slices.DeleteFunc(unstaked.Union(order.ListedValidators().Without(staked)), order.IsRetired)
+	if len(staked) == 0 || len(unstaked.LowerThan(staked[len(staked)-1])) > 0 {
 		return nil
 	}
 	return order.Names(staked)
 }
 
 // MembershipEdit is a user's edit of the desired count and the retired validators.
-type Request struct {
+type MembershipEdit struct {
 	Wanted  int32    `json:"wanted"`
 	Retired []string `json:"retired"`
 }
 
 // Apply makes the edit in a copy of the network that is held in memory.
-func (r Request) Apply(n *v1alpha1.ValidatorNetwork) {
+func (r MembershipEdit) Apply(n *v1alpha1.ValidatorNetwork) {
 	// The list must not be nil, because an absent spec.retired falls back to status.retired.
 	n.Spec.Wanted, n.Spec.Retired = r.Wanted, append([]string{}, r.Retired...)
 	// Without field managers, the count is treated as a user's request, whichever tool wrote the field before.
@@ -80,7 +80,7 @@ func (r Request) Apply(n *v1alpha1.ValidatorNetwork) {
 // EditMembership writes a user's edit into the spec in one write, without the lock. decide computes the edit from the
 // current network, and is called again after a conflict. If the network spans several Kubernetes clusters, the edit is
 // written to a majority of them.
-func (s *Store) Request(ctx context.Context, decide func(*v1alpha1.ValidatorNetwork) (Request, error)) error {
+func (s *Store) EditMembership(ctx context.Context, decide func(*v1alpha1.ValidatorNetwork) (MembershipEdit, error)) error {
 	return s.retryConflicts(ctx, func(ctx context.Context) error {
 		current, err := s.read(ctx)
 		if err != nil {
@@ -95,11 +95,11 @@ func (s *Store) Request(ctx context.Context, decide func(*v1alpha1.ValidatorNetw
 			retired = append(retired, name)
 		}
 		edit := document{"spec": document{"wanted": int64(requested.Wanted), "retired": retired}}
-		if !current.replicated() {
+		if !current.isReplicated() {
 			return s.patch(ctx, &current.replicas[0], edit)
 		}
 		edit["status"] = nil // the status does not reflect the edit yet, so leave it unchanged
-		_, err = s.replicate(ctx, current, merged(current.document, edit))
+		_, err = s.replicate(ctx, current, applyMergePatch(current.document, edit))
 		return err
 	})
 }
@@ -108,21 +108,21 @@ func (s *Store) Request(ctx context.Context, decide func(*v1alpha1.ValidatorNetw
 // identifies validators by their index in the spec.workload.names that it read. Without FreezeOrdinals, an edit of that
 // list during the step would make it write one validator's state into another's entry. The same applies to
 // spec.workload.nodes and spec.workload.followers.
-func (s *Store) KeepOrder(n *v1alpha1.ValidatorNetwork) {
+func (s *Store) FreezeOrdinals(n *v1alpha1.ValidatorNetwork) {
 	workloadSpec := n.Spec.Workload
-	snapshot := listOrder{listed: slices.Clone(workloadSpec.Names), nodes: slices.Clone(workloadSpec.Nodes), followers: slices.Clone(workloadSpec.Followers)}
+	snapshot := ordinalSnapshot{specNames: slices.Clone(workloadSpec.Names), nodes: slices.Clone(workloadSpec.Nodes), followers: slices.Clone(workloadSpec.Followers)}
 	for _, entry := range n.Status.Roster {
-		if len(snapshot.listed) > 0 && int(entry.Ordinal) >= len(snapshot.listed) {
-			snapshot.unlisted = append(snapshot.unlisted, entry.Name)
+		if len(snapshot.specNames) > 0 && int(entry.Ordinal) >= len(snapshot.specNames) {
+			snapshot.rosterOnlyNames = append(snapshot.rosterOnlyNames, entry.Name)
 		}
 	}
-	s.order.Store(&snapshot)
+	s.frozenOrdinals.Store(&snapshot)
 }
 
 // WithFrozenOrdinals returns the network with the ordinals that FreezeOrdinals has saved.
-func (s *Store) InKeptOrder(n *v1alpha1.ValidatorNetwork) *v1alpha1.ValidatorNetwork {
-	snapshot := s.order.Load()
-	if n == nil || snapshot == nil || !snapshot.differs(n.Spec.Workload) {
+func (s *Store) WithFrozenOrdinals(n *v1alpha1.ValidatorNetwork) *v1alpha1.ValidatorNetwork {
+	snapshot := s.frozenOrdinals.Load()
+	if n == nil || snapshot == nil || !snapshot.differsFrom(n.Spec.Workload) {
 		return n
 	}
 	n = n.DeepCopy()
@@ -132,29 +132,29 @@ func (s *Store) InKeptOrder(n *v1alpha1.ValidatorNetwork) *v1alpha1.ValidatorNet
 
 // ordinalSnapshot holds the lists that determine the ordinals. The names in the spec come first, and then the names
 // that are only in status.roster.
-type listOrder struct {
-	listed, unlisted []string
-	nodes            []v1alpha1.NodeSpec
-	followers        []v1alpha1.FollowerSpec
+type ordinalSnapshot struct {
+	specNames, rosterOnlyNames []string
+	nodes                      []v1alpha1.NodeSpec
+	followers                  []v1alpha1.FollowerSpec
 }
 
 // differsFrom reports whether an edit may have changed the ordinals.
-func (o listOrder) differs(spec v1alpha1.WorkloadSpec) bool {
-	if (len(o.listed) == 0) != (len(spec.Names) == 0) {
+func (o ordinalSnapshot) differsFrom(spec v1alpha1.WorkloadSpec) bool {
+	if (len(o.specNames) == 0) != (len(spec.Names) == 0) {
 		return false
 	}
-	return !slices.Equal(o.listed, spec.Names) || !slices.Equal(o.nodes, spec.Nodes) || !slices.Equal(o.followers, spec.Followers)
+	return !slices.Equal(o.specNames, spec.Names) || !slices.Equal(o.nodes, spec.Nodes) || !slices.Equal(o.followers, spec.Followers)
 }
 
 // apply replaces the lists of n with the saved lists, and renumbers status.roster accordingly.
-func (o listOrder) apply(n *v1alpha1.ValidatorNetwork) {
+func (o ordinalSnapshot) apply(n *v1alpha1.ValidatorNetwork) {
 	n.Spec.Workload.Followers = slices.Clone(o.followers)
 	n.Spec.Workload.Nodes = slices.Clone(o.nodes)
-	if len(o.listed) == 0 {
+	if len(o.specNames) == 0 {
 		return
 	}
-	n.Spec.Workload.Names = slices.Clone(o.listed)
-	names := slices.Concat(o.listed, o.unlisted)
+	n.Spec.Workload.Names = slices.Clone(o.specNames)
+	names := slices.Concat(o.specNames, o.rosterOnlyNames)
 	for i := range n.Status.Roster {
 		entry := &n.Status.Roster[i]
 		if !slices.Contains(names, entry.Name) {
@@ -166,17 +166,17 @@ func (o listOrder) apply(n *v1alpha1.ValidatorNetwork) {
 }
 
 // updateWithFrozenOrdinals is like update, but mutate and the result see the ordinals that FreezeOrdinals has saved.
-func (s *Store) updateInKeptOrder(
-	ctx context.Context, token int64, scope extent, mutate func(*v1alpha1.ValidatorNetwork) bool,
+func (s *Store) updateWithFrozenOrdinals(
+	ctx context.Context, token int64, scope writeScope, mutate func(*v1alpha1.ValidatorNetwork) bool,
 ) (*v1alpha1.ValidatorNetwork, error) {
 	updated, err := s.update(ctx, token, scope, func(n *v1alpha1.ValidatorNetwork) bool {
-		reordered := s.InKeptOrder(n)
+		reordered := s.WithFrozenOrdinals(n)
 		changed := mutate(reordered)
 		if reordered != n {
-			listOrder{listed: n.Spec.Workload.Names, nodes: n.Spec.Workload.Nodes, followers: n.Spec.Workload.Followers}.apply(reordered)
+			ordinalSnapshot{specNames: n.Spec.Workload.Names, nodes: n.Spec.Workload.Nodes, followers: n.Spec.Workload.Followers}.apply(reordered)
 			*n = *reordered
 		}
 		return changed
 	})
-	return s.InKeptOrder(updated), err
+	return s.WithFrozenOrdinals(updated), err
 }

@@ -18,7 +18,7 @@ import (
 // depend on the reader's cluster, so readers in different clusters agree.
 
 // existingCopies returns the members' copies that exist, sorted by cluster.
-func (r *record) copies() (all []*replica) {
+func (r *mergedNetwork) existingCopies() (all []*replica) {
 	for i := range r.replicas {
 		if r.replicas[i].network != nil {
 			all = append(all, &r.replicas[i])
@@ -28,29 +28,29 @@ func (r *record) copies() (all []*replica) {
 }
 
 // merge fills r from its replicas, at least one of which must have the network.
-func (r *record) merge(upgrades []Upgrade) (err error) {
-	copies := r.copies()
+func (r *mergedNetwork) merge(upgrades []SchemaUpgrade) (err error) {
+	copies := r.existingCopies()
 	local := copies[0] // events and generations refer to this copy
-	if r.own.network != nil {
-		local = &r.own
+	if r.localReplica.network != nil {
+		local = &r.localReplica
 	}
-	r.current = newestStatus(copies)
+	r.newestStatusCopies = newestStatus(copies)
 	spec := r.mergeSpec(copies)
 	r.document = document{
-		"apiVersion": local.current["apiVersion"],
-		"kind":       local.current["kind"],
-		"metadata":   local.current["metadata"],
+		"apiVersion": local.upgradedObject["apiVersion"],
+		"kind":       local.upgradedObject["kind"],
+		"metadata":   local.upgradedObject["metadata"],
 		"spec":       spec,
 	}
-	if status := part(r.current[0].stored, "status"); status != nil {
+	if status := objectField(r.newestStatusCopies[0].stored, "status"); status != nil {
 		edited := slices.ContainsFunc(copies, r.hasEdit)
 		r.document["status"] = mapObservedGenerations(status, func(condition string, _ int64) int64 {
-			outdated := func(c *replica) bool { return !c.observed(condition) }
-			return generationIf(!edited && !slices.ContainsFunc(r.current, outdated), local.network.Generation)
+			outdated := func(c *replica) bool { return !c.hasObservedGeneration(condition) }
+			return generationIf(!edited && !slices.ContainsFunc(r.newestStatusCopies, outdated), local.network.Generation)
 		})
 	}
 	// Renumber status.roster, because spec.workload.names may come from another copy than the status.
-	r.document = upgraded(r.document, upgrades)
+	r.document = applySchemaUpgrades(r.document, upgrades)
 	if r.network, err = fromUnstructured(&unstructured.Unstructured{Object: r.document}); err != nil {
 		return err
 	}
@@ -67,13 +67,13 @@ func (r *record) merge(upgrades []Upgrade) (err error) {
 func (r *replica) managedFields() []metav1.ManagedFieldsEntry {
 	fields := slices.Clone(r.network.ManagedFields)
 	for i := range fields {
-		fields[i].Manager += fieldmanager.InCluster + r.cluster
+		fields[i].Manager += fieldmanager.ClusterSeparator + r.cluster
 	}
 	return fields
 }
 
 // highestScoring returns the copies with the highest scores, which are compared lexicographically.
-func best(copies []*replica, scores func(*replica) []int64) (winners []*replica) {
+func highestScoring(copies []*replica, scores func(*replica) []int64) (winners []*replica) {
 	var highest []int64
 	for _, c := range copies {
 		switch current := scores(c); slices.Compare(current, highest) {
@@ -87,22 +87,22 @@ func best(copies []*replica, scores func(*replica) []int64) (winners []*replica)
 }
 
 // boolScore converts a condition to a score for highestScoring: 1 for true, and 0 for false.
-func score(b bool) int64 {
+func boolScore(b bool) int64 {
 	if b {
 		return 1
 	}
 	return 0
 }
 
-func where(copies []*replica, keep func(*replica) bool) []*replica {
+func filterCopies(copies []*replica, keep func(*replica) bool) []*replica {
 	return slices.DeleteFunc(slices.Clone(copies), func(c *replica) bool { return !keep(c) })
 }
 
 // largestEqualGroup returns the largest group of equal copies. Two writers can use the same version number, but only
 // one of them reaches a majority. If the groups are equally large, the group that wrote the field last wins.
-func prevailing(copies []*replica, field string, equal func(a, b *replica) bool) []*replica {
+func largestEqualGroup(copies []*replica, field string, equal func(a, b *replica) bool) []*replica {
 	copiesEqualTo := func(a *replica) []*replica {
-		return where(copies, func(b *replica) bool { return a == b || equal(a, b) })
+		return filterCopies(copies, func(b *replica) bool { return a == b || equal(a, b) })
 	}
 	if group := copiesEqualTo(copies[0]); 2*len(group) > len(copies) {
 		return group
@@ -110,7 +110,7 @@ func prevailing(copies []*replica, field string, equal func(a, b *replica) bool)
 	bySizeThenTime := func(c *replica) []int64 {
 		return []int64{int64(len(copiesEqualTo(c))), c.writtenAt(field, includeRunWrites)}
 	}
-	return copiesEqualTo(best(copies, bySizeThenTime)[0])
+	return copiesEqualTo(highestScoring(copies, bySizeThenTime)[0])
 }
 
 // The values of the parameter includeRuns of writtenAt.
@@ -123,7 +123,7 @@ const (
 // Writes by Rollcall's runs count only with includeRuns.
 func (r *replica) writtenAt(field string, includeRuns bool) (last int64) {
 	for _, entry := range r.network.ManagedFields {
-		if entry.Time == nil || !includeRuns && fieldmanager.Of(entry).Kind == fieldmanager.Run {
+		if entry.Time == nil || !includeRuns && fieldmanager.WriterOf(entry).Kind == fieldmanager.KindRollcall {
 			continue
 		}
 		if strings.Contains(entry.FieldsV1.GetRawString(), `"f:`+field+`"`) {
@@ -135,11 +135,11 @@ func (r *replica) writtenAt(field string, includeRuns bool) (last int64) {
 
 // newestStatus returns the copies that have the status with the highest fencing token and revision.
 func newestStatus(copies []*replica) []*replica {
-	copies = best(copies, func(c *replica) []int64 { return []int64{c.network.Status.Token, c.network.Status.Revision} })
+	copies = highestScoring(copies, func(c *replica) []int64 { return []int64{c.network.Status.Token, c.network.Status.Revision} })
 	withoutGenerations := func(c *replica) document {
-		return mapObservedGenerations(part(c.stored, "status"), func(string, int64) int64 { return 0 })
+		return mapObservedGenerations(objectField(c.stored, "status"), func(string, int64) int64 { return 0 })
 	}
-	return prevailing(copies, "status", func(a, b *replica) bool { return equalJSON(withoutGenerations(a), withoutGenerations(b)) })
+	return largestEqualGroup(copies, "status", func(a, b *replica) bool { return equalJSON(withoutGenerations(a), withoutGenerations(b)) })
 }
 
 // equalJSON is reflect.DeepEqual for decoded JSON. It is several times faster, and every poll compares the copies.
@@ -157,33 +157,33 @@ func equalJSON(a, b any) bool {
 
 // mergeSpec takes each section of the spec from the copy with its highest version. Among those copies, it
 // prefers one in which a user has edited the section.
-func (r *record) mergeSpec(copies []*replica) document {
-	spec, names := document{}, map[string]bool{membership: true}
+func (r *mergedNetwork) mergeSpec(copies []*replica) document {
+	spec, names := document{}, map[string]bool{membershipSection: true}
 	byToken := func(c *replica) []int64 { return []int64{c.network.Spec.Token} }
-	if token := best(copies, byToken)[0].network.Spec.Token; token > 0 {
+	if token := highestScoring(copies, byToken)[0].network.Spec.Token; token > 0 {
 		spec["token"] = token
 	}
-	copies = r.stamped(copies)
+	copies = r.copiesForSpecMerge(copies)
 	for _, c := range copies {
 		for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(c.sections)), maps.Keys(c.stamp.Sections)) {
 			names[name] = true
 		}
 	}
-	r.sources = map[string]*replica{}
+	r.sectionSources = map[string]*replica{}
 	for name := range names {
-		newest := prevailing(best(copies, func(c *replica) []int64 {
+		newest := largestEqualGroup(highestScoring(copies, func(c *replica) []int64 {
 			sectionVersion := c.stamp.Sections[name]
-			return []int64{sectionVersion.Token, sectionVersion.Revision, score(c.edited(name))}
+			return []int64{sectionVersion.Token, sectionVersion.Revision, boolScore(c.isSectionEdited(name))}
 		}), name, func(a, b *replica) bool { return a.sections[name].digest == b.sections[name].digest })
-		r.sources[name] = newest[0]
-		if name == membership {
+		r.sectionSources[name] = newest[0]
+		if name == membershipSection {
 			r.countSource = r.pickCountSource(newest)
 		}
 		maps.Copy(spec, newest[0].sections[name].fields)
 	}
-	if source := r.sources["clusters"]; source == nil || source.listGeneration() < r.listSource.listGeneration() {
+	if source := r.sectionSources["clusters"]; source == nil || source.listGeneration() < r.clusterListSource.listGeneration() {
 		// Use the list of clusters from which a majority was read.
-		maps.Copy(spec, r.listSource.sections["clusters"].fields)
+		maps.Copy(spec, r.clusterListSource.sections["clusters"].fields)
 	}
 	if count := r.countSource.network.Spec.Validators; count > 0 {
 		spec["validators"] = int64(count)
@@ -194,46 +194,46 @@ func (r *record) mergeSpec(copies []*replica) document {
 // copiesForSpecMerge returns the copies whose spec takes part in the merge. That excludes a copy without a stamp, such as
 // an old manifest applied to a rebuilt cluster. If no copy has a stamp yet, it returns only the copy with the
 // highest token, and among those the copy that was edited last.
-func (r *record) stamped(copies []*replica) []*replica {
-	newestStamp := best(copies, func(c *replica) []int64 { return []int64{c.stamp.Since} })[0].stamp
-	r.since = newestStamp.Since
+func (r *mergedNetwork) copiesForSpecMerge(copies []*replica) []*replica {
+	newestStamp := highestScoring(copies, func(c *replica) []int64 { return []int64{c.stamp.SinceRevision} })[0].stamp
+	r.stampRevision = newestStamp.SinceRevision
 	if newestStamp.Sections == nil {
-		return best(copies, func(c *replica) []int64 {
+		return highestScoring(copies, func(c *replica) []int64 {
 			return []int64{
-				score(c.sections != nil),
+				boolScore(c.sections != nil),
 				c.network.Spec.Token,
-				score(slices.Contains(r.current, c)),
+				boolScore(slices.Contains(r.newestStatusCopies, c)),
 				c.writtenAt("spec", excludeRunWrites),
-				score(c.uid() == r.own.uid()),
+				boolScore(c.uid() == r.localReplica.uid()),
 			}
 		})[:1]
 	}
 	for _, c := range copies {
-		if c.stamp.Sections == nil && c.sections != nil && c.network.Status.Revision >= newestStamp.Since {
+		if c.stamp.Sections == nil && c.sections != nil && c.network.Status.Revision >= newestStamp.SinceRevision {
 			// This copy has a current status but no stamp: kubectl replace removes annotations, and keeps the status.
 			c.stamp = newestStamp
 		}
 	}
-	return where(copies, func(c *replica) bool { return c.stamp.Sections != nil })
+	return filterCopies(copies, func(c *replica) bool { return c.stamp.Sections != nil })
 }
 
 // pickCountSource selects the copy that provides spec.validators and managedFields. In descending priority, it prefers:
 // a copy in which a new validator count was requested; a copy with a manifest's count that the status has not recorded
 // yet; a copy with a manifest's count that is not in effect; the copy that was written last.
-func (r *record) pickCountSource(copies []*replica) *replica {
-	return best(copies, func(c *replica) []int64 {
+func (r *mergedNetwork) pickCountSource(copies []*replica) *replica {
+	return highestScoring(copies, func(c *replica) []int64 {
 		n := *c.network
-		n.ManagedFields, n.Status = c.managedFields(), r.current[0].network.Status
+		n.ManagedFields, n.Status = c.managedFields(), r.newestStatusCopies[0].network.Status
 		n.Status.Manifests = slices.Clone(n.Status.Manifests)
-		desired := DesiredFor(&n, Facts{})
-		return []int64{score(desired.New != nil), score(Note(&n)), score(desired.Overridden != nil), c.writtenAt("validators", excludeRunWrites)}
+		desired := ResolveDesiredCount(&n, CountInputs{})
+		return []int64{boolScore(desired.ChangedBy != nil), boolScore(RecordManifestCounts(&n)), boolScore(desired.OverriddenManifest != nil), c.writtenAt("validators", excludeRunWrites)}
 	})[0]
 }
 
 // hasEdit reports whether the merged spec includes a user's edit from the copy.
-func (r *record) hasEdit(c *replica) bool {
-	for name, source := range r.sources {
-		if source.cluster == c.cluster && source.edited(name) {
+func (r *mergedNetwork) hasEdit(c *replica) bool {
+	for name, source := range r.sectionSources {
+		if source.cluster == c.cluster && source.isSectionEdited(name) {
 			return true
 		}
 	}
@@ -242,7 +242,7 @@ func (r *record) hasEdit(c *replica) bool {
 
 // hasObservedGeneration reports whether a condition's observedGeneration is the copy's generation. An empty name selects
 // status.observedGeneration.
-func (r *replica) observed(condition string) bool {
+func (r *replica) hasObservedGeneration(condition string) bool {
 	for _, c := range r.network.Status.Conditions {
 		if c.Type == condition {
 			return c.ObservedGeneration == r.network.Generation
@@ -255,7 +255,7 @@ func (r *replica) observed(condition string) bool {
 // the previous generation. The value cannot be copied between clusters, because each cluster counts generations
 // separately.
 func generationIf(observed bool, generation int64) int64 {
-	return max(generation-score(!observed), 0)
+	return max(generation-boolScore(!observed), 0)
 }
 
 // mapObservedGenerations returns a copy of a status in which the result of mapGeneration replaces the

@@ -13,7 +13,7 @@ import (
 // specAndStatusPatch returns a merge patch from the spec and status of old to those of changed. raw is the object that
 // old was decoded from, including fields that a newer Rollcall version has written and this version does not know. A
 // merge patch replaces a list as a whole, so the unknown fields of the list's entries are copied into the patch.
-func difference(raw document, old, changed *v1alpha1.ValidatorNetwork) (document, error) {
+func specAndStatusPatch(raw document, old, changed *v1alpha1.ValidatorNetwork) (document, error) {
 	before, after := document{}, document{}
 	for name, oldAndNew := range map[string][2]any{"spec": {&old.Spec, &changed.Spec}, "status": {&old.Status, &changed.Status}} {
 		if reflect.DeepEqual(oldAndNew[0], oldAndNew[1]) {
@@ -28,7 +28,7 @@ func difference(raw document, old, changed *v1alpha1.ValidatorNetwork) (document
 		}
 	}
 	patch := mergePatch(before, after)
-	keepInLists(patch, raw, before)
+	keepUnknownInLists(patch, raw, before)
 	return patch, nil
 }
 
@@ -56,7 +56,7 @@ func mergePatch(before, after document) document {
 
 // applyMergePatch returns an object with an RFC 7386 patch applied. It changes neither argument, and shares
 // values with both.
-func merged(object, patch document) document {
+func applyMergePatch(object, patch document) document {
 	result := document{}
 	maps.Copy(result, object)
 	for key, value := range patch {
@@ -65,7 +65,7 @@ func merged(object, patch document) document {
 			delete(result, key)
 		case document:
 			inner, _ := result[key].(document)
-			result[key] = merged(inner, value)
+			result[key] = applyMergePatch(inner, value)
 		default:
 			result[key] = value
 		}
@@ -75,18 +75,18 @@ func merged(object, patch document) document {
 
 // keepUnknownInLists copies unknown fields into the entries of every list in a patch. raw is the stored object, and
 // known is the same object with only the fields that this version can decode.
-func keepInLists(patch, raw, known map[string]any) {
+func keepUnknownInLists(patch, raw, known map[string]any) {
 	for key, value := range patch {
 		switch value := value.(type) {
 		case map[string]any:
 			rawValue, _ := raw[key].(map[string]any)
 			knownValue, _ := known[key].(map[string]any)
-			keepInLists(value, rawValue, knownValue)
+			keepUnknownInLists(value, rawValue, knownValue)
 		case []any:
 			rawValue, _ := raw[key].([]any)
 			knownValue, _ := known[key].([]any)
 			for _, entry := range value {
-				keepInEntry(entry, rawValue, knownValue)
+				keepUnknownInEntry(entry, rawValue, knownValue)
 			}
 		}
 	}
@@ -94,15 +94,15 @@ func keepInLists(patch, raw, known map[string]any) {
 
 // keepUnknownInEntry finds a list entry in the old list, and copies its unknown fields. raw and known are the old
 // list with and without unknown fields.
-func keepInEntry(entry any, raw, known []any) {
+func keepUnknownInEntry(entry any, raw, known []any) {
 	newEntry, ok := entry.(map[string]any)
 	if !ok || len(raw) != len(known) {
 		return
 	}
 	for i := range known {
 		rawEntry, _ := raw[i].(map[string]any)
-		if knownEntry, ok := known[i].(map[string]any); ok && identity(knownEntry) == identity(newEntry) {
-			keepUnknown(newEntry, rawEntry, knownEntry)
+		if knownEntry, ok := known[i].(map[string]any); ok && listEntryKey(knownEntry) == listEntryKey(newEntry) {
+			copyUnknownFields(newEntry, rawEntry, knownEntry)
 			return
 		}
 	}
@@ -110,13 +110,13 @@ func keepInEntry(entry any, raw, known []any) {
 
 // listEntryKey returns the key of a list entry: the ordinal in status.roster, the type of a condition, or the run
 // and token of an operation.
-func identity(entry map[string]any) string {
+func listEntryKey(entry map[string]any) string {
 	run, _ := entry["run"].(map[string]any)
 	return fmt.Sprint(entry["ordinal"], entry["type"], entry["token"], run["uid"])
 }
 
 // copyUnknownFields recursively copies to target the fields of raw that neither known nor target has.
-func keepUnknown(target, raw, known map[string]any) {
+func copyUnknownFields(target, raw, known map[string]any) {
 	for key, rawValue := range raw {
 		knownValue, isKnown := known[key]
 		targetValue, inTarget := target[key]
@@ -127,7 +127,7 @@ func keepUnknown(target, raw, known map[string]any) {
 		targetObject, _ := targetValue.(map[string]any)
 		knownObject, _ := knownValue.(map[string]any)
 		if rawObject, ok := rawValue.(map[string]any); ok && targetObject != nil && knownObject != nil {
-			keepUnknown(targetObject, rawObject, knownObject)
+			copyUnknownFields(targetObject, rawObject, knownObject)
 		}
 	}
 }

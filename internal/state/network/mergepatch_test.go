@@ -38,12 +38,12 @@ func patched(t *testing.T, mutate func(*v1alpha1.ValidatorNetwork)) (patch, resu
 	require.NoError(t, runtime.DefaultUnstructuredConverter.FromUnstructured(raw, old))
 	changed := old.DeepCopy()
 	mutate(changed)
-	difference, err := difference(raw, old, changed)
+	difference, err := specAndStatusPatch(raw, old, changed)
 	require.NoError(t, err)
 	b, err := json.Marshal(difference)
 	require.NoError(t, err)
 	require.NoError(t, json.Unmarshal(b, &patch))
-	return patch, merged(raw, patch)
+	return patch, applyMergePatch(raw, patch)
 }
 
 func TestDifferenceAppliesOnlyToItsVersion(t *testing.T) {
@@ -117,7 +117,7 @@ func TestMergePatchesAgreeWithTheAPIServersLibrary(t *testing.T) {
 		for _, to := range objects {
 			before := decode(from)
 			patch := mergePatch(before, decode(to))
-			require.Equal(t, decode(to), merged(before, patch), "%s to %s", from, to)
+			require.Equal(t, decode(to), applyMergePatch(before, patch), "%s to %s", from, to)
 			require.Equal(t, decode(from), before, "the object is not changed")
 			require.Equal(t, from == to, len(patch) == 0, "%s to %s", from, to)
 

@@ -9,8 +9,8 @@ import (
 
 // ClusterMoveOf returns the status record of a validator's unfinished move to another Kubernetes cluster of the
 // network; nil if the validator is not moving. The result is a copy. ordinal is the validator's index in the network.
-func Move(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.Transition {
-	if transition := Transition(n, ordinal); transition != nil && transition.ToCluster != "" {
+func ClusterMoveOf(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.Transition {
+	if transition := TransitionOf(n, ordinal); transition != nil && transition.ToCluster != "" {
 		return transition
 	}
 	return nil
@@ -19,7 +19,7 @@ func Move(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.Transition {
 // SpecifyCluster edits spec.workload.nodes so that it assigns a validator to a Kubernetes cluster. It reports whether
 // the spec has changed.
 func SpecifyCluster(n *v1alpha1.ValidatorNetwork, name, cluster string) (changed bool) {
-	order, workloadSpec := roster.OrderOf(n), &n.Spec.Workload
+	order, workloadSpec := roster.LayoutOf(n), &n.Spec.Workload
 	if ordinal, _ := order.Ordinal(name); !slices.Contains(workloadSpec.Names, name) || order.SpecifiedCluster(ordinal) == cluster {
 		return false
 	}

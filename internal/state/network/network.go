@@ -46,36 +46,36 @@ const resource = "validatornetworks.rollcall.dev"
 const conflictRetries = 8
 
 // fieldManager is the field manager of Rollcall's writes.
-const fieldManager = fieldmanager.Rollcall
+const fieldManager = fieldmanager.RollcallName
 
 // Store reads and writes one ValidatorNetwork, in one cluster or in several.
 type Store struct {
-	clients  *kube.Clients
-	name     string
-	now      func() time.Time
-	upgrades []Upgrade
-	order    atomic.Pointer[listOrder] // see FreezeOrdinals
-	decoded  sync.Map                  // the last response of each cluster; see decode
+	clients        *kube.Clients
+	name           string
+	now            func() time.Time
+	upgrades       []SchemaUpgrade
+	frozenOrdinals atomic.Pointer[ordinalSnapshot] // see FreezeOrdinals
+	decoded        sync.Map                        // the last response of each cluster; see decode
 
 	cluster string
 	members func() (map[string]*kube.Clients, error)
 	log     *slog.Logger
 
-	named     atomic.Bool                   // checkOwnName has confirmed that cluster names this process's cluster
-	last      *atomic.Pointer[cachedCopies] // the members' latest responses; see cache.go
-	continues bool                          // see ShareCacheWith
-	laggards  laggard.Set
-	outdated  sync.Map // by cluster, the resource version that Sync last found outdated
-	failing   sync.Map // the clusters whose failure has been logged
+	localNameVerified atomic.Bool                   // checkLocalClusterName has confirmed that cluster names this process's cluster
+	cache             *atomic.Pointer[cachedCopies] // the members' latest responses; see cache.go
+	cacheEnabled      bool                          // see ShareCacheWith
+	slowClusters      laggard.Set
+	outdatedVersions  sync.Map // by cluster, the resource version that Sync last found outdated
+	failingClusters   sync.Map // the clusters whose failure has been logged
 }
 
 // SlowClusters returns the member clusters that have been slow, and that the store does not wait for. The lock shares
 // this set.
-func (s *Store) Laggards() *laggard.Set {
+func (s *Store) SlowClusters() *laggard.Set {
 	if s == nil {
 		return nil
 	}
-	return &s.laggards
+	return &s.slowClusters
 }
 
 // Open returns the store of the named network, without checking that it exists.
@@ -84,16 +84,16 @@ func Open(clients *kube.Clients, name string) *Store {
 		clients:  clients,
 		name:     name,
 		now:      time.Now,
-		upgrades: Upgrades,
+		upgrades: SchemaUpgrades,
 		log:      slog.New(slog.DiscardHandler),
-		last:     new(atomic.Pointer[cachedCopies]),
+		cache:    new(atomic.Pointer[cachedCopies]),
 	}
 }
 
 // EnableReplication makes the store replicate a network with spec.clusters to all member clusters. cluster is the name
 // of the store's own cluster. members returns the clients of all member clusters by name, and is called only for such a
 // network. Without this call, the store uses only its own cluster.
-func (s *Store) Across(cluster string, members func() (map[string]*kube.Clients, error), log *slog.Logger) {
+func (s *Store) EnableReplication(cluster string, members func() (map[string]*kube.Clients, error), log *slog.Logger) {
 	s.cluster, s.members, s.log = cluster, members, log
 }
 
@@ -105,7 +105,7 @@ func Find(ctx context.Context, clients *kube.Clients, name string) (*Store, erro
 	}
 	list, err := clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(clients.Namespace).List(ctx, metav1.ListOptions{Limit: 10})
 	if err != nil {
-		return nil, explain(err, "list", clients.Namespace, "")
+		return nil, explainAPIError(err, "list", clients.Namespace, "")
 	}
 	var names []string
 	for _, item := range list.Items {
@@ -115,25 +115,25 @@ func Find(ctx context.Context, clients *kube.Clients, name string) (*Store, erro
 	case 1:
 		return Open(clients, names[0]), nil
 	case 0:
-		return nil, fault.New(fault.Config, "find network: %w in namespace %s", ErrNone, clients.Namespace).
-			Hint("create one with %s, or set %s", remedy.Adopt(), remedy.NamespaceSetting)
+		return nil, fault.New(fault.Config, "find network: %w in namespace %s", ErrNoNetwork, clients.Namespace).
+			WithAdvice("create one with %s, or set %s", remedy.Adopt(), remedy.NamespaceSetting)
 	}
 	return nil, fault.New(fault.Config, "find network: namespace %s has several ValidatorNetworks: %s", clients.Namespace, strings.Join(names, ", ")).
-		Hint("set %s", remedy.NetworkSetting)
+		WithAdvice("set %s", remedy.NetworkSetting)
 }
 
 // OtherNetworks returns the other networks of the namespace in this cluster.
-func (s *Store) Others(ctx context.Context) (others []*v1alpha1.ValidatorNetwork, err error) {
+func (s *Store) OtherNetworks(ctx context.Context) (others []*v1alpha1.ValidatorNetwork, err error) {
 	list, err := s.clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(s.clients.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return nil, explain(err, "list", s.clients.Namespace, "")
+		return nil, explainAPIError(err, "list", s.clients.Namespace, "")
 	}
 	for i := range list.Items {
 		if list.Items[i].GetName() == s.name {
 			continue
 		}
 		var other replica
-		other.set(&list.Items[i], s.upgrades)
+		other.setObject(&list.Items[i], s.upgrades)
 		if other.err != nil {
 			return nil, other.err
 		}
@@ -146,7 +146,7 @@ func (s *Store) Others(ctx context.Context) (others []*v1alpha1.ValidatorNetwork
 func (s *Store) Name() string { return s.name }
 
 // ErrNoNetwork is wrapped by Find if the namespace has no ValidatorNetwork.
-var ErrNone = errors.New("there is no ValidatorNetwork")
+var ErrNoNetwork = errors.New("there is no ValidatorNetwork")
 
 // ErrNotFound is wrapped by errors about a named ValidatorNetwork that does not exist.
 var ErrNotFound = errors.New("does not exist")
@@ -155,9 +155,9 @@ var ErrNotFound = errors.New("does not exist")
 const fencedCode = "fenced:"
 
 // isNamedObjectNotFound distinguishes a missing object from a missing CRD.
-func objectMissing(err error, name string) bool {
+func isNamedObjectNotFound(err error, name string) bool {
 	var status apierrors.APIStatus
-	if name == "" || !missing(err) || !errors.As(err, &status) {
+	if name == "" || !isObjectNotFound(err) || !errors.As(err, &status) {
 		return false
 	}
 	details := status.Status().Details
@@ -165,19 +165,19 @@ func objectMissing(err error, name string) bool {
 }
 
 // explainAPIError gives an API error its exit code and advice.
-func explain(err error, verb, namespace, name string) error {
+func explainAPIError(err error, verb, namespace, name string) error {
 	if apierrors.IsNotFound(err) {
-		if objectMissing(err, name) {
+		if isNamedObjectNotFound(err, name) {
 			return fault.New(fault.Config, "%s network: ValidatorNetwork %s/%s %w", verb, namespace, name, ErrNotFound).
-				Hint("check %s and %s; list all networks with %s", remedy.NetworkSetting, remedy.NamespaceSetting, remedy.Kubectl("get vnet -A"))
+				WithAdvice("check %s and %s; list all networks with %s", remedy.NetworkSetting, remedy.NamespaceSetting, remedy.Kubectl("get vnet -A"))
 		}
 		return fault.New(fault.Config, "%s network: the CRD %s is not installed", verb, resource).Wrap(err).
-			Hint("install the CRDs: %s", remedy.Kubectl("apply --server-side -k manifests/crds"))
+			WithAdvice("install the CRDs: %s", remedy.Kubectl("apply --server-side -k manifests/crds"))
 	}
 	if apierrors.IsInvalid(err) && strings.Contains(err.Error(), fencedCode) {
 		return fault.New(fault.LockLost, "%s network %s/%s: refused by the API server", verb, namespace, name).Wrap(err)
 	}
-	return kube.Explain(err, verb, resource, namespace, name)
+	return kube.WrapAPIError(err, verb, resource, namespace, name)
 }
 
 // Get reads the network. A network in several clusters is read from a majority of them.
@@ -191,7 +191,7 @@ func (s *Store) Get(ctx context.Context) (*v1alpha1.ValidatorNetwork, error) {
 
 // GetUnstructured is like Get, but also returns the unstructured object. That object is upgraded to this version's
 // schema, and includes the fields that are unknown to this version.
-func (s *Store) Document(ctx context.Context) (map[string]any, *v1alpha1.ValidatorNetwork, error) {
+func (s *Store) GetUnstructured(ctx context.Context) (map[string]any, *v1alpha1.ValidatorNetwork, error) {
 	r, err := s.read(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -216,7 +216,7 @@ func (s *Store) Create(ctx context.Context, n *v1alpha1.ValidatorNetwork) error 
 	if err == nil || apierrors.IsAlreadyExists(err) {
 		return nil
 	}
-	return explain(err, "create", s.clients.Namespace, s.name)
+	return explainAPIError(err, "create", s.clients.Namespace, s.name)
 }
 
 // Replace lets mutate change both the spec and the status, and writes them with the given fencing token.
@@ -238,7 +238,7 @@ func fromUnstructured(u *unstructured.Unstructured) (*v1alpha1.ValidatorNetwork,
 }
 
 // HighestToken returns the highest fencing token in the ValidatorNetwork; 0 if it has none.
-func (s *Store) Token(ctx context.Context) (int64, error) {
+func (s *Store) HighestToken(ctx context.Context) (int64, error) {
 	n, err := s.Get(ctx)
 	if err != nil {
 		return 0, err
@@ -252,9 +252,9 @@ func highestToken(n *v1alpha1.ValidatorNetwork) int64 { return max(n.Status.Toke
 // each time on a fresh copy, and returns false if there is nothing to write. Only the difference is sent, so
 // fields that are unknown to this version are preserved.
 func (s *Store) UpdateStatus(ctx context.Context, token int64, mutate func(*v1alpha1.ValidatorNetwork) bool) (*v1alpha1.ValidatorNetwork, error) {
-	return s.updateInKeptOrder(ctx, token, statusOnly, func(n *v1alpha1.ValidatorNetwork) bool {
+	return s.updateWithFrozenOrdinals(ctx, token, statusOnly, func(n *v1alpha1.ValidatorNetwork) bool {
 		changed := mutate(n)
-		count(n)
+		recomputeCounters(n)
 		n.Status.Token = token
 		n.Status.Revision++
 		return changed
@@ -263,47 +263,47 @@ func (s *Store) UpdateStatus(ctx context.Context, token int64, mutate func(*v1al
 
 // SetMembership records the members (the validators that should be staked), their count and the retired validators,
 // with the given fencing token. It also records the counts that manifests have specified until then.
-func (s *Store) SetWanted(ctx context.Context, token int64, members Membership) (*v1alpha1.ValidatorNetwork, error) {
-	return s.updateInKeptOrder(ctx, token, statusAndSpec, func(n *v1alpha1.ValidatorNetwork) bool { return accept(n, token, members) })
+func (s *Store) SetMembership(ctx context.Context, token int64, members Membership) (*v1alpha1.ValidatorNetwork, error) {
+	return s.updateWithFrozenOrdinals(ctx, token, statusAndSpec, func(n *v1alpha1.ValidatorNetwork) bool { return applyMembership(n, token, members) })
 }
 
 // SetMembershipForRepair is SetMembership for a repair that reconcile has started. running is the number of running
 // validators. Reconcile chose the repair's count some seconds earlier, so the repair is refused if it would overwrite a
 // later edit of the count.
-func (s *Store) SetWantedOfRepair(ctx context.Context, token int64, members Membership, running int) (*v1alpha1.ValidatorNetwork, error) {
+func (s *Store) SetMembershipForRepair(ctx context.Context, token int64, members Membership, running int) (*v1alpha1.ValidatorNetwork, error) {
 	var outdatedErr error
-	n, err := s.updateInKeptOrder(ctx, token, statusAndSpec, func(n *v1alpha1.ValidatorNetwork) bool {
-		outdatedErr = refuseOutdatedRepair(n, len(members.Members), running)
-		return outdatedErr == nil && accept(n, token, members)
+	n, err := s.updateWithFrozenOrdinals(ctx, token, statusAndSpec, func(n *v1alpha1.ValidatorNetwork) bool {
+		outdatedErr = checkRepairCountCurrent(n, len(members.Members), running)
+		return outdatedErr == nil && applyMembership(n, token, members)
 	})
 	return n, cmp.Or(err, outdatedErr)
 }
 
-func refuseOutdatedRepair(n *v1alpha1.ValidatorNetwork, count, running int) error {
-	desired := DesiredFor(n, Facts{})
-	adoptsRunning := desired.New == nil && count == running
-	if adoptsRunning || n.Status.Wanted == 0 || count == int(desired.Wanted) {
+func checkRepairCountCurrent(n *v1alpha1.ValidatorNetwork, count, running int) error {
+	desired := ResolveDesiredCount(n, CountInputs{})
+	adoptsRunning := desired.ChangedBy == nil && count == running
+	if adoptsRunning || n.Status.Wanted == 0 || count == int(desired.Count) {
 		return nil
 	}
 	return fault.New(fault.Refused, "the count was edited after the repair to %d validators began", count).
-		Hint("wait for the next reconciliation, which uses the new count")
+		WithAdvice("wait for the next reconciliation, which uses the new count")
 }
 
 // IsMembershipRecorded reports whether SetMembership would change nothing but the token.
-func Accepted(n *v1alpha1.ValidatorNetwork, members Membership) bool {
-	return !accept(n.DeepCopy(), n.Spec.Token, members)
+func IsMembershipRecorded(n *v1alpha1.ValidatorNetwork, members Membership) bool {
+	return !applyMembership(n.DeepCopy(), n.Spec.Token, members)
 }
 
 // applyMembership records a membership as the desired state.
-func accept(n *v1alpha1.ValidatorNetwork, token int64, members Membership) (changed bool) {
+func applyMembership(n *v1alpha1.ValidatorNetwork, token int64, members Membership) (changed bool) {
 	before, validators := n.DeepCopy(), int32(len(members.Members))
 	if !slices.Equal(members.Retired, n.Spec.Retired) || !slices.Equal(members.Retired, n.Status.Retired) {
 		n.Spec.Retired, n.Status.Retired = slices.Clone(members.Retired), slices.Clone(members.Retired)
 	}
 	n.Status.Members = slices.Clone(members.Members)
-	Note(n)
+	RecordManifestCounts(n)
 	if len(n.Status.Manifests) == 0 || n.Status.Manifests[0].By != fieldManager || n.Status.Manifests[0].Validators != validators {
-		noteOwn(&n.Status.Manifests, validators)
+		addRollcallCount(&n.Status.Manifests, validators)
 	}
 	// Also set spec.validators, for clients that read the count there. Store.writeReplica then gives up the field's
 	// ownership, so that manifests can still set it.
@@ -319,13 +319,13 @@ func accept(n *v1alpha1.ValidatorNetwork, token int64, members Membership) (chan
 // UpdateStatusAndCount writes the status after a check that starts no operation. mutate is as in UpdateStatus. Unless a
 // new validator count was requested, it also restores spec.wanted if a tool has removed that field, and records the
 // counts that manifests specify.
-func (s *Store) Settle(
-	ctx context.Context, token int64, inputs Facts, mutate func(*v1alpha1.ValidatorNetwork) bool,
+func (s *Store) UpdateStatusAndCount(
+	ctx context.Context, token int64, inputs CountInputs, mutate func(*v1alpha1.ValidatorNetwork) bool,
 ) (*v1alpha1.ValidatorNetwork, error) {
-	return s.updateInKeptOrder(ctx, token, statusAndWanted, func(n *v1alpha1.ValidatorNetwork) bool {
-		changed := settle(n, inputs)
+	return s.updateWithFrozenOrdinals(ctx, token, statusAndDesiredCount, func(n *v1alpha1.ValidatorNetwork) bool {
+		changed := syncDesiredCount(n, inputs)
 		changed = mutate(n) || changed
-		changed = adoptMembers(n) || changed // after mutate, which may record the first roster
+		changed = inferMembers(n) || changed // after mutate, which may record the first roster
 		n.Status.Token = token
 		n.Status.Revision++
 		return changed
@@ -334,36 +334,36 @@ func (s *Store) Settle(
 
 // syncDesiredCount writes the desired validator count to spec.wanted and status.wanted, and records the manifests'
 // counts. It does nothing if a run must first accept the count.
-func settle(n *v1alpha1.ValidatorNetwork, inputs Facts) (changed bool) {
-	desired := DesiredFor(n, inputs)
-	if desired.Wanted == 0 || desired.New != nil && desired.Wanted != inputs.Runs {
+func syncDesiredCount(n *v1alpha1.ValidatorNetwork, inputs CountInputs) (changed bool) {
+	desired := ResolveDesiredCount(n, inputs)
+	if desired.Count == 0 || desired.ChangedBy != nil && desired.Count != inputs.RunningValidators {
 		return false // there is no count, or it is a new request that a run must accept first
 	}
-	if n.Status.Wanted == 0 && inputs.Runs > 0 && inputs.Runs != desired.Wanted {
+	if n.Status.Wanted == 0 && inputs.RunningValidators > 0 && inputs.RunningValidators != desired.Count {
 		return false // the user may have intended the running count; the first run decides
 	}
-	_, owned := fieldmanager.Without(n.ManagedFields, "spec", "validators")
-	manifestsChanged := Note(n)
-	mustReleaseOwnership := owned && n.Spec.Validators == desired.Wanted // see releaseCountOwnership
-	countDiffers := n.Spec.Wanted != desired.Wanted || n.Status.Wanted != desired.Wanted
+	_, owned := fieldmanager.ReleaseField(n.ManagedFields, "spec", "validators")
+	manifestsChanged := RecordManifestCounts(n)
+	mustReleaseOwnership := owned && n.Spec.Validators == desired.Count // see releaseCountOwnership
+	countDiffers := n.Spec.Wanted != desired.Count || n.Status.Wanted != desired.Count
 	changed = manifestsChanged || mustReleaseOwnership || countDiffers
-	n.Spec.Wanted, n.Status.Wanted = desired.Wanted, desired.Wanted
+	n.Spec.Wanted, n.Status.Wanted = desired.Count, desired.Count
 	return changed
 }
 
 // NeedsCountSync reports whether UpdateStatusAndCount would change the network even if mutate changed nothing.
-func Unsettled(n *v1alpha1.ValidatorNetwork, inputs Facts) bool {
+func NeedsCountSync(n *v1alpha1.ValidatorNetwork, inputs CountInputs) bool {
 	n = n.DeepCopy()
-	return settle(n, inputs) || adoptMembers(n)
+	return syncDesiredCount(n, inputs) || inferMembers(n)
 }
 
 // update applies mutate to the network and writes the result. A change of the status first tries the cached copies,
 // which saves a read.
 func (s *Store) update(
-	ctx context.Context, token int64, scope extent, mutate func(*v1alpha1.ValidatorNetwork) bool,
+	ctx context.Context, token int64, scope writeScope, mutate func(*v1alpha1.ValidatorNetwork) bool,
 ) (*v1alpha1.ValidatorNetwork, error) {
 	if scope == statusOnly {
-		if n, err := s.updateRecalled(ctx, token, mutate); n != nil || err != nil && !apierrors.IsConflict(err) {
+		if n, err := s.updateFromCache(ctx, token, mutate); n != nil || err != nil && !apierrors.IsConflict(err) {
 			return n, err
 		}
 	}
@@ -371,7 +371,7 @@ func (s *Store) update(
 }
 
 func (s *Store) readAndUpdate(
-	ctx context.Context, token int64, scope extent, mutate func(*v1alpha1.ValidatorNetwork) bool,
+	ctx context.Context, token int64, scope writeScope, mutate func(*v1alpha1.ValidatorNetwork) bool,
 ) (updated *v1alpha1.ValidatorNetwork, err error) {
 	err = s.retryConflicts(ctx, func(ctx context.Context) error {
 		current, err := s.read(ctx)
@@ -385,7 +385,7 @@ func (s *Store) readAndUpdate(
 		switch {
 		case mutate(changed):
 			updated, err = s.write(ctx, current, changed, scope)
-		case current.durable():
+		case current.isDurable():
 			updated = current.network
 		// Nothing changed, but the caller relies on a state that a majority of the clusters may not have yet.
 		default:
@@ -413,13 +413,13 @@ type EventType string
 
 // Event types.
 const (
-	Normal  EventType = "Normal"
-	Warning EventType = "Warning"
+	EventNormal  EventType = "Normal"
+	EventWarning EventType = "Warning"
 )
 
 // RecordEvent records a Kubernetes Event about the network. Events are informational: callers log the error and
 // continue.
-func (s *Store) Event(ctx context.Context, n *v1alpha1.ValidatorNetwork, eventType EventType, reason, action, note string) error {
+func (s *Store) RecordEvent(ctx context.Context, n *v1alpha1.ValidatorNetwork, eventType EventType, reason, action, note string) error {
 	event := kube.Event{
 		Regarding: corev1.ObjectReference{
 			APIVersion: v1alpha1.GroupVersion.String(), Kind: v1alpha1.NetworkKind.Kind,
@@ -430,5 +430,5 @@ func (s *Store) Event(ctx context.Context, n *v1alpha1.ValidatorNetwork, eventTy
 	if op := n.Status.LastOperation; op != nil {
 		event.Instance = op.Run.Name
 	}
-	return s.clients.Record(ctx, event, s.now())
+	return s.clients.RecordEvent(ctx, event, s.now())
 }

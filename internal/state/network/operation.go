@@ -28,20 +28,20 @@ const maxMessage = 1024
 
 // BeginOperation records op as the running operation. If another run has left an operation running, that operation
 // moves to the history as failed, because its run can no longer end it.
-func Begin(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, now time.Time) {
+func BeginOperation(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, now time.Time) {
 	const mayRetry = true
-	begin(n, op, mayRetry, now)
+	beginOperation(n, op, mayRetry, now)
 }
 
 // BeginOperationWithoutRetry is like BeginOperation, but never treats op as a retry, even if the same process ran the
 // last operation.
-func BeginAnew(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, now time.Time) {
+func BeginOperationWithoutRetry(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, now time.Time) {
 	const mayRetry = false
-	begin(n, op, mayRetry, now)
+	beginOperation(n, op, mayRetry, now)
 }
 
-func begin(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, mayRetry bool, now time.Time) {
-	op.Retries = earlierAttempts(n, op)
+func beginOperation(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, mayRetry bool, now time.Time) {
+	op.Retries = countEarlierAttempts(n, op)
 	if last := n.Status.LastOperation; last != nil {
 		// A process that runs several operations in sequence uses the same run UID for all of them.
 		sameOperation := last.Token == op.Token || mayRetry && last.Phase != v1alpha1.OperationSucceeded
@@ -52,12 +52,12 @@ func begin(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, mayRetry bool, n
 			// restarted, which key was given up, or at which height an upgrade took place. There is one exception: if
 			// the new run only resumes work and has no plan of its own, it inherits the plan of a run that died, but
 			// not of a run that reported a failure.
-			continuesLast := op.Plan != "" || !operation.Of(op.Type).Resumes || Died(last)
+			continuesLast := op.Plan != "" || !operation.Get(op.Type).IsResumable || HasRunDied(last)
 			unfinished := last.Type == op.Type && last.Phase != v1alpha1.OperationSucceeded
-			if operation.Of(op.Type).Restarts && unfinished && continuesLast {
+			if operation.Get(op.Type).Restarts && unfinished && continuesLast {
 				op.Plan = last.Plan
 			}
-			archive(n, now, diedMessage(last.Step).String())
+			archiveLastOperation(n, now, diedMessage(last.Step).String())
 		}
 	}
 	if op.StartedAt == nil {
@@ -67,8 +67,8 @@ func begin(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, mayRetry bool, n
 	op.Phase, op.FinishedAt = v1alpha1.OperationRunning, nil
 	n.Status.LastOperation = &op
 	n.Status.ObservedGeneration = n.Generation
-	condition(n, v1alpha1.ConditionReconciling, true, v1alpha1.ReasonOperation, op.Type+" is running")
-	condition(n, v1alpha1.ConditionStalled, false, v1alpha1.ReasonOperation, op.Type+" is running")
+	setCondition(n, v1alpha1.ConditionReconciling, true, v1alpha1.ReasonOperation, op.Type+" is running")
+	setCondition(n, v1alpha1.ConditionStalled, false, v1alpha1.ReasonOperation, op.Type+" is running")
 }
 
 // ReasonRunDied is the code that starts the message of an operation whose run reported no result. It is part of the
@@ -80,19 +80,19 @@ const ReasonRunDied = v1alpha1.ReasonRunDied
 const legacyDiedPrefix = "the run ended without a word in step "
 
 func diedMessage(step string) remedy.Advice {
-	return remedy.New("%s: the run ended unexpectedly in step %s; %s", ReasonRunDied, step, remedy.CommandAgain)
+	return remedy.New("%s: the run ended unexpectedly in step %s; %s", ReasonRunDied, step, remedy.RunCommandAgain)
 }
 
 // MarkRunDied records that a run has ended although no step reported a result. It returns false when
 // the operation belongs to another run or has already ended.
-func Abandon(n *v1alpha1.ValidatorNetwork, runUID string, now time.Time) bool {
+func MarkRunDied(n *v1alpha1.ValidatorNetwork, runUID string, now time.Time) bool {
 	op := n.Status.LastOperation
-	return op != nil && op.Phase == v1alpha1.OperationRunning && Fail(n, runUID, "", fault.Unexpected.String(), diedMessage(op.Step), now)
+	return op != nil && op.Phase == v1alpha1.OperationRunning && FailOperation(n, runUID, "", fault.Unexpected.String(), diedMessage(op.Step), now)
 }
 
 // HasRunDied reports whether an operation's run ended without reporting a result. The caller must have
 // verified that no run is in progress.
-func Died(op *v1alpha1.Operation) bool {
+func HasRunDied(op *v1alpha1.Operation) bool {
 	if op == nil {
 		return false
 	}
@@ -104,26 +104,26 @@ func Died(op *v1alpha1.Operation) bool {
 // MarkPostponed marks the message of a run that could not finish an interrupted operation because one of the network's
 // Kubernetes clusters was unreachable. HasRunDied stays true for such an operation, so reconcile continues it when the
 // cluster responds.
-func Postponed(message remedy.Advice) remedy.Advice {
+func MarkPostponed(message remedy.Advice) remedy.Advice {
 	return remedy.New("%s: %s", v1alpha1.ReasonClusterUnknown, message)
 }
 
 // archiveLastOperation moves the last operation to the history. If it is still running, it is recorded as failed with
 // failureMessage.
-func archive(n *v1alpha1.ValidatorNetwork, now time.Time, failureMessage string) {
+func archiveLastOperation(n *v1alpha1.ValidatorNetwork, now time.Time, failureMessage string) {
 	last := *n.Status.LastOperation
 	last.Plan = ""
 	if last.Phase == v1alpha1.OperationRunning {
 		finishedAt := metav1.NewTime(now)
 		last.Phase, last.FinishedAt, last.Message = v1alpha1.OperationFailed, &finishedAt, failureMessage
 	}
-	n.Status.History = bounded(slices.Insert(n.Status.History, 0, last))
+	n.Status.History = truncateHistory(slices.Insert(n.Status.History, 0, last))
 }
 
 // truncateHistory truncates a history to maxHistory entries. Reconcile can repeat a refused request indefinitely, and
 // those entries would push out the runs that changed something, on which reconcile bases its decisions. Repeated
 // refusals in the older half are therefore dropped before the oldest entry.
-func bounded(history []v1alpha1.Operation) []v1alpha1.Operation {
+func truncateHistory(history []v1alpha1.Operation) []v1alpha1.Operation {
 	for i := len(history) - 1; i >= maxHistory/2 && len(history) > maxHistory; i-- {
 		if repeatsRefusal(history[i-1], history[i]) {
 			history = slices.Delete(history, i, i+1)
@@ -144,7 +144,7 @@ func repeatsRefusal(a, b v1alpha1.Operation) bool {
 
 // RecordStep records the run's current step. It returns false if the step is already recorded, or if the operation
 // belongs to another run.
-func Reach(n *v1alpha1.ValidatorNetwork, runUID, step string) bool {
+func RecordStep(n *v1alpha1.ValidatorNetwork, runUID, step string) bool {
 	op := n.Status.LastOperation
 	if op == nil || op.Run.UID != runUID {
 		return false
@@ -158,7 +158,7 @@ func Reach(n *v1alpha1.ValidatorNetwork, runUID, step string) bool {
 
 // RecordPlan records the plan of the run's operation. It returns false if the plan is already recorded, or if the
 // operation belongs to another run.
-func Planned(n *v1alpha1.ValidatorNetwork, runUID, planText string) bool {
+func RecordPlan(n *v1alpha1.ValidatorNetwork, runUID, planText string) bool {
 	op := n.Status.LastOperation
 	if op == nil || op.Run.UID != runUID || op.Plan == planText {
 		return false
@@ -169,7 +169,7 @@ func Planned(n *v1alpha1.ValidatorNetwork, runUID, planText string) bool {
 
 // RecordPodsRestored records that the run has rolled back its change: it has started again the pods that it had
 // stopped. It returns false if the operation belongs to another run.
-func NotePodsRestored(n *v1alpha1.ValidatorNetwork, runUID string) bool {
+func RecordPodsRestored(n *v1alpha1.ValidatorNetwork, runUID string) bool {
 	op := n.Status.LastOperation
 	if op == nil || op.Run.UID != runUID {
 		return false
@@ -180,9 +180,9 @@ func NotePodsRestored(n *v1alpha1.ValidatorNetwork, runUID string) bool {
 
 // WerePodsRestored reports whether the last attempt to scale to count validators failed, and had to restore the pods
 // that it had stopped. Operations that only restart validators do not count as an attempt.
-func PodsRestored(n *v1alpha1.ValidatorNetwork, count int) bool {
-	for _, op := range Operations(n) {
-		if !operation.Of(op.Type).Restarts {
+func WerePodsRestored(n *v1alpha1.ValidatorNetwork, count int) bool {
+	for _, op := range OperationsNewestFirst(n) {
+		if !operation.Get(op.Type).Restarts {
 			return op.PodsRestored && op.Phase == v1alpha1.OperationFailed && int(op.Validators) == count
 		}
 	}
@@ -191,46 +191,46 @@ func PodsRestored(n *v1alpha1.ValidatorNetwork, count int) bool {
 
 // FailOperation records that the run's operation failed in step. It returns false when
 // the operation isn't this run's or has ended.
-func Fail(n *v1alpha1.ValidatorNetwork, runUID, step, reason string, message remedy.Advice, now time.Time) bool {
+func FailOperation(n *v1alpha1.ValidatorNetwork, runUID, step, reason string, message remedy.Advice, now time.Time) bool {
 	op := n.Status.LastOperation
 	if op == nil || op.Run.UID != runUID || op.Phase == v1alpha1.OperationSucceeded {
 		return false
 	}
-	end(op, v1alpha1.OperationFailed, step, message.String(), now)
+	endOperation(op, v1alpha1.OperationFailed, step, message.String(), now)
 	op.Failure = &v1alpha1.Failure{Token: op.Token, Reason: reason}
-	acknowledge(n, Facts{})
-	condition(n, v1alpha1.ConditionReconciling, false, reason, op.Message)
-	advise(n, v1alpha1.ConditionStalled, true, reason, message)
+	markNotReadyAfterFailure(n, CountInputs{})
+	setCondition(n, v1alpha1.ConditionReconciling, false, reason, op.Message)
+	setConditionWithAdvice(n, v1alpha1.ConditionStalled, true, reason, message)
 	return true
 }
 
 // CompleteOperation records that the run's operation reached its goal.
-func Succeed(n *v1alpha1.ValidatorNetwork, runUID, step, message string, now time.Time) {
+func CompleteOperation(n *v1alpha1.ValidatorNetwork, runUID, step, message string, now time.Time) {
 	if op := n.Status.LastOperation; op != nil && op.Run.UID == runUID {
-		end(op, v1alpha1.OperationSucceeded, step, message, now)
+		endOperation(op, v1alpha1.OperationSucceeded, step, message, now)
 	}
-	condition(n, v1alpha1.ConditionReconciling, false, v1alpha1.ReasonSucceeded, message)
+	setCondition(n, v1alpha1.ConditionReconciling, false, v1alpha1.ReasonSucceeded, message)
 	if !stallForTransitions(n) {
-		condition(n, v1alpha1.ConditionStalled, false, v1alpha1.ReasonSucceeded, message)
+		setCondition(n, v1alpha1.ConditionStalled, false, v1alpha1.ReasonSucceeded, message)
 	}
 }
 
 // stallForTransitions sets the Stalled condition if a transition (the record of a pod restart in progress) needs a
 // user's action. It reports whether there is such a transition.
 func stallForTransitions(n *v1alpha1.ValidatorNetwork) bool {
-	message := stalledTransitions(n)
+	message := describeStalledTransitions(n)
 	if message != "" {
-		condition(n, v1alpha1.ConditionStalled, true, v1alpha1.ReasonTransitionStalled, message)
+		setCondition(n, v1alpha1.ConditionStalled, true, v1alpha1.ReasonTransitionStalled, message)
 	}
 	return message != ""
 }
 
 // clipMessage shortens a message to the CRD's limit.
-func clip(message string) string { return fault.Shorten(message, maxMessage) }
+func clipMessage(message string) string { return fault.TruncateMiddle(message, maxMessage) }
 
-func end(op *v1alpha1.Operation, phase v1alpha1.OperationPhase, step, message string, now time.Time) {
+func endOperation(op *v1alpha1.Operation, phase v1alpha1.OperationPhase, step, message string, now time.Time) {
 	finishedAt := metav1.NewTime(now)
-	op.Phase, op.FinishedAt, op.Message, op.Failure = phase, &finishedAt, clip(message), nil
+	op.Phase, op.FinishedAt, op.Message, op.Failure = phase, &finishedAt, clipMessage(message), nil
 	if step != "" {
 		op.Step = step
 	}
@@ -239,7 +239,7 @@ func end(op *v1alpha1.Operation, phase v1alpha1.OperationPhase, step, message st
 // SetDrifted sets the Drifted condition, and reports whether any condition has changed. Without drift it also
 // clears Stalled, regardless of how the last operation ended.
 func SetDrifted(n *v1alpha1.ValidatorNetwork, drifted bool, reason string, report remedy.Advice) bool {
-	message := clip(report.String())
+	message := clipMessage(report.String())
 	current := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionDrifted)
 	if drifted {
 		becameStalled := !meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled) && stallForTransitions(n)
@@ -247,21 +247,21 @@ func SetDrifted(n *v1alpha1.ValidatorNetwork, drifted bool, reason string, repor
 		if isDrifted && current.Reason == reason && current.Message == message {
 			return becameStalled
 		}
-		advise(n, v1alpha1.ConditionDrifted, true, reason, report)
+		setConditionWithAdvice(n, v1alpha1.ConditionDrifted, true, reason, report)
 		return true
 	}
 	wasDrifted := current != nil && current.Status == metav1.ConditionTrue
 	wasStalled := meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled)
 	if wasDrifted {
-		condition(n, v1alpha1.ConditionDrifted, false, reason, message)
+		setCondition(n, v1alpha1.ConditionDrifted, false, reason, message)
 	}
 	if wasStalled {
-		condition(n, v1alpha1.ConditionStalled, false, reason, message)
+		setCondition(n, v1alpha1.ConditionStalled, false, reason, message)
 	}
 	return wasDrifted || wasStalled
 }
 
-func condition(n *v1alpha1.ValidatorNetwork, conditionType string, isTrue bool, reason, message string) {
+func setCondition(n *v1alpha1.ValidatorNetwork, conditionType string, isTrue bool, reason, message string) {
 	status := metav1.ConditionFalse
 	if isTrue {
 		status = metav1.ConditionTrue
@@ -274,8 +274,8 @@ func condition(n *v1alpha1.ValidatorNetwork, conditionType string, isTrue bool, 
 // validatorOf returns the ordinal of the validator that a chain node signs for. The two differ only for a redundant
 // node.
 func validatorOf(n *v1alpha1.ValidatorNetwork, ordinal int) int {
-	if roster.IsFurther(ordinal) {
-		return roster.OrderOf(n).ValidatorOf(ordinal)
+	if roster.IsAuxiliary(ordinal) {
+		return roster.LayoutOf(n).ValidatorOf(ordinal)
 	}
 	return ordinal
 }
@@ -283,7 +283,7 @@ func validatorOf(n *v1alpha1.ValidatorNetwork, ordinal int) int {
 // RosterEntryOf returns a validator's entry in status.roster, the list of validators and their observed state; nil if
 // there is none. ordinal is the validator's index in the network. For a redundant chain node of a validator, the result
 // is that validator's entry.
-func Entry(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.RosterEntry {
+func RosterEntryOf(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.RosterEntry {
 	ordinal = validatorOf(n, ordinal)
 	if entries := n.Status.Roster; ordinal >= 0 && ordinal < len(entries) && int(entries[ordinal].Ordinal) == ordinal { // a roster usually has no gaps
 		return &entries[ordinal]
@@ -297,17 +297,17 @@ func Entry(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.RosterEntry {
 }
 
 // bondUnknown is the bond state of a validator that has not been queried on the chain yet.
-const unknown = v1alpha1.BondUnknown
+const bondUnknown = v1alpha1.BondUnknown
 
 // EnsureRosterEntry is like RosterEntryOf, but inserts a missing entry in the order of ordinals.
-func Ensure(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.RosterEntry {
-	if entry := Entry(n, ordinal); entry != nil {
+func EnsureRosterEntry(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.RosterEntry {
+	if entry := RosterEntryOf(n, ordinal); entry != nil {
 		return entry
 	}
 	ordinal = validatorOf(n, ordinal)
 	i := sort.Search(len(n.Status.Roster), func(i int) bool { return int(n.Status.Roster[i].Ordinal) > ordinal })
-	entry := v1alpha1.RosterEntry{Ordinal: int32(ordinal), State: unknown}
-	if order := roster.OrderOf(n); order.Named() {
+	entry := v1alpha1.RosterEntry{Ordinal: int32(ordinal), State: bondUnknown}
+	if order := roster.LayoutOf(n); order.HasNamedValidators() {
 		entry.Name = order.Name(ordinal)
 	}
 	n.Status.Roster = slices.Insert(n.Status.Roster, i, entry)
@@ -315,14 +315,14 @@ func Ensure(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.RosterEntry {
 }
 
 // RecordIdentities records the public identities of validators in status.roster, and reports whether that changed it.
-func Enroll(n *v1alpha1.ValidatorNetwork, identities map[int]chain.Identity) (changed bool) {
-	multiCluster := roster.OrderOf(n).Spread()
+func RecordIdentities(n *v1alpha1.ValidatorNetwork, identities map[int]chain.Identity) (changed bool) {
+	multiCluster := roster.LayoutOf(n).IsMultiCluster()
 	for ordinal, id := range identities {
-		entry := Ensure(n, ordinal)
+		entry := EnsureRosterEntry(n, ordinal)
 		if entry.Address != id.Address || entry.Operator != id.Operator {
 			entry.Address, entry.Operator, changed = id.Address, id.Operator, true
 		}
-		if multiCluster && notePublicKey(entry, id.PubKey) {
+		if multiCluster && recordPublicKey(entry, id.PubKey) {
 			changed = true
 		}
 	}
@@ -331,9 +331,9 @@ func Enroll(n *v1alpha1.ValidatorNetwork, identities map[int]chain.Identity) (ch
 
 // RecordRemoteSigners records for validators whether a remote signer has their consensus key; it
 // returns false when that changes nothing.
-func NoteSigners(n *v1alpha1.ValidatorNetwork, remote map[int]bool) (changed bool) {
+func RecordRemoteSigners(n *v1alpha1.ValidatorNetwork, remote map[int]bool) (changed bool) {
 	for ordinal, isRemote := range remote {
-		if entry := Ensure(n, ordinal); entry.RemoteSigner != isRemote {
+		if entry := EnsureRosterEntry(n, ordinal); entry.RemoteSigner != isRemote {
 			entry.RemoteSigner, changed = isRemote, true
 		}
 	}
@@ -341,10 +341,12 @@ func NoteSigners(n *v1alpha1.ValidatorNetwork, remote map[int]bool) (changed boo
 }
 
 // MarkKeyMovedOut records that a validator's key was handed over to another network.
-func SendAway(n *v1alpha1.ValidatorNetwork, ordinal int) {
-	entry := Ensure(n, ordinal)
+func MarkKeyMovedOut(n *v1alpha1.ValidatorNetwork, ordinal int) {
+	entry := EnsureRosterEntry(n, ordinal)
 	entry.State, entry.Signing, entry.Tx = v1alpha1.BondState(chain.Moved), false, ""
 }
 
 // MarkKeyMovedIn reverses MarkKeyMovedOut. The validator's bond state is unknown until the chain is queried again.
-func TakeIn(n *v1alpha1.ValidatorNetwork, ordinal int) { Ensure(n, ordinal).State = unknown }
+func MarkKeyMovedIn(n *v1alpha1.ValidatorNetwork, ordinal int) {
+	EnsureRosterEntry(n, ordinal).State = bondUnknown
+}

@@ -33,7 +33,7 @@ func newOperation(uid string) v1alpha1.Operation {
 func begun(uid string) *v1alpha1.ValidatorNetwork {
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Generation = 3
-	network.Begin(n, newOperation(uid), t0)
+	network.BeginOperation(n, newOperation(uid), t0)
 	return n
 }
 
@@ -62,8 +62,8 @@ func TestBeginRecordsWhoWorks(t *testing.T) {
 func TestBeginAgainByTheSameRunGoesOn(t *testing.T) {
 	t.Parallel()
 	n := begun("a")
-	require.True(t, network.Fail(n, "a", "stake", "Transient", remedy.Text("no answer"), t0.Add(time.Minute)))
-	network.Begin(n, newOperation("a"), t0.Add(time.Hour))
+	require.True(t, network.FailOperation(n, "a", "stake", "Transient", remedy.Text("no answer"), t0.Add(time.Minute)))
+	network.BeginOperation(n, newOperation("a"), t0.Add(time.Hour))
 	require.Equal(t, v1alpha1.OperationRunning, n.Status.LastOperation.Phase)
 	require.True(t, n.Status.LastOperation.StartedAt.Time.Equal(t0), "the run began when it began")
 	require.Empty(t, n.Status.History, "one run is one operation")
@@ -77,16 +77,16 @@ func TestBeginArchivesTheOperationBefore(t *testing.T) {
 		message string
 	}{
 		"one that was killed is failed": {func(*v1alpha1.ValidatorNetwork) {}, v1alpha1.OperationFailed, "RunDied: the run ended unexpectedly in step acquire-lock; run the command again"},
-		"one that succeeded stays so":   {func(n *v1alpha1.ValidatorNetwork) { network.Succeed(n, "a", "save-state", "done", t0) }, v1alpha1.OperationSucceeded, "done"},
+		"one that succeeded stays so":   {func(n *v1alpha1.ValidatorNetwork) { network.CompleteOperation(n, "a", "save-state", "done", t0) }, v1alpha1.OperationSucceeded, "done"},
 		"one that failed keeps its reason": {func(n *v1alpha1.ValidatorNetwork) {
-			network.Fail(n, "a", "stake", "Chain", remedy.Text("no funds"), t0)
+			network.FailOperation(n, "a", "stake", "Chain", remedy.Text("no funds"), t0)
 		}, v1alpha1.OperationFailed, "no funds"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := begun("a")
 			c.end(n)
-			network.Begin(n, newOperation("b"), t0.Add(time.Hour))
+			network.BeginOperation(n, newOperation("b"), t0.Add(time.Hour))
 			require.Equal(t, "b", n.Status.LastOperation.Run.UID)
 			require.True(t, n.Status.LastOperation.StartedAt.Time.Equal(t0.Add(time.Hour)))
 			require.Len(t, n.Status.History, 1)
@@ -103,7 +103,7 @@ func TestHistoryIsBoundedAndNewestFirst(t *testing.T) {
 	t.Parallel()
 	n := begun("run-0")
 	for i := 1; i <= 30; i++ {
-		network.Begin(n, newOperation(fmt.Sprintf("run-%d", i)), t0)
+		network.BeginOperation(n, newOperation(fmt.Sprintf("run-%d", i)), t0)
 	}
 	require.Len(t, n.Status.History, 20, "the CRD allows no more")
 	require.Equal(t, "run-29", n.Status.History[0].Run.UID)
@@ -124,8 +124,8 @@ func TestRepeatedRefusalsDoNotDisplaceEarlierRuns(t *testing.T) {
 		n := begun("run-0")
 		for i := 1; i <= 30; i++ {
 			uid := fmt.Sprint("run-", i)
-			network.Begin(n, newOperation(uid), t0)
-			require.True(t, network.Fail(n, uid, c.step, c.code.String(), remedy.Text("too little power"), t0))
+			network.BeginOperation(n, newOperation(uid), t0)
+			require.True(t, network.FailOperation(n, uid, c.step, c.code.String(), remedy.Text("too little power"), t0))
 		}
 		require.Len(t, n.Status.History, 20, name)
 		require.Equal(t, "run-11", n.Status.History[18].Run.UID, name)
@@ -135,15 +135,15 @@ func TestRepeatedRefusalsDoNotDisplaceEarlierRuns(t *testing.T) {
 
 func TestReachOnlyMovesTheOwnOperation(t *testing.T) {
 	t.Parallel()
-	require.False(t, network.Reach(&v1alpha1.ValidatorNetwork{}, "a", "stake"), "no operation")
+	require.False(t, network.RecordStep(&v1alpha1.ValidatorNetwork{}, "a", "stake"), "no operation")
 	n := begun("a")
-	require.False(t, network.Reach(n, "b", "stake"), "another run's")
+	require.False(t, network.RecordStep(n, "b", "stake"), "another run's")
 	require.Equal(t, "acquire-lock", n.Status.LastOperation.Step)
-	require.True(t, network.Reach(n, "a", "stake"))
+	require.True(t, network.RecordStep(n, "a", "stake"))
 	require.Equal(t, "stake", n.Status.LastOperation.Step)
-	require.False(t, network.Reach(n, "a", "stake"), "nothing new, nothing to write")
-	require.True(t, network.Fail(n, "a", "", "Transient", remedy.Text("x"), t0))
-	require.True(t, network.Reach(n, "a", "stake"), "a retried step runs again")
+	require.False(t, network.RecordStep(n, "a", "stake"), "nothing new, nothing to write")
+	require.True(t, network.FailOperation(n, "a", "", "Transient", remedy.Text("x"), t0))
+	require.True(t, network.RecordStep(n, "a", "stake"), "a retried step runs again")
 	require.Equal(t, v1alpha1.OperationRunning, n.Status.LastOperation.Phase)
 	require.Nil(t, n.Status.LastOperation.FinishedAt)
 }
@@ -151,9 +151,9 @@ func TestReachOnlyMovesTheOwnOperation(t *testing.T) {
 func TestFail(t *testing.T) {
 	t.Parallel()
 	n := begun("a")
-	require.False(t, network.Fail(n, "b", "stake", "Refused", remedy.Text("no"), t0), "another run's operation")
+	require.False(t, network.FailOperation(n, "b", "stake", "Refused", remedy.Text("no"), t0), "another run's operation")
 	require.Equal(t, v1alpha1.OperationRunning, n.Status.LastOperation.Phase)
-	require.True(t, network.Fail(n, "a", "stake", "Refused", remedy.Text("unsafe"), t0.Add(time.Minute)))
+	require.True(t, network.FailOperation(n, "a", "stake", "Refused", remedy.Text("unsafe"), t0.Add(time.Minute)))
 	op := n.Status.LastOperation
 	require.Equal(t, v1alpha1.OperationFailed, op.Phase)
 	require.Equal(t, "stake", op.Step)
@@ -162,15 +162,15 @@ func TestFail(t *testing.T) {
 	requireCondition(t, n, v1alpha1.ConditionReconciling, metav1.ConditionFalse, "Refused")
 	requireCondition(t, n, v1alpha1.ConditionStalled, metav1.ConditionTrue, "Refused")
 
-	network.Succeed(n, "a", "save-state", "done", t0)
-	require.False(t, network.Fail(n, "a", "release-lock", "Transient", remedy.Text("late"), t0), "what succeeded stays a success")
+	network.CompleteOperation(n, "a", "save-state", "done", t0)
+	require.False(t, network.FailOperation(n, "a", "release-lock", "Transient", remedy.Text("late"), t0), "what succeeded stays a success")
 	require.Equal(t, v1alpha1.OperationSucceeded, n.Status.LastOperation.Phase)
 }
 
 func TestSucceed(t *testing.T) {
 	t.Parallel()
 	n := begun("a")
-	network.Succeed(n, "a", "save-state", "5 signing", t0)
+	network.CompleteOperation(n, "a", "save-state", "5 signing", t0)
 	require.Equal(t, v1alpha1.OperationSucceeded, n.Status.LastOperation.Phase)
 	require.Equal(t, "save-state", n.Status.LastOperation.Step)
 	requireCondition(t, n, v1alpha1.ConditionReconciling, metav1.ConditionFalse, "Succeeded")
@@ -181,7 +181,7 @@ func TestANetworkAsItShouldBeIsNeitherDriftedNorStalled(t *testing.T) {
 	t.Parallel()
 	n := begun("a")
 	require.False(t, network.SetDrifted(n, false, "AsWanted", remedy.Text("no drift")), "nothing was said, so there is nothing to take back")
-	network.Fail(n, "a", "stake", "Failed", remedy.Text("no funds"), t0)
+	network.FailOperation(n, "a", "stake", "Failed", remedy.Text("no funds"), t0)
 	require.True(t, network.SetDrifted(n, true, "NotStaked", remedy.Text("validator-4 is running without a stake")))
 	require.False(t, network.SetDrifted(n, true, "NotStaked", remedy.Text("validator-4 is running without a stake")))
 	requireCondition(t, n, v1alpha1.ConditionDrifted, metav1.ConditionTrue, "NotStaked")
@@ -196,7 +196,7 @@ func TestANetworkAsItShouldBeIsNeitherDriftedNorStalled(t *testing.T) {
 func TestLongMessagesAreCutBetweenCharacters(t *testing.T) {
 	t.Parallel()
 	n := begun("a")
-	require.True(t, network.Fail(n, "a", "stake", "Chain", remedy.Text("x"+strings.Repeat("ü", 2000)), t0))
+	require.True(t, network.FailOperation(n, "a", "stake", "Chain", remedy.Text("x"+strings.Repeat("ü", 2000)), t0))
 	m := n.Status.LastOperation.Message
 	require.True(t, utf8.ValidString(m))
 	require.LessOrEqual(t, len(m), 1024)
@@ -207,7 +207,7 @@ func TestEnsureKeepsTheRosterInOrder(t *testing.T) {
 	t.Parallel()
 	n := &v1alpha1.ValidatorNetwork{}
 	for _, o := range []int{5, 0, 10, 2, 5} {
-		network.Ensure(n, o).Power = int64(o)
+		network.EnsureRosterEntry(n, o).Power = int64(o)
 	}
 	var got []int32
 	for _, e := range n.Status.Roster {
@@ -216,45 +216,45 @@ func TestEnsureKeepsTheRosterInOrder(t *testing.T) {
 		require.Equal(t, v1alpha1.BondState("Unknown"), e.State)
 	}
 	require.Equal(t, []int32{0, 2, 5, 10}, got)
-	require.Nil(t, network.Entry(n, 1))
-	require.EqualValues(t, 10, network.Entry(n, 10).Power)
+	require.Nil(t, network.RosterEntryOf(n, 1))
+	require.EqualValues(t, 10, network.RosterEntryOf(n, 10).Power)
 }
 
 func TestEnrollReportsWhetherAnythingIsNew(t *testing.T) {
 	t.Parallel()
 	n := &v1alpha1.ValidatorNetwork{}
 	ids := map[int]chain.Identity{0: {Address: "A", Operator: "a"}, 3: {Address: "D", Operator: "d"}}
-	require.True(t, network.Enroll(n, ids))
-	require.False(t, network.Enroll(n, ids))
+	require.True(t, network.RecordIdentities(n, ids))
+	require.False(t, network.RecordIdentities(n, ids))
 	ids[3] = chain.Identity{Address: "E", Operator: "d"}
-	require.True(t, network.Enroll(n, ids), "a changed key is news")
-	require.Equal(t, "E", network.Entry(n, 3).Address)
-	require.False(t, network.Enroll(n, nil))
+	require.True(t, network.RecordIdentities(n, ids), "a changed key is news")
+	require.Equal(t, "E", network.RosterEntryOf(n, 3).Address)
+	require.False(t, network.RecordIdentities(n, nil))
 }
 
 // found is a census at height 101 of one validator whose votes in the last ten
 // commits are given as in the census tests: S signed, A absent, - not a member.
 func found(line string, status chain.Status, member, pod bool) *census.Census {
 	c := &census.Census{
-		Units: workload.UnitsOf(roster.Order{}, &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{
+		NodeStates: workload.NodeStatesOf(roster.Layout{}, &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{
 			Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "validator"}},
 		}}),
-		Height: 101,
-		Set:    chain.Set{Height: 91 + int64(len(line))},
+		Height:       101,
+		ConsensusSet: chain.Set{Height: 91 + int64(len(line))},
 	}
 	for i, letter := range line {
 		k := chain.Commit{Height: int64(91 + i), Votes: map[string]chain.Vote{}}
 		switch letter {
 		case 'S':
-			k.Votes["A"] = chain.ForBlock
+			k.Votes["A"] = chain.VoteForBlock
 		case 'A':
-			k.Votes["A"] = chain.Absent
+			k.Votes["A"] = chain.VoteAbsent
 		}
 		c.Commits = append(c.Commits, k)
 	}
-	v := census.Validator{Ordinal: 0, Identity: chain.Identity{Address: "A", Operator: "a"}, Record: chain.Record{Status: status}}
+	v := census.Validator{Ordinal: 0, Identity: chain.Identity{Address: "A", Operator: "a"}, StakingRecord: chain.StakingRecord{Status: status}}
 	if member {
-		v.Member = &chain.Member{Address: "A", Power: 100}
+		v.SetEntry = &chain.SetMember{Address: "A", Power: 100}
 	}
 	if pod {
 		v.Pod = &corev1.Pod{}
@@ -268,7 +268,7 @@ func TestRecordTellsTheLifeOfAValidator(t *testing.T) {
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Generation, n.Spec.Validators = 3, 1
 	at := func(c *census.Census) v1alpha1.RosterEntry {
-		network.Record(n, c)
+		network.RecordCensus(n, c)
 		return n.Status.Roster[0]
 	}
 
@@ -329,11 +329,11 @@ func TestOnlyWhoNeverCameIsForgotten(t *testing.T) {
 		"takes its stake back": {found("----------", chain.Unstaking, false, false), false, false},
 	} {
 		n := &v1alpha1.ValidatorNetwork{}
-		network.Enroll(n, map[int]chain.Identity{0: {Address: "A"}})
+		network.RecordIdentities(n, map[int]chain.Identity{0: {Address: "A"}})
 		if c.recorded {
-			network.Record(n, c.census)
+			network.RecordCensus(n, c.census)
 		}
-		require.Equal(t, c.gone, network.Forget(n, c.census), name)
+		require.Equal(t, c.gone, network.DropUnstartedValidators(n, c.census), name)
 		require.Equal(t, c.gone, len(n.Status.Roster) == 0, name)
 	}
 }
@@ -342,7 +342,7 @@ func TestRecordCountsJailedOnes(t *testing.T) {
 	t.Parallel()
 	for _, s := range []chain.Status{chain.Jailed, chain.Tombstoned} {
 		n := &v1alpha1.ValidatorNetwork{}
-		network.Record(n, found("AAAAA-----", s, false, true))
+		network.RecordCensus(n, found("AAAAA-----", s, false, true))
 		require.EqualValues(t, 1, n.Status.Jailed)
 		require.Zero(t, n.Status.Signing)
 	}
@@ -351,12 +351,12 @@ func TestRecordCountsJailedOnes(t *testing.T) {
 func TestThePlanIsKeptForTheLastOperationOnly(t *testing.T) {
 	t.Parallel()
 	n := begun("a")
-	require.False(t, network.Planned(n, "b", "{}"), "another run's")
-	require.True(t, network.Planned(n, "a", "{}"))
-	require.False(t, network.Planned(n, "a", "{}"), "known already")
-	network.Begin(n, newOperation("a"), t0)
+	require.False(t, network.RecordPlan(n, "b", "{}"), "another run's")
+	require.True(t, network.RecordPlan(n, "a", "{}"))
+	require.False(t, network.RecordPlan(n, "a", "{}"), "known already")
+	network.BeginOperation(n, newOperation("a"), t0)
 	require.Equal(t, "{}", n.Status.LastOperation.Plan, "the same run again")
-	network.Begin(n, newOperation("b"), t0)
+	network.BeginOperation(n, newOperation("b"), t0)
 	require.Empty(t, n.Status.LastOperation.Plan)
 	require.Empty(t, n.Status.History[0].Plan, "the history stays small")
 }

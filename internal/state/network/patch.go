@@ -17,7 +17,7 @@ import (
 )
 
 // sendPatch sends a merge patch for the ValidatorNetwork to one Kubernetes cluster, and stores the response in target.
-func (s *Store) send(ctx context.Context, target *replica, patch []byte, subresources ...string) error {
+func (s *Store) sendPatch(ctx context.Context, target *replica, patch []byte, subresources ...string) error {
 	options := metav1.PatchOptions{FieldManager: fieldManager}
 	if target.nextStamp != "" && len(subresources) == 0 {
 		// The spec is being replicated to several clusters. If an older CRD silently pruned a field here, the
@@ -29,11 +29,11 @@ func (s *Store) send(ctx context.Context, target *replica, patch []byte, subreso
 	case err != nil && strings.Contains(err.Error(), "strict decoding error"):
 		_, fields, _ := strings.Cut(err.Error(), "strict decoding error")
 		return fault.New(fault.Config, "patch network %s: the CRD %s is outdated%s", s.name, resource, fields).
-			Hint("update the CRDs: %s", remedy.UpdateCRDs().InCluster(target.cluster))
+			WithAdvice("update the CRDs: %s", remedy.UpdateCRDs().InCluster(target.cluster))
 	case apierrors.IsConflict(err):
 		return err
 	case err != nil:
-		return explain(err, "patch", s.clients.Namespace, s.name)
+		return explainAPIError(err, "patch", s.clients.Namespace, s.name)
 	}
 	s.decode(target, object)
 	return target.err
@@ -46,7 +46,7 @@ func (s *Store) patchWithRetry(
 	ctx context.Context, target *replica, patch []byte, options metav1.PatchOptions, subresources ...string,
 ) (object *unstructured.Unstructured, err error) {
 	attempts := 0
-	err = kube.Repeat(ctx, func() (patchErr error) {
+	err = kube.RetryIdempotentWrite(ctx, func() (patchErr error) {
 		attempts++
 		object, patchErr = target.objects.Patch(ctx, s.name, types.MergePatchType, patch, options, subresources...)
 		if attempts == 1 || !apierrors.IsConflict(patchErr) {
@@ -54,7 +54,7 @@ func (s *Store) patchWithRetry(
 		}
 		var getErr error
 		object, getErr = target.objects.Get(ctx, s.name, metav1.GetOptions{})
-		if getErr != nil || resultOf(object.Object, target.stored, patch) {
+		if getErr != nil || isResultOfPatch(object.Object, target.stored, patch) {
 			return getErr
 		}
 		return patchErr
@@ -65,15 +65,15 @@ func (s *Store) patchWithRetry(
 // isResultOfPatch reports whether current is exactly the result of applying patch to before, with no other change.
 // Another change must cause a conflict, because the next write builds on the current version, and would overwrite an
 // edit that its caller has not seen.
-func resultOf(current, before document, patch []byte) bool {
+func isResultOfPatch(current, before document, patch []byte) bool {
 	var changes document
 	if utiljson.Unmarshal(patch, &changes) != nil {
 		return false
 	}
 	serverSetFields := document{"resourceVersion": nil, "generation": nil}
-	if part(changes, "metadata")["managedFields"] == nil {
+	if objectField(changes, "metadata")["managedFields"] == nil {
 		serverSetFields["managedFields"] = nil
 	}
 	ignore := document{"metadata": serverSetFields}
-	return reflect.DeepEqual(merged(current, ignore), merged(merged(before, changes), ignore))
+	return reflect.DeepEqual(applyMergePatch(current, ignore), applyMergePatch(applyMergePatch(before, changes), ignore))
 }

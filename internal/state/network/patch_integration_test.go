@@ -47,7 +47,7 @@ func TestAWriteTakesEffectOnceAfterAReset(t *testing.T) {
 func TestACountIsAcceptedAlthoughEveryReplyIsLost(t *testing.T) {
 	t.Parallel()
 	s, members := newSite(t), []string{"a", "b", "c", "d", "e"}
-	n, err := s.store(t, "run", kubetest.Reset{Method: http.MethodPatch, Applied: true}.Edit).SetWanted(t.Context(), 7, network.Membership{Members: members})
+	n, err := s.store(t, "run", kubetest.Reset{Method: http.MethodPatch, Applied: true}.Edit).SetMembership(t.Context(), 7, network.Membership{Members: members})
 	require.NoError(t, err)
 	require.Equal(t, s.get(t), n)
 	require.EqualValues(t, 5, n.Spec.Wanted)

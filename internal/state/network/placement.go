@@ -17,8 +17,8 @@ import (
 // the state of the pods and the chain.
 func recordPlacement(entry *v1alpha1.RosterEntry, observed *census.Census, validator census.Validator) {
 	entry.Cluster = clusterToRecord(entry, observed, validator)
-	if validator.Member != nil && observed.Units.Order.Spread() {
-		notePublicKey(entry, validator.Member.PubKey)
+	if validator.SetEntry != nil && observed.NodeStates.Layout.IsMultiCluster() {
+		recordPublicKey(entry, validator.SetEntry.PubKey)
 	}
 }
 
@@ -26,15 +26,15 @@ func recordPlacement(entry *v1alpha1.RosterEntry, observed *census.Census, valid
 // cluster takes precedence over the spec. It is cleared, so that the spec applies again, only if the validator has no
 // stake, its pod is known to be gone, and nothing is in progress for it.
 func clusterToRecord(entry *v1alpha1.RosterEntry, observed *census.Census, validator census.Validator) string {
-	if !observed.Units.Order.Spread() {
+	if !observed.NodeStates.Layout.IsMultiCluster() {
 		return ""
 	}
-	workload := observed.Units.Each[validator.Ordinal]
+	workload := observed.NodeStates.ByOrdinal[validator.Ordinal]
 	if validator.Pod != nil {
 		return cmp.Or(entry.Cluster, workload.Cluster)
 	}
-	podGone := workload.Unknown == nil && !workload.Asked
-	unstaked := validator.Member == nil && validator.Record.Status == chain.Unstaked
+	podGone := workload.ClusterErr == nil && !workload.ExpectsPod
+	unstaked := validator.SetEntry == nil && validator.StakingRecord.Status == chain.Unstaked
 	nothingPending := entry.Transition == nil && entry.InFlight == nil
 	if podGone && unstaked && nothingPending {
 		return ""
@@ -42,7 +42,7 @@ func clusterToRecord(entry *v1alpha1.RosterEntry, observed *census.Census, valid
 	return entry.Cluster
 }
 
-func notePublicKey(entry *v1alpha1.RosterEntry, key []byte) (changed bool) {
+func recordPublicKey(entry *v1alpha1.RosterEntry, key []byte) (changed bool) {
 	before := entry.PublicKey
 	if len(key) == ed25519.PublicKeySize {
 		entry.PublicKey = base64.StdEncoding.EncodeToString(key)

@@ -20,21 +20,21 @@ import (
 
 // PreparedTxOf returns the last transaction that was prepared for a validator to sign offline; nil if there is
 // none.
-func Prepared(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.PreparedTx {
-	if e := Entry(n, ordinal); e != nil {
+func PreparedTxOf(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.PreparedTx {
+	if e := RosterEntryOf(n, ordinal); e != nil {
 		return e.Prepared
 	}
 	return nil
 }
 
 // ToUnsignedTx converts a prepared transaction for a chain adapter.
-func Unsigned(prepared *v1alpha1.PreparedTx) chain.Unsigned {
-	return chain.Unsigned{JSON: prepared.JSON, Account: prepared.Account, AccountNumber: prepared.AccountNumber, Sequence: prepared.Sequence}
+func ToUnsignedTx(prepared *v1alpha1.PreparedTx) chain.UnsignedTx {
+	return chain.UnsignedTx{JSON: prepared.JSON, Account: prepared.Account, AccountNumber: prepared.AccountNumber, Sequence: prepared.Sequence}
 }
 
 // SubmitParameters returns the parameters of the operation that sends a prepared transaction.
-func SenderValues(prepared *v1alpha1.PreparedTx) operation.Values {
-	if operation.Of(prepared.Operation).Scales() {
+func SubmitParameters(prepared *v1alpha1.PreparedTx) operation.Values {
+	if operation.Get(prepared.Operation).TargetsCount() {
 		return operation.Values{operation.ParamValidators: strconv.Itoa(int(prepared.Validators))}
 	}
 	return operation.Values{operation.ParamNames: strings.Join(prepared.Names, ",")}
@@ -42,26 +42,26 @@ func SenderValues(prepared *v1alpha1.PreparedTx) operation.Values {
 
 // CheckTxSubmittable returns an error unless a validator has a prepared transaction that the desired
 // state still needs.
-func RefuseSubmission(n *v1alpha1.ValidatorNetwork, ordinal int) error {
-	name, prepared := roster.OrderOf(n).Name(ordinal), Prepared(n, ordinal)
+func CheckTxSubmittable(n *v1alpha1.ValidatorNetwork, ordinal int) error {
+	name, prepared := roster.LayoutOf(n).Name(ordinal), PreparedTxOf(n, ordinal)
 	if prepared == nil {
 		return fault.New(fault.Config, "no transaction is prepared for %s", name).
-			Hint("set spec.keys.offline, and run the operation; it prepares the transaction and exits with code %d", fault.SignatureRequired)
+			WithAdvice("set spec.keys.offline, and run the operation; it prepares the transaction and exits with code %d", fault.SignatureRequired)
 	}
-	count := Target(n, Facts{})
+	count := TargetCount(n, CountInputs{})
 	staleErr := fault.New(fault.Refused, "the %s transaction of %s is stale", prepared.Kind, name).
-		Hint("discard the file; to prepare the transactions that the desired state needs, run: %s", remedy.Scale(count))
+		WithAdvice("discard the file; to prepare the transactions that the desired state needs, run: %s", remedy.Scale(count))
 	if prepared.Kind != v1alpha1.TxStake && prepared.Kind != v1alpha1.TxUnstake {
-		staleErr = staleErr.Hint("discard the file; if the change is still needed, run: %s", remedy.Run(prepared.Operation, SenderValues(prepared)))
+		staleErr = staleErr.WithAdvice("discard the file; if the change is still needed, run: %s", remedy.Run(prepared.Operation, SubmitParameters(prepared)))
 	}
 	switch {
 	case prepared.Hash != "":
 		return fault.New(fault.Refused, "the %s transaction of %s was already used", prepared.Kind, name).
 			Because("it is in a block with hash %s", prepared.Hash).
-			Hint("if its run did not finish, run: %s", remedy.Run(prepared.Operation, SenderValues(prepared)))
+			WithAdvice("if its run did not finish, run: %s", remedy.Run(prepared.Operation, SubmitParameters(prepared)))
 	case prepared.Obsolete || !fitsMembers(n, name, prepared.Kind):
 		return staleErr.Because("the validator's state or the members have changed since it was prepared")
-	case operation.Of(prepared.Operation).Scales() && count != prepared.Validators:
+	case operation.Get(prepared.Operation).TargetsCount() && count != prepared.Validators:
 		return staleErr.Because("it was prepared for %d validators, but the desired count is now %d", prepared.Validators, count)
 	}
 	return nil
@@ -83,15 +83,15 @@ func fitsMembers(n *v1alpha1.ValidatorNetwork, name string, kind v1alpha1.TxKind
 // expirePrepared marks a pending transaction as obsolete once the validator's observed state no longer needs
 // it. An old signature then cannot be submitted if the state changes back.
 func expirePrepared(n *v1alpha1.ValidatorNetwork, validator census.Validator) {
-	prepared := Prepared(n, validator.Ordinal)
+	prepared := PreparedTxOf(n, validator.Ordinal)
 	if !prepared.Pending() {
 		return
 	}
 	needed := map[v1alpha1.TxKind]bool{
-		v1alpha1.TxStake:   !validator.Staked(),
-		v1alpha1.TxUnstake: validator.Staked(),
-		v1alpha1.TxUnjail:  validator.Record.Status == chain.Jailed,
-		v1alpha1.TxRotate:  validator.Staked() && validator.Record.Address != prepared.Key,
+		v1alpha1.TxStake:   !validator.IsStaked(),
+		v1alpha1.TxUnstake: validator.IsStaked(),
+		v1alpha1.TxUnjail:  validator.StakingRecord.Status == chain.Jailed,
+		v1alpha1.TxRotate:  validator.IsStaked() && validator.StakingRecord.Address != prepared.Key,
 	}
-	prepared.Obsolete = !needed[prepared.Kind] || !fitsMembers(n, roster.OrderOf(n).Name(validator.Ordinal), prepared.Kind)
+	prepared.Obsolete = !needed[prepared.Kind] || !fitsMembers(n, roster.LayoutOf(n).Name(validator.Ordinal), prepared.Kind)
 }

@@ -22,67 +22,67 @@ type RolloutState int
 
 // The states of a rollout.
 const (
-	NoRollout       RolloutState = iota
-	RolloutStaged                // the templates wait for a command or for an upgrade, as intended
-	RolloutArriving              // a GitOps tool may still be applying the commit
-	RolloutPending               // reconcile deploys them as soon as it can
-	RolloutBlocked               // reconcile would deploy them, but a user must act first
+	NoRollout           RolloutState = iota
+	RolloutStaged                    // the templates wait for a command or for an upgrade, as intended
+	RolloutBeingApplied              // a GitOps tool may still be applying the commit
+	RolloutPending                   // reconcile deploys them as soon as it can
+	RolloutBlocked                   // reconcile would deploy them, but a user must act first
 )
 
 // RolloutProgress is the state of a rollout. Advice describes what reconcile does about it.
 type RolloutProgress struct {
 	State  RolloutState
-	Answer remedy.Advice
+	Advice remedy.Advice
 	// OtherWork describes further work that reconcile has begun or is about to begin.
-	Other string
+	OtherWork string
 }
 
 // IsOnlyReported reports whether pod templates are pending that reconcile is not going to deploy automatically.
-func (p RolloutProgress) Reported() bool {
+func (p RolloutProgress) IsOnlyReported() bool {
 	return p.State == RolloutStaged || p.State == RolloutBlocked
 }
 
 // SetRolloutConditions shows the progress of an automatic rollout in the conditions, and reports whether they have
 // changed.
-func SetRollout(n *v1alpha1.ValidatorNetwork, progress RolloutProgress) bool {
-	message := remedy.New("a new pod template is pending; %s", progress.Answer)
+func SetRolloutConditions(n *v1alpha1.ValidatorNetwork, progress RolloutProgress) bool {
+	message := remedy.New("a new pod template is pending; %s", progress.Advice)
 	// A new commit may fix the template with which the last rolling restart failed, so it ends that stall.
-	failureSuperseded := progress.State == RolloutArriving && stalledByRoll(n)
+	failureSuperseded := progress.State == RolloutBeingApplied && stalledByRoll(n)
 	if failureSuperseded {
-		condition(n, v1alpha1.ConditionStalled, false, v1alpha1.ReasonRolloutPending, message.String())
+		setCondition(n, v1alpha1.ConditionStalled, false, v1alpha1.ReasonRolloutPending, message.String())
 	}
 	blocked := progress.State == RolloutBlocked && n.Spec.Drift.Templates == v1alpha1.TemplatesRoll
-	stalledChanged := setUnlessTaken(n, v1alpha1.ConditionStalled, blocked, v1alpha1.ReasonRolloutBlocked, message)
-	pending := progress.State == RolloutArriving || progress.State == RolloutPending
-	if !pending && progress.Other != "" && n.Spec.Drift.Templates != "" {
-		pending, message = true, remedy.Text(progress.Other)
+	stalledChanged := setConditionForReason(n, v1alpha1.ConditionStalled, blocked, v1alpha1.ReasonRolloutBlocked, message)
+	pending := progress.State == RolloutBeingApplied || progress.State == RolloutPending
+	if !pending && progress.OtherWork != "" && n.Spec.Drift.Templates != "" {
+		pending, message = true, remedy.Text(progress.OtherWork)
 	}
 	// kstatus evaluates Reconciling before Stalled, so a true Reconciling would hide the failure.
 	pending = pending && !meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled)
-	return setUnlessTaken(n, v1alpha1.ConditionReconciling, pending, v1alpha1.ReasonRolloutPending, message) || stalledChanged || failureSuperseded
+	return setConditionForReason(n, v1alpha1.ConditionReconciling, pending, v1alpha1.ReasonRolloutPending, message) || stalledChanged || failureSuperseded
 }
 
 // stalledByRoll reports whether Stalled is true because the last operation was a rolling restart that failed.
 func stalledByRoll(n *v1alpha1.ValidatorNetwork) bool {
 	op := n.Status.LastOperation
 	rollFailed := op != nil && op.Type == operation.Roll && op.Phase == v1alpha1.OperationFailed
-	return rollFailed && stalledTransitions(n) == "" &&
+	return rollFailed && describeStalledTransitions(n) == "" &&
 		meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled)
 }
 
 // setConditionForReason sets or clears a condition with the given reason. It changes nothing if the condition is true
 // for another reason.
-func setUnlessTaken(n *v1alpha1.ValidatorNetwork, conditionType string, isTrue bool, reason string, message remedy.Advice) (changed bool) {
+func setConditionForReason(n *v1alpha1.ValidatorNetwork, conditionType string, isTrue bool, reason string, message remedy.Advice) (changed bool) {
 	current := meta.FindStatusCondition(n.Status.Conditions, conditionType)
 	switch wasTrue := current != nil && current.Status == metav1.ConditionTrue; {
 	case !wasTrue && !isTrue, wasTrue && current.Reason != reason:
 		return false
-	case wasTrue && isTrue && current.Message == clip(message.String()):
+	case wasTrue && isTrue && current.Message == clipMessage(message.String()):
 		return false
 	case isTrue:
-		advise(n, conditionType, true, reason, message)
+		setConditionWithAdvice(n, conditionType, true, reason, message)
 	default:
-		condition(n, conditionType, false, reason, "this reason no longer applies")
+		setCondition(n, conditionType, false, reason, "this reason no longer applies")
 	}
 	return true
 }
@@ -90,21 +90,21 @@ func setUnlessTaken(n *v1alpha1.ValidatorNetwork, conditionType string, isTrue b
 // RestoreStalledCondition is called after CompleteOperation for a repair, which has cleared Stalled. It sets Stalled
 // again if the repair has not solved the earlier failure: the latest failed operation failed because of a validator
 // that still does not sign, and the network has not been ready since.
-func KeepStall(n *v1alpha1.ValidatorNetwork) {
+func RestoreStalledCondition(n *v1alpha1.ValidatorNetwork) {
 	ready := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady)
 	i := slices.IndexFunc(n.Status.History, func(op v1alpha1.Operation) bool { return op.Phase == v1alpha1.OperationFailed })
 	notReady := ready != nil && ready.Status != metav1.ConditionTrue
-	if i < 0 || !notReady || stalledTransitions(n) != "" {
+	if i < 0 || !notReady || describeStalledTransitions(n) != "" {
 		return
 	}
-	op, order := n.Status.History[i], roster.OrderOf(n)
+	op, order := n.Status.History[i], roster.LayoutOf(n)
 	failure := failureOf(op)
-	if failure == nil || op.FinishedAt == nil || ready.LastTransitionTime.After(op.FinishedAt.Add(recordDelay)) {
+	if failure == nil || op.FinishedAt == nil || ready.LastTransitionTime.After(op.FinishedAt.Add(maxReadyLag)) {
 		return
 	}
 	for _, entry := range n.Status.Roster {
 		if name := order.Name(int(entry.Ordinal)); entry.Power > 0 && !entry.Signing && slices.Contains(failure.Validators, name) {
-			advise(n, v1alpha1.ConditionStalled, true, failure.Reason,
+			setConditionWithAdvice(n, v1alpha1.ConditionStalled, true, failure.Reason,
 				remedy.New("%s still does not sign (check it with: %s); %s", name, remedy.Doctor(), op.Message))
 			return
 		}
@@ -113,4 +113,4 @@ func KeepStall(n *v1alpha1.ValidatorNetwork) {
 
 // maxReadyLag is how long Ready may still be true after a failure, because nothing has checked the chain. It is the
 // period of the reconcile CronJob.
-const recordDelay = 5 * time.Minute
+const maxReadyLag = 5 * time.Minute

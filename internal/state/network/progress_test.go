@@ -25,15 +25,15 @@ func TestARepairKeepsTheStallOfAValidatorThatIsStillDown(t *testing.T) {
 	} {
 		n, failed := &v1alpha1.ValidatorNetwork{}, time.Now().Add(-c.age)
 		n.Spec.Workload.StatefulSet = "validator"
-		Begin(n, v1alpha1.Operation{Type: "upgrade", Token: 1, Run: v1alpha1.RunReference{UID: "a"}}, failed)
-		Fail(n, "a", "roll", "TimedOut", remedy.Text("its node fails below the height"), failed)
-		Classify(n, fault.Subject{Validators: []string{"validator-3"}})
-		Ensure(n, c.down).Power = 100
+		BeginOperation(n, v1alpha1.Operation{Type: "upgrade", Token: 1, Run: v1alpha1.RunReference{UID: "a"}}, failed)
+		FailOperation(n, "a", "roll", "TimedOut", remedy.Text("its node fails below the height"), failed)
+		RecordFailureSubject(n, fault.Subject{Validators: []string{"validator-3"}})
+		EnsureRosterEntry(n, c.down).Power = 100
 		SetReady(n, false, v1alpha1.ReasonNotAllSigning, "")
 
-		BeginAnew(n, v1alpha1.Operation{Type: "upgrade", Token: 2, Run: v1alpha1.RunReference{UID: "a"}}, time.Now()) // the same watcher
-		Succeed(n, "a", "save-state", "done", time.Now())
-		KeepStall(n)
+		BeginOperationWithoutRetry(n, v1alpha1.Operation{Type: "upgrade", Token: 2, Run: v1alpha1.RunReference{UID: "a"}}, time.Now()) // the same watcher
+		CompleteOperation(n, "a", "save-state", "done", time.Now())
+		RestoreStalledCondition(n)
 		require.Equal(t, c.stalled, meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled), name)
 	}
 }

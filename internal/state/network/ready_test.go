@@ -17,8 +17,8 @@ func TestReadyNamesTheTransitionInProgress(t *testing.T) {
 	SetReady(n, true, ReasonAllSigning, "")
 	for ordinal, want := range []string{"in progress: restart of node-0", "in progress: restart of node-1"} {
 		SetTransition(n, ordinal, &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart})
-		count(n)
+		recomputeCounters(n)
 		require.Equal(t, want, meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady).Message)
-		CompleteTransition(n, &workload.Units{}, ordinal)
+		CompleteTransition(n, &workload.NodeStates{}, ordinal)
 	}
 }

@@ -18,55 +18,55 @@ import (
 // ReinstateEdit returns the spec edit that makes the named validators staked members of the network again, and changes
 // no other validator. For validators that are already members it returns the current values, so the command is
 // idempotent. order maps names to ordinals (indexes), and must have been read from the network's workloads.
-func Reinstate(n *v1alpha1.ValidatorNetwork, order roster.Order, names []string) (Request, error) {
-	if _, err := order.Retiring(names); err != nil { // rejects unknown names
-		return Request{}, err
+func ReinstateEdit(n *v1alpha1.ValidatorNetwork, order roster.Layout, names []string) (MembershipEdit, error) {
+	if _, err := order.WithRetired(names); err != nil { // rejects unknown names
+		return MembershipEdit{}, err
 	}
 	if !order.HasMembers() {
-		return Request{}, fault.New(fault.Refused, "cannot reinstate %s: ValidatorNetwork %s has no accepted members yet",
+		return MembershipEdit{}, fault.New(fault.Refused, "cannot reinstate %s: ValidatorNetwork %s has no accepted members yet",
 			strings.Join(names, ", "), n.Name).
-			Hint("accept the current validators first with: %s", remedy.ScaleN())
+			WithAdvice("accept the current validators first with: %s", remedy.ScaleN())
 	}
-	desired, err := order.First(int(Target(n, Facts{})))
+	desired, err := order.ValidatorsForCount(int(TargetCount(n, CountInputs{})))
 	if err != nil {
-		return Request{}, err
+		return MembershipEdit{}, err
 	}
 	for _, name := range names {
 		ordinal, _ := order.Ordinal(name)
-		if err := mayReinstate(n, order, ordinal); err != nil {
-			return Request{}, err
+		if err := checkReinstatable(n, order, ordinal); err != nil {
+			return MembershipEdit{}, err
 		}
-		desired = desired.And(roster.Ordinals{ordinal})
+		desired = desired.Union(roster.Ordinals{ordinal})
 	}
 	if limit := n.Spec.Safety.MaxValidators; len(desired) > int(limit) {
-		return Request{}, fault.New(fault.Config, "cannot reinstate %s: %d validators would exceed the maximum of %d",
+		return MembershipEdit{}, fault.New(fault.Config, "cannot reinstate %s: %d validators would exceed the maximum of %d",
 			strings.Join(names, ", "), len(desired), limit).
-			Hint("raise spec.safety.maxValidators of ValidatorNetwork %s/%s", n.Namespace, n.Name)
+			WithAdvice("raise spec.safety.maxValidators of ValidatorNetwork %s/%s", n.Namespace, n.Name)
 	}
-	order = order.Clearing(names)
-	selected, err := order.First(len(desired))
+	order = order.WithRetirementCleared(names)
+	selected, err := order.ValidatorsForCount(len(desired))
 	if err != nil {
-		return Request{}, err
+		return MembershipEdit{}, err
 	}
 	if unintended := order.Names(selected.Without(desired)); len(unintended) > 0 {
-		return Request{}, fault.New(fault.Refused, "cannot reinstate %s: a higher count would add %s first",
+		return MembershipEdit{}, fault.New(fault.Refused, "cannot reinstate %s: a higher count would add %s first",
 			strings.Join(names, ", "), strings.Join(unintended, ", ")).
-			Hint("add %s to spec.retired, or reinstate all with: %s", strings.Join(unintended, ", "), remedy.Reinstate(slices.Concat(unintended, names)...))
+			WithAdvice("add %s to spec.retired, or reinstate all with: %s", strings.Join(unintended, ", "), remedy.Reinstate(slices.Concat(unintended, names)...))
 	}
-	return Request{Wanted: int32(len(desired)), Retired: order.RetiredNames()}, nil
+	return MembershipEdit{Wanted: int32(len(desired)), Retired: order.ListedRetiredNames()}, nil
 }
 
 // checkReinstatable returns an error if a scale-up could not stake the validator, according to the spec and
 // status.roster.
-func mayReinstate(n *v1alpha1.ValidatorNetwork, order roster.Order, ordinal int) error {
+func checkReinstatable(n *v1alpha1.ValidatorNetwork, order roster.Layout, ordinal int) error {
 	name := order.Name(ordinal)
-	switch entry := Entry(n, ordinal); {
-	case order.Unlisted(ordinal):
+	switch entry := RosterEntryOf(n, ordinal); {
+	case order.IsUnlisted(ordinal):
 		return fault.New(fault.Config, "cannot reinstate %s: it is not in spec.workload.names", name).
-			Hint("add the name to spec.workload.names, then %s", remedy.CommandAgain)
+			WithAdvice("add the name to spec.workload.names, then %s", remedy.RunCommandAgain)
 	case entry != nil && chain.Status(entry.State) == chain.Moved:
 		return fault.New(fault.Refused, "cannot reinstate %s: its key was handed over to another network", name).
-			Hint("remove the name from spec.retired, then move the key back with: %s", remedy.Handover(name).With(operation.ParamSide, "in"))
+			WithAdvice("remove the name from spec.retired, then move the key back with: %s", remedy.Handover(name).WithParameter(operation.ParamSide, "in"))
 	}
 	return nil
 }

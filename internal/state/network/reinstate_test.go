@@ -31,7 +31,7 @@ func TestReinstateAddsOnlyTheNamedValidators(t *testing.T) {
 		"after another name was cleared":    {change: func(n *vnet) { n.Spec.Retired = []string{"e"} }, names: "e", code: fault.Refused},
 		"an unknown name":                   {names: "x", code: fault.Config},
 		"above the limit":                   {change: func(n *vnet) { n.Spec.Safety.MaxValidators = 2 }, names: "b", code: fault.Config},
-		"another network has its key":       {change: func(n *vnet) { network.SendAway(n, 1) }, names: "b", code: fault.Refused},
+		"another network has its key":       {change: func(n *vnet) { network.MarkKeyMovedOut(n, 1) }, names: "b", code: fault.Refused},
 		"the network has accepted no plans": {change: func(n *vnet) { n.Status = v1alpha1.ValidatorNetworkStatus{} }, names: "b", code: fault.Refused},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -41,23 +41,23 @@ func TestReinstateAddsOnlyTheNamedValidators(t *testing.T) {
 			n.Spec.Safety.MaxValidators, n.Spec.Wanted, n.Status.Wanted = 5, 2, 2
 			n.Spec.Retired, n.Status.Retired, n.Status.Members = []string{"b", "e"}, []string{"b", "e"}, []string{"a", "c"}
 			for o, state := range map[int]v1alpha1.BondState{0: "Bonded", 1: "Unstaking", 2: "Bonded", 4: "Unstaked"} {
-				network.Ensure(n, o).State = state
+				network.EnsureRosterEntry(n, o).State = state
 			}
 			if c.change != nil {
 				c.change(n)
 			}
-			request, err := network.Reinstate(n, roster.OrderOf(n), strings.Fields(c.names))
+			request, err := network.ReinstateEdit(n, roster.LayoutOf(n), strings.Fields(c.names))
 			if c.members == "" {
 				require.Equal(t, c.code, fault.CodeOf(err), "%v", err)
 				return
 			}
 			require.NoError(t, err)
 			request.Apply(n)
-			order := roster.OrderOf(n)
-			members, err := order.First(int(network.Target(n, network.Facts{})))
+			order := roster.LayoutOf(n)
+			members, err := order.ValidatorsForCount(int(network.TargetCount(n, network.CountInputs{})))
 			require.NoError(t, err)
 			require.Equal(t, c.members, strings.Join(order.Names(members), " "))
-			require.Equal(t, c.retired, strings.Join(roster.Retired(n), " "))
+			require.Equal(t, c.retired, strings.Join(roster.RetiredNames(n), " "))
 		})
 	}
 }

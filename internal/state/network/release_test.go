@@ -44,15 +44,15 @@ func TestUnfinishedOperationsOfEarlierReleasesOpenWhole(t *testing.T) {
 			t.Parallel()
 			n := &v1alpha1.ValidatorNetwork{}
 			openWhole(t, "stored-"+name+".yaml", n)
-			pending := network.InTransition(n)
+			pending := network.NodesInTransition(n)
 			require.NotEmpty(t, pending)
-			require.Equal(t, kind, network.Transition(n, pending[0]).Kind)
-			p, err := plan.Recorded(n.Status.LastOperation)
+			require.Equal(t, kind, network.TransitionOf(n, pending[0]).Kind)
+			p, err := plan.FromStatus(n.Status.LastOperation)
 			require.NoError(t, err)
 			_, operation, _ := strings.Cut(name, "-")
 			require.Equal(t, operation, p.Operation)
 			require.Equal(t, pending[0], p.Changes[0].Ordinal)
-			require.Nil(t, network.DesiredFor(n, network.Facts{}).New)
+			require.Nil(t, network.ResolveDesiredCount(n, network.CountInputs{}).ChangedBy)
 		})
 	}
 }
@@ -71,10 +71,10 @@ func TestObjectsOfTheLastReleaseOpenWhole(t *testing.T) {
 	n, l := &v1alpha1.ValidatorNetwork{}, &v1alpha1.DeploymentLock{}
 	openWhole(t, "stored-network.yaml", n)
 	openWhole(t, "stored-lock.yaml", l)
-	w := network.DesiredFor(n, network.Facts{Runs: 5, Token: l.Spec.Token})
-	require.EqualValues(t, 5, w.Wanted)
-	require.Nil(t, w.New, "nothing is to be done")
-	require.Nil(t, w.Overridden)
+	w := network.ResolveDesiredCount(n, network.CountInputs{RunningValidators: 5, LockToken: l.Spec.Token})
+	require.EqualValues(t, 5, w.Count)
+	require.Nil(t, w.ChangedBy, "nothing is to be done")
+	require.Nil(t, w.OverriddenManifest)
 }
 
 // The status functions of release 1922415 produced these objects from stored-network.yaml, without
@@ -92,11 +92,11 @@ func TestNetworksOfRelease1922415GetTheirMembersFromTheRoster(t *testing.T) {
 			n := &v1alpha1.ValidatorNetwork{}
 			require.NoError(t, yaml.UnmarshalStrict(raw, n))
 			require.Empty(t, n.Status.Members)
-			w := network.DesiredFor(n, network.Facts{})
-			require.Nil(t, w.New)
+			w := network.ResolveDesiredCount(n, network.CountInputs{})
+			require.Nil(t, w.ChangedBy)
 			desired := func() []string {
-				order := roster.OrderOf(n)
-				wanted, err := order.First(int(w.Wanted))
+				order := roster.LayoutOf(n)
+				wanted, err := order.ValidatorsForCount(int(w.Count))
 				require.NoError(t, err)
 				return order.Names(wanted)
 			}

@@ -18,20 +18,20 @@ import (
 const maxRemedies = 32
 
 // AdviceFromMessage returns a message of the status together with its commands.
-func Advice(n *v1alpha1.ValidatorNetwork, message string) remedy.Advice {
+func AdviceFromMessage(n *v1alpha1.ValidatorNetwork, message string) remedy.Advice {
 	commands := make([]remedy.Command, len(n.Status.Remedies))
 	for i, r := range n.Status.Remedies {
 		commands[i] = remedy.Command(r.RemedyAction)
 	}
-	return remedy.Attach(message, commands)
+	return remedy.RestoreAdvice(message, commands)
 }
 
 // MarkTransitionsStalled records in the transitions (the records of pod restarts in progress) of the given chain nodes
 // that they need a user's action. advice explains that action.
-func Stall(n *v1alpha1.ValidatorNetwork, ordinals []int, advice remedy.Advice) {
+func MarkTransitionsStalled(n *v1alpha1.ValidatorNetwork, ordinals []int, advice remedy.Advice) {
 	text := advice.String()
 	for _, ordinal := range ordinals {
-		if transition := Transition(n, ordinal); transition != nil {
+		if transition := TransitionOf(n, ordinal); transition != nil {
 			transition.Stalled = text
 			SetTransition(n, ordinal, transition)
 		}
@@ -40,8 +40,8 @@ func Stall(n *v1alpha1.ValidatorNetwork, ordinals []int, advice remedy.Advice) {
 }
 
 // setConditionWithAdvice sets a condition, and adds the commands in its message to status.remedies.
-func advise(n *v1alpha1.ValidatorNetwork, conditionType string, isTrue bool, reason string, message remedy.Advice) {
-	condition(n, conditionType, isTrue, reason, clip(message.String()))
+func setConditionWithAdvice(n *v1alpha1.ValidatorNetwork, conditionType string, isTrue bool, reason string, message remedy.Advice) {
+	setCondition(n, conditionType, isTrue, reason, clipMessage(message.String()))
 	addRemedies(n, conditionType, reason, message)
 }
 
@@ -60,17 +60,17 @@ func addRemedies(n *v1alpha1.ValidatorNetwork, conditionType, reason string, mes
 	isForDrift := func(r v1alpha1.Remedy) bool { return r.Condition == v1alpha1.ConditionDrifted }
 	n.Status.Remedies = slices.Concat(
 		slices.DeleteFunc(slices.Clone(remedies), isForDrift), slices.DeleteFunc(remedies, func(r v1alpha1.Remedy) bool { return !isForDrift(r) }))
-	n.Status.Remedies = Remedies(n)
+	n.Status.Remedies = CurrentRemedies(n)
 }
 
 // CurrentRemedies returns status.remedies without the entries whose messages are no longer in the status.
-func Remedies(n *v1alpha1.ValidatorNetwork) []v1alpha1.Remedy {
+func CurrentRemedies(n *v1alpha1.ValidatorNetwork) []v1alpha1.Remedy {
 	if len(n.Status.Remedies) == 0 {
 		return nil
 	}
 	var transitionCommands []remedy.Command
 	for _, message := range stalledMessages(n) {
-		transitionCommands = append(transitionCommands, Advice(n, message).Commands()...)
+		transitionCommands = append(transitionCommands, AdviceFromMessage(n, message).Commands()...)
 	}
 	var kept []v1alpha1.Remedy
 	for _, r := range n.Status.Remedies {
@@ -78,7 +78,7 @@ func Remedies(n *v1alpha1.ValidatorNetwork) []v1alpha1.Remedy {
 		if r.Reason == v1alpha1.ReasonTransitionStalled {
 			current = transitionCommands
 		} else if c := meta.FindStatusCondition(n.Status.Conditions, r.Condition); c != nil && c.Reason == r.Reason {
-			current = Advice(n, c.Message).Commands()
+			current = AdviceFromMessage(n, c.Message).Commands()
 		}
 		if len(kept) < maxRemedies && slices.ContainsFunc(current, remedy.Command(r.RemedyAction).Equal) {
 			kept = append(kept, r)

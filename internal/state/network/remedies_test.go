@@ -16,14 +16,14 @@ import (
 func failedWith(message remedy.Advice, subject fault.Subject) *v1alpha1.ValidatorNetwork {
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Namespace, n.Name = "ns", "demo"
-	network.Begin(n, v1alpha1.Operation{Type: "roll", Token: 1, Run: v1alpha1.RunReference{Kind: "Job", UID: "a"}}, time.Now())
-	network.Fail(n, "a", "roll", v1alpha1.ReasonTimedOut, message, time.Now())
-	network.Classify(n, subject)
+	network.BeginOperation(n, v1alpha1.Operation{Type: "roll", Token: 1, Run: v1alpha1.RunReference{Kind: "Job", UID: "a"}}, time.Now())
+	network.FailOperation(n, "a", "roll", v1alpha1.ReasonTimedOut, message, time.Now())
+	network.RecordFailureSubject(n, subject)
 	return n
 }
 
 func advised(n *v1alpha1.ValidatorNetwork) (lines []string) {
-	for _, r := range network.Remedies(n) {
+	for _, r := range network.CurrentRemedies(n) {
 		lines = append(lines, r.Condition+" "+r.Reason+": "+r.Command)
 	}
 	return lines
@@ -41,12 +41,12 @@ func TestARemedyLastsAsLongAsItsMessage(t *testing.T) {
 
 	for ordinal := range 2 {
 		network.SetTransition(n, ordinal, &v1alpha1.Transition{})
-		network.Stall(n, []int{ordinal}, remedy.Resync("a").Advice())
+		network.MarkTransitionsStalled(n, []int{ordinal}, remedy.Resync("a").Advice())
 	}
-	network.Begin(n, v1alpha1.Operation{Type: "scale-up", Token: 2}, time.Now())
+	network.BeginOperation(n, v1alpha1.Operation{Type: "scale-up", Token: 2}, time.Now())
 	require.Equal(t, []string{"Stalled TransitionStalled: " + resync}, advised(n))
-	network.CompleteTransition(n, &workload.Units{}, 0)
-	network.CompleteTransition(n, &workload.Units{}, 1)
+	network.CompleteTransition(n, &workload.NodeStates{}, 0)
+	network.CompleteTransition(n, &workload.NodeStates{}, 1)
 	require.Empty(t, advised(n))
 }
 
@@ -57,17 +57,17 @@ func TestACRDThatPrunesRemediesKeepsTheMessageAndCausesNoWrite(t *testing.T) {
 	require.Len(t, n.Status.Remedies, 1)
 	n.Status.Remedies = nil
 	require.False(t, network.SetUpgradeUnprepared(n, "NoEntry", message))
-	require.Equal(t, "run: kubectl rollcall upgrade", network.Advice(n, n.Status.Conditions[0].Message).String())
+	require.Equal(t, "run: kubectl rollcall upgrade", network.AdviceFromMessage(n, n.Status.Conditions[0].Message).String())
 }
 
 func TestAFailureBelongsToItsOwnOperation(t *testing.T) {
 	t.Parallel()
 	timeout := func(seconds int, awaited, name string) v1alpha1.Operation {
-		return *failedWith(remedy.New("timed out after %ds", seconds), fault.Subject{Awaited: awaited, Validators: []string{name}}).Status.LastOperation
+		return *failedWith(remedy.New("timed out after %ds", seconds), fault.Subject{WaitGoal: awaited, Validators: []string{name}}).Status.LastOperation
 	}
 	first, other := timeout(61, "signatures", "a"), timeout(61, "a pod", "a")
-	require.True(t, network.FailedFor(first, "a", "validator a"))
+	require.True(t, network.FailedBecauseOf(first, "a", "validator a"))
 
 	other.Token++ // an older release has replaced the operation, and has left the field that it does not know
-	require.False(t, network.FailedFor(other, "a", "validator a"))
+	require.False(t, network.FailedBecauseOf(other, "a", "validator a"))
 }

@@ -24,12 +24,12 @@ type document = map[string]any
 
 // replica is one cluster's copy of the ValidatorNetwork.
 type replica struct {
-	cluster string // empty if the network has a single cluster
-	objects dynamic.ResourceInterface
-	stored  document // the object as stored; nil if the cluster has none
-	current document // the stored object, converted to this version's schema
-	network *v1alpha1.ValidatorNetwork
-	err     error // why the request failed
+	cluster        string // empty if the network has a single cluster
+	objects        dynamic.ResourceInterface
+	stored         document // the object as stored; nil if the cluster has none
+	upgradedObject document // the stored object, converted to this version's schema
+	network        *v1alpha1.ValidatorNetwork
+	err            error // why the request failed
 
 	// Only for a network with spec.clusters:
 	sections  map[string]section // the parts of the spec that are versioned separately
@@ -38,22 +38,22 @@ type replica struct {
 }
 
 // mergedNetwork is the ValidatorNetwork that results from merging the copies in all its clusters.
-type record struct {
+type mergedNetwork struct {
 	document document
 	network  *v1alpha1.ValidatorNetwork
 	replicas []replica
 
 	// Only for a network with spec.clusters:
-	own         replica             // the copy in this process's cluster, which need not be a member
-	listSource  replica             // the copy with the newest member list
-	current     []*replica          // the copies with the newest status
-	sources     map[string]*replica // the copy that each section of the spec was taken from
-	countSource *replica            // the copy that spec.validators and managedFields were taken from
-	since       int64               // stamp.SinceRevision of the newest stamp; 0 if no copy has a stamp
+	localReplica       replica             // the copy in this process's cluster, which need not be a member
+	clusterListSource  replica             // the copy with the newest member list
+	newestStatusCopies []*replica          // the copies with the newest status
+	sectionSources     map[string]*replica // the copy that each section of the spec was taken from
+	countSource        *replica            // the copy that spec.validators and managedFields were taken from
+	stampRevision      int64               // stamp.SinceRevision of the newest stamp; 0 if no copy has a stamp
 }
 
 // readReplica reads the network from one cluster. A failure is stored in the result's field err.
-func (s *Store) replica(ctx context.Context, cluster string, clients *kube.Clients) replica {
+func (s *Store) readReplica(ctx context.Context, cluster string, clients *kube.Clients) replica {
 	result := replica{cluster: cluster, objects: clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(clients.Namespace)}
 	object, err := result.objects.Get(ctx, s.name, metav1.GetOptions{})
 	if err != nil {
@@ -72,46 +72,46 @@ func (s *Store) decode(into *replica, object *unstructured.Unstructured) {
 	unchanged := previous != nil && previous.network.UID == object.GetUID() && previous.network.ResourceVersion == object.GetResourceVersion()
 	if !unchanged || object.GetResourceVersion() == "" {
 		previous = &replica{cluster: into.cluster}
-		previous.set(object, s.upgrades)
+		previous.setObject(object, s.upgrades)
 		if previous.err == nil {
 			s.decoded.Store(into.cluster, previous)
 		}
 	}
-	into.stored, into.current, into.network, into.err = previous.stored, previous.current, previous.network.DeepCopy(), previous.err
+	into.stored, into.upgradedObject, into.network, into.err = previous.stored, previous.upgradedObject, previous.network.DeepCopy(), previous.err
 	into.stamp, into.sections = previous.stamp, previous.sections
 }
 
 // setObject fills the replica from an object that the API server returned.
-func (r *replica) set(object *unstructured.Unstructured, upgrades []Upgrade) {
-	r.stored, r.current = object.Object, upgraded(object.Object, upgrades)
-	r.network, r.err = fromUnstructured(&unstructured.Unstructured{Object: r.current})
+func (r *replica) setObject(object *unstructured.Unstructured, upgrades []SchemaUpgrade) {
+	r.stored, r.upgradedObject = object.Object, applySchemaUpgrades(object.Object, upgrades)
+	r.network, r.err = fromUnstructured(&unstructured.Unstructured{Object: r.upgradedObject})
 	if r.err == nil && r.network.Spec.Clusters != nil {
-		r.stamp, r.sections = stampOf(r.network), sectionsOf(part(r.current, "spec"))
+		r.stamp, r.sections = stampOf(r.network), sectionsOf(objectField(r.upgradedObject, "spec"))
 	}
 }
 
 // hasResponded reports whether the cluster returned the object, or confirmed that it does not exist.
-func (r *replica) answered() bool { return r.err == nil || missing(r.err) }
+func (r *replica) hasResponded() bool { return r.err == nil || isObjectNotFound(r.err) }
 
 // isObjectNotFound distinguishes a missing object from a missing CRD, for which the API server also returns 404.
-func missing(err error) bool {
+func isObjectNotFound(err error) bool {
 	return apierrors.IsNotFound(err) && !apierrors.HasStatusCause(err, metav1.CauseTypeUnexpectedServerResponse)
 }
 
 // read returns the current ValidatorNetwork. A network in several clusters is read from a majority of them.
-func (s *Store) read(ctx context.Context) (*record, error) {
-	local := s.replica(ctx, s.cluster, s.clients)
+func (s *Store) read(ctx context.Context) (*mergedNetwork, error) {
+	local := s.readReplica(ctx, s.cluster, s.clients)
 	singleCluster := s.cluster == "" || s.members == nil
 	switch {
 	case local.err == nil && (local.network.Spec.Clusters == nil || s.members == nil):
-		return &record{document: local.current, network: local.network, replicas: []replica{local}}, nil
-	case local.err != nil && (!missing(local.err) || singleCluster):
-		return nil, explain(local.err, "get", s.clients.Namespace, s.name)
+		return &mergedNetwork{document: local.upgradedObject, network: local.network, replicas: []replica{local}}, nil
+	case local.err != nil && (!isObjectNotFound(local.err) || singleCluster):
+		return nil, explainAPIError(local.err, "get", s.clients.Namespace, s.name)
 	}
 	members, err := s.members()
 	if err != nil {
 		if local.err != nil { // without a local copy, the network may simply not exist, so report that
-			return nil, explain(local.err, "get", s.clients.Namespace, s.name)
+			return nil, explainAPIError(local.err, "get", s.clients.Namespace, s.name)
 		}
 		return nil, err
 	}
@@ -119,35 +119,35 @@ func (s *Store) read(ctx context.Context) (*record, error) {
 }
 
 // writeScope selects what a write changes in addition to the status.
-type extent int
+type writeScope int
 
 const (
-	statusOnly      extent = iota
-	statusAndWanted        // of the spec, only spec.wanted
-	statusAndSpec          // the whole spec
+	statusOnly            writeScope = iota
+	statusAndDesiredCount            // of the spec, only spec.wanted
+	statusAndSpec                    // the whole spec
 )
 
 // write stores changed, a modified copy of current.network, in a majority of the clusters. If another client has
 // written since current was read, it returns a Conflict error, and the caller must read again.
-func (s *Store) write(ctx context.Context, current *record, changed *v1alpha1.ValidatorNetwork, scope extent) (*v1alpha1.ValidatorNetwork, error) {
-	changed.Status.Remedies = Remedies(changed)
-	patch, err := difference(current.document, current.network, changed)
+func (s *Store) write(ctx context.Context, current *mergedNetwork, changed *v1alpha1.ValidatorNetwork, scope writeScope) (*v1alpha1.ValidatorNetwork, error) {
+	changed.Status.Remedies = CurrentRemedies(changed)
+	patch, err := specAndStatusPatch(current.document, current.network, changed)
 	if err != nil {
 		return nil, err
 	}
-	desired := merged(current.document, patch)
-	switch spec := part(current.document, "spec"); {
+	desired := applyMergePatch(current.document, patch)
+	switch spec := objectField(current.document, "spec"); {
 	case scope == statusAndSpec:
-	case scope == statusAndWanted && changed.Spec.Wanted > 0:
+	case scope == statusAndDesiredCount && changed.Spec.Wanted > 0:
 		desired["spec"] = withCount(spec, "wanted", int64(changed.Spec.Wanted))
 	default:
 		desired["spec"] = spec
 	}
-	if current.replicated() {
+	if current.isReplicated() {
 		return s.replicate(ctx, current, desired)
 	}
 	onlyCopy := current.replicas[0]
-	err = s.put(ctx, &onlyCopy, desired, part(desired, "spec"), current.network.Generation)
+	err = s.writeReplica(ctx, &onlyCopy, desired, objectField(desired, "spec"), current.network.Generation)
 	return onlyCopy.network, err
 }
 
@@ -156,7 +156,7 @@ func (s *Store) write(ctx context.Context, current *record, changed *v1alpha1.Va
 //
 // readGeneration is the generation that the caller has read. The spec patch may increase the generation, so an
 // observedGeneration equal to readGeneration is written as the copy's new generation.
-func (s *Store) put(ctx context.Context, target *replica, desired, spec document, readGeneration int64) error {
+func (s *Store) writeReplica(ctx context.Context, target *replica, desired, spec document, readGeneration int64) error {
 	if target.stored == nil {
 		object := &unstructured.Unstructured{Object: document{"apiVersion": desired["apiVersion"], "kind": desired["kind"], "spec": spec}}
 		object.SetName(s.name)
@@ -165,9 +165,9 @@ func (s *Store) put(ctx context.Context, target *replica, desired, spec document
 			return apierrors.NewConflict(v1alpha1.NetworkResource.GroupResource(), s.name, err)
 		}
 		if err != nil {
-			return explain(err, "create", s.clients.Namespace, s.name)
+			return explainAPIError(err, "create", s.clients.Namespace, s.name)
 		}
-		target.set(object, s.upgrades)
+		target.setObject(object, s.upgrades)
 		if target.err != nil {
 			return target.err
 		}
@@ -176,14 +176,14 @@ func (s *Store) put(ctx context.Context, target *replica, desired, spec document
 		return err
 	}
 	if status, _ := desired["status"].(map[string]any); status["wanted"] == int64(target.network.Spec.Validators) {
-		if err := s.leaveToManifests(ctx, target); err != nil {
+		if err := s.releaseCountOwnership(ctx, target); err != nil {
 			return err
 		}
 	}
 	if desired["status"] == nil {
 		return nil
 	}
-	status := mapObservedGenerations(part(desired, "status"), func(_ string, observed int64) int64 {
+	status := mapObservedGenerations(objectField(desired, "status"), func(_ string, observed int64) int64 {
 		if observed != readGeneration && target.nextStamp == "" {
 			return observed
 		}
@@ -204,8 +204,8 @@ func (s *Store) patchSpec(ctx context.Context, target *replica, targetSpec docum
 // releaseCountOwnership removes Rollcall and manual editors as field managers of spec.validators. It is called once
 // that field equals the accepted validator count. Otherwise a server-side apply of a manifest would conflict with those
 // managers.
-func (s *Store) leaveToManifests(ctx context.Context, target *replica) error {
-	fields, changed := fieldmanager.Without(target.network.ManagedFields, "spec", "validators")
+func (s *Store) releaseCountOwnership(ctx context.Context, target *replica) error {
+	fields, changed := fieldmanager.ReleaseField(target.network.ManagedFields, "spec", "validators")
 	if !changed {
 		return nil
 	}
@@ -215,7 +215,7 @@ func (s *Store) leaveToManifests(ctx context.Context, target *replica) error {
 	if err != nil {
 		return fmt.Errorf("encode network: %w", err)
 	}
-	return s.send(ctx, target, patch)
+	return s.sendPatch(ctx, target, patch)
 }
 
 // patch applies a merge patch to one cluster's object, unless the patch is empty.
@@ -225,10 +225,10 @@ func (s *Store) patch(ctx context.Context, target *replica, patch document, subr
 	}
 	// These preconditions make the patch fail if the object has changed since it was read.
 	preconditions := document{"resourceVersion": target.network.ResourceVersion, "uid": string(target.network.UID)}
-	patch["metadata"] = merged(part(patch, "metadata"), preconditions)
+	patch["metadata"] = applyMergePatch(objectField(patch, "metadata"), preconditions)
 	encoded, err := json.Marshal(patch)
 	if err != nil {
 		return fmt.Errorf("encode network: %w", err)
 	}
-	return s.send(ctx, target, encoded, subresources...)
+	return s.sendPatch(ctx, target, encoded, subresources...)
 }

@@ -33,7 +33,7 @@ func (s *Store) Sync(ctx context.Context) (n *v1alpha1.ValidatorNetwork, err err
 			return err
 		}
 		n = current.network
-		if current.replicated() && (s.staysOutdated(current) || current.unshared()) {
+		if current.isReplicated() && (s.staysOutdated(current) || current.hasUnreplicatedEdits()) {
 			n, err = s.replicate(ctx, current, current.document)
 		}
 		return err
@@ -42,10 +42,10 @@ func (s *Store) Sync(ctx context.Context) (n *v1alpha1.ValidatorNetwork, err err
 }
 
 // staysOutdated reports whether a copy is outdated, and has not changed since the previous call.
-func (s *Store) staysOutdated(current *record) (stays bool) {
-	for _, c := range current.copies() {
-		if current.lag(c) != "" {
-			previousVersion, _ := s.outdated.Swap(c.cluster, c.network.ResourceVersion)
+func (s *Store) staysOutdated(current *mergedNetwork) (stays bool) {
+	for _, c := range current.existingCopies() {
+		if current.outdatedReason(c) != "" {
+			previousVersion, _ := s.outdatedVersions.Swap(c.cluster, c.network.ResourceVersion)
 			stays = stays || previousVersion == c.network.ResourceVersion
 		}
 	}
@@ -53,38 +53,40 @@ func (s *Store) staysOutdated(current *record) (stays bool) {
 }
 
 // isReplicated reports whether the network was merged from the copies of member clusters.
-func (r *record) replicated() bool { return r.sources != nil }
+func (r *mergedNetwork) isReplicated() bool { return r.sectionSources != nil }
 
 // hasUnreplicatedEdits reports whether the spec has content that no write has tried to replicate: a user's edit, or a
 // spec that has never been stamped.
-func (r *record) unshared() bool { return r.since == 0 || slices.ContainsFunc(r.copies(), r.hasEdit) }
+func (r *mergedNetwork) hasUnreplicatedEdits() bool {
+	return r.stampRevision == 0 || slices.ContainsFunc(r.existingCopies(), r.hasEdit)
+}
 
 // isDurable reports whether the merged network survives the loss of any minority of its clusters.
-func (r *record) durable() bool {
-	if !r.replicated() {
+func (r *mergedNetwork) isDurable() bool {
+	if !r.isReplicated() {
 		return true
 	}
-	if r.unshared() {
+	if r.hasUnreplicatedEdits() {
 		return false
 	}
-	upToDate := where(r.copies(), func(c *replica) bool { return r.lag(c) == "" })
+	upToDate := filterCopies(r.existingCopies(), func(c *replica) bool { return r.outdatedReason(c) == "" })
 	return len(upToDate) >= kube.Majority(len(r.replicas))
 }
 
 // outdatedReason describes how a copy is outdated; empty if it is up to date.
-func (r *record) lag(c *replica) string {
+func (r *mergedNetwork) outdatedReason(c *replica) string {
 	if c.network == nil {
 		return "the ValidatorNetwork does not exist there"
 	}
 	if c.network.Spec.Token < r.network.Spec.Token {
 		return fmt.Sprintf("its spec has token %d, the newest is %d", c.network.Spec.Token, r.network.Spec.Token)
 	}
-	for _, name := range slices.Sorted(maps.Keys(r.sources)) {
-		if c.stamp.Sections[name] != r.sources[name].stamp.Sections[name] {
+	for _, name := range slices.Sorted(maps.Keys(r.sectionSources)) {
+		if c.stamp.Sections[name] != r.sectionSources[name].stamp.Sections[name] {
 			return "it has missed a change of spec." + name
 		}
 	}
-	if !slices.ContainsFunc(r.current, func(o *replica) bool { return o.cluster == c.cluster }) {
+	if !slices.ContainsFunc(r.newestStatusCopies, func(o *replica) bool { return o.cluster == c.cluster }) {
 		return fmt.Sprintf("its status has token %d revision %d, the newest is %d revision %d",
 			c.network.Status.Token, c.network.Status.Revision, r.network.Status.Token, r.network.Status.Revision)
 	}
@@ -93,12 +95,12 @@ func (r *record) lag(c *replica) string {
 
 // replicate writes the spec of desired, and its status if it has one. It returns when a majority of the clusters has
 // them.
-func (s *Store) replicate(ctx context.Context, current *record, desired document) (*v1alpha1.ValidatorNetwork, error) {
+func (s *Store) replicate(ctx context.Context, current *mergedNetwork, desired document) (*v1alpha1.ValidatorNetwork, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, fault.New(fault.Transient, "write network %s: %w", s.name, err)
 	}
-	s.forget()
-	desired = current.withoutManifestWanted(desired)
+	s.clearCache()
+	desired = current.withoutIgnoredCount(desired)
 	stamp, err := json.Marshal(current.nextStamp(desired))
 	if err != nil {
 		return nil, fmt.Errorf("encode network: %w", err)
@@ -106,17 +108,17 @@ func (s *Store) replicate(ctx context.Context, current *record, desired document
 	var names []string
 	targets, specs := map[string]replica{}, map[string]document{}
 	for _, c := range current.replicas {
-		if !c.answered() {
+		if !c.hasResponded() {
 			continue
 		}
-		if reason := current.lag(&c); reason != "" && current.since > 0 && !s.isFailing(c.cluster) {
+		if reason := current.outdatedReason(&c); reason != "" && current.stampRevision > 0 && !s.isFailing(c.cluster) {
 			s.log.Warn("updating an outdated copy in a member cluster", "cluster", c.cluster, "because", reason)
 		}
-		specs[c.cluster] = withCount(part(desired, "spec"), "validators", current.validatorsFor(&c, desired))
+		specs[c.cluster] = withCount(objectField(desired, "spec"), "validators", current.validatorsFor(&c, desired))
 		c.nextStamp = string(stamp)
 		// Write to an edited copy first. Suppose that a second edit made this write fail there, while the other copies
 		// got the new version. The second edit would then appear outdated, and would be discarded.
-		if current.hasEdit(&c) || current.since == 0 && c.cluster == current.countSource.cluster {
+		if current.hasEdit(&c) || current.stampRevision == 0 && c.cluster == current.countSource.cluster {
 			if err := s.patchSpec(ctx, &c, specs[c.cluster]); apierrors.IsConflict(err) {
 				return nil, err
 			}
@@ -124,45 +126,45 @@ func (s *Store) replicate(ctx context.Context, current *record, desired document
 		names = append(names, c.cluster)
 		targets[c.cluster] = c
 	}
-	results := laggard.Gather(ctx, &s.laggards, 2*s.clients.Timeout(), names, func(ctx context.Context, name string) replica {
+	results := laggard.Gather(ctx, &s.slowClusters, 2*s.clients.Timeout(), names, func(ctx context.Context, name string) replica {
 		c := targets[name]
-		c.err = s.put(ctx, &c, desired, specs[name], current.network.Generation)
+		c.err = s.writeReplica(ctx, &c, desired, specs[name], current.network.Generation)
 		return c
-	}, afterMajority(kube.Majority(len(current.replicas)), func(c replica) bool { return c.err == nil }))
-	return s.conclude(ctx, current, results)
+	}, graceAfterMajority(kube.Majority(len(current.replicas)), func(c replica) bool { return c.err == nil }))
+	return s.evaluateWriteResults(ctx, current, results)
 }
 
 // evaluateWriteResults evaluates the clusters' responses to a write. It returns the written network if a majority
 // succeeded.
-func (s *Store) conclude(ctx context.Context, current *record, results []replica) (*v1alpha1.ValidatorNetwork, error) {
+func (s *Store) evaluateWriteResults(ctx context.Context, current *mergedNetwork, results []replica) (*v1alpha1.ValidatorNetwork, error) {
 	for _, c := range current.replicas {
-		if !c.answered() {
-			results = append(results, replica{cluster: c.cluster, err: explain(c.err, "get", s.clients.Namespace, s.name)})
+		if !c.hasResponded() {
+			results = append(results, replica{cluster: c.cluster, err: explainAPIError(c.err, "get", s.clients.Namespace, s.name)})
 		}
 	}
 	slices.SortFunc(results, func(a, b replica) int { return cmp.Compare(a.cluster, b.cluster) })
-	written, code := &record{own: current.own}, fault.Transient
+	written, code := &mergedNetwork{localReplica: current.localReplica}, fault.Transient
 	errs := []error{ctx.Err()} // not nil if ctx ended before all clusters had responded
 	var conflict error
 	for _, a := range results {
 		switch {
 		case a.err == nil:
-			s.failing.Delete(a.cluster)
+			s.failingClusters.Delete(a.cluster)
 			s.reportDiscarded(ctx, current, a.cluster)
 			written.replicas = append(written.replicas, a)
-			if a.cluster == s.cluster || a.uid() == current.own.uid() {
-				written.own = a
+			if a.cluster == s.cluster || a.uid() == current.localReplica.uid() {
+				written.localReplica = a
 			}
-		case fault.Is(a.err, fault.LockLost):
+		case fault.HasCode(a.err, fault.LockLost):
 			return nil, a.err
 		case apierrors.IsConflict(a.err):
 			conflict = a.err
 		default:
 			errs = append(errs, fmt.Errorf("cluster %s: %w", a.cluster, a.err))
-			if fault.Is(a.err, fault.Config) {
+			if fault.HasCode(a.err, fault.Config) {
 				code = fault.Config
 			}
-			if _, alreadyLogged := s.failing.Swap(a.cluster, true); !alreadyLogged {
+			if _, alreadyLogged := s.failingClusters.Swap(a.cluster, true); !alreadyLogged {
 				s.log.Warn("failed to update the ValidatorNetwork in a member cluster", "error", errs[len(errs)-1])
 			}
 		}
@@ -172,7 +174,7 @@ func (s *Store) conclude(ctx context.Context, current *record, results []replica
 		if err := written.merge(s.upgrades); err != nil {
 			return nil, err
 		}
-		s.remember(written)
+		s.cacheCopies(written)
 		return written.network, nil
 	}
 	if conflict != nil {
@@ -182,26 +184,26 @@ func (s *Store) conclude(ctx context.Context, current *record, results []replica
 		s.name, len(written.replicas), len(current.replicas), majority).
 		Wrap(errors.Join(errs...))
 	if code == fault.Transient {
-		return nil, err.Hint("%s when the clusters are reachable", remedy.CommandAgain)
+		return nil, err.WithAdvice("%s when the clusters are reachable", remedy.RunCommandAgain)
 	}
 	return nil, err
 }
 
 func (s *Store) isFailing(cluster string) bool {
-	_, failing := s.failing.Load(cluster)
+	_, failing := s.failingClusters.Load(cluster)
 	return failing
 }
 
 // reportDiscarded logs, and records as an Event, each user's edit in a cluster's copy that the write has overwritten.
-func (s *Store) reportDiscarded(ctx context.Context, current *record, cluster string) {
-	for _, c := range where(current.copies(), func(c *replica) bool { return c.cluster == cluster }) {
-		for _, name := range slices.Sorted(maps.Keys(current.sources)) {
-			if c.edited(name) && c.sections[name].digest != current.sources[name].sections[name].digest {
-				field := strings.Replace(name, membership, "wanted or spec.retired", 1)
+func (s *Store) reportDiscarded(ctx context.Context, current *mergedNetwork, cluster string) {
+	for _, c := range filterCopies(current.existingCopies(), func(c *replica) bool { return c.cluster == cluster }) {
+		for _, name := range slices.Sorted(maps.Keys(current.sectionSources)) {
+			if c.isSectionEdited(name) && c.sections[name].digest != current.sectionSources[name].sections[name].digest {
+				field := strings.Replace(name, membershipSection, "wanted or spec.retired", 1)
 				note := fmt.Sprintf("an edit of spec.%s in cluster %s was discarded, because that field was also changed in another member; repeat the edit if it is still needed",
 					field, cluster)
 				s.log.Warn(note)
-				_ = s.Event(ctx, current.network, Warning, v1alpha1.EventOverridden, "replicate", note) // the log has the same text
+				_ = s.RecordEvent(ctx, current.network, EventWarning, v1alpha1.EventOverridden, "replicate", note) // the log has the same text
 			}
 		}
 	}
@@ -210,9 +212,9 @@ func (s *Store) reportDiscarded(ctx context.Context, current *record, cluster st
 // withoutIgnoredCount replaces spec.wanted with the accepted count if a manifest wrote that field, because such a value
 // is ignored. If the value were replicated, Rollcall would be its field manager in the other copies, and it would take
 // effect there.
-func (r *record) withoutManifestWanted(desired document) document {
-	spec := part(desired, "spec")
-	if spec["wanted"] != int64(r.network.Spec.Wanted) || DesiredFor(r.network, Facts{}).Copied == "" {
+func (r *mergedNetwork) withoutIgnoredCount(desired document) document {
+	spec := objectField(desired, "spec")
+	if spec["wanted"] != int64(r.network.Spec.Wanted) || ResolveDesiredCount(r.network, CountInputs{}).IgnoredManager == "" {
 		return desired
 	}
 	desired = maps.Clone(desired)
@@ -221,20 +223,20 @@ func (r *record) withoutManifestWanted(desired document) document {
 }
 
 // acceptedCount returns the count that a run has accepted: status.wanted of desired, or else of the merged network.
-func (r *record) acceptedCount(desired document) int64 {
-	count, _ := part(desired, "status")["wanted"].(int64)
+func (r *mergedNetwork) acceptedCount(desired document) int64 {
+	count, _ := objectField(desired, "status")["wanted"].(int64)
 	return cmp.Or(count, int64(r.network.Status.Wanted))
 }
 
 // validatorsFor returns the spec.validators to write to one copy. Whether that field is a request depends on its field
 // manager, and replication would make Rollcall the manager. A user's value therefore stays in its own cluster until a
 // run accepts it.
-func (r *record) validatorsFor(target *replica, desired document) int64 {
-	count, _ := part(desired, "spec")["validators"].(int64)
-	token, _ := part(desired, "spec")["token"].(int64)
+func (r *mergedNetwork) validatorsFor(target *replica, desired document) int64 {
+	count, _ := objectField(desired, "spec")["validators"].(int64)
+	token, _ := objectField(desired, "spec")["token"].(int64)
 	accepted := r.acceptedCount(desired)
-	ownVersion := target.stamp.Sections[membership]
-	sameVersion := target.stamp.Sections != nil && ownVersion.compare(r.countSource.stamp.Sections[membership]) == 0
+	ownVersion := target.stamp.Sections[membershipSection]
+	sameVersion := target.stamp.Sections != nil && ownVersion.compare(r.countSource.stamp.Sections[membershipSection]) == 0
 	acceptsPlan := token > r.network.Spec.Token && count == accepted
 	switch {
 	case target.cluster == r.countSource.cluster, acceptsPlan, count != int64(r.network.Spec.Validators):

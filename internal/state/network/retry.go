@@ -22,14 +22,14 @@ const ReasonRetrying = v1alpha1.ReasonRetrying
 var retryLimits = map[string]int32{"Workflow": 2, "Job": 3}
 
 // retryTimeout exceeds the longest backoff before a retry plus the time to start its pod.
-const retryWithin = 2 * time.Minute
+const retryTimeout = 2 * time.Minute
 
 // countEarlierAttempts returns how often the same run has already begun this operation without success.
-func earlierAttempts(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation) int32 {
+func countEarlierAttempts(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation) int32 {
 	if retryLimits[op.Run.Kind] == 0 {
 		return 0
 	}
-	for _, earlier := range Operations(n) {
+	for _, earlier := range OperationsNewestFirst(n) {
 		switch {
 		case earlier.Run.UID != op.Run.UID:
 		case earlier.Type != op.Type || earlier.Phase == v1alpha1.OperationSucceeded:
@@ -49,14 +49,14 @@ func ExpectRetry(n *v1alpha1.ValidatorNetwork) {
 		return
 	}
 	message := fmt.Sprintf("%s %s retries %s", op.Run.Kind, op.Run.Name, op.Type)
-	advise(n, v1alpha1.ConditionReconciling, true, ReasonRetrying, remedy.New("%s after a transient failure: %s", message, Advice(n, op.Message)))
+	setConditionWithAdvice(n, v1alpha1.ConditionReconciling, true, ReasonRetrying, remedy.New("%s after a transient failure: %s", message, AdviceFromMessage(n, op.Message)))
 	if !stallForTransitions(n) {
-		condition(n, v1alpha1.ConditionStalled, false, ReasonRetrying, message)
+		setCondition(n, v1alpha1.ConditionStalled, false, ReasonRetrying, message)
 	}
 }
 
 // IsRetryPending reports whether the last operation has failed in an attempt that is to be retried.
-func Retrying(n *v1alpha1.ValidatorNetwork) bool {
+func IsRetryPending(n *v1alpha1.ValidatorNetwork) bool {
 	op, reconciling := n.Status.LastOperation, meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReconciling)
 	if op == nil || op.Phase != v1alpha1.OperationFailed {
 		return false
@@ -68,10 +68,10 @@ func Retrying(n *v1alpha1.ValidatorNetwork) bool {
 // was deleted. It reports whether it has changed the status.
 func GiveUpRetry(n *v1alpha1.ValidatorNetwork, now time.Time) bool {
 	op := n.Status.LastOperation
-	if !Retrying(n) || op.FinishedAt != nil && now.Sub(op.FinishedAt.Time) < retryWithin {
+	if !IsRetryPending(n) || op.FinishedAt != nil && now.Sub(op.FinishedAt.Time) < retryTimeout {
 		return false
 	}
-	condition(n, v1alpha1.ConditionReconciling, false, fault.Transient.String(), op.Message)
-	advise(n, v1alpha1.ConditionStalled, true, fault.Transient.String(), Advice(n, op.Message))
+	setCondition(n, v1alpha1.ConditionReconciling, false, fault.Transient.String(), op.Message)
+	setConditionWithAdvice(n, v1alpha1.ConditionStalled, true, fault.Transient.String(), AdviceFromMessage(n, op.Message))
 	return true
 }

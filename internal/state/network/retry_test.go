@@ -14,8 +14,8 @@ import (
 
 // failTransiently records one attempt of a run, and reports whether the network is stalled afterwards.
 func failTransiently(n *v1alpha1.ValidatorNetwork, kind string, now time.Time) bool {
-	Begin(n, v1alpha1.Operation{Type: "scale-down", Run: v1alpha1.RunReference{Kind: kind, UID: "a"}}, now)
-	Fail(n, "a", "plan", fault.Transient.String(), remedy.Text("no node responded"), now)
+	BeginOperation(n, v1alpha1.Operation{Type: "scale-down", Run: v1alpha1.RunReference{Kind: kind, UID: "a"}}, now)
+	FailOperation(n, "a", "plan", fault.Transient.String(), remedy.Text("no node responded"), now)
 	ExpectRetry(n)
 	return meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled)
 }
@@ -26,7 +26,7 @@ func TestOnlyTheLastAttemptStallsTheNetwork(t *testing.T) {
 		n := &v1alpha1.ValidatorNetwork{}
 		for attempt, want := range stalls {
 			require.Equal(t, want, failTransiently(n, kind, time.Now()), "attempt %d of a %s", attempt, kind)
-			require.Equal(t, !want, Retrying(n))
+			require.Equal(t, !want, IsRetryPending(n))
 		}
 		require.Empty(t, n.Status.History, "the attempts are one operation")
 	}
@@ -36,8 +36,8 @@ func TestARetryThatDoesNotComeIsGivenUp(t *testing.T) {
 	t.Parallel()
 	n, now := &v1alpha1.ValidatorNetwork{}, time.Now()
 	require.False(t, failTransiently(n, "Job", now))
-	require.False(t, GiveUpRetry(n, now.Add(retryWithin/2)))
-	require.True(t, GiveUpRetry(n, now.Add(2*retryWithin)))
+	require.False(t, GiveUpRetry(n, now.Add(retryTimeout/2)))
+	require.True(t, GiveUpRetry(n, now.Add(2*retryTimeout)))
 	require.True(t, meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled))
 	require.False(t, meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionReconciling))
 }

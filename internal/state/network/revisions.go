@@ -21,12 +21,12 @@ const maxRevisions = 32
 
 // MayMigrateData reports whether a transition deploys a revision that may migrate the database, so that the previous
 // revision cannot open it. t may be nil.
-func Migrates(t *v1alpha1.Transition) bool {
-	return transition.TriesRevision(t) && t.NoRollback
+func MayMigrateData(t *v1alpha1.Transition) bool {
+	return transition.TestsNewRevision(t) && t.NoRollback
 }
 
 // recordProvenRevision records the revision with which a node works. migrated is true if its previous revision must not run again.
-func noteProven(n *v1alpha1.ValidatorNetwork, node, previous, revision string, migrated bool) {
+func recordProvenRevision(n *v1alpha1.ValidatorNetwork, node, previous, revision string, migrated bool) {
 	status := &n.Status
 	if status.ProvenRevisions == nil {
 		status.ProvenRevisions = map[string]string{}
@@ -37,23 +37,23 @@ func noteProven(n *v1alpha1.ValidatorNetwork, node, previous, revision string, m
 	}
 	// If a node works with a superseded revision again, that revision can evidently open the database.
 	status.SupersededRevisions = withoutRevision(status.SupersededRevisions, revision)
-	if migrated || Irreversible(n, revision) {
+	if migrated || IsRevisionIrreversible(n, revision) {
 		status.SupersededRevisions = withNewest(status.SupersededRevisions, previous)
 	}
 }
 
 // savePreviousRevision saves the revision that a node ran before its pending restart. Only the current transition
 // records that revision, and next is about to replace the transition.
-func keepEvidence(n *v1alpha1.ValidatorNetwork, ordinal int, next *v1alpha1.Transition) {
-	current := Transition(n, ordinal)
-	if !transition.TriesRevision(current) || next == nil || next.FromRevision != current.ToRevision {
+func savePreviousRevision(n *v1alpha1.ValidatorNetwork, ordinal int, next *v1alpha1.Transition) {
+	current := TransitionOf(n, ordinal)
+	if !transition.TestsNewRevision(current) || next == nil || next.FromRevision != current.ToRevision {
 		return
 	}
-	if name := roster.OrderOf(n).Name(ordinal); n.Status.ProvenRevisions[name] == "" {
+	if name := roster.LayoutOf(n).Name(ordinal); n.Status.ProvenRevisions[name] == "" {
 		const noPrevious, migrated = "", false
-		noteProven(n, name, noPrevious, current.FromRevision, migrated)
+		recordProvenRevision(n, name, noPrevious, current.FromRevision, migrated)
 	}
-	if Migrates(current) && transition.Of(next).AtHalt {
+	if MayMigrateData(current) && transition.TraitsOf(next).RestartsAtHalt {
 		n.Status.SupersededRevisions = withNewest(n.Status.SupersededRevisions, current.FromRevision)
 	}
 }
@@ -62,16 +62,16 @@ func keepEvidence(n *v1alpha1.ValidatorNetwork, ordinal int, next *v1alpha1.Tran
 // or restored network, and those that another tool or an earlier version of Rollcall has replaced. observed is the
 // state of the pods and the chain.
 func observeRevisions(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
-	for _, nodes := range [][]census.Validator{observed.Validators, observed.Further} {
+	for _, nodes := range [][]census.Validator{observed.Validators, observed.AuxiliaryNodes} {
 		for _, node := range nodes {
-			unit, name := observed.Units.Each[node.Ordinal], observed.Units.Order.Name(node.Ordinal)
+			unit, name := observed.NodeStates.ByOrdinal[node.Ordinal], observed.NodeStates.Layout.Name(node.Ordinal)
 			switch stored := n.Status.ProvenRevisions[name]; {
-			case stored == unit.Revision, unit.Unknown != nil, Transition(n, node.Ordinal) != nil:
-			case unit.Pod == nil && !unit.Asked:
+			case stored == unit.PodRevision, unit.ClusterErr != nil, TransitionOf(n, node.Ordinal) != nil:
+			case unit.Pod == nil && !unit.ExpectsPod:
 				delete(n.Status.ProvenRevisions, name)
-			case unit.Revision != "" && works(observed, node):
+			case unit.PodRevision != "" && isNodeWorking(observed, node):
 				const migrated = false
-				noteProven(n, name, stored, unit.Revision, migrated)
+				recordProvenRevision(n, name, stored, unit.PodRevision, migrated)
 			}
 		}
 	}
@@ -80,14 +80,14 @@ func observeRevisions(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
 // isNodeWorking reports whether a chain node works with its current pod. A validator in the consensus set must have
 // signed a block from that pod. Any other node, or a node that shares its remote signer with other nodes, only needs to
 // be synced.
-func works(observed *census.Census, node census.Validator) bool {
-	if !workload.Ready(node.Pod) {
+func isNodeWorking(observed *census.Census, node census.Validator) bool {
+	if !workload.IsReady(node.Pod) {
 		return false
 	}
-	if node.Member != nil && !node.SharesSigner {
-		return observed.Proven(node.Identity.Address, workload.Started(node.Pod), 1)
+	if node.SetEntry != nil && !node.SharesSigner {
+		return observed.HasSignedSinceStart(node.Identity.Address, workload.StartedAt(node.Pod), 1)
 	}
-	synced, _ := observed.Synced(&node)
+	synced, _ := observed.IsSynced(&node)
 	return synced
 }
 

@@ -28,13 +28,13 @@ func RolloutOf(n *v1alpha1.ValidatorNetwork, revision string) *v1alpha1.Rollout 
 }
 
 // IsRevisionFailed reports whether a revision belongs to a change with which a validator did not sign.
-func Failed(n *v1alpha1.ValidatorNetwork, revision string) bool {
+func IsRevisionFailed(n *v1alpha1.ValidatorNetwork, revision string) bool {
 	rollout := RolloutOf(n, revision)
 	return rollout != nil && rollout.State == v1alpha1.RolloutFailed || slices.Contains(n.Status.FailedRevisions, revision)
 }
 
 // IsRevisionIrreversible reports whether a revision was requested without rollback.
-func Irreversible(n *v1alpha1.ValidatorNetwork, revision string) bool {
+func IsRevisionIrreversible(n *v1alpha1.ValidatorNetwork, revision string) bool {
 	rollout := RolloutOf(n, revision)
 	return rollout != nil && rollout.Irreversible
 }
@@ -57,7 +57,7 @@ func FailRollout(n *v1alpha1.ValidatorNetwork, revisions ...string) {
 }
 
 // MarkRevisionProven records that a member of the consensus set signs with a new revision.
-func ProveRollout(n *v1alpha1.ValidatorNetwork, revision string) {
+func MarkRevisionProven(n *v1alpha1.ValidatorNetwork, revision string) {
 	n.Status.FailedRevisions = withoutRevision(n.Status.FailedRevisions, revision)
 	if r := RolloutOf(n, revision); r != nil {
 		r.State = v1alpha1.RolloutProven
@@ -66,9 +66,9 @@ func ProveRollout(n *v1alpha1.ValidatorNetwork, revision string) {
 
 // MarkRevisionProvenOnFollower records that a follower (a non-validator node) works with a new revision. The validators'
 // revisions of the same change stay unproven.
-func ProveOnFollower(n *v1alpha1.ValidatorNetwork, revision string) {
+func MarkRevisionProvenOnFollower(n *v1alpha1.ValidatorNetwork, revision string) {
 	editRollouts(n, []string{revision}, func(r *v1alpha1.Rollout) { r.State = v1alpha1.RolloutProven })
-	ProveRollout(n, revision)
+	MarkRevisionProven(n, revision)
 }
 
 // editRollouts applies edit to the records of exactly these revisions. If a record also has other revisions, it is
@@ -94,16 +94,16 @@ func editRollouts(n *v1alpha1.ValidatorNetwork, revisions []string, edit func(*v
 
 // pruneRollouts drops the revisions that no pod or template has, and the proven changes that have reached every pod. It
 // does nothing unless all workloads could be read.
-func pruneRollouts(n *v1alpha1.ValidatorNetwork, workloads *workload.Units) {
-	if len(n.Status.Rollouts) == 0 || workloads.Unobserved() || len(workloads.Unknown()) > 0 {
+func pruneRollouts(n *v1alpha1.ValidatorNetwork, workloads *workload.NodeStates) {
+	if len(n.Status.Rollouts) == 0 || workloads.HasUnobservedChange() || len(workloads.UnreadableNodes()) > 0 {
 		return
 	}
 	used, inProgress := sets.New[string](), sets.New[string]()
-	for ordinal, unit := range workloads.Each {
-		used.Insert(unit.Revision, unit.Template)
-		podMissing := unit.Asked && unit.Pod == nil
-		if unit.Old || podMissing || Transition(n, ordinal) != nil {
-			inProgress.Insert(unit.Revision, unit.Template)
+	for ordinal, unit := range workloads.ByOrdinal {
+		used.Insert(unit.PodRevision, unit.TemplateRevision)
+		podMissing := unit.ExpectsPod && unit.Pod == nil
+		if unit.IsOutdated || podMissing || TransitionOf(n, ordinal) != nil {
+			inProgress.Insert(unit.PodRevision, unit.TemplateRevision)
 		}
 	}
 	var kept []v1alpha1.Rollout

@@ -19,7 +19,7 @@ func TestAFailureAppliesToEveryStatefulSetOfAChange(t *testing.T) {
 	AcceptRollout(n, revisions, false)
 	FailRollout(n, revisions[1:]...)
 	for i, revision := range revisions {
-		require.Equal(t, i > 0, Failed(n, revision), revision)
+		require.Equal(t, i > 0, IsRevisionFailed(n, revision), revision)
 	}
 	require.Len(t, n.Status.Rollouts, 2)
 	require.Equal(t, revisions[1:33], n.Status.FailedRevisions)
@@ -31,14 +31,14 @@ func TestAChangeStaysIrreversibleUntilEveryPodHasIt(t *testing.T) {
 	AcceptRollout(n, []string{"new"}, true)
 	FailRollout(n, "new")
 	AcceptRollout(n, []string{"new"}, false)
-	require.True(t, Failed(n, "new"), "a request proves nothing")
-	ProveRollout(n, "new")
-	require.False(t, Failed(n, "new"))
+	require.True(t, IsRevisionFailed(n, "new"), "a request proves nothing")
+	MarkRevisionProven(n, "new")
+	require.False(t, IsRevisionFailed(n, "new"))
 
-	u := &workload.Units{Each: map[int]workload.Unit{0: {Revision: "new", Template: "new"}, 1: {Revision: "old", Template: "new", Old: true}}}
+	u := &workload.NodeStates{ByOrdinal: map[int]workload.NodeState{0: {PodRevision: "new", TemplateRevision: "new"}, 1: {PodRevision: "old", TemplateRevision: "new", IsOutdated: true}}}
 	pruneRollouts(n, u)
-	require.True(t, Irreversible(n, "new"))
-	u.Each[1] = u.Each[0]
+	require.True(t, IsRevisionIrreversible(n, "new"))
+	u.ByOrdinal[1] = u.ByOrdinal[0]
 	pruneRollouts(n, u)
 	require.Empty(t, n.Status.Rollouts)
 }

@@ -13,7 +13,7 @@ import (
 // NeedsScaleDown reports whether reaching the desired validator count requires a scale-down. order maps the validators'
 // names to their indexes (ordinals). sharedSet is the StatefulSet of all validators, or nil if each validator has its
 // own workload.
-func ScalesDown(n *v1alpha1.ValidatorNetwork, order roster.Order, sharedSet *appsv1.StatefulSet, desired int) bool {
+func NeedsScaleDown(n *v1alpha1.ValidatorNetwork, order roster.Layout, sharedSet *appsv1.StatefulSet, desired int) bool {
 	tooManyBonded := desired < int(n.Status.Bonded)
 	if sharedSet == nil {
 		// Count the validators that have a stake, or whose key has moved to another network, unless they are retired
@@ -21,7 +21,7 @@ func ScalesDown(n *v1alpha1.ValidatorNetwork, order roster.Order, sharedSet *app
 		// removed.
 		counted := slices.DeleteFunc(slices.Clone(n.Status.Roster), func(entry v1alpha1.RosterEntry) bool {
 			status := chain.Status(entry.State)
-			return !status.Staked() && status != chain.Moved || order.IsRetired(int(entry.Ordinal))
+			return !status.IsStaked() && status != chain.Moved || order.IsRetired(int(entry.Ordinal))
 		})
 		if len(counted) > 0 && desired > len(counted) { // replacements join before the retired validators leave
 			return false
@@ -30,6 +30,6 @@ func ScalesDown(n *v1alpha1.ValidatorNetwork, order roster.Order, sharedSet *app
 	}
 	// An interrupted removal or a manual scale-down of the StatefulSet can leave the right number of pods, but too many
 	// staked validators. Only a scale-down unstakes them.
-	running := order.Count(workload.Replicas(sharedSet))
+	running := order.ValidatorCountForReplicas(workload.Replicas(sharedSet))
 	return desired < running || desired == running && tooManyBonded
 }

@@ -30,7 +30,7 @@ func TestScalesDown(t *testing.T) {
 		if c.replicas > 0 {
 			shared = &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: &c.replicas}}
 		}
-		require.Equal(t, c.down, ScalesDown(n, roster.OrderOf(n), shared, c.wanted), name)
+		require.Equal(t, c.down, NeedsScaleDown(n, roster.LayoutOf(n), shared, c.wanted), name)
 	}
 }
 
@@ -42,6 +42,6 @@ func TestAHalfFinishedReplacementNeedsAScaleUp(t *testing.T) {
 	for o, name := range n.Spec.Workload.Names[:5] {
 		n.Status.Roster = append(n.Status.Roster, v1alpha1.RosterEntry{Ordinal: int32(o), Name: name, State: "Bonded"})
 	}
-	require.False(t, ScalesDown(n, roster.OrderOf(n), nil, 4), "f has yet to join")
-	require.True(t, ScalesDown(n, roster.OrderOf(n), nil, 3))
+	require.False(t, NeedsScaleDown(n, roster.LayoutOf(n), nil, 4), "f has yet to join")
+	require.True(t, NeedsScaleDown(n, roster.LayoutOf(n), nil, 3))
 }

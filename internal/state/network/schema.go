@@ -13,16 +13,16 @@ import (
 // SchemaUpgrade converts an object that an older Rollcall version stored to this version's schema, and reports
 // whether it changed anything. It must be idempotent, because it is applied at every read. The next write
 // stores the result.
-type Upgrade func(object map[string]any) bool
+type SchemaUpgrade func(object map[string]any) bool
 
 // SchemaUpgrades are applied to every object that is read, oldest first. The schema has not changed yet. The only entry
 // keeps status.roster, the list of validators, in the order of spec.workload.names.
-var Upgrades = []Upgrade{followNames}
+var SchemaUpgrades = []SchemaUpgrade{renumberRoster}
 
 // renumberRoster sets the ordinal of each entry in status.roster to the index of its name in spec.workload.names.
 // Validators that are no longer listed there come after the listed validators, in their previous order. They are
 // dropped once they have neither a stake nor a restart in progress.
-func followNames(object map[string]any) (changed bool) {
+func renumberRoster(object map[string]any) (changed bool) {
 	names, _, _ := unstructured.NestedStringSlice(object, "spec", "workload", "names")
 	field, _, _ := unstructured.NestedFieldNoCopy(object, "status", "roster")
 	roster, ok := field.([]any)
@@ -36,7 +36,7 @@ func followNames(object map[string]any) (changed bool) {
 		name, _ := entry["name"].(string)
 		position := int64(slices.Index(names, name))
 		if position < 0 {
-			if state := entry["state"]; entry["transition"] == nil && (state == string(unknown) || state == string(chain.Unstaked)) {
+			if state := entry["state"]; entry["transition"] == nil && (state == string(bondUnknown) || state == string(chain.Unstaked)) {
 				changed = true
 				continue
 			}
@@ -64,7 +64,7 @@ func followNames(object map[string]any) (changed bool) {
 }
 
 // applySchemaUpgrades returns the object in this version's schema. It does not modify its argument.
-func upgraded(object document, upgrades []Upgrade) document {
+func applySchemaUpgrades(object document, upgrades []SchemaUpgrade) document {
 	if len(upgrades) == 0 {
 		return object
 	}

@@ -14,9 +14,9 @@ import (
 
 // RecordSecretKeys records the mismatch that was observed in each validator's Secret, by the validator's index
 // (ordinal). It reports whether the status has changed.
-func NoteSecretKeys(n *v1alpha1.ValidatorNetwork, observed map[int]string) (changed bool) {
+func RecordSecretKeys(n *v1alpha1.ValidatorNetwork, observed map[int]string) (changed bool) {
 	for ordinal, key := range observed {
-		if entry := Entry(n, ordinal); entry != nil && entry.KeyMismatch != key {
+		if entry := RosterEntryOf(n, ordinal); entry != nil && entry.KeyMismatch != key {
 			entry.KeyMismatch = key
 			changed = true
 		}
@@ -30,17 +30,17 @@ func NoteSecretKeys(n *v1alpha1.ValidatorNetwork, observed map[int]string) (chan
 func SetKeyMismatch(n *v1alpha1.ValidatorNetwork, findings []census.Finding) (changed bool) {
 	var lines []remedy.Advice
 	for _, finding := range findings {
-		lines = append(lines, remedy.New("%s: %s; %s", finding.Node, finding.Message, finding.Next()))
+		lines = append(lines, remedy.New("%s: %s; %s", finding.Node, finding.Message, finding.FullAdvice()))
 	}
-	return setUnlessTaken(n, v1alpha1.ConditionStalled, len(findings) > 0, v1alpha1.ReasonKeyMismatch, remedy.Join("; ", lines...))
+	return setConditionForReason(n, v1alpha1.ConditionStalled, len(findings) > 0, v1alpha1.ReasonKeyMismatch, remedy.Join("; ", lines...))
 }
 
 // ClearStallForKeyMismatch clears a Stalled condition that a failed run has set, so that SetKeyMismatch can replace it.
 // Call it if key mismatches are the only difference from the desired state. The old condition would have been cleared
 // if there were no difference at all, and its advice does not mention the Secret.
-func SupersedeFailure(n *v1alpha1.ValidatorNetwork) {
+func ClearStallForKeyMismatch(n *v1alpha1.ValidatorNetwork) {
 	stalled := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionStalled)
 	if stalled != nil && stalled.Status == metav1.ConditionTrue && stalled.Reason != v1alpha1.ReasonKeyMismatch {
-		condition(n, v1alpha1.ConditionStalled, false, v1alpha1.ReasonKeyMismatch, "only a key differs")
+		setCondition(n, v1alpha1.ConditionStalled, false, v1alpha1.ReasonKeyMismatch, "only a key differs")
 	}
 }

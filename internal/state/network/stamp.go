@@ -23,13 +23,13 @@ const stampAnnotation = "rollcall.dev/replicated"
 // membershipSection names the section that has both spec.wanted and spec.retired, because the two fields together
 // select the validators. Every other field of the spec is a separate section. The exceptions are spec.token and
 // spec.validators, which are in no section; see validatorsFor.
-const membership = "wanted"
+const membershipSection = "wanted"
 
 // stamp is the content of the annotation: the version of each section, by name.
 type stamp struct {
 	Sections map[string]version `json:"sections"`
 	// SinceRevision is the status revision from which a copy has had this stamp.
-	Since int64 `json:"since"`
+	SinceRevision int64 `json:"since"`
 }
 
 // version identifies the content of one section. Versions are ordered by the lock's fencing token, and then by
@@ -47,7 +47,7 @@ func (v version) compare(other version) int {
 // stampOf returns a copy's stamp. It is zero if there is none, or if it was applied from an exported manifest.
 func stampOf(n *v1alpha1.ValidatorNetwork) (s stamp) {
 	writers := fieldmanager.Writers(n.ManagedFields, "metadata", "annotations", stampAnnotation)
-	if !setDeliberately(writers) || json.Unmarshal([]byte(n.Annotations[stampAnnotation]), &s) != nil {
+	if !isSetDeliberately(writers) || json.Unmarshal([]byte(n.Annotations[stampAnnotation]), &s) != nil {
 		return stamp{}
 	}
 	return s
@@ -75,7 +75,7 @@ func sectionsOf(spec document) map[string]section {
 		case "token", "validators":
 			continue
 		case "retired":
-			name = membership
+			name = membershipSection
 		}
 		fields := document{field: value}
 		maps.Copy(fields, sections[name].fields)
@@ -87,41 +87,41 @@ func sectionsOf(spec document) map[string]section {
 }
 
 // objectField returns the spec, the status or the metadata of an object.
-func part(object document, name string) document {
+func objectField(object document, name string) document {
 	d, _ := object[name].(document)
 	return d
 }
 
 // isSectionEdited reports whether a section has changed since Rollcall wrote it.
-func (r *replica) edited(name string) bool {
+func (r *replica) isSectionEdited(name string) bool {
 	return r.stamp.Sections != nil && r.stamp.Sections[name].Digest != r.sections[name].digest
 }
 
 // nextStamp returns the stamp for a write of the spec and the status in desired. Each section that changes gets a new
 // version.
-func (r *record) nextStamp(desired document) stamp {
-	specToken, _ := part(desired, "spec")["token"].(int64)
-	statusToken, _ := part(desired, "status")["token"].(int64)
-	revision, _ := part(desired, "status")["revision"].(int64)
-	next, sections := stamp{Sections: map[string]version{}, Since: r.since}, sectionsOf(part(desired, "spec"))
-	if r.since == 0 {
-		next.Since = r.network.Status.Revision + 1
+func (r *mergedNetwork) nextStamp(desired document) stamp {
+	specToken, _ := objectField(desired, "spec")["token"].(int64)
+	statusToken, _ := objectField(desired, "status")["token"].(int64)
+	revision, _ := objectField(desired, "status")["revision"].(int64)
+	next, sections := stamp{Sections: map[string]version{}, SinceRevision: r.stampRevision}, sectionsOf(objectField(desired, "spec"))
+	if r.stampRevision == 0 {
+		next.SinceRevision = r.network.Status.Revision + 1
 	}
-	for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(sections)), maps.Keys(r.sources)) {
+	for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(sections)), maps.Keys(r.sectionSources)) {
 		var sectionVersion version
-		if source := r.sources[name]; source != nil {
+		if source := r.sectionSources[name]; source != nil {
 			sectionVersion = source.stamp.Sections[name]
 		}
 		// A higher token in the spec means that a run has just accepted a number of validators. That supersedes earlier
 		// requests in other clusters, so it gets a new version even if the number is the same.
-		acceptsPlan := name == membership && specToken > r.network.Spec.Token
+		acceptsPlan := name == membershipSection && specToken > r.network.Spec.Token
 		if acceptsPlan || sectionVersion.Revision == 0 || sectionVersion.Digest != sections[name].digest {
 			sectionVersion = version{
 				Token:    max(sectionVersion.Token, specToken, statusToken, r.network.Status.Token),
 				Revision: sectionVersion.Revision + 1,
 				Digest:   sections[name].digest,
 			}
-			next.Since = max(next.Since, revision, r.network.Status.Revision)
+			next.SinceRevision = max(next.SinceRevision, revision, r.network.Status.Revision)
 		}
 		next.Sections[name] = sectionVersion
 	}

@@ -17,7 +17,7 @@ func (s *stage) oldRun(number int, phase v1alpha1.OperationPhase, plan string) {
 	token := n.Status.Token + 1
 	n.Status.Token, n.Spec.Validators, n.Spec.Token = token, int32(number), token
 	n.Status.LastOperation = &v1alpha1.Operation{Type: "scale-up", User: "ana", Validators: int32(number), Phase: phase, Token: token, Plan: plan}
-	s.facts = network.Facts{Runs: int32(number), Token: token}
+	s.facts = network.CountInputs{RunningValidators: int32(number), LockToken: token}
 	s.write(n)
 }
 
@@ -43,7 +43,7 @@ func TestStoredNetworksMeanTheSame(t *testing.T) {
 			s := newStage(t)
 			tools["kubectl apply --server-side"](s, manifest(4))
 			c.story(s)
-			require.Equal(t, c.want, s.wish().Wanted)
+			require.Equal(t, c.want, s.wish().Count)
 			require.EqualValues(t, c.want, s.look())
 			tools["kubectl apply --server-side"](s, manifest(4))
 			require.EqualValues(t, c.want, s.look(), "the old manifest once more")

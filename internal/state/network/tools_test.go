@@ -31,7 +31,7 @@ type team struct {
 	name  string
 	store *network.Store
 	token int64
-	facts network.Facts
+	facts network.CountInputs
 	last  []byte // manifest that was applied before
 }
 
@@ -167,23 +167,23 @@ func (g *team) get(t *testing.T) *v1alpha1.ValidatorNetwork {
 func (g *team) run(t *testing.T, number int) {
 	t.Helper()
 	g.token++
-	n, err := g.store.SetWanted(t.Context(), g.token, firstMembers(number))
+	n, err := g.store.SetMembership(t.Context(), g.token, firstMembers(number))
 	require.NoError(t, err)
-	g.facts = network.Facts{Runs: int32(number), Token: g.token}
+	g.facts = network.CountInputs{RunningValidators: int32(number), LockToken: g.token}
 	require.EqualValues(t, number, n.Spec.Validators, "who reads the number there finds the run's")
 }
 
 // look is reconcile: it has a new wish run, and notes what it sees.
 func (g *team) look(t *testing.T) int {
 	t.Helper()
-	if w := network.DesiredFor(g.get(t), g.facts); w.New != nil {
-		g.run(t, int(w.Wanted))
+	if w := network.ResolveDesiredCount(g.get(t), g.facts); w.ChangedBy != nil {
+		g.run(t, int(w.Count))
 	}
-	_, err := g.store.Settle(t.Context(), g.token, g.facts, func(*v1alpha1.ValidatorNetwork) bool { return false })
+	_, err := g.store.UpdateStatusAndCount(t.Context(), g.token, g.facts, func(*v1alpha1.ValidatorNetwork) bool { return false })
 	require.NoError(t, err)
 	n := g.get(t)
-	require.False(t, network.Unsettled(n, g.facts), "one look is enough")
-	return int(network.DesiredFor(n, g.facts).Wanted)
+	require.False(t, network.NeedsCountSync(n, g.facts), "one look is enough")
+	return int(network.ResolveDesiredCount(n, g.facts).Count)
 }
 
 // Git says 4, and a run by hand has made it 5; then each tool does what teams do with it,
@@ -258,7 +258,7 @@ func TestEveryEditIsAnswered(t *testing.T) {
 	g := newTeam(t, newSite(t), "demo")
 	g.run(t, 4)
 	_, err := g.store.UpdateStatus(t.Context(), g.token, func(n *v1alpha1.ValidatorNetwork) bool {
-		network.Begin(n, v1alpha1.Operation{Type: "scale-up", Validators: 4, Run: v1alpha1.RunReference{UID: "a"}, Token: g.token}, time.Now())
+		network.BeginOperation(n, v1alpha1.Operation{Type: "scale-up", Validators: 4, Run: v1alpha1.RunReference{UID: "a"}, Token: g.token}, time.Now())
 		network.SetReady(n, true, "AllSigning", "all sign")
 		return true
 	})
@@ -276,7 +276,7 @@ func TestEveryEditIsAnswered(t *testing.T) {
 	answered("a run's own change")
 	g.patch(t, types.MergePatchType, []byte(`{"spec":{"safety":{"unjail":true}}}`), metav1.PatchOptions{})
 	_, err = g.store.UpdateStatus(t.Context(), g.token, func(n *v1alpha1.ValidatorNetwork) bool {
-		return network.Fail(n, "a", "stake", "Chain", remedy.Text("no funds"), time.Now())
+		return network.FailOperation(n, "a", "stake", "Chain", remedy.Text("no funds"), time.Now())
 	})
 	require.NoError(t, err)
 	answered("a run that fails")

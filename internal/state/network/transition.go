@@ -12,23 +12,23 @@ import (
 
 // This file stores transitions. A transition is the record of a pod restart in progress, kept in the status so that a
 // later run can finish the restart. Each kind of chain node has its own place for it: a validator in its entry of
-// status.roster, a redundant node of a validator in that entry's furtherNodes, and a follower (a non-validator node,
+// status.roster, a redundant node of a validator in that entry's reportAdditionalNodes, and a follower (a non-validator node,
 // such as a sentry) in status.followers. An ordinal is a chain node's index in the network.
 
 // TransitionOf returns a copy of a chain node's transition; nil if there is none.
-func Transition(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.Transition {
+func TransitionOf(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.Transition {
 	if roster.IsFollower(ordinal) {
-		return cmp.Or(Follower(n, ordinal), &v1alpha1.FollowerStatus{}).Transition.DeepCopy()
+		return cmp.Or(FollowerStatusOf(n, ordinal), &v1alpha1.FollowerStatus{}).Transition.DeepCopy()
 	}
-	entry := Entry(n, ordinal)
+	entry := RosterEntryOf(n, ordinal)
 	switch {
 	case entry == nil:
 		return nil
-	case !roster.IsFurther(ordinal):
+	case !roster.IsAuxiliary(ordinal):
 		return entry.Transition.DeepCopy()
 	}
 	for _, node := range entry.FurtherNodes {
-		if node.Name == roster.OrderOf(n).Name(ordinal) {
+		if node.Name == roster.LayoutOf(n).Name(ordinal) {
 			return node.Transition.DeepCopy()
 		}
 	}
@@ -37,19 +37,19 @@ func Transition(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.Transition 
 
 // NodesInTransition returns the nodes that have a transition. It omits a redundant node or a follower that was
 // removed from the spec.
-func InTransition(n *v1alpha1.ValidatorNetwork) (ordinals roster.Ordinals) {
+func NodesInTransition(n *v1alpha1.ValidatorNetwork) (ordinals roster.Ordinals) {
 	for _, entry := range n.Status.Roster {
 		if entry.Transition != nil {
 			ordinals = append(ordinals, int(entry.Ordinal))
 		}
 		for _, node := range entry.FurtherNodes {
-			if ordinal, inSpec := furtherNode(n, entry, node.Name); inSpec {
+			if ordinal, inSpec := redundantNodeOrdinal(n, entry, node.Name); inSpec {
 				ordinals = append(ordinals, ordinal)
 			}
 		}
 	}
 	for _, ordinal := range roster.FollowersOf(n) {
-		if follower := Follower(n, ordinal); follower != nil && follower.Transition != nil {
+		if follower := FollowerStatusOf(n, ordinal); follower != nil && follower.Transition != nil {
 			ordinals = append(ordinals, ordinal)
 		}
 	}
@@ -59,69 +59,69 @@ func InTransition(n *v1alpha1.ValidatorNetwork) (ordinals roster.Ordinals) {
 
 // redundantNodeOrdinal returns the ordinal of a validator's redundant node. inSpec is false if the spec no longer has
 // that node for this validator.
-func furtherNode(n *v1alpha1.ValidatorNetwork, entry v1alpha1.RosterEntry, name string) (ordinal int, inSpec bool) {
-	order := roster.OrderOf(n)
+func redundantNodeOrdinal(n *v1alpha1.ValidatorNetwork, entry v1alpha1.RosterEntry, name string) (ordinal int, inSpec bool) {
+	order := roster.LayoutOf(n)
 	ordinal, _ = order.Ordinal(name)
-	return ordinal, roster.IsFurther(ordinal) && order.ValidatorOf(ordinal) == int(entry.Ordinal)
+	return ordinal, roster.IsAuxiliary(ordinal) && order.ValidatorOf(ordinal) == int(entry.Ordinal)
 }
 
 // SetTransition records a node's transition, or removes it when t is nil.
 func SetTransition(n *v1alpha1.ValidatorNetwork, ordinal int, t *v1alpha1.Transition) {
 	t = t.DeepCopy()
 	if t != nil {
-		t.Stalled = clip(t.Stalled)
+		t.Stalled = clipMessage(t.Stalled)
 	}
-	keepEvidence(n, ordinal, t)
+	savePreviousRevision(n, ordinal, t)
 	if roster.IsFollower(ordinal) {
-		listFollowers(n)
-		if Follower(n, ordinal) != nil {
-			Follower(n, ordinal).Transition = t
+		syncFollowerEntries(n)
+		if FollowerStatusOf(n, ordinal) != nil {
+			FollowerStatusOf(n, ordinal).Transition = t
 		}
 		return
 	}
-	entry := Ensure(n, ordinal)
+	entry := EnsureRosterEntry(n, ordinal)
 	entry.FurtherNodes = slices.DeleteFunc(entry.FurtherNodes, func(node v1alpha1.FurtherNodeStatus) bool {
-		nodeOrdinal, inSpec := furtherNode(n, *entry, node.Name)
+		nodeOrdinal, inSpec := redundantNodeOrdinal(n, *entry, node.Name)
 		return !inSpec || nodeOrdinal == ordinal
 	})
-	if !roster.IsFurther(ordinal) {
+	if !roster.IsAuxiliary(ordinal) {
 		// Also record the validator's cluster, so that an edit of the spec cannot change it during the restart.
-		entry.Transition, entry.Cluster = t, roster.OrderOf(n).Cluster(ordinal)
+		entry.Transition, entry.Cluster = t, roster.LayoutOf(n).Cluster(ordinal)
 	} else if t != nil {
-		entry.FurtherNodes = append(entry.FurtherNodes, v1alpha1.FurtherNodeStatus{Name: roster.OrderOf(n).Name(ordinal), Transition: *t})
+		entry.FurtherNodes = append(entry.FurtherNodes, v1alpha1.FurtherNodeStatus{Name: roster.LayoutOf(n).Name(ordinal), Transition: *t})
 		slices.SortFunc(entry.FurtherNodes, func(a, b v1alpha1.FurtherNodeStatus) int { return strings.Compare(a.Name, b.Name) })
 	}
 }
 
 // CompleteTransition removes the transition of a restart that was verified, and records the revision with which the
 // node now works. workloads must contain the verified pod.
-func CompleteTransition(n *v1alpha1.ValidatorNetwork, workloads *workload.Units, ordinal int) {
-	t := Transition(n, ordinal)
+func CompleteTransition(n *v1alpha1.ValidatorNetwork, workloads *workload.NodeStates, ordinal int) {
+	t := TransitionOf(n, ordinal)
 	if t == nil {
 		return
 	}
 	// The pod need not be ready: a node whose key has moved to another network may not start.
-	if unit, name := workloads.Each[ordinal], workloads.Order.Name(ordinal); workload.Ready(unit.Pod) {
+	if unit, name := workloads.ByOrdinal[ordinal], workloads.Layout.Name(ordinal); workload.IsReady(unit.Pod) {
 		previous := cmp.Or(n.Status.ProvenRevisions[name], t.FromRevision)
-		if Migrates(t) {
+		if MayMigrateData(t) {
 			previous = t.FromRevision
 		}
-		noteProven(n, name, previous, unit.Revision, Migrates(t))
+		recordProvenRevision(n, name, previous, unit.PodRevision, MayMigrateData(t))
 	}
 	if t.ToKey != "" {
-		Entry(n, ordinal).RemoteSigner = t.RemoteSigner
+		RosterEntryOf(n, ordinal).RemoteSigner = t.RemoteSigner
 	}
 	SetTransition(n, ordinal, nil)
 }
 
 // describeStalledTransitions joins the reasons of the transitions that wait for a user.
-func stalledTransitions(n *v1alpha1.ValidatorNetwork) string {
-	return clip(strings.Join(stalledMessages(n), "; "))
+func describeStalledTransitions(n *v1alpha1.ValidatorNetwork) string {
+	return clipMessage(strings.Join(stalledMessages(n), "; "))
 }
 
 func stalledMessages(n *v1alpha1.ValidatorNetwork) (messages []string) {
-	for _, ordinal := range InTransition(n) {
-		if t := Transition(n, ordinal); t.Stalled != "" {
+	for _, ordinal := range NodesInTransition(n) {
+		if t := TransitionOf(n, ordinal); t.Stalled != "" {
 			messages = append(messages, t.Stalled)
 		}
 	}

@@ -24,10 +24,10 @@ func renamed(o map[string]any) bool {
 func TestUpgradesLeaveWhatWasReadAndCanBeRepeated(t *testing.T) {
 	t.Parallel()
 	stored := map[string]any{"spec": map[string]any{"size": int64(5)}}
-	once := upgraded(stored, []Upgrade{renamed})
+	once := applySchemaUpgrades(stored, []SchemaUpgrade{renamed})
 	require.Equal(t, map[string]any{"spec": map[string]any{"validators": int64(5)}}, once)
 	require.Equal(t, map[string]any{"spec": map[string]any{"size": int64(5)}}, stored, "what is stored is compared with later")
-	require.Equal(t, once, upgraded(once, []Upgrade{renamed}), "an object in the new form is left alone")
+	require.Equal(t, once, applySchemaUpgrades(once, []SchemaUpgrade{renamed}), "an object in the new form is left alone")
 }
 
 func TestTheRosterFollowsTheListOfNames(t *testing.T) {
@@ -43,11 +43,11 @@ func TestTheRosterFollowsTheListOfNames(t *testing.T) {
 	}
 	// Carol and Dave aren't listed any more: she has a stake.
 	o := object(entry(0, "alice", "Bonded"), entry(1, "bob", "Bonded"), entry(2, "carol", "Bonded"), entry(3, "dave", "Unstaked"))
-	require.True(t, followNames(o))
+	require.True(t, renumberRoster(o))
 	require.Equal(t, object(entry(0, "bob", "Bonded"), entry(1, "alice", "Bonded"), entry(3, "carol", "Bonded")), o)
-	require.False(t, followNames(o))
+	require.False(t, renumberRoster(o))
 	one := map[string]any{"spec": map[string]any{}, "status": map[string]any{"roster": []any{map[string]any{"ordinal": int64(7)}}}}
-	require.False(t, followNames(one), "a network with one StatefulSet stays as it is")
+	require.False(t, renumberRoster(one), "a network with one StatefulSet stays as it is")
 }
 
 func TestAPendingTransitionStaysWithItsName(t *testing.T) {
@@ -60,7 +60,7 @@ func TestAPendingTransitionStaysWithItsName(t *testing.T) {
 			map[string]any{"ordinal": int64(1), "name": "carol", "state": "Unknown", "transition": transition},
 		}},
 	}
-	require.True(t, followNames(o))
+	require.True(t, renumberRoster(o))
 	require.Equal(t, map[string]any{"roster": []any{
 		map[string]any{"ordinal": int64(1), "name": "alice", "state": "Bonded", "transition": transition},
 		map[string]any{"ordinal": int64(2), "name": "carol", "state": "Unknown", "transition": transition},
@@ -71,7 +71,7 @@ func TestAPendingTransitionStaysWithItsName(t *testing.T) {
 func TestUpgradesOfThisVersionAreIdempotent(t *testing.T) {
 	t.Parallel()
 	object := map[string]any{"apiVersion": "rollcall.dev/v1alpha1", "kind": "ValidatorNetwork", "spec": map[string]any{"validators": int64(4)}}
-	for i, u := range Upgrades {
+	for i, u := range SchemaUpgrades {
 		u(object)
 		require.False(t, u(object), "upgrade %d", i)
 	}

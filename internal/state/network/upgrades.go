@@ -38,16 +38,16 @@ func (s *Store) SetUpgradeEntry(ctx context.Context, entry v1alpha1.UpgradeSpec)
 		n.Spec.Upgrades = n.Spec.Upgrades[max(0, len(n.Spec.Upgrades)-maxUpgradeEntries):]
 		return true
 	})
-	if fault.Is(err, fault.LockLost) {
+	if fault.HasCode(err, fault.LockLost) {
 		return nil, fault.New(fault.Transient, "another run started while spec.upgrades was written")
 	}
 	if err == nil && UpgradeEntry(n, entry.Name) == nil { // the API server prunes unknown fields
 		return nil, fault.New(fault.Config, "the ValidatorNetwork CRD has no field spec.upgrades").
-			Hint("update the CRDs: %s", remedy.UpdateCRDs())
+			WithAdvice("update the CRDs: %s", remedy.UpdateCRDs())
 	}
 	if err == nil && UpgradeEntry(n, entry.Name).HaltHeight != entry.HaltHeight {
 		return nil, fault.New(fault.Config, "the ValidatorNetwork CRD has no field spec.upgrades.haltHeight").
-			Hint("update the CRDs: %s", remedy.UpdateCRDs())
+			WithAdvice("update the CRDs: %s", remedy.UpdateCRDs())
 	}
 	return n, err
 }
@@ -85,12 +85,12 @@ func SetUpgradeUnprepared(n *v1alpha1.ValidatorNetwork, reason string, message r
 	switch {
 	case reason == "" && !wasSet:
 		return false
-	case wasSet && current.Reason == reason && current.Message == clip(message.String()):
+	case wasSet && current.Reason == reason && current.Message == clipMessage(message.String()):
 		return false
 	case reason == "":
-		condition(n, v1alpha1.ConditionUpgradeUnprepared, false, v1alpha1.ReasonPrepared, "the chain plans no upgrade that Rollcall cannot carry out")
+		setCondition(n, v1alpha1.ConditionUpgradeUnprepared, false, v1alpha1.ReasonPrepared, "the chain plans no upgrade that Rollcall cannot carry out")
 	default:
-		advise(n, v1alpha1.ConditionUpgradeUnprepared, reason != v1alpha1.ReasonCosmovisor, reason, message)
+		setConditionWithAdvice(n, v1alpha1.ConditionUpgradeUnprepared, reason != v1alpha1.ReasonCosmovisor, reason, message)
 	}
 	return true
 }

@@ -8,10 +8,10 @@ import (
 
 // EvaluateHealth evaluates a network's health against its desired number of validators. observed is the state of the
 // pods and the chain, and may be nil.
-func Verdict(n *v1alpha1.ValidatorNetwork, observed *census.Census, options verdict.Options) verdict.Verdict {
-	inputs := Facts{Runs: n.Status.Validators}
+func EvaluateHealth(n *v1alpha1.ValidatorNetwork, observed *census.Census, options verdict.Options) verdict.Verdict {
+	inputs := CountInputs{RunningValidators: n.Status.Validators}
 	if observed != nil {
-		inputs.Runs = int32(observed.Running())
+		inputs.RunningValidators = int32(observed.CurrentValidatorCount())
 	}
-	return verdict.Of(n, observed, int(Target(n, inputs)), options)
+	return verdict.Evaluate(n, observed, int(TargetCount(n, inputs)), options)
 }

@@ -24,20 +24,20 @@ type Purpose string
 
 // The purposes.
 const (
-	Restart   Purpose = "restart"    // a batch of a rolling restart
-	Rollback  Purpose = "rollback"   // the return to the previous revision
-	Redial    Purpose = "redial"     // the restart of a node that is cut off, stuck, or waits for its signer
-	KeyChange Purpose = "key change" // a key rotation, or a move of the key to another signer
-	Move      Purpose = "move"       // a node whose validator moves between clusters or networks
-	Resync    Purpose = "resync"     // the replacement of the chain data
-	Upgrade   Purpose = "upgrade"    // the new binary at the height, or the previous binary below it
-	Recovery  Purpose = "recovery"   // the restart of a halted chain
-	Surplus   Purpose = "surplus"    // the deletion of a pod right before a scale-down removes it
-	Scaling   Purpose = "scaling"    // a change of the number of validator pods
+	Restart           Purpose = "restart"    // a batch of a rolling restart
+	Rollback          Purpose = "rollback"   // the return to the previous revision
+	Reconnect         Purpose = "redial"     // the restart of a node that is cut off, stuck, or waits for its signer
+	KeyChange         Purpose = "key change" // a key rotation, or a move of the key to another signer
+	Move              Purpose = "move"       // a node whose validator moves between clusters or networks
+	Resync            Purpose = "resync"     // the replacement of the chain data
+	Upgrade           Purpose = "upgrade"    // the new binary at the height, or the previous binary below it
+	Recovery          Purpose = "recovery"   // the restart of a halted chain
+	SurplusPodRemoval Purpose = "surplus"    // the deletion of a pod right before a scale-down removes it
+	Scaling           Purpose = "scaling"    // a change of the number of validator pods
 )
 
 // Purposes lists all purposes.
-var Purposes = []Purpose{Restart, Rollback, Redial, KeyChange, Move, Resync, Upgrade, Recovery, Surplus, Scaling}
+var Purposes = []Purpose{Restart, Rollback, Reconnect, KeyChange, Move, Resync, Upgrade, Recovery, SurplusPodRemoval, Scaling}
 
 // Action is what happens to a node's pod.
 type Action int
@@ -58,11 +58,11 @@ type Subject struct {
 	Action  Action
 	// Units are the workloads and pods of the chain nodes, and Revision is the pod template revision of the next pod.
 	// The action Replace needs both. A scale-up sets only Units.
-	Units    *workload.Units
+	Units    *workload.NodeStates
 	Revision string
 	// PlannedTransition is the transition (the status record of a restart in progress) that the run would write. If it is nil,
 	// the checks use the recorded transition.
-	Intended *v1alpha1.Transition
+	PlannedTransition *v1alpha1.Transition
 	// Plan is nil right before the action, and set while the action is planned.
 	Plan *Plan
 }
@@ -77,27 +77,27 @@ type Plan struct {
 	// NextUpgrade is the chain's next upgrade; zero if there is none.
 	NextUpgrade chain.Upgrade
 	// RevisionChecked is true if the operation has checked the revision by rules of its own, as for a resync past an upgrade.
-	OwnRevision bool
+	RevisionChecked bool
 }
 
 func (subject Subject) transition() *v1alpha1.Transition {
-	return cmp.Or(subject.Intended, network.Transition(subject.Session.Network, subject.Ordinal))
+	return cmp.Or(subject.PlannedTransition, network.TransitionOf(subject.Session.Network, subject.Ordinal))
 }
 
 // Waivers maps each purpose that skips a check to the reason why that is safe.
 type Waivers map[Purpose]string
 
 // IsRequiredFor reports whether a purpose has no waiver.
-func (w Waivers) Requires(p Purpose) bool { return w[p] == "" }
+func (w Waivers) IsRequiredFor(p Purpose) bool { return w[p] == "" }
 
 // Check is one precondition of a stop or a start.
 type Check struct {
 	// Action limits the check to the actions that include this action: a check of Stop also applies to Replace. The
 	// zero value selects every action.
-	Of Action
+	Action Action
 	// Verify returns nil if the precondition holds, a fault.Refused with advice if it does not, and a fault.Transient
 	// if the result is unknown.
-	Refuse  func(context.Context, Subject) error
+	Verify  func(context.Context, Subject) error
 	Waivers Waivers
 	// OnlyInPlan is true for a check that needs Subject.Plan.
 	OnlyInPlan bool
@@ -105,21 +105,21 @@ type Check struct {
 
 func (c Check) appliesTo(subject Subject) bool {
 	switch {
-	case subject.Action&c.Of != c.Of:
+	case subject.Action&c.Action != c.Action:
 		return false
 	case subject.Plan != nil:
-		return c.Waivers.Requires(subject.Purpose) || c.Waivers[subject.Purpose] == planned
+		return c.Waivers.IsRequiredFor(subject.Purpose) || c.Waivers[subject.Purpose] == checkedByPlan
 	}
-	return c.Waivers.Requires(subject.Purpose) && !c.OnlyInPlan
+	return c.Waivers.IsRequiredFor(subject.Purpose) && !c.OnlyInPlan
 }
 
 // CheckAll runs the checks that apply to a stop or a start, and returns the error of the first check that fails.
-func Refuse(ctx context.Context, subject Subject) error {
+func CheckAll(ctx context.Context, subject Subject) error {
 	var checks []func() error
 	for _, check := range Checks {
 		if check.appliesTo(subject) {
-			checks = append(checks, func() error { return check.Refuse(ctx, subject) })
+			checks = append(checks, func() error { return check.Verify(ctx, subject) })
 		}
 	}
-	return subject.Session.Overlap(checks...)
+	return subject.Session.RunChecks(checks...)
 }

@@ -30,10 +30,10 @@ func revision(t *testing.T, name string, hour int, spec corev1.PodSpec) change {
 }
 
 // pendingTemplate returns the units of a validator that runs revision v-running with image v1, while v-pending has an image.
-func pendingTemplate(s *step.Session, image string) *workload.Units {
-	return &workload.Units{Order: s.Order, Set: &appsv1.StatefulSet{}, Each: map[int]workload.Unit{0: {
-		Asked: true, Old: true, Pod: &corev1.Pod{Spec: podSpec(true, true)},
-		Revision: "v-running", Current: "v-running", Next: "v-running", Template: "v-pending", Image: image,
+func pendingTemplate(s *step.Session, image string) *workload.NodeStates {
+	return &workload.NodeStates{Layout: s.Layout, SharedStatefulSet: &appsv1.StatefulSet{}, ByOrdinal: map[int]workload.NodeState{0: {
+		ExpectsPod: true, IsOutdated: true, Pod: &corev1.Pod{Spec: podSpec(true, true)},
+		PodRevision: "v-running", CurrentRevision: "v-running", NextPodRevision: "v-running", TemplateRevision: "v-pending", TemplateImage: image,
 	}}}
 }
 
@@ -45,12 +45,12 @@ func TestWhichChecksApply(t *testing.T) {
 		inPlan, beforehand bool
 	}{
 		"a check of every action":            {Check{}, Stop, true, true},
-		"a check of a part of the action":    {Check{Of: Start}, Replace, true, true},
-		"a check of another action":          {Check{Of: Start}, Stop, false, false},
-		"a check of a larger action":         {Check{Of: Replace}, Stop, false, false},
+		"a check of a part of the action":    {Check{Action: Start}, Replace, true, true},
+		"a check of another action":          {Check{Action: Start}, Stop, false, false},
+		"a check of a larger action":         {Check{Action: Replace}, Stop, false, false},
 		"a waiver":                           {Check{Waivers: Waivers{Restart: "a reason"}}, Stop, false, false},
 		"the waiver of another purpose":      {Check{Waivers: Waivers{Resync: "a reason"}}, Stop, true, true},
-		"a waiver of the repetition":         {Check{Waivers: Waivers{Restart: planned}}, Stop, true, false},
+		"a waiver of the repetition":         {Check{Waivers: Waivers{Restart: checkedByPlan}}, Stop, true, false},
 		"a check that needs the plan's data": {Check{OnlyInPlan: true}, Stop, true, false},
 	} {
 		require.Equal(t, c.inPlan, c.check.appliesTo(Subject{Purpose: Restart, Action: c.action, Plan: &Plan{}}), name)
@@ -61,7 +61,7 @@ func TestWhichChecksApply(t *testing.T) {
 func TestAPodIsStoppedOnlyWithARecord(t *testing.T) {
 	t.Parallel()
 	stop := func(purpose Purpose, changes ...change) error {
-		return Refuse(t.Context(), Subject{Session: sessionWith(changes...), Purpose: purpose, Action: Stop})
+		return CheckAll(t.Context(), Subject{Session: sessionWith(changes...), Purpose: purpose, Action: Stop})
 	}
 	require.ErrorContains(t, stop(Restart), "no transition records its replacement")
 	require.NoError(t, stop(Restart, inTransition(v1alpha1.Transition{})))
@@ -72,8 +72,8 @@ func TestARevisionWithoutTheKeyIsNotStarted(t *testing.T) {
 	t.Parallel()
 	s := sessionWith(revision(t, "v-running", 1, podSpec(true, true)), revision(t, "v-pending", 2, podSpec(false, true)))
 	u, keyless := pendingTemplate(s, "v1"), answer{fault.Refused, "does not mount the key"}
-	firstPod := &workload.Units{Order: s.Order, Each: map[int]workload.Unit{0: {Revision: "v-running", Next: "v-pending", Template: "v-pending"}}}
-	waived := &Plan{Restart: restartcheck.Restart{Revision: "v-pending", Skip: []restartcheck.Name{restartcheck.KeyMount}}}
+	firstPod := &workload.NodeStates{Layout: s.Layout, ByOrdinal: map[int]workload.NodeState{0: {PodRevision: "v-running", NextPodRevision: "v-pending", TemplateRevision: "v-pending"}}}
+	waived := &Plan{Restart: restartcheck.Restart{Revision: "v-pending", SkippedChecks: []restartcheck.CheckName{restartcheck.KeyMountCheck}}}
 	for name, c := range map[string]struct {
 		subject Subject
 		want    answer
@@ -85,9 +85,9 @@ func TestARevisionWithoutTheKeyIsNotStarted(t *testing.T) {
 		"the return of a moved node": {Subject{Action: Start}, admitted},
 	} {
 		c.subject.Session = s
-		c.want.require(t, refuseUnmountedKey(t.Context(), c.subject), name)
+		c.want.require(t, checkKeyMounted(t.Context(), c.subject), name)
 		if c.subject.Action == Replace {
-			c.want.require(t, refuseUnstartable(t.Context(), c.subject), name)
+			c.want.require(t, checkPodCanStart(t.Context(), c.subject), name)
 		}
 	}
 }
@@ -100,12 +100,12 @@ func TestAPodWhoseDataWouldBeLostIsReplacedOnlyIfTheDataIsNotNeeded(t *testing.T
 		want    answer
 	}{
 		"a restart":                {Restart, v1alpha1.TransitionRestart, answer{fault.Refused, "loses the chain data"}},
-		"a scale-down":             {Surplus, v1alpha1.TransitionRestart, admitted},
-		"a redial during a resync": {Redial, v1alpha1.TransitionResync, admitted},
+		"a scale-down":             {SurplusPodRemoval, v1alpha1.TransitionRestart, admitted},
+		"a redial during a resync": {Reconnect, v1alpha1.TransitionResync, admitted},
 	} {
 		s := sessionWith(revision(t, "v-running", 1, podSpec(true, false)), inTransition(v1alpha1.Transition{Kind: c.kind}))
 		subject := Subject{Session: s, Purpose: c.purpose, Units: pendingTemplate(s, "v1"), Revision: "v-running"}
-		c.want.require(t, refuseDataLoss(t.Context(), subject), name)
+		c.want.require(t, requireDataSurvives(t.Context(), subject), name)
 	}
 }
 
@@ -139,10 +139,10 @@ func TestATemplateFromBeforeAnUpgradeIsNotDeployed(t *testing.T) {
 		"the API server does not report them": {changes: []change{upgraded, failing("controllerrevisions", errTimeout)}, hour: 4, image: "v0", want: unknown},
 	} {
 		s := sessionWith(append(c.changes, revision(t, "v-replaced", 5, corev1.PodSpec{}), revision(t, "v-pending", c.hour, corev1.PodSpec{}))...)
-		subject := Subject{Session: s, Units: pendingTemplate(s, c.image), Revision: "v-pending", Plan: &Plan{OwnRevision: c.own}}
+		subject := Subject{Session: s, Units: pendingTemplate(s, c.image), Revision: "v-pending", Plan: &Plan{RevisionChecked: c.own}}
 		if c.keep {
 			subject.Revision = "v-running"
 		}
-		c.want.require(t, refuseRevision(t.Context(), subject), name)
+		c.want.require(t, checkRevision(t.Context(), subject), name)
 	}
 }

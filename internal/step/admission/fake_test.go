@@ -117,7 +117,7 @@ func sessionWith(changes ...change) *step.Session {
 		client.PrependReactor("get", resource, func(clienttesting.Action) (bool, runtime.Object, error) { return true, nil, err })
 	}
 	s := &step.Session{Now: time.Now}
-	s.Clients, s.Network, s.Order, s.Adapter, s.Common.Names = &kube.Clients{Kube: client}, n, roster.OrderOf(n), f.chain, f.names
+	s.Clients, s.Network, s.Layout, s.Adapter, s.Common.Names = &kube.Clients{Kube: client}, n, roster.LayoutOf(n), f.chain, f.names
 	return s
 }
 
@@ -146,9 +146,9 @@ func (fakeChain) Identity(k keys.Validator) (chain.Identity, error) {
 
 func (c fakeChain) Commits(_ context.Context, _ chain.Endpoint, from, to int64) (all []chain.Commit, _ error) {
 	for h := max(from, c.lowest); h <= min(to, height); h++ {
-		vote := chain.Absent
+		vote := chain.VoteAbsent
 		if h == c.lastVote {
-			vote = chain.ForBlock
+			vote = chain.VoteForBlock
 		}
 		all = append(all, chain.Commit{Height: h, Votes: map[string]chain.Vote{addressOf(stakedKey): vote}})
 	}
@@ -159,13 +159,13 @@ func (c fakeChain) Commits(_ context.Context, _ chain.Endpoint, from, to int64) 
 func censusOf(s *step.Session) *census.Census {
 	var v census.Validator
 	for _, e := range s.Network.Status.Roster {
-		v.Identity.Address, v.Record.Status = e.Address, chain.Status(e.State)
+		v.Identity.Address, v.StakingRecord.Status = e.Address, chain.Status(e.State)
 		if e.Power > 0 {
-			v.Member = &chain.Member{Address: e.Address, Power: e.Power}
+			v.SetEntry = &chain.SetMember{Address: e.Address, Power: e.Power}
 		}
 	}
 	return &census.Census{
-		Height: height + 1, Progress: census.Producing, Units: &workload.Units{Order: s.Order}, Validators: []census.Validator{v},
+		Height: height + 1, Progress: census.ChainProducing, NodeStates: &workload.NodeStates{Layout: s.Layout}, Validators: []census.Validator{v},
 		Commits: []chain.Commit{{Height: height}}, Witnesses: []census.Witness{{Node: &chain.Node{Height: height + 1}}},
 	}
 }

@@ -23,90 +23,90 @@ import (
 // CheckAndRecordKey checks the key that a validator's next pod would load from its Secret, and stores it in restart,
 // the status record of the pod restart. It returns an error if a staked validator's Secret differs from status.roster.
 // That happens when a user has prepared the Secret for a key rotation, or for a move to another signer.
-func IntendKey(ctx context.Context, s *step.Session, observed *census.Census, validator census.Validator, restart *v1alpha1.Transition) error {
-	entry := network.Entry(s.Network, validator.Ordinal)
+func CheckAndRecordKey(ctx context.Context, s *step.Session, observed *census.Census, validator census.Validator, restart *v1alpha1.Transition) error {
+	entry := network.RosterEntryOf(s.Network, validator.Ordinal)
 	if entry == nil || entry.Address == "" || control.Disabled("restart-key") {
 		return nil
 	}
-	if validator.Elsewhere() {
-		return RefuseSecondSigner(ctx, s, validator.Ordinal)
+	if validator.HasMovedKey() {
+		return CheckNoSecondSigner(ctx, s, validator.Ordinal)
 	}
-	if err := refuseOwnKey(ctx, s, validator.Ordinal); err != nil {
+	if err := checkNoLocalKeyCopy(ctx, s, validator.Ordinal); err != nil {
 		return err
 	}
-	address, publicKeyOnly, err := SecretKey(ctx, s, validator.Ordinal)
-	switch name := s.Order.Name(validator.Ordinal); {
-	case err != nil && !validator.Staked() && fault.Is(err, fault.Config):
+	address, publicKeyOnly, err := ReadSecretKey(ctx, s, validator.Ordinal)
+	switch name := s.Layout.Name(validator.Ordinal); {
+	case err != nil && !validator.IsStaked() && fault.HasCode(err, fault.Config):
 		return nil // a retired validator's keys may have been destroyed
 	case err != nil:
 		return err
-	case address != validator.Identity.Address && validator.Staked():
-		return otherKey(observed.Title(validator.Ordinal), address, validator.Identity.Address).
-			Hint("%s", restoreHint(observed, remedy.New("%s, or rotate it: %s", remedy.RestoreKey.As("restore the key"), remedy.Rotate(name))))
-	case publicKeyOnly == entry.RemoteSigner, !validator.Staked(), publicKeyOnly && validator.Member == nil:
+	case address != validator.Identity.Address && validator.IsStaked():
+		return keyMismatchError(observed.DisplayName(validator.Ordinal), address, validator.Identity.Address).
+			WithAdvice("%s", restoreKeyAdvice(observed, remedy.New("%s, or rotate it: %s", remedy.RestoreKey.WithText("restore the key"), remedy.Rotate(name))))
+	case publicKeyOnly == entry.RemoteSigner, !validator.IsStaked(), publicKeyOnly && validator.SetEntry == nil:
 		// The kind of signer is unchanged, or its change cannot affect consensus.
 	case publicKeyOnly:
-		return fault.New(fault.Refused, "the Secret of %s holds only the public key, so its next pod would not sign", observed.Title(validator.Ordinal)).
-			Hint("%s", restoreHint(observed, remedy.New("%s, or finish the move: %s",
-				remedy.RestoreKey.As("restore the private key"), remedy.Handover(name))))
-	case !slices.Contains(s.Common.Names, name) || !Silent(ctx, s, observed, address, plan.Silence):
+		return fault.New(fault.Refused, "the Secret of %s holds only the public key, so its next pod would not sign", observed.DisplayName(validator.Ordinal)).
+			WithAdvice("%s", restoreKeyAdvice(observed, remedy.New("%s, or finish the move: %s",
+				remedy.RestoreKey.WithText("restore the private key"), remedy.Handover(name))))
+	case !slices.Contains(s.Common.Names, name) || !HasNoRecentVotes(ctx, s, observed, address, plan.UnsignedBlocksBeforeHandover):
 		return fault.New(fault.Refused, "the Secret of %s holds the private key of a remote signer, so its next pod could double-sign",
-			observed.Title(validator.Ordinal)).
-			Hint("%s; or stop the signer, wait for %d blocks without its signature, and run: %s",
-				remedy.RemovePrivateKey.As("remove the private key"), plan.Silence, remedy.Roll(name))
+			observed.DisplayName(validator.Ordinal)).
+			WithAdvice("%s; or stop the signer, wait for %d blocks without its signature, and run: %s",
+				remedy.RemovePrivateKey.WithText("remove the private key"), plan.UnsignedBlocksBeforeHandover, remedy.Roll(name))
 	}
 	restart.ToKey, restart.RemoteSigner = address, publicKeyOnly
 	return nil
 }
 
-func otherKey(title, found, expected string) *fault.Error {
+func keyMismatchError(title, found, expected string) *fault.Error {
 	return fault.New(fault.Refused, "the Secret of %s holds consensus key %s, but the chain expects %s", title, found, expected)
 }
 
-var restoreStakedKey = remedy.New("%s, and %s", remedy.RestoreKey.As("restore the staked key in that Secret"), remedy.CommandAgain)
+var restoreStakedKeyAdvice = remedy.New("%s, and %s", remedy.RestoreKey.WithText("restore the staked key in that Secret"), remedy.RunCommandAgain)
 
 // restoreKeyAdvice returns whileRunning if the chain produces blocks. Otherwise it advises restoring the key, because a
 // key can be neither rotated nor moved to another signer on a halted chain.
-func restoreHint(observed *census.Census, whileRunning remedy.Advice) remedy.Advice {
-	if observed.Height == 0 || observed.Halted() {
-		return restoreStakedKey
+func restoreKeyAdvice(observed *census.Census, whileRunning remedy.Advice) remedy.Advice {
+	if observed.Height == 0 || observed.IsHalted() {
+		return restoreStakedKeyAdvice
 	}
 	return whileRunning
 }
 
 // CheckAndRecordKeyFromStatus is CheckAndRecordKey for a chain that may be halted or unreachable. It takes the validator's state from
 // status.roster instead of querying the chain.
-func IntendRecordedKey(ctx context.Context, s *step.Session, workloads *workload.Units, ordinal int, restart *v1alpha1.Transition) error {
-	entry := network.Entry(s.Network, ordinal)
+func CheckAndRecordKeyFromStatus(ctx context.Context, s *step.Session, workloads *workload.NodeStates, ordinal int, restart *v1alpha1.Transition) error {
+	entry := network.RosterEntryOf(s.Network, ordinal)
 	if entry == nil { // a non-validator node, or a node that is not staked yet
 		return nil
 	}
 	validator := census.Validator{
-		Ordinal: ordinal, Identity: chain.Identity{Address: entry.Address}, Record: chain.Record{Status: chain.Status(entry.State)},
+		Ordinal: ordinal, Identity: chain.Identity{Address: entry.Address}, StakingRecord: chain.StakingRecord{Status: chain.Status(entry.State)},
 	}
-	if plan.InSet(*entry) {
-		validator.Member = &chain.Member{Address: entry.Address, Power: entry.Power}
+	if plan.WasInConsensusSet(*entry) {
+		validator.SetEntry = &chain.SetMember{Address: entry.Address, Power: entry.Power}
 	}
-	return IntendKey(ctx, s, &census.Census{Units: workloads}, validator, restart)
+	return CheckAndRecordKey(ctx, s, &census.Census{NodeStates: workloads}, validator, restart)
 }
 
 // ReadSecretKey returns the consensus address in a validator's Secret, and whether the Secret holds
 // only the public key.
-func SecretKey(ctx context.Context, s *step.Session, ordinal int) (address string, publicKeyOnly bool, err error) {
-	keysByOrdinal, err := s.Keys(ctx, []int{ordinal})
+func ReadSecretKey(ctx context.Context, s *step.Session, ordinal int) (address string, publicKeyOnly bool, err error) {
+	keysByOrdinal, err := s.ReadKeys(ctx, []int{ordinal})
 	if err != nil {
 		return "", false, err
 	}
 	identity, err := s.Adapter.Identity(keysByOrdinal[ordinal])
-	return identity.Address, keysByOrdinal[ordinal].Remote, err
+	return identity.Address, keysByOrdinal[ordinal].HasRemoteSigner, err
 }
 
 // HasNoRecentVotes reports whether a consensus key has voted for none of the most recent blocks. It is false unless
 // some chain node can provide all of those blocks.
-func Silent(ctx context.Context, s *step.Session, observed *census.Census, address string, blockCount int) bool {
-	if len(s.Sources(observed)) == 0 || len(observed.Commits) == 0 {
+func HasNoRecentVotes(ctx context.Context, s *step.Session, observed *census.Census, address string, blockCount int) bool {
+	if len(s.DataSources(observed)) == 0 || len(observed.Commits) == 0 {
 		return false
 	}
-	commits, err := s.Recent(ctx, observed, observed.Commits[len(observed.Commits)-1].Height, blockCount)
+	commits, err := s.ReadRecentCommits(ctx, observed, observed.Commits[len(observed.Commits)-1].Height, blockCount)
 	return err == nil && len(commits) == blockCount && !slices.ContainsFunc(commits, func(commit chain.Commit) bool { return commit.Voted(address) })
 }

@@ -46,7 +46,7 @@ func TestWhichKeyARestartAccepts(t *testing.T) {
 	} {
 		s, intended := sessionWith(c.changes...), &v1alpha1.Transition{}
 		found := censusOf(s)
-		c.want.require(t, IntendKey(t.Context(), s, found, found.Validators[0], intended), name)
+		c.want.require(t, CheckAndRecordKey(t.Context(), s, found, found.Validators[0], intended), name)
 		require.Equal(t, c.noted, intended.ToKey, name)
 	}
 }
@@ -63,7 +63,7 @@ func TestTheRosterStandsInForACensus(t *testing.T) {
 		"the public key of a jailed validator": {[]change{publicKeyOnly, outsideSet(chain.Jailed)}, admitted},
 	} {
 		s := sessionWith(c.changes...)
-		c.want.require(t, IntendRecordedKey(t.Context(), s, censusOf(s).Units, 0, &v1alpha1.Transition{}), name)
+		c.want.require(t, CheckAndRecordKeyFromStatus(t.Context(), s, censusOf(s).NodeStates, 0, &v1alpha1.Transition{}), name)
 	}
 }
 
@@ -74,7 +74,7 @@ func TestAKeyIsSilentOnlyIfEveryRecentBlockIsKnown(t *testing.T) {
 		s := sessionWith(changes...)
 		c := censusOf(s)
 		edit(c)
-		return Silent(t.Context(), s, c, addressOf(stakedKey), blocks)
+		return HasNoRecentVotes(t.Context(), s, c, addressOf(stakedKey), blocks)
 	}
 	complete := func(*census.Census) {}
 	require.True(t, silent(complete, votedAt(oldest-1)))
@@ -87,9 +87,9 @@ func TestAKeyIsSilentOnlyIfEveryRecentBlockIsKnown(t *testing.T) {
 func TestNoKeyChangeIsAdvisedWithoutBlocks(t *testing.T) {
 	t.Parallel()
 	rotate := remedy.Text("rotate it")
-	require.Equal(t, rotate, restoreHint(&census.Census{Height: 5, Progress: census.Producing}, rotate))
-	require.Equal(t, restoreStakedKey, restoreHint(&census.Census{Height: 5, Progress: census.Stopped}, rotate))
-	require.Equal(t, restoreStakedKey, restoreHint(&census.Census{Progress: census.Producing}, rotate))
+	require.Equal(t, rotate, restoreKeyAdvice(&census.Census{Height: 5, Progress: census.ChainProducing}, rotate))
+	require.Equal(t, restoreStakedKeyAdvice, restoreKeyAdvice(&census.Census{Height: 5, Progress: census.ChainHalted}, rotate))
+	require.Equal(t, restoreStakedKeyAdvice, restoreKeyAdvice(&census.Census{Progress: census.ChainProducing}, rotate))
 }
 
 func TestWhichPodWouldBeASecondSigner(t *testing.T) {
@@ -112,7 +112,7 @@ func TestWhichPodWouldBeASecondSigner(t *testing.T) {
 		"the temporary key of an arrival":  {[]change{arriving}, admitted},
 		"a key that has arrived too early": {[]change{arriving, otherKeyInSecret}, answer{fault.Refused, "no handover has accepted"}},
 	} {
-		c.want.require(t, RefuseSecondSigner(t.Context(), sessionWith(c.changes...), 0), name)
+		c.want.require(t, CheckNoSecondSigner(t.Context(), sessionWith(c.changes...), 0), name)
 	}
 }
 
@@ -130,10 +130,10 @@ func TestWhichNodeMightSignBesideItsSiblings(t *testing.T) {
 		"its Secret is missing":   {[]change{sharedSigner, failing("secrets", errNotFound)}, admitted},
 		"its pod is unknown":      {[]change{sharedSigner, failing("pods", errTimeout)}, unknown},
 	} {
-		c.want.require(t, refuseOwnKey(t.Context(), sessionWith(c.changes...), 0), name)
+		c.want.require(t, checkNoLocalKeyCopy(t.Context(), sessionWith(c.changes...), 0), name)
 	}
 	s := sessionWith(sharedSigner, watched)
-	require.NoError(t, refuseOwnKey(t.Context(), s, s.Order.Further()[0]), "Rollcall does not start a node that it only watches")
+	require.NoError(t, checkNoLocalKeyCopy(t.Context(), s, s.Layout.AuxiliaryNodes()[0]), "Rollcall does not start a node that it only watches")
 }
 
 func TestWhichKeyAnUpgradeAccepts(t *testing.T) {
@@ -156,8 +156,8 @@ func TestWhichKeyAnUpgradeAccepts(t *testing.T) {
 		"an unknown Secret":                  {[]change{failing("secrets", errTimeout)}, unknown, unknown},
 	} {
 		s := sessionWith(c.changes...)
-		c.refuse.require(t, RefuseUpgradeKey(t.Context(), s, 0), name)
-		c.compare.require(t, CompareUpgradeKey(t.Context(), s, 0), name)
+		c.refuse.require(t, CheckKeyForUpgrade(t.Context(), s, 0), name)
+		c.compare.require(t, CheckStakedKeyForUpgrade(t.Context(), s, 0), name)
 	}
 }
 
@@ -183,10 +183,10 @@ func TestWhichKeyANodeMayStartWith(t *testing.T) {
 		"another key than its transition's":  {[]change{otherKeyInSecret, inTransition(v1alpha1.Transition{ToKey: staked})}, refusedOtherKey},
 		"a key that a signer is to use":      {[]change{otherKeyInSecret, inTransition(v1alpha1.Transition{ToKey: other, RemoteSigner: true})}, refusedOtherKey},
 		"a signer's private key":             {[]change{remoteSigner}, refusedSigner},
-		"a key that a handover brings":       {[]change{remoteSigner, handover(plan.In)}, admitted},
-		"a key that a handover gives away":   {[]change{remoteSigner, handover(plan.Out)}, refusedSigner},
+		"a key that a handover brings":       {[]change{remoteSigner, handover(plan.SideIn)}, admitted},
+		"a key that a handover gives away":   {[]change{remoteSigner, handover(plan.SideOut)}, refusedSigner},
 	} {
-		c.want.require(t, refuseForeignKey(t.Context(), Subject{Session: sessionWith(c.changes...), Purpose: Restart}), name)
+		c.want.require(t, checkKeyNotInUseElsewhere(t.Context(), Subject{Session: sessionWith(c.changes...), Purpose: Restart}), name)
 	}
 }
 
@@ -204,8 +204,8 @@ func TestAPlanChecksTheKeyByTheRulesOfItsOperation(t *testing.T) {
 		"an upgrade with a foreign key":   {Upgrade, []change{outsideSet(chain.Moved), remoteSigner}, admitted, admitted},
 	} {
 		s := sessionWith(c.changes...)
-		subject := Subject{Session: s, Purpose: c.purpose, Plan: &Plan{Census: censusOf(s)}, Intended: &v1alpha1.Transition{}}
-		c.intended.require(t, refuseIntendedKey(t.Context(), subject), name)
-		c.foreign.require(t, refuseForeignKey(t.Context(), subject), name)
+		subject := Subject{Session: s, Purpose: c.purpose, Plan: &Plan{Census: censusOf(s)}, PlannedTransition: &v1alpha1.Transition{}}
+		c.intended.require(t, checkIntendedKey(t.Context(), subject), name)
+		c.foreign.require(t, checkKeyNotInUseElsewhere(t.Context(), subject), name)
 	}
 }

@@ -17,28 +17,28 @@ import (
 
 // checkRevision returns an error if the workload cannot create a pod of the pod template revision, or if that revision
 // cannot run at the chain's height.
-func refuseRevision(ctx context.Context, subject Subject) error {
-	if subject.Plan.OwnRevision {
+func checkRevision(ctx context.Context, subject Subject) error {
+	if subject.Plan.RevisionChecked {
 		return nil
 	}
-	err := plan.RefuseRevision(subject.Session.Network, subject.Units, subject.Ordinal, subject.Revision, subject.Plan.NextUpgrade)
+	err := plan.CheckRevision(subject.Session.Network, subject.Units, subject.Ordinal, subject.Revision, subject.Plan.NextUpgrade)
 	if err != nil {
 		return err
 	}
-	return refuseOlderRevision(ctx, subject.Session, subject.Units, subject.Ordinal, subject.Revision)
+	return checkRevisionNotBeforeUpgrade(ctx, subject.Session, subject.Units, subject.Ordinal, subject.Revision)
 }
 
 // checkRevisionNotBeforeUpgrade returns an error if a pod template would bring back an image from before the last chain
 // upgrade, as when an old manifest is applied again. That is assumed if the template changes the image, and its
 // revision is older than the revision that the upgrade replaced. Creation times are compared, because status.upgrades
 // lists only the images that were in use at the upgrade height.
-func refuseOlderRevision(ctx context.Context, s *step.Session, workloads *workload.Units, ordinal int, revision string) error {
-	unit, upgrades := workloads.Each[ordinal], s.Network.Status.Upgrades
-	deploysTemplate := unit.Old && revision == unit.Template
+func checkRevisionNotBeforeUpgrade(ctx context.Context, s *step.Session, workloads *workload.NodeStates, ordinal int, revision string) error {
+	unit, upgrades := workloads.ByOrdinal[ordinal], s.Network.Status.Upgrades
+	deploysTemplate := unit.IsOutdated && revision == unit.TemplateRevision
 	if len(upgrades) == 0 || !deploysTemplate {
 		return nil
 	}
-	if unit.Image == workload.NodeContainer(unit.Pod).Image || unit.Image == upgrades[0].Image {
+	if unit.TemplateImage == workload.NodeContainer(unit.Pod).Image || unit.TemplateImage == upgrades[0].Image {
 		return nil
 	}
 	workloadPrefix := func(revision string) string { return revision[:strings.LastIndex(revision, "-")+1] }
@@ -60,7 +60,7 @@ func refuseOlderRevision(ctx context.Context, s *step.Session, workloads *worklo
 		return nil
 	}
 	return fault.New(fault.Refused, "the pod template of %s, with image %s, is older than the one that upgrade %q has replaced",
-		workloads.Order.Title(ordinal), unit.Image, upgrades[0].Name).
-		Hint("%s of %s, apply it, and %s; if this image can run above height %d, add an annotation to the pod template",
-			remedy.UseCurrentImage.As("put the upgraded image into the manifest"), workloads.Order.Workload(ordinal), remedy.CommandAgain, upgrades[0].Height)
+		workloads.Layout.DisplayName(ordinal), unit.TemplateImage, upgrades[0].Name).
+		WithAdvice("%s of %s, apply it, and %s; if this image can run above height %d, add an annotation to the pod template",
+			remedy.UseCurrentImage.WithText("put the upgraded image into the manifest"), workloads.Layout.Workload(ordinal), remedy.RunCommandAgain, upgrades[0].Height)
 }

@@ -17,36 +17,36 @@ import (
 // CheckNoSecondSigner returns a fault.Refused if a validator's Secret holds a private key with which a remote signer or
 // another network may sign, so that a new pod could double-sign. It returns a fault.Transient if that is unknown.
 // ordinal is the validator's index in the network.
-func RefuseSecondSigner(ctx context.Context, s *step.Session, ordinal int) error {
-	if err := refuseOwnKey(ctx, s, ordinal); err != nil {
+func CheckNoSecondSigner(ctx context.Context, s *step.Session, ordinal int) error {
+	if err := checkNoLocalKeyCopy(ctx, s, ordinal); err != nil {
 		return err
 	}
-	entry := network.Entry(s.Network, ordinal)
+	entry := network.RosterEntryOf(s.Network, ordinal)
 	if entry == nil || entry.Transition != nil && entry.Transition.Kind == v1alpha1.TransitionRotate {
 		return nil
 	}
 	// A validator whose key is being moved in from another network (a handover) runs with a temporary key until the
 	// move is complete. Its status entry has the address of that temporary key.
-	isMovingIn := plan.Arriving(s.Network, int(entry.Ordinal)) && !control.Disabled("arriving-key")
+	isMovingIn := plan.IsAwaitingKey(s.Network, int(entry.Ordinal)) && !control.Disabled("arriving-key")
 	if !isMovingIn && !entry.RemoteSigner {
 		return nil
 	}
-	keysByOrdinal, err := s.Keys(ctx, []int{ordinal})
-	if fault.Is(err, fault.Transient) {
+	keysByOrdinal, err := s.ReadKeys(ctx, []int{ordinal})
+	if fault.HasCode(err, fault.Transient) {
 		return err
 	}
-	if err != nil || keysByOrdinal[ordinal].Remote {
+	if err != nil || keysByOrdinal[ordinal].HasRemoteSigner {
 		return nil //nolint:nilerr // a missing or unreadable Secret passes; see docs/development/spec/unanswered-checks.md
 	}
-	switch isRecordedKey, title := keys.Address(keysByOrdinal[ordinal].Consensus) == entry.Address, s.Order.Title(ordinal); {
+	switch isRecordedKey, title := keys.Address(keysByOrdinal[ordinal].Consensus) == entry.Address, s.Layout.DisplayName(ordinal); {
 	case isMovingIn && !isRecordedKey:
 		return fault.New(fault.Refused, "the Secret of %s holds a key that no handover has accepted, so its next pod could double-sign", title).
-			Hint("finish the move with %s, or %s and %s",
-				remedy.Handover(s.Order.Name(ordinal)).With(operation.ParamSide, "in").With(operation.ParamFloor,
-					"HEIGHT"), remedy.UseTemporaryKey.As("restore the temporary key in the Secret"), remedy.Again)
+			WithAdvice("finish the move with %s, or %s and %s",
+				remedy.Handover(s.Layout.Name(ordinal)).WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamFloor,
+					"HEIGHT"), remedy.UseTemporaryKey.WithText("restore the temporary key in the Secret"), remedy.RunAgain)
 	case !isMovingIn && isRecordedKey:
 		return fault.New(fault.Refused, "the Secret of %s holds the private key of another signer, so its next pod could double-sign", title).
-			Hint("%s, then %s", remedy.RemovePrivateKey.As("replace the private key in the Secret with its public key"), remedy.CommandAgain)
+			WithAdvice("%s, then %s", remedy.RemovePrivateKey.WithText("replace the private key in the Secret with its public key"), remedy.RunCommandAgain)
 	}
 	return nil
 }

@@ -23,33 +23,33 @@ import (
 
 // checkNoLocalKeyCopy returns a fault.Refused if a node shares a remote signer with other nodes, and its next pod might sign
 // with a local copy of the key. It returns a fault.Transient if that is unknown.
-func refuseOwnKey(ctx context.Context, s *step.Session, ordinal int) error {
-	entry := network.Entry(s.Network, ordinal)
-	if entry == nil || !s.Order.SharesSigner(ordinal) || s.Order.WatchOnly(ordinal) {
+func checkNoLocalKeyCopy(ctx context.Context, s *step.Session, ordinal int) error {
+	entry := network.RosterEntryOf(s.Network, ordinal)
+	if entry == nil || !s.Layout.SharesSigner(ordinal) || s.Layout.IsWatchOnly(ordinal) {
 		return nil
 	}
-	set, err := workload.StatefulSetOf(ctx, s.Clients, s.Order, ordinal)
+	set, err := workload.StatefulSetOf(ctx, s.Clients, s.Layout, ordinal)
 	if err != nil {
 		return err
 	}
-	nextPod := hazard.NodeOf(s.Order.Pod(ordinal), set, nil).Pod
+	nextPod := hazard.NodeOf(s.Layout.PodName(ordinal), set, nil).NextPod
 	currentPod, err := s.ClientsOf(ordinal).Kube.CoreV1().Pods(s.Clients.Namespace).Get(ctx, nextPod.Name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		currentPod = nextPod // there is no current pod, and the controller creates the next pod whatever Rollcall decides
 	} else if err != nil {
-		return kube.Explain(err, "get", "pods", s.Clients.Namespace, nextPod.Name)
+		return kube.WrapAPIError(err, "get", "pods", s.Clients.Namespace, nextPod.Name)
 	}
-	risk, err := mightSignItself(ctx, s.ClientsOf(ordinal), currentPod, nextPod, entry.Address)
+	risk, err := localSigningRisk(ctx, s.ClientsOf(ordinal), currentPod, nextPod, entry.Address)
 	if risk == "" {
 		return err
 	}
 	return fault.New(fault.Refused, "the next pod of %s could double-sign beside %s",
-		s.Order.Title(ordinal), fault.Names(s.Order.Names(s.Order.Siblings(ordinal)))).Because("%s", risk).
-		Hint("keep the private key out of the pods of %s, and priv_validator_laddr in their arguments; then %s", workload.Of(set), remedy.CommandAgain)
+		s.Layout.DisplayName(ordinal), fault.JoinNames(s.Layout.Names(s.Layout.NodesSharingSignerWith(ordinal)))).Because("%s", risk).
+		WithAdvice("keep the private key out of the pods of %s, and priv_validator_laddr in their arguments; then %s", workload.SourceWorkload(set), remedy.RunCommandAgain)
 }
 
 // localSigningRisk returns why the next pod might use the private key of a consensus address, or "" if it cannot.
-func mightSignItself(ctx context.Context, clients *kube.Clients, currentPod, nextPod *corev1.Pod, address string) (risk string, _ error) {
+func localSigningRisk(ctx context.Context, clients *kube.Clients, currentPod, nextPod *corev1.Pod, address string) (risk string, _ error) {
 	usesRemoteSigner := hazard.UsesRemoteSigner(ctx, clients, nextPod)
 	if !usesRemoteSigner && hazard.UsesRemoteSigner(ctx, clients, currentPod) {
 		return "its pod template no longer shows priv_validator_laddr, and its volume may hold the private key", nil
@@ -62,9 +62,9 @@ func mightSignItself(ctx context.Context, clients *kube.Clients, currentPod, nex
 		case apierrors.IsForbidden(err), apierrors.IsNotFound(err):
 			continue
 		case err != nil:
-			return "", kube.Explain(err, "get", "secrets", clients.Namespace, name)
+			return "", kube.WrapAPIError(err, "get", "secrets", clients.Namespace, name)
 		}
-		if keys.PrivateEntry(secret.Data, address) != "" {
+		if keys.FindPrivateKeyEntry(secret.Data, address) != "" {
 			return "Secret " + name + " holds the private key of the remote signer", nil
 		}
 	}

@@ -52,7 +52,7 @@ func TestANodeOfASharedSignerMustNotGetTheKey(t *testing.T) {
 		"an unreadable Secret is added":   {running: pod("start", "other"), next: pod("start", "hidden"), refused: true},
 		"the API server does not respond": {running: pod(remote, "slow"), next: pod(remote, "slow"), code: fault.Transient},
 	} {
-		why, err := mightSignItself(t.Context(), &kube.Clients{Kube: client}, c.running, c.next, keys.Address(public))
+		why, err := localSigningRisk(t.Context(), &kube.Clients{Kube: client}, c.running, c.next, keys.Address(public))
 		require.Equal(t, c.code, fault.CodeOf(err), name)
 		require.Equal(t, c.refused, why != "", name)
 	}

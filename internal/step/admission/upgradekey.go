@@ -18,37 +18,37 @@ import (
 
 // CheckKeyForUpgrade returns an error if a bonded validator's Secret is missing or damaged, or has been prepared for a
 // key rotation or a move to another signer. It skips a validator whose pod is already being restarted.
-func RefuseUpgradeKey(ctx context.Context, s *step.Session, ordinal int) error {
-	entry := network.Entry(s.Network, ordinal)
+func CheckKeyForUpgrade(ctx context.Context, s *step.Session, ordinal int) error {
+	entry := network.RosterEntryOf(s.Network, ordinal)
 	if entry == nil || entry.Transition != nil || chain.Status(entry.State) != chain.Bonded {
 		return nil
 	}
-	return CompareUpgradeKey(ctx, s, ordinal)
+	return CheckStakedKeyForUpgrade(ctx, s, ordinal)
 }
 
 // CheckStakedKeyForUpgrade is like CheckKeyForUpgrade, but checks any validator with a stake, even if its pod is being
 // restarted.
-func CompareUpgradeKey(ctx context.Context, s *step.Session, ordinal int) error {
-	entry := network.Entry(s.Network, ordinal)
-	if entry == nil || !chain.Status(entry.State).Eligible() {
+func CheckStakedKeyForUpgrade(ctx context.Context, s *step.Session, ordinal int) error {
+	entry := network.RosterEntryOf(s.Network, ordinal)
+	if entry == nil || !chain.Status(entry.State).IsEligible() {
 		return nil
 	}
-	keysByOrdinal, err := s.Keys(ctx, []int{ordinal})
+	keysByOrdinal, err := s.ReadKeys(ctx, []int{ordinal})
 	switch {
 	case apierrors.IsForbidden(err):
 		return nil // Rollcall needs no Secret for an upgrade, and the kubelet may still be able to read it
-	case fault.Is(err, fault.Config):
-		return fault.New(fault.Refused, "%s would not sign after the upgrade's restart", s.Order.Title(ordinal)).Wrap(err)
+	case fault.HasCode(err, fault.Config):
+		return fault.New(fault.Refused, "%s would not sign after the upgrade's restart", s.Layout.DisplayName(ordinal)).Wrap(err)
 	case err != nil:
 		return err
 	}
 	identity, err := s.Adapter.Identity(keysByOrdinal[ordinal])
-	if err != nil || identity.Address == entry.Address && keysByOrdinal[ordinal].Remote == entry.RemoteSigner {
+	if err != nil || identity.Address == entry.Address && keysByOrdinal[ordinal].HasRemoteSigner == entry.RemoteSigner {
 		return err
 	}
 	return fault.New(fault.Refused, "the Secret of %s differs from the key that it signs with, so it would not sign after the upgrade's restart",
-		s.Order.Title(ordinal)).
-		Hint("%s, or first run %s or %s", remedy.RestoreKey.As("restore the staked key in the Secret"),
-			remedy.Handover(s.Order.Name(ordinal)),
-			remedy.Rotate(s.Order.Name(ordinal)))
+		s.Layout.DisplayName(ordinal)).
+		WithAdvice("%s, or first run %s or %s", remedy.RestoreKey.WithText("restore the staked key in the Secret"),
+			remedy.Handover(s.Layout.Name(ordinal)),
+			remedy.Rotate(s.Layout.Name(ordinal)))
 }

@@ -12,5 +12,5 @@ const (
 	Shared Mode = iota
 	Exclusive
 	// ExclusiveNonBlocking fails instead of waiting.
-	ExclusiveNow
+	ExclusiveNonBlocking
 )

@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-var operations = [...]int{Shared: syscall.LOCK_SH, Exclusive: syscall.LOCK_EX, ExclusiveNow: syscall.LOCK_EX | syscall.LOCK_NB}
+var flockFlags = [...]int{Shared: syscall.LOCK_SH, Exclusive: syscall.LOCK_EX, ExclusiveNonBlocking: syscall.LOCK_EX | syscall.LOCK_NB}
 
 // Lock locks an open file.
-func Lock(f *os.File, mode Mode) error { return syscall.Flock(int(f.Fd()), operations[mode]) }
+func Lock(f *os.File, mode Mode) error { return syscall.Flock(int(f.Fd()), flockFlags[mode]) }

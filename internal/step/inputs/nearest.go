@@ -20,11 +20,11 @@ func normalize(name string) string { return separators.Replace(strings.ToLower(n
 func distance(a, b string) int { return spelling.Distance(normalize(a), normalize(b)) }
 
 // maxDryRunTypos is the number of wrong letters with which a name still resembles dryRun. Two swapped letters count twice.
-const maxDryRunErrors = 2
+const maxDryRunTypos = 2
 
 // resemblesDryRun reports whether a name is dryRun in another style or with a typing error.
 func resemblesDryRun(name string) bool {
-	return distance(name, operation.ParamDryRun) <= maxDryRunErrors
+	return distance(name, operation.ParamDryRun) <= maxDryRunTypos
 }
 
 // meansDryRun reports whether a name resembles dryRun, or is another word for it.
@@ -33,7 +33,7 @@ func meansDryRun(name string) bool {
 }
 
 // closestKnownName returns the known name that the user has most likely meant. known must not be empty.
-func nearest(name string, known []string) string {
+func closestKnownName(name string, known []string) string {
 	if meansDryRun(name) && slices.Contains(known, operation.ParamDryRun) {
 		return operation.ParamDryRun
 	}

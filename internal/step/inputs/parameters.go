@@ -21,19 +21,19 @@ const maxQuotedName = 40
 
 // templateName returns the name of Rollcall's WorkflowTemplate that the Workflow runs. It is empty for a user's own
 // workflow, whose parameters may be meant for templates that Argo has not resolved yet.
-func (w *workflow) template() string {
+func (w *workflow) templateName() string {
 	ref := w.Spec.TemplateRef
 	if ref == nil || ref.ClusterScope || len(w.Spec.Templates) > 0 || len(w.Spec.Hooks) > 0 {
 		return ""
 	}
-	_, isOperation := tableEntry(ref.Name)
+	_, isOperation := operationOfTemplate(ref.Name)
 	if !isOperation && !slices.Contains(backupTemplates, ref.Name) {
 		return ""
 	}
 	return ref.Name
 }
 
-func tableEntry(template string) (operation.Operation, bool) {
+func operationOfTemplate(template string) (operation.Operation, bool) {
 	if template == operation.RepairName {
 		return operation.Repair(), true
 	}
@@ -43,8 +43,8 @@ func tableEntry(template string) (operation.Operation, bool) {
 // knownParameters returns the parameters of the Workflow's template. It includes all that package operation defines,
 // because Rollcall's own clients submit them even if the installed template is older or patched. The installed template
 // may add other parameters.
-func (w *workflow) known() (names []string) {
-	if op, found := tableEntry(w.template()); found {
+func (w *workflow) knownParameters() (names []string) {
+	if op, found := operationOfTemplate(w.templateName()); found {
 		for _, p := range op.Parameters() {
 			names = append(names, p.Name)
 		}
@@ -53,7 +53,7 @@ func (w *workflow) known() (names []string) {
 		return names
 	}
 	for _, p := range w.Status.Stored.Arguments.Parameters {
-		if slices.Contains(w.references, p.Name) && !slices.Contains(names, p.Name) {
+		if slices.Contains(w.referencedParameters, p.Name) && !slices.Contains(names, p.Name) {
 			names = append(names, p.Name)
 		}
 	}
@@ -62,10 +62,10 @@ func (w *workflow) known() (names []string) {
 
 // unknownParameters returns the submitted parameters that the run must refuse. For a user's own workflow, it returns
 // only a misspelled request for a dry run, which would have no effect.
-func (w *workflow) unknown(dryRun bool) (names []string) {
-	known, isUserWorkflow := w.known(), w.template() == ""
+func (w *workflow) unknownParameters(dryRun bool) (names []string) {
+	known, isUserWorkflow := w.knownParameters(), w.templateName() == ""
 	for _, p := range w.Spec.Arguments.Parameters {
-		if slices.Contains(known, p.Name) || slices.Contains(w.references, p.Name) || w.isFlagOfCommand(p.Name) {
+		if slices.Contains(known, p.Name) || slices.Contains(w.referencedParameters, p.Name) || w.isFlagOfCommand(p.Name) {
 			continue
 		}
 		ignoredDryRun := !dryRun && p.isMisspelledDryRun()
@@ -79,9 +79,9 @@ func (w *workflow) unknown(dryRun bool) (names []string) {
 // isFlagOfCommand reports whether a parameter is a flag of the kubectl plugin's command for this template. One command
 // can serve several operations: for example, "scale" submits the flags of a scale-down also for a scale-up.
 func (w *workflow) isFlagOfCommand(name string) bool {
-	op, found := operation.Find(w.template())
+	op, found := operation.Find(w.templateName())
 	return found && slices.ContainsFunc(operation.All, func(other operation.Operation) bool {
-		return other.Command.Name == op.Command.Name && other.Accepts(name)
+		return other.Command.Name == op.Command.Name && other.HasParameter(name)
 	})
 }
 
@@ -93,22 +93,22 @@ func (p parameter) isMisspelledDryRun() bool {
 }
 
 // unknownParametersError returns the error for unknown parameters.
-func (w *workflow) refusal(unknown []string) error {
-	template, known := w.template(), w.known()
+func (w *workflow) unknownParametersError(unknown []string) error {
+	template, known := w.templateName(), w.knownParameters()
 	if template == "" {
 		return fault.New(fault.Config, "unknown parameter %s; this step has changed nothing", quote(unknown[0])).
 			Because("no template of the workflow reads it, and the nearest known parameter is %s", operation.ParamDryRun).
-			Hint("rename it to %s, or remove it", operation.ParamDryRun)
+			WithAdvice("rename it to %s, or remove it", operation.ParamDryRun)
 	}
 	var problems []string
 	for _, name := range unknown {
-		problems = append(problems, describe(name, known))
+		problems = append(problems, describeUnknownParameter(name, known))
 	}
 	return fault.New(fault.Config, "%s; nothing was changed", strings.Join(problems, ", ")).
-		Hint("submit again with the parameters of WorkflowTemplate %s: %s", template, strings.Join(known, ", "))
+		WithAdvice("submit again with the parameters of WorkflowTemplate %s: %s", template, strings.Join(known, ", "))
 }
 
-func describe(name string, known []string) string {
+func describeUnknownParameter(name string, known []string) string {
 	problem := "unknown parameter " + quote(name)
 	if len(known) == 0 {
 		return problem
@@ -116,7 +116,7 @@ func describe(name string, known []string) string {
 	if meansDryRun(name) && !slices.Contains(known, operation.ParamDryRun) {
 		return problem + " (this template has no dry run)"
 	}
-	return problem + " (the nearest known parameter is " + nearest(name, known) + ")"
+	return problem + " (the nearest known parameter is " + closestKnownName(name, known) + ")"
 }
 
-func quote(name string) string { return strconv.Quote(fault.Clip(name, maxQuotedName)) }
+func quote(name string) string { return strconv.Quote(fault.Truncate(name, maxQuotedName)) }

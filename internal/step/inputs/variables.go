@@ -12,7 +12,7 @@ import (
 )
 
 // variablePrefix begins the name of each of Rollcall's environment variables, once case and separators are removed.
-const prefix = "rollcall"
+const variablePrefix = "rollcall"
 
 // CheckVariables returns a fault.Config error for each misspelled environment variable: a variable that resembles the
 // variable of a parameter, and would have changed the run under the right name. environment has the form of os.Environ.
@@ -27,34 +27,34 @@ func CheckVariables(environment []string) error {
 	}
 	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		param, found := intended(name, values)
-		if !found || values[name] == "" || values[name] == cmp.Or(values[param.Variable()], param.Default) {
+		param, found := intendedParameter(name, values)
+		if !found || values[name] == "" || values[name] == cmp.Or(values[param.EnvVar()], param.Default) {
 			continue
 		}
 		errs = append(errs, fault.New(fault.Config, "unknown variable %s; nothing was changed", name).
-			Hint("rename it to %s, or remove it", param.Variable()))
+			WithAdvice("rename it to %s, or remove it", param.EnvVar()))
 	}
 	return errors.Join(errs...)
 }
 
 // intendedParameter returns the parameter whose environment variable equals or resembles name.
-func intended(name string, values map[string]string) (operation.Parameter, bool) {
-	dryRun, _ := operation.Of(operation.ScaleUp).Parameter(operation.ParamDryRun)
-	suffix, hasPrefix := strings.CutPrefix(normalize(name), prefix)
+func intendedParameter(name string, values map[string]string) (operation.Parameter, bool) {
+	dryRun, _ := operation.Get(operation.ScaleUp).Parameter(operation.ParamDryRun)
+	suffix, hasPrefix := strings.CutPrefix(normalize(name), variablePrefix)
 	if !hasPrefix {
 		// Outside of a pod, a name without the prefix may be meant for another tool.
 		inPod := values["ROLLCALL_POD"] != ""
-		return dryRun, distance(name, dryRun.Variable()) <= maxDryRunErrors || inPod && distance(name, dryRun.Name) == 0
+		return dryRun, distance(name, dryRun.EnvVar()) <= maxDryRunTypos || inPod && distance(name, dryRun.Name) == 0
 	}
 	if meansDryRun(suffix) {
 		return dryRun, true
 	}
-	op, found := operation.Find(values[operation.Variable(operation.ParamOperation)])
+	op, found := operation.Find(values[operation.EnvVar(operation.ParamOperation)])
 	if !found {
 		return operation.Parameter{}, false
 	}
 	for _, param := range op.Parameters() {
-		if distance(suffix, param.Name) <= allowedErrors(param.Name) {
+		if distance(suffix, param.Name) <= maxTypos(param.Name) {
 			return param, true
 		}
 	}
@@ -63,7 +63,7 @@ func intended(name string, values map[string]string) (operation.Parameter, bool)
 
 // maxTypos returns the edit distance within which a name counts as a misspelled parameter. It is low, because some
 // valid variables differ from a parameter by only two letters, as HOST does from HOME.
-func allowedErrors(parameter string) int {
+func maxTypos(parameter string) int {
 	const shortName = 3
 	if len(parameter) <= shortName {
 		return 0

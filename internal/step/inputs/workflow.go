@@ -22,8 +22,8 @@ var workflowResource = schema.GroupVersionResource{Group: "argoproj.io", Version
 // The interval and the limit of the wait for the Workflow's status. Argo's controller creates the first pod before it
 // writes that status.
 const (
-	statusPoll    = 200 * time.Millisecond
-	statusTimeout = 30 * time.Second
+	statusPollInterval = 200 * time.Millisecond
+	statusTimeout      = 30 * time.Second
 )
 
 // workflow has the fields of a Workflow that are the same in every supported version of Argo.
@@ -37,7 +37,7 @@ type workflow struct {
 	} `json:"status"`
 
 	// referencedParameters are the names of the parameters that any part of the Workflow reads.
-	references []string
+	referencedParameters []string
 }
 
 type workflowSpec struct {
@@ -59,14 +59,14 @@ type parameter struct {
 }
 
 // parameterReference matches workflow.parameters.NAME and workflow.parameters['NAME'] in JSON.
-var reference = regexp.MustCompile(`workflow\.parameters(?:\.|\[(?:'|\\"))([-\w]+)`)
+var parameterReference = regexp.MustCompile(`workflow\.parameters(?:\.|\[(?:'|\\"))([-\w]+)`)
 
 // CheckParameters returns a fault.Config if the Workflow was submitted with a parameter that it ignores.
 //
 // It reads the Workflow from the API server, because Argo's variables do not distinguish a submitted
 // parameter from one of the controller's workflowDefaults.
 func CheckParameters(ctx context.Context, clients *kube.Clients, name string, dryRun bool, log *slog.Logger) error {
-	return retry.Do(ctx, retry.WithMaxDuration(statusTimeout, retry.NewConstant(statusPoll)), func(ctx context.Context) error {
+	return retry.Do(ctx, retry.WithMaxDuration(statusTimeout, retry.NewConstant(statusPollInterval)), func(ctx context.Context) error {
 		w, err := readWorkflow(ctx, clients, name)
 		if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
 			// A run with a user's own service account, or in another namespace, needs no access to its Workflow.
@@ -74,17 +74,17 @@ func CheckParameters(ctx context.Context, clients *kube.Clients, name string, dr
 			return nil
 		}
 		if err != nil {
-			return kube.Explain(err, "get", "workflows.argoproj.io", clients.Namespace, name)
+			return kube.WrapAPIError(err, "get", "workflows.argoproj.io", clients.Namespace, name)
 		}
-		unknown := w.unknown(dryRun)
+		unknown := w.unknownParameters(dryRun)
 		if len(unknown) == 0 {
 			return nil
 		}
 		if w.Spec.TemplateRef != nil && w.Status.Stored == nil {
 			return retry.RetryableError(fault.New(fault.Transient, "cannot check the parameters of Workflow %s: its status lacks the template", name).
-				Hint("check that Argo's controller is running"))
+				WithAdvice("check that Argo's controller is running"))
 		}
-		return w.refusal(unknown)
+		return w.unknownParametersError(unknown)
 	})
 }
 
@@ -101,8 +101,8 @@ func readWorkflow(ctx context.Context, clients *kube.Clients, name string) (*wor
 	if err := json.Unmarshal(text, w); err != nil {
 		return nil, fmt.Errorf("decode the Workflow: %w", err)
 	}
-	for _, match := range reference.FindAllSubmatch(text, -1) {
-		w.references = append(w.references, string(match[1]))
+	for _, match := range parameterReference.FindAllSubmatch(text, -1) {
+		w.referencedParameters = append(w.referencedParameters, string(match[1]))
 	}
 	return w, nil
 }

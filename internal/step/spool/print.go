@@ -19,18 +19,18 @@ import (
 // its verified result, called the proof.
 
 // pollInterval is the interval between two reads of the log. It also delays the end of the pod.
-const poll = 50 * time.Millisecond
+const pollInterval = 50 * time.Millisecond
 
 // VerificationStep is the step whose result becomes the pod's proof. In a pod without this step, the last step's result
 // is used.
-const ProvingStep = "verify-consensus"
+const VerificationStep = "verify-consensus"
 
 // Print prints the log as text until the steps have ended, and stores the proof if all have succeeded. steps must be in
 // execution order, and must not be empty. After ctx has ended, Print waits only for the steps that have started.
 func (d Dir) Print(ctx context.Context, out io.Writer, steps []string) error {
 	logReader, logWriter := io.Pipe()
-	go func() { _ = logWriter.CloseWithError(d.follow(ctx, logWriter, steps[len(steps)-1])) }()
-	const noTerminal = steplog.Plain(0)
+	go func() { _ = logWriter.CloseWithError(d.copyLog(ctx, logWriter, steps[len(steps)-1])) }()
+	const noTerminal = steplog.PlainTerminal(0)
 	printer := steplog.NewPrinter(steplog.NewProgress(out, out, noTerminal), remedy.Caller{})
 	failed := printer.Print(logReader, "")
 	if _, err := io.Copy(io.Discard, logReader); err != nil || failed { // a step that fails writes its error to the log
@@ -47,7 +47,7 @@ func (d Dir) Print(ctx context.Context, out io.Writer, steps []string) error {
 			})
 			return err
 		}
-		if step == ProvingStep || !slices.Contains(steps, ProvingStep) {
+		if step == VerificationStep || !slices.Contains(steps, VerificationStep) {
 			proof = result
 		}
 	}
@@ -56,11 +56,11 @@ func (d Dir) Print(ctx context.Context, out io.Writer, steps []string) error {
 
 // copyLog copies the log to w until no step can add to it. That is the case once lastStep has started and no step is
 // running, because lastStep does not end before all other steps have started.
-func (d Dir) follow(ctx context.Context, w io.Writer, lastStep string) error {
-	for ; ; time.Sleep(poll) {
+func (d Dir) copyLog(ctx context.Context, w io.Writer, lastStep string) error {
+	for ; ; time.Sleep(pollInterval) {
 		_, err := os.Stat(d.path(stepPrefix + lastStep))
-		ended := (err == nil || ctx.Err() != nil) && d.idle()
-		text, err := d.take()
+		ended := (err == nil || ctx.Err() != nil) && d.noStepIsRunning()
+		text, err := d.drainLog()
 		if len(text) > 0 && err == nil {
 			_, err = w.Write(text)
 		}
@@ -71,7 +71,7 @@ func (d Dir) follow(ctx context.Context, w io.Writer, lastStep string) error {
 }
 
 // noStepIsRunning reports whether no step is running.
-func (d Dir) idle() bool {
-	f, err := d.lock(runningFile, filelock.ExclusiveNow)
+func (d Dir) noStepIsRunning() bool {
+	f, err := d.openLocked(runningFile, filelock.ExclusiveNonBlocking)
 	return err == nil && f.Close() == nil
 }

@@ -17,13 +17,13 @@ import (
 const Command = "print-log"
 
 // DirVariable is the environment variable that names the shared directory.
-const Variable = "ROLLCALL_SPOOL"
+const DirVariable = "ROLLCALL_SPOOL"
 
 // Dir is the directory that the containers share. With an empty Dir, the methods for steps do nothing.
 type Dir string
 
 // FromEnvironment returns the directory of this process.
-func FromEnvironment() Dir { return Dir(os.Getenv(Variable)) }
+func FromEnvironment() Dir { return Dir(os.Getenv(DirVariable)) }
 
 // The files in a Dir.
 const (
@@ -39,7 +39,7 @@ const maxUnread = 512 << 10
 func (d Dir) path(name string) string { return filepath.Join(string(d), name) }
 
 // openLocked opens a file and locks it until it is closed.
-func (d Dir) lock(name string, mode filelock.Mode) (*os.File, error) {
+func (d Dir) openLocked(name string, mode filelock.Mode) (*os.File, error) {
 	f, err := os.OpenFile(d.path(name), os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o644)
 	if err != nil {
 		return nil, err
@@ -52,11 +52,11 @@ func (d Dir) lock(name string, mode filelock.Mode) (*os.File, error) {
 
 // RegisterStep registers a running step. The reader of the log waits until unregister is called or the step's process
 // ends.
-func (d Dir) Join(step string) (unregister func(), err error) {
+func (d Dir) RegisterStep(step string) (unregister func(), err error) {
 	if d == "" {
 		return func() {}, nil
 	}
-	f, err := d.lock(runningFile, filelock.Shared)
+	f, err := d.openLocked(runningFile, filelock.Shared)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func (d Dir) Join(step string) (unregister func(), err error) {
 }
 
 // RecordSuccess records that a step has succeeded. proof is a sentence that states the verified result.
-func (d Dir) Succeed(step, proof string) error {
+func (d Dir) RecordSuccess(step, proof string) error {
 	if d == "" {
 		return nil
 	}
@@ -79,7 +79,7 @@ func (d Dir) Write(p []byte) (int, error) {
 	if d == "" {
 		return len(p), nil
 	}
-	if f, err := d.lock(logFile, filelock.Exclusive); err == nil {
+	if f, err := d.openLocked(logFile, filelock.Exclusive); err == nil {
 		if info, err := f.Stat(); err == nil && info.Size()+int64(len(p)) <= maxUnread {
 			_, _ = f.Write(p)
 		}
@@ -89,11 +89,11 @@ func (d Dir) Write(p []byte) (int, error) {
 }
 
 // drainLog returns the log and empties the file, so that the file stays small even if a run waits and logs for months.
-func (d Dir) take() ([]byte, error) {
+func (d Dir) drainLog() ([]byte, error) {
 	if info, err := os.Stat(d.path(logFile)); err == nil && info.Size() == 0 { // as in most polls
 		return nil, nil
 	}
-	f, err := d.lock(logFile, filelock.Exclusive)
+	f, err := d.openLocked(logFile, filelock.Exclusive)
 	if err != nil {
 		return nil, err
 	}

@@ -26,7 +26,7 @@ func start(ctx context.Context, t *testing.T, steps ...string) (Dir, func() stri
 
 func join(t *testing.T, d Dir, step string) (leave func()) {
 	t.Helper()
-	leave, err := d.Join(step)
+	leave, err := d.RegisterStep(step)
 	require.NoError(t, err)
 	return leave
 }
@@ -34,13 +34,13 @@ func join(t *testing.T, d Dir, step string) (leave func()) {
 func TestStepsThatStartLateArePrintedAndProven(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		steps := []string{"plan", ProvingStep, "release-lock"}
+		steps := []string{"plan", VerificationStep, "release-lock"}
 		d, printed := start(t.Context(), t, steps...)
 		for _, step := range steps {
 			time.Sleep(time.Second)
 			leave := join(t, d, step)
 			fmt.Fprintf(d, `{"msg":"done","step":%q}`+"\n", step)
-			require.NoError(t, d.Succeed(step, "proof of "+step))
+			require.NoError(t, d.RecordSuccess(step, "proof of "+step))
 			leave()
 		}
 		require.Equal(t, "  plan             done\n  verify-consensus done\n  release-lock     done\n", printed())
@@ -52,8 +52,8 @@ func TestStepsThatStartLateArePrintedAndProven(t *testing.T) {
 
 func TestAStepThatIsKilledAfterTheVerificationLeavesNoProof(t *testing.T) {
 	t.Parallel()
-	d, printed := start(t.Context(), t, ProvingStep, "save-state")
-	require.NoError(t, d.Succeed(ProvingStep, "verified"))
+	d, printed := start(t.Context(), t, VerificationStep, "save-state")
+	require.NoError(t, d.RecordSuccess(VerificationStep, "verified"))
 	join(t, d, "save-state")()
 	require.Contains(t, printed(), "error: step save-state ended without a result\n")
 	require.NoFileExists(t, d.path(proofFile))
@@ -81,7 +81,7 @@ func TestOnlyTheUnreadPartOfTheLogIsLimited(t *testing.T) {
 			_, err := d.Write(make([]byte, maxUnread/2))
 			require.NoError(t, err)
 		}
-		text, err := d.take()
+		text, err := d.drainLog()
 		require.NoError(t, err)
 		require.Len(t, text, maxUnread)
 	}

@@ -18,27 +18,27 @@ import (
 
 // logEntry is a line of a step's JSON log.
 type logEntry struct {
-	Level    string           `json:"level"`
-	Message  string           `json:"msg"`
-	Step     string           `json:"step"`
-	For      string           `json:"for"` // what a waiting step is still missing
-	Elapsed  string           `json:"elapsed"`
-	ExitCode int              `json:"exitCode"` // set in the last entry of a step that failed
-	Argo     bool             `json:"argo"`     // set by Argo's executor
-	Commands []remedy.Command `json:"remedies"` // the commands suggested in Message or WaitingFor
+	Level      string           `json:"level"`
+	Message    string           `json:"msg"`
+	Step       string           `json:"step"`
+	WaitingFor string           `json:"for"` // what a waiting step is still missing
+	Elapsed    string           `json:"elapsed"`
+	ExitCode   int              `json:"exitCode"` // set in the last entry of a step that failed
+	FromArgo   bool             `json:"argo"`     // set by Argo's executor
+	Commands   []remedy.Command `json:"remedies"` // the commands suggested in Message or WaitingFor
 
 	Error         string           `json:"error"`
 	ErrorCommands []remedy.Command `json:"errorRemedies"`
-	Returned      bool             `json:"returned"`     // the step also returns this error, so it is printed later
+	AlsoReturned  bool             `json:"returned"`     // the step also returns this error, so it is printed later
 	PlanCommands  []remedy.Command `json:"planRemedies"` // the commands in the plan that is printed after this entry
 	Results
 }
 
 // text returns the message, with the cause of a warning.
 func (e logEntry) text() remedy.Advice {
-	message, cause := remedy.Attach(e.Message, e.Commands), remedy.Attach(e.Error, e.ErrorCommands)
+	message, cause := remedy.RestoreAdvice(e.Message, e.Commands), remedy.RestoreAdvice(e.Error, e.ErrorCommands)
 	switch {
-	case e.Level != "WARN" || e.Returned:
+	case e.Level != "WARN" || e.AlsoReturned:
 		return message
 	case message.HasCommandLine(): // the command stays at the end of the line
 		return remedy.Join("; ", cause, message)
@@ -63,7 +63,7 @@ var executorLine = regexp.MustCompile(`^time=|^Error: exit status \d+$`)
 
 // removedLogPrefix begins the text that the kubelet sends, with status 200, in place of the log of a
 // container that it has removed, such as after an eviction.
-const removedLog = "unable to retrieve container logs for "
+const removedLogPrefix = "unable to retrieve container logs for "
 
 // Printer turns the logs of a run's steps into progress lines.
 type Printer struct {
@@ -72,13 +72,13 @@ type Printer struct {
 	results Results // guarded by mu
 	// deferredFailure is the line of the step that failed in the current attempt. It is printed only if the run is
 	// retried. Otherwise the kubectl plugin's command ends with the same error, and it would appear twice.
-	failure string
+	deferredFailure string
 	// logsRemoved is true once the removal of the current attempt's logs was reported.
 	logsRemoved bool
 	// inReleaseStep is true while the last step that has logged is release-lock. released receives a
 	// value when that becomes true.
-	afterRelease atomic.Bool
-	released     chan struct{}
+	inReleaseStep atomic.Bool
+	released      chan struct{}
 }
 
 // NewPrinter returns a Printer that adds the caller's flags to the commands in a log.
@@ -94,10 +94,10 @@ func (l *Printer) Results() Results {
 }
 
 // IsLockReleased reports whether the last step that has logged is release-lock, which ends every operation.
-func (l *Printer) AfterRelease() bool { return l.afterRelease.Load() }
+func (l *Printer) IsLockReleased() bool { return l.inReleaseStep.Load() }
 
 // LockReleased receives a value when IsLockReleased becomes true.
-func (l *Printer) Released() <-chan struct{} { return l.released }
+func (l *Printer) LockReleased() <-chan struct{} { return l.released }
 
 // Print prints a container's log, and reports whether its step failed. Lines that are not log entries, such as tables,
 // are printed as they are, except that the user's flags are added to the commands in them.
@@ -114,14 +114,14 @@ func (l *Printer) Print(log io.Reader, container string) (failed bool) {
 		// Libraries log attributes of the same names with other types; the rest is still decoded.
 		err := json.Unmarshal(lines.Bytes(), &entry)
 		malformed := err != nil && !errors.As(err, new(*json.UnmarshalTypeError))
-		if malformed || entry.Argo {
+		if malformed || entry.FromArgo {
 			continue
 		}
 		if entry.PlanCommands != nil {
 			planCommands = entry.PlanCommands
 			continue
 		}
-		entry.For = l.caller.Render(remedy.Attach(entry.For, entry.Commands))
+		entry.WaitingFor = l.caller.Render(remedy.RestoreAdvice(entry.WaitingFor, entry.Commands))
 		entry.Step, entry.Message = cmp.Or(entry.Step, container), l.caller.Render(entry.text())
 		if entry.Level == "ERROR" && entry.ExitCode != 0 {
 			l.deferFailure(entry)
@@ -129,29 +129,29 @@ func (l *Printer) Print(log io.Reader, container string) (failed bool) {
 			continue
 		}
 		l.printEntry(entry)
-		l.noteStep(entry.Step)
+		l.recordStep(entry.Step)
 	}
 	return failed
 }
 
 func (l *Printer) printText(text string, planCommands []remedy.Command) {
 	switch {
-	case strings.HasPrefix(text, removedLog):
+	case strings.HasPrefix(text, removedLogPrefix):
 		if !l.logsRemoved {
 			l.Notice("warning: cannot show the progress of this attempt: the kubelet has removed its logs")
 		}
 		l.logsRemoved = true
 	case !executorLine.MatchString(text):
-		l.Println(l.caller.Render(remedy.Attach(text, planCommands)))
+		l.Println(l.caller.Render(remedy.RestoreAdvice(text, planCommands)))
 	}
 }
 
-func (l *Printer) noteStep(step string) {
+func (l *Printer) recordStep(step string) {
 	if step == runStep { // that step logs on behalf of the other steps
 		return
 	}
 	isLast := step == lastStep
-	l.afterRelease.Store(isLast)
+	l.inReleaseStep.Store(isLast)
 	if isLast {
 		select {
 		case l.released <- struct{}{}:
@@ -166,34 +166,34 @@ func (l *Printer) printEntry(entry logEntry) {
 	l.mu.Unlock()
 	switch {
 	case entry.Message == "", entry.Verification != nil: // the step prints its verification as a table too
-	case entry.Step == runStep && entry.Level == "INFO" && l.afterRelease.Load(): // this entry repeats the result of the step save-state
-	case entry.For != "":
+	case entry.Step == runStep && entry.Level == "INFO" && l.inReleaseStep.Load(): // this entry repeats the result of the step save-state
+	case entry.WaitingFor != "":
 		elapsed, _ := time.ParseDuration(entry.Elapsed) // 0 if the entry has none
-		l.Wait(entry.Step+entry.Message, WaitState{entry.For, elapsed}, Line(entry.Step, entry.Message+" ("+entry.For+")"))
+		l.ShowWait(entry.Step+entry.Message, WaitState{entry.WaitingFor, elapsed}, FormatLine(entry.Step, entry.Message+" ("+entry.WaitingFor+")"))
 	case entry.Level == "ERROR":
-		l.Println(Line(entry.Step, l.terminal.Highlight(slog.LevelError, entry.Message)))
+		l.Println(FormatLine(entry.Step, l.terminal.Highlight(slog.LevelError, entry.Message)))
 	case entry.Level == "WARN":
 		l.Warn(entry.Step, entry.Message)
 	default:
-		l.Println(Line(entry.Step, entry.Message))
+		l.Println(FormatLine(entry.Step, entry.Message))
 	}
 }
 
 // deferFailure postpones the first failure of an attempt until a retry begins. It prints a second failure immediately,
 // because that failure comes from the workflow's exit handler, and the command's final error does not include it.
 func (l *Printer) deferFailure(entry logEntry) {
-	if l.failure != "" {
-		l.Println(Line(entry.Step, l.terminal.Highlight(slog.LevelError, entry.Message)))
+	if l.deferredFailure != "" {
+		l.Println(FormatLine(entry.Step, l.terminal.Highlight(slog.LevelError, entry.Message)))
 		return
 	}
-	l.failure = Line(entry.Step, l.terminal.Highlight(slog.LevelWarn, "attempt failed, retrying: "+entry.Message))
+	l.deferredFailure = FormatLine(entry.Step, l.terminal.Highlight(slog.LevelWarn, "attempt failed, retrying: "+entry.Message))
 }
 
 // BeginAttempt prints why the previous attempt failed, if there was one.
 func (l *Printer) BeginAttempt() {
 	l.logsRemoved = false
-	if l.failure != "" {
-		l.Println(l.failure)
-		l.failure = ""
+	if l.deferredFailure != "" {
+		l.Println(l.deferredFailure)
+		l.deferredFailure = ""
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 // printerTo returns a Printer for a terminal of the given width, or for a pipe if that is 0.
 func printerTo(out *bytes.Buffer, width int) *Printer {
-	return &Printer{Progress: NewProgress(out, out, Plain(width))}
+	return &Printer{Progress: NewProgress(out, out, PlainTerminal(width))}
 }
 
 func waitEntry(state, elapsed string) string {
@@ -79,7 +79,7 @@ func TestFailuresThatTheCommandDoesNotReturnArePrinted(t *testing.T) {
 func TestRemovedLogsAreReportedOncePerAttempt(t *testing.T) {
 	t.Parallel()
 	var out, errOut bytes.Buffer
-	l := &Printer{Progress: NewProgress(&out, &errOut, Plain(0))}
+	l := &Printer{Progress: NewProgress(&out, &errOut, PlainTerminal(0))}
 	for range 2 {
 		l.BeginAttempt()
 		for _, step := range []string{"plan", "scale", "stake"} {

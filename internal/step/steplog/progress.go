@@ -19,10 +19,10 @@ type Progress struct {
 	out, errOut io.Writer
 	terminal    Terminal // of out
 
-	mu     sync.Mutex
-	rows   int                    // the terminal rows that the current wait occupies
-	waits  map[string][]WaitState // in a pipe, the last printed states of each wait
-	closed bool
+	mu       sync.Mutex
+	waitRows int                    // the terminal rows that the current wait occupies
+	waits    map[string][]WaitState // in a pipe, the last printed states of each wait
+	closed   bool
 }
 
 // Terminal describes the device that shows the output.
@@ -34,13 +34,13 @@ type Terminal interface {
 }
 
 // PlainTerminal is a Terminal without colors, whose value is its width. A width of 0 stands for a pipe.
-type Plain int
+type PlainTerminal int
 
 // Width implements Terminal.
-func (p Plain) Width() int { return int(p) }
+func (p PlainTerminal) Width() int { return int(p) }
 
 // Highlight implements Terminal.
-func (Plain) Highlight(_ slog.Level, text string) string { return text }
+func (PlainTerminal) Highlight(_ slog.Level, text string) string { return text }
 
 // NewProgress returns a Progress that prints to out, and its notices to errOut.
 func NewProgress(out, errOut io.Writer, terminal Terminal) *Progress {
@@ -48,14 +48,14 @@ func NewProgress(out, errOut io.Writer, terminal Terminal) *Progress {
 }
 
 // FormatLine formats a message of a step.
-func Line(step, text string) string { return fmt.Sprintf("  %-16s %s", step, text) }
+func FormatLine(step, text string) string { return fmt.Sprintf("  %-16s %s", step, text) }
 
 // Println prints a line that is not erased later.
 func (p *Progress) Println(line string) { p.write(p.out, line) }
 
 // Warn prints a warning of a step.
 func (p *Progress) Warn(step, text string) {
-	p.Println(Line(step, p.terminal.Highlight(slog.LevelWarn, text)))
+	p.Println(FormatLine(step, p.terminal.Highlight(slog.LevelWarn, text)))
 }
 
 // Notice prints a line to the error stream. It is for messages about the pods that execute the run.
@@ -71,7 +71,7 @@ func (p *Progress) write(w io.Writer, line string) {
 }
 
 // changingCounters matches the parts of a wait's state that change with every block.
-var counters = regexp.MustCompile(strings.Join([]string{
+var changingCounters = regexp.MustCompile(strings.Join([]string{
 	`^at height \d+`,
 	`(at height \d+ of|after height|syncing blocks, at height) \d+`,
 	`\d+ (so far|blocks? remain|blocks? behind)`,
@@ -103,7 +103,7 @@ func (s WaitState) repeats(printed []WaitState) bool {
 		if ofEarlierWait || s.Elapsed-earlier.Elapsed >= countersInterval(s.Elapsed) {
 			break
 		}
-		if counters.ReplaceAllString(s.Text, "") == counters.ReplaceAllString(earlier.Text, "") {
+		if changingCounters.ReplaceAllString(s.Text, "") == changingCounters.ReplaceAllString(earlier.Text, "") {
 			return true
 		}
 	}
@@ -112,7 +112,7 @@ func (s WaitState) repeats(printed []WaitState) bool {
 
 // ShowWait shows the state of the wait with the given subject. line is the text to print, and a terminal
 // also gets the elapsed time.
-func (p *Progress) Wait(subject string, state WaitState, line string) {
+func (p *Progress) ShowWait(subject string, state WaitState, line string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
@@ -133,14 +133,14 @@ func (p *Progress) Wait(subject string, state WaitState, line string) {
 	line = strings.ReplaceAll(line, "\n", " ")
 	p.erase()
 	fmt.Fprint(p.out, line)
-	p.rows = (utf8.RuneCountInString(line) + width - 1) / width
+	p.waitRows = (utf8.RuneCountInString(line) + width - 1) / width
 }
 
 // erase removes the current wait from the terminal.
 func (p *Progress) erase() {
-	if p.rows > 0 {
-		fmt.Fprint(p.out, "\r"+strings.Repeat("\x1b[A", p.rows-1)+"\x1b[J")
-		p.rows = 0
+	if p.waitRows > 0 {
+		fmt.Fprint(p.out, "\r"+strings.Repeat("\x1b[A", p.waitRows-1)+"\x1b[J")
+		p.waitRows = 0
 	}
 }
 

@@ -40,7 +40,7 @@ type Message struct {
 }
 
 // FailureMessage returns the message of a step that failed.
-func Failure(step string, err error) Message {
+func FailureMessage(step string, err error) Message {
 	code, report := fault.CodeOf(err), fault.Describe(err)
 	m := Message{ExitCode: code, Reason: code.String(), Step: step, Text: OneLine(err.Error()), Next: report.Next}
 	for _, c := range report.Commands {
@@ -93,7 +93,7 @@ func (m Message) Encode() (encoded []byte, complete bool, err error) {
 			return encoded, true, err
 		}
 	}
-	if shortened, ok := m.withWholeHint(advice); ok {
+	if shortened, ok := m.withUncutAdvice(advice); ok {
 		encoded, err = json.Marshal(shortened)
 		return encoded, false, err
 	}
@@ -106,7 +106,7 @@ func (m Message) Encode() (encoded []byte, complete bool, err error) {
 
 // withUncutAdvice moves the advice from the end of Text to Next without cutting it, because half a command is of no
 // use. To fit, it shortens the cause, and then drops the Commands, which only serve to add the user's flags.
-func (m Message) withWholeHint(advice string) (_ Message, ok bool) {
+func (m Message) withUncutAdvice(advice string) (_ Message, ok bool) {
 	cause, found := strings.CutSuffix(m.Text, "; "+advice)
 	if !found {
 		return m, false
@@ -153,14 +153,14 @@ func Decode(text string) (m Message, ok bool) {
 // Report splits the text into what failed, the cause and the advice. A message of an earlier release has only the first
 // part.
 func (m Message) Report() fault.Report {
-	report := fault.Report{Summary: m.withoutHints(), Next: m.Next, Commands: m.Commands}
+	report := fault.Report{Summary: m.withoutAdvice(), Next: m.Next, Commands: m.Commands}
 	if cause, ok := strings.CutPrefix(report.Summary, m.Summary+": "); ok && m.Summary != "" {
 		report.Summary, report.Cause = m.Summary, cause
 	}
 	return report
 }
 
-func (m Message) withoutHints() string {
+func (m Message) withoutAdvice() string {
 	text := m.Text
 	for advice := range strings.Lines(m.Next) {
 		text = strings.ReplaceAll(text, "; "+strings.TrimSpace(advice), "")

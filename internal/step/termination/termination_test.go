@@ -14,7 +14,7 @@ import (
 
 func roundTrip(t *testing.T, failure error) (m termination.Message, complete bool) {
 	t.Helper()
-	encoded, complete, err := termination.Failure("plan", failure).Encode()
+	encoded, complete, err := termination.FailureMessage("plan", failure).Encode()
 	require.NoError(t, err)
 	require.LessOrEqual(t, len(encoded), 1024)
 	m, ok := termination.Decode(string(encoded))
@@ -29,12 +29,12 @@ func TestTheThreePartsOfAnErrorSurviveTheMessage(t *testing.T) {
 		want fault.Report
 	}{
 		"all parts": {
-			fault.New(fault.TimedOut, "validator-5 is not ready").Because("exit code 1").Hint("read its log"),
+			fault.New(fault.TimedOut, "validator-5 is not ready").Because("exit code 1").WithAdvice("read its log"),
 			fault.Report{Summary: "validator-5 is not ready", Cause: "exit code 1", Next: "read its log"},
 		},
 		"only a summary": {errors.New("no block"), fault.Report{Summary: "no block"}},
 		"two errors with hints": {
-			errors.Join(fault.New(fault.Config, "a").Hint("fix a"), fault.New(fault.Config, "b").Hint("fix b")),
+			errors.Join(fault.New(fault.Config, "a").WithAdvice("fix a"), fault.New(fault.Config, "b").WithAdvice("fix b")),
 			fault.Report{Summary: "a; b", Next: "fix a\nfix b"},
 		},
 	} {
@@ -47,7 +47,7 @@ func TestTheThreePartsOfAnErrorSurviveTheMessage(t *testing.T) {
 
 func TestAnErrorThatIsCutKeepsItsHint(t *testing.T) {
 	t.Parallel()
-	m, complete := roundTrip(t, fault.New(fault.TimedOut, "not ready").Because("%s", strings.Repeat("log ", 500)).Hint("read its log"))
+	m, complete := roundTrip(t, fault.New(fault.TimedOut, "not ready").Because("%s", strings.Repeat("log ", 500)).WithAdvice("read its log"))
 	require.False(t, complete)
 	require.Equal(t, "read its log", m.Report().Next)
 	require.Regexp(t, `^not ready: (log )+.* \.\.\.$`, m.Report().Summary)
@@ -55,7 +55,7 @@ func TestAnErrorThatIsCutKeepsItsHint(t *testing.T) {
 
 func TestAHugeHintIsCutToo(t *testing.T) {
 	t.Parallel()
-	m, _ := roundTrip(t, fault.New(fault.Refused, "refused").Hint("%s", strings.Repeat("<", 5000)))
+	m, _ := roundTrip(t, fault.New(fault.Refused, "refused").WithAdvice("%s", strings.Repeat("<", 5000)))
 	require.Regexp(t, `^refused; <+ \.\.\.$`, m.Text)
 	require.Equal(t, fault.Refused, m.ExitCode)
 }
@@ -63,7 +63,7 @@ func TestAHugeHintIsCutToo(t *testing.T) {
 // Readers of earlier releases know only the text.
 func TestTheRepetitionsNeverDisplaceText(t *testing.T) {
 	t.Parallel()
-	err := fault.New(fault.Refused, "refused").Because("%s", strings.Repeat("a", 500)).Hint("%s", strings.Repeat("b", 400))
+	err := fault.New(fault.Refused, "refused").Because("%s", strings.Repeat("a", 500)).WithAdvice("%s", strings.Repeat("b", 400))
 	m, complete := roundTrip(t, err)
 	require.True(t, complete)
 	require.Equal(t, err.Error(), m.Text)
@@ -73,7 +73,7 @@ func TestTheRepetitionsNeverDisplaceText(t *testing.T) {
 func TestTheCommandsSurviveACauseOfAnyLength(t *testing.T) {
 	t.Parallel()
 	for words := 0; words < 400; words += 10 {
-		m, _ := roundTrip(t, fault.New(fault.TimedOut, "not ready").Because("%s", strings.Repeat("log ", words)).Hint("run %s, or %s", remedy.Resync("a"), remedy.Roll()))
+		m, _ := roundTrip(t, fault.New(fault.TimedOut, "not ready").Because("%s", strings.Repeat("log ", words)).WithAdvice("run %s, or %s", remedy.Resync("a"), remedy.Roll()))
 		require.Contains(t, m.Report().Text(remedy.Caller{Namespace: "ns"}), "run kubectl rollcall resync a -n ns, or kubectl rollcall roll -n ns", words)
 	}
 }
@@ -83,7 +83,7 @@ func TestALongHintIsNotCutBeforeItsCommand(t *testing.T) {
 	digest := strings.Repeat("f", 64)
 	for words := 0; words < 400; words += 10 {
 		err := fault.New(fault.TimedOut, "not ready").Because("%s", strings.Repeat("log ", words)).
-			Hint("%s; run %s, then %s", strings.Repeat(digest, 6), remedy.Kubectl("set image sts/a node=chain@%s", digest), remedy.Roll())
+			WithAdvice("%s; run %s, then %s", strings.Repeat(digest, 6), remedy.Kubectl("set image sts/a node=chain@%s", digest), remedy.Roll())
 		m, _ := roundTrip(t, err)
 		require.Contains(t, m.Report().Text(remedy.Caller{}), err.Advice.String(), words)
 	}
@@ -92,8 +92,8 @@ func TestALongHintIsNotCutBeforeItsCommand(t *testing.T) {
 // Scripts read the JSON without Decode.
 func TestAMessageThatIsCutHasTheFieldNext(t *testing.T) {
 	t.Parallel()
-	failure := fault.New(fault.TimedOut, "not ready").Because("%s", strings.Repeat("log ", 500)).Hint("read its log")
-	encoded, _, err := termination.Failure("plan", failure).Encode()
+	failure := fault.New(fault.TimedOut, "not ready").Because("%s", strings.Repeat("log ", 500)).WithAdvice("read its log")
+	encoded, _, err := termination.FailureMessage("plan", failure).Encode()
 	require.NoError(t, err)
 	require.Contains(t, string(encoded), `"next":"read its log"`)
 }

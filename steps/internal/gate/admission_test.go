@@ -23,8 +23,8 @@ import (
 
 func TestWhichRestartIsAdmitted(t *testing.T) {
 	t.Parallel()
-	returning := func(f *steptest.Fake) { network.Ensure(f.Network, 0).RemoteSigner = true }
-	silentAndReturning := func(f *steptest.Fake) { returning(f); f.Validators[0].Signs = steptest.Never }
+	returning := func(f *steptest.Fake) { network.EnsureRosterEntry(f.Network, 0).RemoteSigner = true }
+	silentAndReturning := func(f *steptest.Fake) { returning(f); f.Validators[0].Signs = steptest.NeverSigns }
 	onNode := func(cordoned bool) func(*steptest.Fake) {
 		return func(f *steptest.Fake) {
 			pod := f.Validators[0].Pod
@@ -41,9 +41,9 @@ func TestWhichRestartIsAdmitted(t *testing.T) {
 	}{
 		"an ordinary restart":              {change: func(*steptest.Fake) {}},
 		"a lost pod":                       {change: func(f *steptest.Fake) { f.Validators[0].Pod = nil }},
-		"a validator that was not started": {change: func(f *steptest.Fake) { f.Validators[0].Pod, f.Validators[0].Asked = nil, false }, refusal: "has not been started"},
-		"another key":                      {change: func(f *steptest.Fake) { f.Validators[0].Key = steptest.SpareKey }, refusal: "but the chain expects"},
-		"only the public key":              {change: func(f *steptest.Fake) { f.Validators[0].Remote = true }, refusal: "would not sign"},
+		"a validator that was not started": {change: func(f *steptest.Fake) { f.Validators[0].Pod, f.Validators[0].ExpectsPod = nil, false }, refusal: "has not been started"},
+		"another key":                      {change: func(f *steptest.Fake) { f.Validators[0].SecretKeyNumber = steptest.SpareKey }, refusal: "but the chain expects"},
+		"only the public key":              {change: func(f *steptest.Fake) { f.Validators[0].HasRemoteSigner = true }, refusal: "would not sign"},
 		"the key of an active signer":      {change: returning, refusal: "could double-sign"},
 		"the key of a stopped signer":      {change: silentAndReturning},
 		"that key without a request":       {change: silentAndReturning, unnamed: true, refusal: "could double-sign"},
@@ -54,9 +54,9 @@ func TestWhichRestartIsAdmitted(t *testing.T) {
 			c.change(f)
 			g := gateOn(t, f, "validator-0")
 			if c.unnamed {
-				g.s.Common.Names = nil
+				g.session.Common.Names = nil
 			}
-			restart, err := PlanRestart(t.Context(), g.s, g.Last, *g.Last.Get(0), Intent{})
+			restart, err := PlanRestart(t.Context(), g.session, g.LastCensus, *g.LastCensus.Get(0), RestartOptions{})
 			if c.refusal != "" {
 				require.Equal(t, fault.Refused, fault.CodeOf(err))
 				require.ErrorContains(t, err, c.refusal)
@@ -70,11 +70,11 @@ func TestWhichRestartIsAdmitted(t *testing.T) {
 
 func TestTheJailDeadlineOfATrial(t *testing.T) {
 	t.Parallel()
-	silent := func(f *steptest.Fake) { f.Validators[0].Signs = steptest.Never }
+	silent := func(f *steptest.Fake) { f.Validators[0].Signs = steptest.NeverSigns }
 	// No other node of the network could report the height at which the rollback is due.
 	unobserved := func(external int64) func(*steptest.Fake) {
 		return func(f *steptest.Fake) {
-			f.External = external
+			f.ExternalPower = external
 			for _, v := range f.Validators[1:] {
 				v.CatchingUp = true
 			}
@@ -96,19 +96,19 @@ func TestTheJailDeadlineOfATrial(t *testing.T) {
 		"no external validator":               {change: unobserved(0), mayMiss: 179, deadline: true},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			f.MayMiss = c.mayMiss
+			f.BlocksUntilJail = c.mayMiss
 			if c.change != nil {
 				c.change(f)
 			}
 			g, trial := gateOn(t, f), &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, ToRevision: "next"}
-			err := g.CheckJailRisk(t.Context(), g.Last, *g.Last.Get(0), trial)
+			err := g.CheckJailRisk(t.Context(), g.LastCensus, *g.LastCensus.Get(0), trial)
 			if c.refusal != "" {
 				require.ErrorContains(t, err, c.refusal)
 				return
 			}
 			require.NoError(t, err)
 			require.Equal(t, c.deadline, trial.JailHeight != 0)
-			require.True(t, !c.deadline || trial.JailHeight == steptest.Height+c.mayMiss, trial.JailHeight)
+			require.True(t, !c.deadline || trial.JailHeight == steptest.StartHeight+c.mayMiss, trial.JailHeight)
 		})
 	}
 }
@@ -128,7 +128,7 @@ func TestARestartGetsItsWholeTimeBeforeJailingIsNear(t *testing.T) {
 	steptest.Run(t, "15 blocks", func(t *testing.T, f *steptest.Fake) {
 		g, restart := gateOn(t, f), &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, Height: 100, JailHeight: 120}
 		for height, want := range map[int64]bool{115: false, 116: true} {
-			require.Equal(t, want, g.JailIsNear(&census.Census{Height: height, Interval: time.Second}, &census.Validator{}, restart), height)
+			require.Equal(t, want, g.IsJailNear(&census.Census{Height: height, BlockInterval: time.Second}, &census.Validator{}, restart), height)
 		}
 	})
 }
@@ -137,10 +137,10 @@ func TestNodesThatACensusHasHeardAreNotQueriedAgain(t *testing.T) {
 	t.Parallel()
 	steptest.Run(t, "one of two", func(t *testing.T, f *steptest.Fake) {
 		g := gateOn(t, f)
-		g.Last.Get(1).Node = nil
+		g.LastCensus.Get(1).Node = nil
 		time.Sleep(time.Second)
-		nodes := g.NodesOf(t.Context(), g.Last, roster.Ordinals{0, 1})
-		require.Equal(t, []int64{steptest.Height, steptest.Height + 1}, []int64{nodes[0].Height, nodes[1].Height})
+		nodes := g.NodeStatuses(t.Context(), g.LastCensus, roster.Ordinals{0, 1})
+		require.Equal(t, []int64{steptest.StartHeight, steptest.StartHeight + 1}, []int64{nodes[0].Height, nodes[1].Height})
 	})
 }
 
@@ -151,8 +151,8 @@ func TestWhatAPodReportsOfItsKey(t *testing.T) {
 		err          error
 		want         KeyState
 	}{
-		"a private key":         {command: "rollcall-node", log: `{"remoteSigner":false}`, want: HasKey},
-		"a remote signer":       {command: "rollcall-node", log: `{"remoteSigner":true}`, want: NoKey},
+		"a private key":         {command: "rollcall-node", log: `{"remoteSigner":false}`, want: KeyLoaded},
+		"a remote signer":       {command: "rollcall-node", log: `{"remoteSigner":true}`, want: KeyNotLoaded},
 		"no report yet":         {command: "rollcall-node", log: "starting", want: KeyUnknown},
 		"a rotated log":         {command: "rollcall-node", log: "committed state", want: KeyReportLost},
 		"no permission to read": {command: "rollcall-node", err: apierrors.NewForbidden(corev1.Resource("pods/log"), "", errors.New("denied")), want: KeyUnreported},
@@ -167,7 +167,7 @@ func TestWhatAPodReportsOfItsKey(t *testing.T) {
 			if c.log == "starting" {
 				pod.Status.Conditions = nil
 			}
-			require.Equal(t, c.want, KeyReport(t.Context(), f.Session(t), pod))
+			require.Equal(t, c.want, ReadKeyState(t.Context(), f.Session(t), pod))
 		})
 	}
 }

@@ -27,11 +27,11 @@ import (
 // baseline is stored in the node's transition, which is the entry for an unfinished restart in the
 // ValidatorNetwork's status.
 type Baselines struct {
-	g *Gate
+	gate *Gate
 	// referenceBlock holds the height and hash of a block that the chain must still contain after this run's restarts.
-	anchor v1alpha1.Baseline
+	referenceBlock v1alpha1.Baseline
 	// dataChecked marks the new pods whose data check is complete, and historyChecked those whose history check is complete.
-	keptData, sameHistory map[types.UID]bool
+	dataChecked, historyChecked map[types.UID]bool
 }
 
 // ErrOtherHistory reports that a restarted node's chain has a different block at the recorded height.
@@ -39,63 +39,63 @@ var ErrOtherHistory = errors.New("is on another history of the chain")
 
 // referenceBlockDepth is how far the reference block is below the chain's head. Operators may roll back the last
 // block to fix a wrong app hash, and that must not count as a different history.
-const anchorDepth = 3
+const referenceBlockDepth = 3
 
 // RecordReferenceBlock records the hash of a block shortly below headHeight, unless a block is already recorded. Call
 // it early, because nodes that exit at a halt cannot be queried afterwards.
-func (b *Baselines) Anchor(ctx context.Context, endpoint chain.Endpoint, headHeight int64) {
-	historian, ok := b.g.s.Adapter.(chain.Historian)
-	if !ok || b.anchor.BlockHash != "" || headHeight <= anchorDepth+1 {
+func (b *Baselines) RecordReferenceBlock(ctx context.Context, endpoint chain.Endpoint, headHeight int64) {
+	historian, ok := b.gate.session.Adapter.(chain.BlockHashReporter)
+	if !ok || b.referenceBlock.BlockHash != "" || headHeight <= referenceBlockDepth+1 {
 		// All histories with the same genesis share their first block.
 		return
 	}
-	if hash, _, err := historian.BlockHash(ctx, endpoint, headHeight-anchorDepth); err == nil {
+	if hash, _, err := historian.BlockHash(ctx, endpoint, headHeight-referenceBlockDepth); err == nil {
 		// After an error, the call for the next node tries again.
-		b.anchor = v1alpha1.Baseline{BlockHeight: headHeight - anchorDepth, BlockHash: hash}
+		b.referenceBlock = v1alpha1.Baseline{BlockHeight: headHeight - referenceBlockDepth, BlockHash: hash}
 	}
 }
 
 // RecordBaseline adds the baseline to a transition that has none. dataHeight is a height that the node is known to have
 // reached, or 0 if that is unknown.
-func (b *Baselines) Take(ordinal int, restart *v1alpha1.Transition, pod *corev1.Pod, dataHeight int64) {
+func (b *Baselines) RecordBaseline(ordinal int, restart *v1alpha1.Transition, pod *corev1.Pod, dataHeight int64) {
 	if restart.Before == nil && pod != nil {
-		before := b.anchor
+		before := b.referenceBlock
 		before.DataHeight, before.PodCreated = dataHeight, new(pod.CreationTimestamp)
 		before.Image, before.ImageID = workload.NodeContainer(pod).Image, workload.ImageID(pod)
 		restart.Before = &before
 	}
-	b.g.begun[ordinal] = restart.DeepCopy()
+	b.gate.recordedTransitions[ordinal] = restart.DeepCopy()
 }
 
 // recordBaselineFromCensus calls RecordBaseline with the data of the gate's latest census. It records no baseline if
 // the node is meant to get different data, or if the old pod is already gone.
-func (b *Baselines) takeFromCensus(ctx context.Context, ordinal int, restart *v1alpha1.Transition) {
-	observed := b.g.Last
-	getsOtherData := !transition.Of(restart).KeepsData() || restart.ToCluster != ""
+func (b *Baselines) recordBaselineFromCensus(ctx context.Context, ordinal int, restart *v1alpha1.Transition) {
+	observed := b.gate.LastCensus
+	getsOtherData := !transition.TraitsOf(restart).KeepsData() || restart.ToCluster != ""
 	if observed == nil || restart.Before != nil ||
-		getsOtherData || !Untouched(observed.Units.Each[ordinal], restart) {
-		b.Take(ordinal, restart, nil, 0)
+		getsOtherData || !OldPodStillExists(observed.NodeStates.ByOrdinal[ordinal], restart) {
+		b.RecordBaseline(ordinal, restart, nil, 0)
 		return
 	}
-	for _, source := range b.g.s.Sources(observed) {
-		b.Anchor(ctx, source.Endpoint, observed.Height)
+	for _, source := range b.gate.session.DataSources(observed) {
+		b.RecordReferenceBlock(ctx, source.Endpoint, observed.Height)
 	}
-	b.Take(ordinal, restart, observed.Units.Each[ordinal].Pod,
-		b.g.NodesOf(ctx, observed, roster.Ordinals{ordinal})[ordinal].Height)
+	b.RecordBaseline(ordinal, restart, observed.NodeStates.ByOrdinal[ordinal].Pod,
+		b.gate.NodeStatuses(ctx, observed, roster.Ordinals{ordinal})[ordinal].Height)
 }
 
 // CheckSameHistory returns an error unless the chain on which a restarted node signs still has the reference block
 // from before the restart. A pruned node may lack that block, so other nodes are queried too.
-func (b *Baselines) CompareChain(ctx context.Context, observed *census.Census, ordinal int) error {
-	session, restart, pod := b.g.s, b.g.Pending(ordinal), observed.Units.Each[ordinal].Pod
-	historian, ok := session.Adapter.(chain.Historian)
+func (b *Baselines) CheckSameHistory(ctx context.Context, observed *census.Census, ordinal int) error {
+	session, restart, pod := b.gate.session, b.gate.PendingTransition(ordinal), observed.NodeStates.ByOrdinal[ordinal].Pod
+	historian, ok := session.Adapter.(chain.BlockHashReporter)
 	if !ok || restart == nil || restart.Before == nil ||
-		pod == nil || b.sameHistory[pod.UID] {
+		pod == nil || b.historyChecked[pod.UID] {
 		return nil
 	}
 	skipCheck := func(cause string) {
-		b.sameHistory[pod.UID] = true
-		session.Log.Warn("cannot check that " + observed.Title(ordinal) + " continues the same history: " + cause)
+		b.historyChecked[pod.UID] = true
+		session.Log.Warn("cannot check that " + observed.DisplayName(ordinal) + " continues the same history: " + cause)
 	}
 	if restart.Before.BlockHash == "" {
 		skipCheck("no node reported a block before the restart")
@@ -105,7 +105,7 @@ func (b *Baselines) CompareChain(ctx context.Context, observed *census.Census, o
 	if validator := observed.Get(ordinal); validator != nil && validator.Node != nil {
 		endpoints = append(endpoints, census.Endpoint(session.Network, ordinal))
 	}
-	for _, source := range session.Sources(observed) {
+	for _, source := range session.DataSources(observed) {
 		endpoints = append(endpoints, source.Endpoint)
 	}
 	var queryErr error
@@ -116,9 +116,9 @@ func (b *Baselines) CompareChain(ctx context.Context, observed *census.Census, o
 			queryErr = fault.New(fault.Transient, "cannot compare block %d with the block from before the restart", restart.Before.BlockHeight).Wrap(err)
 		case hash != restart.Before.BlockHash:
 			return fault.New(fault.TimedOut, "%s %w: block %d had hash %.16s before the restart, and now has %.16s",
-				observed.Title(ordinal), ErrOtherHistory, restart.Before.BlockHeight, restart.Before.BlockHash, hash)
+				observed.DisplayName(ordinal), ErrOtherHistory, restart.Before.BlockHeight, restart.Before.BlockHash, hash)
 		default:
-			b.sameHistory[pod.UID] = true
+			b.historyChecked[pod.UID] = true
 			return nil
 		}
 	}
@@ -130,9 +130,9 @@ func (b *Baselines) CompareChain(ctx context.Context, observed *census.Census, o
 
 // DescribeMovedTag returns a message if a new pod has the same image name as the old pod, but a different digest.
 // Otherwise it returns "".
-func MovedTag(restart *v1alpha1.Transition, pod *corev1.Pod) string {
+func DescribeMovedTag(restart *v1alpha1.Transition, pod *corev1.Pod) string {
 	if restart.Before == nil || workload.NodeContainer(pod).Image != restart.Before.Image ||
-		!workload.OtherDigest(restart.Before.ImageID, workload.ImageID(pod)) {
+		!workload.DigestsDiffer(restart.Before.ImageID, workload.ImageID(pod)) {
 		return ""
 	}
 	return fmt.Sprintf("the tag of image %s has moved from %s to %s, unless the architecture or the runtime differs",
@@ -145,7 +145,7 @@ var OtherHistoryAdvice = remedy.New("stop the restarted nodes, because their key
 	remedy.Doctor())
 
 // AdviceFor returns the advice for an error from the comparison with a baseline; empty for any other error.
-func (b *Baselines) Remedy(err error) remedy.Advice {
+func (b *Baselines) AdviceFor(err error) remedy.Advice {
 	var dataErr *dataError
 	switch {
 	case errors.Is(err, ErrOtherHistory):
@@ -158,9 +158,9 @@ func (b *Baselines) Remedy(err error) remedy.Advice {
 
 // PollOutcome converts the error of a baseline comparison into the result of a poll. A mismatch with the baseline
 // ends the wait as a failure. Any other error is returned unchanged.
-func (b *Baselines) Outcome(err error) (step.Outcome, error) {
-	if b.Remedy(err).Empty() {
-		return step.Outcome{}, err
+func (b *Baselines) PollOutcome(err error) (step.PollResult, error) {
+	if b.AdviceFor(err).IsEmpty() {
+		return step.PollResult{}, err
 	}
 	return step.Failed(err), nil
 }

@@ -16,17 +16,17 @@ func TestWhatAStartShowsAboutTheData(t *testing.T) {
 		before int64
 		log    string
 		status *chain.Node
-		want   survival
+		want   dataSurvival
 	}{
-		"nothing yet":                        {100, "", nil, notStarted},
-		"the log precedes the migration":     {100, line + "100", nil, kept},
-		"a rollback by one block":            {100, line + "99", nil, kept},
-		"a node that has caught up again":    {100, line + "0", &chain.Node{Height: 105}, lost},
-		"an older snapshot":                  {100, "", &chain.Node{Height: 50}, lost},
-		"an unknown height and no block":     {1, "", &chain.Node{}, lost},
-		"a young chain without the log line": {100, "", &chain.Node{Height: 100}, caughtUp},
-		"more blocks than a node can sync":   {1e6, "", &chain.Node{Height: 1e6}, kept},
-		"possibly a state sync":              {1e6, "", &chain.Node{Height: 1e6, Earliest: 1e6 - 50}, caughtUp},
+		"nothing yet":                        {100, "", nil, nodeNotStarted},
+		"the log precedes the migration":     {100, line + "100", nil, dataKept},
+		"a rollback by one block":            {100, line + "99", nil, dataKept},
+		"a node that has caught up again":    {100, line + "0", &chain.Node{Height: 105}, dataLost},
+		"an older snapshot":                  {100, "", &chain.Node{Height: 50}, dataLost},
+		"an unknown height and no block":     {1, "", &chain.Node{}, dataLost},
+		"a young chain without the log line": {100, "", &chain.Node{Height: 100}, dataPossiblyResynced},
+		"more blocks than a node can sync":   {1e6, "", &chain.Node{Height: 1e6}, dataKept},
+		"possibly a state sync":              {1e6, "", &chain.Node{Height: 1e6, Earliest: 1e6 - 50}, dataPossiblyResynced},
 	} {
 		got, _ := classifySurvival(c.before, c.log, c.status, 10*time.Second)
 		require.Equal(t, c.want, got, name)

@@ -19,22 +19,22 @@ import (
 // CheckCrashLoop returns an error with the node's exit message if a pod has been crashing for longer than timeout.
 // Waiting longer is of little use, because the kubelet's back-off grows to five minutes. Failing early also releases
 // the network's lock, which the user needs in order to deploy a fix.
-func (vf *Proof) KeepsCrashing(ctx context.Context, pod *corev1.Pod, timeout time.Duration) error {
-	if pod == nil || pod.DeletionTimestamp != nil || Exits(pod) == 0 {
+func (vf *Verifier) CheckCrashLoop(ctx context.Context, pod *corev1.Pod, timeout time.Duration) error {
+	if pod == nil || pod.DeletionTimestamp != nil || ExitCount(pod) == 0 {
 		return nil
 	}
-	firstCrash := cmp.Or(vf.crashed[pod.UID], time.Now())
-	vf.crashed[pod.UID] = firstCrash
+	firstCrash := cmp.Or(vf.firstCrashSeen[pod.UID], time.Now())
+	vf.firstCrashSeen[pod.UID] = firstCrash
 	if time.Since(firstCrash) < timeout || !inCrashLoop(pod) {
 		return nil
 	}
-	if exit := workload.LastExit(pod); exit != nil && (exit.ExitCode == ExitSettings || fault.Code(exit.ExitCode) == fault.Transient) {
+	if exit := workload.LastExit(pod); exit != nil && (exit.ExitCode == ExitCodeBadSettings || fault.Code(exit.ExitCode) == fault.Transient) {
 		return nil // the wrapper rollcall-node recovers: it restores the previous settings, or retries its peers
 	}
 	cause := workload.ExplainExit(ctx, vf.session.Clients, pod)
-	if nodelog.DoubleSignPanic(cause) || nodelog.Last(cause, nodelog.SignerMissing).Kind != nodelog.None {
+	if nodelog.HasDoubleSignPanic(cause) || nodelog.LastMessage(cause, nodelog.SignerMissing).Kind != nodelog.Unrecognized {
 		// These crashes stop once the chain has new blocks, or the remote signer connects.
-		vf.crashed[pod.UID] = time.Now()
+		vf.firstCrashSeen[pod.UID] = time.Now()
 		return nil
 	}
 	return fault.New(fault.TimedOut, "pod %s keeps crashing: %s", pod.Name, cause)
@@ -45,12 +45,12 @@ func (vf *Proof) KeepsCrashing(ctx context.Context, pod *corev1.Pod, timeout tim
 // kubelet may report late.
 func inCrashLoop(pod *corev1.Pod) bool {
 	failedAgain := func(c corev1.ContainerStatus) bool { return c.RestartCount > 0 && c.State.Running == nil && !c.Ready }
-	nodeStatus := workload.NodeStatus(pod)
+	nodeStatus := workload.NodeContainerStatus(pod)
 	return failedAgain(nodeStatus) || nodeStatus.State.Running == nil && slices.ContainsFunc(pod.Status.InitContainerStatuses, failedAgain)
 }
 
 // ExitCount counts how often the containers of a pod have exited, excluding init containers that have completed.
-func Exits(pod *corev1.Pod) int32 {
+func ExitCount(pod *corev1.Pod) int32 {
 	count := workload.RestartCount(pod)
 	for _, c := range pod.Status.ContainerStatuses {
 		if c.State.Terminated != nil || c.State.Waiting != nil && c.LastTerminationState.Terminated != nil {

@@ -27,6 +27,6 @@ func TestAnExitCountsOnceBeforeAndAfterTheContainersRestart(t *testing.T) {
 			InitContainerStatuses: []corev1.ContainerStatus{{State: ended}},
 			ContainerStatuses:     []corev1.ContainerStatus{{State: c.state, LastTerminationState: c.last, RestartCount: c.restarts}},
 		}}
-		require.Equal(t, c.want, Exits(pod), name)
+		require.Equal(t, c.want, ExitCount(pod), name)
 	}
 }

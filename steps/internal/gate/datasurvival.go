@@ -35,13 +35,13 @@ type dataError struct {
 func (e *dataError) Unwrap() error { return e.error }
 
 // dataSurvival classifies the chain data with which a new pod has started.
-type survival int
+type dataSurvival int
 
 const (
-	notStarted survival = iota
-	kept
-	lost
-	caughtUp // the node has the blocks, but it had the time to download them
+	nodeNotStarted dataSurvival = iota
+	dataKept
+	dataLost
+	dataPossiblyResynced // the node has the blocks, but it had the time to download them
 )
 
 // maxSyncRate is an upper bound for the number of blocks that any node can download and execute in a second.
@@ -49,38 +49,38 @@ const maxSyncRate = 2000
 
 // classifySurvival compares the height at which a new pod started with the height of its data before the restart.
 // logHead is the beginning of the pod's log. status is nil while the node does not respond.
-func classifySurvival(heightBefore int64, logHead string, status *chain.Node, podAge time.Duration) (_ survival, startHeight int64) {
-	startHeight, inLog := nodelog.StartHeight(logHead)
+func classifySurvival(heightBefore int64, logHead string, status *chain.Node, podAge time.Duration) (_ dataSurvival, startHeight int64) {
+	startHeight, inLog := nodelog.HeightAtStartup(logHead)
 	if !inLog && status != nil {
 		startHeight = status.Height
 	}
 	switch {
 	case !inLog && status == nil:
-		return notStarted, 0
-	case startHeight == 0 || startHeight < heightBefore-census.Window:
-		return lost, startHeight
+		return nodeNotStarted, 0
+	case startHeight == 0 || startHeight < heightBefore-census.CommitWindow:
+		return dataLost, startHeight
 	case inLog || float64(startHeight-status.Earliest) > maxSyncRate*max(1, podAge.Seconds()):
-		return kept, startHeight
+		return dataKept, startHeight
 	}
-	return caughtUp, startHeight
+	return dataPossiblyResynced, startHeight
 }
 
 // awaitsDataCheck reports whether a node's pod was deleted, and the data of its replacement is not checked yet.
-func (b *Baselines) awaitsDataCheck(ordinal int, unit workload.Unit) bool {
-	t := b.g.Pending(ordinal)
+func (b *Baselines) awaitsDataCheck(ordinal int, unit workload.NodeState) bool {
+	t := b.gate.PendingTransition(ordinal)
 	hadData := t != nil && t.Before != nil && t.Before.DataHeight > 0
-	if !hadData || transition.Of(t).Returns {
+	if !hadData || transition.TraitsOf(t).IsRollback {
 		return false
 	}
-	deleted := unit.Asked && !Untouched(unit, t)
-	return deleted && (unit.Pod == nil || !b.keptData[unit.Pod.UID])
+	deleted := unit.ExpectsPod && !OldPodStillExists(unit, t)
+	return deleted && (unit.Pod == nil || !b.dataChecked[unit.Pod.UID])
 }
 
 // CheckDataSurvived is called on each poll of a wait for new pods. It returns a fault.TimedOut error if a new pod has
 // started without its data. The node statuses must have been queried after the workloads were listed.
-func (b *Baselines) CompareData(ctx context.Context, nodeStates *workload.Units, nodes map[int]chain.Node, ordinals roster.Ordinals) error {
+func (b *Baselines) CheckDataSurvived(ctx context.Context, nodeStates *workload.NodeStates, nodes map[int]chain.Node, ordinals roster.Ordinals) error {
 	for _, ordinal := range ordinals {
-		if pod := nodeStates.Each[ordinal].Pod; !b.awaitsDataCheck(ordinal, nodeStates.Each[ordinal]) ||
+		if pod := nodeStates.ByOrdinal[ordinal].Pod; !b.awaitsDataCheck(ordinal, nodeStates.ByOrdinal[ordinal]) ||
 			pod == nil || pod.DeletionTimestamp != nil {
 			continue
 		}
@@ -88,79 +88,79 @@ func (b *Baselines) CompareData(ctx context.Context, nodeStates *workload.Units,
 		if nodeStatus, responds := nodes[ordinal]; responds {
 			status = &nodeStatus
 		}
-		if err := b.compareData(ctx, nodeStates, ordinal, status); err != nil {
+		if err := b.checkNodeData(ctx, nodeStates, ordinal, status); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (b *Baselines) compareData(ctx context.Context, nodeStates *workload.Units, ordinal int, status *chain.Node) error {
-	session, restart, node := b.g.s, b.g.Pending(ordinal), nodeStates.Each[ordinal]
-	record, isSettled, err := session.Checks(nodeStates).Record(ctx, ordinal, restart.FromRevision, node.Revision)
-	if err != nil && !fault.Is(err, fault.Config) {
+func (b *Baselines) checkNodeData(ctx context.Context, nodeStates *workload.NodeStates, ordinal int, status *chain.Node) error {
+	session, restart, node := b.gate.session, b.gate.PendingTransition(ordinal), nodeStates.ByOrdinal[ordinal]
+	record, isSettled, err := session.RestartChecker(nodeStates).StorageStatus(ctx, ordinal, restart.FromRevision, node.PodRevision)
+	if err != nil && !fault.HasCode(err, fault.Config) {
 		return err
 	}
 	var logHead string
-	if record.Layout != "" && !workload.Creating(node.Pod) {
+	if record.Layout != "" && !workload.IsBeingCreated(node.Pod) {
 		logHead, _ = workload.LogHead(ctx, session.Clients, node.Pod) // without the log, the node's height is the evidence
 	}
 	result, startHeight := classifySurvival(restart.Before.DataHeight, logHead, status, session.Now().Sub(node.Pod.CreationTimestamp.Time))
-	if result == lost && b.replacesOutdatedData(ctx, node.Pod, restart.Before.DataHeight) {
-		result = kept
+	if result == dataLost && b.replacesOutdatedData(ctx, node.Pod, restart.Before.DataHeight) {
+		result = dataKept
 	}
 	switch {
-	case result == lost && isSettled && restartcheck.Consents(session.Network, nodeStates.Order.Name(ordinal)):
+	case result == dataLost && isSettled && restartcheck.IsDataLossAccepted(session.Network, nodeStates.Layout.Name(ordinal)):
 		// A user has reset this node on purpose.
 		return b.reportLoss(ctx, ordinal, v1alpha1.StorageStatus{}, startHeight)
-	case result == lost:
+	case result == dataLost:
 		return b.reportLoss(ctx, ordinal, record, startHeight)
-	case result == kept && !isSettled:
+	case result == dataKept && !isSettled:
 		record.KeptSince = new(node.Pod.CreationTimestamp)
-		if err := b.store(ctx, record, func(*v1alpha1.ValidatorNetwork) {}); err != nil {
+		if err := b.recordStorageStatus(ctx, record, func(*v1alpha1.ValidatorNetwork) {}); err != nil {
 			return err
 		}
-		session.Log.Info("the chain data of " + nodeStates.Order.Name(ordinal) + " has survived the restart")
+		session.Log.Info("the chain data of " + nodeStates.Layout.Name(ordinal) + " has survived the restart")
 	}
-	b.keptData[node.Pod.UID] = result != notStarted
+	b.dataChecked[node.Pod.UID] = result != nodeNotStarted
 	return nil
 }
 
 // replacesOutdatedData reports whether rollcall-node has found the node's data, and has set it aside because a state
 // sync is faster than a replay.
 func (b *Baselines) replacesOutdatedData(ctx context.Context, pod *corev1.Pod, heightBefore int64) bool {
-	if !nodepod.Runs(workload.NodeContainer(pod)) {
+	if !nodepod.UsesWrapper(workload.NodeContainer(pod)) {
 		return false
 	}
-	log, _ := workload.LogHead(ctx, b.g.s.Clients, pod) // without the log, the data counts as lost
-	prepared := nodeapi.ReadLog(log).Prepared
-	return prepared != nil && prepared.SetAsideHeight >= max(1, heightBefore-census.Window)
+	log, _ := workload.LogHead(ctx, b.gate.session.Clients, pod) // without the log, the data counts as lost
+	prepared := nodeapi.ParseReports(log).Prepared
+	return prepared != nil && prepared.SetAsideHeight >= max(1, heightBefore-census.CommitWindow)
 }
 
 // reportLoss records a data loss and clears the expected height, so that a later run can verify the node after it
 // has synced again.
 func (b *Baselines) reportLoss(ctx context.Context, ordinal int, record v1alpha1.StorageStatus, startHeight int64) error {
-	session, restart, name := b.g.s, b.g.Pending(ordinal), b.g.s.Order.Name(ordinal)
+	session, restart, name := b.gate.session, b.gate.PendingTransition(ordinal), b.gate.session.Layout.Name(ordinal)
 	loss := fault.New(fault.TimedOut, "%s has lost its chain data in the restart: its node started again at height %d", name, startHeight)
-	advice := remedy.New("delete no other pod; check that the start script keeps the data, and %s", restartcheck.DataAdvice(session.Network, name))
+	advice := remedy.New("delete no other pod; check that the start script keeps the data, and %s", restartcheck.PersistDataAdvice(session.Network, name))
 	if record.Layout == "" {
 		advice = remedy.New("find out why its volume was empty; %s once the node has synced, or run: %s",
-			remedy.Wait.As("reconcile completes the restart"), remedy.Resync(name))
+			remedy.Wait.WithText("reconcile completes the restart"), remedy.Resync(name))
 	}
-	accepted := restartcheck.Consents(session.Network, name)
+	accepted := restartcheck.IsDataLossAccepted(session.Network, name)
 	record.LostBy, record.KeptSince, restart.Before.DataHeight = name, nil, 0
-	err := b.store(ctx, record, func(n *v1alpha1.ValidatorNetwork) {
+	err := b.recordStorageStatus(ctx, record, func(n *v1alpha1.ValidatorNetwork) {
 		network.SetTransition(n, ordinal, restart)
-		if !accepted && !transition.Revertible(restart) {
+		if !accepted && !transition.CanRollBack(restart) {
 			// Mark the restart as stalled in the same write, because a later check cannot find the loss.
-			network.Stall(n, []int{ordinal}, remedy.New("%s; %s", loss, advice))
+			network.MarkTransitionsStalled(n, []int{ordinal}, remedy.New("%s; %s", loss, advice))
 		}
 	})
 	if err != nil {
 		return err
 	}
-	b.g.begun[ordinal] = restart
-	session.Event(ctx, network.Warning, v1alpha1.EventDataLost, loss.Error())
+	b.gate.recordedTransitions[ordinal] = restart
+	session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventDataLost, loss.Error())
 	if accepted {
 		session.Warn(fault.Message(loss))
 		return nil
@@ -169,17 +169,17 @@ func (b *Baselines) reportLoss(ctx context.Context, ordinal int, record v1alpha1
 }
 
 // recordStorageStatus writes an entry of status.storage and another change in one status update.
-func (b *Baselines) store(ctx context.Context, record v1alpha1.StorageStatus, change func(*v1alpha1.ValidatorNetwork)) error {
-	err := b.g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
+func (b *Baselines) recordStorageStatus(ctx context.Context, record v1alpha1.StorageStatus, change func(*v1alpha1.ValidatorNetwork)) error {
+	err := b.gate.UpdateStatus(ctx, func(n *v1alpha1.ValidatorNetwork) {
 		change(n)
 		if record.Layout != "" {
 			network.SetStorage(n, record)
 		}
 	})
-	if session := b.g.s; err == nil && record.Layout != "" && len(session.Network.Status.Storage) == 0 {
-		session.Checks(nil).Cache.Remember(record)
+	if session := b.gate.session; err == nil && record.Layout != "" && len(session.Network.Status.Storage) == 0 {
+		session.RestartChecker(nil).Cache.RememberStorageStatus(record)
 		session.Warn(remedy.New("the ValidatorNetwork CRD lacks status.storage, so only this run knows whether the data survives a restart; %s",
-			updateCRDs))
+			updateCRDsAdvice))
 	}
 	return err
 }

@@ -49,25 +49,25 @@ func TestWhatARestartRecordsAboutTheChainData(t *testing.T) {
 				{"name":"node","command":["sh","-c",%q],"volumeMounts":[{"name":"data","mountPath":"/data"}]}]}}}}`, c.command)
 			require.NoError(t, f.Kube.Tracker().Add(revision))
 			v := f.Validators[0]
-			v.Claims, v.Pod.CreationTimestamp = []string{"data"}, metav1.NewTime(time.Now().Add(-c.age))
-			f.Restarted(0).Before = &v1alpha1.Baseline{DataHeight: before}
+			v.VolumeClaimNames, v.Pod.CreationTimestamp = []string{"data"}, metav1.NewTime(time.Now().Add(-c.age))
+			f.RecordRestart(0).Before = &v1alpha1.Baseline{DataHeight: before}
 			if c.consent {
-				f.Network.Annotations = map[string]string{restartcheck.ConsentAnnotation: "validator-0"}
+				f.Network.Annotations = map[string]string{restartcheck.AcceptDataLossAnnotation: "validator-0"}
 			}
 			g, nodes := gateOn(t, f), map[int]chain.Node{}
 			if c.height > 0 {
 				nodes[0] = chain.Node{Height: c.height}
 			}
-			if err := g.Baselines.CompareData(t.Context(), g.Last.Units, nodes, roster.Ordinals{0}); c.fails {
+			if err := g.Baselines.CheckDataSurvived(t.Context(), g.LastCensus.NodeStates, nodes, roster.Ordinals{0}); c.fails {
 				require.Equal(t, fault.TimedOut, fault.CodeOf(err))
 			} else {
 				require.NoError(t, err)
 			}
-			record, _, err := g.s.Checks(g.Last.Units).Record(t.Context(), 0, steptest.Revision, steptest.Revision)
+			record, _, err := g.session.RestartChecker(g.LastCensus.NodeStates).StorageStatus(t.Context(), 0, steptest.Revision, steptest.Revision)
 			require.NoError(t, err)
 			require.Equal(t, c.kept, record.KeptSince != nil)
 			require.Equal(t, c.lostBy, record.LostBy)
-			require.Equal(t, c.height == 1, g.Pending(0).Before.DataHeight == 0, "only a loss clears the baseline")
+			require.Equal(t, c.height == 1, g.PendingTransition(0).Before.DataHeight == 0, "only a loss clears the baseline")
 		})
 	}
 }
@@ -92,12 +92,12 @@ func TestAStateSyncInPlaceOfAReplayIsNoLossOfData(t *testing.T) {
 				return true, &runtime.Unknown{Raw: fmt.Appendf(nil, `{"msg":%q,"setAsideHeight":%d}`, nodeapi.PreparedMessage, c.setAside)}, nil
 			})
 			v := f.Validators[0]
-			v.Claims = []string{"data"}
+			v.VolumeClaimNames = []string{"data"}
 			v.Pod.Spec.Containers[0].Command = []string{"/rollcall/rollcall-node", "run"}
-			f.Restarted(0).Before = &v1alpha1.Baseline{DataHeight: before}
+			f.RecordRestart(0).Before = &v1alpha1.Baseline{DataHeight: before}
 			g := gateOn(t, f)
 
-			err := g.Baselines.CompareData(t.Context(), g.Last.Units, map[int]chain.Node{0: {CatchingUp: true}}, roster.Ordinals{0})
+			err := g.Baselines.CheckDataSurvived(t.Context(), g.LastCensus.NodeStates, map[int]chain.Node{0: {CatchingUp: true}}, roster.Ordinals{0})
 			if c.lost {
 				require.ErrorContains(t, err, "has lost its chain data")
 			} else {

@@ -25,7 +25,7 @@ import (
 // ordinal, its number in the network.
 
 // PodDeletion requests the deletion of one pod, and specifies the StatefulSet revision of the replacement pod.
-type Order struct {
+type PodDeletion struct {
 	Ordinal  int
 	Pod      *corev1.Pod
 	Revision string
@@ -34,35 +34,35 @@ type Order struct {
 // NeedsPodReplacement reports whether a transition still has to replace the node's pod. That is true while the old
 // pod exists. In the recovery of a halted chain, it is also true for a pod that a Deployment has recreated in the
 // meantime, because that pod still has the old image.
-func Due(node workload.Unit, restart *v1alpha1.Transition) bool {
-	lacksNewTemplate := workload.DeploymentOf(node.Pod) != "" && node.Next != node.Template
-	return Untouched(node, restart) || lacksNewTemplate &&
-		restart.Kind == v1alpha1.TransitionRecover && restart.ToRevision == node.Template
+func NeedsPodReplacement(node workload.NodeState, restart *v1alpha1.Transition) bool {
+	lacksNewTemplate := workload.DeploymentOf(node.Pod) != "" && node.NextPodRevision != node.TemplateRevision
+	return OldPodStillExists(node, restart) || lacksNewTemplate &&
+		restart.Kind == v1alpha1.TransitionRecover && restart.ToRevision == node.TemplateRevision
 }
 
 // deleter stops nodes after the caller has checked that the chain keeps its quorum without them.
-type deletion struct {
-	g       *Gate
-	units   *workload.Units
-	purpose admission.Purpose
+type deleter struct {
+	gate       *Gate
+	nodeStates *workload.NodeStates
+	purpose    admission.Purpose
 	// deadline is when the checks that permit the deletion expire. The zero value means never.
 	deadline time.Time
 	recheck  func(context.Context) error // may be nil
 }
 
 // pendingDeletions returns the pod deletions that the nodes' transitions still require.
-func (d deletion) dueOrders(nodes roster.Ordinals) (deletions []Order) {
+func (d deleter) pendingDeletions(nodes roster.Ordinals) (deletions []PodDeletion) {
 	for _, ordinal := range nodes {
-		restart, node := d.g.Pending(ordinal), d.units.Each[ordinal]
-		if !Due(node, restart) {
+		restart, node := d.gate.PendingTransition(ordinal), d.nodeStates.ByOrdinal[ordinal]
+		if !NeedsPodReplacement(node, restart) {
 			continue
 		}
 		revision := restart.ToRevision
-		undoesUpgrade := d.units.Unpins(ordinal, revision) && rollout.PodPredates(d.g.s.Network, node) != nil
-		if !transition.Of(restart).Trial && (!node.CanCreate(revision) || undoesUpgrade) {
-			revision = node.Next // the recorded revision is unusable, so use the revision that Kubernetes would choose
+		undoesUpgrade := d.nodeStates.WouldSuspendPin(ordinal, revision) && rollout.UpgradeThatOutdatesPod(d.gate.session.Network, node) != nil
+		if !transition.TraitsOf(restart).IsRollingRestart && (!node.CanCreateRevision(revision) || undoesUpgrade) {
+			revision = node.NextPodRevision // the recorded revision is unusable, so use the revision that Kubernetes would choose
 		}
-		deletions = append(deletions, Order{Ordinal: ordinal, Pod: node.Pod, Revision: revision})
+		deletions = append(deletions, PodDeletion{Ordinal: ordinal, Pod: node.Pod, Revision: revision})
 	}
 	return deletions
 }
@@ -70,26 +70,26 @@ func (d deletion) dueOrders(nodes roster.Ordinals) (deletions []Order) {
 // replacement converts a deletion into a workload.Replacement. The node's transition determines the grace period, and
 // whether the StatefulSet is pinned: set to OnDelete, so that a lost pod cannot return to the old revision. An
 // upgrade ignores the transition, which stays pending.
-func (d deletion) replacement(target Order) workload.Replacement {
+func (d deleter) replacement(target PodDeletion) workload.Replacement {
 	result := workload.Replacement{
 		Pod: target.Pod, Revision: target.Revision,
-		Deadline: d.deadline, Recheck: d.recheck, Surplus: d.purpose == admission.Surplus,
+		Deadline: d.deadline, Recheck: d.recheck, IsSurplus: d.purpose == admission.SurplusPodRemoval,
 	}
-	if restart := d.g.Pending(target.Ordinal); restart != nil &&
+	if restart := d.gate.PendingTransition(target.Ordinal); restart != nil &&
 		restart.Pod == string(target.Pod.UID) && d.purpose != admission.Upgrade {
-		result.Pin, result.GraceSeconds = network.Migrates(restart), d.g.graceSeconds(target.Pod, restart)
+		result.KeepPinned, result.GraceSeconds = network.MayMigrateData(restart), d.gate.graceSeconds(target.Pod, restart)
 	}
 	return result
 }
 
 // replacePods deletes the pods that pass the checks. If it is unknown whether the chain data of some nodes survives a
 // restart, only one of those nodes is restarted first. The other nodes are checked again after that node has started.
-func (d deletion) replace(ctx context.Context, deletions []Order, refused Refusals) error {
+func (d deleter) replacePods(ctx context.Context, deletions []PodDeletion, refused Refusals) error {
 	for {
-		ready, dataUnknown := d.admit(ctx, deletions, refused)
+		ready, dataUnknown := d.checkDeletions(ctx, deletions, refused)
 		var firstNode int
 		if len(dataUnknown) > 0 {
-			firstNode = d.g.Baselines.firstToRestart(d.units, dataUnknown)
+			firstNode = d.gate.Baselines.firstToRestart(d.nodeStates, dataUnknown)
 		}
 		deletions = nil
 		for _, target := range dataUnknown {
@@ -100,16 +100,16 @@ func (d deletion) replace(ctx context.Context, deletions []Order, refused Refusa
 			}
 		}
 		startedAt := time.Now()
-		if err := d.g.s.Workload.Recreate(ctx, ready, d.g.s.Change()); err != nil || len(deletions) == 0 {
+		if err := d.gate.session.Workload.Recreate(ctx, ready, d.gate.session.WorkloadChange()); err != nil || len(deletions) == 0 {
 			return err
 		}
-		switch chainResumed, err := d.g.Baselines.awaitReturn(ctx, firstNode); {
+		switch chainResumed, err := d.gate.Baselines.awaitFirstNode(ctx, firstNode); {
 		case err != nil:
 			return err
 		case d.deadline.IsZero(): // the checks never expire
 		case chainResumed:
-			return fault.New(fault.Transient, "the chain has continued since the restart of %s", d.units.Order.Name(firstNode)).
-				Wrap(workload.ErrLate)
+			return fault.New(fault.Transient, "the chain has continued since the restart of %s", d.nodeStates.Layout.Name(firstNode)).
+				Wrap(workload.ErrChecksExpired)
 		default: // the checks stay valid while the chain is halted
 			d.deadline = d.deadline.Add(time.Since(startedAt))
 		}
@@ -118,19 +118,19 @@ func (d deletion) replace(ctx context.Context, deletions []Order, refused Refusa
 
 // checkDeletions runs the checks before a stop. It returns the pods that can be deleted now, and separately the pods
 // whose data may not survive. It adds the nodes that fail a check to refused.
-func (d deletion) admit(
-	ctx context.Context, deletions []Order, refused Refusals,
-) (ready []workload.Replacement, dataUnknown []Order) {
+func (d deleter) checkDeletions(
+	ctx context.Context, deletions []PodDeletion, refused Refusals,
+) (ready []workload.Replacement, dataUnknown []PodDeletion) {
 	for _, target := range deletions {
 		ordinal := target.Ordinal
-		subject := admission.Subject{Session: d.g.s, Ordinal: ordinal, Purpose: d.purpose,
-			Action: admission.Replace, Units: d.units, Revision: target.Revision}
-		if err := admission.Refuse(ctx, subject); err != nil {
+		subject := admission.Subject{Session: d.gate.session, Ordinal: ordinal, Purpose: d.purpose,
+			Action: admission.Replace, Units: d.nodeStates, Revision: target.Revision}
+		if err := admission.CheckAll(ctx, subject); err != nil {
 			refused[ordinal] = err
 			continue
 		}
-		podIsGone := d.units.Each[ordinal].Pod == nil || d.units.Each[ordinal].Pod.UID != target.Pod.UID
-		dataResult, err := admission.CheckData(ctx, subject)
+		podIsGone := d.nodeStates.ByOrdinal[ordinal].Pod == nil || d.nodeStates.ByOrdinal[ordinal].Pod.UID != target.Pod.UID
+		dataResult, err := admission.CheckDataSurvives(ctx, subject)
 		survivalKnown := err == nil && dataResult.Verdict != restartcheck.Unknown
 		if podIsGone || survivalKnown || control.Disabled("one-node-first") {
 			ready = append(ready, d.replacement(target))
@@ -142,29 +142,29 @@ func (d deletion) admit(
 }
 
 // scaleToZero stops the workloads of the nodes that pass the checks.
-func (d deletion) scaleToZero(ctx context.Context, nodes roster.Ordinals, refused Refusals) error {
-	session := d.g.s
+func (d deleter) scaleToZero(ctx context.Context, nodes roster.Ordinals, refused Refusals) error {
+	session := d.gate.session
 	for _, ordinal := range nodes {
-		if !d.units.Each[ordinal].Asked {
+		if !d.nodeStates.ByOrdinal[ordinal].ExpectsPod {
 			continue
 		}
 		// A scale-down gives a pod its whole grace period, during which the validator could be jailed. Such a pod is first
 		// deleted with a shorter grace period.
-		shortGrace := slices.DeleteFunc(d.dueOrders(roster.Ordinals{ordinal}), func(target Order) bool {
-			return d.replacement(target).GraceSeconds == 0 || target.Revision != d.units.Each[ordinal].Next
+		shortGrace := slices.DeleteFunc(d.pendingDeletions(roster.Ordinals{ordinal}), func(target PodDeletion) bool {
+			return d.replacement(target).GraceSeconds == 0 || target.Revision != d.nodeStates.ByOrdinal[ordinal].NextPodRevision
 		})
-		if err := d.replace(ctx, shortGrace, refused); err != nil {
+		if err := d.replacePods(ctx, shortGrace, refused); err != nil {
 			return err
 		}
-		refused.Add(roster.Ordinals{ordinal}, admit(ctx, session, d.purpose, admission.Stop, ordinal))
+		refused.Add(roster.Ordinals{ordinal}, checkAdmission(ctx, session, d.purpose, admission.Stop, ordinal))
 		if refused[ordinal] != nil {
 			continue
 		}
 		if !d.deadline.IsZero() && time.Now().After(d.deadline) {
-			return workload.ErrLate
+			return workload.ErrChecksExpired
 		}
-		session.Log.Info("stopping " + Locate(session, ordinal))
-		if err := session.Workload.SetRunning(ctx, ordinal, false, session.Change()); err != nil {
+		session.Log.Info("stopping " + NameWithCluster(session, ordinal))
+		if err := session.Workload.SetRunning(ctx, ordinal, false, session.WorkloadChange()); err != nil {
 			return err
 		}
 	}
@@ -172,9 +172,9 @@ func (d deletion) scaleToZero(ctx context.Context, nodes roster.Ordinals, refuse
 }
 
 // NameWithCluster names a node, with its cluster if the network has several.
-func Locate(session *step.Session, ordinal int) string {
-	if !session.Order.Spread() {
-		return session.Order.Name(ordinal)
+func NameWithCluster(session *step.Session, ordinal int) string {
+	if !session.Layout.IsMultiCluster() {
+		return session.Layout.Name(ordinal)
 	}
-	return session.Order.Name(ordinal) + " in cluster " + session.Order.Cluster(ordinal)
+	return session.Layout.Name(ordinal) + " in cluster " + session.Layout.Cluster(ordinal)
 }

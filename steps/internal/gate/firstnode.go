@@ -26,78 +26,78 @@ import (
 // survives. A repeated upgrade or recovery chooses the same node as before, so that no second node is put at risk.
 // Otherwise it chooses the validator with the highest block. In a tie, it chooses the validator with the least voting
 // power.
-func (b *Baselines) firstToRestart(nodeStates *workload.Units, candidates []Order) int {
-	vnet := b.g.s.Network
+func (b *Baselines) firstToRestart(nodeStates *workload.NodeStates, candidates []PodDeletion) int {
+	vnet := b.gate.session.Network
 	restartsAtHalt := func(ordinal int) bool {
-		restart := b.g.Pending(ordinal)
-		return transition.Of(restart).AtHalt
+		restart := b.gate.PendingTransition(ordinal)
+		return transition.TraitsOf(restart).RestartsAtHalt
 	}
-	if slices.ContainsFunc(candidates, func(candidate Order) bool { return restartsAtHalt(candidate.Ordinal) }) {
-		for _, ordinal := range network.InTransition(vnet) {
-			before := b.g.Pending(ordinal).Before
-			alreadyReplaced := before != nil && slices.ContainsFunc(candidates, func(candidate Order) bool {
+	if slices.ContainsFunc(candidates, func(candidate PodDeletion) bool { return restartsAtHalt(candidate.Ordinal) }) {
+		for _, ordinal := range network.NodesInTransition(vnet) {
+			before := b.gate.PendingTransition(ordinal).Before
+			alreadyReplaced := before != nil && slices.ContainsFunc(candidates, func(candidate PodDeletion) bool {
 				return candidate.Ordinal == ordinal && !candidate.Pod.CreationTimestamp.Equal(before.PodCreated)
 			})
 			if restartsAtHalt(ordinal) &&
-				(alreadyReplaced || b.awaitsDataCheck(ordinal, nodeStates.Each[ordinal])) &&
-				!restartcheck.Consents(vnet, nodeStates.Order.Name(ordinal)) {
+				(alreadyReplaced || b.awaitsDataCheck(ordinal, nodeStates.ByOrdinal[ordinal])) &&
+				!restartcheck.IsDataLossAccepted(vnet, nodeStates.Layout.Name(ordinal)) {
 				return ordinal
 			}
 		}
 	}
-	sortKey := func(candidate Order) []int64 {
-		restart, entry := b.g.Pending(candidate.Ordinal), network.Entry(vnet, candidate.Ordinal)
+	sortKey := func(candidate PodDeletion) []int64 {
+		restart, entry := b.gate.PendingTransition(candidate.Ordinal), network.RosterEntryOf(vnet, candidate.Ordinal)
 		hasBaseline := restart != nil && restart.Before != nil
 		// A validator without power may have been removed, and have no keys to start with.
 		hasPower := entry != nil && entry.Power != 0
-		if !hasBaseline || !hasPower || workload.NodeLost(candidate.Pod) {
+		if !hasBaseline || !hasPower || workload.IsKubernetesNodeLost(candidate.Pod) {
 			return []int64{1} // sorts last
 		}
 		return []int64{-restart.Before.DataHeight, entry.Power}
 	}
-	return slices.MinFunc(candidates, func(a, b Order) int { return slices.Compare(sortKey(a), sortKey(b)) }).Ordinal
+	return slices.MinFunc(candidates, func(a, b PodDeletion) int { return slices.Compare(sortKey(a), sortKey(b)) }).Ordinal
 }
 
 // firstNodePollInterval is the poll interval of awaitFirstNode. It is short, because the chain may be halted during
 // the wait.
-const returnPoll = 250 * time.Millisecond
+const firstNodePollInterval = 250 * time.Millisecond
 
 // awaitFirstNode waits until a node's new pod has started with its data. chainResumed is true if the chain has
 // produced blocks in the meantime.
-func (b *Baselines) awaitReturn(ctx context.Context, ordinal int) (chainResumed bool, _ error) {
-	session, firstNode, podWatcher := b.g.s, roster.Ordinals{ordinal}, NewProof(b.g.s, b.g.Patience)
-	name := session.Order.Name(ordinal)
-	err := b.g.Await(ctx, "the first restarted node",
-		step.Limit{Floor: b.g.StartLimit()}, returnPoll, func(ctx context.Context,
-			progress *step.Pulse, actions *Effects) (step.Outcome, error) {
+func (b *Baselines) awaitFirstNode(ctx context.Context, ordinal int) (chainResumed bool, _ error) {
+	session, firstNode, podWatcher := b.gate.session, roster.Ordinals{ordinal}, NewVerifier(b.gate.session, b.gate.Timeouts)
+	name := session.Layout.Name(ordinal)
+	err := b.gate.WaitWithActions(ctx, "the first restarted node",
+		step.WaitLimit{MinDuration: b.gate.StartTimeout()}, firstNodePollInterval, func(ctx context.Context,
+			progress *step.BlockMonitor, actions *PodActions) (step.PollResult, error) {
 			nodeStates, err := session.Workload.List(ctx)
 			if err != nil {
-				return step.Outcome{}, err
+				return step.PollResult{}, err
 			}
-			actions.HeldBack = nodeStates
-			nodes, unit := b.g.NodesOf(ctx, nil, firstNode), nodeStates.Each[ordinal]
-			if err := b.CompareData(ctx, nodeStates, nodes, firstNode); err != nil {
-				return b.Outcome(err)
+			actions.StartDelayedPodsOf = nodeStates
+			nodes, unit := b.gate.NodeStatuses(ctx, nil, firstNode), nodeStates.ByOrdinal[ordinal]
+			if err := b.CheckDataSurvived(ctx, nodeStates, nodes, firstNode); err != nil {
+				return b.PollOutcome(err)
 			}
-			chainResumed = progress.Blocks() > 1
-			if pod := unit.Pod; pod != nil && pod.DeletionTimestamp == nil && (b.keptData[pod.UID] || nodes[ordinal].Height > 0) {
+			chainResumed = progress.BlockCount() > 1
+			if pod := unit.Pod; pod != nil && pod.DeletionTimestamp == nil && (b.dataChecked[pod.UID] || nodes[ordinal].Height > 0) {
 				return step.Done(), nil
 			}
-			failure := cmp.Or(podWatcher.Watch(ctx, nodeStates, firstNode),
-				podWatcher.KeepsCrashing(ctx, unit.Pod, b.g.Patience.TroubleAfter), restartcheck.Unreachable(unit.Pod, session.Now()))
-			waitingFor := cmp.Or(podWatcher.Trouble(ordinal), name+" to start with its chain data")
-			return step.Outcome{Failure: failure, Waiting: waitingFor, Progress: podWatcher.Advances(firstNode)}, nil
+			failure := cmp.Or(podWatcher.CheckPods(ctx, nodeStates, firstNode),
+				podWatcher.CheckCrashLoop(ctx, unit.Pod, b.gate.Timeouts.TroubleAfter), restartcheck.CheckDeletionCanFinish(unit.Pod, session.Now()))
+			waitingFor := cmp.Or(podWatcher.PodProblem(ordinal), name+" to start with its chain data")
+			return step.PollResult{Failure: failure, WaitingFor: waitingFor, MadeProgress: podWatcher.IsStartProgressing(firstNode)}, nil
 		})
-	if !fault.Is(err, fault.TimedOut) || !b.Remedy(err).Empty() {
+	if !fault.HasCode(err, fault.TimedOut) || !b.AdviceFor(err).IsEmpty() {
 		return chainResumed, err
 	}
 	kind := v1alpha1.TransitionRestart
-	if restart := b.g.Pending(ordinal); restart != nil {
+	if restart := b.gate.PendingTransition(ordinal); restart != nil {
 		kind = restart.Kind
 	}
 	return false, &dataError{
 		fault.New(fault.TimedOut, "no further pod was deleted, because %s has not started with its chain data", name).Wrap(err),
 		remedy.New("%s, and run %s; to try another node instead, first run: %s",
-			remedy.FixNode.As("fix the cause"), plan.FinishCommand(kind, name), restartcheck.ConsentCommand(session.Network, name)),
+			remedy.FixNode.WithText("fix the cause"), plan.FinishCommand(kind, name), restartcheck.AcceptDataLossCommand(session.Network, name)),
 	}
 }

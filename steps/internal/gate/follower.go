@@ -19,13 +19,13 @@ import (
 
 // checkFollowerJailRisk returns an error if a follower's restart could get one of its dependents jailed. It stores
 // the dependents in the transition, with the earliest height at which any of them would be jailed.
-func (g *Gate) checkSentry(ctx context.Context, observed *census.Census, node census.Validator, restart *v1alpha1.Transition) error {
-	outage := max(g.RestartTime(), plan.LeastOutage(g.s.Network, node.Pod))
-	if transition.Revertible(restart) {
+func (g *Gate) checkFollowerJailRisk(ctx context.Context, observed *census.Census, node census.Validator, restart *v1alpha1.Transition) error {
+	outage := max(g.RestartTime(), plan.MinRestartDowntime(g.session.Network, node.Pod))
+	if transition.CanRollBack(restart) {
 		outage *= 2 // allow for the restart and its rollback
 	}
-	blocks, err := g.dependentsBudget(ctx, observed, node, outage)
-	restart.Dependents = g.s.Order.Names(plan.Dependents(observed, node))
+	blocks, err := g.dependentsJailBudget(ctx, observed, node, outage)
+	restart.Dependents = g.session.Layout.Names(plan.ValidatorsDependingOn(observed, node))
 	if err != nil || blocks < 0 {
 		return err
 	}
@@ -36,16 +36,16 @@ func (g *Gate) checkSentry(ctx context.Context, observed *census.Census, node ce
 // unmetForFollower describes what a restarted and synced follower still has to do; empty if nothing is left. The
 // follower must execute new blocks, and relay the votes of its dependents. A dependent whose own node is down is
 // ignored.
-func (vf *Proof) missingOfFollower(observed *census.Census, node *census.Validator, sinceHeight int64) string {
-	if executed := max(0, node.Node.Height-sinceHeight); executed < int64(vf.Blocks) {
-		return fmt.Sprintf("to execute %d new blocks (%d so far)", vf.Blocks, executed)
+func (vf *Verifier) unmetForFollower(observed *census.Census, node *census.Validator, sinceHeight int64) string {
+	if executed := max(0, node.Node.Height-sinceHeight); executed < int64(vf.RequiredBlocks) {
+		return fmt.Sprintf("to execute %d new blocks (%d so far)", vf.RequiredBlocks, executed)
 	}
-	for _, name := range cmp.Or(network.Transition(vf.session.Network, node.Ordinal), &v1alpha1.Transition{}).Dependents {
-		o, known := observed.Units.Order.Ordinal(name)
+	for _, name := range cmp.Or(network.TransitionOf(vf.session.Network, node.Ordinal), &v1alpha1.Transition{}).Dependents {
+		o, known := observed.NodeStates.Layout.Ordinal(name)
 		dependent := observed.Get(o)
-		inSet := known && dependent != nil && dependent.Member != nil
+		inSet := known && dependent != nil && dependent.SetEntry != nil
 		runs := inSet && dependent.Pod != nil && dependent.NodeErr == nil
-		if runs && observed.SignedSince(dependent.Identity.Address, sinceHeight) == 0 {
+		if runs && observed.SigningStreakAbove(dependent.Identity.Address, sinceHeight) == 0 {
 			return "to relay the votes of " + name
 		}
 	}

@@ -39,72 +39,72 @@ import (
 
 // Gate records, checks and performs the pod deletions of a run that holds the network's lock.
 type Gate struct {
-	s        *step.Session
-	Patience readiness.Patience
+	session  *step.Session
+	Timeouts readiness.Patience
 	// ResumesEarlierRun is true if the transitions were left by an earlier run. No user is watching them, so the gate
 	// does not wait for a user's action or for a halted chain.
-	Inherited bool
+	ResumesEarlierRun bool
 	// LongestBlockGap is the longest time between two blocks that the gate has seen.
-	Gap time.Duration
+	LongestBlockGap time.Duration
 	// LastCensus is the latest census (the observed state of the pods and the chain); nil until TakeCensus is called.
-	Last *census.Census
+	LastCensus *census.Census
 	// Baselines compares restarted nodes with their state before the restart.
 	Baselines *Baselines
 	// WorkingNodes are the validators that were signing, and the non-validator nodes that were synced, at the last
 	// call of TakeCensusWithPeers.
-	Signing roster.Ordinals
+	WorkingNodes roster.Ordinals
 
-	slowest time.Duration // the longest downtime of a completed restart, if it was longer than expected
-	late    time.Duration // added to MaxCheckAge after a slow API server has missed that deadline
+	slowestRestart    time.Duration // the longest downtime of a completed restart, if it was longer than expected
+	deadlineExtension time.Duration // added to MaxCheckAge after a slow API server has missed that deadline
 	// recordedTransitions holds the transitions that this run has recorded, including fields that an older CRD
 	// prunes.
-	begun map[int]*v1alpha1.Transition
+	recordedTransitions map[int]*v1alpha1.Transition
 	// imagesCheckedAt holds the time at which the images for each replacement were last checked.
-	pulled map[replacement]time.Time
+	imagesCheckedAt map[replacementKey]time.Time
 }
 
 // New returns a gate for the restarts that the session's run begins.
 func New(s *step.Session, timeouts readiness.Patience) *Gate {
-	g := &Gate{s: s, Patience: timeouts, begun: map[int]*v1alpha1.Transition{}, pulled: map[replacement]time.Time{}}
-	g.Baselines = &Baselines{g: g, keptData: map[types.UID]bool{}, sameHistory: map[types.UID]bool{}}
+	g := &Gate{session: s, Timeouts: timeouts, recordedTransitions: map[int]*v1alpha1.Transition{}, imagesCheckedAt: map[replacementKey]time.Time{}}
+	g.Baselines = &Baselines{gate: g, dataChecked: map[types.UID]bool{}, historyChecked: map[types.UID]bool{}}
 	return g
 }
 
-var updateCRDs = remedy.New("update the CRDs: %s", remedy.UpdateCRDs())
+var updateCRDsAdvice = remedy.New("update the CRDs: %s", remedy.UpdateCRDs())
 
 // TakeCensus observes the pods and the chain, and stores the result in LastCensus. It avoids reading the chain's
 // state from changingNodes, because those nodes are being verified.
-func (g *Gate) Census(ctx context.Context, changingNodes ...int) (*census.Census, error) {
-	observed, err := g.s.Take(ctx, census.Options{Wanted: g.s.Wanted, Subjects: changingNodes})
+func (g *Gate) TakeCensus(ctx context.Context, changingNodes ...int) (*census.Census, error) {
+	observed, err := g.session.TakeCensus(ctx, census.Options{DesiredValidators: g.session.DesiredValidators, ChangingNodes: changingNodes})
 	if err != nil {
 		return nil, err
 	}
-	g.Last = observed
-	for _, gap := range chain.Gaps(observed.Commits) {
-		g.Gap = max(g.Gap, gap)
+	g.LastCensus = observed
+	for _, gap := range chain.BlockIntervals(observed.Commits) {
+		g.LongestBlockGap = max(g.LongestBlockGap, gap)
 	}
 	return observed, nil
 }
 
 // UpdateStatus changes the ValidatorNetwork's status. The write carries the lock's fencing token, so it fails if
 // another run has taken over the lock.
-func (g *Gate) Record(ctx context.Context, change func(*v1alpha1.ValidatorNetwork)) error {
-	n, err := g.s.Store.UpdateStatus(ctx, g.s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+func (g *Gate) UpdateStatus(ctx context.Context, change func(*v1alpha1.ValidatorNetwork)) error {
+	n, err := g.session.Store.UpdateStatus(ctx, g.session.LockHold.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		change(n)
 		return true
 	})
 	if err == nil {
-		g.s.Network = n
+		g.session.Network = n
 	}
 	return err
 }
 
 // BeginTransitions records transitions, by ordinal. They replace any transitions that the nodes had.
-func (g *Gate) Begin(ctx context.Context, transitions map[int]*v1alpha1.Transition) error {
+func (g *Gate) BeginTransitions(ctx context.Context, transitions map[int]*v1alpha1.Transition) error {
 	for _, ordinal := range slices.Sorted(maps.Keys(transitions)) {
-		g.Baselines.takeFromCensus(ctx, ordinal, transitions[ordinal])
+		g.Baselines.recordBaselineFromCensus(ctx, ordinal, transitions[ordinal])
 	}
-	err := g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
+	err := g.UpdateStatus(ctx, func(n *v1alpha1.ValidatorNetwork) {
 		for ordinal, restart := range transitions {
 			network.SetTransition(n, ordinal, restart)
 		}
@@ -113,13 +113,13 @@ func (g *Gate) Begin(ctx context.Context, transitions map[int]*v1alpha1.Transiti
 		return err
 	}
 	for ordinal, restart := range transitions {
-		if stored := g.Pending(ordinal); stored == nil || stored.Pause != restart.Pause { // the API server prunes unknown fields
+		if stored := g.PendingTransition(ordinal); stored == nil || stored.Pause != restart.Pause { // the API server prunes unknown fields
 			return fault.New(fault.Config, "the ValidatorNetwork CRD lacks fields of status.roster.transition, so an interrupted restart could not be finished").
-				Hint("%s", updateCRDs)
+				WithAdvice("%s", updateCRDsAdvice)
 		}
-		if restart.Before != nil && network.Transition(g.s.Network, ordinal).Before == nil {
-			g.s.Warn(remedy.New("the ValidatorNetwork CRD lacks status.roster.transition.before, so only this run can compare %s with its previous pod; %s",
-				g.s.Order.Name(ordinal), updateCRDs))
+		if restart.Before != nil && network.TransitionOf(g.session.Network, ordinal).Before == nil {
+			g.session.Warn(remedy.New("the ValidatorNetwork CRD lacks status.roster.transition.before, so only this run can compare %s with its previous pod; %s",
+				g.session.Layout.Name(ordinal), updateCRDsAdvice))
 		}
 	}
 	return nil
@@ -127,19 +127,19 @@ func (g *Gate) Begin(ctx context.Context, transitions map[int]*v1alpha1.Transiti
 
 // PendingTransition returns a copy of a node's transition; nil if it has none. It restores the fields that an older
 // CRD has pruned.
-func (g *Gate) Pending(ordinal int) *v1alpha1.Transition {
-	restart := network.Transition(g.s.Network, ordinal)
-	if recorded := g.begun[ordinal]; restart != nil && recorded != nil && restart.Before == nil && restart.Pod == recorded.Pod {
+func (g *Gate) PendingTransition(ordinal int) *v1alpha1.Transition {
+	restart := network.TransitionOf(g.session.Network, ordinal)
+	if recorded := g.recordedTransitions[ordinal]; restart != nil && recorded != nil && restart.Before == nil && restart.Pod == recorded.Pod {
 		restart.Before, restart.TrialSeconds = recorded.Before.DeepCopy(), recorded.TrialSeconds
 	}
 	return restart
 }
 
 // EditTransitions changes the pending transitions of validators.
-func (g *Gate) Edit(ctx context.Context, ordinals roster.Ordinals, change func(*v1alpha1.Transition)) error {
-	return g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
+func (g *Gate) EditTransitions(ctx context.Context, ordinals roster.Ordinals, change func(*v1alpha1.Transition)) error {
+	return g.UpdateStatus(ctx, func(n *v1alpha1.ValidatorNetwork) {
 		for _, ordinal := range ordinals {
-			if t := network.Transition(n, ordinal); t != nil {
+			if t := network.TransitionOf(n, ordinal); t != nil {
 				change(t)
 				network.SetTransition(n, ordinal, t)
 			}
@@ -149,110 +149,110 @@ func (g *Gate) Edit(ctx context.Context, ordinals roster.Ordinals, change func(*
 
 // MarkStalled marks transitions as needing manual intervention, and stores the advice of the error cause with them.
 // It returns cause.
-func (g *Gate) Stall(ctx context.Context, ordinals roster.Ordinals, cause error) error {
+func (g *Gate) MarkStalled(ctx context.Context, ordinals roster.Ordinals, cause error) error {
 	if len(ordinals) == 0 {
 		return cause
 	}
-	advice := step.Advice(g.s.CompleteHints(cause))
+	advice := step.ErrorAdvice(g.session.CompleteAdvice(cause))
 	if control.Disabled("stalled-advice") {
 		cause = fault.New(fault.CodeOf(cause), "the transition has stalled")
-		advice = step.Advice(cause)
+		advice = step.ErrorAdvice(cause)
 	}
-	if err := g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.Stall(n, ordinals, advice) }); err != nil {
+	if err := g.UpdateStatus(ctx, func(n *v1alpha1.ValidatorNetwork) { network.MarkTransitionsStalled(n, ordinals, advice) }); err != nil {
 		return err
 	}
-	return fault.About(cause, fault.Subject{Validators: g.s.Order.Names(ordinals)})
+	return fault.WithSubject(cause, fault.Subject{Validators: g.session.Layout.Names(ordinals)})
 }
 
 // DropTransition removes a transition that had no effect.
-func (g *Gate) Drop(ctx context.Context, ordinal int) error {
-	return g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.SetTransition(n, ordinal, nil) })
+func (g *Gate) DropTransition(ctx context.Context, ordinal int) error {
+	return g.UpdateStatus(ctx, func(n *v1alpha1.ValidatorNetwork) { network.SetTransition(n, ordinal, nil) })
 }
 
 // ListNodeStates lists each node's workload and pod, after the StatefulSet controller has observed every current spec.
-func (g *Gate) Units(ctx context.Context) (nodeStates *workload.Units, err error) {
-	err = g.s.Wait(ctx, "the StatefulSet controller", time.Minute, 100*time.Millisecond,
-		func(ctx context.Context) (_ step.Outcome, err error) {
-			nodeStates, err = g.s.Workload.List(ctx)
-			return step.DoneIf(err == nil && !nodeStates.Unobserved(), "the revisions of the current spec"), err
+func (g *Gate) ListNodeStates(ctx context.Context) (nodeStates *workload.NodeStates, err error) {
+	err = g.session.Wait(ctx, "the StatefulSet controller", time.Minute, 100*time.Millisecond,
+		func(ctx context.Context) (_ step.PollResult, err error) {
+			nodeStates, err = g.session.Workload.List(ctx)
+			return step.DoneIf(err == nil && !nodeStates.HasUnobservedChange(), "the revisions of the current spec"), err
 		})
 	return nodeStates, err
 }
 
 // RolloutFacts returns the state from which package rollout decides the revision of each node.
-func (g *Gate) Facts(nodeStates *workload.Units) *rollout.Facts {
-	return rollout.Of(g.s.Network, nodeStates)
+func (g *Gate) RolloutFacts(nodeStates *workload.NodeStates) *rollout.Planner {
+	return rollout.NewPlanner(g.session.Network, nodeStates)
 }
 
 // ApplyWorkloadChanges changes pod templates and update strategies.
-func (g *Gate) Apply(ctx context.Context, plans []workload.SetPlan) error {
-	_, err := g.s.Workload.Apply(ctx, plans, g.s.Change())
+func (g *Gate) ApplyWorkloadChanges(ctx context.Context, plans []workload.Update) error {
+	_, err := g.session.Workload.Apply(ctx, plans, g.session.WorkloadChange())
 	return err
 }
 
 // ReportReverted emits a warning event for each workload whose undeployed pod template the plans have replaced.
-func ReportReverted(ctx context.Context, session *step.Session, nodeStates *workload.Units, plans []workload.SetPlan) {
+func ReportReverted(ctx context.Context, session *step.Session, nodeStates *workload.NodeStates, plans []workload.Update) {
 	for _, p := range plans {
-		if p.Base != "" {
-			session.Event(ctx, network.Warning, "TemplateReverted", rollout.Reverted(nodeStates, p.Node, p.Image))
+		if p.BaseRevision != "" {
+			session.RecordEvent(ctx, network.EventWarning, "TemplateReverted", rollout.RevertedChangeMessage(nodeStates, p.Ordinal, p.Image))
 		}
 	}
 }
 
 // PauseRollouts configures the StatefulSets so that Kubernetes restarts no validator when a pod template changes. It
 // returns the current workloads.
-func (g *Gate) Pause(ctx context.Context) (*workload.Units, error) {
-	u, err := g.Units(ctx)
+func (g *Gate) PauseRollouts(ctx context.Context) (*workload.NodeStates, error) {
+	u, err := g.ListNodeStates(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if pauses := g.Facts(u).Pauses(g.s.WantedNodes()); len(pauses) > 0 {
-		if err := g.Apply(ctx, pauses); err != nil {
+	if pauses := g.RolloutFacts(u).UpdatesToPause(g.session.DesiredNodes()); len(pauses) > 0 {
+		if err := g.ApplyWorkloadChanges(ctx, pauses); err != nil {
 			return nil, err
 		}
-		if u, err = g.Units(ctx); err != nil {
+		if u, err = g.ListNodeStates(ctx); err != nil {
 			return nil, err
 		}
 	}
-	return g.releaseHolds(ctx, u)
+	return g.releaseGitOpsHolds(ctx, u)
 }
 
 // SettleUpdateStrategies gives each StatefulSet the update strategy under which an evicted pod is recreated with the
 // same revision.
-func (g *Gate) Settle(ctx context.Context) error {
-	u, err := g.Pause(ctx)
+func (g *Gate) SettleUpdateStrategies(ctx context.Context) error {
+	u, err := g.PauseRollouts(ctx)
 	if err != nil {
 		return err
 	}
-	return g.Apply(ctx, g.Facts(u).Pins())
+	return g.ApplyWorkloadChanges(ctx, g.RolloutFacts(u).UpdatesToPin())
 }
 
 // OldPodStillExists reports whether the pod that a transition is to replace still exists and is not terminating.
-func Untouched(node workload.Unit, restart *v1alpha1.Transition) bool {
+func OldPodStillExists(node workload.NodeState, restart *v1alpha1.Transition) bool {
 	return node.Pod != nil && string(node.Pod.UID) == restart.Pod && node.Pod.DeletionTimestamp == nil
 }
 
 // JoinNames lists validators for a message.
-func (g *Gate) Names(ordinals roster.Ordinals) string {
+func (g *Gate) JoinNames(ordinals roster.Ordinals) string {
 	names := make([]string, len(ordinals))
 	for i, o := range ordinals {
-		names[i] = g.s.Order.Name(o)
+		names[i] = g.session.Layout.Name(o)
 	}
 	return strings.Join(names, ", ")
 }
 
 // DropUnstartedTransitions removes the transitions whose pods were not deleted, and returns their validators.
-func (g *Gate) DropUntouched(ctx context.Context, ordinals roster.Ordinals) (dropped roster.Ordinals, err error) {
-	u, err := g.Pause(ctx)
+func (g *Gate) DropUnstartedTransitions(ctx context.Context, ordinals roster.Ordinals) (dropped roster.Ordinals, err error) {
+	u, err := g.PauseRollouts(ctx)
 	if err != nil {
 		return nil, err
 	}
 	for _, ordinal := range ordinals {
-		if Untouched(u.Each[ordinal], g.Pending(ordinal)) {
-			if err := g.Drop(ctx, ordinal); err != nil {
+		if OldPodStillExists(u.ByOrdinal[ordinal], g.PendingTransition(ordinal)) {
+			if err := g.DropTransition(ctx, ordinal); err != nil {
 				return nil, err
 			}
-			g.s.Log.Info("the restart has not begun, and needs new checks", "validator", g.s.ID(ordinal))
+			g.session.Log.Info("the restart has not begun, and needs new checks", "validator", g.session.LogID(ordinal))
 			dropped = append(dropped, ordinal)
 		}
 	}

@@ -10,28 +10,28 @@ import (
 // releaseGitOpsHolds removes the holds that no unfinished restart needs any more, and returns the current workloads.
 // A hold is an annotation that keeps Flux or Argo CD from overwriting a StatefulSet during a restart. The function
 // also updates Rollcall's other GitOps annotations.
-func (g *Gate) releaseHolds(ctx context.Context, nodeStates *workload.Units) (*workload.Units, error) {
-	facts, changed := g.Facts(nodeStates), false
-	for _, ordinal := range facts.FromGit() {
-		annotations, change := facts.Marks(ordinal), g.s.Change()
-		if nodeStates.Each[ordinal].GitOps.Has(annotations) {
+func (g *Gate) releaseGitOpsHolds(ctx context.Context, nodeStates *workload.NodeStates) (*workload.NodeStates, error) {
+	facts, changed := g.RolloutFacts(nodeStates), false
+	for _, ordinal := range facts.GitOpsManagedNodes() {
+		annotations, change := facts.GitOpsAnnotations(ordinal), g.session.WorkloadChange()
+		if nodeStates.ByOrdinal[ordinal].GitOps.HasAnnotations(annotations) {
 			continue
 		}
 		changed = true
 		if annotations.Hold == "" {
 			// Put back the pod template from Git that the restart had set aside. If Kubernetes has pruned that
 			// revision, the error is ignored, because the GitOps tool will apply the template again.
-			if err := g.Apply(ctx, facts.Restage(ordinal)); err != nil && !fault.Is(err, fault.Config) {
+			if err := g.ApplyWorkloadChanges(ctx, facts.UpdatesToRestoreGitTemplate(ordinal)); err != nil && !fault.HasCode(err, fault.Config) {
 				return nil, err
 			}
 		}
-		if err := workload.Mark(ctx, g.s.ClientsOf(ordinal),
-			nodeStates.Order.StatefulSet(ordinal), annotations, change); err != nil {
+		if err := workload.SetGitOpsAnnotations(ctx, g.session.ClientsOf(ordinal),
+			nodeStates.Layout.StatefulSetName(ordinal), annotations, change); err != nil {
 			return nil, err
 		}
 	}
 	if changed {
-		return g.Units(ctx)
+		return g.ListNodeStates(ctx)
 	}
 	return nodeStates, nil
 }

@@ -21,52 +21,52 @@ import (
 // the observed state of the pods and the chain. A node is identified by its ordinal, its number in the network.
 
 // pullTimeout bounds the pull of an image with the policy Always, which is usually cached.
-const pullLimit = 2 * time.Minute
+const pullTimeout = 2 * time.Minute
 
 // replacementKey identifies a pod and the revision of the pod that replaces it.
-type replacement struct {
+type replacementKey struct {
 	pod      types.UID
 	revision string
 }
 
 // IsWorking reports whether a node's pod is ready, and the node signs blocks or, if it is not a validator, is synced.
 // If the census is nil or lacks the node, only the pod's readiness counts.
-func Works(observed *census.Census, nodeStates *workload.Units, ordinal int) bool {
-	if !workload.Ready(nodeStates.Each[ordinal].Pod) {
+func IsWorking(observed *census.Census, nodeStates *workload.NodeStates, ordinal int) bool {
+	if !workload.IsReady(nodeStates.ByOrdinal[ordinal].Pod) {
 		return false
 	}
 	if observed == nil || observed.Get(ordinal) == nil {
 		return true
 	}
 	validator := *observed.Get(ordinal)
-	return observed.Signs(validator) || validator.Follower() && observed.Serves(validator)
+	return observed.IsSigning(validator) || validator.IsFollower() && observed.IsReadyAndSynced(validator)
 }
 
 // CheckImagePulls returns an error if the planned restart of a working node could not pull an image with the pull
 // policy Always. It returns, and logs, warnings about pulls whose result is unknown.
-func PlanImages(
+func CheckImagePulls(
 	ctx context.Context, session *step.Session, observed *census.Census, restarts ...restartcheck.Restart,
 ) ([]remedy.Advice, error) {
 	working := slices.DeleteFunc(slices.Clone(restarts), func(r restartcheck.Restart) bool {
-		return !Works(observed, observed.Units, r.Ordinal)
+		return !IsWorking(observed, observed.NodeStates, r.Ordinal)
 	})
-	result, err := imagepull.Pull(ctx, session, observed.Units, working, imagepull.AlwaysPulled, pullLimit)
+	result, err := imagepull.Pull(ctx, session, observed.NodeStates, working, imagepull.AlwaysPulled, pullTimeout)
 	if err == nil && result.Failure != nil {
-		err = result.Failure.Refusal(observed.Units)
+		err = result.Failure.RestartError(observed.NodeStates)
 	}
-	return result.Unchecked, err
+	return result.Warnings, err
 }
 
 // PullImages tests the image pulls for the restarts of working nodes. After a success, Stop does not repeat the test
 // for the duration MaxCheckAge.
 func (g *Gate) PullImages(
-	ctx context.Context, nodeStates *workload.Units, restarts []restartcheck.Restart, scope imagepull.Scope, limit time.Duration,
+	ctx context.Context, nodeStates *workload.NodeStates, restarts []restartcheck.Restart, scope imagepull.Scope, limit time.Duration,
 ) (imagepull.Result, error) {
-	working := slices.DeleteFunc(slices.Clone(restarts), func(r restartcheck.Restart) bool { return !Works(g.Last, nodeStates, r.Ordinal) })
-	result, err := imagepull.Pull(ctx, g.s, nodeStates, working, scope, limit)
+	working := slices.DeleteFunc(slices.Clone(restarts), func(r restartcheck.Restart) bool { return !IsWorking(g.LastCensus, nodeStates, r.Ordinal) })
+	result, err := imagepull.Pull(ctx, g.session, nodeStates, working, scope, limit)
 	if err == nil && result.Failure == nil {
 		for _, r := range working {
-			g.pulled[replacement{nodeStates.Each[r.Ordinal].Pod.UID, r.Revision}] = time.Now()
+			g.imagesCheckedAt[replacementKey{nodeStates.ByOrdinal[r.Ordinal].Pod.UID, r.Revision}] = time.Now()
 		}
 	}
 	return result, err
@@ -75,37 +75,37 @@ func (g *Gate) PullImages(
 // filterByImages returns the nodes that pass the image check, and adds the others to refused. A registry can fail in
 // the middle of a run, so this check precedes each stop.
 func (g *Gate) filterByImages(
-	ctx context.Context, request Request, nodeStates *workload.Units, nodes roster.Ordinals, refused Refusals,
+	ctx context.Context, request StopRequest, nodeStates *workload.NodeStates, nodes roster.Ordinals, refused Refusals,
 ) (roster.Ordinals, error) {
-	if !admission.Images.Requires(request.Purpose) {
+	if !admission.ImagePullWaivers.IsRequiredFor(request.Purpose) {
 		return nodes, nil
 	}
-	result, err := g.PullImages(ctx, nodeStates, g.unchecked(request, nodeStates, nodes), imagepull.AlwaysPulled, pullLimit)
+	result, err := g.PullImages(ctx, nodeStates, g.restartsNeedingImageCheck(request, nodeStates, nodes), imagepull.AlwaysPulled, pullTimeout)
 	if err != nil || result.Failure == nil {
 		return nodes, err
 	}
 	// The first failure has canceled the other pulls, so only nodes that are already down may stop.
-	down := slices.DeleteFunc(slices.Clone(nodes), func(ordinal int) bool { return Works(g.Last, nodeStates, ordinal) })
-	refused.Add(nodes.Without(down), result.Failure.Refusal(nodeStates))
+	down := slices.DeleteFunc(slices.Clone(nodes), func(ordinal int) bool { return IsWorking(g.LastCensus, nodeStates, ordinal) })
+	refused.Add(nodes.Without(down), result.Failure.RestartError(nodeStates))
 	return down, nil
 }
 
 // restartsNeedingImageCheck returns the restarts of a request whose images were not checked recently.
-func (g *Gate) unchecked(request Request, nodeStates *workload.Units, nodes roster.Ordinals) (restarts []restartcheck.Restart) {
-	deletions := request.Orders
+func (g *Gate) restartsNeedingImageCheck(request StopRequest, nodeStates *workload.NodeStates, nodes roster.Ordinals) (restarts []restartcheck.Restart) {
+	deletions := request.Deletions
 	if deletions == nil {
-		deletions = deletion{g: g, units: nodeStates}.dueOrders(nodes)
+		deletions = deleter{gate: g, nodeStates: nodeStates}.pendingDeletions(nodes)
 	}
 	for _, target := range deletions {
 		ordinal := target.Ordinal
-		checkedRecently := time.Since(g.pulled[replacement{target.Pod.UID, target.Revision}]) < DecisionLife
-		rollsBackBrokenPod := request.Purpose == admission.Rollback && NeverSigned(g.Last, ordinal)
+		checkedRecently := time.Since(g.imagesCheckedAt[replacementKey{target.Pod.UID, target.Revision}]) < MaxCheckAge
+		rollsBackBrokenPod := request.Purpose == admission.Rollback && HasNotSignedSinceStart(g.LastCensus, ordinal)
 		if !nodes.Has(ordinal) || checkedRecently || rollsBackBrokenPod {
 			continue
 		}
 		restart := restartcheck.Restart{Ordinal: ordinal, Revision: target.Revision}
-		if pending := g.Pending(ordinal); pending != nil && request.Purpose == admission.Restart {
-			restart.Fallback = RestartOf(ordinal, pending).Fallback
+		if pending := g.PendingTransition(ordinal); pending != nil && request.Purpose == admission.Restart {
+			restart.RollbackRevision = RestartCheckInput(ordinal, pending).RollbackRevision
 		}
 		restarts = append(restarts, restart)
 	}

@@ -22,57 +22,57 @@ import (
 // or the query fails for a validator that has already stopped signing. If the query gets no response for a validator
 // that signs or is about to sign, JailBudget returns a fault.Transient error.
 func JailBudget(ctx context.Context, session *step.Session, observed *census.Census, validator *census.Validator) (int64, error) {
-	if validator == nil || validator.Member == nil {
+	if validator == nil || validator.SetEntry == nil {
 		return -1, nil
 	}
-	atRisk := observed.SignedLately(validator.Identity.Address) || validator.Pod != nil &&
-		Returning(observed, validator.Pod, plan.RestartTime(session.Network))
-	return readBudget(ctx, session, observed, validator, atRisk && !control.Disabled("unknown-jail-budget"))
+	atRisk := observed.SignedRecently(validator.Identity.Address) || validator.Pod != nil &&
+		IsFreshlyRestarted(observed, validator.Pod, plan.RestartTime(session.Network))
+	return readJailBudget(ctx, session, observed, validator, atRisk && !control.Disabled("unknown-jail-budget"))
 }
 
 // IncomingJailBudget is like JailBudget, for a validator whose key is being moved to this network, and that still
 // signs in another network.
-func ArrivalBudget(ctx context.Context, session *step.Session, observed *census.Census, ordinal int, id chain.Identity) (int64, error) {
+func IncomingJailBudget(ctx context.Context, session *step.Session, observed *census.Census, ordinal int, id chain.Identity) (int64, error) {
 	const mustRespond = true
-	return readBudget(ctx, session, observed, &census.Validator{Ordinal: ordinal, Identity: id}, mustRespond)
+	return readJailBudget(ctx, session, observed, &census.Validator{Ordinal: ordinal, Identity: id}, mustRespond)
 }
 
 // JailBudgetIfKnown is like JailBudget, but never fails. The result is negative if the budget is unknown.
-func MayMiss(ctx context.Context, session *step.Session, observed *census.Census, validator *census.Validator) int64 {
-	if validator == nil || validator.Member == nil {
+func JailBudgetIfKnown(ctx context.Context, session *step.Session, observed *census.Census, validator *census.Validator) int64 {
+	if validator == nil || validator.SetEntry == nil {
 		return -1
 	}
 	const mustRespond = false // with this value, the call below returns no error
-	blocks, _ := readBudget(ctx, session, observed, validator, mustRespond)
+	blocks, _ := readJailBudget(ctx, session, observed, validator, mustRespond)
 	return blocks
 }
 
-func readBudget(
+func readJailBudget(
 	ctx context.Context, session *step.Session, observed *census.Census, validator *census.Validator, mustRespond bool,
 ) (int64, error) {
-	jailer, chainJails := session.Adapter.(chain.Jailer)
+	jailer, chainJails := session.Adapter.(chain.DowntimeLimiter)
 	if !chainJails {
 		return -1, nil
 	}
 	blocks, err := longestOutage(ctx, jailer, observed, validator.Identity)
-	switch noResponse := chain.Retryable(err) || fault.Is(err, fault.TimedOut); {
+	switch noResponse := chain.IsRetryable(err) || fault.HasCode(err, fault.TimedOut); {
 	case err == nil:
 		return blocks, nil
 	case noResponse && mustRespond:
-		return -1, fault.New(fault.Transient, "the number of blocks that %s may miss is unknown", observed.Title(validator.Ordinal)).
+		return -1, fault.New(fault.Transient, "the number of blocks that %s may miss is unknown", observed.DisplayName(validator.Ordinal)).
 			Because("%w", err).
-			Hint("check the nodes with %s, and %s", remedy.Doctor(), remedy.Again)
+			WithAdvice("check the nodes with %s, and %s", remedy.Doctor(), remedy.RunAgain)
 	}
-	session.Log.Warn("the number of blocks until the validator is jailed is unknown", "validator", session.ID(validator.Ordinal), "error", err)
+	session.Log.Warn("the number of blocks until the validator is jailed is unknown", "validator", session.LogID(validator.Ordinal), "error", err)
 	return -1, nil
 }
 
 // longestOutage returns how many consecutive blocks a validator may miss, allowing for the share of blocks that it
 // misses in normal operation.
-func longestOutage(ctx context.Context, jailer chain.Jailer, observed *census.Census, id chain.Identity) (int64, error) {
-	blocks, err := jailer.MayMiss(ctx, id)
+func longestOutage(ctx context.Context, jailer chain.DowntimeLimiter, observed *census.Census, id chain.Identity) (int64, error) {
+	blocks, err := jailer.MissableBlocks(ctx, id)
 	reporter, isReporter := jailer.(chain.DowntimeReporter)
-	missShare := observed.UsualMisses(id.Address)
+	missShare := observed.UsualMissShare(id.Address)
 	hasBudget := err == nil && blocks > 0
 	if hasBudget && isReporter && missShare > 0 {
 		if downtime, queryErr := reporter.Downtime(ctx, id); queryErr == nil {

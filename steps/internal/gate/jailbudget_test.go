@@ -19,7 +19,9 @@ type fakeSlashing struct {
 	err error
 }
 
-func (f fakeSlashing) MayMiss(context.Context, chain.Identity) (int64, error) { return 40, f.err }
+func (f fakeSlashing) MissableBlocks(context.Context, chain.Identity) (int64, error) {
+	return 40, f.err
+}
 
 func TestAnUnknownJailBudgetSilencesNoValidator(t *testing.T) {
 	t.Parallel()
@@ -30,16 +32,16 @@ func TestAnUnknownJailBudgetSilencesNoValidator(t *testing.T) {
 		blocks int64
 		code   fault.Code
 	}{
-		"the chain answers":           {vote: chain.ForBlock, blocks: 40},
-		"no node answers":             {err: timeout, vote: chain.ForBlock, blocks: -1, code: fault.Transient},
-		"the validator is silent":     {err: timeout, vote: chain.Absent, blocks: -1},
-		"the chain has no x/slashing": {err: unsupported, vote: chain.ForBlock, blocks: -1},
+		"the chain answers":           {vote: chain.VoteForBlock, blocks: 40},
+		"no node answers":             {err: timeout, vote: chain.VoteForBlock, blocks: -1, code: fault.Transient},
+		"the validator is silent":     {err: timeout, vote: chain.VoteAbsent, blocks: -1},
+		"the chain has no x/slashing": {err: unsupported, vote: chain.VoteForBlock, blocks: -1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := &step.Session{Log: slog.New(slog.DiscardHandler), Taker: census.Taker{Adapter: fakeSlashing{err: c.err}}}
+			s := &step.Session{Log: slog.New(slog.DiscardHandler), Collector: census.Collector{Adapter: fakeSlashing{err: c.err}}}
 			found := &census.Census{Commits: []chain.Commit{{Votes: map[string]chain.Vote{"A": c.vote}}}}
-			blocks, err := JailBudget(t.Context(), s, found, &census.Validator{Identity: chain.Identity{Address: "A"}, Member: &chain.Member{}})
+			blocks, err := JailBudget(t.Context(), s, found, &census.Validator{Identity: chain.Identity{Address: "A"}, SetEntry: &chain.SetMember{}})
 			require.Equal(t, c.code, fault.CodeOf(err))
 			require.Equal(t, c.blocks, blocks)
 		})

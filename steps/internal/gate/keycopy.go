@@ -17,20 +17,20 @@ import (
 // addresses by ordinal (the validator's number in the network).
 //
 // Unreadable clusters and Secrets are skipped, because otherwise the loss of one cluster would stop every run.
-func RefuseKeyCopies(ctx context.Context, session *step.Session, addresses map[int]string) error {
-	if !session.Order.Spread() || session.Network.Spec.Clusters == nil || control.Disabled("key-copies") {
+func CheckNoKeyCopies(ctx context.Context, session *step.Session, addresses map[int]string) error {
+	if !session.Layout.IsMultiCluster() || session.Network.Spec.Clusters == nil || control.Disabled("key-copies") {
 		return nil
 	}
-	locations := keycopy.Places{}
+	locations := keycopy.Locations{}
 	for _, cluster := range session.Network.Spec.Clusters.Names {
 		for ordinal, address := range addresses {
-			if session.Order.Cluster(ordinal) != cluster {
+			if session.Layout.Cluster(ordinal) != cluster {
 				locations.Add(cluster, ordinal, address)
 			}
 		}
 	}
-	found := keycopy.Search{Clients: session.Clients, Order: session.Order}.In(ctx, locations)
-	if errs := slices.Concat(found.Unread, found.Denied); len(errs) > 0 {
+	found := keycopy.Search{Clients: session.Clients, Order: session.Layout}.FindCopies(ctx, locations)
+	if errs := slices.Concat(found.ReadErrors, found.PermissionErrors); len(errs) > 0 {
 		session.Log.Warn("the search for copies of consensus keys is incomplete", "error", errs[0])
 	}
 	if len(found.Copies) == 0 {
@@ -38,8 +38,8 @@ func RefuseKeyCopies(ctx context.Context, session *step.Session, addresses map[i
 	}
 	keyCopy := found.Copies[0]
 	return fault.New(fault.Refused, "%s runs in cluster %s, but its private consensus key is in cluster %s: a pod there would double-sign",
-		session.Order.Title(keyCopy.Ordinal), session.Order.Cluster(keyCopy.Ordinal), keyCopy.Cluster).
+		session.Layout.DisplayName(keyCopy.Ordinal), session.Layout.Cluster(keyCopy.Ordinal), keyCopy.Cluster).
 		Because("entry %s of Secret %s/%s holds key %s", keyCopy.Entry, session.Clients.Namespace, keyCopy.Secret, addresses[keyCopy.Ordinal]).
-		Hint("in cluster %s, %s, then %s; the destination of a move starts with a temporary key",
-			keyCopy.Cluster, remedy.RemoveKeyCopy.As("remove that entry and delete any pod that has loaded it"), remedy.CommandAgain)
+		WithAdvice("in cluster %s, %s, then %s; the destination of a move starts with a temporary key",
+			keyCopy.Cluster, remedy.RemoveKeyCopy.WithText("remove that entry and delete any pod that has loaded it"), remedy.RunCommandAgain)
 }

@@ -53,25 +53,25 @@ func TestATemplateThatLacksTheKeyOfAMemberIsNotDeployed(t *testing.T) {
 		storeRevision(t, f, steptest.Revision, 5)
 		storeRevision(t, f, pending, 4)
 		for _, v := range f.Validators {
-			v.Template = pending
+			v.TemplateRevision = pending
 		}
 		return gateOn(t, f)
 	}
 	steptest.Run(t, "by a roll", func(t *testing.T, f *steptest.Fake) {
 		g := setUp(t, f)
-		_, err := PlanRestart(t.Context(), g.s, g.Last, *g.Last.Get(4), Intent{Fresh: true})
+		_, err := PlanRestart(t.Context(), g.session, g.LastCensus, *g.LastCensus.Get(4), RestartOptions{UseCurrentTemplate: true})
 		require.ErrorContains(t, err, "does not mount the key in Secret keys-4")
 		require.Equal(t, fault.Refused, fault.CodeOf(err))
 
-		_, err = PlanRestart(t.Context(), g.s, g.Last, *g.Last.Get(4), Intent{})
+		_, err = PlanRestart(t.Context(), g.session, g.LastCensus, *g.LastCensus.Get(4), RestartOptions{})
 		require.NoError(t, err, "the running revision has the key")
 	})
 	steptest.Run(t, "at the height of an upgrade", func(t *testing.T, f *steptest.Fake) {
 		g := setUp(t, f)
-		x := admission.Subject{Session: g.s, Ordinal: 4, Purpose: admission.Upgrade, Action: admission.Replace, Units: g.Last.Units, Revision: pending}
-		require.ErrorContains(t, admission.Refuse(t.Context(), x), "does not mount the key in Secret keys-4")
+		x := admission.Subject{Session: g.session, Ordinal: 4, Purpose: admission.Upgrade, Action: admission.Replace, Units: g.LastCensus.NodeStates, Revision: pending}
+		require.ErrorContains(t, admission.CheckAll(t.Context(), x), "does not mount the key in Secret keys-4")
 		x.Ordinal = 3
-		require.NoError(t, admission.Refuse(t.Context(), x))
+		require.NoError(t, admission.CheckAll(t.Context(), x))
 	})
 }
 
@@ -81,7 +81,7 @@ type fakeScaler struct {
 	pods roster.Ordinals
 }
 
-func (w *fakeScaler) Run(_ context.Context, pods roster.Ordinals, _ workload.Change) (bool, error) {
+func (w *fakeScaler) ScaleTo(_ context.Context, pods roster.Ordinals, _ workload.WriteAuth) (bool, error) {
 	w.pods = pods
 	return true, nil
 }
@@ -98,7 +98,7 @@ func TestAScaleUpStartsNoPodWithoutItsKey(t *testing.T) {
 			set.Spec.Replicas = new(int32(3))
 			set.Spec.UpdateStrategy.RollingUpdate = &appsv1.RollingUpdateStatefulSetStrategy{Partition: new(int32(1000))}
 
-			_, err := Scale(t.Context(), s, workload.UnitsOf(s.Order, set), s.Wanted)
+			_, err := Scale(t.Context(), s, workload.NodeStatesOf(s.Layout, set), s.DesiredValidators)
 			require.ErrorContains(t, err, "validator-4 is not started")
 			require.ErrorContains(t, err, next)
 			require.Equal(t, roster.Ordinals{0, 1, 2, 3}, scaler.pods)

@@ -24,8 +24,8 @@ type KeyState int
 // The states of a key.
 const (
 	KeyUnknown KeyState = iota // the pod has not started yet, or the request has failed
-	HasKey
-	NoKey
+	KeyLoaded
+	KeyNotLoaded
 	KeyUnreported // the pod does not run rollcall-node, or permission to read its log is missing
 	KeyReportLost // its log was rotated, and rollcall-node has not repeated the report
 )
@@ -33,19 +33,19 @@ const (
 // IsAssumedKeyless reports whether a pod that was started with only a public key may be treated as having no private
 // key. That includes a pod that cannot report its key. For such a pod, the only evidence is that the key does not
 // sign.
-func (k KeyState) Keyless() bool { return k == NoKey || k == KeyUnreported }
+func (k KeyState) IsAssumedKeyless() bool { return k == KeyNotLoaded || k == KeyUnreported }
 
 // CanReportKey reports whether a pod's node starts through rollcall-node.
-func ReportsKey(pod *corev1.Pod) bool {
-	return nodepod.Runs(workload.NodeContainer(pod))
+func CanReportKey(pod *corev1.Pod) bool {
+	return nodepod.UsesWrapper(workload.NodeContainer(pod))
 }
 
 // ReadKeyState reads from rollcall-node's log which key it has loaded.
-func KeyReport(ctx context.Context, session *step.Session, pod *corev1.Pod) KeyState {
+func ReadKeyState(ctx context.Context, session *step.Session, pod *corev1.Pod) KeyState {
 	if pod == nil {
 		return KeyUnknown
 	}
-	if !ReportsKey(pod) {
+	if !CanReportKey(pod) {
 		return KeyUnreported
 	}
 	log, err := workload.LogHead(ctx, session.Clients, pod)
@@ -60,12 +60,12 @@ func KeyReport(ctx context.Context, session *step.Session, pod *corev1.Pod) KeyS
 		switch {
 		case json.Unmarshal([]byte(line), &report) != nil || report.RemoteSigner == nil:
 		case *report.RemoteSigner:
-			return NoKey
+			return KeyNotLoaded
 		default:
-			return HasKey
+			return KeyLoaded
 		}
 	}
-	if err == nil && workload.Ready(pod) {
+	if err == nil && workload.IsReady(pod) {
 		return KeyReportLost
 	}
 	return KeyUnknown
@@ -73,6 +73,6 @@ func KeyReport(ctx context.Context, session *step.Session, pod *corev1.Pod) KeyS
 
 // LacksPrivateKey reports whether neither a validator's Secret nor its pod has a private consensus key.
 func LacksPrivateKey(ctx context.Context, session *step.Session, ordinal int, pod *corev1.Pod) (bool, error) {
-	_, hasOnlyPublicKey, err := admission.SecretKey(ctx, session, ordinal)
-	return err == nil && hasOnlyPublicKey && KeyReport(ctx, session, pod).Keyless(), err
+	_, hasOnlyPublicKey, err := admission.ReadSecretKey(ctx, session, ordinal)
+	return err == nil && hasOnlyPublicKey && ReadKeyState(ctx, session, pod).IsAssumedKeyless(), err
 }

@@ -21,30 +21,32 @@ import (
 // unknown). A census is the observed state of the pods and the chain.
 
 // RestartTime returns how long a restart is expected to take, if the node shuts down promptly.
-func (g *Gate) RestartTime() time.Duration { return max(plan.RestartTime(g.s.Network), g.slowest) }
+func (g *Gate) RestartTime() time.Duration {
+	return max(plan.RestartTime(g.session.Network), g.slowestRestart)
+}
 
 // RecordRestartDuration measures a completed restart by the blocks that the validator has missed. If the restart took
 // longer than RestartTime, later restarts of this run are expected to take as long.
-func (g *Gate) NoteOutage(observed *census.Census, validator *census.Validator, restart *v1alpha1.Transition) {
+func (g *Gate) RecordRestartDuration(observed *census.Census, validator *census.Validator, restart *v1alpha1.Transition) {
 	// Only the last commits are known, so the outage of an earlier run's restart cannot be measured.
-	if g.Inherited || validator == nil || validator.Member == nil {
+	if g.ResumesEarlierRun || validator == nil || validator.SetEntry == nil {
 		return
 	}
-	replacedWithDeadline := transition.Of(restart).Trial && restart.JailHeight != 0 && restart.Pod != ""
+	replacedWithDeadline := transition.TraitsOf(restart).IsRollingRestart && restart.JailHeight != 0 && restart.Pod != ""
 	if !replacedWithDeadline || len(observed.Commits) == 0 {
 		return
 	}
-	missed := cmp.Or(observed.StreakStart(validator.Identity.Address), observed.Commits[len(observed.Commits)-1].Height+1) - 1 - restart.Height
-	if duration := time.Duration(missed) * observed.Interval; duration > g.RestartTime() {
-		g.slowest = duration
-		g.s.Log.Info("the next restarts are expected to take longer", "validator",
-			g.s.ID(validator.Ordinal), "missed", census.Blocks(int(missed), observed.Interval))
+	missed := cmp.Or(observed.StreakStartHeight(validator.Identity.Address), observed.Commits[len(observed.Commits)-1].Height+1) - 1 - restart.Height
+	if duration := time.Duration(missed) * observed.BlockInterval; duration > g.RestartTime() {
+		g.slowestRestart = duration
+		g.session.Log.Info("the next restarts are expected to take longer", "validator",
+			g.session.LogID(validator.Ordinal), "missed", census.FormatBlocks(int(missed), observed.BlockInterval))
 	}
 }
 
 // timeUntilJail returns the time from the start of a restart until the chain jails the validator.
-func untilJail(observed *census.Census, restart *v1alpha1.Transition) time.Duration {
-	return observed.Lasts(restart.JailHeight - restart.Height)
+func timeUntilJail(observed *census.Census, restart *v1alpha1.Transition) time.Duration {
+	return observed.DurationOfBlocks(restart.JailHeight - restart.Height)
 }
 
 // minGrace is the shortest grace period of a deletion.
@@ -53,24 +55,24 @@ const minGrace = 2 * time.Second
 // graceSeconds returns a shortened grace period for the pod's deletion, so that the validator signs again before it
 // is jailed. It returns 0 to keep the pod's own grace period.
 func (g *Gate) graceSeconds(pod *corev1.Pod, restart *v1alpha1.Transition) int64 {
-	if restart.JailHeight == 0 || g.Last == nil || g.Last.Interval <= 0 {
+	if restart.JailHeight == 0 || g.LastCensus == nil || g.LastCensus.BlockInterval <= 0 {
 		return 0
 	}
-	if plan.NeedsGrace(g.s.Network, pod) || workload.DeploymentOf(pod) != "" {
+	if plan.NeedsFullGracePeriod(g.session.Network, pod) || workload.DeploymentOf(pod) != "" {
 		return 0
 	}
-	grace := plan.Grace(g.s.Network, pod, untilJail(g.Last, restart))
+	grace := plan.RestartGracePeriod(g.session.Network, pod, timeUntilJail(g.LastCensus, restart))
 	// reserveRestartTime shortens the grace period so that a restart still fits into the remaining time.
 	reserveRestartTime := func(remaining time.Duration) { grace = min(grace, max(minGrace, remaining-g.RestartTime())) }
 	switch {
 	// The pod or its data has failed, and the rollback needs the remaining time.
-	case transition.Of(restart).Returns || restart.Resync != nil && restart.Resync.Conclusion == string(nodeapi.Revert):
-		reserveRestartTime(g.Last.Lasts(restart.JailHeight - g.Last.Height))
+	case transition.TraitsOf(restart).IsRollback || restart.Resync != nil && restart.Resync.Conclusion == string(nodeapi.RestorePreviousData):
+		reserveRestartTime(g.LastCensus.DurationOfBlocks(restart.JailHeight - g.LastCensus.Height))
 	case !plan.StopsSlowly(pod) && !control.Disabled("grace-leaves-a-restart"):
 		// Even a node that usually stops quickly may hang.
-		reserveRestartTime(untilJail(g.Last, restart))
+		reserveRestartTime(timeUntilJail(g.LastCensus, restart))
 	}
-	if grace >= plan.OwnGrace(pod) {
+	if grace >= plan.PodGracePeriod(pod) {
 		return 0
 	}
 	return int64(grace / time.Second)
@@ -78,23 +80,23 @@ func (g *Gate) graceSeconds(pod *corev1.Pod, restart *v1alpha1.Transition) int64
 
 // IsJailNear reports whether a validator has missed so many blocks that only the time for a rollback is left. It is
 // false during the expected duration of one restart, unless the new template keeps the pod from starting.
-func (g *Gate) JailIsNear(observed *census.Census, validator *census.Validator, restart *v1alpha1.Transition) bool {
-	if restart.JailHeight == 0 || transition.Of(restart).Returns {
+func (g *Gate) IsJailNear(observed *census.Census, validator *census.Validator, restart *v1alpha1.Transition) bool {
+	if restart.JailHeight == 0 || transition.TraitsOf(restart).IsRollback {
 		return false
 	}
-	if validator == nil || observed.Interval <= 0 || !observed.Absent(validator.Identity.Address) {
+	if validator == nil || observed.BlockInterval <= 0 || !observed.IsMissingBlocks(validator.Identity.Address) {
 		return false
 	}
 	restartBlocks := g.RestartBlocks(observed)
-	graceBlocks := observed.BlocksIn(plan.Grace(g.s.Network, validator.Pod, untilJail(observed, restart)))
+	graceBlocks := observed.BlocksIn(plan.RestartGracePeriod(g.session.Network, validator.Pod, timeUntilJail(observed, restart)))
 	reservedBlocks := restartBlocks + restartBlocks/2 // one restart with a margin
-	if transition.Revertible(restart) {
+	if transition.CanRollBack(restart) {
 		const busyNodeFactor = 4 // a rollback on a busy Kubernetes node takes several times as long
 		halfOfBudget := (restart.JailHeight - restart.Height) / 2
 		reservedBlocks = max(reservedBlocks, graceBlocks+restartBlocks, min(busyNodeFactor*restartBlocks, halfOfBudget))
 	}
 	earliestHeight := restart.Height + max(restartBlocks, graceBlocks)
-	if transition.Revertible(restart) && FailsToStart(validator, restart) {
+	if transition.CanRollBack(restart) && FailsToStart(validator, restart) {
 		earliestHeight = restart.Height
 	}
 	return observed.Height > max(earliestHeight, restart.JailHeight-reservedBlocks) && !control.Disabled("jail-deadline")
@@ -105,11 +107,11 @@ func FailsToStart(validator *census.Validator, restart *v1alpha1.Transition) boo
 	if validator == nil || validator.Pod == nil || string(validator.Pod.UID) == restart.Pod {
 		return false
 	}
-	if exit := workload.LastExit(validator.Pod); exit != nil && exit.ExitCode == ExitSettings {
+	if exit := workload.LastExit(validator.Pod); exit != nil && exit.ExitCode == ExitCodeBadSettings {
 		return false // the pod restarts by itself with its previous settings
 	}
 	diagnosis := workload.Diagnose(validator.Pod)
-	return workload.CrashLooping(validator.Pod) || diagnosis.Text != "" && diagnosis.Outlook == workload.Lasting
+	return workload.IsCrashLooping(validator.Pod) || diagnosis.Text != "" && diagnosis.Persistence == workload.ProblemPermanent
 }
 
 // minOutageBlocks is the least number of blocks that a restart costs, even on a slow chain. The observed height lags

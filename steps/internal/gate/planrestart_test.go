@@ -28,7 +28,9 @@ type jailer struct {
 	err    error
 }
 
-func (j jailer) MayMiss(context.Context, chain.Identity) (int64, error) { return j.blocks, j.err }
+func (j jailer) MissableBlocks(context.Context, chain.Identity) (int64, error) {
+	return j.blocks, j.err
+}
 
 func TestNoValidatorIsRestartedIntoJail(t *testing.T) {
 	t.Parallel()
@@ -56,20 +58,20 @@ func TestNoValidatorIsRestartedIntoJail(t *testing.T) {
 			n := &v1alpha1.ValidatorNetwork{}
 			n.Spec.Workload.StatefulSet = "validator"
 			s.Network = n
-			g := &Gate{s: s}
-			k := &census.Census{Height: 10, Interval: time.Second, Units: &workload.Units{Order: roster.OrderOf(n)},
-				Commits: []chain.Commit{{Height: 9, Votes: map[string]chain.Vote{signs: chain.ForBlock, silent: chain.Absent}}}}
-			v := census.Validator{Identity: chain.Identity{Address: c.who}, Member: &chain.Member{Address: c.who, Power: 1}, Pod: c.pod}
-			restart := Start(v1alpha1.TransitionRestart, k.Height, workload.Unit{})
+			g := &Gate{session: s}
+			k := &census.Census{Height: 10, BlockInterval: time.Second, NodeStates: &workload.NodeStates{Layout: roster.LayoutOf(n)},
+				Commits: []chain.Commit{{Height: 9, Votes: map[string]chain.Vote{signs: chain.VoteForBlock, silent: chain.VoteAbsent}}}}
+			v := census.Validator{Identity: chain.Identity{Address: c.who}, SetEntry: &chain.SetMember{Address: c.who, Power: 1}, Pod: c.pod}
+			restart := NewTransition(v1alpha1.TransitionRestart, k.Height, workload.NodeState{})
 			err := g.CheckJailRisk(t.Context(), k, v, restart)
 			if c.refused != "" {
-				require.True(t, fault.Is(err, fault.Refused))
+				require.True(t, fault.HasCode(err, fault.Refused))
 				require.ErrorContains(t, err, c.refused)
 				return
 			}
 			require.NoError(t, err)
 			after := func(blocks int64) bool {
-				return g.JailIsNear(&census.Census{Height: k.Height + blocks, Interval: time.Second}, &v, restart)
+				return g.IsJailNear(&census.Census{Height: k.Height + blocks, BlockInterval: time.Second}, &v, restart)
 			}
 			require.False(t, after(c.deadline))
 			require.Equal(t, c.deadline > 0, after(cmp.Or(c.deadline, 1e6)+1))
@@ -103,15 +105,15 @@ func TestTheExpectedOutageFitsTheCluster(t *testing.T) {
 			s := &step.Session{Log: slog.New(slog.DiscardHandler)}
 			s.Adapter, s.Network = jailer{blocks: 50}, &v1alpha1.ValidatorNetwork{}
 			s.Network.Spec.Safety.RestartSeconds = int32(c.configured)
-			k := &census.Census{Height: 100, Interval: time.Second, Units: &workload.Units{},
-				Commits: []chain.Commit{{Height: 99, Votes: map[string]chain.Vote{"A": chain.ForBlock}}}}
+			k := &census.Census{Height: 100, BlockInterval: time.Second, NodeStates: &workload.NodeStates{},
+				Commits: []chain.Commit{{Height: 99, Votes: map[string]chain.Vote{"A": chain.VoteForBlock}}}}
 			pod := &corev1.Pod{Spec: corev1.PodSpec{TerminationGracePeriodSeconds: &c.grace, Containers: []corev1.Container{{Name: "node"}}}}
 			if c.preStop {
 				pod.Spec.Containers[0].Lifecycle = &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{}}
 			}
-			g, v := &Gate{s: s, Last: k}, census.Validator{Identity: chain.Identity{Address: "A"}, Member: &chain.Member{Address: "A", Power: 1}, Pod: pod}
-			g.NoteOutage(k, &v, &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, Height: 98 - c.missedBefore, JailHeight: 200, Pod: "earlier"})
-			restart := Start(v1alpha1.TransitionRestart, k.Height, workload.Unit{})
+			g, v := &Gate{session: s, LastCensus: k}, census.Validator{Identity: chain.Identity{Address: "A"}, SetEntry: &chain.SetMember{Address: "A", Power: 1}, Pod: pod}
+			g.RecordRestartDuration(k, &v, &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, Height: 98 - c.missedBefore, JailHeight: 200, Pod: "earlier"})
+			restart := NewTransition(v1alpha1.TransitionRestart, k.Height, workload.NodeState{})
 			err := g.CheckJailRisk(t.Context(), k, v, restart)
 			if c.refused != "" {
 				require.ErrorContains(t, err, c.refused)
@@ -125,11 +127,11 @@ func TestTheExpectedOutageFitsTheCluster(t *testing.T) {
 
 func TestAnUpgradeRemembersTheLastProvenRevision(t *testing.T) {
 	t.Parallel()
-	n, u := &v1alpha1.ValidatorNetwork{}, &workload.Units{Each: map[int]workload.Unit{0: {Revision: "untried", Pod: &corev1.Pod{}}}}
-	require.Equal(t, "untried", Supersede(n, u, 0, v1alpha1.TransitionUpgrade, 10).FromRevision)
+	n, u := &v1alpha1.ValidatorNetwork{}, &workload.NodeStates{ByOrdinal: map[int]workload.NodeState{0: {PodRevision: "untried", Pod: &corev1.Pod{}}}}
+	require.Equal(t, "untried", NewSupersedingTransition(n, u, 0, v1alpha1.TransitionUpgrade, 10).FromRevision)
 	network.SetTransition(n, 0, &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, FromRevision: "proven", ToRevision: "untried"})
-	upgrade := Supersede(n, u, 0, v1alpha1.TransitionUpgrade, 10)
+	upgrade := NewSupersedingTransition(n, u, 0, v1alpha1.TransitionUpgrade, 10)
 	require.Equal(t, "proven", upgrade.FromRevision)
 	network.SetTransition(n, 0, upgrade)
-	require.Equal(t, upgrade, Supersede(n, u, 0, v1alpha1.TransitionUpgrade, 10), "a resumed run")
+	require.Equal(t, upgrade, NewSupersedingTransition(n, u, 0, v1alpha1.TransitionUpgrade, 10), "a resumed run")
 }

@@ -23,15 +23,15 @@ import (
 // ValidatorNetwork's status. A follower is a non-validator node, such as a sentry.
 
 // MaxCheckAge is how long the safety checks for a pod's deletion stay valid.
-const DecisionLife = 15 * time.Second
+const MaxCheckAge = 15 * time.Second
 
 // quorumTimeout bounds the wait until the chain would keep its quorum without a validator.
-var quorumTimeout = step.Limit{Blocks: 10, Floor: time.Minute}
+var quorumTimeout = step.WaitLimit{Blocks: 10, MinDuration: time.Minute}
 
 // TakeCensusWithPeers takes the census on which a decision to stop a pod is based. It also reads the nodes' peer
 // connections.
-func (g *Gate) Decide(ctx context.Context, changingNodes ...int) (*census.Census, error) {
-	observed, err := g.Census(ctx, changingNodes...)
+func (g *Gate) TakeCensusWithPeers(ctx context.Context, changingNodes ...int) (*census.Census, error) {
+	observed, err := g.TakeCensus(ctx, changingNodes...)
 	if err == nil {
 		g.readConnections(ctx, observed)
 	}
@@ -40,40 +40,40 @@ func (g *Gate) Decide(ctx context.Context, changingNodes ...int) (*census.Census
 
 // ReuseOrTakeCensusWithPeers is like TakeCensusWithPeers, but may reuse the census with which the previous restart
 // was just verified.
-func (g *Gate) DecideAfterProof(ctx context.Context) (*census.Census, error) {
-	if !g.mayReuseLast() {
-		return g.Decide(ctx)
+func (g *Gate) ReuseOrTakeCensusWithPeers(ctx context.Context) (*census.Census, error) {
+	if !g.mayReuseLastCensus() {
+		return g.TakeCensusWithPeers(ctx)
 	}
-	g.readConnections(ctx, g.Last)
-	return g.Last, nil
+	g.readConnections(ctx, g.LastCensus)
+	return g.LastCensus, nil
 }
 
 func (g *Gate) readConnections(ctx context.Context, observed *census.Census) {
-	g.s.ReadMesh(ctx, observed)
-	g.Signing = nil
-	for _, v := range observed.Nodes() {
-		runsInSet := v.Member != nil && v.Pod != nil
-		signs := runsInSet && !observed.Redundant(v) && observed.Streak(v.Identity.Address) > 0
-		if signs || v.Follower() && observed.Serves(v) {
-			g.Signing = append(g.Signing, v.Ordinal)
+	g.session.ReadMesh(ctx, observed)
+	g.WorkingNodes = nil
+	for _, v := range observed.AllNodes() {
+		runsInSet := v.SetEntry != nil && v.Pod != nil
+		signs := runsInSet && !observed.IsDownButCovered(v) && observed.SigningStreak(v.Identity.Address) > 0
+		if signs || v.IsFollower() && observed.IsReadyAndSynced(v) {
+			g.WorkingNodes = append(g.WorkingNodes, v.Ordinal)
 		}
 	}
 }
 
 // mayReuseLastCensus reports whether the latest census can be reused to save requests between clusters. Within one
 // cluster, requests are fast enough to take a new census.
-func (g *Gate) mayReuseLast() bool {
-	if !g.s.Order.Spread() || !g.Last.Fresh() {
+func (g *Gate) mayReuseLastCensus() bool {
+	if !g.session.Layout.IsMultiCluster() || !g.LastCensus.IsFresh() {
 		return false
 	}
-	nodeStates := g.Last.Units
-	return len(nodeStates.Unknown()) == 0 && !nodeStates.Unobserved() && len(g.Facts(nodeStates).Pauses(g.s.WantedNodes())) == 0
+	nodeStates := g.LastCensus.NodeStates
+	return len(nodeStates.UnreadableNodes()) == 0 && !nodeStates.HasUnobservedChange() && len(g.RolloutFacts(nodeStates).UpdatesToPause(g.session.DesiredNodes())) == 0
 }
 
 // quorumDecision is the result of the quorum check for a batch of nodes.
 type quorumDecision struct {
-	decided time.Time // when the check began
-	refused Refusals
+	checkedAt time.Time // when the check began
+	refused   Refusals
 	// signing are the nodes that currently sign. Postponing their restart costs them no blocks.
 	signing roster.Ordinals
 }
@@ -81,7 +81,7 @@ type quorumDecision struct {
 // AwaitQuorumWithout waits until the chain would keep its quorum without a validator. Call it before a change that
 // stops the validator from signing without stopping its pod. hasStoppedSigning reports whether the validator has
 // already stopped, in which case no wait is needed.
-func (g *Gate) AwaitSpare(ctx context.Context, ordinal int, hasStoppedSigning func(context.Context) bool) error {
+func (g *Gate) AwaitQuorumWithout(ctx context.Context, ordinal int, hasStoppedSigning func(context.Context) bool) error {
 	_, err := g.awaitQuorum(ctx, roster.Ordinals{ordinal}, func(ctx context.Context, _ int) bool { return hasStoppedSigning(ctx) })
 	return err
 }
@@ -91,26 +91,26 @@ func (g *Gate) AwaitSpare(ctx context.Context, ordinal int, hasStoppedSigning fu
 func (g *Gate) awaitQuorum(
 	ctx context.Context, nodes roster.Ordinals, isOutOfConsensus func(context.Context, int) bool,
 ) (decision quorumDecision, _ error) {
-	poll := func(ctx context.Context, _ *step.Pulse) (step.Outcome, error) {
-		decision = quorumDecision{decided: time.Now(), refused: Refusals{}}
+	poll := func(ctx context.Context, _ *step.BlockMonitor) (step.PollResult, error) {
+		decision = quorumDecision{checkedAt: time.Now(), refused: Refusals{}}
 		needQuorumCheck := slices.DeleteFunc(slices.Clone(nodes), func(ordinal int) bool {
-			return g.MayPause(ordinal) || isOutOfConsensus(ctx, ordinal) || control.Disabled("restart-quorum")
+			return g.IsChainPauseAccepted(ordinal) || isOutOfConsensus(ctx, ordinal) || control.Disabled("restart-quorum")
 		})
 		if len(needQuorumCheck) == 0 {
 			return step.Done(), nil
 		}
-		observed, err := g.Decide(ctx, needQuorumCheck...)
+		observed, err := g.TakeCensusWithPeers(ctx, needQuorumCheck...)
 		if err == nil {
 			decision.refused, decision.signing = g.checkBatch(ctx, observed, needQuorumCheck, len(needQuorumCheck) < len(nodes))
-			return step.Outcome{Done: len(decision.refused) < len(nodes), Refusal: decision.refused[needQuorumCheck[0]]}, nil
+			return step.PollResult{Done: len(decision.refused) < len(nodes), Obstacle: decision.refused[needQuorumCheck[0]]}, nil
 		}
 		if len(needQuorumCheck) == len(nodes) {
-			return step.Outcome{}, err
+			return step.PollResult{}, err
 		}
 		decision.refused.Add(needQuorumCheck, err)
 		return step.Done(), nil
 	}
-	err := g.s.WaitBlocks(ctx, "a quorum without "+g.Names(nodes), quorumTimeout, g.Patience.ReadyPoll, poll)
+	err := g.session.WaitOnBlocks(ctx, "a quorum without "+g.JoinNames(nodes), quorumTimeout, g.Timeouts.ReadyPoll, poll)
 	return decision, err
 }
 
@@ -122,15 +122,15 @@ func (g *Gate) checkBatch(
 ) (refused Refusals, signing roster.Ordinals) {
 	refused = Refusals{}
 	for _, ordinal := range nodes {
-		if validator := observed.Get(ordinal); validator != nil && observed.Signs(*validator) && !NeverSigned(observed, ordinal) {
+		if validator := observed.Get(ordinal); validator != nil && observed.IsSigning(*validator) && !HasNotSignedSinceStart(observed, ordinal) {
 			signing = append(signing, ordinal)
 		}
 	}
 	for _, ordinal := range append(nodes.Without(signing), signing...) {
-		err := g.refuseDeletion(ctx, observed, ordinal)
+		err := g.checkQuorumWithout(ctx, observed, ordinal)
 		if err == nil && otherNodesStop && signing.Has(ordinal) {
-			err = fault.New(fault.Refused, "%s keeps its pod until the other nodes of its batch sign again", observed.Title(ordinal)).
-				Hint("%s", remedy.Status())
+			err = fault.New(fault.Refused, "%s keeps its pod until the other nodes of its batch sign again", observed.DisplayName(ordinal)).
+				WithAdvice("%s", remedy.Status())
 		}
 		refused.Add(roster.Ordinals{ordinal}, err)
 		otherNodesStop = otherNodesStop || err == nil
@@ -140,61 +140,61 @@ func (g *Gate) checkBatch(
 
 // checkQuorumWithout returns why a node's pod must not be deleted now; nil if the chain can continue without the
 // node.
-func (g *Gate) refuseDeletion(ctx context.Context, observed *census.Census, ordinal int) error {
+func (g *Gate) checkQuorumWithout(ctx context.Context, observed *census.Census, ordinal int) error {
 	// The last commits of a halted chain still show the signatures of nodes that have broken since. Such a node may
 	// stop without a quorum check: it has a wrong app hash, or it is being rolled back and has not signed since it
 	// started.
-	if observed.Halted() {
-		g.s.CompareAppHashes(ctx, observed)
+	if observed.IsHalted() {
+		g.session.CompareAppHashes(ctx, observed)
 		validator := observed.Get(ordinal)
 		diverged := validator != nil && validator.Divergence != ""
-		if diverged || transition.Of(g.Pending(ordinal)).Returns && NeverSigned(observed, ordinal) {
+		if diverged || transition.TraitsOf(g.PendingTransition(ordinal)).IsRollback && HasNotSignedSinceStart(observed, ordinal) {
 			return nil
 		}
 	}
-	if t := g.Pending(ordinal); roster.IsFollower(ordinal) && transition.Of(t).ReplacesData {
-		return plan.RefuseLongOutage(observed, *observed.Get(ordinal))
+	if t := g.PendingTransition(ordinal); roster.IsFollower(ordinal) && transition.TraitsOf(t).ReplacesData {
+		return plan.CheckFollowerCanStayDown(observed, *observed.Get(ordinal))
 	}
-	return plan.RefuseRestart(g.s.Network, observed, ordinal)
+	return plan.CheckRestart(g.session.Network, observed, ordinal)
 }
 
 // isOutOfConsensus reports whether the pod that a request stops is gone or not ready, or its node runs without the key that
 // the chain expects.
-func (g *Gate) idle(ctx context.Context, request Request, ordinal int) bool {
-	nodeStates, err := g.s.Workload.List(ctx)
+func (g *Gate) isOutOfConsensus(ctx context.Context, request StopRequest, ordinal int) bool {
+	nodeStates, err := g.session.Workload.List(ctx)
 	if err != nil {
 		return false
 	}
-	switch restart, current := g.Pending(ordinal), nodeStates.Each[ordinal]; {
-	case !current.Asked || !workload.Ready(current.Pod):
+	switch restart, current := g.PendingTransition(ordinal), nodeStates.ByOrdinal[ordinal]; {
+	case !current.ExpectsPod || !workload.IsReady(current.Pod):
 		return true
-	case request.ScaleToZero || request.Orders != nil || restart == nil:
+	case request.ScaleToZero || request.Deletions != nil || restart == nil:
 		// The request is not for the pod that a transition names.
 		return false
-	case !Untouched(current, restart) || restart.Side == plan.In:
-		// plan.In marks a node that has only a temporary key so far.
+	case !OldPodStillExists(current, restart) || restart.Side == plan.SideIn:
+		// plan.SideIn marks a node that has only a temporary key so far.
 		return true
-	case restart.Kind != v1alpha1.TransitionRotate || restart.RemoteSigner && network.Entry(g.s.Network, ordinal).RemoteSigner:
+	case restart.Kind != v1alpha1.TransitionRotate || restart.RemoteSigner && network.RosterEntryOf(g.session.Network, ordinal).RemoteSigner:
 		return false
 	default: // in a key rotation, the container may have restarted and loaded the new key before the chain accepts it
-		node, responds := g.NodesOf(ctx, nil, roster.Ordinals{ordinal})[ordinal]
+		node, responds := g.NodeStatuses(ctx, nil, roster.Ordinals{ordinal})[ordinal]
 		return responds && node.Address != restart.ToKey
 	}
 }
 
 // IsChainPauseAccepted reports whether a user has accepted that block production pauses while a validator restarts.
 // The consent also covers the rollback, even in a later run.
-func (g *Gate) MayPause(ordinal int) bool {
-	t := g.Pending(ordinal)
+func (g *Gate) IsChainPauseAccepted(ordinal int) bool {
+	t := g.PendingTransition(ordinal)
 	return t != nil && t.Pause
 }
 
 // HasNotSignedSinceStart reports whether a validator in the consensus set has not signed since its process started.
-func NeverSigned(observed *census.Census, ordinal int) bool {
+func HasNotSignedSinceStart(observed *census.Census, ordinal int) bool {
 	if observed == nil || control.Disabled("silent-bystander") {
 		return false
 	}
 	validator := observed.Get(ordinal)
-	return validator != nil && validator.Member != nil && validator.Pod != nil &&
-		(!observed.Proven(validator.Identity.Address, workload.Started(validator.Pod), 1) || observed.Redundant(*validator))
+	return validator != nil && validator.SetEntry != nil && validator.Pod != nil &&
+		(!observed.HasSignedSinceStart(validator.Identity.Address, workload.StartedAt(validator.Pod), 1) || observed.IsDownButCovered(*validator))
 }

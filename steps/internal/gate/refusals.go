@@ -32,7 +32,7 @@ func (r Refusals) Err() error {
 		return nil
 	}
 	nodes := r.Nodes()
-	transientIndex := slices.IndexFunc(nodes, func(ordinal int) bool { return fault.Is(r[ordinal], fault.Transient) })
+	transientIndex := slices.IndexFunc(nodes, func(ordinal int) bool { return fault.HasCode(r[ordinal], fault.Transient) })
 	return &refusalsError{r[nodes[max(0, transientIndex)]], r}
 }
 

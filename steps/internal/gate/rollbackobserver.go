@@ -15,18 +15,18 @@ import (
 
 // unobservedRollbackTime is how long it takes to try a failing pod template and roll it back, if only the pod's status
 // shows the failure.
-const unobservedTrialTime = 3 * time.Minute
+const unobservedRollbackTime = 3 * time.Minute
 
 // checkRollbackObservable returns an error for a restart with a new pod template if the validator may miss only a few
 // blocks, and no other node could report the height at which the rollback must start. The census is the observed
 // state of the pods and the chain.
-func refuseUnobservedTrial(c *census.Census, ordinal int, restart *v1alpha1.Transition, jailBudget int64) error {
-	if !transition.Revertible(restart) || len(c.Others) == 0 {
+func checkRollbackObservable(c *census.Census, ordinal int, restart *v1alpha1.Transition, jailBudget int64) error {
+	if !transition.CanRollBack(restart) || len(c.UnmanagedValidators) == 0 {
 		return nil
 	}
-	if c.Interval <= 0 || c.Lasts(jailBudget) >= unobservedTrialTime || control.Disabled("blind-trial") {
+	if c.BlockInterval <= 0 || c.DurationOfBlocks(jailBudget) >= unobservedRollbackTime || control.Disabled("blind-trial") {
 		return nil
 	}
-	return c.RefuseUnobserved(ordinal, "a failing pod template is rolled back before "+c.Title(ordinal)+" is jailed, after "+census.Blocks(int(jailBudget),
-		c.Interval))
+	return c.RequireOtherObserver(ordinal, "a failing pod template is rolled back before "+c.DisplayName(ordinal)+" is jailed, after "+census.FormatBlocks(int(jailBudget),
+		c.BlockInterval))
 }

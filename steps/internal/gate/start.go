@@ -21,32 +21,32 @@ import (
 // StartTimeout returns how long a new pod may show no progress. It is the setting readyTimeout, or twice the expected
 // time of a restart if that is longer. The expected time comes from spec.safety.restartSeconds, or from an earlier
 // restart of this operation.
-func (g *Gate) StartLimit() time.Duration {
-	return max(g.Patience.StartLimit(g.s.Network), 2*g.slowest)
+func (g *Gate) StartTimeout() time.Duration {
+	return max(g.Timeouts.StartLimit(g.session.Network), 2*g.slowestRestart)
 }
 
 // slowStartFactor is the multiple of StartTimeout for which a node without measurable progress counts as starting. A
 // node opens its RPC port only at the end of its start, so until then a slow process cannot be distinguished from a
 // hung process.
-const startExtensions = 5
+const slowStartFactor = 5
 
 // StartTracker distinguishes new pods that are slow from those that fail.
-type Starts struct {
-	watched *Proof
-	limit   time.Duration
-	now     func() time.Time // by the cluster's clock
-	pods    map[types.UID]*start
+type StartTracker struct {
+	verifier *Verifier
+	limit    time.Duration
+	now      func() time.Time // by the cluster's clock
+	pods     map[types.UID]*startState
 }
 
-type start struct {
-	seen      time.Time // when the pod was first seen, or last made progress
-	responded bool
-	height    int64
+type startState struct {
+	lastProgress time.Time // when the pod was first seen, or last made progress
+	responded    bool
+	height       int64
 }
 
 // NewStartTracker returns a StartTracker that has seen no pod. The verifier must check the same pods.
-func (g *Gate) NewStarts(verifier *Proof) *Starts {
-	return &Starts{watched: verifier, limit: startExtensions * g.StartLimit(), now: g.s.Now, pods: map[types.UID]*start{}}
+func (g *Gate) NewStartTracker(verifier *Verifier) *StartTracker {
+	return &StartTracker{verifier: verifier, limit: slowStartFactor * g.StartTimeout(), now: g.session.Now, pods: map[types.UID]*startState{}}
 }
 
 // ObserveProgress reports whether any of the validators' pods makes progress with its start, or is terminating within its
@@ -54,34 +54,34 @@ func (g *Gate) NewStarts(verifier *Proof) *Starts {
 //
 // Two more cases count as progress for a limited time: a node that syncs without getting closer to the head, and a
 // process that runs without a crash, reports no progress, and has not opened its RPC port yet.
-func (st *Starts) Progress(nodeStates *workload.Units, nodes map[int]chain.Node, ordinals roster.Ordinals) (progress bool) {
+func (st *StartTracker) ObserveProgress(nodeStates *workload.NodeStates, nodes map[int]chain.Node, ordinals roster.Ordinals) (progress bool) {
 	for _, ordinal := range ordinals {
-		pod := nodeStates.Each[ordinal].Pod
+		pod := nodeStates.ByOrdinal[ordinal].Pod
 		if pod == nil || pod.DeletionTimestamp != nil {
 			progress = progress || pod != nil && st.now().Before(pod.DeletionTimestamp.Time)
 			continue
 		}
 		if st.pods[pod.UID] == nil {
-			st.pods[pod.UID] = &start{seen: time.Now()}
+			st.pods[pod.UID] = &startState{lastProgress: time.Now()}
 		}
 		state := st.pods[pod.UID]
-		if st.watched.Advances(roster.Ordinals{ordinal}) {
-			progress, state.seen = true, time.Now()
+		if st.verifier.IsStartProgressing(roster.Ordinals{ordinal}) {
+			progress, state.lastProgress = true, time.Now()
 		}
 		node, responds := nodes[ordinal]
 		starting := !responds && !state.responded &&
-			RunsWithoutCrash(pod) && !st.watched.watcherOf(ordinal).ReportsWork(ordinal)
+			RunsWithoutCrash(pod) && !st.verifier.watcherOf(ordinal).ReportsActivity(ordinal)
 		syncing := responds && node.CatchingUp && node.Height > state.height
 		state.responded, state.height = state.responded || responds, max(state.height, node.Height)
-		progress = progress || (starting || syncing) && time.Since(state.seen) < st.limit
+		progress = progress || (starting || syncing) && time.Since(state.lastProgress) < st.limit
 	}
 	return progress && !control.Disabled("slow-start")
 }
 
 // AllResponded reports whether ObserveProgress has seen the current process of each node respond.
-func (st *Starts) Responded(nodeStates *workload.Units, ordinals roster.Ordinals) bool {
+func (st *StartTracker) AllResponded(nodeStates *workload.NodeStates, ordinals roster.Ordinals) bool {
 	return !slices.ContainsFunc(ordinals, func(ordinal int) bool {
-		pod := nodeStates.Each[ordinal].Pod
+		pod := nodeStates.ByOrdinal[ordinal].Pod
 		return pod == nil || st.pods[pod.UID] == nil || !st.pods[pod.UID].responded || !RunsWithoutCrash(pod)
 	})
 }
@@ -92,12 +92,12 @@ func RunsWithoutCrash(pod *corev1.Pod) bool {
 	statuses := slices.DeleteFunc(slices.Clone(pod.Status.ContainerStatuses), func(c corev1.ContainerStatus) bool { return c.Name != nodeContainer })
 	statuses = append(statuses, pod.Status.InitContainerStatuses...)
 	return slices.ContainsFunc(statuses, func(c corev1.ContainerStatus) bool { return c.State.Running != nil }) &&
-		!slices.ContainsFunc(statuses, func(c corev1.ContainerStatus) bool { return c.RestartCount > 0 }) && workload.Trouble(pod) == ""
+		!slices.ContainsFunc(statuses, func(c corev1.ContainerStatus) bool { return c.RestartCount > 0 }) && workload.StartupProblem(pod) == ""
 }
 
 // NodeStatuses returns the RPC status of the nodes that respond. It reuses the responses in the census (the observed
 // state of the pods and the chain), and queries only the other nodes. The census may be nil.
-func (g *Gate) NodesOf(ctx context.Context, observed *census.Census, ordinals roster.Ordinals) map[int]chain.Node {
+func (g *Gate) NodeStatuses(ctx context.Context, observed *census.Census, ordinals roster.Ordinals) map[int]chain.Node {
 	statuses := map[int]chain.Node{}
 	var unqueried []int
 	for _, ordinal := range ordinals {
@@ -112,7 +112,7 @@ func (g *Gate) NodesOf(ctx context.Context, observed *census.Census, ordinals ro
 			unqueried = append(unqueried, ordinal)
 		}
 	}
-	nodes, _ := g.s.Nodes(ctx, unqueried) // a node that does not respond has not started
+	nodes, _ := g.session.QueryNodeStatus(ctx, unqueried) // a node that does not respond has not started
 	for ordinal, status := range nodes {
 		statuses[ordinal] = status
 	}

@@ -17,30 +17,30 @@ import (
 // unfinished restart in the ValidatorNetwork's status, and names the pod to replace.
 
 // StopRequest specifies which nodes Stop stops, and how.
-type Request struct {
+type StopRequest struct {
 	// Purpose is the reason for the stop, and selects the checks that apply.
 	Purpose admission.Purpose
 	// Nodes are the ordinals (the numbers in the network) of the nodes to stop. Their transitions name the pods to
 	// delete.
 	Nodes roster.Ordinals
 	// Deletions is an alternative to Nodes. It names the pods and the revisions of their replacements explicitly.
-	Orders []Order
+	Deletions []PodDeletion
 	// ScaleToZero stops the workloads of the Nodes, so that no new pod follows.
 	ScaleToZero bool
 	// NodeStates are the current workloads and pods. Their StatefulSets must already be configured so that a template
 	// change restarts no pod. If the field is nil, Stop ensures that and lists them itself.
-	Units *workload.Units
+	NodeStates *workload.NodeStates
 	// QuorumCheckedAt is when the caller checked the quorum. It is zero if there was no check, or if the check does
 	// not expire.
-	Decided time.Time
+	QuorumCheckedAt time.Time
 	// IsHaltEnding is set if the stop is permitted only because the chain is halted. It reports whether that halt is ending.
-	Resumed func(context.Context) bool
+	IsHaltEnding func(context.Context) bool
 }
 
-func (r Request) nodes() roster.Ordinals {
+func (r StopRequest) nodes() roster.Ordinals {
 	all := r.Nodes
-	for _, target := range r.Orders {
-		all = all.And(roster.Ordinals{target.Ordinal})
+	for _, target := range r.Deletions {
+		all = all.Union(roster.Ordinals{target.Ordinal})
 	}
 	return all
 }
@@ -52,27 +52,27 @@ func (r Request) nodes() roster.Ordinals {
 // has stopped a node, it does not wait for the nodes that still sign, so that the caller can verify the first
 // restarts.
 //
-// For any other purpose, Stop returns workload.ErrLate if the caller's checks have expired, or if the halt is ending.
-func (g *Gate) Stop(ctx context.Context, request Request) error {
+// For any other purpose, Stop returns workload.ErrChecksExpired if the caller's checks have expired, or if the halt is ending.
+func (g *Gate) Stop(ctx context.Context, request StopRequest) error {
 	refused, remaining := Refusals{}, request.nodes()
-	if !admission.Quorum.Requires(request.Purpose) {
+	if !admission.QuorumWaivers.IsRequiredFor(request.Purpose) {
 		return cmp.Or(g.stopAdmitted(ctx, request, remaining, refused), refused.Err())
 	}
 	for len(remaining) > 0 {
-		decision, err := quorumDecision{decided: request.Decided}, error(nil)
+		decision, err := quorumDecision{checkedAt: request.QuorumCheckedAt}, error(nil)
 		// Reuse the caller's quorum check only if most of its validity remains.
-		if time.Since(request.Decided) > DecisionLife/3 {
-			decision, err = g.awaitQuorum(ctx, remaining, func(ctx context.Context, o int) bool { return g.idle(ctx, request, o) })
+		if time.Since(request.QuorumCheckedAt) > MaxCheckAge/3 {
+			decision, err = g.awaitQuorum(ctx, remaining, func(ctx context.Context, o int) bool { return g.isOutOfConsensus(ctx, request, o) })
 		}
 		refused.Add(remaining, err)
 		if err != nil {
 			break
 		}
-		request.Decided = decision.decided
+		request.QuorumCheckedAt = decision.checkedAt
 		err = g.stopAdmitted(ctx, request, remaining.Without(decision.refused.Nodes()), refused)
-		request.Decided = time.Time{}
-		if errors.Is(err, workload.ErrLate) {
-			g.s.Log.Info("checking again before the restart of " + g.Names(remaining) + ", which was delayed")
+		request.QuorumCheckedAt = time.Time{}
+		if errors.Is(err, workload.ErrChecksExpired) {
+			g.session.Log.Info("checking again before the restart of " + g.JoinNames(remaining) + ", which was delayed")
 			continue
 		}
 		if err != nil {
@@ -87,8 +87,8 @@ func (g *Gate) Stop(ctx context.Context, request Request) error {
 }
 
 // stopAdmitted stops those of the nodes that pass the checks, and adds the others to refused.
-func (g *Gate) stopAdmitted(ctx context.Context, request Request, nodes roster.Ordinals, refused Refusals) error {
-	nodeStates, err := g.unitsFor(ctx, request)
+func (g *Gate) stopAdmitted(ctx context.Context, request StopRequest, nodes roster.Ordinals, refused Refusals) error {
+	nodeStates, err := g.nodeStatesFor(ctx, request)
 	if err != nil {
 		return err
 	}
@@ -96,37 +96,37 @@ func (g *Gate) stopAdmitted(ctx context.Context, request Request, nodes roster.O
 	if err != nil {
 		return err
 	}
-	stopper := deletion{g: g, units: nodeStates, purpose: request.Purpose, recheck: recheckOf(request)}
-	if !request.Decided.IsZero() && !control.Disabled("outdated-restart") {
-		stopper.deadline = request.Decided.Add(DecisionLife + g.late)
+	stopper := deleter{gate: g, nodeStates: nodeStates, purpose: request.Purpose, recheck: haltRecheckOf(request)}
+	if !request.QuorumCheckedAt.IsZero() && !control.Disabled("outdated-restart") {
+		stopper.deadline = request.QuorumCheckedAt.Add(MaxCheckAge + g.deadlineExtension)
 	}
 	switch {
 	case request.ScaleToZero:
 		err = stopper.scaleToZero(ctx, nodes, refused)
-	case request.Orders != nil:
-		err = stopper.replace(ctx, slices.DeleteFunc(slices.Clone(request.Orders), func(o Order) bool {
+	case request.Deletions != nil:
+		err = stopper.replacePods(ctx, slices.DeleteFunc(slices.Clone(request.Deletions), func(o PodDeletion) bool {
 			return !nodes.Has(o.Ordinal)
 		}), refused)
 	default:
-		err = stopper.replace(ctx, stopper.dueOrders(nodes), refused)
+		err = stopper.replacePods(ctx, stopper.pendingDeletions(nodes), refused)
 	}
 	// The checks have expired because the API server was slow. Allow more time from now on, or a cluster that is
 	// always this slow would prevent every restart.
-	if errors.Is(err, workload.ErrLate) && !errors.Is(err, errResumed) {
-		g.late += DecisionLife
+	if errors.Is(err, workload.ErrChecksExpired) && !errors.Is(err, errResumed) {
+		g.deadlineExtension += MaxCheckAge
 	}
 	return err
 }
 
-func (g *Gate) unitsFor(ctx context.Context, request Request) (*workload.Units, error) {
+func (g *Gate) nodeStatesFor(ctx context.Context, request StopRequest) (*workload.NodeStates, error) {
 	switch {
-	case request.Units != nil:
-		return request.Units, nil
-	case request.Purpose == admission.Restart && g.mayReuseLast():
+	case request.NodeStates != nil:
+		return request.NodeStates, nil
+	case request.Purpose == admission.Restart && g.mayReuseLastCensus():
 		// Outdated data is safe here: the deletion rereads the StatefulSet, and names the pod's UID.
-		return g.Last.Units, nil
+		return g.LastCensus.NodeStates, nil
 	case request.Purpose == admission.Move: // in a move between clusters, the old cluster's StatefulSet needs no change
-		return g.s.Workload.List(ctx)
+		return g.session.Workload.List(ctx)
 	}
-	return g.Pause(ctx)
+	return g.PauseRollouts(ctx)
 }

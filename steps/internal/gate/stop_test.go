@@ -23,7 +23,7 @@ import (
 // replacing records transitions for the current pods of nodes.
 func replacing(f *steptest.Fake, nodes ...int) roster.Ordinals {
 	for _, o := range nodes {
-		f.Restarted(o).Pod = string(f.Validators[o].Pod.UID)
+		f.RecordRestart(o).Pod = string(f.Validators[o].Pod.UID)
 	}
 	return nodes
 }
@@ -40,12 +40,12 @@ func TestTheQuorumIsCheckedForABatchAsAWhole(t *testing.T) {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			for _, o := range c.crashed {
 				f.Validators[o].Crash()
-				f.Validators[o].Signs = steptest.Never
+				f.Validators[o].Signs = steptest.NeverSigns
 			}
 			nodes, began := replacing(f, 0, 1), time.Now()
-			err := gateOn(t, f).Stop(t.Context(), Request{Purpose: admission.Rollback, Nodes: nodes})
+			err := gateOn(t, f).Stop(t.Context(), StopRequest{Purpose: admission.Rollback, Nodes: nodes})
 			require.Equal(t, c.kept, RefusalsIn(err).Nodes(), err)
-			require.Len(t, f.Deleted, 2-len(c.kept))
+			require.Len(t, f.DeletedPods, 2-len(c.kept))
 			require.Less(t, time.Since(began), time.Second)
 		})
 	}
@@ -54,13 +54,13 @@ func TestTheQuorumIsCheckedForABatchAsAWhole(t *testing.T) {
 func TestNoPodStartsWithAForeignKey(t *testing.T) {
 	t.Parallel()
 	keys := map[string]func(*steptest.Fake){
-		"another validator's key": func(f *steptest.Fake) { f.Validators[4].Key = 1 },
+		"another validator's key": func(f *steptest.Fake) { f.Validators[4].SecretKeyNumber = 1 },
 		"a remote signer's key": func(f *steptest.Fake) {
-			e := network.Entry(f.Network, 4)
+			e := network.RosterEntryOf(f.Network, 4)
 			e.RemoteSigner, e.Transition.RemoteSigner = true, true
 		},
 		"a key that another network still has": func(f *steptest.Fake) {
-			f.Validators[4].Key, network.Entry(f.Network, 4).State = steptest.SpareKey, v1alpha1.BondState(chain.Moved)
+			f.Validators[4].SecretKeyNumber, network.RosterEntryOf(f.Network, 4).State = steptest.SpareKey, v1alpha1.BondState(chain.Moved)
 		},
 	}
 	for name, put := range keys {
@@ -71,13 +71,13 @@ func TestNoPodStartsWithAForeignKey(t *testing.T) {
 				f.Validators[4].Crash()
 				put(f)
 				g := gateOn(t, f)
-				err := g.Stop(t.Context(), Request{Purpose: purpose, Nodes: nodes})
+				err := g.Stop(t.Context(), StopRequest{Purpose: purpose, Nodes: nodes})
 				require.Equal(t, fault.Refused, fault.CodeOf(err))
 				require.ErrorContains(t, err, "the Secret of validator-4")
-				require.Equal(t, []string{"3 " + steptest.Revision}, f.Deleted, "the other node of the batch")
+				require.Equal(t, []string{"3 " + steptest.Revision}, f.DeletedPods, "the other node of the batch")
 
-				f.Change(func() { f.Validators[4].Pod, f.Validators[4].Asked = nil, false })
-				require.ErrorContains(t, StartNode(t.Context(), g.s, purpose, 4), "the Secret of validator-4")
+				f.Change(func() { f.Validators[4].Pod, f.Validators[4].ExpectsPod = nil, false })
+				require.ErrorContains(t, StartNode(t.Context(), g.session, purpose, 4), "the Secret of validator-4")
 			})
 		}
 	}
@@ -106,29 +106,29 @@ func TestOnlyAServingPodNeedsAQuorumWithoutIt(t *testing.T) {
 	t.Parallel()
 	for name, ready := range map[string]bool{"ready": true, "not ready": false} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			f.Validators[3].Signs = steptest.Never
-			f.Restarted(0).Pod = string(f.Validators[0].Pod.UID)
+			f.Validators[3].Signs = steptest.NeverSigns
+			f.RecordRestart(0).Pod = string(f.Validators[0].Pod.UID)
 			if !ready {
-				f.Validators[0].Unready()
+				f.Validators[0].MakeUnready()
 			}
-			err := gateOn(t, f).Stop(t.Context(), Request{Purpose: admission.KeyChange, Nodes: roster.Ordinals{0}})
-			require.Equal(t, ready, fault.Is(err, fault.Refused), "%v", err)
-			require.Equal(t, ready, len(f.Deleted) == 0)
+			err := gateOn(t, f).Stop(t.Context(), StopRequest{Purpose: admission.KeyChange, Nodes: roster.Ordinals{0}})
+			require.Equal(t, ready, fault.HasCode(err, fault.Refused), "%v", err)
+			require.Equal(t, ready, len(f.DeletedPods) == 0)
 		})
 	}
 }
 
 func TestTheGateMeasuresTheGapBetweenBlocks(t *testing.T) {
 	t.Parallel()
-	steptest.Run(t, "one second", func(t *testing.T, f *steptest.Fake) { require.Equal(t, time.Second, gateOn(t, f).Gap) })
+	steptest.Run(t, "one second", func(t *testing.T, f *steptest.Fake) { require.Equal(t, time.Second, gateOn(t, f).LongestBlockGap) })
 }
 
 func TestNoPodIsDeletedWithoutARecord(t *testing.T) {
 	t.Parallel()
 	steptest.Run(t, "no transition", func(t *testing.T, f *steptest.Fake) {
 		g := gateOn(t, f)
-		orders := []Order{{Pod: f.Validators[0].Pod, Revision: steptest.Revision}}
-		require.ErrorContains(t, g.Stop(t.Context(), Request{Purpose: admission.Redial, Orders: orders}), "no transition")
-		require.Empty(t, f.Deleted)
+		orders := []PodDeletion{{Pod: f.Validators[0].Pod, Revision: steptest.Revision}}
+		require.ErrorContains(t, g.Stop(t.Context(), StopRequest{Purpose: admission.Reconnect, Deletions: orders}), "no transition")
+		require.Empty(t, f.DeletedPods)
 	})
 }

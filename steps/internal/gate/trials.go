@@ -32,13 +32,13 @@ type podTrial struct {
 // ObserveSignatures counts the signatures of the validators' new pods. It also excludes those pods from the estimate
 // of how many missed votes are normal. Call it before UnmetRequirement. pendingRestart returns the record of a
 // validator's unfinished restart, or nil.
-func (vf *Proof) Observe(
+func (vf *Verifier) ObserveSignatures(
 	ctx context.Context, observed *census.Census, ordinals roster.Ordinals, pendingRestart func(int) *v1alpha1.Transition,
 ) {
 	var trials []*census.Trial
 	for _, ordinal := range ordinals {
-		validator, pod, restart := observed.Get(ordinal), observed.Units.Each[ordinal].Pod, pendingRestart(ordinal)
-		inSet := validator != nil && validator.Member != nil
+		validator, pod, restart := observed.Get(ordinal), observed.NodeStates.ByOrdinal[ordinal].Pod, pendingRestart(ordinal)
+		inSet := validator != nil && validator.SetEntry != nil
 		signsFromNewPod := inSet && pod != nil && (restart == nil || string(pod.UID) != restart.Pod)
 		if !signsFromNewPod || control.Disabled("restart-proof") {
 			delete(vf.trials, ordinal)
@@ -46,8 +46,8 @@ func (vf *Proof) Observe(
 		}
 		address := validator.Identity.Address
 		if existing := vf.trials[ordinal]; existing.pod != pod.UID || existing.Address != address {
-			trial := &census.Trial{Address: address, Above: observed.Height, Previous: predecessor(observed, address, restart),
-				NewTemplate: transition.TriesRevision(restart)}
+			trial := &census.Trial{Address: address, CountAboveHeight: observed.Height, PreviousPod: previousPodOf(observed, address, restart),
+				TestsNewTemplate: transition.TestsNewRevision(restart)}
 			vf.trials[ordinal] = podTrial{trial, pod.UID}
 		}
 		trials = append(trials, vf.trials[ordinal].Trial)
@@ -57,35 +57,35 @@ func (vf *Proof) Observe(
 
 // previousPodOf describes the pod that a restart replaces. If the restart is nil, the current pod is compared with
 // its own earlier blocks.
-func predecessor(observed *census.Census, address string, restart *v1alpha1.Transition) census.Predecessor {
+func previousPodOf(observed *census.Census, address string, restart *v1alpha1.Transition) census.PreviousPod {
 	if restart == nil {
-		return census.Predecessor{Address: address, Height: observed.Height}
+		return census.PreviousPod{Address: address, Height: observed.Height}
 	}
-	previous := census.Predecessor{Address: cmp.Or(restart.FromKey, address), Height: restart.Height}
+	previous := census.PreviousPod{Address: cmp.Or(restart.FromKey, address), Height: restart.Height}
 	if restart.Before == nil {
 		return previous
 	}
 	// Height alone is unreliable: it changes with the jail deadline.
 	previous.Height = cmp.Or(max(restart.Before.DataHeight, restart.Before.BlockHeight), restart.Height)
-	if restart.Before.PodCreated != nil && !transition.Of(restart).Returns {
+	if restart.Before.PodCreated != nil && !transition.TraitsOf(restart).IsRollback {
 		previous.Created = restart.Before.PodCreated.Time
 	}
 	return previous
 }
 
 // CheckSigningShare returns an error if an observed pod signs clearly fewer blocks than expected.
-func (vf *Proof) SignsTooFew(observed *census.Census, ordinal int) error {
+func (vf *Verifier) CheckSigningShare(observed *census.Census, ordinal int) error {
 	trial, isMeasured := vf.trials[ordinal]
-	if !isMeasured || trial.Shortfall() == "" {
+	if !isMeasured || trial.DescribeShortfall() == "" {
 		return nil
 	}
-	return fault.New(fault.TimedOut, "%s %w: %s", observed.Title(ordinal), ErrSignsTooFew, trial.Shortfall())
+	return fault.New(fault.TimedOut, "%s %w: %s", observed.DisplayName(ordinal), ErrSignsTooFew, trial.DescribeShortfall())
 }
 
 // NeedsMoreBlocks reports whether an observed pod signs, but more blocks are needed to measure its share.
-func (vf *Proof) Samples(ordinals roster.Ordinals) bool {
+func (vf *Verifier) NeedsMoreBlocks(ordinals roster.Ordinals) bool {
 	return slices.ContainsFunc(ordinals, func(ordinal int) bool {
 		trial, isMeasured := vf.trials[ordinal]
-		return isMeasured && trial.Samples()
+		return isMeasured && trial.NeedsMoreBlocks()
 	})
 }

@@ -15,8 +15,8 @@ import (
 // gateOn returns a gate that has taken a census.
 func gateOn(t *testing.T, f *steptest.Fake, names ...string) *Gate {
 	t.Helper()
-	g := New(f.Session(t, names...), steptest.Patience)
-	_, err := g.Decide(t.Context())
+	g := New(f.Session(t, names...), steptest.DefaultTimeouts)
+	_, err := g.TakeCensusWithPeers(t.Context())
 	require.NoError(t, err)
 	return g
 }
@@ -41,13 +41,13 @@ func TestWhatAProofLacks(t *testing.T) {
 				c.change(f.Validators[0])
 			}
 			g := gateOn(t, f)
-			p := NewProof(g.s, g.Patience)
-			require.NoError(t, p.Watch(t.Context(), g.Last.Units, roster.Ordinals{0}))
-			p.Missing(g.Last, 0, "earlier", 0)
+			p := NewVerifier(g.session, g.Timeouts)
+			require.NoError(t, p.CheckPods(t.Context(), g.LastCensus.NodeStates, roster.Ordinals{0}))
+			p.UnmetRequirement(g.LastCensus, 0, "earlier", 0)
 			time.Sleep(time.Duration(c.blocks) * time.Second)
-			later, err := g.Census(t.Context())
+			later, err := g.TakeCensus(t.Context())
 			require.NoError(t, err)
-			got := p.Missing(later, 0, "earlier", 0)
+			got := p.UnmetRequirement(later, 0, "earlier", 0)
 			require.Equal(t, c.want == "", got == "", got)
 			require.Contains(t, got, c.want)
 		})
@@ -58,14 +58,14 @@ func TestTheSignaturesOfAMemberStandInForItsNodesResponse(t *testing.T) {
 	t.Parallel()
 	steptest.Run(t, "not queried", func(t *testing.T, f *steptest.Fake) {
 		g := gateOn(t, f)
-		g.Last.Get(0).Node = nil
-		require.Contains(t, NewProof(g.s, g.Patience).Missing(g.Last, 0, "earlier", 0), "to sign")
+		g.LastCensus.Get(0).Node = nil
+		require.Contains(t, NewVerifier(g.session, g.Timeouts).UnmetRequirement(g.LastCensus, 0, "earlier", 0), "to sign")
 	})
 }
 
 func TestTheBlocksThatRemainUntilJailing(t *testing.T) {
 	t.Parallel()
 	for height, want := range map[int64]string{48: " (2 blocks remain until the chain jails it)", 49: " (1 block remains until the chain jails it)", 50: ""} {
-		require.Equal(t, want, Remaining(&v1alpha1.Transition{JailHeight: 50}, height))
+		require.Equal(t, want, JailCountdownSuffix(&v1alpha1.Transition{JailHeight: 50}, height))
 	}
 }

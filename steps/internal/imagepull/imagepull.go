@@ -37,7 +37,7 @@ type Result struct {
 	// Failure is nil unless there is evidence that an image cannot be pulled.
 	Failure *Failure
 	// Warnings describe the pulls whose result is unknown. They are also logged.
-	Unchecked []remedy.Advice
+	Warnings []remedy.Advice
 }
 
 // Failure is a pull that has failed on the Kubernetes node of a chain node.
@@ -45,48 +45,48 @@ type Failure struct {
 	Ordinal      int
 	Image, Cause string
 	// CausedByTemplate is true if the next revision has introduced the image, or its credentials.
-	OfTemplate bool
+	CausedByTemplate bool
 	// OnlyForRollback is true if only a rollback would need the pull.
-	OfFallback bool
+	OnlyForRollback bool
 }
 
 // RestartError returns the error that refuses the restart.
-func (f *Failure) Refusal(units *workload.Units) error {
-	node, title := units.Each[f.Ordinal].Pod.Spec.NodeName, units.Order.Title(f.Ordinal)
-	if f.OfFallback {
+func (f *Failure) RestartError(units *workload.NodeStates) error {
+	node, title := units.ByOrdinal[f.Ordinal].Pod.Spec.NodeName, units.Layout.DisplayName(f.Ordinal)
+	if f.OnlyForRollback {
 		return fault.New(fault.Refused, "%s is not restarted, because Kubernetes node %s cannot pull image %s for a rollback", title, node,
 			f.Image).
 			Because("%s", f.Cause).
-			Hint("%s, then %s; to deploy the pod template without a rollback, run: %s",
-				remedy.FixNode.As("make sure that registry %s responds, has the image and accepts the previous pull secret",
+			WithAdvice("%s, then %s; to deploy the pod template without a rollback, run: %s",
+				remedy.FixNode.WithText("make sure that registry %s responds, has the image and accepts the previous pull secret",
 					workload.Registry(f.Image)),
-				remedy.CommandAgain, remedy.Roll().With(operation.ParamNoRollback, true))
+				remedy.RunCommandAgain, remedy.Roll().WithParameter(operation.ParamNoRollback, true))
 	}
 	return fault.New(fault.Refused, "%s is not restarted, because Kubernetes node %s cannot pull image %s", title, node, f.Image).
-		Because("%s", f.Cause).Hint("%s; then %s", workload.PullRemedy(f.Image), remedy.CommandAgain)
+		Because("%s", f.Cause).WithAdvice("%s; then %s", workload.PullFailureAdvice(f.Image), remedy.RunCommandAgain)
 }
 
 // Pull pulls the images that the restarts need, and then the images that their rollbacks would need. Each of these two
 // phases waits at most timeout. Pull creates no pod if there is nothing to pull, and does not need the network's lock.
 func Pull(
-	ctx context.Context, session *step.Session, units *workload.Units, restarts []restartcheck.Restart, scope Scope, timeout time.Duration,
+	ctx context.Context, session *step.Session, units *workload.NodeStates, restarts []restartcheck.Restart, scope Scope, timeout time.Duration,
 ) (Result, error) {
 	if session.Common.DryRun {
 		scope = AlwaysPulled
 	}
-	p := &puller{s: session, units: units, limit: timeout, seen: map[string]bool{}}
-	if err := p.pull(ctx, restarts, scope); err != nil || p.Failure != nil {
+	p := &puller{session: session, units: units, timeout: timeout, startedKeys: map[string]bool{}}
+	if err := p.pullAndWait(ctx, restarts, scope); err != nil || p.Failure != nil {
 		return p.Result, err
 	}
 	var rollbacks []restartcheck.Restart
 	for _, restart := range restarts {
-		if restart.Fallback != "" {
-			rollbacks = append(rollbacks, restartcheck.Restart{Ordinal: restart.Ordinal, Revision: restart.Fallback})
+		if restart.RollbackRevision != "" {
+			rollbacks = append(rollbacks, restartcheck.Restart{Ordinal: restart.Ordinal, Revision: restart.RollbackRevision})
 		}
 	}
-	err := p.pull(ctx, rollbacks, AlwaysPulled)
+	err := p.pullAndWait(ctx, rollbacks, AlwaysPulled)
 	if p.Failure != nil {
-		p.Failure.OfFallback = true
+		p.Failure.OnlyForRollback = true
 	}
 	return p.Result, err
 }
@@ -94,13 +94,13 @@ func Pull(
 // PullForHaltedRestart calls Pull for the pods that an upgrade or a recovery restarts on a halted chain. The pods get
 // the given image or, if image is empty, their current templates. It returns a fault.Config only on evidence that an
 // image cannot be pulled.
-func BeforeHalt(
-	ctx context.Context, session *step.Session, units *workload.Units, ordinals roster.Ordinals, image string, timeout time.Duration,
+func PullForHaltedRestart(
+	ctx context.Context, session *step.Session, units *workload.NodeStates, ordinals roster.Ordinals, image string, timeout time.Duration,
 ) error {
-	facts := rollout.Of(session.Network, units)
+	facts := rollout.NewPlanner(session.Network, units)
 	var restarts []restartcheck.Restart
 	for _, o := range ordinals {
-		restarts = append(restarts, restartcheck.Restart{Ordinal: o, Revision: cmp.Or(facts.Withheld(o, image), units.Each[o].Template),
+		restarts = append(restarts, restartcheck.Restart{Ordinal: o, Revision: cmp.Or(facts.BaseForImage(o, image), units.ByOrdinal[o].TemplateRevision),
 			Image: image})
 	}
 	result, err := Pull(ctx, session, units, restarts, AllImages, timeout)
@@ -108,7 +108,7 @@ func BeforeHalt(
 	if err != nil || failure == nil {
 		return err
 	}
-	return fault.New(fault.Config, "Kubernetes node %s cannot pull image %s for %s", units.Each[failure.Ordinal].Pod.Spec.NodeName,
-		failure.Image, units.Order.Title(failure.Ordinal)).
-		Because("%s", failure.Cause).Hint("%s; then %s", workload.PullRemedy(failure.Image), remedy.CommandAgain)
+	return fault.New(fault.Config, "Kubernetes node %s cannot pull image %s for %s", units.ByOrdinal[failure.Ordinal].Pod.Spec.NodeName,
+		failure.Image, units.Layout.DisplayName(failure.Ordinal)).
+		Because("%s", failure.Cause).WithAdvice("%s; then %s", workload.PullFailureAdvice(failure.Image), remedy.RunCommandAgain)
 }

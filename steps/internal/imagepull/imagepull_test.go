@@ -29,7 +29,7 @@ func spec(t *testing.T, containers string) (spec corev1.PodSpec) {
 	return spec
 }
 
-func open(t *testing.T, f *steptest.Fake) (*step.Session, *workload.Units) {
+func open(t *testing.T, f *steptest.Fake) (*step.Session, *workload.NodeStates) {
 	t.Helper()
 	s := f.Session(t)
 	u, err := s.Workload.List(t.Context())
@@ -79,14 +79,14 @@ func TestAPodPullsOnlyWhatTheKubeletWouldPull(t *testing.T) {
 		},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			f.RunPods(t, spec(t, c.own))
+			f.SetPodSpec(t, spec(t, c.own))
 			restarts := []restartcheck.Restart{{Ordinal: 0, Revision: steptest.Revision}, {Ordinal: 1, Revision: steptest.Revision}}
 			for o := range restarts {
 				if c.pod != "" {
 					f.Validators[o].Pod.Spec = spec(t, c.pod+", nodeName: worker")
 				}
 				if c.next != "" {
-					restarts[o].Revision, restarts[o].Fallback = "next", steptest.Revision
+					restarts[o].Revision, restarts[o].RollbackRevision = "next", steptest.Revision
 				}
 				if c.down {
 					f.Validators[o].Crash()
@@ -96,7 +96,7 @@ func TestAPodPullsOnlyWhatTheKubeletWouldPull(t *testing.T) {
 				f.AddRevision(t, "next", spec(t, c.next))
 			}
 			var pulled []string
-			f.Pulls(func(p *corev1.Pod, container corev1.Container) string {
+			f.FakeImagePulls(func(p *corev1.Pod, container corev1.Container) string {
 				pulled = append(pulled, fmt.Sprintf("%s %s %v", container.Image, container.ImagePullPolicy, p.Spec.ImagePullSecrets))
 				return ""
 			})
@@ -123,27 +123,27 @@ func TestWhatAFailedPullIsBlamedOn(t *testing.T) {
 		"an outage": {next: "[" + always + "], hostname: a", failing: "chain:v1", message: refused, advice: "registry docker.io responds"},
 		"a new image": {
 			next: "[{name: node, image: 'r.example/chain:v2'}]", failing: "r.example/chain:v2", message: "not found",
-			want: Failure{OfTemplate: true}, advice: "registry r.example responds",
+			want: Failure{CausedByTemplate: true}, advice: "registry r.example responds",
 		},
 		"the previous image": {
-			next: "[{name: node, image: 'chain:v2'}]", failing: "chain:v1", message: "not found", want: Failure{OfFallback: true}, advice: "roll --no-rollback",
+			next: "[{name: node, image: 'chain:v2'}]", failing: "chain:v1", message: "not found", want: Failure{OnlyForRollback: true}, advice: "roll --no-rollback",
 		},
 		"a registry that hangs": {next: "[" + always + "]", failing: "chain:v1", message: steptest.PullHangs, advice: "has not ended within 1m0s"},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			f.RunPods(t, spec(t, "["+always+"]"))
+			f.SetPodSpec(t, spec(t, "["+always+"]"))
 			f.AddRevision(t, "next", spec(t, c.next))
-			f.Pulls(func(_ *corev1.Pod, container corev1.Container) string {
+			f.FakeImagePulls(func(_ *corev1.Pod, container corev1.Container) string {
 				return map[string]string{c.failing: c.message}[container.Image]
 			})
 			s, u := open(t, f)
 
-			result, err := Pull(t.Context(), s, u, []restartcheck.Restart{{Revision: "next", Fallback: steptest.Revision}}, AllImages, time.Minute)
+			result, err := Pull(t.Context(), s, u, []restartcheck.Restart{{Revision: "next", RollbackRevision: steptest.Revision}}, AllImages, time.Minute)
 			require.NoError(t, err)
 			require.NotNil(t, result.Failure)
 			c.want.Image, c.want.Cause = c.failing, result.Failure.Cause
 			require.Equal(t, c.want, *result.Failure)
-			require.ErrorContains(t, result.Failure.Refusal(u), c.advice)
+			require.ErrorContains(t, result.Failure.RestartError(u), c.advice)
 			requireNoPods(t, f)
 		})
 	}
@@ -152,14 +152,14 @@ func TestWhatAFailedPullIsBlamedOn(t *testing.T) {
 func TestADryRunLeavesThePodOfARun(t *testing.T) {
 	t.Parallel()
 	steptest.Run(t, "and warns", func(t *testing.T, f *steptest.Fake) {
-		f.RunPods(t, spec(t, "["+always+"]"))
+		f.SetPodSpec(t, spec(t, "["+always+"]"))
 		require.NoError(t, f.Kube.Tracker().Add(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: f.Network.Namespace, Name: "validator-0-pull"}}))
 		s, u := open(t, f)
 		s.Common.DryRun = true
 
 		result, err := Pull(t.Context(), s, u, []restartcheck.Restart{{Revision: steptest.Revision}}, AlwaysPulled, time.Minute)
 		require.NoError(t, err)
-		require.Len(t, result.Unchecked, 1)
+		require.Len(t, result.Warnings, 1)
 		_, err = f.Kube.CoreV1().Pods(f.Network.Namespace).Get(t.Context(), "validator-0-pull", metav1.GetOptions{})
 		require.NoError(t, err)
 	})
@@ -169,21 +169,21 @@ func TestTheImagesOfAnUpgradeArePulledWithoutTheLock(t *testing.T) {
 	t.Parallel()
 	for failing, want := range map[string]fault.Code{"none": fault.OK, "chain:v2": fault.Config, "proxy:v1": fault.Config} {
 		steptest.Run(t, failing, func(t *testing.T, f *steptest.Fake) {
-			f.RunPods(t, spec(t, "["+cached+","+proxy+"]"))
+			f.SetPodSpec(t, spec(t, "["+cached+","+proxy+"]"))
 			for _, v := range f.Validators {
-				v.Unready() // as on a halted chain
+				v.MakeUnready() // as on a halted chain
 			}
 			f.Validators[2].Pod.Spec.NodeName = "other"
 			var pulled []string
-			f.Pulls(func(p *corev1.Pod, c corev1.Container) string {
+			f.FakeImagePulls(func(p *corev1.Pod, c corev1.Container) string {
 				require.Subset(t, p.Labels, map[string]string{"app.kubernetes.io/name": "rollcall", "team": "a"})
 				pulled = append(pulled, c.Image+" on "+p.Spec.NodeName)
 				return map[string]string{failing: "not found"}[c.Image]
 			})
 			s, u := open(t, f)
-			s.Held, s.Common.HelperPods = nil, `{"labels": {"team": "a"}}`
+			s.LockHold, s.Common.HelperPods = nil, `{"labels": {"team": "a"}}`
 
-			err := BeforeHalt(t.Context(), s, u, u.Asked(), "chain:v2", time.Minute)
+			err := PullForHaltedRestart(t.Context(), s, u, u.ExpectedValidators(), "chain:v2", time.Minute)
 			require.Equal(t, want, fault.CodeOf(err), err)
 			require.Equal(t, []string{"chain:v2 on worker", "proxy:v1 on worker", "chain:v2 on other", "proxy:v1 on other"}, pulled)
 			requireNoPods(t, f)

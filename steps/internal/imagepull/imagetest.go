@@ -21,7 +21,7 @@ import (
 // test, and reads its result in a later pass.
 
 // ImageTest is the state of such a test. The zero value means that no test is possible now.
-type Trial struct {
+type ImageTest struct {
 	Running, Passed bool
 	// Cause is why the image has failed the test; empty if it has not.
 	Cause string
@@ -29,69 +29,69 @@ type Trial struct {
 
 // PollImageTest starts the test of an image on one validator's Kubernetes node, or returns the state of a running test.
 // It does not wait. The helper pod stays until EndImageTest, so that the kubelet retries a failed pull.
-func Try(ctx context.Context, session *step.Session, units *workload.Units, image string) (Trial, error) {
-	host := trialHost(units)
+func PollImageTest(ctx context.Context, session *step.Session, units *workload.NodeStates, image string) (ImageTest, error) {
+	host := imageTestHost(units)
 	if len(host) == 0 {
-		return Trial{}, nil
+		return ImageTest{}, nil
 	}
-	pod, err := session.ClientsOf(host[0]).Kube.CoreV1().Pods(session.Clients.Namespace).Get(ctx, pullpod.NameFor(units.Each[host[0]].Pod),
+	pod, err := session.ClientsOf(host[0]).Kube.CoreV1().Pods(session.Clients.Namespace).Get(ctx, pullpod.NameForPod(units.ByOrdinal[host[0]].Pod),
 		metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err):
 	case err != nil:
-		return Trial{}, err
-	case pod.Annotations[trialAnnotation] == "" && session.Now().Sub(pod.CreationTimestamp.Time) < runPodLifetime:
-		return Trial{}, nil
-	case pod.Annotations[trialAnnotation] == image:
-		passed, cause := pullpod.TrialResult(pod)
+		return ImageTest{}, err
+	case pod.Annotations[testedImageAnnotation] == "" && session.Now().Sub(pod.CreationTimestamp.Time) < otherHelperPodGracePeriod:
+		return ImageTest{}, nil
+	case pod.Annotations[testedImageAnnotation] == image:
+		passed, cause := pullpod.ImageTestResult(pod)
 		if rejected := !passed && cause == "" && pod.Status.Phase == corev1.PodFailed; !rejected {
-			return Trial{Running: !passed, Passed: passed, Cause: cause}, nil
+			return ImageTest{Running: !passed, Passed: passed, Cause: cause}, nil
 		}
-		remove(ctx, session, units, host) // the next reconciliation tries again
-		return Trial{}, nil
+		deleteHelperPods(ctx, session, units, host) // the next reconciliation tries again
+		return ImageTest{}, nil
 	default:
-		remove(ctx, session, units, host)
+		deleteHelperPods(ctx, session, units, host)
 	}
-	err = startTrial(ctx, session, units, host[0], image)
-	return Trial{Running: err == nil}, err
+	err = startImageTest(ctx, session, units, host[0], image)
+	return ImageTest{Running: err == nil}, err
 }
 
 // otherHelperPodGracePeriod is the age below which a helper pod that is not an image test is left alone. That pod may
 // belong to a run that waits for an upgrade without holding the network's lock.
-const runPodLifetime = 10 * time.Minute
+const otherHelperPodGracePeriod = 10 * time.Minute
 
 // EndImageTest deletes the helper pod of an image test.
-func EndTrial(ctx context.Context, session *step.Session, units *workload.Units) {
-	remove(ctx, session, units, trialHost(units))
+func EndImageTest(ctx context.Context, session *step.Session, units *workload.NodeStates) {
+	deleteHelperPods(ctx, session, units, imageTestHost(units))
 }
 
 // testedImageAnnotation stores the tested image, because an admission webhook may rewrite the container's image.
-const trialAnnotation = "rollcall.dev/tried-image"
+const testedImageAnnotation = "rollcall.dev/tried-image"
 
 // imageTestHost returns the validator on whose Kubernetes node the test runs: the first validator with a scheduled pod.
 // The result has one element, or none.
-func trialHost(units *workload.Units) roster.Ordinals {
-	candidates := slices.DeleteFunc(units.Asked(), func(o int) bool {
-		pod := units.Each[o].Pod
+func imageTestHost(units *workload.NodeStates) roster.Ordinals {
+	candidates := slices.DeleteFunc(units.ExpectedValidators(), func(o int) bool {
+		pod := units.ByOrdinal[o].Pod
 		return pod == nil || pod.DeletionTimestamp != nil ||
-			pod.Spec.NodeName == "" || workload.NodeLost(pod) || units.Order.Uneditable(o)
+			pod.Spec.NodeName == "" || workload.IsKubernetesNodeLost(pod) || units.Layout.LacksPodTemplate(o)
 	})
 	return candidates[:min(1, len(candidates))]
 }
 
-func startTrial(ctx context.Context, session *step.Session, units *workload.Units, ordinal int, image string) error {
+func startImageTest(ctx context.Context, session *step.Session, units *workload.NodeStates, ordinal int, image string) error {
 	settings, err := helperpod.Parse(session.Common.HelperPods)
 	if err != nil {
 		return err
 	}
-	set, err := workload.StatefulSetOf(ctx, session.Clients, units.Order, ordinal)
+	set, err := workload.StatefulSetOf(ctx, session.Clients, units.Layout, ordinal)
 	if err != nil {
 		return err
 	}
-	pod := pullpod.NewTrial(units.Each[ordinal].Pod, &set.Spec.Template.Spec, workload.TemplateNode(set), image)
-	pod.Annotations[trialAnnotation] = image
-	settings.Pull(pod)
+	pod := pullpod.NewImageTest(units.ByOrdinal[ordinal].Pod, &set.Spec.Template.Spec, workload.TemplateNodeContainer(set), image)
+	pod.Annotations[testedImageAnnotation] = image
+	settings.ApplyToPullPod(pod)
 	_, err = session.ClientsOf(ordinal).Kube.CoreV1().Pods(session.Clients.Namespace).Create(ctx, pod,
-		metav1.CreateOptions{FieldManager: fieldmanager.Rollcall})
+		metav1.CreateOptions{FieldManager: fieldmanager.RollcallName})
 	return err
 }

@@ -28,26 +28,26 @@ import (
 
 const (
 	// kubeletReportTimeout is how long a kubelet may take to report on a new pod.
-	kubeletLimit = 30 * time.Second
+	kubeletReportTimeout = 30 * time.Second
 	// registryOutageTimeout is how long the pull of a cached image may keep failing. It includes the kubelet's first
 	// retry. It does not apply to a new image, because the pod keeps reporting the previous error while a long download
 	// is in progress.
-	outageLimit = 20 * time.Second
+	registryOutageTimeout = 20 * time.Second
 )
 
 // puller creates, polls and deletes the helper pods of one call of Pull. A helper pod runs on a chain node's Kubernetes
 // node, only to make the kubelet pull the images of the chain node's next pod.
 type puller struct {
-	s     *step.Session
-	units *workload.Units
-	limit time.Duration
-	seen  map[string]bool // the results of requiredImages.key for which a helper pod was started
+	session     *step.Session
+	units       *workload.NodeStates
+	timeout     time.Duration
+	startedKeys map[string]bool // the results of requiredImages.key for which a helper pod was started
 	Result
 }
 
 // helperPull is the state of one helper pod that pulls images.
-type pull struct {
-	imageNeeds
+type helperPull struct {
+	requiredImages
 	name string
 	uid  types.UID
 	// failure is the kubelet's latest pull error, and failingSince is the time of its first error.
@@ -55,119 +55,119 @@ type pull struct {
 	failingSince time.Time
 }
 
-func (p *puller) pods(ordinal int) typedcorev1.PodInterface {
-	return p.s.ClientsOf(ordinal).Kube.CoreV1().Pods(p.s.Clients.Namespace)
+func (p *puller) podClient(ordinal int) typedcorev1.PodInterface {
+	return p.session.ClientsOf(ordinal).Kube.CoreV1().Pods(p.session.Clients.Namespace)
 }
 
 func (p *puller) warn(message remedy.Advice) {
-	p.s.Warn(message)
-	p.Unchecked = append(p.Unchecked, message)
+	p.session.Warn(message)
+	p.Warnings = append(p.Warnings, message)
 }
 
-func (p *puller) pull(ctx context.Context, restarts []restartcheck.Restart, scope Scope) error {
-	started, err := p.start(ctx, restarts, scope)
-	defer p.remove(ctx, started)
-	forbidden := apierrors.IsForbidden(err) && kube.Refusal(err.Error()).Empty()
+func (p *puller) pullAndWait(ctx context.Context, restarts []restartcheck.Restart, scope Scope) error {
+	started, err := p.startHelperPods(ctx, restarts, scope)
+	defer p.deleteOwnHelperPods(ctx, started)
+	forbidden := apierrors.IsForbidden(err) && kube.AdmissionAdvice(err.Error()).IsEmpty()
 	switch {
-	case ctx.Err() != nil || fault.Is(err, fault.LockLost):
+	case ctx.Err() != nil || fault.HasCode(err, fault.LockLost):
 		return err
-	case forbidden && !p.s.HasRunAccount():
+	case forbidden && !p.session.HasRunPermissions():
 		p.warn(remedy.Text("this dry run does not test the image pulls, because you do not have permission to create pods"))
 	case forbidden:
 		p.warn(remedy.New("images are not pulled in advance: permission to create pods is missing; an administrator can grant it with: %s", remedy.ApplyRBAC()))
 	case err != nil:
-		p.warn(remedy.New("images are not pulled in advance: %s", step.Tolerated(err)))
+		p.warn(remedy.New("images are not pulled in advance: %s", step.ToleratedErrorAdvice(err)))
 	}
 	if len(started) == 0 {
 		return nil
 	}
 	p.Waited = true
-	return p.await(ctx, started)
+	return p.awaitPulls(ctx, started)
 }
 
 // startHelperPods creates one pod for each Kubernetes node, list of images and set of credentials.
-func (p *puller) start(ctx context.Context, restarts []restartcheck.Restart, scope Scope) (started []*pull, _ error) {
+func (p *puller) startHelperPods(ctx context.Context, restarts []restartcheck.Restart, scope Scope) (started []*helperPull, _ error) {
 	for _, restart := range restarts {
-		unit := p.units.Each[restart.Ordinal]
+		unit := p.units.ByOrdinal[restart.Ordinal]
 		if unit.Pod == nil || unit.Pod.DeletionTimestamp != nil ||
-			unit.Pod.Spec.NodeName == "" || p.s.Order.Uneditable(restart.Ordinal) {
+			unit.Pod.Spec.NodeName == "" || p.session.Layout.LacksPodTemplate(restart.Ordinal) {
 			continue
 		}
-		required, err := needsOf(ctx, p.s.Checks(p.units), restart, scope)
+		required, err := findRequiredImages(ctx, p.session.RestartChecker(p.units), restart, scope)
 		if err != nil {
 			return started, err
 		}
-		if len(required.images()) == 0 || p.seen[required.key(unit)] {
+		if len(required.images()) == 0 || p.startedKeys[required.key(unit)] {
 			continue
 		}
-		p.seen[required.key(unit)] = true
-		pod, err := p.create(ctx, required)
+		p.startedKeys[required.key(unit)] = true
+		pod, err := p.createHelperPod(ctx, required)
 		if err != nil {
 			return started, err
 		}
-		p.s.Log.Info("pulling "+strings.Join(required.images(), ", "), "node", unit.Pod.Spec.NodeName)
-		started = append(started, &pull{imageNeeds: required, name: pod.Name, uid: pod.UID})
+		p.session.Log.Info("pulling "+strings.Join(required.images(), ", "), "node", unit.Pod.Spec.NodeName)
+		started = append(started, &helperPull{requiredImages: required, name: pod.Name, uid: pod.UID})
 	}
 	return started, nil
 }
 
-func (p *puller) create(ctx context.Context, required imageNeeds) (*corev1.Pod, error) {
-	settings, err := helperpod.Parse(p.s.Common.HelperPods)
-	if err == nil && p.s.Held != nil {
-		err = p.s.Held.Check(ctx)
+func (p *puller) createHelperPod(ctx context.Context, required requiredImages) (*corev1.Pod, error) {
+	settings, err := helperpod.Parse(p.session.Common.HelperPods)
+	if err == nil && p.session.LockHold != nil {
+		err = p.session.LockHold.Check(ctx)
 	}
 	if err != nil {
 		return nil, err
 	}
-	pod := pullpod.New(p.units.Each[required.ordinal].Pod, required.next, required.images())
-	settings.Pull(pod)
-	options := metav1.CreateOptions{FieldManager: fieldmanager.Rollcall}
-	created, err := p.pods(required.ordinal).Create(ctx, pod, options)
+	pod := pullpod.New(p.units.ByOrdinal[required.ordinal].Pod, required.nextSpec, required.images())
+	settings.ApplyToPullPod(pod)
+	options := metav1.CreateOptions{FieldManager: fieldmanager.RollcallName}
+	created, err := p.podClient(required.ordinal).Create(ctx, pod, options)
 	// The existing pod was left by an image test (see PollImageTest) or a killed run, and is replaced. A dry run keeps
 	// the pod, because a dry run does not hold the network's lock, and the pod may belong to an active run.
-	if apierrors.IsAlreadyExists(err) && !p.s.Common.DryRun {
-		remove(ctx, p.s, p.units, roster.Ordinals{required.ordinal})
-		return p.pods(required.ordinal).Create(ctx, pod, options)
+	if apierrors.IsAlreadyExists(err) && !p.session.Common.DryRun {
+		deleteHelperPods(ctx, p.session, p.units, roster.Ordinals{required.ordinal})
+		return p.podClient(required.ordinal).Create(ctx, pod, options)
 	}
 	return created, err
 }
 
 // deleteOwnHelperPods deletes the helper pods of this call by UID, because a real run may have replaced a dry run's pod.
-func (p *puller) remove(ctx context.Context, pulls []*pull) {
+func (p *puller) deleteOwnHelperPods(ctx context.Context, pulls []*helperPull) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kube.RequestTimeout)
 	defer cancel()
 	for _, pull := range pulls {
 		// Best effort.
-		_ = p.pods(pull.ordinal).Delete(ctx, pull.name, *metav1.NewPreconditionDeleteOptions(string(pull.uid)))
+		_ = p.podClient(pull.ordinal).Delete(ctx, pull.name, *metav1.NewPreconditionDeleteOptions(string(pull.uid)))
 	}
 }
 
 // deleteHelperPods deletes the helper pods of the given chain nodes. It ignores errors, because Kubernetes
 // garbage-collects a remaining helper pod together with the chain node's pod.
-func remove(ctx context.Context, session *step.Session, units *workload.Units, ordinals roster.Ordinals) {
+func deleteHelperPods(ctx context.Context, session *step.Session, units *workload.NodeStates, ordinals roster.Ordinals) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kube.RequestTimeout)
 	defer cancel()
 	for _, o := range ordinals {
-		_ = session.ClientsOf(o).Kube.CoreV1().Pods(session.Clients.Namespace).Delete(ctx, pullpod.NameFor(units.Each[o].Pod), metav1.DeleteOptions{})
+		_ = session.ClientsOf(o).Kube.CoreV1().Pods(session.Clients.Namespace).Delete(ctx, pullpod.NameForPod(units.ByOrdinal[o].Pod), metav1.DeleteOptions{})
 	}
 }
 
 // awaitPulls waits for the pulls, and records the first failure.
-func (p *puller) await(ctx context.Context, started []*pull) error {
+func (p *puller) awaitPulls(ctx context.Context, started []*helperPull) error {
 	startTime, unfinished := time.Now(), slices.Clone(started)
-	err := p.s.Wait(ctx, "the new images", p.limit, time.Second, func(ctx context.Context) (step.Outcome, error) {
+	err := p.session.Wait(ctx, "the new images", p.timeout, time.Second, func(ctx context.Context) (step.PollResult, error) {
 		for _, current := range slices.Clone(unfinished) {
 			ended, err := p.poll(ctx, current, time.Since(startTime))
 			if err != nil || p.Failure != nil {
 				return step.DoneIf(err == nil, "the pod that pulls the images"), err
 			}
 			if ended {
-				unfinished = slices.DeleteFunc(unfinished, func(other *pull) bool { return other == current })
+				unfinished = slices.DeleteFunc(unfinished, func(other *helperPull) bool { return other == current })
 			}
 		}
-		return step.DoneIf(len(unfinished) == 0, plan.Count(len(unfinished), "pull")+" to finish"), nil
+		return step.DoneIf(len(unfinished) == 0, plan.CountNoun(len(unfinished), "pull")+" to finish"), nil
 	})
-	if ctx.Err() != nil || !fault.Is(err, fault.TimedOut) {
+	if ctx.Err() != nil || !fault.HasCode(err, fault.TimedOut) {
 		return err
 	}
 	for _, pull := range unfinished {
@@ -175,33 +175,33 @@ func (p *puller) await(ctx context.Context, started []*pull) error {
 	}
 	// A pull that hangs counts as a failure, because the next pod and a rollback would hang on it too. The exception is
 	// a short timeout, as is used just before an upgrade: a healthy pull may also exceed it.
-	i := slices.IndexFunc(unfinished, func(pull *pull) bool { return len(pull.always) > 0 })
-	if p.Failure == nil && i >= 0 && p.limit >= kubeletLimit {
-		p.Failure = &Failure{Ordinal: unfinished[i].ordinal, Image: unfinished[i].always[0],
-			Cause: "the pull has not ended within " + p.limit.Round(time.Second).String()}
+	i := slices.IndexFunc(unfinished, func(pull *helperPull) bool { return len(pull.pulledAlways) > 0 })
+	if p.Failure == nil && i >= 0 && p.timeout >= kubeletReportTimeout {
+		p.Failure = &Failure{Ordinal: unfinished[i].ordinal, Image: unfinished[i].pulledAlways[0],
+			Cause: "the pull has not ended within " + p.timeout.Round(time.Second).String()}
 	}
 	if p.Failure == nil {
-		p.warn(remedy.New("the run continues although not all images are pulled: %s", step.Tolerated(err)))
+		p.warn(remedy.New("the run continues although not all images are pulled: %s", step.ToleratedErrorAdvice(err)))
 	}
 	return nil
 }
 
 // poll reports whether a pull has succeeded, or has ended without a result. It records a permanent failure in
 // p.Failure.
-func (p *puller) poll(ctx context.Context, pull *pull, age time.Duration) (ended bool, _ error) {
-	pod, err := p.pods(pull.ordinal).Get(ctx, pull.name, metav1.GetOptions{})
+func (p *puller) poll(ctx context.Context, pull *helperPull, age time.Duration) (ended bool, _ error) {
+	pod, err := p.podClient(pull.ordinal).Get(ctx, pull.name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) || err == nil && pod.UID != pull.uid {
 		pod = &corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodFailed, Reason: "Deleted"}}
 	} else if err != nil {
-		return false, kube.Explain(err, "get", "pods", p.s.Clients.Namespace, pull.name)
+		return false, kube.WrapAPIError(err, "get", "pods", p.session.Clients.Namespace, pull.name)
 	}
 	pulled, diagnosis := pullpod.Progress(pod)
 	switch {
 	case pulled:
 		return true, nil
-	case pod.Status.Phase == corev1.PodFailed, len(pod.Status.ContainerStatuses) == 0 && age > kubeletLimit:
+	case pod.Status.Phase == corev1.PodFailed, len(pod.Status.ContainerStatuses) == 0 && age > kubeletReportTimeout:
 		p.warn(remedy.New("pod %s has not pulled the images on Kubernetes node %s: %s",
-			pull.name, p.units.Each[pull.ordinal].Pod.Spec.NodeName, cmp.Or(pod.Status.Reason, "the kubelet has not started it")))
+			pull.name, p.units.ByOrdinal[pull.ordinal].Pod.Spec.NodeName, cmp.Or(pod.Status.Reason, "the kubelet has not started it")))
 		return true, nil
 	case diagnosis.Text == "":
 		return false, nil
@@ -209,13 +209,13 @@ func (p *puller) poll(ctx context.Context, pull *pull, age time.Duration) (ended
 	if pull.failure == nil {
 		pull.failingSince = time.Now()
 	}
-	if pull.failure == nil || diagnosis.Outlook != workload.Unclear { // a back-off may not repeat the cause
-		image := cmp.Or(workload.FailedPull(pod), pull.images()[0])
+	if pull.failure == nil || diagnosis.Persistence != workload.ProblemUnknown { // a back-off may not repeat the cause
+		image := cmp.Or(workload.UnpullableImage(pod), pull.images()[0])
 		pull.failure = &Failure{Ordinal: pull.ordinal, Image: image, Cause: diagnosis.Text,
-			OfTemplate: pull.introduces(image)}
+			CausedByTemplate: pull.isNewInRevision(image)}
 	}
-	outage := len(pull.once) == 0 && time.Since(pull.failingSince) >= outageLimit
-	if diagnosis.Outlook == workload.Lasting || outage {
+	outage := len(pull.pulledOnce) == 0 && time.Since(pull.failingSince) >= registryOutageTimeout
+	if diagnosis.Persistence == workload.ProblemPermanent || outage {
 		p.Failure = pull.failure
 	}
 	return false, nil

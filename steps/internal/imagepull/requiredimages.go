@@ -12,56 +12,56 @@ import (
 )
 
 // requiredImages lists the images that the kubelet would pull for a node's next pod.
-type imageNeeds struct {
+type requiredImages struct {
 	ordinal int
 	// nextSpec is the spec of that pod, including the containers that admission webhooks have added to the current pod.
-	next *corev1.PodSpec
+	nextSpec *corev1.PodSpec
 	// pulledAlways are the images that the kubelet pulls at each start. imagesPulledOnce are the images that it must pull
 	// now, and then finds in its cache.
-	always, once []string
+	pulledAlways, pulledOnce []string
 }
 
-func (r imageNeeds) images() []string {
-	images := slices.Concat(r.always, r.once)
+func (r requiredImages) images() []string {
+	images := slices.Concat(r.pulledAlways, r.pulledOnce)
 	slices.Sort(images)
 	return slices.Compact(images)
 }
 
 // key is equal for all chain nodes whose images a single helper pod can pull.
-func (r imageNeeds) key(unit workload.Unit) string {
-	return fmt.Sprint(unit.Cluster, "/", unit.Pod.Spec.NodeName, r.images(), workload.AlwaysPulled(r.next), r.next.ServiceAccountName,
-		r.next.ImagePullSecrets)
+func (r requiredImages) key(unit workload.NodeState) string {
+	return fmt.Sprint(unit.Cluster, "/", unit.Pod.Spec.NodeName, r.images(), workload.AlwaysPulledImages(r.nextSpec), r.nextSpec.ServiceAccountName,
+		r.nextSpec.ImagePullSecrets)
 }
 
 // findRequiredImages compares a chain node's pod with its replacement, and returns the images to pull. It sends no
 // request if the replacement is identical, and starts from cached images.
-func needsOf(ctx context.Context, checks restartcheck.Checker, restart restartcheck.Restart, scope Scope) (imageNeeds, error) {
-	unit, required := checks.Units.Each[restart.Ordinal], imageNeeds{ordinal: restart.Ordinal}
+func findRequiredImages(ctx context.Context, checks restartcheck.Checker, restart restartcheck.Restart, scope Scope) (requiredImages, error) {
+	unit, required := checks.NodeStates.ByOrdinal[restart.Ordinal], requiredImages{ordinal: restart.Ordinal}
 	current := &unit.Pod.Spec
-	podChanges := restart.Revision != unit.Revision || restart.Image != ""
-	if !podChanges && len(workload.AlwaysPulled(current)) == 0 {
+	podChanges := restart.Revision != unit.PodRevision || restart.Image != ""
+	if !podChanges && len(workload.AlwaysPulledImages(current)) == 0 {
 		return required, nil
 	}
-	template, err := checks.Template(ctx, restart.Ordinal, restart.Revision)
+	template, err := checks.PodFromRevision(ctx, restart.Ordinal, restart.Revision)
 	if err != nil {
 		return required, err
 	}
-	required.next = &workload.WithImage(template, restart.Image).Spec
+	required.nextSpec = &workload.WithImage(template, restart.Image).Spec
 	currentTemplate := &template.Spec
-	if restart.Revision != unit.Revision {
-		currentTemplate = required.next // the fallback, if Kubernetes has pruned the current pod's revision
-		if revision, err := checks.Template(ctx, restart.Ordinal, unit.Revision); err == nil {
+	if restart.Revision != unit.PodRevision {
+		currentTemplate = required.nextSpec // the fallback, if Kubernetes has pruned the current pod's revision
+		if revision, err := checks.PodFromRevision(ctx, restart.Ordinal, unit.PodRevision); err == nil {
 			currentTemplate = &revision.Spec
 		}
 	}
-	addInjected(required.next, current, currentTemplate)
+	addInjected(required.nextSpec, current, currentTemplate)
 	// Images with the policy Always are tested only for a running node, because a node that is down loses nothing by a
 	// restart.
-	if workload.NodeStatus(unit.Pod).State.Running != nil {
-		required.always = alwaysPulled(required.next, current)
+	if workload.NodeContainerStatus(unit.Pod).State.Running != nil {
+		required.pulledAlways = imagesPulledAlways(required.nextSpec, current)
 	}
 	if podChanges && scope == AllImages {
-		required.once = pulledOnce(required.next, current, currentTemplate, &template.Spec)
+		required.pulledOnce = imagesPulledOnce(required.nextSpec, current, currentTemplate, &template.Spec)
 	}
 	return required, nil
 }
@@ -90,7 +90,7 @@ func hasContainer(spec *corev1.PodSpec, name string) bool {
 
 // imagesPulledAlways returns the images with the pull policy Always in the next pod or in the current one. An admission
 // plugin such as AlwaysPullImages may have set the policy, and then sets it for the helper pod too.
-func alwaysPulled(next, current *corev1.PodSpec) (images []string) {
+func imagesPulledAlways(next, current *corev1.PodSpec) (images []string) {
 	for _, container := range slices.Concat(next.InitContainers, next.Containers) {
 		currentPullsAlways := slices.ContainsFunc(current.Containers, func(running corev1.Container) bool {
 			return running.Name == container.Name && running.ImagePullPolicy == corev1.PullAlways
@@ -104,7 +104,7 @@ func alwaysPulled(next, current *corev1.PodSpec) (images []string) {
 
 // imagesPulledOnce returns the images of the next pod that the current pod lacks. If the credentials change, it returns
 // all images, because a kubelet with the feature KubeletEnsureSecretPulledImages then pulls cached images again.
-func pulledOnce(next, current, currentTemplate, nextTemplate *corev1.PodSpec) []string {
+func imagesPulledOnce(next, current, currentTemplate, nextTemplate *corev1.PodSpec) []string {
 	images := workload.Images(next)
 	if currentTemplate.ServiceAccountName != nextTemplate.ServiceAccountName ||
 		!slices.Equal(currentTemplate.ImagePullSecrets, nextTemplate.ImagePullSecrets) {
@@ -116,6 +116,6 @@ func pulledOnce(next, current, currentTemplate, nextTemplate *corev1.PodSpec) []
 
 // isNewInRevision reports whether the next revision has introduced an image whose pull has failed. An image that is in
 // neither list counts as new if there are any new images, because an admission webhook may have renamed it.
-func (r imageNeeds) introduces(image string) bool {
-	return slices.Contains(r.once, image) || len(r.once) > 0 && !slices.Contains(r.always, image)
+func (r requiredImages) isNewInRevision(image string) bool {
+	return slices.Contains(r.pulledOnce, image) || len(r.pulledOnce) > 0 && !slices.Contains(r.pulledAlways, image)
 }

@@ -21,51 +21,51 @@ import (
 // change, such as a restart or a key rotation. It is stalled if it needs manual intervention.
 type situation struct {
 	*v1alpha1.Transition
-	desired     bool // the validator is in the desired set of this run
-	named       bool // the user has named this validator in the command
-	anyNamed    bool // the user has named any validator in the command
-	namesRepair bool // the command names a non-validator node, or a validator that has a transition
-	resumed     bool // the run only finishes earlier work
-	running     bool // the chain is known to produce blocks
-	halted      bool // the chain is known to be halted
-	stopped     bool // the transition has stalled, and only a scale-up gives the validator a pod again
-	resynced    bool // an earlier attempt of the run has replaced the chain data
-	rekeyed     bool // the transition has changed the key, and only its verification is missing
-	follower    bool // the node is not a validator, but a sentry, RPC node or seed
-	urgent      bool // the run changes a halt height that cannot wait
+	isDesired            bool // the validator is in the desired set of this run
+	isNamed              bool // the user has named this validator in the command
+	runHasNames          bool // the user has named any validator in the command
+	runNamesRepairTarget bool // the command names a non-validator node, or a validator that has a transition
+	runIsResumed         bool // the run only finishes earlier work
+	chainRunning         bool // the chain is known to produce blocks
+	chainHalted          bool // the chain is known to be halted
+	needsScaleUp         bool // the transition has stalled, and only a scale-up gives the validator a pod again
+	dataReplaced         bool // an earlier attempt of the run has replaced the chain data
+	keyChanged           bool // the transition has changed the key, and only its verification is missing
+	isFollower           bool // the node is not a validator, but a sentry, RPC node or seed
+	haltHeightUrgent     bool // the run changes a halt height that cannot wait
 }
 
 // situationOf describes a validator that has a pending transition. snapshot is the observed state of the pods and the
 // chain, and may be nil.
 func situationOf(session *step.Session, snapshot *census.Census, ordinal int) situation {
 	return situation{
-		Transition: network.Transition(session.Network, ordinal),
-		desired:    session.WantedNodes().Has(ordinal),
-		named:      slices.Contains(session.Common.Names, session.Order.Name(ordinal)),
-		follower:   roster.IsFollower(ordinal),
-		anyNamed:   len(session.Common.Names) > 0,
-		namesRepair: slices.ContainsFunc(network.InTransition(session.Network).And(session.Order.Followers()),
-			func(other int) bool { return slices.Contains(session.Common.Names, session.Order.Name(other)) }),
-		resumed:  session.Common.Resume,
-		running:  producesBlocks(snapshot),
-		halted:   snapshot != nil && snapshot.Halted(),
-		stopped:  snapshot != nil && !snapshot.Units.Each[ordinal].Asked && awaitsPod(network.Transition(session.Network, ordinal)),
-		resynced: plan.Resynced(session.Network.Status.LastOperation, session.Common.RunUID),
-		rekeyed:  plan.KeyChanged(network.Entry(session.Network, ordinal), network.Transition(session.Network, ordinal)),
-		urgent: session.Common.Resume && operation.Of(session.Common.Operation).SelectsPods &&
-			snapshot != nil && plan.PendingHaltHeight(session.Network, snapshot, session.Wanted).Urgent(),
+		Transition:  network.TransitionOf(session.Network, ordinal),
+		isDesired:   session.DesiredNodes().Has(ordinal),
+		isNamed:     slices.Contains(session.Common.Names, session.Layout.Name(ordinal)),
+		isFollower:  roster.IsFollower(ordinal),
+		runHasNames: len(session.Common.Names) > 0,
+		runNamesRepairTarget: slices.ContainsFunc(network.NodesInTransition(session.Network).Union(session.Layout.Followers()),
+			func(other int) bool { return slices.Contains(session.Common.Names, session.Layout.Name(other)) }),
+		runIsResumed: session.Common.Resume,
+		chainRunning: producesBlocks(snapshot),
+		chainHalted:  snapshot != nil && snapshot.IsHalted(),
+		needsScaleUp: snapshot != nil && !snapshot.NodeStates.ByOrdinal[ordinal].ExpectsPod && awaitsPod(network.TransitionOf(session.Network, ordinal)),
+		dataReplaced: plan.HasResynced(session.Network.Status.LastOperation, session.Common.RunUID),
+		keyChanged:   plan.KeyChanged(network.RosterEntryOf(session.Network, ordinal), network.TransitionOf(session.Network, ordinal)),
+		haltHeightUrgent: session.Common.Resume && operation.Get(session.Common.Operation).SelectsPods &&
+			snapshot != nil && plan.PendingHaltHeight(session.Network, snapshot, session.DesiredValidators).IsUrgent(),
 	}
 }
 
 // awaitsPod reports whether a transition is stalled and may get a new pod. Not every kind may: a move of the
 // validator's key or a resync may have stopped the pod on purpose.
 func awaitsPod(current *v1alpha1.Transition) bool {
-	return current.Stalled != "" && transition.Of(current).OnlyNeedsPod && !transition.Of(current).AtHalt
+	return current.Stalled != "" && transition.TraitsOf(current).OnlyNeedsPod && !transition.TraitsOf(current).RestartsAtHalt
 }
 
-func producesBlocks(snapshot *census.Census) bool { return snapshot != nil && !snapshot.Halted() }
+func producesBlocks(snapshot *census.Census) bool { return snapshot != nil && !snapshot.IsHalted() }
 
-func (s situation) stalled() bool { return s.Stalled != "" }
+func (s situation) isStalled() bool { return s.Stalled != "" }
 
 // rule is how one operation treats pending transitions.
 type rule struct {
@@ -79,58 +79,58 @@ type rule struct {
 	neverBlocked bool
 	// failsOnTransientError ends the run if the chain is running and the attempt to finish a transition fails for a
 	// transient cause. The attempt is then retried before the operation starts.
-	retriesFirst bool
+	failsOnTransientError bool
 	// mayEndHalt means that the operation may repair a halted chain. On such a chain, the run does not try to finish a
 	// transition that only waits for blocks.
-	endsHalt bool
+	mayEndHalt bool
 }
 
 // rules states which pending transition blocks which operation.
 var rules = map[operation.Name]rule{
-	operation.ScaleUp: {takesOver: none, blockedBy: blocksNewPods},
-	operation.Replace: {takesOver: none, blockedBy: blocksNewPods},
+	operation.ScaleUp: {takesOver: matchNone, blockedBy: blocksNewPods},
+	operation.Replace: {takesOver: matchNone, blockedBy: blocksNewPods},
 	// A validator that is down does not keep another validator from leaving.
-	operation.ScaleDown: {takesOver: none, blockedBy: none},
-	operation.Remove:    {takesOver: none, blockedBy: none},
-	operation.Unjail:    {takesOver: none, blockedBy: func(s situation) bool { return s.named }},
-	operation.Roll: {takesOver: none, blockedBy: func(s situation) bool {
-		if s.named { // the rolling restart supersedes the transition, but would not withdraw the request for a resync
-			return transition.Of(s.Transition).ReplacesData && !s.stalled()
+	operation.ScaleDown: {takesOver: matchNone, blockedBy: matchNone},
+	operation.Remove:    {takesOver: matchNone, blockedBy: matchNone},
+	operation.Unjail:    {takesOver: matchNone, blockedBy: func(s situation) bool { return s.isNamed }},
+	operation.Roll: {takesOver: matchNone, blockedBy: func(s situation) bool {
+		if s.isNamed { // the rolling restart supersedes the transition, but would not withdraw the request for a resync
+			return transition.TraitsOf(s.Transition).ReplacesData && !s.isStalled()
 		}
 		// A stalled transition must not block the restart that repairs another validator, or two stalled validators
 		// would block each other. During a halt it also must not block a restart of named validators, because the
 		// stalled validator's own repair cannot be verified without blocks.
-		if (s.namesRepair || s.anyNamed && s.halted) && s.stalled() {
+		if (s.runNamesRepairTarget || s.runHasNames && s.chainHalted) && s.isStalled() {
 			return false
 		}
-		return s.anyNamed || transition.Of(s.Transition).Finisher != operation.Roll
+		return s.runHasNames || transition.TraitsOf(s.Transition).FinishingOperation != operation.Roll
 	}},
 	// Nothing blocks an upgrade, because the chain halts for it in any case. But the upgrade holds the network's lock
 	// until the upgrade height, and no repair can run meanwhile. A repair that may still succeed is therefore retried
 	// first.
 	operation.Upgrade: {
 		takesOver: func(s situation) bool { return s.Kind == v1alpha1.TransitionUpgrade },
-		blockedBy: none, neverBlocked: true, retriesFirst: true,
+		blockedBy: matchNone, neverBlocked: true, failsOnTransientError: true,
 	},
 	operation.Resync: {
 		// A resync continues the named validator's transition, because damaged data may be why that transition is
 		// pending.
 		takesOver: func(s situation) bool {
-			keyIsSettled := !transition.Of(s.Transition).ChangesKey || s.rekeyed && s.stalled()
-			return s.named && keyIsSettled && !s.resynced
+			keyIsSettled := !transition.TraitsOf(s.Transition).ChangesKey || s.keyChanged && s.isStalled()
+			return s.isNamed && keyIsSettled && !s.dataReplaced
 		},
 		// One resync runs at a time. Package gate checks that the chain keeps its quorum without the validator.
 		blockedBy: func(s situation) bool {
-			return s.named || transition.Of(s.Transition).ReplacesData && (!s.halted || !s.stalled())
+			return s.isNamed || transition.TraitsOf(s.Transition).ReplacesData && (!s.chainHalted || !s.isStalled())
 		},
-		endsHalt: true,
+		mayEndHalt: true,
 	},
-	operation.Handover: {takesOver: repeated(v1alpha1.TransitionHandover), blockedBy: func(s situation) bool {
-		mayLackOnlyASigner := s.named && s.stalled() && transition.Of(s.Transition).RestartsOnly()
+	operation.Handover: {takesOver: matchRepeatedCommand(v1alpha1.TransitionHandover), blockedBy: func(s situation) bool {
+		mayLackOnlyASigner := s.isNamed && s.isStalled() && transition.TraitsOf(s.Transition).IsRestartOrRollback()
 		return !mayLackOnlyASigner
 	}},
-	operation.Rotate:  {takesOver: repeated(v1alpha1.TransitionRotate), blockedBy: all},
-	operation.Recover: {takesOver: repeated(v1alpha1.TransitionRecover), blockedBy: all},
+	operation.Rotate:  {takesOver: matchRepeatedCommand(v1alpha1.TransitionRotate), blockedBy: matchAll},
+	operation.Recover: {takesOver: matchRepeatedCommand(v1alpha1.TransitionRecover), blockedBy: matchAll},
 }
 
 // ruleOf returns an operation's rule. An operation without an entry gets the strictest rule.
@@ -138,42 +138,42 @@ func ruleOf(name operation.Name) rule {
 	if r, ok := rules[name]; ok {
 		return r
 	}
-	return rule{takesOver: none, blockedBy: all}
+	return rule{takesOver: matchNone, blockedBy: matchAll}
 }
 
 // blocks reports whether a transition that could not be finished blocks the run.
 func (r rule) blocks(s situation) bool {
-	if r.neverBlocked || s.urgent && s.stalled() {
+	if r.neverBlocked || s.haltHeightUrgent && s.isStalled() {
 		return false
 	}
-	if s.follower && !s.resumed {
-		return s.named && r.blockedBy(s)
+	if s.isFollower && !s.runIsResumed {
+		return s.isNamed && r.blockedBy(s)
 	}
-	stalledFollower := s.follower && s.stalled()
-	return s.resumed && !stalledFollower || s.desired && r.blockedBy(s)
+	stalledFollower := s.isFollower && s.isStalled()
+	return s.runIsResumed && !stalledFollower || s.isDesired && r.blockedBy(s)
 }
 
 // postpones reports whether a transition waits until this run has ended the chain's halt.
 func (r rule) postpones(snapshot *census.Census, ordinal int, current *v1alpha1.Transition) bool {
-	needsBlocks := current.AwaitsRelease() || transition.Plain(current)
-	if !r.endsHalt || !needsBlocks {
+	needsBlocks := current.AwaitsRelease() || transition.IsPlainRestart(current)
+	if !r.mayEndHalt || !needsBlocks {
 		return false
 	}
-	return snapshot != nil && snapshot.Halted() && !gate.Untouched(snapshot.Units.Each[ordinal], current)
+	return snapshot != nil && snapshot.IsHalted() && !gate.OldPodStillExists(snapshot.NodeStates.ByOrdinal[ordinal], current)
 }
 
-func none(situation) bool { return false }
+func matchNone(situation) bool { return false }
 
-func all(situation) bool { return true }
+func matchAll(situation) bool { return true }
 
 // matchRepeatedCommand matches a transition of the given kind if a user runs the command that started it again, for
 // the same validator.
-func repeated(kind v1alpha1.TransitionKind) func(situation) bool {
-	return func(s situation) bool { return s.Kind == kind && s.named && !s.resumed }
+func matchRepeatedCommand(kind v1alpha1.TransitionKind) func(situation) bool {
+	return func(s situation) bool { return s.Kind == kind && s.isNamed && !s.runIsResumed }
 }
 
 // blocksNewPods reports whether a transition blocks a scale-up. It never does on a halted chain, where the scale-up
 // restores missing pods.
 func blocksNewPods(s situation) bool {
-	return s.running && !s.stopped && (s.stalled() || !transition.Of(s.Transition).Trial)
+	return s.chainRunning && !s.needsScaleUp && (s.isStalled() || !transition.TraitsOf(s.Transition).IsRollingRestart)
 }

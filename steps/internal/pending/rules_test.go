@@ -30,9 +30,9 @@ func row(matches func(situation) bool, s situation, stalled string) (marks strin
 }
 
 var (
-	noneNamed  = situation{desired: true, running: true}
-	thisNamed  = situation{desired: true, running: true, anyNamed: true, named: true}
-	otherNamed = situation{desired: true, running: true, anyNamed: true}
+	noneNamed  = situation{isDesired: true, chainRunning: true}
+	thisNamed  = situation{isDesired: true, chainRunning: true, runHasNames: true, isNamed: true}
+	otherNamed = situation{isDesired: true, chainRunning: true, runHasNames: true}
 )
 
 func TestEveryOperationHasARule(t *testing.T) {
@@ -52,9 +52,9 @@ func TestWhichTransitionBlocksWhichOperation(t *testing.T) {
 		open, stalled string
 	}{
 		{operation.ScaleUp, "on a running chain", noneNamed, ".xxxxxx", "xxxxxxx"},
-		{operation.ScaleUp, "on a halted chain", situation{desired: true}, ".......", "......."},
+		{operation.ScaleUp, "on a halted chain", situation{isDesired: true}, ".......", "......."},
 		{operation.Replace, "on a running chain", otherNamed, ".xxxxxx", "xxxxxxx"},
-		{operation.Replace, "on a halted chain", situation{desired: true, anyNamed: true}, ".......", "......."},
+		{operation.Replace, "on a halted chain", situation{isDesired: true, runHasNames: true}, ".......", "......."},
 		{operation.ScaleDown, "", noneNamed, ".......", "......."},
 		{operation.Remove, "", otherNamed, ".......", "......."},
 		{operation.Unjail, "of this validator", thisNamed, "xxxxxxx", "xxxxxxx"},
@@ -62,7 +62,7 @@ func TestWhichTransitionBlocksWhichOperation(t *testing.T) {
 		{operation.Roll, "of all validators", noneNamed, "..xxxxx", "..xxxxx"},
 		{operation.Roll, "of this validator", thisNamed, ".....x.", "......."},
 		{operation.Roll, "of another validator", otherNamed, "xxxxxxx", "xxxxxxx"},
-		{operation.Roll, "of another stalled validator", situation{desired: true, anyNamed: true, namesRepair: true}, "xxxxxxx", "......."},
+		{operation.Roll, "of another stalled validator", situation{isDesired: true, runHasNames: true, runNamesRepairTarget: true}, "xxxxxxx", "......."},
 		{operation.Upgrade, "", noneNamed, ".......", "......."},
 		{operation.Resync, "of this validator", thisNamed, "xxxxxxx", "xxxxxxx"},
 		{operation.Resync, "of another validator", otherNamed, ".....x.", ".....x."},
@@ -81,12 +81,12 @@ func TestWhichTransitionBlocksWhichOperation(t *testing.T) {
 func TestALeavingValidatorBlocksOnlyAResumedRun(t *testing.T) {
 	t.Parallel()
 	for name, r := range rules {
-		require.Equal(t, ".......", row(r.blocks, situation{running: true}, ""), name)
+		require.Equal(t, ".......", row(r.blocks, situation{chainRunning: true}, ""), name)
 		want := "xxxxxxx"
 		if name == operation.Upgrade {
 			want = "......."
 		}
-		require.Equal(t, want, row(r.blocks, situation{running: true, resumed: true}, ""), name)
+		require.Equal(t, want, row(r.blocks, situation{chainRunning: true, runIsResumed: true}, ""), name)
 	}
 }
 
@@ -103,7 +103,7 @@ func TestWhichTransitionAnOperationTakesOver(t *testing.T) {
 	for name, r := range rules {
 		require.Equal(t, cmp.Or(own[name].named, nothing), row(r.takesOver, thisNamed, ""), name)
 		require.Equal(t, cmp.Or(own[name].other, nothing), row(r.takesOver, otherNamed, ""), name)
-		require.Equal(t, cmp.Or(own[name].resumed, nothing), row(r.takesOver, situation{named: true, resumed: true}, ""), name)
+		require.Equal(t, cmp.Or(own[name].resumed, nothing), row(r.takesOver, situation{isNamed: true, runIsResumed: true}, ""), name)
 	}
-	require.Equal(t, nothing, row(rules[operation.Resync].takesOver, situation{named: true, resynced: true}, ""))
+	require.Equal(t, nothing, row(rules[operation.Resync].takesOver, situation{isNamed: true, dataReplaced: true}, ""))
 }

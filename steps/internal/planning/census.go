@@ -16,8 +16,8 @@ import (
 // TakeCensus returns the snapshot of the pods and the chain (the "census") from which a plan is made. It returns an
 // error if the chain has rotated a validator's consensus key, and the Secret still holds the old key. The validator's
 // next pod would start with that key.
-func Census(ctx context.Context, session *step.Session) (*census.Census, error) {
-	snapshot, err := session.Take(ctx, census.Options{Wanted: session.Wanted})
+func TakeCensus(ctx context.Context, session *step.Session) (*census.Census, error) {
+	snapshot, err := session.TakeCensus(ctx, census.Options{DesiredValidators: session.DesiredValidators})
 	if err != nil {
 		return nil, err
 	}
@@ -26,38 +26,38 @@ func Census(ctx context.Context, session *step.Session) (*census.Census, error) 
 	}
 	var rotated []int
 	for _, validator := range snapshot.Validators {
-		if validator.Retired != "" {
+		if validator.PreviousAddress != "" {
 			rotated = append(rotated, validator.Ordinal)
 		}
 	}
 	if rotated == nil {
 		return snapshot, nil
 	}
-	secretKeys, err := session.Keys(ctx, rotated)
-	if err != nil && session.Held == nil {
+	secretKeys, err := session.ReadKeys(ctx, rotated)
+	if err != nil && session.LockHold == nil {
 		return snapshot, nil // a dry run may lack permission to read Secrets
 	}
 	if err != nil {
 		return nil, err
 	}
-	return snapshot, refuseRetired(snapshot, secretKeys)
+	return snapshot, checkNoRotatedOutKeys(snapshot, secretKeys)
 }
 
 // ReadZones reads the zones of the Kubernetes nodes if the plan depends on them, and in a dry run.
-func ReadZones(ctx context.Context, session *step.Session, snapshot *census.Census, atOnce operation.AtOnce) {
+func ReadZones(ctx context.Context, session *step.Session, snapshot *census.Census, atOnce operation.RestartLimit) {
 	if session.Common.DryRun || plan.NeedsZones(session.Network, atOnce) {
 		session.ReadZones(ctx, snapshot)
 	}
 }
 
 // checkNoRotatedOutKeys refuses Secrets that hold a consensus key that the chain has rotated out.
-func refuseRetired(snapshot *census.Census, secretKeys map[int]keys.Validator) error {
+func checkNoRotatedOutKeys(snapshot *census.Census, secretKeys map[int]keys.Validator) error {
 	var errs []error
 	for _, validator := range snapshot.Validators {
-		if key, ok := secretKeys[validator.Ordinal]; ok && validator.Retired == keys.Address(key.Consensus) {
+		if key, ok := secretKeys[validator.Ordinal]; ok && validator.PreviousAddress == keys.Address(key.Consensus) {
 			errs = append(errs, fault.New(fault.Refused, "the consensus key of %s was rotated to %s, but its Secret holds the old key %s",
-				snapshot.Title(validator.Ordinal), validator.Identity.Address, validator.Retired).
-				Hint("%s; the old key must never be used again", remedy.RestoreKey.As("put the new key in the Secret")))
+				snapshot.DisplayName(validator.Ordinal), validator.Identity.Address, validator.PreviousAddress).
+				WithAdvice("%s; the old key must never be used again", remedy.RestoreKey.WithText("put the new key in the Secret")))
 		}
 	}
 	return errors.Join(errs...)

@@ -14,7 +14,7 @@ import (
 
 // Options are what every planner needs.
 type Options struct {
-	Patience  readiness.Patience
+	Timeouts  readiness.Patience
 	Finishers pending.Finishers
 }
 
@@ -24,14 +24,14 @@ type Options struct {
 // A dry run does not hold the network's lock, and changes nothing. It only returns an error if a transition needs a
 // user.
 func FinishPending(ctx context.Context, session *step.Session, opts Options) (rollbackErr, err error) {
-	if session.Held == nil {
-		return nil, pending.RefuseStalled(ctx, session)
+	if session.LockHold == nil {
+		return nil, pending.CheckNoneStalled(ctx, session)
 	}
-	if err := staking.LearnOutcomes(ctx, session); err != nil {
+	if err := staking.RemoveSettledTxs(ctx, session); err != nil {
 		return nil, err
 	}
 	// The transitions come first, because their validators may be missing blocks.
-	if rollbackErr, err = opts.Finishers.Finish(ctx, session, opts.Patience); err != nil {
+	if rollbackErr, err = opts.Finishers.Finish(ctx, session, opts.Timeouts); err != nil {
 		return rollbackErr, err
 	}
 	return rollbackErr, staking.AwaitInFlightUnlessHalted(ctx, session)
@@ -39,10 +39,10 @@ func FinishPending(ctx context.Context, session *step.Session, opts Options) (ro
 
 // FinishPendingOnly is the planning step of a run that only finishes the work of interrupted runs, and plans nothing
 // new.
-func Resume(ctx context.Context, session *step.Session, opts Options) (step.Result, error) {
+func FinishPendingOnly(ctx context.Context, session *step.Session, opts Options) (step.Result, error) {
 	rollbackErr, err := FinishPending(ctx, session, opts)
 	if err := cmp.Or(err, rollbackErr); err != nil {
 		return step.Result{}, err
 	}
-	return NothingToDo(ctx, session, "no transition is pending")
+	return RecordEmptyPlan(ctx, session, "no transition is pending")
 }

@@ -14,17 +14,17 @@ import (
 
 // RecordEmptyPlan reports that there is nothing to do. It records an empty plan, so that the later steps of this run do
 // not execute the plan of an earlier run.
-func NothingToDo(ctx context.Context, session *step.Session, reason string) (result step.Result, err error) {
+func RecordEmptyPlan(ctx context.Context, session *step.Session, reason string) (result step.Result, err error) {
 	empty := &plan.Plan{Operation: string(session.Common.Operation)}
 	encoded, err := json.Marshal(empty)
-	if err == nil && session.Held != nil {
-		err = Record(ctx, session, empty)
+	if err == nil && session.LockHold != nil {
+		err = RecordPlan(ctx, session, empty)
 	}
 	return step.Result{Message: "nothing to do: " + reason, Outputs: map[string]string{"plan": string(encoded)}}, err
 }
 
 // PrintPlan prints a plan.
-func Show(session *step.Session, runPlan *plan.Plan) (step.Result, error) {
+func PrintPlan(session *step.Session, runPlan *plan.Plan) (step.Result, error) {
 	if err := session.PrintPlan(runPlan); err != nil {
 		return step.Result{}, err
 	}
@@ -37,9 +37,9 @@ func Show(session *step.Session, runPlan *plan.Plan) (step.Result, error) {
 
 // PrintAndRecord prints a plan of restarts, checks the permission to delete each pod, and records the plan in the
 // ValidatorNetwork's status. A dry run, which does not hold the network's lock, records nothing.
-func Accept(ctx context.Context, session *step.Session, runPlan *plan.Plan) (step.Result, error) {
-	result, err := Show(session, runPlan)
-	if err != nil || !session.HasRunAccount() {
+func PrintAndRecord(ctx context.Context, session *step.Session, runPlan *plan.Plan) (step.Result, error) {
+	result, err := PrintPlan(session, runPlan)
+	if err != nil || !session.HasRunPermissions() {
 		return result, err
 	}
 	units, err := session.Workload.List(ctx)
@@ -48,50 +48,50 @@ func Accept(ctx context.Context, session *step.Session, runPlan *plan.Plan) (ste
 	}
 	var checks []func() error
 	for _, change := range runPlan.Changes {
-		if pod := units.Each[change.Ordinal].Pod; pod != nil && !runPlan.KeepsPods() {
-			checks = append(checks, func() error { return session.Workload.MayRestart(ctx, pod) })
+		if pod := units.ByOrdinal[change.Ordinal].Pod; pod != nil && !runPlan.KeepsPods() {
+			checks = append(checks, func() error { return session.Workload.DryRunRestart(ctx, pod) })
 		}
 	}
-	if err := session.Overlap(checks...); err != nil || session.Held == nil {
+	if err := session.RunChecks(checks...); err != nil || session.LockHold == nil {
 		return result, err
 	}
-	if err := Record(ctx, session, runPlan); err != nil {
+	if err := RecordPlan(ctx, session, runPlan); err != nil {
 		return step.Result{}, err
 	}
 	if !runPlan.Empty() {
-		session.Event(ctx, network.Normal, "Planned", result.Message)
+		session.RecordEvent(ctx, network.EventNormal, "Planned", result.Message)
 	}
 	return result, nil
 }
 
 // RecordPlan stores the plan in the ValidatorNetwork's status. It omits the details of a plan that
 // is too long.
-func Record(ctx context.Context, session *step.Session, runPlan *plan.Plan) error {
+func RecordPlan(ctx context.Context, session *step.Session, runPlan *plan.Plan) error {
 	stored := *runPlan
 	stored.Domains = nil
 	encoded, err := json.Marshal(stored)
-	if err == nil && len(encoded) > plan.MaxRecord {
+	if err == nil && len(encoded) > plan.MaxRecordedBytes {
 		stored.Changes, stored.Batches, stored.Delegations = nil, nil, nil
 		encoded, err = json.Marshal(stored)
 	}
-	if err == nil && len(encoded) > plan.MaxRecord {
-		stored.Added, stored.Removed = nil, nil
-		if runPlan.Rolling != nil {
-			stored.Rolling = new(*runPlan.Rolling)
-			stored.Rolling.Followers = nil
+	if err == nil && len(encoded) > plan.MaxRecordedBytes {
+		stored.PodsToStart, stored.PodsToStop = nil, nil
+		if runPlan.RollingRestart != nil {
+			stored.RollingRestart = new(*runPlan.RollingRestart)
+			stored.RollingRestart.Followers = nil
 		}
 		encoded, err = json.Marshal(stored)
 	}
 	if err != nil {
 		return fmt.Errorf("encode plan: %w", err)
 	}
-	session.Network, err = session.Store.UpdateStatus(ctx, session.Held.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
-		if rolling := runPlan.Rolling; rolling != nil && len(rolling.Revisions) > 0 {
+	session.Network, err = session.Store.UpdateStatus(ctx, session.LockHold.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
+		if rolling := runPlan.RollingRestart; rolling != nil && len(rolling.Revisions) > 0 {
 			network.AcceptRollout(vnet, rolling.Revisions, rolling.NoRollback)
 		}
-		return network.Planned(vnet, session.Common.RunUID, string(encoded))
+		return network.RecordPlan(vnet, session.Common.RunUID, string(encoded))
 	})
-	storesNoRollback := runPlan.Rolling != nil && runPlan.Rolling.NoRollback && len(runPlan.Rolling.Revisions) > 0
+	storesNoRollback := runPlan.RollingRestart != nil && runPlan.RollingRestart.NoRollback && len(runPlan.RollingRestart.Revisions) > 0
 	if err == nil && storesNoRollback && len(session.Network.Status.Rollouts) == 0 {
 		session.Warn(remedy.New(
 			"the ValidatorNetwork CRD lacks status.rollouts, so a later roll of this template needs --no-rollback again; update the CRDs: %s",

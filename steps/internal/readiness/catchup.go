@@ -10,7 +10,7 @@ import (
 )
 
 // catchUpSample is one measurement of a node that executes old blocks.
-type replaySample struct {
+type catchUpSample struct {
 	at   time.Time
 	node chain.Node
 	head int64 // the chain's latest block; 0 if no synced node has reported it
@@ -20,25 +20,25 @@ type replaySample struct {
 const rateWindow = 24
 
 // catchUpEstimator estimates how long a node needs to catch up.
-type replay struct {
-	samples []replaySample // the oldest first
+type catchUpEstimator struct {
+	samples []catchUpSample // the oldest first
 }
 
 // add records a sample, and describes the progress for users.
-func (e *replay) add(sample replaySample) string {
+func (e *catchUpEstimator) add(sample catchUpSample) string {
 	if count := len(e.samples); count > 0 && sample.node.Height < e.samples[count-1].node.Height { // the node has started again
 		e.samples = nil
 	}
 	e.samples = append(e.samples[max(0, len(e.samples)-rateWindow+1):], sample)
 
 	text := fmt.Sprintf("syncing blocks, at height %d", sample.node.Height)
-	remaining := e.remaining(sample)
+	remaining := e.blocksBehind(sample)
 	if remaining <= 0 {
 		return text
 	}
-	text += "; " + plan.Count(int(remaining), "block") + " behind"
+	text += "; " + plan.CountNoun(int(remaining), "block") + " behind"
 	first := e.samples[0]
-	gained := e.remaining(first) - remaining
+	gained := e.blocksBehind(first) - remaining
 	switch {
 	case len(e.samples) == 1:
 		return text
@@ -46,12 +46,12 @@ func (e *replay) add(sample replaySample) string {
 		return text + ", and not gaining on the chain"
 	}
 	perBlock := sample.at.Sub(first.at) / time.Duration(gained)
-	return fmt.Sprintf("syncing blocks, at height %d; %s to go", sample.node.Height, census.Blocks(int(remaining), perBlock))
+	return fmt.Sprintf("syncing blocks, at height %d; %s to go", sample.node.Height, census.FormatBlocks(int(remaining), perBlock))
 }
 
 // blocksBehind returns by how many blocks the node was behind at a sample, or 0 if that is unknown. Without the chain's
 // height, it estimates the number: the age of the node's last block, divided by the time between the synced blocks.
-func (e *replay) remaining(sample replaySample) int64 {
+func (e *catchUpEstimator) blocksBehind(sample catchUpSample) int64 {
 	first, last := e.samples[0], e.samples[len(e.samples)-1]
 	if first.head > 0 && last.head > 0 {
 		return sample.head - sample.node.Height

@@ -20,8 +20,8 @@ func TestABlockSyncAdvancesWhileItGainsOnTheChain(t *testing.T) {
 		lag      time.Duration
 		advances bool
 	}{{3 * time.Hour, false}, {2 * time.Hour, true}, {4 * time.Hour, false}, {2*time.Hour - time.Second, false}, {time.Hour, true}} {
-		s.noteBlockSync(replaySample{at: now, node: chain.Node{Height: int64(100 + i), BlockTime: now.Add(-c.lag)}})
-		require.Equal(t, c.advances, s.advanced, "measurement %d", i)
+		s.recordBlockSync(catchUpSample{at: now, node: chain.Node{Height: int64(100 + i), BlockTime: now.Add(-c.lag)}})
+		require.Equal(t, c.advances, s.madeProgress, "measurement %d", i)
 	}
 }
 
@@ -29,8 +29,8 @@ func TestAReplayReportsTheRemainingBlocksAndTheirDuration(t *testing.T) {
 	t.Parallel()
 	// The chain makes a block each second, and is at height 10,000 at second 0.
 	start := time.Now()
-	sample := func(second, height int64, headKnown bool) replaySample {
-		s := replaySample{at: start.Add(time.Duration(second) * time.Second)}
+	sample := func(second, height int64, headKnown bool) catchUpSample {
+		s := catchUpSample{at: start.Add(time.Duration(second) * time.Second)}
 		s.node = chain.Node{Height: height, BlockTime: start.Add(time.Duration(height-10_000) * time.Second)}
 		if headKnown {
 			s.head = 10_000 + second
@@ -38,18 +38,18 @@ func TestAReplayReportsTheRemainingBlocksAndTheirDuration(t *testing.T) {
 		return s
 	}
 	for name, c := range map[string]struct {
-		samples []replaySample
+		samples []catchUpSample
 		want    string
 	}{
-		"the first sample":          {[]replaySample{sample(0, 1000, true)}, "at height 1000; 9000 blocks behind"},
-		"70 blocks a second":        {[]replaySample{sample(0, 1000, true), sample(10, 1700, true)}, "at height 1700; 8310 blocks, about 2 min to go"},
-		"the chain grows meanwhile": {[]replaySample{sample(0, 1000, true), sample(10, 1020, true)}, "at height 1020; 8990 blocks, about 2.5 h to go"},
-		"no other node is synced":   {[]replaySample{sample(0, 1000, false), sample(10, 1700, false)}, "at height 1700; 8310 blocks, about 2 min to go"},
-		"nothing to compare with":   {[]replaySample{sample(0, 1000, false)}, "at height 1000"},
-		"slower than the chain":     {[]replaySample{sample(0, 1000, true), sample(10, 1005, true)}, "at height 1005; 9005 blocks behind, and not gaining on the chain"},
-		"the node starts again":     {[]replaySample{sample(0, 1000, true), sample(10, 20, true)}, "at height 20; 9990 blocks behind"},
+		"the first sample":          {[]catchUpSample{sample(0, 1000, true)}, "at height 1000; 9000 blocks behind"},
+		"70 blocks a second":        {[]catchUpSample{sample(0, 1000, true), sample(10, 1700, true)}, "at height 1700; 8310 blocks, about 2 min to go"},
+		"the chain grows meanwhile": {[]catchUpSample{sample(0, 1000, true), sample(10, 1020, true)}, "at height 1020; 8990 blocks, about 2.5 h to go"},
+		"no other node is synced":   {[]catchUpSample{sample(0, 1000, false), sample(10, 1700, false)}, "at height 1700; 8310 blocks, about 2 min to go"},
+		"nothing to compare with":   {[]catchUpSample{sample(0, 1000, false)}, "at height 1000"},
+		"slower than the chain":     {[]catchUpSample{sample(0, 1000, true), sample(10, 1005, true)}, "at height 1005; 9005 blocks behind, and not gaining on the chain"},
+		"the node starts again":     {[]catchUpSample{sample(0, 1000, true), sample(10, 20, true)}, "at height 20; 9990 blocks behind"},
 	} {
-		var r replay
+		var r catchUpEstimator
 		var text string
 		for _, s := range c.samples {
 			text = r.add(s)
@@ -61,9 +61,9 @@ func TestAReplayReportsTheRemainingBlocksAndTheirDuration(t *testing.T) {
 func TestAStartAdvancesWhileItsLogShowsNewWork(t *testing.T) {
 	t.Parallel()
 	work := func(seconds int) string {
-		return fmt.Sprintf(`{"msg":%q,"work":{"phase":"migrating","busySeconds":%d}}`, nodeapi.WorkMessage, seconds)
+		return fmt.Sprintf(`{"msg":%q,"work":{"phase":"migrating","busySeconds":%d}}`, nodeapi.StartupActivityMessage, seconds)
 	}
-	s := slowStart{workUntil: time.Now().Add(time.Hour)}
+	s := slowStart{activityCountsUntil: time.Now().Add(time.Hour)}
 	for _, c := range []struct {
 		log, phase string
 		restarts   int32
@@ -77,21 +77,21 @@ func TestAStartAdvancesWhileItsLogShowsNewWork(t *testing.T) {
 		{work(2), "migrating", 1, true},
 		{work(6), "migrating", 2, false},
 	} {
-		s.advanced = false
-		s.noteLog(&corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{RestartCount: c.restarts}}}}, c.log)
-		require.Equal(t, c.advances, s.advanced, c.log)
+		s.madeProgress = false
+		s.recordLog(&corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{RestartCount: c.restarts}}}}, c.log)
+		require.Equal(t, c.advances, s.madeProgress, c.log)
 		require.Equal(t, c.phase, s.phase)
 	}
 }
 
 func TestWorkWithoutAMeasurableEndCountsOnlyForALimitedTime(t *testing.T) {
 	t.Parallel()
-	s := slowStart{workUntil: time.Now().Add(-time.Second)}
-	s.noteLog(&corev1.Pod{}, fmt.Sprintf(`{"msg":%q,"work":{"phase":"migrating","busySeconds":3600}}`, nodeapi.WorkMessage))
-	require.False(t, s.advanced)
-	require.True(t, s.reportsWork, "the node gets no further time as an unmeasured process")
+	s := slowStart{activityCountsUntil: time.Now().Add(-time.Second)}
+	s.recordLog(&corev1.Pod{}, fmt.Sprintf(`{"msg":%q,"work":{"phase":"migrating","busySeconds":3600}}`, nodeapi.StartupActivityMessage))
+	require.False(t, s.madeProgress)
+	require.True(t, s.reportsActivity, "the node gets no further time as an unmeasured process")
 	require.Contains(t, s.phase, "no longer counts as progress")
 
-	s.noteLog(&corev1.Pod{}, "INF Applied snapshot chunk to ABCI app chunk=6 format=3 total=260")
-	require.True(t, s.advanced, "the chunks of a snapshot have an end")
+	s.recordLog(&corev1.Pod{}, "INF Applied snapshot chunk to ABCI app chunk=6 format=3 total=260")
+	require.True(t, s.madeProgress, "the chunks of a snapshot have an end")
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 )
 
-// Timeouts holds the timeouts of the waits for pods and their nodes.
+// Patience holds the timeouts of the waits for pods and their nodes.
 type Patience struct {
 	ReadyTimeout time.Duration `split_words:"true" default:"10m" desc:"how long to wait for pods to become ready and synced, or to terminate; it counts from the last progress of a slow start"`
 	ReadyPoll    time.Duration `split_words:"true" default:"1s" desc:"how often to poll the chain nodes for their height, ideally about the block time; pod changes are detected immediately"`

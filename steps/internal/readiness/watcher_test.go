@@ -58,19 +58,19 @@ func TestOnlyWhatWaitingCantEndIsTakenBackSoon(t *testing.T) {
 		"a registry that is busy":                      {looks: []corev1.PodStatus{busy, backOff, backOff, backOff}, overdue: "429"},
 		"a container that fails again and again":       {looks: []corev1.PodStatus{crash(1), runs(2), crash(2), crash(3), runs(4)}, overdue: "CrashLoopBackOff"},
 		"a container that failed a few times and runs": {looks: []corev1.PodStatus{crash(3), crash(4), runs(4), runs(4), runs(4), runs(4)}},
-		"a volume that is late":                        {looks: []corev1.PodStatus{creating, creating, creating, creating}, event: workload.Diagnosis{Text: "Multi-Attach error", Outlook: workload.Passing}, overdue: "Multi-Attach"},
-		"a volume of a Secret that is missing":         {looks: []corev1.PodStatus{creating, creating, creating, creating}, event: workload.Diagnosis{Text: `secret "k" not found`, Outlook: workload.Lasting}, failed: `secret "k"`, overdue: `secret "k"`},
+		"a volume that is late":                        {looks: []corev1.PodStatus{creating, creating, creating, creating}, event: workload.Diagnosis{Text: "Multi-Attach error", Persistence: workload.ProblemTemporary}, overdue: "Multi-Attach"},
+		"a volume of a Secret that is missing":         {looks: []corev1.PodStatus{creating, creating, creating, creating}, event: workload.Diagnosis{Text: `secret "k" not found`, Persistence: workload.ProblemPermanent}, failed: `secret "k"`, overdue: `secret "k"`},
 		"a node that syncs":                            {looks: []corev1.PodStatus{runs(0), runs(0), runs(0), runs(0)}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			k := newStartErrors(after, roster.Order{}, func(context.Context, *corev1.Pod) workload.Diagnosis { return c.event })
+			k := newStartErrors(after, roster.Layout{}, func(context.Context, *corev1.Pod) workload.Diagnosis { return c.event })
 			now := time.Unix(0, 0)
 			for _, look := range c.looks {
 				now = now.Add(30 * time.Second)
 				k.observe(t.Context(), map[int]*corev1.Pod{4: {ObjectMeta: metav1.ObjectMeta{Name: "validator-4", UID: "a"}, Status: look}}, roster.Ordinals{4}, now)
 			}
-			for want, got := range map[string]*StuckError{c.failed: k.failed(now), c.overdue: k.overdue(limit)} {
+			for want, got := range map[string]*StuckError{c.failed: k.permanentFailure(now), c.overdue: k.failureAfterTimeout(limit)} {
 				if want == "" {
 					continue
 				}
@@ -79,8 +79,8 @@ func TestOnlyWhatWaitingCantEndIsTakenBackSoon(t *testing.T) {
 				require.ErrorContains(t, got, "validator-4 failed to start: ")
 				require.ErrorContains(t, got, want)
 			}
-			require.Equal(t, c.failed != "", k.failed(now) != nil, "given up soon")
-			require.Equal(t, c.overdue != "", k.overdue(limit) != nil, "taken back at the end")
+			require.Equal(t, c.failed != "", k.permanentFailure(now) != nil, "given up soon")
+			require.Equal(t, c.overdue != "", k.failureAfterTimeout(limit) != nil, "taken back at the end")
 		})
 	}
 }
@@ -91,56 +91,56 @@ func TestTheHintIsTheCommandThatShowsTheCause(t *testing.T) {
 		"kubectl -n net describe pod validator-4":            unscheduled(),
 		"kubectl -n net logs validator-4 -c node --previous": waits("CrashLoopBackOff", "back-off 10s", 1),
 	} {
-		k := newStartErrors(time.Minute, roster.Order{}, nil)
+		k := newStartErrors(time.Minute, roster.Layout{}, nil)
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "net", Name: "validator-4"}, Status: status}
 		k.observe(t.Context(), map[int]*corev1.Pod{4: pod}, roster.Ordinals{4}, time.Unix(0, 0))
-		require.ErrorContains(t, k.overdue(time.Minute), command)
+		require.ErrorContains(t, k.failureAfterTimeout(time.Minute), command)
 	}
 }
 
 func TestAPodThatWasReplacedBeginsAnew(t *testing.T) {
 	t.Parallel()
-	k := newStartErrors(45*time.Second, roster.Order{}, nil)
+	k := newStartErrors(45*time.Second, roster.Layout{}, nil)
 	now := time.Unix(0, 0)
 	for _, uid := range []types.UID{"a", "b"} {
 		k.observe(t.Context(), map[int]*corev1.Pod{4: {ObjectMeta: metav1.ObjectMeta{UID: uid}, Status: waits("InvalidImageName", "bad", 0)}}, roster.Ordinals{4}, now)
-		require.Nil(t, k.failed(now), uid)
+		require.Nil(t, k.permanentFailure(now), uid)
 		now = now.Add(time.Minute)
 	}
-	require.NotNil(t, k.failed(now))
+	require.NotNil(t, k.permanentFailure(now))
 }
 
 func TestANewPodIsNotReportedWhileItsClaimBinds(t *testing.T) {
 	t.Parallel()
-	k, created := newStartErrors(time.Minute, roster.Order{}, nil), time.Unix(100, 0)
+	k, created := newStartErrors(time.Minute, roster.Layout{}, nil), time.Unix(100, 0)
 	pods := map[int]*corev1.Pod{4: {ObjectMeta: metav1.ObjectMeta{Name: "validator-4", CreationTimestamp: metav1.NewTime(created)}, Status: unscheduled()}}
 	k.observe(t.Context(), pods, roster.Ordinals{4}, created.Add(time.Second))
-	require.Empty(t, k.text(4))
+	require.Empty(t, k.errorText(4))
 	k.observe(t.Context(), pods, roster.Ordinals{4}, created.Add(preparationTime))
-	require.Contains(t, k.text(4), "cannot be scheduled")
+	require.Contains(t, k.errorText(4), "cannot be scheduled")
 }
 
 func TestAFirstCrashIsReportedButIsNoTrouble(t *testing.T) {
 	t.Parallel()
 	const want = "pod validator-4, container node exited 1: fake logs"
 	api, exit := fake.NewClientset(), &corev1.ContainerStateTerminated{ExitCode: 1, FinishedAt: metav1.Now()}
-	w := &Watcher{startErrors: newStartErrors(time.Minute, roster.Order{}, nil), explainer: &workload.Explainer{Clients: &kube.Clients{Kube: api}}}
-	w.starts = slowStarts{ordinary: time.Hour, pods: map[int]*slowStart{}}
+	w := &Watcher{startErrors: newStartErrors(time.Minute, roster.Layout{}, nil), explainer: &workload.Explainer{Clients: &kube.Clients{Kube: api}}}
+	w.slowStarts = slowStartTracker{normalStartTime: time.Hour, pods: map[int]*slowStart{}}
 	observe := func(s corev1.PodStatus) {
 		s.ContainerStatuses[0].LastTerminationState.Terminated = exit
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "validator-4"}, Status: s}
-		w.Observe(t.Context(), &workload.Units{Each: map[int]workload.Unit{4: {Asked: true, Pod: pod}}}, roster.Ordinals{4})
+		w.Observe(t.Context(), &workload.NodeStates{ByOrdinal: map[int]workload.NodeState{4: {ExpectsPod: true, Pod: pod}}}, roster.Ordinals{4})
 	}
 	observe(runs(1))
-	require.Equal(t, want, w.Report(4))
-	require.Empty(t, w.Text(4))
-	require.Nil(t, w.Overdue(time.Minute))
+	require.Equal(t, want, w.ProgressText(4))
+	require.Empty(t, w.StartErrorText(4))
+	require.Nil(t, w.FailureAfterTimeout(time.Minute))
 
 	observe(waits("CrashLoopBackOff", "back-off 10s", 1))
-	require.Equal(t, want, w.Text(4))
-	require.ErrorContains(t, w.Overdue(time.Minute), want)
+	require.Equal(t, want, w.StartErrorText(4))
+	require.ErrorContains(t, w.FailureAfterTimeout(time.Minute), want)
 	require.Len(t, api.Actions(), 2, "the events and the log, once")
 
 	observe(waits("CreateContainerConfigError", `configmap "env" not found`, 1))
-	require.Contains(t, w.Report(4), `configmap "env" not found`)
+	require.Contains(t, w.ProgressText(4), `configmap "env" not found`)
 }

@@ -26,59 +26,59 @@ func GuardedClusters(n *v1alpha1.ValidatorNetwork) (clusters []pdb.Cluster) {
 	if n == nil || n.Spec.Clusters == nil {
 		return nil
 	}
-	order := roster.OrderOf(n)
-	if !order.Spread() {
+	order := roster.LayoutOf(n)
+	if !order.IsMultiCluster() {
 		return nil
 	}
-	nodesByCluster := order.ByCluster(slices.DeleteFunc(slices.Clone(order.Separate()), order.Dispensable))
+	nodesByCluster := order.GroupByCluster(slices.DeleteFunc(slices.Clone(order.NamedNodes()), order.MayBeUnreachable))
 	for _, name := range slices.Sorted(slices.Values(n.Spec.Clusters.Names)) {
-		hasSharedStatefulSet := !order.Named() && order.Cluster(0) == name
-		clusters = append(clusters, pdb.Cluster{Name: name, Idle: !hasSharedStatefulSet && len(nodesByCluster[name]) == 0})
+		hasSharedStatefulSet := !order.HasNamedValidators() && order.Cluster(0) == name
+		clusters = append(clusters, pdb.Cluster{Name: name, HasNoValidators: !hasSharedStatefulSet && len(nodesByCluster[name]) == 0})
 	}
 	return clusters
 }
 
 // updateDrainGuard updates the named PodDisruptionBudgets, so that node drains are blocked while the eviction of a validator is
 // unsafe. runInProgress is true if a run is changing the network, or is about to.
-func (o *Outcome) guard(ctx context.Context, s *step.Session, budgets []string, runInProgress bool) {
+func (o *Outcome) updateDrainGuard(ctx context.Context, s *step.Session, budgets []string, runInProgress bool) {
 	if len(budgets) == 0 {
 		return
 	}
 	drainGuard := pdb.Guard{Clients: s.Clients, Budgets: budgets, Clusters: GuardedClusters(s.Network), Log: s.Log, Now: s.Now}
 	switch {
-	case runInProgress || o.Ending == Busy:
+	case runInProgress || o.Ending == RunInProgress:
 		o.Waits, o.Unguarded = drainGuard.Close(ctx, "a run is in progress")
-	case o.found == nil:
+	case o.snapshot == nil:
 		o.Waits, o.Unguarded = drainGuard.Close(ctx, "no node reports which validators sign")
 	default:
-		s.ReadMesh(ctx, o.found)
-		o.Waits, o.Unguarded = drainGuard.Open(ctx, func(ctx context.Context) pdb.Judge {
+		s.ReadMesh(ctx, o.snapshot)
+		o.Waits, o.Unguarded = drainGuard.Open(ctx, func(ctx context.Context) pdb.SafetyCheck {
 			// The snapshot in o.snapshot may be seconds old, so the pods are listed again.
 			workloads, err := s.Workload.List(ctx)
 			if err != nil {
 				return func(...pdb.Budget) string { return "the validators' pods cannot be listed" }
 			}
-			keyRisk := refuseDrainForKeys(ctx, s, workloads)
+			keyRisk := doubleSignRiskOfDrain(ctx, s, workloads)
 			return func(openBudgets ...pdb.Budget) string {
-				return cmp.Or(keyRisk, plan.RefuseDrain(s.Network, o.found, workloads, openBudgets...))
+				return cmp.Or(keyRisk, plan.DrainBlocker(s.Network, o.snapshot, workloads, openBudgets...))
 			}
 		})
 	}
 }
 
 // doubleSignRiskOfDrain returns why the replacement of an evicted pod could double-sign; empty if it cannot.
-func refuseDrainForKeys(ctx context.Context, s *step.Session, workloads *workload.Units) string {
+func doubleSignRiskOfDrain(ctx context.Context, s *step.Session, workloads *workload.NodeStates) string {
 	// This condition is current, because checkReturnedKeys has just read the Secrets that a key was moved out of.
 	keyReturned := network.KeyReturned(s.Network) != ""
 	for _, entry := range s.Network.Status.Roster {
 		ordinal := int(entry.Ordinal)
-		if workloads.Each[ordinal].Pod == nil || !keyReturned && !plan.Arriving(s.Network, ordinal) {
+		if workloads.ByOrdinal[ordinal].Pod == nil || !keyReturned && !plan.IsAwaitingKey(s.Network, ordinal) {
 			continue
 		}
-		if err := admission.RefuseSecondSigner(ctx, s, ordinal); fault.Is(err, fault.Refused) {
+		if err := admission.CheckNoSecondSigner(ctx, s, ordinal); fault.HasCode(err, fault.Refused) {
 			return fault.Describe(err).Summary
 		} else if err != nil {
-			return "the key of " + s.Order.Title(ordinal) + " cannot be checked"
+			return "the key of " + s.Layout.DisplayName(ordinal) + " cannot be checked"
 		}
 	}
 	return ""

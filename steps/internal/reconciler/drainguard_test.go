@@ -15,8 +15,8 @@ func TestOnlyClustersWithValidatorsCanBlockDrains(t *testing.T) {
 	n.Spec.Clusters = &v1alpha1.ClustersSpec{Names: []string{"a", "b", "c"}}
 	require.Empty(t, GuardedClusters(n))
 	n.Spec.Clusters.Default = "a"
-	require.Equal(t, []pdb.Cluster{{Name: "a"}, {Name: "b", Idle: true}, {Name: "c", Idle: true}}, GuardedClusters(n))
+	require.Equal(t, []pdb.Cluster{{Name: "a"}, {Name: "b", HasNoValidators: true}, {Name: "c", HasNoValidators: true}}, GuardedClusters(n))
 	n.Spec.Workload.Names, n.Spec.Retired = []string{"alice", "bob", "carol"}, []string{"carol"}
 	n.Spec.Workload.Nodes = []v1alpha1.NodeSpec{{Name: "bob", Cluster: "b"}, {Name: "carol", Cluster: "c"}}
-	require.Equal(t, []pdb.Cluster{{Name: "a"}, {Name: "b"}, {Name: "c", Idle: true}}, GuardedClusters(n))
+	require.Equal(t, []pdb.Cluster{{Name: "a"}, {Name: "b"}, {Name: "c", HasNoValidators: true}}, GuardedClusters(n))
 }

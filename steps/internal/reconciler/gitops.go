@@ -19,26 +19,26 @@ import (
 // annotateStatefulSets updates the annotations for Flux and Argo CD. Call it after the conditions are written,
 // because a GitOps health check reads them once a revision is annotated as reported. It needs no lock: the write
 // carries the StatefulSet's current fencing token, so it fails after a write by any later run.
-func annotateStatefulSets(ctx context.Context, s *step.Session, workloads *workload.Units, report drift.Report) {
-	rolloutState := rollout.Of(s.Network, workloads)
-	for _, ordinal := range rolloutState.FromGit() {
-		unit, annotations := workloads.Each[ordinal], rolloutState.Marks(ordinal)
+func annotateStatefulSets(ctx context.Context, s *step.Session, workloads *workload.NodeStates, report drift.Report) {
+	rolloutState := rollout.NewPlanner(s.Network, workloads)
+	for _, ordinal := range rolloutState.GitOpsManagedNodes() {
+		unit, annotations := workloads.ByOrdinal[ordinal], rolloutState.GitOpsAnnotations(ordinal)
 		// Keep an existing hold only if a repair follows, which removes the hold when it ends.
-		repairEndsHold := report.Repair != nil && (annotations.Hold != "" || unit.GitOps.SetAside() != "")
+		repairEndsHold := report.Repair != nil && (annotations.Hold != "" || unit.GitOps.RolledBackRevision() != "")
 		annotations.Hold = ""
 		if repairEndsHold {
 			annotations.Hold = unit.GitOps.Hold
 		}
-		annotations.Reported = ""
-		if report.Rollout.Reported() {
-			annotations.Reported = unit.Template
+		annotations.ReportedRevision = ""
+		if report.Rollout.IsOnlyReported() {
+			annotations.ReportedRevision = unit.TemplateRevision
 		}
-		if unit.Unobserved || unit.GitOps.Has(annotations) {
+		if unit.HasUnobservedChange || unit.GitOps.HasAnnotations(annotations) {
 			continue
 		}
-		change := workload.Change{Token: unit.GitOps.Token, Check: context.Cause}
-		err := workload.Mark(ctx, s.ClientsOf(ordinal), workloads.Order.StatefulSet(ordinal), annotations, change)
-		if err != nil && !fault.Is(err, fault.LockLost) {
+		change := workload.WriteAuth{Token: unit.GitOps.Token, CheckLock: context.Cause}
+		err := workload.SetGitOpsAnnotations(ctx, s.ClientsOf(ordinal), workloads.Layout.StatefulSetName(ordinal), annotations, change)
+		if err != nil && !fault.HasCode(err, fault.LockLost) {
 			s.Log.Warn("the annotations for "+unit.GitOps.Tool+" are outdated", "error", err)
 		}
 	}
@@ -46,10 +46,10 @@ func annotateStatefulSets(ctx context.Context, s *step.Session, workloads *workl
 
 // canAnnotateForGitOps reports whether a GitOps tool manages any StatefulSet, and no run has started since the caller
 // read the lock. before is the state that the caller read.
-func stillIdle(ctx context.Context, s *step.Session, workloads *workload.Units, before lock.Standing) bool {
-	if len(rollout.Of(s.Network, workloads).FromGit()) == 0 {
+func canAnnotateForGitOps(ctx context.Context, s *step.Session, workloads *workload.NodeStates, before lock.HolderState) bool {
+	if len(rollout.NewPlanner(s.Network, workloads).GitOpsManagedNodes()) == 0 {
 		return false
 	}
 	after, err := readLock(ctx, s, s.Network)
-	return err == nil && !after.Busy() && after.Info.Token == before.Info.Token
+	return err == nil && !after.IsBusy() && after.Info.Token == before.Info.Token
 }

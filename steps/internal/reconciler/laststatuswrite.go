@@ -15,38 +15,38 @@ import (
 // once.
 
 // statusYieldPeriod is how long a watcher that cannot read all clusters leaves the status updates to another process.
-const yieldFor = 5 * time.Minute
+const statusYieldPeriod = 5 * time.Minute
 
 // LastStatusWrite remembers a watcher's last status write.
-type Recorded struct {
-	view            string
+type LastStatusWrite struct {
+	fingerprint     string
 	token, revision int64
-	at              time.Time
+	writtenAt       time.Time
 }
 
 // partialViewFingerprint returns a fingerprint of the findings if a cluster could not be read; empty if all clusters were read.
-func partialView(observed *census.Census, report drift.Report) string {
-	if len(observed.Units.Unknown()) == 0 {
+func partialViewFingerprint(observed *census.Census, report drift.Report) string {
+	if len(observed.NodeStates.UnreadableNodes()) == 0 {
 		return ""
 	}
-	return fmt.Sprint(report.Summary(), observed.Power, observed.Halted())
+	return fmt.Sprint(report.Summary(), observed.Power, observed.IsHalted())
 }
 
 // writeUnlessRepeated calls write, unless this watcher has recently written the same partial view, and another process
 // has overwritten it since. fingerprint is empty if the view is complete. r may be nil.
-func (r *Recorded) unlessRepeated(s *step.Session, fingerprint string, write func() error) error {
+func (r *LastStatusWrite) writeUnlessRepeated(s *step.Session, fingerprint string, write func() error) error {
 	n := s.Network
 	if r == nil || n.Spec.Clusters == nil {
 		return write()
 	}
 	overwritten := n.Status.Token == r.token && n.Status.Revision != r.revision && n.Status.ObservedGeneration == n.Generation
-	if fingerprint != "" && fingerprint == r.view &&
-		overwritten && s.Now().Sub(r.at) < yieldFor {
+	if fingerprint != "" && fingerprint == r.fingerprint &&
+		overwritten && s.Now().Sub(r.writtenAt) < statusYieldPeriod {
 		return nil
 	}
 	if err := write(); err != nil {
 		return err
 	}
-	*r = Recorded{fingerprint, s.Network.Status.Token, s.Network.Status.Revision, s.Now()}
+	*r = LastStatusWrite{fingerprint, s.Network.Status.Token, s.Network.Status.Revision, s.Now()}
 	return nil
 }

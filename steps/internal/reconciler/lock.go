@@ -14,45 +14,45 @@ import (
 
 // This file frees the network's lock if its holder, a run (a Workflow, Job or Pod), has ended without releasing it.
 
-func busy(holder string) Outcome {
-	return Outcome{Ending: Busy, Message: "nothing done: a run is in progress: " + holder}
+func busyOutcome(holder string) Outcome {
+	return Outcome{Ending: RunInProgress, Message: "nothing done: a run is in progress: " + holder}
 }
 
 // readLock reads the network's lock without acquiring it.
-func readLock(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork) (lock.Standing, error) {
-	networkLock, err := s.LockView(n)
+func readLock(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork) (lock.HolderState, error) {
+	networkLock, err := s.NewReadOnlyLock(n)
 	if err != nil {
-		return lock.Standing{}, err
+		return lock.HolderState{}, err
 	}
-	return networkLock.Look(ctx)
+	return networkLock.InspectHolder(ctx)
 }
 
 // renewalTolerance is how long beyond the TTL reconcile waits for a holder to renew the lock.
-const lateRenewal = 5 * time.Second
+const renewalTolerance = 5 * time.Second
 
 // isLockAbandoned reports whether the lock may be held by a dead run, and no other run would take it over. An operation
 // that is still recorded as running is excluded, because its repair takes over the lock.
-func abandoned(s *step.Session, n *v1alpha1.ValidatorNetwork, state lock.Standing) bool {
-	if state.Busy() {
+func isLockAbandoned(s *step.Session, n *v1alpha1.ValidatorNetwork, state lock.HolderState) bool {
+	if state.IsBusy() {
 		// The holder cannot be looked up, or a repair in this process failed to release the lock.
-		return !state.Alive || state.Info.Holder.Run.UID == s.Common.RunUID
+		return !state.IsRunAlive || state.Info.Holder.Run.UID == s.Common.RunUID
 	}
 	op := n.Status.LastOperation
 	// After a forced unlock or a failed write, only the status names a holder.
-	hasHolder := state.Info.Held || n.Status.LockHolder != ""
+	hasHolder := state.Info.IsHeld || n.Status.LockHolder != ""
 	return hasHolder && (op == nil || op.Phase != v1alpha1.OperationRunning) && !control.Disabled("release-ended-run")
 }
 
 // releaseAbandoned acquires and releases the lock, and returns its state afterwards. A holder that
 // cannot be looked up keeps the lock if it renews it within the TTL.
-func releaseAbandoned(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork, state lock.Standing) (lock.Standing, error) {
-	networkLock, err := s.Lock(n)
+func releaseAbandoned(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork, state lock.HolderState) (lock.HolderState, error) {
+	networkLock, err := s.NewLock(n)
 	if err != nil {
 		return state, err
 	}
 	var wait time.Duration
-	if state.Busy() {
-		wait = state.Info.TTL + lateRenewal
+	if state.IsBusy() {
+		wait = state.Info.TTL + renewalTolerance
 	}
 	if _, err := acquireAndRelease(ctx, s, networkLock, wait); err != nil {
 		return state, err
@@ -64,7 +64,7 @@ func releaseAbandoned(ctx context.Context, s *step.Session, n *v1alpha1.Validato
 // write. The result is false if the lock stays busy.
 func acquireAndRelease(ctx context.Context, s *step.Session, networkLock *lock.Lock, wait time.Duration) (bool, error) {
 	hold, err := networkLock.Acquire(ctx, wait)
-	if fault.Is(err, fault.LockBusy) {
+	if fault.HasCode(err, fault.LockBusy) {
 		return false, nil
 	}
 	if err != nil {

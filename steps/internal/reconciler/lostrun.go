@@ -19,13 +19,13 @@ import (
 // for the Workflow of a repair that reconcile is waiting for.
 
 // hasStoppedRenewing reports whether the lock holder's run still exists, but seems to have stopped renewing the lock.
-func stoppedRenewing(s *step.Session, state lock.Standing) bool {
-	return state.Overdue(s.Now()) && !control.Disabled("expire-silent-run")
+func hasStoppedRenewing(s *step.Session, state lock.HolderState) bool {
+	return state.IsRenewalOverdue(s.Now()) && !control.Disabled("expire-silent-run")
 }
 
 // releaseExpired frees the lock unless its holder renews it within the TTL, and returns its state afterwards.
-func releaseExpired(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork, state lock.Standing) (lock.Standing, error) {
-	networkLock, err := s.Lock(n)
+func releaseExpired(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork, state lock.HolderState) (lock.HolderState, error) {
+	networkLock, err := s.NewLock(n)
 	if err != nil {
 		return state, err
 	}
@@ -34,16 +34,16 @@ func releaseExpired(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorN
 		return state, err
 	}
 	if expired {
-		freed, err := acquireAndRelease(ctx, s, networkLock, lateRenewal)
+		freed, err := acquireAndRelease(ctx, s, networkLock, renewalTolerance)
 		if err != nil {
 			return state, err
 		}
 		if freed {
-			if err := s.Read(ctx); err != nil {
+			if err := s.ReadNetwork(ctx); err != nil {
 				return state, err
 			}
 			holder := state.Info.Holder
-			s.Event(ctx, network.Warning, "LockExpired", fmt.Sprintf("%s %s on Kubernetes node %s did not renew the lock for %s, and is fenced",
+			s.RecordEvent(ctx, network.EventWarning, "LockExpired", fmt.Sprintf("%s %s on Kubernetes node %s did not renew the lock for %s, and is fenced",
 				holder.Run.Kind, holder.Run.Name, holder.Host, state.Info.TTL))
 		}
 	}
@@ -59,23 +59,23 @@ var (
 const (
 	// minPodStartOrExitTime is the least time that a repair's pod gets to start before it takes the lock, or to exit
 	// after it has released the lock.
-	minIdle = 2 * time.Minute
+	minPodStartOrExitTime = 2 * time.Minute
 	// minTimeWithoutRenewal is how long a renewal must be overdue before the repair counts as lost. It gives a failed
 	// run time to record its failure, during which it does not renew the lock.
-	minSilence = 20 * time.Second
+	minTimeWithoutRenewal = 20 * time.Second
 )
 
-// followRepair waits for a repair's workflow for as long as the lock shows that it is active. plannedToken is the
+// followWatcherRoll waits for a repair's workflow for as long as the lock shows that it is active. plannedToken is the
 // lock's fencing token at the time when the repair was planned.
-func follow(ctx context.Context, s *step.Session, runner runs.Runner, run runs.Run, plannedToken int64, callbacks runs.Watch) (runs.Outcome, error) {
-	networkLock, err := s.LockView(s.Network)
+func followRepair(ctx context.Context, s *step.Session, runner runs.Runner, run runs.Run, plannedToken int64, callbacks runs.FollowOptions) (runs.Outcome, error) {
+	networkLock, err := s.NewReadOnlyLock(s.Network)
 	if err != nil {
 		return runs.Outcome{}, err
 	}
 	ttl := time.Duration(s.Network.Spec.Lock.TTLSeconds) * time.Second
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	go func() { stop(awaitStall(ctx, networkLock.Look, plannedToken, ttl)) }()
+	go func() { stop(awaitStall(ctx, networkLock.InspectHolder, plannedToken, ttl)) }()
 	outcome, err := runner.Follow(ctx, run, callbacks)
 	if cause := context.Cause(ctx); err != nil && (errors.Is(cause, errNotStarted) || errors.Is(cause, errNoProgress)) {
 		return outcome, fmt.Errorf("%s %w", run, cause)
@@ -84,7 +84,7 @@ func follow(ctx context.Context, s *step.Session, runner runs.Runner, run runs.R
 }
 
 // awaitStall returns why a repair seems lost, or nil when ctx ends.
-func awaitStall(ctx context.Context, readState func(context.Context) (lock.Standing, error), plannedToken int64, ttl time.Duration) error {
+func awaitStall(ctx context.Context, readState func(context.Context) (lock.HolderState, error), plannedToken int64, ttl time.Duration) error {
 	for lastActiveAt := time.Now(); ; {
 		select {
 		case <-ctx.Done():
@@ -93,13 +93,13 @@ func awaitStall(ctx context.Context, readState func(context.Context) (lock.Stand
 		}
 		switch state, err := readState(ctx); {
 		case err != nil: // the next poll checks again
-		case state.Overdue(time.Now()):
-			if time.Since(lastActiveAt) > minSilence {
+		case state.IsRenewalOverdue(time.Now()):
+			if time.Since(lastActiveAt) > minTimeWithoutRenewal {
 				return errNoProgress
 			}
-		case state.Busy():
+		case state.IsBusy():
 			lastActiveAt = time.Now()
-		case time.Since(lastActiveAt) < max(ttl, minIdle):
+		case time.Since(lastActiveAt) < max(ttl, minPodStartOrExitTime):
 		case state.Info.Token <= plannedToken:
 			return errNotStarted
 		default:

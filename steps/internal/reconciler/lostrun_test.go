@@ -31,8 +31,8 @@ func TestARepairIsFollowedOnlyWhileItUsesTheLock(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 				defer cancel()
-				fakeLook := func(context.Context) (lock.Standing, error) {
-					return lock.Standing{Alive: true, Info: lock.Info{Token: c.token, Held: c.held, TTL: ttl, RenewedAt: new(metav1.NewMicroTime(time.Now().Add(-c.age)))}}, nil
+				fakeLook := func(context.Context) (lock.HolderState, error) {
+					return lock.HolderState{IsRunAlive: true, Info: lock.Info{Token: c.token, IsHeld: c.held, TTL: ttl, RenewedAt: new(metav1.NewMicroTime(time.Now().Add(-c.age)))}}, nil
 				}
 				require.Equal(t, c.want, awaitStall(ctx, fakeLook, planned, ttl))
 			})

@@ -21,42 +21,42 @@ import (
 
 // Settings are what the CronJob and the watcher share.
 type Settings struct {
-	Budget        int           `default:"4" desc:"maximum number of validators that one repair may start, stop, stake or unstake; a larger repair is only reported"`
-	RepairTimeout step.Limit    `split_words:"true" default:"200 blocks, at least 30m" desc:"how long to wait for a repair; a workflow continues after this timeout"`
-	InstanceID    string        `split_words:"true" desc:"instance ID of the Argo controller for this namespace; if empty, it is detected from the templates' label and earlier workflows"`
-	ReadyTimeout  time.Duration `split_words:"true" desc:"readyTimeout parameter of a repair; if empty, the template's default is used"`
-	TroubleAfter  time.Duration `split_words:"true" desc:"troubleAfter parameter of a repair; if empty, the template's default is used"`
-	Guard         step.Names    `desc:"comma-separated PodDisruptionBudgets that block evictions while the validator set cannot tolerate one; set by the drain-guard component"`
+	Budget        int            `default:"4" desc:"maximum number of validators that one repair may start, stop, stake or unstake; a larger repair is only reported"`
+	RepairTimeout step.WaitLimit `split_words:"true" default:"200 blocks, at least 30m" desc:"how long to wait for a repair; a workflow continues after this timeout"`
+	InstanceID    string         `split_words:"true" desc:"instance ID of the Argo controller for this namespace; if empty, it is detected from the templates' label and earlier workflows"`
+	ReadyTimeout  time.Duration  `split_words:"true" desc:"readyTimeout parameter of a repair; if empty, the template's default is used"`
+	TroubleAfter  time.Duration  `split_words:"true" desc:"troubleAfter parameter of a repair; if empty, the template's default is used"`
+	Guard         step.Names     `desc:"comma-separated PodDisruptionBudgets that block evictions while the validator set cannot tolerate one; set by the drain-guard component"`
 }
 
 // Options configure one reconciliation.
 type Options struct {
 	Settings
-	// ShowDrift receives the differences before they are repaired.
+	// Show receives the differences before they are repaired.
 	Show func(drift.Report) error
-	// SkipDriftSummary is the summary of a drift that must not be repaired now. It is for callers that have their own
+	// Skip is the summary of a drift that must not be repaired now. It is for callers that have their own
 	// backoff.
 	Skip string
-	// LastWrite holds a watcher's last status write between reconciliations; nil for a single reconciliation.
-	Recorded *Recorded
+	// Recorded holds a watcher's last status write between reconciliations; nil for a single reconciliation.
+	Recorded *LastStatusWrite
 	// IsWatcher is true for the frequent reconciliations of a watcher, which read only some Secrets.
-	Watching bool
+	IsWatcher bool
 }
 
-func (o Options) driftOptions(s *step.Session, state lock.Standing, upgrades drift.Upgrades) drift.Options {
-	return drift.Options{Budget: o.Budget, Dead: state.Over, Token: state.Info.Token, Upgrades: upgrades, Now: s.Now(), Watching: o.Watching}
+func (o Options) driftOptions(s *step.Session, state lock.HolderState, upgrades drift.Upgrades) drift.Options {
+	return drift.Options{MaxChanges: o.Budget, DeadRunCause: state.RunEndReason, Token: state.Info.Token, Upgrades: upgrades, Now: s.Now(), IsContinuous: o.IsWatcher}
 }
 
-// OutcomeKind classifies the result of a reconciliation.
+// Ending classifies the result of a reconciliation.
 type Ending string
 
-// The possible values of OutcomeKind.
+// The possible values of Ending.
 const (
-	AsWanted Ending = "as-wanted"
-	Busy     Ending = "busy"     // a run is in progress
-	Reported Ending = "reported" // there is drift, but no repair is allowed or needed
-	Repaired Ending = "repaired"
-	Failed   Ending = "failed" // the repair did not succeed
+	InDesiredState Ending = "as-wanted"
+	RunInProgress  Ending = "busy"     // a run is in progress
+	DriftReported  Ending = "reported" // there is drift, but no repair is allowed or needed
+	Repaired       Ending = "repaired"
+	RepairFailed   Ending = "failed" // the repair did not succeed
 )
 
 // Outcome is the result of one reconciliation.
@@ -67,13 +67,13 @@ type Outcome struct {
 	Workflow string // the name of the repair's Workflow; empty for a repair in this process
 	Failure  error  // of the repair
 
-	// DrainsBlockedSince is the time since which node drains have been blocked; zero while they are allowed.
+	// Waits is the time since which node drains have been blocked; zero while they are allowed.
 	Waits time.Time
-	// DrainGuardErr is the error of the update of the PodDisruptionBudgets, if any.
+	// Unguarded is the error of the update of the PodDisruptionBudgets, if any.
 	Unguarded error
 
-	found *census.Census // the snapshot of the pods and the chain; nil if none could be taken
-	token int64          // the lock's fencing token on which the decision is based
+	snapshot *census.Census // the snapshot of the pods and the chain; nil if none could be taken
+	token    int64          // the lock's fencing token on which the decision is based
 }
 
 // The values of the parameter runInProgress of updateDrainGuard, and of duringRun of checkReturnedKeys.
@@ -84,91 +84,91 @@ const (
 
 // ReconcileOnce compares the network with its desired state, and repairs it if necessary. It blocks node drains during the
 // repair, and for as long as the chain cannot tolerate the loss of a validator.
-func Once(ctx context.Context, s *step.Session, opts Options, runOperation Operate) (Outcome, error) {
-	s.Partial = true
-	outcome, err := compare(ctx, s, opts)
+func ReconcileOnce(ctx context.Context, s *step.Session, opts Options, runOperation OperationRunner) (Outcome, error) {
+	s.TolerateUnreadableClusters = true
+	outcome, err := detectDrift(ctx, s, opts)
 	needsRepair := err == nil && outcome.Ending == ""
-	outcome.guard(ctx, s, opts.Guard, needsRepair)
+	outcome.updateDrainGuard(ctx, s, opts.Guard, needsRepair)
 	switch {
 	case err != nil:
 	case needsRepair:
 		recordAttempt(ctx, s, outcome.Report.Work)
-		err = repair(ctx, s, opts.Settings, runOperation, &outcome)
-	case outcome.Ending == Busy:
-		err = checkKeys(ctx, s, whileRunActive)
-	case outcome.Ending == AsWanted && network.KeyReturned(s.Network) != "":
-		outcome.Ending, outcome.Message = Reported, network.KeyReturned(s.Network)
+		err = runRepair(ctx, s, opts.Settings, runOperation, &outcome)
+	case outcome.Ending == RunInProgress:
+		err = checkReturnedKeys(ctx, s, whileRunActive)
+	case outcome.Ending == InDesiredState && network.KeyReturned(s.Network) != "":
+		outcome.Ending, outcome.Message = DriftReported, network.KeyReturned(s.Network)
 	}
 	return outcome, err
 }
 
 // detectDrift compares the network with its desired state, and reports the differences. If they need a repair, the Kind
 // of the outcome is empty.
-func compare(ctx context.Context, s *step.Session, opts Options) (outcome Outcome, err error) {
+func detectDrift(ctx context.Context, s *step.Session, opts Options) (outcome Outcome, err error) {
 	lockBefore, err := releaseDeadLock(ctx, s, opts, &outcome)
 	if err != nil {
 		return outcome, err
 	}
-	if lockBefore.Busy() {
-		return busy(lockBefore.Line()), nil
+	if lockBefore.IsBusy() {
+		return busyOutcome(lockBefore.Summary()), nil
 	}
-	if err := s.Read(ctx); err != nil {
+	if err := s.ReadNetwork(ctx); err != nil {
 		return outcome, err
 	}
-	if s.Network, err = s.Steady(ctx); err != nil {
+	if s.Network, err = s.WaitForStableCount(ctx); err != nil {
 		return outcome, err
 	}
-	if err := checkKeys(ctx, s, whileNoRun); err != nil {
+	if err := checkReturnedKeys(ctx, s, whileNoRun); err != nil {
 		return outcome, err
 	}
-	order, err := s.Workload.Order(ctx)
+	order, err := s.Workload.Layout(ctx)
 	if err != nil {
 		return outcome, err
 	}
-	desired, _ := order.First(int(network.Target(s.Network, network.Facts{}))) // if the network lists too few validators, that is reported as drift
-	s.Order, s.Wanted = order, desired
+	desired, _ := order.ValidatorsForCount(int(network.TargetCount(s.Network, network.CountInputs{}))) // if the network lists too few validators, that is reported as drift
+	s.Layout, s.DesiredValidators = order, desired
 	// Pending transactions are resolved first, so that the snapshot shows their effects. A run that has started in the
 	// meantime is detected below.
-	if err := staking.LearnOutcomes(ctx, s); err != nil && !fault.Is(err, fault.LockLost) {
+	if err := staking.RemoveSettledTxs(ctx, s); err != nil && !fault.HasCode(err, fault.LockLost) {
 		return outcome, err
 	}
-	outcome.found, err = s.Take(ctx, census.Options{Wanted: desired})
+	outcome.snapshot, err = s.TakeCensus(ctx, census.Options{DesiredValidators: desired})
 	if err != nil {
-		return withoutCensus(ctx, s, opts, outcome, lockBefore, err)
+		return handleUnreachableChain(ctx, s, opts, outcome, lockBefore, err)
 	}
-	s.CompareAppHashes(ctx, outcome.found)
-	s.ReadSecretKeys(ctx, outcome.found, opts.secretsToRead(s.Network, outcome.found.Units))
-	upgrades, err := upgrade.Check(ctx, s, outcome.found)
+	s.CompareAppHashes(ctx, outcome.snapshot)
+	s.RefreshKeyMismatches(ctx, outcome.snapshot, opts.secretsToRead(s.Network, outcome.snapshot.NodeStates))
+	upgrades, err := upgrade.Check(ctx, s, outcome.snapshot)
 	if err != nil {
 		return outcome, err
 	}
-	s.ReadMeshFor(ctx, outcome.found, outdatedFollowers(outcome.found.Units))
-	restarts := checkRestarts(ctx, s, outcome.found.Units)
+	s.ReadMeshForFollowerRestart(ctx, outcome.snapshot, outdatedFollowers(outcome.snapshot.NodeStates))
+	restarts := checkRestarts(ctx, s, outcome.snapshot.NodeStates)
 	// If a run was active in the meantime, the data read above mixes two states.
 	lockAfter, err := readLock(ctx, s, s.Network)
 	if err != nil {
 		return outcome, err
 	}
-	if lockAfter.Busy() || lockAfter.Info.Token != lockBefore.Info.Token || lockAfter.Info.Held != lockBefore.Info.Held {
-		return busy(lockAfter.Line()), nil
+	if lockAfter.IsBusy() || lockAfter.Info.Token != lockBefore.Info.Token || lockAfter.Info.IsHeld != lockBefore.Info.IsHeld {
+		return busyOutcome(lockAfter.Summary()), nil
 	}
 	driftOptions := opts.driftOptions(s, lockAfter, upgrades)
-	driftOptions.Restarts = restarts
-	outcome.Report = drift.Find(s.Network, outcome.found, driftOptions)
-	writeStatus := func() error { return recordDrift(ctx, s, outcome.found, outcome.Report, lockAfter.Info.Token) }
-	if err := opts.Recorded.unlessRepeated(s, partialView(outcome.found, outcome.Report), writeStatus); err != nil {
-		if fault.Is(err, fault.LockLost) {
-			return busy("it started during this reconciliation"), nil
+	driftOptions.RestartFailures = restarts
+	outcome.Report = drift.Find(s.Network, outcome.snapshot, driftOptions)
+	writeStatus := func() error { return recordDrift(ctx, s, outcome.snapshot, outcome.Report, lockAfter.Info.Token) }
+	if err := opts.Recorded.writeUnlessRepeated(s, partialViewFingerprint(outcome.snapshot, outcome.Report), writeStatus); err != nil {
+		if fault.HasCode(err, fault.LockLost) {
+			return busyOutcome("it started during this reconciliation"), nil
 		}
 		return outcome, err
 	}
-	annotateStatefulSets(ctx, s, outcome.found.Units, outcome.Report)
+	annotateStatefulSets(ctx, s, outcome.snapshot.NodeStates, outcome.Report)
 	return decideRepair(s, opts, outcome, lockAfter)
 }
 
 // releaseDeadLock releases the lock of a run that has ended or stopped renewing it, and returns the
 // lock's state.
-func releaseDeadLock(ctx context.Context, s *step.Session, opts Options, outcome *Outcome) (state lock.Standing, err error) {
+func releaseDeadLock(ctx context.Context, s *step.Session, opts Options, outcome *Outcome) (state lock.HolderState, err error) {
 	n, err := s.Store.Get(ctx)
 	if err != nil {
 		return state, err
@@ -177,29 +177,29 @@ func releaseDeadLock(ctx context.Context, s *step.Session, opts Options, outcome
 	if state, err = readLock(ctx, s, n); err != nil {
 		return state, err
 	}
-	if !state.Info.Held && n.Status.LockHolder != "" { // the run may have ended between the two reads
+	if !state.Info.IsHeld && n.Status.LockHolder != "" { // the run may have ended between the two reads
 		if n, err = s.Store.Get(ctx); err != nil {
 			return state, err
 		}
 	}
 	switch {
-	case abandoned(s, n, state):
-		if state.Busy() { // block node drains, because the holder may be alive, and the wait for it lasts a TTL
-			outcome.guard(ctx, s, opts.Guard, whileRunActive)
+	case isLockAbandoned(s, n, state):
+		if state.IsBusy() { // block node drains, because the holder may be alive, and the wait for it lasts a TTL
+			outcome.updateDrainGuard(ctx, s, opts.Guard, whileRunActive)
 		}
 		return releaseAbandoned(ctx, s, n, state)
-	case stoppedRenewing(s, state):
-		outcome.guard(ctx, s, opts.Guard, whileRunActive)
+	case hasStoppedRenewing(s, state):
+		outcome.updateDrainGuard(ctx, s, opts.Guard, whileRunActive)
 		return releaseExpired(ctx, s, n, state)
 	}
 	return state, nil
 }
 
 // decideRepair reports the differences, and decides whether they are repaired now.
-func decideRepair(s *step.Session, opts Options, outcome Outcome, state lock.Standing) (Outcome, error) {
+func decideRepair(s *step.Session, opts Options, outcome Outcome, state lock.HolderState) (Outcome, error) {
 	report := outcome.Report
 	if len(report.Differences) == 0 {
-		outcome.Ending, outcome.Message = AsWanted, report.Summary()
+		outcome.Ending, outcome.Message = InDesiredState, report.Summary()
 		return outcome, nil
 	}
 	if err := opts.Show(report); err != nil {
@@ -207,12 +207,12 @@ func decideRepair(s *step.Session, opts Options, outcome Outcome, state lock.Sta
 	}
 	switch {
 	case report.Backoff > 0, opts.Skip != "" && report.Summary() == opts.Skip:
-		outcome.Ending, outcome.Message = Reported, "the repair has just failed and is retried later: "+report.Summary()
+		outcome.Ending, outcome.Message = DriftReported, "the repair has just failed and is retried later: "+report.Summary()
 		return outcome, nil
 	case report.Repair == nil:
-		outcome.Ending, outcome.Message = Reported, fmt.Sprintf("%d differences, none repaired", len(report.Differences))
-		if !report.Blocked.Empty() {
-			outcome.Message += ": " + report.Blocked.String()
+		outcome.Ending, outcome.Message = DriftReported, fmt.Sprintf("%d differences, none repaired", len(report.Differences))
+		if !report.BlockedReason.IsEmpty() {
+			outcome.Message += ": " + report.BlockedReason.String()
 		}
 		return outcome, nil
 	}
@@ -222,13 +222,13 @@ func decideRepair(s *step.Session, opts Options, outcome Outcome, state lock.Sta
 
 // handleUnreachableChain handles a reconciliation in which no chain node reports the chain's state. It records that in
 // the status, and finds the interrupted operations that must continue regardless.
-func withoutCensus(ctx context.Context, s *step.Session, opts Options, outcome Outcome, state lock.Standing, cause error) (Outcome, error) {
+func handleUnreachableChain(ctx context.Context, s *step.Session, opts Options, outcome Outcome, state lock.HolderState, cause error) (Outcome, error) {
 	units, listErr := s.Workload.List(ctx) // an interrupted operation continues even if this fails
 	writeStatus := func() error { return recordUnreachable(ctx, s, cause, readSecretKeys(ctx, s, opts, units)) }
-	if err := opts.Recorded.unlessRepeated(s, "no census", writeStatus); err != nil {
+	if err := opts.Recorded.writeUnlessRepeated(s, "no census", writeStatus); err != nil {
 		return outcome, errors.Join(cause, err)
 	}
-	if listErr == nil && stillIdle(ctx, s, units, state) {
+	if listErr == nil && canAnnotateForGitOps(ctx, s, units, state) {
 		defer func() { annotateStatefulSets(ctx, s, units, outcome.Report) }()
 	}
 	if errors.Is(cause, census.ErrReset) {
@@ -239,11 +239,11 @@ func withoutCensus(ctx context.Context, s *step.Session, opts Options, outcome O
 		s.Log.Warn("the state of upgrades is unknown", "error", err)
 	}
 	driftOptions := opts.driftOptions(s, state, upgrades)
-	if listErr == nil && errors.Is(cause, census.ErrNoWitness) && fault.Is(cause, fault.Transient) {
-		driftOptions.Units = units
+	if listErr == nil && errors.Is(cause, census.ErrNoConsensusData) && fault.HasCode(cause, fault.Transient) {
+		driftOptions.NodeStates = units
 	}
 	var resumes bool
-	outcome.Report, resumes = drift.Resume(s.Network, driftOptions)
+	outcome.Report, resumes = drift.FindWithoutChain(s.Network, driftOptions)
 	if !resumes {
 		return outcome, cause
 	}

@@ -23,18 +23,18 @@ import (
 
 func TestWhatIsRepairedNow(t *testing.T) {
 	t.Parallel()
-	found := []drift.Difference{{Kind: "NotStaked", Subject: "validator-4", Found: "has no stake"}}
-	mendable := drift.Report{Differences: found, Repair: &drift.Repair{Operation: "scale-up", Wanted: 5}}
+	found := []drift.Difference{{Kind: "NotStaked", Subject: "validator-4", Observation: "has no stake"}}
+	mendable := drift.Report{Differences: found, Repair: &drift.Repair{Operation: "scale-up", DesiredCount: 5}}
 	for name, c := range map[string]struct {
 		report     drift.Report
 		skip, says string
 		ending     Ending // none: it is repaired
 	}{
-		"no drift":                           {ending: AsWanted, says: "no drift"},
+		"no drift":                           {ending: InDesiredState, says: "no drift"},
 		"drift with a repair":                {report: mendable},
-		"drift whose repair has just failed": {report: mendable, skip: mendable.Summary(), ending: Reported, says: "has just failed"},
+		"drift whose repair has just failed": {report: mendable, skip: mendable.Summary(), ending: DriftReported, says: "has just failed"},
 		"another drift than the failed one":  {report: mendable, skip: "Jailed: validator-1 is jailed"},
-		"drift that may not be repaired":     {report: drift.Report{Differences: found, Blocked: remedy.Text("too large")}, ending: Reported, says: "none repaired: too large"},
+		"drift that may not be repaired":     {report: drift.Report{Differences: found, BlockedReason: remedy.Text("too large")}, ending: DriftReported, says: "none repaired: too large"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -42,7 +42,7 @@ func TestWhatIsRepairedNow(t *testing.T) {
 			options := Options{Skip: c.skip, Show: func(r drift.Report) error { shown = r.Differences; return nil }}
 			s := &step.Session{}
 			s.Network = &v1alpha1.ValidatorNetwork{Status: v1alpha1.ValidatorNetworkStatus{Token: 7}}
-			o, err := decideRepair(s, options, Outcome{Report: c.report}, lock.Standing{Info: lock.Info{Token: 2}})
+			o, err := decideRepair(s, options, Outcome{Report: c.report}, lock.HolderState{Info: lock.Info{Token: 2}})
 			require.NoError(t, err)
 			require.Equal(t, c.ending, o.Ending)
 			require.Contains(t, o.Message, c.says)
@@ -54,9 +54,9 @@ func TestWhatIsRepairedNow(t *testing.T) {
 
 func TestTwoWhoDecideUponOneTokenAskForOneRun(t *testing.T) {
 	t.Parallel()
-	schedule, watcher := request("demo", Settings{}, 7, map[string]string{}), request("demo", Settings{ReadyTimeout: time.Minute}, 7, map[string]string{})
+	schedule, watcher := repairRequest("demo", Settings{}, 7, map[string]string{}), repairRequest("demo", Settings{ReadyTimeout: time.Minute}, 7, map[string]string{})
 	require.Equal(t, schedule.Name, watcher.Name)
-	require.NotEqual(t, schedule.Name, request("demo", Settings{}, 8, map[string]string{}).Name)
+	require.NotEqual(t, schedule.Name, repairRequest("demo", Settings{}, 8, map[string]string{}).Name)
 	require.Empty(t, schedule.Parameters, "the template has its own defaults")
 	require.Equal(t, map[string]string{"readyTimeout": "1m0s"}, watcher.Parameters)
 }
@@ -79,18 +79,18 @@ func unlockedSession(t *testing.T, f *steptest.Fake) *step.Session {
 	require.NoError(t, run.Clients.Dynamic.Resource(v1alpha1.LockResource).Namespace(set.Namespace).Delete(t.Context(), f.Network.Name, metav1.DeleteOptions{}))
 	fakes := &step.Substitutes{Clients: run.Clients, Adapter: func(*v1alpha1.ValidatorNetwork, []chain.Endpoint) (chain.Adapter, error) { return run.Adapter, nil }}
 	s := fakes.Open("reconcile", run.Common, nil, run.Log)
-	s.Store, s.Route, s.Out = run.Store, run.Route, run.Out
+	s.Store, s.EndpointOverride, s.Out = run.Store, run.EndpointOverride, run.Out
 	return s
 }
 
 func TestAReturnedKeyIsReportedEvenWithoutDrift(t *testing.T) {
 	t.Parallel()
-	for want, returned := range map[Ending]bool{AsWanted: false, Reported: true} {
+	for want, returned := range map[Ending]bool{InDesiredState: false, DriftReported: true} {
 		steptest.Run(t, string(want), func(t *testing.T, f *steptest.Fake) {
 			f.Network.Spec.Validators, f.Network.Spec.Drift.Policy = 5, v1alpha1.DriftReport
-			network.Entry(f.Network, 0).RemoteSigner = returned
+			network.RosterEntryOf(f.Network, 0).RemoteSigner = returned
 			s := unlockedSession(t, f)
-			o, err := Once(t.Context(), s, Options{Show: func(drift.Report) error { return nil }}, nil)
+			o, err := ReconcileOnce(t.Context(), s, Options{Show: func(drift.Report) error { return nil }}, nil)
 			require.NoError(t, err)
 			require.Empty(t, o.Report.Differences)
 			require.Equal(t, want, o.Ending)
@@ -101,7 +101,7 @@ func TestAReturnedKeyIsReportedEvenWithoutDrift(t *testing.T) {
 
 func TestScaledAwayMembersAreRestoredWhenNoNodeResponds(t *testing.T) {
 	t.Parallel()
-	silence := fault.New(fault.Transient, "%w", census.ErrNoWitness)
+	silence := fault.New(fault.Transient, "%w", census.ErrNoConsensusData)
 	for name, c := range map[string]struct {
 		cause   error
 		pods    int
@@ -109,20 +109,20 @@ func TestScaledAwayMembersAreRestoredWhenNoNodeResponds(t *testing.T) {
 	}{
 		"too few pods for a quorum": {silence, 2, true},
 		"no pod is missing":         {silence, 5, false},
-		"a configuration error":     {fault.New(fault.Config, "%w", census.ErrNoWitness), 2, false},
+		"a configuration error":     {fault.New(fault.Config, "%w", census.ErrNoConsensusData), 2, false},
 		"another failure":           {fault.New(fault.Transient, "the API server does not respond"), 2, false},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			f.Network.Spec.Validators, f.Validators = 5, f.Validators[:c.pods]
 			options := Options{Settings: Settings{Budget: 4}, Show: func(drift.Report) error { return nil }}
-			o, err := withoutCensus(t.Context(), f.Session(t), options, Outcome{}, lock.Standing{}, c.cause)
+			o, err := handleUnreachableChain(t.Context(), f.Session(t), options, Outcome{}, lock.HolderState{}, c.cause)
 			if !c.repairs {
 				require.ErrorIs(t, err, c.cause)
 				require.Nil(t, o.Report.Repair)
 				return
 			}
 			require.NoError(t, err)
-			require.Equal(t, &drift.Repair{Operation: operation.ScaleUp, Wanted: 5, Changes: 3}, o.Report.Repair)
+			require.Equal(t, &drift.Repair{Operation: operation.ScaleUp, DesiredCount: 5, Changes: 3}, o.Report.Repair)
 		})
 	}
 }

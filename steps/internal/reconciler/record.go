@@ -25,24 +25,24 @@ import (
 // token.
 func recordDrift(ctx context.Context, s *step.Session, observed *census.Census, report drift.Report, lockToken int64) error {
 	drifted := len(report.Differences) > 0
-	countInputs := network.Facts{Runs: int32(observed.Running()), Token: lockToken}
+	countInputs := network.CountInputs{RunningValidators: int32(observed.CurrentValidatorCount()), LockToken: lockToken}
 	driftChanged := network.SetDrifted(s.Network.DeepCopy(), drifted, report.Reason(), report.Message())
 	review := func(n *v1alpha1.ValidatorNetwork) bool { return reviewProgress(n, observed, report, s.Now()) }
 	outdated := driftChanged ||
 		review(s.Network.DeepCopy()) ||
 		s.Network.Status.ObservedGeneration != s.Network.Generation ||
-		network.Unsettled(s.Network, countInputs) ||
-		network.Changes(s.Network, observed)
+		network.NeedsCountSync(s.Network, countInputs) ||
+		network.CensusChangesStatus(s.Network, observed)
 	if !outdated {
 		return nil
 	}
 	wasOverridden := meta.IsStatusConditionTrue(s.Network.Status.Conditions, v1alpha1.ConditionOverridden)
 	token := max(s.Network.Status.Token, s.Network.Spec.Token)
-	n, err := s.Store.Settle(ctx, token, countInputs, func(n *v1alpha1.ValidatorNetwork) bool {
+	n, err := s.Store.UpdateStatusAndCount(ctx, token, countInputs, func(n *v1alpha1.ValidatorNetwork) bool {
 		changed := review(n)
 		changed = network.SetDrifted(n, drifted, report.Reason(), report.Message()) || changed
-		changed = changed || n.Status.ObservedGeneration != n.Generation || network.Changes(n, observed)
-		network.Record(n, observed)
+		changed = changed || n.Status.ObservedGeneration != n.Generation || network.CensusChangesStatus(n, observed)
+		network.RecordCensus(n, observed)
 		return changed
 	})
 	if err != nil {
@@ -51,15 +51,15 @@ func recordDrift(ctx context.Context, s *step.Session, observed *census.Census, 
 	s.Network = n
 	overridden := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionOverridden)
 	if overridden != nil && overridden.Status == metav1.ConditionTrue && !wasOverridden {
-		s.Event(ctx, network.Warning, v1alpha1.ConditionOverridden, overridden.Message)
+		s.RecordEvent(ctx, network.EventWarning, v1alpha1.ConditionOverridden, overridden.Message)
 	}
 	if !driftChanged {
 		return nil
 	}
 	if drifted {
-		s.Event(ctx, network.Warning, "Drifted", report.Summary())
+		s.RecordEvent(ctx, network.EventWarning, "Drifted", report.Summary())
 	} else if network.KeyReturned(n) == "" { // a copied key remains a danger even without drift
-		s.Event(ctx, network.Normal, "AsWanted", report.Summary())
+		s.RecordEvent(ctx, network.EventNormal, "AsWanted", report.Summary())
 	}
 	return nil
 }
@@ -68,29 +68,29 @@ func recordDrift(ctx context.Context, s *step.Session, observed *census.Census, 
 // reports whether they have changed.
 func reviewProgress(n *v1alpha1.ValidatorNetwork, observed *census.Census, report drift.Report, now time.Time) bool {
 	retryExpired := network.GiveUpRetry(n, now)
-	upgradeWithdrawn := upgrade.ClearWithdrawn(n, observed)
-	attemptsChanged := network.ReviewAttempts(n, report.Needed, report.Stalled)
+	upgradeWithdrawn := upgrade.ClearStalledIfWithdrawn(n, observed)
+	attemptsChanged := network.PruneAttempts(n, report.NeededOperations, report.StallAdvice)
 	if report.Repair != nil && report.Backoff == 0 { // a repair follows; recording its attempt now saves the separate write of recordAttempt
 		network.BeginAttempt(n, report.Work)
 	}
 	findings := observed.KeyFindings(n)
 	if len(findings) > 0 && len(findings) == len(report.Differences) {
-		network.SupersedeFailure(n)
+		network.ClearStallForKeyMismatch(n)
 	}
 	keysChanged := network.SetKeyMismatch(n, findings)
-	rolloutChanged := network.SetRollout(n, report.Rollout)
+	rolloutChanged := network.SetRolloutConditions(n, report.Rollout)
 	return retryExpired || upgradeWithdrawn || attemptsChanged || keysChanged || rolloutChanged
 }
 
 // recordAttempt records in status.attempts that a repair is about to be repeated. An error is only logged, because it
 // must not delay the repair.
-func recordAttempt(ctx context.Context, s *step.Session, repairID network.Work) {
+func recordAttempt(ctx context.Context, s *step.Session, repairID network.RepairID) {
 	begin := func(n *v1alpha1.ValidatorNetwork) bool { return network.BeginAttempt(n, repairID) }
 	if !begin(s.Network.DeepCopy()) {
 		return
 	}
 	_, err := s.Store.UpdateStatus(ctx, max(s.Network.Status.Token, s.Network.Spec.Token), begin)
-	if err != nil && !fault.Is(err, fault.LockLost) {
+	if err != nil && !fault.HasCode(err, fault.LockLost) {
 		s.Log.Warn("cannot record the attempt", "error", err)
 	}
 }
@@ -99,27 +99,27 @@ func recordAttempt(ctx context.Context, s *step.Session, repairID network.Work) 
 // none is synced, or they disagree. Other causes, such as a missing Secret, show nothing about the chain and are not
 // recorded. It returns only the error of the write.
 func recordUnreachable(ctx context.Context, s *step.Session, cause error, secretKeys map[int]string) error {
-	if ctx.Err() != nil || !errors.Is(cause, census.ErrNoWitness) {
+	if ctx.Err() != nil || !errors.Is(cause, census.ErrNoConsensusData) {
 		return nil //nolint:nilerr // the caller reports the cause
 	}
 	const chainHalted = true // an unreachable chain cannot include a transaction either
-	message, changed := step.Line(cause), false
+	message, changed := step.ErrorLine(cause), false
 	n, err := s.Store.UpdateStatus(ctx, max(s.Network.Status.Token, s.Network.Spec.Token), func(n *v1alpha1.ValidatorNetwork) bool {
 		retryExpired := network.GiveUpRetry(n, s.Now())
-		keysChanged := network.NoteSecretKeys(n, secretKeys)
+		keysChanged := network.RecordSecretKeys(n, secretKeys)
 		stalledChanged := network.SetKeyMismatch(n, census.RecordedKeyFindings(n, chainHalted))
 		changed = network.RecordUnreachable(n, message)
 		return changed || retryExpired || keysChanged || stalledChanged
 	})
 	switch {
-	case fault.Is(err, fault.LockLost):
+	case fault.HasCode(err, fault.LockLost):
 		return nil // a run has started, and records what it finds
 	case err != nil:
 		return err
 	}
 	s.Network = n
 	if changed {
-		s.Event(ctx, network.Warning, v1alpha1.EventChainUnreachable, message)
+		s.RecordEvent(ctx, network.EventWarning, v1alpha1.EventChainUnreachable, message)
 	}
 	return nil
 }

@@ -34,48 +34,48 @@ type Decision struct {
 }
 
 // OperationRunner runs the steps of an operation in this process.
-type Operate func(context.Context, *step.Session, Decision) (step.Result, error)
+type OperationRunner func(context.Context, *step.Session, Decision) (step.Result, error)
 
 // runRepair runs the operation that the report has chosen, and waits until it has ended.
-func repair(ctx context.Context, s *step.Session, settings Settings, runOperation Operate, outcome *Outcome) error {
+func runRepair(ctx context.Context, s *step.Session, settings Settings, runOperation OperationRunner, outcome *Outcome) error {
 	chosen, token := *outcome.Report.Repair, outcome.token
-	limit := settings.RepairTimeout.At(outcome.Report.Interval)
-	if operation.Of(chosen.Operation).WaitsForHeight {
-		settings.ReadyTimeout = cmp.Or(settings.ReadyTimeout, upgrade.MigrationLimit)
-		limit = max(limit, upgrade.Near+settings.ReadyTimeout)
+	limit := settings.RepairTimeout.DurationFor(outcome.Report.Interval)
+	if operation.Get(chosen.Operation).WaitsForHeight {
+		settings.ReadyTimeout = cmp.Or(settings.ReadyTimeout, upgrade.DefaultMigrationTimeout)
+		limit = max(limit, upgrade.ImminentWithin+settings.ReadyTimeout)
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fault.New(fault.TimedOut, "the repair has reached its time limit of %s", limit).
 		Wrap(context.DeadlineExceeded).
-		Hint("if it only needs longer, raise ROLLCALL_REPAIR_TIMEOUT; otherwise find the cause with: %s", remedy.Doctor()))
+		WithAdvice("if it only needs longer, raise ROLLCALL_REPAIR_TIMEOUT; otherwise find the cause with: %s", remedy.Doctor()))
 	defer cancel()
 	user := cmp.Or(s.Common.User, "reconcile")
-	reason := step.DriftReason + outcome.Report.Reason()
+	reason := step.DriftReasonPrefix + outcome.Report.Reason()
 	description := chosen.String()
-	workflows, err := runs.Connect(s.Config, s.Clients.Namespace)
+	workflows, err := runs.NewWorkflows(s.Config, s.Clients.Namespace)
 	if err != nil {
 		return err
 	}
 	parameters := map[string]string{
-		operation.ParamOperation: chosen.Operation, operation.ParamValidators: strconv.Itoa(chosen.Wanted), operation.ParamAfterToken: afterToken(token),
+		operation.ParamOperation: chosen.Operation, operation.ParamValidators: strconv.Itoa(chosen.DesiredCount), operation.ParamAfterToken: formatAfterToken(token),
 		operation.ParamUser: user, operation.ParamReason: reason,
 	}
-	if chosen.Resume {
+	if chosen.IsResumption {
 		parameters[operation.ParamResume] = "true"
 	}
-	err = repairWith(ctx, s, workflows, request(s.Network.Name, settings, token, parameters), outcome)
+	err = submitAndFollow(ctx, s, workflows, repairRequest(s.Network.Name, settings, token, parameters), outcome)
 	switch {
 	case errors.Is(err, runs.ErrNoArgo):
 		s.Log.Info("Argo is not installed: the repair runs in this process", "repair", description, "reason", reason)
 	case errors.Is(err, errNoProgress), errors.Is(err, errNotStarted) && token == 0:
-		outcome.Ending, outcome.Message = Busy, "the repair is left to the next reconciliation: "+step.Line(err)
+		outcome.Ending, outcome.Message = RunInProgress, "the repair is left to the next reconciliation: "+step.ErrorLine(err)
 		return nil
 	case errors.Is(err, errNotStarted):
 		s.Log.Warn("the repair runs in this process; the workflow is refused if it starts later", "repair", description, "why", err)
 		outcome.Workflow = ""
-	case runs.NoController(err) && ctx.Err() == nil:
-		s.Event(ctx, network.Warning, "NoController", err.Error())
+	case runs.IsNoController(err) && ctx.Err() == nil:
+		s.RecordEvent(ctx, network.EventWarning, "NoController", err.Error())
 		if token == 0 { // without a token, a controller that starts later would repeat the repair
-			outcome.Ending, outcome.Message, outcome.Failure = Failed, description+" did not start: "+step.Line(err), err
+			outcome.Ending, outcome.Message, outcome.Failure = RepairFailed, description+" did not start: "+step.ErrorLine(err), err
 			return nil
 		}
 		s.Log.Warn("the repair runs in this process; the workflow is refused if a controller starts it later", "repair", description, "why", err)
@@ -87,20 +87,20 @@ func repair(ctx context.Context, s *step.Session, settings Settings, runOperatio
 }
 
 // submitAndFollow submits a repair's Workflow, waits for it, and stores how it ended in outcome.
-func repairWith(ctx context.Context, s *step.Session, runner runs.Runner, req runs.Request, outcome *Outcome) error {
+func submitAndFollow(ctx context.Context, s *step.Session, runner runs.Runner, req runs.Request, outcome *Outcome) error {
 	description := outcome.Report.Repair.String()
 	submitted, err := runner.Submit(ctx, req)
 	if err != nil {
 		return err
 	}
 	outcome.Workflow = submitted.Name
-	if submitted.Existing {
+	if submitted.AlreadyExisted {
 		s.Log.Info("another reconciliation has already submitted the workflow", "workflow", submitted.Name)
 	} else {
 		s.Log.Info("submitted a workflow", "workflow", submitted.Name, "repair", description, "reason", req.Parameters[operation.ParamReason])
-		s.Event(ctx, network.Normal, "Repairing", fmt.Sprintf("%s: submitted %s", description, submitted))
+		s.RecordEvent(ctx, network.EventNormal, "Repairing", fmt.Sprintf("%s: submitted %s", description, submitted))
 	}
-	result, err := follow(ctx, s, runner, submitted, outcome.token, runs.Watch{StartTimeout: startTimeout, Phase: func(phase, progress string) {
+	result, err := followRepair(ctx, s, runner, submitted, outcome.token, runs.FollowOptions{StartTimeout: startTimeout, OnPhaseChange: func(phase, progress string) {
 		s.Log.Info("waiting: repair", "workflow", submitted.Name, "phase", phase, "progress", progress)
 	}})
 	if err != nil {
@@ -110,15 +110,15 @@ func repairWith(ctx context.Context, s *step.Session, runner runs.Runner, req ru
 	if err != nil {
 		return err
 	}
-	result = result.Recorded(n, outcome.Report.Repair.Operation)
+	result = result.CorrectedByStatus(n, outcome.Report.Repair.Operation)
 	switch {
 	case result.Succeeded:
 		outcome.Ending, outcome.Message = Repaired, fmt.Sprintf("%s by %s", description, submitted)
-	case result.Busy():
-		outcome.Ending, outcome.Message = Busy, fmt.Sprintf("nothing done: another run acquired the lock before %s", submitted)
+	case result.IsLockBusy():
+		outcome.Ending, outcome.Message = RunInProgress, fmt.Sprintf("nothing done: another run acquired the lock before %s", submitted)
 	default:
 		outcome.Failure = fault.New(fault.Unexpected, "%s by %w", description, result.Err(submitted))
-		outcome.Ending, outcome.Message = Failed, step.Line(outcome.Failure)
+		outcome.Ending, outcome.Message = RepairFailed, step.ErrorLine(outcome.Failure)
 	}
 	return nil
 }
@@ -128,10 +128,10 @@ const startTimeout = 15 * time.Second
 
 // repairRequest returns the request for a repair's Workflow. Its name contains the lock's fencing token, which every run
 // increments, so one decision creates at most one Workflow.
-func request(networkName string, settings Settings, token int64, parameters map[string]string) runs.Request {
-	req := runs.Request{Name: runs.RepairName(networkName, token), Template: operation.RepairName, Network: networkName, Parameters: parameters}
+func repairRequest(networkName string, settings Settings, token int64, parameters map[string]string) runs.Request {
+	req := runs.Request{Name: runs.RepairWorkflowName(networkName, token), Template: operation.RepairName, Network: networkName, Parameters: parameters}
 	if settings.InstanceID != "" {
-		req.Instance = &settings.InstanceID
+		req.InstanceID = &settings.InstanceID
 	}
 	timeouts := map[string]time.Duration{operation.ParamReadyTimeout: settings.ReadyTimeout, operation.ParamTroubleAfter: settings.TroubleAfter}
 	for parameter, duration := range timeouts {
@@ -143,7 +143,7 @@ func request(networkName string, settings Settings, token int64, parameters map[
 }
 
 // formatAfterToken formats the workflow parameter formatAfterToken. It is empty for a lock that was never acquired.
-func afterToken(token int64) string {
+func formatAfterToken(token int64) string {
 	if token == 0 {
 		return ""
 	}
@@ -152,21 +152,21 @@ func afterToken(token int64) string {
 
 // repairInProcess runs the repair's steps in this process.
 func repairInProcess(
-	ctx context.Context, s *step.Session, settings Settings, runOperation Operate, token int64, description, reason string, outcome *Outcome,
+	ctx context.Context, s *step.Session, settings Settings, runOperation OperationRunner, token int64, description, reason string, outcome *Outcome,
 ) error {
-	s.Event(ctx, network.Normal, "Repairing", description+": running in the reconcile process")
+	s.RecordEvent(ctx, network.EventNormal, "Repairing", description+": running in the reconcile process")
 	chosen := outcome.Report.Repair
 	repairSession := *s
 	repairSession.Common.Repair = true
 	_, err := runOperation(ctx, &repairSession, Decision{
-		Operation: step.Operation(chosen.Operation), Wanted: chosen.Wanted, AfterToken: token,
-		Reason: reason, Resume: chosen.Resume, ReadyTimeout: settings.ReadyTimeout,
+		Operation: step.Operation(chosen.Operation), Wanted: chosen.DesiredCount, AfterToken: token,
+		Reason: reason, Resume: chosen.IsResumption, ReadyTimeout: settings.ReadyTimeout,
 	})
 	switch {
-	case fault.Is(err, fault.LockBusy):
-		outcome.Ending, outcome.Message = Busy, "nothing done: another run acquired the lock first: "+step.Line(err)
+	case fault.HasCode(err, fault.LockBusy):
+		outcome.Ending, outcome.Message = RunInProgress, "nothing done: another run acquired the lock first: "+step.ErrorLine(err)
 	case err != nil:
-		outcome.Ending, outcome.Message, outcome.Failure = Failed, description+" failed: "+step.Line(err), err
+		outcome.Ending, outcome.Message, outcome.Failure = RepairFailed, description+" failed: "+step.ErrorLine(err), err
 	default:
 		outcome.Ending, outcome.Message = Repaired, description
 	}

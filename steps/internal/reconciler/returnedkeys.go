@@ -28,31 +28,31 @@ import (
 // checkReturnedKeys searches for returned keys, stops the workloads that would load them, and records the condition
 // KeyReturned. It waits neither for the chain nor for the lock, because a run may last for hours, and one block
 // suffices for a double signature. While a run is in progress, the search covers fewer places.
-func checkKeys(ctx context.Context, s *step.Session, duringRun bool) error {
+func checkReturnedKeys(ctx context.Context, s *step.Session, duringRun bool) error {
 	n := s.Network
-	found := keycopy.Search{Clients: s.Clients, Order: roster.OrderOf(n), OnlyInstalled: duringRun}.In(ctx, keycopy.Forbidden(n))
-	if len(found.Unread) > 0 && !duringRun {
-		s.Log.Warn("the search for copies of consensus keys is incomplete", "error", found.Unread[0])
+	found := keycopy.Search{Clients: s.Clients, Order: roster.LayoutOf(n), SkipWithoutStatefulSet: duringRun}.FindCopies(ctx, keycopy.ForbiddenLocations(n))
+	if len(found.ReadErrors) > 0 && !duringRun {
+		s.Log.Warn("the search for copies of consensus keys is incomplete", "error", found.ReadErrors[0])
 	}
 	var lines []string
 	for _, keyCopy := range found.Copies {
 		line := keyCopy.Describe(n)
-		if err := stopSource(ctx, s, keyCopy); err != nil {
+		if err := stopFormerWorkload(ctx, s, keyCopy); err != nil {
 			s.Log.Warn("failed to stop a workload with a returned key", "secret", keyCopy.Secret, "cluster", keyCopy.Cluster, "error", err)
 			line += "; Rollcall has not stopped that workload"
 		}
 		lines = append(lines, line)
 	}
-	if incomplete := duringRun || len(found.Unread) > 0; incomplete && network.KeyReturned(n) != "" {
+	if incomplete := duringRun || len(found.ReadErrors) > 0; incomplete && network.KeyReturned(n) != "" {
 		return nil // the recorded copy may be in a place that was not read
 	}
 	if len(lines) > 0 {
-		lines = append(lines, keycopy.Remedy)
+		lines = append(lines, keycopy.RemovalAdvice)
 	}
-	return recordKeys(ctx, s, strings.Join(lines, "; "))
+	return recordReturnedKeys(ctx, s, strings.Join(lines, "; "))
 }
 
-func recordKeys(ctx context.Context, s *step.Session, message string) error {
+func recordReturnedKeys(ctx context.Context, s *step.Session, message string) error {
 	if message == network.KeyReturned(s.Network) {
 		return nil
 	}
@@ -62,29 +62,29 @@ func recordKeys(ctx context.Context, s *step.Session, message string) error {
 		return changed
 	})
 	switch {
-	case fault.Is(err, fault.LockLost):
+	case fault.HasCode(err, fault.LockLost):
 		return nil // a run has just started; the next reconciliation writes with that run's token
 	case err != nil:
 		return err
 	}
 	s.Network = n
 	if changed && message != "" {
-		s.Event(ctx, network.Warning, v1alpha1.EventKeyReturned, message)
+		s.RecordEvent(ctx, network.EventWarning, v1alpha1.EventKeyReturned, message)
 	}
 	return nil
 }
 
 // stopFormerWorkload scales down the StatefulSet that would load a returned key, unless the chain may depend on its
 // pod.
-func stopSource(ctx context.Context, s *step.Session, keyCopy keycopy.Copy) error {
-	n, order := s.Network, roster.OrderOf(s.Network)
-	if !isSource(n, keyCopy) {
+func stopFormerWorkload(ctx context.Context, s *step.Session, keyCopy keycopy.Copy) error {
+	n, order := s.Network, roster.LayoutOf(s.Network)
+	if !isInFormerLocation(n, keyCopy) {
 		return nil
 	}
-	if !order.Named() || !order.OwnsSet(keyCopy.Ordinal) {
+	if !order.HasNamedValidators() || !order.HasOwnStatefulSet(keyCopy.Ordinal) {
 		return errors.New("the validator has no StatefulSet of its own")
 	}
-	clients, name := s.Clients.In(keyCopy.Cluster), order.StatefulSet(keyCopy.Ordinal)
+	clients, name := s.Clients.ForCluster(keyCopy.Cluster), order.StatefulSetName(keyCopy.Ordinal)
 	set, err := clients.Kube.AppsV1().StatefulSets(clients.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil
@@ -96,37 +96,37 @@ func stopSource(ctx context.Context, s *step.Session, keyCopy keycopy.Copy) erro
 	// Normally the StatefulSet is also fenced: it gets a scheduling gate, so that its pod cannot start again. There are
 	// two exceptions. If it is the template for new StatefulSets, they would inherit the gate. If a move with a remote
 	// signer is in progress, a rollback of that move must be able to start the pod.
-	if move := network.Move(n, keyCopy.Ordinal); n.Spec.Workload.Template != "" || move != nil && move.RemoteSigner {
+	if move := network.ClusterMoveOf(n, keyCopy.Ordinal); n.Spec.Workload.Template != "" || move != nil && move.RemoteSigner {
 		stop = workload.Stop
 	}
-	check := func(ctx context.Context) error { return confirmSource(ctx, s, keyCopy) }
-	if err := stop(ctx, clients, name, workload.Change{Token: max(n.Status.Token, n.Spec.Token), Network: n.Name, Check: check}); err != nil {
+	check := func(ctx context.Context) error { return confirmStopStillNeeded(ctx, s, keyCopy) }
+	if err := stop(ctx, clients, name, workload.WriteAuth{Token: max(n.Status.Token, n.Spec.Token), Network: n.Name, CheckLock: check}); err != nil {
 		return err
 	}
-	s.Event(ctx, network.Warning, v1alpha1.EventSourceStopped,
+	s.RecordEvent(ctx, network.EventWarning, v1alpha1.EventSourceStopped,
 		fmt.Sprintf("StatefulSet %s%s was scaled to zero, because the key of %s has returned to it",
-			name, kube.InCluster(keyCopy.Cluster), order.Title(keyCopy.Ordinal)))
+			name, kube.ClusterSuffix(keyCopy.Cluster), order.DisplayName(keyCopy.Ordinal)))
 	return nil
 }
 
 // isInFormerLocation reports whether a key copy is in a cluster or network that the validator has moved out of. It is
 // false if a remote signer still needs the chain node there.
-func isSource(n *v1alpha1.ValidatorNetwork, keyCopy keycopy.Copy) bool {
-	movedOut := keyCopy.Cluster != roster.OrderOf(n).Cluster(keyCopy.Ordinal) || slices.Contains(census.Elsewhere(n), keyCopy.Ordinal)
-	return movedOut && keycopy.Forbidden(n)[keyCopy.Cluster][keyCopy.Ordinal] != ""
+func isInFormerLocation(n *v1alpha1.ValidatorNetwork, keyCopy keycopy.Copy) bool {
+	movedOut := keyCopy.Cluster != roster.LayoutOf(n).Cluster(keyCopy.Ordinal) || slices.Contains(census.ValidatorsWithMovedKey(n), keyCopy.Ordinal)
+	return movedOut && keycopy.ForbiddenLocations(n)[keyCopy.Cluster][keyCopy.Ordinal] != ""
 }
 
 // confirmStopStillNeeded checks immediately before the write that the StatefulSet must still be stopped. It replaces the
 // check of the lock, which this process does not hold.
-func confirmSource(ctx context.Context, s *step.Session, keyCopy keycopy.Copy) error {
+func confirmStopStillNeeded(ctx context.Context, s *step.Session, keyCopy keycopy.Copy) error {
 	n, err := s.Store.Get(ctx)
 	if err != nil {
 		return err
 	}
-	if !isSource(n, keyCopy) {
+	if !isInFormerLocation(n, keyCopy) {
 		return errors.New("a handover has just requested the key there")
 	}
-	order := roster.OrderOf(n)
+	order := roster.LayoutOf(n)
 	if order.Cluster(keyCopy.Ordinal) == keyCopy.Cluster {
 		return nil
 	}

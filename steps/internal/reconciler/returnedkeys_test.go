@@ -61,25 +61,25 @@ func TestAKeyReturnsToItsOwnSecret(t *testing.T) {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			f.Network.Spec.Workload.StatefulSet = "alice"
 			if !c.shared {
-				f.Spread()
+				f.SpanClusters()
 				f.Network.Spec.Clusters = nil
 			}
-			e := network.Entry(f.Network, 0)
+			e := network.RosterEntryOf(f.Network, 0)
 			e.State, e.RemoteSigner, e.Transition = c.entry.State, c.entry.RemoteSigner, c.entry.Transition
 			require.NoError(t, f.Kube.Tracker().Add(&appsv1.StatefulSet{ObjectMeta: named("alice")}))
 			s := f.Session(t)
-			require.NoError(t, checkKeys(t.Context(), s, true))
+			require.NoError(t, checkReturnedKeys(t.Context(), s, true))
 			require.Contains(t, network.KeyReturned(s.Network), c.report)
 			require.Equal(t, c.report == "", readyAfterHealthyCensus(s))
 			requireStopped(t, c.stopped, f.Kube)
-			running := &workload.Units{Each: map[int]workload.Unit{0: {Pod: &corev1.Pod{}}}}
-			require.Equal(t, c.report == "", refuseDrainForKeys(t.Context(), s, running) == "", "a drain is allowed")
-			require.Empty(t, refuseDrainForKeys(t.Context(), s, &workload.Units{}), "a stopped source blocks no drain")
+			running := &workload.NodeStates{ByOrdinal: map[int]workload.NodeState{0: {Pod: &corev1.Pod{}}}}
+			require.Equal(t, c.report == "", doubleSignRiskOfDrain(t.Context(), s, running) == "", "a drain is allowed")
+			require.Empty(t, doubleSignRiskOfDrain(t.Context(), s, &workload.NodeStates{}), "a stopped source blocks no drain")
 
-			require.NoError(t, f.Kube.CoreV1().Secrets("test").Delete(t.Context(), s.Order.Secret(0), metav1.DeleteOptions{}))
-			require.NoError(t, checkKeys(t.Context(), s, true))
+			require.NoError(t, f.Kube.CoreV1().Secrets("test").Delete(t.Context(), s.Layout.SecretName(0), metav1.DeleteOptions{}))
+			require.NoError(t, checkReturnedKeys(t.Context(), s, true))
 			require.Equal(t, c.report == "", readyAfterHealthyCensus(s), "a partial search clears nothing")
-			require.NoError(t, checkKeys(t.Context(), s, false))
+			require.NoError(t, checkReturnedKeys(t.Context(), s, false))
 			require.True(t, readyAfterHealthyCensus(s))
 		})
 	}
@@ -98,8 +98,8 @@ func TestAKeyReturnsToAnotherMember(t *testing.T) {
 		"it is the only signer": {reported: true},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			f.Spread()
-			network.Entry(f.Network, 0).Transition = c.move
+			f.SpanClusters()
+			network.RosterEntryOf(f.Network, 0).Transition = c.move
 			require.NoError(t, f.Kube.Tracker().Add(&appsv1.StatefulSet{ObjectMeta: named("alice"), Spec: appsv1.StatefulSetSpec{Replicas: &c.replicas}}))
 			source := fake.NewSimpleClientset(&appsv1.StatefulSet{ObjectMeta: named("alice")}, f.Validators[0].Secret(named("alice-keys")))
 			s := f.Session(t)
@@ -109,8 +109,8 @@ func TestAKeyReturnsToAnotherMember(t *testing.T) {
 			for member, client := range map[string]*fake.Clientset{"b": source, "c": fake.NewSimpleClientset()} {
 				members[member] = &kube.Clients{Namespace: "test", Kube: client, Dynamic: dynamicfake.NewSimpleDynamicClient(runtime.NewScheme(), stored.DeepCopy())}
 			}
-			s.Clients.Cluster, s.Clients.Members = "a", func() (map[string]*kube.Clients, error) { return members, nil }
-			require.NoError(t, checkKeys(t.Context(), s, true))
+			s.Clients.Cluster, s.Clients.MemberClusters = "a", func() (map[string]*kube.Clients, error) { return members, nil }
+			require.NoError(t, checkReturnedKeys(t.Context(), s, true))
 			require.Equal(t, !c.reported, readyAfterHealthyCensus(s))
 			requireStopped(t, c.stopped, source)
 		})
@@ -121,11 +121,11 @@ func TestNoEventClaimsTheDesiredStateBesideAReturnedKey(t *testing.T) {
 	t.Parallel()
 	for want, returned := range map[string]bool{v1alpha1.EventKeyReturned: true, v1alpha1.EventAsWanted: false} {
 		steptest.Run(t, want, func(t *testing.T, f *steptest.Fake) {
-			network.Entry(f.Network, 0).RemoteSigner = returned
+			network.RosterEntryOf(f.Network, 0).RemoteSigner = returned
 			network.SetDrifted(f.Network, true, string(drift.PodMissing), remedy.Text("has no pod"))
 			s := f.Session(t)
-			require.NoError(t, checkKeys(t.Context(), s, false))
-			found, err := s.Take(t.Context(), census.Options{Wanted: s.Wanted})
+			require.NoError(t, checkReturnedKeys(t.Context(), s, false))
+			found, err := s.TakeCensus(t.Context(), census.Options{DesiredValidators: s.DesiredValidators})
 			require.NoError(t, err)
 			require.NoError(t, recordDrift(t.Context(), s, found, drift.Report{}, 0))
 			var reasons []string

@@ -20,12 +20,12 @@ const maxWatchedSecrets = 16
 // reconciles continuously, runs far more often, and its Role allows no watch on Secrets. It therefore reads only the
 // Secrets with a recorded mismatch, and those whose pod is about to be replaced or does not work. In a healthy network
 // it reads none.
-func (o Options) secretsToRead(n *v1alpha1.ValidatorNetwork, units *workload.Units) roster.Ordinals {
+func (o Options) secretsToRead(n *v1alpha1.ValidatorNetwork, units *workload.NodeStates) roster.Ordinals {
 	var all, mismatched, suspected []int
 	for _, entry := range n.Status.Roster {
 		ordinal := int(entry.Ordinal)
 		all = append(all, ordinal)
-		down := !entry.Signing || !workload.Ready(units.Each[ordinal].Pod)
+		down := !entry.Signing || !workload.IsReady(units.ByOrdinal[ordinal].Pod)
 		switch {
 		case entry.KeyMismatch != "":
 			mismatched = append(mismatched, ordinal)
@@ -33,7 +33,7 @@ func (o Options) secretsToRead(n *v1alpha1.ValidatorNetwork, units *workload.Uni
 			suspected = append(suspected, ordinal)
 		}
 	}
-	if !o.Watching {
+	if !o.IsWatcher {
 		return all
 	}
 	selected := slices.Concat(mismatched, suspected)
@@ -44,11 +44,11 @@ func (o Options) secretsToRead(n *v1alpha1.ValidatorNetwork, units *workload.Uni
 
 // readSecretKeys returns the keys that the Secrets hold, by ordinal, when the chain's state cannot be read. units
 // may be nil.
-func readSecretKeys(ctx context.Context, s *step.Session, opts Options, units *workload.Units) map[int]string {
+func readSecretKeys(ctx context.Context, s *step.Session, opts Options, units *workload.NodeStates) map[int]string {
 	if units == nil {
 		return nil
 	}
 	selected := opts.secretsToRead(s.Network, units)
 	entries := slices.DeleteFunc(slices.Clone(s.Network.Status.Roster), func(e v1alpha1.RosterEntry) bool { return !selected.Has(int(e.Ordinal)) })
-	return s.SecretKeys(ctx, units, entries)
+	return s.ReadKeyMismatches(ctx, units, entries)
 }

@@ -31,15 +31,15 @@ import (
 // observeKeys takes a census and records it, as a reconciliation does. It returns why drains are blocked.
 func observeKeys(t *testing.T, s *step.Session, o Options) (blocked string) {
 	t.Helper()
-	c, err := s.Take(t.Context(), census.Options{})
+	c, err := s.TakeCensus(t.Context(), census.Options{})
 	require.NoError(t, err)
-	s.ReadSecretKeys(t.Context(), c, o.secretsToRead(s.Network, c.Units))
+	s.RefreshKeyMismatches(t.Context(), c, o.secretsToRead(s.Network, c.NodeStates))
 	require.NoError(t, recordDrift(t.Context(), s, c, drift.Find(s.Network, c, drift.Options{}), 0))
 	if len(c.KeyFindings(s.Network)) > 0 {
-		require.NotEqual(t, verdict.Healthy, network.Verdict(s.Network, c, verdict.Options{}).State)
+		require.NotEqual(t, verdict.Healthy, network.EvaluateHealth(s.Network, c, verdict.Options{}).State)
 	}
 	s.ReadMesh(t.Context(), c)
-	return plan.RefuseDrain(s.Network, c, c.Units, pdb.Budget{Covers: labels.Everything(), MaxUnavailable: new(intstr.FromInt32(1))})
+	return plan.DrainBlocker(s.Network, c, c.NodeStates, pdb.Budget{Selector: labels.Everything(), MaxUnavailable: new(intstr.FromInt32(1))})
 }
 
 func stalledBy(s *step.Session) string {
@@ -61,8 +61,8 @@ func secretReads(f *steptest.Fake) (count int) {
 
 func TestWhichSecretStallsTheNetwork(t *testing.T) {
 	t.Parallel()
-	otherKey := func(f *steptest.Fake) { f.Validators[2].Key = steptest.SpareKey }
-	publicOnly := func(f *steptest.Fake) { f.Validators[2].Remote = true }
+	otherKey := func(f *steptest.Fake) { f.Validators[2].SecretKeyNumber = steptest.SpareKey }
+	publicOnly := func(f *steptest.Fake) { f.Validators[2].HasRemoteSigner = true }
 	for name, c := range map[string]struct {
 		change func(*steptest.Fake)
 		want   string
@@ -73,11 +73,11 @@ func TestWhichSecretStallsTheNetwork(t *testing.T) {
 		"no valid key":    {func(f *steptest.Fake) { f.Network.Spec.Keys.ConsensusEntry = "absent" }, "no valid consensus key.*restore the staked key in the Secret$"},
 		"a halted chain": {func(f *steptest.Fake) {
 			otherKey(f)
-			f.LastBlock = steptest.LongAgo
+			f.LastBlock = steptest.LongPastHeight
 		}, "^KeyMismatch: .*restore the staked key in the Secret$"},
 		"a remote signer": {func(f *steptest.Fake) {
 			publicOnly(f)
-			network.Entry(f.Network, 2).RemoteSigner = true
+			network.RosterEntryOf(f.Network, 2).RemoteSigner = true
 		}, "^$"},
 		"no run has recorded the signers": {func(f *steptest.Fake) {
 			publicOnly(f)
@@ -85,7 +85,7 @@ func TestWhichSecretStallsTheNetwork(t *testing.T) {
 		}, "^$"},
 		"a pending rotation": {func(f *steptest.Fake) {
 			otherKey(f)
-			network.Entry(f.Network, 2).Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRotate}
+			network.RosterEntryOf(f.Network, 2).Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRotate}
 		}, "^$"},
 		"no stake": {func(f *steptest.Fake) {
 			otherKey(f)
@@ -111,8 +111,8 @@ func TestWhichSecretStallsTheNetwork(t *testing.T) {
 func TestAWatcherReadsOnlyTheSecretsThatNeedIt(t *testing.T) {
 	t.Parallel()
 	steptest.Run(t, "a recorded mismatch", func(t *testing.T, f *steptest.Fake) {
-		f.Validators[2].Key = steptest.SpareKey
-		s, watcher := f.Session(t), Options{Watching: true}
+		f.Validators[2].SecretKeyNumber = steptest.SpareKey
+		s, watcher := f.Session(t), Options{IsWatcher: true}
 		require.Empty(t, observeKeys(t, s, watcher))
 		require.Zero(t, secretReads(f), "a healthy network")
 
@@ -121,19 +121,19 @@ func TestAWatcherReadsOnlyTheSecretsThatNeedIt(t *testing.T) {
 		require.Contains(t, observeKeys(t, s, watcher), "validator-2 must keep its pod")
 		require.Equal(t, 1, secretReads(f))
 
-		f.Validators[2].Key = 2
-		_, err := f.Kube.CoreV1().Secrets("test").Update(t.Context(), f.Validators[2].Secret(named(s.Order.Secret(2))), metav1.UpdateOptions{})
+		f.Validators[2].SecretKeyNumber = 2
+		_, err := f.Kube.CoreV1().Secrets("test").Update(t.Context(), f.Validators[2].Secret(named(s.Layout.SecretName(2))), metav1.UpdateOptions{})
 		require.NoError(t, err)
 		require.Empty(t, observeKeys(t, s, watcher))
 		require.Empty(t, stalledBy(s))
-		require.Empty(t, network.Entry(s.Network, 2).KeyMismatch)
+		require.Empty(t, network.RosterEntryOf(s.Network, 2).KeyMismatch)
 	})
 	steptest.Run(t, "no census", func(t *testing.T, f *steptest.Fake) {
-		f.Validators[2].Key, f.Validators[2].Pod = steptest.SpareKey, nil
+		f.Validators[2].SecretKeyNumber, f.Validators[2].Pod = steptest.SpareKey, nil
 		s := f.Session(t)
 		units, err := s.Workload.List(t.Context())
 		require.NoError(t, err)
-		require.NoError(t, recordUnreachable(t.Context(), s, census.ErrNoWitness, readSecretKeys(t.Context(), s, Options{Watching: true}, units)))
+		require.NoError(t, recordUnreachable(t.Context(), s, census.ErrNoConsensusData, readSecretKeys(t.Context(), s, Options{IsWatcher: true}, units)))
 		require.Contains(t, stalledBy(s), "KeyMismatch: validator-2")
 		require.Equal(t, 1, secretReads(f))
 	})
@@ -145,8 +145,8 @@ func TestAWatcherReadsFewSecretsOfALargeHaltedNetwork(t *testing.T) {
 	for i := range f.Network.Status.Roster {
 		f.Network.Status.Roster[i].Signing = false
 	}
-	network.Entry(f.Network, 90).KeyMismatch = census.SecretUnusable
-	selected := Options{Watching: true}.secretsToRead(f.Network, &workload.Units{})
+	network.RosterEntryOf(f.Network, 90).KeyMismatch = census.SecretUnusable
+	selected := Options{IsWatcher: true}.secretsToRead(f.Network, &workload.NodeStates{})
 	require.Len(t, selected, maxWatchedSecrets)
 	require.Contains(t, selected, 90)
 }

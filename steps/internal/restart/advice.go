@@ -23,76 +23,76 @@ import (
 // the unfinished restart in the ValidatorNetwork's status.
 
 // failureAdvice returns the advice for the user when restarts have failed and need manual intervention.
-func (r *Runner) remedy(ctx context.Context, ordinals roster.Ordinals, err error) remedy.Advice {
-	firstOrdinal, names := ordinals[0], r.s.Order.Names(ordinals)
-	record := r.Pending(firstOrdinal)
-	var unit workload.Unit
-	units, listErr := r.s.Workload.List(ctx)
+func (r *Runner) failureAdvice(ctx context.Context, ordinals roster.Ordinals, err error) remedy.Advice {
+	firstOrdinal, names := ordinals[0], r.session.Layout.Names(ordinals)
+	record := r.PendingTransition(firstOrdinal)
+	var unit workload.NodeState
+	units, listErr := r.session.Workload.List(ctx)
 	if listErr == nil {
-		unit = units.Each[firstOrdinal]
+		unit = units.ByOrdinal[firstOrdinal]
 	}
 	switch {
-	case !r.Baselines.Remedy(err).Empty():
-		return r.Baselines.Remedy(err)
+	case !r.Baselines.AdviceFor(err).IsEmpty():
+		return r.Baselines.AdviceFor(err)
 	case errors.Is(err, errWrongRevision) && unit.GitOps.Tool != "":
 		return remedy.New("%s keeps replacing the pod template; %s in Git, then run: %s%s",
-			unit.OtherWriter(), remedy.FixTemplate.As("revert the template"), remedy.Roll(names...), r.unjailHint(ordinals))
-	case errors.Is(err, errKeyless) && transition.Of(record).ChangesKey:
-		return remedy.New("%s, and run: %s", remedy.SupplyNewKey.As("restore the private key of the rotation in the Secret"),
+			unit.DescribeOtherWriter(), remedy.FixTemplate.WithText("revert the template"), remedy.Roll(names...), r.unjailAdvice(ordinals))
+	case errors.Is(err, errPrivateKeyMissing) && transition.TraitsOf(record).ChangesKey:
+		return remedy.New("%s, and run: %s", remedy.SupplyNewKey.WithText("restore the private key of the rotation in the Secret"),
 			remedy.Roll(names...))
-	case errors.Is(err, errKeyless) && r.Last != nil && r.Last.Halted(): // a rolling restart and a key handover both need a running chain
-		return remedy.New("%s, and run: %s", remedy.RestoreKey.As("restore the private key"), remedy.Recover())
-	case errors.Is(err, errKeyless):
+	case errors.Is(err, errPrivateKeyMissing) && r.LastCensus != nil && r.LastCensus.IsHalted(): // a rolling restart and a key handover both need a running chain
+		return remedy.New("%s, and run: %s", remedy.RestoreKey.WithText("restore the private key"), remedy.Recover())
+	case errors.Is(err, errPrivateKeyMissing):
 		return remedy.New("%s and run %s, or move the key: %s",
-			remedy.RestoreKey.As("restore the private key"), remedy.Roll(names...), remedy.Handover(names[0]))
-	case len(ordinals.Without(r.unscheduled)) == 0:
+			remedy.RestoreKey.WithText("restore the private key"), remedy.Roll(names...), remedy.Handover(names[0]))
+	case len(ordinals.Without(r.unscheduledNodes)) == 0:
 		return remedy.New("make a Kubernetes node available for the pod, for example with %s; %s",
-			remedy.Kubectl("uncordon NODE"), remedy.Wait.As("reconcile then completes the restart"))
-	case workload.FailedPull(unit.Pod) != "":
-		return remedy.New("%s; then run: %s%s", workload.PullRemedy(workload.FailedPull(unit.Pod)), remedy.Roll(names...),
-			r.unjailHint(ordinals))
-	case census.ExitedDiverged(unit.Pod): // no restart fixes a wrong app hash
+			remedy.Kubectl("uncordon NODE"), remedy.Wait.WithText("reconcile then completes the restart"))
+	case workload.UnpullableImage(unit.Pod) != "":
+		return remedy.New("%s; then run: %s%s", workload.PullFailureAdvice(workload.UnpullableImage(unit.Pod)), remedy.Roll(names...),
+			r.unjailAdvice(ordinals))
+	case census.ExitedWithWrongAppHash(unit.Pod): // no restart fixes a wrong app hash
 		return remedy.New("its app hash differs from the chain's; check its binary and settings, then replace its data: %s",
-			remedy.Resync(r.s.Order.Name(firstOrdinal)))
-	case r.missedUpgrade(unit.Pod):
-		return r.upgradeHint(unit)
-	case gate.MovedTag(record, unit.Pod) != "":
-		return remedy.New("%s; %s, then run: %s", gate.MovedTag(record, unit.Pod),
-			restoreImage(r.s, firstOrdinal, record, unit.Pod), remedy.Roll(names...))
+			remedy.Resync(r.session.Layout.Name(firstOrdinal)))
+	case r.hasMissedUpgrade(unit.Pod):
+		return r.upgradeAdvice(unit)
+	case gate.DescribeMovedTag(record, unit.Pod) != "":
+		return remedy.New("%s; %s, then run: %s", gate.DescribeMovedTag(record, unit.Pod),
+			restoreImageAdvice(r.session, firstOrdinal, record, unit.Pod), remedy.Roll(names...))
 	}
 	return remedy.New("if the chain data is damaged, run %s; otherwise %s, then run: %s%s",
-		remedy.Resync(r.s.Order.Name(firstOrdinal)), r.likelyFix(ctx, units, firstOrdinal, unit),
-		remedy.Roll(names...), r.unjailHint(ordinals))
+		remedy.Resync(r.session.Layout.Name(firstOrdinal)), r.adviceForUnknownCause(ctx, units, firstOrdinal, unit),
+		remedy.Roll(names...), r.unjailAdvice(ordinals))
 }
 
 // adviceForUnknownCause returns the advice for a node whose failure has no known cause.
-func (r *Runner) likelyFix(ctx context.Context, units *workload.Units, ordinal int, unit workload.Unit) remedy.Advice {
-	record, genericAdvice := r.Pending(ordinal), remedy.FixNode.As("fix the cause").Advice()
-	ranBefore := transition.Of(record).Returns || record.FromRevision == record.ToRevision
+func (r *Runner) adviceForUnknownCause(ctx context.Context, units *workload.NodeStates, ordinal int, unit workload.NodeState) remedy.Advice {
+	record, genericAdvice := r.PendingTransition(ordinal), remedy.FixNode.WithText("fix the cause").Advice()
+	ranBefore := transition.TraitsOf(record).IsRollback || record.FromRevision == record.ToRevision
 	switch {
-	case ranBefore && unit.Revision == record.ToRevision && unit.Pod != nil:
-		return remedy.New("%s%s", genericAdvice, settingsOf(ctx, r.s, units, ordinal))
-	case transition.Of(record).Returns:
-		return remedy.FixTemplate.As("fix the pod template").Advice()
+	case ranBefore && unit.PodRevision == record.ToRevision && unit.Pod != nil:
+		return remedy.New("%s%s", genericAdvice, describeReferencedSettings(ctx, r.session, units, ordinal))
+	case transition.TraitsOf(record).IsRollback:
+		return remedy.FixTemplate.WithText("fix the pod template").Advice()
 	}
 	return genericAdvice
 }
 
 // restoreImageAdvice returns the advice that gives a node the image from before its restart.
-func restoreImage(session *step.Session, ordinal int, record *v1alpha1.Transition, pod *corev1.Pod) remedy.Advice {
+func restoreImageAdvice(session *step.Session, ordinal int, record *v1alpha1.Transition, pod *corev1.Pod) remedy.Advice {
 	if !strings.Contains(record.Before.ImageID, "@") { // an image that was imported has no digest in a registry
 		return remedy.Text("give the tag to the previous image again")
 	}
 	return remedy.New("return to the previous image with %s",
-		remedy.Kubectl("set image %s %s=%s", session.Order.Workload(ordinal).Path(), workload.NodeContainer(pod).Name,
-			record.Before.ImageID).In(session.Network.Namespace))
+		remedy.Kubectl("set image %s %s=%s", session.Layout.Workload(ordinal).Path(), workload.NodeContainer(pod).Name,
+			record.Before.ImageID).InNamespace(session.Network.Namespace))
 }
 
 // describeReferencedSettings lists the ConfigMaps and Secrets that a pod references. They are the likely cause if a
 // node fails with a revision that worked before.
-func settingsOf(ctx context.Context, session *step.Session, units *workload.Units, ordinal int) string {
+func describeReferencedSettings(ctx context.Context, session *step.Session, units *workload.NodeStates, ordinal int) string {
 	const maxNames = 5
-	pod, err := session.Checks(units).Template(ctx, ordinal, units.Each[ordinal].Revision)
+	pod, err := session.RestartChecker(units).PodFromRevision(ctx, ordinal, units.ByOrdinal[ordinal].PodRevision)
 	if err != nil {
 		return ""
 	}
@@ -113,34 +113,34 @@ func settingsOf(ctx context.Context, session *step.Session, units *workload.Unit
 }
 
 // isJailed reports whether a validator was jailed when the chain was last read.
-func (r *Runner) jailed(ordinal int) bool {
-	return r.Last != nil && r.Last.Get(ordinal) != nil && r.Last.Get(ordinal).Record.Status == chain.Jailed
+func (r *Runner) isJailed(ordinal int) bool {
+	return r.LastCensus != nil && r.LastCensus.Get(ordinal) != nil && r.LastCensus.Get(ordinal).StakingRecord.Status == chain.Jailed
 }
 
 // jailStatus describes how close a restarted validator is to being jailed; empty if that is unknown.
 func (r *Runner) jailStatus(ordinal int) string {
-	switch record := r.Pending(ordinal); {
-	case r.jailed(ordinal):
+	switch record := r.PendingTransition(ordinal); {
+	case r.isJailed(ordinal):
 		return " (the chain has jailed it)"
-	case record == nil || r.Last == nil:
+	case record == nil || r.LastCensus == nil:
 		return ""
 	default:
-		return gate.Remaining(record, r.Last.Height)
+		return gate.JailCountdownSuffix(record, r.LastCensus.Height)
 	}
 }
 
 // unjailAdvice returns the advice to unjail, if the chain has jailed any of the validators.
-func (r *Runner) unjailHint(ordinals roster.Ordinals) remedy.Advice {
-	if i := slices.IndexFunc(ordinals, r.jailed); i >= 0 {
+func (r *Runner) unjailAdvice(ordinals roster.Ordinals) remedy.Advice {
+	if i := slices.IndexFunc(ordinals, r.isJailed); i >= 0 {
 		return remedy.New("; after the jail period, run: %s",
-			remedy.Unjail(r.s.Order.Name(r.s.Order.ValidatorOf(ordinals[i]))))
+			remedy.Unjail(r.session.Layout.Name(r.session.Layout.ValidatorOf(ordinals[i]))))
 	}
 	return remedy.None
 }
 
 // DescribeFailure returns a verb phrase for how restarted nodes failed, such as "did not sign".
-func (r *Runner) Symptom(nodes roster.Ordinals, cause error) string {
-	if roster.IsFollower(nodes[0]) || errors.Is(cause, errTrialFailed) || !r.Baselines.Remedy(cause).Empty() {
+func (r *Runner) DescribeFailure(nodes roster.Ordinals, cause error) string {
+	if roster.IsFollower(nodes[0]) || errors.Is(cause, errTrialFailed) || !r.Baselines.AdviceFor(cause).IsEmpty() {
 		return "failed"
 	}
 	if errors.Is(cause, gate.ErrSignsTooFew) {

@@ -21,30 +21,30 @@ import (
 // doubles the delay up to 5 minutes. Only a new pod resets the delay.
 
 // restartsBeforeLongBackOff is the number of restarts that the kubelet makes about as fast as a new pod would start.
-const quickRestarts = 2
+const restartsBeforeLongBackOff = 2
 
 // ResetBackOff is called on each poll of the wait for a remote signer. If the node has exited for lack of that signer,
 // and faces a long back-off, ResetBackOff adds the replacement of its pod to effects. The caller applies effects after
 // the poll. Such a node does not vote, so the deletion needs no quorum check.
 //
 // If the pod cannot be replaced, warn receives the reason. The kubelet then still restarts the node, only later.
-func (r *Runner) ResetBackOff(ctx context.Context, snapshot *census.Census, ordinal int, effects *gate.Effects, warn func(remedy.Advice)) {
-	unit := snapshot.Units.Each[ordinal]
+func (r *Runner) ResetBackOff(ctx context.Context, snapshot *census.Census, ordinal int, effects *gate.PodActions, warn func(remedy.Advice)) {
+	unit := snapshot.NodeStates.ByOrdinal[ordinal]
 	if unit.Pod == nil {
-		effects.HeldBack = snapshot.Units // lets the caller create a pod that the policy OrderedReady is blocking
+		effects.StartDelayedPodsOf = snapshot.NodeStates // lets the caller create a pod that the policy OrderedReady is blocking
 		return
 	}
 	if !inLongBackOff(unit.Pod) || snapshot.Get(ordinal).Node != nil || !r.exitedWithoutSigner(ctx, unit.Pod) {
 		return
 	}
 	effects.Restart = func(ctx context.Context) error {
-		err := r.refuseReset(ctx, snapshot.Units, ordinal)
+		err := r.checkPodReplaceable(ctx, snapshot.NodeStates, ordinal)
 		if err == nil {
-			r.s.Log.Info("replacing pod " + unit.Pod.Name + " to reset the kubelet's restart back-off")
-			err = r.Stop(ctx, redialRequest(snapshot.Units, ordinal, snapshot.Taken))
+			r.session.Log.Info("replacing pod " + unit.Pod.Name + " to reset the kubelet's restart back-off")
+			err = r.Stop(ctx, redialRequest(snapshot.NodeStates, ordinal, snapshot.TakenAt))
 		}
-		if errors.Is(err, workload.ErrLate) || fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
-			warn(remedy.New("pod %s stays in the kubelet's restart back-off: %s", unit.Pod.Name, step.Advice(err)))
+		if errors.Is(err, workload.ErrChecksExpired) || fault.HasCode(err, fault.Refused) || fault.HasCode(err, fault.Config) {
+			warn(remedy.New("pod %s stays in the kubelet's restart back-off: %s", unit.Pod.Name, step.ErrorAdvice(err)))
 			return nil
 		}
 		return err
@@ -55,28 +55,30 @@ func (r *Runner) ResetBackOff(ctx context.Context, snapshot *census.Census, ordi
 // CrashLoopBackOff, which the kubelet may report late.
 func inLongBackOff(pod *corev1.Pod) bool {
 	return pod.DeletionTimestamp == nil && slices.ContainsFunc(pod.Status.ContainerStatuses, func(status corev1.ContainerStatus) bool {
-		return status.Name == workload.NodeContainer(pod).Name && status.State.Running == nil && status.RestartCount >= quickRestarts
+		return status.Name == workload.NodeContainer(pod).Name && status.State.Running == nil && status.RestartCount >= restartsBeforeLongBackOff
 	})
 }
 
 // exitedWithoutSigner reports whether the node exited because no remote signer connected. After any other exit the
 // pod must stay, because a user needs its log.
 func (r *Runner) exitedWithoutSigner(ctx context.Context, pod *corev1.Pod) bool {
-	reportsMissingSigner := func(text string) bool { return nodelog.Last(text, nodelog.SignerMissing).Kind != nodelog.None }
+	reportsMissingSigner := func(text string) bool {
+		return nodelog.LastMessage(text, nodelog.SignerMissing).Kind != nodelog.Unrecognized
+	}
 	if exit := workload.LastExit(pod); exit != nil && reportsMissingSigner(exit.Message) {
 		return true
 	}
-	log, err := workload.LogTail(ctx, r.s.Clients, pod)
+	log, err := workload.LogTail(ctx, r.session.Clients, pod)
 	return err == nil && reportsMissingSigner(log)
 }
 
 // checkPodReplaceable returns an error if the pod could not be replaced by an identical pod without a private key.
-func (r *Runner) refuseReset(ctx context.Context, units *workload.Units, ordinal int) error {
-	if err := r.refuseRedial(ctx, units, ordinal); err != nil {
+func (r *Runner) checkPodReplaceable(ctx context.Context, units *workload.NodeStates, ordinal int) error {
+	if err := r.checkRedialPossible(ctx, units, ordinal); err != nil {
 		return err
 	}
-	if err := workload.MayStartHeldBack(ctx, r.s.Clients, units); err != nil {
+	if err := workload.DryRunCreateBlockedPods(ctx, r.session.Clients, units); err != nil {
 		return err
 	}
-	return r.s.Workload.MayRestart(ctx, units.Each[ordinal].Pod)
+	return r.session.Workload.DryRunRestart(ctx, units.ByOrdinal[ordinal].Pod)
 }

@@ -20,7 +20,7 @@ func TestAPodThatCannotBeReplacedStaysInItsBackOff(t *testing.T) {
 		stays, fails bool
 	}{
 		"it is replaced":   {},
-		"too late":         {deletion: workload.ErrLate, stays: true},
+		"too late":         {deletion: workload.ErrChecksExpired, stays: true},
 		"refused":          {deletion: fault.New(fault.Refused, "another revision"), stays: true},
 		"forbidden":        {deletion: fault.New(fault.Config, "forbidden"), stays: true},
 		"the lock is lost": {deletion: fault.New(fault.LockLost, "taken"), fails: true},
@@ -29,19 +29,19 @@ func TestAPodThatCannotBeReplacedStaysInItsBackOff(t *testing.T) {
 			v := f.Validators[0]
 			v.Crash()
 			status := &v.Pod.Status.ContainerStatuses[0]
-			status.RestartCount = quickRestarts
+			status.RestartCount = restartsBeforeLongBackOff
 			status.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: 1, Message: "error with private validator socket client: can't get pubkey: send: endpoint connection timed out"}
-			f.Deleting = func(workload.Replacement) error { return c.deletion }
-			f.Restarted(0)
+			f.BeforeDelete = func(workload.Replacement) error { return c.deletion }
+			f.RecordRestart(0)
 			g := runnerOn(t, f)
-			var then gate.Effects
+			var then gate.PodActions
 			var note string
-			g.ResetBackOff(t.Context(), g.Last, 0, &then, func(text remedy.Advice) { note = text.String() })
-			require.Empty(t, f.Deleted, "a poll deletes no pod")
+			g.ResetBackOff(t.Context(), g.LastCensus, 0, &then, func(text remedy.Advice) { note = text.String() })
+			require.Empty(t, f.DeletedPods, "a poll deletes no pod")
 			err := then.Restart(t.Context())
 			require.Equal(t, c.fails, err != nil, "%v", err)
 			require.Equal(t, c.stays, note != "", note)
-			require.Equal(t, c.deletion == nil, len(f.Deleted) == 1)
+			require.Equal(t, c.deletion == nil, len(f.DeletedPods) == 1)
 		})
 	}
 }

@@ -23,13 +23,13 @@ func TestOnlyAPeerOrANewProcessEndsACutOff(t *testing.T) {
 	}{
 		"a failed query": {started: since.Add(-time.Second), want: since},
 		"a new process":  {started: since.Add(time.Second)},
-		"a peer":         {started: since.Add(-time.Second), mesh: mesh.Mesh{0: {Links: chain.Links{Peers: []chain.Peer{{ID: "a"}}}}}},
+		"a peer":         {started: since.Add(-time.Second), mesh: mesh.Mesh{0: {PeerConnections: chain.PeerConnections{Peers: []chain.Peer{{ID: "a"}}}}}},
 	} {
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{UID: "pod"}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "node"}}}}
 		running := corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.NewTime(c.started)}}
 		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "node", State: running}}
-		r := reconnector{since: map[types.UID]time.Time{pod.UID: since}}
-		r.noteCutOff(&workload.Units{Each: map[int]workload.Unit{0: {Pod: pod, Asked: true}}}, c.mesh, nil)
-		require.Equal(t, c.want, r.since[pod.UID], name)
+		r := redialState{cutOffSince: map[types.UID]time.Time{pod.UID: since}}
+		r.recordCutOff(&workload.NodeStates{ByOrdinal: map[int]workload.NodeState{0: {Pod: pod, ExpectsPod: true}}}, c.mesh, nil)
+		require.Equal(t, c.want, r.cutOffSince[pod.UID], name)
 	}
 }

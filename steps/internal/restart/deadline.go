@@ -16,18 +16,18 @@ import (
 // remainingStep describes what the node still has to do, such as "to sync".
 func (r *Runner) jailDeadlineError(snapshot *census.Census, validator *census.Validator, record *v1alpha1.Transition, remainingStep string) error {
 	affectedDependents := slices.DeleteFunc(slices.Clone(record.Dependents), func(name string) bool {
-		o, known := snapshot.Units.Order.Ordinal(name)
-		return !known || snapshot.Get(o) == nil || !snapshot.Absent(snapshot.Get(o).Identity.Address)
+		o, known := snapshot.NodeStates.Layout.Ordinal(name)
+		return !known || snapshot.Get(o) == nil || !snapshot.IsMissingBlocks(snapshot.Get(o).Identity.Address)
 	})
-	timeoutErr := fault.New(fault.TimedOut, "%s is not signing: waited for it %s", snapshot.Title(validator.Ordinal), remainingStep)
+	timeoutErr := fault.New(fault.TimedOut, "%s is not signing: waited for it %s", snapshot.DisplayName(validator.Ordinal), remainingStep)
 	if len(affectedDependents) > 0 {
-		timeoutErr = fault.New(fault.TimedOut, "%s cannot sign: waited for %s %s", fault.Names(affectedDependents), snapshot.Title(validator.Ordinal),
+		timeoutErr = fault.New(fault.TimedOut, "%s cannot sign: waited for %s %s", fault.JoinNames(affectedDependents), snapshot.DisplayName(validator.Ordinal),
 			remainingStep)
-	} else if validator.Member == nil {
+	} else if validator.SetEntry == nil {
 		return nil
 	}
 	if validator.Pod == nil || gate.IsStarting(validator.Pod, r.RestartTime()) {
-		return outOfTimeError{timeoutErr}
+		return jailDeadlineExceededError{timeoutErr}
 	}
 	return timeoutErr
 }

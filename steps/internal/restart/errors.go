@@ -9,21 +9,21 @@ import (
 var ErrInconclusive = errors.New("the restart is not proven yet")
 
 // ErrKubernetesNodeLost is an ErrInconclusive whose cause is a pod on an unreachable Kubernetes node.
-var ErrLostNode = fmt.Errorf("%w", ErrInconclusive)
+var ErrKubernetesNodeLost = fmt.Errorf("%w", ErrInconclusive)
 
 // errJailedAndSyncing reports that the restarted validators were already jailed, and that their new pods run but have
 // not synced. A rollback would be pointless: a jailed validator loses nothing by waiting, and the previous revision did
 // not work either.
-var errSyncing = errors.New("its node has not synced yet")
+var errJailedAndSyncing = errors.New("its node has not synced yet")
 
 // errWrongRevision is the error of a rollback whose pod has another revision than the intended one.
 var errWrongRevision = errors.New("the pod has another revision")
 
 // errPrivateKeyMissing reports that the new pod cannot sign, because a user removed the private key from its Secret
 // during the restart.
-var errKeyless = errors.New("the Secret no longer holds the private key")
+var errPrivateKeyMissing = errors.New("the Secret no longer holds the private key")
 
 // jailDeadlineExceededError reports that a pod was still starting when its validator was about to be jailed.
-type outOfTimeError struct{ error }
+type jailDeadlineExceededError struct{ error }
 
-func (e outOfTimeError) Unwrap() error { return e.error }
+func (e jailDeadlineExceededError) Unwrap() error { return e.error }

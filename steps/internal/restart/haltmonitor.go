@@ -14,60 +14,60 @@ import (
 
 const (
 	// diagnosisInterval is how often a wait on a halted chain repeats the diagnosis.
-	diagnoseEvery = 20 * time.Second
+	diagnosisInterval = 20 * time.Second
 	// haltTimeout is how long a run keeps the network's lock while it only waits for a halted chain. A lost node may
 	// return in that time. After it, the run ends, because the operation that fixes the halt needs the lock.
 	haltTimeout = 2 * time.Minute
 )
 
 // haltMonitor diagnoses a halted chain periodically while a run waits for restarted nodes.
-type haltWatch struct {
-	diagnosis *census.Diagnosis // nil unless the chain is halted for a known cause
-	diagnosed time.Time
-	idle      time.Time // when the run last had work in progress
+type haltMonitor struct {
+	diagnosis   *census.Diagnosis // nil unless the chain is halted for a known cause
+	diagnosedAt time.Time
+	idleSince   time.Time // when the run last had work in progress
 	// confirmedStuckPods are the pods whose nodes were stuck in a consensus round in two consecutive diagnoses. The
 	// field is set only during the poll that made the second diagnosis.
-	stuck []types.UID
+	confirmedStuckPods []types.UID
 }
 
 // update updates the diagnosis. It returns the cause of the halt for the progress log, and how long the run has had
 // no work in progress. busy is true while the run's own work may still end the halt.
-func (m *haltWatch) follow(ctx context.Context, g *Runner, halted, busy bool) (cause string, idle time.Duration) {
+func (m *haltMonitor) update(ctx context.Context, g *Runner, halted, busy bool) (cause string, idle time.Duration) {
 	if !halted {
-		*m = haltWatch{}
+		*m = haltMonitor{}
 		return "", 0
 	}
-	if busy || m.idle.IsZero() {
-		m.idle = time.Now()
+	if busy || m.idleSince.IsZero() {
+		m.idleSince = time.Now()
 	}
-	m.stuck = nil
-	if time.Since(m.diagnosed) > diagnoseEvery {
-		previouslyStuck := m.suspects()
-		m.diagnosis, m.diagnosed = nil, time.Now()
-		if diagnosis, err := g.s.Diagnose(ctx); err == nil && diagnosis.Cause != census.CauseUnknown {
+	m.confirmedStuckPods = nil
+	if time.Since(m.diagnosedAt) > diagnosisInterval {
+		previouslyStuck := m.suspectedStuckPods()
+		m.diagnosis, m.diagnosedAt = nil, time.Now()
+		if diagnosis, err := g.session.DiagnoseHalt(ctx); err == nil && diagnosis.Cause != census.CauseUnknown {
 			m.diagnosis = diagnosis
 		}
-		m.stuck = slices.DeleteFunc(previouslyStuck, func(pod types.UID) bool { return !slices.Contains(m.suspects(), pod) })
+		m.confirmedStuckPods = slices.DeleteFunc(previouslyStuck, func(pod types.UID) bool { return !slices.Contains(m.suspectedStuckPods(), pod) })
 	}
 	cause = "the chain is halted"
 	if m.diagnosis != nil {
 		cause += ": " + m.diagnosis.Message
 	}
-	return cause, time.Since(m.idle)
+	return cause, time.Since(m.idleSince)
 }
 
 // suspectedStuckPods returns the pods whose nodes were stuck in a consensus round at the last diagnosis.
-func (m *haltWatch) suspects() []types.UID {
+func (m *haltMonitor) suspectedStuckPods() []types.UID {
 	if m.diagnosis == nil {
 		return nil
 	}
-	return m.diagnosis.Stuck
+	return m.diagnosis.StuckPods
 }
 
 // addDiagnosis adds the cause of the halt and the next command to the error of a wait.
-func (m *haltWatch) explain(err *fault.Error) error {
+func (m *haltMonitor) addDiagnosis(err *fault.Error) error {
 	if m.diagnosis == nil {
-		return err.Hint("find the cause with: %s", remedy.Doctor())
+		return err.WithAdvice("find the cause with: %s", remedy.Doctor())
 	}
-	return err.Because("%s", m.diagnosis.Message).Hint("%s", m.diagnosis.Next())
+	return err.Because("%s", m.diagnosis.Message).WithAdvice("%s", m.diagnosis.FullAdvice())
 }

@@ -17,25 +17,25 @@ import (
 
 // isOnlyCauseOfHalt reports whether the restarted validators are the only reason why the chain produces no blocks. It
 // ignores the readiness of the other validators, because a readiness probe may depend on blocks or peers.
-func (r *Runner) causesPause(units *workload.Units, restarted roster.Ordinals) bool {
-	if !slices.ContainsFunc(restarted, r.MayPause) || control.Disabled("pause-rollback") {
+func (r *Runner) isOnlyCauseOfHalt(units *workload.NodeStates, restarted roster.Ordinals) bool {
+	if !slices.ContainsFunc(restarted, r.IsChainPauseAccepted) || control.Disabled("pause-rollback") {
 		return false
 	}
 	var totalPower, downPower int64
-	for _, member := range r.s.Network.Status.Roster {
+	for _, member := range r.session.Network.Status.Roster {
 		o := int(member.Ordinal)
-		pod := units.Each[o].Pod
+		pod := units.ByOrdinal[o].Pod
 		totalPower += member.Power
-		if units.Order.ValidatorsOf(restarted).Has(o) {
+		if units.Layout.ValidatorsOf(restarted).Has(o) {
 			continue
 		}
 		gone := pod == nil || pod.DeletionTimestamp != nil
-		if gone || workload.NodeLost(pod) || workload.Trouble(pod) != "" {
+		if gone || workload.IsKubernetesNodeLost(pod) || workload.StartupProblem(pod) != "" {
 			downPower += member.Power
 		}
 	}
-	return downPower == 0 || quorum.Power{Total: totalPower, Live: totalPower - downPower}.OK()
+	return downPower == 0 || quorum.Power{Total: totalPower, Live: totalPower - downPower}.HasQuorum()
 }
 
 // pauseTimeout is how long to wait for blocks once the restarted node responds and has peers.
-func (r *Runner) pauseTimeout() time.Duration { return max(r.Patience.TroubleAfter, r.RestartTime()) }
+func (r *Runner) pauseTimeout() time.Duration { return max(r.Timeouts.TroubleAfter, r.RestartTime()) }

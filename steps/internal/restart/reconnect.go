@@ -49,16 +49,16 @@ const (
 )
 
 // redialState holds the state of a run's redials.
-type reconnector struct {
-	since   map[types.UID]time.Time // when a pod's node was first seen cut off
-	redials map[int]int             // the number of redials, by ordinal
-	pending roster.Ordinals         // nodes that were redialed, and have not signed since
-	active  bool                    // at the last check, a repair was due or in progress
+type redialState struct {
+	cutOffSince     map[types.UID]time.Time // when a pod's node was first seen cut off
+	counts          map[int]int             // the number of redials, by ordinal
+	unverifiedNodes roster.Ordinals         // nodes that were redialed, and have not signed since
+	inProgress      bool                    // at the last check, a repair was due or in progress
 }
 
 // DNSCacheMayBeStale reports whether any pod is so new that a DNS cache may still have the previous pod's address. The
 // pods of the ordinals in except are ignored.
-func FreshAddresses(units *workload.Units, now time.Time, except ...int) bool {
+func DNSCacheMayBeStale(units *workload.NodeStates, now time.Time, except ...int) bool {
 	for o, pod := range units.Pods() {
 		if !slices.Contains(except, o) && now.Sub(pod.CreationTimestamp.Time) < DNSCacheTime {
 			return true
@@ -68,10 +68,10 @@ func FreshAddresses(units *workload.Units, now time.Time, except ...int) bool {
 }
 
 // IsReconnecting reports whether the last call of Reconnect found a cut-off node that it can still repair.
-func (r *Runner) Reconnecting() bool { return r.links.active }
+func (r *Runner) IsReconnecting() bool { return r.redials.inProgress }
 
 // RedialedNodes returns the nodes that this run has restarted only because they were cut off or stuck.
-func (r *Runner) Redialed() roster.Ordinals { return slices.Sorted(maps.Keys(r.links.redials)) }
+func (r *Runner) RedialedNodes() roster.Ordinals { return slices.Sorted(maps.Keys(r.redials.counts)) }
 
 // Reconnect is called on each poll of a wait for restarted validators. If a node cannot vote because it is cut off,
 // Reconnect adds the node's redial to effects, which the caller applies after the poll. The candidates are the nodes in
@@ -80,23 +80,23 @@ func (r *Runner) Redialed() roster.Ordinals { return slices.Sorted(maps.Keys(r.l
 //
 // It works even if the chain cannot be queried, and returns a note for the progress log. Call ReconnectOthers after the
 // wait.
-func (r *Runner) Reconnect(ctx context.Context, units *workload.Units, restarted roster.Ordinals, halted bool, effects *gate.Effects) (note string) {
-	state := &r.links
-	state.active = false
+func (r *Runner) Reconnect(ctx context.Context, units *workload.NodeStates, restarted roster.Ordinals, halted bool, effects *gate.PodActions) (note string) {
+	state := &r.redials
+	state.inProgress = false
 	pods := units.Pods()
 	maps.DeleteFunc(pods, func(_ int, pod *corev1.Pod) bool { return pod.DeletionTimestamp != nil })
 	var currentSnapshot *census.Census
-	if r.Last != nil && r.Last.Units == units {
-		currentSnapshot = r.Last
+	if r.LastCensus != nil && r.LastCensus.NodeStates == units {
+		currentSnapshot = r.LastCensus
 	}
-	peers := r.s.Mesh(ctx, currentSnapshot, slices.Sorted(maps.Keys(pods)))
-	groups := slices.DeleteFunc(r.cutOff(peers, halted), func(group roster.Ordinals) bool {
-		return !halted && slices.ContainsFunc(group, r.signsNow)
+	peers := r.session.QueryMesh(ctx, currentSnapshot, slices.Sorted(maps.Keys(pods)))
+	groups := slices.DeleteFunc(r.findCutOffGroups(peers, halted), func(group roster.Ordinals) bool {
+		return !halted && slices.ContainsFunc(group, r.isSigning)
 	})
 	if r.awaitsLastSentry(peers, restarted) {
 		groups = nil
 	}
-	state.noteCutOff(units, peers, slices.Concat(groups...))
+	state.recordCutOff(units, peers, slices.Concat(groups...))
 	if len(groups) == 0 || control.Disabled("reconnect") {
 		return ""
 	}
@@ -106,25 +106,25 @@ func (r *Runner) Reconnect(ctx context.Context, units *workload.Units, restarted
 		groups = groups[:len(groups)-1]
 	}
 	chosen, group, note := r.chooseRedial(ctx, units, peers, groups, r.mayRedial(units, restarted, halted))
-	state.active = group != nil
-	if !state.active {
+	state.inProgress = group != nil
+	if !state.inProgress {
 		return note
 	}
-	note = r.s.Order.Name(chosen) + " has no connection to the other validators"
+	note = r.session.Layout.Name(chosen) + " has no connection to the other validators"
 	// The first redial only needs one peer whose address is too old to be stale in a DNS cache.
 	hasPeerWithSettledAddress := slices.ContainsFunc(slices.Collect(maps.Keys(peers)), func(o int) bool {
-		return !group.Has(o) && r.s.Now().Sub(units.Each[o].Pod.CreationTimestamp.Time) >= DNSCacheTime
+		return !group.Has(o) && r.session.Now().Sub(units.ByOrdinal[o].Pod.CreationTimestamp.Time) >= DNSCacheTime
 	})
 	switch {
-	case time.Since(state.since[units.Each[chosen].Pod.UID]) < dialTime ||
-		slices.ContainsFunc(slices.Collect(maps.Keys(state.redials)), state.dialing(units, peers)):
+	case time.Since(state.cutOffSince[units.ByOrdinal[chosen].Pod.UID]) < dialTime ||
+		slices.ContainsFunc(slices.Collect(maps.Keys(state.counts)), state.isDialingFunc(units, peers)):
 		return note + " yet"
-	case (state.redials[chosen] > 0 || halted || !hasPeerWithSettledAddress) && FreshAddresses(units, r.s.Now(), chosen):
+	case (state.counts[chosen] > 0 || halted || !hasPeerWithSettledAddress) && DNSCacheMayBeStale(units, r.session.Now(), chosen):
 		return note + ", and is restarted once DNS caches have expired"
 	}
-	effects.Restart = r.redialFor(units, chosen, func() {
-		r.s.Event(ctx, network.Warning, "Reconnecting",
-			r.s.Order.Name(chosen)+" has no connection to the other validators, and is restarted so that it resolves its peers' names again")
+	effects.Restart = r.redialFunc(units, chosen, func() {
+		r.session.RecordEvent(ctx, network.EventWarning, "Reconnecting",
+			r.session.Layout.Name(chosen)+" has no connection to the other validators, and is restarted so that it resolves its peers' names again")
 	})
 	return note
 }
@@ -144,7 +144,7 @@ func hasFailingNode(pods map[int]*corev1.Pod, peers mesh.Mesh) bool {
 func (r *Runner) awaitsLastSentry(peers mesh.Mesh, restarted roster.Ordinals) bool {
 	return slices.ContainsFunc(restarted, func(o int) bool {
 		_, responds := peers[o]
-		record := r.Pending(o)
+		record := r.PendingTransition(o)
 		return roster.IsFollower(o) && !responds && record != nil && (record.Pause || len(record.Dependents) > 0)
 	})
 }
@@ -152,99 +152,99 @@ func (r *Runner) awaitsLastSentry(peers mesh.Mesh, restarted roster.Ordinals) bo
 // mayRedial returns a predicate for the validators that Reconnect may restart. If a restart with an untested pod
 // template has halted the chain, only the restarted nodes qualify. That template is rolled back before any other
 // validator restarts.
-func (r *Runner) mayRedial(units *workload.Units, restarted roster.Ordinals, halted bool) func(ordinal int) bool {
-	if r.causesPause(units, restarted) && r.trial(restarted) != nil {
+func (r *Runner) mayRedial(units *workload.NodeStates, restarted roster.Ordinals, halted bool) func(ordinal int) bool {
+	if r.isOnlyCauseOfHalt(units, restarted) && r.findTrialTransition(restarted) != nil {
 		return restarted.Has
 	}
-	return func(o int) bool { return halted || restarted.Has(o) || r.Signing.Has(o) }
+	return func(o int) bool { return halted || restarted.Has(o) || r.WorkingNodes.Has(o) }
 }
 
 // isSigning reports whether a recent commit has a validator's vote. That proves a connection, regardless of the peers
 // that the nodes report.
-func (r *Runner) signsNow(ordinal int) bool {
-	if r.Last == nil || time.Since(r.Last.Taken) > gate.DecisionLife {
+func (r *Runner) isSigning(ordinal int) bool {
+	if r.LastCensus == nil || time.Since(r.LastCensus.TakenAt) > gate.MaxCheckAge {
 		return false
 	}
-	validator := r.Last.Get(ordinal)
-	if validator == nil || r.Last.Redundant(*validator) {
+	validator := r.LastCensus.Get(ordinal)
+	if validator == nil || r.LastCensus.IsDownButCovered(*validator) {
 		return false
 	}
-	return r.Last.Streak(validator.Identity.Address) > 0 && r.Last.Proven(validator.Identity.Address, workload.Started(validator.Pod), 1)
+	return r.LastCensus.SigningStreak(validator.Identity.Address) > 0 && r.LastCensus.HasSignedSinceStart(validator.Identity.Address, workload.StartedAt(validator.Pod), 1)
 }
 
 // isDialingFunc returns a predicate for a restarted validator that is still starting or dialing its peers.
-func (s *reconnector) dialing(units *workload.Units, peers mesh.Mesh) func(ordinal int) bool {
+func (s *redialState) isDialingFunc(units *workload.NodeStates, peers mesh.Mesh) func(ordinal int) bool {
 	return func(o int) bool {
-		pod := units.Each[o].Pod
+		pod := units.ByOrdinal[o].Pod
 		if _, responds := peers[o]; !responds {
-			return pod == nil || pod.DeletionTimestamp != nil || workload.Trouble(pod) == ""
+			return pod == nil || pod.DeletionTimestamp != nil || workload.StartupProblem(pod) == ""
 		}
-		cutOffAt, cutOff := s.since[pod.UID]
+		cutOffAt, cutOff := s.cutOffSince[pod.UID]
 		return cutOff && time.Since(cutOffAt) < dialTime
 	}
 }
 
 // recordCutOff records when each of the given nodes was first seen cut off. A failed query does not reset that time.
 // Only a connected peer or a new process does.
-func (s *reconnector) noteCutOff(units *workload.Units, peers mesh.Mesh, ordinals roster.Ordinals) {
-	previous := s.since
-	s.since = map[types.UID]time.Time{}
+func (s *redialState) recordCutOff(units *workload.NodeStates, peers mesh.Mesh, ordinals roster.Ordinals) {
+	previous := s.cutOffSince
+	s.cutOffSince = map[types.UID]time.Time{}
 	for o, pod := range units.Pods() {
-		switch cutOffAt, started := previous[pod.UID], workload.Started(pod); {
+		switch cutOffAt, started := previous[pod.UID], workload.StartedAt(pod); {
 		case ordinals.Has(o):
-			s.since[pod.UID] = cmp.Or(cutOffAt, time.Now())
+			s.cutOffSince[pod.UID] = cmp.Or(cutOffAt, time.Now())
 		case len(peers[o].Peers) == 0 && !started.IsZero() && cutOffAt.After(started):
-			s.since[pod.UID] = cutOffAt
+			s.cutOffSince[pod.UID] = cutOffAt
 		}
 	}
 }
 
 // findCutOffGroups returns the groups of nodes that are cut off. On a halted chain it returns none while too
 // few nodes respond for a quorum, because no connection would then help.
-func (r *Runner) cutOff(peers mesh.Mesh, halted bool) []roster.Ordinals {
+func (r *Runner) findCutOffGroups(peers mesh.Mesh, halted bool) []roster.Ordinals {
 	power, reachable := map[int]int64{}, quorum.Power{}
-	for _, member := range r.s.Network.Status.Roster {
+	for _, member := range r.session.Network.Status.Roster {
 		power[int(member.Ordinal)] = member.Power
 	}
-	if snapshot := r.Last; snapshot != nil {
+	if snapshot := r.LastCensus; snapshot != nil {
 		for _, validator := range snapshot.Validators {
 			power[validator.Ordinal] = validator.Power()
-			if validator.Elsewhere() { // its key is in another network, so its power is counted with the external validators below
+			if validator.HasMovedKey() { // its key is in another network, so its power is counted with the external validators below
 				power[validator.Ordinal] = 0
 			}
 		}
-		external := chain.Set{Members: snapshot.External()}.Power()
+		external := chain.Set{Members: snapshot.ExternalValidators()}.TotalPower()
 		reachable = quorum.Power{Total: external, Live: external}
 	}
-	responding := r.s.Order.ValidatorsOf(slices.Sorted(maps.Keys(peers)))
+	responding := r.session.Layout.ValidatorsOf(slices.Sorted(maps.Keys(peers)))
 	for ordinal, nodePower := range power {
 		reachable.Total += nodePower
 		if responding.Has(ordinal) {
 			reachable.Live += nodePower
 		}
 	}
-	if reachable.Total == 0 || halted && !reachable.OK() {
+	if reachable.Total == 0 || halted && !reachable.HasQuorum() {
 		return nil
 	}
-	return plan.CutOff(r.s.Order, peers, power, reachable.Total)
+	return plan.IsolatedGroups(r.session.Layout, peers, power, reachable.Total)
 }
 
 // chooseRedial returns the node to restart next, and its group. If no node can be restarted, the group is nil, and
 // the note explains why.
 func (r *Runner) chooseRedial(
-	ctx context.Context, units *workload.Units, peers mesh.Mesh, groups []roster.Ordinals, mayRestart func(int) bool,
+	ctx context.Context, units *workload.NodeStates, peers mesh.Mesh, groups []roster.Ordinals, mayRestart func(int) bool,
 ) (chosen int, group roster.Ordinals, note string) {
 	for attempt := range MaxRedials {
 		for _, group := range groups {
 			for _, ordinal := range group {
-				if !mayRestart(ordinal) || r.links.redials[ordinal] != attempt {
+				if !mayRestart(ordinal) || r.redials.counts[ordinal] != attempt {
 					continue
 				}
-				if cause := census.DuplicateID(units, peers, ordinal); cause != "" && len(peers.Stale(ordinal)) >= len(peers)-len(group) {
-					note = r.s.Order.Name(ordinal) + " is not restarted: " + cause // every node that it could dial would reject it again
-				} else if err := r.refuseRedial(ctx, units, ordinal); err != nil {
-					note = fmt.Sprintf("%s has no connection to the other validators, and is not restarted: %s", r.s.Order.Name(ordinal),
-						step.Quote(ctx, err))
+				if cause := census.ExplainDuplicateNodeID(units, peers, ordinal); cause != "" && len(peers.StaleConnectionsTo(ordinal)) >= len(peers)-len(group) {
+					note = r.session.Layout.Name(ordinal) + " is not restarted: " + cause // every node that it could dial would reject it again
+				} else if err := r.checkRedialPossible(ctx, units, ordinal); err != nil {
+					note = fmt.Sprintf("%s has no connection to the other validators, and is not restarted: %s", r.session.Layout.Name(ordinal),
+						step.QuoteError(ctx, err))
 				} else {
 					return ordinal, group, ""
 				}
@@ -255,53 +255,53 @@ func (r *Runner) chooseRedial(
 }
 
 // checkRedialPossible returns an error if a node's pod cannot be replaced by an identical pod.
-func (r *Runner) refuseRedial(ctx context.Context, units *workload.Units, ordinal int) error {
-	unit, member, record := units.Each[ordinal], network.Entry(r.s.Network, ordinal), r.Pending(ordinal)
+func (r *Runner) checkRedialPossible(ctx context.Context, units *workload.NodeStates, ordinal int) error {
+	unit, member, record := units.ByOrdinal[ordinal], network.RosterEntryOf(r.session.Network, ordinal), r.PendingTransition(ordinal)
 	switch {
-	case member == nil && !roster.IsFollower(ordinal) || r.s.Order.WatchOnly(ordinal) || !unit.Asked:
+	case member == nil && !roster.IsFollower(ordinal) || r.session.Layout.IsWatchOnly(ordinal) || !unit.ExpectsPod:
 		return fault.New(fault.Refused, "Rollcall does not manage its pod")
-	case record != nil && (record.Stalled != "" || transition.Of(record).ReplacesData || gate.Untouched(unit, record)):
-		return fault.New(fault.Refused, "its %s is unfinished", transition.Of(record).Noun)
-	case !unit.CanCreate(unit.Revision) && !r.editedDuringUpgrade(units, ordinal) || rollout.PodPredates(r.s.Network, unit) != nil:
+	case record != nil && (record.Stalled != "" || transition.TraitsOf(record).ReplacesData || gate.OldPodStillExists(unit, record)):
+		return fault.New(fault.Refused, "its %s is unfinished", transition.TraitsOf(record).Noun)
+	case !unit.CanCreateRevision(unit.PodRevision) && !r.wasEditedDuringUpgrade(units, ordinal) || rollout.UpgradeThatOutdatesPod(r.session.Network, unit) != nil:
 		return fault.New(fault.Refused, "its next pod would have another revision")
-	case units.Unpins(ordinal, unit.Revision):
+	case units.WouldSuspendPin(ordinal, unit.PodRevision):
 		return fault.New(fault.Refused, "its StatefulSet would meanwhile give the previous revision to every lost pod")
 	}
-	return admission.Refuse(ctx, admission.Subject{
-		Session: r.s, Ordinal: ordinal, Purpose: admission.Redial, Action: admission.Replace, Units: units, Revision: unit.Revision,
-		Intended: cmp.Or(record, r.plainRestart(unit)),
+	return admission.CheckAll(ctx, admission.Subject{
+		Session: r.session, Ordinal: ordinal, Purpose: admission.Reconnect, Action: admission.Replace, Units: units, Revision: unit.PodRevision,
+		PlannedTransition: cmp.Or(record, r.redialTransition(unit)),
 	})
 }
 
 // redialTransition returns the status entry (transition) for a node that restarts only to reconnect.
-func (r *Runner) plainRestart(unit workload.Unit) *v1alpha1.Transition {
+func (r *Runner) redialTransition(unit workload.NodeState) *v1alpha1.Transition {
 	var height int64
-	if r.Last != nil {
-		height = r.Last.Height
+	if r.LastCensus != nil {
+		height = r.LastCensus.Height
 	}
-	return gate.Start(v1alpha1.TransitionRestart, height, unit)
+	return gate.NewTransition(v1alpha1.TransitionRestart, height, unit)
 }
 
 // redialRequest asks for a new pod with the same revision. decided is when the node was found unable to vote.
-func redialRequest(units *workload.Units, ordinal int, decided time.Time) gate.Request {
-	replacement := gate.Order{Ordinal: ordinal, Pod: units.Each[ordinal].Pod, Revision: units.Each[ordinal].Revision}
-	return gate.Request{Purpose: admission.Redial, Orders: []gate.Order{replacement}, Units: units, Decided: decided}
+func redialRequest(units *workload.NodeStates, ordinal int, decided time.Time) gate.StopRequest {
+	replacement := gate.PodDeletion{Ordinal: ordinal, Pod: units.ByOrdinal[ordinal].Pod, Revision: units.ByOrdinal[ordinal].PodRevision}
+	return gate.StopRequest{Purpose: admission.Reconnect, Deletions: []gate.PodDeletion{replacement}, NodeStates: units, QuorumCheckedAt: decided}
 }
 
 // wasEditedDuringUpgrade reports whether a validator with an unfinished upgrade has a pod template that no working pod
 // runs. Its StatefulSet can create pods only from that template, so the edit must be reverted before a redial.
-func (r *Runner) editedDuringUpgrade(units *workload.Units, ordinal int) bool {
-	for _, other := range units.Each {
-		if other.Pod != nil && other.Revision == units.Each[ordinal].Template && !workload.CrashLooping(other.Pod) {
+func (r *Runner) wasEditedDuringUpgrade(units *workload.NodeStates, ordinal int) bool {
+	for _, other := range units.ByOrdinal {
+		if other.Pod != nil && other.PodRevision == units.ByOrdinal[ordinal].TemplateRevision && !workload.IsCrashLooping(other.Pod) {
 			return false
 		}
 	}
-	record := r.Pending(ordinal)
+	record := r.PendingTransition(ordinal)
 	return record != nil && record.Kind == v1alpha1.TransitionUpgrade
 }
 
 // redialFunc returns a function that redials a node, based on the current state, and then calls report.
-func (r *Runner) redialFor(units *workload.Units, ordinal int, report func()) func(context.Context) error {
+func (r *Runner) redialFunc(units *workload.NodeStates, ordinal int, report func()) func(context.Context) error {
 	decided := time.Now()
 	return func(ctx context.Context) error {
 		deleted, err := r.redial(ctx, units, ordinal, decided)
@@ -314,34 +314,34 @@ func (r *Runner) redialFor(units *workload.Units, ordinal int, report func()) fu
 
 // redial restarts a node that cannot vote, and keeps its revision. A pending transition stays pending until the new
 // pod signs.
-func (r *Runner) redial(ctx context.Context, units *workload.Units, ordinal int, decided time.Time) (deleted bool, _ error) {
-	unit, thisNode := units.Each[ordinal], roster.Ordinals{ordinal}
-	if !unit.CanCreate(unit.Revision) {
-		plans := r.Facts(units).Return(ordinal, unit.Revision)
-		if err := r.Apply(ctx, plans); err != nil {
+func (r *Runner) redial(ctx context.Context, units *workload.NodeStates, ordinal int, decided time.Time) (deleted bool, _ error) {
+	unit, thisNode := units.ByOrdinal[ordinal], roster.Ordinals{ordinal}
+	if !unit.CanCreateRevision(unit.PodRevision) {
+		plans := r.RolloutFacts(units).UpdatesToRollBack(ordinal, unit.PodRevision)
+		if err := r.ApplyWorkloadChanges(ctx, plans); err != nil {
 			return false, err
 		}
-		gate.ReportReverted(ctx, r.s, units, plans)
+		gate.ReportReverted(ctx, r.session, units, plans)
 	}
-	if r.Pending(ordinal) == nil {
-		if err := r.Begin(ctx, map[int]*v1alpha1.Transition{ordinal: r.plainRestart(unit)}); err != nil {
+	if r.PendingTransition(ordinal) == nil {
+		if err := r.BeginTransitions(ctx, map[int]*v1alpha1.Transition{ordinal: r.redialTransition(unit)}); err != nil {
 			return false, err
 		}
-		r.links.pending = r.links.pending.And(thisNode)
+		r.redials.unverifiedNodes = r.redials.unverifiedNodes.Union(thisNode)
 	}
 	err := r.Stop(ctx, redialRequest(units, ordinal, decided))
-	if errors.Is(err, workload.ErrLate) || gate.RefusalsIn(err) != nil { // the next poll decides again
-		dropped, err := r.DropUntouched(ctx, thisNode)
-		r.links.pending = r.links.pending.Without(dropped)
+	if errors.Is(err, workload.ErrChecksExpired) || gate.RefusalsIn(err) != nil { // the next poll decides again
+		dropped, err := r.DropUnstartedTransitions(ctx, thisNode)
+		r.redials.unverifiedNodes = r.redials.unverifiedNodes.Without(dropped)
 		return false, err
 	}
 	if err != nil {
 		return false, err
 	}
-	if r.links.redials == nil {
-		r.links.redials = map[int]int{}
+	if r.redials.counts == nil {
+		r.redials.counts = map[int]int{}
 	}
-	r.links.redials[ordinal]++
+	r.redials.counts[ordinal]++
 	return true, nil
 }
 
@@ -349,17 +349,17 @@ func (r *Runner) redial(ctx context.Context, units *workload.Units, ordinal int,
 // were cut off while the chain continued.
 func (r *Runner) ReconnectOthers(ctx context.Context) error {
 	for {
-		if len(r.links.pending) == 0 && r.othersFellSilent() {
+		if len(r.redials.unverifiedNodes) == 0 && r.hasDisconnectedOthers() {
 			if err := r.awaitRedial(ctx); err != nil {
 				return err
 			}
 		}
-		restarted := slices.DeleteFunc(r.links.pending, func(o int) bool { return r.Pending(o) == nil })
-		r.links.pending = nil
+		restarted := slices.DeleteFunc(r.redials.unverifiedNodes, func(o int) bool { return r.PendingTransition(o) == nil })
+		r.redials.unverifiedNodes = nil
 		if len(restarted) == 0 {
 			return nil
 		}
-		if err := r.proveOrRevert(ctx, restarted, nil); err != nil {
+		if err := r.verifyOrRollBackGroup(ctx, restarted, nil); err != nil {
 			return err
 		}
 	}
@@ -368,46 +368,46 @@ func (r *Runner) ReconnectOthers(ctx context.Context) error {
 // stallIfStillCutOff handles the restarts and rollbacks of an earlier run whose nodes stay cut off after all redials.
 // It marks them as stalled (needing a user), and returns cause. Otherwise each further run would restart the nodes
 // again, and hold the network's lock, which the user's fix needs.
-func (r *Runner) stallCutOff(ctx context.Context, unproven roster.Ordinals, cause error) error {
-	exhausted := len(r.links.since) > 0 && !r.links.active &&
-		slices.Contains(slices.Collect(maps.Values(r.links.redials)), MaxRedials)
-	if !r.Inherited || !exhausted {
+func (r *Runner) stallIfStillCutOff(ctx context.Context, unproven roster.Ordinals, cause error) error {
+	exhausted := len(r.redials.cutOffSince) > 0 && !r.redials.inProgress &&
+		slices.Contains(slices.Collect(maps.Values(r.redials.counts)), MaxRedials)
+	if !r.ResumesEarlierRun || !exhausted {
 		return cause
 	}
-	return r.Stall(ctx, slices.DeleteFunc(unproven.And(r.links.pending), func(o int) bool {
-		record := r.Pending(o)
-		rolledBack := transition.Of(record).Returns && r.Last != nil && r.Last.Units.Each[o].Revision == record.ToRevision
-		return !transition.Plain(record) && !rolledBack
+	return r.MarkStalled(ctx, slices.DeleteFunc(unproven.Union(r.redials.unverifiedNodes), func(o int) bool {
+		record := r.PendingTransition(o)
+		rolledBack := transition.TraitsOf(record).IsRollback && r.LastCensus != nil && r.LastCensus.NodeStates.ByOrdinal[o].PodRevision == record.ToRevision
+		return !transition.IsPlainRestart(record) && !rolledBack
 	}), cause)
 }
 
 // hasDisconnectedOthers reports whether a validator that signed before the restart is missing from the last commit,
 // or a follower has lost its peers.
-func (r *Runner) othersFellSilent() bool {
-	return r.Last != nil && slices.ContainsFunc(r.Signing, func(o int) bool {
-		validator := r.Last.Get(o)
-		if validator != nil && validator.Follower() {
+func (r *Runner) hasDisconnectedOthers() bool {
+	return r.LastCensus != nil && slices.ContainsFunc(r.WorkingNodes, func(o int) bool {
+		validator := r.LastCensus.Get(o)
+		if validator != nil && validator.IsFollower() {
 			return validator.Node != nil && validator.Node.Peers == 0
 		}
-		return validator != nil && validator.Member != nil && (r.Last.Streak(validator.Identity.Address) == 0 || r.Last.Redundant(*validator))
+		return validator != nil && validator.SetEntry != nil && (r.LastCensus.SigningStreak(validator.Identity.Address) == 0 || r.LastCensus.IsDownButCovered(*validator))
 	})
 }
 
 // awaitRedial waits until Reconnect has chosen a validator and restarts it, or finds nothing to repair.
 func (r *Runner) awaitRedial(ctx context.Context) error {
-	poll := gate.WithEffects(r.s, func(ctx context.Context, effects *gate.Effects) (step.Outcome, error) {
-		units, err := r.s.Workload.List(ctx)
+	poll := gate.WithPodActions(r.session, func(ctx context.Context, effects *gate.PodActions) (step.PollResult, error) {
+		units, err := r.session.Workload.List(ctx)
 		if err != nil {
-			return step.Outcome{}, err
+			return step.PollResult{}, err
 		}
 		const chainHalted = false
 		note := r.Reconnect(ctx, units, nil, chainHalted, effects)
-		return step.DoneIf(!r.links.active, note), nil
+		return step.DoneIf(!r.redials.inProgress, note), nil
 	})
-	return r.s.Wait(ctx, "validators that have lost their peers",
-		r.StartLimit()+DNSCacheTime+dialTime, time.Second, func(ctx context.Context) (step.Outcome, error) {
+	return r.session.Wait(ctx, "validators that have lost their peers",
+		r.StartTimeout()+DNSCacheTime+dialTime, time.Second, func(ctx context.Context) (step.PollResult, error) {
 			outcome, err := poll(ctx)
-			outcome.Done = outcome.Done || len(r.links.pending) > 0
+			outcome.Done = outcome.Done || len(r.redials.unverifiedNodes) > 0
 			return outcome, err
 		})
 }

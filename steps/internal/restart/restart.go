@@ -35,7 +35,7 @@ func (r *Runner) Restart(ctx context.Context, batch map[int]*v1alpha1.Transition
 	if err != nil && gate.RefusalsIn(err) == nil || len(deleted) == 0 {
 		return skipped, err
 	}
-	return skipped, cmp.Or(r.Conclude(ctx, deleted, moreRestarts), err)
+	return skipped, cmp.Or(r.VerifyOrRollBack(ctx, deleted, moreRestarts), err)
 }
 
 // MoreRestarts returns further restarts for a batch that began on a halted chain. Some nodes may crash only once the
@@ -47,22 +47,22 @@ type MoreRestarts func(context.Context) (map[int]*v1alpha1.Transition, error)
 // expired. halted is true if the batch is permitted only because the chain is halted.
 func (r *Runner) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transition, halted bool) (deleted, skipped roster.Ordinals, err error) {
 	ordinals := roster.Ordinals(slices.Sorted(maps.Keys(batch)))
-	if err := r.Begin(ctx, batch); err != nil {
+	if err := r.BeginTransitions(ctx, batch); err != nil {
 		return nil, nil, err
 	}
-	r.s.Log.Info("restarting "+r.Names(ordinals), "revision", batch[ordinals[0]].ToRevision)
-	request := gate.Request{Purpose: admission.Restart, Nodes: ordinals, Decided: r.Last.Taken}
+	r.session.Log.Info("restarting "+r.JoinNames(ordinals), "revision", batch[ordinals[0]].ToRevision)
+	request := gate.StopRequest{Purpose: admission.Restart, Nodes: ordinals, QuorumCheckedAt: r.LastCensus.TakenAt}
 	if halted {
-		request.Resumed = r.Resumed(r.Last, ordinals)
+		request.IsHaltEnding = r.HaltEndDetector(r.LastCensus, ordinals)
 	}
 	err = r.Stop(ctx, request)
-	if advice := r.Baselines.Remedy(err); !advice.Empty() { // a node that was restarted earlier in this batch has lost its data
-		skipped, dropErr := r.DropUntouched(ctx, ordinals)
-		return nil, nil, cmp.Or(dropErr, r.Stall(ctx, ordinals.Without(skipped), fault.New(fault.TimedOut, "%w", err).Hint("%s", advice)))
+	if advice := r.Baselines.AdviceFor(err); !advice.IsEmpty() { // a node that was restarted earlier in this batch has lost its data
+		skipped, dropErr := r.DropUnstartedTransitions(ctx, ordinals)
+		return nil, nil, cmp.Or(dropErr, r.MarkStalled(ctx, ordinals.Without(skipped), fault.New(fault.TimedOut, "%w", err).WithAdvice("%s", advice)))
 	}
-	if refused := gate.RefusalsIn(err); refused != nil || errors.Is(err, workload.ErrLate) {
-		skipped, err = r.DropUntouched(ctx, ordinals)
-		if !fault.Is(refused.Err(), fault.Transient) { // a check that got no answer is no error; the caller repeats it
+	if refused := gate.RefusalsIn(err); refused != nil || errors.Is(err, workload.ErrChecksExpired) {
+		skipped, err = r.DropUnstartedTransitions(ctx, ordinals)
+		if !fault.HasCode(refused.Err(), fault.Transient) { // a check that got no answer is no error; the caller repeats it
 			err = cmp.Or(err, refused.Err())
 		}
 	}
@@ -72,13 +72,13 @@ func (r *Runner) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transi
 // VerifyOrRollBack waits for the proof of validators whose pods were deleted. A validator that fails is rolled back if
 // possible, and is otherwise marked as stalled, which means that it needs a user. Finally, validators that have lost
 // their peers through the restart are reconnected. moreRestarts may be nil, and is not used during a rollback.
-func (r *Runner) Conclude(ctx context.Context, ordinals roster.Ordinals, moreRestarts MoreRestarts) error {
+func (r *Runner) VerifyOrRollBack(ctx context.Context, ordinals roster.Ordinals, moreRestarts MoreRestarts) error {
 	var err error
 	validators := roster.WithoutFollowers(ordinals)
 	// Separately, so that a failed sentry does not roll back a validator.
 	for _, group := range []roster.Ordinals{validators, ordinals.Without(validators)} {
-		if len(group) > 0 && (err == nil || fault.Is(err, fault.TimedOut)) {
-			err = cmp.Or(err, r.proveOrRevert(ctx, group, moreRestarts))
+		if len(group) > 0 && (err == nil || fault.HasCode(err, fault.TimedOut)) {
+			err = cmp.Or(err, r.verifyOrRollBackGroup(ctx, group, moreRestarts))
 		}
 	}
 	if err != nil && !errors.Is(err, ErrRolledBack) {
@@ -87,18 +87,18 @@ func (r *Runner) Conclude(ctx context.Context, ordinals roster.Ordinals, moreRes
 	return cmp.Or(r.ReconnectOthers(ctx), err)
 }
 
-func (r *Runner) proveOrRevert(ctx context.Context, ordinals roster.Ordinals, moreRestarts MoreRestarts) error {
-	defer r.s.Focus(ordinals)()
-	proven, unproven, cause := r.Prove(ctx, ordinals, ProofOptions{More: moreRestarts})
-	if ctx.Err() != nil || cause != nil && !fault.Is(cause, fault.TimedOut) {
+func (r *Runner) verifyOrRollBackGroup(ctx context.Context, ordinals roster.Ordinals, moreRestarts MoreRestarts) error {
+	defer r.session.RequireOnlyClustersOf(ordinals)()
+	proven, unproven, cause := r.Prove(ctx, ordinals, ProofOptions{MoreRestarts: moreRestarts})
+	if ctx.Err() != nil || cause != nil && !fault.HasCode(cause, fault.TimedOut) {
 		return cause // the next run continues
 	}
-	notTemplateFault := r.onlyUnscheduled(ctx, unproven)
+	notTemplateFault := r.failedOnlyToSchedule(ctx, unproven)
 	if notTemplateFault {
 		cause = fault.New(fault.TimedOut, "%w: %w", errUnscheduled, cause)
 	}
 	if len(proven) > 0 {
-		if err := r.Complete(ctx, proven, cause == nil || notTemplateFault || r.mustContinueRollout(cause)); err != nil {
+		if err := r.CompleteTransitions(ctx, proven, cause == nil || notTemplateFault || r.mustContinueRollout(cause)); err != nil {
 			return err
 		}
 	}
@@ -106,46 +106,46 @@ func (r *Runner) proveOrRevert(ctx context.Context, ordinals roster.Ordinals, mo
 		return cause
 	}
 	if errors.Is(cause, ErrInconclusive) {
-		if templateSuspected, err := r.mayHaveHalted(ctx, unproven); err != nil {
+		if templateSuspected, err := r.mayTemplateHaveHaltedChain(ctx, unproven); err != nil {
 			return err
 		} else if !templateSuspected {
-			return r.stallCutOff(ctx, unproven, cause)
+			return r.stallIfStillCutOff(ctx, unproven, cause)
 		}
 	}
-	if errors.Is(cause, errSyncing) {
-		return r.Stall(ctx, unproven, fault.New(fault.TimedOut, "%s is jailed and keeps its new pod", r.Names(unproven)).Wrap(cause).
-			Hint("if the node makes no progress, check its log and its remote signer, if any; %s once the node is synced; follow it with: %s",
-				remedy.Wait.As("reconcile completes the restart"), remedy.Status()))
+	if errors.Is(cause, errJailedAndSyncing) {
+		return r.MarkStalled(ctx, unproven, fault.New(fault.TimedOut, "%s is jailed and keeps its new pod", r.JoinNames(unproven)).Wrap(cause).
+			WithAdvice("if the node makes no progress, check its log and its remote signer, if any; %s once the node is synced; follow it with: %s",
+				remedy.Wait.WithText("reconcile completes the restart"), remedy.Status()))
 	}
-	switch restored, err := r.restoreStrayed(ctx, unproven); {
+	switch restored, err := r.undoAccidentalRevision(ctx, unproven); {
 	case err != nil:
 		return err
 	case restored:
-		return r.proveOrRevert(ctx, unproven, nil)
+		return r.verifyOrRollBackGroup(ctx, unproven, nil)
 	}
-	return r.revertOrStall(ctx, unproven, cause, notTemplateFault, moreRestarts != nil)
+	return r.rollBackOrStall(ctx, unproven, cause, notTemplateFault, moreRestarts != nil)
 }
 
 // mustContinueRollout reports whether a revision must reach the other validators although a node has rejected its new
 // settings, and runs with the previous settings. That is the case if the revision removes a halt height, because the
 // other validators would stop at that height.
 func (r *Runner) mustContinueRollout(cause error) bool {
-	return errors.Is(cause, gate.ErrPreviousSettings) && r.Last != nil &&
-		plan.PendingHaltHeight(r.s.Network, r.Last, r.s.Wanted).Removes()
+	return errors.Is(cause, gate.ErrPreviousSettings) && r.LastCensus != nil &&
+		plan.PendingHaltHeight(r.session.Network, r.LastCensus, r.session.DesiredValidators).IsRemoval()
 }
 
 // undoAccidentalRevision gives a pod its previous revision again if it got an edited template by accident during a key
 // rotation or handover. Such a batch has only one validator.
-func (r *Runner) restoreStrayed(ctx context.Context, failed roster.Ordinals) (restored bool, err error) {
+func (r *Runner) undoAccidentalRevision(ctx context.Context, failed roster.Ordinals) (restored bool, err error) {
 	ordinal := failed[0]
-	if record := r.Pending(ordinal); !transition.Of(record).ChangesKey || !transition.Revertible(record) {
+	if record := r.PendingTransition(ordinal); !transition.TraitsOf(record).ChangesKey || !transition.CanRollBack(record) {
 		return false, nil
 	}
-	units, err := r.Units(ctx)
-	if err != nil || !r.Strayed(ordinal, units.Each[ordinal]) {
+	units, err := r.ListNodeStates(ctx)
+	if err != nil || !r.HasAccidentalRevision(ordinal, units.ByOrdinal[ordinal]) {
 		return false, err
 	}
-	if err := r.NoteFailure(ctx, units, failed, nil); err != nil {
+	if err := r.RecordFailure(ctx, units, failed, nil); err != nil {
 		return false, err
 	}
 	return true, r.RestoreRevision(ctx, ordinal)
@@ -153,45 +153,45 @@ func (r *Runner) restoreStrayed(ctx context.Context, failed roster.Ordinals) (re
 
 // rollBackOrStall rolls back the failed restarts that allow it, and stalls the others. notTemplateFault is true if the
 // pods only failed to be scheduled. halted is true if the batch began on a halted chain.
-func (r *Runner) revertOrStall(ctx context.Context, unproven roster.Ordinals, cause error, notTemplateFault, halted bool) error {
-	units, err := r.Units(ctx)
+func (r *Runner) rollBackOrStall(ctx context.Context, unproven roster.Ordinals, cause error, notTemplateFault, halted bool) error {
+	units, err := r.ListNodeStates(ctx)
 	if err != nil {
 		return err
 	}
 	var toRollBack, failedWithNewRevision roster.Ordinals
 	for _, ordinal := range unproven {
-		record := r.Pending(ordinal)
-		if transition.TriesRevision(record) && !r.addsProvenHaltHeight(ctx, units, ordinal) {
+		record := r.PendingTransition(ordinal)
+		if transition.TestsNewRevision(record) && !r.onlyAddsWorkingHaltHeight(ctx, units, ordinal) {
 			failedWithNewRevision = append(failedWithNewRevision, ordinal)
 			if obstacle := r.rollbackObstacle(ctx, units, ordinal, record); obstacle != "" {
 				cause = fault.New(fault.TimedOut, "%w; %s", cause, obstacle)
-			} else if transition.Revertible(record) && r.Facts(units).MayReturn(ordinal, record.FromRevision) && !control.Disabled("rollback") {
+			} else if transition.CanRollBack(record) && r.RolloutFacts(units).MayRollBackTo(ordinal, record.FromRevision) && !control.Disabled("rollback") {
 				toRollBack = append(toRollBack, ordinal)
 			}
 		}
 	}
-	bystanders, err := r.adoptBystanders(ctx, toRollBack)
+	bystanders, err := r.recordFailedBystanders(ctx, toRollBack)
 	if err != nil {
 		return err
 	}
-	toRollBack = toRollBack.And(bystanders)
+	toRollBack = toRollBack.Union(bystanders)
 	if notTemplateFault && len(bystanders) == 0 {
 		failedWithNewRevision = nil // do not mark the revision as failed; the rollback only gives the pod a working revision once it is scheduled
 	}
-	if err := r.NoteFailure(ctx, units, failedWithNewRevision, toRollBack); err != nil {
+	if err := r.RecordFailure(ctx, units, failedWithNewRevision, toRollBack); err != nil {
 		return err
 	}
 	if len(toRollBack) > 0 {
 		cause = r.RollBack(ctx, units, toRollBack, cause)
 	}
 	if irreversible := unproven.Without(toRollBack); len(irreversible) > 0 && ctx.Err() == nil {
-		advice := r.remedy(ctx, irreversible, cause)
+		advice := r.failureAdvice(ctx, irreversible, cause)
 		if halted {
 			advice = remedy.New("%s; if the chain is still halted, find the cause with %s, then run: %s", advice, remedy.Doctor(),
 				remedy.Recover())
 		}
-		return r.Stall(ctx, irreversible, fault.New(fault.TimedOut, "%s %s after the restart, which cannot be undone%s",
-			r.Names(irreversible), r.Symptom(irreversible, cause), r.jailStatus(irreversible[0])).Wrap(cause).Hint("%s", advice))
+		return r.MarkStalled(ctx, irreversible, fault.New(fault.TimedOut, "%s %s after the restart, which cannot be undone%s",
+			r.JoinNames(irreversible), r.DescribeFailure(irreversible, cause), r.jailStatus(irreversible[0])).Wrap(cause).WithAdvice("%s", advice))
 	}
 	return cause
 }
@@ -199,57 +199,57 @@ func (r *Runner) revertOrStall(ctx context.Context, unproven roster.Ordinals, ca
 // CompleteTransitions removes the transitions of proven nodes. batchSucceeded is false if another validator of the
 // batch has failed, or a node has rejected its settings. The revision is then marked as failed, so that the periodic
 // reconciliation does not roll it out.
-func (r *Runner) Complete(ctx context.Context, ordinals roster.Ordinals, batchSucceeded bool) error {
-	if r.Proven != nil {
-		if err := r.Proven(ctx, ordinals); err != nil {
+func (r *Runner) CompleteTransitions(ctx context.Context, ordinals roster.Ordinals, batchSucceeded bool) error {
+	if r.BeforeComplete != nil {
+		if err := r.BeforeComplete(ctx, ordinals); err != nil {
 			return err
 		}
 	}
-	err := r.Record(ctx, func(vnet *v1alpha1.ValidatorNetwork) {
+	err := r.UpdateStatus(ctx, func(vnet *v1alpha1.ValidatorNetwork) {
 		for _, ordinal := range ordinals {
-			switch record := network.Transition(vnet, ordinal); {
-			case !transition.TriesRevision(record):
+			switch record := network.TransitionOf(vnet, ordinal); {
+			case !transition.TestsNewRevision(record):
 			case !batchSucceeded:
 				network.FailRollout(vnet, record.ToRevision)
 			case roster.IsFollower(ordinal):
-				network.ProveOnFollower(vnet, record.ToRevision)
-			case network.Entry(vnet, ordinal).Power > 0 && !r.outsideSet(ordinal): // the recorded power may predate a jailing
-				network.ProveRollout(vnet, record.ToRevision)
+				network.MarkRevisionProvenOnFollower(vnet, record.ToRevision)
+			case network.RosterEntryOf(vnet, ordinal).Power > 0 && !r.isOutsideConsensusSet(ordinal): // the recorded power may predate a jailing
+				network.MarkRevisionProven(vnet, record.ToRevision)
 			}
-			network.CompleteTransition(vnet, r.Last.Units, ordinal)
+			network.CompleteTransition(vnet, r.LastCensus.NodeStates, ordinal)
 		}
 	})
 	if err == nil && batchSucceeded {
 		result := " restarted and signing again"
-		if slices.ContainsFunc(ordinals, r.outsideSet) {
+		if slices.ContainsFunc(ordinals, r.isOutsideConsensusSet) {
 			result = " restarted"
 		}
-		r.s.Event(ctx, network.Normal, "Restarted", r.Names(ordinals)+result)
+		r.session.RecordEvent(ctx, network.EventNormal, "Restarted", r.JoinNames(ordinals)+result)
 	}
 	return err
 }
 
 // isOutsideConsensusSet reports whether a validator is outside the consensus set. It cannot sign, so its node only has
 // to sync.
-func (r *Runner) outsideSet(ordinal int) bool {
-	return r.Last != nil && r.Last.Get(ordinal) != nil && r.Last.Get(ordinal).Member == nil
+func (r *Runner) isOutsideConsensusSet(ordinal int) bool {
+	return r.LastCensus != nil && r.LastCensus.Get(ordinal) != nil && r.LastCensus.Get(ordinal).SetEntry == nil
 }
 
 // RecordFailure marks the new revisions of failedNodes as failed. In the same status update, it turns the transitions
 // of toRollBack into rollbacks.
-func (r *Runner) NoteFailure(ctx context.Context, units *workload.Units, failedNodes, toRollBack roster.Ordinals) error {
+func (r *Runner) RecordFailure(ctx context.Context, units *workload.NodeStates, failedNodes, toRollBack roster.Ordinals) error {
 	if len(failedNodes)+len(toRollBack) == 0 {
 		return nil
 	}
 	var failedRevisions []string
 	for _, ordinal := range failedNodes {
-		failedRevisions = append(failedRevisions, r.Facts(units).Change(ordinal, r.Pending(ordinal).ToRevision)...)
+		failedRevisions = append(failedRevisions, r.RolloutFacts(units).RevisionsOfSameChange(ordinal, r.PendingTransition(ordinal).ToRevision)...)
 	}
-	return r.Record(ctx, func(vnet *v1alpha1.ValidatorNetwork) {
+	return r.UpdateStatus(ctx, func(vnet *v1alpha1.ValidatorNetwork) {
 		network.FailRollout(vnet, failedRevisions...)
 		for _, ordinal := range toRollBack {
-			record := network.Transition(vnet, ordinal)
-			transition.Become(record, v1alpha1.TransitionRollback)
+			record := network.TransitionOf(vnet, ordinal)
+			transition.ChangeKind(record, v1alpha1.TransitionRollback)
 			network.SetTransition(vnet, ordinal, record)
 		}
 	})

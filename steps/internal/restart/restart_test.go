@@ -20,20 +20,20 @@ import (
 // silentTemplate gives the StatefulSet the template "bad", with which no validator signs.
 func silentTemplate(f *steptest.Fake) {
 	for _, v := range f.Validators {
-		v.Template = "bad"
+		v.TemplateRevision = "bad"
 	}
-	f.Recreated = func(v *steptest.Validator) {
+	f.AfterRecreate = func(v *steptest.Validator) {
 		v.Signs = nil
-		if v.Revision == "bad" {
-			v.Signs = steptest.Never
+		if v.PodRevision == "bad" {
+			v.Signs = steptest.NeverSigns
 		}
 	}
 }
 
 // trialOf returns the restart that gives validator 0 its template.
 func trialOf(f *steptest.Fake) *v1alpha1.Transition {
-	t := gate.Start(v1alpha1.TransitionRestart, steptest.Height, f.Validators[0].Unit)
-	t.ToRevision, t.JailHeight = f.Validators[0].Template, steptest.Height+60
+	t := gate.NewTransition(v1alpha1.TransitionRestart, steptest.StartHeight, f.Validators[0].NodeState)
+	t.ToRevision, t.JailHeight = f.Validators[0].TemplateRevision, steptest.StartHeight+60
 	return t
 }
 
@@ -41,7 +41,7 @@ func TestWhatFollowsAFailedTrial(t *testing.T) {
 	t.Parallel()
 	failRollback := func(err error) func(*steptest.Fake, *v1alpha1.Transition) {
 		return func(f *steptest.Fake, _ *v1alpha1.Transition) {
-			f.Deleting = func(r workload.Replacement) error {
+			f.BeforeDelete = func(r workload.Replacement) error {
 				if r.Revision == steptest.Revision {
 					return err
 				}
@@ -66,8 +66,8 @@ func TestWhatFollowsAFailedTrial(t *testing.T) {
 		},
 		"a lost pod with the template is rolled back too": {
 			change: func(f *steptest.Fake, _ *v1alpha1.Transition) {
-				f.Validators[1].Revision = "bad"
-				f.Validators[1].Unready()
+				f.Validators[1].PodRevision = "bad"
+				f.Validators[1].MakeUnready()
 			}, deleted: []string{"0 bad", "0 first", "1 first"},
 		},
 		"the next run continues after an API error": {change: failRollback(fault.New(fault.Transient, "no response")), deleted: []string{"0 bad"}, pending: true},
@@ -82,11 +82,11 @@ func TestWhatFollowsAFailedTrial(t *testing.T) {
 			g := runnerOn(t, f)
 			_, err := g.Restart(t.Context(), map[int]*v1alpha1.Transition{0: trial}, nil)
 			require.Error(t, err)
-			require.Equal(t, c.deleted, f.Deleted, "%v", err)
-			require.ElementsMatch(t, c.pinned, f.Pinned)
-			require.Equal(t, c.pending, g.Pending(0) != nil)
-			require.Equal(t, c.stalled, c.pending && g.Pending(0).Stalled != "")
-			require.Contains(t, g.s.Network.Status.FailedRevisions, "bad")
+			require.Equal(t, c.deleted, f.DeletedPods, "%v", err)
+			require.ElementsMatch(t, c.pinned, f.PinnedOrdinals)
+			require.Equal(t, c.pending, g.PendingTransition(0) != nil)
+			require.Equal(t, c.stalled, c.pending && g.PendingTransition(0).Stalled != "")
+			require.Contains(t, g.session.Network.Status.FailedRevisions, "bad")
 		})
 	}
 }
@@ -94,12 +94,12 @@ func TestWhatFollowsAFailedTrial(t *testing.T) {
 func TestADelayedDeletionIsSkipped(t *testing.T) {
 	t.Parallel()
 	steptest.Run(t, "late", func(t *testing.T, f *steptest.Fake) {
-		f.Deleting = func(workload.Replacement) error { return workload.ErrLate }
+		f.BeforeDelete = func(workload.Replacement) error { return workload.ErrChecksExpired }
 		g := runnerOn(t, f)
 		skipped, err := g.Restart(t.Context(), map[int]*v1alpha1.Transition{0: trialOf(f)}, nil)
 		require.NoError(t, err)
 		require.Equal(t, roster.Ordinals{0}, skipped)
-		require.Nil(t, g.Pending(0))
+		require.Nil(t, g.PendingTransition(0))
 	})
 }
 
@@ -115,13 +115,13 @@ func TestAHaltIsCheckedAgainBeforeTheDeletion(t *testing.T) {
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			ready := f.Validators[0].Pod.DeepCopy()
-			f.LastBlock = steptest.LongAgo
-			f.Validators[0].Unready()
+			f.LastBlock = steptest.LongPastHeight
+			f.Validators[0].MakeUnready()
 			g := runnerOn(t, f)
 			f.Change(func() { c.meanwhile(f, ready) })
 			_, skipped, err := g.replacePods(t.Context(), map[int]*v1alpha1.Transition{0: trialOf(f)}, true)
 			require.NoError(t, err)
-			require.Equal(t, c.deleted, f.Deleted)
+			require.Equal(t, c.deleted, f.DeletedPods)
 			require.Equal(t, c.deleted == nil, skipped.Has(0))
 		})
 	}
@@ -130,18 +130,18 @@ func TestAHaltIsCheckedAgainBeforeTheDeletion(t *testing.T) {
 func TestATemplateThatReachesAKeyChangeIsRolledBackOnce(t *testing.T) {
 	t.Parallel()
 	steptest.Run(t, "strayed", func(t *testing.T, f *steptest.Fake) {
-		change := f.Restarted(0)
-		change.Kind, change.JailHeight = v1alpha1.TransitionHandover, steptest.Height+60
+		change := f.RecordRestart(0)
+		change.Kind, change.JailHeight = v1alpha1.TransitionHandover, steptest.StartHeight+60
 		silentTemplate(f)
 		v := f.Validators[0]
-		v.Revision, v.Signs = "bad", steptest.Never
-		v.Unready()
+		v.PodRevision, v.Signs = "bad", steptest.NeverSigns
+		v.MakeUnready()
 		strayed := string(v.Pod.UID)
-		f.Recreated = nil // it stays silent, so the transition remains
+		f.AfterRecreate = nil // it stays silent, so the transition remains
 		g := runnerOn(t, f)
-		require.Error(t, g.Conclude(t.Context(), roster.Ordinals{0}, nil))
-		require.Equal(t, []string{"0 first"}, f.Deleted)
-		require.Equal(t, strayed, g.Pending(0).Pod, "the strayed pod proves nothing")
+		require.Error(t, g.VerifyOrRollBack(t.Context(), roster.Ordinals{0}, nil))
+		require.Equal(t, []string{"0 first"}, f.DeletedPods)
+		require.Equal(t, strayed, g.PendingTransition(0).Pod, "the strayed pod proves nothing")
 	})
 }
 
@@ -154,12 +154,12 @@ func TestAPauseIsTheRestartsOwnWhileTheOthersCouldResumeTheChain(t *testing.T) {
 	} {
 		for others := range 3 {
 			steptest.Run(t, fmt.Sprint(name, " ", others), func(t *testing.T, f *steptest.Fake) {
-				f.Restarted(0).Pause = true
+				f.RecordRestart(0).Pause = true
 				for _, v := range f.Validators[:1+others] {
 					down(v)
 				}
 				g := runnerOn(t, f)
-				require.Equal(t, others < 2, g.causesPause(g.Last.Units, roster.Ordinals{0}))
+				require.Equal(t, others < 2, g.isOnlyCauseOfHalt(g.LastCensus.NodeStates, roster.Ordinals{0}))
 			})
 		}
 	}
@@ -172,15 +172,15 @@ func TestWhichFailureOfARollbackIsRetried(t *testing.T) {
 		attempts int
 	}{
 		"a failed request":     {fault.New(fault.Transient, "no response"), 1 + revertRetries},
-		"a lost cluster":       {fault.New(fault.Transient, "%w", workload.ErrUnknown), 1},
+		"a lost cluster":       {fault.New(fault.Transient, "%w", workload.ErrClusterUnreadable), 1},
 		"a missing permission": {fault.New(fault.Config, "forbidden"), 1},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			f.Restarted(0).Kind, f.Validators[0].Revision = v1alpha1.TransitionRollback, "bad"
-			f.Validators[0].Unready()
+			f.RecordRestart(0).Kind, f.Validators[0].PodRevision = v1alpha1.TransitionRollback, "bad"
+			f.Validators[0].MakeUnready()
 			attempts := 0
-			f.Deleting = func(workload.Replacement) error { attempts++; return c.err }
-			require.ErrorIs(t, runnerOn(t, f).revertPromptly(t.Context(), roster.Ordinals{0}), c.err)
+			f.BeforeDelete = func(workload.Replacement) error { attempts++; return c.err }
+			require.ErrorIs(t, runnerOn(t, f).revertWithRetries(t.Context(), roster.Ordinals{0}), c.err)
 			require.Equal(t, c.attempts, attempts)
 		})
 	}
@@ -189,11 +189,11 @@ func TestWhichFailureOfARollbackIsRetried(t *testing.T) {
 func TestARotationWithoutItsPrivateKeyNamesTheSecret(t *testing.T) {
 	t.Parallel()
 	steptest.Run(t, "public key", func(t *testing.T, f *steptest.Fake) {
-		f.Restarted(0).Kind, f.Validators[0].Remote = v1alpha1.TransitionRotate, true
-		f.Validators[0].Unready()
+		f.RecordRestart(0).Kind, f.Validators[0].HasRemoteSigner = v1alpha1.TransitionRotate, true
+		f.Validators[0].MakeUnready()
 		g := runnerOn(t, f)
-		require.ErrorIs(t, g.Conclude(t.Context(), roster.Ordinals{0}, nil), errKeyless)
-		require.Contains(t, g.Pending(0).Stalled, "restore the private key of the rotation")
+		require.ErrorIs(t, g.VerifyOrRollBack(t.Context(), roster.Ordinals{0}, nil), errPrivateKeyMissing)
+		require.Contains(t, g.PendingTransition(0).Stalled, "restore the private key of the rotation")
 	})
 }
 
@@ -201,11 +201,11 @@ func TestOnlyAMemberProvesAFailedTemplate(t *testing.T) {
 	t.Parallel()
 	for _, status := range []chain.Status{chain.Bonded, chain.Jailed} {
 		steptest.Run(t, string(status), func(t *testing.T, f *steptest.Fake) {
-			f.Restarted(0).ToRevision, f.Validators[0].Status = "bad", status
+			f.RecordRestart(0).ToRevision, f.Validators[0].Status = "bad", status
 			f.Network.Status.FailedRevisions = []string{"bad"}
 			g := runnerOn(t, f)
-			require.NoError(t, g.Complete(t.Context(), roster.Ordinals{0}, true))
-			require.Equal(t, status == chain.Bonded, len(g.s.Network.Status.FailedRevisions) == 0)
+			require.NoError(t, g.CompleteTransitions(t.Context(), roster.Ordinals{0}, true))
+			require.Equal(t, status == chain.Bonded, len(g.session.Network.Status.FailedRevisions) == 0)
 		})
 	}
 }
@@ -214,21 +214,21 @@ func TestTheRemedyOfAFailedRestart(t *testing.T) {
 	t.Parallel()
 	steptest.Run(t, "a tag that has moved", func(t *testing.T, f *steptest.Fake) {
 		v := f.Validators[0]
-		f.Restarted(0).Before = &v1alpha1.Baseline{Image: v.Image, ImageID: "chain@sha256:aa"}
+		f.RecordRestart(0).Before = &v1alpha1.Baseline{Image: v.TemplateImage, ImageID: "chain@sha256:aa"}
 		v.Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "node", ImageID: "chain@sha256:bb"}}
-		require.Contains(t, runnerOn(t, f).remedy(t.Context(), roster.Ordinals{0}, nil).String(), "set image statefulset/validator node=chain@sha256:aa")
+		require.Contains(t, runnerOn(t, f).failureAdvice(t.Context(), roster.Ordinals{0}, nil).String(), "set image statefulset/validator node=chain@sha256:aa")
 	})
 	steptest.Run(t, "a failed pull", func(t *testing.T, f *steptest.Fake) {
-		f.Restarted(0)
+		f.RecordRestart(0)
 		f.Validators[0].Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{
 			Name: "node", Image: "registry.example.com:5000/chain:v1", State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}},
 		}}
-		advice := runnerOn(t, f).remedy(t.Context(), roster.Ordinals{0}, nil).String()
+		advice := runnerOn(t, f).failureAdvice(t.Context(), roster.Ordinals{0}, nil).String()
 		require.Contains(t, advice, "registry registry.example.com:5000 responds")
 		require.NotContains(t, advice, "resync")
 	})
 	steptest.Run(t, "a jailing", func(t *testing.T, f *steptest.Fake) {
-		f.Restarted(0).JailHeight, f.Validators[0].Status = steptest.Height+30, chain.Jailed
+		f.RecordRestart(0).JailHeight, f.Validators[0].Status = steptest.StartHeight+30, chain.Jailed
 		err := runnerOn(t, f).stallRollback(t.Context(), roster.Ordinals{0}, nil, errors.New("a crash"), errors.New("a crash"))
 		require.ErrorContains(t, err, "the chain has jailed it")
 		require.ErrorContains(t, err, "kubectl rollcall unjail validator-0")
@@ -247,15 +247,15 @@ func TestOnlyAFailureWithANewTemplateIsRecorded(t *testing.T) {
 		"with a rollback":    {changed: roster.Ordinals{0}, reverting: roster.Ordinals{0}, failed: []string{"bad"}},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			if transition := f.Restarted(0); c.changed != nil {
+			if transition := f.RecordRestart(0); c.changed != nil {
 				transition.ToRevision = "bad"
 			}
 			g := runnerOn(t, f)
-			before := g.s.Network.Status.Revision
-			require.NoError(t, g.NoteFailure(t.Context(), g.Last.Units, c.changed, c.reverting))
-			require.ElementsMatch(t, c.failed, g.s.Network.Status.FailedRevisions)
-			require.Equal(t, c.reverting != nil, g.Pending(0).Kind == v1alpha1.TransitionRollback)
-			require.Equal(t, c.changed != nil, g.s.Network.Status.Revision > before, "the status was written")
+			before := g.session.Network.Status.Revision
+			require.NoError(t, g.RecordFailure(t.Context(), g.LastCensus.NodeStates, c.changed, c.reverting))
+			require.ElementsMatch(t, c.failed, g.session.Network.Status.FailedRevisions)
+			require.Equal(t, c.reverting != nil, g.PendingTransition(0).Kind == v1alpha1.TransitionRollback)
+			require.Equal(t, c.changed != nil, g.session.Network.Status.Revision > before, "the status was written")
 		})
 	}
 }

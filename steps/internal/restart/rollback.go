@@ -31,15 +31,15 @@ import (
 // transition that needs a user is marked as stalled.
 
 // rollbackObstacle returns why the previous revision cannot run again; empty if no obstacle is known.
-func (r *Runner) rollbackObstacle(ctx context.Context, units *workload.Units, ordinal int, record *v1alpha1.Transition) string {
-	if !transition.Revertible(record) {
+func (r *Runner) rollbackObstacle(ctx context.Context, units *workload.NodeStates, ordinal int, record *v1alpha1.Transition) string {
+	if !transition.CanRollBack(record) {
 		return ""
 	}
-	if unit := units.Each[ordinal]; unit.Controller != "" && len(r.Facts(units).Return(ordinal, record.FromRevision)) > 0 {
+	if unit := units.ByOrdinal[ordinal]; unit.Controller != "" && len(r.RolloutFacts(units).UpdatesToRollBack(ordinal, record.FromRevision)) > 0 {
 		return "only " + unit.Controller + " can restore the pod template"
 	}
 	// An error of the check is ignored, because the rollback is still the validator's best chance.
-	result, _ := r.s.Checks(units).Check(ctx, restartcheck.References, restartcheck.Restart{Ordinal: ordinal, Revision: record.FromRevision})
+	result, _ := r.session.RestartChecker(units).Check(ctx, restartcheck.ReferencesCheck, restartcheck.Restart{Ordinal: ordinal, Revision: record.FromRevision})
 	if result.Verdict != restartcheck.Refused {
 		return ""
 	}
@@ -49,19 +49,19 @@ func (r *Runner) rollbackObstacle(ctx context.Context, units *workload.Units, or
 // onlyAddsWorkingHaltHeight reports whether a restart only adds a halt height, and another validator already signs with
 // that setting. The setting is then not why the node fails. A rollback would do harm, because the node would pass the
 // height with the previous binary.
-func (r *Runner) addsProvenHaltHeight(ctx context.Context, units *workload.Units, ordinal int) bool {
-	record, unit := r.Pending(ordinal), units.Each[ordinal]
+func (r *Runner) onlyAddsWorkingHaltHeight(ctx context.Context, units *workload.NodeStates, ordinal int) bool {
+	record, unit := r.PendingTransition(ordinal), units.ByOrdinal[ordinal]
 	signsWithHaltHeight := func(validator census.Validator) bool {
-		return r.Pending(validator.Ordinal) == nil && plan.Available(r.Last, validator) &&
+		return r.PendingTransition(validator.Ordinal) == nil && plan.IsAvailable(r.LastCensus, validator) &&
 			workload.HaltHeight(workload.NodeContainer(validator.Pod)) == unit.HaltHeight
 	}
-	if unit.HaltHeight == 0 || unit.Revision != record.ToRevision {
+	if unit.HaltHeight == 0 || unit.PodRevision != record.ToRevision {
 		return false
 	}
-	if r.Last == nil || !slices.ContainsFunc(r.Last.Validators, signsWithHaltHeight) {
+	if r.LastCensus == nil || !slices.ContainsFunc(r.LastCensus.Validators, signsWithHaltHeight) {
 		return false
 	}
-	hasOtherChanges, err := workload.DifferBesidesHaltHeight(ctx, r.s.ClientsOf(ordinal), record.FromRevision, record.ToRevision)
+	hasOtherChanges, err := workload.DifferBesidesHaltHeight(ctx, r.session.ClientsOf(ordinal), record.FromRevision, record.ToRevision)
 	return err == nil && !hasOtherChanges
 }
 
@@ -70,91 +70,91 @@ const rollbackAttempts = 3
 
 // RollBack restores the previous revision of validators whose rollback is recorded in the status. It always returns
 // an error, which reports cause (why the restart failed) and whether the rollback worked.
-func (r *Runner) RollBack(ctx context.Context, units *workload.Units, ordinals roster.Ordinals, cause error) error {
-	names := r.Names(ordinals)
+func (r *Runner) RollBack(ctx context.Context, units *workload.NodeStates, ordinals roster.Ordinals, cause error) error {
+	names := r.JoinNames(ordinals)
 	for _, ordinal := range ordinals {
-		if upgrade := r.Facts(units).Crosses(ordinal, r.Pending(ordinal).ToRevision); upgrade != nil {
-			return r.Stall(ctx, ordinals, fault.New(fault.TimedOut, "%s cannot be rolled back, because the previous revision predates upgrade %q",
+		if upgrade := r.RolloutFacts(units).UpgradeBlockingRollback(ordinal, r.PendingTransition(ordinal).ToRevision); upgrade != nil {
+			return r.MarkStalled(ctx, ordinals, fault.New(fault.TimedOut, "%s cannot be rolled back, because the previous revision predates upgrade %q",
 				names, upgrade.Name).Wrap(cause).
-				Hint("%s", r.overtakenRemedy(ordinal, upgrade.Height)))
+				WithAdvice("%s", r.predatesUpgradeAdvice(ordinal, upgrade.Height)))
 		}
 	}
-	r.s.Log.Warn("rolling back "+names, "error", cause, step.Returned)
+	r.session.Log.Warn("rolling back "+names, "error", cause, step.AlsoReturnedAttr)
 	failed := ordinals
-	if faulty := slices.DeleteFunc(slices.Clone(ordinals), r.works); len(faulty) > 0 {
+	if faulty := slices.DeleteFunc(slices.Clone(ordinals), r.isWorking); len(faulty) > 0 {
 		failed = faulty
 	}
-	proven, err := r.revertInTurn(ctx, units, ordinals)
+	proven, err := r.rollBackAndVerify(ctx, units, ordinals)
 	switch {
 	case err == nil:
-	case ctx.Err() != nil || fault.Is(err, fault.Transient) || fault.Is(err, fault.LockLost) ||
-		fault.Is(err, fault.Refused):
+	case ctx.Err() != nil || fault.HasCode(err, fault.Transient) || fault.HasCode(err, fault.LockLost) ||
+		fault.HasCode(err, fault.Refused):
 		return err // the next run continues
 	case errors.Is(err, ErrInconclusive):
-		return r.stallCutOff(ctx, ordinals.Without(proven), err)
+		return r.stallIfStillCutOff(ctx, ordinals.Without(proven), err)
 	case errors.Is(err, errWrongRevision) && r.mayStillAvoidJail(ordinals):
 		return fault.New(fault.TimedOut, "%s keeps reverting the rollback of %s%s",
-			units.Each[ordinals[0]].OtherWriter(), names, gate.Remaining(r.Pending(ordinals[0]), r.Last.Height)).
-			Hint("suspend the tool that manages %s, or %s in its manifest; %s, which you can follow with: %s",
-				r.s.Order.Workload(ordinals[0]), remedy.FixTemplate.As("revert the pod template"),
-				remedy.Wait.As("reconcile continues the rollback"), remedy.Status())
+			units.ByOrdinal[ordinals[0]].DescribeOtherWriter(), names, gate.JailCountdownSuffix(r.PendingTransition(ordinals[0]), r.LastCensus.Height)).
+			WithAdvice("suspend the tool that manages %s, or %s in its manifest; %s, which you can follow with: %s",
+				r.session.Layout.Workload(ordinals[0]), remedy.FixTemplate.WithText("revert the pod template"),
+				remedy.Wait.WithText("reconcile continues the rollback"), remedy.Status())
 	default:
 		return r.stallRollback(ctx, ordinals, proven, err, cause)
 	}
 	const batchSucceeded = false
-	if err := r.Complete(ctx, ordinals, batchSucceeded); err != nil {
+	if err := r.CompleteTransitions(ctx, ordinals, batchSucceeded); err != nil {
 		return err
 	}
-	if _, err := r.Pause(ctx); err != nil {
+	if _, err := r.PauseRollouts(ctx); err != nil {
 		return err
 	}
 	if errors.Is(cause, errUnscheduled) {
-		r.s.Event(ctx, network.Warning, "Unscheduled", names+" keeps its previous revision: "+step.Line(cause))
+		r.session.RecordEvent(ctx, network.EventWarning, "Unscheduled", names+" keeps its previous revision: "+step.ErrorLine(cause))
 		return fault.New(fault.TimedOut, "%s %w before the pod template was tried: %w", names, ErrRolledBack, cause).
-			Hint("check that the pods can be scheduled, then run: %s%s", remedy.Roll(), r.unjailHint(ordinals))
+			WithAdvice("check that the pods can be scheduled, then run: %s%s", remedy.Roll(), r.unjailAdvice(ordinals))
 	}
-	r.s.Event(ctx, network.Warning, "PutBack", names+" was rolled back: "+step.Line(cause))
-	advice := remedy.New("%s, then run: %s", remedy.FixTemplate.As("fix the pod template"), remedy.Roll())
-	if dataAdvice := r.Baselines.Remedy(cause); !dataAdvice.Empty() {
+	r.session.RecordEvent(ctx, network.EventWarning, "PutBack", names+" was rolled back: "+step.ErrorLine(cause))
+	advice := remedy.New("%s, then run: %s", remedy.FixTemplate.WithText("fix the pod template"), remedy.Roll())
+	if dataAdvice := r.Baselines.AdviceFor(cause); !dataAdvice.IsEmpty() {
 		advice = remedy.New("%s; to continue afterwards, run: %s", dataAdvice, remedy.Roll())
-	} else if errors.As(cause, new(outOfTimeError)) {
+	} else if errors.As(cause, new(jailDeadlineExceededError)) {
 		advice = remedy.New("if the restart only needs longer, %s; otherwise %s",
-			remedy.Field("raise", "spec.safety.restartSeconds"), advice)
+			remedy.SetFieldTask("raise", "spec.safety.restartSeconds"), advice)
 	}
 	conjunction := " and"
 	if len(ordinals) > 1 {
 		conjunction = ", and the batch of " + names
 	}
 	return fault.New(fault.TimedOut, "%s %s with the new pod template%s %w%s: %w",
-		r.Names(failed), r.Symptom(failed, cause), conjunction, ErrRolledBack, r.jailStatus(failed[0]), cause).
-		Hint("%s%s", advice, r.unjailHint(ordinals))
+		r.JoinNames(failed), r.DescribeFailure(failed, cause), conjunction, ErrRolledBack, r.jailStatus(failed[0]), cause).
+		WithAdvice("%s%s", advice, r.unjailAdvice(ordinals))
 }
 
 // isWorking reports whether a node of a failed batch signs from a pod that has shown no fault.
-func (r *Runner) works(ordinal int) bool {
-	if r.Last == nil || r.Last.Get(ordinal) == nil {
+func (r *Runner) isWorking(ordinal int) bool {
+	if r.LastCensus == nil || r.LastCensus.Get(ordinal) == nil {
 		return false
 	}
-	validator := r.Last.Get(ordinal)
-	return r.Last.Signs(*validator) && workload.Ready(validator.Pod) &&
-		!gate.NeverSigned(r.Last, ordinal) && gate.Exits(validator.Pod) <= r.syncedPods[ordinal].exits
+	validator := r.LastCensus.Get(ordinal)
+	return r.LastCensus.IsSigning(*validator) && workload.IsReady(validator.Pod) &&
+		!gate.HasNotSignedSinceStart(r.LastCensus, ordinal) && gate.ExitCount(validator.Pod) <= r.syncedPods[ordinal].exitsBeforeSync
 }
 
 // rollBackAndVerify rolls nodes back, and waits until they sign. A node that the quorum needs now is rolled back only
 // after the other nodes sign again.
-func (r *Runner) revertInTurn(ctx context.Context, units *workload.Units, nodes roster.Ordinals) (proven roster.Ordinals, _ error) {
+func (r *Runner) rollBackAndVerify(ctx context.Context, units *workload.NodeStates, nodes roster.Ordinals) (proven roster.Ordinals, _ error) {
 	for attempt := 1; len(nodes.Without(proven)) > 0; {
 		remaining := nodes.Without(proven)
-		err := r.revertPromptly(ctx, remaining)
+		err := r.revertWithRetries(ctx, remaining)
 		refused := gate.RefusalsIn(err).Nodes()
 		if err != nil && (len(refused) == 0 || len(refused) == len(remaining)) {
 			return proven, err
 		}
 		signing, _, err := r.Prove(ctx, remaining.Without(refused), ProofOptions{})
-		proven = proven.And(signing)
+		proven = proven.Union(signing)
 		if errors.Is(err, errWrongRevision) && attempt < rollbackAttempts {
 			attempt++
-			r.s.Warn(remedy.New("%s has reverted the rollback of %s; %s", units.Each[remaining[0]].OtherWriter(), r.Names(remaining),
+			r.session.Warn(remedy.New("%s has reverted the rollback of %s; %s", units.ByOrdinal[remaining[0]].DescribeOtherWriter(), r.JoinNames(remaining),
 				hazard.SelfHealAdvice))
 		} else if err != nil {
 			return proven, err
@@ -165,9 +165,9 @@ func (r *Runner) revertInTurn(ctx context.Context, units *workload.Units, nodes 
 
 // mayStillAvoidJail reports whether a validator runs the failed revision again, and is not jailed yet.
 func (r *Runner) mayStillAvoidJail(ordinals roster.Ordinals) bool {
-	return r.Last != nil && !r.Last.Halted() && slices.ContainsFunc(ordinals, func(o int) bool {
-		record := r.Pending(o)
-		return r.Last.Units.Each[o].Revision == record.FromRevision && r.Last.Height < record.JailHeight
+	return r.LastCensus != nil && !r.LastCensus.IsHalted() && slices.ContainsFunc(ordinals, func(o int) bool {
+		record := r.PendingTransition(o)
+		return r.LastCensus.NodeStates.ByOrdinal[o].PodRevision == record.FromRevision && r.LastCensus.Height < record.JailHeight
 	})
 }
 
@@ -176,9 +176,9 @@ func (r *Runner) mayStillAvoidJail(ordinals roster.Ordinals) bool {
 func (r *Runner) stallRollback(ctx context.Context, batch, proven roster.Ordinals, rollbackErr, cause error) error {
 	// A node that still signs with the failed revision was not rolled back, because the quorum needs it. Cancel its
 	// rollback, which would otherwise block the operation that fixes the other nodes.
-	stillWorking := slices.DeleteFunc(batch.Without(proven), func(o int) bool { return !r.works(o) })
-	if len(stillWorking) > 0 && len(batch.Without(proven.And(stillWorking))) > 0 {
-		dropped, err := r.DropUntouched(ctx, stillWorking)
+	stillWorking := slices.DeleteFunc(batch.Without(proven), func(o int) bool { return !r.isWorking(o) })
+	if len(stillWorking) > 0 && len(batch.Without(proven.Union(stillWorking))) > 0 {
+		dropped, err := r.DropUnstartedTransitions(ctx, stillWorking)
 		if err != nil {
 			return err
 		}
@@ -186,22 +186,22 @@ func (r *Runner) stallRollback(ctx context.Context, batch, proven roster.Ordinal
 	}
 	if remaining := batch.Without(proven); len(remaining) > 0 && len(proven) > 0 {
 		const batchSucceeded = false
-		if err := r.Complete(ctx, proven, batchSucceeded); err != nil {
+		if err := r.CompleteTransitions(ctx, proven, batchSucceeded); err != nil {
 			return err
 		}
 		batch = remaining
 	}
-	return r.Stall(ctx, batch, fault.New(fault.TimedOut, "the rollback of %s failed%s: %w; it was needed because: %w",
-		r.Names(batch), r.jailStatus(batch[0]), rollbackErr, cause).
-		Hint("%s", r.remedy(ctx, batch, rollbackErr)))
+	return r.MarkStalled(ctx, batch, fault.New(fault.TimedOut, "the rollback of %s failed%s: %w; it was needed because: %w",
+		r.JoinNames(batch), r.jailStatus(batch[0]), rollbackErr, cause).
+		WithAdvice("%s", r.failureAdvice(ctx, batch, rollbackErr)))
 }
 
 // predatesUpgradeAdvice returns the advice for a node whose previous revision predates the chain upgrade at height.
-func (r *Runner) overtakenRemedy(ordinal int, height int64) remedy.Advice {
-	if slices.Contains(census.Elsewhere(r.s.Network), ordinal) {
-		return plan.UpgradeRemedy(r.s.Network, r.s.Order, ordinal)
+func (r *Runner) predatesUpgradeAdvice(ordinal int, height int64) remedy.Advice {
+	if slices.Contains(census.ValidatorsWithMovedKey(r.session.Network), ordinal) {
+		return plan.PendingUpgradeAdvice(r.session.Network, r.session.Layout, ordinal)
 	}
-	return remedy.New("its node needs data from above height %d: %s", height, remedy.Resync(r.s.Order.Name(ordinal)))
+	return remedy.New("its node needs data from above height %d: %s", height, remedy.Resync(r.session.Layout.Name(ordinal)))
 }
 
 // revertRetries is how often a rollback repeats a failed request, once a second.
@@ -209,10 +209,10 @@ const revertRetries = 10
 
 // revertWithRetries calls RevertPods, and retries within this process. A retry of the whole Job or Workflow has a
 // back-off that could last until the validator is jailed.
-func (r *Runner) revertPromptly(ctx context.Context, ordinals roster.Ordinals) error {
+func (r *Runner) revertWithRetries(ctx context.Context, ordinals roster.Ordinals) error {
 	return retry.Do(ctx, retry.WithMaxRetries(revertRetries, retry.NewConstant(time.Second)), func(ctx context.Context) error {
-		err := r.Revert(ctx, ordinals)
-		if fault.Is(err, fault.Transient) && !errors.Is(err, workload.ErrUnknown) && ctx.Err() == nil {
+		err := r.RevertPods(ctx, ordinals)
+		if fault.HasCode(err, fault.Transient) && !errors.Is(err, workload.ErrClusterUnreadable) && ctx.Err() == nil {
 			return retry.RetryableError(err)
 		}
 		return err
@@ -220,31 +220,31 @@ func (r *Runner) revertPromptly(ctx context.Context, ordinals roster.Ordinals) e
 }
 
 // RevertPods deletes the pods that do not run the revision of their recorded rollback. Its error is that of gate.Stop.
-func (r *Runner) Revert(ctx context.Context, ordinals roster.Ordinals) error {
+func (r *Runner) RevertPods(ctx context.Context, ordinals roster.Ordinals) error {
 	refused := gate.Refusals{}
 	for _, ordinal := range ordinals {
-		units, err := r.Pause(ctx)
+		units, err := r.PauseRollouts(ctx)
 		if err != nil {
 			return err
 		}
-		record, unit := r.Pending(ordinal), units.Each[ordinal]
+		record, unit := r.PendingTransition(ordinal), units.ByOrdinal[ordinal]
 		record.ToRevision, err = r.restoreTemplate(ctx, units, ordinal, record.ToRevision)
-		if fault.Is(err, fault.Config) || fault.Is(err, fault.Refused) {
+		if fault.HasCode(err, fault.Config) || fault.HasCode(err, fault.Refused) {
 			refused[ordinal] = err
 			continue
 		} else if err != nil {
 			return err
 		}
-		if unit.Pod != nil && unit.Revision != record.ToRevision {
+		if unit.Pod != nil && unit.PodRevision != record.ToRevision {
 			record.Pod = string(unit.Pod.UID)
-		} else if gate.Untouched(unit, record) {
+		} else if gate.OldPodStillExists(unit, record) {
 			record.Pod = "" // the first deletion never happened
 		}
-		if err := r.Begin(ctx, map[int]*v1alpha1.Transition{ordinal: record}); err != nil {
+		if err := r.BeginTransitions(ctx, map[int]*v1alpha1.Transition{ordinal: record}); err != nil {
 			return err
 		}
 	}
-	err := r.Stop(ctx, gate.Request{Purpose: admission.Rollback, Nodes: ordinals.Without(refused.Nodes())})
+	err := r.Stop(ctx, gate.StopRequest{Purpose: admission.Rollback, Nodes: ordinals.Without(refused.Nodes())})
 	if err != nil && gate.RefusalsIn(err) == nil {
 		return err
 	}
@@ -254,7 +254,7 @@ func (r *Runner) Revert(ctx context.Context, ordinals roster.Ordinals) error {
 
 // restoreTemplate makes a node's StatefulSet create pods of an earlier revision. It returns the name of that
 // revision, which may have changed.
-func (r *Runner) restoreTemplate(ctx context.Context, units *workload.Units, ordinal int, revision string) (string, error) {
-	templates, err := r.s.Workload.Apply(ctx, r.Facts(units).Return(ordinal, revision), r.s.Change())
+func (r *Runner) restoreTemplate(ctx context.Context, units *workload.NodeStates, ordinal int, revision string) (string, error) {
+	templates, err := r.session.Workload.Apply(ctx, r.RolloutFacts(units).UpdatesToRollBack(ordinal, revision), r.session.WorkloadChange())
 	return cmp.Or(templates[ordinal], revision), err
 }

@@ -13,12 +13,12 @@ import (
 func TestARollbackStartsNoPodWithAnotherKey(t *testing.T) {
 	t.Parallel()
 	steptest.Run(t, "the key of another validator", func(t *testing.T, f *steptest.Fake) {
-		f.Restarted(0).Kind = v1alpha1.TransitionRollback
+		f.RecordRestart(0).Kind = v1alpha1.TransitionRollback
 		v := f.Validators[0]
 		v.Crash()
-		v.Revision, v.Key = "failed", 1
-		err := New(f.Session(t), steptest.Patience).Revert(t.Context(), roster.Ordinals{0})
+		v.PodRevision, v.SecretKeyNumber = "failed", 1
+		err := New(f.Session(t), steptest.DefaultTimeouts).RevertPods(t.Context(), roster.Ordinals{0})
 		require.ErrorContains(t, err, "but the chain expects")
-		require.Empty(t, f.Deleted)
+		require.Empty(t, f.DeletedPods)
 	})
 }

@@ -23,16 +23,16 @@ import (
 type Runner struct {
 	*gate.Gate
 	// BeforeComplete, if set, is called before the transitions of verified nodes are removed. If it fails, they stay.
-	Proven func(context.Context, roster.Ordinals) error
+	BeforeComplete func(context.Context, roster.Ordinals) error
 
-	s           *step.Session
-	links       reconnector
-	signed      []types.UID       // the pods that this run has seen sign
-	unscheduled roster.Ordinals   // the nodes whose pods were unscheduled at the last poll
-	syncedPods  map[int]syncedPod // by ordinal
+	session          *step.Session
+	redials          redialState
+	signingPods      []types.UID       // the pods that this run has seen sign
+	unscheduledNodes roster.Ordinals   // the nodes whose pods were unscheduled at the last poll
+	syncedPods       map[int]syncedPod // by ordinal
 }
 
 // New returns a Runner for the restarts that the current run starts.
 func New(session *step.Session, timeouts readiness.Patience) *Runner {
-	return &Runner{Gate: gate.New(session, timeouts), s: session, syncedPods: map[int]syncedPod{}}
+	return &Runner{Gate: gate.New(session, timeouts), session: session, syncedPods: map[int]syncedPod{}}
 }

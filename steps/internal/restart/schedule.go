@@ -19,27 +19,27 @@ var errUnscheduled = errors.New("the new pod could not be scheduled")
 // failedOnlyToSchedule reports whether every failed restart has a cause other than the new pod template. There are two
 // such causes. The pod is unschedulable, and its previous revision has the same scheduling constraints. Or the pod was
 // created only after its validator had been jailed.
-func (r *Runner) onlyUnscheduled(ctx context.Context, failed roster.Ordinals) bool {
+func (r *Runner) failedOnlyToSchedule(ctx context.Context, failed roster.Ordinals) bool {
 	return len(failed) > 0 && !slices.ContainsFunc(failed, func(o int) bool {
-		if !r.unscheduled.Has(o) {
-			return !r.jailedBeforeStart(o)
+		if !r.unscheduledNodes.Has(o) {
+			return !r.wasJailedBeforeStart(o)
 		}
-		record := r.Pending(o)
-		from, fromErr := workload.RevisionTemplate(ctx, r.s.ClientsOf(o), record.FromRevision)
-		to, toErr := workload.RevisionTemplate(ctx, r.s.ClientsOf(o), record.ToRevision)
-		return fromErr != nil || toErr != nil || !schedule.Alike(from.Spec, to.Spec)
+		record := r.PendingTransition(o)
+		from, fromErr := workload.RevisionTemplate(ctx, r.session.ClientsOf(o), record.FromRevision)
+		to, toErr := workload.RevisionTemplate(ctx, r.session.ClientsOf(o), record.ToRevision)
+		return fromErr != nil || toErr != nil || !schedule.HaveSameConstraints(from.Spec, to.Spec)
 	})
 }
 
 // wasJailedBeforeStart reports whether a validator was jailed before its new pod was created. That happens if the
 // previous pod was on an unreachable Kubernetes node.
-func (r *Runner) jailedBeforeStart(ordinal int) bool {
-	record := r.Pending(ordinal)
-	if !r.jailed(ordinal) || record.JailHeight == 0 || !transition.Revertible(record) {
+func (r *Runner) wasJailedBeforeStart(ordinal int) bool {
+	record := r.PendingTransition(ordinal)
+	if !r.isJailed(ordinal) || record.JailHeight == 0 || !transition.CanRollBack(record) {
 		return false
 	}
-	snapshot := r.Last
-	pod, jailedAt := snapshot.Units.Each[ordinal].Pod, snapshot.BlockTime.Add(-time.Duration(snapshot.Height-record.JailHeight)*snapshot.Interval)
+	snapshot := r.LastCensus
+	pod, jailedAt := snapshot.NodeStates.ByOrdinal[ordinal].Pod, snapshot.BlockTime.Add(-time.Duration(snapshot.Height-record.JailHeight)*snapshot.BlockInterval)
 	if pod == nil || string(pod.UID) == record.Pod {
 		return true
 	}

@@ -38,9 +38,9 @@ func TestARestartedValidatorMustSignAboutAsWellAsBefore(t *testing.T) {
 		"better than before":               {starved, "#", "#", 5, 500, true},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			restart := steptest.Height - c.ago
+			restart := steptest.StartHeight - c.ago
 			created := metav1.NewTime(time.Now().Add(-time.Duration(c.ago+c.previousPod) * time.Second))
-			f.Restarted(0).Before = &v1alpha1.Baseline{BlockHeight: restart, PodCreated: &created}
+			f.RecordRestart(0).Before = &v1alpha1.Baseline{BlockHeight: restart, PodCreated: &created}
 			f.Validators[0].Signs = func(height int64) bool {
 				if height <= restart {
 					return signs(c.before, height)

@@ -16,11 +16,11 @@ import (
 // second restart (a "redial") fixes that: the node then replays the proposal's timeout before it receives any prevote.
 
 // findStuckNode returns a restarted validator that the last diagnosis found stuck, and that may be restarted again.
-func (p *prover) stuckNode(ctx context.Context, units *workload.Units) (ordinal int, found bool) {
-	for _, o := range p.left {
-		pod := units.Each[o].Pod
-		stuck := pod != nil && slices.Contains(p.halt.suspects(), pod.UID)
-		if stuck && p.links.redials[o] < MaxRedials && p.refuseRedial(ctx, units, o) == nil {
+func (p *prover) findStuckNode(ctx context.Context, units *workload.NodeStates) (ordinal int, found bool) {
+	for _, o := range p.unprovenNodes {
+		pod := units.ByOrdinal[o].Pod
+		stuck := pod != nil && slices.Contains(p.haltMonitor.suspectedStuckPods(), pod.UID)
+		if stuck && p.redials.counts[o] < MaxRedials && p.checkRedialPossible(ctx, units, o) == nil {
 			return o, !control.Disabled("stuck-round")
 		}
 	}
@@ -30,13 +30,13 @@ func (p *prover) stuckNode(ctx context.Context, units *workload.Units) (ordinal 
 // requestStuckNodeRestart adds the restart of one stuck node to effects, which the caller applies after the poll. That
 // node's vote may let the other nodes continue. It reports whether a stuck node was found, even if its restart must
 // still wait.
-func (p *prover) findStuck(ctx context.Context, units *workload.Units, effects *gate.Effects) bool {
-	o, found := p.stuckNode(ctx, units)
-	confirmed := found && slices.Contains(p.halt.stuck, units.Each[o].Pod.UID)
-	if confirmed && !p.links.active && !FreshAddresses(units, p.s.Now(), o) {
-		effects.Restart = p.redialFor(units, o, func() {
-			p.s.Event(ctx, network.Warning, v1alpha1.EventStuckRound,
-				p.s.Order.Name(o)+" does not leave the prevote step of the halted chain, and is restarted again")
+func (p *prover) requestStuckNodeRestart(ctx context.Context, units *workload.NodeStates, effects *gate.PodActions) bool {
+	o, found := p.findStuckNode(ctx, units)
+	confirmed := found && slices.Contains(p.haltMonitor.confirmedStuckPods, units.ByOrdinal[o].Pod.UID)
+	if confirmed && !p.redials.inProgress && !DNSCacheMayBeStale(units, p.session.Now(), o) {
+		effects.Restart = p.redialFunc(units, o, func() {
+			p.session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventStuckRound,
+				p.session.Layout.Name(o)+" does not leave the prevote step of the halted chain, and is restarted again")
 		})
 	}
 	return found

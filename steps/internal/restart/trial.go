@@ -36,8 +36,8 @@ const statusDelay = 5 * time.Second
 
 // SetTrialPeriod sets how long the new pod must stay ready. isFirst is true until a validator of this rolling restart
 // has passed its trial; the first trial is longer.
-func SetTrial(ctx context.Context, session *step.Session, units *workload.Units, ordinal int, record *v1alpha1.Transition, isFirst bool) error {
-	record.TrialSeconds = units.Each[ordinal].MinReadySeconds
+func SetTrialPeriod(ctx context.Context, session *step.Session, units *workload.NodeStates, ordinal int, record *v1alpha1.Transition, isFirst bool) error {
+	record.TrialSeconds = units.ByOrdinal[ordinal].MinReadySeconds
 	if !isFirst || control.Disabled("trial") {
 		return nil
 	}
@@ -45,9 +45,9 @@ func SetTrial(ctx context.Context, session *step.Session, units *workload.Units,
 	if record.FromRevision == record.ToRevision {
 		return nil
 	}
-	previous, previousErr := session.Checks(units).Template(ctx, ordinal, record.FromRevision)
-	next, nextErr := session.Checks(units).Template(ctx, ordinal, record.ToRevision)
-	if err := cmp.Or(previousErr, nextErr); fault.Is(err, fault.Config) {
+	previous, previousErr := session.RestartChecker(units).PodFromRevision(ctx, ordinal, record.FromRevision)
+	next, nextErr := session.RestartChecker(units).PodFromRevision(ctx, ordinal, record.ToRevision)
+	if err := cmp.Or(previousErr, nextErr); fault.HasCode(err, fault.Config) {
 		session.Log.Warn("whether the pod template changes a probe is unknown", "error", err)
 		return nil
 	} else if err != nil {
@@ -55,38 +55,38 @@ func SetTrial(ctx context.Context, session *step.Session, units *workload.Units,
 	}
 	// Allow time for a changed probe to fail, and for the termination grace period after that. A shell that ignores
 	// SIGTERM keeps its node signing for the whole grace period.
-	if probeTime := restartcheck.ProbeTime(previous, next); probeTime > 0 {
-		record.TrialSeconds = max(record.TrialSeconds, int32(min((probeTime+plan.OwnGrace(next)+statusDelay).Seconds(), math.MaxInt32)))
+	if probeTime := restartcheck.TimeToVerifyProbes(previous, next); probeTime > 0 {
+		record.TrialSeconds = max(record.TrialSeconds, int32(min((probeTime+plan.PodGracePeriod(next)+statusDelay).Seconds(), math.MaxInt32)))
 	}
 	return nil
 }
 
 // syncedPod is a new pod whose node has synced.
 type syncedPod struct {
-	pod   types.UID
-	exits int32 // container exits before it synced; a node may exit while its peers or its signer are not up yet
+	pod             types.UID
+	exitsBeforeSync int32 // container exits before it synced; a node may exit while its peers or its signer are not up yet
 	// transition is the pod's restart. RecheckTrials needs it after it has been removed from the status.
-	trial *v1alpha1.Transition
+	transition *v1alpha1.Transition
 }
 
 // checkNoExitSinceSync returns an error if a container has exited in a new pod after its node had synced.
-func (r *Runner) checkProcess(ctx context.Context, snapshot *census.Census, ordinal int, record *v1alpha1.Transition) error {
-	pod := snapshot.Units.Each[ordinal].Pod
-	onTrial := transition.Of(record).Trial && (record.FromRevision != record.ToRevision || record.TrialSeconds > 0)
+func (r *Runner) checkNoExitSinceSync(ctx context.Context, snapshot *census.Census, ordinal int, record *v1alpha1.Transition) error {
+	pod := snapshot.NodeStates.ByOrdinal[ordinal].Pod
+	onTrial := transition.TraitsOf(record).IsRollingRestart && (record.FromRevision != record.ToRevision || record.TrialSeconds > 0)
 	hasNewPod := pod != nil && pod.DeletionTimestamp == nil && string(pod.UID) != record.Pod
-	if !onTrial || !hasNewPod || gate.RejectedSettings(snapshot.Units, ordinal) != nil {
+	if !onTrial || !hasNewPod || gate.CheckSettingsAccepted(snapshot.NodeStates, ordinal) != nil {
 		return nil //nolint:nilerr // the proof reports rejected settings once the node signs with the previous ones
 	}
 	previous := r.syncedPods[ordinal]
-	synced, _ := snapshot.Synced(snapshot.Get(ordinal))
-	hasSigned := !gate.NeverSigned(snapshot, ordinal) && !r.outsideSet(ordinal)
-	if previous.pod != pod.UID && workload.Ready(pod) && (synced || hasSigned) {
-		r.syncedPods[ordinal] = syncedPod{pod.UID, gate.Exits(pod), record}
+	synced, _ := snapshot.IsSynced(snapshot.Get(ordinal))
+	hasSigned := !gate.HasNotSignedSinceStart(snapshot, ordinal) && !r.isOutsideConsensusSet(ordinal)
+	if previous.pod != pod.UID && workload.IsReady(pod) && (synced || hasSigned) {
+		r.syncedPods[ordinal] = syncedPod{pod.UID, gate.ExitCount(pod), record}
 	}
-	if previous.pod != pod.UID || gate.Exits(pod) <= previous.exits {
+	if previous.pod != pod.UID || gate.ExitCount(pod) <= previous.exitsBeforeSync {
 		return nil
 	}
-	return fault.New(fault.TimedOut, "%s %w: %s", snapshot.Title(ordinal), errTrialFailed, workload.ExplainExit(ctx, r.s.Clients, pod))
+	return fault.New(fault.TimedOut, "%s %w: %s", snapshot.DisplayName(ordinal), errTrialFailed, workload.ExplainExit(ctx, r.session.Clients, pod))
 }
 
 // errTrialFailed is wrapped in the error of a pod that worked at first, and then exited.
@@ -96,19 +96,19 @@ var errTrialFailed = errors.New("failed after it had started")
 // failed, so that reconcile does not continue the rollout.
 func (r *Runner) RecheckTrials(ctx context.Context, snapshot *census.Census) error {
 	for _, ordinal := range slices.Sorted(maps.Keys(r.syncedPods)) {
-		t := r.syncedPods[ordinal].trial
-		failure := r.checkProcess(ctx, snapshot, ordinal, t)
-		if failure == nil || r.awaitsUpgrade(snapshot.Units.Each[ordinal].Pod) {
+		t := r.syncedPods[ordinal].transition
+		failure := r.checkNoExitSinceSync(ctx, snapshot, ordinal, t)
+		if failure == nil || r.awaitsUpgrade(snapshot.NodeStates.ByOrdinal[ordinal].Pod) {
 			continue
 		}
 		if t.FromRevision != t.ToRevision {
-			failed := r.Facts(snapshot.Units).Change(ordinal, t.ToRevision)
-			if err := r.Record(ctx, func(vnet *v1alpha1.ValidatorNetwork) { network.FailRollout(vnet, failed...) }); err != nil {
+			failed := r.RolloutFacts(snapshot.NodeStates).RevisionsOfSameChange(ordinal, t.ToRevision)
+			if err := r.UpdateStatus(ctx, func(vnet *v1alpha1.ValidatorNetwork) { network.FailRollout(vnet, failed...) }); err != nil {
 				return err
 			}
 		}
 		return fault.New(fault.Refused, "no further validator is restarted").Because("%w", failure).
-			Hint("if the change is the cause, %s; then run: %s", remedy.FixTemplate.As("fix or revert it"), remedy.Roll())
+			WithAdvice("if the change is the cause, %s; then run: %s", remedy.FixTemplate.WithText("fix or revert it"), remedy.Roll())
 	}
 	return nil
 }
@@ -116,18 +116,18 @@ func (r *Runner) RecheckTrials(ctx context.Context, snapshot *census.Census) err
 // checkTrialPeriod returns what a node still has to do: remainingStep, or the rest of its trial period once
 // remainingStep is empty. While the validator signs, its jail deadline is cleared. It gets a new deadline if it stops
 // signing.
-func (p *prover) followTrial(ctx context.Context, snapshot *census.Census, ordinal int, remainingStep string) (string, error) {
-	record, validator, pod := p.Pending(ordinal), snapshot.Get(ordinal), snapshot.Units.Each[ordinal].Pod
-	if !transition.Of(record).Trial || record.TrialSeconds == 0 || validator == nil {
+func (p *prover) checkTrialPeriod(ctx context.Context, snapshot *census.Census, ordinal int, remainingStep string) (string, error) {
+	record, validator, pod := p.PendingTransition(ordinal), snapshot.Get(ordinal), snapshot.NodeStates.ByOrdinal[ordinal].Pod
+	if !transition.TraitsOf(record).IsRollingRestart || record.TrialSeconds == 0 || validator == nil {
 		return remainingStep, nil
 	}
 	thisNode := roster.Ordinals{ordinal}
 	if remainingStep != "" {
-		if !p.tried.Has(ordinal) || record.JailHeight > 0 || snapshot.Streak(validator.Identity.Address) > 0 {
+		if !p.nodesInTrial.Has(ordinal) || record.JailHeight > 0 || snapshot.SigningStreak(validator.Identity.Address) > 0 {
 			return remainingStep, nil
 		}
-		if blocks := gate.MayMiss(ctx, p.s, snapshot, validator); blocks >= 0 {
-			return remainingStep, p.Edit(ctx, thisNode,
+		if blocks := gate.JailBudgetIfKnown(ctx, p.session, snapshot, validator); blocks >= 0 {
+			return remainingStep, p.EditTransitions(ctx, thisNode,
 				func(record *v1alpha1.Transition) {
 					record.Height, record.JailHeight = snapshot.Height, snapshot.Height+blocks
 				})
@@ -135,19 +135,19 @@ func (p *prover) followTrial(ctx context.Context, snapshot *census.Census, ordin
 		return remainingStep, nil
 	}
 	trialLength := time.Duration(record.TrialSeconds) * time.Second
-	if !workload.Ready(pod) || p.s.Now().Sub(workload.Readiness(pod).LastTransitionTime.Time) >= trialLength {
+	if !workload.IsReady(pod) || p.session.Now().Sub(workload.ReadyCondition(pod).LastTransitionTime.Time) >= trialLength {
 		return "", nil
 	}
 	// A pod whose readiness keeps changing must not extend the wait forever.
-	if !p.tried.Has(ordinal) {
-		p.tried, p.trialEnd = p.tried.And(thisNode), time.Now().Add(trialLength)
+	if !p.nodesInTrial.Has(ordinal) {
+		p.nodesInTrial, p.trialEnd = p.nodesInTrial.Union(thisNode), time.Now().Add(trialLength)
 	}
 	remainingStep = "to stay ready for its trial of " + trialLength.String()
 	if record.JailHeight == 0 {
 		return remainingStep, nil
 	}
-	p.NoteOutage(snapshot, validator, record)
-	return remainingStep, p.Edit(ctx, thisNode, func(record *v1alpha1.Transition) { record.JailHeight = 0 })
+	p.RecordRestartDuration(snapshot, validator, record)
+	return remainingStep, p.EditTransitions(ctx, thisNode, func(record *v1alpha1.Transition) { record.JailHeight = 0 })
 }
 
 // setLateDeadline handles a validator that was not signing before its restart, and so got no jail deadline. It sets the
@@ -155,21 +155,21 @@ func (p *prover) followTrial(ctx context.Context, snapshot *census.Census, ordin
 // prevent the jailing.
 func (r *Runner) setLateDeadline(ctx context.Context, snapshot *census.Census, validator *census.Validator, record *v1alpha1.Transition) error {
 	if record.JailHeight > 0 || record.Pause ||
-		!transition.RevertibleTrial(record) || control.Disabled("late-deadline") {
+		!transition.IsRestartWithRollback(record) || control.Disabled("late-deadline") {
 		return nil
 	}
 	failsToStart := gate.FailsToStart(validator, record)
-	if synced, _ := snapshot.Synced(validator); !synced && !failsToStart {
+	if synced, _ := snapshot.IsSynced(validator); !synced && !failsToStart {
 		return nil
 	}
-	if snapshot.Interval <= 0 || snapshot.Halted() || snapshot.Streak(validator.Identity.Address) > 0 {
+	if snapshot.BlockInterval <= 0 || snapshot.IsHalted() || snapshot.SigningStreak(validator.Identity.Address) > 0 {
 		return nil
 	}
-	blocksUntilJail := gate.MayMiss(ctx, r.s, snapshot, validator)
+	blocksUntilJail := gate.JailBudgetIfKnown(ctx, r.session, snapshot, validator)
 	if blocksUntilJail < r.RestartBlocks(snapshot) || !failsToStart && blocksUntilJail < 2*r.RestartBlocks(snapshot) {
 		return nil
 	}
-	return r.Edit(ctx, roster.Ordinals{validator.Ordinal},
+	return r.EditTransitions(ctx, roster.Ordinals{validator.Ordinal},
 		func(record *v1alpha1.Transition) {
 			record.Height, record.JailHeight = snapshot.Height, snapshot.Height+blocksUntilJail
 		})

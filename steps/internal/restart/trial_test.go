@@ -15,10 +15,10 @@ import (
 func TestATrialLastsUntilItsPodWasReadyLongEnough(t *testing.T) {
 	t.Parallel()
 	steptest.Run(t, "longer than the limit of a proof", func(t *testing.T, f *steptest.Fake) {
-		f.Restarted(0).TrialSeconds = 900
+		f.RecordRestart(0).TrialSeconds = 900
 		f.Validators[0].Pod.Status.Conditions[0].LastTransitionTime = metav1.Now()
 		began := time.Now()
-		require.NoError(t, runnerOn(t, f).Conclude(t.Context(), roster.Ordinals{0}, nil))
+		require.NoError(t, runnerOn(t, f).VerifyOrRollBack(t.Context(), roster.Ordinals{0}, nil))
 		require.InDelta(t, 901, time.Since(began).Seconds(), 1)
 	})
 }
@@ -30,7 +30,7 @@ func TestTheLengthOfATrial(t *testing.T) {
 		g := runnerOn(t, f)
 		for first, want := range map[bool]int32{true: 200, false: 30} {
 			var transition v1alpha1.Transition
-			require.NoError(t, SetTrial(t.Context(), g.s, g.Last.Units, 0, &transition, first))
+			require.NoError(t, SetTrialPeriod(t.Context(), g.session, g.LastCensus.NodeStates, 0, &transition, first))
 			require.Equal(t, want, transition.TrialSeconds)
 		}
 	})
@@ -44,27 +44,27 @@ func TestWhichTrialOfASilentValidatorGetsALateDeadline(t *testing.T) {
 		change func(*steptest.Fake, *transition)
 		want   int64
 	}{
-		"its node is synced":          {func(*steptest.Fake, *transition) {}, steptest.Height + 30},
-		"its new pod crashes":         {crash, steptest.Height + 30},
-		"it crashes with little time": {func(f *steptest.Fake, t *transition) { crash(f, t); f.MayMiss = 15 }, steptest.Height + 15},
-		"it crashes with no time":     {func(f *steptest.Fake, t *transition) { crash(f, t); f.MayMiss = 14 }, 0},
+		"its node is synced":          {func(*steptest.Fake, *transition) {}, steptest.StartHeight + 30},
+		"its new pod crashes":         {crash, steptest.StartHeight + 30},
+		"it crashes with little time": {func(f *steptest.Fake, t *transition) { crash(f, t); f.BlocksUntilJail = 15 }, steptest.StartHeight + 15},
+		"it crashes with no time":     {func(f *steptest.Fake, t *transition) { crash(f, t); f.BlocksUntilJail = 14 }, 0},
 		"its old pod crashes":         {func(f *steptest.Fake, t *transition) { crash(f, t); t.Pod = string(f.Validators[0].Pod.UID) }, 0},
 		"its node catches up":         {func(f *steptest.Fake, _ *transition) { f.Validators[0].CatchingUp = true }, 0},
 		"it signs":                    {func(f *steptest.Fake, _ *transition) { f.Validators[0].Signs = nil }, 0},
-		"no time for a rollback":      {func(f *steptest.Fake, _ *transition) { f.MayMiss = 29 }, 0},
-		"the chain is halted":         {func(f *steptest.Fake, _ *transition) { f.LastBlock = steptest.LongAgo }, 0},
+		"no time for a rollback":      {func(f *steptest.Fake, _ *transition) { f.BlocksUntilJail = 29 }, 0},
+		"the chain is halted":         {func(f *steptest.Fake, _ *transition) { f.LastBlock = steptest.LongPastHeight }, 0},
 		"it has a deadline":           {func(_ *steptest.Fake, t *transition) { t.JailHeight = 1 }, 1},
 		"it pauses the chain":         {func(_ *steptest.Fake, t *transition) { t.Pause = true }, 0},
 		"it has no rollback":          {func(_ *steptest.Fake, t *transition) { t.NoRollback = true }, 0},
 		"it waits for a new key":      {func(_ *steptest.Fake, t *transition) { t.Kind = v1alpha1.TransitionHandover }, 0},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			trial := f.Restarted(0)
-			trial.ToRevision, f.MayMiss, f.Validators[0].Signs = "next", 30, steptest.Never
+			trial := f.RecordRestart(0)
+			trial.ToRevision, f.BlocksUntilJail, f.Validators[0].Signs = "next", 30, steptest.NeverSigns
 			c.change(f, trial)
 			g := runnerOn(t, f)
-			require.NoError(t, g.setLateDeadline(t.Context(), g.Last, g.Last.Get(0), g.Pending(0)))
-			require.Equal(t, c.want, g.Pending(0).JailHeight)
+			require.NoError(t, g.setLateDeadline(t.Context(), g.LastCensus, g.LastCensus.Get(0), g.PendingTransition(0)))
+			require.Equal(t, c.want, g.PendingTransition(0).JailHeight)
 		})
 	}
 }

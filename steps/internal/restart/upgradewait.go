@@ -29,55 +29,55 @@ import (
 // restart holds.
 
 // snapshotMaxAge is how long the last snapshot of the chain stays valid while polls fail.
-const unobservedFor = 10 * time.Second
+const snapshotMaxAge = 10 * time.Second
 
 // HasRecentSnapshot reports whether the last snapshot of the chain is recent. pollInterval is the time in which no poll
 // was due, and does not count toward the snapshot's age.
-func (r *Runner) Observed(pollInterval time.Duration) bool {
-	return r.Last != nil && time.Since(r.Last.Taken) < unobservedFor+pollInterval
+func (r *Runner) HasRecentSnapshot(pollInterval time.Duration) bool {
+	return r.LastCensus != nil && time.Since(r.LastCensus.TakenAt) < snapshotMaxAge+pollInterval
 }
 
 // IsUpgradeWaiting reports whether the chain is halted and an upgrade may need the lock to resume it.
-func (r *Runner) UpgradeWaits(ctx context.Context, pulse *step.Pulse) bool {
-	observed := r.Observed(0)
-	if observed && !pulse.HaltSuspected() {
+func (r *Runner) IsUpgradeWaiting(ctx context.Context, pulse *step.BlockMonitor) bool {
+	observed := r.HasRecentSnapshot(0)
+	if observed && !pulse.IsHaltSuspected() {
 		return false
 	}
-	vnet, err := r.s.Store.Get(ctx)
+	vnet, err := r.session.Store.Get(ctx)
 	if err != nil {
 		return false
 	}
 	upgrades := rollout.FutureUpgrades(vnet)
-	if observed && !r.Last.Halted() {
+	if observed && !r.LastCensus.IsHalted() {
 		// Ignore halt heights that the chain has not reached. The rolling restart that sets a halt height stops block
 		// proposers, and the wait for an absent proposer can look like a halt.
-		upgrades = slices.DeleteFunc(upgrades, func(entry v1alpha1.UpgradeSpec) bool { return entry.HaltHeight > r.Last.Height+1 })
+		upgrades = slices.DeleteFunc(upgrades, func(entry v1alpha1.UpgradeSpec) bool { return entry.HaltHeight > r.LastCensus.Height+1 })
 	}
-	haltedForUpgrade := len(upgrades) > 0 && pulse.HaltSuspected()
-	return haltedForUpgrade || !observed && r.anyExitedFor(ctx, upgrades)
+	haltedForUpgrade := len(upgrades) > 0 && pulse.IsHaltSuspected()
+	return haltedForUpgrade || !observed && r.hasAnyExitedForUpgrade(ctx, upgrades)
 }
 
 // hasAnyExitedForUpgrade reports whether a node has exited at the height of one of the upgrades, or of an upgrade that
 // is not in spec.upgrades yet. The exit is the only evidence then, because such a node cannot report that the chain is
 // halted.
-func (r *Runner) anyExitedFor(ctx context.Context, upgrades []v1alpha1.UpgradeSpec) bool {
-	units, err := r.s.Workload.List(ctx)
+func (r *Runner) hasAnyExitedForUpgrade(ctx context.Context, upgrades []v1alpha1.UpgradeSpec) bool {
+	units, err := r.session.Workload.List(ctx)
 	if err != nil || control.Disabled("yield-to-exited-nodes") {
 		return false
 	}
 	return slices.ContainsFunc(slices.Collect(maps.Values(units.Pods())), func(pod *corev1.Pod) bool {
-		return ExitedFor(pod, upgrades) || r.awaitsUpgrade(pod)
+		return HasExitedForUpgrade(pod, upgrades) || r.awaitsUpgrade(pod)
 	})
 }
 
 // HasExitedForUpgrade reports whether a pod's node has exited at the height of one of the upgrades. Such an exit is not
 // caused by the pod template.
-func ExitedFor(pod *corev1.Pod, upgrades []v1alpha1.UpgradeSpec) bool {
+func HasExitedForUpgrade(pod *corev1.Pod, upgrades []v1alpha1.UpgradeSpec) bool {
 	exit := workload.LastExit(pod)
-	if exit == nil || workload.Ready(pod) {
+	if exit == nil || workload.IsReady(pod) {
 		return false
 	}
-	message := nodelog.Last(exit.Message, nodelog.UpgradeNeeded, nodelog.HaltReached)
+	message := nodelog.LastMessage(exit.Message, nodelog.UpgradeNeeded, nodelog.HaltReached)
 	return slices.ContainsFunc(upgrades, func(entry v1alpha1.UpgradeSpec) bool {
 		atPlan := message.Kind == nodelog.UpgradeNeeded && message.Upgrade == entry.Name
 		atHaltHeight := message.Kind == nodelog.HaltReached && entry.HaltHeight > 0 && message.Height == entry.HaltHeight
@@ -89,27 +89,27 @@ func ExitedFor(pod *corev1.Pod, upgrades []v1alpha1.UpgradeSpec) bool {
 // in spec.upgrades. An exit below the chain's height does not count: that node is replaying old blocks, and has reached
 // a past upgrade.
 func (r *Runner) awaitsUpgrade(pod *corev1.Pod) bool {
-	vnet := r.s.Network
+	vnet := r.session.Network
 	upgrades := rollout.FutureUpgrades(vnet)
 	if exit := workload.LastExit(pod); exit != nil {
-		message := nodelog.Last(exit.Message, nodelog.UpgradeNeeded)
+		message := nodelog.LastMessage(exit.Message, nodelog.UpgradeNeeded)
 		if message.Height > 0 && message.Height >= vnet.Status.Height && network.UpgradeRecord(vnet, message.Upgrade) == nil {
 			upgrades = append(upgrades, v1alpha1.UpgradeSpec{Name: message.Upgrade})
 		}
 	}
-	return ExitedFor(pod, upgrades)
+	return HasExitedForUpgrade(pod, upgrades)
 }
 
 // hasMissedUpgrade reports whether a pod's node has exited for an upgrade, and the ValidatorNetwork has the condition
 // UpgradeUnprepared. It ignores the height, which validators outside this network may have passed long ago.
-func (r *Runner) missedUpgrade(pod *corev1.Pod) bool {
+func (r *Runner) hasMissedUpgrade(pod *corev1.Pod) bool {
 	exit := workload.LastExit(pod)
-	return exit != nil && nodelog.Last(exit.Message, nodelog.UpgradeNeeded).Height > 0 && r.unprepared() != nil
+	return exit != nil && nodelog.LastMessage(exit.Message, nodelog.UpgradeNeeded).Height > 0 && r.upgradeUnpreparedCondition() != nil
 }
 
 // upgradeUnpreparedCondition returns the condition UpgradeUnprepared if it is true, or nil.
-func (r *Runner) unprepared() *metav1.Condition {
-	condition := meta.FindStatusCondition(r.s.Network.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
+func (r *Runner) upgradeUnpreparedCondition() *metav1.Condition {
+	condition := meta.FindStatusCondition(r.session.Network.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
 	if condition == nil || condition.Status != metav1.ConditionTrue {
 		return nil
 	}
@@ -117,49 +117,49 @@ func (r *Runner) unprepared() *metav1.Condition {
 }
 
 // lagsBehindUpgrade reports whether a node has exited for an upgrade that has already started on the other nodes.
-func (r *Runner) lagsBehindUpgrade(unit workload.Unit) bool {
-	return rollout.PodPredates(r.s.Network, unit) != nil && ExitedFor(unit.Pod, r.s.Network.Spec.Upgrades)
+func (r *Runner) lagsBehindUpgrade(unit workload.NodeState) bool {
+	return rollout.UpgradeThatOutdatesPod(r.session.Network, unit) != nil && HasExitedForUpgrade(unit.Pod, r.session.Network.Spec.Upgrades)
 }
 
 // CheckNoUpgradeMissed returns an error if the rest of the chain has applied an upgrade while a validator was
 // restarting, and the validator's node has stopped at that upgrade. Only the upgrade operation can give the node the
 // new binary, and that operation needs the lock.
-func (r *Runner) Overtaken(ctx context.Context, snapshot *census.Census, ordinal int) error {
-	history, ok := r.s.Adapter.(chain.UpgradeHistory)
-	sources, validator := r.s.Sources(snapshot), snapshot.Get(ordinal)
+func (r *Runner) CheckNoUpgradeMissed(ctx context.Context, snapshot *census.Census, ordinal int) error {
+	history, ok := r.session.Adapter.(chain.UpgradeHistory)
+	sources, validator := r.session.DataSources(snapshot), snapshot.Get(ordinal)
 	// If the restart can be rolled back, its untested pod template may be why the node fails, so the rollback comes
 	// first.
-	if !ok || validator == nil || transition.Revertible(r.Pending(ordinal)) {
+	if !ok || validator == nil || transition.CanRollBack(r.PendingTransition(ordinal)) {
 		return nil
 	}
-	if len(sources) == 0 || len(roster.WithoutFollowers(snapshot.Observers())) > 0 ||
+	if len(sources) == 0 || len(roster.WithoutFollowers(snapshot.SyncedNodes())) > 0 ||
 		control.Disabled("yield-to-upgrade") {
 		return nil
 	}
-	vnet, err := r.s.Store.Get(ctx)
+	vnet, err := r.session.Store.Get(ctx)
 	if err != nil {
 		return nil //nolint:nilerr // the next poll checks again
 	}
 	for _, entry := range rollout.FutureUpgrades(vnet) {
 		appliedHeight, err := history.AppliedUpgrade(ctx, sources[0].Endpoint, entry.Name)
-		crashing := validator.Node == nil && validator.Pod != nil && workload.CrashLooping(validator.Pod)
+		crashing := validator.Node == nil && validator.Pod != nil && workload.IsCrashLooping(validator.Pod)
 		stopped := crashing || validator.Node != nil && validator.Node.Height == appliedHeight
-		appliedDuringRestart := err == nil && appliedHeight > 0 && appliedHeight >= r.Pending(ordinal).Height
+		appliedDuringRestart := err == nil && appliedHeight > 0 && appliedHeight >= r.PendingTransition(ordinal).Height
 		if appliedDuringRestart && stopped {
 			return fault.New(fault.TimedOut, "%w: the chain has applied upgrade %q at height %d, and %s lacks its binary",
-				ErrInconclusive, entry.Name, appliedHeight, snapshot.Title(ordinal)).
-				Hint("reconcile deploys the upgrade, or run: %s", remedy.Upgrade())
+				ErrInconclusive, entry.Name, appliedHeight, snapshot.DisplayName(ordinal)).
+				WithAdvice("reconcile deploys the upgrade, or run: %s", remedy.Upgrade())
 		}
 	}
 	return nil
 }
 
 // upgradeAdvice is the next step for a node that has halted for an upgrade.
-func (r *Runner) upgradeHint(unit workload.Unit) remedy.Advice {
-	if condition := r.unprepared(); condition != nil {
-		return network.Advice(r.s.Network, condition.Message)
+func (r *Runner) upgradeAdvice(unit workload.NodeState) remedy.Advice {
+	if condition := r.upgradeUnpreparedCondition(); condition != nil {
+		return network.AdviceFromMessage(r.session.Network, condition.Message)
 	}
-	if len(rollout.FutureUpgrades(r.s.Network)) == 0 && !r.lagsBehindUpgrade(unit) {
+	if len(rollout.FutureUpgrades(r.session.Network)) == 0 && !r.lagsBehindUpgrade(unit) {
 		return remedy.New("run: %s", remedy.UpgradeTo("IMAGE"))
 	}
 	return remedy.New("reconcile deploys the upgrade, or run: %s", remedy.Upgrade())

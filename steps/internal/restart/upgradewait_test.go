@@ -27,15 +27,15 @@ func TestWhichPauseYieldsToAHaltHeight(t *testing.T) {
 		"a confirmed halt":                       {50, time.Minute, true},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			f.LastBlock = steptest.Height
-			f.Network.Spec.Upgrades = []v1alpha1.UpgradeSpec{plan.HaltUpgrade(steptest.Height+c.ahead, "chain:v2")}
+			f.LastBlock = steptest.StartHeight
+			f.Network.Spec.Upgrades = []v1alpha1.UpgradeSpec{plan.HaltHeightUpgradeSpec(steptest.StartHeight+c.ahead, "chain:v2")}
 			g := runnerOn(t, f)
-			pulse := g.s.Pulse(t.Context())
+			pulse := g.session.MonitorBlocks(t.Context())
 			time.Sleep(c.pause)
-			_, err := g.Census(t.Context())
+			_, err := g.TakeCensus(t.Context())
 			require.NoError(t, err)
-			require.True(t, pulse.HaltSuspected())
-			require.Equal(t, c.want, g.UpgradeWaits(t.Context(), pulse))
+			require.True(t, pulse.IsHaltSuspected())
+			require.Equal(t, c.want, g.IsUpgradeWaiting(t.Context(), pulse))
 		})
 	}
 }
@@ -47,26 +47,26 @@ func TestOnlyAPodFromBeforeAnUpgradeStraggles(t *testing.T) {
 	n.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "v2", PreviousRevisions: []string{"before"}}}
 	s := &step.Session{}
 	s.Network = n
-	g, exit := &Runner{s: s}, &corev1.ContainerStateTerminated{Message: `UPGRADE "v2" NEEDED at height: 50: `}
+	g, exit := &Runner{session: s}, &corev1.ContainerStateTerminated{Message: `UPGRADE "v2" NEEDED at height: 50: `}
 	pod := &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{State: corev1.ContainerState{Terminated: exit}}}}}
-	require.True(t, g.lagsBehindUpgrade(workload.Unit{Pod: pod, Revision: "before"}))
-	require.False(t, g.lagsBehindUpgrade(workload.Unit{Pod: pod, Revision: "wrong image"}), "a rollback is its remedy")
+	require.True(t, g.lagsBehindUpgrade(workload.NodeState{Pod: pod, PodRevision: "before"}))
+	require.False(t, g.lagsBehindUpgrade(workload.NodeState{Pod: pod, PodRevision: "wrong image"}), "a rollback is its remedy")
 }
 
 func TestTheHintForANodeThatHasHaltedForAnUpgrade(t *testing.T) {
 	t.Parallel()
 	n, s := &v1alpha1.ValidatorNetwork{}, &step.Session{}
 	s.Network = n
-	g, unit := &Runner{s: s}, steptest.New(1).Validators[0].Unit
-	require.Contains(t, g.upgradeHint(unit).String(), "IMAGE")
+	g, unit := &Runner{session: s}, steptest.New(1).Validators[0].NodeState
+	require.Contains(t, g.upgradeAdvice(unit).String(), "IMAGE")
 
 	n.Spec.Upgrades = []v1alpha1.UpgradeSpec{{Name: "v2", Image: "chain:v2"}}
-	require.Contains(t, g.upgradeHint(unit).String(), "rollcall upgrade")
-	require.NotContains(t, g.upgradeHint(unit).String(), "IMAGE", "the entry has the image")
+	require.Contains(t, g.upgradeAdvice(unit).String(), "rollcall upgrade")
+	require.NotContains(t, g.upgradeAdvice(unit).String(), "IMAGE", "the entry has the image")
 
 	n.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionUpgradeUnprepared, Status: metav1.ConditionTrue, Message: "an obstacle"}}
-	require.Contains(t, g.upgradeHint(unit).String(), "an obstacle")
+	require.Contains(t, g.upgradeAdvice(unit).String(), "an obstacle")
 
 	n.Status.Conditions[0].Status = metav1.ConditionFalse
-	require.NotContains(t, g.upgradeHint(unit).String(), "an obstacle")
+	require.NotContains(t, g.upgradeAdvice(unit).String(), "an obstacle")
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // ErrUpgradeNeedsLock ends a wait because a chain upgrade needs the network's lock.
-var ErrYields = errors.New("an upgrade needs the lock")
+var ErrUpgradeNeedsLock = errors.New("an upgrade needs the lock")
 
 // AwaitUserAction waits until a manual action, such as starting a remote signer, has taken effect. action describes the
 // action for the user, and checkDone is polled to detect it. If the operation was left by an earlier run, no user is
@@ -22,33 +22,33 @@ var ErrYields = errors.New("an upgrade needs the lock")
 //
 // After a timeout, or if a chain upgrade needs the network's lock, the validator's operation is marked in the status as
 // stalled (needing a user).
-func (r *Runner) AwaitUser(
-	ctx context.Context, ordinal int, action string, checkDone func(context.Context, *gate.Effects) (step.Outcome, error),
+func (r *Runner) AwaitUserAction(
+	ctx context.Context, ordinal int, action string, checkDone func(context.Context, *gate.PodActions) (step.PollResult, error),
 ) error {
-	limit := step.Limit{Blocks: 1, Floor: r.Patience.ReadyTimeout}
-	if r.Inherited {
-		limit = step.Limit{}
+	limit := step.WaitLimit{Blocks: 1, MinDuration: r.Timeouts.ReadyTimeout}
+	if r.ResumesEarlierRun {
+		limit = step.WaitLimit{}
 	}
 	const waitingFor = "the new signer"
-	err := r.Await(ctx, waitingFor, limit, r.Patience.ReadyPoll,
-		func(ctx context.Context, pulse *step.Pulse, effects *gate.Effects) (step.Outcome, error) {
+	err := r.WaitWithActions(ctx, waitingFor, limit, r.Timeouts.ReadyPoll,
+		func(ctx context.Context, pulse *step.BlockMonitor, effects *gate.PodActions) (step.PollResult, error) {
 			outcome, err := checkDone(ctx, effects)
-			keepsWaiting := !outcome.Ends() && (err == nil || fault.Is(err, fault.Transient))
-			if keepsWaiting && r.UpgradeWaits(ctx, pulse) {
-				return step.Failed(ErrYields), nil
+			keepsWaiting := !outcome.EndsWait() && (err == nil || fault.HasCode(err, fault.Transient))
+			if keepsWaiting && r.IsUpgradeWaiting(ctx, pulse) {
+				return step.Failed(ErrUpgradeNeedsLock), nil
 			}
-			outcome.Waiting = action
+			outcome.WaitingFor = action
 			return outcome, err
 		})
-	if !errors.Is(err, ErrYields) && !step.Expired(err, waitingFor) || ctx.Err() != nil {
+	if !errors.Is(err, ErrUpgradeNeedsLock) && !step.IsWaitTimeout(err, waitingFor) || ctx.Err() != nil {
 		return err
 	}
-	name := r.s.Order.Name(ordinal)
-	advice := remedy.New("then follow it with: %s", remedy.On(transition.Of(r.Pending(ordinal)).Finisher, name))
-	if r.Last != nil && workload.LastExit(r.Last.Units.Each[ordinal].Pod) != nil { // a node also exits if it only lacks its signer
+	name := r.session.Layout.Name(ordinal)
+	advice := remedy.New("then follow it with: %s", remedy.On(transition.TraitsOf(r.PendingTransition(ordinal)).FinishingOperation, name))
+	if r.LastCensus != nil && workload.LastExit(r.LastCensus.NodeStates.ByOrdinal[ordinal].Pod) != nil { // a node also exits if it only lacks its signer
 		advice = remedy.New("%s; if the node exits although the signer runs, %s and run %s", advice,
-			remedy.FixNode.As("fix the pod"), remedy.Roll(name))
+			remedy.FixNode.WithText("fix the pod"), remedy.Roll(name))
 	}
-	return r.Stall(ctx, roster.Ordinals{ordinal},
-		r.s.AskForSigners(fault.New(fault.TimedOut, "waiting for %s", action).Hint("%s", advice), []int{ordinal}))
+	return r.MarkStalled(ctx, roster.Ordinals{ordinal},
+		r.session.AddRemoteSignerAdvice(fault.New(fault.TimedOut, "waiting for %s", action).WithAdvice("%s", advice), []int{ordinal}))
 }

@@ -32,25 +32,25 @@ const (
 // queryOutcome returns the state of a validator's in-flight transaction. It returns a final state only once the
 // validator's staking record is at least as recent as that state, because the caller's next decision is based on the
 // staking record.
-func outcome(ctx context.Context, session *step.Session, ordinal int) (chain.Outcome, error) {
-	entry := network.Entry(session.Network, ordinal)
+func queryOutcome(ctx context.Context, session *step.Session, ordinal int) (chain.TxOutcome, error) {
+	entry := network.RosterEntryOf(session.Network, ordinal)
 	if strings.EqualFold(session.Network.Annotations[network.ForgetTxAnnotation], entry.InFlight.Hash) {
-		return chain.Outcome{State: txForgotten}, nil
+		return chain.TxOutcome{State: txForgotten}, nil
 	}
-	tx, err := network.SentTx(entry.InFlight)
+	tx, err := network.FromStoredTx(entry.InFlight)
 	if err != nil {
-		return chain.Outcome{}, err
+		return chain.TxOutcome{}, err
 	}
 	result, err := session.Adapter.Outcome(ctx, tx)
 	if err != nil {
-		return chain.Outcome{}, err
+		return chain.TxOutcome{}, err
 	}
 	record, err := session.Adapter.Record(ctx, chain.Identity{Operator: entry.Operator, Address: entry.Address})
 	switch {
 	case err != nil:
-		return chain.Outcome{}, err
+		return chain.TxOutcome{}, err
 	case result.State != chain.TxPending && record.Height < result.Height:
-		return chain.Outcome{}, fault.New(fault.Transient, "the staking record is from height %d, below height %d", record.Height, result.Height)
+		return chain.TxOutcome{}, fault.New(fault.Transient, "the staking record is from height %d, below height %d", record.Height, result.Height)
 	case result.State == chain.TxPending && tx.Account == "" &&
 		record.Height > tx.From && showsEffect(record, entry.InFlight.Kind):
 		result.State = txEffective
@@ -60,49 +60,49 @@ func outcome(ctx context.Context, session *step.Session, ordinal int) (chain.Out
 
 // showsEffect reports whether a staking record shows the effect of a transaction. It replaces the check of the
 // account sequence on chains that have none. None of those chains supports key rotation.
-func showsEffect(record chain.Record, kind v1alpha1.TxKind) bool {
+func showsEffect(record chain.StakingRecord, kind v1alpha1.TxKind) bool {
 	if kind == v1alpha1.TxUnstake {
-		return !census.Validator{Record: record}.Staked()
+		return !census.Validator{StakingRecord: record}.IsStaked()
 	}
 	return kind != v1alpha1.TxRotate && (record.Status == chain.Bonded || record.Status == chain.Waiting)
 }
 
 // removeSettledTx removes a transaction with a known outcome from the validator's entry in status.roster.
-func settle(ctx context.Context, session *step.Session, ordinal int, result chain.Outcome) error {
-	tx := network.InFlight(session.Network, ordinal)
+func removeSettledTx(ctx context.Context, session *step.Session, ordinal int, result chain.TxOutcome) error {
+	tx := network.InFlightTxOf(session.Network, ordinal)
 	token := max(session.Network.Status.Token, session.Network.Spec.Token)
-	if session.Held != nil {
-		token = session.Held.Token()
+	if session.LockHold != nil {
+		token = session.LockHold.Token()
 	}
 	vnet, err := session.Store.UpdateStatus(ctx, token, func(vnet *v1alpha1.ValidatorNetwork) bool {
-		return network.SettleTx(vnet, ordinal, tx.Hash)
+		return network.ClearInFlightTx(vnet, ordinal, tx.Hash)
 	})
 	if err != nil {
 		return err
 	}
 	session.Network.Status.Roster = vnet.Status.Roster
-	session.Event(ctx, network.Normal, "TransactionSettled", fmt.Sprintf("%s of an earlier run: %s", describe(session, ordinal, tx), result.State))
+	session.RecordEvent(ctx, network.EventNormal, "TransactionSettled", fmt.Sprintf("%s of an earlier run: %s", describeTx(session, ordinal, tx), result.State))
 	return nil
 }
 
-func describe(session *step.Session, ordinal int, tx *v1alpha1.InFlightTx) string {
-	return fmt.Sprintf("%s transaction %s of %s", tx.Kind, tx.Hash, session.Order.Name(ordinal))
+func describeTx(session *step.Session, ordinal int, tx *v1alpha1.InFlightTx) string {
+	return fmt.Sprintf("%s transaction %s of %s", tx.Kind, tx.Hash, session.Layout.Name(ordinal))
 }
 
 // RemoveSettledTxs removes from status.roster the transactions that were included or can no longer be included. It
 // does not wait, so a transaction whose state is unknown stays. If the session does not hold the network's lock, the
 // write carries the fencing token of the last run.
-func LearnOutcomes(ctx context.Context, session *step.Session) error {
-	for _, ordinal := range network.WithTxInFlight(session.Network) {
-		if network.InFlight(session.Network, ordinal) == nil {
+func RemoveSettledTxs(ctx context.Context, session *step.Session) error {
+	for _, ordinal := range network.ValidatorsWithTxInFlight(session.Network) {
+		if network.InFlightTxOf(session.Network, ordinal) == nil {
 			continue
 		}
-		switch result, err := outcome(ctx, session, ordinal); {
-		case fault.Is(err, fault.Transient): // no node responds, so further queries would only delay a repair
-			session.Log.Warn("the outcome of a transaction is unknown", "validator", session.ID(ordinal), "error", err)
+		switch result, err := queryOutcome(ctx, session, ordinal); {
+		case fault.HasCode(err, fault.Transient): // no node responds, so further queries would only delay a repair
+			session.Log.Warn("the outcome of a transaction is unknown", "validator", session.LogID(ordinal), "error", err)
 			return ctx.Err()
 		case err == nil && result.State != chain.TxPending:
-			if err := settle(ctx, session, ordinal, result); err != nil {
+			if err := removeSettledTx(ctx, session, ordinal, result); err != nil {
 				return err
 			}
 		}
@@ -126,13 +126,13 @@ func AwaitInFlightUnlessHalted(ctx context.Context, session *step.Session) error
 }
 
 func awaitAll(ctx context.Context, session *step.Session, planning bool) error {
-	for _, ordinal := range network.WithTxInFlight(session.Network) {
-		state, err := await(ctx, session, ordinal, planning)
+	for _, ordinal := range network.ValidatorsWithTxInFlight(session.Network) {
+		state, err := awaitOutcome(ctx, session, ordinal, planning)
 		switch {
-		case err != nil || state == halted:
+		case err != nil || state == waitHalted:
 			return err
-		case state == overdue && !repeats(session, ordinal) && !(planning && session.Common.Resume):
-			return RefusePending(session, ordinal)
+		case state == waitOverdue && !runRepeatsTx(session, ordinal) && !(planning && session.Common.Resume):
+			return PendingTxError(session, ordinal)
 		}
 	}
 	return nil
@@ -142,53 +142,53 @@ func awaitAll(ctx context.Context, session *step.Session, planning bool) error {
 // overdue, AwaitTx returns nil and leaves it in status.roster.
 func AwaitTx(ctx context.Context, session *step.Session, ordinal int) error {
 	const unlessHalted = false
-	_, err := await(ctx, session, ordinal, unlessHalted)
+	_, err := awaitOutcome(ctx, session, ordinal, unlessHalted)
 	return err
 }
 
 // PendingTxError is the error for an overdue transaction without a timeout height.
-func RefusePending(session *step.Session, ordinal int) error {
-	tx := network.InFlight(session.Network, ordinal)
-	return fault.New(fault.Refused, "%s may still take effect", describe(session, ordinal, tx)).
+func PendingTxError(session *step.Session, ordinal int) error {
+	tx := network.InFlightTxOf(session.Network, ordinal)
+	return fault.New(fault.Refused, "%s may still take effect", describeTx(session, ordinal, tx)).
 		Because("it is in no block up to height %d, and has no timeout height", tx.Until).
-		Hint("%s", network.TxAdvice(session.Network, ordinal))
+		WithAdvice("%s", network.PendingTxAdvice(session.Network, ordinal))
 }
 
 // waitResult is how the wait for a transaction has ended.
 type waitResult int
 
 const (
-	settled waitResult = iota // the transaction can no longer change anything
-	overdue                   // the transaction is late, but has no timeout height and may still be included
-	halted                    // the chain is halted
+	waitSettled waitResult = iota // the transaction can no longer change anything
+	waitOverdue                   // the transaction is late, but has no timeout height and may still be included
+	waitHalted                    // the chain is halted
 )
 
 // graceBlocks is how many blocks the wait continues past a transaction's last expected height. It allows for nodes
 // that lag, and for their transaction index.
-const lateBlocks = 10
+const graceBlocks = 10
 
-func await(ctx context.Context, session *step.Session, ordinal int, unlessHalted bool) (end waitResult, err error) {
-	tx := network.InFlight(session.Network, ordinal)
+func awaitOutcome(ctx context.Context, session *step.Session, ordinal int, unlessHalted bool) (end waitResult, err error) {
+	tx := network.InFlightTxOf(session.Network, ordinal)
 	if tx == nil {
-		return settled, nil
+		return waitSettled, nil
 	}
-	description := "the outcome of " + describe(session, ordinal, tx)
-	limit := step.Limit{Blocks: tx.Until - tx.Height + lateBlocks, Floor: time.Minute}
-	var result chain.Outcome
-	err = session.WaitBlocks(ctx, description, limit, poll, func(ctx context.Context, progress *step.Pulse) (_ step.Outcome, err error) {
-		result, err = outcome(ctx, session, ordinal)
+	description := "the outcome of " + describeTx(session, ordinal, tx)
+	limit := step.WaitLimit{Blocks: tx.Until - tx.Height + graceBlocks, MinDuration: time.Minute}
+	var result chain.TxOutcome
+	err = session.WaitOnBlocks(ctx, description, limit, pollInterval, func(ctx context.Context, progress *step.BlockMonitor) (_ step.PollResult, err error) {
+		result, err = queryOutcome(ctx, session, ordinal)
 		if err == nil && result.State != chain.TxPending {
 			return step.Done(), nil
 		}
 		switch {
-		case unlessHalted && (progress.HaltSuspected() || progress.Blocks() == 0 && isDown(ctx, session)):
-			end = halted
+		case unlessHalted && (progress.IsHaltSuspected() || progress.BlockCount() == 0 && isChainDown(ctx, session)):
+			end = waitHalted
 		case err != nil:
-			return step.Outcome{}, err
-		case tx.Expires && progress.Idle(): // a transaction in a mempool would cause a block
+			return step.PollResult{}, err
+		case tx.Expires && progress.IsIdle(): // a transaction in a mempool would cause a block
 			result.State = txDropped
-		case !tx.Expires && (result.Height >= tx.Until || progress.Idle()):
-			end = overdue
+		case !tx.Expires && (result.Height >= tx.Until || progress.IsIdle()):
+			end = waitOverdue
 		default:
 			return step.Waitingf("a block with it, or block %d", tx.Until), nil
 		}
@@ -196,27 +196,27 @@ func await(ctx context.Context, session *step.Session, ordinal int, unlessHalted
 	})
 	switch {
 	case err != nil && ctx.Err() == nil:
-		return end, fault.Describe(err).Err(fault.CodeOf(err)).
-			Hint("check the chain with %s, and %s; %s", remedy.Doctor(), remedy.Again, network.ForgetAdvice(session.Network, tx))
-	case err != nil || end != settled:
+		return end, fault.Describe(err).ToError(fault.CodeOf(err)).
+			WithAdvice("check the chain with %s, and %s; %s", remedy.Doctor(), remedy.RunAgain, network.ForgetTxAdvice(session.Network, tx))
+	case err != nil || end != waitSettled:
 		return end, err
 	}
-	return settled, settle(ctx, session, ordinal, result)
+	return waitSettled, removeSettledTx(ctx, session, ordinal, result)
 }
 
 // isChainDown reports whether the chain is halted, or none of its nodes responds.
-func isDown(ctx context.Context, session *step.Session) bool {
-	snapshot, err := session.Take(ctx, census.Options{Wanted: session.Wanted})
-	return errors.Is(err, census.ErrNoWitness) || err == nil && snapshot.Halted()
+func isChainDown(ctx context.Context, session *step.Session) bool {
+	snapshot, err := session.TakeCensus(ctx, census.Options{DesiredValidators: session.DesiredValidators})
+	return errors.Is(err, census.ErrNoConsensusData) || err == nil && snapshot.IsHalted()
 }
 
 // runRepeatsTx reports whether the run asks for the same change as a validator's transaction in flight.
 // It may then send that change again: the chain accepts it only once.
-func repeats(session *step.Session, ordinal int) bool {
-	op, desired := operation.Of(session.Common.Operation), session.Wanted.Has(ordinal)
-	named := slices.Contains(session.Common.Names, session.Order.Name(ordinal))
+func runRepeatsTx(session *step.Session, ordinal int) bool {
+	op, desired := operation.Get(session.Common.Operation), session.DesiredValidators.Has(ordinal)
+	named := slices.Contains(session.Common.Names, session.Layout.Name(ordinal))
 	joins := desired && op.Stakes
-	switch network.InFlight(session.Network, ordinal).Kind {
+	switch network.InFlightTxOf(session.Network, ordinal).Kind {
 	case v1alpha1.TxStake:
 		return joins
 	case v1alpha1.TxUnstake:

@@ -49,19 +49,19 @@ func (*fakeChain) Commits(context.Context, chain.Endpoint, int64, int64) ([]chai
 	return nil, fault.New(fault.Transient, "the fake has no commits")
 }
 
-func (c *fakeChain) Phase(context.Context, chain.Endpoint) (chain.Phase, error) {
+func (c *fakeChain) Phase(context.Context, chain.Endpoint) (chain.ConsensusPhase, error) {
 	if c.idle {
-		return chain.Idle, nil
+		return chain.PhaseIdle, nil
 	}
-	return chain.Deciding, nil
+	return chain.PhaseDeciding, nil
 }
 
-func (c *fakeChain) Outcome(context.Context, chain.InFlight) (chain.Outcome, error) {
-	return chain.Outcome{State: c.state, Height: c.height()}, nil
+func (c *fakeChain) Outcome(context.Context, chain.InFlightTx) (chain.TxOutcome, error) {
+	return chain.TxOutcome{State: c.state, Height: c.height()}, nil
 }
 
-func (c *fakeChain) Record(context.Context, chain.Identity) (chain.Record, error) {
-	return chain.Record{Status: c.status, Height: c.height() - c.lag}, nil
+func (c *fakeChain) Record(context.Context, chain.Identity) (chain.StakingRecord, error) {
+	return chain.StakingRecord{Status: c.status, Height: c.height() - c.lag}, nil
 }
 
 // sessionWith returns a session on a fake API server. Validator 0 is desired, and has the transaction in flight.
@@ -70,10 +70,10 @@ func sessionWith(t *testing.T, c fakeChain, tx v1alpha1.InFlightTx) *step.Sessio
 	f := steptest.New(0)
 	f.Network.Spec.Token, f.Network.Status.Token = 3, 7
 	tx.Hash, tx.Sequence = "AB", "1"
-	network.Ensure(f.Network, 0).InFlight = &tx
+	network.EnsureRosterEntry(f.Network, 0).InFlight = &tx
 	s := f.Session(t)
 	c.began = time.Now()
-	s.Held, s.Wanted, s.Adapter, s.Workload = nil, roster.Ordinals{0}, &c, workload.New(s.Clients, s.Network)
+	s.LockHold, s.DesiredValidators, s.Adapter, s.Workload = nil, roster.Ordinals{0}, &c, workload.New(s.Clients, s.Network)
 	return s
 }
 
@@ -109,10 +109,10 @@ func TestWhichTransactionsLeaveTheRoster(t *testing.T) {
 				if c.forget {
 					s.Network.Annotations = map[string]string{network.ForgetTxAnnotation: "ab"}
 				}
-				require.NoError(t, LearnOutcomes(t.Context(), s))
+				require.NoError(t, RemoveSettledTxs(t.Context(), s))
 				stored, err := s.Store.Get(t.Context())
 				require.NoError(t, err)
-				require.Equal(t, c.leaves, network.InFlight(stored, 0) == nil)
+				require.Equal(t, c.leaves, network.InFlightTxOf(stored, 0) == nil)
 			})
 		})
 	}
@@ -144,7 +144,7 @@ func TestHowTheWaitForATransactionEnds(t *testing.T) {
 				s.Common.Operation, s.Common.Resume = operation.Roll, c.resume
 				err := awaitAll(t.Context(), s, c.planning)
 				require.Equal(t, c.code, fault.CodeOf(err), "%v", err)
-				require.Equal(t, c.leaves, network.InFlight(s.Network, 0) == nil)
+				require.Equal(t, c.leaves, network.InFlightTxOf(s.Network, 0) == nil)
 				if !c.halted && !c.idle {
 					r, err := s.Adapter.Record(t.Context(), chain.Identity{})
 					require.NoError(t, err)
@@ -176,7 +176,7 @@ func TestOnlyTheSameChangeRepeatsATransaction(t *testing.T) {
 	} {
 		s := sessionWith(t, fakeChain{}, v1alpha1.InFlightTx{Kind: c.kind})
 		if !c.desired {
-			s.Wanted = nil
+			s.DesiredValidators = nil
 		}
 		if c.named {
 			s.Common.Names = step.Names{"validator-0"}
@@ -184,7 +184,7 @@ func TestOnlyTheSameChangeRepeatsATransaction(t *testing.T) {
 		var got []step.Operation
 		for _, op := range operations {
 			s.Common.Operation = op
-			if repeats(s, 0) {
+			if runRepeatsTx(s, 0) {
 				got = append(got, op)
 			}
 		}

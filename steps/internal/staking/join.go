@@ -10,35 +10,35 @@ import (
 )
 
 // MonikerAndProfile returns the moniker and the profile with which a validator is created.
-func Profile(session *step.Session, ordinal int) (moniker string, profile chain.Profile) {
-	moniker = session.Order.Name(ordinal)
+func MonikerAndProfile(session *step.Session, ordinal int) (moniker string, profile chain.ValidatorProfile) {
+	moniker = session.Layout.Name(ordinal)
 	configured := session.Network.Spec.Stake.Profile(moniker)
 	if configured.Moniker != "" {
 		moniker = configured.Moniker
 	}
-	return moniker, chain.Profile{
+	return moniker, chain.ValidatorProfile{
 		Identity: configured.Identity, Website: configured.Website, SecurityContact: configured.SecurityContact, Details: configured.Details,
 		CommissionRate: configured.CommissionRate, CommissionMaxRate: configured.CommissionMaxRate, CommissionMaxChangeRate: configured.CommissionMaxChangeRate,
 	}
 }
 
 // NewStakeRequest returns the request that stakes a validator. The caller sets its Origin.
-func Request(session *step.Session, ordinal int, validatorKeys keys.Validator, displace chain.Displace) chain.StakeRequest {
+func NewStakeRequest(session *step.Session, ordinal int, validatorKeys keys.Validator, displace chain.DisplacementCheck) chain.StakeRequest {
 	request := chain.StakeRequest{Keys: validatorKeys, Amount: session.Network.Spec.Stake.Amount, Displace: displace}
-	request.Moniker, request.Profile = Profile(session, ordinal)
+	request.Moniker, request.Profile = MonikerAndProfile(session, ordinal)
 	return request
 }
 
 // Unjail sends a validator's unjail transaction. The caller has checked its node and the quorum.
-func (sender *Sender) Unjail(ctx context.Context, validatorKeys keys.Validator, displace chain.Displace) (chain.Receipt, error) {
+func (sender *Sender) Unjail(ctx context.Context, validatorKeys keys.Validator, displace chain.DisplacementCheck) (chain.Receipt, error) {
 	return sender.Transact(ctx, validatorKeys, v1alpha1.TxUnjail, func(origin chain.Origin) (chain.Receipt, error) {
-		return sender.s.Adapter.Unjail(ctx, chain.UnstakeRequest{Keys: validatorKeys, Origin: origin, Displace: displace})
+		return sender.session.Adapter.Unjail(ctx, chain.UnstakeRequest{Keys: validatorKeys, Origin: origin, Displace: displace})
 	})
 }
 
 // RecordJoin records the receipt of a stake or unjail transaction in the validator's entry in the ValidatorNetwork's
 // status. Pass it as BatchAction.RecordReceipt.
-func NoteJoined(entry *v1alpha1.RosterEntry, receipt chain.Receipt) {
+func RecordJoin(entry *v1alpha1.RosterEntry, receipt chain.Receipt) {
 	entry.State = v1alpha1.BondState(chain.Bonded)
 	if receipt.Sent {
 		entry.Tx, entry.JoinedHeight, entry.LeftHeight, entry.Signing = receipt.Hash, receipt.Effective, 0, false

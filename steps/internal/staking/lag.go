@@ -16,31 +16,31 @@ const lagBlocks = 3
 // commitLag delays a batch while the signing voting power is about to change. The delay is bounded, because a
 // validator may keep signing indefinitely from a pod that is not ready, or whose node does not respond.
 type commitLag struct {
-	ordinal int   // the validator whose state is changing
-	since   int64 // the height at which the delay began
+	ordinal     int   // the validator whose state is changing
+	startHeight int64 // the height at which the delay began
 }
 
 // mustWait reports whether the batch must be delayed, given the observed state of the pods and the chain.
-func (l *commitLag) pending(snapshot *census.Census) bool {
+func (l *commitLag) mustWait(snapshot *census.Census) bool {
 	i := slices.IndexFunc(snapshot.Validators, func(validator census.Validator) bool {
-		return validator.Member != nil && !validator.Elsewhere() && livenessChanging(snapshot, validator)
+		return validator.SetEntry != nil && !validator.HasMovedKey() && isSigningAboutToChange(snapshot, validator)
 	})
 	if i < 0 {
 		return false
 	}
 	l.ordinal = snapshot.Validators[i].Ordinal
-	if l.since == 0 {
-		l.since = snapshot.Height
+	if l.startHeight == 0 {
+		l.startHeight = snapshot.Height
 	}
-	return snapshot.Height < l.since+lagBlocks
+	return snapshot.Height < l.startHeight+lagBlocks
 }
 
 // isSigningAboutToChange reports whether the commits are about to show a change for a validator. There are two cases.
 // The validator counts as not signing, but has voted again. Or it counts as signing, but its node seems down or has
 // just restarted.
-func livenessChanging(snapshot *census.Census, validator census.Validator) bool {
-	if !snapshot.Alive(validator.Identity.Address) {
-		return snapshot.Streak(validator.Identity.Address) > 0 || snapshot.Voting(validator)
+func isSigningAboutToChange(snapshot *census.Census, validator census.Validator) bool {
+	if !snapshot.CountsAsLive(validator.Identity.Address) {
+		return snapshot.SigningStreak(validator.Identity.Address) > 0 || snapshot.OutageWouldCostSignatures(validator)
 	}
-	return !workload.Ready(validator.Pod) || validator.NodeErr != nil || !snapshot.Proven(validator.Identity.Address, workload.Started(validator.Pod), 1)
+	return !workload.IsReady(validator.Pod) || validator.NodeErr != nil || !snapshot.HasSignedSinceStart(validator.Identity.Address, workload.StartedAt(validator.Pod), 1)
 }

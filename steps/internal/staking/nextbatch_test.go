@@ -17,24 +17,24 @@ import (
 
 func TestWhenTheNextBatchMayBeSent(t *testing.T) {
 	t.Parallel()
-	const start = steptest.Height
+	const start = steptest.StartHeight
 	noQuorum := fault.New(fault.Refused, "no quorum")
 	two := make([]census.Validator, 2)
-	ready, refused := Pick{Left: two, May: 1}, Pick{Left: two, Refusal: noQuorum}
+	ready, refused := BatchChoice{Remaining: two, BatchSize: 1}, BatchChoice{Remaining: two, Refusal: noQuorum}
 	halted := func(f *steptest.Fake) { f.LastBlock = start }
-	idle := func(f *steptest.Fake) { f.LastBlock, f.Idle = start, true }
-	down := func(f *steptest.Fake) { f.Validators[2].Down = true }
-	unready := func(f *steptest.Fake) { f.Validators[2].Unready() }
+	idle := func(f *steptest.Fake) { f.LastBlock, f.IsIdle = start, true }
+	down := func(f *steptest.Fake) { f.Validators[2].IsUnreachable = true }
+	unready := func(f *steptest.Fake) { f.Validators[2].MakeUnready() }
 	for name, c := range map[string]struct {
 		livenessChanging []func(*steptest.Fake)
-		first, then      Pick  // before and from the third block
-		minHeight        int64 // of the census on which the result rests
+		first, then      BatchChoice // before and from the third block
+		minHeight        int64       // of the census on which the result rests
 		batch            int
 		fails            string
 	}{
 		"no validator is left":         {livenessChanging: []func(*steptest.Fake){halted}},
 		"a block proves the chain":     {first: ready, then: refused, batch: 1, minHeight: start + 1},
-		"the previous batch joins":     {first: Pick{Left: two, May: 1, WaitFor: "it"}, then: ready, batch: 1, minHeight: start + 3},
+		"the previous batch joins":     {first: BatchChoice{Remaining: two, BatchSize: 1, WaitReason: "it"}, then: ready, batch: 1, minHeight: start + 3},
 		"a refusal clears":             {first: refused, then: ready, batch: 1, minHeight: start + 3},
 		"a refusal stays":              {first: refused, then: refused, fails: "no quorum", minHeight: start + 5},
 		"a signing node is down":       {livenessChanging: []func(*steptest.Fake){down}, first: ready, then: ready, batch: 1, minHeight: start + 1 + lagBlocks},
@@ -47,8 +47,8 @@ func TestWhenTheNextBatchMayBeSent(t *testing.T) {
 				change(f)
 			}
 			var height int64
-			proven, settle := step.Limit{Blocks: 20, Floor: 5 * time.Minute}, step.Limit{Blocks: 5, Floor: time.Second}
-			batch, err := NextBatch(t.Context(), f.Session(t), proven, settle, func(found *census.Census) (Pick, error) {
+			proven, settle := step.WaitLimit{Blocks: 20, MinDuration: 5 * time.Minute}, step.WaitLimit{Blocks: 5, MinDuration: time.Second}
+			batch, err := NextBatch(t.Context(), f.Session(t), proven, settle, func(found *census.Census) (BatchChoice, error) {
 				height = found.Height
 				if height < start+3 {
 					return c.first, nil
@@ -59,7 +59,7 @@ func TestWhenTheNextBatchMayBeSent(t *testing.T) {
 				require.NoError(t, err)
 			} else {
 				require.ErrorContains(t, err, c.fails)
-				require.True(t, fault.Is(err, fault.Refused), "%v", err)
+				require.True(t, fault.HasCode(err, fault.Refused), "%v", err)
 			}
 			require.Len(t, batch, c.batch)
 			require.GreaterOrEqual(t, height, c.minHeight)
@@ -82,10 +82,10 @@ func (a unreachableEndpoint) Node(ctx context.Context, e chain.Endpoint) (chain.
 func TestTheHeightOfACensusSufficesToProveABlock(t *testing.T) {
 	t.Parallel()
 	steptest.Run(t, "the wait counts no block", func(t *testing.T, f *steptest.Fake) {
-		s, limit := f.Session(t), step.Limit{Floor: time.Minute}
+		s, limit := f.Session(t), step.WaitLimit{MinDuration: time.Minute}
 		s.Adapter = unreachableEndpoint{s.Adapter}
-		batch, err := NextBatch(t.Context(), s, limit, limit, func(*census.Census) (Pick, error) {
-			return Pick{Left: make([]census.Validator, 1), May: 1}, nil
+		batch, err := NextBatch(t.Context(), s, limit, limit, func(*census.Census) (BatchChoice, error) {
+			return BatchChoice{Remaining: make([]census.Validator, 1), BatchSize: 1}, nil
 		})
 		require.NoError(t, err)
 		require.Len(t, batch, 1)
@@ -95,12 +95,12 @@ func TestTheHeightOfACensusSufficesToProveABlock(t *testing.T) {
 // censusWithLateMember has four live members. One signs every second commit, and has missed the last three.
 func censusWithLateMember() *census.Census {
 	c := &census.Census{Power: quorum.Power{Total: 4, Live: 4}}
-	c.Set.Members = []chain.Member{{Address: "late", Power: 1}, {Address: "punctual", Power: 3}}
+	c.ConsensusSet.Members = []chain.SetMember{{Address: "late", Power: 1}, {Address: "punctual", Power: 3}}
 	var commits []chain.Commit
 	for height := range int64(census.HistoryWindow) {
-		votes := map[string]chain.Vote{"late": chain.Absent, "punctual": chain.ForBlock}
+		votes := map[string]chain.Vote{"late": chain.VoteAbsent, "punctual": chain.VoteForBlock}
 		if height%2 == 0 && height < census.HistoryWindow-3 {
-			votes["late"] = chain.ForBlock
+			votes["late"] = chain.VoteForBlock
 		}
 		commits = append(commits, chain.Commit{Height: height, Votes: votes})
 	}
@@ -111,13 +111,13 @@ func censusWithLateMember() *census.Census {
 func TestABatchIsLimitedToThePowerThatHasJustSigned(t *testing.T) {
 	t.Parallel()
 	noQuorum := fault.New(fault.Refused, "no quorum")
-	for name, c := range map[string]struct{ withLate, withoutLate, want Pick }{
-		"a smaller batch":            {Pick{May: 2}, Pick{May: 1}, Pick{May: 1}},
-		"a shortfall is only a wait": {Pick{May: 2}, Pick{Refusal: noQuorum}, Pick{Refusal: noQuorum, WaitFor: "the next votes of the validators that were late"}},
-		"a refusal stays one":        {Pick{Refusal: noQuorum}, Pick{Refusal: noQuorum}, Pick{Refusal: noQuorum}},
-		"a wait keeps its cause":     {Pick{WaitFor: "it"}, Pick{Refusal: noQuorum}, Pick{WaitFor: "it"}},
+	for name, c := range map[string]struct{ withLate, withoutLate, want BatchChoice }{
+		"a smaller batch":            {BatchChoice{BatchSize: 2}, BatchChoice{BatchSize: 1}, BatchChoice{BatchSize: 1}},
+		"a shortfall is only a wait": {BatchChoice{BatchSize: 2}, BatchChoice{Refusal: noQuorum}, BatchChoice{Refusal: noQuorum, WaitReason: "the next votes of the validators that were late"}},
+		"a refusal stays one":        {BatchChoice{Refusal: noQuorum}, BatchChoice{Refusal: noQuorum}, BatchChoice{Refusal: noQuorum}},
+		"a wait keeps its cause":     {BatchChoice{WaitReason: "it"}, BatchChoice{Refusal: noQuorum}, BatchChoice{WaitReason: "it"}},
 	} {
-		p, err := pickConfirmed(censusWithLateMember(), func(found *census.Census) (Pick, error) {
+		p, err := chooseWithConfirmedPower(censusWithLateMember(), func(found *census.Census) (BatchChoice, error) {
 			if found.Power.Live == found.Power.Total {
 				return c.withLate, nil
 			}

@@ -40,16 +40,16 @@ func TestATransactionIsSentOnlyWithTheKeysOfTheCensus(t *testing.T) {
 				f.Network.Spec.Keys.OperatorEntry = "operator"
 			}
 			s := f.Session(t)
-			loaded, err := s.Keys(t.Context(), []int{1})
+			loaded, err := s.ReadKeys(t.Context(), []int{1})
 			require.NoError(t, err)
 			k := loaded[1]
 			if c.noPublicKey {
 				k.Consensus = nil
 			}
-			move := Move{Send: func(context.Context, *Sender, census.Validator, keys.Validator) (chain.Receipt, error) {
+			move := BatchAction{Send: func(context.Context, *Sender, census.Validator, keys.Validator) (chain.Receipt, error) {
 				return chain.Receipt{Sent: true}, nil
 			}}
-			receipt, err := sendOne(t.Context(), NewSender(s, 1), move, census.Validator{Ordinal: 1, Identity: c.observed, Record: chain.Record{Status: c.status}}, k)
+			receipt, err := sendOne(t.Context(), NewSender(s, 1), move, census.Validator{Ordinal: 1, Identity: c.observed, StakingRecord: chain.StakingRecord{Status: c.status}}, k)
 			require.Equal(t, c.want, fault.CodeOf(err), "%v", err)
 			require.Equal(t, c.want == fault.OK, receipt.Sent)
 		})
@@ -71,18 +71,18 @@ func TestOnlyTheAcceptedSignatureIsSent(t *testing.T) {
 		"it was used before":          {v1alpha1.PreparedTx{Kind: v1alpha1.TxStake, SubmittedBy: steptest.RunUID, Hash: "00"}, "validator-1", false},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			f.Network.Spec.Keys.Offline, network.Ensure(f.Network, 1).Prepared = true, &c.prepared
+			f.Network.Spec.Keys.Offline, network.EnsureRosterEntry(f.Network, 1).Prepared = true, &c.prepared
 			s := f.Session(t)
 			s.Common.SignedTx.Validator, s.Common.SignedTx.JSON = c.signedFor, "{}"
 			receipt, err := NewSender(s, 1).Transact(t.Context(), keys.Validator{Ordinal: 1}, v1alpha1.TxStake, func(o chain.Origin) (chain.Receipt, error) {
 				if o.Offline.Signed == nil {
-					return chain.Receipt{}, &chain.SignatureRequired{}
+					return chain.Receipt{}, &chain.SignatureRequiredError{}
 				}
 				return chain.Receipt{Sent: true, Hash: "AB"}, nil
 			})
 			require.Equal(t, c.sent, receipt.Sent)
-			require.Equal(t, !c.sent, fault.Is(err, fault.SignatureRequired), "%v", err)
-			require.Equal(t, !c.sent, network.Prepared(s.Network, 1).Pending(), "a signature is used once")
+			require.Equal(t, !c.sent, fault.HasCode(err, fault.SignatureRequired), "%v", err)
+			require.Equal(t, !c.sent, network.PreparedTxOf(s.Network, 1).Pending(), "a signature is used once")
 		})
 	}
 }
@@ -91,14 +91,14 @@ func TestATransactionThatNeedsNoSignatureUsesNone(t *testing.T) {
 	t.Parallel()
 	for name, offline := range map[string]bool{"the run has the operator key": false, "the chain has the effect already": true} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			f.Network.Spec.Keys.Offline, network.Ensure(f.Network, 1).Prepared = offline, &v1alpha1.PreparedTx{Kind: v1alpha1.TxStake}
+			f.Network.Spec.Keys.Offline, network.EnsureRosterEntry(f.Network, 1).Prepared = offline, &v1alpha1.PreparedTx{Kind: v1alpha1.TxStake}
 			s := f.Session(t)
 			_, err := NewSender(s, 1).Transact(t.Context(), keys.Validator{Ordinal: 1}, v1alpha1.TxStake, func(o chain.Origin) (chain.Receipt, error) {
 				require.Equal(t, offline, o.Offline != nil)
 				return chain.Receipt{Sent: !offline, Hash: "AB"}, nil
 			})
 			require.NoError(t, err)
-			require.True(t, network.Prepared(s.Network, 1).Pending())
+			require.True(t, network.PreparedTxOf(s.Network, 1).Pending())
 		})
 	}
 }
@@ -117,7 +117,7 @@ func TestATransactionIsSentAgainOnlyIfItIsStillSafe(t *testing.T) {
 	unstaked := func(f *steptest.Fake) { f.Validators[subject].Status = chain.Unstaked }
 	rotating := func(key int, remote bool) func(*steptest.Fake) {
 		return func(f *steptest.Fake) {
-			network.Ensure(f.Network, subject).Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRotate, ToKey: steptest.Address(key), RemoteSigner: remote}
+			network.EnsureRosterEntry(f.Network, subject).Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRotate, ToKey: steptest.Address(key), RemoteSigner: remote}
 		}
 	}
 	for name, c := range map[string]struct {
@@ -128,7 +128,7 @@ func TestATransactionIsSentAgainOnlyIfItIsStillSafe(t *testing.T) {
 		refusal   string
 	}{
 		"a small stake":                     {operation.ScaleUp, v1alpha1.TxStake, unstaked, 1, ""},
-		"a stake that could halt the chain": {operation.ScaleUp, v1alpha1.TxStake, unstaked, steptest.Power, "could halt the chain"},
+		"a stake that could halt the chain": {operation.ScaleUp, v1alpha1.TxStake, unstaked, steptest.VotingPower, "could halt the chain"},
 		"a rotation with its key":           {operation.Rotate, v1alpha1.TxRotate, rotating(subject, false), 0, ""},
 		"a rotation whose key has changed":  {operation.Rotate, v1alpha1.TxRotate, rotating(steptest.SpareKey, false), 0, "changed during the rotation"},
 		"a rotation to a remote signer":     {operation.Rotate, v1alpha1.TxRotate, rotating(subject, true), 0, "changed during the rotation"},
@@ -139,7 +139,7 @@ func TestATransactionIsSentAgainOnlyIfItIsStillSafe(t *testing.T) {
 			c.change(f)
 			s := f.Session(t)
 			s.Common.Operation, s.Adapter = c.operation, fakeStakes{s.Adapter, c.stake}
-			err := NewSender(s, subject).recheck(t.Context(), c.kind)
+			err := NewSender(s, subject).checkRebroadcast(t.Context(), c.kind)
 			if c.refusal == "" {
 				require.NoError(t, err)
 			} else {

@@ -37,44 +37,44 @@ var errNoKeys = errors.New("its keys cannot be read")
 func Preview(
 	ctx context.Context, session *step.Session, snapshot *census.Census, runPlan *plan.Plan, syncTimeout time.Duration,
 ) (refused map[int]error) {
-	if snapshot.Halted() { // no transaction is sent, and the restart of missing pods must not be delayed
+	if snapshot.IsHalted() { // no transaction is sent, and the restart of missing pods must not be delayed
 		return nil
 	}
 	txs := plannedTxs(session, snapshot, runPlan)
 	results := concurrent.Map(txs, maxPreviews, func(tx plannedTx) error { return tx.check(ctx, session, snapshot) })
-	maxRunDuration := syncTimeout + time.Duration(len(runPlan.Batches)*plan.BatchBlocks)*snapshot.Interval
+	maxRunDuration := syncTimeout + time.Duration(len(runPlan.Batches)*plan.BatchBlocks)*snapshot.BlockInterval
 	refused = map[int]error{}
 	for i, err := range results {
-		tx, title := txs[i], snapshot.Title(txs[i].ordinal)
-		var temporary *chain.Temporary
+		tx, title := txs[i], snapshot.DisplayName(txs[i].ordinal)
+		var temporary *chain.TemporaryError
 		switch {
 		case err == nil:
-		case errors.As(err, &temporary) && temporary.Left <= maxRunDuration:
+		case errors.As(err, &temporary) && temporary.Remaining <= maxRunDuration:
 			runPlan.Warnings = append(runPlan.Warnings, remedy.New(
-				"the chain would refuse the %s transaction of %s now, but may accept it when it is due: %s", tx.effect, title, step.Advice(err)))
-		case isFinal(session, err):
+				"the chain would refuse the %s transaction of %s now, but may accept it when it is due: %s", tx.kind, title, step.ErrorAdvice(err)))
+		case isPermanentError(session, err):
 			refused[tx.ordinal] = fault.New(fault.CodeOf(err), "%s: %w", title, err)
 		default:
-			runPlan.Warnings = append(runPlan.Warnings, remedy.New("the %s transaction of %s could not be checked: %s", tx.effect, title, step.Tolerated(err)))
+			runPlan.Warnings = append(runPlan.Warnings, remedy.New("the %s transaction of %s could not be checked: %s", tx.kind, title, step.ToleratedErrorAdvice(err)))
 		}
 	}
 	return refused
 }
 
 // isPermanentError reports whether the real transaction would fail with the same error as its check.
-func isFinal(session *step.Session, err error) bool {
+func isPermanentError(session *step.Session, err error) bool {
 	// An adapter that is not a Previewer may need a binary for its check, and only the image of the later steps is
 	// sure to have that binary. A configuration error of such an adapter is therefore not final.
 	_, canPreview := session.Adapter.(chain.Previewer)
-	return fault.Is(err, fault.Refused) || fault.Is(err, fault.Chain) || fault.Is(err, fault.Config) && canPreview
+	return fault.HasCode(err, fault.Refused) || fault.HasCode(err, fault.Chain) || fault.HasCode(err, fault.Config) && canPreview
 }
 
 // plannedTx is a transaction of a plan. earlierJoins holds the voting power of the validators that join before this
 // transaction, by operator address.
 type plannedTx struct {
-	ordinal int
-	effect  chain.Effect
-	after   map[string]int64
+	ordinal      int
+	kind         chain.TxKind
+	earlierJoins map[string]int64
 }
 
 // plannedTxs returns the transactions of a plan that the adapter can check, in the order in which they will be sent.
@@ -82,17 +82,17 @@ func plannedTxs(session *step.Session, snapshot *census.Census, runPlan *plan.Pl
 	_, canPreview := session.Adapter.(chain.Previewer)
 	joined := map[string]int64{}
 	for _, change := range runPlan.Changes {
-		effect := chain.Effect(change.Transaction)
-		if roster.IsFurther(change.Ordinal) {
+		effect := chain.TxKind(change.Action)
+		if roster.IsAuxiliary(change.Ordinal) {
 			continue
 		}
-		supported := effect == chain.Stake || canPreview && (effect == chain.Unstake || effect == chain.Unjail)
+		supported := effect == chain.TxStake || canPreview && (effect == chain.TxUnstake || effect == chain.TxUnjail)
 		// If an earlier operation has left a transaction in flight, this operation first waits for its outcome. It may
 		// then need no transaction of its own.
-		if supported && network.InFlight(session.Network, change.Ordinal) == nil {
+		if supported && network.InFlightTxOf(session.Network, change.Ordinal) == nil {
 			txs = append(txs, plannedTx{change.Ordinal, effect, maps.Clone(joined)})
 		}
-		if effect == chain.Stake || effect == chain.Unjail {
+		if effect == chain.TxStake || effect == chain.TxUnjail {
 			joined[snapshot.Get(change.Ordinal).Identity.Operator] = change.Power
 		}
 	}
@@ -104,27 +104,27 @@ func (tx plannedTx) check(ctx context.Context, session *step.Session, snapshot *
 	defer cancel()
 	validator := snapshot.Get(tx.ordinal)
 	previewer, canPreview := session.Adapter.(chain.Previewer)
-	validatorKeys, err := signerOf(ctx, session, validator)
+	validatorKeys, err := signingKeysOf(ctx, session, validator)
 	if err != nil { // a dry run may lack permission to read Secrets
 		validatorKeys = publicKeys(session, validator)
 		if !canPreview || len(validatorKeys.Consensus) == 0 || validatorKeys.OperatorAddress == "" {
 			return errNoKeys
 		}
 	}
-	request := Request(session, tx.ordinal, validatorKeys, plan.DisplacingExternal(snapshot))
+	request := NewStakeRequest(session, tx.ordinal, validatorKeys, plan.ExternalOnlyDisplacementCheck(snapshot))
 	if !canPreview {
 		return session.Adapter.Preflight(ctx, request)
 	}
-	return previewer.Preview(ctx, chain.PlannedTx{Effect: tx.effect, StakeRequest: request, After: tx.after})
+	return previewer.Preview(ctx, chain.PlannedTx{Kind: tx.kind, StakeRequest: request, EarlierJoins: tx.earlierJoins})
 }
 
 // signingKeysOf returns the keys with which the run will sign a validator's transaction.
-func signerOf(ctx context.Context, session *step.Session, validator *census.Validator) (keys.Validator, error) {
-	keysByOrdinal, err := session.Keys(ctx, []int{validator.Ordinal})
+func signingKeysOf(ctx context.Context, session *step.Session, validator *census.Validator) (keys.Validator, error) {
+	keysByOrdinal, err := session.ReadKeys(ctx, []int{validator.Ordinal})
 	if err != nil {
 		return keys.Validator{}, err
 	}
-	return Signer(ctx, session, withRecordedOperator(keysByOrdinal[validator.Ordinal], *validator))
+	return SigningKeys(ctx, session, withRecordedOperator(keysByOrdinal[validator.Ordinal], *validator))
 }
 
 // publicKeys returns a validator's public key and operator address, from the status or from the observed state.
@@ -132,7 +132,7 @@ func publicKeys(session *step.Session, validator *census.Validator) keys.Validat
 	validatorKeys, recorded := session.RecordedKey(validator.Ordinal)
 	if !recorded {
 		validatorKeys = keys.Validator{Ordinal: validator.Ordinal, Consensus: validator.Identity.PubKey,
-			OperatorAddress: validator.Identity.Operator, Source: census.RosterSource}
+			OperatorAddress: validator.Identity.Operator, Source: census.KeySourceRoster}
 	}
 	return withRecordedOperator(validatorKeys, *validator)
 }

@@ -20,25 +20,25 @@ import (
 // writeBatchingDelay is how long a status write waits for the other transactions of its batch. With a separate write
 // for each transaction, the writes of a large batch would conflict, and the transactions would expire during the
 // retries.
-const gatherDelay = 50 * time.Millisecond
+const writeBatchingDelay = 50 * time.Millisecond
 
 // Sender sends the transactions of a batch of validators. Before each broadcast, it records the transaction in
 // status.roster, the ValidatorNetwork's list of validators. If this process dies, a later run (one execution of an
 // operation) can then find the outcome. Transact may be called concurrently for different validators.
 type Sender struct {
-	s     *step.Session
-	batch roster.Ordinals
+	session *step.Session
+	batch   roster.Ordinals
 	// lastSnapshot holds the state of the pods and the chain that checkRebroadcast has read last, or nil. It also acts
 	// as a mutex: it is empty while a snapshot is taken.
-	census chan *census.Census
+	lastSnapshot chan *census.Census
 
 	mu sync.Mutex
 	// openWrite is the write that still accepts transactions. newestWrite is the write that was started last. Both may
 	// be nil.
-	next, last *rosterWrite
+	openWrite, newestWrite *rosterWrite
 	// replacements holds, by ordinal, the value that Close stores in place of a finished transaction. The value is
 	// nil, or an earlier transaction that may still be included.
-	settled map[int]*v1alpha1.InFlightTx
+	replacements map[int]*v1alpha1.InFlightTx
 }
 
 // rosterWrite is one status update that records several transactions.
@@ -51,31 +51,31 @@ type rosterWrite struct {
 // NewSender returns the Sender of one batch, for a run that holds the lock.
 func NewSender(session *step.Session, batch ...int) *Sender {
 	sender := &Sender{
-		s:       session,
-		batch:   slices.Sorted(slices.Values(batch)),
-		census:  make(chan *census.Census, 1),
-		settled: map[int]*v1alpha1.InFlightTx{},
+		session:      session,
+		batch:        slices.Sorted(slices.Values(batch)),
+		lastSnapshot: make(chan *census.Census, 1),
+		replacements: map[int]*v1alpha1.InFlightTx{},
 	}
-	sender.census <- nil
+	sender.lastSnapshot <- nil
 	return sender
 }
 
 // origin returns the callbacks through which the adapter records, rechecks and settles a validator's transaction.
 func (sender *Sender) origin(ordinal int, kind v1alpha1.TxKind) chain.Origin {
-	origin, earlierTx := sender.s.Origin(ordinal), network.InFlight(sender.s.Network, ordinal)
-	origin.Recheck = func(ctx context.Context) error { return sender.recheck(ctx, kind) }
+	origin, earlierTx := sender.session.TxOrigin(ordinal), network.InFlightTxOf(sender.session.Network, ordinal)
+	origin.RecheckSafety = func(ctx context.Context) error { return sender.checkRebroadcast(ctx, kind) }
 	if control.Disabled("record-transactions") {
 		return origin
 	}
-	origin.Record = func(ctx context.Context, tx chain.InFlight) error {
-		err := sender.record(ctx, ordinal, network.StoredTx(kind, tx))
+	origin.RecordTx = func(ctx context.Context, tx chain.InFlightTx) error {
+		err := sender.recordTx(ctx, ordinal, network.ToStoredTx(kind, tx))
 		if err != nil { // the write may have succeeded
 			const final = false
-			origin.Settled(final)
+			origin.OnSettled(final)
 		}
 		return err
 	}
-	origin.Settled = func(final bool) {
+	origin.OnSettled = func(final bool) {
 		sender.mu.Lock()
 		defer sender.mu.Unlock()
 		// This transaction may repeat an earlier transaction. Unless the result is final, the earlier transaction may
@@ -83,31 +83,31 @@ func (sender *Sender) origin(ordinal int, kind v1alpha1.TxKind) chain.Origin {
 		if final {
 			earlierTx = nil
 		}
-		sender.settled[ordinal] = earlierTx
+		sender.replacements[ordinal] = earlierTx
 	}
 	return origin
 }
 
 // recordTx writes a transaction to status.roster, together with the transactions that arrive at the same time. The
 // first caller performs the write, and the other callers wait for it.
-func (sender *Sender) record(ctx context.Context, ordinal int, tx *v1alpha1.InFlightTx) error {
+func (sender *Sender) recordTx(ctx context.Context, ordinal int, tx *v1alpha1.InFlightTx) error {
 	sender.mu.Lock()
-	write, previous := sender.next, sender.last
+	write, previous := sender.openWrite, sender.newestWrite
 	isFirstCaller := write == nil
 	if isFirstCaller {
 		write = &rosterWrite{txs: map[int]*v1alpha1.InFlightTx{}, done: make(chan struct{})}
-		sender.next, sender.last = write, write
+		sender.openWrite, sender.newestWrite = write, write
 	}
 	write.txs[ordinal] = tx
-	delete(sender.settled, ordinal)
+	delete(sender.replacements, ordinal)
 	sender.mu.Unlock()
 	if isFirstCaller {
-		time.Sleep(gatherDelay)
+		time.Sleep(writeBatchingDelay)
 		if previous != nil {
 			<-previous.done
 		}
 		sender.mu.Lock()
-		sender.next = nil
+		sender.openWrite = nil
 		sender.mu.Unlock()
 		write.err = sender.write(ctx, write.txs)
 		close(write.done)
@@ -117,9 +117,9 @@ func (sender *Sender) record(ctx context.Context, ordinal int, tx *v1alpha1.InFl
 }
 
 func (sender *Sender) write(ctx context.Context, txs map[int]*v1alpha1.InFlightTx) error {
-	vnet, err := sender.s.Store.UpdateStatus(ctx, sender.s.Held.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
+	vnet, err := sender.session.Store.UpdateStatus(ctx, sender.session.LockHold.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
 		for ordinal, tx := range txs {
-			network.SetInFlight(vnet, ordinal, sender.s.Order.Cluster(ordinal), tx)
+			network.SetInFlightTx(vnet, ordinal, sender.session.Layout.Cluster(ordinal), tx)
 		}
 		return true
 	})
@@ -127,9 +127,9 @@ func (sender *Sender) write(ctx context.Context, txs map[int]*v1alpha1.InFlightT
 		return err
 	}
 	for ordinal := range txs {
-		if network.InFlight(vnet, ordinal) == nil { // the API server prunes unknown fields
+		if network.InFlightTxOf(vnet, ordinal) == nil { // the API server prunes unknown fields
 			return fault.New(fault.Config, "the ValidatorNetwork CRD has no field status.roster.inFlight, so no later run could wait for the transaction").
-				Hint("update the CRDs: %s", remedy.UpdateCRDs())
+				WithAdvice("update the CRDs: %s", remedy.UpdateCRDs())
 		}
 	}
 	return nil
@@ -138,14 +138,14 @@ func (sender *Sender) write(ctx context.Context, txs map[int]*v1alpha1.InFlightT
 // Close removes the transactions whose outcome is known from status.roster, and refreshes the session's copy of that
 // list. updateStatus makes further changes in the same write, and reports whether it has changed the status.
 func (sender *Sender) Close(ctx context.Context, updateStatus func(*v1alpha1.ValidatorNetwork) bool) error {
-	vnet, err := sender.s.Store.UpdateStatus(ctx, sender.s.Held.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
-		for ordinal, tx := range sender.settled {
-			network.SetInFlight(vnet, ordinal, sender.s.Order.Cluster(ordinal), tx)
+	vnet, err := sender.session.Store.UpdateStatus(ctx, sender.session.LockHold.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
+		for ordinal, tx := range sender.replacements {
+			network.SetInFlightTx(vnet, ordinal, sender.session.Layout.Cluster(ordinal), tx)
 		}
-		return updateStatus(vnet) || len(sender.settled) > 0
+		return updateStatus(vnet) || len(sender.replacements) > 0
 	})
 	if err == nil {
-		sender.s.Network.Status.Roster = vnet.Status.Roster
+		sender.session.Network.Status.Roster = vnet.Status.Roster
 	}
 	return err
 }

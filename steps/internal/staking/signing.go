@@ -23,7 +23,7 @@ import (
 
 // SigningKeys adds the operator key to a validator's keys, so that they can sign a transaction. In a network that signs
 // offline, it only checks that the operator address is known.
-func Signer(ctx context.Context, session *step.Session, validatorKeys keys.Validator) (keys.Validator, error) {
+func SigningKeys(ctx context.Context, session *step.Session, validatorKeys keys.Validator) (keys.Validator, error) {
 	if !session.Network.Spec.Keys.Offline {
 		return session.WithOperatorKey(ctx, validatorKeys)
 	}
@@ -31,9 +31,9 @@ func Signer(ctx context.Context, session *step.Session, validatorKeys keys.Valid
 		return validatorKeys, err
 	}
 	if validatorKeys.OperatorAddress == "" {
-		return validatorKeys, fault.New(fault.Config, "%s has no operator address", session.Order.Title(validatorKeys.Ordinal)).
+		return validatorKeys, fault.New(fault.Config, "%s has no operator address", session.Layout.DisplayName(validatorKeys.Ordinal)).
 			Because("the chain has no validator with its consensus key, and the network signs offline").
-			Hint("%s", remedy.Field(fmt.Sprintf("add {name: %s, operator: ADDRESS} to", session.Order.Name(validatorKeys.Ordinal)), "spec.stake.validators"))
+			WithAdvice("%s", remedy.SetFieldTask(fmt.Sprintf("add {name: %s, operator: ADDRESS} to", session.Layout.Name(validatorKeys.Ordinal)), "spec.stake.validators"))
 	}
 	return validatorKeys, nil
 }
@@ -42,7 +42,7 @@ func offlineSigner(session *step.Session) (chain.OfflineSigner, error) {
 	signer, ok := session.Adapter.(chain.OfflineSigner)
 	if !ok {
 		return nil, fault.New(fault.Config, "the %s adapter does not support offline signing",
-			session.Network.Spec.Chain.Adapter).Hint("remove spec.keys.offline")
+			session.Network.Spec.Chain.Adapter).WithAdvice("remove spec.keys.offline")
 	}
 	return signer, nil
 }
@@ -53,24 +53,24 @@ func offlineSigner(session *step.Session) (chain.OfflineSigner, error) {
 func (sender *Sender) Transact(
 	ctx context.Context, validatorKeys keys.Validator, kind v1alpha1.TxKind, sendTx func(chain.Origin) (chain.Receipt, error),
 ) (chain.Receipt, error) {
-	session := sender.s
-	origin, name := sender.origin(validatorKeys.Ordinal, kind), session.Order.Name(validatorKeys.Ordinal)
+	session := sender.session
+	origin, name := sender.origin(validatorKeys.Ordinal, kind), session.Layout.Name(validatorKeys.Ordinal)
 	if !session.Network.Spec.Keys.Offline {
 		return sendTx(origin)
 	}
-	origin.Offline = &chain.Offline{}
-	preparedTx := network.Prepared(session.Network, validatorKeys.Ordinal)
+	origin.Offline = &chain.OfflineSigning{}
+	preparedTx := network.PreparedTxOf(session.Network, validatorKeys.Ordinal)
 	if preparedTx.Pending() && preparedTx.Kind == kind {
-		origin.Offline.Prepared = new(network.Unsigned(preparedTx))
+		origin.Offline.Prepared = new(network.ToUnsignedTx(preparedTx))
 		if session.Common.SignedTx.Validator == name && preparedTx.SubmittedBy == session.Common.RunUID {
 			origin.Offline.Signed = []byte(session.Common.SignedTx.JSON)
 		}
 	}
 	receipt, err := sendTx(origin)
-	var required *chain.SignatureRequired
+	var required *chain.SignatureRequiredError
 	switch {
 	case errors.As(err, &required):
-		return receipt, requestSignature(ctx, session, validatorKeys, kind, required.Unsigned)
+		return receipt, requestSignature(ctx, session, validatorKeys, kind, required.UnsignedTx)
 	case err == nil && receipt.Sent:
 		submitted := preparedTx.DeepCopy()
 		submitted.Hash = receipt.Hash
@@ -80,11 +80,11 @@ func (sender *Sender) Transact(
 }
 
 // requestSignature records an unsigned transaction, and returns the error that ends the run.
-func requestSignature(ctx context.Context, session *step.Session, validatorKeys keys.Validator, kind v1alpha1.TxKind, tx chain.Unsigned) error {
-	name := session.Order.Name(validatorKeys.Ordinal)
+func requestSignature(ctx context.Context, session *step.Session, validatorKeys keys.Validator, kind v1alpha1.TxKind, tx chain.UnsignedTx) error {
+	name := session.Layout.Name(validatorKeys.Ordinal)
 	prepared := &v1alpha1.PreparedTx{
 		Kind: kind, JSON: tx.JSON, Account: tx.Account, AccountNumber: tx.AccountNumber, Sequence: tx.Sequence, Key: keys.Address(validatorKeys.Consensus),
-		Operation: string(session.Common.Operation), Names: session.Common.Names, Validators: int32(len(session.Wanted)),
+		Operation: string(session.Common.Operation), Names: session.Common.Names, Validators: int32(len(session.DesiredValidators)),
 	}
 	if kind == v1alpha1.TxUnjail { // the unjail operation submits this transaction, even if another operation has prepared it
 		prepared.Operation, prepared.Names = operation.Unjail, []string{name}
@@ -92,49 +92,49 @@ func requestSignature(ctx context.Context, session *step.Session, validatorKeys 
 	if err := recordPrepared(ctx, session, validatorKeys.Ordinal, prepared); err != nil {
 		return err
 	}
-	advice := remedy.ShowTx(name).In(session.Clients.Namespace).Advice()
+	advice := remedy.ShowTx(name).InNamespace(session.Clients.Namespace).Advice()
 	if kind == v1alpha1.TxRotate {
 		advice = remedy.New("restore the old consensus key in the Secret until the transaction is signed, because a restarted pod needs it; then run: %s", advice)
 	}
-	return fault.New(fault.SignatureRequired, "the %s transaction is prepared, and account %s must sign it", kind, tx.Account).Hint("%s", advice)
+	return fault.New(fault.SignatureRequired, "the %s transaction is prepared, and account %s must sign it", kind, tx.Account).WithAdvice("%s", advice)
 }
 
 func recordPrepared(ctx context.Context, session *step.Session, ordinal int, prepared *v1alpha1.PreparedTx) error {
 	setPrepared := func(vnet *v1alpha1.ValidatorNetwork) bool {
-		network.Ensure(vnet, ordinal).Prepared = prepared.DeepCopy()
+		network.EnsureRosterEntry(vnet, ordinal).Prepared = prepared.DeepCopy()
 		return true
 	}
-	_, err := session.Store.UpdateStatus(ctx, session.Held.Token(), setPrepared)
+	_, err := session.Store.UpdateStatus(ctx, session.LockHold.Token(), setPrepared)
 	setPrepared(session.Network)
 	return err
 }
 
 // AcceptSignedTx checks the signed transaction that was passed to this run, if there is one, before anything changes.
 // Transact sends only a transaction that was accepted here.
-func AcceptSigned(ctx context.Context, session *step.Session, keysByOrdinal map[int]keys.Validator) error {
+func AcceptSignedTx(ctx context.Context, session *step.Session, keysByOrdinal map[int]keys.Validator) error {
 	signed := session.Common.SignedTx
 	if signed.Validator == "" {
 		return nil
 	}
-	ordinal, known := session.Order.Ordinal(signed.Validator)
+	ordinal, known := session.Layout.Ordinal(signed.Validator)
 	if !known || !session.Network.Spec.Keys.Offline {
-		return fault.New(fault.Config, "the network has no validator %.63q that signs offline", signed.Validator).Hint("submit the file with %s", remedy.SubmitTx("FILE"))
+		return fault.New(fault.Config, "the network has no validator %.63q that signs offline", signed.Validator).WithAdvice("submit the file with %s", remedy.SubmitTx("FILE"))
 	}
-	prepared := network.Prepared(session.Network, ordinal)
+	prepared := network.PreparedTxOf(session.Network, ordinal)
 	if prepared != nil && prepared.SubmittedBy == session.Common.RunUID {
 		return nil // an earlier attempt of this run may have sent it
 	}
 	signer, err := offlineSigner(session)
 	if err == nil {
-		err = network.RefuseSubmission(session.Network, ordinal)
+		err = network.CheckTxSubmittable(session.Network, ordinal)
 	}
 	if err == nil {
-		err = refuseOtherRun(session, prepared, keysByOrdinal[ordinal])
+		err = requireMatchingRun(session, prepared, keysByOrdinal[ordinal])
 	}
 	if err == nil {
-		err = signer.CheckSigned(ctx, network.Unsigned(prepared), []byte(signed.JSON))
+		err = signer.CheckSigned(ctx, network.ToUnsignedTx(prepared), []byte(signed.JSON))
 	}
-	if err != nil || session.Held == nil {
+	if err != nil || session.LockHold == nil {
 		return err
 	}
 	prepared.SubmittedBy = session.Common.RunUID
@@ -144,34 +144,34 @@ func AcceptSigned(ctx context.Context, session *step.Session, keysByOrdinal map[
 // requireMatchingRun returns an error unless this run has the operation, the arguments and the consensus key for which
 // the transaction was prepared. A different run might never reach the transaction, and would then succeed without
 // sending it.
-func refuseOtherRun(session *step.Session, prepared *v1alpha1.PreparedTx, validatorKeys keys.Validator) error {
-	op, name := operation.Of(prepared.Operation), session.Common.SignedTx.Validator
-	countDiffers := op.Scales() && int(prepared.Validators) != len(session.Wanted)
+func requireMatchingRun(session *step.Session, prepared *v1alpha1.PreparedTx, validatorKeys keys.Validator) error {
+	op, name := operation.Get(prepared.Operation), session.Common.SignedTx.Validator
+	countDiffers := op.TargetsCount() && int(prepared.Validators) != len(session.DesiredValidators)
 	if op.Name != session.Common.Operation || !slices.Equal(prepared.Names, session.Common.Names) || countDiffers {
-		return fault.New(fault.Config, "the transaction of %s was prepared for another run: %s", name, op.CommandLine(network.SenderValues(prepared))).
-			Hint("submit the file with %s", remedy.SubmitTx("FILE"))
+		return fault.New(fault.Config, "the transaction of %s was prepared for another run: %s", name, op.CommandLine(network.SubmitParameters(prepared))).
+			WithAdvice("submit the file with %s", remedy.SubmitTx("FILE"))
 	}
 	if keys.Address(validatorKeys.Consensus) != prepared.Key {
 		return fault.New(fault.Refused, "the transaction was prepared for consensus key %s, which is not in the Secret of %s", prepared.Key, name).
-			Hint("%s, and submit the file again", remedy.SupplyNewKey.As("put that key into the Secret"))
+			WithAdvice("%s, and submit the file again", remedy.SupplyNewKey.WithText("put that key into the Secret"))
 	}
 	return nil
 }
 
 // LimitToOneIfOffline returns only the next validator if the network signs offline, because a run receives one signed
 // transaction. A validator whose transaction is already prepared comes first.
-func OneIfOffline(vnet *v1alpha1.ValidatorNetwork, validators []census.Validator) []census.Validator {
+func LimitToOneIfOffline(vnet *v1alpha1.ValidatorNetwork, validators []census.Validator) []census.Validator {
 	if !vnet.Spec.Keys.Offline || len(validators) == 0 {
 		return validators
 	}
 	lastOperation := vnet.Status.LastOperation
 	i := slices.IndexFunc(validators, func(validator census.Validator) bool {
-		prepared := network.Prepared(vnet, validator.Ordinal)
+		prepared := network.PreparedTxOf(vnet, validator.Ordinal)
 		return prepared.Pending() && lastOperation != nil && prepared.SubmittedBy == lastOperation.Run.UID
 	})
 	if i < 0 {
 		i = slices.IndexFunc(validators, func(validator census.Validator) bool {
-			return network.Prepared(vnet, validator.Ordinal).Pending()
+			return network.PreparedTxOf(vnet, validator.Ordinal).Pending()
 		})
 	}
 	return []census.Validator{validators[max(i, 0)]}

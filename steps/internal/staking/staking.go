@@ -32,14 +32,14 @@ import (
 )
 
 // pollInterval is how often the chain is checked when no block arrives.
-const poll = 2 * time.Second
+const pollInterval = 2 * time.Second
 
 // BatchChoice is a caller's choice of the next batch, or the reason why there is no batch yet.
-type Pick struct {
-	Left    []census.Validator // the validators that still have to enter or leave the set
-	May     int                // how many of Remaining, in order, may form the next batch
-	Refusal error              // why the batch would be empty
-	WaitFor string             // what must happen first; empty if nothing
+type BatchChoice struct {
+	Remaining  []census.Validator // the validators that still have to enter or leave the set
+	BatchSize  int                // how many of Remaining, in order, may form the next batch
+	Refusal    error              // why the batch would be empty
+	WaitReason string             // what must happen first; empty if nothing
 }
 
 // NextBatch waits until a batch of validators may enter or leave the set, and returns the batch. The batch is empty
@@ -48,22 +48,22 @@ type Pick struct {
 // choose selects the batch at each poll, and an error from it ends the wait. previousBatchLimit bounds the wait for
 // the previous batch to take effect and sign. refusalLimit bounds the wait for a BatchChoice.Refusal to clear.
 func NextBatch(
-	ctx context.Context, session *step.Session, previousBatchLimit, refusalLimit step.Limit, choose func(*census.Census) (Pick, error),
+	ctx context.Context, session *step.Session, previousBatchLimit, refusalLimit step.WaitLimit, choose func(*census.Census) (BatchChoice, error),
 ) (batch []census.Validator, err error) {
 	// The step that planned the run has skipped this wait if the chain was halted.
 	if err := AwaitInFlight(ctx, session); err != nil {
 		return nil, err
 	}
 	start := time.Now()
-	startHeight := session.PassedHeight(start)
+	startHeight := session.RecentHeight(start)
 	var lag commitLag
-	err = session.WaitBlocks(ctx, "the next batch", previousBatchLimit, poll, func(ctx context.Context, progress *step.Pulse) (step.Outcome, error) {
-		snapshot, err := session.Take(ctx, census.Options{Wanted: session.Wanted, Next: progress.Idle()})
+	err = session.WaitOnBlocks(ctx, "the next batch", previousBatchLimit, pollInterval, func(ctx context.Context, progress *step.BlockMonitor) (step.PollResult, error) {
+		snapshot, err := session.TakeCensus(ctx, census.Options{DesiredValidators: session.DesiredValidators, UseNextBlockSet: progress.IsIdle()})
 		if err != nil {
-			return step.Outcome{}, err
+			return step.PollResult{}, err
 		}
-		choice, err := pickConfirmed(snapshot, choose)
-		if err != nil || len(choice.Left) == 0 {
+		choice, err := chooseWithConfirmedPower(snapshot, choose)
+		if err != nil || len(choice.Remaining) == 0 {
 			batch = nil
 			return step.Done(), err
 		}
@@ -71,25 +71,25 @@ func NextBatch(
 			startHeight = snapshot.Height
 		}
 		waited := time.Since(start)
-		chainAdvances := snapshot.Height > startHeight || progress.Blocks() > 0 || progress.Idle() && allNodesResponded(snapshot)
+		chainAdvances := snapshot.Height > startHeight || progress.BlockCount() > 0 || progress.IsIdle() && allNodesResponded(snapshot)
 		switch {
-		case choice.WaitFor != "":
-			return step.Waiting(choice.WaitFor), nil
-		case !chainAdvances && progress.Ended() && waited >= refusalLimit.Floor:
-			return step.Outcome{}, fault.New(fault.Refused, "the chain is halted: it has been at height %d for %s; %s",
+		case choice.WaitReason != "":
+			return step.Waiting(choice.WaitReason), nil
+		case !chainAdvances && progress.ExpectsNoMoreBlocks() && waited >= refusalLimit.MinDuration:
+			return step.PollResult{}, fault.New(fault.Refused, "the chain is halted: it has been at height %d for %s; %s",
 				snapshot.Height, waited.Round(time.Second), snapshot.Power).
-				Hint("%s", haltedHint)
+				WithAdvice("%s", haltedAdvice)
 		case !chainAdvances:
-			return step.Waitingf("a block after height %d%s", snapshot.Height, snapshot.Takes(1)), nil
-		case choice.Refusal == nil && !progress.Idle() && lag.pending(snapshot):
-			return step.Waiting("the commits to show whether " + snapshot.Title(lag.ordinal) + " signs"), nil
+			return step.Waitingf("a block after height %d%s", snapshot.Height, snapshot.WaitEstimateSuffix(1)), nil
+		case choice.Refusal == nil && !progress.IsIdle() && lag.mustWait(snapshot):
+			return step.Waiting("the commits to show whether " + snapshot.DisplayName(lag.ordinal) + " signs"), nil
 		case choice.Refusal == nil:
-			batch = choice.Left[:choice.May]
+			batch = choice.Remaining[:choice.BatchSize]
 			return step.Done(), nil
-		case refusalLimit.Over(waited, progress):
-			return step.Outcome{}, choice.Refusal
+		case refusalLimit.IsReached(waited, progress):
+			return step.PollResult{}, choice.Refusal
 		}
-		return step.Waiting(step.Quote(ctx, choice.Refusal)), nil
+		return step.Waiting(step.QuoteError(ctx, choice.Refusal)), nil
 	})
 	return batch, err
 }
@@ -97,14 +97,14 @@ func NextBatch(
 // chooseWithConfirmedPower calls choose, and then calls it again with only the validators that have signed most
 // recently counted as signing. That limits the batch to what their power allows. If their power is too low, the result
 // is a wait and not a failure: within a few blocks, the late validators either sign or count as not signing.
-func pickConfirmed(snapshot *census.Census, choose func(*census.Census) (Pick, error)) (Pick, error) {
+func chooseWithConfirmedPower(snapshot *census.Census, choose func(*census.Census) (BatchChoice, error)) (BatchChoice, error) {
 	choice, err := choose(snapshot)
-	confirmed := snapshot.Confirmed()
-	batchReady := err == nil && choice.Refusal == nil && choice.WaitFor == ""
+	confirmed := snapshot.WithConfirmedPower()
+	batchReady := err == nil && choice.Refusal == nil && choice.WaitReason == ""
 	if batchReady && confirmed.Power != snapshot.Power {
 		choice, err = choose(confirmed)
 		if err == nil && choice.Refusal != nil {
-			choice.WaitFor = "the next votes of the validators that were late"
+			choice.WaitReason = "the next votes of the validators that were late"
 		}
 	}
 	return choice, err
@@ -114,32 +114,32 @@ func pickConfirmed(snapshot *census.Census, choose func(*census.Census) (Pick, e
 // that produces no empty blocks, that is the only evidence that a block can be produced.
 func allNodesResponded(snapshot *census.Census) bool {
 	return !slices.ContainsFunc(snapshot.Validators, func(validator census.Validator) bool {
-		return validator.Member != nil && (validator.Pod == nil || validator.NodeErr != nil)
+		return validator.SetEntry != nil && (validator.Pod == nil || validator.NodeErr != nil)
 	})
 }
 
 // DescribePendingChanges describes the validators whose entry into the set, or exit from it, has not taken effect yet.
-func Moving(snapshot *census.Census) (names []string) {
-	for _, validator := range plan.Settling(snapshot) {
-		names = append(names, fmt.Sprintf("%s (%s) to enter or leave the consensus set", snapshot.Title(validator.Ordinal), validator.Record.Status))
+func DescribePendingChanges(snapshot *census.Census) (names []string) {
+	for _, validator := range plan.SettlingValidators(snapshot) {
+		names = append(names, fmt.Sprintf("%s (%s) to enter or leave the consensus set", snapshot.DisplayName(validator.Ordinal), validator.StakingRecord.Status))
 	}
 	return names
 }
 
 // BatchAction defines the transaction that SendBatch sends for each validator of a batch, and how it is reported.
-type Move struct {
+type BatchAction struct {
 	// Send sends one validator's transaction, if it needs one.
 	Send func(ctx context.Context, x *Sender, v census.Validator, validatorKeys keys.Validator) (chain.Receipt, error)
 	// EventReason and EventVerb are the reason and the verb of the Kubernetes event, such as "Staked" and "staked".
-	Reason, Done string
+	EventReason, EventVerb string
 	// RecordReceipt records a receipt in the validator's entry in status.roster.
-	Note func(*v1alpha1.RosterEntry, chain.Receipt)
+	RecordReceipt func(*v1alpha1.RosterEntry, chain.Receipt)
 }
 
 // SendBatch sends a batch's transactions concurrently, each from its validator's own account, and records the
 // receipts. It returns the number of transactions sent, and the errors by ordinal. err is a failure of the whole
 // batch.
-func SendBatch(ctx context.Context, session *step.Session, batch []census.Validator, action Move) (sent int, failed map[int]error, err error) {
+func SendBatch(ctx context.Context, session *step.Session, batch []census.Validator, action BatchAction) (sent int, failed map[int]error, err error) {
 	ordinals := make([]int, len(batch))
 	for i, validator := range batch {
 		ordinals[i] = validator.Ordinal
@@ -161,21 +161,21 @@ func SendBatch(ctx context.Context, session *step.Session, batch []census.Valida
 	for i, validator := range batch {
 		receipt := receipts[i]
 		if errs[i] != nil {
-			failed[validator.Ordinal] = fault.New(fault.CodeOf(errs[i]), "%s: %w", session.Order.Title(validator.Ordinal), errs[i])
+			failed[validator.Ordinal] = fault.New(fault.CodeOf(errs[i]), "%s: %w", session.Layout.DisplayName(validator.Ordinal), errs[i])
 			continue
 		}
-		session.Log.Info(session.Order.Title(validator.Ordinal)+" "+action.Done, "validator", session.ID(validator.Ordinal),
+		session.Log.Info(session.Layout.DisplayName(validator.Ordinal)+" "+action.EventVerb, "validator", session.LogID(validator.Ordinal),
 			"sent", receipt.Sent, "tx", receipt.Hash, "height", receipt.Height, "detail", receipt.Detail)
 		if receipt.Sent {
 			sent++
-			session.Event(ctx, network.Normal, action.Reason,
-				fmt.Sprintf("%s %s: transaction %s in block %d", session.Order.Title(validator.Ordinal), action.Done, receipt.Hash, receipt.Height))
+			session.RecordEvent(ctx, network.EventNormal, action.EventReason,
+				fmt.Sprintf("%s %s: transaction %s in block %d", session.Layout.DisplayName(validator.Ordinal), action.EventVerb, receipt.Hash, receipt.Height))
 		}
 	}
 	err = sender.Close(ctx, func(vnet *v1alpha1.ValidatorNetwork) (changed bool) {
 		for i, validator := range batch {
 			if errs[i] == nil {
-				action.Note(network.Ensure(vnet, validator.Ordinal), receipts[i])
+				action.RecordReceipt(network.EnsureRosterEntry(vnet, validator.Ordinal), receipts[i])
 				changed = true
 			}
 		}
@@ -184,16 +184,16 @@ func SendBatch(ctx context.Context, session *step.Session, batch []census.Valida
 	return sent, failed, err
 }
 
-func sendOne(ctx context.Context, sender *Sender, action Move, validator census.Validator, validatorKeys keys.Validator) (chain.Receipt, error) {
-	session := sender.s
+func sendOne(ctx context.Context, sender *Sender, action BatchAction, validator census.Validator, validatorKeys keys.Validator) (chain.Receipt, error) {
+	session := sender.session
 	if len(validatorKeys.Consensus) == 0 {
 		return chain.Receipt{}, fault.New(fault.Transient, "its cluster cannot be read, and the roster lacks its public key").
-			Hint("%s when the cluster responds", remedy.CommandAgain)
+			WithAdvice("%s when the cluster responds", remedy.RunCommandAgain)
 	}
-	validatorKeys, err := Signer(ctx, session, withRecordedOperator(validatorKeys, validator))
+	validatorKeys, err := SigningKeys(ctx, session, withRecordedOperator(validatorKeys, validator))
 	// A missing operator key is tolerated for a tombstoned validator. Its staking record does not show whether it
 	// still has a stake, so only the adapter can find out whether a transaction, and the key, are needed.
-	if err != nil && (validator.Record.Status != chain.Tombstoned || !errors.Is(err, census.ErrNoOperatorKey)) {
+	if err != nil && (validator.StakingRecord.Status != chain.Tombstoned || !errors.Is(err, census.ErrNoOperatorKey)) {
 		return chain.Receipt{}, err
 	}
 	id, err := session.Adapter.Identity(validatorKeys)
@@ -203,7 +203,7 @@ func sendOne(ctx context.Context, sender *Sender, action Move, validator census.
 	if !strings.EqualFold(id.Address, validator.Identity.Address) || validator.Identity.Operator != "" && id.Operator != validator.Identity.Operator {
 		return chain.Receipt{}, fault.New(fault.Refused, "the keys in %s changed during the run: their address was %s and is now %s",
 			validatorKeys.Source, validator.Identity.Address, id.Address).
-			Hint("%s", remedy.CommandAgain)
+			WithAdvice("%s", remedy.RunCommandAgain)
 	}
 	return action.Send(ctx, sender, validator, validatorKeys)
 }
@@ -211,19 +211,19 @@ func sendOne(ctx context.Context, sender *Sender, action Move, validator census.
 // withRecordedOperator adds the operator address from the staking record to keys that have no operator.
 func withRecordedOperator(validatorKeys keys.Validator, validator census.Validator) keys.Validator {
 	if validatorKeys.OperatorAddress == "" && len(validatorKeys.Operator) == 0 {
-		validatorKeys.OperatorAddress = validator.Record.Operator
+		validatorKeys.OperatorAddress = validator.StakingRecord.Operator
 	}
 	return validatorKeys
 }
 
-var haltedHint = remedy.New("restore the pods that were stopped last; no transaction is sent to a halted chain; find the cause with: %s", remedy.Doctor())
+var haltedAdvice = remedy.New("restore the pods that were stopped last; no transaction is sent to a halted chain; find the cause with: %s", remedy.Doctor())
 
 // CheckChainNotHalted makes a dry run fail on a halted chain, because a real run would fail after its wait for a
 // block. A dry run is a session that does not hold the lock. The check accepts a plan that starts pods, because those
 // pods may resume the chain.
-func RefuseHalted(session *step.Session, snapshot *census.Census, runPlan *plan.Plan) error {
-	if session.Held != nil || !snapshot.Halted() || len(runPlan.Changes) == 0 || len(runPlan.Added) > 0 {
+func CheckChainNotHalted(session *step.Session, snapshot *census.Census, runPlan *plan.Plan) error {
+	if session.LockHold != nil || !snapshot.IsHalted() || len(runPlan.Changes) == 0 || len(runPlan.PodsToStart) > 0 {
 		return nil
 	}
-	return fault.New(fault.Refused, "the chain is halted at height %d", snapshot.Height).Hint("%s", haltedHint)
+	return fault.New(fault.Refused, "the chain is halted at height %d", snapshot.Height).WithAdvice("%s", haltedAdvice)
 }

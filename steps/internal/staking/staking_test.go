@@ -17,18 +17,18 @@ import (
 
 func TestAnIdleChainNeedsAResponseFromEveryMember(t *testing.T) {
 	t.Parallel()
-	member, pod, down := &chain.Member{}, &corev1.Pod{}, fault.New(fault.Transient, "no response")
+	member, pod, down := &chain.SetMember{}, &corev1.Pod{}, fault.New(fault.Transient, "no response")
 	for name, c := range map[string]struct {
 		last census.Validator
 		want bool
 	}{
-		"every member responds":         {census.Validator{Member: member, Pod: pod}, true},
-		"a member has no pod":           {census.Validator{Member: member}, false},
-		"a member does not respond":     {census.Validator{Member: member, Pod: pod, NodeErr: down}, false},
+		"every member responds":         {census.Validator{SetEntry: member, Pod: pod}, true},
+		"a member has no pod":           {census.Validator{SetEntry: member}, false},
+		"a member does not respond":     {census.Validator{SetEntry: member, Pod: pod, NodeErr: down}, false},
 		"a non-member has no pod":       {census.Validator{}, true},
 		"a non-member does not respond": {census.Validator{Pod: pod, NodeErr: down}, true},
 	} {
-		require.Equal(t, c.want, allNodesResponded(&census.Census{Validators: []census.Validator{{Member: member, Pod: pod}, c.last}}), name)
+		require.Equal(t, c.want, allNodesResponded(&census.Census{Validators: []census.Validator{{SetEntry: member, Pod: pod}, c.last}}), name)
 	}
 }
 
@@ -54,13 +54,13 @@ func TestWhichOperatorSignsOffline(t *testing.T) {
 		s.Network, s.Adapter = &v1alpha1.ValidatorNetwork{}, offlineChain{}
 		s.Network.Spec.Keys.Offline = true
 		var signer string
-		move := Move{Send: func(_ context.Context, _ *Sender, _ census.Validator, k keys.Validator) (chain.Receipt, error) {
+		move := BatchAction{Send: func(_ context.Context, _ *Sender, _ census.Validator, k keys.Validator) (chain.Receipt, error) {
 			signer = k.OperatorAddress
 			return chain.Receipt{Sent: true}, nil
 		}}
-		v, k := census.Validator{Record: chain.Record{Operator: c.onChain}}, keys.Validator{Consensus: []byte("public"), OperatorAddress: c.declared}
+		v, k := census.Validator{StakingRecord: chain.StakingRecord{Operator: c.onChain}}, keys.Validator{Consensus: []byte("public"), OperatorAddress: c.declared}
 		receipt, err := sendOne(t.Context(), NewSender(s, 0), move, v, k)
-		require.Equal(t, c.want == "", fault.Is(err, fault.Config), "%s: %v", name, err)
+		require.Equal(t, c.want == "", fault.HasCode(err, fault.Config), "%s: %v", name, err)
 		require.Equal(t, c.want != "", receipt.Sent, name)
 		require.Equal(t, c.want, signer, name)
 	}

@@ -11,19 +11,19 @@ import (
 )
 
 // ObserverEndpoint is the endpoint of a fake non-validator node that always has the latest block.
-const Witness chain.Endpoint = "witness"
+const ObserverEndpoint chain.Endpoint = "witness"
 
 // fakeChain is a chain adapter that answers queries from the fields of a Fake. The endpoint of each validator's node is
 // its ordinal. The embedded interfaces are nil, so sending a transaction panics.
 type fakeChain struct {
 	chain.Adapter
-	chain.Rotator
-	f *Fake
+	chain.KeyRotator
+	fake *Fake
 }
 
 // height returns the chain's current height, which rises by one each second until LastBlock.
 func (f *Fake) height() int64 {
-	height := Height + int64(time.Since(f.began)/time.Second)
+	height := StartHeight + int64(time.Since(f.startTime)/time.Second)
 	if f.LastBlock > 0 {
 		return min(height, f.LastBlock)
 	}
@@ -31,12 +31,12 @@ func (f *Fake) height() int64 {
 }
 
 func (f *Fake) timeOf(height int64) time.Time {
-	return f.began.Add(time.Duration(height-Height) * time.Second)
+	return f.startTime.Add(time.Duration(height-StartHeight) * time.Second)
 }
 
 // Endpoints implements chain.Adapter.
 func (c fakeChain) Endpoints() (endpoints []chain.Endpoint) {
-	for ordinal := range c.f.Validators {
+	for ordinal := range c.fake.Validators {
 		endpoints = append(endpoints, chain.Endpoint(strconv.Itoa(ordinal)))
 	}
 	return endpoints
@@ -45,32 +45,32 @@ func (c fakeChain) Endpoints() (endpoints []chain.Endpoint) {
 // Node implements chain.Observer.
 func (c fakeChain) Node(ctx context.Context, endpoint chain.Endpoint) (node chain.Node, err error) {
 	links, err := c.Links(ctx, endpoint)
-	c.f.Change(func() {
-		node = chain.Node{Height: c.f.height(), Peers: len(links.Peers)}
+	c.fake.Change(func() {
+		node = chain.Node{Height: c.fake.height(), Peers: len(links.Peers)}
 		if ordinal, parseErr := strconv.Atoi(string(endpoint)); parseErr == nil {
-			validator := c.f.Validators[ordinal]
-			node.Address, node.CatchingUp = Address(validator.NodeKey), validator.CatchingUp
-			if validator.StuckAt > 0 {
-				node.Height = validator.StuckAt
+			validator := c.fake.Validators[ordinal]
+			node.Address, node.CatchingUp = Address(validator.NodeKeyNumber), validator.CatchingUp
+			if validator.StuckAtHeight > 0 {
+				node.Height = validator.StuckAtHeight
 			}
 		}
-		node.BlockTime = c.f.timeOf(node.Height)
+		node.BlockTime = c.fake.timeOf(node.Height)
 	})
 	return node, err
 }
 
-// Links implements chain.Linked. The nodes form a full mesh.
-func (c fakeChain) Links(_ context.Context, endpoint chain.Endpoint) (links chain.Links, err error) {
+// Links implements chain.PeerReporter. The nodes form a full mesh.
+func (c fakeChain) Links(_ context.Context, endpoint chain.Endpoint) (links chain.PeerConnections, err error) {
 	links.ID = string(endpoint)
-	c.f.Change(func() {
-		for ordinal, validator := range c.f.Validators {
-			switch id, down := strconv.Itoa(ordinal), validator.Down || validator.Pod == nil; {
+	c.fake.Change(func() {
+		for ordinal, validator := range c.fake.Validators {
+			switch id, down := strconv.Itoa(ordinal), validator.IsUnreachable || validator.Pod == nil; {
 			case id == links.ID && down:
 				err = fault.New(fault.Transient, "the fake node does not respond")
-			case id == links.ID && validator.Isolated:
+			case id == links.ID && validator.HasNoPeers:
 				links.Peers = nil
 				return
-			case id != links.ID && !down && !validator.Isolated:
+			case id != links.ID && !down && !validator.HasNoPeers:
 				links.Peers = append(links.Peers, chain.Peer{ID: id})
 			}
 		}
@@ -78,25 +78,25 @@ func (c fakeChain) Links(_ context.Context, endpoint chain.Endpoint) (links chai
 	return links, err
 }
 
-// Phase implements chain.Phased.
-func (c fakeChain) Phase(context.Context, chain.Endpoint) (chain.Phase, error) {
-	if c.f.Idle {
-		return chain.Idle, nil
+// Phase implements chain.PhaseReporter.
+func (c fakeChain) Phase(context.Context, chain.Endpoint) (chain.ConsensusPhase, error) {
+	if c.fake.IsIdle {
+		return chain.PhaseIdle, nil
 	}
-	return chain.Deciding, nil
+	return chain.PhaseDeciding, nil
 }
 
 // Set implements chain.Observer.
 func (c fakeChain) Set(_ context.Context, _ chain.Endpoint, height int64) (chain.Set, error) {
 	set := chain.Set{Height: height}
-	c.f.Change(func() {
-		for ordinal, validator := range c.f.Validators {
+	c.fake.Change(func() {
+		for ordinal, validator := range c.fake.Validators {
 			if validator.Status == chain.Bonded {
-				set.Members = append(set.Members, chain.Member{Address: Address(ordinal), Power: Power})
+				set.Members = append(set.Members, chain.SetMember{Address: Address(ordinal), Power: VotingPower})
 			}
 		}
-		if c.f.External > 0 {
-			set.Members = append(set.Members, chain.Member{Address: "EXTERNAL", Power: c.f.External})
+		if c.fake.ExternalPower > 0 {
+			set.Members = append(set.Members, chain.SetMember{Address: "EXTERNAL", Power: c.fake.ExternalPower})
 		}
 	})
 	return set, nil
@@ -105,18 +105,18 @@ func (c fakeChain) Set(_ context.Context, _ chain.Endpoint, height int64) (chain
 // Commits implements chain.Observer.
 func (c fakeChain) Commits(ctx context.Context, endpoint chain.Endpoint, from, to int64) (commits []chain.Commit, err error) {
 	set, err := c.Set(ctx, endpoint, to)
-	c.f.Change(func() {
+	c.fake.Change(func() {
 		for height := from; height <= to; height++ {
 			votes := map[string]chain.Vote{}
 			for _, member := range set.Members {
-				votes[member.Address] = chain.ForBlock
+				votes[member.Address] = chain.VoteForBlock
 			}
-			for ordinal, validator := range c.f.Validators {
+			for ordinal, validator := range c.fake.Validators {
 				if validator.Status == chain.Bonded && validator.Signs != nil && !validator.Signs(height) {
-					votes[Address(ordinal)] = chain.Absent
+					votes[Address(ordinal)] = chain.VoteAbsent
 				}
 			}
-			commits = append(commits, chain.Commit{Height: height, Time: c.f.timeOf(height), Votes: votes})
+			commits = append(commits, chain.Commit{Height: height, Time: c.fake.timeOf(height), Votes: votes})
 		}
 	})
 	return commits, err
@@ -128,13 +128,13 @@ func (fakeChain) Identity(validatorKeys keys.Validator) (chain.Identity, error) 
 }
 
 // Record implements chain.Adapter.
-func (c fakeChain) Record(_ context.Context, id chain.Identity) (record chain.Record, err error) {
+func (c fakeChain) Record(_ context.Context, id chain.Identity) (record chain.StakingRecord, err error) {
 	ordinal, err := strconv.Atoi(id.Operator)
-	c.f.Change(func() {
-		record = chain.Record{
-			Status:  c.f.Validators[ordinal].Status,
-			Power:   Power,
-			Height:  c.f.height(),
+	c.fake.Change(func() {
+		record = chain.StakingRecord{
+			Status:  c.fake.Validators[ordinal].Status,
+			Power:   VotingPower,
+			Height:  c.fake.height(),
 			Address: Address(ordinal),
 			Foreign: id.Address != Address(ordinal),
 		}
@@ -142,18 +142,20 @@ func (c fakeChain) Record(_ context.Context, id chain.Identity) (record chain.Re
 	return record, err
 }
 
-// MayMiss implements chain.Jailer.
-func (c fakeChain) MayMiss(context.Context, chain.Identity) (int64, error) { return c.f.MayMiss, nil }
+// MissableBlocks implements chain.DowntimeLimiter.
+func (c fakeChain) MissableBlocks(context.Context, chain.Identity) (int64, error) {
+	return c.fake.BlocksUntilJail, nil
+}
 
-// PreflightRotate implements chain.Rotator.
+// PreflightRotate implements chain.KeyRotator.
 func (fakeChain) PreflightRotate(context.Context, chain.UnstakeRequest) error { return nil }
 
 // AppliedUpgrade implements chain.UpgradeHistory.
 func (c fakeChain) AppliedUpgrade(context.Context, chain.Endpoint, string) (int64, error) {
-	return c.f.UpgradedAt, nil
+	return c.fake.UpgradeHeight, nil
 }
 
 // Outcome implements chain.Adapter. Every transaction stays pending.
-func (c fakeChain) Outcome(context.Context, chain.InFlight) (chain.Outcome, error) {
-	return chain.Outcome{State: chain.TxPending, Height: c.f.height()}, nil
+func (c fakeChain) Outcome(context.Context, chain.InFlightTx) (chain.TxOutcome, error) {
+	return chain.TxOutcome{State: chain.TxPending, Height: c.fake.height()}, nil
 }

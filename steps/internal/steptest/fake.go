@@ -38,12 +38,12 @@ import (
 )
 
 const (
-	// StartHeight is the chain's height when a test begins. Each second adds a block.
-	Height = 1000
+	// HeightAtStartup is the chain's height when a test begins. Each second adds a block.
+	StartHeight = 1000
 	// LongPastHeight is a value of Fake.LastBlock for a chain that has stopped long before the test.
-	LongAgo = Height - 500
+	LongPastHeight = StartHeight - 500
 	// VotingPower is the voting power of each validator.
-	Power = 100
+	VotingPower = 100
 	// Revision is the StatefulSet revision of the initial pods.
 	Revision = "first"
 	// RunUID identifies the session's run.
@@ -53,11 +53,11 @@ const (
 )
 
 // DefaultTimeouts holds the steps' default timeouts.
-var Patience = readiness.Patience{ReadyTimeout: 10 * time.Minute, ReadyPoll: time.Second, TroubleAfter: 45 * time.Second}
+var DefaultTimeouts = readiness.Patience{ReadyTimeout: 10 * time.Minute, ReadyPoll: time.Second, TroubleAfter: 45 * time.Second}
 
 // Validator is what the fakes report about one validator.
 type Validator struct {
-	workload.Unit
+	workload.NodeState
 	// Status is the status of its staking record. Only a bonded validator is in the consensus set.
 	Status chain.Status
 	// Signs reports whether the validator has signed the block at a height. If it is nil, the validator signs every
@@ -65,19 +65,19 @@ type Validator struct {
 	Signs func(height int64) bool
 	// SecretKeyNumber is the number of the key in the validator's Secret. On the chain, each validator has the key
 	// whose number is its ordinal.
-	Key int
+	SecretKeyNumber int
 	// HasRemoteSigner is true if the Secret has only the public key.
-	Remote bool
+	HasRemoteSigner bool
 	// NodeKeyNumber is the number of the key that the validator's chain node runs with.
-	NodeKey int
+	NodeKeyNumber int
 	// These flags describe the validator's chain node.
-	Down, Isolated, CatchingUp bool
+	IsUnreachable, HasNoPeers, CatchingUp bool
 	// StuckAtHeight is the last block of a node that has stopped following the chain. It is 0 for a working node.
-	StuckAt int64
+	StuckAtHeight int64
 }
 
-// NeverSigns is a value of Validator.Signs for a validator that signs no block.
-func Never(int64) bool { return false }
+// NeverSigns is a value of Validator.IsSigning for a validator that signs no block.
+func NeverSigns(int64) bool { return false }
 
 // Fake is a fake network. Set its fields before calling Session, and afterwards only within Change or AfterRecreate.
 type Fake struct {
@@ -86,30 +86,30 @@ type Fake struct {
 	Kube       *fake.Clientset
 
 	// LastBlock is the height at which the chain stops producing blocks, or 0 if it never stops. The chain is then
-	// halted, or only waits for a transaction if IsIdle is true.
+	// halted, or only waits for a transaction if IsRetiredOrSkipped is true.
 	LastBlock int64
-	Idle      bool
+	IsIdle    bool
 	// BlocksUntilJail is the number of blocks that each validator may miss before it is jailed.
-	MayMiss int64
+	BlocksUntilJail int64
 	// ExternalPower is the voting power of a signing validator outside this network, or 0 if there is none.
-	External int64
+	ExternalPower int64
 	// UpgradeHeight is the height at which the chain has applied every upgrade, or 0 if it has not.
-	UpgradedAt int64
+	UpgradeHeight int64
 
 	// RestartPermissionErr is the result of the check for the permission to delete a pod.
-	Denied error
+	RestartPermissionErr error
 	// BeforeDelete can make the deletion of a pod fail. AfterRecreate can change the validator once it has its new pod.
 	// Both may be nil.
-	Deleting  func(workload.Replacement) error
-	Recreated func(*Validator)
+	BeforeDelete  func(workload.Replacement) error
+	AfterRecreate func(*Validator)
 	// DeletedPods records each deleted pod as its ordinal and the revision of its next pod, as in "2 first".
-	Deleted []string
+	DeletedPods []string
 	// PinnedOrdinals lists the validators whose StatefulSet was switched to the OnDelete strategy.
-	Pinned roster.Ordinals
+	PinnedOrdinals roster.Ordinals
 
-	mu    sync.Mutex
-	began time.Time
-	pods  int
+	mu        sync.Mutex
+	startTime time.Time
+	podCount  int
 }
 
 // New returns a network whose validators sign from ready pods of one StatefulSet.
@@ -119,16 +119,16 @@ func New(validatorCount int) *Fake {
 	vnet.Spec.Workload.StatefulSet, vnet.Spec.Safety.SignedBlocks = "validator", 3
 	vnet.Spec.Keys = v1alpha1.KeysSpec{Secret: "keys-{ordinal}", ConsensusEntry: "private", PublicEntry: "public"}
 	vnet.Status.LastOperation = &v1alpha1.Operation{Run: v1alpha1.RunReference{UID: RunUID}}
-	f := &Fake{Network: vnet, Kube: fake.NewSimpleClientset(), MayMiss: 1000, began: time.Now()}
+	f := &Fake{Network: vnet, Kube: fake.NewSimpleClientset(), BlocksUntilJail: 1000, startTime: time.Now()}
 	for ordinal := range validatorCount {
-		running := workload.Unit{
-			Asked: true, Paused: true, Revision: Revision, Template: Revision, Next: Revision, Current: Revision, Image: image,
+		running := workload.NodeState{
+			ExpectsPod: true, IsRolloutPaused: true, PodRevision: Revision, TemplateRevision: Revision, NextPodRevision: Revision, CurrentRevision: Revision, TemplateImage: defaultImage,
 		}
-		running.Pod = f.newPod(ordinal, f.began.Add(-time.Hour))
-		f.Validators = append(f.Validators, &Validator{Unit: running, Status: chain.Bonded, Key: ordinal, NodeKey: ordinal})
-		*network.Ensure(vnet, ordinal) = v1alpha1.RosterEntry{
+		running.Pod = f.newPod(ordinal, f.startTime.Add(-time.Hour))
+		f.Validators = append(f.Validators, &Validator{NodeState: running, Status: chain.Bonded, SecretKeyNumber: ordinal, NodeKeyNumber: ordinal})
+		*network.EnsureRosterEntry(vnet, ordinal) = v1alpha1.RosterEntry{
 			Ordinal: int32(ordinal), Operator: strconv.Itoa(ordinal), Address: Address(ordinal),
-			State: v1alpha1.BondState(chain.Bonded), Power: Power, JoinedHeight: 1, Signing: true,
+			State: v1alpha1.BondState(chain.Bonded), Power: VotingPower, JoinedHeight: 1, Signing: true,
 		}
 	}
 	return f
@@ -146,7 +146,7 @@ func Run(t *testing.T, name string, test func(*testing.T, *Fake)) {
 
 // SpanClusters makes the network span the Kubernetes clusters a, b and c. It names the five validators, and assigns
 // them all to cluster a.
-func (f *Fake) Spread() {
+func (f *Fake) SpanClusters() {
 	spec := &f.Network.Spec
 	spec.Clusters = &v1alpha1.ClustersSpec{Names: []string{"a", "b", "c"}, Default: "a"}
 	spec.Workload = v1alpha1.WorkloadSpec{StatefulSet: "{name}", Names: []string{"alice", "bob", "carol", "dave", "erin"}}
@@ -176,16 +176,16 @@ func (f *Fake) Session(t *testing.T, names ...string) *step.Session {
 		Namespace: vnet.Namespace, Kube: f.Kube,
 		Dynamic: dynamicfake.NewSimpleDynamicClient(runtime.NewScheme(), &unstructured.Unstructured{Object: object}),
 	}
-	s.Store, s.Network, s.Order = network.Open(s.Clients, vnet.Name), vnet, roster.OrderOf(vnet)
-	s.Adapter, s.Workload = fakeChain{f: f}, fakeWorkloads{f: f, order: s.Order}
-	s.Route = func(ordinal int) chain.Endpoint { return chain.Endpoint(strconv.Itoa(ordinal)) }
+	s.Store, s.Network, s.Layout = network.Open(s.Clients, vnet.Name), vnet, roster.LayoutOf(vnet)
+	s.Adapter, s.Workload = fakeChain{fake: f}, fakeWorkloads{fake: f, layout: s.Layout}
+	s.EndpointOverride = func(ordinal int) chain.Endpoint { return chain.Endpoint(strconv.Itoa(ordinal)) }
 	for ordinal, validator := range f.Validators {
-		s.Wanted = append(s.Wanted, ordinal)
-		require.NoError(t, f.Kube.Tracker().Add(validator.Secret(metav1.ObjectMeta{Name: s.Order.Secret(ordinal), Namespace: vnet.Namespace})))
+		s.DesiredValidators = append(s.DesiredValidators, ordinal)
+		require.NoError(t, f.Kube.Tracker().Add(validator.Secret(metav1.ObjectMeta{Name: s.Layout.SecretName(ordinal), Namespace: vnet.Namespace})))
 	}
-	networkLock, err := lock.New(lock.Options{Name: vnet.Name, Clients: s.Clients, Holder: v1alpha1.Holder{Run: s.Run()}, Logger: s.Log})
+	networkLock, err := lock.New(lock.Options{Name: vnet.Name, Clients: s.Clients, Holder: v1alpha1.Holder{Run: s.RunReference()}, Logger: s.Log})
 	require.NoError(t, err)
-	s.Held, err = networkLock.Acquire(t.Context(), 0)
+	s.LockHold, err = networkLock.Acquire(t.Context(), 0)
 	require.NoError(t, err)
 	return s
 }
@@ -207,12 +207,12 @@ func Address(number int) string { return addresses()[number] }
 
 // Secret returns the Secret with the validator's key.
 func (v *Validator) Secret(meta metav1.ObjectMeta) *corev1.Secret {
-	private := privateKey(v.Key)
+	private := privateKey(v.SecretKeyNumber)
 	public := fmt.Appendf(nil, `{"type":"tendermint/PubKeyEd25519","value":%q}`, base64.StdEncoding.EncodeToString(private[ed25519.SeedSize:]))
-	if v.Remote {
+	if v.HasRemoteSigner {
 		return &corev1.Secret{ObjectMeta: meta, Data: map[string][]byte{"public": public}}
 	}
 	file := fmt.Appendf(nil, `{"address":%q,"pub_key":%s,"priv_key":{"type":"tendermint/PrivKeyEd25519","value":%q}}`,
-		Address(v.Key), public, base64.StdEncoding.EncodeToString(private))
+		Address(v.SecretKeyNumber), public, base64.StdEncoding.EncodeToString(private))
 	return &corev1.Secret{ObjectMeta: meta, Data: map[string][]byte{"private": file}}
 }

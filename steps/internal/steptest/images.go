@@ -22,7 +22,7 @@ func (f *Fake) AddRevision(t *testing.T, name string, spec corev1.PodSpec) {
 }
 
 // SetPodSpec gives the initial revision and all pods a spec, and places the pods on the Kubernetes node "worker".
-func (f *Fake) RunPods(t *testing.T, spec corev1.PodSpec) {
+func (f *Fake) SetPodSpec(t *testing.T, spec corev1.PodSpec) {
 	t.Helper()
 	f.AddRevision(t, Revision, spec)
 	for _, validator := range f.Validators {
@@ -36,7 +36,7 @@ const PullHangs = "hangs"
 
 // FakeImagePulls installs a fake kubelet for the pods that a step creates. pullResult returns the error message of a
 // container's image pull, PullHangs, or an empty string for a success.
-func (f *Fake) Pulls(pullResult func(*corev1.Pod, corev1.Container) string) {
+func (f *Fake) FakeImagePulls(pullResult func(*corev1.Pod, corev1.Container) string) {
 	f.Kube.PrependReactor("create", "pods", func(action clienttesting.Action) (bool, runtime.Object, error) {
 		create, _ := action.(clienttesting.CreateAction)
 		pod, _ := create.GetObject().(*corev1.Pod)

@@ -24,7 +24,7 @@ func main() {
 }
 
 func run(url, dir string) error {
-	if _, err := (join.Archive{URL: url}).Extract(context.Background(), dir, join.Room{Free: math.MaxInt64, Most: math.MaxInt64}); err != nil {
+	if _, err := (join.Archive{URL: url}).Extract(context.Background(), dir, join.DiskSpace{FreeNow: math.MaxInt64, FreeAfterDeletion: math.MaxInt64}); err != nil {
 		return err
 	}
 	// The resource usage that a parent reads includes the parent's own memory before exec.

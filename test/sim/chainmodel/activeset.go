@@ -23,8 +23,8 @@ func (s *state) rank() (candidates []*Validator) {
 	return candidates
 }
 
-// Candidates implements chain.Ranked.
-func (a *Adapter) Candidates(ctx context.Context) ([]chain.Member, error) {
+// Candidates implements chain.CandidateLister.
+func (a *Adapter) Candidates(ctx context.Context) ([]chain.SetMember, error) {
 	r, err := a.queryAny(ctx, Query{Method: methodRanking})
 	return r.Candidates, err
 }
@@ -62,8 +62,8 @@ func (c *Chain) loser(tx Tx) *Validator {
 
 // refuseFullSet returns an error unless a transaction gets a place that it may take. As in the
 // adapter for the Cosmos SDK, an unjailed validator may wait for one.
-func refuseFullSet(tx Tx, loser string, displace chain.Displace) error {
-	full := fault.New(fault.Refused, "the set is full").Hint("unstake a validator first, or %s", remedy.RaiseMaxValidators.As("raise the staking parameter max_validators"))
+func refuseFullSet(tx Tx, loser string, displace chain.DisplacementCheck) error {
+	full := fault.New(fault.Refused, "the set is full").WithAdvice("unstake a validator first, or %s", remedy.RaiseMaxValidators.WithText("raise the staking parameter max_validators"))
 	switch {
 	case loser == "", loser == tx.Key && tx.Message == Unjail:
 		return nil

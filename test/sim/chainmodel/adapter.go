@@ -28,7 +28,7 @@ type Transport func(context.Context, chain.Endpoint, Query) (Answer, error)
 type Adapter struct {
 	ID        string
 	Nodes     []chain.Endpoint
-	Followers []chain.Endpoint // as for comet.Followers
+	Followers []chain.Endpoint // as for comet.WithFollowers
 	Transport Transport
 	// Poll is the pause between two queries while a transaction is pending.
 	Poll time.Duration
@@ -39,11 +39,11 @@ type Adapter struct {
 }
 
 var (
-	_ chain.Adapter  = (*Adapter)(nil)
-	_ chain.Upgrader = (*Adapter)(nil)
-	_ chain.Rotator  = (*Adapter)(nil)
-	_ chain.Jailer   = (*Adapter)(nil)
-	_ chain.Phased   = (*Adapter)(nil)
+	_ chain.Adapter             = (*Adapter)(nil)
+	_ chain.UpgradePlanReporter = (*Adapter)(nil)
+	_ chain.KeyRotator          = (*Adapter)(nil)
+	_ chain.DowntimeLimiter     = (*Adapter)(nil)
+	_ chain.PhaseReporter       = (*Adapter)(nil)
 )
 
 func (a *Adapter) query(ctx context.Context, e chain.Endpoint, q Query) (Answer, error) {
@@ -56,7 +56,7 @@ func (a *Adapter) query(ctx context.Context, e chain.Endpoint, q Query) (Answer,
 	case r.Node.ChainID != a.ID:
 		return r, fault.New(fault.Config, "%s is on chain %s, not on %s", e, r.Node.ChainID, a.ID)
 	case r.Missing && q.From < r.Node.Earliest:
-		return r, fault.New(fault.Chain, "query %s: %w", e, chain.Pruned{Lowest: r.Node.Earliest})
+		return r, fault.New(fault.Chain, "query %s: %w", e, chain.PrunedError{Lowest: r.Node.Earliest})
 	case r.Missing:
 		return r, fault.New(fault.Transient, "%s is at height %d", e, r.Node.Height)
 	}
@@ -65,7 +65,7 @@ func (a *Adapter) query(ctx context.Context, e chain.Endpoint, q Query) (Answer,
 
 // queryAny asks the first node that has caught up.
 func (a *Adapter) queryAny(ctx context.Context, q Query) (r Answer, err error) {
-	err = a.Ask(ctx, func(e chain.Endpoint, _ chain.Node) (err error) {
+	err = a.TryNodes(ctx, func(e chain.Endpoint, _ chain.Node) (err error) {
 		r, err = a.query(ctx, e, q)
 		return err
 	})
@@ -78,9 +78,9 @@ func (a *Adapter) ChainID() string { return a.ID }
 // Endpoints implements chain.Nodes.
 func (a *Adapter) Endpoints() []chain.Endpoint { return a.Nodes }
 
-// Ask implements chain.Nodes.
-func (a *Adapter) Ask(ctx context.Context, f func(chain.Endpoint, chain.Node) error) error {
-	return chain.Ask(ctx, steered{a}, f)
+// TryNodes implements chain.Nodes.
+func (a *Adapter) TryNodes(ctx context.Context, f func(chain.Endpoint, chain.Node) error) error {
+	return chain.TryNodes(ctx, steered{a}, f)
 }
 
 // WaitTimings implements chain.Nodes.
@@ -104,10 +104,10 @@ func (a *Adapter) Commits(ctx context.Context, e chain.Endpoint, from, to int64)
 	return r.Commits, err
 }
 
-// Phase implements chain.Phased. The model has no pause between blocks.
-func (a *Adapter) Phase(ctx context.Context, e chain.Endpoint) (chain.Phase, error) {
+// Phase implements chain.PhaseReporter. The model has no pause between blocks.
+func (a *Adapter) Phase(ctx context.Context, e chain.Endpoint) (chain.ConsensusPhase, error) {
 	_, err := a.Node(ctx, e)
-	return chain.Deciding, err
+	return chain.PhaseDeciding, err
 }
 
 // Check implements chain.Adapter. The model has no options.
@@ -138,31 +138,31 @@ func (a *Adapter) Power(amount string) (int64, error) {
 }
 
 // Record implements chain.Adapter.
-func (a *Adapter) Record(ctx context.Context, id chain.Identity) (chain.Record, error) {
+func (a *Adapter) Record(ctx context.Context, id chain.Identity) (chain.StakingRecord, error) {
 	r, err := a.queryAny(ctx, Query{Method: methodRecord, Tx: Tx{Operator: id.Operator, Key: id.Address}})
 	r.Record.Foreign = r.Record.Address != "" && r.Record.Address != id.Address
 	return r.Record, err
 }
 
-// MayMiss implements chain.Jailer.
-func (a *Adapter) MayMiss(ctx context.Context, id chain.Identity) (int64, error) {
+// MissableBlocks implements chain.DowntimeLimiter.
+func (a *Adapter) MissableBlocks(ctx context.Context, id chain.Identity) (int64, error) {
 	r, err := a.queryAny(ctx, Query{Method: MethodMayMiss, Tx: Tx{Operator: id.Operator}})
 	return r.MayMiss, err
 }
 
-// PlannedUpgrade implements chain.Upgrader.
+// PlannedUpgrade implements chain.UpgradePlanReporter.
 func (a *Adapter) PlannedUpgrade(ctx context.Context) (chain.Upgrade, error) {
 	r, err := a.queryAny(ctx, Query{Method: methodPlan})
 	return r.Plan, err
 }
 
-// PlannedUpgradeAt implements chain.Upgrader.
+// PlannedUpgradeAt implements chain.UpgradePlanReporter.
 func (a *Adapter) PlannedUpgradeAt(ctx context.Context, e chain.Endpoint) (chain.Upgrade, error) {
 	r, err := a.query(ctx, e, Query{Method: methodPlan})
 	return r.Plan, err
 }
 
-// ProposedUpgradesAt implements chain.Governed.
+// ProposedUpgradesAt implements chain.ProposalReporter.
 func (a *Adapter) ProposedUpgradesAt(ctx context.Context, e chain.Endpoint) ([]chain.Proposal, error) {
 	r, err := a.query(ctx, e, Query{Method: MethodProposals})
 	return r.Proposals, err
@@ -197,7 +197,7 @@ func (a *Adapter) Preflight(ctx context.Context, r chain.StakeRequest) error {
 	return refuseFullSet(tx, answer.Loser, r.Displace)
 }
 
-// PreflightRotate implements chain.Rotator.
+// PreflightRotate implements chain.KeyRotator.
 func (a *Adapter) PreflightRotate(ctx context.Context, r chain.UnstakeRequest) error {
 	_, err := a.simulate(ctx, newTx(Rotate, r.Keys))
 	return err
@@ -222,7 +222,7 @@ func (a *Adapter) Unjail(ctx context.Context, r chain.UnstakeRequest) (chain.Rec
 	return a.send(ctx, newTx(Unjail, r.Keys), r.Keys, r.Origin, r.Displace)
 }
 
-// Rotate implements chain.Rotator.
+// Rotate implements chain.KeyRotator.
 func (a *Adapter) Rotate(ctx context.Context, r chain.UnstakeRequest) (chain.Receipt, error) {
 	return a.send(ctx, newTx(Rotate, r.Keys), r.Keys, r.Origin, nil)
 }
@@ -233,11 +233,11 @@ func (a *Adapter) simulate(ctx context.Context, tx Tx) (Answer, error) {
 		r, err := a.queryAny(ctx, Query{Method: methodCheck, Tx: tx})
 		switch {
 		case err == nil && r.Record.Stakeless:
-			return r, chain.RefuseStakeless(string(tx.Message))
+			return r, chain.StakelessChainError(string(tx.Message))
 		case err != nil || r.Done || r.Refusal == "":
 			return r, err
 		case !r.Early:
-			return r, fault.New(fault.Refused, "%s %s: %s", tx.Message, tx.Operator, r.Refusal).Hint("%s", remedy.FixNode.As("fix the cause"))
+			return r, fault.New(fault.Refused, "%s %s: %s", tx.Message, tx.Operator, r.Refusal).WithAdvice("%s", remedy.FixNode.WithText("fix the cause"))
 		}
 		if err := chain.AwaitBlock(ctx, a, 1, nil); err != nil {
 			return r, err
@@ -245,7 +245,7 @@ func (a *Adapter) simulate(ctx context.Context, tx Tx) (Answer, error) {
 	}
 }
 
-func (a *Adapter) send(ctx context.Context, tx Tx, k keys.Validator, origin chain.Origin, displace chain.Displace) (chain.Receipt, error) {
+func (a *Adapter) send(ctx context.Context, tx Tx, k keys.Validator, origin chain.Origin, displace chain.DisplacementCheck) (chain.Receipt, error) {
 	before, err := a.simulate(ctx, tx)
 	if err != nil || before.Done {
 		return chain.Receipt{Detail: before.Refusal}, err
@@ -264,7 +264,7 @@ func (a *Adapter) send(ctx context.Context, tx Tx, k keys.Validator, origin chai
 		tx.Timeout = until
 	}
 	receipt, err := chain.Deliver(ctx, a, chain.Delivery{
-		InFlight: chain.InFlight{Hash: tx.Hash, Account: tx.Operator, Sequence: uint64(tx.Sequence), From: before.Node.Height, Until: until, Expires: tx.Timeout > 0},
+		InFlightTx: chain.InFlightTx{Hash: tx.Hash, Account: tx.Operator, Sequence: uint64(tx.Sequence), From: before.Node.Height, Until: until, Expires: tx.Timeout > 0},
 		Broadcast: func(e chain.Endpoint) (bool, error) {
 			r, err := a.query(ctx, e, Query{Method: MethodBroadcast, Tx: tx})
 			if r.Loser != "" {
@@ -292,8 +292,8 @@ func (a *Adapter) send(ctx context.Context, tx Tx, k keys.Validator, origin chai
 }
 
 // Outcome implements chain.Adapter.
-func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlight) (o chain.Outcome, err error) {
-	err = a.Ask(ctx, func(e chain.Endpoint, _ chain.Node) error {
+func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlightTx) (o chain.TxOutcome, err error) {
+	err = a.TryNodes(ctx, func(e chain.Endpoint, _ chain.Node) error {
 		// The record has the height of the state, and is read first so that the others are not older.
 		var answers []Answer
 		for _, method := range []Method{methodRecord, methodResult, methodCheck} {
@@ -303,7 +303,7 @@ func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlight) (o chain.Outco
 			}
 			answers = append(answers, r)
 		}
-		o = (chain.Outcome{State: chain.TxPending, Height: answers[0].Record.Height})
+		o = (chain.TxOutcome{State: chain.TxPending, Height: answers[0].Record.Height})
 		switch {
 		case answers[1].Result.Height > 0:
 			o.State = chain.TxIncluded

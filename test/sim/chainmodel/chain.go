@@ -55,10 +55,10 @@ func (s *state) validator(operator string) *Validator {
 	return nil
 }
 
-func (s *state) members() (set []chain.Member) {
+func (s *state) members() (set []chain.SetMember) {
 	for _, v := range s.validators {
 		if v.Status == chain.Bonded {
-			set = append(set, chain.Member{Address: v.Key, Power: v.Power})
+			set = append(set, chain.SetMember{Address: v.Key, Power: v.Power})
 		}
 	}
 	return set
@@ -104,9 +104,9 @@ type Chain struct {
 	// the block after the vote.
 	HandlerTooEarly bool
 
-	blocks   []block          // by height; index 0 is the genesis
-	sets     [][]chain.Member // by height, up to two above the last block
-	crowd    []chain.Member   // at the end of each set
+	blocks   []block             // by height; index 0 is the genesis
+	sets     [][]chain.SetMember // by height, up to two above the last block
+	crowd    []chain.SetMember   // at the end of each set
 	nodes    []*Node
 	results  map[string]result
 	vote     *chain.Upgrade  // takes effect in the next block
@@ -119,7 +119,7 @@ func New(id string, validators []Validator, height int64, now time.Time, interva
 	c := &Chain{ID: id, blocks: []block{{state: genesis}}, Window: Window, results: map[string]result{}, Jailed: func(Validator) {}, DoubleSigned: func(Validator) {}}
 	set, votes := genesis.members(), map[string]chain.Vote{}
 	for _, m := range set {
-		votes[m.Address] = chain.ForBlock
+		votes[m.Address] = chain.VoteForBlock
 	}
 	c.sets = append(c.sets, nil, set, set)
 	for h := int64(1); h <= height; h++ {
@@ -130,14 +130,14 @@ func New(id string, validators []Validator, height int64, now time.Time, interva
 }
 
 // AddCrowd adds members that always vote, and have neither a node nor a staking record. It must directly follow New.
-func (c *Chain) AddCrowd(members []chain.Member) {
+func (c *Chain) AddCrowd(members []chain.SetMember) {
 	c.crowd = members
 	set := slices.Concat(c.sets[1], members)
 	for height := 1; height < len(c.sets); height++ {
 		c.sets[height] = set
 	}
 	for _, m := range members {
-		c.blocks[1].Votes[m.Address] = chain.ForBlock // the blocks of New share their votes
+		c.blocks[1].Votes[m.Address] = chain.VoteForBlock // the blocks of New share their votes
 	}
 }
 
@@ -217,24 +217,24 @@ func (c *Chain) Advance(now time.Time) bool {
 	var twice []string
 	forked := c.mostlyForked(now)
 	for _, m := range set.Members {
-		votes[m.Address] = chain.Absent
+		votes[m.Address] = chain.VoteAbsent
 		remote := false
 		for _, n := range c.nodes {
 			if n.Key != m.Address || !c.Votes(n, now) || c.forked(n.Disk) != forked || remote && n.Remote {
 				continue
 			}
 			remote = remote || n.Remote
-			if votes[m.Address] == chain.ForBlock {
+			if votes[m.Address] == chain.VoteForBlock {
 				twice = append(twice, m.Address)
 				continue
 			}
-			votes[m.Address], power, n.Disk.Signed = chain.ForBlock, power+m.Power, height
+			votes[m.Address], power, n.Disk.Signed = chain.VoteForBlock, power+m.Power, height
 		}
 	}
 	for _, m := range c.crowd {
-		votes[m.Address], power = chain.ForBlock, power+m.Power
+		votes[m.Address], power = chain.VoteForBlock, power+m.Power
 	}
-	total := set.Power()
+	total := set.TotalPower()
 	if 3*power <= 2*total {
 		return false
 	}
@@ -246,9 +246,11 @@ func (c *Chain) Advance(now time.Time) bool {
 
 // omitLateVotes removes votes without which the block has a quorum. power is that of all votes.
 func (c *Chain) omitLateVotes(set chain.Set, votes map[string]chain.Vote, power int64) {
-	total := set.Power()
-	dispensable := func(m chain.Member) bool { return votes[m.Address] == chain.ForBlock && 3*(power-m.Power) > 2*total }
-	omit := func(m chain.Member) { votes[m.Address], power = chain.Absent, power-m.Power }
+	total := set.TotalPower()
+	dispensable := func(m chain.SetMember) bool {
+		return votes[m.Address] == chain.VoteForBlock && 3*(power-m.Power) > 2*total
+	}
+	omit := func(m chain.SetMember) { votes[m.Address], power = chain.VoteAbsent, power-m.Power }
 	for _, n := range c.nodes {
 		if n.VotesOneIn == 0 || set.Height%n.VotesOneIn == 0 {
 			continue
@@ -307,7 +309,7 @@ func (c *Chain) punish(b *block, twice []string) {
 		if left := b.Height - c.Window; left >= max(1, v.countedFrom) && slices.Contains(c.blocks[left].missed, v.Operator) {
 			v.Missed--
 		}
-		if b.Votes[v.Key] == chain.Absent {
+		if b.Votes[v.Key] == chain.VoteAbsent {
 			b.missed = append(b.missed, v.Operator)
 			v.Missed++
 		}
@@ -320,5 +322,5 @@ func (c *Chain) punish(b *block, twice []string) {
 
 // Voting reports whether a vote has not taken effect yet.
 func (c *Chain) Voting() bool {
-	return c.vote != nil || slices.ContainsFunc(c.head().proposals, proposal.Open)
+	return c.vote != nil || slices.ContainsFunc(c.head().proposals, proposal.IsOpen)
 }

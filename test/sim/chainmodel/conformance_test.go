@@ -99,8 +99,8 @@ func TestModelConforms(t *testing.T) {
 	}()
 
 	conformance.Run(t, conformance.Network{
-		Name: "simulator model", ChainID: id, Endpoints: endpoints[:2], Newcomers: [2]keys.Validator{all[4], all[5]},
-		Amount: "100000000stake", Leaving: chain.Unstaking,
+		Name: "simulator model", ChainID: id, Endpoints: endpoints[:2], UnstakedValidators: [2]keys.Validator{all[4], all[5]},
+		StakeAmount: "100000000stake", StatusAfterUnstake: chain.Unstaking,
 		New: func(chainID string, endpoints []chain.Endpoint) (chain.Adapter, error) {
 			return &chainmodel.Adapter{ID: chainID, Nodes: endpoints, Transport: overHTTP, Poll: 5 * time.Millisecond}, nil
 		},

@@ -29,7 +29,7 @@ func (s *state) checkGovernance(tx Tx) error {
 	if tx.Message == Propose {
 		return nil
 	}
-	if id := int(tx.Proposal.ID); id <= len(s.proposals) && (!s.proposals[id-1].Open() || slices.Contains(s.proposals[id-1].yes, tx.Operator)) {
+	if id := int(tx.Proposal.ID); id <= len(s.proposals) && (!s.proposals[id-1].IsOpen() || slices.Contains(s.proposals[id-1].yes, tx.Operator)) {
 		return errDone
 	}
 	return nil
@@ -51,7 +51,7 @@ func (s *state) govern(tx Tx, now time.Time) {
 func (c *Chain) tally(b *block) {
 	for i := range b.proposals {
 		p := &b.proposals[i]
-		if !p.Open() || b.Time.Before(p.VotingEnd) {
+		if !p.IsOpen() || b.Time.Before(p.VotingEnd) {
 			continue
 		}
 		var yes int64
@@ -60,7 +60,7 @@ func (c *Chain) tally(b *block) {
 				yes += v.Power
 			}
 		}
-		switch total := (chain.Set{Members: b.members()}).Power(); {
+		switch total := (chain.Set{Members: b.members()}).TotalPower(); {
 		case c.DelegatorsVoteNo || big.NewRat(yes, max(total, 1)).Cmp(voteRules.Quorum) < 0:
 			p.Status = chain.ProposalRejected
 		case p.Height <= b.Height || c.completed(p.Name):
@@ -87,7 +87,7 @@ func (s *state) submitted() (all []chain.ProposalRecord) {
 func (c *Chain) answerProposals(app *block, a *Answer) {
 	a.Plan, a.Proposals, a.Submitted, a.Record.Height = app.plan, slices.Clone(c.Proposals), app.submitted(), app.Height
 	for _, p := range a.Submitted {
-		if p.Open() {
+		if p.IsOpen() {
 			a.Proposals = append(a.Proposals, p.Proposal)
 		}
 	}
@@ -96,16 +96,16 @@ func (c *Chain) answerProposals(app *block, a *Answer) {
 	}
 }
 
-var _ chain.Proposer = (*Adapter)(nil)
+var _ chain.UpgradeProposer = (*Adapter)(nil)
 
-// VoteRules implements chain.Proposer.
+// VoteRules implements chain.UpgradeProposer.
 func (a *Adapter) VoteRules(ctx context.Context) (chain.VoteRules, error) {
 	return voteRules, a.Check(ctx, nil)
 }
 
-// UpgradeProposals implements chain.Proposer.
+// UpgradeProposals implements chain.UpgradeProposer.
 func (a *Adapter) UpgradeProposals(ctx context.Context, minHeight int64) (all []chain.ProposalRecord, err error) {
-	err = a.Ask(ctx, func(e chain.Endpoint, _ chain.Node) error {
+	err = a.TryNodes(ctx, func(e chain.Endpoint, _ chain.Node) error {
 		r, err := a.query(ctx, e, Query{Method: MethodProposals})
 		all = r.Submitted
 		if err == nil && r.Record.Height < minHeight {
@@ -116,13 +116,13 @@ func (a *Adapter) UpgradeProposals(ctx context.Context, minHeight int64) (all []
 	return all, err
 }
 
-// PreflightProposal implements chain.Proposer.
+// PreflightProposal implements chain.UpgradeProposer.
 func (a *Adapter) PreflightProposal(ctx context.Context, r chain.ProposeRequest) error {
 	_, err := a.simulate(ctx, newTx(Propose, r.Keys))
 	return err
 }
 
-// Propose implements chain.Proposer, except that it does not search for the same proposal. So the simulator shows
+// Propose implements chain.UpgradeProposer, except that it does not search for the same proposal. So the simulator shows
 // whether the run itself avoids a second one.
 func (a *Adapter) Propose(ctx context.Context, r chain.ProposeRequest) (chain.Receipt, error) {
 	tx := newTx(Propose, r.Keys)
@@ -130,10 +130,10 @@ func (a *Adapter) Propose(ctx context.Context, r chain.ProposeRequest) (chain.Re
 	return a.send(ctx, tx, r.Keys, r.Origin, nil)
 }
 
-// PreflightVote implements chain.Proposer. The model has no fees.
+// PreflightVote implements chain.UpgradeProposer. The model has no fees.
 func (*Adapter) PreflightVote(context.Context, keys.Validator) error { return nil }
 
-// Vote implements chain.Proposer.
+// Vote implements chain.UpgradeProposer.
 func (a *Adapter) Vote(ctx context.Context, r chain.VoteRequest) (chain.Receipt, error) {
 	tx := newTx(Vote, r.Keys)
 	tx.Proposal.ID = r.Proposal

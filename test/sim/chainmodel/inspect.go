@@ -17,12 +17,12 @@ func appHash(height int64, forked bool) string {
 	return fmt.Sprintf("%012X", height)
 }
 
-func (c *Chain) inspection(n *Node) chain.Inspection {
+func (c *Chain) inspection(n *Node) chain.NodeInspection {
 	d := n.Disk
 	if d.Diverged {
-		return chain.Inspection{Height: d.Executed, AppHash: "BAD"}
+		return chain.NodeInspection{Height: d.Executed, AppHash: "BAD"}
 	}
-	return chain.Inspection{Height: d.Executed, AppHash: appHash(d.Executed, c.forked(d)), Stuck: n.Synced && n.stuck()}
+	return chain.NodeInspection{Height: d.Executed, AppHash: appHash(d.Executed, c.forked(d)), Stuck: n.Synced && n.stuck()}
 }
 
 // headerHash is the app hash in the header of a block. For the next block it is the node's own.
@@ -34,7 +34,7 @@ func (c *Chain) headerHash(d *Disk, height int64) string {
 }
 
 // Inspect implements chain.Inspector.
-func (a *Adapter) Inspect(ctx context.Context, e chain.Endpoint) (chain.Inspection, error) {
+func (a *Adapter) Inspect(ctx context.Context, e chain.Endpoint) (chain.NodeInspection, error) {
 	r, err := a.query(ctx, e, Query{Method: methodInspect})
 	return r.Inspection, err
 }

@@ -20,7 +20,7 @@ type offlineTx struct {
 }
 
 // Sign returns the model of a signed transaction's file.
-func Sign(tx chain.Unsigned) string {
+func Sign(tx chain.UnsignedTx) string {
 	return `{"signed":` + tx.JSON + `,"sequence":` + tx.Sequence + `}`
 }
 
@@ -33,13 +33,13 @@ func operatorOf(k keys.Validator) string {
 }
 
 // CheckSigned implements chain.OfflineSigner.
-func (a *Adapter) CheckSigned(ctx context.Context, prepared chain.Unsigned, signed []byte) error {
+func (a *Adapter) CheckSigned(ctx context.Context, prepared chain.UnsignedTx, signed []byte) error {
 	if string(signed) != Sign(prepared) {
 		return fault.New(fault.Refused, "the signed transaction is not the prepared one")
 	}
 	r, err := a.queryAny(ctx, Query{Method: methodCheck, Tx: Tx{Operator: prepared.Account}})
 	if err == nil && strconv.FormatInt(r.Sequence, 10) != prepared.Sequence {
-		return fault.New(fault.Refused, "the transaction is stale, or was already used").Hint("%s", remedy.OperationAgain)
+		return fault.New(fault.Refused, "the transaction is stale, or was already used").WithAdvice("%s", remedy.RunOperationAgain)
 	}
 	return err
 }
@@ -56,16 +56,16 @@ func authorize(tx Tx, k keys.Validator, sequence int64, origin chain.Origin) err
 	if err != nil {
 		return err
 	}
-	next := chain.Unsigned{JSON: string(text), Account: tx.Operator, AccountNumber: "1", Sequence: strconv.FormatInt(sequence, 10)}
+	next := chain.UnsignedTx{JSON: string(text), Account: tx.Operator, AccountNumber: "1", Sequence: strconv.FormatInt(sequence, 10)}
 	var earlier offlineTx
 	if p := origin.Offline.Prepared; p != nil && json.Unmarshal([]byte(p.JSON), &earlier) == nil && earlier.Tx == tx && p.Sequence == next.Sequence {
 		next = *p
 	}
 	switch signed := origin.Offline.Signed; {
 	case signed == nil:
-		return &chain.SignatureRequired{Unsigned: next}
+		return &chain.SignatureRequiredError{UnsignedTx: next}
 	case string(signed) != Sign(next):
-		return fault.New(fault.Refused, "the transaction is stale").Hint("%s", remedy.OperationAgain)
+		return fault.New(fault.Refused, "the transaction is stale").WithAdvice("%s", remedy.RunOperationAgain)
 	}
 	return nil
 }

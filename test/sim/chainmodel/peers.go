@@ -66,10 +66,10 @@ func (c *Chain) partition() {
 	}
 }
 
-// Links implements chain.Linked. A node's host is its ID, and nodes outside the cluster share one.
-func (a *Adapter) Links(ctx context.Context, e chain.Endpoint) (chain.Links, error) {
+// Links implements chain.PeerReporter. A node's host is its ID, and nodes outside the cluster share one.
+func (a *Adapter) Links(ctx context.Context, e chain.Endpoint) (chain.PeerConnections, error) {
 	r, err := a.query(ctx, e, Query{Method: MethodPeers})
-	links := chain.Links{ID: cmp.Or(r.Host, strings.TrimPrefix(string(e), "http://")), Head: r.Node.Head()}
+	links := chain.PeerConnections{ID: cmp.Or(r.Host, strings.TrimPrefix(string(e), "http://")), Head: r.Node.Head()}
 	for _, host := range r.Peers {
 		links.Peers = append(links.Peers, chain.Peer{ID: cmp.Or(host, "outside")})
 	}

@@ -45,13 +45,13 @@ type Answer struct {
 	Missing    bool // the node does not have the height
 	Set        chain.Set
 	Commits    []chain.Commit
-	Record     chain.Record
-	Candidates []chain.Member
+	Record     chain.StakingRecord
+	Candidates []chain.SetMember
 	MayMiss    int64
 	Plan       chain.Upgrade
 	Proposals  []chain.Proposal
 	Submitted  []chain.ProposalRecord
-	Inspection chain.Inspection
+	Inspection chain.NodeInspection
 	Config     *Config
 	// AppHash is the one in the header of the block of a Set.
 	AppHash string
@@ -109,7 +109,7 @@ func (c *Chain) answer(n *Node, q Query) Answer {
 		c.answerRecord(app, q, &a)
 	case methodRanking:
 		for _, v := range app.rank() {
-			a.Candidates = append(a.Candidates, chain.Member{Address: v.Key, Power: v.Power})
+			a.Candidates = append(a.Candidates, chain.SetMember{Address: v.Key, Power: v.Power})
 		}
 	case methodConfig:
 		a.Config = n.config()
@@ -127,14 +127,14 @@ func (c *Chain) answer(n *Node, q Query) Answer {
 
 // answerRecord adds the staking record and the jail budget of a validator, as of a block.
 func (c *Chain) answerRecord(app *block, q Query, a *Answer) {
-	a.Record = chain.Record{Status: chain.Unstaked, Tokens: "0", Height: app.Height}
+	a.Record = chain.StakingRecord{Status: chain.Unstaked, Tokens: "0", Height: app.Height}
 	if i := slices.IndexFunc(app.validators, func(v Validator) bool { return v.Key == q.Tx.Key }); q.Tx.Operator == "" && i >= 0 {
 		q.Tx.Operator = app.validators[i].Operator
 	}
 	a.MayMiss = c.MaxMissed()
 	if v := app.validator(q.Tx.Operator); v != nil && v.Status != chain.Unstaked {
 		a.MayMiss -= v.Missed
-		a.Record = chain.Record{
+		a.Record = chain.StakingRecord{
 			Status: v.Status, Tokens: strconv.FormatInt(v.Power*powerReduction, 10), Power: v.Power,
 			JailedUntil: v.JailedUntil, Height: app.Height, Address: v.Key, Operator: v.Operator,
 		}

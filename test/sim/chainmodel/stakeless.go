@@ -19,7 +19,7 @@ func (c *Chain) hideStake(app *block, key string, a *Answer) {
 	if !c.Stakeless {
 		return
 	}
-	a.MayMiss, a.Record = -1, chain.Record{Status: chain.Unstaked, Tokens: "0", Height: app.Height, Stakeless: true}
+	a.MayMiss, a.Record = -1, chain.StakingRecord{Status: chain.Unstaked, Tokens: "0", Height: app.Height, Stakeless: true}
 	if m, found := c.Set(app.Height + 1).Find(key); found {
 		a.Record.Status, a.Record.Power, a.Record.Address = chain.Bonded, m.Power, key
 	}

@@ -27,7 +27,7 @@ func (a Answer) Forked() Answer {
 		k := &a.Commits[i]
 		k.Time, k.Votes = k.Time.Add(time.Millisecond), maps.Clone(k.Votes)
 		for address := range k.Votes {
-			k.Votes[address] = chain.ForBlock
+			k.Votes[address] = chain.VoteForBlock
 		}
 	}
 	return a
@@ -44,10 +44,10 @@ type steering struct {
 	at       time.Time
 }
 
-var _ chain.Steerable = (*Adapter)(nil)
+var _ chain.NodeSelector = (*Adapter)(nil)
 
-// Steer implements chain.Steerable.
-func (s *steering) Steer(first chain.Endpoint, outdated []chain.Endpoint) {
+// PreferNode implements chain.NodeSelector.
+func (s *steering) PreferNode(first chain.Endpoint, outdated []chain.Endpoint) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.first, s.outdated, s.at = first, outdated, time.Now()

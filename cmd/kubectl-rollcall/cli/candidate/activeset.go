@@ -15,13 +15,13 @@ import (
 
 // checkActiveSetHasRoom returns an error if a candidate (a new validator that is being prepared) could not enter the chain's active set when a
 // later scale-up stakes it.
-func (p *Plan) refuseFullSet(ctx context.Context) error {
+func (p *Plan) checkActiveSetHasRoom(ctx context.Context) error {
 	// Take a census: the current state of the pods and the chain. It covers only the validators that have a pod or a stake, because the other
 	// validators may have no keys yet.
-	observed, err := p.session.Take(ctx, census.Options{})
+	observed, err := p.session.TakeCensus(ctx, census.Options{})
 	if err != nil {
-		p.leaveToUser(remedy.New("check that the chain's active set has a place for each candidate; this command could not: %s",
-			step.Tolerated(err)))
+		p.addManualTask(remedy.New("check that the chain's active set has a place for each candidate; this command could not: %s",
+			step.ToleratedErrorAdvice(err)))
 		return nil
 	}
 	power, err := p.adapter.Power(p.network.Spec.Stake.Amount)
@@ -29,19 +29,19 @@ func (p *Plan) refuseFullSet(ctx context.Context) error {
 		return err
 	}
 	pendingPower := map[string]int64{} // by name, the voting power of the validators that the scale-up would stake earlier
-	for _, ordinal := range p.validatorsAtCount() {
-		if v := observed.Get(ordinal); v != nil && (v.Staked() || v.Elsewhere()) {
+	for _, ordinal := range p.validatorsAfterScaleUp() {
+		if v := observed.Get(ordinal); v != nil && (v.IsStaked() || v.HasMovedKey()) {
 			continue
 		}
 		name := p.order.Name(ordinal)
 		i := slices.IndexFunc(p.Validators, func(v genesis.Validator) bool { return v.Name == name })
-		if i >= 0 && !p.Members.Has(ordinal) { // check only the candidates that have never staked
+		if i >= 0 && !p.AlreadyStaked.Has(ordinal) { // check only the candidates that have never staked
 			request := chain.StakeRequest{
 				Keys:     p.Validators[i].Keys,
 				Amount:   p.network.Spec.Stake.Amount,
-				Displace: plan.DisplacingExternal(observed),
+				Displace: plan.ExternalOnlyDisplacementCheck(observed),
 			}
-			if err := p.adapter.PreviewPlace(ctx, chain.PlannedTx{Effect: chain.Stake, StakeRequest: request, After: pendingPower}); err != nil {
+			if err := p.adapter.PreviewSlot(ctx, chain.PlannedTx{Kind: chain.TxStake, StakeRequest: request, EarlierJoins: pendingPower}); err != nil {
 				return fault.New(fault.CodeOf(err), "%s could not be staked: %w", name, err)
 			}
 		}

@@ -41,20 +41,20 @@ type Plan struct {
 	Changes []string
 	// Fee is the estimated fee of the funding transaction; empty if there is none.
 	Fee string
-	// NeedsRoll is true if the running pods must get a rolling restart with the edited pod template. It is false if the template has other
+	// Roll is true if the running pods must get a rolling restart with the edited pod template. It is false if the template has other
 	// pending changes, which the user must review first.
 	Roll bool
-	// ManualTasks lists what the user must do before a scale-up.
+	// Remaining lists what the user must do before a scale-up.
 	Remaining []remedy.Advice
 	// ManifestNote reminds users who apply the objects from a file to repeat the edits there. It is empty if no object is edited.
 	ManifestNote string
-	// ValidatorCount is the count to which the user must scale so that every candidate is staked.
+	// Count is the count to which the user must scale so that every candidate is staked.
 	Count int
 	// AlreadyStaked are the requested validators that are staked or unbonding. For them, the plan only repeats edits of Kubernetes objects
 	// that were reverted, for example by kubectl apply.
-	Members roster.Ordinals
+	AlreadyStaked roster.Ordinals
 	// LockToken is the fencing token of the network's lock while Apply held it. Each acquisition of the lock gets a higher token.
-	Token int64
+	LockToken int64
 	// Validators are the candidates with their keys. Each plan generates different keys until Apply has stored them, so
 	// never show an address before that.
 	Validators []genesis.Validator
@@ -64,34 +64,34 @@ type Plan struct {
 	adapter *cosmos.Adapter
 	// network, order (which maps the validators' ordinals to their names) and workloads already include the planned edits. session.Network is
 	// the unedited object.
-	network *v1alpha1.ValidatorNetwork
-	order   roster.Order
-	units   *workload.Units
-	edits   []specEdit
-	effects []func(context.Context) error
+	network   *v1alpha1.ValidatorNetwork
+	order     roster.Layout
+	workloads *workload.NodeStates
+	edits     []specEdit
+	effects   []func(context.Context) error
 	// fromGeneratedManifest is true if the network's manifest came from "kubectl rollcall new devnet" or "new node".
-	generated bool
+	fromGeneratedManifest bool
 	// minHeight is the lowest block height whose state includes every earlier funding transaction.
 	minHeight int64
 }
 
-// NewPlan plans the request for the session's network, and changes nothing.
+// Make plans the request for the session's network, and changes nothing.
 func Make(ctx context.Context, s *step.Session, r Request) (*Plan, error) {
-	return makeAtMinHeight(ctx, s, r, 0)
+	return newPlanAtMinHeight(ctx, s, r, 0)
 }
 
 // newPlanAtMinHeight is like NewPlan, but reads account balances at minHeight or later.
-func makeAtMinHeight(ctx context.Context, s *step.Session, r Request, minHeight int64) (*Plan, error) {
+func newPlanAtMinHeight(ctx context.Context, s *step.Session, r Request, minHeight int64) (*Plan, error) {
 	adapter, ok := s.Adapter.(*cosmos.Adapter)
-	if !ok || adapters.Stakeless(s.Network.Spec.Chain) {
+	if !ok || adapters.IsStakeless(s.Network.Spec.Chain) {
 		return nil, fault.New(fault.Refused, "Rollcall generates keys only for the cosmos adapter, on a chain with x/staking").
-			Hint("generate the keys with the chain's own tools, and store them in the validator's Secret")
+			WithAdvice("generate the keys with the chain's own tools, and store them in the validator's Secret")
 	}
 	p := &Plan{session: s, request: r, adapter: adapter, network: s.Network.DeepCopy(), minHeight: minHeight}
 	// Apply makes the changes in the order in which they are planned here. The spec is edited after the payment, so that a scale-up never
 	// finds an unfunded candidate.
 	planners := []func(context.Context) error{
-		p.planNames, p.planKeys, p.refuseFullSet, p.planPayment, p.planRole, p.planPods, p.planSpec,
+		p.planNames, p.planKeys, p.checkActiveSetHasRoom, p.planPayment, p.planRole, p.planPods, p.planSpec,
 	}
 	for _, planner := range planners {
 		if err := planner(ctx); err != nil {
@@ -102,7 +102,7 @@ func makeAtMinHeight(ctx context.Context, s *step.Session, r Request, minHeight 
 }
 
 // addEffect appends an effect, which is a function that Apply calls, and the descriptions of its changes.
-func (p *Plan) add(effect func(context.Context) error, changes ...string) {
+func (p *Plan) addEffect(effect func(context.Context) error, changes ...string) {
 	p.effects = append(p.effects, effect)
 	p.Changes = append(p.Changes, changes...)
 }
@@ -110,11 +110,11 @@ func (p *Plan) add(effect func(context.Context) error, changes ...string) {
 // NeedsScaleUp reports whether the user must scale up afterwards: a candidate has no stake, or the desired count is too low to include every
 // candidate.
 func (p *Plan) NeedsScaleUp() bool {
-	return len(p.Members) < len(p.Validators) || p.Count > int(network.Target(p.network, network.Facts{}))
+	return len(p.AlreadyStaked) < len(p.Validators) || p.Count > int(network.TargetCount(p.network, network.CountInputs{}))
 }
 
 // addManualTask adds a task that the user must do.
-func (p *Plan) leaveToUser(task remedy.Advice) { p.Remaining = append(p.Remaining, task) }
+func (p *Plan) addManualTask(task remedy.Advice) { p.Remaining = append(p.Remaining, task) }
 
 // Apply takes the lock, plans again, and applies the new plan. It fails if the new plan has a change that is not in
 // p, the plan that the user has confirmed.
@@ -124,14 +124,14 @@ func (p *Plan) Apply(ctx context.Context, lockWait time.Duration) (applied *Plan
 		if err != nil {
 			return err
 		}
-		if applied, err = makeAtMinHeight(ctx, p.session, p.request, minHeight); err != nil {
+		if applied, err = newPlanAtMinHeight(ctx, p.session, p.request, minHeight); err != nil {
 			return err
 		}
 		unconfirmed := func(change string) bool { return !slices.Contains(p.Changes, change) }
 		if slices.ContainsFunc(applied.Changes, unconfirmed) || applied.Roll && !p.Roll {
-			return fault.New(fault.Transient, "the network has changed since the plan; nothing was changed").Hint("%s", remedy.CommandAgain)
+			return fault.New(fault.Transient, "the network has changed since the plan; nothing was changed").WithAdvice("%s", remedy.RunCommandAgain)
 		}
-		applied.Token = p.session.Held.Token()
+		applied.LockToken = p.session.LockHold.Token()
 		for _, effect := range applied.effects {
 			if err := effect(ctx); err != nil {
 				return err
@@ -143,4 +143,6 @@ func (p *Plan) Apply(ctx context.Context, lockWait time.Duration) (applied *Plan
 }
 
 // managingTool names the tool, such as Helm or Flux, that manages an object and would revert an edit. It returns "" if there is none.
-func managerOf(o metav1.Object) string { return cmp.Or(fieldmanager.GitOps(o), fieldmanager.Owner(o)) }
+func managingTool(o metav1.Object) string {
+	return cmp.Or(fieldmanager.GitOpsTool(o), fieldmanager.ManagingTool(o))
+}

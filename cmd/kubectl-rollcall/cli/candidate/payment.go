@@ -26,24 +26,24 @@ import (
 func (p *Plan) planPayment(ctx context.Context) (err error) {
 	// If all requested validators are staked, nothing needs funding. Do not query the chain, which may be halted until their keys are mounted
 	// again.
-	if len(p.Members) == len(p.Validators) {
+	if len(p.AlreadyStaked) == len(p.Validators) {
 		return nil
 	}
-	funding := cosmos.Funding{Stake: p.network.Spec.Stake.Amount, Amount: p.request.Amount, MinHeight: p.minHeight}
-	if funding.From, err = p.funder(ctx); err != nil {
+	funding := cosmos.FundRequest{Stake: p.network.Spec.Stake.Amount, Amount: p.request.Amount, MinHeight: p.minHeight}
+	if funding.From, err = p.loadFunderKey(ctx); err != nil {
 		return err
 	}
 	for _, v := range p.Validators {
-		if p.Members.Has(v.Ordinal) { // a staked validator's balance is low only because it has staked an earlier payment
+		if p.AlreadyStaked.Has(v.Ordinal) { // a staked validator's balance is low only because it has staked an earlier payment
 			continue
 		}
 		if v.Account == "" { // with spec.keys.offline, the cluster has no operator key
-			p.leaveToUser(remedy.New("create and fund an operator account, and add {name: %s, operator: ADDRESS} to spec.stake.validators", v.Name))
+			p.addManualTask(remedy.New("create and fund an operator account, and add {name: %s, operator: ADDRESS} to spec.stake.validators", v.Name))
 			continue
 		}
 		funding.To = append(funding.To, v.Keys)
 	}
-	quote, err := p.adapter.Quote(ctx, funding)
+	quote, err := p.adapter.QuoteFunding(ctx, funding)
 	if err != nil {
 		return err
 	}
@@ -54,66 +54,66 @@ func (p *Plan) planPayment(ctx context.Context) (err error) {
 	var payments []string
 	for _, name := range p.order.Names(quote.Unfunded) {
 		if p.request.From == "" {
-			p.leaveToUser(remedy.New("send %s to the operator account of %s, or repeat this command with --from", quote.Amount, name))
+			p.addManualTask(remedy.New("send %s to the operator account of %s, or repeat this command with --from", quote.Amount, name))
 		} else {
 			payments = append(payments, fmt.Sprintf("send %s to the operator of %s, from account %s", quote.Amount, name, quote.Funder))
 		}
 	}
 	if len(payments) > 0 {
-		p.add(func(ctx context.Context) error { return p.pay(ctx, funding, p.order.Names(quote.Unfunded)) }, payments...)
+		p.addEffect(func(ctx context.Context) error { return p.pay(ctx, funding, p.order.Names(quote.Unfunded)) }, payments...)
 	}
 	return nil
 }
 
-func (p *Plan) pay(ctx context.Context, funding cosmos.Funding, names []string) error {
-	return p.session.Transact(ctx, v1alpha1.TxFund, func(origin chain.Origin) error {
+func (p *Plan) pay(ctx context.Context, funding cosmos.FundRequest, names []string) error {
+	return p.session.SendRecordedTransactions(ctx, v1alpha1.TxFund, func(origin chain.Origin) error {
 		funding.Origin = origin
-		funding.Origin.Sending = func(hash string) { p.session.Log.Info("sending transaction " + hash) }
+		funding.Origin.OnSending = func(hash string) { p.session.Log.Info("sending transaction " + hash) }
 		receipt, err := p.adapter.Fund(ctx, funding)
 		if receipt.Sent {
-			note := fmt.Sprintf("%s funded with %s: transaction %s in block %d", fault.Names(names), funding.Amount, receipt.Hash, receipt.Height)
-			p.session.Event(ctx, network.Normal, v1alpha1.EventFunded, note)
+			note := fmt.Sprintf("%s funded with %s: transaction %s in block %d", fault.JoinNames(names), funding.Amount, receipt.Hash, receipt.Height)
+			p.session.RecordEvent(ctx, network.EventNormal, v1alpha1.EventFunded, note)
 		}
 		return err
 	})
 }
 
 // loadFunderKey returns the key of the paying account that Request.From names, or the zero value if From is empty.
-func (p *Plan) funder(ctx context.Context) (key keys.Validator, _ error) {
+func (p *Plan) loadFunderKey(ctx context.Context) (key keys.Validator, _ error) {
 	from := strings.TrimSpace(p.request.From)
 	kind, reference, _ := strings.Cut(from, "/")
-	ordinal, known := p.session.Order.Ordinal(from)
-	isOtherValidator := known && !roster.IsFurther(ordinal) && !p.ordinals().Has(ordinal)
+	ordinal, known := p.session.Layout.Ordinal(from)
+	isOtherValidator := known && !roster.IsAuxiliary(ordinal) && !p.candidateOrdinals().Has(ordinal)
 	switch {
 	case p.request.From == "":
 		return key, nil
 	case strings.EqualFold(kind, "secret") && reference != "":
 		name, entry, _ := strings.Cut(reference, "/")
-		return p.funderInSecret(ctx, name, entry)
+		return p.loadFunderKeyFromSecret(ctx, name, entry)
 	case !isOtherValidator || p.network.Spec.Keys.Offline:
 		// The error does not repeat the value of --from, because the user may have typed a mnemonic.
 		return key, fault.New(fault.Config, "--from is neither a validator with an operator key in the cluster, nor secret/NAME").
-			Hint("specify another validator, or store the account's key with: %s",
-				remedy.Kubectl("create secret generic funder --from-file=%s=FILE", genesis.OperatorEntry).In(p.network.Namespace))
+			WithAdvice("specify another validator, or store the account's key with: %s",
+				remedy.Kubectl("create secret generic funder --from-file=%s=FILE", genesis.OperatorEntry).InNamespace(p.network.Namespace))
 	}
-	loaded, err := p.session.Keys(ctx, []int{ordinal})
+	loaded, err := p.session.ReadKeys(ctx, []int{ordinal})
 	if err != nil {
-		return key, fault.ReplaceHints(err, "specify another account with --from")
+		return key, fault.ReplaceAdvice(err, "specify another account with --from")
 	}
 	return p.session.WithOperatorKey(ctx, loaded[ordinal])
 }
 
-func (p *Plan) funderInSecret(ctx context.Context, name, entry string) (key keys.Validator, _ error) {
+func (p *Plan) loadFunderKeyFromSecret(ctx context.Context, name, entry string) (key keys.Validator, _ error) {
 	clients := p.session.Clients
 	secret, err := clients.Kube.CoreV1().Secrets(clients.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
-		return key, kube.Explain(err, "get", "secrets", clients.Namespace, name)
+		return key, kube.WrapAPIError(err, "get", "secrets", clients.Namespace, name)
 	}
 	if entries := slices.Sorted(maps.Keys(secret.Data)); entry == "" && len(entries) == 1 {
 		entry = entries[0]
 	} else if entry == "" {
 		return key, fault.New(fault.Config, "Secret %s has %d entries", name, len(entries)).
-			Hint("select the key with --from secret/%s/ENTRY", name)
+			WithAdvice("select the key with --from secret/%s/ENTRY", name)
 	}
 	key.Source = "Secret " + clients.Namespace + "/" + name
 	key.Operator, err = keys.LoadOperator(secret.Data, key.Source, entry)

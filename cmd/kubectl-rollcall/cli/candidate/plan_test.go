@@ -27,7 +27,7 @@ func twoValidators() *v1alpha1.ValidatorNetwork {
 	n.Spec.Chain.Adapter, n.Spec.Workload.StatefulSet, n.Spec.Safety.MaxValidators = "cosmos", "v", 2
 	n.Spec.Keys = v1alpha1.KeysSpec{Secret: "{pod}-keys", ConsensusEntry: "private", OperatorSecret: "operators", OperatorEntry: "{pod}.mnemonic"}
 	for o := range 2 {
-		network.Ensure(n, o).State = "Bonded"
+		network.EnsureRosterEntry(n, o).State = "Bonded"
 	}
 	return n
 }
@@ -36,7 +36,7 @@ func twoValidators() *v1alpha1.ValidatorNetwork {
 func planOn(n *v1alpha1.ValidatorNetwork, objects ...runtime.Object) *Plan {
 	s := &step.Session{}
 	s.Network, s.Clients = n, &kube.Clients{Namespace: n.Namespace, Kube: fake.NewClientset(objects...)}
-	p := &Plan{session: s, request: Request{Names: []string{"v-2", "v-3"}}, network: n.DeepCopy(), order: roster.OrderOf(n), Count: 4}
+	p := &Plan{session: s, request: Request{Names: []string{"v-2", "v-3"}}, network: n.DeepCopy(), order: roster.LayoutOf(n), Count: 4}
 	p.network.Spec.Safety.MaxValidators = 4
 	return p
 }
@@ -70,7 +70,7 @@ func TestTheChangesOfARoleAndItsBindingAreKept(t *testing.T) {
 		"add to the customized Role rollcall-network-demo: get secrets v-3-keys": true,
 	} {
 		n := twoValidators()
-		stored := rbac.ForNetwork(n, roster.OrderOf(n))
+		stored := rbac.NetworkGrant(n, roster.LayoutOf(n))
 		stored.Binding.Subjects = []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Name: "ci"}}
 		if customized {
 			onPods := func(r rbacv1.PolicyRule) bool { return r.Resources[0] == "pods" }

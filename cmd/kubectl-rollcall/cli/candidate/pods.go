@@ -36,13 +36,13 @@ func (p *Plan) planPods(ctx context.Context) error {
 	if err := p.planPeers(ctx); err != nil {
 		return err
 	}
-	if p.units.Set != nil {
+	if p.workloads.SharedStatefulSet != nil {
 		return p.planSharedTemplate(ctx)
 	}
 	for _, v := range p.Validators {
-		if ordinal := v.Ordinal; p.units.Foreign() && !p.units.Each[ordinal].Asked {
-			p.leaveToUser(remedy.New("install %s with the keys in Secret %s, and its RPC at %s; describe any other layout in spec.workload.nodes",
-				p.order.Workload(ordinal), p.order.Secret(ordinal), census.Endpoint(p.network, ordinal)))
+		if ordinal := v.Ordinal; p.workloads.IsScaledExternally() && !p.workloads.ByOrdinal[ordinal].ExpectsPod {
+			p.addManualTask(remedy.New("install %s with the keys in Secret %s, and its RPC at %s; describe any other layout in spec.workload.nodes",
+				p.order.Workload(ordinal), p.order.SecretName(ordinal), census.Endpoint(p.network, ordinal)))
 		}
 	}
 	return nil
@@ -51,8 +51,8 @@ func (p *Plan) planPods(ctx context.Context) error {
 // planPeers adds the candidates as peers to the settings ConfigMap of a generated manifest. The chain nodes dial the new peers after their
 // next restart. The original list of peers cannot be extended, because it is in the immutable genesis ConfigMap.
 func (p *Plan) planPeers(ctx context.Context) error {
-	running, clients := p.units.Asked(), p.session.Clients
-	if len(running) == 0 || p.order.Uneditable(running[0]) || p.order.Spread() { // pod names resolve only within their cluster
+	running, clients := p.workloads.ExpectedValidators(), p.session.Clients
+	if len(running) == 0 || p.order.LacksPodTemplate(running[0]) || p.order.IsMultiCluster() { // pod names resolve only within their cluster
 		return nil
 	}
 	statefulSet, err := workload.StatefulSetOf(ctx, clients, p.order, running[0])
@@ -60,28 +60,28 @@ func (p *Plan) planPeers(ctx context.Context) error {
 		return err
 	}
 	mounted := workload.ReferencedNames(&statefulSet.Spec.Template.Spec, workload.KindConfigMap)
-	p.generated = slices.Contains(mounted, genesisConfigMap) && slices.Contains(mounted, settingsConfigMap)
-	if !p.generated {
+	p.fromGeneratedManifest = slices.Contains(mounted, genesisConfigMap) && slices.Contains(mounted, settingsConfigMap)
+	if !p.fromGeneratedManifest {
 		return nil
 	}
 	configMaps := clients.Kube.CoreV1().ConfigMaps(clients.Namespace)
 	settings, err := configMaps.Get(ctx, settingsConfigMap, metav1.GetOptions{})
 	if err != nil {
-		return kube.Explain(err, "get", "configmaps", clients.Namespace, settingsConfigMap)
+		return kube.WrapAPIError(err, "get", "configmaps", clients.Namespace, settingsConfigMap)
 	}
 	for _, v := range p.Validators {
-		entry, peer := nodeapi.PeerEntry(v.Name), v.Peer(p.order.Pod(v.Ordinal)+"."+statefulSet.Spec.ServiceName)
+		entry, peer := nodeapi.PeerEntry(v.Name), v.PeerAddress(p.order.PodName(v.Ordinal)+"."+statefulSet.Spec.ServiceName)
 		if settings.Data[entry] == peer {
 			continue
 		}
 		// This edit is safe even if Helm, Flux or Argo CD manages the ConfigMap: they do not remove an entry that was never in their manifest.
-		p.add(func(ctx context.Context) error {
+		p.addEffect(func(ctx context.Context) error {
 			patch, err := json.Marshal(map[string]map[string]string{"data": {entry: peer}})
 			if err == nil {
 				_, err = configMaps.Patch(ctx, settingsConfigMap, types.MergePatchType,
-					patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall})
+					patch, metav1.PatchOptions{FieldManager: fieldmanager.RollcallName})
 			}
-			return kube.Explain(err, "patch", "configmaps", clients.Namespace, settingsConfigMap)
+			return kube.WrapAPIError(err, "patch", "configmaps", clients.Namespace, settingsConfigMap)
 		}, fmt.Sprintf("add %s to the peers in ConfigMap %s", v.Name, settingsConfigMap))
 	}
 	return nil
@@ -89,36 +89,36 @@ func (p *Plan) planPeers(ctx context.Context) error {
 
 // planSharedTemplate mounts the candidates' Secrets in the StatefulSet of all validators.
 func (p *Plan) planSharedTemplate(ctx context.Context) error {
-	set := p.units.Set
+	set := p.workloads.SharedStatefulSet
 	template := set.Spec.Template.DeepCopy()
-	missing := p.unmounted(&template.Spec)
+	missing := p.unmountedSecrets(&template.Spec)
 	if len(missing) == 0 {
 		return p.planRoll(ctx, template)
 	}
-	volume, tool := p.mountAll(&template.Spec), managerOf(set)
-	mountDescription := fmt.Sprintf("mount %s in the pod template of StatefulSet %s", fault.Names(missing), set.Name)
+	volume, tool := p.mountCandidateKeys(&template.Spec), managingTool(set)
+	mountDescription := fmt.Sprintf("mount %s in the pod template of StatefulSet %s", fault.JoinNames(missing), set.Name)
 	switch {
 	case tool != "":
-		p.leaveToUser(remedy.New("in the source from which %s applies it, %s, like the other validators' keys; then run: %s",
+		p.addManualTask(remedy.New("in the source from which %s applies it, %s, like the other validators' keys; then run: %s",
 			tool, mountDescription, remedy.Roll()))
 		return nil
 	case volume == nil:
-		p.leaveToUser(remedy.New("unless the pods get their keys in another way, %s; then run: %s", mountDescription, remedy.Roll()))
+		p.addManualTask(remedy.New("unless the pods get their keys in another way, %s; then run: %s", mountDescription, remedy.Roll()))
 		return nil
 	}
-	p.noteManifest()
-	p.add(func(ctx context.Context) error {
-		_, err := p.session.Workload.Apply(ctx, []workload.SetPlan{{Node: p.order.Start(), Volume: volume}}, p.session.Change())
+	p.setManifestNote()
+	p.addEffect(func(ctx context.Context) error {
+		_, err := p.session.Workload.Apply(ctx, []workload.Update{{Ordinal: p.order.FirstOrdinal(), Volume: volume}}, p.session.WorkloadChange())
 		return err
 	}, mountDescription)
 	return p.planRoll(ctx, template)
 }
 
 // unmountedSecrets names the candidates' Secrets that a pod does not reference.
-func (p *Plan) unmounted(pod *corev1.PodSpec) (secrets []string) {
+func (p *Plan) unmountedSecrets(pod *corev1.PodSpec) (secrets []string) {
 	mounted := workload.SecretsOf(*pod)
 	for _, v := range p.Validators {
-		if secret := p.order.Secret(v.Ordinal); !slices.Contains(mounted, secret) {
+		if secret := p.order.SecretName(v.Ordinal); !slices.Contains(mounted, secret) {
 			secrets = append(secrets, "Secret "+secret)
 		}
 	}
@@ -127,16 +127,16 @@ func (p *Plan) unmounted(pod *corev1.PodSpec) (secrets []string) {
 
 // mountCandidateKeys adds the candidates' keys to the projected volume that holds the validators' keys, and returns that volume. It returns
 // nil if the pod has no volume that can be extended.
-func (p *Plan) mountAll(pod *corev1.PodSpec) (volume *corev1.Volume) {
+func (p *Plan) mountCandidateKeys(pod *corev1.PodSpec) (volume *corev1.Volume) {
 	for _, v := range p.Validators {
-		if slices.Contains(workload.SecretsOf(*pod), p.order.Secret(v.Ordinal)) {
+		if slices.Contains(workload.SecretsOf(*pod), p.order.SecretName(v.Ordinal)) {
 			continue
 		}
 		// Use the nearest earlier validator that has key mounts as the model. The directly preceding validator may have none, because applying
 		// the original manifest removes the mounts that add-candidate has added.
 		volume = nil
-		for model := v.Ordinal - 1; volume == nil && model >= p.order.Start(); model-- {
-			volume = project(pod, p.keyMountOf(model), p.keyMountOf(v.Ordinal))
+		for model := v.Ordinal - 1; volume == nil && model >= p.order.FirstOrdinal(); model-- {
+			volume = extendProjectedVolume(pod, p.keyMountOf(model), p.keyMountOf(v.Ordinal))
 		}
 		if volume == nil {
 			return nil
@@ -147,9 +147,9 @@ func (p *Plan) mountAll(pod *corev1.PodSpec) (volume *corev1.Volume) {
 
 func (p *Plan) keyMountOf(ordinal int) keyMount {
 	return keyMount{
-		pod:     p.order.Pod(ordinal),
-		secret:  p.order.Secret(ordinal),
-		entries: []string{p.order.ConsensusEntry(ordinal), genesis.NodeEntry},
+		pod:     p.order.PodName(ordinal),
+		secret:  p.order.SecretName(ordinal),
+		entries: []string{p.order.ConsensusKeyEntry(ordinal), genesis.NodeEntry},
 	}
 }
 
@@ -161,26 +161,26 @@ func (p *Plan) keyMountOf(ordinal int) keyMount {
 func (p *Plan) planRoll(ctx context.Context, template *corev1.PodTemplateSpec) error {
 	var needsRoll, hasOtherChanges bool
 	seen := map[string]bool{} // by revision
-	for ordinal, node := range p.units.Each {
-		if node.Pod == nil || seen[node.Revision] {
+	for ordinal, node := range p.workloads.ByOrdinal {
+		if node.Pod == nil || seen[node.PodRevision] {
 			continue
 		}
-		seen[node.Revision] = true
-		if p.order.StatefulSet(ordinal) != p.units.Set.Name {
-			hasOtherChanges = hasOtherChanges || node.Old
+		seen[node.PodRevision] = true
+		if p.order.StatefulSetName(ordinal) != p.workloads.SharedStatefulSet.Name {
+			hasOtherChanges = hasOtherChanges || node.IsOutdated
 			continue
 		}
-		running, err := workload.RevisionTemplate(ctx, p.session.ClientsOf(ordinal), node.Revision)
+		running, err := workload.RevisionTemplate(ctx, p.session.ClientsOf(ordinal), node.PodRevision)
 		if err != nil {
 			return err
 		}
-		needsRoll = needsRoll || len(p.unmounted(&running.Spec)) > 0
-		p.mountAll(&running.Spec)
-		hasOtherChanges = hasOtherChanges || node.Old && !equality.Semantic.DeepEqual(&running, template)
+		needsRoll = needsRoll || len(p.unmountedSecrets(&running.Spec)) > 0
+		p.mountCandidateKeys(&running.Spec)
+		hasOtherChanges = hasOtherChanges || node.IsOutdated && !equality.Semantic.DeepEqual(&running, template)
 	}
 	p.Roll = needsRoll && !hasOtherChanges
 	if needsRoll && hasOtherChanges {
-		p.leaveToUser(remedy.New("review the other pending changes of the pod templates, and deploy them together: %s", remedy.Roll()))
+		p.addManualTask(remedy.New("review the other pending changes of the pod templates, and deploy them together: %s", remedy.Roll()))
 	}
 	return nil
 }

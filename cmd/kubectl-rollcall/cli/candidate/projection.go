@@ -19,7 +19,7 @@ type keyMount struct {
 
 // extendProjectedVolume adds the target validator's files to a projected volume. It copies the sources of the model validator, and replaces
 // the pod name in their paths. It returns the volume, or nil if no volume has this form.
-func project(pod *corev1.PodSpec, model, target keyMount) *corev1.Volume {
+func extendProjectedVolume(pod *corev1.PodSpec, model, target keyMount) *corev1.Volume {
 	for i := range pod.Volumes {
 		volume := pod.Volumes[i].Projected
 		if volume == nil {
@@ -31,12 +31,12 @@ func project(pod *corev1.PodSpec, model, target keyMount) *corev1.Volume {
 		if modelIndex < 0 {
 			continue
 		}
-		secret := projectSecret(volume.Sources[modelIndex].Secret, model, target)
+		secret := copySecretProjection(volume.Sources[modelIndex].Secret, model, target)
 		if secret == nil {
 			return nil
 		}
 		for _, source := range volume.Sources {
-			projectFields(source.DownwardAPI, model, target)
+			copyDownwardAPIFiles(source.DownwardAPI, model, target)
 		}
 		volume.Sources = append(volume.Sources, corev1.VolumeProjection{Secret: secret})
 		return &pod.Volumes[i]
@@ -47,7 +47,7 @@ func project(pod *corev1.PodSpec, model, target keyMount) *corev1.Volume {
 // copySecretProjection copies the model's Secret projection for the target. It returns nil if the copy would overwrite another validator's
 // file or lack the consensus key. It also returns nil if the copy would require an entry that the Secret lacks, because no pod could start
 // then.
-func projectSecret(source *corev1.SecretProjection, model, target keyMount) *corev1.SecretProjection {
+func copySecretProjection(source *corev1.SecretProjection, model, target keyMount) *corev1.SecretProjection {
 	secret, hasKey := source.DeepCopy(), false
 	secret.Name = target.secret
 	optional := secret.Optional != nil && *secret.Optional
@@ -65,7 +65,7 @@ func projectSecret(source *corev1.SecretProjection, model, target keyMount) *cor
 }
 
 // copyDownwardAPIFiles copies the model's downward API files for the target.
-func projectFields(source *corev1.DownwardAPIProjection, model, target keyMount) {
+func copyDownwardAPIFiles(source *corev1.DownwardAPIProjection, model, target keyMount) {
 	if source == nil {
 		return
 	}

@@ -24,7 +24,7 @@ func devnetPod(t *testing.T, accounts int) *corev1.PodSpec {
 	require.NoError(t, err)
 	o := devnet.Options{Profile: chain, Image: "chain", RollcallImage: "rollcall", NodeImage: "node", Validators: 4, Accounts: accounts, BlockTime: time.Second}
 	require.NoError(t, o.Complete())
-	manifest, err := o.Objects("StatefulSet")
+	manifest, err := o.ObjectsOfKinds("StatefulSet")
 	require.NoError(t, err)
 	var set appsv1.StatefulSet
 	require.NoError(t, yaml.Unmarshal(manifest, &set))
@@ -35,8 +35,8 @@ func devnetPod(t *testing.T, accounts int) *corev1.PodSpec {
 func TestAnExtendedDevnetEqualsOneWithMoreAccounts(t *testing.T) {
 	t.Parallel()
 	pod := devnetPod(t, 10)
-	require.NotNil(t, project(pod, slotNamed("validator-9"), slotNamed("validator-10")))
-	require.NotNil(t, project(pod, slotNamed("validator-10"), slotNamed("validator-11")))
+	require.NotNil(t, extendProjectedVolume(pod, slotNamed("validator-9"), slotNamed("validator-10")))
+	require.NotNil(t, extendProjectedVolume(pod, slotNamed("validator-10"), slotNamed("validator-11")))
 	require.Equal(t, devnetPod(t, 12), pod)
 }
 
@@ -53,7 +53,7 @@ func TestOtherVolumesAreLeftToTheUser(t *testing.T) {
 		volume := corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{source}}}
 		pod := &corev1.PodSpec{Volumes: []corev1.Volume{{Name: "keys", VolumeSource: volume}}}
 		before := pod.DeepCopy()
-		require.Nil(t, project(pod, slotNamed("node-3"), slotNamed("node-4")), name)
+		require.Nil(t, extendProjectedVolume(pod, slotNamed("node-3"), slotNamed("node-4")), name)
 		require.Equal(t, before, pod, name)
 	}
 }

@@ -21,7 +21,7 @@ import (
 
 // planRole gives Rollcall's Workflows and Jobs access to the Secrets and pods of the candidates, which are the new validators.
 func (p *Plan) planRole(ctx context.Context) error {
-	for _, cluster := range rbac.Clusters(p.network) {
+	for _, cluster := range rbac.ClustersNeedingRole(p.network) {
 		if err := p.planRoleIn(ctx, cluster); err != nil {
 			return err
 		}
@@ -32,8 +32,8 @@ func (p *Plan) planRole(ctx context.Context) error {
 // planRoleIn plans the Role in one cluster. It preserves an administrator's changes: it only adds rules to a
 // customized Role, and never updates an existing RoleBinding.
 func (p *Plan) planRoleIn(ctx context.Context, cluster string) error {
-	clients, grant := p.session.Clients.In(cluster), rbac.ForNetwork(p.network, p.order)
-	title := "Role " + grant.Role.Name + kube.InCluster(cluster)
+	clients, grant := p.session.Clients.ForCluster(cluster), rbac.NetworkGrant(p.network, p.order)
+	title := "Role " + grant.Role.Name + kube.ClusterSuffix(cluster)
 	change := "update " + title
 	editInSource := remedy.New("replace its rules with those of: %s", remedy.PrintRBAC())
 	askAdministrator := remedy.New("ask an administrator of the namespace to update %s: %s", title, remedy.ApplyRBAC())
@@ -41,16 +41,16 @@ func (p *Plan) planRoleIn(ctx context.Context, cluster string) error {
 	role, err := clients.Kube.RbacV1().Roles(clients.Namespace).Get(ctx, grant.Role.Name, metav1.GetOptions{})
 	switch {
 	case apierrors.IsForbidden(err):
-		p.leaveToUser(askAdministrator)
+		p.addManualTask(askAdministrator)
 		return nil
 	case apierrors.IsNotFound(err):
 		role = &rbacv1.Role{}
 	case err != nil:
-		return kube.Explain(err, "get", "roles", clients.Namespace, grant.Role.Name)
+		return kube.WrapAPIError(err, "get", "roles", clients.Namespace, grant.Role.Name)
 	case equality.Semantic.DeepEqual(role.Rules, grant.Role.Rules):
 		return nil
-	case !p.generatedRules(role.Rules, grant):
-		added := rbac.Extension(role.Rules, p.network, p.order, p.newcomers())
+	case !p.areGeneratedRules(role.Rules, grant):
+		added := rbac.RulesToAdd(role.Rules, p.network, p.order, p.validatorsNeedingAccess())
 		if len(added) == 0 {
 			return nil
 		}
@@ -59,8 +59,8 @@ func (p *Plan) planRoleIn(ctx context.Context, cluster string) error {
 		editInSource = remedy.New("add these permissions: %s", describeRules(added))
 		askAdministrator = remedy.New("ask an administrator of the namespace to %s", change)
 	}
-	if tool := managerOf(role); tool != "" {
-		p.leaveToUser(remedy.New("once the ValidatorNetwork is edited, in the source from which %s applies %s, %s",
+	if tool := managingTool(role); tool != "" {
+		p.addManualTask(remedy.New("once the ValidatorNetwork is edited, in the source from which %s applies %s, %s",
 			tool, title, editInSource))
 		return nil
 	}
@@ -68,25 +68,25 @@ func (p *Plan) planRoleIn(ctx context.Context, cluster string) error {
 	case err == nil, apierrors.IsForbidden(err):
 		grant.Binding = nil
 	case !apierrors.IsNotFound(err):
-		return kube.Explain(err, "get", "rolebindings", clients.Namespace, grant.Binding.Name)
+		return kube.WrapAPIError(err, "get", "rolebindings", clients.Namespace, grant.Binding.Name)
 	}
 	// A server-side dry run shows whether the user has permission to apply the Role.
 	const dryRun = true
 	switch err := grant.Apply(ctx, clients, dryRun); {
-	case fault.Is(err, fault.Config):
-		p.leaveToUser(askAdministrator)
+	case fault.HasCode(err, fault.Config):
+		p.addManualTask(askAdministrator)
 	case err != nil:
 		return err
 	default:
-		p.add(func(ctx context.Context) error { return grant.Apply(ctx, clients, false) }, change)
+		p.addEffect(func(ctx context.Context) error { return grant.Apply(ctx, clients, false) }, change)
 	}
 	return nil
 }
 
 // areGeneratedRules reports whether a Role's rules are as Rollcall generated them, and not customized. Generated rules equal those for the
 // stored network, or equal the planned rules except that they list fewer resource names.
-func (p *Plan) generatedRules(rules []rbacv1.PolicyRule, planned rbac.Grant) bool {
-	stored := rbac.ForNetwork(p.session.Network, roster.OrderOf(p.session.Network).StartingAt(p.order.Start()))
+func (p *Plan) areGeneratedRules(rules []rbacv1.PolicyRule, planned rbac.Grant) bool {
+	stored := rbac.NetworkGrant(p.session.Network, roster.LayoutOf(p.session.Network).WithFirstOrdinal(p.order.FirstOrdinal()))
 	hasFewerNames := func(rule, plannedRule rbacv1.PolicyRule) bool {
 		if count := len(rule.ResourceNames); count > 0 && count < len(plannedRule.ResourceNames) {
 			plannedRule.ResourceNames = plannedRule.ResourceNames[:count]
@@ -98,9 +98,9 @@ func (p *Plan) generatedRules(rules []rbacv1.PolicyRule, planned rbac.Grant) boo
 
 // validatorsNeedingAccess returns the validators that a customized Role may not cover yet: the candidates, and the validators that a scale-up
 // would add before them and that are not in the ValidatorNetwork's status.
-func (p *Plan) newcomers() roster.Ordinals {
-	isInStatus := func(ordinal int) bool { return network.Entry(p.network, ordinal) != nil }
-	return p.ordinals().And(slices.DeleteFunc(p.validatorsAtCount(), isInStatus))
+func (p *Plan) validatorsNeedingAccess() roster.Ordinals {
+	isInStatus := func(ordinal int) bool { return network.RosterEntryOf(p.network, ordinal) != nil }
+	return p.candidateOrdinals().Union(slices.DeleteFunc(p.validatorsAfterScaleUp(), isInStatus))
 }
 
 func describeRules(rules []rbacv1.PolicyRule) string {

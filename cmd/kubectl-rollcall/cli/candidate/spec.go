@@ -29,29 +29,29 @@ type specEdit struct {
 func (p *Plan) editSpec(text string, apply func(*v1alpha1.ValidatorNetworkSpec)) {
 	p.edits = append(p.edits, specEdit{text, apply})
 	apply(&p.network.Spec)
-	p.order = roster.OrderOf(p.network).StartingAt(p.order.Start())
+	p.order = roster.LayoutOf(p.network).WithFirstOrdinal(p.order.FirstOrdinal())
 }
 
 // planNames adds the candidates' names to the spec, computes the validator count that includes them, and raises
 // spec.safety.maxValidators if needed.
 func (p *Plan) planNames(ctx context.Context) (err error) {
-	if p.order, err = p.session.Workload.Order(ctx); err != nil {
+	if p.order, err = p.session.Workload.Layout(ctx); err != nil {
 		return err
 	}
 	// A validator's ordinal is its index in spec.workload.names. If a validator is in the status but missing from that list, a new name would
 	// take its ordinal.
-	if listedCount := len(p.order.Listed()); p.order.NameCount() > listedCount {
-		return fault.New(fault.Refused, "%s is in the roster, but not in spec.workload.names", p.order.Title(listedCount)).
-			Hint("%s, and %s", remedy.Field("add its name to", "spec.workload.names"), remedy.CommandAgain)
+	if listedCount := len(p.order.ListedValidators()); p.order.NameCount() > listedCount {
+		return fault.New(fault.Refused, "%s is in the roster, but not in spec.workload.names", p.order.DisplayName(listedCount)).
+			WithAdvice("%s, and %s", remedy.SetFieldTask("add its name to", "spec.workload.names"), remedy.RunCommandAgain)
 	}
 	for _, name := range p.request.Names {
-		if err := p.admitName(name); err != nil {
+		if err := p.addName(name); err != nil {
 			return err
 		}
 	}
 	// Start at the desired count, because a lower count would advise the user to scale down.
-	p.Count = int(network.Target(p.network, network.Facts{}))
-	for len(p.ordinals().Without(p.validatorsAtCount())) > 0 {
+	p.Count = int(network.TargetCount(p.network, network.CountInputs{}))
+	for len(p.candidateOrdinals().Without(p.validatorsAfterScaleUp())) > 0 {
 		if p.Count >= maxValidators {
 			return fault.New(fault.Config, "a network has at most %d validators", maxValidators)
 		}
@@ -62,24 +62,24 @@ func (p *Plan) planNames(ctx context.Context) (err error) {
 			spec.Safety.MaxValidators = max(spec.Safety.MaxValidators, count)
 		})
 	}
-	p.units, err = workload.New(p.session.Clients, p.network).List(ctx)
+	p.workloads, err = workload.New(p.session.Clients, p.network).List(ctx)
 	return err
 }
 
 // addName validates a candidate's name, and adds it to spec.workload.names unless the name already has an ordinal.
-func (p *Plan) admitName(name string) error {
+func (p *Plan) addName(name string) error {
 	ordinal, known := p.order.Ordinal(name)
 	switch {
-	case known && roster.IsFurther(ordinal):
-		return fault.New(fault.Config, "%s already exists", p.order.Title(ordinal)).Hint("choose another name")
-	case slices.Contains(roster.Retired(p.network), name):
+	case known && roster.IsAuxiliary(ordinal):
+		return fault.New(fault.Config, "%s already exists", p.order.DisplayName(ordinal)).WithAdvice("choose another name")
+	case slices.Contains(roster.RetiredNames(p.network), name):
 		return fault.New(fault.Config, "%s already exists, and is retired", name).
-			Hint("choose another name, or run: %s", remedy.Reinstate(name))
-	case known && ordinal >= p.order.Start():
+			WithAdvice("choose another name, or run: %s", remedy.Reinstate(name))
+	case known && ordinal >= p.order.FirstOrdinal():
 		return nil
-	case !p.order.Named():
-		return fault.New(fault.Config, "invalid name %.70q: the validators are the pods of StatefulSet %s", name, p.order.Pattern()).
-			Hint("use the name of a future pod, such as %s", p.order.Name(p.order.Start()+int(p.network.Spec.Safety.MaxValidators)))
+	case !p.order.HasNamedValidators():
+		return fault.New(fault.Config, "invalid name %.70q: the validators are the pods of StatefulSet %s", name, p.order.StatefulSetPattern()).
+			WithAdvice("use the name of a future pod, such as %s", p.order.Name(p.order.FirstOrdinal()+int(p.network.Spec.Safety.MaxValidators)))
 	case len(validation.IsDNS1123Label(name)) > 0:
 		return fault.New(fault.Config,
 			`invalid name %.70q: must consist of lowercase letters, digits and "-", with at most 63 characters`, name)
@@ -93,17 +93,17 @@ func (p *Plan) admitName(name string) error {
 }
 
 // candidateOrdinals returns the candidates' ordinals.
-func (p *Plan) ordinals() (all roster.Ordinals) {
+func (p *Plan) candidateOrdinals() (all roster.Ordinals) {
 	for _, name := range p.request.Names {
 		ordinal, _ := p.order.Ordinal(name) // addName has checked the name
-		all = all.And(roster.Ordinals{ordinal})
+		all = all.Union(roster.Ordinals{ordinal})
 	}
 	return all
 }
 
 // validatorsAfterScaleUp returns the validators that the network has after a scale-up to p.ValidatorCount.
-func (p *Plan) validatorsAtCount() roster.Ordinals {
-	all, _ := p.order.First(p.Count) // if the spec has too few names, the result has all of those names
+func (p *Plan) validatorsAfterScaleUp() roster.Ordinals {
+	all, _ := p.order.ValidatorsForCount(p.Count) // if the spec has too few names, the result has all of those names
 	return all
 }
 
@@ -123,8 +123,8 @@ func (p *Plan) useSecret(name, secret string) {
 func (p *Plan) planSpec(context.Context) error {
 	var changes []string
 	for _, edit := range p.edits {
-		if tool := managerOf(p.network); tool != "" {
-			p.leaveToUser(remedy.New("in the source from which %s applies ValidatorNetwork %s, %s", tool, p.network.Name, edit.text))
+		if tool := managingTool(p.network); tool != "" {
+			p.addManualTask(remedy.New("in the source from which %s applies ValidatorNetwork %s, %s", tool, p.network.Name, edit.text))
 		} else {
 			changes = append(changes, edit.text)
 		}
@@ -132,9 +132,9 @@ func (p *Plan) planSpec(context.Context) error {
 	if len(changes) == 0 {
 		return nil
 	}
-	p.noteManifest()
-	p.add(func(ctx context.Context) error {
-		return p.session.Store.EditSpec(ctx, p.session.Held.Token(), func(spec *v1alpha1.ValidatorNetworkSpec) {
+	p.setManifestNote()
+	p.addEffect(func(ctx context.Context) error {
+		return p.session.Store.EditSpec(ctx, p.session.LockHold.Token(), func(spec *v1alpha1.ValidatorNetworkSpec) {
 			for _, edit := range p.edits {
 				edit.apply(spec)
 			}
@@ -143,10 +143,10 @@ func (p *Plan) planSpec(context.Context) error {
 	return nil
 }
 
-func (p *Plan) noteManifest() {
+func (p *Plan) setManifestNote() {
 	p.ManifestNote = "If you apply the network from a file, make the same edits there, because the next apply reverts them."
 	last := p.Validators[len(p.Validators)-1]
-	if p.generated && last.Name == fmt.Sprint("validator-", last.Ordinal) {
+	if p.fromGeneratedManifest && last.Name == fmt.Sprint("validator-", last.Ordinal) {
 		p.ManifestNote += fmt.Sprintf(" A manifest that you generate again with --accounts %d has them.", last.Ordinal+1)
 	}
 }

@@ -61,7 +61,7 @@ func UnknownFields(ctx context.Context, c *kube.Clients) (unknown []string, err 
 	for _, resource := range []struct{ kind, plural string }{
 		{v1alpha1.NetworkKind.Kind, v1alpha1.NetworkResource.Resource}, {v1alpha1.LockKind.Kind, v1alpha1.LockResource.Resource},
 	} {
-		expected, err := ownSchema(resource.plural)
+		expected, err := embeddedSchema(resource.plural)
 		if err != nil {
 			return nil, err
 		}
@@ -76,7 +76,7 @@ func UnknownFields(ctx context.Context, c *kube.Clients) (unknown []string, err 
 	return unknown, nil
 }
 
-func ownSchema(plural string) (*fieldSchema, error) {
+func embeddedSchema(plural string) (*fieldSchema, error) {
 	text, err := fs.ReadFile(rollcall.Manifests, "manifests/crds/rollcall.dev_"+plural+".yaml")
 	if err != nil {
 		return nil, err

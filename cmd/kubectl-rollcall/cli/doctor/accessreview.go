@@ -19,7 +19,7 @@ import (
 type permission struct{ verb, group, resource, name string }
 
 // expandRules returns the distinct permissions that RBAC rules grant.
-func expand(rules []rbacv1.PolicyRule) (permissions []permission) {
+func expandRules(rules []rbacv1.PolicyRule) (permissions []permission) {
 	for _, rule := range rules {
 		names := rule.ResourceNames
 		if len(names) == 0 {
@@ -41,7 +41,7 @@ func expand(rules []rbacv1.PolicyRule) (permissions []permission) {
 }
 
 // describePermissions lists permissions, grouped by verb and resource, for example "get secrets (alice, bob), list pods".
-func describe(permissions []permission) string {
+func describePermissions(permissions []permission) string {
 	var requests []string
 	names := map[string][]string{}
 	for _, p := range permissions {
@@ -65,12 +65,12 @@ func describe(permissions []permission) string {
 const concurrentReviews = 8
 
 // deniedPermissions returns the required permissions that a ServiceAccount lacks. If account is empty, it checks the user's own permissions.
-func (e *examination) denied(ctx context.Context, account string, required []permission) ([]permission, error) {
-	return e.deniedAt(ctx, e.session.Config, account, required)
+func (e *examination) deniedPermissions(ctx context.Context, account string, required []permission) ([]permission, error) {
+	return e.deniedPermissionsWithConfig(ctx, e.session.Config, account, required)
 }
 
 // deniedPermissionsWithConfig is like deniedPermissions, for the cluster and the identity in config.
-func (e *examination) deniedAt(
+func (e *examination) deniedPermissionsWithConfig(
 	ctx context.Context, config *rest.Config, account string, required []permission,
 ) (denied []permission, err error) {
 	config = rest.CopyConfig(config)
@@ -85,7 +85,7 @@ func (e *examination) deniedAt(
 	allowed := make([]bool, len(required))
 	workqueue.ParallelizeUntil(queueCtx, concurrentReviews, len(required), func(i int) {
 		var err error
-		if allowed[i], err = review(ctx, client, e.session.Clients.Namespace, account, required[i]); err != nil {
+		if allowed[i], err = reviewAccess(ctx, client, e.session.Clients.Namespace, account, required[i]); err != nil {
 			cancel(err)
 		}
 	})
@@ -98,7 +98,7 @@ func (e *examination) deniedAt(
 }
 
 // reviewAccess asks the API server whether a ServiceAccount has a permission. If account is empty, it asks about the user.
-func review(
+func reviewAccess(
 	ctx context.Context, client authorization.AuthorizationV1Interface, ns, account string, p permission,
 ) (allowed bool, err error) {
 	resource, subresource, _ := strings.Cut(p.resource, "/")

@@ -22,29 +22,29 @@ import (
 func (e *examination) checkAdmission(ctx context.Context) {
 	const check = "new pods"
 	if len(e.plannedPods) == 0 {
-		e.note(check, Unknown, "not checked: no template of Rollcall can be read in namespace %s", e.session.Clients.Namespace)
+		e.report(check, Unknown, "not checked: no template of Rollcall can be read in namespace %s", e.session.Clients.Namespace)
 		return
 	}
 	watcher, err := e.session.Clients.Kube.AppsV1().Deployments(e.session.Clients.Namespace).Get(ctx, "rollcall-watch", metav1.GetOptions{})
 	if err == nil {
 		e.plannedPods = append(e.plannedPods, plannedPod{"Deployment " + watcher.Name, watcher.Spec.Template})
 	}
-	e.tryPods(ctx, check, Failed, e.plannedPods)
+	e.dryRunPods(ctx, check, Failed, e.plannedPods)
 
 	// Helper pods pull an image in advance, or restore a chain node's data in a Job. Their rejection is only a warning: an operation continues
 	// without pulling in advance, and most operations need no such Job.
 	const helperCheck = "helper pods"
 	if helpers, err := e.helperPods(ctx); apierrors.IsForbidden(err) {
-		e.note(helperCheck, Unknown, "not checked: %v", err)
+		e.report(helperCheck, Unknown, "not checked: %v", err)
 	} else if err != nil {
-		e.addError(helperCheck, err, e.kubectl("get configmap rollcall-settings -o yaml"))
+		e.reportError(helperCheck, err, e.kubectlCommand("get configmap rollcall-settings -o yaml"))
 	} else if len(helpers) > 0 {
-		e.tryPods(ctx, helperCheck, Warning, helpers)
+		e.dryRunPods(ctx, helperCheck, Warning, helpers)
 	}
 }
 
 // dryRunPods creates the pods as a dry run. It reports each distinct rejection once, with the result resultIfRejected.
-func (e *examination) tryPods(ctx context.Context, check string, resultIfRejected Result, plannedPods []plannedPod) {
+func (e *examination) dryRunPods(ctx context.Context, check string, resultIfRejected Result, plannedPods []plannedPod) {
 	const name = "rollcall-doctor" // a fixed name; with generated names, identical errors would have different texts
 	ns := e.session.Clients.Namespace
 	errs := make([]error, len(plannedPods))
@@ -52,7 +52,7 @@ func (e *examination) tryPods(ctx context.Context, check string, resultIfRejecte
 	// Equivalent pods share one request. requestOf maps each pod to the index of the pod that is sent.
 	firstWithKey, requestOf := map[string]int{}, make([]int, len(plannedPods))
 	for i, planned := range plannedPods {
-		key := planned.key()
+		key := planned.equivalenceKey()
 		if j, seen := firstWithKey[key]; seen {
 			requestOf[i] = j
 			continue
@@ -71,20 +71,20 @@ func (e *examination) tryPods(ctx context.Context, check string, resultIfRejecte
 	for i, planned := range plannedPods {
 		switch err := errs[requestOf[i]]; {
 		case err == nil:
-		case apierrors.IsForbidden(err) && kube.Refusal(err.Error()).Empty():
-			e.note(check, Unknown, "not checked: you do not have permission to create pods")
+		case apierrors.IsForbidden(err) && kube.AdmissionAdvice(err.Error()).IsEmpty():
+			e.report(check, Unknown, "not checked: you do not have permission to create pods")
 			return
 		case !slices.Contains(sourcesByError[err.Error()], planned.source):
 			sourcesByError[err.Error()] = append(sourcesByError[err.Error()], planned.source)
 		}
 	}
 	if len(sourcesByError) == 0 {
-		e.note(check, OK, "the API server admits Rollcall's pods")
+		e.report(check, OK, "the API server admits Rollcall's pods")
 	}
 	for _, cause := range slices.Sorted(maps.Keys(sourcesByError)) {
 		fix := remedy.New("%s; to see the limits: %s",
-			cmp.Or(kube.Refusal(cause), remedy.Text("correct the pod template")), e.kubectl("describe namespace %s", ns))
-		e.add(check, resultIfRejected, fix, "the API server rejects the pods of %s: %s",
-			fault.Names(sourcesByError[cause]), strings.TrimPrefix(cause, `pods "`+name+`" is forbidden: `))
+			cmp.Or(kube.AdmissionAdvice(cause), remedy.Text("correct the pod template")), e.kubectlCommand("describe namespace %s", ns))
+		e.reportWithFix(check, resultIfRejected, fix, "the API server rejects the pods of %s: %s",
+			fault.JoinNames(sourcesByError[cause]), strings.TrimPrefix(cause, `pods "`+name+`" is forbidden: `))
 	}
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // workflowStartTimeout is the age at which a Workflow without a phase indicates that no Argo controller is running.
-const staleAfter = 20 * time.Second
+const workflowStartTimeout = 20 * time.Second
 
 func argoResource(name string) schema.GroupVersionResource {
 	return wfv1.SchemeGroupVersion.WithResource(name)
@@ -31,11 +31,11 @@ func (e *examination) checkArgo(ctx context.Context, users imageUsers) {
 	// Check for the resource and not only for the API group, because Argo CD serves the same group.
 	served, err := e.session.Clients.Kube.Discovery().ServerResourcesForGroupVersion(wfv1.SchemeGroupVersion.String())
 	if apierrors.IsNotFound(err) || (err == nil && !crds.Serves(served, "workflowtemplates")) {
-		e.note("Argo", Absent, "Argo Workflows is not installed, "+asJobs)
+		e.report("Argo", Absent, "Argo Workflows is not installed, "+asJobs)
 		return
 	}
 	var problems []string
-	for _, op := range operation.Templates() {
+	for _, op := range operation.AllWithTemplates() {
 		name := string(op.Name)
 		object, err := e.session.Clients.Dynamic.Resource(argoResource("workflowtemplates")).Namespace(ns).
 			Get(ctx, name, metav1.GetOptions{})
@@ -48,7 +48,7 @@ func (e *examination) checkArgo(ctx context.Context, users imageUsers) {
 			problems = append(problems, fmt.Sprintf("WorkflowTemplate %s: %v", name, err))
 			continue
 		case err != nil:
-			e.note(check, Unknown, "cannot read WorkflowTemplate %s: %v", name, err)
+			e.report(check, Unknown, "cannot read WorkflowTemplate %s: %v", name, err)
 			return
 		}
 		e.usesArgo = true
@@ -69,10 +69,10 @@ func (e *examination) checkArgo(ctx context.Context, users imageUsers) {
 		}
 	}
 	if !e.usesArgo {
-		e.note("Argo", Absent, "the namespace has no WorkflowTemplates of Rollcall, "+asJobs)
+		e.report("Argo", Absent, "the namespace has no WorkflowTemplates of Rollcall, "+asJobs)
 		return
 	}
-	e.addProblems(check, fmt.Sprintf("all %d exist", len(operation.Templates())), e.reinstall(ctx), problems)
+	e.reportProblems(check, fmt.Sprintf("all %d exist", len(operation.AllWithTemplates())), e.reinstallAdvice(ctx), problems)
 	e.checkArgoController(ctx)
 }
 
@@ -80,18 +80,18 @@ func (e *examination) checkArgoController(ctx context.Context) {
 	workflows, err := e.session.Clients.Dynamic.Resource(argoResource("workflows")).Namespace(e.session.Clients.Namespace).
 		List(ctx, metav1.ListOptions{})
 	if err != nil {
-		e.note("Argo", Unknown, "cannot list workflows: %v", err)
+		e.report("Argo", Unknown, "cannot list workflows: %v", err)
 		return
 	}
 	var problems []string
 	for _, workflow := range workflows.Items {
 		phase, _, _ := unstructured.NestedString(workflow.Object, "status", "phase")
-		if phase == "" && time.Since(workflow.GetCreationTimestamp().Time) > staleAfter {
+		if phase == "" && time.Since(workflow.GetCreationTimestamp().Time) > workflowStartTimeout {
 			problems = append(problems, fmt.Sprintf("workflow %s was created at %s, and no controller has started it",
 				workflow.GetName(), workflow.GetCreationTimestamp().UTC().Format(time.RFC3339)))
 		}
 	}
-	e.addProblems("Argo", "no workflow is waiting for a controller",
+	e.reportProblems("Argo", "no workflow is waiting for a controller",
 		remedy.New("check that the controller is running and watches this namespace: %s",
-			remedy.Kubectl("get deployment workflow-controller").In("argo")), problems)
+			remedy.Kubectl("get deployment workflow-controller").InNamespace("argo")), problems)
 }

@@ -25,13 +25,13 @@ const (
 	consensusCheck = "consensus"
 )
 
-func (e *examination) fixNodes() remedy.Advice {
-	return remedy.New("check spec.chain.rpc, and read the node's log: %s", e.kubectl("logs POD"))
+func (e *examination) chainNodeAdvice() remedy.Advice {
+	return remedy.New("check spec.chain.rpc, and read the node's log: %s", e.kubectlCommand("logs POD"))
 }
 
 // checkChainNodes checks that the chain nodes respond and are synced, and that the validators sign. It takes a census (the current state of
 // every validator's pod, chain node, stake and signatures) through the API server, and passes it on to the other checks that need live data.
-func (e *examination) checkNodes(ctx context.Context) {
+func (e *examination) checkChainNodes(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*live.Timeout)
 	defer cancel()
 	n := e.network.DeepCopy()
@@ -41,90 +41,90 @@ func (e *examination) checkNodes(ctx context.Context) {
 	taker, err := live.Taker(ctx, e.session, n)
 	switch {
 	case errors.Is(err, live.ErrInsideOnly):
-		e.add(consensusCheck, Unknown, e.plugin(remedy.Verify()), "%v", err)
+		e.reportWithFix(consensusCheck, Unknown, e.pluginCommand(remedy.Verify()), "%v", err)
 		return
 	case apierrors.IsForbidden(err):
-		e.note(nodesCheck, Unknown, "%v", err)
+		e.report(nodesCheck, Unknown, "%v", err)
 		return
 	case err != nil:
-		e.add(nodesCheck, Failed, e.fixNodes(), "%s", step.Advice(err))
-		e.checkHalt(ctx, nil, err)
+		e.reportWithFix(nodesCheck, Failed, e.chainNodeAdvice(), "%s", step.ErrorAdvice(err))
+		e.checkChainHalt(ctx, nil, err)
 		return
 	}
-	observed, err := taker.Take(ctx, census.Options{})
+	observed, err := taker.TakeCensus(ctx, census.Options{})
 	if err != nil {
-		e.checkEachNode(ctx, taker, err)
-		e.checkHalt(ctx, nil, err)
+		e.checkEachChainNode(ctx, taker, err)
+		e.checkChainHalt(ctx, nil, err)
 		return
 	}
 	taker.CompareAppHashes(ctx, observed)
 	var problems []string
 	syncedCount := 0
-	fix := remedy.New("start the missing pods; their workloads show the cause: %s", e.kubectl("describe statefulsets,deployments"))
-	for _, node := range observed.Nodes() {
-		switch isSynced, reason := observed.Synced(&node); {
-		case !slices.Contains(e.desiredOrdinals(), e.order.ValidatorOf(node.Ordinal)), node.Elsewhere():
-		case observed.Unknown(node):
-			e.note(nodesCheck, Unknown, "not checked for %s: %s", e.order.Name(node.Ordinal), observed.Units.Each[node.Ordinal].Lacks)
+	fix := remedy.New("start the missing pods; their workloads show the cause: %s", e.kubectlCommand("describe statefulsets,deployments"))
+	for _, node := range observed.AllNodes() {
+		switch isSynced, reason := observed.IsSynced(&node); {
+		case !slices.Contains(e.desiredOrdinals(), e.order.ValidatorOf(node.Ordinal)), node.HasMovedKey():
+		case observed.IsPodUnknown(node):
+			e.report(nodesCheck, Unknown, "not checked for %s: %s", e.order.Name(node.Ordinal), observed.NodeStates.ByOrdinal[node.Ordinal].NoPodReason)
 		case isSynced:
 			syncedCount++
 		case node.NodeErr != nil:
 			problems = append(problems, e.describeNodeError(taker, node.Ordinal, node.NodeErr))
-			fix = e.fixNodes()
+			fix = e.chainNodeAdvice()
 		case node.Pod == nil:
-			problems = append(problems, e.order.Pod(node.Ordinal)+" "+reason)
+			problems = append(problems, e.order.PodName(node.Ordinal)+" "+reason)
 		default:
-			problems = append(problems, e.order.Pod(node.Ordinal)+" "+reason)
-			fix = e.fixNodes()
+			problems = append(problems, e.order.PodName(node.Ordinal)+" "+reason)
+			fix = e.chainNodeAdvice()
 		}
 	}
-	e.addProblems(nodesCheck, fmt.Sprintf("%d nodes respond, at height %d", syncedCount, observed.Height), fix, problems)
+	e.reportProblems(nodesCheck, fmt.Sprintf("%d nodes respond, at height %d", syncedCount, observed.Height), fix, problems)
 	e.checkFollowers(observed)
 	e.checkWitnesses(observed)
 	e.checks = append(e.checks, Consensus(e.network, observed, e.desiredOrdinals()))
 	e.checkReadyPodDisks(ctx, observed)
-	e.checkHalt(ctx, observed, nil)
+	e.checkChainHalt(ctx, observed, nil)
 	taker.ReadZones(ctx, observed)
 	e.checkFailureDomains(observed.Placement())
 }
 
 // checkEachChainNode queries and reports the chain nodes one by one, to explain why the census has failed with the error cause.
-func (e *examination) checkEachNode(ctx context.Context, taker *census.Taker, cause error) {
-	nodes, errs := taker.Nodes(ctx, e.desiredOrdinals())
+func (e *examination) checkEachChainNode(ctx context.Context, taker *census.Collector, cause error) {
+	nodes, errs := taker.QueryNodeStatus(ctx, e.desiredOrdinals())
 	var problems []string
 	for _, ordinal := range slices.Sorted(maps.Keys(errs)) {
 		if apierrors.IsForbidden(errs[ordinal]) {
-			e.note(nodesCheck, Unknown, "you do not have permission to use pods/proxy")
+			e.report(nodesCheck, Unknown, "you do not have permission to use pods/proxy")
 			return
 		}
 		problems = append(problems, e.describeNodeError(taker, ordinal, errs[ordinal]))
 	}
-	fix := e.fixNodes()
-	forgetChainAdvice := remedy.New("if the nodes are meant to run a new chain: %s", e.plugin(remedy.ForgetChain()))
-	if len(nodes) == 0 && errors.As(cause, new(*chain.IDError)) {
+	fix := e.chainNodeAdvice()
+	forgetChainAdvice := remedy.New("if the nodes are meant to run a new chain: %s", e.pluginCommand(remedy.ForgetChain()))
+	if len(nodes) == 0 && errors.As(cause, new(*chain.WrongChainError)) {
 		fix = forgetChainAdvice
 	}
-	e.addProblems(nodesCheck, fmt.Sprintf("%d nodes respond", len(nodes)), fix, problems)
+	e.reportProblems(nodesCheck, fmt.Sprintf("%d nodes respond", len(nodes)), fix, problems)
 	switch {
 	case len(nodes) == 0:
 	case errors.Is(cause, census.ErrReset):
-		e.add(consensusCheck, Failed, forgetChainAdvice, "%s", fault.Describe(cause).Summary)
-	case errors.Is(cause, census.ErrNoWitness):
-		e.add(consensusCheck, Failed, remedy.New("read the nodes' logs: %s", e.kubectl("logs POD")), "%s", step.Advice(cause))
+		e.reportWithFix(consensusCheck, Failed, forgetChainAdvice, "%s", fault.Describe(cause).Summary)
+	case errors.Is(cause, census.ErrNoConsensusData):
+		e.reportWithFix(consensusCheck, Failed, remedy.New("read the nodes' logs: %s", e.kubectlCommand("logs POD")), "%s", step.ErrorAdvice(cause))
 	default:
-		e.note(consensusCheck, Unknown, "%s", step.Advice(cause))
+		e.report(consensusCheck, Unknown, "%s", step.ErrorAdvice(cause))
 	}
 }
 
-func (e *examination) describeNodeError(taker *census.Taker, ordinal int, err error) string {
-	address, parseErr := url.Parse(string(taker.Route(ordinal)))
-	if parseErr != nil || fault.Is(err, fault.Config) { // for example, a node of another chain
-		return e.order.Pod(ordinal) + ": " + step.Line(err)
+func (e *examination) describeNodeError(taker *census.Collector, ordinal int, err error) string {
+	address, parseErr := url.Parse(string(taker.EndpointOverride(ordinal)))
+	if parseErr != nil || fault.HasCode(err, fault.Config) { // for example, a node of another chain
+		return e.order.PodName(ordinal) + ": " + step.ErrorLine(err)
 	}
-	return fmt.Sprintf("%s does not respond on port %s: %s", e.order.Pod(ordinal), address.Port(), step.Line(err))
+	return fmt.Sprintf("%s does not respond on port %s: %s", e.order.PodName(ordinal), address.Port(), step.ErrorLine(err))
 }
 
-// CheckConsensus returns the check of whether the chain produces blocks and the desired validators sign. observed is the current state of the
+// Consensus returns the check of whether the chain produces blocks and the desired validators sign. observed is the current state of the
 // pods and the chain, and desired has the ordinals (indexes in the network) of the desired validators.
 func Consensus(n *v1alpha1.ValidatorNetwork, observed *census.Census, desired []int) Check {
 	const maxFixes = 3
@@ -137,14 +137,14 @@ func Consensus(n *v1alpha1.ValidatorNetwork, observed *census.Census, desired []
 	}
 	for _, ordinal := range desired {
 		if finding := nodeFindings[ordinal]; finding.NeedsAttention() {
-			problems = append(problems, observed.Units.Order.Name(ordinal)+" is not signing: "+finding.Message)
-			if !finding.Command.Is(remedy.Doctor()) {
-				fixes = append(fixes, e.fix(finding))
+			problems = append(problems, observed.NodeStates.Layout.Name(ordinal)+" is not signing: "+finding.Message)
+			if !finding.Command.HasSameTypeAndName(remedy.Doctor()) {
+				fixes = append(fixes, e.adviceForFinding(finding))
 			}
 		}
 	}
 	// checkChainHalt gives the advice for a halted chain, so this check has only the advice for individual validators.
-	fix := cmp.Or(remedy.Join("; ", fixes[:min(len(fixes), maxFixes)]...), e.plugin(remedy.Status()))
-	e.addProblems(consensusCheck, chainFinding.Message, fix, problems)
+	fix := cmp.Or(remedy.Join("; ", fixes[:min(len(fixes), maxFixes)]...), e.pluginCommand(remedy.Status()))
+	e.reportProblems(consensusCheck, chainFinding.Message, fix, problems)
 	return e.checks[0]
 }

@@ -28,8 +28,8 @@ func (e *examination) checkClusters(ctx context.Context) {
 	for _, cluster := range clusters {
 		check := "cluster " + cluster.Name
 		// If all validators run in one cluster, the user needs no contexts for the other clusters, so an error is not a failure.
-		if apierrors.IsForbidden(cluster.Err) || cluster.Err != nil && !roster.OrderOf(e.network).Spread() {
-			e.note(check, Unknown, "%s", step.Advice(cluster.Err))
+		if apierrors.IsForbidden(cluster.Err) || cluster.Err != nil && !roster.LayoutOf(e.network).IsMultiCluster() {
+			e.report(check, Unknown, "%s", step.ErrorAdvice(cluster.Err))
 			continue
 		}
 		err := cluster.Err
@@ -37,7 +37,7 @@ func (e *examination) checkClusters(ctx context.Context) {
 			err = cluster.CheckCredentials(ctx, clusters)
 		}
 		if err != nil {
-			e.addError(check, err, e.plugin(remedy.AddCluster(cluster.Name)))
+			e.reportError(check, err, e.pluginCommand(remedy.AddCluster(cluster.Name)))
 			continue
 		}
 		e.checkMemberPermissions(ctx, check, cluster, clusters)
@@ -54,67 +54,67 @@ func (e *examination) checkMemberAddresses(addresses string) {
 	const check = "member addresses"
 	ready := meta.FindStatusCondition(e.network.Status.Conditions, v1alpha1.ConditionReady)
 	if ready != nil && ready.Reason == v1alpha1.ReasonClusterUnknown {
-		e.add(check, Unknown,
-			remedy.New("if that continues, check the firewalls, or add --server URL to: %s", e.plugin(remedy.AddCluster("NAME"))),
+		e.reportWithFix(check, Unknown,
+			remedy.New("if that continues, check the firewalls, or add --server URL to: %s", e.pluginCommand(remedy.AddCluster("NAME"))),
 			"every member responds to you, but a pod reported: %s; pods use %s", ready.Message, addresses)
 		return
 	}
-	e.note(check, Unknown, "not tested from a pod: %s", addresses)
+	e.report(check, Unknown, "not tested from a pod: %s", addresses)
 }
 
 // checkMemberPermissions checks that the stored credentials have all required permissions in a member cluster.
 func (e *examination) checkMemberPermissions(ctx context.Context, check string, cluster *members.Member, clusters []*members.Member) {
 	const okMessage = "responds, has the CRDs, and accepts the stored credentials"
-	if !e.order.Spread() {
-		e.note(check, OK, okMessage)
+	if !e.order.IsMultiCluster() {
+		e.report(check, OK, okMessage)
 		return
 	}
-	grant, err := rbac.ForMember(e.network.Namespace)
+	grant, err := rbac.CrossClusterGrant(e.network.Namespace)
 	if err != nil {
-		e.note(check, Unknown, "%v", err)
+		e.report(check, Unknown, "%v", err)
 		return
 	}
-	shared := expand(grant.Role.Rules)
-	needed := slices.Concat(shared, expand(rbac.Rules(e.network, e.order, e.affectedOrdinals())), expand(rbac.SpreadRules()))
-	denied, err := e.deniedAt(ctx, cluster.AsRuns(clusters), "", needed)
+	shared := expandRules(grant.Role.Rules)
+	needed := slices.Concat(shared, expandRules(rbac.RulesForValidators(e.network, e.order, e.affectedOrdinals())), expandRules(rbac.CrossClusterRules()))
+	denied, err := e.deniedPermissionsWithConfig(ctx, cluster.AsRuns(clusters), "", needed)
 	switch {
 	case err != nil:
-		e.note(check, Unknown, "cannot review the permissions of the stored credentials: %v", err)
+		e.report(check, Unknown, "cannot review the permissions of the stored credentials: %v", err)
 	case len(denied) == 0:
-		e.note(check, OK, okMessage+", which have all %d permissions", len(needed))
+		e.report(check, OK, okMessage+", which have all %d permissions", len(needed))
 	default:
-		fix := e.plugin(remedy.ApplyRBAC())
+		fix := e.pluginCommand(remedy.ApplyRBAC())
 		if slices.Contains(shared, denied[0]) {
-			fix = remedy.New("%s && %s", e.plugin(remedy.AddCluster(cluster.Name)), fix)
+			fix = remedy.New("%s && %s", e.pluginCommand(remedy.AddCluster(cluster.Name)), fix)
 		}
-		e.add(check, Failed, fix, "the stored credentials lack permission to %s", describe(denied))
+		e.reportWithFix(check, Failed, fix, "the stored credentials lack permission to %s", describePermissions(denied))
 	}
 }
 
 // clientsOf returns the clients for the cluster of a chain node, which is identified by its ordinal (its index in the network).
 func (e *examination) clientsOf(ordinal int) *kube.Clients {
-	return e.session.Clients.In(e.order.Cluster(ordinal))
+	return e.session.Clients.ForCluster(e.order.Cluster(ordinal))
 }
 
 // isClusterUnreadable reports whether the cluster of a chain node could not be read.
-func (e *examination) clusterUnreadable(ordinal int) bool {
-	return e.units != nil && e.units.Each[ordinal].Unknown != nil
+func (e *examination) isClusterUnreadable(ordinal int) bool {
+	return e.workloads != nil && e.workloads.ByOrdinal[ordinal].ClusterErr != nil
 }
 
 // readableValidators returns the ordinals of the desired validators whose clusters could be read. For each remaining validator, it reports the
 // named check as Unknown.
 func (e *examination) readableValidators(check string) []int {
 	desired := roster.Ordinals(e.desiredOrdinals())
-	readable := slices.DeleteFunc(slices.Clone(desired), e.clusterUnreadable)
+	readable := slices.DeleteFunc(slices.Clone(desired), e.isClusterUnreadable)
 	for _, ordinal := range desired.Without(readable) {
-		e.note(check, Unknown, "not checked for %s: %s", e.order.Name(ordinal), e.units.Each[ordinal].Lacks)
+		e.report(check, Unknown, "not checked for %s: %s", e.order.Name(ordinal), e.workloads.ByOrdinal[ordinal].NoPodReason)
 	}
 	return readable
 }
 
 // inCluster adds a member cluster's --context to the kubectl commands in fix.
-func commandIn(cluster string, fix remedy.Advice) remedy.Advice {
-	return fix.Map(func(c remedy.Command) remedy.Advice {
+func inCluster(cluster string, fix remedy.Advice) remedy.Advice {
+	return fix.MapCommands(func(c remedy.Command) remedy.Advice {
 		if c.Type == remedy.TypeKubectl || c.Type == remedy.TypeEdit {
 			c = c.InCluster(cluster)
 		}
@@ -123,6 +123,6 @@ func commandIn(cluster string, fix remedy.Advice) remedy.Advice {
 }
 
 // kubectlCommandFor returns a kubectl command for the cluster of a chain node.
-func (e *examination) kubectlFor(ordinal int, format string, args ...any) remedy.Advice {
-	return commandIn(e.order.Cluster(ordinal), e.kubectl(format, args...))
+func (e *examination) kubectlCommandFor(ordinal int, format string, args ...any) remedy.Advice {
+	return inCluster(e.order.Cluster(ordinal), e.kubectlCommand(format, args...))
 }

@@ -22,13 +22,13 @@ func (e *examination) checkCRDs(ctx context.Context) bool {
 	client := e.session.Clients.Kube.Discovery()
 	if server, err := client.ServerVersion(); err == nil {
 		if running, err := version.ParseGeneric(server.GitVersion); err == nil && running.LessThan(minKubernetes) {
-			e.note("Kubernetes", Unknown, "the cluster runs %s; Rollcall is tested with %d.%d and later",
+			e.report("Kubernetes", Unknown, "the cluster runs %s; Rollcall is tested with %d.%d and later",
 				server.GitVersion, minKubernetes.Major(), minKubernetes.Minor())
 		}
 	}
 	missing, err := crds.Missing(e.session.Clients)
 	if err != nil {
-		e.add(check, Failed, remedy.New("check the cluster and your kubeconfig: %s", remedy.Kubectl("cluster-info")),
+		e.reportWithFix(check, Failed, remedy.New("check the cluster and your kubeconfig: %s", remedy.Kubectl("cluster-info")),
 			"the API server does not respond: %v", err)
 		return false
 	}
@@ -36,18 +36,18 @@ func (e *examination) checkCRDs(ctx context.Context) bool {
 		missing[i] += " is not installed"
 	}
 	if len(missing) > 0 {
-		e.addProblems(check, "", fix, missing)
+		e.reportProblems(check, "", fix, missing)
 		return false
 	}
 	switch unknownFields, err := crds.UnknownFields(ctx, e.session.Clients); {
 	case err != nil:
-		e.note(check, Unknown, "%s is served, but its schema cannot be read: %v", v1alpha1.GroupVersion, err)
+		e.report(check, Unknown, "%s is served, but its schema cannot be read: %v", v1alpha1.GroupVersion, err)
 	case len(unknownFields) == 1 && unknownFields[0] == "ValidatorNetwork.status.block":
-		e.add(check, Warning, fix, "the CRDs lack status.block, so a reset of the chain may go unnoticed")
+		e.reportWithFix(check, Warning, fix, "the CRDs lack status.block, so a reset of the chain may go unnoticed")
 	case len(unknownFields) > 0:
-		e.add(check, Failed, fix, "the CRDs are older than this plugin, and lack %s", fault.Clip(strings.Join(unknownFields, ", "), 300))
+		e.reportWithFix(check, Failed, fix, "the CRDs are older than this plugin, and lack %s", fault.Truncate(strings.Join(unknownFields, ", "), 300))
 	default:
-		e.note(check, OK, "%s is served with all fields of this version", v1alpha1.GroupVersion)
+		e.report(check, OK, "%s is served with all fields of this version", v1alpha1.GroupVersion)
 	}
 	return true
 }

@@ -42,7 +42,7 @@ type Check struct {
 	message, fix remedy.Advice // the sources from which Message and Fix are rendered
 }
 
-// WithCallerFlags returns the check with the user's connection flags, such as --context, added to the commands that it suggests.
+// For returns the check with the user's connection flags, such as --context, added to the commands that it suggests.
 func (c Check) For(caller remedy.Caller) Check {
 	c.Message, c.Fix = caller.Render(c.message), caller.Render(c.fix)
 	c.Remedies = nil
@@ -55,33 +55,33 @@ func (c Check) For(caller remedy.Caller) Check {
 // Run performs all checks. networkName may be empty if the namespace has only one network. account is the ServiceAccount of Rollcall's
 // Workflows and Jobs.
 func Run(ctx context.Context, s *step.Session, contexts members.Contexts, networkName, account string) []Check {
-	s.Partial = true // continue if some of the network's clusters cannot be read
-	e := &examination{session: s, contexts: contexts, account: account}
+	s.TolerateUnreadableClusters = true // continue if some of the network's clusters cannot be read
+	e := &examination{session: s, contexts: contexts, serviceAccount: account}
 	e.run(ctx, networkName)
 	return e.checks
 }
 
 // examination is one execution of doctor. It holds the state that the checks share, and their results.
 type examination struct {
-	session  *step.Session
-	contexts members.Contexts
-	account  string
-	network  *v1alpha1.ValidatorNetwork // nil if the ValidatorNetwork cannot be read
-	order    roster.Order               // maps an ordinal, a chain node's index in the network, to its names
-	units    *workload.Units            // the chain nodes' workloads and pods; nil until they are listed
+	session        *step.Session
+	contexts       members.Contexts
+	serviceAccount string
+	network        *v1alpha1.ValidatorNetwork // nil if the ValidatorNetwork cannot be read
+	order          roster.Layout              // maps an ordinal, a chain node's index in the network, to its names
+	workloads      *workload.NodeStates       // the chain nodes' workloads and pods; nil until they are listed
 	// nextCandidate has at most one element: the ordinal of the validator that a scale-up would add next. It is empty if that validator has no
 	// Secret.
-	candidate   []int
-	sources     map[string]string // the location of each consensus key, by its address
-	usesArgo    bool              // the namespace has WorkflowTemplates of Rollcall
-	plannedPods []plannedPod      // the pods that the templates would create
-	checks      []Check
+	nextCandidate []int
+	keyLocations  map[string]string // the location of each consensus key, by its address
+	usesArgo      bool              // the namespace has WorkflowTemplates of Rollcall
+	plannedPods   []plannedPod      // the pods that the templates would create
+	checks        []Check
 	// awaitsGenesis is true until the genesis Job of a new network has generated the keys.
 	awaitsGenesis bool
 }
 
 // reportWithFix records the result of a check, with advice for the user. The advice is dropped if the result is OK.
-func (e *examination) add(check string, result Result, fix remedy.Advice, format string, args ...any) {
+func (e *examination) reportWithFix(check string, result Result, fix remedy.Advice, format string, args ...any) {
 	if result == OK {
 		fix = remedy.None
 	}
@@ -90,32 +90,32 @@ func (e *examination) add(check string, result Result, fix remedy.Advice, format
 }
 
 // report records the result of a check that has no advice.
-func (e *examination) note(check string, result Result, format string, args ...any) {
-	e.add(check, result, remedy.None, format, args...)
+func (e *examination) report(check string, result Result, format string, args ...any) {
+	e.reportWithFix(check, result, remedy.None, format, args...)
 }
 
 // reportProblems records one result for a list of problems: OK with okMessage if the list is empty, and otherwise Failed.
-func (e *examination) addProblems(check, okMessage string, fix remedy.Advice, problems []string) {
+func (e *examination) reportProblems(check, okMessage string, fix remedy.Advice, problems []string) {
 	if len(problems) == 0 {
-		e.note(check, OK, "%s", okMessage)
+		e.report(check, OK, "%s", okMessage)
 		return
 	}
-	e.add(check, Failed, fix, "%s", strings.Join(problems, "; "))
+	e.reportWithFix(check, Failed, fix, "%s", strings.Join(problems, "; "))
 }
 
 // reportError records a failed check for an error. The advice is that of the error. If the error's advice contains no command, command is
 // appended to it.
-func (e *examination) addError(check string, err error, command remedy.Advice) {
+func (e *examination) reportError(check string, err error, command remedy.Advice) {
 	described := fault.Describe(err)
 	if described.Cause != "" {
 		described.Summary += ": " + described.Cause
 	}
-	if fix := remedy.Attach(termination.OneLine(described.Next), described.Commands); fix.HasCommandLine() {
+	if fix := remedy.RestoreAdvice(termination.OneLine(described.Next), described.Commands); fix.HasCommandLine() {
 		command = fix
 	} else {
 		command = remedy.Join(": ", fix, command)
 	}
-	e.add(check, Failed, command, "%s", strings.ReplaceAll(described.Summary, "\n", "; "))
+	e.reportWithFix(check, Failed, command, "%s", strings.ReplaceAll(described.Summary, "\n", "; "))
 }
 
 func (e *examination) run(ctx context.Context, networkName string) {
@@ -142,7 +142,7 @@ func (e *examination) run(ctx context.Context, networkName string) {
 	e.checkImagePulls(ctx)
 	e.checkAdmission(ctx)
 	if hasNetwork {
-		e.checkNodes(ctx)
+		e.checkChainNodes(ctx)
 		e.checkReconciler(ctx)
 		e.checkLock(ctx)
 		e.checkConditions()

@@ -12,21 +12,21 @@ const domainsGuide = "docs/guides/failure-domains.md"
 
 // checkFailureDomains reports whether the chain survives the loss of one failure domain: a Kubernetes node, a zone or a cluster. The check
 // fails only for the kind of domain whose loss spec.safety.survive requires the chain to survive.
-func (e *examination) checkFailureDomains(placement domains.Set) {
-	if !placement.Power.OK() { // the chain lacks a quorum already, which the consensus check reports
+func (e *examination) checkFailureDomains(placement domains.Placement) {
+	if !placement.Power.HasQuorum() { // the chain lacks a quorum already, which the consensus check reports
 		return
 	}
-	for _, distribution := range placement.Spreads(e.network.Spec.Safety.Survive) {
-		result, fix := OK, placement.Suggest(distribution.Kind)
+	for _, distribution := range placement.Distributions(e.network.Spec.Safety.Survive) {
+		result, fix := OK, placement.SuggestMoves(distribution.Kind)
 		if distribution.Kind == v1alpha1.DomainZone && distribution.Unlocated.Live > 0 {
 			fix = cmp.Or(fix,
 				"label the Nodes with topology.kubernetes.io/zone; before Kubernetes 1.35, zones also need permission to get Nodes")
 		}
 		switch {
-		case distribution.IfLost == domains.Continues:
+		case distribution.IfLost == domains.ChainContinues:
 		case distribution.Kind == e.network.Spec.Safety.Survive:
 			result = Failed
-		case distribution.IfLost == domains.Halts:
+		case distribution.IfLost == domains.ChainHalts:
 			result = Differs
 		default:
 			result = Unknown
@@ -34,6 +34,6 @@ func (e *examination) checkFailureDomains(placement domains.Set) {
 		if fix != "" {
 			fix += " (" + domainsGuide + ")"
 		}
-		e.add("loss of a "+string(distribution.Kind), result, remedy.Text(fix), "%s", distribution.Verdict())
+		e.reportWithFix("loss of a "+string(distribution.Kind), result, remedy.Text(fix), "%s", distribution.DescribeRisk())
 	}
 }

@@ -17,21 +17,21 @@ import (
 )
 
 // recentRestartWindow is how long after a container's restart doctor still reports it. By default, Kubernetes keeps events for the same time.
-const recentRestart = time.Hour
+const recentRestartWindow = time.Hour
 
 // checkContainerFailures reports the containers that have exited recently, with the causes for the first few. It also reports the full disks
 // of unready pods. An exit is only a warning here, because checkWorkloads already fails for a pod that is still down.
 func (e *examination) checkContainerFailures(ctx context.Context) {
 	const check = "container restarts"
 	var exitedAndDown, exitedAndRecovered, unready []*corev1.Pod
-	for _, ordinal := range slices.Sorted(maps.Keys(e.units.Each)) {
-		pod := e.units.Each[ordinal].Pod
-		if pod != nil && !workload.Ready(pod) {
+	for _, ordinal := range slices.Sorted(maps.Keys(e.workloads.ByOrdinal)) {
+		pod := e.workloads.ByOrdinal[ordinal].Pod
+		if pod != nil && !workload.IsReady(pod) {
 			unready = append(unready, pod)
 		}
 		switch {
-		case !workload.ExitedSince(pod, time.Now().Add(-recentRestart)):
-		case workload.Ready(pod):
+		case !workload.ExitedSince(pod, time.Now().Add(-recentRestartWindow)):
+		case workload.IsReady(pod):
 			exitedAndRecovered = append(exitedAndRecovered, pod)
 		default:
 			exitedAndDown = append(exitedAndDown, pod)
@@ -40,34 +40,34 @@ func (e *examination) checkContainerFailures(ctx context.Context) {
 	pods := slices.Concat(exitedAndDown, exitedAndRecovered)
 	failures := e.readFailures(ctx, pods, workload.ExitFailure)
 	for i, failure := range failures {
-		e.add(check, Warning, e.fixFailure(pods[i], failure), "pod %s (restart count %d), %s", failure.Pod, workload.RestartCount(pods[i]), failure.Text)
+		e.reportWithFix(check, Warning, e.adviceForFailure(pods[i], failure), "pod %s (restart count %d), %s", failure.Pod, workload.RestartCount(pods[i]), failure.Text)
 	}
 	if len(pods) > len(failures) {
-		e.add(check, Warning, e.kubectl("get pods"), "containers of %d pods in total have exited in the last hour", len(pods))
+		e.reportWithFix(check, Warning, e.kubectlCommand("get pods"), "containers of %d pods in total have exited in the last hour", len(pods))
 	}
 	e.checkDisks(ctx, unready)
 }
 
 // checkPodCreation reports the pods that Kubernetes refuses to create, and returns the ordinals of their chain nodes.
-func (e *examination) checkRefusedPods(ctx context.Context, check string) []int {
-	refused := workload.Refusals(ctx, e.session.Clients, e.units, e.units.AskedNodes())
+func (e *examination) checkPodCreation(ctx context.Context, check string) []int {
+	refused := workload.CreateFailures(ctx, e.session.Clients, e.workloads, e.workloads.ExpectedNodes())
 	ordinals := slices.Sorted(maps.Keys(refused))
 	for _, ordinal := range ordinals {
-		details := e.kubectlFor(ordinal, "describe %s", e.order.Workload(ordinal).Path())
-		e.add(check, Failed, remedy.New("%s; for details: %s", workload.RefusalRemedy(refused[ordinal].Text), details), "%s", refused[ordinal])
+		details := e.kubectlCommandFor(ordinal, "describe %s", e.order.Workload(ordinal).Path())
+		e.reportWithFix(check, Failed, remedy.New("%s; for details: %s", workload.CreateFailureAdvice(refused[ordinal].Text), details), "%s", refused[ordinal])
 	}
 	return ordinals
 }
 
 // checkReadyPodDisks reports the full disks of pods that are ready although their chain nodes do not work.
 func (e *examination) checkReadyPodDisks(ctx context.Context, c *census.Census) {
-	e.checkDisks(ctx, slices.DeleteFunc(live.Suspects(c), func(p *corev1.Pod) bool { return !workload.Ready(p) }))
+	e.checkDisks(ctx, slices.DeleteFunc(live.Suspects(c), func(p *corev1.Pod) bool { return !workload.IsReady(p) }))
 }
 
 func (e *examination) checkDisks(ctx context.Context, pods []*corev1.Pod) {
 	for i, f := range e.readFailures(ctx, pods, workload.RunningFailure) {
 		if f.Text != "" {
-			e.add("disk space", Failed, e.fixFailure(pods[i], f), "%s", f)
+			e.reportWithFix("disk space", Failed, e.adviceForFailure(pods[i], f), "%s", f)
 		}
 	}
 }
@@ -76,19 +76,19 @@ func (e *examination) checkDisks(ctx context.Context, pods []*corev1.Pod) {
 func (e *examination) readFailures(
 	ctx context.Context, pods []*corev1.Pod, read func(context.Context, *kube.Clients, *corev1.Pod) workload.Failure,
 ) []workload.Failure {
-	return concurrent.Map(pods[:min(len(pods), workload.MaxExplained)], workload.MaxExplained, func(p *corev1.Pod) workload.Failure {
+	return concurrent.Map(pods[:min(len(pods), workload.MaxExplainedPods)], workload.MaxExplainedPods, func(p *corev1.Pod) workload.Failure {
 		return read(ctx, e.session.Clients, p)
 	})
 }
 
-func (e *examination) fixFailure(p *corev1.Pod, f workload.Failure) remedy.Advice {
+func (e *examination) adviceForFailure(p *corev1.Pod, f workload.Failure) remedy.Advice {
 	switch f.Kind {
 	case workload.FailureProbe:
-		return remedy.New("correct or remove the probe in the pod template, then run %s", e.plugin(remedy.Roll()))
+		return remedy.New("correct or remove the probe in the pod template, then run %s", e.pluginCommand(remedy.Roll()))
 	case workload.FailureMemory:
-		return remedy.New("give the container more memory in the pod template, then run %s", e.plugin(remedy.Roll()))
+		return remedy.New("give the container more memory in the pod template, then run %s", e.pluginCommand(remedy.Roll()))
 	case workload.FailureDisk:
-		return remedy.New("expand the volume or free space on it, then run %s", e.plugin(remedy.Roll("NAME")))
+		return remedy.New("expand the volume or free space on it, then run %s", e.pluginCommand(remedy.Roll("NAME")))
 	}
-	return commandIn(kube.ClusterOf(p), e.kubectl("logs %s -c %s --previous", p.Name, f.Container))
+	return inCluster(kube.ClusterOf(p), e.kubectlCommand("logs %s -c %s --previous", p.Name, f.Container))
 }

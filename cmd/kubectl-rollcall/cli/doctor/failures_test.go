@@ -17,7 +17,7 @@ import (
 
 func TestARecentRestartOfAReadyPodIsAWarning(t *testing.T) {
 	t.Parallel()
-	restarted := func(name string, ago time.Duration) workload.Unit {
+	restarted := func(name string, ago time.Duration) workload.NodeState {
 		p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}}
 		p.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 		p.Status.ContainerStatuses = []corev1.ContainerStatus{{
@@ -26,9 +26,9 @@ func TestARecentRestartOfAReadyPodIsAWarning(t *testing.T) {
 				ExitCode: 2, Message: "panic: nil map", FinishedAt: metav1.NewTime(time.Now().Add(-ago)),
 			}},
 		}}
-		return workload.Unit{Pod: p}
+		return workload.NodeState{Pod: p}
 	}
-	x := examination{session: &step.Session{}, units: &workload.Units{Each: map[int]workload.Unit{0: restarted("v-0", 2*time.Hour), 1: restarted("v-1", time.Minute), 2: {}}}}
+	x := examination{session: &step.Session{}, workloads: &workload.NodeStates{ByOrdinal: map[int]workload.NodeState{0: restarted("v-0", 2*time.Hour), 1: restarted("v-1", time.Minute), 2: {}}}}
 	x.session.Clients = &kube.Clients{Namespace: "net", Kube: fake.NewClientset()}
 	x.checkContainerFailures(t.Context())
 	require.Len(t, x.checks, 1)

@@ -28,35 +28,35 @@ func (e *examination) checkFollowers(observed *census.Census) {
 		case finding.Reason == census.ReasonClusterUnknown:
 			result = Unknown
 		}
-		e.add(followersCheck, result, e.fix(finding), "%s: %s", finding.Node, finding.Message)
+		e.reportWithFix(followersCheck, result, e.adviceForFinding(finding), "%s: %s", finding.Node, finding.Message)
 	}
 	if count := len(observed.Followers()); count > 0 && len(e.checks) == checksBefore {
-		e.note(followersCheck, OK, "the chain is followed by %s", plan.Count(count, "follower"))
+		e.report(followersCheck, OK, "the chain is followed by %s", plan.CountNoun(count, "follower"))
 	}
 }
 
 // checkUpgradeCoverage reports the chain nodes whose image Rollcall would not change in an upgrade.
 func (e *examination) checkUpgradeCoverage(ctx context.Context) {
 	const check = "other nodes"
-	if e.units == nil {
+	if e.workloads == nil {
 		return
 	}
 	for _, ordinal := range e.order.Followers() {
-		if e.units.Each[ordinal].Pod != nil && (!e.order.Editable(ordinal) || plan.OtherImage(e.units, ordinal, "")) {
-			e.add(check, Warning, remedy.New("for the change that it needs, run: %s", e.plugin(remedy.AdoptDryRun())),
+		if e.workloads.ByOrdinal[ordinal].Pod != nil && (!e.order.HasPodTemplate(ordinal) || plan.UsesOtherRepository(e.workloads, ordinal, "")) {
+			e.reportWithFix(check, Warning, remedy.New("for the change that it needs, run: %s", e.pluginCommand(remedy.AdoptDryRun())),
 				"an upgrade leaves %s behind",
-				e.order.Title(ordinal))
+				e.order.DisplayName(ordinal))
 		}
 	}
 	// The error is ignored, because checkWorkloads reports a cluster that cannot be read.
-	if pods, _ := workload.UnmanagedPods(ctx, e.session.Clients, e.units); len(pods) > 0 {
-		e.add(check, Warning, remedy.New("if they are nodes of this chain: %s", e.plugin(remedy.Adopt())),
+	if pods, _ := workload.UnmanagedPods(ctx, e.session.Clients, e.workloads); len(pods) > 0 {
+		e.reportWithFix(check, Warning, remedy.New("if they are nodes of this chain: %s", e.pluginCommand(remedy.Adopt())),
 			"an upgrade leaves these pods with the validators' image behind: %s", strings.Join(pods, ", "))
 	}
 }
 
 // areAllFollowers reports whether all of the named chain nodes are followers.
-func (e *examination) onlyFollowers(names []string) bool {
+func (e *examination) areAllFollowers(names []string) bool {
 	return !slices.ContainsFunc(names, func(name string) bool {
 		o, _ := e.order.Ordinal(name)
 		return !roster.IsFollower(o)

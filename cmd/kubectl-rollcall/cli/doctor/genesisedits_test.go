@@ -35,7 +35,7 @@ func examineGenesis(t *testing.T, settings string, pods ...runtime.Object) []Che
 	}}
 	current := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "chain-settings"}, Data: map[string]string{"genesis.yaml": settings}}
 	x := &examination{
-		session: &step.Session{Taker: census.Taker{Clients: &kube.Clients{Kube: fake.NewClientset(append(pods, stored, current)...)}}},
+		session: &step.Session{Collector: census.Collector{Clients: &kube.Clients{Kube: fake.NewClientset(append(pods, stored, current)...)}}},
 		network: &v1alpha1.ValidatorNetwork{ObjectMeta: metav1.ObjectMeta{Name: "dev"}},
 	}
 	x.checkGenesis(t.Context())

@@ -26,50 +26,50 @@ const (
 	claimsCheck         = "volume claims"
 	upgradeHazardsCheck = "upgrade hazards"
 	// automaticRolloutsAnnotation is set on a ValidatorNetwork to accept that a change of a pod template restarts validators at once.
-	automaticRollouts = "rollcall.dev/automatic-rollouts"
+	automaticRolloutsAnnotation = "rollcall.dev/automatic-rollouts"
 )
 
 // checkHazards checks for hazards: settings with which Kubernetes or another tool could restart validators, delete their data, or hinder an
 // upgrade.
 func (e *examination) checkHazards(ctx context.Context) {
-	if e.units == nil {
+	if e.workloads == nil {
 		return // checkWorkloads has failed
 	}
 	sets, err := e.statefulSets(ctx)
 	if err != nil {
-		e.note(strategyCheck, Unknown, "cannot list StatefulSets: %v", err)
-		e.note(claimsCheck, Unknown, "cannot list StatefulSets: %v", err)
+		e.report(strategyCheck, Unknown, "cannot list StatefulSets: %v", err)
+		e.report(claimsCheck, Unknown, "cannot list StatefulSets: %v", err)
 		return
 	}
 	checksBefore := len(e.checks)
 	e.checkStrategies(sets)
-	if externallyRestarted := slices.DeleteFunc(e.desiredOrdinals(), func(o int) bool { return !e.order.WatchOnly(o) }); len(externallyRestarted) > 0 {
-		e.note(strategyCheck, Differs, "another tool restarts %d of the validators; update them one at a time", len(externallyRestarted))
+	if externallyRestarted := slices.DeleteFunc(e.desiredOrdinals(), func(o int) bool { return !e.order.IsWatchOnly(o) }); len(externallyRestarted) > 0 {
+		e.report(strategyCheck, Differs, "another tool restarts %d of the validators; update them one at a time", len(externallyRestarted))
 	}
 	// A validator without a StatefulSet runs in a Deployment, which checkRestarts reports.
-	lacksStatefulSet := func(o int) bool { return e.order.StatefulSet(o) == "" }
+	lacksStatefulSet := func(o int) bool { return e.order.StatefulSetName(o) == "" }
 	if len(e.checks) == checksBefore && len(sets) > 0 && !slices.ContainsFunc(e.desiredOrdinals(), lacksStatefulSet) {
-		e.note(strategyCheck, OK, "a change of a pod template restarts no validator")
+		e.report(strategyCheck, OK, "a change of a pod template restarts no validator")
 	}
 	e.checkClaims(ctx, sets)
 	e.checkUpgradeHazards(ctx, e.checkRestarts(ctx))
-	if fieldmanager.GitOps(e.network) != "" {
+	if fieldmanager.GitOpsTool(e.network) != "" {
 		e.checkGitOpsHealth(ctx, slices.SortedFunc(maps.Values(sets), func(a, b *appsv1.StatefulSet) int {
 			return cmp.Compare(a.Name, b.Name)
 		}))
 	}
-	for _, stale := range e.session.Checks(e.units).StaleSettings(ctx) {
-		e.add("node settings", Warning, e.plugin(remedy.Roll(stale.Nodes...)), "%s", stale)
+	for _, stale := range e.session.RestartChecker(e.workloads).StaleSettings(ctx) {
+		e.reportWithFix("node settings", Warning, e.pluginCommand(remedy.Roll(stale.Nodes...)), "%s", stale)
 	}
 }
 
 // checkGitOpsHealth checks that Flux or Argo CD, whichever applies the network, reports whether each Git commit was
 // rolled out.
 func (e *examination) checkGitOpsHealth(ctx context.Context, sets []*appsv1.StatefulSet) {
-	results := hazard.Results(ctx, e.session.Clients, e.network, sets)
-	e.addHazards(results)
+	results := hazard.FindHealthCheckGaps(ctx, e.session.Clients, e.network, sets)
+	e.reportHazards(results)
 	if len(results.Findings)+len(results.Unchecked) == 0 {
-		e.note(string(hazard.HealthChecks), OK, "%s shows the result of each commit", fieldmanager.GitOps(e.network))
+		e.report(string(hazard.GitOpsHealthChecks), OK, "%s shows the result of each commit", fieldmanager.GitOpsTool(e.network))
 	}
 }
 
@@ -77,27 +77,27 @@ func (e *examination) checkGitOpsHealth(ctx context.Context, sets []*appsv1.Stat
 // at once. If the command adopt can pause all of them, it advises that single command.
 func (e *examination) checkStrategies(sets map[string]*appsv1.StatefulSet) {
 	unpaused := slices.DeleteFunc(slices.Sorted(maps.Keys(sets)), func(name string) bool {
-		_, isHazard := hazard.Strategy(sets[name])
+		_, isHazard := hazard.FindUnpausedRollout(sets[name])
 		return !isHazard
 	})
 	resultOf := func(names ...string) Result {
-		if slices.ContainsFunc(e.desiredOrdinals(), func(o int) bool { return slices.Contains(names, e.order.StatefulSet(o)) }) {
+		if slices.ContainsFunc(e.desiredOrdinals(), func(o int) bool { return slices.Contains(names, e.order.StatefulSetName(o)) }) {
 			return Failed
 		}
 		return Warning
 	}
-	anyNotPausable := slices.ContainsFunc(unpaused, func(name string) bool { return !hazard.Pausable(sets[name]) })
-	adoptCanPause := !anyNotPausable && e.network.Spec.Clusters == nil && adopt.Extends(e.network.Spec.Chain)
+	anyNotPausable := slices.ContainsFunc(unpaused, func(name string) bool { return !hazard.CanPauseRollout(sets[name]) })
+	adoptCanPause := !anyNotPausable && e.network.Spec.Clusters == nil && adopt.CanExtend(e.network.Spec.Chain)
 	switch {
 	case len(unpaused) == 0:
-	case e.network.Annotations[automaticRollouts] == "true":
-		e.note(strategyCheck, Differs, "%s, which the annotation %s accepts", hazard.Unpaused(unpaused), automaticRollouts)
+	case e.network.Annotations[automaticRolloutsAnnotation] == "true":
+		e.report(strategyCheck, Differs, "%s, which the annotation %s accepts", hazard.DescribeUnpausedRollout(unpaused), automaticRolloutsAnnotation)
 	case len(unpaused) > 1 && adoptCanPause:
-		e.add(strategyCheck, resultOf(unpaused...), e.plugin(remedy.PauseRollouts()), "%s", hazard.Unpaused(unpaused))
+		e.reportWithFix(strategyCheck, resultOf(unpaused...), e.pluginCommand(remedy.PauseRollouts()), "%s", hazard.DescribeUnpausedRollout(unpaused))
 	default:
 		for _, name := range unpaused {
-			finding, _ := hazard.Strategy(sets[name])
-			e.add(strategyCheck, resultOf(name), commandIn(e.order.ClusterOfSet(name), finding.Fix), "%s", finding.Message)
+			finding, _ := hazard.FindUnpausedRollout(sets[name])
+			e.reportWithFix(strategyCheck, resultOf(name), inCluster(e.order.ClusterOfStatefulSet(name), finding.Advice), "%s", finding.Message)
 		}
 	}
 }
@@ -105,17 +105,17 @@ func (e *examination) checkStrategies(sets map[string]*appsv1.StatefulSet) {
 // checkRestarts runs the checks that Rollcall makes before it restarts a chain node, and reports whether they found a problem.
 func (e *examination) checkRestarts(ctx context.Context) (foundProblem bool) {
 	results := map[restartcheck.Verdict]Result{restartcheck.Unknown: Unknown, restartcheck.Warning: Warning, restartcheck.Refused: Failed}
-	for _, outcome := range e.session.Checks(e.units).Report(ctx, restartcheck.Possible(e.units, e.units.AskedNodes())) {
+	for _, outcome := range e.session.RestartChecker(e.workloads).Report(ctx, restartcheck.PossibleRestarts(e.workloads, e.workloads.ExpectedNodes())) {
 		if outcome.Verdict == restartcheck.OK {
-			e.note(string(outcome.Check), OK, "%s", outcome.Message)
+			e.report(string(outcome.Check), OK, "%s", outcome.Message)
 			continue
 		}
 		// Two kinds of problem are at most warnings. A follower (a non-validator node) has no voting power. A scheduling problem is either a
 		// routine cordon, or a lost Kubernetes node, for which checkWorkloads fails already.
-		if outcome.Check == restartcheck.Scheduling || e.onlyFollowers(outcome.Nodes) {
+		if outcome.Check == restartcheck.SchedulingCheck || e.areAllFollowers(outcome.Nodes) {
 			outcome.Verdict = min(outcome.Verdict, restartcheck.Warning)
 		}
-		e.add(string(outcome.Check), results[outcome.Verdict], outcome.Fix, "%s", outcome.Text())
+		e.reportWithFix(string(outcome.Check), results[outcome.Verdict], outcome.Advice, "%s", outcome.Text())
 		foundProblem = foundProblem || outcome.Verdict >= restartcheck.Warning
 	}
 	return foundProblem
@@ -125,14 +125,14 @@ func (e *examination) checkRestarts(ctx context.Context) (foundProblem bool) {
 // skips the clusters that cannot be read.
 func (e *examination) statefulSets(ctx context.Context) (map[string]*appsv1.StatefulSet, error) {
 	sets := map[string]*appsv1.StatefulSet{}
-	followers := slices.DeleteFunc(e.order.Followers(), func(o int) bool { return e.units.Each[o].Unknown != nil })
-	for cluster, ordinals := range e.order.ByCluster(followers.And(e.readableValidators(strategyCheck))) {
-		l, err := e.session.Clients.In(cluster).Kube.AppsV1().StatefulSets(e.network.Namespace).List(ctx, metav1.ListOptions{})
+	followers := slices.DeleteFunc(e.order.Followers(), func(o int) bool { return e.workloads.ByOrdinal[o].ClusterErr != nil })
+	for cluster, ordinals := range e.order.GroupByCluster(followers.Union(e.readableValidators(strategyCheck))) {
+		l, err := e.session.Clients.ForCluster(cluster).Kube.AppsV1().StatefulSets(e.network.Namespace).List(ctx, metav1.ListOptions{})
 		if err != nil {
-			return nil, kube.FailedIn(cluster, err)
+			return nil, kube.WrapWithCluster(cluster, err)
 		}
 		for i, set := range l.Items {
-			if slices.ContainsFunc(ordinals, func(o int) bool { return e.order.StatefulSet(o) == set.Name }) {
+			if slices.ContainsFunc(ordinals, func(o int) bool { return e.order.StatefulSetName(o) == set.Name }) {
 				sets[set.Name] = &l.Items[i]
 			}
 		}
@@ -143,39 +143,39 @@ func (e *examination) statefulSets(ctx context.Context) (map[string]*appsv1.Stat
 // checkUpgradeHazards checks for settings that would hinder an upgrade or a recovery. hasRestartProblem is true if checkRestarts has found a
 // problem; no OK result is reported then.
 func (e *examination) checkUpgradeHazards(ctx context.Context, hasRestartProblem bool) {
-	hazards, err := hazard.OfNetwork(ctx, e.session.Clients, e.network, e.units)
+	hazards, err := hazard.FindInNetwork(ctx, e.session.Clients, e.network, e.workloads)
 	switch {
 	case err != nil:
-		e.note(upgradeHazardsCheck, Unknown, "%s", step.Advice(err))
+		e.report(upgradeHazardsCheck, Unknown, "%s", step.ErrorAdvice(err))
 	case len(hazards.Findings)+len(hazards.Unchecked) == 0 && !hasRestartProblem:
-		e.note(upgradeHazardsCheck, OK, "no visible setting hinders an upgrade or a recovery")
+		e.report(upgradeHazardsCheck, OK, "no visible setting hinders an upgrade or a recovery")
 	}
-	e.addHazards(hazards)
+	e.reportHazards(hazards)
 }
 
-func (e *examination) addHazards(hazards hazard.Report) {
+func (e *examination) reportHazards(hazards hazard.Report) {
 	for _, finding := range hazards.Findings {
 		result := Warning
-		if finding.Kind == hazard.DoubleSignCheck || finding.StopsMembers {
+		if finding.Kind == hazard.DoubleSignCheck || finding.CanStopValidators {
 			result = Failed
 		}
-		e.add(string(finding.Kind), result, finding.Fix, "%s", finding.Message)
+		e.reportWithFix(string(finding.Kind), result, finding.Advice, "%s", finding.Message)
 	}
 	for _, finding := range hazards.Unchecked {
-		e.note(string(finding.Kind), Unknown, "%s", finding.Message)
+		e.report(string(finding.Kind), Unknown, "%s", finding.Message)
 	}
 }
 
 // checkClaims checks that the data in the validators' PersistentVolumeClaims would survive an uninstall. It includes the pods of retired
 // validators, which need their priv_validator_state.json if they rejoin.
 func (e *examination) checkClaims(ctx context.Context, sets map[string]*appsv1.StatefulSet) {
-	pods := e.units.Pods()
+	pods := e.workloads.Pods()
 	checksBefore, claimCount := len(e.checks), 0
 	for _, ordinal := range roster.WithoutFollowers(slices.Sorted(maps.Keys(pods))) {
 		core := e.clientsOf(ordinal).Kube.CoreV1()
 		pod, err := core.Pods(e.network.Namespace).Get(ctx, pods[ordinal].Name, metav1.GetOptions{}) // the listed pods omit their volumes
 		if err != nil {
-			e.note(claimsCheck, Unknown, "cannot read pod %s: %v", pods[ordinal].Name, err)
+			e.report(claimsCheck, Unknown, "cannot read pod %s: %v", pods[ordinal].Name, err)
 			return
 		}
 		for _, volume := range pod.Spec.Volumes {
@@ -184,41 +184,41 @@ func (e *examination) checkClaims(ctx context.Context, sets map[string]*appsv1.S
 			}
 			claim, err := core.PersistentVolumeClaims(e.network.Namespace).Get(ctx, volume.PersistentVolumeClaim.ClaimName, metav1.GetOptions{})
 			if err != nil {
-				e.note(claimsCheck, Unknown, "cannot read PersistentVolumeClaim %s: %v", volume.PersistentVolumeClaim.ClaimName, err)
+				e.report(claimsCheck, Unknown, "cannot read PersistentVolumeClaim %s: %v", volume.PersistentVolumeClaim.ClaimName, err)
 				return
 			}
 			claimCount++
-			e.checkClaim(ctx, ordinal, claim, sets[e.order.StatefulSet(ordinal)])
+			e.checkClaim(ctx, ordinal, claim, sets[e.order.StatefulSetName(ordinal)])
 		}
 	}
 	switch {
 	case len(e.checks) > checksBefore, len(pods) == 0:
 	case claimCount == 0:
-		e.note(claimsCheck, Absent, "no validator has a PersistentVolumeClaim, so a new pod may lack the signing state")
+		e.report(claimsCheck, Absent, "no validator has a PersistentVolumeClaim, so a new pod may lack the signing state")
 	default:
-		e.note(claimsCheck, OK, "the data of %d claims outlives an uninstall of the validators", claimCount)
+		e.report(claimsCheck, OK, "the data of %d claims outlives an uninstall of the validators", claimCount)
 	}
 }
 
 func (e *examination) checkClaim(ctx context.Context, ordinal int, claim *corev1.PersistentVolumeClaim, set *appsv1.StatefulSet) {
-	finding, found := hazard.Claim(claim, set)
+	finding, found := hazard.FindVolumeDeletionRisk(claim, set)
 	if !found || claim.Spec.VolumeName == "" { // an unbound claim has no data, and checkWorkloads reports its pending pod
 		return
 	}
-	finding.Fix = commandIn(e.order.Cluster(ordinal), finding.Fix)
+	finding.Advice = inCluster(e.order.Cluster(ordinal), finding.Advice)
 	volume, err := e.clientsOf(ordinal).Kube.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
 	switch {
 	case apierrors.IsForbidden(err):
-		e.add(claimsCheck, Unknown, finding.Fix, "%s, unless its volume is retained; you do not have permission to read the volume", finding.Message)
+		e.reportWithFix(claimsCheck, Unknown, finding.Advice, "%s, unless its volume is retained; you do not have permission to read the volume", finding.Message)
 	case err != nil || volume.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain:
-		e.addOnce(claimsCheck, finding)
+		e.reportHazardOnce(claimsCheck, finding)
 	}
 }
 
 // reportHazardOnce reports a hazard unless an earlier check has the same advice. For example, all claims of one StatefulSet share their
 // advice.
-func (e *examination) addOnce(check string, f hazard.Finding) {
-	if !slices.ContainsFunc(e.checks, func(c Check) bool { return c.fix == f.Fix }) {
-		e.add(check, Failed, f.Fix, "%s", f.Message)
+func (e *examination) reportHazardOnce(check string, f hazard.Finding) {
+	if !slices.ContainsFunc(e.checks, func(c Check) bool { return c.fix == f.Advice }) {
+		e.reportWithFix(check, Failed, f.Advice, "%s", f.Message)
 	}
 }

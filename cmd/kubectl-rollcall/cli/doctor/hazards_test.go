@@ -23,8 +23,8 @@ func TestOnlyAHazardThatIsCertainToBlockFailsTheCheck(t *testing.T) {
 	n.Spec.Workload.StatefulSet, set.Name, set.Spec.Replicas = "val", "val", new(int32(4))
 	set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "node", Args: []string{"--consensus.double_sign_check_height=10"}}}
 	x := &examination{
-		session: &step.Session{Now: time.Now, Taker: census.Taker{Clients: &kube.Clients{Kube: fake.NewClientset()}}}, network: n,
-		units: &workload.Units{Order: roster.OrderOf(n), Set: set, Each: map[int]workload.Unit{0: {Asked: true}}},
+		session: &step.Session{Now: time.Now, Collector: census.Collector{Clients: &kube.Clients{Kube: fake.NewClientset()}}}, network: n,
+		workloads: &workload.NodeStates{Layout: roster.LayoutOf(n), SharedStatefulSet: set, ByOrdinal: map[int]workload.NodeState{0: {ExpectsPod: true}}},
 	}
 	x.checkHazards(t.Context())
 	results := map[string]Result{}

@@ -26,10 +26,10 @@ func (e *examination) checkImagePulls(ctx context.Context) {
 	pods, err := e.session.Clients.Kube.CoreV1().Pods(e.session.Clients.Namespace).
 		List(ctx, metav1.ListOptions{FieldSelector: "status.phase=Pending"})
 	if err != nil {
-		e.note(check, Unknown, "cannot list pods: %v", err)
+		e.report(check, Unknown, "cannot list pods: %v", err)
 		return
 	}
-	waiting := slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { return workload.FailedPull(&p) == "" || !e.isRelevantPod(&p) })
+	waiting := slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { return workload.UnpullableImage(&p) == "" || !e.isRelevantPod(&p) })
 	accounts := e.readPullSecrets(ctx, waiting)
 	problems, missing := e.missingPullSecrets(ctx, accounts, waiting)
 	for i := range waiting {
@@ -37,24 +37,24 @@ func (e *examination) checkImagePulls(ctx context.Context) {
 	}
 	var fixes []remedy.Advice
 	for _, name := range missing {
-		fixes = append(fixes, e.createPullSecret(name))
+		fixes = append(fixes, e.createPullSecretCommand(name))
 	}
 	if lacking, secret := accounts.accountsWithoutSecret(); len(lacking) > 0 {
 		for _, name := range lacking {
 			problems = append(problems, fmt.Sprintf("ServiceAccount %s has no pull secret, unlike the others", name))
 		}
-		fixes = append(fixes, e.patchAccounts(lacking, secret))
+		fixes = append(fixes, e.patchAccountsCommand(lacking, secret))
 	}
 	slices.Sort(problems)
-	e.addProblems(check, "no pod is waiting for an image", remedy.Join("; ", append(fixes, e.fixPulls(accounts, waiting)...)...), problems)
+	e.reportProblems(check, "no pod is waiting for an image", remedy.Join("; ", append(fixes, e.adviceForImagePulls(accounts, waiting)...)...), problems)
 }
 
 // isRelevantPod reports whether a pod belongs to Rollcall, to the genesis Job, or to a node of the network.
 func (e *examination) isRelevantPod(p *corev1.Pod) bool {
-	if slices.Contains(rbac.Accounts, p.Spec.ServiceAccountName) || e.network != nil && p.Labels["rollcall.dev/network"] == e.network.Name {
+	if slices.Contains(rbac.ServiceAccounts, p.Spec.ServiceAccountName) || e.network != nil && p.Labels["rollcall.dev/network"] == e.network.Name {
 		return true
 	}
-	return e.units != nil && slices.ContainsFunc(slices.Collect(maps.Values(e.units.Pods())), func(node *corev1.Pod) bool {
+	return e.workloads != nil && slices.ContainsFunc(slices.Collect(maps.Values(e.workloads.Pods())), func(node *corev1.Pod) bool {
 		return node.UID == p.UID
 	})
 }
@@ -67,7 +67,7 @@ func describePull(p *corev1.Pod) string {
 
 // readPullSecrets reads the pull secrets of Rollcall's ServiceAccounts, and of the given pods' ServiceAccounts.
 func (e *examination) readPullSecrets(ctx context.Context, pods []corev1.Pod) pullSecrets {
-	names := slices.Clone(rbac.Accounts)
+	names := slices.Clone(rbac.ServiceAccounts)
 	for _, p := range pods {
 		names = append(names, p.Spec.ServiceAccountName)
 	}
@@ -85,7 +85,7 @@ func (e *examination) readPullSecrets(ctx context.Context, pods []corev1.Pod) pu
 // and the name of that secret. It does not compare names, because OpenShift gives each ServiceAccount its own
 // secret.
 func (s pullSecrets) accountsWithoutSecret() (lacking []string, secret string) {
-	for _, name := range rbac.Accounts {
+	for _, name := range rbac.ServiceAccounts {
 		if secrets, exists := s[name]; len(secrets) > 0 {
 			secret = cmp.Or(secret, secrets[0].Name)
 		} else if exists {
@@ -121,11 +121,11 @@ func (e *examination) missingPullSecrets(ctx context.Context, accounts pullSecre
 }
 
 // adviceForImagePulls returns the advice for pods that wait for an image.
-func (e *examination) fixPulls(accounts pullSecrets, waiting []corev1.Pod) (fixes []remedy.Advice) {
+func (e *examination) adviceForImagePulls(accounts pullSecrets, waiting []corev1.Pod) (fixes []remedy.Advice) {
 	var registries, accountsWithoutSecret, podsToRecreate []string
 	digestNotFound := false
 	for _, p := range waiting {
-		image := workload.FailedPull(&p)
+		image := workload.UnpullableImage(&p)
 		registries = append(registries, workload.Registry(image))
 		digestNotFound = digestNotFound || strings.Contains(image, "@") && strings.Contains(describePull(&p), "not found")
 		if len(p.Spec.ImagePullSecrets) > 0 { // the pod then ignores the pull secrets of its ServiceAccount
@@ -134,7 +134,7 @@ func (e *examination) fixPulls(accounts pullSecrets, waiting []corev1.Pod) (fixe
 		if len(accounts[p.Spec.ServiceAccountName]) == 0 {
 			accountsWithoutSecret = append(accountsWithoutSecret, p.Spec.ServiceAccountName)
 		}
-		if workload.Started(&p).IsZero() { // never advise deleting a started pod: its validator may be signing while a sidecar waits
+		if workload.StartedAt(&p).IsZero() { // never advise deleting a started pod: its validator may be signing while a sidecar waits
 			podsToRecreate = append(podsToRecreate, p.Name)
 		}
 	}
@@ -149,21 +149,21 @@ func (e *examination) fixPulls(accounts pullSecrets, waiting []corev1.Pod) (fixe
 	}
 	if len(accountsWithoutSecret) > 0 {
 		fixes = append(fixes, remedy.New("if the registry requires credentials: %s && %s",
-			e.createPullSecret("registry"), e.patchAccounts(distinct(accountsWithoutSecret), "registry")))
+			e.createPullSecretCommand("registry"), e.patchAccountsCommand(distinct(accountsWithoutSecret), "registry")))
 	}
 	if len(podsToRecreate) > 0 {
 		fixes = append(fixes, remedy.New("only a new pod gets the pull secrets of its ServiceAccount: %s",
-			e.kubectl("delete pod %s", strings.Join(podsToRecreate, " "))))
+			e.kubectlCommand("delete pod %s", strings.Join(podsToRecreate, " "))))
 	}
 	return fixes
 }
 
-func (e *examination) createPullSecret(name string) remedy.Advice {
-	return e.kubectl("create secret docker-registry %s --docker-server=... --docker-username=... --docker-password=...", name)
+func (e *examination) createPullSecretCommand(name string) remedy.Advice {
+	return e.kubectlCommand("create secret docker-registry %s --docker-server=... --docker-username=... --docker-password=...", name)
 }
 
-func (e *examination) patchAccounts(accounts []string, secret string) remedy.Advice {
-	return e.kubectl(`patch serviceaccount %s -p '{"imagePullSecrets":[{"name":"%s"}]}'`, strings.Join(accounts, " "), secret)
+func (e *examination) patchAccountsCommand(accounts []string, secret string) remedy.Advice {
+	return e.kubectlCommand(`patch serviceaccount %s -p '{"imagePullSecrets":[{"name":"%s"}]}'`, strings.Join(accounts, " "), secret)
 }
 
 func distinct(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }

@@ -26,7 +26,7 @@ func (e *examination) loadKeys(ctx context.Context, ordinal int) (keys.Validator
 			Source: "the entry " + e.order.Name(ordinal) + " of spec.workload.nodes"}, nil
 	}
 	name := census.SecretName(e.network, ordinal)
-	source := "Secret " + name + kube.InCluster(e.order.Cluster(ordinal))
+	source := "Secret " + name + kube.ClusterSuffix(e.order.Cluster(ordinal))
 	secret, err := e.clientsOf(ordinal).Kube.CoreV1().Secrets(e.network.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
 		return keys.Validator{}, fmt.Errorf("%s: %w", source, err)
@@ -38,17 +38,17 @@ func (e *examination) loadKeys(ctx context.Context, ordinal int) (keys.Validator
 func (e *examination) checkKeys(ctx context.Context) {
 	const check = "keys"
 	if e.awaitsGenesis {
-		e.note(check, Unknown, "the genesis Job has not generated them yet")
+		e.report(check, Unknown, "the genesis Job has not generated them yet")
 		return
 	}
 	var problems []string
 	var loaded []keys.Validator
 	remoteSigners := 0
-	e.sources = map[string]string{}
+	e.keyLocations = map[string]string{}
 	for _, ordinal := range e.readableValidators(check) {
 		validatorKeys, err := e.loadKeys(ctx, ordinal)
 		if apierrors.IsForbidden(err) {
-			e.note(check, Unknown, "you do not have permission to read Secret %s; the ServiceAccount's permissions are checked below",
+			e.report(check, Unknown, "you do not have permission to read Secret %s; the ServiceAccount's permissions are checked below",
 				census.SecretName(e.network, ordinal))
 			return
 		}
@@ -57,22 +57,22 @@ func (e *examination) checkKeys(ctx context.Context) {
 			continue
 		}
 		loaded = append(loaded, validatorKeys)
-		if validatorKeys.Remote {
+		if validatorKeys.HasRemoteSigner {
 			remoteSigners++
 		}
 		address := keys.Address(validatorKeys.Consensus)
-		if otherLocation := e.sources[address]; otherLocation != "" {
+		if otherLocation := e.keyLocations[address]; otherLocation != "" {
 			problems = append(problems, fmt.Sprintf("%s and %s hold the same consensus key", otherLocation, validatorKeys.Source))
 		}
-		e.sources[address] = validatorKeys.Source
+		e.keyLocations[address] = validatorKeys.Source
 	}
-	okMessage := fmt.Sprintf("%d consensus keys are valid and distinct", len(e.sources))
+	okMessage := fmt.Sprintf("%d consensus keys are valid and distinct", len(e.keyLocations))
 	if remoteSigners > 0 {
 		okMessage += fmt.Sprintf("; %d Secrets contain only a public key, for a remote signer", remoteSigners)
 	}
-	e.addProblems(check, okMessage,
+	e.reportProblems(check, okMessage,
 		remedy.New("correct the Secrets (docs/guides/manage-keys.md), or restore missing ones from a backup: %s",
-			e.plugin(remedy.Restore())), problems)
+			e.pluginCommand(remedy.Restore())), problems)
 	e.checkStakedKeys(loaded)
 	e.checkOperatorKeys(ctx, loaded)
 }
@@ -83,15 +83,15 @@ func (e *examination) checkStakedKeys(loaded []keys.Validator) {
 	ready := meta.FindStatusCondition(e.network.Status.Conditions, v1alpha1.ConditionReady)
 	halted := ready != nil && (ready.Reason == v1alpha1.ReasonChainHalted || ready.Reason == v1alpha1.ReasonChainUnreachable)
 	for _, validatorKeys := range loaded {
-		recorded := network.Entry(e.network, validatorKeys.Ordinal)
+		recorded := network.RosterEntryOf(e.network, validatorKeys.Ordinal)
 		if recorded == nil {
 			continue
 		}
 		entry := *recorded
-		entry.KeyMismatch = census.SecretKeyOf(e.network, entry, validatorKeys)
-		subject := census.Subject{Network: e.network, Order: e.order, Ordinal: validatorKeys.Ordinal, Halted: halted}
+		entry.KeyMismatch = census.KeyMismatchOf(e.network, entry, validatorKeys)
+		subject := census.FindingSubject{Network: e.network, Order: e.order, Ordinal: validatorKeys.Ordinal, Halted: halted}
 		if finding, found := subject.KeyFinding(entry); found {
-			e.add("staked keys", Failed, e.fix(finding), "%s: %s", finding.Node, finding.Message)
+			e.reportWithFix("staked keys", Failed, e.adviceForFinding(finding), "%s: %s", finding.Node, finding.Message)
 		}
 	}
 }
@@ -100,38 +100,38 @@ func (e *examination) checkStakedKeys(loaded []keys.Validator) {
 // candidate, so the check fails only if the candidate exists and is unusable.
 func (e *examination) checkNextCandidate(ctx context.Context) {
 	const check, consequence = "next candidate", "so scale-up and replace would fail"
-	afterScaleUp, err := e.order.First(e.desiredCount() + 1)
+	afterScaleUp, err := e.order.ValidatorsForCount(e.desiredCount() + 1)
 	if err != nil {
-		fix := e.order.OrAddCandidate(remedy.AdoptSpare("NAME").Advice(), e.order.Next(e.desiredCount()))
-		e.add(check, Absent, fix.Map(e.qualified), "spec.workload.names has no further validator, "+consequence)
+		fix := e.order.AppendAddCandidateAdvice(remedy.AdoptSpare("NAME").Advice(), e.order.NextValidatorToJoin(e.desiredCount()))
+		e.reportWithFix(check, Absent, fix.MapCommands(e.qualifyCommand), "spec.workload.names has no further validator, "+consequence)
 		return
 	}
 	ordinal := afterScaleUp.Without(e.desiredOrdinals())[0]
 	name, secret := e.order.Name(ordinal), census.SecretName(e.network, ordinal)
-	if e.clusterUnreadable(ordinal) {
-		e.note(check, Unknown, "not checked for %s: %s", name, e.units.Each[ordinal].Lacks)
+	if e.isClusterUnreadable(ordinal) {
+		e.report(check, Unknown, "not checked for %s: %s", name, e.workloads.ByOrdinal[ordinal].NoPodReason)
 		return
 	}
 	validatorKeys, err := e.loadKeys(ctx, ordinal)
 	if apierrors.IsNotFound(err) {
-		e.add(check, Absent, e.createKeys(ordinal), "Secret %s of %s does not exist, "+consequence, secret, name)
+		e.reportWithFix(check, Absent, e.createKeysCommand(ordinal), "Secret %s of %s does not exist, "+consequence, secret, name)
 		return
 	}
-	e.candidate = []int{ordinal}
-	duplicateLocation := e.sources[keys.Address(validatorKeys.Consensus)]
+	e.nextCandidate = []int{ordinal}
+	duplicateLocation := e.keyLocations[keys.Address(validatorKeys.Consensus)]
 	if err == nil && duplicateLocation == "" {
 		secret = e.operatorSecret(ordinal)
 		err = e.validateOperatorKey(ctx, validatorKeys)
 	}
 	switch {
 	case errors.Is(err, census.ErrNoOperatorKey):
-		e.add(check, Absent, e.storeOperatorKey(ordinal), "the operator key of %s is not in the cluster, "+consequence, name)
+		e.reportWithFix(check, Absent, e.storeOperatorKeyCommand(ordinal), "the operator key of %s is not in the cluster, "+consequence, name)
 	case apierrors.IsForbidden(err):
-		e.note(check, Unknown, "you do not have permission to read Secret %s of %s", secret, name)
+		e.report(check, Unknown, "you do not have permission to read Secret %s of %s", secret, name)
 	case err != nil:
-		e.addError(check, err, e.kubectlFor(ordinal, "edit secret %s", secret))
+		e.reportError(check, err, e.kubectlCommandFor(ordinal, "edit secret %s", secret))
 	case duplicateLocation != "":
-		e.add(check, Failed, remedy.New("give it a new key: %s", e.kubectlFor(ordinal, "edit secret %s", secret)),
+		e.reportWithFix(check, Failed, remedy.New("give it a new key: %s", e.kubectlCommandFor(ordinal, "edit secret %s", secret)),
 			"%s has the same consensus key as %s, and would double-sign", name, duplicateLocation)
 	default:
 		e.checkCandidateMount(ctx, check, ordinal)
@@ -139,27 +139,27 @@ func (e *examination) checkNextCandidate(ctx context.Context) {
 }
 
 // createKeysCommand returns the command that creates a candidate's missing Secret.
-func (e *examination) createKeys(ordinal int) remedy.Advice {
-	hadKeys := network.Entry(e.network, ordinal) != nil || e.units != nil && workload.Ready(e.units.Each[ordinal].Pod)
-	if e.order.GeneratesKeys() && !hadKeys {
-		return e.plugin(remedy.AddCandidate(e.order.Name(ordinal)))
+func (e *examination) createKeysCommand(ordinal int) remedy.Advice {
+	hadKeys := network.RosterEntryOf(e.network, ordinal) != nil || e.workloads != nil && workload.IsReady(e.workloads.ByOrdinal[ordinal].Pod)
+	if e.order.CanGenerateKeys() && !hadKeys {
+		return e.pluginCommand(remedy.AddCandidate(e.order.Name(ordinal)))
 	}
-	return e.kubectlFor(ordinal, "create secret generic %s --from-file=%s=FILE", e.order.Secret(ordinal), e.order.ConsensusEntry(ordinal))
+	return e.kubectlCommandFor(ordinal, "create secret generic %s --from-file=%s=FILE", e.order.SecretName(ordinal), e.order.ConsensusKeyEntry(ordinal))
 }
 
 // checkCandidateMount checks whether the future pod of a candidate with valid keys would mount those keys.
 func (e *examination) checkCandidateMount(ctx context.Context, check string, ordinal int) {
 	var mount restartcheck.Result
 	var err error
-	if e.units != nil {
-		mount, err = e.session.Checks(e.units).CheckFirstPod(ctx, ordinal)
+	if e.workloads != nil {
+		mount, err = e.session.RestartChecker(e.workloads).CheckFirstPodKeyMount(ctx, ordinal)
 	}
 	switch name := e.order.Name(ordinal); {
 	case err != nil:
-		e.note(check, Unknown, "the keys of %s are valid, but their mount was not checked: %v", name, err)
+		e.report(check, Unknown, "the keys of %s are valid, but their mount was not checked: %v", name, err)
 	case mount.Verdict == restartcheck.Refused:
-		e.add(check, Warning, mount.Fix.Map(e.qualified), "%s, so scale-up and replace would fail", mount.Text())
+		e.reportWithFix(check, Warning, mount.Advice.MapCommands(e.qualifyCommand), "%s, so scale-up and replace would fail", mount.Text())
 	default:
-		e.note(check, OK, "the keys of %s are valid", name)
+		e.report(check, OK, "the keys of %s are valid", name)
 	}
 }

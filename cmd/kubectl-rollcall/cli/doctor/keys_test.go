@@ -23,7 +23,7 @@ func examineFour(change func(*v1alpha1.ValidatorNetwork)) *examination {
 	change(n)
 	s := &step.Session{}
 	s.Clients = &kube.Clients{Namespace: n.Namespace, Kube: fake.NewSimpleClientset()}
-	return &examination{session: s, network: n, order: roster.OrderOf(n)}
+	return &examination{session: s, network: n, order: roster.LayoutOf(n)}
 }
 
 func TestTheFixForAMissingCandidate(t *testing.T) {
@@ -34,7 +34,7 @@ func TestTheFixForAMissingCandidate(t *testing.T) {
 	}{
 		"a new validator": {func(*v1alpha1.ValidatorNetwork) {}, "add-candidate validator-4 --from ACCOUNT"},
 		"another adapter": {func(n *v1alpha1.ValidatorNetwork) { n.Spec.Chain.Adapter = "exec" }, "create secret generic validator-4-keys"},
-		"a former member": {func(n *v1alpha1.ValidatorNetwork) { network.Ensure(n, 4).State = "Unstaking" }, "create secret generic validator-4-keys"},
+		"a former member": {func(n *v1alpha1.ValidatorNetwork) { network.EnsureRosterEntry(n, 4).State = "Unstaking" }, "create secret generic validator-4-keys"},
 		"no name is left": {func(n *v1alpha1.ValidatorNetwork) {
 			n.Spec.Workload = v1alpha1.WorkloadSpec{StatefulSet: "{name}", Names: []string{"a", "b", "c", "d"}}
 		}, "add-candidate NAME --from ACCOUNT"},
@@ -49,7 +49,7 @@ func TestAValidKeyThatIsNotStakedFails(t *testing.T) {
 	t.Parallel()
 	staked, other := keys.Validator{Consensus: []byte("staked")}, keys.Validator{Consensus: []byte("other")}
 	x := examineFour(func(n *v1alpha1.ValidatorNetwork) {
-		*network.Ensure(n, 0) = v1alpha1.RosterEntry{Address: keys.Address(staked.Consensus), State: v1alpha1.BondBonded}
+		*network.EnsureRosterEntry(n, 0) = v1alpha1.RosterEntry{Address: keys.Address(staked.Consensus), State: v1alpha1.BondBonded}
 	})
 	x.checkStakedKeys([]keys.Validator{staked})
 	require.Empty(t, x.checks)

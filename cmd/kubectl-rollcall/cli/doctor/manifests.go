@@ -20,7 +20,7 @@ import (
 
 // desiredCount returns the desired number of validators.
 func (e *examination) desiredCount() int {
-	return int(network.Target(e.network, network.Facts{Runs: e.network.Status.Validators}))
+	return int(network.TargetCount(e.network, network.CountInputs{RunningValidators: e.network.Status.Validators}))
 }
 
 // sharedStatefulSet returns the StatefulSet that runs all validators, or nil if there is none.
@@ -29,21 +29,21 @@ func (e *examination) sharedStatefulSet(ctx context.Context) *appsv1.StatefulSet
 	if err != nil {
 		return nil
 	}
-	return u.Set
+	return u.SharedStatefulSet
 }
 
 // checkManifests checks whether applying the user's manifests would overwrite the validator count that Rollcall has set, in spec.wanted or in
 // the StatefulSet's replicas.
 func (e *examination) checkManifests(ctx context.Context) {
 	const check = "manifests"
-	desired := network.DesiredFor(e.network, network.Facts{Runs: e.network.Status.Validators})
+	desired := network.ResolveDesiredCount(e.network, network.CountInputs{RunningValidators: e.network.Status.Validators})
 	switch {
-	case desired.Copied != "":
-		e.add(check, Failed,
+	case desired.IgnoredManager != "":
+		e.reportWithFix(check, Failed,
 			remedy.New("remove spec.wanted from the manifest, because Rollcall manages this field; to set the count, run %s",
-				e.plugin(remedy.ScaleN())), "%s applies a ValidatorNetwork with spec.wanted", desired.Copied)
-	case desired.Overridden != nil:
-		e.note(check, Differs, "%s", desired.Advice(e.network))
+				e.pluginCommand(remedy.ScaleN())), "%s applies a ValidatorNetwork with spec.wanted", desired.IgnoredManager)
+	case desired.OverriddenManifest != nil:
+		e.report(check, Differs, "%s", desired.Advice(e.network))
 	}
 	set := e.sharedStatefulSet(ctx)
 	if set == nil {
@@ -52,13 +52,13 @@ func (e *examination) checkManifests(ctx context.Context) {
 	var writers []string
 	for _, writer := range fieldmanager.Writers(set.ManagedFields, "spec", "replicas") {
 		// Skip Flux and Argo CD, because managedFields does not show whether they are configured to ignore spec.replicas.
-		if writer.Kind == fieldmanager.Manifest && !ownsOnlyDefault(writer, set) && fieldmanager.GitOps(set) == "" {
+		if writer.Kind == fieldmanager.KindManifest && !ownsOnlyDefault(writer, set) && fieldmanager.GitOpsTool(set) == "" {
 			writers = append(writers, writer.Name)
 		}
 	}
 	if len(writers) == 0 {
-		if desired.Copied == "" && desired.Overridden == nil && fieldmanager.GitOps(set) == "" {
-			e.note(check, OK, "no manifest sets a conflicting validator count")
+		if desired.IgnoredManager == "" && desired.OverriddenManifest == nil && fieldmanager.GitOpsTool(set) == "" {
+			e.report(check, OK, "no manifest sets a conflicting validator count")
 		}
 		return
 	}
@@ -66,14 +66,14 @@ func (e *examination) checkManifests(ctx context.Context) {
 	preserved, err := e.preservesReplicas(ctx, set)
 	switch {
 	case err != nil:
-		e.note(check, Unknown,
+		e.report(check, Unknown,
 			"%s applies StatefulSet %s with spec.replicas; cannot check whether the API server preserves the current value: %v",
 			writerNames, set.Name, err)
 	case preserved:
-		e.note(check, OK, "%s applies StatefulSet %s with spec.replicas, and the API server preserves the current value",
+		e.report(check, OK, "%s applies StatefulSet %s with spec.replicas, and the API server preserves the current value",
 			writerNames, set.Name)
 	default:
-		e.add(check, Failed,
+		e.reportWithFix(check, Failed,
 			remedy.New("keep the number in the manifest current, or remove it safely (docs/guides/manifests.md), or on Kubernetes 1.36 or later, in a checkout of Rollcall's repository, run %s",
 				remedy.Kubectl("apply -f manifests/components/keep-replicas/policy.yaml")),
 			"%s applies StatefulSet %s with spec.replicas, which can stop validators that are still in consensus", writerNames, set.Name)

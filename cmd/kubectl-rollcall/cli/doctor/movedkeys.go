@@ -16,26 +16,26 @@ import (
 // or another network. A node that starts with such a copy would double-sign.
 func (e *examination) checkMovedKeys(ctx context.Context) {
 	const check = "moved keys"
-	order, forbiddenLocations := roster.OrderOf(e.network), keycopy.Forbidden(e.network)
+	order, forbiddenLocations := roster.LayoutOf(e.network), keycopy.ForbiddenLocations(e.network)
 	if len(forbiddenLocations) == 0 {
 		return
 	}
-	found := keycopy.Search{Clients: e.session.Clients, Order: order}.In(ctx, forbiddenLocations)
+	found := keycopy.Search{Clients: e.session.Clients, Order: order}.FindCopies(ctx, forbiddenLocations)
 	checksBefore := len(e.checks)
 	for _, keyCopy := range found.Copies {
-		e.add(check, Failed, remedy.New("%s: %s", keycopy.Remedy, commandIn(keyCopy.Cluster, e.kubectl("edit secret %s", keyCopy.Secret))),
+		e.reportWithFix(check, Failed, remedy.New("%s: %s", keycopy.RemovalAdvice, inCluster(keyCopy.Cluster, e.kubectlCommand("edit secret %s", keyCopy.Secret))),
 			"%s", keyCopy.Describe(e.network))
 	}
-	if errs := slices.Concat(found.Unread, found.Denied); len(errs) > 0 {
-		e.note(check, Unknown, "the search for copies of consensus keys is incomplete: %s", step.Advice(errs[0]))
+	if errs := slices.Concat(found.ReadErrors, found.PermissionErrors); len(errs) > 0 {
+		e.report(check, Unknown, "the search for copies of consensus keys is incomplete: %s", step.ErrorAdvice(errs[0]))
 	}
-	for _, ordinal := range slices.Sorted(maps.Keys(found.Keyless)) {
-		if err := keycopy.RefuseRestorable(e.network, ordinal, found.Keyless[ordinal]); err != nil {
+	for _, ordinal := range slices.Sorted(maps.Keys(found.SecretsWithoutKey)) {
+		if err := keycopy.CheckKeyRemovedAtOrigin(e.network, ordinal, found.SecretsWithoutKey[ordinal]); err != nil {
 			described := fault.Describe(err)
-			e.add(check, Warning, described.Advice(), "%s: %s", described.Summary, described.Cause)
+			e.reportWithFix(check, Warning, described.Advice(), "%s: %s", described.Summary, described.Cause)
 		}
 	}
 	if len(e.checks) == checksBefore {
-		e.note(check, OK, "no Secret holds a private key that belongs to a remote signer, another cluster or another network")
+		e.report(check, OK, "no Secret holds a private key that belongs to a remote signer, another cluster or another network")
 	}
 }

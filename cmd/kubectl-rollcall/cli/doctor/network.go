@@ -24,39 +24,39 @@ func (e *examination) checkNetwork(ctx context.Context, networkName string) bool
 	const check = "network"
 	store, err := network.Find(ctx, e.session.Clients, networkName)
 	if err == nil {
-		e.session.WorkOn(store)
-		e.network, err = e.session.Discover(ctx)
+		e.session.UseStore(store)
+		e.network, err = e.session.ReadAcrossClusters(ctx)
 	}
-	if errors.Is(err, network.ErrNone) {
-		e.add(check, Failed, remedy.New("select another namespace with -n, or adopt running validators: %s",
-			remedy.Adopt().In(e.session.Clients.Namespace)),
+	if errors.Is(err, network.ErrNoNetwork) {
+		e.reportWithFix(check, Failed, remedy.New("select another namespace with -n, or adopt running validators: %s",
+			remedy.Adopt().InNamespace(e.session.Clients.Namespace)),
 			"there is no ValidatorNetwork in namespace %s", e.session.Clients.Namespace)
 		return false
 	}
 	if err != nil {
-		e.addError(check, err, e.kubectl("get validatornetworks"))
+		e.reportError(check, err, e.kubectlCommand("get validatornetworks"))
 		e.checkClusters(ctx) // if reading another of the network's clusters has failed, this check shows the cause
 		e.network = nil
 		return false
 	}
-	e.order = roster.OrderOf(e.network)
-	if err := e.session.Use(e.network); err != nil {
-		e.addError(check, err, e.editNetwork())
+	e.order = roster.LayoutOf(e.network)
+	if err := e.session.UseNetwork(e.network); err != nil {
+		e.reportError(check, err, e.editNetworkCommand())
 		return false
 	}
-	if order, err := e.session.Workload.Order(ctx); err == nil { // checkWorkloads reports the error
+	if order, err := e.session.Workload.Layout(ctx); err == nil { // checkWorkloads reports the error
 		e.order = order
 	}
-	e.note(check, OK, "%s/%s has %d desired validators on chain %s", e.network.Namespace,
+	e.report(check, OK, "%s/%s has %d desired validators on chain %s", e.network.Namespace,
 		e.network.Name, e.desiredCount(), e.network.Spec.Chain.ChainID)
-	e.checkCount()
+	e.checkValidatorCount()
 	return true
 }
 
 // checkValidatorCount reports a desired count outside the limits in spec.safety. Such a count makes every operation fail.
-func (e *examination) checkCount() {
+func (e *examination) checkValidatorCount() {
 	if err := network.CheckCount(e.network, e.desiredCount()); err != nil && e.desiredCount() > 0 {
-		e.addError("validator count", err, e.editNetwork())
+		e.reportError("validator count", err, e.editNetworkCommand())
 	}
 }
 
@@ -65,7 +65,7 @@ func (e *examination) desiredOrdinals() []int {
 	if e.network == nil {
 		return nil
 	}
-	all, _ := e.order.First(e.desiredCount()) // checkWorkloads reports a spec with too few names
+	all, _ := e.order.ValidatorsForCount(e.desiredCount()) // checkWorkloads reports a spec with too few names
 	return all
 }
 
@@ -74,43 +74,43 @@ func (e *examination) checkWorkloads(ctx context.Context) {
 	const check = "validators' pods"
 	listed, err := e.session.Workload.List(ctx)
 	if err != nil {
-		e.addError(check, err, e.kubectl("get statefulsets,pods"))
+		e.reportError(check, err, e.kubectlCommand("get statefulsets,pods"))
 		return
 	}
-	e.units, e.order = listed, listed.Order // unlike the earlier order, this one includes the pods that a label selector has matched
+	e.workloads, e.order = listed, listed.Layout // unlike the earlier order, this one includes the pods that a label selector has matched
 	var problems []string
-	if _, err := e.order.First(e.desiredCount()); err != nil {
+	if _, err := e.order.ValidatorsForCount(e.desiredCount()); err != nil {
 		problems = append(problems, err.Error())
 	}
 	workloadName := "the validators' workloads"
-	if set := listed.Set; set != nil {
+	if set := listed.SharedStatefulSet; set != nil {
 		workloadName = "StatefulSet " + set.Name
-		if replicaCount := e.order.Count(workload.Replicas(set)); replicaCount != e.desiredCount() {
+		if replicaCount := e.order.ValidatorCountForReplicas(workload.Replicas(set)); replicaCount != e.desiredCount() {
 			problems = append(problems, fmt.Sprintf("%s is scaled to %d, but the desired count is %d", workloadName, replicaCount, e.desiredCount()))
 		}
 	}
 	var fix remedy.Advice
 	if len(problems) > 0 {
-		fix = remedy.New("to change the count, run %s", e.plugin(remedy.ScaleN()))
+		fix = remedy.New("to change the count, run %s", e.pluginCommand(remedy.ScaleN()))
 	}
-	toCheck := roster.Ordinals(e.readableValidators(check)).Without(plan.StoppedSources(e.network, listed))
-	notCreated := e.checkRefusedPods(ctx, check)
+	toCheck := roster.Ordinals(e.readableValidators(check)).Without(plan.StoppedAfterHandover(e.network, listed))
+	notCreated := e.checkPodCreation(ctx, check)
 	var findings []census.Finding
 	for _, ordinal := range toCheck.Without(notCreated) {
-		finding := census.Subject{Network: e.network, Order: e.order, Ordinal: ordinal, Pod: listed.Each[ordinal].Pod}.PodFinding(time.Now())
+		finding := census.FindingSubject{Network: e.network, Order: e.order, Ordinal: ordinal, Pod: listed.ByOrdinal[ordinal].Pod}.PodFinding(time.Now())
 		if finding.Reason == census.ReasonPodMissing {
-			finding.Message = cmp.Or(listed.Each[ordinal].Lacks, e.order.Pod(ordinal)+" does not exist")
+			finding.Message = cmp.Or(listed.ByOrdinal[ordinal].NoPodReason, e.order.PodName(ordinal)+" does not exist")
 		}
-		if finding.Reason != census.ReasonSilent {
+		if finding.Reason != census.ReasonNotSigning {
 			findings = append(findings, finding)
 			problems = append(problems, finding.Message)
 		}
 	}
 	if len(findings) > 0 {
-		fix = remedy.Join("; ", e.fix(census.Foremost(findings)), fix)
+		fix = remedy.Join("; ", e.adviceForFinding(census.MostImportantFinding(findings)), fix)
 	}
 	if len(problems) > 0 || len(notCreated) == 0 {
-		e.addProblems(check, fmt.Sprintf("%d pods of %s are ready", len(toCheck), workloadName), fix, problems)
+		e.reportProblems(check, fmt.Sprintf("%d pods of %s are ready", len(toCheck), workloadName), fix, problems)
 	}
 	e.checkContainerFailures(ctx)
 }
@@ -118,22 +118,22 @@ func (e *examination) checkWorkloads(ctx context.Context) {
 // checkLock reports who holds the network's lock, which lets only one operation run at a time. It fails if the holder has ended.
 func (e *examination) checkLock(ctx context.Context) {
 	const check = "lock"
-	networkLock, err := e.session.LockView(e.network)
+	networkLock, err := e.session.NewReadOnlyLock(e.network)
 	if err != nil {
-		e.addError(check, err, e.editNetwork())
+		e.reportError(check, err, e.editNetworkCommand())
 		return
 	}
-	state, err := networkLock.Look(ctx)
+	state, err := networkLock.InspectHolder(ctx)
 	switch {
 	case err != nil:
-		e.note(check, Unknown, "%v", err)
-	case !state.Info.Held:
-		e.note(check, OK, "free (last token %d)", state.Info.Token)
-	case state.Over != "":
-		e.add(check, Failed, remedy.New("start a run, which takes over the lock immediately: %s",
-			e.plugin(remedy.Scale(e.desiredCount()))), "%s, but its %s", state.Line(), state.Over)
+		e.report(check, Unknown, "%v", err)
+	case !state.Info.IsHeld:
+		e.report(check, OK, "free (last token %d)", state.Info.Token)
+	case state.RunEndReason != "":
+		e.reportWithFix(check, Failed, remedy.New("start a run, which takes over the lock immediately: %s",
+			e.pluginCommand(remedy.Scale(e.desiredCount()))), "%s, but its %s", state.Summary(), state.RunEndReason)
 	default:
-		e.note(check, OK, "%s", state.Line())
+		e.report(check, OK, "%s", state.Summary())
 	}
 }
 
@@ -142,25 +142,25 @@ func (e *examination) checkConditions() {
 	var problems []remedy.Advice
 	for _, conditionType := range []string{v1alpha1.ConditionStalled, v1alpha1.ConditionDrifted, v1alpha1.ConditionUpgradeUnprepared} {
 		if c := meta.FindStatusCondition(e.network.Status.Conditions, conditionType); c != nil && c.Status == metav1.ConditionTrue {
-			problems = append(problems, remedy.New("%s: %s", conditionType, network.Advice(e.network, c.Message)))
+			problems = append(problems, remedy.New("%s: %s", conditionType, network.AdviceFromMessage(e.network, c.Message)))
 		}
 	}
 	if len(problems) == 0 {
-		e.note(check, OK, "neither stalled nor drifted")
+		e.report(check, OK, "neither stalled nor drifted")
 		return
 	}
-	e.add(check, Failed, e.fixForConditions(problems), "%s", remedy.Join("; ", problems...))
+	e.reportWithFix(check, Failed, e.adviceForConditions(problems), "%s", remedy.Join("; ", problems...))
 }
 
 // adviceForConditions returns the command that the conditions' messages suggest, if they suggest exactly one command. With several commands,
 // the user must read the messages to choose.
-func (e *examination) fixForConditions(messages []remedy.Advice) remedy.Advice {
+func (e *examination) adviceForConditions(messages []remedy.Advice) remedy.Advice {
 	all := remedy.Join("; ", messages...)
-	if command := all.OnlyCommandLine(); !command.Empty() {
-		return e.qualified(command)
+	if command := all.OnlyCommandLine(); !command.IsEmpty() {
+		return e.qualifyCommand(command)
 	}
 	if len(all.Commands()) > 0 {
-		return remedy.New("follow the advice of the condition, and check the result: %s", e.plugin(remedy.Status()))
+		return remedy.New("follow the advice of the condition, and check the result: %s", e.pluginCommand(remedy.Status()))
 	}
-	return remedy.New("remove the cause, and check the result: %s", e.plugin(remedy.Status()))
+	return remedy.New("remove the cause, and check the result: %s", e.pluginCommand(remedy.Status()))
 }

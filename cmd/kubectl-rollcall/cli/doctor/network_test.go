@@ -25,10 +25,10 @@ func TestTheFixForAConditionIsItsOwnRemedy(t *testing.T) {
 func TestADesiredCountAboveTheLimitFails(t *testing.T) {
 	t.Parallel()
 	x := examineFour(func(n *v1alpha1.ValidatorNetwork) { n.Spec.Safety.MaxValidators = 4 })
-	x.checkCount()
+	x.checkValidatorCount()
 	require.Empty(t, x.checks)
 	x.network.Spec.Safety.MaxValidators = 3
-	x.checkCount()
+	x.checkValidatorCount()
 	require.Equal(t, Failed, x.checks[0].Result)
 	require.Equal(t, "4 validators are above the limit of 3", x.checks[0].Message)
 }

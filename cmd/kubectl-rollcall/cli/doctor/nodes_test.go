@@ -24,14 +24,14 @@ func withSentry(t *testing.T) *examination {
 	n, api := &v1alpha1.ValidatorNetwork{}, fake.NewClientset()
 	n.Spec.Validators, n.Spec.Chain.Adapter = 2, "cosmos"
 	n.Spec.Workload = v1alpha1.WorkloadSpec{StatefulSet: "{name}", Names: []string{"alice", "bob"}, Followers: []v1alpha1.FollowerSpec{{Name: "sentry", StatefulSet: "sentry"}}}
-	u := &workload.Units{Order: roster.OrderOf(n), Each: map[int]workload.Unit{}}
-	for _, o := range u.Order.Separate() {
+	u := &workload.NodeStates{Layout: roster.LayoutOf(n), ByOrdinal: map[int]workload.NodeState{}}
+	for _, o := range u.Layout.NamedNodes() {
 		set := &appsv1.StatefulSet{}
-		set.Name, set.Spec.Template.Spec.Containers = u.Order.Name(o), []corev1.Container{{Name: "node", Args: []string{"start", "--home=/node"}}}
+		set.Name, set.Spec.Template.Spec.Containers = u.Layout.Name(o), []corev1.Container{{Name: "node", Args: []string{"start", "--home=/node"}}}
 		require.NoError(t, api.Tracker().Add(set))
-		u.Each[o] = workload.Unit{Asked: true}
+		u.ByOrdinal[o] = workload.NodeState{ExpectsPod: true}
 	}
-	return &examination{session: &step.Session{Now: time.Now, Taker: census.Taker{Clients: &kube.Clients{Kube: api}, Network: n}}, network: n, order: u.Order, units: u}
+	return &examination{session: &step.Session{Now: time.Now, Collector: census.Collector{Clients: &kube.Clients{Kube: api}, Network: n}}, network: n, order: u.Layout, workloads: u}
 }
 
 func TestAResyncThatItsJobWouldRefuseIsReported(t *testing.T) {
@@ -59,7 +59,7 @@ func TestOnlyAFollowerWithAStakeFailsTheCheck(t *testing.T) {
 	for want, node := range map[Result]*chain.Node{Warning: nil, Failed: {Address: "AA"}} {
 		x := withSentry(t)
 		x.checkFollowers(&census.Census{
-			Units: x.units, Set: chain.Set{Members: []chain.Member{{Address: "AA"}}}, Further: []census.Validator{{Ordinal: x.order.Followers()[0], Node: node}},
+			NodeStates: x.workloads, ConsensusSet: chain.Set{Members: []chain.SetMember{{Address: "AA"}}}, AuxiliaryNodes: []census.Validator{{Ordinal: x.order.Followers()[0], Node: node}},
 		})
 		require.Len(t, x.checks, 1)
 		require.Equal(t, want, x.checks[0].Result)

@@ -29,19 +29,19 @@ func (e *examination) checkOperatorKeys(ctx context.Context, validators []keys.V
 		case errors.Is(err, census.ErrNoOperatorKey):
 			namesWithoutKey = append(namesWithoutKey, e.order.Name(validatorKeys.Ordinal))
 		case apierrors.IsForbidden(err):
-			e.note(check, Unknown, "you do not have permission to read Secret %s", e.operatorSecret(validatorKeys.Ordinal))
+			e.report(check, Unknown, "you do not have permission to read Secret %s", e.operatorSecret(validatorKeys.Ordinal))
 			return
 		case err != nil:
-			e.addError(check, err, e.kubectlFor(validatorKeys.Ordinal, "edit secret %s", e.operatorSecret(validatorKeys.Ordinal)))
+			e.reportError(check, err, e.kubectlCommandFor(validatorKeys.Ordinal, "edit secret %s", e.operatorSecret(validatorKeys.Ordinal)))
 		}
 	}
 	if len(namesWithoutKey) > 0 {
 		first, _ := e.order.Ordinal(namesWithoutKey[0])
-		e.add(check, Absent, remedy.New("when needed, set spec.keys.offline or run: %s", e.storeOperatorKey(first)),
-			"not in the cluster for %s, so an unstake or unjail of these validators would fail", fault.Names(namesWithoutKey))
+		e.reportWithFix(check, Absent, remedy.New("when needed, set spec.keys.offline or run: %s", e.storeOperatorKeyCommand(first)),
+			"not in the cluster for %s, so an unstake or unjail of these validators would fail", fault.JoinNames(namesWithoutKey))
 	}
 	if len(e.checks) == checksBefore {
-		e.note(check, OK, "%d operator keys are valid", len(validators))
+		e.report(check, OK, "%d operator keys are valid", len(validators))
 	}
 }
 
@@ -49,7 +49,7 @@ func (e *examination) checkOperatorKeys(ctx context.Context, validators []keys.V
 func (e *examination) validateOperatorKey(ctx context.Context, validatorKeys keys.Validator) error {
 	validatorKeys, err := e.session.WithOperatorKey(ctx, validatorKeys)
 	// For a chain without CometBFT, the operator's address can be derived only inside the cluster, so it is not compared.
-	if err != nil || len(validatorKeys.Operator) == 0 || !adapters.OnCometBFT(e.network.Spec.Chain.Adapter) {
+	if err != nil || len(validatorKeys.Operator) == 0 || !adapters.UsesCometBFT(e.network.Spec.Chain.Adapter) {
 		return err
 	}
 	identity, err := e.session.Adapter.Identity(validatorKeys)
@@ -57,7 +57,7 @@ func (e *examination) validateOperatorKey(ctx context.Context, validatorKeys key
 		return err
 	}
 	for _, entry := range e.network.Status.Roster {
-		staked := chain.Status(entry.State).Eligible()
+		staked := chain.Status(entry.State).IsEligible()
 		// A validator with voting power must have a stake. If the status lists it as unstaked anyway, its stake was queried with the wrong
 		// operator address.
 		unstakedWithPower := entry.Power > 0 && chain.Status(entry.State) == chain.Unstaked
@@ -75,8 +75,8 @@ func (e *examination) operatorSecret(ordinal int) string {
 }
 
 // storeOperatorKeyCommand returns the command that adds an operator key to a Secret, and keeps the Secret's other entries.
-func (e *examination) storeOperatorKey(ordinal int) remedy.Advice {
+func (e *examination) storeOperatorKeyCommand(ordinal int) remedy.Advice {
 	return remedy.Kubectl("create secret generic %s --from-file=%s=FILE --dry-run=client -o yaml",
-		e.operatorSecret(ordinal), e.order.Expand(adapters.OperatorEntry(e.network.Spec), ordinal)).
-		Into("kubectl apply --server-side --field-manager=operator-key -f -").In(e.network.Namespace).InCluster(e.order.Cluster(ordinal)).Advice()
+		e.operatorSecret(ordinal), e.order.ExpandPlaceholders(adapters.OperatorEntry(e.network.Spec), ordinal)).
+		PipedTo("kubectl apply --server-side --field-manager=operator-key -f -").InNamespace(e.network.Namespace).InCluster(e.order.Cluster(ordinal)).Advice()
 }

@@ -28,43 +28,43 @@ type requiredPermissions struct {
 // and those that the network's Role declares for the current validators.
 func (e *examination) checkPermissions(ctx context.Context) {
 	ns := e.session.Clients.Namespace
-	if e.lacksAccount(ctx, e.account) {
-		e.add(permissionsCheck, Failed, e.fixMissingAccount(ctx), "ServiceAccount %s/%s does not exist", ns, e.account)
+	if e.lacksAccount(ctx, e.serviceAccount) {
+		e.reportWithFix(permissionsCheck, Failed, e.adviceForMissingAccount(ctx), "ServiceAccount %s/%s does not exist", ns, e.serviceAccount)
 		return
 	}
 	accounts, err := e.permissionsByAccount(ctx)
 	if err != nil {
-		e.note(permissionsCheck, Unknown, "%v", err)
+		e.report(permissionsCheck, Unknown, "%v", err)
 		return
 	}
 	names := slices.Sorted(maps.Keys(accounts))
 	checksBefore, total := len(e.checks), 0
 	reported := map[string]int{} // from a list of denied permissions to the index of the check that reports it
 	for _, account := range names {
-		if account != e.account && e.lacksAccount(ctx, account) {
-			e.add(permissionsCheck, Failed, e.reinstall(ctx), "ServiceAccount %s/%s does not exist", ns, account)
+		if account != e.serviceAccount && e.lacksAccount(ctx, account) {
+			e.reportWithFix(permissionsCheck, Failed, e.reinstallAdvice(ctx), "ServiceAccount %s/%s does not exist", ns, account)
 			continue
 		}
 		required := accounts[account]
 		all := slices.Concat(required.installed, required.network, required.ownWorkloads)
 		total += len(all)
-		denied, err := e.denied(ctx, account, all)
+		denied, err := e.deniedPermissions(ctx, account, all)
 		if err != nil {
-			e.note(permissionsCheck, Unknown, "cannot review the permissions of ServiceAccount %s: %v", account, err)
+			e.report(permissionsCheck, Unknown, "cannot review the permissions of ServiceAccount %s: %v", account, err)
 			return
 		}
-		deniedText := describe(denied)
+		deniedText := describePermissions(denied)
 		if i, alreadyReported := reported[deniedText]; alreadyReported {
 			e.checks[i].message = remedy.New("%s; so does %s", e.checks[i].message, account)
 			e.checks[i] = e.checks[i].For(remedy.Caller{Via: remedy.ViaPlugin})
 		} else if deniedText != "" {
 			reported[deniedText] = len(e.checks)
-			e.add(permissionsCheck, Failed, e.fixPermissions(ctx, required, denied),
+			e.reportWithFix(permissionsCheck, Failed, e.adviceForPermissions(ctx, required, denied),
 				"ServiceAccount %s lacks permission to %s", account, deniedText)
 		}
 	}
 	if len(e.checks) == checksBefore {
-		e.note(permissionsCheck, OK, "all %d are granted, to %s", total, strings.Join(names, ", "))
+		e.report(permissionsCheck, OK, "all %d are granted, to %s", total, strings.Join(names, ", "))
 	}
 }
 
@@ -74,22 +74,22 @@ func (e *examination) lacksAccount(ctx context.Context, name string) bool {
 }
 
 // adviceForPermissions returns the commands that give a ServiceAccount its denied permissions.
-func (e *examination) fixPermissions(ctx context.Context, required *requiredPermissions, denied []permission) remedy.Advice {
+func (e *examination) adviceForPermissions(ctx context.Context, required *requiredPermissions, denied []permission) remedy.Advice {
 	isAnyDenied := func(permissions []permission) bool {
 		return slices.ContainsFunc(denied, func(p permission) bool { return slices.Contains(permissions, p) })
 	}
 	var commands []remedy.Advice
 	if isAnyDenied(required.installed) {
-		commands = append(commands, e.reinstall(ctx))
+		commands = append(commands, e.reinstallAdvice(ctx))
 	}
 	if isAnyDenied(required.network) {
-		commands = append(commands, e.plugin(remedy.ApplyRBAC()))
+		commands = append(commands, e.pluginCommand(remedy.ApplyRBAC()))
 	}
 	if isAnyDenied(required.ownWorkloads) {
 		commands = append(commands, remedy.New("%s && %s",
-			e.kubectl("create role rollcall-create-workloads --verb=create --resource=statefulsets"),
-			e.kubectl("create rolebinding rollcall-create-workloads --role=rollcall-create-workloads --serviceaccount=%s:%s",
-				e.network.Namespace, e.account)))
+			e.kubectlCommand("create role rollcall-create-workloads --verb=create --resource=statefulsets"),
+			e.kubectlCommand("create rolebinding rollcall-create-workloads --role=rollcall-create-workloads --serviceaccount=%s:%s",
+				e.network.Namespace, e.serviceAccount)))
 	}
 	return remedy.Join("; ", commands...)
 }
@@ -102,21 +102,21 @@ func (e *examination) permissionsByAccount(ctx context.Context) (map[string]*req
 	}
 	var networkPermissions []permission
 	if e.network != nil {
-		networkPermissions = expand(rbac.Rules(e.network, e.order, e.affectedOrdinals()))
+		networkPermissions = expandRules(rbac.RulesForValidators(e.network, e.order, e.affectedOrdinals()))
 	}
-	dirs, budgets := e.installedParts(ctx)
+	dirs, budgets := e.installedComponents(ctx)
 	accounts := map[string]*requiredPermissions{}
 	for _, dir := range dirs {
-		manifests, err := rbac.Read(dir)
+		manifests, err := rbac.ReadManifest(dir)
 		if err != nil {
 			return nil, err
 		}
-		for account, roles := range manifests.Bound {
-			if account == rbac.Accounts[0] {
-				account = e.account
+		for account, roles := range manifests.RolesByAccount {
+			if account == rbac.ServiceAccounts[0] {
+				account = e.serviceAccount
 			}
 			// These two components have no ServiceAccount of their own. They only add permissions to the accounts of other components.
-			onlyExtends := dir == drainGuard || dir == ownWorkloads
+			onlyExtends := dir == drainGuardDir || dir == ownWorkloadsDir
 			unusedWithoutArgo := account == "rollcall-try" && !e.usesArgo
 			if (onlyExtends && accounts[account] == nil) || unusedWithoutArgo {
 				continue
@@ -127,15 +127,15 @@ func (e *examination) permissionsByAccount(ctx context.Context) (map[string]*req
 			required := accounts[account]
 			for _, role := range roles {
 				switch rules := manifests.Roles[role]; {
-				case role == rbac.Accounts[0]:
-					required.installed = append(required.installed, expand(shared)...)
+				case role == rbac.ServiceAccounts[0]:
+					required.installed = append(required.installed, expandRules(shared)...)
 					required.network = networkPermissions
-				case dir == ownWorkloads:
-					required.ownWorkloads = expand(rules)
-				case dir == drainGuard:
-					required.installed = append(required.installed, expand(withNames(rules, budgets))...)
+				case dir == ownWorkloadsDir:
+					required.ownWorkloads = expandRules(rules)
+				case dir == drainGuardDir:
+					required.installed = append(required.installed, expandRules(withResourceNames(rules, budgets))...)
 				default:
-					required.installed = append(required.installed, expand(rules)...)
+					required.installed = append(required.installed, expandRules(rules)...)
 				}
 			}
 		}
@@ -143,7 +143,7 @@ func (e *examination) permissionsByAccount(ctx context.Context) (map[string]*req
 	return accounts, nil
 }
 
-func withNames(rules []rbacv1.PolicyRule, names []string) []rbacv1.PolicyRule {
+func withResourceNames(rules []rbacv1.PolicyRule, names []string) []rbacv1.PolicyRule {
 	rules = slices.Clone(rules)
 	for i := range rules {
 		rules[i].ResourceNames = names
@@ -152,13 +152,13 @@ func withNames(rules []rbacv1.PolicyRule, names []string) []rbacv1.PolicyRule {
 }
 
 const (
-	drainGuard   = "components/drain-guard"
-	ownWorkloads = "components/own-workloads"
+	drainGuardDir   = "components/drain-guard"
+	ownWorkloadsDir = "components/own-workloads"
 )
 
 // installedComponents returns the directories below manifests/ of the installed components. It also returns the PodDisruptionBudgets that the
 // component drain-guard updates, to block drains of Kubernetes nodes that would halt the chain.
-func (e *examination) installedParts(ctx context.Context) (dirs, budgets []string) {
+func (e *examination) installedComponents(ctx context.Context) (dirs, budgets []string) {
 	clients, ns := e.session.Clients, e.session.Clients.Namespace
 	dirs = []string{"base"}
 	if cronJob, err := clients.Kube.BatchV1().CronJobs(ns).Get(ctx, "reconcile", metav1.GetOptions{}); err == nil {
@@ -173,10 +173,10 @@ func (e *examination) installedParts(ctx context.Context) (dirs, budgets []strin
 		dirs = append(dirs, "components/backup")
 	}
 	if len(budgets) > 0 {
-		dirs = append(dirs, drainGuard)
+		dirs = append(dirs, drainGuardDir)
 	}
 	if e.network != nil && e.network.Spec.Workload.Template != "" {
-		dirs = append(dirs, ownWorkloads)
+		dirs = append(dirs, ownWorkloadsDir)
 	}
 	return dirs, budgets
 }
@@ -203,55 +203,55 @@ func (e *examination) guardedBudgets(ctx context.Context, pod corev1.PodSpec) []
 // affectedOrdinals returns the ordinals (indexes in the network) of the chain nodes that the next operation can act on: the desired
 // validators, the validator that joins next, and any other validator with a pod in a shared StatefulSet.
 func (e *examination) affectedOrdinals() []int {
-	ordinals := slices.Concat(e.desiredOrdinals(), e.candidate)
-	if e.units != nil && e.units.Set != nil { // a rolling restart also updates the pods of retired validators in a shared StatefulSet
-		ordinals = slices.AppendSeq(ordinals, maps.Keys(e.units.Pods()))
+	ordinals := slices.Concat(e.desiredOrdinals(), e.nextCandidate)
+	if e.workloads != nil && e.workloads.SharedStatefulSet != nil { // a rolling restart also updates the pods of retired validators in a shared StatefulSet
+		ordinals = slices.AppendSeq(ordinals, maps.Keys(e.workloads.Pods()))
 	}
 	slices.Sort(ordinals)
-	return e.order.NodesOf(ordinals).And(nil)
+	return e.order.NodesOf(ordinals).Union(nil)
 }
 
 // adviceForMissingAccount returns the advice for a missing ServiceAccount of Rollcall's Workflows and Jobs.
-func (e *examination) fixMissingAccount(ctx context.Context) remedy.Advice {
+func (e *examination) adviceForMissingAccount(ctx context.Context) remedy.Advice {
 	if accounts, err := e.session.Clients.Kube.CoreV1().ServiceAccounts(e.session.Clients.Namespace).List(ctx, metav1.ListOptions{}); err == nil {
 		for _, account := range accounts.Items {
-			isRollcallAccount := slices.Contains(rbac.Accounts, account.Name) || account.Name == "rollcall-try" || account.Name == rbac.MemberAccount
-			if strings.HasSuffix(account.Name, "-"+e.account) || strings.HasPrefix(account.Name, e.account+"-") && !isRollcallAccount {
+			isRollcallAccount := slices.Contains(rbac.ServiceAccounts, account.Name) || account.Name == "rollcall-try" || account.Name == rbac.CrossClusterAccount
+			if strings.HasSuffix(account.Name, "-"+e.serviceAccount) || strings.HasPrefix(account.Name, e.serviceAccount+"-") && !isRollcallAccount {
 				return remedy.New("ServiceAccount %s exists, but Rollcall's names are fixed: remove namePrefix and nameSuffix from your kustomization, and run %s",
 					account.Name, remedy.Kubectl("apply -k DIRECTORY"))
 			}
 		}
 	}
-	return e.reinstall(ctx)
+	return e.reinstallAdvice(ctx)
 }
 
 // checkUserPermissions checks whether the user can submit operations. It never fails, because a user may only need
 // to inspect networks.
 func (e *examination) checkUserPermissions(ctx context.Context) {
 	const check = "your permissions"
-	manifests, err := rbac.Read("components/user-roles")
+	manifests, err := rbac.ReadManifest("components/user-roles")
 	if err != nil {
-		e.note(check, Unknown, "%v", err)
+		e.report(check, Unknown, "%v", err)
 		return
 	}
 	var allDenied []permission
 	var commands []remedy.Advice
 	for _, role := range slices.Sorted(maps.Keys(manifests.Roles)) {
-		needed := slices.DeleteFunc(expand(manifests.Roles[role]), func(p permission) bool { return p.resource == "workflows" && !e.usesArgo })
-		denied, err := e.denied(ctx, "", needed)
+		needed := slices.DeleteFunc(expandRules(manifests.Roles[role]), func(p permission) bool { return p.resource == "workflows" && !e.usesArgo })
+		denied, err := e.deniedPermissions(ctx, "", needed)
 		if err != nil {
-			e.note(check, Unknown, "cannot review them: %v", err)
+			e.report(check, Unknown, "cannot review them: %v", err)
 			return
 		}
 		if len(denied) > 0 {
 			allDenied = append(allDenied, denied...)
-			commands = append(commands, e.kubectl("create rolebinding USER-%[1]s --role=%[1]s --user=USER", role))
+			commands = append(commands, e.kubectlCommand("create rolebinding USER-%[1]s --role=%[1]s --user=USER", role))
 		}
 	}
 	if len(allDenied) == 0 {
-		e.note(check, OK, "you can submit every operation")
+		e.report(check, OK, "you can submit every operation")
 		return
 	}
-	e.add(check, Differs, remedy.New("as an administrator (docs/reference/rbac.md): %s", remedy.Join(" && ", commands...)),
-		"some commands will fail, because you lack permission to %s", describe(allDenied))
+	e.reportWithFix(check, Differs, remedy.New("as an administrator (docs/reference/rbac.md): %s", remedy.Join(" && ", commands...)),
+		"some commands will fail, because you lack permission to %s", describePermissions(allDenied))
 }

@@ -28,7 +28,7 @@ type plannedPod struct {
 }
 
 // equivalenceKey returns a text that is equal for pods that differ only in the commands that they run. One dry run covers all such pods.
-func (p plannedPod) key() string {
+func (p plannedPod) equivalenceKey() string {
 	pod := p.pod.DeepCopy()
 	delete(pod.Labels, "rollcall.dev/operation")
 	for i := range pod.Spec.Containers {
@@ -84,11 +84,11 @@ func workflowPods(workflowTemplate *wfv1.WorkflowTemplate) (plannedPods []planne
 // helperPods returns the extra pods that operations would create for the first validator: a pod that pulls an image in advance, and the pod of
 // the Job that replaces the validator's chain data in a resync.
 func (e *examination) helperPods(ctx context.Context) ([]plannedPod, error) {
-	if e.units == nil {
+	if e.workloads == nil {
 		return nil, nil
 	}
-	nodePods := e.units.Pods()
-	ordinals := slices.DeleteFunc(slices.Sorted(maps.Keys(nodePods)), e.order.Uneditable)
+	nodePods := e.workloads.Pods()
+	ordinals := slices.DeleteFunc(slices.Sorted(maps.Keys(nodePods)), e.order.LacksPodTemplate)
 	if len(ordinals) == 0 {
 		return nil, nil
 	}
@@ -99,13 +99,13 @@ func (e *examination) helperPods(ctx context.Context) ([]plannedPod, error) {
 	validatorPod := nodePods[ordinals[0]]
 	nodeContainer := workload.NodeContainer(validatorPod)
 	pullPod := pullpod.New(validatorPod, &validatorPod.Spec, []string{nodeContainer.Image})
-	settings.Pull(pullPod)
+	settings.ApplyToPullPod(pullPod)
 	plannedPods := []plannedPod{{"an image pull (pullResources)", corev1.PodTemplateSpec{ObjectMeta: pullPod.ObjectMeta, Spec: pullPod.Spec}}}
-	if e.units.Set != nil || nodepod.Runs(nodeContainer) { // in these setups, a resync does not use a Job
+	if e.workloads.SharedStatefulSet != nil || nodepod.UsesWrapper(nodeContainer) { // in these setups, a resync does not use a Job
 		return plannedPods, nil
 	}
 	if resync := e.resyncPod(ctx, ordinals[0]); resync != nil {
-		settings.Resync(resync)
+		settings.ApplyToResyncPod(resync)
 		plannedPods = append(plannedPods, plannedPod{"the resync Job (resyncJob.resources)", *resync})
 	}
 	return plannedPods, nil
@@ -118,7 +118,7 @@ func (e *examination) helperSettings(ctx context.Context) (helperpod.Settings, e
 	} else if err != nil {
 		return helperpod.Settings{}, err
 	}
-	return helperpod.Parse(configMap.Data[helperpod.Variable])
+	return helperpod.Parse(configMap.Data[helperpod.SettingsEnvVar])
 }
 
 // resyncPod returns the pod of a validator's resync Job. It returns nil if a resync with the default flags would create no Job.
@@ -127,11 +127,11 @@ func (e *examination) resyncPod(ctx context.Context, ordinal int) *corev1.PodTem
 	if err != nil {
 		return nil
 	}
-	planned, err := restorejob.Complete(ctx, e.session.Clients, set, e.units.Each[ordinal].Pod, v1alpha1.ResyncRequest{})
+	planned, err := restorejob.CompleteRequest(ctx, e.session.Clients, set, e.workloads.ByOrdinal[ordinal].Pod, v1alpha1.ResyncRequest{})
 	if err != nil {
 		return nil
 	}
-	job, err := restorejob.New(set, &corev1.Pod{Spec: e.plannedPods[0].pod.Spec}, planned.ResyncRequest, nodeapi.Resync{})
+	job, err := restorejob.New(set, &corev1.Pod{Spec: e.plannedPods[0].pod.Spec}, planned.ResyncRequest, nodeapi.ResyncRequest{})
 	if err != nil {
 		return nil
 	}

@@ -23,7 +23,7 @@ func (e *examination) checkReconciler(ctx context.Context) {
 		clusters = append(clusters, e.network.Spec.Clusters.Names...)
 	}
 	for _, cluster := range clusters {
-		clients := e.session.Clients.In(cluster)
+		clients := e.session.Clients.ForCluster(cluster)
 		deployments, watcherErr := clients.Kube.AppsV1().Deployments(clients.Namespace).List(ctx, metav1.ListOptions{})
 		cronJobs, cronJobErr := clients.Kube.BatchV1().CronJobs(clients.Namespace).List(ctx, metav1.ListOptions{})
 		listErr = cmp.Or(listErr, watcherErr, cronJobErr)
@@ -34,10 +34,10 @@ func (e *examination) checkReconciler(ctx context.Context) {
 				return
 			case ptr.Deref(deployment.Spec.Replicas, 1) == 0:
 				cause = "Deployment " + deployment.Name + " is scaled to 0"
-				fix = remedy.Kubectl("scale deployment %s --replicas=1", deployment.Name).In(clients.Namespace).InCluster(cluster).Advice()
+				fix = remedy.Kubectl("scale deployment %s --replicas=1", deployment.Name).InNamespace(clients.Namespace).InCluster(cluster).Advice()
 			default:
 				cause = "Deployment " + deployment.Name + " has no ready pod"
-				fix = remedy.Kubectl("describe deployment %s", deployment.Name).In(clients.Namespace).InCluster(cluster).Advice()
+				fix = remedy.Kubectl("describe deployment %s", deployment.Name).InNamespace(clients.Namespace).InCluster(cluster).Advice()
 			}
 		}
 		for _, cronJob := range cronJobs.Items {
@@ -47,18 +47,18 @@ func (e *examination) checkReconciler(ctx context.Context) {
 				return
 			default:
 				cause = "CronJob " + cronJob.Name + " is suspended, and no watcher is ready"
-				fix = remedy.Kubectl(`patch cronjob %s -p '{"spec":{"suspend":false}}'`, cronJob.Name).In(clients.Namespace).InCluster(cluster).Advice()
+				fix = remedy.Kubectl(`patch cronjob %s -p '{"spec":{"suspend":false}}'`, cronJob.Name).InNamespace(clients.Namespace).InCluster(cluster).Advice()
 			}
 		}
 	}
 	if listErr != nil {
-		e.note(check, Unknown, "cannot find the watcher or the reconcile CronJob: %v", listErr)
+		e.report(check, Unknown, "cannot find the watcher or the reconcile CronJob: %v", listErr)
 		return
 	}
-	if fix.Empty() {
-		fix = e.installReconcile(ctx)
+	if fix.IsEmpty() {
+		fix = e.installDriftRepairAdvice(ctx)
 	}
-	e.add(check, Warning, fix, "nothing reconciles network %s, so an edited count has no effect and no interrupted run is finished: %s",
+	e.reportWithFix(check, Warning, fix, "nothing reconciles network %s, so an edited count has no effect and no interrupted run is finished: %s",
 		e.network.Name, cause)
 }
 
@@ -72,12 +72,12 @@ func (e *examination) runsStep(pod corev1.PodSpec, step string) bool {
 }
 
 // installDriftRepairAdvice tells the user how to add the watcher and the CronJob to this installation.
-func (e *examination) installReconcile(ctx context.Context) remedy.Advice {
-	switch upgrade, installed := e.helmUpgrade(ctx); {
+func (e *examination) installDriftRepairAdvice(ctx context.Context) remedy.Advice {
+	switch upgrade, installed := e.helmUpgradeCommand(ctx); {
 	case upgrade != "":
 		return remedy.Text(upgrade + " --set watcher.enabled=true,cronjob.enabled=true")
 	case !installed:
-		return e.reinstall(ctx)
+		return e.reinstallAdvice(ctx)
 	}
 	return remedy.Text("generate the manifest of new devnet or new node again, omit --without-reconcile, and apply it; " +
 		"with kustomize, add the components cronjob and watcher")

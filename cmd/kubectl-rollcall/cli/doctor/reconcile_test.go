@@ -45,7 +45,7 @@ func TestANetworkThatNothingReconcilesIsAWarning(t *testing.T) {
 		"a failing watcher":              {watcher(1, 0), "describe deployment rollcall-watch"},
 	} {
 		clients := &kube.Clients{Kube: fake.NewClientset(c.object)}
-		x := &examination{session: &step.Session{Taker: census.Taker{Clients: clients}}, network: &v1alpha1.ValidatorNetwork{}}
+		x := &examination{session: &step.Session{Collector: census.Collector{Clients: clients}}, network: &v1alpha1.ValidatorNetwork{}}
 		x.network.Name = "demo"
 		x.checkReconciler(t.Context())
 		if c.fix == "" {

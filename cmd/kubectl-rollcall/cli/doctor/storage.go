@@ -23,7 +23,7 @@ func (e *examination) checkStorageClass(ctx context.Context) {
 	var names []string
 	for _, c := range classes.Items {
 		if c.Annotations["storageclass.kubernetes.io/is-default-class"] == "true" {
-			e.note(check, OK, "StorageClass %s is the default", c.Name)
+			e.report(check, OK, "StorageClass %s is the default", c.Name)
 			return
 		}
 		names = append(names, c.Name)
@@ -42,7 +42,7 @@ func (e *examination) checkStorageClass(ctx context.Context) {
 			return
 		}
 		if withoutClass < 0 {
-			e.note(check, OK, "the claims of StatefulSet %s specify a StorageClass", set.Name)
+			e.report(check, OK, "the claims of StatefulSet %s specify a StorageClass", set.Name)
 			return
 		}
 		pendingClaim = fmt.Sprintf("the claim %s of StatefulSet %s", set.Spec.VolumeClaimTemplates[withoutClass].Name, set.Name)
@@ -55,5 +55,5 @@ func (e *examination) checkStorageClass(ctx context.Context) {
 		fix = remedy.New("%s, or set storageClassName in volumeClaimTemplates",
 			remedy.Kubectl("annotate storageclass %s storageclass.kubernetes.io/is-default-class=true", names[0]))
 	}
-	e.add(check, result, fix, "no StorageClass is the default, so %s stays Pending; %s", pendingClaim, available)
+	e.reportWithFix(check, result, fix, "no StorageClass is the default, so %s stays Pending; %s", pendingClaim, available)
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // installationSelector is the label selector for the objects of Rollcall's installation. It also matches the objects of the first release.
-const ownObjects = "app.kubernetes.io/part-of=rollcall"
+const installationSelector = "app.kubernetes.io/part-of=rollcall"
 
 // imageUsers maps each image to the objects that run it, such as "CronJob verify".
 type imageUsers map[string][]string
@@ -37,7 +37,7 @@ func (e *examination) checkTemplates(ctx context.Context) {
 	e.checkArgo(ctx, users)
 	cronJobs, err := e.session.Clients.Kube.BatchV1().CronJobs(ns).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		e.note(check, Unknown, "cannot list CronJobs: %v", err)
+		e.report(check, Unknown, "cannot list CronJobs: %v", err)
 		return
 	}
 	names := []string{"verify"}
@@ -48,9 +48,9 @@ func (e *examination) checkTemplates(ctx context.Context) {
 		return slices.ContainsFunc(cronJobs.Items, func(cronJob batchv1.CronJob) bool { return cronJob.Name == name })
 	})
 	if len(missing) > 0 {
-		e.add(check, Failed, e.reinstall(ctx), "these CronJobs do not exist: %s", strings.Join(missing, ", "))
+		e.reportWithFix(check, Failed, e.reinstallAdvice(ctx), "these CronJobs do not exist: %s", strings.Join(missing, ", "))
 	} else {
-		e.note(check, OK, "all %d exist", len(names))
+		e.report(check, OK, "all %d exist", len(names))
 	}
 	for _, cronJob := range cronJobs.Items {
 		if cronJob.Labels["app.kubernetes.io/part-of"] == "rollcall" {
@@ -65,11 +65,11 @@ func (e *examination) checkImageVersions(ctx context.Context, users imageUsers) 
 	switch images := slices.Sorted(maps.Keys(users)); len(images) {
 	case 0: // checkTemplates has reported that the templates are missing
 	case 1:
-		e.note("image", OK, "all templates use %s", images[0])
+		e.report("image", OK, "all templates use %s", images[0])
 	default:
 		for i, image := range images {
 			images[i] += " in " + strings.Join(slices.Sorted(slices.Values(users[image])), ", ")
 		}
-		e.add("image", Failed, e.reinstall(ctx), "versions are mixed: %s", strings.Join(images, "; "))
+		e.reportWithFix("image", Failed, e.reinstallAdvice(ctx), "versions are mixed: %s", strings.Join(images, "; "))
 	}
 }

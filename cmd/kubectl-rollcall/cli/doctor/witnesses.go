@@ -23,19 +23,19 @@ func (e *examination) checkWitnesses(observed *census.Census) {
 	for _, w := range witnesses {
 		switch problem := observed.WitnessProblem(w); {
 		case problem == "":
-		case w.Endpoint == "" || errors.Is(w.Err, kube.ErrInsideOnly): // its credentials, or its address, work only in the cluster
-			unqueried = append(unqueried, w.Title())
+		case w.Endpoint == "" || errors.Is(w.Err, kube.ErrAddressNotAllowed): // its credentials, or its address, work only in the cluster
+			unqueried = append(unqueried, w.DisplayName())
 		default:
-			problems = append(problems, w.Title()+": "+problem)
+			problems = append(problems, w.DisplayName()+": "+problem)
 		}
 	}
 	switch {
 	case len(witnesses) == 0:
 	case len(problems) == 0 && len(unqueried) > 0:
-		e.note(witnessesCheck, Unknown, "cannot be queried from here: %s; see the metric rollcall_witness_up", fault.Names(unqueried))
+		e.report(witnessesCheck, Unknown, "cannot be queried from here: %s; see the metric rollcall_witness_up", fault.JoinNames(unqueried))
 	default:
-		e.addProblems(witnessesCheck, "the chain is followed by "+plan.Count(len(witnesses), "witness node"),
+		e.reportProblems(witnessesCheck, "the chain is followed by "+plan.CountNoun(len(witnesses), "witness node"),
 			remedy.New("fix or replace these entries of spec.chain.witnesses: %s",
-				e.editNetwork()), problems)
+				e.editNetworkCommand()), problems)
 	}
 }

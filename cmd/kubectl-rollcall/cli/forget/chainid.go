@@ -16,26 +16,26 @@ import (
 // returns an error if another ValidatorNetwork already manages the same chain nodes on that chain.
 func checkRecreate(ctx context.Context, s *step.Session, chainID string) error {
 	n := s.Network
-	deleteCommand := remedy.Kubectl("delete vnet %s", n.Name).In(n.Namespace)
+	deleteCommand := remedy.Kubectl("delete vnet %s", n.Name).InNamespace(n.Namespace)
 	switch {
 	case n.Spec.Clusters != nil: // the network's other clusters would replicate the old object again
 		return fault.New(fault.Refused,
 			"the nodes run chain %s, but the chain ID of a network in several clusters cannot be changed", chainID).
-			Hint("in each member, run %s; then run %s with --clusters %s", deleteCommand, remedy.Adopt(), strings.Join(n.Spec.Clusters.Names, ","))
+			WithAdvice("in each member, run %s; then run %s with --clusters %s", deleteCommand, remedy.Adopt(), strings.Join(n.Spec.Clusters.Names, ","))
 	case len(n.Finalizers) > 0:
 		return fault.New(fault.Refused, "ValidatorNetwork %s cannot be recreated for chain %s, because it has finalizers", n.Name, chainID).
-			Hint("run %s, and then %s", deleteCommand, remedy.Adopt())
+			WithAdvice("run %s, and then %s", deleteCommand, remedy.Adopt())
 	}
-	others, err := s.Store.Others(ctx)
+	others, err := s.Store.OtherNetworks(ctx)
 	if err != nil {
 		return err
 	}
-	ownWorkloads := s.Order.Workloads()
+	ownWorkloads := s.Layout.Workloads()
 	for _, other := range others {
-		for w := range roster.OrderOf(other).Workloads() {
+		for w := range roster.LayoutOf(other).Workloads() {
 			if _, shared := ownWorkloads[w]; shared && other.Spec.Chain.ChainID == chainID {
 				return fault.New(fault.Refused, "ValidatorNetwork %s already manages these nodes on chain %s", other.Name, chainID).
-					Hint("delete the obsolete network: %s", deleteCommand)
+					WithAdvice("delete the obsolete network: %s", deleteCommand)
 			}
 		}
 	}
@@ -54,7 +54,7 @@ func recreate(
 	// Ignore cancellation, because the status now exists only in this process.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kube.RequestTimeout)
 	defer cancel()
-	return s.Store.Replace(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+	return s.Store.Replace(ctx, s.LockHold.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		n.Status = *status.DeepCopy()
 		n.Status.ObservedGeneration = n.Generation
 		for i := range n.Status.Conditions {

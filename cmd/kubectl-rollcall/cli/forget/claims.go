@@ -25,21 +25,21 @@ import (
 type claim struct{ cluster, name string }
 
 // listClaims returns the claims that a pod of the network mounts, or would mount after a scale-up.
-func listClaims(ctx context.Context, s *step.Session, sets []nodeSet) (claims []claim, _ error) {
-	byCluster := map[string][]nodeSet{}
+func listClaims(ctx context.Context, s *step.Session, sets []nodeWorkload) (claims []claim, _ error) {
+	byCluster := map[string][]nodeWorkload{}
 	for _, set := range sets {
 		if set.hasClaims() {
-			cluster := s.Order.Cluster(set.node)
+			cluster := s.Layout.Cluster(set.ordinal)
 			byCluster[cluster] = append(byCluster[cluster], set)
 		}
 	}
 	for _, cluster := range slices.Sorted(maps.Keys(byCluster)) {
 		setsInCluster := byCluster[cluster]
-		list, err := s.ClientsOf(setsInCluster[0].node).Kube.CoreV1().PersistentVolumeClaims(setsInCluster[0].Namespace).List(ctx, metav1.ListOptions{})
+		list, err := s.ClientsOf(setsInCluster[0].ordinal).Kube.CoreV1().PersistentVolumeClaims(setsInCluster[0].Namespace).List(ctx, metav1.ListOptions{})
 		if err != nil {
-			return nil, kube.Explain(err, "list", "persistentvolumeclaims", setsInCluster[0].Namespace, "")
+			return nil, kube.WrapAPIError(err, "list", "persistentvolumeclaims", setsInCluster[0].Namespace, "")
 		}
-		namePattern := claimPattern(s.Order, setsInCluster)
+		namePattern := claimPattern(s.Layout, setsInCluster)
 		for _, item := range list.Items {
 			if namePattern.MatchString(item.Name) {
 				claims = append(claims, claim{cluster, item.Name})
@@ -51,7 +51,7 @@ func listClaims(ctx context.Context, s *step.Session, sets []nodeSet) (claims []
 
 // claimPattern matches the names of the workloads' claims, at any pod ordinal. It includes the claims of
 // StatefulSets that do not exist yet, because a scale-up creates those as copies of an existing StatefulSet.
-func claimPattern(order roster.Order, sets []nodeSet) *regexp.Regexp {
+func claimPattern(order roster.Layout, sets []nodeWorkload) *regexp.Regexp {
 	var patterns []string
 	for _, set := range sets {
 		for _, name := range set.namedClaims() {
@@ -67,25 +67,27 @@ func claimPattern(order roster.Order, sets []nodeSet) *regexp.Regexp {
 	return regexp.MustCompile(`^(?:` + strings.Join(slices.Compact(patterns), "|") + `)$`)
 }
 
-func (s nodeSet) namedClaims() []string {
+func (s nodeWorkload) namedClaims() []string {
 	return workload.ReferencedNames(&s.Spec.Template.Spec, workload.KindClaim)
 }
 
-func (s nodeSet) hasClaims() bool { return len(s.Spec.VolumeClaimTemplates)+len(s.namedClaims()) > 0 }
+func (s nodeWorkload) hasClaims() bool {
+	return len(s.Spec.VolumeClaimTemplates)+len(s.namedClaims()) > 0
+}
 
 // readMounts returns, for each claim, the ordinals (indexes in the network) of the chain nodes whose pods mount it. It gets each pod again,
-// because workload.Units omits the pods' volumes.
-func readMounts(ctx context.Context, s *step.Session, workloads *workload.Units) (map[claim]roster.Ordinals, error) {
+// because workload.NodeStates omits the pods' volumes.
+func readMounts(ctx context.Context, s *step.Session, workloads *workload.NodeStates) (map[claim]roster.Ordinals, error) {
 	mountedBy := map[claim]roster.Ordinals{}
 	for ordinal, listed := range workloads.Pods() {
 		clients := s.ClientsOf(ordinal)
 		pod, err := clients.Kube.CoreV1().Pods(clients.Namespace).Get(ctx, listed.Name, metav1.GetOptions{})
 		if err != nil {
-			return nil, kube.Explain(err, "get", "pods", clients.Namespace, listed.Name)
+			return nil, kube.WrapAPIError(err, "get", "pods", clients.Namespace, listed.Name)
 		}
 		for _, name := range workload.ReferencedNames(&pod.Spec, workload.KindClaim) {
-			c := claim{s.Order.Cluster(ordinal), name}
-			mountedBy[c] = mountedBy[c].And(roster.Ordinals{ordinal})
+			c := claim{s.Layout.Cluster(ordinal), name}
+			mountedBy[c] = mountedBy[c].Union(roster.Ordinals{ordinal})
 		}
 	}
 	return mountedBy, nil
@@ -94,7 +96,7 @@ func readMounts(ctx context.Context, s *step.Session, workloads *workload.Units)
 // requireClaimsOnNewChain fails unless every claim is mounted by a chain node in onNewChain, the nodes that are verified to run the new chain.
 // Any other claim may hold the previous chain's data. Once the previous chain is forgotten, nothing prevents an operation from starting a pod
 // on that data.
-func requireProvenClaims(ctx context.Context, s *step.Session, workloads *workload.Units, sets []nodeSet, onNewChain roster.Ordinals) error {
+func requireClaimsOnNewChain(ctx context.Context, s *step.Session, workloads *workload.NodeStates, sets []nodeWorkload, onNewChain roster.Ordinals) error {
 	claims, err := listClaims(ctx, s, sets)
 	if err != nil || len(claims) == 0 {
 		return err
@@ -107,14 +109,14 @@ func requireProvenClaims(ctx context.Context, s *step.Session, workloads *worklo
 	if len(unused) > 0 {
 		return fault.New(fault.Refused, "the recorded history may still exist, and a pod that starts on it would halt the new chain").
 			Because("no node of the new chain uses %s", describeClaims(unused)).
-			Hint("run %s; then %s", deleteCommands(unused), remedy.CommandAgain)
+			WithAdvice("run %s; then %s", deleteCommands(unused), remedy.RunCommandAgain)
 	}
 	for _, c := range claims {
 		if nodes := mountedBy[c]; !slices.ContainsFunc(nodes, onNewChain.Has) {
 			return fault.New(fault.Transient, "the recorded history may still exist in %s", describeClaims([]claim{c})).
-				Because("the node of %s does not show the new chain", workloads.Order.Title(nodes[0])).
-				Hint("wait until that node follows the new chain, or %s; then %s",
-					census.DiscardDataAdvice(workloads, nodes[0]), remedy.CommandAgain)
+				Because("the node of %s does not show the new chain", workloads.Layout.DisplayName(nodes[0])).
+				WithAdvice("wait until that node follows the new chain, or %s; then %s",
+					census.DiscardDataAdvice(workloads, nodes[0]), remedy.RunCommandAgain)
 		}
 	}
 	return nil
@@ -123,12 +125,12 @@ func requireProvenClaims(ctx context.Context, s *step.Session, workloads *worklo
 func describeClaims(claims []claim) string {
 	var names []string
 	for _, c := range claims {
-		names = append(names, c.name+kube.InCluster(c.cluster))
+		names = append(names, c.name+kube.ClusterSuffix(c.cluster))
 	}
 	if len(names) == 1 {
 		return "claim " + names[0]
 	}
-	return "the claims " + fault.Names(names)
+	return "the claims " + fault.JoinNames(names)
 }
 
 // deleteCommands returns the kubectl commands that delete the claims, one for each cluster.

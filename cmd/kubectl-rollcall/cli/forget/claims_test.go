@@ -43,11 +43,11 @@ func TestEveryClaimOfAValidatorNeedsANodeOfTheNewChain(t *testing.T) {
 			pod, source := listed.DeepCopy(), &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data-a-node-0"}
 			pod.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: source}}}
 			clients := &kube.Clients{Kube: fake.NewClientset(pod, claimNamed(source.ClaimName), claimNamed(scene.claim))}
-			s := &step.Session{Taker: census.Taker{Clients: clients, Network: n, Order: roster.OrderOf(n)}}
-			u := &workload.Units{Order: s.Order, Each: map[int]workload.Unit{0: {Pod: listed, SetSettings: workload.SetSettings{Claims: []string{"data"}}}}}
+			s := &step.Session{Collector: census.Collector{Clients: clients, Network: n, Layout: roster.LayoutOf(n)}}
+			u := &workload.NodeStates{Layout: s.Layout, ByOrdinal: map[int]workload.NodeState{0: {Pod: listed, Settings: workload.Settings{VolumeClaimNames: []string{"data"}}}}}
 			set := &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{VolumeClaimTemplates: []corev1.PersistentVolumeClaim{*claimNamed("data")}}}
 
-			err := requireProvenClaims(t.Context(), s, u, []nodeSet{{set, 0}}, scene.proven)
+			err := requireClaimsOnNewChain(t.Context(), s, u, []nodeWorkload{{set, 0}}, scene.proven)
 			require.Equal(t, scene.code, fault.CodeOf(err), "%v", err)
 			if scene.advice != "" {
 				require.ErrorContains(t, err, scene.advice)

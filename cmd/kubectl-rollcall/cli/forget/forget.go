@@ -32,58 +32,58 @@ type Plan struct {
 	Changes []string
 	// Warnings concern the new chain. They do not block the command.
 	Warnings []string
-	// NextStep is what the user should do afterwards.
+	// Next is what the user should do afterwards.
 	Next remedy.Advice
 
-	validators int32 // the validator count of the new chain; 0 if unknown
-	workloads  []workload.SetPlan
-	requests   []resyncRequest
+	validatorCount int32 // the validator count of the new chain; 0 if unknown
+	workloadEdits  []workload.Update
+	resyncRequests []resyncRequest
 }
 
-// NewPlan reads the network and plans the changes. It fails unless it can prove that the chain in the ValidatorNetwork's status no longer
+// Prepare reads the network and plans the changes. It fails unless it can prove that the chain in the ValidatorNetwork's status no longer
 // exists.
 func Prepare(ctx context.Context, s *step.Session) (*Plan, error) {
-	if err := s.Read(ctx); err != nil {
+	if err := s.ReadNetwork(ctx); err != nil {
 		return nil, err
 	}
 	workloads, err := workload.New(s.Clients, s.Network).List(ctx) // fails unless all of the network's clusters respond
 	if err != nil {
 		return nil, err
 	}
-	sets, err := readWorkloads(ctx, s, workloads.Order)
+	sets, err := readWorkloads(ctx, s, workloads.Layout)
 	if err != nil {
 		return nil, err
 	}
 	p := &Plan{Next: remedy.Verify().Advice()}
-	if p.Reset, err = prove(ctx, s, workloads, sets); err != nil {
+	if p.Reset, err = proveReset(ctx, s, workloads, sets); err != nil {
 		return nil, err
 	}
-	p.validators, err = countValidators(ctx, s, workloads, p.ChainID)
+	p.validatorCount, err = countValidators(ctx, s, workloads, p.ChainID)
 	if err != nil {
 		return nil, err
 	}
 	afterReset := s.Network.DeepCopy()
-	network.ForgetChain(afterReset, p.validators)
-	p.describe(s.Network, afterReset)
+	network.ResetForNewChain(afterReset, p.validatorCount)
+	p.describeChanges(s.Network, afterReset)
 	p.planWorkloads(s.Network, workloads, sets)
-	p.advise(workloads, afterReset.Spec.Wanted)
-	if edits := storedgenesis.Read(ctx, s.Clients, s.Network.Name).Edits; len(edits) > 0 {
+	p.setNextStep(workloads, afterReset.Spec.Wanted)
+	if edits := storedgenesis.Read(ctx, s.Clients, s.Network.Name).ChangedInputs; len(edits) > 0 {
 		p.Warnings = append(p.Warnings, genesis.DescribeEdits(edits)+"; "+genesis.EditAdvice)
 	}
 	if p.ChainID != s.Network.Spec.Chain.ChainID {
-		p.add("recreate the ValidatorNetwork with chain ID %s; also change the ID in your manifest", p.ChainID)
+		p.addChange("recreate the ValidatorNetwork with chain ID %s; also change the ID in your manifest", p.ChainID)
 		return p, checkRecreate(ctx, s, p.ChainID)
 	}
 	return p, nil
 }
 
 // countValidators returns the desired validator count for the new chain, or 0 if it is unknown.
-func countValidators(ctx context.Context, s *step.Session, workloads *workload.Units, chainID string) (int32, error) {
+func countValidators(ctx context.Context, s *step.Session, workloads *workload.NodeStates, chainID string) (int32, error) {
 	var replicas int
-	if workloads.Set != nil { // the user may have started more pods than the genesis has validators
-		replicas = workload.Replicas(workloads.Set)
+	if workloads.SharedStatefulSet != nil { // the user may have started more pods than the genesis has validators
+		replicas = workload.Replicas(workloads.SharedStatefulSet)
 	}
-	if stopped(workloads) {
+	if allNodesStopped(workloads) {
 		return int32(replicas), nil
 	}
 	relaunched := s.Network.DeepCopy()
@@ -92,43 +92,43 @@ func countValidators(ctx context.Context, s *step.Session, workloads *workload.U
 	if err != nil {
 		return 0, err
 	}
-	voting, err := taker.CountVoting(ctx, workloads)
+	voting, err := taker.CountValidatorsInSet(ctx, workloads)
 	return int32(max(voting, replicas)), err
 }
 
-func (p *Plan) add(format string, args ...any) {
+func (p *Plan) addChange(format string, args ...any) {
 	p.Changes = append(p.Changes, fmt.Sprintf(format, args...))
 }
 
 // describeChanges adds a line to p.Changes for each change of the ValidatorNetwork.
-func (p *Plan) describe(before, after *v1alpha1.ValidatorNetwork) {
-	p.add("forget the recorded height, members, upgrades, revisions, transactions and operations")
+func (p *Plan) describeChanges(before, after *v1alpha1.ValidatorNetwork) {
+	p.addChange("forget the recorded height, members, upgrades, revisions, transactions and operations")
 	if pending := network.DescribeTransitions(before); pending != "" {
-		p.add("abandon the %s", pending)
+		p.addChange("abandon the %s", pending)
 	}
 	for _, upgrade := range before.Spec.Upgrades {
 		switch {
 		case slices.Contains(after.Spec.Upgrades, upgrade):
 		case upgrade.HaltHeight > 0:
-			p.add("remove %s from spec.upgrades; also remove it from your manifest, if that has it", upgrade.Name)
+			p.addChange("remove %s from spec.upgrades; also remove it from your manifest, if that has it", upgrade.Name)
 		default:
-			p.add("remove %s from spec.upgrades", upgrade.Name)
+			p.addChange("remove %s from spec.upgrades", upgrade.Name)
 		}
 	}
 	if len(before.Spec.Retired) > 0 {
-		p.add("remove %s from spec.retired", fault.Names(before.Spec.Retired))
+		p.addChange("remove %s from spec.retired", fault.JoinNames(before.Spec.Retired))
 	}
-	if previousCount := network.Target(before, network.Facts{}); previousCount != after.Spec.Wanted {
-		p.add("change the desired count from %d to %d", previousCount, after.Spec.Wanted)
+	if previousCount := network.TargetCount(before, network.CountInputs{}); previousCount != after.Spec.Wanted {
+		p.addChange("change the desired count from %d to %d", previousCount, after.Spec.Wanted)
 	}
 }
 
-// setNextStep sets p.NextStep if the user must start or restart the chain nodes.
-func (p *Plan) advise(workloads *workload.Units, count int32) {
-	if stopped(workloads) {
+// setNextStep sets p.Next if the user must start or restart the chain nodes.
+func (p *Plan) setNextStep(workloads *workload.NodeStates, count int32) {
+	if allNodesStopped(workloads) {
 		p.Next = remedy.New("start the nodes, then run %s", remedy.Verify())
-		if workloads.Set != nil {
-			p.Next = remedy.Kubectl("scale statefulset/%s --replicas=%d", workloads.Set.Name, count).InCluster(workloads.Order.Cluster(0)).Advice()
+		if workloads.SharedStatefulSet != nil {
+			p.Next = remedy.Kubectl("scale statefulset/%s --replicas=%d", workloads.SharedStatefulSet.Name, count).InCluster(workloads.Layout.Cluster(0)).Advice()
 		}
 	}
 	for _, pod := range workloads.Pods() {
@@ -151,26 +151,26 @@ func (p *Plan) applyLocked(ctx context.Context, s *step.Session) error {
 	}
 	if !slices.Equal(current.Changes, p.Changes) {
 		return fault.New(fault.Transient, "the network has changed since the changes were shown; nothing was forgotten").
-			Hint("%s", remedy.CommandAgain)
+			WithAdvice("%s", remedy.RunCommandAgain)
 	}
 	if err := current.cleanWorkloads(ctx, s); err != nil {
 		return err
 	}
-	return current.record(ctx, s)
+	return current.resetStatus(ctx, s)
 }
 
 // resetStatus removes the previous chain from the ValidatorNetwork, and records the command in its history. If the chain ID has changed, it
 // then recreates the object.
-func (p *Plan) record(ctx context.Context, s *step.Session) error {
-	if err := s.Held.Check(ctx); err != nil {
+func (p *Plan) resetStatus(ctx context.Context, s *step.Session) error {
+	if err := s.LockHold.Check(ctx); err != nil {
 		return err
 	}
 	message := "forgot the previous chain: " + p.Evidence
-	n, err := s.Store.Replace(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
-		network.ForgetChain(n, p.validators)
-		op := s.Operation(n.Spec.Wanted, s.Held.Token())
-		network.Begin(n, op, s.Now())
-		network.Succeed(n, op.Run.UID, op.Step, message, s.Now())
+	n, err := s.Store.Replace(ctx, s.LockHold.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+		network.ResetForNewChain(n, p.validatorCount)
+		op := s.OperationRecord(n.Spec.Wanted, s.LockHold.Token())
+		network.BeginOperation(n, op, s.Now())
+		network.CompleteOperation(n, op.Run.UID, op.Step, message, s.Now())
 		return true
 	})
 	if err == nil && p.ChainID != n.Spec.Chain.ChainID {
@@ -180,6 +180,6 @@ func (p *Plan) record(ctx context.Context, s *step.Session) error {
 		return err
 	}
 	s.Network = n
-	s.Event(ctx, network.Normal, v1alpha1.EventChainForgotten, message)
+	s.RecordEvent(ctx, network.EventNormal, v1alpha1.EventChainForgotten, message)
 	return nil
 }

@@ -16,51 +16,51 @@ import (
 // ErrNothingRecorded means that the previous chain is already forgotten, and the status has recorded no block since.
 var ErrNothingRecorded = errors.New("the status records no chain")
 
-func stopped(workloads *workload.Units) bool { return len(workloads.Pods()) == 0 }
+func allNodesStopped(workloads *workload.NodeStates) bool { return len(workloads.Pods()) == 0 }
 
 // proveReset returns the evidence that the chain in the ValidatorNetwork's status no longer exists. Either the running chain nodes have
 // different blocks, or no chain node runs and no data remains.
-func prove(ctx context.Context, s *step.Session, workloads *workload.Units, sets []nodeSet) (census.Reset, error) {
+func proveReset(ctx context.Context, s *step.Session, workloads *workload.NodeStates, sets []nodeWorkload) (census.Reset, error) {
 	n := s.Network
-	if stopped(workloads) {
+	if allNodesStopped(workloads) {
 		return census.Reset{ChainID: n.Spec.Chain.ChainID, Evidence: "no node has a pod or a claim"}, requireNoData(ctx, s, sets)
 	}
 	taker, err := live.Taker(ctx, s, n)
 	if errors.Is(err, live.ErrInsideOnly) {
 		return census.Reset{}, fault.New(fault.Refused, "cannot verify that the chain was reset").Wrap(err).
-			Hint("for a new chain ID, run %s and apply the manifest with that ID; otherwise run: %s",
-				remedy.Kubectl("delete vnet %s", n.Name).In(n.Namespace), census.ResetRemedy(n))
+			WithAdvice("for a new chain ID, run %s and apply the manifest with that ID; otherwise run: %s",
+				remedy.Kubectl("delete vnet %s", n.Name).InNamespace(n.Namespace), census.ClearStatusCommand(n))
 	}
 	if err != nil {
 		return census.Reset{}, err
 	}
-	reset, err := taker.ProveReset(ctx, workloads)
+	reset, err := taker.ConfirmReset(ctx, workloads)
 	lastOperation := n.Status.LastOperation
 	alreadyForgotten := census.RecordedHeight(n) == 0 && lastOperation != nil && lastOperation.Type == Operation
-	if fault.Is(err, fault.Refused) && alreadyForgotten {
+	if fault.HasCode(err, fault.Refused) && alreadyForgotten {
 		return reset, ErrNothingRecorded
 	}
 	// If the status has never recorded a block, for example because the chain ID was mistyped, there is no old data to check.
 	if err != nil || census.RecordedHeight(n) == 0 {
 		return reset, err
 	}
-	return reset, requireProvenClaims(ctx, s, workloads, sets, reset.Proven)
+	return reset, requireClaimsOnNewChain(ctx, s, workloads, sets, reset.ConfirmedNodes)
 }
 
 // requireNoData fails if the stopped nodes may still have the previous chain's data.
-func requireNoData(ctx context.Context, s *step.Session, sets []nodeSet) error {
+func requireNoData(ctx context.Context, s *step.Session, sets []nodeWorkload) error {
 	refusal := func(format string, args ...any) *fault.Error {
 		return fault.New(fault.Refused, "the nodes are stopped, but the recorded history may still exist").Because(format, args...).
-			Hint("start the nodes on the new chain, then %s", remedy.CommandAgain)
+			WithAdvice("start the nodes on the new chain, then %s", remedy.RunCommandAgain)
 	}
 	if _, external := census.WitnessesOf(s.Network); len(external) > 0 {
 		return refusal("spec.chain.witnesses lists nodes outside this network")
 	}
-	if len(sets) == 0 || slices.ContainsFunc(s.Order.Separate(), s.Order.Uneditable) {
+	if len(sets) == 0 || slices.ContainsFunc(s.Layout.NamedNodes(), s.Layout.LacksPodTemplate) {
 		return refusal("the volumes of the nodes are unknown")
 	}
-	if i := slices.IndexFunc(sets, func(set nodeSet) bool { return !set.hasClaims() }); i >= 0 {
-		return refusal("%s keeps its data in no claim", workload.Of(sets[i].StatefulSet))
+	if i := slices.IndexFunc(sets, func(set nodeWorkload) bool { return !set.hasClaims() }); i >= 0 {
+		return refusal("%s keeps its data in no claim", workload.SourceWorkload(sets[i].StatefulSet))
 	}
 	claims, err := listClaims(ctx, s, sets)
 	if err != nil || len(claims) == 0 {
@@ -71,6 +71,6 @@ func requireNoData(ctx context.Context, s *step.Session, sets []nodeSet) error {
 		verb = "exist"
 	}
 	return refusal("%s %s", describeClaims(claims), verb).
-		Hint("to reset the chain, run %s, or start the nodes if their claims already have the new chain; then %s",
-			deleteCommands(claims), remedy.CommandAgain)
+		WithAdvice("to reset the chain, run %s, or start the nodes if their claims already have the new chain; then %s",
+			deleteCommands(claims), remedy.RunCommandAgain)
 }

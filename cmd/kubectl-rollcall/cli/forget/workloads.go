@@ -23,34 +23,34 @@ import (
 )
 
 // nodeWorkload is the workload of one or more chain nodes. A Deployment is represented as a StatefulSet too; see workload.StatefulSetOf.
-type nodeSet struct {
+type nodeWorkload struct {
 	*appsv1.StatefulSet
-	node int // the ordinal (index in the network) of one of its chain nodes
+	ordinal int // the ordinal (index in the network) of one of its chain nodes
 }
 
 // resyncRequest is a pending request to replace a chain node's data, stored in the ConfigMap with the nodes' settings. It must be removed,
 // because it would give a new pod the previous chain's data.
 type resyncRequest struct {
-	node      int
+	ordinal   int
 	configMap string
 }
 
 // readWorkloads returns the StatefulSets and Deployments that exist, including those without replicas.
-func readWorkloads(ctx context.Context, s *step.Session, order roster.Order) (sets []nodeSet, _ error) {
-	existing, err := workload.Claims(ctx, s.Clients, order)
+func readWorkloads(ctx context.Context, s *step.Session, order roster.Layout) (sets []nodeWorkload, _ error) {
+	existing, err := workload.FencingRecords(ctx, s.Clients, order)
 	if err != nil {
 		return nil, err
 	}
 	ordinalOf := order.Workloads()
 	for _, w := range slices.SortedFunc(maps.Keys(existing), roster.Workload.Compare) {
-		if !order.Editable(ordinalOf[w]) {
+		if !order.HasPodTemplate(ordinalOf[w]) {
 			continue
 		}
 		set, err := workload.StatefulSetOf(ctx, s.Clients, order, ordinalOf[w])
 		if err != nil {
 			return nil, err
 		}
-		sets = append(sets, nodeSet{set, ordinalOf[w]})
+		sets = append(sets, nodeWorkload{set, ordinalOf[w]})
 	}
 	return sets, nil
 }
@@ -60,47 +60,47 @@ func readWorkloads(ctx context.Context, s *step.Session, order roster.Order) (se
 //
 // Two markers stay, because they are still needed for safety: the fencing token, with which the API server rejects writes from an earlier
 // holder of the network's lock, and the marker that keeps a pod from starting with a key that has moved elsewhere.
-func (p *Plan) planWorkloads(n *v1alpha1.ValidatorNetwork, workloads *workload.Units, sets []nodeSet) {
+func (p *Plan) planWorkloads(n *v1alpha1.ValidatorNetwork, workloads *workload.NodeStates, sets []nodeWorkload) {
 	for _, set := range sets {
-		name, container := workload.Of(set.StatefulSet), workload.TemplateNode(set.StatefulSet)
-		change := workload.SetPlan{Node: set.node, HaltHeight: new(int64(0))}
+		name, container := workload.SourceWorkload(set.StatefulSet), workload.TemplateNodeContainer(set.StatefulSet)
+		change := workload.Update{Ordinal: set.ordinal, HaltHeight: new(int64(0))}
 		changesBefore := len(p.Changes)
 		if height := workload.HaltHeight(container); height > 0 {
-			p.add("remove halt height %d from %s", height, name)
+			p.addChange("remove halt height %d from %s", height, name)
 		}
 		if name.Kind == roster.Deployment && set.Status.CurrentRevision != set.Status.UpdateRevision {
-			change.Base = set.Status.CurrentRevision
-			p.add("discard the staged change of %s", name)
+			change.BaseRevision = set.Status.CurrentRevision
+			p.addChange("discard the staged change of %s", name)
 		}
-		if set.Annotations[workload.OverrideAnnotation] != "" {
-			change.Strategy = workload.Pause
-			p.add("end Rollcall's OnDelete strategy of %s, if all its pods have the template", name)
+		if set.Annotations[workload.OnDeleteAnnotation] != "" {
+			change.Strategy = workload.PauseRollout
+			p.addChange("end Rollcall's OnDelete strategy of %s, if all its pods have the template", name)
 		}
 		if len(p.Changes) > changesBefore {
-			p.workloads = append(p.workloads, change)
+			p.workloadEdits = append(p.workloadEdits, change)
 		}
 		settings, err := nodepod.SettingsConfigMap(set.Spec.Template.Spec, container)
-		for _, ordinal := range network.InTransition(n) {
-			if err == nil && workloads.Order.Workload(ordinal) == name && network.Transition(n, ordinal).Resync != nil {
-				p.requests = append(p.requests, resyncRequest{ordinal, settings})
+		for _, ordinal := range network.NodesInTransition(n) {
+			if err == nil && workloads.Layout.Workload(ordinal) == name && network.TransitionOf(n, ordinal).Resync != nil {
+				p.resyncRequests = append(p.resyncRequests, resyncRequest{ordinal, settings})
 			}
 		}
 	}
 }
 
 func (p *Plan) cleanWorkloads(ctx context.Context, s *step.Session) error {
-	for _, request := range p.requests {
-		if err := s.Held.Check(ctx); err != nil {
+	for _, request := range p.resyncRequests {
+		if err := s.LockHold.Check(ctx); err != nil {
 			return err
 		}
-		clients := s.ClientsOf(request.node)
-		patch := fmt.Appendf(nil, `{"data":{%q:null}}`, nodeapi.ResyncEntry(s.Order.Name(request.node)))
-		options := metav1.PatchOptions{FieldManager: fieldmanager.Rollcall}
+		clients := s.ClientsOf(request.ordinal)
+		patch := fmt.Appendf(nil, `{"data":{%q:null}}`, nodeapi.ResyncEntry(s.Layout.Name(request.ordinal)))
+		options := metav1.PatchOptions{FieldManager: fieldmanager.RollcallName}
 		_, err := clients.Kube.CoreV1().ConfigMaps(clients.Namespace).Patch(ctx, request.configMap, types.MergePatchType, patch, options)
 		if err != nil && !apierrors.IsNotFound(err) {
-			return kube.Explain(err, "patch", "configmaps", clients.Namespace, request.configMap)
+			return kube.WrapAPIError(err, "patch", "configmaps", clients.Namespace, request.configMap)
 		}
 	}
-	_, err := s.Workload.Apply(ctx, p.workloads, s.Change())
+	_, err := s.Workload.Apply(ctx, p.workloadEdits, s.WorkloadChange())
 	return err
 }

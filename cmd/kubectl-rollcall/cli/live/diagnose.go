@@ -11,19 +11,19 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// DiagnoseHalt finds the likely cause of a chain halt. observed is the census (the current state of the pods and the chain), or censusErr is
+// Diagnose finds the likely cause of a chain halt. observed is the census (the current state of the pods and the chain), or censusErr is
 // the error of taking it.
 //
 // A diagnosis is made if the census shows a halt, or if the census has failed because no chain node has a pod or responds. In the second case
 // the halt is not certain, so a diagnosis with an unknown cause is dropped. Otherwise the result is nil.
 func Diagnose(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork, observed *census.Census, censusErr error) *census.Diagnosis {
-	halted := censusErr == nil && observed.Halted()
-	if !halted && !errors.Is(censusErr, census.ErrNoWitness) && !errors.Is(censusErr, errNoPod) {
+	halted := censusErr == nil && observed.IsHalted()
+	if !halted && !errors.Is(censusErr, census.ErrNoConsensusData) && !errors.Is(censusErr, errNoPod) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	diagnosis, err := board.Outside(s).Diagnose(ctx, n)
+	diagnosis, err := board.PluginSource(s).Diagnose(ctx, n)
 	if err != nil || diagnosis == nil {
 		return nil
 	}
@@ -33,15 +33,15 @@ func Diagnose(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork
 	return diagnosis
 }
 
-// DiagnoseFailedPeers finds the failed peers, such as sentries, of validators that have fallen behind a running chain. It returns nil if it
+// DiagnoseCutOff finds the failed peers, such as sentries, of validators that have fallen behind a running chain. It returns nil if it
 // finds none.
 func DiagnoseCutOff(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork, observed *census.Census) *census.Diagnosis {
 	isLeftBehind := func(v census.Validator) bool {
-		synced, _ := observed.Synced(&v)
-		respondsAndInSet := v.Node != nil && v.Member != nil
-		return respondsAndInSet && !synced && !observed.Signs(v)
+		synced, _ := observed.IsSynced(&v)
+		respondsAndInSet := v.Node != nil && v.SetEntry != nil
+		return respondsAndInSet && !synced && !observed.IsSigning(v)
 	}
-	if observed == nil || observed.Halted() || !slices.ContainsFunc(observed.Validators, isLeftBehind) {
+	if observed == nil || observed.IsHalted() || !slices.ContainsFunc(observed.Validators, isLeftBehind) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
@@ -50,6 +50,6 @@ func DiagnoseCutOff(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorN
 	if err != nil {
 		return nil
 	}
-	diagnosis, _ := taker.DiagnoseCutOff(ctx) // without a diagnosis, the census still shows that the validator is not signing
+	diagnosis, _ := taker.DiagnoseDisconnection(ctx) // without a diagnosis, the census still shows that the validator is not signing
 	return diagnosis
 }

@@ -20,40 +20,40 @@ import (
 // Timeout limits the duration of a census. It leaves time for one node to time out, and for a halt to be confirmed.
 const Timeout = 15 * time.Second
 
-// ErrInClusterOnly means that the chain does not use CometBFT, so its nodes cannot be queried through the pod proxy.
+// ErrInsideOnly means that the chain does not use CometBFT, so its nodes cannot be queried through the pod proxy.
 var ErrInsideOnly = errors.New("the nodes of this chain can be queried only inside the cluster")
 
 var errNoPod = errors.New("no validator has a pod")
 
-// NewCensusTaker returns a census.Taker that reaches the chain nodes through the API server's pod proxy.
-func Taker(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork) (*census.Taker, error) {
-	if !adapters.OnCometBFT(n.Spec.Chain.Adapter) {
+// Taker returns a census.Collector that reaches the chain nodes through the API server's pod proxy.
+func Taker(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork) (*census.Collector, error) {
+	if !adapters.UsesCometBFT(n.Spec.Chain.Adapter) {
 		return nil, ErrInsideOnly
 	}
-	workloads, err := workload.NewPartial(s.Clients, n).List(ctx)
+	workloads, err := workload.NewAllowingUnreadable(s.Clients, n).List(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var ready, others []int // ordinals in the order of querying: ready validators first, non-validator nodes last
 	for ordinal, pod := range workloads.Pods() {
-		if workload.Ready(pod) && !roster.IsFollower(ordinal) {
+		if workload.IsReady(pod) && !roster.IsFollower(ordinal) {
 			ready = append(ready, ordinal)
 		} else {
 			others = append(others, ordinal)
 		}
 	}
 	if len(ready)+len(others) == 0 {
-		if unknown := workloads.Unknown(); len(unknown) > 0 {
-			return nil, workloads.Each[unknown[0]].Unknown
+		if unknown := workloads.UnreadableNodes(); len(unknown) > 0 {
+			return nil, workloads.ByOrdinal[unknown[0]].ClusterErr
 		}
 		return nil, errNoPod
 	}
 	slices.Sort(ready)
 	slices.Sort(others)
-	return board.ThroughAPIServer(s.Clients, n, slices.Concat(ready, others))
+	return board.NewProxiedCensusTaker(s.Clients, n, slices.Concat(ready, others))
 }
 
-// TakeCensus takes a census from outside the cluster.
+// Census takes a census from outside the cluster.
 func Census(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork) (*census.Census, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
@@ -61,13 +61,13 @@ func Census(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork) 
 	if err != nil {
 		return nil, err
 	}
-	observed, err := taker.Take(ctx, census.Options{})
+	observed, err := taker.TakeCensus(ctx, census.Options{})
 	if err != nil {
 		return nil, err
 	}
 	taker.CompareAppHashes(ctx, observed)
 	taker.ReadZones(ctx, observed)
-	taker.ReadSecretKeys(ctx, observed, observed.Ordinals())
+	taker.RefreshKeyMismatches(ctx, observed, observed.Ordinals())
 	return observed, nil
 }
 

@@ -21,51 +21,51 @@ import (
 // clusters that a network spans.
 
 // tokenTimeout limits the wait for the token controller, which usually takes milliseconds.
-const tokenWait = 30 * time.Second
+const tokenTimeout = 30 * time.Second
 
 // applyAccount applies the member's ServiceAccount and Role, and returns the account's UID.
 func (m *Member) applyAccount(ctx context.Context, dryRun bool) (types.UID, error) {
 	ns := m.clients.Namespace
-	grant, err := rbac.ForMember(ns)
+	grant, err := rbac.CrossClusterGrant(ns)
 	if err != nil {
 		return "", err
 	}
 	if err := grant.Apply(ctx, m.clients, dryRun); err != nil {
-		return "", m.explain(err, "apply Role "+grant.Role.Name)
+		return "", m.explainError(err, "apply Role "+grant.Role.Name)
 	}
 	account, err := m.clients.Kube.CoreV1().ServiceAccounts(ns).Apply(ctx,
-		applycore.ServiceAccount(rbac.MemberAccount, ns).WithLabels(partOf).WithAutomountServiceAccountToken(false), applyOptions(dryRun))
+		applycore.ServiceAccount(rbac.CrossClusterAccount, ns).WithLabels(partOfLabels).WithAutomountServiceAccountToken(false), applyOptions(dryRun))
 	if err != nil {
-		return "", m.explain(err, "apply ServiceAccount "+rbac.MemberAccount)
+		return "", m.explainError(err, "apply ServiceAccount "+rbac.CrossClusterAccount)
 	}
 	return account.UID, nil
 }
 
 // ensureToken returns the Secret with a ServiceAccount token that the member cluster accepts, and creates the token if needed. It uses a token
 // from a Secret because such a token does not expire. Nothing could renew the copies of an expiring token in the other member clusters.
-func (m *Member) token(ctx context.Context, accountUID types.UID) (*corev1.Secret, error) {
+func (m *Member) ensureToken(ctx context.Context, accountUID types.UID) (*corev1.Secret, error) {
 	secrets := m.clients.Kube.CoreV1().Secrets(m.clients.Namespace)
 	if err := m.discardInvalidToken(ctx, accountUID); err != nil {
-		return nil, m.explain(err, "renew Secret "+rbac.MemberAccount)
+		return nil, m.explainError(err, "renew Secret "+rbac.CrossClusterAccount)
 	}
-	request := applycore.Secret(rbac.MemberAccount, m.clients.Namespace).WithLabels(partOf).WithType(corev1.SecretTypeServiceAccountToken).
-		WithAnnotations(map[string]string{corev1.ServiceAccountNameKey: rbac.MemberAccount})
+	request := applycore.Secret(rbac.CrossClusterAccount, m.clients.Namespace).WithLabels(partOfLabels).WithType(corev1.SecretTypeServiceAccountToken).
+		WithAnnotations(map[string]string{corev1.ServiceAccountNameKey: rbac.CrossClusterAccount})
 	var secret *corev1.Secret
 	cause := errors.New("the token controller has not filled the Secret")
 	const immediate, dryRun = true, false
-	err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, tokenWait, immediate, func(context.Context) (done bool, err error) {
+	err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, tokenTimeout, immediate, func(context.Context) (done bool, err error) {
 		// Apply the Secret on every poll. The token controller may still be deleting the tokens of a previous ServiceAccount of this name.
 		secret, err = secrets.Apply(ctx, request, applyOptions(dryRun))
-		if err != nil || userOf(secret).Token == "" {
-			return false, m.explain(err, "apply Secret "+rbac.MemberAccount)
+		if err != nil || authInfoOf(secret).Token == "" {
+			return false, m.explainError(err, "apply Secret "+rbac.CrossClusterAccount)
 		}
-		cause = m.testCredentials(ctx, userOf(secret))
+		cause = m.testCredentials(ctx, authInfoOf(secret))
 		return cause == nil, nil
 	})
 	if wait.Interrupted(err) {
-		return nil, fault.New(fault.Transient, "cluster %s has no working token in Secret %s", m.Name, rbac.MemberAccount).
+		return nil, fault.New(fault.Transient, "cluster %s has no working token in Secret %s", m.Name, rbac.CrossClusterAccount).
 			Because("%w", cause).
-			Hint("check that context %s leads to the API server itself and not to an authenticating proxy, and run the command again", m.Name)
+			WithAdvice("check that context %s leads to the API server itself and not to an authenticating proxy, and run the command again", m.Name)
 	}
 	return secret, err
 }
@@ -73,17 +73,17 @@ func (m *Member) token(ctx context.Context, accountUID types.UID) (*corev1.Secre
 // discardInvalidToken deletes the token Secret if the API server rejects its token, or if it belongs to an earlier ServiceAccount.
 func (m *Member) discardInvalidToken(ctx context.Context, accountUID types.UID) error {
 	secrets := m.clients.Kube.CoreV1().Secrets(m.clients.Namespace)
-	secret, err := secrets.Get(ctx, rbac.MemberAccount, metav1.GetOptions{})
-	if err != nil || secret.Type != corev1.SecretTypeServiceAccountToken || userOf(secret).Token == "" {
+	secret, err := secrets.Get(ctx, rbac.CrossClusterAccount, metav1.GetOptions{})
+	if err != nil || secret.Type != corev1.SecretTypeServiceAccountToken || authInfoOf(secret).Token == "" {
 		return ignoreNotFound(err)
 	}
 	// Compare the UID too, because the API server accepts the token of a deleted ServiceAccount for a few more seconds.
-	if secret.Annotations[corev1.ServiceAccountUIDKey] == string(accountUID) && !apierrors.IsUnauthorized(m.testCredentials(ctx, userOf(secret))) {
+	if secret.Annotations[corev1.ServiceAccountUIDKey] == string(accountUID) && !apierrors.IsUnauthorized(m.testCredentials(ctx, authInfoOf(secret))) {
 		return nil
 	}
 	return ignoreNotFound(secrets.Delete(ctx, secret.Name, *metav1.NewPreconditionDeleteOptions(string(secret.UID))))
 }
 
-func userOf(token *corev1.Secret) *clientcmdapi.AuthInfo {
+func authInfoOf(token *corev1.Secret) *clientcmdapi.AuthInfo {
 	return &clientcmdapi.AuthInfo{Token: string(token.Data[corev1.ServiceAccountTokenKey])}
 }

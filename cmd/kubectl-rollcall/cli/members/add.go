@@ -18,7 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// AddRequest is a request to add a member cluster (one of the Kubernetes clusters that a network spans), or to renew its credentials.
+// Addition is a request to add a member cluster (one of the Kubernetes clusters that a network spans), or to renew its credentials.
 type Addition struct {
 	Name string
 	// Server is the address at which pods reach the member's API server, and TLSServerName is a name in that server's certificate. Both
@@ -31,17 +31,17 @@ type Addition struct {
 // Add creates a ServiceAccount and a token in the new member, and then stores the credentials for all members in every member. It returns the
 // new member's address and the names of the updated members. Nothing changes unless every member accepts a dry run.
 func (c Contexts) Add(ctx context.Context, request Addition) (server string, updated []string, err error) {
-	clusters, known, err := c.gather(ctx, request)
+	clusters, known, err := c.inspectAllMembers(ctx, request)
 	if err != nil {
 		return "", nil, err
 	}
 	added := clusters[slices.IndexFunc(clusters, func(m *Member) bool { return m.Name == request.Name })]
-	cluster, err := request.address(added.config, known)
+	cluster, err := request.apiServerAddress(added.config, known)
 	if err != nil {
 		return "", nil, err
 	}
 	store := func(dryRun bool) error {
-		return cmp.Or(each(clusters, func(m *Member) error { return m.store(ctx, known, dryRun) })...)
+		return cmp.Or(mapConcurrently(clusters, func(m *Member) error { return m.storeCredentials(ctx, known, dryRun) })...)
 	}
 	const asDryRun, forReal = true, false
 	if _, err := added.applyAccount(ctx, asDryRun); err != nil {
@@ -54,7 +54,7 @@ func (c Contexts) Add(ctx context.Context, request Addition) (server string, upd
 	if err != nil {
 		return "", nil, err
 	}
-	token, err := added.token(ctx, account)
+	token, err := added.ensureToken(ctx, account)
 	if err != nil {
 		return "", nil, err
 	}
@@ -62,7 +62,7 @@ func (c Contexts) Add(ctx context.Context, request Addition) (server string, upd
 	if err != nil {
 		return "", nil, err
 	}
-	known[request.Name] = access{cluster, userOf(token)}
+	known[request.Name] = clusterAccess{cluster, authInfoOf(token)}
 	for _, m := range clusters {
 		updated = append(updated, m.Name)
 	}
@@ -72,9 +72,9 @@ func (c Contexts) Add(ctx context.Context, request Addition) (server string, upd
 
 // inspectAllMembers inspects the new member and every member that the stored credentials list. It also returns the union of the credentials
 // that those members store.
-func (c Contexts) gather(ctx context.Context, request Addition) (clusters []*Member, known credentials, err error) {
+func (c Contexts) inspectAllMembers(ctx context.Context, request Addition) (clusters []*Member, known credentials, err error) {
 	if known, err = storedCredentials(ctx, c.Own); err != nil {
-		return nil, nil, c.explain(err, "read Secret "+credentialsSecret)
+		return nil, nil, c.explainError(err, "read Secret "+credentialsSecret)
 	}
 	// Repeat until no further member is found, because a member that an earlier command has skipped stores an incomplete list.
 	for count := -1; count < len(known); {
@@ -85,21 +85,21 @@ func (c Contexts) gather(ctx context.Context, request Addition) (clusters []*Mem
 		clusters = c.Inspect(ctx, append(others, request.Name))
 		for _, m := range clusters {
 			if m.Err != nil {
-				return nil, nil, request.errorOf(m)
+				return nil, nil, request.memberError(m)
 			}
 			known.merge(m)
 		}
 	}
 	for _, name := range request.Skip {
 		if _, found := known[name]; !found || name == request.Name {
-			return nil, nil, fault.New(fault.Config, "--skip names %+q, which is not another member", fault.Clip(name, 253)).
-				Hint("correct or omit --skip")
+			return nil, nil, fault.New(fault.Config, "--skip names %+q, which is not another member", fault.Truncate(name, 253)).
+				WithAdvice("correct or omit --skip")
 		}
 	}
-	selectedMember, err := c.selected(ctx, clusters)
+	selectedMember, err := c.findSelectedMember(ctx, clusters)
 	if err == nil && selectedMember == nil { // the selected cluster and the new member would not get each other's credentials
 		err = fault.New(fault.Config, "the selected context %s does not lead to a member", c.Selected).
-			Hint("select a member with --context, or add this cluster first: %s", remedy.AddCluster(c.Selected).In(c.Own.Namespace))
+			WithAdvice("select a member with --context, or add this cluster first: %s", remedy.AddCluster(c.Selected).InNamespace(c.Own.Namespace))
 	}
 	return clusters, known, err
 }
@@ -107,24 +107,24 @@ func (c Contexts) gather(ctx context.Context, request Addition) (clusters []*Mem
 // merge adds the credentials that a member stores. A member's entry for itself takes precedence, because that entry is always the newest: a
 // renewal can skip other members, but not the member whose credentials it renews.
 func (c credentials) merge(m *Member) {
-	for name, entry := range m.stored {
+	for name, entry := range m.storedCredentials {
 		if _, found := c[name]; !found || name == m.Name {
 			c[name] = entry
 		}
 	}
 }
 
-func (a Addition) errorOf(m *Member) error {
+func (a Addition) memberError(m *Member) error {
 	if m.Name == a.Name {
 		return m.Err
 	}
-	return fault.MapHints(m.Err, func(hint remedy.Advice) remedy.Advice {
+	return fault.MapAdvice(m.Err, func(hint remedy.Advice) remedy.Advice {
 		return remedy.New("%s\nif that member is lost, add --skip %s", hint, m.Name)
 	})
 }
 
 // apiServerAddress returns the address at which pods reach the new member's API server. It rejects addresses that cannot work.
-func (a Addition) address(config *rest.Config, known credentials) (*clientcmdapi.Cluster, error) {
+func (a Addition) apiServerAddress(config *rest.Config, known credentials) (*clientcmdapi.Cluster, error) {
 	const hint = "add --server https://HOST:PORT, with the address at which the pods of all members reach the API server of %s"
 	cluster := &clientcmdapi.Cluster{Server: config.Host, TLSServerName: config.ServerName}
 	previous, isRenewal := known[a.Name]
@@ -140,16 +140,16 @@ func (a Addition) address(config *rest.Config, known credentials) (*clientcmdapi
 	isHTTPS := err == nil && serverURL.Scheme == "https" && serverURL.Hostname() != ""
 	switch {
 	case !isHTTPS || serverURL.User != nil:
-		return nil, fault.New(fault.Config, "the address of cluster %s is not of the form https://HOST:PORT", a.Name).Hint(hint, a.Name)
+		return nil, fault.New(fault.Config, "the address of cluster %s is not of the form https://HOST:PORT", a.Name).WithAdvice(hint, a.Name)
 	case a.Server == "" && !isRenewal && isLocalHost(serverURL.Hostname()):
 		return nil, fault.New(fault.Config, "context %s has the address %s, which no pod can reach", a.Name, cluster.Server).
-			Hint(hint, a.Name)
+			WithAdvice(hint, a.Name)
 	case strings.HasPrefix(serverURL.Hostname(), "kubernetes.default"):
-		return nil, fault.New(fault.Config, "%s leads each pod to its own cluster", cluster.Server).Hint(hint, a.Name)
+		return nil, fault.New(fault.Config, "%s leads each pod to its own cluster", cluster.Server).WithAdvice(hint, a.Name)
 	}
 	for name, other := range known {
 		if name != a.Name && other.cluster.Server == cluster.Server && other.cluster.TLSServerName == cluster.TLSServerName {
-			return nil, fault.New(fault.Config, "%s is the address of member %s", cluster.Server, name).Hint(hint, a.Name)
+			return nil, fault.New(fault.Config, "%s is the address of member %s", cluster.Server, name).WithAdvice(hint, a.Name)
 		}
 	}
 	return cluster, nil

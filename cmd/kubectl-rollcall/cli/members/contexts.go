@@ -26,39 +26,39 @@ import (
 // Contexts are the user's connections to member clusters.
 type Contexts struct {
 	Kubeconfig clientcmdapi.Config
-	// SelectedClients are the clients of the context that the command line selects, and SelectedName is that context's name.
+	// Own are the clients of the context that the command line selects, and Selected is that context's name.
 	Own      *kube.Clients
 	Selected string
-	// Impersonation is the identity that the command line impersonates, if any.
+	// As is the identity that the command line impersonates, if any.
 	As rest.ImpersonationConfig
 }
 
 func (c Contexts) config(name string) (*rest.Config, error) {
 	if c.Kubeconfig.Contexts[name] == nil {
-		return nil, fault.New(fault.Config, "your kubeconfig has no context named %+q", fault.Clip(name, 253)).
-			Hint("give the member's context that name: %s", remedy.Kubectl("config rename-context CONTEXT %s", name))
+		return nil, fault.New(fault.Config, "your kubeconfig has no context named %+q", fault.Truncate(name, 253)).
+			WithAdvice("give the member's context that name: %s", remedy.Kubectl("config rename-context CONTEXT %s", name))
 	}
 	config, err := clientcmd.NewNonInteractiveClientConfig(c.Kubeconfig, name, &clientcmd.ConfigOverrides{}, nil).ClientConfig()
 	if err != nil {
 		return nil, fault.New(fault.Config, "cannot load context %s", name).Because("%w", err).
-			Hint("correct it, and test it with: %s", remedy.Kubectl("version").InCluster(name))
+			WithAdvice("correct it, and test it with: %s", remedy.Kubectl("version").InCluster(name))
 	}
 	if c.As.UserName != "" {
 		config.Impersonate = c.As
 	}
 	config.Timeout = c.Own.Timeout()
-	kube.FailFast(config)
+	kube.EnableFailFast(config)
 	return config, kube.Login(config, kube.MemberLoginTimeout)
 }
 
-// ConnectMembers returns the selected cluster's name among the members, and the clients of all members. A step.Session calls it when a network
+// Reach returns the selected cluster's name among the members, and the clients of all members. A step.Session calls it when a network
 // spans several clusters.
 //
-// If all validators run in one cluster, the user need not have contexts for the other members. In that case ConnectMembers returns no clients
+// If all validators run in one cluster, the user need not have contexts for the other members. In that case Reach returns no clients
 // unless a majority of the members responds, and the network is read from the selected cluster alone.
 func (c Contexts) Reach(ctx context.Context, n *v1alpha1.ValidatorNetwork) (string, map[string]*kube.Clients) {
 	names := n.Spec.Clusters.Names
-	if !roster.OrderOf(n).Spread() && !c.reachesMajority(ctx, names) {
+	if !roster.LayoutOf(n).IsMultiCluster() && !c.reachesMajority(ctx, names) {
 		return "", nil
 	}
 	selectedName, err := storedName(ctx, c.Own)
@@ -72,7 +72,7 @@ func (c Contexts) Reach(ctx context.Context, n *v1alpha1.ValidatorNetwork) (stri
 }
 
 func (c Contexts) reachesMajority(ctx context.Context, names []string) bool {
-	errs := each(names, func(name string) error {
+	errs := mapConcurrently(names, func(name string) error {
 		_, err := c.clients(name).Dynamic.Resource(v1alpha1.NetworkResource).Namespace(c.Own.Namespace).
 			List(ctx, metav1.ListOptions{Limit: 1})
 		return err
@@ -97,18 +97,18 @@ func (c Contexts) Clients(selectedName string, names []string) map[string]*kube.
 func (c Contexts) clients(name string) *kube.Clients {
 	m, err := c.open(name)
 	if err != nil {
-		return kube.Failing(err, c.Own.Namespace)
+		return kube.NewFailingClients(err, c.Own.Namespace)
 	}
 	config := rest.CopyConfig(m.config)
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return &nameCheckTransport{member: m, next: next} })
 	clients, err := kube.New(config, c.Own.Namespace)
 	if err != nil {
-		return kube.Failing(err, c.Own.Namespace)
+		return kube.NewFailingClients(err, c.Own.Namespace)
 	}
 	return clients
 }
 
 // mapConcurrently calls do for all items at once, so that several members that are down cost only one timeout.
-func each[T, R any](items []T, do func(T) R) []R {
+func mapConcurrently[T, R any](items []T, do func(T) R) []R {
 	return concurrent.Map(items, len(items), do)
 }

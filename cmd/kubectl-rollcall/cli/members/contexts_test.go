@@ -17,7 +17,7 @@ import (
 // fakeContexts returns contexts that lead to fake API servers, each of which claims a member's name.
 func fakeContexts(t *testing.T, claims map[string]string) Contexts {
 	t.Helper()
-	c := Contexts{Kubeconfig: *clientcmdapi.NewConfig(), Own: kube.Failing(errors.New("unused"), "chain"), Selected: "a"}
+	c := Contexts{Kubeconfig: *clientcmdapi.NewConfig(), Own: kube.NewFailingClients(errors.New("unused"), "chain"), Selected: "a"}
 	for name, claimed := range claims {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/json")

@@ -27,13 +27,13 @@ const (
 const watcherDeployment = "rollcall-watch"
 
 // clusterAccess has the address and the credentials with which pods reach one member cluster.
-type access struct {
+type clusterAccess struct {
 	cluster *clientcmdapi.Cluster
 	user    *clientcmdapi.AuthInfo
 }
 
 // credentials is the content of credentialsSecret, by the name of the member cluster.
-type credentials map[string]access
+type credentials map[string]clusterAccess
 
 // storedName returns a cluster's name among the members; empty if it has none.
 func storedName(ctx context.Context, c *kube.Clients) (string, error) {
@@ -53,10 +53,10 @@ func storedCredentials(ctx context.Context, c *kube.Clients) (credentials, error
 	config, err := clientcmd.Load(secret.Data[credentialsEntry])
 	if err != nil { // omit the parser's error, which may quote a token
 		return nil, fault.New(fault.Config, "Secret %s does not contain a kubeconfig", credentialsSecret).
-			Hint("delete that Secret, and run %s from another member", remedy.AddCluster("NAME").InCluster("MEMBER"))
+			WithAdvice("delete that Secret, and run %s from another member", remedy.AddCluster("NAME").InCluster("MEMBER"))
 	}
 	for name, entry := range config.Contexts {
-		if memberAccess := (access{config.Clusters[entry.Cluster], config.AuthInfos[entry.AuthInfo]}); memberAccess.cluster != nil && memberAccess.user != nil {
+		if memberAccess := (clusterAccess{config.Clusters[entry.Cluster], config.AuthInfos[entry.AuthInfo]}); memberAccess.cluster != nil && memberAccess.user != nil {
 			all[name] = memberAccess
 		}
 	}
@@ -74,28 +74,28 @@ func (c credentials) kubeconfig(namespace string) ([]byte, error) {
 
 // storeCredentials writes the credentials and the member's own name. Rollcall's watcher Deployment reads both only at startup, so
 // storeCredentials restarts it by putting a checksum of the credentials into its pod template.
-func (m *Member) store(ctx context.Context, all credentials, dryRun bool) error {
+func (m *Member) storeCredentials(ctx context.Context, all credentials, dryRun bool) error {
 	core, ns, options := m.clients.Kube.CoreV1(), m.clients.Namespace, applyOptions(dryRun)
 	text, err := all.kubeconfig(ns)
 	if err != nil {
 		return err
 	}
-	name := applycore.ConfigMap(nameConfigMap, ns).WithLabels(partOf).WithData(map[string]string{nameEntry: m.Name})
+	name := applycore.ConfigMap(nameConfigMap, ns).WithLabels(partOfLabels).WithData(map[string]string{nameEntry: m.Name})
 	if _, err := core.ConfigMaps(ns).Apply(ctx, name, options); err != nil {
-		return m.explain(err, "apply ConfigMap "+nameConfigMap)
+		return m.explainError(err, "apply ConfigMap "+nameConfigMap)
 	}
-	secret := applycore.Secret(credentialsSecret, ns).WithLabels(partOf).WithData(map[string][]byte{credentialsEntry: text})
+	secret := applycore.Secret(credentialsSecret, ns).WithLabels(partOfLabels).WithData(map[string][]byte{credentialsEntry: text})
 	if _, err := core.Secrets(ns).Apply(ctx, secret, options); err != nil {
-		return m.explain(err, "apply Secret "+credentialsSecret)
+		return m.explainError(err, "apply Secret "+credentialsSecret)
 	}
 	patch := fmt.Appendf(nil,
 		`{"spec":{"template":{"metadata":{"annotations":{"rollcall.dev/clusters-checksum":"%x"}}}}}`, sha256.Sum256(text))
 	_, err = m.clients.Kube.AppsV1().Deployments(ns).Patch(ctx, watcherDeployment, types.MergePatchType,
 		patch, metav1.PatchOptions{FieldManager: options.FieldManager, DryRun: options.DryRun})
-	return m.explain(ignoreNotFound(err), "restart Deployment "+watcherDeployment)
+	return m.explainError(ignoreNotFound(err), "restart Deployment "+watcherDeployment)
 }
 
-var partOf = map[string]string{"app.kubernetes.io/part-of": "rollcall"}
+var partOfLabels = map[string]string{"app.kubernetes.io/part-of": "rollcall"}
 
 func applyOptions(dryRun bool) metav1.ApplyOptions {
 	options := metav1.ApplyOptions{FieldManager: "kubectl-rollcall", Force: true}

@@ -24,7 +24,7 @@ func (t *nameCheckTransport) WrappedRoundTripper() http.RoundTripper { return t.
 // RoundTrip implements http.RoundTripper.
 func (t *nameCheckTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if !t.confirmed.Load() {
-		err := t.member.readName(r.Context())
+		err := t.member.checkStoredName(r.Context())
 		if urlErr, ok := errors.AsType[*url.Error](err); ok { // unwrap it, because the HTTP client wraps the error again with the caller's URL
 			return nil, urlErr.Err
 		}

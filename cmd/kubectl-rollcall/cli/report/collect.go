@@ -31,7 +31,7 @@ const (
 )
 
 // archivedResources lists the resources in the archive, with the fields that are copied in addition to metadataFields.
-var selected = []struct {
+var archivedResources = []struct {
 	resource schema.GroupVersionResource
 	fields   []string
 }{
@@ -74,7 +74,7 @@ type collection struct {
 func collect(ctx context.Context, clients *kube.Clients, clusters []string, checks []doctor.Check) map[string][]byte {
 	collections := map[string]*collection{"": {clients: clients}} // by directory
 	for _, cluster := range clusters {
-		collections["cluster-"+url.QueryEscape(cluster)+"/"] = &collection{clients: clients.In(cluster)}
+		collections["cluster-"+url.QueryEscape(cluster)+"/"] = &collection{clients: clients.ForCluster(cluster)}
 	}
 	var secrets redactor // shared by all clusters, because the replicated status may quote a secret value of any cluster
 	for _, c := range collections {
@@ -104,7 +104,7 @@ func (c *collection) addNamespace(ctx context.Context) {
 		return
 	}
 	c.addText("version.txt", fmt.Sprintf("%s\nKubernetes %s\nnamespace %s\n", version.String(), server.GitVersion, c.clients.Namespace))
-	for _, s := range selected {
+	for _, s := range archivedResources {
 		c.addObjects(ctx, s.resource, slices.Concat(metadataFields, s.fields))
 	}
 	c.addPods(ctx)
@@ -113,18 +113,18 @@ func (c *collection) addNamespace(ctx context.Context) {
 	}
 }
 
-func (c *collection) addText(name, text string) { c.files[name] = []byte(c.redactor.text(text)) }
+func (c *collection) addText(name, text string) { c.files[name] = []byte(c.redactor.redactText(text)) }
 
 func (c *collection) addJSON(name string, value any) {
 	text, err := json.MarshalIndent(value, "", "  ")
-	if !c.failed(name, err) {
-		c.files[name] = append(c.redactor.document(text), '\n')
+	if !c.recordIfError(name, err) {
+		c.files[name] = append(c.redactor.redactJSON(text), '\n')
 	}
 }
 
 // recordIfError reports whether err is not nil, and records it for errors.txt. It does not record a missing resource, such as workflows in a
 // cluster without Argo.
-func (c *collection) failed(subject string, err error) bool {
+func (c *collection) recordIfError(subject string, err error) bool {
 	if err != nil && !apierrors.IsNotFound(err) {
 		c.failures = append(c.failures, subject+": "+err.Error())
 	}
@@ -135,7 +135,7 @@ func (c *collection) failed(subject string, err error) bool {
 // matches them.
 func (c *collection) secretValues(ctx context.Context) (values []string) {
 	s, err := c.clients.Kube.CoreV1().Secrets(c.clients.Namespace).Get(ctx, "rollcall-settings", metav1.GetOptions{})
-	if c.failed("values to redact", err) {
+	if c.recordIfError("values to redact", err) {
 		return nil
 	}
 	for _, value := range s.Data {
@@ -148,10 +148,10 @@ func (c *collection) secretValues(ctx context.Context) (values []string) {
 
 func (c *collection) addObjects(ctx context.Context, resource schema.GroupVersionResource, fields []string) {
 	list, err := c.clients.Dynamic.Resource(resource).Namespace(c.clients.Namespace).List(ctx, metav1.ListOptions{Limit: maxObjects})
-	if c.failed(resource.Resource, err) {
+	if c.recordIfError(resource.Resource, err) {
 		return
 	}
-	c.noteLimit(resource.Resource, list.GetContinue())
+	c.recordTruncation(resource.Resource, list.GetContinue())
 	objects := make([]map[string]any, len(list.Items))
 	for i, object := range list.Items {
 		// Omit the command lines that the chain adapter "exec" runs, because they may contain credentials.
@@ -160,14 +160,14 @@ func (c *collection) addObjects(ctx context.Context, resource schema.GroupVersio
 		for _, field := range fields {
 			path := strings.Split(field, ".")
 			if value, found, _ := unstructured.NestedFieldNoCopy(object.Object, path...); found {
-				c.failed(resource.Resource, unstructured.SetNestedField(objects[i], value, path...))
+				c.recordIfError(resource.Resource, unstructured.SetNestedField(objects[i], value, path...))
 			}
 		}
 	}
 	c.addJSON(resource.Resource+".json", objects)
 }
 
-func (c *collection) noteLimit(resource, continueToken string) {
+func (c *collection) recordTruncation(resource, continueToken string) {
 	if continueToken != "" {
 		c.failures = append(c.failures, fmt.Sprintf("%s: only the first %d are included", resource, maxObjects))
 	}
@@ -183,15 +183,15 @@ type podState struct {
 
 func (c *collection) addPods(ctx context.Context) {
 	list, err := c.clients.Kube.CoreV1().Pods(c.clients.Namespace).List(ctx, metav1.ListOptions{Limit: maxObjects})
-	if c.failed("pods", err) {
+	if c.recordIfError("pods", err) {
 		return
 	}
-	c.noteLimit("pods", list.Continue)
+	c.recordTruncation("pods", list.Continue)
 	slices.SortStableFunc(list.Items, func(a, b corev1.Pod) int { return b.CreationTimestamp.Compare(a.CreationTimestamp.Time) })
 	states, podsWithLogs := []podState{}, 0
 	for _, pod := range list.Items {
 		labeled := pod.Labels["app.kubernetes.io/part-of"] == "rollcall" || pod.Labels["job-name"] != ""
-		isRollcallPod := slices.Contains(rbac.Accounts, pod.Spec.ServiceAccountName) && labeled
+		isRollcallPod := slices.Contains(rbac.ServiceAccounts, pod.Spec.ServiceAccountName) && labeled
 		if !isRollcallPod {
 			dropTerminationMessages(pod.Status)
 		} else if podsWithLogs < maxLogPods || pod.Status.Phase == corev1.PodRunning {
@@ -224,7 +224,7 @@ func (c *collection) addLogs(ctx context.Context, p *corev1.Pod) {
 		text, err := c.clients.Kube.CoreV1().Pods(p.Namespace).GetLogs(p.Name, &corev1.PodLogOptions{
 			Container: container.Name, TailLines: ptr.To[int64](maxLogLines), LimitBytes: ptr.To[int64](maxLogBytes),
 		}).DoRaw(ctx)
-		if !c.failed(name, err) {
+		if !c.recordIfError(name, err) {
 			c.addText(name, string(text))
 		}
 	}

@@ -14,25 +14,25 @@ import (
 // values that are known to be secret.
 type redactor []string
 
-func (r redactor) text(s string) string {
+func (r redactor) redactText(s string) string {
 	for _, secret := range r {
-		s = strings.ReplaceAll(s, secret, redact.Mark)
+		s = strings.ReplaceAll(s, secret, redact.Placeholder)
 	}
-	return redact.Text(workload.WithoutQuotations(s))
+	return redact.Text(workload.RedactContainerOutput(s))
 }
 
 // jsonString matches a string of a JSON document.
 var jsonString = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
 
 // redactJSON redacts each string of a JSON document separately, so that the result is still valid JSON.
-func (r redactor) document(text []byte) []byte {
+func (r redactor) redactJSON(text []byte) []byte {
 	return jsonString.ReplaceAllFunc(text, func(quoted []byte) []byte {
 		var s string
 		var out bytes.Buffer
 		encoder := json.NewEncoder(&out)
 		encoder.SetEscapeHTML(false)
-		if json.Unmarshal(quoted, &s) != nil || encoder.Encode(r.text(s)) != nil {
-			return []byte(`"` + redact.Mark + `"`)
+		if json.Unmarshal(quoted, &s) != nil || encoder.Encode(r.redactText(s)) != nil {
+			return []byte(`"` + redact.Placeholder + `"`)
 		}
 		return bytes.TrimSpace(out.Bytes())
 	})

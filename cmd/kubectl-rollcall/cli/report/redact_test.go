@@ -31,11 +31,11 @@ func TestSecretsAreRedactedInTextAndInJSON(t *testing.T) {
 		"a known value, opensesame":                                "a known value, [redacted]",
 	} {
 		r := redactor{"opensesame"}
-		require.Equal(t, want, r.text(text))
+		require.Equal(t, want, r.redactText(text))
 		encoded, err := json.Marshal([]string{text})
 		require.NoError(t, err)
 		var got []string
-		require.NoError(t, json.Unmarshal(r.document(encoded), &got))
+		require.NoError(t, json.Unmarshal(r.redactJSON(encoded), &got))
 		require.Equal(t, []string{want}, got)
 	}
 }
@@ -48,7 +48,7 @@ func TestDiagnosticTextIsKept(t *testing.T) {
 		"cosmosvaloper1qqqsyqcyq5rqwzqfpg9scrgwpugpzysnzs23v9ccrydpk8qarc0jq 0A1B2C3D4E5F0A1B2C3D4E5F0A1B2C3D4E5F0A1B",
 		"validator-5 did not become ready within 1m30s: the lock has token 7",
 	} {
-		require.Equal(t, text, redactor(nil).text(text))
+		require.Equal(t, text, redactor(nil).redactText(text))
 	}
 }
 
@@ -58,6 +58,6 @@ func TestQuotationsOfAValidatorsLogAreOmitted(t *testing.T) {
 		"pod v-0, container node exited 1: ", "pod v-0, container node: CrashLoopBackOff: ",
 		"container node has a full disk (volume data): ", "container node was killed after a failed startup probe: ",
 	} {
-		require.Equal(t, before+"[redacted]\nnext line", redactor(nil).text(before+"cannot log in: opensesame\nnext line"))
+		require.Equal(t, before+"[redacted]\nnext line", redactor(nil).redactText(before+"cannot log in: opensesame\nnext line"))
 	}
 }

@@ -31,14 +31,14 @@ type File struct {
 func Create(path string) (*File, error) {
 	const example = "for example: --report rollcall-report.tar.gz"
 	if path == "" || path[0] == '-' {
-		return nil, fault.New(fault.Config, "--report needs the name of a file, not %q", path).Hint(example)
+		return nil, fault.New(fault.Config, "--report needs the name of a file, not %q", path).WithAdvice(example)
 	}
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	switch {
 	case errors.Is(err, fs.ErrExist):
-		return nil, fault.New(fault.Config, "cannot write the report: %s already exists", path).Hint("specify a new file, " + example)
+		return nil, fault.New(fault.Config, "cannot write the report: %s already exists", path).WithAdvice("specify a new file, " + example)
 	case err != nil:
-		return nil, fault.New(fault.Config, "cannot write the report").Because("%w", err).Hint("specify a file in a writable directory")
+		return nil, fault.New(fault.Config, "cannot write the report").Because("%w", err).WithAdvice("specify a file in a writable directory")
 	}
 	return &File{file: file}, nil
 }
@@ -69,7 +69,7 @@ func (f *File) Write(ctx context.Context, clients *kube.Clients, otherClusters [
 		}
 	}
 	if err = errors.Join(err, archive.Close(), compressed.Close(), f.file.Sync()); err != nil {
-		return fault.New(fault.Config, "cannot write the report").Because("%w", err).Hint("free space, or specify another file")
+		return fault.New(fault.Config, "cannot write the report").Because("%w", err).WithAdvice("free space, or specify another file")
 	}
 	f.complete = true
 	return nil

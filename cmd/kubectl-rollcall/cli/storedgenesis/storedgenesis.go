@@ -26,7 +26,7 @@ type State struct {
 	// StoredAt is when the genesis was stored. It is zero if there is no genesis, or if it cannot be read.
 	StoredAt time.Time
 	// ChangedInputs describes each input that has changed since the genesis was generated.
-	Edits []string
+	ChangedInputs []string
 }
 
 // Read returns the state of a network's genesis. It ignores objects that it cannot read, because only a devnet has them.
@@ -38,13 +38,13 @@ func Read(ctx context.Context, clients *kube.Clients, networkName string) (state
 			return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), strings.Compare(a.Name, b.Name))
 		})
 	}
-	stored, err := core.ConfigMaps(clients.Namespace).Get(ctx, genesis.ConfigMap, metav1.GetOptions{})
+	stored, err := core.ConfigMaps(clients.Namespace).Get(ctx, genesis.ConfigMapName, metav1.GetOptions{})
 	if err != nil || cmp.Or(stored.Labels["rollcall.dev/network"], networkName) != networkName {
 		return state
 	}
 	state.StoredAt = stored.CreationTimestamp.Time
 	if settings, err := core.ConfigMaps(clients.Namespace).Get(ctx, settingsConfigMap, metav1.GetOptions{}); err == nil {
-		state.Edits = genesis.InputsOf([]byte(settings.Data[nodeapi.GenesisEntry]), state.environment()).Edits(stored.Data)
+		state.ChangedInputs = genesis.InputsOf([]byte(settings.Data[nodeapi.GenesisEntry]), state.environment()).EditsSince(stored.Data)
 	}
 	return state
 }
@@ -70,7 +70,7 @@ func (s State) environment() (all []string) {
 }
 
 // GeneratingPod returns the name of the pod that has stored the genesis, or "" if that pod is gone.
-func (s State) Author() string {
+func (s State) GeneratingPod() string {
 	for _, pod := range slices.Backward(s.Pods) {
 		if !pod.CreationTimestamp.After(s.StoredAt) {
 			return pod.Name

@@ -25,8 +25,8 @@ type Role string
 
 // The roles.
 const (
-	Signs      Role = "signs"
-	Late       Role = "late"    // signs, but the commits lack a third of its votes
+	Signing    Role = "signs"
+	VotesLate  Role = "late"    // signs, but the commits lack a third of its votes
 	Unready    Role = "unready" // signs from a pod that is not ready
 	Stopped    Role = "stopped"
 	Jailed     Role = "jailed"
@@ -37,39 +37,39 @@ const (
 	HandedOver Role = "handed over" // its key has moved to another network
 )
 
-var stakes = map[Role]chain.Status{
+var stakingStatusByRole = map[Role]chain.Status{
 	Jailed: chain.Jailed, Tombstoned: chain.Tombstoned, Displaced: chain.Waiting,
 	Unstaked: chain.Unstaked, Retired: chain.Tombstoned, HandedOver: chain.Moved,
 }
 
 // InSet reports whether a validator with the role is in the consensus set.
-func (r Role) InSet() bool { return stakes[r] == "" }
+func (r Role) InSet() bool { return stakingStatusByRole[r] == "" }
 
 // Scenario describes a fake network.
-type Scene struct {
-	Roles    []Role
-	External int // the number of unmanaged validators, which sign every block
-	Halted   bool
+type Scenario struct {
+	Roles         []Role
+	ExternalCount int // the number of unmanaged validators, which sign every block
+	Halted        bool
 	// ScalingUp is true while a scale-up runs.
 	ScalingUp bool
 	// StakesRecorded is true if the ValidatorNetwork's status has the current staking states. Otherwise it still
 	// lists the validators as bonded, except those that an operation has changed.
-	Recorded bool
+	StakesRecorded bool
 }
 
 // RandomScenario returns a scenario that depends only on the seed.
-func Random(seed uint64) Scene {
+func RandomScenario(seed uint64) Scenario {
 	random := rand.New(rand.NewPCG(seed, 0))
-	scenario := Scene{
-		External:  random.IntN(2) * random.IntN(8),
-		Halted:    random.IntN(6) == 0,
-		ScalingUp: random.IntN(4) == 0,
-		Recorded:  random.IntN(2) == 0,
+	scenario := Scenario{
+		ExternalCount:  random.IntN(2) * random.IntN(8),
+		Halted:         random.IntN(6) == 0,
+		ScalingUp:      random.IntN(4) == 0,
+		StakesRecorded: random.IntN(2) == 0,
 	}
-	unusualRoles := []Role{Late, Late, Unready, Stopped, Jailed, Tombstoned, Displaced, Unstaked, Retired, HandedOver}
-	signing, stopped := scenario.External, 0
+	unusualRoles := []Role{VotesLate, VotesLate, Unready, Stopped, Jailed, Tombstoned, Displaced, Unstaked, Retired, HandedOver}
+	signing, stopped := scenario.ExternalCount, 0
 	for ordinal := range 2 + random.IntN(8) {
-		role := Signs
+		role := Signing
 		if ordinal > 0 && random.IntN(3) == 0 {
 			role = unusualRoles[random.IntN(len(unusualRoles))]
 		}
@@ -90,35 +90,35 @@ const (
 )
 
 // Build returns the scenario's network, and a census that was taken at now.
-func (s Scene) Build(now time.Time) (*v1alpha1.ValidatorNetwork, *census.Census) {
+func (s Scenario) Build(now time.Time) (*v1alpha1.ValidatorNetwork, *census.Census) {
 	vnet := s.network()
-	observed := &census.Census{Height: height, BlockTime: now, Taken: now, Set: chain.Set{Height: height}}
+	observed := &census.Census{Height: height, BlockTime: now, TakenAt: now, ConsensusSet: chain.Set{Height: height}}
 	if s.Halted {
-		observed.Progress, observed.BlockTime = census.Stopped, now.Add(-4*time.Minute)
+		observed.Progress, observed.BlockTime = census.ChainHalted, now.Add(-4*time.Minute)
 	}
 	statefulSet := &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: new(int32(len(s.Roles)))}}
-	observed.Units = &workload.Units{Set: statefulSet, Order: roster.OrderOf(vnet), Each: map[int]workload.Unit{}}
+	observed.NodeStates = &workload.NodeStates{SharedStatefulSet: statefulSet, Layout: roster.LayoutOf(vnet), ByOrdinal: map[int]workload.NodeState{}}
 	for ordinal, role := range s.Roles {
 		v := census.Validator{Ordinal: ordinal, Identity: chain.Identity{Address: address(ordinal)},
-			Record: chain.Record{Status: stakes[role]}}
-		v.Pod = pod(observed.Units.Order.Name(ordinal), role != Stopped && role != Unready)
+			StakingRecord: chain.StakingRecord{Status: stakingStatusByRole[role]}}
+		v.Pod = pod(observed.NodeStates.Layout.Name(ordinal), role != Stopped && role != Unready)
 		if role.InSet() {
-			v.Record.Status = chain.Bonded
+			v.StakingRecord.Status = chain.Bonded
 		}
 		observed.Validators = append(observed.Validators, v)
-		observed.Units.Each[ordinal] = workload.Unit{Asked: true, Pod: v.Pod}
+		observed.NodeStates.ByOrdinal[ordinal] = workload.NodeState{ExpectsPod: true, Pod: v.Pod}
 	}
 	for ordinal, role := range s.allRoles() {
 		if role.InSet() {
-			observed.Set.Members = append(observed.Set.Members, chain.Member{Address: address(ordinal), Power: power})
+			observed.ConsensusSet.Members = append(observed.ConsensusSet.Members, chain.SetMember{Address: address(ordinal), Power: power})
 		}
 	}
 	observed.SetHistory(s.Commits(observed.BlockTime))
-	observed.Tally()
+	observed.ComputeTotals()
 	return vnet, observed
 }
 
-func (s Scene) network() *v1alpha1.ValidatorNetwork {
+func (s Scenario) network() *v1alpha1.ValidatorNetwork {
 	vnet := &v1alpha1.ValidatorNetwork{ObjectMeta: metav1.ObjectMeta{Name: "demo", Namespace: "chain"}}
 	vnet.Spec.Workload.StatefulSet, vnet.Spec.Chain.ChainID, vnet.Spec.Chain.Adapter = "validator", "demo-1", "cosmos"
 	vnet.Spec.Safety.SignedBlocks, vnet.Spec.Safety.MinValidators = 5, 1
@@ -133,8 +133,8 @@ func (s Scene) network() *v1alpha1.ValidatorNetwork {
 			Signing:      true,
 		}
 		changedByOperation := role == Retired || role == HandedOver || role == Unstaked
-		if !role.InSet() && (s.Recorded || changedByOperation) {
-			e.State, e.Power, e.LeftHeight, e.Signing = v1alpha1.BondState(stakes[role]), 0, 2, false
+		if !role.InSet() && (s.StakesRecorded || changedByOperation) {
+			e.State, e.Power, e.LeftHeight, e.Signing = v1alpha1.BondState(stakingStatusByRole[role]), 0, 2, false
 		}
 		vnet.Status.Roster = append(vnet.Status.Roster, e)
 		if role == Retired {
@@ -153,25 +153,25 @@ func (s Scene) network() *v1alpha1.ValidatorNetwork {
 	return vnet
 }
 
-func (s Scene) allRoles() []Role {
-	return slices.Concat(s.Roles, slices.Repeat([]Role{Signs}, s.External))
+func (s Scenario) allRoles() []Role {
+	return slices.Concat(s.Roles, slices.Repeat([]Role{Signing}, s.ExternalCount))
 }
 
 // Commits returns the recent commits of the scenario's chain, one per second before lastBlockTime.
-func (s Scene) Commits(lastBlockTime time.Time) (all []chain.Commit) {
+func (s Scenario) Commits(lastBlockTime time.Time) (all []chain.Commit) {
 	roles := s.allRoles()
 	for age := census.HistoryWindow; age > 0; age-- {
 		commit := chain.Commit{Height: int64(height - age), Time: lastBlockTime.Add(-time.Duration(age) * time.Second), Votes: map[string]chain.Vote{}}
 		for ordinal, role := range roles {
 			// A late validator misses two of every six commits. The last ten commits alone then have too few gaps to
 			// show that the misses are normal, so the longer history is needed.
-			late := role == Late && (age+ordinal)%6 < 2
+			late := role == VotesLate && (age+ordinal)%6 < 2
 			switch {
 			case !role.InSet():
-			case late, role == Stopped && age <= 2*census.MaxSilence:
-				commit.Votes[address(ordinal)] = chain.Absent
+			case late, role == Stopped && age <= 2*census.MaxMissedCommits:
+				commit.Votes[address(ordinal)] = chain.VoteAbsent
 			default:
-				commit.Votes[address(ordinal)] = chain.ForBlock
+				commit.Votes[address(ordinal)] = chain.VoteForBlock
 			}
 		}
 		all = append(all, commit)

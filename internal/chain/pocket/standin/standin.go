@@ -24,11 +24,11 @@ import (
 // Quirks are the ways in which the real release deviates from a correct validator set.
 type Quirks struct {
 	// KeepsUnstakedInSet keeps unstaked validators in the consensus set permanently.
-	KeepsCounting bool
+	KeepsUnstakedInSet bool
 	// NeverRestakes drops every stake of a validator that was staked before.
 	NeverRestakes bool
 	// OnlyQuorumSigns limits a quorum certificate to just over two thirds of the validators.
-	FewSignatures bool
+	OnlyQuorumSigns bool
 }
 
 // Options describe a network.
@@ -45,32 +45,32 @@ type Options struct {
 
 // Amounts in uPOKT. Fee and MinimumStake are the governance parameters that were recorded from a real node.
 const (
-	Fee          = 10_000
-	MinimumStake = 15_000_000_000
-	funds        = 100_000_000_000_000
-	genesisStake = 1_000_000_000_000
+	Fee            = 10_000
+	MinimumStake   = 15_000_000_000
+	initialBalance = 100_000_000_000_000
+	genesisStake   = 1_000_000_000_000
 )
 
 // validatorRow is an entry of the validator table.
-type row struct {
-	key       ed25519.PublicKey
-	url       string
-	staked    uint64
-	paused    int64 // height; -1 if not paused
-	unstaking int64 // height; -1 if not unstaking
+type validatorRow struct {
+	key             ed25519.PublicKey
+	url             string
+	staked          uint64
+	pausedHeight    int64 // height; -1 if not paused
+	unstakingHeight int64 // height; -1 if not unstaking
 }
 
-type included struct {
+type includedTx struct {
 	hash string
 	code int64
 }
 
 type block struct {
-	rows    map[string]row // validator table after the block, by address
-	set     []string       // consensus set that decided the block
-	signers []string
-	txs     []included
-	at      time.Time
+	rows      map[string]validatorRow // validator table after the block, by address
+	set       []string                // consensus set that decided the block
+	signers   []string
+	txs       []includedTx
+	timestamp time.Time
 }
 
 // Network is a running fake network.
@@ -82,7 +82,7 @@ type Network struct {
 	servers   []*httptest.Server
 	running   []bool
 	balances  map[string]uint64
-	rows      map[string]row
+	rows      map[string]validatorRow
 	blocks    []block // of heights 1, 2, ...
 	mempool   []tx
 	committed map[string]bool
@@ -93,7 +93,7 @@ type Network struct {
 // Start starts a network: one node for every account.
 func Start(options Options) *Network {
 	network := &Network{
-		Options: options, balances: map[string]uint64{}, rows: map[string]row{}, committed: map[string]bool{},
+		Options: options, balances: map[string]uint64{}, rows: map[string]validatorRow{}, committed: map[string]bool{},
 		stop: make(chan struct{}),
 	}
 	for i := range options.Accounts {
@@ -101,17 +101,17 @@ func Start(options Options) *Network {
 		key := ed25519.NewKeyFromSeed(seed[:])
 		network.keys = append(network.keys, key)
 		public, _ := key.Public().(ed25519.PublicKey)
-		network.balances[address(public)] = funds
+		network.balances[address(public)] = initialBalance
 		if i < options.Validators {
-			network.rows[address(public)] = row{
-				key: public, url: fmt.Sprintf("validator-%03d-pocket:42069", i+1), staked: genesisStake, paused: -1, unstaking: -1,
+			network.rows[address(public)] = validatorRow{
+				key: public, url: fmt.Sprintf("validator-%03d-pocket:42069", i+1), staked: genesisStake, pausedHeight: -1, unstakingHeight: -1,
 			}
 		}
 		network.running = append(network.running, true)
 		handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { network.serve(i, w, r) })
 		network.servers = append(network.servers, httptest.NewServer(handler))
 	}
-	network.done.Go(network.run)
+	network.done.Go(network.produceBlocks)
 	return network
 }
 
@@ -132,7 +132,7 @@ func (n *Network) RPC(nodeIndex int) string { return n.servers[nodeIndex].URL }
 func (n *Network) Key(i int) string { return hex.EncodeToString(n.keys[i]) }
 
 // SetRunning starts or stops a node.
-func (n *Network) Run(nodeIndex int, running bool) {
+func (n *Network) SetRunning(nodeIndex int, running bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.running[nodeIndex] = running
@@ -144,7 +144,7 @@ func (n *Network) Pause(i int) {
 	defer n.mu.Unlock()
 	public, _ := n.keys[i].Public().(ed25519.PublicKey)
 	validator := n.rows[address(public)]
-	validator.paused = int64(len(n.blocks))
+	validator.pausedHeight = int64(len(n.blocks))
 	n.rows[address(public)] = validator
 }
 
@@ -160,7 +160,7 @@ func address(key ed25519.PublicKey) string {
 	return hex.EncodeToString(sum[:20])
 }
 
-func (n *Network) run() {
+func (n *Network) produceBlocks() {
 	tick := time.NewTicker(n.BlockTime)
 	defer tick.Stop()
 	for {
@@ -176,9 +176,9 @@ func (n *Network) run() {
 }
 
 // nextSet returns the consensus set of the next block.
-func (n *Network) set() (members []string) {
+func (n *Network) nextSet() (members []string) {
 	for _, addr := range slices.Sorted(maps.Keys(n.rows)) {
-		if validator := n.rows[addr]; n.KeepsCounting || validator.unstaking == -1 || validator.unstaking > int64(len(n.blocks)) {
+		if validator := n.rows[addr]; n.KeepsUnstakedInSet || validator.unstakingHeight == -1 || validator.unstakingHeight > int64(len(n.blocks)) {
 			members = append(members, addr)
 		}
 	}
@@ -187,7 +187,7 @@ func (n *Network) set() (members []string) {
 
 // produceBlock adds a block if more than two thirds of the set are running.
 func (n *Network) produceBlock() {
-	set := n.set()
+	set := n.nextSet()
 	var signers []string
 	for i, key := range n.keys {
 		public, _ := key.Public().(ed25519.PublicKey)
@@ -199,14 +199,14 @@ func (n *Network) produceBlock() {
 		return
 	}
 	height := int64(len(n.blocks)) + 1
-	if n.FewSignatures { // rotate the signers, so that each block omits other validators
+	if n.OnlyQuorumSigns { // rotate the signers, so that each block omits other validators
 		offset := int(height) % len(signers)
 		signers = slices.Concat(signers[offset:], signers[:offset])[:len(set)*2/3+1]
 	}
-	produced := block{set: set, signers: signers, at: time.Now().UTC()}
+	produced := block{set: set, signers: signers, timestamp: time.Now().UTC()}
 	for _, pending := range n.mempool {
 		if n.apply(pending, height) {
-			produced.txs = append(produced.txs, included{hash: pending.hash})
+			produced.txs = append(produced.txs, includedTx{hash: pending.hash})
 			n.committed[pending.hash] = true
 		}
 	}
@@ -218,22 +218,22 @@ func (n *Network) produceBlock() {
 // apply executes a transaction. It returns false for an invalid transaction, which is dropped silently.
 func (n *Network) apply(transaction tx, height int64) bool {
 	existing, exists := n.rows[transaction.address]
-	stillStaked := existing.unstaking == -1 || existing.unstaking > height-1
+	stillStaked := existing.unstakingHeight == -1 || existing.unstakingHeight > height-1
 	mayRestake := !n.NeverRestakes && !stillStaked
 	switch {
 	case n.balances[transaction.address] < Fee+transaction.amount:
 		return false
-	case transaction.stake && exists && !mayRestake:
+	case transaction.isStake && exists && !mayRestake:
 		return false
-	case transaction.stake && transaction.amount < MinimumStake:
+	case transaction.isStake && transaction.amount < MinimumStake:
 		return false
-	case transaction.stake:
-		n.rows[transaction.address] = row{key: transaction.key, url: transaction.url, staked: transaction.amount, paused: -1, unstaking: -1}
+	case transaction.isStake:
+		n.rows[transaction.address] = validatorRow{key: transaction.key, url: transaction.url, staked: transaction.amount, pausedHeight: -1, unstakingHeight: -1}
 		n.balances[transaction.address] -= Fee + transaction.amount
-	case !exists || existing.unstaking != -1:
+	case !exists || existing.unstakingHeight != -1:
 		return false
 	default:
-		existing.unstaking = height + n.UnstakingBlocks
+		existing.unstakingHeight = height + n.UnstakingBlocks
 		n.rows[transaction.address] = existing
 		n.balances[transaction.address] -= Fee
 	}
@@ -309,7 +309,7 @@ func (n *Network) serve(nodeIndex int, w http.ResponseWriter, r *http.Request) {
 			writeError(w, http.StatusInternalServerError, "block not found")
 			return
 		}
-		writeJSON(w, n.blockOf(request.Height))
+		writeJSON(w, n.blockJSON(request.Height))
 	case "/v1/query/unconfirmed_txs":
 		// A real node fails like this if its mempool is not empty.
 		writeError(w, http.StatusInternalServerError, "CODE: 135, ERROR: the transaction is not committed")
@@ -328,11 +328,11 @@ func (n *Network) acceptTx(w http.ResponseWriter, text string) {
 		writeError(w, http.StatusBadRequest, "cannot decode tx bytes")
 		return
 	}
-	transaction, err := parse(raw)
+	transaction, err := parseTx(raw)
 	switch {
 	case err != nil:
 		writeError(w, http.StatusInternalServerError, "CODE: 26, ERROR: an error occurred unmarshalling the structure in protobuf: "+err.Error())
-	case !ed25519.Verify(transaction.key, transaction.signed, transaction.signature):
+	case !ed25519.Verify(transaction.key, transaction.signBytes, transaction.signature):
 		writeError(w, http.StatusInternalServerError, "CODE: 10, ERROR: the public key / signature combination is not valid for the msg")
 	case n.committed[transaction.hash]:
 		writeError(w, http.StatusInternalServerError, "CODE: 95, ERROR: the transaction is already committed")
@@ -341,7 +341,7 @@ func (n *Network) acceptTx(w http.ResponseWriter, text string) {
 	}
 }
 
-func (n *Network) blockOf(height int64) any {
+func (n *Network) blockJSON(height int64) any {
 	stored := n.blocks[height-1]
 	signatures := []any{}
 	for _, signer := range stored.signers {
@@ -356,18 +356,18 @@ func (n *Network) blockOf(height int64) any {
 	state := sha3.Sum256(strconv.AppendInt(nil, height, 10))
 	return map[string]any{
 		"block_header": map[string]any{
-			"height": height, "network_id": n.NetworkID, "state_hash": hex.EncodeToString(state[:]), "timestamp": stored.at.String(),
+			"height": height, "network_id": n.NetworkID, "state_hash": hex.EncodeToString(state[:]), "timestamp": stored.timestamp.String(),
 			"quorum_cert": map[string]any{"height": height, "threshold_sig": map[string]any{"signatures": signatures}},
 		},
 		"transactions": txs,
 	}
 }
 
-func validatorJSON(address string, r row) any {
+func validatorJSON(address string, r validatorRow) any {
 	return map[string]any{
-		"actor_type": "validator", "address": address, "chains": nil, "output_addr": address, "paused_height": r.paused,
+		"actor_type": "validator", "address": address, "chains": nil, "output_addr": address, "paused_height": r.pausedHeight,
 		"public_key": hex.EncodeToString(r.key), "service_url": r.url,
-		"staked_amount": strconv.FormatUint(r.staked, 10), "unstaking_height": r.unstaking,
+		"staked_amount": strconv.FormatUint(r.staked, 10), "unstaking_height": r.unstakingHeight,
 	}
 }
 

@@ -13,15 +13,15 @@ import (
 
 // tx is a stake or an unstake of a validator.
 type tx struct {
-	stake             bool
-	key               ed25519.PublicKey // the signer's key
-	address, url      string
-	amount            uint64
-	signed, signature []byte
-	hash              string
+	isStake              bool
+	key                  ed25519.PublicKey // the signer's key
+	address, url         string
+	amount               uint64
+	signBytes, signature []byte
+	hash                 string
 }
 
-var errWire = errors.New("proto: cannot parse invalid wire-format data")
+var errInvalidWireFormat = errors.New("proto: cannot parse invalid wire-format data")
 
 // Protobuf field numbers.
 const (
@@ -44,25 +44,25 @@ const (
 )
 
 // parseFields returns a message's length-delimited fields by number. Of a repeated field it keeps the last value.
-func fields(raw []byte) (map[protowire.Number][]byte, error) {
+func parseFields(raw []byte) (map[protowire.Number][]byte, error) {
 	values := map[protowire.Number][]byte{}
 	for len(raw) > 0 {
 		fieldNumber, wireType, size := protowire.ConsumeTag(raw)
 		if size < 0 {
-			return nil, errWire
+			return nil, errInvalidWireFormat
 		}
 		raw = raw[size:]
 		if wireType == protowire.BytesType {
 			value, size := protowire.ConsumeBytes(raw)
 			if size < 0 {
-				return nil, errWire
+				return nil, errInvalidWireFormat
 			}
 			values[fieldNumber], raw = value, raw[size:]
 			continue
 		}
 		size = protowire.ConsumeFieldValue(fieldNumber, wireType, raw)
 		if size < 0 {
-			return nil, errWire
+			return nil, errInvalidWireFormat
 		}
 		raw = raw[size:]
 	}
@@ -70,43 +70,43 @@ func fields(raw []byte) (map[protowire.Number][]byte, error) {
 }
 
 // parseTx reads a core.Transaction.
-func parse(raw []byte) (parsed tx, err error) {
+func parseTx(raw []byte) (parsed tx, err error) {
 	sum := sha3.Sum256(raw)
 	parsed.hash = hex.EncodeToString(sum[:])
-	envelope, err := fields(raw)
+	envelope, err := parseFields(raw)
 	if err != nil {
 		return parsed, err
 	}
-	packed, err := fields(envelope[fieldTxMessage])
+	packed, err := parseFields(envelope[fieldTxMessage])
 	if err != nil {
 		return parsed, err
 	}
-	message, err := fields(packed[fieldAnyValue])
+	message, err := parseFields(packed[fieldAnyValue])
 	if err != nil {
 		return parsed, err
 	}
-	signature, err := fields(envelope[fieldTxSignature])
+	signature, err := parseFields(envelope[fieldTxSignature])
 	if err != nil {
 		return parsed, err
 	}
 	parsed.key = signature[fieldSignaturePublicKey]
 	if len(parsed.key) != ed25519.PublicKeySize {
-		return parsed, errWire
+		return parsed, errInvalidWireFormat
 	}
 	parsed.signature = signature[fieldSignatureBytes]
 	for _, fieldNumber := range []protowire.Number{fieldTxMessage, fieldTxNonce} {
-		parsed.signed = protowire.AppendBytes(protowire.AppendTag(parsed.signed, fieldNumber, protowire.BytesType), envelope[fieldNumber])
+		parsed.signBytes = protowire.AppendBytes(protowire.AppendTag(parsed.signBytes, fieldNumber, protowire.BytesType), envelope[fieldNumber])
 	}
 	parsed.address = address(parsed.key)
 	switch {
 	case strings.HasSuffix(string(packed[fieldAnyTypeURL]), "utility.MessageStake"):
-		parsed.stake, parsed.url = true, string(message[fieldStakeServiceURL])
+		parsed.isStake, parsed.url = true, string(message[fieldStakeServiceURL])
 		if parsed.amount, err = strconv.ParseUint(string(message[fieldStakeAmount]), 10, 63); err != nil {
-			return parsed, errWire
+			return parsed, errInvalidWireFormat
 		}
 	case strings.HasSuffix(string(packed[fieldAnyTypeURL]), "utility.MessageUnstake"):
 	default:
-		return parsed, errWire
+		return parsed, errInvalidWireFormat
 	}
 	return parsed, nil
 }

@@ -11,9 +11,9 @@ import (
 )
 
 // Client returns clients for one cluster, and the transport that injects faults into their requests.
-func Client(t testing.TB, site kubetest.Site) (*kube.Clients, *Network) {
+func Client(t testing.TB, site kubetest.Site) (*kube.Clients, *FaultyTransport) {
 	t.Helper()
-	transport := &Network{}
+	transport := &FaultyTransport{}
 	return site.Clients(t, t.Name(), func(config *rest.Config) {
 		config.Wrap(func(next http.RoundTripper) http.RoundTripper {
 			transport.next = next

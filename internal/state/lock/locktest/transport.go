@@ -16,14 +16,14 @@ type Fault struct {
 	// Status, if not zero, is returned as the HTTP status without contacting the server.
 	Status int
 	// RefuseConnection fails the request with a refused connection.
-	Refuse bool
+	RefuseConnection bool
 	// Hang blocks the request until its context ends, and never sends it.
 	Hang bool
 	// RequestDelay passes before the request is sent, and ResponseDelay after the server has executed it. A request
 	// whose context ends during RequestDelay is not sent.
-	Before, After time.Duration
+	RequestDelay, ResponseDelay time.Duration
 	// DropResponse executes the request and drops the response.
-	Lose bool
+	DropResponse bool
 }
 
 // Rule picks the fault of a request; nil means none.
@@ -35,7 +35,7 @@ var (
 )
 
 // FaultyTransport is a fault-injecting transport between one client and one API server.
-type Network struct {
+type FaultyTransport struct {
 	next http.RoundTripper
 	rule atomic.Pointer[Rule]
 
@@ -44,7 +44,7 @@ type Network struct {
 }
 
 // SetRule replaces the rule; nil ends all faults.
-func (n *Network) Set(r Rule) {
+func (n *FaultyTransport) SetRule(r Rule) {
 	if r == nil {
 		n.rule.Store(nil)
 		return
@@ -53,17 +53,17 @@ func (n *Network) Set(r Rule) {
 }
 
 // Requests returns the method and the last path segment of every request so far. A watch has the method WATCH.
-func (n *Network) Requests() []string {
+func (n *FaultyTransport) Requests() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return append([]string(nil), n.requests...)
 }
 
 // WrappedRoundTripper returns the underlying transport, which client-go needs to cancel requests.
-func (n *Network) WrappedRoundTripper() http.RoundTripper { return n.next }
+func (n *FaultyTransport) WrappedRoundTripper() http.RoundTripper { return n.next }
 
 // RoundTrip implements http.RoundTripper.
-func (n *Network) RoundTrip(r *http.Request) (*http.Response, error) {
+func (n *FaultyTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	method := r.Method
 	if IsWatch(r) {
 		method = "WATCH"
@@ -78,26 +78,26 @@ func (n *Network) RoundTrip(r *http.Request) (*http.Response, error) {
 	if injected == nil {
 		return n.next.RoundTrip(r)
 	}
-	return n.fail(r, injected)
+	return n.injectFault(r, injected)
 }
 
-func (n *Network) fail(r *http.Request, injected *Fault) (*http.Response, error) {
+func (n *FaultyTransport) injectFault(r *http.Request, injected *Fault) (*http.Response, error) {
 	switch {
-	case injected.Refuse:
+	case injected.RefuseConnection:
 		return nil, errRefused
 	case injected.Hang:
 		<-r.Context().Done()
 		return nil, r.Context().Err()
-	case !sleep(r, injected.Before):
+	case !sleep(r, injected.RequestDelay):
 		return nil, r.Context().Err()
 	case injected.Status != 0:
-		return answer(r, injected.Status), nil
+		return errorResponse(r, injected.Status), nil
 	}
-	if injected.Lose || injected.After > 0 {
+	if injected.DropResponse || injected.ResponseDelay > 0 {
 		// The server must complete the request even if the client cancels it.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), finishLimit)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), detachedRequestTimeout)
 		resp, err := n.next.RoundTrip(r.Clone(ctx))
-		if err == nil && (injected.Lose || !sleep(r, injected.After)) {
+		if err == nil && (injected.DropResponse || !sleep(r, injected.ResponseDelay)) {
 			err = errLost
 			_ = resp.Body.Close()
 		}
@@ -105,23 +105,23 @@ func (n *Network) fail(r *http.Request, injected *Fault) (*http.Response, error)
 			cancel()
 			return nil, err
 		}
-		resp.Body = body{resp.Body, cancel}
+		resp.Body = cancelOnCloseBody{resp.Body, cancel}
 		return resp, nil
 	}
 	return n.next.RoundTrip(r)
 }
 
 // detachedRequestTimeout bounds a request that its client has cancelled.
-const finishLimit = 20 * time.Second
+const detachedRequestTimeout = 20 * time.Second
 
 // cancelOnCloseBody frees the context of its request when it is closed.
-type body struct {
+type cancelOnCloseBody struct {
 	io.ReadCloser
 	cancel func()
 }
 
 // Close closes the body, and cancels the request's context.
-func (b body) Close() error {
+func (b cancelOnCloseBody) Close() error {
 	defer b.cancel()
 	return b.ReadCloser.Close()
 }
@@ -141,7 +141,7 @@ func sleep(r *http.Request, d time.Duration) bool {
 	}
 }
 
-func answer(r *http.Request, status int) *http.Response {
+func errorResponse(r *http.Request, status int) *http.Response {
 	header := http.Header{"Content-Type": {"text/plain"}}
 	if status == http.StatusTooManyRequests {
 		header.Set("Retry-After", "1")
@@ -159,7 +159,7 @@ func IsWatch(r *http.Request) bool { return r.URL.Query().Get("watch") != "" }
 func IsWrite(r *http.Request) bool { return r.Method != http.MethodGet }
 
 // FailNext limits a fault to the next n requests that match.
-func Times(count int, match func(*http.Request) bool, f Fault) Rule {
+func FailNext(count int, match func(*http.Request) bool, f Fault) Rule {
 	var remaining atomic.Int64
 	remaining.Store(int64(count))
 	return func(r *http.Request) *Fault {
@@ -171,7 +171,7 @@ func Times(count int, match func(*http.Request) bool, f Fault) Rule {
 }
 
 // FailAll applies the fault to every request that matches.
-func Always(match func(*http.Request) bool, f Fault) Rule {
+func FailAll(match func(*http.Request) bool, f Fault) Rule {
 	return func(r *http.Request) *Fault {
 		if match(r) {
 			return &f
@@ -181,4 +181,4 @@ func Always(match func(*http.Request) bool, f Fault) Rule {
 }
 
 // AnyRequest matches every request.
-func Any(*http.Request) bool { return true }
+func AnyRequest(*http.Request) bool { return true }

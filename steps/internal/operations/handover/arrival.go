@@ -24,15 +24,15 @@ import (
 //
 // While Floor is 0, the source still signs, and the chain node here only syncs, with a temporary key. Once the user
 // passes the height, the node restarts with the validator's real key.
-func (m *mover) arrive(ctx context.Context) (step.Result, error) {
-	title, name := m.s.Order.Title(m.Ordinal), m.s.Order.Name(m.Ordinal)
-	if m.Floor == 0 {
+func (m *keyHandover) runArrival(ctx context.Context) (step.Result, error) {
+	title, name := m.session.Layout.DisplayName(m.Ordinal), m.session.Layout.Name(m.Ordinal)
+	if m.MinSigningHeight == 0 {
 		if err := m.runWithTemporaryKey(ctx); err != nil {
 			return step.Result{}, err
 		}
-		releaseInSource := remedy.Handover("NAME").With(operation.ParamSide, "out").Elsewhere()
-		secondStage := remedy.Handover(name).With(operation.ParamSide, "in").With(operation.ParamFloor, "N")
-		return step.Advising(remedy.New(
+		releaseInSource := remedy.Handover("NAME").WithParameter(operation.ParamSide, "out").WithoutCallerFlags()
+		secondStage := remedy.Handover(name).WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamFloor, "N")
+		return step.ResultWithAdvice(remedy.New(
 			"%s runs with a temporary key and is synced; release the key in the source network (%s), put it into the Secret, then run in this network: %s",
 			title, releaseInSource, secondStage)), nil
 	}
@@ -40,61 +40,61 @@ func (m *mover) arrive(ctx context.Context) (step.Result, error) {
 	//
 	// If the key is returning to this network, the reconcile step may have stopped the validator's own StatefulSet
 	// meanwhile.
-	if m.s.Order.Named() {
-		if err := gate.StartNode(ctx, m.s, admission.Move, m.Ordinal); err != nil {
+	if m.session.Layout.HasNamedValidators() {
+		if err := gate.StartNode(ctx, m.session, admission.Move, m.Ordinal); err != nil {
 			return step.Result{}, err
 		}
 	}
-	if err := m.giveKey(ctx, m.Ordinal); err != nil {
+	if err := m.restartWithKey(ctx, m.Ordinal); err != nil {
 		return step.Result{}, err
 	}
-	return m.awaitSigner(ctx, title+" now signs in this network")
+	return m.verifyAndReport(ctx, title+" now signs in this network")
 }
 
 // runWithTemporaryKey waits until the node runs with a temporary key, and has caught up.
-func (m *mover) runWithTemporaryKey(ctx context.Context) error {
-	workloads, err := m.s.Workload.List(ctx)
+func (m *keyHandover) runWithTemporaryKey(ctx context.Context) error {
+	workloads, err := m.session.Workload.List(ctx)
 	if err != nil {
 		return err
 	}
-	if !workloads.Each[m.Ordinal].Asked { // the workload's replicas do not include this pod yet
-		if err := membership.StartPods(ctx, m.s, m.release); err != nil {
+	if !workloads.ByOrdinal[m.Ordinal].ExpectsPod { // the workload's replicas do not include this pod yet
+		if err := membership.StartPods(ctx, m.session, m.releaseTimeout); err != nil {
 			return err
 		}
 	}
 	var identity chain.Identity
-	podMonitor := gate.NewProof(m.s, m.Patience)
-	err = m.s.WaitOn(ctx, m.s.Workload.Changes, "the node with the temporary key to sync",
-		m.StartLimit(), m.Patience.ReadyPoll, func(ctx context.Context) (step.Outcome, error) {
-			observed, err := m.Census(ctx, m.Ordinal)
+	podMonitor := gate.NewVerifier(m.session, m.Timeouts)
+	err = m.session.WaitWithEvents(ctx, m.session.Workload.WatchPods, "the node with the temporary key to sync",
+		m.StartTimeout(), m.Timeouts.ReadyPoll, func(ctx context.Context) (step.PollResult, error) {
+			observed, err := m.TakeCensus(ctx, m.Ordinal)
 			if err != nil {
-				return step.Outcome{}, err
+				return step.PollResult{}, err
 			}
 			validator := observed.Get(m.Ordinal)
 			identity = validator.Identity
 			ordinals := roster.Ordinals{m.Ordinal}
-			if startErr := podMonitor.Watch(ctx, observed.Units, ordinals); startErr != nil {
+			if startErr := podMonitor.CheckPods(ctx, observed.NodeStates, ordinals); startErr != nil {
 				return step.Failed(startErr), nil
 			}
-			synced, reason := observed.Synced(validator)
-			if synced && !workload.Ready(validator.Pod) {
-				return step.Waitingf("pod %s to be ready", validator.Pod.Name).WithProgress(podMonitor.Advances(ordinals)), nil
+			synced, reason := observed.IsSynced(validator)
+			if synced && !workload.IsReady(validator.Pod) {
+				return step.Waitingf("pod %s to be ready", validator.Pod.Name).WithProgress(podMonitor.IsStartProgressing(ordinals)), nil
 			}
-			waitingFor := cmp.Or(podMonitor.Trouble(m.Ordinal), observed.Title(m.Ordinal)+" "+reason)
-			return step.DoneIf(synced, waitingFor).WithProgress(podMonitor.Advances(ordinals)), nil
+			waitingFor := cmp.Or(podMonitor.PodProblem(m.Ordinal), observed.DisplayName(m.Ordinal)+" "+reason)
+			return step.DoneIf(synced, waitingFor).WithProgress(podMonitor.IsStartProgressing(ordinals)), nil
 		})
-	if fault.Is(err, fault.TimedOut) && podMonitor.Trouble(m.Ordinal) != "" {
-		return fault.New(fault.TimedOut, "the node of %s does not start with the temporary key", m.s.Order.Title(m.Ordinal)).
-			Because("%s", podMonitor.Trouble(m.Ordinal)).
-			Hint("%s, and deploy it before you repeat this command: %s",
-				remedy.FixTemplate.As("fix the pod template"), remedy.Roll(m.s.Order.Name(m.Ordinal)))
+	if fault.HasCode(err, fault.TimedOut) && podMonitor.PodProblem(m.Ordinal) != "" {
+		return fault.New(fault.TimedOut, "the node of %s does not start with the temporary key", m.session.Layout.DisplayName(m.Ordinal)).
+			Because("%s", podMonitor.PodProblem(m.Ordinal)).
+			WithAdvice("%s, and deploy it before you repeat this command: %s",
+				remedy.FixTemplate.WithText("fix the pod template"), remedy.Roll(m.session.Layout.Name(m.Ordinal)))
 	}
 	if err != nil {
 		return err
 	}
-	record, err := m.s.Adapter.Record(ctx, identity)
+	record, err := m.session.Adapter.Record(ctx, identity)
 	if err == nil {
-		err = admitArrival(ctx, m.s, m.Ordinal, identity, record)
+		err = checkArrival(ctx, m.session, m.Ordinal, identity, record)
 	}
 	return err
 }

@@ -27,7 +27,7 @@ import (
 // checkDestination returns an error if the new chain node could not take over immediately, or could sign before the
 // node in the source cluster has stopped. sourceState is the observed state of the pods and the chain, with the
 // validator in its current cluster. move is the status record that describes the move.
-func admitDestination(ctx context.Context, s *step.Session, sourceState *census.Census, ordinal int, move *v1alpha1.Transition) error {
+func checkDestination(ctx context.Context, s *step.Session, sourceState *census.Census, ordinal int, move *v1alpha1.Transition) error {
 	if control.Disabled("move-destination") {
 		return nil
 	}
@@ -35,30 +35,30 @@ func admitDestination(ctx context.Context, s *step.Session, sourceState *census.
 	if err != nil {
 		return err
 	}
-	destinationState, err := destination.Take(ctx, census.Options{Wanted: s.Wanted, Subjects: []int{ordinal}})
+	destinationState, err := destination.TakeCensus(ctx, census.Options{DesiredValidators: s.DesiredValidators, ChangingNodes: []int{ordinal}})
 	if err != nil {
 		return err
 	}
-	if err := refuseNewNode(ctx, destination, destinationState, ordinal, move); err != nil {
+	if err := checkDestinationNode(ctx, destination, destinationState, ordinal, move); err != nil {
 		return fmt.Errorf("cluster %s: %w", move.ToCluster, err)
 	}
-	if err := upgrade.AdmitKeyRestart(ctx, destination, destinationState, ordinal); err != nil {
+	if err := upgrade.CheckKeyRestart(ctx, destination, destinationState, ordinal); err != nil {
 		return err
 	}
 	if s.Network.Spec.Safety.Survive == v1alpha1.DomainZone {
 		s.ReadZones(ctx, sourceState)
 		destination.ReadZones(ctx, destinationState)
 	}
-	if err := plan.RefusePlacement(s.Network, sourceState, destinationState); err != nil || !s.HasRunAccount() {
+	if err := plan.CheckMovePlacement(s.Network, sourceState, destinationState); err != nil || !s.HasRunPermissions() {
 		return err
 	}
-	return destination.Workload.MayRestart(ctx, destinationState.Get(ordinal).Pod)
+	return destination.Workload.DryRunRestart(ctx, destinationState.Get(ordinal).Pod)
 }
 
 // checkDestinationNode checks a validator's Secret and chain node in the destination cluster. The session s must
 // already look for the validator in that cluster.
-func refuseNewNode(ctx context.Context, s *step.Session, observed *census.Census, ordinal int, move *v1alpha1.Transition) error {
-	keysByOrdinal, err := s.Keys(ctx, []int{ordinal})
+func checkDestinationNode(ctx context.Context, s *step.Session, observed *census.Census, ordinal int, move *v1alpha1.Transition) error {
+	keysByOrdinal, err := s.ReadKeys(ctx, []int{ordinal})
 	if err != nil {
 		return err
 	}
@@ -67,50 +67,50 @@ func refuseNewNode(ctx context.Context, s *step.Session, observed *census.Census
 	if err != nil {
 		return err
 	}
-	if err := refuseNewKeys(observed, validator, secretKeys, id, move.RemoteSigner); err != nil {
+	if err := checkDestinationKeys(observed, validator, secretKeys, id, move.RemoteSigner); err != nil {
 		return err
 	}
-	if runsWith(&validator, move.ToKey) {
-		if err := refusePrivateKey(ctx, s, validator, move.RemoteSigner); err != nil {
+	if runsWithKey(&validator, move.ToKey) {
+		if err := checkNodeHasNoPrivateKey(ctx, s, validator, move.RemoteSigner); err != nil {
 			return err
 		}
 	}
 	// Judge the node by the key in the destination's Secret, which may be a temporary key.
 	validator.Identity.Address = id.Address
 	// An upgrade changes only the chain nodes in status.roster, so this node may have missed an upgrade.
-	if missedUpgrade := rollout.PodPredates(s.Network, observed.Units.Each[ordinal]); missedUpgrade != nil {
-		return fault.New(fault.Refused, "the new node of %s has the binary from before upgrade %q", observed.Title(ordinal), missedUpgrade.Name).
-			Hint("give its StatefulSet the upgraded pod template, delete its pod, and once it is synced, run: %s",
+	if missedUpgrade := rollout.UpgradeThatOutdatesPod(s.Network, observed.NodeStates.ByOrdinal[ordinal]); missedUpgrade != nil {
+		return fault.New(fault.Refused, "the new node of %s has the binary from before upgrade %q", observed.DisplayName(ordinal), missedUpgrade.Name).
+			WithAdvice("give its StatefulSet the upgraded pod template, delete its pod, and once it is synced, run: %s",
 				moveCommand(s, ordinal, move.ToCluster))
 	}
-	if synced, reason := observed.Synced(&validator); !synced || !workload.Ready(validator.Pod) {
-		if err := refuseFenced(ctx, s, ordinal); err != nil {
+	if synced, reason := observed.IsSynced(&validator); !synced || !workload.IsReady(validator.Pod) {
+		if err := checkNotFenced(ctx, s, ordinal); err != nil {
 			return err
 		}
 		advice := "wait until it is synced and ready, then run: "
 		if move.RemoteSigner {
 			advice = "connect the signer to both nodes, " + advice
 		}
-		return fault.New(fault.Refused, "the new node of %s %s", observed.Title(ordinal), cmp.Or(reason, "is not ready")).
-			Hint("%s%s", advice, moveCommand(s, ordinal, move.ToCluster))
+		return fault.New(fault.Refused, "the new node of %s %s", observed.DisplayName(ordinal), cmp.Or(reason, "is not ready")).
+			WithAdvice("%s%s", advice, moveCommand(s, ordinal, move.ToCluster))
 	}
 	return nil
 }
 
 // checkNodeHasNoPrivateKey is called for a new chain node that reports the validator's consensus address. That is
 // acceptable only if the node gets its signatures from a remote signer, and has not loaded the private key itself.
-func refusePrivateKey(ctx context.Context, s *step.Session, validator census.Validator, usesRemoteSigner bool) error {
-	report, title := gate.HasKey, s.Order.Title(validator.Ordinal)
+func checkNodeHasNoPrivateKey(ctx context.Context, s *step.Session, validator census.Validator, usesRemoteSigner bool) error {
+	report, title := gate.KeyLoaded, s.Layout.DisplayName(validator.Ordinal)
 	if usesRemoteSigner {
-		report = gate.KeyReport(ctx, s, validator.Pod)
+		report = gate.ReadKeyState(ctx, s, validator.Pod)
 	}
 	switch report {
-	case gate.HasKey:
+	case gate.KeyLoaded:
 		return fault.New(fault.Refused, "the new node of %s already runs with the private key, and can double-sign", title).
-			Hint("delete its pod now, and remove any copy of the key from its volume")
+			WithAdvice("delete its pod now, and remove any copy of the key from its volume")
 	case gate.KeyReportLost:
 		return fault.New(fault.Refused, "the rotated log of the new node of %s does not show whether it has the private key", title).
-			Hint("delete its pod, and %s", remedy.CommandAgain)
+			WithAdvice("delete its pod, and %s", remedy.RunCommandAgain)
 	}
 	return nil
 }
@@ -118,22 +118,22 @@ func refusePrivateKey(ctx context.Context, s *step.Session, validator census.Val
 // checkDestinationKeys checks the keys in the validator's Secret in the destination cluster. id is the public identity
 // of those keys. With a remote signer, the Secret must hold only the validator's public key. Otherwise it must hold a
 // temporary private key that no validator uses.
-func refuseNewKeys(
+func checkDestinationKeys(
 	observed *census.Census, validator census.Validator, secretKeys keys.Validator, id chain.Identity, usesRemoteSigner bool,
 ) error {
-	_, inUse := observed.Set.Find(id.Address)
+	_, inUse := observed.ConsensusSet.Find(id.Address)
 	inUse = inUse || slices.ContainsFunc(observed.Validators, func(other census.Validator) bool { return other.Identity.Address == id.Address })
-	switch title := observed.Title(validator.Ordinal); {
-	case usesRemoteSigner && (!secretKeys.Remote || id.Address != validator.Identity.Address):
+	switch title := observed.DisplayName(validator.Ordinal); {
+	case usesRemoteSigner && (!secretKeys.HasRemoteSigner || id.Address != validator.Identity.Address):
 		return fault.New(fault.Config, "%s must hold only the public key of %s, which has a remote signer", secretKeys.Source, title).
-			Hint("copy the source's Secret, and delete the new pod")
-	case !usesRemoteSigner && (secretKeys.Remote || inUse):
+			WithAdvice("copy the source's Secret, and delete the new pod")
+	case !usesRemoteSigner && (secretKeys.HasRemoteSigner || inUse):
 		return fault.New(fault.Config, "%s must hold a temporary consensus key until the source has released the key of %s", secretKeys.Source, title).
-			Hint("put a new private key into the Secret, and delete the new pod")
+			WithAdvice("put a new private key into the Secret, and delete the new pod")
 	case id.Operator != "" && id.Operator != validator.Identity.Operator:
 		return fault.New(fault.Config, "%s holds the key of operator %s, but %s belongs to %s",
 			secretKeys.Source, id.Operator, title, validator.Identity.Operator).
-			Hint("copy the operator key from the source's Secret")
+			WithAdvice("copy the operator key from the source's Secret")
 	}
 	return nil
 }

@@ -24,53 +24,53 @@ import (
 
 // defaultReleaseTimeout bounds the wait for the previous signer to stop when a later run finishes the handover. It
 // equals the default of the handover step's releaseTimeout.
-var releaseLimit = step.Limit{Blocks: 40, Floor: 3 * time.Minute}
+var defaultReleaseTimeout = step.WaitLimit{Blocks: 40, MinDuration: 3 * time.Minute}
 
 // Finish continues the handover that an earlier run has left pending in the status. Keys are handed over one at a time,
 // so batch holds one ordinal.
-func Finish(ctx context.Context, s *step.Session, runner *restart.Runner, batch roster.Ordinals, workloads *workload.Units) error {
+func Finish(ctx context.Context, s *step.Session, runner *restart.Runner, batch roster.Ordinals, workloads *workload.NodeStates) error {
 	h, ordinal := New(s, runner), batch[0]
-	current := workloads.Each[ordinal]
-	pending := h.Pending(ordinal)
+	current := workloads.ByOrdinal[ordinal]
+	pending := h.PendingTransition(ordinal)
 	switch {
 	case pending.ToCluster != "":
-		return move{h, ordinal}.finish(ctx, current)
-	case gate.Untouched(current, pending) && pending.Side == plan.In:
+		return clusterMove{h, ordinal}.finish(ctx, current)
+	case gate.OldPodStillExists(current, pending) && pending.Side == plan.SideIn:
 		// The key is arriving from another network, and the pod has not been restarted with it yet. The earlier run's
 		// double-sign check is out of date by now, so the user must repeat the command.
-		repeat := remedy.Handover(h.s.Order.Name(ordinal)).With(operation.ParamSide, "in").With(operation.ParamFloor, pending.MinSigningHeight)
-		return h.Stall(ctx, roster.Ordinals{ordinal},
-			fault.New(fault.Refused, "%s has not been restarted with its key", h.s.Order.Title(ordinal)).Hint("run: %s", repeat))
-	case gate.Untouched(current, pending):
+		repeat := remedy.Handover(h.session.Layout.Name(ordinal)).WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamFloor, pending.MinSigningHeight)
+		return h.MarkStalled(ctx, roster.Ordinals{ordinal},
+			fault.New(fault.Refused, "%s has not been restarted with its key", h.session.Layout.DisplayName(ordinal)).WithAdvice("run: %s", repeat))
+	case gate.OldPodStillExists(current, pending):
 		// The old pod still signs, and no user is present to start the new signer, so cancel the handover.
-		return h.Drop(ctx, ordinal)
+		return h.DropTransition(ctx, ordinal)
 	case pending.MinSigningHeight == 0: // the key has not been released yet
-		if err := h.ResumeRelease(ctx, ordinal); err != nil || pending.Side == plan.Out {
+		if err := h.ResumeRelease(ctx, ordinal); err != nil || pending.Side == plan.SideOut {
 			return err
 		}
 	}
-	return h.proveSigner(ctx, ordinal)
+	return h.verifyNewSigner(ctx, ordinal)
 }
 
 // AwaitsRelease reports whether a handover has removed a validator's key from its pod, and has not asked the user to
 // start the new signer yet. The validator's chain node does not sync in that state.
-func (h *Handover) AwaitsRelease(ordinal int, current workload.Unit) bool {
-	pending := h.Pending(ordinal)
-	keyRemoved := pending.AwaitsRelease() && pending.Side != plan.In
+func (h *Handover) AwaitsRelease(ordinal int, current workload.NodeState) bool {
+	pending := h.PendingTransition(ordinal)
+	keyRemoved := pending.AwaitsRelease() && pending.Side != plan.SideIn
 	return keyRemoved && pending.Stalled == "" &&
-		!gate.Untouched(current, pending) && !control.Disabled("handover-in-upgrade")
+		!gate.OldPodStillExists(current, pending) && !control.Disabled("handover-in-upgrade")
 }
 
 // ResumeRelease continues a handover for which AwaitsRelease is true, until the new signer may start.
 func (h *Handover) ResumeRelease(ctx context.Context, ordinal int) error {
-	if h.Pending(ordinal).ToCluster != "" {
-		return move{h, ordinal}.release(ctx, releaseLimit)
+	if h.PendingTransition(ordinal).ToCluster != "" {
+		return clusterMove{h, ordinal}.releaseSourceKey(ctx, defaultReleaseTimeout)
 	}
-	movesToOtherNetwork := h.Pending(ordinal).Side == plan.Out
+	movesToOtherNetwork := h.PendingTransition(ordinal).Side == plan.SideOut
 	noOtherStatusChange := func(*v1alpha1.ValidatorNetwork, int64) {}
-	_, err := h.releaseKey(ctx, ordinal, releaseLimit, noOtherStatusChange)
+	_, err := h.releaseKey(ctx, ordinal, defaultReleaseTimeout, noOtherStatusChange)
 	if err == nil && movesToOtherNetwork {
-		fenceReleased(ctx, h.s, ordinal)
+		fenceSource(ctx, h.session, ordinal)
 	}
 	return err
 }

@@ -24,107 +24,109 @@ import (
 // Handover executes the handovers of one run.
 type Handover struct {
 	*restart.Runner
-	s *step.Session
+	session *step.Session
 }
 
 // New returns a Handover that restarts pods through runner.
-func New(s *step.Session, runner *restart.Runner) *Handover { return &Handover{Runner: runner, s: s} }
+func New(s *step.Session, runner *restart.Runner) *Handover {
+	return &Handover{Runner: runner, session: s}
+}
 
 // Run carries out the plan that the plan step has recorded in the status. releaseTimeout bounds the wait for the
 // previous signer to stop.
-func Run(ctx context.Context, s *step.Session, timeouts readiness.Patience, releaseTimeout step.Limit) (step.Result, error) {
-	recorded, err := plan.Recorded(s.Network.Status.LastOperation)
+func Run(ctx context.Context, s *step.Session, timeouts readiness.Patience, releaseTimeout step.WaitLimit) (step.Result, error) {
+	recorded, err := plan.FromStatus(s.Network.Status.LastOperation)
 	if err != nil {
 		return step.Result{}, err
 	}
-	if recorded.Moving == nil {
+	if recorded.Handover == nil {
 		return step.Result{Message: "the plan has no key to hand over"}, nil
 	}
-	recorded.Moving.Ordinal = recorded.Subject(s.Order)
-	m := mover{Handover: New(s, restart.New(s, timeouts)), Moving: *recorded.Moving, release: releaseTimeout}
-	if m.To != "" { // the validator moves to another Kubernetes cluster
-		return m.runMove(ctx, m.Moving, releaseTimeout)
+	recorded.Handover.Ordinal = recorded.SubjectOrdinal(s.Layout)
+	m := keyHandover{Handover: New(s, restart.New(s, timeouts)), KeyHandover: *recorded.Handover, releaseTimeout: releaseTimeout}
+	if m.ToCluster != "" { // the validator moves to another Kubernetes cluster
+		return m.runClusterMove(ctx, m.KeyHandover, releaseTimeout)
 	}
-	if m.Side == plan.In { // the key arrives from another network
-		return m.arrive(ctx)
+	if m.Side == plan.SideIn { // the key arrives from another network
+		return m.runArrival(ctx)
 	}
 	// The key moves to a remote signer, or out to another network. A key that has already moved out has nothing left to
 	// record.
-	title := s.Order.Title(m.Ordinal)
-	if m.Side != plan.Out || m.Floor == 0 {
-		if err := m.begin(ctx); err != nil {
+	title := s.Layout.DisplayName(m.Ordinal)
+	if m.Side != plan.SideOut || m.MinSigningHeight == 0 {
+		if err := m.recordStart(ctx); err != nil {
 			return step.Result{}, err
 		}
 	}
-	if m.Floor == 0 { // the key has not been released yet
+	if m.MinSigningHeight == 0 { // the key has not been released yet
 		// Store the height in the plan too, so that a run that is killed after the handover does not start over.
-		m.Floor, err = m.releaseKey(ctx, m.Ordinal, releaseTimeout, func(vnet *v1alpha1.ValidatorNetwork, height int64) {
-			recorded.Moving.Floor = height
+		m.MinSigningHeight, err = m.releaseKey(ctx, m.Ordinal, releaseTimeout, func(vnet *v1alpha1.ValidatorNetwork, height int64) {
+			recorded.Handover.MinSigningHeight = height
 			if text, err := json.Marshal(recorded); err == nil {
-				network.Planned(vnet, s.Common.RunUID, string(text))
+				network.RecordPlan(vnet, s.Common.RunUID, string(text))
 			}
 		})
 		if err != nil {
 			return step.Result{}, err
 		}
 	}
-	if m.Side == plan.Out {
-		fenceReleased(ctx, s, m.Ordinal)
-		res := step.Advising(releasedMessage(title, m.Floor))
+	if m.Side == plan.SideOut {
+		fenceSource(ctx, s, m.Ordinal)
+		res := step.ResultWithAdvice(releasedMessage(title, m.MinSigningHeight))
 		res.Outputs = m.outputs()
 		return res, nil
 	}
-	return m.awaitSigner(ctx, title+" signs with its new signer")
+	return m.verifyAndReport(ctx, title+" signs with its new signer")
 }
 
 // keyHandover moves the key of one validator to another signer or network.
-type mover struct {
+type keyHandover struct {
 	*Handover
-	plan.Moving
-	release step.Limit
+	plan.KeyHandover
+	releaseTimeout step.WaitLimit
 }
 
-func (m *mover) outputs() map[string]string {
-	return map[string]string{"floor": strconv.FormatInt(m.Floor, 10)}
+func (m *keyHandover) outputs() map[string]string {
+	return map[string]string{"floor": strconv.FormatInt(m.MinSigningHeight, 10)}
 }
 
 // recordStart records the handover in the status as a Transition. If an earlier run has left a Transition at the same
 // stage, recordStart continues it.
-func (m *mover) begin(ctx context.Context) error {
-	workloads, err := m.Units(ctx)
+func (m *keyHandover) recordStart(ctx context.Context) error {
+	workloads, err := m.ListNodeStates(ctx)
 	if err != nil {
 		return err
 	}
-	entry, pending := network.Entry(m.s.Network, m.Ordinal), network.Transition(m.s.Network, m.Ordinal)
+	entry, pending := network.RosterEntryOf(m.session.Network, m.Ordinal), network.TransitionOf(m.session.Network, m.Ordinal)
 	// A release that has stalled, which means that it needed the user's help, starts over with another restart of the
 	// pod. That is not possible if the pod has missed a chain upgrade, because only the upgrade may then replace it.
-	canRestartPod := m.Floor == 0 && rollout.PodPredates(m.s.Network, workloads.Each[m.Ordinal]) == nil
-	sameStage := pending != nil && pending.Kind == v1alpha1.TransitionHandover && pending.MinSigningHeight == m.Floor
+	canRestartPod := m.MinSigningHeight == 0 && rollout.UpgradeThatOutdatesPod(m.session.Network, workloads.ByOrdinal[m.Ordinal]) == nil
+	sameStage := pending != nil && pending.Kind == v1alpha1.TransitionHandover && pending.MinSigningHeight == m.MinSigningHeight
 	if !sameStage || (pending.Stalled != "" && canRestartPod) {
-		pending = gate.Start(v1alpha1.TransitionHandover, m.Floor, workloads.Each[m.Ordinal])
-		pending.ToKey, pending.RemoteSigner, pending.MinSigningHeight = entry.Address, true, m.Floor
+		pending = gate.NewTransition(v1alpha1.TransitionHandover, m.MinSigningHeight, workloads.ByOrdinal[m.Ordinal])
+		pending.ToKey, pending.RemoteSigner, pending.MinSigningHeight = entry.Address, true, m.MinSigningHeight
 		if entry.RemoteSigner { // the pod has no private key, so it need not be replaced
 			pending.Pod = ""
 		}
 	}
 	pending.Side, pending.Stalled = m.Side, ""
 	if pending.Height == 0 {
-		observed, err := m.Census(ctx)
+		observed, err := m.TakeCensus(ctx)
 		if err != nil {
 			return err
 		}
 		// Check that the chain keeps its quorum without this validator. The plan step has already passed this check, so
 		// a failure may only mean that another validator has missed a vote. Wait for the quorum instead of failing.
-		if plan.RefuseRestart(m.s.Network, observed, m.Ordinal) != nil {
+		if plan.CheckRestart(m.session.Network, observed, m.Ordinal) != nil {
 			alreadyStoppedSigning := func(context.Context) bool { return false }
-			if err := m.AwaitSpare(ctx, m.Ordinal, alreadyStoppedSigning); err != nil {
+			if err := m.AwaitQuorumWithout(ctx, m.Ordinal, alreadyStoppedSigning); err != nil {
 				return err
 			}
-			observed = m.Last
+			observed = m.LastCensus
 		}
 		// Record the height at which the validator would be jailed for downtime. That deadline shortens the pod's
 		// termination grace period, during which the validator would miss more blocks.
-		blocksUntilJail, err := gate.JailBudget(ctx, m.s, observed, observed.Get(m.Ordinal))
+		blocksUntilJail, err := gate.JailBudget(ctx, m.session, observed, observed.Get(m.Ordinal))
 		if err != nil {
 			return err
 		}
@@ -133,17 +135,17 @@ func (m *mover) begin(ctx context.Context) error {
 			pending.JailHeight = observed.Height + blocksUntilJail
 		}
 	}
-	return m.Begin(ctx, map[int]*v1alpha1.Transition{m.Ordinal: pending})
+	return m.BeginTransitions(ctx, map[int]*v1alpha1.Transition{m.Ordinal: pending})
 }
 
 // verifyAndReport waits until the new signer signs, and returns the step's result.
-func (m *mover) awaitSigner(ctx context.Context, successMessage string) (step.Result, error) {
-	if err := m.proveSigner(ctx, m.Ordinal); err != nil {
+func (m *keyHandover) verifyAndReport(ctx context.Context, successMessage string) (step.Result, error) {
+	if err := m.verifyNewSigner(ctx, m.Ordinal); err != nil {
 		return step.Result{}, err
 	}
-	if err := plan.RequireUnjailed(m.Last, m.Ordinal, "has moved"); err != nil {
+	if err := plan.RequireUnjailed(m.LastCensus, m.Ordinal, "has moved"); err != nil {
 		return step.Result{}, err
 	}
-	m.s.Event(ctx, network.Normal, "HandedOver", successMessage)
+	m.session.RecordEvent(ctx, network.EventNormal, "HandedOver", successMessage)
 	return step.Result{Message: successMessage, Outputs: m.outputs()}, nil
 }

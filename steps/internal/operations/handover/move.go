@@ -33,46 +33,46 @@ import (
 // A cancelled move has the source as both ToCluster and FromCluster, and continues at the second stage.
 
 // clusterMove moves one validator to another Kubernetes cluster.
-type move struct {
+type clusterMove struct {
 	*Handover
 	ordinal int
 }
 
 // runClusterMove continues the move that the plan step has recorded.
-func (h *Handover) runMove(ctx context.Context, planned plan.Moving, releaseTimeout step.Limit) (step.Result, error) {
-	m, title := move{h, planned.Ordinal}, h.s.Order.Title(planned.Ordinal)
-	if network.Move(h.s.Network, m.ordinal) != nil { // otherwise an earlier attempt of the step has ended it
+func (h *Handover) runClusterMove(ctx context.Context, planned plan.KeyHandover, releaseTimeout step.WaitLimit) (step.Result, error) {
+	m, title := clusterMove{h, planned.Ordinal}, h.session.Layout.DisplayName(planned.Ordinal)
+	if network.ClusterMoveOf(h.session.Network, m.ordinal) != nil { // otherwise an earlier attempt of the step has ended it
 		message, err := m.runStages(ctx, releaseTimeout)
-		if err != nil || h.s.Order.Cluster(m.ordinal) == planned.To {
-			return step.Advising(message), err
+		if err != nil || h.session.Layout.Cluster(m.ordinal) == planned.ToCluster {
+			return step.ResultWithAdvice(message), err
 		}
 	}
-	if h.s.Order.Cluster(m.ordinal) != planned.To {
+	if h.session.Layout.Cluster(m.ordinal) != planned.ToCluster {
 		return step.Result{}, fault.New(fault.Refused, "the move of %s was called off", title).
-			Hint("run: %s", moveCommand(h.s, m.ordinal, planned.To))
+			WithAdvice("run: %s", moveCommand(h.session, m.ordinal, planned.ToCluster))
 	}
-	return step.Result{Message: title + " runs in cluster " + planned.To}, nil
+	return step.Result{Message: title + " runs in cluster " + planned.ToCluster}, nil
 }
 
 // finish continues the move of an earlier run.
-func (m move) finish(ctx context.Context, current workload.Unit) error {
-	if pending := m.Pending(m.ordinal); pending.MinSigningHeight == 0 && gate.Untouched(current, pending) {
-		return m.Drop(ctx, m.ordinal) // cancel: the old pod still signs, and no user is present to supply the key
+func (m clusterMove) finish(ctx context.Context, current workload.NodeState) error {
+	if pending := m.PendingTransition(m.ordinal); pending.MinSigningHeight == 0 && gate.OldPodStillExists(current, pending) {
+		return m.DropTransition(ctx, m.ordinal) // cancel: the old pod still signs, and no user is present to supply the key
 	}
-	_, err := m.runStages(ctx, releaseLimit)
+	_, err := m.runStages(ctx, defaultReleaseTimeout)
 	return err
 }
 
 // runStages runs the remaining stages, and returns the message for the user.
-func (m move) runStages(ctx context.Context, releaseTimeout step.Limit) (message remedy.Advice, err error) {
+func (m clusterMove) runStages(ctx context.Context, releaseTimeout step.WaitLimit) (message remedy.Advice, err error) {
 	// Require only this validator's cluster to be reachable until the function returns.
-	defer m.s.Focus(roster.Ordinals{m.ordinal})()
-	pending := m.Pending(m.ordinal)
+	defer m.session.RequireOnlyClustersOf(roster.Ordinals{m.ordinal})()
+	pending := m.PendingTransition(m.ordinal)
 	if pending.MinSigningHeight == 0 {
-		err = m.release(ctx, releaseTimeout)
+		err = m.releaseSourceKey(ctx, releaseTimeout)
 	}
 	if err == nil {
-		err = writeClusterToSpec(ctx, m.s, m.ordinal)
+		err = writeClusterToSpec(ctx, m.session, m.ordinal)
 	}
 	var sourceStopped bool
 	switch {
@@ -82,26 +82,26 @@ func (m move) runStages(ctx context.Context, releaseTimeout step.Limit) (message
 		sourceStopped, err = m.switchNodes(ctx)
 	default:
 		sourceStopped = m.stopKeylessSource(ctx)
-		err = m.takeKey(ctx, releaseTimeout)
+		err = m.startDestinationWithKey(ctx, releaseTimeout)
 	}
 	if err == nil {
-		err = m.prove(ctx)
+		err = m.verifySigning(ctx)
 	}
 	if err != nil {
 		return remedy.None, err
 	}
-	message = m.outcome(pending, sourceStopped)
-	m.s.Event(ctx, network.Normal, v1alpha1.EventHandedOver, message.String())
+	message = m.successMessage(pending, sourceStopped)
+	m.session.RecordEvent(ctx, network.EventNormal, v1alpha1.EventHandedOver, message.String())
 	return message, nil
 }
 
 // successMessage describes the finished move, and tells the user what remains to be done.
-func (m move) outcome(finished *v1alpha1.Transition, sourceStopped bool) remedy.Advice {
-	title, statefulSet := m.s.Order.Title(m.ordinal), m.s.Order.StatefulSet(m.ordinal)
+func (m clusterMove) successMessage(finished *v1alpha1.Transition, sourceStopped bool) remedy.Advice {
+	title, statefulSet := m.session.Layout.DisplayName(m.ordinal), m.session.Layout.StatefulSetName(m.ordinal)
 	message := remedy.New("%s now signs in cluster %s", title, finished.ToCluster)
-	if m.Last.Get(m.ordinal).Member == nil {
+	if m.LastCensus.Get(m.ordinal).SetEntry == nil {
 		message = remedy.New("%s now runs in cluster %s, but is not in consensus (%s)",
-			title, finished.ToCluster, remedy.Unjail(m.s.Order.Name(m.ordinal)))
+			title, finished.ToCluster, remedy.Unjail(m.session.Layout.Name(m.ordinal)))
 	}
 	switch {
 	case finished.FromCluster == finished.ToCluster:
@@ -115,70 +115,70 @@ func (m move) outcome(finished *v1alpha1.Transition, sourceStopped bool) remedy.
 
 // verifySigning completes the move once the validator signs. If the validator does not sign, it replaces the advice
 // that is recorded for an ordinary restart with advice for a move.
-func (m move) prove(ctx context.Context) error {
-	err := m.Conclude(ctx, roster.Ordinals{m.ordinal}, nil)
-	if pending := m.Pending(m.ordinal); err != nil && pending != nil && pending.Stalled != "" {
-		return m.stall(ctx, err, remedy.New("if the chain data is damaged, run %s; otherwise %s",
-			remedy.Resync(m.s.Order.Name(m.ordinal)), remedy.FixNode.As("fix its pod in cluster %s", pending.ToCluster)))
+func (m clusterMove) verifySigning(ctx context.Context) error {
+	err := m.VerifyOrRollBack(ctx, roster.Ordinals{m.ordinal}, nil)
+	if pending := m.PendingTransition(m.ordinal); err != nil && pending != nil && pending.Stalled != "" {
+		return m.markStalled(ctx, err, remedy.New("if the chain data is damaged, run %s; otherwise %s",
+			remedy.Resync(m.session.Layout.Name(m.ordinal)), remedy.FixNode.WithText("fix its pod in cluster %s", pending.ToCluster)))
 	}
 	return err
 }
 
 // markStalled records in the status that the move cannot continue without the user. It extends the advice with the
 // commands that continue and cancel the move.
-func (m move) stall(ctx context.Context, cause error, advice remedy.Advice) error {
-	pending := m.Pending(m.ordinal)
-	fullAdvice := remedy.New("%s, then run: %s", advice, moveCommand(m.s, m.ordinal, pending.ToCluster))
+func (m clusterMove) markStalled(ctx context.Context, cause error, advice remedy.Advice) error {
+	pending := m.PendingTransition(m.ordinal)
+	fullAdvice := remedy.New("%s, then run: %s", advice, moveCommand(m.session, m.ordinal, pending.ToCluster))
 	if pending.FromCluster != pending.ToCluster {
 		fullAdvice = remedy.New("%s; to go back, use --to %s", fullAdvice, pending.FromCluster)
 	}
-	return m.Stall(ctx, roster.Ordinals{m.ordinal}, fault.New(fault.CodeOf(cause), "%s", withoutHint(cause)).Hint("%s", fullAdvice))
+	return m.MarkStalled(ctx, roster.Ordinals{m.ordinal}, fault.New(fault.CodeOf(cause), "%s", messageWithoutAdvice(cause)).WithAdvice("%s", fullAdvice))
 }
 
 // messageWithoutAdvice returns an error's text without the advice that is attached to it. It is used where that advice
 // does not apply to a move.
-func withoutHint(err error) string {
+func messageWithoutAdvice(err error) string {
 	var faultErr *fault.Error
 	if errors.As(err, &faultErr) {
 		err = faultErr.Err
 	}
 	const maxLength = 500 // leaves room for the move's own advice in Transition.Stalled
-	return fault.Clip(step.Line(err), maxLength)
+	return fault.Truncate(step.ErrorLine(err), maxLength)
 }
 
 // moveCommand returns the command with which the user starts or continues a validator's move to a cluster.
 func moveCommand(s *step.Session, ordinal int, cluster string) remedy.Command {
-	return remedy.Handover(s.Order.Name(ordinal)).With(operation.ParamTo, cluster)
+	return remedy.Handover(s.Layout.Name(ordinal)).WithParameter(operation.ParamTo, cluster)
 }
 
 // recordTransition writes the move's Transition to the status. If the Transition has a minimum signing height, the key
 // has been released. The same write then assigns the validator to the destination cluster, and the session uses that
 // cluster from then on.
-func (m move) record(ctx context.Context, next *v1alpha1.Transition) error {
-	err := m.Record(ctx, func(vnet *v1alpha1.ValidatorNetwork) {
+func (m clusterMove) recordTransition(ctx context.Context, next *v1alpha1.Transition) error {
+	err := m.UpdateStatus(ctx, func(vnet *v1alpha1.ValidatorNetwork) {
 		network.SetTransition(vnet, m.ordinal, next)
 		if next.MinSigningHeight > 0 {
-			entry := network.Entry(vnet, m.ordinal)
+			entry := network.RosterEntryOf(vnet, m.ordinal)
 			// Until the destination has accepted the key, the entry is marked as having a remote signer. That mark is
 			// used for every released key, and keeps any run from restarting a pod with the private key.
 			entry.Cluster = next.ToCluster
-			entry.RemoteSigner = next.RemoteSigner || next.Side != plan.In
+			entry.RemoteSigner = next.RemoteSigner || next.Side != plan.SideIn
 		}
 	})
-	if err != nil || next.MinSigningHeight == 0 || m.s.Order.Cluster(m.ordinal) == next.ToCluster {
+	if err != nil || next.MinSigningHeight == 0 || m.session.Layout.Cluster(m.ordinal) == next.ToCluster {
 		return err
 	}
-	return useCluster(m.s, m.ordinal, next.ToCluster)
+	return useCluster(m.session, m.ordinal, next.ToCluster)
 }
 
 // useCluster makes a session look for a validator's workload, Secret and chain node in the given cluster.
 func useCluster(s *step.Session, ordinal int, cluster string) error {
 	// s.Use rebuilds s.Order from the ValidatorNetwork, which lacks the validators that this run removes. The new value
 	// is therefore derived from the current s.Order, and assigned afterwards.
-	vnet, layout := s.Network.DeepCopy(), s.Order.Placing(ordinal, cluster)
-	network.Entry(vnet, ordinal).Cluster = cluster
-	err := s.Use(vnet)
-	s.Order = layout
+	vnet, layout := s.Network.DeepCopy(), s.Layout.WithValidatorInCluster(ordinal, cluster)
+	network.RosterEntryOf(vnet, ordinal).Cluster = cluster
+	err := s.UseNetwork(vnet)
+	s.Layout = layout
 	return err
 }
 
@@ -191,34 +191,34 @@ func sessionInCluster(s *step.Session, ordinal int, cluster string) (*step.Sessi
 
 // writeClusterToSpec copies the validator's cluster from status.roster into the spec.
 func writeClusterToSpec(ctx context.Context, s *step.Session, ordinal int) error {
-	_, err := s.Store.Replace(ctx, s.Held.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
-		return network.SpecifyCluster(vnet, s.Order.Name(ordinal), s.Order.Cluster(ordinal))
+	_, err := s.Store.Replace(ctx, s.LockHold.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
+		return network.SpecifyCluster(vnet, s.Layout.Name(ordinal), s.Layout.Cluster(ordinal))
 	})
 	return err
 }
 
 // stopChainNode scales the validator's StatefulSet in the cluster of session s to zero, once the chain keeps its quorum
 // without the validator. It waits until the pod is gone.
-func (m move) stop(ctx context.Context, s *step.Session) error {
-	err := gate.New(s, m.Patience).Stop(ctx, gate.Request{Purpose: admission.Move, Nodes: roster.Ordinals{m.ordinal}, ScaleToZero: true})
+func (m clusterMove) stopChainNode(ctx context.Context, s *step.Session) error {
+	err := gate.New(s, m.Timeouts).Stop(ctx, gate.StopRequest{Purpose: admission.Move, Nodes: roster.Ordinals{m.ordinal}, ScaleToZero: true})
 	if err != nil {
 		return err
 	}
-	return s.Wait(ctx, "the pod of "+gate.Locate(s, m.ordinal)+" to be gone",
-		restartLimit, m.Patience.ReadyPoll, func(ctx context.Context) (step.Outcome, error) {
+	return s.Wait(ctx, "the pod of "+gate.NameWithCluster(s, m.ordinal)+" to be gone",
+		restartTimeout, m.Timeouts.ReadyPoll, func(ctx context.Context) (step.PollResult, error) {
 			workloads, err := s.Workload.List(ctx)
-			if err != nil && m.Pending(m.ordinal).RemoteSigner {
+			if err != nil && m.PendingTransition(m.ordinal).RemoteSigner {
 				return step.Done(), nil // stop waiting: the validator may be missing blocks, so the caller must check its signatures now
 			}
-			isGone := err == nil && workloads.Each[m.ordinal].Pod == nil && !workloads.Each[m.ordinal].Asked
+			isGone := err == nil && workloads.ByOrdinal[m.ordinal].Pod == nil && !workloads.ByOrdinal[m.ordinal].ExpectsPod
 			return step.DoneIf(isGone, "its termination"), err
 		})
 }
 
 // moveTransition returns a copy of a move's Transition that names no pod to replace, and that keeps the workload's
 // current revision of the pod template.
-func moveTransition(original v1alpha1.Transition, current workload.Unit) *v1alpha1.Transition {
-	revision := cmp.Or(current.Revision, current.Next)
+func moveTransition(original v1alpha1.Transition, current workload.NodeState) *v1alpha1.Transition {
+	revision := cmp.Or(current.PodRevision, current.NextPodRevision)
 	return &v1alpha1.Transition{
 		Kind:             v1alpha1.TransitionHandover,
 		Height:           original.Height,
@@ -234,25 +234,25 @@ func moveTransition(original v1alpha1.Transition, current workload.Unit) *v1alph
 
 // workloadInCluster returns a validator's pod and workload in a cluster. It fails if that cluster has no StatefulSet
 // for the validator.
-func installedIn(ctx context.Context, s *step.Session, ordinal int, cluster string) (workload.Unit, error) {
+func workloadInCluster(ctx context.Context, s *step.Session, ordinal int, cluster string) (workload.NodeState, error) {
 	clusterSession, err := sessionInCluster(s, ordinal, cluster)
 	if err != nil {
-		return workload.Unit{}, err
+		return workload.NodeState{}, err
 	}
-	defer clusterSession.Focus(roster.Ordinals{ordinal})()
+	defer clusterSession.RequireOnlyClustersOf(roster.Ordinals{ordinal})()
 	workloads, err := clusterSession.Workload.List(ctx)
-	if errors.Is(err, workload.ErrUnknown) { // reword the error, whose message assumes that the validator already runs in that cluster
+	if errors.Is(err, workload.ErrClusterUnreadable) { // reword the error, whose message assumes that the validator already runs in that cluster
 		err = fault.New(fault.CodeOf(err), "cannot read cluster %s", cluster).Because("%s", fault.Describe(err).Cause).
-			Hint("check it with %s, and %s", remedy.Doctor(), remedy.CommandAgain)
+			WithAdvice("check it with %s, and %s", remedy.Doctor(), remedy.RunCommandAgain)
 	}
 	if err != nil {
-		return workload.Unit{}, err
+		return workload.NodeState{}, err
 	}
-	found := workloads.Each[ordinal]
-	if found.Image == "" {
-		return found, fault.New(fault.Config, "cluster %s has no StatefulSet %s", cluster, s.Order.StatefulSet(ordinal)).
-			Hint("install it there, with a temporary consensus key or a remote signer's public key in Secret %s, then run: %s",
-				s.Order.Secret(ordinal), moveCommand(s, ordinal, cluster))
+	found := workloads.ByOrdinal[ordinal]
+	if found.TemplateImage == "" {
+		return found, fault.New(fault.Config, "cluster %s has no StatefulSet %s", cluster, s.Layout.StatefulSetName(ordinal)).
+			WithAdvice("install it there, with a temporary consensus key or a remote signer's public key in Secret %s, then run: %s",
+				s.Layout.SecretName(ordinal), moveCommand(s, ordinal, cluster))
 	}
 	return found, nil
 }

@@ -37,12 +37,12 @@ func TestWhichMovesAreRefusedFromTheSpec(t *testing.T) {
 		},
 	} {
 		steptest.Run(t, want, func(t *testing.T, f *steptest.Fake) {
-			f.Spread()
+			f.SpanClusters()
 			r := Request{To: "b"}
 			change(f.Network, &r)
 			s := f.Session(t)
 			s.Clients.Cluster = "b"
-			requireOutcome(t, refuseMoveRequest(s, r, 0), want)
+			requireOutcome(t, checkMoveRequest(s, r, 0), want)
 		})
 	}
 }
@@ -55,23 +55,23 @@ func TestWhichNewNodeMayTakeOver(t *testing.T) {
 		signer bool
 		want   string
 	}{
-		"a temporary key":                {node: steptest.Validator{Key: temporary, NodeKey: temporary}},
-		"not synced":                     {node: steptest.Validator{Key: temporary, NodeKey: temporary, CatchingUp: true}, want: "is catching up"},
+		"a temporary key":                {node: steptest.Validator{SecretKeyNumber: temporary, NodeKeyNumber: temporary}},
+		"not synced":                     {node: steptest.Validator{SecretKeyNumber: temporary, NodeKeyNumber: temporary, CatchingUp: true}, want: "is catching up"},
 		"the staked key":                 {want: "must hold a temporary"},
-		"another validator's key":        {node: steptest.Validator{Key: 1, NodeKey: 1}, want: "must hold a temporary"},
-		"the staked key in its pod":      {node: steptest.Validator{Key: temporary}, want: "can double-sign"},
-		"a signer":                       {signer: true, node: steptest.Validator{Remote: true}},
+		"another validator's key":        {node: steptest.Validator{SecretKeyNumber: 1, NodeKeyNumber: 1}, want: "must hold a temporary"},
+		"the staked key in its pod":      {node: steptest.Validator{SecretKeyNumber: temporary}, want: "can double-sign"},
+		"a signer":                       {signer: true, node: steptest.Validator{HasRemoteSigner: true}},
 		"a signer's private key":         {signer: true, want: "only the public key"},
-		"a signer that is not connected": {signer: true, node: steptest.Validator{Remote: true, Down: true}, want: "connect the signer"},
-		"a signer with another key":      {signer: true, node: steptest.Validator{Remote: true, NodeKey: temporary}, want: "runs with consensus key"},
+		"a signer that is not connected": {signer: true, node: steptest.Validator{HasRemoteSigner: true, IsUnreachable: true}, want: "connect the signer"},
+		"a signer with another key":      {signer: true, node: steptest.Validator{HasRemoteSigner: true, NodeKeyNumber: temporary}, want: "runs with consensus key"},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			c.node.Unit, c.node.Status = f.Validators[0].Unit, chain.Bonded
+			c.node.NodeState, c.node.Status = f.Validators[0].NodeState, chain.Bonded
 			f.Validators[0] = &c.node
 			s := f.Session(t)
-			seen, err := s.Take(t.Context(), census.Options{})
+			seen, err := s.TakeCensus(t.Context(), census.Options{})
 			require.NoError(t, err)
-			requireOutcome(t, refuseNewNode(t.Context(), s, seen, 0, &v1alpha1.Transition{ToKey: steptest.Address(0), RemoteSigner: c.signer}), c.want)
+			requireOutcome(t, checkDestinationNode(t.Context(), s, seen, 0, &v1alpha1.Transition{ToKey: steptest.Address(0), RemoteSigner: c.signer}), c.want)
 		})
 	}
 }
@@ -80,7 +80,7 @@ func TestWhereAMoveContinues(t *testing.T) {
 	t.Parallel()
 	// The roster has cluster a.
 	leaving := &v1alpha1.Transition{FromCluster: "a", ToCluster: "b", Stalled: "yes"}
-	arriving := &v1alpha1.Transition{FromCluster: "b", ToCluster: "a", MinSigningHeight: 7, Side: plan.In, Stalled: "yes"}
+	arriving := &v1alpha1.Transition{FromCluster: "b", ToCluster: "a", MinSigningHeight: 7, Side: plan.SideIn, Stalled: "yes"}
 	switching := &v1alpha1.Transition{FromCluster: "b", ToCluster: "a", MinSigningHeight: 7, RemoteSigner: true}
 	for name, c := range map[string]struct {
 		pending  *v1alpha1.Transition
@@ -89,17 +89,17 @@ func TestWhereAMoveContinues(t *testing.T) {
 	}{
 		"a new move releases the key":         {nil, "b", "a", 0},
 		"a stalled release starts over":       {leaving, "b", "a", 0},
-		"a release is called off":             {leaving, "a", "a", steptest.Height},
+		"a release is called off":             {leaving, "a", "a", steptest.StartHeight},
 		"a stalled arrival keeps its height":  {arriving, "a", "b", 7},
 		"a return needs a release of its own": {arriving, "b", "a", 0},
-		"a remote signer returns at once":     {switching, "b", "b", steptest.Height},
+		"a remote signer returns at once":     {switching, "b", "b", steptest.StartHeight},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			f.Spread()
-			seen, err := f.Session(t).Take(t.Context(), census.Options{})
+			f.SpanClusters()
+			seen, err := f.Session(t).TakeCensus(t.Context(), census.Options{})
 			require.NoError(t, err)
 			// During a move the roster shows a released key as remote.
-			next := nextMove(seen, seen.Get(0), c.pending != nil, c.pending, c.to)
+			next := transitionForRequest(seen, seen.Get(0), c.pending != nil, c.pending, c.to)
 			require.Equal(t, []any{c.from, c.to, c.floor, c.pending == switching}, []any{next.FromCluster, next.ToCluster, next.MinSigningHeight, next.RemoteSigner})
 			require.Empty(t, next.Side+next.Stalled)
 		})

@@ -21,37 +21,37 @@ import (
 
 // switchTimeout bounds each wait for the destination's chain node. The plan step has checked that the validator can
 // miss that many blocks without being jailed.
-var switchLimit = step.Limit{Blocks: 10}
+var switchTimeout = step.WaitLimit{Blocks: 10}
 
 // switchNodes stops the source's chain node, and checks that the validator continues to sign through the destination's
 // node. If it does not, the source's node is started again.
-func (m move) switchNodes(ctx context.Context) (sourceStopped bool, err error) {
-	pending := m.Pending(m.ordinal)
+func (m clusterMove) switchNodes(ctx context.Context) (sourceStopped bool, err error) {
+	pending := m.PendingTransition(m.ordinal)
 	if pending.FromCluster == pending.ToCluster { // the move was cancelled
 		return false, m.restartSource(ctx)
 	}
-	source, err := sessionInCluster(m.s, m.ordinal, pending.FromCluster)
+	source, err := sessionInCluster(m.session, m.ordinal, pending.FromCluster)
 	if err != nil {
 		return false, err
 	}
 	err = m.awaitDestination(ctx, "to be synced and connected to the signer", func(observed *census.Census, validator *census.Validator) bool {
-		return observed.Serves(*validator)
+		return observed.IsReadyAndSynced(*validator)
 	})
 	// If the source is unreachable, continue without stopping it. A move that stayed pending would block the
 	// replacement of that cluster's other validators.
 	if _, reachable := m.sourceState(ctx, source); err == nil && reachable {
-		err = m.stop(ctx, source)
+		err = m.stopChainNode(ctx, source)
 	}
 	if err == nil {
 		var sourceStoppedAt int64
 		err = m.awaitDestination(ctx, "to sign", func(observed *census.Census, validator *census.Validator) bool {
 			sourceStoppedAt = cmp.Or(sourceStoppedAt, observed.Height)
-			// Votes of the source's node may appear in up to plan.MaxLate further blocks. A validator outside the set
+			// Votes of the source's node may appear in up to plan.MaxLateSignatureBlocks further blocks. A validator outside the set
 			// cannot sign at all.
-			return observed.SignedSince(pending.ToKey, sourceStoppedAt+plan.MaxLate) > 0 || validator.Member == nil
+			return observed.SigningStreakAbove(pending.ToKey, sourceStoppedAt+plan.MaxLateSignatureBlocks) > 0 || validator.SetEntry == nil
 		})
 	}
-	failed := fault.Is(err, fault.TimedOut) || fault.Is(err, fault.Refused)
+	failed := fault.HasCode(err, fault.TimedOut) || fault.HasCode(err, fault.Refused)
 	if ctx.Err() == nil && failed && !control.Disabled("move-rollback") {
 		return false, m.rollBack(ctx, err)
 	}
@@ -60,50 +60,50 @@ func (m move) switchNodes(ctx context.Context) (sourceStopped bool, err error) {
 }
 
 // sourceState reports whether the source has no pod, and whether its cluster could be read.
-func (m move) sourceState(ctx context.Context, source *step.Session) (stopped, reachable bool) {
+func (m clusterMove) sourceState(ctx context.Context, source *step.Session) (stopped, reachable bool) {
 	workloads, err := source.Workload.List(ctx)
-	return err == nil && workloads.Each[m.ordinal].Pod == nil, err == nil
+	return err == nil && workloads.ByOrdinal[m.ordinal].Pod == nil, err == nil
 }
 
 // awaitDestination waits until isDone returns true for the validator. waitingFor describes that condition for the user.
-func (m move) awaitDestination(
+func (m clusterMove) awaitDestination(
 	ctx context.Context, waitingFor string, isDone func(*census.Census, *census.Validator) bool,
 ) error {
-	return m.s.WaitBlocks(ctx, "the new node of "+m.s.Order.Title(m.ordinal), switchLimit, m.Patience.ReadyPoll,
-		func(ctx context.Context, _ *step.Pulse) (step.Outcome, error) {
-			observed, err := m.Census(ctx, m.ordinal)
-			description := "the node in cluster " + m.s.Order.Cluster(m.ordinal) + " " + waitingFor
+	return m.session.WaitOnBlocks(ctx, "the new node of "+m.session.Layout.DisplayName(m.ordinal), switchTimeout, m.Timeouts.ReadyPoll,
+		func(ctx context.Context, _ *step.BlockMonitor) (step.PollResult, error) {
+			observed, err := m.TakeCensus(ctx, m.ordinal)
+			description := "the node in cluster " + m.session.Layout.Cluster(m.ordinal) + " " + waitingFor
 			return step.DoneIf(err == nil && isDone(observed, observed.Get(m.ordinal)), description), err
 		})
 }
 
 // rollBack returns the validator to the source cluster. It always returns an error, which explains why the move has
 // failed.
-func (m move) rollBack(ctx context.Context, cause error) error {
-	pending := m.Pending(m.ordinal)
-	sourceWorkload, err := installedIn(ctx, m.s, m.ordinal, pending.FromCluster)
+func (m clusterMove) rollBack(ctx context.Context, cause error) error {
+	pending := m.PendingTransition(m.ordinal)
+	sourceWorkload, err := workloadInCluster(ctx, m.session, m.ordinal, pending.FromCluster)
 	if err != nil {
-		return m.stall(ctx, fault.New(fault.TimedOut, "%s; the move cannot be rolled back: %s",
-			withoutHint(cause), withoutHint(err)), remedy.FixNode.As("check the node and its signer").Advice())
+		return m.markStalled(ctx, fault.New(fault.TimedOut, "%s; the move cannot be rolled back: %s",
+			messageWithoutAdvice(cause), messageWithoutAdvice(err)), remedy.FixNode.WithText("check the node and its signer").Advice())
 	}
 	reversal := moveTransition(*pending, sourceWorkload)
 	reversal.ToCluster = pending.FromCluster
-	if err := m.record(ctx, reversal); err != nil {
+	if err := m.recordTransition(ctx, reversal); err != nil {
 		return err
 	}
-	if _, err := m.runStages(ctx, releaseLimit); err != nil {
+	if _, err := m.runStages(ctx, defaultReleaseTimeout); err != nil {
 		return err
 	}
-	return fault.New(fault.TimedOut, "the move of %s to cluster %s %w", m.s.Order.Title(m.ordinal), pending.ToCluster, restart.ErrRolledBack).
-		Because("%s", withoutHint(cause)).
-		Hint("check that the new node has peers and that the signer serves both nodes, then run: %s", moveCommand(m.s, m.ordinal, pending.ToCluster))
+	return fault.New(fault.TimedOut, "the move of %s to cluster %s %w", m.session.Layout.DisplayName(m.ordinal), pending.ToCluster, restart.ErrRolledBack).
+		Because("%s", messageWithoutAdvice(cause)).
+		WithAdvice("check that the new node has peers and that the signer serves both nodes, then run: %s", moveCommand(m.session, m.ordinal, pending.ToCluster))
 }
 
 // restartSource starts the source's chain node after a move was cancelled.
-func (m move) restartSource(ctx context.Context) error {
-	err := gate.StartNode(ctx, m.s, admission.Move, m.ordinal)
-	if fault.Is(err, fault.Refused) {
-		return m.stall(ctx, err, remedy.RemovePrivateKey.As("replace the private key with its public key").Advice())
+func (m clusterMove) restartSource(ctx context.Context) error {
+	err := gate.StartNode(ctx, m.session, admission.Move, m.ordinal)
+	if fault.HasCode(err, fault.Refused) {
+		return m.markStalled(ctx, err, remedy.RemovePrivateKey.WithText("replace the private key with its public key").Advice())
 	}
 	return err
 }

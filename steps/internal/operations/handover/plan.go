@@ -23,7 +23,7 @@ import (
 )
 
 // This file checks and plans a handover, the move of a validator's consensus key to another signer. The previous signer
-// must first release the key: it stops, and the key is seen not to vote for plan.Silence blocks. The height at that
+// must first release the key: it stops, and the key is seen not to vote for plan.UnsignedBlocksBeforeHandover blocks. The height at that
 // moment is the new signer's minimum signing height, which the code calls Floor.
 
 // Request has the parameters of a handover.
@@ -41,127 +41,127 @@ type Request struct {
 func Plan(ctx context.Context, s *step.Session, request Request) (step.Result, error) {
 	if len(s.Common.Names) != 1 {
 		return step.Result{}, fault.New(fault.Config, "a handover takes exactly one validator, not %d", len(s.Common.Names)).
-			Hint("name one validator")
+			WithAdvice("name one validator")
 	}
-	ordinal, _ := s.Order.Ordinal(s.Common.Names[0]) // the name was validated when the session was set up
-	if pendingMove := network.Move(s.Network, ordinal); pendingMove != nil {
+	ordinal, _ := s.Layout.Ordinal(s.Common.Names[0]) // the name was validated when the session was set up
+	if pendingMove := network.ClusterMoveOf(s.Network, ordinal); pendingMove != nil {
 		request.To = cmp.Or(request.To, pendingMove.ToCluster)
 	}
 	if request.To != "" {
-		return planMove(ctx, s, request, ordinal)
+		return planClusterMove(ctx, s, request, ordinal)
 	}
-	return planKey(ctx, s, request, ordinal)
+	return planKeyHandover(ctx, s, request, ordinal)
 }
 
 // planKeyHandover plans a handover in which the validator's pod stays in its Kubernetes cluster.
-func planKey(ctx context.Context, s *step.Session, request Request, ordinal int) (step.Result, error) {
-	keysByOrdinal, err := s.Keys(ctx, []int{ordinal})
+func planKeyHandover(ctx context.Context, s *step.Session, request Request, ordinal int) (step.Result, error) {
+	keysByOrdinal, err := s.ReadKeys(ctx, []int{ordinal})
 	if err != nil {
 		return step.Result{}, err
 	}
-	if s.Common.Side == step.In {
+	if s.Common.Side == step.SideIn {
 		return planArrival(ctx, s, keysByOrdinal[ordinal], request.Floor)
 	}
 	if request.Floor != 0 {
 		return step.Result{}, fault.New(fault.Config, "a minimum signing height (floor) applies only to the destination network").
-			Hint("run the handover in the destination network with --in (in a workflow: -p side=in)")
+			WithAdvice("run the handover in the destination network with --in (in a workflow: -p side=in)")
 	}
-	if !keysByOrdinal[ordinal].Remote {
+	if !keysByOrdinal[ordinal].HasRemoteSigner {
 		return step.Result{}, fault.New(fault.Config,
-			"%s still holds the consensus key of %s: its next pod would sign in addition to the new signer", keysByOrdinal[ordinal].Source, s.Order.Title(ordinal)).
-			Hint("%s, which holds only the public key, and %s; keep the private key for the new signer%s",
-				remedy.RemovePrivateKey.As("replace the entry %s with %s",
-					s.Network.Spec.Keys.ConsensusEntry, s.Network.Spec.Keys.PublicEntry), remedy.Again, secretDeployerAdvice(ctx, s, ordinal))
+			"%s still holds the consensus key of %s: its next pod would sign in addition to the new signer", keysByOrdinal[ordinal].Source, s.Layout.DisplayName(ordinal)).
+			WithAdvice("%s, which holds only the public key, and %s; keep the private key for the new signer%s",
+				remedy.RemovePrivateKey.WithText("replace the entry %s with %s",
+					s.Network.Spec.Keys.ConsensusEntry, s.Network.Spec.Keys.PublicEntry), remedy.RunAgain, secretDeployerAdvice(ctx, s, ordinal))
 	}
-	observed, err := planning.Census(ctx, s)
+	observed, err := planning.TakeCensus(ctx, s)
 	if err != nil {
 		return step.Result{}, err
 	}
-	planned := plan.Moving{Ordinal: ordinal, Side: string(s.Common.Side)}
-	previousPlan, err := plan.Recorded(s.Network.Status.LastOperation)
+	planned := plan.KeyHandover{Ordinal: ordinal, Side: string(s.Common.Side)}
+	previousPlan, err := plan.FromStatus(s.Network.Status.LastOperation)
 	if err != nil {
 		return step.Result{}, err
 	}
-	validator, pending := observed.Get(ordinal), network.Transition(s.Network, ordinal)
+	validator, pending := observed.Get(ordinal), network.TransitionOf(s.Network, ordinal)
 	if pending != nil && pending.Kind == v1alpha1.TransitionHandover {
-		previousPlan.Moving = &plan.Moving{Ordinal: ordinal, Side: pending.Side, Floor: pending.MinSigningHeight}
+		previousPlan.Handover = &plan.KeyHandover{Ordinal: ordinal, Side: pending.Side, MinSigningHeight: pending.MinSigningHeight}
 	}
-	switch earlier := previousPlan.Moving; {
+	switch earlier := previousPlan.Handover; {
 	case validator == nil:
 		// The validator is unknown. acceptHandover refuses it.
-	case validator.Elsewhere() && planned.Side != plan.Out: // the key has already moved to another network
-		return step.Result{}, fault.New(fault.Refused, "another network has the key of %s", observed.Title(ordinal)).
-			Hint("to move the key back, release it in that network, and run here: %s",
-				remedy.Handover(s.Order.Name(ordinal)).With(operation.ParamSide, "in"))
-	case validator.Elsewhere():
-		if stillSigns, err := votedLately(ctx, s, observed, validator); err != nil {
+	case validator.HasMovedKey() && planned.Side != plan.SideOut: // the key has already moved to another network
+		return step.Result{}, fault.New(fault.Refused, "another network has the key of %s", observed.DisplayName(ordinal)).
+			WithAdvice("to move the key back, release it in that network, and run here: %s",
+				remedy.Handover(s.Layout.Name(ordinal)).WithParameter(operation.ParamSide, "in"))
+	case validator.HasMovedKey():
+		if stillSigns, err := hasVotedRecently(ctx, s, observed, validator); err != nil {
 			return step.Result{}, err
 		} else if stillSigns {
-			return planning.NothingToDo(ctx, s, "another network signs with the key of "+observed.Title(ordinal))
+			return planning.RecordEmptyPlan(ctx, s, "another network signs with the key of "+observed.DisplayName(ordinal))
 		}
-		planned.Floor = observed.Height // the user may have lost the minimum signing height, so print a new one
-	case sameMove(earlier, planned) && earlier.Floor > 0 && mayContinue(ctx, s, observed, *earlier):
+		planned.MinSigningHeight = observed.Height // the user may have lost the minimum signing height, so print a new one
+	case isSameHandover(earlier, planned) && earlier.MinSigningHeight > 0 && canResumeHandover(ctx, s, observed, *earlier):
 		planned = *earlier
 	}
 	return acceptHandover(ctx, s, request, observed, planned)
 }
 
 // acceptHandover checks a handover that takes the key from this network's signer, and records its plan.
-func acceptHandover(ctx context.Context, s *step.Session, request Request, observed *census.Census, planned plan.Moving) (step.Result, error) {
+func acceptHandover(ctx context.Context, s *step.Session, request Request, observed *census.Census, planned plan.KeyHandover) (step.Result, error) {
 	ordinal := planned.Ordinal
-	entry, pending := network.Entry(s.Network, ordinal), network.Transition(s.Network, ordinal)
+	entry, pending := network.RosterEntryOf(s.Network, ordinal), network.TransitionOf(s.Network, ordinal)
 	blocksUntilJail, err := gate.JailBudget(ctx, s, observed, observed.Get(ordinal))
 	if err != nil {
 		return step.Result{}, err
 	}
-	previousSigner := plan.Old{Remote: entry == nil || entry.RemoteSigner, Stopped: request.OldIsStopped, MayMiss: blocksUntilJail}
+	previousSigner := plan.PreviousSigner{IsRemote: entry == nil || entry.RemoteSigner, IsStopped: request.OldIsStopped, MissableBlocks: blocksUntilJail}
 	handoverPlan, err := plan.MakeHandover(s.Network, observed, planned, previousSigner)
 	isPending := pending != nil && pending.Kind == v1alpha1.TransitionHandover
-	if err == nil && !previousSigner.Remote && !isPending {
-		err = admitKeylessPod(ctx, s, observed, ordinal)
+	if err == nil && !previousSigner.IsRemote && !isPending {
+		err = checkRestartWithoutKey(ctx, s, observed, ordinal)
 	}
 	// Another chain node must observe that the key has stopped signing. The validator's own node cannot do that,
 	// because a node without its remote signer barely follows the chain.
-	needsObserver := !previousSigner.Remote || (planned.Floor == 0 && len(observed.Others) > 0)
+	needsObserver := !previousSigner.IsRemote || (planned.MinSigningHeight == 0 && len(observed.UnmanagedValidators) > 0)
 	if err == nil && needsObserver {
-		err = observed.RefuseUnobserved(ordinal, "the key of "+observed.Title(ordinal)+" has stopped signing")
+		err = observed.RequireOtherObserver(ordinal, "the key of "+observed.DisplayName(ordinal)+" has stopped signing")
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
-	res, err := planning.Show(s, handoverPlan)
-	if err != nil || s.Held == nil { // a dry run holds no lock, and records nothing
+	res, err := planning.PrintPlan(s, handoverPlan)
+	if err != nil || s.LockHold == nil { // a dry run holds no lock, and records nothing
 		return res, err
 	}
-	if pod := observed.Units.Each[ordinal].Pod; pod != nil && !previousSigner.Remote {
-		if err := s.Workload.MayRestart(ctx, pod); err != nil {
+	if pod := observed.NodeStates.ByOrdinal[ordinal].Pod; pod != nil && !previousSigner.IsRemote {
+		if err := s.Workload.DryRunRestart(ctx, pod); err != nil {
 			return step.Result{}, err
 		}
 	}
-	if err := planning.Record(ctx, s, handoverPlan); err != nil {
+	if err := planning.RecordPlan(ctx, s, handoverPlan); err != nil {
 		return step.Result{}, err
 	}
-	s.Event(ctx, network.Normal, "Planned", res.Message)
+	s.RecordEvent(ctx, network.EventNormal, "Planned", res.Message)
 	return res, nil
 }
 
 // checkRestartWithoutKey checks the restart that removes a validator's private key from its pod. After that restart,
 // the chain node relays no messages until the user starts the new signer. The restart is therefore refused if another
 // validator has no peer except this node.
-func admitKeylessPod(ctx context.Context, s *step.Session, observed *census.Census, ordinal int) error {
-	if err := refuseRestorable(ctx, s, ordinal); err != nil {
+func checkRestartWithoutKey(ctx context.Context, s *step.Session, observed *census.Census, ordinal int) error {
+	if err := checkKeyWillStayRemoved(ctx, s, ordinal); err != nil {
 		return err
 	}
-	if err := upgrade.AdmitKeyRestart(ctx, s, observed, ordinal); err != nil || !observed.Voting(*observed.Get(ordinal)) {
+	if err := upgrade.CheckKeyRestart(ctx, s, observed, ordinal); err != nil || !observed.OutageWouldCostSignatures(*observed.Get(ordinal)) {
 		return err
 	}
 	s.ReadMesh(ctx, observed)
-	return plan.RefuseCutOff(observed, roster.Ordinals{ordinal})
+	return plan.CheckRemovalConnectivity(observed, roster.Ordinals{ordinal})
 }
 
-// hasVotedRecently reports whether a validator's key has voted within the last plan.Silence blocks. One vote suffices
+// hasVotedRecently reports whether a validator's key has voted within the last plan.UnsignedBlocksBeforeHandover blocks. One vote suffices
 // for true. A result of false needs all of those blocks, so it is an error if the chain nodes lack some of them.
-func votedLately(ctx context.Context, s *step.Session, observed *census.Census, validator *census.Validator) (bool, error) {
+func hasVotedRecently(ctx context.Context, s *step.Session, observed *census.Census, validator *census.Validator) (bool, error) {
 	voted := func(commit chain.Commit) bool { return commit.Voted(validator.Identity.Address) }
 	if slices.ContainsFunc(observed.Commits, voted) {
 		return true, nil
@@ -169,14 +169,14 @@ func votedLately(ctx context.Context, s *step.Session, observed *census.Census, 
 	var commits []chain.Commit
 	var err error
 	if commitCount := len(observed.Commits); commitCount > 0 {
-		commits, err = s.Recent(ctx, observed, observed.Commits[commitCount-1].Height, plan.Silence)
+		commits, err = s.ReadRecentCommits(ctx, observed, observed.Commits[commitCount-1].Height, plan.UnsignedBlocksBeforeHandover)
 	}
-	if found := slices.ContainsFunc(commits, voted); found || len(commits) == plan.Silence {
+	if found := slices.ContainsFunc(commits, voted); found || len(commits) == plan.UnsignedBlocksBeforeHandover {
 		return found, nil
 	}
-	return false, fault.New(fault.Transient, "it is unknown whether another network signs with the key of %s", observed.Title(validator.Ordinal)).
-		Because("%w", cmp.Or(err, fmt.Errorf("the nodes have %d of the last %d blocks", len(commits), plan.Silence))).
-		Hint("check the nodes with %s, and %s", remedy.Doctor(), remedy.Again)
+	return false, fault.New(fault.Transient, "it is unknown whether another network signs with the key of %s", observed.DisplayName(validator.Ordinal)).
+		Because("%w", cmp.Or(err, fmt.Errorf("the nodes have %d of the last %d blocks", len(commits), plan.UnsignedBlocksBeforeHandover))).
+		WithAdvice("check the nodes with %s, and %s", remedy.Doctor(), remedy.RunAgain)
 }
 
 // maxResumeBlocks is the number of blocks after the release of a key for which its handover can be continued.
@@ -185,20 +185,20 @@ const maxResumeBlocks = 100
 // canResumeHandover reports whether an unfinished handover is still valid: its new signer signs, or the key has not
 // voted since its previous signer stopped. After maxResumeBlocks the commits are no longer checked, and the handover
 // starts over.
-func mayContinue(ctx context.Context, s *step.Session, observed *census.Census, unfinished plan.Moving) bool {
+func canResumeHandover(ctx context.Context, s *step.Session, observed *census.Census, unfinished plan.KeyHandover) bool {
 	validator := observed.Get(unfinished.Ordinal)
 	if validator == nil {
 		return false
 	}
-	if observed.SignedSince(validator.Identity.Address, unfinished.Floor) > 0 {
+	if observed.SigningStreakAbove(validator.Identity.Address, unfinished.MinSigningHeight) > 0 {
 		return true
 	}
-	blocksSinceRelease := commitsAbove(observed, unfinished.Floor)
-	return blocksSinceRelease <= maxResumeBlocks && admission.Silent(ctx, s, observed, validator.Identity.Address, blocksSinceRelease)
+	blocksSinceRelease := countCommitsAbove(observed, unfinished.MinSigningHeight)
+	return blocksSinceRelease <= maxResumeBlocks && admission.HasNoRecentVotes(ctx, s, observed, validator.Identity.Address, blocksSinceRelease)
 }
 
 // countCommitsAbove returns the number of commits above a height.
-func commitsAbove(observed *census.Census, height int64) int {
+func countCommitsAbove(observed *census.Census, height int64) int {
 	if len(observed.Commits) == 0 {
 		return 0
 	}
@@ -206,6 +206,6 @@ func commitsAbove(observed *census.Census, height int64) int {
 }
 
 // isSameHandover reports whether an earlier plan moves the same key in the same direction.
-func sameMove(earlier *plan.Moving, current plan.Moving) bool {
+func isSameHandover(earlier *plan.KeyHandover, current plan.KeyHandover) bool {
 	return earlier != nil && earlier.Ordinal == current.Ordinal && earlier.Side == current.Side
 }

@@ -24,12 +24,12 @@ func (f fakeCommits) Commits(_ context.Context, _ chain.Endpoint, from, to int64
 		return nil, f.err
 	}
 	if from < f.lowest {
-		return nil, chain.Pruned{Lowest: f.lowest}
+		return nil, chain.PrunedError{Lowest: f.lowest}
 	}
 	for h := from; h <= to; h++ {
 		all = append(all, chain.Commit{Height: h})
 		if h == f.voted {
-			all[len(all)-1].Votes = map[string]chain.Vote{"A": chain.ForNil}
+			all[len(all)-1].Votes = map[string]chain.Vote{"A": chain.VoteForNil}
 		}
 	}
 	return all, nil
@@ -51,7 +51,7 @@ func TestOnlyAVoteShowsThatAnotherNetworkSigns(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			found := &census.Census{Height: 100, Commits: []chain.Commit{{Height: 99}}, Witnesses: []census.Witness{{Number: 1, Endpoint: "http://w", Node: &chain.Node{Height: 100}}}}
-			voted, err := votedLately(t.Context(), &step.Session{Taker: census.Taker{Adapter: c.node}}, found, &census.Validator{Identity: chain.Identity{Address: "A"}})
+			voted, err := hasVotedRecently(t.Context(), &step.Session{Collector: census.Collector{Adapter: c.node}}, found, &census.Validator{Identity: chain.Identity{Address: "A"}})
 			require.Equal(t, c.code, fault.CodeOf(err))
 			require.Equal(t, c.voted, voted)
 		})

@@ -36,7 +36,7 @@ import (
 func planArrival(ctx context.Context, s *step.Session, secretKeys keys.Validator, minSigningHeight int64) (step.Result, error) {
 	var err error
 	if secretKeys.OperatorAddress == "" && minSigningHeight == 0 { // a temporary consensus key is unknown to the chain, so the operator key is needed
-		if secretKeys, err = staking.Signer(ctx, s, secretKeys); err != nil {
+		if secretKeys, err = staking.SigningKeys(ctx, s, secretKeys); err != nil {
 			return step.Result{}, err
 		}
 	}
@@ -44,108 +44,108 @@ func planArrival(ctx context.Context, s *step.Session, secretKeys keys.Validator
 	if err != nil {
 		return step.Result{}, err
 	}
-	arrival := plan.Moving{Ordinal: secretKeys.Ordinal, Side: plan.In, Floor: minSigningHeight}
+	arrival := plan.KeyHandover{Ordinal: secretKeys.Ordinal, Side: plan.SideIn, MinSigningHeight: minSigningHeight}
 	if minSigningHeight > 0 {
-		arrival, err = admitStakedKey(ctx, s, secretKeys, id, arrival)
+		arrival, err = checkStakedKey(ctx, s, secretKeys, id, arrival)
 	} else {
-		err = admitTemporaryKey(ctx, s, secretKeys, id)
+		err = checkTemporaryKey(ctx, s, secretKeys, id)
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
 	workloads, err := s.Workload.List(ctx)
 	if err == nil && minSigningHeight == 0 {
-		err = plan.RefuseUntriedArrival(s.Network, workloads, secretKeys.Ordinal)
+		err = plan.CheckIncomingTemplateDeployed(s.Network, workloads, secretKeys.Ordinal)
 	}
 	if err == nil { // checked in both runs, so that a problem shows while the source still signs
-		err = admitArrivalRestart(ctx, s, workloads, secretKeys.Ordinal)
+		err = checkArrivalRestart(ctx, s, workloads, secretKeys.Ordinal)
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
-	arrivalPlan := plan.MakeArrival(s.Order, arrival, id, len(s.Wanted), len(workloads.Asked()))
-	res, err := planning.Show(s, arrivalPlan)
-	if err != nil || s.Held == nil { // a dry run holds no lock, and records nothing
+	arrivalPlan := plan.MakeIncomingHandover(s.Layout, arrival, id, len(s.DesiredValidators), len(workloads.ExpectedValidators()))
+	res, err := planning.PrintPlan(s, arrivalPlan)
+	if err != nil || s.LockHold == nil { // a dry run holds no lock, and records nothing
 		return res, err
 	}
-	if err := recordArrival(ctx, s, workloads, arrival, id, secretKeys.Remote); err != nil {
+	if err := recordArrival(ctx, s, workloads, arrival, id, secretKeys.HasRemoteSigner); err != nil {
 		return step.Result{}, err
 	}
-	if err := planning.Record(ctx, s, arrivalPlan); err != nil {
+	if err := planning.RecordPlan(ctx, s, arrivalPlan); err != nil {
 		return step.Result{}, err
 	}
-	s.Event(ctx, network.Normal, "Planned", res.Message)
+	s.RecordEvent(ctx, network.EventNormal, "Planned", res.Message)
 	return res, nil
 }
 
 // checkArrivalRestart checks that the pod may be restarted to get the staked key.
-func admitArrivalRestart(ctx context.Context, s *step.Session, workloads *workload.Units, ordinal int) error {
-	intended := gate.Start(v1alpha1.TransitionHandover, 0, workloads.Each[ordinal])
-	return admission.Refuse(ctx, admission.Subject{
-		Session: s, Ordinal: ordinal, Purpose: admission.KeyChange, Action: admission.Replace, Units: workloads, Revision: intended.ToRevision, Intended: intended,
-		Plan: &admission.Plan{Restart: gate.RestartOf(ordinal, intended, restartcheck.Scheduling), OwnRevision: true},
+func checkArrivalRestart(ctx context.Context, s *step.Session, workloads *workload.NodeStates, ordinal int) error {
+	intended := gate.NewTransition(v1alpha1.TransitionHandover, 0, workloads.ByOrdinal[ordinal])
+	return admission.CheckAll(ctx, admission.Subject{
+		Session: s, Ordinal: ordinal, Purpose: admission.KeyChange, Action: admission.Replace, Units: workloads, Revision: intended.ToRevision, PlannedTransition: intended,
+		Plan: &admission.Plan{Restart: gate.RestartCheckInput(ordinal, intended, restartcheck.SchedulingCheck), RevisionChecked: true},
 	})
 }
 
 // recordArrival adds the arriving validator to status.roster. In the second run it also records the pending restart
 // with the staked key.
 func recordArrival(
-	ctx context.Context, s *step.Session, workloads *workload.Units, arrival plan.Moving, id chain.Identity, usesRemoteSigner bool,
+	ctx context.Context, s *step.Session, workloads *workload.NodeStates, arrival plan.KeyHandover, id chain.Identity, usesRemoteSigner bool,
 ) error {
-	if err := s.Workload.MayRun(ctx, workloads.After(s.Wanted).And(workloads.Asked())); err != nil {
+	if err := s.Workload.DryRunScale(ctx, workloads.ValidatorsAfterScaling(s.DesiredValidators).Union(workloads.ExpectedValidators())); err != nil {
 		return err
 	}
-	workloads, err := unfenceArrival(ctx, s, workloads, arrival.Ordinal, arrival.Floor == 0)
+	workloads, err := unfenceArrival(ctx, s, workloads, arrival.Ordinal, arrival.MinSigningHeight == 0)
 	if err != nil {
 		return err
 	}
 	// Write the status before RecordMembers makes the validator desired. A desired validator that is not marked as
 	// arriving would be staked as a new validator.
-	s.Network, err = s.Store.UpdateStatus(ctx, s.Held.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
-		network.Enroll(vnet, map[int]chain.Identity{arrival.Ordinal: id})
-		network.NoteSigners(vnet, map[int]bool{arrival.Ordinal: usesRemoteSigner})
-		if arrival.Floor > 0 {
-			network.TakeIn(vnet, arrival.Ordinal)
-			pending := gate.Start(v1alpha1.TransitionHandover, arrival.Floor, workloads.Each[arrival.Ordinal])
-			pending.Pod, pending.Side, pending.MinSigningHeight = arrival.Pod, plan.In, arrival.Floor
+	s.Network, err = s.Store.UpdateStatus(ctx, s.LockHold.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
+		network.RecordIdentities(vnet, map[int]chain.Identity{arrival.Ordinal: id})
+		network.RecordRemoteSigners(vnet, map[int]bool{arrival.Ordinal: usesRemoteSigner})
+		if arrival.MinSigningHeight > 0 {
+			network.MarkKeyMovedIn(vnet, arrival.Ordinal)
+			pending := gate.NewTransition(v1alpha1.TransitionHandover, arrival.MinSigningHeight, workloads.ByOrdinal[arrival.Ordinal])
+			pending.Pod, pending.Side, pending.MinSigningHeight = arrival.PodUID, plan.SideIn, arrival.MinSigningHeight
 			pending.ToKey, pending.RemoteSigner = id.Address, usesRemoteSigner
-			if current := workloads.Each[arrival.Ordinal]; s.Order.Named() && !current.Asked && current.Pod == nil {
+			if current := workloads.ByOrdinal[arrival.Ordinal]; s.Layout.HasNamedValidators() && !current.ExpectsPod && current.Pod == nil {
 				// The validator's own StatefulSet is scaled to zero, so there is no pod to replace.
-				pending.Pod, pending.FromRevision, pending.ToRevision = "", current.Next, current.Next
+				pending.Pod, pending.FromRevision, pending.ToRevision = "", current.NextPodRevision, current.NextPodRevision
 			}
 			network.SetTransition(vnet, arrival.Ordinal, pending)
 		} else {
-			network.SendAway(vnet, arrival.Ordinal) // mark the key as being in another network
+			network.MarkKeyMovedOut(vnet, arrival.Ordinal) // mark the key as being in another network
 		}
 		return true
 	})
 	if err != nil {
 		return err
 	}
-	return membership.RecordMembers(ctx, s, len(workloads.Asked()))
+	return membership.RecordMembers(ctx, s, len(workloads.ExpectedValidators()))
 }
 
 // checkTemporaryKey returns an error if the chain node would sign in addition to the source network, or could not run
 // at all.
-func admitTemporaryKey(ctx context.Context, s *step.Session, secretKeys keys.Validator, id chain.Identity) error {
-	title := s.Order.Title(secretKeys.Ordinal)
-	if secretKeys.Remote {
-		advice := remedy.New("%s until the source network has released the key", remedy.UseTemporaryKey.As("put a temporary key in the Secret"))
+func checkTemporaryKey(ctx context.Context, s *step.Session, secretKeys keys.Validator, id chain.Identity) error {
+	title := s.Layout.DisplayName(secretKeys.Ordinal)
+	if secretKeys.HasRemoteSigner {
+		advice := remedy.New("%s until the source network has released the key", remedy.UseTemporaryKey.WithText("put a temporary key in the Secret"))
 		// If the key has left this network earlier and now returns, the old volume is in the way: the rollcall-node
 		// wrapper refuses another key on a volume that has signed.
-		if slices.Contains(census.Elsewhere(s.Network), secretKeys.Ordinal) {
+		if slices.Contains(census.ValidatorsWithMovedKey(s.Network), secretKeys.Ordinal) {
 			advice = remedy.New("%s; its volume belongs to the key that has moved, so then %s: %s",
-				advice, remedy.EmptyVolume.As("give the node an empty one"), remedy.Kubectl("delete pvc/CLAIM pod/%s", s.Order.Pod(secretKeys.Ordinal)))
+				advice, remedy.EmptyVolume.WithText("give the node an empty one"), remedy.Kubectl("delete pvc/CLAIM pod/%s", s.Layout.PodName(secretKeys.Ordinal)))
 		}
 		return fault.New(fault.Config, "%s holds only a public key: the node of %s cannot run without its signer", secretKeys.Source, title).
-			Hint("%s", advice)
+			WithAdvice("%s", advice)
 	}
 	record, err := s.Adapter.Record(ctx, id)
 	if err == nil {
-		err = admitArrival(ctx, s, secretKeys.Ordinal, id, record)
+		err = checkArrival(ctx, s, secretKeys.Ordinal, id, record)
 	}
-	if fault.Is(err, fault.Transient) {
-		if workloads, listErr := s.Workload.List(ctx); listErr == nil && workloads.Each[secretKeys.Ordinal].Asked {
+	if fault.HasCode(err, fault.Transient) {
+		if workloads, listErr := s.Workload.List(ctx); listErr == nil && workloads.ByOrdinal[secretKeys.Ordinal].ExpectsPod {
 			// The chain cannot be queried yet, possibly because this is the network's first chain node. The handover
 			// step repeats the check once the node is synced.
 			return nil
@@ -156,11 +156,11 @@ func admitTemporaryKey(ctx context.Context, s *step.Session, secretKeys keys.Val
 
 // checkArrival calls MayArrive, and adds the checks that would come too late once the source network has released the
 // key.
-func admitArrival(ctx context.Context, s *step.Session, ordinal int, id chain.Identity, record chain.Record) error {
-	if err := cmp.Or(MayArrive(s, ordinal, id, record), s.RefuseStaleKey(ctx, ordinal)); err != nil {
+func checkArrival(ctx context.Context, s *step.Session, ordinal int, id chain.Identity, record chain.StakingRecord) error {
+	if err := cmp.Or(MayArrive(s, ordinal, id, record), s.CheckSecretNotCached(ctx, ordinal)); err != nil {
 		return err
 	}
-	_, chainJails := s.Adapter.(chain.Jailer)
+	_, chainJails := s.Adapter.(chain.DowntimeLimiter)
 	// Check that the restart here would not take so long that the validator is jailed. That is needed only if
 	// spec.safety.restartSeconds is set; otherwise the source network's own check is at least as strict.
 	if !chainJails || record.Status != chain.Bonded || s.Network.Spec.Safety.RestartSeconds == 0 {
@@ -170,44 +170,44 @@ func admitArrival(ctx context.Context, s *step.Session, ordinal int, id chain.Id
 	if err != nil {
 		return err
 	}
-	blocksUntilJail, err := gate.ArrivalBudget(ctx, s, observed, ordinal, chain.Identity{Operator: id.Operator, Address: cmp.Or(record.Address, id.Address)})
+	blocksUntilJail, err := gate.IncomingJailBudget(ctx, s, observed, ordinal, chain.Identity{Operator: id.Operator, Address: cmp.Or(record.Address, id.Address)})
 	if err != nil || blocksUntilJail < 0 {
 		return err
 	}
-	return plan.RefuseSlowArrival(s.Network, observed, ordinal, blocksUntilJail)
+	return plan.CheckIncomingHandoverDowntime(s.Network, observed, ordinal, blocksUntilJail)
 }
 
 // MayArrive returns an error unless the operator account is staked, and with another consensus key than the key in id.
 // id holds the temporary key of the chain node in this network.
-func MayArrive(s *step.Session, ordinal int, id chain.Identity, record chain.Record) error {
+func MayArrive(s *step.Session, ordinal int, id chain.Identity, record chain.StakingRecord) error {
 	if record.Stakeless && record.Status == chain.Unstaked { // on a chain without staking, no operator account links the two keys
 		return nil
 	}
-	if !record.Status.Eligible() {
+	if !record.Status.IsEligible() {
 		return fault.New(fault.Config, "the operator of %s, %s, has no stake that could move to this network",
-			s.Order.Title(ordinal), id.Operator).
-			Hint("put the moving validator's operator key in the Secret; to add a new validator, use %s", remedy.ScaleN())
+			s.Layout.DisplayName(ordinal), id.Operator).
+			WithAdvice("put the moving validator's operator key in the Secret; to add a new validator, use %s", remedy.ScaleN())
 	}
 	if !record.Foreign && (record.Address == "" || strings.EqualFold(record.Address, id.Address)) {
 		return fault.New(fault.Refused, "the Secret of %s holds the key %s, which is staked: its pod would sign in addition to the source network",
-			s.Order.Title(ordinal), id.Address).
-			Hint("%s until the source network has released the key and printed the minimum signing height",
-				remedy.UseTemporaryKey.As("put a temporary key in the Secret"))
+			s.Layout.DisplayName(ordinal), id.Address).
+			WithAdvice("%s until the source network has released the key and printed the minimum signing height",
+				remedy.UseTemporaryKey.WithText("put a temporary key in the Secret"))
 	}
 	return nil
 }
 
 // checkStakedKey returns an error if the Secret's key is not the staked key, or if that key still signs elsewhere. It
 // returns the arrival with the pod that must be replaced.
-func admitStakedKey(
-	ctx context.Context, s *step.Session, secretKeys keys.Validator, id chain.Identity, arrival plan.Moving,
-) (plan.Moving, error) {
-	title, name, entry := s.Order.Title(secretKeys.Ordinal), s.Order.Name(secretKeys.Ordinal), network.Entry(s.Network, secretKeys.Ordinal)
+func checkStakedKey(
+	ctx context.Context, s *step.Session, secretKeys keys.Validator, id chain.Identity, arrival plan.KeyHandover,
+) (plan.KeyHandover, error) {
+	title, name, entry := s.Layout.DisplayName(secretKeys.Ordinal), s.Layout.Name(secretKeys.Ordinal), network.RosterEntryOf(s.Network, secretKeys.Ordinal)
 	alreadyStarted := entry != nil && entry.Address == id.Address // an earlier attempt of the second run has recorded the key
 	if !alreadyStarted && (entry == nil || chain.Status(entry.State) != chain.Moved) {
 		return arrival, fault.New(fault.Refused, "the node of %s has not yet synced with a temporary key", title).
-			Hint("%s, and first run: %s", remedy.UseTemporaryKey.As("put a temporary key in its Secret"),
-				remedy.Handover(name).With(operation.ParamSide, "in"))
+			WithAdvice("%s, and first run: %s", remedy.UseTemporaryKey.WithText("put a temporary key in its Secret"),
+				remedy.Handover(name).WithParameter(operation.ParamSide, "in"))
 	}
 	observed, err := arrivalCensus(ctx, s, secretKeys.Ordinal, alreadyStarted)
 	if err != nil {
@@ -219,55 +219,55 @@ func admitStakedKey(
 	}
 	if record.Foreign || record.Status == chain.Unstaked {
 		return arrival, fault.New(fault.Config, "the Secret of %s holds the key %s, which is not the staked key", title, id.Address).
-			Hint("%s", remedy.SupplyNewKey.As("put the key that the source network has released in the Secret"))
+			WithAdvice("%s", remedy.SupplyNewKey.WithText("put the key that the source network has released in the Secret"))
 	}
-	if arrival.Floor > observed.Height {
-		return arrival, fault.New(fault.Config, "the minimum signing height (floor) %d is above the chain's height %d", arrival.Floor, observed.Height).
-			Hint("use the height that handover --out printed in the source network")
+	if arrival.MinSigningHeight > observed.Height {
+		return arrival, fault.New(fault.Config, "the minimum signing height (floor) %d is above the chain's height %d", arrival.MinSigningHeight, observed.Height).
+			WithAdvice("use the height that handover --out printed in the source network")
 	}
 	validator := observed.Get(secretKeys.Ordinal)
-	arrival.Pod, err = keylessPod(s, validator, arrival, alreadyStarted)
+	arrival.PodUID, err = podToReplace(s, validator, arrival, alreadyStarted)
 	if validator.Node != nil && validator.Node.Address == id.Address {
-		arrival.Pod = "" // the pod already has the key, so it need not be replaced
+		arrival.PodUID = "" // the pod already has the key, so it need not be replaced
 		return arrival, err
 	}
-	// A release waits for plan.Silence blocks without a vote, so a key that has voted more recently was not released.
-	blocksToCheck := min(max(commitsAbove(observed, arrival.Floor), plan.Silence), maxResumeBlocks)
-	if !admission.Silent(ctx, s, observed, id.Address, blocksToCheck) {
+	// A release waits for plan.UnsignedBlocksBeforeHandover blocks without a vote, so a key that has voted more recently was not released.
+	blocksToCheck := min(max(countCommitsAbove(observed, arrival.MinSigningHeight), plan.UnsignedBlocksBeforeHandover), maxResumeBlocks)
+	if !admission.HasNoRecentVotes(ctx, s, observed, id.Address, blocksToCheck) {
 		return arrival, fault.New(fault.Refused, "the key of %s may have signed since block %d: starting it here could double-sign",
-			title, max(1, min(arrival.Floor, observed.Height-plan.Silence))).
-			Hint("%s now, because a restart of the pod would load this key; %s, then get a new minimum signing height in the source network: %s",
-				remedy.UseTemporaryKey.As("restore the temporary key in the Secret"),
-				remedy.StopSigner.As("stop the process that signs"), remedy.Handover("NAME").With(operation.ParamSide, "out").Elsewhere())
+			title, max(1, min(arrival.MinSigningHeight, observed.Height-plan.UnsignedBlocksBeforeHandover))).
+			WithAdvice("%s now, because a restart of the pod would load this key; %s, then get a new minimum signing height in the source network: %s",
+				remedy.UseTemporaryKey.WithText("restore the temporary key in the Secret"),
+				remedy.StopSigner.WithText("stop the process that signs"), remedy.Handover("NAME").WithParameter(operation.ParamSide, "out").WithoutCallerFlags())
 	}
 	s.ReadMesh(ctx, observed)
-	return arrival, cmp.Or(err, plan.RefuseRelay(observed, *validator))
+	return arrival, cmp.Or(err, plan.CheckNonSigningRestart(observed, *validator))
 }
 
 // restartTimeout bounds the wait for a chain node that this operation has stopped or restarted.
-const restartLimit = 2 * time.Minute
+const restartTimeout = 2 * time.Minute
 
 // censusWithNodeKey takes a census, which is a snapshot of the pods and the chain. Unlike an ordinary census, it
 // accepts whichever key the validator's chain node runs with, because that node may be this network's only source for
 // the chain's state.
 func censusWithNodeKey(ctx context.Context, s *step.Session, ordinal int) (*census.Census, error) {
-	censusTaker := s.Taker
+	censusTaker := s.Collector
 	censusTaker.Network = s.Network.DeepCopy()
-	network.SendAway(censusTaker.Network, ordinal) // in this copy, mark the key as moved, so that the node's key is not compared with the staked key
-	nodes, _ := s.Nodes(ctx, []int{ordinal})
+	network.MarkKeyMovedOut(censusTaker.Network, ordinal) // in this copy, mark the key as moved, so that the node's key is not compared with the staked key
+	nodes, _ := s.QueryNodeStatus(ctx, []int{ordinal})
 	if node, ok := nodes[ordinal]; ok && node.Address != "" {
-		network.Ensure(censusTaker.Network, ordinal).Address = node.Address
+		network.EnsureRosterEntry(censusTaker.Network, ordinal).Address = node.Address
 	}
-	return censusTaker.Take(ctx, census.Options{Wanted: s.Wanted})
+	return censusTaker.TakeCensus(ctx, census.Options{DesiredValidators: s.DesiredValidators})
 }
 
 // arrivalCensus calls censusWithNodeKey. If this run continues an earlier run, it also waits for a chain node to
 // respond, because the earlier run may just have restarted the network's only node.
 func arrivalCensus(ctx context.Context, s *step.Session, ordinal int, continuesEarlierRun bool) (*census.Census, error) {
 	observed, err := censusWithNodeKey(ctx, s, ordinal)
-	if continuesEarlierRun && fault.Is(err, fault.Transient) {
+	if continuesEarlierRun && fault.HasCode(err, fault.Transient) {
 		err = s.Wait(ctx, "a node that reports the chain's state",
-			restartLimit, time.Second, func(ctx context.Context) (_ step.Outcome, err error) {
+			restartTimeout, time.Second, func(ctx context.Context) (_ step.PollResult, err error) {
 				observed, err = censusWithNodeKey(ctx, s, ordinal)
 				return step.Done(), err
 			})
@@ -277,17 +277,17 @@ func arrivalCensus(ctx context.Context, s *step.Session, ordinal int, continuesE
 
 // podToReplace returns the UID of the pod that must be replaced so that the validator gets the key. If an earlier run
 // has recorded a UID, that UID is returned, because the earlier run may have replaced the pod already.
-func keylessPod(s *step.Session, validator *census.Validator, arrival plan.Moving, continuesEarlierRun bool) (uid string, err error) {
+func podToReplace(s *step.Session, validator *census.Validator, arrival plan.KeyHandover, continuesEarlierRun bool) (uid string, err error) {
 	if validator.Pod != nil {
 		uid = string(validator.Pod.UID)
 	}
-	previousPlan, err := plan.Recorded(s.Network.Status.LastOperation)
-	earlier := previousPlan.Moving
-	resumes := err == nil && continuesEarlierRun && sameMove(earlier, arrival)
-	if resumes && earlier.Floor == arrival.Floor {
-		uid = earlier.Pod
+	previousPlan, err := plan.FromStatus(s.Network.Status.LastOperation)
+	earlier := previousPlan.Handover
+	resumes := err == nil && continuesEarlierRun && isSameHandover(earlier, arrival)
+	if resumes && earlier.MinSigningHeight == arrival.MinSigningHeight {
+		uid = earlier.PodUID
 	}
-	if pending := network.Transition(s.Network, arrival.Ordinal); pending != nil && pending.Side == plan.In && pending.Stalled == "" {
+	if pending := network.TransitionOf(s.Network, arrival.Ordinal); pending != nil && pending.Side == plan.SideIn && pending.Stalled == "" {
 		uid = pending.Pod
 	}
 	return uid, err

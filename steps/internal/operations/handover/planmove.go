@@ -32,115 +32,115 @@ import (
 
 // planClusterMove checks the request, prints the plan, and records the plan and the Transition. A dry run, which holds
 // no lock, records nothing.
-func planMove(ctx context.Context, s *step.Session, request Request, ordinal int) (step.Result, error) {
-	if err := refuseMoveRequest(s, request, ordinal); err != nil {
+func planClusterMove(ctx context.Context, s *step.Session, request Request, ordinal int) (step.Result, error) {
+	if err := checkMoveRequest(s, request, ordinal); err != nil {
 		return step.Result{}, err
 	}
-	observed, err := planning.Census(ctx, s) // fails if the source cluster cannot be read
+	observed, err := planning.TakeCensus(ctx, s) // fails if the source cluster cannot be read
 	if err != nil {
 		return step.Result{}, err
 	}
-	if s.Order.Cluster(ordinal) == request.To && network.Move(s.Network, ordinal) == nil {
-		if s.Held != nil {
+	if s.Layout.Cluster(ordinal) == request.To && network.ClusterMoveOf(s.Network, ordinal) == nil {
+		if s.LockHold != nil {
 			if err := writeClusterToSpec(ctx, s, ordinal); err != nil {
 				return step.Result{}, err
 			}
 		}
-		return planning.NothingToDo(ctx, s, observed.Title(ordinal)+" is in cluster "+request.To)
+		return planning.RecordEmptyPlan(ctx, s, observed.DisplayName(ordinal)+" is in cluster "+request.To)
 	}
-	movePlan, next, err := admitMove(ctx, s, observed, ordinal, request.To)
+	movePlan, next, err := checkAndPlanMove(ctx, s, observed, ordinal, request.To)
 	if err != nil {
 		return step.Result{}, err
 	}
-	res, err := planning.Show(s, movePlan)
-	if err != nil || s.Held == nil {
+	res, err := planning.PrintPlan(s, movePlan)
+	if err != nil || s.LockHold == nil {
 		return res, err
 	}
-	if err := planning.Record(ctx, s, movePlan); err != nil {
+	if err := planning.RecordPlan(ctx, s, movePlan); err != nil {
 		return step.Result{}, err
 	}
-	recorder := move{Handover: New(s, restart.New(s, readiness.Patience{})), ordinal: ordinal}
-	if err := recorder.record(ctx, next); err != nil {
+	recorder := clusterMove{Handover: New(s, restart.New(s, readiness.Patience{})), ordinal: ordinal}
+	if err := recorder.recordTransition(ctx, next); err != nil {
 		return step.Result{}, err
 	}
-	s.Event(ctx, network.Normal, v1alpha1.EventPlanned, res.Message)
+	s.RecordEvent(ctx, network.EventNormal, v1alpha1.EventPlanned, res.Message)
 	return res, nil
 }
 
 // checkMoveRequest makes the checks that need only the ValidatorNetwork.
-func refuseMoveRequest(s *step.Session, request Request, ordinal int) error {
+func checkMoveRequest(s *step.Session, request Request, ordinal int) error {
 	const maxClusterNameLength = 63
-	title, name, clusters := s.Order.Title(ordinal), s.Order.Name(ordinal), s.Network.Spec.Clusters
+	title, name, clusters := s.Layout.DisplayName(ordinal), s.Layout.Name(ordinal), s.Network.Spec.Clusters
 	rpcURL, err := url.Parse(string(census.Endpoint(s.Network, ordinal)))
-	switch pending := network.Transition(s.Network, ordinal); {
+	switch pending := network.TransitionOf(s.Network, ordinal); {
 	case s.Common.Side != "" || request.Floor != 0 || request.OldIsStopped:
 		return fault.New(fault.Config, "a move to a member cluster takes none of --in, --out, --floor and --old-is-stopped").
-			Hint("run: %s", moveCommand(s, ordinal, request.To))
-	case !s.Order.Spread() || clusters == nil:
+			WithAdvice("run: %s", moveCommand(s, ordinal, request.To))
+	case !s.Layout.IsMultiCluster() || clusters == nil:
 		return fault.New(fault.Config, "the network does not assign its validators to member clusters").
-			Hint("set spec.clusters.default (docs/guides/multi-cluster.md), or move the validator to another network with --in and --out")
+			WithAdvice("set spec.clusters.default (docs/guides/multi-cluster.md), or move the validator to another network with --in and --out")
 	case !slices.Contains(clusters.Names, request.To):
-		return fault.New(fault.Config, "cluster %q is not in spec.clusters.names", fault.Clip(request.To, maxClusterNameLength)).
-			Hint("name one of: %s", strings.Join(clusters.Names, ", "))
-	case !s.Order.Named():
+		return fault.New(fault.Config, "cluster %q is not in spec.clusters.names", fault.Truncate(request.To, maxClusterNameLength)).
+			WithAdvice("name one of: %s", strings.Join(clusters.Names, ", "))
+	case !s.Layout.HasNamedValidators():
 		return fault.New(fault.Config, "%s shares its StatefulSet with the other validators, so it cannot move alone", title).
-			Hint("move it to another network with --in and --out")
-	case err != nil || !kube.Internal(rpcURL, s.Clients.Namespace):
+			WithAdvice("move it to another network with --in and --out")
+	case err != nil || !kube.IsClusterInternalURL(rpcURL, s.Clients.Namespace):
 		return fault.New(fault.Config, "the RPC URL of %s names no Service, so it would not lead to its node in cluster %s", title, request.To).
-			Hint("for the move, set rpc in its entry of spec.workload.nodes to a Service that both clusters have")
-	case pending != nil && pending.ToCluster == "" && transition.Of(pending).ChangesKey:
-		return fault.New(fault.Refused, "the %s of %s is unfinished", transition.Of(pending).Noun, title).
-			Hint("run: %s", remedy.On(transition.Of(pending).Finisher, name))
+			WithAdvice("for the move, set rpc in its entry of spec.workload.nodes to a Service that both clusters have")
+	case pending != nil && pending.ToCluster == "" && transition.TraitsOf(pending).ChangesKey:
+		return fault.New(fault.Refused, "the %s of %s is unfinished", transition.TraitsOf(pending).Noun, title).
+			WithAdvice("run: %s", remedy.On(transition.TraitsOf(pending).FinishingOperation, name))
 	}
-	return s.Clients.Knows(request.To)
+	return s.Clients.CheckCredentials(request.To)
 }
 
 // checkAndPlanMove checks a move, and returns its plan and its Transition. The request may start a move, or repeat,
 // redirect or cancel a pending move.
-func admitMove(
+func checkAndPlanMove(
 	ctx context.Context, s *step.Session, observed *census.Census, ordinal int, toCluster string,
 ) (*plan.Plan, *v1alpha1.Transition, error) {
-	validator, entry, pending := observed.Get(ordinal), network.Entry(s.Network, ordinal), network.Move(s.Network, ordinal)
-	if validator == nil || entry == nil || (validator.Member == nil && pending == nil) {
+	validator, entry, pending := observed.Get(ordinal), network.RosterEntryOf(s.Network, ordinal), network.ClusterMoveOf(s.Network, ordinal)
+	if validator == nil || entry == nil || (validator.SetEntry == nil && pending == nil) {
 		return nil, nil, fault.New(fault.Refused, "%s is not in consensus, so no signature could prove its move",
-			observed.Title(ordinal)).
-			Hint("if it is jailed, run %s; if it has no stake, stop its pod and change its cluster in spec.workload.nodes",
-				remedy.Unjail(s.Order.Name(ordinal)))
+			observed.DisplayName(ordinal)).
+			WithAdvice("if it is jailed, run %s; if it has no stake, stop its pod and change its cluster in spec.workload.nodes",
+				remedy.Unjail(s.Layout.Name(ordinal)))
 	}
-	next := nextMove(observed, validator, entry.RemoteSigner, pending, toCluster)
+	next := transitionForRequest(observed, validator, entry.RemoteSigner, pending, toCluster)
 	blocksUntilJail, err := gate.JailBudget(ctx, s, observed, validator)
 	if err != nil {
 		return nil, nil, err
 	}
-	previousSigner := plan.Old{Remote: next.RemoteSigner, MayMiss: blocksUntilJail}
-	movePlan, err := plan.MakeMove(s.Network, observed, plan.Moving{Ordinal: ordinal, To: toCluster}, previousSigner)
-	if err != nil || s.Order.Cluster(ordinal) == toCluster {
+	previousSigner := plan.PreviousSigner{IsRemote: next.RemoteSigner, MissableBlocks: blocksUntilJail}
+	movePlan, err := plan.MakeMove(s.Network, observed, plan.KeyHandover{Ordinal: ordinal, ToCluster: toCluster}, previousSigner)
+	if err != nil || s.Layout.Cluster(ordinal) == toCluster {
 		return movePlan, next, err
 	}
-	destinationWorkload, err := installedIn(ctx, s, ordinal, toCluster)
+	destinationWorkload, err := workloadInCluster(ctx, s, ordinal, toCluster)
 	// The destination is not checked in two cases. If a pending move has already stopped the validator, a bad
 	// destination cannot make things worse. If the move is being cancelled, the destination is the original chain node,
 	// which cannot run until it has the key again.
 	cancels := next.FromCluster == toCluster
-	stillSigns := pending == nil || next.RemoteSigner || observed.Voting(*validator)
+	stillSigns := pending == nil || next.RemoteSigner || observed.OutageWouldCostSignatures(*validator)
 	if err == nil && !cancels && stillSigns {
-		err = admitDestination(ctx, s, observed, ordinal, next)
+		err = checkDestination(ctx, s, observed, ordinal, next)
 	}
 	if next.RemoteSigner {
 		next = moveTransition(*next, destinationWorkload)
 	}
 	if err == nil {
-		err = admitSource(ctx, s, observed, ordinal, next)
+		err = checkSource(ctx, s, observed, ordinal, next)
 	}
 	return movePlan, next, err
 }
 
 // transitionForRequest returns the Transition that moves a validator from its cluster in status.roster to toCluster.
 // pending is the validator's unfinished move, or nil.
-func nextMove(
+func transitionForRequest(
 	observed *census.Census, validator *census.Validator, usesRemoteSigner bool, pending *v1alpha1.Transition, toCluster string,
 ) *v1alpha1.Transition {
-	fromCluster, current := observed.Units.Order.Cluster(validator.Ordinal), observed.Units.Each[validator.Ordinal]
+	fromCluster, current := observed.NodeStates.Layout.Cluster(validator.Ordinal), observed.NodeStates.ByOrdinal[validator.Ordinal]
 	requested := v1alpha1.Transition{
 		Height: observed.Height, ToKey: validator.Identity.Address, RemoteSigner: usesRemoteSigner, FromCluster: fromCluster, ToCluster: toCluster,
 	}
@@ -158,7 +158,7 @@ func nextMove(
 	next := moveTransition(requested, current)
 	if requested.RemoteSigner || fromCluster == toCluster { // no key has to be released
 		next.MinSigningHeight = observed.Height
-	} else if workload.Ready(validator.Pod) && (pending == nil || runsWith(validator, requested.ToKey)) {
+	} else if workload.IsReady(validator.Pod) && (pending == nil || runsWithKey(validator, requested.ToKey)) {
 		next.Pod = string(validator.Pod.UID)
 	}
 	return next
@@ -166,40 +166,40 @@ func nextMove(
 
 // checkSource returns an error if the source could keep the key, or if no chain node could observe that the source has
 // stopped signing.
-func admitSource(ctx context.Context, s *step.Session, observed *census.Census, ordinal int, next *v1alpha1.Transition) error {
-	source := observed.Units.Each[ordinal]
+func checkSource(ctx context.Context, s *step.Session, observed *census.Census, ordinal int, next *v1alpha1.Transition) error {
+	source := observed.NodeStates.ByOrdinal[ordinal]
 	if next.FromCluster == next.ToCluster {
 		return nil
 	}
 	if source.Controller != "" { // the move must scale the source to zero, which a Kubernetes operator that owns it would undo
-		return workload.RefuseEdit(observed.Units.Order.StatefulSet(ordinal), source.Controller)
+		return workload.OperatorOwnedError(observed.NodeStates.Layout.StatefulSetName(ordinal), source.Controller)
 	}
-	if err := restartcheck.Unreachable(source.Pod, s.Now()); err != nil {
+	if err := restartcheck.CheckDeletionCanFinish(source.Pod, s.Now()); err != nil {
 		return fault.New(fault.Refused, "%w", err)
 	}
-	if err := observed.RefuseUnobserved(ordinal, observed.Title(ordinal)+" has stopped in cluster "+next.FromCluster); err != nil {
+	if err := observed.RequireOtherObserver(ordinal, observed.DisplayName(ordinal)+" has stopped in cluster "+next.FromCluster); err != nil {
 		return err
 	}
-	if err := gate.AdmitPlanned(ctx, s, observed.Units, admission.Move, admission.Stop, roster.Ordinals{ordinal}); err != nil {
+	if err := gate.CheckPlannedScaling(ctx, s, observed.NodeStates, admission.Move, admission.Stop, roster.Ordinals{ordinal}); err != nil {
 		return err
 	}
-	if gate.Untouched(source, next) { // the pod has yet to be restarted
-		if err := upgrade.AdmitKeyRestart(ctx, s, observed, ordinal); err != nil {
+	if gate.OldPodStillExists(source, next) { // the pod has yet to be restarted
+		if err := upgrade.CheckKeyRestart(ctx, s, observed, ordinal); err != nil {
 			return err
 		}
 	}
-	if !next.RemoteSigner && network.Move(s.Network, ordinal) == nil {
-		if err := refuseRestorable(ctx, s, ordinal); err != nil {
+	if !next.RemoteSigner && network.ClusterMoveOf(s.Network, ordinal) == nil {
+		if err := checkKeyWillStayRemoved(ctx, s, ordinal); err != nil {
 			return err
 		}
 	}
-	if s.Held == nil { // in a dry run, the user has not removed the key from the Secret yet
+	if s.LockHold == nil { // in a dry run, the user has not removed the key from the Secret yet
 		return nil
 	}
 	if source.Pod != nil {
-		if err := s.Workload.MayRestart(ctx, source.Pod); err != nil {
+		if err := s.Workload.DryRunRestart(ctx, source.Pod); err != nil {
 			return err
 		}
 	}
-	return refuseKeyAtSource(ctx, s, ordinal)
+	return checkKeyRemovedFromSource(ctx, s, ordinal)
 }

@@ -21,7 +21,7 @@ import (
 )
 
 // This file implements the two halves of a handover, the move of a validator's consensus key to another signer. First
-// the previous signer releases the key: it stops, and the key is seen not to vote for plan.Silence blocks. Then the new
+// the previous signer releases the key: it stops, and the key is seen not to vote for plan.UnsignedBlocksBeforeHandover blocks. Then the new
 // signer starts, and its signatures are verified. The progress is recorded in the status as a pending Transition.
 
 // signingState returns CometBFT's priv_validator_state.json for a key whose last signature is a precommit at the given
@@ -34,55 +34,55 @@ func signingState(height int64) string {
 // minimum signing height for the new signer. updateStatus makes further changes in the same write. In a handover
 // between two networks, this completes the source's part.
 func (h *Handover) releaseKey(
-	ctx context.Context, ordinal int, timeout step.Limit, updateStatus func(vnet *v1alpha1.ValidatorNetwork, height int64),
+	ctx context.Context, ordinal int, timeout step.WaitLimit, updateStatus func(vnet *v1alpha1.ValidatorNetwork, height int64),
 ) (height int64, err error) {
-	pending, title, ordinals := h.Pending(ordinal), h.s.Order.Title(ordinal), roster.Ordinals{ordinal}
+	pending, title, ordinals := h.PendingTransition(ordinal), h.session.Layout.DisplayName(ordinal), roster.Ordinals{ordinal}
 	if pending.Pod != "" { // a pod has the private key; otherwise the previous signer is a remote signer
-		if err := h.restartKeyless(ctx, ordinal); err != nil {
+		if err := h.restartWithoutKey(ctx, ordinal); err != nil {
 			return 0, err
 		}
 	}
 	height, err = h.awaitRelease(ctx, ordinal, timeout)
 	if err == nil && pending.Pod != "" {
-		err = refuseRestored(ctx, h.s, ordinal)
+		err = checkKeyNotRestored(ctx, h.session, ordinal)
 	}
-	pending = h.Pending(ordinal)
+	pending = h.PendingTransition(ordinal)
 	switch {
-	case fault.Is(err, fault.Refused) && pending.Pod == "": // no pod was restarted, so the handover can simply be cancelled
-		return 0, errors.Join(err, h.Drop(ctx, ordinal))
-	case fault.Is(err, fault.Refused):
-		return 0, h.Stall(ctx, ordinals, err) // record that the handover needs the user's help
+	case fault.HasCode(err, fault.Refused) && pending.Pod == "": // no pod was restarted, so the handover can simply be cancelled
+		return 0, errors.Join(err, h.DropTransition(ctx, ordinal))
+	case fault.HasCode(err, fault.Refused):
+		return 0, h.MarkStalled(ctx, ordinals, err) // record that the handover needs the user's help
 	case err != nil:
 		return 0, err
 	}
 	pending.MinSigningHeight, pending.JailHeight = height, 0 // clear the jail deadline, because the user decides when the new signer starts
 	message := fmt.Sprintf("the previous signer of %s stopped below height %d: give the new signer the key and the signing state %s, and start it",
 		title, height, signingState(height))
-	if pending.Side == plan.Out { // the key leaves this network, so nothing remains pending here
+	if pending.Side == plan.SideOut { // the key leaves this network, so nothing remains pending here
 		pending, message = nil, releasedMessage(title, height).String()
 	}
-	err = h.Record(ctx, func(vnet *v1alpha1.ValidatorNetwork) {
-		network.NoteSigners(vnet, map[int]bool{ordinal: true})
+	err = h.UpdateStatus(ctx, func(vnet *v1alpha1.ValidatorNetwork) {
+		network.RecordRemoteSigners(vnet, map[int]bool{ordinal: true})
 		network.SetTransition(vnet, ordinal, pending)
 		if pending == nil {
-			network.SendAway(vnet, ordinal) // mark the key as being in another network
+			network.MarkKeyMovedOut(vnet, ordinal) // mark the key as being in another network
 		}
 		updateStatus(vnet, height)
 	})
 	if err == nil {
-		h.s.Event(ctx, network.Normal, "KeyReleased", message)
+		h.session.RecordEvent(ctx, network.EventNormal, "KeyReleased", message)
 	}
 	return height, err
 }
 
 // restartWithoutKey replaces the pod that has the private key. It cancels the handover if the chain needs that pod for
 // its quorum.
-func (h *Handover) restartKeyless(ctx context.Context, ordinal int) error {
+func (h *Handover) restartWithoutKey(ctx context.Context, ordinal int) error {
 	ordinals := roster.Ordinals{ordinal}
-	h.s.Log.Info("restarting " + h.Names(ordinals) + " without its private key")
-	err := h.Stop(ctx, gate.Request{Purpose: admission.KeyChange, Nodes: ordinals})
-	if fault.Is(err, fault.Refused) { // the validator still signs
-		_, cancelErr := h.DropUntouched(ctx, ordinals)
+	h.session.Log.Info("restarting " + h.JoinNames(ordinals) + " without its private key")
+	err := h.Stop(ctx, gate.StopRequest{Purpose: admission.KeyChange, Nodes: ordinals})
+	if fault.HasCode(err, fault.Refused) { // the validator still signs
+		_, cancelErr := h.DropUnstartedTransitions(ctx, ordinals)
 		err = errors.Join(err, cancelErr)
 	}
 	return err
@@ -91,88 +91,88 @@ func (h *Handover) restartKeyless(ctx context.Context, ordinal int) error {
 // awaitRelease calls awaitSignerStopped. If the new pod has unexpectedly started from an edited pod template,
 // awaitRelease restores the previous template and waits again. A pod without a key cannot show whether the edited
 // template works, and by the time that it has the key, the validator may be about to be jailed.
-func (h *Handover) awaitRelease(ctx context.Context, ordinal int, timeout step.Limit) (height int64, err error) {
-	height, err = h.awaitSilence(ctx, ordinal, timeout)
-	if !errors.Is(err, restart.ErrStrayed) {
+func (h *Handover) awaitRelease(ctx context.Context, ordinal int, timeout step.WaitLimit) (height int64, err error) {
+	height, err = h.awaitSignerStopped(ctx, ordinal, timeout)
+	if !errors.Is(err, restart.ErrAccidentalRevision) {
 		return height, err
 	}
-	if err := h.RestoreRevision(ctx, ordinal); fault.Is(err, fault.Refused) { // the cause may be temporary, so report a timeout, which a later run retries
+	if err := h.RestoreRevision(ctx, ordinal); fault.HasCode(err, fault.Refused) { // the cause may be temporary, so report a timeout, which a later run retries
 		return 0, fault.New(fault.TimedOut, "%w", err)
 	} else if err != nil {
 		return 0, err
 	}
-	return h.awaitSilence(ctx, ordinal, timeout)
+	return h.awaitSignerStopped(ctx, ordinal, timeout)
 }
 
 // releasedMessage is the result of a handover in the source network.
 func releasedMessage(title string, height int64) remedy.Advice {
 	return remedy.New("%s released its key at height %d: put the key into the destination network's Secret, then run in that network: %s",
-		title, height, remedy.Handover("NAME").With(operation.ParamSide, "in").With(operation.ParamFloor, height).Elsewhere())
+		title, height, remedy.Handover("NAME").WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamFloor, height).WithoutCallerFlags())
 }
 
 // releaseCommand returns the command that repeats a validator's pending handover.
 func releaseCommand(s *step.Session, ordinal int) remedy.Command {
-	return remedy.Handover(s.Order.Name(ordinal)).With(operation.ParamSide, network.Transition(s.Network, ordinal).Side)
+	return remedy.Handover(s.Layout.Name(ordinal)).WithParameter(operation.ParamSide, network.TransitionOf(s.Network, ordinal).Side)
 }
 
 // awaitSignerStopped waits until the previous pod is gone, the new pod has no private key, and the key has not voted
-// for plan.Silence blocks. It returns the chain's height at that moment.
-func (h *Handover) awaitSilence(ctx context.Context, ordinal int, timeout step.Limit) (height int64, err error) {
-	pending := h.Pending(ordinal)
-	retryCommand := releaseCommand(h.s, ordinal)
-	var tracker silence
+// for plan.UnsignedBlocksBeforeHandover blocks. It returns the chain's height at that moment.
+func (h *Handover) awaitSignerStopped(ctx context.Context, ordinal int, timeout step.WaitLimit) (height int64, err error) {
+	pending := h.PendingTransition(ordinal)
+	retryCommand := releaseCommand(h.session, ordinal)
+	var tracker voteTracker
 	podHasNoKey := pending.Pod == ""
-	err = h.Await(ctx, "the previous signer to stop",
-		timeout, time.Second, func(ctx context.Context, liveness *step.Pulse, effects *gate.Effects) (step.Outcome, error) {
-			if h.UpgradeWaits(ctx, liveness) {
-				return step.Failed(h.haltedForUpgrade(ordinal)), nil
+	err = h.WaitWithActions(ctx, "the previous signer to stop",
+		timeout, time.Second, func(ctx context.Context, liveness *step.BlockMonitor, effects *gate.PodActions) (step.PollResult, error) {
+			if h.IsUpgradeWaiting(ctx, liveness) {
+				return step.Failed(h.upgradeHaltError(ordinal)), nil
 			}
-			observed, err := h.Census(ctx, ordinal)
+			observed, err := h.TakeCensus(ctx, ordinal)
 			if err != nil {
-				return step.Outcome{}, err
+				return step.PollResult{}, err
 			}
 			// After this poll, start any pods that the StatefulSet controller holds back because an earlier pod is not
 			// ready.
-			effects.HeldBack = observed.Units
-			validator, title := observed.Get(ordinal), observed.Title(ordinal)
+			effects.StartDelayedPodsOf = observed.NodeStates
+			validator, title := observed.Get(ordinal), observed.DisplayName(ordinal)
 			if validator.Pod != nil && string(validator.Pod.UID) == pending.Pod && !control.Disabled("handover-silence") {
 				return step.Waiting("pod " + validator.Pod.Name + " to be gone"), nil
 			}
-			if pending.Pod != "" && h.Strayed(ordinal, observed.Units.Each[ordinal]) {
-				return step.Outcome{}, restart.ErrStrayed
+			if pending.Pod != "" && h.HasAccidentalRevision(ordinal, observed.NodeStates.ByOrdinal[ordinal]) {
+				return step.PollResult{}, restart.ErrAccidentalRevision
 			}
 			// If no other validator of this network can report blocks, they come from a node that may lag behind the
 			// chain.
-			if len(roster.WithoutFollowers(observed.Observers())) == 0 && !control.Disabled("witness-lag") {
-				tracker.discountLag(observed.Commits, observed.Height, h.s.Now())
+			if len(roster.WithoutFollowers(observed.SyncedNodes())) == 0 && !control.Disabled("witness-lag") {
+				tracker.adjustForLag(observed.Commits, observed.Height, h.session.Now())
 			}
 			tracker.observe(observed.Commits, validator.Identity.Address, observed.Height)
 			if !podHasNoKey {
-				report := gate.KeyReport(ctx, h.s, validator.Pod)
-				if report == gate.HasKey {
-					return step.Outcome{}, fault.New(fault.Refused,
+				report := gate.ReadKeyState(ctx, h.session, validator.Pod)
+				if report == gate.KeyLoaded {
+					return step.PollResult{}, fault.New(fault.Refused,
 						"the new pod of %s still has the private key: the kubelet serves a cached Secret, or the key was restored", title).
-						Hint("do not start the new signer; %s, then run: %s", remedy.FixNode.As("check the Secret"), retryCommand)
+						WithAdvice("do not start the new signer; %s, then run: %s", remedy.FixNode.WithText("check the Secret"), retryCommand)
 				}
-				podHasNoKey = report.Keyless()
+				podHasNoKey = report.IsAssumedKeyless()
 			}
-			if tracker.broken() && !control.Disabled("handover-silence") {
-				return step.Outcome{}, fault.New(fault.Refused,
+			if tracker.votedAfterStop() && !control.Disabled("handover-silence") {
+				return step.PollResult{}, fault.New(fault.Refused,
 					"the key of %s signed block %d, although its previous signer was gone at block %d: a new signer would double-sign",
-					title, tracker.voted, tracker.gone).
-					Hint("do not start the new signer; %s, then run: %s", remedy.StopSigner.As("stop the process that signs"), retryCommand)
+					title, tracker.lastVoteHeight, tracker.signerGoneHeight).
+					WithAdvice("do not start the new signer; %s, then run: %s", remedy.StopSigner.WithText("stop the process that signs"), retryCommand)
 			}
 			height = observed.Height
-			blocksWithoutVote := tracker.blocks()
+			blocksWithoutVote := tracker.blocksWithoutVote()
 			// Count only blocks since the handover began. Earlier blocks prove nothing even if the pod did not sign
 			// them, because a standby signer may take over once the pod is gone.
 			if pending.Pod != "" {
 				blocksWithoutVote = min(blocksWithoutVote, int(max(0, observed.Height-pending.Height)))
 			}
-			if blocksLeft := plan.Silence - blocksWithoutVote; blocksLeft > 0 && !control.Disabled("handover-silence") {
-				return step.Waitingf("the key of %s to be silent for %d blocks (%d so far)%s", title, plan.Silence, blocksWithoutVote, observed.Takes(blocksLeft)), nil
+			if blocksLeft := plan.UnsignedBlocksBeforeHandover - blocksWithoutVote; blocksLeft > 0 && !control.Disabled("handover-silence") {
+				return step.Waitingf("the key of %s to be silent for %d blocks (%d so far)%s", title, plan.UnsignedBlocksBeforeHandover, blocksWithoutVote, observed.WaitEstimateSuffix(blocksLeft)), nil
 			}
-			if tracker.lagging() {
+			if tracker.mayBeLagging() {
 				return step.Waiting("a witness to report a block from after the previous signer stopped"), nil
 			}
 			return step.DoneIf(podHasNoKey, "the new pod of "+title+" to report that it has no private key"), nil
@@ -181,46 +181,46 @@ func (h *Handover) awaitSilence(ctx context.Context, ordinal int, timeout step.L
 }
 
 // upgradeHaltError returns the error with which a handover stops, so that an upgrade can take the lock.
-func (h *Handover) haltedForUpgrade(ordinal int) error {
-	return fault.New(fault.TimedOut, "the chain halted during the handover of %s, and an upgrade is pending", h.s.Order.Title(ordinal)).
-		Hint("do not start the new signer yet; the handover continues once the chain runs; find the command that resumes it with: %s",
+func (h *Handover) upgradeHaltError(ordinal int) error {
+	return fault.New(fault.TimedOut, "the chain halted during the handover of %s, and an upgrade is pending", h.session.Layout.DisplayName(ordinal)).
+		WithAdvice("do not start the new signer yet; the handover continues once the chain runs; find the command that resumes it with: %s",
 			remedy.Doctor())
 }
 
 // restartWithKey restarts the destination's pod, which has run without the key so far.
-func (h *Handover) giveKey(ctx context.Context, ordinal int) error {
-	if h.Pending(ordinal).Pod == "" {
+func (h *Handover) restartWithKey(ctx context.Context, ordinal int) error {
+	if h.PendingTransition(ordinal).Pod == "" {
 		return nil
 	}
-	h.s.Log.Info("restarting " + h.s.Order.Name(ordinal) + ", which gets the key")
-	return h.Stop(ctx, gate.Request{Purpose: admission.KeyChange, Nodes: roster.Ordinals{ordinal}})
+	h.session.Log.Info("restarting " + h.session.Layout.Name(ordinal) + ", which gets the key")
+	return h.Stop(ctx, gate.StopRequest{Purpose: admission.KeyChange, Nodes: roster.Ordinals{ordinal}})
 }
 
 // verifyNewSigner waits until the new signer signs, and completes the handover.
-func (h *Handover) proveSigner(ctx context.Context, ordinal int) error {
-	pending, title, ordinals := h.Pending(ordinal), h.s.Order.Title(ordinal), roster.Ordinals{ordinal}
+func (h *Handover) verifyNewSigner(ctx context.Context, ordinal int) error {
+	pending, title, ordinals := h.PendingTransition(ordinal), h.session.Layout.DisplayName(ordinal), roster.Ordinals{ordinal}
 	if pending.RemoteSigner {
 		instructions := fmt.Sprintf("%s to sign: give its new signer the key and the signing state %s, and start it",
 			title, signingState(pending.MinSigningHeight))
 		var lastWarning string
-		err := h.AwaitUser(ctx, ordinal, instructions, func(ctx context.Context, effects *gate.Effects) (step.Outcome, error) {
-			observed, err := h.Census(ctx, ordinal)
+		err := h.AwaitUserAction(ctx, ordinal, instructions, func(ctx context.Context, effects *gate.PodActions) (step.PollResult, error) {
+			observed, err := h.TakeCensus(ctx, ordinal)
 			if err != nil {
-				return step.Outcome{}, err
+				return step.PollResult{}, err
 			}
 			validator := observed.Get(ordinal)
 			replaced := validator.Pod != nil && string(validator.Pod.UID) != pending.Pod
-			if replaced && validator.Node != nil && !validator.Node.Runs(pending.ToKey) {
-				return step.Outcome{}, h.Stall(ctx, ordinals, fault.New(fault.Refused, "the new signer of %s has a different key: %s instead of %s",
+			if replaced && validator.Node != nil && !validator.Node.MayUseKey(pending.ToKey) {
+				return step.PollResult{}, h.MarkStalled(ctx, ordinals, fault.New(fault.Refused, "the new signer of %s has a different key: %s instead of %s",
 					title, validator.Node.Address, pending.ToKey).
-					Hint("give the signer this validator's key, then run: %s", remedy.Handover(h.s.Order.Name(ordinal))))
+					WithAdvice("give the signer this validator's key, then run: %s", remedy.Handover(h.session.Layout.Name(ordinal))))
 			}
-			synced, _ := observed.Synced(validator)
-			if failure := h.Overtaken(ctx, observed, ordinal); failure != nil {
+			synced, _ := observed.IsSynced(validator)
+			if failure := h.CheckNoUpgradeMissed(ctx, observed, ordinal); failure != nil {
 				return step.Failed(failure), nil
 			}
 			// A validator outside the consensus set cannot sign, so it suffices that its node is synced.
-			if observed.SignedSince(pending.ToKey, pending.MinSigningHeight) > 0 || (validator.Member == nil && synced) {
+			if observed.SigningStreakAbove(pending.ToKey, pending.MinSigningHeight) > 0 || (validator.SetEntry == nil && synced) {
 				return step.Done(), nil
 			}
 			// A chain node exits while its signer is not connected, so its pod may be in a long CrashLoopBackOff by
@@ -228,14 +228,14 @@ func (h *Handover) proveSigner(ctx context.Context, ordinal int) error {
 			h.ResetBackOff(ctx, observed, ordinal, effects, func(warning remedy.Advice) {
 				if warning.String() != lastWarning {
 					lastWarning = warning.String()
-					h.s.Warn(warning)
+					h.session.Warn(warning)
 				}
 			})
-			return step.Outcome{}, nil
+			return step.PollResult{}, nil
 		})
 		if err != nil {
 			return err
 		}
 	}
-	return h.Conclude(ctx, ordinals, nil)
+	return h.VerifyOrRollBack(ctx, ordinals, nil)
 }

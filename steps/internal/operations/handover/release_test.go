@@ -18,13 +18,13 @@ import (
 
 // awaitingSigner leaves validator 0 with a released key, and a node that only a new pod starts again.
 func awaitingSigner(f *steptest.Fake) {
-	v, e := f.Validators[0], network.Ensure(f.Network, 0)
-	t := gate.Start(v1alpha1.TransitionHandover, steptest.Height, v.Unit)
-	t.Pod, t.ToKey, t.RemoteSigner, t.MinSigningHeight = "previous", e.Address, true, steptest.Height
-	e.Transition, e.RemoteSigner, v.Remote, v.Signs = t, true, true, steptest.Never
+	v, e := f.Validators[0], network.EnsureRosterEntry(f.Network, 0)
+	t := gate.NewTransition(v1alpha1.TransitionHandover, steptest.StartHeight, v.NodeState)
+	t.Pod, t.ToKey, t.RemoteSigner, t.MinSigningHeight = "previous", e.Address, true, steptest.StartHeight
+	e.Transition, e.RemoteSigner, v.HasRemoteSigner, v.Signs = t, true, true, steptest.NeverSigns
 	v.Crash()
 	v.Pod.Status.ContainerStatuses[0].LastTerminationState.Terminated = &corev1.ContainerStateTerminated{Message: "can't get pubkey: endpoint connection timed out"}
-	f.Recreated = func(v *steptest.Validator) { v.Down, v.Signs = false, nil }
+	f.AfterRecreate = func(v *steptest.Validator) { v.IsUnreachable, v.Signs = false, nil }
 }
 
 func TestWhichPodInBackOffIsReplacedForTheNewSigner(t *testing.T) {
@@ -37,37 +37,39 @@ func TestWhichPodInBackOffIsReplacedForTheNewSigner(t *testing.T) {
 		replaced bool
 	}{
 		"a node without its signer":          {change: func(*steptest.Fake) {}, replaced: true},
-		"a pending template is not deployed": {change: func(f *steptest.Fake) { f.Validators[0].Template = "edited" }, replaced: true},
+		"a pending template is not deployed": {change: func(f *steptest.Fake) { f.Validators[0].TemplateRevision = "edited" }, replaced: true},
 		"a delayed deletion is repeated": {change: func(f *steptest.Fake) {
-			f.Deleting = func(workload.Replacement) error { f.Deleting = nil; return workload.ErrLate }
+			f.BeforeDelete = func(workload.Replacement) error { f.BeforeDelete = nil; return workload.ErrChecksExpired }
 		}, replaced: true},
 		"a short back-off": {change: func(f *steptest.Fake) { node(f).RestartCount = 1 }},
 		"a running container": {change: func(f *steptest.Fake) {
 			node(f).State = corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}
 		}},
-		"a node that responds":    {change: func(f *steptest.Fake) { f.Validators[0].Down = false }},
+		"a node that responds":    {change: func(f *steptest.Fake) { f.Validators[0].IsUnreachable = false }},
 		"another cause":           {change: func(f *steptest.Fake) { node(f).LastTerminationState.Terminated.Message = "unknown flag" }},
-		"the private key is back": {change: func(f *steptest.Fake) { f.Validators[0].Remote = false }},
+		"the private key is back": {change: func(f *steptest.Fake) { f.Validators[0].HasRemoteSigner = false }},
 		"also without a stake": {change: func(f *steptest.Fake) {
-			f.Validators[0].Remote, network.Ensure(f.Network, 0).State = false, v1alpha1.BondState(chain.Unstaked)
+			f.Validators[0].HasRemoteSigner, network.EnsureRosterEntry(f.Network, 0).State = false, v1alpha1.BondState(chain.Unstaked)
 		}},
-		"the Secret has another key": {change: func(f *steptest.Fake) { f.Validators[0].Key = steptest.SpareKey }},
-		"the revision would change":  {change: func(f *steptest.Fake) { f.Validators[0].Template, f.Validators[0].Current = "edited", "" }},
-		"no permission to delete it": {change: func(f *steptest.Fake) { f.Denied = fault.New(fault.Config, "forbidden") }},
+		"the Secret has another key": {change: func(f *steptest.Fake) { f.Validators[0].SecretKeyNumber = steptest.SpareKey }},
+		"the revision would change": {change: func(f *steptest.Fake) {
+			f.Validators[0].TemplateRevision, f.Validators[0].CurrentRevision = "edited", ""
+		}},
+		"no permission to delete it": {change: func(f *steptest.Fake) { f.RestartPermissionErr = fault.New(fault.Config, "forbidden") }},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			awaitingSigner(f)
 			c.change(f)
-			s, patience := f.Session(t, "validator-0"), steptest.Patience
+			s, patience := f.Session(t, "validator-0"), steptest.DefaultTimeouts
 			patience.ReadyTimeout = 20 * patience.ReadyPoll
-			err := New(s, restart.New(s, patience)).proveSigner(t.Context(), 0)
+			err := New(s, restart.New(s, patience)).verifyNewSigner(t.Context(), 0)
 			if c.replaced {
 				require.NoError(t, err)
-				require.Equal(t, []string{"0 " + steptest.Revision}, f.Deleted)
+				require.Equal(t, []string{"0 " + steptest.Revision}, f.DeletedPods)
 				return
 			}
 			require.ErrorContains(t, err, "give its new signer the key")
-			require.Empty(t, f.Deleted)
+			require.Empty(t, f.DeletedPods)
 		})
 	}
 }

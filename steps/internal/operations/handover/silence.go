@@ -9,57 +9,61 @@ import (
 
 // voteTracker counts the blocks for which a consensus key has not voted since its previous signer stopped. A new signer
 // may start only after enough such blocks, or the key could double-sign.
-type silence struct {
-	gone   int64 // the height at which the signer was first seen to be gone
-	voted  int64 // the last block that the key voted for
-	missed int64 // the last commit that fell between two polls; it may contain a vote
-	seen   int64 // the last commit that was read
+type voteTracker struct {
+	signerGoneHeight int64 // the height at which the signer was first seen to be gone
+	lastVoteHeight   int64 // the last block that the key voted for
+	lastUnreadHeight int64 // the last commit that fell between two polls; it may contain a vote
+	lastReadHeight   int64 // the last commit that was read
 	// signerGoneTime is the time at which the signer was first seen to be gone. It is set only if the commits come from
 	// chain nodes that are not validators of this network, and that may therefore lag behind the chain.
-	goneAt time.Time
+	signerGoneTime time.Time
 }
 
 // adjustForLag raises signerGoneHeight to the last block that was produced before the signer stopped. A lagging chain
 // node reports the previous signer's legitimate votes late, and those votes must not be mistaken for a second signer.
-func (t *silence) discountLag(commits []chain.Commit, height int64, now time.Time) {
-	if t.gone == 0 {
-		t.gone, t.goneAt = height, now
+func (t *voteTracker) adjustForLag(commits []chain.Commit, height int64, now time.Time) {
+	if t.signerGoneHeight == 0 {
+		t.signerGoneHeight, t.signerGoneTime = height, now
 	}
 	for _, commit := range commits {
-		if !commit.Time.IsZero() && commit.Time.Before(t.goneAt) {
-			t.gone = max(t.gone, commit.Height)
+		if !commit.Time.IsZero() && commit.Time.Before(t.signerGoneTime) {
+			t.signerGoneHeight = max(t.signerGoneHeight, commit.Height)
 		}
 	}
 }
 
 // mayBeLagging reports whether the queried chain nodes may still lack blocks that the previous signer has signed.
-func (t *silence) lagging() bool {
-	return !t.goneAt.IsZero() && t.seen <= t.gone+plan.MaxLate
+func (t *voteTracker) mayBeLagging() bool {
+	return !t.signerGoneTime.IsZero() && t.lastReadHeight <= t.signerGoneHeight+plan.MaxLateSignatureBlocks
 }
 
 // observe searches the latest commits for votes of the key with the given address. height is the chain's current
 // height.
-func (t *silence) observe(commits []chain.Commit, address string, height int64) {
-	if t.gone == 0 {
-		t.gone = height
+func (t *voteTracker) observe(commits []chain.Commit, address string, height int64) {
+	if t.signerGoneHeight == 0 {
+		t.signerGoneHeight = height
 	}
 	for _, commit := range commits {
-		if commit.Height <= t.seen {
+		if commit.Height <= t.lastReadHeight {
 			continue
 		}
-		if commit.Height > t.seen+1 {
-			t.missed = commit.Height - 1
+		if commit.Height > t.lastReadHeight+1 {
+			t.lastUnreadHeight = commit.Height - 1
 		}
-		t.seen = commit.Height
+		t.lastReadHeight = commit.Height
 		if commit.Voted(address) {
-			t.voted = commit.Height
+			t.lastVoteHeight = commit.Height
 		}
 	}
 }
 
 // blocksWithoutVote returns the number of consecutive blocks that are known to have no vote of the key.
-func (t *silence) blocks() int { return int(t.seen - max(t.voted, t.missed)) }
+func (t *voteTracker) blocksWithoutVote() int {
+	return int(t.lastReadHeight - max(t.lastVoteHeight, t.lastUnreadHeight))
+}
 
 // votedAfterStop reports whether the key has voted although its previous signer is gone. The signer's last votes may
-// appear up to plan.MaxLate blocks after it was seen to be gone.
-func (t *silence) broken() bool { return t.voted > t.gone+plan.MaxLate }
+// appear up to plan.MaxLateSignatureBlocks blocks after it was seen to be gone.
+func (t *voteTracker) votedAfterStop() bool {
+	return t.lastVoteHeight > t.signerGoneHeight+plan.MaxLateSignatureBlocks
+}

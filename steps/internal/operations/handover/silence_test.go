@@ -11,9 +11,9 @@ import (
 // commits of the heights, of which the key signed those up to last.
 func commits(from, to, last int64) (all []chain.Commit) {
 	for h := from; h <= to; h++ {
-		vote := chain.Absent
+		vote := chain.VoteAbsent
 		if h <= last {
-			vote = chain.ForNil // a vote for nil comes from a running signer, too
+			vote = chain.VoteForNil // a vote for nil comes from a running signer, too
 		}
 		all = append(all, chain.Commit{Height: h, Votes: map[string]chain.Vote{"A": vote}})
 	}
@@ -22,28 +22,28 @@ func commits(from, to, last int64) (all []chain.Commit) {
 
 func TestAKeyIsSilent(t *testing.T) {
 	t.Parallel()
-	var q silence
+	var q voteTracker
 	q.observe(commits(91, 100, 98), "A", 101)
-	require.Equal(t, 2, q.blocks())
+	require.Equal(t, 2, q.blocksWithoutVote())
 	q.observe(commits(93, 102, 102), "A", 103)
-	require.False(t, q.broken(), "its last votes may show a little later")
-	require.Zero(t, q.blocks())
+	require.False(t, q.votedAfterStop(), "its last votes may show a little later")
+	require.Zero(t, q.blocksWithoutVote())
 	q.observe(commits(100, 109, 102), "A", 110)
-	require.Equal(t, 7, q.blocks())
+	require.Equal(t, 7, q.blocksWithoutVote())
 	q.observe(commits(115, 124, 102), "A", 125)
-	require.Equal(t, 10, q.blocks(), "nobody looked at blocks 110 to 114")
+	require.Equal(t, 10, q.blocksWithoutVote(), "nobody looked at blocks 110 to 114")
 	q.observe(commits(125, 134, 102), "A", 135)
-	require.Equal(t, 20, q.blocks())
-	require.False(t, q.broken())
+	require.Equal(t, 20, q.blocksWithoutVote())
+	require.False(t, q.votedAfterStop())
 	q.observe(commits(126, 135, 135), "A", 136)
-	require.True(t, q.broken(), "something else has the key")
+	require.True(t, q.votedAfterStop(), "something else has the key")
 }
 
 func TestTheFirstLookCountsOnlyWhatItSees(t *testing.T) {
 	t.Parallel()
-	var q silence
+	var q voteTracker
 	q.observe(commits(91, 100, 0), "A", 101)
-	require.Equal(t, 10, q.blocks())
+	require.Equal(t, 10, q.blocksWithoutVote())
 }
 
 func TestSigningStateIsCometBFTs(t *testing.T) {

@@ -28,23 +28,23 @@ import (
 // scheduling gate that keeps its pod from starting.
 
 func sourceSecret(ctx context.Context, s *step.Session, ordinal int) (*corev1.Secret, error) {
-	clients, name := s.ClientsOf(ordinal), s.Order.Secret(ordinal)
+	clients, name := s.ClientsOf(ordinal), s.Layout.SecretName(ordinal)
 	secret, err := clients.Kube.CoreV1().Secrets(clients.Namespace).Get(ctx, name, metav1.GetOptions{})
-	return secret, kube.Explain(err, "get", "secrets", clients.Namespace, name)
+	return secret, kube.WrapAPIError(err, "get", "secrets", clients.Namespace, name)
 }
 
 // checkKeyWillStayRemoved returns an error if a deployment tool would put the private key back into the Secret. If the
 // user has not removed the key yet, it only warns, in a dry run. Callers skip this check once the release has begun,
 // because the validator is then missing blocks.
-func refuseRestorable(ctx context.Context, s *step.Session, ordinal int) error {
+func checkKeyWillStayRemoved(ctx context.Context, s *step.Session, ordinal int) error {
 	secret, err := sourceSecret(ctx, s, ordinal)
 	if err != nil {
 		return err
 	}
-	if keys.PrivateEntry(secret.Data, network.Entry(s.Network, ordinal).Address) != s.Order.ConsensusEntry(ordinal) {
-		return keycopy.RefuseRestorable(s.Network, ordinal, secret)
+	if keys.FindPrivateKeyEntry(secret.Data, network.RosterEntryOf(s.Network, ordinal).Address) != s.Layout.ConsensusKeyEntry(ordinal) {
+		return keycopy.CheckKeyRemovedAtOrigin(s.Network, ordinal, secret)
 	}
-	if s.Held == nil {
+	if s.LockHold == nil {
 		s.Log.Warn("before the run, replace the private key in Secret " + secret.Name + " with the public key" + deployerAdvice(secret))
 	}
 	return nil
@@ -63,7 +63,7 @@ func secretDeployerAdvice(ctx context.Context, s *step.Session, ordinal int) str
 // deployerAdvice returns text to append to the advice to edit a Secret. The text names the tool that deploys the
 // Secret, and is empty if no tool is known.
 func deployerAdvice(secret *corev1.Secret) string {
-	tool := fieldmanager.Deployer(secret)
+	tool := fieldmanager.SecretDeployer(secret)
 	if tool == "" {
 		return ""
 	}
@@ -71,62 +71,62 @@ func deployerAdvice(secret *corev1.Secret) string {
 }
 
 // secretHoldsPrivateKey reports whether a validator's Secret has the private key for its address in status.roster.
-func holdsKey(ctx context.Context, s *step.Session, ordinal int) (bool, error) {
-	address, publicKeyOnly, err := admission.SecretKey(ctx, s, ordinal)
-	return err == nil && !publicKeyOnly && address == network.Entry(s.Network, ordinal).Address, err
+func secretHoldsPrivateKey(ctx context.Context, s *step.Session, ordinal int) (bool, error) {
+	address, publicKeyOnly, err := admission.ReadSecretKey(ctx, s, ordinal)
+	return err == nil && !publicKeyOnly && address == network.RosterEntryOf(s.Network, ordinal).Address, err
 }
 
 // checkKeyRemovedFromSource returns an error if the validator's next pod in its current cluster would get the private
 // key.
-func refuseKeyAtSource(ctx context.Context, s *step.Session, ordinal int) error {
-	hasKey, err := holdsKey(ctx, s, ordinal)
+func checkKeyRemovedFromSource(ctx context.Context, s *step.Session, ordinal int) error {
+	hasKey, err := secretHoldsPrivateKey(ctx, s, ordinal)
 	if !hasKey {
 		return err
 	}
 	return fault.New(fault.Config, "Secret %s in cluster %s still holds the consensus key of %s",
-		s.Order.Secret(ordinal), s.Order.Cluster(ordinal), s.Order.Title(ordinal)).
-		Hint("%s, which holds only the public key, and %s; keep the private key%s",
-			remedy.RemovePrivateKey.As("replace the entry %s with %s",
-				s.Order.ConsensusEntry(ordinal), s.Network.Spec.Keys.PublicEntry), remedy.Again, secretDeployerAdvice(ctx, s, ordinal))
+		s.Layout.SecretName(ordinal), s.Layout.Cluster(ordinal), s.Layout.DisplayName(ordinal)).
+		WithAdvice("%s, which holds only the public key, and %s; keep the private key%s",
+			remedy.RemovePrivateKey.WithText("replace the entry %s with %s",
+				s.Layout.ConsensusKeyEntry(ordinal), s.Network.Spec.Keys.PublicEntry), remedy.RunAgain, secretDeployerAdvice(ctx, s, ordinal))
 }
 
 // checkKeyNotRestored returns an error if the private key has returned to the Secret during the release.
-func refuseRestored(ctx context.Context, s *step.Session, ordinal int) error {
-	hasKey, err := holdsKey(ctx, s, ordinal)
-	if fault.Is(err, fault.Config) { // a missing or invalid Secret gives a pod no key
+func checkKeyNotRestored(ctx context.Context, s *step.Session, ordinal int) error {
+	hasKey, err := secretHoldsPrivateKey(ctx, s, ordinal)
+	if fault.HasCode(err, fault.Config) { // a missing or invalid Secret gives a pod no key
 		return nil
 	}
 	if !hasKey {
 		return err
 	}
 	return fault.New(fault.Refused, "the private key of %s has returned to Secret %s, so its pod could double-sign",
-		s.Order.Title(ordinal), s.Order.Secret(ordinal)).
-		Hint("do not start the new signer; %s, also in the Secret's manifest, then run: %s",
-			remedy.RemovePrivateKey.As("replace the entry %s with %s",
-				s.Order.ConsensusEntry(ordinal), s.Network.Spec.Keys.PublicEntry), releaseCommand(s, ordinal))
+		s.Layout.DisplayName(ordinal), s.Layout.SecretName(ordinal)).
+		WithAdvice("do not start the new signer; %s, also in the Secret's manifest, then run: %s",
+			remedy.RemovePrivateKey.WithText("replace the entry %s with %s",
+				s.Layout.ConsensusKeyEntry(ordinal), s.Network.Spec.Keys.PublicEntry), releaseCommand(s, ordinal))
 }
 
 // fenceSource fences the source of a key that moves to another network. It does not wait for the pod, and only warns of
 // a failure. The reason is that the validator misses blocks until the run ends and prints the height that the user
 // needs to start the destination.
-func fenceReleased(ctx context.Context, s *step.Session, ordinal int) {
+func fenceSource(ctx context.Context, s *step.Session, ordinal int) {
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
-	statefulSet, err := workload.StatefulSetOf(ctx, s.Clients, s.Order, ordinal)
+	statefulSet, err := workload.StatefulSetOf(ctx, s.Clients, s.Layout, ordinal)
 	switch {
 	case err != nil:
 		// The error is logged below.
-	case nodepod.Runs(workload.TemplateNode(statefulSet)): // no fence is needed: the rollcall-node wrapper refuses a released key
+	case nodepod.UsesWrapper(workload.TemplateNodeContainer(statefulSet)): // no fence is needed: the rollcall-node wrapper refuses a released key
 		return
-	case !s.Order.Named() || s.Order.SharesSigner(ordinal):
+	case !s.Layout.HasNamedValidators() || s.Layout.SharesSigner(ordinal):
 		err = errors.New("the fence needs a validator with one node in a StatefulSet of its own")
 	case s.Network.Spec.Workload.Template != "":
 		err = errors.New("spec.workload.template is set, so Rollcall copies and starts the StatefulSets")
 	default:
-		err = gate.Fence(ctx, s, ordinal, s.Order.Cluster(ordinal))
+		err = gate.FenceOldNode(ctx, s, ordinal, s.Layout.Cluster(ordinal))
 	}
 	if err != nil {
-		s.Log.Warn("pod "+s.Order.Pod(ordinal)+" is not fenced, and would double-sign if the private key returned to its Secret: remove the key from every manifest",
+		s.Log.Warn("pod "+s.Layout.PodName(ordinal)+" is not fenced, and would double-sign if the private key returned to its Secret: remove the key from every manifest",
 			"error", err)
 		return
 	}
@@ -135,16 +135,16 @@ func fenceReleased(ctx context.Context, s *step.Session, ordinal int) {
 
 // unfence removes the scheduling gate from a StatefulSet, so that the key can return to it.
 func unfence(ctx context.Context, s *step.Session, ordinal int) (removed bool, err error) {
-	return workload.Unfence(ctx, s.ClientsOf(ordinal), s.Order.StatefulSet(ordinal), s.Change())
+	return workload.Unfence(ctx, s.ClientsOf(ordinal), s.Layout.StatefulSetName(ordinal), s.WorkloadChange())
 }
 
 // unfenceArrival calls unfence for a validator whose key arrives from another network, and returns the updated
 // workloads. If startNode is true and there was a fence, the chain node is started immediately. That is safe only if
 // the node does not have the arriving key yet.
 func unfenceArrival(
-	ctx context.Context, s *step.Session, workloads *workload.Units, ordinal int, startNode bool,
-) (*workload.Units, error) {
-	if !s.Order.Named() || workloads.Each[ordinal].Image == "" { // the validator has no StatefulSet of its own
+	ctx context.Context, s *step.Session, workloads *workload.NodeStates, ordinal int, startNode bool,
+) (*workload.NodeStates, error) {
+	if !s.Layout.HasNamedValidators() || workloads.ByOrdinal[ordinal].TemplateImage == "" { // the validator has no StatefulSet of its own
 		return workloads, nil
 	}
 	removed, err := unfence(ctx, s, ordinal)
@@ -158,21 +158,21 @@ func unfenceArrival(
 }
 
 // checkNotFenced returns an error if the destination cannot start because an earlier move has fenced it.
-func refuseFenced(ctx context.Context, s *step.Session, ordinal int) error {
-	statefulSet, err := workload.StatefulSetOf(ctx, s.Clients, s.Order, ordinal)
+func checkNotFenced(ctx context.Context, s *step.Session, ordinal int) error {
+	statefulSet, err := workload.StatefulSetOf(ctx, s.Clients, s.Layout, ordinal)
 	if err != nil || !workload.HasFence(statefulSet) {
 		return nil //nolint:nilerr // the caller refuses the node in any case
 	}
 	return fault.New(fault.Refused, "StatefulSet %s starts no pod, because an earlier move has left the scheduling gate %s",
 		statefulSet.Name, workload.KeyMovedGate).
-		Hint("delete the StatefulSet and its volume, install it again, and once its node is synced, run: %s",
-			moveCommand(s, ordinal, s.Order.Cluster(ordinal)))
+		WithAdvice("delete the StatefulSet and its volume, install it again, and once its node is synced, run: %s",
+			moveCommand(s, ordinal, s.Layout.Cluster(ordinal)))
 }
 
 // UnfenceSuccessors starts fenced chain nodes again for their successors. A successor is a new validator whose keys
 // have replaced the moved key in the Secret. The function does nothing in a dry run.
-func UnfenceSuccessors(ctx context.Context, s *step.Session, workloads *workload.Units, successors roster.Ordinals) error {
-	if s.Held == nil {
+func UnfenceSuccessors(ctx context.Context, s *step.Session, workloads *workload.NodeStates, successors roster.Ordinals) error {
+	if s.LockHold == nil {
 		return nil
 	}
 	const startNode = true

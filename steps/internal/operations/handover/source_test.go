@@ -20,9 +20,9 @@ import (
 
 func TestNoKeyIsReleasedThatHelmWouldRestore(t *testing.T) {
 	t.Parallel()
-	for name, side := range map[string]step.Side{"to a signer": "", "to another network": step.Out} {
+	for name, side := range map[string]step.Side{"to a signer": "", "to another network": step.SideOut} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			f.Validators[0].Remote = true
+			f.Validators[0].HasRemoteSigner = true
 			s := f.Session(t, "validator-0")
 			s.Common.Operation, s.Common.Side = operation.Handover, side
 			secret := f.Validators[0].Secret(metav1.ObjectMeta{Name: "keys-0", Annotations: map[string]string{"meta.helm.sh/release-name": "node"}})
@@ -31,7 +31,7 @@ func TestNoKeyIsReleasedThatHelmWouldRestore(t *testing.T) {
 			_, err = Plan(t.Context(), s, Request{})
 			require.ErrorContains(t, err, "Helm would restore")
 			require.Equal(t, fault.Refused, fault.CodeOf(err))
-			s.Held = nil
+			s.LockHold = nil
 			_, dry := Plan(t.Context(), s, Request{})
 			require.EqualError(t, dry, err.Error())
 		})
@@ -41,25 +41,25 @@ func TestNoKeyIsReleasedThatHelmWouldRestore(t *testing.T) {
 func TestAKeyThatIsBackInItsSecret(t *testing.T) {
 	t.Parallel()
 	steptest.Run(t, "stalls its release", func(t *testing.T, f *steptest.Fake) {
-		v, e := f.Validators[0], network.Ensure(f.Network, 0)
-		e.Transition, v.Signs = gate.Start(v1alpha1.TransitionHandover, steptest.Height, v.Unit), steptest.Never
+		v, e := f.Validators[0], network.EnsureRosterEntry(f.Network, 0)
+		e.Transition, v.Signs = gate.NewTransition(v1alpha1.TransitionHandover, steptest.StartHeight, v.NodeState), steptest.NeverSigns
 		e.Transition.Pod, e.Transition.ToKey, e.Transition.RemoteSigner = "previous", e.Address, true
 		s := f.Session(t, "validator-0")
-		require.ErrorContains(t, New(s, restart.New(s, steptest.Patience)).ResumeRelease(t.Context(), 0), "has returned to Secret")
-		require.Zero(t, network.Transition(s.Network, 0).MinSigningHeight)
+		require.ErrorContains(t, New(s, restart.New(s, steptest.DefaultTimeouts)).ResumeRelease(t.Context(), 0), "has returned to Secret")
+		require.Zero(t, network.TransitionOf(s.Network, 0).MinSigningHeight)
 	})
 	steptest.Run(t, "passes the fence with handover --in", func(t *testing.T, f *steptest.Fake) {
-		f.Spread()
-		v, e := f.Validators[0], network.Ensure(f.Network, 0)
+		f.SpanClusters()
+		v, e := f.Validators[0], network.EnsureRosterEntry(f.Network, 0)
 		f.Network.Spec.Clusters, e.State, e.RemoteSigner = nil, v1alpha1.BondElsewhere, true
-		v.Pod, v.Asked, v.Revision, v.Signs = nil, false, "", steptest.Never
+		v.Pod, v.ExpectsPod, v.PodRevision, v.Signs = nil, false, "", steptest.NeverSigns
 		s := f.Session(t, "alice")
 		require.NoError(t, f.Kube.Tracker().Add(&appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: "alice", Namespace: "test"}}))
-		require.NoError(t, workload.Fence(t.Context(), s.Clients, "alice", s.Change()))
-		s.Common.Operation, s.Common.Side = operation.Handover, step.In
-		_, err := Plan(t.Context(), s, Request{Floor: steptest.Height - 30})
+		require.NoError(t, workload.Fence(t.Context(), s.Clients, "alice", s.WorkloadChange()))
+		s.Common.Operation, s.Common.Side = operation.Handover, step.SideIn
+		_, err := Plan(t.Context(), s, Request{Floor: steptest.StartHeight - 30})
 		require.NoError(t, err)
-		require.NoError(t, refuseFenced(t.Context(), s, 0))
-		require.Equal(t, steptest.Revision, network.Transition(s.Network, 0).ToRevision)
+		require.NoError(t, checkNotFenced(t.Context(), s, 0))
+		require.Equal(t, steptest.Revision, network.TransitionOf(s.Network, 0).ToRevision)
 	})
 }

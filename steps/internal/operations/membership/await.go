@@ -32,18 +32,18 @@ import (
 // AwaitScale waits until the new pods of the recorded plan are synced, or its removed pods are gone.
 func AwaitScale(ctx context.Context, s *step.Session, timeouts readiness.Patience) (step.Result, error) {
 	// Keep polling the chain's height in the background, so that the next step need not wait for a block.
-	s.Follow(ctx)
-	recorded, err := plan.Recorded(s.Network.Status.LastOperation)
+	s.TrackHeightForNextStep(ctx)
+	recorded, err := plan.FromStatus(s.Network.Status.LastOperation)
 	if err != nil {
 		return step.Result{}, err
 	}
-	if operation.Of(s.Part()).ScalesDown() {
+	if operation.Get(s.EffectiveOperation()).ScalesDown() {
 		return awaitRemoval(ctx, s, timeouts, recorded)
 	}
 	var joining []int
 	for _, change := range recorded.Changes {
 		// The plan identifies validators by name, because an edit of spec.workload.names changes the ordinals.
-		if ordinal, ok := s.Order.Ordinal(change.Pod); ok && s.Wanted.Has(ordinal) {
+		if ordinal, ok := s.Layout.Ordinal(change.Pod); ok && s.DesiredValidators.Has(ordinal) {
 			joining = append(joining, ordinal)
 		}
 	}
@@ -51,7 +51,7 @@ func AwaitScale(ctx context.Context, s *step.Session, timeouts readiness.Patienc
 	if err != nil {
 		return step.Result{}, err
 	}
-	msg := plan.CountAre(len(localMembers(s))-len(stillStarting), "validator") + " ready and synced"
+	msg := plan.CountNounWithVerb(len(validatorsWithKeyHere(s))-len(stillStarting), "validator") + " ready and synced"
 	if len(stillStarting) > 0 {
 		msg += fmt.Sprintf("; still starting: %d", len(stillStarting))
 	}
@@ -62,44 +62,44 @@ var errHalted = errors.New("the chain is halted")
 
 // awaitRemoval waits until the removed pods are gone, and the chain has produced a block since.
 func awaitRemoval(ctx context.Context, s *step.Session, timeouts readiness.Patience, recorded plan.Plan) (step.Result, error) {
-	err := s.WaitOn(ctx, s.Workload.Changes, "removed pods",
-		timeouts.ReadyTimeout, timeouts.ReadyPoll, func(ctx context.Context) (step.Outcome, error) {
-			workloads, err := listUnits(ctx, s)
+	err := s.WaitWithEvents(ctx, s.Workload.WatchPods, "removed pods",
+		timeouts.ReadyTimeout, timeouts.ReadyPoll, func(ctx context.Context) (step.PollResult, error) {
+			workloads, err := listWorkloads(ctx, s)
 			if err != nil {
-				return step.Outcome{}, err
+				return step.PollResult{}, err
 			}
-			remaining := terminating(workloads)
+			remaining := describeTerminatingPods(workloads)
 			return step.DoneIf(len(remaining) == 0, joinByOrdinal(remaining)), nil
 		})
 	if err != nil {
 		return step.Result{}, err
 	}
-	initial := firstHeights{}
-	timeout := step.Limit{Blocks: 1, Floor: timeouts.ReadyTimeout} // a halt ends the wait sooner
-	err = s.WaitBlocks(ctx, "the chain to produce a block",
-		timeout, timeouts.ReadyPoll, func(ctx context.Context, liveness *step.Pulse) (step.Outcome, error) {
-			nodes, _ := s.Nodes(ctx, s.Wanted)
+	initial := initialHeights{}
+	timeout := step.WaitLimit{Blocks: 1, MinDuration: timeouts.ReadyTimeout} // a halt ends the wait sooner
+	err = s.WaitOnBlocks(ctx, "the chain to produce a block",
+		timeout, timeouts.ReadyPoll, func(ctx context.Context, liveness *step.BlockMonitor) (step.PollResult, error) {
+			nodes, _ := s.QueryNodeStatus(ctx, s.DesiredValidators)
 			initialHeight, hasNewBlock := initial.observe(nodes)
-			if liveness.HaltSuspected() {
+			if liveness.IsHaltSuspected() {
 				return step.Failed(errHalted), nil
 			}
-			return step.DoneIf(hasNewBlock || liveness.Idle(), fmt.Sprintf("a block after height %d", initialHeight)), nil
+			return step.DoneIf(hasNewBlock || liveness.IsIdle(), fmt.Sprintf("a block after height %d", initialHeight)), nil
 		})
 	switch halted := errors.Is(err, errHalted); {
-	case halted && haltedForUpgrade(ctx, s): // the removed pods are not the cause
+	case halted && isHaltedForUpgrade(ctx, s): // the removed pods are not the cause
 		return step.Result{}, fault.New(fault.TimedOut, "the pods were removed, but the chain has halted for an upgrade since").
-			Hint("deploy the upgrade: %s", remedy.UpgradeTo("IMAGE"))
+			WithAdvice("deploy the upgrade: %s", remedy.UpgradeTo("IMAGE"))
 	case halted:
 		return step.Result{}, restorePods(ctx, s, recorded)
 	case err != nil:
 		return step.Result{}, err
 	}
-	return step.Result{Message: fmt.Sprintf("%d validators remain, and the chain is producing blocks", len(s.Wanted))}, nil
+	return step.Result{Message: fmt.Sprintf("%d validators remain, and the chain is producing blocks", len(s.DesiredValidators))}, nil
 }
 
 // isHaltedForUpgrade reports whether the chain has reached the height of its planned upgrade.
-func haltedForUpgrade(ctx context.Context, s *step.Session) bool {
-	upgrader, ok := s.Adapter.(chain.Upgrader)
+func isHaltedForUpgrade(ctx context.Context, s *step.Session) bool {
+	upgrader, ok := s.Adapter.(chain.UpgradePlanReporter)
 	if !ok {
 		return false
 	}
@@ -114,39 +114,39 @@ func Await(ctx context.Context, s *step.Session, timeouts readiness.Patience, jo
 	watcher := readiness.NewWatcher(s, timeouts)
 	var notReady map[int]string // what each validator is waiting for, by ordinal
 	timeout := timeouts.StartLimit(s.Network)
-	err = s.WaitOn(ctx, s.Workload.Changes, "validators ready",
-		timeout, timeouts.ReadyPoll, gate.WithEffects(s, func(ctx context.Context, effects *gate.Effects) (step.Outcome, error) {
-			workloads, err := listUnits(ctx, s)
+	err = s.WaitWithEvents(ctx, s.Workload.WatchPods, "validators ready",
+		timeout, timeouts.ReadyPoll, gate.WithPodActions(s, func(ctx context.Context, effects *gate.PodActions) (step.PollResult, error) {
+			workloads, err := listWorkloads(ctx, s)
 			if err != nil {
-				return step.Outcome{}, err
+				return step.PollResult{}, err
 			}
-			if blockedByRetired(s, workloads) {
-				effects.HeldBack = workloads // after this poll, start the pods that the StatefulSet controller holds back
+			if isBlockedByLeavingPod(s, workloads) {
+				effects.StartDelayedPodsOf = workloads // after this poll, start the pods that the StatefulSet controller holds back
 			}
-			watcher.Observe(ctx, workloads, localMembers(s))
-			makesProgress := slices.ContainsFunc(localMembers(s), watcher.Advances)
-			notReady = describeUnreadyPods(workloads, localMembers(s), watcher)
-			if !enoughReady(notReady, joining) || hasGap(workloads, localMembers(s)) {
-				if stuck := watcher.Failed(); stuck != nil {
+			watcher.Observe(ctx, workloads, validatorsWithKeyHere(s))
+			makesProgress := slices.ContainsFunc(validatorsWithKeyHere(s), watcher.IsProgressing)
+			notReady = describeUnreadyPods(workloads, validatorsWithKeyHere(s), watcher)
+			if !areEnoughReady(notReady, joining) || hasGap(workloads, validatorsWithKeyHere(s)) {
+				if stuck := watcher.PermanentFailure(); stuck != nil {
 					return step.Failed(stuck), nil
 				}
 				return step.Waiting(joinByOrdinal(notReady)).WithProgress(makesProgress), nil
 			}
 			err = addUnsyncedNodes(ctx, s, notReady)
 			stillStarting = slices.Sorted(maps.Keys(notReady))
-			return step.DoneIf(enoughReady(notReady, joining), joinByOrdinal(notReady)).WithProgress(makesProgress), err
+			return step.DoneIf(areEnoughReady(notReady, joining), joinByOrdinal(notReady)).WithProgress(makesProgress), err
 		}))
 	var stuck *readiness.StuckError
-	if !errors.As(err, &stuck) && ctx.Err() == nil && fault.Is(err, fault.TimedOut) {
-		stuck = watcher.Overdue(timeout)
+	if !errors.As(err, &stuck) && ctx.Err() == nil && fault.HasCode(err, fault.TimedOut) {
+		stuck = watcher.FailureAfterTimeout(timeout)
 	}
 	// In both error cases, also advise the user to check the remote signers of the affected validators.
 	switch {
 	case stuck != nil:
-		return nil, errors.Join(s.AskForSigners(stuck, []int{stuck.Ordinal}), rollBack(ctx, s, stuck))
+		return nil, errors.Join(s.AddRemoteSignerAdvice(stuck, []int{stuck.Ordinal}), rollBackScaleUp(ctx, s, stuck))
 	case err != nil:
 		unready := slices.Sorted(maps.Keys(notReady))
-		return nil, s.AskForSigners(adviseRemedy(ctx, s, err, unready), unready)
+		return nil, s.AddRemoteSignerAdvice(addTimeoutAdvice(ctx, s, err, unready), unready)
 	}
 	return stillStarting, nil
 }
@@ -154,26 +154,26 @@ func Await(ctx context.Context, s *step.Session, timeouts readiness.Patience, jo
 // addTimeoutAdvice replaces the advice of a timeout error if simply repeating the scale-up would time out too. That is
 // so in two cases. A chain node without peers needs a restart, because it resolves its peers' names only at startup. A
 // node with a wrong app hash needs new data, because it never recovers by itself.
-func adviseRemedy(ctx context.Context, s *step.Session, err error, unready []int) error {
-	if ctx.Err() != nil || !fault.Is(err, fault.TimedOut) {
+func addTimeoutAdvice(ctx context.Context, s *step.Session, err error, unready []int) error {
+	if ctx.Err() != nil || !fault.HasCode(err, fault.TimedOut) {
 		return err
 	}
-	nodes, _ := s.Nodes(ctx, unready) // err already names the nodes that do not respond
+	nodes, _ := s.QueryNodeStatus(ctx, unready) // err already names the nodes that do not respond
 	for _, ordinal := range unready {
 		if node, responds := nodes[ordinal]; responds && node.Peers == 0 {
-			return fault.ReplaceHints(err, "%s has no peers; check its peer settings, then restart it: %s",
-				s.Order.Title(ordinal), remedy.Roll(s.Order.Name(ordinal)))
+			return fault.ReplaceAdvice(err, "%s has no peers; check its peer settings, then restart it: %s",
+				s.Layout.DisplayName(ordinal), remedy.Roll(s.Layout.Name(ordinal)))
 		}
 	}
-	observed, censusErr := s.Take(ctx, census.Options{Wanted: s.Wanted})
+	observed, censusErr := s.TakeCensus(ctx, census.Options{DesiredValidators: s.DesiredValidators})
 	if censusErr != nil {
 		return err
 	}
 	s.CompareAppHashes(ctx, observed)
 	for _, ordinal := range unready {
 		if validator := observed.Get(ordinal); validator != nil && validator.Divergence != "" {
-			return fault.ReplaceHints(err, "%s has another app hash than the chain; replace its data: %s",
-				s.Order.Title(ordinal), remedy.Resync(s.Order.Name(ordinal)))
+			return fault.ReplaceAdvice(err, "%s has another app hash than the chain; replace its data: %s",
+				s.Layout.DisplayName(ordinal), remedy.Resync(s.Layout.Name(ordinal)))
 		}
 	}
 	return err
@@ -182,22 +182,22 @@ func adviseRemedy(ctx context.Context, s *step.Session, err error, unready []int
 // isBlockedByLeavingPod reports whether a validator that is leaving, or whose key has moved to another network, has an
 // unready pod. That pod may never become ready again, and a StatefulSet with OrderedReady does not create the pods
 // above it.
-func blockedByRetired(s *step.Session, workloads *workload.Units) bool {
+func isBlockedByLeavingPod(s *step.Session, workloads *workload.NodeStates) bool {
 	hasUnreadyPod := func(ordinal int) bool {
-		return workloads.Each[ordinal].Pod != nil && !workload.Ready(workloads.Each[ordinal].Pod)
+		return workloads.ByOrdinal[ordinal].Pod != nil && !workload.IsReady(workloads.ByOrdinal[ordinal].Pod)
 	}
-	return s.Held != nil && slices.ContainsFunc(workloads.Asked().Without(localMembers(s)), hasUnreadyPod)
+	return s.LockHold != nil && slices.ContainsFunc(workloads.ExpectedValidators().Without(validatorsWithKeyHere(s)), hasUnreadyPod)
 }
 
 // validatorsWithKeyHere returns the desired validators, except those whose key has moved to another network. The chain
 // node of such a validator may have no key, and then never becomes ready.
-func localMembers(s *step.Session) roster.Ordinals {
-	return s.Wanted.Without(census.Elsewhere(s.Network))
+func validatorsWithKeyHere(s *step.Session) roster.Ordinals {
+	return s.DesiredValidators.Without(census.ValidatorsWithMovedKey(s.Network))
 }
 
 // areEnoughReady reports whether the wait can end: every validator is ready, or only some of the joining validators are
 // not.
-func enoughReady(notReady map[int]string, joining []int) bool {
+func areEnoughReady(notReady map[int]string, joining []int) bool {
 	for ordinal := range notReady {
 		if !slices.Contains(joining, ordinal) {
 			return false
@@ -208,9 +208,9 @@ func enoughReady(notReady map[int]string, joining []int) bool {
 
 // hasGap reports whether a pod is missing at a lower ordinal than an existing pod. If Kubernetes refuses to create
 // the missing pod, a stake for the higher validator would prevent the rollback of the scale-up.
-func hasGap(workloads *workload.Units, ordinals roster.Ordinals) bool {
-	absent := workloads.Absent(ordinals)
-	return len(absent) > 0 && slices.ContainsFunc(ordinals, func(ordinal int) bool { return ordinal > absent[0] && workloads.Each[ordinal].Pod != nil })
+func hasGap(workloads *workload.NodeStates, ordinals roster.Ordinals) bool {
+	absent := workloads.NodesMissingPods(ordinals)
+	return len(absent) > 0 && slices.ContainsFunc(ordinals, func(ordinal int) bool { return ordinal > absent[0] && workloads.ByOrdinal[ordinal].Pod != nil })
 }
 
 // joinByOrdinal joins the messages into one line, sorted by ordinal.
@@ -219,53 +219,53 @@ func joinByOrdinal(messages map[int]string) string {
 	for _, ordinal := range slices.Sorted(maps.Keys(messages)) {
 		sorted = append(sorted, messages[ordinal])
 	}
-	return fault.Several(sorted)
+	return fault.JoinClauses(sorted)
 }
 
 // isPlannedSurplus reports whether the pods above the desired count were already running when a replacement of
 // validators was planned. A replacement first scales up and then scales down, and its scale-up part does not stop those
 // pods.
-func plannedSurplus(s *step.Session, running int) bool {
-	recorded, err := plan.Recorded(s.Network.Status.LastOperation)
-	onlyAdds := err == nil && operation.Of(s.Part()).OnlyStakes()
-	return onlyAdds && len(s.Wanted) < running && running <= recorded.Replicas
+func isPlannedSurplus(s *step.Session, running int) bool {
+	recorded, err := plan.FromStatus(s.Network.Status.LastOperation)
+	onlyAdds := err == nil && operation.Get(s.EffectiveOperation()).OnlyStakes()
+	return onlyAdds && len(s.DesiredValidators) < running && running <= recorded.Replicas
 }
 
 // listWorkloads returns the validators' pods and workloads. It fails if another client has scaled them during the run.
-func listUnits(ctx context.Context, s *step.Session) (*workload.Units, error) {
+func listWorkloads(ctx context.Context, s *step.Session) (*workload.NodeStates, error) {
 	workloads, err := s.Workload.List(ctx)
-	if err != nil || workloads.Foreign() { // pods that another tool manages are not checked
+	if err != nil || workloads.IsScaledExternally() { // pods that another tool manages are not checked
 		return workloads, err
 	}
-	if workloads.Set != nil { // all validators share one StatefulSet
-		if replicas := workloads.Order.Count(workload.Replicas(workloads.Set)); replicas != len(s.Wanted) && !plannedSurplus(s, replicas) {
+	if workloads.SharedStatefulSet != nil { // all validators share one StatefulSet
+		if replicas := workloads.Layout.ValidatorCountForReplicas(workload.Replicas(workloads.SharedStatefulSet)); replicas != len(s.DesiredValidators) && !isPlannedSurplus(s, replicas) {
 			return nil, fault.New(fault.Refused, "StatefulSet %s was scaled to %d by another client while this run was scaling it to %d",
-				workloads.Set.Name, replicas, len(s.Wanted)).
-				Hint("find out which client scaled it, then %s", remedy.ChooseCount.As("run the command again with the intended count"))
+				workloads.SharedStatefulSet.Name, replicas, len(s.DesiredValidators)).
+				WithAdvice("find out which client scaled it, then %s", remedy.ChooseCount.WithText("run the command again with the intended count"))
 		}
 		return workloads, nil
 	}
-	for _, ordinal := range s.Wanted {
-		if problem := workloads.Each[ordinal].Lacks; problem != "" {
+	for _, ordinal := range s.DesiredValidators {
+		if problem := workloads.ByOrdinal[ordinal].NoPodReason; problem != "" {
 			return nil, fault.New(fault.Refused, "%s, although this run started it: another client has changed it", problem).
-				Hint("find out which client changed it, then %s", remedy.CommandAgain)
+				WithAdvice("find out which client changed it, then %s", remedy.RunCommandAgain)
 		}
 	}
 	return workloads, nil
 }
 
 // describeUnreadyPods describes what each pod is waiting for, by ordinal. Ready pods have no entry.
-func describeUnreadyPods(workloads *workload.Units, desired roster.Ordinals, watcher *readiness.Watcher) map[int]string {
-	waitingFor := terminating(workloads)
+func describeUnreadyPods(workloads *workload.NodeStates, desired roster.Ordinals, watcher *readiness.Watcher) map[int]string {
+	waitingFor := describeTerminatingPods(workloads)
 	for _, ordinal := range desired {
-		switch current := workloads.Each[ordinal]; {
-		case current.Pod == nil && current.Lacks != "":
-			waitingFor[ordinal] = current.Lacks
+		switch current := workloads.ByOrdinal[ordinal]; {
+		case current.Pod == nil && current.NoPodReason != "":
+			waitingFor[ordinal] = current.NoPodReason
 		case current.Pod == nil:
-			waitingFor[ordinal] = cmp.Or(watcher.Text(ordinal), fmt.Sprintf("pod %s to be created", workloads.Order.Pod(ordinal)))
-		case !workload.Ready(current.Pod):
+			waitingFor[ordinal] = cmp.Or(watcher.StartErrorText(ordinal), fmt.Sprintf("pod %s to be created", workloads.Layout.PodName(ordinal)))
+		case !workload.IsReady(current.Pod):
 			waitingFor[ordinal] = fmt.Sprintf("pod %s to be ready", current.Pod.Name)
-			if report := watcher.Report(ordinal); report != "" {
+			if report := watcher.ProgressText(ordinal); report != "" {
 				waitingFor[ordinal] = report
 			}
 		}
@@ -274,10 +274,10 @@ func describeUnreadyPods(workloads *workload.Units, desired roster.Ordinals, wat
 }
 
 // describeTerminatingPods describes, by ordinal, the removed validator pods that still exist.
-func terminating(workloads *workload.Units) map[int]string {
+func describeTerminatingPods(workloads *workload.NodeStates) map[int]string {
 	remaining := map[int]string{}
-	for ordinal, current := range workloads.Each {
-		if current.Pod != nil && !current.Asked && !roster.IsFollower(ordinal) {
+	for ordinal, current := range workloads.ByOrdinal {
+		if current.Pod != nil && !current.ExpectsPod && !roster.IsFollower(ordinal) {
 			remaining[ordinal] = fmt.Sprintf("pod %s to terminate", current.Pod.Name)
 		}
 	}
@@ -286,7 +286,7 @@ func terminating(workloads *workload.Units) map[int]string {
 
 // highestSyncedHeight returns the highest block that a synced validator node reports, or 0 if none responds.
 func highestSyncedHeight(ctx context.Context, s *step.Session) (height int64) {
-	nodes, _ := s.Nodes(ctx, s.Wanted)
+	nodes, _ := s.QueryNodeStatus(ctx, s.DesiredValidators)
 	for _, node := range nodes {
 		if !node.CatchingUp { // a node that is catching up reports old blocks
 			height = max(height, node.Height)
@@ -299,12 +299,12 @@ func highestSyncedHeight(ctx context.Context, s *step.Session) (height int64) {
 // not synced. It returns an error if a node runs with the wrong consensus key.
 func addUnsyncedNodes(ctx context.Context, s *step.Session, notReady map[int]string) error {
 	var ordinals []int
-	for _, ordinal := range localMembers(s) {
+	for _, ordinal := range validatorsWithKeyHere(s) {
 		if notReady[ordinal] == "" {
 			ordinals = append(ordinals, ordinal)
 		}
 	}
-	nodes, errs := s.Nodes(ctx, ordinals)
+	nodes, errs := s.QueryNodeStatus(ctx, ordinals)
 	// Build just enough of the observed state to call its Synced method.
 	observed := &census.Census{}
 	for _, node := range nodes {
@@ -313,28 +313,28 @@ func addUnsyncedNodes(ctx context.Context, s *step.Session, notReady map[int]str
 	for _, ordinal := range ordinals {
 		// A node needs no peers if its validator runs the chain alone.
 		if node, ok := nodes[ordinal]; ok && node.Peers == 0 {
-			if set, isOnlyValidator := s.Lone(ctx, ordinal, &node); isOnlyValidator {
-				observed.Set = set
+			if set, isOnlyValidator := s.ProducesBlocksAlone(ctx, ordinal, &node); isOnlyValidator {
+				observed.ConsensusSet = set
 			}
 		}
-		if err := errs[ordinal]; err != nil && fault.Is(err, fault.Config) {
+		if err := errs[ordinal]; err != nil && fault.HasCode(err, fault.Config) {
 			return err
 		}
-		validator := census.Validator{Ordinal: ordinal, Pod: &corev1.Pod{}, NodeErr: errs[ordinal], Identity: chain.Identity{Address: address(s, ordinal)}}
+		validator := census.Validator{Ordinal: ordinal, Pod: &corev1.Pod{}, NodeErr: errs[ordinal], Identity: chain.Identity{Address: recordedAddress(s, ordinal)}}
 		if node, ok := nodes[ordinal]; ok {
 			validator.Node = &node
 		}
-		if validator.Node != nil && !validator.Node.Runs(validator.Identity.Address) {
+		if validator.Node != nil && !validator.Node.MayUseKey(validator.Identity.Address) {
 			refusal := fault.New(fault.Refused, "%s runs with consensus key %s, but its Secret holds %s",
-				s.Order.Title(ordinal), validator.Node.Address, validator.Identity.Address)
-			if entry := network.Entry(s.Network, ordinal); entry != nil && entry.RemoteSigner {
-				return refusal.Hint(
+				s.Layout.DisplayName(ordinal), validator.Node.Address, validator.Identity.Address)
+			if entry := network.RosterEntryOf(s.Network, ordinal); entry != nil && entry.RemoteSigner {
+				return refusal.WithAdvice(
 					"the Secret holds only a public key: load the matching private key into the remote signer, or put the signer's public key into the Secret")
 			}
-			return refusal.Hint("%s before you continue", remedy.FixNode.As("find out where the node got that key"))
+			return refusal.WithAdvice("%s before you continue", remedy.FixNode.WithText("find out where the node got that key"))
 		}
-		if synced, reason := observed.Synced(&validator); !synced {
-			notReady[ordinal] = s.Order.Title(ordinal) + " " + reason
+		if synced, reason := observed.IsSynced(&validator); !synced {
+			notReady[ordinal] = s.Layout.DisplayName(ordinal) + " " + reason
 		}
 	}
 	return nil
@@ -344,41 +344,41 @@ func addUnsyncedNodes(ctx context.Context, s *step.Session, notReady map[int]str
 // returns an error, which describes the halt.
 func restorePods(ctx context.Context, s *step.Session, recorded plan.Plan) error {
 	removed := "pods"
-	if len(recorded.Removed) > 0 { // the status omits the names of a long plan
-		removed = fault.Names(recorded.Removed)
+	if len(recorded.PodsToStop) > 0 { // the status omits the names of a long plan
+		removed = fault.JoinNames(recorded.PodsToStop)
 	}
 	haltErr := fault.New(fault.Refused, "the chain halted after the removal of %s", removed)
 	// Work out which pods ran before the operation: the current validators, and those that the run has removed by name
 	// or by count.
-	retired := s.Order.RetiredNames()
-	removedByCount := slices.DeleteFunc(slices.Clone(recorded.Removed), func(name string) bool { return slices.Contains(retired, name) })
-	layout := s.Order.Returning(slices.Concat(s.Common.Names, removedByCount))
-	previousPods, err := layout.First(max(recorded.Replicas, len(layout.Members())))
-	if err != nil || recorded.Replicas <= len(s.Wanted) {
-		return errors.Join(haltErr.Hint("check which validators are not signing: %s", remedy.Status()), err)
+	retired := s.Layout.ListedRetiredNames()
+	removedByCount := slices.DeleteFunc(slices.Clone(recorded.PodsToStop), func(name string) bool { return slices.Contains(retired, name) })
+	layout := s.Layout.WithReinstated(slices.Concat(s.Common.Names, removedByCount))
+	previousPods, err := layout.ValidatorsForCount(max(recorded.Replicas, len(layout.Members())))
+	if err != nil || recorded.Replicas <= len(s.DesiredValidators) {
+		return errors.Join(haltErr.WithAdvice("check which validators are not signing: %s", remedy.Status()), err)
 	}
 	workloads, err := s.Workload.List(ctx)
 	if err == nil {
 		_, err = gate.Scale(ctx, s, workloads, previousPods)
 	}
 	if err != nil {
-		return errors.Join(haltErr.Hint("the pods could not be restored; find the cause of the halt with: %s", remedy.Doctor()), err)
+		return errors.Join(haltErr.WithAdvice("the pods could not be restored; find the cause of the halt with: %s", remedy.Doctor()), err)
 	}
-	haltErr = haltErr.Hint("the pods were restored without a stake; check which validators are not signing (%s), then stop the pods: %s",
-		remedy.Status(), remedy.Scale(len(s.Wanted)))
-	if _, err := s.Store.UpdateStatus(ctx, s.Held.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
-		return network.NotePodsRestored(vnet, s.Common.RunUID)
+	haltErr = haltErr.WithAdvice("the pods were restored without a stake; check which validators are not signing (%s), then stop the pods: %s",
+		remedy.Status(), remedy.Scale(len(s.DesiredValidators)))
+	if _, err := s.Store.UpdateStatus(ctx, s.LockHold.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
+		return network.RecordPodsRestored(vnet, s.Common.RunUID)
 	}); err != nil {
 		return errors.Join(haltErr, err)
 	}
-	s.Event(ctx, network.Warning, "BroughtBack",
+	s.RecordEvent(ctx, network.EventWarning, "BroughtBack",
 		fmt.Sprintf("the chain halted: scaled back to %d pods, without a stake for the restored validators", len(previousPods)))
 	return haltErr
 }
 
 // recordedAddress returns a validator's consensus address from status.roster, or an empty string.
-func address(s *step.Session, ordinal int) string {
-	if entry := network.Entry(s.Network, ordinal); entry != nil {
+func recordedAddress(s *step.Session, ordinal int) string {
+	if entry := network.RosterEntryOf(s.Network, ordinal); entry != nil {
 		return entry.Address
 	}
 	return ""
@@ -387,24 +387,24 @@ func address(s *step.Session, ordinal int) string {
 // mustKeepPod reports whether a validator keeps its pod after a failed scale-up. A ready pod normally stays. But if
 // Kubernetes has refused to create the stuck pod, ready pods are removed too: a pod with a higher ordinal may have used
 // up the ResourceQuota.
-func mustStay(s *step.Session, validator census.Validator, stuck *readiness.StuckError) bool {
-	staked := validator.Member != nil || validator.Record.Status != chain.Unstaked || network.InFlight(s.Network, validator.Ordinal) != nil
-	return staked || (workload.Ready(validator.Pod) && !stuck.Refused)
+func mustKeepPod(s *step.Session, validator census.Validator, stuck *readiness.StuckError) bool {
+	staked := validator.SetEntry != nil || validator.StakingRecord.Status != chain.Unstaked || network.InFlightTxOf(s.Network, validator.Ordinal) != nil
+	return staked || (workload.IsReady(validator.Pod) && !stuck.CreationRejected)
 }
 
 // rollBackScaleUp removes the stuck new pod and the pods with higher ordinals, if none of their validators ever had a
 // stake. It lowers the desired count accordingly.
-func rollBack(ctx context.Context, s *step.Session, stuck *readiness.StuckError) error {
-	if !operation.Of(s.Common.Operation).OnlyStakes() || stuck.NeedsPod {
+func rollBackScaleUp(ctx context.Context, s *step.Session, stuck *readiness.StuckError) error {
+	if !operation.Get(s.Common.Operation).OnlyStakes() || stuck.MustKeepPod {
 		return nil
 	}
-	observed, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
+	observed, err := s.TakeCensus(ctx, census.Options{DesiredValidators: s.DesiredValidators})
 	if err != nil {
 		return err
 	}
 	stuckOrdinal := stuck.Ordinal
 	for _, validator := range observed.Validators {
-		if validator.Ordinal >= stuckOrdinal && mustStay(s, validator, stuck) {
+		if validator.Ordinal >= stuckOrdinal && mustKeepPod(s, validator, stuck) {
 			return nil // the rollback would stop an established validator, so the user must decide
 		}
 	}
@@ -412,26 +412,26 @@ func rollBack(ctx context.Context, s *step.Session, stuck *readiness.StuckError)
 	// A lower count would turn that replacement into a removal.
 	if !control.Disabled("replacement-first") &&
 		slices.ContainsFunc(observed.Validators, func(validator census.Validator) bool {
-			return validator.Member != nil && !s.Wanted.Has(validator.Ordinal)
+			return validator.SetEntry != nil && !s.DesiredValidators.Has(validator.Ordinal)
 		}) {
 		return nil
 	}
-	podsToKeep, validatorsToKeep := observed.Units.Asked().Below(stuckOrdinal), s.Wanted.Below(stuckOrdinal)
+	podsToKeep, validatorsToKeep := observed.NodeStates.ExpectedValidators().LowerThan(stuckOrdinal), s.DesiredValidators.LowerThan(stuckOrdinal)
 	remainingCount := len(validatorsToKeep)
 	if remainingCount < int(s.Network.Spec.Safety.MinValidators) {
 		return nil
 	}
-	changed, err := gate.Scale(ctx, s, observed.Units, podsToKeep)
+	changed, err := gate.Scale(ctx, s, observed.NodeStates, podsToKeep)
 	if err != nil || !changed {
 		return err
 	}
 	msg := fmt.Sprintf("scaled back to %d: the new pods never started, and nothing was staked for them", remainingCount)
-	if desired := s.Network.Status.Wanted; network.Says(s.Network, desired) {
+	if desired := s.Network.Status.Wanted; network.LatestManifestSpecifies(s.Network, desired) {
 		msg += fmt.Sprintf("; the desired count remains %d, because a manifest specifies it", desired)
-	} else if _, err := s.Store.SetWanted(ctx, s.Held.Token(), network.MembershipOf(s.Order, validatorsToKeep)); err != nil {
+	} else if _, err := s.Store.SetMembership(ctx, s.LockHold.Token(), network.MembershipOf(s.Layout, validatorsToKeep)); err != nil {
 		return err
 	}
 	s.Log.Warn(msg)
-	s.Event(ctx, network.Warning, "RolledBack", msg)
+	s.RecordEvent(ctx, network.EventWarning, "RolledBack", msg)
 	return nil
 }

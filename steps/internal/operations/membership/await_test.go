@@ -24,6 +24,6 @@ func TestOneOfTheJoiningValidatorsIsEnough(t *testing.T) {
 		for _, o := range c.missing {
 			missing[o] = "pod to be ready"
 		}
-		require.Equal(t, c.want, enoughReady(missing, c.joining), name)
+		require.Equal(t, c.want, areEnoughReady(missing, c.joining), name)
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 func TestANodeThatRespondsLateShowsNoNewBlock(t *testing.T) {
 	t.Parallel()
-	seen := firstHeights{}
+	seen := initialHeights{}
 	for _, poll := range []struct {
 		nodes map[int]chain.Node
 		grew  bool

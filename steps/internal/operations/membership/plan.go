@@ -34,15 +34,15 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, abandonDe
 	if err != nil {
 		return step.Result{}, err
 	}
-	observed, err := censusOrRestore(ctx, s, opts)
+	observed, err := takeCensusOrRestorePods(ctx, s, opts)
 	if err != nil {
 		return step.Result{}, err
 	}
 	res, err := planFromCensus(ctx, s, observed, opts, powerPerStake, abandonDelegations)
-	if err != nil && s.Held != nil {
+	if err != nil && s.LockHold != nil {
 		// The load-keys step has added the new validators to status.roster. They will not join now, so remove them.
-		removeUnjoined := func(vnet *v1alpha1.ValidatorNetwork) bool { return network.Forget(vnet, observed) }
-		if _, err := s.Store.UpdateStatus(ctx, s.Held.Token(), removeUnjoined); err != nil {
+		removeUnjoined := func(vnet *v1alpha1.ValidatorNetwork) bool { return network.DropUnstartedValidators(vnet, observed) }
+		if _, err := s.Store.UpdateStatus(ctx, s.LockHold.Token(), removeUnjoined); err != nil {
 			s.Log.Warn("cannot remove the validators that did not join from the roster", "error", err)
 		}
 	}
@@ -54,118 +54,118 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, abandonDe
 func planFromCensus(
 	ctx context.Context, s *step.Session, observed *census.Census, opts planning.Options, powerPerStake int64, abandonDelegations bool,
 ) (step.Result, error) {
-	if err := plan.CheckFirstPlan(observed, s.Order, s.Wanted, s.Common.Wanted > 0); err != nil {
+	if err := plan.CheckFirstPlan(observed, s.Layout, s.DesiredValidators, s.Common.Wanted > 0); err != nil {
 		return step.Result{}, err
 	}
-	if err := plan.RefuseStakedOperators(observed, s.Wanted); err != nil {
+	if err := plan.CheckOperatorsUnused(observed, s.DesiredValidators); err != nil {
 		return step.Result{}, err
 	}
-	if err := plan.RefuseBesideJailed(s.Network, observed, s.Common.Operation, s.Wanted, s.Common.Names); err != nil {
+	if err := plan.CheckNoOtherJailedCrashing(s.Network, observed, s.Common.Operation, s.DesiredValidators, s.Common.Names); err != nil {
 		return step.Result{}, err
 	}
 	if err := checkOperators(ctx, s, observed); err != nil {
 		return step.Result{}, err
 	}
-	if !operation.Of(s.Common.Operation).OnlyStakes() {
+	if !operation.Get(s.Common.Operation).OnlyStakes() {
 		// Find out which waiting validators would take the free places in a full active set.
-		if err := s.ReadSuccessors(ctx, observed, plan.Leaving(observed, s.Wanted)); err != nil {
+		if err := s.ReadWaitingValidators(ctx, observed, plan.LeavingValidators(observed, s.DesiredValidators)); err != nil {
 			return step.Result{}, err
 		}
 	}
-	scalePlan, err := plan.Make(s.Network, observed, string(s.Common.Operation), s.Wanted, powerPerStake)
+	scalePlan, err := plan.Make(s.Network, observed, string(s.Common.Operation), s.DesiredValidators, powerPerStake)
 	if err == nil {
-		err = admit(ctx, s, observed, scalePlan, powerPerStake)
+		err = checkPlan(ctx, s, observed, scalePlan, powerPerStake)
 	}
 	if err == nil {
-		err = preview(ctx, s, observed, scalePlan, opts.Patience)
+		err = checkLaterSteps(ctx, s, observed, scalePlan, opts.Timeouts)
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
-	res, err := planning.Show(s, scalePlan)
-	if err == nil && !operation.Of(s.Common.Operation).OnlyStakes() { // checked after the plan is printed, which lists the delegations
-		err = plan.ProtectDelegations(s.Network, observed, s.Wanted, abandonDelegations)
+	res, err := planning.PrintPlan(s, scalePlan)
+	if err == nil && !operation.Get(s.Common.Operation).OnlyStakes() { // checked after the plan is printed, which lists the delegations
+		err = plan.CheckDelegationsProtected(s.Network, observed, s.DesiredValidators, abandonDelegations)
 	}
 	if err == nil { // checked before anything is recorded, because a refused operation must change nothing
-		err = mayChangePods(ctx, s, observed.Units, scalePlan)
+		err = checkPodChangesAllowed(ctx, s, observed.NodeStates, scalePlan)
 	}
-	if err != nil || s.Held == nil {
+	if err != nil || s.LockHold == nil {
 		return res, err
 	}
-	if err := RecordMembers(ctx, s, observed.Running()); err != nil {
+	if err := RecordMembers(ctx, s, observed.CurrentValidatorCount()); err != nil {
 		return step.Result{}, err
 	}
 	if !scalePlan.Empty() {
-		if err := planning.Record(ctx, s, scalePlan); err != nil {
+		if err := planning.RecordPlan(ctx, s, scalePlan); err != nil {
 			return step.Result{}, err
 		}
-		s.Event(ctx, network.Normal, "Planned", res.Message)
+		s.RecordEvent(ctx, network.EventNormal, "Planned", res.Message)
 	}
 	return res, nil
 }
 
 // checkPodChangesAllowed checks that the run is allowed to start and stop the pods of a plan.
-func mayChangePods(ctx context.Context, s *step.Session, workloads *workload.Units, scalePlan *plan.Plan) error {
-	if len(scalePlan.Added)+len(scalePlan.Removed) == 0 {
+func checkPodChangesAllowed(ctx context.Context, s *step.Session, workloads *workload.NodeStates, scalePlan *plan.Plan) error {
+	if len(scalePlan.PodsToStart)+len(scalePlan.PodsToStop) == 0 {
 		return nil
 	}
-	if err := workload.RefuseOwned(workloads.Set); err != nil || !s.HasRunAccount() {
+	if err := workload.CheckNotOperatorOwned(workloads.SharedStatefulSet); err != nil || !s.HasRunPermissions() {
 		return err
 	}
-	pods := workloads.After(s.Wanted)
-	if len(scalePlan.Added) > 0 { // leaving pods are stopped later
-		pods = pods.And(workloads.Asked())
+	pods := workloads.ValidatorsAfterScaling(s.DesiredValidators)
+	if len(scalePlan.PodsToStart) > 0 { // leaving pods are stopped later
+		pods = pods.Union(workloads.ExpectedValidators())
 	}
-	return s.Workload.MayRun(ctx, pods)
+	return s.Workload.DryRunScale(ctx, pods)
 }
 
 // checkPlan makes the checks of a plan other than the quorum check, and adds their findings to the plan.
-func admit(ctx context.Context, s *step.Session, observed *census.Census, scalePlan *plan.Plan, powerPerStake int64) error {
+func checkPlan(ctx context.Context, s *step.Session, observed *census.Census, scalePlan *plan.Plan, powerPerStake int64) error {
 	// Refuse changes shortly before a chain upgrade. A halted chain is exempt, because it must get its missing pods.
-	if len(scalePlan.Changes) > 0 && !observed.Halted() {
-		if _, err := upgrade.RefuseNear(ctx, s, observed); err != nil {
+	if len(scalePlan.Changes) > 0 && !observed.IsHalted() {
+		if _, err := upgrade.RequireNoImminentUpgrade(ctx, s, observed); err != nil {
 			return err
 		}
 	}
-	if err := staking.RefuseHalted(s, observed, scalePlan); err != nil {
+	if err := staking.CheckChainNotHalted(s, observed, scalePlan); err != nil {
 		return err
 	}
-	if err := plan.RefuseUnreplaced(scalePlan.Operation, observed, s.Wanted, s.Common.Names); err != nil {
+	if err := plan.CheckReplacementsStaked(scalePlan.Operation, observed, s.DesiredValidators, s.Common.Names); err != nil {
 		return err
 	}
 	planning.ReadZones(ctx, s, observed, 1)
-	change := plan.Membership{Network: s.Network, Census: observed, Operation: scalePlan.Operation, Wanted: s.Wanted, Stake: powerPerStake}
-	scalePlan.Predict(change.After())
-	if err := change.RefusePlan(); err != nil {
+	change := plan.SetChange{Network: s.Network, Census: observed, Operation: scalePlan.Operation, Desired: s.DesiredValidators, StakePower: powerPerStake}
+	scalePlan.AddDomainForecasts(change.ResultingSet())
+	if err := change.CheckBeforeScheduling(); err != nil {
 		return err
 	}
-	if !operation.Of(s.Common.Operation).OnlyStakes() && !observed.Units.Foreign() {
-		if err := refuseCutOff(ctx, s, observed, observed.Units.After(s.Wanted)); err != nil {
+	if !operation.Get(s.Common.Operation).OnlyStakes() && !observed.NodeStates.IsScaledExternally() {
+		if err := checkPeersStayConnected(ctx, s, observed, observed.NodeStates.ValidatorsAfterScaling(s.DesiredValidators)); err != nil {
 			return err
 		}
 	}
-	if err := refuseWithoutSync(ctx, s, observed); err != nil {
+	if err := checkNewNodesCanSync(ctx, s, observed); err != nil {
 		return err
 	}
-	return examineStakes(ctx, s, observed, scalePlan)
+	return checkStakesAndListDelegations(ctx, s, observed, scalePlan)
 }
 
 // RecordMembers stores the run's desired validators in the ValidatorNetwork. running is the number of validators
 // that are running now.
 func RecordMembers(ctx context.Context, s *step.Session, running int) (err error) {
-	if s.Network, err = s.Steady(ctx); err != nil {
+	if s.Network, err = s.WaitForStableCount(ctx); err != nil {
 		return err
 	}
 	// In a network that spans several Kubernetes clusters, each cluster has a copy of the ValidatorNetwork, and a
 	// manual edit changes only one copy. The spec is then written even if it is unchanged: the write carries this run's
 	// lock token, which makes that version the newest in all clusters.
-	editedManually := s.Network.Spec.Clusters != nil && s.Network.Spec.Token != s.Held.Token()
-	desired := network.MembershipOf(s.Order, s.Wanted)
-	if operation.Of(s.Common.Operation).Removes() && s.Order.HasMembers() {
+	editedManually := s.Network.Spec.Clusters != nil && s.Network.Spec.Token != s.LockHold.Token()
+	desired := network.MembershipOf(s.Layout, s.DesiredValidators)
+	if operation.Get(s.Common.Operation).Removes() && s.Layout.HasMembers() {
 		// For a removal by name, first drop the names from status.members. The write below changes the spec before the
 		// status. If the run died between the two, and the user then cleared the name from spec.retired, the lower
 		// count would remove a different validator.
-		s.Network, err = s.Store.UpdateStatus(ctx, s.Held.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
+		s.Network, err = s.Store.UpdateStatus(ctx, s.LockHold.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
 			members := roster.Members(vnet)
 			vnet.Status.Members = slices.DeleteFunc(slices.Clone(members), func(name string) bool { return slices.Contains(s.Common.Names, name) })
 			return len(vnet.Status.Members) < len(members)
@@ -175,12 +175,12 @@ func RecordMembers(ctx context.Context, s *step.Session, running int) (err error
 		}
 	}
 	switch {
-	case !editedManually && network.Accepted(s.Network, desired):
+	case !editedManually && network.IsMembershipRecorded(s.Network, desired):
 		// The ValidatorNetwork already records these validators.
-	case s.ByReconcile():
-		s.Network, err = s.Store.SetWantedOfRepair(ctx, s.Held.Token(), desired, running)
+	case s.IsStartedByReconcile():
+		s.Network, err = s.Store.SetMembershipForRepair(ctx, s.LockHold.Token(), desired, running)
 	default:
-		s.Network, err = s.Store.SetWanted(ctx, s.Held.Token(), desired)
+		s.Network, err = s.Store.SetMembership(ctx, s.LockHold.Token(), desired)
 	}
 	return err
 }
@@ -191,7 +191,7 @@ func RecordMembers(ctx context.Context, s *step.Session, running int) (err error
 func checkOperators(ctx context.Context, s *step.Session, observed *census.Census) error {
 	var identities []chain.Identity
 	for _, validator := range observed.Validators {
-		if !s.Wanted.Has(validator.Ordinal) && validator.Member != nil && validator.Record.Status == chain.Unstaked {
+		if !s.DesiredValidators.Has(validator.Ordinal) && validator.SetEntry != nil && validator.StakingRecord.Status == chain.Unstaked {
 			identities = append(identities, validator.Identity)
 		}
 	}
@@ -205,33 +205,33 @@ func checkOperators(ctx context.Context, s *step.Session, observed *census.Censu
 // cases it first starts the missing pods of the validators in status.roster. The first case is a scale-up that finds
 // too few pods to observe the chain. The second is a chain that halted before the reconcile step could unstake
 // validators whose pods are gone.
-func censusOrRestore(ctx context.Context, s *step.Session, opts planning.Options) (*census.Census, error) {
+func takeCensusOrRestorePods(ctx context.Context, s *step.Session, opts planning.Options) (*census.Census, error) {
 	restoreAndRetry := func() (*census.Census, error) {
-		if err := recovery.RestoreMembers(ctx, s, opts.Patience); err != nil {
+		if err := recovery.StartMissingValidators(ctx, s, opts.Timeouts); err != nil {
 			return nil, err
 		}
-		return planning.Census(ctx, s)
+		return planning.TakeCensus(ctx, s)
 	}
-	observed, censusErr := planning.Census(ctx, s)
-	if censusErr == nil && finishesScaleDown(s) && plan.LacksPods(s.Network, observed, s.Wanted) {
+	observed, censusErr := planning.TakeCensus(ctx, s)
+	if censusErr == nil && finishesScaleDown(s) && plan.IsHaltedWithMissingPods(s.Network, observed, s.DesiredValidators) {
 		return restoreAndRetry()
 	}
-	noNodeResponds := errors.Is(censusErr, census.ErrNoWitness) && fault.Is(censusErr, fault.Transient)
-	if !noNodeResponds || !operation.Of(s.Common.Operation).OnlyStakes() {
+	noNodeResponds := errors.Is(censusErr, census.ErrNoConsensusData) && fault.HasCode(censusErr, fault.Transient)
+	if !noNodeResponds || !operation.Get(s.Common.Operation).OnlyStakes() {
 		return observed, censusErr
 	}
 	workloads, err := s.Workload.List(ctx)
 	if err != nil {
 		return nil, err
 	}
-	missing := plan.MissingPods(s.Network, workloads, s.Wanted)
+	missing := plan.MissingPods(s.Network, workloads, s.DesiredValidators)
 	switch {
-	case len(missing) == 0 || len(missing.Without(workloads.After(s.Wanted))) > 0: // a scale-up starts no more pods than requested
+	case len(missing) == 0 || len(missing.Without(workloads.ValidatorsAfterScaling(s.DesiredValidators))) > 0: // a scale-up starts no more pods than requested
 		return nil, censusErr
-	case s.Held == nil:
-		return nil, fault.New(fault.Transient, "no plan is possible while %s have no pod", strings.Join(workloads.Order.Names(missing), ", ")).
+	case s.LockHold == nil:
+		return nil, fault.New(fault.Transient, "no plan is possible while %s have no pod", strings.Join(workloads.Layout.Names(missing), ", ")).
 			Because("%w", censusErr).
-			Hint("start them with: %s", remedy.Scale(len(s.Wanted)))
+			WithAdvice("start them with: %s", remedy.Scale(len(s.DesiredValidators)))
 	}
 	return restoreAndRetry()
 }
@@ -244,6 +244,6 @@ func finishesScaleDown(s *step.Session) bool {
 	if control.Disabled("scaled-away-while-joining") {
 		return false
 	}
-	isRepair := s.Held != nil && s.ByReconcile()
-	return isRepair && operation.Of(s.Common.Operation).ScalesDown() && int(s.Network.Status.Wanted) == len(s.Wanted)
+	isRepair := s.LockHold != nil && s.IsStartedByReconcile()
+	return isRepair && operation.Get(s.Common.Operation).ScalesDown() && int(s.Network.Status.Wanted) == len(s.DesiredValidators)
 }

@@ -18,7 +18,7 @@ type checkedWorkloads struct {
 	pods roster.Ordinals
 }
 
-func (w *checkedWorkloads) MayRun(_ context.Context, pods roster.Ordinals) error {
+func (w *checkedWorkloads) DryRunScale(_ context.Context, pods roster.Ordinals) error {
 	w.pods = pods
 	return nil
 }
@@ -34,10 +34,10 @@ func TestAPlanChecksThePermissionForItsFirstChangeOfPods(t *testing.T) {
 		"a scale-down":  {removed: []string{"bob"}, wanted: roster.Ordinals{0}, checked: roster.Ordinals{0}},
 		"a replacement": {added: []string{"carol"}, removed: []string{"bob"}, wanted: roster.Ordinals{0, 2}, checked: roster.Ordinals{0, 1, 2}},
 	} {
-		s, w := &step.Session{Wanted: c.wanted}, &checkedWorkloads{}
+		s, w := &step.Session{DesiredValidators: c.wanted}, &checkedWorkloads{}
 		s.Workload = w
-		u := &workload.Units{Each: map[int]workload.Unit{0: {Asked: true}, 1: {Asked: true}}}
-		require.NoError(t, mayChangePods(t.Context(), s, u, &plan.Plan{Added: c.added, Removed: c.removed}), name)
+		u := &workload.NodeStates{ByOrdinal: map[int]workload.NodeState{0: {ExpectsPod: true}, 1: {ExpectsPod: true}}}
+		require.NoError(t, checkPodChangesAllowed(t.Context(), s, u, &plan.Plan{PodsToStart: c.added, PodsToStop: c.removed}), name)
 		require.Equal(t, c.checked, w.pods, name)
 	}
 }

@@ -24,7 +24,7 @@ type fakeStaking struct {
 	refusals map[int]error
 }
 
-func (fakeStaking) Power(string) (int64, error) { return steptest.Power / 10, nil }
+func (fakeStaking) Power(string) (int64, error) { return steptest.VotingPower / 10, nil }
 
 func (f fakeStaking) Preflight(_ context.Context, r chain.StakeRequest) error {
 	return f.refusals[r.Keys.Ordinal]
@@ -50,14 +50,14 @@ func scaling(t *testing.T, f *steptest.Fake, op operation.Name, count int, refus
 	f.Network.Spec.Safety.FaultBudget = new(int32(0))
 	s := f.Session(t)
 	previewer := &fakePreviewer{fakeStaking: fakeStaking{s.Adapter, refusals}, seen: map[int]chain.PlannedTx{}}
-	s.Common.Operation, s.Wanted, s.Adapter = op, s.Wanted[:count], previewer
+	s.Common.Operation, s.DesiredValidators, s.Adapter = op, s.DesiredValidators[:count], previewer
 	return s, previewer
 }
 
 func withoutStake(f *steptest.Fake, ordinals ...int) {
 	for _, o := range ordinals {
 		v := f.Validators[o]
-		v.Status, v.Asked, v.Pod = chain.Unstaked, false, nil
+		v.Status, v.ExpectsPod, v.Pod = chain.Unstaked, false, nil
 		e := &f.Network.Status.Roster[o]
 		e.State, e.Power, e.JoinedHeight, e.Signing = "Unstaked", 0, 0, false
 	}
@@ -67,7 +67,7 @@ func planOf(t *testing.T, s *step.Session) (printed string, err error) {
 	t.Helper()
 	var out strings.Builder
 	s.Out = &out
-	_, err = Plan(t.Context(), s, planning.Options{Patience: steptest.Patience}, false)
+	_, err = Plan(t.Context(), s, planning.Options{Timeouts: steptest.DefaultTimeouts}, false)
 	return out.String(), err
 }
 
@@ -82,12 +82,12 @@ func TestAPlanHasTheExitCodeOfItsTransactions(t *testing.T) {
 	}{
 		"a full set":                      {operation.ScaleUp, fault.New(fault.Refused, "the set is full"), fault.Refused},
 		"missing funds":                   {operation.ScaleUp, poor, fault.Chain},
-		"funds that return tomorrow":      {operation.ScaleUp, &chain.Temporary{Err: poor, Left: 24 * time.Hour}, fault.Chain},
-		"funds that return during a sync": {operation.ScaleUp, &chain.Temporary{Err: poor, Left: 5 * time.Minute}, fault.OK},
+		"funds that return tomorrow":      {operation.ScaleUp, &chain.TemporaryError{Err: poor, Remaining: 24 * time.Hour}, fault.Chain},
+		"funds that return during a sync": {operation.ScaleUp, &chain.TemporaryError{Err: poor, Remaining: 5 * time.Minute}, fault.OK},
 		"a stake that waits for an epoch": {operation.ScaleUp, fault.New(fault.TimedOut, "accepted, but not applied"), fault.OK},
 		"no response":                     {operation.ScaleUp, fault.New(fault.Transient, "no node responds"), fault.OK},
-		"max_entries for five minutes":    {operation.ScaleDown, &chain.Temporary{Err: entries, Left: 5 * time.Minute}, fault.Chain},
-		"max_entries for one more block":  {operation.ScaleDown, &chain.Temporary{Err: entries, Left: time.Second}, fault.OK},
+		"max_entries for five minutes":    {operation.ScaleDown, &chain.TemporaryError{Err: entries, Remaining: 5 * time.Minute}, fault.Chain},
+		"max_entries for one more block":  {operation.ScaleDown, &chain.TemporaryError{Err: entries, Remaining: time.Second}, fault.OK},
 	} {
 		for _, mode := range []string{"run", "dry run"} {
 			steptest.Run(t, name+" in a "+mode, func(t *testing.T, f *steptest.Fake) {
@@ -98,7 +98,7 @@ func TestAPlanHasTheExitCodeOfItsTransactions(t *testing.T) {
 				}
 				s, _ := scaling(t, f, c.op, count, map[int]error{4: c.refusal})
 				if mode == "dry run" {
-					s.Held, s.Common.DryRun = nil, true
+					s.LockHold, s.Common.DryRun = nil, true
 				}
 				printed, err := planOf(t, s)
 				require.Equal(t, c.code, fault.CodeOf(err), "%v", err)
@@ -136,10 +136,10 @@ func TestEachTransactionIsPreviewedAfterTheEarlierStakes(t *testing.T) {
 		_, err := planOf(t, s)
 		require.NoError(t, err)
 		require.Len(t, previewer.seen, 3)
-		require.Empty(t, previewer.seen[2].After)
-		require.Len(t, previewer.seen[3].After, 1)
-		require.Len(t, previewer.seen[4].After, 2)
-		require.Equal(t, chain.Unstake, previewer.seen[4].Effect)
+		require.Empty(t, previewer.seen[2].EarlierJoins)
+		require.Len(t, previewer.seen[3].EarlierJoins, 1)
+		require.Len(t, previewer.seen[4].EarlierJoins, 2)
+		require.Equal(t, chain.TxUnstake, previewer.seen[4].Kind)
 		require.ErrorContains(t, previewer.seen[2].Displace([]string{steptest.Address(4)}), "validator-4", "a replacement frees its place last")
 	})
 }
@@ -160,13 +160,13 @@ func TestARefusedTransactionDelaysNoRepair(t *testing.T) {
 	}{
 		"a member without a pod": {operation.ScaleUp, 5, func(f *steptest.Fake) {
 			withoutStake(f, 4)
-			f.Validators[3].Asked, f.Validators[3].Pod, f.Validators[3].Signs = false, nil, steptest.Never
-			f.External = 10 * steptest.Power
+			f.Validators[3].ExpectsPod, f.Validators[3].Pod, f.Validators[3].Signs = false, nil, steptest.NeverSigns
+			f.ExternalPower = 10 * steptest.VotingPower
 		}, roster.Ordinals{4}, true},
 		"a jailed member":              {operation.ScaleUp, 5, jailed, roster.Ordinals{4}, true},
 		"an unjailing that is refused": {operation.ScaleUp, 5, jailed, roster.Ordinals{3, 4}, false},
 		"a silent validator that leaves": {operation.ScaleDown, 3, func(f *steptest.Fake) {
-			f.Validators[3].Signs = steptest.Never
+			f.Validators[3].Signs = steptest.NeverSigns
 		}, roster.Ordinals{4}, true},
 		"another new validator": {operation.ScaleUp, 5, func(f *steptest.Fake) { withoutStake(f, 3, 4) }, roster.Ordinals{4}, false},
 	} {
@@ -178,7 +178,7 @@ func TestARefusedTransactionDelaysNoRepair(t *testing.T) {
 			}
 			s, _ := scaling(t, f, c.op, c.count, refusals)
 			dry := *s
-			dry.Held = nil
+			dry.LockHold = nil
 			_, err := planOf(t, &dry)
 			require.ErrorIs(t, err, refusal, "a dry run has the exit code with which the run will end")
 

@@ -22,57 +22,57 @@ import (
 
 // doubleSignCheckTimeout bounds the wait until the keys of the pods to start have not signed for a number of blocks. It
 // equals the default of the scale step.
-var silenceLimit = step.Limit{Blocks: 30, Floor: 2 * time.Minute}
+var doubleSignCheckTimeout = step.WaitLimit{Blocks: 30, MinDuration: 2 * time.Minute}
 
 // RestoreUnchanged starts the missing pods of the validators whose Secrets still hold the keys recorded in the status.
 // It is called when a scale-up fails because another validator's Secret holds a wrong key. The missing pods should
 // start anyway: the chain may need them for its quorum, and would jail their validators.
-func RestoreUnchanged(ctx context.Context, s *step.Session, workloads *workload.Units) error {
+func RestoreUnchanged(ctx context.Context, s *step.Session, workloads *workload.NodeStates) error {
 	missing := missingWithRecordedKeys(ctx, s, workloads)
 	if len(missing) == 0 {
 		return nil
 	}
-	if err := workload.RefuseOwned(workloads.Set); err != nil {
+	if err := workload.CheckNotOperatorOwned(workloads.SharedStatefulSet); err != nil {
 		return err
 	}
-	observed, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
+	observed, err := s.TakeCensus(ctx, census.Options{DesiredValidators: s.DesiredValidators})
 	switch {
-	case errors.Is(err, census.ErrNoWitness) && fault.Is(err, fault.Transient):
+	case errors.Is(err, census.ErrNoConsensusData) && fault.HasCode(err, fault.Transient):
 		// No chain node responds, so recent signatures cannot be checked. The pods may start only if the chain is
 		// provably halted.
 		err = recovery.RequireHalt(ctx, s)
 		if err == nil {
 			workloads, err = s.Workload.List(ctx)
-			observed = &census.Census{Units: workloads}
+			observed = &census.Census{NodeStates: workloads}
 		}
 	case err == nil:
-		observed, err = awaitSafeStart(ctx, s, observed, missing.And(workloads.Asked()), silenceLimit)
+		observed, err = awaitSafeStart(ctx, s, observed, missing.Union(workloads.ExpectedValidators()), doubleSignCheckTimeout)
 	}
 	if err != nil {
 		return err
 	}
 	// Fail if a pod was stopped during the wait, or a Secret has changed. The double-sign check has not covered that
 	// change.
-	if len(workloads.Asked().Without(observed.Units.Asked())) > 0 || !slices.Equal(missing, missingWithRecordedKeys(ctx, s, observed.Units)) {
+	if len(workloads.ExpectedValidators().Without(observed.NodeStates.ExpectedValidators())) > 0 || !slices.Equal(missing, missingWithRecordedKeys(ctx, s, observed.NodeStates)) {
 		return fault.New(fault.Transient, "the pods or the Secrets have changed during the double-sign check")
 	}
-	changed, err := runPods(ctx, s, observed, missing.And(observed.Units.Asked()))
+	changed, err := setRunningPods(ctx, s, observed, missing.Union(observed.NodeStates.ExpectedValidators()))
 	if changed && err == nil {
-		s.Event(ctx, network.Normal, "Scaled", "started the missing members "+strings.Join(s.Order.Names(missing), ", "))
+		s.RecordEvent(ctx, network.EventNormal, "Scaled", "started the missing members "+strings.Join(s.Layout.Names(missing), ", "))
 	}
 	return err
 }
 
 // missingWithRecordedKeys returns the missing pods that would start with their recorded keys. A StatefulSet that
 // several validators share cannot skip an ordinal, so the list then ends at the first pod that must not start.
-func missingWithRecordedKeys(ctx context.Context, s *step.Session, workloads *workload.Units) (pods roster.Ordinals) {
-	for _, ordinal := range plan.MissingPods(s.Network, workloads, s.Wanted) {
-		entry := network.Entry(s.Network, ordinal)
+func missingWithRecordedKeys(ctx context.Context, s *step.Session, workloads *workload.NodeStates) (pods roster.Ordinals) {
+	for _, ordinal := range plan.MissingPods(s.Network, workloads, s.DesiredValidators) {
+		entry := network.RosterEntryOf(s.Network, ordinal)
 		// An unfinished change of the key or of the chain data may have stopped the pod on purpose.
-		canStart := entry != nil && !transition.Of(entry.Transition).KeepsRevision()
-		if canStart && admission.IntendRecordedKey(ctx, s, workloads, ordinal, &v1alpha1.Transition{}) == nil {
+		canStart := entry != nil && !transition.TraitsOf(entry.Transition).KeepsRevision()
+		if canStart && admission.CheckAndRecordKeyFromStatus(ctx, s, workloads, ordinal, &v1alpha1.Transition{}) == nil {
 			pods = append(pods, ordinal)
-		} else if workloads.Set != nil {
+		} else if workloads.SharedStatefulSet != nil {
 			break
 		}
 	}

@@ -22,59 +22,59 @@ import (
 )
 
 // This file starts and stops validator pods for a scale-up or scale-down. A pod stops only after its validator has left
-// the consensus set. A pod starts only after the double-sign check: its key must not have signed the last plan.Silence
+// the consensus set. A pod starts only after the double-sign check: its key must not have signed the last plan.UnsignedBlocksBeforeHandover
 // blocks. The checks work on a census, which is a snapshot of the pods and the chain.
 
 // Scale starts and stops pods until the desired validators run. doubleSignTimeout bounds the double-sign check.
 // finishers complete the restarts that earlier runs have left, once the pods run.
 func Scale(
-	ctx context.Context, s *step.Session, finishers pending.Finishers, timeouts readiness.Patience, doubleSignTimeout step.Limit,
+	ctx context.Context, s *step.Session, finishers pending.Finishers, timeouts readiness.Patience, doubleSignTimeout step.WaitLimit,
 ) (step.Result, error) {
-	observed, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
+	observed, err := s.TakeCensus(ctx, census.Options{DesiredValidators: s.DesiredValidators})
 	if err != nil {
 		return step.Result{}, err
 	}
 	if err := checkDirection(s, observed); err != nil {
 		return step.Result{}, err
 	}
-	if observed.Units.Foreign() {
+	if observed.NodeStates.IsScaledExternally() {
 		return step.Result{Message: "the validators' pods are managed by another tool"}, nil
 	}
-	podsToRun := observed.Units.After(s.Wanted)
-	if operation.Of(s.Part()).OnlyStakes() { // leaving pods are stopped later
-		podsToRun = podsToRun.And(observed.Units.Asked())
+	podsToRun := observed.NodeStates.ValidatorsAfterScaling(s.DesiredValidators)
+	if operation.Get(s.EffectiveOperation()).OnlyStakes() { // leaving pods are stopped later
+		podsToRun = podsToRun.Union(observed.NodeStates.ExpectedValidators())
 	}
-	if err := mayStop(observed, podsToRun); err != nil {
-		if !s.Idle(ctx, observed) {
+	if err := checkPodsCanStop(observed, podsToRun); err != nil {
+		if !s.IsChainIdle(ctx, observed) {
 			return step.Result{}, err
 		}
 		// The chain produces blocks only for transactions, so a validator that has left may remain in the last block's
 		// set. Check the set of the next block instead.
-		observed, err = s.Take(ctx, census.Options{Wanted: s.Wanted, Next: true})
+		observed, err = s.TakeCensus(ctx, census.Options{DesiredValidators: s.DesiredValidators, UseNextBlockSet: true})
 		if err == nil {
-			err = mayStop(observed, podsToRun)
+			err = checkPodsCanStop(observed, podsToRun)
 		}
 		if err != nil {
 			return step.Result{}, err
 		}
 	}
-	if err := refuseCutOff(ctx, s, observed, podsToRun); err != nil {
+	if err := checkPeersStayConnected(ctx, s, observed, podsToRun); err != nil {
 		return step.Result{}, err
 	}
 	if observed, err = awaitSafeStart(ctx, s, observed, podsToRun, doubleSignTimeout); err != nil {
 		return step.Result{}, err
 	}
-	changed, err := runPods(ctx, s, observed, podsToRun)
+	changed, err := setRunningPods(ctx, s, observed, podsToRun)
 	if err != nil {
 		return step.Result{}, err
 	}
 	if !changed {
-		return step.Result{Message: "already scaled to " + plan.Count(len(podsToRun), "pod")}, nil
+		return step.Result{Message: "already scaled to " + plan.CountNoun(len(podsToRun), "pod")}, nil
 	}
 	msg := describeScaling(observed, podsToRun)
-	s.Event(ctx, network.Normal, "Scaled", msg)
-	if operation.Of(s.Part()).OnlyStakes() {
-		err = finishers.FinishOnceRunning(ctx, s, timeouts)
+	s.RecordEvent(ctx, network.EventNormal, "Scaled", msg)
+	if operation.Get(s.EffectiveOperation()).OnlyStakes() {
+		err = finishers.FinishAfterHalt(ctx, s, timeouts)
 	}
 	return step.Result{Message: msg}, err
 }
@@ -82,8 +82,8 @@ func Scale(
 // describeScaling returns the step's message. It counts pods rather than validators, because a removed validator or
 // one that has not joined yet may also have a pod.
 func describeScaling(before *census.Census, podsToRun roster.Ordinals) string {
-	previousCount := len(before.Units.Asked())
-	if statefulSet := before.Units.Set; statefulSet != nil {
+	previousCount := len(before.NodeStates.ExpectedValidators())
+	if statefulSet := before.NodeStates.SharedStatefulSet; statefulSet != nil {
 		return fmt.Sprintf("StatefulSet %s scaled from %d to %d at height %d", statefulSet.Name, previousCount, len(podsToRun), before.Height)
 	}
 	return fmt.Sprintf("scaled to %d validator pods at height %d, from %d", len(podsToRun), before.Height, previousCount)
@@ -93,71 +93,71 @@ func describeScaling(before *census.Census, podsToRun roster.Ordinals) string {
 // scale-up would have to stop pods, or a scale-down to start them. A replacement has both parts: it first scales up,
 // and then down.
 func checkDirection(s *step.Session, observed *census.Census) error {
-	err := plan.Direction(string(s.Part()), observed, s.Wanted)
+	err := plan.CheckScaleDirection(string(s.EffectiveOperation()), observed, s.DesiredValidators)
 	switch {
-	case err == nil || s.Part() == s.Common.Operation:
+	case err == nil || s.EffectiveOperation() == s.Common.Operation:
 		return err
-	case operation.Of(s.Part()).OnlyStakes(): // a later step of the replacement stops the surplus pods
+	case operation.Get(s.EffectiveOperation()).OnlyStakes(): // a later step of the replacement stops the surplus pods
 		return nil
 	}
-	return fault.New(fault.Config, "%s needs %d running validators, but only %d are running", s.Common.Operation, len(s.Wanted), observed.Running()).
-		Hint("start the missing pods: %s", remedy.Scale(len(s.Wanted)))
+	return fault.New(fault.Config, "%s needs %d running validators, but only %d are running", s.Common.Operation, len(s.DesiredValidators), observed.CurrentValidatorCount()).
+		WithAdvice("start the missing pods: %s", remedy.Scale(len(s.DesiredValidators)))
 }
 
 // StartPods starts the missing pods of the desired validators, with the double-sign check of Scale. It stops no pod.
-func StartPods(ctx context.Context, s *step.Session, doubleSignTimeout step.Limit) error {
-	observed, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
+func StartPods(ctx context.Context, s *step.Session, doubleSignTimeout step.WaitLimit) error {
+	observed, err := s.TakeCensus(ctx, census.Options{DesiredValidators: s.DesiredValidators})
 	if err != nil {
 		return err
 	}
-	podsToRun := observed.Units.After(s.Wanted).And(observed.Units.Asked())
+	podsToRun := observed.NodeStates.ValidatorsAfterScaling(s.DesiredValidators).Union(observed.NodeStates.ExpectedValidators())
 	if observed, err = awaitSafeStart(ctx, s, observed, podsToRun, doubleSignTimeout); err != nil {
 		return err
 	}
-	_, err = runPods(ctx, s, observed, podsToRun)
+	_, err = setRunningPods(ctx, s, observed, podsToRun)
 	return err
 }
 
 // setRunningPods makes exactly the given pods run. It reads the ValidatorNetwork again, because a new image for an
 // upgrade may have been written to the pod templates since the plan.
-func runPods(ctx context.Context, s *step.Session, observed *census.Census, podsToRun roster.Ordinals) (changed bool, err error) {
+func setRunningPods(ctx context.Context, s *step.Session, observed *census.Census, podsToRun roster.Ordinals) (changed bool, err error) {
 	vnet, err := s.Store.Get(ctx)
 	if err != nil {
 		return false, err
 	}
-	if err := plan.RefuseCopy(vnet, observed.Units, podsToRun); err != nil {
+	if err := plan.CheckStartTemplate(vnet, observed.NodeStates, podsToRun); err != nil {
 		return false, err
 	}
-	if err := gate.DeleteSurplus(ctx, s, observed, observed.Units.Asked().Without(podsToRun)); err != nil {
+	if err := gate.DeleteSurplusPods(ctx, s, observed, observed.NodeStates.ExpectedValidators().Without(podsToRun)); err != nil {
 		return false, err
 	}
-	return gate.Scale(ctx, s, observed.Units, podsToRun)
+	return gate.Scale(ctx, s, observed.NodeStates, podsToRun)
 }
 
 // checkPodsCanStop returns an error if a pod outside podsToRun belongs to a validator that is in the consensus set or
 // still staked.
-func mayStop(observed *census.Census, podsToRun roster.Ordinals) error {
+func checkPodsCanStop(observed *census.Census, podsToRun roster.Ordinals) error {
 	var inSet, staked []string
 	for _, validator := range observed.Validators {
-		if podsToRun.Has(validator.Ordinal) || !observed.Units.Each[validator.Ordinal].Asked {
+		if podsToRun.Has(validator.Ordinal) || !observed.NodeStates.ByOrdinal[validator.Ordinal].ExpectsPod {
 			continue
 		}
 		// This validator's key is recorded as being in another network. Its node may have that key anyway: a restarted
 		// node loads whatever key is in its Secret, even before the handover operation has approved the key.
-		if validator.Elsewhere() && validator.Node != nil && validator.Node.Address != validator.Identity.Address {
-			if _, keyIsInSet := observed.Set.Find(validator.Node.Address); keyIsInSet {
+		if validator.HasMovedKey() && validator.Node != nil && validator.Node.Address != validator.Identity.Address {
+			if _, keyIsInSet := observed.ConsensusSet.Find(validator.Node.Address); keyIsInSet {
 				return fault.New(fault.Refused, "%s is not stopped, because its node runs with key %s of the consensus set",
-					observed.Title(validator.Ordinal), validator.Node.Address).
-					Hint("if the source network still signs, %s and delete the pod now; otherwise finish the move: %s",
-						remedy.UseTemporaryKey.As("restore the temporary key in the Secret"),
-						remedy.Handover(observed.Units.Order.Name(validator.Ordinal)).With(operation.ParamSide, "in").With(operation.ParamFloor, "HEIGHT"))
+					observed.DisplayName(validator.Ordinal), validator.Node.Address).
+					WithAdvice("if the source network still signs, %s and delete the pod now; otherwise finish the move: %s",
+						remedy.UseTemporaryKey.WithText("restore the temporary key in the Secret"),
+						remedy.Handover(observed.NodeStates.Layout.Name(validator.Ordinal)).WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamFloor, "HEIGHT"))
 			}
 		}
-		switch status := validator.Record.Status; {
-		case validator.Member != nil:
-			inSet = append(inSet, fmt.Sprintf("%s (power %d)", observed.Title(validator.Ordinal), validator.Member.Power))
+		switch status := validator.StakingRecord.Status; {
+		case validator.SetEntry != nil:
+			inSet = append(inSet, fmt.Sprintf("%s (power %d)", observed.DisplayName(validator.Ordinal), validator.SetEntry.Power))
 		case status == chain.Bonded || status == chain.Waiting: // it may enter the set with the next block
-			staked = append(staked, fmt.Sprintf("%s (%s)", observed.Title(validator.Ordinal), status))
+			staked = append(staked, fmt.Sprintf("%s (%s)", observed.DisplayName(validator.Ordinal), status))
 		}
 	}
 	if len(inSet) == 0 && len(staked) == 0 {
@@ -168,36 +168,36 @@ func mayStop(observed *census.Census, podsToRun roster.Ordinals) error {
 		reason = "they are still staked: " + strings.Join(staked, ", ")
 	}
 	return fault.New(fault.Refused, "cannot stop validator pods at height %d, because %s; %s", observed.Height, reason, observed.Power).
-		Hint("unstake them first with a scale-down: %s", remedy.ScaleN())
+		WithAdvice("unstake them first with a scale-down: %s", remedy.ScaleN())
 }
 
 // checkPeersStayConnected returns an error if a remaining validator reaches its peers only through a pod that would be
 // stopped.
-func refuseCutOff(ctx context.Context, s *step.Session, observed *census.Census, podsToRun roster.Ordinals) error {
-	leaving := observed.Units.Asked().Without(podsToRun)
+func checkPeersStayConnected(ctx context.Context, s *step.Session, observed *census.Census, podsToRun roster.Ordinals) error {
+	leaving := observed.NodeStates.ExpectedValidators().Without(podsToRun)
 	if len(leaving) == 0 {
 		return nil
 	}
 	s.ReadMesh(ctx, observed)
-	return plan.RefuseCutOff(observed, leaving)
+	return plan.CheckRemovalConnectivity(observed, leaving)
 }
 
 // awaitSafeStart waits until the new pods can start without double-signing. It returns the census that shows this. For
-// a validator that has just left the set, the wait takes plan.Silence blocks.
+// a validator that has just left the set, the wait takes plan.UnsignedBlocksBeforeHandover blocks.
 func awaitSafeStart(
-	ctx context.Context, s *step.Session, observed *census.Census, podsToRun roster.Ordinals, timeout step.Limit,
+	ctx context.Context, s *step.Session, observed *census.Census, podsToRun roster.Ordinals, timeout step.WaitLimit,
 ) (*census.Census, error) {
-	history, initialHeight := pollHistory{podGoneAt: map[int]int64{}}, observed.Height
-	err := s.WaitBlocks(ctx, "the double-sign check of new pods",
-		timeout, time.Second, func(ctx context.Context, liveness *step.Pulse) (_ step.Outcome, err error) {
+	history, initialHeight := pollHistory{podGoneHeights: map[int]int64{}}, observed.Height
+	err := s.WaitOnBlocks(ctx, "the double-sign check of new pods",
+		timeout, time.Second, func(ctx context.Context, liveness *step.BlockMonitor) (_ step.PollResult, err error) {
 			if observed == nil {
-				if observed, err = s.Take(ctx, census.Options{Wanted: s.Wanted}); err != nil {
-					return step.Outcome{}, err
+				if observed, err = s.TakeCensus(ctx, census.Options{DesiredValidators: s.DesiredValidators}); err != nil {
+					return step.PollResult{}, err
 				}
 			}
-			history.grew = observed.Height > initialHeight || liveness.Blocks() > 0
-			history.halted = liveness.HaltSuspected()
-			waitingFor, err := mayStart(ctx, s, observed, podsToRun, history)
+			history.chainAdvanced = observed.Height > initialHeight || liveness.BlockCount() > 0
+			history.halted = liveness.IsHaltSuspected()
+			waitingFor, err := checkPodsCanStart(ctx, s, observed, podsToRun, history)
 			if waitingFor == "" && err == nil {
 				return step.Done(), nil
 			}
@@ -209,36 +209,36 @@ func awaitSafeStart(
 
 // pollHistory holds what the earlier polls of the double-sign check have observed.
 type pollHistory struct {
-	grew   bool // the chain has produced a block since the first poll
-	halted bool // the chain seems to be halted
+	chainAdvanced bool // the chain has produced a block since the first poll
+	halted        bool // the chain seems to be halted
 	// podGoneHeights holds the height at which each validator was first seen without a pod, by ordinal.
-	podGoneAt map[int]int64
+	podGoneHeights map[int]int64
 }
 
-// blocksUntilSafeStart returns the number of blocks until a signature is plan.Silence blocks old.
-func blocksUntilSilent(signedHeight, currentHeight int64) int {
-	return int(signedHeight + plan.Silence - currentHeight)
+// blocksUntilSafeStart returns the number of blocks until a signature is plan.UnsignedBlocksBeforeHandover blocks old.
+func blocksUntilSafeStart(signedHeight, currentHeight int64) int {
+	return int(signedHeight + plan.UnsignedBlocksBeforeHandover - currentHeight)
 }
 
 // checkPodsCanStart returns an error if a pod would start with a key that is signing elsewhere. Otherwise it describes
 // what a validator without a pod must still wait for, or returns an empty string if all pods may start. On a halted
 // chain the pods may start at once: no key signs, and the chain needs the validators to resume.
-func mayStart(
+func checkPodsCanStart(
 	ctx context.Context, s *step.Session, observed *census.Census, podsToRun roster.Ordinals, history pollHistory,
 ) (waitingFor string, err error) {
 	var starting []census.Validator
 	for _, validator := range observed.Validators {
-		if validator.Elsewhere() && network.Entry(s.Network, validator.Ordinal).RemoteSigner {
+		if validator.HasMovedKey() && network.RosterEntryOf(s.Network, validator.Ordinal).RemoteSigner {
 			continue // its key has moved to another network, and its pod gets no private key
 		}
 		// Consider the pods that are to be started. Skip a surplus pod that the StatefulSet controller has not deleted
 		// yet: it simply keeps running, so no new process starts.
-		if podsToRun.Has(validator.Ordinal) && !observed.Units.Each[validator.Ordinal].Asked && !observed.Units.Lingers(validator.Ordinal) {
+		if podsToRun.Has(validator.Ordinal) && !observed.NodeStates.ByOrdinal[validator.Ordinal].ExpectsPod && !observed.NodeStates.IsScaleDownBlocked(validator.Ordinal) {
 			if validator.Pod != nil {
-				return fmt.Sprintf("the old pod of %s to terminate, so that no second process starts with its key", observed.Title(validator.Ordinal)), nil
+				return fmt.Sprintf("the old pod of %s to terminate, so that no second process starts with its key", observed.DisplayName(validator.Ordinal)), nil
 			}
-			if history.podGoneAt[validator.Ordinal] == 0 {
-				history.podGoneAt[validator.Ordinal] = observed.Height
+			if history.podGoneHeights[validator.Ordinal] == 0 {
+				history.podGoneHeights[validator.Ordinal] = observed.Height
 			}
 			starting = append(starting, validator)
 		}
@@ -248,51 +248,51 @@ func mayStart(
 	}
 	if len(observed.Commits) == 0 {
 		return "", fault.New(fault.Transient, "the chain has no commit yet to check for signatures").
-			Hint("%s after the chain has produced a few blocks", remedy.CommandAgain)
+			WithAdvice("%s after the chain has produced a few blocks", remedy.RunCommandAgain)
 	}
 	lastHeight := observed.Commits[len(observed.Commits)-1].Height
-	commits, err := s.Recent(ctx, observed, lastHeight, plan.Silence)
+	commits, err := s.ReadRecentCommits(ctx, observed, lastHeight, plan.UnsignedBlocksBeforeHandover)
 	if err != nil {
 		return "", err
 	}
-	if commitCount := int64(len(commits)); commitCount < min(plan.Silence, lastHeight) && !history.halted {
+	if commitCount := int64(len(commits)); commitCount < min(plan.UnsignedBlocksBeforeHandover, lastHeight) && !history.halted {
 		return fmt.Sprintf("%d blocks to check for signatures: the nodes have %d, starting at height %d%s",
-			plan.Silence, commitCount, lastHeight-commitCount+1, observed.Takes(int(plan.Silence-commitCount))), nil
+			plan.UnsignedBlocksBeforeHandover, commitCount, lastHeight-commitCount+1, observed.WaitEstimateSuffix(int(plan.UnsignedBlocksBeforeHandover-commitCount))), nil
 	}
-	return checkSilence(observed, starting, commits, history)
+	return checkRecentVotes(observed, starting, commits, history)
 }
 
 // checkRecentVotes searches the recent commits for votes of the starting validators. Its results have the same meaning
 // as those of checkPodsCanStart.
-func checkSilence(
+func checkRecentVotes(
 	observed *census.Census, starting []census.Validator, commits []chain.Commit, history pollHistory,
 ) (waitingFor string, err error) {
 	lastHeight := observed.Commits[len(observed.Commits)-1].Height
 	for _, validator := range starting {
-		title := observed.Title(validator.Ordinal)
+		title := observed.DisplayName(validator.Ordinal)
 		for _, commit := range slices.Backward(commits) {
 			if !commit.Voted(validator.Identity.Address) {
 				continue
 			}
-			switch podGoneHeight := history.podGoneAt[validator.Ordinal]; {
-			case history.halted && observed.Units.Order.IsRetired(validator.Ordinal):
+			switch podGoneHeight := history.podGoneHeights[validator.Ordinal]; {
+			case history.halted && observed.NodeStates.Layout.IsRetired(validator.Ordinal):
 				// The pod may start. Its validator was removed and has no stake, but the StatefulSet cannot start the pods
 				// with higher ordinals without it, and the halted chain needs those.
-			case validator.Member == nil: // the validator signed while it was in the set, and cannot sign now
+			case validator.SetEntry == nil: // the validator signed while it was in the set, and cannot sign now
 				return fmt.Sprintf("the key of %s to sign nothing for %d blocks: it signed block %d of %d%s",
-					title, plan.Silence, commit.Height, lastHeight, observed.Takes(blocksUntilSilent(commit.Height, lastHeight))), nil
+					title, plan.UnsignedBlocksBeforeHandover, commit.Height, lastHeight, observed.WaitEstimateSuffix(blocksUntilSafeStart(commit.Height, lastHeight))), nil
 			case history.halted:
 				// The pod may start, because no other process can sign on a halted chain.
-			case !history.grew:
+			case !history.chainAdvanced:
 				return fmt.Sprintf("a block after height %d; without one, the chain is halted and %s may start", observed.Height, title), nil
-			case commit.Height <= podGoneHeight+plan.MaxLate: // the vote came from the validator's own pod, before it stopped
+			case commit.Height <= podGoneHeight+plan.MaxLateSignatureBlocks: // the vote came from the validator's own pod, before it stopped
 				return fmt.Sprintf("the key of %s to sign nothing for %d blocks: it signed block %d of %d; its pod has been gone since block %d%s",
-					title, plan.Silence, commit.Height, lastHeight, podGoneHeight, observed.Takes(blocksUntilSilent(commit.Height, lastHeight))), nil
+					title, plan.UnsignedBlocksBeforeHandover, commit.Height, lastHeight, podGoneHeight, observed.WaitEstimateSuffix(blocksUntilSafeStart(commit.Height, lastHeight))), nil
 			default:
 				return "", fault.New(fault.Refused, "the key %s of %s signed block %d, although %s is not running here: starting it would double-sign",
 					validator.Identity.Address, title, commit.Height, title).
-					Hint("%s, wait %d blocks, and %s", remedy.StopSigner.As("stop the other process that uses the key"), plan.Silence,
-						remedy.CommandAgain)
+					WithAdvice("%s, wait %d blocks, and %s", remedy.StopSigner.WithText("stop the other process that uses the key"), plan.UnsignedBlocksBeforeHandover,
+						remedy.RunCommandAgain)
 			}
 		}
 	}

@@ -21,10 +21,10 @@ import (
 // five is a census at height 100 of five replicas of which the first four are
 // in consensus; last is the fifth.
 func five(last census.Validator) *census.Census {
-	c := &census.Census{Height: 100, Units: asked(5), Power: quorum.Power{Total: 500, Live: 500}}
+	c := &census.Census{Height: 100, NodeStates: asked(5), Power: quorum.Power{Total: 500, Live: 500}}
 	for o := range 4 {
 		c.Validators = append(c.Validators, census.Validator{
-			Ordinal: o, Pod: &corev1.Pod{}, Member: &chain.Member{Power: 100}, Record: chain.Record{Status: chain.Bonded},
+			Ordinal: o, Pod: &corev1.Pod{}, SetEntry: &chain.SetMember{Power: 100}, StakingRecord: chain.StakingRecord{Status: chain.Bonded},
 		})
 	}
 	last.Ordinal = 4
@@ -33,46 +33,46 @@ func five(last census.Validator) *census.Census {
 }
 
 // asked are units of which so many pods are asked for.
-func asked(replicas int32) *workload.Units {
-	return workload.UnitsOf(roster.Order{}, &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: &replicas}})
+func asked(replicas int32) *workload.NodeStates {
+	return workload.NodeStatesOf(roster.Layout{}, &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: &replicas}})
 }
 
 // first is so many validators from ordinal 0 on.
 func first(t *testing.T, count int) roster.Ordinals {
 	t.Helper()
-	w, err := roster.Order{}.First(count)
+	w, err := roster.Layout{}.ValidatorsForCount(count)
 	require.NoError(t, err)
 	return w
 }
 
 func TestMayStop(t *testing.T) {
 	t.Parallel()
-	in := &chain.Member{Power: 100}
+	in := &chain.SetMember{Power: 100}
 	for name, c := range map[string]struct {
 		last  census.Validator
 		parts []string // of the refusal; none: it may
 	}{
 		"one in the set stays": {
-			census.Validator{Member: in, Record: chain.Record{Status: chain.Bonded}},
+			census.Validator{SetEntry: in, StakingRecord: chain.StakingRecord{Status: chain.Bonded}},
 			[]string{"at height 100, because they are still in the consensus set: validator-4 (power 100)", "500 of 500 voting power is signing", "kubectl rollcall scale N"},
 		},
 		"one that unstaked but is still in the set stays": {
-			census.Validator{Member: in, Record: chain.Record{Status: chain.Unstaking}}, []string{"validator-4 (power 100)"},
+			census.Validator{SetEntry: in, StakingRecord: chain.StakingRecord{Status: chain.Unstaking}}, []string{"validator-4 (power 100)"},
 		},
 		"one whose stake is effective with the next block stays": {
-			census.Validator{Record: chain.Record{Status: chain.Bonded}}, []string{"they are still staked: validator-4 (Bonded)"},
+			census.Validator{StakingRecord: chain.StakingRecord{Status: chain.Bonded}}, []string{"they are still staked: validator-4 (Bonded)"},
 		},
 		"one that waits for a place in the set stays": {
-			census.Validator{Record: chain.Record{Status: chain.Waiting}}, []string{"validator-4 (Waiting)"},
+			census.Validator{StakingRecord: chain.StakingRecord{Status: chain.Waiting}}, []string{"validator-4 (Waiting)"},
 		},
-		"one that left may go":          {census.Validator{Record: chain.Record{Status: chain.Unstaking}}, nil},
-		"one without a stake may go":    {census.Validator{Record: chain.Record{Status: chain.Unstaked}}, nil},
-		"one that was jailed may go":    {census.Validator{Record: chain.Record{Status: chain.Jailed}}, nil},
-		"one that never may return may": {census.Validator{Record: chain.Record{Status: chain.Tombstoned}}, nil},
+		"one that left may go":          {census.Validator{StakingRecord: chain.StakingRecord{Status: chain.Unstaking}}, nil},
+		"one without a stake may go":    {census.Validator{StakingRecord: chain.StakingRecord{Status: chain.Unstaked}}, nil},
+		"one that was jailed may go":    {census.Validator{StakingRecord: chain.StakingRecord{Status: chain.Jailed}}, nil},
+		"one that never may return may": {census.Validator{StakingRecord: chain.StakingRecord{Status: chain.Tombstoned}}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			err := mayStop(five(c.last), first(t, 4))
+			err := checkPodsCanStop(five(c.last), first(t, 4))
 			if c.parts == nil {
 				require.NoError(t, err)
 				return
@@ -83,14 +83,14 @@ func TestMayStop(t *testing.T) {
 			}
 		})
 	}
-	require.NoError(t, mayStop(five(census.Validator{Member: in}), first(t, 5)), "nobody is to be stopped")
+	require.NoError(t, checkPodsCanStop(five(census.Validator{SetEntry: in}), first(t, 5)), "nobody is to be stopped")
 }
 
 func TestMayStartWaitsForTheOldPod(t *testing.T) {
 	t.Parallel()
 	c := five(census.Validator{Pod: &corev1.Pod{}})
-	c.Units = asked(4)
-	waiting, err := mayStart(t.Context(), nil, c, first(t, 5), pollHistory{podGoneAt: map[int]int64{}})
+	c.NodeStates = asked(4)
+	waiting, err := checkPodsCanStart(t.Context(), nil, c, first(t, 5), pollHistory{podGoneHeights: map[int]int64{}})
 	require.NoError(t, err)
 	require.Contains(t, waiting, "the old pod of validator-4 to terminate")
 }
@@ -98,8 +98,8 @@ func TestMayStartWaitsForTheOldPod(t *testing.T) {
 func TestMayStartNeedsCommitsToJudgeBy(t *testing.T) {
 	t.Parallel()
 	c := five(census.Validator{})
-	c.Units = asked(4)
-	_, err := mayStart(t.Context(), nil, c, first(t, 5), pollHistory{podGoneAt: map[int]int64{}})
+	c.NodeStates = asked(4)
+	_, err := checkPodsCanStart(t.Context(), nil, c, first(t, 5), pollHistory{podGoneHeights: map[int]int64{}})
 	require.Equal(t, fault.Transient, fault.CodeOf(err), "a chain at its first block: %v", err)
 }
 
@@ -114,9 +114,9 @@ func (a signed) Commits(_ context.Context, _ chain.Endpoint, from, to int64) (ou
 	for h := from; h <= to; h++ {
 		k := chain.Commit{Height: h, Votes: map[string]chain.Vote{}}
 		if h == a.at {
-			k.Votes["NEW"] = chain.ForBlock
+			k.Votes["NEW"] = chain.VoteForBlock
 			if a.none {
-				k.Votes["NEW"] = chain.ForNil
+				k.Votes["NEW"] = chain.VoteForNil
 			}
 		}
 		out = append(out, k)
@@ -128,36 +128,36 @@ func TestMayStart(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		at, podGoneAt  int64 // heights of the signature, and of the pod's end (100 if not given)
-		member         *chain.Member
+		member         *chain.SetMember
 		stands, halted bool
 		forNil         bool // the signature is a vote for no block
 		waits, refuse  string
 	}{
 		"a key that signed nothing may start":                     {},
-		"a member that signs nothing may start":                   {member: &chain.Member{}},
+		"a member that signs nothing may start":                   {member: &chain.SetMember{}},
 		"a key that signed and left is waited for":                {at: 81, waits: "the key of validator-4 to sign nothing for 20 blocks: it signed block 81 of 99"},
 		"a key that signed 20 blocks ago may start":               {at: 79},
-		"a member that signed while its pod ran is waited for":    {at: 98, member: &chain.Member{}, waits: "the key of validator-4 to sign nothing for 20 blocks: it signed block 98 of 99; its pod has been gone since block 100"},
-		"a key that signs elsewhere and is in the set is refused": {at: 98, podGoneAt: 95, member: &chain.Member{}, refuse: "signed block 98, although validator-4 is not running here"},
-		"a vote for no block is a sign of life, too":              {at: 98, forNil: true, podGoneAt: 95, member: &chain.Member{}, refuse: "signed block 98, although validator-4 is not running here"},
-		"whether a chain is halted takes a while to tell":         {at: 98, member: &chain.Member{}, stands: true, waits: "a block after height 100; without one, the chain is halted and validator-4 may start"},
-		"a validator of a halted chain comes back":                {at: 98, member: &chain.Member{}, stands: true, halted: true},
+		"a member that signed while its pod ran is waited for":    {at: 98, member: &chain.SetMember{}, waits: "the key of validator-4 to sign nothing for 20 blocks: it signed block 98 of 99; its pod has been gone since block 100"},
+		"a key that signs elsewhere and is in the set is refused": {at: 98, podGoneAt: 95, member: &chain.SetMember{}, refuse: "signed block 98, although validator-4 is not running here"},
+		"a vote for no block is a sign of life, too":              {at: 98, forNil: true, podGoneAt: 95, member: &chain.SetMember{}, refuse: "signed block 98, although validator-4 is not running here"},
+		"whether a chain is halted takes a while to tell":         {at: 98, member: &chain.SetMember{}, stands: true, waits: "a block after height 100; without one, the chain is halted and validator-4 may start"},
+		"a validator of a halted chain comes back":                {at: 98, member: &chain.SetMember{}, stands: true, halted: true},
 		"one that has left doesn't, halted or not":                {at: 98, stands: true, halted: true, waits: "the key of validator-4 to sign nothing for 20 blocks: it signed block 98 of 99"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			found := five(census.Validator{Member: c.member, Identity: chain.Identity{Address: "NEW"}})
-			found.Units = asked(4)
+			found := five(census.Validator{SetEntry: c.member, Identity: chain.Identity{Address: "NEW"}})
+			found.NodeStates = asked(4)
 			found.Commits = []chain.Commit{{Height: 99}}
 			found.Validators[0].Node = &chain.Node{Height: 100, Peers: 3}
 			n := &v1alpha1.ValidatorNetwork{}
 			a := signed{at: c.at, none: c.forNil}
-			s := &step.Session{Taker: census.Taker{Network: n, Adapter: a}}
-			look := pollHistory{grew: !c.stands, halted: c.halted, podGoneAt: map[int]int64{}}
+			s := &step.Session{Collector: census.Collector{Network: n, Adapter: a}}
+			look := pollHistory{chainAdvanced: !c.stands, halted: c.halted, podGoneHeights: map[int]int64{}}
 			if c.podGoneAt > 0 {
-				look.podGoneAt[4] = c.podGoneAt
+				look.podGoneHeights[4] = c.podGoneAt
 			}
-			waiting, err := mayStart(t.Context(), s, found, first(t, 5), look)
+			waiting, err := checkPodsCanStart(t.Context(), s, found, first(t, 5), look)
 			if c.refuse != "" {
 				require.Equal(t, fault.Refused, fault.CodeOf(err))
 				require.ErrorContains(t, err, c.refuse)
@@ -174,6 +174,6 @@ func TestAReplacementCountsThePodOfTheRetiredValidator(t *testing.T) {
 	n, set := &v1alpha1.ValidatorNetwork{}, &appsv1.StatefulSet{}
 	n.Spec.Workload.StatefulSet, n.Spec.Retired = "validator", []string{"validator-2"}
 	set.Name, set.Spec.Replicas = "validator", new(int32(4))
-	c := &census.Census{Height: 15, Units: workload.UnitsOf(roster.OrderOf(n), set)}
-	require.Equal(t, "StatefulSet validator scaled from 4 to 5 at height 15", describeScaling(c, c.Units.After(roster.Ordinals{0, 1, 3, 4})))
+	c := &census.Census{Height: 15, NodeStates: workload.NodeStatesOf(roster.LayoutOf(n), set)}
+	require.Equal(t, "StatefulSet validator scaled from 4 to 5 at height 15", describeScaling(c, c.NodeStates.ValidatorsAfterScaling(roster.Ordinals{0, 1, 3, 4})))
 }

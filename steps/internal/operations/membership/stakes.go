@@ -14,22 +14,22 @@ import (
 
 // checkStakesAndListDelegations checks the description and commission of each validator that a plan creates, so that a
 // mistake is reported before the node has synced. It also adds the delegations of the leaving validators to the plan.
-func examineStakes(ctx context.Context, s *step.Session, observed *census.Census, scalePlan *plan.Plan) error {
-	if observed.Halted() { // no transaction is possible, and nothing may delay the start of missing pods
+func checkStakesAndListDelegations(ctx context.Context, s *step.Session, observed *census.Census, scalePlan *plan.Plan) error {
+	if observed.IsHalted() { // no transaction is possible, and nothing may delay the start of missing pods
 		return nil
 	}
 	for _, change := range scalePlan.Changes {
 		validator := observed.Get(change.Ordinal)
-		delegator, hasDelegations := s.Adapter.(chain.Delegator)
+		delegator, hasDelegations := s.Adapter.(chain.DelegationReporter)
 		switch {
-		case change.Transaction == "stake" && validator.Record.Address == "":
+		case change.Action == "stake" && validator.StakingRecord.Address == "":
 			if err := checkProfile(ctx, s, validator.Ordinal); err != nil {
 				return err
 			}
-		case change.Transaction == "unstake" && hasDelegations:
+		case change.Action == "unstake" && hasDelegations:
 			amount, err := delegator.Delegated(ctx, validator.Identity)
 			if err != nil {
-				return fmt.Errorf("read the delegations of %s: %w", observed.Title(validator.Ordinal), err)
+				return fmt.Errorf("read the delegations of %s: %w", observed.DisplayName(validator.Ordinal), err)
 			}
 			if amount != "" {
 				scalePlan.Delegations = append(scalePlan.Delegations, plan.Delegation{Validator: change.Pod, Amount: amount})
@@ -41,14 +41,14 @@ func examineStakes(ctx context.Context, s *step.Session, observed *census.Census
 
 // checkProfile checks the description and commission that spec.stake.validators specifies for a validator.
 func checkProfile(ctx context.Context, s *step.Session, ordinal int) error {
-	moniker, profile := staking.Profile(s, ordinal)
-	if profiler, ok := s.Adapter.(chain.Profiler); ok {
+	moniker, profile := staking.MonikerAndProfile(s, ordinal)
+	if profiler, ok := s.Adapter.(chain.ProfileChecker); ok {
 		return profiler.CheckProfile(ctx, moniker, profile)
 	}
-	if profile != (chain.Profile{}) {
+	if profile != (chain.ValidatorProfile{}) {
 		return fault.New(fault.Config, "the %s adapter cannot set the description or commission of %s",
-			s.Network.Spec.Chain.Adapter, s.Order.Title(ordinal)).
-			Hint("keep only name, operator and moniker in its entry of spec.stake.validators")
+			s.Network.Spec.Chain.Adapter, s.Layout.DisplayName(ordinal)).
+			WithAdvice("keep only name, operator and moniker in its entry of spec.stake.validators")
 	}
 	return nil
 }

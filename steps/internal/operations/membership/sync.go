@@ -22,22 +22,22 @@ const ownSyncAnnotation = "rollcall.dev/own-sync"
 // checkNewNodesCanSync returns an error if the chain has been upgraded, and the nodes of new validators have no way to
 // get the chain's state. They cannot sync from genesis, because the current binary cannot replay the blocks from before
 // the upgrade. They need state sync, or Cosmovisor with every earlier binary.
-func refuseWithoutSync(ctx context.Context, s *step.Session, observed *census.Census) error {
+func checkNewNodesCanSync(ctx context.Context, s *step.Session, observed *census.Census) error {
 	appliedIndex := slices.IndexFunc(s.Network.Status.Upgrades, func(upgrade v1alpha1.UpgradeStatus) bool { return upgrade.Applied })
 	if appliedIndex < 0 || s.Network.Annotations[ownSyncAnnotation] == "true" {
 		return nil
 	}
 	// A staked validator already has a volume with chain data, so its pod may always start again.
-	startsNewNode := slices.ContainsFunc(s.Wanted.Without(observed.Units.Asked()), func(ordinal int) bool {
+	startsNewNode := slices.ContainsFunc(s.DesiredValidators.Without(observed.NodeStates.ExpectedValidators()), func(ordinal int) bool {
 		validator := observed.Get(ordinal)
-		return validator == nil || !validator.Staked()
+		return validator == nil || !validator.IsStaked()
 	})
 	var readyPods []*corev1.Pod
-	for _, ordinal := range observed.Units.Asked() {
-		switch current := observed.Units.Each[ordinal]; {
-		case current.MaySwitch(): // the pod runs Cosmovisor, which has every binary
+	for _, ordinal := range observed.NodeStates.ExpectedValidators() {
+		switch current := observed.NodeStates.ByOrdinal[ordinal]; {
+		case current.MayRunCosmovisor(): // the pod runs Cosmovisor, which has every binary
 			return nil
-		case workload.Ready(current.Pod):
+		case workload.IsReady(current.Pod):
 			readyPods = append(readyPods, current.Pod)
 		}
 	}
@@ -47,14 +47,14 @@ func refuseWithoutSync(ctx context.Context, s *step.Session, observed *census.Ce
 	upgrade := s.Network.Status.Upgrades[appliedIndex]
 	refusal := fault.New(fault.Refused, "a new node cannot sync past upgrade %q at height %d", upgrade.Name, upgrade.Height)
 	optOutAdvice := remedy.New("if new pods get their chain data in another way, run: %s",
-		remedy.Kubectl("annotate vnet %s %s=true", s.Network.Name, ownSyncAnnotation).In(s.Network.Namespace))
-	if !slices.ContainsFunc(readyPods, func(pod *corev1.Pod) bool { return nodepod.Runs(workload.NodeContainer(pod)) }) {
+		remedy.Kubectl("annotate vnet %s %s=true", s.Network.Name, ownSyncAnnotation).InNamespace(s.Network.Namespace))
+	if !slices.ContainsFunc(readyPods, func(pod *corev1.Pod) bool { return nodepod.UsesWrapper(workload.NodeContainer(pod)) }) {
 		return refusal.Because("the pods run neither rollcall-node, which state-syncs from the other nodes, nor cosmovisor").
-			Hint("if a start script runs Cosmovisor, set spec.workload.cosmovisor to true; %s", optOutAdvice)
+			WithAdvice("if a start script runs Cosmovisor, set spec.workload.cosmovisor to true; %s", optOutAdvice)
 	}
 	var noSnapshots *fault.Error
 	if errors.As(nodepod.RequireSnapshots(ctx, s.Clients, readyPods), &noSnapshots) {
-		return refusal.Because("%w", noSnapshots.Err).Hint("%s; %s", noSnapshots.Advice, optOutAdvice)
+		return refusal.Because("%w", noSnapshots.Err).WithAdvice("%s; %s", noSnapshots.Advice, optOutAdvice)
 	}
 	s.Log.Info("the chain was upgraded, so new nodes use state sync; they may wait for the next snapshot", "upgrade", upgrade.Name)
 	return nil

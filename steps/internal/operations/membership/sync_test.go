@@ -21,20 +21,20 @@ func TestANewValidatorNeedsAWayToSyncPastAnUpgrade(t *testing.T) {
 		"only the current binary":    {change: func(*steptest.Fake) {}, refused: true},
 		"no applied upgrade":         {change: func(f *steptest.Fake) { f.Network.Status.Upgrades = nil }},
 		"the user's own sync":        {change: func(f *steptest.Fake) { f.Network.Annotations = map[string]string{ownSyncAnnotation: "true"} }},
-		"Cosmovisor":                 {change: func(f *steptest.Fake) { f.Validators[0].Switches = true }},
+		"Cosmovisor":                 {change: func(f *steptest.Fake) { f.Validators[0].RunsCosmovisor = true }},
 		"rollcall-node":              {change: func(f *steptest.Fake) { f.Validators[0].Pod.Spec.Containers[0].Command = []string{"rollcall-node"} }},
 		"a staked validator returns": {change: func(f *steptest.Fake) { f.Validators[4].Status = chain.Bonded }},
-		"no pod is added":            {change: func(f *steptest.Fake) { f.Validators[4].Asked = true }},
+		"no pod is added":            {change: func(f *steptest.Fake) { f.Validators[4].ExpectsPod = true }},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			f.Network.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "v2", Height: steptest.LongAgo, Applied: true}}
+			f.Network.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "v2", Height: steptest.LongPastHeight, Applied: true}}
 			v := f.Validators[4]
-			v.Asked, v.Pod, v.Status = false, nil, chain.Unstaked
+			v.ExpectsPod, v.Pod, v.Status = false, nil, chain.Unstaked
 			c.change(f)
 			s := f.Session(t)
-			found, err := s.Take(t.Context(), census.Options{Wanted: s.Wanted})
+			found, err := s.TakeCensus(t.Context(), census.Options{DesiredValidators: s.DesiredValidators})
 			require.NoError(t, err)
-			if err = refuseWithoutSync(t.Context(), s, found); !c.refused {
+			if err = checkNewNodesCanSync(t.Context(), s, found); !c.refused {
 				require.NoError(t, err)
 				return
 			}

@@ -20,52 +20,54 @@ import (
 
 // followersToRestart returns the followers (non-validator nodes, such as sentries) that a recovery restarts together
 // with the validators. It also returns a warning for each follower that is left out, or whose key has voting power.
-func recoveredFollowers(
-	ctx context.Context, session *step.Session, units *workload.Units, image string,
+func followersToRestart(
+	ctx context.Context, session *step.Session, units *workload.NodeStates, image string,
 ) (restartable roster.Ordinals, warnings []remedy.Advice) {
-	nodes, failures := session.Nodes(ctx, plan.RunningFollowers(units))
-	for _, ordinal := range units.Order.Followers() {
+	nodes, failures := session.QueryNodeStatus(ctx, plan.RunningFollowers(units))
+	for _, ordinal := range units.Layout.Followers() {
 		err := failures[ordinal] // a fault.Config means that the node belongs to another chain
-		if !fault.Is(err, fault.Config) {
-			err = refuseFollower(ctx, session, units, ordinal, image)
+		if !fault.HasCode(err, fault.Config) {
+			err = checkFollowerRestartable(ctx, session, units, ordinal, image)
 		}
-		if fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
-			warnings = append(warnings, remedy.New("%s is left behind: %s", units.Order.Title(ordinal), step.Advice(err)))
+		if fault.HasCode(err, fault.Refused) || fault.HasCode(err, fault.Config) {
+			warnings = append(warnings, remedy.New("%s is left behind: %s", units.Layout.DisplayName(ordinal), step.ErrorAdvice(err)))
 			continue
 		}
 		restartable = append(restartable, ordinal)
 		if nodes[ordinal].VotingPower > 0 { // the chain may need its votes
-			warnings = append(warnings, remedy.Text(units.Order.Title(ordinal)+" is restarted, although its key is in the consensus set"))
+			warnings = append(warnings, remedy.Text(units.Layout.DisplayName(ordinal)+" is restarted, although its key is in the consensus set"))
 		}
 	}
 	return restartable, warnings
 }
 
 // checkFollowerRestartable returns an error if a follower cannot be restarted with the image.
-func refuseFollower(ctx context.Context, session *step.Session, units *workload.Units, ordinal int, image string) error {
-	unit, pendingWork, nodes := units.Each[ordinal], network.Transition(session.Network, ordinal), roster.Ordinals{ordinal}
-	switch reason := cmp.Or(unit.Lacks, plan.LeftBehind(session.Network, units, ordinal, cmp.Or(image, unit.Image))); {
+func checkFollowerRestartable(ctx context.Context, session *step.Session, units *workload.NodeStates, ordinal int, image string) error {
+	unit, pendingWork, nodes := units.ByOrdinal[ordinal], network.TransitionOf(session.Network, ordinal), roster.Ordinals{ordinal}
+	switch reason := cmp.Or(unit.NoPodReason, plan.FollowerSkipReason(session.Network, units, ordinal, cmp.Or(image, unit.TemplateImage))); {
 	case reason != "":
 		return fault.New(fault.Refused, "%s", reason)
-	case transition.Of(pendingWork).ReplacesData:
+	case transition.TraitsOf(pendingWork).ReplacesData:
 		return fault.New(fault.Refused, "its resync is unfinished")
 	}
-	bases := map[string]string{unit.Template: rollout.Of(session.Network, units).Withheld(ordinal, image)}
-	return cmp.Or(restartcheck.Unreachable(unit.Pod, session.Now()), plan.RefuseRecovery(session.Network, units, nodes, image),
-		session.Checks(units).Refuse(ctx, upgrade.Restarts(session, units, nodes, image, bases)...))
+	bases := map[string]string{unit.TemplateRevision: rollout.NewPlanner(session.Network, units).BaseForImage(ordinal, image)}
+	return cmp.Or(restartcheck.CheckDeletionCanFinish(unit.Pod, session.Now()), plan.CheckRecovery(session.Network, units, nodes, image),
+		session.RestartChecker(units).RequireRestartable(ctx, upgrade.RestartsToCheck(session, units, nodes, image, bases)...))
 }
 
 // verifyOrMarkStalled waits until the restarted nodes work. A node that does not work is marked in the status as
 // stalled, which means that it needs a user. The validators are verified first, so that a failed follower does not end
 // the wait for their signatures.
-func (r *recovery) proveOrStall(ctx context.Context, batch roster.Ordinals) error {
+func (r *recovery) verifyOrMarkStalled(ctx context.Context, batch roster.Ordinals) error {
 	validators := roster.WithoutFollowers(batch)
 	followers := batch.Without(validators)
 	if len(validators) > 0 {
-		err := r.proveGroup(ctx, validators)
-		isStalled := func(ordinal int) bool { return r.Pending(ordinal) != nil && r.Pending(ordinal).Stalled != "" }
+		err := r.verifyGroup(ctx, validators)
+		isStalled := func(ordinal int) bool {
+			return r.PendingTransition(ordinal) != nil && r.PendingTransition(ordinal).Stalled != ""
+		}
 		if slices.ContainsFunc(validators, isStalled) && len(followers) > 0 {
-			return r.Stall(ctx, followers, err) // the periodic reconciliation checks each follower once the chain runs
+			return r.MarkStalled(ctx, followers, err) // the periodic reconciliation checks each follower once the chain runs
 		}
 		if err != nil {
 			return err
@@ -73,8 +75,8 @@ func (r *recovery) proveOrStall(ctx context.Context, batch roster.Ordinals) erro
 	}
 	var failure error
 	for _, ordinal := range followers {
-		err := r.proveGroup(ctx, roster.Ordinals{ordinal})
-		if err != nil && !fault.Is(err, fault.TimedOut) {
+		err := r.verifyGroup(ctx, roster.Ordinals{ordinal})
+		if err != nil && !fault.HasCode(err, fault.TimedOut) {
 			return err
 		}
 		failure = cmp.Or(failure, err)

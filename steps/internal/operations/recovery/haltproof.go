@@ -32,7 +32,7 @@ import (
 var errNotHalted = errors.New("the chain is not halted")
 
 // haltProofTimeout limits proveHalt. It is longer than the time without blocks after which a chain counts as halted.
-var haltLimit = step.Limit{Blocks: 3, Floor: 2 * time.Minute}
+var haltProofTimeout = step.WaitLimit{Blocks: 3, MinDuration: 2 * time.Minute}
 
 // minDowntime is how long the validators must be unable to vote if no synced node responds.
 const minDowntime = 10 * time.Second
@@ -40,35 +40,35 @@ const minDowntime = 10 * time.Second
 // haltProof holds the state of proveHalt between polls.
 type haltProof struct {
 	*recovery
-	first, height int64              // at the first poll, and so far
-	since         time.Time          // when highestBlock was first seen
-	stopped       map[types.UID]bool // pods whose node container was seen not running
-	unknown       roster.Ordinals    // validators that may be signing, as of the last poll without a census
+	firstHeight, highestBlock int64              // at the first poll, and so far
+	highestBlockSeenAt        time.Time          // when highestBlock was first seen
+	stoppedPods               map[types.UID]bool // pods whose node container was seen not running
+	possibleSigners           roster.Ordinals    // validators that may be signing, as of the last poll without a census
 }
 
 // proveHalt waits until none of the network's validators can be contributing to blocks, and returns the highest block
 // of any node. It is not enough that a node is unreachable. Otherwise a NetworkPolicy or a wrong spec.chain.rpc would
 // cause all validators of a running chain to be restarted together.
 func (r *recovery) proveHalt(ctx context.Context) (height int64, err error) {
-	proof := &haltProof{recovery: r, since: time.Now(), stopped: map[types.UID]bool{}}
+	proof := &haltProof{recovery: r, highestBlockSeenAt: time.Now(), stoppedPods: map[types.UID]bool{}}
 	var missingEvidence string
-	err = r.s.WaitBlocks(ctx, "proof that the chain is halted",
-		haltLimit, time.Second, func(ctx context.Context, pulse *step.Pulse) (_ step.Outcome, err error) {
+	err = r.session.WaitOnBlocks(ctx, "proof that the chain is halted",
+		haltProofTimeout, time.Second, func(ctx context.Context, pulse *step.BlockMonitor) (_ step.PollResult, err error) {
 			missingEvidence, err = proof.poll(ctx, pulse)
 			return step.DoneIf(err == nil && missingEvidence == "", missingEvidence), err
 		})
-	if fault.Is(err, fault.TimedOut) && missingEvidence != "" {
+	if fault.HasCode(err, fault.TimedOut) && missingEvidence != "" {
 		return 0, fault.New(fault.Refused, "cannot prove that the chain is halted").Because("waited for %s", missingEvidence).
-			Hint("find the cause with: %s", remedy.Doctor())
+			WithAdvice("find the cause with: %s", remedy.Doctor())
 	}
-	return proof.height, err
+	return proof.highestBlock, err
 }
 
 // poll returns the evidence that is still missing, or "" if the halt is proven.
-func (p *haltProof) poll(ctx context.Context, pulse *step.Pulse) (missingEvidence string, err error) {
-	snapshot, err := p.Census(ctx)
-	if errors.Is(err, census.ErrNoWitness) && fault.Is(err, fault.Transient) {
-		return p.withoutCensus(ctx)
+func (p *haltProof) poll(ctx context.Context, pulse *step.BlockMonitor) (missingEvidence string, err error) {
+	snapshot, err := p.TakeCensus(ctx)
+	if errors.Is(err, census.ErrNoConsensusData) && fault.HasCode(err, fault.Transient) {
+		return p.pollWithoutSyncedNode(ctx)
 	}
 	if err != nil {
 		return "", err
@@ -79,57 +79,57 @@ func (p *haltProof) poll(ctx context.Context, pulse *step.Pulse) (missingEvidenc
 	switch {
 	case control.Disabled("halt-proof"):
 		return "", nil
-	case snapshot.Progress == census.AwaitingTx, !snapshot.Halted() && snapshot.Height > p.first+1:
+	case snapshot.Progress == census.ChainAwaitingTx, !snapshot.IsHalted() && snapshot.Height > p.firstHeight+1:
 		return "", fault.New(fault.Refused, "%w: it is at height %d", errNotHalted, snapshot.Height).
-			Hint("to restart the validators of a running chain, run: %s", remedy.Roll())
-	case !snapshot.Halted() || !pulse.Ended():
+			WithAdvice("to restart the validators of a running chain, run: %s", remedy.Roll())
+	case !snapshot.IsHalted() || !pulse.ExpectsNoMoreBlocks():
 		return fmt.Sprintf("the halt threshold to pass without a block after height %d", snapshot.Height), nil
 	}
-	return p.describeStartingPod(snapshot.Units), nil
+	return p.describeStartingPod(snapshot.NodeStates), nil
 }
 
 func (p *haltProof) noteHeight(height int64) {
-	if p.first == 0 {
-		p.first = height
+	if p.firstHeight == 0 {
+		p.firstHeight = height
 	}
-	if height > p.height {
-		p.height, p.since = height, time.Now()
+	if height > p.highestBlock {
+		p.highestBlock, p.highestBlockSeenAt = height, time.Now()
 	}
 }
 
 // pollWithoutSyncedNode is the poll for a chain that cannot be queried. It checks each validator's pod and node for
 // evidence that the validator does not vote.
-func (p *haltProof) withoutCensus(ctx context.Context) (missingEvidence string, err error) {
-	units, err := p.s.Workload.List(ctx)
+func (p *haltProof) pollWithoutSyncedNode(ctx context.Context) (missingEvidence string, err error) {
+	units, err := p.session.Workload.List(ctx)
 	if err != nil {
 		return "", err
 	}
 	pods := units.Pods()
 	running := slices.Sorted(maps.Keys(pods))
-	nodes, _ := p.s.Nodes(ctx, running)
-	p.unknown = nil
+	nodes, _ := p.session.QueryNodeStatus(ctx, running)
+	p.possibleSigners = nil
 	for _, ordinal := range running {
 		pod := pods[ordinal]
-		p.stopped[pod.UID] = p.stopped[pod.UID] || workload.NodeStatus(pod).State.Running == nil
+		p.stoppedPods[pod.UID] = p.stoppedPods[pod.UID] || workload.NodeContainerStatus(pod).State.Running == nil
 		node, responds := nodes[ordinal]
 		p.noteHeight(node.Height)
 		outOfConsensus := responds && (node.Peers == 0 || node.CatchingUp)
-		crashed := !responds && p.stopped[pod.UID] && !workload.Ready(pod)
+		crashed := !responds && p.stoppedPods[pod.UID] && !workload.IsReady(pod)
 		if outOfConsensus || crashed || roster.IsFollower(ordinal) {
 			continue
 		}
-		if member := network.Entry(p.s.Network, ordinal); member == nil || plan.InSet(*member) {
-			p.unknown = append(p.unknown, ordinal)
+		if member := network.RosterEntryOf(p.session.Network, ordinal); member == nil || plan.WasInConsensusSet(*member) {
+			p.possibleSigners = append(p.possibleSigners, ordinal)
 		}
 	}
 	switch {
-	case len(p.unknown) > 0 && !p.lacksQuorum(units):
+	case len(p.possibleSigners) > 0 && !p.lacksQuorum(units):
 		var descriptions []string
-		for _, ordinal := range p.unknown {
-			descriptions = append(descriptions, units.Order.Title(ordinal)+", whose node runs and may be signing, to report the chain's state")
+		for _, ordinal := range p.possibleSigners {
+			descriptions = append(descriptions, units.Layout.DisplayName(ordinal)+", whose node runs and may be signing, to report the chain's state")
 		}
-		return fault.Several(descriptions), nil
-	case time.Since(p.since) < minDowntime:
+		return fault.JoinClauses(descriptions), nil
+	case time.Since(p.highestBlockSeenAt) < minDowntime:
 		return fmt.Sprintf("%s without a block on any node", minDowntime), nil
 	}
 	return p.describeStartingPod(units), nil
@@ -138,48 +138,48 @@ func (p *haltProof) withoutCensus(ctx context.Context) (missingEvidence string, 
 // lacksQuorum reports whether the validators that may be signing have no quorum, even among this network's voting power
 // alone. Validators outside the network are unknown, so as further evidence the pods of the possible signers must be
 // unready.
-func (p *haltProof) lacksQuorum(units *workload.Units) bool {
+func (p *haltProof) lacksQuorum(units *workload.NodeStates) bool {
 	var power quorum.Power
-	for _, member := range p.s.Network.Status.Roster {
+	for _, member := range p.session.Network.Status.Roster {
 		power.Total += member.Power
 	}
-	for _, ordinal := range p.unknown {
-		member, pod := network.Entry(p.s.Network, ordinal), units.Each[ordinal].Pod
+	for _, ordinal := range p.possibleSigners {
+		member, pod := network.RosterEntryOf(p.session.Network, ordinal), units.ByOrdinal[ordinal].Pod
 		if member == nil || member.Power == 0 {
 			return false
 		}
-		if workload.Ready(pod) || workload.NodeLost(pod) {
+		if workload.IsReady(pod) || workload.IsKubernetesNodeLost(pod) {
 			return false
 		}
 	}
-	for _, ordinal := range units.Order.ValidatorsOf(p.unknown) {
-		power.Live += network.Entry(p.s.Network, ordinal).Power
+	for _, ordinal := range units.Layout.ValidatorsOf(p.possibleSigners) {
+		power.Live += network.RosterEntryOf(p.session.Network, ordinal).Power
 	}
-	return !power.OK()
+	return !power.HasQuorum()
 }
 
 // describeStartingPod describes a new pod that may end the halt by itself. It returns "" if there is none.
-func (p *haltProof) describeStartingPod(units *workload.Units) string {
-	for _, ordinal := range units.AskedNodes() {
-		pod, limit := units.Each[ordinal].Pod, plan.Outage
-		record := network.Transition(p.s.Network, ordinal)
+func (p *haltProof) describeStartingPod(units *workload.NodeStates) string {
+	for _, ordinal := range units.ExpectedNodes() {
+		pod, limit := units.ByOrdinal[ordinal].Pod, plan.DefaultRestartTime
+		record := network.TransitionOf(p.session.Network, ordinal)
 		// If this run resumes the recovery that has created the pod, the pod is not replaced again, so it gets no extra
 		// time.
-		keepsPod := transition.Of(record).AtHalt && p.Inherited && !gate.Due(units.Each[ordinal], record)
+		keepsPod := transition.TraitsOf(record).RestartsAtHalt && p.ResumesEarlierRun && !gate.NeedsPodReplacement(units.ByOrdinal[ordinal], record)
 		replaceable := pod != nil && !keepsPod
-		if replaceable && !workload.Ready(pod) && gate.RunsWithoutCrash(pod) {
-			limit = max(limit, plan.RestartTime(p.s.Network)) // a restart would discard the progress of its startup
+		if replaceable && !workload.IsReady(pod) && gate.RunsWithoutCrash(pod) {
+			limit = max(limit, plan.RestartTime(p.session.Network)) // a restart would discard the progress of its startup
 		}
-		if pod != nil && p.s.Now().Sub(pod.CreationTimestamp.Time) < limit {
-			return "the new pod of " + units.Order.Title(ordinal) + ", which may end the halt"
+		if pod != nil && p.session.Now().Sub(pod.CreationTimestamp.Time) < limit {
+			return "the new pod of " + units.Layout.DisplayName(ordinal) + ", which may end the halt"
 		}
 	}
 	return ""
 }
 
 // isAnyNodeAbove reports whether a node that takes part in consensus has a block above a height.
-func (r *recovery) anyNodeAbove(ctx context.Context, ordinals roster.Ordinals, height int64) bool {
-	nodes, _ := r.s.Nodes(ctx, ordinals)
+func (r *recovery) isAnyNodeAbove(ctx context.Context, ordinals roster.Ordinals, height int64) bool {
+	nodes, _ := r.session.QueryNodeStatus(ctx, ordinals)
 	for _, n := range nodes {
 		if n.Height > height && !n.CatchingUp && !control.Disabled("halt-proof") {
 			return true

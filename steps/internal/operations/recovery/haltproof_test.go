@@ -19,7 +19,7 @@ func TestWhatProvesAHalt(t *testing.T) {
 	t.Parallel()
 	each := func(change func(*steptest.Validator)) func(*steptest.Fake) {
 		return func(f *steptest.Fake) {
-			f.LastBlock = steptest.LongAgo
+			f.LastBlock = steptest.LongPastHeight
 			for _, v := range f.Validators {
 				change(v)
 			}
@@ -27,7 +27,7 @@ func TestWhatProvesAHalt(t *testing.T) {
 	}
 	othersCrash := func(first func(*steptest.Validator)) func(*steptest.Fake) {
 		return func(f *steptest.Fake) {
-			f.LastBlock, f.Validators[0].Down = steptest.LongAgo, true
+			f.LastBlock, f.Validators[0].IsUnreachable = steptest.LongPastHeight, true
 			first(f.Validators[0])
 			for _, v := range f.Validators[1:] {
 				v.Crash()
@@ -39,21 +39,21 @@ func TestWhatProvesAHalt(t *testing.T) {
 		height  int64
 		refusal string
 	}{
-		"no block":                     {change: each(func(*steptest.Validator) {}), height: steptest.LongAgo},
-		"one last block":               {change: func(f *steptest.Fake) { f.LastBlock = steptest.Height + 1 }, height: steptest.Height + 1},
-		"two more blocks":              {change: func(f *steptest.Fake) { f.LastBlock = steptest.Height + 2 }, refusal: "the chain is not halted"},
-		"an idle chain":                {change: func(f *steptest.Fake) { f.LastBlock, f.Idle = steptest.LongAgo, true }, refusal: "the chain is not halted"},
+		"no block":                     {change: each(func(*steptest.Validator) {}), height: steptest.LongPastHeight},
+		"one last block":               {change: func(f *steptest.Fake) { f.LastBlock = steptest.StartHeight + 1 }, height: steptest.StartHeight + 1},
+		"two more blocks":              {change: func(f *steptest.Fake) { f.LastBlock = steptest.StartHeight + 2 }, refusal: "the chain is not halted"},
+		"an idle chain":                {change: func(f *steptest.Fake) { f.LastBlock, f.IsIdle = steptest.LongPastHeight, true }, refusal: "the chain is not halted"},
 		"every node crashes":           {change: each((*steptest.Validator).Crash)},
-		"one unready node hangs":       {change: othersCrash((*steptest.Validator).Unready)},
+		"one unready node hangs":       {change: othersCrash((*steptest.Validator).MakeUnready)},
 		"one ready node is hidden":     {change: othersCrash(func(*steptest.Validator) {}), refusal: "may be signing"},
-		"no node has caught up":        {change: each(func(v *steptest.Validator) { v.CatchingUp = true }), height: steptest.LongAgo},
-		"ready nodes do not respond":   {change: each(func(v *steptest.Validator) { v.Down = true }), refusal: "may be signing"},
-		"running nodes do not respond": {change: each(func(v *steptest.Validator) { v.Down = true; v.Unready() }), refusal: "may be signing"},
+		"no node has caught up":        {change: each(func(v *steptest.Validator) { v.CatchingUp = true }), height: steptest.LongPastHeight},
+		"ready nodes do not respond":   {change: each(func(v *steptest.Validator) { v.IsUnreachable = true }), refusal: "may be signing"},
+		"running nodes do not respond": {change: each(func(v *steptest.Validator) { v.IsUnreachable = true; v.MakeUnready() }), refusal: "may be signing"},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			c.change(f)
 			s := f.Session(t)
-			height, err := (&recovery{restart.New(s, steptest.Patience), s}).proveHalt(t.Context())
+			height, err := (&recovery{restart.New(s, steptest.DefaultTimeouts), s}).proveHalt(t.Context())
 			if c.refusal != "" {
 				require.Equal(t, fault.Refused, fault.CodeOf(err), "%v", err)
 				require.ErrorContains(t, err, c.refusal)
@@ -72,9 +72,9 @@ func TestANewPodMayStillEndAHalt(t *testing.T) {
 		change func(*steptest.Validator)
 		limit  time.Duration
 	}{
-		"a ready pod":    {func(*steptest.Validator) {}, plan.Outage},
-		"a starting pod": {(*steptest.Validator).Unready, slowStart},
-		"a crashing pod": {(*steptest.Validator).Crash, plan.Outage},
+		"a ready pod":    {func(*steptest.Validator) {}, plan.DefaultRestartTime},
+		"a starting pod": {(*steptest.Validator).MakeUnready, slowStart},
+		"a crashing pod": {(*steptest.Validator).Crash, plan.DefaultRestartTime},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			f.Network.Spec.Safety.RestartSeconds = int32(slowStart.Seconds())
@@ -83,7 +83,7 @@ func TestANewPodMayStillEndAHalt(t *testing.T) {
 			s := f.Session(t)
 			u, err := s.Workload.List(t.Context())
 			require.NoError(t, err)
-			p := &haltProof{recovery: &recovery{s: s}}
+			p := &haltProof{recovery: &recovery{session: s}}
 			time.Sleep(c.limit - time.Second)
 			require.Contains(t, p.describeStartingPod(u), "validator-1")
 			time.Sleep(time.Second)
@@ -99,10 +99,10 @@ func TestARunningChainIsRefusedUnlessThisRunHasRestartedIt(t *testing.T) {
 			f.Network.Status.LastOperation.Plan = recorded
 			s := f.Session(t)
 			s.Common.Operation = operation.Recover
-			_, err := Plan(t.Context(), s, planning.Options{Patience: steptest.Patience}, "")
+			_, err := Plan(t.Context(), s, planning.Options{Timeouts: steptest.DefaultTimeouts}, "")
 			require.ErrorIs(t, err, errNotHalted)
 			s.Network.Status.LastOperation.Plan = `{"recovering":{"run":"` + steptest.RunUID + `"}}`
-			require.True(t, recovering(s))
+			require.True(t, hasInterruptedRecovery(s))
 		})
 	}
 }

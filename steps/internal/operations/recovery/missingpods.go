@@ -17,20 +17,20 @@ import (
 // was scaled down or recreated.
 
 // startMissingPods starts the missing pods of the network's validators, and returns their ordinals.
-func (r *recovery) startMissing(ctx context.Context) (roster.Ordinals, error) {
-	units, err := r.s.Workload.List(ctx)
+func (r *recovery) startMissingPods(ctx context.Context) (roster.Ordinals, error) {
+	units, err := r.session.Workload.List(ctx)
 	if err != nil {
 		return nil, err
 	}
-	missing := plan.MissingPods(r.s.Network, units, r.s.Wanted)
+	missing := plan.MissingPods(r.session.Network, units, r.session.DesiredValidators)
 	if len(missing) == 0 {
 		return nil, nil
 	}
-	if err := plan.RefuseCopy(r.s.Network, units, missing); err != nil {
+	if err := plan.CheckStartTemplate(r.session.Network, units, missing); err != nil {
 		return nil, err
 	}
-	r.s.Log.Info("starting " + r.Names(missing))
-	_, err = gate.Scale(ctx, r.s, units, missing.And(units.Asked()))
+	r.session.Log.Info("starting " + r.JoinNames(missing))
+	_, err = gate.Scale(ctx, r.session, units, missing.Union(units.ExpectedValidators()))
 	return missing, err
 }
 
@@ -43,7 +43,7 @@ func RequireHalt(ctx context.Context, session *step.Session) error {
 
 // StartMissingValidators starts the missing pods of a network that has too few nodes left to observe the chain. It
 // returns once a synced node responds.
-func RestoreMembers(ctx context.Context, session *step.Session, timeouts readiness.Patience) error {
+func StartMissingValidators(ctx context.Context, session *step.Session, timeouts readiness.Patience) error {
 	rec := &recovery{restart.New(session, timeouts), session}
 	if _, err := rec.proveHalt(ctx); err != nil {
 		if errors.Is(err, errNotHalted) { // the chain runs, so the caller's ordinary scale-up starts the pods
@@ -51,23 +51,23 @@ func RestoreMembers(ctx context.Context, session *step.Session, timeouts readine
 		}
 		return err
 	}
-	started, err := rec.startMissing(ctx)
+	started, err := rec.startMissingPods(ctx)
 	if err != nil || len(started) == 0 {
 		return err
 	}
-	rec.s.Event(ctx, network.Normal, "Scaled", "the chain is halted; started the missing members "+rec.Names(started))
-	podWatcher := gate.NewProof(rec.s, rec.Patience)
-	return rec.s.Wait(ctx, "a synced node", rec.StartLimit(), rec.Patience.ReadyPoll,
-		gate.WithEffects(session, func(ctx context.Context, effects *gate.Effects) (step.Outcome, error) {
-			units, err := rec.s.Workload.List(ctx)
+	rec.session.RecordEvent(ctx, network.EventNormal, "Scaled", "the chain is halted; started the missing members "+rec.JoinNames(started))
+	podWatcher := gate.NewVerifier(rec.session, rec.Timeouts)
+	return rec.session.Wait(ctx, "a synced node", rec.StartTimeout(), rec.Timeouts.ReadyPoll,
+		gate.WithPodActions(session, func(ctx context.Context, effects *gate.PodActions) (step.PollResult, error) {
+			units, err := rec.session.Workload.List(ctx)
 			if err != nil {
-				return step.Outcome{}, err
+				return step.PollResult{}, err
 			}
-			effects.HeldBack = units
-			if startErr := podWatcher.Watch(ctx, units, started); startErr != nil {
+			effects.StartDelayedPodsOf = units
+			if startErr := podWatcher.CheckPods(ctx, units, started); startErr != nil {
 				return step.Failed(startErr), nil
 			}
-			_, err = rec.Census(ctx)
-			return step.Done().WithProgress(podWatcher.Advances(started)), err
+			_, err = rec.TakeCensus(ctx)
+			return step.Done().WithProgress(podWatcher.IsStartProgressing(started)), err
 		}))
 }

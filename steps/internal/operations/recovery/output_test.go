@@ -14,7 +14,7 @@ import (
 func TestTheRefusalThatTheRunbookShows(t *testing.T) {
 	t.Parallel()
 	steptest.Run(t, "a running chain", func(t *testing.T, f *steptest.Fake) {
-		_, err := Plan(t.Context(), f.Session(t), planning.Options{Patience: steptest.Patience}, "")
+		_, err := Plan(t.Context(), f.Session(t), planning.Options{Timeouts: steptest.DefaultTimeouts}, "")
 		require.Equal(t, fault.Refused, fault.CodeOf(err), "%v", err)
 		golden.Require(t, "not-halted", fault.Describe(err).String())
 	})

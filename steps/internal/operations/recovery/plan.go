@@ -29,25 +29,25 @@ import (
 )
 
 // maxImageLength is the CRD's limit for the length of an image reference.
-const maxImage = 512
+const maxImageLength = 512
 
 // Plan proves that the chain is halted, and plans the restart of all validators. The recovery replaces any unfinished
 // restarts of earlier runs, because those cannot be verified without new blocks.
 func Plan(ctx context.Context, session *step.Session, opts planning.Options, image string) (step.Result, error) {
 	if session.Common.Resume {
-		return planning.Resume(ctx, session, opts)
+		return planning.FinishPendingOnly(ctx, session, opts)
 	}
 	image = strings.TrimSpace(image)
-	if len(image) > maxImage || strings.ContainsFunc(image, unicode.IsSpace) {
+	if len(image) > maxImageLength || strings.ContainsFunc(image, unicode.IsSpace) {
 		return step.Result{}, fault.New(fault.Config, "the image must be a reference of at most %d characters without spaces, not %+.80q",
-			maxImage, image)
+			maxImageLength, image)
 	}
-	if err := adapters.RefuseUnknownApplication(session.Network.Spec.Chain, "recover with an image"); err != nil && image != "" {
+	if err := adapters.RequireKnownApplication(session.Network.Spec.Chain, "recover with an image"); err != nil && image != "" {
 		return step.Result{}, err
 	}
-	rec := &recovery{restart.New(session, opts.Patience), session}
+	rec := &recovery{restart.New(session, opts.Timeouts), session}
 	height, err := rec.proveHalt(ctx)
-	if errors.Is(err, errNotHalted) && session.Held != nil && recovering(session) {
+	if errors.Is(err, errNotHalted) && session.LockHold != nil && hasInterruptedRecovery(session) {
 		return finishInterrupted(ctx, session, opts, image)
 	}
 	if err != nil {
@@ -57,9 +57,9 @@ func Plan(ctx context.Context, session *step.Session, opts planning.Options, ima
 	if err != nil {
 		return step.Result{}, err
 	}
-	units, err := rec.Units(ctx)
-	if err == nil && units.Foreign() {
-		err = plan.RefuseScaledDown(session.Network, units, diagnosis.Total)
+	units, err := rec.ListNodeStates(ctx)
+	if err == nil && units.IsScaledExternally() {
+		err = plan.CheckQuorumHasPods(session.Network, units, diagnosis.Total)
 	}
 	if err != nil {
 		return step.Result{}, err
@@ -68,70 +68,70 @@ func Plan(ctx context.Context, session *step.Session, opts planning.Options, ima
 	if err != nil {
 		return step.Result{}, err
 	}
-	details, ordinals := plan.Recovering{Image: image, Run: session.Common.RunUID}, slices.Sorted(maps.Keys(batch))
-	if details.Warnings, err = admit(ctx, session, units, batch, image); err != nil {
+	details, ordinals := plan.Recovery{Image: image, RunUID: session.Common.RunUID}, slices.Sorted(maps.Keys(batch))
+	if details.Warnings, err = checkRecovery(ctx, session, units, batch, image); err != nil {
 		return step.Result{}, err
 	}
 	// Pull the images before any pod is deleted, so that the nodes keep serving queries if a pull fails.
-	if err := imagepull.BeforeHalt(ctx, session, units, ordinals, image, opts.Patience.ReadyTimeout); err != nil {
+	if err := imagepull.PullForHaltedRestart(ctx, session, units, ordinals, image, opts.Timeouts.ReadyTimeout); err != nil {
 		return step.Result{}, err
 	}
-	return planning.Accept(ctx, session, plan.MakeRecovery(session.Network, units, ordinals, height, details))
+	return planning.PrintAndRecord(ctx, session, plan.MakeRecovery(session.Network, units, ordinals, height, details))
 }
 
 // checkRecovery returns an error if the new pods could not start. Otherwise it returns the warnings for the plan. batch
 // has the status record of each planned restart, by ordinal.
-func admit(
-	ctx context.Context, session *step.Session, units *workload.Units, batch map[int]*v1alpha1.Transition, image string,
+func checkRecovery(
+	ctx context.Context, session *step.Session, units *workload.NodeStates, batch map[int]*v1alpha1.Transition, image string,
 ) (warnings []remedy.Advice, err error) {
 	ordinals := roster.Ordinals(slices.Sorted(maps.Keys(batch)))
-	if missing := plan.MissingPods(session.Network, units, session.Wanted); session.HasRunAccount() && len(missing) > 0 {
-		if err := session.Workload.MayRun(ctx, missing.And(units.Asked())); err != nil {
+	if missing := plan.MissingPods(session.Network, units, session.DesiredValidators); session.HasRunPermissions() && len(missing) > 0 {
+		if err := session.Workload.DryRunScale(ctx, missing.Union(units.ExpectedValidators())); err != nil {
 			return nil, err
 		}
 	}
-	bases, err := upgrade.Bases(ctx, session, units, ordinals, image, upgrade.AtHalt)
+	bases, err := upgrade.BaseRevisions(ctx, session, units, ordinals, image, upgrade.PhaseAtHalt)
 	if err != nil {
 		return nil, err
 	}
-	hazards, err := hazard.OfNetwork(ctx, session.Clients, session.Network, units)
+	hazards, err := hazard.FindInNetwork(ctx, session.Clients, session.Network, units)
 	if err != nil {
 		return nil, err
 	}
-	if finding, blocks := hazards.Blocking(len(bases) == 0); blocks {
+	if finding, blocks := hazards.FirstRestartBlocker(len(bases) == 0); blocks {
 		// A rolling restart is impossible on a halted chain, so the advice names the recover command instead.
-		advice := finding.Fix.Map(func(command remedy.Command) remedy.Advice {
-			if command.Is(remedy.Roll()) {
+		advice := finding.Advice.MapCommands(func(command remedy.Command) remedy.Advice {
+			if command.HasSameTypeAndName(remedy.Roll()) {
 				command = remedy.RecoverWith(image)
 			}
 			return command.Advice()
 		})
-		return nil, fault.New(fault.Refused, "%s", finding.Message).Hint("%s", advice)
+		return nil, fault.New(fault.Refused, "%s", finding.Message).WithAdvice("%s", advice)
 	}
-	restarts := upgrade.Restarts(session, units, ordinals, image, bases)
-	if err := gate.AdmitRestarts(ctx, session, units, admission.Recovery, restarts, batch); err != nil {
+	restarts := upgrade.RestartsToCheck(session, units, ordinals, image, bases)
+	if err := gate.CheckPlannedRestarts(ctx, session, units, admission.Recovery, restarts, batch); err != nil {
 		return nil, err
 	}
-	_, warnings = recoveredFollowers(ctx, session, units, image)
-	warnings = append(warnings, session.Checks(units).Warnings(ctx, restarts)...)
-	if session.HasRunAccount() {
-		err = workload.MayStartHeldBack(ctx, session.Clients, units)
+	_, warnings = followersToRestart(ctx, session, units, image)
+	warnings = append(warnings, session.RestartChecker(units).Warnings(ctx, restarts)...)
+	if session.HasRunPermissions() {
+		err = workload.DryRunCreateBlockedPods(ctx, session.Clients, units)
 	}
-	warnings = append(warnings, upgrade.DescribeReverted(units, bases, image)...)
+	warnings = append(warnings, upgrade.RevertedTemplateWarnings(units, bases, image)...)
 	if image != "" {
 		warnings = append(warnings, plan.CosmovisorWarnings(units, ordinals)...)
 	}
-	return append(warnings, upgrade.Warnings(hazards)...), err
+	return append(warnings, upgrade.HazardWarnings(hazards)...), err
 }
 
 // hasInterruptedRecovery reports whether an interrupted recovery may be why the chain is running.
-func recovering(session *step.Session) bool {
-	recordedPlan, _ := plan.Recorded(session.Network.Status.LastOperation) // an unreadable plan does not belong to this run
-	if recordedPlan.Recovering != nil && recordedPlan.Recovering.Run == session.Common.RunUID {
+func hasInterruptedRecovery(session *step.Session) bool {
+	recordedPlan, _ := plan.FromStatus(session.Network.Status.LastOperation) // an unreadable plan does not belong to this run
+	if recordedPlan.Recovery != nil && recordedPlan.Recovery.RunUID == session.Common.RunUID {
 		return true
 	}
-	return slices.ContainsFunc(network.InTransition(session.Network), func(o int) bool {
-		return network.Transition(session.Network, o).Kind == v1alpha1.TransitionRecover
+	return slices.ContainsFunc(network.NodesInTransition(session.Network), func(o int) bool {
+		return network.TransitionOf(session.Network, o).Kind == v1alpha1.TransitionRecover
 	})
 }
 
@@ -143,25 +143,25 @@ func finishInterrupted(ctx context.Context, session *step.Session, opts planning
 	if err != nil {
 		return step.Result{}, err
 	}
-	return planning.NothingToDo(ctx, session, "an interrupted recovery has restarted the chain")
+	return planning.RecordEmptyPlan(ctx, session, "an interrupted recovery has restarted the chain")
 }
 
 // explainHalt prints the likely cause of the halt. It returns an error if the chain has halted for an upgrade. Only the
 // upgrade command may end such a halt, because it also records which binaries must not run again.
 func explainHalt(ctx context.Context, session *step.Session, height int64) (*census.Diagnosis, error) {
-	diagnosis, err := session.Diagnose(ctx)
+	diagnosis, err := session.DiagnoseHalt(ctx)
 	if err != nil {
 		return nil, err
 	}
 	fmt.Fprintf(session.Out, "Likely cause: %s\n", diagnosis.Message)
 	for _, group := range diagnosis.Groups {
-		fmt.Fprintf(session.Out, "  %s\n", diagnosis.Describe(group))
+		fmt.Fprintf(session.Out, "  %s\n", diagnosis.DescribeGroup(group))
 	}
 	declared := plan.NextHaltHeight(session.Network, height)
 	atDeclaredHeight := declared > 0 && (declared == height || height == 0)
 	if diagnosis.Cause == census.CauseMissedUpgrade || diagnosis.Cause == census.CauseHaltHeight && atDeclaredHeight {
 		return nil, fault.New(fault.Refused, "the chain has halted for an upgrade").
-			Because("%s", diagnosis.Message).Hint("run: %s", remedy.UpgradeTo("IMAGE"))
+			Because("%s", diagnosis.Message).WithAdvice("run: %s", remedy.UpgradeTo("IMAGE"))
 	}
 	return diagnosis, nil
 }

@@ -24,45 +24,45 @@ import (
 // "transition"), so that a later run can finish the restart if this run is interrupted.
 type recovery struct {
 	*restart.Runner
-	s *step.Session
+	session *step.Session
 }
 
 // Run executes the plan that Plan has recorded in the status.
 func Run(ctx context.Context, session *step.Session, timeouts readiness.Patience) (step.Result, error) {
-	recoveryPlan, err := plan.Recorded(session.Network.Status.LastOperation)
+	recoveryPlan, err := plan.FromStatus(session.Network.Status.LastOperation)
 	if err != nil {
 		return step.Result{}, err
 	}
 	rec := &recovery{restart.New(session, timeouts), session}
-	if recoveryPlan.Recovering == nil {
-		return step.Result{Message: "the plan has no validator to restart"}, rec.Settle(ctx)
+	if recoveryPlan.Recovery == nil {
+		return step.Result{Message: "the plan has no validator to restart"}, rec.SettleUpdateStrategies(ctx)
 	}
-	units, err := rec.Units(ctx)
+	units, err := rec.ListNodeStates(ctx)
 	if err != nil {
 		return step.Result{}, err
 	}
-	batch, err := planTransitions(ctx, session, units, recoveryPlan.Height, recoveryPlan.Recovering.Image)
+	batch, err := planTransitions(ctx, session, units, recoveryPlan.Height, recoveryPlan.Recovery.Image)
 	if err == nil {
-		err = rec.begin(ctx, units, batch)
+		err = rec.recordAndRestart(ctx, units, batch)
 	}
 	if err == nil {
-		err = rec.Settle(ctx)
+		err = rec.SettleUpdateStrategies(ctx)
 	}
 	if err == nil {
-		err = Verify(ctx, session, recoveryPlan.Recovering.Image)
+		err = Verify(ctx, session, recoveryPlan.Recovery.Image)
 	}
 	if err == nil {
-		err = upgrade.BypassHub(ctx, session, rec.Runner)
+		err = upgrade.AddSecondPeerPath(ctx, session, rec.Runner)
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
 	validatorCount := len(roster.WithoutFollowers(slices.Collect(maps.Keys(batch))))
-	message := fmt.Sprintf("the chain has resumed; %s restarted and signing again", plan.Count(validatorCount, "validator"))
+	message := fmt.Sprintf("the chain has resumed; %s restarted and signing again", plan.CountNoun(validatorCount, "validator"))
 	if validatorCount < len(batch) {
-		message += ", with " + plan.Count(len(batch)-validatorCount, "follower")
+		message += ", with " + plan.CountNoun(len(batch)-validatorCount, "follower")
 	}
-	session.Event(ctx, network.Normal, "Recovered", message)
+	session.RecordEvent(ctx, network.EventNormal, "Recovered", message)
 	return step.Result{Message: message, Outputs: map[string]string{"restarted": strconv.Itoa(len(batch))}}, nil
 }
 
@@ -73,18 +73,18 @@ func Verify(ctx context.Context, session *step.Session, image string) error {
 	if err != nil {
 		return err
 	}
-	followers, _ := recoveredFollowers(ctx, session, units, image)
-	lacksImage := func(unit workload.Unit) bool {
+	followers, _ := followersToRestart(ctx, session, units, image)
+	lacksImage := func(unit workload.NodeState) bool {
 		return unit.Pod != nil && image != "" && workload.NodeContainer(unit.Pod).Image != image
 	}
-	for _, ordinal := range recovered(ctx, session, units).And(followers) {
-		switch unit := units.Each[ordinal]; {
-		case !unit.Asked:
-			return fault.New(fault.Refused, "the chain has resumed before %s was started", units.Order.Title(ordinal)).
-				Hint("run: %s", remedy.Scale(len(session.Wanted)))
-		case unit.Old || lacksImage(unit):
-			return fault.New(fault.Refused, "the chain has resumed, but %s lacks the pod template or the image", units.Order.Title(ordinal)).
-				Hint("%s, then run: %s", remedy.FixTemplate.As("check the image in the pod template"), remedy.Roll())
+	for _, ordinal := range validatorsToRestart(ctx, session, units).Union(followers) {
+		switch unit := units.ByOrdinal[ordinal]; {
+		case !unit.ExpectsPod:
+			return fault.New(fault.Refused, "the chain has resumed before %s was started", units.Layout.DisplayName(ordinal)).
+				WithAdvice("run: %s", remedy.Scale(len(session.DesiredValidators)))
+		case unit.IsOutdated || lacksImage(unit):
+			return fault.New(fault.Refused, "the chain has resumed, but %s lacks the pod template or the image", units.Layout.DisplayName(ordinal)).
+				WithAdvice("%s, then run: %s", remedy.FixTemplate.WithText("check the image in the pod template"), remedy.Roll())
 		}
 	}
 	return nil

@@ -34,18 +34,18 @@ import (
 // planTransitions returns, by ordinal, the transitions that restart a chain which is halted at a height. It returns an
 // error if a pod would start with an unintended revision or key.
 func planTransitions(
-	ctx context.Context, session *step.Session, units *workload.Units, height int64, image string,
+	ctx context.Context, session *step.Session, units *workload.NodeStates, height int64, image string,
 ) (map[int]*v1alpha1.Transition, error) {
-	ordinals := recovered(ctx, session, units)
-	if err := plan.RefuseRecovery(session.Network, units, ordinals, image); err != nil {
+	ordinals := validatorsToRestart(ctx, session, units)
+	if err := plan.CheckRecovery(session.Network, units, ordinals, image); err != nil {
 		return nil, err
 	}
 	batch := map[int]*v1alpha1.Transition{}
-	followers, _ := recoveredFollowers(ctx, session, units, image)
-	for _, ordinal := range ordinals.And(followers) {
-		record := gate.Supersede(session.Network, units, ordinal, v1alpha1.TransitionRecover, height)
+	followers, _ := followersToRestart(ctx, session, units, image)
+	for _, ordinal := range ordinals.Union(followers) {
+		record := gate.NewSupersedingTransition(session.Network, units, ordinal, v1alpha1.TransitionRecover, height)
 		record.Image = image
-		if err := admission.IntendRecordedKey(ctx, session, units, ordinal, record); err != nil {
+		if err := admission.CheckAndRecordKeyFromStatus(ctx, session, units, ordinal, record); err != nil {
 			return nil, err
 		}
 		batch[ordinal] = record
@@ -56,20 +56,20 @@ func planTransitions(
 // validatorsToRestart returns the validators that a recovery restarts. It leaves out two kinds whose next pod could not
 // start, and that the chain may not need: validators that are being removed and whose keys were destroyed, and jailed
 // validators whose private key was removed.
-func recovered(ctx context.Context, session *step.Session, units *workload.Units) roster.Ordinals {
-	return slices.DeleteFunc(plan.Recovered(session.Network, units, session.Wanted), func(o int) bool {
-		member := network.Entry(session.Network, o)
-		leaving := !session.WantedNodes().Has(o) && chain.Status(member.State).Staked()
-		jailed := chain.Status(member.State) == chain.Jailed && !plan.InSet(*member) && !member.RemoteSigner
+func validatorsToRestart(ctx context.Context, session *step.Session, units *workload.NodeStates) roster.Ordinals {
+	return slices.DeleteFunc(plan.NodesToRecover(session.Network, units, session.DesiredValidators), func(o int) bool {
+		member := network.RosterEntryOf(session.Network, o)
+		leaving := !session.DesiredNodes().Has(o) && chain.Status(member.State).IsStaked()
+		jailed := chain.Status(member.State) == chain.Jailed && !plan.WasInConsensusSet(*member) && !member.RemoteSigner
 		if !leaving && !jailed {
 			return false
 		}
-		_, remote, err := admission.SecretKey(ctx, session, o)
-		keysDestroyed := leaving && fault.Is(err, fault.Config)
+		_, remote, err := admission.ReadSecretKey(ctx, session, o)
+		keysDestroyed := leaving && fault.HasCode(err, fault.Config)
 		onlyPublicKey := jailed && err == nil && remote
 		keyless := keysDestroyed || onlyPublicKey
 		if keyless {
-			session.Log.Warn(session.Order.Name(o) + " is not restarted, because its Secret has no private key")
+			session.Log.Warn(session.Layout.Name(o) + " is not restarted, because its Secret has no private key")
 		}
 		return keyless
 	})
@@ -77,14 +77,14 @@ func recovered(ctx context.Context, session *step.Session, units *workload.Units
 
 // recordAndRestart records the transitions of a chain whose halt has just been proven, replaces their pods
 // together, and waits until the validators sign new blocks. Nothing is rolled back.
-func (r *recovery) begin(ctx context.Context, units *workload.Units, batch map[int]*v1alpha1.Transition) error {
+func (r *recovery) recordAndRestart(ctx context.Context, units *workload.NodeStates, batch map[int]*v1alpha1.Transition) error {
 	ordinals := roster.Ordinals(slices.Sorted(maps.Keys(batch)))
-	if height := batch[ordinals[0]].Height; r.anyNodeAbove(ctx, ordinals, height) {
+	if height := batch[ordinals[0]].Height; r.isAnyNodeAbove(ctx, ordinals, height) {
 		return fault.New(fault.Refused, "%w any more: it has passed height %d", errNotHalted, height).
-			Hint("to restart the validators of a running chain, run: %s", remedy.Roll())
+			WithAdvice("to restart the validators of a running chain, run: %s", remedy.Roll())
 	}
 	r.takeBaselines(ctx, units, batch)
-	if err := r.Begin(ctx, batch); err != nil {
+	if err := r.BeginTransitions(ctx, batch); err != nil {
 		return err
 	}
 	const haltProven = true
@@ -93,53 +93,55 @@ func (r *recovery) begin(ctx context.Context, units *workload.Units, batch map[i
 
 // takeBaselines records each node's height and a block hash before the restart, so that a loss of chain data can be
 // detected afterwards. For a validator whose node is down, the baseline only states that it had data.
-func (r *recovery) takeBaselines(ctx context.Context, units *workload.Units, batch map[int]*v1alpha1.Transition) {
-	nodes := r.NodesOf(ctx, nil, slices.Sorted(maps.Keys(batch)))
+func (r *recovery) takeBaselines(ctx context.Context, units *workload.NodeStates, batch map[int]*v1alpha1.Transition) {
+	nodes := r.NodeStatuses(ctx, nil, slices.Sorted(maps.Keys(batch)))
 	for _, o := range slices.Sorted(maps.Keys(nodes)) {
-		r.Baselines.Anchor(ctx, census.Endpoint(r.s.Network, o), nodes[o].Height)
+		r.Baselines.RecordReferenceBlock(ctx, census.Endpoint(r.session.Network, o), nodes[o].Height)
 	}
 	for o, t := range batch {
 		status, responds := nodes[o]
 		// Height 1 stands for "had some data". It is not recorded for a pod with the wrapper rollcall-node, which may
 		// be down precisely because it refuses to start on an empty volume.
-		if !responds && r.inSet(o) && !nodepod.Runs(workload.NodeContainer(units.Each[o].Pod)) {
+		if !responds && r.isInConsensusSet(o) && !nodepod.UsesWrapper(workload.NodeContainer(units.ByOrdinal[o].Pod)) {
 			status.Height = 1
 		}
-		r.Baselines.Take(o, t, units.Each[o].Pod, status.Height)
+		r.Baselines.RecordBaseline(o, t, units.ByOrdinal[o].Pod, status.Height)
 	}
 }
 
 // stallOnDataLoss stalls a recovery whose nodes differ from their baselines, and returns any other error as it is.
 func (r *recovery) stallOnDataLoss(ctx context.Context, batch roster.Ordinals, cause error) error {
-	if advice := r.Baselines.Remedy(cause); !advice.Empty() {
-		return r.Stall(ctx, batch, fault.New(fault.TimedOut, "the recovery has stopped").Wrap(cause).Hint("%s", advice))
+	if advice := r.Baselines.AdviceFor(cause); !advice.IsEmpty() {
+		return r.MarkStalled(ctx, batch, fault.New(fault.TimedOut, "the recovery has stopped").Wrap(cause).WithAdvice("%s", advice))
 	}
-	if fault.Is(cause, fault.Refused) {
-		return r.Stall(ctx, batch, cause)
+	if fault.HasCode(cause, fault.Refused) {
+		return r.MarkStalled(ctx, batch, cause)
 	}
 	return cause
 }
 
 // Finish continues the recovery of an earlier run.
-func Finish(ctx context.Context, session *step.Session, runner *restart.Runner, batch roster.Ordinals, units *workload.Units) error {
-	if err := (&recovery{runner, session}).resume(ctx, batch, units); err != nil || len(network.InTransition(session.Network)) > 0 {
+func Finish(ctx context.Context, session *step.Session, runner *restart.Runner, batch roster.Ordinals, units *workload.NodeStates) error {
+	if err := (&recovery{runner, session}).resume(ctx, batch, units); err != nil || len(network.NodesInTransition(session.Network)) > 0 {
 		return err
 	}
-	return upgrade.BypassHub(ctx, session, runner)
+	return upgrade.AddSecondPeerPath(ctx, session, runner)
 }
 
 // resume proves the halt again before it replaces a pod, because the earlier run's proof is out of date.
-func (r *recovery) resume(ctx context.Context, batch roster.Ordinals, units *workload.Units) error {
-	needsNewPod := func(o int) bool { return !units.Each[o].Asked || gate.Due(units.Each[o], r.Pending(o)) }
-	if r.prepared(batch) && !slices.ContainsFunc(batch, needsNewPod) {
+func (r *recovery) resume(ctx context.Context, batch roster.Ordinals, units *workload.NodeStates) error {
+	needsNewPod := func(o int) bool {
+		return !units.ByOrdinal[o].ExpectsPod || gate.NeedsPodReplacement(units.ByOrdinal[o], r.PendingTransition(o))
+	}
+	if r.hasWrittenTemplates(batch) && !slices.ContainsFunc(batch, needsNewPod) {
 		// The height is 0 if no node responded during the halt. Use the current height, because the restart is proven
 		// only by blocks above a known height.
-		if snapshot := r.Last; snapshot != nil && r.Pending(batch[0]).Height == 0 {
-			if err := r.Edit(ctx, batch, func(record *v1alpha1.Transition) { record.Height = snapshot.Height }); err != nil {
+		if snapshot := r.LastCensus; snapshot != nil && r.PendingTransition(batch[0]).Height == 0 {
+			if err := r.EditTransitions(ctx, batch, func(record *v1alpha1.Transition) { record.Height = snapshot.Height }); err != nil {
 				return err
 			}
 		}
-		return r.proveOrStall(ctx, batch)
+		return r.verifyOrMarkStalled(ctx, batch)
 	}
 	height, err := r.proveHalt(ctx)
 	if errors.Is(err, errNotHalted) {
@@ -147,7 +149,7 @@ func (r *recovery) resume(ctx context.Context, batch roster.Ordinals, units *wor
 		return r.restart(ctx, batch, haltProven)
 	}
 	if err == nil {
-		err = r.Edit(ctx, batch, func(record *v1alpha1.Transition) { record.Height = max(record.Height, height) })
+		err = r.EditTransitions(ctx, batch, func(record *v1alpha1.Transition) { record.Height = max(record.Height, height) })
 	}
 	if err != nil {
 		return err
@@ -157,100 +159,100 @@ func (r *recovery) resume(ctx context.Context, batch roster.Ordinals, units *wor
 }
 
 // hasWrittenTemplates reports whether the recovery has already written its pod templates.
-func (r *recovery) prepared(batch roster.Ordinals) bool {
-	return slices.ContainsFunc(batch, func(o int) bool { return r.Pending(o).ToRevision != "" })
+func (r *recovery) hasWrittenTemplates(batch roster.Ordinals) bool {
+	return slices.ContainsFunc(batch, func(o int) bool { return r.PendingTransition(o).ToRevision != "" })
 }
 
 // restart replaces the pods of the batch, and waits for the validators to sign. haltProven is true if the chain has
 // just been proven to be halted.
 func (r *recovery) restart(ctx context.Context, batch roster.Ordinals, haltProven bool) (err error) {
 	if haltProven {
-		if err := r.prepare(ctx, batch); err != nil {
+		if err := r.writeTemplates(ctx, batch); err != nil {
 			return err
 		}
 	}
-	units, err := r.Pause(ctx)
+	units, err := r.PauseRollouts(ctx)
 	if err != nil {
 		return err
 	}
-	haltProven = haltProven && !r.anyNodeAbove(ctx, batch, r.Pending(batch[0]).Height)
+	haltProven = haltProven && !r.isAnyNodeAbove(ctx, batch, r.PendingTransition(batch[0]).Height)
 	if !haltProven {
 		batch, err = r.skipRunningValidators(ctx, batch)
 		if err != nil || len(batch) == 0 {
 			return err
 		}
 	}
-	r.s.Log.Info("restarting " + r.Names(batch))
+	r.session.Log.Info("restarting " + r.JoinNames(batch))
 	// If a pod was scaled away meanwhile, Kubernetes stops it, and startMissingPods starts it again.
-	nodesToStop := slices.DeleteFunc(slices.Clone(batch), func(o int) bool { return !units.Each[o].Asked })
-	request := gate.Request{Purpose: admission.Recovery, Nodes: nodesToStop, Units: units, Decided: time.Now()}
+	nodesToStop := slices.DeleteFunc(slices.Clone(batch), func(o int) bool { return !units.ByOrdinal[o].ExpectsPod })
+	request := gate.StopRequest{Purpose: admission.Recovery, Nodes: nodesToStop, NodeStates: units, QuorumCheckedAt: time.Now()}
 	if haltProven {
-		height := r.Pending(batch[0]).Height
-		request.Resumed = func(ctx context.Context) bool { return r.anyNodeAbove(ctx, nodesToStop, height) }
+		height := r.PendingTransition(batch[0]).Height
+		request.IsHaltEnding = func(ctx context.Context) bool { return r.isAnyNodeAbove(ctx, nodesToStop, height) }
 	}
 	// If the deletion is delayed or a new block appears, Stop fails with a transient error, and the next attempt proves
 	// the halt again.
 	refusal := r.Stop(ctx, request)
 	if refusal != nil {
 		refused := gate.RefusalsIn(refusal).Nodes()
-		if len(refused) == 0 || fault.Is(refusal, fault.Transient) {
+		if len(refused) == 0 || fault.HasCode(refusal, fault.Transient) {
 			return r.stallOnDataLoss(ctx, batch, refusal)
 		}
 		// The advice must name the recover command rather than say "run the command again", because a run of any other
 		// command may be finishing this recovery.
-		recoverCommand := remedy.RecoverWith(r.Pending(refused[0]).Image)
-		refusal = r.Stall(ctx, refused, fault.MapHints(refusal, func(advice remedy.Advice) remedy.Advice { return advice.Repeating(recoverCommand) }))
+		recoverCommand := remedy.RecoverWith(r.PendingTransition(refused[0]).Image)
+		refusal = r.MarkStalled(ctx, refused, fault.MapAdvice(refusal, func(advice remedy.Advice) remedy.Advice { return advice.WithRepeatCommand(recoverCommand) }))
 		batch = batch.Without(refused)
-		if plan.HoldAThird(r.s.Network, refused, r.s.Wanted) { // the others have no quorum, so they cannot be proven
-			return r.Stall(ctx, batch, refusal)
+		if plan.HaveThirdOfPower(r.session.Network, refused, r.session.DesiredValidators) { // the others have no quorum, so they cannot be proven
+			return r.MarkStalled(ctx, batch, refusal)
 		}
 	}
 	if haltProven { // missing pods start last, so that they cannot resume the chain before the other pods are stopped
-		if _, err := r.startMissing(ctx); err != nil {
+		if _, err := r.startMissingPods(ctx); err != nil {
 			return err
 		}
 	}
-	return cmp.Or(r.proveOrStall(ctx, batch), refusal)
+	return cmp.Or(r.verifyOrMarkStalled(ctx, batch), refusal)
 }
 
 // writeTemplates writes the pod templates, prevents the StatefulSets from recreating pods with the previous revision, and
 // records the revision that each pod must get.
-func (r *recovery) prepare(ctx context.Context, batch roster.Ordinals) error {
-	units, err := r.Pause(ctx)
+func (r *recovery) writeTemplates(ctx context.Context, batch roster.Ordinals) error {
+	units, err := r.PauseRollouts(ctx)
 	if err != nil {
 		return err
 	}
-	record := r.Pending(batch[0])
+	record := r.PendingTransition(batch[0])
 	// A pod template may have been edited since the plan of an earlier run.
-	if err := plan.RefuseRecovery(r.s.Network, units, batch, record.Image); err != nil && r.Inherited {
-		return r.Stall(ctx, batch, err)
+	if err := plan.CheckRecovery(r.session.Network, units, batch, record.Image); err != nil && r.ResumesEarlierRun {
+		return r.MarkStalled(ctx, batch, err)
 	}
-	deployment := rollout.Deployment{Image: record.Image, Halted: batch}
-	if deployment.Bases, err = upgrade.Bases(ctx, r.s, units, batch, record.Image, upgrade.AtHalt); err != nil {
+	deployment := rollout.ImageDeployment{Image: record.Image, HaltedNodes: batch}
+	if deployment.Bases, err = upgrade.BaseRevisions(ctx, r.session, units, batch, record.Image, upgrade.PhaseAtHalt); err != nil {
 		return err
 	}
 	// Workloads that are scaled to zero get the image too, because a later scale-up needs it.
-	deployment.Nodes = batch.And(slices.DeleteFunc(slices.Sorted(maps.Keys(units.Each)), func(ordinal int) bool {
-		return units.Each[ordinal].Asked || roster.IsFollower(ordinal)
+	deployment.Nodes = batch.Union(slices.DeleteFunc(slices.Sorted(maps.Keys(units.ByOrdinal)), func(ordinal int) bool {
+		return units.ByOrdinal[ordinal].ExpectsPod || roster.IsFollower(ordinal)
 	}))
 	// Remove every halt height except that of the next upgrade. Any other halt height belongs to an upgrade that was
 	// cancelled too late for a rolling restart.
-	deployment.SpentHeights = slices.DeleteFunc(r.Facts(units).HaltHeights(), func(height int64) bool {
-		return height == plan.NextHaltHeight(r.s.Network, record.Height)
+	deployment.HaltHeightsToRemove = slices.DeleteFunc(r.RolloutFacts(units).HaltHeights(), func(height int64) bool {
+		return height == plan.NextHaltHeight(r.session.Network, record.Height)
 	})
-	plans := r.Facts(units).Deploy(deployment)
-	if err := r.Apply(ctx, plans); err != nil {
+	plans := r.RolloutFacts(units).UpdatesToDeploy(deployment)
+	if err := r.ApplyWorkloadChanges(ctx, plans); err != nil {
 		return err
 	}
-	gate.ReportReverted(ctx, r.s, units, plans)
-	if units, err = r.Units(ctx); err != nil {
+	gate.ReportReverted(ctx, r.session, units, plans)
+	if units, err = r.ListNodeStates(ctx); err != nil {
 		return err
 	}
-	return r.Record(ctx, func(vnet *v1alpha1.ValidatorNetwork) {
+	return r.UpdateStatus(ctx, func(vnet *v1alpha1.ValidatorNetwork) {
 		for _, ordinal := range batch {
-			record, unit := network.Transition(vnet, ordinal), units.Each[ordinal]
-			record.ToRevision = unit.Template
-			if unit.Old { // the pod may have been recreated with the previous revision since the plan
+			record, unit := network.TransitionOf(vnet, ordinal), units.ByOrdinal[ordinal]
+			record.ToRevision = unit.TemplateRevision
+			if unit.IsOutdated { // the pod may have been recreated with the previous revision since the plan
 				record.Pod = string(unit.Pod.UID)
 			}
 			network.SetTransition(vnet, ordinal, record)
@@ -262,30 +264,30 @@ func (r *recovery) prepare(ctx context.Context, batch roster.Ordinals) error {
 // that the chain may now depend on. It also cancels the restart of validators without a pod, which only a scale-up may
 // start now. It returns the validators that must still restart.
 func (r *recovery) skipRunningValidators(ctx context.Context, batch roster.Ordinals) (toRestart roster.Ordinals, err error) {
-	units, err := r.Units(ctx)
+	units, err := r.ListNodeStates(ctx)
 	if err != nil {
 		return nil, err
 	}
-	snapshot, err := r.Census(ctx, batch...)
+	snapshot, err := r.TakeCensus(ctx, batch...)
 	if err != nil {
 		return nil, err
 	}
-	prepared := r.prepared(batch)
+	prepared := r.hasWrittenTemplates(batch)
 	toRestart = slices.DeleteFunc(slices.Clone(batch), func(ordinal int) bool {
-		unit, record := units.Each[ordinal], r.Pending(ordinal)
-		if !prepared || !unit.Asked {
+		unit, record := units.ByOrdinal[ordinal], r.PendingTransition(ordinal)
+		if !prepared || !unit.ExpectsPod {
 			return true
 		}
-		return gate.Due(unit, record) && mayVote(snapshot, ordinal, unit, record.Height)
+		return gate.NeedsPodReplacement(unit, record) && mayVote(snapshot, ordinal, unit, record.Height)
 	})
 	skipped := batch.Without(toRestart)
 	if len(skipped) == 0 {
 		return toRestart, nil
 	}
-	r.s.Event(ctx, network.Warning, "RecoveryIncomplete",
+	r.session.RecordEvent(ctx, network.EventWarning, "RecoveryIncomplete",
 		remedy.New("the chain resumed before the recovery restarted %s; deploy a pending pod template with: %s",
-			r.Names(skipped), remedy.Roll()).String())
-	return toRestart, r.Record(ctx, func(vnet *v1alpha1.ValidatorNetwork) {
+			r.JoinNames(skipped), remedy.Roll()).String())
+	return toRestart, r.UpdateStatus(ctx, func(vnet *v1alpha1.ValidatorNetwork) {
 		for _, ordinal := range skipped {
 			network.SetTransition(vnet, ordinal, nil)
 		}
@@ -294,90 +296,90 @@ func (r *recovery) skipRunningValidators(ctx context.Context, batch roster.Ordin
 
 // mayVote reports whether a validator may be voting on a chain that has resumed after a height. A node that has failed
 // at that height can stay ready, so readiness counts as evidence only until the chain has produced two more blocks.
-func mayVote(snapshot *census.Census, ordinal int, unit workload.Unit, height int64) bool {
+func mayVote(snapshot *census.Census, ordinal int, unit workload.NodeState, height int64) bool {
 	validator := snapshot.Get(ordinal)
 	if validator == nil || validator.Node == nil {
-		return workload.Ready(unit.Pod)
+		return workload.IsReady(unit.Pod)
 	}
-	return validator.Node.Height > height || workload.Ready(unit.Pod) && snapshot.Height < height+2
+	return validator.Node.Height > height || workload.IsReady(unit.Pod) && snapshot.Height < height+2
 }
 
 // verifyGroup waits for the restarted validators' signatures, and stalls the transitions of those that do not sign.
-func (r *recovery) proveGroup(ctx context.Context, batch roster.Ordinals) error {
-	height := r.Pending(batch[0]).Height
-	proven, unproven, cause := r.Prove(ctx, batch, restart.ProofOptions{Abort: r.abortProof(height)})
-	if ctx.Err() != nil || cause != nil && !fault.Is(cause, fault.TimedOut) {
+func (r *recovery) verifyGroup(ctx context.Context, batch roster.Ordinals) error {
+	height := r.PendingTransition(batch[0]).Height
+	proven, unproven, cause := r.Prove(ctx, batch, restart.ProofOptions{Abort: r.newAbortCheck(height)})
+	if ctx.Err() != nil || cause != nil && !fault.HasCode(cause, fault.TimedOut) {
 		return cause // the next run continues
 	}
 	if len(proven) > 0 {
-		if err := r.Complete(ctx, proven, cause == nil); err != nil {
+		if err := r.CompleteTransitions(ctx, proven, cause == nil); err != nil {
 			return err
 		}
 	}
 	// A higher block alone does not show that the chain has resumed: nodes may execute the block at which they
 	// failed, and still lack a quorum for the next.
 	chainResumed := func() bool {
-		if slices.ContainsFunc(proven, r.inSet) {
+		if slices.ContainsFunc(proven, r.isInConsensusSet) {
 			return true
 		}
 		canCompare := height > 0 || roster.IsFollower(unproven[0])
-		return canCompare && !errors.Is(cause, restart.ErrInconclusive) && r.anyNodeAbove(ctx, batch.And(r.s.Wanted), height)
+		return canCompare && !errors.Is(cause, restart.ErrInconclusive) && r.isAnyNodeAbove(ctx, batch.Union(r.session.DesiredValidators), height)
 	}
 	switch {
-	case len(unproven) == 0, !r.Baselines.Remedy(cause).Empty():
+	case len(unproven) == 0, !r.Baselines.AdviceFor(cause).IsEmpty():
 		return r.stallOnDataLoss(ctx, unproven, cause)
 	case chainResumed():
 		// Turn the remaining transitions into ordinary restarts. The periodic reconciliation continues those only once
 		// the node works.
-		if err := r.Edit(ctx, unproven, func(record *v1alpha1.Transition) { transition.Become(record, v1alpha1.TransitionRestart) }); err != nil {
+		if err := r.EditTransitions(ctx, unproven, func(record *v1alpha1.Transition) { transition.ChangeKind(record, v1alpha1.TransitionRestart) }); err != nil {
 			return err
 		}
-		return r.Stall(ctx, unproven, fault.New(fault.TimedOut, "the chain has resumed, but %s %s",
-			r.Names(unproven), r.Symptom(unproven, cause)).Wrap(cause).
-			Hint("%s", r.stragglerHint(unproven[0])))
+		return r.MarkStalled(ctx, unproven, fault.New(fault.TimedOut, "the chain has resumed, but %s %s",
+			r.JoinNames(unproven), r.DescribeFailure(unproven, cause)).Wrap(cause).
+			WithAdvice("%s", r.failedNodeAdvice(unproven[0])))
 	}
 	stallErr := fault.New(fault.TimedOut, "the chain did not resume, and nothing was rolled back").Wrap(cause).
-		Hint("find the cause with: %s", remedy.Doctor())
-	if diagnosis, err := r.s.Diagnose(ctx); err == nil && diagnosis.Cause != census.CauseUnknown {
+		WithAdvice("find the cause with: %s", remedy.Doctor())
+	if diagnosis, err := r.session.DiagnoseHalt(ctx); err == nil && diagnosis.Cause != census.CauseUnknown {
 		stallErr = fault.New(fault.TimedOut, "the chain did not resume, and nothing was rolled back").
-			Because("%s", diagnosis.Message).Hint("%s", diagnosis.Next())
+			Because("%s", diagnosis.Message).WithAdvice("%s", diagnosis.FullAdvice())
 	}
-	if record := r.Pending(unproven[0]); record.Image == "" && record.FromRevision != "" && record.FromRevision != record.ToRevision {
-		stallErr = stallErr.Hint("the recovery has deployed a changed pod template; if that is the cause, %s and %s; otherwise %s",
-			remedy.FixTemplate.As("fix or revert it"), remedy.CommandAgain, stallErr.Advice)
+	if record := r.PendingTransition(unproven[0]); record.Image == "" && record.FromRevision != "" && record.FromRevision != record.ToRevision {
+		stallErr = stallErr.WithAdvice("the recovery has deployed a changed pod template; if that is the cause, %s and %s; otherwise %s",
+			remedy.FixTemplate.WithText("fix or revert it"), remedy.RunCommandAgain, stallErr.Advice)
 	}
 	// Do not mark pods on a lost Kubernetes node as stalled. They start when that node returns, and the periodic
 	// reconciliation may then have to reconnect them to their peers.
-	if errors.Is(cause, restart.ErrLostNode) {
+	if errors.Is(cause, restart.ErrKubernetesNodeLost) {
 		return stallErr
 	}
-	return r.Stall(ctx, unproven, stallErr)
+	return r.MarkStalled(ctx, unproven, stallErr)
 }
 
 // isInConsensusSet reports whether a validator is in the consensus set. Only such a validator is proven by signatures,
 // which show that the chain has resumed. A validator whose key has moved to another network is proven without new
 // blocks.
-func (r *recovery) inSet(ordinal int) bool {
-	member := network.Entry(r.s.Network, ordinal)
-	return member != nil && plan.InSet(*member)
+func (r *recovery) isInConsensusSet(ordinal int) bool {
+	member := network.RosterEntryOf(r.session.Network, ordinal)
+	return member != nil && plan.WasInConsensusSet(*member)
 }
 
 // newAbortCheck returns a function that ends the wait for signatures if the pods keep failing. A halted chain alone
 // does not end the wait, because the nodes may need a long time to replay their last block.
-func (r *recovery) abortProof(height int64) func(context.Context, restart.Poll) error {
+func (r *recovery) newAbortCheck(height int64) func(context.Context, restart.PollState) error {
 	var failingSince time.Time
-	alreadyResumed := r.Inherited && height > 0 &&
-		r.Last != nil && r.Last.Height > height+1
-	return func(ctx context.Context, poll restart.Poll) error {
+	alreadyResumed := r.ResumesEarlierRun && height > 0 &&
+		r.LastCensus != nil && r.LastCensus.Height > height+1
+	return func(ctx context.Context, poll restart.PollState) error {
 		switch {
-		case (alreadyResumed || poll.Pulse.Blocks() > 0) && r.UpgradeWaits(ctx, poll.Pulse):
+		case (alreadyResumed || poll.Pulse.BlockCount() > 0) && r.IsUpgradeWaiting(ctx, poll.Pulse):
 			return fault.New(fault.TimedOut, "the chain has halted again, and an upgrade is pending")
-		case poll.Trouble == "" || poll.Busy, !poll.Blind && (poll.Starting || r.awaitsRetry()):
+		case poll.PodErrors == "" || poll.MakesProgress, !poll.NoBlocksVisible && (poll.AnyPodStarting || r.allFailuresAreTransient()):
 			failingSince = time.Time{}
 		case failingSince.IsZero():
 			failingSince = time.Now()
-		case time.Since(failingSince) > r.Patience.TroubleAfter:
-			return fault.New(fault.TimedOut, "%s", poll.Trouble)
+		case time.Since(failingSince) > r.Timeouts.TroubleAfter:
+			return fault.New(fault.TimedOut, "%s", poll.PodErrors)
 		}
 		return nil
 	}
@@ -386,21 +388,21 @@ func (r *recovery) abortProof(height int64) func(context.Context, restart.Poll) 
 // allFailuresAreTransient reports whether every failing pod of the recovery has exited for a cause that passes by
 // itself. For example, the wrapper rollcall-node does not start a node with a new key while the node's peers are down.
 // The kubelet's back-off may then keep that node down for longer than the peers need to start.
-func (r *recovery) awaitsRetry() bool {
-	return r.Last != nil && !slices.ContainsFunc(network.InTransition(r.s.Network), func(o int) bool {
-		pod := r.Last.Units.Each[o].Pod
+func (r *recovery) allFailuresAreTransient() bool {
+	return r.LastCensus != nil && !slices.ContainsFunc(network.NodesInTransition(r.session.Network), func(o int) bool {
+		pod := r.LastCensus.NodeStates.ByOrdinal[o].Pod
 		exit := workload.LastExit(pod)
-		return !workload.Ready(pod) && (exit == nil || fault.Code(exit.ExitCode) != fault.Transient)
+		return !workload.IsReady(pod) && (exit == nil || fault.Code(exit.ExitCode) != fault.Transient)
 	})
 }
 
 // failedNodeAdvice returns the advice for a node that does not work although the chain has resumed.
-func (r *recovery) stragglerHint(ordinal int) remedy.Advice {
-	name := r.s.Order.Name(ordinal)
-	if r.Last != nil {
-		if image := workload.FailedPull(r.Last.Units.Each[ordinal].Pod); image != "" {
-			return remedy.New("%s; then run: %s", workload.PullRemedy(image), remedy.Roll(name))
+func (r *recovery) failedNodeAdvice(ordinal int) remedy.Advice {
+	name := r.session.Layout.Name(ordinal)
+	if r.LastCensus != nil {
+		if image := workload.UnpullableImage(r.LastCensus.NodeStates.ByOrdinal[ordinal].Pod); image != "" {
+			return remedy.New("%s; then run: %s", workload.PullFailureAdvice(image), remedy.Roll(name))
 		}
 	}
-	return remedy.New("%s and run %s, or replace its data: %s", remedy.FixNode.As("fix the pod"), remedy.Roll(name), remedy.Resync(name))
+	return remedy.New("%s and run %s, or replace its data: %s", remedy.FixNode.WithText("fix the pod"), remedy.Roll(name), remedy.Resync(name))
 }

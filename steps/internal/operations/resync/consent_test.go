@@ -21,12 +21,12 @@ func TestANodeGetsOnlyTheConsentThatTheUserHasGiven(t *testing.T) {
 		"after an upgrade": {upgraded: 500},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			f.Restarted(0).Resync = &v1alpha1.ResyncRequest{ID: "x", DeleteFirst: c.consent}
+			f.RecordRestart(0).Resync = &v1alpha1.ResyncRequest{ID: "x", DeleteFirst: c.consent}
 			if c.upgraded > 0 {
 				f.Network.Status.Upgrades = []v1alpha1.UpgradeStatus{{Height: c.upgraded}}
 			}
 			s := f.Session(t)
-			r := (&resyncer{Runner: restart.New(s, steptest.Patience), s: s}).request(0)
+			r := (&resyncer{Runner: restart.New(s, steptest.DefaultTimeouts), session: s}).buildRequest(0)
 			require.Equal(t, c.consent, r.DeleteFirst)
 			require.Equal(t, c.upgraded, r.UpgradeHeight)
 		})
@@ -53,14 +53,14 @@ func TestAJobDiscardsThePreviousDataOnlyAfterAProofAndWithoutAJailing(t *testing
 				f.LastBlock = 1
 			}
 			s := f.Session(t)
-			r := &jobReplacer{resyncer: &resyncer{Runner: restart.New(s, steptest.Patience), s: s}}
-			f.MayMiss = -1
+			r := &jobReplacer{resyncer: &resyncer{Runner: restart.New(s, steptest.DefaultTimeouts), session: s}}
+			f.BlocksUntilJail = -1
 			if c.mayMiss != nil {
-				found, err := r.Census(t.Context())
+				found, err := r.TakeCensus(t.Context())
 				require.NoError(t, err)
-				f.MayMiss = c.mayMiss(3 * r.RestartBlocks(found))
+				f.BlocksUntilJail = c.mayMiss(3 * r.RestartBlocks(found))
 			}
-			err := r.refuseDiscard(t.Context(), !c.unproven)
+			err := r.checkSafeToDiscard(t.Context(), !c.unproven)
 			if c.refusal == "" {
 				require.NoError(t, err)
 			} else {

@@ -26,33 +26,33 @@ func (rs *resyncer) dataURL(
 	ctx context.Context, observed *census.Census, target census.Validator, sourceName string,
 ) (string, error) {
 	const maxNameLength = 80
-	targetName := rs.s.Order.Name(target.Ordinal)
-	sourceOrdinal, known := rs.s.Order.Ordinal(sourceName)
+	targetName := rs.session.Layout.Name(target.Ordinal)
+	sourceOrdinal, known := rs.session.Layout.Ordinal(sourceName)
 	source := observed.Get(sourceOrdinal)
 	switch {
 	case !known || source == nil || sourceOrdinal == target.Ordinal:
-		return "", fault.New(fault.Config, "%q is not another validator of this network", fault.Clip(sourceName, maxNameLength)).
-			Hint("list the validators with: %s", remedy.Status())
-	case !observed.Halted():
+		return "", fault.New(fault.Config, "%q is not another validator of this network", fault.Truncate(sourceName, maxNameLength)).
+			WithAdvice("list the validators with: %s", remedy.Status())
+	case !observed.IsHalted():
 		return "", fault.New(fault.Refused, "the data of %s can be copied only while the chain is halted", sourceName).
-			Hint("use state sync: %s", remedy.Resync(targetName))
-	case !workload.Ready(source.Pod) || source.Pod.Status.PodIP == "":
-		return "", fault.New(fault.Refused, "%s has no ready pod", sourceName).Hint("choose a node that works: %s", remedy.Doctor())
+			WithAdvice("use state sync: %s", remedy.Resync(targetName))
+	case !workload.IsReady(source.Pod) || source.Pod.Status.PodIP == "":
+		return "", fault.New(fault.Refused, "%s has no ready pod", sourceName).WithAdvice("choose a node that works: %s", remedy.Doctor())
 	case source.Divergence != "" && source.Divergence == target.Divergence:
 		return "", fault.New(fault.Refused, "%s has the same app hash as %s", sourceName, targetName).
-			Hint("choose a node of the other side: %s", remedy.Doctor())
+			WithAdvice("choose a node of the other side: %s", remedy.Doctor())
 	}
-	sourceReports, err := rs.reports(ctx, source.Pod)
+	sourceReports, err := rs.readReports(ctx, source.Pod)
 	if err != nil {
 		return "", err
 	}
 	// Only the rollcall-node wrapper serves the data. An old version of it does not, and is recognized by its lack of
 	// support for reverts.
-	if !nodepod.Runs(workload.NodeContainer(source.Pod)) || (sourceReports.Prepared != nil && !sourceReports.Prepared.Reverts) {
+	if !nodepod.UsesWrapper(workload.NodeContainer(source.Pod)) || (sourceReports.Prepared != nil && !sourceReports.Prepared.SupportsRollback) {
 		return "", fault.New(fault.Refused, "%s runs no rollcall-node that can serve its data", sourceName).
-			Hint("serve the output of %s at a URL, then run: %s",
-				remedy.Kubectl("exec %s -- tar -c -C HOME data", source.Pod.Name).In(source.Pod.Namespace),
-				remedy.Resync(targetName).With(operation.ParamSnapshot, "URL").With(operation.ParamKeepOld, target.Divergence != ""))
+			WithAdvice("serve the output of %s at a URL, then run: %s",
+				remedy.Kubectl("exec %s -- tar -c -C HOME data", source.Pod.Name).InNamespace(source.Pod.Namespace),
+				remedy.Resync(targetName).WithParameter(operation.ParamSnapshot, "URL").WithParameter(operation.ParamKeepOld, target.Divergence != ""))
 	}
 	return "http://" + net.JoinHostPort(source.Pod.Status.PodIP, strconv.Itoa(nodeapi.Port)) + nodeapi.DataPath, nil
 }
@@ -63,33 +63,33 @@ func (rs *resyncer) dataURL(
 // A user can overrule that choice: the resync request then keeps the previous data, and copies from a marked node or
 // from an archive. In that case the node that is being resynced is marked as diverged too.
 func (rs *resyncer) compareAppHashes(ctx context.Context, observed *census.Census, ordinal int, request v1alpha1.ResyncRequest) {
-	rs.s.CompareAppHashes(ctx, observed)
+	rs.session.CompareAppHashes(ctx, observed)
 	isMarkedSource := func(validator census.Validator) bool {
 		if validator.Node == nil || validator.Divergence == "" {
 			return false
 		}
 		fromArchive := request.From == "" && request.Snapshot != ""
-		return request.From == rs.s.Order.Name(validator.Ordinal) || fromArchive
+		return request.From == rs.session.Layout.Name(validator.Ordinal) || fromArchive
 	}
 	validator := observed.Get(ordinal)
-	mayOverrule := request.KeepOld && observed.Halted()
+	mayOverrule := request.KeepOld && observed.IsHalted()
 	if mayOverrule && validator.Divergence == "" && slices.ContainsFunc(observed.Validators, isMarkedSource) {
 		validator.Divergence = "the node has another app hash than the source of its resync"
 	}
 }
 
 // haltedStateSyncError returns the error for a state sync that waits for a snapshot on a halted chain.
-func (rs *resyncer) refuseStateSyncWhileHalted(ctx context.Context, observed *census.Census, ordinal int) error {
-	rs.s.CompareAppHashes(ctx, observed)
-	advice := remedy.New("use an archive: %s", remedy.Resync(rs.s.Order.Name(ordinal)).With(operation.ParamSnapshot, "URL"))
-	for _, otherOrdinal := range observed.Observers(ordinal) {
+func (rs *resyncer) haltedStateSyncError(ctx context.Context, observed *census.Census, ordinal int) error {
+	rs.session.CompareAppHashes(ctx, observed)
+	advice := remedy.New("use an archive: %s", remedy.Resync(rs.session.Layout.Name(ordinal)).WithParameter(operation.ParamSnapshot, "URL"))
+	for _, otherOrdinal := range observed.SyncedNodes(ordinal) {
 		if observed.Get(otherOrdinal).Divergence == "" {
 			advice = remedy.New("copy the data of another node: %s",
-				remedy.Resync(rs.s.Order.Name(ordinal)).With(operation.ParamFrom, rs.s.Order.Name(otherOrdinal)))
+				remedy.Resync(rs.session.Layout.Name(ordinal)).WithParameter(operation.ParamFrom, rs.session.Layout.Name(otherOrdinal)))
 			break
 		}
 	}
 	return fault.New(fault.Refused, "no peer offers a usable state sync snapshot, and the chain is halted at height %d, so none will come",
 		observed.Height).
-		Hint("%s", advice)
+		WithAdvice("%s", advice)
 }

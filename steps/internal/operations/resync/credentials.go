@@ -23,10 +23,10 @@ import (
 // starts on its previous data.
 func requireVariables(container corev1.Container, snapshotURL, validatorName string) error {
 	for _, name := range chain.CredentialVariables(snapshotURL) {
-		if !nodepod.MayHave(container, name) {
+		if !nodepod.MayHaveEnvVar(container, name) {
 			return fault.New(fault.Config, "container %s of %s has no variable %s", container.Name, validatorName, name).
-				Hint("add it to the pod template, with a secretKeyRef to Secret %s, then run: %s",
-					nodepod.SecretOf(name), remedy.Roll(validatorName).With(operation.ParamNoRollback, true))
+				WithAdvice("add it to the pod template, with a secretKeyRef to Secret %s, then run: %s",
+					nodepod.SecretForEnvVar(name), remedy.Roll(validatorName).WithParameter(operation.ParamNoRollback, true))
 		}
 	}
 	return nil
@@ -38,7 +38,7 @@ func requirePodVariables(ctx context.Context, clients *kube.Clients, podName, sn
 	if len(chain.CredentialVariables(snapshotURL)) == 0 {
 		return nil
 	}
-	container, err := nodepod.Container(ctx, clients, podName)
+	container, err := nodepod.ReadNodeContainer(ctx, clients, podName)
 	if err != nil {
 		return err
 	}
@@ -48,9 +48,9 @@ func requirePodVariables(ctx context.Context, clients *kube.Clients, podName, sn
 // requireJobVariables returns an error if a download Job could not resolve the URL's placeholders. It can check only
 // the variables from the Secret chain.CredentialSecret, because this process loads that Secret too. Variables from the
 // other Secret, in which kubectl rollcall stores URLs, are not checked.
-func requireSettings(snapshotURL string) error {
+func requireJobVariables(snapshotURL string) error {
 	for _, name := range chain.CredentialVariables(snapshotURL) {
-		if _, err := chain.FillCredentials("{" + name + "}"); err != nil && nodepod.SecretOf(name) == chain.CredentialSecret {
+		if _, err := chain.FillCredentials("{" + name + "}"); err != nil && nodepod.SecretForEnvVar(name) == chain.CredentialSecret {
 			return err
 		}
 	}
@@ -59,10 +59,10 @@ func requireSettings(snapshotURL string) error {
 
 // credentialEnvVars returns the environment variables with which a Job resolves the URL's placeholders. They are
 // optional, because a Job pod that cannot start would prolong the validator's outage.
-func variablesFor(snapshotURL string) (env []corev1.EnvVar) {
+func credentialEnvVars(snapshotURL string) (env []corev1.EnvVar) {
 	for _, name := range chain.CredentialVariables(snapshotURL) {
 		env = append(env, corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{SecretKeyRef: &corev1.SecretKeySelector{
-			LocalObjectReference: corev1.LocalObjectReference{Name: nodepod.SecretOf(name)}, Key: name, Optional: new(true),
+			LocalObjectReference: corev1.LocalObjectReference{Name: nodepod.SecretForEnvVar(name)}, Key: name, Optional: new(true),
 		}}})
 	}
 	return env

@@ -27,7 +27,7 @@ func TestARequestKeepsTheReferenceToASecretURL(t *testing.T) {
 	node := corev1.Container{Name: "node"}
 	require.ErrorContains(t, requireVariables(node, reference, "validator-2"), "roll validator-2 --no-rollback")
 	require.NoError(t, requireVariables(node, "https://example.com/a.tar", "validator-2"))
-	node.Env = variablesFor(reference)
+	node.Env = credentialEnvVars(reference)
 	require.NoError(t, requireVariables(node, reference, "validator-2"))
 	require.Empty(t, node.Env[0].Value)
 	require.Equal(t, "rollcall-settings", node.Env[0].ValueFrom.SecretKeyRef.Name)
@@ -46,9 +46,9 @@ func TestThePlanNamesOnlyTheHostOfAnArchive(t *testing.T) {
 func TestAStoredURLComesFromItsOwnSecret(t *testing.T) {
 	t.Parallel()
 	const stored, setting = "{ROLLCALL_RPC_STORED_2_X}", "{ROLLCALL_RPC_UNSET}"
-	require.Equal(t, "rollcall-snapshots", variablesFor(stored)[0].ValueFrom.SecretKeyRef.Name)
-	require.NoError(t, requireSettings(stored))
-	require.Error(t, requireSettings(setting))
+	require.Equal(t, "rollcall-snapshots", credentialEnvVars(stored)[0].ValueFrom.SecretKeyRef.Name)
+	require.NoError(t, requireJobVariables(stored))
+	require.Error(t, requireJobVariables(setting))
 
 	node := corev1.Container{EnvFrom: []corev1.EnvFromSource{{SecretRef: &corev1.SecretEnvSource{}}}}
 	require.Error(t, requireVariables(node, stored, "validator-2"))

@@ -44,17 +44,17 @@ type jobReplacer struct {
 }
 
 // sharedStatefulSetAdvice returns the advice for a pod that shares its StatefulSet, and so cannot be stopped alone.
-func sharedSetRemedy(observed *census.Census, validator census.Validator) remedy.Advice {
-	switch layout := observed.Units.Order; {
+func sharedStatefulSetAdvice(observed *census.Census, validator census.Validator) remedy.Advice {
+	switch layout := observed.NodeStates.Layout; {
 	case roster.IsFollower(validator.Ordinal): // a non-validator node, such as a sentry
 		return remedy.New("a follower has no signing state, so let it sync on an empty volume: %s",
-			remedy.Kubectl("delete pvc/CLAIM pod/%s", layout.Pod(validator.Ordinal)).InCluster(layout.Cluster(validator.Ordinal)))
+			remedy.Kubectl("delete pvc/CLAIM pod/%s", layout.PodName(validator.Ordinal)).InCluster(layout.Cluster(validator.Ordinal)))
 	case validator.SharesSigner:
 		return remedy.New("the signer has the signing state, so let the node sync on an empty volume while another node signs: %s",
-			remedy.Kubectl("delete pvc/CLAIM pod/%s", layout.Pod(validator.Ordinal)))
-	case observed.Halted(): // replacing a validator needs a running chain
+			remedy.Kubectl("delete pvc/CLAIM pod/%s", layout.PodName(validator.Ordinal)))
+	case observed.IsHalted(): // replacing a validator needs a running chain
 		return remedy.New("%s, and keep the current priv_validator_state.json",
-			remedy.RestoreData.As("restore the chain data from a backup of its volume"))
+			remedy.RestoreData.WithText("restore the chain data from a backup of its volume"))
 	default:
 		return remedy.New("start the nodes through rollcall-node, or replace the validator: %s", remedy.Replace(layout.Name(validator.Ordinal)))
 	}
@@ -66,78 +66,78 @@ func (rs *resyncer) planJob(
 	ctx context.Context, observed *census.Census, validator census.Validator,
 	planned *v1alpha1.Transition, statefulSet *appsv1.StatefulSet, request v1alpha1.ResyncRequest,
 ) (v1alpha1.ResyncRequest, error) {
-	current := observed.Units.Each[validator.Ordinal]
+	current := observed.NodeStates.ByOrdinal[validator.Ordinal]
 	var sharedErr *fault.Error
-	switch err := restorejob.RefuseStop(observed.Units, validator.Ordinal, statefulSet); {
-	case errors.Is(err, restorejob.ErrShared) && errors.As(err, &sharedErr):
-		return request, sharedErr.Hint("%s", sharedSetRemedy(observed, validator))
+	switch err := restorejob.CheckScaleToZero(observed.NodeStates, validator.Ordinal, statefulSet); {
+	case errors.Is(err, restorejob.ErrSharedStatefulSet) && errors.As(err, &sharedErr):
+		return request, sharedErr.WithAdvice("%s", sharedStatefulSetAdvice(observed, validator))
 	case err != nil:
 		return request, err
 	case request.Snapshot == "":
 		return request, fault.New(fault.Config, "%s does not run rollcall-node, so Rollcall cannot start a state sync",
-			observed.Title(validator.Ordinal)).
-			Hint("%s",
-				remedy.Parameter(operation.ParamSnapshot, "specify an archive with --snapshot URL"))
-	case planned.ToRevision != current.Template: // a StatefulSet that is scaled to zero recreates the pod from its current template
-		return request, fault.New(fault.Refused, "%s has a pending pod template, which the resync would deploy", workload.Of(statefulSet)).
-			Hint("%s, or deploy it first: %s", remedy.FixTemplate.As("revert the template"),
-				remedy.Roll(rs.s.Order.Name(validator.Ordinal)).With(operation.ParamNoRollback, true))
+			observed.DisplayName(validator.Ordinal)).
+			WithAdvice("%s",
+				remedy.SetParameterTask(operation.ParamSnapshot, "specify an archive with --snapshot URL"))
+	case planned.ToRevision != current.TemplateRevision: // a StatefulSet that is scaled to zero recreates the pod from its current template
+		return request, fault.New(fault.Refused, "%s has a pending pod template, which the resync would deploy", workload.SourceWorkload(statefulSet)).
+			WithAdvice("%s, or deploy it first: %s", remedy.FixTemplate.WithText("revert the template"),
+				remedy.Roll(rs.session.Layout.Name(validator.Ordinal)).WithParameter(operation.ParamNoRollback, true))
 	}
-	if err := requireSettings(request.Snapshot); err != nil {
+	if err := requireJobVariables(request.Snapshot); err != nil {
 		return request, err
 	}
-	completed, err := restorejob.Complete(ctx, rs.s.Clients, statefulSet, current.Pod, request)
+	completed, err := restorejob.CompleteRequest(ctx, rs.session.Clients, statefulSet, current.Pod, request)
 	switch {
 	case err != nil:
 		return request, err
 		// Risk is set if the next pod may get a different volume, and so could vote at a height that the validator has
 		// already signed. That is refused if the chain does not advance past that height meanwhile, and is otherwise only a
 		// warning.
-	case completed.Risk != nil && validator.Member != nil && (observed.Halted() || rs.s.MayPause()):
-		return request, completed.Risk
-	case completed.Risk != nil:
-		rs.s.Warn(step.Advice(completed.Risk))
+	case completed.VolumeWarning != nil && validator.SetEntry != nil && (observed.IsHalted() || rs.session.MayPauseChain()):
+		return request, completed.VolumeWarning
+	case completed.VolumeWarning != nil:
+		rs.session.Warn(step.ErrorAdvice(completed.VolumeWarning))
 	}
 	// Test the permission to create the Job with a dry run. That is meaningful only if this process has the permissions
 	// of a real run.
-	if rs.s.HasRunAccount() {
+	if rs.session.HasRunPermissions() {
 		dryRunReplacer := &jobReplacer{resyncer: rs, ordinal: validator.Ordinal}
-		err = dryRunReplacer.create(ctx, completed.ResyncRequest, nodeapi.Resync{ID: "check", Snapshot: request.Snapshot}, metav1.DryRunAll)
+		err = dryRunReplacer.createJob(ctx, completed.ResyncRequest, nodeapi.ResyncRequest{ID: "check", SnapshotURL: request.Snapshot}, metav1.DryRunAll)
 	}
 	return completed.ResyncRequest, err
 }
 
 // jobRequest returns the Job's request for the current stage. The stage is recorded as the Conclusion: empty to replace
 // the data, Revert to restore the previous data, or Discard to delete the previous data.
-func (r *jobReplacer) job() nodeapi.Resync {
-	request := r.request(r.ordinal)
-	request.Conclude = nodeapi.Conclusion(r.Pending(r.ordinal).Resync.Conclusion)
+func (r *jobReplacer) jobRequest() nodeapi.ResyncRequest {
+	request := r.buildRequest(r.ordinal)
+	request.FinalAction = nodeapi.PreviousDataAction(r.PendingTransition(r.ordinal).Resync.Conclusion)
 	return request
 }
 
-func (r *jobReplacer) name() string { return restorejob.Name(r.job()) }
+func (r *jobReplacer) jobName() string { return restorejob.Name(r.jobRequest()) }
 
 // createJob creates the Job unless it exists.
-func (r *jobReplacer) create(ctx context.Context, planned v1alpha1.ResyncRequest, request nodeapi.Resync, dryRun ...string) error {
-	ns := r.s.Clients.Namespace
-	statefulSet, err := workload.StatefulSetOf(ctx, r.s.Clients, r.s.Order, r.ordinal)
+func (r *jobReplacer) createJob(ctx context.Context, planned v1alpha1.ResyncRequest, request nodeapi.ResyncRequest, dryRun ...string) error {
+	ns := r.session.Clients.Namespace
+	statefulSet, err := workload.StatefulSetOf(ctx, r.session.Clients, r.session.Layout, r.ordinal)
 	if err != nil {
 		return err
 	}
-	if r.s.Common.Pod == "" {
+	if r.session.Common.Pod == "" {
 		return fault.New(fault.Config, "the Job that replaces the data runs Rollcall's own image, so the run must be a pod").
-			Hint("run: %s", remedy.Resync("NAME"))
+			WithAdvice("run: %s", remedy.Resync("NAME"))
 	}
-	runPod, err := r.s.Clients.Kube.CoreV1().Pods(ns).Get(ctx, r.s.Common.Pod, metav1.GetOptions{})
+	runPod, err := r.session.Clients.Kube.CoreV1().Pods(ns).Get(ctx, r.session.Common.Pod, metav1.GetOptions{})
 	if err != nil {
-		return kube.Explain(err, "get", "pods", ns, r.s.Common.Pod)
+		return kube.WrapAPIError(err, "get", "pods", ns, r.session.Common.Pod)
 	}
-	request.ChainID = r.s.Network.Spec.Chain.ChainID
+	request.ChainID = r.session.Network.Spec.Chain.ChainID
 	// Give the Job the RPC URLs of a few other validators.
 	const maxRPCEndpoints = 3
-	for _, entry := range r.s.Network.Status.Roster {
+	for _, entry := range r.session.Network.Status.Roster {
 		// A URL with a password, which contains "@", must not appear in the Job's spec.
-		rpc := string(census.Endpoint(r.s.Network, int(entry.Ordinal)))
+		rpc := string(census.Endpoint(r.session.Network, int(entry.Ordinal)))
 		isOtherSigningValidator := entry.Signing && int(entry.Ordinal) != r.ordinal
 		if isOtherSigningValidator && len(request.RPC) < maxRPCEndpoints && !strings.Contains(rpc, "@") {
 			request.RPC = append(request.RPC, rpc)
@@ -147,53 +147,53 @@ func (r *jobReplacer) create(ctx context.Context, planned v1alpha1.ResyncRequest
 	if err != nil {
 		return err
 	}
-	settings, err := helperpod.Parse(r.s.Common.HelperPods)
+	settings, err := helperpod.Parse(r.session.Common.HelperPods)
 	if err != nil {
 		return err
 	}
-	settings.Resync(&job.Spec.Template)
+	settings.ApplyToResyncPod(&job.Spec.Template)
 	container := &job.Spec.Template.Spec.Containers[0]
-	container.Env = append(container.Env, variablesFor(request.Snapshot)...)
-	return kube.Repeat(ctx, func() error { return r.submit(ctx, job, dryRun) })
+	container.Env = append(container.Env, credentialEnvVars(request.SnapshotURL)...)
+	return kube.RetryIdempotentWrite(ctx, func() error { return r.submitJob(ctx, job, dryRun) })
 }
 
 // submitJob sends a Job to the API server. An existing Job is not an error.
-func (r *jobReplacer) submit(ctx context.Context, job *batchv1.Job, dryRun []string) error {
+func (r *jobReplacer) submitJob(ctx context.Context, job *batchv1.Job, dryRun []string) error {
 	if len(dryRun) == 0 { // a dry run has no lock
-		if err := r.s.Held.Check(ctx); err != nil {
+		if err := r.session.LockHold.Check(ctx); err != nil {
 			return err
 		}
 	}
-	ns := r.s.Clients.Namespace
-	_, err := r.s.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Create(ctx, job, metav1.CreateOptions{
-		FieldManager: fieldmanager.Rollcall, DryRun: dryRun,
+	ns := r.session.Clients.Namespace
+	_, err := r.session.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Create(ctx, job, metav1.CreateOptions{
+		FieldManager: fieldmanager.RollcallName, DryRun: dryRun,
 	})
 	switch {
 	case apierrors.IsAlreadyExists(err):
 		return nil
 	case apierrors.IsForbidden(err):
 		return fault.New(fault.Config, "cannot create the Job that replaces the data").Wrap(err).
-			Hint("install the component resync-job (docs/guides/recovery.md#nodes-without-rollcall-node)")
+			WithAdvice("install the component resync-job (docs/guides/recovery.md#nodes-without-rollcall-node)")
 	}
-	return kube.Explain(err, "create", "jobs.batch", ns, job.Name)
+	return kube.WrapAPIError(err, "create", "jobs.batch", ns, job.Name)
 }
 
 // installNewData stops the pod, runs the Job, and returns the Job's last report.
-func (r *jobReplacer) replace(ctx context.Context) (*nodeapi.Sync, error) {
-	if err := r.stop(ctx); fault.Is(err, fault.Refused) {
-		return nil, intactError{err}
+func (r *jobReplacer) installNewData(ctx context.Context) (*nodeapi.ResyncStatus, error) {
+	if err := r.stopPod(ctx); fault.HasCode(err, fault.Refused) {
+		return nil, dataIntactError{err}
 	} else if err != nil {
 		return nil, err
 	}
-	if err := r.refuseMissedUpgrade(ctx); err != nil {
+	if err := r.checkNoMissedUpgrade(ctx); err != nil {
 		return nil, err
 	}
-	if err := r.create(ctx, *r.Pending(r.ordinal).Resync, r.job()); err != nil {
-		return nil, intactError{err}
+	if err := r.createJob(ctx, *r.PendingTransition(r.ordinal).Resync, r.jobRequest()); err != nil {
+		return nil, dataIntactError{err}
 	}
-	report, err := r.await(ctx, "the new chain data of ")
+	report, err := r.awaitJob(ctx, "the new chain data of ")
 	if err == nil && report != nil { // a Job keeps the previous data unless it reports the deletion
-		report.Revertible = !report.DataLost
+		report.CanRollBack = !report.DataLost
 	}
 	return report, err
 }
@@ -201,116 +201,116 @@ func (r *jobReplacer) replace(ctx context.Context) (*nodeapi.Sync, error) {
 // checkNoMissedUpgrade ends a resync whose Job would start after a chain upgrade that the stopped node has missed. The
 // previous binary cannot open the new data, and the new binary cannot return to the previous data. A Job that already
 // exists may continue.
-func (r *jobReplacer) refuseMissedUpgrade(ctx context.Context) error {
-	missedUpgrade, ns := rollout.Predates(r.s.Network, r.Pending(r.ordinal).ToRevision, ""), r.s.Clients.Namespace
+func (r *jobReplacer) checkNoMissedUpgrade(ctx context.Context) error {
+	missedUpgrade, ns := rollout.UpgradeThatOutdates(r.session.Network, r.PendingTransition(r.ordinal).ToRevision, ""), r.session.Clients.Namespace
 	if missedUpgrade == nil {
 		return nil
 	}
-	_, err := r.s.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Get(ctx, r.name(), metav1.GetOptions{})
+	_, err := r.session.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Get(ctx, r.jobName(), metav1.GetOptions{})
 	if !apierrors.IsNotFound(err) {
-		return kube.Explain(err, "get", "jobs.batch", ns, r.name())
+		return kube.WrapAPIError(err, "get", "jobs.batch", ns, r.jobName())
 	}
-	return intactError{fault.New(fault.Refused, "upgrade %q has taken place since the node was stopped", missedUpgrade.Name).
-		Hint("use an archive from above height %d: %s",
-			missedUpgrade.Height, remedy.Resync(r.s.Order.Name(r.ordinal)).With(operation.ParamSnapshot, "URL"))}
+	return dataIntactError{fault.New(fault.Refused, "upgrade %q has taken place since the node was stopped", missedUpgrade.Name).
+		WithAdvice("use an archive from above height %d: %s",
+			missedUpgrade.Height, remedy.Resync(r.session.Layout.Name(r.ordinal)).WithParameter(operation.ParamSnapshot, "URL"))}
 }
 
 // stopPod removes the validator's pod once the chain keeps its quorum without the validator.
-func (r *jobReplacer) stop(ctx context.Context) error {
+func (r *jobReplacer) stopPod(ctx context.Context) error {
 	request := r.stopRequest(r.ordinal)
 	request.ScaleToZero = true
 	err := r.Stop(ctx, request)
 	if err != nil {
 		return err
 	}
-	_, err = r.follow(ctx, r.ordinal, r.s.Order.Title(r.ordinal)+" to stop",
-		func(_ context.Context, current workload.Unit, _ *census.Census) (progress, error) {
-			if current.Asked { // the StatefulSet has been scaled up again
-				return r.startedByAnother(current, "before its data was replaced"), nil
+	_, err = r.pollUntilDone(ctx, r.ordinal, r.session.Layout.DisplayName(r.ordinal)+" to stop",
+		func(_ context.Context, current workload.NodeState, _ *census.Census) (progress, error) {
+			if current.ExpectsPod { // the StatefulSet has been scaled up again
+				return r.failOnUnexpectedStart(current, "before its data was replaced"), nil
 			}
-			return progress{Outcome: step.DoneIf(current.Pod == nil, "its pod to be gone")}, nil
+			return progress{PollResult: step.DoneIf(current.Pod == nil, "its pod to be gone")}, nil
 		})
 	return err
 }
 
 // awaitJob waits for the Job of the current stage, and returns its last report. waitPrefix begins the wait's
 // description.
-func (r *jobReplacer) await(ctx context.Context, waitPrefix string) (*nodeapi.Sync, error) {
-	return r.follow(ctx, r.ordinal, waitPrefix+r.s.Order.Title(r.ordinal),
-		func(ctx context.Context, current workload.Unit, _ *census.Census) (progress, error) {
-			if current.Asked { // the StatefulSet has been scaled up again
-				return r.startedByAnother(current, "while Job "+r.name()+" used its volume"), nil
+func (r *jobReplacer) awaitJob(ctx context.Context, waitPrefix string) (*nodeapi.ResyncStatus, error) {
+	return r.pollUntilDone(ctx, r.ordinal, waitPrefix+r.session.Layout.DisplayName(r.ordinal),
+		func(ctx context.Context, current workload.NodeState, _ *census.Census) (progress, error) {
+			if current.ExpectsPod { // the StatefulSet has been scaled up again
+				return r.failOnUnexpectedStart(current, "while Job "+r.jobName()+" used its volume"), nil
 			}
-			return r.poll(ctx)
+			return r.pollJob(ctx)
 		})
 }
 
 // failOnUnexpectedStart fails a resync whose StatefulSet another client has scaled up again.
-func (r *jobReplacer) startedByAnother(current workload.Unit, stageDescription string) progress {
-	return progress{Outcome: step.Failed(fault.New(fault.Refused, "%s has started the pod %s", current.OtherWriter(), stageDescription).
-		Hint("suspend the tool that manages %s during the resync, and %s", r.s.Order.Workload(r.ordinal), remedy.CommandAgain))}
+func (r *jobReplacer) failOnUnexpectedStart(current workload.NodeState, stageDescription string) progress {
+	return progress{PollResult: step.Failed(fault.New(fault.Refused, "%s has started the pod %s", current.DescribeOtherWriter(), stageDescription).
+		WithAdvice("suspend the tool that manages %s during the resync, and %s", r.session.Layout.Workload(r.ordinal), remedy.RunCommandAgain))}
 }
 
 // pollJob reads the Job, its pods and the newest pod's log once.
-func (r *jobReplacer) poll(ctx context.Context) (progress, error) {
-	ns := r.s.Clients.Namespace
+func (r *jobReplacer) pollJob(ctx context.Context) (progress, error) {
+	ns := r.session.Clients.Namespace
 	// Read the pods before the Job. The Job's status records a pod's exit before the pod is gone, so no exit is missed.
-	pods, err := r.pods(ctx, r.name())
+	pods, err := r.listJobPods(ctx, r.jobName())
 	if err != nil {
 		return progress{}, err
 	}
-	job, err := r.s.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Get(ctx, r.name(), metav1.GetOptions{})
+	job, err := r.session.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Get(ctx, r.jobName(), metav1.GetOptions{})
 	if err != nil {
-		return progress{}, kube.Explain(err, "get", "jobs.batch", ns, r.name())
+		return progress{}, kube.WrapAPIError(err, "get", "jobs.batch", ns, r.jobName())
 	}
-	var log nodeapi.Log
+	var log nodeapi.Reports
 	if len(pods) > 0 {
-		if log, err = r.reports(ctx, newest(pods)); err != nil {
+		if log, err = r.readReports(ctx, newestPod(pods)); err != nil {
 			return progress{}, err
 		}
 	}
-	result := jobProgress(job, pods, r.job(), log.Sync)
+	result := jobProgress(job, pods, r.jobRequest(), log.Sync)
 	if len(pods) > 0 { // the Job has the chain node's fsGroup, so the kubelet may be changing the volume's ownership
-		if phase := workload.OwnershipChange(ctx, r.s.ClientsOf(r.ordinal), newest(pods)); phase != "" {
-			result.Waiting, result.mark = result.Waiting+": "+phase, phase
+		if phase := workload.VolumeChownProgress(ctx, r.session.ClientsOf(r.ordinal), newestPod(pods)); phase != "" {
+			result.WaitingFor, result.fingerprint = result.WaitingFor+": "+phase, phase
 		}
 	}
 	return result, nil
 }
 
-func newest(pods []corev1.Pod) *corev1.Pod {
+func newestPod(pods []corev1.Pod) *corev1.Pod {
 	return new(slices.MaxFunc(pods, func(a, b corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) }))
 }
 
 // jobProgress derives the progress of a Job from its pods, and from the last report of the newest pod.
-func jobProgress(job *batchv1.Job, pods []corev1.Pod, request nodeapi.Resync, report *nodeapi.Sync) progress {
+func jobProgress(job *batchv1.Job, pods []corev1.Pod, request nodeapi.ResyncRequest, report *nodeapi.ResyncStatus) progress {
 	result := progressFromReport(request.ID, report)
 	result.Done = job.Status.Succeeded > 0 // the node can start only after the Job has ended
 	if result.Done {
 		return result
 	}
 	switch {
-	case restorejob.Retried(job) && result.report == nil: // an earlier pod may have left the volume in any state, which only the next pod can report
-		result.Waiting = "the next pod of Job " + job.Name
+	case restorejob.HasEarlierAttempt(job) && result.report == nil: // an earlier pod may have left the volume in any state, which only the next pod can report
+		result.WaitingFor = "the next pod of Job " + job.Name
 		result.canRevert = !request.DeleteFirst
-	case !restorejob.Retried(job) && !slices.ContainsFunc(pods, hasStarted):
-		result.Waiting = "a pod of Job " + job.Name + " to start"
+	case !restorejob.HasEarlierAttempt(job) && !slices.ContainsFunc(pods, hasStarted):
+		result.WaitingFor = "a pod of Job " + job.Name + " to start"
 		result.canRevert = true
-		result.untouched = request.Conclude == ""
+		result.volumeUnchanged = request.FinalAction == ""
 	}
 	if len(pods) > 0 {
-		pod := newest(pods)
-		result.Waiting = cmp.Or(workload.Trouble(pod), result.Waiting)
+		pod := newestPod(pods)
+		result.WaitingFor = cmp.Or(workload.StartupProblem(pod), result.WaitingFor)
 		if exit := workload.LastExit(pod); exit != nil && exit.ExitCode != 0 {
-			result.Waiting = fmt.Sprintf("pod %s exited with code %d: %s", pod.Name, exit.ExitCode, gate.LastLine(exit.Message))
+			result.WaitingFor = fmt.Sprintf("pod %s exited with code %d: %s", pod.Name, exit.ExitCode, gate.LastLine(exit.Message))
 		}
 	}
 	// A Job that restores the previous data is never aborted, because the new data has already failed.
-	result.canRevert = result.canRevert && request.Conclude != nodeapi.Revert
-	if result.Failure == nil && restorejob.Failed(job, pods) {
-		result.Failure = fault.New(fault.TimedOut, "Job %s has failed: %s", job.Name, result.Waiting)
-		if request.Conclude == "" {
-			result.Failure = revertError{result.Failure} // the Job may have replaced part of the data
+	result.canRevert = result.canRevert && request.FinalAction != nodeapi.RestorePreviousData
+	if result.Failure == nil && restorejob.HasFailed(job, pods) {
+		result.Failure = fault.New(fault.TimedOut, "Job %s has failed: %s", job.Name, result.WaitingFor)
+		if request.FinalAction == "" {
+			result.Failure = needsRevertError{result.Failure} // the Job may have replaced part of the data
 		}
 	}
 	return result
@@ -322,77 +322,77 @@ func hasStarted(pod corev1.Pod) bool {
 	})
 }
 
-func (r *jobReplacer) pods(ctx context.Context, jobName string) ([]corev1.Pod, error) {
-	ns := r.s.Clients.Namespace
-	list, err := r.s.ClientsOf(r.ordinal).Kube.CoreV1().Pods(ns).List(ctx,
+func (r *jobReplacer) listJobPods(ctx context.Context, jobName string) ([]corev1.Pod, error) {
+	ns := r.session.Clients.Namespace
+	list, err := r.session.ClientsOf(r.ordinal).Kube.CoreV1().Pods(ns).List(ctx,
 		metav1.ListOptions{LabelSelector: batchv1.JobNameLabel + "=" + jobName})
 	if err != nil {
-		return nil, kube.Explain(err, "list", "pods", ns, "")
+		return nil, kube.WrapAPIError(err, "list", "pods", ns, "")
 	}
 	return list.Items, nil
 }
 
 // jobStopTimeout bounds the wait for a Job's pods to terminate. It exceeds their grace period.
-const jobStopLimit = 2 * time.Minute
+const jobStopTimeout = 2 * time.Minute
 
 // removeRequest deletes the Jobs of all stages, and then starts the chain node. The node must never share its volume
 // with a Job.
-func (r *jobReplacer) withdraw(ctx context.Context) error {
-	if err := r.deleteJobs(ctx, "", nodeapi.Revert, nodeapi.Discard); err != nil {
+func (r *jobReplacer) removeRequest(ctx context.Context) error {
+	if err := r.deleteJobs(ctx, "", nodeapi.RestorePreviousData, nodeapi.DeletePreviousData); err != nil {
 		return err
 	}
 	if err := r.revertStagedImage(ctx); err != nil {
 		return err
 	}
-	return gate.StartNode(ctx, r.s, admission.Resync, r.ordinal)
+	return gate.StartNode(ctx, r.session, admission.Resync, r.ordinal)
 }
 
 // revertStagedImage takes the image of a future chain upgrade out of the pod template, so that the node does not start
-// with that image too early (see rollout.Facts.BeforeStart). It reads the ValidatorNetwork again, because the user may
+// with that image too early (see rollout.Planner.UpdatesBeforeStart). It reads the ValidatorNetwork again, because the user may
 // have declared the upgrade during this run.
 func (r *jobReplacer) revertStagedImage(ctx context.Context) error {
-	vnet, err := r.s.Store.Get(ctx)
+	vnet, err := r.session.Store.Get(ctx)
 	if err != nil || len(rollout.FutureUpgrades(vnet)) == 0 {
 		return err
 	}
-	workloads, err := r.Units(ctx)
+	workloads, err := r.ListNodeStates(ctx)
 	if err != nil {
 		return err
 	}
-	templateChanges := rollout.Of(vnet, workloads).BeforeStart(r.ordinal)
+	templateChanges := rollout.NewPlanner(vnet, workloads).UpdatesBeforeStart(r.ordinal)
 	if len(templateChanges) == 0 {
 		return nil
 	}
-	if err := r.Apply(ctx, templateChanges); err != nil {
+	if err := r.ApplyWorkloadChanges(ctx, templateChanges); err != nil {
 		return err
 	}
-	gate.ReportReverted(ctx, r.s, workloads, templateChanges)
-	_, err = r.Units(ctx)
+	gate.ReportReverted(ctx, r.session, workloads, templateChanges)
+	_, err = r.ListNodeStates(ctx)
 	return err
 }
 
 // deleteJobs deletes the Jobs of the given stages, and waits until their pods are gone. The empty stage is the Job that
 // replaces the data.
-func (r *jobReplacer) deleteJobs(ctx context.Context, stages ...nodeapi.Conclusion) error {
-	ns, request := r.s.Clients.Namespace, r.job()
-	for _, request.Conclude = range stages {
+func (r *jobReplacer) deleteJobs(ctx context.Context, stages ...nodeapi.PreviousDataAction) error {
+	ns, request := r.session.Clients.Namespace, r.jobRequest()
+	for _, request.FinalAction = range stages {
 		name := restorejob.Name(request)
-		err := kube.Repeat(ctx, func() error {
-			if err := r.s.Held.Check(ctx); err != nil { // another run may have taken over these Jobs
+		err := kube.RetryIdempotentWrite(ctx, func() error {
+			if err := r.session.LockHold.Check(ctx); err != nil { // another run may have taken over these Jobs
 				return err
 			}
-			err := r.s.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Delete(ctx, name,
+			err := r.session.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Delete(ctx, name,
 				metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationBackground)})
 			if apierrors.IsNotFound(err) {
 				return nil
 			}
-			return kube.Explain(err, "delete", "jobs.batch", ns, name)
+			return kube.WrapAPIError(err, "delete", "jobs.batch", ns, name)
 		})
 		if err != nil {
 			return err
 		}
-		err = r.s.Wait(ctx, "Job "+name+" to end", jobStopLimit, 500*time.Millisecond, func(ctx context.Context) (step.Outcome, error) {
-			pods, err := r.pods(ctx, name)
+		err = r.session.Wait(ctx, "Job "+name+" to end", jobStopTimeout, 500*time.Millisecond, func(ctx context.Context) (step.PollResult, error) {
+			pods, err := r.listJobPods(ctx, name)
 			return step.DoneIf(err == nil && len(pods) == 0, "its pods to release the volume"), err
 		})
 		if err != nil {

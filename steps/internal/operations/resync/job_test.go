@@ -24,17 +24,17 @@ func TestWhenAJobMakesWayForThePreviousData(t *testing.T) {
 	cause := errors.New("jailing is near")
 	for name, scene := range map[string]struct {
 		pods     []corev1.Pod
-		report   *nodeapi.Sync
-		conclude nodeapi.Conclusion
+		report   *nodeapi.ResyncStatus
+		conclude nodeapi.PreviousDataAction
 		want     error
 	}{
-		"it has no pod":           {want: intactError{cause}},
-		"its volume is attached":  {pods: creating, want: intactError{cause}},
-		"it downloads":            {pods: running, report: &nodeapi.Sync{ID: "x", Phase: nodeapi.Downloading}, want: revertError{cause}},
-		"it has deleted the data": {pods: running, report: &nodeapi.Sync{ID: "x", Phase: nodeapi.Downloading, DataLost: true}, want: cause},
-		"it is the return itself": {pods: creating, conclude: nodeapi.Revert, want: cause},
+		"it has no pod":           {want: dataIntactError{cause}},
+		"its volume is attached":  {pods: creating, want: dataIntactError{cause}},
+		"it downloads":            {pods: running, report: &nodeapi.ResyncStatus{ID: "x", Phase: nodeapi.Downloading}, want: needsRevertError{cause}},
+		"it has deleted the data": {pods: running, report: &nodeapi.ResyncStatus{ID: "x", Phase: nodeapi.Downloading, DataLost: true}, want: cause},
+		"it is the return itself": {pods: creating, conclude: nodeapi.RestorePreviousData, want: cause},
 	} {
-		p := jobProgress(&batchv1.Job{}, scene.pods, nodeapi.Resync{ID: "x", Conclude: scene.conclude}, scene.report)
+		p := jobProgress(&batchv1.Job{}, scene.pods, nodeapi.ResyncRequest{ID: "x", FinalAction: scene.conclude}, scene.report)
 		require.Equal(t, !errors.Is(cause, scene.want), p.canRevert, name)
 		require.Equal(t, scene.want, p.abortError(cause), name)
 	}
@@ -42,13 +42,13 @@ func TestWhenAJobMakesWayForThePreviousData(t *testing.T) {
 
 func TestAnEvictionNeitherFailsAJobNorHidesItsWork(t *testing.T) {
 	t.Parallel()
-	job, request, cause := &batchv1.Job{Status: batchv1.JobStatus{Failed: 3}}, nodeapi.Resync{ID: "x"}, errors.New("jailing is near")
+	job, request, cause := &batchv1.Job{Status: batchv1.JobStatus{Failed: 3}}, nodeapi.ResyncRequest{ID: "x"}, errors.New("jailing is near")
 	crashed := corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodFailed}}
 	evicted := crashed
 	evicted.Status.Conditions = []corev1.PodCondition{{Type: corev1.DisruptionTarget, Status: corev1.ConditionTrue}}
 	require.NoError(t, jobProgress(job, []corev1.Pod{evicted, evicted, crashed}, request, nil).Failure)
-	require.ErrorAs(t, jobProgress(job, []corev1.Pod{crashed, crashed, crashed}, request, nil).Failure, new(revertError))
-	require.Equal(t, revertError{cause}, jobProgress(job, nil, request, nil).abortError(cause))
+	require.ErrorAs(t, jobProgress(job, []corev1.Pod{crashed, crashed, crashed}, request, nil).Failure, new(needsRevertError))
+	require.Equal(t, needsRevertError{cause}, jobProgress(job, nil, request, nil).abortError(cause))
 }
 
 func TestRunAsTakesOnlyAUserID(t *testing.T) {

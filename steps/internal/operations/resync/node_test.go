@@ -25,16 +25,16 @@ func TestAPodThatHasStartedWithoutTheRequestEndsTheWait(t *testing.T) {
 		"no request":          {want: errRequestNotSeen},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			transition := f.Restarted(0)
+			transition := f.RecordRestart(0)
 			transition.Kind, transition.Resync = v1alpha1.TransitionResync, &v1alpha1.ResyncRequest{ID: "current"}
-			f.Validators[0].Unready()
+			f.Validators[0].MakeUnready()
 			log := fmt.Appendf(nil, `{"msg":%q,"resync":%q,"snapshotInterval":100,"reverts":true}`, nodeapi.PreparedMessage, c.request)
 			f.Kube.PrependReactor("get", "pods", func(a clienttesting.Action) (bool, runtime.Object, error) {
 				return a.GetSubresource() == "log", &runtime.Unknown{Raw: log}, nil
 			})
 			s := f.Session(t)
-			r := &nodeReplacer{resyncer: &resyncer{Runner: restart.New(s, steptest.Patience), s: s}}
-			p, err := r.poll(t.Context(), f.Validators[0].Pod)
+			r := &wrapperReplacer{resyncer: &resyncer{Runner: restart.New(s, steptest.DefaultTimeouts), session: s}}
+			p, err := r.pollNewData(t.Context(), f.Validators[0].Pod)
 			require.NoError(t, err)
 			require.ErrorIs(t, p.Failure, c.want)
 			require.False(t, p.Done)

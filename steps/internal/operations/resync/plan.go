@@ -22,7 +22,7 @@ import (
 // of the previous data. A dry run, in which s.Held is nil because it holds no lock, needs no consent.
 func Plan(ctx context.Context, s *step.Session, opts planning.Options, source Source, confirmed bool) (step.Result, error) {
 	if s.Common.Resume {
-		return planning.Resume(ctx, s, opts)
+		return planning.FinishPendingOnly(ctx, s, opts)
 	}
 	request, err := checkRequest(s, source, confirmed)
 	if err != nil {
@@ -31,83 +31,83 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 	if _, err := planning.FinishPending(ctx, s, opts); err != nil {
 		return step.Result{}, err
 	}
-	if s.Held != nil && plan.Resynced(s.Network.Status.LastOperation, s.Common.RunUID) {
+	if s.LockHold != nil && plan.HasResynced(s.Network.Status.LastOperation, s.Common.RunUID) {
 		return step.Result{Message: "an earlier attempt of this run has replaced the data"}, nil
 	}
-	rs := &resyncer{Runner: restart.New(s, opts.Patience), s: s}
-	if _, err := rs.Units(ctx); err != nil {
+	rs := &resyncer{Runner: restart.New(s, opts.Timeouts), session: s}
+	if _, err := rs.ListNodeStates(ctx); err != nil {
 		return step.Result{}, err
 	}
-	observed, err := planning.Census(ctx, s)
+	observed, err := planning.TakeCensus(ctx, s)
 	if err != nil {
 		return step.Result{}, err
 	}
-	ordinal, _ := s.Order.Ordinal(s.Common.Names[0]) // the name was validated when the session was set up
+	ordinal, _ := s.Layout.Ordinal(s.Common.Names[0]) // the name was validated when the session was set up
 	validator := observed.Get(ordinal)
-	missingFromRoster := network.Entry(s.Network, ordinal) == nil && s.Held != nil && !roster.IsFollower(ordinal) // non-validator nodes are never in status.roster
+	missingFromRoster := network.RosterEntryOf(s.Network, ordinal) == nil && s.LockHold != nil && !roster.IsFollower(ordinal) // non-validator nodes are never in status.roster
 	if validator == nil || missingFromRoster {
 		return step.Result{}, fault.New(fault.Config, "%s is not a validator of this network yet", s.Common.Names[0]).
-			Hint("list the validators with: %s", remedy.Status())
+			WithAdvice("list the validators with: %s", remedy.Status())
 	}
-	resyncPlan := plan.Resyncing{Source: Describe(request), KeepOld: request.KeepOld, DeleteFirst: request.DeleteFirst, Run: s.Common.RunUID}
-	if rs.continues(ordinal, observed.Units.Each[ordinal], request) {
-		return planning.Accept(ctx, s, plan.MakeResync(observed, *validator, resyncPlan))
+	resyncPlan := plan.Resync{Source: Describe(request), KeepOld: request.KeepOld, DeleteFirst: request.DeleteFirst, RunUID: s.Common.RunUID}
+	if rs.isAlreadyInProgress(ordinal, observed.NodeStates.ByOrdinal[ordinal], request) {
+		return planning.PrintAndRecord(ctx, s, plan.MakeResync(observed, *validator, resyncPlan))
 	}
 	rs.compareAppHashes(ctx, observed, ordinal, request)
 	// Read the peer connections, which show whether another validator depends on this node.
-	s.ReadMeshFor(ctx, observed, roster.Ordinals{ordinal})
-	blocksLeft, err := rs.jailBudget(ctx, observed, validator)
+	s.ReadMeshForFollowerRestart(ctx, observed, roster.Ordinals{ordinal})
+	blocksLeft, err := rs.blocksUntilJail(ctx, observed, validator)
 	if err != nil {
 		return step.Result{}, err
 	}
-	if observed.Signs(*validator) {
-		resyncPlan.MayMiss = max(0, blocksLeft)
+	if observed.IsSigning(*validator) {
+		resyncPlan.MissableBlocks = max(0, blocksLeft)
 	}
 	// Data that cannot work anyway need not be kept until the new data works.
-	resyncPlan.DeleteFirst = resyncPlan.DeleteFirst || !plan.DataMayWork(observed, *validator)
+	resyncPlan.DeleteFirst = resyncPlan.DeleteFirst || !plan.DataMayBeIntact(observed, *validator)
 	// Refuse a resync shortly before a chain upgrade.
-	_, err = upgrade.RefuseNear(ctx, s, observed)
+	_, err = upgrade.RequireNoImminentUpgrade(ctx, s, observed)
 	if err == nil {
 		// If the chain needs this validator for its quorum, the resync is allowed only if the user accepts a pause of
 		// the chain.
-		resyncPlan.Pause, err = plan.ResyncPauses(observed, *validator, plan.RefuseResync(s.Network, observed, validator, blocksLeft), s.MayPause())
+		resyncPlan.PausesChain, err = plan.CheckResyncPause(observed, *validator, plan.CheckResync(s.Network, observed, validator, blocksLeft), s.MayPauseChain())
 	}
 	if err == nil {
-		err = rs.admit(ctx, observed, *validator, request)
+		err = rs.checkRestart(ctx, observed, *validator, request)
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
-	return planning.Accept(ctx, s, plan.MakeResync(observed, *validator, resyncPlan))
+	return planning.PrintAndRecord(ctx, s, plan.MakeResync(observed, *validator, resyncPlan))
 }
 
 // checkRestart returns an error if the restart for the resync, or the pod's image, would fail the safety checks of
 // package gate.
-func (rs *resyncer) admit(ctx context.Context, observed *census.Census, validator census.Validator, request v1alpha1.ResyncRequest) error {
+func (rs *resyncer) checkRestart(ctx context.Context, observed *census.Census, validator census.Validator, request v1alpha1.ResyncRequest) error {
 	planned, err := rs.planTransition(ctx, observed, validator, request)
 	if err != nil {
 		return err
 	}
-	_, err = gate.PlanImages(ctx, rs.s, observed, gate.RestartOf(validator.Ordinal, planned))
+	_, err = gate.CheckImagePulls(ctx, rs.session, observed, gate.RestartCheckInput(validator.Ordinal, planned))
 	return err
 }
 
 // checkRequest refuses invalid parameters before the run has any effect.
 func checkRequest(s *step.Session, source Source, confirmed bool) (request v1alpha1.ResyncRequest, err error) {
-	if err := adapters.RefuseUnknownApplication(s.Network.Spec.Chain, "resync"); err != nil {
+	if err := adapters.RequireKnownApplication(s.Network.Spec.Chain, "resync"); err != nil {
 		return request, err
 	}
 	if len(s.Common.Names) != 1 {
-		return request, fault.New(fault.Config, "a resync takes exactly one validator, not %d", len(s.Common.Names)).Hint("name one validator")
+		return request, fault.New(fault.Config, "a resync takes exactly one validator, not %d", len(s.Common.Names)).WithAdvice("name one validator")
 	}
 	request, err = source.Request()
 	if err != nil {
 		return request, err
 	}
 	warnOfCredentialsInURL(s.Log, request.Snapshot)
-	if s.Held != nil && !confirmed && !request.KeepOld {
+	if s.LockHold != nil && !confirmed && !request.KeepOld {
 		return request, fault.New(fault.Config, "a resync deletes the chain data of %s", s.Common.Names[0]).
-			Hint("confirm with --yes, or keep the data with --keep-old (in a workflow: -p yes=true or -p keepOld=true)")
+			WithAdvice("confirm with --yes, or keep the data with --keep-old (in a workflow: -p yes=true or -p keepOld=true)")
 	}
 	return request, nil
 }

@@ -25,7 +25,7 @@ func TestAResyncNeedsAValidatorOfTheRosterAndConsent(t *testing.T) {
 			f.Network.Status.Roster = f.Network.Status.Roster[:4]
 			s := f.Session(t, c.validator)
 			s.Common.Operation = operation.Resync
-			_, err := Plan(t.Context(), s, planning.Options{Patience: steptest.Patience}, Source{}, c.confirmed)
+			_, err := Plan(t.Context(), s, planning.Options{Timeouts: steptest.DefaultTimeouts}, Source{}, c.confirmed)
 			require.ErrorContains(t, err, c.refusal)
 		})
 	}

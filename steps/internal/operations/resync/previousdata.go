@@ -36,31 +36,31 @@ var errNoPeers = errors.New("the node has no peers")
 // catchUp starts the node on the new data. Once that data works, it deletes the previous data, unless the user has
 // asked to keep it.
 func (r *jobReplacer) catchUp(ctx context.Context) error {
-	if r.Pending(r.ordinal).Resync.Conclusion == "" {
-		newDataWorks, err := r.start(ctx)
-		request := r.Pending(r.ordinal).Resync
+	if r.PendingTransition(r.ordinal).Resync.Conclusion == "" {
+		newDataWorks, err := r.startAndSync(ctx)
+		request := r.PendingTransition(r.ordinal).Resync
 		if err != nil || !request.Revertible || request.KeepOld {
 			return err
 		}
-		if obstacle := r.refuseDiscard(ctx, newDataWorks); obstacle != nil {
+		if obstacle := r.checkSafeToDiscard(ctx, newDataWorks); obstacle != nil {
 			r.warnOfKeptData(ctx, obstacle)
 			return nil
 		}
-		if err := r.recordConclusion(ctx, r.ordinal, nodeapi.Discard); err != nil {
+		if err := r.recordConclusion(ctx, r.ordinal, nodeapi.DeletePreviousData); err != nil {
 			return err
 		}
 	}
-	if _, err := r.runConclusion(ctx, "the deletion of the previous chain data of "); !isFinal(ctx, err) {
+	if _, err := r.runFollowUpJob(ctx, "the deletion of the previous chain data of "); !isFinal(ctx, err) {
 		return err
 	} else if err != nil {
 		r.warnOfKeptData(ctx, err)
 	}
-	err := r.Edit(ctx, roster.Ordinals{r.ordinal}, func(pending *v1alpha1.Transition) { pending.Resync.Revertible, pending.Resync.Conclusion = false, "" })
+	err := r.EditTransitions(ctx, roster.Ordinals{r.ordinal}, func(pending *v1alpha1.Transition) { pending.Resync.Revertible, pending.Resync.Conclusion = false, "" })
 	if err == nil {
 		err = r.forgetRunningPod(ctx)
 	}
 	if err == nil {
-		_, err = r.start(ctx)
+		_, err = r.startAndSync(ctx)
 	}
 	return err
 }
@@ -68,35 +68,35 @@ func (r *jobReplacer) catchUp(ctx context.Context) error {
 // forgetRunningPod handles a pod that was marked for replacement, but was not stopped after all. It clears that pod's
 // UID in the status, so that the running pod counts as the new pod.
 func (r *jobReplacer) forgetRunningPod(ctx context.Context) error {
-	workloads, err := r.Units(ctx)
-	if err != nil || !gate.Untouched(workloads.Each[r.ordinal], r.Pending(r.ordinal)) {
+	workloads, err := r.ListNodeStates(ctx)
+	if err != nil || !gate.OldPodStillExists(workloads.ByOrdinal[r.ordinal], r.PendingTransition(r.ordinal)) {
 		return err
 	}
-	return r.Edit(ctx, roster.Ordinals{r.ordinal}, func(pending *v1alpha1.Transition) { pending.Pod = "" })
+	return r.EditTransitions(ctx, roster.Ordinals{r.ordinal}, func(pending *v1alpha1.Transition) { pending.Pod = "" })
 }
 
 // startAndSync starts the pod and waits until its node has synced. newDataWorks is true if the node has also executed
 // new blocks, which is impossible on a halted chain.
-func (r *jobReplacer) start(ctx context.Context) (newDataWorks bool, err error) {
-	if err := r.withdraw(ctx); err != nil {
+func (r *jobReplacer) startAndSync(ctx context.Context) (newDataWorks bool, err error) {
+	if err := r.removeRequest(ctx); err != nil {
 		return false, err
 	}
-	ordinals, revertible := roster.Ordinals{r.ordinal}, r.Pending(r.ordinal).Resync.Revertible
+	ordinals, revertible := roster.Ordinals{r.ordinal}, r.PendingTransition(r.ordinal).Resync.Revertible
 	for redials := 0; ; redials++ {
 		var initialHeight int64
 		lastConnectedAt := time.Now()
 		err := r.awaitSync(ctx, r.ordinal, func(ctx context.Context, pod *corev1.Pod, result *progress) error {
-			if err := r.refuseMoved(pod); err != nil {
+			if err := r.checkSameKubernetesNode(pod); err != nil {
 				return err
 			}
-			node, responds := r.NodesOf(ctx, nil, ordinals)[r.ordinal]
+			node, responds := r.NodeStatuses(ctx, nil, ordinals)[r.ordinal]
 			if initialHeight == 0 {
 				initialHeight = node.Height
 			}
 			newDataWorks = initialHeight > 0 && node.Height >= initialHeight+confirmBlocks
 			result.canRevert = revertible
-			if result.Done && revertible && !newDataWorks && !r.Last.Halted() {
-				result.Done, result.Waiting = false, "its node to execute new blocks"
+			if result.Done && revertible && !newDataWorks && !r.LastCensus.IsHalted() {
+				result.Done, result.WaitingFor = false, "its node to execute new blocks"
 			}
 			if !responds || node.Peers > 0 || result.Done {
 				lastConnectedAt = time.Now()
@@ -108,7 +108,7 @@ func (r *jobReplacer) start(ctx context.Context) (newDataWorks bool, err error) 
 		if !errors.Is(err, errNoPeers) {
 			return newDataWorks, err
 		}
-		r.s.Log.Warn("restarting " + r.s.Order.Name(r.ordinal) + ", which has no peers")
+		r.session.Log.Warn("restarting " + r.session.Layout.Name(r.ordinal) + ", which has no peers")
 		// An empty conclusion only marks the current pod for replacement.
 		if err := r.recordConclusion(ctx, r.ordinal, ""); err != nil {
 			return false, err
@@ -121,8 +121,8 @@ func (r *jobReplacer) start(ctx context.Context) (newDataWorks bool, err error) 
 
 // checkSameKubernetesNode returns an error if the pod uses a hostPath volume, and has started on another Kubernetes
 // node than the node that has the new data.
-func (r *jobReplacer) refuseMoved(pod *corev1.Pod) error {
-	dataNode := r.Pending(r.ordinal).Resync.KubernetesNode
+func (r *jobReplacer) checkSameKubernetesNode(pod *corev1.Pod) error {
+	dataNode := r.PendingTransition(r.ordinal).Resync.KubernetesNode
 	if dataNode == "" || pod == nil {
 		return nil
 	}
@@ -131,22 +131,22 @@ func (r *jobReplacer) refuseMoved(pod *corev1.Pod) error {
 	}
 	return fault.New(fault.Refused, "pod %s runs on Kubernetes node %s, but its hostPath with the chain data and the signing state is on %s",
 		pod.Name, pod.Spec.NodeName, dataNode).
-		Hint("add a nodeSelector for %s to the pod template, then run: %s",
-			dataNode, remedy.Roll(r.s.Order.Name(r.ordinal)).With(operation.ParamNoRollback, true))
+		WithAdvice("add a nodeSelector for %s to the pod template, then run: %s",
+			dataNode, remedy.Roll(r.session.Layout.Name(r.ordinal)).WithParameter(operation.ParamNoRollback, true))
 }
 
 // checkSafeToDiscard returns an error if the pod must not stop again for the deletion of the previous data.
-func (r *jobReplacer) refuseDiscard(ctx context.Context, newDataWorks bool) error {
+func (r *jobReplacer) checkSafeToDiscard(ctx context.Context, newDataWorks bool) error {
 	if !newDataWorks {
 		return errors.New("no new block has proven the new data")
 	}
-	observed, err := r.Census(ctx, r.ordinal)
-	if err != nil || observed.Interval <= 0 {
+	observed, err := r.TakeCensus(ctx, r.ordinal)
+	if err != nil || observed.BlockInterval <= 0 {
 		return errors.Join(errors.New("the chain's pace is unknown"), err)
 	}
 	const restartsNeeded = 3 // the time of one restart each for the pod, for the Job, and as a margin
 	// Query the chain, because no jail deadline was recorded if the validator was not signing before the resync.
-	blocksLeft, err := gate.JailBudget(ctx, r.s, observed, observed.Get(r.ordinal))
+	blocksLeft, err := gate.JailBudget(ctx, r.session, observed, observed.Get(r.ordinal))
 	if err != nil || (blocksLeft >= 0 && blocksLeft < restartsNeeded*r.RestartBlocks(observed)) {
 		return errors.New("another restart could get the validator jailed")
 	}
@@ -156,34 +156,34 @@ func (r *jobReplacer) refuseDiscard(ctx context.Context, newDataWorks bool) erro
 // warnOfKeptData reports previous data that the resync has not deleted.
 func (r *jobReplacer) warnOfKeptData(ctx context.Context, cause error) {
 	text := remedy.New("the previous chain data of %s remains in the directory old-data below %s: %s; delete that directory to free its space",
-		r.s.Order.Title(r.ordinal), r.Pending(r.ordinal).Resync.Home, step.Advice(cause))
-	r.s.Warn(text)
-	r.s.Event(ctx, network.Warning, "PreviousDataKept", text.String())
+		r.session.Layout.DisplayName(r.ordinal), r.PendingTransition(r.ordinal).Resync.Home, step.ErrorAdvice(cause))
+	r.session.Warn(text)
+	r.session.RecordEvent(ctx, network.EventWarning, "PreviousDataKept", text.String())
 }
 
 // restorePreviousData runs the follow-up Job that restores the previous data, and returns its report.
-func (r *jobReplacer) revert(ctx context.Context) (*nodeapi.Sync, error) {
-	switch report, err := r.runConclusion(ctx, "the previous chain data of "); {
-	case report != nil && (report.Phase == nodeapi.Refused || report.Phase == nodeapi.Replaced):
+func (r *jobReplacer) restorePreviousData(ctx context.Context) (*nodeapi.ResyncStatus, error) {
+	switch report, err := r.runFollowUpJob(ctx, "the previous chain data of "); {
+	case report != nil && (report.Phase == nodeapi.ResyncFailed || report.Phase == nodeapi.Replaced):
 		return report, nil
 	case err != nil:
 		return nil, err
 	}
-	return nil, fault.New(fault.TimedOut, "the log of Job %s has no result", r.name())
+	return nil, fault.New(fault.TimedOut, "the log of Job %s has no result", r.jobName())
 }
 
 // runFollowUpJob stops the pod and the first Job, and runs the Job that restores or deletes the previous data.
 // waitPrefix begins the wait's description.
-func (r *jobReplacer) runConclusion(ctx context.Context, waitPrefix string) (*nodeapi.Sync, error) {
+func (r *jobReplacer) runFollowUpJob(ctx context.Context, waitPrefix string) (*nodeapi.ResyncStatus, error) {
 	err := r.deleteJobs(ctx, "")
 	if err == nil {
-		err = r.stop(ctx)
+		err = r.stopPod(ctx)
 	}
 	if err == nil {
-		err = r.create(ctx, *r.Pending(r.ordinal).Resync, r.job())
+		err = r.createJob(ctx, *r.PendingTransition(r.ordinal).Resync, r.jobRequest())
 	}
 	if err != nil {
 		return nil, err
 	}
-	return r.await(ctx, waitPrefix)
+	return r.awaitJob(ctx, waitPrefix)
 }

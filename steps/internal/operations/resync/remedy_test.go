@@ -11,8 +11,8 @@ import (
 
 func TestNoReplacementIsAdvisedOnAHaltedChain(t *testing.T) {
 	t.Parallel()
-	c := &census.Census{Units: &workload.Units{}}
-	require.Contains(t, sharedSetRemedy(c, census.Validator{}).String(), "kubectl rollcall replace")
-	c.Progress = census.Stopped
-	require.NotContains(t, sharedSetRemedy(c, census.Validator{}).String(), "kubectl rollcall replace")
+	c := &census.Census{NodeStates: &workload.NodeStates{}}
+	require.Contains(t, sharedStatefulSetAdvice(c, census.Validator{}).String(), "kubectl rollcall replace")
+	c.Progress = census.ChainHalted
+	require.NotContains(t, sharedStatefulSetAdvice(c, census.Validator{}).String(), "kubectl rollcall replace")
 }

@@ -25,10 +25,10 @@ func TestWhichTemplateANodeGetsThatHasMissedAnUpgrade(t *testing.T) {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			f.Network.Spec.Upgrades = []v1alpha1.UpgradeSpec{{Name: "v3", Image: "chain:v3"}}
 			f.Network.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "v2", Applied: true, PreviousImages: []string{"chain:v1"}}}
-			f.Validators[0].Template, f.Validators[0].Image, f.Network.Status.FailedRevisions = "next", c.image, c.failed
+			f.Validators[0].TemplateRevision, f.Validators[0].TemplateImage, f.Network.Status.FailedRevisions = "next", c.image, c.failed
 			s := f.Session(t)
-			rs := &resyncer{Runner: restart.New(s, steptest.Patience), s: s}
-			found, err := rs.Census(t.Context())
+			rs := &resyncer{Runner: restart.New(s, steptest.DefaultTimeouts), session: s}
+			found, err := rs.TakeCensus(t.Context())
 			require.NoError(t, err)
 			transition, err := rs.planRevision(t.Context(), found, *found.Get(0))
 			if c.refusal != "" {

@@ -24,7 +24,7 @@ type Source struct {
 }
 
 // The maximum lengths of the snapshot URL and the home directory, as the CRD defines them.
-const maxURL, maxHome = 2048, 512
+const maxURLLength, maxHomeLength = 2048, 512
 
 // Request validates the source, and converts it to a resync request. Its errors never quote the URL, which may hold
 // credentials.
@@ -40,25 +40,25 @@ func (s Source) Request() (request v1alpha1.ResyncRequest, err error) {
 		const userIDBits, maxQuotedLength = 31, 40
 		userID, err := strconv.ParseUint(runAs, 10, userIDBits)
 		if err != nil {
-			return request, fault.New(fault.Config, "--run-as %q is not a user ID", fault.Clip(runAs, maxQuotedLength)).
-				Hint("specify the number that `id -u` prints in the node's container")
+			return request, fault.New(fault.Config, "--run-as %q is not a user ID", fault.Truncate(runAs, maxQuotedLength)).
+				WithAdvice("specify the number that `id -u` prints in the node's container")
 		}
 		request.RunAsUser = new(int64(userID))
 	}
 	switch {
-	case len(request.Home) > maxHome:
-		return request, fault.New(fault.Config, "the home directory is longer than %d characters", maxHome)
+	case len(request.Home) > maxHomeLength:
+		return request, fault.New(fault.Config, "the home directory is longer than %d characters", maxHomeLength)
 	case request.KeepOld && request.DeleteFirst:
-		return request, fault.New(fault.Config, "--keep-old and --delete-first contradict each other").Hint("omit one of the two flags")
+		return request, fault.New(fault.Config, "--keep-old and --delete-first contradict each other").WithAdvice("omit one of the two flags")
 	case request.From != "" && request.Snapshot != "":
-		return request, fault.New(fault.Config, "a resync has one source").Hint("omit --from or --snapshot")
+		return request, fault.New(fault.Config, "a resync has one source").WithAdvice("omit --from or --snapshot")
 	case request.Snapshot == "" && request.SHA256 != "":
-		return request, fault.New(fault.Config, "a SHA-256 applies only to a snapshot archive").Hint("specify the archive with --snapshot URL")
+		return request, fault.New(fault.Config, "a SHA-256 applies only to a snapshot archive").WithAdvice("specify the archive with --snapshot URL")
 	case request.Snapshot == "":
 		// There is no URL to check.
-	case (!chain.IsCredentialReference(request.Snapshot) && !isHTTP(request.Snapshot)) || len(request.Snapshot) > maxURL:
-		return request, fault.New(fault.Config, "the snapshot must be an HTTP or HTTPS URL of at most %d characters", maxURL).
-			Hint("the node downloads the archive itself, so serve a local file at an address that its pod can reach")
+	case (!chain.IsCredentialReference(request.Snapshot) && !isHTTP(request.Snapshot)) || len(request.Snapshot) > maxURLLength:
+		return request, fault.New(fault.Config, "the snapshot must be an HTTP or HTTPS URL of at most %d characters", maxURLLength).
+			WithAdvice("the node downloads the archive itself, so serve a local file at an address that its pod can reach")
 	}
 	return request, nil
 }
@@ -72,7 +72,7 @@ func isHTTP(address string) bool {
 func Describe(request v1alpha1.ResyncRequest) string {
 	const maxLength = 300
 	if request.From != "" {
-		return fault.Clip(request.From, maxLength)
+		return fault.Truncate(request.From, maxLength)
 	}
 	if chain.IsCredentialReference(request.Snapshot) { // the URL is a placeholder such as {NAME} for an environment variable
 		if strings.HasPrefix(request.Snapshot, "{"+nodepod.SnapshotPrefix) { // kubectl rollcall has generated this variable, so its name means nothing to the user
@@ -84,5 +84,5 @@ func Describe(request v1alpha1.ResyncRequest) string {
 	if err != nil || request.Snapshot == "" {
 		return "its peers by state sync"
 	}
-	return fault.Clip(parsed.Scheme+"://"+parsed.Host, maxLength) // omit the path, which may hold a token too
+	return fault.Truncate(parsed.Scheme+"://"+parsed.Host, maxLength) // omit the path, which may hold a token too
 }

@@ -30,50 +30,50 @@ import (
 // than the planned revision.
 
 // refusalError returns the error for a request that rollcall-node or the Job has refused.
-func refusal(report *nodeapi.Sync) error {
+func refusalError(report *nodeapi.ResyncStatus) error {
 	if report.DataLost {
 		return fault.New(fault.Refused, "the previous chain data is already deleted: %s", report.Detail)
 	}
-	return intactError{fault.New(fault.Refused, "%s", report.Detail)}
+	return dataIntactError{fault.New(fault.Refused, "%s", report.Detail)}
 }
 
 // progress is the result of one poll of a resync.
 type progress struct {
-	step.Outcome
-	mark   string        // an opaque value that changes whenever the work advances
-	report *nodeapi.Sync // the last report on the request, if any
+	step.PollResult
+	fingerprint string                // an opaque value that changes whenever the work advances
+	report      *nodeapi.ResyncStatus // the last report on the request, if any
 	// unresponsive is true while the node is expected to start, but has not opened its RPC port.
 	unresponsive bool
 	// canRevert is true while the previous data can still be restored.
 	canRevert bool
 	// volumeUnchanged is true if the volume has not changed, so that nothing has to be restored.
-	untouched bool
+	volumeUnchanged bool
 }
 
 // progressFromReport returns the progress that the last report on a request shows.
-func progressFromReport(requestID string, report *nodeapi.Sync) progress {
+func progressFromReport(requestID string, report *nodeapi.ResyncStatus) progress {
 	switch {
 	case report == nil || report.ID != requestID:
-		return progress{Outcome: step.Waiting("the first report on the request")}
-	case report.Phase == nodeapi.Refused:
-		return progress{Outcome: step.Failed(refusal(report)), report: report}
+		return progress{PollResult: step.Waiting("the first report on the request")}
+	case report.Phase == nodeapi.ResyncFailed:
+		return progress{PollResult: step.Failed(refusalError(report)), report: report}
 	}
 	beforeInstall := report.Phase == nodeapi.WaitingForSnapshot || report.Phase == nodeapi.Downloading
 	return progress{
-		Outcome:   step.DoneIf(report.Phase == nodeapi.Verifying || report.Phase == nodeapi.Replaced, report.Detail),
-		report:    report,
-		mark:      fmt.Sprint(report.Phase, report.Detail, report.Bytes),
-		canRevert: report.Revertible || (!report.DataLost && beforeInstall),
+		PollResult:  step.DoneIf(report.Phase == nodeapi.Verifying || report.Phase == nodeapi.Replaced, report.Detail),
+		report:      report,
+		fingerprint: fmt.Sprint(report.Phase, report.Detail, report.DownloadedBytes),
+		canRevert:   report.CanRollBack || (!report.DataLost && beforeInstall),
 	}
 }
 
 // abortError wraps the cause of a failed wait, so that the resync ends with the previous data if that is possible.
 func (p progress) abortError(cause error) error {
 	switch {
-	case p.untouched:
-		return intactError{cause}
+	case p.volumeUnchanged:
+		return dataIntactError{cause}
 	case p.canRevert && !control.Disabled("resync-revert"):
-		return revertError{cause}
+		return needsRevertError{cause}
 	}
 	return cause
 }
@@ -83,80 +83,80 @@ const maxResyncDuration = 24 * time.Hour
 
 // pollUntilDone polls a validator's resync for as long as it makes progress, and returns the last report. The census
 // that poll gets is nil if the chain cannot be observed.
-func (rs *resyncer) follow(
-	ctx context.Context, ordinal int, description string, poll func(context.Context, workload.Unit, *census.Census) (progress, error),
-) (*nodeapi.Sync, error) {
-	podMonitor, lastProgressAt, ordinals := gate.NewProof(rs.s, rs.Patience), time.Now(), roster.Ordinals{ordinal}
-	startupMonitor := rs.NewStarts(podMonitor)
+func (rs *resyncer) pollUntilDone(
+	ctx context.Context, ordinal int, description string, poll func(context.Context, workload.NodeState, *census.Census) (progress, error),
+) (*nodeapi.ResyncStatus, error) {
+	podMonitor, lastProgressAt, ordinals := gate.NewVerifier(rs.session, rs.Timeouts), time.Now(), roster.Ordinals{ordinal}
+	startupMonitor := rs.NewStartTracker(podMonitor)
 	var result progress
 	var lastFingerprint string
-	err := rs.Await(ctx, description, step.Limit{Floor: maxResyncDuration}, rs.Patience.ReadyPoll,
-		func(ctx context.Context, liveness *step.Pulse, effects *gate.Effects) (step.Outcome, error) {
-			workloads, err := rs.s.Workload.List(ctx)
+	err := rs.WaitWithActions(ctx, description, step.WaitLimit{MinDuration: maxResyncDuration}, rs.Timeouts.ReadyPoll,
+		func(ctx context.Context, liveness *step.BlockMonitor, effects *gate.PodActions) (step.PollResult, error) {
+			workloads, err := rs.session.Workload.List(ctx)
 			// Stop waiting for an unreachable cluster: replacing a lost validator needs the lock that this run holds.
-			if errors.Is(err, workload.ErrUnknown) && time.Since(lastProgressAt) > rs.StartLimit() {
+			if errors.Is(err, workload.ErrClusterUnreadable) && time.Since(lastProgressAt) > rs.StartTimeout() {
 				return step.Failed(err), nil
 			}
 			if err != nil {
-				return step.Outcome{}, err
+				return step.PollResult{}, err
 			}
 			// After this poll, start any pods that the StatefulSet controller holds back because an earlier pod is not
 			// ready.
-			effects.HeldBack = workloads
-			observed, _ := rs.Census(ctx, ordinal) // the data can be replaced without observing the chain
-			current := workloads.Each[ordinal]
+			effects.StartDelayedPodsOf = workloads
+			observed, _ := rs.TakeCensus(ctx, ordinal) // the data can be replaced without observing the chain
+			current := workloads.ByOrdinal[ordinal]
 			if result, err = poll(ctx, current, observed); err != nil {
-				return step.Outcome{}, err
+				return step.PollResult{}, err
 			}
-			stuckErr := podMonitor.Watch(ctx, workloads, ordinals)
-			if podMonitor.Advances(ordinals) || (result.unresponsive && startupMonitor.Progress(workloads, nil, ordinals)) {
+			stuckErr := podMonitor.CheckPods(ctx, workloads, ordinals)
+			if podMonitor.IsStartProgressing(ordinals) || (result.unresponsive && startupMonitor.ObserveProgress(workloads, nil, ordinals)) {
 				lastProgressAt = time.Now()
 			}
-			if phase := podMonitor.Phase(ordinal); phase != "" && result.report == nil {
-				result.Waiting += "; " + phase
+			if phase := podMonitor.StartPhase(ordinal); phase != "" && result.report == nil {
+				result.WaitingFor += "; " + phase
 			}
-			if trouble := podMonitor.Trouble(ordinal); trouble != "" { // a crash-looping node seems to advance after each restart, which does not count
-				result.Waiting = trouble
-			} else if result.mark != lastFingerprint {
-				lastFingerprint, lastProgressAt = result.mark, time.Now()
+			if trouble := podMonitor.PodProblem(ordinal); trouble != "" { // a crash-looping node seems to advance after each restart, which does not count
+				result.WaitingFor = trouble
+			} else if result.fingerprint != lastFingerprint {
+				lastFingerprint, lastProgressAt = result.fingerprint, time.Now()
 			}
-			if stuckErr == nil && time.Since(lastProgressAt) > rs.StartLimit() {
-				stuckErr = result.abortError(fault.New(fault.TimedOut, "no progress for %s", rs.StartLimit()).Because("%s", result.Waiting))
+			if stuckErr == nil && time.Since(lastProgressAt) > rs.StartTimeout() {
+				stuckErr = result.abortError(fault.New(fault.TimedOut, "no progress for %s", rs.StartTimeout()).Because("%s", result.WaitingFor))
 			}
-			if !result.Ends() {
-				result.Failure = rs.interruption(ctx, observed, liveness, ordinal, current, result, stuckErr)
+			if !result.EndsWait() {
+				result.Failure = rs.reasonToStopWaiting(ctx, observed, liveness, ordinal, current, result, stuckErr)
 			}
 			if observed != nil {
-				result.Waiting += gate.Remaining(rs.Pending(ordinal), observed.Height)
+				result.WaitingFor += gate.JailCountdownSuffix(rs.PendingTransition(ordinal), observed.Height)
 			}
-			return result.Outcome, nil
+			return result.PollResult, nil
 		})
-	if !errors.Is(err, restart.ErrStrayed) {
+	if !errors.Is(err, restart.ErrAccidentalRevision) {
 		return result.report, err
 	}
 	// The pod has strayed. Replace it with a pod of the planned revision, and wait again.
 	if err := rs.RestoreRevision(ctx, ordinal); err != nil {
 		return nil, err
 	}
-	return rs.follow(ctx, ordinal, description, poll)
+	return rs.pollUntilDone(ctx, ordinal, description, poll)
 }
 
 // reasonToStopWaiting returns the error that ends the wait for an unfinished resync, or nil to keep waiting. If there
 // is no more urgent cause, it returns stuckErr, which may be nil.
-func (rs *resyncer) interruption(
-	ctx context.Context, observed *census.Census, liveness *step.Pulse, ordinal int, current workload.Unit, result progress, stuckErr error,
+func (rs *resyncer) reasonToStopWaiting(
+	ctx context.Context, observed *census.Census, liveness *step.BlockMonitor, ordinal int, current workload.NodeState, result progress, stuckErr error,
 ) error {
-	switch pending, unreachableErr := rs.Pending(ordinal), restartcheck.Unreachable(current.Pod, rs.s.Now()); {
-	case rs.Strayed(ordinal, current):
-		return restart.ErrStrayed
+	switch pending, unreachableErr := rs.PendingTransition(ordinal), restartcheck.CheckDeletionCanFinish(current.Pod, rs.session.Now()); {
+	case rs.HasAccidentalRevision(ordinal, current):
+		return restart.ErrAccidentalRevision
 	case unreachableErr != nil:
 		return fault.New(fault.TimedOut, "%w: %w", restart.ErrInconclusive, unreachableErr)
-	case rs.UpgradeWaits(ctx, liveness):
+	case rs.IsUpgradeWaiting(ctx, liveness):
 		return fault.New(fault.TimedOut, "%w: the chain is halted, and an upgrade is pending", restart.ErrInconclusive).
-			Hint("find the cause with: %s", remedy.Doctor())
+			WithAdvice("find the cause with: %s", remedy.Doctor())
 	case result.canRevert && observed != nil && rs.mustRevertNow(observed, observed.Get(ordinal), pending) && !control.Disabled("resync-deadline"):
-		return result.abortError(fault.New(fault.TimedOut, "the new data was not ready in time%s: %s", gate.Remaining(pending, observed.Height), result.Waiting).
-			Hint("use a faster source or a newer snapshot, or replace the validator: %s", remedy.Replace(rs.s.Order.Name(ordinal))))
+		return result.abortError(fault.New(fault.TimedOut, "the new data was not ready in time%s: %s", gate.JailCountdownSuffix(pending, observed.Height), result.WaitingFor).
+			WithAdvice("use a faster source or a newer snapshot, or replace the validator: %s", remedy.Replace(rs.session.Layout.Name(ordinal))))
 	}
 	return stuckErr
 }
@@ -167,27 +167,27 @@ func (rs *resyncer) mustRevertNow(observed *census.Census, validator *census.Val
 	if pending.JailHeight == 0 || validator == nil {
 		return false
 	}
-	if observed.Interval <= 0 || !observed.Absent(validator.Identity.Address) {
+	if observed.BlockInterval <= 0 || !observed.IsMissingBlocks(validator.Identity.Address) {
 		return false
 	}
 	// Keep new data on which the node has caught up, if the validator was not signing with the previous data either.
-	synced, _ := observed.Synced(validator)
+	synced, _ := observed.IsSynced(validator)
 	newDataIsBetter := synced && pending.MinSigningHeight > 0 && pending.Resync.Replaced
 	if newDataIsBetter && !control.Disabled("resync-that-has-caught-up") {
 		return false
 	}
 	// Reserve the time of four restarts for the revert, but at most half of the blocks that the resync began with.
 	const restartsReserved = 4
-	return rs.JailIsNear(observed, validator, pending) ||
+	return rs.IsJailNear(observed, validator, pending) ||
 		pending.JailHeight-observed.Height < min(restartsReserved*rs.RestartBlocks(observed), (pending.JailHeight-pending.Height)/2)
 }
 
 // awaitPlannedRevision waits until a validator has a pod again, and replaces a pod that has strayed. That can happen
 // because a StatefulSet that was scaled down for a Job creates its pod from the current template.
-func (rs *resyncer) awaitOwnRevision(ctx context.Context, ordinal int) error {
-	_, err := rs.follow(ctx, ordinal, rs.s.Order.Title(ordinal)+" to start",
-		func(_ context.Context, current workload.Unit, _ *census.Census) (progress, error) {
-			return progress{Outcome: step.DoneIf(current.Pod != nil && !rs.Strayed(ordinal, current), "its new pod")}, nil
+func (rs *resyncer) awaitPlannedRevision(ctx context.Context, ordinal int) error {
+	_, err := rs.pollUntilDone(ctx, ordinal, rs.session.Layout.DisplayName(ordinal)+" to start",
+		func(_ context.Context, current workload.NodeState, _ *census.Census) (progress, error) {
+			return progress{PollResult: step.DoneIf(current.Pod != nil && !rs.HasAccidentalRevision(ordinal, current), "its new pod")}, nil
 		})
 	return err
 }
@@ -196,27 +196,27 @@ func (rs *resyncer) awaitOwnRevision(ctx context.Context, ordinal int) error {
 // about the volume to the result of each poll.
 func (rs *resyncer) awaitSync(ctx context.Context, ordinal int, amend func(context.Context, *corev1.Pod, *progress) error) error {
 	smallestLag := int64(math.MaxInt64)
-	_, err := rs.follow(ctx, ordinal, rs.s.Order.Title(ordinal)+" to catch up",
-		func(ctx context.Context, current workload.Unit, observed *census.Census) (progress, error) {
-			node, responds := rs.NodesOf(ctx, observed, roster.Ordinals{ordinal})[ordinal]
-			result := progress{Outcome: step.Waiting("a node that reports the chain's state"), unresponsive: !responds}
+	_, err := rs.pollUntilDone(ctx, ordinal, rs.session.Layout.DisplayName(ordinal)+" to catch up",
+		func(ctx context.Context, current workload.NodeState, observed *census.Census) (progress, error) {
+			node, responds := rs.NodeStatuses(ctx, observed, roster.Ordinals{ordinal})[ordinal]
+			result := progress{PollResult: step.Waiting("a node that reports the chain's state"), unresponsive: !responds}
 			if observed != nil {
 				if responds { // only a shrinking lag counts as progress, because a node that is slower than the chain never catches up
 					smallestLag = min(smallestLag, observed.Height-node.Height)
 				}
-				result.Waiting, result.Done = rs.missingSync(observed, ordinal, current)
+				result.WaitingFor, result.Done = rs.syncStatus(observed, ordinal, current)
 			}
-			result.mark = fmt.Sprint(smallestLag)
+			result.fingerprint = fmt.Sprint(smallestLag)
 			if err := amend(ctx, current.Pod, &result); err != nil {
 				return result, err
 			}
-			exit := crashesAgain(current.Pod)
+			exit := repeatedCrashExit(current.Pod)
 			crashed := exit != nil && result.Failure == nil
-			if crashed && string(current.Pod.UID) != rs.Pending(ordinal).Pod && !rs.Strayed(ordinal, current) {
+			if crashed && string(current.Pod.UID) != rs.PendingTransition(ordinal).Pod && !rs.HasAccidentalRevision(ordinal, current) {
 				result.Failure = result.abortError(fault.New(fault.Refused, "the node fails on the new data with exit code %d: %s",
 					exit.ExitCode, gate.LastLine(exit.Message)).
-					Hint("see the whole log with %s, and use another snapshot",
-						remedy.Kubectl("logs %s --previous", current.Pod.Name).In(current.Pod.Namespace).InCluster(current.Cluster)))
+					WithAdvice("see the whole log with %s, and use another snapshot",
+						remedy.Kubectl("logs %s --previous", current.Pod.Name).InNamespace(current.Pod.Namespace).InCluster(current.Cluster)))
 			}
 			return result, nil
 		})
@@ -224,22 +224,22 @@ func (rs *resyncer) awaitSync(ctx context.Context, ordinal int, amend func(conte
 }
 
 // syncStatus reports whether a validator is synced and ready, and otherwise what it is waiting for.
-func (rs *resyncer) missingSync(observed *census.Census, ordinal int, current workload.Unit) (waitingFor string, done bool) {
+func (rs *resyncer) syncStatus(observed *census.Census, ordinal int, current workload.NodeState) (waitingFor string, done bool) {
 	validator := observed.Get(ordinal)
 	// In a large network a census does not query every validator's node.
-	synced, reason := observed.Synced(validator)
-	queried := validator.Member == nil || validator.Node != nil || validator.NodeErr != nil
+	synced, reason := observed.IsSynced(validator)
+	queried := validator.SetEntry == nil || validator.Node != nil || validator.NodeErr != nil
 	if !synced && queried {
 		return "its node, which " + reason, false
 	}
-	return "its pod to be ready", workload.Ready(current.Pod) && string(current.Pod.UID) != rs.Pending(ordinal).Pod
+	return "its pod to be ready", workload.IsReady(current.Pod) && string(current.Pod.UID) != rs.PendingTransition(ordinal).Pod
 }
 
 // repeatedCrashExit returns the last exit of a chain node's container that is down after its second failure, or else
 // nil. It ignores the exit codes with which rollcall-node reports a temporary cause.
-func crashesAgain(pod *corev1.Pod) *corev1.ContainerStateTerminated {
+func repeatedCrashExit(pod *corev1.Pod) *corev1.ContainerStateTerminated {
 	exit := workload.LastExit(pod)
-	if exit == nil || slices.Contains([]int32{0, int32(fault.Refused), int32(fault.Transient), gate.ExitSettings}, exit.ExitCode) {
+	if exit == nil || slices.Contains([]int32{0, int32(fault.Refused), int32(fault.Transient), gate.ExitCodeBadSettings}, exit.ExitCode) {
 		return nil
 	}
 	name := workload.NodeContainer(pod).Name

@@ -16,22 +16,22 @@ import (
 // FinishRestart completes the restarts that an interrupted run has recorded in the status: it waits for the validators
 // to sign, or rolls them back. If that run has not deleted a pod yet, the pod's restart is cancelled, because the
 // quorum check that allowed it is out of date.
-func FinishRestart(ctx context.Context, _ *step.Session, runner *restart.Runner, batch roster.Ordinals, units *workload.Units) error {
+func FinishRestart(ctx context.Context, _ *step.Session, runner *restart.Runner, batch roster.Ordinals, units *workload.NodeStates) error {
 	var started roster.Ordinals
 	// The interrupted run may have left the update strategy OnDelete. Any pod that was evicted since then has the new
 	// template too, so it is verified together with the batch.
-	if runner.Last != nil {
+	if runner.LastCensus != nil {
 		var err error
-		if started, err = runner.ExtendTrial(ctx, runner.Last, batch); err != nil {
+		if started, err = runner.RecordBystanders(ctx, runner.LastCensus, batch); err != nil {
 			return err
 		}
 	}
 	for _, ordinal := range batch {
-		switch record := runner.Pending(ordinal); {
-		case !gate.Untouched(units.Each[ordinal], record):
-			started = started.And(roster.Ordinals{ordinal})
-		case transition.Of(record).Trial:
-			if err := runner.Drop(ctx, ordinal); err != nil {
+		switch record := runner.PendingTransition(ordinal); {
+		case !gate.OldPodStillExists(units.ByOrdinal[ordinal], record):
+			started = started.Union(roster.Ordinals{ordinal})
+		case transition.TraitsOf(record).IsRollingRestart:
+			if err := runner.DropTransition(ctx, ordinal); err != nil {
 				return err
 			}
 		}
@@ -39,24 +39,24 @@ func FinishRestart(ctx context.Context, _ *step.Session, runner *restart.Runner,
 	if len(started) == 0 {
 		return nil
 	}
-	return runner.Conclude(ctx, started, nil)
+	return runner.VerifyOrRollBack(ctx, started, nil)
 }
 
 // FinishRollback continues the rollbacks of an earlier run.
-func FinishRollback(ctx context.Context, _ *step.Session, runner *restart.Runner, batch roster.Ordinals, units *workload.Units) error {
+func FinishRollback(ctx context.Context, _ *step.Session, runner *restart.Runner, batch roster.Ordinals, units *workload.NodeStates) error {
 	return runner.RollBack(ctx, units, batch, errors.New("an earlier run found that the new pod did not sign"))
 }
 
 // startBlockedPods creates the pods that a StatefulSet with the policy OrderedReady does not recreate while a pod with
 // a lower ordinal is unready. It acts only in a run that the periodic reconciliation has started. It must be that run's
 // first action, because a restart that cannot continue would end the run.
-func startHeldBack(ctx context.Context, session *step.Session) error {
-	if !session.Common.Resume || session.Held == nil || session.Order.Named() {
+func startBlockedPods(ctx context.Context, session *step.Session) error {
+	if !session.Common.Resume || session.LockHold == nil || session.Layout.HasNamedValidators() {
 		return nil
 	}
 	units, err := session.Workload.List(ctx)
-	if err != nil || len(plan.HeldBack(session.Network, units)) == 0 {
+	if err != nil || len(plan.BlockedByStalledPod(session.Network, units)) == 0 {
 		return err
 	}
-	return workload.StartHeldBack(ctx, session.Clients, units, session.Change())
+	return workload.CreateBlockedPods(ctx, session.Clients, units, session.WorkloadChange())
 }

@@ -23,68 +23,68 @@ import (
 
 // pacer chooses which nodes of a rolling restart restart together (a batch). It also chooses the trial of each restart:
 // the time for which the new pod must stay ready before the next batch starts. The plan and the run use the same pacer.
-type pace struct {
-	plan.Pace
-	s *step.Session
+type pacer struct {
+	plan.Batcher
+	session *step.Session
 	// specEdits identifies the edit of the pod spec that each node's restart deploys, by ordinal.
-	changes map[int]string
+	specEdits map[int]string
 	// verifiedNodes are the nodes whose successful trial also counts for other nodes with the same edit.
-	passed roster.Ordinals
+	verifiedNodes roster.Ordinals
 }
 
-func newPace(ctx context.Context, session *step.Session, atOnce operation.AtOnce) *pace {
+func newPacer(ctx context.Context, session *step.Session, atOnce operation.RestartLimit) *pacer {
 	dataUnknown := func(snapshot *census.Census, o int) bool {
-		result, err := session.Checks(snapshot.Units).Check(ctx, restartcheck.Data,
-			restartcheck.Restart{Ordinal: o, Revision: snapshot.Units.Each[o].Template})
+		result, err := session.RestartChecker(snapshot.NodeStates).Check(ctx, restartcheck.DataCheck,
+			restartcheck.Restart{Ordinal: o, Revision: snapshot.NodeStates.ByOrdinal[o].TemplateRevision})
 		return err != nil || result.Verdict != restartcheck.OK
 	}
-	return &pace{Pace: plan.Pace{AtOnce: atOnce, DataUnknown: dataUnknown}, s: session, changes: map[int]string{}}
+	return &pacer{Batcher: plan.Batcher{AtOnce: atOnce, MayLoseData: dataUnknown}, session: session, specEdits: map[int]string{}}
 }
 
 // setTrial sets how long a node's new pod must stay ready. The first node with a new template gets the longest trial.
 // Followers (non-validator nodes) have other templates than validators, so their first node gets such a trial too.
-func (p *pace) setTrial(ctx context.Context, snapshot *census.Census, validator census.Validator, record *v1alpha1.Transition) error {
-	units, ordinal := snapshot.Units, validator.Ordinal
-	isFirstTrial := !p.Tried
-	if validator.Follower() {
-		isFirstTrial = !slices.ContainsFunc(p.passed, func(o int) bool { return units.SameSet(o, ordinal) })
+func (p *pacer) setTrial(ctx context.Context, snapshot *census.Census, validator census.Validator, record *v1alpha1.Transition) error {
+	units, ordinal := snapshot.NodeStates, validator.Ordinal
+	isFirstTrial := !p.TemplateVerified
+	if validator.IsFollower() {
+		isFirstTrial = !slices.ContainsFunc(p.verifiedNodes, func(o int) bool { return units.InSameStatefulSet(o, ordinal) })
 	}
 	// Nodes that share a StatefulSet never skip their trial, because minReadySeconds applies to every pod, as in a
 	// rolling update.
-	if err := restart.SetTrial(ctx, p.s, units, ordinal, record, isFirstTrial); err != nil || record.TrialSeconds == 0 ||
-		units.Shared(ordinal) {
+	if err := restart.SetTrialPeriod(ctx, p.session, units, ordinal, record, isFirstTrial); err != nil || record.TrialSeconds == 0 ||
+		units.SharesStatefulSet(ordinal) {
 		return err
 	}
-	p.changes[ordinal] = p.changeOf(ctx, units, ordinal, record)
+	p.specEdits[ordinal] = p.specEditKey(ctx, units, ordinal, record)
 	passedSameEdit := func(o int) bool {
-		return p.changes[o] == p.changes[ordinal] && roster.IsFollower(o) == validator.Follower()
+		return p.specEdits[o] == p.specEdits[ordinal] && roster.IsFollower(o) == validator.IsFollower()
 	}
-	if p.changes[ordinal] != "" && slices.ContainsFunc(p.passed, passedSameEdit) {
+	if p.specEdits[ordinal] != "" && slices.ContainsFunc(p.verifiedNodes, passedSameEdit) {
 		record.TrialSeconds = 0
 	}
 	return nil
 }
 
 // recordSuccess records that the nodes of a batch have restarted successfully.
-func (p *pace) pass(batch []census.Validator) {
-	p.Pass(batch)
+func (p *pacer) recordSuccess(batch []census.Validator) {
+	p.RecordSuccess(batch)
 	for _, v := range batch {
-		if v.Follower() || plan.ProvesTemplate(v) {
-			p.passed = p.passed.And(roster.Ordinals{v.Ordinal})
+		if v.IsFollower() || plan.ProvesTemplate(v) {
+			p.verifiedNodes = p.verifiedNodes.Union(roster.Ordinals{v.Ordinal})
 		}
 	}
 }
 
 // specEditKey returns a key for the edit of the pod spec that a restart deploys. The key is empty if the edit is
 // unknown, or does not affect the spec.
-func (p *pace) changeOf(ctx context.Context, units *workload.Units, ordinal int, record *v1alpha1.Transition) string {
-	from, fromErr := p.s.Checks(units).Template(ctx, ordinal, record.FromRevision)
-	to, toErr := p.s.Checks(units).Template(ctx, ordinal, record.ToRevision)
+func (p *pacer) specEditKey(ctx context.Context, units *workload.NodeStates, ordinal int, record *v1alpha1.Transition) string {
+	from, fromErr := p.session.RestartChecker(units).PodFromRevision(ctx, ordinal, record.FromRevision)
+	to, toErr := p.session.RestartChecker(units).PodFromRevision(ctx, ordinal, record.ToRevision)
 	if fromErr != nil || toErr != nil {
 		return ""
 	}
 	if lines := changedLines(from.Spec, to.Spec); len(lines) > 0 {
-		return fmt.Sprint(units.Each[ordinal].MinReadySeconds, lines)
+		return fmt.Sprint(units.ByOrdinal[ordinal].MinReadySeconds, lines)
 	}
 	return ""
 }
@@ -104,7 +104,7 @@ func changedLines(from, to corev1.PodSpec) map[string]int {
 }
 
 // addTrialTimes adds the trial times of the first and the later batches to a plan.
-func (p *pace) preview(
+func (p *pacer) addTrialTimes(
 	ctx context.Context, snapshot *census.Census, rollPlan *plan.Plan, transitions map[int]*v1alpha1.Transition,
 ) error {
 	batches := rollPlan.Batches
@@ -124,7 +124,7 @@ func (p *pace) preview(
 			}
 			*longest = max(*longest, transitions[ordinal].TrialSeconds)
 		}
-		p.pass(nodes)
+		p.recordSuccess(nodes)
 	}
 	return nil
 }

@@ -29,122 +29,122 @@ import (
 
 // Request has the parameters of a roll, besides the validators' names.
 type Request struct {
-	AtOnce     operation.AtOnce
+	AtOnce     operation.RestartLimit
 	NoRollback bool
 }
 
 // Plan plans the restart of validators.
 func Plan(ctx context.Context, session *step.Session, opts planning.Options, request Request) (step.Result, error) {
-	if err := startHeldBack(ctx, session); err != nil {
+	if err := startBlockedPods(ctx, session); err != nil {
 		return step.Result{}, err
 	}
 	rollbackErr, err := planning.FinishPending(ctx, session, opts)
 	if err != nil {
 		return step.Result{}, err
 	}
-	recordedPlan, err := plan.Recorded(session.Network.Status.LastOperation)
+	recordedPlan, err := plan.FromStatus(session.Network.Status.LastOperation)
 	if err != nil {
 		return step.Result{}, err
 	}
-	recordedPlan.Rolling = earlierRoll(session, recordedPlan)
-	isRetry := recordedPlan.Rolling != nil && recordedPlan.Rolling.Run == session.Common.RunUID
+	recordedPlan.RollingRestart = earlierRoll(session, recordedPlan)
+	isRetry := recordedPlan.RollingRestart != nil && recordedPlan.RollingRestart.RunUID == session.Common.RunUID
 	continued := session.Common.Resume || isRetry
 	if continued && rollbackErr != nil {
 		return step.Result{}, rollbackErr
 	}
-	snapshot, err := observedCensus(ctx, session, opts)
+	snapshot, err := takeUpToDateCensus(ctx, session, opts)
 	if err != nil {
 		return step.Result{}, err
 	}
-	snapshot, haltChange, err := upgrade.SetHaltHeight(ctx, session, opts.Patience, snapshot)
+	snapshot, haltChange, err := upgrade.SetHaltHeight(ctx, session, opts.Timeouts, snapshot)
 	if err != nil {
 		return step.Result{}, err
 	}
 	rolling := chooseRestarts(session, snapshot, request, recordedPlan)
-	if session.Common.Resume && len(haltChange.Pods) > 0 { // spec.upgrades is the request for this roll
-		rolling = plan.StartRoll(session.Network, snapshot, session.Wanted, haltHeightPods(ctx, session, snapshot, haltChange), nil)
-		rolling.Run = session.Common.RunUID
+	if session.Common.Resume && len(haltChange.PodsToRestart) > 0 { // spec.upgrades is the request for this roll
+		rolling = plan.NewRollingRestart(session.Network, snapshot, session.DesiredValidators, podsForHaltHeightChange(ctx, session, snapshot, haltChange), nil)
+		rolling.RunUID = session.Common.RunUID
 	}
-	rolling.AllowPause = session.MayPause()
-	rolling, exclusionWarnings := withoutUnfitFollowers(ctx, session, gate.New(session, opts.Patience), snapshot, rolling, haltChange)
+	rolling.AllowPause = session.MayPauseChain()
+	rolling, exclusionWarnings := excludeUnfitFollowers(ctx, session, gate.New(session, opts.Timeouts), snapshot, rolling, haltChange)
 	if (continued || rollbackErr != nil) && repeatsFailure(session, snapshot, rolling) {
 		return step.Result{}, cmp.Or[error](rollbackErr,
 			fault.New(fault.TimedOut, "a validator did not sign with the pod template, so the roll is not continued").
-				Hint("%s, then run: %s", remedy.FixTemplate.As("fix the pod template"), remedy.Roll()))
+				WithAdvice("%s, then run: %s", remedy.FixTemplate.WithText("fix the pod template"), remedy.Roll()))
 	}
-	if err := cmp.Or(refuseRetry(session, snapshot, recordedPlan.Rolling),
-		refuseLaterTemplate(ctx, session, snapshot, rolling, recordedPlan.Rolling)); err != nil {
+	if err := cmp.Or(checkEarlierAttempt(session, snapshot, recordedPlan.RollingRestart),
+		checkTemplateUnchangedSinceStart(ctx, session, snapshot, rolling, recordedPlan.RollingRestart)); err != nil {
 		return step.Result{}, err
 	}
-	transitions, err := admitRestarts(ctx, session, snapshot, rolling, haltChange)
+	transitions, err := checkRestarts(ctx, session, snapshot, rolling, haltChange)
 	if err != nil {
 		return step.Result{}, err
 	}
 	planning.ReadZones(ctx, session, snapshot, request.AtOnce)
-	pace := newPace(ctx, session, request.AtOnce)
-	rollPlan, err := plan.MakeRoll(session.Network, snapshot, rolling, pace.Pace)
+	pace := newPacer(ctx, session, request.AtOnce)
+	rollPlan, err := plan.MakeRoll(session.Network, snapshot, rolling, pace.Batcher)
 	if err == nil {
-		err = preview(ctx, pace, restart.New(session, opts.Patience), snapshot, rollPlan, transitions)
+		err = completePlan(ctx, pace, restart.New(session, opts.Timeouts), snapshot, rollPlan, transitions)
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
 	rollPlan.Warnings = append(rollPlan.Warnings, exclusionWarnings...)
-	if err := refuseOutdatedPod(session, snapshot); err != nil {
-		rollPlan.Warnings = append(rollPlan.Warnings, step.Advice(err))
+	if err := requireNoOutdatedPod(session, snapshot); err != nil {
+		rollPlan.Warnings = append(rollPlan.Warnings, step.ErrorAdvice(err))
 	}
-	rollPlan.Predict(snapshot.Placement())
-	session.NoteHeight(snapshot.Height, snapshot.Taken)
-	return planning.Accept(ctx, session, rollPlan)
+	rollPlan.AddDomainForecasts(snapshot.Placement())
+	session.RecordRecentHeight(snapshot.Height, snapshot.TakenAt)
+	return planning.PrintAndRecord(ctx, session, rollPlan)
 }
 
 // earlierRoll returns the recorded roll that this run may continue, or nil. The watcher (the Deployment that runs the
 // reconciliation) plans each new roll from the observed state, so it continues a recorded roll only when it resumes
 // one.
-func earlierRoll(session *step.Session, recorded plan.Plan) *plan.Rolling {
-	if session.InWatcher() && !session.Common.Resume {
+func earlierRoll(session *step.Session, recorded plan.Plan) *plan.RollingRestart {
+	if session.IsRepairInWatcher() && !session.Common.Resume {
 		return nil
 	}
-	return recorded.Rolling.In(session.Order)
+	return recorded.RollingRestart.WithCurrentOrdinals(session.Layout)
 }
 
 // repeatsFailure reports whether a roll would deploy a template with which a validator has failed.
-func repeatsFailure(session *step.Session, snapshot *census.Census, rolling plan.Rolling) bool {
-	return rolling.Fresh && rollout.Of(session.Network, snapshot.Units).FailedBefore(rolling.Left(snapshot)...) &&
+func repeatsFailure(session *step.Session, snapshot *census.Census, rolling plan.RollingRestart) bool {
+	return rolling.DeploysTemplate && rollout.NewPlanner(session.Network, snapshot.NodeStates).HasFailedTemplate(rolling.RemainingNodes(snapshot)...) &&
 		!control.Disabled("failed-revisions")
 }
 
 // takeUpToDateCensus returns a snapshot of the pods, the nodes and the chain. It first waits until the StatefulSet
 // controller has observed the current specs, so that the revisions are up to date.
-func observedCensus(ctx context.Context, session *step.Session, opts planning.Options) (*census.Census, error) {
-	if snapshot, err := planning.Census(ctx, session); err != nil || !snapshot.Units.Unobserved() {
+func takeUpToDateCensus(ctx context.Context, session *step.Session, opts planning.Options) (*census.Census, error) {
+	if snapshot, err := planning.TakeCensus(ctx, session); err != nil || !snapshot.NodeStates.HasUnobservedChange() {
 		return snapshot, err
 	}
-	if _, err := gate.New(session, opts.Patience).Units(ctx); err != nil {
+	if _, err := gate.New(session, opts.Timeouts).ListNodeStates(ctx); err != nil {
 		return nil, err
 	}
-	return planning.Census(ctx, session)
+	return planning.TakeCensus(ctx, session)
 }
 
 // checkEarlierAttempt returns an error if this run is a retry that must not continue: the pod template has changed
 // since the earlier attempt, or a restart of that attempt has failed.
-func refuseRetry(session *step.Session, snapshot *census.Census, earlier *plan.Rolling) error {
-	if earlier == nil || earlier.Run != session.Common.RunUID {
+func checkEarlierAttempt(session *step.Session, snapshot *census.Census, earlier *plan.RollingRestart) error {
+	if earlier == nil || earlier.RunUID != session.Common.RunUID {
 		return nil
 	}
-	templateChanged := earlier.Fresh && earlier.Template != snapshot.Units.Templates(earlier.Ordinals)
+	templateChanged := earlier.DeploysTemplate && earlier.TemplatesHash != snapshot.NodeStates.TemplatesHash(earlier.Ordinals)
 	if templateChanged && !session.Common.Resume && !control.Disabled("retry-keeps-template") {
-		return changedSincePlan()
+		return templateChangedError()
 	}
 	// The earlier attempt may have been killed before it could report a failed restart.
-	for _, ordinal := range earlier.Ordinals.Without(earlier.Left(snapshot)) {
-		if err := gate.RejectedSettings(snapshot.Units, ordinal); err != nil {
+	for _, ordinal := range earlier.Ordinals.Without(earlier.RemainingNodes(snapshot)) {
+		if err := gate.CheckSettingsAccepted(snapshot.NodeStates, ordinal); err != nil {
 			return err
 		}
-		if record := network.Transition(session.Network, ordinal); record != nil && !session.Common.Resume {
+		if record := network.TransitionOf(session.Network, ordinal); record != nil && !session.Common.Resume {
 			return fault.New(fault.TimedOut, "%s has not signed since its restart: %s",
-				snapshot.Title(ordinal), network.Advice(session.Network, cmp.Or(record.Stalled, restart.ErrInconclusive.Error()))).
-				Hint("find the cause with: %s", remedy.Doctor())
+				snapshot.DisplayName(ordinal), network.AdviceFromMessage(session.Network, cmp.Or(record.Stalled, restart.ErrInconclusive.Error()))).
+				WithAdvice("find the cause with: %s", remedy.Doctor())
 		}
 	}
 	return nil
@@ -152,71 +152,71 @@ func refuseRetry(session *step.Session, snapshot *census.Census, earlier *plan.R
 
 // checkTemplateUnchangedSinceStart returns an error if this run is a retry, and the pod template was written after the
 // first attempt. It is the fallback for checkEarlierAttempt when another run has overwritten the recorded plan.
-func refuseLaterTemplate(
-	ctx context.Context, session *step.Session, snapshot *census.Census, rolling plan.Rolling, earlier *plan.Rolling,
+func checkTemplateUnchangedSinceStart(
+	ctx context.Context, session *step.Session, snapshot *census.Census, rolling plan.RollingRestart, earlier *plan.RollingRestart,
 ) error {
 	attempt := slices.IndexFunc(session.Network.Status.History, func(op v1alpha1.Operation) bool {
 		return op.Run.UID == session.Common.RunUID && op.StartedAt != nil
 	})
 	retried := attempt >= 0 && session.Network.Status.LastOperation != nil && session.Network.Status.LastOperation.Retries > 0
-	hasOwnPlan := earlier != nil && earlier.Run == session.Common.RunUID
-	needsCheck := retried && rolling.Fresh && !session.Common.Repair
+	hasOwnPlan := earlier != nil && earlier.RunUID == session.Common.RunUID
+	needsCheck := retried && rolling.DeploysTemplate && !session.Common.Repair
 	if !needsCheck || hasOwnPlan {
 		return nil
 	}
 	checked := map[string]bool{}
-	for _, ordinal := range rolling.Left(snapshot) {
-		unit := snapshot.Units.Each[ordinal]
-		if !unit.Old || checked[unit.Template] {
+	for _, ordinal := range rolling.RemainingNodes(snapshot) {
+		unit := snapshot.NodeStates.ByOrdinal[ordinal]
+		if !unit.IsOutdated || checked[unit.TemplateRevision] {
 			continue
 		}
-		checked[unit.Template] = true
-		templateCreated, err := workload.RevisionCreated(ctx, session.ClientsOf(ordinal), unit.Template)
+		checked[unit.TemplateRevision] = true
+		templateCreated, err := workload.RevisionCreated(ctx, session.ClientsOf(ordinal), unit.TemplateRevision)
 		if err != nil {
 			return err
 		}
 		if templateCreated.After(session.Network.Status.History[attempt].StartedAt.Time) {
-			return changedSincePlan()
+			return templateChangedError()
 		}
 	}
 	return nil
 }
 
-func changedSincePlan() error {
+func templateChangedError() error {
 	return fault.New(fault.Refused, "the pod template was changed after this run was planned, so no further validator is restarted").
-		Hint("to deploy the changed template, run: %s", remedy.Roll())
+		WithAdvice("to deploy the changed template, run: %s", remedy.Roll())
 }
 
 // chooseRestarts decides which validators this run restarts.
-func chooseRestarts(session *step.Session, snapshot *census.Census, request Request, recordedPlan plan.Plan) (rolling plan.Rolling) {
-	names, earlier := session.Common.Names, recordedPlan.Rolling
+func chooseRestarts(session *step.Session, snapshot *census.Census, request Request, recordedPlan plan.Plan) (rolling plan.RollingRestart) {
+	names, earlier := session.Common.Names, recordedPlan.RollingRestart
 	reportsOnly := session.Network.Spec.Drift.Policy == v1alpha1.DriftReport && !session.Network.Spec.Drift.Rolls()
-	nothingRecorded := earlier == nil && recordedPlan.Asked == nil
+	nothingRecorded := earlier == nil && recordedPlan.Request == nil
 	templateChanged := func() bool {
-		return earlier != nil && earlier.Fresh && earlier.Template != snapshot.Units.Templates(earlier.Ordinals)
+		return earlier != nil && earlier.DeploysTemplate && earlier.TemplatesHash != snapshot.NodeStates.TemplatesHash(earlier.Ordinals)
 	}
 	switch resume := session.Common.Resume; {
 	case resume && (reportsOnly || nothingRecorded):
 	// The run only finishes the restarts that are already recorded.
 	case resume && templateChanged():
 	// Restart nothing, because no user has requested the current template.
-	case earlier != nil && (resume || earlier.Run == session.Common.RunUID):
-		rolling = earlier.Rest(snapshot) // an earlier attempt may have restarted some validators
+	case earlier != nil && (resume || earlier.RunUID == session.Common.RunUID):
+		rolling = earlier.Remainder(snapshot) // an earlier attempt may have restarted some validators
 		if resume {
 			rolling.Resumptions++
 		}
 	default:
 		if resume {
-			names, request.NoRollback = recordedPlan.Asked.Names, recordedPlan.Asked.NoRollback
+			names, request.NoRollback = recordedPlan.Request.Names, recordedPlan.Request.NoRollback
 		}
 		var named roster.Ordinals
 		for _, name := range names {
-			o, _ := session.Order.Ordinal(name) // Session.Choose has checked the name
-			named = named.And(roster.Ordinals{o})
+			o, _ := session.Layout.Ordinal(name) // Session.SelectValidators has checked the name
+			named = named.Union(roster.Ordinals{o})
 		}
-		rolling = plan.StartRoll(session.Network, snapshot, session.Wanted, named, earlier)
+		rolling = plan.NewRollingRestart(session.Network, snapshot, session.DesiredValidators, named, earlier)
 		rolling.NoRollback = request.NoRollback
 	}
-	rolling.Run = session.Common.RunUID
+	rolling.RunUID = session.Common.RunUID
 	return rolling
 }

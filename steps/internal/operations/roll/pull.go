@@ -18,31 +18,31 @@ import (
 // if a pull fails. If waited is true, the state may have changed during the pull, and the caller must choose the batch
 // again.
 func (r *roller) pullImages(ctx context.Context, batch map[int]*v1alpha1.Transition) (waited bool, _ error) {
-	snapshot := r.gate.Last
-	isWorking := func(ordinal int) bool { return gate.Works(snapshot, snapshot.Units, ordinal) }
-	if r.pulled || !slices.ContainsFunc(slices.Collect(maps.Keys(batch)), isWorking) {
+	snapshot := r.runner.LastCensus
+	isWorking := func(ordinal int) bool { return gate.IsWorking(snapshot, snapshot.NodeStates, ordinal) }
+	if r.imagesPulled || !slices.ContainsFunc(slices.Collect(maps.Keys(batch)), isWorking) {
 		return false, nil
 	}
-	r.pulled = true
-	facts := rollout.Of(r.s.Network, snapshot.Units)
+	r.imagesPulled = true
+	facts := rollout.NewPlanner(r.session.Network, snapshot.NodeStates)
 	var restarts []restartcheck.Restart
-	for _, ordinal := range r.Left(snapshot) {
-		target := facts.Target(ordinal, rollout.Request{Fresh: r.Fresh, NoRollback: r.NoRollback})
+	for _, ordinal := range r.RemainingNodes(snapshot) {
+		target := facts.RestartTarget(ordinal, rollout.RestartRequest{DeploysTemplate: r.DeploysTemplate, NoRollback: r.NoRollback})
 		t := &v1alpha1.Transition{
-			Kind: v1alpha1.TransitionRestart, FromRevision: target.From, ToRevision: target.Run, NoRollback: target.NoRollback,
+			Kind: v1alpha1.TransitionRestart, FromRevision: target.FromRevision, ToRevision: target.ToRevision, NoRollback: target.NoRollback,
 		}
-		restarts = append(restarts, gate.RestartOf(ordinal, t))
+		restarts = append(restarts, gate.RestartCheckInput(ordinal, t))
 	}
-	result, err := r.gate.PullImages(ctx, snapshot.Units, restarts, imagepull.AllImages, r.gate.Patience.ReadyTimeout)
+	result, err := r.runner.PullImages(ctx, snapshot.NodeStates, restarts, imagepull.AllImages, r.runner.Timeouts.ReadyTimeout)
 	failure := result.Failure
 	if err != nil || failure == nil {
 		return result.Waited, err
 	}
-	if failure.OfTemplate { // mark the template as failed, so that the periodic reconciliation does not roll it out again
-		template := snapshot.Units.Each[failure.Ordinal].Template
-		if err := r.gate.Record(ctx, func(vnet *v1alpha1.ValidatorNetwork) { network.FailRollout(vnet, template) }); err != nil {
+	if failure.CausedByTemplate { // mark the template as failed, so that the periodic reconciliation does not roll it out again
+		template := snapshot.NodeStates.ByOrdinal[failure.Ordinal].TemplateRevision
+		if err := r.runner.UpdateStatus(ctx, func(vnet *v1alpha1.ValidatorNetwork) { network.FailRollout(vnet, template) }); err != nil {
 			return false, err
 		}
 	}
-	return false, failure.Refusal(snapshot.Units)
+	return false, failure.RestartError(snapshot.NodeStates)
 }

@@ -18,22 +18,22 @@ import (
 // Such an extra restart is called a redial.
 
 // errReconnectFirst reports that the next batch is a redial, and not a regular step of the roll.
-var errRedial = errors.New("a dependent validator restarts first")
+var errReconnectFirst = errors.New("a dependent validator restarts first")
 
 // planRestartWithSameRevision plans the restart of a validator with its current pod template instead of the new one.
-func (r *roller) keepRevision(
+func (r *roller) planRestartWithSameRevision(
 	ctx context.Context, snapshot *census.Census, validator census.Validator,
 ) (map[int]*v1alpha1.Transition, error) {
-	record, err := gate.PlanRestart(ctx, r.s, snapshot, validator, gate.Intent{})
+	record, err := gate.PlanRestart(ctx, r.session, snapshot, validator, gate.RestartOptions{})
 	return map[int]*v1alpha1.Transition{validator.Ordinal: record}, err
 }
 
 // redial restarts validators so that their nodes resolve and dial their peers again.
 func (r *roller) redial(ctx context.Context, batch map[int]*v1alpha1.Transition) error {
-	skipped, err := r.gate.Restart(ctx, batch, nil)
+	skipped, err := r.runner.Restart(ctx, batch, nil)
 	for o := range batch {
 		if !skipped.Has(o) {
-			r.redialed[o]++
+			r.redialCount[o]++
 		}
 	}
 	return err
@@ -48,7 +48,7 @@ const maxFailedRolls = 3
 // removal of a halt height is worth that cost.
 func (r *roller) maxRedials(snapshot *census.Census) int {
 	failed := r.Resumptions
-	for i, op := range network.Operations(r.s.Network) {
+	for i, op := range network.OperationsNewestFirst(r.session.Network) {
 		if op.Type != operation.Roll || i > 2*maxFailedRolls { // each attempt may be followed by a run that only verifies its last redial
 			break
 		}
@@ -56,7 +56,7 @@ func (r *roller) maxRedials(snapshot *census.Census) int {
 			failed++
 		}
 	}
-	if r.s.Common.Repair && failed >= maxFailedRolls && !plan.PendingHaltHeight(r.s.Network, snapshot, r.s.Wanted).Removes() {
+	if r.session.Common.Repair && failed >= maxFailedRolls && !plan.PendingHaltHeight(r.session.Network, snapshot, r.session.DesiredValidators).IsRemoval() {
 		return 0
 	}
 	return restart.MaxRedials

@@ -33,16 +33,16 @@ import (
 
 // Limits bound a roll.
 type Limits struct {
-	AtOnce operation.AtOnce
+	AtOnce operation.RestartLimit
 	// UnavailableWait is how long to wait for an unavailable validator before a restart is refused.
-	Settle step.Limit
+	UnavailableWait step.WaitLimit
 }
 
 // Run restarts the validators of a plan.
-func Run(ctx context.Context, session *step.Session, runner *restart.Runner, rolling plan.Rolling, limits Limits) (step.Result, error) {
+func Run(ctx context.Context, session *step.Session, runner *restart.Runner, rolling plan.RollingRestart, limits Limits) (step.Result, error) {
 	r := roller{
-		s: session, limits: limits, gate: runner, Rolling: rolling, pace: newPace(ctx, session, limits.AtOnce),
-		restartCount: map[int]int{}, redialed: map[int]int{}, confirmed: map[types.UID]bool{},
+		session: session, limits: limits, runner: runner, RollingRestart: rolling, pacer: newPacer(ctx, session, limits.AtOnce),
+		restartCount: map[int]int{}, redialCount: map[int]int{}, haltHeightConfirmed: map[types.UID]bool{},
 	}
 	return r.run(ctx)
 }
@@ -50,39 +50,39 @@ func Run(ctx context.Context, session *step.Session, runner *restart.Runner, rol
 // Result returns the step result that reports how many nodes were restarted and sign again.
 func Result(restarted int, runner *restart.Runner) step.Result {
 	noun := "validator"
-	if runner.Last != nil && len(runner.Last.Further) > 0 {
+	if runner.LastCensus != nil && len(runner.LastCensus.AuxiliaryNodes) > 0 {
 		noun = "node"
 	}
 	message := fmt.Sprintf("%s restarted and signing again; longest gap between blocks %s",
-		plan.Count(restarted, noun), runner.Gap.Round(100*time.Millisecond))
+		plan.CountNoun(restarted, noun), runner.LongestBlockGap.Round(100*time.Millisecond))
 	return step.Result{Message: message, Outputs: map[string]string{"restarted": strconv.Itoa(restarted)}}
 }
 
 // roller restarts the validators of one plan.
 type roller struct {
-	s      *step.Session
-	limits Limits
-	gate   *restart.Runner
-	pace   *pace
-	plan.Rolling
+	session *step.Session
+	limits  Limits
+	runner  *restart.Runner
+	pacer   *pacer
+	plan.RollingRestart
 	restartCount map[int]int     // how often this run has restarted each validator, by ordinal
-	redialed     map[int]int     // how often it has restarted a validator only so that its node dials its peers again
-	signed       roster.Ordinals // the validators that this run has seen sign
-	jailed       []string        // restarted validators that cannot sign until they are unjailed
-	pulled       bool            // the images were pulled in advance
-	halted       bool            // the last batch was chosen on a halted chain
+	redialCount  map[int]int     // how often it has restarted a validator only so that its node dials its peers again
+	seenSigning  roster.Ordinals // the validators that this run has seen sign
+	jailedNames  []string        // restarted validators that cannot sign until they are unjailed
+	imagesPulled bool            // the images were pulled in advance
+	chainHalted  bool            // the last batch was chosen on a halted chain
 
-	confirmed map[types.UID]bool // the pods whose node has confirmed its halt height
+	haltHeightConfirmed map[types.UID]bool // the pods whose node has confirmed its halt height
 }
 
 func (r *roller) run(ctx context.Context) (step.Result, error) {
-	if _, err := r.gate.Pause(ctx); err != nil {
+	if _, err := r.runner.PauseRollouts(ctx); err != nil {
 		return step.Result{}, err
 	}
 	warnings := settingsWarnings{}
 	for {
-		batch, nodes, err := r.next(ctx)
-		if errors.Is(err, errRedial) {
+		batch, nodes, err := r.awaitNextBatch(ctx)
+		if errors.Is(err, errReconnectFirst) {
 			err = r.redial(ctx, batch)
 			if err == nil {
 				continue
@@ -94,7 +94,7 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 		if len(batch) == 0 {
 			break
 		}
-		if !r.halted {
+		if !r.chainHalted {
 			if waited, err := r.pullImages(ctx, batch); err != nil {
 				return step.Result{}, err
 			} else if waited {
@@ -105,10 +105,10 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 			r.restartCount[ordinal]++
 		}
 		var moreRestarts restart.MoreRestarts
-		if r.halted {
+		if r.chainHalted {
 			moreRestarts = r.planNewlyFailed
 		}
-		skipped, err := r.gate.Restart(ctx, batch, moreRestarts)
+		skipped, err := r.runner.Restart(ctx, batch, moreRestarts)
 		if err != nil {
 			return step.Result{}, err
 		}
@@ -118,35 +118,35 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 				delete(r.restartCount, ordinal)
 			}
 		}
-		warnings.relay(ctx, r.s, r.gate.Last.Units, batch)
-		r.pace.pass(slices.DeleteFunc(nodes, func(validator census.Validator) bool { return skipped.Has(validator.Ordinal) }))
+		warnings.logUnknownSettings(ctx, r.session, r.runner.LastCensus.NodeStates, batch)
+		r.pacer.recordSuccess(slices.DeleteFunc(nodes, func(validator census.Validator) bool { return skipped.Has(validator.Ordinal) }))
 	}
-	if err := r.gate.Settle(ctx); err != nil {
+	if err := r.runner.SettleUpdateStrategies(ctx); err != nil {
 		return r.result(), err
 	}
-	return r.result(), refuseOutdatedPod(r.s, r.gate.Last)
+	return r.result(), requireNoOutdatedPod(r.session, r.runner.LastCensus)
 }
 
 // requireNoOutdatedPod returns an error if a user has rolled the whole network, and a pod had to keep its old revision.
 // It is the last check of a roll, because the other pods may need the new template urgently. A run of the periodic
 // reconciliation skips the check, because the reconciliation reports outdated pods itself.
-func refuseOutdatedPod(session *step.Session, snapshot *census.Census) error {
+func requireNoOutdatedPod(session *step.Session, snapshot *census.Census) error {
 	wholeNetwork := session.Common.Operation == operation.Roll && len(session.Common.Names) == 0
-	if !wholeNetwork || session.Common.Resume || session.ByReconcile() {
+	if !wholeNetwork || session.Common.Resume || session.IsStartedByReconcile() {
 		return nil
 	}
-	return plan.RefuseStraggler(session.Network, snapshot.Units)
+	return plan.CheckNoPreUpgradePod(session.Network, snapshot.NodeStates)
 }
 
 func (r *roller) result() step.Result {
 	restarted := len(r.restartCount)
-	res := Result(restarted, r.gate)
+	res := Result(restarted, r.runner)
 	if slices.ContainsFunc(r.Ordinals, roster.IsFollower) {
 		res.Message = fmt.Sprintf("%s restarted and working again; longest gap between blocks %s",
-			plan.Count(restarted, "node"), r.gate.Gap.Round(100*time.Millisecond))
+			plan.CountNoun(restarted, "node"), r.runner.LongestBlockGap.Round(100*time.Millisecond))
 	}
-	if len(r.jailed) > 0 {
-		res.Message = fmt.Sprintf("%s restarted; synced, but still jailed: %s", plan.Count(restarted, "validator"), fault.Names(r.jailed))
+	if len(r.jailedNames) > 0 {
+		res.Message = fmt.Sprintf("%s restarted; synced, but still jailed: %s", plan.CountNoun(restarted, "validator"), fault.JoinNames(r.jailedNames))
 	}
 	return res
 }
@@ -156,18 +156,18 @@ const maxRestarts = 3
 
 // signatureEvidenceLifetime is how long the signatures that verified the previous batch count as evidence that the
 // chain is running. They expire because the run may spend time on a redial after it has seen them.
-const proofValidity = 5 * time.Second
+const signatureEvidenceLifetime = 5 * time.Second
 
 // awaitNextBatch waits until a batch of validators may be restarted, and returns their transitions and nodes. The batch is
 // empty when the roll is complete.
-func (r *roller) next(ctx context.Context) (batch map[int]*v1alpha1.Transition, nodes []census.Validator, err error) {
-	wait := &batchWait{roller: r, afterProof: len(r.restartCount) > 0 && time.Since(r.gate.Last.Taken) < proofValidity}
-	if r.gate.Last == nil {
-		wait.first = r.s.PassedHeight(time.Now())
+func (r *roller) awaitNextBatch(ctx context.Context) (batch map[int]*v1alpha1.Transition, nodes []census.Validator, err error) {
+	wait := &batchWait{roller: r, justSawBlocks: len(r.restartCount) > 0 && time.Since(r.runner.LastCensus.TakenAt) < signatureEvidenceLifetime}
+	if r.runner.LastCensus == nil {
+		wait.startHeight = r.session.RecentHeight(time.Now())
 	}
-	err = r.s.WaitBlocks(ctx, "the next restart", r.limits.Settle, time.Second, wait.poll)
-	if err == nil && wait.redials {
-		err = errRedial
+	err = r.session.WaitOnBlocks(ctx, "the next restart", r.limits.UnavailableWait, time.Second, wait.poll)
+	if err == nil && wait.onlyReconnects {
+		err = errReconnectFirst
 	}
 	return wait.batch, wait.nodes, err
 }
@@ -175,135 +175,135 @@ func (r *roller) next(ctx context.Context) (batch map[int]*v1alpha1.Transition, 
 // batchWait holds the state of the wait for the next batch.
 type batchWait struct {
 	*roller
-	first   int64 // the height of the plan, or else the height at the first poll
-	batch   map[int]*v1alpha1.Transition
-	nodes   []census.Validator // the nodes of the batch
-	redials bool               // the batch only reconnects a node
+	startHeight    int64 // the height of the plan, or else the height at the first poll
+	batch          map[int]*v1alpha1.Transition
+	nodes          []census.Validator // the nodes of the batch
+	onlyReconnects bool               // the batch only reconnects a node
 	// justSawBlocks is true if the verification of the previous batch has just seen new blocks.
-	afterProof bool
+	justSawBlocks bool
 }
 
-func (w *batchWait) census(ctx context.Context) (*census.Census, error) {
-	if w.afterProof && w.first == 0 {
-		return w.gate.DecideAfterProof(ctx)
+func (w *batchWait) takeCensus(ctx context.Context) (*census.Census, error) {
+	if w.justSawBlocks && w.startHeight == 0 {
+		return w.runner.ReuseOrTakeCensusWithPeers(ctx)
 	}
-	return w.gate.Decide(ctx)
+	return w.runner.TakeCensusWithPeers(ctx)
 }
 
-func (w *batchWait) poll(ctx context.Context, pulse *step.Pulse) (_ step.Outcome, err error) {
-	snapshot, err := w.census(ctx)
+func (w *batchWait) poll(ctx context.Context, pulse *step.BlockMonitor) (_ step.PollResult, err error) {
+	snapshot, err := w.takeCensus(ctx)
 	if err != nil {
-		return step.Outcome{}, err
+		return step.PollResult{}, err
 	}
-	if snapshot.Units.Unobserved() {
+	if snapshot.NodeStates.HasUnobservedChange() {
 		return step.Waiting("the StatefulSet controller"), nil
 	}
-	w.noteSigning(snapshot)
-	if err := w.refuseToContinue(ctx, snapshot); err != nil {
-		return step.Outcome{}, err
+	w.recordSigningValidators(snapshot)
+	if err := w.checkMayContinue(ctx, snapshot); err != nil {
+		return step.PollResult{}, err
 	}
-	if w.first == 0 {
-		w.first = snapshot.Height
+	if w.startHeight == 0 {
+		w.startHeight = snapshot.Height
 	}
-	remaining := w.Left(snapshot).And(w.fellSilent(snapshot))
-	w.halted = snapshot.Halted() || pulse.HaltSuspected()
-	chainAdvances := w.afterProof || snapshot.Height > w.first ||
-		pulse.Idle() || control.Disabled("restart-quorum")
+	remaining := w.RemainingNodes(snapshot).Union(w.stoppedSigning(snapshot))
+	w.chainHalted = snapshot.IsHalted() || pulse.IsHaltSuspected()
+	chainAdvances := w.justSawBlocks || snapshot.Height > w.startHeight ||
+		pulse.IsIdle() || control.Disabled("restart-quorum")
 	removesHaltHeight := func() bool {
-		return snapshot.Halted() && plan.PendingHaltHeight(w.s.Network, snapshot, w.s.Wanted).Removes()
+		return snapshot.IsHalted() && plan.PendingHaltHeight(w.session.Network, snapshot, w.session.DesiredValidators).IsRemoval()
 	}
 	var chosen []census.Validator
 	var refusal error
 	switch {
 	case len(remaining) == 0:
 		w.batch = nil
-		return step.DoneUnless(w.checkAllSigning(snapshot)), nil
-	case w.templateChanged(snapshot):
-		return step.Outcome{}, w.refuseTemplate(ctx)
-	case w.halted && w.s.Common.Resume && !removesHaltHeight():
-		return step.Outcome{}, fault.New(fault.Refused, "the chain is halted at height %d, so the roll is not continued", snapshot.Height).
-			Hint("find the cause with: %s", remedy.Doctor())
-	case w.halted:
+		return step.DoneIfNil(w.checkAllSigning(snapshot)), nil
+	case w.hasTemplateChanged(snapshot):
+		return step.PollResult{}, w.describeTemplateChange(ctx)
+	case w.chainHalted && w.session.Common.Resume && !removesHaltHeight():
+		return step.PollResult{}, fault.New(fault.Refused, "the chain is halted at height %d, so the roll is not continued", snapshot.Height).
+			WithAdvice("find the cause with: %s", remedy.Doctor())
+	case w.chainHalted:
 		chosen, refusal = w.chooseWhileHalted(snapshot, remaining)
 	case !chainAdvances:
 		return step.Waitingf("a block after height %d", snapshot.Height), nil
 	default:
-		chosen, refusal = w.choose(ctx, snapshot, remaining)
+		chosen, refusal = w.chooseBatch(ctx, snapshot, remaining)
 	}
-	if err := w.refuseScaledAway(snapshot); err != nil && refusal != nil {
-		return step.Outcome{}, err
+	if err := w.requireNoneScaledDown(snapshot); err != nil && refusal != nil {
+		return step.PollResult{}, err
 	}
-	return w.admit(ctx, pulse, snapshot, chosen, refusal)
+	return w.setBatch(ctx, pulse, snapshot, chosen, refusal)
 }
 
 // checkMayContinue ends the roll if a validator was jailed, a restarted pod has failed, or a halt height is at risk.
-func (r *roller) refuseToContinue(ctx context.Context, snapshot *census.Census) error {
-	err := r.refuseJailed(snapshot)
+func (r *roller) checkMayContinue(ctx context.Context, snapshot *census.Census) error {
+	err := r.requireNoneJailed(snapshot)
 	if err == nil && r.hasTimeForTrials(snapshot) {
-		err = r.gate.RecheckTrials(ctx, snapshot)
+		err = r.runner.RecheckTrials(ctx, snapshot)
 	}
 	if err == nil {
-		err = r.refuseUnconfirmed(ctx, snapshot)
+		err = r.requireHaltHeightConfirmed(ctx, snapshot)
 	}
 	if err != nil {
 		return err
 	}
-	return r.refuseTooSlow(ctx, snapshot)
+	return r.checkHaltHeightReachableInTime(ctx, snapshot)
 }
 
 // hasTimeForTrials reports whether the roll can wait for trials: the chain is not halted, and no halt height is pending.
 func (r *roller) hasTimeForTrials(snapshot *census.Census) bool {
-	return !r.halted && !snapshot.Halted() && plan.PendingHaltHeight(r.s.Network, snapshot, r.s.Wanted).Empty()
+	return !r.chainHalted && !snapshot.IsHalted() && plan.PendingHaltHeight(r.session.Network, snapshot, r.session.DesiredValidators).Empty()
 }
 
 // setBatch sets the batch to the chosen validators, or to a node that needs a redial first. refusal is the reason why
 // no validator was chosen, if any.
-func (w *batchWait) admit(
-	ctx context.Context, pulse *step.Pulse, snapshot *census.Census, chosen []census.Validator, refusal error,
-) (_ step.Outcome, err error) {
-	if validator := w.mayResume(snapshot, chosen); validator != nil && !pulse.Idle() {
-		return step.Waiting(snapshot.Title(validator.Ordinal) + " to sign again after the previous restart").WithProgress(true), nil
+func (w *batchWait) setBatch(
+	ctx context.Context, pulse *step.BlockMonitor, snapshot *census.Census, chosen []census.Validator, refusal error,
+) (_ step.PollResult, err error) {
+	if validator := w.findRecentlyDisconnected(snapshot, chosen); validator != nil && !pulse.IsIdle() {
+		return step.Waiting(snapshot.DisplayName(validator.Ordinal) + " to sign again after the previous restart").WithProgress(true), nil
 	}
-	dependent := plan.Redial(w.s.Network, snapshot, refusal, w.redialed, w.maxRedials(snapshot))
-	w.redials = dependent != nil
+	dependent := plan.NextRestartToReconnect(w.session.Network, snapshot, refusal, w.redialCount, w.maxRedials(snapshot))
+	w.onlyReconnects = dependent != nil
 	switch {
-	case w.redials && restart.FreshAddresses(snapshot.Units, w.s.Now(), dependent.Ordinal):
-		waitingFor := "DNS caches to expire, before " + snapshot.Title(dependent.Ordinal) + " is restarted to connect to more peers"
+	case w.onlyReconnects && restart.DNSCacheMayBeStale(snapshot.NodeStates, w.session.Now(), dependent.Ordinal):
+		waitingFor := "DNS caches to expire, before " + snapshot.DisplayName(dependent.Ordinal) + " is restarted to connect to more peers"
 		return step.Waiting(waitingFor).WithProgress(true), nil
-	case w.redials:
+	case w.onlyReconnects:
 		chosen, refusal = []census.Validator{*dependent}, nil
-		w.batch, err = w.keepRevision(ctx, snapshot, *dependent)
+		w.batch, err = w.planRestartWithSameRevision(ctx, snapshot, *dependent)
 	case refusal != nil:
-		return step.DoneUnless(refusal), nil
+		return step.DoneIfNil(refusal), nil
 	default:
-		w.batch, err = w.transitions(ctx, snapshot, chosen)
+		w.batch, err = w.planTransitions(ctx, snapshot, chosen)
 	}
 	if err != nil {
-		return step.Outcome{}, err
+		return step.PollResult{}, err
 	}
 	w.nodes = chosen
 	for _, validator := range chosen {
-		if refusal == nil && !w.halted {
-			refusal = w.gate.CheckJailRisk(ctx, snapshot, validator, w.batch[validator.Ordinal])
+		if refusal == nil && !w.chainHalted {
+			refusal = w.runner.CheckJailRisk(ctx, snapshot, validator, w.batch[validator.Ordinal])
 		}
 	}
-	return step.DoneUnless(refusal), nil
+	return step.DoneIfNil(refusal), nil
 }
 
 // planNewlyFailed returns transitions for the roll's remaining validators whose pods have become unready. On a halted
 // chain, they are added to the batch in progress.
 func (r *roller) planNewlyFailed(ctx context.Context) (map[int]*v1alpha1.Transition, error) {
 	batch := map[int]*v1alpha1.Transition{}
-	snapshot, err := r.gate.Census(ctx)
-	if fault.Is(err, fault.Transient) {
+	snapshot, err := r.runner.TakeCensus(ctx)
+	if fault.HasCode(err, fault.Transient) {
 		return batch, nil // the caller polls again
 	}
-	if err != nil || snapshot.Units.Unobserved() || r.templateChanged(snapshot) {
+	if err != nil || snapshot.NodeStates.HasUnobservedChange() || r.hasTemplateChanged(snapshot) {
 		return batch, err
 	}
-	remaining := slices.DeleteFunc(r.Left(snapshot), func(ordinal int) bool { return r.restartCount[ordinal] > 0 })
+	remaining := slices.DeleteFunc(r.RemainingNodes(snapshot), func(ordinal int) bool { return r.restartCount[ordinal] > 0 })
 	chosen, _ := plan.RestartsWhileHalted(snapshot, remaining) // its only error means that the batch is empty
-	batch, err = r.transitions(ctx, snapshot, chosen)
+	batch, err = r.planTransitions(ctx, snapshot, chosen)
 	for ordinal := range batch {
 		r.restartCount[ordinal]++
 	}
@@ -311,14 +311,14 @@ func (r *roller) planNewlyFailed(ctx context.Context) (map[int]*v1alpha1.Transit
 }
 
 // chooseBatch returns the next batch on a running chain.
-func (r *roller) choose(ctx context.Context, snapshot *census.Census, remaining roster.Ordinals) ([]census.Validator, error) {
-	if atOnce := r.pace.Size(snapshot, remaining); atOnce > 1 && plan.NeedsZones(r.s.Network, atOnce) {
-		r.s.ReadZones(ctx, snapshot)
+func (r *roller) chooseBatch(ctx context.Context, snapshot *census.Census, remaining roster.Ordinals) ([]census.Validator, error) {
+	if atOnce := r.pacer.MaxBatchSize(snapshot, remaining); atOnce > 1 && plan.NeedsZones(r.session.Network, atOnce) {
+		r.session.ReadZones(ctx, snapshot)
 	}
-	batch, waitFor, err := r.pace.Next(r.s.Network, snapshot.Confirmed(), r.Rolling, remaining)
+	batch, waitFor, err := r.pacer.NextBatch(r.session.Network, snapshot.WithConfirmedPower(), r.RollingRestart, remaining)
 	if waitFor != "" {
 		return nil, fault.New(fault.Refused, "no validator was restarted: timed out waiting for %s", waitFor).
-			Hint("find the cause with %s; to restart the unavailable validator, run: %s", remedy.Status(), remedy.Roll("NAME"))
+			WithAdvice("find the cause with %s; to restart the unavailable validator, run: %s", remedy.Status(), remedy.Roll("NAME"))
 	}
 	return batch, err
 }
@@ -331,18 +331,18 @@ func (r *roller) chooseWhileHalted(snapshot *census.Census, remaining roster.Ord
 	}
 	batch, err := plan.RestartsWhileHalted(snapshot, remaining)
 	failing := func(validator census.Validator) bool {
-		return !gate.Returning(snapshot, validator.Pod, plan.RestartTime(r.s.Network))
+		return !gate.IsFreshlyRestarted(snapshot, validator.Pod, plan.RestartTime(r.session.Network))
 	}
 	if err != nil || slices.ContainsFunc(batch, failing) {
 		return batch, err
 	}
 	return nil, fault.New(fault.Refused, "the chain is halted at height %d, and %s is still starting", snapshot.Height,
-		snapshot.Title(batch[0].Ordinal)).
-		Hint("follow the start with %s, then %s", remedy.Status(), remedy.CommandAgain)
+		snapshot.DisplayName(batch[0].Ordinal)).
+		WithAdvice("follow the start with %s, then %s", remedy.Status(), remedy.RunCommandAgain)
 }
 
 // planTransitions plans the restart of each chosen validator.
-func (r *roller) transitions(
+func (r *roller) planTransitions(
 	ctx context.Context, snapshot *census.Census, chosen []census.Validator,
 ) (map[int]*v1alpha1.Transition, error) {
 	batch := map[int]*v1alpha1.Transition{}
@@ -350,22 +350,22 @@ func (r *roller) transitions(
 		if r.restartCount[validator.Ordinal] >= maxRestarts {
 			return nil, fault.New(fault.Refused,
 				"%s was recreated without the current pod template %d times: %s resets the StatefulSet's update strategy",
-				snapshot.Title(validator.Ordinal), maxRestarts, snapshot.Units.Each[validator.Ordinal].OtherWriter()).
-				Hint("set this in its manifest: updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 1000}}; if a GitOps tool self-heals, %s; then run: %s",
+				snapshot.DisplayName(validator.Ordinal), maxRestarts, snapshot.NodeStates.ByOrdinal[validator.Ordinal].DescribeOtherWriter()).
+				WithAdvice("set this in its manifest: updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 1000}}; if a GitOps tool self-heals, %s; then run: %s",
 					hazard.SelfHealAdvice, remedy.Roll())
 		}
-		record, err := gate.PlanRestart(ctx, r.s, snapshot, validator,
-			gate.Intent{Fresh: r.Fresh && r.Ordinals.Has(validator.Ordinal), NoRollback: r.NoRollback})
+		record, err := gate.PlanRestart(ctx, r.session, snapshot, validator,
+			gate.RestartOptions{UseCurrentTemplate: r.DeploysTemplate && r.Ordinals.Has(validator.Ordinal), NoRollback: r.NoRollback})
 		if err == nil && r.hasTimeForTrials(snapshot) {
-			err = r.pace.setTrial(ctx, snapshot, validator, record)
+			err = r.pacer.setTrial(ctx, snapshot, validator, record)
 		}
 		if err != nil {
 			return nil, err
 		}
 		batch[validator.Ordinal] = record
-		record.Pause = r.AllowPause && !r.halted && len(plan.Indispensable(snapshot, roster.Ordinals{validator.Ordinal})) > 0
-		if name := r.s.Order.Name(validator.Ordinal); validator.Record.Status == chain.Jailed && !slices.Contains(r.jailed, name) {
-			r.jailed = append(r.jailed, name)
+		record.Pause = r.AllowPause && !r.chainHalted && len(plan.NeededForQuorum(snapshot, roster.Ordinals{validator.Ordinal})) > 0
+		if name := r.session.Layout.Name(validator.Ordinal); validator.StakingRecord.Status == chain.Jailed && !slices.Contains(r.jailedNames, name) {
+			r.jailedNames = append(r.jailedNames, name)
 		}
 	}
 	return batch, nil
@@ -374,11 +374,11 @@ func (r *roller) transitions(
 // checkAllSigning fails a roll that has restarted every validator if a validator is not signing.
 func (r *roller) checkAllSigning(snapshot *census.Census) error {
 	switch firstNotSigning := r.firstNotSigning(snapshot); {
-	case firstNotSigning != "" && r.halted:
-		return fault.New(fault.TimedOut, "the chain is halted at height %d", snapshot.Height).Hint("find the cause with: %s", remedy.Doctor())
+	case firstNotSigning != "" && r.chainHalted:
+		return fault.New(fault.TimedOut, "the chain is halted at height %d", snapshot.Height).WithAdvice("find the cause with: %s", remedy.Doctor())
 	case firstNotSigning != "":
 		return fault.New(fault.TimedOut, "%s stopped signing after other validators were restarted", firstNotSigning).
-			Hint("%s; to restart it, run: %s", remedy.FixNode.As("check its node's log for peer connections"), remedy.Roll("NAME"))
+			WithAdvice("%s; to restart it, run: %s", remedy.FixNode.WithText("check its node's log for peer connections"), remedy.Roll("NAME"))
 	}
 	return nil
 }

@@ -19,18 +19,18 @@ type settingsWarnings map[remedy.Advice]bool
 
 // logUnknownSettings logs the unknown configuration keys of the restarted nodes in batch. It reads them from the pod's
 // log, where rollcall-node, the optional wrapper of the chain's binary, reports them at startup.
-func (logged settingsWarnings) relay(
-	ctx context.Context, session *step.Session, units *workload.Units, batch map[int]*v1alpha1.Transition,
+func (logged settingsWarnings) logUnknownSettings(
+	ctx context.Context, session *step.Session, units *workload.NodeStates, batch map[int]*v1alpha1.Transition,
 ) {
 	for _, ordinal := range slices.Sorted(maps.Keys(batch)) {
-		pod := units.Each[ordinal].Pod
-		if !nodepod.Runs(workload.NodeContainer(pod)) {
+		pod := units.ByOrdinal[ordinal].Pod
+		if !nodepod.UsesWrapper(workload.NodeContainer(pod)) {
 			continue
 		}
 		var warnings []remedy.Advice
 		if log, err := workload.LogHead(ctx, session.Clients, pod); err != nil {
-			warnings = append(warnings, remedy.New("the settings are not checked for unknown keys: %s", step.Advice(err)))
-		} else if prepared := nodeapi.ReadLog(log).Prepared; prepared != nil {
+			warnings = append(warnings, remedy.New("the settings are not checked for unknown keys: %s", step.ErrorAdvice(err)))
+		} else if prepared := nodeapi.ParseReports(log).Prepared; prepared != nil {
 			for _, text := range prepared.UnknownSettings {
 				warnings = append(warnings, remedy.Text(text))
 			}
@@ -38,7 +38,7 @@ func (logged settingsWarnings) relay(
 		for _, text := range warnings {
 			if !logged[text] {
 				logged[text] = true
-				session.Warn(remedy.New("%s: %s", units.Order.Title(ordinal), text))
+				session.Warn(remedy.New("%s: %s", units.Layout.DisplayName(ordinal), text))
 			}
 		}
 	}

@@ -40,7 +40,7 @@ func TestUnknownSettingsAreReportedOnce(t *testing.T) {
 			s.Log = slog.New(slog.NewTextHandler(&log, nil))
 			units, err := s.Workload.List(t.Context())
 			require.NoError(t, err)
-			settingsWarnings{}.relay(t.Context(), s, units, map[int]*v1alpha1.Transition{0: nil, 1: nil})
+			settingsWarnings{}.logUnknownSettings(t.Context(), s, units, map[int]*v1alpha1.Transition{0: nil, 1: nil})
 			require.Regexp(t, c.want, log.String())
 		})
 	}

@@ -16,16 +16,16 @@ import (
 // of the pods and the chain, with the latest commits.
 
 // stoppedSigning returns the validators that this run has restarted, and that have stopped signing since.
-func (r *roller) fellSilent(snapshot *census.Census) (notSigning roster.Ordinals) {
+func (r *roller) stoppedSigning(snapshot *census.Census) (notSigning roster.Ordinals) {
 	const recentCommits = 3
 	for _, validator := range snapshot.Validators {
 		commitCount := len(snapshot.Commits)
 		mayRestartAgain := r.restartCount[validator.Ordinal] > 0 && r.restartCount[validator.Ordinal] < maxRestarts
-		if !mayRestartAgain || validator.Member == nil || commitCount < recentCommits {
+		if !mayRestartAgain || validator.SetEntry == nil || commitCount < recentCommits {
 			continue
 		}
 		signed := func(commit chain.Commit) bool { return commit.Signed(validator.Identity.Address) }
-		if snapshot.Stopped(validator.Identity.Address) && !slices.ContainsFunc(snapshot.Commits[commitCount-recentCommits:], signed) {
+		if snapshot.HasStoppedSigning(validator.Identity.Address) && !slices.ContainsFunc(snapshot.Commits[commitCount-recentCommits:], signed) {
 			notSigning = append(notSigning, validator.Ordinal)
 		}
 	}
@@ -33,25 +33,25 @@ func (r *roller) fellSilent(snapshot *census.Census) (notSigning roster.Ordinals
 }
 
 // recordSigningValidators records which desired validators are signing.
-func (r *roller) noteSigning(snapshot *census.Census) {
+func (r *roller) recordSigningValidators(snapshot *census.Census) {
 	for _, validator := range snapshot.Validators {
-		if r.signed.Has(validator.Ordinal) || !r.s.Wanted.Has(validator.Ordinal) {
+		if r.seenSigning.Has(validator.Ordinal) || !r.session.DesiredValidators.Has(validator.Ordinal) {
 			continue
 		}
-		if validator.Member != nil && snapshot.Alive(validator.Identity.Address) {
-			r.signed = r.signed.And(roster.Ordinals{validator.Ordinal})
+		if validator.SetEntry != nil && snapshot.CountsAsLive(validator.Identity.Address) {
+			r.seenSigning = r.seenSigning.Union(roster.Ordinals{validator.Ordinal})
 		}
 	}
 }
 
 // requireNoneJailed returns an error if the chain has jailed a validator that this run has seen sign. A jailed
 // validator has left the consensus set, so the check for missing signatures would not find it.
-func (r *roller) refuseJailed(snapshot *census.Census) error {
+func (r *roller) requireNoneJailed(snapshot *census.Census) error {
 	for _, validator := range snapshot.Validators {
-		if r.signed.Has(validator.Ordinal) && validator.Record.Status == chain.Jailed {
+		if r.seenSigning.Has(validator.Ordinal) && validator.StakingRecord.Status == chain.Jailed {
 			return fault.New(fault.Refused, "the chain jailed %s during the roll, so no further validator is restarted",
-				snapshot.Title(validator.Ordinal)).
-				Hint("%s, unjail the validator, then run: %s", remedy.FixNode.As("check its node's log for peer connections"), remedy.Roll())
+				snapshot.DisplayName(validator.Ordinal)).
+				WithAdvice("%s, unjail the validator, then run: %s", remedy.FixNode.WithText("check its node's log for peer connections"), remedy.Roll())
 		}
 	}
 	return nil
@@ -61,13 +61,13 @@ func (r *roller) refuseJailed(snapshot *census.Census) error {
 // restarted node that its remote signer no longer uses. It returns "" if there is none.
 func (r *roller) firstNotSigning(snapshot *census.Census) string {
 	onlyFollowers := len(r.Ordinals) > 0 && roster.IsFollower(r.Ordinals[0])
-	for _, validator := range snapshot.Nodes() {
-		mustSign := r.s.Wanted.Has(validator.Ordinal) && (!onlyFollowers || r.signed.Has(validator.Ordinal))
-		if mustSign && validator.Member != nil && !snapshot.Alive(validator.Identity.Address) {
-			return snapshot.Title(validator.Ordinal)
+	for _, validator := range snapshot.AllNodes() {
+		mustSign := r.session.DesiredValidators.Has(validator.Ordinal) && (!onlyFollowers || r.seenSigning.Has(validator.Ordinal))
+		if mustSign && validator.SetEntry != nil && !snapshot.CountsAsLive(validator.Identity.Address) {
+			return snapshot.DisplayName(validator.Ordinal)
 		}
-		if r.restartCount[validator.Ordinal] > 0 && validator.Pod != nil && snapshot.Redundant(validator) {
-			return snapshot.Title(validator.Ordinal)
+		if r.restartCount[validator.Ordinal] > 0 && validator.Pod != nil && snapshot.IsDownButCovered(validator) {
+			return snapshot.DisplayName(validator.Ordinal)
 		}
 	}
 	return ""
@@ -79,13 +79,13 @@ const resumeBlocks = 5
 // findRecentlyDisconnected returns a chosen validator that may have stopped signing only because the previous restart
 // disconnected it, or nil. The roll must wait until that validator signs again. Otherwise the validator would count as
 // already down, and its restart would get no deadline for a rollback before it is jailed.
-func (w *batchWait) mayResume(snapshot *census.Census, chosen []census.Validator) *census.Validator {
-	if !w.afterProof || w.halted || snapshot.Height >= w.first+resumeBlocks {
+func (w *batchWait) findRecentlyDisconnected(snapshot *census.Census, chosen []census.Validator) *census.Validator {
+	if !w.justSawBlocks || w.chainHalted || snapshot.Height >= w.startHeight+resumeBlocks {
 		return nil
 	}
 	for _, validator := range chosen {
 		hasPeers := validator.Node != nil && validator.Node.Peers > 0
-		if validator.Member != nil && hasPeers && !snapshot.SignedLately(validator.Identity.Address) {
+		if validator.SetEntry != nil && hasPeers && !snapshot.SignedRecently(validator.Identity.Address) {
 			return &validator
 		}
 	}
@@ -94,12 +94,12 @@ func (w *batchWait) mayResume(snapshot *census.Census, chosen []census.Validator
 
 // requireNoneScaledDown returns an error if a validator's StatefulSet was scaled down. Waiting for that validator is
 // pointless, because the run that starts it again needs the lock that this run holds.
-func (r *roller) refuseScaledAway(snapshot *census.Census) error {
-	missing := plan.MissingPods(r.s.Network, snapshot.Units, r.s.Wanted)
+func (r *roller) requireNoneScaledDown(snapshot *census.Census) error {
+	missing := plan.MissingPods(r.session.Network, snapshot.NodeStates, r.session.DesiredValidators)
 	if len(missing) == 0 {
 		return nil
 	}
 	return fault.New(fault.Refused, "%s is in the consensus set, but its StatefulSet was scaled down, so no further validator is restarted",
-		snapshot.Title(missing[0])).
-		Hint("start the missing pods with %s, then %s", remedy.Scale(network.Target(r.s.Network, network.Facts{})), remedy.CommandAgain)
+		snapshot.DisplayName(missing[0])).
+		WithAdvice("start the missing pods with %s, then %s", remedy.Scale(network.TargetCount(r.session.Network, network.CountInputs{})), remedy.RunCommandAgain)
 }

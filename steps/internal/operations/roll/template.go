@@ -15,27 +15,27 @@ import (
 )
 
 // hasTemplateChanged reports whether the validators' pod templates have changed since the rolling restart was planned.
-func (r *roller) templateChanged(snapshot *census.Census) bool {
-	if r.Template == "" { // a plan that only restarts pods records no template, so remember the first template seen
-		r.Template = snapshot.Units.Templates(r.Ordinals)
+func (r *roller) hasTemplateChanged(snapshot *census.Census) bool {
+	if r.TemplatesHash == "" { // a plan that only restarts pods records no template, so remember the first template seen
+		r.TemplatesHash = snapshot.NodeStates.TemplatesHash(r.Ordinals)
 	}
-	return snapshot.Units.Templates(r.Ordinals) != r.Template
+	return snapshot.NodeStates.TemplatesHash(r.Ordinals) != r.TemplatesHash
 }
 
 // describeTemplateChange returns the error for a pod template that has changed since the plan. The error names the
 // field manager that made the change.
-func (r *roller) refuseTemplate(ctx context.Context) error {
+func (r *roller) describeTemplateChange(ctx context.Context) error {
 	oneNodePerSet := slices.CompactFunc(slices.Clone(r.Ordinals), func(a, b int) bool {
-		return r.s.Order.Workload(a) == r.s.Order.Workload(b)
+		return r.session.Layout.Workload(a) == r.session.Layout.Workload(b)
 	})
 	var fields []metav1.ManagedFieldsEntry
 	for _, o := range oneNodePerSet {
 		// After an error, the message merely lacks the manager's name.
-		if set, err := workload.StatefulSetOf(ctx, r.s.Clients, r.s.Order, o); err == nil {
+		if set, err := workload.StatefulSetOf(ctx, r.session.Clients, r.session.Layout, o); err == nil {
 			fields = append(fields, set.ManagedFields...)
 		}
 	}
 	return fault.New(fault.Refused, "the pod template was changed during the roll by %s, so no further validator is restarted",
-		cmp.Or(fieldmanager.LastWithin(fields, "spec", "template"), "an unknown field manager")).
-		Hint("to deploy the changed template, run: %s", remedy.Roll())
+		cmp.Or(fieldmanager.LastManager(fields, "spec", "template"), "an unknown field manager")).
+		WithAdvice("to deploy the changed template, run: %s", remedy.Roll())
 }

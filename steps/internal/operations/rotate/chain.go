@@ -25,32 +25,32 @@ import (
 // changeOnChain registers the new key of a pending rotation with the chain, and returns once the old key has signed its
 // last block. timeout bounds the wait for that block. With a remote signer it also waits until the user has swapped the
 // signers.
-func (rot *rotation) changeOnChain(ctx context.Context, ordinal int, timeout step.Limit) (message string, err error) {
-	pending, title := rot.Pending(ordinal), rot.s.Order.Title(ordinal)
+func (rot *rotation) changeOnChain(ctx context.Context, ordinal int, timeout step.WaitLimit) (message string, err error) {
+	pending, title := rot.PendingTransition(ordinal), rot.session.Layout.DisplayName(ordinal)
 	message = fmt.Sprintf("the chain has consensus key %s for %s", pending.ToKey, title)
-	if err := staking.AwaitTx(ctx, rot.s, ordinal); err != nil {
+	if err := staking.AwaitTx(ctx, rot.session, ordinal); err != nil {
 		return "", err
 	}
-	if !rot.rotated(ctx, ordinal) {
-		receipt, err := rot.send(ctx, ordinal)
-		if err != nil || rot.Pending(ordinal) == nil {
+	if !rot.chainHasNewKey(ctx, ordinal) {
+		receipt, err := rot.sendOrAbandon(ctx, ordinal)
+		if err != nil || rot.PendingTransition(ordinal) == nil {
 			return "", err
 		}
 		if receipt.Sent {
 			message = fmt.Sprintf("%s signs with key %s from height %d", title, pending.ToKey, receipt.Effective)
-			rot.s.Event(ctx, network.Normal, "KeyRotated",
+			rot.session.RecordEvent(ctx, network.EventNormal, "KeyRotated",
 				fmt.Sprintf("%s: the chain uses consensus key %s from height %d (transaction %s)", title, pending.ToKey, receipt.Effective, receipt.Hash))
 			if err := rot.awaitHeight(ctx, "the old key's last block", receipt.Effective-1, timeout); err != nil {
 				return "", err
 			}
 		}
 	}
-	if err := rot.noteRotated(ctx, ordinal); err != nil {
+	if err := rot.recordRotated(ctx, ordinal); err != nil {
 		return "", err
 	}
 	// A node with a local key does not listen for a remote signer until it is restarted.
-	if pending.RemoteSigner && network.Entry(rot.s.Network, ordinal).RemoteSigner {
-		err = rot.awaitSwap(ctx, ordinal)
+	if pending.RemoteSigner && network.RosterEntryOf(rot.session.Network, ordinal).RemoteSigner {
+		err = rot.awaitSignerSwap(ctx, ordinal)
 	}
 	return message, err
 }
@@ -58,33 +58,33 @@ func (rot *rotation) changeOnChain(ctx context.Context, ordinal int, timeout ste
 // recordRotated records in the status that the chain has the new key. It also recomputes the height at which the
 // validator would be jailed for downtime, because the validator starts to miss blocks only now, however long the run
 // has waited.
-func (rot *rotation) noteRotated(ctx context.Context, ordinal int) error {
-	pending := rot.Pending(ordinal)
+func (rot *rotation) recordRotated(ctx context.Context, ordinal int) error {
+	pending := rot.PendingTransition(ordinal)
 	if pending.JailHeight > 0 {
-		if height, blocksLeft, err := rot.jailWindow(ctx, ordinal); err != nil {
-			rot.s.Log.Warn("the jail deadline from before the rotation stays", "validator", rot.s.ID(ordinal), "error", err)
+		if height, blocksLeft, err := rot.blocksUntilJail(ctx, ordinal); err != nil {
+			rot.session.Log.Warn("the jail deadline from before the rotation stays", "validator", rot.session.LogID(ordinal), "error", err)
 		} else if height > pending.Height {
 			pending.Height, pending.JailHeight = height, height+blocksLeft
 		}
 	}
-	return rot.Record(ctx, func(vnet *v1alpha1.ValidatorNetwork) {
-		network.Ensure(vnet, ordinal).Address = pending.ToKey
+	return rot.UpdateStatus(ctx, func(vnet *v1alpha1.ValidatorNetwork) {
+		network.EnsureRosterEntry(vnet, ordinal).Address = pending.ToKey
 		network.SetTransition(vnet, ordinal, pending)
 	})
 }
 
 // blocksUntilJail returns the chain's height, and how many blocks the validator may miss after that height. The chain
 // may count the missed blocks under either key, so the smaller number applies.
-func (rot *rotation) jailWindow(ctx context.Context, ordinal int) (height, blocks int64, err error) {
-	jailer, ok := rot.s.Adapter.(chain.Jailer)
+func (rot *rotation) blocksUntilJail(ctx context.Context, ordinal int) (height, blocks int64, err error) {
+	jailer, ok := rot.session.Adapter.(chain.DowntimeLimiter)
 	if !ok {
 		return 0, 0, nil
 	}
-	pending, operator := rot.Pending(ordinal), network.Entry(rot.s.Network, ordinal).Operator
+	pending, operator := rot.PendingTransition(ordinal), network.RosterEntryOf(rot.session.Network, ordinal).Operator
 	id := chain.Identity{Operator: operator, Address: pending.ToKey}
-	record, errRecord := rot.s.Adapter.Record(ctx, id)
-	blocksWithNewKey, errNew := jailer.MayMiss(ctx, id)
-	blocksWithOldKey, errOld := jailer.MayMiss(ctx, chain.Identity{Operator: operator, Address: pending.FromKey})
+	record, errRecord := rot.session.Adapter.Record(ctx, id)
+	blocksWithNewKey, errNew := jailer.MissableBlocks(ctx, id)
+	blocksWithOldKey, errOld := jailer.MissableBlocks(ctx, chain.Identity{Operator: operator, Address: pending.FromKey})
 	if blocksWithNewKey < 0 { // the chain does not count missed blocks
 		return 0, 0, nil
 	}
@@ -92,27 +92,27 @@ func (rot *rotation) jailWindow(ctx context.Context, ordinal int) (height, block
 }
 
 // chainHasNewKey reports whether the chain is known to have the rotation's new key.
-func (rot *rotation) rotated(ctx context.Context, ordinal int) bool {
-	entry, pending := network.Entry(rot.s.Network, ordinal), rot.Pending(ordinal)
+func (rot *rotation) chainHasNewKey(ctx context.Context, ordinal int) bool {
+	entry, pending := network.RosterEntryOf(rot.session.Network, ordinal), rot.PendingTransition(ordinal)
 	if entry.Address == pending.ToKey {
 		return true
 	}
-	record, err := rot.s.Adapter.Record(ctx, chain.Identity{Operator: entry.Operator, Address: entry.Address})
+	record, err := rot.session.Adapter.Record(ctx, chain.Identity{Operator: entry.Operator, Address: entry.Address})
 	return err == nil && record.Address == pending.ToKey
 }
 
 // runsNewKey reports whether a new pod has loaded the new key already. The validator then signs nothing until
 // the chain has that key, and needs no further restart.
 func (rot *rotation) runsNewKey(ctx context.Context, ordinal int) bool {
-	pending := rot.Pending(ordinal)
-	workloads, err := rot.s.Workload.List(ctx)
+	pending := rot.PendingTransition(ordinal)
+	workloads, err := rot.session.Workload.List(ctx)
 	if err != nil || pending.RemoteSigner {
 		return false
 	}
-	if gate.Untouched(workloads.Each[ordinal], pending) || control.Disabled("rotation-after-a-lost-pod") { // the pod has not been replaced
+	if gate.OldPodStillExists(workloads.ByOrdinal[ordinal], pending) || control.Disabled("rotation-after-a-lost-pod") { // the pod has not been replaced
 		return false
 	}
-	node, responds := rot.NodesOf(ctx, nil, roster.Ordinals{ordinal})[ordinal]
+	node, responds := rot.NodeStatuses(ctx, nil, roster.Ordinals{ordinal})[ordinal]
 	return responds && node.Address == pending.ToKey
 }
 
@@ -122,31 +122,33 @@ const unrecordedTxBlocks = 10
 
 // sendOrAbandon sends the rotation transaction. If the key is not going to change, it removes the pending rotation from
 // the status instead.
-func (rot *rotation) send(ctx context.Context, ordinal int) (chain.Receipt, error) {
-	pending := rot.Pending(ordinal)
-	_, canRotate := rot.s.Adapter.(chain.Rotator)
-	key, usesRemoteSigner, err := admission.SecretKey(ctx, rot.s, ordinal)
+func (rot *rotation) sendOrAbandon(ctx context.Context, ordinal int) (chain.Receipt, error) {
+	pending := rot.PendingTransition(ordinal)
+	_, canRotate := rot.session.Adapter.(chain.KeyRotator)
+	key, usesRemoteSigner, err := admission.ReadSecretKey(ctx, rot.session, ordinal)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
 	secretChanged := key != pending.ToKey || usesRemoteSigner != pending.RemoteSigner
 	// If this run only finishes an earlier run's rotation, no user is present to sign a transaction offline or to swap
 	// the remote signers.
-	needsAbsentUser := rot.Inherited && (pending.RemoteSigner || rot.s.Network.Spec.Keys.Offline)
+	needsAbsentUser := rot.ResumesEarlierRun && (pending.RemoteSigner || rot.session.Network.Spec.Keys.Offline)
 	if !canRotate || secretChanged || needsAbsentUser {
 		return chain.Receipt{}, rot.abandon(ctx, ordinal)
 	}
 	// Wait until the chain keeps its quorum without this validator. That check is pointless once the validator has
 	// stopped signing with the old key.
-	oldKeyIsUnused := func(ctx context.Context) bool { return rot.rotated(ctx, ordinal) || rot.runsNewKey(ctx, ordinal) }
-	if err := rot.AwaitSpare(ctx, ordinal, oldKeyIsUnused); err != nil {
+	oldKeyIsUnused := func(ctx context.Context) bool {
+		return rot.chainHasNewKey(ctx, ordinal) || rot.runsNewKey(ctx, ordinal)
+	}
+	if err := rot.AwaitQuorumWithout(ctx, ordinal, oldKeyIsUnused); err != nil {
 		return chain.Receipt{}, err
 	}
-	receipt, err := transact(ctx, rot.s, ordinal)
-	rejected := fault.Is(err, fault.Chain) || fault.Is(err, fault.Refused) ||
-		fault.Is(err, fault.Config) || fault.Is(err, fault.SignatureRequired)
+	receipt, err := sendRotationTx(ctx, rot.session, ordinal)
+	rejected := fault.HasCode(err, fault.Chain) || fault.HasCode(err, fault.Refused) ||
+		fault.HasCode(err, fault.Config) || fault.HasCode(err, fault.SignatureRequired)
 	if rejected {
-		if abandonErr := rot.abandon(ctx, ordinal); abandonErr != nil || rot.Pending(ordinal) == nil {
+		if abandonErr := rot.abandon(ctx, ordinal); abandonErr != nil || rot.PendingTransition(ordinal) == nil {
 			return receipt, errors.Join(err, abandonErr)
 		}
 		return receipt, nil // rejected because an earlier transaction has already rotated the key
@@ -155,16 +157,16 @@ func (rot *rotation) send(ctx context.Context, ordinal int) (chain.Receipt, erro
 }
 
 // sendRotationTx sends the transaction that registers the consensus key in a validator's Secret with the chain.
-func transact(ctx context.Context, s *step.Session, ordinal int) (chain.Receipt, error) {
-	rotator, ok := s.Adapter.(chain.Rotator)
+func sendRotationTx(ctx context.Context, s *step.Session, ordinal int) (chain.Receipt, error) {
+	rotator, ok := s.Adapter.(chain.KeyRotator)
 	if !ok {
 		return chain.Receipt{}, fault.New(fault.Config, "adapter %s does not support consensus key rotation", s.Network.Spec.Chain.Adapter)
 	}
-	keysByOrdinal, err := s.Keys(ctx, []int{ordinal})
+	keysByOrdinal, err := s.ReadKeys(ctx, []int{ordinal})
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	signingKeys, err := staking.Signer(ctx, s, keysByOrdinal[ordinal])
+	signingKeys, err := staking.SigningKeys(ctx, s, keysByOrdinal[ordinal])
 	if err != nil {
 		return chain.Receipt{}, err
 	}
@@ -176,7 +178,7 @@ func transact(ctx context.Context, s *step.Session, ordinal int) (chain.Receipt,
 	// restart of the pod must not be delayed.
 	noOtherStatusChange := func(*v1alpha1.ValidatorNetwork) bool { return false }
 	if err := sender.Close(ctx, noOtherStatusChange); err != nil {
-		s.Log.Warn("cannot record the outcome of the transaction", "validator", s.ID(ordinal), "error", err)
+		s.Log.Warn("cannot record the outcome of the transaction", "validator", s.LogID(ordinal), "error", err)
 	}
 	return receipt, err
 }
@@ -184,35 +186,35 @@ func transact(ctx context.Context, s *step.Session, ordinal int) (chain.Receipt,
 // abandon removes the pending rotation from the status, unless a transaction of an interrupted run takes effect. While
 // such a transaction is pending, the rotation is marked as stalled, which means that it needs the user's attention.
 func (rot *rotation) abandon(ctx context.Context, ordinal int) error {
-	if err := staking.AwaitTx(ctx, rot.s, ordinal); err != nil {
+	if err := staking.AwaitTx(ctx, rot.session, ordinal); err != nil {
 		return err
 	}
-	if tx := network.InFlight(rot.s.Network, ordinal); tx != nil && tx.Kind == v1alpha1.TxRotate {
-		return rot.Stall(ctx, roster.Ordinals{ordinal}, staking.RefusePending(rot.s, ordinal))
+	if tx := network.InFlightTxOf(rot.session.Network, ordinal); tx != nil && tx.Kind == v1alpha1.TxRotate {
+		return rot.MarkStalled(ctx, roster.Ordinals{ordinal}, staking.PendingTxError(rot.session, ordinal))
 	}
 	var rotated bool
-	timeout := step.Limit{Blocks: 2 * unrecordedTxBlocks, Floor: time.Minute}
-	err := rot.s.WaitBlocks(ctx, "a rotation that may have been sent",
-		timeout, rot.Patience.ReadyPoll, func(ctx context.Context, liveness *step.Pulse) (step.Outcome, error) {
-			entry, pending := network.Entry(rot.s.Network, ordinal), rot.Pending(ordinal)
-			record, err := rot.s.Adapter.Record(ctx, chain.Identity{Operator: entry.Operator, Address: entry.Address})
+	timeout := step.WaitLimit{Blocks: 2 * unrecordedTxBlocks, MinDuration: time.Minute}
+	err := rot.session.WaitOnBlocks(ctx, "a rotation that may have been sent",
+		timeout, rot.Timeouts.ReadyPoll, func(ctx context.Context, liveness *step.BlockMonitor) (step.PollResult, error) {
+			entry, pending := network.RosterEntryOf(rot.session.Network, ordinal), rot.PendingTransition(ordinal)
+			record, err := rot.session.Adapter.Record(ctx, chain.Identity{Operator: entry.Operator, Address: entry.Address})
 			rotated = record.Address == pending.ToKey
-			done := err == nil && (rotated || liveness.Blocks() >= unrecordedTxBlocks || liveness.Idle())
+			done := err == nil && (rotated || liveness.BlockCount() >= unrecordedTxBlocks || liveness.IsIdle())
 			return step.DoneIf(done, fmt.Sprintf("%d blocks without it", unrecordedTxBlocks)), err
 		})
 	if err != nil || rotated {
 		return err
 	}
-	rot.s.Event(ctx, network.Warning, "RotationAbandoned",
+	rot.session.RecordEvent(ctx, network.EventWarning, "RotationAbandoned",
 		remedy.New("the chain still has the previous key of %s; restore that key in its Secret, or run: %s",
-			rot.s.Order.Title(ordinal), remedy.Rotate(rot.s.Order.Name(ordinal))).String())
-	return rot.Drop(ctx, ordinal)
+			rot.session.Layout.DisplayName(ordinal), remedy.Rotate(rot.session.Layout.Name(ordinal))).String())
+	return rot.DropTransition(ctx, ordinal)
 }
 
 // awaitHeight waits until a chain node has the block at a height.
-func (rot *rotation) awaitHeight(ctx context.Context, description string, height int64, timeout step.Limit) error {
-	return rot.s.WaitBlocks(ctx, description, timeout, time.Second, func(ctx context.Context, _ *step.Pulse) (step.Outcome, error) {
-		nodes, _ := rot.s.Nodes(ctx, rot.s.Wanted)
+func (rot *rotation) awaitHeight(ctx context.Context, description string, height int64, timeout step.WaitLimit) error {
+	return rot.session.WaitOnBlocks(ctx, description, timeout, time.Second, func(ctx context.Context, _ *step.BlockMonitor) (step.PollResult, error) {
+		nodes, _ := rot.session.QueryNodeStatus(ctx, rot.session.DesiredValidators)
 		for _, node := range nodes {
 			if node.Height >= height {
 				return step.Done(), nil
@@ -223,14 +225,14 @@ func (rot *rotation) awaitHeight(ctx context.Context, description string, height
 }
 
 // awaitSignerSwap waits until the user has replaced the remote signer with a signer that has the new key.
-func (rot *rotation) awaitSwap(ctx context.Context, ordinal int) error {
-	key, title := rot.Pending(ordinal).ToKey, rot.s.Order.Title(ordinal)
-	rot.s.Event(ctx, network.Normal, "SwapSigners",
+func (rot *rotation) awaitSignerSwap(ctx context.Context, ordinal int) error {
+	key, title := rot.PendingTransition(ordinal).ToKey, rot.session.Layout.DisplayName(ordinal)
+	rot.session.RecordEvent(ctx, network.EventNormal, "SwapSigners",
 		fmt.Sprintf("%s: permanently stop the signer with the old key, and start the signer with key %s", title, key))
 	instructions := fmt.Sprintf("%s to sign with key %s: permanently stop its old signer, and start the signer with this key", title, key)
-	return rot.AwaitUser(ctx, ordinal, instructions, func(ctx context.Context, _ *gate.Effects) (step.Outcome, error) {
-		observed, err := rot.Census(ctx, ordinal)
+	return rot.AwaitUserAction(ctx, ordinal, instructions, func(ctx context.Context, _ *gate.PodActions) (step.PollResult, error) {
+		observed, err := rot.TakeCensus(ctx, ordinal)
 		// A jailed validator cannot sign, so do not wait for it. The pod's restart later shows which key its node has.
-		return step.Outcome{Done: err == nil && (observed.Streak(key) > 0 || observed.Get(ordinal).Record.Status == chain.Jailed)}, err
+		return step.PollResult{Done: err == nil && (observed.SigningStreak(key) > 0 || observed.Get(ordinal).StakingRecord.Status == chain.Jailed)}, err
 	})
 }

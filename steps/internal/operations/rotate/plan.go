@@ -27,41 +27,41 @@ import (
 func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 	if len(s.Common.Names) != 1 {
 		return step.Result{}, fault.New(fault.Config, "a key rotation takes exactly one validator, not %d", len(s.Common.Names)).
-			Hint("name one validator")
+			WithAdvice("name one validator")
 	}
-	rotator, ok := s.Adapter.(chain.Rotator)
+	rotator, ok := s.Adapter.(chain.KeyRotator)
 	if !ok {
 		return step.Result{}, fault.New(fault.Config, "adapter %s does not support consensus key rotation", s.Network.Spec.Chain.Adapter).
-			Hint("%s; to switch to a validator with new keys, use %s",
-				remedy.RestoreKey.As("restore the old key in the Secret"), remedy.Replace("NAME"))
+			WithAdvice("%s; to switch to a validator with new keys, use %s",
+				remedy.RestoreKey.WithText("restore the old key in the Secret"), remedy.Replace("NAME"))
 	}
-	ordinal, _ := s.Order.Ordinal(s.Common.Names[0]) // the name was validated when the session was set up
-	keysByOrdinal, err := s.Keys(ctx, []int{ordinal})
+	ordinal, _ := s.Layout.Ordinal(s.Common.Names[0]) // the name was validated when the session was set up
+	keysByOrdinal, err := s.ReadKeys(ctx, []int{ordinal})
 	if err != nil {
 		return step.Result{}, err
 	}
 	newAddress := keys.Address(keysByOrdinal[ordinal].Consensus)
-	if pending := network.Transition(s.Network, ordinal); pending != nil && pending.Kind == v1alpha1.TransitionRotate {
+	if pending := network.TransitionOf(s.Network, ordinal); pending != nil && pending.Kind == v1alpha1.TransitionRotate {
 		return continueRotation(ctx, s, ordinal, newAddress, pending)
 	}
-	observed, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
+	observed, err := s.TakeCensus(ctx, census.Options{DesiredValidators: s.DesiredValidators})
 	if err != nil {
 		return step.Result{}, err
 	}
 	validator := observed.Get(ordinal)
-	if validator != nil && validator.Record.Address == newAddress && runsWith(observed, validator, newAddress) {
+	if validator != nil && validator.StakingRecord.Address == newAddress && runsWithKey(observed, validator, newAddress) {
 		return nothingToRotate(ctx, s, observed, *validator)
 	}
-	if err := cmp.Or(plan.RefuseInactiveKey(observed, ordinal, newAddress), refuseStopped(s, observed, ordinal, newAddress)); err != nil {
+	if err := cmp.Or(plan.RequireActiveKey(observed, ordinal, newAddress), checkHasPod(s, observed, ordinal, newAddress)); err != nil {
 		return step.Result{}, err
 	}
-	if err := upgrade.AdmitKeyRestart(ctx, s, observed, ordinal); err != nil {
+	if err := upgrade.CheckKeyRestart(ctx, s, observed, ordinal); err != nil {
 		return step.Result{}, err
 	}
 	// A chain node reports the key that it had at startup, and does not start without its remote signer. With a remote
 	// signer, another node must therefore observe the new signatures.
-	if keysByOrdinal[ordinal].Remote {
-		if err := observed.RefuseUnobserved(ordinal, observed.Title(ordinal)+" signs with its new remote signer"); err != nil {
+	if keysByOrdinal[ordinal].HasRemoteSigner {
+		if err := observed.RequireOtherObserver(ordinal, observed.DisplayName(ordinal)+" signs with its new remote signer"); err != nil {
 			return step.Result{}, err
 		}
 	}
@@ -73,22 +73,22 @@ func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 	if err != nil {
 		return step.Result{}, err
 	}
-	restartPlan := plan.StartRoll(s.Network, observed, s.Wanted, roster.Ordinals{ordinal}, nil).Plain()
-	rotationPlan, err := plan.MakeRotation(s.Network, observed, restartPlan, newAddress, keysByOrdinal[ordinal].Remote, blocksLeft)
+	restartPlan := plan.NewRollingRestart(s.Network, observed, s.DesiredValidators, roster.Ordinals{ordinal}, nil).WithoutTemplateChange()
+	rotationPlan, err := plan.MakeRotation(s.Network, observed, restartPlan, newAddress, keysByOrdinal[ordinal].HasRemoteSigner, blocksLeft)
 	if err != nil {
 		return step.Result{}, err
 	}
-	return planning.Accept(ctx, s, rotationPlan)
+	return planning.PrintAndRecord(ctx, s, rotationPlan)
 }
 
 // checkHasPod returns an error if a new key would be registered for a validator whose pod is scaled away.
-func refuseStopped(s *step.Session, observed *census.Census, ordinal int, newAddress string) error {
-	if validator := observed.Get(ordinal); validator == nil || observed.Units.Each[ordinal].Asked || validator.Record.Address == newAddress {
+func checkHasPod(s *step.Session, observed *census.Census, ordinal int, newAddress string) error {
+	if validator := observed.Get(ordinal); validator == nil || observed.NodeStates.ByOrdinal[ordinal].ExpectsPod || validator.StakingRecord.Address == newAddress {
 		return nil
 	}
-	return fault.New(fault.Refused, "%s has no pod that could sign with the new key", observed.Title(ordinal)).
-		Hint("%s, and rotate it after the validator has returned: %s",
-			remedy.RestoreKey.As("restore the staked key"), remedy.Scale(len(s.Wanted)))
+	return fault.New(fault.Refused, "%s has no pod that could sign with the new key", observed.DisplayName(ordinal)).
+		WithAdvice("%s, and rotate it after the validator has returned: %s",
+			remedy.RestoreKey.WithText("restore the staked key"), remedy.Scale(len(s.DesiredValidators)))
 }
 
 // nothingToRotate ends a run whose validator already uses the key in its Secret. It fails if the Secret is prepared for
@@ -96,22 +96,22 @@ func refuseStopped(s *step.Session, observed *census.Census, ordinal int, newAdd
 // rotation.
 func nothingToRotate(ctx context.Context, s *step.Session, observed *census.Census, validator census.Validator) (step.Result, error) {
 	err := cmp.Or(
-		admission.IntendKey(ctx, s, observed, validator, &v1alpha1.Transition{}),
+		admission.CheckAndRecordKey(ctx, s, observed, validator, &v1alpha1.Transition{}),
 		plan.RequireUnjailed(observed, validator.Ordinal, "is the one in its Secret"),
 	)
 	if err != nil {
 		return step.Result{}, err
 	}
-	return planning.NothingToDo(ctx, s, observed.Title(validator.Ordinal)+" already uses the key in its Secret; put a new key in the Secret first")
+	return planning.RecordEmptyPlan(ctx, s, observed.DisplayName(validator.Ordinal)+" already uses the key in its Secret; put a new key in the Secret first")
 }
 
 // runsWithKey reports whether a validator's node runs with the key that has the given address. If the node has not
 // responded, the key's recent votes decide.
-func runsWith(observed *census.Census, validator *census.Validator, address string) bool {
+func runsWithKey(observed *census.Census, validator *census.Validator, address string) bool {
 	if validator.Node != nil {
 		return validator.Node.Address == address
 	}
-	return workload.Ready(validator.Pod) && observed.SignedLately(address)
+	return workload.IsReady(validator.Pod) && observed.SignedRecently(address)
 }
 
 // continueRotation plans the rest of a rotation that an earlier run has started. It does not query the chain: the
@@ -119,13 +119,13 @@ func runsWith(observed *census.Census, validator *census.Validator, address stri
 func continueRotation(ctx context.Context, s *step.Session, ordinal int, newAddress string, pending *v1alpha1.Transition) (step.Result, error) {
 	if newAddress != pending.ToKey {
 		return step.Result{}, fault.New(fault.Refused, "the rotation of %s to key %s is unfinished, but its Secret holds %s",
-			s.Order.Title(ordinal), pending.ToKey, newAddress).
-			Hint("%s, and %s", remedy.SupplyNewKey.As("put that key into the Secret"), remedy.Again)
+			s.Layout.DisplayName(ordinal), pending.ToKey, newAddress).
+			WithAdvice("%s, and %s", remedy.SupplyNewKey.WithText("put that key into the Secret"), remedy.RunAgain)
 	}
-	return planning.Accept(ctx, s, &plan.Plan{
-		Operation: operation.Rotate, Wanted: len(s.Wanted), Replicas: len(s.Wanted), Height: pending.Height, Key: newAddress,
-		Rolling: &plan.Rolling{Ordinals: roster.Ordinals{ordinal}},
-		Changes: []plan.Change{{Ordinal: ordinal, Pod: s.Order.Name(ordinal), Address: pending.FromKey,
-			State: string(network.Entry(s.Network, ordinal).State), Transaction: "new key"}},
+	return planning.PrintAndRecord(ctx, s, &plan.Plan{
+		Operation: operation.Rotate, DesiredCount: len(s.DesiredValidators), Replicas: len(s.DesiredValidators), Height: pending.Height, NewKeyAddress: newAddress,
+		RollingRestart: &plan.RollingRestart{Ordinals: roster.Ordinals{ordinal}},
+		Changes: []plan.Change{{Ordinal: ordinal, Pod: s.Layout.Name(ordinal), Address: pending.FromKey,
+			State: string(network.RosterEntryOf(s.Network, ordinal).State), Action: "new key"}},
 	})
 }

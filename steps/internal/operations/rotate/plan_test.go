@@ -20,15 +20,15 @@ func TestAnUnfinishedRotationContinuesOnlyWithItsKey(t *testing.T) {
 		height  int64
 		refusal string
 	}{
-		"a first rotation":         {secret: steptest.SpareKey, height: steptest.Height},
+		"a first rotation":         {secret: steptest.SpareKey, height: steptest.StartHeight},
 		"its key":                  {pending: v1alpha1.TransitionRotate, secret: steptest.SpareKey, height: 7},
 		"another key":              {pending: v1alpha1.TransitionRotate, secret: steptest.SpareKey - 1, refusal: "is unfinished"},
-		"a restart is no rotation": {pending: v1alpha1.TransitionRestart, secret: steptest.SpareKey, height: steptest.Height},
+		"a restart is no rotation": {pending: v1alpha1.TransitionRestart, secret: steptest.SpareKey, height: steptest.StartHeight},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			f.Validators[0].Key = c.secret
+			f.Validators[0].SecretKeyNumber = c.secret
 			if c.pending != "" {
-				network.Ensure(f.Network, 0).Transition = &v1alpha1.Transition{Kind: c.pending, Height: 7, ToKey: steptest.Address(steptest.SpareKey)}
+				network.EnsureRosterEntry(f.Network, 0).Transition = &v1alpha1.Transition{Kind: c.pending, Height: 7, ToKey: steptest.Address(steptest.SpareKey)}
 			}
 			s := f.Session(t, "validator-0")
 			s.Common.Operation = operation.Rotate
@@ -38,9 +38,9 @@ func TestAnUnfinishedRotationContinuesOnlyWithItsKey(t *testing.T) {
 				return
 			}
 			require.NoError(t, err)
-			recorded, err := plan.Recorded(s.Network.Status.LastOperation)
+			recorded, err := plan.FromStatus(s.Network.Status.LastOperation)
 			require.NoError(t, err)
-			require.Equal(t, steptest.Address(c.secret), recorded.Key)
+			require.Equal(t, steptest.Address(c.secret), recorded.NewKeyAddress)
 			require.Equal(t, c.height, recorded.Height)
 		})
 	}

@@ -17,7 +17,7 @@ import (
 // fakeRotator answers each rotation with err. With hasNewKey, its record has the new key in any case.
 type fakeRotator struct {
 	chain.Adapter
-	chain.Rotator
+	chain.KeyRotator
 	err       error
 	hasNewKey bool
 	requests  int
@@ -28,7 +28,7 @@ func (c *fakeRotator) Rotate(context.Context, chain.UnstakeRequest) (chain.Recei
 	return chain.Receipt{Sent: c.err == nil}, c.err
 }
 
-func (c *fakeRotator) Record(ctx context.Context, id chain.Identity) (chain.Record, error) {
+func (c *fakeRotator) Record(ctx context.Context, id chain.Identity) (chain.StakingRecord, error) {
 	r, err := c.Adapter.Record(ctx, id)
 	if c.hasNewKey && id.Operator == "0" {
 		r.Address = steptest.Address(steptest.SpareKey)
@@ -48,14 +48,14 @@ type rotationScene struct {
 func TestWhenARotationIsSent(t *testing.T) {
 	t.Parallel()
 	type edits = []func(*rotationScene)
-	noQuorum := func(s *rotationScene) { s.Validators[1].Signs = steptest.Never }
-	remoteSigner := func(s *rotationScene) { s.subject.Remote, s.transition.RemoteSigner = true, true }
+	noQuorum := func(s *rotationScene) { s.Validators[1].Signs = steptest.NeverSigns }
+	remoteSigner := func(s *rotationScene) { s.subject.HasRemoteSigner, s.transition.RemoteSigner = true, true }
 	inherited := func(s *rotationScene) { s.inherited = true }
 	offline := func(s *rotationScene) { s.Network.Spec.Keys.Offline = true }
 	replaced := func(s *rotationScene) { s.transition.Pod = "earlier" }
-	runsNewKey := func(s *rotationScene) { s.subject.NodeKey = steptest.SpareKey }
+	runsNewKey := func(s *rotationScene) { s.subject.NodeKeyNumber = steptest.SpareKey }
 	chainHasKey := func(s *rotationScene) { s.chain.hasNewKey = true }
-	rosterHasKey := func(s *rotationScene) { network.Ensure(s.Network, 0).Address = s.transition.ToKey }
+	rosterHasKey := func(s *rotationScene) { network.EnsureRosterEntry(s.Network, 0).Address = s.transition.ToKey }
 	failsWith := func(code fault.Code) func(*rotationScene) {
 		return func(s *rotationScene) { s.chain.err = fault.New(code, "fake failure") }
 	}
@@ -73,8 +73,8 @@ func TestWhenARotationIsSent(t *testing.T) {
 		"the chain has the new key already": {edits: edits{noQuorum, chainHasKey}, sent: true},
 		"the roster has the new key":        {edits: edits{noQuorum, rosterHasKey}, sent: true},
 
-		"the Secret has another key":        {edits: edits{func(s *rotationScene) { s.subject.Key = 0 }}, abandoned: true},
-		"the Secret lost the private key":   {edits: edits{func(s *rotationScene) { s.subject.Remote = true }}, abandoned: true},
+		"the Secret has another key":        {edits: edits{func(s *rotationScene) { s.subject.SecretKeyNumber = 0 }}, abandoned: true},
+		"the Secret lost the private key":   {edits: edits{func(s *rotationScene) { s.subject.HasRemoteSigner = true }}, abandoned: true},
 		"a user swaps the signers":          {edits: edits{remoteSigner}, sent: true},
 		"a later run needs no user":         {edits: edits{inherited}, sent: true},
 		"a later run cannot swap signers":   {edits: edits{inherited, remoteSigner}, abandoned: true},
@@ -86,8 +86,8 @@ func TestWhenARotationIsSent(t *testing.T) {
 		"its outcome is unknown":            {edits: edits{failsWith(fault.TimedOut)}, sent: true, code: fault.TimedOut},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			scene := &rotationScene{Fake: f, subject: f.Validators[0], transition: f.Restarted(0)}
-			scene.subject.Key = steptest.SpareKey
+			scene := &rotationScene{Fake: f, subject: f.Validators[0], transition: f.RecordRestart(0)}
+			scene.subject.SecretKeyNumber = steptest.SpareKey
 			scene.transition.Kind, scene.transition.Pod = v1alpha1.TransitionRotate, string(scene.subject.Pod.UID)
 			scene.transition.FromKey, scene.transition.ToKey = steptest.Address(0), steptest.Address(steptest.SpareKey)
 			for _, edit := range c.edits {
@@ -95,13 +95,13 @@ func TestWhenARotationIsSent(t *testing.T) {
 			}
 			s := f.Session(t)
 			scene.chain.Adapter, s.Adapter = s.Adapter, &scene.chain
-			rot := &rotation{Runner: restart.New(s, steptest.Patience), s: s}
-			rot.Inherited = scene.inherited
+			rot := &rotation{Runner: restart.New(s, steptest.DefaultTimeouts), session: s}
+			rot.ResumesEarlierRun = scene.inherited
 
-			_, err := rot.send(t.Context(), 0)
+			_, err := rot.sendOrAbandon(t.Context(), 0)
 			require.Equal(t, c.code, fault.CodeOf(err), "%v", err)
 			require.Equal(t, c.sent, scene.chain.requests > 0)
-			require.Equal(t, c.abandoned, rot.Pending(0) == nil)
+			require.Equal(t, c.abandoned, rot.PendingTransition(0) == nil)
 		})
 	}
 }

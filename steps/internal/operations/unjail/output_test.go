@@ -16,7 +16,7 @@ func TestTheRefusalThatTheRunbookShows(t *testing.T) {
 	steptest.Run(t, "a node that is behind", func(t *testing.T, f *steptest.Fake) {
 		v := f.Validators[2]
 		v.Status, v.CatchingUp = chain.Jailed, true
-		v.Unready()
+		v.MakeUnready()
 		_, err := Plan(t.Context(), f.Session(t, "validator-2"))
 		require.Equal(t, fault.Refused, fault.CodeOf(err), "%v", err)
 		golden.Require(t, "not-synced", fault.Describe(err).String())

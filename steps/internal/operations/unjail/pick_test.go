@@ -30,15 +30,15 @@ func TestWhenAValidatorIsUnjailed(t *testing.T) {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			f.Validators[0].Status, f.Validators[0].CatchingUp = c.status, c.behind
 			if c.othersSilent {
-				f.Validators[1].Signs = steptest.Never
+				f.Validators[1].Signs = steptest.NeverSigns
 			}
-			found, err := f.Session(t).Take(t.Context(), census.Options{})
+			found, err := f.Session(t).TakeCensus(t.Context(), census.Options{})
 			require.NoError(t, err)
 			if c.staleRecord {
-				found.Get(0).Record.Status = chain.Bonded
+				found.Get(0).StakingRecord.Status = chain.Bonded
 			}
-			p := pick(found, 0)
-			require.Equal(t, c.picked, len(p.Left) == 1)
+			p := pickIfJailed(found, 0)
+			require.Equal(t, c.picked, len(p.Remaining) == 1)
 			if c.refusal == "" {
 				require.NoError(t, p.Refusal)
 			} else {

@@ -25,11 +25,11 @@ func TestOnlyARunWaitsForTheNodeOfAReadyPod(t *testing.T) {
 			v := f.Validators[0]
 			v.Status, v.CatchingUp = chain.Jailed, c.behind
 			if c.unready {
-				v.Unready()
+				v.MakeUnready()
 			}
 			s := f.Session(t, "validator-0")
 			if c.preview {
-				s.Held = nil
+				s.LockHold = nil
 			}
 			_, err := Plan(t.Context(), s)
 			require.Equal(t, c.code, fault.CodeOf(err), "%v", err)

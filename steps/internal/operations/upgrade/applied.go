@@ -29,16 +29,16 @@ func confirmApplied(ctx context.Context, session *step.Session, snapshot *census
 	if record.Name == "" || record.Unvoted || haltHeightOf(session, record.Name) > 0 {
 		return nil
 	}
-	if snapshot == nil || len(session.Sources(snapshot)) == 0 {
+	if snapshot == nil || len(session.DataSources(snapshot)) == 0 {
 		return errNoResponse
 	}
-	endpoint := session.Sources(snapshot)[0].Endpoint
+	endpoint := session.DataSources(snapshot)[0].Endpoint
 	if appliedHeight, err := history.AppliedUpgrade(ctx, endpoint, record.Name); err != nil || appliedHeight > 0 {
 		return err
 	}
 	const firstBlockAfterGenesis = 2 // block 1 has the genesis time, which says nothing about its age
-	heightBeforeUpgrade := max(firstBlockAfterGenesis, record.Height-census.Window)
-	skipped, err := predatesNodes(ctx, session, snapshot, endpoint, heightBeforeUpgrade)
+	heightBeforeUpgrade := max(firstBlockAfterGenesis, record.Height-census.CommitWindow)
+	skipped, err := blockPredatesNodes(ctx, session, snapshot, endpoint, heightBeforeUpgrade)
 	record.Skipped = skipped
 	if skipped || err != nil {
 		return err
@@ -48,12 +48,12 @@ func confirmApplied(ctx context.Context, session *step.Session, snapshot *census
 
 // blockPredatesNodes reports whether the block at a height was made before any synced node's process started. If so,
 // the current processes cannot have produced that block as part of a different chain history.
-func predatesNodes(ctx context.Context, session *step.Session, snapshot *census.Census, endpoint chain.Endpoint, height int64) (bool, error) {
-	historian, ok := session.Adapter.(chain.Historian)
+func blockPredatesNodes(ctx context.Context, session *step.Session, snapshot *census.Census, endpoint chain.Endpoint, height int64) (bool, error) {
+	historian, ok := session.Adapter.(chain.BlockHashReporter)
 	if !ok {
 		return false, nil
 	}
 	_, blockTime, err := historian.BlockHash(ctx, endpoint, height)
-	startedBeforeBlock := func(o int) bool { return workload.Started(snapshot.Get(o).Pod).Before(blockTime) }
-	return err == nil && !slices.ContainsFunc(snapshot.Observers(), startedBeforeBlock), err
+	startedBeforeBlock := func(o int) bool { return workload.StartedAt(snapshot.Get(o).Pod).Before(blockTime) }
+	return err == nil && !slices.ContainsFunc(snapshot.SyncedNodes(), startedBeforeBlock), err
 }

@@ -48,7 +48,7 @@ func TestTheChainConfirmsAVotedUpgrade(t *testing.T) {
 				v.Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{State: corev1.ContainerState{Running: running}}}
 			}
 			s := f.Session(t)
-			c, err := s.Take(t.Context(), census.Options{})
+			c, err := s.TakeCensus(t.Context(), census.Options{})
 			require.NoError(t, err)
 			s.Adapter = x.records
 			record := v1alpha1.UpgradeStatus{Name: "v2", Height: 60, Unvoted: x.unvoted}

@@ -20,10 +20,10 @@ func TestAStartedUpgradeWaitsForItsDeadlineAndForTheBlocksOfThreeProofs(t *testi
 		"the deadline is ahead":   {30 * time.Second, 30 * time.Second},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			f.Validators[0].Unobserved = true // no poll succeeds
+			f.Validators[0].HasUnobservedChange = true // no poll succeeds
 			s, began := sessionWithPlan(t, f, chain.Upgrade{}), time.Now()
-			d := &deployment{s: s, gate: restart.New(s, steptest.Patience), proof: gate.NewProof(s, steptest.Patience), started: true, deadline: began.Add(c.left)}
-			_, err := d.await(t.Context())
+			d := &upgradeRun{session: s, runner: restart.New(s, steptest.DefaultTimeouts), proof: gate.NewVerifier(s, steptest.DefaultTimeouts), started: true, deadline: began.Add(c.left)}
+			_, err := d.awaitNextAction(t.Context())
 			require.Equal(t, fault.TimedOut, fault.CodeOf(err))
 			require.WithinRange(t, time.Now(), began.Add(c.want), began.Add(c.want+5*time.Second))
 		})

@@ -30,7 +30,7 @@ const (
 
 // AwaitHeight adds the upgrade to spec.upgrades, and waits until its height is imminent.
 func AwaitHeight(ctx context.Context, session *step.Session, target Target) (step.Result, error) {
-	upgradePlan, err := AdmittedDraft(ctx, session, target)
+	upgradePlan, err := DraftAndCheck(ctx, session, target)
 	if err != nil {
 		recordRefusal(ctx, session, err)
 		return step.Result{}, err
@@ -38,49 +38,49 @@ func AwaitHeight(ctx context.Context, session *step.Session, target Target) (ste
 	if err := session.PrintPlan(upgradePlan); err != nil {
 		return step.Result{}, err
 	}
-	upgrading := upgradePlan.Rolling.Upgrade
-	entry, next := v1alpha1.UpgradeSpec{Name: upgrading.Name, Image: upgrading.Requested, HaltHeight: haltHeightOf(session, upgrading.Name)},
-		Next{Upgrade: upgrading.Upgrade}
-	if err := tryImage(ctx, session, upgradePlan); err != nil {
+	upgrading := upgradePlan.RollingRestart.Upgrade
+	entry, next := v1alpha1.UpgradeSpec{Name: upgrading.Name, Image: upgrading.RequestedImage, HaltHeight: haltHeightOf(session, upgrading.Name)},
+		Upcoming{Upgrade: upgrading.Upgrade}
+	if err := pullImageEarly(ctx, session, upgradePlan); err != nil {
 		return step.Result{}, err
 	}
 	entryAdded, nodeHasResponded, start := false, false, time.Now()
-	err = session.Wait(ctx, "the upgrade height", maxHeightWait, heightPollInterval, func(ctx context.Context) (_ step.Outcome, err error) {
+	err = session.Wait(ctx, "the upgrade height", maxHeightWait, heightPollInterval, func(ctx context.Context) (_ step.PollResult, err error) {
 		// Days may have passed since the network was read.
-		if err := session.Read(ctx); err != nil {
-			return step.Outcome{}, err
+		if err := session.ReadNetwork(ctx); err != nil {
+			return step.PollResult{}, err
 		}
 		// Add the entry again if a tool has replaced the object and removed it. Keep an entry that a user has edited.
 		if entry.Name != "" && (!entryAdded || network.UpgradeEntry(session.Network, entry.Name) == nil) {
 			if session.Network, err = session.Store.SetUpgradeEntry(ctx, entry); err != nil {
-				return step.Outcome{}, err
+				return step.PollResult{}, err
 			}
 			entryAdded = true
 		}
-		if err := session.Choose(ctx, network.Facts{}); err != nil {
-			return step.Outcome{}, err
+		if err := session.SelectValidators(ctx, network.CountInputs{}); err != nil {
+			return step.PollResult{}, err
 		}
 		previousHead := next.Head
-		if err := next.follow(ctx, session); err != nil {
-			return step.Outcome{}, finalIfNoResponse(err, nodeHasResponded || time.Since(start) < responseTimeout)
+		if err := next.refreshHeight(ctx, session); err != nil {
+			return step.PollResult{}, finalIfNoResponse(err, nodeHasResponded || time.Since(start) < responseTimeout)
 		}
 		nodeHasResponded = true
 		if !session.Common.Resume && next.Away() > 0 {
-			if err := readmit(ctx, session, *upgrading, next); err != nil {
-				return step.Outcome{}, err
+			if err := recheckFeasible(ctx, session, *upgrading, next); err != nil {
+				return step.PollResult{}, err
 			}
 		}
-		if next.Away() > Near && session.Common.Resume {
-			return step.Outcome{}, fault.New(fault.Refused, "%s is not near; reconcile starts another run in time", next)
+		if next.Away() > ImminentWithin && session.Common.Resume {
+			return step.PollResult{}, fault.New(fault.Refused, "%s is not near; reconcile starts another run in time", next)
 		}
-		return step.DoneIf(next.Away() <= Near, next.progress(previousHead)), nil
+		return step.DoneIf(next.Away() <= ImminentWithin, next.describeProgress(previousHead)), nil
 	})
 	return step.Result{Message: next.String()}, err
 }
 
 // describeProgress describes the wait, given the chain's height at the previous poll. A halted chain is mentioned, but
 // does not end the wait, because this step holds no lock and so blocks no repair.
-func (u Next) progress(previousHead int64) string {
+func (u Upcoming) describeProgress(previousHead int64) string {
 	if u.Head != previousHead || u.Head == 0 || u.Interval > heightPollInterval/2 {
 		return u.String()
 	}
@@ -95,16 +95,16 @@ func finalIfNoResponse(err error, keepWaiting bool) error {
 		return err
 	}
 	return fault.New(fault.Refused, "no synced node responds, and none has halted for the upgrade; its entry stays in spec.upgrades").
-		Hint("find the cause with: %s", remedy.Doctor())
+		WithAdvice("find the cause with: %s", remedy.Doctor())
 }
 
 // DraftAndCheck plans the upgrade as soon as a node responds, and checks what could fail at the upgrade's height.
-func AdmittedDraft(ctx context.Context, session *step.Session, target Target) (upgradePlan *plan.Plan, err error) {
+func DraftAndCheck(ctx context.Context, session *step.Session, target Target) (upgradePlan *plan.Plan, err error) {
 	err = session.Wait(ctx, "the chain to report its upgrade plan",
-		responseTimeout, time.Second, func(ctx context.Context) (_ step.Outcome, err error) {
+		responseTimeout, time.Second, func(ctx context.Context) (_ step.PollResult, err error) {
 			upgradePlan, err = Draft(ctx, session, target)
 			if err == nil {
-				err = admitPlan(ctx, session, upgradePlan)
+				err = checkPlanFeasible(ctx, session, upgradePlan)
 			}
 			return step.Done(), err
 		})
@@ -113,37 +113,37 @@ func AdmittedDraft(ctx context.Context, session *step.Session, target Target) (u
 
 // checkPlanFeasible returns an error if an upgrade would fail at its height. It checks nothing once the chain has
 // halted, because an error would only keep the chain halted.
-func admitPlan(ctx context.Context, session *step.Session, upgradePlan *plan.Plan) error {
-	heightReached := upgradePlan.Takes == "" // a plan has a time estimate only before the height
+func checkPlanFeasible(ctx context.Context, session *step.Session, upgradePlan *plan.Plan) error {
+	heightReached := upgradePlan.EstimatedDuration == "" // a plan has a time estimate only before the height
 	if heightReached {
 		return nil
 	}
-	haltHeightMissing, err := Admit(ctx, session, upgradePlan.Rolling.Upgrade)
+	haltHeightMissing, err := CheckFeasible(ctx, session, upgradePlan.RollingRestart.Upgrade)
 	// Only a user's run that does not hold the lock yet can start the rolling restart that sets the halt height.
-	cannotRoll := session.Held != nil || session.Common.Resume
+	cannotRoll := session.LockHold != nil || session.Common.Resume
 	if err == nil && haltHeightMissing && cannotRoll {
-		err = fault.New(fault.Refused, "a node lacks the halt height").Hint("%s, or let reconcile set it", remedy.CommandAgain)
+		err = fault.New(fault.Refused, "a node lacks the halt height").WithAdvice("%s, or let reconcile set it", remedy.RunCommandAgain)
 	}
 	return err
 }
 
 // recheckFeasible repeats CheckFeasible while the run waits. A user can still fix most problems, so they only set the
 // condition UpgradeUnprepared. A rejected halt height ends the run.
-func readmit(ctx context.Context, session *step.Session, upgrading plan.Upgrading, next Next) error {
+func recheckFeasible(ctx context.Context, session *step.Session, upgrading plan.Upgrade, next Upcoming) error {
 	upgrading.Upgrade = next.Upgrade
-	haltHeightMissing, checkErr := Admit(ctx, session, &upgrading)
-	reason, message, err := Unprepared(upgrading.Name, upgrading.Height, checkErr)
+	haltHeightMissing, checkErr := CheckFeasible(ctx, session, &upgrading)
+	reason, message, err := UnpreparedReason(upgrading.Name, upgrading.Height, checkErr)
 	// Only the reconciliation clears these two reasons.
-	mayClearCondition := !hasCosmovisorReminder(session.Network) && failedImage(session.Network).Empty()
+	mayClearCondition := !hasCosmovisorReminder(session.Network) && imageFailureMessage(session.Network).IsEmpty()
 	if err == nil && (reason != "" || mayClearCondition) {
 		// This step does not query the proposals.
-		reason, message = votes{unknown: true}.announce(session, reason, message)
+		reason, message = openProposals{queryFailed: true}.unpreparedReason(session, reason, message)
 		err = RecordUnprepared(ctx, session, reason, message)
 	}
 	switch {
 	case err != nil:
 		return err
-	case reason == ReasonHaltHeight:
+	case reason == ReasonHaltHeightRefused:
 		return checkErr
 	case checkErr != nil:
 		session.Log.Warn("the upgrade would fail at its height", "error", checkErr)
@@ -155,16 +155,16 @@ func readmit(ctx context.Context, session *step.Session, upgrading plan.Upgradin
 
 // pullImageEarly returns an error if the image cannot be pulled. It runs before the image is added to spec.upgrades. If
 // the height is imminent, the pull is left to the step that replaces the pods.
-func tryImage(ctx context.Context, session *step.Session, upgradePlan *plan.Plan) error {
-	upgrading := upgradePlan.Rolling.Upgrade
+func pullImageEarly(ctx context.Context, session *step.Session, upgradePlan *plan.Plan) error {
+	upgrading := upgradePlan.RollingRestart.Upgrade
 	interval, _ := time.ParseDuration(upgradePlan.Interval) // 0 if it is unknown
-	timeLeft := Away(upgrading.Height, upgradePlan.Height, interval)
-	if session.Common.Resume || upgrading.Itself || timeLeft <= Near {
+	timeLeft := TimeUntilHeight(upgrading.Height, upgradePlan.Height, interval)
+	if session.Common.Resume || upgrading.SwitchesInPlace || timeLeft <= ImminentWithin {
 		return nil
 	}
 	units, err := session.Workload.List(ctx)
 	if err != nil {
 		return err
 	}
-	return imagepull.BeforeHalt(ctx, session, units, upgradePlan.Rolling.Ordinals, upgrading.Requested, Near/2)
+	return imagepull.PullForHaltedRestart(ctx, session, units, upgradePlan.RollingRestart.Ordinals, upgrading.RequestedImage, ImminentWithin/2)
 }

@@ -18,7 +18,7 @@ func TestTheWarningOfAVoteIsNoObstacleToAnUpgrade(t *testing.T) {
 	steptest.Run(t, "admitted", func(t *testing.T, f *steptest.Fake) {
 		network.SetUpgradeUnprepared(f.Network, v1alpha1.ReasonProposalInVoting, remedy.Text("the chain is voting"))
 		network.SetUpgradeRecord(f.Network, v1alpha1.UpgradeStatus{Name: "v2"})
-		require.NoError(t, readmit(t.Context(), f.Session(t), plan.Upgrading{}, Next{Upgrade: chain.Upgrade{Name: "v2"}}))
+		require.NoError(t, recheckFeasible(t.Context(), f.Session(t), plan.Upgrade{}, Upcoming{Upgrade: chain.Upgrade{Name: "v2"}}))
 	})
 }
 
@@ -28,7 +28,7 @@ func TestAWaitingRunKeepsTheReminderAboutCosmovisor(t *testing.T) {
 		network.SetUpgradeUnprepared(f.Network, v1alpha1.ReasonCosmovisor, remedy.Text(plan.CosmovisorAdvice))
 		network.SetUpgradeRecord(f.Network, v1alpha1.UpgradeStatus{Name: "v2"})
 		s := f.Session(t)
-		require.NoError(t, readmit(t.Context(), s, plan.Upgrading{}, Next{Upgrade: chain.Upgrade{Name: "v2"}}))
+		require.NoError(t, recheckFeasible(t.Context(), s, plan.Upgrade{}, Upcoming{Upgrade: chain.Upgrade{Name: "v2"}}))
 		require.True(t, hasCosmovisorReminder(s.Network))
 	})
 }

@@ -26,24 +26,24 @@ import (
 
 // reconcileLeadTime is how long before the height reconcile starts an upgrade. It is longer than the five minutes
 // between two reconciliations. It is shorter than ImminentWithin, so that a user's waiting run takes the lock first.
-const upgradeLead = 6 * time.Minute
+const reconcileLeadTime = 6 * time.Minute
 
 // Check reports whether an upgrade needs a run, and maintains the condition UpgradeUnprepared. snapshot is the observed
 // state of the pods and the chain. It is nil if the chain could not be observed.
 func Check(ctx context.Context, session *step.Session, snapshot *census.Census) (result drift.Upgrades, err error) {
-	planSource, ok := Upgrader(session)
+	planSource, ok := PlanSource(session)
 	if !ok {
 		return result, nil
 	}
-	proposals := readVotes(ctx, session, snapshot)
-	var observed *Facts
+	proposals := readOpenProposals(ctx, session, snapshot)
+	var observed *Observation
 	var planned chain.Upgrade
 	var timeLeft time.Duration
-	chainRuns := snapshot != nil && len(snapshot.Observers()) > 0 && !snapshot.Halted()
+	chainRuns := snapshot != nil && len(snapshot.SyncedNodes()) > 0 && !snapshot.IsHalted()
 	switch {
-	case chainRuns && !Incomplete(session.Network, snapshot.Units): // the usual case costs one query
-		planned, err = planSource.PlannedUpgradeAt(ctx, census.Endpoint(session.Network, snapshot.Observers()[0]))
-		err = cmp.Or(err, census.RefuseReplanned(session.Network, planned, snapshot.Height))
+	case chainRuns && !IsIncomplete(session.Network, snapshot.NodeStates): // the usual case costs one query
+		planned, err = planSource.PlannedUpgradeAt(ctx, census.Endpoint(session.Network, snapshot.SyncedNodes()[0]))
+		err = cmp.Or(err, census.CheckUpgradeNotReplanned(session.Network, planned, snapshot.Height))
 	default:
 		observed, err = Observe(ctx, session)
 		if err == nil {
@@ -57,30 +57,30 @@ func Check(ctx context.Context, session *step.Session, snapshot *census.Census) 
 		return result, err
 	}
 	if snapshot != nil {
-		timeLeft = Away(planned.Height, snapshot.Height, snapshot.Interval)
+		timeLeft = TimeUntilHeight(planned.Height, snapshot.Height, snapshot.BlockInterval)
 	} else if observed.Head > 0 {
-		timeLeft = Away(planned.Height, observed.Head, chain.Interval(ctx, session.Adapter, observed.Witness, observed.Head))
-		result.Below = observed.belowPlan()
+		timeLeft = TimeUntilHeight(planned.Height, observed.Head, chain.QueryBlockInterval(ctx, session.Adapter, observed.HeadEndpoint, observed.Head))
+		result.NodesBelowHeight = observed.isBelowPlannedHeight()
 	}
-	if observed != nil && Incomplete(session.Network, observed.Units) {
-		result.Started = Describe(session.Network.Status.Upgrades[0].Name, session.Network.Status.Upgrades[0].Height)
-		result.Remaining, result.Actionable = observed.Remaining(ctx, snapshot)
+	if observed != nil && IsIncomplete(session.Network, observed.Units) {
+		result.StartedName = Describe(session.Network.Status.Upgrades[0].Name, session.Network.Status.Upgrades[0].Height)
+		result.RemainingWork, result.CanProgress = observed.RemainingWork(ctx, snapshot)
 	}
 	if planned.Height > 0 {
-		result.Planned, result.Height = Describe(planned.Name, planned.Height), planned.Height
+		result.PlannedName, result.Height = Describe(planned.Name, planned.Height), planned.Height
 	}
 	reason, message, err := checkDue(ctx, session, snapshot, planned, timeLeft, &result)
 	if err != nil {
 		return result, err
 	}
-	result.Hold = proposals.hold()
-	reason, message = proposals.announce(session, reason, message)
+	result.TemplateDeferReason = proposals.rolloutBlockReason()
+	reason, message = proposals.unpreparedReason(session, reason, message)
 	if reason == "" {
-		reason, message = checkMissed(session.Network, snapshot, planned)
+		reason, message = checkMissedHaltHeight(session.Network, snapshot, planned)
 	}
 	reason, message = withImageFailure(ctx, session, snapshot, &result, reason, message)
 	if control.Disabled("reconcile-upgrades") {
-		result.Due, result.Actionable = false, false
+		result.IsDue, result.CanProgress = false, false
 	}
 	if snapshot == nil && planned.Height == 0 {
 		return result, nil // the state is unknown, so keep the condition
@@ -89,8 +89,8 @@ func Check(ctx context.Context, session *step.Session, snapshot *census.Census) 
 }
 
 // isBelowPlannedHeight reports whether the network's own nodes have yet to reach the last block before the planned upgrade.
-func (obs *Facts) belowPlan() bool {
-	return obs.Head+1 < obs.Planned.Height && !obs.Outside && !control.Disabled("upgrade-out-of-reach")
+func (obs *Observation) isBelowPlannedHeight() bool {
+	return obs.Head+1 < obs.Planned.Height && !obs.FromExternalNode && !control.Disabled("upgrade-out-of-reach")
 }
 
 // checkDue decides whether the planned upgrade is due, and whether a halt height may be set. It stores both decisions
@@ -104,14 +104,14 @@ func checkDue(
 			return "", remedy.None, err
 		}
 		declaredForCosmovisor := reason == v1alpha1.ReasonCosmovisor && network.UpgradeEntry(session.Network, planned.Name) != nil
-		prepared = reason == "" || reason == ReasonUnconfirmed || declaredForCosmovisor
-		haltedDespiteRefusal := reason == ReasonPreflight && timeLeft == 0
-		result.Due = timeLeft <= upgradeLead && (prepared || haltedDespiteRefusal)
+		prepared = reason == "" || reason == ReasonCosmovisorUnconfirmed || declaredForCosmovisor
+		haltedDespiteRefusal := reason == ReasonPreflightFailed && timeLeft == 0
+		result.IsDue = timeLeft <= reconcileLeadTime && (prepared || haltedDespiteRefusal)
 	}
 	if snapshot == nil {
 		return reason, message, nil
 	}
-	session.ReadHaltHeights(ctx, snapshot) // this also completes snapshot for the caller's later checks
+	session.ReadIgnoredHaltHeights(ctx, snapshot) // this also completes snapshot for the caller's later checks
 	// Check the next halt height even if the chain plans another upgrade first, because the rolling restart that sets
 	// the halt height may have to start now.
 	switch plan.NextHaltHeight(session.Network, snapshot.Height) {
@@ -121,21 +121,21 @@ func checkDue(
 			result.HaltRefusal = message
 		}
 	default:
-		_, checkErr := AdmitHaltHeight(ctx, session, snapshot)
-		if !errors.As(checkErr, new(haltRefusal)) {
+		_, checkErr := CheckHaltHeight(ctx, session, snapshot)
+		if !errors.As(checkErr, new(haltHeightError)) {
 			return reason, message, checkErr
 		}
-		result.HaltRefusal = step.Advice(checkErr)
+		result.HaltRefusal = step.ErrorAdvice(checkErr)
 		if reason == v1alpha1.ReasonCosmovisor { // the reminder must not hide the refusal
 			reason, message = "", remedy.None
 		}
-		return cmp.Or(reason, ReasonHaltHeight), cmp.Or(message, result.HaltRefusal), nil
+		return cmp.Or(reason, ReasonHaltHeightRefused), cmp.Or(message, result.HaltRefusal), nil
 	}
 	return reason, message, nil
 }
 
 // checkMissedHaltHeight reports a halt height that has passed without its upgrade, unless another upgrade is planned.
-func checkMissed(vnet *v1alpha1.ValidatorNetwork, snapshot *census.Census, planned chain.Upgrade) (reason string, message remedy.Advice) {
+func checkMissedHaltHeight(vnet *v1alpha1.ValidatorNetwork, snapshot *census.Census, planned chain.Upgrade) (reason string, message remedy.Advice) {
 	if snapshot == nil || planned.Height > 0 {
 		return "", remedy.None
 	}
@@ -143,8 +143,8 @@ func checkMissed(vnet *v1alpha1.ValidatorNetwork, snapshot *census.Census, plann
 	if missed == nil {
 		return "", remedy.None
 	}
-	return ReasonHaltHeight, remedy.New("the chain has continued without %s; %s, or set a later height: %s",
-		Describe(missed.Name, missed.HaltHeight), remedy.RemoveUpgrade.As("remove its entry from spec.upgrades"),
+	return ReasonHaltHeightRefused, remedy.New("the chain has continued without %s; %s, or set a later height: %s",
+		Describe(missed.Name, missed.HaltHeight), remedy.RemoveUpgrade.WithText("remove its entry from spec.upgrades"),
 		edit.Network(vnet))
 }
 
@@ -156,51 +156,51 @@ func checkPlanned(
 	if err != nil {
 		return "", remedy.None, err
 	}
-	reason, message = underCosmovisor(session, units, planned)
+	reason, message = checkCosmovisorWithoutEntry(session, units, planned)
 	if reason != "" {
 		return reason, message, nil
 	}
 	description := Describe(planned.Name, planned.Height)
-	if i := slices.IndexFunc(session.WantedNodes(), session.Order.Uneditable); i >= 0 {
-		return ReasonNoChange, remedy.Text("the chain plans " + description + ", but Rollcall cannot upgrade " +
-			session.Order.Title(session.WantedNodes()[i]) + hiddenCosmovisor(session, units) +
+	if i := slices.IndexFunc(session.DesiredNodes(), session.Layout.LacksPodTemplate); i >= 0 {
+		return ReasonNothingToDeploy, remedy.Text("the chain plans " + description + ", but Rollcall cannot upgrade " +
+			session.Layout.DisplayName(session.DesiredNodes()[i]) + possibleCosmovisorNote(session, units) +
 			"; deploy the upgrade with the tool that manages the pods"), nil
 	}
 	entry := network.UpgradeEntry(session.Network, planned.Name)
 	if entry == nil {
-		return ReasonNoEntry, remedy.New("the chain plans %s, but spec.upgrades has no entry for it%s; run: %s",
-			description, hiddenCosmovisor(session, units), remedy.UpgradeTo("IMAGE")), nil
+		return ReasonNoUpgradeEntry, remedy.New("the chain plans %s, but spec.upgrades has no entry for it%s; run: %s",
+			description, possibleCosmovisorNote(session, units), remedy.UpgradeTo("IMAGE")), nil
 	}
-	upgrading := &plan.Upgrading{Upgrade: planned, Requested: entry.Image}
-	scope := (&Facts{s: session, Units: units}).included(Scope(ctx, session, units), entry.Image)
+	upgrading := &plan.Upgrade{Upgrade: planned, RequestedImage: entry.Image}
+	scope := (&Observation{session: session, Units: units}).includedNodes(NodesToUpgrade(ctx, session, units), entry.Image)
 	const alreadyStarted = false
-	if upgradePlan, err := plan.MakeUpgrade(&census.Census{Units: units}, scope, planned, alreadyStarted, entry.Image); err == nil {
-		upgrading = upgradePlan.Rolling.Upgrade
-	} else if !units.Unobserved() {
-		return ReasonNoChange, remedy.New("%s: %s", description, step.Advice(err)), nil
+	if upgradePlan, err := plan.MakeUpgrade(&census.Census{NodeStates: units}, scope, planned, alreadyStarted, entry.Image); err == nil {
+		upgrading = upgradePlan.RollingRestart.Upgrade
+	} else if !units.HasUnobservedChange() {
+		return ReasonNothingToDeploy, remedy.New("%s: %s", description, step.ErrorAdvice(err)), nil
 	}
 	var checkErr error
 	if timeLeft > 0 {
-		_, checkErr = Admit(ctx, session, upgrading)
+		_, checkErr = CheckFeasible(ctx, session, upgrading)
 	} else {
-		checkErr = admitAtHeight(ctx, session, upgrading)
+		checkErr = checkFeasibleAtHeight(ctx, session, upgrading)
 	}
 	if checkErr == nil {
-		reason, message = remindOfCosmovisor(session, units, upgrading)
+		reason, message = cosmovisorReminder(session, units, upgrading)
 		return reason, message, nil
 	}
-	return Unprepared(planned.Name, planned.Height, checkErr)
+	return UnpreparedReason(planned.Name, planned.Height, checkErr)
 }
 
 // checkFeasibleAtHeight checks an upgrade for which the chain has already halted. It ignores failed requests, which
 // must not delay the upgrade. The run calls CheckEnoughPowerHalted again before it replaces a pod.
-func admitAtHeight(ctx context.Context, session *step.Session, upgrading *plan.Upgrading) (err error) {
+func checkFeasibleAtHeight(ctx context.Context, session *step.Session, upgrading *plan.Upgrade) (err error) {
 	if entry := network.UpgradeEntry(session.Network, upgrading.Name); entry.HaltHeight == 0 {
-		_, err = Admit(ctx, session, upgrading)
+		_, err = CheckFeasible(ctx, session, upgrading)
 	} else if observed, observeErr := Observe(ctx, session); observeErr == nil {
-		err = observed.RefuseSplit(ctx, upgrading.Upgrade)
+		err = observed.CheckEnoughPowerHalted(ctx, upgrading.Upgrade)
 	}
-	if fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
+	if fault.HasCode(err, fault.Refused) || fault.HasCode(err, fault.Config) {
 		return err
 	}
 	return nil

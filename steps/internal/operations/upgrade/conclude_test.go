@@ -19,7 +19,7 @@ import (
 func TestAnUpgradeFailsIfItCannotRecordAStalledNode(t *testing.T) {
 	t.Parallel()
 	steptest.Run(t, "a denied write", func(t *testing.T, f *steptest.Fake) {
-		f.Restarted(4).Kind = v1alpha1.TransitionUpgrade
+		f.RecordRestart(4).Kind = v1alpha1.TransitionUpgrade
 		s := f.Session(t)
 		client, ok := s.Clients.Dynamic.(*dynamicfake.FakeDynamicClient)
 		require.True(t, ok)
@@ -27,8 +27,8 @@ func TestAnUpgradeFailsIfItCannotRecordAStalledNode(t *testing.T) {
 			patch, ok := a.(clienttesting.PatchAction)
 			return ok && strings.Contains(string(patch.GetPatch()), "has not synced"), nil, apierrors.NewBadRequest("denied by a webhook")
 		})
-		d := &deployment{s: s, gate: restart.New(s, steptest.Patience)}
-		_, err := d.finish(t.Context(), action{unproven: roster.Ordinals{4}})
+		d := &upgradeRun{session: s, runner: restart.New(s, steptest.DefaultTimeouts)}
+		_, err := d.finish(t.Context(), nextAction{unverifiedNodes: roster.Ordinals{4}})
 		require.ErrorContains(t, err, "denied by a webhook")
 	})
 }

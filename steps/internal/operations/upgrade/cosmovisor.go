@@ -19,15 +19,15 @@ import (
 
 // checkCosmovisorWithoutEntry returns the condition's reason and message if all nodes run Cosmovisor, and spec.upgrades
 // does not list the planned upgrade. Otherwise the reason is empty.
-func underCosmovisor(session *step.Session, units *workload.Units, planned chain.Upgrade) (reason string, message remedy.Advice) {
+func checkCosmovisorWithoutEntry(session *step.Session, units *workload.NodeStates, planned chain.Upgrade) (reason string, message remedy.Advice) {
 	message = remedy.Text("the chain plans " + Describe(planned.Name, planned.Height))
 	switch {
-	case network.UpgradeEntry(session.Network, planned.Name) != nil || !units.RunCosmovisor(session.Wanted.And(plan.RunningFollowers(units))):
+	case network.UpgradeEntry(session.Network, planned.Name) != nil || !units.AllRunCosmovisor(session.DesiredValidators.Union(plan.RunningFollowers(units))):
 		return "", remedy.None
-	case slices.ContainsFunc(session.WantedNodes(), func(o int) bool { return units.Each[o].Old }):
-		return ReasonNoEntry, remedy.New("%s, and Cosmovisor may lack its binary, because a pod template is pending; run: %s",
+	case slices.ContainsFunc(session.DesiredNodes(), func(o int) bool { return units.ByOrdinal[o].IsOutdated }):
+		return ReasonNoUpgradeEntry, remedy.New("%s, and Cosmovisor may lack its binary, because a pod template is pending; run: %s",
 			message, remedy.Roll())
-	case slices.ContainsFunc(session.WantedNodes(), session.Order.Uneditable):
+	case slices.ContainsFunc(session.DesiredNodes(), session.Layout.LacksPodTemplate):
 		return v1alpha1.ReasonCosmovisor, remedy.New("%s; %s", message, plan.CosmovisorAdvice)
 	}
 	return v1alpha1.ReasonCosmovisor, remedy.New("%s; %s, and follow the upgrade with: %s", message, plan.CosmovisorAdvice, remedy.Upgrade())
@@ -35,12 +35,12 @@ func underCosmovisor(session *step.Session, units *workload.Units, planned chain
 
 // cosmovisorReminder returns the condition's reason and message for an entry of spec.upgrades that has passed its
 // checks. The user is still reminded, because an entry with an image does not show that Cosmovisor has the new binary.
-func remindOfCosmovisor(session *step.Session, units *workload.Units, planned *plan.Upgrading) (reason string, message remedy.Advice) {
-	if planned.Itself && units.MayHideCosmovisor(session.Wanted) {
-		return ReasonUnconfirmed, remedy.Text("the chain plans " + Describe(planned.Name, planned.Height) + "; " +
-			plan.UnconfirmedCosmovisor)
+func cosmovisorReminder(session *step.Session, units *workload.NodeStates, planned *plan.Upgrade) (reason string, message remedy.Advice) {
+	if planned.SwitchesInPlace && units.MayHideCosmovisor(session.DesiredValidators) {
+		return ReasonCosmovisorUnconfirmed, remedy.Text("the chain plans " + Describe(planned.Name, planned.Height) + "; " +
+			plan.UnconfirmedCosmovisorWarning)
 	}
-	if !slices.ContainsFunc(session.WantedNodes(), func(o int) bool { return units.Each[o].Switches }) {
+	if !slices.ContainsFunc(session.DesiredNodes(), func(o int) bool { return units.ByOrdinal[o].RunsCosmovisor }) {
 		return "", remedy.None
 	}
 	return v1alpha1.ReasonCosmovisor, remedy.Text("the chain plans " + Describe(planned.Name, planned.Height) + "; " +
@@ -49,8 +49,8 @@ func remindOfCosmovisor(session *step.Session, units *workload.Units, planned *p
 
 // possibleCosmovisorNote returns text to append to an alert if a pod's start script may run Cosmovisor. The alert would
 // be unnecessary in that case. It returns "" if no pod suggests Cosmovisor.
-func hiddenCosmovisor(session *step.Session, units *workload.Units) string {
-	if !units.MayHideCosmovisor(session.Wanted) {
+func possibleCosmovisorNote(session *step.Session, units *workload.NodeStates) string {
+	if !units.MayHideCosmovisor(session.DesiredValidators) {
 		return ""
 	}
 	return " (DAEMON_NAME is set: if Cosmovisor runs the nodes, set spec.workload.cosmovisor to true)"
@@ -59,5 +59,5 @@ func hiddenCosmovisor(session *step.Session, units *workload.Units) string {
 // hasCosmovisorReminder reports whether the condition currently holds a reminder about Cosmovisor.
 func hasCosmovisorReminder(vnet *v1alpha1.ValidatorNetwork) bool {
 	condition := meta.FindStatusCondition(vnet.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
-	return condition != nil && (condition.Reason == v1alpha1.ReasonCosmovisor || condition.Reason == ReasonUnconfirmed)
+	return condition != nil && (condition.Reason == v1alpha1.ReasonCosmovisor || condition.Reason == ReasonCosmovisorUnconfirmed)
 }

@@ -17,14 +17,14 @@ import (
 
 func TestAPlannedUpgradeUnderCosmovisor(t *testing.T) {
 	t.Parallel()
-	planned := chain.Upgrade{Name: "v2", Height: steptest.Height + 60}
+	planned := chain.Upgrade{Name: "v2", Height: steptest.StartHeight + 60}
 	for name, c := range map[string]struct {
 		cosmovisor, entry, noImage bool
 		reason, message            string
 	}{
-		"only DAEMON_NAME":                {reason: ReasonNoEntry, message: "set spec.workload.cosmovisor to true"},
+		"only DAEMON_NAME":                {reason: ReasonNoUpgradeEntry, message: "set spec.workload.cosmovisor to true"},
 		"only DAEMON_NAME, with an entry": {entry: true},
-		"only DAEMON_NAME, and no image":  {entry: true, noImage: true, reason: ReasonUnconfirmed, message: plan.UnconfirmedCosmovisor},
+		"only DAEMON_NAME, and no image":  {entry: true, noImage: true, reason: ReasonCosmovisorUnconfirmed, message: plan.UnconfirmedCosmovisorWarning},
 		"no entry":                        {cosmovisor: true, reason: v1alpha1.ReasonCosmovisor, message: plan.CosmovisorAdvice},
 		"an image keeps the reminder":     {cosmovisor: true, entry: true, reason: v1alpha1.ReasonCosmovisor, message: "an image alone may not install it"},
 	} {
@@ -32,8 +32,8 @@ func TestAPlannedUpgradeUnderCosmovisor(t *testing.T) {
 			for _, v := range f.Validators {
 				node := &v.Pod.Spec.Containers[0]
 				node.Env = []corev1.EnvVar{{Name: "DAEMON_NAME", Value: "simd"}}
-				v.Switches, v.SuggestsCosmovisor = c.cosmovisor, !c.cosmovisor
-				if v.Switches {
+				v.RunsCosmovisor, v.SuggestsCosmovisor = c.cosmovisor, !c.cosmovisor
+				if v.RunsCosmovisor {
 					node.Command = []string{"cosmovisor", "run", "start"}
 				}
 			}
@@ -49,9 +49,9 @@ func TestAPlannedUpgradeUnderCosmovisor(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, c.reason, reason, message.String())
 			require.Contains(t, message.String(), c.message)
-			require.Equal(t, c.entry, u.Due, "the reminder must not delay the deployment")
+			require.Equal(t, c.entry, u.IsDue, "the reminder must not delay the deployment")
 
-			reason, _ = votes{proposals: []chain.Proposal{{Upgrade: planned}}, cosmovisor: c.cosmovisor}.announce(s, "", remedy.None)
+			reason, _ = openProposals{proposals: []chain.Proposal{{Upgrade: planned}}, usesCosmovisor: c.cosmovisor}.unpreparedReason(s, "", remedy.None)
 			require.Equal(t, c.cosmovisor, reason == v1alpha1.ReasonCosmovisor, "during the vote")
 		})
 	}

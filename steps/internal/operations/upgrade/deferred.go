@@ -16,41 +16,41 @@ import (
 
 // splitDeferredNodes sorts the deferred nodes of an upgrade. reachableAgain are the nodes whose cluster responds again.
 // stillUnreachable are the nodes that should have a pod, and whose cluster does not respond.
-func deferred(record v1alpha1.UpgradeStatus, units *workload.Units) (reachableAgain, stillUnreachable roster.Ordinals) {
+func splitDeferredNodes(record v1alpha1.UpgradeStatus, units *workload.NodeStates) (reachableAgain, stillUnreachable roster.Ordinals) {
 	for _, name := range record.Deferred {
-		switch o, exists := units.Order.Ordinal(name); {
+		switch o, exists := units.Layout.Ordinal(name); {
 		case !exists:
-		case units.Each[o].Unknown == nil:
+		case units.ByOrdinal[o].ClusterErr == nil:
 			reachableAgain = append(reachableAgain, o)
-		case units.Each[o].Asked:
+		case units.ByOrdinal[o].ExpectsPod:
 			stillUnreachable = append(stillUnreachable, o)
 		}
 	}
-	return reachableAgain.And(nil), stillUnreachable.And(nil) // And sorts the ordinals
+	return reachableAgain.Union(nil), stillUnreachable.Union(nil) // And sorts the ordinals
 }
 
 // unreachableNodes returns all nodes whose cluster is unreachable, including those that are not validators of the network.
-func unreachableNodes(units *workload.Units) roster.Ordinals {
-	return slices.DeleteFunc(units.Order.Separate(), func(o int) bool { return units.Each[o].Unknown == nil || units.Order.Uneditable(o) })
+func unreachableNodes(units *workload.NodeStates) roster.Ordinals {
+	return slices.DeleteFunc(units.Layout.NamedNodes(), func(o int) bool { return units.ByOrdinal[o].ClusterErr == nil || units.Layout.LacksPodTemplate(o) })
 }
 
 // recordNewlySeenNodes records the pre-upgrade revisions of the nodes that the upgrade sees for the first time. These
 // are all reachable nodes at the start, and later the deferred nodes whose cluster responds again.
-func (run *deployment) noteSeen(next action) {
+func (run *upgradeRun) recordNewlySeenNodes(next nextAction) {
 	units := next.units
 	if !run.started {
-		run.notePrevious(next, run.scope)
-		run.record.Deferred = append(run.record.Deferred, units.Order.Names(unreachableNodes(units))...)
+		run.recordPreviousRevisions(next, run.targetNodes)
+		run.record.Deferred = append(run.record.Deferred, units.Layout.Names(unreachableNodes(units))...)
 		return
 	}
-	reachableAgain, _ := deferred(run.record, units)
-	run.notePrevious(next, reachableAgain)
+	reachableAgain, _ := splitDeferredNodes(run.record, units)
+	run.recordPreviousRevisions(next, reachableAgain)
 	run.record.Deferred = slices.DeleteFunc(run.record.Deferred, func(name string) bool {
-		return slices.Contains(units.Order.Names(reachableAgain), name)
+		return slices.Contains(units.Layout.Names(reachableAgain), name)
 	})
 }
 
 // describeDeferred returns the message for nodes whose cluster is unreachable.
-func describeDeferred(units *workload.Units, nodes roster.Ordinals) string {
-	return fmt.Sprintf("%s cannot be upgraded while %s", fault.Names(units.Order.Names(nodes)), units.Each[nodes[0]].Lacks)
+func describeDeferred(units *workload.NodeStates, nodes roster.Ordinals) string {
+	return fmt.Sprintf("%s cannot be upgraded while %s", fault.JoinNames(units.Layout.Names(nodes)), units.ByOrdinal[nodes[0]].NoPodReason)
 }

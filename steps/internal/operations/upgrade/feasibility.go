@@ -24,69 +24,69 @@ import (
 
 // The reasons of the condition UpgradeUnprepared.
 const (
-	ReasonNoEntry    = "NoEntry"
-	ReasonNoChange   = "NothingToDeploy"
-	ReasonPreflight  = "PreflightFailed"
-	ReasonHaltHeight = "HaltHeightRefused"
+	ReasonNoUpgradeEntry    = "NoEntry"
+	ReasonNothingToDeploy   = "NothingToDeploy"
+	ReasonPreflightFailed   = "PreflightFailed"
+	ReasonHaltHeightRefused = "HaltHeightRefused"
 	// ReasonCosmovisorUnconfirmed means that the pods may or may not run Cosmovisor. It raises the alert, but does not
 	// stop the periodic reconciliation from starting the upgrade.
-	ReasonUnconfirmed = v1alpha1.ReasonCosmovisorUnconfirmed
+	ReasonCosmovisorUnconfirmed = v1alpha1.ReasonCosmovisorUnconfirmed
 )
 
 // CheckFeasible returns an error if an upgrade that has not started would fail at its height. Callers ignore the error
 // once the chain has halted, because refusing the upgrade would only keep the chain halted.
 //
 // haltHeightMissing is true if a rolling restart must first set halt-height on the chain nodes.
-func Admit(ctx context.Context, session *step.Session, upgrading *plan.Upgrading) (haltHeightMissing bool, err error) {
+func CheckFeasible(ctx context.Context, session *step.Session, upgrading *plan.Upgrade) (haltHeightMissing bool, err error) {
 	if network.UpgradeRecord(session.Network, upgrading.Name) != nil {
 		return false, nil
 	}
 	if entry := network.UpgradeEntry(session.Network, upgrading.Name); entry != nil && entry.HaltHeight > 0 {
-		snapshot, err := session.Take(ctx, census.Options{Wanted: session.Wanted})
+		snapshot, err := session.TakeCensus(ctx, census.Options{DesiredValidators: session.DesiredValidators})
 		if err != nil || snapshot.Height >= upgrading.Height {
 			return false, err
 		}
-		change, err := AdmitHaltHeight(ctx, session, snapshot)
+		change, err := CheckHaltHeight(ctx, session, snapshot)
 		if err != nil {
 			return false, err
 		}
-		haltHeightMissing = len(change.Pods) > 0
+		haltHeightMissing = len(change.PodsToRestart) > 0
 	}
 	units, err := session.Workload.List(ctx)
 	if err != nil {
 		return false, err
 	}
-	replacesPods := !upgrading.Itself
-	return haltHeightMissing, admitRestarts(ctx, session, units, upgrading.Requested, replacesPods)
+	replacesPods := !upgrading.SwitchesInPlace
+	return haltHeightMissing, checkRestarts(ctx, session, units, upgrading.RequestedImage, replacesPods)
 }
 
 // checkRestarts checks that every chain node can start again on the halted chain. replacesPods is false if the nodes
 // restart inside their existing pods, as with Cosmovisor.
-func admitRestarts(ctx context.Context, session *step.Session, units *workload.Units, image string, replacesPods bool) error {
-	hazards, err := hazard.OfNetwork(ctx, session.Clients, session.Network, units)
+func checkRestarts(ctx context.Context, session *step.Session, units *workload.NodeStates, image string, replacesPods bool) error {
+	hazards, err := hazard.FindInNetwork(ctx, session.Clients, session.Network, units)
 	if err != nil {
 		return err
 	}
-	facts, nodes := rollout.Of(session.Network, units), roster.WithoutFollowers(units.AskedNodes())
-	keepsRunningRevision := slices.ContainsFunc(nodes, func(o int) bool { return facts.Withheld(o, image) != "" })
-	if finding, blocks := hazards.Blocking(replacesPods && !keepsRunningRevision); blocks {
-		return fault.New(fault.Refused, "%s", finding.Message).Hint("%s", finding.Fix)
+	facts, nodes := rollout.NewPlanner(session.Network, units), roster.WithoutFollowers(units.ExpectedNodes())
+	keepsRunningRevision := slices.ContainsFunc(nodes, func(o int) bool { return facts.BaseForImage(o, image) != "" })
+	if finding, blocks := hazards.FirstRestartBlocker(replacesPods && !keepsRunningRevision); blocks {
+		return fault.New(fault.Refused, "%s", finding.Message).WithAdvice("%s", finding.Advice)
 	}
-	if err := refuseStranding(ctx, session, units, image); err != nil || !replacesPods {
+	if err := checkSentriesUpgradable(ctx, session, units, image); err != nil || !replacesPods {
 		return err
 	}
-	bases, err := Bases(ctx, session, units, nodes, image, beforeHalt)
-	if err != nil && !fault.Is(err, fault.Config) { // if a revision is unreadable (fault.Config), the upgrade deploys the current template
+	bases, err := BaseRevisions(ctx, session, units, nodes, image, phaseBeforeHalt)
+	if err != nil && !fault.HasCode(err, fault.Config) { // if a revision is unreadable (fault.Config), the upgrade deploys the current template
 		return err
 	}
-	return preflight(ctx, session, units, Restarts(session, units, nodes, image, bases))
+	return preflight(ctx, session, units, RestartsToCheck(session, units, nodes, image, bases))
 }
 
 // HazardWarnings turns a network's hazards (settings that can hinder an upgrade or a recovery) into warnings for a
 // plan.
-func Warnings(report hazard.Report) (warnings []remedy.Advice) {
+func HazardWarnings(report hazard.Report) (warnings []remedy.Advice) {
 	for _, finding := range report.Findings {
-		warnings = append(warnings, remedy.New("%s; %s", finding.Message, finding.Fix))
+		warnings = append(warnings, remedy.New("%s; %s", finding.Message, finding.Advice))
 	}
 	for _, finding := range report.Unchecked {
 		// The other checks are expected to be skipped, because an operation's ServiceAccount cannot make them.
@@ -100,16 +100,16 @@ func Warnings(report hazard.Report) (warnings []remedy.Advice) {
 // UnpreparedReason converts an error of CheckFeasible into the reason and the message of the condition
 // UpgradeUnprepared. If the check itself could not be made, for example after a network error, it returns that error
 // instead.
-func Unprepared(name string, height int64, checkErr error) (reason string, message remedy.Advice, err error) {
+func UnpreparedReason(name string, height int64, checkErr error) (reason string, message remedy.Advice, err error) {
 	switch {
-	case errors.As(checkErr, new(haltRefusal)):
-		reason = ReasonHaltHeight
-	case fault.Is(checkErr, fault.Config), fault.Is(checkErr, fault.Refused):
-		reason = ReasonPreflight
+	case errors.As(checkErr, new(haltHeightError)):
+		reason = ReasonHaltHeightRefused
+	case fault.HasCode(checkErr, fault.Config), fault.HasCode(checkErr, fault.Refused):
+		reason = ReasonPreflightFailed
 	default:
 		return "", remedy.None, checkErr
 	}
-	return reason, remedy.New("%s: %s", Describe(name, height), step.Advice(checkErr)), nil
+	return reason, remedy.New("%s: %s", Describe(name, height), step.ErrorAdvice(checkErr)), nil
 }
 
 // Describe names an upgrade in a message.
@@ -127,7 +127,7 @@ func RecordUnprepared(ctx context.Context, session *step.Session, reason string,
 		func(vnet *v1alpha1.ValidatorNetwork) bool {
 			return network.SetUpgradeUnprepared(vnet, reason, message)
 		})
-	if fault.Is(err, fault.LockLost) {
+	if fault.HasCode(err, fault.LockLost) {
 		return nil // another run has taken the lock; the next check writes the condition
 	}
 	if err != nil {
@@ -135,7 +135,7 @@ func RecordUnprepared(ctx context.Context, session *step.Session, reason string,
 	}
 	session.Network = vnet
 	if reason != "" && reason != v1alpha1.ReasonCosmovisor {
-		session.Event(ctx, network.Warning, v1alpha1.ConditionUpgradeUnprepared, message.String())
+		session.RecordEvent(ctx, network.EventWarning, v1alpha1.ConditionUpgradeUnprepared, message.String())
 	}
 	return nil
 }

@@ -31,17 +31,17 @@ import (
 // unfinished. Session.Common.Resume is true in a run that the periodic reconciliation has started, rather than a user.
 
 // Upcoming is the upgrade that a run is for, with the chain's progress toward it.
-type Next struct {
+type Upcoming struct {
 	chain.Upgrade
-	Head     int64         // the highest block; 0 when no node responds
-	Interval time.Duration // between blocks; a second when unknown
-	begun    bool          // an earlier run has started the upgrade
+	Head           int64         // the highest block; 0 when no node responds
+	Interval       time.Duration // between blocks; a second when unknown
+	alreadyStarted bool          // an earlier run has started the upgrade
 }
 
-// TimeLeft returns the estimated time until the height, or 0 if the chain has reached it.
-func (u Next) Away() time.Duration { return Away(u.Height, u.Head, u.Interval) }
+// Away returns the estimated time until the height, or 0 if the chain has reached it.
+func (u Upcoming) Away() time.Duration { return TimeUntilHeight(u.Height, u.Head, u.Interval) }
 
-func (u Next) String() string {
+func (u Upcoming) String() string {
 	text := fmt.Sprintf("upgrade %q at height %d", u.Name, u.Height)
 	switch blocksLeft := u.Height - u.Head; {
 	case u.Head == 0 || blocksLeft == 0:
@@ -49,23 +49,23 @@ func (u Next) String() string {
 	case blocksLeft < 0:
 		return text + ", which the chain has passed"
 	default:
-		return text + ", in " + census.Blocks(int(blocksLeft), u.Interval)
+		return text + ", in " + census.FormatBlocks(int(blocksLeft), u.Interval)
 	}
 }
 
-func (u *Next) setHead(ctx context.Context, session *step.Session, observed *Facts) {
+func (u *Upcoming) setHead(ctx context.Context, session *step.Session, observed *Observation) {
 	u.Head = observed.Head
 	if observed.Head > 0 {
-		u.Interval = cmp.Or(chain.Interval(ctx, session.Adapter, observed.Witness, observed.Head), time.Second)
+		u.Interval = cmp.Or(chain.QueryBlockInterval(ctx, session.Adapter, observed.HeadEndpoint, observed.Head), time.Second)
 	}
 }
 
 var errNoResponse = fault.New(fault.Transient, "no synced node responds, and none has halted for an upgrade").
-	Hint("check the pods: %s", remedy.Doctor())
+	WithAdvice("check the pods: %s", remedy.Doctor())
 
 // refreshHeight updates the height from the chain's plan with the same name.
-func (u *Next) follow(ctx context.Context, session *step.Session) error {
-	observed, err := observeReachable(ctx, session)
+func (u *Upcoming) refreshHeight(ctx context.Context, session *step.Session) error {
+	observed, err := observeAndCheckHandler(ctx, session)
 	switch {
 	case err != nil:
 		return err
@@ -83,7 +83,7 @@ func (u *Next) follow(ctx context.Context, session *step.Session) error {
 			return err
 		}
 		if appliedHeight == 0 {
-			return Cancelled(ctx, session, u.Name, observed.Planned)
+			return HandleCancellation(ctx, session, u.Name, observed.Planned)
 		}
 		u.Height = appliedHeight
 	}
@@ -92,22 +92,22 @@ func (u *Next) follow(ctx context.Context, session *step.Session) error {
 }
 
 // Find returns the upgrade that a run is for. If height is not 0, the upgrade must be at that height.
-func Find(ctx context.Context, session *step.Session, height int64) (Next, error) {
+func Find(ctx context.Context, session *step.Session, height int64) (Upcoming, error) {
 	observed, err := Observe(ctx, session)
 	if err != nil {
-		return Next{}, err
+		return Upcoming{}, err
 	}
-	return find(ctx, session, observed, Target{Height: int(height)})
+	return selectUpgrade(ctx, session, observed, Target{Height: int(height)})
 }
 
-func find(ctx context.Context, session *step.Session, observed *Facts, target Target) (next Next, err error) {
+func selectUpgrade(ctx context.Context, session *step.Session, observed *Observation, target Target) (next Upcoming, err error) {
 	vnet := session.Network
 	next.setHead(ctx, session, observed)
-	candidates := plan.Asked{Height: int64(target.Height), Planned: observed.Planned, Head: observed.Head}
-	if candidates.Unfinished, err = unfinished(vnet.Status.LastOperation); err != nil {
+	candidates := plan.UpgradeSelection{Height: int64(target.Height), Planned: observed.Planned, Head: observed.Head}
+	if candidates.Unfinished, err = upgradeOfUnfinishedRun(vnet.Status.LastOperation); err != nil {
 		return next, err
 	}
-	if entry := network.UpgradeEntry(vnet, observed.Planned.Name); entry != nil && (session.Held != nil || entry.HaltHeight == candidates.Height) {
+	if entry := network.UpgradeEntry(vnet, observed.Planned.Name); entry != nil && (session.LockHold != nil || entry.HaltHeight == candidates.Height) {
 		// AwaitHeight has checked the height; since then the plan may have moved, or the nodes may have halted late.
 		candidates.Height = 0
 	}
@@ -117,26 +117,26 @@ func find(ctx context.Context, session *step.Session, observed *Facts, target Ta
 	if observed.Head == 0 && observed.Planned.Height == 0 && candidates.Unfinished.Height == 0 {
 		return next, errNoResponse
 	}
-	next.Upgrade, err = candidates.Next()
-	next.begun = next.Upgrade == candidates.Unfinished && (next.begun || network.UpgradeRecord(vnet, next.Name) == nil)
+	next.Upgrade, err = candidates.Select()
+	next.alreadyStarted = next.Upgrade == candidates.Unfinished && (next.alreadyStarted || network.UpgradeRecord(vnet, next.Name) == nil)
 	return next, adviseSignalling(ctx, session, observed, err)
 }
 
 // considerStarted makes the newest started upgrade a candidate, if it has work left or the target names it.
-func (u *Next) considerStarted(session *step.Session, observed *Facts, target Target, candidates *plan.Asked) {
+func (u *Upcoming) considerStarted(session *step.Session, observed *Observation, target Target, candidates *plan.UpgradeSelection) {
 	last := session.Network.Status.Upgrades[0]
-	incomplete := Incomplete(session.Network, observed.Units)
+	incomplete := IsIncomplete(session.Network, observed.Units)
 	// The reconciliation may have finished the upgrade just before this run, which then only confirms it. If
 	// spec.upgrades has a later entry, however, a run without an image may be meant for that entry.
 	imageMatches := target.Image == last.Image ||
-		target.Image == "" && justUpgraded(session.Network) && len(rollout.FutureUpgrades(session.Network)) == 0
-	isSpecific := target.Image != "" || session.Held != nil
+		target.Image == "" && hasRecentlyUpgraded(session.Network) && len(rollout.FutureUpgrades(session.Network)) == 0
+	isSpecific := target.Image != "" || session.LockHold != nil
 	targetsLast := imageMatches && isSpecific && !hasFutureEntry(session.Network, target.Image)
 	if incomplete || targetsLast || candidates.Height == last.Height {
-		candidates.Unfinished, u.begun = chain.Upgrade{Name: last.Name, Height: last.Height}, incomplete || targetsLast
+		candidates.Unfinished, u.alreadyStarted = chain.Upgrade{Name: last.Name, Height: last.Height}, incomplete || targetsLast
 	}
 	plannedIsDue := network.UpgradeEntry(session.Network, observed.Planned.Name) != nil &&
-		Away(observed.Planned.Height, observed.Head, u.Interval) <= Near
+		TimeUntilHeight(observed.Planned.Height, observed.Head, u.Interval) <= ImminentWithin
 	if incomplete && session.Common.Resume && !plannedIsDue {
 		candidates.Planned = chain.Upgrade{}
 	}
@@ -146,10 +146,10 @@ func (u *Next) considerStarted(session *step.Session, observed *Facts, target Ta
 }
 
 // hasRecentlyUpgraded reports whether another run may have finished an upgrade while this run waited for it.
-func justUpgraded(vnet *v1alpha1.ValidatorNetwork) bool {
+func hasRecentlyUpgraded(vnet *v1alpha1.ValidatorNetwork) bool {
 	return slices.ContainsFunc(vnet.Status.History, func(op v1alpha1.Operation) bool {
 		succeeded := op.Type == operation.Upgrade && op.Phase == v1alpha1.OperationSucceeded
-		return succeeded && op.FinishedAt != nil && time.Since(op.FinishedAt.Time) < Near
+		return succeeded && op.FinishedAt != nil && time.Since(op.FinishedAt.Time) < ImminentWithin
 	})
 }
 
@@ -160,7 +160,7 @@ func hasFutureEntry(vnet *v1alpha1.ValidatorNetwork, image string) bool {
 
 // checkNotLaterUpgradeImage returns an error if a started upgrade would get the image that spec.upgrades reserves for a
 // later upgrade.
-func refuseLaterImage(vnet *v1alpha1.ValidatorNetwork, name, image string) error {
+func checkNotLaterUpgradeImage(vnet *v1alpha1.ValidatorNetwork, name, image string) error {
 	record := network.UpgradeRecord(vnet, name)
 	changesImage := record != nil && image != "" && image != record.Image
 	if !changesImage || !hasFutureEntry(vnet, image) {
@@ -168,88 +168,88 @@ func refuseLaterImage(vnet *v1alpha1.ValidatorNetwork, name, image string) error
 	}
 	return fault.New(fault.Config, "spec.upgrades has image %s for an upgrade that the chain does not plan yet, and upgrade %q is incomplete",
 		image, name).
-		Hint("wait until the proposal has passed; to complete %q with its own image, run: %s", name, remedy.Upgrade())
+		WithAdvice("wait until the proposal has passed; to complete %q with its own image, run: %s", name, remedy.Upgrade())
 }
 
 // upgradeOfUnfinishedRun returns the upgrade in the plan of the last run, if that run did not succeed. Earlier releases of
 // Rollcall recorded an upgrade only there.
-func unfinished(last *v1alpha1.Operation) (chain.Upgrade, error) {
+func upgradeOfUnfinishedRun(last *v1alpha1.Operation) (chain.Upgrade, error) {
 	if last == nil || last.Type != operation.Upgrade || last.Phase == v1alpha1.OperationSucceeded {
 		return chain.Upgrade{}, nil
 	}
-	upgradePlan, err := plan.Recorded(last)
-	if err != nil || upgradePlan.Rolling == nil || upgradePlan.Rolling.Upgrade == nil {
+	upgradePlan, err := plan.FromStatus(last)
+	if err != nil || upgradePlan.RollingRestart == nil || upgradePlan.RollingRestart.Upgrade == nil {
 		return chain.Upgrade{}, err
 	}
-	return upgradePlan.Rolling.Upgrade.Upgrade, nil
+	return upgradePlan.RollingRestart.Upgrade.Upgrade, nil
 }
 
 // Draft plans the upgrade from the current state of the pods and the chain.
 func Draft(ctx context.Context, session *step.Session, target Target) (*plan.Plan, error) {
-	target, err := target.declare(session)
+	target, err := target.addHaltHeightEntry(session)
 	if err != nil {
 		return nil, err
 	}
-	observed, err := observeReachable(ctx, session)
+	observed, err := observeAndCheckHandler(ctx, session)
 	if err != nil {
 		return nil, err
 	}
 	return draftFrom(ctx, session, observed, target)
 }
 
-func draftFrom(ctx context.Context, session *step.Session, observed *Facts, target Target) (*plan.Plan, error) {
-	if observed.Units.Unobserved() {
+func draftFrom(ctx context.Context, session *step.Session, observed *Observation, target Target) (*plan.Plan, error) {
+	if observed.Units.HasUnobservedChange() {
 		return nil, fault.New(fault.Transient, "the StatefulSet controller has not observed the last change yet")
 	}
-	next, err := find(ctx, session, observed, target)
+	next, err := selectUpgrade(ctx, session, observed, target)
 	if err != nil {
 		return nil, err
 	}
-	image, err := imageFor(session, next, cmp.Or(target.Image, staged(session, next, observed.Units)))
+	image, err := chooseImage(session, next, cmp.Or(target.Image, imageFromPodTemplate(session, next, observed.Units)))
 	if err != nil {
 		return nil, err
 	}
-	if err := refuseLaterImage(session.Network, next.Name, image); err != nil {
+	if err := checkNotLaterUpgradeImage(session.Network, next.Name, image); err != nil {
 		return nil, err
 	}
-	scope := observed.included(Scope(ctx, session, observed.Units), image)
-	if unknown := observed.Units.Unknown(); len(scope) == 0 && len(unknown) > 0 {
-		return nil, observed.Units.Each[unknown[0]].Unknown
+	scope := observed.includedNodes(NodesToUpgrade(ctx, session, observed.Units), image)
+	if unknown := observed.Units.UnreadableNodes(); len(scope) == 0 && len(unknown) > 0 {
+		return nil, observed.Units.ByOrdinal[unknown[0]].ClusterErr
 	}
 	if len(scope) == 0 {
 		return nil, fault.New(fault.Config, "the network has no StatefulSet to upgrade")
 	}
-	snapshot, err := session.Take(ctx, census.Options{Wanted: session.Wanted})
-	if podsSuffice(err, next) {
-		snapshot, err = &census.Census{Height: cmp.Or(observed.Head, next.Height), Interval: next.Interval}, nil
+	snapshot, err := session.TakeCensus(ctx, census.Options{DesiredValidators: session.DesiredValidators})
+	if canPlanFromPodsAlone(err, next) {
+		snapshot, err = &census.Census{Height: cmp.Or(observed.Head, next.Height), BlockInterval: next.Interval}, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	snapshot.Units = observed.Units
-	upgradePlan, err := plan.MakeUpgrade(snapshot, scope, next.Upgrade, next.begun, image)
+	snapshot.NodeStates = observed.Units
+	upgradePlan, err := plan.MakeUpgrade(snapshot, scope, next.Upgrade, next.alreadyStarted, image)
 	if err == nil {
-		err = refuseAllHalted(ctx, session, observed.Units, upgradePlan)
+		err = requireAnyPodReplaceable(ctx, session, observed.Units, upgradePlan)
 	}
 	if err != nil {
 		return nil, err
 	}
 	if haltHeightOf(session, next.Name) > 0 {
-		pods := plan.PendingHaltHeight(session.Network, snapshot, session.Wanted).Pods
-		session.ReadMeshFor(ctx, snapshot, pods)
+		pods := plan.PendingHaltHeight(session.Network, snapshot, session.DesiredValidators).PodsToRestart
+		session.ReadMeshForFollowerRestart(ctx, snapshot, pods)
 		upgradePlan.Pause = plan.PauseOf(session.Network, snapshot, pods)
 	}
-	upgradePlan.Rolling.Upgrade.LockSeconds = lockSeconds(ctx, session, snapshot, scope)
+	upgradePlan.RollingRestart.Upgrade.LockSeconds = lockTTLSeconds(ctx, session, snapshot, scope)
 	if !session.Common.Resume {
-		upgradePlan.Rolling.Upgrade.Warnings = planWarnings(ctx, observed, snapshot, upgradePlan.Rolling.Upgrade, next.Away() == 0)
+		upgradePlan.RollingRestart.Upgrade.Warnings = planWarnings(ctx, observed, snapshot, upgradePlan.RollingRestart.Upgrade, next.Away() == 0)
 	}
 	return upgradePlan, nil
 }
 
 // canPlanFromPodsAlone reports whether planning can continue although observing the chain has failed with err. The pods
 // alone show which nodes need the new binary.
-func podsSuffice(err error, next Next) bool {
-	if fault.Is(err, fault.Transient) {
+func canPlanFromPodsAlone(err error, next Upcoming) bool {
+	if fault.HasCode(err, fault.Transient) {
 		return true
 	}
 	return err != nil && next.Away() == 0 && !errors.Is(err, census.ErrReset)
@@ -257,49 +257,49 @@ func podsSuffice(err error, next Next) bool {
 
 // planWarnings returns the warnings for the plan of an upgrade.
 func planWarnings(
-	ctx context.Context, observed *Facts, snapshot *census.Census, upgrading *plan.Upgrading, halted bool,
+	ctx context.Context, observed *Observation, snapshot *census.Census, upgrading *plan.Upgrade, halted bool,
 ) (warnings []remedy.Advice) {
-	session, units := observed.s, observed.Units
-	if unknown := units.Unknown(); len(unknown) > 0 {
+	session, units := observed.session, observed.Units
+	if unknown := units.UnreadableNodes(); len(unknown) > 0 {
 		warnings = append(warnings, remedy.Text(describeDeferred(units, unknown)+"; the upgrade continues in the other clusters"))
 	}
 	if network.UpgradeRecord(session.Network, upgrading.Name) == nil {
-		phase := beforeHalt
+		phase := phaseBeforeHalt
 		if halted {
-			phase = AtHalt
+			phase = PhaseAtHalt
 		}
-		nodes := observed.included(units.AskedNodes(), upgrading.Requested)
+		nodes := observed.includedNodes(units.ExpectedNodes(), upgrading.RequestedImage)
 		warnings = append(warnings, observed.leftBehindWarnings(ctx, snapshot, upgrading)...)
 		warnings = append(warnings, refusedStartWarnings(ctx, session, nodes, upgrading)...)
-		bases, err := Bases(ctx, session, units, nodes, upgrading.Requested, phase)
+		bases, err := BaseRevisions(ctx, session, units, nodes, upgrading.RequestedImage, phase)
 		if err != nil {
-			warnings = append(warnings, remedy.New("a pending change of the pod template may be deployed: %s", step.Advice(err)))
+			warnings = append(warnings, remedy.New("a pending change of the pod template may be deployed: %s", step.ErrorAdvice(err)))
 		}
-		warnings = append(warnings, DescribeReverted(units, bases, upgrading.Requested)...)
-		var skip []restartcheck.Name
-		if upgrading.Itself { // no pod is deleted
-			skip = []restartcheck.Name{restartcheck.Data, restartcheck.Owner, restartcheck.References, restartcheck.KeyMount}
+		warnings = append(warnings, RevertedTemplateWarnings(units, bases, upgrading.RequestedImage)...)
+		var skip []restartcheck.CheckName
+		if upgrading.SwitchesInPlace { // no pod is deleted
+			skip = []restartcheck.CheckName{restartcheck.DataCheck, restartcheck.OwnerCheck, restartcheck.ReferencesCheck, restartcheck.KeyMountCheck}
 		}
-		warnings = append(warnings, session.Checks(units).Warnings(ctx, Restarts(session, units, nodes, upgrading.Requested, bases),
+		warnings = append(warnings, session.RestartChecker(units).Warnings(ctx, RestartsToCheck(session, units, nodes, upgrading.RequestedImage, bases),
 			skip...)...)
 	}
-	hazards, err := hazard.OfNetwork(ctx, session.Clients, session.Network, units)
+	hazards, err := hazard.FindInNetwork(ctx, session.Clients, session.Network, units)
 	if err != nil { // before the height, CheckFeasible fails on this error
-		return append(warnings, remedy.New("the workloads were not checked for hazards: %s", step.Advice(err)))
+		return append(warnings, remedy.New("the workloads were not checked for hazards: %s", step.ErrorAdvice(err)))
 	}
-	return append(warnings, Warnings(hazards)...)
+	return append(warnings, HazardWarnings(hazards)...)
 }
 
 // lockTTLSeconds returns a TTL for the network's lock that expires before any validator would be jailed. If the run
 // dies between two pod deletions, the chain may resume without the remaining validators. They then miss blocks until
 // the lock has expired, and another run has taken over.
-func lockSeconds(ctx context.Context, session *step.Session, snapshot *census.Census, scope roster.Ordinals) (seconds int32) {
-	if session.Held == nil || snapshot.Interval <= 0 {
+func lockTTLSeconds(ctx context.Context, session *step.Session, snapshot *census.Census, scope roster.Ordinals) (seconds int32) {
+	if session.LockHold == nil || snapshot.BlockInterval <= 0 {
 		return 0
 	}
 	for _, o := range scope {
-		if blocks := gate.MayMiss(ctx, session, snapshot, snapshot.Get(o)); blocks >= 0 {
-			if ttl := plan.TTLBefore(session.Network, snapshot.Lasts(blocks)); ttl > 0 && (seconds == 0 || ttl < seconds) {
+		if blocks := gate.JailBudgetIfKnown(ctx, session, snapshot, snapshot.Get(o)); blocks >= 0 {
+			if ttl := plan.LockTTLBeforeJail(session.Network, snapshot.DurationOfBlocks(blocks)); ttl > 0 && (seconds == 0 || ttl < seconds) {
 				seconds = ttl
 			}
 		}
@@ -309,17 +309,17 @@ func lockSeconds(ctx context.Context, session *step.Session, snapshot *census.Ce
 
 // imageFromPodTemplate returns an image that a user has put into the pod template, and that overrides the image in
 // spec.upgrades. It returns "" if there is none.
-func staged(session *step.Session, next Next, units *workload.Units) string {
+func imageFromPodTemplate(session *step.Session, next Upcoming, units *workload.NodeStates) string {
 	entry := network.UpgradeEntry(session.Network, next.Name)
 	if entry == nil || entry.Image == "" || session.Common.Resume {
 		return ""
 	}
 	isUsable := func(image string) bool {
-		return rollout.Predates(session.Network, "", image) == nil && refuseLaterImage(session.Network, next.Name, image) == nil
+		return rollout.UpgradeThatOutdates(session.Network, "", image) == nil && checkNotLaterUpgradeImage(session.Network, next.Name, image) == nil
 	}
-	for _, ordinal := range roster.WithoutFollowers(units.AskedNodes()) {
-		if unit := units.Each[ordinal]; unit.Old && unit.Image != workload.NodeContainer(unit.Pod).Image && isUsable(unit.Image) {
-			return unit.Image
+	for _, ordinal := range roster.WithoutFollowers(units.ExpectedNodes()) {
+		if unit := units.ByOrdinal[ordinal]; unit.IsOutdated && unit.TemplateImage != workload.NodeContainer(unit.Pod).Image && isUsable(unit.TemplateImage) {
+			return unit.TemplateImage
 		}
 	}
 	return ""
@@ -327,32 +327,32 @@ func staged(session *step.Session, next Next, units *workload.Units) string {
 
 // chooseImage returns the image that a run deploys: the run's parameter image, or else the image recorded for the
 // upgrade.
-func imageFor(session *step.Session, next Next, image string) (string, error) {
+func chooseImage(session *step.Session, next Upcoming, image string) (string, error) {
 	vnet := session.Network
 	entry, record := network.UpgradeEntry(vnet, next.Name), network.UpgradeRecord(vnet, next.Name)
 	isUndeclared := entry == nil && record == nil && next.Name != ""
 	switch {
-	case entry != nil && (image == "" || session.Held != nil):
+	case entry != nil && (image == "" || session.LockHold != nil):
 		return entry.Image, nil
 	case record != nil && image == "":
 		return record.Image, nil
-	case isUndeclared && (image != "" || session.Held != nil) &&
+	case isUndeclared && (image != "" || session.LockHold != nil) &&
 		hasFutureEntry(vnet, image):
 		return "", fault.New(fault.Config, "the chain plans upgrade %q, but spec.upgrades has this image for a plan with another name",
 			next.Name).
-			Hint("if the image has a handler for %q, rename its entry: %s", next.Name, edit.Network(vnet))
+			WithAdvice("if the image has a handler for %q, rename its entry: %s", next.Name, edit.Network(vnet))
 	case !session.Common.Resume:
 		return image, nil
 	}
-	recordedPlan, err := plan.Recorded(vnet.Status.LastOperation)
+	recordedPlan, err := plan.FromStatus(vnet.Status.LastOperation)
 	switch {
 	case err != nil:
 		return "", err
-	case recordedPlan.Asked != nil && !recordedPlan.Asked.Entered:
-		return recordedPlan.Asked.Image, nil
-	case recordedPlan.Rolling != nil && recordedPlan.Rolling.Upgrade != nil &&
-		recordedPlan.Rolling.Upgrade.Name == next.Name && !recordedPlan.Rolling.Upgrade.Entered:
-		return recordedPlan.Rolling.Upgrade.Image, nil
+	case recordedPlan.Request != nil && !recordedPlan.Request.UsesSpecUpgrades:
+		return recordedPlan.Request.Image, nil
+	case recordedPlan.RollingRestart != nil && recordedPlan.RollingRestart.Upgrade != nil &&
+		recordedPlan.RollingRestart.Upgrade.Name == next.Name && !recordedPlan.RollingRestart.Upgrade.UsesSpecUpgrades:
+		return recordedPlan.RollingRestart.Upgrade.Image, nil
 	}
-	return "", fault.New(fault.Config, "spec.upgrades has no entry for upgrade %q", next.Name).Hint("run: %s", remedy.UpgradeTo("IMAGE"))
+	return "", fault.New(fault.Config, "spec.upgrades has no entry for upgrade %q", next.Name).WithAdvice("run: %s", remedy.UpgradeTo("IMAGE"))
 }

@@ -19,15 +19,15 @@ func TestHowFarAnUpgradeIs(t *testing.T) {
 	t.Parallel()
 	v2 := chain.Upgrade{Name: "v2", Height: 5000}
 	for name, c := range map[string]struct {
-		next Next
+		next Upcoming
 		away time.Duration
 		says string
 	}{
-		"days away":      {Next{Upgrade: v2, Head: 1400, Interval: time.Minute}, 60 * time.Hour, `upgrade "v2" at height 5000, in 3600 blocks, about 60.0 h`},
-		"the next block": {Next{Upgrade: v2, Head: 4999, Interval: time.Second}, time.Second, `upgrade "v2" at height 5000, in 1 block, about 1 s`},
-		"there":          {Next{Upgrade: v2, Head: 5000, Interval: time.Second}, 0, `upgrade "v2" at height 5000, which the chain has reached`},
-		"nobody answers": {Next{Upgrade: v2}, 0, `upgrade "v2" at height 5000, which the chain has reached`},
-		"long past":      {Next{Upgrade: v2, Head: 9000, Interval: time.Second}, 0, `upgrade "v2" at height 5000, which the chain has passed`},
+		"days away":      {Upcoming{Upgrade: v2, Head: 1400, Interval: time.Minute}, 60 * time.Hour, `upgrade "v2" at height 5000, in 3600 blocks, about 60.0 h`},
+		"the next block": {Upcoming{Upgrade: v2, Head: 4999, Interval: time.Second}, time.Second, `upgrade "v2" at height 5000, in 1 block, about 1 s`},
+		"there":          {Upcoming{Upgrade: v2, Head: 5000, Interval: time.Second}, 0, `upgrade "v2" at height 5000, which the chain has reached`},
+		"nobody answers": {Upcoming{Upgrade: v2}, 0, `upgrade "v2" at height 5000, which the chain has reached`},
+		"long past":      {Upcoming{Upgrade: v2, Head: 9000, Interval: time.Second}, 0, `upgrade "v2" at height 5000, which the chain has passed`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -53,7 +53,7 @@ func TestWhatTheLastRunLeft(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			got, err := unfinished(c.last)
+			got, err := upgradeOfUnfinishedRun(c.last)
 			require.NoError(t, err)
 			require.Equal(t, c.want, got)
 		})
@@ -66,14 +66,14 @@ func TestAnUnreadableClusterIsNotMistakenForMissingStatefulSets(t *testing.T) {
 		unknown error
 		want    fault.Code
 	}{
-		"the cluster does not respond":   {fault.New(fault.Transient, "%w", workload.ErrUnknown), fault.Transient},
+		"the cluster does not respond":   {fault.New(fault.Transient, "%w", workload.ErrClusterUnreadable), fault.Transient},
 		"the cluster has no StatefulSet": {nil, fault.Config},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			f.Spread()
+			f.SpanClusters()
 			f.Network.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: v2.Name, Height: v2.Height, Image: "chain:v2"}}
 			for _, v := range f.Validators {
-				v.Unit = workload.Unit{Asked: true, Unknown: c.unknown}
+				v.NodeState = workload.NodeState{ExpectsPod: true, ClusterErr: c.unknown}
 			}
 			_, err := Draft(t.Context(), sessionWithPlan(t, f, v2), Target{Image: "chain:v2"})
 			require.Equal(t, c.want, fault.CodeOf(err), "%v", err)
@@ -102,7 +102,7 @@ func TestWhichImageAnUpgradeGets(t *testing.T) {
 		s := &step.Session{}
 		s.Network = &v1alpha1.ValidatorNetwork{}
 		s.Network.Spec.Upgrades, s.Network.Status.Upgrades = c.entries, c.records
-		got, err := imageFor(s, Next{Upgrade: v2}, c.parameter)
+		got, err := chooseImage(s, Upcoming{Upgrade: v2}, c.parameter)
 		require.NoError(t, err, name)
 		require.Equal(t, c.want, got, name)
 	}
@@ -132,9 +132,9 @@ func TestARunWithoutAnImageAcceptsTheUpgradeThatEndedWhileItWaitedForTheLock(t *
 			s.Network.Status.History = []v1alpha1.Operation{{Type: c.operation, Phase: v1alpha1.OperationSucceeded, FinishedAt: &ended}}
 			s.Network.Spec.Upgrades = c.entries
 			if c.unlocked {
-				s.Held = nil
+				s.LockHold = nil
 			}
-			next, err := find(t.Context(), s, facts, Target{})
+			next, err := selectUpgrade(t.Context(), s, facts, Target{})
 			require.Equal(t, c.want, fault.CodeOf(err), "%v", err)
 			require.Equal(t, err == nil, next.Name == v2.Name)
 		})

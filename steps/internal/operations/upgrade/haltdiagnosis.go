@@ -27,76 +27,76 @@ import (
 // pollWhileHalted returns the outcome of one poll on such a chain. If a fault needs a user, it ends the wait, because
 // the repair needs the network's lock, which this run holds. A node that runs but does not respond counts as starting:
 // it executes the upgrade's block, with all migrations, before it opens its RPC port.
-func (w *waiter) whileHalted(
-	ctx context.Context, observed *Facts, upgradedNodes roster.Ordinals, reconnecting bool,
-) step.Outcome {
+func (w *actionWaiter) pollWhileHalted(
+	ctx context.Context, observed *Observation, upgradedNodes roster.Ordinals, reconnecting bool,
+) step.PollResult {
 	starting, crashing, podErrors := w.classifyPods(ctx, observed, upgradedNodes)
-	waiting := cmp.Or(fault.Several(podErrors), fmt.Sprintf("a block above height %d", w.record.Height))
-	if !plan.HoldAThird(w.s.Network, crashing, upgradedNodes) && (len(starting) > 0 || reconnecting) {
+	waiting := cmp.Or(fault.JoinClauses(podErrors), fmt.Sprintf("a block above height %d", w.record.Height))
+	if !plan.HaveThirdOfPower(w.session.Network, crashing, upgradedNodes) && (len(starting) > 0 || reconnecting) {
 		w.haltedSince = time.Time{}
 		if len(podErrors) == 0 && len(starting) > 0 {
-			return step.Waiting(joinNotes(fault.Names(observed.Units.Order.Names(starting))+" to start and to run the migrations",
-				w.proof.Phase(starting[0])))
+			return step.Waiting(joinNotes(fault.JoinNames(observed.Units.Layout.Names(starting))+" to start and to run the migrations",
+				w.proof.StartPhase(starting[0])))
 		}
 		return step.Waiting(waiting)
 	}
 	if w.haltedSince.IsZero() {
 		w.haltedSince, w.diagnosis = time.Now(), ""
 	}
-	if time.Since(w.haltedSince) <= w.gate.Patience.TroubleAfter {
+	if time.Since(w.haltedSince) <= w.runner.Timeouts.TroubleAfter {
 		return step.Waiting(cmp.Or(w.diagnosis, waiting))
 	}
 	w.haltedSince = time.Now()
-	diagnosis, err := w.s.Diagnose(ctx)
+	diagnosis, err := w.session.DiagnoseHalt(ctx)
 	if err != nil {
 		return step.Waiting(waiting)
 	}
 	w.haltCause = *diagnosis
-	if len(roster.WithoutFollowers(crashing)) == 0 && mayResume(diagnosis) {
+	if len(roster.WithoutFollowers(crashing)) == 0 && mayResumeWithoutAction(diagnosis) {
 		w.diagnosis = waiting + ": " + diagnosis.Message
 		return step.Waiting(w.diagnosis)
 	}
-	w.doubleSignCheck = w.doubleSignCheck || diagnosis.Cause == census.CauseDoubleSignCheck
-	return step.Failed(fault.New(fault.TimedOut, "the chain did not resume: %s", fault.Several(append([]string{diagnosis.Message}, podErrors...))))
+	w.failedDoubleSignCheck = w.failedDoubleSignCheck || diagnosis.Cause == census.CauseDoubleSignCheck
+	return step.Failed(fault.New(fault.TimedOut, "the chain did not resume: %s", fault.JoinClauses(append([]string{diagnosis.Message}, podErrors...))))
 }
 
 // mayResumeWithoutAction reports whether a halt may end without any action in this network, because validators that
 // other companies run may still be upgrading.
-func mayResume(diagnosis *census.Diagnosis) bool {
-	return diagnosis.MayPass || slices.Contains([]census.Cause{census.CauseUnknown, census.CauseTooLittlePower, census.CauseStarting},
+func mayResumeWithoutAction(diagnosis *census.Diagnosis) bool {
+	return diagnosis.MayResolveItself || slices.Contains([]census.Cause{census.CauseUnknown, census.CauseTooLittlePower, census.CauseStarting},
 		diagnosis.Cause)
 }
 
 // failedPeersAdvice returns advice if validators cannot reach a chain that has resumed, because their peers have
 // failed. It is empty if no such peer is known.
-func (run *deployment) cutOffHint(ctx context.Context) remedy.Advice {
-	found, err := run.s.DiagnoseCutOff(ctx)
+func (run *upgradeRun) failedPeersAdvice(ctx context.Context) remedy.Advice {
+	found, err := run.session.DiagnoseDisconnection(ctx)
 	if err != nil || found == nil {
 		return remedy.None
 	}
-	return remedy.New("%s; %s", found.Message, found.Next())
+	return remedy.New("%s; %s", found.Message, found.FullAdvice())
 }
 
 // classifyPods returns the nodes that are starting, the nodes that crash or have no key, and the error messages of
 // their pods.
-func (w *waiter) classifyPods(
-	ctx context.Context, observed *Facts, upgradedNodes roster.Ordinals,
+func (w *actionWaiter) classifyPods(
+	ctx context.Context, observed *Observation, upgradedNodes roster.Ordinals,
 ) (starting, crashing roster.Ordinals, podErrors []string) {
 	for _, ordinal := range upgradedNodes {
-		pod := observed.Units.Each[ordinal].Pod
+		pod := observed.Units.ByOrdinal[ordinal].Pod
 		if pod == nil || pod.DeletionTimestamp != nil {
 			starting = append(starting, ordinal)
 			continue
 		}
 		_, responds := observed.Nodes[ordinal]
-		podError := w.proof.Trouble(ordinal)
+		podError := w.proof.PodProblem(ordinal)
 		switch {
 		case podError != "" && workload.LastExit(pod) != nil:
 			crashing = append(crashing, ordinal)
-			w.doubleSignCheck = w.doubleSignCheck || nodelog.DoubleSignPanic(podError)
-		case !responds && podError == "" && w.waitsForNoSigner(ctx, ordinal, pod):
+			w.failedDoubleSignCheck = w.failedDoubleSignCheck || nodelog.HasDoubleSignPanic(podError)
+		case !responds && podError == "" && w.waitsForNonexistentSigner(ctx, ordinal, pod):
 			crashing, podError = append(crashing, ordinal),
-				"the Secret of "+w.s.Order.Name(ordinal)+" has no private key, so its node waits for a remote signer"
+				"the Secret of "+w.session.Layout.Name(ordinal)+" has no private key, so its node waits for a remote signer"
 		case !responds:
 			starting = append(starting, ordinal)
 		}
@@ -110,23 +110,23 @@ func (w *waiter) classifyPods(
 // waitsForNonexistentSigner reports whether a pod has started with only a public key, although its validator has no
 // remote signer. Such a node never opens its RPC port, and so looks like a node that runs a migration. Each pod is
 // checked once.
-func (w *waiter) waitsForNoSigner(ctx context.Context, ordinal int, pod *corev1.Pod) bool {
-	if pod == nil || workload.Ready(pod) {
+func (w *actionWaiter) waitsForNonexistentSigner(ctx context.Context, ordinal int, pod *corev1.Pod) bool {
+	if pod == nil || workload.IsReady(pod) {
 		return false
 	}
-	member, started := network.Entry(w.s.Network, ordinal), workload.Started(pod)
-	if member == nil || member.RemoteSigner || !w.pending(ordinal) {
+	member, started := network.RosterEntryOf(w.session.Network, ordinal), workload.StartedAt(pod)
+	if member == nil || member.RemoteSigner || !w.hasUpgradeTransition(ordinal) {
 		return false
 	}
-	if started.IsZero() || w.s.Now().Sub(started) < w.gate.Patience.TroubleAfter {
+	if started.IsZero() || w.session.Now().Sub(started) < w.runner.Timeouts.TroubleAfter {
 		return false
 	}
-	keyless, checked := w.keyless[pod.UID]
+	keyless, checked := w.keylessPods[pod.UID]
 	if !checked {
 		var err error
-		keyless, err = gate.LacksPrivateKey(ctx, w.s, ordinal, pod)
-		if !fault.Is(err, fault.Transient) {
-			w.keyless[pod.UID] = keyless
+		keyless, err = gate.LacksPrivateKey(ctx, w.session, ordinal, pod)
+		if !fault.HasCode(err, fault.Transient) {
+			w.keylessPods[pod.UID] = keyless
 		}
 	}
 	return keyless
@@ -134,11 +134,11 @@ func (w *waiter) waitsForNoSigner(ctx context.Context, ordinal int, pod *corev1.
 
 // isStuckAtHeight reports whether an upgraded node has started and has peers, but stays at the height while the chain
 // continues. A different app hash causes that, and may also make the node exit.
-func (w *waiter) leftAtHeight(snapshot *census.Census, observed *Facts, ordinal int) bool {
+func (w *actionWaiter) isStuckAtHeight(snapshot *census.Census, observed *Observation, ordinal int) bool {
 	node, responds := observed.Nodes[ordinal]
 	if !responds {
-		return census.ExitedDiverged(observed.Units.Each[ordinal].Pod)
+		return census.ExitedWithWrongAppHash(observed.Units.ByOrdinal[ordinal].Pod)
 	}
 	atHeight := node.Height >= w.record.Height && node.Height <= w.record.Height+1
-	return node.Peers > 0 && atHeight && snapshot.Height > node.Height+census.Window
+	return node.Peers > 0 && atHeight && snapshot.Height > node.Height+census.CommitWindow
 }

@@ -21,8 +21,8 @@ import (
 
 // PlanSource returns the source of the network's upgrade plans: the chain, and the halt heights in
 // spec.upgrades. ok is false if the adapter reports no plans.
-func Upgrader(session *step.Session) (_ chain.Upgrader, ok bool) {
-	upgrader, ok := session.Adapter.(chain.Upgrader)
+func PlanSource(session *step.Session) (_ chain.UpgradePlanReporter, ok bool) {
+	upgrader, ok := session.Adapter.(chain.UpgradePlanReporter)
 	var haltEntries []v1alpha1.UpgradeSpec
 	startedHeights := map[string]int64{}
 	for _, entry := range session.Network.Spec.Upgrades {
@@ -37,29 +37,29 @@ func Upgrader(session *step.Session) (_ chain.Upgrader, ok bool) {
 	if !ok || len(haltEntries) == 0 {
 		return upgrader, ok
 	}
-	return haltPlanner{upgrader, session.Adapter, haltEntries, startedHeights}, true
+	return haltHeightPlanSource{upgrader, session.Adapter, haltEntries, startedHeights}, true
 }
 
 // haltHeightPlanSource adds halt heights to the plans of a chain.
-type haltPlanner struct {
-	chain.Upgrader
-	nodes chain.Observer
-	halts []v1alpha1.UpgradeSpec
+type haltHeightPlanSource struct {
+	chain.UpgradePlanReporter
+	nodes       chain.Observer
+	haltEntries []v1alpha1.UpgradeSpec
 	// startedHeights are the heights of the upgrades that have started, by name.
-	started map[string]int64
+	startedHeights map[string]int64
 }
 
 // PlannedUpgradeAt returns the earliest upgrade whose block a node has not executed.
-func (h haltPlanner) PlannedUpgradeAt(ctx context.Context, endpoint chain.Endpoint) (chain.Upgrade, error) {
-	next, err := h.Upgrader.PlannedUpgradeAt(ctx, endpoint)
+func (h haltHeightPlanSource) PlannedUpgradeAt(ctx context.Context, endpoint chain.Endpoint) (chain.Upgrade, error) {
+	next, err := h.UpgradePlanReporter.PlannedUpgradeAt(ctx, endpoint)
 	if err != nil && !errors.Is(err, chain.ErrNoUpgrades) {
 		return next, err
 	}
-	executed, err := h.executed(ctx, endpoint)
-	for _, entry := range h.halts {
+	executed, err := h.lastExecutedBlock(ctx, endpoint)
+	for _, entry := range h.haltEntries {
 		// The upgrade's height is the halt height, or one block more if the node has executed that block and so may
 		// halt late.
-		height := cmp.Or(h.started[entry.Name], min(max(entry.HaltHeight, executed+1), entry.HaltHeight+1))
+		height := cmp.Or(h.startedHeights[entry.Name], min(max(entry.HaltHeight, executed+1), entry.HaltHeight+1))
 		if height > executed && (next.Height == 0 || height < next.Height) {
 			next = chain.Upgrade{Name: entry.Name, Height: height}
 		}
@@ -68,11 +68,11 @@ func (h haltPlanner) PlannedUpgradeAt(ctx context.Context, endpoint chain.Endpoi
 }
 
 // lastExecutedBlock returns the last block that a node's application has executed.
-func (h haltPlanner) executed(ctx context.Context, endpoint chain.Endpoint) (height int64, err error) {
+func (h haltHeightPlanSource) lastExecutedBlock(ctx context.Context, endpoint chain.Endpoint) (height int64, err error) {
 	inspector, ok := h.nodes.(chain.Inspector)
 	if !ok {
-		return 0, fault.New(fault.Config, "the adapter cannot verify that a node has stopped at its halt height").Hint("%s",
-			remedy.RemoveUpgrade.As("remove the entry with haltHeight from spec.upgrades"))
+		return 0, fault.New(fault.Config, "the adapter cannot verify that a node has stopped at its halt height").WithAdvice("%s",
+			remedy.RemoveUpgrade.WithText("remove the entry with haltHeight from spec.upgrades"))
 	}
 	inspection, err := inspector.Inspect(ctx, endpoint)
 	return inspection.Height, err
@@ -81,16 +81,16 @@ func (h haltPlanner) executed(ctx context.Context, endpoint chain.Endpoint) (hei
 // AppliedUpgrade implements chain.UpgradeHistory. Callers use it only for an upgrade that has not started, and is no
 // longer planned. If that upgrade has a halt height, the previous binary must have passed the height without halting,
 // so AppliedUpgrade returns an error.
-func (h haltPlanner) AppliedUpgrade(ctx context.Context, endpoint chain.Endpoint, name string) (int64, error) {
-	for _, entry := range h.halts {
+func (h haltHeightPlanSource) AppliedUpgrade(ctx context.Context, endpoint chain.Endpoint, name string) (int64, error) {
+	for _, entry := range h.haltEntries {
 		if entry.Name == name {
 			return 0, fault.New(fault.Config,
 				"the chain has passed height %d without halting, or plans an earlier upgrade; no pod was replaced",
 				entry.HaltHeight).
-				Hint("%s, and choose another height", remedy.RemoveUpgrade.As("remove the entry %s from spec.upgrades", name))
+				WithAdvice("%s, and choose another height", remedy.RemoveUpgrade.WithText("remove the entry %s from spec.upgrades", name))
 		}
 	}
-	if history, ok := h.Upgrader.(chain.UpgradeHistory); ok {
+	if history, ok := h.UpgradePlanReporter.(chain.UpgradeHistory); ok {
 		return history.AppliedUpgrade(ctx, endpoint, name)
 	}
 	return 0, nil
@@ -98,26 +98,26 @@ func (h haltPlanner) AppliedUpgrade(ctx context.Context, endpoint chain.Endpoint
 
 // findStopCauseInLog searches a node's log for the reason why it has stopped: an x/upgrade plan, or a halt height of
 // spec.upgrades.
-func (obs *Facts) explain(log string) stop {
-	if height := nodelog.Last(log, nodelog.HaltReached).Height; height > 0 { // 0 for a halt time
-		for _, entry := range obs.s.Network.Spec.Upgrades {
+func (obs *Observation) findStopCauseInLog(log string) stopCause {
+	if height := nodelog.LastMessage(log, nodelog.HaltReached).Height; height > 0 { // 0 for a halt time
+		for _, entry := range obs.session.Network.Spec.Upgrades {
 			if entry.HaltHeight == height {
-				return stop{haltedFor, chain.Upgrade{Name: entry.Name, Height: height}}
+				return stopCause{stopUpgradeNeeded, chain.Upgrade{Name: entry.Name, Height: height}}
 			}
 		}
 	}
-	return parseStop(log)
+	return parseStopCause(log)
 }
 
 // hasHaltedOneBlockLate reports whether a validator's node has stopped one block above the halt height of an upgrade.
 // Only the node's log shows that, because a node without the setting also passes through that height.
-func (obs *Facts) haltedLate(ctx context.Context, ordinal int, upgrade chain.Upgrade) bool {
-	cause := obs.stop(ctx, ordinal)
+func (obs *Observation) hasHaltedOneBlockLate(ctx context.Context, ordinal int, upgrade chain.Upgrade) bool {
+	cause := obs.stopCauseOf(ctx, ordinal)
 	if node, responds := obs.Nodes[ordinal]; responds && node.Height != upgrade.Height {
 		return false
-	} else if responds && cause.kind == unexplained {
-		log, _ := workload.LogTail(ctx, obs.s.Clients, obs.Units.Each[ordinal].Pod) // without the log there is no evidence
-		cause = obs.explain(log)
+	} else if responds && cause.kind == stopUnexplained {
+		log, _ := workload.LogTail(ctx, obs.session.Clients, obs.Units.ByOrdinal[ordinal].Pod) // without the log there is no evidence
+		cause = obs.findStopCauseInLog(log)
 	}
-	return cause.kind == haltedFor && cause.Name == upgrade.Name
+	return cause.kind == stopUpgradeNeeded && cause.Name == upgrade.Name
 }

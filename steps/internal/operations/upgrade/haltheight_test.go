@@ -13,13 +13,13 @@ import (
 
 func TestAHaltHeightThatTheChainHasPassedIsNoAppliedUpgrade(t *testing.T) {
 	t.Parallel()
-	entry := plan.HaltUpgrade(450, "chain:v2")
-	planner := haltPlanner{Upgrader: fakeUpgrader{}, halts: []v1alpha1.UpgradeSpec{entry}}
-	_, err := planner.AppliedUpgrade(t.Context(), steptest.Witness, entry.Name)
+	entry := plan.HaltHeightUpgradeSpec(450, "chain:v2")
+	planner := haltHeightPlanSource{UpgradePlanReporter: fakeUpgrader{}, haltEntries: []v1alpha1.UpgradeSpec{entry}}
+	_, err := planner.AppliedUpgrade(t.Context(), steptest.ObserverEndpoint, entry.Name)
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 	require.ErrorContains(t, err, "height 450")
 
-	height, err := planner.AppliedUpgrade(t.Context(), steptest.Witness, "v2")
+	height, err := planner.AppliedUpgrade(t.Context(), steptest.ObserverEndpoint, "v2")
 	require.NoError(t, err, "a plan of x/upgrade has no halt height")
 	require.Zero(t, height)
 }

@@ -28,8 +28,8 @@ func TestWhichNodePassesAHaltHeight(t *testing.T) {
 		"past it despite the setting":   {configured: true, stored: height, executed: height, want: true},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			entry, v := plan.HaltUpgrade(height, "chain:v2"), f.Validators[0]
-			v.StuckAt = c.stored
+			entry, v := plan.HaltHeightUpgradeSpec(height, "chain:v2"), f.Validators[0]
+			v.StuckAtHeight = c.stored
 			if c.configured {
 				v.Pod.Spec.Containers[0].Env = []corev1.EnvVar{{Name: nodeapi.HaltHeightVariable, Value: "1000"}}
 			}
@@ -38,7 +38,7 @@ func TestWhichNodePassesAHaltHeight(t *testing.T) {
 			}
 			facts, err := Observe(t.Context(), sessionWithPlan(t, f, chain.Upgrade{}))
 			require.NoError(t, err)
-			planner := haltPlanner{Upgrader: fakeUpgrader{}, nodes: fakeWitness{height: c.executed}, halts: []v1alpha1.UpgradeSpec{entry}}
+			planner := haltHeightPlanSource{UpgradePlanReporter: fakeUpgrader{}, nodes: fakeWitness{height: c.executed}, haltEntries: []v1alpha1.UpgradeSpec{entry}}
 			facts.upgrader = planner
 			got, err := facts.executesUpgradeBlock(t.Context(), planner, 0, chain.Upgrade{Name: entry.Name, Height: height}, height)
 			require.NoError(t, err)

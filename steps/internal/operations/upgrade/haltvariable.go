@@ -28,7 +28,7 @@ import (
 // script or a renamed binary can defeat that variable, so each restarted node is queried to confirm the setting.
 
 // manualHaltAdvice is the advice for nodes whose halt height Rollcall cannot set.
-var setManually = remedy.New(
+var manualHaltAdvice = remedy.New(
 	"without an entry in spec.upgrades, set halt-height in the nodes' settings and run %s; at the halt, remove the setting and run: %s",
 	remedy.Roll(), remedy.RecoverWith("IMAGE"))
 
@@ -39,59 +39,59 @@ func variableAdvice(vnet *v1alpha1.ValidatorNetwork) remedy.Advice {
 
 // RequireHaltHeightConfirmed returns an error if any node ignores the halt height. ignored maps the ordinal of each
 // such node to the evidence.
-func RefuseIgnored(vnet *v1alpha1.ValidatorNetwork, units *workload.Units, height int64, ignored map[int]string) error {
+func RequireHaltHeightConfirmed(vnet *v1alpha1.ValidatorNetwork, units *workload.NodeStates, height int64, ignored map[int]string) error {
 	nodes := roster.Ordinals(slices.Sorted(maps.Keys(ignored)))
 	if len(nodes) == 0 {
 		return nil
 	}
-	halting := slices.DeleteFunc(units.AskedNodes().Without(nodes), func(o int) bool {
-		return workload.HaltHeight(workload.NodeContainer(units.Each[o].Pod)) != height
+	halting := slices.DeleteFunc(units.ExpectedNodes().Without(nodes), func(o int) bool {
+		return workload.HaltHeight(workload.NodeContainer(units.ByOrdinal[o].Pod)) != height
 	})
 	others := "no other node has the setting"
 	if len(halting) > 0 {
-		others = plan.Count(len(halting), "other node") + " would stop there"
+		others = plan.CountNoun(len(halting), "other node") + " would stop there"
 	}
-	return fault.New(fault.Refused, "%s did not confirm halt height %d, and %s", fault.Names(units.Order.Names(nodes)), height, others).
+	return fault.New(fault.Refused, "%s did not confirm halt height %d, and %s", fault.JoinNames(units.Layout.Names(nodes)), height, others).
 		Because("%s", ignored[nodes[0]]).
-		Hint("if the variable's name is wrong, %s; if a flag or a script overrides it, fix that and run: %s; to cancel, %s, and reconcile removes the setting",
-			variableAdvice(vnet), remedy.Roll(units.Order.Names(nodes)...), remedy.RemoveUpgrade.As("remove the entry from spec.upgrades"))
+		WithAdvice("if the variable's name is wrong, %s; if a flag or a script overrides it, fix that and run: %s; to cancel, %s, and reconcile removes the setting",
+			variableAdvice(vnet), remedy.Roll(units.Layout.Names(nodes)...), remedy.RemoveUpgrade.WithText("remove the entry from spec.upgrades"))
 }
 
 // checkRestartCanFixHaltHeight returns an error if a node ignores the halt height, and a restart would not help,
 // because the node would get the same variable and value again.
-func refuseUncorrected(vnet *v1alpha1.ValidatorNetwork, snapshot *census.Census, change plan.HaltHeightChange) error {
-	ignored := maps.Clone(snapshot.HaltIgnored)
+func checkRestartCanFixHaltHeight(vnet *v1alpha1.ValidatorNetwork, snapshot *census.Census, change plan.HaltHeightChange) error {
+	ignored := maps.Clone(snapshot.IgnoredHaltHeights)
 	maps.DeleteFunc(ignored, func(o int, _ string) bool {
-		node := workload.NodeContainer(snapshot.Units.Each[o].Pod)
-		return !change.Pods.Has(o) || workload.HaltHeight(node) != change.Height || plan.ReplacesHaltVariable(vnet, workload.HaltVariable(node))
+		node := workload.NodeContainer(snapshot.NodeStates.ByOrdinal[o].Pod)
+		return !change.PodsToRestart.Has(o) || workload.HaltHeight(node) != change.Height || plan.ReplacesHaltVariable(vnet, workload.HaltVariable(node))
 	})
-	return RefuseIgnored(vnet, snapshot.Units, change.Height, ignored)
+	return RequireHaltHeightConfirmed(vnet, snapshot.NodeStates, change.Height, ignored)
 }
 
 // readyNodesWithoutWrapper returns the nodes whose pod is ready, and does not run rollcall-node.
-func plainPods(units *workload.Units, nodes roster.Ordinals) roster.Ordinals {
+func readyNodesWithoutWrapper(units *workload.NodeStates, nodes roster.Ordinals) roster.Ordinals {
 	return slices.DeleteFunc(slices.Clone(nodes), func(o int) bool {
-		return !workload.Ready(units.Each[o].Pod) || nodepod.Runs(workload.NodeContainer(units.Each[o].Pod))
+		return !workload.IsReady(units.ByOrdinal[o].Pod) || nodepod.UsesWrapper(workload.NodeContainer(units.ByOrdinal[o].Pod))
 	})
 }
 
 // checkNodesReportHaltHeight returns an error if a node cannot report its halt height, or if its own configuration
 // already sets a halt height. A node whose query merely fails is accepted, but must confirm the setting after its
 // restart.
-func checkReports(ctx context.Context, session *step.Session, units *workload.Units, nodes roster.Ordinals) error {
-	nodes = plainPods(units, nodes)
-	heights, queryErrors := session.HaltHeights(ctx, nodes)
+func checkNodesReportHaltHeight(ctx context.Context, session *step.Session, units *workload.NodeStates, nodes roster.Ordinals) error {
+	nodes = readyNodesWithoutWrapper(units, nodes)
+	heights, queryErrors := session.QueryHaltHeights(ctx, nodes)
 	for _, ordinal := range nodes {
 		switch {
-		case errors.Is(queryErrors[ordinal], chain.ErrHaltUnreported):
+		case errors.Is(queryErrors[ordinal], chain.ErrHaltHeightUnreported):
 			return fault.New(fault.Refused, "%s does not run rollcall-node, and could not confirm a halt height",
-				units.Order.Title(ordinal)).
+				units.Layout.DisplayName(ordinal)).
 				Because("%s", queryErrors[ordinal].Error()).
-				Hint("fix that first; or, %s", setManually)
-		case heights[ordinal] != 0 && workload.HaltHeight(workload.NodeContainer(units.Each[ordinal].Pod)) == 0:
+				WithAdvice("fix that first; or, %s", manualHaltAdvice)
+		case heights[ordinal] != 0 && workload.HaltHeight(workload.NodeContainer(units.ByOrdinal[ordinal].Pod)) == 0:
 			return fault.New(fault.Refused, "%s has halt height %d in its own settings, which would also stop the new binary",
-				units.Order.Title(ordinal), heights[ordinal]).
-				Hint("remove that setting, then run: %s", remedy.Roll())
+				units.Layout.DisplayName(ordinal), heights[ordinal]).
+				WithAdvice("remove that setting, then run: %s", remedy.Roll())
 		}
 	}
 	return nil
@@ -99,32 +99,32 @@ func checkReports(ctx context.Context, session *step.Session, units *workload.Un
 
 // chooseVariables returns the name of the halt height's environment variable, by ordinal, for the nodes that do not
 // run rollcall-node.
-func chooseVariables(ctx context.Context, session *step.Session, units *workload.Units, nodes roster.Ordinals) (map[int]string, error) {
+func chooseVariables(ctx context.Context, session *step.Session, units *workload.NodeStates, nodes roster.Ordinals) (map[int]string, error) {
 	variables, byImage := map[int]string{}, map[string]string{}
 	for _, ordinal := range nodes {
-		unit := units.Each[ordinal]
-		if nodepod.Runs(workload.NodeContainer(unit.Pod)) {
+		unit := units.ByOrdinal[ordinal]
+		if nodepod.UsesWrapper(workload.NodeContainer(unit.Pod)) {
 			continue
 		}
-		template, err := session.Checks(units).Template(ctx, ordinal, "")
+		template, err := session.RestartChecker(units).PodFromRevision(ctx, ordinal, "")
 		if err != nil {
 			return nil, err
 		}
 		node := workload.NodeContainer(template)
-		if nodepod.Runs(node) {
+		if nodepod.UsesWrapper(node) {
 			continue
 		}
-		variables[ordinal] = cmp.Or(plan.HaltVariable(session.Network), byImage[unit.Image])
+		variables[ordinal] = cmp.Or(plan.HaltVariable(session.Network), byImage[unit.TemplateImage])
 		if variables[ordinal] == "" {
 			if variables[ordinal], err = deriveVariable(ctx, session, units, ordinal); err != nil {
 				return nil, err
 			}
-			byImage[unit.Image] = variables[ordinal]
+			byImage[unit.TemplateImage] = variables[ordinal]
 		}
-		if setting := ownSetting(node, variables[ordinal]); setting != "" {
+		if setting := existingHaltSetting(node, variables[ordinal]); setting != "" {
 			return nil, fault.New(fault.Refused, "the pod template of %s sets %s itself, so Rollcall cannot set its halt height",
-				units.Order.Title(ordinal), setting).
-				Hint("remove it and run %s; or, %s", remedy.Roll(), setManually)
+				units.Layout.DisplayName(ordinal), setting).
+				WithAdvice("remove it and run %s; or, %s", remedy.Roll(), manualHaltAdvice)
 		}
 	}
 	return variables, nil
@@ -132,10 +132,10 @@ func chooseVariables(ctx context.Context, session *step.Session, units *workload
 
 // deriveVariable asks a running binary for the name of its halt-height variable. It queries any ready node with the
 // same image, because the node with the given ordinal may itself be down.
-func deriveVariable(ctx context.Context, session *step.Session, units *workload.Units, ordinal int) (name string, err error) {
-	halter, ok := session.Adapter.(chain.Halter)
-	for _, o := range units.AskedNodes() {
-		if pod := units.Each[o].Pod; ok && workload.Ready(pod) && workload.NodeContainer(pod).Image == units.Each[ordinal].Image {
+func deriveVariable(ctx context.Context, session *step.Session, units *workload.NodeStates, ordinal int) (name string, err error) {
+	halter, ok := session.Adapter.(chain.HaltHeightReporter)
+	for _, o := range units.ExpectedNodes() {
+		if pod := units.ByOrdinal[o].Pod; ok && workload.IsReady(pod) && workload.NodeContainer(pod).Image == units.ByOrdinal[ordinal].TemplateImage {
 			name, err = halter.HaltVariable(ctx, census.Endpoint(session.Network, o))
 			if name != "" {
 				return name, nil
@@ -143,16 +143,16 @@ func deriveVariable(ctx context.Context, session *step.Session, units *workload.
 		}
 	}
 	if err != nil { // with this error type, a user's run retries, and the periodic reconciliation continues with its other work
-		return "", haltRefusal{err}
+		return "", haltHeightError{err}
 	}
 	return "", fault.New(fault.Refused, "%s does not report the name of its binary, so the variable for its halt height is unknown",
-		units.Order.Title(ordinal)).
-		Hint("%s", variableAdvice(session.Network))
+		units.Layout.DisplayName(ordinal)).
+		WithAdvice("%s", variableAdvice(session.Network))
 }
 
 // existingHaltSetting returns the flag or environment variable with which a container already sets a halt height, or "" if
 // there is none.
-func ownSetting(node corev1.Container, variable string) string {
+func existingHaltSetting(node corev1.Container, variable string) string {
 	const flag = "--halt-height"
 	args := slices.Concat(node.Command, node.Args)
 	hasFlag := slices.ContainsFunc(args, func(arg string) bool { return arg == flag || strings.HasPrefix(arg, flag+"=") })
@@ -167,11 +167,11 @@ func ownSetting(node corev1.Container, variable string) string {
 
 // effectiveHaltHeight returns the halt height that is set in a node's pod. It returns 0 if the node has reached that
 // height, and turns out to ignore the setting.
-func (obs *Facts) haltHeight(ctx context.Context, ordinal int) int64 {
-	height := workload.HaltHeight(workload.NodeContainer(obs.Units.Each[ordinal].Pod))
+func (obs *Observation) effectiveHaltHeight(ctx context.Context, ordinal int) int64 {
+	height := workload.HaltHeight(workload.NodeContainer(obs.Units.ByOrdinal[ordinal].Pod))
 	if obs.Nodes[ordinal].Height+1 >= height {
 		// If the query fails, the pod's setting is trusted.
-		if ignored, _ := obs.s.ConfirmHaltHeights(ctx, obs.Units, []int{ordinal}); len(ignored) > 0 {
+		if ignored, _ := obs.session.ConfirmHaltHeights(ctx, obs.Units, []int{ordinal}); len(ignored) > 0 {
 			return 0
 		}
 	}

@@ -21,6 +21,6 @@ func TestWhatCompetesWithTheHaltVariable(t *testing.T) {
 		"the chart's variable":     {corev1.Container{Env: []corev1.EnvVar{{Name: variable, Value: "0"}}}, variable},
 		"Rollcall's variable":      {node: corev1.Container{Env: []corev1.EnvVar{{Name: variable, Value: "9"}, {Name: "ROLLCALL_HALT_VARIABLE", Value: variable}}}},
 	} {
-		require.Equal(t, c.want, ownSetting(c.node, variable), name)
+		require.Equal(t, c.want, existingHaltSetting(c.node, variable), name)
 	}
 }

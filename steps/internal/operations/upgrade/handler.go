@@ -27,9 +27,9 @@ import (
 type likelihood int
 
 const (
-	noEvidence likelihood = iota
-	possible              // causes a warning
-	probable              // causes an error, unless spec.upgrades confirms the name
+	noEvidence      likelihood = iota
+	handlerPossible            // causes a warning
+	handlerProbable            // causes an error, unless spec.upgrades confirms the name
 )
 
 // handlerEvidence is evidence that a running binary has a handler.
@@ -38,11 +38,11 @@ type handlerEvidence struct {
 	evidence string
 }
 
-var versionForm = regexp.MustCompile(`^v?(\d{1,9}(?:\.\d{1,9})*)([-+_].*)?$`)
+var versionPattern = regexp.MustCompile(`^v?(\d{1,9}(?:\.\d{1,9})*)([-+_].*)?$`)
 
 // parseVersion returns the numbers of a text such as v2.1.0-rc1, and whether it has a suffix; nil for another form.
 func parseVersion(text string) (numbers []int, suffixed bool) {
-	match := versionForm.FindStringSubmatch(text)
+	match := versionPattern.FindStringSubmatch(text)
 	if match == nil {
 		return nil, false
 	}
@@ -55,12 +55,12 @@ func parseVersion(text string) (numbers []int, suffixed bool) {
 
 // handlerLikelihood estimates whether the release with the given version has the named handler. For example, release
 // v2.1.0 probably has the handlers "v2" and "v2.1", possibly has "v1", and lacks "v3".
-func handlerIn(version, name string) likelihood {
+func handlerLikelihood(version, name string) likelihood {
 	release, prerelease := parseVersion(version)
 	handlerVersion, nameSuffixed := parseVersion(name)
 	if release == nil || handlerVersion == nil {
 		if version == name {
-			return possible
+			return handlerPossible
 		}
 		return noEvidence
 	}
@@ -72,9 +72,9 @@ func handlerIn(version, name string) likelihood {
 	case comparison > 0:
 		return noEvidence
 	case comparison < 0, prerelease, nameSuffixed, firstSeries:
-		return possible
+		return handlerPossible
 	}
-	return probable
+	return handlerProbable
 }
 
 // imageTag returns the tag of an image reference; empty if it has none.
@@ -92,14 +92,14 @@ type runningBinary struct {
 
 // evidenceOfHandler returns the evidence that the binary has the named handler. declaredImage is the image in the
 // upgrade's entry of spec.upgrades.
-func (r runningBinary) sign(name, declaredImage string) handlerEvidence {
+func (r runningBinary) evidenceOfHandler(name, declaredImage string) handlerEvidence {
 	if r.image != "" && r.image == declaredImage {
-		return handlerEvidence{probable, fmt.Sprintf("runs %s, which spec.upgrades has as the image of that upgrade", r.image)}
+		return handlerEvidence{handlerProbable, fmt.Sprintf("runs %s, which spec.upgrades has as the image of that upgrade", r.image)}
 	}
-	byVersion := handlerEvidence{handlerIn(r.version, name), fmt.Sprintf("reports version %.100q", r.version)}
-	byTag := handlerEvidence{handlerIn(imageTag(r.image), name), "runs " + r.image}
+	byVersion := handlerEvidence{handlerLikelihood(r.version, name), fmt.Sprintf("reports version %.100q", r.version)}
+	byTag := handlerEvidence{handlerLikelihood(imageTag(r.image), name), "runs " + r.image}
 	if numbers, _ := parseVersion(r.version); numbers != nil { // the reported version is more reliable than an image tag
-		byTag.likelihood = min(byTag.likelihood, possible)
+		byTag.likelihood = min(byTag.likelihood, handlerPossible)
 	}
 	if byTag.likelihood > byVersion.likelihood {
 		return byTag
@@ -108,25 +108,25 @@ func (r runningBinary) sign(name, declaredImage string) handlerEvidence {
 }
 
 // findHandlerEvidence returns the strongest evidence among the validators. It queries one node for each image.
-func (vote *ballot) findHandlerEvidence(ctx context.Context, observed *Facts, declaredImage string) (strongest handlerEvidence) {
-	inspector, canInspect := vote.s.Adapter.(chain.Inspector)
+func (vote *proposalVote) findHandlerEvidence(ctx context.Context, observed *Observation, declaredImage string) (strongest handlerEvidence) {
+	inspector, canInspect := vote.session.Adapter.(chain.Inspector)
 	queriedImages := map[string]bool{}
 	for _, ordinal := range roster.WithoutFollowers(slices.Sorted(maps.Keys(observed.Nodes))) {
-		unit := observed.Units.Each[ordinal]
+		unit := observed.Units.ByOrdinal[ordinal]
 		running := runningBinary{image: workload.NodeContainer(unit.Pod).Image}
 		if queriedImages[running.image] {
 			continue
 		}
 		queriedImages[running.image] = true
-		if unit.MaySwitch() {
+		if unit.MayRunCosmovisor() {
 			running.image = ""
 		}
 		if canInspect {
-			info, _ := inspector.Inspect(ctx, census.Endpoint(vote.s.Network, ordinal)) // the image remains as evidence
+			info, _ := inspector.Inspect(ctx, census.Endpoint(vote.session.Network, ordinal)) // the image remains as evidence
 			running.version = info.Version
 		}
-		if found := running.sign(vote.upgrade.Name, declaredImage); found.likelihood > strongest.likelihood {
-			strongest = handlerEvidence{found.likelihood, vote.s.Order.Title(ordinal) + " " + found.evidence}
+		if found := running.evidenceOfHandler(vote.upgrade.Name, declaredImage); found.likelihood > strongest.likelihood {
+			strongest = handlerEvidence{found.likelihood, vote.session.Layout.DisplayName(ordinal) + " " + found.evidence}
 		}
 	}
 	return strongest
@@ -135,8 +135,8 @@ func (vote *ballot) findHandlerEvidence(ctx context.Context, observed *Facts, de
 // checkHandler returns an error if the running binary probably has the handler of the proposed upgrade, and a warning
 // if it possibly has it. A user overrides the error by adding the upgrade, with the new image, to spec.upgrades. A
 // command-line flag would not do, because runs can also be started without the command line.
-func (vote *ballot) checkHandler(ctx context.Context, observed *Facts, target Target) (warning remedy.Advice, err error) {
-	entry, declaredImage := network.UpgradeEntry(vote.s.Network, target.Propose), ""
+func (vote *proposalVote) checkHandler(ctx context.Context, observed *Observation, target Target) (warning remedy.Advice, err error) {
+	entry, declaredImage := network.UpgradeEntry(vote.session.Network, target.Propose), ""
 	if entry != nil {
 		declaredImage = entry.Image
 	}
@@ -145,14 +145,14 @@ func (vote *ballot) checkHandler(ctx context.Context, observed *Facts, target Ta
 	switch {
 	case found.likelihood == noEvidence:
 		return remedy.None, nil
-	case found.likelihood == possible, confirmed:
+	case found.likelihood == handlerPossible, confirmed:
 		return remedy.New("the running binary may have the handler %q, because %s; if it does, the chain halts after the vote",
 			target.Propose, found.evidence), nil
 	}
 	return remedy.None, fault.New(fault.Refused, "the running binary probably has the handler %q, so the chain would halt after the vote",
 		target.Propose).
 		Because("%s", found.evidence).
-		Hint("propose a handler that only the new binary has, or deploy an image without a new handler with %s; "+
+		WithAdvice("propose a handler that only the new binary has, or deploy an image without a new handler with %s; "+
 			"if the running binary lacks this handler, put {name: %q, image: %q} into spec.upgrades with %s, and %s",
-			remedy.Roll(), target.Propose, target.Image, edit.Network(vote.s.Network), remedy.CommandAgain)
+			remedy.Roll(), target.Propose, target.Image, edit.Network(vote.session.Network), remedy.RunCommandAgain)
 }

@@ -18,20 +18,20 @@ func TestSignsOfAHandlerInTheRunningBinary(t *testing.T) {
 		"a longer number":                  {name: "v10", image: "chain:v1", want: noEvidence},
 		"a code name":                      {name: "lambda", version: "v9.0.0", image: "chain:dev", want: noEvidence},
 		"a registry's port is no tag":      {name: "v2", image: "registry.example.com:2/chain", want: noEvidence},
-		"the running version":              {name: "v29.0.0", version: "v29.0.0", image: "chain:latest", want: probable},
-		"the running series":               {name: "v2", version: "2.1.3", want: probable},
-		"the running series below 1":       {name: "v0.60", version: "0.60.1", want: probable},
-		"the running tag":                  {name: "v2", image: "registry.example.com:5000/chain:v2@sha256:ab", want: probable},
-		"the entry has the running image":  {name: "lambda", image: "chain:dev", declared: "chain:dev", want: probable},
+		"the running version":              {name: "v29.0.0", version: "v29.0.0", image: "chain:latest", want: handlerProbable},
+		"the running series":               {name: "v2", version: "2.1.3", want: handlerProbable},
+		"the running series below 1":       {name: "v0.60", version: "0.60.1", want: handlerProbable},
+		"the running tag":                  {name: "v2", image: "registry.example.com:5000/chain:v2@sha256:ab", want: handlerProbable},
+		"the entry has the running image":  {name: "lambda", image: "chain:dev", declared: "chain:dev", want: handlerProbable},
 		"the entry has another image":      {name: "lambda", image: "chain:dev", declared: "chain:next", want: noEvidence},
-		"the version contradicts the tag":  {name: "v2", version: "1.9.0", image: "chain:v2", want: possible},
-		"an earlier series":                {name: "v25", version: "26.0.1", want: possible},
-		"a release candidate":              {name: "v2", version: "v2.0.0-rc1", want: possible},
-		"a name with a suffix":             {name: "v2-fix", version: "v2.0.0", want: possible},
-		"a first upgrade that is named v1": {name: "v1", version: "v1.0.0", image: "chain:v1", want: possible},
-		"a tag that is the code name":      {name: "lambda", image: "chain:lambda", want: possible},
+		"the version contradicts the tag":  {name: "v2", version: "1.9.0", image: "chain:v2", want: handlerPossible},
+		"an earlier series":                {name: "v25", version: "26.0.1", want: handlerPossible},
+		"a release candidate":              {name: "v2", version: "v2.0.0-rc1", want: handlerPossible},
+		"a name with a suffix":             {name: "v2-fix", version: "v2.0.0", want: handlerPossible},
+		"a first upgrade that is named v1": {name: "v1", version: "v1.0.0", image: "chain:v1", want: handlerPossible},
+		"a tag that is the code name":      {name: "lambda", image: "chain:lambda", want: handlerPossible},
 	} {
-		got := runningBinary{version: c.version, image: c.image}.sign(c.name, c.declared)
+		got := runningBinary{version: c.version, image: c.image}.evidenceOfHandler(c.name, c.declared)
 		require.Equal(t, c.want, got.likelihood, title)
 	}
 }

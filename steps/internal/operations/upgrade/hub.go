@@ -25,38 +25,38 @@ import (
 
 // AddSecondPeerPath restarts a second node if the validators are connected only through a hub. Call it after all nodes
 // were restarted together. It only warns if the quorum allows no restart.
-func BypassHub(ctx context.Context, session *step.Session, runner *restart.Runner) error {
-	hubs := runner.Redialed()
-	if len(hubs) == 0 && runner.Last != nil {
-		hubs = restartedLater(runner.Last.Units)
+func AddSecondPeerPath(ctx context.Context, session *step.Session, runner *restart.Runner) error {
+	hubs := runner.RedialedNodes()
+	if len(hubs) == 0 && runner.LastCensus != nil {
+		hubs = findNodeRestartedLast(runner.LastCensus.NodeStates)
 	}
 	if len(hubs) == 0 {
 		return nil
 	}
-	batch, err := awaitBypass(ctx, session, runner, hubs)
-	if err != nil && ctx.Err() == nil && !fault.Is(err, fault.LockLost) {
+	batch, err := awaitSecondPathRestart(ctx, session, runner, hubs)
+	if err != nil && ctx.Err() == nil && !fault.HasCode(err, fault.LockLost) {
 		warning := remedy.New("the validators may be connected only through %s; to connect them directly, restart another validator: %s",
-			runner.Names(hubs), remedy.Roll("NAME"))
+			runner.JoinNames(hubs), remedy.Roll("NAME"))
 		session.Warn(warning, "error", err)
 		return nil
 	}
 	if err != nil || len(batch) == 0 {
 		return err
 	}
-	session.Event(ctx, network.Warning, "Reconnecting",
-		"the validators are connected only through "+runner.Names(hubs)+", so another node is restarted to resolve its peers' names again")
+	session.RecordEvent(ctx, network.EventWarning, "Reconnecting",
+		"the validators are connected only through "+runner.JoinNames(hubs)+", so another node is restarted to resolve its peers' names again")
 	if _, err := runner.Restart(ctx, batch, nil); err != nil {
 		return err
 	}
-	return runner.Settle(ctx)
+	return runner.SettleUpdateStrategies(ctx)
 }
 
 // findNodeRestartedLast returns the node that an interrupted run may have made a hub, if any. That node's pod was
 // created so long after all other pods that the DNS caches already had their new addresses.
-func restartedLater(units *workload.Units) roster.Ordinals {
+func findNodeRestartedLast(units *workload.NodeStates) roster.Ordinals {
 	pods := units.Pods()
 	for o, pod := range pods {
-		if len(pods) > 2 && !roster.IsFollower(o) && !restart.FreshAddresses(units, pod.CreationTimestamp.Time, o) {
+		if len(pods) > 2 && !roster.IsFollower(o) && !restart.DNSCacheMayBeStale(units, pod.CreationTimestamp.Time, o) {
 			return roster.Ordinals{o}
 		}
 	}
@@ -65,39 +65,39 @@ func restartedLater(units *workload.Units) roster.Ordinals {
 
 // awaitSecondPathRestart waits until a validator that depends on a hub may restart, and returns the status record for
 // that restart by ordinal. The result is empty if the quorum depends on no hub.
-func awaitBypass(
+func awaitSecondPathRestart(
 	ctx context.Context, session *step.Session, runner *restart.Runner, hubs roster.Ordinals,
 ) (batch map[int]*v1alpha1.Transition, err error) {
 	err = session.Wait(ctx, "a second connection between the validators",
-		restart.DNSCacheTime, time.Second, func(ctx context.Context) (step.Outcome, error) {
-			snapshot, err := runner.Decide(ctx)
+		restart.DNSCacheTime, time.Second, func(ctx context.Context) (step.PollResult, error) {
+			snapshot, err := runner.TakeCensusWithPeers(ctx)
 			if err != nil {
-				return step.Outcome{}, err
+				return step.PollResult{}, err
 			}
 			batch = nil
-			refusal := plan.RefuseHubs(snapshot, hubs)
+			refusal := plan.CheckNoSoleRelay(snapshot, hubs)
 			if !errors.As(refusal, new(*plan.DependentsError)) {
 				return step.Done(), refusal
 			}
-			v := plan.Redial(session.Network, snapshot, refusal, nil, 1)
-			if v == nil || restart.FreshAddresses(snapshot.Units, session.Now(), hubs.And(roster.Ordinals{v.Ordinal})...) {
+			v := plan.NextRestartToReconnect(session.Network, snapshot, refusal, nil, 1)
+			if v == nil || restart.DNSCacheMayBeStale(snapshot.NodeStates, session.Now(), hubs.Union(roster.Ordinals{v.Ordinal})...) {
 				return step.Waiting("a validator that the chain can spare"), nil
 			}
-			t, err := admitBypass(ctx, session, runner, snapshot, *v)
+			t, err := planSecondPathRestart(ctx, session, runner, snapshot, *v)
 			batch = map[int]*v1alpha1.Transition{v.Ordinal: t}
 			return step.Done(), err
 		})
 	return batch, err
 }
 
-func admitBypass(
+func planSecondPathRestart(
 	ctx context.Context, session *step.Session, runner *restart.Runner, snapshot *census.Census, validator census.Validator,
 ) (*v1alpha1.Transition, error) {
-	planned, err := RefuseNear(ctx, session, snapshot)
+	planned, err := RequireNoImminentUpgrade(ctx, session, snapshot)
 	if err != nil {
 		return nil, err
 	}
-	pendingWork, err := gate.PlanRestart(ctx, session, snapshot, validator, gate.Intent{Planned: planned})
+	pendingWork, err := gate.PlanRestart(ctx, session, snapshot, validator, gate.RestartOptions{NextUpgrade: planned})
 	if err != nil {
 		return nil, err
 	}

@@ -30,7 +30,7 @@ func withImageFailure(
 	ctx context.Context, session *step.Session, snapshot *census.Census, upgrades *drift.Upgrades, reason string, message remedy.Advice,
 ) (string, remedy.Advice) {
 	if reason == "" || reason == v1alpha1.ReasonCosmovisor {
-		if failure := checkDeclaredImages(ctx, session, snapshot, upgrades); !failure.Empty() {
+		if failure := checkDeclaredImages(ctx, session, snapshot, upgrades); !failure.IsEmpty() {
 			return v1alpha1.ReasonImageFailed, failure
 		}
 	}
@@ -41,14 +41,14 @@ func withImageFailure(
 // that has failed. It starts no test while an upgrade is due, because the upgrade pulls its image itself.
 func checkDeclaredImages(ctx context.Context, session *step.Session, snapshot *census.Census, upgrades *drift.Upgrades) remedy.Advice {
 	const maxCauseLength = 400
-	previousFailure := failedImage(session.Network)
+	previousFailure := imageFailureMessage(session.Network)
 	for _, entry := range rollout.FutureUpgrades(session.Network) {
 		if entry.Image == "" || slices.Contains(session.Network.Status.TriedImages, entry.Image) {
 			continue
 		}
-		var test imagepull.Trial
-		if snapshot != nil && !upgrades.Due {
-			test = testImage(ctx, session, snapshot.Units, entry)
+		var test imagepull.ImageTest
+		if snapshot != nil && !upgrades.IsDue {
+			test = testImage(ctx, session, snapshot.NodeStates, entry)
 		}
 		switch subject := fmt.Sprintf("image %s of upgrade %q is unusable", entry.Image, entry.Name); {
 		case slices.Contains(session.Network.Status.TriedImages, entry.Image):
@@ -58,27 +58,27 @@ func checkDeclaredImages(ctx context.Context, session *step.Session, snapshot *c
 			return previousFailure
 		case test.Cause != "":
 			return remedy.New("%s: %s; publish the image, or correct the entry or the pull secret: %s",
-				subject, fault.Clip(test.Cause, maxCauseLength), edit.Network(session.Network))
+				subject, fault.Truncate(test.Cause, maxCauseLength), edit.Network(session.Network))
 		case test.Running:
-			upgrades.Trying = entry.Image
+			upgrades.ImageUnderTest = entry.Image
 		}
 		return remedy.None
 	}
-	if !previousFailure.Empty() && snapshot != nil {
-		imagepull.EndTrial(ctx, session, snapshot.Units)
+	if !previousFailure.IsEmpty() && snapshot != nil {
+		imagepull.EndImageTest(ctx, session, snapshot.NodeStates)
 	}
 	return remedy.None
 }
 
 // testImage starts or polls the test of an entry's image. A failed request is only logged, so that the reconciliation
 // continues with its other work.
-func testImage(ctx context.Context, session *step.Session, units *workload.Units, entry v1alpha1.UpgradeSpec) imagepull.Trial {
-	test, err := imagepull.Try(ctx, session, units, entry.Image)
+func testImage(ctx context.Context, session *step.Session, units *workload.NodeStates, entry v1alpha1.UpgradeSpec) imagepull.ImageTest {
+	test, err := imagepull.PollImageTest(ctx, session, units, entry.Image)
 	if test.Passed {
-		err = recordTried(ctx, session, entry.Image)
+		err = recordTestedImage(ctx, session, entry.Image)
 	}
 	if slices.Contains(session.Network.Status.TriedImages, entry.Image) {
-		imagepull.EndTrial(ctx, session, units)
+		imagepull.EndImageTest(ctx, session, units)
 	}
 	if err != nil {
 		session.Log.Warn("the image of upgrade "+entry.Name+" has not been tried", "error", err)
@@ -87,15 +87,15 @@ func testImage(ctx context.Context, session *step.Session, units *workload.Units
 }
 
 // imageFailureMessage returns the message about an unusable image that the condition UpgradeUnprepared holds, if any.
-func failedImage(vnet *v1alpha1.ValidatorNetwork) remedy.Advice {
+func imageFailureMessage(vnet *v1alpha1.ValidatorNetwork) remedy.Advice {
 	condition := meta.FindStatusCondition(vnet.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
 	if condition != nil && condition.Reason == v1alpha1.ReasonImageFailed {
-		return network.Advice(vnet, condition.Message)
+		return network.AdviceFromMessage(vnet, condition.Message)
 	}
 	return remedy.None
 }
 
-func recordTried(ctx context.Context, session *step.Session, image string) error {
+func recordTestedImage(ctx context.Context, session *step.Session, image string) error {
 	vnet, err := session.Store.UpdateStatus(ctx, max(session.Network.Status.Token, session.Network.Spec.Token),
 		func(vnet *v1alpha1.ValidatorNetwork) bool {
 			var tried []string

@@ -24,11 +24,11 @@ import (
 // operation ends.
 
 // ImminentWithin is how long before its height an upgrade counts as imminent. A waiting upgrade takes the lock then.
-const Near = 10 * time.Minute
+const ImminentWithin = 10 * time.Minute
 
 // TimeUntilHeight estimates the time until the chain reaches a height. It returns 0 if the chain has reached it, or if
 // head is 0 because no node responds.
-func Away(height, head int64, interval time.Duration) time.Duration {
+func TimeUntilHeight(height, head int64, interval time.Duration) time.Duration {
 	if head == 0 {
 		return 0
 	}
@@ -37,9 +37,9 @@ func Away(height, head int64, interval time.Duration) time.Duration {
 
 // RequireNoImminentUpgrade returns an error if an upgrade that Rollcall must deploy is imminent. It also returns the
 // chain's next upgrade. snapshot is the observed state of the pods and the chain.
-func RefuseNear(ctx context.Context, session *step.Session, snapshot *census.Census) (chain.Upgrade, error) {
-	planSource, ok := Upgrader(session)
-	sources := session.Sources(snapshot)
+func RequireNoImminentUpgrade(ctx context.Context, session *step.Session, snapshot *census.Census) (chain.Upgrade, error) {
+	planSource, ok := PlanSource(session)
+	sources := session.DataSources(snapshot)
 	if !ok || len(rollout.FutureUpgrades(session.Network)) == 0 || len(sources) == 0 {
 		return chain.Upgrade{}, nil
 	}
@@ -51,77 +51,77 @@ func RefuseNear(ctx context.Context, session *step.Session, snapshot *census.Cen
 	case err != nil:
 		return planned, err
 	// That upgrade will not take place.
-	case haltHeight > 0 && plan.PendingHaltHeight(session.Network, snapshot, session.Wanted).Abandoned == haltHeight:
+	case haltHeight > 0 && plan.PendingHaltHeight(session.Network, snapshot, session.DesiredValidators).AbandonedHeight == haltHeight:
 		return planned, nil
-	case haltHeight > 0 && restartsIgnoring(session, snapshot):
+	case haltHeight > 0 && restartsOnlyToFixHaltHeight(session, snapshot):
 		return planned, nil
-	case len(roster.WithoutFollowers(snapshot.Observers())) == 0 && mayRepair(session, snapshot):
+	case len(roster.WithoutFollowers(snapshot.SyncedNodes())) == 0 && hasBrokenNodeToRepair(session, snapshot):
 		return planned, nil
 	case network.UpgradeEntry(session.Network, planned.Name) == nil ||
-		Away(planned.Height, snapshot.Height, snapshot.Interval) > Near:
+		TimeUntilHeight(planned.Height, snapshot.Height, snapshot.BlockInterval) > ImminentWithin:
 		return planned, nil
 	}
-	if snapshot.Halted() && haltHeight > 0 { // a rejected halt height is the more useful error, because its upgrade cannot end the halt
-		if _, err := AdmitHaltHeight(ctx, session, snapshot); err != nil {
+	if snapshot.IsHalted() && haltHeight > 0 { // a rejected halt height is the more useful error, because its upgrade cannot end the halt
+		if _, err := CheckHaltHeight(ctx, session, snapshot); err != nil {
 			return planned, err
 		}
 	}
-	return planned, refuseDue(session, snapshot, planned)
+	return planned, imminentUpgradeError(session, snapshot, planned)
 }
 
 // restartsOnlyToFixHaltHeight reports whether the run restarts only nodes that ignore their halt height. Such a run is
 // allowed shortly before the upgrade, which needs those restarts.
-func restartsIgnoring(session *step.Session, snapshot *census.Census) bool {
-	return !snapshot.Halted() && len(session.Common.Names) > 0 && !slices.ContainsFunc(session.Common.Names, func(name string) bool {
-		o, _ := session.Order.Ordinal(name) // Session.Choose has checked the name
-		return snapshot.HaltIgnored[o] == ""
+func restartsOnlyToFixHaltHeight(session *step.Session, snapshot *census.Census) bool {
+	return !snapshot.IsHalted() && len(session.Common.Names) > 0 && !slices.ContainsFunc(session.Common.Names, func(name string) bool {
+		o, _ := session.Layout.Ordinal(name) // Session.SelectValidators has checked the name
+		return snapshot.IgnoredHaltHeights[o] == ""
 	})
 }
 
 // imminentUpgradeError returns the error for an operation that starts shortly before an upgrade. It returns nil if the
 // chain has halted below the height, and needs a repair to reach it.
-func refuseDue(session *step.Session, snapshot *census.Census, upgrade chain.Upgrade) error {
+func imminentUpgradeError(session *step.Session, snapshot *census.Census, upgrade chain.Upgrade) error {
 	refusal := fault.New(fault.Refused, "upgrade %q is due at height %d, and the chain is at height %d", upgrade.Name, upgrade.Height,
 		snapshot.Height)
 	switch {
-	case !snapshot.Halted() || snapshot.Height >= upgrade.Height:
-		return refusal.Hint("%s after the upgrade; follow it with: %s", remedy.Again, remedy.Upgrade())
-	case mayRepair(session, snapshot):
+	case !snapshot.IsHalted() || snapshot.Height >= upgrade.Height:
+		return refusal.WithAdvice("%s after the upgrade; follow it with: %s", remedy.RunAgain, remedy.Upgrade())
+	case hasBrokenNodeToRepair(session, snapshot):
 		return nil
 	}
-	return refusal.Hint("the chain has halted before the upgrade; find the cause with: %s", remedy.Doctor())
+	return refusal.WithAdvice("the chain has halted before the upgrade; find the cause with: %s", remedy.Doctor())
 }
 
 // hasBrokenNodeToRepair reports whether a node is so broken that it cannot reach an upgrade's height without a restart.
 // A non-validator node counts only if the user has named it for this run, because the validators may not depend on it.
-func mayRepair(session *step.Session, snapshot *census.Census) bool {
+func hasBrokenNodeToRepair(session *step.Session, snapshot *census.Census) bool {
 	isBroken := func(validator census.Validator) bool {
-		return snapshot.Stuck(validator) || validator.Divergence != "" ||
-			validator.Pod != nil && workload.Trouble(validator.Pod) != ""
+		return snapshot.IsNodeStuck(validator) || validator.Divergence != "" ||
+			validator.Pod != nil && workload.StartupProblem(validator.Pod) != ""
 	}
 	isBrokenAndNamed := func(validator census.Validator) bool {
-		return isBroken(validator) && slices.Contains(session.Common.Names, session.Order.Name(validator.Ordinal))
+		return isBroken(validator) && slices.Contains(session.Common.Names, session.Layout.Name(validator.Ordinal))
 	}
 	return slices.ContainsFunc(snapshot.Validators, isBroken) || slices.ContainsFunc(snapshot.Followers(), isBrokenAndNamed)
 }
 
 // CheckKeyRestart checks that a validator's pod can be restarted with the key in its Secret, in time
 // for the chain's next upgrade.
-func AdmitKeyRestart(ctx context.Context, session *step.Session, snapshot *census.Census, ordinal int) error {
-	planned, err := RefuseNear(ctx, session, snapshot)
+func CheckKeyRestart(ctx context.Context, session *step.Session, snapshot *census.Census, ordinal int) error {
+	planned, err := RequireNoImminentUpgrade(ctx, session, snapshot)
 	if err != nil {
 		return err
 	}
 	// A node with an obsolete halt height would stop while this validator is down. No other run could remove the
 	// setting in time, because this run holds the lock.
-	if change := plan.PendingHaltHeight(session.Network, snapshot, session.Wanted); change.Removes() {
-		for _, o := range change.Pods.Without(roster.Ordinals{ordinal}) {
-			height := workload.HaltHeight(workload.NodeContainer(snapshot.Units.Each[o].Pod))
-			if height > snapshot.Height && Away(height, snapshot.Height, snapshot.Interval) <= Near {
-				return fault.New(fault.Refused, "%s would stop at halt height %d, at which no upgrade takes place", snapshot.Title(o), height).
-					Hint("%s once reconcile has removed the setting, or remove it now: %s", remedy.CommandAgain, remedy.Roll())
+	if change := plan.PendingHaltHeight(session.Network, snapshot, session.DesiredValidators); change.IsRemoval() {
+		for _, o := range change.PodsToRestart.Without(roster.Ordinals{ordinal}) {
+			height := workload.HaltHeight(workload.NodeContainer(snapshot.NodeStates.ByOrdinal[o].Pod))
+			if height > snapshot.Height && TimeUntilHeight(height, snapshot.Height, snapshot.BlockInterval) <= ImminentWithin {
+				return fault.New(fault.Refused, "%s would stop at halt height %d, at which no upgrade takes place", snapshot.DisplayName(o), height).
+					WithAdvice("%s once reconcile has removed the setting, or remove it now: %s", remedy.RunCommandAgain, remedy.Roll())
 			}
 		}
 	}
-	return gate.RefuseKeyRestart(ctx, session, snapshot, ordinal, planned)
+	return gate.CheckKeyChangeRestart(ctx, session, snapshot, ordinal, planned)
 }

@@ -24,41 +24,41 @@ import (
 
 // exclusionReason returns why a follower is excluded from an upgrade to an image. It returns "" for a node that is
 // included.
-func (obs *Facts) leftOut(ordinal int, image string) string {
-	if obs.onOtherChain(ordinal) {
-		return obs.failures[ordinal].Error()
+func (obs *Observation) exclusionReason(ordinal int, image string) string {
+	if obs.isOnOtherChain(ordinal) {
+		return obs.queryErrors[ordinal].Error()
 	}
-	return plan.LeftBehind(obs.s.Network, obs.Units, ordinal, image)
+	return plan.FollowerSkipReason(obs.session.Network, obs.Units, ordinal, image)
 }
 
-func (obs *Facts) onOtherChain(ordinal int) bool {
-	return roster.IsFollower(ordinal) && fault.Is(obs.failures[ordinal], fault.Config)
+func (obs *Observation) isOnOtherChain(ordinal int) bool {
+	return roster.IsFollower(ordinal) && fault.HasCode(obs.queryErrors[ordinal], fault.Config)
 }
 
 // includedNodes returns the nodes that an upgrade to an image does not exclude.
-func (obs *Facts) included(nodes roster.Ordinals, image string) roster.Ordinals {
-	return slices.DeleteFunc(slices.Clone(nodes), func(o int) bool { return obs.leftOut(o, image) != "" })
+func (obs *Observation) includedNodes(nodes roster.Ordinals, image string) roster.Ordinals {
+	return slices.DeleteFunc(slices.Clone(nodes), func(o int) bool { return obs.exclusionReason(o, image) != "" })
 }
 
 // followerObstacles returns, by ordinal, why each affected follower would not run the new binary after the height.
-func (obs *Facts) obstacles(ctx context.Context, image string) map[int]remedy.Advice {
-	session, obstacles := obs.s, map[int]remedy.Advice{}
-	for _, ordinal := range session.Order.Followers() {
-		unit := obs.Units.Each[ordinal]
-		if reason := obs.leftOut(ordinal, image); reason != "" {
+func (obs *Observation) followerObstacles(ctx context.Context, image string) map[int]remedy.Advice {
+	session, obstacles := obs.session, map[int]remedy.Advice{}
+	for _, ordinal := range session.Layout.Followers() {
+		unit := obs.Units.ByOrdinal[ordinal]
+		if reason := obs.exclusionReason(ordinal, image); reason != "" {
 			obstacles[ordinal] = remedy.Text(reason)
 			continue
 		}
-		if unit.Pod == nil || image == "" && !unit.Old { // no pod is deleted
+		if unit.Pod == nil || image == "" && !unit.IsOutdated { // no pod is deleted
 			continue
 		}
-		bases := map[string]string{unit.Template: rollout.Of(session.Network, obs.Units).Withheld(ordinal, image)}
-		err := session.Checks(obs.Units).Refuse(ctx, Restarts(session, obs.Units, roster.Ordinals{ordinal}, image, bases)...)
-		if err == nil && session.HasRunAccount() {
-			err = session.Workload.MayRestart(ctx, unit.Pod)
+		bases := map[string]string{unit.TemplateRevision: rollout.NewPlanner(session.Network, obs.Units).BaseForImage(ordinal, image)}
+		err := session.RestartChecker(obs.Units).RequireRestartable(ctx, RestartsToCheck(session, obs.Units, roster.Ordinals{ordinal}, image, bases)...)
+		if err == nil && session.HasRunPermissions() {
+			err = session.Workload.DryRunRestart(ctx, unit.Pod)
 		}
-		if fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
-			obstacles[ordinal] = step.Advice(err)
+		if fault.HasCode(err, fault.Refused) || fault.HasCode(err, fault.Config) {
+			obstacles[ordinal] = step.ErrorAdvice(err)
 		}
 	}
 	return obstacles
@@ -67,52 +67,52 @@ func (obs *Facts) obstacles(ctx context.Context, image string) map[int]remedy.Ad
 // checkSentriesUpgradable returns an error if validators reach their peers only through followers that cannot be
 // upgraded. It ignores a follower that another tool manages, because that tool upgrades it; the plan only warns about
 // it.
-func refuseStranding(ctx context.Context, session *step.Session, units *workload.Units, image string) error {
-	obstacles := (&Facts{s: session, Units: units}).obstacles(ctx, image)
+func checkSentriesUpgradable(ctx context.Context, session *step.Session, units *workload.NodeStates, image string) error {
+	obstacles := (&Observation{session: session, Units: units}).followerObstacles(ctx, image)
 	maps.DeleteFunc(obstacles, func(ordinal int, _ remedy.Advice) bool {
-		return units.Each[ordinal].Image == "" || units.Each[ordinal].Controller != ""
+		return units.ByOrdinal[ordinal].TemplateImage == "" || units.ByOrdinal[ordinal].Controller != ""
 	})
 	if len(obstacles) == 0 {
 		return nil
 	}
-	snapshot, err := session.Take(ctx, census.Options{Wanted: session.Wanted})
+	snapshot, err := session.TakeCensus(ctx, census.Options{DesiredValidators: session.DesiredValidators})
 	if err != nil {
 		return err
 	}
 	session.ReadMesh(ctx, snapshot)
 	followers := slices.Sorted(maps.Keys(obstacles))
-	disconnected := plan.Stranded(snapshot, followers, nil)
+	disconnected := plan.ValidatorsCutOffWithout(snapshot, followers, nil)
 	if len(disconnected) == 0 {
 		return nil
 	}
 	var causes []remedy.Advice
 	for _, ordinal := range followers {
-		causes = append(causes, remedy.New("%s: %s", session.Order.Name(ordinal), obstacles[ordinal]))
+		causes = append(causes, remedy.New("%s: %s", session.Layout.Name(ordinal), obstacles[ordinal]))
 	}
 	return fault.New(fault.Refused, "%s would be cut off, because the upgrade cannot reach the sentries",
-		strings.Join(session.Order.Names(disconnected), ", ")).
+		strings.Join(session.Layout.Names(disconnected), ", ")).
 		Because("%s", remedy.Join("; ", causes...)).
-		Hint("fix that, and %s; if the nodes need different images, put each into its pod template, and run: %s",
-			remedy.CommandAgain, remedy.Upgrade())
+		WithAdvice("fix that, and %s; if the nodes need different images, put each into its pod template, and run: %s",
+			remedy.RunCommandAgain, remedy.Upgrade())
 }
 
 // leftBehindWarnings names the nodes that keep the previous binary, and the validators that depend on them.
-func (obs *Facts) leftBehindWarnings(ctx context.Context, snapshot *census.Census, upgrading *plan.Upgrading) (warnings []remedy.Advice) {
-	session, obstacles := obs.s, obs.obstacles(ctx, upgrading.Requested)
-	for _, ordinal := range withoutHaltHeight(session, snapshot, haltHeightOf(session, upgrading.Name)) {
+func (obs *Observation) leftBehindWarnings(ctx context.Context, snapshot *census.Census, upgrading *plan.Upgrade) (warnings []remedy.Advice) {
+	session, obstacles := obs.session, obs.followerObstacles(ctx, upgrading.RequestedImage)
+	for _, ordinal := range followersWithoutHaltHeight(session, snapshot, haltHeightOf(session, upgrading.Name)) {
 		obstacles[ordinal] = cmp.Or(obstacles[ordinal],
 			remedy.New("it has failed, and gets the halt height only if it works again in time; otherwise run after the upgrade: %s",
-				remedy.Resync(session.Order.Name(ordinal))))
+				remedy.Resync(session.Layout.Name(ordinal))))
 	}
-	for _, ordinal := range session.Order.Followers() {
+	for _, ordinal := range session.Layout.Followers() {
 		if reason, isLeftBehind := obstacles[ordinal]; isLeftBehind {
-			warnings = append(warnings, remedy.New("%s is left behind: %s", session.Order.Title(ordinal), reason))
-		} else if note := followerNote(snapshot, ordinal, upgrading); note != "" {
-			warnings = append(warnings, remedy.Text(session.Order.Title(ordinal)+" "+note))
+			warnings = append(warnings, remedy.New("%s is left behind: %s", session.Layout.DisplayName(ordinal), reason))
+		} else if note := followerWarning(snapshot, ordinal, upgrading); note != "" {
+			warnings = append(warnings, remedy.Text(session.Layout.DisplayName(ordinal)+" "+note))
 		}
 	}
 	if pods, err := workload.UnmanagedPods(ctx, session.Clients, obs.Units); err != nil {
-		warnings = append(warnings, remedy.New("the nodes that this network does not manage are unknown: %s", step.Advice(err)))
+		warnings = append(warnings, remedy.New("the nodes that this network does not manage are unknown: %s", step.ErrorAdvice(err)))
 	} else if len(pods) > 0 {
 		warnings = append(warnings, remedy.New(
 			"these pods run the chain's image and are left behind, because this network does not manage them: %s; if they belong to it, run: %s",
@@ -120,40 +120,40 @@ func (obs *Facts) leftBehindWarnings(ctx context.Context, snapshot *census.Censu
 	}
 	session.ReadMesh(ctx, snapshot)
 	// If other companies run validators on the chain, a peer with a public address is assumed to belong to them.
-	isOurPeer := func(peer chain.Peer) bool { return len(snapshot.External()) == 0 || !isPublic(peer.IP) }
-	if disconnected := plan.Stranded(snapshot, slices.Sorted(maps.Keys(obstacles)), isOurPeer); len(disconnected) > 0 {
-		warnings = append(warnings, remedy.Text(strings.Join(session.Order.Names(disconnected), ", ")+
+	isOurPeer := func(peer chain.Peer) bool { return len(snapshot.ExternalValidators()) == 0 || !isPublic(peer.IP) }
+	if disconnected := plan.ValidatorsCutOffWithout(snapshot, slices.Sorted(maps.Keys(obstacles)), isOurPeer); len(disconnected) > 0 {
+		warnings = append(warnings, remedy.Text(strings.Join(session.Layout.Names(disconnected), ", ")+
 			" cannot sign after the height until peers that this upgrade leaves behind have the new binary"))
 	}
 	return warnings
 }
 
 // followersWithoutHaltHeight returns the followers that would execute the block at a halt height with the previous binary.
-func withoutHaltHeight(session *step.Session, snapshot *census.Census, height int64) roster.Ordinals {
-	return slices.DeleteFunc(session.Order.Followers().Without(plan.HaltingNodes(session.Network, snapshot, session.Wanted, height)),
+func followersWithoutHaltHeight(session *step.Session, snapshot *census.Census, height int64) roster.Ordinals {
+	return slices.DeleteFunc(session.Layout.Followers().Without(plan.NodesForHaltHeight(session.Network, snapshot, session.DesiredValidators, height)),
 		func(o int) bool {
-			return height == 0 || workload.HaltHeight(workload.NodeContainer(snapshot.Units.Each[o].Pod)) == height
+			return height == 0 || workload.HaltHeight(workload.NodeContainer(snapshot.NodeStates.ByOrdinal[o].Pod)) == height
 		})
 }
 
 // recordAddedFollowers marks the revisions of halted followers as outdated, if a user has added those followers since
 // the upgrade started. The upgrade's record does not cover them yet, because their image may differ from the
 // validators' images.
-func (run *deployment) noteAddedFollowers(ctx context.Context, observed *Facts) {
-	for _, o := range roster.FollowersAmong(run.scope) {
-		unit := observed.Units.Each[o]
-		if unit.Pod == nil || unit.Switches || run.pending(o) {
+func (run *upgradeRun) recordAddedFollowers(ctx context.Context, observed *Observation) {
+	for _, o := range roster.FollowersAmong(run.targetNodes) {
+		unit := observed.Units.ByOrdinal[o]
+		if unit.Pod == nil || unit.RunsCosmovisor || run.hasUpgradeTransition(o) {
 			continue
 		}
-		if !run.onTarget(unit) && !run.needsNewBinary(o, unit) && observed.halted(ctx, o, run.upgrade()) {
-			run.record.PreviousRevisions = append(run.record.PreviousRevisions, unit.Revision)
+		if !run.hasTargetTemplate(unit) && !run.needsNewBinary(o, unit) && observed.hasHaltedFor(ctx, o, run.upgrade()) {
+			run.record.PreviousRevisions = append(run.record.PreviousRevisions, unit.PodRevision)
 		}
 	}
 }
 
 // followerWarning returns a warning about a follower that is upgraded although it has a stake, is unhealthy, or has another
 // image than the validators. It returns "" otherwise.
-func followerNote(snapshot *census.Census, follower int, upgrading *plan.Upgrading) string {
+func followerWarning(snapshot *census.Census, follower int, upgrading *plan.Upgrade) string {
 	if node := snapshot.Get(follower); node != nil {
 		switch health := snapshot.Health(*node); {
 		case health.Reason == census.ReasonHasStake:
@@ -162,16 +162,16 @@ func followerNote(snapshot *census.Census, follower int, upgrading *plan.Upgradi
 			return "is not healthy, and is upgraded only once it reaches the height: " + health.Message
 		}
 	}
-	if image := snapshot.Units.Each[follower].Image; upgrading.Image != "" && image != upgrading.From && image != upgrading.Image {
+	if image := snapshot.NodeStates.ByOrdinal[follower].TemplateImage; upgrading.Image != "" && image != upgrading.PreviousImage && image != upgrading.Image {
 		return "is upgraded, although it has image " + image + ", unlike the validators"
 	}
 	return ""
 }
 
 // carrierGradeNATRange is the range of RFC 6598, from which many clusters take their pods' addresses.
-var sharedAddresses = netip.MustParsePrefix("100.64.0.0/10")
+var carrierGradeNATRange = netip.MustParsePrefix("100.64.0.0/10")
 
 func isPublic(ip string) bool {
 	address, err := netip.ParseAddr(ip)
-	return err == nil && address.IsGlobalUnicast() && !address.IsPrivate() && !sharedAddresses.Contains(address)
+	return err == nil && address.IsGlobalUnicast() && !address.IsPrivate() && !carrierGradeNATRange.Contains(address)
 }

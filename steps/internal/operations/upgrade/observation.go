@@ -25,32 +25,32 @@ import (
 
 // Observation is what the pods and the chain nodes show about upgrades at one moment. It needs no working node, so it
 // is also available on a halted chain whose nodes have exited.
-type Facts struct {
-	Units *workload.Units
+type Observation struct {
+	Units *workload.NodeStates
 	Nodes map[int]chain.Node
 	// Head is the height of the most advanced synced node, and HeadEndpoint is that node's address. Head is 0 if no
 	// synced node responds.
-	Head    int64
-	Witness chain.Endpoint
+	Head         int64
+	HeadEndpoint chain.Endpoint
 	// Planned is the x/upgrade plan that HeadEndpoint reports. If no synced node responds, it is the plan that a
 	// crashed node has logged.
 	Planned chain.Upgrade
 	// FromExternalNode is true if Head and Planned come from a node outside the network (spec.chain.witnesses), because
 	// the network's own nodes are down or behind.
-	Outside bool
+	FromExternalNode bool
 
-	s        *step.Session
-	upgrader chain.Upgrader
-	stops    map[int]stop  // caches stopCauseOf, by ordinal
-	failures map[int]error // why the nodes that are missing in Nodes did not respond
+	session     *step.Session
+	upgrader    chain.UpgradePlanReporter
+	stopCauses  map[int]stopCause // caches stopCauseOf, by ordinal
+	queryErrors map[int]error     // why the nodes that are missing in Nodes did not respond
 }
 
 // Observe returns the current Observation. If one of the network's nodes has halted for an upgrade, the external nodes
 // in spec.chain.witnesses are not consulted. They stop reporting the plan once the other validators have applied it.
-func Observe(ctx context.Context, session *step.Session) (*Facts, error) {
+func Observe(ctx context.Context, session *step.Session) (*Observation, error) {
 	observed, err := observeNodes(ctx, session)
 	if err == nil {
-		err = census.RefuseReplanned(session.Network, observed.Planned, observed.Head)
+		err = census.CheckUpgradeNotReplanned(session.Network, observed.Planned, observed.Head)
 	}
 	if err != nil {
 		return observed, err
@@ -59,27 +59,27 @@ func Observe(ctx context.Context, session *step.Session) (*Facts, error) {
 	if halted {
 		return observed, nil
 	}
-	return observed, observed.consultWitnesses(ctx)
+	return observed, observed.consultExternalNodes(ctx)
 }
 
 // consultExternalNodes takes Head and Planned from the most advanced external node that answers the query for the plan,
 // if that node is far ahead of the network's nodes.
-func (obs *Facts) consultWitnesses(ctx context.Context) error {
-	externalNodes, err := obs.s.AskWitnesses(ctx)
+func (obs *Observation) consultExternalNodes(ctx context.Context) error {
+	externalNodes, err := obs.session.QueryWitnesses(ctx)
 	if err != nil {
 		return err
 	}
-	minHeight := obs.s.Network.Status.Height - census.RecordedLead
+	minHeight := obs.session.Network.Status.Height - census.MaxRecordedHeightLead
 	if obs.Head > 0 {
-		minHeight = max(minHeight, obs.Head+census.Window)
+		minHeight = max(minHeight, obs.Head+census.CommitWindow)
 	}
 	externalNodes = slices.DeleteFunc(externalNodes, func(external census.Witness) bool {
-		return external.Node == nil || external.Node.Height < minHeight || obs.pastHaltHeight(external.Node.Height)
+		return external.Node == nil || external.Node.Height < minHeight || obs.isPastHaltHeight(external.Node.Height)
 	})
 	slices.SortStableFunc(externalNodes, func(a, b census.Witness) int { return cmp.Compare(b.Node.Height, a.Node.Height) })
 	for _, external := range externalNodes {
 		if planned, err := obs.upgrader.PlannedUpgradeAt(ctx, external.Endpoint); err == nil {
-			obs.Head, obs.Witness, obs.Planned, obs.Outside = external.Node.Height, external.Endpoint, planned, true
+			obs.Head, obs.HeadEndpoint, obs.Planned, obs.FromExternalNode = external.Node.Height, external.Endpoint, planned, true
 			break
 		}
 	}
@@ -88,49 +88,49 @@ func (obs *Facts) consultWitnesses(ctx context.Context) error {
 
 // isPastHaltHeight reports whether a height is at or above a pending halt height. An external node at such a height
 // does not show whether the other validators have halted, because the chain keeps no record of a halt height.
-func (obs *Facts) pastHaltHeight(height int64) bool {
-	planSource, ok := obs.upgrader.(haltPlanner)
-	return ok && slices.ContainsFunc(planSource.halts, func(entry v1alpha1.UpgradeSpec) bool { return height >= entry.HaltHeight })
+func (obs *Observation) isPastHaltHeight(height int64) bool {
+	planSource, ok := obs.upgrader.(haltHeightPlanSource)
+	return ok && slices.ContainsFunc(planSource.haltEntries, func(entry v1alpha1.UpgradeSpec) bool { return height >= entry.HaltHeight })
 }
 
 // observeNodes builds an Observation from the network's own pods and nodes.
-func observeNodes(ctx context.Context, session *step.Session) (*Facts, error) {
-	if err := adapters.RefuseUnknownApplication(session.Network.Spec.Chain, "upgrade"); err != nil {
+func observeNodes(ctx context.Context, session *step.Session) (*Observation, error) {
+	if err := adapters.RequireKnownApplication(session.Network.Spec.Chain, "upgrade"); err != nil {
 		return nil, err
 	}
-	upgrader, ok := Upgrader(session)
+	upgrader, ok := PlanSource(session)
 	if !ok {
 		return nil, fault.New(fault.Config, "adapter %s does not report upgrade plans", session.Network.Spec.Chain.Adapter).
-			Hint("if both versions can run side by side, change the pod template, then run: %s", remedy.Roll())
+			WithAdvice("if both versions can run side by side, change the pod template, then run: %s", remedy.Roll())
 	}
 	units, err := session.Workload.List(ctx)
 	if err != nil {
 		return nil, err
 	}
-	observed := &Facts{Units: units, s: session, upgrader: upgrader, stops: map[int]stop{}}
+	observed := &Observation{Units: units, session: session, upgrader: upgrader, stopCauses: map[int]stopCause{}}
 	running := slices.Sorted(maps.Keys(units.Pods()))
-	observed.Nodes, observed.failures = session.Nodes(ctx, running)
+	observed.Nodes, observed.queryErrors = session.QueryNodeStatus(ctx, running)
 	running = roster.WithoutFollowers(running) // a node without a validator may have another binary, or no halt height
-	observed.chooseWitness(ctx, running)
+	observed.chooseHeadNode(ctx, running)
 	for _, ordinal := range running {
 		// If a crashed node has halted above Head, the responding nodes never reached the height, and their view is
 		// discarded.
 		if _, responds := observed.Nodes[ordinal]; !responds && !control.Disabled("stale-witness") {
-			if cause := observed.stop(ctx, ordinal); cause.kind == haltedFor && cause.Height > observed.Head+1 {
-				observed.Head, observed.Witness = 0, ""
+			if cause := observed.stopCauseOf(ctx, ordinal); cause.kind == stopUpgradeNeeded && cause.Height > observed.Head+1 {
+				observed.Head, observed.HeadEndpoint = 0, ""
 			}
 		}
 	}
 	if observed.Head > 0 {
-		observed.Planned, err = upgrader.PlannedUpgradeAt(ctx, observed.Witness)
+		observed.Planned, err = upgrader.PlannedUpgradeAt(ctx, observed.HeadEndpoint)
 		if err == nil && observed.Planned.Height == 0 {
-			observed.preferHalted(ctx, running)
+			observed.takePlanFromHaltedNodes(ctx, running)
 		}
-		observed.preferExits(ctx, running)
+		observed.correctHeightFromExits(ctx, running)
 		return observed, err
 	}
 	for _, ordinal := range running {
-		if cause := observed.stop(ctx, ordinal); cause.kind == haltedFor && cause.Height > observed.Planned.Height {
+		if cause := observed.stopCauseOf(ctx, ordinal); cause.kind == stopUpgradeNeeded && cause.Height > observed.Planned.Height {
 			observed.Planned = cause.Upgrade
 		}
 	}
@@ -139,25 +139,25 @@ func observeNodes(ctx context.Context, session *step.Session) (*Facts, error) {
 
 // takePlanFromHaltedNodes asks the other nodes at the head for the plan. The node at HeadEndpoint may have received the
 // new binary before them. That node has then executed the upgrade's block, and reports no plan.
-func (obs *Facts) preferHalted(ctx context.Context, running []int) {
+func (obs *Observation) takePlanFromHaltedNodes(ctx context.Context, running []int) {
 	queriedImages := map[string]bool{}
 	for _, ordinal := range running {
 		node, responds := obs.Nodes[ordinal]
-		endpoint, image := census.Endpoint(obs.s.Network, ordinal), workload.NodeContainer(obs.Units.Each[ordinal].Pod).Image
-		if endpoint == obs.Witness {
+		endpoint, image := census.Endpoint(obs.session.Network, ordinal), workload.NodeContainer(obs.Units.ByOrdinal[ordinal].Pod).Image
+		if endpoint == obs.HeadEndpoint {
 			queriedImages[image] = true
 		}
 		var planned chain.Upgrade
 		switch {
 		case control.Disabled("witness-with-the-new-binary"):
-		case !responds && obs.stop(ctx, ordinal).kind == haltedFor:
-			planned, endpoint = obs.stop(ctx, ordinal).Upgrade, obs.Witness
+		case !responds && obs.stopCauseOf(ctx, ordinal).kind == stopUpgradeNeeded:
+			planned, endpoint = obs.stopCauseOf(ctx, ordinal).Upgrade, obs.HeadEndpoint
 		case responds && node.Height == obs.Head && !queriedImages[image]:
 			queriedImages[image] = true
 			planned, _ = obs.upgrader.PlannedUpgradeAt(ctx, endpoint) // a node that fails shows no plan
 		}
 		if planned.Height == obs.Head {
-			obs.Witness, obs.Planned = endpoint, planned
+			obs.HeadEndpoint, obs.Planned = endpoint, planned
 			return
 		}
 	}
@@ -166,17 +166,17 @@ func (obs *Facts) preferHalted(ctx context.Context, running []int) {
 // correctHeightFromExits lowers the planned height by one if the head node has executed the block at the halt height
 // only because it lacks the setting. Such a node looks like a node of Cosmos SDK 0.50.0 to 0.50.9, which halts one
 // block late. The two cases differ in that other nodes have exited at the halt height itself.
-func (obs *Facts) preferExits(ctx context.Context, running []int) {
-	height := haltHeightOf(obs.s, obs.Planned.Name)
+func (obs *Observation) correctHeightFromExits(ctx context.Context, running []int) {
+	height := haltHeightOf(obs.session, obs.Planned.Name)
 	if height == 0 || obs.Head != height || obs.Planned.Height != height+1 {
 		return
 	}
 	exitedAtHeight := false
 	for _, ordinal := range running {
 		if _, responds := obs.Nodes[ordinal]; !responds {
-			cause := obs.stop(ctx, ordinal)
-			exitedAtHeight = exitedAtHeight || cause.kind == haltedFor && cause.Height == height
-		} else if obs.Nodes[ordinal].Height == height && obs.haltHeight(ctx, ordinal) == height {
+			cause := obs.stopCauseOf(ctx, ordinal)
+			exitedAtHeight = exitedAtHeight || cause.kind == stopUpgradeNeeded && cause.Height == height
+		} else if obs.Nodes[ordinal].Height == height && obs.effectiveHaltHeight(ctx, ordinal) == height {
 			return
 		}
 	}
@@ -187,7 +187,7 @@ func (obs *Facts) preferExits(ctx context.Context, running []int) {
 
 // chooseHeadNode sets Head and HeadEndpoint. Among the nodes at the same height it prefers a node with a halt height,
 // because a node without the setting executes that block, and then reports no plan.
-func (obs *Facts) chooseWitness(ctx context.Context, running []int) {
+func (obs *Observation) chooseHeadNode(ctx context.Context, running []int) {
 	chosenHasHaltHeight := false
 	for _, ordinal := range running {
 		node, responds := obs.Nodes[ordinal]
@@ -197,16 +197,16 @@ func (obs *Facts) chooseWitness(ctx context.Context, running []int) {
 		if node.Height < obs.Head || node.Height == obs.Head && chosenHasHaltHeight {
 			continue
 		}
-		if hasHaltHeight := obs.haltHeight(ctx, ordinal) > 0; hasHaltHeight || node.Height > obs.Head {
-			obs.Head, obs.Witness, chosenHasHaltHeight = node.Height, census.Endpoint(obs.s.Network, ordinal), hasHaltHeight
+		if hasHaltHeight := obs.effectiveHaltHeight(ctx, ordinal) > 0; hasHaltHeight || node.Height > obs.Head {
+			obs.Head, obs.HeadEndpoint, chosenHasHaltHeight = node.Height, census.Endpoint(obs.session.Network, ordinal), hasHaltHeight
 		}
 	}
 }
 
 // AppliedAt returns the height at which the head node applied an upgrade, or 0 if it has not.
-func (obs *Facts) AppliedAt(ctx context.Context, upgrade chain.Upgrade) (int64, error) {
+func (obs *Observation) AppliedAt(ctx context.Context, upgrade chain.Upgrade) (int64, error) {
 	if history, ok := obs.upgrader.(chain.UpgradeHistory); ok && upgrade.Name != "" && obs.Head > 0 {
-		return history.AppliedUpgrade(ctx, obs.Witness, upgrade.Name)
+		return history.AppliedUpgrade(ctx, obs.HeadEndpoint, upgrade.Name)
 	}
 	if obs.Head > upgrade.Height {
 		return upgrade.Height, nil
@@ -218,86 +218,86 @@ func (obs *Facts) AppliedAt(ctx context.Context, upgrade chain.Upgrade) (int64, 
 type stopKind int
 
 const (
-	unexplained stopKind = iota // the log has none of x/upgrade's messages
-	haltedFor                   // the old binary has reached the upgrade's height
-	outgrown                    // the old binary runs on data that is already upgraded
-	premature                   // the new binary runs below the height
+	stopUnexplained   stopKind = iota // the log has none of x/upgrade's messages
+	stopUpgradeNeeded                 // the old binary has reached the upgrade's height
+	stopBinaryTooOld                  // the old binary runs on data that is already upgraded
+	stopBinaryTooNew                  // the new binary runs below the height
 )
 
 // stopCause is why a node has stopped, according to x/upgrade's log messages.
-type stop struct {
+type stopCause struct {
 	kind stopKind
 	chain.Upgrade
 }
 
 // parseStopCause finds the last of x/upgrade's messages in a log.
-func parseStop(log string) stop {
-	message := nodelog.Last(log, nodelog.UpgradeNeeded, nodelog.BinaryTooOld, nodelog.BinaryTooNew)
+func parseStopCause(log string) stopCause {
+	message := nodelog.LastMessage(log, nodelog.UpgradeNeeded, nodelog.BinaryTooOld, nodelog.BinaryTooNew)
 	upgrade := chain.Upgrade{Name: message.Upgrade, Height: message.Height}
 	switch {
 	case message.Upgrade == "": // a truncated message is no evidence
 	case message.Kind == nodelog.UpgradeNeeded && message.Height > 0:
-		return stop{haltedFor, upgrade}
+		return stopCause{stopUpgradeNeeded, upgrade}
 	case message.Kind == nodelog.BinaryTooOld:
-		return stop{outgrown, upgrade}
+		return stopCause{stopBinaryTooOld, upgrade}
 	case message.Kind == nodelog.BinaryTooNew:
-		return stop{premature, upgrade}
+		return stopCause{stopBinaryTooNew, upgrade}
 	}
-	return stop{}
+	return stopCause{}
 }
 
 // stopCauseOf returns why a validator's node does not run, from its termination message or its log.
-func (obs *Facts) stop(ctx context.Context, ordinal int) stop {
-	if cause, ok := obs.stops[ordinal]; ok {
+func (obs *Observation) stopCauseOf(ctx context.Context, ordinal int) stopCause {
+	if cause, ok := obs.stopCauses[ordinal]; ok {
 		return cause
 	}
-	var cause stop
-	pod := obs.Units.Each[ordinal].Pod
+	var cause stopCause
+	pod := obs.Units.ByOrdinal[ordinal].Pod
 	_, responds := obs.Nodes[ordinal]
 	exit := workload.LastExit(pod)
 	if exit != nil && !responds {
-		cause = obs.explain(exit.Message)
+		cause = obs.findStopCauseInLog(exit.Message)
 	}
 	// A node whose consensus has failed keeps running, and is not ready.
 	exited := exit != nil && !responds
-	unready := responds && !workload.Ready(pod)
-	if cause.kind == unexplained && pod != nil && (exited || unready) {
-		log, _ := workload.LogTail(ctx, obs.s.Clients, pod) // without the log there is no evidence
-		cause = obs.explain(log)
+	unready := responds && !workload.IsReady(pod)
+	if cause.kind == stopUnexplained && pod != nil && (exited || unready) {
+		log, _ := workload.LogTail(ctx, obs.session.Clients, pod) // without the log there is no evidence
+		cause = obs.findStopCauseInLog(log)
 	}
-	obs.stops[ordinal] = cause
+	obs.stopCauses[ordinal] = cause
 	return cause
 }
 
 // hasHaltedFor reports whether there is evidence that a validator's node needs the binary of an upgrade.
-func (obs *Facts) halted(ctx context.Context, ordinal int, upgrade chain.Upgrade) bool {
+func (obs *Observation) hasHaltedFor(ctx context.Context, ordinal int, upgrade chain.Upgrade) bool {
 	node, responds := obs.Nodes[ordinal]
 	if control.Disabled("upgrade-evidence") {
-		return node.Height == upgrade.Height || !responds && workload.Trouble(obs.Units.Each[ordinal].Pod) != ""
+		return node.Height == upgrade.Height || !responds && workload.StartupProblem(obs.Units.ByOrdinal[ordinal].Pod) != ""
 	}
-	if entry := network.UpgradeEntry(obs.s.Network, upgrade.Name); entry != nil && entry.HaltHeight > 0 && upgrade.Height > entry.HaltHeight {
-		return obs.haltedLate(ctx, ordinal, upgrade)
+	if entry := network.UpgradeEntry(obs.session.Network, upgrade.Name); entry != nil && entry.HaltHeight > 0 && upgrade.Height > entry.HaltHeight {
+		return obs.hasHaltedOneBlockLate(ctx, ordinal, upgrade)
 	}
 	if responds && node.Height == upgrade.Height {
 		// A node that has halted still has the plan in its state. A node that is only passing through the height does
 		// not.
-		nodePlan, err := obs.upgrader.PlannedUpgradeAt(ctx, census.Endpoint(obs.s.Network, ordinal))
-		if err == nil && nodePlan.Height == upgrade.Height && sameName(nodePlan, upgrade) {
+		nodePlan, err := obs.upgrader.PlannedUpgradeAt(ctx, census.Endpoint(obs.session.Network, ordinal))
+		if err == nil && nodePlan.Height == upgrade.Height && matchesName(nodePlan, upgrade) {
 			return true
 		}
 	}
-	cause := obs.stop(ctx, ordinal)
-	haltedAtHeight := cause.kind == haltedFor && cause.Height == upgrade.Height
-	return sameName(cause.Upgrade, upgrade) && (cause.kind == outgrown || haltedAtHeight)
+	cause := obs.stopCauseOf(ctx, ordinal)
+	haltedAtHeight := cause.kind == stopUpgradeNeeded && cause.Height == upgrade.Height
+	return matchesName(cause.Upgrade, upgrade) && (cause.kind == stopBinaryTooOld || haltedAtHeight)
 }
 
 // hasBinaryTooEarly reports whether a validator's node has the binary of an upgrade that it has not reached.
-func (obs *Facts) early(ctx context.Context, ordinal int, upgrade chain.Upgrade) bool {
-	cause := obs.stop(ctx, ordinal)
-	return cause.kind == premature && sameName(cause.Upgrade, upgrade)
+func (obs *Observation) hasBinaryTooEarly(ctx context.Context, ordinal int, upgrade chain.Upgrade) bool {
+	cause := obs.stopCauseOf(ctx, ordinal)
+	return cause.kind == stopBinaryTooNew && matchesName(cause.Upgrade, upgrade)
 }
 
 // matchesName reports whether found has the name of expected. If expected has no name, every name matches.
-func sameName(found, expected chain.Upgrade) bool {
+func matchesName(found, expected chain.Upgrade) bool {
 	return expected.Name == "" || found.Name == expected.Name
 }

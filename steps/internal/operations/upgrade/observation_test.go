@@ -18,21 +18,21 @@ var v2 = chain.Upgrade{Name: "v2", Height: 500}
 
 func TestTheMessagesOfXUpgrade(t *testing.T) {
 	t.Parallel()
-	for log, want := range map[string]stop{
-		`ERR UPGRADE "v2" NEEDED at height: 500:  module=x/upgrade`:                                   {haltedFor, v2},
-		`{"err":"failed to apply block; error UPGRADE \"v2\" NEEDED at height: 500: "}`:               {haltedFor, v2},
-		`error during handshake: wrong app version 0, upgrade handler is missing for v2 upgrade plan`: {outgrown, chain.Upgrade{Name: "v2"}},
-		`BINARY UPDATED BEFORE TRIGGER! UPGRADE "v2" - in binary but not executed on chain.`:          {premature, chain.Upgrade{Name: "v2"}},
-		"UPGRADE \"v1\" NEEDED at height: 9\nUPGRADE \"v2\" NEEDED at height: 500":                    {haltedFor, v2},
+	for log, want := range map[string]stopCause{
+		`ERR UPGRADE "v2" NEEDED at height: 500:  module=x/upgrade`:                                   {stopUpgradeNeeded, v2},
+		`{"err":"failed to apply block; error UPGRADE \"v2\" NEEDED at height: 500: "}`:               {stopUpgradeNeeded, v2},
+		`error during handshake: wrong app version 0, upgrade handler is missing for v2 upgrade plan`: {stopBinaryTooOld, chain.Upgrade{Name: "v2"}},
+		`BINARY UPDATED BEFORE TRIGGER! UPGRADE "v2" - in binary but not executed on chain.`:          {stopBinaryTooNew, chain.Upgrade{Name: "v2"}},
+		"UPGRADE \"v1\" NEEDED at height: 9\nUPGRADE \"v2\" NEEDED at height: 500":                    {stopUpgradeNeeded, v2},
 		"panic: out of memory": {},
 	} {
-		require.Equal(t, want, parseStop(log), log)
+		require.Equal(t, want, parseStopCause(log), log)
 	}
 }
 
 // fakeUpgrader has the same plan in every node's state.
 type fakeUpgrader struct {
-	chain.Upgrader
+	chain.UpgradePlanReporter
 	plan chain.Upgrade
 }
 
@@ -64,14 +64,14 @@ func TestWhichNodeHasHaltedForAnUpgrade(t *testing.T) {
 			s := &step.Session{}
 			s.Network = &v1alpha1.ValidatorNetwork{}
 			pod := &corev1.Pod{Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}}}
-			f := &Facts{Units: &workload.Units{Each: map[int]workload.Unit{0: {Pod: pod}}}, Nodes: map[int]chain.Node{}, s: s, upgrader: fakeUpgrader{plan: c.plan}, stops: map[int]stop{}}
+			f := &Observation{Units: &workload.NodeStates{ByOrdinal: map[int]workload.NodeState{0: {Pod: pod}}}, Nodes: map[int]chain.Node{}, session: s, upgrader: fakeUpgrader{plan: c.plan}, stopCauses: map[int]stopCause{}}
 			if c.height > 0 {
 				f.Nodes[0] = chain.Node{Height: c.height}
 			}
 			if c.exit != "" {
-				f.stops[0] = parseStop(c.exit)
+				f.stopCauses[0] = parseStopCause(c.exit)
 			}
-			require.Equal(t, c.want, f.halted(t.Context(), 0, v2))
+			require.Equal(t, c.want, f.hasHaltedFor(t.Context(), 0, v2))
 		})
 	}
 }
@@ -82,7 +82,7 @@ func sessionWithPlan(t *testing.T, f *steptest.Fake, planned chain.Upgrade) *ste
 	s := f.Session(t)
 	s.Adapter = struct {
 		chain.Adapter
-		chain.Upgrader
+		chain.UpgradePlanReporter
 	}{s.Adapter, fakeUpgrader{plan: planned}}
 	return s
 }

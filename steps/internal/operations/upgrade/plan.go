@@ -17,78 +17,78 @@ import (
 // plan. Otherwise it also adds the upgrade to spec.upgrades, finishes the work of interrupted runs, and records the
 // plan.
 func Plan(ctx context.Context, session *step.Session, opts planning.Options, target Target) (step.Result, error) {
-	if session.Held == nil {
-		return dryRun(ctx, session, restart.New(session, opts.Patience), target)
+	if session.LockHold == nil {
+		return dryRun(ctx, session, restart.New(session, opts.Timeouts), target)
 	}
-	upgradePlan, err := AdmittedDraft(ctx, session, target)
+	upgradePlan, err := DraftAndCheck(ctx, session, target)
 	if err != nil {
 		return step.Result{}, err
 	}
-	upgrading := upgradePlan.Rolling.Upgrade
+	upgrading := upgradePlan.RollingRestart.Upgrade
 	if upgrading.Name != "" && network.UpgradeEntry(session.Network, upgrading.Name) == nil &&
 		network.UpgradeRecord(session.Network, upgrading.Name) == nil {
 		if session.Network, err = session.Store.SetUpgradeEntry(ctx,
-			v1alpha1.UpgradeSpec{Name: upgrading.Name, Image: upgrading.Requested}); err != nil {
+			v1alpha1.UpgradeSpec{Name: upgrading.Name, Image: upgrading.RequestedImage}); err != nil {
 			return step.Result{}, err
 		}
 	}
 	// Finish the work of interrupted runs, unless the chain has halted for the upgrade. In that case no new block could
 	// verify the work, and the upgrade replaces the pods anyway.
-	if upgradePlan.Height != upgradePlan.Rolling.Upgrade.Height {
-		if _, err := opts.Finishers.Finish(ctx, session, opts.Patience); err != nil {
+	if upgradePlan.Height != upgradePlan.RollingRestart.Upgrade.Height {
+		if _, err := opts.Finishers.Finish(ctx, session, opts.Timeouts); err != nil {
 			return step.Result{}, err
 		}
 	}
-	entry := network.UpgradeEntry(session.Network, upgradePlan.Rolling.Upgrade.Name)
+	entry := network.UpgradeEntry(session.Network, upgradePlan.RollingRestart.Upgrade.Name)
 	if entry != nil && network.UpgradeRecord(session.Network, entry.Name) == nil {
-		if err := revertFailedTrials(ctx, session, restart.New(session, opts.Patience), *entry); err != nil {
+		if err := rollBackFailedRestarts(ctx, session, restart.New(session, opts.Timeouts), *entry); err != nil {
 			return step.Result{}, err
 		}
 	}
-	return planning.Accept(ctx, session, upgradePlan)
+	return planning.PrintAndRecord(ctx, session, upgradePlan)
 }
 
 // dryRun prints the plan. It returns an error instead if a real run would fail its checks before the first restart.
 func dryRun(ctx context.Context, session *step.Session, runner *restart.Runner, target Target) (step.Result, error) {
 	if target.Propose != "" {
-		vote, err := draftBallot(ctx, session, target, 0)
+		vote, err := prepareProposalVote(ctx, session, target, 0)
 		if err != nil {
 			return step.Result{}, err
 		}
 		if vote.plan != nil {
-			return planning.Show(session, vote.plan)
+			return planning.PrintPlan(session, vote.plan)
 		}
 	}
 	upgradePlan, err := Draft(ctx, session, target)
 	if err == nil {
-		err = admitPlan(ctx, session, upgradePlan)
+		err = checkPlanFeasible(ctx, session, upgradePlan)
 	}
-	if err == nil && upgradePlan.Takes != "" && haltHeightOf(session, upgradePlan.Rolling.Upgrade.Name) > 0 {
+	if err == nil && upgradePlan.EstimatedDuration != "" && haltHeightOf(session, upgradePlan.RollingRestart.Upgrade.Name) > 0 {
 		err = previewHaltHeight(ctx, session, runner)
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
-	return planning.Show(session, upgradePlan)
+	return planning.PrintPlan(session, upgradePlan)
 }
 
 // previewHaltHeight checks the restarts that would set a halt height.
 func previewHaltHeight(ctx context.Context, session *step.Session, runner *restart.Runner) error {
-	snapshot, err := runner.Decide(ctx)
+	snapshot, err := runner.TakeCensusWithPeers(ctx)
 	if err != nil {
 		return err
 	}
-	for _, ordinal := range plan.PendingHaltHeight(session.Network, snapshot, session.Wanted).Pods {
+	for _, ordinal := range plan.PendingHaltHeight(session.Network, snapshot, session.DesiredValidators).PodsToRestart {
 		validator := snapshot.Get(ordinal)
 		if validator == nil {
 			continue
 		}
-		plannedRestart, err := gate.PlanRestart(ctx, session, snapshot, *validator, gate.Intent{Fresh: true})
+		plannedRestart, err := gate.PlanRestart(ctx, session, snapshot, *validator, gate.RestartOptions{UseCurrentTemplate: true})
 		if err != nil {
 			return err
 		}
 		plannedRestart.ToRevision = "" // the revision with the setting does not exist yet
-		if err := cmp.Or(session.Checks(snapshot.Units).Refuse(ctx, gate.RestartOf(ordinal, plannedRestart)),
+		if err := cmp.Or(session.RestartChecker(snapshot.NodeStates).RequireRestartable(ctx, gate.RestartCheckInput(ordinal, plannedRestart)),
 			runner.PreviewJailRisk(ctx, snapshot, *validator, plannedRestart)); err != nil {
 			return err
 		}

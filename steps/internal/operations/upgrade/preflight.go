@@ -24,100 +24,100 @@ import (
 
 // preflight checks the permission to delete every pod, and runs the safety checks for every restart. restarts has one
 // element for each node that should have a pod.
-func preflight(ctx context.Context, session *step.Session, units *workload.Units, restarts []restartcheck.Restart) error {
-	for _, ordinal := range roster.WithoutFollowers(Scope(ctx, session, units)) {
-		unit := units.Each[ordinal]
-		if unit.Pod != nil && session.HasRunAccount() {
-			if err := session.Workload.MayRestart(ctx, unit.Pod); err != nil {
+func preflight(ctx context.Context, session *step.Session, units *workload.NodeStates, restarts []restartcheck.Restart) error {
+	for _, ordinal := range roster.WithoutFollowers(NodesToUpgrade(ctx, session, units)) {
+		unit := units.ByOrdinal[ordinal]
+		if unit.Pod != nil && session.HasRunPermissions() {
+			if err := session.Workload.DryRunRestart(ctx, unit.Pod); err != nil {
 				return err
 			}
 		}
-		if unit.Asked {
+		if unit.ExpectsPod {
 			continue
 		}
 		// This node is scaled to zero. The upgrade changes only its pod template, from which it may start later.
 		subject := admission.Subject{Session: session, Ordinal: ordinal, Purpose: admission.Upgrade, Action: admission.Start, Plan: &admission.Plan{}}
-		if err := admission.Refuse(ctx, subject); err != nil {
+		if err := admission.CheckAll(ctx, subject); err != nil {
 			return err
 		}
 	}
-	if err := gate.AdmitRestarts(ctx, session, units, admission.Upgrade, restarts, nil); err != nil || !session.HasRunAccount() {
+	if err := gate.CheckPlannedRestarts(ctx, session, units, admission.Upgrade, restarts, nil); err != nil || !session.HasRunPermissions() {
 		return err
 	}
-	return workload.MayStartHeldBack(ctx, session.Clients, units)
+	return workload.DryRunCreateBlockedPods(ctx, session.Clients, units)
 }
 
 // checkMayStart returns an error if the safety checks forbid a new pod for a node, for example because its Secret holds
 // the wrong key. Such a node must keep its old pod template too. Otherwise a recreated pod would pass the height with
 // that key.
-func refuseStart(ctx context.Context, session *step.Session, ordinal int) error {
-	return admission.Refuse(ctx, admission.Subject{Session: session, Ordinal: ordinal, Purpose: admission.Upgrade, Action: admission.Start})
+func checkMayStart(ctx context.Context, session *step.Session, ordinal int) error {
+	return admission.CheckAll(ctx, admission.Subject{Session: session, Ordinal: ordinal, Purpose: admission.Upgrade, Action: admission.Start})
 }
 
 // refusedStartWarnings names the nodes that would keep their pods at the height. These nodes cause no error, because
 // the chain would stay halted if the other nodes were not upgraded.
-func refusedStartWarnings(ctx context.Context, session *step.Session, nodes roster.Ordinals, upgrading *plan.Upgrading) (warnings []remedy.Advice) {
-	if upgrading.Itself {
+func refusedStartWarnings(ctx context.Context, session *step.Session, nodes roster.Ordinals, upgrading *plan.Upgrade) (warnings []remedy.Advice) {
+	if upgrading.SwitchesInPlace {
 		return nil
 	}
 	for _, o := range nodes {
-		if err := refuseStart(ctx, session, o); fault.Is(err, fault.Refused) {
-			warnings = append(warnings, remedy.New("%s would not be upgraded: %s", session.Order.Title(o), step.Advice(err)))
+		if err := checkMayStart(ctx, session, o); fault.HasCode(err, fault.Refused) {
+			warnings = append(warnings, remedy.New("%s would not be upgraded: %s", session.Layout.DisplayName(o), step.ErrorAdvice(err)))
 		}
 	}
 	return warnings
 }
 
 // obstacleCheckInterval is how often warnOfObstacles checks the Secrets and the Kubernetes nodes again.
-const warnEvery = 20 * time.Second
+const obstacleCheckInterval = 20 * time.Second
 
 // warnOfObstacles reports a validator that would not sign after its restart. The upgrade must do this itself while it
 // waits for the height, because the periodic reconciliation checks nothing as long as the upgrade holds the network's
 // lock.
-func (run *deployment) warnOfObstacles(ctx context.Context, observed *Facts) {
-	if time.Since(run.warnedAt) < warnEvery || observed.Head == 0 || observed.Head+census.Window > run.record.Height {
+func (run *upgradeRun) warnOfObstacles(ctx context.Context, observed *Observation) {
+	if time.Since(run.obstaclesCheckedAt) < obstacleCheckInterval || observed.Head == 0 || observed.Head+census.CommitWindow > run.record.Height {
 		return
 	}
-	previous := run.warning
-	run.warning, run.warnedAt = remedy.None, time.Now()
-	ctx, cancel := context.WithTimeout(ctx, warnEvery/4) // keep the check short, because the nodes may halt meanwhile
+	previous := run.lastWarning
+	run.lastWarning, run.obstaclesCheckedAt = remedy.None, time.Now()
+	ctx, cancel := context.WithTimeout(ctx, obstacleCheckInterval/4) // keep the check short, because the nodes may halt meanwhile
 	defer cancel()
-	for _, ordinal := range roster.WithoutFollowers(run.scope) {
-		if !run.needsNewBinary(ordinal, observed.Units.Each[ordinal]) {
+	for _, ordinal := range roster.WithoutFollowers(run.targetNodes) {
+		if !run.needsNewBinary(ordinal, observed.Units.ByOrdinal[ordinal]) {
 			continue
 		}
-		err := cmp.Or(admission.RefuseUpgradeKey(ctx, run.s, ordinal), checkScheduling(ctx, run.s, observed.Units, ordinal))
-		if fault.Is(err, fault.Refused) {
-			run.warning = remedy.New("%s: %s", Describe(run.record.Name, run.record.Height), step.Advice(err))
+		err := cmp.Or(admission.CheckKeyForUpgrade(ctx, run.session, ordinal), checkScheduling(ctx, run.session, observed.Units, ordinal))
+		if fault.HasCode(err, fault.Refused) {
+			run.lastWarning = remedy.New("%s: %s", Describe(run.record.Name, run.record.Height), step.ErrorAdvice(err))
 			break
 		}
 	}
-	if !run.warning.Empty() && run.warning != previous {
-		run.s.Warn(run.warning)
-		run.s.Event(ctx, network.Warning, v1alpha1.ConditionUpgradeUnprepared, run.warning.String())
+	if !run.lastWarning.IsEmpty() && run.lastWarning != previous {
+		run.session.Warn(run.lastWarning)
+		run.session.RecordEvent(ctx, network.EventWarning, v1alpha1.ConditionUpgradeUnprepared, run.lastWarning.String())
 	}
 }
 
 // checkScheduling returns a fault.Refused if no Kubernetes node would accept a validator's next pod.
-func checkScheduling(ctx context.Context, session *step.Session, units *workload.Units, ordinal int) error {
-	result, err := session.Checks(units).Check(ctx, restartcheck.Scheduling,
-		restartcheck.Restart{Ordinal: ordinal, Revision: units.Each[ordinal].Revision})
-	if result.Verdict != restartcheck.Refused || workload.NodeLost(units.Each[ordinal].Pod) {
+func checkScheduling(ctx context.Context, session *step.Session, units *workload.NodeStates, ordinal int) error {
+	result, err := session.RestartChecker(units).Check(ctx, restartcheck.SchedulingCheck,
+		restartcheck.Restart{Ordinal: ordinal, Revision: units.ByOrdinal[ordinal].PodRevision})
+	if result.Verdict != restartcheck.Refused || workload.IsKubernetesNodeLost(units.ByOrdinal[ordinal].Pod) {
 		return err
 	}
 	return fault.New(fault.Refused, "%s", result.Text()).
-		Hint("make the node schedulable before the height, for example with %s",
-			remedy.Kubectl("uncordon %s", units.Each[ordinal].Pod.Spec.NodeName))
+		WithAdvice("make the node schedulable before the height, for example with %s",
+			remedy.Kubectl("uncordon %s", units.ByOrdinal[ordinal].Pod.Spec.NodeName))
 }
 
 // missingKeyAdvice returns the advice for the first of the given validators whose Secret lacks its consensus key. It is
 // empty if there is no such validator.
-func (run *deployment) keyHint(ctx context.Context, ordinals roster.Ordinals) remedy.Advice {
-	for _, o := range ordinals.Without(run.unknown) {
-		otherWork := network.Transition(run.s.Network, o) != nil && !run.pending(o)
-		if !otherWork && fault.Is(admission.CompareUpgradeKey(ctx, run.s, o), fault.Refused) {
-			return remedy.New("%s of %s, then run: %s", remedy.RestoreKey.As("restore the staked key in the Secret"),
-				run.s.Order.Name(o), remedy.Upgrade())
+func (run *upgradeRun) missingKeyAdvice(ctx context.Context, ordinals roster.Ordinals) remedy.Advice {
+	for _, o := range ordinals.Without(run.unreachableClusterNodes) {
+		otherWork := network.TransitionOf(run.session.Network, o) != nil && !run.hasUpgradeTransition(o)
+		if !otherWork && fault.HasCode(admission.CheckStakedKeyForUpgrade(ctx, run.session, o), fault.Refused) {
+			return remedy.New("%s of %s, then run: %s", remedy.RestoreKey.WithText("restore the staked key in the Secret"),
+				run.session.Layout.Name(o), remedy.Upgrade())
 		}
 	}
 	return remedy.None

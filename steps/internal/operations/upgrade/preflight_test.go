@@ -19,22 +19,22 @@ func TestTheRemedyForAnUpgradedValidatorWithoutItsKey(t *testing.T) {
 		for o := range f.Validators {
 			network.SetTransition(f.Network, o, &v1alpha1.Transition{Kind: v1alpha1.TransitionUpgrade})
 		}
-		f.Validators[1].Key = steptest.SpareKey
-		d := &deployment{s: f.Session(t)}
-		require.Empty(t, d.keyHint(t.Context(), roster.Ordinals{0}).String())
-		require.Contains(t, d.keyHint(t.Context(), roster.Ordinals{0, 1}).String(), "restore the staked key in the Secret of validator-1")
+		f.Validators[1].SecretKeyNumber = steptest.SpareKey
+		d := &upgradeRun{session: f.Session(t)}
+		require.Empty(t, d.missingKeyAdvice(t.Context(), roster.Ordinals{0}).String())
+		require.Contains(t, d.missingKeyAdvice(t.Context(), roster.Ordinals{0, 1}).String(), "restore the staked key in the Secret of validator-1")
 	})
 }
 
 func TestAnUpgradeOnlyWarnsOfANodeThatWouldKeepItsPod(t *testing.T) {
 	t.Parallel()
 	steptest.Run(t, "another key", func(t *testing.T, f *steptest.Fake) {
-		f.Validators[1].Key, f.Network.Status.Roster[1].State = steptest.SpareKey, v1alpha1.BondState(chain.Tombstoned)
+		f.Validators[1].SecretKeyNumber, f.Network.Status.Roster[1].State = steptest.SpareKey, v1alpha1.BondState(chain.Tombstoned)
 		s := f.Session(t)
 		u, err := s.Workload.List(t.Context())
 		require.NoError(t, err)
-		require.NoError(t, preflight(t.Context(), s, u, Restarts(s, u, s.Wanted, "", nil)))
-		warnings := refusedStartWarnings(t.Context(), s, s.Wanted, &plan.Upgrading{})
+		require.NoError(t, preflight(t.Context(), s, u, RestartsToCheck(s, u, s.DesiredValidators, "", nil)))
+		warnings := refusedStartWarnings(t.Context(), s, s.DesiredValidators, &plan.Upgrade{})
 		require.Len(t, warnings, 1)
 		require.Contains(t, warnings[0].String(), "validator-1 would not be upgraded")
 	})

@@ -20,49 +20,49 @@ import (
 
 // staleBlockAge is how old a ready node's last block must be before its log is searched for that error. Readiness alone
 // is not enough, because a node whose consensus has failed still responds, and may pass its readiness probe.
-const staleBlock = 10 * time.Second
+const staleBlockAge = 10 * time.Second
 
 // observeAndCheckHandler calls Observe, and fails if a third of the voting power has stopped with that error.
-func observeReachable(ctx context.Context, session *step.Session) (*Facts, error) {
+func observeAndCheckHandler(ctx context.Context, session *step.Session) (*Observation, error) {
 	observed, err := Observe(ctx, session)
 	if err != nil {
 		return observed, err
 	}
 	atHeight := observed.Planned.Height > 0 && (observed.Head == 0 || observed.Head >= observed.Planned.Height)
-	if observed.Outside || atHeight {
+	if observed.FromExternalNode || atHeight {
 		return observed, nil
 	}
-	validators := observed.Units.Order.ValidatorsOf(slices.Sorted(maps.Keys(observed.Units.Pods())))
-	name, stopped := observed.stoppedBeforeTrigger(ctx, validators)
-	if !plan.HoldAThird(session.Network, stopped, validators) {
+	validators := observed.Units.Layout.ValidatorsOf(slices.Sorted(maps.Keys(observed.Units.Pods())))
+	name, stopped := observed.findPrematurelyStopped(ctx, validators)
+	if !plan.HaveThirdOfPower(session.Network, stopped, validators) {
 		return observed, nil
 	}
-	image := workload.NodeContainer(observed.Units.Each[stopped[0]].Pod).Image
+	image := workload.NodeContainer(observed.Units.ByOrdinal[stopped[0]].Pod).Image
 	return observed, fault.New(fault.Chain, "the validators have stopped before the height of upgrade %q, because %s already has its handler",
 		name, image).
 		Because("%s logged BINARY UPDATED BEFORE TRIGGER, as does every binary with that handler",
-			fault.Names(observed.Units.Order.Names(stopped))).
-		Hint("restart the chain with a compatible binary that lacks the handler: %s; then %s; "+
+			fault.JoinNames(observed.Units.Layout.Names(stopped))).
+		WithAdvice("restart the chain with a compatible binary that lacks the handler: %s; then %s; "+
 			"without such a binary, start the chain again from its genesis, and run: %s",
-			remedy.RecoverWith("IMAGE"), remedy.CommandAgain, remedy.ForgetChain())
+			remedy.RecoverWith("IMAGE"), remedy.RunCommandAgain, remedy.ForgetChain())
 }
 
 // findPrematurelyStopped returns the validators that have stopped with x/upgrade's error BINARY UPDATED BEFORE TRIGGER
 // although Rollcall has not upgraded them. It also returns the upgrade's name.
-func (obs *Facts) stoppedBeforeTrigger(ctx context.Context, validators roster.Ordinals) (name string, stopped roster.Ordinals) {
+func (obs *Observation) findPrematurelyStopped(ctx context.Context, validators roster.Ordinals) (name string, stopped roster.Ordinals) {
 	readLogs := true
 	for _, ordinal := range validators {
-		cause, pod := obs.stop(ctx, ordinal), obs.Units.Each[ordinal].Pod
+		cause, pod := obs.stopCauseOf(ctx, ordinal), obs.Units.ByOrdinal[ordinal].Pod
 		node, responds := obs.Nodes[ordinal]
-		stale := responds && obs.s.Now().Sub(node.BlockTime) > staleBlock
-		if readLogs && stale && workload.Ready(pod) {
-			log, _ := workload.LogTail(ctx, obs.s.Clients, pod) // without the log there is no evidence
-			cause = parseStop(log)
+		stale := responds && obs.session.Now().Sub(node.BlockTime) > staleBlockAge
+		if readLogs && stale && workload.IsReady(pod) {
+			log, _ := workload.LogTail(ctx, obs.session.Clients, pod) // without the log there is no evidence
+			cause = parseStopCause(log)
 			// On a slow chain every block is stale, and reading all logs would be costly. All nodes would fail in the
 			// same way, so stop reading as soon as the log of a node at the head lacks the message.
-			readLogs = cause.kind == premature || node.Height < obs.Head
+			readLogs = cause.kind == stopBinaryTooNew || node.Height < obs.Head
 		}
-		if cause.kind == premature && obs.awaitsImage(ordinal, cause.Name) {
+		if cause.kind == stopBinaryTooNew && obs.wouldReplacePod(ordinal, cause.Name) {
 			name, stopped = cause.Name, append(stopped, ordinal)
 		}
 	}
@@ -70,13 +70,13 @@ func (obs *Facts) stoppedBeforeTrigger(ctx context.Context, validators roster.Or
 }
 
 // wouldReplacePod reports whether an upgrade has not started, and would replace a validator's pod.
-func (obs *Facts) awaitsImage(ordinal int, name string) bool {
-	entry, unit := network.UpgradeEntry(obs.s.Network, name), obs.Units.Each[ordinal]
+func (obs *Observation) wouldReplacePod(ordinal int, name string) bool {
+	entry, unit := network.UpgradeEntry(obs.session.Network, name), obs.Units.ByOrdinal[ordinal]
 	switch {
-	case entry == nil || network.UpgradeRecord(obs.s.Network, name) != nil:
+	case entry == nil || network.UpgradeRecord(obs.session.Network, name) != nil:
 		return false
 	case entry.Image == "":
-		return unit.Old
+		return unit.IsOutdated
 	}
 	return workload.NodeContainer(unit.Pod).Image != entry.Image
 }

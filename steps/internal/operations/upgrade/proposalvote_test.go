@@ -14,7 +14,7 @@ import (
 func TestTheProposedHeightFollowsTheVote(t *testing.T) {
 	t.Parallel()
 	// A proposer was down, so the average is twice the usual second.
-	c := &census.Census{Height: 100, Interval: 2 * time.Second}
+	c := &census.Census{Height: 100, BlockInterval: 2 * time.Second}
 	for _, second := range []int64{0, 1, 6, 7, 8} {
 		c.Commits = append(c.Commits, chain.Commit{Time: time.Unix(second, 0)})
 	}
@@ -35,7 +35,7 @@ func TestTheProposedHeightFollowsTheVote(t *testing.T) {
 func TestOneFastBlockDoesNotForbidAHeightSoonAfterALongVote(t *testing.T) {
 	t.Parallel()
 	const period, blocksOfTheVote = 48 * time.Hour, 28_800
-	c := &census.Census{Height: 100, Interval: 6 * time.Second}
+	c := &census.Census{Height: 100, BlockInterval: 6 * time.Second}
 	for _, second := range []int64{0, 6, 8, 18, 24, 30} {
 		c.Commits = append(c.Commits, chain.Commit{Time: time.Unix(second, 0)})
 	}

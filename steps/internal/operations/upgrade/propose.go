@@ -25,7 +25,7 @@ func Propose(ctx context.Context, session *step.Session, target Target, lockWait
 	if target.Propose == "" {
 		return nil
 	}
-	err := passVote(ctx, session, target, lockWait)
+	err := proposeAndAwaitResult(ctx, session, target, lockWait)
 	if errors.Is(err, errNotPassed) {
 		removeOwnEntry(ctx, session, target.Propose)
 	}
@@ -35,7 +35,7 @@ func Propose(ctx context.Context, session *step.Session, target Target, lockWait
 // removeOwnEntry removes an entry of spec.upgrades that Rollcall has added, and keeps an entry that a user has written.
 // It decides by the managed fields, because this process does not know what an earlier attempt of the run has added.
 func removeOwnEntry(ctx context.Context, session *step.Session, name string) {
-	if fieldmanager.UserHasEntry(session.Network.ManagedFields, name, "spec", "upgrades") {
+	if fieldmanager.UserOwnsListItem(session.Network.ManagedFields, name, "spec", "upgrades") {
 		return
 	}
 	if err := session.Store.RemoveUpgradeEntry(ctx, name); err != nil {
@@ -43,16 +43,16 @@ func removeOwnEntry(ctx context.Context, session *step.Session, name string) {
 	}
 }
 
-func passVote(ctx context.Context, session *step.Session, target Target, lockWait time.Duration) error {
-	vote, err := awaitBallot(ctx, session, target, 0)
+func proposeAndAwaitResult(ctx context.Context, session *step.Session, target Target, lockWait time.Duration) error {
+	vote, err := awaitProposalVote(ctx, session, target, 0)
 	if err != nil {
-		releaseLeftLock(ctx, session)
+		releaseAbandonedLock(ctx, session)
 		return err
 	}
 	if vote.plan == nil {
 		return nil
 	}
-	if vote.id == 0 { // check the image first: once the proposal has passed, only another vote can cancel the plan
+	if vote.proposalID == 0 { // check the image first: once the proposal has passed, only another vote can cancel the plan
 		if err := vote.pullImage(ctx); err != nil {
 			return err
 		}
@@ -60,16 +60,16 @@ func passVote(ctx context.Context, session *step.Session, target Target, lockWai
 	err = session.WithLock(ctx, lockWait, func(ctx context.Context) error {
 		minHeight, err := session.AwaitTransactions(ctx, v1alpha1.TxPropose)
 		if err == nil {
-			err = session.Choose(ctx, network.Facts{})
+			err = session.SelectValidators(ctx, network.CountInputs{})
 		}
 		if err != nil {
 			return err
 		}
-		vote, err = awaitBallot(ctx, session, target, minHeight)
+		vote, err = awaitProposalVote(ctx, session, target, minHeight)
 		if err != nil || vote.plan == nil {
 			return err
 		}
-		return vote.cast(ctx)
+		return vote.proposeAndVote(ctx)
 	})
 	if err != nil || vote.plan == nil {
 		return err
@@ -79,8 +79,8 @@ func passVote(ctx context.Context, session *step.Session, target Target, lockWai
 
 // releaseAbandonedLock releases the lock of an earlier attempt that was killed while it sent the transactions. It ignores
 // errors, because the next run can take the lock over.
-func releaseLeftLock(ctx context.Context, session *step.Session) {
-	networkLock, err := session.Lock(session.Network)
+func releaseAbandonedLock(ctx context.Context, session *step.Session) {
+	networkLock, err := session.NewLock(session.Network)
 	if err != nil {
 		return
 	}
@@ -89,83 +89,83 @@ func releaseLeftLock(ctx context.Context, session *step.Session) {
 	}
 }
 
-func (vote *ballot) pullImage(ctx context.Context) error {
-	units, err := vote.s.Workload.List(ctx)
+func (vote *proposalVote) pullImage(ctx context.Context) error {
+	units, err := vote.session.Workload.List(ctx)
 	if err != nil {
 		return err
 	}
-	return imagepull.BeforeHalt(ctx, vote.s, units, vote.plan.Rolling.Ordinals, vote.plan.Rolling.Upgrade.Requested, Near/2)
+	return imagepull.PullForHaltedRestart(ctx, vote.session, units, vote.plan.RollingRestart.Ordinals, vote.plan.RollingRestart.Upgrade.RequestedImage, ImminentWithin/2)
 }
 
 // proposeAndVote sends the proposal and the missing votes. It adds the upgrade to spec.upgrades first, so that the
 // periodic reconciliation deploys the image even if this run dies after the votes.
-func (vote *ballot) cast(ctx context.Context) error {
-	if err := vote.s.PrintPlan(vote.plan); err != nil {
+func (vote *proposalVote) proposeAndVote(ctx context.Context) error {
+	if err := vote.session.PrintPlan(vote.plan); err != nil {
 		return err
 	}
-	entry := v1alpha1.UpgradeSpec{Name: vote.upgrade.Name, Image: vote.plan.Rolling.Upgrade.Requested}
-	if _, err := vote.s.Store.SetUpgradeEntry(ctx, entry); err != nil {
+	entry := v1alpha1.UpgradeSpec{Name: vote.upgrade.Name, Image: vote.plan.RollingRestart.Upgrade.RequestedImage}
+	if _, err := vote.session.Store.SetUpgradeEntry(ctx, entry); err != nil {
 		return err
 	}
-	if vote.id == 0 {
-		if err := vote.s.Transact(ctx, v1alpha1.TxPropose,
-			func(origin chain.Origin) error { return vote.submit(ctx, origin) }); err != nil {
+	if vote.proposalID == 0 {
+		if err := vote.session.SendRecordedTransactions(ctx, v1alpha1.TxPropose,
+			func(origin chain.Origin) error { return vote.submitProposal(ctx, origin) }); err != nil {
 			return err
 		}
 	}
 	return vote.sendVotes(ctx)
 }
 
-func (vote *ballot) submit(ctx context.Context, origin chain.Origin) error {
+func (vote *proposalVote) submitProposal(ctx context.Context, origin chain.Origin) error {
 	receipt, err := vote.adapter.Propose(ctx,
 		chain.ProposeRequest{Keys: vote.proposer, Upgrade: vote.upgrade, MinHeight: vote.minHeight, Origin: origin})
 	if err != nil {
 		return err
 	}
 	vote.minHeight = max(vote.minHeight, receipt.Height)
-	err = vote.s.Wait(ctx, "the proposal's ID", responseTimeout, time.Second, func(ctx context.Context) (step.Outcome, error) {
+	err = vote.session.Wait(ctx, "the proposal's ID", responseTimeout, time.Second, func(ctx context.Context) (step.PollResult, error) {
 		err := vote.findProposal(ctx)
 		return step.Done(), err
 	})
 	switch {
 	case err != nil:
 		return err
-	case vote.id == 0:
-		return fault.New(fault.Transient, "the vote on upgrade %q has ended meanwhile", vote.upgrade.Name).Hint("%s", remedy.CommandAgain)
+	case vote.proposalID == 0:
+		return fault.New(fault.Transient, "the vote on upgrade %q has ended meanwhile", vote.upgrade.Name).WithAdvice("%s", remedy.RunCommandAgain)
 	case receipt.Sent:
 		note := fmt.Sprintf("%s submitted proposal %d for %s",
-			vote.s.Order.Title(vote.proposer.Ordinal), vote.id, Describe(vote.upgrade.Name, vote.upgrade.Height))
-		vote.s.Log.Info(note, "tx", receipt.Hash, "height", receipt.Height)
-		vote.s.Event(ctx, network.Normal, v1alpha1.EventUpgradeProposed,
+			vote.session.Layout.DisplayName(vote.proposer.Ordinal), vote.proposalID, Describe(vote.upgrade.Name, vote.upgrade.Height))
+		vote.session.Log.Info(note, "tx", receipt.Hash, "height", receipt.Height)
+		vote.session.RecordEvent(ctx, network.EventNormal, v1alpha1.EventUpgradeProposed,
 			fmt.Sprintf("%s: transaction %s in block %d", note, receipt.Hash, receipt.Height))
 	}
 	return nil
 }
 
 // awaitResult waits until the proposal has passed, and the most advanced node reports the plan.
-func (vote *ballot) awaitResult(ctx context.Context) error {
-	session, pollInterval := vote.s, min(heightPollInterval, max(time.Second, vote.rules.Period/100))
+func (vote *proposalVote) awaitResult(ctx context.Context) error {
+	session, pollInterval := vote.session, min(heightPollInterval, max(time.Second, vote.rules.Period/100))
 	return session.Wait(ctx, fmt.Sprint("the vote on proposal ",
-		vote.id), vote.rules.Period+Near, pollInterval, func(ctx context.Context) (step.Outcome, error) {
-		if err := session.Read(ctx); err != nil {
-			return step.Outcome{}, err
+		vote.proposalID), vote.rules.Period+ImminentWithin, pollInterval, func(ctx context.Context) (step.PollResult, error) {
+		if err := session.ReadNetwork(ctx); err != nil {
+			return step.PollResult{}, err
 		}
-		if err := session.Choose(ctx, network.Facts{}); err != nil {
-			return step.Outcome{}, err
+		if err := session.SelectValidators(ctx, network.CountInputs{}); err != nil {
+			return step.PollResult{}, err
 		}
-		observed, err := observeReachable(ctx, session)
+		observed, err := observeAndCheckHandler(ctx, session)
 		if err != nil {
-			return step.Outcome{}, err
+			return step.PollResult{}, err
 		}
 		if observed.Planned.Name == vote.upgrade.Name || network.UpgradeRecord(session.Network, vote.upgrade.Name) != nil {
-			session.Log.Info(fmt.Sprintf("proposal %d has passed", vote.id))
+			session.Log.Info(fmt.Sprintf("proposal %d has passed", vote.proposalID))
 			return step.Done(), nil
 		}
 		proposals, err := vote.adapter.UpgradeProposals(ctx, vote.minHeight)
-		i := slices.IndexFunc(proposals, func(p chain.ProposalRecord) bool { return p.ID == vote.id })
+		i := slices.IndexFunc(proposals, func(p chain.ProposalRecord) bool { return p.ID == vote.proposalID })
 		switch {
 		case err != nil:
-			return step.Outcome{}, err
+			return step.PollResult{}, err
 		case i < 0:
 			return step.Waiting("the chain no longer lists the proposal, which may have been cancelled"), nil
 		}
@@ -174,7 +174,7 @@ func (vote *ballot) awaitResult(ctx context.Context) error {
 }
 
 // followProposal repeats the missing votes of an open proposal, and fails for one that has not passed.
-func (vote *ballot) followProposal(ctx context.Context, proposal chain.ProposalRecord) (step.Outcome, error) {
+func (vote *proposalVote) followProposal(ctx context.Context, proposal chain.ProposalRecord) (step.PollResult, error) {
 	waiting := step.Waiting("the voting period ends at " + proposal.VotingEnd.Format(time.RFC3339))
 	switch {
 	case proposal.Status == chain.InVotingPeriod:
@@ -182,29 +182,29 @@ func (vote *ballot) followProposal(ctx context.Context, proposal chain.ProposalR
 	case proposal.Status == chain.ProposalPassed:
 		return waiting, nil
 	case proposal.Status == chain.ProposalRejected && vote.lacksVotes():
-		return step.Outcome{}, fault.New(fault.Chain, "proposal %d for %s was rejected, so %w", proposal.ID, Describe(proposal.Name, proposal.Height),
+		return step.PollResult{}, fault.New(fault.Chain, "proposal %d for %s was rejected, so %w", proposal.ID, Describe(proposal.Name, proposal.Height),
 			errNotPassed).
-			Because("%s: %s", vote.describeMissingVotes(), step.Line(vote.missingVoters()[0].failure)).
-			Hint("fix the cause, and %s for a new proposal", remedy.CommandAgain)
+			Because("%s: %s", vote.describeMissingVotes(), step.ErrorLine(vote.missingVoters()[0].failure)).
+			WithAdvice("fix the cause, and %s for a new proposal", remedy.RunCommandAgain)
 	}
-	return step.Outcome{}, notPassed(proposal)
+	return step.PollResult{}, notPassedError(proposal)
 }
 
 var errNotPassed = errors.New("the chain plans no upgrade")
 
 // notPassedError explains a proposal that is neither in its voting period nor passed.
-func notPassed(proposal chain.ProposalRecord) error {
+func notPassedError(proposal chain.ProposalRecord) error {
 	subject := fmt.Sprintf("proposal %d for %s", proposal.ID, Describe(proposal.Name, proposal.Height))
 	switch proposal.Status {
 	case chain.InDepositPeriod:
 		return fault.New(fault.Chain, "%s is still in its deposit period", subject).Because("the chain requires a higher deposit").
-			Hint("add to the deposit with the chain's own CLI, and %s", remedy.CommandAgain)
+			WithAdvice("add to the deposit with the chain's own CLI, and %s", remedy.RunCommandAgain)
 	case chain.ProposalFailed:
 		return fault.New(fault.Chain, "%s has failed, so %w", subject, errNotPassed).
 			Because("%s", cmp.Or(proposal.Reason, "the chain has probably passed that height during the vote")).
-			Hint("%s for a new proposal, with a later --height if necessary", remedy.CommandAgain)
+			WithAdvice("%s for a new proposal, with a later --height if necessary", remedy.RunCommandAgain)
 	}
 	return fault.New(fault.Chain, "%s was rejected, so %w", subject, errNotPassed).
 		Because("%s", cmp.Or(proposal.Reason, "it did not get enough yes votes")).
-		Hint("check whether an operator or a delegator has voted against it; %s for a new proposal", remedy.CommandAgain)
+		WithAdvice("check whether an operator or a delegator has voted against it; %s for a new proposal", remedy.RunCommandAgain)
 }

@@ -20,18 +20,18 @@ import (
 
 // RestartsToCheck describes the restarts of an upgrade or a recovery for package restartcheck. bases is the result of
 // BaseRevisions. The scheduling check is skipped, because a halted node does no work even if it keeps its pod.
-func Restarts(
-	session *step.Session, units *workload.Units, ordinals roster.Ordinals, image string, bases map[string]string,
+func RestartsToCheck(
+	session *step.Session, units *workload.NodeStates, ordinals roster.Ordinals, image string, bases map[string]string,
 ) (restarts []restartcheck.Restart) {
-	desired := session.WantedNodes()
+	desired := session.DesiredNodes()
 	for _, ordinal := range ordinals {
-		unit := units.Each[ordinal]
+		unit := units.ByOrdinal[ordinal]
 		nodeRestart := restartcheck.Restart{
-			Ordinal: ordinal, Revision: cmp.Or(bases[unit.Template], unit.Template), Image: image, Edits: image != "" && unit.Image != image,
-			Skip: []restartcheck.Name{restartcheck.Scheduling, restartcheck.Rollback, restartcheck.Digests},
+			Ordinal: ordinal, Revision: cmp.Or(bases[unit.TemplateRevision], unit.TemplateRevision), Image: image, EditsWorkload: image != "" && unit.TemplateImage != image,
+			SkippedChecks: []restartcheck.CheckName{restartcheck.SchedulingCheck, restartcheck.RollbackCheck, restartcheck.DigestsCheck},
 		}
 		if !desired.Has(ordinal) && !roster.IsFollower(ordinal) { // the keys of a removed validator may have been destroyed
-			nodeRestart.Skip = append(nodeRestart.Skip, restartcheck.References)
+			nodeRestart.SkippedChecks = append(nodeRestart.SkippedChecks, restartcheck.ReferencesCheck)
 		}
 		restarts = append(restarts, nodeRestart)
 	}
@@ -40,45 +40,45 @@ func Restarts(
 
 // refersToMissingObject reports whether a StatefulSet revision refers to an object, such as a ConfigMap, that no longer
 // exists. A halted node then gets the current pod template instead of that revision.
-func cannotStart(ctx context.Context, session *step.Session, units *workload.Units, ordinal int, revision string) (bool, error) {
-	result, err := session.Checks(units).Check(ctx, restartcheck.References, restartcheck.Restart{Ordinal: ordinal, Revision: revision})
+func refersToMissingObject(ctx context.Context, session *step.Session, units *workload.NodeStates, ordinal int, revision string) (bool, error) {
+	result, err := session.RestartChecker(units).Check(ctx, restartcheck.ReferencesCheck, restartcheck.Restart{Ordinal: ordinal, Revision: revision})
 	return result.Verdict == restartcheck.Refused && !control.Disabled("pruned-reference"), err
 }
 
 // checkHaltedPodReplaceable returns an error if the pod of a halted node must stay: its data would be lost, or the
 // Kubernetes operator that owns it would revert the image. Any other problem can still be fixed after the deletion.
-func refuseHalted(ctx context.Context, session *step.Session, units *workload.Units, ordinal int, image string) error {
-	nodeRestart := Restarts(session, units, roster.Ordinals{ordinal}, image, nil)[0]
-	nodeRestart.Skip = append(nodeRestart.Skip, restartcheck.References, restartcheck.Admission)
-	err := session.Checks(units).Refuse(ctx, nodeRestart)
+func checkHaltedPodReplaceable(ctx context.Context, session *step.Session, units *workload.NodeStates, ordinal int, image string) error {
+	nodeRestart := RestartsToCheck(session, units, roster.Ordinals{ordinal}, image, nil)[0]
+	nodeRestart.SkippedChecks = append(nodeRestart.SkippedChecks, restartcheck.ReferencesCheck, restartcheck.AdmissionCheck)
+	err := session.RestartChecker(units).RequireRestartable(ctx, nodeRestart)
 	if err == nil {
 		return nil
 	}
 	// The current template fails the checks. If the upgrade would revert it to an earlier revision, check that revision
 	// instead.
-	nodeRestart.Revision = rollout.Of(session.Network, units).Withheld(ordinal, image)
+	nodeRestart.Revision = rollout.NewPlanner(session.Network, units).BaseForImage(ordinal, image)
 	if nodeRestart.Revision != "" {
-		err = session.Checks(units).Refuse(ctx, nodeRestart)
+		err = session.RestartChecker(units).RequireRestartable(ctx, nodeRestart)
 	}
 	return err
 }
 
 // requireAnyPodReplaceable returns an error if the chain has halted for an upgrade, and not a single pod may be
 // replaced.
-func refuseAllHalted(ctx context.Context, session *step.Session, units *workload.Units, upgradePlan *plan.Plan) (firstRefusal error) {
-	beforeHeight := upgradePlan.Takes != "" // a plan has a time estimate only before the height
-	if beforeHeight || upgradePlan.Rolling.Upgrade.Itself {
+func requireAnyPodReplaceable(ctx context.Context, session *step.Session, units *workload.NodeStates, upgradePlan *plan.Plan) (firstRefusal error) {
+	beforeHeight := upgradePlan.EstimatedDuration != "" // a plan has a time estimate only before the height
+	if beforeHeight || upgradePlan.RollingRestart.Upgrade.SwitchesInPlace {
 		return nil
 	}
 	for _, change := range upgradePlan.Changes {
-		o, image := change.Ordinal, upgradePlan.Rolling.Upgrade.Requested
+		o, image := change.Ordinal, upgradePlan.RollingRestart.Upgrade.RequestedImage
 		// A Subject without a Plan gets only the checks that still apply on a halted chain.
 		subject := admission.Subject{
 			Session: session, Ordinal: o, Purpose: admission.Upgrade, Action: admission.Replace,
-			Units: units, Revision: cmp.Or(rollout.Of(session.Network, units).Withheld(o, image), units.Each[o].Template),
+			Units: units, Revision: cmp.Or(rollout.NewPlanner(session.Network, units).BaseForImage(o, image), units.ByOrdinal[o].TemplateRevision),
 		}
-		err := cmp.Or(refuseHalted(ctx, session, units, o, image), admission.Refuse(ctx, subject))
-		if !fault.Is(err, fault.Refused) {
+		err := cmp.Or(checkHaltedPodReplaceable(ctx, session, units, o, image), admission.CheckAll(ctx, subject))
+		if !fault.HasCode(err, fault.Refused) {
 			return nil
 		}
 		firstRefusal = cmp.Or(firstRefusal, err)

@@ -26,36 +26,36 @@ import (
 func SetHaltHeight(
 	ctx context.Context, session *step.Session, timeouts readiness.Patience, snapshot *census.Census,
 ) (*census.Census, plan.HaltHeightChange, error) {
-	session.ReadHaltHeights(ctx, snapshot)
-	change := plan.PendingHaltHeight(session.Network, snapshot, session.Wanted)
-	if change.Empty() || session.Held == nil || len(session.Common.Names) > 0 {
+	session.ReadIgnoredHaltHeights(ctx, snapshot)
+	change := plan.PendingHaltHeight(session.Network, snapshot, session.DesiredValidators)
+	if change.Empty() || session.LockHold == nil || len(session.Common.Names) > 0 {
 		return snapshot, plan.HaltHeightChange{}, nil
 	}
 	var err error
 	if change.Height > 0 {
-		change, err = AdmitHaltHeight(ctx, session, snapshot)
+		change, err = CheckHaltHeight(ctx, session, snapshot)
 		// If the halt height is rejected, the rolling restart continues without it, because the restart's other changes
 		// may fix the cause.
-		if fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
+		if fault.HasCode(err, fault.Refused) || fault.HasCode(err, fault.Config) {
 			session.Log.Warn("this roll does not set the halt height", "error", err)
 			return snapshot, plan.HaltHeightChange{}, nil
 		}
 	}
-	if err == nil && change.Abandoned > 0 {
-		session.Event(ctx, network.Warning, "HaltHeightAbandoned",
-			"the halt height is removed from the nodes: "+step.Line(change.RefuseLate(session.Network, snapshot)))
+	if err == nil && change.AbandonedHeight > 0 {
+		session.RecordEvent(ctx, network.EventWarning, "HaltHeightAbandoned",
+			"the halt height is removed from the nodes: "+step.ErrorLine(change.CheckNotTooLate(session.Network, snapshot)))
 	}
 	if err == nil {
-		err = writeHaltHeight(ctx, session, restart.New(session, timeouts), snapshot.Units, change)
+		err = writeHaltHeight(ctx, session, restart.New(session, timeouts), snapshot.NodeStates, change)
 	}
 	if err == nil {
-		snapshot, err = planning.Census(ctx, session)
+		snapshot, err = planning.TakeCensus(ctx, session)
 	}
 	if err == nil {
-		session.ReadHaltHeights(ctx, snapshot)
+		session.ReadIgnoredHaltHeights(ctx, snapshot)
 	}
 	if err == nil && change.Height > 0 && session.Common.Resume {
-		err = recheckTemplates(ctx, session, snapshot, change.Pods)
+		err = recheckTemplates(ctx, session, snapshot, change.PodsToRestart)
 	}
 	return snapshot, change, err
 }
@@ -64,9 +64,9 @@ func SetHaltHeight(
 // would otherwise deploy that edit too, although no user has requested it.
 func recheckTemplates(ctx context.Context, session *step.Session, snapshot *census.Census, nodes roster.Ordinals) error {
 	for _, o := range nodes {
-		if err := checkTemplate(ctx, session, snapshot, o); fault.Is(err, fault.Refused) { // the next attempt omits the halt height
-			return fault.New(fault.Transient, "the pod template of %s was changed while the halt height was set", snapshot.Title(o)).
-				Hint("%s", remedy.CommandAgain)
+		if err := checkTemplate(ctx, session, snapshot, o); fault.HasCode(err, fault.Refused) { // the next attempt omits the halt height
+			return fault.New(fault.Transient, "the pod template of %s was changed while the halt height was set", snapshot.DisplayName(o)).
+				WithAdvice("%s", remedy.RunCommandAgain)
 		} else if err != nil {
 			return err
 		}
@@ -77,31 +77,31 @@ func recheckTemplates(ctx context.Context, session *step.Session, snapshot *cens
 // writeHaltHeight changes the pod templates. If the periodic reconciliation (Common.Resume) removes a halt height, it
 // also reverts any undeployed edits of the templates. The removal cannot wait for a user, and no user has asked to
 // deploy the edits.
-func writeHaltHeight(ctx context.Context, session *step.Session, runner *restart.Runner, units *workload.Units, change plan.HaltHeightChange) error {
-	var plans []workload.SetPlan
-	facts, seen := runner.Facts(units), map[string]bool{}
-	for _, ordinal := range slices.Concat(change.Pods, change.Templates) {
-		unit, setPlan := units.Each[ordinal], workload.SetPlan{Node: ordinal, HaltHeight: &change.Height, HaltVariable: change.Variables[ordinal]}
-		if seen[unit.Template] {
+func writeHaltHeight(ctx context.Context, session *step.Session, runner *restart.Runner, units *workload.NodeStates, change plan.HaltHeightChange) error {
+	var plans []workload.Update
+	facts, seen := runner.RolloutFacts(units), map[string]bool{}
+	for _, ordinal := range slices.Concat(change.PodsToRestart, change.TemplatesToEdit) {
+		unit, setPlan := units.ByOrdinal[ordinal], workload.Update{Ordinal: ordinal, HaltHeight: &change.Height, HaltVariable: change.Variables[ordinal]}
+		if seen[unit.TemplateRevision] {
 			continue
 		}
-		seen[unit.Template] = true
-		if change.Height == 0 && session.Common.Resume && change.Pods.Has(ordinal) {
-			unit.Revision = facts.Base(ordinal)
-			if hasPendingChange, err := workload.PendingChange(ctx, session.Clients, unit); err != nil {
+		seen[unit.TemplateRevision] = true
+		if change.Height == 0 && session.Common.Resume && change.PodsToRestart.Has(ordinal) {
+			unit.PodRevision = facts.BaseRevision(ordinal)
+			if hasPendingChange, err := workload.HasPendingChange(ctx, session.Clients, unit); err != nil {
 				return err
 			} else if hasPendingChange {
-				setPlan.Base = unit.Revision
+				setPlan.BaseRevision = unit.PodRevision
 			}
 		}
-		if setPlan.Base != "" || change.Templates.Has(ordinal) {
+		if setPlan.BaseRevision != "" || change.TemplatesToEdit.Has(ordinal) {
 			plans = append(plans, setPlan)
 		}
 	}
-	if err := runner.Apply(ctx, plans); err != nil {
+	if err := runner.ApplyWorkloadChanges(ctx, plans); err != nil {
 		return err
 	}
 	gate.ReportReverted(ctx, session, units, plans)
-	_, err := runner.Units(ctx)
+	_, err := runner.ListNodeStates(ctx)
 	return err
 }

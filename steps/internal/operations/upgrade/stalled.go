@@ -26,7 +26,7 @@ func failedUpgrade(vnet *v1alpha1.ValidatorNetwork) *v1alpha1.Operation {
 	if op == nil || op.Type != operation.Upgrade {
 		return nil
 	}
-	if op.Phase != v1alpha1.OperationFailed || len(network.InTransition(vnet)) > 0 {
+	if op.Phase != v1alpha1.OperationFailed || len(network.NodesInTransition(vnet)) > 0 {
 		return nil
 	}
 	return op
@@ -34,17 +34,17 @@ func failedUpgrade(vnet *v1alpha1.ValidatorNetwork) *v1alpha1.Operation {
 
 // ClearStalledIfWithdrawn clears Stalled if the condition is about an upgrade that a user has removed from
 // spec.upgrades before any pod was replaced. It reports whether it has changed the status.
-func ClearWithdrawn(vnet *v1alpha1.ValidatorNetwork, snapshot *census.Census) bool {
+func ClearStalledIfWithdrawn(vnet *v1alpha1.ValidatorNetwork, snapshot *census.Census) bool {
 	op := failedUpgrade(vnet)
-	if op == nil || snapshot.Halted() || !meta.IsStatusConditionTrue(vnet.Status.Conditions, v1alpha1.ConditionStalled) {
+	if op == nil || snapshot.IsHalted() || !meta.IsStatusConditionTrue(vnet.Status.Conditions, v1alpha1.ConditionStalled) {
 		return false
 	}
-	upgradePlan, err := plan.Recorded(op)
-	if err != nil || upgradePlan.Rolling == nil || upgradePlan.Rolling.Upgrade == nil {
+	upgradePlan, err := plan.FromStatus(op)
+	if err != nil || upgradePlan.RollingRestart == nil || upgradePlan.RollingRestart.Upgrade == nil {
 		return false
 	}
-	upgrading := upgradePlan.Rolling.Upgrade
-	if !upgrading.Entered || upgrading.Name == "" {
+	upgrading := upgradePlan.RollingRestart.Upgrade
+	if !upgrading.UsesSpecUpgrades || upgrading.Name == "" {
 		return false
 	}
 	if network.UpgradeEntry(vnet, upgrading.Name) != nil || network.UpgradeRecord(vnet, upgrading.Name) != nil {
@@ -62,11 +62,11 @@ func recordRefusal(ctx context.Context, session *step.Session, cause error) {
 	updateStatus := func(vnet *v1alpha1.ValidatorNetwork) bool {
 		op, stalled := failedUpgrade(vnet), meta.FindStatusCondition(vnet.Status.Conditions, v1alpha1.ConditionStalled)
 		stalledByInterruption := stalled != nil && stalled.Status == metav1.ConditionTrue && stalled.Reason == fault.Transient.String()
-		interrupted := stalledByInterruption || network.Retrying(vnet)
-		return op != nil && interrupted && network.Fail(vnet, op.Run.UID, "", fault.Refused.String(), step.Advice(cause), session.Now())
+		interrupted := stalledByInterruption || network.IsRetryPending(vnet)
+		return op != nil && interrupted && network.FailOperation(vnet, op.Run.UID, "", fault.Refused.String(), step.ErrorAdvice(cause), session.Now())
 	}
 	byUser := !session.Common.DryRun && !session.Common.Resume
-	if !fault.Is(cause, fault.Refused) || !byUser || !updateStatus(session.Network.DeepCopy()) {
+	if !fault.HasCode(cause, fault.Refused) || !byUser || !updateStatus(session.Network.DeepCopy()) {
 		return
 	}
 	if _, err := session.Store.UpdateStatus(ctx, max(session.Network.Status.Token, session.Network.Spec.Token), updateStatus); err != nil {

@@ -28,36 +28,36 @@ type Target struct {
 
 // upgradeNamePattern matches the upgrade names that fit into a proposal's title. The name must equal the handler's name,
 // so a leading or trailing space would halt the chain.
-var proposedName = regexp.MustCompile(`^[[:graph:]]([[:print:]]{0,126}[[:graph:]])?$`)
+var upgradeNamePattern = regexp.MustCompile(`^[[:graph:]]([[:print:]]{0,126}[[:graph:]])?$`)
 
 func (t Target) checkProposal() error {
 	switch {
 	case t.Propose == "":
-	case !proposedName.MatchString(t.Propose):
+	case !upgradeNamePattern.MatchString(t.Propose):
 		return fault.New(fault.Config, "invalid upgrade name %+.140q: must be at most 128 printable ASCII characters, without a space at either end",
 			t.Propose).
-			Hint("specify the name of the new binary's upgrade handler")
+			WithAdvice("specify the name of the new binary's upgrade handler")
 	case t.HaltHeight != 0:
-		return fault.New(fault.Config, "an upgrade at a halt height has no proposal").Hint("omit either --propose or --halt-height")
+		return fault.New(fault.Config, "an upgrade at a halt height has no proposal").WithAdvice("omit either --propose or --halt-height")
 	}
 	return nil
 }
 
 // addHaltHeightEntry adds an upgrade at a halt height to the session's in-memory copy of spec.upgrades, so that the
 // upgrade can be planned and checked before it is stored. It returns the target with Height set to the halt height.
-func (t Target) declare(session *step.Session) (Target, error) {
+func (t Target) addHaltHeightEntry(session *step.Session) (Target, error) {
 	if t.HaltHeight == 0 {
 		return t, nil
 	}
-	entry := plan.HaltUpgrade(int64(t.HaltHeight), t.Image)
+	entry := plan.HaltHeightUpgradeSpec(int64(t.HaltHeight), t.Image)
 	switch existingHeight := plan.NextHaltHeight(session.Network, session.Network.Status.Height); {
 	case t.HaltHeight < 0 || t.Image == "" || t.Height != 0:
 		return t, fault.New(fault.Config, "an upgrade without a vote takes an image and a positive halt height, and no expected height").
-			Hint("run: %s", remedy.UpgradeTo("IMAGE").With(operation.ParamHaltHeight, "HEIGHT"))
+			WithAdvice("run: %s", remedy.UpgradeTo("IMAGE").WithParameter(operation.ParamHaltHeight, "HEIGHT"))
 	case existingHeight != 0 && existingHeight != entry.HaltHeight:
 		return t, fault.New(fault.Refused, "spec.upgrades already has an upgrade at halt height %d", existingHeight).
-			Hint("wait for that upgrade, or %s: %s", remedy.RemoveUpgrade.As("remove its entry"), edit.Network(session.Network))
-	case session.Held == nil && network.UpgradeEntry(session.Network, entry.Name) == nil:
+			WithAdvice("wait for that upgrade, or %s: %s", remedy.RemoveUpgrade.WithText("remove its entry"), edit.Network(session.Network))
+	case session.LockHold == nil && network.UpgradeEntry(session.Network, entry.Name) == nil:
 		session.Network.Spec.Upgrades = append(session.Network.Spec.Upgrades, entry)
 	}
 	t.Height = t.HaltHeight
@@ -74,14 +74,14 @@ func haltHeightOf(session *step.Session, name string) int64 {
 
 // adviseSignalling replaces cause, the error for a missing x/upgrade plan, with better advice if the chain upgrades by
 // signalling. On such a chain, such as Celestia, the validators announce the new version, and the chain does not halt.
-func adviseSignalling(ctx context.Context, session *step.Session, observed *Facts, cause error) error {
-	signaller, ok := session.Adapter.(chain.Signaller)
+func adviseSignalling(ctx context.Context, session *step.Session, observed *Observation, cause error) error {
+	signaller, ok := session.Adapter.(chain.UpgradeSignalReporter)
 	if !ok || cause == nil || observed.Head == 0 || observed.Planned.Height > 0 {
 		return cause
 	}
-	signal, err := signaller.SignalledUpgrade(ctx, observed.Witness)
+	signal, err := signaller.SignalledUpgrade(ctx, observed.HeadEndpoint)
 	advice := remedy.New("put the new image into the pod template, and deploy it before that height: %s", remedy.Roll())
-	if session.Order.HasDeployments() {
+	if session.Layout.HasDeployments() {
 		advice = remedy.New("%s; an edit restarts a Deployment immediately, so edit one at a time, and after each run: %s",
 			advice, remedy.Verify())
 	}
@@ -92,7 +92,7 @@ func adviseSignalling(ctx context.Context, session *step.Session, observed *Fact
 		return fault.New(fault.Config,
 			"the chain upgrades by signalling, without a halt: app version %d takes effect at height %d, and the chain is at height %d",
 			signal.Version, signal.Height, observed.Head).
-			Hint("%s", advice)
+			WithAdvice("%s", advice)
 	}
-	return fault.New(fault.Config, "the chain upgrades by signalling, without a halt, and has not scheduled a height yet").Hint("%s", advice)
+	return fault.New(fault.Config, "the chain upgrades by signalling, without a halt, and has not scheduled a height yet").WithAdvice("%s", advice)
 }

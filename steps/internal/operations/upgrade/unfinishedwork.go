@@ -28,47 +28,47 @@ import (
 // Handovers continues the key handovers that are unfinished at an upgrade's height.
 type Handovers interface {
 	// AwaitsRelease reports whether a validator's node cannot sync until its handover continues.
-	AwaitsRelease(ordinal int, unit workload.Unit) bool
+	AwaitsRelease(ordinal int, unit workload.NodeState) bool
 	// ResumeRelease continues such a handover until the new signer may start.
 	ResumeRelease(ctx context.Context, ordinal int) error
 }
 
 // replacementPodTimeout is how long an upgrade waits until the deleted pod of such a node is recreated.
-const successorLimit = time.Minute
+const replacementPodTimeout = time.Minute
 
 // rollBackFailedRestarts rolls back the restarts whose new pods cannot start, and waits until the replacement pods
 // exist. It must run before the upgrade changes a StatefulSet, because no pod can get the previous revision afterwards.
 // A failed rollback is no error, because the chain needs the upgrade regardless.
-func revertFailedTrials(ctx context.Context, session *step.Session, runner *restart.Runner, upgrade v1alpha1.UpgradeSpec) error {
-	units, err := runner.Units(ctx)
+func rollBackFailedRestarts(ctx context.Context, session *step.Session, runner *restart.Runner, upgrade v1alpha1.UpgradeSpec) error {
+	units, err := runner.ListNodeStates(ctx)
 	if err != nil {
 		return err
 	}
 	var newlyFailed, toRollBack roster.Ordinals
-	for _, ordinal := range network.InTransition(session.Network) {
-		pendingWork, unit := runner.Pending(ordinal), units.Each[ordinal]
+	for _, ordinal := range network.NodesInTransition(session.Network) {
+		pendingWork, unit := runner.PendingTransition(ordinal), units.ByOrdinal[ordinal]
 		switch {
-		case pendingWork.Stalled != "" || workload.Ready(unit.Pod) || control.Disabled("rollback-before-upgrade"):
+		case pendingWork.Stalled != "" || workload.IsReady(unit.Pod) || control.Disabled("rollback-before-upgrade"):
 		// The template holds the upgrade's image, and a rollback would overwrite it.
-		case upgrade.Image == "" && (unit.Current == "" || unit.Override != ""):
-		case transition.Of(pendingWork).Returns:
+		case upgrade.Image == "" && (unit.CurrentRevision == "" || unit.OnDeleteReason != ""):
+		case transition.TraitsOf(pendingWork).IsRollback:
 			toRollBack = append(toRollBack, ordinal)
-		case failsTrial(pendingWork, unit, upgrade):
+		case failsWithNewTemplate(pendingWork, unit, upgrade):
 			newlyFailed, toRollBack = append(newlyFailed, ordinal), append(toRollBack, ordinal)
 		}
 	}
 	if len(toRollBack) == 0 {
 		return nil
 	}
-	session.Event(ctx, network.Warning, "PutBack", runner.Names(toRollBack)+" is rolled back before the upgrade, because its new pod cannot start")
-	err = runner.NoteFailure(ctx, units, newlyFailed, newlyFailed)
+	session.RecordEvent(ctx, network.EventWarning, "PutBack", runner.JoinNames(toRollBack)+" is rolled back before the upgrade, because its new pod cannot start")
+	err = runner.RecordFailure(ctx, units, newlyFailed, newlyFailed)
 	if err == nil {
-		err = runner.Revert(ctx, toRollBack)
+		err = runner.RevertPods(ctx, toRollBack)
 	}
 	if err == nil {
-		err = awaitRevisions(ctx, session, runner, toRollBack, func(ordinal int) string { return runner.Pending(ordinal).ToRevision })
+		err = awaitRevisions(ctx, session, runner, toRollBack, func(ordinal int) string { return runner.PendingTransition(ordinal).ToRevision })
 	}
-	return tolerate(ctx, session, err, "the rollback of "+runner.Names(toRollBack))
+	return ignoreUnlessFatal(ctx, session, err, "the rollback of "+runner.JoinNames(toRollBack))
 }
 
 // awaitRevisions waits until each node has a pod of the given revision. The upgrade must not start earlier, because it
@@ -77,28 +77,28 @@ func awaitRevisions(
 	ctx context.Context, session *step.Session, runner *restart.Runner, nodes roster.Ordinals, revision func(ordinal int) string,
 ) error {
 	return session.Wait(ctx, "pods with the previous revision",
-		successorLimit, 500*time.Millisecond, func(ctx context.Context) (step.Outcome, error) {
+		replacementPodTimeout, 500*time.Millisecond, func(ctx context.Context) (step.PollResult, error) {
 			units, err := session.Workload.List(ctx)
 			return step.DoneIf(err == nil && !slices.ContainsFunc(nodes, func(o int) bool {
-				return units.Each[o].Revision != revision(o)
-			}), runner.Names(nodes)), err
+				return units.ByOrdinal[o].PodRevision != revision(o)
+			}), runner.JoinNames(nodes)), err
 		})
 }
 
 // failsWithNewTemplate reports whether a restarted pod cannot start with its new template, and the upgrade is not the
 // cause.
-func failsTrial(pendingWork *v1alpha1.Transition, unit workload.Unit, upgrade v1alpha1.UpgradeSpec) bool {
-	hasUnverifiedTemplate := transition.RevertibleTrial(pendingWork) && unit.Revision == pendingWork.ToRevision
-	return hasUnverifiedTemplate && workload.Trouble(unit.Pod) != "" && !restart.ExitedFor(unit.Pod, []v1alpha1.UpgradeSpec{upgrade})
+func failsWithNewTemplate(pendingWork *v1alpha1.Transition, unit workload.NodeState, upgrade v1alpha1.UpgradeSpec) bool {
+	hasUnverifiedTemplate := transition.IsRestartWithRollback(pendingWork) && unit.PodRevision == pendingWork.ToRevision
+	return hasUnverifiedTemplate && workload.StartupProblem(unit.Pod) != "" && !restart.HasExitedForUpgrade(unit.Pod, []v1alpha1.UpgradeSpec{upgrade})
 }
 
 // ignoreUnlessFatal logs and ignores the failure of work that a later run can repeat. It returns the error if the run is
 // cancelled, has lost the lock, or can retry.
-func tolerate(ctx context.Context, session *step.Session, err error, work string) error {
+func ignoreUnlessFatal(ctx context.Context, session *step.Session, err error, work string) error {
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
-	if fault.Is(err, fault.LockLost) || fault.Is(err, fault.Transient) {
+	if fault.HasCode(err, fault.LockLost) || fault.HasCode(err, fault.Transient) {
 		return err
 	}
 	session.Log.Warn(work+" is unfinished", "error", err)
@@ -107,7 +107,7 @@ func tolerate(ctx context.Context, session *step.Session, err error, work string
 
 // finishPreviousUpgrade upgrades the nodes that are still halted for the upgrade before next. This is the last chance,
 // because no run can give them that upgrade's binary once next has started.
-func finishPrevious(ctx context.Context, session *step.Session, runner *restart.Runner, handovers Handovers, next chain.Upgrade) error {
+func finishPreviousUpgrade(ctx context.Context, session *step.Session, runner *restart.Runner, handovers Handovers, next chain.Upgrade) error {
 	vnet := session.Network
 	entry := network.UpgradeEntry(vnet, next.Name)
 	if network.UpgradeRecord(vnet, next.Name) != nil || entry == nil {
@@ -121,44 +121,44 @@ func finishPrevious(ctx context.Context, session *step.Session, runner *restart.
 	previous := chain.Upgrade{Name: record.Name, Height: record.Height}
 	// A user may have put the image for next into a pod template already. That template must not be overwritten.
 	hasOtherImage := func(o int) bool {
-		return observed.Units.Each[o].Image != record.Image && observed.leftOut(o, record.Image) == ""
+		return observed.Units.ByOrdinal[o].TemplateImage != record.Image && observed.exclusionReason(o, record.Image) == ""
 	}
-	lateNodes := slices.DeleteFunc(observed.included(observed.Units.AskedNodes(), record.Image), func(o int) bool {
-		return rollout.PodPredates(vnet, observed.Units.Each[o]) == nil || !observed.halted(ctx, o, previous)
+	lateNodes := slices.DeleteFunc(observed.includedNodes(observed.Units.ExpectedNodes(), record.Image), func(o int) bool {
+		return rollout.UpgradeThatOutdatesPod(vnet, observed.Units.ByOrdinal[o]) == nil || !observed.hasHaltedFor(ctx, o, previous)
 	})
 	switch {
-	case len(lateNodes) == 0 || slices.ContainsFunc(observed.Units.AskedNodes(), hasOtherImage):
+	case len(lateNodes) == 0 || slices.ContainsFunc(observed.Units.ExpectedNodes(), hasOtherImage):
 	case observed.Head > 0 && observed.Head < next.Height:
 		const requestedByUser = false
-		_, err = deploy(ctx, session, runner, handovers, previous, step.Limit{}, requestedByUser)
+		_, err = deploy(ctx, session, runner, handovers, previous, step.WaitLimit{}, requestedByUser)
 	default:
-		err = replaceUnproven(ctx, session, runner, observed.Units, lateNodes)
+		err = replaceWithoutVerifying(ctx, session, runner, observed.Units, lateNodes)
 	}
-	return tolerate(ctx, session, err, Describe(previous.Name, previous.Height))
+	return ignoreUnlessFatal(ctx, session, err, Describe(previous.Name, previous.Height))
 }
 
 // replaceWithoutVerifying gives nodes the binary of the previous upgrade while the chain is halted for the next one. It
 // cannot wait for their signatures, because there are no new blocks. The nodes then halt for the next upgrade, whose
 // run verifies them.
-func replaceUnproven(
-	ctx context.Context, session *step.Session, runner *restart.Runner, units *workload.Units, lateNodes roster.Ordinals,
+func replaceWithoutVerifying(
+	ctx context.Context, session *step.Session, runner *restart.Runner, units *workload.NodeStates, lateNodes roster.Ordinals,
 ) error {
 	lateNodes = slices.DeleteFunc(lateNodes, func(ordinal int) bool {
-		return rollout.NextPredates(session.Network, units.Each[ordinal]) != nil || refuseStart(ctx, session, ordinal) != nil
+		return rollout.UpgradeThatOutdatesNextPod(session.Network, units.ByOrdinal[ordinal]) != nil || checkMayStart(ctx, session, ordinal) != nil
 	})
-	var pods []gate.Order
+	var pods []gate.PodDeletion
 	batch := map[int]*v1alpha1.Transition{}
 	for _, ordinal := range lateNodes {
-		pods = append(pods, gate.Order{Ordinal: ordinal, Pod: units.Each[ordinal].Pod, Revision: units.Each[ordinal].Next})
-		if takesTransition(session, session.Network, units, ordinal) {
-			batch[ordinal] = gate.Supersede(session.Network, units, ordinal, v1alpha1.TransitionUpgrade, session.Network.Status.Upgrades[0].Height)
+		pods = append(pods, gate.PodDeletion{Ordinal: ordinal, Pod: units.ByOrdinal[ordinal].Pod, Revision: units.ByOrdinal[ordinal].NextPodRevision})
+		if needsUpgradeTransition(session, session.Network, units, ordinal) {
+			batch[ordinal] = gate.NewSupersedingTransition(session.Network, units, ordinal, v1alpha1.TransitionUpgrade, session.Network.Status.Upgrades[0].Height)
 		}
 	}
-	if err := runner.Begin(ctx, batch); err != nil {
+	if err := runner.BeginTransitions(ctx, batch); err != nil {
 		return err
 	}
-	if err := runner.Stop(ctx, gate.Request{Purpose: admission.Upgrade, Orders: pods, Units: units}); err != nil {
+	if err := runner.Stop(ctx, gate.StopRequest{Purpose: admission.Upgrade, Deletions: pods, NodeStates: units}); err != nil {
 		return err
 	}
-	return awaitRevisions(ctx, session, runner, lateNodes, func(ordinal int) string { return units.Each[ordinal].Next })
+	return awaitRevisions(ctx, session, runner, lateNodes, func(ordinal int) string { return units.ByOrdinal[ordinal].NextPodRevision })
 }

@@ -26,35 +26,35 @@ import (
 
 // DefaultMigrationTimeout is the default of an upgrade's readyTimeout. It is long, because a store migration may take
 // long.
-const MigrationLimit = time.Hour
+const DefaultMigrationTimeout = time.Hour
 
 // Run deploys an upgrade. lateNodesLimit is how long to wait for nodes that are behind, once the other validators sign.
 func Run(
-	ctx context.Context, session *step.Session, runner *restart.Runner, handovers Handovers, upgrade chain.Upgrade, lateNodesLimit step.Limit,
+	ctx context.Context, session *step.Session, runner *restart.Runner, handovers Handovers, upgrade chain.Upgrade, lateNodesLimit step.WaitLimit,
 ) (step.Result, error) {
-	units, err := runner.Pause(ctx)
-	if err == nil && Incomplete(session.Network, units) {
-		err = finishPrevious(ctx, session, runner, handovers, upgrade)
+	units, err := runner.PauseRollouts(ctx)
+	if err == nil && IsIncomplete(session.Network, units) {
+		err = finishPreviousUpgrade(ctx, session, runner, handovers, upgrade)
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
 	result, err := deploy(ctx, session, runner, handovers, upgrade, lateNodesLimit, !session.Common.Resume)
 	if err == nil {
-		err = BypassHub(ctx, session, runner)
+		err = AddSecondPeerPath(ctx, session, runner)
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
-	message := fmt.Sprintf("%s; longest gap between blocks %s", describeSigning(result.Signing), runner.Gap.Round(100*time.Millisecond))
+	message := fmt.Sprintf("%s; longest gap between blocks %s", describeSigning(result.SigningValidators), runner.LongestBlockGap.Round(100*time.Millisecond))
 	if result.Skipped {
 		message = "the chain has skipped the upgrade; " + message
 	}
-	for _, ordinal := range result.Behind {
-		message += "; not upgraded yet: " + session.Order.Name(ordinal)
+	for _, ordinal := range result.NodesNotUpgraded {
+		message += "; not upgraded yet: " + session.Layout.Name(ordinal)
 	}
-	session.Event(ctx, network.Normal, "Upgraded", fmt.Sprintf("upgrade %q at height %d: %s", result.Upgrade.Name, result.Upgrade.Height, message))
-	return step.Result{Message: message, Outputs: map[string]string{"restarted": strconv.Itoa(result.Replaced)}}, nil
+	session.RecordEvent(ctx, network.EventNormal, "Upgraded", fmt.Sprintf("upgrade %q at height %d: %s", result.Upgrade.Name, result.Upgrade.Height, message))
+	return step.Result{Message: message, Outputs: map[string]string{"restarted": strconv.Itoa(result.ReplacedPods)}}, nil
 }
 
 func describeSigning(validators int) string {
@@ -69,18 +69,18 @@ func describeSigning(validators int) string {
 
 // Finish continues after an interrupted upgrade: it waits until the nodes in batch that already have the new binary
 // sign. It leaves the other nodes alone, because only a run of the upgrade command replaces their pods.
-func Finish(ctx context.Context, session *step.Session, runner *restart.Runner, batch roster.Ordinals, units *workload.Units) error {
+func Finish(ctx context.Context, session *step.Session, runner *restart.Runner, batch roster.Ordinals, units *workload.NodeStates) error {
 	replaced := slices.DeleteFunc(slices.Clone(batch), func(o int) bool {
-		return rollout.PodPredates(session.Network, units.Each[o]) != nil || gate.Untouched(units.Each[o], runner.Pending(o))
+		return rollout.UpgradeThatOutdatesPod(session.Network, units.ByOrdinal[o]) != nil || gate.OldPodStillExists(units.ByOrdinal[o], runner.PendingTransition(o))
 	})
 	if len(replaced) == 0 {
 		return nil
 	}
-	runner.Proven = func(ctx context.Context, verified roster.Ordinals) error {
+	runner.BeforeComplete = func(ctx context.Context, verified roster.Ordinals) error {
 		return markApplied(ctx, session, runner, verified)
 	}
-	defer func() { runner.Proven = nil }()
-	return runner.Conclude(ctx, replaced, nil)
+	defer func() { runner.BeforeComplete = nil }()
+	return runner.VerifyOrRollBack(ctx, replaced, nil)
 }
 
 // markApplied marks the newest upgrade as applied. It runs before the last transitions (the status records of
@@ -88,14 +88,14 @@ func Finish(ctx context.Context, session *step.Session, runner *restart.Runner, 
 // refuses to run while an upgrade is not applied, and upgrade replaces no pod that lacks a transition.
 func markApplied(ctx context.Context, session *step.Session, runner *restart.Runner, verified roster.Ordinals) error {
 	started := session.Network.Status.Upgrades
-	if len(started) == 0 || len(roster.WithoutFollowers(transitions(session.Network)).Without(verified)) > 0 ||
-		runner.Last.Height <= started[0].Height+1 {
+	if len(started) == 0 || len(roster.WithoutFollowers(nodesBeingUpgraded(session.Network)).Without(verified)) > 0 ||
+		runner.LastCensus.Height <= started[0].Height+1 {
 		return nil
 	}
 	record := started[0].DeepCopy()
-	if err := confirmApplied(ctx, session, runner.Last, record); err != nil {
+	if err := confirmApplied(ctx, session, runner.LastCensus, record); err != nil {
 		return err
 	}
 	record.Applied = true
-	return runner.Record(ctx, func(vnet *v1alpha1.ValidatorNetwork) { network.SetUpgradeRecord(vnet, *record) })
+	return runner.UpdateStatus(ctx, func(vnet *v1alpha1.ValidatorNetwork) { network.SetUpgradeRecord(vnet, *record) })
 }

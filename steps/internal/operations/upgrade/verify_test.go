@@ -21,17 +21,17 @@ func TestATimedOutUpgradeConcludesOnlyOnCurrentSignatures(t *testing.T) {
 	}{
 		"a few polls have failed": {signing: 4, age: 5 * time.Second, want: true},
 		"no node responds":        {signing: 4, age: time.Minute},
-		"the chain has halted":    {signing: 4, lastBlock: steptest.LongAgo},
+		"the chain has halted":    {signing: 4, lastBlock: steptest.LongPastHeight},
 		"no validator has signed": {},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			f.LastBlock = c.lastBlock
-			g := restart.New(f.Session(t), steptest.Patience)
-			_, err := g.Census(t.Context())
+			g := restart.New(f.Session(t), steptest.DefaultTimeouts)
+			_, err := g.TakeCensus(t.Context())
 			require.NoError(t, err)
 			time.Sleep(c.age) // virtual time
-			w := waiter{deployment: &deployment{gate: g}, counted: action{signing: c.signing}}
-			require.Equal(t, c.want, w.othersSign())
+			w := actionWaiter{upgradeRun: &upgradeRun{runner: g}, lastSignatureCount: nextAction{signingCount: c.signing}}
+			require.Equal(t, c.want, w.areUpgradedValidatorsSigning())
 		})
 	}
 }
@@ -44,17 +44,17 @@ func TestAnUpgradeReconnectsABystanderOnlyOnAHaltedChain(t *testing.T) {
 		"a witness reports further blocks": {stopped: true, outside: true},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			f.Validators[0].Isolated, f.Validators[0].Signs = true, steptest.Never
+			f.Validators[0].HasNoPeers, f.Validators[0].Signs = true, steptest.NeverSigns
 			s := f.Session(t)
 			units, err := s.Workload.List(t.Context())
 			require.NoError(t, err)
-			d := &deployment{s: s, gate: restart.New(s, steptest.Patience), proof: gate.NewProof(s, steptest.Patience)}
-			d.record.Height = steptest.Height
-			w := waiter{deployment: d, stopped: c.stopped, effects: &gate.Effects{}}
-			outcome, err := w.prove(t.Context(), &Facts{Units: units, Outside: c.outside}, nil)
+			d := &upgradeRun{session: s, runner: restart.New(s, steptest.DefaultTimeouts), proof: gate.NewVerifier(s, steptest.DefaultTimeouts)}
+			d.record.Height = steptest.StartHeight
+			w := actionWaiter{upgradeRun: d, getsNoBlocks: c.stopped, effects: &gate.PodActions{}}
+			outcome, err := w.verifyUpgradedNodes(t.Context(), &Observation{Units: units, FromExternalNode: c.outside}, nil)
 			require.NoError(t, err)
 			require.False(t, outcome.Done)
-			require.Equal(t, c.want, d.gate.Reconnecting(), outcome.Waiting)
+			require.Equal(t, c.want, d.runner.IsReconnecting(), outcome.WaitingFor)
 		})
 	}
 }

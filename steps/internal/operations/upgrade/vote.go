@@ -21,21 +21,21 @@ type voter struct {
 	keys  keys.Validator // with the operator key
 	power int64
 	// hasVoted is true once the chain has recorded the vote. Until then, failure is the error of the last attempt.
-	recorded bool
+	hasVoted bool
 	failure  error
 }
 
 // sendVotes sends the missing votes concurrently, because the voting period may be only a few blocks. The session
 // must hold the lock.
-func (vote *ballot) sendVotes(ctx context.Context) error {
-	return vote.s.Transact(ctx, v1alpha1.TxVote, func(origin chain.Origin) error {
+func (vote *proposalVote) sendVotes(ctx context.Context) error {
+	return vote.session.SendRecordedTransactions(ctx, v1alpha1.TxVote, func(origin chain.Origin) error {
 		var senders sync.WaitGroup
 		missing := vote.missingVoters()
 		receipts := make([]chain.Receipt, len(missing))
 		for i, v := range missing {
 			senders.Go(func() {
-				receipts[i], v.failure = vote.adapter.Vote(ctx, chain.VoteRequest{Keys: v.keys, Proposal: vote.id, Origin: origin})
-				v.recorded = v.failure == nil
+				receipts[i], v.failure = vote.adapter.Vote(ctx, chain.VoteRequest{Keys: v.keys, Proposal: vote.proposalID, Origin: origin})
+				v.hasVoted = v.failure == nil
 			})
 		}
 		senders.Wait()
@@ -43,62 +43,62 @@ func (vote *ballot) sendVotes(ctx context.Context) error {
 	})
 }
 
-func (vote *ballot) reportVotes(voters []*voter, receipts []chain.Receipt) error {
+func (vote *proposalVote) reportVotes(voters []*voter, receipts []chain.Receipt) error {
 	sent := 0
 	for i, v := range voters {
-		title := vote.s.Order.Title(v.keys.Ordinal)
+		title := vote.session.Layout.DisplayName(v.keys.Ordinal)
 		switch {
 		// These errors affect only one vote, so the run continues. The other votes or a retry may still pass the
 		// proposal, and the run must then be alive to deploy the upgrade.
-		case fault.Is(v.failure, fault.Chain), fault.Is(v.failure, fault.TimedOut):
-			vote.s.Log.Warn("the vote of "+title+" has failed", "error", v.failure)
+		case fault.HasCode(v.failure, fault.Chain), fault.HasCode(v.failure, fault.TimedOut):
+			vote.session.Log.Warn("the vote of "+title+" has failed", "error", v.failure)
 		case v.failure != nil:
-			return fault.Wrap(v.failure, "%s cannot vote for proposal %d", title, vote.id)
+			return fault.Wrap(v.failure, "%s cannot vote for proposal %d", title, vote.proposalID)
 		case receipts[i].Sent:
 			sent++
 		}
 	}
 	if sent > 0 {
-		vote.s.Log.Info(fmt.Sprintf("%s voted yes on proposal %d", plan.Count(sent, "validator"), vote.id))
+		vote.session.Log.Info(fmt.Sprintf("%s voted yes on proposal %d", plan.CountNoun(sent, "validator"), vote.proposalID))
 	}
 	return nil
 }
 
-func (vote *ballot) missingVoters() []*voter {
-	return slices.DeleteFunc(slices.Clone(vote.voters), func(v *voter) bool { return v.recorded })
+func (vote *proposalVote) missingVoters() []*voter {
+	return slices.DeleteFunc(slices.Clone(vote.voters), func(v *voter) bool { return v.hasVoted })
 }
 
 // lacksVotes reports whether the recorded votes are too few to pass the proposal alone.
-func (vote *ballot) lacksVotes() bool {
-	power := vote.power
+func (vote *proposalVote) lacksVotes() bool {
+	power := vote.voterPower
 	for _, v := range vote.missingVoters() {
 		power -= v.power
 	}
-	return !vote.rules.PassesAlone(power, vote.totalPower)
+	return !vote.rules.GuaranteesPassage(power, vote.totalPower)
 }
 
 // repeatVotes sends the missing votes again if the proposal needs them. A vote that fails in its block costs
 // a fee, so the pause between the attempts doubles, up to a tenth of the voting period.
-func (vote *ballot) repeatVotes(ctx context.Context) error {
-	if !vote.lacksVotes() || vote.s.Now().Before(vote.repeatAt) {
+func (vote *proposalVote) repeatVotes(ctx context.Context) error {
+	if !vote.lacksVotes() || vote.session.Now().Before(vote.nextRetryAt) {
 		return nil
 	}
 	const noLockWait = 0
-	err := vote.s.WithLock(ctx, noLockWait, vote.sendVotes)
-	if fault.Is(err, fault.LockBusy) {
-		vote.s.Log.Warn("cannot repeat the missing votes yet", "error", err)
+	err := vote.session.WithLock(ctx, noLockWait, vote.sendVotes)
+	if fault.HasCode(err, fault.LockBusy) {
+		vote.session.Log.Warn("cannot repeat the missing votes yet", "error", err)
 		return nil
 	}
-	vote.repeatPause = min(max(2*vote.repeatPause, time.Second), vote.rules.Period/10)
-	vote.repeatAt = vote.s.Now().Add(vote.repeatPause)
+	vote.retryDelay = min(max(2*vote.retryDelay, time.Second), vote.rules.Period/10)
+	vote.nextRetryAt = vote.session.Now().Add(vote.retryDelay)
 	return err
 }
 
 // describeMissingVotes names the validators whose votes the chain lacks.
-func (vote *ballot) describeMissingVotes() string {
+func (vote *proposalVote) describeMissingVotes() string {
 	var names []string
 	for _, v := range vote.missingVoters() {
-		names = append(names, vote.s.Order.Title(v.keys.Ordinal))
+		names = append(names, vote.session.Layout.DisplayName(v.keys.Ordinal))
 	}
-	return "the chain did not record the vote of " + fault.Names(names)
+	return "the chain did not record the vote of " + fault.JoinNames(names)
 }

@@ -23,7 +23,7 @@ var sdkVoteRules = chain.VoteRules{Quorum: big.NewRat(1, 3), Threshold: big.NewR
 
 // fakeGovernance lists proposals, and adds those of the account "own".
 type fakeGovernance struct {
-	chain.Proposer
+	chain.UpgradeProposer
 	proposals []chain.ProposalRecord
 	// cannotVote has the error of a validator's preflight, by ordinal.
 	cannotVote map[int]error
@@ -82,9 +82,9 @@ func TestWhichUpgradeNeedsAVote(t *testing.T) {
 		"the chain has applied the name": {appliedAt: 400, refusal: "already took place at height 400"},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			f.Network.Status.Upgrades, f.UpgradedAt = c.started, c.appliedAt
+			f.Network.Status.Upgrades, f.UpgradeHeight = c.started, c.appliedAt
 			s := f.Session(t)
-			facts := &Facts{Units: &workload.Units{}, Head: steptest.Height, upgrader: fakeUpgradeHistory{UpgradeHistory: s.Adapter.(chain.UpgradeHistory)}}
+			facts := &Observation{Units: &workload.NodeStates{}, Head: steptest.StartHeight, upgrader: fakeUpgradeHistory{UpgradeHistory: s.Adapter.(chain.UpgradeHistory)}}
 			if c.planned != "" {
 				facts.Planned = chain.Upgrade{Name: c.planned, Height: 2000}
 			}
@@ -103,7 +103,7 @@ func TestWhichUpgradeNeedsAVote(t *testing.T) {
 }
 
 type fakeUpgradeHistory struct {
-	chain.Upgrader
+	chain.UpgradePlanReporter
 	chain.UpgradeHistory
 }
 
@@ -122,19 +122,19 @@ func TestANetworkProposesOnlyWhatItCanPassAlone(t *testing.T) {
 		"one has no operator key":        {cannotVote: map[int]error{0: keyless}, voters: 4},
 		"one is leaving":                 {leaving: true, voters: 4},
 		"too many cannot vote":           {cannotVote: map[int]error{0: poor, 1: keyless}, refusal: "validator-0 cannot vote: insufficient funds"},
-		"external validators could veto": {external: 3 * steptest.Power, refusal: "can veto"},
+		"external validators could veto": {external: 3 * steptest.VotingPower, refusal: "can veto"},
 		"a preflight has no answer":      {cannotVote: map[int]error{0: fault.New(fault.Transient, "no response")}, refusal: "no response"},
 		"the network signs offline":      {offline: true, refusal: "signs offline"},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			f.External, f.Network.Spec.Keys.Offline = c.external, c.offline
+			f.ExternalPower, f.Network.Spec.Keys.Offline = c.external, c.offline
 			s := f.Session(t)
-			found, err := s.Take(t.Context(), census.Options{})
+			found, err := s.TakeCensus(t.Context(), census.Options{})
 			require.NoError(t, err)
 			if c.leaving {
-				found.Get(0).Record.Status = chain.Unstaking
+				found.Get(0).StakingRecord.Status = chain.Unstaking
 			}
-			b := &ballot{s: s, adapter: &fakeGovernance{cannotVote: c.cannotVote}, rules: sdkVoteRules}
+			b := &proposalVote{session: s, adapter: &fakeGovernance{cannotVote: c.cannotVote}, rules: sdkVoteRules}
 			err = b.findVoters(t.Context(), found, Target{})
 			if c.refusal != "" {
 				require.ErrorContains(t, err, c.refusal)
@@ -174,10 +174,10 @@ func TestTheValidatorsVoteOnlyForTheirOwnProposal(t *testing.T) {
 		"an earlier run's was cancelled":    {proposal: ownProposal(chain.ProposalPassed, "earlier")},
 		"another account's lacks a deposit": {proposal: foreign(ownProposal(chain.InDepositPeriod, ""))},
 	} {
-		b := &ballot{s: &step.Session{}, adapter: &fakeGovernance{proposals: []chain.ProposalRecord{c.proposal}}, upgrade: chain.Upgrade{Name: "v2"}, accounts: []string{"own"}}
-		b.s.Common.RunUID = steptest.RunUID
+		b := &proposalVote{session: &step.Session{}, adapter: &fakeGovernance{proposals: []chain.ProposalRecord{c.proposal}}, upgrade: chain.Upgrade{Name: "v2"}, accounts: []string{"own"}}
+		b.session.Common.RunUID = steptest.RunUID
 		err := b.findProposal(t.Context())
-		require.Equal(t, c.adopted, b.id != 0, name)
+		require.Equal(t, c.adopted, b.proposalID != 0, name)
 		if c.refusal == "" {
 			require.NoError(t, err, name)
 		} else {
@@ -191,11 +191,11 @@ func TestAProposalIsSubmittedOnce(t *testing.T) {
 	for name, c := range map[string]struct{ adopted, votedFor uint64 }{"a first run": {0, 8}, "a repeated run": {7, 7}} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			governance := &fakeGovernance{}
-			b := &ballot{
-				s: f.Session(t), adapter: governance, id: c.adopted, upgrade: chain.Upgrade{Name: "v2"}, accounts: []string{"own"}, voters: []*voter{{}},
-				plan: &plan.Plan{Rolling: &plan.Rolling{Upgrade: &plan.Upgrading{}}},
+			b := &proposalVote{
+				session: f.Session(t), adapter: governance, proposalID: c.adopted, upgrade: chain.Upgrade{Name: "v2"}, accounts: []string{"own"}, voters: []*voter{{}},
+				plan: &plan.Plan{RollingRestart: &plan.RollingRestart{Upgrade: &plan.Upgrade{}}},
 			}
-			require.NoError(t, b.cast(t.Context()))
+			require.NoError(t, b.proposeAndVote(t.Context()))
 			require.Equal(t, []uint64{c.votedFor}, governance.votedFor)
 		})
 	}
@@ -204,8 +204,8 @@ func TestAProposalIsSubmittedOnce(t *testing.T) {
 func TestVotesAreRepeatedOnlyWhileTheProposalNeedsThem(t *testing.T) {
 	t.Parallel()
 	for missing, want := range map[int]bool{1: false, 2: true} {
-		voters := slices.Concat(slices.Repeat([]*voter{{power: 1}}, missing), slices.Repeat([]*voter{{power: 1, recorded: true}}, 5-missing))
-		b := &ballot{rules: sdkVoteRules, voters: voters, power: 5, totalPower: 5}
+		voters := slices.Concat(slices.Repeat([]*voter{{power: 1}}, missing), slices.Repeat([]*voter{{power: 1, hasVoted: true}}, 5-missing))
+		b := &proposalVote{rules: sdkVoteRules, voters: voters, voterPower: 5, totalPower: 5}
 		require.Equal(t, want, b.lacksVotes(), "%d of 5 votes are missing", missing)
 	}
 }

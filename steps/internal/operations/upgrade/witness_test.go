@@ -23,8 +23,8 @@ func (w fakeWitness) Node(context.Context, chain.Endpoint) (chain.Node, error) {
 	return chain.Node{Height: w.height}, nil
 }
 
-func (w fakeWitness) Inspect(context.Context, chain.Endpoint) (chain.Inspection, error) {
-	return chain.Inspection{Height: w.height}, nil
+func (w fakeWitness) Inspect(context.Context, chain.Endpoint) (chain.NodeInspection, error) {
+	return chain.NodeInspection{Height: w.height}, nil
 }
 
 func TestWhenAWitnessReportsThePlan(t *testing.T) {
@@ -42,16 +42,16 @@ func TestWhenAWitnessReportsThePlan(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := &step.Session{Taker: census.Taker{
+			s := &step.Session{Collector: census.Collector{
 				Network: &v1alpha1.ValidatorNetwork{Status: v1alpha1.ValidatorNetworkStatus{Height: 300}},
 				Adapter: fakeWitness{height: c.witness}, Witnesses: []census.Witness{{Number: 1, Endpoint: "http://witness"}},
 			}}
-			f := &Facts{Head: c.own, s: s, upgrader: fakeUpgrader{plan: v2}}
+			f := &Observation{Head: c.own, session: s, upgrader: fakeUpgrader{plan: v2}}
 			if c.haltHeight > 0 {
-				f.upgrader = haltPlanner{f.upgrader, s.Adapter, []v1alpha1.UpgradeSpec{{Name: "halt", HaltHeight: c.haltHeight}}, nil}
+				f.upgrader = haltHeightPlanSource{f.upgrader, s.Adapter, []v1alpha1.UpgradeSpec{{Name: "halt", HaltHeight: c.haltHeight}}, nil}
 			}
-			require.NoError(t, f.consultWitnesses(t.Context()))
-			require.Equal(t, c.outside, f.Outside)
+			require.NoError(t, f.consultExternalNodes(t.Context()))
+			require.Equal(t, c.outside, f.FromExternalNode)
 			require.Equal(t, c.outside, f.Planned.Height > 0)
 		})
 	}

@@ -10,8 +10,8 @@ import (
 
 // fundedGenesis has the network's accounts and settings, and no stake.
 func fundedGenesis(defaults []byte, of genesis.Network) ([]byte, error) {
-	of.Staked = 0
-	text, _, err := genesis.Make(defaults, of)
+	of.StakedCount = 0
+	text, _, err := genesis.Build(defaults, of)
 	return text, err
 }
 
@@ -34,21 +34,21 @@ func authorityGenesis(defaults []byte, of genesis.Network) ([]byte, error) {
 
 // unequalGenesis stakes each validator with its own voting power. unit has the zeros of the power reduction.
 func unequalGenesis(defaults []byte, of genesis.Network, powers []string, unit string) ([]byte, error) {
-	if len(powers) != of.Staked || len(powers) > len(of.Validators) {
-		return nil, fmt.Errorf("-powers has %d values for %d validators and %d accounts", len(powers), of.Staked, len(of.Validators))
+	if len(powers) != of.StakedCount || len(powers) > len(of.Validators) {
+		return nil, fmt.Errorf("-powers has %d values for %d validators and %d accounts", len(powers), of.StakedCount, len(of.Validators))
 	}
 	text, err := fundedGenesis(defaults, of)
 	if err != nil {
 		return nil, err
 	}
-	g, err := genesis.Read(text)
+	g, err := genesis.Parse(text)
 	if err != nil {
 		return nil, err
 	}
-	for i, v := range of.Validators[:of.Staked] {
+	for i, v := range of.Validators[:of.StakedCount] {
 		tx, err := of.Chain.GenesisTx(v.Keys, cosmos.GenesisStake{Moniker: v.Name, Amount: powers[i] + unit + of.Denom, Fee: of.Fee, MinCommission: g.MinCommission(), KeyType: of.KeyType})
 		if err == nil {
-			err = g.Stake(tx)
+			err = g.AddGenTx(tx)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("stake %s: %w", v.Name, err)

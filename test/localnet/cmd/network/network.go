@@ -66,7 +66,7 @@ func (o options) make(ctx context.Context) (*network, error) {
 	}
 	made := &network{}
 	of := genesis.Network{
-		Chain: adapter, Denom: o.denom, Staked: o.validators, Stake: power + unit + o.denom, Funds: []genesis.Coin{{Denom: o.denom, Amount: balance + unit}}, KeyType: o.keyType, Fee: o.fee, Settings: o.state(defaults),
+		Chain: adapter, Denom: o.denom, StakedCount: o.validators, Stake: power + unit + o.denom, ValidatorBalance: []genesis.Coin{{Denom: o.denom, Amount: balance + unit}}, KeyType: o.keyType, Fee: o.fee, Settings: o.state(defaults),
 	}
 	for i := range o.accounts {
 		content, err := genesis.NewKeys(entropy)
@@ -78,7 +78,7 @@ func (o options) make(ctx context.Context) (*network, error) {
 		if err != nil {
 			return nil, err
 		}
-		v, err := genesis.Describe(adapter, name, k, content[genesis.NodeEntry])
+		v, err := genesis.NewValidator(adapter, name, k, content[genesis.NodeEntry])
 		if err != nil {
 			return nil, err
 		}
@@ -93,7 +93,7 @@ func (o options) make(ctx context.Context) (*network, error) {
 	case o.powers != "":
 		made.genesis, err = unequalGenesis(defaults, of, strings.Split(o.powers, ","), unit)
 	default:
-		made.genesis, _, err = genesis.Make(defaults, of)
+		made.genesis, _, err = genesis.Build(defaults, of)
 	}
 	return made, err
 }
@@ -105,7 +105,7 @@ func (o options) defaults(ctx context.Context) ([]byte, error) {
 		return nil, fmt.Errorf("make genesis: %w", err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	if err := node.DefaultGenesis(ctx, node.Config{Program: o.program, Init: []string{"init"}, Memory: dir, Settings: dir}, o.chainID, dir); err != nil {
+	if err := node.DefaultGenesis(ctx, node.Config{BinaryName: o.program, InitArgs: []string{"init"}, MemoryDir: dir, SettingsDir: dir}, o.chainID, dir); err != nil {
 		return nil, err
 	}
 	text, err := os.ReadFile(filepath.Join(dir, "genesis.json"))
@@ -141,7 +141,7 @@ func kvstoreGenesis(defaults []byte, of genesis.Network) ([]byte, error) {
 // consensusOf is the section of a genesis that lists the validators for CometBFT.
 func consensusOf(of genesis.Network) map[string]any {
 	var all []any
-	for _, v := range of.Validators[:of.Staked] {
+	for _, v := range of.Validators[:of.StakedCount] {
 		all = append(all, map[string]any{
 			"name": v.Name, "address": v.ConsensusAddress, "power": power,
 			"pub_key": map[string]any{"type": "tendermint/PubKeyEd25519", "value": []byte(v.Keys.Consensus)},
