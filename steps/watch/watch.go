@@ -234,24 +234,25 @@ func (w *watcher) runAsLeader(ctx context.Context) error {
 // reconcileLoop reconciles immediately, after each event, and periodically without an event, until ctx ends.
 func (w *watcher) reconcileLoop(ctx context.Context) {
 	w.requestReconcile()
-	timer := time.NewTimer(w.config.Resync)
-	defer timer.Stop()
+	due := time.Now().Add(w.config.Resync)
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-w.trigger:
-			if !sleep(ctx, w.config.Debounce) {
-				return
-			}
-		case <-timer.C:
+		case <-time.After(time.Until(due)):
+		}
+		// An event does not delay a reconciliation that is already due. The time decides this, because select chooses at
+		// random if both of its cases are ready.
+		if time.Now().Before(due) && !sleep(ctx, w.config.Debounce) {
+			return
 		}
 		select { // coalesce the events that arrived during the debounce
 		case <-w.trigger:
 		default:
 		}
 		r := w.reconcileAndObserve(ctx)
-		timer.Reset(w.logAndSchedule(ctx, r))
+		due = time.Now().Add(w.logAndSchedule(ctx, r))
 		// A repair has failed because of an outage. The same outage may have kept its backoff from being stored in the
 		// status, so wait here before the next attempt.
 		if fault.HasCode(r.Failure, fault.Transient) && !sleep(ctx, minErrorBackoff) {

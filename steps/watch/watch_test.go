@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/reconciler"
@@ -101,4 +102,15 @@ func TestTheWatcherReconcilesWhenABackoffEnds(t *testing.T) {
 	}
 	got := reconciliations(t, 30*time.Second, func(n int) (reconciler.Outcome, error) { return outcomes[n-1], nil })
 	require.Equal(t, []time.Duration{200 * ms, 2200 * ms, 12_200 * ms, 15_200 * ms}, got)
+}
+
+// The simulator replays a history only if the watcher's timing does not depend on the random choice of a select.
+func TestAnEventDoesNotDelayAReconciliationThatIsDue(t *testing.T) {
+	t.Parallel()
+	outage := func(int) (reconciler.Outcome, error) {
+		return reconciler.Outcome{Ending: reconciler.RepairFailed, Failure: fault.New(fault.Transient, "no route to host")}, nil
+	}
+	for range 30 {
+		require.Equal(t, []time.Duration{200 * ms, 2200 * ms}, reconciliations(t, 3*time.Second, outage, time.Second))
+	}
 }
