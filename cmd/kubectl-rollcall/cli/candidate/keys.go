@@ -24,6 +24,9 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/makegenesis"
 )
 
+// Annotation of a Secret names the candidate for which add-candidate generated it. A repeated command continues with those keys.
+const Annotation = roster.CandidateAnnotation
+
 // planKeys loads or generates the keys of each candidate, which is a new validator that a later scale-up will stake. Validators are identified
 // by their ordinal, their position in the order in which scale-ups add them.
 func (p *Plan) planKeys(ctx context.Context) error {
@@ -97,7 +100,7 @@ func (p *Plan) storedKeys(ctx context.Context, ordinal int) (data map[string][]b
 	case recorded != nil && chain.Status(recorded.State) == chain.Moved:
 		return nil, fault.New(fault.Config, "%s already exists, and its key has moved to another network", title).
 			WithAdvice("choose another name")
-	case found && secret.Annotations[roster.CandidateAnnotation] == name:
+	case found && secret.Annotations[Annotation] == name:
 		return secret.Data, nil
 	case recorded != nil && chain.Status(recorded.State).IsStaked():
 		return nil, fault.New(fault.Config, "%s already exists, and is staked", title).
@@ -164,7 +167,7 @@ func (p *Plan) readSecret(ctx context.Context, ordinal int, name string) (_ *cor
 
 // planSecret plans to create a Secret, with an annotation by which a repeated add-candidate recognizes it.
 func (p *Plan) planSecret(ordinal int, secret *corev1.Secret) {
-	metav1.SetMetaDataAnnotation(&secret.ObjectMeta, roster.CandidateAnnotation, p.order.Name(ordinal))
+	metav1.SetMetaDataAnnotation(&secret.ObjectMeta, Annotation, p.order.Name(ordinal))
 	cluster := p.order.Cluster(ordinal)
 	p.addEffect(func(ctx context.Context) error {
 		c := p.session.Clients.ForCluster(cluster)

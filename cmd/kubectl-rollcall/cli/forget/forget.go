@@ -34,8 +34,9 @@ type Plan struct {
 	Warnings []string
 	// Next is what the user should do afterwards.
 	Next remedy.Advice
+	// Voting is the number of validators that have voting power on the new chain, or 0 if it is unknown.
+	Voting int
 
-	validatorCount int32 // the validator count of the new chain; 0 if unknown
 	workloadEdits  []workload.Update
 	resyncRequests []resyncRequest
 }
@@ -58,12 +59,13 @@ func Prepare(ctx context.Context, s *step.Session) (*Plan, error) {
 	if p.Reset, err = proveReset(ctx, s, workloads, sets); err != nil {
 		return nil, err
 	}
-	p.validatorCount, err = countValidators(ctx, s, workloads, p.ChainID)
+	validatorCount, err := countValidators(ctx, s, workloads, p.ChainID)
 	if err != nil {
 		return nil, err
 	}
+	p.Voting = int(validatorCount)
 	afterReset := s.Network.DeepCopy()
-	network.ResetForNewChain(afterReset, p.validatorCount)
+	network.ResetForNewChain(afterReset, validatorCount)
 	p.describeChanges(s.Network, afterReset)
 	p.planWorkloads(s.Network, workloads, sets)
 	p.setNextStep(workloads, afterReset.Spec.Wanted)
@@ -167,7 +169,7 @@ func (p *Plan) resetStatus(ctx context.Context, s *step.Session) error {
 	}
 	message := "forgot the previous chain: " + p.Evidence
 	n, err := s.Store.Replace(ctx, s.LockHold.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
-		network.ResetForNewChain(n, p.validatorCount)
+		network.ResetForNewChain(n, int32(p.Voting))
 		op := s.OperationRecord(n.Spec.Wanted, s.LockHold.Token())
 		network.BeginOperation(n, op, s.Now())
 		network.CompleteOperation(n, op.Run.UID, op.Step, message, s.Now())
