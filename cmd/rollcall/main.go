@@ -1,5 +1,5 @@
-// Command rollcall contains every step. A step is one part of an operation, such as acquire-lock or stake, and runs in a container of a
-// Workflow or Job.
+// Command rollcall runs the steps of Rollcall's operations. A step is one part of an operation, such as acquire-lock or stake, and runs
+// in a container of a Workflow or Job.
 //
 // As with busybox, the image has one link to this binary for each step. The name of the link, or else the first argument, selects the step.
 // One binary is smaller to pull than several, because the steps share most of their dependencies.

@@ -14,8 +14,8 @@ import (
 // printLog prints the logs of the named steps, each of which runs in its own container of an Argo Workflow's pod. printLog itself runs in the
 // container "main", whose log Argo shows by default.
 //
-// It exits with 0 even if a step fails. Argo stops all containers when one fails, and decides on a retry from the first container that failed,
-// which must therefore be the step's container.
+// It exits with 0 even if a step fails. Argo stops all containers when one of them fails, and the exit code of the first failed
+// container determines whether Argo retries. That exit code must come from the step, not from printLog.
 func printLog(steps []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()

@@ -15,7 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// restoreVolume replaces the chain data on a chain node's volume. It runs in the Job that the operation resync creates. Unlike the other
+// restoreVolume replaces the chain data on a chain node's volume. It runs in the Job that the "resync" operation creates. Unlike the other
 // commands of this binary, it is not implemented as a step.Step, because its pod has no access to the Kubernetes API.
 func restoreVolume(args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)

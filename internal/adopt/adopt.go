@@ -1,5 +1,5 @@
-// Package adopt finds the chain nodes of a namespace and proposes the ValidatorNetwork, Role and
-// other objects with which Rollcall manages them.
+// Package adopt finds the chain nodes of a namespace and proposes the ValidatorNetwork, RBAC Role and other objects with which Rollcall
+// manages them.
 //
 // Propose only reads: it gets Kubernetes objects, and queries the chain nodes through the API server's proxy. Applying a proposal changes no
 // existing workload, Service or Secret, and sends no transaction. Propose does not see a chain node that has no pod or that the selector
@@ -27,14 +27,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Options are the user's choices. All may be omitted.
+// Options are the user's choices. Every field is optional.
 type Options struct {
 	// Network is the name of the ValidatorNetwork to create or extend.
 	Network string
 	// ChainID selects one of several chains in the namespace.
 	ChainID string
-	// Clusters names the Kubernetes clusters whose nodes are adopted, if the network spans several. The first
-	// becomes the default. The clients must reach all of them.
+	// Clusters names the Kubernetes clusters whose nodes are adopted, if the network spans several. The first cluster becomes
+	// spec.clusters.default. The kube.Clients passed to Propose must be able to reach every cluster.
 	Clusters []string
 	// Selector limits the pods that are queried.
 	Selector labels.Selector
@@ -56,12 +56,12 @@ type Options struct {
 	ClustersWithoutCRDs []string
 	// OperatorKeys holds the operator keys to store in Secrets, by node name.
 	OperatorKeys map[string]keys.Secret
-	// Stake and ChainOptions replace the proposed values of a new network.
+	// Stake and ChainOptions override the stake amount and the chain options that Propose detects. They apply only to a new network.
 	Stake        string
 	ChainOptions map[string]string
 }
 
-// Role specifies how the network treats a chain node.
+// Role specifies how the network treats a chain node. It is unrelated to an RBAC Role.
 type Role string
 
 // The roles.
@@ -86,7 +86,7 @@ type node struct {
 	isFuturePod bool
 	// extraNodes are the other nodes that use this node's remote signer. They are not in adoption.nodes.
 	extraNodes []*node
-	// signerGroup holds all nodes that use that signer, including this node. It is empty for a single node.
+	// signerGroup holds all nodes that use this node's remote signer, including this node. It is empty if no other node shares the key.
 	signerGroup       []*node
 	listedAsValidator bool // the existing network lists the pod as a validator's node
 	listedAsFollower  bool // the existing network lists the pod as a follower
@@ -119,8 +119,8 @@ type adoption struct {
 	inventories map[string]*inventory // by cluster
 	nodes       []*node
 	adapter     chain.Adapter
-	// outdatedReason is set if the installed CRDs or Rollcall are too old for followers, Deployments, and pods that
-	// a Kubernetes operator owns.
+	// outdatedReason is a message that names the installed component, the CRDs or Rollcall itself, that is too old. It is empty if both
+	// support followers, Deployments, and pods that a Kubernetes operator owns.
 	outdatedReason string
 	secrets        map[string]map[string][]byte // cache of Secret data, by CLUSTER/NAME
 
@@ -138,7 +138,7 @@ type adoption struct {
 	checker          restartcheck.Checker
 	recoveryHazards  hazard.Report // what would hinder an upgrade or a recovery
 	totalPower       int64
-	unpausedOrdinals []int // for each StatefulSet whose rollout can be paused, the ordinal of one of its nodes
+	unpausedOrdinals []int // one node's ordinal for each StatefulSet whose rollout is not paused yet, but can be
 }
 
 // Propose examines the namespace and returns the changes that adopting its chain nodes would make.
@@ -193,6 +193,7 @@ func runStages(ctx context.Context, stages ...func(context.Context) error) error
 // network.
 func (a *adoption) order() roster.Layout { return a.orderOf(a.network) }
 
+// orderOf returns the mapping between node names and ordinals for the network n.
 func (a *adoption) orderOf(n *v1alpha1.ValidatorNetwork) roster.Layout {
 	if a.sharedSet != nil {
 		return workload.NodeStatesOf(roster.LayoutOf(n), a.sharedSet).Layout

@@ -21,10 +21,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
+// The values of spec.chain.adapter that an adoption can propose.
 const cosmosAdapter, cometAdapter = "cosmos", "cometbft"
 
 // queryChain initializes the proposed ValidatorNetwork, and reads the staking record of each chain node. For a new network, it also detects
-// the adapter (the code that queries this kind of chain), the chain options, and the stake of later validators.
+// the adapter (the code that queries this kind of chain), the chain options, and the amount to stake for validators that are added later.
 func (a *adoption) queryChain(ctx context.Context) error {
 	if a.existing != nil {
 		a.network = a.existing.DeepCopy()

@@ -69,8 +69,9 @@ func (router podRouter) RoundTrip(r *http.Request) (*http.Response, error) {
 	return kube.PodProxyTransport{Clients: clients}.RoundTrip(r)
 }
 
-// readExisting checks that an existing network has exactly the member clusters of Options.Clusters. It then replaces a.existing, which is one
-// member's copy, with the newest state among all members.
+// readExisting rereads an existing network that spans several clusters. So far, a.existing is the copy from a single cluster, which
+// could be out of date, so readExisting replaces it with the newest state among all clusters. It returns an error unless
+// Options.Clusters names exactly the network's member clusters.
 func (a *adoption) readExisting(ctx context.Context) (err error) {
 	existing := a.existing
 	if existing == nil || existing.Spec.Clusters == nil && len(a.Clusters) == 0 {
@@ -103,8 +104,8 @@ func multiClusterStore(c *kube.Clients, name string) *network.Store {
 // checkNamesAcrossClusters returns an error if two managed chain nodes in different clusters have the same pod or StatefulSet name. Managed
 // nodes are validators, the nodes that --spare names, and the nodes that the network already lists.
 //
-// Any other node may repeat a name, for example a sentry, or a node to which a validator's key is about to move. Such a node is renamed to
-// NAME@CLUSTER.
+// An unmanaged node, such as a sentry or a node to which a validator's key is about to move, is allowed to have the same name as a
+// managed node in another cluster. The unmanaged node is then renamed to NAME@CLUSTER.
 func (a *adoption) checkNamesAcrossClusters(context.Context) error {
 	var managed, others []*node
 	for _, chainNode := range a.nodes {

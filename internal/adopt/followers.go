@@ -16,13 +16,14 @@ import (
 )
 
 // This file adopts followers: nodes without a stake, such as sentries and RPC nodes, that Rollcall restarts and
-// upgrades but never stakes. A follower also serves as a witness, whose RPC shows whether the chain produces blocks.
+// upgrades but never stakes. A follower is also listed as a witness: a node whose RPC Rollcall queries to find out whether the chain
+// produces blocks.
 
 // The CRD's limits of spec.workload.followers and spec.chain.witnesses.
 const maxFollowers, maxWitnesses = 256, 8
 
-// assignFollowers makes the remaining nodes followers. A node that cannot be a follower causes a warning, or an
-// error if the user has named it with --follower.
+// assignFollowers gives the role Follower to the nodes that are neither validators nor spares (unstaked nodes that a later scale-up can
+// stake). A node that cannot be a follower causes a warning, or an error if the user has named it with --follower.
 func (a *adoption) assignFollowers(context.Context) error {
 	named := map[*node]bool{}
 	for _, name := range a.Followers {
@@ -90,7 +91,9 @@ func (a *adoption) reasonNotFollower(chainNode *node, named bool) (reason string
 	return "", remedy.None
 }
 
-// isNameTaken reports whether a node could be confused with another node, even with a node that is not running.
+// isNameTaken reports whether another node has this node's name, or has a workload of the same name in another cluster. The check
+// includes the nodes that the existing network lists but that are not running. A name contains "@" if checkNamesAcrossClusters has
+// already found a conflict.
 func (a *adoption) isNameTaken(chainNode *node) bool {
 	if a.existing != nil {
 		order := a.orderOf(a.existing)

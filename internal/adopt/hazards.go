@@ -28,7 +28,8 @@ func (a *adoption) warn(message string, fix remedy.Advice) {
 }
 
 func (a *adoption) findHazards(ctx context.Context) error {
-	// Other errors are ignored, because the user may lack permission to read ServiceAccounts.
+	// The ServiceAccount "rollcall" shows that Rollcall is installed. Errors other than NotFound are ignored, because the user may lack
+	// permission to read ServiceAccounts.
 	_, err := a.clients.Kube.CoreV1().ServiceAccounts(a.namespace).Get(ctx, "rollcall", metav1.GetOptions{})
 	if apierrors.IsNotFound(err) || len(a.ClustersWithoutCRDs) > 0 {
 		a.warn("Rollcall is not installed in namespace "+a.namespace+", so no operation can run",
@@ -86,7 +87,8 @@ func (a *adoption) checkRestarts(ctx context.Context) {
 			remedy.Text("if a script starts Cosmovisor, set spec.workload.cosmovisor to true after the adoption"))
 	}
 	for _, result := range a.checker.Report(ctx, restartcheck.PossibleRestarts(workloads, workloads.ExpectedNodes())) {
-		// An inconclusive check is reported only if it concerns the node's data. The doctor command lists the others.
+		// An inconclusive check is reported only if it concerns the node's data. "kubectl rollcall doctor" lists the other inconclusive
+		// checks.
 		dataUnknown := result.Verdict == restartcheck.Unknown && result.Check == restartcheck.DataCheck
 		if result.Verdict >= restartcheck.Warning || dataUnknown {
 			a.warn(result.Text(), result.Advice)
@@ -94,6 +96,7 @@ func (a *adoption) checkRestarts(ctx context.Context) {
 	}
 }
 
+// checkWorkload warns about a workload that could make a validator double-sign, or that exposes its consensus key.
 func (a *adoption) checkWorkload(chainNode *node) {
 	ordinal, _ := a.workloads.Layout.Ordinal(chainNode.name)
 	// checkRestarts covers the Deployments that Rollcall restarts. This check is for a Deployment that Rollcall only observes.
@@ -112,6 +115,7 @@ func (a *adoption) checkWorkload(chainNode *node) {
 	}
 }
 
+// checkClaims warns about each PersistentVolumeClaim of the node that is at risk of being deleted.
 func (a *adoption) checkClaims(ctx context.Context, chainNode *node) error {
 	for _, volume := range chainNode.pod.Spec.Volumes {
 		if volume.PersistentVolumeClaim == nil {
@@ -145,7 +149,8 @@ func (a *adoption) checkSharedSet() {
 			a.warn(fmt.Sprintf("%s has no stake and is recorded as retired: a roll restarts it, and a scale-down may stop it", chainNode.name),
 				remedy.Text("to stake it instead, add --spare "+chainNode.name))
 		case chainNode.role == Spare && !chainNode.isFuturePod:
-			a.warn(fmt.Sprintf("spare %s runs in the validators' StatefulSet, so the network reports drift and is not Ready until it is staked", chainNode.name),
+			a.warn(
+				fmt.Sprintf("spare %s runs in the validators' StatefulSet, so the network reports drift and is not Ready until it is staked", chainNode.name),
 				remedy.New("after the adoption: %s", remedy.ScaleN()))
 		}
 	}

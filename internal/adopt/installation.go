@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
+// The possible results of findOutdatedComponent.
 const (
 	reasonOutdatedCRDs         = "the CRDs are older than this plugin"
 	reasonOutdatedInstallation = "the installation of Rollcall in this namespace is older than this plugin"
@@ -24,8 +25,8 @@ func upgradeRollcallAdvice() remedy.Advice {
 }
 
 // findOutdatedComponent describes the installed part of Rollcall that is too old for the spec that this version writes. It returns an empty
-// string if nothing is too old. The CRDs and the namespace's installation are checked separately, because they can have different versions:
-// all namespaces share the CRDs.
+// string if nothing is too old. The CRDs are cluster-wide, while each namespace has its own installation of Rollcall. Their versions
+// can therefore differ, and both are checked.
 func (a *adoption) findOutdatedComponent(ctx context.Context) string {
 	if a.HasOutdatedCRDs {
 		return reasonOutdatedCRDs

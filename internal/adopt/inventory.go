@@ -28,6 +28,7 @@ type inventory struct {
 	networks    []*v1alpha1.ValidatorNetwork
 }
 
+// takeInventory lists the objects of the namespace in every cluster, and checks whether the installed Rollcall is recent enough.
 func (a *adoption) takeInventory(ctx context.Context) error {
 	a.inventories = map[string]*inventory{}
 	for _, cluster := range a.clusters() {
@@ -90,7 +91,7 @@ func (in *inventory) read(ctx context.Context, clients *kube.Clients, hasCRDs bo
 	return err
 }
 
-// matchesOnly reports whether labels select a pod, and no other pod of the namespace.
+// matchesOnly reports whether selector matches the pod p, and no other pod of the namespace.
 func (in *inventory) matchesOnly(selector labels.Set, p *corev1.Pod) bool {
 	return selects(selector, p) && !slices.ContainsFunc(in.pods, func(other corev1.Pod) bool {
 		return other.Name != p.Name && selects(selector, &other)
@@ -101,9 +102,11 @@ func selects(selector labels.Set, p *corev1.Pod) bool {
 	return len(selector) > 0 && selector.AsSelectorPreValidated().Matches(labels.Set(p.Labels))
 }
 
+// networkResource is the name of the ValidatorNetwork resource, as error messages show it.
 const networkResource = "validatornetworks.rollcall.dev"
 
-// permissionError returns the API server's error in err if RBAC has denied a request, and otherwise nil.
+// permissionError returns the StatusError that err wraps if RBAC has denied the request. It returns nil for any other error, including
+// a denial by admission control, which has the same status Forbidden.
 func permissionError(err error) error {
 	status, ok := errors.AsType[*apierrors.StatusError](err)
 	if ok && apierrors.IsForbidden(status) && kube.AdmissionAdvice(status.Error()).IsEmpty() {

@@ -57,8 +57,8 @@ func (a *adoption) readSecret(ctx context.Context, cluster, name string) (map[st
 	return a.secrets[id], nil
 }
 
-// findKeys searches the Secrets and ConfigMaps that each pod references for the consensus key that its chain node reports. It skips the nodes
-// that the network will not list as validators, so that their Secrets are not read.
+// findKeys finds out where each chain node's consensus key is stored. It searches the Secrets and ConfigMaps that the node's pod
+// references. It skips the nodes that the network will not list as validators, so that their Secrets are not read.
 func (a *adoption) findKeys(ctx context.Context) (err error) {
 	for _, chainNode := range a.nodes {
 		leftOut := chainNode.role == Ignored && !a.isIgnoredInSharedSet(chainNode)
@@ -91,7 +91,7 @@ func (a *adoption) searchSecrets(ctx context.Context, chainNode *node) (found ke
 }
 
 // searchConfigMaps returns the name of a ConfigMap that holds the node's private key, or an empty string. It skips
-// a ConfigMap that cannot be read, because the result mainly serves a warning.
+// a ConfigMap that cannot be read, because the result is used mainly to warn the user about an exposed key.
 func (a *adoption) searchConfigMaps(ctx context.Context, chainNode *node) string {
 	for _, name := range configMapsOf(chainNode.pod.Spec) {
 		configMap, err := a.clients.ForCluster(chainNode.cluster).Kube.CoreV1().ConfigMaps(a.namespace).Get(ctx, name, metav1.GetOptions{})
@@ -127,8 +127,8 @@ func configMapsOf(pod corev1.PodSpec) (names []string) {
 	return names
 }
 
-// loadFutureKey reads the consensus key of a pod that does not exist yet. The network's name templates determine
-// its Secret.
+// loadFutureKey reads the consensus key of a pod that does not exist yet. The name of the key's Secret comes from a template in the
+// network's spec, such as "{pod}-keys".
 func (a *adoption) loadFutureKey(ctx context.Context, chainNode *node) error {
 	order := a.order()
 	ordinal, _ := order.Ordinal(chainNode.name)
@@ -146,8 +146,8 @@ func (a *adoption) loadFutureKey(ctx context.Context, chainNode *node) error {
 	return nil
 }
 
-// checkFutureSpares checks the nodes that --spare names (so that a later scale-up may stake them) but that have no pod yet. Their consensus
-// keys must exist, and must not be in use.
+// checkFutureSpares checks the spares that have no pod yet. A spare is a node that the user has named with --spare, so that a later
+// scale-up can stake it. The consensus key of each such spare must exist, and must not be in use.
 func (a *adoption) checkFutureSpares(ctx context.Context) (err error) {
 	for _, chainNode := range a.nodes {
 		if !chainNode.isFuturePod {

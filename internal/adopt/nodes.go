@@ -30,7 +30,8 @@ import (
 const (
 	// CometBFT's default ports.
 	defaultRPCPort, defaultP2PPort = 26657, 26656
-	rpcPortName                    = "rpc"
+	// rpcPortName is the conventional name of the RPC port in a container or a Service.
+	rpcPortName = "rpc"
 	// maxConcurrentRequests limits the requests in flight.
 	maxConcurrentRequests = 16
 	// maxStatusBytes limits the size of a chain node's response to /status, which is normally about 1 KiB.
@@ -50,7 +51,7 @@ func (a *adoption) findNodes(ctx context.Context) error {
 		case fault.HasCode(err, fault.Config):
 			return kube.WrapWithCluster(chainNode.cluster, err)
 		case errors.Is(err, chain.ErrInvalidResponse) && chainNode.port != defaultRPCPort && a.RPCPort == 0:
-			// Other applications have ports named rpc, too.
+			// The pod is skipped. It was queried only because of a port's name, and other applications also have ports named rpc.
 		default:
 			unreachable = append(unreachable, fmt.Sprintf("pod %s, port %d: %v", chainNode.podTitle(), chainNode.port, err))
 		}
@@ -185,8 +186,8 @@ func rawStatus(ctx context.Context, transport http.RoundTripper, endpoint chain.
 	return io.ReadAll(io.LimitReader(response.Body, maxStatusBytes))
 }
 
-// chooseChain keeps the nodes of the chain that the user has named. Without a name, all nodes must run the same
-// chain.
+// chooseChain keeps the nodes of the chain that the user has selected with --chain-id or --network. If the user has selected no chain,
+// all nodes must run the same chain.
 func (a *adoption) chooseChain() error {
 	podsByChain := map[string][]string{}
 	for _, chainNode := range a.nodes {

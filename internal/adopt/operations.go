@@ -50,14 +50,17 @@ func (a *adoption) predictOperations(ctx context.Context) error {
 			chainNode.operations = a.operationsOf(ctx, chainNode)
 		}
 	}
-	var obstacle capability.Prediction // an upgrade covers all nodes, so one obstacle blocks it for every node
+	// An upgrade must include all nodes. So if one validator with voting power cannot be upgraded, or if the chain could not resume
+	// after a restart, the upgrade is unsupported for every node.
+	var obstacle capability.Prediction
 	for _, chainNode := range a.validatorNodes() {
 		if chainNode.operations != nil && chainNode.operations.Upgrade.Support == capability.Unsupported && chainNode.status.VotingPower > 0 {
 			obstacle = chainNode.operations.Upgrade
 			obstacle.Reason = "an upgrade must include validator " + chainNode.name
 		}
 	}
-	if finding, blocks := a.recoveryHazards.FirstRestartBlocker(false); blocks {
+	const useLatestPodTemplate = false
+	if finding, found := a.recoveryHazards.FirstRestartBlocker(useLatestPodTemplate); found {
 		obstacle = capability.Prediction{Support: capability.Unsupported, Reason: finding.Message, Advice: finding.Advice}
 	}
 	for _, chainNode := range a.managedNodes() {
@@ -68,6 +71,7 @@ func (a *adoption) predictOperations(ctx context.Context) error {
 	return nil
 }
 
+// operationsOf predicts the operations for one chain node, without regard to the obstacles on other nodes.
 func (a *adoption) operationsOf(ctx context.Context, chainNode *node) *Operations {
 	ordinal, _ := a.workloads.Layout.Ordinal(chainNode.name)
 	if reason, fix := a.reasonWatchOnly(chainNode); reason != "" && a.workloads.Layout.IsWatchOnly(ordinal) {
@@ -82,12 +86,14 @@ func (a *adoption) operationsOf(ctx context.Context, chainNode *node) *Operation
 			Advice: remedy.Text("run the validators' image, or upgrade the node with its own tool"),
 		}
 	}
+	// Check whether the chain keeps its quorum while this node is stopped, assuming that all other validators sign. A validator with
+	// several nodes behind one remote signer keeps signing while one of those nodes restarts.
 	power := quorum.Power{Total: a.totalPower, Live: a.totalPower}
 	if len(chainNode.signerGroup) == 0 && !power.MayStop(chainNode.status.VotingPower) {
-		for _, verdict := range []*capability.Prediction{&operations.Roll, &operations.Resync} {
-			if verdict.Reason == "" {
-				verdict.Reason = "the validator has a third of the voting power or more, so blocks pause while it restarts"
-				verdict.Advice = remedy.Text("add --allow-pause to the operation")
+		for _, prediction := range []*capability.Prediction{&operations.Roll, &operations.Resync} {
+			if prediction.Reason == "" {
+				prediction.Reason = "the validator has a third of the voting power or more, so blocks pause while it restarts"
+				prediction.Advice = remedy.Text("add --allow-pause to the operation")
 			}
 		}
 	}

@@ -27,11 +27,12 @@ func (a *adoption) checkOperatorKeys(ctx context.Context) error {
 	if err := a.assignOperatorKeys(); err != nil {
 		return err
 	}
-	if _, err := adapters.FromSpec(a.network.Spec, a.adapter.Endpoints()); err != nil { // the adapter must support the proposed spec
+	// Creating an adapter from the proposed spec fails if the adapter does not support that spec.
+	if _, err := adapters.FromSpec(a.network.Spec, a.adapter.Endpoints()); err != nil {
 		return err
 	}
 	var identities []chain.Identity
-	owners := map[string]string{}
+	nodeByOperator := map[string]string{}
 	for _, chainNode := range a.nodesWithRole(Validator, Spare, ExistingValidator) {
 		validatorKeys, err := a.keysOf(ctx, chainNode)
 		if err != nil {
@@ -44,13 +45,13 @@ func (a *adoption) checkOperatorKeys(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if other, taken := owners[identity.Operator]; taken {
+		if other, taken := nodeByOperator[identity.Operator]; taken {
 			return fault.New(fault.Refused, "%s and %s have the same operator key, for %s: a chain allows one validator per operator",
 				other, chainNode.name, identity.Operator).
 				WithAdvice("give each validator its own operator key")
 		}
 		identities = append(identities, identity)
-		owners[identity.Operator] = chainNode.name
+		nodeByOperator[identity.Operator] = chainNode.name
 		chainNode.account = identity.Account
 		if chainNode.stakingRecord.Operator == "" {
 			if err := a.checkUnstakedNode(ctx, chainNode, validatorKeys, identity); err != nil {
@@ -65,6 +66,7 @@ func (a *adoption) checkOperatorKeys(ctx context.Context) error {
 	return err
 }
 
+// assignOperatorKeys gives each key from --operator-key to the chain node that the flag names.
 func (a *adoption) assignOperatorKeys() error {
 	spec := &a.network.Spec.Keys
 	for _, name := range slices.Sorted(maps.Keys(a.OperatorKeys)) {
@@ -139,7 +141,7 @@ func (a *adoption) checkUnstakedNode(ctx context.Context, chainNode *node, valid
 	if err != nil {
 		return err
 	}
-	if record.Foreign {
+	if record.Foreign { // the operator already has a validator with another consensus key
 		return fault.New(fault.Refused, "the operator key of %s belongs to validator %s, which has another consensus key", chainNode.name, identity.Operator).
 			WithAdvice("give %s its own operator key", chainNode.name)
 	}

@@ -31,12 +31,12 @@ import (
 // Node describes a chain node that Propose has found.
 type Node struct {
 	Name        string
-	Cluster     string // empty without Options.Clusters
+	Cluster     string // empty unless Options.Clusters is set
 	Role        Role
 	Workload    string // such as statefulset/alice
 	KeyLocation string // where the consensus key is; empty if it was not searched
 	Address     string // consensus address
-	Operator    string // empty without a staking record
+	Operator    string // operator address; empty if the chain has no validator with the node's key
 	State       chain.Status
 	Power       int64
 	// Operations is nil for a node that stays outside the network, or that has no pod yet.
@@ -64,7 +64,7 @@ type Proposal struct {
 	earlierServices  []*corev1.Service // created by an earlier adoption
 	secrets          []*corev1.Secret
 	edits            []string // descriptions of the changes to the network, other than new validators
-	unpausedOrdinals []int    // one chain node's ordinal for each StatefulSet whose rollout can be paused
+	unpausedOrdinals []int    // one chain node's ordinal for each StatefulSet whose rollout is not paused yet, but can be
 }
 
 func (a *adoption) proposal() *Proposal {
@@ -183,6 +183,7 @@ func (p *Proposal) networkManifest() *v1alpha1.ValidatorNetwork {
 		ObjectMeta: metav1.ObjectMeta{Name: p.Network.Name, Namespace: p.Network.Namespace},
 		Spec:       *p.Network.Spec.DeepCopy(),
 	}
+	// Rollcall's operations write these two fields (the desired validator count and the lock's fencing token), so Git must not set them.
 	n.Spec.Wanted, n.Spec.Token = 0, 0
 	if slices.Equal(n.Spec.Retired, p.Network.Status.Retired) { // the status also stores this list, so the manifest can omit it
 		n.Spec.Retired = nil
@@ -292,8 +293,9 @@ func (p *Proposal) hasProposedNodesIn(ctx context.Context, cluster string) bool 
 		slices.Equal(n.Spec.Workload.Followers, want.Followers)
 }
 
-// patchNetwork writes only the changed fields, and only if the spec has not changed since the proposal was made. A change of the status must
-// not cause a conflict, so patchNetwork compares the generation, and then uses the current resource version.
+// patchNetwork writes only the changed fields, and only if the spec has not changed since the proposal was made. The resource version
+// from that time cannot detect such a change, because it also changes with every status update. So patchNetwork reads the object again,
+// compares its generation, and makes the patch conditional on the resource version that it has just read.
 func (p *Proposal) patchNetwork(
 	ctx context.Context, networks dynamic.ResourceInterface, stored *v1alpha1.ValidatorNetwork, dryRun []string,
 ) error {

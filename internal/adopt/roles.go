@@ -143,8 +143,8 @@ func (a *adoption) chooseNetwork(networksOfChain []*v1alpha1.ValidatorNetwork) e
 }
 
 // markExistingNodes finds the nodes that the existing network already lists. It gives them their names in that network, and gives the
-// validators among them the role ExistingValidator. A pod of a shared StatefulSet beyond the desired count is treated as new, unless it is in
-// spec.retired.
+// validators among them the role ExistingValidator. A pod of a shared StatefulSet beyond the desired count is treated as new, unless
+// spec.retired lists it. (That field names the nodes that the desired count skips.)
 //
 // It matches the pods against the spec directly. Listing the network's workloads is not possible yet, because that fails for a StatefulSet
 // with a pod that the network does not list.
@@ -159,17 +159,18 @@ func (a *adoption) markExistingNodes(ctx context.Context) error {
 		a.sharedSet = &sets[i]
 		ordinals = ordinals.Union(workload.NodeStatesOf(order, a.sharedSet).ExpectedValidators())
 	}
-	desired, _ := order.ValidatorsForCount(int(network.TargetCount(a.existing, network.CountInputs{}))) // if the spec has too few names, reconcile reports that
+	// The error means that the spec has too few names. It is ignored here, because the reconcile step reports it.
+	desired, _ := order.ValidatorsForCount(int(network.TargetCount(a.existing, network.CountInputs{})))
 	for _, ordinal := range ordinals {
 		chainNode := nodeAt(order, ordinal, a.nodes)
-		if chainNode == nil || chainNode.listedAsValidator { // listWorkloads reports a pod that has two entries
+		if chainNode == nil || chainNode.listedAsValidator { // if the spec lists a pod twice, listWorkloads returns the error later
 			continue
 		}
 		chainNode.name = order.Name(ordinal)
 		chainNode.listedAsFollower = roster.IsFollower(ordinal)
 		chainNode.listedAsValidator = !chainNode.listedAsFollower
 		counted := order.HasNamedValidators() || desired.Has(ordinal) || order.IsRetired(ordinal)
-		if !roster.IsAuxiliary(ordinal) && counted {
+		if !roster.IsAuxiliary(ordinal) && counted { // an auxiliary node is a follower, or an additional node behind a remote signer
 			chainNode.role = ExistingValidator
 		}
 	}
@@ -253,7 +254,8 @@ func (a *adoption) addFutureSpare(name string) error {
 	return nil
 }
 
-// runsInSharedSet compares the node's StatefulSet with a.shared by name and cluster.
+// runsInSharedSet reports whether the node's StatefulSet has the same name and cluster as a.sharedSet, which must not be nil. Unlike
+// inSharedSet, it does not compare pointers.
 func (a *adoption) runsInSharedSet(chainNode *node) bool {
 	return chainNode.statefulSet != nil && chainNode.statefulSet.Name == a.sharedSet.Name && chainNode.cluster == a.sharedCluster()
 }

@@ -60,19 +60,20 @@ func (p *Proposal) DescribeRolloutPause() string {
 
 // PauseRollouts pauses the rollouts of the network's StatefulSets, and restarts no pod.
 //
-// It does not acquire the network's lock, which operations hold while they change workloads. That is safe for two reasons. Each write leaves
-// the lock's fencing token on the StatefulSet unchanged. Each write also checks that the lock is free after reading the StatefulSet, and fails
-// if the StatefulSet has changed since that read.
+// It does not acquire the network's lock, which operations hold while they change workloads. That is safe for two reasons. First, each
+// write keeps the StatefulSet's fencing token, the number that makes the writes of a former lock holder fail.
+// Second, each write checks that the lock is free after reading the StatefulSet, and fails if the StatefulSet has changed since that
+// read.
 func (p *Proposal) PauseRollouts(ctx context.Context) error {
 	order := roster.LayoutOf(p.Network)
-	claims, err := workload.FencingRecords(ctx, p.clients, order)
+	fencingRecords, err := workload.FencingRecords(ctx, p.clients, order)
 	if err != nil {
 		return err
 	}
 	for _, ordinal := range p.unpausedOrdinals {
-		change := workload.WriteAuth{Token: claims[order.Workload(ordinal)].Token, CheckLock: p.requireFreeLock}
-		plans := []workload.Update{{Ordinal: ordinal, Strategy: workload.PauseRollout}}
-		if _, err := workload.New(p.clients, p.Network).Apply(ctx, plans, change); err != nil {
+		auth := workload.WriteAuth{Token: fencingRecords[order.Workload(ordinal)].Token, CheckLock: p.requireFreeLock}
+		updates := []workload.Update{{Ordinal: ordinal, Strategy: workload.PauseRollout}}
+		if _, err := workload.New(p.clients, p.Network).Apply(ctx, updates, auth); err != nil {
 			return fault.Wrap(err, "the nodes are adopted, but the rollout of %s may not be paused", order.Workload(ordinal))
 		}
 	}

@@ -48,8 +48,9 @@ func (a *adoption) addressOf(chainNode *node) (address, error) {
 	}
 	service := rpcService(a.network.ObjectMeta, dnsLabel("rollcall-rpc-"+chainNode.name), selector, chainNode.port)
 	if i := slices.IndexFunc(objects.services, func(other corev1.Service) bool { return other.Name == service.Name }); i >= 0 {
-		// The Service may be from an interrupted adoption. Reuse it if it leads to this node. The loop above misses it if it has found another
-		// Service, whose address is ambiguous across clusters.
+		// A Service with this name exists, perhaps from an interrupted adoption. Reuse that Service if it leads to this node. The loop
+		// above can overlook it: findDedicatedService returns only one Service, and the loop rejects that one if another cluster has
+		// the same address.
 		if addr, ok := (&inventory{pods: objects.pods, services: objects.services[i : i+1]}).findDedicatedService(chainNode); ok {
 			return addr, nil
 		}
@@ -72,7 +73,7 @@ func (in *inventory) findDedicatedService(chainNode *node) (addr address, ok boo
 			continue
 		}
 		addr, ok = address{service.Name, service.Spec.Ports[i].Port}, true
-		if isHeadless(service) { // its name resolves to the pod, so no port is translated
+		if isHeadless(service) { // the Service's name resolves to the pod's IP address, so clients must use the pod's port
 			addr.port = chainNode.port
 		}
 		if service.Spec.Type == corev1.ServiceTypeClusterIP {

@@ -16,7 +16,7 @@ import (
 )
 
 // Several nodes may report one consensus key if a remote signer, such as Horcrux, serves all of them. One node then
-// represents the validator, and the others are its extra nodes. Without a remote signer, they would double-sign.
+// represents the validator, and the others are its extra nodes. Nodes that share a key without a remote signer would double-sign.
 
 // nodesSharingKey returns the other nodes that report the same consensus key as chainNode.
 func (a *adoption) nodesSharingKey(chainNode *node) []*node {
@@ -36,6 +36,8 @@ func (a *adoption) checkSharedKeys(ctx context.Context) error {
 	return nil
 }
 
+// signsRemotely reports whether the node is configured for a remote signer, and its pod references no Secret or ConfigMap with the
+// private key. It returns false if a Secret cannot be read.
 func (a *adoption) signsRemotely(ctx context.Context, chainNode *node) bool {
 	for _, name := range workload.SecretsOf(chainNode.pod.Spec) {
 		if data, err := a.readSecret(ctx, chainNode.cluster, name); err != nil || keys.FindPrivateKeyEntry(data, keys.Address(chainNode.key)) != "" {
@@ -45,8 +47,9 @@ func (a *adoption) signsRemotely(ctx context.Context, chainNode *node) bool {
 	return a.searchConfigMaps(ctx, chainNode) == "" && hazard.UsesRemoteSigner(ctx, a.clients.ForCluster(chainNode.cluster), chainNode.pod)
 }
 
-// groupSharedKeys keeps one node for each consensus key, so that its voting power counts once, and makes the others its extra nodes. It
-// prefers the node that the network already lists, and then a node that runs in a StatefulSet with other validators.
+// groupSharedKeys keeps one node for each consensus key, so that the key's voting power counts once. The other nodes with that key
+// become the extra nodes of the node that is kept. The first choice to keep is the node that the network already lists, and then a node
+// that runs in a StatefulSet with other validators.
 func (a *adoption) groupSharedKeys(context.Context) error {
 	amongValidators := slices.DeleteFunc(slices.Clone(a.nodes), func(chainNode *node) bool {
 		return !slices.ContainsFunc(a.nodes, func(other *node) bool {

@@ -35,7 +35,8 @@ func (a *adoption) writeValidators(context.Context) error {
 	var existingValidators []string // the existing network's desired validators
 	if a.existing != nil {
 		order := a.orderOf(a.existing)
-		desired, _ := order.ValidatorsForCount(int(network.TargetCount(a.existing, network.CountInputs{}))) // if the spec has too few names, reconcile reports that
+		// The error means that the spec has too few names. It is ignored here, because the reconcile step reports it.
+		desired, _ := order.ValidatorsForCount(int(network.TargetCount(a.existing, network.CountInputs{})))
 		existingValidators = order.Names(desired)
 	}
 	a.setSpecClusters()
@@ -123,7 +124,7 @@ func (a *adoption) setCount(existingValidators []string) error {
 		}
 	case len(staked) > 0:
 		spec.Wanted = int32(count)
-		if spec.Validators > 0 { // keep both fields equal, as a scale operation does
+		if spec.Validators > 0 { // spec.wanted and spec.validators both hold the desired count, and a scale operation keeps them equal too
 			spec.Validators = spec.Wanted
 		}
 	}
@@ -131,6 +132,7 @@ func (a *adoption) setCount(existingValidators []string) error {
 	return nil
 }
 
+// joinOrderError returns the error for a node without a stake, candidate, that precedes the staked nodes in the spec's order.
 func (a *adoption) joinOrderError(candidate string, staked []string) error {
 	err := fault.New(fault.Refused, "cannot add %s: %s has no stake and comes first in the order of joining, so the next run would stake it",
 		strings.Join(staked, ", "), candidate)
@@ -196,7 +198,8 @@ func (a *adoption) withLocation(chainNode *node, entry v1alpha1.NodeSpec) (v1alp
 // validators.
 func (a *adoption) deriveTemplates(entries []v1alpha1.NodeSpec) {
 	order, spec := a.order(), &a.network.Spec
-	const allowSharedName, distinctNames = true, false // whether all validators may use the same name
+	// These are the values of allowConstant. Validators can share a Secret, for example, but each needs its own RPC address.
+	const allowSharedName, distinctNames = true, false
 	derive := func(allowConstant bool, field func(v1alpha1.NodeSpec) string) string {
 		var ordinals []int
 		values := map[int]string{}
@@ -226,8 +229,8 @@ func (a *adoption) withoutTemplateValues(order roster.Layout, entry v1alpha1.Nod
 	if entry.StatefulSet == order.StatefulSetName(ordinal) {
 		entry.StatefulSet = ""
 	}
-	// The value of {pod} depends on the entry's workload, so the templates are expanded in a network with that
-	// workload.
+	// The value of {pod} depends on the entry's workload, so the templates are expanded in a temporary copy of the network that lists
+	// this entry.
 	scratch := *a.network
 	scratch.Spec.Workload.Nodes = []v1alpha1.NodeSpec{{
 		Name:        entry.Name,

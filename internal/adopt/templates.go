@@ -44,7 +44,8 @@ func commonTemplate(order roster.Layout, ordinals []int, values map[int]string, 
 	return best
 }
 
-// continuesToken reports whether a neighboring character belongs to the same number, word or placeholder as c.
+// continuesToken reports whether the character neighbor, which is next to c, belongs to the same number, word or placeholder as c. For
+// example, the "0" in "node-10" continues the "1", so that "1" is not an occurrence of the ordinal 1.
 func continuesToken(c, neighbor byte) bool {
 	isDigit := func(b byte) bool { return b >= '0' && b <= '9' }
 	isLetter := func(b byte) bool { return b >= 'a' && b <= 'z' }

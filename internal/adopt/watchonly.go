@@ -98,7 +98,7 @@ func nodeAt(order roster.Layout, ordinal int, nodes []*node) *node {
 		return sameWorkload || samePod
 	}
 	if order.IsWatchOnly(ordinal) {
-		selector, err := labels.Parse(order.NodeSpec(ordinal).Selector) // listWorkloads reports an invalid selector
+		selector, err := labels.Parse(order.NodeSpec(ordinal).Selector) // if it is invalid, listWorkloads returns the error later
 		matches = func(chainNode *node) bool { return err == nil && selector.Matches(labels.Set(chainNode.pod.Labels)) }
 	}
 	for _, chainNode := range nodes {
@@ -129,7 +129,8 @@ func (a *adoption) replaceSelectors(context.Context) error {
 // withEntry returns a copy of a network in which entry replaces a node's entry.
 //
 // Naming a workload changes the value of {pod} in name templates such as "{pod}-keys". To keep the node's RPC URL and Secret unchanged,
-// withEntry writes their current values into the entry. ok is false if another Secret or Secret entry of the node would get a different name.
+// withEntry writes their current values into the entry. The node's other templated names, such as that of its operator key's Secret,
+// are not preserved in this way, so ok is false if one of them would change.
 func withEntry(n *v1alpha1.ValidatorNetwork, ordinal int, entry v1alpha1.NodeSpec) (next *v1alpha1.ValidatorNetwork, ok bool) {
 	next = n.DeepCopy()
 	store := func() {

@@ -19,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
+// Helm sets this annotation, and most charts set this label, to the name of the release.
 const (
 	releaseAnnotation = "meta.helm.sh/release-name"
 	instanceLabel     = "app.kubernetes.io/instance"
@@ -60,6 +61,7 @@ func (a *adoption) sortNodes() {
 	})
 }
 
+// findOwner sets the StatefulSet or the Deployment that controls the node's pod, if there is one.
 func (in *inventory) findOwner(chainNode *node) {
 	for i := range in.sets {
 		if metav1.IsControlledBy(chainNode.pod, &in.sets[i]) {
@@ -133,7 +135,7 @@ func (n *node) image() string {
 	return workload.NodeContainer(&corev1.Pod{ObjectMeta: template.ObjectMeta, Spec: template.Spec}).Image
 }
 
-// hasOwnStatefulSet reports whether the node's StatefulSet runs only this node, or other nodes that share its remote signer.
+// hasOwnStatefulSet reports whether the node's StatefulSet runs nothing but this node and the nodes that share its remote signer.
 func (n *node) hasOwnStatefulSet() bool {
 	if n.statefulSet == nil || int(n.replica()) >= workload.Replicas(n.statefulSet) {
 		return false
@@ -206,8 +208,9 @@ func (in *inventory) selectorOf(chainNode *node) (labels.Set, error) {
 			return selector, nil
 		}
 	}
-	// All identifying labels are used, so that a later pod of the same Helm release, such as a hook's pod, is less
-	// likely to match. Kubernetes operators label a pod with its own name, or with the name of their custom resource.
+	// The selector gets all of the pod's identityLabels, so that a later pod of the same Helm release, such as a hook's pod, is less
+	// likely to match. It also gets the labels whose value is the name of the pod or of the pod's owner, because Kubernetes operators
+	// identify their pods with such labels.
 	owner := metav1.GetControllerOf(chainNode.pod)
 	for key, value := range chainNode.pod.Labels {
 		namesOwner := owner != nil && value == owner.Name

@@ -12,8 +12,9 @@ type activeRun struct {
 	plan                plan.Plan
 }
 
-// currentRun returns the operation in progress. The status still lists an operation whose process has died, so the
-// operation counts only while the network's lock is held (or cannot be read).
+// currentRun returns the operation in progress. If the process of an operation dies, the ValidatorNetwork's status still lists the
+// operation as running. A live operation always holds the network's lock, so currentRun returns no operation if the lock is known to be
+// free.
 func (f *Facts) currentRun() activeRun {
 	op := f.Network.Status.LastOperation
 	lockFree := f.Lock != nil && !f.Lock.IsBusy()

@@ -141,7 +141,8 @@ func (s *signingStatus) adviseHalt(f *Facts) Advice {
 	}
 	slices.SortStableFunc(notReady, func(a, b validatorStatus) int { return cmp.Compare(a.Power, b.Power) })
 	neededCount, restoredPower := 0, s.ReadyPower
-	// Count how many validators must recover, starting with the weakest. Any other choice of that many is enough too.
+	// Count how many validators must recover to restore the quorum. The count starts with the lowest voting power, so it is sufficient
+	// whichever validators the user recovers.
 	for ; neededCount < len(notReady) && !restoredPower.HasQuorum(); neededCount++ {
 		restoredPower.Live += notReady[neededCount].Power
 	}
@@ -172,7 +173,8 @@ func (f *Facts) adviseFailedRun() []Advice {
 	advice := Advice{"The " + plan.Title(op) + " failed", f.renderStoredMessage(op.Message), f.CommandContext.Line(remedy.History())}
 	// The reason of the Stalled condition is the name of the run's exit code. A run that was interrupted or has timed
 	// out can simply be repeated. A restart that has failed in any other way must not be repeated, because the same
-	// command could harm the next validator. The page then shows the command from the run's own error.
+	// command could harm the next validator. For such a restart, and for any other failure whose error suggests a command, the page
+	// shows the command from the error.
 	interrupted := stalled.Reason == fault.Transient.String() || stalled.Reason == fault.Unexpected.String()
 	storedAdvice := network.AdviceFromMessage(f.Network, op.Message)
 	if !interrupted && (storedAdvice.HasCommandLine() || operation.Get(op.Type).Restarts) {

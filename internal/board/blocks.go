@@ -31,7 +31,7 @@ const (
 const (
 	minPollDelay       = 100 * time.Millisecond
 	maxPollDelay       = 5 * time.Second
-	minCostlyPollDelay = 2 * time.Second // the minimum if a query starts a process or needs several requests
+	minCostlyPollDelay = 2 * time.Second // replaces minPollDelay if a query starts a process or needs several requests
 )
 
 // statusReader is a chain.Observer that can read a node's height with one request instead of several.
@@ -53,7 +53,7 @@ type blockPoller struct {
 	endpoints            []chain.Endpoint
 	errs                 []error // the last error of each endpoint; nil if it has not failed
 	currentEndpoint      int     // the index of the endpoint that responded last
-	lastFallbackEndpoint int     // the index of the last fallback endpoint; fallbacks are tried in rotation
+	lastFallbackEndpoint int     // the index of the fallback endpoint that was tried last; fallbacks are tried in rotation
 
 	haltDetector chain.HaltDetector
 	lowestHeight int64 // the lowest height that is not known to be pruned
@@ -93,7 +93,7 @@ func (b *blockPoller) poll(ctx context.Context) (ChainObservation, time.Duration
 	return b.observed, b.pollDelay(status.Height > previousHeight)
 }
 
-// estimateArrival estimates when a node's latest block came. Normally that is now. If the board has not polled for a while, the
+// estimateArrival estimates when a node received its latest block. Normally that is now. If the board has not polled for a while, the
 // block may be much older, so the time in its header is used.
 func (b *blockPoller) estimateArrival(status chain.Node, now time.Time) time.Time {
 	lastPoll := b.observed.RespondedAt
@@ -109,9 +109,9 @@ func (b *blockPoller) estimateArrival(status chain.Node, now time.Time) time.Tim
 // isHaltConfirmed reports whether the chain has gone without a block for long enough to count as halted. It uses the
 // same threshold as the code that writes the ValidatorNetwork's status, so that the board and the status agree.
 func (b *blockPoller) isHaltConfirmed(now time.Time) bool {
-	_, isPhased := b.client.(chain.PhaseReporter)
+	_, reportsConsensusPhase := b.client.(chain.PhaseReporter)
 	recent := b.observed.Commits[max(0, len(b.observed.Commits)-census.CommitWindow):]
-	return b.haltDetector.TimeSinceProgress(now) > halt.Confirmed.Duration(chain.MedianInterval(recent), isPhased)
+	return b.haltDetector.TimeSinceProgress(now) > halt.Confirmed.Duration(chain.MedianInterval(recent), reportsConsensusPhase)
 }
 
 // failedPollResult returns the result of a poll without a valid response. If no node has ever responded, the errors are
@@ -141,7 +141,7 @@ func (b *blockPoller) pollDelay(newBlock bool) time.Duration {
 	return min(max(blockInterval/4, minDelay), maxPollDelay)
 }
 
-// lacksHistory reports whether older blocks are still to be read.
+// lacksHistory reports whether the poller has fewer commits than the page shows, and the node has older commits to read.
 func (b *blockPoller) lacksHistory() bool {
 	n := len(b.observed.Commits)
 	return n > 0 && n < blocksShown && b.observed.Commits[0].Height > b.lowestHeight
@@ -220,8 +220,8 @@ func (b *blockPoller) readCommits(ctx context.Context) error {
 		}
 		observed.Commits = slices.Concat(known, fresh)
 	}
-	// If a vote is missing, all blocks that the page shows are read now, because only a long history distinguishes late
-	// votes from an outage. Otherwise the older commits are read in parts, over several polls.
+	// If a vote is missing, all blocks that the page shows are read now, because only a long history shows whether the validator is
+	// down or merely votes too late for some blocks. Otherwise the older commits are read in parts, over several polls.
 	olderCount := int64(0)
 	switch {
 	case slices.ContainsFunc(observed.Commits, hasMissingVote):

@@ -41,12 +41,12 @@ type Board struct {
 	mu    sync.Mutex
 	facts Facts
 
-	// Only pollChain uses these fields. The poller is rebuilt when one of its inputs changes.
+	// Only pollChain uses these fields. Most of them record what poller was built from, so that updatePoller can detect a change.
 	poller            *blockPoller
 	chainSpec         v1alpha1.ChainSpec
 	polledOrdinals    []int    // the indexes, in the network, of the chain nodes that are polled
 	polledClusters    []string // the Kubernetes cluster of each node in polledOrdinals
-	unsupportedReason string   // why this process cannot query the nodes; poller is nil then
+	unsupportedReason string   // why this process cannot query the nodes; if it is set, poller is nil
 	followerSpecs     []v1alpha1.FollowerSpec
 
 	followers followerClient // used only by checkFollowers
@@ -164,9 +164,10 @@ func (b *Board) pollCluster(ctx context.Context) time.Duration {
 	})
 	if !b.snapshot().needsPods() {
 		b.update(func(f *Facts) { f.Pods, f.PodsErr = nil, nil })
-		// The pods are still read now and then, to show on which Kubernetes nodes and in which zones they run.
+		// No problem needs an explanation. The pods are still read every locationRefreshInterval, to show on which Kubernetes nodes and
+		// in which zones they run.
 		if b.source.Zones != nil && time.Since(b.locatedAt) >= locationRefreshInterval {
-			pods, unreadable, _ := b.source.Pods(ctx, vnet) // the permission is optional
+			pods, unreadable, _ := b.source.Pods(ctx, vnet) // the error is ignored, because the board works without permission to list pods
 			b.update(func(f *Facts) { f.Pods, f.NodesInUnreadableClusters = pods, unreadable })
 			b.storeLocations(ctx, pods)
 		}

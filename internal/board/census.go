@@ -22,7 +22,11 @@ func (f *Facts) partialCensus() *census.Census {
 		order = order.WithFirstOrdinal(int(entries[0].Ordinal))
 	}
 	c := &census.Census{
-		NodeStates: &workload.NodeStates{Layout: order}, Height: f.Chain.Height, BlockTime: f.Chain.LastBlockAt, TakenAt: f.Chain.RespondedAt, ConsensusSet: f.Chain.Set,
+		NodeStates:   &workload.NodeStates{Layout: order},
+		Height:       f.Chain.Height,
+		BlockTime:    f.Chain.LastBlockAt,
+		TakenAt:      f.Chain.RespondedAt,
+		ConsensusSet: f.Chain.Set,
 	}
 	switch {
 	case f.Chain.Stopped && f.Chain.Idle:
@@ -32,7 +36,11 @@ func (f *Facts) partialCensus() *census.Census {
 	}
 	for _, entry := range entries {
 		ordinal := int(entry.Ordinal)
-		v := census.Validator{Ordinal: ordinal, Identity: chain.Identity{Address: entry.Address}, StakingRecord: chain.StakingRecord{Status: chain.Status(entry.State)}}
+		v := census.Validator{
+			Ordinal:       ordinal,
+			Identity:      chain.Identity{Address: entry.Address},
+			StakingRecord: chain.StakingRecord{Status: chain.Status(entry.State)},
+		}
 		if fromFullCensus := f.FullVerdict.Get(ordinal); fromFullCensus.Address == entry.Address && fromFullCensus.Stake != "" {
 			v.StakingRecord.Status = fromFullCensus.Stake
 		}
@@ -49,10 +57,10 @@ func (f *Facts) partialCensus() *census.Census {
 	return c
 }
 
-// findProblem returns the finding for a validator in the partial census. A failing pod takes precedence over the
-// finding of the last full census, because the board has read the pod more recently. Otherwise the full census is used
-// while the validator's state is unchanged, because only that census can explain a staking state, or a node that fails
-// although its pod is ready.
+// findProblem returns the finding for a validator in the partial census. It reuses the finding of the last full census as long as the
+// validator's signing state is unchanged, because only a full census can explain a staking state, or a node that fails although its pod
+// is ready. A failing pod normally takes precedence over that finding, because the board has read the pod more recently. The exception
+// is a finding that the node has diverged from the chain.
 func (f *Facts) findProblem(v verdict.Validator) census.Finding {
 	subject := census.FindingSubject{Network: f.Network, Order: roster.LayoutOf(f.Network), Ordinal: v.Ordinal, Pod: f.Pods[v.Ordinal]}
 	fromFullCensus := f.FullVerdict.Get(v.Ordinal)

@@ -14,9 +14,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// describeConditions returns the ValidatorNetwork's conditions, worded for the page. The stored conditions are older
-// than health, which is the board's own evaluation of the latest blocks. If health contradicts the Ready condition, the
-// page shows health instead. If health cannot confirm a condition, the page shows it in the past tense.
+// describeConditions returns the ValidatorNetwork's conditions, worded for the page. The parameter health is the board's own evaluation
+// of the latest blocks, and is more recent than the stored conditions. If that evaluation contradicts the Ready condition, the page
+// shows the evaluation instead. If it cannot confirm a condition, the page shows the condition in the past tense.
 func describeConditions(f *Facts, health verdict.Verdict) (shown []Condition) {
 	stored := f.Network.Status.Conditions
 	ready := meta.FindStatusCondition(stored, v1alpha1.ConditionReady)
@@ -45,13 +45,15 @@ func describeConditions(f *Facts, health verdict.Verdict) (shown []Condition) {
 	return shown
 }
 
-// describeReadyCondition words the Ready condition. A current failure in health replaces the stored message.
+// describeReadyCondition returns the Ready condition for the page. If health shows a current failure, that failure replaces the stored
+// message.
 func (f *Facts) describeReadyCondition(ready *metav1.Condition, health verdict.Verdict, outdated bool) Condition {
 	failure, isReady := health.Failure(), ready.Status == metav1.ConditionTrue
 	if health.State == verdict.Halted { // omit the block's time: the board has only the time of its arrival
 		failure = fmt.Sprintf("the chain is halted at height %d", health.Height)
 	}
 	switch {
+	// A transition is a change of a node, such as a restart, that an operation has begun. Here, no operation is running to finish it.
 	case ready.Reason == v1alpha1.ReasonTransitionPending && f.currentRun().Operation == nil:
 		return Condition{"Not ready", asSentence("unfinished: " + network.DescribeTransitions(f.Network))}
 	case failure != "" && (isReady || slices.Contains(outageReasons, ready.Reason)):
@@ -71,7 +73,7 @@ func (f *Facts) describeStoredCondition(label string, condition *metav1.Conditio
 	return Condition{label, f.renderStoredMessage(condition.Message)}
 }
 
-// outageReasons are the reasons of Ready that mean that some validators are not signing.
+// outageReasons are the values of the Ready condition's Reason field that mean that some validators are not signing.
 var outageReasons = []string{
 	v1alpha1.ReasonNotAllSigning,
 	v1alpha1.ReasonChainHalted,

@@ -30,7 +30,7 @@ const diagnosisInterval = 15 * time.Second
 // The minimum intervals between two full censuses. A census queries the pod, node and stake of every validator.
 const (
 	censusIntervalOnProblem   = 5 * time.Second // a validator has a problem
-	censusIntervalOnSuspicion = time.Minute     // a validator may have a problem
+	censusIntervalOnSuspicion = time.Minute     // there are only indirect signs of a problem; see censusInterval
 )
 
 // diagnose refreshes the diagnosis while the chain is halted or no node responds. While the chain produces blocks,
@@ -59,13 +59,13 @@ func (b *Board) refreshCensus(ctx context.Context, f *Facts) {
 	if needed && f.Now.Sub(f.FullVerdictAt) < interval {
 		return
 	}
-	var examined verdict.Verdict
+	var fullVerdict verdict.Verdict
 	var takenAt time.Time
 	if needed && b.source.Census != nil {
 		c, _ := b.source.Census(ctx, f.Network) // after a failure, the view relies on the pods
-		examined, takenAt = network.EvaluateHealth(f.Network, c, verdict.Options{RunEnded: f.runWasInterrupted()}), time.Now()
+		fullVerdict, takenAt = network.EvaluateHealth(f.Network, c, verdict.Options{RunEnded: f.runWasInterrupted()}), time.Now()
 	}
-	b.update(func(f *Facts) { f.FullVerdict, f.FullVerdictAt = examined, takenAt })
+	b.update(func(f *Facts) { f.FullVerdict, f.FullVerdictAt = fullVerdict, takenAt })
 }
 
 // censusInterval returns how often a full census is needed. A census is needed if a validator has a visible problem. It
@@ -95,32 +95,36 @@ func (f *Facts) adviseFromDiagnosis(pageStatus pageState) []Advice {
 	for _, group := range diagnosis.Groups {
 		reasons = append(reasons, asSentence(diagnosis.DescribeGroup(group)))
 	}
-	return []Advice{{Title: capitalize(f.CommandContext.Render(diagnosis.Remedy)), Reason: strings.Join(reasons, " "), Command: f.CommandContext.Line(diagnosis.Command)}}
+	return []Advice{{
+		Title:   capitalize(f.CommandContext.Render(diagnosis.Remedy)),
+		Reason:  strings.Join(reasons, " "),
+		Command: f.CommandContext.Line(diagnosis.Command),
+	}}
 }
 
 // takerFactory returns the client that takes a network's census, or nil if this process cannot query the network's
 // nodes.
 type takerFactory func(*step.Session, *v1alpha1.ValidatorNetwork) (*census.Collector, error)
 
-// addCensusFuncs sets the functions of a source that need a census.Collector.
-func (source *DataSource) addCensusFuncs(session *step.Session, newTaker takerFactory) {
+// addCensusFuncs sets source.Diagnose and source.Census, which both need a census.Collector.
+func (source *DataSource) addCensusFuncs(session *step.Session, newCollector takerFactory) {
 	source.Diagnose = func(ctx context.Context, vnet *v1alpha1.ValidatorNetwork) (*census.Diagnosis, error) {
-		taker, err := newTaker(session, vnet)
-		if taker == nil {
+		collector, err := newCollector(session, vnet)
+		if collector == nil {
 			return nil, err
 		}
-		return taker.DiagnoseHalt(ctx)
+		return collector.DiagnoseHalt(ctx)
 	}
 	source.Census = func(ctx context.Context, vnet *v1alpha1.ValidatorNetwork) (*census.Census, error) {
-		taker, err := newTaker(session, vnet)
-		if taker == nil {
+		collector, err := newCollector(session, vnet)
+		if collector == nil {
 			return nil, err
 		}
-		c, err := taker.TakeCensus(ctx, census.Options{})
+		c, err := collector.TakeCensus(ctx, census.Options{})
 		if err != nil {
 			return nil, err
 		}
-		taker.CompareAppHashes(ctx, c)
+		collector.CompareAppHashes(ctx, c)
 		return c, nil
 	}
 }

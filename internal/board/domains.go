@@ -39,15 +39,15 @@ func failureDomains(f *Facts, signing *signingStatus, pageStatus pageState) (gro
 	if pageStatus != producing {
 		return nil
 	}
-	set := domains.Placement{Power: signing.Power}
+	placement := domains.Placement{Power: signing.Power}
 	for _, m := range signing.rows {
 		if m.Power > 0 {
 			location := f.Locations[m.Ordinal]
 			location.Cluster = f.clusterOf(m.Ordinal) // also known without a pod
-			set.Validators = append(set.Validators, domains.Validator{Name: m.Name, Location: location, Power: m.Power, IsSigning: m.IsSigning()})
+			placement.Validators = append(placement.Validators, domains.Validator{Name: m.Name, Location: location, Power: m.Power, IsSigning: m.IsSigning()})
 		}
 	}
-	for _, distribution := range set.Distributions() {
+	for _, distribution := range placement.Distributions() {
 		group := DomainGroup{Title: capitalize(domains.KindName(distribution.Kind)) + "s", Summary: capitalize(asSentence(distribution.DescribeRisk()))}
 		shown := distribution.LimitedTo(maxDomainsShown)
 		for _, domain := range shown.Domains {

@@ -21,8 +21,8 @@ const staleAfter = 10 * time.Second
 // Facts is the data that the board has collected at one moment. All times are from this process's clock.
 type Facts struct {
 	Now time.Time
-	// PollingSince is when the first viewer connected. The board does not poll without viewers, so data does not count as
-	// stale for the time before.
+	// PollingSince is when the first viewer connected. The board does not poll without viewers, so the time before PollingSince does
+	// not count toward staleAfter.
 	PollingSince time.Time
 
 	Network       *v1alpha1.ValidatorNetwork
@@ -43,8 +43,8 @@ type Facts struct {
 	Locations map[int]domains.Location
 
 	Chain ChainObservation
-	// FollowerProblems has the problem of each queried follower (a sentry, RPC node or seed) by name. The text is empty for a
-	// follower that is synced.
+	// FollowerProblems has a description of the problem of each queried follower (a sentry, RPC node or seed), by the follower's name.
+	// The text is empty for a follower that is synced.
 	FollowerProblems map[string]string
 	// FullVerdict is the evaluation of the last full census, which is a query of every validator's pod, node and stake.
 	// It is the zero value if no problem needs an explanation, or if the board lacks the permissions.

@@ -34,8 +34,8 @@ func (f *Facts) adviceFor(title string, rows []validatorStatus) Advice {
 // entry.
 func (s *signingStatus) adviseProblems(f *Facts) (advice []Advice) {
 	type problem struct {
-		standing verdict.SigningState
-		reason   census.Reason
+		signingState verdict.SigningState
+		reason       census.Reason
 	}
 	groups := map[problem][]validatorStatus{}
 	var failures, warnings []problem

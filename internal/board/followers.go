@@ -20,7 +20,7 @@ import (
 // A follower is a chain node of the network that is not a validator: a sentry, an RPC node or a seed. This file checks
 // that the followers keep up with the chain, and adds their rows to the page.
 
-// followerPollInterval is how often the followers are queried, and how long each may take.
+// followerPollInterval is how often the followers are queried, and also the timeout of each query.
 const followerPollInterval = 5 * time.Second
 
 // followerClient has the client and the endpoints with which the followers are queried. It is rebuilt when the spec
@@ -41,7 +41,7 @@ func (b *Board) checkFollowers(ctx context.Context) time.Duration {
 	}
 	if !reflect.DeepEqual(b.followers.spec, &vnet.Spec) {
 		client, endpoints, unsupported, err := b.source.ChainClient(vnet, followers)
-		if err != nil || unsupported != "" { // the page shows the recorded status
+		if err != nil || unsupported != "" { // the page falls back to the ValidatorNetwork's status
 			b.update(func(f *Facts) { f.FollowerProblems = nil })
 			return followerPollInterval
 		}
@@ -105,6 +105,8 @@ func (view *View) addFollowers(f *Facts, pageStatus pageState) {
 func (f *Facts) followerNote(ordinal int, pageStatus pageState) (note string, hasProblem bool) {
 	name, recorded := roster.FollowerName(f.Network, ordinal), network.FollowerStatusOf(f.Network, ordinal)
 	problem, queried := f.FollowerProblems[name]
+	// A transition is a change of the node, such as a restart, that an operation has begun. Its Stalled field is set if Rollcall cannot
+	// finish the change without a user's help.
 	switch transition := network.TransitionOf(f.Network, ordinal); {
 	case transition != nil && transition.Stalled == "": // an operation is restarting or changing the follower
 		return strings.ToLower(string(transition.Kind)) + " in progress", false

@@ -43,8 +43,9 @@ func describeCurrentOperation(f *Facts, signing *signingStatus) CurrentOperation
 	current.Activity = signing.describeGoal()
 	for index, step := range operation.Get(run.Type).Steps {
 		current.Steps = append(current.Steps, step.Name)
-		// An operation that adds validators and then removes others runs some steps twice. The second occurrence applies
-		// once a validator has left the set.
+		// An operation that adds validators and then removes others runs some steps twice. The step's name does not show which
+		// occurrence is running. The page marks the first occurrence until a validator has left the active set, and the second
+		// occurrence from then on.
 		if step.Name == cmp.Or(run.Step, holder.Step) && (current.StepIndex < 0 || signing.hasUnstakedValidatorLeft()) {
 			current.StepIndex, current.StepSummary = index, step.Summary
 		}

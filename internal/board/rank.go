@@ -7,7 +7,8 @@ import (
 )
 
 // minExternalForRanks is the number of external validators (those that Rollcall does not manage) at which the page starts to show
-// ranks. In a large set, a share of the voting power does not indicate a validator's rank.
+// ranks. In a small validator set, a reader can tell a validator's rank from its share of the voting power, but in a large set that is
+// not possible.
 const minExternalForRanks = 20
 
 // describeRanks describes the ranks of the managed validators in a large set. The rank matters because a full active set

@@ -32,9 +32,16 @@ func Render(f *Facts) View {
 		health = network.EvaluateHealth(vnet, nil, verdict.Options{})
 	}
 	view := View{
-		Version: pageVersion, Subtitle: fmt.Sprintf("%s in %s, chain %s", vnet.Name, vnet.Namespace, sanitize(vnet.Spec.Chain.ChainID)),
-		Verdict: health, State: health.State, Severity: SeverityUnknown, LatestBlock: describeBlock(f, pageStatus),
-		Advice: advise(f, signing, pageStatus), CurrentOperation: describeCurrentOperation(f, signing), Conditions: describeConditions(f, health), History: pastOperations(f),
+		Version:          pageVersion,
+		Subtitle:         fmt.Sprintf("%s in %s, chain %s", vnet.Name, vnet.Namespace, sanitize(vnet.Spec.Chain.ChainID)),
+		Verdict:          health,
+		State:            health.State,
+		Severity:         SeverityUnknown,
+		LatestBlock:      describeBlock(f, pageStatus),
+		Advice:           advise(f, signing, pageStatus),
+		CurrentOperation: describeCurrentOperation(f, signing),
+		Conditions:       describeConditions(f, health),
+		History:          pastOperations(f),
 	}
 	view.showFailureOnce(f)
 	switch pageStatus {
@@ -57,7 +64,9 @@ func Render(f *Facts) View {
 	case chainHalted:
 		view.Severity, view.Headline, view.Detail = SeverityCritical, "The chain is halted", signing.describeHalt(f)
 	case producing:
-		view.Severity, view.Headline, view.Detail = signing.severity(), signing.describeSigning(presentTense)+signing.headlineSuffix(), signing.describeDetail(f)
+		view.Severity = signing.severity()
+		view.Headline = signing.describeSigning(presentTense) + signing.headlineSuffix()
+		view.Detail = signing.describeDetail(f)
 	}
 	if found, halted := census.UpgradeFinding(vnet, f.Chain.Height); halted && pageStatus == chainHalted {
 		view.Headline = capitalize(sanitize(found.Message))
@@ -91,7 +100,8 @@ func (s *signingStatus) refineState(pageStatus pageState) pageState {
 // taken itself, as the status command does.
 func RenderCensus(vnet *v1alpha1.ValidatorNetwork, c *census.Census, lockStatus *lock.HolderState) View {
 	return Render(&Facts{
-		Now: c.TakenAt, PollingSince: c.TakenAt, Network: vnet, NetworkReadAt: c.TakenAt, Lock: lockStatus, Pods: c.NodeStates.Pods(), NodesInUnreadableClusters: c.NodeStates.UnreadableNodes(),
+		Now: c.TakenAt, PollingSince: c.TakenAt, Network: vnet, NetworkReadAt: c.TakenAt, Lock: lockStatus,
+		Pods: c.NodeStates.Pods(), NodesInUnreadableClusters: c.NodeStates.UnreadableNodes(),
 		FollowerProblems: followerProblems(c), providedCensus: c,
 		Chain: ChainObservation{
 			RespondedAt: c.TakenAt, Height: c.Height, LastBlockAt: c.BlockTime, BlockInterval: c.BlockInterval,
@@ -100,8 +110,9 @@ func RenderCensus(vnet *v1alpha1.ValidatorNetwork, c *census.Census, lockStatus 
 	})
 }
 
-// WithUnknownHealth returns the view for a caller that has failed to take its own census. It keeps the signatures, but
-// does not report the network as healthy, because a census also fails if the nodes disagree about the chain.
+// WithUnknownHealth returns the view for a caller that has failed to take its own census. The view still shows the signatures, but does
+// not report the network as healthy. The signatures can look fine even if the census has failed because the nodes disagree about the
+// chain.
 func (view View) WithUnknownHealth() View {
 	if view.State == verdict.Healthy {
 		view.Verdict.State, view.Verdict.Reason = verdict.Unknown, verdict.ReasonNoCensus
@@ -199,7 +210,7 @@ func (s *signingStatus) headlineSuffix() string {
 	return ", and none may fail"
 }
 
-// describeDetail names the validators that have a problem, and states how many more may fail.
+// describeDetail names the validators that have a problem, and states how many more can fail without halting the chain.
 func (s *signingStatus) describeDetail(f *Facts) string {
 	var sentences []string
 	if summary := s.FailureSummary(); summary != "" {
@@ -266,13 +277,15 @@ func (s *signingStatus) unverifiedValidators() []validatorStatus {
 	return slices.DeleteFunc(slices.Clone(s.rows), func(m validatorStatus) bool { return !m.Unverified })
 }
 
-// awaitedValidatorNames returns the names of the new validators that are not verified yet, if the chain will tolerate a
-// failure once they are verified. Otherwise it returns nil.
+// awaitedValidatorNames returns the names of the new validators that the chain's fault tolerance is waiting for. They have not signed
+// enough blocks yet to be counted, and once they are counted, the chain can tolerate a failure. It returns nil if counting them would
+// not be enough.
 func (s *signingStatus) awaitedValidatorNames() []string {
 	power, unverified := s.VerifiedPower(), s.unverifiedValidators()
 	for _, m := range unverified {
 		power.Live += m.Power
 	}
+	// Test whether the chain would keep its quorum without its strongest validator, which is the last of VerifiedSigners.
 	if len(s.VerifiedSigners) == 0 || !power.MayStop(s.VerifiedSigners[len(s.VerifiedSigners)-1].Power) {
 		return nil
 	}
@@ -351,7 +364,12 @@ func (s *signingStatus) powerBar(f *Facts, pageStatus pageState) *PowerBar {
 	if haltedByPods {
 		live, power = s.ReadyValidators, s.ReadyPower
 	}
-	bar := &PowerBar{Live: []int64{}, TolerableFailures: s.TolerableFailures, ThresholdLabel: "blocks need over ⅔ of the voting power", MarginLabel: describeMargin(power)}
+	bar := &PowerBar{
+		Live:              []int64{},
+		TolerableFailures: s.TolerableFailures,
+		ThresholdLabel:    "blocks need over ⅔ of the voting power",
+		MarginLabel:       describeMargin(power),
+	}
 	if power.HasQuorum() && s.isEveryValidatorCritical() {
 		bar.MarginLabel = "no validator to spare"
 	}

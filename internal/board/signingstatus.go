@@ -51,7 +51,8 @@ func signingStatusOf(f *Facts) *signingStatus {
 // criticalValidators returns the signing validators whose failure alone would halt the chain.
 func (s *signingStatus) criticalValidators() []chain.SetMember {
 	power := s.VerifiedPower()
-	// The validators that sign reliably are sorted from the weakest to the strongest.
+	// VerifiedSigners are the signing validators, except for new ones that have signed too few blocks to be counted. They are sorted by
+	// ascending voting power. So if the chain loses its quorum without one of them, the same is true of all that follow.
 	i := slices.IndexFunc(s.VerifiedSigners, func(m chain.SetMember) bool { return !power.MayStop(m.Power) })
 	if i < 0 {
 		return nil

@@ -35,16 +35,17 @@ type DataSource struct {
 	// Pods returns the pods by ordinal (a chain node's index in the network). It also returns the ordinals of the nodes
 	// whose Kubernetes clusters cannot be read.
 	Pods func(context.Context, *v1alpha1.ValidatorNetwork) (map[int]*corev1.Pod, roster.Ordinals, error)
-	// Zones returns the zones of the pods' Kubernetes nodes. Without it no failure domains are shown.
+	// Zones returns the zones of the pods' Kubernetes nodes. If it is nil, the page does not show how the voting power is spread over
+	// Kubernetes nodes and zones.
 	Zones func(context.Context, map[int]*corev1.Pod) domains.Zones
 	// ChainClient returns a client for the nodes with the given ordinals (indexes in the network). The endpoints of those
 	// nodes come first. If this process cannot query the nodes, unsupported has the reason.
 	ChainClient func(n *v1alpha1.ValidatorNetwork, ordinals []int) (
 		nodes chain.Observer, endpoints []chain.Endpoint, unsupported string, err error,
 	)
-	// Diagnose finds the cause of a halt. It may be nil, or return no diagnosis.
+	// Diagnose finds the cause of a halt. The function can be nil, and so can its result.
 	Diagnose func(context.Context, *v1alpha1.ValidatorNetwork) (*census.Diagnosis, error)
-	// Census returns the observed state of every validator's pod, node and stake. It may be nil, or return no census.
+	// Census returns the observed state of every validator's pod, node and stake. The function can be nil, and so can its result.
 	Census func(context.Context, *v1alpha1.ValidatorNetwork) (*census.Census, error)
 }
 
@@ -59,7 +60,8 @@ func InClusterSource(session *step.Session) DataSource {
 		}
 		_, witnesses := census.WitnessesOf(vnet)
 		endpoints = append(endpoints, witnesses...)
-		adapter, err := adapters.New(vnet.Spec.Chain, endpoints, append(census.CrossClusterOptions(session.Clients, vnet), comet.WithWitnesses(witnesses...))...)
+		options := append(census.CrossClusterOptions(session.Clients, vnet), comet.WithWitnesses(witnesses...))
+		adapter, err := adapters.New(vnet.Spec.Chain, endpoints, options...)
 		return adapter, endpoints, "", err
 	}
 	return source
@@ -74,11 +76,11 @@ func PluginSource(session *step.Session) DataSource {
 		if kind := vnet.Spec.Chain.Adapter; !adapters.UsesCometBFT(kind) {
 			return nil, nil, "With adapter " + kind + ", the chain nodes can be queried only from inside the cluster.", nil
 		}
-		taker, err := NewProxiedCensusTaker(session.Clients, vnet, ordinals)
+		collector, err := NewProxiedCensusTaker(session.Clients, vnet, ordinals)
 		if err != nil {
 			return nil, nil, "", err
 		}
-		return taker.Adapter, taker.Adapter.Endpoints(), "", nil
+		return collector.Adapter, collector.Adapter.Endpoints(), "", nil
 	}
 	return source
 }
@@ -100,8 +102,13 @@ func NewProxiedCensusTaker(clients *kube.Clients, vnet *v1alpha1.ValidatorNetwor
 			witnesses[i].Endpoint, witnesses[i].Err = podEndpoint(vnet, o)
 		}
 	}
-	transport := splitTransport{podProxy: workload.NewNodeTransport(clients, vnet), witnessTransport: kube.OutsideClusterTransport{Clients: clients}, witnesses: witnessEndpoints}
-	adapter, err := adapters.New(vnet.Spec.Chain, append(endpoints, witnessEndpoints...), comet.WithTransport(transport), comet.WithWitnesses(witnessEndpoints...))
+	transport := splitTransport{
+		podProxy:         workload.NewNodeTransport(clients, vnet),
+		witnessTransport: kube.OutsideClusterTransport{Clients: clients},
+		witnesses:        witnessEndpoints,
+	}
+	adapter, err := adapters.New(vnet.Spec.Chain, append(endpoints, witnessEndpoints...),
+		comet.WithTransport(transport), comet.WithWitnesses(witnessEndpoints...))
 	if err != nil {
 		return nil, err
 	}
@@ -144,7 +151,7 @@ func podEndpoint(vnet *v1alpha1.ValidatorNetwork, ordinal int) (chain.Endpoint, 
 
 // apiServerSource returns a DataSource with the functions that read from the API server.
 func apiServerSource(session *step.Session) DataSource {
-	// The lock is reused between polls, because it keeps state from its earlier reads.
+	// lockReader is reused between polls, because it keeps state from its earlier reads.
 	var lockName string
 	var lockReader *lock.Lock
 	var zoneReader domains.NodeReader
@@ -165,11 +172,11 @@ func apiServerSource(session *step.Session) DataSource {
 			return lockReader.InspectHolder(ctx)
 		},
 		Pods: func(ctx context.Context, vnet *v1alpha1.ValidatorNetwork) (map[int]*corev1.Pod, roster.Ordinals, error) {
-			units, err := workload.NewAllowingUnreadable(session.Clients, vnet).List(ctx)
+			nodeStates, err := workload.NewAllowingUnreadable(session.Clients, vnet).List(ctx)
 			if err != nil {
 				return nil, nil, err
 			}
-			return units.Pods(), units.UnreadableNodes(), nil
+			return nodeStates.Pods(), nodeStates.UnreadableNodes(), nil
 		},
 	}
 }

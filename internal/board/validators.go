@@ -92,7 +92,7 @@ func (s *signingStatus) validatorNote(f *Facts, row validatorStatus, pageStatus 
 	return votesNote(row, f.Chain.Commits[0].Height), row.IsFailing()
 }
 
-// pastNote returns the note for a validator whose current state is unknown.
+// pastNote returns a note in the past tense, for a validator whose current state is unknown. signed is its last known state.
 func pastNote(signed bool) string {
 	if signed {
 		return "was signing"

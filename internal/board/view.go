@@ -15,7 +15,8 @@ type View struct {
 	State   verdict.State   `json:"state"`
 	// Headline is shown in large type, so it contains no names.
 	Headline string `json:"headline"`
-	// SpokenHeadline is the headline for screen readers, which announce every change. It therefore omits the data's age.
+	// SpokenHeadline is the headline for screen readers, which announce every change. It therefore omits the age of stale data, which
+	// changes every second.
 	SpokenHeadline string `json:"aloud"`
 	Detail         string `json:"detail"`
 
@@ -26,7 +27,8 @@ type View struct {
 	FirstHeight int64          `json:"first,omitempty"` // the first height in that table
 	LastHeight  int64          `json:"last,omitempty"`  // the last height in that table
 	Validators  []ValidatorRow `json:"validators,omitempty"`
-	// ShowMoreLabel is the label of the button that shows the validators without a note, which a long table hides.
+	// ShowMoreLabel is the label of the button that expands a long table. Until then, such a table hides the validators whose Note is
+	// empty.
 	ShowMoreLabel   string `json:"more,omitempty"`
 	ExternalSummary string `json:"others,omitempty"` // a summary of the validators that Rollcall does not manage
 
@@ -54,7 +56,8 @@ const (
 type PowerBar struct {
 	Live       []int64 `json:"live"` // the weakest first
 	NotSigning []int64 `json:"silent,omitempty"`
-	// TolerableFailures is the number of live validators that can fail without halting the chain, counted from the strongest.
+	// TolerableFailures is the number of live validators that can fail without halting the chain, in the worst case that those with the
+	// most voting power fail.
 	TolerableFailures int    `json:"faults"`
 	ThresholdLabel    string `json:"needed"` // the label of the two-thirds threshold
 	MarginLabel       string `json:"spare"`  // the label of the margin above that threshold
@@ -68,7 +71,7 @@ type DomainGroup struct {
 	Domains []Domain `json:"each,omitempty"`
 }
 
-// Domain is a Kubernetes node or a zone, with its share of the voting power.
+// Domain is a Kubernetes node, a zone or a cluster, with its share of the voting power.
 type Domain struct {
 	Name           string `json:"name"`
 	Share          string `json:"share,omitempty"`

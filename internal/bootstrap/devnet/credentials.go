@@ -114,9 +114,9 @@ func (o *Options) credentialAdvice() []string {
 	return []string{advice}
 }
 
-// snapshotAdvice warns that the manifest contains the snapshot's URL, whose path may have a token. Such a URL is
-// not omitted by default, because nodes with a public snapshot would then not start until the user had created a
-// Secret.
+// snapshotAdvice warns that the manifest contains the snapshot's URL, whose path may have a token. A path alone does not make the
+// manifest omit the URL, because every snapshot URL has a path. Users of a public snapshot would otherwise have to create a Secret
+// before their nodes could start.
 func (j *Join) snapshotAdvice() []string {
 	if !chain.MayHoldCredentials(j.manifestURL(j.SnapshotURL)) {
 		return nil

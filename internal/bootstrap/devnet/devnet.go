@@ -43,7 +43,7 @@ type Options struct {
 	ValidatorDetails ValidatorDetails
 	// Validators is the initial number of validators.
 	Validators int
-	// Accounts is the number of validators that get keys and funds, which limits a later scale-up.
+	// Accounts is the number of validators that get keys and funds. A later scale-up cannot exceed this number.
 	Accounts  int
 	BlockTime time.Duration
 	// FundedAccounts lists accounts that a new chain's genesis funds, as ADDRESS=COINS.
@@ -61,16 +61,16 @@ type Options struct {
 }
 
 const (
-	maxAccounts       = 200
-	maxFundedAccounts = 500 // Linux limits an environment variable to 128 KiB
+	maxAccounts       = 200 // the limit of Options.Accounts
+	maxFundedAccounts = 500 // the list is passed in one environment variable, which Linux limits to 128 KiB
 	maxChainIDLength  = 50  // CometBFT's limit
 	// maxSmallSetSize is the largest validator set that cannot take a new validator with an equal stake. Rollcall
 	// refuses to add a validator that would get such a large share of the voting power.
 	maxSmallSetSize = 2
 	// minFaultTolerantSize is the smallest validator set that keeps producing blocks while one validator is down.
 	minFaultTolerantSize = 4
-	// A devnet's governance vote is short, but leaves time to retry a run that was interrupted after it submitted
-	// its proposal.
+	// A devnet's governance voting period is the longer of minVotingPeriod and minVotingBlocks blocks. That is short, but if an
+	// operation is interrupted after it has submitted a proposal, a retry still has time to vote.
 	minVotingPeriod = 30 * time.Second
 	minVotingBlocks = 20
 )
@@ -125,8 +125,9 @@ func (o *Options) Complete() error {
 		}
 	}
 	if o.Join == nil && o.Validators == 1 {
-		// A single validator commits each block as soon as it has signed it, before a second validator can.
-		// Rollcall could therefore never verify that a new validator signs.
+		// A chain that starts with one validator cannot grow, so it gets no further accounts. The first validator would have a quorum
+		// alone, and would commit each block before the signature of a second validator arrived. Rollcall could therefore never verify
+		// that the second validator signs.
 		o.Accounts = 1
 	}
 	if err := o.ValidatorDetails.validate(o.Validators, o.Accounts); err != nil {
@@ -254,8 +255,8 @@ func (o *Options) networkDocuments() ([]*yamlnode.Node, error) {
 	return docs, nil
 }
 
-// roundTimeoutSettings are CometBFT's defaults. A binary's own defaults suit the block time of its live network. With those
-// defaults, a devnet could wait a minute for each proposer that is down.
+// roundTimeoutSettings restores CometBFT's default timeouts. A chain binary can have longer defaults, which suit the block time of its
+// public network. With those longer timeouts, a devnet could wait a minute for each proposer that is down.
 const roundTimeoutSettings = `consensus.timeout_propose = "3s"
 consensus.timeout_prevote = "1s"
 consensus.timeout_precommit = "1s"
@@ -272,12 +273,12 @@ func (o *Options) templateValues() (map[string]any, error) {
 		return nil, fault.New(fault.Config, "profile %s: powerReduction %q is not a number", p.Name, p.Options["powerReduction"])
 	}
 	denom := p.Options["denom"]
-	tokens := func(units int64) string { return new(big.Int).Mul(powerReduction, big.NewInt(units)).String() }
+	tokens := func(power int64) string { return new(big.Int).Mul(powerReduction, big.NewInt(power)).String() }
 	// These amounts are in units of voting power: the stake of a genesis validator, and the balance of each account.
 	const genesisPower, fundsPower = 100, 100_000
 	addedValidatorPower := int64(genesisPower)
 	if o.Validators <= maxSmallSetSize {
-		addedValidatorPower = 40 // a validator with an equal stake could never join
+		addedValidatorPower = 40 // with genesisPower, a new validator would get too large a share; see maxSmallSetSize
 	}
 	faultBudget := 1 // how many validators may fail without halting the chain
 	if o.Validators < minFaultTolerantSize {

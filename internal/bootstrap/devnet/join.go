@@ -45,7 +45,7 @@ func (j *Join) flags(chainID string) []string {
 }
 
 // templateValues returns the template values that differ from those of a new chain. The nodes keep the binary's default
-// consensus timeouts. A single validator is enough, because other validators keep the chain running.
+// consensus timeouts. The network's minimum is one validator, because the chain's other validators keep it running.
 func (j *Join) templateValues(p profile.Profile) map[string]any {
 	denom := p.Options["denom"]
 	return map[string]any{
@@ -63,6 +63,7 @@ func (j *Join) templateValues(p profile.Profile) map[string]any {
 // the chain continues.
 const maxWitnesses = 8
 
+// existingChainConfigTOML is the initial config.toml of a node that joins an existing chain. It has only commented-out examples.
 const existingChainConfigTOML = `# p2p.seeds = "ID@HOST:26656"
 # Behind sentries, the node dials only these peers:
 # p2p.persistent_peers = "ID@SENTRY-0:26656,ID@SENTRY-1:26656"

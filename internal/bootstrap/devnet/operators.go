@@ -64,8 +64,7 @@ type profileYAML struct {
 	MaxChangeRate string `yaml:"commissionMaxChangeRate,omitempty"`
 }
 
-// operatorValues returns the values for the manifest template's placeholders about the operator keys and the
-// validators' profiles.
+// operatorValues returns the template values that specify the operator keys and each validator's moniker and commission.
 func (o *Options) operatorValues() map[string]any {
 	var profiles []profileYAML
 	for _, p := range o.ValidatorDetails.Profiles(o.Validators) {

@@ -18,8 +18,8 @@ func (o *Options) checkPullSecrets() error {
 }
 
 // addPullSecrets adds imagePullSecrets to a ServiceAccount or a workload. The pods of Rollcall's operations inherit
-// them from their ServiceAccount. A workload gets them in its pod template instead. Applying a manifest with new
-// secrets then changes the template, which replaces the pods that cannot pull their image.
+// them from their ServiceAccount. A workload lists them in its pod template instead, because a change of a ServiceAccount does not
+// affect existing pods. New pull secrets thus change the template, so that the pods that cannot pull their image are replaced.
 func (o *Options) addPullSecrets(document *yaml.Node) {
 	if len(o.PullSecrets) == 0 {
 		return

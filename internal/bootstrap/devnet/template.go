@@ -13,8 +13,8 @@ import (
 )
 
 // This file implements the small template language of network.yaml. It works on parsed YAML, so that the generated
-// manifest keeps its comments. A placeholder has the form <name>, and YAML tags such as !new mark the parts that are
-// conditional or repeated.
+// manifest keeps its comments. A placeholder is a word in angle brackets, such as <chainID>, and YAML tags such as !new mark the parts
+// that are conditional or repeated.
 
 // parseDocuments parses a multi-document YAML file into nodes, which preserve comments, order and style.
 func parseDocuments(text []byte) (all []*yaml.Node, err error) {
@@ -65,6 +65,7 @@ const (
 	tagFundedAccounts          = "!funded"  // the genesis has accounts for users
 )
 
+// conditionTags lists all tags that are conditions.
 var conditionTags = []string{tagNewChain, tagExistingChain, tagSharedStatefulSet, tagStatefulSetPerValidator, tagInstallsWrapper, tagFundedAccounts}
 
 // template fills the placeholders of a manifest.
@@ -77,7 +78,7 @@ type template struct {
 	repeatCount int
 }
 
-// fill recursively applies the tags, and replaces each <name> with its value. A scalar that consists of a single
+// fill recursively applies the tags, and replaces each placeholder with its value. A scalar that consists of a single
 // placeholder takes the value's type. The YAML encoder quotes strings where necessary, so a value cannot change the
 // document's structure.
 func (t template) fill(n *yaml.Node) error {
@@ -128,7 +129,7 @@ func (t template) fillScalar(n *yaml.Node) error {
 	return nil
 }
 
-// parsePlaceholder reports whether value consists of exactly one <name>, and returns that name.
+// parsePlaceholder reports whether value consists of exactly one placeholder, and returns its name without the angle brackets.
 func parsePlaceholder(value string) (name string, isPlaceholder bool) {
 	inner, opens := strings.CutPrefix(value, "<")
 	inner, closes := strings.CutSuffix(inner, ">")

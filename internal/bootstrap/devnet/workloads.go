@@ -20,7 +20,7 @@ func statefulSetOf(ordinal int) string {
 }
 
 // workloadNameValues returns the template values that name the validators' StatefulSets and Secrets. With one StatefulSet
-// per validator, the manifest contains only those of the initial validators. Rollcall copies the first StatefulSet
+// per validator, the manifest contains only the StatefulSets of the initial validators. Rollcall copies the first StatefulSet
 // when it adds a validator.
 func (o *Options) workloadNameValues() map[string]any {
 	if !o.StatefulSetPerValidator {

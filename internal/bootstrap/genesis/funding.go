@@ -10,7 +10,7 @@ import (
 	"github.com/decred/dcrd/bech32"
 )
 
-// maxAmountBits is the limit of the Cosmos SDK's integers.
+// maxAmountBits is the maximum size of an integer in the Cosmos SDK.
 const maxAmountBits = 256
 
 var coinPattern = regexp.MustCompile(`^([0-9]+)([a-zA-Z][a-zA-Z0-9/:._-]{2,127})$`)

@@ -86,7 +86,8 @@ func replaceStrings(v any, old, replacement string) any {
 }
 
 // Merge applies settings to app_state. An unknown field of a module is an error, because the chain would fail to
-// start. An unknown module is skipped and returned, because the set of modules differs between a chain's versions.
+// start. An unknown module is skipped, and its name is returned in unknownModules, because the set of modules differs between a chain's
+// versions.
 func (g *Genesis) Merge(settings map[string]any) (unknownModules []string, err error) {
 	known := map[string]any{}
 	for _, module := range slices.Sorted(maps.Keys(settings)) {

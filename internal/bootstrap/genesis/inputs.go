@@ -20,19 +20,20 @@ import (
 // genesis was made from, so that Rollcall can warn a user who edits them later and expects an effect.
 
 const (
-	// ConfigMapName is the name of the ConfigMapName that stores the genesis.
+	// ConfigMapName is the name of the ConfigMap that stores the genesis.
 	ConfigMapName = "chain-genesis"
-	// InputsEntry is the key in that ConfigMapName with the Inputs that the genesis was made from.
+	// InputsEntry is the key under which that ConfigMap stores the Inputs that the genesis was made from.
 	InputsEntry = "inputs.json"
 	// EditAdvice tells the user what to do about the warning from DescribeEdits.
 	EditAdvice = "revert the edit, or reset the chain with a new genesis: see docs/guides/reset-a-chain.md"
 
+	// variablePrefix starts the names of the environment variables that configure the genesis Job.
 	variablePrefix = "ROLLCALL_GENESIS_"
-	// maxValueLength limits the length of a recorded value, because the ConfigMapName has a size limit.
+	// maxValueLength limits the length of a recorded value, because the ConfigMap has a size limit.
 	maxValueLength = 80
 )
 
-// nonInputVariables have variablePrefix, but do not affect the content of the genesis.
+// nonInputVariables start with variablePrefix, but do not affect the content of the genesis.
 var nonInputVariables = []string{variablePrefix + "STAGE", variablePrefix + "FOLDER"}
 
 // generatedLists are the lists that Build changes after it has applied the user's settings.
@@ -87,8 +88,7 @@ func (in Inputs) Encode() string {
 	return string(text) + "\n"
 }
 
-// EditsSince describes each input that has changed since the genesis was stored. stored is the data of the genesis
-// ConfigMapName.
+// EditsSince describes each input that has changed since the genesis was stored. stored is the data of the genesis ConfigMap.
 func (in Inputs) EditsSince(stored map[string]string) []string {
 	var before Inputs
 	if json.Unmarshal([]byte(stored[InputsEntry]), &before) != nil {

@@ -39,6 +39,7 @@ type nodeFile struct {
 }
 
 const (
+	// publicType and privateType are CometBFT's values of typedKey.Type for an ed25519 key.
 	publicType  = "tendermint/PubKeyEd25519"
 	privateType = "tendermint/PrivKeyEd25519"
 	// entropySize is the number of random bytes for a 24-word mnemonic.

@@ -48,9 +48,9 @@ type Network struct {
 	UserAccounts []Funding
 	// Fee is the fee of each genesis transaction. It is empty on most chains.
 	Fee string
-	// KeyType sets the field of the same name in cosmos.GenesisStake, for the genesis transactions.
+	// KeyType is the protobuf type URL of the operator keys, on a chain that uses Ethereum-style keys. Otherwise it is empty.
 	KeyType string
-	// VotingPeriod replaces the chain's default, unless it is 0.
+	// VotingPeriod is the voting period of governance proposals. If it is 0, the chain's default applies.
 	VotingPeriod time.Duration
 	// Settings override fields of app_state. The value "{account}" is replaced with the first validator's account
 	// address.

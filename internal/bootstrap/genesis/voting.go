@@ -24,8 +24,8 @@ func (g *Genesis) SetVotingPeriod(period time.Duration) {
 			return
 		}
 	}
-	// x/gov requires that the expedited period is shorter than the regular period. A quarter leaves room for user
-	// settings that shorten only the regular period.
+	// x/gov requires that the expedited period is shorter than the regular period. The expedited period is set to a quarter, so that
+	// the genesis stays valid if the user's settings shorten only the regular period.
 	for field, value := range map[string]time.Duration{"voting_period": period, "expedited_voting_period": period / 4} {
 		if _, known := params[field]; known && period > 0 {
 			params[field] = fmt.Sprintf("%gs", value.Seconds())

@@ -16,7 +16,7 @@ import (
 const (
 	// bufferSize is the size of reads from the network and of writes to the volume.
 	bufferSize = 1 << 20
-	// maxDecoders bounds the blocks that are decoded concurrently, and with them the memory.
+	// maxDecoders bounds the blocks that are decoded concurrently, and thus the memory that decoding uses.
 	maxDecoders = 3
 	// maxZstdWindow is the largest zstd window that is accepted. It equals the default limit of the zstd command.
 	maxZstdWindow = 128 << 20
@@ -26,7 +26,7 @@ const (
 var errUnsupportedFormat = errors.New("unsupported format")
 
 // decompress returns a reader for the decompressed content of raw. It detects the compression by the first bytes,
-// because URLs often have no extension. The caller must call stop, after which the decoder no longer reads from raw.
+// because URLs often have no extension. The caller must call stop. Once stop has returned, the decoder no longer reads from raw.
 func decompress(raw *bufio.Reader) (plain io.Reader, stop func(), err error) {
 	head, _ := raw.Peek(6) // a shorter file is not compressed
 	startsWith := func(magic string) bool { return bytes.HasPrefix(head, []byte(magic)) }
@@ -55,7 +55,7 @@ func decompress(raw *bufio.Reader) (plain io.Reader, stop func(), err error) {
 
 // readToEnd reads the rest of a decoder's stream, where the checksum is.
 func readToEnd(plain io.Reader) error {
-	// Without the wrapper, io.Copy would use the decoder's WriteTo in the middle of the stream.
+	// The anonymous struct hides the decoder's WriteTo method, which io.Copy would otherwise call on a partly read stream.
 	_, err := io.Copy(io.Discard, struct{ io.Reader }{plain})
 	if errors.Is(err, gzip.ErrHeader) { // trailing padding after a gzip stream whose checksum has matched
 		return nil

@@ -25,7 +25,7 @@ type timeouts struct {
 
 var defaultTimeouts = timeouts{response: 20 * time.Second, stall: time.Minute, retryDelay: time.Second}
 
-// resumeAttempts is how often a download may fail in a row without receiving a new byte.
+// resumeAttempts limits the consecutive attempts to resume a download. The count starts again whenever a new byte arrives.
 const resumeAttempts = 6
 
 // download reads a published file, and resumes if the connection breaks or stalls.
@@ -52,10 +52,16 @@ type download struct {
 // openDownload starts a download. description names the file in errors.
 func openDownload(ctx context.Context, description, address string, limits timeouts) (*download, error) {
 	transport := proxy.Transport()
-	// Offsets and digests refer to the file as it is published.
+	// Transparent HTTP compression is disabled, because offsets and digests refer to the file exactly as it is published.
 	transport.DisableCompression = true
 	transport.ResponseHeaderTimeout = limits.response
-	d := &download{description: description, url: address, safeURL: chain.Endpoint(address).String(), timeouts: limits, client: &http.Client{Transport: transport}}
+	d := &download{
+		description: description,
+		url:         address,
+		safeURL:     chain.Endpoint(address).String(),
+		timeouts:    limits,
+		client:      &http.Client{Transport: transport},
+	}
 	d.ctx, d.cancel = context.WithCancel(ctx)
 	if err := d.request(); err != nil { //nolint:contextcheck // Read resumes requests, so the download holds the context
 		d.close()

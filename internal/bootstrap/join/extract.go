@@ -17,8 +17,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// This file extracts the chain data from a snapshot archive. It never extracts keys or a signing state, and it handles
-// an archive that is larger than the volume's free space.
+// This file extracts the chain data from a snapshot archive. It never extracts keys or a signing state (priv_validator_state.json), and
+// it handles an archive that is larger than the volume's free space.
 
 // Databases, relative to a node's home.
 const (
@@ -132,7 +132,7 @@ type extraction struct {
 	freeBytes      int64
 	stateDBSize    int64
 	buffer         []byte
-	lastCreatedDir string           // the directory that write has created last
+	lastCreatedDir string           // the directory that the method write has created most recently
 	layout         *layout          // nil until the first database has been read
 	pendingSizes   map[string]int64 // sizes of the files in pendingDir, by name
 }
@@ -140,7 +140,7 @@ type extraction struct {
 // sizeOnDisk rounds a file's size up to whole blocks.
 func sizeOnDisk(size int64) int64 { return (size + blockSize - 1) / blockSize * blockSize }
 
-// destination returns where an entry is written, relative to dir; empty if it is skipped.
+// destination returns where an entry is written, relative to x.dir. It is empty if the entry is skipped.
 func (x *extraction) destination(header *tar.Header) (dest string, err error) {
 	name := path.Clean(header.Name)
 	if header.Typeflag == tar.TypeDir || header.Typeflag == tar.TypeXGlobalHeader {
@@ -287,7 +287,7 @@ func (x *extraction) write(header *tar.Header, file string, content io.Reader) e
 	if err != nil {
 		return err
 	}
-	// Without the wrapper, io.CopyBuffer would use the file's ReadFrom and its small buffer.
+	// The anonymous struct hides the file's ReadFrom method, which io.CopyBuffer would otherwise call instead of using the larger x.buffer.
 	_, err = io.CopyBuffer(struct{ io.Writer }{f}, content, x.buffer)
 	return errors.Join(err, f.Close())
 }

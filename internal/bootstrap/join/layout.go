@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// Publishers of snapshot archives pack the data directory, its content, or a node's whole home directory. This file
-// finds the data directory in an archive, and separates chain data from files that belong to one node, such as keys.
+// Publishers of snapshot archives use three layouts: an archive holds the data directory, only the files inside that directory, or a
+// node's whole home directory. This file finds the data directory in an archive, and separates chain data from files that belong to one
+// node, such as keys.
 
 // dataDirEntries are typical entries of a data directory. They show where that directory is in an archive.
 var dataDirEntries = []string{"application.db", "blockstore.db", "state.db", "tx_index.db", "evidence.db", "cs.wal"}

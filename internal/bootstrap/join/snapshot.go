@@ -129,7 +129,8 @@ func (r *archiveReader) closeWithError(err error) error {
 	r.close()
 	safeURL := r.source.safeURL
 	downloadErr := r.source.err
-	// Closing the reader cancels the download. That cancellation is not the cause, unless err is the same error.
+	// The call of close above cancels the download, and can thus set downloadErr to context.Canceled. Such an error counts as a failed
+	// download only if err wraps it, which shows that the cancellation came first.
 	downloadFailed := downloadErr != nil && (errors.Is(err, downloadErr) || !errors.Is(downloadErr, context.Canceled))
 	notTar := r.entryCount == 0 && (errors.Is(err, tar.ErrHeader) || r.plain == io.Reader(r.raw))
 	switch {

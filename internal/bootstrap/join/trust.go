@@ -15,7 +15,7 @@ import (
 // peers.
 
 const (
-	// minTrustedDepth is how many blocks below the chain's head the search for a trusted block starts, at least.
+	// minTrustedDepth is the minimum distance, in blocks, between the chain's head and the first block that FindTrustedBlock tries.
 	minTrustedDepth = 2000
 	// maxTrustedAge is the maximum age of the trusted block. CometBFT's default trust period is a week.
 	maxTrustedAge = 3 * 24 * time.Hour
@@ -61,10 +61,10 @@ func (n RPCNodes) FindTrustedBlock(ctx context.Context) (block TrustedBlock, err
 			"one node's blocks start at %d, and another node's end at %d", first, last).
 			WithAdvice("specify other RPC nodes")
 	}
-	// The light client can skip forward, but it verifies a snapshot below the trusted block one header at a time, and
-	// gives up after 30 seconds. The trusted block is therefore as old as possible. The oldest tenth of the blocks is
-	// avoided, because the nodes may prune it soon. If the block is older than maxTrustedAge, a block at half the depth
-	// is tried.
+	// The light client must verify the header at the snapshot's height. If that height is above the trusted block, it can skip the
+	// headers in between. If it is below, the client goes back one header at a time, and gives up after 30 seconds. The trusted block
+	// should therefore be as old as possible. The oldest tenth of the blocks is avoided, because the nodes may prune it soon. If the
+	// block is older than maxTrustedAge, a block at half the depth is tried.
 	for depth := max(minTrustedDepth, (last-first)/10*9); ; depth /= 2 {
 		block.Height = max(first, last-depth)
 		var blockTime time.Time

@@ -28,8 +28,8 @@ type dataSupplier struct {
 	log    *slog.Logger
 }
 
-// ensureData carries out a pending resync request. Without a request, it fills an empty volume, or replaces data that
-// is too old to catch up. outdated is not nil if the previous start has failed on such old data.
+// ensureData carries out a pending resync request. request.ID is empty if there is no request. Without a request, it fills an empty
+// volume, or replaces data that is too old to catch up. outdated is not nil if the previous start has failed on such old data.
 //
 // The result is the state sync that the chain binary must perform, or nil if none is needed.
 func (d dataSupplier) ensureData(ctx context.Context, request nodeapi.ResyncRequest, outdated *outdatedDataError) (*stateSync, error) {
@@ -40,9 +40,9 @@ func (d dataSupplier) ensureData(ctx context.Context, request nodeapi.ResyncRequ
 	switch {
 	case finished:
 		d.volume.LogStatus(result)
-	case request.ID == "": // Rollcall may have removed its request, and still be waiting for the result
+	case request.ID == "": // no request; but an operation that has removed its request could still be waiting for the result
 		d.volume.LogLastResult()
-	case d.volume.HasUnverifiedData(): // the new data is in place, and the node must now show that it works
+	case d.volume.HasUnverifiedData(): // an earlier start has installed the new data, and this start tests whether that data works
 		return nil, nil
 	default:
 		sync, err := d.replaceData(ctx, request, "")
@@ -61,11 +61,11 @@ func (d dataSupplier) ensureData(ctx context.Context, request nodeapi.ResyncRequ
 }
 
 // ensureDataWithoutRequest fills an empty volume or replaces outdated data. hasRequest is true if the ConfigMap still
-// has a finished resync request. Rollcall may then be waiting for that request's result, so no state sync is started
-// merely to save time.
+// has a finished resync request. Rollcall could then be waiting for that request's result, so a node with usable data replays its
+// missing blocks even if a state sync would be faster.
 func (d dataSupplier) ensureDataWithoutRequest(ctx context.Context, hasRequest bool, outdated *outdatedDataError) (*stateSync, error) {
 	switch {
-	case outdated != nil: // without a request nothing may be deleted, so the data is moved aside
+	case outdated != nil: // only a request permits deleting data, so the outdated data is moved aside
 		sync, err := d.replaceData(ctx, nodeapi.ResyncRequest{}, fmt.Sprint("height-", outdated.height))
 		if err != nil {
 			err = fmt.Errorf("%w, and state sync is impossible: %w", outdated, err)
@@ -81,7 +81,7 @@ func (d dataSupplier) ensureDataWithoutRequest(ctx context.Context, hasRequest b
 	if sync := d.stateSyncInsteadOfReplay(ctx); sync != nil {
 		return sync, nil
 	}
-	// A failed attempt to prepare a state sync may have moved the data aside. This call moves the data back.
+	// A failed attempt to prepare a state sync may have moved the data aside. Canceling that state sync moves the data back.
 	return nil, d.volume.CancelOtherRequests("")
 }
 
@@ -91,8 +91,8 @@ func (d dataSupplier) fillEmptyVolume(ctx context.Context) (*stateSync, error) {
 	if d.config.Join.ChainID != "" {
 		return d.replaceData(ctx, nodeapi.ResyncRequest{SnapshotURL: d.config.Join.SnapshotURL, SHA256: d.config.Join.SnapshotSHA256}, "")
 	}
-	siblings := d.local.querySiblings(ctx)
-	if siblings.checkCatchUp(0) != nil { // an upgrade or pruning prevents a replay from the genesis
+	siblings := d.local.querySiblings(ctx) // the other nodes of the same ValidatorNetwork
+	if siblings.checkCatchUp(0) != nil {   // an upgrade or pruning prevents a replay from the genesis
 		sync, err := d.replaceData(ctx, nodeapi.ResyncRequest{}, "")
 		if err == nil || ctx.Err() != nil {
 			return sync, err
@@ -122,7 +122,7 @@ func (d dataSupplier) replaceData(ctx context.Context, request nodeapi.ResyncReq
 		}
 		return nil, d.volume.ReplaceFromArchive(ctx, request, expected)
 	}
-	source, err := d.findTrustSource(ctx, request)
+	trust, err := d.findTrustSource(ctx, request)
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +130,7 @@ func (d dataSupplier) replaceData(ctx context.Context, request nodeapi.ResyncReq
 	if err != nil {
 		return nil, err
 	}
-	return d.newStateSync(source, chunkDir, request.ID), nil
+	return d.newStateSync(trust, chunkDir, request.ID), nil
 }
 
 // newStateSync returns a state sync that stores snapshot chunks in chunkDir. requestID is empty without a request.
@@ -153,8 +153,8 @@ func (d dataSupplier) newStateSync(source trustSource, chunkDir, requestID strin
 	return &stateSync{volume: d.volume, requestID: requestID, settings: config, searchTimeout: 2 * d.config.PeerTimeout}
 }
 
-// configuredBackends returns the database backends that the node's settings specify. It returns none if a flag or an
-// environment variable may override the settings.
+// configuredBackends returns the database backends that the node's settings specify. It returns the zero value, which means unknown, if
+// a flag or an environment variable could override the settings.
 func (d dataSupplier) configuredBackends(ctx context.Context) (join.Backends, error) {
 	overrides := strings.ToLower(strings.Join(slices.Concat(d.config.StartArgs, os.Environ()), " "))
 	if strings.Contains(overrides, "db_backend") || strings.Contains(overrides, "db-backend") {

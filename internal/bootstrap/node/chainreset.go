@@ -26,14 +26,16 @@ const (
 )
 
 // checkChainNotReset returns an error if the volume has chain data from before a chain reset. A chain that restarts
-// from the same genesis with the same keys begins a new history of blocks. Commits of the previous history are still
-// valid on it, and halt every validator that receives them.
+// from the same genesis with the same keys begins a new history of blocks. Commits of the previous history still have valid signatures,
+// so a node with old data would spread them, and every validator that received them would halt.
 //
 // Only a peer's block can prove a reset, so the node starts if its peers are down or have no block to compare.
 func (c Config) checkChainNotReset(ctx context.Context, local localNode) error {
+	// If the last block cannot be read, there is nothing to compare: the volume is empty, its database backend is not supported, or its
+	// data is damaged.
 	head, err := resync.ReadHead(c.Home)
 	if err != nil {
-		return nil //nolint:nilerr // the volume is empty or has another backend, or the chain binary reports the damage
+		return nil //nolint:nilerr // the chain binary reports damaged data itself
 	}
 	if head.Height == 0 || head.Time.IsZero() || len(local.peerHosts) == 0 {
 		return nil
@@ -75,8 +77,8 @@ func (n localNode) awaitBlocks(ctx context.Context, maxWait time.Duration) []pee
 	return nil
 }
 
-// peersWithBlocks returns the peers that are past the first block, which is the same in every history. Once a synced
-// peer has responded, it waits at most gracePeriod for the other peers.
+// peersWithBlocks returns the peers that are past the chain's first block. The first block is the same in every history, so it cannot
+// show a reset. Once a synced peer has responded, it waits at most gracePeriod for the other peers.
 func (n localNode) peersWithBlocks(ctx context.Context, gracePeriod time.Duration) []peer {
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()

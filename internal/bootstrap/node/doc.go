@@ -8,7 +8,7 @@
 //   - The binary starts only with the key that the volume's signing state belongs to, or with the
 //     key that replaced it on the chain.
 //   - The binary starts only on the chain that the volume's blocks belong to.
-//   - The binary does not start while a peer shows a recent vote by the key above that signing
+//   - The binary does not start while a peer shows a recent vote by the key at a greater height than that signing
 //     state. This check is called the double-sign guard.
 //   - The binary does not start with a key that was handed over from this volume to another signer.
 //   - Settings come from a ConfigMap. If the node fails with changed settings, the next start in the
@@ -19,8 +19,10 @@
 //   - Keys are kept only in memory.
 //   - rollcall-node exits when the binary exits, with the binary's exit code.
 //
-// It does not guarantee that no second process has the key. The double-sign guard cannot detect two
-// processes that start within the same seconds, a signer that does not vote (for example while its
-// validator is jailed), or any signer when the volume has signed and no peer responds. A single
-// StatefulSet with one key for each ordinal rules those cases out.
+// It does not guarantee that no second process has the key. The double-sign guard misses another signer if:
+//   - both processes start within a few seconds of each other;
+//   - the other signer does not vote, for example because its validator is jailed;
+//   - no peer responds, and this volume has signed before, so that the node starts without the check.
+//
+// A single StatefulSet with one key for each ordinal rules those cases out.
 package node

@@ -26,9 +26,11 @@ import (
 const (
 	// commitsToSearch is how many of the newest commits the guard searches for a vote.
 	commitsToSearch = 20
-	requestTimeout  = 2 * time.Second
-	retryInterval   = time.Second
-	// slowPeerGrace is how long the other peers may take once a synced peer has responded.
+	// requestTimeout limits one RPC request to a node of the same network.
+	requestTimeout = 2 * time.Second
+	// retryInterval is the time between two attempts of the guard.
+	retryInterval = time.Second
+	// slowPeerGrace is how long a query waits for the remaining peers once a synced peer has responded.
 	slowPeerGrace = 300 * time.Millisecond
 	// publicSlowPeerGrace replaces slowPeerGrace for public RPC nodes.
 	publicSlowPeerGrace = time.Second
@@ -56,8 +58,8 @@ type localNode struct {
 	peerHosts []string
 	// initialHeight is the height of the chain's first block.
 	initialHeight int64
-	// resyncRequest is the request to replace the node's chain data whose minimum signing height must be applied. It is
-	// the zero value if there is no such request.
+	// resyncRequest is a request to replace the node's chain data. Such a request can carry a height up to which the key must not sign,
+	// which applyMinSigningHeight writes into the signing state. It is the zero value if no request applies.
 	resyncRequest nodeapi.ResyncRequest
 }
 
@@ -68,7 +70,7 @@ type peer struct {
 	rpc  chains.Endpoint
 }
 
-// checkDoubleSign returns nil if the key may be used. CometBFT saves its signing state before it sends a vote, so a
+// checkDoubleSign returns nil if the node is allowed to start with the key. CometBFT saves its signing state before it sends a vote, so a
 // vote above that state comes from another signer, and an ordinary restart never finds such a vote. CometBFT's
 // double_sign_check_height cannot replace this check, because it searches only the node's own blocks.
 //
@@ -81,9 +83,9 @@ func (n localNode) checkDoubleSign(ctx context.Context, timeout time.Duration, l
 	deadline := time.Now().Add(timeout)
 	return retry.Do(ctx, retry.WithMaxDuration(timeout, retry.NewConstant(retryInterval)), func(ctx context.Context) error {
 		err := n.searchForOtherSigner(ctx, client)
-		// An incomplete answer keeps the node from starting. For public RPC nodes, that also holds if a later attempt
-		// gets no answer, because they are presumably still running. The network's own nodes may have been stopped
-		// since, so only the latest attempt counts for them.
+		// An incomplete answer keeps the node from starting. If it came from a public RPC node, it is remembered even if a later
+		// attempt gets no answer at all, because the public node is presumably still running. If it came from one of the network's own
+		// nodes, it is forgotten at the next attempt, because that node could have been stopped since.
 		if errors.Is(err, errIncompleteAnswer) {
 			incompleteErr = err
 		} else if !n.usesPublicRPC() {
@@ -96,7 +98,7 @@ func (n localNode) checkDoubleSign(ctx context.Context, timeout time.Duration, l
 			return context.Cause(ctx)
 		case incompleteErr != nil:
 			return retry.RetryableError(n.inconclusiveSearchError(incompleteErr))
-		case errors.Is(err, comet.ErrRateLimited) && time.Until(deadline) > 2*retryInterval: // retry
+		case errors.Is(err, comet.ErrRateLimited) && time.Until(deadline) > 2*retryInterval: // there is time left, so retry below
 		case n.lastSignedHeight > 0 && !n.wasOnRemoteSigner:
 			log.Warn("no peer can report whether the key signs elsewhere: starting from the volume's signing state",
 				"validator", n.name, "lastSigned", n.lastSignedHeight, "error", err)
@@ -143,7 +145,7 @@ func (n localNode) rpcClient() *comet.Client {
 }
 
 // searchForOtherSigner returns nil if a synced peer shows that no other process uses the key. It returns a fault.Refused error if
-// another process uses the key, and any other error if no peer can answer the question.
+// another process uses the key, and a different error if no peer can answer the question.
 func (n localNode) searchForOtherSigner(ctx context.Context, client *comet.Client) error {
 	peers, queryErr := n.queryPeers(ctx, client)
 	err := n.searchPeers(ctx, client, peers)
@@ -346,8 +348,8 @@ func searchRange(earliest, height int64) (first, last int64) {
 }
 
 // isRotatedFrom reports whether the chain has replaced the consensus key oldAddress with this node's key, as in a key
-// rotation. The old key's signing state then applies to the new key. A jailed validator is not in the validator set, so
-// the validators of x/staking are checked too.
+// rotation. The old key's signing state then applies to the new key. A jailed validator is not in the validator set, so the validators
+// of x/staking are checked too, which include the jailed ones.
 func (n localNode) isRotatedFrom(ctx context.Context, oldAddress string) bool {
 	client := n.rpcClient()
 	peers, _ := n.queryPeers(ctx, client) // without an answer the key is refused

@@ -19,7 +19,7 @@ const (
 )
 
 // serveData returns a handler that serves an archive of the node's chain data to the network's other nodes, one request
-// at a time. It is meant for a halted chain, where state sync may be impossible because no node takes a new snapshot.
+// at a time. It is meant for a halted chain, where state sync can be impossible because no node takes a new snapshot.
 // It refuses the request while the chain produces blocks.
 func serveData(m *monitor) http.HandlerFunc {
 	var exporting sync.Mutex

@@ -31,8 +31,8 @@ type Join struct {
 	SnapshotURL string
 	// SnapshotSHA256 is that archive's digest in lowercase hex; optional.
 	SnapshotSHA256 string
-	// RPC lists nodes of the chain. They provide a trusted block for state sync, the addresses of peers, and the recent
-	// votes, which show whether another process signs with this node's key.
+	// RPC lists nodes of the chain. They provide a trusted block for state sync and the addresses of peers. They also provide the
+	// recent votes, which show whether another process signs with this node's key.
 	RPC []chains.Endpoint
 }
 

@@ -16,8 +16,8 @@ import (
 // node of another network. This file keeps a marker of the handover on the volume. The marker keeps the node from
 // signing again if the key reappears in its Secret by mistake, which could cause a double signature.
 
-// handoverMarker records that the node has started without the private consensus key that its volume has signed with.
-// Such a start means that the key was handed over to another signer.
+// handoverMarker records that the volume's consensus key was handed over to another signer. The node infers a handover when it starts
+// without the private key, although the volume has been used with that key before.
 type handoverMarker struct {
 	Address string `json:"consensus_address"`
 	// SignerConnected is true once a remote signer has served the key to this node. Otherwise the
@@ -75,7 +75,7 @@ func recordSignerConnected(home, address string) error {
 	return marker.write(home)
 }
 
-// clearHandover removes the marker once the volume has a private key again.
+// clearHandover removes the marker once the node is allowed to start with a private key again.
 func clearHandover(home string) error {
 	if err := os.Remove(handoverFile(home)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("remove the handover marker: %w", err)

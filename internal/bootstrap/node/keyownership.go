@@ -8,12 +8,12 @@ import (
 )
 
 // This file checks that the consensus key in the validator's Secret may be used with the node's volume. The volume has
-// a signing state (priv_validator_state.json), which protects only one key against double signing.
+// a signing state (priv_validator_state.json), which records the last vote of one key. It cannot keep any other key from double-signing.
 
 // checkKeyOwnership returns an error if the private consensus key must not run with this volume: either the volume has
-// signed with another key, or the key was handed over (moved) to another signer. It also sets the fields of local that
-// checkDoubleSign needs. minState is the optional signing state in the validator's Secret, which sets a minimum signing
-// height.
+// signed with another key, or the key was handed over (moved) to another signer. It also sets local.lastSignedHeight and
+// local.wasOnRemoteSigner, which checkDoubleSign needs. minState is the optional signing state in the validator's Secret, which sets a
+// minimum signing height.
 func (c Config) checkKeyOwnership(ctx context.Context, local *localNode, volume volumeKeyState, minState signingState) error {
 	handover, err := readHandover(c.Home)
 	if err != nil {
@@ -37,6 +37,8 @@ func (c Config) checkKeyOwnership(ctx context.Context, local *localNode, volume 
 	if handover.Address != local.address || minState.Height > volume.lastSignedHeight {
 		return nil
 	}
+	// The key was handed over, and is back in the Secret. If its other signer has never connected to this node, nothing can show that
+	// the signer has stopped. If it was this node's remote signer, checkDoubleSign decides from the key's recent votes.
 	if !handover.SignerConnected {
 		return keyHandedOverError(c.Name, local.address, volume.lastSignedHeight)
 	}

@@ -6,8 +6,8 @@ import (
 )
 
 // Rollcall reads a pod's log to find out whether the node has a private key. The kubelet serves only the newest file of
-// a rotated log, and Rollcall reads only the first 256 KiB of that file. The log line with this information is
-// therefore repeated after keyReportBytes of output on stdout or on stderr, or after keyReportInterval.
+// a rotated log, and Rollcall reads only the first 256 KiB of that file. A line that was logged only at startup would soon be out of
+// reach. The line is therefore repeated after every keyReportBytes of output on stdout or on stderr, or after keyReportInterval.
 const (
 	keyReportBytes    = 96 << 10
 	keyReportInterval = 30 * time.Second
@@ -22,8 +22,8 @@ type keyReport struct {
 	bytesSinceReport int
 }
 
-// beforeWrite logs the report if it is due. It runs before the chain binary's output is forwarded, so that the last
-// line of the log always comes from the chain binary.
+// beforeWrite logs the report if it is due. It runs before the chain binary's output is forwarded, so that the last line of the log
+// always comes from the chain binary. size is the length of that output, and startsLine is true if the output begins a new line.
 func (k *keyReport) beforeWrite(size int, startsLine bool) {
 	k.bytesSinceReport += size
 	due := k.bytesSinceReport >= keyReportBytes || time.Since(k.loggedAt) >= keyReportInterval

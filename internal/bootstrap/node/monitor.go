@@ -20,9 +20,10 @@ import (
 // node must be restarted with its previous settings or with other chain data.
 
 const (
+	// monitorInterval is the time between two polls of the local node.
 	monitorInterval = 500 * time.Millisecond
 	// peerPollInterval is the time between two requests to peers. A healthy node on a public chain waits publicPeerPollInterval
-	// instead, because public RPC nodes have quotas. That interval makes 2,700 requests a day.
+	// instead, because public RPC nodes have quotas. That interval results in 2,700 requests a day.
 	peerPollInterval       = 2 * time.Second
 	publicPeerPollInterval = 32 * time.Second
 	// outdatedCheckInterval limits how often a stalled node checks whether its data is too old to catch up.
@@ -44,11 +45,12 @@ type monitor struct {
 	stateSync *stateSync // the state sync in progress; nil once the node has a block
 	// verification tracks whether the new chain data works, after a resync has replaced the data.
 	verification      *verification
-	failure           error // why run has stopped the chain binary; nil if the cause is stallReason
-	haltRecorded      bool
-	siblingsQueriedAt time.Time
+	failure           error     // the problem with the chain data for which run has stopped the chain binary; otherwise nil
+	haltRecorded      bool      // recordPlannedHalt has already seen the planned halt
+	siblingsQueriedAt time.Time // when checkData last asked the network's other nodes whether the data is too old
 
-	// dataUnverified is true while the node may still roll back to the data that it had before a resync.
+	// dataUnverified is true while the new data of a resync is not proven to work, so that a rollback to the previous data is still
+	// possible.
 	dataUnverified atomic.Bool
 
 	mu             sync.Mutex
@@ -93,7 +95,7 @@ func (m *monitor) run(ctx context.Context, stop func()) {
 }
 
 // detectSignerTimeout reports whether the chain binary has failed to start because its remote signer did not connect in time.
-// It then logs the error on the binary's behalf. Before Cosmos SDK 0.50, a binary whose start fails after 5 seconds
+// It then logs the error on the binary's behalf. Before Cosmos SDK 0.50, a binary whose startup fails more than 5 seconds after the launch
 // neither logs the error nor exits, and does not recover if the signer connects later.
 func (m *monitor) detectSignerTimeout(logged symptoms) bool {
 	timedOut := m.usesRemoteSigner && logged.signerWait == nodelog.SignerTimedOut
@@ -115,6 +117,8 @@ func (m *monitor) checkData(ctx context.Context, current sample, logged symptoms
 	}
 	if m.stateSync != nil {
 		done, err := m.stateSync.checkProgress(current, logged, config.Name)
+		// An optional state sync is one that the node has chosen only to save time. The blocks right after its snapshot are enough to
+		// prove that the data works.
 		if done && m.stateSync.optional != nil {
 			m.verification.startAtSnapshot(current.status.Earliest)
 		}
@@ -151,7 +155,7 @@ func (m *monitor) checkDataOutdated(ctx context.Context, height int64, logged sy
 	return m.local.querySiblings(ctx).checkCatchUp(height)
 }
 
-// checkDataOutdatedAfterExit is like outdated, for a chain binary that has exited.
+// checkDataOutdatedAfterExit is like checkDataOutdated, for a chain binary that has exited.
 func (m *monitor) checkDataOutdatedAfterExit(ctx context.Context, exit exitStatus) *outdatedDataError {
 	logged := m.output.symptoms()
 	if exit.code == 0 || exit.signaled || ctx.Err() != nil {
@@ -178,8 +182,8 @@ func (m *monitor) isPlannedHalt(logged symptoms) bool {
 	return logged.kind == nodelog.HaltReached && m.settings.config.HaltHeight > 0
 }
 
-// recordPlannedHalt records a planned halt on the volume. The chain does not record an upgrade by halt-height, so nodes that
-// start later learn the upgrade's height from this record.
+// recordPlannedHalt records a planned halt on the volume. An upgrade that uses the halt-height setting instead of a governance proposal
+// leaves no trace on the chain, so nodes that start later learn the upgrade's height from this record.
 func (m *monitor) recordPlannedHalt(logged symptoms) {
 	if m.haltRecorded || !m.isPlannedHalt(logged) {
 		return

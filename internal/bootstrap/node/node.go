@@ -33,7 +33,7 @@ import (
 const (
 	P2PPort     = 26656
 	RPCPort     = 26657
-	SignerPort  = 26659 // open only where a remote signer has the key
+	SignerPort  = 26659 // open only if a remote signer has the key
 	MetricsPort = 26660
 	ReadyPort   = nodeapi.Port // rollcall-node's HTTP port, for the readiness probe and for requests from other nodes
 )
@@ -83,8 +83,8 @@ func Run(ctx context.Context, c Config, log *slog.Logger) (code int, err error) 
 		log.Warn("the state sync has failed: replaying the blocks instead", "reason", abandoned.Error())
 		code, err = c.runOnce(ctx, nil, log)
 	}
-	// Old data is replaced only after the binary has failed on it, because a binary from before an upgrade can
-	// still catch up to the upgrade height.
+	// Data that is too old to catch up is replaced only after the binary has failed on it. For example, data from before a chain
+	// upgrade is still usable if the pod has the binary from before that upgrade.
 	var outdated *outdatedDataError
 	if errors.As(err, &outdated) {
 		log.Warn("setting the chain data aside for a state sync", "reason", outdated.Error())
@@ -147,8 +147,9 @@ func (c Config) runOnce(ctx context.Context, outdated *outdatedDataError, log *s
 	if err != nil {
 		return 0, err
 	}
-	// A resync request sets a minimum signing height. A request that has failed does so only if the volume has no
-	// signing state to rely on.
+	// A resync request (a request to replace the chain data) can carry a height up to which the key must not sign. That height is
+	// applied later, from local.resyncRequest. If the request has failed, the height is needed only if the volume has no signing state
+	// (priv_validator_state.json) to rely on.
 	if result, _ := volume.Result(request.ID); result.Phase != nodeapi.ResyncFailed || local.lastSignedHeight == 0 {
 		local.resyncRequest = request
 	}
@@ -193,7 +194,7 @@ func (c Config) runOnce(ctx context.Context, outdated *outdatedDataError, log *s
 		"snapshotInterval", c.configuredSnapshotInterval(),
 		"haltHeight", c.HaltHeight,
 		"joined", c.Join.ChainID != "",
-		"reverts", true,
+		"reverts", true, // this version of rollcall-node can roll back a resync whose new data does not work
 		"unknownSettings", unknownWarnings,
 		"setAsideHeight", pendingSync.setAsideHeight())
 	if ctx.Err() != nil { // a termination signal has arrived during the preparation

@@ -65,7 +65,7 @@ type syncEstimate struct {
 	replayTime  time.Duration // time to execute the blocks that the snapshot skips
 	restoreTime time.Duration // time to import the snapshot, without stateSyncOverhead
 	// fromGenesis is true if the replay must build the whole state. That takes longer than importing the state, so
-	// the comparison ignores restore.
+	// the comparison ignores restoreTime.
 	fromGenesis bool
 }
 
@@ -86,12 +86,12 @@ func (e syncEstimate) stateSyncIsFaster() bool {
 	return stateSyncOverhead+e.restoreTime < e.replayTime
 }
 
-// stateSyncTimeout returns how long the state sync may take. After that time, a replay would have been faster.
+// stateSyncTimeout returns the time limit of the state sync. After that time, a replay would have been faster.
 func (e syncEstimate) stateSyncTimeout() time.Duration {
 	return max(minStateSyncTime, e.replayTime) + 2*e.restoreTime
 }
 
-// mayChooseStateSync reports whether this start may use an optional state sync.
+// mayChooseStateSync reports whether this start is allowed to use an optional state sync.
 func (d dataSupplier) mayChooseStateSync() bool {
 	if d.config.Join.ChainID != "" || !d.config.prefersFastestSync(d.log) {
 		return false
@@ -133,7 +133,7 @@ func (d dataSupplier) stateSyncIfFaster(ctx context.Context, siblings siblingRep
 	if d.config.checkChainNotReset(ctx, d.local) != nil {
 		return nil
 	}
-	source, found := trustNewestSnapshot(ctx, siblings)
+	trust, found := trustNewestSnapshot(ctx, siblings)
 	if !found {
 		return nil
 	}
@@ -144,7 +144,7 @@ func (d dataSupplier) stateSyncIfFaster(ctx context.Context, siblings siblingRep
 	}
 	d.log.Info("a state sync is faster than a replay", "height", height, "snapshotHeight", newest.height,
 		"estimatedReplay", estimate.replayTime.Round(time.Second).String())
-	sync := d.newStateSync(source, chunkDir, "")
+	sync := d.newStateSync(trust, chunkDir, "")
 	sync.optional = &optionalSync{previousHeight: height, timeout: estimate.stateSyncTimeout(), attemptFile: d.config.stateSyncAttemptFile()}
 	return sync
 }
@@ -164,7 +164,7 @@ func (o *optionalSync) begin() error {
 	return atomicfile.Write(o.attemptFile, nil)
 }
 
-// chainQueryTimeout returns an error once the state sync has used up its time.
+// checkTimeout returns an error once the state sync has used up its time.
 func (o *optionalSync) checkTimeout(now time.Time) error {
 	if now.Sub(o.startedAt) <= o.timeout {
 		return nil

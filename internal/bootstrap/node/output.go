@@ -10,7 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// This file forwards the output of the chain binary, and scans it for signs of failure. They explain why the node has
+// This file forwards the output of the chain binary, and scans it for signs of failure. Those signs explain why the node has
 // exited or makes no progress.
 
 const (
@@ -27,7 +27,7 @@ type symptoms struct {
 	kind     nodelog.Kind
 	cause    string // the log line that showed kind
 	height   int64  // the height in that line; 0 if it has none
-	lastLine string // the latest unusual line, or the latest line if all are routine
+	lastLine string // the latest line that is not at info or debug level; if there is none, the latest line
 	// consensusFailed is true after CometBFT has stopped its consensus routine.
 	consensusFailed bool
 	// migrating is true while x/upgrade runs an upgrade handler.
@@ -71,7 +71,8 @@ func (o *logScanner) scan(line string) {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	// The two streams are read concurrently, so the routine lines of a shutdown may arrive after the error.
+	// An info or debug line must not replace an error as lastLine. Stdout and stderr are read concurrently, so the routine lines of a
+	// shutdown can arrive after the error that caused it.
 	if o.found.lastLine == "" || !nodelog.IsInfoOrDebug(line) || nodelog.IsInfoOrDebug(o.found.lastLine) {
 		o.found.lastLine = line
 	}
@@ -80,7 +81,7 @@ func (o *logScanner) scan(line string) {
 	o.found.consensusFailed = o.found.consensusFailed || nodelog.ConsensusFailed(line)
 	o.found.migrating = o.found.migrating || nodelog.MigrationStarted(line)
 	if match := nodelog.Parse(line); match.Kind > o.found.kind {
-		if match.Offset > maxCauseBytes/2 { // drop the start of a long line, so that clipping keeps the message
+		if match.Offset > maxCauseBytes/2 { // drop the start of a long line, so that the message survives the truncation
 			line = line[match.Offset:]
 		}
 		o.found.kind, o.found.cause, o.found.height = match.Kind, tidyLogLine(line), match.Height

@@ -30,9 +30,9 @@ import (
 // names resolve.
 
 const (
-	pollInterval    = 250 * time.Millisecond
-	lookupTimeout   = 2 * time.Second
-	maxGenesisBytes = 256 << 20 // bytes after decompression
+	pollInterval    = 250 * time.Millisecond // between two attempts to reach the peers
+	lookupTimeout   = 2 * time.Second        // for a DNS lookup
+	maxGenesisBytes = 256 << 20              // bytes after decompression
 )
 
 // chainInfo holds the genesis and the peers of the chain that the node runs on.
@@ -46,8 +46,8 @@ type chainInfo struct {
 	// laterPeers are the nodes that a later scale-up may have started, in the same format. They need not exist.
 	laterPeers []string
 	inGenesis  bool // this node is one of those that the network started with
-	// publicRPC holds the URLs of public RPC nodes, if the node joins an existing chain. They are queried instead of
-	// the peers to find out whether another process signs with this node's key.
+	// publicRPC holds the URLs of public RPC nodes, if the node joins an existing chain. The node queries those RPC nodes instead of
+	// its peers to find out whether another process signs with this node's key.
 	publicRPC []string
 }
 
@@ -177,8 +177,8 @@ func (c Config) awaitPeers(ctx context.Context, info chainInfo, log *slog.Logger
 		if resolved > 0 && firstResolved.IsZero() {
 			firstResolved = time.Now()
 		}
-		settled := resolved > 0 && time.Since(firstResolved) >= c.DNSSettleTime
-		if lastErr == nil || settled {
+		waitedForOthers := resolved > 0 && time.Since(firstResolved) >= c.DNSSettleTime
+		if lastErr == nil || waitedForOthers {
 			return nil
 		}
 		return retry.RetryableError(errUnresolved)

@@ -15,15 +15,15 @@ const (
 	maxInSyncLag = 2
 	// blocksToProveSettings is for how many blocks a node must stay in sync to prove that its settings work.
 	blocksToProveSettings = 3
-	// blocksToProveChangedSettings applies instead of blocksToProveSettings if the settings have changed. Changed
-	// settings need a longer test, because they then overwrite the last settings that worked, and because even a node
+	// blocksToProveChangedSettings applies instead of blocksToProveSettings if the settings have changed. Changed settings need a
+	// longer test for two reasons. Once they pass, they overwrite the saved copy of the last settings that worked. Also, even a node
 	// that is far too slow stays in sync for its first few blocks.
 	blocksToProveChangedSettings = 10
 	// A node is not ready once it has been more than maxReadyLag blocks behind for lagGrace.
 	maxReadyLag = 5
 	lagGrace    = 3 * time.Second
-	// A node has stalled when it has made no progress for stallTime, and its peers have committed stallBlocks. With a
-	// block time of one second, a validator then misses at most 60 blocks until it has been restarted.
+	// A node has stalled when it has made no progress for stallTime, and its peers have committed stallBlocks. These values are chosen
+	// so that, with a block time of one second, a stalled validator misses at most 60 blocks, including those during its restart.
 	stallTime   = 20 * time.Second
 	stallBlocks = 20
 	// A node that loads a large database does not answer RPC yet, and so shows no progress. Its stall timeout is
@@ -56,7 +56,8 @@ type progress struct {
 	// inSyncSinceHeight is the height since which the node has been in sync. It is 0 while the node is not in sync.
 	inSyncSinceHeight int64
 	// behindSince is when the node fell more than maxReadyLag blocks behind. It is zero while the node is closer.
-	behindSince   time.Time
+	behindSince time.Time
+	// startActivity shows whether a chain binary that does not answer RPC yet is still working.
 	startActivity startActivity
 }
 
@@ -121,6 +122,7 @@ func (p *progress) describeStall() string {
 	if p.lastProgress.peerHeight == 0 || p.latest.peerHeight-p.lastProgress.peerHeight < stallBlocks || p.latest.takenAt.Sub(p.lastProgress.takenAt) < timeout {
 		return ""
 	}
+	// A binary that is still busy with its startup gets more time, as long as the validator does not risk being jailed.
 	if p.startupTime == 0 && p.mayKeepStarting(timeout) {
 		return ""
 	}

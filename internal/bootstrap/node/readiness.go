@@ -11,12 +11,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
-// readyTimeout is below the two seconds that the probe allows.
+// readyTimeout limits the query of the node's status. It is below the readiness probe's timeout of two seconds.
 const readyTimeout = 1500 * time.Millisecond
 
 // The kubelet probes at most once a second. While the node is catching up, the response to a probe is delayed by up to
 // maxProbeDelay, and the node is polled in the meantime. The pod then becomes ready as soon as the node has caught up,
-// and not a second later. The delay is below a probe's default timeout.
+// and not a second later. The delay is below Kubernetes' default probe timeout of one second.
 const maxProbeDelay, probePollInterval = 900 * time.Millisecond, 100 * time.Millisecond
 
 // serveHTTP runs rollcall-node's HTTP server. /readyz returns 200 while the node has blocks, is not catching up,

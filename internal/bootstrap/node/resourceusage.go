@@ -30,7 +30,7 @@ func (u resourceUsage) isBusySince(earlier resourceUsage) bool {
 	return u.cpuTicks-earlier.cpuTicks >= minBusyTicks || u.ioBytes-earlier.ioBytes >= minBusyBytes
 }
 
-// isBusyWhileServingSince is like exceeds, for a chain binary that already serves peers and clients. Their requests use some CPU
+// isBusyWhileServingSince is like isBusySince, for a chain binary that already serves peers and clients. Their requests use some CPU
 // and network I/O all the time. The CPU threshold is therefore higher, and only disk I/O counts.
 func (u resourceUsage) isBusyWhileServingSince(earlier resourceUsage) bool {
 	return u.cpuTicks-earlier.cpuTicks >= 5*minBusyTicks || u.diskBytes-earlier.diskBytes >= minBusyBytes

@@ -15,8 +15,8 @@ import (
 )
 
 // A resync request tells this node to replace its chain data. Rollcall passes it as an entry of the settings ConfigMap.
-// The request may include a minimum signing height, which protects a key against double signing if the volume's signing
-// state (priv_validator_state.json) is lost.
+// The request can include a minimum signing height: the key must sign only above that height. This protects a key against double
+// signing if the volume's signing state (priv_validator_state.json) is lost.
 
 // discardLogger discards the log of repeated reads of a resync request. The first read has already logged any error.
 var discardLogger = slog.New(slog.DiscardHandler)
@@ -53,8 +53,8 @@ func (c Config) checkVolumeForResync(request nodeapi.ResyncRequest, volume *resy
 	return keyState, err
 }
 
-// applyMinSigningHeight raises the volume's signing state to the request's minimum signing height. It must run after
-// checkDoubleSign, which searches only for votes above the signing state.
+// applyMinSigningHeight raises the volume's signing state to the request's minimum signing height. It must run after checkDoubleSign.
+// That check searches only for votes above the signing state, so raising the state first could hide another signer's votes.
 func (c Config) applyMinSigningHeight(ctx context.Context, local localNode) error {
 	height := local.resyncRequest.MinSigningHeight
 	if local.resyncRequest.ID != "" && local.lastSignedHeight == 0 && local.address != "" {

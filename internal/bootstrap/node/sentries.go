@@ -30,7 +30,7 @@ func (f settingsFiles) sentrySettings() (result sentrySettings) {
 
 // choosePeers returns the node's persistent peers. If the node joins an existing chain, the peers in the user's
 // config.toml, if any, replace the discovered peers. On a chain that Rollcall has created, the node uses both lists,
-// because the discovered peers are the only other nodes of that chain.
+// because the discovered peers are that chain's only other nodes, and the node must stay connected to them.
 func (c Config) choosePeers(userFiles settingsFiles, discovered []string) []string {
 	peers := userFiles.sentrySettings().peers
 	if len(peers) > 0 && c.Join.ChainID != "" {

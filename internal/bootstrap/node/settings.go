@@ -23,9 +23,9 @@ func (c Config) defaultsDir() string { return filepath.Join(c.MemoryDir, "defaul
 // addressBookFile returns the path of the in-memory address book, for a node whose peers are all in persistent_peers.
 func (c Config) addressBookFile() string { return filepath.Join(c.MemoryDir, "addrbook.json") }
 
-// removeAddressBook removes the address book of a previous container. With an address book, a validator may follow the
-// chain but miss every block: CometBFT starts its reactors in random order, and peer exchange (PEX) dials the book's
-// entries immediately. A peer that connects before the consensus reactor has started never gets this node's votes.
+// removeAddressBook removes the address book of a previous container. With an old address book, a validator can stay in sync while none
+// of its votes reach the chain: CometBFT starts its reactors in random order, and peer exchange (PEX) dials the book's entries
+// immediately. A peer that connects before the consensus reactor has started never gets this node's votes.
 // Persistent peers do not have that problem, because they are dialed only after all reactors have started.
 func (c Config) removeAddressBook() error {
 	if err := os.Remove(c.addressBookFile()); err != nil && !errors.Is(err, os.ErrNotExist) {

@@ -28,7 +28,7 @@ const ExitBadSettings fault.Code = 78
 // settingsFiles are the TOML entries of the ConfigMap chain-settings, by name.
 type settingsFiles map[string]string
 
-// savedSettings is the content of the files lastGoodSettingsFile and rejectedSettingsFile.
+// savedSettings is the content of the files at Config.lastGoodSettingsFile and Config.rejectedSettingsFile.
 type savedSettings struct {
 	Files settingsFiles `json:"files"`
 	// StartupTime is how long the node took to answer RPC with these settings.

@@ -10,8 +10,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/redact"
 )
 
-// redactor removes secrets from text. It also removes quotations of validators' logs, which may contain secrets. The elements of the slice are
-// values that are known to be secret.
+// redactor is a list of values that are known to be secret. Its methods remove those values from text, along with text that looks like
+// a credential and excerpts of validators' logs, which could contain secrets.
 type redactor []string
 
 func (r redactor) redactText(s string) string {

@@ -1,4 +1,4 @@
-// Package report writes the archive of doctor --report.
+// Package report writes the diagnostic archive that "kubectl rollcall doctor --report" produces.
 //
 // The archive has only selected fields of selected objects: no Secret, ConfigMap, annotation, environment variable, command line or log of a
 // validator. Status messages may quote any of these, so all text is also redacted. Redaction removes text that matches known patterns, and the

@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
+// settingsConfigMap is the ConfigMap with the user's settings, which include the overrides for the genesis.
 const settingsConfigMap = "chain-settings"
 
 // State describes the stored genesis, and the pods that have generated it.
@@ -29,7 +30,8 @@ type State struct {
 	ChangedInputs []string
 }
 
-// Read returns the state of a network's genesis. It ignores objects that it cannot read, because only a devnet has them.
+// Read returns the state of a network's genesis. Only a devnet has a genesis Job and a stored genesis, so Read treats an object that it
+// cannot read as absent.
 func Read(ctx context.Context, clients *kube.Clients, networkName string) (state State) {
 	core := clients.Kube.CoreV1()
 	jobPods := metav1.ListOptions{LabelSelector: "app.kubernetes.io/component=genesis,rollcall.dev/network=" + networkName}
