@@ -38,7 +38,7 @@ type waiter struct {
 	nodes          Nodes
 	lastNode       Endpoint  // the node that was queried last
 	phaseCheckedAt time.Time // when isIdle last queried a node
-	waitWhileIdle  bool      // an idle chain does not end the wait
+	waitWhileIdle  bool      // if true, the wait continues while the chain waits for a transaction
 }
 
 // queryAndObserve runs query through Nodes.TryNodes, and passes the node's height to the halt detector. It reads the
@@ -55,8 +55,9 @@ func (w *waiter) queryAndObserve(ctx context.Context, query func(endpoint Endpoi
 	return err
 }
 
-// isIdle reports whether the chain has had time for a block, but waits for a transaction instead.
-// It queries a node at most once in idleCheckInterval, and returns false in between.
+// isIdle asks a node whether the chain is waiting for a transaction. It asks only after idleCheckInterval without a
+// block, and at most once in that interval; otherwise it returns false. In contrast, the embedded HaltDetector.IsIdle
+// sends no query, and only repeats what the last call of IsHalted found.
 func (w *waiter) isIdle(ctx context.Context) bool {
 	phaseReporter, reportsPhase := w.nodes.(PhaseReporter)
 	if !reportsPhase || min(w.TimeSinceProgress(time.Now()), time.Since(w.phaseCheckedAt)) < idleCheckInterval {
@@ -91,7 +92,8 @@ func pollChain(ctx context.Context, nodes Nodes, poll func(wait *waiter) (done b
 	}
 }
 
-// haltError returns the error for a wait that saw no new block. pollErr is set if no node responded either.
+// haltError returns the error for a wait that saw no new block. pollErr is the error of the last poll, or nil if a node
+// responded.
 func (w *waiter) haltError(pollErr error) error {
 	id, waited := w.nodes.ChainID(), w.TimeSinceProgress(time.Now()).Round(time.Second)
 	if pollErr != nil {
@@ -101,7 +103,8 @@ func (w *waiter) haltError(pollErr error) error {
 		WithAdvice("find the cause with: %s", remedy.Doctor())
 }
 
-// AwaitBlock waits until the chain has produced a number of blocks, or until isDone returns true. isDone may be nil.
+// AwaitBlock waits until the chain has produced the given number of blocks, or until isDone returns true. isDone may be
+// nil.
 //
 // Unless blocks is NoBlockLimit, AwaitBlock also returns when the chain is idle. An idle chain has no pending
 // transaction, so the blocks might never come.

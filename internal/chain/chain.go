@@ -1,12 +1,12 @@
 // Package chain defines the interface between Rollcall and a proof-of-stake chain: queries (the
-// validator set at a height, the signers of a commit, a validator's staking state) and three
-// effects, which are the methods that send a transaction (stake, unstake, unjail).
+// validator set at a height, the signers of a commit, a validator's staking state) and three transactions (stake,
+// unstake, unjail).
 //
 // Every Adapter must guarantee:
 //   - Queries use an explicit height wherever the chain allows it.
-//   - An effect is idempotent. It reads the state first, and returns a Receipt with Sent == false,
-//     not an error, if the change is already applied.
-//   - An effect returns only after the transaction is found in a block with result code 0; an
+//   - A method that sends a transaction is idempotent. It reads the state first, and returns a Receipt with
+//     Sent == false, not an error, if the change is already applied.
+//   - Such a method returns only after the transaction is found in a block with result code 0; an
 //     accepted broadcast proves nothing. After a timeout, the adapter searches for the transaction
 //     before it signs a new transaction.
 //   - Errors carry a fault code: fault.Chain if the chain rejected the request, fault.Refused if
@@ -14,8 +14,8 @@
 //     the response is from another chain.
 //   - Errors and logs contain no key material.
 //
-// An included stake is not guaranteed to have joined consensus. On CometBFT a change takes effect
-// two blocks later; callers verify it with Set and Commits.
+// A stake transaction in a block does not prove that the validator has joined the consensus set. On CometBFT a change
+// takes effect two blocks later; callers verify it with Observer.Set and Observer.Commits.
 package chain
 
 import (
@@ -44,11 +44,11 @@ type Node struct {
 	Peers       int       // number of connected peers
 	Address     string    // consensus address of the node's own key, uppercase hex; empty if not reported
 	VotingPower int64
-	Links       *PeerConnections `json:"-"` // nil unless the response also identified every peer
+	Links       *PeerConnections `json:"-"` // the node's peers; nil unless the node has reported the ID of each one
 }
 
-// MayUseKey reports whether the node signs with the key of a consensus address, or might do so. It is also true if the
-// node does not report its address.
+// MayUseKey reports whether the node signs with the key of a consensus address, or might do so. A node that does not
+// report its address might use any key, so the result is then true.
 func (n Node) MayUseKey(address string) bool { return n.Address == "" || n.Address == address }
 
 // SetMember is one validator of a consensus set.
@@ -145,8 +145,8 @@ type StakingRecord struct {
 	// Operator is the record's operator address; empty without a record, and where a chain does not
 	// report it.
 	Operator string
-	// Foreign is true if the record has another consensus key than the Identity that was queried, that is, if Address
-	// differs from Identity.Address.
+	// Foreign is true if the operator's validator on the chain has a different consensus key than the caller expected:
+	// Address differs from the Address of the Identity that was passed to Adapter.Record.
 	Foreign bool
 	// Stakeless is true on a chain whose consensus set does not depend on stake, such as a proof-of-authority chain.
 	// Status is then Bonded for a validator in the set and Unstaked for any other key, and no transaction of Rollcall
@@ -193,7 +193,7 @@ func (PrunedError) Is(target error) bool { return target == ErrPruned }
 // operation, such as a scale-up, and holds a lock so that no other run changes the same validators. Token and Run
 // become public in the transaction's memo.
 type Origin struct {
-	Token int64  // fencing token of the network's lock
+	Token int64  // fencing token of the lock, which distinguishes the lock's successive holders
 	Run   string // run UID
 	// CheckLock verifies that the run still holds the lock. It is called right before each broadcast, and an error
 	// prevents the broadcast.
@@ -203,13 +203,14 @@ type Origin struct {
 	RecheckSafety func(context.Context) error
 	// RecordTx, if set, stores a transaction before its first broadcast. An error prevents the broadcast.
 	RecordTx func(context.Context, InFlightTx) error
-	// OnSettled, if set, is called when the recorded transaction no longer needs to be tracked. final is true if a
-	// block includes the transaction or its sequence is used. It is false if no node has the transaction or it has
-	// expired.
+	// OnSettled, if set, is called when the transaction that RecordTx has stored is no longer pending, so the caller
+	// can forget it. final is true if a block includes the transaction, or if the account has used its sequence number.
+	// final is false if no node has the transaction, or if the transaction has expired.
 	OnSettled func(final bool)
 	// OnSending, if set, receives a transaction's hash before its first broadcast.
 	OnSending func(hash string)
-	// Offline, if set, has the transaction signed outside the cluster instead of with the operator key.
+	// Offline, if set, makes the adapter use a signature from outside the cluster, instead of signing with the operator
+	// key.
 	Offline *OfflineSigning
 }
 
@@ -226,16 +227,17 @@ type StakeRequest struct {
 	Keys     keys.Validator
 	Moniker  string
 	Profile  ValidatorProfile
-	Amount   string // with or without the denomination, as the adapter's chain writes it
+	Amount   string // in the chain's own notation, with or without the denomination
 	Origin   Origin
-	Displace DisplacementCheck
+	Displace DisplacementCheck // decides whether the validator is allowed to push others out of a full active set
 }
 
-// UnstakeRequest asks that a validator's whole self-delegation be withdrawn. Unjail and Rotate also use it.
+// UnstakeRequest is the request for a transaction that needs only a validator's keys: Unstake, which withdraws the
+// whole self-delegation, Unjail, or Rotate.
 type UnstakeRequest struct {
 	Keys     keys.Validator
 	Origin   Origin
-	Displace DisplacementCheck // for Unjail
+	Displace DisplacementCheck // as in StakeRequest; only Unjail uses it
 }
 
 // Observer reads consensus facts from one node.
@@ -258,7 +260,8 @@ type Adapter interface {
 	// validators are all of the network's validators, staked or not. A fault.Config error names
 	// the wrong value and, if the chain reports it, the right one. A fault.Refused error explains
 	// why this chain's validators cannot be managed at all. If no node responds, the error is a
-	// fault.Transient. The diagnosis is more precise if Identity was called with the keys before.
+	// fault.Transient. Call Identity for each validator first: Check then knows the keys, and can name the option that
+	// would derive the right address from them.
 	Check(ctx context.Context, validators []Identity) error
 	// Identity derives a validator's addresses from its keys, without a query. It uses the operator key if
 	// validatorKeys has one, and otherwise validatorKeys.OperatorAddress.
@@ -289,7 +292,7 @@ type KeyRotator interface {
 
 // DowntimeLimiter is an Adapter of a chain that jails validators for downtime.
 type DowntimeLimiter interface {
-	// MissableBlocks returns how many more blocks in a row a validator may miss before it is jailed. The result is
+	// MissableBlocks returns how many more blocks in a row a validator can miss without being jailed. The result is
 	// negative if the chain reports that it does not count missed blocks.
 	MissableBlocks(ctx context.Context, id Identity) (blocks int64, err error)
 }

@@ -10,15 +10,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// An RPC address in a manifest must not contain a secret. It refers to an environment variable instead, and this file
-// resolves those references.
+// An RPC address in a manifest must not contain a secret. The address refers to an environment variable instead, and
+// this file resolves those references.
 
 // CredentialSecret is the name of the Secret with the environment variables that RPC addresses refer to, as in
 // https://rpc.example.com/{ROLLCALL_RPC_KEY}. Every Rollcall pod that executes an operation reads this Secret.
 const CredentialSecret = "rollcall-settings"
 
-// CredentialPrefix begins the name of every variable that an address may refer to. Without the prefix, an address
-// could send any environment variable of the process to the address's host.
+// CredentialPrefix begins the name of every variable that an address may refer to. Without this restriction, the author
+// of a manifest could have any environment variable of the process sent to a host of their choice.
 const CredentialPrefix = "ROLLCALL_RPC_"
 
 var credentialReference = regexp.MustCompile(`\{` + CredentialPrefix + `[A-Z0-9_]+\}`)
@@ -71,8 +71,8 @@ func WithoutCredentials(address string) string {
 	return parsed.Scheme + "://" + parsed.Host + omittedURLSuffix
 }
 
-// MayHoldCredentials reports whether a URL may contain credentials. It is false for a URL that refers to variables,
-// because the credentials are then in the variables.
+// MayHoldCredentials reports whether a URL might contain credentials, because it has a user, a path or a query. It is
+// false for a URL that refers to variables, because the credentials are then in the variables.
 func MayHoldCredentials(address string) bool {
 	return WithoutCredentials(address) != address && !credentialReference.MatchString(address)
 }

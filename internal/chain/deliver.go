@@ -28,7 +28,7 @@ const (
 type Delivery struct {
 	InFlightTx
 	// Broadcast sends the transaction to a node, always with the same bytes. A nil error means that the node
-	// accepted the transaction. With an error, mayHaveSent reports that the node may still have received it.
+	// accepted the transaction. With an error, mayHaveSent reports that the node might have received it nevertheless.
 	// Deliver broadcasts again after a retryable error. Any other error is a rejection by the chain.
 	Broadcast func(endpoint Endpoint) (mayHaveSent bool, err error)
 	// Find searches a node's blocks up to height for the transaction. A nil result means that the
@@ -79,17 +79,19 @@ type pendingTx struct {
 	requestedAt         time.Time // when Deliver was called
 	result              *TxResult // set when the wait is over
 	attempted           bool      // Broadcast was called at least once
-	found               bool      // result comes from Find
+	found               bool      // Find has returned a result, so the transaction is no longer pending
 	mayBeInMempool      bool      // a node has the transaction, or may have it
-	nextBroadcastHeight int64     // a node must have this height to get the next broadcast
+	nextBroadcastHeight int64     // no broadcast is sent to a node that is below this height
 	lastErr             error     // why the last broadcast or search failed
 }
 
-// poll searches for the transaction, and broadcasts it if a broadcast is due. If recheck is not nil,
-// a rebroadcast or a delayed first broadcast needs its approval.
+// poll searches for the transaction, and broadcasts it if a broadcast is due. recheck repeats the caller's safety
+// checks, and can be nil. It must succeed before a rebroadcast, and before a first broadcast that is later than
+// safetyCheckLifetime.
 func (tx *pendingTx) poll(ctx context.Context, wait *waiter, recheck func(context.Context) error) error {
 	if wait.isIdle(ctx) {
-		// An idle chain has empty mempools, so the node that had the transaction has lost it.
+		// The chain is waiting for a transaction, so its mempools are empty. If a node had accepted this transaction,
+		// it no longer has it, and the next broadcast is due at once.
 		tx.mayBeInMempool, tx.nextBroadcastHeight = false, 0
 	}
 	var height int64
@@ -156,8 +158,8 @@ func (tx *pendingTx) broadcast(ctx context.Context, endpoint Endpoint, height in
 	return err
 }
 
-// giveUp returns the error for a transaction that was not included by height Until. It also notes that an expired
-// transaction has left the mempools.
+// giveUp returns the error for a transaction that was not included by height Until. If Until is the transaction's
+// timeout height, giveUp also clears mayBeInMempool, because no block can include the transaction any more.
 func (tx *pendingTx) giveUp() error {
 	err := fmt.Errorf("the transaction is in no block up to height %d", tx.Until)
 	if tx.Expires {
@@ -170,7 +172,7 @@ func (tx *pendingTx) giveUp() error {
 	return tx.wrapError(fault.New(fault.TimedOut, "%w", err).WithAdvice("rerun the operation"))
 }
 
-// wrapError adds to an error whether the transaction may still be included.
+// wrapError wraps err in a message that states whether a block can still include the transaction.
 func (tx *pendingTx) wrapError(err error) error {
 	switch {
 	case !tx.mayBeInMempool:

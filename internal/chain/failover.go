@@ -12,7 +12,8 @@ import (
 // This file has the helpers for querying a chain through several nodes: the fallback from node to node, the errors of
 // that fallback, and the printing of an endpoint without its credentials.
 
-// PasswordPlaceholder stands in an endpoint's URL in place of a password that this process does not have.
+// PasswordPlaceholder marks the place of the password in an endpoint's URL, if the URL needs a password and none is
+// configured.
 const PasswordPlaceholder = "{password}"
 
 // String returns the endpoint without credentials, for messages. RPC providers put API keys into the
@@ -84,7 +85,7 @@ func (errs nodeErrors) Error() string {
 	return strings.Join(texts, " | ")
 }
 
-func (all nodeErrors) Unwrap() []error { return all }
+func (errs nodeErrors) Unwrap() []error { return errs }
 
 // AllNodesFailedError returns the error for a query that failed on every node of a chain. Its code is fault.Transient
 // if all failures are transient. Otherwise it is the code of the first failure that is not transient.

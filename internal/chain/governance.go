@@ -13,13 +13,13 @@ type VoteRules struct {
 	Period time.Duration
 	// Deposit is the minimum deposit, which starts the voting period, for example "10000000stake".
 	Deposit string
-	// Quorum is the share of the power that must vote. Of that power, more than Threshold must vote yes,
-	// and at most Veto may veto.
+	// Quorum is the share of the total voting power that must vote. A proposal passes if the share of yes votes is
+	// above Threshold, and the share of veto votes is not above Veto.
 	Quorum, Threshold, Veto *big.Rat
 }
 
-// GuaranteesPassage reports whether a proposal passes if yesPower, out of totalPower, votes yes, however the other
-// validators vote.
+// GuaranteesPassage reports whether a proposal passes if yesPower, out of totalPower, votes yes, no matter how the
+// other validators vote.
 func (r VoteRules) GuaranteesPassage(yesPower, totalPower int64) bool {
 	if totalPower <= 0 {
 		return false
@@ -64,7 +64,8 @@ func (p ProposalRecord) IsOpen() bool {
 type ProposeRequest struct {
 	Keys    keys.Validator
 	Upgrade Upgrade
-	// MinHeight is the lowest height whose state is trusted to show that the proposal does not exist yet.
+	// MinHeight guards against a duplicate proposal. A node below this height is not asked whether the proposal exists,
+	// because that node might not have seen an earlier attempt yet.
 	MinHeight int64
 	Origin    Origin
 }
@@ -79,11 +80,13 @@ type VoteRequest struct {
 // UpgradeProposer is an Adapter that can submit an upgrade proposal, and vote for it.
 type UpgradeProposer interface {
 	VoteRules(ctx context.Context) (VoteRules, error)
-	// UpgradeProposals returns the upgrades among the recent proposals, newest first, from a state of at least minHeight.
+	// UpgradeProposals returns the upgrades among the recent proposals, newest first. It reads them from a node that
+	// has reached minHeight.
 	UpgradeProposals(ctx context.Context, minHeight int64) ([]ProposalRecord, error)
 	// PreflightProposal finds everything that would make Propose, or the proposer's vote, fail. It sends nothing.
 	PreflightProposal(ctx context.Context, request ProposeRequest) error
-	// Propose sends nothing if the chain plans an upgrade with that name, or is voting on it.
+	// Propose sends nothing if the chain has already scheduled an upgrade with the name of request.Upgrade, or is
+	// voting on one.
 	Propose(ctx context.Context, request ProposeRequest) (Receipt, error)
 	// PreflightVote checks that an operator can pay for a vote.
 	PreflightVote(ctx context.Context, validatorKeys keys.Validator) error

@@ -66,7 +66,9 @@ func AverageInterval(commits []Commit) time.Duration {
 	}
 	if gapCount > 1 {
 		usualInterval := (total - longest) / time.Duration(gapCount-1)
-		const reportsPhase = true // selects the lower minimum of the threshold
+		// A gap counts as a halt if it exceeds the threshold halt.Suspected. That threshold has two minimum
+		// durations, and this argument selects the shorter one.
+		const reportsPhase = true
 		if longest > halt.Suspected.Duration(usualInterval, reportsPhase) {
 			return usualInterval
 		}
@@ -95,8 +97,9 @@ func MedianInterval(commits []Commit) time.Duration {
 	return gaps[(len(gaps)-1)/2]
 }
 
-// HaltDetector detects a suspected halt (see halt.Suspected) from the heights that this process reads,
-// and the local clock. The zero value starts to measure at the first call of Observe.
+// HaltDetector detects that a chain has probably halted, by the threshold halt.Suspected. It uses the local clock to
+// measure how long the observed height has not increased. The zero value starts to measure at the first call of
+// Observe.
 type HaltDetector struct {
 	firstHeight    int64
 	height         int64         // highest observed height
@@ -125,15 +128,16 @@ func (d *HaltDetector) Height() int64 { return d.height }
 // BlocksSinceStart returns the number of blocks since the first observed height.
 func (d *HaltDetector) BlocksSinceStart() int64 { return d.height - d.firstHeight }
 
-// IsRetiredOrSkipped reports whether the last call of IsHalted found that the chain only waits for a transaction.
+// IsIdle reports whether the last call of IsHalted found that the chain only waits for a transaction.
 func (d *HaltDetector) IsIdle() bool { return d.idle }
 
 // TimeSinceProgress returns the time since the chain last showed progress.
 func (d *HaltDetector) TimeSinceProgress(now time.Time) time.Duration { return now.Sub(d.progressAt) }
 
-// IsHalted reports whether the chain has produced no block for minWait and for ten block intervals. A node that waits
-// for timeout_commit counts as progress. An idle chain counts as halted after minWait; use IsRetiredOrSkipped to distinguish it. A
-// minWait of 0 selects the minimum wait of halt.Suspected.
+// IsHalted reports whether the chain has produced no block for minWait and for ten block intervals. If the node is only
+// waiting for timeout_commit, the chain is not halted, and the measurement starts again. An idle chain, which waits for
+// a transaction, counts as halted after minWait; call IsIdle afterwards to tell the two apart. A minWait of 0 selects
+// the minimum wait of halt.Suspected.
 //
 // The node at endpoint is queried only after minWait has passed, and must not be catching up.
 func (d *HaltDetector) IsHalted(ctx context.Context, observer Observer, endpoint Endpoint, minWait time.Duration) bool {

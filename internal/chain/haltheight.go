@@ -15,7 +15,8 @@ var ErrHaltHeightUnreported = errors.New("the node does not report its halt heig
 type HaltHeightReporter interface {
 	// HaltHeight returns the halt height that is in effect on a node; 0 for none.
 	HaltHeight(ctx context.Context, endpoint Endpoint) (int64, error)
-	// HaltVariable returns the environment variable that sets a node's halt-height. The result is wrong if
-	// the binary's file was renamed, and empty if the node does not report the binary's name.
+	// HaltVariable returns the environment variable that sets a node's halt-height. The variable's name is derived from
+	// the binary's name as the node reports it. The result is therefore wrong if the binary's file was renamed, and
+	// empty if the node reports no name.
 	HaltVariable(ctx context.Context, endpoint Endpoint) (string, error)
 }

@@ -10,11 +10,13 @@ type NodeInspection struct {
 	AppHash string // app hash after that block, in uppercase hex
 	Version string // application version; empty if not reported
 	Round   int    // consensus round of the next block; 0 if not reported
-	// Stuck is true if the node is in the prevote step although it has the prevotes that end this step.
+	// Stuck is true if the node is still in the prevote step, although it has received the quorum of prevotes that
+	// should end this step.
 	//
-	// CometBFT counts the prevotes only when a new prevote arrives. A restarted node may receive all other prevotes
-	// before it enters the step. If its signer then refuses to sign a second prevote for the round, no new prevote
-	// ever arrives.
+	// This can happen after a restart, because CometBFT checks for the quorum only when a new prevote arrives. The
+	// restarted node can receive all other prevotes before it enters the step, so that only its own is left to trigger
+	// the check. If it has already prevoted in this round before the restart, its signer refuses to sign again, and the
+	// check never runs.
 	Stuck bool
 }
 

@@ -10,14 +10,15 @@ import (
 // ExclusionReporter is an Adapter of a chain whose consensus set may omit bonded validators. The Cosmos Hub, for
 // example, bonds more validators than it admits to consensus.
 type ExclusionReporter interface {
-	// Excluded reports whether a validator has been bonded long enough to be in the consensus set, and is not.
+	// Excluded reports whether a validator is missing from the consensus set, although it has been bonded long enough
+	// to have entered the set.
 	Excluded(ctx context.Context, id Identity) (bool, error)
 }
 
 // CandidateLister is an Adapter of a chain that fills a limited consensus set with the validators that have the most power.
 type CandidateLister interface {
 	// Candidates returns the validators that are eligible for the consensus set, whether or not they are in it.
-	// Address is empty for a validator outside the set whose type of key is not supported.
+	// If a validator is outside the set and Rollcall does not support its key type, its Address is empty.
 	Candidates(ctx context.Context) ([]SetMember, error)
 }
 

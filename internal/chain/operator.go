@@ -39,8 +39,10 @@ type UnsignedTx struct {
 	Account, AccountNumber, Sequence string
 }
 
-// OfflineSigning makes an OfflineSigner's Stake, Unstake and similar methods work without the operator key. If a
-// transaction is needed, the method sends Signed. If Signed is empty, it returns a *SignatureRequiredError.
+// OfflineSigning lets an adapter (see OfflineSigner) send a transaction without having the operator key. The caller
+// calls a method such as Stake twice. In the first call Signed is empty, and the method returns a
+// *SignatureRequiredError with the transaction to sign. In the second call the method sends Signed. If no transaction
+// is needed, the first call succeeds.
 type OfflineSigning struct {
 	// Prepared is the unsigned transaction from an earlier attempt, or nil. The adapter returns the same transaction
 	// again while it is valid, because signatures may have been collected for it.
@@ -56,7 +58,7 @@ func (e *SignatureRequiredError) Error() string { return "account " + e.Account 
 
 // OfflineSigner is an Adapter that supports Origin.Offline.
 type OfflineSigner interface {
-	// CheckSigned returns an error unless signed is the prepared transaction and the account's
-	// sequence is still unused. It sends nothing, and does not verify the signatures.
+	// CheckSigned checks that signed has the same content as prepared, and that the account has not used the
+	// transaction's sequence number yet. It sends nothing, and does not verify the signatures.
 	CheckSigned(ctx context.Context, prepared UnsignedTx, signed []byte) error
 }

@@ -11,13 +11,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// OptionParser parses an adapter's options (spec.chain.options), and collects all problems for Err.
+// OptionParser parses an adapter's options (spec.chain.options), and collects every invalid option, so that the method
+// Err can report them together.
 type OptionParser struct {
 	given, defaults map[string]string
 	problems        []string
 }
 
-// NewOptionParser returns a parser for the given options. An option without an entry in defaults is a problem.
+// NewOptionParser returns a parser for the given options. defaults must list every valid option, because any other
+// option is reported as unknown.
 func NewOptionParser(given, defaults map[string]string) *OptionParser {
 	o := &OptionParser{given: given, defaults: defaults}
 	for _, name := range slices.Sorted(maps.Keys(given)) {

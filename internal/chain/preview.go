@@ -9,8 +9,8 @@ import (
 // changes anything.
 type Previewer interface {
 	// Preview returns the error with which the chain would reject a transaction in its present state. It sends
-	// nothing, reserves nothing, and needs no operator key if the keys have the operator address. The error wraps a
-	// *TemporaryError if its cause ends at a known time.
+	// nothing, reserves nothing, and needs no operator key if tx.Keys has the operator address. If the chain will
+	// accept the transaction after a known time, the error wraps a *TemporaryError.
 	Preview(ctx context.Context, tx PlannedTx) error
 }
 

@@ -9,12 +9,13 @@ type HistoryComparison int
 
 // The results of CompareHistory.
 const (
-	// UnknownHistory means that the comparison is inconclusive, or that the other node has the older history.
+	// UnknownHistory means that the comparison is inconclusive, or that the other node is the one whose blocks are from
+	// before a reset.
 	UnknownHistory HistoryComparison = iota
 	// SameHistory means that the other node has the same block.
 	SameHistory
-	// NewerHistory means that the other node has a newer block in its place, because the chain was reset or rolled
-	// back.
+	// NewerHistory means that the other node has blocks that were produced later, at the same or a lower height,
+	// because the chain was reset or rolled back.
 	NewerHistory
 )
 

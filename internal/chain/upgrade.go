@@ -20,8 +20,8 @@ type UpgradePlanReporter interface {
 	// PlannedUpgrade returns the next upgrade; its Height is 0 if none is scheduled. The plan disappears
 	// when the new binary commits the block at Height. A chain without x/upgrade returns ErrNoUpgrades.
 	PlannedUpgrade(ctx context.Context) (Upgrade, error)
-	// PlannedUpgradeAt returns the plan in one node's last committed state. A node that has
-	// halted for an upgrade has the block at its Height, and still returns the plan.
+	// PlannedUpgradeAt returns the plan in one node's last committed state. A node that has halted for an upgrade still
+	// returns the plan: it has stored the block at the plan's Height, but has not executed it.
 	PlannedUpgradeAt(ctx context.Context, endpoint Endpoint) (Upgrade, error)
 }
 

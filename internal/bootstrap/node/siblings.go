@@ -40,9 +40,10 @@ type siblingReport struct {
 	siblings          []sibling // highest block first
 	chainHeight       int64     // 0 if no synced sibling has answered
 	lastUpgradeHeight int64     // the height of the last upgrade; 0 if there was none
-	earliestHeight    int64     // the lowest block that any peer has; 0 if a peer has all blocks
+	earliestHeight    int64     // the lowest block that at least one peer has; 0 if a peer has all blocks
 }
 
+// querySiblings queries all peers of this node, and summarizes their answers. Only the synced peers count as siblings.
 func (n localNode) querySiblings(ctx context.Context) (report siblingReport) {
 	client := comet.New(comet.WithTimeout(requestTimeout))
 	peers, _ := n.queryPeers(ctx, client) // if no peer responds, the report is empty
@@ -61,7 +62,8 @@ func (n localNode) querySiblings(ctx context.Context) (report siblingReport) {
 	}
 	report.chainHeight, report.lastUpgradeHeight = report.siblings[0].Height, resync.LastUpgradeHeight(ctx, client, report.siblings[0].rpc)
 	offerRequests.Wait()
-	// The chain does not record an upgrade by halt-height. A halt that the chain has passed counts as such an upgrade.
+	// LastUpgradeHeight finds only the upgrades of x/upgrade, and misses an upgrade that was done with halt-height. So
+	// a sibling's last halt also counts as an upgrade, once the chain has continued beyond it.
 	for _, p := range report.siblings {
 		if p.offer != nil && p.offer.HaltedAt < report.chainHeight {
 			report.lastUpgradeHeight = max(report.lastUpgradeHeight, p.offer.HaltedAt)
@@ -126,8 +128,8 @@ func (r siblingReport) newestUsableSnapshot() (newest snapshot) {
 	return newest
 }
 
-// shortestSnapshotInterval returns the shortest snapshot interval of the siblings, in blocks. known is false if no sibling has
-// answered.
+// shortestSnapshotInterval returns the shortest snapshot interval of the siblings, in blocks, or 0 if none of them
+// takes snapshots. known is false if no sibling has answered.
 func (r siblingReport) shortestSnapshotInterval() (blocks int64, known bool) {
 	for _, p := range r.siblings {
 		if p.offer == nil {
@@ -141,8 +143,9 @@ func (r siblingReport) shortestSnapshotInterval() (blocks int64, known bool) {
 	return blocks, known
 }
 
-// awaitSnapshot waits until a sibling offers a snapshot from after the last upgrade. One sibling's word is enough for
-// the trusted block, because the same user operates all siblings.
+// awaitSnapshot waits until a sibling offers a snapshot from after the last upgrade. It returns the RPC servers and the
+// trusted block for the light client of the state sync. The hash of that block is read from a single sibling, which is
+// safe because the same user operates all siblings.
 func (d dataSupplier) awaitSnapshot(ctx context.Context, request nodeapi.ResyncRequest) (trustSource, error) {
 	archiveAdvice := remedy.New("or use an archive: %s", remedy.Resync(d.config.Name).WithParameter(operation.ParamSnapshot, "URL"))
 	var startHeight int64 // the chain's height when the wait began
@@ -162,7 +165,7 @@ func (d dataSupplier) awaitSnapshot(ctx context.Context, request nodeapi.ResyncR
 			return trustSource{}, fault.New(fault.Transient, "no synced peer reports its state sync snapshots on port %d", ReadyPort).
 				WithAdvice("check the other nodes with %s, %s", remedy.Status(), archiveAdvice)
 		case !known: // keep waiting
-		case interval == 0 || report.chainHeight > startHeight+2*interval+stallBlocks: // snapshots are off, or two were due and none came
+		case interval == 0 || report.chainHeight > startHeight+2*interval+stallBlocks: // snapshots are off, or two are overdue
 			return trustSource{}, fault.New(fault.Refused, "no peer offers a state sync snapshot").
 				WithAdvice("set state-sync.snapshot-interval in app.toml of ConfigMap chain-settings and run %s, %s",
 					remedy.Roll(), archiveAdvice)
@@ -180,8 +183,8 @@ func (d dataSupplier) awaitSnapshot(ctx context.Context, request nodeapi.ResyncR
 	return trustSource{}, fmt.Errorf("wait for a snapshot: %w", context.Cause(ctx))
 }
 
-// trustNewestSnapshot returns the block of the newest usable snapshot as the trusted block. The light client can
-// verify later snapshots from that block too.
+// trustNewestSnapshot returns the settings for the light client of a state sync. The trusted block is the block at the
+// height of the newest usable snapshot. The light client can verify later snapshots from that block too.
 func trustNewestSnapshot(ctx context.Context, report siblingReport) (source trustSource, found bool) {
 	newest := report.newestUsableSnapshot()
 	height, servers := newest.height, newest.servers
@@ -189,7 +192,7 @@ func trustNewestSnapshot(ctx context.Context, report siblingReport) (source trus
 		return source, false
 	}
 	hash, _, err := comet.New(comet.WithTimeout(requestTimeout)).BlockHash(ctx, servers[0].rpc, height)
-	if len(servers) == 1 { // CometBFT requires two entries
+	if len(servers) == 1 { // CometBFT requires two RPC servers, but accepts the same server twice
 		servers = append(servers, servers[0])
 	}
 	for _, p := range servers {

@@ -19,8 +19,8 @@ import (
 // This file reads and raises the signing state, which is CometBFT's record of the last vote that a key has signed.
 // CometBFT refuses to sign at or below that state, which prevents a double signature.
 
-// signingStateEntry is an optional entry of a validator's Secret, for a key that has signed elsewhere before. It sets the
-// minimum signing state: the key must not sign again at or below that state.
+// signingStateEntry names an optional entry of a validator's Secret, for a consensus key that has signed on another
+// machine before. It sets the minimum signing state: the key must not sign again at or below that state.
 const signingStateEntry = "priv_validator_state.json"
 
 // stepPrecommit is CometBFT's number for the last step of a consensus round.
@@ -83,8 +83,9 @@ func readMinSigningState(secretsDir string) (minState signingState, err error) {
 	return minState, nil
 }
 
-// raiseSigningState replaces the volume's signing state with minState if that is higher. It also repairs a
-// state that an earlier release copied from the Secret in a format that CometBFT cannot load.
+// raiseSigningState replaces the volume's signing state with minState if that is higher. It also rewrites a state that
+// CometBFT cannot load, such as one in TMKMS's format. An earlier release of Rollcall copied such states from the
+// Secret without converting them.
 func raiseSigningState(home string, minState signingState) error {
 	raw, err := os.ReadFile(signingStateFile(home))
 	if err != nil {
@@ -92,6 +93,8 @@ func raiseSigningState(home string, minState signingState) error {
 	}
 	state, fromTMKMS, parseErr := parseSigningState(raw)
 	if parseErr != nil {
+		// The state is invalid, but its height may still be readable. minState can replace it only if that does not
+		// lower the height.
 		lastHeight, _, err := readLastSignedHeight(home)
 		if err != nil {
 			return err

@@ -10,9 +10,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 )
 
-// After a change of settings, a node that does not answer RPC for a long time may hang, or may only be loading or
-// migrating a large database. This file tells the two cases apart by the use of CPU and disk, so that the settings are
-// rolled back only if the node hangs, or if waiting longer would get its validator jailed.
+// After a change of settings, a node sometimes does not answer RPC for a long time. Either it hangs, or it is only
+// loading or migrating a large database. This file tells the two cases apart by the use of CPU and disk, so that the
+// settings are rolled back only if the node hangs, or if waiting longer would get its validator jailed.
 
 const (
 	// usageSampleInterval is the interval at which the CPU and disk usage of a starting chain binary is measured.
@@ -20,9 +20,9 @@ const (
 	// jailDeadlineQueryInterval is the time between two requests for the height at which the validator would be jailed.
 	// The requests end once a peer has answered.
 	jailDeadlineQueryInterval = 30 * time.Second
-	// idleTimeout is how long a starting chain binary may be idle while the validator is in no danger of being jailed.
-	// The pod cannot read the user's own limit (spec.safety.restartSeconds of the ValidatorNetwork), so it uses the
-	// timeout that Rollcall has for an upgrade.
+	// idleTimeout is the additional time for which a starting chain binary is allowed to be idle, if its validator is
+	// known to be in no danger of being jailed. The pod cannot read the user's limit for a restart
+	// (spec.safety.restartSeconds of the ValidatorNetwork), so this value equals Rollcall's timeout for an upgrade.
 	idleTimeout = time.Hour
 	// settingsRollbackTime is how long it takes to restart with the previous settings: the stop of the chain binary, and
 	// the kubelet's first back-off.
@@ -34,13 +34,15 @@ const (
 type startActivity struct {
 	// lastBusyAt is when the chain binary last used the CPU or the disk.
 	lastBusyAt time.Time
-	// jailDeadline is the last height that the validator may miss before it is jailed, or 0 if that is unknown.
+	// jailDeadline is the height of the last block that the validator can miss without being jailed, or 0 if that is
+	// unknown.
 	jailDeadline int64
 }
 
-// mayKeepStarting reports whether a chain binary whose RPC has not answered may continue after the normal timeout has
-// passed. The binary may continue while it uses the CPU or the disk. It must stop early enough that a restart with the
-// previous settings finishes before the validator is jailed.
+// mayKeepStarting reports whether a chain binary whose RPC has not answered within timeout is allowed more time. The
+// binary gets more time until it has used neither the CPU nor the disk for timeout, or for timeout plus idleTimeout if
+// the jail deadline is known. Even a busy binary must stop early enough that a restart with the previous settings
+// finishes before the validator is jailed.
 func (p *progress) mayKeepStarting(timeout time.Duration) bool {
 	if p.startActivity.jailDeadline > 0 {
 		// Reserve as many blocks as the chain commits during a restart with the previous settings.
@@ -92,7 +94,7 @@ func (m *monitor) signingAddress() string {
 	if !m.usesRemoteSigner {
 		return m.local.address
 	}
-	raw, _ := os.ReadFile(filepath.Join(m.settings.config.SecretsDir, publicKeyEntry)) // the parser rejects an empty file
+	raw, _ := os.ReadFile(filepath.Join(m.settings.config.SecretsDir, publicKeyEntry)) // after a read error, ParsePublic fails
 	public, err := keys.ParsePublic(raw)
 	if err != nil {
 		return ""
@@ -100,8 +102,8 @@ func (m *monitor) signingAddress() string {
 	return keys.Address(public)
 }
 
-// jailDeadline returns the last height that a validator may miss before it is jailed, if it signs no further block.
-// It returns 0 if no synced peer reports the validator's missed blocks.
+// jailDeadline returns the height of the last block that a validator can miss without being jailed, assuming that it
+// signs no further block. It returns 0 if no synced peer reports the validator's missed blocks.
 func (n localNode) jailDeadline(ctx context.Context, address string) int64 {
 	client := n.rpcClient()
 	peers, _ := n.queryPeers(ctx, client) // without an answer the deadline is unknown

@@ -24,23 +24,26 @@ import (
 // from before an upgrade, so it may have to wait this many blocks after an upgrade.
 const defaultSnapshotInterval = 100
 
+// snapshotOfferPath is the HTTP path at which a node serves its snapshotOffer.
 const snapshotOfferPath = "/snapshots"
 
-// snapshotOffer lists a node's state sync snapshots. rollcall-node serves it to the siblings, which are the other
-// nodes of the same ValidatorNetwork, because CometBFT's RPC does not report snapshots.
+// snapshotOffer lists a node's state sync snapshots. CometBFT's RPC does not report snapshots, so rollcall-node, the
+// wrapper of the chain binary, serves this list to the siblings. Siblings are the other nodes of the same
+// ValidatorNetwork.
 type snapshotOffer struct {
 	// Interval is the number of blocks between two snapshots, or 0 if the node takes none.
 	Interval int64   `json:"interval"`
 	Heights  []int64 `json:"heights"`
 	// Bytes is the size of the largest of these snapshots.
 	Bytes int64 `json:"bytes,omitempty"`
-	// HaltedAt is the last planned halt-height that this node has reached. The chain itself does not record an
-	// upgrade by halt-height.
+	// HaltedAt is the last planned halt-height that this node has reached. It tells the siblings of an upgrade that was
+	// done with halt-height, of which the chain itself has no record.
 	HaltedAt int64 `json:"haltedAt,omitempty"`
 }
 
 // snapshotDefaults returns the settings of app.toml that make a node take state sync snapshots. Users can override
-// them. A node that has joined an existing chain keeps its binary's defaults.
+// them. The result is nil for a node that has joined an existing chain, which keeps the defaults of its binary.
+// defaults and userSettings are the binary's and the user's app.toml.
 func (c Config) snapshotDefaults(defaults, userSettings map[string]any) map[string]any {
 	pruning, userSetsPruning := userSettings["pruning"]
 	if !userSetsPruning {
@@ -105,7 +108,8 @@ func sizeOfFiles(dir string) (bytes int64) {
 	return bytes
 }
 
-// siblingClient bypasses any proxy, as the peers' P2P connections do.
+// siblingClient ignores the HTTP proxy of the environment. It connects to a sibling directly, as the P2P connections
+// do.
 var siblingClient = &http.Client{Timeout: requestTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
 
 // fetchSnapshotOffer requests a sibling's snapshots. It returns nil if the sibling does not respond, and an empty offer if

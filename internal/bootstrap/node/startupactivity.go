@@ -23,25 +23,26 @@ type busyTimeMeter struct {
 	busyTime      time.Duration
 }
 
-// add takes the measurement of one interval. isServing is true once the chain binary serves requests and peers.
-func (w *busyTimeMeter) add(usage resourceUsage, isServing bool) {
-	busy := usage.isBusySince(w.previousUsage)
+// add records the usage that was measured at the end of one usageSampleInterval. isServing is true once the chain
+// binary serves requests and peers.
+func (b *busyTimeMeter) add(usage resourceUsage, isServing bool) {
+	busy := usage.isBusySince(b.previousUsage)
 	if isServing {
-		busy = usage.isBusyWhileServingSince(w.previousUsage)
+		busy = usage.isBusyWhileServingSince(b.previousUsage)
 	}
 	if busy {
-		w.busyStreak++
+		b.busyStreak++
 	} else {
-		w.busyStreak = 0
+		b.busyStreak = 0
 	}
-	w.previousUsage = usage
-	if w.busyStreak >= minBusyStreak {
-		w.busyTime += usageSampleInterval
+	b.previousUsage = usage
+	if b.busyStreak >= minBusyStreak {
+		b.busyTime += usageSampleInterval
 	}
 }
 
-// startPhase describes what a chain binary without a block is doing. It is empty if the binary only waits for its
-// peers.
+// startPhase describes what a chain binary is doing before it has its first block. It is empty if the binary only waits
+// for its peers.
 func startPhase(logged symptoms, isServing bool) string {
 	switch {
 	case logged.stateSync.IsRestoring():

@@ -15,9 +15,9 @@ import (
 type stateSync struct {
 	volume        *resync.Volume
 	requestID     string         // ID of the user's request to replace the data; empty without a request
-	settings      map[string]any // for config.toml
+	settings      map[string]any // the settings of config.toml that enable the state sync
 	searchTimeout time.Duration  // limits the search for a snapshot
-	optional      *optionalSync  // nil unless the node could replay the blocks instead
+	optional      *optionalSync  // set if the state sync only saves time, and the node could replay the blocks instead
 
 	// searchingSince is when the binary began its current search for a snapshot. reportedAt is when the progress was
 	// last logged.

@@ -23,8 +23,8 @@ const (
 // setting is a key of a TOML file, with its sections joined by dots.
 type setting struct{ file, key string }
 
-func (s setting) matches(candidateKey setting) bool {
-	return s.file == candidateKey.file && normalizeKey(s.key) == normalizeKey(candidateKey.key)
+func (s setting) matches(other setting) bool {
+	return s.file == other.file && normalizeKey(s.key) == normalizeKey(other.key)
 }
 
 // warnOfUnknownSettings logs and returns a warning for each of the user's settings that the binary's default files lack. Such a
@@ -42,7 +42,8 @@ func (c Config) warnOfUnknownSettings(userFiles settingsFiles, log *slog.Logger)
 	return warnings
 }
 
-// unknownSettings returns the warnings. They quote no value, because a value may be a credential.
+// unknownSettings returns a warning for each key of userFiles that defaults lacks. The warnings quote no value, because
+// a value may be a credential.
 func unknownSettings(userFiles, defaults settingsFiles) (warnings []string) {
 	known, omitted := defaults.listKeys(), 0
 	for _, s := range userFiles.listKeys() {
@@ -87,9 +88,9 @@ func (f settingsFiles) listKeys() (all []setting) {
 	return all
 }
 
-// suggestCorrection returns the end of a warning that names the most similar known setting, or an empty string if none
-// is similar. The key's name counts more than its section and file, so that a key in the wrong section or file is
-// found.
+// suggestCorrection returns a clause to append to the warning about s. The clause names the most similar known setting,
+// and is empty if none is similar. The key's name counts more than its section and file, so that a key in the wrong
+// section or file is found.
 func (s setting) suggestCorrection(known []setting) (clause string) {
 	baseName := func(key string) string { return key[strings.LastIndex(key, ".")+1:] }
 	key := normalizeKey(strings.ToLower(s.key))

@@ -17,7 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// SkipValidation is the subcommand that makes ValidateGenesis accept any genesis.
+// SkipValidation is a special value for the subcommand parameter of ValidateGenesis, which then accepts any genesis.
 const SkipValidation = "none"
 
 // validateCommands are the subcommands that validate a genesis in various Cosmos SDK releases and chains.

@@ -20,8 +20,9 @@ const (
 	// blocksToConfirmData is how many blocks the node must commit on new data. The second block's header confirms the app
 	// hash that the node has computed for the first.
 	blocksToConfirmData = 2
-	// On a halted chain no block can prove new data. The node accepts the data once it has been at its peers'
-	// height for minSyncedTime, and the last block is older than minHaltAge. The previous data is not deleted then.
+	// A halted chain has no new blocks that could show that the new data works. The data is then accepted once the node
+	// has been at its peers' height for minSyncedTime, and the last block is older than minHaltAge. The previous data
+	// is still kept until the node has executed new blocks.
 	minSyncedTime = 10 * time.Second
 	minHaltAge    = 90 * time.Second
 )
@@ -42,9 +43,9 @@ type verification struct {
 	hasNextBlocks bool
 }
 
-// startAtSnapshot makes the blocks right after a snapshot count as proof, even while the node is still catching up. It
-// is used if the node has chosen a state sync only to save time. Waiting until the node is in sync would then delay a
-// scale-up.
+// startAtSnapshot lets the first blocks after a state sync snapshot confirm the new data, even while the node is still
+// catching up. Normally the node must also be in sync. That rule is dropped if the node has chosen a state sync only to
+// save time, because the wait would delay a scale-up.
 func (v *verification) startAtSnapshot(firstBlock int64) {
 	v.firstHeight, v.hasNextBlocks = firstBlock, true
 }
@@ -100,7 +101,8 @@ func mayBeCausedByData(logged symptoms) bool {
 	return logged.kind != nodelog.SignerMissing && logged.kind != nodelog.HaltReached && logged.kind != nodelog.UpgradeNeeded
 }
 
-// verifyData passes a sample to the verification, and deletes the previous data after the proof.
+// verifyData passes one poll of the node to m.verification. It deletes the previous chain data once new blocks have
+// shown that the new data works.
 func (m *monitor) verifyData(current sample, logged symptoms) error {
 	v := m.verification
 	if v == nil {
@@ -142,6 +144,6 @@ func (m *monitor) rollBackFailedResync(ctx context.Context, exit exitStatus) err
 	if err := v.volume.FailRequest(v.requestID, cause); err != nil {
 		return fmt.Errorf("return to the previous chain data: %w", err)
 	}
-	// The cause is not wrapped: it describes data that the volume does not have any more.
+	// Only the text of cause is kept. Its fault code and advice concern the new data, which the rollback has deleted.
 	return fault.New(fault.Transient, "the node starts again on its previous chain data: %s", cause.Error())
 }

@@ -45,8 +45,8 @@ func readIdentity(home string) (id volumeIdentity, hasIdentity bool, err error) 
 	return id, true, nil
 }
 
-// lastSignedHeight returns the height in the volume's signing state, or 0 if there is no state. It also reports whether
-// the state holds a signature. An unreadable state is an error, because a guess could lead to double signing.
+// readLastSignedHeight returns the height in the volume's signing state, or 0 if there is no state. It also reports
+// whether the state holds a signature. An unreadable state is an error, because a guess could lead to double signing.
 func readLastSignedHeight(home string) (height int64, hasSignature bool, err error) {
 	raw, err := os.ReadFile(signingStateFile(home))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -71,7 +71,8 @@ type volumeKeyState struct {
 	consensusAddress string // the key's address; empty if the volume never had a private key
 	lastSignedHeight int64
 	hasSignature     bool
-	// stateLost is true if the signing state is missing, unreadable, or of an unknown key.
+	// stateLost is true if the signing state is missing or unreadable, or if the volume does not record which key it
+	// belongs to.
 	stateLost bool
 }
 
@@ -103,8 +104,8 @@ func checkVolume(home, name, genesisSHA256 string) (keyState volumeKeyState, err
 }
 
 // claimVolume writes the volume's identity, and creates an empty signing state if there is none. The state is
-// written first, because a volume with an identity but no state counts as damaged. A start with a remote signer
-// never overwrites an existing identity.
+// written first, because a volume with an identity but no state counts as damaged. A node with a remote signer passes
+// an id without a ConsensusAddress, and such an id never overwrites an existing identity.
 func claimVolume(home string, id volumeIdentity) error {
 	stored, hasIdentity, err := readIdentity(home)
 	keepIdentity := hasIdentity && (stored == id || id.ConsensusAddress == "")

@@ -24,7 +24,7 @@ import (
 //go:embed chains.yaml
 var builtInCatalog []byte
 
-// Profile holds the settings of one chain. chains.yaml documents each field.
+// Profile holds the settings of one chain. The header of chains.yaml documents each field under its JSON name.
 type Profile struct {
 	Name              string            `json:"name"`
 	ChainID           string            `json:"chainID,omitempty"`
@@ -71,15 +71,15 @@ type catalog struct {
 
 // loadCatalog parses chains.yaml once. A test calls it, so that an invalid file is never released.
 var loadCatalog = sync.OnceValues(func() (catalog, error) {
-	var f catalog
-	if err := yaml.UnmarshalStrict(builtInCatalog, &f); err != nil {
+	var parsed catalog
+	if err := yaml.UnmarshalStrict(builtInCatalog, &parsed); err != nil {
 		return catalog{}, fmt.Errorf("read the built-in profiles: %w", err)
 	}
-	for i := range f.Chains {
-		f.Chains[i] = f.Chains[i].withDefaults(f.Defaults)
+	for i := range parsed.Chains {
+		parsed.Chains[i] = parsed.Chains[i].withDefaults(parsed.Defaults)
 	}
-	slices.SortFunc(f.Chains, func(a, b Profile) int { return strings.Compare(a.Name, b.Name) })
-	return f, nil
+	slices.SortFunc(parsed.Chains, func(a, b Profile) int { return strings.Compare(a.Name, b.Name) })
+	return parsed, nil
 })
 
 // withDefaults returns the profile with its unset fields taken from defaults.
@@ -118,7 +118,8 @@ func Find(name string) (Profile, error) {
 	}
 	for _, unsupported := range chains.Unsupported {
 		if unsupported.Name == name {
-			return Profile{}, fault.New(fault.Config, "%s: %s", unsupported.Name, unsupported.Reason).WithAdvice("list the supported chains: %s", remedy.ListProfiles())
+			return Profile{}, fault.New(fault.Config, "%s: %s", unsupported.Name, unsupported.Reason).
+				WithAdvice("list the supported chains: %s", remedy.ListProfiles())
 		}
 	}
 	advice := remedy.New("list the built-in chains with %s, or use --profile FILE for a custom chain", remedy.ListProfiles())

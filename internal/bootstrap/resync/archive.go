@@ -57,7 +57,8 @@ func (v *Volume) ReplaceFromArchive(ctx context.Context, request nodeapi.ResyncR
 		return errors.Join(err, os.RemoveAll(v.path(stagingDir)))
 	}
 	next := replacementKeepingData(request)
-	if current := v.journal.Current; current.deletedPreviousData() && current.ID == request.ID { // the download has deleted the previous data to make room
+	// If downloadArchive had to delete the previous data to make room, there is nothing left to keep.
+	if current := v.journal.Current; current.deletedPreviousData() && current.ID == request.ID {
 		next = replacement{ID: request.ID}
 	}
 	next.HasArchive = true
@@ -76,6 +77,7 @@ func (v *Volume) downloadArchive(ctx context.Context, request nodeapi.ResyncRequ
 	}
 	expected.previousBackends = backendsIn(v.home)
 	extracted, err := v.extractAndVerify(ctx, request, expected, reclaimable)
+	// An extraction that is incomplete without an error means that the archive is intact, but did not fit.
 	if err == nil && !extracted.Complete && reclaimable > 0 {
 		if request.KeepOldData || !request.DeleteFirst {
 			return noRoomError(request, fmt.Errorf("the snapshot needs %s, and only %s is free beside the previous data of %s",
@@ -148,5 +150,7 @@ func (v *Volume) extractAndVerify(ctx context.Context, request nodeapi.ResyncReq
 		v.log.Warn("the snapshot's chain is not verified", "error", err)
 		return extracted, ctx.Err()
 	}
-	return extracted, errors.Join(err, ctx.Err()) // after a cancellation, verify has skipped its requests to the nodes
+	// verify skips the nodes that it cannot query. After a cancellation it could therefore succeed without having asked
+	// any node, so the context's error is returned too.
+	return extracted, errors.Join(err, ctx.Err())
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// ConfiguredBackends returns the backends that config.toml and app.toml specify. The files of a later
-// directory override those of an earlier one.
+// ConfiguredBackends returns the database backends, such as goleveldb, that config.toml and app.toml specify. It reads
+// both files from each of dirs, and a later directory overrides an earlier one.
 func ConfiguredBackends(dirs ...string) join.Backends {
 	var settings struct {
 		Comet join.Backend `toml:"db_backend"`

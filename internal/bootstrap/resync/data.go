@@ -31,8 +31,8 @@ type signerPaths struct {
 // readSignerPaths reads the paths from config.toml, and makes them relative to home. It returns an empty string for a
 // path outside of home.
 func readSignerPaths(home string) (configured signerPaths) {
-	// Without a readable file the defaults apply. A damaged file does no harm if rollcall-node runs the node, because
-	// it writes a new config.toml at each start.
+	// Without a readable file the defaults apply. A damaged file is ignored too: Rollcall's wrapper of the chain
+	// binary, rollcall-node, writes a new config.toml at each start.
 	if raw, err := os.ReadFile(filepath.Join(home, "config", "config.toml")); err == nil {
 		_ = toml.Unmarshal(raw, &configured)
 	}
@@ -68,7 +68,8 @@ func (v *Volume) protectedEntries() (names []string, err error) {
 	return append(names, signerEntries(v.path("data"))...), nil
 }
 
-// listChainData lists the chain's entries in the data directory below root, relative to root.
+// listChainData lists the files and directories in root/data that hold chain data. The paths are relative to root, for
+// example data/state.db.
 func (v *Volume) listChainData(root string) (paths []string, err error) {
 	protected, err := v.protectedEntries()
 	if err != nil {
@@ -86,7 +87,8 @@ func (v *Volume) listChainData(root string) (paths []string, err error) {
 	return paths, nil
 }
 
-// listStagedExtraDirs lists the directories that the extracted archive has next to its data directory, such as wasm.
+// listStagedExtraDirs lists the directories that the archive, which is extracted in stagingDir, has next to its data
+// directory. An example is wasm.
 func (v *Volume) listStagedExtraDirs() (names []string, err error) {
 	entries, err := os.ReadDir(v.path(stagingDir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -100,16 +102,18 @@ func (v *Volume) listStagedExtraDirs() (names []string, err error) {
 	return names, nil
 }
 
-// dropUnknownExtraDirs deletes some of the directories that the extracted archive has next to its data directory, and
-// returns their names. A directory that is not known to hold chain data is deleted if the node's home has a directory
-// of that name, which may belong to the user. All of the directories are deleted if the node's data directory is a
-// separate mount, because they could not be moved out of that mount.
+// dropUnknownExtraDirs looks at the directories that the extracted archive has next to its data directory. It deletes
+// those that must not be installed from stagingDir, and returns their names. There are two cases. First, a directory is
+// not known to hold chain data, and would overwrite a directory in the node's home that might belong to the user.
+// Second, the node's data directory is a separate mount: stagingDir is then inside that mount, and no directory can be
+// moved out of it.
 func (v *Volume) dropUnknownExtraDirs() (skipped []string, err error) {
 	names, err := v.listStagedExtraDirs()
 	for _, name := range names {
 		_, statErr := os.Lstat(v.path(name))
 		mayBelongToUser := statErr == nil && !join.IsExtraChainDir(name)
-		if v.workDir != "" || mayBelongToUser {
+		dataIsSeparateMount := v.workDir != ""
+		if dataIsSeparateMount || mayBelongToUser {
 			skipped = append(skipped, name)
 			err = errors.Join(err, os.RemoveAll(v.path(stagingDir, name)))
 		}
@@ -118,7 +122,7 @@ func (v *Volume) dropUnknownExtraDirs() (skipped []string, err error) {
 }
 
 // removePreviousData deletes the current chain data, or moves it to oldDataDir if r.BackupName is set. If it deletes
-// the data for a user's request, it also deletes the earlier copies in oldDataDir.
+// the data for a user's request, it also deletes the backups that earlier resyncs have left in oldDataDir.
 func (v *Volume) removePreviousData(r replacement) (err error) {
 	var extraPaths []string
 	if r.HasArchive {
@@ -184,7 +188,7 @@ func move(from, to string) error {
 	return os.Rename(from, to)
 }
 
-// reclaimableBytes returns how many bytes a deletion of the chain data and of its earlier copies would free.
+// reclaimableBytes returns how many bytes a deletion of the chain data and of its backups in oldDataDir would free.
 func (v *Volume) reclaimableBytes() (int64, error) {
 	paths, err := v.listChainData(v.home)
 	return v.diskUsage(append(paths, oldDataDir, chunksDir)...), err

@@ -26,11 +26,11 @@ type ExpectedChain struct {
 	// RPCNodes are the RPC nodes that confirm the archive's last block. The chain ID is not enough, because two chains
 	// may share an ID.
 	RPCNodes []chain.Endpoint
-	// UpgradeHeight is the height of the chain's last upgrade, or 0. If RPCNodes report a later upgrade, their height
-	// is used.
+	// UpgradeHeight is the height of the chain's last upgrade, or 0. If one of RPCNodes reports a later upgrade, the
+	// height of that upgrade is used instead.
 	UpgradeHeight int64
-	// NodesAreOnlyPeers is true if the node has no other peers than RPCNodes. One of them must then have the blocks
-	// that follow the archive.
+	// NodesAreOnlyPeers is true if the node that gets the archive has no other peers than RPCNodes. One of RPCNodes
+	// must then have the blocks that follow the archive.
 	NodesAreOnlyPeers bool
 	// Backends are the database backends that the node is configured for.
 	Backends join.Backends
@@ -47,8 +47,8 @@ func IsBeforeUpgrade(height, upgradeHeight int64) bool { return height < upgrade
 func LastUpgradeHeight(ctx context.Context, client *comet.Client, endpoint chain.Endpoint) int64 {
 	const (
 		donePrefix = 0x01 // x/upgrade's key of an applied upgrade is this byte, an 8-byte height and a name
-		pairsField = 1    // in the response, sorted by key
-		keyField   = 1    // in a pair
+		pairsField = 1    // protobuf field of the response with the key-value pairs, which are sorted by key
+		keyField   = 1    // protobuf field of a pair with its key
 	)
 	response, err := client.ABCIQuery(ctx, endpoint, "/store/upgrade/subspace", []byte{donePrefix}, 0)
 	if err != nil || response.Code != 0 {
@@ -84,8 +84,8 @@ func (c ExpectedChain) verify(ctx context.Context, dir string, log *slog.Logger)
 	return c.compareWithNodes(ctx, head, log)
 }
 
-// compareWithNodes checks the archive's last block against the chain's nodes. It returns an error if the nodes have a
-// different block, or if a node could not catch up from that block.
+// compareWithNodes checks the archive's last block against c.RPCNodes. It returns an error if they have a different
+// block at that height, or if the node that gets the archive could not catch up from there.
 func (c ExpectedChain) compareWithNodes(ctx context.Context, head Head, log *slog.Logger) error {
 	client, upgradeHeight := comet.New(comet.WithTimeout(requestTimeout)), c.UpgradeHeight
 	var mismatch error

@@ -15,12 +15,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
 )
 
-// fileVersion is compared to detect that a file has changed.
+// fileVersion is a file's size and modification time. Export compares two of them to detect that a file has changed.
 type fileVersion struct{ size, modified int64 }
 
-// Export writes a tar archive of the chain data of a node that is running but executes no blocks. The archive has
-// no key and no signing state. If a database changes during the export, the end-of-archive marker is omitted, so
-// that the reader rejects the archive.
+// Export writes a tar archive of the chain data in home. The node can keep running, but must not execute blocks
+// meanwhile, as on a halted chain. The archive has no key and no signing state. If a database changes during the
+// export, the end-of-archive marker is omitted, so that the reader rejects the archive.
 func Export(w io.Writer, home string) error {
 	before, err := listFilesToExport(home)
 	if err != nil {

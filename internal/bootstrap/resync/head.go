@@ -46,8 +46,8 @@ func ReadHead(home string) (head Head, err error) {
 	if err != nil {
 		return head, fmt.Errorf("read %s: %w", join.StateDB, err)
 	}
-	const chainID, lastBlockHeight, lastBlockID, lastBlockTime = 2, 3, 4, 5 // fields of tendermint.state.State
-	const hash = 1                                                          // field of tendermint.types.BlockID
+	const chainID, lastBlockHeight, lastBlockID, lastBlockTime = 2, 3, 4, 5 // protobuf field numbers of tendermint.state.State
+	const hash = 1                                                          // protobuf field number of tendermint.types.BlockID
 	return Head{
 		ChainID: string(lastProtoField(state, chainID)),
 		Height:  lastProtoVarint(state, lastBlockHeight),
@@ -61,7 +61,7 @@ func parseTimestamp(message []byte) time.Time {
 	if len(message) == 0 {
 		return time.Time{}
 	}
-	const seconds, nanos = 1, 2
+	const seconds, nanos = 1, 2 // protobuf field numbers
 	return time.Unix(lastProtoVarint(message, seconds), lastProtoVarint(message, nanos))
 }
 

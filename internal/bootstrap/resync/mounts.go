@@ -15,8 +15,8 @@ import (
 
 // isMount reports whether a directory in the node's home is on a different mount than its parent. Comparing device
 // numbers would miss a subPath mount of the same volume. So isMount tries to rename a file that does not exist into the
-// parent directory. Across mounts, Linux returns EXDEV before it searches for the file. The test writes nothing, and
-// works on a full or read-only volume.
+// parent directory. Across mounts, that fails with EXDEV instead of "not found", because Linux compares the mounts
+// first. The test writes nothing, and works on a full or read-only volume.
 func (v *Volume) isMount(dir string) bool {
 	const absent = ".rollcall-mount-test"
 	return errors.Is(os.Rename(v.path(dir, absent), v.path(filepath.Dir(dir), absent)), syscall.EXDEV)
@@ -25,7 +25,8 @@ func (v *Volume) isMount(dir string) bool {
 // checkExtraDirInstallable returns an error if the data directory is a separate mount, and the archive has chain data outside
 // that directory.
 func (v *Volume) checkExtraDirInstallable(extracted join.Extracted) error {
-	if v.workDir == "" || extracted.ExtraDir == "" {
+	dataIsSeparateMount := v.workDir != ""
+	if !dataIsSeparateMount || extracted.ExtraDir == "" {
 		return nil
 	}
 	return fault.New(fault.Config, "the snapshot has the directory %q beside data, but %s is a mount of its own",
@@ -46,7 +47,9 @@ func (v *Volume) requireSameMount(dir string) error {
 // checkMounts returns an error for a replacement of the chain data that would rename files between mounts, or remove a
 // mount point.
 func (v *Volume) checkMounts(r replacement) error {
-	if v.workDir == "" && (r.HasArchive || r.BackupName != "") { // files would be renamed into or out of the data directory
+	// If the staging and backup directories are in the node's home, then installing an archive or making a backup
+	// renames files between the home and the data directory.
+	if v.workDir == "" && (r.HasArchive || r.BackupName != "") {
 		if err := v.requireSameMount("data"); err != nil {
 			return err
 		}

@@ -13,9 +13,10 @@ import (
 )
 
 // checkOwner returns an error unless the chain data belongs to uid, which is the user of this process. If the node ran
-// as another user, it could not read the files that this process writes. The check is skipped if the request with this
-// ID has already changed the volume, because that request must then be completed. checkOwner writes nothing.
+// as another user, it could not read the files that this process writes. The check is skipped if the resync request
+// requestID has already changed the volume, because a resync must not be left half done. checkOwner writes nothing.
 func checkOwner(home, requestID string, uid int) error {
+	// The journal, which records the resyncs of this volume, is in one of two places.
 	for _, dir := range []string{"", workDirInData} {
 		saved, _ := readJournal(filepath.Join(home, dir, journalFile)) // Open reports an unreadable journal later
 		inProgress := saved.Current != nil && saved.Current.ID == requestID
@@ -24,8 +25,9 @@ func checkOwner(home, requestID string, uid int) error {
 			return nil
 		}
 	}
-	// The owner of a directory proves nothing, because an init container may have created it. The node itself rewrites
-	// these files, so they belong to its user. If a file is not accessible, its nearest accessible parent is checked.
+	// The owner of a directory proves nothing, because an init container may have created it. The files below are a
+	// better test, because the node itself rewrites them. If a file is not accessible, its nearest accessible parent is
+	// checked.
 	for _, name := range []string{join.StateDB + "/CURRENT", join.AppDB + "/CURRENT", defaultSigningStatePath} {
 		path := filepath.Join(home, name)
 		info, err := os.Stat(path)

@@ -22,7 +22,8 @@ var (
 	errAbandoned = errors.New("the state sync did not complete, so the node continues from its previous data")
 )
 
-// replacementKeepingData returns the replacement for a request that keeps the previous data in oldDataDir.
+// replacementKeepingData describes a resync that carries out request, and moves the previous data to oldDataDir instead
+// of deleting it.
 func replacementKeepingData(request nodeapi.ResyncRequest) replacement {
 	return replacement{
 		ID:              request.ID,
@@ -60,9 +61,10 @@ func (v *Volume) HasUnverifiedData() bool { return v.isAtStage(stageVerifying) }
 // CanRollBack reports whether a replacement is in progress that FailRequest can roll back.
 func (v *Volume) CanRollBack() bool { return v.journal.Current.canRollBack() }
 
-// CancelOtherRequests cancels and rolls back the request in progress, unless its ID is currentID, which may be empty.
-// It also rolls back a state sync that the node has begun only to save time (see BeginOptionalStateSync), if that sync
-// is incomplete or if currentID is a new request.
+// CancelOtherRequests cancels and rolls back the request in progress if the user has withdrawn or replaced it.
+// currentID is the ID of the request that the user wants now, or empty if there is none. It also rolls back a state
+// sync that the node has begun only to save time (see BeginOptionalStateSync), if that sync is incomplete or if the
+// user has made a request.
 func (v *Volume) CancelOtherRequests(currentID string) error {
 	switch current := v.journal.Current; {
 	case current.isOptionalSync() && (currentID != "" || !v.isAtStage(stageVerifying)):
@@ -82,7 +84,7 @@ func (v *Volume) AcceptNewData() error {
 	}
 	v.journal.LastAccepted = current
 	switch {
-	case current.isOptionalSync(): // only this backup becomes obsolete, because a user may have asked to keep the others
+	case current.isOptionalSync(): // only its own backup is obsolete: a user may have asked to keep those of earlier resyncs
 		v.journal.ObsoleteBackups = append(v.journal.ObsoleteBackups, current.BackupName)
 	case current.DeleteOnSuccess:
 		entries, err := os.ReadDir(v.path(oldDataDir))
@@ -112,14 +114,14 @@ func (v *Volume) DeletePreviousData() error {
 			return fmt.Errorf("delete the previous chain data: %w", err)
 		}
 	}
-	_ = os.Remove(v.path(oldDataDir)) // unless it holds other data
+	_ = os.Remove(v.path(oldDataDir)) // succeeds only if the directory is empty
 	v.journal.ObsoleteBackups = nil
 	v.log.Info("deleted the previous data of a resync")
 	return v.saveJournal()
 }
 
-// rollBackRequest rolls back to the previous data of a request, even if the request was accepted. A request that can no longer be
-// rolled back keeps its result.
+// rollBackRequest restores the data from before a request, even if AcceptNewData has already finished that request. It
+// does nothing for a finished request that can no longer be rolled back.
 func (v *Volume) rollBackRequest(requestID string) error {
 	if accepted := v.journal.LastAccepted; accepted != nil && accepted.ID == requestID {
 		v.journal.Current = accepted
@@ -133,8 +135,8 @@ func (v *Volume) rollBackRequest(requestID string) error {
 	return v.FailRequest(requestID, errWithdrawn)
 }
 
-// ranOutOfSpace reports whether a failure is due to a full volume. It also checks the error's message, because a
-// failed state sync deletes its chunks, which frees space again.
+// ranOutOfSpace reports whether a failure is due to a full volume. The free space alone does not show that, because a
+// failed state sync deletes its chunks. So the error's message is checked too.
 func (v *Volume) ranOutOfSpace(failure error) bool {
 	free, err := v.freeBytes(v.dataFileSystemDir())
 	return err == nil && free < reservedBytes || strings.Contains(failure.Error(), syscall.ENOSPC.Error())
@@ -161,8 +163,8 @@ func (v *Volume) DeletePreviousDataIfFull(failure error) (deleted bool, err erro
 func (v *Volume) rollBack(cause error) error {
 	current := v.journal.Current
 	if !current.DeleteIfFull && v.ranOutOfSpace(cause) {
-		cause = noRoomError(nodeapi.ResyncRequest{KeepOldData: !current.DeleteOnSuccess}, fmt.Errorf("the volume is full, and the previous data occupies %s: %w",
-			join.FormatSize(v.diskUsage(oldDataDir)), cause))
+		cause = noRoomError(nodeapi.ResyncRequest{KeepOldData: !current.DeleteOnSuccess},
+			fmt.Errorf("the volume is full, and the previous data occupies %s: %w", join.FormatSize(v.diskUsage(oldDataDir)), cause))
 	}
 	current.Stage, current.Failure = stageDiscarding, cause.Error()
 	// On a full volume, the journal can be written only after the new data is deleted. If the process is killed
@@ -173,8 +175,8 @@ func (v *Volume) rollBack(cause error) error {
 	return v.restorePreviousData()
 }
 
-// rollBackClearing rolls back a request that failed while it moved the previous data to oldDataDir. Unlike rollBack, it
-// deletes nothing in the data directory, which still holds a part of that data.
+// rollBackClearing rolls back a request that failed in stageClearing, while it moved the previous data to oldDataDir.
+// Unlike rollBack, it deletes nothing in the data directory, which still holds a part of that data.
 func (v *Volume) rollBackClearing(cause error) error {
 	v.journal.Current.Failure = cause.Error()
 	if err := v.advanceStage(stageReverting); err != nil {
@@ -206,7 +208,7 @@ func (v *Volume) restorePreviousData() error {
 		}
 	}
 	for _, dir := range []string{backupDir + "/data", backupDir, v.path(oldDataDir)} {
-		_ = os.Remove(dir) // only if it is empty
+		_ = os.Remove(dir) // succeeds only if the directory is empty
 	}
 	if err := syncFileSystem(v.dataFileSystemDir()); err != nil {
 		return err

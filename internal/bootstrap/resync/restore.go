@@ -17,9 +17,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
-// Restore replaces the chain data on a stopped node's volume with the request's snapshot archive. It runs in a Job, for
-// a node whose pod does not have Rollcall's wrapper rollcall-node, which would do this itself. The previous data is
-// kept until a later Job repeats the request with FinalAction set.
+// Restore replaces the chain data on a stopped node's volume with the request's snapshot archive. It runs in a Job, and
+// is needed only if the node's pod lacks Rollcall's wrapper of the chain binary, rollcall-node, which replaces the data
+// itself. The previous data is kept until a later Job repeats the request with FinalAction set, which either deletes or
+// restores that data.
 //
 // Restore returns nil if the volume has the new data, and a fault.Refused if the request has failed permanently.
 // After any other error it can be retried.
@@ -58,8 +59,8 @@ func Restore(ctx context.Context, home string, request nodeapi.ResyncRequest, lo
 // runRequest installs the request's archive, or performs the request's FinalAction. It records the result on the
 // volume. statePath is the path of the signing state, and may be empty.
 func (v *Volume) runRequest(ctx context.Context, request nodeapi.ResyncRequest, statePath string) error {
-	// An earlier Job may have been killed after it installed new data. A Job cannot watch the node run, so it accepts
-	// that data without proof. A later Job can still roll it back.
+	// An earlier Job may have been killed after it installed new data. The node is stopped while a Job runs, so the Job
+	// accepts that data without having seen it work. A later Job can still roll it back.
 	if err := v.AcceptNewData(); err != nil {
 		return err
 	}

@@ -15,9 +15,9 @@ const (
 	maxSignerFileDepth = 3
 )
 
-// signerEntries returns the entries of a data directory that are or contain a key or a signing state
-// (priv_validator_state.json). It recognizes such files by their content too, because config.toml may give them any
-// name, and this process may not have access to config.toml.
+// signerEntries searches a data directory for keys and signing states (priv_validator_state.json). For each match, it
+// returns the name of the top-level file or directory that holds the match. It recognizes such files by their content
+// too, because config.toml may give them any name, and this process cannot always read config.toml.
 func signerEntries(dataDir string) (names []string) {
 	dir := os.DirFS(dataDir)
 	_ = fs.WalkDir(dir, ".", func(name string, entry fs.DirEntry, err error) error {

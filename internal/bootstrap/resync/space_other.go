@@ -13,8 +13,8 @@ var errNotLinux = errors.New("replacing chain data requires Linux")
 
 func freeSpace(string) (int64, error) { return 0, errNotLinux }
 
-func occupied(info fs.FileInfo) int64 { return info.Size() }
+func sizeOnDisk(info fs.FileInfo) int64 { return info.Size() }
 
-func owner(fs.FileInfo) int { return -1 }
+func ownerUID(fs.FileInfo) int { return -1 }
 
-func flush(string) error { return errNotLinux }
+func syncFileSystem(string) error { return errNotLinux }

@@ -35,8 +35,9 @@ func readUpgradeInfo(path string) (info upgradeInfo) {
 	return info
 }
 
-// stageUpgradeInfo decides which upgrade-info.json is installed with an extracted archive. nodeInfo is the node's
-// current file. The node keeps that file, unless it still has to apply the upgrade that the archive's file names.
+// stageUpgradeInfo decides which upgrade-info.json is installed with an extracted archive. It leaves the chosen file in
+// stagingDir. nodeInfo is the node's current file, and is normally chosen. The archive's file is chosen only if it
+// describes a later upgrade that the node still has to apply.
 func (v *Volume) stageUpgradeInfo(nodeInfo upgradeInfo) error {
 	path := v.path(stagingDir, upgradeInfoFile)
 	head, _ := ReadHead(v.path(stagingDir)) // the height is 0 for another database backend
@@ -61,8 +62,8 @@ func (v *Volume) mustApply(upgrade upgradeInfo, height int64) bool {
 		return !IsBeforeUpgrade(height, upgrade.Height) // true if the data ends right at the halt for the upgrade
 	}
 	if _, err := os.Lstat(v.path("cosmovisor")); err != nil {
-		// Without Cosmovisor, only the chain binary reads the file, and only at the upgrade height. Data of unknown
-		// height may end right there, so it gets the file.
+		// Without Cosmovisor, only the chain binary reads the file, and only at the upgrade height. If the height of
+		// the data is unknown, it might be exactly that height, so the file is needed.
 		return height == 0
 	}
 	// If the node has missed the upgrade, Cosmovisor needs the file to switch to the upgrade's binary, provided that

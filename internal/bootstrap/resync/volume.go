@@ -4,7 +4,7 @@
 //
 // Guarantees:
 //   - The signing state (priv_validator_state.json) is never moved, deleted, lowered, or taken from an archive.
-//   - A request is carried out once, however often the process is killed.
+//   - A request is carried out only once, no matter how often the process is killed.
 //   - The previous data is moved aside, and kept until the caller has seen the new data work. It is
 //     deleted earlier only if the request allows that, and the volume cannot hold both.
 //   - Every report on a request states whether the previous data is deleted.
@@ -39,16 +39,17 @@ const workDirInData = "data/" + join.WorkDir
 
 // The working files of a resync. They are in the node's home or in workDirInData.
 const (
-	journalFile = "resync.json"
-	stagingDir  = "snapshot.part"
-	chunksDir   = "statesync"
-	oldDataDir  = "old-data"
+	journalFile = "resync.json"   // records the progress; see journal
+	stagingDir  = "snapshot.part" // the extracted archive, until it is moved into place
+	chunksDir   = "statesync"     // the chunks that a state sync downloads
+	oldDataDir  = "old-data"      // backups of the previous chain data, one subdirectory for each resync
 )
 
 // maxFinishedRequests is how many finished requests the journal keeps.
 const maxFinishedRequests = 32
 
-// stage is the step that a replacement has reached. The first stage begins with the first change to the previous data.
+// stage is the step that a resync has reached. The stages begin when the previous data is first moved or deleted, so
+// the download of an archive is not a stage.
 type stage string
 
 const (
@@ -83,7 +84,8 @@ type replacement struct {
 }
 
 // canRollBack reports whether the previous data is kept, and is worth a rollback. That is true for a request and for an
-// optional state sync. In any other case the node has moved the data aside because it could not run on that data.
+// optional state sync (see isOptionalSync). The only other reason for a resync is that the node cannot run on its
+// previous data, so a rollback would not help.
 func (r *replacement) canRollBack() bool {
 	if r == nil || r.BackupName == "" {
 		return false
@@ -102,20 +104,21 @@ func (r *replacement) deletedPreviousData() bool { return r != nil && r.ID != ""
 type journal struct {
 	Current  *replacement           `json:"current,omitempty"`
 	Finished []nodeapi.ResyncStatus `json:"finished,omitempty"`
-	// LastAccepted is the last accepted replacement, for as long as rollBackRequest can roll it back.
+	// LastAccepted is the last replacement that AcceptNewData has finished. It is cleared once rollBackRequest can no
+	// longer roll it back.
 	LastAccepted *replacement `json:"accepted,omitempty"`
 	// ObsoleteBackups are the directories in oldDataDir that DeletePreviousData deletes.
 	ObsoleteBackups []string `json:"obsolete,omitempty"`
 }
 
-// Volume is a node's home while the chain binary is stopped or restores a snapshot.
+// Volume replaces the chain data in a node's home directory. The chain binary must be stopped while data is moved.
 type Volume struct {
 	home    string
 	log     *slog.Logger
 	journal journal
 	// workDir is the directory with the working files, relative to home: empty or workDirInData.
 	workDir string
-	// freeBytes returns the available bytes.
+	// freeBytes returns the free space on the file system of dir. It is a field so that tests can replace it.
 	freeBytes func(dir string) (int64, error)
 }
 
@@ -126,7 +129,7 @@ func Open(home string, log *slog.Logger) (*Volume, error) {
 	if !v.isMount("data") {
 		return v, v.resume()
 	}
-	// The data directory is a separate mount, so the working files belong into it. An earlier version of Rollcall
+	// The data directory is a separate mount, so the working files belong inside it. An earlier version of Rollcall
 	// always kept the journal in the home directory, so a replacement that is recorded there is finished first.
 	if _, err := os.Stat(v.path(journalFile)); err == nil {
 		if err := v.resume(); err != nil || v.journal.Current != nil {
@@ -181,6 +184,7 @@ func (v *Volume) path(name ...string) string {
 }
 
 // dataFileSystemDir returns a directory on the file system that has the chain data.
+// That is the data directory if it is a separate mount, and otherwise the node's home.
 func (v *Volume) dataFileSystemDir() string { return v.path(filepath.Dir(v.workDir)) }
 
 func (v *Volume) isAtStage(s stage) bool {
@@ -227,8 +231,9 @@ func (v *Volume) beginReplacement(r replacement) error {
 	r.Stage = stageClearing
 	v.journal.Current = &r
 	v.journal.LastAccepted = nil
-	// On a full volume, the journal can be written only after the deletion. If the process is killed before then,
-	// the request is still pending, so the next process continues it.
+	// On a full volume the journal cannot be written until the previous data is deleted, so that error is ignored if
+	// the data is about to be deleted. If the process is killed before the journal is written, the request is still
+	// pending, so the next process continues it.
 	freesSpace := r.BackupName == "" && !r.HasArchive
 	if err := v.saveJournal(); err != nil && !(isDiskFull(err) && freesSpace) {
 		v.journal.Current = nil
@@ -305,8 +310,8 @@ func (v *Volume) Result(requestID string) (nodeapi.ResyncStatus, bool) {
 	return v.journal.Finished[i], true
 }
 
-// FailRequest records that a request has failed, and rolls back to the previous data if that was kept. It returns cause if
-// the volume holds partly moved data, on which the node must not start.
+// FailRequest records that a request has failed, and rolls back to the previous data if that was kept. Normally it then
+// returns nil. It returns cause if the volume is left with partly moved data, on which the node must not start.
 func (v *Volume) FailRequest(requestID string, cause error) error {
 	if v.isAtStage(stageClearing) && v.CanRollBack() {
 		return v.rollBackClearing(cause)
@@ -320,8 +325,8 @@ func (v *Volume) FailRequest(requestID string, cause error) error {
 		return errors.Join(cause, err)
 	}
 	current := v.journal.Current
-	// The replacement in progress is rolled back even if it belongs to another request. finishReplacement removes
-	// it from the journal, after which no rollback would be possible.
+	// The replacement in progress is rolled back even if it belongs to another request. This is the last chance,
+	// because the call of finishReplacement below removes it from the journal.
 	if current.canRollBack() {
 		if err := v.rollBack(cause); err != nil || current.ID == requestID {
 			return err
@@ -349,9 +354,10 @@ func (v *Volume) IsEmpty() bool {
 	return err == nil && head.Height == 0
 }
 
-// BeginStateSync moves the previous data aside, and marks the new data as partial until MarkSynced is called. If
-// request is empty, backupName names the directory for the previous data, and an empty backupName deletes that data. It
-// returns a directory for the snapshot's chunks.
+// BeginStateSync moves the previous data aside, and marks the new data as partial until MarkSynced is called. It
+// returns a directory for the snapshot's chunks. backupName is used only if the node syncs without a request
+// (request.ID is empty). The previous data is then moved to that subdirectory of oldDataDir, or deleted if backupName
+// is empty.
 func (v *Volume) BeginStateSync(request nodeapi.ResyncRequest, backupName string) (chunkDir string, err error) {
 	if err := v.clearForStateSync(request, backupName); err != nil {
 		return "", err
@@ -360,8 +366,8 @@ func (v *Volume) BeginStateSync(request nodeapi.ResyncRequest, backupName string
 }
 
 // BeginOptionalStateSync is like BeginStateSync, for a node that could also catch up from its current data. height is
-// that data's last block, or 0 if there is no data. The data is deleted once the new data works. Until then,
-// FailRequest rolls back to it.
+// that data's last block, or 0 if there is no data. The current data is moved aside, and is deleted once the new data
+// works. Until then, FailRequest restores it.
 func (v *Volume) BeginOptionalStateSync(height int64) (chunkDir string, err error) {
 	free, err := v.freeBytes(v.dataFileSystemDir())
 	if err != nil {

@@ -52,7 +52,7 @@ func New(chainSpec v1alpha1.ChainSpec, endpoints []chain.Endpoint, clientOptions
 		WithAdvice("set spec.chain.adapter to cosmos, cometbft, pocket or exec")
 }
 
-// UsesCometBFT reports whether an adapter uses only CometBFT's RPC.
+// UsesCometBFT reports whether an adapter reaches its chain only through CometBFT's RPC.
 func UsesCometBFT(adapter string) bool { return adapter == "cosmos" || adapter == "cometbft" }
 
 // IsStakeless reports whether a chain's consensus set does not depend on stake, as on a proof-of-authority chain. The
@@ -61,8 +61,8 @@ func IsStakeless(chainSpec v1alpha1.ChainSpec) bool {
 	return UsesCometBFT(chainSpec.Adapter) && cosmos.IsStakeless(chainSpec.Options)
 }
 
-// OperatorEntry returns the entry of a validator's Secret that holds its operator key.
-// It is empty on chains without operator keys.
+// OperatorEntry returns the name under which a validator's Secret stores the private key of the operator account. It is
+// empty on chains without operator keys.
 func OperatorEntry(spec v1alpha1.ValidatorNetworkSpec) string {
 	if spec.Chain.Adapter == "cometbft" || IsStakeless(spec.Chain) {
 		return ""

@@ -6,8 +6,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// NoJailDeadlineWarning is shown before a restart on a chain for which IsConsensusOnly is true.
-const NoJailDeadlineWarning = "no jail deadline is known, because Rollcall reads only CometBFT on this chain; check how many blocks the application lets a validator miss"
+// NoJailDeadlineWarning is shown before a restart on a chain for which IsConsensusOnly is true. Rollcall cannot know
+// there how long a validator can be down without being jailed.
+const NoJailDeadlineWarning = "no jail deadline is known, because Rollcall reads only CometBFT on this chain; " +
+	"check how many blocks the application lets a validator miss"
 
 // IsConsensusOnly reports whether Rollcall reads only CometBFT on a chain, and does not know its application.
 func IsConsensusOnly(chainSpec v1alpha1.ChainSpec) bool {
@@ -21,7 +23,8 @@ func RequireKnownApplication(chainSpec v1alpha1.ChainSpec, command string) error
 	if !IsConsensusOnly(chainSpec) {
 		return nil
 	}
-	return fault.New(fault.Refused, "%s does not support an application without the Cosmos SDK, whose binary and data may be outside CometBFT's container", command).
+	return fault.New(fault.Refused,
+		"%s does not support an application without the Cosmos SDK, whose binary and data may be outside CometBFT's container", command).
 		WithAdvice("replace data with the application's own tools; to deploy an image, set it in the pod template and run %s, or on a halted chain: %s",
 			remedy.Roll(), remedy.Recover())
 }

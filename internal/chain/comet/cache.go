@@ -7,9 +7,10 @@ import (
 
 // Sizes of the Client's caches.
 const (
-	// The validator set changes with every stake change, but callers read only recent heights.
+	// maxSets is the number of cached validator sets. Every change of a stake makes a new set, but callers read only
+	// recent heights, so a few sets are enough.
 	maxSets = 32
-	// Callers repeatedly read the last 10 or 20 commits from two nodes.
+	// maxCachedCommits is enough for the usual caller, which repeatedly reads the last 10 or 20 commits from two nodes.
 	maxCachedCommits = 64
 )
 

@@ -54,8 +54,8 @@ var (
 	ErrNoIndex = errors.New("the node does not index transactions")
 	// ErrNoResults means that the node discards transaction results (discard_abci_responses).
 	ErrNoResults = errors.New("the node does not store block results")
-	// ErrInCache means that the transaction is in the node's mempool cache. It may be in the mempool,
-	// in a block, or rejected.
+	// ErrInCache means that the transaction is in the node's mempool cache. That does not show whether it is still in
+	// the mempool, is in a block, or was rejected.
 	ErrInCache = errors.New("the node has already seen this transaction")
 	// ErrInternal means that a method has failed for any other reason. For example, abci_query fails with it if the
 	// application returns an error.
@@ -67,7 +67,7 @@ type Client struct {
 	http              *http.Client
 	timeout           time.Duration
 	thirdPartyNodes   []chain.Endpoint // nodes that third parties may operate; see WithWitnesses
-	nonValidatorNodes []chain.Endpoint // the network's own full nodes without a validator; see WithFollowers
+	nonValidatorNodes []chain.Endpoint // the user's own nodes that are not validators, such as sentries; see WithFollowers
 	chainID           string           // if set, commits from a third-party node must belong to this chain
 
 	sets            *cache[string, []typedMember]           // validator sets by validators_hash
@@ -244,7 +244,7 @@ func (c *Client) exchange(
 		if requestCtx.Err() != nil && !errors.As(err, new(*fault.Error)) { // a custom transport may report a more specific cause
 			return proxy.AddBypassAdvice(fault.New(fault.Transient, "query %s for %s: no response within %s", endpointOf(nodeURL), method, timeout), nodeURL)
 		}
-		// url.Error repeats method and URL.
+		// Unwrap a url.Error, because its message would repeat the HTTP method and the URL.
 		var wrapped *url.Error
 		if errors.As(err, &wrapped) {
 			err = wrapped.Err
@@ -300,7 +300,7 @@ func classifyRPCError(endpoint fmt.Stringer, method string, rpcErr rpcError) err
 	// The text continues with "abci responses" before CometBFT 0.38, and with "finalize block responses" from 0.38 on.
 	case strings.Contains(text, "node is not persisting "):
 		return wrapSentinel(fault.Chain, ErrNoResults)
-		// The second text is from the mempool of type "app", in CometBFT 0.40 and later.
+	// "tx already seen" is the message of the mempool type "app", in CometBFT 0.40 and later.
 	case strings.Contains(text, "tx already exists in cache"), strings.Contains(text, "tx already seen"):
 		return wrapSentinel(fault.Chain, ErrInCache)
 	case strings.Contains(text, "ool is full"): // matches "mempool is full" and similar texts

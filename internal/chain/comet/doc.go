@@ -10,14 +10,14 @@
 //     root of the set must equal the validators hash in that block's header (for ed25519 and
 //     secp256k1 keys; other key types are not verified).
 //   - A signature counts only if the validator's key made it for this chain ID, height, round and
-//     block (for ed25519 keys), so a node cannot forge a validator's participation.
+//     block (for ed25519 keys), so a node cannot pretend that a validator has signed.
 //   - Errors carry a fault code: Transient if the node did not respond, Chain if the response is
 //     invalid or a rejection. They include the node's URL without its password.
 //   - A Client is safe for concurrent use.
 //
 // Everything else is taken on trust. A header is not checked against the signed block ID, so a node
-// can misreport which set decides a block, or report a validator as absent. Query several nodes
-// that you operate. A Client retries only requests to third-party nodes; see WithWitnesses.
+// can misreport which validator set a block has, or report a validator as absent. Query several nodes that you operate.
+// A Client retries only requests to third-party nodes; see WithWitnesses.
 package comet
 
 // ChangeDelay is the number of blocks after which a validator update takes effect. Updates that the

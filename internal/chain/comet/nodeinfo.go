@@ -41,7 +41,7 @@ type nodeInfo struct {
 }
 
 // peerAddress returns the node's address as id@host:port; empty if its ID or listen address is invalid.
-// host replaces a listen address that is unspecified, such as 0.0.0.0.
+// If the node listens on all interfaces, as with 0.0.0.0, the parameter host is used as its host.
 func (p nodeInfo) peerAddress(host string) string {
 	_, address, hasScheme := strings.Cut(p.Listen, "://")
 	if !hasScheme {
@@ -61,7 +61,7 @@ func (p nodeInfo) peerAddress(host string) string {
 }
 
 // Peers returns at most limit addresses, as id@host:port: first the node's own, then those of its
-// outbound peers, and last those of its inbound peers, which may not accept connections.
+// outbound peers, and last those of its inbound peers, which might not be reachable from outside.
 func (c *Client) Peers(ctx context.Context, endpoint chain.Endpoint, limit int) (addresses []string, err error) {
 	nodeURL, err := ParseEndpoint(endpoint)
 	if err != nil {

@@ -17,7 +17,8 @@ import (
 
 const (
 	// verificationLifetime is how long a check of an endpoint's chain ID stays valid. The check expires because
-	// Kubernetes can assign an address to another pod.
+	// Kubernetes can assign an address to another pod. A node also stays marked as outdated for this long; see
+	// PreferNode.
 	verificationLifetime = 30 * time.Second
 	// TryEndpoints tries all endpoints maxRounds times, with roundPause in between, before it fails.
 	maxRounds  = 2
@@ -108,8 +109,8 @@ func (n *Nodes) checkChainID(endpoint chain.Endpoint, node chain.Node) error {
 	return nil
 }
 
-// verifyChainID checks an endpoint's chain ID, unless a recent check is still valid. With requireSynced,
-// a node that is catching up is an error.
+// verifyChainID checks an endpoint's chain ID, unless a recent check is still valid. With requireSynced, it also
+// returns an error if the node is catching up.
 func (n *Nodes) verifyChainID(ctx context.Context, endpoint chain.Endpoint, requireSynced bool) error {
 	n.mu.Lock()
 	verifiedAt, wasVerified := n.verifiedAt[endpoint]
@@ -132,7 +133,8 @@ func (n *Nodes) verifyChainID(ctx context.Context, endpoint chain.Endpoint, requ
 
 func isCatchingUp(node chain.Node) bool { return node.CatchingUp || node.Height == 0 }
 
-// checkStatus checks the chain ID in a node's status. It marks the node as verified only if the node is also synced.
+// checkStatus checks the chain ID in a node's status. It caches a successful check only if the node is synced, so that
+// verifyChainID keeps querying a node that is catching up.
 func (n *Nodes) checkStatus(endpoint chain.Endpoint, node chain.Node) error {
 	if err := n.checkChainID(endpoint, node); err != nil || isCatchingUp(node) {
 		n.clearVerified(endpoint)
@@ -195,8 +197,8 @@ func (n *Nodes) tryEach(ctx context.Context, query func(ctx context.Context, end
 		if err == nil {
 			err = query(ctx, endpoint)
 		} else if slices.Contains(n.nonValidatorNodes, endpoint) {
-			// One of the network's non-validator nodes has failed the verification. Such a node is only skipped, even
-			// if it has another chain ID.
+			// A wrong chain ID normally ends the query. For a node that is not a validator, such as a sentry, the error
+			// is made transient, so that the next node is tried.
 			err = fault.New(fault.Transient, "%w", err)
 		}
 		switch {
@@ -206,7 +208,9 @@ func (n *Nodes) tryEach(ctx context.Context, query func(ctx context.Context, end
 		case ctx.Err() != nil || !chain.IsRetryable(err):
 			return err
 		}
-		if n.isThirdParty(endpoint) { // a third-party node's rejection must not end a wait for the network's own nodes
+		// Any failure of a third-party node counts as transient. Otherwise it would make the combined error permanent,
+		// and the caller would stop waiting for the user's own nodes to come back.
+		if n.isThirdParty(endpoint) {
 			err = fault.New(fault.Transient, "%w", err)
 		}
 		n.clearVerified(endpoint)
@@ -233,7 +237,7 @@ func (n *Nodes) AwaitBlock(ctx context.Context, blocks int64, isDone func(ctx co
 }
 
 // Broadcast sends a transaction to a node. A nil error means that the node has the transaction. With an error,
-// mayHaveSent reports that the node may still have received it.
+// mayHaveSent reports that the node might have received it nevertheless.
 //
 // toError converts a CheckTx result with a nonzero code to an error. toError returns nil if the code means that the
 // node already has the transaction.
@@ -281,8 +285,8 @@ func (n *Nodes) FindTx(ctx context.Context, endpoint chain.Endpoint, hash string
 }
 
 // resultAt returns the result of the transaction at an index of a block. It queries the node at endpoint, and the
-// other nodes if that node discards results. isLatestBlock is true for that node's latest block, whose results may not
-// be stored yet.
+// other nodes if that node discards results. isLatestBlock is true if height is the latest block of the node at
+// endpoint, whose results might not be stored yet.
 func (n *Nodes) resultAt(ctx context.Context, endpoint chain.Endpoint, height int64, index int, hash string, isLatestBlock bool) (*TxResult, error) {
 	result, err := n.TxResultInBlock(ctx, endpoint, height, index)
 	if errors.Is(err, ErrNoTx) || isLatestBlock && errors.Is(err, ErrPruned) {

@@ -83,8 +83,8 @@ func (c *Client) Phase(ctx context.Context, endpoint chain.Endpoint) (phase chai
 	return phase, err
 }
 
-// Set implements chain.Observer. A node also has the set of the block after its latest block.
-// For a later height, the error is ErrFutureHeight.
+// Set implements chain.Observer. height can be one above the node's latest height, because the set of the next block is
+// already known. For a later height, the error is ErrFutureHeight.
 func (c *Client) Set(ctx context.Context, endpoint chain.Endpoint, height int64) (chain.Set, error) {
 	if height == 0 {
 		node, err := c.Status(ctx, endpoint)
@@ -174,15 +174,15 @@ func (c *Client) querySignedHeader(ctx context.Context, endpoint chain.Endpoint,
 	return header, err
 }
 
-// Commits implements chain.Observer. The node's latest height also gives ErrFutureHeight, because
-// its commit is not canonical yet.
+// Commits implements chain.Observer. The error is ErrFutureHeight if to is at or above the node's latest height. The
+// commit of the latest block is not canonical until the next block includes it.
 func (c *Client) Commits(ctx context.Context, endpoint chain.Endpoint, from, to int64) ([]chain.Commit, error) {
 	if from < 1 || to < from || to-from >= maxCommitRange {
 		return nil, fmt.Errorf("query %s for commits: invalid height range %d to %d", endpoint, from, to)
 	}
 	commits := make([]chain.Commit, to-from+1)
-	// Read the last commit first. If it is missing, no other request is needed. Otherwise it caches
-	// its validator set, which the other commits usually share.
+	// Read the last commit first. If the node lacks that commit, the call fails without further requests. Otherwise the
+	// read puts the validator set into the cache, and the other commits usually have the same set.
 	if err := c.readCommitWithRetry(ctx, endpoint, to, &commits[to-from]); err != nil {
 		return nil, err
 	}
@@ -240,11 +240,12 @@ func (c *Client) readCommit(ctx context.Context, endpoint chain.Endpoint, height
 	if err != nil {
 		return err
 	}
-	// Behind a load balancer, the status may have come from another node.
+	// The chain ID was already checked in the node's status. A third-party endpoint is checked again, because a load
+	// balancer can send each request to a different node.
 	if c.isThirdParty(endpoint) && c.chainID != "" && header.chainID != c.chainID {
 		return chain.NewWrongChainError(endpoint, header.chainID, c.chainID)
 	}
-	// An identical response from another node is already verified.
+	// If another node has sent an identical response, the signatures need not be verified again.
 	if cached, ok := c.commitsByDigest.get(header.digest); ok {
 		*into = cached
 		c.commits.put(commitKey{endpoint, height}, cached)

@@ -19,6 +19,7 @@ import (
 // This file parses and validates the JSON of CometBFT's RPC responses.
 
 const (
+	// The types of public keys, as they appear in JSON.
 	keyEd25519   = "tendermint/PubKeyEd25519"
 	keySecp256k1 = "tendermint/PubKeySecp256k1"
 
@@ -28,6 +29,7 @@ const (
 	maxPower         = math.MaxInt64 / 8
 	maxChainIDLength = 50
 
+	// addressLen is the length of a consensus address in bytes.
 	addressLen = 20
 )
 
@@ -87,6 +89,8 @@ func requireFields(fields ...any) error {
 	return fmt.Errorf("missing or malformed: %s", strings.Join(names, ", "))
 }
 
+// parseEnvelope splits a JSON-RPC response into its result and its error. The last return value is an error if body is
+// not a JSON-RPC response at all.
 func parseEnvelope(body []byte) (json.RawMessage, *rpcError, error) {
 	var env struct {
 		Version string          `json:"jsonrpc"`
@@ -175,7 +179,8 @@ func parseStatus(raw []byte) (chain.Node, error) {
 	}, nil
 }
 
-// Values of CometBFT's RoundStepType. stepNewHeight is the wait for timeout_commit, and stepCommit is the last step.
+// Values of CometBFT's RoundStepType. stepNewHeight is the wait for timeout_commit, stepNewRound precedes the proposal,
+// and stepCommit is the last step.
 const (
 	stepNewHeight = 1
 	stepNewRound  = 2
@@ -208,6 +213,7 @@ func parsePhase(raw []byte) (chain.ConsensusPhase, error) {
 	return chain.PhaseDeciding, nil
 }
 
+// parseNetInfo returns the number of peers in the response of net_info.
 func parseNetInfo(raw []byte) (int, error) {
 	var response struct {
 		Peers *nonNegativeInt `json:"n_peers"`
@@ -282,6 +288,7 @@ func addressOf(pub []byte) string {
 	return strings.ToUpper(hex.EncodeToString(sum[:addressLen]))
 }
 
+// commitSignature is one validator's vote in a commit.
 type commitSignature struct {
 	vote    chain.Vote
 	address string // empty when absent
@@ -296,6 +303,7 @@ type blockID struct {
 	partsHash  []byte
 }
 
+// signedHeader is the response of the RPC method commit: a block's header, and the votes for that block.
 type signedHeader struct {
 	chainID        string
 	height         int64
@@ -304,7 +312,7 @@ type signedHeader struct {
 	time           time.Time
 	validatorsHash string
 	signatures     []commitSignature
-	canonical      bool
+	canonical      bool              // false for the node's latest block, whose commit can still gain votes
 	digest         [sha256.Size]byte // hash of the whole RPC result
 }
 
@@ -458,6 +466,7 @@ type TxResult struct {
 	Unknown bool
 }
 
+// execResult is the JSON form of the result of a transaction's execution in a block.
 type execResult struct {
 	Code      *uint32    `json:"code"`
 	Codespace string     `json:"codespace"`

@@ -35,8 +35,9 @@ func nodeID(peerID string) string {
 	return strings.ToLower(keys.Address(raw[len(raw)-ed25519.PublicKeySize:]))
 }
 
-// requireComparable returns an error if a peer's ID has another format than the node's own ID. Callers could not match
-// that peer to a pod. They would take it for an external peer that stays up, even if they are about to stop its pod.
+// requireComparable returns an error if a peer's ID has another format than the node's own ID. Before Rollcall stops a
+// pod, it checks by these IDs that the other nodes keep a peer. A peer whose ID matches no pod would count as an
+// external peer that stays up, even if it runs in the pod that is about to stop.
 func requireComparable(links chain.PeerConnections) error {
 	isHex := func(id string) bool { return strings.Trim(id, "0123456789abcdefABCDEF") == "" }
 	for _, p := range links.Peers {

@@ -23,7 +23,7 @@ func (c *Client) Links(ctx context.Context, endpoint chain.Endpoint) (chain.Peer
 	return links, err
 }
 
-// connection is an entry of net_info.
+// connection is one peer in the response of net_info.
 type connection struct {
 	Node nodeInfo `json:"node_info"`
 	IP   string   `json:"remote_ip"`
@@ -42,6 +42,7 @@ func parsePeers(raw []byte) (peers []chain.Peer, err error) {
 			peers = append(peers, chain.Peer{ID: nodeID(peer.Node.ID), IP: peer.IP})
 		}
 	}
-	// A proxy that removes the list must not make the node seem to have no peers.
+	// The list must have n_peers entries. Otherwise a proxy that strips the list from the response would make the node
+	// seem to have no peers.
 	return peers, requireFields("peers", response.Count != nil && len(peers) == int(*response.Count))
 }

@@ -10,8 +10,8 @@ import (
 var _ chain.PeerInspector = (*Client)(nil)
 
 // PeerStates implements chain.PeerInspector. It also shows the height of a peer whose consensus has failed. A panic in
-// a block ends only the peer's consensus routine. The peer still accepts connections, and announces the height of that
-// block on each connection.
+// a block ends only the peer's consensus routine. The peer still accepts connections, and announces on each connection
+// the height at which it failed.
 func (c *Client) PeerStates(ctx context.Context, endpoint chain.Endpoint) (states []chain.PeerState, err error) {
 	var heights map[string]int64
 	err = c.call(ctx, endpoint, "dump_consensus_state", nil, func(raw []byte) (err error) {

@@ -13,9 +13,10 @@ import (
 // bytes of its address, and the height (types.Vote.String in CometBFT).
 var votePattern = regexp.MustCompile(`Vote\{\d+:([0-9A-F]{12}) (\d{1,18})/`)
 
-// PendingVoteHeight returns the height of a vote by the address that is not in a canonical commit yet, or
-// 0 if the node has none. It searches the height that is being decided and the commit of the
-// node's latest block. Unlike Commits, it verifies no signature.
+// PendingVoteHeight finds a vote of the validator with the given address that is too recent for Commits to report. It
+// returns the vote's height, or 0 if the node knows no such vote. It searches the votes for the block that is being
+// decided, and then the commit of the node's latest block, which is not canonical yet. Unlike Commits, it verifies no
+// signature.
 func (c *Client) PendingVoteHeight(ctx context.Context, endpoint chain.Endpoint, latestHeight int64, address string) (height int64, err error) {
 	stateErr := c.call(ctx, endpoint, "consensus_state", nil, func(raw []byte) error {
 		for _, vote := range votePattern.FindAllStringSubmatch(string(raw), -1) {

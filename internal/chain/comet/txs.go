@@ -23,8 +23,8 @@ func TxHash(tx []byte) string {
 func (c *Client) ABCIQuery(ctx context.Context, endpoint chain.Endpoint, path string, data []byte, height int64) (result QueryResult, err error) {
 	err = c.retryIfThirdParty(ctx, endpoint, ErrFutureHeight, func() (err error) {
 		result, err = c.abciQuery(ctx, endpoint, path, data, height)
-		// A third-party node may be behind a load balancer. That may have chosen a backend which has not reached the
-		// height yet.
+		// A third-party node may be behind a load balancer. If the query has reached a backend that does not have the
+		// height yet, a retry can succeed.
 		inFuture := result.Code != 0 && strings.Contains(result.Log, "height in the future")
 		if err == nil && inFuture && c.isThirdParty(endpoint) {
 			return fault.New(fault.Transient, "query %s for %s at height %d", endpoint, path, height).Wrap(ErrFutureHeight)

@@ -16,7 +16,7 @@ import (
 // precommitVoteType is the type of the votes that make a commit.
 const precommitVoteType = 2
 
-// maxVoteSize is enough for a vote with the longest chain ID.
+// maxVoteSize is the size in bytes of the buffer for an encoded vote. It is enough even for the longest chain ID.
 const maxVoteSize = 176
 
 // Protobuf field numbers of the messages in a vote.
@@ -84,7 +84,7 @@ const verifyBatchSize = 32
 // findInvalidSignature returns the address of the first validator whose Ed25519 signature is invalid.
 //
 // It applies the rules of ZIP-215, as CometBFT does. crypto/ed25519 is stricter: any validator could craft a signature
-// that the chain accepts, but that crypto/ed25519 rejects.
+// that the chain accepts, but that crypto/ed25519 rejects, and so make valid commits look invalid to Rollcall.
 func (h signedHeader) findInvalidSignature(members []typedMember) (address string, found bool) {
 	var signers []int
 	for i, commitSig := range h.signatures {

@@ -11,9 +11,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// This file handles the nodes that need special treatment. A witness is a node that a third party, such as an RPC
-// provider, may operate. A follower is one of the network's own nodes without a validator, such as a sentry. An
-// outdated node is one that a caller has found to be behind the chain.
+// This file handles three kinds of nodes that need special treatment:
+//   - nodes that a third party, such as an RPC provider, might operate;
+//   - the user's own nodes that are not validators, such as sentries;
+//   - outdated nodes, which a caller has found to be behind the chain.
 
 const (
 	// The pause between retries starts at thirdPartyRetryPause and doubles, so a request is delayed by at most 1.75 s.
@@ -26,14 +27,14 @@ var ErrRateLimited = errors.New("HTTP status 429")
 
 var _ chain.NodeSelector = (*Nodes)(nil)
 
-// WithWitnesses marks endpoints as nodes that a third party may operate. The client requests their commits one at a
+// WithWitnesses marks endpoints as nodes that a third party might operate. The client requests their commits one at a
 // time, and does not query their peers. It retries a request after a rate limit, and when a load balancer has chosen a
 // backend that is behind.
 func WithWitnesses(endpoints ...chain.Endpoint) Option {
 	return func(c *Client) { c.thirdPartyNodes = slices.Clone(endpoints) }
 }
 
-// WithFollowers marks endpoints as the network's own full nodes without a validator. Nodes.TryEndpoints skips such a
+// WithFollowers marks endpoints as the user's own full nodes that are not validators. Nodes.TryEndpoints skips such a
 // node if it is on another chain, instead of failing.
 func WithFollowers(endpoints ...chain.Endpoint) Option {
 	return func(c *Client) { c.nonValidatorNodes = slices.Clone(endpoints) }

@@ -28,7 +28,7 @@ var (
 )
 
 // New returns an adapter for the chain chainID, whose nodes serve RPC at endpoints. It sends no request,
-// and any error is a fault.Config. The options are optional:
+// and any error is a fault.Config. These options exist, with their defaults in parentheses:
 //   - haltAfter (1m): a wait fails after this long without a block.
 //   - createEmptyBlocks (true): false if the nodes produce blocks only for transactions.
 func New(options map[string]string, chainID string, endpoints []chain.Endpoint, clientOptions ...comet.Option) (*Adapter, error) {
@@ -75,8 +75,8 @@ func consensusIdentity(validatorKeys keys.Validator) (chain.Identity, error) {
 // Power implements chain.Adapter: the amount is the power.
 func (a *Adapter) Power(amount string) (int64, error) { return parsePower(amount) }
 
-// Record implements chain.Adapter with the application's validator list. If the identity has no public key,
-// Record looks the key up by address in the next block's set.
+// Record implements chain.Adapter. It reads the power that the application has stored for the validator. If the
+// identity has no public key, Record looks the key up by address in the next block's set.
 func (a *Adapter) Record(ctx context.Context, id chain.Identity) (record chain.StakingRecord, err error) {
 	err = a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
 		node, err := a.Status(ctx, endpoint)
@@ -177,7 +177,7 @@ func (a *Adapter) Unjail(context.Context, chain.UnstakeRequest) (chain.Receipt, 
 type changeState struct {
 	height         int64    // height at which the state was read
 	alreadyApplied bool     // no transaction is needed
-	waitReason     string   // why the change must wait for an earlier change; empty if it need not
+	waitReason     string   // describes an earlier change that must finish first; empty if there is none
 	mempoolTxs     [][]byte // transactions for the key that are not in a block yet
 }
 
@@ -203,6 +203,8 @@ func (a *Adapter) checkChange(ctx context.Context, endpoint chain.Endpoint, key 
 		return state, err
 	}
 	address := keys.Address(key)
+	// The application stores a new power at once, but the consensus set follows two blocks later. If the two differ, an
+	// earlier change is still under way.
 	if member, _ := nextSet.Find(address); member.Power != storedPower {
 		state.waitReason = fmt.Sprintf("power %d instead of %d is not effective yet", storedPower, member.Power)
 		return state, nil

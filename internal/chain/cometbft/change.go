@@ -44,7 +44,8 @@ func (a *Adapter) changePower(ctx context.Context, key ed25519.PublicKey, power 
 			return false, err
 		}
 		for _, other := range state.mempoolTxs {
-			// An identical transaction is from an interrupted earlier attempt, and is no reason to wait.
+			// Wait for any other pending transaction of this validator. A transaction that equals candidate is only
+			// left from an interrupted attempt at this same change.
 			if !bytes.Equal(other, candidate) {
 				state.waitReason = fmt.Sprintf("transaction %s for this validator is in a mempool", comet.TxHash(other))
 				return false, nil
@@ -84,7 +85,8 @@ func (a *Adapter) changePower(ctx context.Context, key ed25519.PublicKey, power 
 	return receipt, nil
 }
 
-// deliver broadcasts a transaction, and waits for its result. No block below height includes the transaction.
+// deliver broadcasts a transaction, and waits for its result. height is the chain's height when the transaction was
+// prepared, so the search for it skips the earlier blocks.
 func (a *Adapter) deliver(ctx context.Context, tx []byte, height int64, origin chain.Origin) (chain.Receipt, error) {
 	sent := chain.InFlightTx{Hash: comet.TxHash(tx), From: height - 1, Until: height + maxInclusionBlocks}
 	toError := func(check comet.CheckTxResult) error {
@@ -116,7 +118,9 @@ func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlightTx) (chain.TxOut
 	return chain.OutcomeByHash(ctx, a, tx, a.txFinder(ctx, tx))
 }
 
-// unusedTx returns the variant of the update transaction with the fewest leading zeros that no block includes yet.
+// unusedTx returns a transaction that sets the key's power, and that no block includes yet. Nodes reject a duplicate
+// transaction, so if the same change was made before, unusedTx adds as few leading zeros to the power as it takes to
+// make the bytes new.
 func (a *Adapter) unusedTx(ctx context.Context, endpoint chain.Endpoint, key ed25519.PublicKey, power int64) ([]byte, error) {
 	for zeros := range maxLeadingZeros {
 		tx := updateTx(key, power, zeros)

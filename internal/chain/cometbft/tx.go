@@ -17,7 +17,8 @@ import (
 const (
 	// updateTxPrefix starts a transaction that changes the set.
 	updateTxPrefix = "val="
-	keyType        = "ed25519"
+	// keyType names the type of the public key in such a transaction.
+	keyType = "ed25519"
 	// maxPower is the maximum total voting power (CometBFT's types.MaxTotalVotingPower).
 	maxPower = int64(1<<63-1) / 8
 )
@@ -29,6 +30,7 @@ const (
 	fieldKeyEd25519   = 1 // tendermint.crypto.PublicKey
 )
 
+// amountPattern matches a voting power such as 100 or 100power.
 var amountPattern = regexp.MustCompile(`^([0-9]{1,19})(?:power)?$`)
 
 // updateTx returns the transaction that sets a key's power. Nodes reject a duplicate transaction, so a

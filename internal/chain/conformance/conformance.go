@@ -1,5 +1,5 @@
-// Package conformance is the test suite that every chain adapter must pass. It runs on a real network, or on a fake
-// network if the reported name shows that it is a fake.
+// Package conformance is the test suite that every chain adapter must pass. It normally runs on a real network. A fake
+// network is allowed if Network.Name, which appears in the results, says that it is a fake.
 //
 // It checks the guarantees of package chain. A stake or an unstake returns when its transaction is in a block, is sent
 // once even if the response is lost, and changes the set. Queries use explicit heights. Errors have the right code and
@@ -41,15 +41,16 @@ type Network struct {
 	Endpoints []chain.Endpoint
 	// New creates the adapter under test.
 	New func(chainID string, endpoints []chain.Endpoint) (chain.Adapter, error)
-	// UnstakedValidators are two validators with keys and, where the chain has them, funds.
-	// Their nodes run and are in sync, and they aren't staked.
+	// UnstakedValidators are two validators that are not staked yet. They have keys, and funds if the chain has
+	// accounts. Their nodes run and are in sync.
 	UnstakedValidators [2]keys.Validator
 	StakeAmount        string
 	// IsBroadcast reports whether an HTTP request's body broadcasts a transaction.
 	IsBroadcast func(body []byte) bool
 	// StatusAfterUnstake is the status that the chain reports after an unstake has taken effect.
 	StatusAfterUnstake chain.Status
-	// Jail gets a validator jailed. If the chain cannot do that, NoJailReason gives the reason instead.
+	// Jail gets a validator jailed. If that is impossible on this chain, leave Jail nil and set NoJailReason to the
+	// reason.
 	Jail         func(t *testing.T, v keys.Validator)
 	NoJailReason string
 }

@@ -73,8 +73,8 @@ func (r *ABCIError) hasSDKCode(code uint32) bool {
 	return r.Codespace == codespaceSDK && r.Code == code
 }
 
-// isStatePruned reports whether the node has pruned the state at the requested height. The code can be the
-// same as for an object that does not exist.
+// isStatePruned reports whether the node has pruned the state at the requested height. It checks the log, because the
+// error code can be the same as for an object that does not exist.
 func (r *ABCIError) isStatePruned() bool {
 	return r.Stage == StageQuery && strings.Contains(r.Log, "failed to load state at height")
 }
@@ -101,16 +101,17 @@ func (r *ABCIError) isNodeUnavailable() bool {
 		strings.Contains(r.Log, "is not ready; please wait for first block")
 }
 
-// needsNextBlock reports whether a node cannot accept a transaction before its next block. Its mempool is full,
-// or it has just started and still verifies signatures as at genesis, with account number 0.
+// needsNextBlock reports whether a node cannot accept a transaction before its next block. There are two causes. Its
+// mempool is full, or the node has just started: until its next block, the SDK then verifies signatures as it does at
+// genesis, where every account number is 0.
 func (r *ABCIError) needsNextBlock() bool {
 	return r.hasSDKCode(codeMempoolFull) || r.hasSDKCode(codeUnauthorized) && strings.Contains(r.Log, "account number (0)")
 }
 
 func (r *ABCIError) isWrongSequence() bool { return r.hasSDKCode(codeWrongSequence) }
 
-// stateMayHaveChanged reports whether the rejection may be caused by a state change between the adapter's queries and
-// its transaction.
+// stateMayHaveChanged reports whether the rejection comes from x/staking or x/slashing. The adapter checks the rules of
+// those modules before it sends a transaction, so such a rejection suggests that the state has changed since.
 func (r *ABCIError) stateMayHaveChanged() bool {
 	return r.Codespace == codespaceStaking || r.Codespace == codespaceSlashing
 }
@@ -124,8 +125,10 @@ func (r *ABCIError) rejectsFee() bool {
 }
 
 // wrongPrefixPattern matches the SDK's two messages for an address with another chain's prefix.
-var wrongPrefixPattern = regexp.MustCompile(`(?:invalid Bech32 prefix; expected |hrp does not match bech32 prefix: expected ')([a-z0-9]+)(?:, got |' got ')([a-z0-9]+)`)
+var wrongPrefixPattern = regexp.MustCompile(
+	`(?:invalid Bech32 prefix; expected |hrp does not match bech32 prefix: expected ')([a-z0-9]+)(?:, got |' got ')([a-z0-9]+)`)
 
+// sequencePattern matches the SDK's message for a wrong sequence number.
 var sequencePattern = regexp.MustCompile(`expected ([0-9]+), got ([0-9]+)`)
 
 // expectedSequence returns the sequence number that the chain expects.

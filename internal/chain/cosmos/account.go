@@ -137,14 +137,15 @@ func (a *Adapter) operatorAccount(ctx context.Context, endpoint chain.Endpoint, 
 }
 
 // insufficientFundsError returns the error for an account whose balance is too low. reason completes the message, for
-// example "the fee is 5stake". The user will send tokens to the address in that error, so the error names the address
-// only if the chain's wallets derive the same address.
+// example "the fee is 5stake". The user will send tokens to the address in that error, and tokens at a wrongly derived
+// address would be lost. So if the chain's wallets might derive another address from the operator's key, the function
+// returns an error about the chain options instead.
 func (a *Adapter) insufficientFundsError(
 	ctx context.Context, endpoint chain.Endpoint, op operator, denom string, balance, required *big.Int, reason string,
 ) error {
 	missing := new(big.Int).Sub(required, balance)
 	advice := fmt.Sprintf("send at least %s%s to the account", missing, denom)
-	if a.keyTypeConfigured { // only the user's wallet can confirm that the option is right
+	if a.keyTypeConfigured { // the user has set the option operatorKey, and only their wallet can confirm that it is right
 		advice = "verify that your wallet shows the same address, then " + advice
 	}
 	if _, err := a.queryAccount(ctx, endpoint, op.account); isNotFound(err) { // the account was never funded
@@ -163,8 +164,8 @@ func (a *Adapter) insufficientFundsError(
 	return a.explainUnbonding(ctx, endpoint, op, missing, fundsErr)
 }
 
-// checkWalletAddress returns an error if the chain's wallets may derive another address from the operator's key than
-// Rollcall does. That can happen on a chain with Ethereum-style keys, unless the option operatorKey is set.
+// checkWalletAddress returns an error if the chain's wallets and Rollcall might derive different addresses from the
+// operator's key. That can happen on a chain with Ethereum-style keys, unless the option operatorKey is set.
 func (a *Adapter) checkWalletAddress(ctx context.Context, endpoint chain.Endpoint, address string) error {
 	if a.keyTypeConfigured {
 		return nil
@@ -228,9 +229,10 @@ func (a *Adapter) keyType(ctx context.Context, endpoint chain.Endpoint) (string,
 		a.ChainID())
 }
 
-// checkOtherDerivations returns an error if the operator key derives a funded account with another coinType or
-// operatorKey. On a chain with Ethereum accounts it tries only Ethereum-style derivations, because that chain's
-// wallets cannot spend from other accounts.
+// checkOtherDerivations looks for the missing funds at the addresses that the operator's key would have with other
+// values of the options coinType and operatorKey. If it finds them, it returns an error that names the right values. On
+// a chain with Ethereum accounts it tries only Ethereum-style derivations, because that chain's wallets cannot spend
+// from other accounts.
 func (a *Adapter) checkOtherDerivations(ctx context.Context, endpoint chain.Endpoint, op operator, denom string, required *big.Int) error {
 	ethereum := a.usesEthereumKeys
 	if !a.keyTypeConfigured {

@@ -45,8 +45,8 @@ func compareRank(x, y slotCandidate) int {
 }
 
 // reserveSlot checks that a validator gets a slot in the active set, and that no other validator uses its consensus
-// key. It then reserves the slot in the adapter's memory. Validators are staked concurrently, and must not count on
-// the same free slot.
+// key. It then reserves the slot in the adapter's memory, so that two validators that are staked concurrently do not
+// count on the same free slot.
 func (a *Adapter) reserveSlot(ctx context.Context, endpoint chain.Endpoint, state validatorState, joining joiningValidator) error {
 	self := slotCandidate{operator: joining.valoper, power: a.tokensToPower(joining.tokens)}
 	if self.power == 0 {
@@ -79,7 +79,8 @@ func (a *Adapter) reserveSlot(ctx context.Context, endpoint chain.Endpoint, stat
 			delete(reserved, other.operator)
 		}
 	}
-	// A bonded validator that ranks beyond the limit is not in the consensus set, so it has no slot to lose.
+	// Some chains bond more validators than they admit to consensus. A bonded validator that already ranks beyond the
+	// limit has no slot to lose, so it is dropped from the candidates.
 	slices.SortFunc(candidates, compareRank)
 	candidates = append(candidates[:min(len(candidates), limit.size)], self)
 	for operator, power := range reserved {
@@ -98,9 +99,9 @@ func (a *Adapter) reserveSlot(ctx context.Context, endpoint chain.Endpoint, stat
 	return nil
 }
 
-// checkFullSet handles the case that there are more candidates than slots. It returns nil only if every candidate
-// beyond the limit is a bonded validator, and checkDisplacement allows those validators to drop out. self is the
-// joining validator, and ranked is sorted by compareRank.
+// checkFullSet decides whether a validator can join although there are more candidates than slots. It returns nil only
+// if every candidate beyond the limit is a bonded validator, and checkDisplacement allows those validators to drop out.
+// self is the joining validator, and ranked is sorted by compareRank.
 func checkFullSet(self slotCandidate, ranked []slotCandidate, limit setLimit, checkDisplacement chain.DisplacementCheck) error {
 	lastActive, excluded := ranked[limit.size-1], ranked[limit.size:]
 	fullSetError := func(format string, args ...any) *fault.Error {

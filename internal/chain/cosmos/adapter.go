@@ -15,13 +15,13 @@ type Adapter struct {
 	*comet.Nodes
 	settings
 	maxJailWait time.Duration // longest wait for the end of a jail period
-	// previewing is true in the copy of the adapter that Preview uses. That copy must not wait for a jail period to
-	// end.
+	// previewing is true in the copy of the adapter that Preview uses for its dry run of a transaction. A dry run must
+	// not wait for a jail period to end.
 	previewing bool
 
 	mu            sync.Mutex
 	reservedSlots map[string]int64    // voting power by operator address, for validators with a reserved slot in the active set
-	operators     map[string]operator // cache of derived keys, by consensus address
+	operators     map[string]operator // cache of operatorFor, by consensus address
 }
 
 var (

@@ -96,12 +96,13 @@ func (a *Adapter) queryPrefixes(ctx context.Context, endpoint chain.Endpoint, re
 	if err != nil && !fault.HasCode(err, fault.Chain) {
 		return prefixes, err
 	}
+	// No query reports the consensus prefix, so it is taken from the address in the first signing info of x/slashing.
 	firstInfo := message(nil).addMessage(fieldSigningInfosPagination, message(nil).addUint(fieldPageLimit, 1))
-	info, _, err := queryAs(ctx, a, endpoint, pathSigningInfos, firstInfo, atLatestHeight, nestedStringParser(fieldQueryResult, fieldSigningAddress))
+	valcons, _, err := queryAs(ctx, a, endpoint, pathSigningInfos, firstInfo, atLatestHeight, nestedStringParser(fieldQueryResult, fieldSigningAddress))
 	if err != nil && !fault.HasCode(err, fault.Chain) {
 		return prefixes, err
 	}
-	prefixes.consensus = prefixOf(info)
+	prefixes.consensus = prefixOf(valcons)
 	if len(records) > 0 {
 		prefixes.operator = prefixOf(records[0].operator)
 	}
@@ -122,7 +123,8 @@ func (a *Adapter) checkPrefixes(ctx context.Context, endpoint chain.Endpoint, re
 		if comparison.actual == "" || comparison.actual == comparison.configured {
 			continue
 		}
-		// Correcting bech32Prefix also corrects the prefixes that are derived from it.
+		// By default, the other two prefixes are bech32Prefix plus "valoper" or "valcons". If bech32Prefix is wrong,
+		// and the chain follows that pattern, only bech32Prefix is reported.
 		accountPrefixWrong := prefixes.account != "" && prefixes.account != a.accountPrefix
 		if !accountPrefixWrong || comparison.actual != comparison.derived {
 			problems = append(problems, fmt.Sprintf("%s must be %s, not %s", comparison.option, comparison.actual, comparison.configured))
@@ -181,7 +183,7 @@ func (a *Adapter) detectPowerReduction(records []validator, set chain.Set) *big.
 	return nil // no value fits, for example because the stakes are changing
 }
 
-// checkPowerReduction compares the option powerReduction with the reduction that the set shows.
+// checkPowerReduction compares the option powerReduction with the value that detectPowerReduction finds.
 func (a *Adapter) checkPowerReduction(records []validator, set chain.Set) []string {
 	if actual := a.detectPowerReduction(records, set); actual != nil && actual.Cmp(a.powerReduction) != 0 {
 		return []string{fmt.Sprintf("powerReduction must be %s, not %s", actual, a.powerReduction)}
@@ -243,7 +245,8 @@ func (a *Adapter) optionsForOperator(consensusAddress, chainOperator string) str
 	return ""
 }
 
-// checkAccounts runs checkWalletAddress for the operators that have neither a validator nor funds.
+// checkAccounts returns an error if the user might send funds to a wrongly derived address; see checkWalletAddress. It
+// checks only the operators that have neither a validator nor funds yet.
 func (a *Adapter) checkAccounts(ctx context.Context, endpoint chain.Endpoint, records []validator, validators []chain.Identity) error {
 	staked := map[string]bool{"": true} // an unknown operator has no account to check
 	for _, record := range records {

@@ -90,8 +90,9 @@ func requireMinHeight(endpoint chain.Endpoint, height, minHeight int64) error {
 	return nil
 }
 
-// simulateCosts simulates a planned transaction on a node, and returns its fee. The account must afford the
-// transaction's transfers, that fee, and the fee for laterGas, which is the gas of later transactions.
+// simulateCosts simulates a planned transaction on a node, and returns its fee. It returns an error unless the account
+// can pay for three things: the tokens that the transaction transfers, its fee, and the fees of the transactions that
+// will follow it. laterGas is the total gas of those transactions.
 func (a *Adapter) simulateCosts(ctx context.Context, op operator, txPlan plannedTx, laterGas uint64, purpose string) (fee coins, _ error) {
 	tx, err := a.buildUnsignedTx(ctx, op, txPlan, chain.Origin{})
 	if err != nil {

@@ -145,7 +145,9 @@ func (a *Adapter) comparePrice(ctx context.Context, endpoint chain.Endpoint) (Pr
 }
 
 // compareNode appends the block interval, the transaction index setting, and the node's binary and version.
-func (a *Adapter) compareNode(ctx context.Context, endpoint chain.Endpoint, expected ExpectedProperties, height int64, comparisons []PropertyComparison) ([]PropertyComparison, error) {
+func (a *Adapter) compareNode(
+	ctx context.Context, endpoint chain.Endpoint, expected ExpectedProperties, height int64, comparisons []PropertyComparison,
+) ([]PropertyComparison, error) {
 	interval := PropertyComparison{Name: "time between blocks"}
 	if expected.BlockInterval > 0 {
 		interval.Configured = expected.BlockInterval.String()
@@ -153,7 +155,7 @@ func (a *Adapter) compareNode(ctx context.Context, endpoint chain.Endpoint, expe
 	const blocks = 10
 	if first := max(2, height-blocks); first < height-1 { // block 1 has the time of the genesis
 		from, err := a.BlockTime(ctx, endpoint, first)
-		if err != nil && !fault.HasCode(err, fault.Chain) { // the node may have pruned that block
+		if err != nil && !fault.HasCode(err, fault.Chain) { // a fault.Chain is tolerated: the node might have pruned that block
 			return nil, err
 		}
 		to, toErr := a.BlockTime(ctx, endpoint, height-1)
@@ -212,7 +214,7 @@ func formatDec(r *big.Rat) string {
 	return strings.TrimSuffix(text, ".")
 }
 
-// DescribeMismatches describes the facts that differ, in one line; empty if there are none.
+// DescribeMismatches describes the properties that differ, in one line; empty if there are none.
 func DescribeMismatches(comparisons []PropertyComparison) string {
 	var parts []string
 	for _, comparison := range comparisons {

@@ -12,11 +12,11 @@ import (
 )
 
 // DetectOptions detects the chain options from a running chain: the address prefixes, the denomination, the power
-// reduction and the type of the operators' keys. Except for bech32Prefix and denom, it omits default values.
-// ValidatorSetOption is the only configured option that affects the result.
+// reduction and the type of the operators' keys. It omits an option that has its default value, except for bech32Prefix
+// and denom. Of the options with which the adapter was created, only ValidatorSetOption affects the result.
 func (a *Adapter) DetectOptions(ctx context.Context) (options map[string]string, err error) {
 	err = a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
-		staking, determinesSet, err := a.detectStaking(ctx, endpoint)
+		staking, stakeDeterminesSet, err := a.detectStaking(ctx, endpoint)
 		if err != nil {
 			return err
 		}
@@ -24,7 +24,7 @@ func (a *Adapter) DetectOptions(ctx context.Context) (options map[string]string,
 		if err != nil {
 			return err
 		}
-		if !determinesSet {
+		if !stakeDeterminesSet {
 			options = stakelessOptions(prefixes)
 			return nil
 		}

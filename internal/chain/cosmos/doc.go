@@ -14,15 +14,18 @@
 //     a new stake outside the active set, use a tombstoned key, or remove the last validator.
 //   - A transaction that is signed offline has no timeout height. Its bytes are rebuilt from the
 //     current state, and only the signatures come from the signed file.
-//   - No stake is locked or undelegated without effect. The adapter does not stake on a chain whose
+//   - Tokens are staked or unstaked only if that changes the consensus set. The adapter does not stake on a chain whose
 //     consensus set does not come from x/staking, or while an earlier stake is pending. It does not
 //     undelegate from a validator that other delegators would keep active.
-//   - An error asks for funds for an account only if the chain's wallets derive the same address.
+//   - An error tells the user to fund an account only if the chain's wallets derive the same address from the
+//     operator's key as the adapter does.
 //
 // It does not guarantee that nodes agree (one node is queried, and the others are fallbacks), or
 // that a staked validator signs blocks.
 //
 // # Options
+//
+// The columns are the option's name, its default, and its meaning.
 //
 //	bech32Prefix             cosmos   Bech32 prefix of account addresses
 //	validatorPrefix                   prefix of operator addresses; empty: bech32Prefix + valoper

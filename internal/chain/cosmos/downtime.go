@@ -7,8 +7,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 )
 
-// DowntimeAt returns how many blocks the key with a consensus address has missed and may miss. It
-// queries one node and needs none of the chain's options.
+// DowntimeAt returns how many blocks the validator with the given consensus address has missed, and how many it is
+// allowed to miss. It queries one node and needs none of the chain's options.
 func DowntimeAt(ctx context.Context, client *comet.Client, endpoint chain.Endpoint, address string) (chain.Downtime, error) {
 	adapter := &Adapter{Nodes: &comet.Nodes{Client: client}}
 	slashing, _, err := queryAs(ctx, adapter, endpoint, pathSlashingParams, nil, atLatestHeight, parseSlashingParams)

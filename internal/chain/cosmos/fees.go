@@ -33,7 +33,8 @@ type feeMarketPrices struct {
 type feeModule struct {
 	path  string
 	parse func([]byte) ([]coinPrice, error)
-	// denomPath queries the denomination if the price has none. The default is the bond denomination.
+	// denomPath is the query for the price's denomination, for a module that reports only an amount. If denomPath is
+	// empty too, the bond denomination is used.
 	denomPath  string
 	parseDenom func([]byte) (string, error)
 	// rejectsOtherDenoms and nodeDefault are copied to the feeMarketPrices.
@@ -187,8 +188,9 @@ func (m feeMarketPrices) priceProblem(configured coinPrice) string {
 	return ""
 }
 
-// priceHeadroom is the factor that allows a fee market's price to rise before the transaction is included. Such
-// markets move by up to an eighth in a block, so the factor covers about two blocks.
+// priceHeadroom is multiplied with a fee market's current price, so that the fee is still enough if the price rises
+// before the transaction is included. Such markets move by up to an eighth in a block, so the factor covers about two
+// blocks.
 var priceHeadroom = big.NewRat(5, 4)
 
 // currentGasPrice returns the option gasPrice if it is set. Otherwise it returns the higher of the chain's
@@ -232,8 +234,9 @@ func (a *Adapter) currentGasPrice(ctx context.Context, endpoint chain.Endpoint) 
 	return chosen, nil
 }
 
-// choosePrice selects a price from a node's minimum-gas-prices, in which any one price is sufficient. It prefers the
-// denomination of fallback, and otherwise takes the first price. It returns fallback if the list has no valid price.
+// choosePrice selects a price from list, which is a node's minimum-gas-prices. A transaction has to pay only one of the
+// listed prices. It prefers the denomination of fallback, and otherwise takes the first price. It returns fallback if
+// the list has no valid price.
 func choosePrice(list string, fallback coinPrice) coinPrice {
 	chosen := fallback
 	for _, text := range strings.Split(list, ",") {
