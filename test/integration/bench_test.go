@@ -37,6 +37,7 @@ func TestBench(t *testing.T) {
 	t.Run("reconcile", benchReconcile)
 	t.Run("proof", benchProof)
 	t.Run("board", benchBoard)
+	t.Run("metrics", benchMetrics)
 }
 
 // benchProof counts the blocks that a stake's proof waits for, on chains of another pace.
