@@ -64,7 +64,7 @@ func (e *Error) segments() []segment {
 // formatted message and the errors that it wraps, so the function searches the message for the text of each wrapped
 // error.
 func splitExternalError(err error, commands []remedy.Command) (all []segment) {
-	remainingText, innerErrs := err.Error(), unwrapOneLevel(err)
+	remainingText, innerErrs := err.Error(), UnwrapOneLevel(err)
 	for _, innerErr := range innerErrs {
 		before, after, found := strings.Cut(remainingText, innerErr.Error())
 		if !found {
@@ -82,8 +82,8 @@ func splitExternalError(err error, commands []remedy.Command) (all []segment) {
 	return append(all, segment{roleStatement, remedy.RestoreAdvice(remainingText, commands)})
 }
 
-// unwrapOneLevel returns the errors that err wraps directly.
-func unwrapOneLevel(err error) []error {
+// UnwrapOneLevel returns the errors that err wraps directly.
+func UnwrapOneLevel(err error) []error {
 	switch e := err.(type) { //nolint:errorlint // one level only
 	case interface{ Unwrap() []error }:
 		return e.Unwrap()

@@ -28,7 +28,7 @@ func SubjectOf(err error) (merged Subject) {
 	if e, ok := err.(*subjectError); ok { //nolint:errorlint // the whole tree is walked
 		merged = e.subject
 	}
-	for _, e := range unwrapOneLevel(err) {
+	for _, e := range UnwrapOneLevel(err) {
 		inner := SubjectOf(e)
 		merged.WaitGoal, merged.Validators = cmp.Or(merged.WaitGoal, inner.WaitGoal), slices.Concat(merged.Validators, inner.Validators)
 	}

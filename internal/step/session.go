@@ -268,7 +268,7 @@ func (s *Session) openAndRun(ctx context.Context, requirements sessionRequiremen
 		return Result{}, finishStep(err)
 	}
 	result, err := work(ctx)
-	return result, finishStep(err)
+	return result, finishStep(s.StoreStalls(ctx, err))
 }
 
 // attachLock attaches to the lock that an earlier step has acquired, and reads the network under it. If the lock is

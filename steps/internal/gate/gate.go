@@ -26,7 +26,6 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
@@ -145,23 +144,6 @@ func (g *Gate) EditTransitions(ctx context.Context, ordinals roster.Ordinals, ch
 			}
 		}
 	})
-}
-
-// MarkStalled marks transitions as needing manual intervention, and stores the advice of the error cause with them.
-// It returns cause.
-func (g *Gate) MarkStalled(ctx context.Context, ordinals roster.Ordinals, cause error) error {
-	if len(ordinals) == 0 {
-		return cause
-	}
-	advice := step.ErrorAdvice(g.session.CompleteAdvice(cause))
-	if control.Disabled("stalled-advice") {
-		cause = fault.New(fault.CodeOf(cause), "the transition has stalled")
-		advice = step.ErrorAdvice(cause)
-	}
-	if err := g.UpdateStatus(ctx, func(n *v1alpha1.ValidatorNetwork) { network.MarkTransitionsStalled(n, ordinals, advice) }); err != nil {
-		return err
-	}
-	return fault.WithSubject(cause, fault.Subject{Validators: g.session.Layout.Names(ordinals)})
 }
 
 // DropTransition removes a transition that had no effect.

@@ -191,7 +191,8 @@ func (f Finishers) finishBatch(
 	if !known { // a later release of Rollcall has recorded this kind
 		finish = f[v1alpha1.TransitionRestart]
 	}
-	return finish(ctx, session, runner, batch, workloads)
+	// Store a stall now, because the run continues, and decides from the status whether the transition blocks it.
+	return session.StoreStalls(ctx, finish(ctx, session, runner, batch, workloads))
 }
 
 // clearStall clears the stall of a transition whose validator works again, so that it can be verified.

@@ -366,15 +366,15 @@ func (r *Runner) ReconnectOthers(ctx context.Context) error {
 }
 
 // stallIfStillCutOff handles the restarts and rollbacks of an earlier run whose nodes stay cut off after all redials.
-// It marks them as stalled (needing a user), and returns cause. Otherwise each further run would restart the nodes
+// It returns cause, and reports in it that they need a user. Otherwise each further run would restart the nodes
 // again, and hold the network's lock, which the user's fix needs.
-func (r *Runner) stallIfStillCutOff(ctx context.Context, unproven roster.Ordinals, cause error) error {
+func (r *Runner) stallIfStillCutOff(unproven roster.Ordinals, cause error) error {
 	exhausted := len(r.redials.cutOffSince) > 0 && !r.redials.inProgress &&
 		slices.Contains(slices.Collect(maps.Values(r.redials.counts)), MaxRedials)
 	if !r.ResumesEarlierRun || !exhausted {
 		return cause
 	}
-	return r.MarkStalled(ctx, slices.DeleteFunc(unproven.Union(r.redials.unverifiedNodes), func(o int) bool {
+	return step.NeedsUser(slices.DeleteFunc(unproven.Union(r.redials.unverifiedNodes), func(o int) bool {
 		record := r.PendingTransition(o)
 		rolledBack := transition.TraitsOf(record).IsRollback && r.LastCensus != nil && r.LastCensus.NodeStates.ByOrdinal[o].PodRevision == record.ToRevision
 		return !transition.IsPlainRestart(record) && !rolledBack

@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/internal/step/admission"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -58,7 +59,9 @@ func (r *Runner) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transi
 	err = r.Stop(ctx, request)
 	if advice := r.Baselines.AdviceFor(err); !advice.IsEmpty() { // a node that was restarted earlier in this batch has lost its data
 		skipped, dropErr := r.DropUnstartedTransitions(ctx, ordinals)
-		return nil, nil, cmp.Or(dropErr, r.MarkStalled(ctx, ordinals.Without(skipped), fault.New(fault.TimedOut, "%w", err).WithAdvice("%s", advice)))
+		stall := step.NeedsUser(ordinals.Without(skipped), fault.New(fault.TimedOut, "%w", err).WithAdvice("%s", advice))
+		// Store the stall now. If these nodes were to join a running batch, the run continues with that batch's rollback.
+		return nil, nil, cmp.Or(dropErr, r.session.StoreStalls(ctx, stall))
 	}
 	if refused := gate.RefusalsIn(err); refused != nil || errors.Is(err, workload.ErrChecksExpired) {
 		skipped, err = r.DropUnstartedTransitions(ctx, ordinals)
@@ -78,7 +81,8 @@ func (r *Runner) VerifyOrRollBack(ctx context.Context, ordinals roster.Ordinals,
 	// Separately, so that a failed sentry does not roll back a validator.
 	for _, group := range []roster.Ordinals{validators, ordinals.Without(validators)} {
 		if len(group) > 0 && (err == nil || fault.HasCode(err, fault.TimedOut)) {
-			err = cmp.Or(err, r.verifyOrRollBackGroup(ctx, group, moreRestarts))
+			// Store a stall now, because the run continues, and ReconnectOthers must not restart a stalled node.
+			err = cmp.Or(err, r.session.StoreStalls(ctx, r.verifyOrRollBackGroup(ctx, group, moreRestarts)))
 		}
 	}
 	if err != nil && !errors.Is(err, ErrRolledBack) {
@@ -109,11 +113,11 @@ func (r *Runner) verifyOrRollBackGroup(ctx context.Context, ordinals roster.Ordi
 		if templateSuspected, err := r.mayTemplateHaveHaltedChain(ctx, unproven); err != nil {
 			return err
 		} else if !templateSuspected {
-			return r.stallIfStillCutOff(ctx, unproven, cause)
+			return r.stallIfStillCutOff(unproven, cause)
 		}
 	}
 	if errors.Is(cause, errJailedAndSyncing) {
-		return r.MarkStalled(ctx, unproven, fault.New(fault.TimedOut, "%s is jailed and keeps its new pod", r.JoinNames(unproven)).Wrap(cause).
+		return step.NeedsUser(unproven, fault.New(fault.TimedOut, "%s is jailed and keeps its new pod", r.JoinNames(unproven)).Wrap(cause).
 			WithAdvice("if the node makes no progress, check its log and its remote signer, if any; %s once the node is synced; follow it with: %s",
 				remedy.Wait.WithText("reconcile completes the restart"), remedy.Status()))
 	}
@@ -190,7 +194,7 @@ func (r *Runner) rollBackOrStall(ctx context.Context, unproven roster.Ordinals, 
 			advice = remedy.New("%s; if the chain is still halted, find the cause with %s, then run: %s", advice, remedy.Doctor(),
 				remedy.Recover())
 		}
-		return r.MarkStalled(ctx, irreversible, fault.New(fault.TimedOut, "%s %s after the restart, which cannot be undone%s",
+		return step.NeedsUser(irreversible, fault.New(fault.TimedOut, "%s %s after the restart, which cannot be undone%s",
 			r.JoinNames(irreversible), r.DescribeFailure(irreversible, cause), r.jailStatus(irreversible[0])).Wrap(cause).WithAdvice("%s", advice))
 	}
 	return cause

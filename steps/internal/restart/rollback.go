@@ -74,7 +74,7 @@ func (r *Runner) RollBack(ctx context.Context, units *workload.NodeStates, ordin
 	names := r.JoinNames(ordinals)
 	for _, ordinal := range ordinals {
 		if upgrade := r.RolloutFacts(units).UpgradeBlockingRollback(ordinal, r.PendingTransition(ordinal).ToRevision); upgrade != nil {
-			return r.MarkStalled(ctx, ordinals, fault.New(fault.TimedOut, "%s cannot be rolled back, because the previous revision predates upgrade %q",
+			return step.NeedsUser(ordinals, fault.New(fault.TimedOut, "%s cannot be rolled back, because the previous revision predates upgrade %q",
 				names, upgrade.Name).Wrap(cause).
 				WithAdvice("%s", r.predatesUpgradeAdvice(ordinal, upgrade.Height)))
 		}
@@ -91,7 +91,7 @@ func (r *Runner) RollBack(ctx context.Context, units *workload.NodeStates, ordin
 		fault.HasCode(err, fault.Refused):
 		return err // the next run continues
 	case errors.Is(err, ErrInconclusive):
-		return r.stallIfStillCutOff(ctx, ordinals.Without(proven), err)
+		return r.stallIfStillCutOff(ordinals.Without(proven), err)
 	case errors.Is(err, errWrongRevision) && r.mayStillAvoidJail(ordinals):
 		return fault.New(fault.TimedOut, "%s keeps reverting the rollback of %s%s",
 			units.ByOrdinal[ordinals[0]].DescribeOtherWriter(), names, gate.JailCountdownSuffix(r.PendingTransition(ordinals[0]), r.LastCensus.Height)).
@@ -191,7 +191,7 @@ func (r *Runner) stallRollback(ctx context.Context, batch, proven roster.Ordinal
 		}
 		batch = remaining
 	}
-	return r.MarkStalled(ctx, batch, fault.New(fault.TimedOut, "the rollback of %s failed%s: %w; it was needed because: %w",
+	return step.NeedsUser(batch, fault.New(fault.TimedOut, "the rollback of %s failed%s: %w; it was needed because: %w",
 		r.JoinNames(batch), r.jailStatus(batch[0]), rollbackErr, cause).
 		WithAdvice("%s", r.failureAdvice(ctx, batch, rollbackErr)))
 }

@@ -49,6 +49,6 @@ func (r *Runner) AwaitUserAction(
 		advice = remedy.New("%s; if the node exits although the signer runs, %s and run %s", advice,
 			remedy.FixNode.WithText("fix the pod"), remedy.Roll(name))
 	}
-	return r.MarkStalled(ctx, roster.Ordinals{ordinal},
+	return step.NeedsUser(roster.Ordinals{ordinal},
 		r.session.AddRemoteSignerAdvice(fault.New(fault.TimedOut, "waiting for %s", action).WithAdvice("%s", advice), []int{ordinal}))
 }

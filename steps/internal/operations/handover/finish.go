@@ -39,7 +39,7 @@ func Finish(ctx context.Context, s *step.Session, runner *restart.Runner, batch 
 		// The key is arriving from another network, and the pod has not been restarted with it yet. The earlier run's
 		// double-sign check is out of date by now, so the user must repeat the command.
 		repeat := remedy.Handover(h.session.Layout.Name(ordinal)).WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamFloor, pending.MinSigningHeight)
-		return h.MarkStalled(ctx, roster.Ordinals{ordinal},
+		return step.NeedsUser(roster.Ordinals{ordinal},
 			fault.New(fault.Refused, "%s has not been restarted with its key", h.session.Layout.DisplayName(ordinal)).WithAdvice("run: %s", repeat))
 	case gate.OldPodStillExists(current, pending):
 		// The old pod still signs, and no user is present to start the new signer, so cancel the handover.

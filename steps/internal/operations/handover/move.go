@@ -118,21 +118,21 @@ func (m clusterMove) successMessage(finished *v1alpha1.Transition, sourceStopped
 func (m clusterMove) verifySigning(ctx context.Context) error {
 	err := m.VerifyOrRollBack(ctx, roster.Ordinals{m.ordinal}, nil)
 	if pending := m.PendingTransition(m.ordinal); err != nil && pending != nil && pending.Stalled != "" {
-		return m.markStalled(ctx, err, remedy.New("if the chain data is damaged, run %s; otherwise %s",
+		return m.needsUser(err, remedy.New("if the chain data is damaged, run %s; otherwise %s",
 			remedy.Resync(m.session.Layout.Name(m.ordinal)), remedy.FixNode.WithText("fix its pod in cluster %s", pending.ToCluster)))
 	}
 	return err
 }
 
-// markStalled records in the status that the move cannot continue without the user. It extends the advice with the
-// commands that continue and cancel the move.
-func (m clusterMove) markStalled(ctx context.Context, cause error, advice remedy.Advice) error {
+// needsUser returns the error of a move that cannot continue without the user. It extends the advice with the commands
+// that continue and cancel the move.
+func (m clusterMove) needsUser(cause error, advice remedy.Advice) error {
 	pending := m.PendingTransition(m.ordinal)
 	fullAdvice := remedy.New("%s, then run: %s", advice, moveCommand(m.session, m.ordinal, pending.ToCluster))
 	if pending.FromCluster != pending.ToCluster {
 		fullAdvice = remedy.New("%s; to go back, use --to %s", fullAdvice, pending.FromCluster)
 	}
-	return m.MarkStalled(ctx, roster.Ordinals{m.ordinal}, fault.New(fault.CodeOf(cause), "%s", messageWithoutAdvice(cause)).WithAdvice("%s", fullAdvice))
+	return step.NeedsUser(roster.Ordinals{m.ordinal}, fault.New(fault.CodeOf(cause), "%s", messageWithoutAdvice(cause)).WithAdvice("%s", fullAdvice))
 }
 
 // messageWithoutAdvice returns an error's text without the advice that is attached to it. It is used where that advice

@@ -39,7 +39,7 @@ func (m clusterMove) releaseSourceKey(ctx context.Context, timeout step.WaitLimi
 		err = checkKeyRemovedFromSource(ctx, m.session, m.ordinal)
 	}
 	if pending != nil && (fault.HasCode(err, fault.Refused) || fault.HasCode(err, fault.Config)) {
-		return m.markStalled(ctx, err, remedy.New("%s, and %s",
+		return m.needsUser(err, remedy.New("%s, and %s",
 			remedy.RemovePrivateKey.WithText("keep the private key out of both clusters"), remedy.StopSigner.WithText("stop any process that signs with it")))
 	}
 	if err != nil {
@@ -56,7 +56,7 @@ func (m clusterMove) releaseSourceKey(ctx context.Context, timeout step.WaitLimi
 			return step.Done(), nil
 		})
 	if err != nil && !control.Disabled("move-to-lost-cluster") {
-		return m.markStalled(ctx, err, remedy.FixNode.WithText("restore the destination").Advice())
+		return m.needsUser(err, remedy.FixNode.WithText("restore the destination").Advice())
 	}
 	pending.MinSigningHeight = height
 	if err := m.recordTransition(ctx, moveTransition(*pending, destinationWorkload)); err != nil {
@@ -179,7 +179,7 @@ func (m clusterMove) awaitKey(ctx context.Context) error {
 	case fault.HasCode(readErr, fault.Transient):
 		return readErr
 	}
-	return m.markStalled(ctx, fault.New(fault.TimedOut, "%s misses blocks until it gets its key",
+	return m.needsUser(fault.New(fault.TimedOut, "%s misses blocks until it gets its key",
 		m.session.Layout.DisplayName(m.ordinal)), remedy.SupplyNewKey.WithText("%s", m.keyInstructions()).Advice())
 }
 
@@ -188,7 +188,7 @@ func (m clusterMove) awaitKey(ctx context.Context) error {
 func (m clusterMove) awaitSafeStart(ctx context.Context, timeout step.WaitLimit) (observed *census.Census, err error) {
 	pending := m.PendingTransition(m.ordinal)
 	if err := gate.CheckNoKeyCopies(ctx, m.session, map[int]string{m.ordinal: pending.ToKey}); err != nil {
-		return nil, m.markStalled(ctx, err, remedy.RemoveKeyCopy.WithText("remove that entry, and delete any pod that has loaded it").Advice())
+		return nil, m.needsUser(err, remedy.RemoveKeyCopy.WithText("remove that entry, and delete any pod that has loaded it").Advice())
 	}
 	err = m.session.WaitOnBlocks(ctx, "a safe start with the key",
 		timeout, m.Timeouts.ReadyPoll, func(ctx context.Context, _ *step.BlockMonitor) (_ step.PollResult, err error) {
@@ -211,7 +211,7 @@ func (m clusterMove) awaitSafeStart(ctx context.Context, timeout step.WaitLimit)
 			return step.Done(), nil
 		})
 	if fault.HasCode(err, fault.TimedOut) && observed != nil && ctx.Err() == nil {
-		return nil, m.markStalled(ctx, err, remedy.StopSigner.WithText("stop any other process that signs with the key").Advice())
+		return nil, m.needsUser(err, remedy.StopSigner.WithText("stop any other process that signs with the key").Advice())
 	}
 	return observed, err
 }

@@ -83,7 +83,7 @@ func (m clusterMove) rollBack(ctx context.Context, cause error) error {
 	pending := m.PendingTransition(m.ordinal)
 	sourceWorkload, err := workloadInCluster(ctx, m.session, m.ordinal, pending.FromCluster)
 	if err != nil {
-		return m.markStalled(ctx, fault.New(fault.TimedOut, "%s; the move cannot be rolled back: %s",
+		return m.needsUser(fault.New(fault.TimedOut, "%s; the move cannot be rolled back: %s",
 			messageWithoutAdvice(cause), messageWithoutAdvice(err)), remedy.FixNode.WithText("check the node and its signer").Advice())
 	}
 	reversal := moveTransition(*pending, sourceWorkload)
@@ -103,7 +103,7 @@ func (m clusterMove) rollBack(ctx context.Context, cause error) error {
 func (m clusterMove) restartSource(ctx context.Context) error {
 	err := gate.StartNode(ctx, m.session, admission.Move, m.ordinal)
 	if fault.HasCode(err, fault.Refused) {
-		return m.markStalled(ctx, err, remedy.RemovePrivateKey.WithText("replace the private key with its public key").Advice())
+		return m.needsUser(err, remedy.RemovePrivateKey.WithText("replace the private key with its public key").Advice())
 	}
 	return err
 }

@@ -51,7 +51,7 @@ func (h *Handover) releaseKey(
 	case fault.HasCode(err, fault.Refused) && pending.Pod == "": // no pod was restarted, so the handover can simply be cancelled
 		return 0, errors.Join(err, h.DropTransition(ctx, ordinal))
 	case fault.HasCode(err, fault.Refused):
-		return 0, h.MarkStalled(ctx, ordinals, err) // record that the handover needs the user's help
+		return 0, step.NeedsUser(ordinals, err)
 	case err != nil:
 		return 0, err
 	}
@@ -211,7 +211,7 @@ func (h *Handover) verifyNewSigner(ctx context.Context, ordinal int) error {
 			validator := observed.Get(ordinal)
 			replaced := validator.Pod != nil && string(validator.Pod.UID) != pending.Pod
 			if replaced && validator.Node != nil && !validator.Node.MayUseKey(pending.ToKey) {
-				return step.PollResult{}, h.MarkStalled(ctx, ordinals, fault.New(fault.Refused, "the new signer of %s has a different key: %s instead of %s",
+				return step.PollResult{}, step.NeedsUser(ordinals, fault.New(fault.Refused, "the new signer of %s has a different key: %s instead of %s",
 					title, validator.Node.Address, pending.ToKey).
 					WithAdvice("give the signer this validator's key, then run: %s", remedy.Handover(h.session.Layout.Name(ordinal))))
 			}

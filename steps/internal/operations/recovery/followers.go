@@ -3,7 +3,6 @@ package recovery
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -55,19 +54,15 @@ func checkFollowerRestartable(ctx context.Context, session *step.Session, units 
 		session.RestartChecker(units).RequireRestartable(ctx, upgrade.RestartsToCheck(session, units, nodes, image, bases)...))
 }
 
-// verifyOrMarkStalled waits until the restarted nodes work. A node that does not work is marked in the status as
-// stalled, which means that it needs a user. The validators are verified first, so that a failed follower does not end
-// the wait for their signatures.
-func (r *recovery) verifyOrMarkStalled(ctx context.Context, batch roster.Ordinals) error {
+// verifyBatch waits until the restarted nodes work. A node that does not work needs a user. The validators are
+// verified first, so that a failed follower does not end the wait for their signatures.
+func (r *recovery) verifyBatch(ctx context.Context, batch roster.Ordinals) error {
 	validators := roster.WithoutFollowers(batch)
 	followers := batch.Without(validators)
 	if len(validators) > 0 {
 		err := r.verifyGroup(ctx, validators)
-		isStalled := func(ordinal int) bool {
-			return r.PendingTransition(ordinal) != nil && r.PendingTransition(ordinal).Stalled != ""
-		}
-		if slices.ContainsFunc(validators, isStalled) && len(followers) > 0 {
-			return r.MarkStalled(ctx, followers, err) // the periodic reconciliation checks each follower once the chain runs
+		if step.IsStall(err) {
+			return step.NeedsUser(followers, err) // the periodic reconciliation checks each follower once the chain runs
 		}
 		if err != nil {
 			return err
@@ -75,7 +70,8 @@ func (r *recovery) verifyOrMarkStalled(ctx context.Context, batch roster.Ordinal
 	}
 	var failure error
 	for _, ordinal := range followers {
-		err := r.verifyGroup(ctx, roster.Ordinals{ordinal})
+		// Store a stall now, because the run continues with the next follower, and returns only the first failure.
+		err := r.session.StoreStalls(ctx, r.verifyGroup(ctx, roster.Ordinals{ordinal}))
 		if err != nil && !fault.HasCode(err, fault.TimedOut) {
 			return err
 		}

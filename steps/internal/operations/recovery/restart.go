@@ -110,12 +110,12 @@ func (r *recovery) takeBaselines(ctx context.Context, units *workload.NodeStates
 }
 
 // stallOnDataLoss stalls a recovery whose nodes differ from their baselines, and returns any other error as it is.
-func (r *recovery) stallOnDataLoss(ctx context.Context, batch roster.Ordinals, cause error) error {
+func (r *recovery) stallOnDataLoss(batch roster.Ordinals, cause error) error {
 	if advice := r.Baselines.AdviceFor(cause); !advice.IsEmpty() {
-		return r.MarkStalled(ctx, batch, fault.New(fault.TimedOut, "the recovery has stopped").Wrap(cause).WithAdvice("%s", advice))
+		return step.NeedsUser(batch, fault.New(fault.TimedOut, "the recovery has stopped").Wrap(cause).WithAdvice("%s", advice))
 	}
 	if fault.HasCode(cause, fault.Refused) {
-		return r.MarkStalled(ctx, batch, cause)
+		return step.NeedsUser(batch, cause)
 	}
 	return cause
 }
@@ -141,7 +141,7 @@ func (r *recovery) resume(ctx context.Context, batch roster.Ordinals, units *wor
 				return err
 			}
 		}
-		return r.verifyOrMarkStalled(ctx, batch)
+		return r.verifyBatch(ctx, batch)
 	}
 	height, err := r.proveHalt(ctx)
 	if errors.Is(err, errNotHalted) {
@@ -196,23 +196,25 @@ func (r *recovery) restart(ctx context.Context, batch roster.Ordinals, haltProve
 	if refusal != nil {
 		refused := gate.RefusalsIn(refusal).Nodes()
 		if len(refused) == 0 || fault.HasCode(refusal, fault.Transient) {
-			return r.stallOnDataLoss(ctx, batch, refusal)
+			return r.stallOnDataLoss(batch, refusal)
 		}
 		// The advice must name the recover command rather than say "run the command again", because a run of any other
 		// command may be finishing this recovery.
 		recoverCommand := remedy.RecoverWith(r.PendingTransition(refused[0]).Image)
-		refusal = r.MarkStalled(ctx, refused, fault.MapAdvice(refusal, func(advice remedy.Advice) remedy.Advice { return advice.WithRepeatCommand(recoverCommand) }))
-		batch = batch.Without(refused)
+		refusal = fault.MapAdvice(refusal, func(advice remedy.Advice) remedy.Advice { return advice.WithRepeatCommand(recoverCommand) })
 		if plan.HaveThirdOfPower(r.session.Network, refused, r.session.DesiredValidators) { // the others have no quorum, so they cannot be proven
-			return r.MarkStalled(ctx, batch, refusal)
+			return step.NeedsUser(batch, refusal)
 		}
+		// Store the stall now, because the run continues with the other nodes, and may return their error instead.
+		refusal = r.session.StoreStalls(ctx, step.NeedsUser(refused, refusal))
+		batch = batch.Without(refused)
 	}
 	if haltProven { // missing pods start last, so that they cannot resume the chain before the other pods are stopped
 		if _, err := r.startMissingPods(ctx); err != nil {
 			return err
 		}
 	}
-	return cmp.Or(r.verifyOrMarkStalled(ctx, batch), refusal)
+	return cmp.Or(r.verifyBatch(ctx, batch), refusal)
 }
 
 // writeTemplates writes the pod templates, prevents the StatefulSets from recreating pods with the previous revision, and
@@ -225,7 +227,7 @@ func (r *recovery) writeTemplates(ctx context.Context, batch roster.Ordinals) er
 	record := r.PendingTransition(batch[0])
 	// A pod template may have been edited since the plan of an earlier run.
 	if err := plan.CheckRecovery(r.session.Network, units, batch, record.Image); err != nil && r.ResumesEarlierRun {
-		return r.MarkStalled(ctx, batch, err)
+		return step.NeedsUser(batch, err)
 	}
 	deployment := rollout.ImageDeployment{Image: record.Image, HaltedNodes: batch}
 	if deployment.Bases, err = upgrade.BaseRevisions(ctx, r.session, units, batch, record.Image, upgrade.PhaseAtHalt); err != nil {
@@ -327,14 +329,14 @@ func (r *recovery) verifyGroup(ctx context.Context, batch roster.Ordinals) error
 	}
 	switch {
 	case len(unproven) == 0, !r.Baselines.AdviceFor(cause).IsEmpty():
-		return r.stallOnDataLoss(ctx, unproven, cause)
+		return r.stallOnDataLoss(unproven, cause)
 	case chainResumed():
 		// Turn the remaining transitions into ordinary restarts. The periodic reconciliation continues those only once
 		// the node works.
 		if err := r.EditTransitions(ctx, unproven, func(record *v1alpha1.Transition) { transition.ChangeKind(record, v1alpha1.TransitionRestart) }); err != nil {
 			return err
 		}
-		return r.MarkStalled(ctx, unproven, fault.New(fault.TimedOut, "the chain has resumed, but %s %s",
+		return step.NeedsUser(unproven, fault.New(fault.TimedOut, "the chain has resumed, but %s %s",
 			r.JoinNames(unproven), r.DescribeFailure(unproven, cause)).Wrap(cause).
 			WithAdvice("%s", r.failedNodeAdvice(unproven[0])))
 	}
@@ -353,7 +355,7 @@ func (r *recovery) verifyGroup(ctx context.Context, batch roster.Ordinals) error
 	if errors.Is(cause, restart.ErrKubernetesNodeLost) {
 		return stallErr
 	}
-	return r.MarkStalled(ctx, unproven, stallErr)
+	return step.NeedsUser(unproven, stallErr)
 }
 
 // isInConsensusSet reports whether a validator is in the consensus set. Only such a validator is proven by signatures,

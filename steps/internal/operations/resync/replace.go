@@ -87,7 +87,7 @@ func (rs *resyncer) replaceData(ctx context.Context, ordinal int) error {
 		const hasNewData = true
 		return rs.verifySigning(ctx, ordinal, hasNewData)
 	case !errors.As(cause, new(dataIntactError)): // neither the new nor the previous data works, so the user must step in
-		return rs.MarkStalled(ctx, roster.Ordinals{ordinal}, fault.New(fault.CodeOf(cause), "the resync of %s failed", title).Wrap(cause).
+		return step.NeedsUser(roster.Ordinals{ordinal}, fault.New(fault.CodeOf(cause), "the resync of %s failed", title).Wrap(cause).
 			WithAdvice("%s, then run: %s", remedy.FixNode.WithText("fix the cause"), remedy.Resync(rs.session.Layout.Name(ordinal))))
 	}
 	// The resync has failed, but the node has its previous data.

@@ -190,7 +190,7 @@ func (rot *rotation) abandon(ctx context.Context, ordinal int) error {
 		return err
 	}
 	if tx := network.InFlightTxOf(rot.session.Network, ordinal); tx != nil && tx.Kind == v1alpha1.TxRotate {
-		return rot.MarkStalled(ctx, roster.Ordinals{ordinal}, staking.PendingTxError(rot.session, ordinal))
+		return step.NeedsUser(roster.Ordinals{ordinal}, staking.PendingTxError(rot.session, ordinal))
 	}
 	var rotated bool
 	timeout := step.WaitLimit{Blocks: 2 * unrecordedTxBlocks, MinDuration: time.Minute}

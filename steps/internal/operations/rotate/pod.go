@@ -47,7 +47,7 @@ func (rot *rotation) restartPod(ctx context.Context, ordinal int) error {
 			WithAdvice("%s, then run: %s", remedy.SupplyNewKey.WithText("put the new key into the Secret"), remedy.Rotate(rot.session.Layout.Name(ordinal)))
 	}
 	if fault.HasCode(err, fault.Refused) || fault.HasCode(err, fault.Config) {
-		return rot.MarkStalled(ctx, ordinals, err) // record that the rotation needs the user's help
+		return step.NeedsUser(ordinals, err)
 	}
 	if err != nil {
 		return err

@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
 // This file ends an upgrade, with success or with advice for the user. For each replaced pod, the ValidatorNetwork's
@@ -60,16 +61,16 @@ func (run *upgradeRun) finish(ctx context.Context, last nextAction) (deployResul
 		notSyncedErr := fault.New(fault.TimedOut, "the node of %s has not synced with the new binary above height %d",
 			run.runner.JoinNames(last.unverifiedNodes), run.record.Height).
 			WithAdvice("%s", plan.PendingUpgradeAdvice(run.session.Network, run.session.Layout, last.unverifiedNodes[0]))
-		// The status write has failed.
-		if err := run.runner.MarkStalled(ctx, run.stallableNodes(last.unverifiedNodes), notSyncedErr); !errors.Is(err, notSyncedErr) {
-			return result, err
+		// Store the stall here, because the upgrade succeeds without these nodes, and so returns no error.
+		if err := run.session.StoreStalls(ctx, step.NeedsUser(run.stallableNodes(last.unverifiedNodes), notSyncedErr)); !errors.Is(err, notSyncedErr) {
+			return result, err // the status write has failed
 		}
 		return result, nil
 	}
 	timeoutErr := fault.New(fault.TimedOut, "upgrade %q is applied at height %d, but the run timed out waiting for %s",
 		run.record.Name, run.record.Height, fault.JoinClauses(last.unmetRequirements)).WithAdvice("%s", run.lateNodeAdvice(ctx, last))
 	// Only some of these nodes can be marked as stalled, because a node below the height has no transition.
-	return result, run.runner.MarkStalled(ctx, run.stallableNodes(last.unverifiedNodes),
+	return result, step.NeedsUser(run.stallableNodes(last.unverifiedNodes),
 		fault.WithSubject(timeoutErr, fault.Subject{Validators: run.session.Layout.Names(last.unverifiedNodes)}))
 }
 
@@ -114,14 +115,14 @@ func (run *upgradeRun) stallableNodes(ordinals roster.Ordinals) roster.Ordinals 
 	return slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return !run.hasUpgradeTransition(o) || run.unreachableClusterNodes.Has(o) })
 }
 
-// handleFailure marks the transitions of an upgrade that has timed out as stalled, and adds advice to the error.
-// Without the mark, reconcile would take the network's lock again and again for an upgrade that needs a user.
+// handleFailure adds advice to the error of an upgrade that has timed out, and reports that its transitions need a user.
+// Otherwise reconcile would take the network's lock again, and repeat the same long wait.
 func (run *upgradeRun) handleFailure(ctx context.Context, cause error) error {
 	if !fault.HasCode(cause, fault.TimedOut) || ctx.Err() != nil {
 		return cause
 	}
 	if advice := run.dataLossAdvice(cause); !advice.IsEmpty() {
-		return run.runner.MarkStalled(ctx, run.stallableNodes(run.targetNodes), fault.New(fault.TimedOut, "%s has stopped: %w",
+		return step.NeedsUser(run.stallableNodes(run.targetNodes), fault.New(fault.TimedOut, "%s has stopped: %w",
 			Describe(run.record.Name, run.record.Height), cause).WithAdvice("%s", advice))
 	}
 	if !run.started && len(run.overtakenNodes) > 0 { // another run would only wait again
@@ -151,7 +152,7 @@ func (run *upgradeRun) handleFailure(ctx context.Context, cause error) error {
 	default:
 		nextStep = cmp.Or(run.missingKeyAdvice(ctx, run.targetNodes), nextStep)
 	}
-	return run.runner.MarkStalled(ctx, run.stallableNodes(run.targetNodes),
+	return step.NeedsUser(run.stallableNodes(run.targetNodes),
 		fault.New(fault.TimedOut, "after upgrade %q at height %d", run.record.Name, run.record.Height).
 			Wrap(cause).WithAdvice("%s", nextStep))
 }

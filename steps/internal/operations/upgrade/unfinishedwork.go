@@ -95,6 +95,7 @@ func failsWithNewTemplate(pendingWork *v1alpha1.Transition, unit workload.NodeSt
 // ignoreUnlessFatal logs and ignores the failure of work that a later run can repeat. It returns the error if the run is
 // cancelled, has lost the lock, or can retry.
 func ignoreUnlessFatal(ctx context.Context, session *step.Session, err error, work string) error {
+	err = session.StoreStalls(ctx, err) // the runtime never sees an ignored error
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
