@@ -2,16 +2,18 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// Baseline describes a node before the deletion of its pod. The new pod is compared with it.
+// Baseline describes a chain node just before Rollcall deletes its pod for a change, such as a restart. Rollcall
+// compares the new pod with the baseline, for example to detect that the chain data was lost.
 type Baseline struct {
-	// DataHeight is a height that the node's data had reached. A node that starts well below it has
-	// lost its data. It is absent if it is unknown, or if the loss has been reported.
+	// DataHeight is a height that the node's data had reached. A node that starts well below it has lost its data. The
+	// field is absent if the height is unknown, or if Rollcall has already reported such a loss.
 	// +optional
 	DataHeight int64 `json:"dataHeight,omitempty"`
 	// BlockHeight is the height of a block from before the change.
 	// +optional
 	BlockHeight int64 `json:"blockHeight,omitempty"`
-	// BlockHash is the hash of that block. Only a chain that has this block can prove the change.
+	// BlockHash is the hash of that block. The change counts as successful only on a chain that has this block, and not
+	// on a chain that was reset meanwhile.
 	// +kubebuilder:validation:MaxLength=128
 	// +optional
 	BlockHash string `json:"blockHash,omitempty"`
@@ -28,17 +30,19 @@ type Baseline struct {
 	PodCreated *metav1.Time `json:"podCreated,omitempty"`
 }
 
-// StorageStatus is what restarts have shown about the chain data of pods with the same mounts.
+// StorageStatus records whether earlier restarts have kept or lost the chain data. Pods with the same mounts share one
+// record, because a restart is expected to affect their data in the same way.
 type StorageStatus struct {
 	// Layout is a hash of the pods' writable mounts and of the settings that locate the node's home.
 	// +kubebuilder:validation:MaxLength=64
 	Layout string `json:"layout"`
-	// LostBy is the last node that has lost its data in a restart.
+	// LostBy is the name of the last chain node that has lost its data in a restart.
 	// +kubebuilder:validation:MaxLength=63
 	// +optional
 	LostBy string `json:"lostBy,omitempty"`
-	// KeptSince is the creation time of a pod that has started with its predecessor's data. After a loss, this
-	// evidence does not apply to older pods.
+	// KeptSince is the creation time of a pod that has started with the data of the pod that it replaced, which shows
+	// that a restart keeps the data. If lostBy is also set, pods that were created before this time can still lose
+	// their data.
 	// +optional
 	KeptSince *metav1.Time `json:"keptSince,omitempty"`
 }

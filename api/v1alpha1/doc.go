@@ -6,9 +6,9 @@
 // StatefulSet or the manifests (status). It never stores log levels, user preferences or
 // secrets.
 //
-// The CEL rules guarantee that a fencing token never decreases and that the API server rejects a
-// write with a stale token. They do not guarantee that the status is current: the chain is the
-// source of truth.
+// Each acquisition of the lock gets a higher number, the fencing token, and the holder includes that token in its
+// writes. The CRDs' CEL rules guarantee that a token never decreases, so the API server rejects a write from an earlier
+// holder. The rules do not guarantee that the status is current: the chain is the source of truth.
 //
 // +kubebuilder:object:generate=true
 // +groupName=rollcall.dev

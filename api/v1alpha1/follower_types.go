@@ -1,6 +1,6 @@
 package v1alpha1
 
-// FollowerSpec describes a node without a validator: a sentry, an RPC node or a seed.
+// FollowerSpec describes a chain node that is not a validator: a sentry, an RPC node or a seed.
 //
 // +kubebuilder:validation:XValidation:rule="[has(self.statefulSet), has(self.deployment), has(self.pod), has(self.selector)].filter(x, x).size() == 1",message="set exactly one of statefulSet, deployment, pod and selector"
 // +kubebuilder:validation:XValidation:rule="!has(self.replica) || has(self.statefulSet)",message="replica requires statefulSet"
@@ -28,7 +28,7 @@ type FollowerSpec struct {
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	Deployment string `json:"deployment,omitempty"`
-	// Pod is the name of a pod that an operator recreates under the same name. Rollcall only restarts it.
+	// Pod is the name of a pod that a Kubernetes operator recreates under the same name. Rollcall only restarts it.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
@@ -57,7 +57,7 @@ type FollowerStatus struct {
 	// Following is true if the node had the chain's latest blocks when it was last checked.
 	// +optional
 	Following bool `json:"following,omitempty"`
-	// Transition is the restart, upgrade or resync that is in progress for the node.
+	// Transition is the restart, upgrade or resync (replacement of the chain data) that is in progress for the node.
 	// +optional
 	Transition *Transition `json:"transition,omitempty"`
 }

@@ -2,8 +2,8 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// RunReference identifies the Kubernetes object of a run. The run has ended when that object is
-// deleted or finished.
+// RunReference identifies the Kubernetes object of a run, which is one execution of an operation such as a scale-up.
+// The run has ended when that object is deleted or finished.
 type RunReference struct {
 	// APIVersion of the object, for example argoproj.io/v1alpha1, batch/v1 or v1.
 	// +kubebuilder:validation:MaxLength=64
@@ -21,8 +21,9 @@ type RunReference struct {
 	// +kubebuilder:validation:MaxLength=63
 	// +optional
 	Namespace string `json:"namespace,omitempty"`
-	// Cluster is the member cluster that contains the object. It is empty for a single cluster. A
-	// lock that spans several clusters needs it to check whether the run still exists.
+	// Cluster is the Kubernetes cluster that contains the object, if the network spans several (its member clusters).
+	// It is empty for a single cluster. A lock that spans several clusters needs it to check whether the run still
+	// exists.
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	Cluster string `json:"cluster,omitempty"`
@@ -72,7 +73,8 @@ type DeploymentLockSpec struct {
 	// Holder is the run that holds the lock. It is absent while the lock is free.
 	// +optional
 	Holder *Holder `json:"holder,omitempty"`
-	// Token is the fencing token. It increases with every acquisition and is never reset.
+	// Token is the fencing token. It increases with every acquisition and is never reset. The holder includes it in its
+	// writes, so that the API server can reject the writes of an earlier holder.
 	// +kubebuilder:validation:Minimum=0
 	Token int64 `json:"token"`
 	// TTLSeconds is how long the holder may go without renewing before another run can take over the
@@ -97,9 +99,9 @@ type DeploymentLockSpec struct {
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	Generation int64 `json:"generation,omitempty"`
-	// FoundingGeneration is the generation of a newer member list whose first acquisition has
-	// started but is not known to be complete. Runs with an older list are refused, and the new list
-	// is not yet in effect.
+	// FoundingGeneration is set while the list of member clusters is being changed. It is the generation of the new
+	// list, which takes effect once a run has acquired the lock with that list. Until that acquisition is known to be
+	// complete, the new list is not in effect, and runs with an older list are already refused.
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	FoundingGeneration int64 `json:"foundingGeneration,omitempty"`
@@ -126,7 +128,7 @@ type PreviousHolder struct {
 	// Ending is how the run stopped holding the lock.
 	// +kubebuilder:validation:Enum=Released;Expired;RunGone;Forced
 	Ending string `json:"ending"`
-	// By identifies the user or run that took over or force-unlocked the lock, and the reason.
+	// By names the user or run that took over or force-unlocked the lock, and states why.
 	// +kubebuilder:validation:MaxLength=1400
 	// +optional
 	By string `json:"by,omitempty"`

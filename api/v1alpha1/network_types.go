@@ -20,10 +20,9 @@ type ChainSpec struct {
 	// +kubebuilder:validation:Pattern=`^https?://[^\s]+$`
 	// +kubebuilder:validation:MaxLength=512
 	RPC string `json:"rpc"`
-	// Witnesses are RPC URLs of sentries or other nodes of the chain that are not validators of this
-	// network. Rollcall reads heights, commits and upgrade plans from them when its own nodes are
-	// down or behind. {ROLLCALL_RPC_NAME}, as the URL or a part of it, is replaced with that entry of
-	// Secret rollcall-settings.
+	// Witnesses are RPC URLs of sentries or other nodes of the chain that are not validators of this network. Rollcall
+	// reads heights, commits and upgrade plans from them when its own nodes are down or behind. {ROLLCALL_RPC_NAME}, as
+	// the URL or a part of it, is replaced with the value of the key ROLLCALL_RPC_NAME in Secret rollcall-settings.
 	// +kubebuilder:validation:MaxItems=8
 	// +kubebuilder:validation:items:MaxLength=512
 	// +kubebuilder:validation:items:Pattern=`^(https?://[^\s]+|\{ROLLCALL_RPC_[A-Z0-9_]+\}[^\s]*)$`
@@ -51,37 +50,38 @@ type WorkloadSpec struct {
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:default=validator
 	StatefulSet string `json:"statefulSet,omitempty"`
-	// Names lists the current and future validators in the order in which they join. It requires
-	// {name} in statefulSet, or nodes.
+	// Names lists the current and future validators in the order in which they join. It requires that statefulSet
+	// contains {name}, or that the field nodes is set.
 	// +kubebuilder:validation:MaxItems=1000
 	// +kubebuilder:validation:items:MaxLength=63
 	// +kubebuilder:validation:items:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
 	// +listType=set
 	// +optional
 	Names []string `json:"names,omitempty"`
-	// Template is the name of a StatefulSet that Rollcall copies for each validator that has none.
-	// If it is set, Rollcall starts and stops the validators' pods. Otherwise another tool does,
-	// such as Helm or an operator.
+	// Template is the name of a StatefulSet that Rollcall copies for each validator that has none. If it is set,
+	// Rollcall starts and stops the validators' pods. Otherwise another tool does, such as Helm or a Kubernetes
+	// operator.
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	Template string `json:"template,omitempty"`
-	// Nodes specifies the workload, RPC endpoint and key of single validators that do not follow the
-	// name templates. If statefulSet has no {name}, a listed name without an entry is also the name of
-	// its StatefulSet.
+	// Nodes specifies the workload, RPC endpoint and key of individual validators that do not follow the name
+	// templates. If statefulSet has no {name}, a validator that is in names but not in this list runs in the
+	// StatefulSet with the validator's name.
 	// +kubebuilder:validation:MaxItems=1000
 	// +listType=map
 	// +listMapKey=name
 	// +optional
 	Nodes []NodeSpec `json:"nodes,omitempty"`
-	// Followers lists the nodes without a validator: sentries, RPC nodes and seeds. Rollcall restarts,
+	// Followers lists the chain nodes that are not validators: sentries, RPC nodes and seeds. Rollcall restarts,
 	// upgrades and resyncs them, and never stakes them.
 	// +kubebuilder:validation:MaxItems=256
 	// +listType=map
 	// +listMapKey=name
 	// +optional
 	Followers []FollowerSpec `json:"followers,omitempty"`
-	// Cosmovisor specifies whether Cosmovisor switches the nodes' binary at an upgrade. If absent, it
-	// is detected by the node container's command and arguments. Set it if a script file starts Cosmovisor.
+	// Cosmovisor specifies whether Cosmovisor switches the nodes' binary at an upgrade. If the field is absent,
+	// Rollcall detects Cosmovisor from the node container's command and arguments. Set it if a script file starts
+	// Cosmovisor.
 	// +optional
 	Cosmovisor *bool `json:"cosmovisor,omitempty"`
 }
@@ -118,8 +118,8 @@ type KeysSpec struct {
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	OperatorSecret string `json:"operatorSecret,omitempty"`
-	// Offline makes Rollcall use no operator key. A run that needs a transaction prepares it and exits
-	// with code 8; kubectl rollcall tx submit continues with the signed transaction. It requires the
+	// Offline makes Rollcall use no operator key. An operation that needs a transaction stores it unsigned in the
+	// status and exits with code 8; kubectl rollcall tx submit continues with the signed transaction. It requires the
 	// cosmos adapter.
 	// +optional
 	Offline bool `json:"offline,omitempty"`
@@ -163,27 +163,30 @@ type SafetySpec struct {
 	// +kubebuilder:validation:Maximum=100
 	// +kubebuilder:default=5
 	SignedBlocks int32 `json:"signedBlocks,omitempty"`
-	// Unjail allows scale-up and reconcile to unjail a validator of the roster.
+	// Unjail allows a scale-up and reconcile (Rollcall's automatic repair) to unjail a validator of this network.
 	// +optional
 	Unjail bool `json:"unjail,omitempty"`
 	// ProtectDelegations makes the removal of a validator require --abandon-delegations. Reconcile
 	// then never removes a validator.
 	// +optional
 	ProtectDelegations bool `json:"protectDelegations,omitempty"`
-	// Survive is the kind of failure domain whose loss the chain must tolerate: any one Kubernetes
-	// node, zone or member cluster. A change of the members is refused if it breaks this rule, or worsens a
-	// network that already breaks it. Repairs are never refused.
+	// Survive is the kind of failure domain whose loss the chain must tolerate: any one Kubernetes node, zone or member
+	// cluster. Adding or removing validators is refused if it would break this rule, or would make an existing
+	// violation worse. Repairs are never refused.
 	// +optional
 	Survive DomainKind `json:"survive,omitempty"`
-	// RestartSeconds is how long a validator is expected to be silent while its pod restarts; 15 if
-	// absent. The pod's grace period and a roll's slowest restart raise it. If it is set, a grace
-	// period that could get the validator jailed is shortened instead of refusing the restart.
+	// RestartSeconds is how long a validator is expected to be silent while its pod restarts; 15 if absent. Rollcall
+	// uses it to predict whether a restart would get the validator jailed. It assumes a longer time if the pod has a
+	// long termination grace period, or if an earlier restart of the same roll (rolling restart) took longer. If the
+	// grace period alone could get the validator jailed, Rollcall normally refuses the restart. With this field set, it
+	// shortens the grace period instead.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=86400
 	// +optional
 	RestartSeconds int32 `json:"restartSeconds,omitempty"`
-	// TrialSeconds is how long the first validator of a roll must stay ready before the roll continues.
-	// The StatefulSet's minReadySeconds and a changed liveness probe can make the trial longer.
+	// TrialSeconds is how long the first restarted validator of a roll (rolling restart) must stay ready before the
+	// next validator is restarted. The StatefulSet's minReadySeconds and a changed liveness probe can make this wait
+	// longer.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=86400
 	// +optional
@@ -204,7 +207,8 @@ const (
 	DomainCluster DomainKind = "cluster"
 )
 
-// DriftPolicy specifies how reconcile responds to drift.
+// DriftPolicy specifies how reconcile (Rollcall's automatic repair) responds to drift, which is any difference between
+// the desired and the observed state.
 // +kubebuilder:validation:Enum=adopt;restore;report
 type DriftPolicy string
 
@@ -213,13 +217,14 @@ const (
 	// DriftAdopt accepts a manual change of the StatefulSet: added pods are staked, and removed pods
 	// are unstaked.
 	DriftAdopt DriftPolicy = "adopt"
-	// DriftRestore reverts a manual change to the desired state.
+	// DriftRestore reverts a manual change, so that the desired state applies again.
 	DriftRestore DriftPolicy = "restore"
 	// DriftReport reports drift without repairing it.
 	DriftReport DriftPolicy = "report"
 )
 
-// DriftSpec configures reconcile.
+// DriftSpec configures reconcile, Rollcall's automatic repair of drift (differences between the desired and the
+// observed state).
 type DriftSpec struct {
 	// Policy specifies how reconcile responds to drift. adopt accepts a manual change of the
 	// StatefulSet's replicas, restore reverts it, and report only reports drift.
@@ -230,9 +235,9 @@ type DriftSpec struct {
 	// It has no effect under the policy report, or if templates is set.
 	// +optional
 	Roll bool `json:"roll,omitempty"`
-	// Templates specifies how reconcile responds to a changed pod template, under every policy. With
-	// pause, it keeps the StatefulSets' rollouts paused, and only reports the change. With roll, it also
-	// deploys the change to one node at a time. Neither value allows a transaction.
+	// Templates specifies how reconcile responds to a changed pod template, under every policy. With pause, it keeps
+	// the StatefulSets' rollouts paused, and only reports the change. With roll, it also deploys the change to one node
+	// at a time. Neither value permits reconcile to send a transaction; only policy does.
 	// +optional
 	Templates TemplatePolicy `json:"templates,omitempty"`
 }
@@ -243,8 +248,8 @@ type TemplatePolicy string
 
 // Template policies.
 const (
-	TemplatesPause TemplatePolicy = "pause"
-	TemplatesRoll  TemplatePolicy = "roll"
+	TemplatesPause TemplatePolicy = "pause" // keep the rollout paused, and only report the change
+	TemplatesRoll  TemplatePolicy = "roll"  // deploy the change to one chain node at a time
 )
 
 // Rolls reports whether the automatic repair restarts the pods to deploy a changed pod template. If Templates is empty,
@@ -253,8 +258,8 @@ func (d DriftSpec) Rolls() bool {
 	return d.Templates == TemplatesRoll || d.Templates == "" && d.Roll && d.Policy != DriftReport
 }
 
-// ClustersSpec lists the member clusters of a network that spans several clusters. Decisions
-// require a majority of them, so a minority may fail.
+// ClustersSpec lists the Kubernetes clusters that a network spans, called member clusters. Each stores a copy of the
+// lock and the state. Decisions require a majority of the clusters, so the network tolerates the failure of a minority.
 //
 // +kubebuilder:validation:XValidation:rule="!has(self.default) || self.default in self.names",message="default must be one of names"
 type ClustersSpec struct {
@@ -265,8 +270,9 @@ type ClustersSpec struct {
 	// +kubebuilder:validation:items:MaxLength=253
 	// +listType=set
 	Names []string `json:"names"`
-	// Default is the member that runs the validators without a cluster in spec.workload.nodes. If it is
-	// set, runs can start in any member. Otherwise they must start in the cluster of the validators.
+	// Default is the member cluster that hosts every validator for which spec.workload.nodes specifies no cluster. If
+	// it is set, operations can start in any member cluster. Otherwise they must start in the cluster of the
+	// validators.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
@@ -301,15 +307,15 @@ type LockSpec struct {
 // +kubebuilder:validation:XValidation:rule="!has(oldSelf.token) || !has(self.token) || self.token >= oldSelf.token",message="fenced: a run with a higher token has changed this network; start a new run"
 // +kubebuilder:validation:XValidation:rule="has(self.stake) || has(self.chain.options) && 'validatorSet' in self.chain.options && self.chain.options['validatorSet'] == 'consensus'",message="set stake.amount, unless the chain option validatorSet is consensus",reason="FieldValueRequired",fieldPath=".stake"
 type ValidatorNetworkSpec struct {
-	// Validators is the validator count for use in manifests. It takes effect when a manifest
-	// changes the value, not when an unchanged manifest is applied again. Runs also write their
-	// count here. A manifest may omit it.
+	// Validators is the validator count for use in manifests. It takes effect when a manifest changes the value, not
+	// when an unchanged manifest is applied again. Rollcall's operations also write their target count here. A manifest
+	// may omit it.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=1000
 	// +optional
 	Validators int32 `json:"validators,omitempty"`
-	// Wanted is the desired validator count that is in effect. kubectl scale, autoscalers and runs
-	// set it. Omit it from manifests.
+	// Wanted is the desired validator count that is in effect. kubectl scale, autoscalers and Rollcall's operations set
+	// it. Omit it from manifests.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=1000
 	// +optional
@@ -322,8 +328,9 @@ type ValidatorNetworkSpec struct {
 	// +listType=set
 	// +optional
 	Retired []string `json:"retired,omitempty"`
-	// Upgrades maps the names of the chain's upgrade plans to images. A waiting run, the watcher
-	// or the reconcile CronJob deploys the image when the chain halts for that plan.
+	// Upgrades maps the names of the chain's upgrade plans to images. When the chain halts for a plan, the image is
+	// deployed by an upgrade operation that waits for that halt, by Rollcall's watcher Deployment, or by the reconcile
+	// CronJob.
 	// +kubebuilder:validation:MaxItems=64
 	// +listType=map
 	// +listMapKey=name
@@ -350,8 +357,8 @@ type ValidatorNetworkSpec struct {
 	// +kubebuilder:validation:XValidation:rule="self.names == oldSelf.names || self.generation > oldSelf.generation",message="changing the list of clusters requires a higher generation"
 	// +optional
 	Clusters *ClustersSpec `json:"clusters,omitempty"`
-	// Token is the fencing token of the run that last changed the spec. Only runs write it; do not
-	// edit it.
+	// Token is the fencing token of the run (execution of an operation) that last changed the spec. Each acquisition of
+	// the lock gets a higher token, and writes with a lower token are rejected. Only runs write it; do not edit it.
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	Token int64 `json:"token,omitempty"`
@@ -373,7 +380,8 @@ type RosterEntry struct {
 	// +kubebuilder:validation:MaxLength=63
 	// +optional
 	Name string `json:"name,omitempty"`
-	// Cluster is the member cluster that runs the validator. It takes precedence over the spec.
+	// Cluster is the member cluster that runs the validator. If the spec names another cluster, Rollcall uses this
+	// value.
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	Cluster string `json:"cluster,omitempty"`
@@ -409,20 +417,22 @@ type RosterEntry struct {
 	// holds only the public key.
 	// +optional
 	RemoteSigner bool `json:"remoteSigner,omitempty"`
-	// KeyMismatch is set while the validator's Secret does not hold its key. It is the consensus address
-	// of the other key, PublicOnly if the private key is missing, or Unusable.
+	// KeyMismatch is set while the validator's Secret does not hold the validator's consensus key. The value is the
+	// consensus address of the key that the Secret holds instead, PublicOnly if the private key is missing, or
+	// Unusable.
 	// +kubebuilder:validation:MaxLength=128
 	// +optional
 	KeyMismatch string `json:"keyMismatch,omitempty"`
-	// Tx is the hash of the last transaction that Rollcall submitted for the validator. It is
-	// cleared once its effect is verified, and remains in the Events.
+	// Tx is the hash of the last transaction that Rollcall submitted for the validator. The field is cleared once the
+	// transaction's effect is verified. The Events still show the hash.
 	// +kubebuilder:validation:MaxLength=128
 	// +optional
 	Tx string `json:"tx,omitempty"`
 	// Transition is the restart, upgrade or key change that is in progress for the validator.
 	// +optional
 	Transition *Transition `json:"transition,omitempty"`
-	// FurtherNodes lists the validator's further nodes that have a transition in progress.
+	// FurtherNodes lists the validator's additional chain nodes (see signsFor in spec.workload.nodes) for which a
+	// restart or a similar change is in progress.
 	// +kubebuilder:validation:MaxItems=1000
 	// +listType=atomic
 	// +optional
@@ -494,7 +504,7 @@ type Operation struct {
 	PodsRestored bool `json:"podsRestored,omitempty"`
 }
 
-// ManifestNumbers is the validator count that a manifest tool last applied.
+// ManifestNumbers is the validator count that a tool such as kubectl apply, Helm or Flux last applied from a manifest.
 type ManifestNumbers struct {
 	// By identifies the tool: its field manager, or the last-applied annotation of kubectl apply.
 	// +kubebuilder:validation:MinLength=1
@@ -507,7 +517,8 @@ type ManifestNumbers struct {
 	Validators int32 `json:"validators"`
 }
 
-// BlockStatus identifies a block, and with it one history of a chain.
+// BlockStatus identifies a block. Its time distinguishes it from the block at the same height after a reset of the
+// chain.
 type BlockStatus struct {
 	// Height of the block.
 	Height int64 `json:"height"`
@@ -533,10 +544,12 @@ type ValidatorNetworkStatus struct {
 	// Height of the chain at which the status was observed.
 	// +optional
 	Height int64 `json:"height,omitempty"`
-	// Block is a block shortly below that height. A chain without it was reset or rolled back.
+	// Block is a block shortly below status.height. If the chain no longer has this block, the chain was reset or
+	// rolled back.
 	// +optional
 	Block *BlockStatus `json:"block,omitempty"`
-	// Wanted is the desired validator count of the last accepted plan.
+	// Wanted is the desired validator count of the last accepted plan. Each operation makes a plan before it changes
+	// anything, and the plan is accepted if it passes the safety checks.
 	// +optional
 	Wanted int32 `json:"wanted,omitempty"`
 	// Retired lists the retired validators of the last accepted plan.
@@ -545,15 +558,15 @@ type ValidatorNetworkStatus struct {
 	// +listType=atomic
 	// +optional
 	Retired []string `json:"retired,omitempty"`
-	// Members are the validators of the last accepted plan, by name. A higher count adds the
-	// next candidates, and a lower count removes the last members.
+	// Members are the validators of the last accepted plan, by name. Raising the count adds the validators that are
+	// next in line to join. Lowering it removes validators from the end of this list.
 	// +kubebuilder:validation:MaxItems=1000
 	// +kubebuilder:validation:items:MaxLength=63
 	// +listType=atomic
 	// +optional
 	Members []string `json:"members,omitempty"`
-	// ProvenRevisions has, for each node's name, the StatefulSet revision with which it last signed, or
-	// synced if it is outside the consensus set.
+	// ProvenRevisions maps each chain node's name to the last StatefulSet revision that is known to work for it: the
+	// node has signed blocks with that revision or, if it is outside the consensus set, has synced with it.
 	// +kubebuilder:validation:MaxProperties=4000
 	// +mapType=atomic
 	// +optional
@@ -570,8 +583,9 @@ type ValidatorNetworkStatus struct {
 	// +listType=atomic
 	// +optional
 	FailedRevisions []string `json:"failedRevisions,omitempty"`
-	// SupersededRevisions are the StatefulSet revisions that a validator has left in a roll without rollback,
-	// newest first. They may not open migrated data, so an upgrade or a recovery prefers any other running revision.
+	// SupersededRevisions are the StatefulSet revisions that a roll with --no-rollback has replaced, newest first. The
+	// newer revision may have migrated the data to a format that these revisions cannot open, so an upgrade or a
+	// recovery prefers any other running revision.
 	// +kubebuilder:validation:MaxItems=32
 	// +kubebuilder:validation:items:MaxLength=253
 	// +listType=atomic
@@ -587,7 +601,8 @@ type ValidatorNetworkStatus struct {
 	// +listType=atomic
 	// +optional
 	Upgrades []UpgradeStatus `json:"upgrades,omitempty"`
-	// TriedImages are the images of future entries of spec.upgrades that a Kubernetes node has pulled and tried.
+	// TriedImages are the images of pending upgrades in spec.upgrades that Rollcall has already tested, by starting a
+	// pod with the image.
 	// +kubebuilder:validation:MaxItems=64
 	// +listType=atomic
 	// +optional
@@ -597,9 +612,9 @@ type ValidatorNetworkStatus struct {
 	// +listType=atomic
 	// +optional
 	Transactions []InFlightTx `json:"transactions,omitempty"`
-	// Manifests lists the counts that manifest tools have applied, newest first. A count that a
-	// manifest only repeats does not change the desired count. The list includes the counts that
-	// Rollcall wrote, because a manifest may since have been updated to match.
+	// Manifests lists the counts that manifest tools have applied, newest first. Rollcall uses the list to recognize a
+	// manifest that is applied again with an unchanged count, which does not change the desired count. The list also
+	// includes the counts that Rollcall itself wrote, because a user may have copied such a count into a manifest.
 	// +kubebuilder:validation:MaxItems=64
 	// +listType=atomic
 	// +optional
@@ -625,8 +640,8 @@ type ValidatorNetworkStatus struct {
 	// +kubebuilder:validation:MaxLength=512
 	// +optional
 	LockHolder string `json:"lockHolder,omitempty"`
-	// Roster lists the managed validators by ordinal. The list is atomic, because tracking the
-	// manager of each field would increase its size by half.
+	// Roster lists the managed validators by ordinal. The list is atomic, because managedFields would otherwise track
+	// each field of each entry, which would increase the size by half.
 	// +kubebuilder:validation:MaxItems=1000
 	// +listType=atomic
 	// +optional
@@ -651,12 +666,14 @@ type ValidatorNetworkStatus struct {
 	// +listMapKey=type
 	// +optional
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
-	// Remedies are the commands and edits in the messages of the conditions and of the stalled transitions.
+	// Remedies are the commands and edits in the messages of the conditions and of the stalled transitions (unfinished
+	// changes of a chain node that need a user's action).
 	// +kubebuilder:validation:MaxItems=32
 	// +listType=atomic
 	// +optional
 	Remedies []Remedy `json:"remedies,omitempty"`
-	// Attempts count the runs that have failed or have not helped, newest first. Reconcile decides by them when to retry.
+	// Attempts count the runs that have failed, or have succeeded without fixing the problem, newest first. Reconcile
+	// uses them to decide when to retry.
 	// +kubebuilder:validation:MaxItems=8
 	// +listType=atomic
 	// +optional
@@ -665,10 +682,14 @@ type ValidatorNetworkStatus struct {
 
 // Condition types of a ValidatorNetwork. They follow the kstatus conventions.
 const (
-	ConditionReady       = "Ready"
+	// ConditionReady is true while the chain produces blocks and the desired validators sign them.
+	ConditionReady = "Ready"
+	// ConditionReconciling is true while an operation is in progress or pending.
 	ConditionReconciling = "Reconciling"
-	ConditionStalled     = "Stalled"
-	ConditionDrifted     = "Drifted"
+	// ConditionStalled is true if an operation or a repair has failed, or cannot continue without a user's action.
+	ConditionStalled = "Stalled"
+	// ConditionDrifted is true while the observed state differs from the desired state.
+	ConditionDrifted = "Drifted"
 	// ConditionOverridden is true while a manifest specifies a count other than the desired count.
 	ConditionOverridden = "Overridden"
 	// ConditionUpgradeUnprepared is true while the chain plans an upgrade that Rollcall cannot

@@ -1,7 +1,7 @@
 package v1alpha1
 
-// NodeSpec replaces the network's name templates for one validator. Omitted fields follow the
-// templates.
+// NodeSpec specifies the workload, RPC endpoint and key of one chain node. For an omitted field, the network's name
+// templates apply, such as spec.chain.rpc and spec.keys.secret.
 //
 // +kubebuilder:validation:XValidation:rule="!has(self.statefulSet) || !has(self.selector)",message="statefulSet and selector are mutually exclusive"
 // +kubebuilder:validation:XValidation:rule="!has(self.publicKey) || !has(self.consensusEntry)",message="publicKey and consensusEntry are mutually exclusive"
@@ -9,19 +9,20 @@ package v1alpha1
 // +kubebuilder:validation:XValidation:rule="!has(self.deployment) && !has(self.pod) || has(self.deployment) != has(self.pod) && !has(self.statefulSet) && !has(self.replica) && !has(self.selector)",message="deployment and pod exclude each other, and statefulSet, replica and selector"
 // +kubebuilder:validation:XValidation:rule="!has(self.replica) || !has(self.selector)",message="replica and selector are mutually exclusive"
 type NodeSpec struct {
-	// Name of the validator: an entry of spec.workload.names, or the name of a pod of the shared
-	// StatefulSet. With signsFor it is any other name.
+	// Name of the validator: an entry of spec.workload.names, or the name of a pod of the shared StatefulSet. An entry
+	// with signsFor describes an additional chain node, and needs a name that no validator has.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	Name string `json:"name"`
-	// Cluster is the member of spec.clusters that runs the node; spec.clusters.default if absent. Once
-	// status.roster has a validator's cluster, only kubectl rollcall handover --to changes it.
+	// Cluster is the member of spec.clusters that runs the node; spec.clusters.default if absent. Once status.roster
+	// records a validator's cluster, editing this field does not move the validator; use kubectl rollcall handover
+	// --to.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	Cluster string `json:"cluster,omitempty"`
-	// StatefulSet is the name of the validator's own StatefulSet. It has one pod, unless further
-	// entries describe the others.
+	// StatefulSet is the name of the validator's own StatefulSet. The StatefulSet must have one pod, unless other
+	// entries of spec.workload.nodes describe its other pods.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
@@ -35,7 +36,7 @@ type NodeSpec struct {
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	Deployment string `json:"deployment,omitempty"`
-	// Pod is the name of a pod that an operator recreates under the same name. Rollcall only restarts it.
+	// Pod is the name of a pod that a Kubernetes operator recreates under the same name. Rollcall only restarts it.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
@@ -51,8 +52,8 @@ type NodeSpec struct {
 	// +kubebuilder:validation:MaxLength=512
 	// +optional
 	RPC string `json:"rpc,omitempty"`
-	// PodPort is the RPC port of the pod, if it differs from the port in the URL. The plugin reaches
-	// the pod on it, through the API server.
+	// PodPort is the RPC port of the pod, if it differs from the port in the URL. The kubectl plugin connects to this
+	// port through the API server.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	// +optional
@@ -72,8 +73,8 @@ type NodeSpec struct {
 	// +kubebuilder:validation:MaxLength=44
 	// +optional
 	PublicKey string `json:"publicKey,omitempty"`
-	// SignsFor makes this entry a further node of the named validator, behind the same remote signer.
-	// No node of that validator may hold the private key.
+	// SignsFor makes this entry an additional, redundant chain node of the named validator. All of that validator's
+	// nodes use the same remote signer. No node of that validator may hold the private key.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	// +optional
@@ -85,6 +86,6 @@ type FurtherNodeStatus struct {
 	// Name of the entry.
 	// +kubebuilder:validation:MaxLength=63
 	Name string `json:"name"`
-	// Transition is the restart, upgrade or resync that is in progress for the node.
+	// Transition is the restart, upgrade or resync (replacement of the chain data) that is in progress for the node.
 	Transition Transition `json:"transition"`
 }

@@ -7,13 +7,13 @@ type ValidatorProfile struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	Name string `json:"name"`
-	// Operator is the address of the operator's account, or its validator address. It is required
-	// only to create a validator whose operator key is not in the cluster. The address of an
-	// existing validator is found on the chain.
+	// Operator is the address of the validator's operator, in account form (cosmos1...) or validator form
+	// (cosmosvaloper1...). It is required only to create a validator whose operator key is not in the cluster. The
+	// address of an existing validator is found on the chain.
 	// +kubebuilder:validation:MaxLength=128
 	// +optional
 	Operator string `json:"operator,omitempty"`
-	// Moniker is the validator's public name. Defaults to name.
+	// Moniker is the validator's public name. Defaults to the field name.
 	// +kubebuilder:validation:MaxLength=70
 	// +optional
 	Moniker string `json:"moniker,omitempty"`
@@ -64,16 +64,16 @@ type TxKind string
 
 // Transaction kinds.
 const (
-	TxStake   TxKind = "stake"
-	TxUnstake TxKind = "unstake"
-	TxUnjail  TxKind = "unjail"
-	TxRotate  TxKind = "rotate"
-	TxFund    TxKind = "fund"
-	TxPropose TxKind = "propose"
-	TxVote    TxKind = "vote"
+	TxStake   TxKind = "stake"   // create a validator, or delegate its stake again
+	TxUnstake TxKind = "unstake" // withdraw a validator's stake
+	TxUnjail  TxKind = "unjail"  // release a validator from jail
+	TxRotate  TxKind = "rotate"  // replace a validator's consensus key
+	TxFund    TxKind = "fund"    // pay a new validator's operator account
+	TxPropose TxKind = "propose" // submit an upgrade proposal
+	TxVote    TxKind = "vote"    // vote on an upgrade proposal
 )
 
-// PreparedTx is an unsigned transaction for an operator key outside the cluster.
+// PreparedTx is an unsigned transaction that a user must sign, because the operator key is kept outside the cluster.
 type PreparedTx struct {
 	// Kind of the transaction.
 	Kind TxKind `json:"kind"`
@@ -89,13 +89,14 @@ type PreparedTx struct {
 	// Sequence that the signature must cover, in decimal digits.
 	// +kubebuilder:validation:MaxLength=20
 	Sequence string `json:"sequence"`
-	// Key is the consensus address that the validator's Secret must hold.
+	// Key is the address of the consensus key that the validator's Secret must hold when the signed transaction is
+	// submitted.
 	// +kubebuilder:validation:MaxLength=128
 	Key string `json:"key"`
 	// Operation that sends the signed transaction.
 	// +kubebuilder:validation:MaxLength=64
 	Operation string `json:"operation"`
-	// Names are the validators that this operation names.
+	// Names are the validator names that were given as arguments to that operation.
 	// +kubebuilder:validation:MaxItems=1000
 	// +kubebuilder:validation:items:MaxLength=63
 	// +listType=atomic
@@ -103,7 +104,7 @@ type PreparedTx struct {
 	Names []string `json:"names,omitempty"`
 	// Validators is the desired count for which the transaction was prepared.
 	Validators int32 `json:"validators"`
-	// SubmittedBy is the UID of the last run that accepted a signature for the transaction.
+	// SubmittedBy is the UID of the last run (execution of an operation) that accepted a signature for the transaction.
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	SubmittedBy string `json:"submittedBy,omitempty"`
@@ -135,13 +136,13 @@ type InFlightTx struct {
 	// +kubebuilder:validation:MaxLength=20
 	// +optional
 	Sequence string `json:"sequence,omitempty"`
-	// Height up to which no block holds the transaction.
+	// Height up to which the transaction is known to be in no block. Only later blocks can include it.
 	// +optional
 	Height int64 `json:"height,omitempty"`
 	// Until is the last height up to which runs wait for the transaction.
 	Until int64 `json:"until"`
-	// Expires is true if until is the transaction's timeout height. Otherwise the transaction stays
-	// valid until its sequence is used.
+	// Expires is true if the field until is also the transaction's timeout height, after which the chain rejects it.
+	// Otherwise the transaction stays valid until its sequence is used.
 	// +optional
 	Expires bool `json:"expires,omitempty"`
 }

@@ -2,14 +2,15 @@ package v1alpha1
 
 // ResyncRequest specifies how a validator's chain data is replaced.
 type ResyncRequest struct {
-	// ID identifies the request. A volume carries out each ID once.
+	// ID identifies the request. The data on a volume is replaced at most once for each ID.
 	// +kubebuilder:validation:MaxLength=64
 	ID string `json:"id"`
 	// Snapshot is the URL of an archive. Without it, the node uses state sync.
 	// +kubebuilder:validation:MaxLength=2048
 	// +optional
 	Snapshot string `json:"snapshot,omitempty"`
-	// From is the validator whose data is copied on a halted chain. Snapshot then has its address.
+	// From names another validator whose data is copied, which is done on a halted chain. Snapshot is then the address
+	// from which that validator's data is downloaded.
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	From string `json:"from,omitempty"`
@@ -20,12 +21,12 @@ type ResyncRequest struct {
 	// KeepOld is true when the previous data stays on the volume after the new data works.
 	// +optional
 	KeepOld bool `json:"keepOld,omitempty"`
-	// DeleteFirst is true when the previous data may be deleted before the new data works, if the
-	// volume cannot hold both.
+	// DeleteFirst is true if the user permits deleting the previous data before the new data is known to work. That is
+	// done only if the volume is too small for both.
 	// +optional
 	DeleteFirst bool `json:"deleteFirst,omitempty"`
-	// Home is the home directory of a node that does not run rollcall-node. A Job then replaces the
-	// data while the pod is stopped.
+	// Home is the home directory of a node that does not run rollcall-node, Rollcall's wrapper around the chain's
+	// binary. A Job then replaces the data while the pod is stopped.
 	// +kubebuilder:validation:MaxLength=512
 	// +optional
 	Home string `json:"home,omitempty"`
@@ -33,7 +34,8 @@ type ResyncRequest struct {
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	RunAsUser *int64 `json:"runAsUser,omitempty"`
-	// KubernetesNode has the hostPath with the data. It is set unless the pod template names it.
+	// KubernetesNode is the Kubernetes node on which that Job must run, because the data is in a hostPath volume there.
+	// It is empty if the pod template already selects a single Kubernetes node.
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	KubernetesNode string `json:"kubernetesNode,omitempty"`
@@ -43,7 +45,8 @@ type ResyncRequest struct {
 	// Revertible is true while the new data is in place, and the node can return to the previous data.
 	// +optional
 	Revertible bool `json:"revertible,omitempty"`
-	// Conclusion is Revert once the run returns to the previous data, and Discard while a Job deletes it.
+	// Conclusion is what happens to the previous data at the end. It is Revert once Rollcall has begun to restore the
+	// previous data, and Discard while a Job deletes the previous data.
 	// +kubebuilder:validation:Enum=Revert;Discard
 	// +optional
 	Conclusion string `json:"conclusion,omitempty"`

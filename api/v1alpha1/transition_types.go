@@ -18,12 +18,13 @@ const (
 	TransitionHandover TransitionKind = "Handover"
 	// TransitionResync replaces the chain data. It becomes a Restart once the node is synced.
 	TransitionResync TransitionKind = "Resync"
-	// TransitionRecover replaces the pod together with all others, on a halted chain.
+	// TransitionRecover replaces the pod as part of restarting all validators of a halted chain together.
 	TransitionRecover TransitionKind = "Recover"
 )
 
-// Transition is a change of one validator that has started and is not proven yet. It is recorded
-// before the first effect, and holds what any later run needs to complete or revert the change.
+// Transition is a change of one chain node, such as a restart, that has started and is not yet verified to work.
+// Rollcall records it before it changes anything. It holds what a later operation needs to complete or revert the
+// change after an interruption.
 type Transition struct {
 	// Kind of the change.
 	Kind TransitionKind `json:"kind"`
@@ -34,8 +35,9 @@ type Transition struct {
 	// Height. It is absent when unknown.
 	// +optional
 	JailHeight int64 `json:"jailHeight,omitempty"`
-	// Dependents are the validators that reach the chain only through the follower that is restarted.
-	// They must sign again, and JailHeight is the earliest of theirs.
+	// Dependents is set if the restarted node is not a validator but, for example, a sentry. It lists the validators
+	// that reach the chain only through that node. They must sign again after the restart, and JailHeight is the
+	// earliest height at which any of them would be jailed.
 	// +kubebuilder:validation:MaxItems=1000
 	// +kubebuilder:validation:items:MaxLength=63
 	// +listType=atomic
@@ -71,7 +73,8 @@ type Transition struct {
 	// RemoteSigner is true when a remote signer holds ToKey.
 	// +optional
 	RemoteSigner bool `json:"remoteSigner,omitempty"`
-	// Side is "in" or "out" for a handover between two networks.
+	// Side is set if a handover moves the key between two networks: "in" in the network that receives the key, and
+	// "out" in the network that gives it up.
 	// +kubebuilder:validation:Enum=in;out
 	// +optional
 	Side string `json:"side,omitempty"`
@@ -83,9 +86,9 @@ type Transition struct {
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	FromCluster string `json:"fromCluster,omitempty"`
-	// MinSigningHeight is the height above which the new signer of a handover may sign. It is
-	// absent until the previous signer is proven to have stopped. In a resync it is the height to
-	// which the signing state is raised.
+	// MinSigningHeight is the height above which the new signer of a handover may sign. It is absent until the previous
+	// signer is proven to have stopped. In a resync it is the height to which the last signed height in
+	// priv_validator_state.json is raised.
 	// +optional
 	MinSigningHeight int64 `json:"minSigningHeight,omitempty"`
 	// Image is the node image that a recovery writes into the pod template.
@@ -98,7 +101,7 @@ type Transition struct {
 	// Before describes the node before the change.
 	// +optional
 	Before *Baseline `json:"before,omitempty"`
-	// TrialSeconds is how long the new pod must stay ready before the restart is proven.
+	// TrialSeconds is how long the new pod must stay ready before the restart counts as successful.
 	// +optional
 	TrialSeconds int32 `json:"trialSeconds,omitempty"`
 	// Stalled is the reason why Rollcall cannot continue, with the action that a user must take.

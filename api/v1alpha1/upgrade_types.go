@@ -13,8 +13,8 @@ type UpgradeSpec struct {
 	// +kubebuilder:validation:Pattern=`^\S*$`
 	// +optional
 	Image string `json:"image,omitempty"`
-	// HaltHeight makes this an upgrade without a vote: Rollcall restarts the nodes with this
-	// halt-height, and deploys the image when they stop there. The image executes that block first.
+	// HaltHeight makes this an upgrade without a vote: Rollcall restarts the nodes with this halt-height, and deploys
+	// the image when they stop there. The block at that height is the first block that the new image executes.
 	// +kubebuilder:validation:Minimum=1
 	// +optional
 	HaltHeight int64 `json:"haltHeight,omitempty"`
@@ -35,19 +35,20 @@ type UpgradeStatus struct {
 	// chain must also report it as applied, unless Skipped is true.
 	// +optional
 	Applied bool `json:"applied,omitempty"`
-	// Skipped is true if the chain has continued its history without applying the plan.
+	// Skipped is true if the chain has continued past Height without applying the plan.
 	// +optional
 	Skipped bool `json:"skipped,omitempty"`
 	// Unvoted is true for an upgrade at a halt height, of which the chain keeps no record.
 	// +optional
 	Unvoted bool `json:"unvoted,omitempty"`
-	// Deferred names the nodes whose member cluster has not responded since the upgrade started.
+	// Deferred names the nodes that are not upgraded yet, because their Kubernetes cluster has not responded since the
+	// upgrade started.
 	// +kubebuilder:validation:MaxItems=2000
 	// +kubebuilder:validation:items:MaxLength=63
 	// +listType=atomic
 	// +optional
 	Deferred []string `json:"deferred,omitempty"`
-	// PreviousImages ran before Height, and cannot run above it.
+	// PreviousImages are the images that ran before Height. They cannot execute later blocks.
 	// +kubebuilder:validation:MaxItems=1000
 	// +kubebuilder:validation:items:MaxLength=512
 	// +listType=atomic

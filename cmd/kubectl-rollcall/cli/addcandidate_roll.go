@@ -44,11 +44,12 @@ func (o *globalOptions) rollForCandidates(cmd *cobra.Command, flags candidateFla
 }
 
 // followWatcherRoll follows the roll that the watcher starts after the edit, and returns its result. followed is false if there is no such
-// roll: the watcher is optional, and it never starts a roll that would pause the chain.
-func (ordinal *globalOptions) followWatcherRoll(cmd *cobra.Command, t *target, lockToken int64, lockWait time.Duration) (followed bool, _ error) {
+// roll: the watcher is optional, and it never starts a roll that would pause the chain. followed is also false if a roll outside Argo has
+// not succeeded in time, or has left a pod outdated.
+func (o *globalOptions) followWatcherRoll(cmd *cobra.Command, t *target, lockToken int64, lockWait time.Duration) (followed bool, _ error) {
 	ctx, out := cmd.Context(), cmd.OutOrStdout()
 	fmt.Fprintf(out, "spec.drift lets reconcile deploy the pod template; waiting up to %s for its roll\n", watcherRollTimeout)
-	findWorkflow := func(name string) (runs.FoundRun, error) { return ordinal.findRun(cmd, "workflow/"+name) }
+	findWorkflow := func(name string) (runs.FoundRun, error) { return o.findRun(cmd, "workflow/"+name) }
 	var workflow *runs.FoundRun
 	var recordedRoll *v1alpha1.Operation
 	readStatus := func() {
@@ -87,8 +88,9 @@ func (ordinal *globalOptions) followWatcherRoll(cmd *cobra.Command, t *target, l
 // findWatcherRollWorkflow returns the Argo Workflow of a roll that the watcher has submitted after the lock was held with lockToken. It
 // returns nil if there is no such Workflow.
 func findWatcherRollWorkflow(networkName string, lockToken int64, findWorkflow func(string) (runs.FoundRun, error)) *runs.FoundRun {
-	// The watcher names its Workflow after the lock's latest token. That token is usually lockToken, but can be lockToken+1: the watcher
-	// cannot check whether a plugin process still holds the lock, so it may have used up a token by trying to acquire the lock.
+	// The watcher names its Workflow after the lock's latest token. That token is usually lockToken, but it can be lockToken+1. The watcher
+	// cannot check whether a plugin process is still alive, so it may have tried to acquire the lock, and such an attempt can consume a
+	// token.
 	for _, tokenInName := range []int64{lockToken, lockToken + 1} {
 		if run, err := findWorkflow(runs.RepairWorkflowName(networkName, tokenInName)); err == nil && run.Operation == operation.Roll {
 			return &run

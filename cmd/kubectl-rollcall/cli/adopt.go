@@ -184,7 +184,7 @@ func (f *adoptFlags) parse() (err error) {
 	return nil
 }
 
-// maxOperatorKeyFile is far above the size of a mnemonic in any encoding.
+// maxOperatorKeyFile is the size limit of a key file, in bytes. It is far above the size of a mnemonic in any encoding.
 const maxOperatorKeyFile = 64 << 10
 
 func readOperatorKey(path string) (keys.Secret, error) {

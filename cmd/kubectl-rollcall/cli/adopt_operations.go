@@ -11,8 +11,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// footnote is a note below the table that adopt prints of the operations that each chain node supports. A footnote has one piece of advice
-// (fix), and the reasons why chain nodes need that advice.
+// footnote is a note below the table in which the command adopt shows which operations each chain node supports. A footnote has one piece
+// of advice (fix), and the reasons why chain nodes need that advice.
 type footnote struct {
 	fix     remedy.Advice
 	reasons []finding
@@ -48,8 +48,8 @@ func writeSupportedOperations(w io.Writer, caller remedy.Caller, nodes []adopt.N
 			continue
 		}
 		fmt.Fprint(table, node.Name)
-		for _, verdict := range []capability.Prediction{supported.Roll, supported.Upgrade, supported.Resync} {
-			fmt.Fprintf(table, "\t%s%s", verdict.Support, notes.addReason(verdict.Reason, verdict.Advice))
+		for _, prediction := range []capability.Prediction{supported.Roll, supported.Upgrade, supported.Resync} {
+			fmt.Fprintf(table, "\t%s%s", prediction.Support, notes.addReason(prediction.Reason, prediction.Advice))
 		}
 		if supported.ResyncByJob {
 			fmt.Fprint(table, notes.addReason("without rollcall-node, a Job restores the data from an archive",

@@ -34,7 +34,8 @@ func writeAdoption(w io.Writer, caller remedy.Caller, proposal *adopt.Proposal, 
 	for _, node := range proposal.Nodes {
 		name := node.Name + optionalColumn(spec.Clusters != nil, node.Cluster)
 		fmt.Fprintf(table, "%s\t%s\t%s\t%.8s\t%s\t%s\t%d\t%s\t%s\n",
-			name, node.Role, node.Workload, node.Address, cmp.Or(node.KeyLocation, "-"), node.State, node.Power, cmp.Or(node.Operator, "-"), describeAbilities(node))
+			name, node.Role, node.Workload, node.Address, cmp.Or(node.KeyLocation, "-"),
+			node.State, node.Power, cmp.Or(node.Operator, "-"), describeAbilities(node))
 	}
 	if err := table.Flush(); err != nil {
 		return err

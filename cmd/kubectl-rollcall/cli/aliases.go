@@ -42,13 +42,13 @@ func addAliases(cmd *cobra.Command, op operation.Operation) {
 // operation declares, and returns the resulting positional arguments.
 func normalizeImageArg(cmd *cobra.Command, op operation.Operation, args []string) ([]string, error) {
 	flag := cmd.Flags().Lookup(operation.ParamImage)
-	switch positional := op.Command.Argument == operation.ParamImage; {
+	switch declaredAsArg := op.Command.Argument == operation.ParamImage; {
 	case flag == nil:
 	case flag.Changed && len(args) > 0:
 		return nil, fault.New(fault.Config, "the image is specified twice").WithAdvice("omit --image or the argument")
-	case flag.Changed && positional:
+	case flag.Changed && declaredAsArg:
 		return []string{flag.Value.String()}, nil
-	case len(args) > 0 && !positional:
+	case len(args) > 0 && !declaredAsArg:
 		// The user may have typed a validator's name, as other commands expect here. Such a name would be a valid image name too, so require a
 		// registry or a tag.
 		if !strings.ContainsAny(args[0], ":/") {

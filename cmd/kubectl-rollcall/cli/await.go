@@ -23,7 +23,7 @@ const (
 // true if the status showed the success first. A failure in the status does not end the wait, because the Argo or Job controller may still
 // retry the run.
 func (t *target) awaitRun(
-	ctx context.Context, runner runs.Runner, watch runs.FollowOptions, logs *logStreamer, dryRun bool,
+	ctx context.Context, runner runs.Runner, followOptions runs.FollowOptions, logs *logStreamer, dryRun bool,
 ) (outcome runs.Outcome, succeededEarly bool, err error) {
 	run := t.run
 	followCtx, stop := context.WithCancel(ctx)
@@ -35,7 +35,7 @@ func (t *target) awaitRun(
 			stop()
 		})
 	}
-	outcome, err = runner.Follow(followCtx, run, watch)
+	outcome, err = runner.Follow(followCtx, run, followOptions)
 	stop()
 	statusPoller.Wait()
 	if succeededEarly {

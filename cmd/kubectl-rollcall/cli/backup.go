@@ -82,7 +82,8 @@ func (o *globalOptions) restoreCommand() *cobra.Command {
 			session.Common.DryRun = dryRun
 			config := restorestate.Config{Common: session.Common, From: location, IdentityFile: identityFile, LockWait: lockWait}
 			var differences strings.Builder
-			stepResult, err := restorestate.Restore(cmd.Context(), session, config, io.MultiWriter(&differences, output.progressWriter(cmd)), func() (bool, error) {
+			differencesWriter := io.MultiWriter(&differences, output.progressWriter(cmd))
+			stepResult, err := restorestate.Restore(cmd.Context(), session, config, differencesWriter, func() (bool, error) {
 				if yes {
 					return true, nil
 				}

@@ -44,14 +44,16 @@ func Command() *cobra.Command {
 
 	operations := append(o.operationCommands(), o.reinstateCommand())
 	o.completeValidatorArgs(operations)
-	addGroup(root, "inspect", "Inspect a network:", o.statusCommand(), o.historyCommand(), o.followCommand(), o.planCommand(), o.verifyCommand(), o.boardCommand())
+	addGroup(root, "inspect", "Inspect a network:",
+		o.statusCommand(), o.historyCommand(), o.followCommand(), o.planCommand(), o.verifyCommand(), o.boardCommand())
 	addGroup(root, "operate", "Change a network:", append(operations, o.addCandidateCommand(), o.txCommand())...)
 	for _, cmd := range operations {
 		if slices.Contains([]string{operation.Recover, operation.Resync, operation.Unjail}, cmd.Name()) {
 			cmd.GroupID = "recover"
 		}
 	}
-	addGroup(root, "recover", "Troubleshoot and recover:", o.doctorCommand(), o.lockCommand(), o.forceUnlockCommand(), o.backupCommand(), o.restoreCommand(), o.forgetChainCommand())
+	addGroup(root, "recover", "Troubleshoot and recover:",
+		o.doctorCommand(), o.lockCommand(), o.forceUnlockCommand(), o.backupCommand(), o.restoreCommand(), o.forgetChainCommand())
 	addGroup(root, "create", "Create or adopt a network:", o.adoptCommand(), o.newCommand(), o.clustersCommand(), o.rbacCommand(), o.profileCommand())
 	addGroup(root, "other", "Other commands:", versionCommand())
 	root.SetHelpCommandGroupID("other")

@@ -116,7 +116,7 @@ func (o *globalOptions) nodeNames(includeFollowers bool) suggestionLister {
 		}
 		order, err := workload.New(session.Clients, validatorNetwork).Layout(cmd.Context())
 		if err != nil {
-			order = roster.LayoutOf(validatorNetwork) // this order is wrong only if the StatefulSet's ordinals start above 0, which is acceptable here
+			order = roster.LayoutOf(validatorNetwork) // assumes that the StatefulSet's ordinals start at 0, which is good enough for suggestions
 		}
 		desired := network.TargetCount(validatorNetwork, network.CountInputs{RunningValidators: validatorNetwork.Status.Validators})
 		ordinals, _ := order.ValidatorsForCount(int(desired)) // if the spec has too few names, complete those that it has

@@ -86,8 +86,8 @@ URLs and text that resembles a key are redacted. Names and addresses remain.`,
 func otherMemberClusters(s *step.Session) []string {
 	clusters, _ := s.Clients.MemberClusters() // the error only means that there are no other clusters
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(clusters)), func(name string) bool {
-		unrelated := s.Network != nil && (s.Network.Spec.Clusters == nil || !slices.Contains(s.Network.Spec.Clusters.Names, name))
-		return unrelated || name == s.Clients.Cluster
+		notInNetwork := s.Network != nil && (s.Network.Spec.Clusters == nil || !slices.Contains(s.Network.Spec.Clusters.Names, name))
+		return notInNetwork || name == s.Clients.Cluster
 	})
 }
 

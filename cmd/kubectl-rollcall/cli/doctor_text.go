@@ -49,7 +49,8 @@ func (r doctorResult) writeText(w io.Writer) error {
 	return err
 }
 
-// findingsWith selects the checks that have one of the given results. It returns their names, and their messages and advice by name.
+// findingsWith selects the checks that have one of the given results. It returns the checks' names, and a map from each name to that
+// check's messages and advice.
 func (r doctorResult) findingsWith(results []doctor.Result) (names []string, findings map[string][]finding) {
 	findings = map[string][]finding{}
 	for _, c := range r.Checks {

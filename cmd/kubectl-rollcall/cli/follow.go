@@ -57,8 +57,8 @@ func followLogs(ctx context.Context, s *step.Session, caller remedy.Caller, sele
 	return f
 }
 
-// awaitLockRelease waits until the log of a successful run is printed up to its last step, which releases the network's lock. That line
-// arrives about a second before the log stream ends.
+// awaitLockRelease waits until the log of a successful run is printed up to its last step, which releases the network's lock. The line that
+// reports the release arrives about a second before the log stream ends.
 func (f *logStreamer) awaitLockRelease() {
 	f.markRunEnded()
 	timeout := time.After(drainTimeout)
@@ -183,7 +183,8 @@ func printImageTest(progress *steplog.Progress, image string, pod corev1.PodSpec
 		for _, preferredNodes := range term.Preference.MatchFields {
 			if !slices.Contains(preferredNodes.Values, pod.NodeName) {
 				progress.Warn(runs.TryImageTemplate, fmt.Sprintf(
-					"node %s did not accept the trial pod: its validators will pull %s only at the upgrade height", strings.Join(preferredNodes.Values, ", "), image))
+					"node %s did not accept the trial pod: its validators will pull %s only at the upgrade height",
+					strings.Join(preferredNodes.Values, ", "), image))
 			}
 		}
 	}

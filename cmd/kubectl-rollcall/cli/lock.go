@@ -78,14 +78,15 @@ func lockHeldError(summary string, state lock.HolderState) error {
 		cause += fmt.Sprintf(", reason %q", reason)
 	}
 	return fault.New(fault.LockBusy, "%s", summary).Because("%s", cause).WithAdvice("to wait: %s\nonly if that run is stuck: %s",
-		remedy.AwaitLock().ForNetwork(state.Info.Namespace, state.Info.Name), remedy.ForceUnlock(state.Info.ID).ForNetwork(state.Info.Namespace, state.Info.Name))
+		remedy.AwaitLock().ForNetwork(state.Info.Namespace, state.Info.Name),
+		remedy.ForceUnlock(state.Info.ID).ForNetwork(state.Info.Namespace, state.Info.Name))
 }
 
 // errorIfLockHeld returns a lockHeldError if a run holds the network's lock. It returns nil if the lock is free or cannot be read.
 func errorIfLockHeld(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork, summary string) error {
 	networkLock, err := s.NewReadOnlyLock(n)
 	if err != nil {
-		return nil //nolint:nilerr // the caller has the run's own error
+		return nil //nolint:nilerr // the caller then reports the run's own error
 	}
 	if state, err := networkLock.InspectHolder(ctx); err == nil && state.IsBusy() {
 		return lockHeldError(summary, state)

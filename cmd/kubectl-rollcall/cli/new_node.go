@@ -66,7 +66,8 @@ belong to the chain, and that the nodes agree.`,
   %s
   %s   # fund each account with its stake and fees
   %s   # stakes the validators when their nodes are synced
-`, plan.CountNoun(flags.Validators, "validator"), flags.ChainID, remedy.Kubectl("apply -f FILE"), printAccounts, remedy.Scale(flags.Validators).InNamespace(flags.Name))))
+`, plan.CountNoun(flags.Validators, "validator"), flags.ChainID,
+				remedy.Kubectl("apply -f FILE"), printAccounts, remedy.Scale(flags.Validators).InNamespace(flags.Name))))
 			if len(flags.ValidatorDetails.OperatorAddresses) > 0 {
 				fmt.Fprintf(cmd.ErrOrStderr(), "  %s   # prints each transaction that scale prepares, and how to sign and submit it\n",
 					caller.Line(remedy.ShowOnlyTx().InNamespace(flags.Name)))

@@ -22,7 +22,8 @@ func addOperatorFlags(cmd *cobra.Command, operators *devnet.ValidatorDetails) {
 		"comma-separated account address of each validator's operator; the cluster then gets no operator key, and transactions are signed offline")
 	flags.StringArrayVar(&operators.Monikers, "moniker", nil, "public name of a validator; repeat the flag for each validator")
 	flags.StringVar(&operators.Rate, "commission-rate", "", "commission rate, from 0 to 1; defaults to the profile's rate, or 0.1")
-	flags.StringVar(&operators.MaxRate, "commission-max-rate", "", "maximum commission rate, which can never be changed; defaults to the profile's rate, or 0.2")
+	flags.StringVar(&operators.MaxRate, "commission-max-rate", "",
+		"maximum commission rate, which can never be changed; defaults to the profile's rate, or 0.2")
 	flags.StringVar(&operators.MaxChangeRate, "commission-max-change-rate", "",
 		"maximum daily change of the rate, which can never be changed; defaults to the profile's rate, or 0.01")
 }

@@ -58,11 +58,11 @@ func (m *manifestFlags) checkFirstReconcile(ctx context.Context, clients *kube.C
 // stakedValidatorCount estimates from the ValidatorNetwork's status how many validators are staked. That is normally the count that the last
 // scaling operation aimed for. If the status shows that the operation did not reach that count, the result is the number of bonded validators.
 func stakedValidatorCount(n *v1alpha1.ValidatorNetwork) int32 {
-	accepted := cmp.Or(n.Status.Wanted, n.Spec.Validators)
-	if status := n.Status; status.Bonded > 0 && (status.Bonded > accepted || status.Bonded+status.Jailed < accepted) {
+	lastTarget := cmp.Or(n.Status.Wanted, n.Spec.Validators)
+	if status := n.Status; status.Bonded > 0 && (status.Bonded > lastTarget || status.Bonded+status.Jailed < lastTarget) {
 		return status.Bonded
 	}
-	return accepted
+	return lastTarget
 }
 
 // lacksDriftRepair reports whether the namespace is known to have neither the reconcile CronJob nor the watcher Deployment.

@@ -25,8 +25,8 @@ func (o *globalOptions) operationCommands() (commands []*cobra.Command) {
 	return commands
 }
 
-// operationCommand returns the command that a group of operations shares. Its flags come from the last operation,
-// which has the parameters of all the others.
+// operationCommand returns the command that a group of operations shares. Its flags come from the last element of operations, whose
+// parameters include those of all the other elements.
 func (o *globalOptions) operationCommand(operations []operation.Operation) *cobra.Command {
 	op := operations[len(operations)-1]
 	cmd := &cobra.Command{

@@ -103,8 +103,8 @@ func (t *target) reasonCannotPlanLocally(ctx context.Context) string {
 	return ""
 }
 
-// missingPermission describes a permission that the user lacks for planning, or returns an empty string. If ignoreUnreachable is true, it also
-// returns an empty string for an unreachable cluster. The plan itself then decides whether the operation needs that cluster.
+// missingPermission describes a permission that the user lacks for planning, or returns an empty string. If ignoreUnreachable is true, it
+// also returns an empty string for an unreachable cluster. Planning then determines whether the operation needs that cluster.
 func missingPermission(ctx context.Context, clients *kube.Clients, ignoreUnreachable bool) string {
 	ns := clients.Namespace
 	for _, access := range []authorizationv1.ResourceAttributes{

@@ -40,7 +40,8 @@ with these options would fail.`,
 				}
 				c.useProfile(p)
 			}
-			if c.columnTitle == "" || node == "" {
+			hasProfile := c.columnTitle != ""
+			if !hasProfile || node == "" {
 				if err := o.fillFromNetwork(cmd, &c); err != nil {
 					return err
 				}
@@ -56,7 +57,7 @@ with these options would fail.`,
 // profileComparison compares the configured options of a chain with what a chain node reports. The configured options come from a profile or
 // from the ValidatorNetwork.
 type profileComparison struct {
-	columnTitle        string // the heading of the column with the configured values
+	columnTitle        string // the heading of the column with the configured values; empty until they are set
 	options            map[string]string
 	profileDescription cosmos.ExpectedProperties // the binary, key algorithms and commit timeout from the profile
 	node               chain.Endpoint
@@ -89,7 +90,7 @@ func (o *globalOptions) fillFromNetwork(cmd *cobra.Command, c *profileComparison
 		return fault.New(fault.Config, "profile check supports only the cosmos adapter, but network %s uses %s",
 			validatorNetwork.Name, validatorNetwork.Spec.Chain.Adapter)
 	}
-	if c.columnTitle == "" {
+	if c.columnTitle == "" { // the user has named no profile
 		c.columnTitle, c.options = "NETWORK", validatorNetwork.Spec.Chain.Options
 	}
 	if c.node != "" {

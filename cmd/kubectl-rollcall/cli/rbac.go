@@ -39,8 +39,8 @@ needs the same objects, and --apply covers all of them.`,
 				return err
 			}
 			order, err := workload.NewAllowingUnreadable(session.Clients, validatorNetwork).Layout(cmd.Context())
-			// Continue if the StatefulSet does not exist yet (a fault.Config error other than Forbidden). Its ordinals are then assumed to
-			// start at 0.
+			// A fault.Config error other than Forbidden means that the StatefulSet does not exist yet. Continue in that case, and assume
+			// that its ordinals start at 0.
 			if err != nil && (!fault.HasCode(err, fault.Config) || apierrors.IsForbidden(err)) {
 				return err
 			}

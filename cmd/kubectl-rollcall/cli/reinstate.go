@@ -72,31 +72,31 @@ func (r *reinstatement) computeEdit(ctx context.Context, n *v1alpha1.ValidatorNe
 	if err != nil {
 		return network.MembershipEdit{}, err
 	}
-	request, err := network.ReinstateEdit(n, order, r.names)
+	edit, err := network.ReinstateEdit(n, order, r.names)
 	if err != nil {
 		return network.MembershipEdit{}, err
 	}
 	r.network = n
-	r.session.Common.Wanted = step.ValidatorCount(request.Wanted)
-	r.argumentValue = strconv.Itoa(int(request.Wanted))
-	r.description = fmt.Sprintf("reinstate %s: %s to %d", strings.Join(r.names, ", "), operation.ScaleUp, request.Wanted)
-	return request, nil
+	r.session.Common.Wanted = step.ValidatorCount(edit.Wanted)
+	r.argumentValue = strconv.Itoa(int(edit.Wanted))
+	r.description = fmt.Sprintf("reinstate %s: %s to %d", strings.Join(r.names, ", "), operation.ScaleUp, edit.Wanted)
+	return edit, nil
 }
 
-// preview prints the plan that would follow from the edit of the spec, and returns an error if that plan is refused. The plan must be computed
-// in this process, because a dry run in the cluster would not see the unsaved edit. If the user lacks the permissions for that, preview fails
-// when planRequired is true, and otherwise only prints a notice.
+// preview prints the plan that would follow from the edit of the spec, and returns an error if that plan is refused. The plan must be
+// computed in this process, because a dry run in the cluster would not see the unsaved edit. If the plan cannot be computed here, for
+// example for lack of permission, preview fails when planRequired is true, and otherwise only prints a notice.
 func (r *reinstatement) preview(cmd *cobra.Command, planRequired bool) error {
 	ctx := cmd.Context()
 	n, err := r.session.Store.Get(ctx)
 	if err != nil {
 		return err
 	}
-	request, err := r.computeEdit(ctx, n)
+	edit, err := r.computeEdit(ctx, n)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "%s; spec.retired becomes [%s]\n", r.description, strings.Join(request.Retired, ", "))
+	fmt.Fprintf(cmd.OutOrStdout(), "%s; spec.retired becomes [%s]\n", r.description, strings.Join(edit.Retired, ", "))
 	if reason := r.reasonCannotPlanLocally(ctx); reason != "" {
 		if planRequired {
 			return fault.New(fault.Config, "cannot compute the plan").Because("%s", reason).
@@ -106,7 +106,7 @@ func (r *reinstatement) preview(cmd *cobra.Command, planRequired bool) error {
 		return nil
 	}
 	dryRunSession := *r.session // a copy, because planLocally switches the session to dry-run mode
-	dryRunSession.DryRunEdit = request.Apply
+	dryRunSession.DryRunEdit = edit.Apply
 	local := target{session: &dryRunSession, network: n}
 	err = local.planLocally(ctx, callerFromFlags(cmd), cmd.OutOrStdout())
 	r.results = local.results

@@ -70,16 +70,17 @@ type failureDetails struct {
 
 // printFailure prints the error of a command that plans or submits a run, if the output format is JSON or YAML.
 func printFailure(cmd *cobra.Command, w io.Writer, err error) error {
-	var format *outputFlag
+	var output *outputFlag
 	if flag := cmd.Flag("output"); flag != nil {
-		format, _ = flag.Value.(*outputFlag)
+		output, _ = flag.Value.(*outputFlag)
 	}
-	if format == nil || format.submittedRun == nil || !format.isStructured() {
+	if output == nil || output.submittedRun == nil || !output.isStructured() {
 		return nil
 	}
 	code, caller := fault.CodeOf(err), callerFromFlags(cmd)
-	details := failureDetails{ExitCode: code, Reason: code.String(), Run: runResult{format.submittedRun.Kind, format.submittedRun.Namespace, format.submittedRun.Name, format.submittedRun.UID}}
+	run := output.submittedRun
+	details := failureDetails{ExitCode: code, Reason: code.String(), Run: runResult{run.Kind, run.Namespace, run.Name, run.UID}}
 	details.Message, details.Cause, details.Next = fault.Describe(err).RenderParts(caller)
 	details.Remedies = orEmpty(caller.Remedies(details.Reason, fault.Message(err)))
-	return format.encode(w, failedResult{details})
+	return output.encode(w, failedResult{details})
 }

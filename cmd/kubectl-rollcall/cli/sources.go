@@ -38,9 +38,9 @@ func (t *target) checkSources(cmd *cobra.Command, values operation.Values) (*sec
 	return urlInSecret, err
 }
 
-// submitWithSecretURL stores the snapshot URL in the Secret, and submits the operation with only a reference to that entry. The URL stays in
-// the Secret unless the operation is known to have succeeded, because Rollcall's drift repair may need the URL to finish an interrupted
-// resync.
+// submitWithSecretURL stores the snapshot URL in the Secret, and submits the operation with only the Secret's data key in place of the URL.
+// The URL stays in the Secret unless the operation is known to have succeeded, because Rollcall's drift repair may need the URL to finish
+// an interrupted resync.
 func (t *target) submitWithSecretURL(cmd *cobra.Command, flags runnerFlags, values operation.Values, snapshotURL *secretURL) error {
 	if err := snapshotURL.store(cmd.Context()); err != nil {
 		return err

@@ -46,8 +46,8 @@ func (t *target) prepareSecretURL(ctx context.Context, address string) (*secretU
 	if err != nil {
 		return nil, err
 	}
-	running, err := nodepod.ReadNodeContainer(ctx, clients, order.PodName(ordinal))
-	if err != nil && !fault.HasCode(err, fault.Config) { // the pod may be missing
+	runningContainer, err := nodepod.ReadNodeContainer(ctx, clients, order.PodName(ordinal))
+	if err != nil && !fault.HasCode(err, fault.Config) { // fault.Config is tolerated, because the pod need not exist
 		return nil, err
 	}
 	// The data key ends in a random suffix. A hash of the URL would let anyone who sees the key test guesses of the password.
@@ -56,7 +56,7 @@ func (t *target) prepareSecretURL(ctx context.Context, address string) (*secretU
 		prefix = fmt.Sprintf("%sFOLLOWER%d_", nodepod.SnapshotPrefix, i)
 	}
 	snapshotURL := &secretURL{clients, prefix + strings.ToUpper(rand.String(8)), address}
-	for _, container := range []corev1.Container{running, workload.TemplateNodeContainer(statefulSet)} {
+	for _, container := range []corev1.Container{runningContainer, workload.TemplateNodeContainer(statefulSet)} {
 		if nodepod.UsesWrapper(container) && !nodepod.MayHaveEnvVar(container, snapshotURL.dataKey) {
 			return nil, fault.New(fault.Config, "container %s of %s does not load Secret %s", container.Name, t.argumentValue, nodepod.SnapshotSecret)
 		}
@@ -65,7 +65,7 @@ func (t *target) prepareSecretURL(ctx context.Context, address string) (*secretU
 	if err != nil && !apierrors.IsNotFound(err) {
 		return nil, kube.WrapAPIError(err, "get", "secrets", clients.Namespace, nodepod.SnapshotSecret)
 	}
-	for entry, value := range secret.Data { // reuse the key of the same URL, so that a repeated command continues its resync
+	for entry, value := range secret.Data { // reuse the key of the same URL, so that a repeated command continues the same resync
 		if strings.HasPrefix(entry, prefix) && string(value) == address {
 			snapshotURL.dataKey = entry
 		}

@@ -49,7 +49,7 @@ type statusView struct {
 	censusErr error
 	// fallbackView is used if there is no census. It is the view of Rollcall's web dashboard, which is based on recent blocks.
 	fallbackView board.View
-	// diagnosis is the source of Diagnosis.
+	// diagnosis is the full diagnosis, which the text output uses. The exported field Diagnosis is its summary for JSON and YAML.
 	diagnosis *census.Diagnosis
 	caller    remedy.Caller
 	wide      bool // adds columns to the text

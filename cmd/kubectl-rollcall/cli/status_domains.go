@@ -27,8 +27,9 @@ func (view statusView) powerDistributions() []domains.Distribution {
 	if view.census == nil {
 		return nil
 	}
-	// The distribution is based on the signatures of the last commits. Omit it if those signatures are outdated, which is the case if the
-	// current signers are unknown, or if the chain has only just halted.
+	// The distribution is based on the signatures of the last commits. Omit it if those signatures no longer show who is signing. That is
+	// the case if the current signers are unknown, or if the halt is so recent that the health evaluation reports it but the census (the
+	// observed state) does not yet.
 	if health := view.verdict(); !health.SignersKnown || health.State == verdict.Halted && !view.census.IsHalted() {
 		return nil
 	}

@@ -56,12 +56,13 @@ func (view statusView) readFailures(ctx context.Context, explainer *workload.Exp
 	return failures
 }
 
-// describeJailRisk is for a chain node with a transition, which is an unfinished change such as a restart. It returns the text that says
-// whether the validator is jailed, or at which height it will be jailed for missing blocks. The text is empty if neither applies.
+// describeJailRisk returns text that states whether a validator is jailed, or at which height it will be jailed for missing blocks. The
+// text is empty if neither applies. The chain node with the given ordinal must have a transition (an unfinished change, such as a restart),
+// which records that height.
 func describeJailRisk(n *v1alpha1.ValidatorNetwork, ordinal int) remedy.Advice {
 	entry, jailHeight := network.RosterEntryOf(n, ordinal), network.TransitionOf(n, ordinal).JailHeight
 	switch {
-	case entry == nil && jailHeight > n.Status.Height: // the chain node is not a validator, but validators depend on it, as on a sentry
+	case entry == nil && jailHeight > n.Status.Height: // a non-validator node, such as a sentry, on which validators depend
 		return remedy.New("; %s is jailed at height %d unless it signs",
 			strings.Join(network.TransitionOf(n, ordinal).Dependents, " or "), jailHeight)
 	case entry == nil:

@@ -28,7 +28,9 @@ func (view statusView) liveFollowers() (followers []liveFollower) {
 		return nil
 	}
 	for _, node := range observed.Followers() {
-		follower := liveFollower{Name: observed.NodeStates.Layout.Name(node.Ordinal), Cluster: observed.NodeStates.Layout.Cluster(node.Ordinal), Health: observed.Health(node)}
+		layout := observed.NodeStates.Layout
+		follower := liveFollower{Name: layout.Name(node.Ordinal), Cluster: layout.Cluster(node.Ordinal), Health: observed.Health(node)}
+		// On a halted chain, a failed follower can appear healthy, because it has the latest block. Only the diagnosis detects its failure.
 		if follower.Health.State != census.Down && view.diagnosis != nil && slices.Contains(view.diagnosis.FailedFollowers, follower.Name) {
 			follower.Health = census.Verdict{
 				State:   census.Down,

@@ -89,10 +89,10 @@ func (view statusView) withLiveValues() statusView {
 		view.Diagnosis = &haltCause{diagnosis.Cause, diagnosis.Message, view.caller.Render(diagnosis.FullAdvice())}
 		view.Remedies = append(view.Remedies, view.caller.Remedies(string(diagnosis.Cause), diagnosis.FullAdvice())...)
 	}
-	headline := view.dashboardView()
-	observed, evaluation := view.census, headline.Verdict
+	dashboard := view.dashboardView()
+	observed, evaluation := view.census, dashboard.Verdict
 	view.Verdict = &verdictSummary{
-		State: evaluation.State, Reason: evaluation.Reason, Message: headline.Headline + ". " + headline.Detail,
+		State: evaluation.State, Reason: evaluation.Reason, Message: dashboard.Headline + ". " + dashboard.Detail,
 		Expected: evaluation.ExpectedSignerCount(), Signing: evaluation.Count(verdict.Signing), FaultsTolerated: evaluation.TolerableFailures,
 	}
 	if observed == nil {
@@ -119,7 +119,8 @@ func (view statusView) withLiveValues() statusView {
 	return view
 }
 
-// omitCredentials removes the credentials from the snapshot URL of an unfinished resync.
+// omitCredentials removes the credentials from the snapshot URL of an unfinished resync (a replacement of a node's chain data). If the
+// resync copies another validator's data (Resync.From), Snapshot is that validator's address and stays unchanged.
 func omitCredentials(t *v1alpha1.Transition) {
 	if t != nil && t.Resync != nil && t.Resync.From == "" {
 		t.Resync.Snapshot = chain.WithoutCredentials(t.Resync.Snapshot)

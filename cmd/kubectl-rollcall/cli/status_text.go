@@ -60,7 +60,8 @@ func (view statusView) signersUnknown() bool {
 	return view.census != nil && !view.verdict().SignersKnown
 }
 
-// writeText prints the status for a terminal. Every value that is not live is marked as recorded.
+// writeText prints the status for a terminal. Values that come from the stored status, and not from the census, are marked with the word
+// "recorded".
 func (view statusView) writeText(w io.Writer) error {
 	n := view.liveNetwork()
 	heightText := fmt.Sprintf("at height %d", n.Status.Height)
@@ -105,8 +106,8 @@ func (view statusView) writeText(w io.Writer) error {
 	return view.writeDomains(w)
 }
 
-// describeStatusAge says how old the stored status is. The time of the last write to the status, taken from managedFields, gives a lower bound
-// for that age.
+// describeStatusAge describes how old the stored status is. The time of the last write to the status, taken from managedFields, gives a
+// lower bound for that age.
 func (view statusView) describeStatusAge() string {
 	if view.Network.Status.Height == 0 {
 		return "with no recorded status yet"
@@ -125,11 +126,11 @@ func (view statusView) describeStatusAge() string {
 }
 
 func (view statusView) writeValidatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
-	status, f := n.Status, network.CountInputs{RunningValidators: n.Status.Validators}
+	status, countInputs := n.Status, network.CountInputs{RunningValidators: n.Status.Validators}
 	if view.Lock != nil {
-		f.LockToken = view.Lock.Token
+		countInputs.LockToken = view.Lock.Token
 	}
-	desired := network.ResolveDesiredCount(n, f)
+	desired := network.ResolveDesiredCount(n, countInputs)
 	counts := fmt.Sprintf("%d desired", desired.Count)
 	if status.Height > 0 {
 		signing := fmt.Sprint(status.Signing)
@@ -176,7 +177,8 @@ func (view statusView) writeValidatorRows(w io.Writer, n *v1alpha1.ValidatorNetw
 }
 
 // writeAdviceRow prints the advice for a chain node's problem. It prints nothing for a chain node with a transition (an unfinished change,
-// such as a restart), because the transition's own row has the advice. The exception is a lost Kubernetes node or an overdue pod.
+// such as a restart), because the transition's own row has the advice. The advice for a lost Kubernetes node or an overdue pod is printed
+// even during a transition.
 func (view statusView) writeAdviceRow(ordinal int, problem census.Finding, row func(label, text string)) {
 	isPodLost := problem.Reason == census.ReasonNodeLost || problem.Reason == census.ReasonPodOverdue
 	if !problem.FullAdvice().IsEmpty() && (isPodLost || network.TransitionOf(view.Network, ordinal) == nil) {

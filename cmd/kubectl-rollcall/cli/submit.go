@@ -24,15 +24,15 @@ func (t *target) submit(cmd *cobra.Command, flags runnerFlags, values operation.
 	}
 	t.run = run
 	fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", run, t.description)
-	watch := runs.FollowOptions{StartTimeout: workflowStartTimeout, DeleteIfNotStarted: true}
+	followOptions := runs.FollowOptions{StartTimeout: workflowStartTimeout, DeleteIfNotStarted: true}
 	if flags.wait || isDryRun(values) {
-		return t.followRun(cmd, runner, watch, isDryRun(values))
+		return t.followRun(cmd, runner, followOptions, isDryRun(values))
 	}
 	// Wait for a controller even with --wait=false. Otherwise the Workflow could start much later, when a controller
 	// appears.
 	if workflows, ok := runner.(*runs.Workflows); ok {
-		watch.OnWaiting = func(reason string) { fmt.Fprintln(cmd.ErrOrStderr(), "waiting:", reason) }
-		if err := workflows.AwaitStart(cmd.Context(), run, watch); err != nil {
+		followOptions.OnWaiting = func(reason string) { fmt.Fprintln(cmd.ErrOrStderr(), "waiting:", reason) }
+		if err := workflows.AwaitStart(cmd.Context(), run, followOptions); err != nil {
 			return err
 		}
 	}
@@ -41,11 +41,12 @@ func (t *target) submit(cmd *cobra.Command, flags runnerFlags, values operation.
 }
 
 // followRun prints the progress of the target's run until it ends, and returns its error.
-func (t *target) followRun(cmd *cobra.Command, runner runs.Runner, watch runs.FollowOptions, dryRun bool) error {
+func (t *target) followRun(cmd *cobra.Command, runner runs.Runner, followOptions runs.FollowOptions, dryRun bool) error {
 	ctx, out, run := cmd.Context(), cmd.OutOrStdout(), t.run
 	logs := followLogs(ctx, t.session, callerFromFlags(cmd), run.PodSelector(), out, cmd.ErrOrStderr())
-	watch.OnWaiting = logs.printWaitReason
-	outcome, succeededEarly, err := t.awaitRun(ctx, runner, watch, logs, dryRun)
+	followOptions.OnWaiting = logs.printWaitReason
+	// succeededEarly means that the ValidatorNetwork's status has recorded the success before the Workflow or Job has ended.
+	outcome, succeededEarly, err := t.awaitRun(ctx, runner, followOptions, logs, dryRun)
 	if succeededEarly {
 		logs.awaitLockRelease()
 	}
@@ -63,7 +64,8 @@ func (t *target) followRun(cmd *cobra.Command, runner runs.Runner, watch runs.Fo
 		}
 		outcome = outcome.CorrectedByStatus(n, string(t.session.Common.Operation))
 	}
-	if !outcome.Succeeded && outcome.IsLockBusy() { // replace the step's message, which lists every field of the lock in one line
+	// If the lock was busy, the run's own error lists every field of the lock in one long line. Prefer a shorter error.
+	if !outcome.Succeeded && outcome.IsLockBusy() {
 		if err := errorIfLockHeld(ctx, t.session, t.network, run.String()+" could not acquire the lock; nothing was changed"); err != nil {
 			return err
 		}

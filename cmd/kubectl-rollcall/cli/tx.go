@@ -107,7 +107,8 @@ func showPreparedTx(out, errOut io.Writer, caller remedy.Caller, n *v1alpha1.Val
 }
 
 func printSigningCommands(w io.Writer, caller remedy.Caller, n *v1alpha1.ValidatorNetwork, name string, prepared *v1alpha1.PreparedTx) {
-	show, submit := caller.Line(remedy.ShowTx(name).ForNetwork(n.Namespace, n.Name)), caller.Line(remedy.SubmitTx("signed.json").ForNetwork(n.Namespace, n.Name))
+	show := caller.Line(remedy.ShowTx(name).ForNetwork(n.Namespace, n.Name))
+	submit := caller.Line(remedy.SubmitTx("signed.json").ForNetwork(n.Namespace, n.Name))
 	commands := cosmos.SigningCommands(n.Spec.Chain.ChainID, network.ToUnsignedTx(prepared))
 	fmt.Fprintf(w, `
 This is the %[1]s transaction of %[2]s. Account %[3]s must sign it.

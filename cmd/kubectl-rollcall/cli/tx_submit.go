@@ -52,7 +52,10 @@ command reads standard input.
 		prepared, name := entry.Prepared, roster.LayoutOf(validatorNetwork).Name(int(entry.Ordinal))
 		op := operation.Get(prepared.Operation)
 		session.Common.Operation = op.Name
-		t := &target{session: session, network: validatorNetwork, argumentName: op.Command.Argument, argumentValue: network.SubmitParameters(prepared)[op.Command.Argument]}
+		t := &target{
+			session: session, network: validatorNetwork,
+			argumentName: op.Command.Argument, argumentValue: network.SubmitParameters(prepared)[op.Command.Argument],
+		}
 		t.description = op.Headline(int(prepared.Validators)) + " with the signed " + string(prepared.Kind) + " transaction of " + name
 		values := flags.values()
 		values[operation.ParamSignedTx] = step.SignedTx{Validator: name, JSON: string(file.JSON())}.String()

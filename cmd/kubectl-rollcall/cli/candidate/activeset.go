@@ -45,7 +45,9 @@ func (p *Plan) checkActiveSetHasRoom(ctx context.Context) error {
 				return fault.New(fault.CodeOf(err), "%s could not be staked: %w", name, err)
 			}
 		}
-		pendingPower[name] = power // the operator address may be unknown, and matters only for breaking ties, so the name is used
+		// EarlierJoins normally has operator addresses as keys, but this address may be unknown. The name can stand in for it, because the
+		// key only breaks ties between validators with equal power.
+		pendingPower[name] = power
 	}
 	return nil
 }

@@ -55,15 +55,15 @@ type Plan struct {
 	AlreadyStaked roster.Ordinals
 	// LockToken is the fencing token of the network's lock while Apply held it. Each acquisition of the lock gets a higher token.
 	LockToken int64
-	// Validators are the candidates with their keys. Each plan generates different keys until Apply has stored them, so
-	// never show an address before that.
+	// Validators are the candidates with their keys. Until Apply has stored the keys, every new plan generates different keys. Do not show
+	// their addresses to the user before Apply, because funds that are sent there would be lost.
 	Validators []genesis.Validator
 
 	session *step.Session
 	request Request
 	adapter *cosmos.Adapter
-	// network, order (which maps the validators' ordinals to their names) and workloads already include the planned edits. session.Network is
-	// the unedited object.
+	// The fields network, order and workloads already include the planned edits, whereas session.Network is the unedited object. order maps
+	// the validators' ordinals to their names.
 	network   *v1alpha1.ValidatorNetwork
 	order     roster.Layout
 	workloads *workload.NodeStates
@@ -80,7 +80,7 @@ func Make(ctx context.Context, s *step.Session, r Request) (*Plan, error) {
 	return newPlanAtMinHeight(ctx, s, r, 0)
 }
 
-// newPlanAtMinHeight is like NewPlan, but reads account balances at minHeight or later.
+// newPlanAtMinHeight is like Make, but reads account balances at minHeight or later.
 func newPlanAtMinHeight(ctx context.Context, s *step.Session, r Request, minHeight int64) (*Plan, error) {
 	adapter, ok := s.Adapter.(*cosmos.Adapter)
 	if !ok || adapters.IsStakeless(s.Network.Spec.Chain) {
@@ -116,8 +116,8 @@ func (p *Plan) NeedsScaleUp() bool {
 // addManualTask adds a task that the user must do.
 func (p *Plan) addManualTask(task remedy.Advice) { p.Remaining = append(p.Remaining, task) }
 
-// Apply takes the lock, plans again, and applies the new plan. It fails if the new plan has a change that is not in
-// p, the plan that the user has confirmed.
+// Apply takes the lock, plans again, and applies the new plan. p is the plan that the user has confirmed, so Apply fails if the new plan
+// has a change that p lacks.
 func (p *Plan) Apply(ctx context.Context, lockWait time.Duration) (applied *Plan, err error) {
 	err = p.session.WithLock(ctx, lockWait, func(ctx context.Context) error {
 		minHeight, err := p.session.AwaitTransactions(ctx, v1alpha1.TxFund)

@@ -24,7 +24,8 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/makegenesis"
 )
 
-// Annotation of a Secret names the candidate for which add-candidate generated it. A repeated command continues with those keys.
+// Annotation is the key of an annotation on the Secrets that add-candidate creates. Its value is the name of the new validator. A repeated
+// command recognizes the Secret by this annotation, and reuses its keys.
 const Annotation = roster.CandidateAnnotation
 
 // planKeys loads or generates the keys of each candidate, which is a new validator that a later scale-up will stake. Validators are identified
@@ -90,7 +91,7 @@ func (p *Plan) planKeysOf(ctx context.Context, ordinal int) (v genesis.Validator
 // storedKeys returns the data of the Secret that an earlier add-candidate has created for a candidate, or nil if there is no such Secret. It
 // returns an error if the validator already has keys from another source.
 func (p *Plan) storedKeys(ctx context.Context, ordinal int) (data map[string][]byte, _ error) {
-	name, title := p.order.Name(ordinal), p.order.DisplayName(ordinal)
+	name, displayName := p.order.Name(ordinal), p.order.DisplayName(ordinal)
 	secret, found, err := p.readSecret(ctx, ordinal, p.order.SecretName(ordinal))
 	recorded := network.RosterEntryOf(p.network, ordinal)
 	ownSecret := name + "-keys"
@@ -98,24 +99,25 @@ func (p *Plan) storedKeys(ctx context.Context, ordinal int) (data map[string][]b
 	case err != nil:
 		return nil, err
 	case recorded != nil && chain.Status(recorded.State) == chain.Moved:
-		return nil, fault.New(fault.Config, "%s already exists, and its key has moved to another network", title).
+		return nil, fault.New(fault.Config, "%s already exists, and its key has moved to another network", displayName).
 			WithAdvice("choose another name")
 	case found && secret.Annotations[Annotation] == name:
 		return secret.Data, nil
 	case recorded != nil && chain.Status(recorded.State).IsStaked():
-		return nil, fault.New(fault.Config, "%s already exists, and is staked", title).
+		return nil, fault.New(fault.Config, "%s already exists, and is staked", displayName).
 			WithAdvice("choose another name; if that validator does not work, find the cause with: %s", remedy.Doctor())
 	case found && p.holdsKey(secret, ordinal):
-		return nil, fault.New(fault.Config, "%s already has keys, in Secret %s", title, secret.Name).
+		return nil, fault.New(fault.Config, "%s already has keys, in Secret %s", displayName, secret.Name).
 			WithAdvice("choose another name; a scale-up can stake that validator without this command")
 	case p.order.PublicKey(ordinal) != nil, workload.IsReady(p.workloads.ByOrdinal[ordinal].Pod):
-		return nil, fault.New(fault.Config, "%s already has a key, which is in no Secret", title).WithAdvice("choose another name")
+		return nil, fault.New(fault.Config, "%s already has a key, which is in no Secret", displayName).WithAdvice("choose another name")
 	case !found:
 		return nil, nil
 	case secret.Name == ownSecret || p.network.Spec.Workload.Template != "":
-		// With a template, the candidate cannot get its own Secret, because the CRD then forbids spec.workload.nodes.
+		// The candidate cannot be given another Secret. Either this Secret is already its own, or spec.workload.template is set. The CRD
+		// then forbids spec.workload.nodes, where another Secret would be specified.
 		return nil, fault.New(fault.Config,
-			"Secret %s exists without the keys of %s, and Rollcall never changes a Secret", secret.Name, title).
+			"Secret %s exists without the keys of %s, and Rollcall never changes a Secret", secret.Name, displayName).
 			WithAdvice("add the entry %s yourself, or delete the Secret if nothing uses it", p.order.ConsensusKeyEntry(ordinal))
 	default: // the other validators share that Secret, so give the candidate its own Secret
 		p.useSecret(name, ownSecret)
@@ -147,7 +149,8 @@ func (p *Plan) planOperatorSecret(ctx context.Context, ordinal int, operatorEntr
 	case found && secret.Data[operatorEntry] == nil: // do not fall back to the validator's own Secret, where a pod could read the operator key
 		return nil, fault.New(fault.Config,
 			"Secret %s exists without the operator key of %s, and Rollcall never changes a Secret", name, p.order.DisplayName(ordinal)).
-			WithAdvice("%s, and %s", remedy.SupplyOperatorKey.WithText("create an account with the chain's binary, store its mnemonic as entry %s of that Secret", operatorEntry),
+			WithAdvice("%s, and %s",
+				remedy.SupplyOperatorKey.WithText("create an account with the chain's binary, store its mnemonic as entry %s of that Secret", operatorEntry),
 				remedy.RunCommandAgain)
 	case found:
 		return secret.Data[operatorEntry], nil
@@ -187,15 +190,15 @@ func (p *Plan) checkOperatorIsUnused(ctx context.Context, v genesis.Validator) e
 	sharedWithOtherCandidate := slices.ContainsFunc(p.Validators, func(other genesis.Validator) bool {
 		return v.Operator != "" && other.Operator == v.Operator
 	})
-	title := p.order.DisplayName(v.Ordinal)
+	displayName := p.order.DisplayName(v.Ordinal)
 	switch {
 	case err != nil:
 		return err
 	case record.Foreign || sharedWithOtherCandidate:
-		return fault.New(fault.Config, "the operator of %s already belongs to a validator with another consensus key", title).
+		return fault.New(fault.Config, "the operator of %s already belongs to a validator with another consensus key", displayName).
 			WithAdvice("restore that key in Secret %s, or give each validator its own operator key", p.order.SecretName(v.Ordinal))
 	case record.Status != chain.Unstaked:
-		return fault.New(fault.Config, "%s already exists on the chain, with the status %s", title, record.Status).WithAdvice("choose another name")
+		return fault.New(fault.Config, "%s already exists on the chain, with the status %s", displayName, record.Status).WithAdvice("choose another name")
 	}
 	return nil
 }

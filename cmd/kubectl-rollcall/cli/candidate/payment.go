@@ -24,8 +24,8 @@ import (
 // planPayment plans one transaction that funds the operator accounts of the candidates (new validators that are not staked yet). It skips the
 // accounts that already have enough funds.
 func (p *Plan) planPayment(ctx context.Context) (err error) {
-	// If all requested validators are staked, nothing needs funding. Do not query the chain, which may be halted until their keys are mounted
-	// again.
+	// If all requested validators are staked, nothing needs funding. Do not query the chain in that case: the user is repeating the command
+	// to restore reverted key mounts, and the chain may be halted until they are restored.
 	if len(p.AlreadyStaked) == len(p.Validators) {
 		return nil
 	}
@@ -34,7 +34,7 @@ func (p *Plan) planPayment(ctx context.Context) (err error) {
 		return err
 	}
 	for _, v := range p.Validators {
-		if p.AlreadyStaked.Has(v.Ordinal) { // a staked validator's balance is low only because it has staked an earlier payment
+		if p.AlreadyStaked.Has(v.Ordinal) { // its balance may be low, but only because it has staked the earlier payment
 			continue
 		}
 		if v.Account == "" { // with spec.keys.offline, the cluster has no operator key

@@ -132,8 +132,8 @@ func (p *Plan) mountCandidateKeys(pod *corev1.PodSpec) (volume *corev1.Volume) {
 		if slices.Contains(workload.SecretsOf(*pod), p.order.SecretName(v.Ordinal)) {
 			continue
 		}
-		// Use the nearest earlier validator that has key mounts as the model. The directly preceding validator may have none, because applying
-		// the original manifest removes the mounts that add-candidate has added.
+		// Copy the key mounts of the nearest earlier validator that has any (the model). The directly preceding validator may have none,
+		// because applying the original manifest removes the mounts that add-candidate has added.
 		volume = nil
 		for model := v.Ordinal - 1; volume == nil && model >= p.order.FirstOrdinal(); model-- {
 			volume = extendProjectedVolume(pod, p.keyMountOf(model), p.keyMountOf(v.Ordinal))
@@ -170,13 +170,14 @@ func (p *Plan) planRoll(ctx context.Context, template *corev1.PodTemplateSpec) e
 			hasOtherChanges = hasOtherChanges || node.IsOutdated
 			continue
 		}
-		running, err := workload.RevisionTemplate(ctx, p.session.ClientsOf(ordinal), node.PodRevision)
+		runningTemplate, err := workload.RevisionTemplate(ctx, p.session.ClientsOf(ordinal), node.PodRevision)
 		if err != nil {
 			return err
 		}
-		needsRoll = needsRoll || len(p.unmountedSecrets(&running.Spec)) > 0
-		p.mountCandidateKeys(&running.Spec)
-		hasOtherChanges = hasOtherChanges || node.IsOutdated && !equality.Semantic.DeepEqual(&running, template)
+		needsRoll = needsRoll || len(p.unmountedSecrets(&runningTemplate.Spec)) > 0
+		// Add the key mounts to this copy, so that any remaining difference from the new template is an unrelated change.
+		p.mountCandidateKeys(&runningTemplate.Spec)
+		hasOtherChanges = hasOtherChanges || node.IsOutdated && !equality.Semantic.DeepEqual(&runningTemplate, template)
 	}
 	p.Roll = needsRoll && !hasOtherChanges
 	if needsRoll && hasOtherChanges {

@@ -17,8 +17,8 @@ type keyMount struct {
 	entries []string
 }
 
-// extendProjectedVolume adds the target validator's files to a projected volume. It copies the sources of the model validator, and replaces
-// the pod name in their paths. It returns the volume, or nil if no volume has this form.
+// extendProjectedVolume adds the target validator's files to a projected volume. It copies the model validator's entries in the volume's
+// list of sources, and replaces the pod name in their paths. It returns the volume, or nil if no volume has this form.
 func extendProjectedVolume(pod *corev1.PodSpec, model, target keyMount) *corev1.Volume {
 	for i := range pod.Volumes {
 		volume := pod.Volumes[i].Projected

@@ -33,10 +33,10 @@ func (p *Plan) planRole(ctx context.Context) error {
 // customized Role, and never updates an existing RoleBinding.
 func (p *Plan) planRoleIn(ctx context.Context, cluster string) error {
 	clients, grant := p.session.Clients.ForCluster(cluster), rbac.NetworkGrant(p.network, p.order)
-	title := "Role " + grant.Role.Name + kube.ClusterSuffix(cluster)
-	change := "update " + title
-	editInSource := remedy.New("replace its rules with those of: %s", remedy.PrintRBAC())
-	askAdministrator := remedy.New("ask an administrator of the namespace to update %s: %s", title, remedy.ApplyRBAC())
+	roleDescription := "Role " + grant.Role.Name + kube.ClusterSuffix(cluster)
+	change := "update " + roleDescription
+	manifestEditAdvice := remedy.New("replace its rules with those of: %s", remedy.PrintRBAC())
+	askAdministrator := remedy.New("ask an administrator of the namespace to update %s: %s", roleDescription, remedy.ApplyRBAC())
 
 	role, err := clients.Kube.RbacV1().Roles(clients.Namespace).Get(ctx, grant.Role.Name, metav1.GetOptions{})
 	switch {
@@ -55,13 +55,13 @@ func (p *Plan) planRoleIn(ctx context.Context, cluster string) error {
 			return nil
 		}
 		grant.Role.Rules = slices.Concat(role.Rules, added)
-		change = fmt.Sprintf("add to the customized %s: %s", title, describeRules(added))
-		editInSource = remedy.New("add these permissions: %s", describeRules(added))
+		change = fmt.Sprintf("add to the customized %s: %s", roleDescription, describeRules(added))
+		manifestEditAdvice = remedy.New("add these permissions: %s", describeRules(added))
 		askAdministrator = remedy.New("ask an administrator of the namespace to %s", change)
 	}
 	if tool := managingTool(role); tool != "" {
 		p.addManualTask(remedy.New("once the ValidatorNetwork is edited, in the source from which %s applies %s, %s",
-			tool, title, editInSource))
+			tool, roleDescription, manifestEditAdvice))
 		return nil
 	}
 	switch _, err := clients.Kube.RbacV1().RoleBindings(clients.Namespace).Get(ctx, grant.Binding.Name, metav1.GetOptions{}); {
@@ -83,8 +83,9 @@ func (p *Plan) planRoleIn(ctx context.Context, cluster string) error {
 	return nil
 }
 
-// areGeneratedRules reports whether a Role's rules are as Rollcall generated them, and not customized. Generated rules equal those for the
-// stored network, or equal the planned rules except that they list fewer resource names.
+// areGeneratedRules reports whether a Role's rules are as Rollcall generated them, and not customized. That is true in two cases: the rules
+// equal those that Rollcall generates for the unedited ValidatorNetwork, or they equal the planned rules except that their lists of
+// resource names end earlier.
 func (p *Plan) areGeneratedRules(rules []rbacv1.PolicyRule, planned rbac.Grant) bool {
 	stored := rbac.NetworkGrant(p.session.Network, roster.LayoutOf(p.session.Network).WithFirstOrdinal(p.order.FirstOrdinal()))
 	hasFewerNames := func(rule, plannedRule rbacv1.PolicyRule) bool {
@@ -96,8 +97,8 @@ func (p *Plan) areGeneratedRules(rules []rbacv1.PolicyRule, planned rbac.Grant) 
 	return equality.Semantic.DeepEqual(rules, stored.Role.Rules) || slices.EqualFunc(rules, planned.Role.Rules, hasFewerNames)
 }
 
-// validatorsNeedingAccess returns the validators that a customized Role may not cover yet: the candidates, and the validators that a scale-up
-// would add before them and that are not in the ValidatorNetwork's status.
+// validatorsNeedingAccess returns the validators that a customized Role might not cover yet. These are the candidates, and any other
+// validators that the same scale-up would add for the first time (they are not in the ValidatorNetwork's status).
 func (p *Plan) validatorsNeedingAccess() roster.Ordinals {
 	isInStatus := func(ordinal int) bool { return network.RosterEntryOf(p.network, ordinal) != nil }
 	return p.candidateOrdinals().Union(slices.DeleteFunc(p.validatorsAfterScaleUp(), isInStatus))

@@ -49,7 +49,8 @@ func (p *Plan) planNames(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	// Start at the desired count, because a lower count would advise the user to scale down.
+	// Find the lowest count that includes every candidate. Start at the current desired count, because the user is advised to scale to
+	// p.Count, and that must never be a scale-down.
 	p.Count = int(network.TargetCount(p.network, network.CountInputs{}))
 	for len(p.candidateOrdinals().Without(p.validatorsAfterScaleUp())) > 0 {
 		if p.Count >= maxValidators {
@@ -101,7 +102,7 @@ func (p *Plan) candidateOrdinals() (all roster.Ordinals) {
 	return all
 }
 
-// validatorsAfterScaleUp returns the validators that the network has after a scale-up to p.ValidatorCount.
+// validatorsAfterScaleUp returns the validators that the network has after a scale-up to p.Count.
 func (p *Plan) validatorsAfterScaleUp() roster.Ordinals {
 	all, _ := p.order.ValidatorsForCount(p.Count) // if the spec has too few names, the result has all of those names
 	return all

@@ -31,8 +31,8 @@ func (e *examination) checkAdmission(ctx context.Context) {
 	}
 	e.dryRunPods(ctx, check, Failed, e.plannedPods)
 
-	// Helper pods pull an image in advance, or restore a chain node's data in a Job. Their rejection is only a warning: an operation continues
-	// without pulling in advance, and most operations need no such Job.
+	// Helper pods pull an image in advance, or restore a chain node's data in a Job. Their rejection is only a warning, because an
+	// operation can continue without the early pull, and most operations restore no data.
 	const helperCheck = "helper pods"
 	if helpers, err := e.helperPods(ctx); apierrors.IsForbidden(err) {
 		e.report(helperCheck, Unknown, "not checked: %v", err)

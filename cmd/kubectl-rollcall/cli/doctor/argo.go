@@ -24,8 +24,8 @@ func argoResource(name string) schema.GroupVersionResource {
 	return wfv1.SchemeGroupVersion.WithResource(name)
 }
 
-// checkArgo checks the WorkflowTemplates and the Argo controller. It also records in users which image each template runs.
-func (e *examination) checkArgo(ctx context.Context, users imageUsers) {
+// checkArgo checks the WorkflowTemplates and the Argo controller. It also records in templatesByImage which image each template runs.
+func (e *examination) checkArgo(ctx context.Context, templatesByImage imageUsers) {
 	const check, asJobs = "workflow templates", "so operations run as Jobs (docs/guides/without-argo.md)"
 	ns := e.session.Clients.Namespace
 	// Check for the resource and not only for the API group, because Argo CD serves the same group.
@@ -64,7 +64,7 @@ func (e *examination) checkArgo(ctx context.Context, users imageUsers) {
 		}
 		for _, template := range workflowTemplate.Spec.Templates {
 			if template.ContainerSet != nil {
-				users.add("WorkflowTemplate "+name, template.ContainerSet.GetContainers())
+				templatesByImage.add("WorkflowTemplate "+name, template.ContainerSet.GetContainers())
 			}
 		}
 	}

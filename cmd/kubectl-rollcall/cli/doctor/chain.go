@@ -38,7 +38,7 @@ func (e *examination) checkChainNodes(ctx context.Context) {
 	for i := range n.Status.Roster {
 		n.Status.Roster[i].Signing = false // makes the census query every chain node, and not only a sample of the signing ones
 	}
-	taker, err := live.Taker(ctx, e.session, n)
+	collector, err := live.Taker(ctx, e.session, n)
 	switch {
 	case errors.Is(err, live.ErrInsideOnly):
 		e.reportWithFix(consensusCheck, Unknown, e.pluginCommand(remedy.Verify()), "%v", err)
@@ -51,13 +51,13 @@ func (e *examination) checkChainNodes(ctx context.Context) {
 		e.checkChainHalt(ctx, nil, err)
 		return
 	}
-	observed, err := taker.TakeCensus(ctx, census.Options{})
+	observed, err := collector.TakeCensus(ctx, census.Options{})
 	if err != nil {
-		e.checkEachChainNode(ctx, taker, err)
+		e.checkEachChainNode(ctx, collector, err)
 		e.checkChainHalt(ctx, nil, err)
 		return
 	}
-	taker.CompareAppHashes(ctx, observed)
+	collector.CompareAppHashes(ctx, observed)
 	var problems []string
 	syncedCount := 0
 	fix := remedy.New("start the missing pods; their workloads show the cause: %s", e.kubectlCommand("describe statefulsets,deployments"))
@@ -69,7 +69,7 @@ func (e *examination) checkChainNodes(ctx context.Context) {
 		case isSynced:
 			syncedCount++
 		case node.NodeErr != nil:
-			problems = append(problems, e.describeNodeError(taker, node.Ordinal, node.NodeErr))
+			problems = append(problems, e.describeNodeError(collector, node.Ordinal, node.NodeErr))
 			fix = e.chainNodeAdvice()
 		case node.Pod == nil:
 			problems = append(problems, e.order.PodName(node.Ordinal)+" "+reason)
@@ -84,40 +84,40 @@ func (e *examination) checkChainNodes(ctx context.Context) {
 	e.checks = append(e.checks, Consensus(e.network, observed, e.desiredOrdinals()))
 	e.checkReadyPodDisks(ctx, observed)
 	e.checkChainHalt(ctx, observed, nil)
-	taker.ReadZones(ctx, observed)
+	collector.ReadZones(ctx, observed)
 	e.checkFailureDomains(observed.Placement())
 }
 
-// checkEachChainNode queries and reports the chain nodes one by one, to explain why the census has failed with the error cause.
-func (e *examination) checkEachChainNode(ctx context.Context, taker *census.Collector, cause error) {
-	nodes, errs := taker.QueryNodeStatus(ctx, e.desiredOrdinals())
+// checkEachChainNode queries and reports the chain nodes one by one, to explain why the census has failed with censusErr.
+func (e *examination) checkEachChainNode(ctx context.Context, collector *census.Collector, censusErr error) {
+	nodes, errs := collector.QueryNodeStatus(ctx, e.desiredOrdinals())
 	var problems []string
 	for _, ordinal := range slices.Sorted(maps.Keys(errs)) {
 		if apierrors.IsForbidden(errs[ordinal]) {
 			e.report(nodesCheck, Unknown, "you do not have permission to use pods/proxy")
 			return
 		}
-		problems = append(problems, e.describeNodeError(taker, ordinal, errs[ordinal]))
+		problems = append(problems, e.describeNodeError(collector, ordinal, errs[ordinal]))
 	}
 	fix := e.chainNodeAdvice()
 	forgetChainAdvice := remedy.New("if the nodes are meant to run a new chain: %s", e.pluginCommand(remedy.ForgetChain()))
-	if len(nodes) == 0 && errors.As(cause, new(*chain.WrongChainError)) {
+	if len(nodes) == 0 && errors.As(censusErr, new(*chain.WrongChainError)) {
 		fix = forgetChainAdvice
 	}
 	e.reportProblems(nodesCheck, fmt.Sprintf("%d nodes respond", len(nodes)), fix, problems)
 	switch {
 	case len(nodes) == 0:
-	case errors.Is(cause, census.ErrReset):
-		e.reportWithFix(consensusCheck, Failed, forgetChainAdvice, "%s", fault.Describe(cause).Summary)
-	case errors.Is(cause, census.ErrNoConsensusData):
-		e.reportWithFix(consensusCheck, Failed, remedy.New("read the nodes' logs: %s", e.kubectlCommand("logs POD")), "%s", step.ErrorAdvice(cause))
+	case errors.Is(censusErr, census.ErrReset):
+		e.reportWithFix(consensusCheck, Failed, forgetChainAdvice, "%s", fault.Describe(censusErr).Summary)
+	case errors.Is(censusErr, census.ErrNoConsensusData):
+		e.reportWithFix(consensusCheck, Failed, remedy.New("read the nodes' logs: %s", e.kubectlCommand("logs POD")), "%s", step.ErrorAdvice(censusErr))
 	default:
-		e.report(consensusCheck, Unknown, "%s", step.ErrorAdvice(cause))
+		e.report(consensusCheck, Unknown, "%s", step.ErrorAdvice(censusErr))
 	}
 }
 
-func (e *examination) describeNodeError(taker *census.Collector, ordinal int, err error) string {
-	address, parseErr := url.Parse(string(taker.EndpointOverride(ordinal)))
+func (e *examination) describeNodeError(collector *census.Collector, ordinal int, err error) string {
+	address, parseErr := url.Parse(string(collector.EndpointOverride(ordinal)))
 	if parseErr != nil || fault.HasCode(err, fault.Config) { // for example, a node of another chain
 		return e.order.PodName(ordinal) + ": " + step.ErrorLine(err)
 	}

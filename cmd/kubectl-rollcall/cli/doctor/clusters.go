@@ -74,8 +74,8 @@ func (e *examination) checkMemberPermissions(ctx context.Context, check string, 
 		e.report(check, Unknown, "%v", err)
 		return
 	}
-	shared := expandRules(grant.Role.Rules)
-	needed := slices.Concat(shared, expandRules(rbac.RulesForValidators(e.network, e.order, e.affectedOrdinals())), expandRules(rbac.CrossClusterRules()))
+	fromMemberRole := expandRules(grant.Role.Rules)
+	needed := slices.Concat(fromMemberRole, expandRules(rbac.RulesForValidators(e.network, e.order, e.affectedOrdinals())), expandRules(rbac.CrossClusterRules()))
 	denied, err := e.deniedPermissionsWithConfig(ctx, cluster.AsRuns(clusters), "", needed)
 	switch {
 	case err != nil:
@@ -84,7 +84,8 @@ func (e *examination) checkMemberPermissions(ctx context.Context, check string, 
 		e.report(check, OK, okMessage+", which have all %d permissions", len(needed))
 	default:
 		fix := e.pluginCommand(remedy.ApplyRBAC())
-		if slices.Contains(shared, denied[0]) {
+		// "clusters add" applies the Role of the member's ServiceAccount, and "rbac --apply" grants the remaining permissions.
+		if slices.Contains(fromMemberRole, denied[0]) {
 			fix = remedy.New("%s && %s", e.pluginCommand(remedy.AddCluster(cluster.Name)), fix)
 		}
 		e.reportWithFix(check, Failed, fix, "the stored credentials lack permission to %s", describePermissions(denied))

@@ -51,8 +51,8 @@ func chartPath() string {
 	return "./rollcall-VERSION.tgz"
 }
 
-// helmUpgradeCommand returns the command that upgrades Rollcall's Helm release. The command is empty if Helm did not install Rollcall.
-// installed is false only if Rollcall is known to be absent from the namespace.
+// helmUpgradeCommand returns the command that upgrades Rollcall's Helm release. The command is empty if Helm did not install Rollcall. The
+// result installed is false only if Rollcall is known to be absent from the namespace.
 func (e *examination) helmUpgradeCommand(ctx context.Context) (command string, installed bool) {
 	ns := e.session.Clients.Namespace
 	cronJobs, err := e.session.Clients.Kube.BatchV1().CronJobs(ns).List(ctx, metav1.ListOptions{LabelSelector: installationSelector})

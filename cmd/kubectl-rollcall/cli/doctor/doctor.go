@@ -21,8 +21,8 @@ type Result string
 
 // The results of a check. Only Failed makes the command fail.
 const (
-	OK      Result = "ok"
-	Failed  Result = "WRONG"
+	OK      Result = "ok"      // no problem was found
+	Failed  Result = "WRONG"   // a problem that the user must fix
 	Warning Result = "warning" // may hinder a later operation
 	Unknown Result = "unknown" // the check could not be made, usually for lack of permission
 	Absent  Result = "none"    // an optional component is missing
@@ -103,19 +103,18 @@ func (e *examination) reportProblems(check, okMessage string, fix remedy.Advice,
 	e.reportWithFix(check, Failed, fix, "%s", strings.Join(problems, "; "))
 }
 
-// reportError records a failed check for an error. The advice is that of the error. If the error's advice contains no command, command is
-// appended to it.
-func (e *examination) reportError(check string, err error, command remedy.Advice) {
+// reportError records a failed check for an error. It uses the error's own advice, and appends fallbackCommand if that advice contains no
+// command.
+func (e *examination) reportError(check string, err error, fallbackCommand remedy.Advice) {
 	described := fault.Describe(err)
 	if described.Cause != "" {
 		described.Summary += ": " + described.Cause
 	}
-	if fix := remedy.RestoreAdvice(termination.OneLine(described.Next), described.Commands); fix.HasCommandLine() {
-		command = fix
-	} else {
-		command = remedy.Join(": ", fix, command)
+	fix := remedy.RestoreAdvice(termination.OneLine(described.Next), described.Commands)
+	if !fix.HasCommandLine() {
+		fix = remedy.Join(": ", fix, fallbackCommand)
 	}
-	e.reportWithFix(check, Failed, command, "%s", strings.ReplaceAll(described.Summary, "\n", "; "))
+	e.reportWithFix(check, Failed, fix, "%s", strings.ReplaceAll(described.Summary, "\n", "; "))
 }
 
 func (e *examination) run(ctx context.Context, networkName string) {

@@ -10,8 +10,8 @@ import (
 
 const domainsGuide = "docs/guides/failure-domains.md"
 
-// checkFailureDomains reports whether the chain survives the loss of one failure domain: a Kubernetes node, a zone or a cluster. The check
-// fails only for the kind of domain whose loss spec.safety.survive requires the chain to survive.
+// checkFailureDomains reports whether the chain survives the loss of one failure domain: a Kubernetes node, a zone or a cluster. A domain
+// whose loss would halt the chain fails the check only if spec.safety.survive names that kind of domain.
 func (e *examination) checkFailureDomains(placement domains.Placement) {
 	if !placement.Power.HasQuorum() { // the chain lacks a quorum already, which the consensus check reports
 		return

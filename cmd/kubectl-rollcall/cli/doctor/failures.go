@@ -40,7 +40,8 @@ func (e *examination) checkContainerFailures(ctx context.Context) {
 	pods := slices.Concat(exitedAndDown, exitedAndRecovered)
 	failures := e.readFailures(ctx, pods, workload.ExitFailure)
 	for i, failure := range failures {
-		e.reportWithFix(check, Warning, e.adviceForFailure(pods[i], failure), "pod %s (restart count %d), %s", failure.Pod, workload.RestartCount(pods[i]), failure.Text)
+		e.reportWithFix(check, Warning, e.adviceForFailure(pods[i], failure),
+			"pod %s (restart count %d), %s", failure.Pod, workload.RestartCount(pods[i]), failure.Text)
 	}
 	if len(pods) > len(failures) {
 		e.reportWithFix(check, Warning, e.kubectlCommand("get pods"), "containers of %d pods in total have exited in the last hour", len(pods))

@@ -42,7 +42,8 @@ func (e *examination) checkGenesisJob(state storedgenesis.State) {
 		e.report(check, OK, "generated at %s; pod %s has left them unchanged", state.StoredAt.UTC().Format(time.RFC3339), lastPod.Name)
 	case problem != "":
 		e.reportWithFix(check, Failed,
-			remedy.New("fix the network's manifest and apply it again; if no new pod starts within minutes, the Job has reached its backoff limit: first run %s",
+			remedy.New(
+				"fix the network's manifest and apply it again; if no new pod starts within minutes, the Job has reached its backoff limit: first run %s",
 				remedy.Kubectl("delete job -l app.kubernetes.io/component=genesis").InNamespace(e.network.Namespace)), "%s", problem)
 	default:
 		e.report(check, Unknown, "pod %s is generating them", lastPod.Name)

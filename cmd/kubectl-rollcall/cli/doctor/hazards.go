@@ -73,13 +73,14 @@ func (e *examination) checkGitOpsHealth(ctx context.Context, sets []*appsv1.Stat
 	}
 }
 
-// checkStrategies reports the StatefulSets whose rollouts are not paused by a partition, so that a new pod template would restart their pods
-// at once. If the command adopt can pause all of them, it advises that single command.
+// checkStrategies reports the StatefulSets whose rollouts are not paused by a partition, so that a new pod template would restart their
+// pods at once. If there are several, and "kubectl rollcall adopt --pause-rollouts" can pause them all, the advice is that one command.
 func (e *examination) checkStrategies(sets map[string]*appsv1.StatefulSet) {
 	unpaused := slices.DeleteFunc(slices.Sorted(maps.Keys(sets)), func(name string) bool {
 		_, isHazard := hazard.FindUnpausedRollout(sets[name])
 		return !isHazard
 	})
+	// An unpaused rollout fails the check if it could restart a validator. For other chain nodes, it is only a warning.
 	resultOf := func(names ...string) Result {
 		if slices.ContainsFunc(e.desiredOrdinals(), func(o int) bool { return slices.Contains(names, e.order.StatefulSetName(o)) }) {
 			return Failed
@@ -110,8 +111,8 @@ func (e *examination) checkRestarts(ctx context.Context) (foundProblem bool) {
 			e.report(string(outcome.Check), OK, "%s", outcome.Message)
 			continue
 		}
-		// Two kinds of problem are at most warnings. A follower (a non-validator node) has no voting power. A scheduling problem is either a
-		// routine cordon, or a lost Kubernetes node, for which checkWorkloads fails already.
+		// Report at most a warning in two cases. A problem of followers (non-validator nodes) does not endanger any voting power. A
+		// scheduling problem is either a routine cordon, or a lost Kubernetes node, which checkWorkloads already reports as a failure.
 		if outcome.Check == restartcheck.SchedulingCheck || e.areAllFollowers(outcome.Nodes) {
 			outcome.Verdict = min(outcome.Verdict, restartcheck.Warning)
 		}
@@ -209,7 +210,8 @@ func (e *examination) checkClaim(ctx context.Context, ordinal int, claim *corev1
 	volume, err := e.clientsOf(ordinal).Kube.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
 	switch {
 	case apierrors.IsForbidden(err):
-		e.reportWithFix(claimsCheck, Unknown, finding.Advice, "%s, unless its volume is retained; you do not have permission to read the volume", finding.Message)
+		e.reportWithFix(claimsCheck, Unknown, finding.Advice,
+			"%s, unless its volume is retained; you do not have permission to read the volume", finding.Message)
 	case err != nil || volume.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain:
 		e.reportHazardOnce(claimsCheck, finding)
 	}

@@ -81,9 +81,8 @@ func (e *examination) readPullSecrets(ctx context.Context, pods []corev1.Pod) pu
 	return all
 }
 
-// accountsWithoutSecret returns Rollcall's ServiceAccounts that lack a pull secret although another of them has one,
-// and the name of that secret. It does not compare names, because OpenShift gives each ServiceAccount its own
-// secret.
+// accountsWithoutSecret returns Rollcall's ServiceAccounts that lack a pull secret although another of them has one, and the name of that
+// secret. Any pull secret is accepted, whatever its name, because OpenShift gives each ServiceAccount its own secret.
 func (s pullSecrets) accountsWithoutSecret() (lacking []string, secret string) {
 	for _, name := range rbac.ServiceAccounts {
 		if secrets, exists := s[name]; len(secrets) > 0 {
@@ -108,11 +107,11 @@ func (e *examination) missingPullSecrets(ctx context.Context, accounts pullSecre
 	for _, p := range pods {
 		references["pod "+p.Name] = p.Spec.ImagePullSecrets
 	}
-	for holder, secrets := range references {
+	for referrer, secrets := range references {
 		for _, s := range secrets {
 			_, err := e.session.Clients.Kube.CoreV1().Secrets(e.session.Clients.Namespace).Get(ctx, s.Name, metav1.GetOptions{})
 			if apierrors.IsNotFound(err) {
-				problems = append(problems, fmt.Sprintf("%s references the pull secret %s, which does not exist", holder, s.Name))
+				problems = append(problems, fmt.Sprintf("%s references the pull secret %s, which does not exist", referrer, s.Name))
 				names = append(names, s.Name)
 			}
 		}

@@ -25,11 +25,11 @@ func (e *examination) desiredCount() int {
 
 // sharedStatefulSet returns the StatefulSet that runs all validators, or nil if there is none.
 func (e *examination) sharedStatefulSet(ctx context.Context) *appsv1.StatefulSet {
-	u, err := e.session.Workload.List(ctx)
+	workloads, err := e.session.Workload.List(ctx)
 	if err != nil {
 		return nil
 	}
-	return u.SharedStatefulSet
+	return workloads.SharedStatefulSet
 }
 
 // checkManifests checks whether applying the user's manifests would overwrite the validator count that Rollcall has set, in spec.wanted or in

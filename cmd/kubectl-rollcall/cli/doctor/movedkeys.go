@@ -23,12 +23,14 @@ func (e *examination) checkMovedKeys(ctx context.Context) {
 	found := keycopy.Search{Clients: e.session.Clients, Order: order}.FindCopies(ctx, forbiddenLocations)
 	checksBefore := len(e.checks)
 	for _, keyCopy := range found.Copies {
-		e.reportWithFix(check, Failed, remedy.New("%s: %s", keycopy.RemovalAdvice, inCluster(keyCopy.Cluster, e.kubectlCommand("edit secret %s", keyCopy.Secret))),
-			"%s", keyCopy.Describe(e.network))
+		editSecret := inCluster(keyCopy.Cluster, e.kubectlCommand("edit secret %s", keyCopy.Secret))
+		e.reportWithFix(check, Failed, remedy.New("%s: %s", keycopy.RemovalAdvice, editSecret), "%s", keyCopy.Describe(e.network))
 	}
 	if errs := slices.Concat(found.ReadErrors, found.PermissionErrors); len(errs) > 0 {
 		e.report(check, Unknown, "the search for copies of consensus keys is incomplete: %s", step.ErrorAdvice(errs[0]))
 	}
+	// If a tool such as Helm deploys the Secret, the key must be removed from that tool's input too. Otherwise the tool would restore the
+	// key.
 	for _, ordinal := range slices.Sorted(maps.Keys(found.SecretsWithoutKey)) {
 		if err := keycopy.CheckKeyRemovedAtOrigin(e.network, ordinal, found.SecretsWithoutKey[ordinal]); err != nil {
 			described := fault.Describe(err)

@@ -44,7 +44,7 @@ func (e *examination) checkNetwork(ctx context.Context, networkName string) bool
 		e.reportError(check, err, e.editNetworkCommand())
 		return false
 	}
-	if order, err := e.session.Workload.Layout(ctx); err == nil { // checkWorkloads reports the error
+	if order, err := e.session.Workload.Layout(ctx); err == nil { // an error is ignored here, because checkWorkloads reports it
 		e.order = order
 	}
 	e.report(check, OK, "%s/%s has %d desired validators on chain %s", e.network.Namespace,
@@ -77,7 +77,7 @@ func (e *examination) checkWorkloads(ctx context.Context) {
 		e.reportError(check, err, e.kubectlCommand("get statefulsets,pods"))
 		return
 	}
-	e.workloads, e.order = listed, listed.Layout // unlike the earlier order, this one includes the pods that a label selector has matched
+	e.workloads, e.order = listed, listed.Layout // this layout also has the pods that label selectors have matched
 	var problems []string
 	if _, err := e.order.ValidatorsForCount(e.desiredCount()); err != nil {
 		problems = append(problems, err.Error())
@@ -101,6 +101,7 @@ func (e *examination) checkWorkloads(ctx context.Context) {
 		if finding.Reason == census.ReasonPodMissing {
 			finding.Message = cmp.Or(listed.ByOrdinal[ordinal].NoPodReason, e.order.PodName(ordinal)+" does not exist")
 		}
+		// PodFinding examines only the pod, and returns ReasonNotSigning if the pod has no problem.
 		if finding.Reason != census.ReasonNotSigning {
 			findings = append(findings, finding)
 			problems = append(problems, finding.Message)
@@ -115,7 +116,8 @@ func (e *examination) checkWorkloads(ctx context.Context) {
 	e.checkContainerFailures(ctx)
 }
 
-// checkLock reports who holds the network's lock, which lets only one operation run at a time. It fails if the holder has ended.
+// checkLock reports who holds the network's lock, which lets only one operation run at a time. The check fails if the Workflow or Job that
+// holds the lock has ended without releasing it.
 func (e *examination) checkLock(ctx context.Context) {
 	const check = "lock"
 	networkLock, err := e.session.NewReadOnlyLock(e.network)

@@ -156,8 +156,9 @@ const (
 	ownWorkloadsDir = "components/own-workloads"
 )
 
-// installedComponents returns the directories below manifests/ of the installed components. It also returns the PodDisruptionBudgets that the
-// component drain-guard updates, to block drains of Kubernetes nodes that would halt the chain.
+// installedComponents returns the directories below manifests/ of the installed components. It also returns the names of the
+// PodDisruptionBudgets that the component drain-guard updates. That component blocks the drain of a Kubernetes node if the drain would halt
+// the chain.
 func (e *examination) installedComponents(ctx context.Context) (dirs, budgets []string) {
 	clients, ns := e.session.Clients, e.session.Clients.Namespace
 	dirs = []string{"base"}
@@ -181,8 +182,8 @@ func (e *examination) installedComponents(ctx context.Context) (dirs, budgets []
 	return dirs, budgets
 }
 
-// guardedBudgets returns the PodDisruptionBudgets that the pod's variable ROLLCALL_GUARD names. It finds the ConfigMap with that value through
-// the pod's reference, because kustomize adds a hash to the ConfigMap's name.
+// guardedBudgets returns the PodDisruptionBudgets that the pod's variable ROLLCALL_GUARD names. If the value comes from a ConfigMap, it
+// follows the variable's configMapKeyRef instead of assuming a name, because kustomize adds a hash to the ConfigMap's name.
 func (e *examination) guardedBudgets(ctx context.Context, pod corev1.PodSpec) []string {
 	for _, env := range pod.Containers[0].Env {
 		if env.Name != "ROLLCALL_GUARD" {
@@ -215,9 +216,11 @@ func (e *examination) affectedOrdinals() []int {
 func (e *examination) adviceForMissingAccount(ctx context.Context) remedy.Advice {
 	if accounts, err := e.session.Clients.Kube.CoreV1().ServiceAccounts(e.session.Clients.Namespace).List(ctx, metav1.ListOptions{}); err == nil {
 		for _, account := range accounts.Items {
-			isRollcallAccount := slices.Contains(rbac.ServiceAccounts, account.Name) || account.Name == "rollcall-try" || account.Name == rbac.CrossClusterAccount
+			isRollcallAccount := slices.Contains(rbac.ServiceAccounts, account.Name) ||
+				account.Name == "rollcall-try" || account.Name == rbac.CrossClusterAccount
 			if strings.HasSuffix(account.Name, "-"+e.serviceAccount) || strings.HasPrefix(account.Name, e.serviceAccount+"-") && !isRollcallAccount {
-				return remedy.New("ServiceAccount %s exists, but Rollcall's names are fixed: remove namePrefix and nameSuffix from your kustomization, and run %s",
+				return remedy.New(
+					"ServiceAccount %s exists, but Rollcall's names are fixed: remove namePrefix and nameSuffix from your kustomization, and run %s",
 					account.Name, remedy.Kubectl("apply -k DIRECTORY"))
 			}
 		}

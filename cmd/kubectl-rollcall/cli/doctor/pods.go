@@ -38,8 +38,8 @@ func (p plannedPod) equivalenceKey() string {
 	return pod.String()
 }
 
-// workflowPods approximates the pods that Argo builds from a WorkflowTemplate. Argo's image and the image of an
-// upgrade are unknown, so Rollcall's image replaces both.
+// workflowPods approximates the pods that Argo builds from a WorkflowTemplate. The images of Argo's own containers and of a future upgrade
+// are not known here, so the pods use Rollcall's image in their place.
 func workflowPods(workflowTemplate *wfv1.WorkflowTemplate) (plannedPods []plannedPod, err error) {
 	var patch corev1.PodSpec
 	if err := yaml.Unmarshal([]byte(workflowTemplate.Spec.PodSpecPatch), &patch); err != nil {

@@ -47,7 +47,8 @@ func (e *examination) checkReconciler(ctx context.Context) {
 				return
 			default:
 				cause = "CronJob " + cronJob.Name + " is suspended, and no watcher is ready"
-				fix = remedy.Kubectl(`patch cronjob %s -p '{"spec":{"suspend":false}}'`, cronJob.Name).InNamespace(clients.Namespace).InCluster(cluster).Advice()
+				fix = remedy.Kubectl(`patch cronjob %s -p '{"spec":{"suspend":false}}'`, cronJob.Name).
+					InNamespace(clients.Namespace).InCluster(cluster).Advice()
 			}
 		}
 	}

@@ -18,34 +18,34 @@ func (e *examination) checkResync(ctx context.Context) {
 	if e.workloads == nil {
 		return
 	}
-	var verdicts []capability.Prediction // the first verdict for each distinct advice
+	var predictions []capability.Prediction // one prediction for each distinct piece of advice
 	var namesNeedingJob []string
 	namesByFix, checker := map[remedy.Advice][]string{}, e.session.RestartChecker(e.workloads)
 	for _, ordinal := range e.workloads.ExpectedNodes() {
-		verdict, needsJob := capability.PredictResync(ctx, checker, ordinal)
+		prediction, needsJob := capability.PredictResync(ctx, checker, ordinal)
 		if needsJob {
 			namesNeedingJob = append(namesNeedingJob, e.order.Name(ordinal))
 		}
-		if verdict.Reason == "" {
+		if prediction.Reason == "" {
 			continue
 		}
-		if namesByFix[verdict.Advice] == nil {
-			verdicts = append(verdicts, verdict)
+		if namesByFix[prediction.Advice] == nil {
+			predictions = append(predictions, prediction)
 		}
-		namesByFix[verdict.Advice] = append(namesByFix[verdict.Advice], e.order.Name(ordinal))
+		namesByFix[prediction.Advice] = append(namesByFix[prediction.Advice], e.order.Name(ordinal))
 	}
-	for _, verdict := range verdicts {
-		switch names := strings.Join(namesByFix[verdict.Advice], ", "); verdict.Support {
+	for _, prediction := range predictions {
+		switch names := strings.Join(namesByFix[prediction.Advice], ", "); prediction.Support {
 		case capability.Unsupported:
-			e.reportWithFix(resyncCheck, Warning, verdict.Advice, "a resync of %s would fail: %s", names, verdict.Reason)
+			e.reportWithFix(resyncCheck, Warning, prediction.Advice, "a resync of %s would fail: %s", names, prediction.Reason)
 		case capability.Supported:
-			e.reportWithFix(resyncCheck, Warning, verdict.Advice, "a resync of %s needs preparation: %s", names, verdict.Reason)
+			e.reportWithFix(resyncCheck, Warning, prediction.Advice, "a resync of %s needs preparation: %s", names, prediction.Reason)
 		case capability.Unknown:
-			e.report(resyncCheck, Unknown, "not checked for %s: %s", names, verdict.Reason)
+			e.report(resyncCheck, Unknown, "not checked for %s: %s", names, prediction.Reason)
 		}
 	}
 	if len(namesNeedingJob) > 0 {
-		e.checkResyncJob(ctx, namesNeedingJob, len(verdicts) > 0)
+		e.checkResyncJob(ctx, namesNeedingJob, len(predictions) > 0)
 	}
 }
 

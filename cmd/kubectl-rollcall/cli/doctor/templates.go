@@ -19,11 +19,11 @@ const installationSelector = "app.kubernetes.io/part-of=rollcall"
 // imageUsers maps each image to the objects that run it, such as "CronJob verify".
 type imageUsers map[string][]string
 
-func (u imageUsers) add(user string, containers []corev1.Container) {
+func (u imageUsers) add(object string, containers []corev1.Container) {
 	for _, c := range containers {
 		// Skip the container that tests an upgrade's image, because its image is a workflow parameter.
-		if !strings.Contains(c.Image, "{{") && !slices.Contains(u[c.Image], user) {
-			u[c.Image] = append(u[c.Image], user)
+		if !strings.Contains(c.Image, "{{") && !slices.Contains(u[c.Image], object) {
+			u[c.Image] = append(u[c.Image], object)
 		}
 	}
 }
@@ -33,8 +33,8 @@ func (u imageUsers) add(user string, containers []corev1.Container) {
 func (e *examination) checkTemplates(ctx context.Context) {
 	const check = "job templates"
 	ns := e.session.Clients.Namespace
-	users := imageUsers{}
-	e.checkArgo(ctx, users)
+	templatesByImage := imageUsers{}
+	e.checkArgo(ctx, templatesByImage)
 	cronJobs, err := e.session.Clients.Kube.BatchV1().CronJobs(ns).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		e.report(check, Unknown, "cannot list CronJobs: %v", err)
@@ -54,21 +54,21 @@ func (e *examination) checkTemplates(ctx context.Context) {
 	}
 	for _, cronJob := range cronJobs.Items {
 		if cronJob.Labels["app.kubernetes.io/part-of"] == "rollcall" {
-			users.add("CronJob "+cronJob.Name, cronJob.Spec.JobTemplate.Spec.Template.Spec.Containers)
+			templatesByImage.add("CronJob "+cronJob.Name, cronJob.Spec.JobTemplate.Spec.Template.Spec.Containers)
 			e.plannedPods = append(e.plannedPods, plannedPod{"CronJob " + cronJob.Name, cronJob.Spec.JobTemplate.Spec.Template})
 		}
 	}
-	e.checkImageVersions(ctx, users)
+	e.checkImageVersions(ctx, templatesByImage)
 }
 
-func (e *examination) checkImageVersions(ctx context.Context, users imageUsers) {
-	switch images := slices.Sorted(maps.Keys(users)); len(images) {
+func (e *examination) checkImageVersions(ctx context.Context, templatesByImage imageUsers) {
+	switch images := slices.Sorted(maps.Keys(templatesByImage)); len(images) {
 	case 0: // checkTemplates has reported that the templates are missing
 	case 1:
 		e.report("image", OK, "all templates use %s", images[0])
 	default:
 		for i, image := range images {
-			images[i] += " in " + strings.Join(slices.Sorted(slices.Values(users[image])), ", ")
+			images[i] += " in " + strings.Join(slices.Sorted(slices.Values(templatesByImage[image])), ", ")
 		}
 		e.reportWithFix("image", Failed, e.reinstallAdvice(ctx), "versions are mixed: %s", strings.Join(images, "; "))
 	}

@@ -93,9 +93,9 @@ func readMounts(ctx context.Context, s *step.Session, workloads *workload.NodeSt
 	return mountedBy, nil
 }
 
-// requireClaimsOnNewChain fails unless every claim is mounted by a chain node in onNewChain, the nodes that are verified to run the new chain.
-// Any other claim may hold the previous chain's data. Once the previous chain is forgotten, nothing prevents an operation from starting a pod
-// on that data.
+// requireClaimsOnNewChain fails unless every claim is mounted by a chain node that is verified to run the new chain. onNewChain lists those
+// nodes. Any other claim may hold the previous chain's data. Once the previous chain is forgotten, nothing prevents an operation from
+// starting a pod on that data.
 func requireClaimsOnNewChain(ctx context.Context, s *step.Session, workloads *workload.NodeStates, sets []nodeWorkload, onNewChain roster.Ordinals) error {
 	claims, err := listClaims(ctx, s, sets)
 	if err != nil || len(claims) == 0 {

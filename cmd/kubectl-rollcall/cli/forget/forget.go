@@ -1,7 +1,7 @@
 // Package forget removes Rollcall's records of a chain that was reset or relaunched.
 //
-// It starts and stops no pod, and changes no key, volume or signing state. The ValidatorNetwork's status is cleared last. The status
-// identifies the previous chain, so a repeated command needs it to prove the reset again after an interruption.
+// It starts and stops no pod, and changes no key, volume or signing state. The ValidatorNetwork's status is cleared last, because it
+// identifies the previous chain. If the command is interrupted earlier, a repeated command can still use the status to prove the reset.
 package forget
 
 import (
@@ -34,7 +34,8 @@ type Plan struct {
 	Warnings []string
 	// Next is what the user should do afterwards.
 	Next remedy.Advice
-	// Voting is the number of validators that have voting power on the new chain, or 0 if it is unknown.
+	// Voting is the desired validator count for the new chain, or 0 if it is unknown. It is the number of validators with voting power, or
+	// the replicas of the shared StatefulSet if that number is higher.
 	Voting int
 
 	workloadEdits  []workload.Update
@@ -90,11 +91,11 @@ func countValidators(ctx context.Context, s *step.Session, workloads *workload.N
 	}
 	relaunched := s.Network.DeepCopy()
 	relaunched.Spec.Chain.ChainID = chainID
-	taker, err := live.Taker(ctx, s, relaunched)
+	collector, err := live.Taker(ctx, s, relaunched)
 	if err != nil {
 		return 0, err
 	}
-	voting, err := taker.CountValidatorsInSet(ctx, workloads)
+	voting, err := collector.CountValidatorsInSet(ctx, workloads)
 	return int32(max(voting, replicas)), err
 }
 
@@ -130,7 +131,8 @@ func (p *Plan) setNextStep(workloads *workload.NodeStates, count int32) {
 	if allNodesStopped(workloads) {
 		p.Next = remedy.New("start the nodes, then run %s", remedy.Verify())
 		if workloads.SharedStatefulSet != nil {
-			p.Next = remedy.Kubectl("scale statefulset/%s --replicas=%d", workloads.SharedStatefulSet.Name, count).InCluster(workloads.Layout.Cluster(0)).Advice()
+			p.Next = remedy.Kubectl("scale statefulset/%s --replicas=%d", workloads.SharedStatefulSet.Name, count).
+				InCluster(workloads.Layout.Cluster(0)).Advice()
 		}
 	}
 	for _, pod := range workloads.Pods() {

@@ -19,13 +19,13 @@ var ErrNothingRecorded = errors.New("the status records no chain")
 func allNodesStopped(workloads *workload.NodeStates) bool { return len(workloads.Pods()) == 0 }
 
 // proveReset returns the evidence that the chain in the ValidatorNetwork's status no longer exists. Either the running chain nodes have
-// different blocks, or no chain node runs and no data remains.
+// other blocks than the status records, or no chain node runs and no data remains.
 func proveReset(ctx context.Context, s *step.Session, workloads *workload.NodeStates, sets []nodeWorkload) (census.Reset, error) {
 	n := s.Network
 	if allNodesStopped(workloads) {
 		return census.Reset{ChainID: n.Spec.Chain.ChainID, Evidence: "no node has a pod or a claim"}, requireNoData(ctx, s, sets)
 	}
-	taker, err := live.Taker(ctx, s, n)
+	collector, err := live.Taker(ctx, s, n)
 	if errors.Is(err, live.ErrInsideOnly) {
 		return census.Reset{}, fault.New(fault.Refused, "cannot verify that the chain was reset").Wrap(err).
 			WithAdvice("for a new chain ID, run %s and apply the manifest with that ID; otherwise run: %s",
@@ -34,7 +34,7 @@ func proveReset(ctx context.Context, s *step.Session, workloads *workload.NodeSt
 	if err != nil {
 		return census.Reset{}, err
 	}
-	reset, err := taker.ConfirmReset(ctx, workloads)
+	reset, err := collector.ConfirmReset(ctx, workloads)
 	lastOperation := n.Status.LastOperation
 	alreadyForgotten := census.RecordedHeight(n) == 0 && lastOperation != nil && lastOperation.Type == Operation
 	if fault.HasCode(err, fault.Refused) && alreadyForgotten {

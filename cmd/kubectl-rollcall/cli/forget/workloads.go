@@ -58,8 +58,8 @@ func readWorkloads(ctx context.Context, s *step.Session, order roster.Layout) (s
 // planWorkloads plans to remove what operations on the previous chain have left on the workloads: halt heights, pod template changes that are
 // not deployed yet, the temporary OnDelete update strategy, and resync requests.
 //
-// Two markers stay, because they are still needed for safety: the fencing token, with which the API server rejects writes from an earlier
-// holder of the network's lock, and the marker that keeps a pod from starting with a key that has moved elsewhere.
+// Two markers stay on the workloads, because they are still needed for safety. The fencing token lets the API server reject writes from an
+// earlier holder of the network's lock. The other marker keeps a pod from starting with a consensus key that has moved elsewhere.
 func (p *Plan) planWorkloads(n *v1alpha1.ValidatorNetwork, workloads *workload.NodeStates, sets []nodeWorkload) {
 	for _, set := range sets {
 		name, container := workload.SourceWorkload(set.StatefulSet), workload.TemplateNodeContainer(set.StatefulSet)

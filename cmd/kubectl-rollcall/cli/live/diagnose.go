@@ -11,11 +11,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// Diagnose finds the likely cause of a chain halt. observed is the census (the current state of the pods and the chain), or censusErr is
-// the error of taking it.
+// Diagnose finds the likely cause of a chain halt. observed is the census, which is the current state of the pods and the chain. If the
+// census could not be taken, observed is nil and censusErr is the reason.
 //
-// A diagnosis is made if the census shows a halt, or if the census has failed because no chain node has a pod or responds. In the second case
-// the halt is not certain, so a diagnosis with an unknown cause is dropped. Otherwise the result is nil.
+// A diagnosis is made if the census shows a halt, or if the census has failed because no chain node has a pod or responds. In the second
+// case the halt is not certain, so a diagnosis with an unknown cause is dropped. Without a diagnosis, the result is nil.
 func Diagnose(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork, observed *census.Census, censusErr error) *census.Diagnosis {
 	halted := censusErr == nil && observed.IsHalted()
 	if !halted && !errors.Is(censusErr, census.ErrNoConsensusData) && !errors.Is(censusErr, errNoPod) {
@@ -46,10 +46,10 @@ func DiagnoseCutOff(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorN
 	}
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	taker, err := Taker(ctx, s, n)
+	collector, err := Taker(ctx, s, n)
 	if err != nil {
 		return nil
 	}
-	diagnosis, _ := taker.DiagnoseDisconnection(ctx) // without a diagnosis, the census still shows that the validator is not signing
+	diagnosis, _ := collector.DiagnoseDisconnection(ctx) // without a diagnosis, the census still shows that the validator is not signing
 	return diagnosis
 }

@@ -57,17 +57,17 @@ func Taker(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork) (
 func Census(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork) (*census.Census, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	taker, err := Taker(ctx, s, n)
+	collector, err := Taker(ctx, s, n)
 	if err != nil {
 		return nil, err
 	}
-	observed, err := taker.TakeCensus(ctx, census.Options{})
+	observed, err := collector.TakeCensus(ctx, census.Options{})
 	if err != nil {
 		return nil, err
 	}
-	taker.CompareAppHashes(ctx, observed)
-	taker.ReadZones(ctx, observed)
-	taker.RefreshKeyMismatches(ctx, observed, observed.Ordinals())
+	collector.CompareAppHashes(ctx, observed)
+	collector.ReadZones(ctx, observed)
+	collector.RefreshKeyMismatches(ctx, observed, observed.Ordinals())
 	return observed, nil
 }
 

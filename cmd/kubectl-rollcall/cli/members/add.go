@@ -36,7 +36,7 @@ func (c Contexts) Add(ctx context.Context, request Addition) (server string, upd
 		return "", nil, err
 	}
 	added := clusters[slices.IndexFunc(clusters, func(m *Member) bool { return m.Name == request.Name })]
-	cluster, err := request.apiServerAddress(added.config, known)
+	apiServer, err := request.apiServerAddress(added.config, known)
 	if err != nil {
 		return "", nil, err
 	}
@@ -50,24 +50,24 @@ func (c Contexts) Add(ctx context.Context, request Addition) (server string, upd
 	if err := store(asDryRun); err != nil {
 		return "", nil, err
 	}
-	account, err := added.applyAccount(ctx, forReal)
+	accountUID, err := added.applyAccount(ctx, forReal)
 	if err != nil {
 		return "", nil, err
 	}
-	token, err := added.ensureToken(ctx, account)
+	tokenSecret, err := added.ensureToken(ctx, accountUID)
 	if err != nil {
 		return "", nil, err
 	}
-	cluster.CertificateAuthorityData, err = caBundle(added.config, cluster.Server, token.Data[corev1.ServiceAccountRootCAKey])
+	apiServer.CertificateAuthorityData, err = caBundle(added.config, apiServer.Server, tokenSecret.Data[corev1.ServiceAccountRootCAKey])
 	if err != nil {
 		return "", nil, err
 	}
-	known[request.Name] = clusterAccess{cluster, authInfoOf(token)}
+	known[request.Name] = clusterAccess{apiServer, authInfoOf(tokenSecret)}
 	for _, m := range clusters {
 		updated = append(updated, m.Name)
 	}
 	slices.Sort(updated)
-	return cluster.Server, updated, store(forReal)
+	return apiServer.Server, updated, store(forReal)
 }
 
 // inspectAllMembers inspects the new member and every member that the stored credentials list. It also returns the union of the credentials
@@ -97,15 +97,15 @@ func (c Contexts) inspectAllMembers(ctx context.Context, request Addition) (clus
 		}
 	}
 	selectedMember, err := c.findSelectedMember(ctx, clusters)
-	if err == nil && selectedMember == nil { // the selected cluster and the new member would not get each other's credentials
+	if err == nil && selectedMember == nil { // only members are updated, so the selected cluster would be left without credentials
 		err = fault.New(fault.Config, "the selected context %s does not lead to a member", c.Selected).
 			WithAdvice("select a member with --context, or add this cluster first: %s", remedy.AddCluster(c.Selected).InNamespace(c.Own.Namespace))
 	}
 	return clusters, known, err
 }
 
-// merge adds the credentials that a member stores. A member's entry for itself takes precedence, because that entry is always the newest: a
-// renewal can skip other members, but not the member whose credentials it renews.
+// merge adds the credentials that a member stores. If two members store different credentials for cluster X, the copy in X itself wins.
+// That copy is always the newest, because a renewal of X's credentials can skip any member except X.
 func (c credentials) merge(m *Member) {
 	for name, entry := range m.storedCredentials {
 		if _, found := c[name]; !found || name == m.Name {

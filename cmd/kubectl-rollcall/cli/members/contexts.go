@@ -51,8 +51,8 @@ func (c Contexts) config(name string) (*rest.Config, error) {
 	return config, kube.Login(config, kube.MemberLoginTimeout)
 }
 
-// Reach returns the selected cluster's name among the members, and the clients of all members. A step.Session calls it when a network
-// spans several clusters.
+// Reach returns the member name of the cluster that the command line selects, and the clients of all members. A step.Session calls it when
+// a network spans several clusters.
 //
 // If all validators run in one cluster, the user need not have contexts for the other members. In that case Reach returns no clients
 // unless a majority of the members responds, and the network is read from the selected cluster alone.

@@ -35,7 +35,7 @@ type clusterAccess struct {
 // credentials is the content of credentialsSecret, by the name of the member cluster.
 type credentials map[string]clusterAccess
 
-// storedName returns a cluster's name among the members; empty if it has none.
+// storedName returns the member name that a cluster stores for itself in nameConfigMap, or an empty string if it stores none.
 func storedName(ctx context.Context, c *kube.Clients) (string, error) {
 	m, err := c.Kube.CoreV1().ConfigMaps(c.Namespace).Get(ctx, nameConfigMap, metav1.GetOptions{})
 	if err != nil {
@@ -56,7 +56,8 @@ func storedCredentials(ctx context.Context, c *kube.Clients) (credentials, error
 			WithAdvice("delete that Secret, and run %s from another member", remedy.AddCluster("NAME").InCluster("MEMBER"))
 	}
 	for name, entry := range config.Contexts {
-		if memberAccess := (clusterAccess{config.Clusters[entry.Cluster], config.AuthInfos[entry.AuthInfo]}); memberAccess.cluster != nil && memberAccess.user != nil {
+		memberAccess := clusterAccess{config.Clusters[entry.Cluster], config.AuthInfos[entry.AuthInfo]}
+		if memberAccess.cluster != nil && memberAccess.user != nil {
 			all[name] = memberAccess
 		}
 	}

@@ -211,8 +211,8 @@ func (m *Member) AsRuns(all []*Member) *rest.Config {
 	return m.configWithCredentials(m.storedAccess(all).user)
 }
 
-// Address returns the stored address at which pods reach the member. Call CheckCredentials first. The plugin never
-// contacts that address, because it may be private to the clusters.
+// Address returns the stored address at which pods reach the member. Call CheckCredentials first. The plugin never contacts that address,
+// because it may be private to the clusters.
 func (m *Member) Address(all []*Member) string {
 	return chain.Endpoint(m.storedAccess(all).cluster.Server).String()
 }

@@ -98,7 +98,7 @@ func collect(ctx context.Context, clients *kube.Clients, clusters []string, chec
 // addNamespace adds the state of the namespace in one cluster.
 func (c *collection) addNamespace(ctx context.Context) {
 	server, err := c.clients.Kube.Discovery().ServerVersion()
-	if err != nil { // every further request would wait for its timeout
+	if err != nil { // stop here, because every further request would probably time out too
 		c.addText("version.txt", version.String()+"\n")
 		c.addText("errors.txt", fmt.Sprintf("the API server does not respond: %v\n", err))
 		return
@@ -131,8 +131,8 @@ func (c *collection) recordIfError(subject string, err error) bool {
 	return err != nil
 }
 
-// secretValues returns the passwords and API keys of Rollcall's pods. They are redacted by value, because no pattern
-// matches them.
+// secretValues returns the passwords and API keys that Rollcall's pods get from Secret rollcall-settings. They have no recognizable format,
+// so the redactor searches for these exact values.
 func (c *collection) secretValues(ctx context.Context) (values []string) {
 	s, err := c.clients.Kube.CoreV1().Secrets(c.clients.Namespace).Get(ctx, "rollcall-settings", metav1.GetOptions{})
 	if c.recordIfError("values to redact", err) {
@@ -217,7 +217,7 @@ func dropTerminationMessages(status corev1.PodStatus) {
 
 func (c *collection) addLogs(ctx context.Context, p *corev1.Pod) {
 	for _, container := range p.Spec.Containers {
-		if container.Name == "wait" { // Argo's executor logs the whole template
+		if container.Name == "wait" { // skip Argo's executor, because its log contains the whole workflow template
 			continue
 		}
 		name := "logs/" + p.Name + "/" + container.Name + ".log"
