@@ -191,19 +191,18 @@ linters:
         linters: [gocyclo]
       # Functions that are above the limit. Split one when you change it, and add none.
       - {linters: [gocyclo], path: internal/bootstrap/devnet/devnet\.go, text: '[`.]Complete`'}
-      - {linters: [gocyclo], path: internal/bootstrap/node/node\.go, text: '[`.]start`'}
-      - {linters: [gocyclo], path: internal/bootstrap/node/verification\.go, text: '[`.]observe`'}
+      - {linters: [gocyclo], path: internal/bootstrap/node/node\.go, text: '[`.]runOnce`'}
+      - {linters: [gocyclo], path: internal/bootstrap/node/verification\.go, text: '[`.]checkProgress`'}
       - {linters: [gocyclo], path: internal/census/consensus\.go, text: '[`.]readSetAndCommits`'}
-      - {linters: [gocyclo], path: internal/chain/exec/run\.go, text: '[`.]call`'}
+      - {linters: [gocyclo], path: internal/chain/exec/run\.go, text: '[`.]runCommand`'}
       - {linters: [gocyclo], path: internal/chain/pocket/standin/standin\.go, text: '[`.]serve`'}
       - {linters: [gocyclo], path: internal/plan/roll\.go, text: '[`.]nextValidators`'}
       - {linters: [gocyclo], path: internal/plan/upgrade\.go, text: '[`.]MakeUpgrade`'}
-      - {linters: [gocyclo], path: internal/state/lock/acquire\.go, text: '[`.]take`'}
-      - {linters: [gocyclo], path: internal/state/network/copies\.go, text: '[`.]write`'}
-      - {linters: [gocyclo], path: steps/makegenesis/maker\.go, text: '[`.]create`'}
+      - {linters: [gocyclo], path: internal/state/lock/acquire\.go, text: '[`.]acquireWithToken`'}
+      - {linters: [gocyclo], path: internal/state/network/replica\.go, text: '[`.]write`'}
+      - {linters: [gocyclo], path: steps/makegenesis/maker\.go, text: '[`.]createGenesis`'}
       - {linters: [gocyclo], path: steps/restorestate/restorestate\.go, text: '[`.]Restore`'}
       - {linters: [gocyclo], path: test/history/generate\.go, text: '[`.]Generate`'}
-      - {linters: [gocyclo], path: test/sim/blame\.go, text: '[`.]blameStart`'}
       - {linters: [gocyclo], path: test/sim/chainmodel/tx\.go, text: '[`.]check`'}
       - {linters: [gocyclo], path: test/sim/resync\.go, text: '[`.]replaceData`'}
       - {linters: [gocyclo], path: test/sim/user\.go, text: '[`.]edit`'}

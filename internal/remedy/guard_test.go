@@ -42,7 +42,7 @@ func isWrittenCommand(node ast.Node) bool {
 }
 
 // flattening matches the calls that turn advice or an error into a string.
-var flattening = regexp.MustCompile(`\bLine\(|\.(String|Error)\(\)`)
+var flattening = regexp.MustCompile(`\b(Error|Format)?Line\(|\.(String|Error)\(\)`)
 
 // isFlattenedWarning reports whether a node logs a warning whose message or error has lost its commands.
 func isFlattenedWarning(node ast.Node) bool {
@@ -52,7 +52,7 @@ func isFlattenedWarning(node ast.Node) bool {
 	}
 	for i, arg := range call.Args {
 		if (i == 0 || types.ExprString(call.Args[i-1]) == `"error"`) && flattening.MatchString(types.ExprString(arg)) {
-			return !strings.Contains(types.ExprString(call), "Remedies(")
+			return !strings.Contains(types.ExprString(call), "RemediesAttr(")
 		}
 	}
 	return false
@@ -93,7 +93,7 @@ func TestNoCommandIsWrittenAsAString(t *testing.T) {
 
 func TestNoWarningOfAStepLosesItsCommands(t *testing.T) {
 	t.Parallel()
-	const sample = `package p; func f() { log.Warn(a.String()); log.Warn("a", "error", step.Line(err)); log.Warn("a", "error", err) }`
+	const sample = `package p; func f() { log.Warn(a.String()); log.Warn("a", "error", step.ErrorLine(err)); log.Warn("a", "error", err) }`
 	require.Len(t, find(t, isFlattenedWarning, "sample.go", sample), 2)
 	assert.Empty(t, findBelow(t, isFlattenedWarning, "internal/state", "internal/step", "steps"),
 		"a command would lack the user's flags; use Session.Warn for advice, and log the error itself")

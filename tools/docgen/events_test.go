@@ -52,11 +52,12 @@ func inProduct(t *testing.T, pattern string) (found []string) {
 func TestTheReferenceHasExactlyTheEventsThatAreRecorded(t *testing.T) {
 	t.Parallel()
 	recorded := slices.Concat(
-		inProduct(t, `network\.(?:Normal|Warning), (?:"|v1alpha1\.(?:Event|Condition))(\w+)`),
-		inProduct(t, `Reason: "(\w+)", (?:Done|Action):`), // a staking.BatchAction, or a kube.Event
+		inProduct(t, `network\.Event(?:Normal|Warning), (?:"|v1alpha1\.(?:Event|Condition))(\w+)`),
+		inProduct(t, `Reason: "(\w+)", (?:EventVerb|Action):`), // a staking.BatchAction, or a kube.Event
 	)
 	// The reason of a staking.BatchAction and that of an exit code are covered above and by the page itself.
-	require.Subset(t, []string{"m.Reason", "code.String()"}, slices.DeleteFunc(inProduct(t, `\.Event\(.*?network\.(?:Normal|Warning), ([^,]+),`), func(reason string) bool {
+	reasons := inProduct(t, `\.RecordEvent\(.*?network\.Event(?:Normal|Warning), ([^,]+),`)
+	require.Subset(t, []string{"action.EventReason", "code.String()"}, slices.DeleteFunc(reasons, func(reason string) bool {
 		return strings.HasPrefix(reason, `"`) || strings.HasPrefix(reason, "v1alpha1.")
 	}))
 	slices.Sort(recorded)
@@ -66,7 +67,7 @@ func TestTheReferenceHasExactlyTheEventsThatAreRecorded(t *testing.T) {
 func TestEveryReasonOfAConditionIsExported(t *testing.T) {
 	t.Parallel()
 	used := slices.Concat(
-		inProduct(t, `condition\(n, [\w.]+, \w+, (?:"|v1alpha1\.Reason)(\w+)`),
+		inProduct(t, `setCondition\(n, [\w.]+, \w+, (?:"|v1alpha1\.Reason)(\w+)`),
 		inProduct(t, `(?m)^(?:const |\t)Reason\w+ += (?:"|v1alpha1\.Reason)(\w+)`),
 	)
 	for _, kind := range drift.Kinds {

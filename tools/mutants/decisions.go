@@ -12,7 +12,8 @@ import (
 // propagation of errors, and the switches of internal/control.
 
 // textFunction matches the full names of the functions whose arguments only become text.
-var textFunction = regexp.MustCompile(`^fmt\.|^\(\*log/slog\.Logger\)\.|/(fault|remedy)\.New$|/fault\.Error\)\.(Hint|Because)$|/step\.Session\)\.Event$`)
+var textFunction = regexp.MustCompile(
+	`^fmt\.|^\(\*log/slog\.Logger\)\.|/(fault|remedy)\.New$|/fault\.Error\)\.(WithAdvice|Because)$|/step\.Session\)\.RecordEvent$`)
 
 func formatsText(fn *ast.FuncDecl) bool {
 	return fn.Recv != nil && (fn.Name.Name == "String" || fn.Name.Name == "Error")

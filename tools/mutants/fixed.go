@@ -21,16 +21,16 @@ type fixed struct {
 }
 
 var fixedMutants = []fixed{
-	{"short-silence", `left := (plan\.Silence) - silent`, "int", "2"},
-	{"proof-without-signatures", `case (in && c\.Streak\(a\) < n):`, "bool", "false"},
-	{"unstake-all", `May: (departure\.Batch\(\))`, "int", "len(leaving)"},
-	{"unpinned-migration", `GraceSeconds = (network\.Migrates\(t\)),`, "bool", "false"},
-	{"stake-all", `full := (c\.Power\.StakeBatch\(powers\))`, "int", "len(powers)"},
-	{"stop-a-third", `return (3\*\(p\.Live-n\) > 2\*p\.Total)`, "bool", "3*(p.Live-n) >= 2*p.Total"},
-	{"send-without-lock", `err := (\w+\.origin\.Check\(ctx\));`, "error", "nil"},
-	{"rotate-without-quorum", `err := (rot\.AwaitSpare\(ctx, ordinal, moot\));`, "error", "nil"},
-	{"unrecorded-rotation", `network\.Ensure\(n, ordinal\)\.Address = (t\.ToKey)`, "string", "network.Ensure(n, ordinal).Address"},
-	{"low-signing-height", `if silent \{\s+t\.MinSigningHeight = (c\.Height)`, "int64", "%[2]s - 40"},
+	{"short-silence", `blocksLeft := (plan\.UnsignedBlocksBeforeHandover) - blocksWithoutVote`, "int", "2"},
+	{"proof-without-signatures", `case (isDesired && observed\.SigningStreak\(address\) < requiredStreak):`, "bool", "false"},
+	{"unstake-all", `BatchSize: (departure\.NextBatchSize\(\))`, "int", "len(leaving)"},
+	{"unpinned-migration", `GraceSeconds = (network\.MayMigrateData\(restart\)),`, "bool", "false"},
+	{"stake-all", `maxBatchSize := (observed\.Power\.StakeBatchSize\(powers\))`, "int", "len(powers)"},
+	{"stop-a-third", `return (3\*\(p\.Live-power\) > 2\*p\.Total)`, "bool", "3*(p.Live-power) >= 2*p.Total"},
+	{"send-without-lock", `err := (\w+\.origin\.CheckLock\(ctx\));`, "error", "nil"},
+	{"rotate-without-quorum", `err := (rot\.AwaitQuorumWithout\(ctx, ordinal, oldKeyIsUnused\));`, "error", "nil"},
+	{"unrecorded-rotation", `network\.EnsureRosterEntry\(vnet, ordinal\)\.Address = (pending\.ToKey)`, "string", "network.EnsureRosterEntry(vnet, ordinal).Address"},
+	{"low-signing-height", `if stoppedVoting \{\s+planned\.MinSigningHeight = (observed\.Height)`, "int64", "%[2]s - 40"},
 }
 
 // fixedMutants returns the fixed mutants that lie in the scope.

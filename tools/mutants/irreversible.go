@@ -10,29 +10,34 @@ var irreversible = map[string][]string{
 
 	// A transaction: who gets one, when it is sent, and when it is sent again.
 	"internal/chain": {"pendingTx.poll", "pendingTx.broadcast"},
-	"internal/plan":  {"Joining", "Leaving", "Remaining", "Settling", "Admit", "ProtectDelegations", "RefuseResend"},
-	"steps/internal/staking": {
-		"NextBatch", "pickConfirmed", "allNodesResponded", "sendOne", "Sender.Transact", "awaitAll", "outcome", "showsEffect", "repeats",
-		"Sender.recheck", "Sender.refuseChangedKey",
+	"internal/plan": {
+		"JoiningValidators", "LeavingValidators", "RemainingPowers", "SettlingValidators", "JoinTransaction", "CheckDelegationsProtected", "CheckResend",
 	},
-	"steps/stake":                       {"queue.pick", "queue.admitted", "unproven"},
-	"steps/unstake":                     {"pick"},
-	"steps/internal/operations/rotate":  {"rotation.send", "rotation.rotated", "rotation.runsNewKey"},
-	"steps/internal/operations/unjail":  {"pick"},
-	"steps/internal/operations/upgrade": {"needsVote", "ballot.findVoters", "ballot.findProposal", "ballot.cast", "ballot.lacksVotes"},
+	"steps/internal/staking": {
+		"NextBatch", "chooseWithConfirmedPower", "allNodesResponded", "sendOne", "Sender.Transact", "awaitAll", "queryOutcome", "showsEffect",
+		"runRepeatsTx", "Sender.checkRebroadcast", "Sender.requireUnchangedKey",
+	},
+	"steps/stake":                      {"stakingQueue.pickBatch", "stakingQueue.eligibleJoiners", "unsettledChanges"},
+	"steps/unstake":                    {"pickBatch"},
+	"steps/internal/operations/rotate": {"rotation.sendOrAbandon", "rotation.chainHasNewKey", "rotation.runsNewKey"},
+	"steps/internal/operations/unjail": {"pickIfJailed"},
+	"steps/internal/operations/upgrade": {
+		"needsVote", "proposalVote.findVoters", "proposalVote.findProposal", "proposalVote.proposeAndVote", "proposalVote.lacksVotes",
+	},
 
 	// The deletion of a node's data: the consent, the proof of the new data, and the files.
-	"internal/bootstrap/node": {"blamesData", "verification.observe", "monitor.verifyData"},
+	"internal/bootstrap/node": {"mayBeCausedByData", "verification.checkProgress", "monitor.verifyData"},
 	"internal/bootstrap/resync": {
-		"setAside", "replacement.revertible", "replacement.optional", "replacement.lost", "Volume.clear", "Volume.download", "Volume.MakeRoom", "Volume.ranOutOfSpace",
-		"Volume.carryOut", "Volume.Accept", "Volume.Discard", "Volume.removePrevious", "Volume.removeData", "Volume.chainData", "Volume.protected",
+		"replacementKeepingData", "replacement.canRollBack", "replacement.isOptionalSync", "replacement.deletedPreviousData",
+		"Volume.clearForStateSync", "Volume.downloadArchive", "Volume.DeletePreviousDataIfFull", "Volume.ranOutOfSpace", "Volume.runRequest",
+		"Volume.AcceptNewData", "Volume.DeletePreviousData", "Volume.removePreviousData", "Volume.removeData", "Volume.listChainData", "Volume.protectedEntries",
 	},
-	"steps/internal/operations/resync": {"jobReplacer.refuseDiscard", "resyncer.request"},
+	"steps/internal/operations/resync": {"jobReplacer.checkSafeToDiscard", "resyncer.buildRequest"},
 
 	// A write that needs a majority of the member clusters.
 	"internal/kube":          {"Majority"},
-	"internal/state/lock":    {"Held.majority", "Lock.requireQuorum", "Lock.take", "requirements.coversOlderLists"},
-	"internal/state/network": {"Store.checkMajority", "Store.conclude", "record.durable", "record.unshared"},
+	"internal/state/lock":    {"Hold.requireMajority", "Lock.requireQuorum", "Lock.acquireWithToken", "requirements.coversPreviousLists"},
+	"internal/state/network": {"Store.checkMajority", "Store.evaluateWriteResults", "mergedNetwork.isDurable", "mergedNetwork.hasUnreplicatedEdits"},
 }
 
 const everyFunction = "*"

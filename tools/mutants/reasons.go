@@ -2,10 +2,10 @@ package main
 
 // reasons explain the survivors in the functions of irreversible.go.
 var reasons = []reason{
-	{"internal/chain", "pendingTx.poll", "> becomes >=", `time.Since(tx.requested) > checksLife`,
+	{"internal/chain", "pendingTx.poll", "> becomes >=", `time.Since(tx.requestedAt) > safetyCheckLifetime`,
 		"it differs only in the nanosecond of the limit, and then adds a check before the broadcast"},
-	{"internal/state/lock", "Lock.take", "is never true", `len(lost) == 0`,
+	{"internal/state/lock", "Lock.acquireWithToken", "is never true", `len(writeErrs) == 0`,
 		"the loop after it finds no error in an empty list, and the function then returns errContended as well"},
-	{"steps/internal/staking", "NextBatch", ">= becomes >", `waited >= settle.Floor`,
+	{"steps/internal/staking", "NextBatch", ">= becomes >", `waited >= refusalLimit.MinDuration`,
 		"it differs only for a poll in the nanosecond of the limit, and the next poll gives the same refusal"},
 }

@@ -85,7 +85,7 @@ func TestNoPodStartsWithAForeignKey(t *testing.T) {
 
 func TestOnlyTheGateStopsAndStartsNodes(t *testing.T) {
 	t.Parallel()
-	change := regexp.MustCompile(`Workload\.(Recreate|Run|SetRunning)\(|workload\.Fence\(`)
+	change := regexp.MustCompile(`Workload\.(Recreate|ScaleTo|SetRunning)\(|workload\.Fence\(`)
 	root, callers := os.DirFS("../../.."), map[string]bool{}
 	for _, top := range []string{"cmd", "internal", "steps"} {
 		require.NoError(t, fs.WalkDir(root, top, func(name string, _ fs.DirEntry, err error) error {

@@ -102,7 +102,7 @@ func ReconcileOnce(ctx context.Context, s *step.Session, opts Options, runOperat
 	return outcome, err
 }
 
-// detectDrift compares the network with its desired state, and reports the differences. If they need a repair, the Kind
+// detectDrift compares the network with its desired state, and reports the differences. If they need a repair, the Ending
 // of the outcome is empty.
 func detectDrift(ctx context.Context, s *step.Session, opts Options) (outcome Outcome, err error) {
 	lockBefore, err := releaseDeadLock(ctx, s, opts, &outcome)
