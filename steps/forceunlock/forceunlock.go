@@ -1,8 +1,7 @@
 // Package forceunlock forcibly releases the lock of a stuck run.
 //
-// The step releases the lock only if the specified lock ID is current. The API server then rejects any further change
-// by the run that held the lock: that run is fenced. The user and the reason are recorded in the DeploymentLock
-// resource and in an Event.
+// The step releases the lock only if the specified lock ID is current. The run that held the lock is fenced: its next
+// change is rejected. The user and the reason are recorded in the DeploymentLock resource and in an Event.
 //
 // It does not check whether the run is stuck; the user must verify that. A run that no longer
 // exists needs no forced unlock, because the next run takes over its lock.

@@ -7,9 +7,9 @@
 // point.
 //
 // The step does not recreate a private consensus key that must no longer be in its Secret. That applies to a key that
-// the live status.roster or the backup marks as held by a remote signer, moved to another network or rotated, and to a
-// key that a reachable chain has replaced. If the live ValidatorNetwork is lost too, the step cannot detect that a key
-// was moved after the backup.
+// the live status.roster or the backup marks as held by a remote signer, handed over or rotated, and to a key that a
+// reachable chain has replaced. If the live ValidatorNetwork is lost too, the step cannot detect a handover that
+// happened after the backup.
 package restorestate
 
 import (

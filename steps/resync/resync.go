@@ -6,8 +6,8 @@
 // has lost the file. A validator that signs is stopped only if the chain keeps its quorum without it.
 //
 // The previous data is kept until the node has executed new blocks. It is restored if the new data fails, or if the
-// validator is about to be jailed for downtime. With --delete-first there is no previous data to restore, so the step
-// cannot prevent a jailing. A jailed validator is unjailed if spec.safety.unjail allows it.
+// validator is about to be jailed for downtime. If --delete-first has allowed the step to delete the previous data
+// earlier, the step cannot prevent a jailing. A jailed validator is unjailed if spec.safety.unjail allows it.
 //
 // The resync is recorded in status.roster first, so that any later run can finish it.
 package resync

@@ -4,8 +4,8 @@
 //
 // Events that arrive during a repair are coalesced into one reconciliation. The watcher is level-triggered, so a
 // restart or a relist causes no action by itself. It uses leader election and tolerates API server outages. A failed
-// repair is retried with exponential backoff, or immediately if its inputs change. An upgrade or an unfinished pod
-// restart is retried within ten seconds. If no network exists yet, the watcher waits for one.
+// repair is retried with exponential backoff, or immediately if its inputs change. An upgrade or an unfinished change
+// of a validator, such as a restart, is retried within ten seconds. If no network exists yet, the watcher waits for one.
 //
 // A periodic resync detects changes that produce no event, such as jailing. The reconcile CronJob guarantees that drift
 // is repaired; the watcher reduces the delay.

@@ -168,14 +168,14 @@ func requireCode(t *testing.T, code fault.Code, err error, parts ...string) {
 	}
 }
 
-// lostWithin waits for the context of Keep to end and returns its cause.
+// lostWithin waits for the context of KeepRenewed to end and returns its cause.
 func lostWithin(kept context.Context, t *testing.T, d time.Duration) error {
 	t.Helper()
 	select {
 	case <-kept.Done():
 		return context.Cause(kept)
 	case <-time.After(d):
-		require.Fail(t, "the context of Keep goes on", "after %s", d)
+		require.Fail(t, "the context of KeepRenewed goes on", "after %s", d)
 		return nil
 	}
 }
