@@ -78,7 +78,7 @@ func TestDaemons(t *testing.T) {
 			defer func() { row.failed = t.Failed() }()
 			o := daemonNetwork(t, d, row)
 			o.BlockTime = d.LiveBlockTime
-			o.UnbondingTime = 5 * d.LiveBlockTime // a shorter one stops the chain: see cosmos.outlivesItsVotes
+			o.UnbondingTime = 5 * d.LiveBlockTime // a shorter one stops the chain: see checkUnbondingTime in internal/chain/cosmos
 			scaleDaemon(t, d, o, row)
 		})
 	}

@@ -29,7 +29,8 @@ var fixedMutants = []fixed{
 	{"stop-a-third", `return (3\*\(p\.Live-power\) > 2\*p\.Total)`, "bool", "3*(p.Live-power) >= 2*p.Total"},
 	{"send-without-lock", `err := (\w+\.origin\.CheckLock\(ctx\));`, "error", "nil"},
 	{"rotate-without-quorum", `err := (rot\.AwaitQuorumWithout\(ctx, ordinal, oldKeyIsUnused\));`, "error", "nil"},
-	{"unrecorded-rotation", `network\.EnsureRosterEntry\(vnet, ordinal\)\.Address = (pending\.ToKey)`, "string", "network.EnsureRosterEntry(vnet, ordinal).Address"},
+	{"unrecorded-rotation", `network\.EnsureRosterEntry\(vnet, ordinal\)\.Address = (pending\.ToKey)`,
+		"string", "network.EnsureRosterEntry(vnet, ordinal).Address"},
 	{"low-signing-height", `if stoppedVoting \{\s+planned\.MinSigningHeight = (observed\.Height)`, "int64", "%[2]s - 40"},
 }
 

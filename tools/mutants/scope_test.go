@@ -21,7 +21,13 @@ func TestEveryMutantOfTheScopeHasValidTypes(t *testing.T) {
 	for _, m := range all {
 		require.NotContains(t, exclusions, m.dir())
 	}
-	byFile, _ := grouped(append(all, p.mutants()...), func(m *mutant) string { return m.file })
+	mutants := p.mutants()
+	_, err = chooseListed(mutants, irreversible)
+	require.NoError(t, err)
+	for _, r := range reasons {
+		require.True(t, slices.ContainsFunc(mutants, r.explains), "the reason for %q in %s names no mutant", r.original, r.function)
+	}
+	byFile, _ := grouped(append(all, mutants...), func(m *mutant) string { return m.file })
 	for _, listed := range p.scope {
 		_, _, err := p.check(listed, func(file string) ([]byte, error) {
 			source, err := os.ReadFile(file)

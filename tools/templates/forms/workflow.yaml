@@ -76,7 +76,7 @@ spec:
             command: [[printf "[%s]" $step]]
             env: &env
 [[if not $.IsRepair]]              - {name: ROLLCALL_OPERATION, value: [[$.Name]]}
-[[end]][[range $.Parameters]]              - {name: [[.Variable]], value: "{{workflow.parameters.[[.Name]]}}"}
+[[end]][[range $.Parameters]]              - {name: [[.EnvVar]], value: "{{workflow.parameters.[[.Name]]}}"}
 [[end]][[if $.IsRepair]]              - {name: ROLLCALL_LOCK_WAIT, value: 0s}
               - {name: ROLLCALL_REPAIR, value: "true"}
 [[end]][[include "identity" "Workflow" 14]]
